@@ -19,13 +19,18 @@ import (
 	"apus/sim/scenario"
 )
 
-// mutateSeeds are the first of the default scenario, and the first of each kind of
-// run that is rare in it.
-var mutateSeeds = []uint{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 20, 22, 24, 26, 27, 28, 29, 32, 34, 35, 37, 38, 42, 44, 50}
+// mutateSeeds are one round of the default scenario, so that every kind of run is asked.
+func mutateSeeds() []uint {
+	seeds := make([]uint, scenario.Round)
+	for i := range seeds {
+		seeds[i] = uint(i + 1)
+	}
+	return seeds
+}
 
 // Defaults of the mutate command.
 const (
-	// mutateTries take some 40 seconds of one processor.
+	// mutateTries take some 20 seconds of one processor.
 	mutateTries   = 12
 	mutateMutants = 100
 )
@@ -83,7 +88,8 @@ run goes on, and after a change only what it concerns is done again.`,
 	f := cmd.Flags()
 	f.IntVar(&m.mutants, "mutants", mutateMutants, "how many bugs, evenly over packages")
 	f.Uint64Var(&m.seed, "seed", 1, "which bugs are drawn")
-	f.UintSliceVar(&m.seeds, "seeds", mutateSeeds, "seeds of the simulator to try them on")
+	f.UintSliceVar(&m.seeds, "seeds", mutateSeeds(), "seeds of the simulator to try them on")
+	f.Lookup("seeds").DefValue = fmt.Sprint("1 to ", scenario.Round)
 	f.IntVar(&m.tries, "tries", mutateTries, "on how many of those each is tried: the cheapest of each kind first")
 	f.BoolVar(&m.tests, "tests", true, "try them on unit tests too; --tests=false saves compiling those")
 	f.IntVarP(&m.jobs, "jobs", "j", runtime.NumCPU(), "bugs at a time")

@@ -22,7 +22,7 @@ import (
 // shows at once.
 var Packages = []string{
 	"impl/account", "impl/account/reaper",
-	"impl/backend",
+	"impl/backend", "impl/ballot",
 	"impl/broker", "impl/broker/dbserver", "impl/broker/sqlitevfs", "impl/broker/store",
 	"impl/container", "impl/container/reconciler", "impl/container/syncer", "impl/container/syncstore",
 	"impl/container/updater",
@@ -30,8 +30,9 @@ var Packages = []string{
 	"impl/diskfile",
 	"impl/expirer", "impl/expiry",
 	"impl/groupcommit", "impl/misplaced",
-	"impl/object", "impl/object/auditor", "impl/object/repair", "impl/object/replicator", "impl/object/updater",
-	"impl/proxy", "impl/proxy/fanout",
+	"impl/object", "impl/object/auditor", "impl/object/reconstructor", "impl/object/repair",
+	"impl/object/replicator", "impl/object/updater",
+	"impl/proxy", "impl/proxy/fanout", "impl/proxy/fragments",
 	"impl/redolog", "impl/ssync",
 }
 

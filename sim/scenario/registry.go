@@ -96,8 +96,11 @@ func settleMixed(w *engine.World) (map[string]string, error) {
 	return w.Options, nil
 }
 
+// Round is how many seeds in a row of [Mix] have every kind of run among them.
+const Round = 62
+
 // mix is what seeds of [Mix] run, over and over. What takes ten times as long as others comes once.
-var mix = [62]string{
+var mix = [Round]string{
 	"conformance", "random", "node", "random", "heal", "register", "handover", "node", "updates", "minority",
 	"features", "random", "settled", "boundary", "missed", "servers", "verdict", "obeyed", "figures", "random",
 	"founding", "random", "moves", "contended", "repairs", "s3", "beside", "conformance", "moves", "cached",
