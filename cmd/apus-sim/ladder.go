@@ -12,20 +12,23 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"apus/sim/engine"
 	"apus/sim/engine/overlay"
 	"apus/sim/mutant"
+	"apus/sim/mutate/argument"
 )
 
 // mutantSeeds is within how many seeds a mutant must be found.
 const mutantSeeds = 500
 
 func ladderCommand(known registry) *cobra.Command {
-	var match string
+	var match []string
 	var list bool
 	var seeds uint64
 	var jobs int
@@ -34,8 +37,8 @@ func ladderCommand(known registry) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ladder",
 		Short: "Plant known bugs, one at a time, and see whether the simulator finds them",
-		Long: "Compile the simulator once for each deliberate bug and run seeds until one breaks the\n" +
-			"property that the bug is about, which that seed must not do without the bug.\n" +
+		Long: "Compile deliberate bugs into the simulator, switch them on one at a time, and run seeds until\n" +
+			"one breaks the property that the bug is about, which that seed must not do without the bug.\n" +
 			"The last line says how many were found. Run it in the module's directory.",
 		Example: "  apus-sim ladder\n  apus-sim ladder --match 'slo-*'\n  apus-sim ladder --list",
 		Args:    noArguments,
@@ -50,7 +53,7 @@ func ladderCommand(known registry) *cobra.Command {
 			return l.climb(cmd.Context())
 		},
 	}
-	cmd.Flags().StringVar(&match, "match", "*", "only the mutants whose name matches this glob")
+	cmd.Flags().StringSliceVar(&match, "match", []string{"*"}, "only the mutants whose name matches this glob, or one of several with commas between them")
 	cmd.Flags().BoolVar(&list, "list", false, "list the mutants and exit")
 	cmd.Flags().Uint64Var(&seeds, "seeds", mutantSeeds, "within how many seeds a mutant must be found")
 	cmd.Flags().IntVarP(&jobs, "jobs", "j", runtime.NumCPU(), "workers at a time")
@@ -71,31 +74,42 @@ func listMutants(w io.Writer) error {
 // ladder is one climb.
 type ladder struct {
 	out, progress io.Writer
-	dir, match    string
+	dir           string
+	match         []string
 	seeds         uint64
 	jobs          int
 	limit         time.Duration
 	registry      registry
+
+	module   string
+	shown    *progress
+	together *mutant.Together
+	shared   string // the simulator that has those
 }
+
+// sharedBuild is the directory in which the mutants that fit together are compiled. No mutant has its name.
+const sharedBuild = "_all"
 
 // chosen are the mutants that the flags name.
 func (l *ladder) chosen() ([]mutant.Mutant, error) {
-	var out []mutant.Mutant
-	var names []string
-	for _, m := range mutant.Table() {
-		ok, err := path.Match(l.match, m.Name)
-		if err != nil {
-			return nil, fmt.Errorf("--match %q: %w; write for example 'slo-*'", l.match, err)
-		}
-		if ok {
-			out = append(out, m)
-		}
-		names = append(names, m.Name)
+	all, wanted := mutant.Table(), map[string]bool{}
+	if len(l.match) == 0 {
+		return nil, errors.New("--match is empty; write for example 'slo-*'")
 	}
-	if out == nil {
-		return nil, fmt.Errorf("--match %q matches no mutant; there are: %s", l.match, strings.Join(names, ", "))
+	for _, pattern := range l.match {
+		var some bool
+		for _, m := range all {
+			ok, err := path.Match(pattern, m.Name)
+			if err != nil {
+				return nil, fmt.Errorf("--match %q: %w; write for example 'slo-*'", pattern, err)
+			}
+			some, wanted[m.Name] = some || ok, wanted[m.Name] || ok
+		}
+		if !some {
+			return nil, fmt.Errorf("--match %q matches no mutant; apus-sim ladder --list names them", pattern)
+		}
 	}
-	return out, nil
+	return slices.DeleteFunc(all, func(m mutant.Mutant) bool { return !wanted[m.Name] }), nil
 }
 
 func (l *ladder) climb(ctx context.Context) error {
@@ -106,21 +120,53 @@ func (l *ladder) climb(ctx context.Context) error {
 	if _, err := os.Stat(mutants[0].Edits[0].File); err != nil {
 		return errors.New("this directory has no sources of the simulator; run ladder in the directory of its module")
 	}
-	var found int
-	for _, m := range mutants {
-		h := &hunt{l: l, m: m, begun: time.Now()}
-		if err := h.run(ctx); err != nil {
-			return fmt.Errorf("mutant %s: %w", m.Name, err)
-		}
-		if h.tell() {
-			found++
-		}
+	if l.module, err = os.Getwd(); err != nil {
+		return err
 	}
-	fmt.Fprintf(l.out, "ladder: %d of %d found\n", found, len(mutants))
+	l.shown = watch(l.progress, "ladder: compiling")
+	defer l.shown.stop()
+	if l.together, err = mutant.Join(l.module, mutants); err != nil {
+		return err
+	}
+	if len(l.together.Numbers) > 0 {
+		if l.shared, err = l.build(ctx, sharedBuild, l.together.Write); err != nil {
+			return err
+		}
+		defer os.Remove(l.shared) // tens of megabytes
+	}
+	found, err := l.huntAll(ctx, mutants)
+	if err != nil {
+		return err
+	}
+	l.shown.aside(func() { fmt.Fprintf(l.out, "ladder: %d of %d found\n", found, len(mutants)) })
 	if found < len(mutants) {
 		return errFound
 	}
 	return nil
+}
+
+// huntAll looks for several mutants at a time, as most are found by their first seed.
+func (l *ladder) huntAll(ctx context.Context, mutants []mutant.Mutant) (found int, err error) {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(max(1, l.jobs))
+	var mu sync.Mutex
+	for _, m := range mutants {
+		group.Go(func() error {
+			h := &hunt{l: l, m: m, workers: max(1, l.jobs/len(mutants)), begun: time.Now()}
+			if err := h.run(ctx); err != nil {
+				return fmt.Errorf("mutant %s: %w", m.Name, err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if h.caught != nil {
+				found++
+			}
+			l.shown.aside(h.tell)
+			return nil
+		})
+	}
+	err = group.Wait()
+	return found, err
 }
 
 // describe says in one line why a run failed: by the given property if it
@@ -148,25 +194,29 @@ func violated(r *engine.Result, property string) int {
 
 // hunt is the search for one mutant.
 type hunt struct {
-	l     *ladder
-	m     mutant.Mutant
-	begun time.Time
+	l       *ladder
+	m       mutant.Mutant
+	workers int
+	begun   time.Time
 
 	seeds  uint64         // that were run
 	caught *engine.Result // the first run that violates the property because of the mutant
 	other  *engine.Result // the first run that fails for another reason
 }
 
-// run compiles the mutant and runs seeds until one violates the property that
-// must find it. The same seed without the mutant must not violate it.
-func (h *hunt) run(ctx context.Context) error {
-	progress := watch(h.l.progress, h.m.Name+": compiling")
-	defer progress.stop()
-	binary, err := h.l.build(ctx, h.m)
-	if err != nil {
-		return err
+// run runs seeds until one violates the property that must find the mutant. The
+// same seed without the mutant must not violate it.
+func (h *hunt) run(ctx context.Context) (err error) {
+	binary := h.l.shared
+	number, joined := h.l.together.Numbers[h.m.Name]
+	if !joined {
+		h.l.shown.show(h.m.Name + ": compiling")
+		binary, err = h.l.build(ctx, h.m.Name, func(dir string) (map[string]string, error) { return h.m.Write(h.l.module, dir) })
+		if err != nil {
+			return err
+		}
+		defer os.Remove(binary)
 	}
-	defer os.Remove(binary) // tens of megabytes each
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -174,16 +224,16 @@ func (h *hunt) run(ctx context.Context) error {
 	hunting, stop := context.WithCancel(ctx)
 	defer stop()
 	var failed error
-	err = h.l.farm(binary).Run(hunting, h.jobs(hunting), func(r engine.Result) {
+	err = h.farm(binary, argument.On(number)).Run(hunting, h.jobs(hunting), func(r engine.Result) {
 		if h.caught != nil || failed != nil {
 			return
 		}
 		h.seeds++
-		progress.show(fmt.Sprintf("%s: %d seeds", h.m.Name, h.seeds))
+		h.l.shown.show(fmt.Sprintf("%s: %d seeds", h.m.Name, h.seeds))
 		switch {
 		case violated(&r, h.m.Property) >= 0:
 			var sane engine.Result
-			sane, failed = h.l.farm(self).One(ctx, r.Job)
+			sane, failed = h.farm(self).One(ctx, r.Job)
 			if sane.Report != nil && violated(&sane, h.m.Property) < 0 {
 				h.caught = &r
 				stop()
@@ -210,33 +260,33 @@ func (h *hunt) jobs(ctx context.Context) iter.Seq[engine.Job] {
 	}
 }
 
-// tell prints how the hunt ended and reports whether the mutant was found.
-func (h *hunt) tell() (found bool) {
+// tell prints how the hunt ended.
+func (h *hunt) tell() {
 	took := time.Since(h.begun).Round(time.Second)
 	if h.caught != nil {
 		fmt.Fprintf(h.l.out, "found  %-24s by seed %d, %d seeds of %s, %v: %s\n",
 			h.m.Name, h.caught.Seed, h.seeds, h.m.Scenario, took, describe(h.caught, h.m.Property))
-		return true
+		return
 	}
 	fmt.Fprintf(h.l.out, "MISSED %-24s %d seeds of %s, %v, without %q: %s\n",
 		h.m.Name, h.seeds, h.m.Scenario, took, h.m.Property, h.m.Bug)
 	if h.other != nil {
 		fmt.Fprintf(h.l.out, "       seed %d failed, but so: %s\n", h.other.Seed, describe(h.other, h.m.Property))
 	}
-	return false
 }
 
 // farm runs jobs with a binary of this command.
-func (l *ladder) farm(binary string) *engine.Farm { return l.registry.farm(binary, l.jobs, l.limit) }
+func (h *hunt) farm(binary string, arguments ...string) *engine.Farm {
+	farm := h.l.registry.farm(binary, h.workers, h.l.limit)
+	command := farm.Command
+	farm.Command = func(job engine.Job) []string { return slices.Concat(command(job), arguments) }
+	return farm
+}
 
-// build links a simulator with the bug in it.
-func (l *ladder) build(ctx context.Context, m mutant.Mutant) (string, error) {
-	module, err := os.Getwd()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(l.dir, m.Name)
-	replace, err := m.Write(module, filepath.Join(dir, "src"))
+// build links a simulator with the files that write puts in the place of others.
+func (l *ladder) build(ctx context.Context, name string, write func(dir string) (map[string]string, error)) (string, error) {
+	dir := filepath.Join(l.dir, name)
+	replace, err := write(filepath.Join(dir, "src"))
 	if err != nil {
 		return "", err
 	}

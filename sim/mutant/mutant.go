@@ -37,6 +37,15 @@ type Edit struct {
 // Write puts the changed files below dir and returns for each original the
 // file to compile in its place.
 func (m Mutant) Write(module, dir string) (map[string]string, error) {
+	texts, err := m.apply(module)
+	if err != nil {
+		return nil, err
+	}
+	return write(module, dir, texts)
+}
+
+// apply returns the files that the mutant changes, as they are with it.
+func (m Mutant) apply(module string) (map[string]string, error) {
 	texts := map[string]string{}
 	for _, e := range m.Edits {
 		text, ok := texts[e.File]
@@ -53,6 +62,10 @@ func (m Mutant) Write(module, dir string) (map[string]string, error) {
 		}
 		texts[e.File] = strings.Replace(text, e.Old, e.New, 1)
 	}
+	return texts, nil
+}
+
+func write(module, dir string, texts map[string]string) (map[string]string, error) {
 	out := map[string]string{}
 	for file, text := range texts {
 		to := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))

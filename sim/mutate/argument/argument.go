@@ -15,5 +15,8 @@ const (
 // and names of files should have one, so that runs of the simulator differ in the
 // bug alone.
 func Of(number uint32, file string) []string {
-	return []string{fmt.Sprintf("%s%05d", Active, number), Reached + file}
+	return []string{On(number), Reached + file}
 }
+
+// On is the argument that switches a bug on.
+func On(number uint32) string { return fmt.Sprintf("%s%05d", Active, number) }

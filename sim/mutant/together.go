@@ -1,0 +1,233 @@
+package mutant
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// toggles is what rewritten files import, by a name that none of theirs hides.
+const toggles = `apusToggle "apus/sim/mutate/toggle"`
+
+// Together is several mutants in one program, which is compiled once for all.
+// Each function that a mutant changes gets a twin with the change, to which it
+// hands its calls while that mutant is switched on ([apus/sim/mutate/toggle]).
+// No line of an original moves.
+type Together struct {
+	// Numbers has what switches each mutant on, by its name. One that changes more
+	// than the bodies of functions is missing: it needs a program of its own.
+	Numbers map[string]uint32
+
+	module string
+	files  map[string]*joined
+}
+
+// joined is a file and what mutants add to it.
+type joined struct {
+	*parsed
+	imports  []string
+	handOver map[*ast.FuncDecl]string
+	twins    strings.Builder
+}
+
+// Join puts together those mutants of a module that can be.
+func Join(module string, mutants []Mutant) (*Together, error) {
+	t := &Together{Numbers: map[string]uint32{}, module: module, files: map[string]*joined{}}
+	for i, m := range mutants {
+		if err := t.add(m, uint32(i+1)); err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+func (t *Together) add(m Mutant, number uint32) error {
+	texts, err := m.apply(t.module)
+	if err != nil {
+		return err
+	}
+	changed := map[*joined]*parsed{}
+	for name, text := range texts {
+		file, err := t.file(name)
+		if err != nil {
+			return err
+		}
+		if changed[file], err = parse(name, text); err != nil {
+			return fmt.Errorf("mutant %s: %w", m.Name, err)
+		}
+		if !file.takes(changed[file]) {
+			return nil
+		}
+	}
+	for file, with := range changed {
+		file.add(with, number)
+	}
+	t.Numbers[m.Name] = number
+	return nil
+}
+
+func (t *Together) file(name string) (*joined, error) {
+	if t.files[name] == nil {
+		text, err := os.ReadFile(filepath.Join(t.module, name))
+		if err != nil {
+			return nil, err
+		}
+		original, err := parse(name, string(text))
+		if err != nil {
+			return nil, err
+		}
+		t.files[name] = &joined{parsed: original, handOver: map[*ast.FuncDecl]string{}}
+	}
+	return t.files[name], nil
+}
+
+// Write puts the changed files below dir and returns for each original the
+// file to compile in its place.
+func (t *Together) Write(dir string) (map[string]string, error) {
+	texts := map[string]string{}
+	for name, file := range t.files {
+		if len(file.handOver) > 0 {
+			texts[name] = file.String()
+		}
+	}
+	return write(t.module, dir, texts)
+}
+
+// takes reports whether twins can stand for all that is different in a file.
+func (j *joined) takes(changed *parsed) bool {
+	return slices.EqualFunc(j.decls, changed.decls, func(was, now ast.Decl) bool {
+		if j.of(was) == changed.of(now) {
+			return true
+		}
+		a, ok := was.(*ast.FuncDecl)
+		b, also := now.(*ast.FuncDecl)
+		return ok && also && j.signature(a) == changed.signature(b) && canHandOver(a) && canHandOver(b)
+	})
+}
+
+// canHandOver reports whether a function is the same when another one calls it for
+// those who do. recover is not: it works in what was deferred, and no deeper.
+func canHandOver(f *ast.FuncDecl) bool {
+	if f.Body == nil || f.Recv == nil && f.Name.Name == "init" || f.Recv != nil && len(f.Recv.List[0].Names) == 0 {
+		return false
+	}
+	can := true
+	ast.Inspect(f.Body, func(n ast.Node) bool {
+		if name, ok := n.(*ast.Ident); ok && name.Name == "recover" {
+			can = false
+		}
+		_, deeper := n.(*ast.FuncLit)
+		return !deeper
+	})
+	return can
+}
+
+// add gives a twin to each function that is different in a file that it takes.
+func (j *joined) add(changed *parsed, number uint32) {
+	for i, was := range j.decls {
+		if j.of(was) == changed.of(changed.decls[i]) {
+			continue
+		}
+		f, now := was.(*ast.FuncDecl), changed.decls[i].(*ast.FuncDecl)
+		suffix := fmt.Sprint("_mutant", number)
+		fmt.Fprintf(&j.twins, "\n//line :%d:1\n%s%s%s\n", changed.file.Line(now.Pos()),
+			changed.between(now.Pos(), now.Name.End()), suffix, changed.between(now.Name.End(), now.End()))
+		call := j.call(f, f.Name.Name+suffix)
+		if f.Type.Results.NumFields() == 0 {
+			call += "; return"
+		} else {
+			call = "return " + call
+		}
+		j.handOver[f] += fmt.Sprintf("if apusToggle.On(%d) { %s };", number, call)
+	}
+	for _, spec := range changed.imports {
+		if !slices.Contains(j.parsed.imports, spec) && !slices.Contains(j.imports, spec) {
+			j.imports = append(j.imports, spec)
+		}
+	}
+}
+
+// call is how a function calls another with its own receiver and arguments.
+func (j *joined) call(f *ast.FuncDecl, name string) string {
+	if f.Recv != nil {
+		name = f.Recv.List[0].Names[0].Name + "." + name
+	}
+	if f.Type.TypeParams != nil {
+		name += "[" + j.arguments(f.Type.TypeParams) + "]"
+	}
+	return name + "(" + j.arguments(f.Type.Params) + ")"
+}
+
+func (j *joined) arguments(list *ast.FieldList) string {
+	var all []string
+	for _, field := range list.List {
+		typ, dots := j.of(field.Type), ""
+		if more, ok := field.Type.(*ast.Ellipsis); ok {
+			typ, dots = "[]"+j.of(more.Elt), "..."
+		}
+		unused := "*new(" + typ + ")" + dots
+		if field.Names == nil {
+			all = append(all, unused)
+		}
+		for _, name := range field.Names {
+			if name.Name == "_" {
+				all = append(all, unused)
+			} else {
+				all = append(all, name.Name+dots)
+			}
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+// String is the file with all that was added.
+func (j *joined) String() string {
+	var out strings.Builder
+	done := j.tree.Name.End()
+	fmt.Fprintf(&out, "%s; import (%s)", j.between(j.tree.FileStart, done), strings.Join(append(j.imports, toggles), "; "))
+	for _, f := range slices.SortedFunc(maps.Keys(j.handOver), func(a, b *ast.FuncDecl) int { return int(a.Pos() - b.Pos()) }) {
+		out.WriteString(j.between(done, f.Body.Lbrace+1) + j.handOver[f])
+		done = f.Body.Lbrace + 1
+	}
+	return out.String() + j.between(done, j.tree.FileEnd) + j.twins.String()
+}
+
+// parsed is a Go file.
+type parsed struct {
+	text    string
+	file    *token.File
+	tree    *ast.File
+	imports []string
+	decls   []ast.Decl // all others
+}
+
+func parse(name, text string) (*parsed, error) {
+	fset := token.NewFileSet()
+	tree, err := parser.ParseFile(fset, name, text, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	p := &parsed{text: text, file: fset.File(tree.Pos()), tree: tree}
+	for _, spec := range tree.Imports {
+		p.imports = append(p.imports, p.of(spec))
+	}
+	p.decls = slices.DeleteFunc(slices.Clone(tree.Decls), func(d ast.Decl) bool {
+		group, ok := d.(*ast.GenDecl)
+		return ok && group.Tok == token.IMPORT
+	})
+	return p, nil
+}
+
+func (p *parsed) between(from, to token.Pos) string {
+	return p.text[p.file.Offset(from):p.file.Offset(to)]
+}
+
+func (p *parsed) of(n ast.Node) string { return p.between(n.Pos(), n.End()) }
+
+func (p *parsed) signature(f *ast.FuncDecl) string { return p.between(f.Pos(), f.Type.End()) }
