@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"apus/impl/object/auditor"
+	"apus/impl/policy"
 	"apus/impl/recon"
 	"apus/impl/whole"
 )
@@ -13,5 +14,5 @@ func buildObjectAuditor(p *parts) (worker, error) {
 	}
 	figures := newReporter(p)
 	a.Report = func(values map[string]any) { figures.put(recon.ObjectFile, values) }
-	return p.noting(&a.Witness, whole.Objects, whole.Audit, background{a}), nil
+	return p.noting(&a.Witness, whole.Objects, whole.Audit, background{a}, policy.Replication, policy.ErasureCoding), nil
 }

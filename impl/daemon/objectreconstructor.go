@@ -7,8 +7,10 @@ import (
 
 	"apus/impl/object/reconstructor"
 	"apus/impl/object/repair"
+	"apus/impl/policy"
 	"apus/impl/recon"
 	"apus/impl/swift"
+	"apus/impl/whole"
 )
 
 func buildObjectReconstructor(p *parts) (worker, error) {
@@ -17,7 +19,7 @@ func buildObjectReconstructor(p *parts) (worker, error) {
 		return nil, err
 	}
 	r.Report = (&reconstruction{reporter: newReporter(p), perDisk: r.Workers > 0, pid: p.host.PID}).passed
-	return background{r}, nil
+	return p.witnessed(&r.Witness, whole.Objects, background{r}, policy.ErasureCoding), nil
 }
 
 // reconstruction leaves the figures of the object-reconstructor for recon. With workers there are those of

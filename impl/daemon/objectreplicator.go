@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"apus/impl/object/replicator"
+	"apus/impl/policy"
 	"apus/impl/recon"
 	"apus/impl/swift"
 	"apus/impl/whole"
@@ -18,7 +19,7 @@ func buildObjectReplicator(p *parts) (worker, error) {
 	}
 	f := &objectReplication{reporter: newReporter(p), perDisk: p.own.Int("replicator_workers", 0, 0, 1<<10) > 0}
 	r.Report = f.passed
-	return p.witnessed(&r.Witness, whole.Objects, background{r}), nil
+	return p.witnessed(&r.Witness, whole.Objects, background{r}, policy.Replication), nil
 }
 
 // objectReplication leaves the figures of the object-replicator for recon. With workers

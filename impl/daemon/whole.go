@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"apus/impl/devices"
@@ -11,14 +12,15 @@ import (
 
 // witnessed is a replicator that notes what it learns of the copies of things. Witness is
 // where it wants to be given whom to tell.
-func (p *parts) witnessed(witness *whole.Witness, kind whole.Kind, b background) noting {
-	return p.noting(witness, kind, whole.Compare, b)
+func (p *parts) witnessed(witness *whole.Witness, kind whole.Kind, b background, of ...policy.Type) noting {
+	return p.noting(witness, kind, whole.Compare, b, of...)
 }
 
-func (p *parts) noting(witness *whole.Witness, kind whole.Kind, task whole.Task, b background) noting {
+// noting gives a daemon a ledger. Of objects it is about the policies of some types.
+func (p *parts) noting(witness *whole.Witness, kind whole.Kind, task whole.Task, b background, of ...policy.Type) noting {
 	var policies []int
 	for _, one := range p.swift.Policies.All() {
-		if one.Type == policy.Replication {
+		if slices.Contains(of, one.Type) {
 			policies = append(policies, one.Index)
 		}
 	}

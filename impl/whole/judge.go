@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"apus/impl/policy"
 	"apus/impl/ring"
 	"apus/impl/swift"
 )
@@ -15,11 +16,12 @@ type Ring struct {
 	Name   string // "object-1"
 	Kind   Kind
 	Policy int
+	Coded  *policy.EC // nil where each device has a copy
 	Ring   *ring.Ring
 	// Disks are by the id of the device in the ring. One that is missing gave no answer; its
 	// Fault says why.
 	Disks map[int]Disk
-	// Left are the hashes in quarantine of which a device that should have them does.
+	// Left are the hashes in quarantine that can be brought back from the devices that should have them.
 	Left map[string]bool
 }
 
@@ -30,6 +32,20 @@ func (r *Ring) Homes(hash string) []*ring.Device {
 		return nil
 	}
 	return r.Ring.Primaries(p)
+}
+
+// Enough reports whether what has a hash can be brought back from some of its homes.
+func (r *Ring) Enough(hash string, holders []*ring.Device) bool {
+	if r.Coded == nil {
+		return len(holders) > 0
+	}
+	fragments := map[int]bool{}
+	for at, d := range r.Homes(hash) {
+		if slices.Contains(holders, d) {
+			fragments[r.Coded.Index(at)] = true
+		}
+	}
+	return len(fragments) >= r.Coded.Data
 }
 
 func partitionOf(r *ring.Ring, name string) (p uint32, ok bool) {
@@ -90,14 +106,16 @@ type DeviceReport struct {
 
 // Report is about one ring, in things.
 type Report struct {
-	Ring  string `json:"ring"`
-	Kind  Kind   `json:"kind"`
-	Whole bool   `json:"whole"`
+	Ring string `json:"ring"`
+	Kind Kind   `json:"kind"`
+	// Coded says that the copies are fragments of erasure-coded objects.
+	Coded bool `json:"coded"`
+	Whole bool `json:"whole"`
 	// Compared and Read are the times of the oldest looks that it rests on.
 	Compared Stamp `json:"compared"`
 	Read     Stamp `json:"read"`
 	Tally
-	// Lost are the hashes of which damaged copies were put away, and no good one is left.
+	// Lost are the hashes of which damaged copies were put away, and too few good ones are left.
 	Lost     []string       `json:"lost"`
 	Devices  []DeviceReport `json:"devices"`
 	Troubles []Trouble      `json:"troubles"`
@@ -124,7 +142,7 @@ type troubleKey struct {
 // Judge says whether what a ring assigns is whole.
 func Judge(r Ring, since Since) Report {
 	j := &judge{
-		Ring: r, since: since, out: Report{Ring: r.Name, Kind: r.Kind, Lost: []string{}, Devices: []DeviceReport{}, Troubles: []Trouble{}},
+		Ring: r, since: since, out: Report{Ring: r.Name, Kind: r.Kind, Coded: r.Coded != nil, Lost: []string{}, Devices: []DeviceReport{}, Troubles: []Trouble{}},
 		devices: map[int]*DeviceReport{}, troubles: map[troubleKey]*Trouble{}, lost: map[int]map[uint32][]string{},
 		losers:   map[uint32][]*ring.Device{},
 		identity: map[int]uint32{},
@@ -287,6 +305,8 @@ func (j *judge) silent(d *ring.Device) string {
 		return "gave no answer"
 	case disk.Fault != "":
 		return disk.Fault
+	case disk.Compared == nil && j.Coded != nil:
+		return "its reconstructor has noted nothing"
 	case disk.Compared == nil:
 		return "its replicator has noted nothing"
 	case disk.Read == nil:

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/ec"
+	"apus/impl/policy"
 	"apus/impl/ring"
 )
 
@@ -216,5 +218,37 @@ func TestJudge(t *testing.T) {
 				require.Greater(t, got.Read, limits.Read)
 			}
 		})
+	}
+}
+
+// Of an erasure-coded object there must be enough different fragments.
+func TestEnough(t *testing.T) {
+	const hash = "0123456789abcdef0123456789abcdef"
+	var devs []*ring.Device
+	var rows [][]uint16
+	for i := range 6 {
+		devs, rows = append(devs, &ring.Device{ID: i, Weight: 1}), append(rows, []uint16{uint16(i), uint16(i)})
+	}
+	doubled := &policy.EC{Config: ec.Config{Data: 2, Parity: 1}, Duplication: 2}
+	for _, c := range []struct {
+		name    string
+		coded   *policy.EC
+		holders []int
+		want    bool
+	}{
+		{"no copy", nil, nil, false},
+		{"a copy", nil, []int{4}, true},
+		{"one fragment", doubled, []int{4}, false},
+		{"the same twice", doubled, []int{1, 4}, false},
+		{"two", doubled, []int{1, 3}, true},
+	} {
+		r := Ring{Coded: c.coded, Ring: ring.New(devs, 1, rows)}
+		var holders []*ring.Device
+		for _, at := range c.holders {
+			holders = append(holders, r.Homes(hash)[at])
+		}
+		if got := r.Enough(hash, holders); got != c.want {
+			t.Errorf("%s: %v", c.name, got)
+		}
 	}
 }

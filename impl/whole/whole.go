@@ -22,6 +22,10 @@
 // What was written after T had its copies counted by who wrote it. A device that was seen
 // without a partition needs no look at it, but lacks all that others have in it. What has lost
 // all of its copies, and not to quarantine, is missed by nobody here: only listings know of it.
+//
+// Of an erasure-coded object the copy of a device is the fragment that belongs there, and the
+// reconstructor stands for the replicator. One whose fragments were all on other devices than their
+// own is judged from the pass after they have come.
 package whole
 
 import (

@@ -14,6 +14,8 @@ func verdicts() []Mutant {
 			Edit{"impl/whole/quarantine.go", "		return err == nil && !made.After(changed)\n", "		return err == nil && !made.IsZero()\n"}),
 		judged("back-and-not-noticed", "what has come back from quarantine counts as missing for ever", "verdict/red",
 			Edit{"impl/whole/quarantine.go", "return !content.Before(lostContent) && ", "return content.Before(lostContent) && "}),
+		judged("lost-fragments-called-whole", "an object of which too few fragments are left to make the others is not missed", "verdict/whole",
+			Edit{"impl/object/reconstructor/survey.go", "	case res.Lacking() > 0:\n", "	case res.Lacking() < 0:\n"}),
 		judged("parallel-audit-once", "an object-auditor with several workers reads nothing after its first pass", "verdict/red",
 			Edit{"impl/object/auditor/auditor.go", "		a.forget(slices.Concat(complete...), all)\n", "		a.forget(slices.Concat(complete[:0]...), all)\n"}),
 	}

@@ -15,6 +15,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/swift"
 	"apus/impl/tools"
+	"apus/impl/tools/layout"
 	"apus/impl/tools/whole"
 	"apus/sim/check"
 	"apus/sim/cluster"
@@ -39,18 +40,27 @@ const (
 // Verdict damages a cluster in one way after another, and asks "apus whole" all the time. It must not
 // say that everything was whole at a time when something was short, and it must say so soon after all
 // has been repaired. Sometimes every copy of an object, of a container or of the account is damaged:
-// then it must say no until the operator has cleared the quarantine.
+// then it must say no until the operator has cleared the quarantine. With even seeds objects are erasure-coded.
 func Verdict(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	v := &verdict{world: w, rng: w.Stream("verdict"), report: &engine.Report{Faults: map[string]int{}, Marks: map[string]int{}}}
+	nodes, policies := 4, []layout.Policy(nil)
+	if v.coded = w.Seed%2 == 0; v.coded { // so wide that not all nodes are each other's partners
+		nodes, policies = codedNodes, codedPolicies()[1:2]
+	}
 	var err error
 	v.c, err = cluster.New(w, cluster.Config{
-		Nodes: 4, Clients: 1, PartPower: 2, UpdaterInterval: verdictPass,
+		Nodes: nodes, Clients: 1, PartPower: 2, UpdaterInterval: verdictPass,
 		Repair: cluster.Repair{
 			Interval: verdictPass, ReclaimAge: healReclaim,
-			Only:    append(replicators(), daemon.AccountAuditor, daemon.ContainerAuditor, daemon.ObjectAuditor),
+			Only:    append(replicators(), daemon.AccountAuditor, daemon.ContainerAuditor, daemon.ObjectAuditor, daemon.ObjectReconstructor),
 			Options: map[daemon.Kind][]string{daemon.ObjectAuditor: {fmt.Sprint("concurrency = ", 1+v.rng.IntN(3))}},
 		},
-		Tune: tune,
+		Tune: func(l *layout.Cluster) {
+			tune(l)
+			if v.coded {
+				l.Policies = policies
+			}
+		},
 	})
 	if err != nil {
 		return nil, err
@@ -73,6 +83,7 @@ func Verdict(ctx context.Context, w *engine.World) (*engine.Report, error) {
 type verdict struct {
 	world  *engine.World
 	c      *cluster.Cluster
+	coded  bool
 	rng    *rand.Rand
 	client *client
 	report *engine.Report

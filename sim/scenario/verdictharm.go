@@ -48,10 +48,14 @@ func (v *verdict) harm() harm {
 		}}
 	case n == 2:
 		return harm{"removed", "a copy of " + object.String() + " was removed", func(context.Context) error { return v.spoil(object, v.copies(object)[:1], remove) }}
+	case n == 4 && v.coded:
+		return harm{"removed", "four fragments of " + object.String() + " were removed", func(context.Context) error { return v.spoil(object, v.copies(object)[:4], remove) }}
 	case n < 5:
 		return harm{"cut", "a copy of " + object.String() + " lost a byte", func(context.Context) error { return v.spoil(object, v.copies(object)[:1], shorten) }}
 	case n == 5:
 		return harm{"cut", "a copy of " + database.String() + " was cut", func(context.Context) error { return v.spoil(database, v.copies(database)[:1], halve) }}
+	case n == 6 && v.coded:
+		return harm{everyCopy, "all fragments of " + object.String() + " but one were removed", func(context.Context) error { return v.spoil(object, v.copies(object)[1:], remove) }}
 	case n < 8:
 		return harm{everyCopy, "every copy of " + object.String() + " lost a byte", func(context.Context) error { return v.spoil(object, v.copies(object), shorten) }}
 	}
@@ -112,14 +116,17 @@ func ringOf(p swift.Path) string {
 
 // spoil does something to the copies of a thing on some devices.
 func (v *verdict) spoil(p swift.Path, at []model.Device, how func(fs host.FS, file string) error) error {
-	ring, hash := ringOf(p), v.c.Hasher().Hash(p)
 	var err error
 	for _, d := range at {
-		part := fmt.Sprint(v.c.Ring(ring).Partition(hash))
-		dir := path.Join("/srv/node", d.Disk, ring+"s", part, hash.Suffix(), hash.String())
-		err = errors.Join(err, v.change(d, dir, how))
+		err = errors.Join(err, v.change(d, v.dir(p, d.Disk), how))
 	}
 	return err
+}
+
+// dir is the directory of a thing on a disk.
+func (v *verdict) dir(p swift.Path, disk string) string {
+	ring, hash := ringOf(p), v.c.Hasher().Hash(p)
+	return path.Join("/srv/node", disk, ring+"s", fmt.Sprint(v.c.Ring(ring).Partition(hash)), hash.Suffix(), hash.String())
 }
 
 // change changes the file in a directory that counts.
@@ -161,7 +168,7 @@ func resize(fs host.FS, file string, size func(now int64) int64) error {
 }
 
 // clear deletes what is in quarantine, as an operator does who has looked at it, and gives up what
-// is lost.
+// is lost, with the fragments that are left of it.
 func (v *verdict) clear(short []shortage) error {
 	for _, s := range short {
 		v.names = slices.DeleteFunc(v.names, func(p swift.Path) bool { return s.lost != (swift.Path{}) && p == s.lost })
@@ -170,6 +177,11 @@ func (v *verdict) clear(short []shortage) error {
 	for i, n := range v.c.Nodes() {
 		for _, d := range n.Devices {
 			err = errors.Join(err, v.c.Inspect(i).RemoveAll(path.Join("/srv/node", d, "quarantined")))
+			for _, s := range short {
+				if v.coded && s.lost.Object != "" {
+					err = errors.Join(err, v.c.Inspect(i).RemoveAll(v.dir(s.lost, d)))
+				}
+			}
 		}
 	}
 	return err

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/policy"
 	"apus/impl/recon"
 	"apus/impl/whole"
 )
@@ -73,9 +72,6 @@ func (f *filter) overview() (any, error) {
 		}
 	}
 	for _, p := range f.policies.All() {
-		if p.Type != policy.Replication {
-			continue
-		}
 		if err := add(p.RingName(), whole.Objects, p.Index); err != nil {
 			return nil, err
 		}

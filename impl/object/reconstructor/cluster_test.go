@@ -29,6 +29,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/web"
 	"apus/impl/web/webtest"
+	"apus/impl/whole"
 	"apus/sim/disk"
 	simnet "apus/sim/net"
 )
@@ -100,7 +101,18 @@ type node struct {
 	ring   *ring.Ring // as this node has it; nil: the cluster's
 	events []string
 	logged []string
+	found  map[uint32]whole.Comparison // in the last pass, by partition
 }
+
+// Compared implements whole.Witness.
+func (n *node) Compared(c whole.Comparison) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.found[c.Partition] = c
+}
+
+// Read implements whole.Witness.
+func (n *node) Read(whole.Reading) {}
 
 // Ring implements repair.Rings.
 func (n *node) Ring(string) (*ring.Ring, error) {
@@ -230,10 +242,11 @@ func (n *node) pass(options ...string) repair.Report {
 		must(n.c.t, err)
 		must(n.c.t, opts.Err())
 		d.Report = func(r repair.Report) { n.last = r }
+		d.Witness = n
 		n.daemon = d
 	}
 	n.mu.Lock()
-	n.events, n.logged = nil, nil
+	n.events, n.logged, n.found = nil, nil, map[uint32]whole.Comparison{}
 	n.mu.Unlock()
 	must(n.c.t, n.daemon.Once(context.Background()))
 	return n.last

@@ -20,9 +20,16 @@ func (w *work) compare(ctx context.Context) {
 		}
 		number := w.Policy.EC.Index(at)
 		to, theirs, err := w.ask(ctx, w.nodes[at], number)
+		var res ssync.Result
 		if err == nil {
-			err = w.bring(ctx, to, theirs, number)
+			res, err = w.bring(ctx, to, theirs, number)
 		}
+		if to == w.nodes[at] {
+			w.note(to, res, err)
+		} else {
+			w.unknown(w.nodes[at])
+		}
+		w.moved = w.moved || res.Sent > 0
 		if err != nil {
 			w.failed(ctx, to, err)
 		} else {
@@ -71,28 +78,40 @@ func (w *work) handoffs(number int) iter.Seq[*ring.Device] {
 // sourcesLost is how often the fragments of a partition are sent anew since another node broke off.
 const sourcesLost = 3
 
-// bring sends a device what it lacks.
-func (w *work) bring(ctx context.Context, to *ring.Device, theirs map[string]string, number int) error {
+// unlike lists the suffixes in which a device that should have a fragment may lack something.
+func (w *work) unlike(ctx context.Context, theirs map[string]string, number int) ([]string, error) {
 	suffixes := differing(w.hashes, theirs, w.own, number)
-	if len(suffixes) > 0 {
-		if err := w.hash(ctx, suffixes); err != nil {
-			return err
-		}
-		suffixes = differing(w.hashes, theirs, w.own, number)
+	if len(suffixes) == 0 {
+		return nil, nil
+	}
+	err := w.hash(ctx, suffixes)
+	return differing(w.hashes, theirs, w.own, number), err
+}
+
+// fragmentFor compares the fragments that belong here with those of another number.
+func (w *work) fragmentFor(number int) *ssync.Fragment {
+	return &ssync.Fragment{Here: diskfile.Choice{Only: true, Fragment: w.own}, There: number}
+}
+
+// bring sends a device what it lacks.
+func (w *work) bring(ctx context.Context, to *ring.Device, theirs map[string]string, number int) (none ssync.Result, err error) {
+	suffixes, err := w.unlike(ctx, theirs, number)
+	if err != nil {
+		return none, err
 	}
 	if len(suffixes) == 0 {
 		w.stats.Hashmatch.Add(1)
-		return nil
+		return none, nil
 	}
 	done, ok := w.Move(ctx)
 	if !ok {
-		return ctx.Err()
+		return none, ctx.Err()
 	}
 	defer done()
 	w.stats.Rsync.Add(1)
 	w.stats.SuffixSync.Add(int64(len(suffixes)))
 	w.Events.EmitCount(event.Count{Name: "suffix.syncs", Value: int64(len(suffixes))})
-	f := &ssync.Fragment{Here: diskfile.Choice{Only: true, Fragment: w.own}, There: number}
+	f := w.fragmentFor(number)
 	r := &rebuilder{work: w, to: to, number: number, avoid: map[place]bool{}}
 	if number != w.own {
 		f.Rebuild = r.rebuild
@@ -106,7 +125,7 @@ func (w *work) bring(ctx context.Context, to *ring.Device, theirs map[string]str
 		if err == nil && res.Lacking() > 0 {
 			err = errLacks
 		}
-		return err
+		return res, err
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"apus/impl/policy"
 	"apus/impl/ring"
 	"apus/impl/ssync"
+	"apus/impl/whole"
 )
 
 // pass is one look at everything.
@@ -24,15 +25,16 @@ type pass struct {
 }
 
 // run reports whether all jobs were looked at.
-func (r *Reconstructor) run(ctx context.Context, all *repair.Pass) (whole bool) {
+func (r *Reconstructor) run(ctx context.Context, all *repair.Pass) (complete bool) {
+	r.cycle = (r.cycle + 1) % surveyEvery
 	p := &pass{Reconstructor: r, Pass: all}
 	jobs := slices.DeleteFunc(p.Collect(ctx, policy.ErasureCoding), func(j *repair.Job) bool {
 		return j.Bare || p.handoffsOnly && !j.Handoff
 	})
 	defer p.Begin(ctx, len(jobs))()
-	whole = p.Work(ctx, jobs, p.do) && p.Whole()
+	complete = p.Work(ctx, jobs, p.do) && p.Whole()
 	if !p.handoffsOnly || ctx.Err() != nil {
-		return whole
+		return complete
 	}
 	if p.left.Load() > 0 {
 		p.Log(ctx, slog.LevelInfo, "Handoffs only mode still has handoffs remaining. Next pass will continue to revert handoffs.")
@@ -50,6 +52,8 @@ type work struct {
 	own    int            // the fragment that belongs here; diskfile.Rest if none does
 	hashes map[string]string
 	stats  repair.Counters
+	found  whole.Comparison
+	moved  bool // fragments went from here to other nodes
 	busy   bool // a receiver was
 	stays  bool // something that belongs elsewhere is still here
 }
@@ -60,7 +64,7 @@ func (p *pass) do(ctx context.Context, j *repair.Job) {
 	}
 	watch := host.StartStopwatch()
 	defer func() { p.Figures.Took(watch.Elapsed()) }()
-	w := &work{pass: p, Job: j, nodes: j.Ring.Primaries(j.Part), own: diskfile.Rest}
+	w := &work{pass: p, Job: j, nodes: j.Ring.Primaries(j.Part), own: diskfile.Rest, found: p.Comparison(j)}
 	if at := placeOf(w.nodes, j.Self); at >= 0 {
 		w.own = j.Policy.EC.Index(at)
 	}
@@ -68,14 +72,24 @@ func (p *pass) do(ctx context.Context, j *repair.Job) {
 		p.Figures.Of(j.Self.Device).Failed(repair.Others(w.nodes, j.Self)...)
 		return
 	}
+	news := true
 	if err := w.look(ctx); err != nil {
 		w.stats.Failed(repair.Others(w.nodes, j.Self)...)
+		w.unknown(w.nodes...)
 		p.Complain(ctx, j, "Error syncing partition", err)
 	} else {
 		w.repair(ctx)
+		news = j.Handoff || p.Witness != nil && w.survey(ctx)
 	}
-	if ctx.Err() != nil || w.busy && p.Wait(j) {
+	if ctx.Err() != nil {
 		return
+	}
+	if w.busy && p.Wait(j) {
+		p.surveys.note(w.found.Place, surveyed{}) // what has moved so far calls for one
+		return
+	}
+	if news {
+		w.witness(ctx)
 	}
 	if w.stays {
 		p.left.Add(1)
@@ -103,6 +117,16 @@ func (w *work) repair(ctx context.Context) {
 	watch := host.StartStopwatch()
 	w.Events.Tick("", "partition.delete.count."+w.Self.Device)
 	w.stays = !w.giveBack(ctx, theirs)
+	switch {
+	case !w.stays:
+		w.moved, w.found.Gone = true, w.Handoff
+	case w.Handoff:
+		w.unknown(w.nodes...)
+	default:
+		for number := range theirs {
+			w.unknown(homes(w.Policy.EC, w.nodes, number)...)
+		}
+	}
 	w.Events.EmitTiming(event.Timing{Name: "partition.delete.timing", Duration: watch.Elapsed()})
 }
 

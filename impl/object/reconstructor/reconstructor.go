@@ -23,6 +23,13 @@
 // a handoff go to so many nodes that the others have too few fragments to bring the object back. The
 // partition is locked meanwhile; see package replicator for why.
 //
+// # What is told
+//
+// That partners have all that is here proves little: a node that got its fragment after its own pass has not
+// looked for it on the next one. So a witness (see package whole) is told of surveys only, in which all other nodes of
+// the partition are asked too, and are sent nothing. There is one whenever something has moved, whenever other
+// nodes are short than at the last one, and now and then.
+//
 // # What is of no use
 //
 // An object of which all nodes that were asked have too few fragments cannot be repaired, nor can one
@@ -41,7 +48,9 @@ import (
 type Reconstructor struct {
 	*repair.Daemon
 	options
-	codes map[int]*ec.Code // by policy
+	codes   map[int]*ec.Code // by policy
+	cycle   int              // counts passes; decides which partitions are surveyed
+	surveys surveys
 }
 
 // New makes a Reconstructor of an [object-reconstructor] section. It touches no disk and opens no

@@ -22,6 +22,7 @@ import (
 	"apus/impl/ring"
 	"apus/impl/ssync"
 	"apus/impl/sweep"
+	"apus/impl/whole"
 )
 
 // Rings finds rings by name; a *ring.Store does.
@@ -52,9 +53,12 @@ type Daemon struct {
 	// Report, if set before the first pass, is told what each came to that looked at
 	// everything.
 	Report func(Report)
+	// Witness, if set before the first pass, is told what was learnt of each partition.
+	Witness whole.Witness
 
+	held      held
 	overrides sweep.Overrides
-	look      func(context.Context, *Pass) (whole bool)
+	look      func(context.Context, *Pass) (complete bool)
 }
 
 // New makes a Daemon of a section of object-server.conf. Look makes a pass, and reports whether it
@@ -100,13 +104,13 @@ func (d *Daemon) pass(ctx context.Context, o sweep.Overrides, done string) {
 		Client: backend.New(d.Host.Net, backend.Config{ConnTimeout: d.ConnTimeout, NodeTimeout: d.HTTPTimeout}),
 	}
 	defer p.Client.Close()
-	whole := d.look(ctx, p)
+	complete := d.look(ctx, p)
 	elapsed := p.Watch.Elapsed()
 	if ctx.Err() != nil {
 		return
 	}
 	d.Log(ctx, slog.LevelInfo, fmt.Sprintf("Object %sion %s (%.02f minutes)", d.Stem, done, elapsed.Minutes()))
-	if whole && !o.Any() {
+	if complete && !o.Any() {
 		d.Events.EmitPass(event.Pass{Duration: elapsed})
 	}
 	if d.Report != nil && !o.Any() {

@@ -13,7 +13,6 @@ import (
 	"apus/impl/object/repair"
 	"apus/impl/ring"
 	"apus/impl/ssync"
-	"apus/impl/whole"
 )
 
 const (
@@ -45,7 +44,7 @@ func (p *pass) handOver(ctx context.Context, j *repair.Job) {
 	}
 	defer done()
 	h := &handover{pass: p, Job: j, stats: &repair.Counters{}, devs: j.Ring.Primaries(j.Part), failed: map[int]bool{}, full: map[int]bool{}, lacks: map[int]int64{}}
-	begun := p.Host.Clock.Now()
+	found := p.Comparison(j)
 	gone, err := h.run(ctx)
 	switch {
 	case ctx.Err() != nil:
@@ -62,7 +61,7 @@ func (p *pass) handOver(ctx context.Context, j *repair.Job) {
 	if !gone && h.busy && p.Wait(j) {
 		return
 	}
-	found := whole.Comparison{Place: placeOf(j), At: begun, Ring: j.Ring, Handoff: true, Gone: gone}
+	found.Gone = gone
 	for _, d := range h.devs {
 		if lacks := h.lacks[d.ID]; lacks > 0 {
 			found.Missing += lacks
@@ -79,7 +78,7 @@ func (p *pass) handOver(ctx context.Context, j *repair.Job) {
 	if !gone {
 		p.left.Add(1)
 	}
-	p.tellHandoff(ctx, found, j)
+	p.Tell(ctx, j, found, "")
 }
 
 // run brings the partition to all that should have it and removes what all of them have.

@@ -51,7 +51,6 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/object/repair"
-	"apus/impl/whole"
 )
 
 // Replicator is the daemon.
@@ -59,10 +58,6 @@ type Replicator struct {
 	*repair.Daemon
 	options
 	cycle int // counts passes; decides which partitions are listed
-	held  held
-
-	// Witness, if set before the first pass, is told what was learnt of each partition.
-	Witness whole.Witness
 }
 
 // Stats and Report are what a pass came to.

@@ -37,7 +37,7 @@ func (p *pass) update(ctx context.Context, j *repair.Job) {
 		u.seats(ctx)
 		return
 	}
-	u.found = whole.Comparison{Place: placeOf(j), At: p.Host.Clock.Now(), Ring: j.Ring}
+	u.found = p.Comparison(j)
 	devs := repair.Others(j.Ring.Primaries(j.Part), j.Self)
 	rand.Shuffle(len(devs), func(a, b int) { devs[a], devs[b] = devs[b], devs[a] })
 	if err := u.look(ctx); err != nil {
@@ -57,7 +57,7 @@ func (p *pass) update(ctx context.Context, j *repair.Job) {
 	}
 	u.stats.SuffixCount.Add(int64(u.count))
 	p.Figures.Of(j.Self.Device).Add(u.stats)
-	u.witness(ctx)
+	p.Tell(ctx, j, u.found, u.sum)
 }
 
 // bringAll brings the partition to its other primaries, and to a handoff in the place of each
@@ -220,8 +220,4 @@ func (u *update) failed(ctx context.Context, d *ring.Device, err error) bool {
 		u.Troubles.Add(u.Job, "Error syncing with node: "+name(d), err)
 	}
 	return false
-}
-
-func placeOf(j *repair.Job) whole.Place {
-	return whole.Place{Kind: whole.Objects, Policy: j.Policy.Index, Device: j.Self.Device, Partition: j.Part}
 }

@@ -21,7 +21,6 @@ import (
 // cluster is what a directory says of one.
 type cluster struct {
 	rings []whole.Ring
-	notes []string
 }
 
 func load(h *host.Host, dir string) (*cluster, error) {
@@ -30,20 +29,16 @@ func load(h *host.Host, dir string) (*cluster, error) {
 		return nil, err
 	}
 	store := ring.NewStore(h.FS, dir)
-	c := &cluster{notes: []string{}}
-	add := func(kind whole.Kind, index int) error {
+	c := &cluster{}
+	add := func(kind whole.Kind, index int, coded *policy.EC) error {
 		name := whole.RingName(kind, index)
 		r, err := store.Ring(name)
-		c.rings = append(c.rings, whole.Ring{Name: name, Kind: kind, Policy: index, Ring: r})
+		c.rings = append(c.rings, whole.Ring{Name: name, Kind: kind, Policy: index, Coded: coded, Ring: r})
 		return err
 	}
-	err = errors.Join(add(whole.Accounts, 0), add(whole.Containers, 0))
+	err = errors.Join(add(whole.Accounts, 0, nil), add(whole.Containers, 0, nil))
 	for _, p := range sw.Policies.All() {
-		if p.Type != policy.Replication {
-			c.notes = append(c.notes, fmt.Sprintf("the objects of policy %d, %s, are kept in fragments, of which nothing is known here", p.Index, p.Name))
-			continue
-		}
-		err = errors.Join(err, add(whole.Objects, p.Index))
+		err = errors.Join(err, add(whole.Objects, p.Index, p.EC))
 	}
 	return c, err
 }

@@ -16,9 +16,6 @@ func (r *result) print(out io.Writer, verbose bool) {
 	fmt.Fprintln(out, r.verdict())
 	r.looks(out)
 	r.totals(out)
-	for _, note := range r.Notes {
-		fmt.Fprintln(out, "\nNot looked at:", note)
-	}
 	for _, report := range r.Rings {
 		if len(report.Troubles) > 0 {
 			fmt.Fprintf(out, "\n%s: devices in trouble\n", report.Ring)
@@ -130,7 +127,11 @@ func lost(out io.Writer, report *whole.Report) {
 	if len(report.Lost) == 0 {
 		return
 	}
-	fmt.Fprintf(out, "\n%s: no good copy is left of these; damaged ones are below \"quarantined\" on the devices above, and \"apus %s-info FILE\" says what they were\n", report.Ring, report.Kind)
+	left := "no good copy is left"
+	if report.Coded {
+		left = "too few good fragments are left"
+	}
+	fmt.Fprintf(out, "\n%s: %s of these; damaged ones are below \"quarantined\" on the devices above, and \"apus %s-info FILE\" says what they were\n", report.Ring, left, report.Kind)
 	for i, hash := range report.Lost {
 		if i == maxTroubles {
 			fmt.Fprintf(out, "  and %d more; --json has them all\n", len(report.Lost)-i)

@@ -13,7 +13,7 @@ import (
 
 // search asks the devices that should have what others have in quarantine whether they do.
 func search(ctx context.Context, client *backend.Client, r *whole.Ring) {
-	r.Left = map[string]bool{}
+	holders := map[string][]*ring.Device{}          // by hash
 	asked := map[string]map[string][]*ring.Device{} // by node and hash
 	for _, disk := range r.Disks {
 		for _, hash := range disk.Quarantine.Lost {
@@ -30,14 +30,19 @@ func search(ctx context.Context, client *backend.Client, r *whole.Ring) {
 			err := askNode(ctx, client, addr, r.Name+"/"+strings.Join(hashes, ","), &there)
 			for _, hash := range hashes {
 				for _, d := range asked[addr][hash] {
-					at, has := there[d.Device][hash]
-					r.Left[hash] = r.Left[hash] || has && replaces(r, hash, at)
+					if at, has := there[d.Device][hash]; has && replaces(r, hash, at) {
+						holders[hash] = append(holders[hash], d)
+					}
 					if err != nil {
 						r.Disks[d.ID] = whole.Disk{Fault: err.Error()}
 					}
 				}
 			}
 		}
+	}
+	r.Left = map[string]bool{}
+	for hash, devs := range holders {
+		r.Left[hash] = r.Enough(hash, devs)
 	}
 }
 

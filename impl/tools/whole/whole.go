@@ -165,7 +165,6 @@ type result struct {
 	AsOf  whole.Stamp    `json:"as_of"`
 	Now   whole.Stamp    `json:"now"`
 	Rings []whole.Report `json:"rings"`
-	Notes []string       `json:"notes"`
 }
 
 func ask(ctx context.Context, h *host.Host, dir string, compared, read time.Duration) (*result, error) {
@@ -174,7 +173,7 @@ func ask(ctx context.Context, h *host.Host, dir string, compared, read time.Dura
 		return nil, err
 	}
 	now := h.Clock.Now()
-	r := &result{Dir: dir, Now: whole.StampOf(now), Notes: c.notes, Whole: len(c.notes) == 0}
+	r := &result{Dir: dir, Now: whole.StampOf(now), Whole: true}
 	limits := whole.Since{Compared: whole.StampOf(now.Add(-compared)), Read: whole.StampOf(now.Add(-read))}
 	for _, one := range c.rings {
 		c.gather(ctx, h, &one)

@@ -265,8 +265,9 @@ func TestSilentNodes(t *testing.T) {
 		require.Contains(t, out, "is not mounted")
 		c.write("/etc/swift/swift.conf", "[swift-hash]\nswift_hash_path_suffix = x\n[storage-policy:0]\nname = a\ndefault = yes\n"+
 			"[storage-policy:1]\nname = ec\npolicy_type = erasure_coding\nec_type = liberasurecode_rs_vand\nec_num_data_fragments = 2\nec_num_parity_fragments = 1\n")
-		_, out = c.run()
-		require.Contains(t, out, "Not looked at: the objects of policy 1, ec")
+		code, out = c.run()
+		require.Equal(t, 2, code)
+		require.Contains(t, out, "object-1.ring.gz", "a policy with erasure coding is judged like any other")
 	})
 }
 

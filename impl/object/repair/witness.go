@@ -1,4 +1,4 @@
-package replicator
+package repair
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"apus/impl/host"
-	"apus/impl/object/repair"
 	"apus/impl/whole"
 )
 
@@ -60,41 +59,42 @@ func (h *held) forget(place whole.Place) {
 	delete(h.counts, place)
 }
 
-// witness tells what was found of a partition.
-func (u *update) witness(ctx context.Context) {
-	if u.Witness == nil {
-		return
+// Place is where the job's partition lies.
+func (j *Job) Place() whole.Place {
+	return whole.Place{Kind: whole.Objects, Policy: j.Policy.Index, Device: j.Self.Device, Partition: j.Part}
+}
+
+// Comparison begins that of a job: nothing has been found yet.
+func (d *Daemon) Comparison(j *Job) whole.Comparison {
+	return whole.Comparison{Place: j.Place(), At: d.Host.Clock.Now(), Ring: j.Ring, Handoff: j.Handoff}
+}
+
+// Tell tells the witness what was found of a partition, with how many objects are in it. Sum is that of
+// its hashes, which a handoff needs not have. It is false if nothing could be told.
+func (d *Daemon) Tell(ctx context.Context, j *Job, found whole.Comparison, sum string) bool {
+	if d.Witness == nil {
+		return false
 	}
-	var err error
-	u.found.Held, err = u.held.of(u.found.Place, u.sum, func() (int64, error) {
-		suffixes, err := u.Device.Suffixes(u.Policy, u.Part)
+	count := func() (int64, error) {
+		suffixes, err := j.Device.Suffixes(j.Policy, j.Part)
 		if err != nil {
 			return 0, err
 		}
-		return u.Device.Count(ctx, u.Policy, u.Part, suffixes)
-	})
-	if err == nil && u.Mounted(ctx, u.Job) {
-		slices.Sort(u.found.Unknown)
-		u.Witness.Compared(u.found)
+		return j.Device.Count(ctx, j.Policy, j.Part, suffixes)
 	}
-}
-
-// tellHandoff tells what is left of a handoff.
-func (p *pass) tellHandoff(ctx context.Context, found whole.Comparison, j *repair.Job) {
-	if p.Witness == nil {
-		return
-	}
-	p.held.forget(found.Place)
-	if !found.Gone {
-		suffixes, err := j.Device.Suffixes(j.Policy, j.Part)
-		if err != nil {
-			return
+	var err error
+	if j.Handoff {
+		d.held.forget(found.Place)
+		if !found.Gone {
+			found.Held, err = count()
 		}
-		if found.Held, err = j.Device.Count(ctx, j.Policy, j.Part, suffixes); err != nil {
-			return
-		}
+	} else {
+		found.Held, err = d.held.of(found.Place, sum, count)
 	}
-	if p.Mounted(ctx, j) {
-		p.Witness.Compared(found)
+	if err != nil || !d.Mounted(ctx, j) {
+		return false
 	}
+	found.Unknown = slices.Compact(slices.Sorted(slices.Values(found.Unknown)))
+	d.Witness.Compared(found)
+	return true
 }

@@ -1,0 +1,89 @@
+package reconstructor_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Node 0 has the partners 1, 3 and 5. It tells what the others lack too, and leaves it to theirs.
+func TestSurveyAsksAllNodes(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		name := c.shared(1)[0]
+		_, part := c.path(name)
+		first := c.nodes[0]
+		c.write(name, 1, text(name, 100), all(1, 2)...)
+		c.nodes[4].stop()
+		first.pass()
+		require.Equal(t, []int{4}, first.found[part].Unknown)
+		require.Equal(t, []int{1, 2}, first.found[part].Lacking, "too few fragments are to be had")
+
+		c.nodes[4].serve()
+		first.pass()
+		found := first.found[part]
+		require.Empty(t, found.Unknown)
+		require.Equal(t, []int{2}, found.Lacking)
+		require.EqualValues(t, 1, found.Missing)
+		require.EqualValues(t, 1, found.Held)
+		require.Empty(t, c.nodes[2].files(name))
+
+		c.nodes[1].pass()
+		first.pass()
+		require.Contains(t, first.found, part)
+		require.Empty(t, first.found[part].Lacking)
+	})
+}
+
+// What is at rest is surveyed now and then, and at once when a partner lacks something.
+func TestSurveysAreRare(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		name := c.shared(1)[0]
+		_, part := c.path(name)
+		first := c.nodes[0]
+		surveys := func(passes int) (n int) {
+			for range passes {
+				if first.pass(); first.found[part].Ring != nil {
+					n++
+				}
+			}
+			return n
+		}
+		c.write(name, 1, text(name, 100), all()...)
+		require.Equal(t, 1, surveys(1), "after a start")
+		require.Equal(t, 2, surveys(20))
+		for range 2 { // one of which is not its turn
+			time.Sleep(7 * time.Hour)
+			require.Equal(t, 1, surveys(1), "after hours")
+			c.nodes[1].wipe()
+			require.Equal(t, 1, surveys(1), "after a repair")
+			c.ring = ringOf(8, all(), []int{6, 7, 0, 1, 2, 3})
+			require.Equal(t, 1, surveys(1), "with a new ring")
+		}
+		c.nodes[1].stop()
+		require.Equal(t, 1, surveys(1), "when a partner goes")
+		require.Equal(t, 1, surveys(10), "while it stays away")
+		c.nodes[1].serve()
+		require.Equal(t, 1, surveys(1), "when it is back")
+		require.Empty(t, first.found[part].Unknown)
+	})
+}
+
+// A handoff is in trouble until its fragments are where they belong.
+func TestHandoffIsWitnessed(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		name := c.shared(1)[0]
+		_, part := c.path(name)
+		spare := c.nodes[6]
+		spare.put(name, 1, text(name, 100), 2)
+		c.nodes[2].stop()
+		spare.pass()
+		found := spare.found[part]
+		require.True(t, found.Handoff && !found.Gone && found.Held == 1, "%+v", found)
+		require.Contains(t, found.Unknown, 2)
+		c.nodes[2].serve()
+		spare.pass()
+		require.True(t, spare.found[part].Gone)
+		require.Empty(t, spare.found[part].Unknown)
+	})
+}
