@@ -148,9 +148,10 @@ func (t *tester) tellVerdict(v *gotest.Verdict) error {
 			Runs       int                `json:"runs"`
 			Identical  int                `json:"identical"`
 			Compared   int                `json:"compared"`
+			Preempted  int                `json:"preempted,omitempty"`
 			LeftOut    []gotest.Bubble    `json:"leftOut"`
 			Difference *gotest.Difference `json:"difference,omitempty"`
-		}{v.Job.Binary.ImportPath, v.Job.Seed, v.First.Order, v.Runs, v.Identical, v.Compared, v.LeftOut, v.Difference})
+		}{v.Job.Binary.ImportPath, v.Job.Seed, v.First.Order, v.Runs, v.Identical, v.Compared, v.Preempted, v.LeftOut, v.Difference})
 	}
 	if v.Compared > 0 && v.Identical < v.Runs {
 		printDifference(t.stdout, v)
@@ -160,6 +161,9 @@ func (t *tester) tellVerdict(v *gotest.Verdict) error {
 
 func printDifference(w io.Writer, v *gotest.Verdict) {
 	fmt.Fprintf(w, "%s, seed %d: %d of %d runs identical\n", v.Job.Binary.ImportPath, v.Job.Seed, v.Identical, v.Runs)
+	if v.Preempted > 0 {
+		fmt.Fprintf(w, "  in %d of them the wall clock ended a turn: a system call or a computation took seconds\n", v.Preempted)
+	}
 	if v.Difference == nil {
 		fmt.Fprintf(w, "  no decision differed when the seed ran %d times more with its decisions told\n", v.Runs)
 		return

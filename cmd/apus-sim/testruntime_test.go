@@ -127,6 +127,44 @@ func TestRuntimeMeansWhatGoMeans(t *testing.T) {
 	}
 }
 
+// A system call that is slow gives nobody else a turn; one that waits for another goroutine does in the end.
+func TestSystemCalls(t *testing.T) {
+	example(t)
+	require.NoError(t, os.WriteFile("calls_test.go", []byte(`package bank
+
+import (
+	"syscall"
+	"testing"
+	"testing/synctest"
+)
+
+func TestSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ran := false
+		go func() { ran = true }()
+		syscall.Nanosleep(&syscall.Timespec{Nsec: 400e6}, nil)
+		if ran {
+			t.Error("the disk has decided who runs")
+		}
+	})
+}
+
+func TestBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var pipe [2]int
+		syscall.Pipe(pipe[:])
+		for range 10 {
+			go syscall.Write(pipe[1], []byte{1})
+			syscall.Read(pipe[0], make([]byte, 1))
+		}
+	})
+}
+`), 0o644))
+	out, err := simulate(t, "test", "-run", "Slow|Blocked", "--seed", "1", "--order", "fifo", "--limit", "30s")
+	require.NoError(t, err, out)
+	require.Contains(t, out, "10 time slices ended by the wall clock")
+}
+
 func TestHungRunsAreCalledSo(t *testing.T) {
 	example(t)
 	require.NoError(t, os.WriteFile("hang_test.go", []byte(`package bank

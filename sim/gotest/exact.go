@@ -28,7 +28,9 @@ type Verdict struct {
 	// LeftOut are bubbles that are not compared, since they waited for what no seed decides
 	// in one of the runs. Each is told as it was in the first that did.
 	LeftOut []Bubble
-	First   *Result // of the first run
+	// Preempted is in how many runs the wall clock ended a turn in a bubble that is compared.
+	Preempted int
+	First     *Result // of the first run
 	// Difference is the first decision that differed, when the job ran again with its
 	// decisions told. It is nil if those runs were the same.
 	Difference *Difference
@@ -81,6 +83,9 @@ func (v *Verdict) compare(results []Result, left leftOut) {
 	for i := range results {
 		print := fingerprint(&results[i], left)
 		counts[print]++
+		if slices.ContainsFunc(results[i].Bubbles, func(b Bubble) bool { return b.Preempted > 0 && !left.has(b) }) {
+			v.Preempted++
+		}
 		v.Identical = max(v.Identical, counts[print])
 	}
 }
