@@ -17,6 +17,9 @@
 // After that 200 clients each read an object of 1 GiB slowly from our proxy, for
 // a while, and the memory of its process must stay below 200 MiB.
 //
+// With --erasure-coding there are six nodes, objects have 4 data and 2 parity fragments, and the rows are
+// those of 1 MiB. Each slow reader may then have two segments in the proxy besides.
+//
 // Ours is one process ("apus node") with the storage nodes, the updaters and the
 // proxy: its daemons share the syncs of the disk and talk to each other in memory.
 // --proxy-apart gives the proxy a process of its own, as on a machine of its own.
@@ -53,6 +56,7 @@ type options struct {
 	alone   bool
 	apart   bool
 	readers int
+	coding  string
 }
 
 func main() {
@@ -77,11 +81,12 @@ func command() *cobra.Command {
 	f.IntVar(&o.rounds, "rounds", 5, "rounds of each row")
 	f.DurationVar(&o.length, "length", 4*time.Second, "how long a round takes")
 	f.IntVar(&o.clients, "clients", 32, "connections at once")
-	f.StringSliceVar(&o.rows, "rows", nil, "rows to measure: "+strings.Join(rowNames(), ", ")+"; default all")
+	f.StringSliceVar(&o.rows, "rows", nil, "rows to measure: "+strings.Join(o.rowNames(), ", ")+"; default all")
 	f.BoolVar(&o.check, "check", true, "fail below the targets")
 	f.BoolVar(&o.alone, "alone", false, "measure ours alone, without ratios; for a profiler")
 	f.BoolVar(&o.apart, "proxy-apart", false, "run our proxy in a process of its own, as on a machine of its own")
 	f.IntVar(&o.readers, "readers", 200, "clients that read 1 GiB slowly while the proxy's memory is watched; 0 leaves that out")
+	f.StringVar(&o.coding, "erasure-coding", "", "measure a 4+2 policy of this ec_type, such as isa_l_rs_vand")
 	return cmd
 }
 
@@ -93,7 +98,10 @@ type target struct {
 	ratio float64
 }
 
-func targets() []target {
+func (o options) targets() []target {
+	if o.coding != "" {
+		return []target{{"put-1m", load.Put, 1 << 20, 5}, {"get-1m", load.Get, 1 << 20, 8}}
+	}
 	return []target{
 		{"put-4k", load.Put, 4 << 10, 12},
 		{"get-4k", load.Get, 4 << 10, 15},
@@ -106,8 +114,8 @@ func targets() []target {
 // p99Ratio is how many times as long theirs must take at the 99th percentile.
 const p99Ratio = 5
 
-func rowNames() (names []string) {
-	for _, t := range targets() {
+func (o options) rowNames() (names []string) {
+	for _, t := range o.targets() {
 		names = append(names, t.name)
 	}
 	return names
@@ -116,20 +124,20 @@ func rowNames() (names []string) {
 // chosen are the rows that o names.
 func chosen(o options) ([]target, error) {
 	if len(o.rows) == 0 {
-		return targets(), nil
+		return o.targets(), nil
 	}
 	var out []target
 	for _, name := range o.rows {
 		at := -1
-		for i, t := range targets() {
+		for i, t := range o.targets() {
 			if t.name == name {
 				at = i
 			}
 		}
 		if at < 0 {
-			return nil, fmt.Errorf("--rows %s: there are %s", name, strings.Join(rowNames(), ", "))
+			return nil, fmt.Errorf("--rows %s: there are %s", name, strings.Join(o.rowNames(), ", "))
 		}
-		out = append(out, targets()[at])
+		out = append(out, o.targets()[at])
 	}
 	return out, nil
 }
@@ -169,7 +177,7 @@ func run(ctx context.Context, o options) (err error) {
 		return err
 	}
 	if o.readers > 0 {
-		err = p.ours().watchMemory(ctx, o.readers)
+		err = p.ours().watchMemory(ctx, o.readers, o.memoryLimit())
 	}
 	if len(slow) > 0 && o.check {
 		err = errors.Join(err, fmt.Errorf("below the target: %s", strings.Join(slow, ", ")))

@@ -23,13 +23,20 @@ const (
 	slowFor   = 20 * time.Second
 	slowRead  = 64 << 10 // bytes at a time, then a pause
 	slowPause = 100 * time.Millisecond
-	// memoryLimit is what the proxy may have resident meanwhile.
-	memoryLimit = 200 << 20
 )
+
+// memoryLimit is what the proxy may have resident meanwhile.
+func (o options) memoryLimit() int64 {
+	const base = 200 << 20
+	if o.coding != "" {
+		return base + int64(o.readers)*2*segment
+	}
+	return base
+}
 
 // watchMemory reads a huge object with many clients that are slow, and fails
 // when the proxy's resident memory exceeds its limit.
-func (s *side) watchMemory(ctx context.Context, readers int) error {
+func (s *side) watchMemory(ctx context.Context, readers int, memoryLimit int64) error {
 	if err := s.load.Create(ctx, hugeName, nil); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -17,6 +18,7 @@ import (
 	"apus/ci/bench/load"
 	"apus/ci/interop/peer"
 	"apus/impl/swift"
+	"apus/impl/tools/layout"
 )
 
 // side is one of the clusters.
@@ -58,11 +60,7 @@ func startBoth(ctx context.Context, dir string, o options, targets []target) (*p
 		makes = makes[:1]
 	}
 	for _, m := range makes {
-		c, err := peer.Up(ctx, b.Quiet(), ports, peer.Plan{
-			Dir: filepath.Join(dir, string(m)), Storage: []peer.Make{m, m, m, m}, Proxies: []peer.Make{m}, Replicas: replicas,
-			OneProcess: true, ProxyApart: o.apart,
-			Default: quiet(),
-		})
+		c, err := peer.Up(ctx, b.Quiet(), ports, o.plan(m, filepath.Join(dir, string(m))))
 		if err != nil {
 			return p, err
 		}
@@ -78,7 +76,29 @@ func startBoth(ctx context.Context, dir string, o options, targets []target) (*p
 	return p, nil
 }
 
-const replicas = 3
+const (
+	replicas = 3
+	// Of erasure coding.
+	data, parity = 4, 2
+	segment      = 1 << 20
+)
+
+// plan is the cluster of a make.
+func (o options) plan(m peer.Make, dir string) peer.Plan {
+	p := peer.Plan{
+		Dir: dir, Storage: []peer.Make{m, m, m, m}, Proxies: []peer.Make{m}, Replicas: replicas,
+		OneProcess: true, ProxyApart: o.apart, Default: quiet(),
+	}
+	if o.coding != "" {
+		p.Storage = slices.Repeat([]peer.Make{m}, data+parity)
+		p.Tune = func(l *layout.Cluster) {
+			l.Policies = []layout.Policy{{
+				Name: "coded", Replicas: data + parity, Coding: &layout.Coding{Type: o.coding, Data: data, Parity: parity, Segment: segment},
+			}}
+		}
+	}
+	return p
+}
 
 // quiet are the options of every server: workers for theirs, and no log of
 // requests, which would be measured.
