@@ -158,7 +158,7 @@ func (c *Cluster) applyProcess(e plan.Event, m *machine, part string) (func(cont
 		}
 		return start, nil
 	case "restart":
-		return c.applyRestart(e, targets, start)
+		return c.applyRestart(e, m, targets, start)
 	case "power-cut":
 		c.faults.counter.Add(e, m.powerCut(cutMode(e)))
 		return start, nil
@@ -203,13 +203,14 @@ func (c *Cluster) applyBoot(e plan.Event, m *machine, device string) (func(conte
 	return undo, nil
 }
 
-// applyRestart stops gracefully in the background, as draining takes time.
-func (c *Cluster) applyRestart(e plan.Event, targets []*process, start func(context.Context) error) (func(context.Context) error, error) {
+// applyRestart stops gracefully in the background, as draining takes time. Its end waits for that,
+// unless the machine is paused: who ends the restart may be the one who has to end the pause.
+func (c *Cluster) applyRestart(e plan.Event, m *machine, targets []*process, start func(context.Context) error) (func(context.Context) error, error) {
 	done := make(chan struct{})
 	c.drains.Go(func() {
 		defer close(done)
 		for _, p := range targets {
-			if err := p.stop(); err != nil {
+			if err := p.end(true); err != nil {
 				c.mu.Lock()
 				c.mu.undrained = append(c.mu.undrained, err)
 				c.mu.Unlock()
@@ -221,8 +222,15 @@ func (c *Cluster) applyRestart(e plan.Event, targets []*process, start func(cont
 		}
 	})
 	return func(ctx context.Context) error {
-		<-done
-		return start(ctx)
+		if !m.paused() {
+			<-done
+			return start(ctx)
+		}
+		c.drains.Go(func() {
+			<-done
+			_ = start(ctx) // which cannot fail
+		})
+		return nil
 	}, nil
 }
 
@@ -251,7 +259,9 @@ func (c *Cluster) applyPause(e plan.Event, m *machine, part string) (func(contex
 	for _, d := range disks {
 		d.SetRule(id, disk.Rule{Process: processes, Stall: true})
 	}
+	m.pauses.begun.Add(1)
 	return func(context.Context) error {
+		m.pauses.ended.Add(1)
 		if part == "" {
 			c.net.Resume(m.ip)
 		}

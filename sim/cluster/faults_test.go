@@ -173,6 +173,24 @@ func TestPauseEndsWhileUnmounted(t *testing.T) {
 	})
 }
 
+// TestRestartWhilePaused: a process that is told to end does so when it may go on, however late that is.
+func TestRestartWhilePaused(t *testing.T) {
+	onNode(t, func(ctx context.Context, l *lab) {
+		pause := l.begin(ctx, "at 0s for 5s pause node1")
+		time.Sleep(time.Minute) // until its daemons wait for the disk
+		l.begin(ctx, "at 0s for 5s restart node1")()
+		time.Sleep(3 * drainLimit)
+		pause()
+		time.Sleep(time.Minute)
+		l.must(l.c.AwaitReady(ctx, time.Minute))
+		for _, p := range l.m.processes {
+			if p.mu.inc == nil || p.mu.gen != 2 {
+				l.Errorf("%s has not been started again", p.kind)
+			}
+		}
+	})
+}
+
 // TestPauseEndsAfterWipe: what a paused process was doing with a disk that is gone since ends too.
 func TestPauseEndsAfterWipe(t *testing.T) {
 	onNode(t, func(ctx context.Context, l *lab) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/daemon"
@@ -27,7 +28,11 @@ type machine struct {
 	detached  map[string]*disk.Disk // by mount point, while not mounted
 	log       *logBuffer
 	processes []*process
+	// pauses counts those of the machine or one of its processes.
+	pauses struct{ begun, ended atomic.Int64 }
 }
+
+func (m *machine) paused() bool { return m.pauses.begun.Load() > m.pauses.ended.Load() }
 
 func (c *Cluster) newMachine(name, ip string) *machine {
 	clock := c.world.Clock(0)
@@ -256,14 +261,22 @@ func (inc *incarnation) kill(how simnet.Death) {
 }
 
 // stop ends the incarnation as SIGTERM does, then releases its world.
-func (p *process) stop() error {
+func (p *process) stop() error { return p.end(false) }
+
+// end is stop. Who is patient does not count a time in which the machine was paused.
+func (p *process) end(patient bool) error {
 	inc := p.take()
 	if inc == nil {
 		return nil
 	}
 	p.machine.cluster.world.Milestone("stop", inc.name)
 	inc.cancel()
+	ended := p.machine.pauses.ended.Load()
 	err := inc.await()
+	for err != nil && patient && (p.machine.paused() || p.machine.pauses.ended.Load() > ended) {
+		ended = p.machine.pauses.ended.Load()
+		err = inc.await()
+	}
 	inc.fence(simnet.Killed)
 	return err
 }
