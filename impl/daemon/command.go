@@ -9,7 +9,6 @@ import (
 	"apus/impl/host"
 	"apus/impl/internalclient"
 	"apus/impl/metrics"
-	"apus/impl/ring"
 )
 
 // CommandClient makes an internal client for a command called name. Its pipeline is in the file
@@ -42,7 +41,7 @@ func CommandClient(h *host.Host, conf, name string, tries int) (_ *internalclien
 	if p.swift, err = config.ReadSwift(swiftFile); err != nil {
 		return nil, nil, err
 	}
-	p.rings = ring.NewStore(h.FS, dir)
+	p.keepRings(dir)
 	p.metrics = metrics.New(name, h.Net, p.swift.Policies, nil, nil)
 	client, a, err := p.clientOf(file, name)
 	if err = command.Join(err); err != nil {

@@ -113,9 +113,10 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	h = withLog(&all, own, "", kind)
 	o := g.observe(h, own, kind, common, events)
 	p := &parts{
-		kind: kind, host: h, filters: &all, conf: file, own: own, swift: common, rings: ring.NewStore(h.FS, swiftDir),
+		kind: kind, host: h, filters: &all, conf: file, own: own, swift: common,
 		metrics: o.metrics, events: o.metrics.Section(own, ""), log: h.Log, front: g.Front,
 	}
+	p.keepRings(swiftDir)
 	if o.scrape != nil {
 		o.devices = p.watchDevices()
 	}
@@ -183,6 +184,16 @@ func withLog(h *host.Host, section *config.Section, prefix string, kind Kind) *h
 	own := *h
 	own.Log = logs.Configured(h.Log, logs.ReadOptions(section, prefix, string(kind)))
 	return &own
+}
+
+// keepRings has the daemon go by the rings of a directory. It says when one was replaced by what cannot be used.
+func (p *parts) keepRings(dir string) {
+	p.rings = p.swift.Policies.Rings(p.host.FS, dir)
+	p.rings.Report = func(name string, err error) {
+		if err != nil {
+			p.log.Error("a new ring cannot be used; the old one stays", "ring", name, "error", err)
+		}
+	}
 }
 
 // needRings reads the rings without which a proxy has nobody to ask. An updater

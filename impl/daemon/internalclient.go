@@ -11,7 +11,6 @@ import (
 	"apus/impl/config"
 	"apus/impl/internalclient"
 	"apus/impl/proxy"
-	"apus/impl/ring"
 	"apus/impl/swift"
 )
 
@@ -59,7 +58,7 @@ func (p *parts) clientOf(file *config.File, agent string) (*internalclient.Clien
 	own.kind, own.conf, own.own = ProxyServer, file, last.Options
 	own.events = p.metrics.Section(last.Options, "")
 	if dir, ok := last.Options.Lookup("swift_dir"); ok {
-		own.rings = ring.NewStore(p.host.FS, dir)
+		own.keepRings(dir)
 	}
 	a, handler, err := buildPipeline(&own, filters, last)
 	if err = file.Join(err); err != nil {

@@ -87,7 +87,7 @@ func TestRingOfCodedPolicy(t *testing.T) {
 				require.Equal(t, 503, c.do(t, method, "/v1/a/c/o", "").status, "%s with %d rows", method, len(rows))
 			}
 		}
-		err := fits(c.srv.swift.Policies.ByIndex(2), c.rings["object-2"])
+		err := c.srv.swift.Policies.ByIndex(2).Fits(c.rings["object-2"])
 		require.EqualError(t, err, "it has 4 replicas, and policy coded needs exactly 3: (2 data + 1 parity fragments) * 1; change them with swift-ring-builder's set_replicas")
 	})
 }

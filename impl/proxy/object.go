@@ -91,7 +91,7 @@ func (c *call) target() (t target, fault *web.Response) {
 	if t.ring, fault = c.ring(t.policy.RingName()); fault != nil {
 		return t, fault
 	}
-	if err := fits(t.policy, t.ring); err != nil {
+	if err := t.policy.Fits(t.ring); err != nil {
 		c.log().Error("ring cannot be used", "ring", t.policy.RingName(), "err", err)
 		return t, web.NewResponse(http.StatusServiceUnavailable)
 	}
@@ -99,15 +99,6 @@ func (c *call) target() (t target, fault *web.Response) {
 		t.engine = c.engines[index]
 	}
 	return t, nil
-}
-
-// fits is an error if a ring does not have a node for each fragment of the policy.
-func fits(p *policy.Policy, r *ring.Ring) error {
-	if p.EC == nil || r.ReplicaCount() == float64(p.EC.Nodes()) {
-		return nil
-	}
-	return fmt.Errorf("it has %g replicas, and policy %s needs exactly %d: (%d data + %d parity fragments) * %d; change them with swift-ring-builder's set_replicas",
-		r.ReplicaCount(), p.Name, p.EC.Nodes(), p.EC.Data, p.EC.Parity, p.EC.Duplication)
 }
 
 // objectHeader is the client's header for object servers of the target.

@@ -191,6 +191,7 @@ func (l *look) cluster(dir string) *cluster {
 	if err != nil {
 		return c // whoever tried to build a daemon has been told
 	}
+	c.rings = c.Policies.Rings(l.host.FS, dir)
 	names := []string{"account", "container"}
 	for _, p := range c.Policies.All() {
 		names = append(names, p.RingName())

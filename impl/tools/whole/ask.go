@@ -28,7 +28,7 @@ func load(h *host.Host, dir string) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	store := ring.NewStore(h.FS, dir)
+	store := sw.Policies.Rings(h.FS, dir)
 	c := &cluster{}
 	add := func(kind whole.Kind, index int, coded *policy.EC) error {
 		name := whole.RingName(kind, index)
