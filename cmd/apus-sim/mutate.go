@@ -43,6 +43,7 @@ type mutation struct {
 	seeds    []uint
 	tries    int
 	tests    bool
+	thorough bool
 	jobs     int
 	dir      string
 	only     []string
@@ -91,7 +92,8 @@ run goes on, and after a change only what it concerns is done again.`,
 	f.UintSliceVar(&m.seeds, "seeds", mutateSeeds(), "seeds of the simulator to try them on")
 	f.Lookup("seeds").DefValue = fmt.Sprint("1 to ", scenario.Round)
 	f.IntVar(&m.tries, "tries", mutateTries, "on how many of those each is tried: the cheapest of each kind first")
-	f.BoolVar(&m.tests, "tests", true, "try them on unit tests too; --tests=false saves compiling those")
+	f.BoolVar(&m.tests, "tests", true, "try on unit tests what the simulator misses; --tests=false saves compiling those")
+	f.BoolVar(&m.thorough, "thorough", false, "try on unit tests what it finds too, and try those that are known to be no bugs")
 	f.IntVarP(&m.jobs, "jobs", "j", runtime.NumCPU(), "bugs at a time")
 	f.StringVar(&m.dir, "out", "out/mutate", "directory for what is built and kept")
 	f.StringSliceVar(&m.only, "only", nil, "try these again, by their IDs")
@@ -103,7 +105,8 @@ run goes on, and after a change only what it concerns is done again.`,
 
 func (m *mutation) run(cmd *cobra.Command) error {
 	j, err := judge.New(cmd.Context(), judge.Config{
-		Module: ".", Dir: m.dir, Seeds: m.seeds, Kind: m.kind(), Tries: m.tries, Tests: m.tests, Scenario: m.scenario, Jobs: m.jobs,
+		Module: ".", Dir: m.dir, Seeds: m.seeds, Kind: m.kind(), Tries: m.tries, Scenario: m.scenario, Jobs: m.jobs,
+		Tests: m.tests, Thorough: m.thorough || len(m.only) == 1,
 		Farm: func(binary string, limit time.Duration) *engine.Farm { return m.registry.farm(binary, 1, limit) },
 		Describe: func(r *engine.Result) string {
 			if r.Crash != nil {

@@ -39,8 +39,10 @@ type Config struct {
 	Kind func(seed uint64) string
 	// Tries is on how many of them a bug is tried that reaches them.
 	Tries int
-	// Tests says whether unit tests are asked too.
+	// Tests says whether unit tests are asked for what the simulator has missed.
 	Tests bool
+	// Thorough asks them for everything, and tries what is known to be no bug.
+	Thorough bool
 	// Scenario is what the simulator runs.
 	Scenario string
 	// Jobs is how many bugs are tried at a time.
@@ -164,18 +166,9 @@ func (j *Judge) Run(ctx context.Context, mutants []*mutate.Mutant, anew bool, ea
 	var mu sync.Mutex
 	for _, m := range mutants {
 		group.Go(func() error {
-			v := Verdict{Mutant: m, Equal: mutate.Reason(m)}
-			var err error
-			if v.Simulator, err = j.ask(ctx, m, j.simulator, j.Tries, anew); err != nil {
+			v, err := j.verdict(ctx, m, anew)
+			if err != nil {
 				return err
-			}
-			if j.Tests {
-				near := j.near(m.Package)
-				said, err := j.ask(ctx, m, near, len(near), anew)
-				if err != nil {
-					return err
-				}
-				v.Tests = &said
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -184,6 +177,21 @@ func (j *Judge) Run(ctx context.Context, mutants []*mutate.Mutant, anew bool, ea
 		})
 	}
 	return group.Wait()
+}
+
+func (j *Judge) verdict(ctx context.Context, m *mutate.Mutant, anew bool) (v Verdict, err error) {
+	v = Verdict{Mutant: m, Equal: mutate.Reason(m)}
+	if v.Equal != "" && !j.Thorough {
+		return v, nil
+	}
+	v.Simulator, err = j.ask(ctx, m, j.simulator, j.Tries, anew)
+	if err != nil || !j.Tests || v.Simulator.Found() && !j.Thorough {
+		return v, err
+	}
+	near := j.near(m.Package)
+	said, err := j.ask(ctx, m, near, len(near), anew)
+	v.Tests = &said
+	return v, err
 }
 
 // healthy runs the simulator's seeds without a bug. Unit tests are compiled and
