@@ -226,10 +226,10 @@ func (c *Cluster) applyRestart(e plan.Event, m *machine, targets []*process, sta
 			<-done
 			return start(ctx)
 		}
-		c.drains.Go(func() {
-			<-done
-			_ = start(ctx) // which cannot fail
-		})
+		for _, p := range targets {
+			start := p.later()
+			c.drains.Go(func() { <-done; start() })
+		}
 		return nil
 	}, nil
 }

@@ -191,6 +191,23 @@ func TestRestartWhilePaused(t *testing.T) {
 	})
 }
 
+// TestKillAfterPausedRestart: the restart does not end what came after it.
+func TestKillAfterPausedRestart(t *testing.T) {
+	onNode(t, func(ctx context.Context, l *lab) {
+		pause := l.begin(ctx, "at 0s for 5s pause node1")
+		time.Sleep(time.Minute)
+		l.begin(ctx, "at 0s for 5s restart node1")()
+		pause()
+		defer l.begin(ctx, "at 0s for 5s kill node1")()
+		time.Sleep(time.Minute)
+		for _, p := range l.m.processes {
+			if p.mu.inc != nil {
+				l.Errorf("%s runs", p.kind)
+			}
+		}
+	})
+}
+
 // TestPauseEndsAfterWipe: what a paused process was doing with a disk that is gone since ends too.
 func TestPauseEndsAfterWipe(t *testing.T) {
 	onNode(t, func(ctx context.Context, l *lab) {

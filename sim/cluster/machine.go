@@ -95,6 +95,8 @@ type process struct {
 		sync.Mutex
 		inc *incarnation // nil while the process is down
 		gen int
+		// downs counts how often something else than a restart wanted it down.
+		downs int
 	}
 }
 
@@ -242,7 +244,7 @@ func (inc *incarnation) fence(how simnet.Death) {
 // one. From the moment it returns no effect of the incarnation escapes; its
 // goroutines drain in the background.
 func (p *process) kill() bool {
-	inc := p.take()
+	inc := p.take(false)
 	if inc == nil {
 		return false
 	}
@@ -263,9 +265,9 @@ func (inc *incarnation) kill(how simnet.Death) {
 // stop ends the incarnation as SIGTERM does, then releases its world.
 func (p *process) stop() error { return p.end(false) }
 
-// end is stop. Who is patient does not count a time in which the machine was paused.
-func (p *process) end(patient bool) error {
-	inc := p.take()
+// end is stop. A restart does not count a time in which the machine was paused.
+func (p *process) end(restart bool) error {
+	inc := p.take(restart)
 	if inc == nil {
 		return nil
 	}
@@ -273,7 +275,7 @@ func (p *process) end(patient bool) error {
 	inc.cancel()
 	ended := p.machine.pauses.ended.Load()
 	err := inc.await()
-	for err != nil && patient && (p.machine.paused() || p.machine.pauses.ended.Load() > ended) {
+	for err != nil && restart && (p.machine.paused() || p.machine.pauses.ended.Load() > ended) {
 		ended = p.machine.pauses.ended.Load()
 		err = inc.await()
 	}
@@ -282,12 +284,30 @@ func (p *process) end(patient bool) error {
 }
 
 // take makes the process down and returns the incarnation that was up.
-func (p *process) take() *incarnation {
+func (p *process) take(restart bool) *incarnation {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if !restart {
+		p.mu.downs++
+	}
 	inc := p.mu.inc
 	p.mu.inc = nil
 	return inc
+}
+
+// later returns what starts the process, unless something wants it down in between.
+func (p *process) later() (start func()) {
+	downs := func() int {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.mu.downs
+	}
+	before := downs()
+	return func() {
+		if downs() == before {
+			p.start()
+		}
+	}
 }
 
 func (inc *incarnation) await() error {
@@ -344,7 +364,7 @@ func (m *machine) sink() *event.Sink {
 func (m *machine) powerCut(mode disk.CutMode) int {
 	var incs []*incarnation
 	for _, p := range m.processes {
-		if inc := p.take(); inc != nil {
+		if inc := p.take(false); inc != nil {
 			incs = append(incs, inc)
 			inc.mu.Lock()
 			inc.mu.killed = true
