@@ -101,6 +101,9 @@ func (t *Together) Write(dir string) (map[string]string, error) {
 
 // takes reports whether twins can stand for all that is different in a file.
 func (j *joined) takes(changed *parsed) bool {
+	if !within(j.parsed.imports, changed.imports) && !within(changed.imports, j.parsed.imports) {
+		return false // a name may stand for another package
+	}
 	return slices.EqualFunc(j.decls, changed.decls, func(was, now ast.Decl) bool {
 		if j.of(was) == changed.of(now) {
 			return true
@@ -109,6 +112,10 @@ func (j *joined) takes(changed *parsed) bool {
 		b, also := now.(*ast.FuncDecl)
 		return ok && also && j.signature(a) == changed.signature(b) && canHandOver(a) && canHandOver(b)
 	})
+}
+
+func within(some, all []string) bool {
+	return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
 }
 
 // canHandOver reports whether a function is the same when another one calls it for

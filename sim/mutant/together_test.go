@@ -25,6 +25,7 @@ func TestTogether(t *testing.T) {
 		{"generic, and main", []mutant.Edit{edit("list[0]", "list[1]"), edit("1, 2", "1")}, "101 b right"},
 		{"new import", []mutant.Edit{edit(`"right"`, `strings.ToUpper("x")`), edit(`import "fmt"`, `import ("fmt"; "strings")`)}, "103 a X"},
 		{"constant", []mutant.Edit{edit("100", "200"), edit("1, 2", "7")}, ""},
+		{"another import", []mutant.Edit{edit(`import "fmt"`, `import fmt "log"`)}, ""},
 		{"signature", []mutant.Edit{edit("word(bool)", "word(any)")}, ""},
 		{"new function", []mutant.Edit{edit("func main", "func other() {}\nfunc main")}, ""},
 		{"recover", []mutant.Edit{edit("_ = recover()", "print(recover())")}, ""},
