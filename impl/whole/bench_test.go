@@ -59,7 +59,7 @@ func BenchmarkJudge(b *testing.B) {
 	}
 	for p := range uint32(1 << power) {
 		for _, d := range c.Ring.Primaries(p) {
-			c.Disks[d.ID].Compared.Entries[p] = Entry{At: now - 10, Held: 1000, Devices: fingerprint(c.Ring, p)}
+			c.Disks[d.ID].Compared.Entries[p] = Entry{At: now - 10, Held: 1000, Devices: fingerprint(c.Ring, p, false)}
 			c.Disks[d.ID].Read.Entries[p] = Entry{At: now - 10, Held: 1000}
 		}
 	}

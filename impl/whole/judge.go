@@ -214,8 +214,8 @@ func (j *judge) partition(p uint32, strays []*ring.Device) {
 	var all []*replica
 	things := int64(0)
 	j.assigned = 0
-	for _, d := range j.Ring.Ring.Primaries(p) {
-		j.assigned += j.identity[d.ID]
+	for at, d := range j.Ring.Ring.Primaries(p) {
+		j.assigned += j.identity[d.ID] * weight(at, j.Coded != nil)
 		c := j.replica(d, p)
 		all = append(all, c)
 		things = max(things, c.entry.Held, c.read.Held)

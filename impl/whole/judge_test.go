@@ -27,7 +27,7 @@ func threeDisks() Ring {
 		read := &Sheet{Since: now - 90000, Empty: now - 5, Entries: map[uint32]Entry{}}
 		if i < 3 {
 			for p := range uint32(2) {
-				compared.Entries[p] = Entry{At: now - 100 - Stamp(i), Held: 10, Devices: fingerprint(r, p)}
+				compared.Entries[p] = Entry{At: now - 100 - Stamp(i), Held: 10, Devices: fingerprint(r, p, false)}
 				read.Entries[p] = Entry{At: now - 5000, Held: 10}
 			}
 		}
@@ -64,7 +64,7 @@ func (r *Ring) quarantine(hash string, disks ...int) {
 
 // again has a device compare a partition now.
 func (r *Ring) again(disk int, p uint32) {
-	r.change(disk, p, func(e *Entry) { *e = Entry{At: now, Held: 10, Devices: fingerprint(r.Ring, p)} })
+	r.change(disk, p, func(e *Entry) { *e = Entry{At: now, Held: 10, Devices: fingerprint(r.Ring, p, false)} })
 }
 
 func TestJudge(t *testing.T) {
@@ -195,12 +195,12 @@ func TestJudge(t *testing.T) {
 		},
 		"a handoff that others have": {
 			harm: func(r *Ring) {
-				r.Disks[3].Compared.Entries[1] = Entry{At: now - 30, Held: 1, Handoff: true, Devices: fingerprint(r.Ring, 1)}
+				r.Disks[3].Compared.Entries[1] = Entry{At: now - 30, Held: 1, Handoff: true, Devices: fingerprint(r.Ring, 1, false)}
 			}, want: good,
 		},
 		"a handoff that it cannot hand over": {
 			harm: func(r *Ring) {
-				r.Disks[3].Compared.Entries[1] = Entry{At: now - 30, Held: 1, Handoff: true, Devices: fingerprint(r.Ring, 1), Unknown: []int{1}}
+				r.Disks[3].Compared.Entries[1] = Entry{At: now - 30, Held: 1, Handoff: true, Devices: fingerprint(r.Ring, 1, false), Unknown: []int{1}}
 			}, want: half, reason: "could not hand over a partition", on: "sd3",
 		},
 	} {
@@ -218,6 +218,24 @@ func TestJudge(t *testing.T) {
 				require.Greater(t, got.Read, limits.Read)
 			}
 		})
+	}
+}
+
+// Devices that change places keep their copies, and need other fragments.
+func TestOrderOfDevices(t *testing.T) {
+	for _, coded := range []*policy.EC{nil, {Config: ec.Config{Data: 2, Parity: 1}, Duplication: 1}} {
+		r := threeDisks()
+		r.Coded = coded
+		for disk := range 3 {
+			for p := range uint32(2) {
+				r.change(disk, p, func(e *Entry) { e.Devices = fingerprint(r.Ring, p, coded != nil) })
+			}
+		}
+		before := Judge(r, Since{}).Whole
+		r.Ring = ring.New(r.Ring.Devices(), 1, [][]uint16{{0, 1}, {1, 0}, {2, 2}})
+		if after := Judge(r, Since{}).Whole; !before || after != (coded == nil) {
+			t.Errorf("coded %v: whole before %v, after %v", coded != nil, before, after)
+		}
 	}
 }
 

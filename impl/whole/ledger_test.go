@@ -91,7 +91,7 @@ func TestLedgerOutlivesItsDaemon(t *testing.T) {
 		n.compared(l, 0, 1)
 		time.Sleep(keepEvery + time.Second)
 		got := n.look().Compared
-		require.Equal(t, Entry{At: StampOf(told), Held: 5, Missing: 1, Lacking: []int{2}, Unknown: []int{0, 3}, Devices: fingerprint(n.ring, 0)}, got.Entries[0])
+		require.Equal(t, Entry{At: StampOf(told), Held: 5, Missing: 1, Lacking: []int{2}, Unknown: []int{0, 3}, Devices: fingerprint(n.ring, 0, false)}, got.Entries[0])
 		require.Equal(t, Entry{At: StampOf(told) - 60, Fresh: true}, got.Entries[1], "it was not there a minute ago")
 		n.compared(l, 1, 0)
 		stop()

@@ -203,7 +203,8 @@ func (l *Ledger) isBack(away, place string, changed time.Time) bool {
 }
 
 // newest is when the newest content of an object was written, or when it was deleted, and when
-// anything of it was last written. They are zero if there is none.
+// anything of it was last written. They are zero if there is none. A fragment counts when it, or a
+// file beside it, says that its write was confirmed.
 func newest(fsys host.FS, dir string) (content, last swift.Timestamp) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -211,7 +212,7 @@ func newest(fsys host.FS, dir string) (content, last swift.Timestamp) {
 	}
 	for _, e := range entries {
 		n, part := diskfile.ParseName(e.Name())
-		if !part {
+		if !part || n.Coded && !n.Durable {
 			continue
 		}
 		if n.Ext != diskfile.ExtMeta && content.Before(n.Timestamp) {

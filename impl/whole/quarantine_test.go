@@ -77,6 +77,23 @@ func TestQuarantinedObject(t *testing.T) {
 	}
 }
 
+// Fragments of writes that were not confirmed are neither lost nor back.
+func TestQuarantinedFragment(t *testing.T) {
+	const dir = at + "/objects/1/def/" + hash1
+	bubble(t, func(t *testing.T, n *node) {
+		l := n.ledger(Compare)
+		n.file(dir + "/1790000100.00000#2#d.data")
+		n.file(dir + "/1790000200.00000#2.data")
+		n.putAway("objects", "1/def/"+hash1, hash1)
+		n.file(dir + "/1790000100.00000#2.data")
+		l.Keep()
+		require.Equal(t, []string{hash1}, n.look().Quarantine.Lost)
+		n.file(dir + "/1790000100.00000#2#d.data")
+		l.Keep()
+		require.Empty(t, n.look().Quarantine.Lost)
+	})
+}
+
 // A suffix or a partition is put away with all that it has.
 func TestQuarantinedDirectories(t *testing.T) {
 	bubble(t, func(t *testing.T, n *node) {

@@ -69,17 +69,24 @@ type Sheet struct {
 	Away map[string]Away
 }
 
-// fingerprint stands for the devices that a partition is assigned to, in any order. It is
-// never 0.
-func fingerprint(r *ring.Ring, partition uint32) uint32 {
+// fingerprint stands for the devices that a partition is assigned to. It is never 0.
+func fingerprint(r *ring.Ring, partition uint32, coded bool) uint32 {
 	if r == nil || int64(partition) >= int64(r.Partitions()) {
 		return 0
 	}
 	sum := uint32(0)
-	for _, d := range r.Primaries(partition) {
-		sum += identity(d)
+	for at, d := range r.Primaries(partition) {
+		sum += identity(d) * weight(at, coded)
 	}
 	return max(sum, 1)
+}
+
+// weight is what a place counts in a fingerprint: copies are the same in any order, fragments are not.
+func weight(place int, coded bool) uint32 {
+	if coded {
+		return uint32(2*place + 1)
+	}
+	return 1
 }
 
 // identity stands for a device and where it is.

@@ -61,6 +61,8 @@ type Comparison struct {
 	// Ring is the one by which it was compared. A comparison by another ring than that of
 	// today says nothing about today's devices.
 	Ring *ring.Ring
+	// Coded says that each device has another fragment, by its place in the ring.
+	Coded bool
 	// Held is how many objects or databases are in the place.
 	Held int64
 	// Missing and Outdated count copies of them that another device lacks, or has in an

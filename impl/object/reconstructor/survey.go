@@ -17,8 +17,11 @@ import (
 // A partition in which nothing is amiss is surveyed in one of so many passes, and after so much time.
 const (
 	surveyEvery = 10
-	surveyAfter = 6 * time.Hour
+	surveyAfter = time.Hour
 )
+
+// underWay is how long a write may take to count on one node when it does on another.
+const underWay = 200 * time.Millisecond
 
 // surveys remembers the last survey of each partition.
 type surveys struct {
@@ -67,19 +70,19 @@ func (w *work) survey(ctx context.Context) (complete bool) {
 			others = append(others, at)
 		}
 	}
-	w.inquireAll(ctx, again)
+	w.inquireAll(ctx, again, false)
 	due := last.ring != w.Ring || last.since.Elapsed() > surveyAfter || (int(w.Part)+w.cycle)%surveyEvery == 0
 	if !due && !w.moved && slices.Equal(last.short, w.short()) {
 		return false
 	}
-	w.inquireAll(ctx, others)
+	w.inquireAll(ctx, others, true)
 	return true
 }
 
 // inquireAll notes what the nodes at some places lack. Their partners bring it, and complain of them.
-func (w *work) inquireAll(ctx context.Context, places []int) {
+func (w *work) inquireAll(ctx context.Context, places []int, patient bool) {
 	for _, at := range places {
-		res, err := w.inquire(ctx, w.nodes[at], w.Policy.EC.Index(at))
+		res, err := w.inquire(ctx, w.nodes[at], w.Policy.EC.Index(at), patient)
 		if errors.Is(err, ssync.ErrBusy) && !w.Again {
 			w.busy = true
 		}
@@ -87,16 +90,37 @@ func (w *work) inquireAll(ctx context.Context, places []int) {
 	}
 }
 
-func (w *work) inquire(ctx context.Context, d *ring.Device, number int) (ssync.Result, error) {
-	theirs, err := w.Hashes(ctx, w.Job, d, "")
-	if err != nil {
-		return ssync.Result{}, err
+// inquire finds out what a device lacks, by hashes if they can tell: SSYNC keeps those out who would repair it. Who is
+// patient looks twice, so as not to take a write that is under way for one that was missed.
+func (w *work) inquire(ctx context.Context, d *ring.Device, number int, patient bool) (none ssync.Result, err error) {
+	suffixes, theirs, err := w.differences(ctx, d, number)
+	if err == nil && len(suffixes) > 0 && patient {
+		before := suffixes
+		if err = host.Sleep(ctx, underWay); err == nil {
+			suffixes, theirs, err = w.differences(ctx, d, number)
+		}
+		suffixes = slices.DeleteFunc(suffixes, func(s string) bool { _, both := slices.BinarySearch(before, s); return !both })
 	}
-	suffixes, err := w.unlike(ctx, theirs, number)
 	if err != nil || len(suffixes) == 0 {
-		return ssync.Result{}, err
+		return none, err
 	}
+	absent := slices.DeleteFunc(slices.Clone(suffixes), func(s string) bool { _, there := theirs[s]; return there })
+	if n, err := w.Device.Count(ctx, w.Policy, w.Part, absent); err != nil || n > 0 {
+		return ssync.Result{Missing: n}, err
+	}
+	done, ok := w.Move(ctx)
+	if !ok {
+		return none, ctx.Err()
+	}
+	defer done()
 	return w.Send(ctx, w.Job, d, ssync.Job{Suffixes: suffixes, AskOnly: true, Fragment: w.fragmentFor(number)})
+}
+
+func (w *work) differences(ctx context.Context, d *ring.Device, number int) (suffixes []string, theirs map[string]string, err error) {
+	if theirs, err = w.Hashes(ctx, w.Job, d, ""); err == nil {
+		suffixes, err = w.unlike(ctx, theirs, number)
+	}
+	return suffixes, theirs, err
 }
 
 // note notes how a comparison with one of the partition's nodes has ended.

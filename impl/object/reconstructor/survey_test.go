@@ -1,6 +1,7 @@
 package reconstructor_test
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -53,7 +54,7 @@ func TestSurveysAreRare(t *testing.T) {
 		require.Equal(t, 1, surveys(1), "after a start")
 		require.Equal(t, 2, surveys(20))
 		for range 2 { // one of which is not its turn
-			time.Sleep(7 * time.Hour)
+			time.Sleep(2 * time.Hour)
 			require.Equal(t, 1, surveys(1), "after hours")
 			c.nodes[1].wipe()
 			require.Equal(t, 1, surveys(1), "after a repair")
@@ -66,6 +67,36 @@ func TestSurveysAreRare(t *testing.T) {
 		c.nodes[1].serve()
 		require.Equal(t, 1, surveys(1), "when it is back")
 		require.Empty(t, first.found[part].Unknown)
+	})
+}
+
+// A write that is under way is not missed, nor is one that was given up; an older one is.
+func TestSurveyOfWrites(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		names := c.shared(2)
+		name, body := names[0], text(names[0], 100)
+		_, part := c.path(name)
+		first := c.nodes[0]
+		c.write(name, 1, body, all(2)...)
+		var late sync.WaitGroup
+		late.Go(func() {
+			time.Sleep(100 * time.Millisecond)
+			c.write(name, 1, body, 2)
+		})
+		first.pass()
+		late.Wait()
+		require.Contains(t, first.found, part)
+		require.Empty(t, first.found[part].Lacking, "under way")
+
+		first.put(names[1], 1, body, 0, "X-Backend-No-Commit", "true")
+		first.pass("interval = 1")
+		for _, found := range first.found {
+			require.Empty(t, found.Lacking, "given up")
+		}
+
+		c.write(name, 2, body, all(2)...)
+		first.pass("interval = 1")
+		require.Equal(t, []int{2}, first.found[part].Lacking, "replaced")
 	})
 }
 

@@ -66,7 +66,7 @@ func (j *Job) Place() whole.Place {
 
 // Comparison begins that of a job: nothing has been found yet.
 func (d *Daemon) Comparison(j *Job) whole.Comparison {
-	return whole.Comparison{Place: j.Place(), At: d.Host.Clock.Now(), Ring: j.Ring, Handoff: j.Handoff}
+	return whole.Comparison{Place: j.Place(), At: d.Host.Clock.Now(), Ring: j.Ring, Coded: j.Policy.EC != nil, Handoff: j.Handoff}
 }
 
 // Tell tells the witness what was found of a partition, with how many objects are in it. Sum is that of
