@@ -47,14 +47,18 @@ func firstPartition(c *cluster.Cluster, number uint32) partition {
 }
 
 // settled asks a node that is at rest for the suffix hashes of every partition
-// of the history, twice: the answer must be what the disk holds, without
+// of the history and of outOfOrder, twice: the answer must be what the disk holds, without
 // further files from the past, and the second time without tombstones that are
 // older than reclaim_age.
 func settled(ctx context.Context, c *cluster.Cluster, h *model.NodeHistory, r *engine.Report) error {
 	if err := c.AwaitReady(ctx, bootLimit); err != nil {
 		return err
 	}
-	parts := partitionsOf(c, h)
+	late, err := outOfOrder(ctx, c)
+	if err != nil {
+		return err
+	}
+	parts := slices.Compact(slices.Sorted(slices.Values(append(partitionsOf(c, h), late...))))
 	for _, aged := range []bool{false, true} {
 		if aged {
 			time.Sleep(reclaimAge + time.Minute)
