@@ -84,7 +84,8 @@ type ladder struct {
 	module   string
 	shown    *progress
 	together *mutant.Together
-	shared   string // the simulator that has those
+	shared   string   // the simulator that has those
+	sane     sync.Map // by job, what runs it without a mutant
 }
 
 // sharedBuild is the directory in which the mutants that fit together are compiled. No mutant has its name.
@@ -217,10 +218,6 @@ func (h *hunt) run(ctx context.Context) (err error) {
 		}
 		defer os.Remove(binary)
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
 	hunting, stop := context.WithCancel(ctx)
 	defer stop()
 	var failed error
@@ -233,7 +230,7 @@ func (h *hunt) run(ctx context.Context) (err error) {
 		switch {
 		case violated(&r, h.m.Property) >= 0:
 			var sane engine.Result
-			sane, failed = h.farm(self).One(ctx, r.Job)
+			sane, failed = h.sane(ctx, r.Job)
 			if sane.Report != nil && violated(&sane, h.m.Property) < 0 {
 				h.caught = &r
 				stop()
@@ -248,6 +245,22 @@ func (h *hunt) run(ctx context.Context) (err error) {
 		return errors.Join(err, ctx.Err())
 	}
 	return keepBundle(filepath.Join(h.l.dir, h.m.Name), "", h.caught)
+}
+
+// sane is how a job ends without a mutant. Many are found by the same one, which runs once.
+func (h *hunt) sane(ctx context.Context, job engine.Job) (engine.Result, error) {
+	run, _ := h.l.sane.LoadOrStore(fmt.Sprint(job.Scenario, " ", job.Seed, job.Options), sync.OnceValues(func() (engine.Result, error) {
+		self, err := os.Executable()
+		if err != nil {
+			return engine.Result{}, err
+		}
+		r, err := h.farm(self).One(ctx, job)
+		if r.Report != nil {
+			r.Report.Artifacts = nil // megabytes that nobody reads
+		}
+		return r, err
+	}))
+	return run.(func() (engine.Result, error))()
 }
 
 func (h *hunt) jobs(ctx context.Context) iter.Seq[engine.Job] {
