@@ -31,7 +31,7 @@ type stagedUpload struct {
 func (c *conditional) stage() (a Answer, done bool, err error) {
 	u := &stagedUpload{boundary: rand.Text()}
 	u.p = &putter{
-		Uploads: c.f.Uploads(c.ctx, c.path, c.r.Entity, c.r.TxnID, len(c.nodes)), n: len(c.nodes),
+		Uploads: c.f.Uploads(c.ctx, c.path, c.r.Entity, c.r.TxnID, c.r.Length, len(c.nodes)), n: len(c.nodes),
 		in: &ClientBody{Body: c.r.Body, Entity: c.r.Entity, Length: c.r.Length, Max: c.r.MaxSize},
 	}
 	c.upload = u

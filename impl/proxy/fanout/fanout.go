@@ -153,11 +153,8 @@ func (f *Fanout) failed(node *Node, method, path, txn string, sw host.Stopwatch,
 // answered records an exchange, and reports whether the answer says something
 // about what was asked and not about the node's own trouble.
 func (f *Fanout) answered(node *Node, method, path, txn string, sw host.Stopwatch, resp *web.Response) bool {
-	status := resp.Status
-	f.events.EmitBackend(event.Backend{
-		Node: node.key, Method: method, Path: path, TxnID: txn, Status: status, Header: resp.Header, Duration: sw.Elapsed(),
-	})
-	switch {
+	f.exchanged(node, method, path, txn, sw, resp)
+	switch status := resp.Status; {
 	case status == http.StatusInsufficientStorage:
 		f.limiter.noStorage(node, method)
 		return false
@@ -170,6 +167,13 @@ func (f *Fanout) answered(node *Node, method, path, txn string, sw host.Stopwatc
 	}
 	f.limiter.answered(node)
 	return true
+}
+
+// exchanged records an exchange.
+func (f *Fanout) exchanged(node *Node, method, path, txn string, sw host.Stopwatch, resp *web.Response) {
+	f.events.EmitBackend(event.Backend{
+		Node: node.key, Method: method, Path: path, TxnID: txn, Status: resp.Status, Header: resp.Header, Duration: sw.Elapsed(),
+	})
 }
 
 // A node that limits its own rate answers this; it is not an error of the node.

@@ -310,6 +310,20 @@ func TestFullNodesAreRead(t *testing.T) {
 	})
 }
 
+// What is too large for all devices keeps nothing from them that fits.
+func TestLargeUploadBlamesNobody(t *testing.T) {
+	runBoth(t, func(t *testing.T, w *world) {
+		w.all(status(http.StatusInsufficientStorage))
+		a, err := w.put(strings.NewReader("never read"), 1<<29)
+		require.NoError(t, err)
+		require.Equal(t, 503, a.Status)
+		synctest.Wait()
+		for _, d := range w.ring.Devices() {
+			require.False(t, w.f.limiter.limited(newNode(d, false), http.MethodPut))
+		}
+	})
+}
+
 func TestErrorLimit(t *testing.T) {
 	run(t, func(t *testing.T, w *world) {
 		w.nodes[0].script = status(507)

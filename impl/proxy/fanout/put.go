@@ -35,7 +35,7 @@ type PutRequest struct {
 // took it keep it when no quorum comes about and the client is told so.
 func (f *Fanout) Put(ctx context.Context, r PutRequest) (Answer, error) {
 	p := &putter{
-		Uploads: f.Uploads(ctx, r.Nodes, r.Entity, r.TxnID, len(r.Headers)), r: &r, n: len(r.Headers),
+		Uploads: f.Uploads(ctx, r.Nodes, r.Entity, r.TxnID, r.Length, len(r.Headers)), r: &r, n: len(r.Headers),
 		in: &ClientBody{Body: r.Body, Entity: r.Entity, Length: r.Length, Max: r.MaxSize},
 	}
 	defer func() { p.Close(p.complete) }()

@@ -9,6 +9,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
+	"apus/impl/web"
 )
 
 // Upload is the PUT of an object to one node.
@@ -27,6 +28,7 @@ type Uploads struct {
 	nodes   *Nodes
 	entity  string // "/a/c/o"
 	txn     string
+	length  int64
 	ctx     context.Context // the request's
 	shared  context.Context // the exchanges'
 	keep    func()
@@ -41,10 +43,14 @@ type Uploads struct {
 // A PUT goes on to this many more nodes for those that fail before the body.
 const maxReplacements = 16
 
-// Uploads is a PUT that is to reach so many nodes.
-func (f *Fanout) Uploads(ctx context.Context, nodes *Nodes, entity, txn string, copies int) *Uploads {
+// largeUpload is from how many bytes on a node that has no room for an object may well have some for others.
+// To ask it in vain costs little beside so many.
+const largeUpload = 1 << 20
+
+// Uploads is a PUT of so many bytes, -1 if that is not known, that is to reach so many nodes.
+func (f *Fanout) Uploads(ctx context.Context, nodes *Nodes, entity, txn string, length int64, copies int) *Uploads {
 	nodes.Method = http.MethodPut
-	u := &Uploads{f: f, nodes: nodes, entity: entity, txn: txn, ctx: ctx, most: copies + maxReplacements}
+	u := &Uploads{f: f, nodes: nodes, entity: entity, txn: txn, length: length, ctx: ctx, most: copies + maxReplacements}
 	u.shared, u.keep, u.cancel = f.detach(ctx)
 	u.live = make([]*Upload, 0, copies)
 	u.events = make(chan *backend.Put, 3*u.most)
@@ -159,12 +165,22 @@ func (u *Uploads) settle(l *Upload) (answered bool) {
 		return false
 	}
 	body, _ := resp.ReadAll(answerLimit) // constant
-	if !u.f.answered(l.Node, http.MethodPut, u.entity, u.txn, l.sw, resp) {
+	if !u.answered(l, resp) {
 		return false
 	}
 	u.answers = append(u.answers, Answer{Status: resp.Status, Header: resp.Header, Body: body, Node: l.Node})
 	rare.HandoffWritten.HitIf(l.Node.Handoff && resp.Status == http.StatusCreated)
 	return true
+}
+
+// answered is Fanout.answered. One client must not have everybody's uploads kept from a node by announcing
+// more than it has room for.
+func (u *Uploads) answered(l *Upload, resp *web.Response) bool {
+	if resp.Status == http.StatusInsufficientStorage && u.length >= largeUpload {
+		u.f.exchanged(l.Node, http.MethodPut, u.entity, u.txn, l.sw, resp)
+		return false
+	}
+	return u.f.answered(l.Node, http.MethodPut, u.entity, u.txn, l.sw, resp)
 }
 
 // Feed queues for each node the chunk that piece says. Those without room get the node timeout, all
@@ -228,7 +244,7 @@ func (u *Uploads) Close(goOn bool) {
 				u.f.failed(l.Node, http.MethodPut, u.entity, u.txn, l.sw, err)
 				continue
 			}
-			u.f.answered(l.Node, http.MethodPut, u.entity, u.txn, l.sw, resp)
+			u.answered(l, resp)
 		}
 	})
 }

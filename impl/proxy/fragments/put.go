@@ -27,7 +27,7 @@ func (e *Engine) Put(ctx context.Context, r fanout.PutRequest) (fanout.Answer, e
 		in: &fanout.ClientBody{Body: r.Body, Entity: r.Entity, Length: r.Length, Max: r.MaxSize},
 	}
 	p.announce()
-	p.nodes = e.fan.Uploads(ctx, r.Nodes, r.Entity, r.TxnID, len(r.Headers))
+	p.nodes = e.fan.Uploads(ctx, r.Nodes, r.Entity, r.TxnID, r.Length, len(r.Headers))
 	defer func() { p.nodes.Close(p.confirmed) }()
 	if a, done, err := p.connect(); done || err != nil {
 		return a, err
