@@ -64,11 +64,6 @@ func Equals() []Equal {
 			Why:  "they are equal",
 		},
 		{
-			ID:   "53e6ad6d0b",
-			What: "container/updater: sweep does not close its client",
-			Why:  "connections that it keeps for the next request close themselves after seconds",
-		},
-		{
 			ID:   "5b6a2e65fb",
 			What: "proxy: setContentType removes X-Detect-Content-Type if the client did not ask for it, instead of if it did",
 			Why:  "no storage server looks at that header or keeps it",
