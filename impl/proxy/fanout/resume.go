@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -25,6 +26,7 @@ type resumer struct {
 	ranges     []web.Range
 	separators []string // the first is due when the next range begins
 	pending    string   // rest of a separator
+	checked    bool     // cur is the whole object, which its node holds against the ETag
 	started    bool     // the separator of ranges[0] is out
 	err        error    // the latest failure
 }
@@ -42,7 +44,7 @@ func (g *getter) resuming(resp *web.Response, node *Node) io.ReadCloser {
 		if !ok {
 			return resp.Body
 		}
-		r.ranges, r.started = []web.Range{whole}, true
+		r.ranges, r.started, r.checked = []web.Range{whole}, true, resp.Status == http.StatusOK
 	}
 	g.hunt = newHunt(g.r.Server, false, 1, 0)
 	g.hunt.same, g.hunt.etag, g.hunt.stamp = true, normalEtag(resp.Header), sourceTimestamp(resp.Header)
@@ -172,6 +174,14 @@ func (r *resumer) fail(err error) {
 
 // resume finds another source for the rest.
 func (r *resumer) resume() bool {
+	if r.checked && errors.Is(r.err, io.ErrUnexpectedEOF) {
+		if err := r.g.f.Disowned(r.g.ctx, r.g.r, r.node, r.ranges[0]); err != nil {
+			r.err = err
+		}
+	}
+	if r.checked = false; errors.Is(r.err, ErrDisowned) {
+		return false
+	}
 	h := r.g.r.Header.Clone()
 	for _, name := range web.ConditionHeaders {
 		h.Del(name)

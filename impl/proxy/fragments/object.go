@@ -142,8 +142,8 @@ func (o *object) fetch(k, last int64) error {
 		if err := o.complete(k, last); err != nil {
 			return err
 		}
-		if o.read(r, k, length) {
-			return nil
+		if whole, err := o.read(r, k, length); whole || err != nil {
+			return err
 		}
 	}
 }
@@ -173,7 +173,8 @@ func (o *object) complete(k, last int64) error {
 // read reads the fragments at the same time. Sources that fail are closed; whole says that there
 // are none. A node that has given something before may be asked again when no other primary is left:
 // object servers end what a slow client makes wait. One that has not is not asked for that fragment again.
-func (o *object) read(r web.Range, k, length int64) (whole bool) {
+// The error says that earlier segments may have been made of a damaged archive.
+func (o *object) read(r web.Range, k, length int64) (whole bool, err error) {
 	var reads sync.WaitGroup
 	for _, s := range o.write.sources {
 		switch {
@@ -196,6 +197,9 @@ func (o *object) read(r web.Range, k, length int64) (whole bool) {
 		if o.g.ctx.Err() == nil {
 			o.g.fan.BrokeOff(&o.g.r, s.node, s.sw, s.err)
 		}
+		if err == nil && s.segment >= 0 && s.checked && errors.Is(s.err, io.ErrUnexpectedEOF) {
+			err = o.g.fan.Disowned(o.g.ctx, o.g.r, s.node, s.left)
+		}
 		if s.segment >= 0 {
 			o.g.later = append(o.g.later, s.node)
 		} else {
@@ -205,5 +209,5 @@ func (o *object) read(r web.Range, k, length int64) (whole bool) {
 		delete(o.write.sources, i)
 		whole = false
 	}
-	return whole
+	return whole, err
 }

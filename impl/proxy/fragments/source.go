@@ -23,6 +23,7 @@ type source struct {
 	body   io.ReadCloser
 	cancel context.CancelFunc // ends the exchange; nil: the body's end does
 
+	checked  bool      // the body is the whole archive, which the node holds against its ETag
 	left     web.Range // of the archive, still to come
 	segment  int64     // that fragment is of; -1: none
 	fragment []byte
@@ -34,7 +35,7 @@ func newSource(node *fanout.Node, index int, resp *web.Response) *source {
 	s := &source{node: node, index: index, sw: host.StartStopwatch(), body: resp.Body, segment: -1}
 	switch resp.Status {
 	case http.StatusOK:
-		s.left.End = resp.ContentLength
+		s.left.End, s.checked = resp.ContentLength, true
 	case http.StatusPartialContent:
 		s.left, _, _ = web.ParseContentRange(resp.Header.Get("Content-Range"))
 	}
@@ -57,7 +58,8 @@ func (s *source) read(r web.Range, segment, length int64) error {
 		return err
 	}
 	s.fragment = s.fragment[:r.Len()]
-	if _, err := io.ReadFull(s.body, s.fragment); err != nil {
+	if n, err := io.ReadFull(s.body, s.fragment); err != nil {
+		s.left.Start = r.Start + int64(n)
 		return err
 	}
 	if s.left.Start = r.End; s.left.Len() == 0 {

@@ -1,0 +1,74 @@
+package daemon_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/backend"
+	"apus/impl/host"
+	"apus/impl/swift"
+	"apus/impl/tools/layout"
+	"apus/sim/trial"
+)
+
+// A byte that has rotted early in a large object is noticed when most has been sent. The download must break then,
+// and the next one be right. Nothing of a small object is sent before it is known to be good.
+func TestRotIsNeverServedAsComplete(t *testing.T) {
+	for _, p := range []layout.Policy{
+		{Name: "copies", Replicas: 3},
+		{Name: "coded", Replicas: 3, Coding: &layout.Coding{Type: "isa_l_rs_vand", Data: 2, Parity: 1, Segment: 1 << 19}},
+	} {
+		for size, breaks := range map[int]int{500_000: 0, 5_000_000: 1} {
+			t.Run(fmt.Sprint(p.Name, " ", size), func(t *testing.T) {
+				trial.Run(t, 3, func(c *layout.Cluster) { c.Policies = []layout.Policy{p} }, func(t *testing.T, c *trial.Cluster) {
+					body := strings.Repeat("0123456789", size/10)
+					c.Must("PUT", "/v1/AUTH_a/c", "")
+					c.Must("PUT", "/v1/AUTH_a/c/o", body)
+					time.Sleep(time.Minute)
+					dir := rot(t, c, c.Nodes[0])
+					client := backend.New(c.Proxy.Host("client").Net, backend.Config{})
+					defer client.Close()
+					broken := 0
+					for try, there := 0, true; there; try++ {
+						require.Less(t, try, 200, "nobody reads that copy")
+						_, err := c.Nodes[0].FS().Stat(dir)
+						there = err == nil
+						resp, err := client.Do(t.Context(), &backend.Request{
+							Method: "GET", Addr: c.Proxy.IP + ":8080", Path: "/v1/AUTH_a/c/o", Header: http.Header{},
+						})
+						require.NoError(t, err)
+						got, err := io.ReadAll(resp.Body)
+						resp.Abandon()
+						if err != nil {
+							broken++
+						} else if string(got) != body {
+							t.Fatal("wrong bytes, and complete")
+						}
+					}
+					require.Equal(t, breaks, broken)
+				})
+			})
+		}
+	}
+}
+
+// rot changes a byte of what a node has of the object, and returns its directory.
+func rot(t *testing.T, c *trial.Cluster, m *trial.Machine) string {
+	hash := c.Swift.Hasher.Hash(swift.Path{Account: "AUTH_a", Container: "c", Object: "o"})
+	dir := path.Join("/srv/node/d1/objects", fmt.Sprint(c.Rings["object"].Partition(hash)), hash.Suffix(), hash.String())
+	files, err := m.FS().ReadDir(dir)
+	require.NoError(t, err)
+	f, err := m.FS().OpenFile(path.Join(dir, files[0].Name()), host.ReadWrite, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte("X"), 200)
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+	return dir
+}
