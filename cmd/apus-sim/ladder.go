@@ -43,12 +43,12 @@ func ladderCommand(known registry) *cobra.Command {
 		Example: "  apus-sim ladder\n  apus-sim ladder --match 'slo-*'\n  apus-sim ladder --list",
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if list {
-				return listMutants(cmd.OutOrStdout())
-			}
 			l := &ladder{
 				out: cmd.OutOrStdout(), progress: cmd.ErrOrStderr(), dir: out,
 				match: match, seeds: seeds, jobs: jobs, limit: limit, registry: known,
+			}
+			if list {
+				return l.list()
 			}
 			return l.climb(cmd.Context())
 		},
@@ -62,9 +62,13 @@ func ladderCommand(known registry) *cobra.Command {
 	return cmd
 }
 
-func listMutants(w io.Writer) error {
-	for _, m := range mutant.Table() {
-		if _, err := fmt.Fprintf(w, "%-24s %-10s %-20s %s\n", m.Name, m.Scenario, m.Property, m.Bug); err != nil {
+func (l *ladder) list() error {
+	mutants, err := l.chosen()
+	if err != nil {
+		return err
+	}
+	for _, m := range mutants {
+		if _, err := fmt.Fprintf(l.out, "%-24s %-10s %-20s %s\n", m.Name, m.Scenario, m.Property, m.Bug); err != nil {
 			return err
 		}
 	}

@@ -334,6 +334,7 @@ func TestWrongUsageSaysWhatIsRight(t *testing.T) {
 		"run --scenario errs -o p=1":    `scenario errs has no option "p"; it has: none`,
 		"bench --seeds 0":               `--seeds 0`,
 		"exact --seeds 0":               `--seeds 0`,
+		"ladder --list --match slo-*,x": `--match "x" matches no mutant`,
 		"ladder --match no-such-mutant": `--match "no-such-mutant" matches no mutant; apus-sim ladder --list names them`,
 	} {
 		t.Run(line, func(t *testing.T) {

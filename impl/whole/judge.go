@@ -381,6 +381,7 @@ func (c *replica) seenBy(o *replica) string {
 		if o.entry.At < s.Since+skew || o.entry.At+settling < s.Empty {
 			return "lacks a partition that others have"
 		}
+	case o.entry.At == 0: // it is o of which nothing is known
 	case o.entry.Fresh:
 		if o.entry.At < s.Since {
 			return "not compared since it was replaced"

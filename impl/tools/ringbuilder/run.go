@@ -62,7 +62,7 @@ func RunSafe(ctx context.Context, h *host.Host, args []string, std tools.Std) in
 
 func run(ctx context.Context, h *host.Host, args []string, std tools.Std, safe bool) int {
 	s := &session{h: h, std: std, command: "default"}
-	if len(args) == 0 {
+	if len(args) == 0 || len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
 		return s.help()
 	}
 	s.files(args[0])

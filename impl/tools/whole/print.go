@@ -22,6 +22,9 @@ func (r *result) print(out io.Writer, verbose bool) {
 			troubles(out, report.Troubles)
 		}
 		lost(out, &report)
+		if report.Coded && report.Missing > int64(len(report.Lost)) {
+			fmt.Fprintf(out, "\n%s: if fragments stay missing, too few may be left to make them: the reconstructors then log \"Unable to get enough responses\" with the object's name\n", report.Ring)
+		}
 	}
 	if verbose {
 		for _, report := range r.Rings {
