@@ -93,6 +93,9 @@ func (l *Ledger) Run(ctx context.Context) {
 
 // Keep writes down what it was told.
 func (l *Ledger) Keep() {
+	if len(l.policies) == 0 { // of a reconstructor where nothing is erasure-coded
+		return
+	}
 	l.mu.Lock()
 	news := l.mu.news
 	l.mu.news = map[Place]Entry{}
