@@ -9,7 +9,19 @@ func coded(name, bug, property string, edits ...Edit) Mutant {
 
 // coding are bugs of erasure coding.
 func coding() []Mutant {
-	return slices.Concat(codedWrites(), codedReads(), codedRepair(), codedDisks())
+	return slices.Concat(codedWrites(), codedReads(), codedRepair(), codedDisks(), codedParts())
+}
+
+// codedParts are fragments that are taken for each other, or for the object.
+func codedParts() []Mutant {
+	return []Mutant{
+		coded("handoffs-get-one-fragment", "all handoffs of a PUT get the same fragment, and each counts for its quorum", "coded/fragments",
+			Edit{"impl/proxy/fragments/placement.go", "			out[i] = scarcest(have)\n			have[out[i]]++\n", "			out[i] = scarcest(have)\n"}),
+		coded("post-lists-the-fragment", "a container that hears of an object by a POST lists the size and the ETag of a fragment", "coded/listed",
+			Edit{"impl/object/post.go", "if v, ok := f.Metadata[key]; ok {", "if v, ok := md[key]; ok {"}),
+		coded("fragments-judge-conditions", "nodes that are asked in the middle of a GET hold the client's If-Match against their fragment", "coded/ranges",
+			Edit{"impl/proxy/fragments/object.go", "h := archiveHeader(o.g.r.Header)", "h := o.g.r.Header.Clone()"}),
+	}
 }
 
 // codedWrites are objects that are stored on too few nodes, or not as they were sent.

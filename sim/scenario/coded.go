@@ -32,15 +32,16 @@ const (
 	codedWide   = iota // little parity
 	codedSparse        // so much parity that an object can be written on few nodes
 	codedDouble        // each fragment on two nodes
+	codedNarrow        // so few fragments that there are several handoffs; only clients write there
 )
 
 func codedPolicies() []layout.Policy {
 	of := func(name string, data, parity, copies int) layout.Policy {
-		return layout.Policy{Name: name, Replicas: codedNodes - 1, Coding: &layout.Coding{
+		return layout.Policy{Name: name, Replicas: (data + parity) * copies, Coding: &layout.Coding{
 			Type: "isa_l_rs_vand", Data: data, Parity: parity, Segment: codedPiece, Duplication: copies,
 		}}
 	}
-	return []layout.Policy{of("wide", 4, 2, 1), of("sparse", 2, 4, 1), of("double", 2, 1, 2)}
+	return []layout.Policy{of("wide", 4, 2, 1), of("sparse", 2, 4, 1), of("double", 2, 1, 2), of("narrow", 2, 2, 1)}
 }
 
 // Coded has single nodes miss single steps of what is done to erasure-coded objects, and then lose disks
@@ -70,7 +71,9 @@ func Coded(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err = s.c.Start(ctx); err == nil {
 		err = s.c.StopRepair()
 	}
-	for _, step := range []func(context.Context) error{s.prepare, s.miss, s.lose, s.rot, s.cut, s.posted, s.few, s.absent, s.unlisted, s.unmounted} {
+	for _, step := range []func(context.Context) error{
+		s.prepare, s.miss, s.lose, s.rot, s.cut, s.posted, s.few, s.absent, s.unlisted, s.unmounted, s.standIns, s.relisted,
+	} {
 		if err == nil && len(s.report.Violations) == 0 {
 			err = step(ctx)
 		}
@@ -111,7 +114,7 @@ func (s *coded) prepare(ctx context.Context) (err error) {
 
 // miss does everything to objects of all policies, and has clients read them.
 func (s *coded) miss(ctx context.Context) error {
-	for policy := range codedPolicies() {
+	for policy := range codedNarrow {
 		for i, steps := range codedHistories() {
 			o := s.object(policy, fmt.Sprint("o", i))
 			s.objects = append(s.objects, o)
@@ -206,6 +209,8 @@ func (s *coded) read(ctx context.Context, when string) error {
 		if status != want || status == 200 && string(body) != o.body {
 			s.violate("read", "%s: GET %s answers %d with %.40q (%d bytes), %v; right is %d with %.40q (%d bytes)\n%s",
 				when, o.path, status, body, len(body), err, want, o.body, len(o.body), o.story())
+		} else if len(o.body) > codedPiece {
+			s.readEnds(ctx, o, when)
 		}
 	}
 	return nil

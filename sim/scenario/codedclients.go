@@ -13,6 +13,8 @@ import (
 	"apus/faults/plan"
 	"apus/impl/daemon"
 	"apus/impl/diskfile"
+	"apus/impl/swift"
+	"apus/sim/cluster"
 )
 
 // codedUnlisted is so many objects that one is likely to be only on nodes that are to tell no container server.
@@ -214,6 +216,66 @@ func (s *coded) unmounted(ctx context.Context) error {
 	return s.during(ctx, "disk-unmount", "/d1", nil, o.nodes[:1], func() error {
 		return errors.Join(s.mend(ctx), s.all(o, "after a disk was unmounted"))
 	})
+}
+
+// standIns has an object be written while several of its nodes are away. Handoffs take the fragments of these,
+// each another one.
+func (s *coded) standIns(ctx context.Context) error {
+	for _, away := range []int{2, 3} {
+		o := s.object(codedNarrow, fmt.Sprint("standins", away))
+		s.rng.Shuffle(len(o.nodes), func(i, j int) { o.nodes[i], o.nodes[j] = o.nodes[j], o.nodes[i] })
+		var body string
+		err := s.during(ctx, "kill", "/object", nil, o.nodes[:away], func() (err error) {
+			body, err = s.must(ctx, o)
+			return errors.Join(err, s.reads(ctx, o, "read", "from handoffs", body))
+		})
+		if err = errors.Join(err, s.all(o, fmt.Sprintf("after it was written while %d nodes were away", away))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// relisted has a replica of a container hear of an object by a POST before it does by the PUT. All list the object, and
+// not the fragment of the node that has told them.
+func (s *coded) relisted(ctx context.Context) error {
+	o := s.object(codedNarrow, "relisted")
+	homes := place(s.c)("container", s.c.Hasher().Hash(swift.Path{Account: o.path.Account, Container: o.path.Container}))
+	away := slices.IndexFunc(s.c.Nodes(), func(n cluster.Node) bool { return n.Name == homes[0].Node })
+	var body string
+	err := s.during(ctx, "kill", "/container", nil, []int{away}, func() (err error) {
+		body, err = s.must(ctx, o)
+		return err
+	})
+	if err == nil {
+		_, err = s.client.want(ctx, http.StatusAccepted, http.MethodPost, o.url(), "", header{"Content-Type": "text/new"})
+	}
+	if err = errors.Join(err, s.passes(ctx, daemon.ObjectUpdater, daemon.ContainerReplicator)); err != nil {
+		return err
+	}
+	seen, err := lookAt(ctx, s.world, s.c, s.c.Glimpse())
+	if err != nil {
+		return err
+	}
+	for _, r := range seen.Rows {
+		if r.Container != o.path.Container || r.Name != o.path.Object {
+			continue
+		}
+		if s.report.Checks++; r.Size != int64(len(body)) || r.ETag != etagOf(body) {
+			s.violate("listed", "%s has %d bytes with MD5 %s, and is listed as %+v\n%s", o.path, len(body), etagOf(body), r, o.story())
+		}
+	}
+	return nil
+}
+
+// readEnds has a client read the last and the first byte on conditions that hold. They are in different segments, so that
+// nodes are asked twice.
+func (s *coded) readEnds(ctx context.Context, o *codedObject, when string) {
+	status, body, err := s.client.do(ctx, "GET", o.url(), "", header{"Range": "bytes=0-0,-1", "If-Match": etagOf(o.body), "If-None-Match": "other"})
+	s.report.Requests++
+	if s.report.Checks++; status != http.StatusPartialContent || err != nil || strings.Count(string(body), "\r\n\r\n"+o.body[:1]+"\r\n") != 2 {
+		s.violate("ranges", "%s: GET of both ends of %s answers %d with %q, %v\n%s", when, o.path, status, body, err, o.story())
+	}
 }
 
 // all demands that each fragment of an object is on a disk that is mounted.
