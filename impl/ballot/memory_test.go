@@ -101,3 +101,25 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// A line whose checksum is right and which cannot be understood is damage too: it may have been a promise.
+func TestLineThatMakesNoSense(t *testing.T) {
+	for _, body := range []string{`no JSON`, `[]`, `{"seat":{"turn":"x"}}`, `{"vow":{"name":"o","ballot":[]}}`, `{"vow":{"name":"o"`} {
+		for _, name := range []string{"", "o"} {
+			text, _ := memory(2).News(0)
+			_, err := Parse(fmt.Appendf(text, "%s %s\n", checksum([]byte(body)), body), name)
+			require.ErrorIs(t, err, ErrDamaged, "%s, read for %q", body, name)
+		}
+	}
+}
+
+// A device never says that it has done an errand which it does not know, or which lacks its roll.
+func TestErrandThatCannotBeDone(t *testing.T) {
+	for _, errand := range []Errand{"of a later version", Ready, Wait, Offer, Take, Vouch} {
+		m := memory(1)
+		before := m.Text()
+		a := m.Do(&Ask{Errand: errand, Power: 4, Ballot: at(9), By: "p"}, "o", State{}, at(0))
+		require.False(t, a.Done, "%q", errand)
+		require.Equal(t, before, m.Text(), "%q", errand)
+	}
+}

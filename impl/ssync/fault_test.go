@@ -3,7 +3,9 @@ package ssync_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -141,5 +143,39 @@ func TestFailingDisk(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// An answer that ends in good form before all is said is an error that says so. Nothing is proved
+// unless the comparison had come to its end.
+func TestAnswerEndsEarly(t *testing.T) {
+	lines := []string{":MISSING_CHECK: START\r\n", ":MISSING_CHECK: END\r\n", ":UPDATES: START\r\n"}
+	for said := range len(lines) + 1 {
+		bubble(t, "", func(t *testing.T, w *world) {
+			w.few()
+			ln, err := w.net.Process("receiver", to).Listen(to + ":6300")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer ln.Close()
+			go func() {
+				c, err := ln.Accept()
+				if err != nil {
+					return
+				}
+				defer c.Close()
+				answer := strings.Join(lines[:said], "")
+				_, _ = fmt.Fprintf(c, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(answer), answer)
+				_, _ = io.Copy(io.Discard, c)
+			}()
+			proved, job := w.proofs()
+			_, err = w.send(t.Context(), defaults(t), func(j *ssync.Job) { job(j); j.To.Port = 6300 })
+			if !errors.Is(err, io.ErrUnexpectedEOF) {
+				t.Errorf("after %d lines: %v", said, err)
+			}
+			if said < 2 && len(*proved) > 0 {
+				t.Errorf("after %d lines: proved %+v", said, *proved)
+			}
+		})
 	}
 }

@@ -2,6 +2,7 @@ package replicator_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -144,4 +145,71 @@ func TestRsyncFails(t *testing.T) {
 			t.Errorf("%+v, left %v", r.Stats, from.files())
 		}
 	})
+}
+
+// An rsync that hangs or cannot be started has brought nothing, and the log says which it was.
+func TestRsyncDoesNotFinish(t *testing.T) {
+	for says, rsync := range map[string]host.Rsync{
+		"Killing long-running rsync after 7s": func(ctx context.Context, _ ...string) (int, []byte, error) {
+			<-ctx.Done()
+			return -1, nil, ctx.Err()
+		},
+		"cannot fork": func(context.Context, ...string) (int, []byte, error) { return 0, nil, errors.New("cannot fork") },
+	} {
+		t.Run(says, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+				defer c.close()
+				n := c.nodes[0]
+				n.rsync = rsync
+				n.put("o", 1, "body")
+				if r := n.pass("sync_method = rsync", "rsync_timeout = 7"); r.Failure != 2 || r.Success != 0 {
+					t.Errorf("%+v", r.Stats)
+				}
+				if log := strings.Join(n.complaints(), "\n"); !strings.Contains(log, says) {
+					t.Errorf("the log has %q", log)
+				}
+			})
+		})
+	}
+}
+
+// What rsync says is logged, but for the directories that it made and, without log_rsync_transfers,
+// the files that it sent.
+func TestRsyncOutput(t *testing.T) {
+	for _, transfers := range []bool{true, false} {
+		bubble(t, func(t *testing.T) {
+			c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+			defer c.close()
+			n := c.nodes[0]
+			n.rsync = func(context.Context, ...string) (int, []byte, error) {
+				return 23, []byte("cd+++++++++ abc/\n<f+++++++++ abc/file\n\nrsync: no room\n"), nil
+			}
+			n.put("o", 1, "body")
+			n.pass("sync_method = rsync", fmt.Sprint("log_rsync_transfers = ", transfers))
+			log := strings.Join(n.complaints(), "\n")
+			for line, want := range map[string]bool{"cd+++": false, `msg=""`: false, "<f+++": transfers, "rsync: no room": true} {
+				if strings.Contains(log, line) != want {
+					t.Errorf("log_rsync_transfers = %v: %q should be logged: %v\n%s", transfers, line, want, log)
+				}
+			}
+		})
+	}
+}
+
+// A handoff with nothing but empty directories goes in one pass, and nothing is pushed or fails.
+func TestHandoffOfEmptySuffixes(t *testing.T) {
+	for _, method := range []string{"ssync", "rsync"} {
+		bubble(t, func(t *testing.T) {
+			c := newCluster(t, 4, ringOf(4, 0, 1, 2))
+			defer c.close()
+			var args []string
+			n := c.nodes[3]
+			n.rsync = c.rsyncTo(n, &args)
+			must(t, n.machine.Inspector("crash").MkdirAll("/srv/node/d1/objects/1/abc", 0o755))
+			if r := n.pass("sync_method = " + method); r.Rsync != 0 || r.Failure != 0 || n.partitions() != 0 || args != nil {
+				t.Errorf("%s: %+v, %d partitions, rsync got %q", method, r.Stats, n.partitions(), args)
+			}
+		})
+	}
 }

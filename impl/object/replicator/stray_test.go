@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"apus/impl/backend"
+	"apus/impl/diskfile"
 	"apus/impl/host"
 )
 
@@ -55,5 +57,41 @@ func TestFileForPartition(t *testing.T) {
 		c.nodes[1].pass()
 		c.nodes[0].pass()
 		c.alike(0, 1, 2)
+	})
+}
+
+// A partition that the ring does not have stays while somebody brings objects to it.
+func TestNoSuchPartitionIsLocked(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+		defer c.close()
+		n := c.nodes[0]
+		disks := diskfile.New(n.host("receiver"), c.sw.Hasher, diskfile.DefaultConfig(), nil)
+		defer disks.Close()
+		d, err := disks.Device("d1")
+		must(t, err)
+		unlock, err := d.LockPartition(t.Context(), c.sw.Policies.Default(), 1000, 0)
+		must(t, err)
+		if n.pass(); n.partitions() != 1 {
+			t.Error("it is removed under the lock of another")
+		}
+		unlock()
+		if n.pass(); n.partitions() != 0 {
+			t.Error("it stays when nobody has it")
+		}
+	})
+}
+
+// Who asks for a pass over a partition that the ring does not have is told which there are.
+func TestOverrideOfNoSuchPartition(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+		defer c.close()
+		n := c.nodes[0]
+		n.pass("override_partitions = 0, 3, 4")
+		lines := n.complaints()
+		if len(lines) != 1 || !strings.Contains(lines[0], "--partitions 4: the ring has no such partition") || !strings.Contains(lines[0], "0 to 3") {
+			t.Errorf("%q", lines)
+		}
 	})
 }

@@ -266,6 +266,20 @@ func TestNewestCounts(t *testing.T) {
 	})
 }
 
+// Updates that a newer one has overtaken are counted apart from those that were delivered.
+func TestCountsOutdated(t *testing.T) {
+	bubble(t, "", func(t *testing.T, n *node) {
+		for _, s := range []int64{1, 2, 3} {
+			n.save("o", s)
+		}
+		var got updater.Stats
+		n.updater.Report = func(s updater.Stats) { got = s }
+		n.pass()
+		equal(t, got.OutdatedUnlinks, int64(2))
+		equal(t, got.Unlinks, int64(1))
+	})
+}
+
 func TestQuarantinesBadFiles(t *testing.T) {
 	bubble(t, "", func(t *testing.T, n *node) {
 		n.save("o", 1)

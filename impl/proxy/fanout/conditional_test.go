@@ -7,10 +7,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/ballot"
+	"apus/impl/event"
 	"apus/impl/swift"
 )
 
@@ -110,6 +112,43 @@ func TestConditional(t *testing.T) {
 					require.Zero(t, w.nodes[i].requests(), "handoffs never vote")
 				}
 			})
+		})
+	}
+}
+
+// Each exchange of a conditional write is recorded with the object's path and the transaction.
+func TestConditionalIsRecorded(t *testing.T) {
+	for method, accept := range map[string]int{"PUT": 201, "DELETE": 204} {
+		run(t, func(t *testing.T, w *world) {
+			var mu sync.Mutex
+			var got []event.Backend
+			w.f = New(w.f.client, Config{}, &event.Sink{Backend: func(e event.Backend) {
+				mu.Lock()
+				defer mu.Unlock()
+				got = append(got, e)
+			}})
+			for i := range 3 {
+				w.nodes[i].script = (&voter{memory: ballot.Anew(), accept: accept}).serve
+			}
+			ticks := int64(1000)
+			_, _, err := w.f.Conditional(t.Context(), ConditionalRequest{
+				Method: method, Entity: "/a/c/o", TxnID: "tx1", Headers: []http.Header{{}, {}, {}}, Ring: w.ring,
+				Holds: func(ballot.State) bool { return true }, Now: func() swift.Timestamp { ticks++; return swift.NewTimestamp(ticks, 0) },
+				Body: strings.NewReader("the body"), Length: 8, MaxSize: 100,
+			})
+			require.NoError(t, err)
+			synctest.Wait()
+			mu.Lock()
+			defer mu.Unlock()
+			accepted := 0
+			for _, e := range got {
+				require.Equal(t, "/a/c/o", e.Path, "%+v", e)
+				require.Equal(t, "tx1", e.TxnID, "%+v", e)
+				if e.Status == accept {
+					accepted++
+				}
+			}
+			require.Equal(t, 3, accepted, method)
 		})
 	}
 }

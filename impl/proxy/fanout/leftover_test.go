@@ -1,0 +1,83 @@
+package fanout
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// lasting is a context that goes on for ever, as that of a daemon does, and counts who waits for its end.
+type lasting struct {
+	context.Context
+	done    chan struct{}
+	waiting atomic.Int64
+}
+
+func (c *lasting) Done() <-chan struct{} { return c.done }
+
+func (c *lasting) AfterFunc(func()) (stop func() bool) {
+	c.waiting.Add(1)
+	var stopped atomic.Bool
+	return func() bool {
+		first := !stopped.Swap(true)
+		if first {
+			c.waiting.Add(-1)
+		}
+		return first
+	}
+}
+
+// A read whose body is closed leaves nothing that the caller's context keeps in memory.
+func TestGetLetsGoOfTheContext(t *testing.T) {
+	for name, c := range map[string]struct{ hedged, newest bool }{"plain": {}, "hedged": {hedged: true}, "newest": {newest: true}} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(t *testing.T, w *world) {
+				w.all(func(s *storage, rw http.ResponseWriter, r *http.Request) {
+					time.Sleep(time.Second)
+					serving(text(1000), never)(s, rw, r)
+				})
+				r := w.getRequest(nil)
+				r.Newest = c.newest
+				r.Nodes = w.f.NodesFor(w.ring, 0, NodeOptions{Preferences: &Preferences{Concurrent: c.hedged, ConcurrencyTimeout: time.Millisecond}})
+				ctx := &lasting{Context: context.Background(), done: make(chan struct{})}
+				require.Equal(t, text(1000), readAll(t, w.f.Get(ctx, r)))
+				synctest.Wait()
+				require.Zero(t, ctx.waiting.Load())
+			})
+		})
+	}
+}
+
+// meanwhile is an empty piece of a body that does something when its turn has come.
+type meanwhile func()
+
+func (m meanwhile) Read([]byte) (int, error) { m(); return 0, io.EOF }
+
+// A node that is given up as too slow is cut off then, and does not wait for the rest of the upload.
+func TestPutCutsOffWhomItGivesUp(t *testing.T) {
+	run(t, func(t *testing.T, w *world) {
+		w.f = New(w.f.client, Config{NodeTimeout: time.Second}, nil)
+		slow := w.nodes[1]
+		slow.script = takesHalf(func(s *storage, rw http.ResponseWriter, r *http.Request) {
+			time.Sleep(2 * time.Second)
+			s.store(rw, r)
+		})
+		head, cut := strings.Repeat("x", 4<<20), 0
+		a, err := w.put(io.MultiReader(strings.NewReader(head), meanwhile(func() {
+			time.Sleep(3 * time.Second)
+			slow.mu.Lock()
+			defer slow.mu.Unlock()
+			cut = slow.cut
+		}), strings.NewReader("end")), int64(len(head)+3))
+		require.NoError(t, err)
+		require.Equal(t, 201, a.Status)
+		require.Equal(t, 1, cut, "it still waits for the body")
+	})
+}
