@@ -252,3 +252,16 @@ func TestEndsSoon(t *testing.T) {
 		}
 	})
 }
+
+// Recon and the log say how long a pass took.
+func TestTimeOfAPass(t *testing.T) {
+	bubble(t, func(t *testing.T, n *node) {
+		n.containers(6)
+		start := time.Now()
+		require.NoError(t, n.auditor(Containers, "containers_per_second = 1").Once(t.Context()))
+		took := time.Since(start).Seconds()
+		require.Greater(t, took, 1.0)
+		require.InDelta(t, took, n.recon["container_auditor_pass_completed"], 0.001)
+		require.Contains(t, n.log.String(), fmt.Sprintf("completed: %.02fs", took))
+	})
+}

@@ -197,3 +197,72 @@ func TestVanishesWhileLookedFor(t *testing.T) {
 		}
 	})
 }
+
+// Nor is one whose device gives errors first and is away then.
+func TestFailsAndVanishes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t, 1)
+		must(t, mounted(t, m).write("one"))
+		again := m.Disk("/a/mnt").PowerCut(disk.DropUnsynced)
+		m.Mount("/a/mnt", again)
+		away := &listing{FS: m.proc, before: func() { m.Unmount("/a/mnt") }, after: func() { m.Mount("/a/mnt", again) }}
+		dev := newDevice(m, "/a/mnt")
+		dev.Log = redolog.NewLog(away, "/a/mnt/log", dev, config, nil)
+		again.SetRule("sick", disk.Rule{Ops: disk.OpStat, Err: host.ErrIO})
+		if err := dev.Ready(); err == nil {
+			t.Error("the device may be looked at, though nothing is known of its log")
+		}
+		again.ClearRule("sick")
+		away.before, away.after = func() {}, func() {}
+		must(t, dev.Ready())
+		if got := dev.files(t); !slices.Equal(got, []string{"one"}) {
+			t.Errorf("found %q", got)
+		}
+	})
+}
+
+// Records that have settled while their file system was hidden by another are not done again
+// when it is back: what was removed since stays away.
+func TestSettlesWhileHidden(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t, 1)
+		must(t, errors.Join(m.a.write("one"), m.a.write("two")))
+		m.Mount("/a", disk.New("over", rand.New(rand.NewPCG(1, 1)), disk.Config{}))
+		must(t, m.a.Settle())
+		m.Unmount("/a")
+		must(t, errors.Join(m.proc.Remove("/a/one"), m.proc.SyncDir("/a")))
+		m = boot(m.PowerCut(disk.DropUnsynced), config)
+		must(t, m.a.Ready())
+		if got := m.a.files(t); !slices.Equal(got, []string{"two"}) {
+			t.Errorf("found %q", got)
+		}
+	})
+}
+
+// A sync that is spoilt now and then does not leave a device behind. One that always fails
+// holds nobody up, and the records stay.
+func TestSyncFailsInRecovery(t *testing.T) {
+	for name, tt := range map[string]struct {
+		failures int // 0: all
+		behind   bool
+	}{"once": {1, false}, "three times": {3, false}, "always": {0, true}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newMachine(t, 1)
+				must(t, m.a.write("one"))
+				m = boot(m.PowerCut(disk.DropUnsynced), config)
+				// The first sync only clears what went wrong before.
+				m.Disk("/").SetRule("sick", disk.Rule{Ops: disk.OpSyncAll, Err: host.ErrIO, Skip: 1, Count: tt.failures})
+				must(t, m.a.Ready())
+				if behind, left := m.a.Behind(), m.a.segments(t); behind != tt.behind || (left > 0) != tt.behind {
+					t.Errorf("behind: %v, with %d segments", behind, left)
+				}
+				m.Disk("/").ClearRule("sick")
+				must(t, m.a.Recover())
+				if got := boot(m.PowerCut(disk.DropUnsynced), config).a.files(t); !slices.Equal(got, []string{"one"}) {
+					t.Errorf("found %q", got)
+				}
+			})
+		})
+	}
+}

@@ -1,12 +1,16 @@
 package reaper_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/host"
 	"apus/impl/tools/layout"
 	"apus/impl/web"
 )
@@ -38,6 +42,40 @@ func TestListingWithoutEnd(t *testing.T) {
 		}
 		if ctx.Err() != nil {
 			r.t.Error("the reaper reads on")
+		}
+		stop()
+		<-ended
+		m.Start(daemon.ContainerServer)
+	})
+}
+
+// A listing that cannot be read is not taken for an empty one: the log tells of it.
+func TestUnreadableListing(t *testing.T) {
+	with(t, func(r *run) {
+		r.update()
+		r.Must("DELETE", "/v1/AUTH_gone", "")
+		m := r.Nodes[0]
+		m.Stop(daemon.ContainerServer)
+		ln, err := m.Host("mad").Net.Listen(fmt.Sprintf("%s:%d", m.IP, layout.DefaultPorts().Of("container")))
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		serving, stop := context.WithCancel(context.Background())
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			_ = web.NewServer(web.HandlerFunc(func(context.Context, *web.Request) *web.Response {
+				return web.Text(200, `[{"name": "o0"}, {"na`, "application/json")
+			}), web.ServerConfig{Clock: m.Clock}).Serve(serving, ln)
+		}()
+		var log bytes.Buffer
+		for _, m := range r.Nodes {
+			m.Tamper = func(h *host.Host) { h.Log = slog.New(slog.NewTextHandler(&log, nil)) }
+			r.reapOn(r.t.Context(), m, "")
+			m.Tamper = nil
+		}
+		if !strings.Contains(log.String(), "Exception with objects for container") {
+			r.t.Errorf("the log has\n%s", &log)
 		}
 		stop()
 		<-ended

@@ -150,3 +150,19 @@ func TestNoFailedOpenKeepsMemory(t *testing.T) {
 		})
 	}
 }
+
+// A schema is checked once for all the files in a row that have it, and anew for another.
+func TestCheckedLastsAsLongAsTheSchema(t *testing.T) {
+	v := register(t)
+	one, alike, other := database(t, v, "CREATE TABLE x (a)"), database(t, v, "CREATE TABLE x (a)"), database(t, v, "CREATE TABLE x (b)")
+	for i, step := range []struct {
+		name    string
+		checked bool
+	}{{one, false}, {alike, true}, {one, true}, {alike, true}, {other, false}, {other, true}, {one, false}, {alike, true}} {
+		c, err := v.OpenConn(step.name, false)
+		require.NoError(t, err)
+		require.Equal(t, step.checked, c.Checked, "file %d", i)
+		c.Checked = true
+		require.NoError(t, c.Close())
+	}
+}

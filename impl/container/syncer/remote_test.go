@@ -63,3 +63,24 @@ func TestSlowOnBothSides(t *testing.T) {
 		require.True(t, gaveUp)
 	})
 }
+
+// hasty is another cluster that answers before it has the body, which it keeps.
+type hasty struct{ body io.Reader }
+
+func (h *hasty) RoundTrip(r *http.Request) (*http.Response, error) {
+	h.body = r.Body
+	return &http.Response{StatusCode: http.StatusConflict, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
+}
+
+// When a request is over its body is the owner's again, though the transport reads on.
+func TestBodyIsGivenBack(t *testing.T) {
+	r, there := newRemote(nil, time.Second, nil), &hasty{}
+	r.transport.RegisterProtocol("there", there)
+	to := target{Target: realms.Target{URL: &url.URL{Scheme: "there", Host: "cluster", Path: "/v1/a/c"}}}
+	body := strings.NewReader("xyz")
+	_, err := r.do(t.Context(), http.MethodPut, to, "o", http.Header{"X-Timestamp": {"0000000001.00000"}}, body, 3)
+	require.Error(t, err)
+	_, err = io.ReadAll(there.body)
+	require.Error(t, err)
+	require.Equal(t, 3, body.Len())
+}

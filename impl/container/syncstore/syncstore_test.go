@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/broker"
+	"apus/impl/broker/sqlitevfs"
 	"apus/impl/broker/store"
 	"apus/impl/container/syncstore"
 	"apus/impl/host"
@@ -179,4 +180,19 @@ func TestUnreadable(t *testing.T) {
 	require.Empty(t, slices.Collect(s.Databases("sda", func(err error) { told = append(told, err) })))
 	require.Len(t, told, 1)
 	require.ErrorIs(t, told[0], host.ErrIO)
+}
+
+// Headers that cannot be read are an error, and not the same as none.
+func TestUpdateOfUnreadableHeaders(t *testing.T) {
+	m, _ := newDisk(t)
+	fs := m.Process("server")
+	c := newPool(t, fs).Container("sda", "7", "AUTH_test", "c")
+	require.NoError(t, c.Create(t.Context(), broker.ContainerInit{PutTimestamp: at(0), Limits: swift.DefaultLimits()}))
+	v := sqlitevfs.Register(fs)
+	defer v.Close()
+	conn, err := v.OpenConn(c.File(), false)
+	require.NoError(t, err)
+	require.NoError(t, conn.Exec(`UPDATE container_info SET metadata = '{"X-Container-Sync-To": ['`))
+	require.NoError(t, conn.Close())
+	require.Error(t, syncstore.New(fs, "/srv/node").Update(t.Context(), c))
 }

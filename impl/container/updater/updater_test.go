@@ -316,3 +316,16 @@ func (w *world) change(t *testing.T, c *store.Container, fn func(*broker.Contain
 	t.Helper()
 	require.NoError(t, c.Update(bg, fn))
 }
+
+// An account is left alone for account_suppression_time, not for the rest of the pass.
+func TestSuppressionEndsWithinAPass(t *testing.T) {
+	for seconds, reports := range map[string]int{"0": 3, "3600": 1} {
+		w := newWorld(t, "concurrency = 1\naccount_suppression_time = "+seconds)
+		for _, name := range []string{"c", "d", "e"} {
+			w.container(t, name, 5)
+		}
+		w.status["sd0"], w.status["sd1"] = 503, 507
+		require.NoError(t, w.u.Once(bg))
+		require.Len(t, w.take(), 3*reports, "suppressed for %s s", seconds)
+	}
+}

@@ -1,0 +1,64 @@
+package reconciler_test
+
+import (
+	"bytes"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"apus/impl/daemon"
+	"apus/impl/host"
+	"apus/impl/swift"
+	"apus/sim/disk"
+)
+
+// says makes a pass, whose log has to have a text.
+func (r *run) says(text string) {
+	r.t.Helper()
+	var log bytes.Buffer
+	r.Proxy.Tamper = func(h *host.Host) { h.Log = slog.New(slog.NewTextHandler(&log, nil)) }
+	r.reconcile(r.t.Context(), nil)
+	r.Proxy.Tamper = nil
+	if !strings.Contains(log.String(), text) {
+		r.t.Errorf("no %q in\n%s", text, &log)
+	}
+}
+
+// A queue that cannot be listed does not look like an empty one.
+func TestUnlistedQueueIsTold(t *testing.T) {
+	with(t, func(r *run) {
+		for _, m := range r.Nodes {
+			m.Stop(daemon.AccountServer)
+		}
+		r.says("Error listing containers in account .misplaced_objects")
+	})
+}
+
+// An entry that has to wait stays in the queue, and is counted by what it waits for.
+func TestWaitingIsCounted(t *testing.T) {
+	with(t, func(r *run) {
+		r.write()
+		r.replicate()
+		hash := r.Swift.Hasher.Hash(swift.Path{Account: "AUTH_a", Container: "c"})
+		for _, tt := range []struct {
+			metric string
+			rule   disk.Rule
+		}{
+			{"unavailable_container", disk.Rule{Path: "/**" + hash.String() + "**", Err: fs.ErrPermission}},
+			{"delete_failed", disk.Rule{Ops: disk.OpPersistent, Process: "*object*", Err: host.ErrIO}},
+		} {
+			for _, m := range r.Nodes {
+				m.Stop(daemon.ContainerServer) // which forgets what it has read
+				m.Start(daemon.ContainerServer)
+				m.Disk().SetRule("sick", tt.rule)
+			}
+			r.says("'" + tt.metric + "': ")
+			for _, m := range r.Nodes {
+				m.Disk().ClearRule("sick")
+			}
+			r.expect("queued after "+tt.metric, slices.Contains(r.queue(), "1:/AUTH_a/c/deleted"), true)
+		}
+	})
+}

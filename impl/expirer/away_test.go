@@ -1,0 +1,105 @@
+package expirer_test
+
+import (
+	"bytes"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"apus/impl/daemon"
+	"apus/impl/host"
+	"apus/impl/swift"
+	"apus/sim/disk"
+	simnet "apus/sim/net"
+)
+
+// A write that a primary node and a handoff have acknowledged outlives the end of the object
+// before it, also while that primary is away.
+func TestOnlyAHandoffKnows(t *testing.T) {
+	with(t, func(r *run) {
+		r.put("o", r.now()+100)
+		r.settle()
+		time.Sleep(time.Second)
+		p := swift.Path{Account: "AUTH_a", Container: "c", Object: "o"}
+		primaries := r.primaries("object", p)
+		now := swift.TimestampOf(r.Proxy.Clock.Now()).Normal()
+		for _, m := range r.Nodes {
+			if !slices.Contains(primaries[1:], m) {
+				a := r.Direct(m, "object", "PUT", p, "X-Timestamp", now, "Content-Type", "text/plain", "X-Backend-Clean-Expiring-Object-Queue", "no")
+				r.expect("PUT", a.Status, 201)
+			}
+		}
+		time.Sleep(110 * time.Second)
+		primaries[0].Stop(daemon.ObjectServer)
+		r.pass(nil)
+		primaries[0].Start(daemon.ObjectServer)
+		r.expect("nodes without a tombstone, which would win", r.copies("o"), 4)
+	})
+}
+
+// told makes a pass, on a network that may break, and returns what an operator sees of it.
+func (r *run) told(breaking *simnet.Breaking) (log string, err error) {
+	r.t.Helper()
+	const file = "/etc/swift/object-expirer.conf"
+	r.Proxy.Write(file, conf)
+	h := r.Proxy.Host("expirer")
+	defer h.Net.(*simnet.Process).Fence(simnet.Killed)
+	defer h.FS.(*disk.Process).Fence()
+	var lines bytes.Buffer
+	own := *h
+	own.Log = slog.New(slog.NewTextHandler(&lines, nil))
+	if breaking != nil {
+		breaking.Net, own.Net = h.Net, breaking
+	}
+	d, err := new(daemon.Group).New(&own, daemon.ObjectExpirer, file, nil)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	err = d.Once(r.t.Context())
+	return lines.String(), err
+}
+
+// Whenever the network goes, a pass that leaves an object which is due does not look well.
+func TestFailedPassIsTold(t *testing.T) {
+	with(t, func(r *run) {
+		r.put("o", r.now()+100)
+		r.settle()
+		time.Sleep(110 * time.Second)
+		for i := int64(0); !r.t.Failed(); i++ {
+			log, err := r.told(&simnet.Breaking{At: i, Rest: true})
+			if r.copies("o") < 3 {
+				return
+			}
+			if err == nil && !strings.Contains(log, "Unexpected response while") {
+				r.t.Errorf("break %d: no error, and the log has\n%s", i, log)
+			}
+		}
+	})
+}
+
+// The log says why an object stays: by the status if there was an answer, else in words.
+func TestWhyItStays(t *testing.T) {
+	with(t, func(r *run) {
+		at := r.now() + 100
+		r.put("o", at)
+		r.settle()
+		time.Sleep(110 * time.Second)
+		says := func(why string) {
+			r.t.Helper()
+			if log, err := r.told(nil); err != nil || !strings.Contains(log, r.rowOf("o", at)+": "+why+`"`) {
+				r.t.Errorf("%v, and no %q in\n%s", err, why, log)
+			}
+		}
+		for _, m := range r.Nodes {
+			m.Disk().SetRule("sick", disk.Rule{Ops: disk.OpPersistent, Process: "*object*", Err: host.ErrIO})
+		}
+		says("503")
+		for _, m := range r.Nodes {
+			m.Disk().ClearRule("sick")
+			m.Stop(daemon.ObjectServer)
+		}
+		says("too few of its nodes answer")
+	})
+}
