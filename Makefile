@@ -34,7 +34,7 @@ PKGS := ./...
 COMMIT := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 
 .PHONY: help check fmt vet lint unit sim nightly replay shrink explain exact ladder mutate test e2e conformance diff \
-        docker-test aio bench bench-object bench-container bench-peer functional s3-clients s3-tests probe interop takeover monitoring \
+        docker-test aio bench bench-object bench-container bench-peer bench-coded functional s3-clients s3-tests probe interop takeover monitoring \
         upgrade reloads fuzz install package package-test clean build
 
 help:
@@ -163,6 +163,12 @@ bench-container:
 bench-peer:
 	ci/interop/install
 	$(GO) run ./ci/bench/cluster
+
+## bench-coded: the same with erasure coding, and what a segment costs one core beside PyECLib
+bench-coded:
+	ci/interop/install
+	$(GO) run ./ci/bench/cluster --erasure-coding isa_l_rs_vand
+	MEASURE=1 ci/interop/run $(GO) test -count=1 -v -run TestErasureCodeSpeed ./ci/interop
 
 ## functional: OpenStack Swift's functional tests, from a checkout of it, for example
 ## make functional UPSTREAM=~/src/swift; TESTS="file.py::Class …" runs some of them

@@ -138,5 +138,30 @@ func Equals() []Equal {
 			What: "broker/sqlitevfs: lockShared tells the second of two errors",
 			Why:  "SQLite does the same about either",
 		},
+		{
+			ID:   "434a6812ad",
+			What: "broker/sqlitevfs: restore asks whether io.EOF is the error, not the other way round",
+			Why:  "files of both worlds return it unwrapped",
+		},
+		{
+			ID:   "496cd028a3",
+			What: "object/replicator: some looks for a twin also where handoff_delete is 0",
+			Why:  "it would be set to 0",
+		},
+		{
+			ID:   "962ec21e08",
+			What: "object: objectName does not look whether a path is none",
+			Why:  "that of one that is none names no object, either",
+		},
+		{
+			ID:   "be410a1dbb",
+			What: "object/reconstructor: fragment takes unconfirmed writes where only tombstones are sent",
+			Why:  "no fragment has the number that is chosen then",
+		},
+		{
+			ID:   "ee7cd82752",
+			What: "proxy/fanout: weighGood does not note a node that has another object than the one that is resumed",
+			Why:  "nobody asks for the verdict of such a search",
+		},
 	}
 }
