@@ -34,7 +34,8 @@
 // # Memory
 //
 // A PUT holds one segment and its fragments, and a few fragments more for each node that is slow. A
-// GET holds the fragments of one segment and the part of it that the client is due.
+// GET holds the part of one segment that the client is due, and its fragments until that is decoded; those of
+// the last segment until it ends.
 package fragments
 
 import (

@@ -112,6 +112,11 @@ func (p *part) decode() error {
 		return err
 	}
 	o.decoded, p.out, p.left.Start = out, out, end
+	if p.left.Len() > 0 { // the next segment is what counts, and a slow client is long in getting there
+		for _, s := range o.write.sources {
+			s.release()
+		}
+	}
 	return nil
 }
 
@@ -134,7 +139,7 @@ func (o *object) near() int64 { return 2 * o.layout.Fragment }
 func (o *object) fetch(k, last int64) error {
 	r, length := o.fragmentAt(k)
 	for _, i := range o.write.indexes() {
-		if s := o.write.sources[i]; s.segment != k && !s.gives(r, o.near()) {
+		if s := o.write.sources[i]; !s.holds(k) && !s.gives(r, o.near()) {
 			o.write.putBack(s)
 		}
 	}
@@ -178,7 +183,7 @@ func (o *object) read(r web.Range, k, length int64) (whole bool, err error) {
 	var reads sync.WaitGroup
 	for _, s := range o.write.sources {
 		switch {
-		case s.segment == k:
+		case s.holds(k):
 		case !s.gives(r, o.near()):
 			s.err = errSpan
 		default:

@@ -75,11 +75,20 @@ func (s *source) read(r web.Range, segment, length int64) error {
 	return err
 }
 
-func (s *source) close() {
-	_ = s.body.Close()
+// holds reports whether the fragment of a segment is at hand.
+func (s *source) holds(segment int64) bool { return s.segment == segment && s.fragment != nil }
+
+// release lets others use the memory of the fragment.
+func (s *source) release() {
 	if s.chunk != nil {
 		s.chunk.Release()
+		s.fragment, s.chunk = nil, nil
 	}
+}
+
+func (s *source) close() {
+	_ = s.body.Close()
+	s.release()
 	if s.cancel != nil {
 		s.cancel()
 	}
