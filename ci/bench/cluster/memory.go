@@ -52,10 +52,14 @@ func (s *side) watchMemory(ctx context.Context, readers int, memoryLimit int64) 
 		wait.Go(func() { errs[i] = readSlowly(ctx, s.load, &started) })
 	}
 	var most int64
-	for ctx.Err() == nil {
-		now, err := resident(s.cluster.Proxies[0].PID())
-		if err != nil {
-			return err
+	for pids := s.cluster.Proxies[0].PIDs(); ctx.Err() == nil; {
+		var now int64
+		for _, pid := range pids {
+			n, err := resident(pid)
+			if err != nil {
+				return err
+			}
+			now += n
 		}
 		most = max(most, now)
 		select {
@@ -66,7 +70,7 @@ func (s *side) watchMemory(ctx context.Context, readers int, memoryLimit int64) 
 	wait.Wait()
 	for _, err := range errs {
 		if err != nil {
-			return fmt.Errorf("a slow reader: %w", err)
+			return fmt.Errorf("a slow reader: %w\n%s", err, s.cluster.Logs())
 		}
 	}
 	fmt.Printf("memory of the proxy with %d slow readers of 1 GiB, %d reading at once: at most %d MiB (limit %d MiB)\n",
@@ -119,8 +123,11 @@ func readSlowly(ctx context.Context, e *load.Endpoint, started *atomic.Int64) er
 	}
 	in := bufio.NewReaderSize(c, slowRead)
 	line, err := in.ReadSlice('\n')
-	if err != nil || !bytes.Contains(line, []byte(" 200 ")) {
-		return fmt.Errorf("answered %q: %w", line, err)
+	if err != nil {
+		return err
+	}
+	if !bytes.Contains(line, []byte(" 200 ")) {
+		return fmt.Errorf("answered %q", line)
 	}
 	started.Add(1)
 	buf := make([]byte, slowRead)

@@ -84,6 +84,9 @@ func run(name, log string, args ...string) (*Daemon, error) {
 // PID is the daemon's process, which may have children.
 func (d *Daemon) PID() int { return d.cmd.Process.Pid }
 
+// PIDs are that process and all below it, such as its workers.
+func (d *Daemon) PIDs() []int { return append(children(d.PID()), d.PID()) }
+
 // StopLimit is how long a daemon may take to end after SIGTERM.
 const StopLimit = 10 * time.Second
 
