@@ -138,8 +138,10 @@ func (w *work) offer(c *conn, o diskfile.Offer) error {
 		} else {
 			w.result.Objects++
 		}
+		// Who hears of a confirmed fragment confirms his own, and asking is to change nothing.
+		asking := w.AskOnly && w.Fragment != nil && c.unconfirmed && !o.Deleted
 		c.out.Write(AppendOffer(c.out.AvailableBuffer(), Offer{
-			Hash: o.Hash, Data: o.Data, Meta: o.Meta, ContentType: o.ContentType, Nondurable: o.Unconfirmed,
+			Hash: o.Hash, Data: o.Data, Meta: o.Meta, ContentType: o.ContentType, Nondurable: o.Unconfirmed || asking,
 		}))
 		c.line("")
 		if len(w.batch)%flushEvery == 0 {

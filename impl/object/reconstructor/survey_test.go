@@ -100,6 +100,20 @@ func TestSurveyOfWrites(t *testing.T) {
 	})
 }
 
+// A survey changes nothing, not even by telling a node that its fragment has been confirmed.
+func TestSurveyOnlyAsks(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		name := c.shared(1)[0]
+		_, part := c.path(name)
+		c.write(name, 1, text(name, 100), all(2)...)
+		c.nodes[2].put(name, 1, text(name, 100), 2, "X-Backend-No-Commit", "true")
+		before := c.nodes[2].files(name)
+		c.nodes[0].pass()
+		require.Contains(t, c.nodes[0].found, part)
+		require.Equal(t, before, c.nodes[2].files(name))
+	})
+}
+
 // A handoff is in trouble until its fragments are where they belong.
 func TestHandoffIsWitnessed(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, c *cluster) {
