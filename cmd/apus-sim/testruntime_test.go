@@ -162,7 +162,9 @@ func TestBlocked(t *testing.T) {
 `), 0o644))
 	out, err := simulate(t, "test", "-run", "Slow|Blocked", "--seed", "1", "--order", "fifo", "--limit", "30s")
 	require.NoError(t, err, out)
-	require.Contains(t, out, "10 time slices ended by the wall clock")
+	// How many is the clock's to say.
+	require.Regexp(t, `TestBlocked: not decided by the seed: \d+ time slices ended by the wall clock`, out)
+	require.NotContains(t, out, "TestSlow: not decided")
 }
 
 func TestHungRunsAreCalledSo(t *testing.T) {
