@@ -31,6 +31,9 @@ func (v *verdict) harm() harm {
 	device := node.Name + "/" + node.Devices[0]
 	object, database := v.one(func(p swift.Path) bool { return p.Object != "" }), v.one(func(p swift.Path) bool { return p.Object == "" })
 	weight := fmt.Sprint(50 * v.rng.IntN(4))
+	if v.coded && weight == "0" && node.Name != v.c.Nodes()[0].Name { // all devices but one are needed
+		weight = "25"
+	}
 	switch n := v.rng.IntN(9); {
 	case n == 0:
 		return harm{"disk-wipe", "the disk " + device + " was replaced", func(ctx context.Context) error {
