@@ -25,7 +25,8 @@
 //
 // Of an erasure-coded object the copy of a device is the fragment that belongs there, and the
 // reconstructor stands for the replicator. One whose fragments were all on other devices than their
-// own is judged from the pass after they have come.
+// own is judged from the pass after they have come. A fragment may count as there though its node has
+// not yet heard that its write was confirmed: it can be read all the same.
 package whole
 
 import (
