@@ -10,7 +10,8 @@
 // down, one line a test.
 //
 // The last line counts: "849 passed, 0 failed, 17 skipped". The exit code is 1
-// when a test failed or none ran, 2 when the tests cannot be run.
+// when a test failed or none ran, 2 when the tests cannot be run. Tests that demand
+// a refusal of what apus does are named and counted by themselves.
 package main
 
 import (
@@ -198,13 +199,15 @@ func pytest(ctx context.Context, dir string, o options, selected []string) ([]re
 	return results, nil
 }
 
-// environment is ours without what would change the tests.
+// environment is ours without what would change the tests. PYTHONPATH can bring later
+// libraries than the system's.
 func environment(dir, upstream string, limit time.Duration) []string {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "SWIFT_TEST") || strings.HasPrefix(v, "PYTHON")
 	})
+	paths := append([]string{upstream, filepath.Join(dir, "site")}, filepath.SplitList(os.Getenv("PYTHONPATH"))...)
 	return append(env,
-		"PYTHONPATH="+upstream+string(os.PathListSeparator)+filepath.Join(dir, "site"), "PYTHONDONTWRITEBYTECODE=1",
+		"PYTHONPATH="+strings.Join(paths, string(os.PathListSeparator)), "PYTHONDONTWRITEBYTECODE=1",
 		"SWIFT_TEST_CONFIG_FILE="+filepath.Join(dir, "test.conf"), "SWIFT_TEST_IN_PROCESS=0",
 		"NO_PROXY=*", "no_proxy=*",
 		"APUS_RESULTS_FD=3", fmt.Sprintf("APUS_TEST_LIMIT=%g", limit.Seconds()),
@@ -224,9 +227,9 @@ func follow(r *os.File) []result {
 		if len(parts) != 3 {
 			continue
 		}
-		results = append(results, result{parts[0], parts[1], parts[2]})
-		if parts[0] == "failed" {
-			fmt.Printf("FAILED %s: %s\n", parts[1], parts[2])
+		r := weigh(result{parts[0], parts[1], parts[2]})
+		if results = append(results, r); r.outcome == "failed" || r.outcome == differs {
+			fmt.Printf("%s %s: %s\n", strings.ToUpper(r.outcome), r.id, r.reason)
 		}
 		if len(results)%progressEvery == 0 {
 			fmt.Fprintf(os.Stderr, "functional: %d tests\n", len(results))
@@ -249,7 +252,11 @@ func report(results []result) error {
 	for _, id := range bad {
 		fmt.Println("failed:", id)
 	}
-	fmt.Printf("%d passed, %d failed, %d skipped\n", count["passed"], count["failed"], count["skipped"])
+	fmt.Printf("%d passed, %d failed, %d skipped", count["passed"], count["failed"], count["skipped"])
+	if n := count[differs]; n > 0 {
+		fmt.Printf(", %d differ on purpose", n)
+	}
+	fmt.Println()
 	if len(bad) > 0 || count["passed"] == 0 {
 		return errFailed
 	}
