@@ -105,6 +105,7 @@ func (c *conditional) attempt() (a Answer, at swift.Timestamp, again bool, err e
 			return a, at, false, err
 		}
 	}
+	defer c.f.turns.take(c.ctx, c.r.Entity)()
 	at = c.r.Now()
 	if seen := look.Seen(); !at.After(seen) {
 		at = swift.NewTimestamp(seen.Ticks()+1, 0)

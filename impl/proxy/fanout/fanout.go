@@ -80,6 +80,7 @@ type Fanout struct {
 	limiter *limiter
 	timings timings
 	loads   loads
+	turns   turns
 	events  *event.Sink
 	chunks  *backend.Chunks
 	life    context.Context // ends in Close at the latest
