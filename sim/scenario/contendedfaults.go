@@ -25,6 +25,9 @@ const contendedEvery = 5
 // seat, which is as good as an emptied disk.
 const contendedRings = 15*time.Second + 2*contendedPass
 
+// contendedFound is how long it takes an auditor to find what is damaged, and a replicator to replace it.
+const contendedFound = 4 * contendedPass
+
 // contendedFault is a fault in force.
 type contendedFault struct {
 	kind  string
@@ -103,7 +106,7 @@ func (r *contended) endFaults(ctx context.Context, all bool) error {
 	return errors.Join(errs...)
 }
 
-// lose changes the ring or empties a disk, if all is whole. Best is a disk whose node was one of two to know the
+// lose changes the ring, or empties or damages a disk, if all is whole. Best is a disk whose node was one of two to know the
 // last writes: of the three that an object belongs to one is away before, and the other one afterwards.
 func (r *contended) lose(ctx context.Context, rng *rand.Rand) error {
 	if whole, err := r.whole(ctx); err != nil || !whole || r.world.Elapsed() < r.settled {
@@ -130,10 +133,12 @@ func (r *contended) lose(ctx context.Context, rng *rand.Rand) error {
 		return err
 	}
 	time.Sleep(away)
-	for _, e := range []plan.Event{
-		{Kind: "kill", Target: names[1] + "/object", For: away},
-		{Kind: "disk-wipe", Target: names[2] + "/d1"},
-	} {
+	loss := plan.Event{Kind: "disk-wipe", Target: names[2] + "/d1"}
+	if rng.IntN(4) == 0 { // the device keeps its seat, and throws the objects away when they are read
+		loss.Kind, loss.Args = "disk-rot", map[string]string{"files": "1000"}
+		r.settled = r.world.Elapsed() + away + contendedFound
+	}
+	for _, e := range []plan.Event{{Kind: "kill", Target: names[1] + "/object", For: away}, loss} {
 		if err := r.apply(ctx, e); err != nil {
 			return err
 		}
