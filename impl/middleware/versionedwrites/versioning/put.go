@@ -2,6 +2,7 @@ package versioning
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -26,11 +27,16 @@ func (o *object) put(ctx context.Context) *web.Response {
 	if fault != nil {
 		return fault
 	}
-	t, fault := o.putVersion(ctx, versionOf(at))
+	// A client who leaves when all is sent stops nothing: he would leave a version without a link.
+	whole, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	sent := context.AfterFunc(ctx, cancel)
+	defer sent()
+	t, fault := o.putVersion(whole, versionOf(at), sent)
 	if fault != nil {
 		return fault
 	}
-	return o.link(ctx, t)
+	return o.link(context.WithoutCancel(ctx), t)
 }
 
 // keepCurrent makes a version of the current object if it is not one. A
@@ -87,23 +93,29 @@ type target struct {
 // counter counts the bytes of a body, whose length need not be known before.
 type counter struct {
 	web.Reader
-	n int64
+	n, length int64
+	whole     func() bool // is called when all has been read
 }
 
 func (c *counter) Read(p []byte) (int, error) {
 	n, err := c.Reader.Read(p)
-	c.n += int64(n)
+	if c.n += int64(n); c.n == c.length || err == io.EOF {
+		c.whole()
+	}
 	return n, err
 }
 
 // putVersion stores what the client sends as a version.
-func (o *object) putVersion(ctx context.Context, id swift.Timestamp) (target, *web.Response) {
+func (o *object) putVersion(ctx context.Context, id swift.Timestamp, sent func() bool) (target, *web.Response) {
 	put := o.move.Request(o.req, http.MethodPut, o.version, o.versionPath(id))
 	put.Source, put.Logged = "", o.req.Logged // what the client sends is checked and counted as his
 	put.Header = withoutExpiry(o.req.Header)
 	put.Header.Set(allowReserved, "true")
 	unconditional(put.Header)
-	body := &counter{Reader: o.req.Body}
+	body := &counter{Reader: o.req.Body, length: o.req.ContentLength, whole: sent}
+	if body.length == 0 {
+		sent()
+	}
 	put.Body, put.ContentLength, put.Phases = body, o.req.ContentLength, o.req.Phases
 	resp := o.next.Serve(ctx, put)
 	if fault := o.written(resp); fault != nil {
@@ -191,6 +203,7 @@ func (o *object) delete(ctx context.Context) *web.Response {
 		return fault
 	}
 	id := versionOf(at)
+	ctx = context.WithoutCancel(ctx) // or the marker might be the newest version of what is still there
 	marker := o.move.PutMarker(ctx, o.req, o.version, o.versionPath(id), at)
 	if fault := verdict(marker); fault != nil {
 		return fault
