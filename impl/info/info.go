@@ -85,6 +85,10 @@ const (
 	FakeListing = "X-Backend-Fake-Account-Listing"
 )
 
+// Agreed asks the proxy for the answer to a HEAD of an account or container that most of its replicas
+// give. Its values begin the names of the headers that count.
+const Agreed = "X-Backend-Agreed-On"
+
 // DefaultRecheck is how long an entry lives when nobody says.
 const DefaultRecheck = 60 * time.Second
 

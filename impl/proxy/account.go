@@ -34,11 +34,17 @@ func (c *call) readDatabase(server string) *web.Response {
 	}
 	q := c.req.Query()
 	q.Set("format", "json")
-	resp := c.list(fanout.GetRequest{
+	get := fanout.GetRequest{
 		Method: c.req.Method, Entity: c.path.String(), RawQuery: q.Encode(), Header: c.forwardedHeader(),
 		Nodes: c.nodes(r, c.path), Server: server, TxnID: c.req.Meta.TxnID,
 		Newest: truth(c.req.Header.Get("X-Newest")),
-	})
+	}
+	var resp *web.Response
+	if prefixes := c.req.Header[info.Agreed]; prefixes != nil && c.req.Method == http.MethodHead {
+		resp = c.fan.Agreed(c.ctx, get, prefixes)
+	} else {
+		resp = c.list(get)
+	}
 	cleanHeader(resp.Header)
 	if resp.OK() {
 		resp.Header.Set("Accept-Ranges", "bytes")

@@ -12,6 +12,8 @@ type Grant struct {
 	// Veto, when set by a filter in front of the auth filter, is asked about what is
 	// allowed to others than the owner of the account. Not nil refuses it.
 	Veto func(ctx context.Context, req *Request) *Response
+	// Bar is like Veto, and is asked about the owner too.
+	Bar func(ctx context.Context, req *Request) *Response
 	// AuthorizeOverride is set together with Authorize by a filter that has
 	// decided by itself (a signed URL); auth filters then step aside, unless
 	// configured not to.
@@ -41,10 +43,10 @@ type Grant struct {
 	Verbatim bool
 }
 
-// Decide sets Authorize for an auth filter, so that Veto is asked too.
+// Decide sets Authorize for an auth filter, so that Veto and Bar are asked too.
 func (g *Grant) Decide(authorize func(context.Context, *Request) *Response) {
-	veto := g.Veto
-	if veto == nil {
+	veto, bar := g.Veto, g.Bar
+	if veto == nil && bar == nil {
 		g.Authorize = authorize
 		return
 	}
@@ -55,7 +57,10 @@ func (g *Grant) Decide(authorize func(context.Context, *Request) *Response) {
 		denial := authorize(ctx, req)
 		owner := req.Owner
 		req.Owner = before || owner
-		if denial != nil || owner {
+		if denial == nil && bar != nil {
+			denial = bar(ctx, req)
+		}
+		if denial != nil || owner || veto == nil {
 			return denial
 		}
 		return veto(ctx, req)
@@ -66,5 +71,7 @@ func (g *Grant) Decide(authorize func(context.Context, *Request) *Response) {
 // not pass on: what a filter does for him has the quotas of everybody, as in
 // OpenStack's Swift.
 func (g *Grant) inherited() Grant {
-	return Grant{Authorize: g.Authorize, Veto: g.Veto, AuthorizeOverride: g.AuthorizeOverride, CleanACL: g.CleanACL, Owner: g.Owner, Proof: g.Proof}
+	return Grant{
+		Authorize: g.Authorize, Veto: g.Veto, Bar: g.Bar, AuthorizeOverride: g.AuthorizeOverride, CleanACL: g.CleanACL, Owner: g.Owner, Proof: g.Proof,
+	}
 }

@@ -163,7 +163,7 @@ func (r *Request) Sub(method, path, source string) *Request {
 // that it may still have to pass steps aside.
 func (r *Request) PreAuthorized(method, path, source string) *Request {
 	s := r.Sub(method, path, source)
-	s.Authorize, s.Veto, s.AuthorizeOverride = nil, nil, true
+	s.Authorize, s.Veto, s.Bar, s.AuthorizeOverride = nil, nil, nil, true
 	s.Owner = true
 	return s
 }

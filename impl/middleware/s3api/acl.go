@@ -62,6 +62,13 @@ func getACL(c *call) (*web.Response, error) {
 		return nil, err
 	}
 	resp.Discard()
+	if c.key != "" { // which has that of its bucket
+		have, err := c.container(c.bucket)
+		if err != nil {
+			return nil, err
+		}
+		resp.Header.Set("X-Container-Read", have.ReadACL)
+	}
 	list := grants.List{Owner: c.owner(), Grants: []grants.Grant{{Permission: grants.FullControl, Grantee: c.owner()}}}
 	for _, p := range [...]struct {
 		header     string
@@ -108,7 +115,11 @@ func putACL(c *call) (*web.Response, error) {
 	}
 	setReaders(r.Header, read, switchedOn(switches, ignoreACLs))
 	r.Header.Set("X-Container-Write", write)
+	given := r.Header.Clone()
 	if err := c.done(r); err != nil {
+		return nil, err
+	}
+	if err := c.shareAccess(given); err != nil {
 		return nil, err
 	}
 	return web.Empty(http.StatusOK), nil

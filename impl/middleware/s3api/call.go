@@ -67,9 +67,8 @@ func (c *call) account() string {
 func (c *call) request(method, container, object string) *web.Request {
 	r := c.client.Sub(method, "", source)
 	if c.trusted {
-		if r = c.client.PreAuthorized(method, "", source); !c.acl {
-			r.Authorize = c.within
-		}
+		r = c.client.PreAuthorized(method, "", source)
+		r.Authorize = c.within
 	}
 	r.Logged = c.client.Logged && !c.logEach
 	r.SetSwift("v1", swift.Path{Account: c.account(), Container: container, Object: object})
@@ -158,7 +157,7 @@ func (c *call) param(name string) (value string, given bool, err error) {
 // document reads the XML document of the request; nil if there is none.
 func (c *call) document(limit int64) ([]byte, error) {
 	if c.client.ContentLength > limit {
-		return nil, fault.MalformedXML.New()
+		return nil, tooLong(limit)
 	}
 	text, err := io.ReadAll(io.LimitReader(c.client.Body, limit+1))
 	if f := c.bodyFault(); f != nil {
@@ -168,9 +167,13 @@ func (c *call) document(limit int64) ([]byte, error) {
 		return nil, fault.RequestTimeout.New()
 	}
 	if int64(len(text)) > limit {
-		return nil, fault.MalformedXML.New()
+		return nil, tooLong(limit)
 	}
 	return text, nil
+}
+
+func tooLong(limit int64) error {
+	return fault.MalformedXML.Saying("The XML you provided is too long: this request can have %d bytes.", limit)
 }
 
 // bodyFault is what was wrong with the client's body, if anything was.

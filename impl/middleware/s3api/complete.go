@@ -50,6 +50,9 @@ func completeUpload(c *call) (*web.Response, error) {
 	}
 	switch stored := u.header.Get(etagSysmeta); {
 	case !u.open && stored == etag:
+		if err := c.notGivenUp(u); err != nil {
+			return nil, err
+		}
 		return c.completed(etag, storedSum(u.header, u.size)) // once more
 	case !u.open:
 		return nil, fault.NoSuchUpload.New("UploadId", u.id)
@@ -90,8 +93,11 @@ func (c *call) make(r *web.Request, u *upload, pieces []piece, etag, sum string)
 }
 
 // haveParts is for an object whose upload somebody has ended meanwhile: who completed
-// it has left the parts, who gave it up has not.
+// it has left the parts, who gave it up has not. OpenStack's filter leaves no trace of that.
 func (c *call) haveParts(pieces []piece, u *upload) error {
+	if err := c.notGivenUp(u); err != nil {
+		return err
+	}
 	for _, p := range pieces {
 		_, name := split(p.Path)
 		r := c.request(http.MethodHead, c.segments(), name)
@@ -105,6 +111,15 @@ func (c *call) haveParts(pieces []piece, u *upload) error {
 		}
 	}
 	return nil
+}
+
+// notGivenUp is an error if somebody may be deleting the parts of the upload, or has.
+func (c *call) notGivenUp(u *upload) error {
+	given, err := c.givenUp(c.key + "/" + u.id)
+	if given {
+		return fault.NoSuchUpload.New("UploadId", u.id)
+	}
+	return err
 }
 
 // pieces reads the list of parts, and computes the ETag that S3 gives to an

@@ -73,6 +73,7 @@ func (o *origin) from(r *web.Request) {
 		// The copy is one object, whose ETag is not that of an upload in parts.
 		r.Header.Set(etagSysmeta, "")
 		r.Header.Set(oldEtagSysmeta, "")
+		r.Header.Set(uploadIDSysmeta, "")
 	}
 }
 
@@ -126,6 +127,11 @@ func (c *call) copyObject() (*web.Response, error) {
 		}
 	}
 	o.from(r)
+	for _, name := range [...]string{retentionMeta, holdMeta} { // the source's lock is its own
+		if o.header.Get(name) != "" {
+			r.Header.Set(name, "")
+		}
+	}
 	if err := c.tagCopy(r, o, replaced); err != nil {
 		return nil, err
 	}

@@ -138,6 +138,9 @@ func (c *call) largeDelete(key string, version url.Values) (url.Values, error) {
 			return query, err
 		}
 	}
+	if shared, err := c.sharesParts(key, version, resp.Header); err != nil || shared {
+		return query, err
+	}
 	query.Set("multipart-manifest", "delete")
 	if resp.Header.Get(etagSysmeta) != "" || resp.Header.Get(oldEtagSysmeta) != "" {
 		query.Set("async", "on") // its segments are in one container, which only we write to
@@ -190,31 +193,30 @@ func deletedParts(resp *web.Response) error {
 // current one was deleted by its id. S3 has it so, and Swift has not. done is the
 // answer to the deletion.
 func (c *call) restore(key string, done *web.Response) error {
-	rows, err := c.list(c.bucket, map[string]string{"prefix": key, "versions": "true"})
-	if err != nil {
-		return err
-	}
-	for _, row := range rows {
-		if row.Name != key || row.ContentType == archive.DeleteMarker || row.VersionID == "null" {
-			return nil
+	return c.eachVersion(key, func(row listed) error {
+		if row.ContentType == archive.DeleteMarker || row.VersionID == "null" {
+			return errEnough
 		}
-		err := c.makeCurrent(key, row.VersionID, done.Header.Get(versioning.UnlinkedHeader))
-		if !isFault(err, fault.PreconditionFailed) && !isFault(err, fault.NoSuchBucket) {
-			return err
+		err := c.makeCurrent(&row, done.Header.Get(versioning.UnlinkedHeader))
+		if isFault(err, fault.PreconditionFailed) || isFault(err, fault.NoSuchBucket) {
+			return nil // the listing is late, and the version is gone
 		}
-		// The listing is late, and the version is gone.
-	}
-	return nil
+		return cmp.Or(err, errEnough)
+	})
 }
 
 // makeCurrent is as old as the deletion that makes it necessary, so that whatever
 // somebody writes meanwhile stays the current version. If another deletion is newer, that
 // of somebody who may not restore anything, it is done now.
-func (c *call) makeCurrent(key, id, since string) error {
+func (c *call) makeCurrent(version *listed, since string) error {
+	key := version.Name
 	put := func(since string) *web.Request {
 		r := c.request(http.MethodPut, c.bucket, key)
 		r.Header.Set("Content-Length", "0")
-		r.SetQuery(url.Values{"version-id": {id}})
+		r.SetQuery(url.Values{"version-id": {version.VersionID}})
+		if version.S3Etag != "" { // conditions on writes are held against the link
+			r.Header.Set(etagSysmeta, web.BareETag(version.S3Etag))
+		}
 		if at, err := swift.ParseTimestamp(since); err == nil {
 			r.Header.Set("X-Timestamp", right(at).Internal())
 		}

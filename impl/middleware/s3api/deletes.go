@@ -106,6 +106,9 @@ func (c *call) doomed() (list []doomed, quiet bool, err error) {
 		if key == "" {
 			return nil, false, fault.UserKeyMustBeSpecified.New()
 		}
+		if len(key) > c.limits.MaxObjectNameLength {
+			return nil, false, fault.KeyTooLong.New()
+		}
 		d := doomed{key: key, only: http.Header{"If-Match": {o.Word("ETag")}, ifSize: {o.Word("Size")}, ifModified: {o.Word("LastModifiedTime")}}}
 		d.version, d.versioned = o.Value("VersionId")
 		if d.versioned && d.version != "null" && !c.keepsVersions() {

@@ -14,9 +14,9 @@ import (
 // ask it hear of that, so that it also holds for what a copy, a large object or a link
 // leads to.
 
-// guardPolicies sets the veto for a request of Swift's own API.
+// guardPolicies sets veto and bar for a request of Swift's own API.
 func (f *filter) guardPolicies(req *web.Request) {
-	req.Veto = f.deniedByPolicy
+	req.Veto, req.Bar = f.deniedByPolicy, f.lockedParts
 	if req.Authorize != nil { // by a signed URL
 		req.Decide(req.Authorize)
 	}

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 
-	"apus/impl/config"
 	"apus/impl/middleware/s3api/fault"
 	"apus/impl/middleware/s3api/grants"
 	"apus/impl/web"
@@ -189,34 +188,18 @@ func (c *call) getGrants() (*web.Response, error) {
 	return reply(list.Document())
 }
 
-// namesCurrent refuses an old version, whose ACL cannot be changed.
-func (c *call) namesCurrent() error {
-	id := c.query.Get("versionId")
-	if id == "" {
-		return nil
-	}
-	head, err := c.headVersion(c.key, nil)
-	if err != nil {
-		return err
-	}
-	if current := cmp.Or(head.Header.Get("X-Object-Version-Id"), "null"); current != versionID(id) && current != id {
-		return fault.NotImplemented.Saying("The ACL of an old version cannot be changed.")
-	}
-	return nil
-}
-
 // putGrants replaces a list. The owner stays the same.
 func (c *call) putGrants() (*web.Response, error) {
 	bucket, err := c.grantsOf(c.bucket, "", nil)
 	if err != nil {
 		return nil, err
 	}
-	have := bucket
+	have, version := bucket, url.Values{}
 	if c.key != "" {
-		if err := c.namesCurrent(); err != nil {
+		if err := c.version(version); err != nil {
 			return nil, err
 		}
-		if have, err = c.grantsOf(c.bucket, c.key, nil); err != nil {
+		if have, err = c.grantsOf(c.bucket, c.key, version); err != nil {
 			return nil, err
 		}
 	}
@@ -230,47 +213,17 @@ func (c *call) putGrants() (*web.Response, error) {
 	if err := c.grantable(list, c.header.Get("X-Amz-Acl")); err != nil {
 		return nil, err
 	}
-	r := c.request(http.MethodPost, c.bucket, "")
-	r.Header.Set(containerGrants, list.Encode())
-	if _, locked, err := c.locked(); err != nil || c.key != "" && locked {
-		return nil, cmp.Or[error](err, fault.NotImplemented.Saying("The ACL of an object cannot be changed in a bucket with object lock."))
-	}
 	if c.key != "" {
-		if r, err = c.again(); err != nil {
-			return nil, err
-		}
-		r.Header.Set(objectGrants, list.Encode())
+		err = c.regrant(version, have, list)
+	} else {
+		r := c.request(http.MethodPost, c.bucket, "")
+		r.Header.Set(containerGrants, list.Encode())
+		err = c.done(r)
 	}
-	if err := c.done(r); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return web.Empty(http.StatusOK), nil
-}
-
-// again copies an object onto itself, as its sysmeta change only when it is written. What
-// was uploaded in parts keeps them, unless the bucket has versions: the one before would
-// have the same parts, which go with it when it is deleted.
-func (c *call) again() (*web.Request, error) {
-	have, err := c.container(c.bucket)
-	if err != nil {
-		return nil, err
-	}
-	head, err := c.headVersion(c.key, nil)
-	if err != nil {
-		return nil, err
-	}
-	r := c.request(http.MethodPut, c.bucket, c.key)
-	o := &origin{bucket: c.bucket, key: c.key, header: head.Header, size: head.ContentLength}
-	o.large = config.Truth(head.Header.Get(largeObject)) && have.VersionsContainer() != ""
-	o.from(r)
-	if o.large {
-		return r, c.sumCopy(r, o, true)
-	}
-	r.SetQuery(url.Values{"multipart-manifest": {"get"}})
-	if etag := cmp.Or(head.Header.Get(etagSysmeta), head.Header.Get(oldEtagSysmeta)); etag != "" {
-		r.Header.Set(listingOverride, "; s3_etag="+etag)
-	}
-	return r, nil
 }
 
 // wantedGrants are in the headers or in the body, not in both.

@@ -29,8 +29,11 @@ const (
 // unsupported are headers that ask for what is not there. They are refused, as
 // nobody must think that he got it.
 var unsupported = map[string]string{
-	"X-Amz-Mfa":                       "MFA Delete is not supported.",
-	"X-Amz-Website-Redirect-Location": "Website redirection is not supported.",
+	"X-Amz-If-Match-Initiated-Time":                   "Giving an upload up cannot depend on its date.",
+	"X-Amz-Rename-Source":                             "Objects cannot be renamed.",
+	"X-Amz-Write-Offset-Bytes":                        "Nothing can be appended to an object.",
+	"X-Amz-Mfa":                                       "MFA Delete is not supported.",
+	"X-Amz-Website-Redirect-Location":                 "Website redirection is not supported.",
 	"X-Amz-Server-Side-Encryption-Customer-Algorithm": "Server-side encryption is not supported.",
 	"X-Amz-Server-Side-Encryption-Customer-Key":       "Server-side encryption is not supported.",
 }

@@ -3,17 +3,19 @@ package s3api
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 	"time"
 
 	"apus/impl/config"
 	"apus/impl/expirer/registry"
+	"apus/impl/host"
+	"apus/impl/info"
 	"apus/impl/middleware/s3api/fault"
 	"apus/impl/middleware/s3api/lifecycle"
 	"apus/impl/middleware/s3api/signature"
 	"apus/impl/middleware/s3api/tags"
-	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -21,10 +23,12 @@ import (
 // pass acts on the rules of a bucket once.
 type pass struct {
 	*call
-	rules *lifecycle.Rules
-	now   time.Time
-	keeps bool // versions
-	done  registry.Done
+	rules     *lifecycle.Rules
+	read      host.Stopwatch // since then
+	now       time.Time
+	keeps     bool // versions, from now on
+	versioned bool // there may be some
+	done      registry.Done
 }
 
 // act is the answer to an object-expirer, which is the only one whose requests can have
@@ -35,7 +39,7 @@ func (f *filter) act(ctx context.Context, req *web.Request, path swift.Path) *we
 		home: path.Account, bucket: path.Container, trusted: true,
 	}}
 	err := p.run()
-	if isFault(err, fault.NoSuchBucket) {
+	if errors.Is(err, errNoRules) {
 		p.done.None, err = true, nil
 	}
 	if err != nil {
@@ -48,32 +52,66 @@ func (f *filter) act(ctx context.Context, req *web.Request, path swift.Path) *we
 	return web.Text(http.StatusOK, string(text), "application/json")
 }
 
-func (p *pass) run() (err error) {
-	if p.rules, err = p.lifecycle(); err != nil {
+func (p *pass) run() error {
+	if err := p.readRules(); err != nil {
 		return err
 	}
-	if p.rules == nil {
-		p.done.None = true
-		return nil
-	}
-	have, err := p.container(p.bucket)
-	if err != nil {
-		return err
-	}
-	p.keeps, p.partsSuffix = config.Truth(have.Sysmeta["versions-enabled"]), have.Sysmeta[partsKey]
 	objects, versions, uploads := p.rules.Needs()
+	var err error
 	if objects {
-		err = p.each(p.bucket, nil, p.object)
+		err = p.walk(p.bucket, nil, p.object)
 	}
-	if err == nil && versions && have.VersionsContainer() != "" {
+	if err == nil && versions && p.versioned {
 		err = p.versions()
 	}
 	if err == nil && uploads {
-		if err = p.each(p.segments(), nil, p.upload); isFault(err, fault.NoSuchBucket) {
+		if err = p.walk(p.segments(), nil, p.upload); isFault(err, fault.NoSuchBucket) {
 			err = nil // nobody has uploaded anything
 		}
 	}
 	return err
+}
+
+// rulesLast is how long a pass goes on by rules that somebody may have changed.
+const rulesLast = 10 * time.Second
+
+var errNoRules = errors.New("the bucket has no rules")
+
+// readRules finds out what most of the bucket's replicas say. One that has missed a change would
+// have objects deleted by a rule that is no more, or the bucket taken off the list of those with
+// rules. The filters behind this one go by the same answer.
+func (p *pass) readRules() error {
+	p.read = host.StartStopwatch()
+	r := p.request(http.MethodHead, p.bucket, "")
+	r.Header[info.Agreed] = []string{"X-Container-Sysmeta-S3api-", "X-Container-Sysmeta-Versions-"}
+	resp, err := p.do(r)
+	if isFault(err, fault.NoSuchBucket) {
+		return errNoRules
+	}
+	if err != nil {
+		return err
+	}
+	resp.Discard()
+	h := resp.Header
+	text := pieces(h, lifeSysmeta)
+	if text == "" {
+		return errNoRules
+	}
+	p.keeps, p.versioned = config.Truth(h.Get("X-Container-Sysmeta-Versions-Enabled")), h.Get("X-Container-Sysmeta-Versions-Container") != ""
+	p.partsSuffix, p.rules = h.Get(partsSysmeta), &lifecycle.Rules{}
+	return unpack(text, p.rules)
+}
+
+// walk is each by the rules as they are when the turn of a row comes.
+func (p *pass) walk(container string, query map[string]string, do func(listed) error) error {
+	return p.each(container, query, func(row listed) error {
+		if p.read.Elapsed() >= rulesLast {
+			if err := p.readRules(); err != nil {
+				return err
+			}
+		}
+		return do(row)
+	})
 }
 
 // count notes what came of an attempt. What failed is tried again in the next pass, but
@@ -105,39 +143,33 @@ func (p *pass) object(row listed) error {
 	if err == nil {
 		gone, err = p.expire(row.Name)
 	}
-	if err == nil && !gone {
+	if p.filterMissing(err) == nil && !gone {
 		return nil
 	}
 	return p.count(&p.done.Objects, err)
 }
 
 func (p *pass) tagsOf(key string, query url.Values) (tags.List, error) {
-	r := p.request(http.MethodHead, p.bucket, key)
-	r.SetQuery(query)
-	resp, err := p.do(r)
+	resp, err := p.headVersion(key, query)
 	if err != nil {
 		return nil, err
 	}
-	resp.Discard()
 	return tags.Decode(pieces(resp.Header, objectTags)), nil
 }
 
 // expire deletes an object as it is now, if the rules still want it. The deletion is as
 // old as that look, so that it takes nothing that somebody writes meanwhile: where
 // versions are kept it has the time of the look, as they count the days since, and else
-// one right after the object's.
+// one that is older than any write under way.
 func (p *pass) expire(key string) (gone bool, err error) {
 	begun := p.filter.now()
-	r := p.request(http.MethodHead, p.bucket, key)
-	r.Header.Set("X-Newest", "true")
-	head, err := p.do(r)
+	head, err := p.headVersion(key, nil)
 	if isFault(err, fault.NoSuchKey) {
 		return false, nil // the listing is late
 	}
 	if err != nil {
 		return false, err
 	}
-	head.Discard()
 	h := head.Header
 	made, _ := web.ParseDate(h.Get("Last-Modified"))
 	at, _, err := p.rules.Expires(lifecycle.Object{Key: key, Size: head.ContentLength, Made: made, Tags: func() (tags.List, error) {
@@ -151,12 +183,12 @@ func (p *pass) expire(key string) (gone bool, err error) {
 		return resp != nil, err
 	}
 	var parts []piece
-	if id := h.Get("X-Object-Version-Id"); h.Get(uploadIDSysmeta) != "" && (id == "" || id == "null") {
-		if parts, err = p.manifestOf(key, nil); err != nil {
+	if versionOf(h) == "null" {
+		if parts, err = p.partsToDelete(key, nil, h); err != nil {
 			return false, err
 		}
 	}
-	resp, err := p.deleteAsSeen(key, nil, right(written(h)), parts, nil)
+	resp, err := p.deleteAsSeen(key, nil, beforeWrites(written(h), begun), parts, nil)
 	return resp != nil, err
 }
 
@@ -173,68 +205,9 @@ func (p *pass) upload(row listed) error {
 	if !ok || !p.rules.Aborted(key, listedAt(&row, p.now), p.now) {
 		return nil
 	}
-	err := p.dropUpload(row.Name)
+	err := p.dropUpload(row.Name, listedAt(&row, p.now))
 	if isFault(err, fault.NoSuchKey) { // it was completed
 		return nil
 	}
 	return p.count(&p.done.Uploads, err)
-}
-
-// history is what is known of the versions of a key, which are listed from the newest on.
-type history struct {
-	key    string
-	rows   int
-	newest listed
-	last   time.Time // when the row before was made
-}
-
-// versions removes old versions, and delete markers behind which there is nothing.
-func (p *pass) versions() error {
-	h := history{}
-	err := p.each(p.bucket, map[string]string{"versions": "true"}, func(row listed) error {
-		if row.Name != h.key {
-			if err := p.marker(&h); err != nil {
-				return err
-			}
-			h = history{key: row.Name, newest: row}
-		}
-		if err := p.version(&h, row); err != nil {
-			return err
-		}
-		h.rows, h.last = h.rows+1, listedAt(&row, p.now)
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return p.marker(&h)
-}
-
-// version removes one that was replaced, but never the current one.
-func (p *pass) version(h *history, row listed) error {
-	if h.rows == 0 || row.IsLatest {
-		return nil
-	}
-	query := url.Values{"version-id": {versionID(row.VersionID)}}
-	gone, err := p.rules.Replaced(lifecycle.Object{Key: row.Name, Size: row.Bytes, Tags: func() (tags.List, error) {
-		if row.ContentType == archive.DeleteMarker {
-			return nil, nil
-		}
-		return p.tagsOf(row.Name, query)
-	}}, h.last, p.now, h.rows-1)
-	if err == nil && !gone {
-		return nil
-	}
-	if err == nil {
-		_, err = p.remove(row.Name, query, nil)
-	}
-	return p.count(&p.done.Versions, p.filterMissing(err))
-}
-
-func (p *pass) marker(h *history) error {
-	if h.rows != 1 || h.newest.ContentType != archive.DeleteMarker || !p.rules.Useless(h.key) {
-		return nil
-	}
-	_, err := p.remove(h.key, url.Values{"version-id": {h.newest.VersionID}}, nil)
-	return p.count(&p.done.Versions, p.filterMissing(err))
 }

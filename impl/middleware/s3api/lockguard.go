@@ -69,7 +69,32 @@ func (f *filter) protectLocked(ctx context.Context, req *web.Request, path swift
 	if !g.forbidden() {
 		return nil
 	}
+	return onlyS3()
+}
+
+func onlyS3() *web.Response {
 	return web.Plain(http.StatusForbidden, "This concerns a bucket with object lock, which only the S3 API can change.")
+}
+
+// lockedParts refuses the deletion of a part in a bucket with object lock, wherever it comes
+// from: a large object elsewhere can name it, as a copy of the list of parts does.
+func (f *filter) lockedParts(ctx context.Context, req *web.Request) *web.Response {
+	_, path, _ := req.Swift()
+	if req.Method != http.MethodDelete || !path.IsObject() || !strings.Contains(path.Container, uploadsSuffix+"-") {
+		return nil
+	}
+	if g := (&guard{f, ctx, req, path}); !g.locked(path.Container) {
+		return nil
+	}
+	return onlyS3()
+}
+
+// foreignLocked is lockedParts for all buckets but the client's, whose locks are looked at.
+func (c *call) foreignLocked(ctx context.Context, req *web.Request) *web.Response {
+	if _, path, _ := req.Swift(); bucketOf(path.Container) == c.bucket {
+		return nil
+	}
+	return c.lockedParts(ctx, req)
 }
 
 func split(name string) (container, object string) {

@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,6 +15,12 @@ import (
 // for a marker that was made where there was nothing to hide.
 func isMarker(h http.Header) bool {
 	return h.Get("Content-Type") == archive.DeleteMarker || h.Get("X-Backend-Content-Type") == archive.DeleteMarker
+}
+
+// aboutMarker tells whether what was asked for by its id is there, and a delete marker.
+func aboutMarker(err error) bool {
+	var f *fault.Error
+	return errors.As(err, &f) && f.Code == fault.NoSuchKey && isMarker(f.Header)
 }
 
 // buried tells whether an object that is not there has versions all the same, and the id

@@ -12,6 +12,7 @@ import (
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/fault"
 	"apus/impl/middleware/s3api/lock"
+	"apus/impl/middleware/s3api/policy"
 	"apus/impl/web"
 )
 
@@ -224,8 +225,12 @@ func putRetention(c *call) (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	bypass, err := c.mayBypass(thing{c.bucket, c.key, c.query.Get("versionId")})
+	if err != nil {
+		return nil, err
+	}
 	return c.changeLock(func(post http.Header) error {
-		if !lock.Decode(post.Get(retentionMeta)).Allows(r, c.bypasses(), now) {
+		if !lock.Decode(post.Get(retentionMeta)).Allows(r, bypass, now) {
 			return protected()
 		}
 		post.Set(retentionMeta, r.Encode())
@@ -234,6 +239,27 @@ func putRetention(c *call) (*web.Response, error) {
 }
 
 func (c *call) bypasses() bool { return strings.EqualFold(c.header.Get(bypassHeader), "true") }
+
+// mayBypass tells whether governance does not hold for the client: he asks for that, and
+// the bucket is his or its policy allows it.
+func (c *call) mayBypass(what thing) (bool, error) {
+	if !c.bypasses() {
+		return false, nil
+	}
+	if c.rules != nil {
+		if d, err := c.decide(c.rules, what, "BypassGovernanceRetention"); err != nil || d == policy.Allow {
+			return err == nil, err
+		}
+	}
+	if !c.acl {
+		return c.swiftOwner, nil
+	}
+	err := c.mayOwn(c.bucket)
+	if isFault(err, fault.AccessDenied) {
+		return false, nil
+	}
+	return err == nil, err
+}
 
 func protected() error {
 	return fault.AccessDenied.Saying("Access Denied because object protected by object lock.")
@@ -290,6 +316,9 @@ func (c *call) changeLock(change func(post http.Header) error) (*web.Response, e
 		large := config.Truth(old.Get(largeObject)) && old.Get(partsOfObject) != have.Sysmeta[partsKey]
 		if large || old.Get("X-Object-Manifest") != "" {
 			return fault.NotImplemented.Saying("The parts of this object were stored before the bucket had object lock, and can be deleted. Copy it first.")
+		}
+		if old.Get("X-Delete-At") != "" && old.Get(retentionMeta)+old.Get(holdMeta) == "" {
+			return fault.NotImplemented.Saying("This object has a date at which it expires, whatever a lock says. Copy it with new metadata first.")
 		}
 		return change(post)
 	})

@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"net/http"
+	"strings"
 
 	"apus/impl/middleware/s3api/fault"
 	"apus/impl/web"
@@ -99,9 +100,15 @@ var subresources = []resource{
 // refused are parameters for what is not there at all. To ignore them would be
 // to do something else than the client asked for.
 var refused = []string{
-	"accelerate", "analytics", "encryption", "intelligent-tiering", "inventory", "metrics",
-	"notification", "replication", "requestPayment", "restore",
-	"select", "torrent", "website",
+	"abac", "accelerate", "analytics", "annotation", "encryption", "intelligent-tiering", "inventory",
+	"metadataConfiguration", "metadataTable", "metrics", "notification", "renameObject", "replication", "requestPayment",
+	"restore", "select", "session", "torrent", "website",
+}
+
+// namesOperation tells whether a parameter looks like those by which S3 tells one operation
+// from another: it has no value. Amazon adds such every year.
+func namesOperation(name string, values []string) bool {
+	return values[0] == "" && name != "" && name != "versionId" && !strings.HasPrefix(strings.ToLower(name), "x-")
 }
 
 var (
@@ -135,9 +142,17 @@ func (c *call) resource() (resource, error) {
 	if part && c.client.Method == http.MethodPut && !c.query.Has("uploadId") {
 		return resource{}, fault.Argument("ResourceType", "partNumber", "Unexpected query string parameter")
 	}
+	reads := c.client.Method == http.MethodGet || c.client.Method == http.MethodHead
 	for _, r := range subresources {
-		if c.query.Has(r.param) && !(part && r.param == "uploadId" && c.client.Method != http.MethodPut) {
+		if c.query.Has(r.param) && !(part && r.param == "uploadId" && reads) {
 			return r, nil
+		}
+	}
+	if m := c.client.Method; m == http.MethodPut || m == http.MethodDelete {
+		for name, values := range c.query {
+			if namesOperation(name, values) { // and not that which would replace or delete the thing
+				return resource{}, fault.NotImplemented.Saying("The requested resource is not implemented")
+			}
 		}
 	}
 	if c.key != "" {
@@ -146,15 +161,18 @@ func (c *call) resource() (resource, error) {
 	return bucket, nil
 }
 
-// withoutOrigin is for a browser's question without what it asks about.
-func withoutOrigin() *fault.Error {
+// unanswered is for a browser's question that nothing allows, or that lacks what it asks about.
+func (c *call) unanswered() *fault.Error {
+	if method := c.header.Get("Access-Control-Request-Method"); method != "" && c.header.Get("Origin") != "" {
+		return fault.AccessForbidden.New("Method", method, "ResourceType", "OBJECT")
+	}
 	return fault.BadRequest.Saying("Insufficient information. Origin request header needed.")
 }
 
 // operation finds what is to be done.
 func (c *call) operation() (operation, error) {
 	if c.client.Method == http.MethodOptions {
-		return operation{}, withoutOrigin()
+		return operation{}, c.unanswered()
 	}
 	r, err := c.resource()
 	if err != nil {

@@ -83,7 +83,7 @@ func putPublicAccess(c *call) (*web.Response, error) {
 		switch v := strings.ToLower(doc.Word(name)); {
 		case v == "true":
 			on = append(on, name)
-		case v != "false" && v != "" || doc.Child(name) == nil && len(doc.All(name)) > 0:
+		case v != "false" && v != "":
 			return nil, fault.MalformedXML.New()
 		}
 	}
@@ -110,7 +110,11 @@ func (c *call) setPublicAccess(text string, status int) (*web.Response, error) {
 	if readers, ignored := resp.Header.Get("X-Container-Read"), resp.Header.Get(ignoredSysmeta); !c.acl {
 		setReaders(r.Header, joined(readers, ignored), switchedOn(text, ignoreACLs))
 	}
-	if err := c.done(r); err != nil {
+	given := r.Header.Clone()
+	if err = c.done(r); err == nil && !c.acl {
+		err = c.shareAccess(given)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return web.Empty(status), nil
@@ -222,7 +226,7 @@ func (f *filter) nativeReaders(ctx context.Context, req *web.Request, path swift
 	if len(acl.Parse(req.Header.Get("X-Container-Read")).Referrers) == 0 {
 		return nil
 	}
-	text := info.Container(ctx, f.next, req, path.Account, path.Container).Sysmeta[publicKey]
+	text := info.Container(ctx, f.next, req, path.Account, bucketOf(path.Container)).Sysmeta[publicKey]
 	if !switchedOn(text, blockACLs) && !switchedOn(text, ignoreACLs) {
 		return nil
 	}

@@ -133,7 +133,7 @@ func TestACLOfOldVersion(t *testing.T) {
 	w.ok("PUT", "/bucket?versioning", enabled)
 	id := w.as("guest", "PUT", "/bucket/v", "his").Header.Get("X-Amz-Version-Id")
 	current := w.ok("PUT", "/bucket/v", "secret").Header.Get("X-Amz-Version-Id")
-	w.status(501, "guest", "PUT", "/bucket/v?acl&versionId="+id, "", "X-Amz-Acl", "public-read")
+	w.status(200, "guest", "PUT", "/bucket/v?acl&versionId="+id, "", "X-Amz-Acl", "public-read")
 	w.status(403, "guest", "GET", "/bucket/v", "")
 	w.status(200, "tester", "PUT", "/bucket/v?acl&versionId="+current, "", "X-Amz-Acl", "public-read")
 	w.status(200, "guest", "GET", "/bucket/v", "")

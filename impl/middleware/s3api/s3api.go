@@ -90,7 +90,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return resp
 	}
 	c := &call{filter: f, ctx: ctx, client: req, header: req.Header}
-	req.Veto = c.elsewhere
+	req.Veto, req.Bar = c.elsewhere, c.foreignLocked
 	resp, err := c.answer()
 	if errors.Is(err, errNotS3) {
 		return f.native(ctx, req)
@@ -112,7 +112,7 @@ func (c *call) answer() (*web.Response, error) {
 	sig, refusal := signature.Read(c.client, inHost, signature.Settings{Region: c.location, Skew: c.skew}, c.clock.Now())
 	switch {
 	case refusal != nil && c.client.Method == http.MethodOptions:
-		return nil, withoutOrigin()
+		return nil, c.unanswered()
 	case refusal != nil:
 		return nil, refusal
 	case sig == nil && c.isForm():

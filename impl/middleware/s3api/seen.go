@@ -3,8 +3,8 @@ package s3api
 import (
 	"net/http"
 	"net/url"
+	"time"
 
-	"apus/impl/config"
 	"apus/impl/middleware/s3api/fault"
 	"apus/impl/middleware/s3api/lock"
 	"apus/impl/swift"
@@ -50,7 +50,11 @@ func (c *call) removeLocked(key string, version url.Values, condition func(*web.
 		return nil, err
 	}
 	h := head.Header
-	if h.Get(holdMeta) == "ON" || !lock.Decode(h.Get(retentionMeta)).Allows(lock.Retention{}, c.bypasses(), c.clock.Now()) {
+	bypass, err := c.mayBypass(thing{c.bucket, key, version.Get("version-id")})
+	if err != nil {
+		return nil, err
+	}
+	if h.Get(holdMeta) == "ON" || !lock.Decode(h.Get(retentionMeta)).Allows(lock.Retention{}, bypass, c.clock.Now()) {
 		return nil, protected()
 	}
 	seen := written(h)
@@ -61,11 +65,9 @@ func (c *call) removeLocked(key string, version url.Values, condition func(*web.
 	if err == nil && link.Header.Get("X-Object-Version-Id") == version.Get("version-id") && written(link.Header).After(seen) {
 		seen = written(link.Header) // it goes too
 	}
-	var parts []piece
-	if config.Truth(h.Get(largeObject)) && h.Get(uploadIDSysmeta) != "" {
-		if parts, err = c.manifestOf(key, version); err != nil {
-			return nil, err
-		}
+	parts, err := c.partsToDelete(key, version, h)
+	if err != nil {
+		return nil, err
 	}
 	resp, err := c.deleteAsSeen(key, version, right(seen), parts, condition)
 	if err == nil && resp == nil {
@@ -83,6 +85,19 @@ func (c *call) headVersion(key string, query url.Values) (*web.Response, error) 
 		resp.Discard()
 	}
 	return resp, err
+}
+
+// longestWrite is more than Swift lets an upload take by default.
+const longestWrite = 25 * time.Hour
+
+// beforeWrites is the timestamp for the deletion of what was seen, older than any write that is under
+// way now. It is no older than need be: nodes forget a tombstone after reclaim_age, and one that was
+// away would bring the object back.
+func beforeWrites(seen, now swift.Timestamp) swift.Timestamp {
+	if at := swift.TimestampOf(now.Time().Add(-longestWrite)); at.After(right(seen)) {
+		return at
+	}
+	return right(seen)
 }
 
 // right is the timestamp right after another one. Changes of metadata are never so soon.

@@ -35,6 +35,8 @@ type world struct {
 	before func(*web.Request)
 	// account has the sysmeta of the account.
 	account http.Header
+	// tombs has when objects were deleted.
+	tombs map[string]string
 }
 
 func newWorld(t *testing.T, options string, containers ...string) *world {
@@ -55,7 +57,7 @@ func another(t *testing.T, options string, containers ...string) *world {
 func build(t *testing.T, conf string, who middleware.Constructor, containers ...string) *world {
 	t.Helper()
 	clock := webtest.NewClock(1_500_000_000)
-	w := &world{Store: archivetest.New(clock, containers...), t: t, clock: clock}
+	w := &world{Store: archivetest.New(clock, containers...), t: t, clock: clock, tombs: map[string]string{}}
 	w.signer = signtest.Client{Key: "test:tester", Secret: "testing", Region: "us-east-1"}
 	env := &middleware.Env{
 		Host: &host.Host{Clock: clock}, Swift: &config.Swift{Limits: swift.DefaultLimits(), Policies: policy.Default()},
@@ -134,6 +136,11 @@ func (w *world) cluster(ctx context.Context, req *web.Request) *web.Response {
 		return w.post(req, have.Header)
 	}
 	resp := w.Store.Serve(ctx, req)
+	if req.Method == http.MethodDelete {
+		w.tombs[name] = swift.TimestampOf(w.clock.Now()).Internal()
+	} else if at := w.tombs[name]; at != "" && resp.Status == http.StatusNotFound {
+		resp.Header.Set("X-Backend-Timestamp", at)
+	}
 	if o, ok := w.Object(name); ok && req.Method == http.MethodPut && req.Header.Get(largeObject) != "" {
 		o.Header.Set(largeObject, req.Header.Get(largeObject))
 	}

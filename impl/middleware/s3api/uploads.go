@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"encoding/xml"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 
@@ -12,7 +11,6 @@ import (
 
 	"apus/impl/info"
 	"apus/impl/middleware/s3api/fault"
-	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -112,6 +110,13 @@ type upload struct {
 	open   bool
 }
 
+// namesUpload tells whether an id can be that of an upload. "id/1", and "1" with the key
+// "key/id", are a part, maybe one of an object.
+func (c *call) namesUpload(id string) bool {
+	_, _, ok := splitUpload(c.key + "/" + id)
+	return ok && id != "" && !strings.Contains(id, "/")
+}
+
 // findUpload finds the upload that the client names.
 func (c *call) findUpload() (*upload, error) {
 	u := &upload{id: c.query.Get("uploadId"), open: true}
@@ -119,8 +124,8 @@ func (c *call) findUpload() (*upload, error) {
 		return nil, err
 	}
 	gone := fault.NoSuchUpload.New("UploadId", u.id)
-	if _, _, ok := splitUpload(c.key + "/" + u.id); !ok || u.id == "" || strings.Contains(u.id, "/") {
-		return nil, gone // "id/1" and key "key/id" with "1" are a part, maybe one of an object
+	if !c.namesUpload(u.id) {
+		return nil, gone
 	}
 	resp, err := c.do(c.request(http.MethodHead, c.segments(), c.key+"/"+u.id))
 	if isFault(err, fault.NoSuchKey) {
@@ -139,99 +144,6 @@ func (c *call) findUpload() (*upload, error) {
 		return nil, gone
 	}
 	return u, nil
-}
-
-// abortUpload removes an upload and its parts.
-func abortUpload(c *call) (*web.Response, error) {
-	u, err := c.findUpload()
-	if err != nil {
-		return nil, err
-	}
-	if err := c.dropUpload(c.key + "/" + u.id); isFault(err, fault.NoSuchKey) { // it was completed
-		return nil, fault.NoSuchUpload.New("UploadId", u.id)
-	} else if err != nil {
-		return nil, err
-	}
-	return web.Empty(http.StatusNoContent), nil
-}
-
-// dropUpload removes the object that stands for an upload, and then its parts. If the
-// first is not there, or an object has come of the upload, its parts stay.
-func (c *call) dropUpload(marker string) error {
-	complete, err := c.became(marker)
-	if err != nil {
-		return err
-	}
-	if err := c.done(c.request(http.MethodDelete, c.segments(), marker)); err != nil {
-		return err
-	}
-	if !complete { // maybe it was being completed
-		if complete, err = c.became(marker); err != nil {
-			return err
-		}
-	}
-	if complete {
-		return fault.NoSuchKey.New()
-	}
-	return c.each(c.segments(), map[string]string{"prefix": marker + "/", "delimiter": "/"}, func(row listed) error {
-		if row.Subdir != "" {
-			return nil
-		}
-		err := c.done(c.request(http.MethodDelete, c.segments(), row.Name))
-		if isFault(err, fault.NoSuchKey) {
-			return nil // the listing is late
-		}
-		return err
-	})
-}
-
-// maxVersionsLooked is how many versions of a key are searched for an upload.
-const maxVersionsLooked = 1000
-
-// became tells whether an object or a version is that of an upload. What stands for
-// the upload may still be there, if the client left or a server failed when it was
-// completed.
-func (c *call) became(marker string) (bool, error) {
-	key, id, _ := splitUpload(marker)
-	have, err := c.container(c.bucket)
-	if err != nil {
-		return false, err
-	}
-	found, err := c.cameOf(id, key, nil)
-	if err != nil || found || have.VersionsContainer() == "" {
-		return found, err
-	}
-	looked := 0
-	err = c.each(c.bucket, map[string]string{"prefix": key, "versions": "true"}, func(row listed) error {
-		if row.Name != key {
-			return errEnough
-		}
-		if row.ContentType == archive.DeleteMarker {
-			return nil
-		}
-		if looked++; looked > maxVersionsLooked { // nobody can say in time that there is none
-			found = true
-			return errEnough
-		}
-		var err error
-		if found, err = c.cameOf(id, key, url.Values{"version-id": {versionID(row.VersionID)}}); err == nil && found {
-			err = errEnough
-		}
-		return err
-	})
-	if err == errEnough {
-		err = nil
-	}
-	return found, err
-}
-
-// cameOf tells whether an object, or a version of it, is there and that of an upload.
-func (c *call) cameOf(id, key string, version url.Values) (bool, error) {
-	head, err := c.headVersion(key, version)
-	if isFault(err, fault.NoSuchKey) {
-		return false, nil
-	}
-	return err == nil && head.Header.Get(uploadIDSysmeta) == id, err
 }
 
 // putPart stores a part, or a copy of a piece of another object as one.
@@ -282,7 +194,8 @@ func (c *call) copyPart(r *web.Request) (*web.Response, error) {
 		}
 		r.Header.Set("Range", v)
 	}
-	// A part is plain data, whatever its source was.
+	// A part is plain data, whatever its source was, and does not expire with it.
+	r.Header.Set("X-Fresh-Metadata", "true")
 	for _, name := range [...]string{etagSysmeta, oldEtagSysmeta, "X-Object-Sysmeta-Slo-Etag", "X-Object-Sysmeta-Slo-Size", listingOverride} {
 		r.Header.Set(name, "")
 	}

@@ -62,6 +62,9 @@ func Parse(text []byte, root string) (*Element, error) {
 			open = append(open, opened{Element: e})
 		case xml.EndElement:
 			last := open[len(open)-1]
+			if last.repeats() {
+				return nil, fault.MalformedXML.New()
+			}
 			last.Text = string(last.text)
 			open = open[:len(open)-1]
 		case xml.CharData:
@@ -75,6 +78,28 @@ func Parse(text []byte, root string) (*Element, error) {
 		return nil, fault.MalformedXML.New()
 	}
 	return top, nil
+}
+
+// listed are the elements of which another can have several.
+var listed = map[string]bool{
+	"AllowedHeader": true, "AllowedMethod": true, "AllowedOrigin": true, "CORSRule": true, "ExposeHeader": true, "Grant": true,
+	"NoncurrentVersionTransition": true, "Object": true, "Part": true, "Rule": true, "Tag": true, "Transition": true,
+}
+
+// repeats tells whether a child is there twice that is none of a list. Nobody knows which is
+// meant, and to take neither could make a filter fit everything.
+func (e *Element) repeats() bool {
+	if len(e.Children) < 2 {
+		return false
+	}
+	seen := map[string]bool{}
+	for _, c := range e.Children {
+		if seen[c.Name] && !listed[c.Name] {
+			return true
+		}
+		seen[c.Name] = true
+	}
+	return false
 }
 
 // declared are the entities that a document type declares, each with no text.

@@ -124,15 +124,35 @@ func (r *Rules) Replaced(o Object, since, now time.Time, newer int) (bool, error
 	return false, nil
 }
 
-// Useless tells whether a delete marker goes that hides no version.
-func (r *Rules) Useless(key string) bool {
+// MostKept is the largest number of old versions that a rule leaves whatever their age.
+func (r *Rules) MostKept() (most int) {
+	for i := range r.List {
+		if n := r.List[i].Noncurrent; n != nil {
+			most = max(most, n.Keep)
+		}
+	}
+	return most
+}
+
+// settled is the age at which all listings are taken to know what a delete marker hides.
+const settled = 24 * time.Hour
+
+// Useless tells whether a delete marker goes that hides no version: by a rule that says so,
+// or by one for which an object of its age would.
+func (r *Rules) Useless(key string, made, now time.Time) bool {
 	for i := range r.List {
 		rule := &r.List[i]
-		if rule.Status == enabled && rule.Expiration != nil && rule.Expiration.Marker && strings.HasPrefix(key, rule.prefix()) {
+		if rule.removesMarkers() && strings.HasPrefix(key, rule.prefix()) && now.Sub(made) >= settled &&
+			(rule.Expiration.Marker || !After(made, rule.Expiration.Days).After(now)) {
 			return true
 		}
 	}
 	return false
+}
+
+func (rule *Rule) removesMarkers() bool {
+	f, x := rule.conditions(), rule.Expiration
+	return rule.Status == enabled && x != nil && x.Date == "" && len(f.Tags) == 0 && f.Larger == nil && f.Smaller == nil
 }
 
 // Aborted tells whether an upload that began at a time goes.
@@ -155,7 +175,7 @@ func (r *Rules) Needs() (objects, versions, uploads bool) {
 		}
 		marker := rule.Expiration != nil && rule.Expiration.Marker
 		objects = objects || rule.Expiration != nil && !marker
-		versions = versions || marker || rule.Noncurrent != nil
+		versions = versions || rule.removesMarkers() || rule.Noncurrent != nil
 		uploads = uploads || rule.Abort != nil
 	}
 	return objects, versions, uploads

@@ -131,3 +131,26 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestUseless(t *testing.T) {
+	made := time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
+	for _, c := range []struct {
+		filter, expiration string
+		hours              time.Duration
+		want               bool
+	}{
+		{"", "<ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>", 23, false},
+		{"", "<ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>", 24, true},
+		{"<Prefix>other</Prefix>", "<ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>", 24, false},
+		{"", "<Days>2</Days>", 59, false},
+		{"", "<Days>2</Days>", 60, true},
+		{"<ObjectSizeGreaterThan>1</ObjectSizeGreaterThan>", "<Days>2</Days>", 60, false},
+		{"", "<Date>2020-01-01</Date>", 60, false},
+	} {
+		rules, err := Parse([]byte("<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter>" + c.filter + "</Filter><Expiration>" +
+			c.expiration + "</Expiration></Rule></LifecycleConfiguration>"))
+		if err != nil || rules.Useless("key", made, made.Add(c.hours*time.Hour)) != c.want {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

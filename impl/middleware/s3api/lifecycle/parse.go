@@ -43,8 +43,8 @@ func Parse(text []byte) (*Rules, error) {
 
 func parseRule(e *document.Element) (rule Rule, err error) {
 	for _, name := range [...]string{"Transition", "NoncurrentVersionTransition"} {
-		if x := e.Child(name); x != nil {
-			if _, err := parseDate(x); err != nil {
+		if all := e.All(name); len(all) > 0 {
+			if _, err := parseDate(all[0]); err != nil {
 				return rule, err
 			}
 			return rule, fault.NotImplemented.Saying("There is one storage class, and so no %s.", name)

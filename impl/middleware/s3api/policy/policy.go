@@ -8,6 +8,8 @@ package policy
 import (
 	"slices"
 	"strings"
+
+	"apus/impl/middleware/s3api/fault"
 )
 
 // Decision is what a policy says of a request.
@@ -93,7 +95,12 @@ type evaluation struct {
 	*Request
 	action, resource string
 	err              error // the first one of Value
+	expanded         int   // bytes that variables have stood for
 }
+
+// maxExpanded bounds what the variables of a policy stand for in one request. Clients choose
+// some of them, and the time to match grows with their length.
+const maxExpanded = 32 << 10
 
 func (e *evaluation) applies(s *statement) bool {
 	return s.who.match(e.Who) && s.actions.match(e.action, nil) && s.resources.match(e.resource, e.variable) &&
@@ -113,6 +120,10 @@ func (e *evaluation) values(key string) []string {
 func (e *evaluation) variable(key string) (string, bool) {
 	values := e.values(key)
 	if len(values) != 1 {
+		return "", false
+	}
+	if e.expanded += len(values[0]); e.expanded > maxExpanded {
+		e.err = fault.AccessDenied.Saying("The variables of the bucket's policy stand for more than %d bytes in this request.", maxExpanded)
 		return "", false
 	}
 	return values[0], true

@@ -360,3 +360,21 @@ func Example() {
 	fmt.Println(decision == Allow)
 	// Output: true
 }
+
+// Clients choose what some variables stand for, and must not choose how long matching takes.
+func TestLongVariables(t *testing.T) {
+	text := `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::b/` +
+		strings.Repeat("${aws:UserAgent}", 100) + `"}}`
+	p, err := Parse([]byte(text), "b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for length, refused := range map[int]bool{100: false, 1000: true} {
+		d, err := p.Decide(&Request{Action: "GetObject", Bucket: "b", Key: "k", Value: func(string) ([]string, error) {
+			return []string{strings.Repeat("x", length)}, nil
+		}})
+		if (err != nil) != refused || (d == Deny) != refused {
+			t.Errorf("%d bytes: %v, %v", length, d, err)
+		}
+	}
+}

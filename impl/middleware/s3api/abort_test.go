@@ -1,0 +1,74 @@
+package s3api
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"apus/impl/web"
+)
+
+// Who gives an upload up has found no object, and has not got to the parts yet.
+func TestCompletedBeforePartsGo(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	list, id := w.uploadParts("/bucket/key", nil, "part")
+	path := "/bucket/key?uploadId=" + id
+	w.before = func(r *web.Request) {
+		if _, p, _ := r.Swift(); r.Method != http.MethodPut || p.Object != "key" {
+			return
+		}
+		w.before = nil
+		w.Fail = func(r *web.Request) int {
+			if r.Method == http.MethodDelete && strings.HasSuffix(r.Path, "/1") {
+				return http.StatusServiceUnavailable
+			}
+			return 0
+		}
+		w.fails("ServiceUnavailable", "DELETE", path, "")
+		w.Fail = nil
+	}
+	for range 2 {
+		w.fails("NoSuchUpload", "POST", path, list)
+	}
+}
+
+func TestGiveUpAgain(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	_, id := w.uploadParts("/bucket/key", nil, "one", "two")
+	path := "/bucket/key?uploadId=" + id
+	w.Fail = func(r *web.Request) int {
+		if r.Method == http.MethodDelete && strings.HasSuffix(r.Path, "/2") {
+			return http.StatusServiceUnavailable
+		}
+		return 0
+	}
+	w.fails("ServiceUnavailable", "DELETE", path, "")
+	w.Fail = nil
+	w.ok("DELETE", path, "")
+	if got := w.Names("bucket+segments"); len(got) != 0 {
+		t.Errorf("%q are left", got)
+	}
+	w.fails("NoSuchUpload", "DELETE", path, "")
+}
+
+// An object that was moved through Swift's API needs the parts, and nothing under their key tells of it.
+func TestGiveUpWhatWasCompletedLongAgo(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	list, id := w.uploadParts("/bucket/key", nil, "part")
+	w.ok("POST", "/bucket/key?uploadId="+id, list)
+	w.ok("PUT", "/bucket/key", "other")
+	w.fails("NoSuchUpload", "DELETE", "/bucket/key?uploadId="+id, "")
+	if got := w.Names("bucket+segments"); len(got) != 1 {
+		t.Errorf("there are the parts %q", got)
+	}
+}
+
+func TestGiveUpAmongVersions(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket?versioning", keepVersions)
+	for range maxVersionsLooked + 1 {
+		w.ok("PUT", "/bucket/key", "")
+	}
+	_, id := w.uploadParts("/bucket/key", nil, "part")
+	w.ok("DELETE", "/bucket/key?uploadId="+id, "")
+}

@@ -1,0 +1,101 @@
+package s3api
+
+import (
+	"net/url"
+	"time"
+
+	"apus/impl/middleware/s3api/fault"
+	"apus/impl/middleware/s3api/lifecycle"
+	"apus/impl/middleware/s3api/tags"
+	"apus/impl/middleware/versionedwrites/archive"
+)
+
+// A version goes because there are newer ones. A listing tells of them, and may be late:
+// they may have been deleted, so that the old one counts again. So the pass asks for the
+// newer ones themselves before it relies on them.
+
+// history is what is known of the versions of a key, which are listed from the newest on.
+type history struct {
+	key      string
+	rows     int
+	newest   listed
+	last     time.Time // when the row before was made
+	unproved []string  // ids of newer versions that stay, as many as rules can ask for
+	late     bool      // one of them is gone: the key waits for the next pass
+}
+
+// versions removes old versions, and delete markers behind which there is nothing.
+func (p *pass) versions() error {
+	h := history{}
+	err := p.walk(p.bucket, map[string]string{"versions": "true"}, func(row listed) error {
+		if row.Name != h.key {
+			if err := p.marker(&h); err != nil {
+				return err
+			}
+			h = history{key: row.Name, newest: row}
+		}
+		if err := p.version(&h, row); err != nil {
+			return err
+		}
+		h.rows, h.last = h.rows+1, listedAt(&row, p.now)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return p.marker(&h)
+}
+
+// version removes one that was replaced, but never the current one.
+func (p *pass) version(h *history, row listed) error {
+	id := versionID(row.VersionID)
+	query := url.Values{"version-id": {id}}
+	var gone bool
+	var err error
+	if h.rows > 0 && !row.IsLatest && !h.late {
+		gone, err = p.rules.Replaced(lifecycle.Object{Key: row.Name, Size: row.Bytes, Tags: func() (tags.List, error) {
+			if row.ContentType == archive.DeleteMarker {
+				return nil, nil
+			}
+			return p.tagsOf(row.Name, query)
+		}}, h.last, p.now, h.rows-1)
+	}
+	if gone && err == nil {
+		gone, err = p.stillOld(h, id)
+	}
+	if !gone && h.rows <= p.rules.MostKept() {
+		h.unproved = append(h.unproved, id)
+	}
+	if err == nil && !gone {
+		return nil
+	}
+	if err == nil {
+		_, err = p.remove(row.Name, query, nil)
+	}
+	return p.count(&p.done.Versions, p.filterMissing(err))
+}
+
+// stillOld tells whether the newer versions are there, and this one is not the current one.
+func (p *pass) stillOld(h *history, id string) (bool, error) {
+	for ; len(h.unproved) > 0; h.unproved = h.unproved[1:] {
+		_, err := p.headVersion(h.key, url.Values{"version-id": {h.unproved[0]}})
+		if err != nil && !aboutMarker(err) {
+			h.late = true
+			return false, p.filterMissing(err)
+		}
+	}
+	current, err := p.headVersion(h.key, nil)
+	if isFault(err, fault.NoSuchKey) {
+		return true, nil
+	}
+	h.late = err != nil || versionOf(current.Header) == id
+	return !h.late, err
+}
+
+func (p *pass) marker(h *history) error {
+	if h.rows != 1 || h.newest.ContentType != archive.DeleteMarker || !p.rules.Useless(h.key, listedAt(&h.newest, p.now), p.now) {
+		return nil
+	}
+	_, err := p.remove(h.key, url.Values{"version-id": {h.newest.VersionID}}, nil)
+	return p.count(&p.done.Versions, p.filterMissing(err))
+}

@@ -1,0 +1,40 @@
+package s3api
+
+import (
+	"strings"
+	"testing"
+)
+
+// What is not known here is not taken for the operation that replaces or deletes the thing.
+func TestUnknownOperations(t *testing.T) {
+	w := newWorld(t, "", "bucket", "empty")
+	w.ok("PUT", "/bucket/o", "data")
+	for _, param := range []string{"annotation&annotationName=n", "renameObject", "metadataConfiguration", "versions", "ofNextYear", "ofNextYear="} {
+		for _, method := range []string{"PUT", "DELETE"} {
+			w.fails("NotImplemented", method, "/bucket/o?"+param, "other")
+			w.fails("NotImplemented", method, "/empty?"+param, "")
+		}
+	}
+	for _, name := range []string{"X-Amz-Write-Offset-Bytes", "X-Amz-Rename-Source"} {
+		w.fails("NotImplemented", "PUT", "/bucket/o", "other", name, "4")
+	}
+	w.fails("NoSuchUpload", "DELETE", "/bucket/o?uploadId=id&partNumber=1", "")
+	if got := w.ok("GET", "/bucket/o?ofNextYear", "").Body; got != "data" {
+		t.Errorf("the object is %q", got)
+	}
+	w.ok("PUT", "/bucket/o?x-id=PutObject&nocache=1", "other")
+	w.ok("DELETE", "/empty", "")
+}
+
+// Of an element that is there twice neither is meant, and a filter without any would fit everything.
+func TestRepeatedElements(t *testing.T) {
+	w := newWorld(t, "lifecycle = yes", "bucket")
+	w.fails("MalformedXML", "PUT", "/bucket?lifecycle", lifecycleDocument("<Filter><And><Prefix>a</Prefix><Prefix>b</Prefix></And></Filter>"+afterADay))
+	w.fails("NotImplemented", "PUT", "/bucket?lifecycle", lifecycleDocument("<Filter/>"+strings.Repeat("<Transition><Days>1</Days></Transition>", 2)))
+}
+
+func TestQuestionsOfBrowsersWithoutRules(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.fails("BadRequest", "OPTIONS", "/bucket/o", "")
+	w.fails("AccessForbidden", "OPTIONS", "/bucket/o", "", "Origin", "http://a.example", "Access-Control-Request-Method", "PUT")
+}

@@ -1,0 +1,68 @@
+package s3api
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"apus/impl/middleware/s3api/lock"
+	"apus/impl/web/webtest"
+)
+
+func granting(t *testing.T) *world {
+	t.Helper()
+	webtest.TrackBodies(t)
+	return build(t, users+"s3_acl = yes", anySignature)
+}
+
+// A grant that is taken away is gone from the version, or the client hears that it is not.
+func TestGrantsOfVersions(t *testing.T) {
+	w := granting(t)
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket/early", "data", "X-Amz-Acl", "public-read")
+	w.ok("PUT", "/bucket?versioning", enabled)
+	var ids []string
+	for range 2 {
+		ids = append(ids, w.ok("PUT", "/bucket/o", "data", "X-Amz-Acl", "public-read").Header.Get("X-Amz-Version-Id"))
+	}
+	w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "private")
+	w.status(403, "guest", "GET", "/bucket/o?versionId="+ids[1], "")
+	w.status(200, "guest", "GET", "/bucket/o?versionId="+ids[0], "")
+	w.ok("PUT", "/bucket/o?acl&versionId="+ids[0], "", "X-Amz-Acl", "private")
+	w.status(403, "guest", "GET", "/bucket/o?versionId="+ids[0], "")
+	if got := w.ok("GET", "/bucket?versions&prefix=o", "").Body; strings.Count(got, "<VersionId>") != 2 || w.ok("GET", "/bucket/o", "").Body != "data" {
+		t.Errorf("the versions are %s", got)
+	}
+	w.fails("NotImplemented", "PUT", "/bucket/early?acl", "", "X-Amz-Acl", "private")
+	w.inParts("tester", "/bucket/large")
+	w.ok("PUT", "/bucket/large?acl", "", "X-Amz-Acl", "public-read")
+	w.status(200, "guest", "GET", "/bucket/large", "")
+}
+
+// To own a bucket gives no right to what its links lead to in other accounts.
+func TestGrantsEndWithTheAccount(t *testing.T) {
+	w := granting(t)
+	w.ok("PUT", "/bucket", "", "X-Amz-Object-Ownership", "BucketOwnerEnforced")
+	for _, path := range []string{"/v1/b/theirs", "/v1/b/theirs/secret"} {
+		w.Serve(t.Context(), webtest.Request("PUT", path)).Discard()
+	}
+	w.Serve(t.Context(), webtest.Request("PUT", "/v1/a/bucket/link",
+		"X-Object-Sysmeta-Symlink-Target", "theirs/secret", "X-Object-Sysmeta-Symlink-Target-Account", "b")).Discard()
+	w.status(403, "tester", "GET", "/bucket/link", "")
+	w.status(403, "tester", "PUT", "/bucket/copy", "", copySource, "/bucket/link")
+}
+
+func TestWhoBypassesGovernance(t *testing.T) {
+	w := granting(t)
+	w.ok("PUT", "/bucket", "", "X-Amz-Bucket-Object-Lock-Enabled", "true", "X-Amz-Grant-Write", "id=test:guest")
+	locked := func(user string) string {
+		got := w.as(user, "PUT", "/bucket/o", "data", lockModeHeader, lock.Governance, lockUntilHeader, w.in(time.Hour))
+		return "/bucket/o?versionId=" + got.Header.Get("X-Amz-Version-Id")
+	}
+	path := locked("guest")
+	w.status(403, "guest", "DELETE", path, "", bypassHeader, "true")
+	w.status(403, "guest", "PUT", path+"&retention", w.retention(lock.Governance, time.Minute), bypassHeader, "true")
+	w.status(204, "tester", "DELETE", path, "", bypassHeader, "true")
+	w.policy(rule("Allow", "BypassGovernanceRetention"))
+	w.status(204, "guest", "DELETE", locked("tester"), "", bypassHeader, "true")
+}
