@@ -34,6 +34,7 @@ type aioOptions struct {
 	users   []string
 	owners  []layout.User // users, read
 	buckets []string
+	region  string
 	faults  string
 	seed    uint64
 	verbose bool
@@ -53,8 +54,8 @@ func aioCommand() *cobra.Command {
 			"Ctrl-C drains and stops.\n\n" +
 			"Without --user the user is that of MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, or\n" +
 			"MINIO_ACCESS_KEY and MINIO_SECRET_KEY, if they are set. MINIO_DEFAULT_BUCKETS and\n" +
-			"S3_BUCKETS name further buckets, APUS_FAULTS and APUS_SEED stand for --faults and\n" +
-			"--seed.",
+			"S3_BUCKETS name further buckets, MINIO_REGION stands for --region, APUS_FAULTS and\n" +
+			"APUS_SEED for --faults and --seed.",
 		Example: "  apus aio\n  apus aio /tmp/swift --port 0 --json\n" +
 			"  apus aio --memory --port 9000 --user minioadmin:minioadmin --bucket test\n" +
 			"  apus aio --memory --faults rough --seed 7",
@@ -87,6 +88,7 @@ func aioCommand() *cobra.Command {
 	f.StringVar(&o.limit, "memory-limit", "1GiB", "with --memory: how much may be stored, with all copies or fragments; beyond it uploads get 507")
 	f.StringArrayVar(&o.users, "user", nil, "KEY:SECRET of a user, an S3 access key or ACCOUNT:USER for both APIs; may come several times. Those of a new DIR are its only ones")
 	f.StringArrayVar(&o.buckets, "bucket", nil, "a bucket of the first user that is there before the first request; may come several times")
+	f.StringVar(&o.region, "region", "", "region that S3 clients sign for, in a new DIR (default us-east-1)")
 	f.StringVar(&o.faults, "faults", "", "bad days: a file with a fault plan, or mild (slow) or rough (one of three attempts gets through)")
 	f.Uint64Var(&o.seed, "seed", 0, "with --faults: decides which requests meet what; the same seed does the same")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "log debug messages")
@@ -118,6 +120,9 @@ func runAIO(ctx context.Context, o aioOptions, env environment) (err error) {
 		return usageError{err}
 	}
 	if o.buckets, err = readBuckets(o.buckets, env); err != nil {
+		return usageError{err}
+	}
+	if o.region, err = readRegion(o.region, env); err != nil {
 		return usageError{err}
 	}
 	a := &aio{front: aioFront{open: make(chan struct{})}}

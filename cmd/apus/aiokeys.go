@@ -109,6 +109,26 @@ func readBuckets(given []string, env environment) ([]string, error) {
 	return out, nil
 }
 
+var (
+	regionVariables = []string{"MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"}
+	goodRegion      = regexp.MustCompile(`^[a-zA-Z0-9_-]*$`)
+)
+
+// readRegion is that of --region, else that of the environment; "" if nobody names one.
+func readRegion(given string, env environment) (string, error) {
+	from := "--region"
+	for _, name := range regionVariables {
+		if given == "" {
+			given, _ = env(name)
+			from = name
+		}
+	}
+	if !goodRegion.MatchString(given) {
+		return "", fmt.Errorf("%s: %q cannot be a region; write one such as eu-west-1", from, given)
+	}
+	return given, nil
+}
+
 // Sizes that --memory-limit takes.
 const leastMemory, mostMemory = 64 << 20, 1 << 50
 

@@ -23,6 +23,7 @@ type greeting struct {
 	s3        bool // there is an S3 API
 	signer    layout.User
 	accessKey string // of signer
+	region    string
 	buckets   []string
 	faults    string // empty: none
 	seed      uint64
@@ -41,7 +42,9 @@ func greet(hfs host.FS, conf string, given []layout.User) greeting {
 	find := func(use string) int {
 		return slices.IndexFunc(filters, func(p config.Part) bool { return p.Use == use })
 	}
-	g.s3 = find("s3api") >= 0
+	if at := find("s3api"); at >= 0 {
+		g.s3, g.region = true, filters[at].Options.String("location", "us-east-1")
+	}
 	at := find("tempauth")
 	if at < 0 {
 		return g
@@ -79,14 +82,11 @@ func prefer(users []layout.User, like layout.User) layout.User {
 
 func (g *greeting) name() string { return g.user.Account + ":" + g.user.Name }
 
-// region is one that clients of the S3 API sign for if nobody tells them.
-const region = "us-east-1"
-
 // environment is what clients of the S3 API read, in the order to print.
 func (g *greeting) environment() [][2]string {
 	return [][2]string{
 		{"AWS_ENDPOINT_URL_S3", g.state.endpoint()}, {"AWS_ACCESS_KEY_ID", g.accessKey},
-		{"AWS_SECRET_ACCESS_KEY", g.signer.Key}, {"AWS_REGION", region},
+		{"AWS_SECRET_ACCESS_KEY", g.signer.Key}, {"AWS_REGION", g.region},
 	}
 }
 
@@ -103,7 +103,7 @@ func (g *greeting) json(w io.Writer) {
 		for _, v := range g.environment() {
 			variables[v[0]] = v[1]
 		}
-		out["endpoint"], out["access_key"], out["secret_key"], out["region"] = g.state.endpoint(), g.accessKey, g.signer.Key, region
+		out["endpoint"], out["access_key"], out["secret_key"], out["region"] = g.state.endpoint(), g.accessKey, g.signer.Key, g.region
 		out["environment"] = variables
 	}
 	text, _ := json.Marshal(out)

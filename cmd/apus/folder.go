@@ -202,6 +202,12 @@ func aioCluster(dir string, s aioState, o aioOptions) *layout.Cluster {
 	if len(o.owners) > 0 {
 		c.Users = o.owners
 	}
+	if o.region != "" {
+		c.Filters["s3api"] = append(c.Filters["s3api"], "location = "+o.region)
+	}
+	if o.memory {
+		forTests(c, o.owners)
+	}
 	if o.memory && !o.verbose {
 		c.Default = []string{"log_level = WARNING"} // the log is standard error
 	}
@@ -209,6 +215,20 @@ func aioCluster(dir string, s aioState, o aioOptions) *layout.Cluster {
 		c.HashSuffix = fmt.Sprintf("seed%d", o.seed) // so that everything lies where it did
 	}
 	return c
+}
+
+// forTests switches on what S3 has and an operator would have to ask for: a cluster in memory
+// has no file in which anybody could.
+func forTests(c *layout.Cluster, owners []layout.User) {
+	account := sharedAccount
+	if len(owners) > 0 {
+		account = owners[0].Account
+	}
+	c.Filters["s3api"] = append(c.Filters["s3api"],
+		"anonymous_account = AUTH_"+account, "cors_preflight_allow_origin = *", "lifecycle = true", "max_upload_part_num = 10000")
+	c.Filters["slo"] = append(c.Filters["slo"], "max_manifest_segments = 10000")
+	c.Daemons["object-expirer"] = append(c.Daemons["object-expirer"], "s3_lifecycle_interval = 30")
+	c.Swift = append(c.Swift, "[swift-constraints]", "max_meta_value_length = 2048")
 }
 
 func randomText(encode func([]byte) string) string {

@@ -10,13 +10,14 @@ import (
 // Names are the plans that have a name.
 func Names() []string { return []string{"mild", "rough"} }
 
-// mild is what a cluster goes through without its clients noticing more than time.
+// mild is what a cluster goes through without its clients noticing more than time and late
+// listings. No object server misses a write, after which it would serve what was there before.
 const mild = `at 0s for 1m net-latency proxy1 delay=2ms jitter=60ms
 at 4s for 6s disk-slow node1/d1 delay=200ms
-at 14s for 6s kill node2
-at 24s for 6s disk-full node3/d3
-at 34s for 6s net-reset node1 after=4096
-at 44s for 4s pause node2
+at 14s for 6s net-latency node2 delay=100ms jitter=100ms
+at 24s for 6s disk-slow node3/d3 delay=100ms
+at 34s for 6s net-latency proxy1 delay=500ms
+at 44s for 4s kill node2/container
 at 52s for 6s kill node1/container
 `
 
