@@ -89,6 +89,10 @@ const (
 // give. Its values begin the names of the headers that count.
 const Agreed = "X-Backend-Agreed-On"
 
+// Most, beside X-Newest, asks the proxy for an answer about an object that most of its replicas have
+// had a say in.
+const Most = "X-Backend-Heard-Most"
+
 // DefaultRecheck is how long an entry lives when nobody says.
 const DefaultRecheck = 60 * time.Second
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"apus/impl/daemon"
@@ -15,7 +16,12 @@ import (
 // Once has a daemon of the i-th node make a single pass, as its command does when told so, whether
 // or not another one runs. Tamper, if there is one, changes what it sees of the world.
 func (c *Cluster) Once(ctx context.Context, node int, kind daemon.Kind, tamper func(*host.Host)) error {
-	return c.apart(node, kind, nil, nil, tamper, func(d *daemon.Daemon) error { return d.Once(ctx) })
+	return c.OnceWith(ctx, node, kind, nil, tamper)
+}
+
+// OnceWith is Once with options that win over the daemon's file.
+func (c *Cluster) OnceWith(ctx context.Context, node int, kind daemon.Kind, options map[string]string, tamper func(*host.Host)) error {
+	return c.apart(node, kind, options, nil, tamper, func(d *daemon.Daemon) error { return d.Once(ctx) })
 }
 
 // Alone is Once for a daemon that makes pass after pass until ctx ends. Options win over its file.
@@ -47,6 +53,13 @@ func (c *Cluster) apart(node int, kind daemon.Kind, options map[string]string, e
 		err = errors.Join(err, fmt.Errorf("%s is %w: %s", f.Path, ErrOpen, f.Stack))
 	}
 	return err
+}
+
+// Leap sets the wall clocks of all machines ahead, as if so much time had passed in which nothing happened.
+func (c *Cluster) Leap(by time.Duration) {
+	for _, m := range slices.Concat(c.nodes, c.proxies, c.clients) {
+		m.clock.Step(by)
+	}
 }
 
 // Ago lets do change the disks of the i-th node as if that was so long ago. It must not wait.

@@ -28,6 +28,7 @@ func s3() []Mutant {
 			Edits: []Edit{
 				{"impl/middleware/s3api/delete.go", `look := url.Values{"symlink": {"get"}}`, `look := url.Values{}`},
 				{"impl/middleware/s3api/delete.go", "c.staysVersion(); err != nil || kept {", "c.staysVersion(); err != nil || kept && version.Has(\"version-id\") {"},
+				{"impl/middleware/s3api/delete.go", "resp.Header); err != nil || shared {", "resp.Header); err != nil || shared && version.Has(\"version-id\") {"},
 			},
 		}, {
 			Name: "s3-last-part-left-out", Bug: "an S3 upload of several parts becomes an object without the last of them",
@@ -40,7 +41,7 @@ func s3() []Mutant {
 		}, {
 			Name: "s3-parts-taken-away", Bug: "giving up an S3 upload whose completion was not answered takes its parts from the object that it has become",
 			Scenario: "features", Property: "features", Options: map[string]string{"match": "s3 uploads: the client leaves when the object is to be made"},
-			Edits: []Edit{{"impl/middleware/s3api/uploads.go", "return err == nil && head.Header", "return err == nil && head == nil && head.Header"}},
+			Edits: []Edit{{"impl/middleware/s3api/abort.go", "return err == nil && head.Header", "return err == nil && head == nil && head.Header"}},
 		}, {
 			Name: "s3-owner-above-policy", Bug: "the owner of an S3 bucket may do what its policy denies everybody",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "policy-*"},

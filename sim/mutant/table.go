@@ -5,7 +5,7 @@ func Table() []Mutant {
 	var all []Mutant
 	for _, group := range [][]Mutant{
 		leaks(), filters(), quorums(), disks(), bodies(), orders(), lifetimes(), storage(), clusters(), healing(), moving(),
-		syncing(), passing(), voting(), promising(), verdicts(), s3(), coding(), unseen(),
+		syncing(), passing(), voting(), promising(), verdicts(), s3(), s3Rules(), s3Meetings(), coding(), unseen(),
 	} {
 		all = append(all, group...)
 	}

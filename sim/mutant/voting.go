@@ -42,9 +42,9 @@ func voting() []Mutant {
 				{"impl/ballot/vow.go", "	return v.Ballot == ballot && v.By == by && v.Turn == s.Turn && v.Told == now\n", "	return true\n"},
 			},
 		}, {
-			Name: "promise-forgets-loss", Bug: "a node that has thrown a damaged object away votes as if it had never had it, once it has promised anything",
+			Name: "loss-forgotten", Bug: "a node that has thrown a damaged object away votes as if it had never had it",
 			Scenario: scenario, Property: order,
-			Edits: []Edit{{"impl/ballot/vow.go", "		p.Lost = v.Lost\n", "		p.Lost = swift.Timestamp{}\n"}},
+			Edits: []Edit{{"impl/ballot/vow.go", "Lost: now.Time.Before(v.Lost), Seen", "Lost: false, Seen"}},
 		}, {
 			Name: "expiring-object-counts-as-absent", Bug: "an object that is to expire one day counts as absent where a condition is judged",
 			Scenario: scenario, Property: order,

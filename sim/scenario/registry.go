@@ -75,6 +75,10 @@ func Registry() map[string]*Entry {
 
 		"uploads": {Doc: "Are objects that S3 clients upload in parts whole or absent, whatever fails meanwhile? Seconds.", Run: Uploads, Options: parts},
 
+		"lifecycle": {Doc: "Do lifecycle rules remove exactly what they say, whatever a node has missed and clients change meanwhile? Seconds.", Run: Lifecycle, Options: parts},
+
+		"meetings": {Doc: "Does what S3 clients are told hold when two of them work on one key at the same time? Seconds.", Run: Meetings, Options: parts},
+
 		"s3": {Doc: "Does a simulated cluster answer S3 clients as Amazon does, and give everything back? The cases of apus-conform s3, a third of them in each seed. Seconds.", Run: S3, Options: append(parts, "match")},
 	}
 	for _, e := range all {
@@ -97,7 +101,7 @@ func settleMixed(w *engine.World) (map[string]string, error) {
 }
 
 // Round is how many seeds in a row of [Mix] have every kind of run among them.
-const Round = 62
+const Round = 64
 
 // mix is what seeds of [Mix] run, over and over. What takes ten times as long as others comes once.
 var mix = [Round]string{
@@ -107,7 +111,7 @@ var mix = [Round]string{
 	"features", "random", "copies", "random", "sync", "costs", "s3", "conformance", "s3", "random",
 	"founding", "random", "figures", "random", "absence", "obeyed", "settled", "node", "beside", "cached",
 	"uploads", "verdict", "copies", "sharded", "coded", "refused", "filled",
-	"refused", "planned", "between", "between", "idle",
+	"refused", "planned", "between", "between", "idle", "lifecycle", "meetings",
 }
 
 // chosen names the scenario that a seed of [Mix] runs.

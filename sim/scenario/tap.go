@@ -16,9 +16,10 @@ import (
 
 // tap sees every request that some daemons send to storage nodes, and lets some of them fail.
 type tap struct {
-	kinds []string // of daemons, such as "object-expirer"
-	now   func() time.Duration
-	mu    struct {
+	kinds  []string // of daemons, such as "object-expirer"
+	now    func() time.Duration
+	before func(tapped) // each request is sent; may be nil
+	mu     struct {
 		sync.Mutex
 		faults []fault
 		seen   []tapped
@@ -154,6 +155,9 @@ var errTapped = errors.New("connection reset by the test")
 // Write implements net.Conn.
 func (c *tapConn) Write(p []byte) (int, error) {
 	r, begins := parseHead(p)
+	if before := c.net.tap.before; begins && before != nil {
+		before(r)
+	}
 	c.mu.Lock()
 	if begins {
 		r.kind, r.process, r.addr = c.net.kind, c.net.process, c.addr

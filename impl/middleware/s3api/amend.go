@@ -17,7 +17,8 @@ import (
 // transient sysmeta: a POST replaces it together with all other metadata. So it is
 // read, changed and written back, and somebody else may write in between. The POST
 // gets a timestamp right after that of what was read, which is older than any
-// such write: the object servers then refuse it, and it is tried again.
+// such write: the object servers then refuse it, and it is tried again. That does not
+// order two such changes, so those of one proxy take turns.
 const (
 	keptMeta = "X-Object-Transient-Sysmeta-S3api-"
 	// maxAmendments is how often it is tried.
@@ -125,6 +126,9 @@ func keep(post, have http.Header) {
 // client names; change gets a POST with all metadata. The result is the id of the version, if there
 // are any.
 func (c *call) amend(change func(post, have http.Header) error) (version string, err error) {
+	if err := c.identify(); err != nil {
+		return "", err
+	}
 	query := url.Values{}
 	if err := c.version(query); err != nil {
 		return "", err
@@ -143,7 +147,9 @@ func (c *call) amend(change func(post, have http.Header) error) (version string,
 			return "", err
 		}
 	}
+	end := c.amending.Take(c.ctx, swift.Path{Account: c.account(), Container: c.bucket, Object: c.key}.String())
 	resp, err := a.try(c.ctx)
+	end()
 	if err != nil {
 		return "", err
 	}

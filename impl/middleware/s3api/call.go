@@ -34,6 +34,7 @@ type call struct {
 	bucket, key string
 	partsSuffix string // ends the name of the container of parts, in buckets with object lock
 	swiftOwner  bool   // the account is the client's, as far as identify was needed
+	unattended  bool   // nobody waits: rather than go by one node, it is left for later
 	trusted     bool   // grants or a policy allow the operation, and Swift is not asked
 }
 

@@ -194,8 +194,11 @@ func deletedParts(resp *web.Response) error {
 // answer to the deletion.
 func (c *call) restore(key string, done *web.Response) error {
 	return c.eachVersion(key, func(row listed) error {
-		if row.ContentType == archive.DeleteMarker || row.VersionID == "null" {
+		if row.VersionID == "null" {
 			return errEnough
+		}
+		if row.ContentType == archive.DeleteMarker {
+			return c.hides(&row)
 		}
 		err := c.makeCurrent(&row, done.Header.Get(versioning.UnlinkedHeader))
 		if isFault(err, fault.PreconditionFailed) || isFault(err, fault.NoSuchBucket) {
@@ -203,6 +206,21 @@ func (c *call) restore(key string, done *web.Response) error {
 		}
 		return cmp.Or(err, errEnough)
 	})
+}
+
+// hides is errEnough for a delete marker that is there. The listing may be late, and show the
+// very one that was deleted.
+func (c *call) hides(marker *listed) error {
+	own := *c // who may delete need not be allowed to read
+	own.key, own.trusted = marker.Name, true
+	_, err := own.headVersion(marker.Name, url.Values{"version-id": {marker.VersionID}})
+	if aboutMarker(err) {
+		return errEnough
+	}
+	if isFault(err, fault.NoSuchKey) {
+		return nil
+	}
+	return err
 }
 
 // makeCurrent is as old as the deletion that makes it necessary, so that whatever

@@ -24,7 +24,8 @@ import (
 type pass struct {
 	*call
 	rules     *lifecycle.Rules
-	read      host.Stopwatch // since then
+	read      host.Stopwatch      // since then
+	agreed    *info.ContainerInfo // what was read, as filters remember it
 	now       time.Time
 	keeps     bool // versions, from now on
 	versioned bool // there may be some
@@ -36,7 +37,7 @@ type pass struct {
 func (f *filter) act(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	p := &pass{now: f.clock.Now(), call: &call{
 		filter: f, ctx: ctx, client: req, header: http.Header{}, query: url.Values{}, sig: &signature.Signature{},
-		home: path.Account, bucket: path.Container, trusted: true,
+		home: path.Account, bucket: path.Container, trusted: true, unattended: true,
 	}}
 	err := p.run()
 	if errors.Is(err, errNoRules) {
@@ -99,13 +100,17 @@ func (p *pass) readRules() error {
 	}
 	p.keeps, p.versioned = config.Truth(h.Get("X-Container-Sysmeta-Versions-Enabled")), h.Get("X-Container-Sysmeta-Versions-Container") != ""
 	p.partsSuffix, p.rules = h.Get(partsSysmeta), &lifecycle.Rules{}
+	if p.agreed, err = p.container(p.bucket); err != nil {
+		return err
+	}
 	return unpack(text, p.rules)
 }
 
 // walk is each by the rules as they are when the turn of a row comes.
 func (p *pass) walk(container string, query map[string]string, do func(listed) error) error {
 	return p.each(container, query, func(row listed) error {
-		if p.read.Elapsed() >= rulesLast {
+		// With a listing filters hear what one replica says of the bucket, and would go by that.
+		if known, _ := p.container(p.bucket); known != p.agreed || p.read.Elapsed() >= rulesLast {
 			if err := p.readRules(); err != nil {
 				return err
 			}

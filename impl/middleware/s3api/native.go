@@ -61,6 +61,7 @@ func (f *filter) native(ctx context.Context, req *web.Request) *web.Response {
 	if info.Container(ctx, f.next, req, path.Account, path.Container).Sysmeta[keepsKey] == "" {
 		return f.next.Serve(ctx, req)
 	}
+	defer f.amending.Take(ctx, path.String())()
 	return f.post(ctx, req)
 }
 

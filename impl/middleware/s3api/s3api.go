@@ -37,6 +37,7 @@ import (
 	"apus/impl/middleware/s3api/payload"
 	"apus/impl/middleware/s3api/signature"
 	"apus/impl/swift"
+	"apus/impl/turns"
 	"apus/impl/web"
 )
 
@@ -52,6 +53,8 @@ type filter struct {
 	// has tells which other filters the pipeline has, by their sections in
 	// GET /info.
 	has func() map[string]any
+	// amending is those who change the metadata of objects.
+	amending *turns.Lines
 }
 
 var (
@@ -66,7 +69,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	policies := env.Swift.Policies
 	f := filter{
 		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits,
-		has: sync.OnceValue(env.Info.Public),
+		has: sync.OnceValue(env.Info.Public), amending: &turns.Lines{},
 		policy: func(index int) string {
 			if p := policies.ByIndex(index); p != nil {
 				return p.Name

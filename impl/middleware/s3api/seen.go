@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"time"
 
+	"apus/impl/info"
 	"apus/impl/middleware/s3api/fault"
 	"apus/impl/middleware/s3api/lock"
 	"apus/impl/swift"
@@ -80,6 +81,9 @@ func (c *call) headVersion(key string, query url.Values) (*web.Response, error) 
 	r := c.request(http.MethodHead, c.bucket, key)
 	r.SetQuery(query)
 	r.Header.Set("X-Newest", "true")
+	if c.unattended {
+		r.Header.Set(info.Most, "true")
+	}
 	resp, err := c.do(r)
 	if err == nil {
 		resp.Discard()

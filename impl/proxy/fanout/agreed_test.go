@@ -47,3 +47,19 @@ func TestAgreed(t *testing.T) {
 		})
 	}
 }
+
+func TestNewestOfMost(t *testing.T) {
+	for away, want := range []int{200, 200, 503} {
+		run(t, func(t *testing.T, w *world) {
+			w.all(serving("data", never)) // handoffs do not count
+			for i := range away {
+				w.nodes[i].script = status(500)
+			}
+			r := w.getRequest(nil)
+			r.Newest, r.Most = true, true
+			resp := w.f.Get(t.Context(), r)
+			resp.Discard()
+			require.Equal(t, want, resp.Status, "%d away", away)
+		})
+	}
+}

@@ -105,7 +105,9 @@ func (c *conditional) attempt() (a Answer, at swift.Timestamp, again bool, err e
 			return a, at, false, err
 		}
 	}
-	defer c.f.turns.take(c.ctx, c.r.Entity)()
+	// A promise between another's promise and his write leaves that with a minority, and its client
+	// without a clear answer.
+	defer c.f.turns.Take(c.ctx, c.r.Entity)()
 	at = c.r.Now()
 	if seen := look.Seen(); !at.After(seen) {
 		at = swift.NewTimestamp(seen.Ticks()+1, 0)

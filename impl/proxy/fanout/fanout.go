@@ -27,6 +27,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/swift"
+	"apus/impl/turns"
 	"apus/impl/web"
 )
 
@@ -80,7 +81,7 @@ type Fanout struct {
 	limiter *limiter
 	timings timings
 	loads   loads
-	turns   turns
+	turns   turns.Lines // of conditional writes
 	events  *event.Sink
 	chunks  *backend.Chunks
 	life    context.Context // ends in Close at the latest

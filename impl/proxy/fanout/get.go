@@ -25,7 +25,10 @@ type GetRequest struct {
 	// Newest asks all nodes and takes the newest answer, which then cannot be
 	// resumed elsewhere.
 	Newest bool
-	TxnID  string
+	// Most makes the answer to Newest 503 unless most primaries have given theirs: the others
+	// may be all that know of the newest write.
+	Most  bool
+	TxnID string
 }
 
 // Get is the response of the first node that has the thing, else the answer
@@ -43,6 +46,12 @@ func (f *Fanout) Get(ctx context.Context, r GetRequest) *web.Response {
 		find = g.findHedged
 	}
 	resp, node := find(r.Header)
+	if r.Newest && r.Most && g.heard <= r.Nodes.Replicas()/2 {
+		if resp != nil {
+			lose(resp)
+		}
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
 	if resp == nil {
 		return g.notFound()
 	}
@@ -59,10 +68,11 @@ func (f *Fanout) Get(ctx context.Context, r GetRequest) *web.Response {
 
 // getter is the state of one Get; it lives on in a resuming body.
 type getter struct {
-	f    *Fanout
-	r    GetRequest
-	ctx  context.Context
-	hunt *hunt
+	f     *Fanout
+	r     GetRequest
+	ctx   context.Context
+	hunt  *hunt
+	heard int // primaries that have said what they have, where all are asked
 }
 
 // notFound is the answer when no node is a good source.
@@ -200,6 +210,9 @@ func (g *getter) choose(nodes []*Node, responses []*web.Response) int {
 	for i, resp := range responses {
 		if resp == nil {
 			continue
+		}
+		if !nodes[i].Handoff && resp.Status < http.StatusInternalServerError {
+			g.heard++
 		}
 		if g.hunt.weigh(nodes[i], resp.Status, resp.Header) == source {
 			good[i] = resp.Header

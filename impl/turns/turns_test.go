@@ -1,4 +1,4 @@
-package fanout
+package turns
 
 import (
 	"context"
@@ -11,14 +11,14 @@ import (
 
 func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var all turns
-		waits := func(ctx context.Context, entity string) time.Duration {
+		var all Lines
+		waits := func(ctx context.Context, name string) time.Duration {
 			begun := time.Now()
-			all.take(ctx, entity)()
+			all.Take(ctx, name)()
 			return time.Since(begun)
 		}
-		end := all.take(t.Context(), "a")
-		require.Zero(t, waits(t.Context(), "b"), "for another object")
+		end := all.Take(t.Context(), "a")
+		require.Zero(t, waits(t.Context(), "b"), "for another name")
 		require.Equal(t, longestTurn, waits(t.Context(), "a"), "for one who does not end")
 		leaves, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()

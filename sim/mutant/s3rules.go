@@ -1,0 +1,42 @@
+package mutant
+
+// s3Rules are ways in which lifecycle rules remove what they should not, or leave what they should remove.
+func s3Rules() []Mutant {
+	const dir = "impl/middleware/s3api/"
+	one := func(name, bug string, edits ...Edit) Mutant {
+		return Mutant{Name: name, Bug: bug, Scenario: "lifecycle", Property: "lifecycle", Edits: edits}
+	}
+	return []Mutant{
+		one("s3-rules-of-one-replica", "a lifecycle rule that was removed while a node was away deletes objects",
+			Edit{dir + "lifepass.go", "r.Header[info.Agreed] = ", `r.Header["X-Backend-Other"] = `}),
+		one("s3-rules-read-once", "a long pass goes on deleting by a lifecycle rule that was removed",
+			Edit{dir + "lifepass.go", "p.read.Elapsed() >= rulesLast", "p.read.Elapsed() < 0"}),
+		one("s3-settings-of-a-listing", "an object expires for good in a bucket with versions, since the node that listed it knew of none",
+			Edit{dir + "lifepass.go", "known != p.agreed ||", "known == nil ||"}),
+		one("s3-late-listing-believed", "a lifecycle rule removes a version that is current again, since a node still lists a newer one",
+			Edit{dir + "lifeversions.go", "	if gone && err == nil {\n", "	if gone && err != nil {\n"}),
+		one("s3-late-marker-believed", "an object stays hidden when its delete marker is deleted, since a node still lists that",
+			Edit{dir + "delete.go", "			return c.hides(&row)\n", "			return errEnough\n"}),
+	}
+}
+
+// s3Meetings are bugs that need two S3 clients at one key.
+func s3Meetings() []Mutant {
+	const dir = "impl/middleware/s3api/"
+	one := func(name, bug string, edits ...Edit) Mutant {
+		return Mutant{Name: name, Bug: bug, Scenario: "meetings", Property: "meetings", Edits: edits}
+	}
+	return []Mutant{
+		one("s3-abort-unseen", "an S3 upload that is completed and given up at the same time is acknowledged, and loses its parts",
+			Edit{dir + "complete.go", "	if given {\n", "	if given && err != nil {\n"},
+			Edit{dir + "abort.go", "	if complete {\n		return 0, ", "	if complete && begun.IsZero() {\n		return 0, "}),
+		one("s3-twins-lose-parts", "deleting one of two versions that were made of one upload takes the parts of the other",
+			Edit{dir + "ownparts.go", `have.VersionsContainer() == "" || upload == ""`, `have.VersionsContainer() == "" || upload != ""`}),
+		one("s3-hold-lost-to-tags", "a legal hold is lost when somebody sets tags at the same time",
+			Edit{dir + "amend.go", "	resp, err := a.try(c.ctx)\n	end()\n", "	end()\n	resp, err := a.try(c.ctx)\n"}),
+		one("s3-tags-bring-old-metadata", "setting tags gives an object the metadata of the one that it has just replaced",
+			Edit{dir + "amend.go", "following(at, a.now()).Internal()", "following(a.now(), at).Internal()"}),
+		one("version-without-link", "a client who leaves after sending an object leaves a version that is not the current one",
+			Edit{"impl/middleware/versionedwrites/versioning/put.go", "o.link(context.WithoutCancel(ctx), t)", "o.link(ctx, t)"}),
+	}
+}
