@@ -55,6 +55,33 @@ func TestMemory(t *testing.T) {
 	}
 }
 
+// What S3 has needs no option where nobody can set one.
+func TestMemoryHasWhatS3Has(t *testing.T) {
+	a := startMemory(t, "--user", "mine:me:secret", "--bucket", "one", "--region", "eu-west-1")
+	defer a.stop(t)
+	if got := a.Environment["AWS_REGION"]; got != "eu-west-1" {
+		t.Errorf("clients are told the region %s", got)
+	}
+	for _, r := range [][3]string{
+		{"/one/key", "X-Amz-Meta-Long: " + strings.Repeat("x", 2000), "data"},
+		{"/one?acl", "X-Amz-Acl: public-read", ""},
+		{"/one?cors", "", "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"},
+		{"/one?lifecycle", "", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"},
+	} {
+		if status, _, text := a.signed(t, "PUT", r[0], r[1], r[2]); status != 200 {
+			t.Errorf("PUT %s answers %d: %s", r[0], status, text)
+		}
+	}
+	resp, err := http.Get(a.base(t) + "/one/key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != 200 {
+		t.Errorf("who does not sign gets %s", resp.Status)
+	}
+}
+
 // full uploads until there is no room, deletes, and goes on.
 func full(t *testing.T, s *session) {
 	t.Helper()

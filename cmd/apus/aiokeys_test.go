@@ -61,6 +61,25 @@ func TestReadBuckets(t *testing.T) {
 	}
 }
 
+func TestReadRegion(t *testing.T) {
+	for _, tt := range []struct {
+		flag string
+		env  map[string]string
+		want string
+	}{
+		{"", nil, " <nil>"},
+		{"here", map[string]string{"MINIO_REGION": "there"}, "here <nil>"},
+		{"", map[string]string{"MINIO_SITE_REGION": "", "MINIO_REGION": "there"}, "there <nil>"},
+		{"", map[string]string{"MINIO_SITE_REGION": "a\nb"}, ` MINIO_SITE_REGION: "a\nb" cannot be a region`},
+		{"a/b", nil, ` --region: "a/b" cannot be a region`},
+	} {
+		region, err := readRegion(tt.flag, variables(tt.env))
+		if got := fmt.Sprintln(region, err); !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%q, %v: %s, want %s", tt.flag, tt.env, got, tt.want)
+		}
+	}
+}
+
 func TestParseSize(t *testing.T) {
 	for text, want := range map[string]int64{
 		"512MiB": 512 << 20, "2g": 2 << 30, "1GB": 1 << 30, "67108864": 64 << 20, "1T": 1 << 40,

@@ -4,6 +4,7 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"encoding/xml"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ func (a *answer) failf(format string, args ...any) {
 	if len(shown) > 2000 {
 		shown = shown[:2000] + "…"
 	}
-	a.e.Failf(a.about+": "+format+"\nthe answer is %d %v\n%s", append(args, a.code, a.head, shown)...)
+	a.e.Failf("%s: %s\nthe answer is %d %v\n%s", a.about, fmt.Sprintf(format, args...), a.code, a.head, shown)
 }
 
 // status expects one of several codes.
