@@ -2,9 +2,8 @@ package cache
 
 import (
 	"crypto/tls"
-	"crypto/x509"
-	"fmt"
 
+	"apus/impl/client/tlsconfig"
 	"apus/impl/host"
 )
 
@@ -17,38 +16,5 @@ func tlsConfig(h *host.Host, o *layered) (*tls.Config, error) {
 	if !enabled {
 		return nil, nil
 	}
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12, Time: h.Clock.Now}
-	if ca != "" {
-		pem, err := host.ReadFile(h.FS, ca, maxPEM)
-		if err != nil {
-			return nil, err
-		}
-		cfg.RootCAs = x509.NewCertPool()
-		if !cfg.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("tls_cafile %s contains no PEM certificate", ca)
-		}
-	}
-	if cert == "" {
-		return cfg, nil
-	}
-	if key == "" {
-		key = cert
-	}
-	certPEM, err := host.ReadFile(h.FS, cert, maxPEM)
-	if err != nil {
-		return nil, err
-	}
-	keyPEM, err := host.ReadFile(h.FS, key, maxPEM)
-	if err != nil {
-		return nil, err
-	}
-	clientCert, err := tls.X509KeyPair(certPEM, keyPEM)
-	if err != nil {
-		return nil, fmt.Errorf("tls_certfile %s, tls_keyfile %s: %w", cert, key, err)
-	}
-	cfg.Certificates = []tls.Certificate{clientCert}
-	return cfg, nil
+	return tlsconfig.Load(h, tlsconfig.Files{CA: ca, Cert: cert, Key: key})
 }
-
-// maxPEM limits the size of a PEM file. It exceeds the size of a system CA bundle.
-const maxPEM = 4 << 20
