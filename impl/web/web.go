@@ -70,7 +70,12 @@ type Request struct {
 	// ContentLength is -1 when unknown (chunked).
 	ContentLength int64
 	// Phases is nil unless the request came with a body over a connection.
-	Phases     Phases
+	Phases Phases
+	// Footers, if set on an object PUT, is called once after Body has been read to its end, and
+	// before anything is committed. It adds metadata that depends on the body to footers, which
+	// take precedence over Header. An error aborts the PUT. A filter that sets Footers must call
+	// the previous value, if any, from its own. Sub-requests do not inherit it.
+	Footers    func(footers http.Header) error
 	RemoteAddr string
 	Host       string
 	Proto      string // "HTTP/1.1"
