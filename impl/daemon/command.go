@@ -8,13 +8,14 @@ import (
 	"apus/impl/client/internalclient"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/middleware"
 	"apus/impl/telemetry/metrics"
 )
 
 // CommandClient returns an internal client for the command called name. Its pipeline comes
 // from the file conf; "" selects the default of daemons that have no such file. The caller
 // must call end when it is done.
-func CommandClient(h *host.Host, conf, name string, tries int) (_ *internalclient.Client, end func(context.Context), _ error) {
+func CommandClient(ctx context.Context, h *host.Host, conf, name string, tries int) (_ *internalclient.Client, end func(context.Context), _ error) {
 	command, err := config.Parse("["+name+"]\n", "the command line")
 	if err != nil {
 		return nil, nil, err
@@ -24,7 +25,7 @@ func CommandClient(h *host.Host, conf, name string, tries int) (_ *internalclien
 	if conf != "" {
 		own.Set("internal_client_conf_path", conf)
 	}
-	p := &buildEnv{host: h, filterHost: h, conf: command, own: own, log: h.Log}
+	p := &buildEnv{host: h, filterHost: h, conf: command, own: own, log: h.Log, filters: new(middleware.Lifecycle)}
 	file, err := p.internalConf()
 	if err != nil {
 		return nil, nil, err
@@ -51,8 +52,14 @@ func CommandClient(h *host.Host, conf, name string, tries int) (_ *internalclien
 	for _, line := range p.advice {
 		h.Log.Warn(line)
 	}
-	return client, func(ctx context.Context) {
+	end = func(ctx context.Context) {
 		withProxy{app: a}.closeProxy(ctx)
+		p.filters.Stop(ctx)
 		p.metrics.Close()
-	}, nil
+	}
+	if err := p.filters.Start(ctx); err != nil {
+		end(ctx)
+		return nil, nil, err
+	}
+	return client, end, nil
 }

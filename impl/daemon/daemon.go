@@ -22,6 +22,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/middleware"
 	"apus/impl/ring"
 	"apus/impl/storage/devices"
 	"apus/impl/swift"
@@ -58,6 +59,7 @@ type buildEnv struct {
 	events         *event.Sink // configured from the daemon's own section
 	log            *slog.Logger
 	front          func(h *host.Host, kind Kind, next web.Handler) web.Handler // may be nil
+	filters        *middleware.Lifecycle                                       // of all the daemon's pipelines
 }
 
 // Daemon is one configured daemon.
@@ -115,7 +117,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	o := g.instrument(h, own, kind, common, events)
 	p := &buildEnv{
 		kind: kind, host: h, filterHost: &all, conf: file, own: own, swift: common,
-		metrics: o.metrics, events: o.metrics.Section(own, ""), log: h.Log, front: g.Front,
+		metrics: o.metrics, events: o.metrics.Section(own, ""), log: h.Log, front: g.Front, filters: &o.filters,
 	}
 	p.openRings(swiftDir)
 	if o.prometheus != nil {

@@ -11,6 +11,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/middleware"
 	"apus/impl/telemetry/metrics"
 	"apus/impl/telemetry/metrics/prom"
 	"apus/impl/web"
@@ -20,6 +21,7 @@ import (
 // and serves Prometheus if the daemon's section or [DEFAULT] sets prometheus_port.
 type instrumented struct {
 	worker
+	filters      middleware.Lifecycle
 	metrics      *metrics.Set
 	prometheus   *metricsEndpoint          // nil without prometheus_port
 	watchDevices func(ctx context.Context) // reports device metrics; nil without Prometheus or devices
@@ -77,11 +79,19 @@ func (o *instrumented) run(ctx context.Context, ready chan<- struct{}, finish <-
 		defer wg.Wait()
 		defer stop()
 	}
+	defer o.filters.Stop(ctx)
+	if err := o.filters.Start(ctx); err != nil {
+		return unlessStopped(ctx, err)
+	}
 	return o.worker.run(ctx, ready, finish)
 }
 
 func (o *instrumented) once(ctx context.Context) error {
 	defer o.metrics.Close()
+	defer o.filters.Stop(ctx)
+	if err := o.filters.Start(ctx); err != nil {
+		return err
+	}
 	return o.worker.once(ctx)
 }
 

@@ -127,7 +127,10 @@ func buildServer(p *buildEnv) (worker, error) {
 // buildPipeline builds the app named last in a pipeline, and the filters around it. It returns
 // the app and the outermost handler.
 func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, web.Handler, error) {
-	env := &middleware.Env{Host: p.host, Swift: p.swift, Info: middleware.NewCapabilities(), Events: p.events, Rings: p.rings, App: last.Options}
+	env := &middleware.Env{
+		Host: p.host, Swift: p.swift, Info: middleware.NewCapabilities(), Events: p.events, Rings: p.rings, App: last.Options,
+		Lifecycle: p.filters,
+	}
 	a, err := buildApp(p, last, env.Info)
 	if err != nil {
 		return nil, nil, err

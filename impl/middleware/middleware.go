@@ -24,6 +24,8 @@ type Env struct {
 	// App is the config section of the app at the end of the pipeline, where older
 	// configurations set some filter options. It may be nil.
 	App *config.Section
+	// Lifecycle takes the work that a filter does when the daemon starts and stops.
+	Lifecycle *Lifecycle
 }
 
 // Rings finds rings by name: "account", "container", "object", "object-1", ….

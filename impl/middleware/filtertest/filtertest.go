@@ -187,7 +187,7 @@ func (c *Clock) Advance(d time.Duration) {
 }
 
 // Filter builds a filter from the text of its config section. The environment has the given
-// host, no rings and empty capabilities.
+// host, no rings and empty capabilities. The filter is started, and stopped when the test ends.
 func Filter(t testing.TB, construct middleware.Constructor, h *host.Host, options string, ev *event.Sink) (web.Filter, *middleware.Env) {
 	t.Helper()
 	file, err := config.Parse("[filter:test]\n"+options, "test.conf")
@@ -196,7 +196,7 @@ func Filter(t testing.TB, construct middleware.Constructor, h *host.Host, option
 	}
 	env := &middleware.Env{
 		Host: h, Swift: &config.Swift{Limits: swift.DefaultLimits(), Policies: policy.Default()},
-		Info: middleware.NewCapabilities(), Events: ev,
+		Info: middleware.NewCapabilities(), Events: ev, Lifecycle: new(middleware.Lifecycle),
 	}
 	f, err := construct(env, file.Section("filter:test"))
 	if err == nil {
@@ -204,6 +204,10 @@ func Filter(t testing.TB, construct middleware.Constructor, h *host.Host, option
 	}
 	if err != nil {
 		t.Fatalf("building the filter: %v", err)
+	}
+	t.Cleanup(func() { env.Lifecycle.Stop(t.Context()) })
+	if err := env.Lifecycle.Start(t.Context()); err != nil {
+		t.Fatalf("starting the filter: %v", err)
 	}
 	return f, env
 }

@@ -67,7 +67,7 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	if _, err := h.FS.Stat(file); errors.Is(err, fs.ErrNotExist) && !f.Changed("config") {
 		file = ""
 	}
-	client, closeClient, err := daemon.CommandClient(h, file, name, 1)
+	client, closeClient, err := daemon.CommandClient(ctx, h, file, name, 1)
 	if err == nil {
 		defer closeClient(ctx)
 		// The policies only matter for creating containers, which an audit never does.
