@@ -49,12 +49,11 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 	a, at, err := c.fan.Conditional(c.ctx, fanout.ConditionalRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Ring: t.ring, Partition: part,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)),
-		Holds:       holds, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength,
+		Holds:       holds, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
 		MaxSize: c.swift.Limits.MaxFileSize, TxnID: c.req.Meta.TxnID,
 	})
 	if err != nil {
-		c.countClientError(err)
-		return web.NewResponse(swift.KindOf(err).Status())
+		return c.abortedWrite(err)
 	}
 	resp := clientResponse(a)
 	if resp.Status == http.StatusCreated {

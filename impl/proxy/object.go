@@ -216,18 +216,17 @@ func putObject(c *call) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
+	c.footers.callback = req.Footers
 	if holds := c.condition(); holds != nil {
 		return c.checkContainer(t, c.writeIf(holds, t, headers))
 	}
 	a, err := c.put(c.ctx, t.engine, fanout.PutRequest{
-		Entity: c.path.String(), Headers: headers, Nodes: nodes, Body: req.Body, Length: req.ContentLength,
+		Entity: c.path.String(), Headers: headers, Nodes: nodes, Body: req.Body, Length: req.ContentLength, Footers: c.footers.source(),
 		MaxSize: c.swift.Limits.MaxFileSize, IfNoneMatch: conditional, TxnID: req.Meta.TxnID,
 		RequireQuorum: isTrue(req.Header.Get(swift.BackendRequireQuorum)),
 	})
 	if err != nil {
-		c.countClientError(err)
-		c.log().Info("cannot read PUT request body", "path", c.path.String(), "txn", req.Meta.TxnID, "err", err)
-		return web.NewResponse(swift.KindOf(err).Status())
+		return c.abortedWrite(err)
 	}
 	resp := clientResponse(a)
 	if resp.Status == http.StatusCreated || resp.Status == http.StatusUnprocessableEntity {
@@ -236,14 +235,23 @@ func putObject(c *call) *web.Response {
 	return c.checkContainer(t, resp)
 }
 
-// countClientError counts a client timeout or disconnect during an upload.
-func (c *call) countClientError(err error) {
+// abortedWrite returns the response to a write that failed because of the client's body or its footers.
+func (c *call) abortedWrite(err error) *web.Response {
+	if c.footers.err != nil {
+		resp := web.FromError(err)
+		if resp.Status >= http.StatusInternalServerError {
+			c.log().Error("cannot get PUT footers", "path", c.path.String(), "txn", c.req.Meta.TxnID, "err", err)
+		}
+		return resp
+	}
 	switch swift.KindOf(err) {
 	case swift.Timeout:
 		c.events.Tick("", "object.client_timeouts")
 	case swift.ClientGone:
 		c.events.Tick("", "object.client_disconnects")
 	}
+	c.log().Info("cannot read PUT request body", "path", c.path.String(), "txn", c.req.Meta.TxnID, "err", err)
+	return web.NewResponse(swift.KindOf(err).Status())
 }
 
 func hasStar(list string) bool {

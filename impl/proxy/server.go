@@ -125,7 +125,8 @@ type call struct {
 	// allowed is set if the client is authorized regardless of the container's ACL.
 	allowed bool
 	// policy of the object, once it is known.
-	policy *policy.Policy
+	policy  *policy.Policy
+	footers footers // of an object PUT
 }
 
 // verb handles one HTTP method for one resource type.

@@ -37,6 +37,7 @@ import (
 // aio is a proxy with real storage servers on loopback.
 type aio struct {
 	url   string
+	proxy web.Handler
 	rings rings
 	stops map[string]func() // "object0" stops a server
 	// intercept, if set, sees each request to a storage server first and may respond in its place.
@@ -65,7 +66,8 @@ func section(t testing.TB, text string) *config.Section {
 }
 
 func swiftConf(t testing.TB) *config.Swift {
-	f, err := config.Parse("[swift-hash]\nswift_hash_path_suffix = x\n", "swift.conf")
+	f, err := config.Parse("[swift-hash]\nswift_hash_path_suffix = x\n[storage-policy:0]\nname = Policy-0\ndefault = yes\n"+
+		"[storage-policy:1]\nname = coded\npolicy_type = erasure_coding\nec_type = liberasurecode_rs_vand\nec_num_data_fragments = 2\nec_num_parity_fragments = 1\n", "swift.conf")
 	require.NoError(t, err)
 	sw, err := config.ReadSwift(f)
 	require.NoError(t, err)
@@ -98,14 +100,16 @@ func start(t testing.TB) *aio {
 		}
 		a.rings[name] = ring.New(devs, 2, [][]uint16{{0, 1, 2, 3}, {1, 2, 3, 0}, {2, 3, 0, 1}})
 	}
+	a.rings["object-1"] = a.rings["object"]
 	p, err := proxy.New(h, sw, a.rings, section(t, "account_autocreate = yes\nerror_suppression_limit = 100000\n"), middleware.NewCapabilities(), nil)
 	require.NoError(t, err)
 	cache := memcache.NewLocal(1<<20, h.Clock)
-	addr, _ := serve(t, h, web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+	a.proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		req.Meta.Cache, req.Owner = cache, true
 		req.Meta.StrictContainers = req.Header.Get(strictHeader) != ""
 		return p.Serve(ctx, req)
-	}), p.Close)
+	})
+	addr, _ := serve(t, h, a.proxy, p.Close)
 	a.url = "http://" + addr.String() + "/v1/AUTH_test"
 	return a
 }

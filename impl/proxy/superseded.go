@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -34,7 +35,11 @@ func (c *call) put(ctx context.Context, e engine, r fanout.PutRequest) (fanout.R
 		}
 		etag = hex.EncodeToString(sum.Sum(nil))
 	}
-	if want := web.BareETag(c.req.Header.Get("Etag")); want != "" && want != etag {
+	footers, err := c.footers.get()
+	if err != nil {
+		return fanout.Result{}, err
+	}
+	if want := web.BareETag(cmp.Or(footers.Get("Etag"), c.req.Header.Get("Etag"))); want != "" && want != etag {
 		return fanout.Result{Status: http.StatusUnprocessableEntity}, nil
 	}
 	a.Header = http.Header{"Etag": {etag}, "Last-Modified": {lastModified(c.stamp)}}

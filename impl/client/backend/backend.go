@@ -80,6 +80,9 @@ type Request struct {
 	ContentLength int64
 	// NodeTimeout overrides the client's when positive.
 	NodeTimeout time.Duration
+	// Footer is set if the body of a Put is a MIMEBody. A node that does not support footers, and would
+	// store the framing as data, causes an error.
+	Footer bool
 	// TwoPhase makes a Put take effect only when it is confirmed (see Put). A node that does
 	// not support this causes an error.
 	TwoPhase bool

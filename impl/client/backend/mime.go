@@ -5,7 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strconv"
+	"strings"
 
+	"apus/impl/lib/pickle"
 	"apus/impl/swift"
 )
 
@@ -16,8 +19,12 @@ type MIMEBody struct {
 	TwoPhase bool // the object server waits for Commit after the footer
 }
 
-// SetHeaders sets the request headers that announce the format.
-func (m MIMEBody) SetHeaders(h http.Header) {
+// SetHeaders sets the request headers that announce the format and the length of the data, which is
+// -1 if unknown. The request itself is chunked.
+func (m MIMEBody) SetHeaders(h http.Header, length int64) {
+	if length >= 0 {
+		h.Set(swift.BackendObjContentLength, strconv.FormatInt(length, 10))
+	}
 	h.Set(swift.BackendObjMetadataFooter, "yes")
 	h.Set(swift.BackendObjMultipartMimeBoundary, m.Boundary)
 	if m.TwoPhase {
@@ -32,8 +39,12 @@ func (m MIMEBody) Preamble() []byte {
 
 // Footer returns the bytes that follow the object's data. They end the body, or the first phase of a
 // two-phase PUT.
-func (m MIMEBody) Footer(metadata map[string]string) ([]byte, error) {
-	text, err := json.Marshal(metadata)
+func (m MIMEBody) Footer(metadata http.Header) ([]byte, error) {
+	values := make(map[string]string, len(metadata))
+	for name, v := range metadata { // one code point per byte, as Python stores headers
+		values[pickle.FromRaw(name)] = pickle.FromRaw(strings.Join(v, ","))
+	}
+	text, err := json.Marshal(values)
 	if err != nil {
 		return nil, err
 	}

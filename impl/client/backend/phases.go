@@ -9,13 +9,21 @@ import (
 	"apus/impl/web/http1"
 )
 
-var errOnePhase = errors.New("node does not support two-phase PUTs; upgrade its object server")
+var (
+	errOnePhase = errors.New("node does not support two-phase PUTs; upgrade its object server")
+	errNoFooter = errors.New("node does not support metadata footers; upgrade its object server")
+)
 
-// supportsTwoPhase reports whether a node's 100 Continue advertises multiphase commit and
-// metadata footers.
-func supportsTwoPhase(header http.Header) bool {
+// checkSupport returns an error unless the header of a node's 100 Continue advertises what req needs.
+func (req *Request) checkSupport(header http.Header) error {
 	yes := func(name string) bool { return strings.EqualFold(header.Get(name), "yes") }
-	return yes("X-Obj-Multiphase-Commit") && yes("X-Obj-Metadata-Footer")
+	switch footer := yes("X-Obj-Metadata-Footer"); {
+	case req.TwoPhase && !(footer && yes("X-Obj-Multiphase-Commit")):
+		return errOnePhase
+	case req.Footer && !footer:
+		return errNoFooter
+	}
+	return nil
 }
 
 // finalHead returns the head of the final response. In a two-phase PUT it first waits for the

@@ -161,9 +161,10 @@ func (p *Put) sendHead(cn *conn) error {
 		p.head = head
 		p.x.end(false)
 		return nil
-	case p.x.req.TwoPhase && !supportsTwoPhase(head.Header):
+	}
+	if err := p.x.req.checkSupport(head.Header); err != nil {
 		p.x.end(false)
-		return errOnePhase
+		return err
 	}
 	_ = cn.SetDeadline(time.Time{}) // no deadline while waiting for the caller
 	p.sink = newSink(cn, p.length())

@@ -26,9 +26,10 @@ type ConditionalRequest struct {
 	// Replication selects the nodes' replication network addresses.
 	Replication bool
 	Holds       func(caspaxos.State) bool
-	Now         func() swift.Timestamp // returns the timestamp for a write that starts now
-	Body        io.Reader              // of a PUT
-	Length      int64                  // -1 unknown
+	Now         func() swift.Timestamp      // returns the timestamp for a write that starts now
+	Body        io.Reader                   // of a PUT
+	Length      int64                       // -1 unknown
+	Footers     func() (http.Header, error) // as in PutRequest
 	MaxSize     int64
 	TxnID       string
 }
@@ -56,7 +57,7 @@ type conditional struct {
 }
 
 // Conditional performs a write if its condition holds, and returns the write's timestamp. A
-// non-nil error concerns the client's body. The status of the result is:
+// non-nil error concerns the client's body or footers. The status of the result is:
 //
 //   - 2xx: written.
 //   - 412, or 404 if there is no object to match: definitely not written.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"io"
+	"maps"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,7 +20,8 @@ import (
 type stagedUpload struct {
 	p          *putter
 	mime       backend.MIMEBody
-	ballotSent bool // the ballot has been sent
+	footers    http.Header // of the request, sent with the ballot
+	ballotSent bool        // the ballot has been sent
 }
 
 // stage sends the client's body to the primaries. done is set if the write cannot proceed, in
@@ -41,7 +42,7 @@ func (c *conditional) stage() (a Result, done bool, err error) {
 	if len(u.p.live) < swift.Majority(u.p.n) {
 		return rejectedBodyResult(u.p.results, u.p.n), true, nil
 	}
-	u.send(u.mime.Preamble())
+	u.p.feedFraming(u.mime.Preamble())
 	if err := u.transfer(); err != nil {
 		return a, true, err
 	}
@@ -49,7 +50,10 @@ func (c *conditional) stage() (a Result, done bool, err error) {
 	if len(u.p.live) < swift.Majority(u.p.n) {
 		return rejectedBodyResult(u.p.results, u.p.n), true, nil
 	}
-	return a, false, nil
+	if c.r.Footers != nil {
+		u.footers, err = c.r.Footers()
+	}
+	return a, err != nil, err
 }
 
 // rejectedBodyResult returns the result when too few nodes accept the body: their client error
@@ -65,23 +69,8 @@ func (u *stagedUpload) begin(c *conditional, n *Node, header http.Header) {
 	h := header.Clone()
 	h.Del("Expect")
 	h.Set(caspaxos.HeaderAccept, http.MethodPut)
-	u.mime.SetHeaders(h)
-	if c.r.Length >= 0 {
-		h.Set(swift.BackendObjContentLength, strconv.FormatInt(c.r.Length, 10))
-	}
+	u.mime.SetHeaders(h, c.r.Length)
 	u.p.Uploads.begin(n, backend.Request{Method: caspaxos.MethodAccept, Header: h, ContentLength: -1})
-}
-
-// send sends MIME framing, as opposed to client data.
-func (u *stagedUpload) send(text []byte) {
-	for len(text) > 0 {
-		c := u.p.f.chunks.Get()
-		n := copy(c.Space(), text)
-		c.SetLen(n)
-		u.p.Feed(func(*Upload) *backend.Chunk { return c })
-		c.Release()
-		text = text[n:]
-	}
 }
 
 // transfer sends the client's body for as long as a majority of the nodes accepts it.
@@ -112,12 +101,14 @@ func (u *stagedUpload) commit(votes *caspaxos.Votes, at swift.Timestamp, propose
 	}
 	clear(u.p.live[len(live):])
 	u.p.live = live
-	footer, err := u.mime.Footer(map[string]string{caspaxos.HeaderBallot: at.Internal(), caspaxos.HeaderBy: proposer})
+	footers := http.Header{caspaxos.HeaderBallot: {at.Internal()}, caspaxos.HeaderBy: {proposer}}
+	maps.Copy(footers, u.footers)
+	footer, err := u.mime.Footer(footers)
 	if err != nil {
 		return 0, err
 	}
 	u.ballotSent, notified = true, len(live)
-	u.send(footer)
+	u.p.feedFraming(footer)
 	for _, l := range u.p.live {
 		l.Finish()
 	}

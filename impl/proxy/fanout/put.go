@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
+	"crypto/rand"
 	"encoding/hex"
 	"io"
+	"maps"
 	"net/http"
 
 	"apus/impl/client/backend"
@@ -20,6 +22,9 @@ type PutRequest struct {
 	Body    io.Reader
 	Length  int64 // -1 unknown
 	MaxSize int64
+	// Footers, if not nil, returns the metadata that is known only at the end of Body. It is called
+	// after Body has returned io.EOF and before any node can commit. An error aborts the PUT.
+	Footers func() (http.Header, error)
 	// IfNoneMatch makes the PUT fail if the object exists.
 	IfNoneMatch bool
 	// RequireQuorum is described at swift.BackendRequireQuorum.
@@ -29,13 +34,17 @@ type PutRequest struct {
 
 // Put stores the object on one node per header, and on at least a quorum. The client's body is
 // read once and sent to all nodes; a node that fails or stalls for the node timeout is
-// dropped. A non-nil error concerns the client's body: ClientGone, Timeout or TooLarge.
+// dropped. A non-nil error concerns the client's body (ClientGone, Timeout or TooLarge) or is
+// that of Footers.
 //
 // Put waits for 100 Continue from the nodes, unless the body is small (Config.InlinePut) and
 // the PUT is unconditional. In that case it reads the body first and, once a quorum of nodes
 // is connected, sends it together with the headers. This saves a round trip and half of the
 // packets. Nodes that then reject the body are still replaced. However, a minority that
 // accepted it keeps the object even if there is no quorum and the client receives an error.
+//
+// Footers are added to the headers of a small body. A streamed body with footers is sent as a
+// backend.MIMEBody.
 func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 	p := &putter{
 		Uploads: f.Uploads(ctx, r.Nodes, r.Entity, r.TxnID, r.Length, len(r.Headers)), r: &r, n: len(r.Headers),
@@ -46,6 +55,11 @@ func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 	if f.cfg.InlinePut > 0 && r.Length >= 0 && r.Length <= int64(f.cfg.InlinePut) && !r.IfNoneMatch {
 		if err := p.readBody(); err != nil {
 			return Result{}, err
+		}
+	} else if r.Footers != nil {
+		p.mime = &backend.MIMEBody{Boundary: rand.Text()}
+		for _, h := range r.Headers {
+			p.mime.SetHeaders(h, r.Length)
 		}
 	}
 	if a, done, err := p.connect(); done || err != nil {
@@ -72,9 +86,10 @@ type putter struct {
 	*Uploads
 	r        *PutRequest
 	in       *ClientBody
-	n        int    // replicas
-	body     []byte // sent with the headers; nil if the body is streamed
-	complete bool   // the live nodes have received the entire body
+	n        int               // replicas
+	body     []byte            // sent with the headers; nil if the body is streamed
+	mime     *backend.MIMEBody // nil if the body is sent without framing
+	complete bool              // the live nodes have received the entire body
 }
 
 // begin starts the upload to the next node. It returns nil if there is none.
@@ -82,6 +97,9 @@ func (p *putter) begin(h http.Header) *Upload {
 	req := backend.Request{Header: h, ContentLength: p.r.Length}
 	if p.body != nil {
 		req.Body = bytes.NewReader(p.body)
+	}
+	if p.mime != nil {
+		req.ContentLength, req.Footer = -1, true
 	}
 	return p.Begin(req)
 }
@@ -96,7 +114,7 @@ func (p *putter) withEtag(a Result) Result {
 	return a
 }
 
-// readBody reads a short body.
+// readBody reads a short body and adds its footers to the headers.
 func (p *putter) readBody() error {
 	p.body = make([]byte, p.r.Length)
 	if _, err := io.ReadFull(p.in, p.body); err != nil {
@@ -105,7 +123,14 @@ func (p *putter) readBody() error {
 	if _, err := io.ReadFull(p.in, make([]byte, 1)); err != io.EOF {
 		return err
 	}
-	return nil
+	if p.r.Footers == nil {
+		return nil
+	}
+	footers, err := p.r.Footers()
+	for _, h := range p.r.Headers {
+		maps.Copy(h, footers)
+	}
+	return err
 }
 
 // sendBody sends the headers and inline body to the connected nodes, and replaces nodes that
@@ -149,12 +174,14 @@ func (p *putter) quorumLost() bool {
 // transfer feeds the client's body to the nodes, until its end or until a
 // quorum is out of reach.
 func (p *putter) transfer() error {
+	if p.mime != nil {
+		p.feedFraming(p.mime.Preamble())
+	}
 	for {
 		err := p.feed(p.in)
 		switch {
 		case err == io.EOF:
-			p.finish()
-			return nil
+			return p.finish()
 		case err != nil:
 			return err
 		case p.Copies() < swift.WriteQuorum(p.n):
@@ -174,16 +201,40 @@ func (u *Uploads) feed(in io.Reader) error {
 	return err
 }
 
-// finish signals the end of the body to the nodes.
-func (p *putter) finish() {
+// feedFraming sends MIME framing, as opposed to client data, to all nodes.
+func (u *Uploads) feedFraming(text []byte) {
+	for len(text) > 0 {
+		c := u.f.chunks.Get()
+		n := copy(c.Space(), text)
+		c.SetLen(n)
+		u.Feed(func(*Upload) *backend.Chunk { return c })
+		c.Release()
+		text = text[n:]
+	}
+}
+
+// finish sends the footers, if any, and signals the end of the body to the nodes.
+func (p *putter) finish() error {
 	p.reap(nil)
 	if p.quorumLost() {
-		return
+		return nil
+	}
+	if p.mime != nil {
+		footers, err := p.r.Footers()
+		if err != nil {
+			return err
+		}
+		text, err := p.mime.Footer(footers)
+		if err != nil {
+			return err
+		}
+		p.feedFraming(text)
 	}
 	p.complete = true
 	for _, l := range p.live {
 		l.Finish()
 	}
+	return nil
 }
 
 // gather waits for the responses of the nodes that receive the entire body. replace, if not

@@ -1,27 +1,26 @@
 package fragments
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"hash"
 	"io"
 	"net/http"
-	"strconv"
 	"sync"
 
 	"apus/impl/client/backend"
 	"apus/impl/lib/md5sum"
 	"apus/impl/proxy/fanout"
-	"apus/impl/swift"
 	"apus/impl/web"
 )
 
 // maxQueued is the number of fragments that may be queued for a slow node.
 const maxQueued = 2
 
-// Put is like fanout.Put, but requires the policy's quorum of nodes. An Etag header refers to
-// the entire object.
+// Put is like fanout.Put, but requires the policy's quorum of nodes. An Etag header or footer
+// refers to the entire object.
 func (e *Engine) Put(ctx context.Context, r fanout.PutRequest) (fanout.Result, error) {
 	p := &putter{
 		Engine: e, r: &r, mime: backend.MIMEBody{Boundary: rand.Text(), TwoPhase: true}, index: map[*fanout.Upload]int{},
@@ -38,6 +37,9 @@ func (e *Engine) Put(ctx context.Context, r fanout.PutRequest) (fanout.Result, e
 		return fanout.Result{}, err
 	}
 	etag := hex.EncodeToString(p.objectHash.Sum(nil))
+	if err := p.readFooters(); err != nil {
+		return fanout.Result{}, err
+	}
 	if p.hasQuorum() && p.etag != "" && p.etag != etag {
 		return fanout.Result{Status: http.StatusUnprocessableEntity}, nil
 	}
@@ -57,7 +59,8 @@ type putter struct {
 	in            *fanout.ClientBody
 	nodes         *fanout.Uploads
 	mime          backend.MIMEBody
-	etag          string // the object's ETag as declared by the client
+	etag          string      // the object's ETag as declared by the client
+	footers       http.Header // of the request
 	index         map[*fanout.Upload]int
 	objectHash    hash.Hash
 	archiveHashes []hash.Hash // by fragment index
@@ -68,18 +71,29 @@ type putter struct {
 
 // prepareHeaders converts the object's request headers to those of the archives.
 func (p *putter) prepareHeaders() {
+	length := int64(-1)
+	if p.r.Length > 0 {
+		length = p.code.Layout(p.r.Length, p.policy.Segment).ArchiveSize()
+	}
 	for _, h := range p.r.Headers {
 		if v := h.Get("Etag"); v != "" {
 			p.etag = web.BareETag(v)
 			delete(h, "Etag")
 		}
 		dropMeta(h)
-		p.mime.SetHeaders(h)
-		if p.r.Length > 0 {
-			length := p.code.Layout(p.r.Length, p.policy.Segment).ArchiveSize()
-			h.Set(swift.BackendObjContentLength, strconv.FormatInt(length, 10))
-		}
+		p.mime.SetHeaders(h, length)
 	}
+}
+
+// readFooters gets the request's footers. It does nothing without a quorum, as the body may not
+// have been read to its end.
+func (p *putter) readFooters() (err error) {
+	if p.r.Footers == nil || !p.hasQuorum() {
+		return nil
+	}
+	p.footers, err = p.r.Footers()
+	p.etag = cmp.Or(p.footers.Get("Etag"), p.etag)
+	return err
 }
 
 func (p *putter) begin(h http.Header) {
@@ -207,7 +221,7 @@ func (p *putter) store(etag string, length int64) error {
 	for i := range footers {
 		var err error
 		sum := hex.EncodeToString(p.archiveHashes[i].Sum(nil))
-		if footers[i], err = p.mime.Footer(archiveMetadata(p.policy, i, sum, etag, length)); err != nil {
+		if footers[i], err = p.mime.Footer(archiveMetadata(p.policy, i, sum, etag, length, p.footers)); err != nil {
 			return err
 		}
 	}

@@ -221,10 +221,7 @@ func TestSpare(t *testing.T) {
 }
 
 func TestObjectHeader(t *testing.T) {
-	h := http.Header{}
-	for name, v := range archiveMetadata(newPolicy(t, 4, 2, 1), 3, "archive", "object", 12) {
-		h.Set(name, v)
-	}
+	h := archiveMetadata(newPolicy(t, 4, 2, 1), 3, "archive", "object", 12, nil)
 	require.Equal(t, "liberasurecode_rs_vand 4+2", h.Get(metaScheme))
 	require.EqualValues(t, 12, objectHeader(h))
 	require.Equal(t, http.Header{

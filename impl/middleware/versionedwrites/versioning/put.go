@@ -157,7 +157,7 @@ func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSe
 	if body.length == 0 {
 		onSent()
 	}
-	put.Body, put.ContentLength, put.Phases = body, o.req.ContentLength, o.req.Phases
+	put.Body, put.ContentLength, put.Phases, put.Footers = body, o.req.ContentLength, o.req.Phases, o.req.Footers
 	resp := o.next.Serve(ctx, put)
 	if errResp := o.checkVersionWrite(resp); errResp != nil {
 		return target{}, errResp
@@ -222,6 +222,7 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 	h.Del("Transfer-Encoding")
 	h.Del("Expect")
 	req.Method, req.Body, req.ContentLength, req.Phases, req.Source = http.MethodPut, http.NoBody, 0, nil, source
+	req.Footers = nil // they describe the version's body
 	// The version is kept even if the link is rejected, unless this request wrote it under a condition.
 	resp := o.next.Serve(ctx, &req)
 	if o.conditional() && !t.existed {
