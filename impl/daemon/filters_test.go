@@ -65,9 +65,9 @@ func TestFilterLogLevel(t *testing.T) {
 // All unimplemented filters are reported in one error.
 func TestMissingFilters(t *testing.T) {
 	conf := "/etc/swift/server.conf"
-	h, _ := machine(t, map[string]string{conf: "[pipeline:main]\npipeline = encryption keymaster object-server\n" +
-		"[filter:encryption]\nuse = egg:swift#encryption\n[filter:keymaster]\nuse = egg:swift#keymaster\n[app:object-server]\nuse = egg:swift#object\n"})
+	h, _ := machine(t, map[string]string{conf: "[pipeline:main]\npipeline = first second object-server\n" +
+		"[filter:first]\nuse = egg:swift#first\n[filter:second]\nuse = egg:swift#second\n[app:object-server]\nuse = egg:swift#object\n"})
 	_, err := daemon.New(h, daemon.ObjectServer, conf, nil)
-	require.ErrorContains(t, err, "[filter:encryption]")
-	require.ErrorContains(t, err, "[filter:keymaster]")
+	require.ErrorContains(t, err, "[filter:first]")
+	require.ErrorContains(t, err, "[filter:second]")
 }

@@ -43,14 +43,14 @@ type Constructor func(env *Env, opts *config.Section) (web.Filter, error)
 type Capabilities struct {
 	mu struct {
 		sync.Mutex
-		public map[string]any
+		public, admin map[string]any
 	}
 }
 
 // NewCapabilities returns an empty set of capabilities.
 func NewCapabilities() *Capabilities {
 	c := &Capabilities{}
-	c.mu.public = map[string]any{}
+	c.mu.public, c.mu.admin = map[string]any{}, map[string]any{}
 	return c
 }
 
@@ -67,3 +67,26 @@ func (c *Capabilities) Public() map[string]any {
 	defer c.mu.Unlock()
 	return maps.Clone(c.mu.public)
 }
+
+// RegisterAdmin adds a section that only requests signed with admin_key see.
+func (c *Capabilities) RegisterAdmin(section string, value any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.admin[section] = value
+}
+
+// Admin returns a copy of the sections added by RegisterAdmin.
+func (c *Capabilities) Admin() map[string]any {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.mu.admin)
+}
+
+// Encryption is the admin section "encryption".
+type Encryption struct {
+	Enabled bool `json:"enabled"`
+}
+
+// Encrypts reports whether new objects are encrypted at rest. Filters are built innermost first,
+// so a constructor can ask about the filters after its own.
+func (c *Capabilities) Encrypts() bool { return c.Admin()["encryption"] == Encryption{Enabled: true} }

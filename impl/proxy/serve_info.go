@@ -42,7 +42,9 @@ func (s *Server) serveInfo(req *web.Request) *web.Response {
 	}
 	sections := removeSections(s.caps.Public(), s.opts.hiddenInfo)
 	if signed {
-		sections["admin"] = map[string]any{"disallowed_sections": s.opts.hiddenInfo}
+		admin := s.caps.Admin()
+		admin["disallowed_sections"] = s.opts.hiddenInfo
+		sections["admin"] = admin
 	}
 	body, err := json.Marshal(sections)
 	if err != nil {

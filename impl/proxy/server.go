@@ -39,6 +39,7 @@ type Rings interface {
 type Capabilities interface {
 	Register(section string, value any)
 	Public() map[string]any
+	Admin() map[string]any
 }
 
 // Server is the proxy-server app.

@@ -19,6 +19,7 @@ import (
 	"apus/impl/middleware/formpost"
 	"apus/impl/middleware/gatekeeper"
 	"apus/impl/middleware/healthcheck"
+	"apus/impl/middleware/keymaster"
 	"apus/impl/middleware/listendpoints"
 	"apus/impl/middleware/listingformats"
 	"apus/impl/middleware/namecheck"
@@ -38,7 +39,7 @@ import (
 
 // Registry maps the name after "use = egg:swift#" to the filter's constructor.
 func Registry() map[string]middleware.Constructor {
-	return map[string]middleware.Constructor{
+	registry := map[string]middleware.Constructor{
 		"account_quotas":    accountquotas.New,
 		"backend_ratelimit": backendratelimit.New,
 		"bulk":              bulk.New,
@@ -70,5 +71,16 @@ func Registry() map[string]middleware.Constructor {
 		"tempurl":           tempurl.New,
 		"versioned_writes":  versionedwrites.New,
 		"xprofile":          profile.New,
+	}
+	for _, k := range Keymasters() {
+		registry[k.Name] = k.New
+	}
+	return registry
+}
+
+// Keymasters lists the filters that provide root secrets for encryption.
+func Keymasters() []keymaster.Kind {
+	return []keymaster.Kind{
+		keymaster.Configured(),
 	}
 }
