@@ -3,7 +3,6 @@ package s3api
 import (
 	"cmp"
 	"encoding/xml"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -18,25 +17,21 @@ import (
 
 // A verified checksum is stored with the object as "algorithm=value size". A ranged copy
 // through the Swift API or a Python proxy inherits all sysmeta; the size then reveals that the
-// checksum belongs to different data. A trailing checksum after a large body is not yet known
-// when the object server receives the header, so it is added afterwards.
+// checksum belongs to different data. Earlier releases stored some trailing checksums as
+// mutable metadata, which is still read.
 const (
-	checksumSysmeta      = objectSysmeta + "Checksum"
-	trailingChecksumMeta = mutableMeta + "Checksum"
+	checksumSysmeta = objectSysmeta + "Checksum"
+	oldChecksumMeta = mutableMeta + "Checksum"
 
 	checksumHeaderPrefix    = "X-Amz-Checksum-" // followed by the algorithm
 	checksumAlgorithmHeader = "X-Amz-Checksum-Algorithm"
 	checksumTypeHeader      = "X-Amz-Checksum-Type"
-
-	// maxBufferedBody is the largest body that is buffered in memory until its trailing
-	// checksum arrives.
-	maxBufferedBody = 64 << 10
 )
 
 // storedChecksum returns the checksum stored for an object of this size, or "" if there is
 // none.
 func storedChecksum(h http.Header, size int64) string {
-	sum, of, _ := strings.Cut(cmp.Or(h.Get(trailingChecksumMeta), h.Get(checksumSysmeta)), " ")
+	sum, of, _ := strings.Cut(cmp.Or(h.Get(oldChecksumMeta), h.Get(checksumSysmeta)), " ")
 	if of != strconv.FormatInt(size, 10) {
 		return ""
 	}
@@ -57,9 +52,7 @@ func objectSize(resp *web.Response) int64 {
 
 // checksummer stores the x-amz-checksum-* values of objects and parts, and reads them back.
 type checksummer struct {
-	call     *call
-	config   *bucketConfig
-	metadata *metadataUpdater
+	call *call
 }
 
 // verified returns the verified checksum of the client's body as "algorithm=value", or ""
@@ -72,57 +65,18 @@ func (s *checksummer) verified() string {
 	return name[len(checksumHeaderPrefix):] + "=" + value
 }
 
-// setBeforeWrite adds the checksum to the PUT r if it can be determined in advance.
-func (s *checksummer) setBeforeWrite(r *web.Request) error {
-	c := s.call
-	if s.verified() == "" && c.hasChecksum && r.ContentLength > 0 && r.ContentLength <= maxBufferedBody {
-		text, err := io.ReadAll(io.LimitReader(r.Body, maxBufferedBody))
-		if f := c.bodyError(); f != nil {
-			return f
-		}
-		if err != nil {
-			return s3err.RequestTimeout.New()
-		}
-		r.Body = strings.NewReader(string(text))
-		r.Header.Del("Expect")
-	}
-	if sum := s.verified(); sum != "" && c.client.ContentLength >= 0 {
-		r.Header.Set(checksumSysmeta, encodeChecksum(sum, c.client.ContentLength))
-	}
-	return nil
-}
-
-// setAfterWrite stores a trailing checksum after the PUT r. It does nothing if the object's
-// ETag is no longer etag, because the object has then been overwritten.
-func (s *checksummer) setAfterWrite(r *web.Request, etag string) error {
-	c := s.call
-	sum := s.verified()
-	if sum == "" || r.Header.Get(checksumSysmeta) != "" {
-		return nil
-	}
-	path := swiftPath(r)
-	head := c.request(http.MethodHead, path.Container, path.Object)
-	head.Header.Set("X-Newest", "true")
-	resp, err := c.do(head)
-	if err == nil {
-		resp.Discard()
-		if web.BareETag(resp.Header.Get("Etag")) != web.BareETag(etag) {
+// setForWrite makes the PUT r store the checksum of the client's body. It uses a footer if the
+// checksum or the size is known only after the body.
+func (s *checksummer) setForWrite(r *web.Request) {
+	switch sum := s.verified(); {
+	case sum != "" && r.ContentLength >= 0:
+		r.Header.Set(checksumSysmeta, encodeChecksum(sum, r.ContentLength))
+	case s.call.body.HasChecksum():
+		r.Footers = func(footers http.Header) error {
+			footers.Set(checksumSysmeta, encodeChecksum(s.verified(), s.call.body.Size()))
 			return nil
 		}
-		post := c.request(http.MethodPost, path.Container, path.Object)
-		post.Header.Set(trailingChecksumMeta, encodeChecksum(sum, c.body.Size()))
-		err = s.metadata.patch(post, trailingChecksumMeta, resp.Header)
 	}
-	if hasErrorCode(err, s3err.PreconditionFailed) || hasErrorCode(err, s3err.NoSuchKey) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if path.Container != c.bucket {
-		return nil
-	}
-	return s.config.markMutableMeta()
 }
 
 // setForCopy gives a copy the checksum of its source if it has the same data. The copy of a
@@ -140,7 +94,7 @@ func (s *checksummer) setForCopy(r *web.Request, o *sourceObject, entire bool) e
 		sum = encodeChecksum(sum, o.size)
 	}
 	r.Header.Set(checksumSysmeta, sum)
-	r.Header.Set(trailingChecksumMeta, "")
+	r.Header.Set(oldChecksumMeta, "")
 	return nil
 }
 

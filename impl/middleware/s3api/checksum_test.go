@@ -31,10 +31,10 @@ func TestChecksums(t *testing.T) {
 	if got := w.checksum("/bucket/head"); got != crc32Of("hello") {
 		t.Errorf("in the header: %q", got)
 	}
-	for _, length := range []int{5, maxBufferedBody, maxBufferedBody + 1} {
+	for _, length := range []int{0, 5, 100 << 10} {
 		text := strings.Repeat("x", length)
 		put := func() filtertest.Result {
-			return w.ok("PUT", "/bucket/tail", signtest.Unsigned([]string{text}, "x-amz-checksum-crc32:"+crc32Of(text)),
+			return w.ok("PUT", "/bucket/tail", signtest.Unsigned(strings.Fields(text), "x-amz-checksum-crc32:"+crc32Of(text)),
 				"X-Amz-Content-Sha256", "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "X-Amz-Trailer", "x-amz-checksum-crc32",
 				"X-Amz-Decoded-Content-Length", strconv.Itoa(length), "X-Amz-Meta-M", "1")
 		}
@@ -53,24 +53,43 @@ func TestChecksums(t *testing.T) {
 	w.fails("NotImplemented", "PUT", "/bucket/copy", "", copySource, "bucket/tail", checksumAlgorithmHeader, "SHA256")
 }
 
-// A trailing checksum is not attached to an object that has replaced the one it describes.
-func TestTrailingChecksumAfterOverwrite(t *testing.T) {
-	w := newWorld(t, "", "bucket")
-	text := strings.Repeat("x", maxBufferedBody+1)
-	w.before = func(req *web.Request) {
-		if req.Method != "HEAD" || !strings.HasSuffix(req.Path, "/o") {
-			return
-		}
-		w.before = nil
-		other := filtertest.Request("PUT", "/v1/a/bucket/o")
-		other.Body, other.ContentLength = strings.NewReader("other"), 5
-		filtertest.Do(w.Store, other)
+func TestTrailingChecksumIsStoredByThePut(t *testing.T) {
+	for _, versioned := range []bool{false, true} {
+		t.Run(strconv.FormatBool(versioned), func(t *testing.T) {
+			w := newWorld(t, "", "bucket")
+			if versioned {
+				w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+			}
+			text, withFooters := strings.Repeat("x", 100<<10), 0
+			w.before = func(req *web.Request) {
+				if req.Footers != nil {
+					withFooters++
+				}
+				if req.Method == "POST" {
+					t.Errorf("POST %q", req.Path)
+				}
+			}
+			w.ok("PUT", "/bucket/o", signtest.Unsigned([]string{text}, "x-amz-checksum-crc32:"+crc32Of(text)),
+				"X-Amz-Content-Sha256", "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "X-Amz-Trailer", "x-amz-checksum-crc32",
+				"X-Amz-Decoded-Content-Length", strconv.Itoa(len(text)))
+			w.ok("PUT", "/bucket/header", text, "X-Amz-Checksum-Crc32", crc32Of(text))
+			if got := w.checksum("/bucket/o"); got != crc32Of(text) || withFooters != 1 {
+				t.Errorf("checksum %q, %d requests with footers", got, withFooters)
+			}
+		})
 	}
-	w.ok("PUT", "/bucket/o", signtest.Unsigned([]string{text}, "x-amz-checksum-crc32:"+crc32Of(text)),
-		"X-Amz-Content-Sha256", "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "X-Amz-Trailer", "x-amz-checksum-crc32",
-		"X-Amz-Decoded-Content-Length", strconv.Itoa(len(text)))
-	if got := w.checksum("/bucket/o"); got != "" || w.ok("GET", "/bucket/o", "").Body != "other" {
-		t.Errorf("the other object has the checksum %q", got)
+}
+
+func TestChecksumInMutableMetadata(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket/o", "hello")
+	object, _ := w.Object("bucket/o")
+	object.Header.Set("X-Object-Transient-Sysmeta-S3api-Checksum", "crc32="+crc32Of("hello")+" 5")
+	w.ok("PUT", "/bucket/copy", "", copySource, "bucket/o")
+	for _, path := range []string{"/bucket/o", "/bucket/copy"} {
+		if got := w.checksum(path); got != crc32Of("hello") {
+			t.Errorf("%s: %q", path, got)
+		}
 	}
 }
 

@@ -54,7 +54,7 @@ func newHandlers(c *call) *handlers {
 	h.versioningHandler = versioningHandler{call: c, config: &h.config}
 	h.responder = responder{call: c, versions: &h.versioningHandler}
 	h.metadata = metadataUpdater{call: c, config: &h.config, versions: &h.versioningHandler}
-	h.sums = checksummer{call: c, config: &h.config, metadata: &h.metadata}
+	h.sums = checksummer{call: c}
 	h.taggingHandler = taggingHandler{call: c, config: &h.config, versions: &h.versioningHandler, metadata: &h.metadata}
 	h.lockHandler = lockHandler{
 		call: c, config: &h.config, auth: &h.auth,

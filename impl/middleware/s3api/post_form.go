@@ -145,6 +145,7 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 	}
 	r.Body, r.ContentLength = checked.Body, -1
 	r.Header.Set(swift.BackendRequireEtag, "true")
+	h.sums.setForWrite(r)
 	resp, err := c.do(r)
 	if body.err != nil {
 		if err == nil {
@@ -155,11 +156,7 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 	if err != nil {
 		return nil, err
 	}
-	err = h.sums.setAfterWrite(r, resp.Header.Get("Etag"))
-	if err == nil {
-		err = h.config.noteMutableMeta(r)
-	}
-	if err != nil {
+	if err := h.config.noteMutableMeta(r); err != nil {
 		resp.Discard()
 		return nil, err
 	}

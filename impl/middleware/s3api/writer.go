@@ -28,21 +28,8 @@ func (w *objectWriter) setWriteOptions(r *web.Request) error {
 // store writes the client's body and stores its checksum with it.
 func (w *objectWriter) store(r *web.Request) (*web.Response, error) {
 	w.attachBody(r)
-	if err := w.sums.setBeforeWrite(r); err != nil {
-		return nil, err
-	}
-	resp, err := w.call.do(r)
-	if err != nil {
-		return nil, err
-	}
-	if err := w.sums.setAfterWrite(r, resp.Header.Get("Etag")); err != nil {
-		resp.Discard()
-		return nil, err
-	}
-	if w.sums.verified() != "" && r.Header.Get(checksumSysmeta) == "" {
-		resp.Header.Del("Last-Modified") // storing the trailing checksum has advanced it
-	}
-	return resp, nil
+	w.sums.setForWrite(r)
+	return w.call.do(r)
 }
 
 // storedResponse returns the response for a stored body, including the verified checksum.

@@ -90,5 +90,8 @@ func (p *Payload) Checksum() (name, value string) {
 	return p.sum.name, p.sum.value
 }
 
+// HasChecksum reports whether the body has a checksum to verify, which may still be to come.
+func (p *Payload) HasChecksum() bool { return p.sumHash != nil }
+
 // Size returns the number of data bytes read so far.
 func (p *Payload) Size() int64 { return p.size }

@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -326,17 +327,22 @@ func (s *Store) put(req *web.Request, p swift.Path, exists bool) *web.Response {
 	}
 	s.mu.Unlock() // reading the body may send further requests
 	data, err := io.ReadAll(req.Body)
+	header, footers := req.Header.Clone(), http.Header{}
+	if err == nil && req.Footers != nil {
+		err = req.Footers(footers)
+		maps.Copy(header, footers)
+	}
 	s.mu.Lock()
 	if err != nil {
 		return web.FromError(err)
 	}
 	sum := md5.Sum(data)
 	etag := hex.EncodeToString(sum[:])
-	if want := req.Header.Get("Etag"); want != "" && want != etag {
+	if want := header.Get("Etag"); want != "" && want != etag {
 		return filtertest.Response(http.StatusUnprocessableEntity, "wrong bytes", "Content-Type", "text/plain")
 	}
 	h := http.Header{"Etag": {etag}, "X-Timestamp": {s.stamp(req)}}
-	for name, values := range req.Header {
+	for name, values := range header {
 		if strings.HasPrefix(name, "X-Object-") || name == "Content-Type" || name == "X-Delete-At" {
 			h[name] = slices.Clone(values)
 		}
