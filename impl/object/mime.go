@@ -1,6 +1,8 @@
 package object
 
 import (
+	"bufio"
+	"bytes"
 	"crypto/md5"
 	"encoding/hex"
 	"encoding/json"
@@ -13,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/client/backend"
 	"apus/impl/lib/pickle"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -56,8 +59,9 @@ func uploadError(kind swift.Kind, reason string) error {
 }
 
 // openUpload locates the object in the request body. It sends a 100 Continue that lists the
-// supported documents; otherwise the proxy would not send them.
-func (c *call) openUpload() (*upload, error) {
+// supported documents; otherwise the proxy would not send them. size is the object's declared
+// size, or -1.
+func (c *call) openUpload(size int64) (*upload, error) {
 	u := &upload{c: c, object: c.Body, footer: c.boolHeader(swift.BackendObjMetadataFooter), multiphase: c.boolHeader(swift.BackendObjMultiphaseCommit)}
 	if !u.footer && !u.multiphase {
 		return u, nil
@@ -69,13 +73,47 @@ func (c *call) openUpload() (*upload, error) {
 		c.Phases.Continue(u.continueHeader())
 	}
 	u.body = &errorRecorder{Reader: c.Body}
-	u.docs = multipart.NewReader(u.body, u.boundary)
+	in := bufio.NewReaderSize(u.body, mimeBuffer(size))
+	preamble := backend.MIMEBody{Boundary: u.boundary}.Preamble()
+	if start, _ := in.Peek(len(preamble)); size > 0 && bytes.Equal(start, preamble) {
+		// The MIME parser reads 4 KiB at a time, so the declared bytes bypass it. It then sees an
+		// empty document, unless the size is wrong.
+		_, _ = in.Discard(len(preamble)) // they are buffered
+		u.docs = multipart.NewReader(io.MultiReader(bytes.NewReader(preamble), in), u.boundary)
+		u.object = io.MultiReader(io.LimitReader(in, size), &nextDocument{docs: u.docs})
+		return u, nil
+	}
+	u.docs = multipart.NewReader(in, u.boundary)
 	p, err := u.docs.NextRawPart()
 	if err != nil {
 		return nil, u.parseError("couldn't find object MIME doc")
 	}
 	u.object = p
 	return u, nil
+}
+
+// mimeBuffer returns the size of the read buffer for the MIME body of an object of this size. Only
+// the data of an object of unknown size passes through it.
+func mimeBuffer(size int64) int {
+	if size < 0 {
+		return 64 << 10
+	}
+	return 512
+}
+
+// nextDocument reads the next MIME document. It does not open it before the first Read.
+type nextDocument struct {
+	docs *multipart.Reader
+	part *multipart.Part
+}
+
+func (d *nextDocument) Read(p []byte) (n int, err error) {
+	if d.part == nil {
+		if d.part, err = d.docs.NextRawPart(); err != nil {
+			return 0, err
+		}
+	}
+	return d.part.Read(p)
 }
 
 // continueHeader returns the header of each 100 Continue response.

@@ -89,6 +89,12 @@ func TestFooters(t *testing.T) {
 		{"truncated object", mime(objectDoc("hello"), footerDoc(`{}`))[:40], nil, 499, "", nil},
 		{"truncated footer", strings.TrimSuffix(mime(objectDoc("hello"), footerDoc(`{"X-Object-Meta-A": "a"}`)), "}\r\n--B--"), nil, 400, "", nil},
 		{"short", mime(objectDoc("hell"), footerDoc(`{}`)), []string{"X-Backend-Obj-Content-Length", "5"}, 499, "", nil},
+		{"long", mime(objectDoc("hello!"), footerDoc(`{}`)), []string{"X-Backend-Obj-Content-Length", "5"}, 499, "", nil},
+		{"length beyond the body", mime(objectDoc("hello"), footerDoc(`{}`)), []string{"X-Backend-Obj-Content-Length", "500"}, 499, "", nil},
+		{"length includes the footer", mime(objectDoc("hello"), footerDoc(`{}`)),
+			[]string{"X-Backend-Obj-Content-Length", fmt.Sprint(len("hello\r\n--B\r\n" + footerDoc(`{}`)))}, 400, "", nil},
+		{"large with a length", mime(objectDoc(long), footerDoc(`{}`)), []string{"X-Backend-Obj-Content-Length", fmt.Sprint(len(long))}, 201, long, nil},
+		{"length and other headers", mime(lines("X-Other: a", "", "hello"), footerDoc(`{}`)), []string{"X-Backend-Obj-Content-Length", "5"}, 201, "hello", nil},
 		{"matching length", mime(objectDoc("hello"), footerDoc(`{}`)), []string{"X-Backend-Obj-Content-Length", "5"}, 201, "hello", nil},
 		{"bad length", mime(objectDoc("hello"), footerDoc(`{}`)), []string{"X-Backend-Obj-Content-Length", "five"}, 400, "", nil},
 		{"one more document", mime(objectDoc("hello"), footerDoc(`{}`), lines("X-Junk: yes", "", "junk")), nil, 201, "hello", nil},
@@ -150,9 +156,11 @@ func TestFooterHangUp(t *testing.T) {
 	for kind, want := range map[swift.Kind]int{swift.ClientGone: 499, swift.Timeout: 408} {
 		for at := range len(complete) {
 			bubble(t, "", func(t *testing.T, n *node) {
-				body := io.MultiReader(strings.NewReader(complete[:at]), errReader{swift.E("web", "", kind, io.ErrUnexpectedEOF)})
-				if r := n.putChunked(1, body, footerHeaders...); r.Status != want {
-					t.Errorf("%d bytes: %d, want %d", at, r.Status, want)
+				for _, size := range []string{"", "5"} {
+					body := io.MultiReader(strings.NewReader(complete[:at]), errReader{swift.E("web", "", kind, io.ErrUnexpectedEOF)})
+					if r := n.putChunked(1, body, append([]string{"X-Backend-Obj-Content-Length", size}, footerHeaders...)...); r.Status != want {
+						t.Errorf("%d bytes, size %q: %d, want %d", at, size, r.Status, want)
+					}
 				}
 				checkStatus(t, n.do("GET", target, ""), 404)
 			})

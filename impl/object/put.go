@@ -67,7 +67,7 @@ func (c *call) put(_ context.Context) *web.Response {
 
 // store writes the body and commits it.
 func (c *call) store(w *diskfile.Writer, size int64) (md, footers diskfile.Metadata, resp *web.Response) {
-	up, err := c.openUpload()
+	up, err := c.openUpload(size)
 	if err != nil {
 		return nil, nil, c.errorResponse(err)
 	}

@@ -167,3 +167,25 @@ func TestConditionOnFooter(t *testing.T) {
 	}
 	require.Equal(t, 204, a.do(t, "DELETE", p.path(), nil, swift.BackendIfMatch, `"second+/="`, swift.BackendEtagIsAt, mac).status)
 }
+
+// BenchmarkFooters shows the cost of MIME framing, on the proxy and three object servers together.
+func BenchmarkFooters(b *testing.B) {
+	body := make([]byte, 16<<20)
+	for _, footers := range []bool{false, true} {
+		b.Run(fmt.Sprint(footers), func(b *testing.B) {
+			a := start(b)
+			a.do(b, "PUT", "/c", nil)
+			b.SetBytes(int64(len(body)))
+			for b.Loop() {
+				req := web.NewRequest(http.MethodPut, "/v1/AUTH_test/c/o")
+				req.Body, req.ContentLength = web.Slice(body), int64(len(body))
+				if footers {
+					req.Footers = func(http.Header) error { return nil }
+				}
+				resp := a.proxy.Serve(b.Context(), req)
+				resp.Discard()
+				require.Equal(b, 201, resp.Status)
+			}
+		})
+	}
+}
