@@ -17,6 +17,7 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 		{"impl/middleware/s3api/signature/signature.go", "equal"},
 		{"impl/middleware/tempauth/users.go", "checkKey"},
 		{"impl/middleware/tempauth/authorize.go", "bySyncKey"},
+		{"impl/middleware/keystoneauth/decide.go", "accessOf"},
 		{"impl/middleware/containersync/containersync.go", "verifySignature"},
 		{"impl/proxy/serve_info.go", "infoAccess"},
 	} {

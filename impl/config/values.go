@@ -160,6 +160,26 @@ func (s *Section) List(key string, def ...string) []string {
 	return SplitList(v)
 }
 
+// ResellerPrefixes returns the option reseller_prefix of an auth filter: at least one prefix of
+// account names, each empty or ending in an underscore.
+func (s *Section) ResellerPrefixes() (out []string) {
+	for _, p := range s.List("reseller_prefix", "AUTH") {
+		if p == "''" {
+			p = ""
+		}
+		if p != "" && !strings.HasSuffix(p, "_") {
+			p += "_"
+		}
+		if !slices.Contains(out, p) {
+			out = append(out, p)
+		}
+	}
+	if len(out) == 0 {
+		return []string{""}
+	}
+	return out
+}
+
 // SplitList splits at commas, trims each element, and drops empty ones.
 func SplitList(v string) []string {
 	var out []string

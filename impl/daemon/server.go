@@ -285,7 +285,9 @@ func indexOf(filters []config.Part, use string) int {
 func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Handler) (web.Handler, error) {
 	registry := all.Registry()
 	var unknown []error
+	var uses []string
 	for _, f := range filters {
+		uses = append(uses, f.Use)
 		if err := checkFilterExists(p.conf, f); err != nil {
 			unknown = append(unknown, err)
 		}
@@ -297,6 +299,7 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 	for i := len(filters) - 1; i >= 0; i-- {
 		f := filters[i]
 		own := *env
+		own.Before, own.After = uses[:i], uses[i+1:]
 		own.Host = withLog(p.filterHost, f.Options, optionPrefix(f.Use), p.kind)
 		own.Events = p.metrics.Section(f.Options, optionPrefix(f.Use))
 		filter, err := registry[f.Use](&own, f.Options)

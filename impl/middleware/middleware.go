@@ -24,6 +24,9 @@ type Env struct {
 	// App is the config section of the app at the end of the pipeline, where older
 	// configurations set some filter options. It may be nil.
 	App *config.Section
+	// Before and After hold the paste names of the filters that precede and follow this one in
+	// the pipeline, in order.
+	Before, After []string
 	// Lifecycle takes the work that a filter does when the daemon starts and stops.
 	Lifecycle *Lifecycle
 }

@@ -1,6 +1,9 @@
 package web
 
-import "strings"
+import (
+	"strings"
+	"sync"
+)
 
 // Proof is a client's signature, used instead of a token. An auth filter, which knows the
 // users' secrets, uses it to authenticate the user.
@@ -10,16 +13,33 @@ type Proof struct {
 	// Signature and StringToSign are for external services that verify signatures themselves.
 	Signature    string
 	StringToSign []byte
+	// AltStringToSign, unless nil, is another form of the string, which some clients sign instead.
+	AltStringToSign []byte
 	// Check reports whether the signature was made with secret.
 	Check func(secret string) bool
-	// Account is the user's own account. The auth filter sets it if the signature is valid,
-	// and substitutes it where the request path has the access key in place of the account.
+	// Account is the account that the request addresses. The auth filter sets it if the signature
+	// is valid, and substitutes it where the request path has the access key in place of the account.
 	Account string
+	// HomeAccount is the user's own account if the access key selects another one as Account,
+	// and otherwise empty.
+	HomeAccount string
 	// User is the canonical name of the authenticated user, set together with
 	// Account. Policies and ACLs are evaluated against this name. Empty means AccessKey.
 	User string
-	// Aliases are the other access keys that authenticate the same user.
+	// Aliases are other names that refer to this user and to no other, such as further access keys.
 	Aliases []string
+	// DisplayName, if set, is shown in place of User. Other users may have the same.
+	DisplayName string
+	// Project is the ID of the user's Keystone project. It is empty for other users.
+	Project string
+	// Err is why an external service has not verified the signature or, if Account is set, has
+	// not revealed the secret. Its swift.Kind is Invalid if the service rejected the signature,
+	// NotImplemented if it never reveals secrets, and Unavailable if it could not be asked.
+	Err error
+	// Once guards State, in which the filter that asks the external service keeps the result for
+	// further sub-requests.
+	Once  sync.Once
+	State any
 }
 
 // SignedForS3 reports whether the request claims to have an S3 signature. Its path

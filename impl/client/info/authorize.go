@@ -39,16 +39,12 @@ func AuthorizeWrite(ctx context.Context, next web.Handler, req *web.Request) *we
 func ProbeWrite(ctx context.Context, next web.Handler, req *web.Request) *web.Response {
 	probe := req.Sub("TEST", req.Path, req.Source)
 	probe.Logged = true
-	for _, name := range [...]string{"X-Auth-Token", "X-Storage-Token", "X-Service-Token"} {
-		if v, ok := req.Header[name]; ok {
-			probe.Header[name] = v
-		}
-	}
+	probe.Header = req.Header.Clone() // with tokens, or with the identity that authtoken derived from them
 	if version, path, ok := req.Swift(); ok {
 		probe.SetSwift(version, swift.Path{Account: path.Account})
 	}
 	resp := next.Serve(ctx, probe)
-	if resp.Status == http.StatusUnauthorized && probe.Authorize == nil { // an invalid token
+	if (resp.Status == http.StatusUnauthorized || resp.Status == http.StatusServiceUnavailable) && probe.Authorize == nil { // the token was not accepted
 		return resp
 	}
 	resp.Discard()

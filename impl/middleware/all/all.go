@@ -20,6 +20,7 @@ import (
 	"apus/impl/middleware/gatekeeper"
 	"apus/impl/middleware/healthcheck"
 	"apus/impl/middleware/keymaster"
+	"apus/impl/middleware/keystoneauth"
 	"apus/impl/middleware/listendpoints"
 	"apus/impl/middleware/listingformats"
 	"apus/impl/middleware/namecheck"
@@ -55,6 +56,7 @@ func Registry() map[string]middleware.Constructor {
 		"formpost":          formpost.New,
 		"gatekeeper":        gatekeeper.New,
 		"healthcheck":       healthcheck.New,
+		"keystoneauth":      keystoneauth.New,
 		"list_endpoints":    listendpoints.New,
 		"listing_formats":   listingformats.New,
 		"memcache":          cache.New,

@@ -60,7 +60,7 @@ var _ middleware.Constructor = New
 // New reads the users and all other options of the section.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	s := &settings{
-		prefixes:   readPrefixes(opts),
+		prefixes:   opts.ResellerPrefixes(),
 		authPrefix: readAuthPrefix(opts.String("auth_prefix", "/auth/")),
 		tokenLife:  opts.Seconds("token_life", defaultTokenLife), allowOverrides: opts.Bool("allow_overrides", true),
 		scheme: opts.String("storage_url_scheme", "default"), keys: readFernetKeys(opts), clock: env.Host.Clock, events: env.Events,
@@ -79,27 +79,6 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	s.users = readUsers(opts, s.prefixes[0])
 	env.Info.Register("tempauth", map[string]any{"account_acls": true})
 	return func(next web.Handler) web.Handler { return &filter{s, next} }, nil
-}
-
-func readPrefixes(opts *config.Section) []string {
-	var out []string
-	seen := map[string]bool{}
-	for _, p := range opts.List("reseller_prefix", "AUTH") {
-		if p == "''" {
-			p = ""
-		}
-		if p != "" && !strings.HasSuffix(p, "_") {
-			p += "_"
-		}
-		if !seen[p] {
-			seen[p] = true
-			out = append(out, p)
-		}
-	}
-	if len(out) == 0 {
-		return []string{""}
-	}
-	return out
 }
 
 func readAuthPrefix(p string) string {

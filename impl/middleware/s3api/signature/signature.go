@@ -94,7 +94,11 @@ func None(req *web.Request) (*Signature, *s3err.Error) {
 
 // Proof returns the signature in the form that auth filters verify.
 func (s *Signature) Proof() *web.Proof {
-	return &web.Proof{AccessKey: s.AccessKey, Signature: s.head.signature, StringToSign: []byte(s.head.text), Check: s.check}
+	p := &web.Proof{AccessKey: s.AccessKey, Signature: s.head.signature, StringToSign: []byte(s.head.text), Check: s.check}
+	if s.slashed != "" {
+		p.AltStringToSign = []byte(s.slashed)
+	}
+	return p
 }
 
 // check reports whether secret produced the signature. For version 4 it keeps the derived key,
