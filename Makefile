@@ -39,7 +39,7 @@ RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
 .PHONY: help check fmt vet lint unit sim nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
-        docker-test aio bench bench-object bench-container bench-peer bench-ec functional s3-clients s3-tests probe interop takeover monitoring \
+        docker-test aio bench bench-object bench-container bench-peer bench-ec functional s3-clients s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
 help:
@@ -149,6 +149,11 @@ bench: build
 interop:
 	ci/interop/install
 	ci/interop/run $(GO) test -count=1 -timeout 20m -v ./ci/interop
+
+## openstack: test with real OpenStack services on loopback, such as Keystone
+openstack:
+	ci/openstack/install
+	APUS_OPENSTACK=yes $(GO) test -count=1 -timeout 30m -v ./ci/openstack/...
 
 ## takeover: migrate a Python Swift cluster to apus node by node under load, including a rollback
 takeover:
