@@ -34,26 +34,33 @@ type Server struct {
 	syncTo    *syncCheck
 	syncStore *syncstore.Store
 
+	savedHeaders map[string]bool
 	reservations *reservations
 }
 
 var _ web.Handler = (*Server)(nil)
 
-// savedHeaders are stored with a container in addition to its metadata.
-var savedHeaders = map[string]bool{
-	"x-container-read": true, "x-container-write": true,
-	"x-container-sync-key": true, "x-container-sync-to": true,
+// readSavedHeaders returns the headers that are stored with a container in addition to its
+// metadata. allow_versions adds X-Versions-Location, which versioned_writes honors unless
+// allow_versioned_writes is false.
+func readSavedHeaders(opts *config.Section) map[string]bool {
+	return map[string]bool{
+		"x-container-read": true, "x-container-write": true,
+		"x-container-sync-key": true, "x-container-sync-to": true,
+		"x-versions-location": opts.Bool("allow_versions", false),
+	}
 }
 
 // New reads the options devices, mount_check, fallocate_reserve,
-// replication_server, conn_timeout, node_timeout, allowed_sync_hosts and
-// swift_dir.
+// replication_server, conn_timeout, node_timeout, allowed_sync_hosts,
+// allow_versions and swift_dir.
 func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (*Server, error) {
 	s := &Server{
 		Base:     server.New("container-server", h, sw, opts, ev),
 		accounts: backend.New(h.Net, ReadTimeouts(opts)),
 		syncTo:   newSyncCheck(h, opts),
 
+		savedHeaders: readSavedHeaders(opts),
 		reservations: newReservations(),
 	}
 	s.syncStore = syncstore.New(h.FS, s.Devices())
@@ -222,7 +229,7 @@ func (s *Server) putContainer(ctx context.Context, req *web.Request, c writeRequ
 			policy = n
 		}
 	}
-	b, meta := s.container(c.Target), server.Collect(req, "container", savedHeaders, c.at)
+	b, meta := s.container(c.Target), server.Collect(req, "container", s.savedHeaders, c.at)
 	var result outcome
 	if err := s.resetSync(ctx, req, b); err != nil {
 		return s.Fail(req, err)
@@ -396,7 +403,7 @@ func (s *Server) post(ctx context.Context, req *web.Request) *web.Response {
 	}
 	defer leave()
 	status := http.StatusNoContent
-	b, meta := s.container(c.Target), server.Collect(req, "container", savedHeaders, c.at)
+	b, meta := s.container(c.Target), server.Collect(req, "container", s.savedHeaders, c.at)
 	if err := s.resetSync(ctx, req, b); err != nil && !swift.Is(err, swift.NotFound) {
 		return s.Fail(req, err)
 	}

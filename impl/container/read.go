@@ -30,7 +30,7 @@ func (s *Server) head(ctx context.Context, req *web.Request) *web.Response {
 		if info.Deleted() {
 			return notFound(info), nil
 		}
-		h, err := fullHeaders(x, info)
+		h, err := s.fullHeaders(x, info)
 		if err != nil {
 			return nil, err
 		}
@@ -66,7 +66,7 @@ func (s *Server) get(ctx context.Context, req *web.Request) *web.Response {
 			return nil, err
 		}
 		if kind == "shard" || kind == "auto" && (info.DBState.HasShards() || elsewhere) {
-			return listShards(x, info, req, q)
+			return s.listShards(x, info, req, q)
 		}
 		resp, err := s.listObjects(x, info, req, q)
 		if err == nil && elsewhere {
@@ -110,7 +110,7 @@ func (s *Server) view(ctx context.Context, req *web.Request, t server.Target,
 
 // listShards handles a GET of shard ranges. For a deleted container it requires
 // X-Backend-Override-Deleted.
-func listShards(x *broker.ContainerTx, info *broker.ContainerInfo, req *web.Request, q server.ReadRequest) (*web.Response, error) {
+func (s *Server) listShards(x *broker.ContainerTx, info *broker.ContainerInfo, req *web.Request, q server.ReadRequest) (*web.Response, error) {
 	if info.Deleted() && !config.Truth(req.Header.Get("X-Backend-Override-Deleted")) {
 		return notFound(info), nil
 	}
@@ -118,7 +118,7 @@ func listShards(x *broker.ContainerTx, info *broker.ContainerInfo, req *web.Requ
 	if errResp != nil {
 		return errResp, nil
 	}
-	h, err := fullHeaders(x, info)
+	h, err := s.fullHeaders(x, info)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (s *Server) listObjects(x *broker.ContainerTx, info *broker.ContainerInfo, 
 	if policy < 0 {
 		policy = info.Policy
 	}
-	h, err := fullHeaders(x, info)
+	h, err := s.fullHeaders(x, info)
 	if err != nil {
 		return nil, err
 	}
@@ -164,13 +164,13 @@ func (s *Server) listObjects(x *broker.ContainerTx, info *broker.ContainerInfo, 
 }
 
 // fullHeaders returns the headers of an existing container, including its stored metadata.
-func fullHeaders(x *broker.ContainerTx, info *broker.ContainerInfo) (http.Header, error) {
+func (s *Server) fullHeaders(x *broker.ContainerTx, info *broker.ContainerInfo) (http.Header, error) {
 	meta, err := x.EffectiveMetadata(info)
 	if err != nil {
 		return nil, err
 	}
 	h := headers(info)
-	server.Restore(h, meta, "container", savedHeaders)
+	server.Restore(h, meta, "container", s.savedHeaders)
 	return h, nil
 }
 

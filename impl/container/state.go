@@ -76,5 +76,5 @@ func (s *Server) listState(x *broker.ContainerTx, info *broker.ContainerInfo, re
 	if err != nil {
 		return nil, err
 	}
-	return server.StateResponse(meta, "container", savedHeaders, rows)
+	return server.StateResponse(meta, "container", s.savedHeaders, rows)
 }

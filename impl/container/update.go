@@ -79,7 +79,7 @@ func (s *Server) putShards(ctx context.Context, req *web.Request, c writeRequest
 	if err != nil {
 		return web.Text(http.StatusBadRequest, "Invalid body: "+err.Error(), "text/html; charset=UTF-8")
 	}
-	b, meta := s.container(c.Target), server.Collect(req, "container", savedHeaders, c.at)
+	b, meta := s.container(c.Target), server.Collect(req, "container", s.savedHeaders, c.at)
 	created, err := s.ensure(ctx, req, b, c)
 	if err == nil {
 		err = s.resetSync(ctx, req, b)
