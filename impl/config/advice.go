@@ -12,8 +12,8 @@ import (
 
 // Advice returns warnings about [DEFAULT] and the sections that a daemon uses, such as
 // "app:proxy-server" or "object-updater". They cover unknown options, with the closest known
-// name; options that have no effect, if an operator would notice; and options that [DEFAULT]
-// overrides. Call it after all options have been read.
+// name; obsolete options; options that have no effect, if an operator would notice; and options
+// that [DEFAULT] overrides. Call it after all options have been read.
 func (f *File) Advice(sections ...string) []string {
 	out := f.sections[defaultSection].advice(false)
 	all := slices.Clone(sections)
@@ -93,6 +93,8 @@ func (s *Section) advice(paste bool) []string {
 			}
 		case !paste && written != option:
 			warn(written, "is ignored, because set and get apply only in pipeline sections")
+		case !wasRead && slices.Contains(obsoleteOptions[:], option):
+			warn(written, obsoleteWarning)
 		case !wasRead:
 			s.adviseUnknown(option, func(text string) { warn(written, "%s", text) })
 		case paste && written == option && inDefault && def.text != s.values[written].text:

@@ -172,3 +172,24 @@ func TestDistance(t *testing.T) {
 		}
 	}
 }
+
+func TestObsoleteOptionsAndComments(t *testing.T) {
+	f, err := Parse("[x]\nmemcache_serialization_support = 2\ncache = used\nlenient = 12 # each\nstrict = 12 # each\nzzz = 1\n", "f")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := f.Section("x")
+	s.Lookup("cache")
+	if n := s.LenientInt("lenient", 2); n != 2 || f.Err() != nil {
+		t.Errorf("LenientInt returns %d and records %v", n, f.Err())
+	}
+	if s.Int("strict", 2, 0, 99); f.Err() == nil || !strings.Contains(f.Err().Error(), "from 0 to 99; it contains an inline comment") {
+		t.Errorf("Int records %v", f.Err())
+	}
+	advice := f.Advice("x")
+	for i, want := range []string{"memcache_serialization_support is obsolete", "lenient = 12 # each is treated as unset", "strict contains", "zzz is not known"} {
+		if len(advice) != 4 || !strings.Contains(advice[i], want) || IsObsolete(advice[i]) != (i == 0) {
+			t.Fatalf("line %d lacks %q: %q", i, want, advice)
+		}
+	}
+}

@@ -27,7 +27,6 @@ var ignoredOptions = map[string]struct {
 	"namespace_cache_tokens_per_session":            {silent: true, reason: "proxies fetch shard ranges without tokens"},
 	"recheck_listing_shard_ranges":                  {silent: true, reason: "shard ranges are not cached for listings"},
 
-	"allow_versions":      {off: "false", reason: "put versioned_writes into the proxy's pipeline instead"},
 	"daemonize":           {off: "true", reason: "use --once for a single pass"},
 	"db_query_logging":    {off: "false", reason: "queries are not logged"},
 	"ionice_class":        {reason: "set IOSchedulingClass of the service"},
@@ -49,3 +48,16 @@ var ignoredOptions = map[string]struct {
 func isDefaultValue(text, off string) bool {
 	return text == "" || strings.EqualFold(text, off) || off == "false" && !Truth(text) || off == "true" && Truth(text)
 }
+
+// obsoleteOptions are options that Swift or keystonemiddleware once had, and that deployment
+// tools still write.
+var obsoleteOptions = [...]string{
+	"account_chunk_size", "allow_static_large_object", "cache", "container_chunk_size", "is_admin", "link_check_limit",
+	"max_large_object_get_time", "memcache_serialization_support", "nondurable_purge_delay", "object_post_as_copy",
+	"post_as_copy", "put_queue_depth", "revocation_cache_time", "signing_dir", "vm_test_mode",
+}
+
+const obsoleteWarning = "is obsolete; current Swift ignores it too"
+
+// IsObsolete reports whether a line of [File.Advice] is about an obsolete option.
+func IsObsolete(advice string) bool { return strings.HasSuffix(advice, obsoleteWarning) }

@@ -103,7 +103,8 @@ func (s *Section) entry(kinds []string, depth int) (string, error) {
 
 const maxUses = 10
 
-var errForeign = errors.New("only filters and apps of Swift itself can be used, such as egg:swift#name; third-party Python code is not supported")
+var errForeign = errors.New("only filters and apps of Swift itself can be used, such as egg:swift#name; " +
+	"apus-filter-host can run third-party Python filters in front of a proxy")
 
 // follow resolves the value of "use".
 func (s *Section) follow(kinds []string, use string, depth int) (string, error) {

@@ -60,10 +60,33 @@ func (s *Section) Int(key string, def, lo, hi int64) int64 {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < lo || n > hi {
 		v, _ := s.Lookup(key)
-		s.fail(key, v, "must be an integer"+describeRange(float64(lo), float64(hi)))
+		s.fail(key, v, "must be an integer"+describeRange(float64(lo), float64(hi))+syntaxHint(v))
 		return def
 	}
 	return n
+}
+
+// LenientInt returns an integer for the few options whose invalid values Swift ignores. Such a
+// value yields def and a warning.
+func (s *Section) LenientInt(key string, def int64) int64 {
+	text, ok := s.numberText(key)
+	if !ok {
+		return def
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		s.Doubt(key, "unset, as in Swift, because it is not an integer"+syntaxHint(text))
+		return def
+	}
+	return n
+}
+
+// syntaxHint returns [syntaxWarning] as an addition to a message about an invalid number.
+func syntaxHint(text string) string {
+	if warning := syntaxWarning(text); warning != "" {
+		return "; it " + warning
+	}
+	return ""
 }
 
 // Float returns a number from lo to hi. A blank option yields def.
@@ -75,7 +98,7 @@ func (s *Section) Float(key string, def, lo, hi float64) float64 {
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.IsNaN(n) || n < lo || n > hi || strings.ContainsAny(text, "xX") { // no hexadecimals in Python
 		v, _ := s.Lookup(key)
-		s.fail(key, v, "must be a number"+describeRange(lo, hi))
+		s.fail(key, v, "must be a number"+describeRange(lo, hi)+syntaxHint(v))
 		return def
 	}
 	return n

@@ -77,7 +77,7 @@ func clientConfig(env *middleware.Env, opts *config.Section) (memcache.ClientCon
 		PoolTimeout:    o.sectionFor("pool_timeout").Seconds("pool_timeout", 0),
 		ErrorInterval:  o.sectionFor("error_suppression_interval").Seconds("error_suppression_interval", 0),
 		Tries:          int(o.sectionFor("tries").Int("tries", 0, 0, math.MaxInt)),
-		MaxConns:       int(min(o.sectionFor(maxConnsOption).Int(maxConnsOption, opts.Int("max_connections", 0, 0, math.MaxInt), 0, math.MaxInt), maxConnsCap)),
+		MaxConns:       int(min(cmp.Or(maxConns(opts), max(o.file.LenientInt(maxConnsOption, 0), 0)), maxConnsCap)),
 		ErrorLimit:     int(o.sectionFor("error_suppression_limit").Float("error_suppression_limit", defaultErrorLimit, 0, 1e6)),
 		LargeValue:     int(o.sectionFor("item_size_warning_threshold").Int("item_size_warning_threshold", -1, -1, 1<<30)),
 		Log:            env.Host.Log,
@@ -108,11 +108,20 @@ const (
 	maxConnsCap = 10000
 )
 
+// maxConns returns the connection limit in the filter's section, or 0 if it has no valid one.
+func maxConns(opts *config.Section) int64 {
+	n := opts.LenientInt("max_connections", 0)
+	if opts.String(maxConnsOption, "") != "" {
+		n = opts.LenientInt(maxConnsOption, 0)
+	}
+	return max(n, 0)
+}
+
 // memcacheConf returns the parsed memcache.conf, or an empty file if it is missing or not
 // needed.
 func memcacheConf(env *middleware.Env, opts *config.Section) (*config.File, error) {
 	name := path.Join(opts.SwiftDir(), "memcache.conf")
-	if opts.String("memcache_servers", "") != "" && (opts.Int(maxConnsOption, 0, 0, math.MaxInt) > 0 || opts.Int("max_connections", 0, 0, math.MaxInt) > 0) {
+	if opts.String("memcache_servers", "") != "" && maxConns(opts) > 0 {
 		return config.Parse("", name)
 	}
 	file, err := config.Load(env.Host.FS, name)

@@ -91,6 +91,8 @@ func TestServers(t *testing.T) {
 		{"in memcache.conf", "", map[string]string{"/etc/swift/memcache.conf": "[memcache]\nmemcache_servers = 10.0.0.2"}, "10.0.0.2:11211"},
 		{"file not needed", "memcache_servers = 10.0.0.1:1\nmemcache_max_connections = 1", map[string]string{"/etc/swift/memcache.conf": "[memcache]\ntries = nonsense"}, "10.0.0.1:1"},
 		{"old name", "memcache_servers = 10.0.0.1:1\nmax_connections = 1", map[string]string{"/etc/swift/memcache.conf": "nonsense"}, "10.0.0.1:1"},
+		{"comments after the limits", "memcache_servers = 10.0.0.1:1\nmemcache_max_connections = 12 # each", map[string]string{"/etc/swift/memcache.conf": "[memcache]\nmemcache_max_connections = 3 # each"}, "10.0.0.1:1"},
+		{"negative limit", "memcache_max_connections = -1", nil, "127.0.0.1:11211"},
 		{"in capitals", "", map[string]string{"/etc/swift/memcache.conf": "[memcache]\nMemcache_Servers = 127.0.0.1:21140"}, "127.0.0.1:21140"},
 		{"blank here", "memcache_servers =\nmemcache_max_connections =", map[string]string{"/etc/swift/memcache.conf": "[memcache]\nmemcache_servers = 10.0.0.2:2"}, "10.0.0.2:2"},
 		{"blank everywhere", "memcache_servers =", map[string]string{"/etc/swift/memcache.conf": "[memcache]\nmemcache_servers ="}, "127.0.0.1:11211"},
@@ -99,6 +101,7 @@ func TestServers(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			filtertest.TrackBodies(t)
 			h, addrs := newHost(tt.files)
+			h.Log = slog.New(slog.DiscardHandler)
 			f, _ := filtertest.Filter(t, cache.New, h, tt.options, nil)
 			next := filtertest.NewNext(filtertest.Respond(200, ""))
 			filtertest.Do(f(next), filtertest.Request("GET", "/"))
