@@ -111,6 +111,13 @@ func (g *group) addServers(h *host.Host, dir string, server daemon.Kind) (missin
 	if err != nil {
 		return nil, err
 	}
+	guests, err := daemon.Guests(h.FS, dir, server)
+	if err != nil {
+		return nil, err
+	}
+	for _, conf := range guests {
+		h.Log.Info("not starting a server from a file that configures something else", "server", string(server), "conf", conf)
+	}
 	files := map[string]*config.File{}
 	taken := map[string]string{} // configuration file by listen address
 	var kept []string

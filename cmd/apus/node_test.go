@@ -13,6 +13,7 @@ import (
 
 const (
 	serverConf = "[pipeline:main]\npipeline = object-server\n[app:object-server]\nuse = egg:swift#object\n"
+	clientConf = "[pipeline:main]\npipeline = proxy-server\n[app:proxy-server]\nuse = egg:swift#proxy\n"
 	portA      = "[DEFAULT]\nswift_dir = %(here)s/..\nbind_port = 6210\n"
 	upDir      = "[DEFAULT]\nswift_dir = %(here)s/..\n"
 	swiftDir   = "[DEFAULT]\nswift_dir = %(here)s\n"
@@ -47,6 +48,11 @@ func TestAddNode(t *testing.T) {
 		{"the expirer's section", map[string]string{
 			"object-server/1.conf": portA + serverConf, "object-server/2.conf": portB + serverConf + "[object-expirer]\n", "object-expirer.conf": "",
 		}, []string{"object-server 1.conf", "object-server 2.conf", "object-updater 1.conf", "object-expirer 2.conf"}, nil},
+		{"other daemons' files in the servers' directories", map[string]string{
+			"object-server/1.conf": portA + serverConf, "object-server/object-expirer.conf": upDir + clientConf + "[object-expirer]\n",
+			"container-server/container-reconciler.conf": upDir + clientConf + "[container-reconciler]\n", "container-server/internal-client.conf": clientConf,
+		}, []string{"object-server 1.conf", "object-updater 1.conf", "object-expirer object-expirer.conf", "container-reconciler container-reconciler.conf"},
+			[]string{"internal-client.conf"}},
 		{"reconcilers", map[string]string{
 			"object-server/1.conf":        portA + serverConf,
 			"container-reconciler/1.conf": upDir + "[container-reconciler]\n", "container-reconciler/2.conf": upDir + "[container-reconciler]\n",

@@ -140,6 +140,9 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	if err != nil {
 		return nil, err
 	}
+	if g.dryRun != nil {
+		g.dryRun.noteEncryption(p)
+	}
 	g.advise(p, slices.Concat(common.Advice, file.Advice(p.sections()...), file.Misspelt(kind.sections()), p.advice))
 	return d, nil
 }

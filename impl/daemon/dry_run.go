@@ -7,6 +7,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/middleware/all"
+	"apus/impl/object/collector"
 	"apus/impl/swift"
 )
 
@@ -17,11 +18,17 @@ type DryRunResult struct {
 	Unsupported []Feature
 	// Advice holds the warnings that New would log.
 	Advice []string
+	// Encrypts is set for a proxy whose pipeline has the encryption filter.
+	Encrypts bool
+	// ClientWithoutKeys is the configuration of the daemon's internal client, if the daemon reads
+	// objects through it and it has no encryption filter.
+	ClientWithoutKeys string
 }
 
 // Feature is a configured feature that apus does not implement.
 type Feature struct {
 	Filter string // its name in the pipeline; empty for a storage policy
+	Use    string // the "use" or factory in its section
 	Err    error
 }
 
@@ -32,6 +39,27 @@ func DryRun(h *host.Host, kind Kind, conf string) (DryRunResult, error) {
 	t := &DryRunResult{}
 	_, err := (&Group{dryRun: t}).New(h, kind, conf, nil)
 	return *t, err
+}
+
+// noteEncryption records which of a daemon's pipelines have the encryption filter.
+func (t *DryRunResult) noteEncryption(p *buildEnv) {
+	encrypts := func(file *config.File) bool {
+		filters, _, err := file.Pipeline()
+		return err == nil && indexOf(filters, "encryption") >= 0
+	}
+	switch {
+	case p.kind == ProxyServer:
+		t.Encrypts = encrypts(p.conf)
+	case p.kind == ContainerSync, p.kind == ObjectExpirer && expirerReadsObjects(p.own):
+		if file, err := p.internalConf(); err == nil && !encrypts(file) {
+			t.ClientWithoutKeys = file.Path
+		}
+	}
+}
+
+// expirerReadsObjects reports whether the part collector or lifecycle rules are enabled.
+func expirerReadsObjects(own *config.Section) bool {
+	return collector.ReadConfig(own).Interval > 0 || own.Seconds("s3_lifecycle_interval", 0) > 0
 }
 
 // prune removes the filters that cannot be built from the pipeline.
@@ -59,7 +87,8 @@ func (t *DryRunResult) prune(file *config.File) {
 			err = checkFilterExists(file, filters[0])
 		}
 		if err != nil {
-			t.Unsupported = append(t.Unsupported, Feature{word, err})
+			section := file.Section("filter:" + word)
+			t.Unsupported = append(t.Unsupported, Feature{word, section.String("use", section.String("paste.filter_factory", "")), err})
 			continue
 		}
 		kept = append(kept, word)
@@ -75,5 +104,5 @@ func checkFilterExists(file *config.File, f config.Part) error {
 		return nil
 	}
 	return swift.E("daemon.New", file.Path, swift.Invalid,
-		fmt.Errorf("[filter:%s] use = egg:swift#%s: apus has no such filter; correct the name, or remove it from the pipeline", f.Name, f.Use))
+		fmt.Errorf("[filter:%s] use = egg:swift#%s: apus has no such filter; check the name, or keep this server on Python Swift", f.Name, f.Use))
 }

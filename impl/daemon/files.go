@@ -15,11 +15,66 @@ const (
 	dirSuffix  = ".conf.d"
 )
 
-// Files returns the sorted configurations that Swift's commands find for a server in a
+// Files returns the sorted configurations of a server, or of a daemon in [OwnFiles], in a
 // directory such as /etc/swift: files matching object-server*.conf, the directory
 // object-server.conf.d (one configuration in several files), and both kinds anywhere under
-// object-server/.
-func Files(fsys host.FS, dir string, server Kind) ([]string, error) {
+// object-server/. Guests are not returned for the server, but for the daemon that has a section
+// in them; see [IsGuest].
+func Files(fsys host.FS, dir string, kind Kind) ([]string, error) {
+	own, err := search(fsys, dir, kind)
+	if err != nil {
+		return nil, err
+	}
+	if kind.IsServer() {
+		return slices.DeleteFunc(own, func(conf string) bool { return IsGuest(fsys, dir, conf, kind) }), nil
+	}
+	guests, err := Guests(fsys, dir, kind.Server())
+	guests = slices.DeleteFunc(guests, func(conf string) bool {
+		file, err := config.Load(fsys, conf)
+		return err != nil || !file.Has(string(kind))
+	})
+	// Swift looks for the expirer among the object server's files first.
+	if len(own) == 0 || kind == ObjectExpirer && len(guests) > 0 {
+		return guests, err
+	}
+	return own, nil
+}
+
+// Guests returns the guests among a server's files in dir; see [IsGuest].
+func Guests(fsys host.FS, dir string, server Kind) ([]string, error) {
+	found, err := search(fsys, dir, server)
+	return slices.DeleteFunc(found, func(conf string) bool { return !IsGuest(fsys, dir, conf, server) }), err
+}
+
+// IsGuest reports whether conf lies in a server's directory under dir, but configures
+// something else. OpenStack-Ansible, for example, keeps container-reconciler.conf and
+// internal-client.conf in container-server/. A file that cannot be parsed is no guest, so that
+// the server reports the error.
+func IsGuest(fsys host.FS, dir, conf string, server Kind) bool {
+	if path.Dir(conf) == path.Clean(dir) {
+		return false
+	}
+	file, err := config.Load(fsys, conf)
+	if err != nil {
+		return false
+	}
+	if !file.Has(mainPipeline) {
+		return len(file.Sections()) > 0 && !slices.ContainsFunc(file.Sections(), func(section string) bool {
+			ofServer := Kind(section).Server() == server && !slices.Contains(OwnFiles(), Kind(section))
+			return ofServer || strings.HasPrefix(section, "app:") || strings.HasPrefix(section, "filter:")
+		})
+	}
+	if server == ProxyServer { // an internal client's pipeline looks like a proxy's
+		return strings.HasPrefix(path.Base(conf), "internal-client") ||
+			slices.ContainsFunc(OwnFiles(), func(k Kind) bool { return file.Has(string(k)) })
+	}
+	new(DryRunResult).prune(file)
+	_, app, err := file.Pipeline()
+	return err == nil && app.Use == "proxy"
+}
+
+// search returns the configurations that Swift's commands find by a daemon's name.
+func search(fsys host.FS, dir string, server Kind) ([]string, error) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
 		return nil, swift.E("daemon.Files", dir, swift.Other, err)

@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,6 +41,36 @@ func TestFiles(t *testing.T) {
 	h, _ := machine(t, map[string]string{})
 	_, err := daemon.Files(h.FS, "/etc/absent", daemon.ObjectServer)
 	require.ErrorContains(t, err, "/etc/absent")
+}
+
+// Files of other programs in a server's directory are not taken for servers.
+func TestGuests(t *testing.T) {
+	const client = "[pipeline:main]\npipeline = egg:acme#theirs proxy-server\n[app:proxy-server]\nuse = egg:swift#proxy\n"
+	files := map[string]string{
+		"/etc/swift/container-server.conf":                      client, // a mistake, which the server reports
+		"/etc/swift/container-server/1.conf":                    "[pipeline:main]\npipeline = egg:swift#container\n[container-reconciler]\n",
+		"/etc/swift/container-server/damaged.conf":              "no section",
+		"/etc/swift/container-server/no-pipeline.conf":          "[container-updater]\n",
+		"/etc/swift/container-server/container-reconciler.conf": client + "[container-reconciler]\n",
+		"/etc/swift/container-server/internal-client.conf":      client,
+		"/etc/swift/object-server/object-expirer.conf":          "[object-expirer]\n",
+		"/etc/swift/object-expirer.conf":                        "[object-expirer]\n",
+		"/etc/swift/proxy-server/proxy-server.conf":             client,
+		"/etc/swift/proxy-server/internal-client.conf":          client,
+		"/etc/swift/proxy-server/keymaster.conf":                "[kms_keymaster]\n",
+	}
+	h, _ := machine(t, files)
+	for kind, want := range map[daemon.Kind]string{
+		daemon.ContainerServer:     "container-server.conf container-server/1.conf container-server/damaged.conf container-server/no-pipeline.conf",
+		daemon.ContainerReconciler: "container-server/container-reconciler.conf",
+		daemon.ObjectServer:        "",
+		daemon.ObjectExpirer:       "object-server/object-expirer.conf",
+		daemon.ProxyServer:         "proxy-server/proxy-server.conf",
+	} {
+		got, err := daemon.Files(h.FS, "/etc/swift", kind)
+		require.NoError(t, err)
+		require.Equal(t, want, strings.ReplaceAll(strings.Join(got, " "), "/etc/swift/", ""), kind)
+	}
 }
 
 func TestMissingDaemons(t *testing.T) {

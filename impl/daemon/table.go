@@ -84,6 +84,10 @@ func (k Kind) Home() Kind {
 	return k
 }
 
+// Server returns the server of the daemon's service, such as the container server for the
+// container-reconciler.
+func (k Kind) Server() Kind { return Kind(daemons.Daemon{Name: string(k)}.Service() + "-server") }
+
 // IsServer reports whether k serves requests, as opposed to being a background daemon.
 func (k Kind) IsServer() bool { return daemons.Daemon{Name: string(k)}.IsServer() }
 

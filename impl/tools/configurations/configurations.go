@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"apus/impl/config"
+	"apus/impl/daemon"
 	"apus/impl/host"
 )
 
@@ -82,11 +83,22 @@ func (d Daemon) Choose(found []string, number int, verbose bool, w io.Writer) []
 	return chosen
 }
 
-// Find lists the daemon's configurations below dir.
+// Find lists the daemon's configurations below dir. Unlike Swift, it omits the files of other
+// programs in a server's directory, and finds the container-reconciler's file there.
 func (d Daemon) Find(hfs host.FS, dir string) ([]string, error) {
 	found, err := search(hfs, dir, d.Server(), d.Conf)
-	if d.Name != expirer || err != nil {
+	switch {
+	case err != nil:
+		return nil, err
+	case d.Name == reconciler && len(found) == 0 && d.Conf == "":
+		if found, err = daemon.Files(hfs, dir, reconciler); errors.Is(err, fs.ErrNotExist) {
+			return nil, nil
+		}
 		return found, err
+	case d.Name == reconciler:
+		return found, nil
+	case d.Name != expirer:
+		return slices.DeleteFunc(found, func(conf string) bool { return daemon.IsGuest(hfs, dir, conf, daemon.Kind(d.Server())) }), nil
 	}
 	var own []string
 	for _, name := range found {

@@ -61,6 +61,31 @@ func TestFind(t *testing.T) {
 	require.Empty(t, found)
 }
 
+func TestFindAmongOtherFiles(t *testing.T) {
+	m := disk.NewMachine(real.Clock{})
+	m.Mount("/", disk.New("root", rand.New(rand.NewPCG(1, 1)), disk.Config{}))
+	p := m.Process("tool")
+	const client = "[pipeline:main]\npipeline = egg:swift#proxy\n"
+	for name, text := range map[string]string{
+		"container-server/container-server.conf": "", "container-server/internal-client.conf": client,
+		"container-server/container-reconciler.conf": client + "[container-reconciler]\n",
+		"object-server/object-server.conf":           "", "object-server/object-expirer.conf": client + "[object-expirer]\n",
+	} {
+		processestest.Write(t, p, "/etc/swift/"+name, text)
+	}
+	for word, want := range map[string]string{
+		"container":            "container-server/container-server.conf",
+		"container-sync":       "container-server/container-server.conf",
+		"container-reconciler": "container-server/container-reconciler.conf",
+		"object":               "object-server/object-server.conf",
+		"object-expirer":       "object-server/object-expirer.conf",
+	} {
+		found, err := Parse(word).Find(p, Dir)
+		require.NoError(t, err)
+		require.Equal(t, []string{Dir + "/" + want}, found, word)
+	}
+}
+
 func TestChoose(t *testing.T) {
 	d := Parse("object")
 	for _, c := range []struct {

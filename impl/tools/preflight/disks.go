@@ -168,7 +168,7 @@ func (d *device) checkObject(dir, name, ring string) {
 	}
 	for key := range md {
 		if strings.HasPrefix(key, cryptoPrefix) {
-			d.report.add(encryption, d.dir+" has encrypted objects")
+			d.encrypted.Store(true)
 		}
 	}
 	d.checkPlacement(dir, p, ring)

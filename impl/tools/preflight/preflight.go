@@ -76,6 +76,7 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 		err = l.checkDevices(ctx)
 	}
 	if err == nil {
+		l.checkKeys()
 		err = l.report.print(std.Out, *asJSON)
 	}
 	if err != nil {

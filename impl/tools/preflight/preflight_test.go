@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"math/rand/v2"
 	"path"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/ring"
@@ -31,6 +33,7 @@ const (
 		"[filter:recon]\nuse = egg:swift#recon\n[app:%[1]s-server]\nuse = egg:swift#%[1]s\n[%[1]s-replicator]\n"
 	proxy = "[pipeline:main]\npipeline = catch_errors cache tempauth %s proxy-server\n[filter:catch_errors]\nuse = egg:swift#catch_errors\n" +
 		"[filter:cache]\nuse = egg:swift#memcache\n[filter:tempauth]\nuse = egg:swift#tempauth\n[app:proxy-server]\nuse = egg:swift#proxy\n"
+	client = "[pipeline:main]\npipeline = proxy-server\n[app:proxy-server]\nuse = egg:swift#proxy\n"
 )
 
 // machine returns a host with an ordinary node's configuration in /etc/swift, plus the given
@@ -247,12 +250,16 @@ func TestConfigurations(t *testing.T) {
 	}{
 		{"an ordinary cluster", nil, 0, nil},
 		{"S3", filter("s3api", "use = egg:swift#s3api"), 0, nil},
-		{"Keystone", filter("authtoken", "paste.filter_factory = keystonemiddleware.auth_token:filter_factory"), 2, []string{"Keystone"}},
-		{"encryption", filter("keymaster", "use = egg:swift#keymaster"), 2, []string{"Objects are encrypted"}},
 		{"a third-party filter", filter("ours", "use = egg:acme#watermark"), 2, []string{"Filters that apus does not implement", "egg:acme#watermark"}},
 		{"a misspelled option together with an unsupported filter", map[string]string{
-			"proxy-server.conf": fmt.Sprintf(proxy, "keymaster") + "client_timeou = 3\n[filter:keymaster]\nuse = egg:swift#keymaster\n",
-		}, 2, []string{"Objects are encrypted", "client_timeou is not known; did you mean client_timeout?"}},
+			"proxy-server.conf": fmt.Sprintf(proxy, "swauth") + "client_timeou = 3\n[filter:swauth]\nuse = egg:swauth#swauth\n",
+		}, 2, []string{"may authenticate", "client_timeou is not known; did you mean client_timeout?"}},
+		{"an obsolete option", map[string]string{"proxy-server.conf": fmt.Sprintf(proxy, "") + "object_post_as_copy = false\n"}, 0, nil},
+		{"other daemons' files in the servers' directories", map[string]string{
+			"container-server/internal-client.conf":      client,
+			"container-server/container-reconciler.conf": client + "[container-reconciler]\n",
+			"object-server/object-expirer.conf":          client + "[object-expirer]\nconcurency = 2\n",
+		}, 1, []string{"[object-expirer] concurency is not known"}},
 		{"an invalid value", map[string]string{"object-server.conf": fmt.Sprintf(storage, "object") + "interval = soon\n"}, 2,
 			[]string{"Configuration errors that prevent apus daemons from starting", "interval", "soon"}},
 		{"an option without effect", map[string]string{"object-server.conf": fmt.Sprintf(storage, "object") + "nice_priority = 5\n"}, 1,
@@ -272,6 +279,20 @@ func TestConfigurations(t *testing.T) {
 				require.Contains(t, text, want)
 			}
 		})
+	}
+}
+
+// Neither the report nor a daemon's error advises removing a filter, which may protect data.
+func TestUnknownFiltersAreKept(t *testing.T) {
+	for _, use := range []string{"egg:acme#guard", "egg:acme#auth", "egg:swift#encrypton", "egg:swift#nothing", "egg:keystonemiddleware#audit"} {
+		h := machine(t, map[string]string{"proxy-server.conf": fmt.Sprintf(proxy, "x") + "[filter:x]\nuse = " + use + "\n"})
+		code, got := run(t, h)
+		require.Equal(t, 2, code)
+		require.Contains(t, got.Findings[0].Do, "apus-filter-host")
+		h.Log = slog.New(slog.DiscardHandler)
+		_, err := daemon.New(h, daemon.ProxyServer, "/etc/swift/proxy-server.conf", nil)
+		require.ErrorContains(t, err, use)
+		require.NotRegexp(t, "(?i)remove|delete|out of", fmt.Sprint(got.Findings[0], err))
 	}
 }
 
@@ -334,9 +355,10 @@ func TestFindingsFromStoredData(t *testing.T) {
 		secret := c.Direct(m, "object", "PUT", swift.Path{Account: "AUTH_a", Container: "c", Object: "secret"},
 			"X-Timestamp", swift.NewTimestamp(m.Clock.Now().UnixMicro()/10, 0).Internal(), "Content-Type", "text/plain", "X-Object-Sysmeta-Crypto-Body-Meta", "{}")
 		require.Equal(t, 201, secret.Status)
+		m.Write("/etc/swift/object-expirer.conf", client+"[object-expirer]\n")
 		code, got := run(t, m.Host("preflight"), "/etc/swift")
-		require.Equal(t, 2, code)
-		require.Contains(t, got.titles(), "unsupported: Objects are encrypted\n  /srv/node/d1 has encrypted objects\n")
+		require.Equal(t, 1, code)
+		require.Contains(t, got.titles(), "differs: Objects are encrypted, but an internal client cannot decrypt them\n")
 
 		hash := c.Swift.Hasher.Hash(swift.Path{Account: "AUTH_a", Container: "c"})
 		dir := fmt.Sprintf("/srv/node/d1/containers/%d/%s/%s/", c.Rings["container"].Partition(hash), hash.Suffix(), hash)

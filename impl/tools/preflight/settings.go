@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path"
 	"strings"
+	"sync/atomic"
 
 	"apus/impl/config"
 	"apus/impl/daemon"
@@ -27,7 +28,9 @@ type checker struct {
 	storage  bool                // a storage server's file was read
 	sqlite   *broker.Files
 
-	listeners []listener
+	listeners   []listener
+	encrypted   atomic.Bool // a proxy encrypts, or a device has encrypted objects
+	withoutKeys []string    // internal clients that read objects and cannot decrypt them
 }
 
 // cluster holds the swift.conf and the rings of one swift_dir.
@@ -154,7 +157,27 @@ func (l *checker) tryDaemon(kind daemon.Kind, conf string) {
 		l.report.add(unsupportedTopic(lack), errorText(lack.Err))
 	}
 	for _, line := range t.Advice {
-		l.report.add(options, line)
+		if config.IsObsolete(line) {
+			l.report.add(obsolete, line)
+		} else {
+			l.report.add(options, line)
+		}
+	}
+	if t.Encrypts {
+		l.encrypted.Store(true)
+	}
+	if t.ClientWithoutKeys != "" {
+		l.withoutKeys = append(l.withoutKeys, fmt.Sprintf("%s: the pipeline of the %s", t.ClientWithoutKeys, kind))
+	}
+}
+
+// checkKeys reports the internal clients that cannot decrypt, if a proxy encrypts or the sampled
+// objects are encrypted.
+func (l *checker) checkKeys() {
+	if l.encrypted.Load() {
+		for _, client := range l.withoutKeys {
+			l.report.add(clientWithoutKeys, client)
+		}
 	}
 }
 
@@ -162,7 +185,9 @@ func (l *checker) tryDaemon(kind daemon.Kind, conf string) {
 // Swift's own daemons.
 func (l *checker) checkInterop(file *config.File) {
 	for _, name := range daemon.Missing(file) {
-		l.report.add(missingDaemon, name)
+		if name != "object-relinker" { // a command; partPowerIncrease reports when it is needed
+			l.report.add(missingDaemon, file.Path+": ["+name+"]")
+		}
 	}
 	if file.Section("container-sharder").Bool("auto_shard", false) {
 		l.report.add(autoSharding, file.Path+": [container-sharder] auto_shard")

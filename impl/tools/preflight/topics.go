@@ -26,12 +26,15 @@ type topic struct {
 var (
 	hashMismatch = &topic{unsupported, "The data on the devices was written with a different hash path prefix or suffix than that in swift.conf",
 		"Copy swift.conf from a node of the cluster that serves these devices. With the current file, no data would be found."}
-	keystone = &topic{unsupported, "Users authenticate with Keystone",
-		"Keep the proxies on Python Swift. The account, container and object servers behind them can run apus."}
-	encryption = &topic{unsupported, "Objects are encrypted",
-		"Keep the proxies on Python Swift, which has the keys. Storage nodes can run apus, because they store the data unchanged."}
+	securityFilter = &topic{unsupported, "Filters that apus does not implement, and that may authenticate, authorize or encrypt",
+		"Check the names. If they are right, keep these proxies on Python Swift: data may be exposed or unreadable without such a filter, " +
+			"and apus-filter-host cannot run one. The storage servers behind them can run apus."}
+	auditFilter = &topic{unsupported, "Requests are audited by keystonemiddleware",
+		"Run \"authtoken audit\" in apus-filter-host, in front of an apus proxy that keeps its own authtoken and keystoneauth (see the migration guide). " +
+			"Or keep these proxies on Python Swift."}
 	unknownFilter = &topic{unsupported, "Filters that apus does not implement",
-		"Remove them from the pipeline if they are not needed, or keep the servers that use this file on Python Swift."}
+		"apus-filter-host runs third-party Python filters in front of an apus proxy; the migration guide lists its limits. " +
+			"If a filter exceeds them, or if it authenticates, authorizes or encrypts, keep the servers that use this file on Python Swift."}
 	invalidConfig = &topic{unsupported, "Configuration errors that prevent apus daemons from starting",
 		"Correct each error. \"apus SERVER FILE --test-config\" validates a file."}
 	noRing = &topic{unsupported, "Rings that are missing or cannot be read",
@@ -53,6 +56,9 @@ var (
 		"Create the user, which must own the devices, or correct the option. Otherwise daemons started as root fail to start."}
 	twoExpirers = &topic{differs, "An object-expirer configuration file that is ignored",
 		"Move the options that you need to the [object-expirer] section of the object server's file, and remove this file."}
+	clientWithoutKeys = &topic{differs, "Objects are encrypted, but an internal client cannot decrypt them",
+		"Add the proxy's keymaster and encryption filters to that pipeline, before proxy-server. " +
+			"Until then container-sync sends ciphertext, and the object-expirer cannot read the manifests of multipart uploads."}
 	options = &topic{differs, "Options that behave differently or are ignored",
 		"Review each line. The daemons still start, and log the same warnings."}
 	sharded = &topic{differs, "Containers that Swift has sharded",
@@ -69,7 +75,9 @@ var (
 	absentDevice = &topic{note, "Devices that are missing or not mounted",
 		"Mount them and run this again, if they belong to this machine."}
 	missingDaemon = &topic{note, "Daemons that apus does not implement",
-		"Nothing, unless a finding above requires them. In that case, run Swift's daemons alongside apus."}
+		"If you shard containers, keep Swift's container-sharder running alongside apus. Otherwise nothing."}
+	obsolete = &topic{note, "Obsolete options",
+		"Nothing. You can delete them."}
 	bySSYNC = &topic{note, "Objects will be replicated by SSYNC, whereas Swift's replicators use rsync",
 		"Nothing: Swift's object servers accept both. To keep rsync, set \"sync_method = rsync\" in [object-replicator]."}
 	rsyncd = &topic{note, "Swift nodes transfer databases and objects by rsync",
@@ -80,27 +88,22 @@ var (
 
 // topics lists all topics, the most important first.
 var topics = []*topic{
-	hashMismatch, keystone, encryption, unknownFilter, invalidConfig, noRing, notInRing, partPowerIncrease, sharding,
-	unreadable, noDevices, samePort, unknownUser, twoExpirers, options, sharded, autoSharding, damaged, misplaced, unknownPolicy,
-	absentDevice, missingDaemon, bySSYNC, rsyncd, underUWSGI,
+	hashMismatch, securityFilter, auditFilter, unknownFilter, invalidConfig, noRing, notInRing, partPowerIncrease, sharding,
+	unreadable, noDevices, samePort, unknownUser, twoExpirers, clientWithoutKeys, options, sharded, autoSharding, damaged, misplaced, unknownPolicy,
+	absentDevice, missingDaemon, obsolete, bySSYNC, rsyncd, underUWSGI,
 }
 
 // unsupportedTopic returns the topic for a filter or feature that package daemon reports as
 // unsupported.
 func unsupportedTopic(l daemon.Feature) *topic {
 	// The operator chooses the section's name, so also match the filter that it uses.
-	text := strings.ToLower(l.Err.Error() + " " + l.Filter)
-	for _, known := range []struct {
-		topic *topic
-		words []string
-	}{
-		{keystone, []string{"s3token", "keystone", "authtoken"}},
-		{encryption, []string{"keymaster", "encryption"}},
-	} {
-		for _, word := range known.words {
-			if strings.Contains(text, word) {
-				return known.topic
-			}
+	text := strings.ToLower(l.Filter + " " + l.Use)
+	if strings.Contains(text, "keystonemiddleware.audit") || strings.Contains(text, "keystonemiddleware#audit") {
+		return auditFilter
+	}
+	for _, word := range []string{"auth", "token", "keystone", "ldap", "oidc", "kerb", "keymaster", "crypt"} {
+		if strings.Contains(text, word) {
+			return securityFilter
 		}
 	}
 	return unknownFilter

@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
@@ -12,16 +11,16 @@ import (
 
 func TestUnsupportedTopic(t *testing.T) {
 	for _, c := range []struct {
-		filter, err string
+		filter, use string
 		want        *topic
 	}{
-		{"s3token", "keystone is what it asks", keystone},
-		{"mine", "paste.filter_factory = keystonemiddleware.auth_token:filter_factory", keystone},
-		{"keystoneauth", "no such filter", keystone},
-		{"kms_keymaster", "no such filter", encryption},
+		{"mine", "egg:acme#ldapauth", securityFilter},
+		{"swauth", "egg:acme#main", securityFilter},
+		{"keys", "egg:acme#vault_keymaster", securityFilter},
+		{"audit", "keystonemiddleware.audit:filter_factory", auditFilter},
 		{"watermark", "egg:acme#watermark", unknownFilter},
 	} {
-		require.Equal(t, c.want, unsupportedTopic(daemon.Feature{Filter: c.filter, Err: errors.New(c.err)}), "%q", c)
+		require.Equal(t, c.want, unsupportedTopic(daemon.Feature{Filter: c.filter, Use: c.use}), "%q", c)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/daemon"
 	"apus/impl/swift/daemons"
 	"apus/impl/tools/configurations"
 )
@@ -90,14 +91,24 @@ func split(args []string) (daemons []string, command string) {
 	return args[:last], strings.ReplaceAll(strings.ToLower(args[last]), "_", "-")
 }
 
+// reconcilerGuest begins the path of a reconciler's file in the container server's directory.
+const reconcilerGuest = "/" + string(daemon.ContainerServer) + "/"
+
 // pidFile returns the PID file under run for a daemon with a configuration under dir.
 func pidFile(d configurations.Daemon, dir, run, conf string) string {
-	name := strings.Replace(strings.TrimPrefix(conf, dir), d.Server(), d.Name, 1)
+	name := strings.TrimPrefix(conf, dir)
+	if d.Name == string(daemon.ContainerReconciler) && strings.HasPrefix(name, reconcilerGuest) {
+		name = "/" + d.Name + name // PID files are found by the daemon's name
+	}
+	name = strings.Replace(name, d.Server(), d.Name, 1)
 	return run + strings.Replace(name, ".conf", ".pid", 1)
 }
 
 // confOf is the inverse of pidFile: it returns the configuration for a PID file.
 func confOf(d configurations.Daemon, dir, run, file string) string {
 	name := strings.Replace(strings.TrimPrefix(file, run), d.Name, d.Server(), 1)
+	if strings.HasPrefix(name, "/"+string(daemon.ContainerReconciler)+reconcilerGuest) {
+		name = strings.TrimPrefix(name, "/"+d.Name)
+	}
 	return dir + strings.Replace(name, ".pid", ".conf", 1)
 }

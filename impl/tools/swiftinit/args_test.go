@@ -60,6 +60,7 @@ func TestFileNames(t *testing.T) {
 		{"object-updater", "/etc/swift/object-server/1.conf", "/run/x/object-updater/1.pid", ""},
 		{"proxy", "/etc/swift/proxy-server/proxy-noauth.conf.d", "/run/x/proxy-server/proxy-noauth.pid.d", ""},
 		{"container-reconciler", "/etc/swift/container-reconciler.conf", "/run/x/container-reconciler.pid", ""},
+		{"container-reconciler", "/etc/swift/container-server/r.conf", "/run/x/container-reconciler/container-server/r.pid", ""},
 		{"object-expirer", "/etc/swift/object-server.conf", "/run/x/object-expirer.pid", ""},
 		{"object-expirer", "/etc/swift/object-expirer.conf", "/run/x/object-expirer.pid", "/etc/swift/object-server.conf"},
 	} {

@@ -15,6 +15,8 @@
 //     instead of leaving them stopped;
 //   - restart and reload do not stop Swift daemons that apus does not implement, because
 //     they could not be started again;
+//   - files of other programs in a server's directory, such as internal-client.conf, are not
+//     taken for servers, and the container-reconciler is found in container-server/;
 //   - reload looks for daemons in the directory given by --run-dir;
 //   - a daemon that fails without any output causes exit code 1.
 package swiftinit
