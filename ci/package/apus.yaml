@@ -26,6 +26,7 @@ overrides:
   deb:
     depends: ["systemd | systemd-standalone-sysusers", "systemd | systemd-standalone-tmpfiles"]
     recommends: [rsync, logrotate]
+    suggests: [python3-swift] # for apus-filter-host
     provides: &swift [swift, swift-account, swift-container, swift-object, swift-object-expirer, swift-proxy, swift-drive-audit]
     conflicts: *swift
     replaces: *swift

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"apus/ci/package/samples"
+	"apus/cmd/filterhost"
 )
 
 // layout holds the installation paths. All except root, bin and sim are interpreted under
@@ -30,7 +31,7 @@ func (l *layout) install() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.installLinks(commands), l.writeSamples(), l.writeUnits()); err != nil {
+	if err := errors.Join(l.installLinks(commands), l.writeSamples(), l.writeUnits(), l.installFilterHost()); err != nil {
 		return err
 	}
 	for name, text := range systemFiles(l.etc()) {
@@ -154,6 +155,15 @@ func (l *layout) installLinks(commands []string) error {
 		}
 	}
 	return nil
+}
+
+// installFilterHost installs the host for Python filters and its service.
+func (l *layout) installFilterHost() error {
+	program := filepath.Join(l.prefix, "bin", filterhost.Name)
+	return errors.Join(
+		l.put(program, []byte(filterhost.Program), 0o755),
+		l.write(filepath.Join(l.units, filterhost.Name+".service"), fmt.Sprintf(filterHostUnit, program)),
+	)
 }
 
 func (l *layout) writeSamples() error {

@@ -85,6 +85,27 @@ WantedBy=multi-user.target
 	return b.String()
 }
 
+// filterHostUnit is the service of apus-filter-host, whose path is the placeholder.
+const filterHostUnit = `[Unit]
+Description=Python filters in front of the apus proxy
+Wants=network-online.target
+After=network-online.target swift-proxy.service
+ConditionFileNotEmpty=/etc/swift/filter-host.conf
+
+[Service]
+User=swift
+Group=swift
+ExecStart=%s /etc/swift/filter-host.conf
+ExecReload=/bin/kill -USR1 $MAINPID
+AmbientCapabilities=CAP_NET_BIND_SERVICE
+Restart=on-failure
+RestartSec=1
+LimitNOFILE=1048576
+
+[Install]
+WantedBy=multi-user.target
+`
+
 // legacyExpirerConf is the expirer's configuration file in older versions of Swift.
 const legacyExpirerConf = "/etc/swift/object-expirer.conf"
 

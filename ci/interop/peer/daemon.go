@@ -260,6 +260,19 @@ func (b *Binaries) Serve(ctx context.Context, m Implementation, kind, swiftDir, 
 	return d, nil
 }
 
+// Listening runs a command and waits until it listens on addr.
+func Listening(ctx context.Context, log, addr string, args ...string) (*Daemon, error) {
+	d, err := run(filepath.Base(args[0]), log, args...)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.await(ctx, addr); err != nil {
+		d.Kill()
+		return nil, err
+	}
+	return d, nil
+}
+
 // Memcached runs memcached on addr.
 func Memcached(ctx context.Context, log, addr string) (*Daemon, error) {
 	ip, port, err := net.SplitHostPort(addr)
@@ -270,15 +283,7 @@ func Memcached(ctx context.Context, log, addr string) (*Daemon, error) {
 	if os.Getuid() == 0 {
 		args = append(args, "-u", "root")
 	}
-	d, err := run("memcached", log, args...)
-	if err != nil {
-		return nil, err
-	}
-	if err := d.await(ctx, addr); err != nil {
-		d.Kill()
-		return nil, err
-	}
-	return d, nil
+	return Listening(ctx, log, addr, args...)
 }
 
 // Rsyncd starts an rsync daemon on addr. modules maps each module name to a writable
