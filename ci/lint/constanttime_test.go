@@ -18,6 +18,7 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 		{"impl/middleware/tempauth/users.go", "checkKey"},
 		{"impl/middleware/tempauth/authorize.go", "bySyncKey"},
 		{"impl/middleware/keystoneauth/decide.go", "accessOf"},
+		{"impl/middleware/authtoken/protection.go", "open"},
 		{"impl/middleware/containersync/containersync.go", "verifySignature"},
 		{"impl/proxy/serve_info.go", "infoAccess"},
 	} {

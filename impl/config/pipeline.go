@@ -124,6 +124,9 @@ func (s *Section) follow(kinds []string, use string, depth int) (string, error) 
 		if name, ok := strings.CutPrefix(rest, "swift#"); ok && name != "" {
 			return name, nil
 		}
+		if rest == "keystonemiddleware#auth_token" {
+			return "authtoken", nil
+		}
 	case "call":
 		if name, ok := entryPoint(rest); ok && name != "" {
 			return name, nil
@@ -159,12 +162,14 @@ func (s *Section) followFile(kinds []string, uri string, depth int) (string, err
 	return s.base.entry(kinds, depth+1)
 }
 
-// entryPoint returns the paste name of one of Swift's Python factories.
+// entryPoint returns the paste name of a Python factory that apus implements.
 func entryPoint(factory string) (string, bool) {
 	module, function, _ := strings.Cut(factory, ":")
 	switch module {
 	case "swift.proxy.server", "swift.account.server", "swift.container.server":
 		return strings.Split(module, ".")[1], function == "app_factory"
+	case "keystonemiddleware.auth_token":
+		return "authtoken", function == "filter_factory"
 	case "swift.obj.server":
 		return "object", function == "app_factory"
 	case "swift.common.middleware.crypto":

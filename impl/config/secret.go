@@ -23,7 +23,7 @@ func isSecret(option string) bool {
 			return true
 		}
 	}
-	for _, suffix := range []string{"key", "key2", "_salt"} {
+	for _, suffix := range []string{"key", "key2", "_salt", "token"} {
 		if strings.HasSuffix(option, suffix) {
 			return true
 		}

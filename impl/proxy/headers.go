@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"apus/impl/client/keystone"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -62,7 +63,9 @@ var notForwarded = [...]string{
 func (c *call) forwardedHeader() http.Header {
 	h := make(http.Header, len(c.req.Header)+4)
 	for name, values := range c.req.Header {
-		h[name] = values
+		if !keystone.IsIdentityHeader(name) { // a catalog can exceed the servers' max_header_size
+			h[name] = values
+		}
 	}
 	for _, name := range notForwarded {
 		delete(h, name)

@@ -92,6 +92,13 @@ const (
 // ContainerSource is the Source of the HEAD that Container sends.
 const ContainerSource = "GET_CONTAINER_INFO"
 
+const accountSource = "GET_ACCOUNT_INFO"
+
+// IsLookup reports whether this package made req to get account or container information.
+func IsLookup(req *web.Request) bool {
+	return req.Source == accountSource || req.Source == ContainerSource
+}
+
 // DefaultRecheck is the cache TTL if the response specifies none.
 const DefaultRecheck = 60 * time.Second
 
@@ -123,7 +130,7 @@ func Account(ctx context.Context, next web.Handler, req *web.Request, account st
 
 // headAccount requests the info of an account. state is the outcome of the cache lookup, for metrics.
 func headAccount(ctx context.Context, next web.Handler, req *web.Request, account, state string, majority bool) *AccountInfo {
-	sub := subrequest(req, swift.Path{Account: account}, "GET_ACCOUNT_INFO", majority)
+	sub := subrequest(req, swift.Path{Account: account}, accountSource, majority)
 	before, _ := cacheOf(req).accounts.get(accountKey(account))
 	resp := next.Serve(ctx, sub)
 	resp.Discard()

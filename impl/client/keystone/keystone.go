@@ -13,12 +13,15 @@ package keystone
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"apus/impl/client/tlsconfig"
 	"apus/impl/host"
@@ -38,6 +41,11 @@ type Client struct {
 // New returns a client. It reads the TLS files, but does not use the network.
 func New(h *host.Host, cfg Config) (*Client, error) {
 	tlsConfig, err := tlsconfig.Load(h, cfg.TLS)
+	if errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(cfg.AuthURL, "http:") {
+		// DevStack names a CA file even without TLS. It is missed only if an endpoint uses TLS.
+		missing := err
+		tlsConfig, err = &tls.Config{VerifyConnection: func(tls.ConnectionState) error { return missing }}, nil
+	}
 	if err != nil {
 		return nil, err
 	}

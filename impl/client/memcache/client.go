@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"net"
 	"slices"
@@ -34,6 +35,10 @@ const (
 // ClientConfig configures a Client. Zero fields have Swift's defaults.
 type ClientConfig struct {
 	Servers []string // "host[:port]"
+	// PythonMemcached selects the conventions of the library python-memcached, which
+	// keystonemiddleware uses, instead of Swift's: keys are sent as they are, and must be valid in
+	// memcached's protocol; a key's CRC-32 selects the server; and values have no flags.
+	PythonMemcached bool
 	// ConnectTimeout defaults to 0.3 s, IOTimeout (per exchange) to 2 s, and PoolTimeout
 	// (waiting for a free connection) to 1 s.
 	ConnectTimeout, IOTimeout, PoolTimeout time.Duration
@@ -164,9 +169,21 @@ func hashKey(key string) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// wireKey returns a key as it is sent to the servers.
+func (c *Client) wireKey(key string) string {
+	if c.cfg.PythonMemcached {
+		return key
+	}
+	return hashKey(key)
+}
+
 // order returns the servers to try for a key. Like Swift, it starts at the second point after
-// the key's hash and continues around the ring.
+// the key's hash and continues around the ring. With PythonMemcached, it returns one server.
 func (c *Client) order(hash string) []*node {
+	if c.cfg.PythonMemcached {
+		n := max(int(crc32.ChecksumIEEE([]byte(hash))>>16&0x7fff), 1)
+		return []*node{c.nodes[c.cfg.Servers[n%len(c.cfg.Servers)]]}
+	}
 	at := sort.Search(len(c.points), func(i int) bool { return c.points[i].hash > hash })
 	out := make([]*node, 0, min(c.cfg.Tries, len(c.nodes)))
 	for i := 0; len(out) < cap(out); i++ {
@@ -192,12 +209,16 @@ func (c *Client) emitTiming(verb string, rate float64, watch host.Stopwatch) {
 // Set stores the value on the first server that responds.
 func (c *Client) Set(ctx context.Context, key string, value []byte, ttl time.Duration) error {
 	defer c.emitTiming("set", rateSet, host.StartStopwatch())
-	hash := hashKey(key)
+	hash := c.wireKey(key)
 	if c.cfg.LargeValue > 0 && len(value) >= c.cfg.LargeValue {
 		c.cfg.Log.Warn("large value stored in memcached", "key_prefix", keyPrefix(key), "bytes", len(value))
 	}
+	flags := jsonFlag
+	if c.cfg.PythonMemcached {
+		flags = 0
+	}
 	return c.do(ctx, "set", hash, func(cn *conn) error {
-		line, err := cn.roundTrip(fmt.Appendf(nil, "set %s %d %d %d\r\n%s\r\n", hash, jsonFlag, c.expiry(ttl), len(value), value))
+		line, err := cn.roundTrip(fmt.Appendf(nil, "set %s %d %d %d\r\n%s\r\n", hash, flags, c.expiry(ttl), len(value), value))
 		if err == nil && line != "STORED" {
 			err = fmt.Errorf("unexpected response to set: %q", line)
 		}
@@ -208,7 +229,7 @@ func (c *Client) Set(ctx context.Context, key string, value []byte, ttl time.Dur
 // Delete removes the key from the first server that responds.
 func (c *Client) Delete(ctx context.Context, key string) {
 	defer c.emitTiming("delete", rateDelete, host.StartStopwatch())
-	hash := hashKey(key)
+	hash := c.wireKey(key)
 	_ = c.do(ctx, "delete", hash, func(cn *conn) error {
 		_, err := cn.roundTrip([]byte("delete " + hash + "\r\n"))
 		return err
@@ -224,7 +245,7 @@ func (c *Client) Incr(ctx context.Context, key string, delta int64, ttl time.Dur
 	}
 	defer c.emitTiming(verb, rateIncr, host.StartStopwatch())
 	var value int64
-	hash := hashKey(key)
+	hash := c.wireKey(key)
 	err := c.do(ctx, "incr", hash, func(cn *conn) (err error) {
 		value, err = incr(cn, hash, delta, c.expiry(ttl))
 		return err

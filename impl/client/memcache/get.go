@@ -47,7 +47,7 @@ func (c *Client) GetEach(ctx context.Context, keys ...string) [][]byte {
 	defer c.emitTiming("get", rateGet, host.StartStopwatch())
 	lookups, pending := make([]lookup, len(keys)), make([]*lookup, len(keys))
 	for i, key := range keys {
-		lookups[i].hash = hashKey(key)
+		lookups[i].hash = c.wireKey(key)
 		lookups[i].nodes = c.order(lookups[i].hash)
 		pending[i] = &lookups[i]
 	}

@@ -4,6 +4,7 @@ package all
 import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/accountquotas"
+	"apus/impl/middleware/authtoken"
 	"apus/impl/middleware/backendratelimit"
 	"apus/impl/middleware/bulk"
 	"apus/impl/middleware/cache"
@@ -42,6 +43,7 @@ import (
 func Registry() map[string]middleware.Constructor {
 	registry := map[string]middleware.Constructor{
 		"account_quotas":    accountquotas.New,
+		"authtoken":         authtoken.New,
 		"backend_ratelimit": backendratelimit.New,
 		"bulk":              bulk.New,
 		"catch_errors":      catcherrors.New,

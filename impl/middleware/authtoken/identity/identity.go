@@ -43,25 +43,10 @@ const systemScope = "Openstack-System-Scope"
 // of a client's headers with dashes.
 func Strip(h http.Header) {
 	for name := range h {
-		if isIdentityHeader(name) {
+		if keystone.IsIdentityHeader(name) {
 			delete(h, name)
 		}
 	}
-}
-
-func isIdentityHeader(name string) bool {
-	switch name {
-	case Unavailable, Catalog, systemScope, "X-Is-Admin-Project", "X-Role", "X-User", "X-Tenant", "X-Tenant-Id", "X-Tenant-Name":
-		return true
-	}
-	name, ok := strings.CutPrefix(name, "X-")
-	switch strings.TrimPrefix(name, "Service-") {
-	case "Identity-Status", "Roles", "Domain-Id", "Domain-Name",
-		"Project-Id", "Project-Name", "Project-Domain-Id", "Project-Domain-Name",
-		"User-Id", "User-Name", "User-Domain-Id", "User-Domain-Name":
-		return ok
-	}
-	return false
 }
 
 // Headers is an immutable list of headers, which can be added to any number of requests.
