@@ -1,7 +1,9 @@
 package keystone
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -71,6 +73,9 @@ func route(req *web.Request, counts *Counts) func(*call) reply {
 	case strings.HasPrefix(line, "GET /v3/users/") && strings.Contains(line, ec2Path):
 		counts.EC2Secrets++
 		return authenticated((*call).getEC2Credential)
+	case strings.HasPrefix(line, "GET /v3/credentials/"):
+		counts.EC2Secrets++
+		return authenticated((*call).getCredential)
 	case line == "GET /v3/projects" || strings.HasPrefix(line, "GET /v3/projects/"):
 		return authenticated((*call).getProjects)
 	}
@@ -130,6 +135,24 @@ func (c *call) getEC2Credential(caller token) reply {
 	return reply{status: http.StatusOK, document: object{"credential": object{
 		"access": accessKey, "secret": found.secret, "user_id": found.user, "tenant_id": found.scope,
 	}}}
+}
+
+// getCredential finds an EC2 credential by its ID, which is the SHA-256 of the access key.
+func (c *call) getCredential(caller token) reply {
+	var found credential
+	for accessKey, one := range c.ec2 {
+		if c.req.Path == fmt.Sprintf("/v3/credentials/%x", sha256.Sum256([]byte(accessKey))) {
+			found, found.Name = one, accessKey
+		}
+	}
+	switch {
+	case found.secret == "":
+		return reply{status: http.StatusNotFound}
+	case !c.hasRole(caller, "admin") && caller.user != found.user:
+		return reply{status: http.StatusForbidden}
+	}
+	blob := encode(object{"access": found.Name, "secret": found.secret})
+	return reply{status: http.StatusOK, document: object{"credential": object{"type": "ec2", "blob": string(blob), "user_id": found.user}}}
 }
 
 func (c *call) getProjects(caller token) reply {

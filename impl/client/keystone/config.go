@@ -13,6 +13,8 @@ import (
 type Config struct {
 	// AuthURL is the address for logging in, with or without /v3.
 	AuthURL string
+	// IdentityURL, if set, is the address for all other requests to Keystone, whatever the catalog says.
+	IdentityURL string
 	// Credentials are those of the service user. Without them, requests carry no token.
 	Credentials Credentials
 	// Interfaces, in order of preference, and Region select endpoints from the catalog. With

@@ -13,6 +13,7 @@ package keystone
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
@@ -155,6 +156,29 @@ func (c *Client) EC2Secret(ctx context.Context, userID, accessKey string) (strin
 		return "", errors.New("the EC2 credential that Keystone returned has no secret")
 	}
 	return result.Credential.Secret, nil
+}
+
+// FindEC2Secret is like EC2Secret for an access key whose user is unknown. It returns ErrInvalid
+// if there is no such key.
+func (c *Client) FindEC2Secret(ctx context.Context, accessKey string) (string, error) {
+	resp, err := c.Do(ctx, Request{Method: http.MethodGet, URL: fmt.Sprintf("/credentials/%x", sha256.Sum256([]byte(accessKey)))})
+	if err != nil {
+		return "", err
+	}
+	if resp.Status == http.StatusNotFound && resp.fromKeystone() {
+		return "", ErrInvalid
+	}
+	var result struct {
+		Credential struct{ Type, Blob string }
+	}
+	if err := resp.Decode(&result); err != nil {
+		return "", err
+	}
+	var blob struct{ Secret string }
+	if result.Credential.Type != "ec2" || json.Unmarshal([]byte(result.Credential.Blob), &blob) != nil || blob.Secret == "" {
+		return "", ErrInvalid
+	}
+	return blob.Secret, nil
 }
 
 // ProjectIDs returns nameOrID if a project has that ID, and otherwise the IDs of the projects

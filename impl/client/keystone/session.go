@@ -92,7 +92,7 @@ func (c *Client) logIn(ctx context.Context) (*Session, error) {
 		return nil, errors.New("no credentials for Keystone are configured; set auth_type and its options")
 	}
 	s := &Session{age: host.StartStopwatch()}
-	resp, err := c.send(ctx, nil, Request{Method: http.MethodPost, URL: "/auth/tokens", Body: c.cfg.Credentials.loginRequest()})
+	resp, err := c.send(ctx, nil, Request{Method: http.MethodPost, URL: v3URL(c.cfg.AuthURL) + "/auth/tokens", Body: c.cfg.Credentials.loginRequest()})
 	if err == nil {
 		s.Token, err = resp.token()
 	}
@@ -108,7 +108,7 @@ func (c *Client) logIn(ctx context.Context) (*Session, error) {
 		return nil, fmt.Errorf("logging in to Keystone as %s: %w", c.cfg.Credentials, err)
 	}
 	s.lifetime = s.ExpiresAt.Sub(s.IssuedAt)
-	s.identityURL = v3URL(cmp.Or(s.Catalog.Find("identity", c.cfg.Region, c.cfg.Interfaces...), c.cfg.AuthURL))
+	s.identityURL = v3URL(cmp.Or(c.cfg.IdentityURL, s.Catalog.Find("identity", c.cfg.Region, c.cfg.Interfaces...), c.cfg.AuthURL))
 	return s, nil
 }
 
@@ -153,7 +153,7 @@ func (c *Client) do(ctx context.Context, req Request, stillValid func(context.Co
 
 // send sends a request with the token of s, or with none if s is nil.
 func (c *Client) send(ctx context.Context, s *Session, req Request) (*Response, error) {
-	root, token := v3URL(c.cfg.AuthURL), ""
+	root, token := v3URL(cmp.Or(c.cfg.IdentityURL, c.cfg.AuthURL)), ""
 	if s != nil {
 		root, token = s.identityURL, s.ID
 	}

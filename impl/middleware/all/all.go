@@ -31,6 +31,7 @@ import (
 	"apus/impl/middleware/readonly"
 	"apus/impl/middleware/recon"
 	"apus/impl/middleware/s3api"
+	"apus/impl/middleware/s3token"
 	"apus/impl/middleware/slo"
 	"apus/impl/middleware/staticweb"
 	"apus/impl/middleware/symlink"
@@ -68,6 +69,7 @@ func Registry() map[string]middleware.Constructor {
 		"read_only":         readonly.New,
 		"recon":             recon.New,
 		"s3api":             s3api.New,
+		"s3token":           s3token.New,
 		"slo":               slo.New,
 		"staticweb":         staticweb.New,
 		"symlink":           symlink.New,

@@ -230,6 +230,14 @@ func (c *contract) secrets(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, api.Status(err))
 	_, err = c.as(t, c.service).EC2Secret(t.Context(), c.alice.ID, accessKey)
 	require.Equal(t, http.StatusForbidden, api.Status(err))
+
+	got, err = admin.FindEC2Secret(t.Context(), accessKey)
+	require.NoError(t, err)
+	require.Equal(t, secret, got)
+	_, err = admin.FindEC2Secret(t.Context(), "unknown")
+	require.ErrorIs(t, err, api.ErrInvalid)
+	_, err = c.as(t, c.service).FindEC2Secret(t.Context(), accessKey)
+	require.Equal(t, http.StatusForbidden, api.Status(err))
 }
 
 func (c *contract) projects(t *testing.T) {
