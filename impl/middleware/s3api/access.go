@@ -244,7 +244,7 @@ func (a *authorizer) decide(rules *policy.Policy, target resourceRef, action str
 	if d == policy.Deny {
 		return d, s3err.AccessDenied.WithReason("policy")
 	}
-	if d == policy.Allow && c.unsignedAccount != "" && rules.Public() {
+	if d == policy.Allow && (c.unsignedAccount != "" || c.isVisitor()) && rules.Public() {
 		switches, err := a.config.publicAccessBlock(target.bucket)
 		if err != nil {
 			return d, err

@@ -78,7 +78,7 @@ func (h *aclHandler) getACL() (*web.Response, error) {
 		}
 		resp.Header.Set("X-Container-Read", have.ReadACL)
 	}
-	list := grants.List{Owner: c.requester().owner(), Grants: []grants.Grant{{Permission: grants.FullControl, Grantee: c.requester().owner()}}}
+	list := c.requester().privateGrants()
 	for _, p := range [...]struct {
 		header     string
 		permission grants.Permission
@@ -200,6 +200,8 @@ func (h *aclHandler) putGrants() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	h.acls.resolveNames(list, have, bucket, c.requester().privateGrants())
+	list.CopyNames(bucket, have)
 	if c.requester().canonicalize(list); have.Owner != "" && list.Owner != have.Owner {
 		return nil, s3err.AccessDenied.WithReason("owner")
 	}

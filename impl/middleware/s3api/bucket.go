@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"net/http"
+	"slices"
 	"strings"
 
 	"apus/impl/client/info"
@@ -140,7 +141,8 @@ func (h *bucketHandler) matchesExisting(wanted *web.Request, have http.Header) b
 	}
 	if h.call.s3ACL {
 		list, err := h.acls.newBucketGrants()
-		return err == nil && list.Encode() == have.Get(containerGrants)
+		stored, storedErr := h.call.requester().storedGrants(have.Get(containerGrants), "")
+		return err == nil && storedErr == nil && list.Owner == stored.Owner && slices.Equal(list.Grants, stored.Grants)
 	}
 	readers, writers := wanted.Header.Get("X-Container-Read"), wanted.Header.Get("X-Container-Write")
 	return cmp.Or(readers, privateACL) == cmp.Or(have.Get("X-Container-Read"), privateACL) &&

@@ -73,11 +73,21 @@ func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List,
 // newBucketGrants returns the initial ACL of a bucket.
 func (s *aclStore) newBucketGrants() (*grants.List, error) {
 	c := s.call
-	list, err := grants.FromHeader(c.header, c.requester().owner(), c.requester().owner())
-	if list == nil && err == nil {
-		list, _ = grants.Canned("private", c.requester().owner(), c.requester().owner())
+	private := c.requester().privateGrants()
+	list, err := grants.FromHeader(c.header, private.Owner, private.Owner)
+	if list == nil {
+		return private, err
 	}
-	return list, err
+	s.resolveNames(list, private)
+	list.CopyNames(private)
+	return list, nil
+}
+
+// resolveNames applies grants.List.Resolve to the ACL of the request. A canned ACL has only ids.
+func (s *aclStore) resolveNames(list *grants.List, known ...*grants.List) {
+	if s.call.header.Get("X-Amz-Acl") == "" {
+		list.Resolve(known...)
+	}
 }
 
 // newObjectGrants returns the encoded ACL for a new object, or "" if s3_acl is off.
@@ -90,16 +100,19 @@ func (s *aclStore) newObjectGrants() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	list, err := grants.FromHeader(c.header, bucket.Owner, c.requester().owner())
+	private := c.requester().privateGrants()
+	list, err := grants.FromHeader(c.header, bucket.Owner, private.Owner)
 	if err != nil {
 		return "", err
 	}
 	if list == nil {
-		list, _ = grants.Canned("private", bucket.Owner, c.requester().owner())
+		list = private
 	}
+	s.resolveNames(list, private, bucket)
 	if list, err = s.applyOwnership(list, bucket.Owner); err != nil {
 		return "", err
 	}
+	list.CopyNames(bucket, private)
 	return list.Encode(), nil
 }
 

@@ -149,6 +149,9 @@ func (h *handlers) dispatch() (*web.Response, error) {
 	if err := h.auth.authorize(op); err != nil {
 		return nil, err
 	}
+	if c.body != nil && sig.Content.Signed && !sig.Verified() && c.unsignedAccount == "" && c.client.Proof.Err != nil {
+		return nil, c.proofError() // before the client sends chunks that cannot be verified
+	}
 	if c.bucket != "" {
 		if err := h.acls.checkACLHeaders(op.createsBucket); err != nil {
 			return nil, err

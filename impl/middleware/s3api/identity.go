@@ -31,6 +31,29 @@ func (u requester) owner() string {
 	return cmp.Or(u.proof.User, u.proof.AccessKey)
 }
 
+// displayName returns the name under which the user is shown. It must not decide on access.
+func (u requester) displayName() string {
+	if u.proof == nil {
+		return ""
+	}
+	return cmp.Or(u.proof.DisplayName, u.owner())
+}
+
+// projects returns the user's Keystone project, if any.
+func (u requester) projects() []string {
+	if u.proof == nil {
+		return nil
+	}
+	return nonEmpty(u.proof.Project)
+}
+
+// isVisitor reports whether the client is a user of another account, without the rights of this
+// account's owner. identify must have succeeded.
+func (c *call) isVisitor() bool {
+	p := c.requester().proof
+	return p != nil && p.HomeAccount != "" && !c.swiftOwner
+}
+
 // isUser reports whether an id is one of the names of the authenticated user.
 func (u requester) isUser(id string) bool {
 	return u.owner() != "" && (id == u.owner() || slices.Contains(u.proof.Aliases, id))
@@ -41,11 +64,11 @@ func (u requester) principal() policy.Principal {
 	if u.owner() == "" {
 		return policy.Principal{}
 	}
-	p := policy.Principal{Key: u.owner(), Aliases: u.proof.Aliases, User: u.owner()}
+	p := policy.Principal{Key: u.owner(), Aliases: u.proof.Aliases, DisplayName: u.proof.DisplayName, User: u.owner()}
 	if account, user, ok := strings.Cut(p.Key, ":"); ok {
 		p.Accounts, p.User = []string{account}, user
 	}
-	if name := u.proof.Account; !slices.Contains(p.Accounts, name) {
+	if name := cmp.Or(u.proof.HomeAccount, u.proof.Account); !slices.Contains(p.Accounts, name) {
 		p.Accounts = append(p.Accounts, name)
 	}
 	return p
@@ -61,6 +84,7 @@ func (u requester) storedGrants(current, legacy string) (*grants.List, error) {
 
 // canonicalize replaces the aliases of the authenticated user in an ACL. Group names stay.
 func (u requester) canonicalize(list *grants.List) {
+	list.SetName(u.owner(), u.displayName())
 	if u.isUser(list.Owner) {
 		list.Owner = u.owner()
 	}
@@ -71,5 +95,12 @@ func (u requester) canonicalize(list *grants.List) {
 	}
 }
 
+// privateGrants returns an ACL that the user owns and that gives no one else access.
+func (u requester) privateGrants() *grants.List {
+	list, _ := grants.Canned("private", u.owner(), u.owner())
+	list.SetName(u.owner(), u.displayName())
+	return list
+}
+
 // xmlUser returns the requester as it appears in response documents.
-func (u requester) xmlUser() user { return user{u.owner(), u.owner()} }
+func (u requester) xmlUser() user { return user{u.displayName(), u.displayName()} }

@@ -22,7 +22,8 @@ func (a *authorizer) enforceGrants(op operation) error {
 	}
 	c.trusted = true
 	switch {
-	case c.bucket == "":
+	case c.bucket == "": // no grant covers ListBuckets, which is open only to the account's own users
+		c.trusted = c.unsignedAccount == "" && !c.isVisitor()
 		return nil
 	case op.createsBucket && !c.swiftOwner:
 		return s3err.AccessDenied.WithReason("owner") // without revealing whether the bucket exists
@@ -50,8 +51,8 @@ func (a *authorizer) requirePermission(bucket, key string, query url.Values, p p
 	if list, err = a.acls.effectiveGrants(bucket, list); err != nil {
 		return err
 	}
-	name := c.requester().owner()
-	if p == permOwner && list.OwnedBy(name, c.allowNoOwner) || p != permOwner && list.Allows(name, grants.Permission(p), c.allowNoOwner) {
+	u, ownerless := c.requester(), c.allowNoOwner && !c.isVisitor()
+	if p == permOwner && list.OwnedBy(u.owner(), ownerless) || p != permOwner && list.Allows(u.owner(), grants.Permission(p), ownerless, u.projects()...) {
 		return nil
 	}
 	return s3err.AccessDenied.WithReason("grants")
@@ -131,16 +132,16 @@ func (a *authorizer) checkExpectedOwner() error {
 		if err := c.identify(); err != nil {
 			return err
 		}
-		owner := c.requester().owner()
+		owner, shown := c.requester().owner(), c.requester().displayName()
 		if c.s3ACL && e.bucket != "" {
 			have := info.Container(c.ctx, c.next, c.client, c.account(), e.bucket)
 			list, err := c.requester().storedGrants(have.Sysmeta["s3api-acl"], have.Sysmeta["swift3-acl"])
 			if err != nil {
 				return err
 			}
-			owner = cmp.Or(list.Owner, owner)
+			owner, shown = cmp.Or(list.Owner, owner), cmp.Or(list.Name(list.Owner), shown)
 		}
-		if expected != owner && !(c.requester().isUser(expected) && c.requester().isUser(owner)) {
+		if expected != owner && expected != shown && !(c.requester().isUser(expected) && c.requester().isUser(owner)) {
 			return s3err.AccessDenied.WithReason("bucket_owner")
 		}
 	}

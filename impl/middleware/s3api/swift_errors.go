@@ -105,7 +105,23 @@ func (c *call) unauthenticatedError() *s3err.Error {
 	if c.unsignedAccount != "" {
 		return s3err.AccessDenied.WithReason("anonymous")
 	}
+	if c.client.Proof.Err != nil {
+		return c.proofError()
+	}
 	return c.sig.Unauthenticated()
+}
+
+// proofError returns the error for a signature that Keystone has rejected, or that cannot be
+// verified without a secret from Keystone.
+func (c *call) proofError() *s3err.Error {
+	switch swift.KindOf(c.client.Proof.Err) {
+	case swift.Invalid:
+		return c.sig.Mismatch()
+	case swift.NotImplemented:
+		return s3err.NotImplemented.WithMessage("Signed aws-chunked bodies and forms with signature version 4 cannot be verified, " +
+			"because this service has no access to secret keys.")
+	}
+	return s3err.ServiceUnavailable.New()
 }
 
 // notFoundError determines whether the bucket or the key is missing, and returns the matching

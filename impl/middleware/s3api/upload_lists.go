@@ -48,9 +48,9 @@ const (
 // setInitiatorAndOwner records the initiator and owner of an upload in its marker's listing
 // entry.
 func (h *multipartHandler) setInitiatorAndOwner(r *web.Request) {
-	hash := swift.EmptyMD5 + "; " + initiatorParameter + url.QueryEscape(h.call.requester().owner())
+	hash := swift.EmptyMD5 + "; " + initiatorParameter + url.QueryEscape(h.call.requester().displayName())
 	if list, err := storedGrants(r.Header.Get(uploadGrants), ""); err == nil && list.Owner != "" && list.Owner != h.call.requester().owner() {
-		hash += "; " + ownerParameter + url.QueryEscape(list.Owner)
+		hash += "; " + ownerParameter + url.QueryEscape(list.Name(list.Owner))
 	}
 	r.Header.Set(listingOverride, hash)
 }

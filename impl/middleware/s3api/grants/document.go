@@ -26,11 +26,19 @@ type grantee struct {
 	URI string `xml:"URI,omitempty"`
 }
 
-// Document returns the XML form of the list.
+// Document returns the XML form of the list. As in Python Swift, a user's name is shown as the ID,
+// unless it stands for another user of the list.
 func (l *List) Document() Document {
-	d := Document{Owner: canonicalUser{l.Owner, l.Owner}}
+	meanings := l.meanings()
+	shown := func(id string) canonicalUser {
+		if name := l.Name(id); meanings[name] == id {
+			return canonicalUser{name, name}
+		}
+		return canonicalUser{id, l.Name(id)}
+	}
+	d := Document{Owner: shown(l.Owner)}
 	for _, g := range l.Grants {
-		to := grantee{Space: "http://www.w3.org/2001/XMLSchema-instance", Type: "CanonicalUser", canonicalUser: canonicalUser{g.Grantee, g.Grantee}}
+		to := grantee{Space: "http://www.w3.org/2001/XMLSchema-instance", Type: "CanonicalUser", canonicalUser: shown(g.Grantee)}
 		if uri := groupURIs()[g.Grantee]; uri != "" {
 			to.Type, to.URI, to.canonicalUser = "Group", uri, canonicalUser{}
 		}

@@ -3,17 +3,14 @@
 //
 // They are stored as the sysmeta S3api-Acl of containers and objects, a JSON object {"Owner":
 // id, "Grant": [{"Permission": …, "Grantee": …}]} in which a grantee is a user's id or the
-// name of a group.
+// name of a group. A Keystone user is stored by name, as in Python Swift, and "OwnerID" or
+// "GranteeID" then holds the id, which alone decides on access.
 package grants
 
 import (
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
@@ -52,41 +49,14 @@ func groupURIs() map[string]string {
 // Grant gives a permission to a grantee.
 type Grant struct {
 	Permission Permission
-	Grantee    string // a user's id, or a group
+	Grantee    string // the id of a user or a Keystone project, or a group
 }
 
 // List is the access control list of a bucket or an object.
 type List struct {
-	Owner  string  // "" if it is not known
-	Grants []Grant `json:"Grant"`
-}
-
-// Decode parses the stored form. Empty text is a list without an owner.
-func Decode(text string) (*List, error) {
-	l := &List{}
-	if text == "" {
-		return l, nil
-	}
-	return l, json.Unmarshal([]byte(text), l)
-}
-
-// Encode returns the stored form. It is ASCII, because Python Swift's filter decodes each byte
-// of a header as one character, and would not recognize non-ASCII names.
-func (l *List) Encode() string {
-	stored := *l
-	if stored.Grants == nil {
-		stored.Grants = []Grant{}
-	}
-	text, _ := json.Marshal(stored) // cannot fail for strings
-	var out strings.Builder
-	for _, unit := range utf16.Encode([]rune(string(text))) {
-		if unit < utf8.RuneSelf {
-			out.WriteByte(byte(unit))
-		} else {
-			fmt.Fprintf(&out, `\u%04x`, unit)
-		}
-	}
-	return out.String()
+	Owner  string // "" if it is not known
+	Grants []Grant
+	names  map[string]string // display names by id
 }
 
 // OwnedBy reports whether user owns the resource. If the list has no owner, it returns
@@ -98,13 +68,14 @@ func (l *List) OwnedBy(user string, allowNoOwner bool) bool {
 	return l.Owner == user
 }
 
-// Allows reports whether user has permission p; "" is the anonymous user.
-func (l *List) Allows(user string, p Permission, allowNoOwner bool) bool {
+// Allows reports whether user, who belongs to the given projects, has permission p; "" is the
+// anonymous user.
+func (l *List) Allows(user string, p Permission, allowNoOwner bool, projects ...string) bool {
 	if l.OwnedBy(user, allowNoOwner) {
 		return true
 	}
 	return slices.ContainsFunc(l.Grants, func(g Grant) bool {
-		return (g.Permission == p || g.Permission == FullControl) && g.covers(user)
+		return (g.Permission == p || g.Permission == FullControl) && (g.covers(user) || slices.Contains(projects, g.Grantee))
 	})
 }
 
@@ -158,7 +129,7 @@ func FromHeader(h http.Header, bucketOwner, owner string) (*List, error) {
 		if value == "" {
 			continue
 		}
-		for _, one := range strings.Split(value, ",") {
+		for _, one := range splitGrantees(value) {
 			grantee, err := parseGrantee(one)
 			if err != nil {
 				return nil, err
@@ -182,10 +153,29 @@ func FromHeader(h http.Header, bucketOwner, owner string) (*List, error) {
 	return nil, nil
 }
 
-// parseGrantee parses `id="…"` or `uri="…"`.
+// splitGrantees splits a header at the commas outside quoted values, because names may contain
+// commas.
+func splitGrantees(text string) (out []string) {
+	start := 0
+	for i := 0; i < len(text); i++ {
+		switch {
+		case text[i] == ',':
+			out, start = append(out, text[start:i]), i+1
+		case i > 0 && text[i-1] == '=' && isQuote(text[i]):
+			i += 1 + strings.IndexByte(text[i+1:], text[i]) // unchanged without a closing quote
+		}
+	}
+	return append(out, text[start:])
+}
+
+func isQuote(c byte) bool { return c == '"' || c == '\'' }
+
+// parseGrantee parses `id="…"` or `uri="…"`. The quotes are optional.
 func parseGrantee(text string) (string, error) {
 	kind, value, ok := strings.Cut(strings.TrimSpace(text), "=")
-	value = strings.Trim(value, `"'`)
+	if n := len(value); n >= 2 && isQuote(value[0]) && value[n-1] == value[0] {
+		value = value[1 : n-1]
+	}
 	switch kind = strings.ToLower(kind); {
 	case !ok:
 		return "", s3err.InvalidRequest.New()

@@ -127,3 +127,24 @@ func TestGrantsByEmail(t *testing.T) {
 		}
 	}
 }
+
+func TestQuotedGrantees(t *testing.T) {
+	for header, want := range map[string][]string{
+		`id="a:b,id=c:d"`:         {"a:b,id=c:d"},
+		`id="a:b", id='c,d',id=e`: {"a:b", "c,d", "e"},
+		`id="a:b'"`:               {"a:b'"},
+		`id=o'hara,id=o'neill`:    {"o'hara", "o'neill"},
+	} {
+		list, err := grants.FromHeader(http.Header{"X-Amz-Grant-Read": {header}}, "bucket", "me")
+		if err != nil {
+			t.Fatal(header, err)
+		}
+		var got []string
+		for _, g := range list.Grants {
+			got = append(got, g.Grantee)
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %q", header, got)
+		}
+	}
+}

@@ -100,7 +100,7 @@ func (p *Policy) Denies() bool {
 // on some resource and under some conditions.
 func (p *Policy) MayAllow(principal Principal, actions ...string) bool {
 	return slices.ContainsFunc(p.statements, func(s statement) bool {
-		return !s.deny && s.principals.match(principal) && slices.ContainsFunc(actions, func(name string) bool {
+		return !s.deny && s.appliesTo(principal) && slices.ContainsFunc(actions, func(name string) bool {
 			return s.actions.match([]rune(strings.ToLower("s3:"+name)), nil)
 		})
 	})
@@ -131,7 +131,7 @@ func (e *evaluation) charge(steps int) bool {
 const maxExpanded = 32 << 10
 
 func (e *evaluation) applies(s *statement) bool {
-	return s.principals.match(e.Principal) && s.actions.match(e.action, e) && s.resources.match(e.resource, e) &&
+	return s.appliesTo(e.Principal) && s.actions.match(e.action, e) && s.resources.match(e.resource, e) &&
 		!slices.ContainsFunc(s.conditions, func(c condition) bool { return !e.holds(&c) })
 }
 

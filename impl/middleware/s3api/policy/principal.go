@@ -9,9 +9,11 @@ import (
 
 // Principal identifies the sender of a request. The zero value is the anonymous user.
 type Principal struct {
-	// Key is the canonical name of the user, and Aliases are the user's other access keys.
+	// Key is the canonical name of the user, and Aliases are other names of no one else.
 	Key     string
 	Aliases []string
+	// DisplayName may be shared with other users, so it matches only where that denies access.
+	DisplayName string
 	// Accounts holds the names of the user's account, which may have several.
 	Accounts []string
 	User     string
@@ -29,11 +31,12 @@ func (p Principal) ARNs() (arns []string) {
 
 // hasName reports whether a principal name in a policy refers to p.
 func (p Principal) hasName(name string) bool {
-	if name == p.Key || slices.Contains(p.Aliases, name) || slices.Contains(p.Accounts, name) {
-		return name != ""
+	rest, isARN := strings.CutPrefix(name, iamPrefix)
+	if !isARN { // an alias in the form of an ARN must not match
+		return name != "" && (name == p.Key || slices.Contains(p.Aliases, name) || slices.Contains(p.Accounts, name))
 	}
-	account, user, ok := strings.Cut(strings.TrimPrefix(name, iamPrefix), ":")
-	return ok && strings.HasPrefix(name, iamPrefix) && slices.Contains(p.Accounts, account) && (user == "root" || user == "user/"+p.User)
+	account, user, ok := strings.Cut(rest, ":")
+	return ok && slices.Contains(p.Accounts, account) && (user == "root" || user == "user/"+p.User)
 }
 
 // principals is the set of principals that a statement applies to.
@@ -43,7 +46,12 @@ type principals struct {
 	not      bool
 }
 
-func (p *principals) match(principal Principal) bool {
+// appliesTo reports whether a principal is among those of the statement.
+func (s *statement) appliesTo(principal Principal) bool {
+	p := &s.principals
+	if s.deny && !p.not && slices.Contains(p.names, principal.DisplayName) {
+		return true
+	}
 	return p.not != (p.everyone || slices.ContainsFunc(p.names, principal.hasName))
 }
 

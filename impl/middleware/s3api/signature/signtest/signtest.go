@@ -36,7 +36,7 @@ func Example() Client {
 
 const dateLayout = "20060102T150405Z"
 
-// Sign signs all headers of a request without a query, and returns the signature. Without
+// Sign signs the query and all headers of a request, and returns the signature. Without
 // X-Amz-Content-Sha256 the body is not signed.
 func (c Client) Sign(req *web.Request) string {
 	h := req.Header
@@ -55,7 +55,7 @@ func (c Client) Sign(req *web.Request) string {
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	text := req.Method + "\n" + swift.QuotePath(req.Path) + "\n\n"
+	text := req.Method + "\n" + swift.QuotePath(req.Path) + "\n" + strings.ReplaceAll(req.Query().Encode(), "+", "%20") + "\n"
 	for _, name := range names {
 		text += name + ":" + lines[name] + "\n"
 	}
