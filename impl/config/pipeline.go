@@ -127,6 +127,9 @@ func (s *Section) follow(kinds []string, use string, depth int) (string, error) 
 		if rest == "keystonemiddleware#auth_token" {
 			return "authtoken", nil
 		}
+		if rest == "swift3#s3token" || rest == "keystonemiddleware#s3_token" {
+			return "s3token", nil
+		}
 	case "call":
 		if name, ok := entryPoint(rest); ok && name != "" {
 			return name, nil
@@ -170,6 +173,8 @@ func entryPoint(factory string) (string, bool) {
 		return strings.Split(module, ".")[1], function == "app_factory"
 	case "keystonemiddleware.auth_token":
 		return "authtoken", function == "filter_factory"
+	case "keystonemiddleware.s3_token", "keystoneclient.middleware.s3_token", "keystone.middleware.s3_token", "swift3.s3_token_middleware":
+		return "s3token", function == "filter_factory"
 	case "swift.obj.server":
 		return "object", function == "app_factory"
 	case "swift.common.middleware.crypto":

@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"apus/impl/client/info"
@@ -24,8 +25,9 @@ import (
 
 type filter struct {
 	*settings
-	tokens *validator
-	next   web.Handler
+	tokens         *validator
+	s3tokenFollows bool // and authenticates S3 requests
+	next           web.Handler
 }
 
 var _ middleware.Constructor = New
@@ -43,12 +45,16 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		return nil, err
 	}
 	tokens := newValidator(s, env.Host.Clock, client, shared)
-	return func(next web.Handler) web.Handler { return &filter{s, tokens, next} }, nil
+	s3tokenFollows := slices.Contains(env.After, "s3token")
+	return func(next web.Handler) web.Handler { return &filter{s, tokens, s3tokenFollows, next} }, nil
 }
 
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
+	if req.Proof != nil && req.Proof.Project != "" { // s3token has replaced the identity headers
+		return f.next.Serve(ctx, req)
+	}
 	identity.Strip(req.Header)
-	if info.IsLookup(req) { // in Swift, these bypass all filters
+	if info.IsLookup(req) || req.Proof != nil && f.s3tokenFollows { // in Swift, lookups bypass all filters
 		return f.next.Serve(ctx, req)
 	}
 	err := f.authenticate(ctx, req)

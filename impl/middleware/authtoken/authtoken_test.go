@@ -13,6 +13,8 @@ import (
 
 	"apus/impl/client/info"
 	api "apus/impl/client/keystone"
+	"apus/impl/config"
+	"apus/impl/middleware"
 	"apus/impl/middleware/authtoken/identity"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/web"
@@ -314,4 +316,24 @@ func TestTempauthTokens(t *testing.T) {
 	} {
 		require.Equal(t, want, isTempauthToken(token), token)
 	}
+}
+
+// S3 requests need no token if s3token authenticates them, before or after this filter.
+func TestS3Requests(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		for _, c := range []struct {
+			after, project string
+			status         int
+			user           string
+		}{{"s3token", "", 200, ""}, {"", "p1", 200, "u1"}, {"", "", 401, ""}} {
+			filter, _ := filtertest.Filter(t, func(env *middleware.Env, opts *config.Section) (web.Filter, error) {
+				env.After = []string{c.after}
+				return New(env, opts)
+			}, f.Host, f.swift.Options(f.URL()), nil)
+			req := filtertest.Request("GET", "/v1/a/c/o", "X-User-Id", "u1")
+			req.Proof = &web.Proof{Project: c.project}
+			got := filtertest.Do(filter(echo), req)
+			require.Equal(t, []any{c.status, c.user}, []any{got.Status, got.Header.Get("X-User-Id")}, c)
+		}
+	})
 }

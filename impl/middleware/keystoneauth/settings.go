@@ -39,10 +39,6 @@ func readSettings(opts *config.Section) *settings {
 		s3NameDomains:     opts.List("s3_name_domains"),
 		trustHeaders:      opts.Bool("trust_identity_headers", false),
 	}
-	if opts.Bool("is_admin", false) {
-		opts.Doubt("is_admin", "false, as in Swift; give the users one of the operator_roles instead")
-	}
-	opts.Lookup("cache") // common in deployments, although Swift does not read it
 	for _, text := range opts.ResellerPrefixes() {
 		roles := func(option string, def ...string) []string {
 			own := text + option

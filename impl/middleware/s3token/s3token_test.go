@@ -317,3 +317,16 @@ func TestOptions(t *testing.T) {
 		require.Equal(t, want, [2]string{files.CA, files.Cert}, options)
 	}
 }
+
+func TestOlderNames(t *testing.T) {
+	for _, line := range []string{
+		"use = egg:swift3#s3token", "paste.filter_factory = keystonemiddleware.s3_token:filter_factory",
+		"paste.filter_factory = swift.common.middleware.s3api.s3token:filter_factory",
+	} {
+		file, err := config.Parse("[pipeline:main]\npipeline = ours egg:swift#proxy\n[filter:ours]\n"+line, "test.conf")
+		require.NoError(t, err)
+		filters, _, err := file.Pipeline()
+		require.NoError(t, err)
+		require.Equal(t, "s3token", filters[0].Use, line)
+	}
+}
