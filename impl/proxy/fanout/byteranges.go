@@ -24,8 +24,10 @@ type rangeReader struct {
 
 var errFraming = errors.New("multipart/byteranges body does not contain the requested ranges")
 
+// isMultipart reports whether resp has several ranges. A single range of an object may have the
+// same content type.
 func isMultipart(resp *web.Response) bool {
-	return resp.Status == http.StatusPartialContent &&
+	return resp.Status == http.StatusPartialContent && resp.Header["Content-Range"] == nil &&
 		strings.HasPrefix(resp.Header.Get("Content-Type"), "multipart/byteranges")
 }
 
