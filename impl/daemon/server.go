@@ -257,7 +257,7 @@ func addMandatoryFilters(filters []config.Part, empty *config.Section) []config.
 		}
 		at := 0
 		for _, use := range m.after {
-			at = max(at, indexOf(filters, use)+1)
+			at = max(at, indexOf(beforeEncryption(filters), use)+1)
 		}
 		if m.use == "gatekeeper" && at > 1 {
 			at = 0
@@ -294,6 +294,9 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 	}
 	if len(unknown) > 0 {
 		return nil, errors.Join(unknown...)
+	}
+	if err := checkEncryptionOrder(filters); err != nil {
+		return nil, swift.E("daemon.New", p.conf.Path, swift.Invalid, err)
 	}
 	handler := inner
 	for i := len(filters) - 1; i >= 0; i-- {

@@ -25,6 +25,7 @@ import (
 var needsExternalFile = map[string]string{
 	"cert_file": "a certificate", "key_file": "a key", "internal_client_conf_path": "a file", "tls_cafile": "a file",
 	"tls_certfile": "a file", "tls_keyfile": "a file", "backend_ratelimit_conf_path": "a file",
+	"keymaster_config_path": "a file",
 }
 
 // omittedOptions lists supported options that no sample contains, with the reason.
@@ -73,6 +74,8 @@ func uncommented(t *testing.T, name string) string {
 		case l.Option == "pipeline":
 			app := l.Value[strings.LastIndexByte(l.Value, ' ')+1:]
 			b.WriteString("pipeline = " + strings.Join(filters, " ") + " " + app + "\n")
+		case strings.HasPrefix(l.Option, "encryption_root_secret"):
+			b.WriteString(l.Option + " = " + strings.Repeat("A", 44) + "\n")
 		case needsExternalFile[l.Option] == "":
 			b.WriteString(l.Option + " = " + l.Value + "\n")
 		}

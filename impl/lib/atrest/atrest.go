@@ -62,6 +62,7 @@ func Encrypted(h http.Header) bool {
 type (
 	secretsKey  struct{}
 	overrideKey struct{}
+	declaredKey struct{}
 )
 
 // WithSecrets returns a context that gives the encryption filter its root secrets. Secrets that
@@ -76,11 +77,24 @@ func SecretsFrom(ctx context.Context) *Secrets {
 	return s
 }
 
-// WithOverride returns a context in which the encryption filter changes nothing, so that objects
-// are read and written as stored. It is Swift's swift.crypto.override.
+// WithOverride returns a context whose requests read and write objects as they are stored. The
+// encryption filter changes nothing, as with Swift's swift.crypto.override, and the proxy serves
+// ciphertext, which it otherwise refuses.
 func WithOverride(ctx context.Context) context.Context {
 	return context.WithValue(ctx, overrideKey{}, true)
 }
 
 // Overridden reports whether ctx derives from WithOverride.
 func Overridden(ctx context.Context) bool { return ctx.Value(overrideKey{}) != nil }
+
+// WithDeclaredEtag returns a context for a PUT whose Etag header was removed because it describes
+// the plaintext.
+func WithDeclaredEtag(ctx context.Context, etag string) context.Context {
+	return context.WithValue(ctx, declaredKey{}, etag)
+}
+
+// DeclaredEtag returns the ETag given to WithDeclaredEtag, or "".
+func DeclaredEtag(ctx context.Context) string {
+	etag, _ := ctx.Value(declaredKey{}).(string)
+	return etag
+}

@@ -42,13 +42,19 @@ type KeyID struct {
 	Version  Version `json:"v"`
 }
 
-// NewKeyID returns the ID of an object's keys.
+// maxLatin1 is the most non-ASCII bytes that a new path of Version2 has. Each takes eight bytes in
+// crypto-meta, which must fit into a header.
+const maxLatin1 = 512
+
+// NewKeyID returns the ID of an object's keys. A path that is too long for Version2 gets Version3,
+// which has the same keys.
 func NewKeyID(v Version, p swift.Path, secretID string) KeyID {
 	path := v.objectPath(p)
-	if v != Version3 {
-		path = fromLatin1(path)
+	latin1 := fromLatin1(path)
+	if v == Version3 || v == Version2 && len(latin1)-len(path) > maxLatin1 {
+		return KeyID{Path: path, SecretID: secretID, Version: Version3}
 	}
-	return KeyID{Path: path, SecretID: secretID, Version: v}
+	return KeyID{Path: latin1, SecretID: secretID, Version: v}
 }
 
 // resolve returns the path from which the keys were derived. It differs from at if the stored

@@ -31,6 +31,14 @@ type Body struct {
 // NewBody returns random parameters for a new body. The caller sets Etag.
 func NewBody(keys Keys) Body { return Body{Keys: keys, Key: NewKey(), IV: NewIV()} }
 
+// RepeatableBody is like NewBody, but returns the same parameters for every write of an object
+// with one timestamp and ETag. The caller must verify that the body has that ETag.
+func RepeatableBody(keys Keys, at swift.Timestamp, etag string) Body {
+	// No header has a NUL, so a client cannot make the filter reveal these as the MAC of an ETag.
+	write := "\x00" + at.Internal() + "\x00" + etag
+	return Body{Keys: keys, Key: Key{hide(keys.Object.mac("key" + write))}, IV: IV(keys.Object.mac("iv" + write))}
+}
+
 // Stream returns the cipher for the body from the byte at offset onwards.
 func (b Body) Stream(offset int64) cipher.Stream { return b.Key.Stream(b.IV, offset) }
 
@@ -115,6 +123,13 @@ func namesWithPrefix(h http.Header, prefix string) (names []string) {
 	slices.Sort(names)
 	return names
 }
+
+// UnknownHash takes the place of a hash that the encryption filter cannot decrypt.
+const UnknownHash = "<unknown>"
+
+// Unreadable reports whether the hash in a listing is ciphertext or UnknownHash. It then says
+// nothing about the object, not even whether it is a manifest or a symlink.
+func Unreadable(hash string) bool { return hash == UnknownHash || IsEncryptedValue(hash) }
 
 // EncryptListingEtag returns the stored form of the hash that a listing shows for the object.
 func (k Keys) EncryptListingEtag(etag string) string {

@@ -16,6 +16,7 @@ import (
 	"apus/impl/middleware/crossdomain"
 	"apus/impl/middleware/dlo"
 	"apus/impl/middleware/domainremap"
+	"apus/impl/middleware/encryption"
 	"apus/impl/middleware/etagquoter"
 	"apus/impl/middleware/formpost"
 	"apus/impl/middleware/gatekeeper"
@@ -55,6 +56,7 @@ func Registry() map[string]middleware.Constructor {
 		"crossdomain":       crossdomain.New,
 		"dlo":               dlo.New,
 		"domain_remap":      domainremap.New,
+		"encryption":        encryption.New,
 		"etag_quoter":       etagquoter.New,
 		"formpost":          formpost.New,
 		"gatekeeper":        gatekeeper.New,

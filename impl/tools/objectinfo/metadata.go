@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/lib/atrest"
 	"apus/impl/swift"
 	"apus/impl/tools"
 )
@@ -20,11 +21,6 @@ var classes = [...]struct{ title, prefix string }{
 	{"User Metadata:", "x-object-meta-"},
 	{"Other Metadata:", ""},
 }
-
-const (
-	bodyCrypto     = "X-Object-Sysmeta-Crypto-Body-Meta"
-	metadataCrypto = "X-Object-Transient-Sysmeta-Crypto-Meta"
-)
 
 // printMetadata prints md and returns the object's path, or nil if md has none.
 func (t *tool) printMetadata(md map[string]string) (*swift.Path, error) {
@@ -45,8 +41,8 @@ func (t *tool) printMetadata(md map[string]string) (*swift.Path, error) {
 		t.linef("%s", c.title)
 		t.printSection(sections[i])
 	}
-	t.printCrypto("Data crypto details", sections[0][bodyCrypto])
-	t.printCrypto("Metadata crypto details", sections[1][metadataCrypto])
+	t.printCrypto("Data crypto details", sections[0][atrest.BodyMetaHeader])
+	t.printCrypto("Metadata crypto details", sections[1][atrest.UserMetaHeader])
 	return p, nil
 }
 
