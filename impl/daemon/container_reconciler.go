@@ -20,7 +20,7 @@ use = egg:swift#catch_errors
 
 // transformingFilters are the filters that present objects differently from how they are
 // stored.
-var transformingFilters = [...]string{"copy", "dlo", "encryption", "slo", "symlink", "versioned_writes"}
+var transformingFilters = [...]string{"copy", "dlo", "slo", "symlink", "versioned_writes"}
 
 func buildContainerReconciler(p *buildEnv) (worker, error) {
 	plain := *p

@@ -44,8 +44,8 @@ func (p *buildEnv) internalClient(agent string) (*internalclient.Client, app, er
 	return p.newInternalClient(file, agent)
 }
 
-// newInternalClient builds a client from the pipeline in a file.
-func (p *buildEnv) newInternalClient(file *config.File, agent string) (*internalclient.Client, app, error) {
+// newInternalClient builds a client from the pipeline in a file, with the extra filters at its end.
+func (p *buildEnv) newInternalClient(file *config.File, agent string, extra ...config.Part) (*internalclient.Client, app, error) {
 	filters, last, err := file.Pipeline()
 	if err != nil {
 		return nil, nil, err
@@ -60,7 +60,7 @@ func (p *buildEnv) newInternalClient(file *config.File, agent string) (*internal
 	if dir, ok := last.Options.Lookup("swift_dir"); ok {
 		own.openRings(dir)
 	}
-	a, handler, err := buildPipeline(&own, filters, last)
+	a, handler, err := buildPipeline(&own, append(filters, extra...), last)
 	if err = file.Join(err); err != nil {
 		return nil, nil, err
 	}

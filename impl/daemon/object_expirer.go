@@ -88,7 +88,17 @@ func (e collectingExpirer) Run(ctx context.Context) error {
 	return errors.Join(e.expirer.Run(ctx), g.Wait())
 }
 
+// lifecycleClient returns a client with lifecycleConf, which encrypts as the daemon's internal
+// client does.
 func (p *buildEnv) lifecycleClient() (*internalclient.Client, app, error) {
+	internal, err := p.internalConf()
+	if err != nil {
+		return nil, nil, err
+	}
+	filters, _, err := internal.Pipeline()
+	if err != nil {
+		return nil, nil, err
+	}
 	dir, cache := p.own.SwiftDir(), ""
 	if _, err := p.host.FS.Stat(path.Join(dir, "memcache.conf")); err == nil {
 		cache = "cache"
@@ -97,7 +107,7 @@ func (p *buildEnv) lifecycleClient() (*internalclient.Client, app, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return p.newInternalClient(file, expirer.Agent)
+	return p.newInternalClient(file, expirer.Agent, encryptionFilters(filters)...)
 }
 
 // appPair is two proxies that are closed together.

@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
+	"apus/impl/lib/atrest"
 	"apus/impl/policy"
 	"apus/impl/proxy/fanout"
 	"apus/impl/proxy/fragments"
@@ -126,6 +127,9 @@ func readObject(c *call) *web.Response {
 		unranged := c.objectHeader(t)
 		delete(unranged, "Range")
 		resp = c.getObject(t, unranged)
+	}
+	if resp.OK() && atrest.Encrypted(resp.Header) && !atrest.Overridden(c.ctx) {
+		return c.refuseCiphertext(resp)
 	}
 	cleanHeader(resp.Header)
 	if resp.Status/100 == 2 || resp.Status == http.StatusNotModified || resp.Status == http.StatusRequestedRangeNotSatisfiable {

@@ -152,7 +152,7 @@ func (r *removal) destroys(object http.Header) bool {
 func (r *removal) allowed(object, metadata http.Header) error {
 	c := r.c
 	if !r.hasCopy && objectlock.Of(metadata).Protects(objectlock.BypassesGovernance(c.req.Header), c.host.Clock.Now()) {
-		if r.isVersion && c.req.Method == http.MethodPut && !c.stamped && web.BareETag(c.req.Header.Get("Etag")) == storedETag(object) {
+		if r.isVersion && c.req.Method == http.MethodPut && !c.stamped && c.declaresETagOf(object) {
 			return errDuplicate
 		}
 		return objectlock.ErrLocked
@@ -193,7 +193,7 @@ func (r *removal) preserve(object, metadata http.Header) error {
 		return err
 	}
 	_, err = metaupdate.Update(c.ctx, p, v, func(v *metaupdate.View) (http.Header, error) {
-		if storedETag(v.Object) != storedETag(object) {
+		if c.plainETag(v.Object) != r.c.plainETag(object) {
 			return nil, objectlock.ErrLocked
 		}
 		next := lock.AddTo(v.Metadata, now)

@@ -11,6 +11,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/client/internalclient"
 	"apus/impl/db/misplaced"
+	"apus/impl/lib/atrest"
 	"apus/impl/rare"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -22,6 +23,7 @@ const sizeHeader = "X-Object-Sysmeta-Slo-Size" // the total size of a large obje
 
 // reconcile processes an entry and reports whether it is finished.
 func (p *pass) reconcile(ctx context.Context, e misplaced.Entry, log *slog.Logger) bool {
+	ctx = atrest.WithOverride(ctx) // encrypted objects move as they are stored, which needs no root secret
 	to, known := p.containerPolicy(ctx, e.Object.Parent())
 	if !known {
 		p.stats.count(ctx, log, slog.LevelDebug, "unavailable_container", "unable to determine the destination policy_index")

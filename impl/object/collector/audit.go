@@ -133,7 +133,7 @@ func (a *audit) readManifests(ctx context.Context, container swift.Path) error {
 // segmentsOf returns the segments of a listed object. The row of a manifest has no slo_etag if old
 // releases of Swift or container sync wrote it, so only empty objects and parts are skipped.
 func (a *audit) segmentsOf(ctx context.Context, p swift.Path, row multipart.Row) ([]swift.Path, error) {
-	if !row.IsManifest() {
+	if !row.MayBeManifest() {
 		if u, number, _ := multipart.Parse(p); row.Bytes == 0 || number > 0 && isUploadID(u.ID) {
 			return nil, nil
 		}

@@ -198,8 +198,8 @@ func (s *search) versions(ctx context.Context) error {
 		if at.Time().Before(s.record.Created.Add(-maxClockSkew)) {
 			break // newest first
 		}
-		if owner := s.owners[row.Name]; row.Name == own.Object || !row.IsManifest() ||
-			owner != "" && owner != s.record.ID || s.ManifestETag != "" && row.ETag() != s.ManifestETag {
+		if owner := s.owners[row.Name]; row.Name == own.Object || !row.MayBeManifest() ||
+			owner != "" && owner != s.record.ID || s.ManifestETag != "" && !row.mayHaveETag(s.ManifestETag) {
 			continue
 		}
 		if _, err := s.readVersion(ctx, row.Name, at, false); err != nil {
@@ -307,7 +307,7 @@ func (s *Store) HasVersion(ctx context.Context, u Upload, manifestETag string) (
 		if err != nil {
 			return false, err
 		}
-		if row.ETag() != manifestETag {
+		if !row.mayHaveETag(manifestETag) {
 			continue
 		}
 		if _, exists, err := s.Head(ctx, swift.Path{Account: all.Account, Container: all.Container, Object: row.Name}); exists || err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/host"
+	"apus/impl/lib/atrest"
 	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -201,8 +202,14 @@ type Row struct {
 	SLOEtag      string `json:"slo_etag"`
 }
 
-// IsManifest reports whether the row lists a static large object.
-func (r Row) IsManifest() bool { return r.SLOEtag != "" || strings.Contains(r.Hash, "slo_etag=") }
+// MayBeManifest reports whether the row lists a static large object, or has a hash that cannot be
+// decrypted and so may.
+func (r Row) MayBeManifest() bool {
+	return r.SLOEtag != "" || strings.Contains(r.Hash, "slo_etag=") || atrest.Unreadable(r.Hash)
+}
+
+// mayHaveETag reports whether the row has this ETag, or a hash that cannot be decrypted.
+func (r Row) mayHaveETag(etag string) bool { return r.ETag() == etag || atrest.Unreadable(r.Hash) }
 
 // ETag returns the hash without the parameters that filters append to it.
 func (r Row) ETag() string {
@@ -247,9 +254,11 @@ func (s *Store) ListAfter(ctx context.Context, p swift.Path, prefix, after strin
 func (s *Store) EnsureListed(ctx context.Context, put *web.Request, stored http.Header, size int64) error {
 	_, p, _ := put.Swift()
 	policyIndex, _ := strconv.Atoi(stored.Get(swift.BackendStoragePolicyIndex)) // 0 if the header is missing
+	// The encryption filter responds with the encrypted hash.
+	etag := cmp.Or(stored.Get(atrest.ListingEtagHeader), put.Header.Get(atrest.ListingEtagHeader), web.BareETag(stored.Get("Etag")))
 	text, err := json.Marshal([]map[string]any{{
 		"name": p.Object, "created_at": put.Header.Get("X-Timestamp"), "size": size, "deleted": 0,
-		"etag":                 cmp.Or(put.Header.Get("X-Object-Sysmeta-Container-Update-Override-Etag"), web.BareETag(stored.Get("Etag"))),
+		"etag":                 etag,
 		"content_type":         cmp.Or(put.Header.Get("Content-Type"), "application/octet-stream"),
 		"storage_policy_index": policyIndex,
 	}})
