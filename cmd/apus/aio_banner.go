@@ -19,6 +19,7 @@ type banner struct {
 	dir       string // empty for an in-memory cluster
 	memory    int64
 	storage   string // replica or fragment counts, as text
+	encrypts  bool
 	user      layout.User
 	s3        bool // whether the S3 API is enabled
 	s3User    layout.User
@@ -44,6 +45,9 @@ func newBanner(hfs host.FS, conf string, given []layout.User) banner {
 	}
 	if at := find("s3api"); at >= 0 {
 		g.s3, g.region = true, filters[at].Options.String("location", "us-east-1")
+	}
+	if at := find("encryption"); at >= 0 {
+		g.encrypts = !filters[at].Options.Bool("disable_encryption", false)
 	}
 	at := find("tempauth")
 	if at < 0 {
@@ -118,14 +122,17 @@ func (g *banner) print(w io.Writer) {
 	if g.dir == "" {
 		where = fmt.Sprintf("memory     %d MiB, including all replicas or fragments (discarded when it stops)", g.memory>>20)
 	}
-	auth := g.state.authURL()
+	auth, storage := g.state.authURL(), g.storage
+	if g.encrypts {
+		storage += ", encrypted"
+	}
 	fmt.Fprintf(w, `apus all-in-one is running: 1 proxy, %d storage nodes, %s
   %s
   auth URL   %s
   user       %s
   key        %s
   try        curl -i -H 'X-Auth-User: %s' -H 'X-Auth-Key: %s' %s
-`, g.state.Nodes, g.storage, where, auth, g.userName(), g.user.Key, g.userName(), shellEscape(g.user.Key), auth)
+`, g.state.Nodes, storage, where, auth, g.userName(), g.user.Key, g.userName(), shellEscape(g.user.Key), auth)
 	if len(g.buckets) > 0 {
 		fmt.Fprintf(w, "  buckets    %s\n", strings.Join(g.buckets, " "))
 	}

@@ -206,6 +206,9 @@ func aioCluster(dir string, s aioState, o aioOptions) *layout.Cluster {
 	if len(o.parsedUsers) > 0 {
 		c.Users = o.parsedUsers
 	}
+	if o.encrypt {
+		c.Keymaster = []string{"encryption_root_secret = " + randomText(base64.StdEncoding.EncodeToString)}
+	}
 	if o.region != "" {
 		c.Filters["s3api"] = append(c.Filters["s3api"], "location = "+o.region)
 	}

@@ -30,6 +30,18 @@ func (a *aio) checkRegion(configured string) error {
 	return nil
 }
 
+// checkEncryption refuses --encrypt and --encrypt=false if the proxy's configuration does otherwise.
+func (a *aio) checkEncryption(configured bool) error {
+	if o := &a.options; o.given["encrypt"] && o.encrypt != configured {
+		state := "does not encrypt"
+		if configured {
+			state = "encrypts"
+		}
+		return usageError{fmt.Errorf("--encrypt=%t: the existing cluster in %s %s objects; omit the flag or use another directory", o.encrypt, a.dir, state)}
+	}
+	return nil
+}
+
 // overridePort makes the proxy listen on --port for this run, without changing the directory. With
 // --port 0 any port will do, so the directory's own is kept.
 func (a *aio) overridePort(g *group) {

@@ -52,14 +52,19 @@ func (c *Cluster) DaemonSections(n Node, server string, has []string) string {
 // internalPipeline writes the pipeline of the internal client, with a local cache and the
 // extra filters. The reconciler has no extra filters, because it must move symlinks without
 // following them.
-func internalPipeline(b *iniBuilder, extra string) {
-	b.section("pipeline:main", "pipeline = catch_errors proxy-logging cache "+extra+"proxy-server")
+func internalPipeline(b *iniBuilder, extra ...filter) {
+	pipeline := "pipeline = catch_errors proxy-logging cache "
+	for _, f := range extra {
+		pipeline += f.name + " "
+	}
+	b.section("pipeline:main", pipeline+"proxy-server")
 	b.section("app:proxy-server", "use = egg:swift#proxy", "account_autocreate = true", "allow_account_management = true")
 	b.section("filter:catch_errors", "use = egg:swift#catch_errors")
 	b.section("filter:proxy-logging", "use = egg:swift#proxy_logging")
 	b.section("filter:cache", "use = egg:swift#memcache", "memcache_backend = local")
-	if extra != "" {
-		b.section("filter:symlink", "use = egg:swift#symlink")
+	for _, f := range extra {
+		b.section("filter:"+f.name, "use = egg:swift#"+f.use)
+		b.lines(f.options)
 	}
 }
 
@@ -72,14 +77,14 @@ func (c *Cluster) WriteInternal(hfs host.FS, n Node) error {
 	var client, reconcilerConf iniBuilder
 	client.section("DEFAULT", "swift_dir = "+c.dir(n.SwiftDir, n.SwiftDir))
 	client.lines(c.Default)
-	internalPipeline(&client, "symlink ")
+	internalPipeline(&client, append([]filter{{"symlink", "symlink", nil}}, c.encryptionFilters(n.SwiftDir, n.SwiftDir)...)...)
 	if err := writeIfAbsent(hfs, path.Join(n.SwiftDir, "internal-client.conf"), client.String()); err != nil || !n.Singletons {
 		return err
 	}
 	reconcilerConf.section("DEFAULT", "swift_dir = "+c.dir(n.ConfDir, n.SwiftDir))
 	reconcilerConf.lines(c.Default)
 	reconcilerConf.section(reconciler, c.Daemons[reconciler]...)
-	internalPipeline(&reconcilerConf, "")
+	internalPipeline(&reconcilerConf)
 	return writeIfAbsent(hfs, path.Join(n.ConfDir, reconciler+".conf"), reconcilerConf.String())
 }
 

@@ -53,6 +53,9 @@ type Cluster struct {
 	// Relocatable makes directories in the configuration relative to the configuration file,
 	// so that the entire tree can be moved or copied.
 	Relocatable bool
+	// Keymaster holds the "key = value" lines of keymaster.conf, such as the root secret. If there
+	// are any, the proxies and the daemons' internal clients encrypt.
+	Keymaster []string
 	// Filters holds extra "key = value" lines for the proxies' filters, by filter name.
 	Filters map[string][]string
 	// Extra "key = value" lines: Proxy, Object, Container and Account for the app sections,
@@ -272,9 +275,10 @@ func proxyFilters() []filter {
 	}
 }
 
-// filters returns the proxy filters that apply to this cluster.
-func (c *Cluster) filters() []filter {
+// filters returns the filters of one of this cluster's proxies.
+func (c *Cluster) filters(p Proxy) []filter {
 	all := proxyFilters()
+	all = slices.Insert(all, len(all)-1, c.encryptionFilters(p.ConfDir, p.SwiftDir)...)
 	if len(c.Memcached) > 0 {
 		i := slices.IndexFunc(all, func(f filter) bool { return f.name == "cache" })
 		all[i].options = []string{"memcache_servers = " + strings.Join(c.Memcached, ",")}
@@ -282,6 +286,19 @@ func (c *Cluster) filters() []filter {
 	return slices.DeleteFunc(all, func(f filter) bool {
 		return f.name == "cache" && !c.Cache || f.name == "list_endpoints" && c.Public
 	})
+}
+
+const keymasterFile = "keymaster.conf"
+
+// encryptionFilters returns the filters that encrypt, if any, for a configuration file in home.
+func (c *Cluster) encryptionFilters(home, swiftDir string) []filter {
+	if len(c.Keymaster) == 0 {
+		return nil
+	}
+	return []filter{
+		{"keymaster", "keymaster", []string{"keymaster_config_path = " + c.dir(home, path.Join(swiftDir, keymasterFile))}},
+		{"encryption", "encryption", nil},
+	}
 }
 
 // StorageDomain is the domain under which domain_remap maps host names to accounts and
@@ -294,7 +311,7 @@ func (c *Cluster) ProxyConf(p Proxy) string {
 	b.section("DEFAULT", "bind_ip = "+p.IP, fmt.Sprintf("bind_port = %d", p.Port), "swift_dir = "+c.dir(p.ConfDir, p.SwiftDir))
 	b.lines(c.Default)
 	var names []string
-	for _, f := range c.filters() {
+	for _, f := range c.filters(p) {
 		names = append(names, f.name)
 	}
 	b.section("pipeline:main", "pipeline = "+strings.Join(names, " ")+" proxy-server")
@@ -304,7 +321,7 @@ func (c *Cluster) ProxyConf(p Proxy) string {
 	}
 	b.lines(c.Proxy)
 	seen := map[string]bool{"tempauth": true}
-	for _, f := range c.filters() {
+	for _, f := range c.filters(p) {
 		if !seen[f.name] {
 			seen[f.name] = true
 			b.section("filter:"+f.name, "use = egg:swift#"+f.use)
@@ -434,10 +451,17 @@ func (c *Cluster) WriteProxy(hfs host.FS, p Proxy, rings map[string]*ring.Ring) 
 	return writeFile(hfs, path.Join(p.ConfDir, "proxy-server.conf"), c.ProxyConf(p))
 }
 
-// WriteSwiftDir writes swift.conf and the rings, which every machine has.
+// WriteSwiftDir writes swift.conf, keymaster.conf and the rings, which every machine has.
 func (c *Cluster) WriteSwiftDir(hfs host.FS, dir string, rings map[string]*ring.Ring) error {
 	if err := writeFile(hfs, path.Join(dir, "swift.conf"), c.SwiftConf()); err != nil {
 		return err
+	}
+	if len(c.Keymaster) > 0 {
+		var b iniBuilder
+		b.section("keymaster", c.Keymaster...)
+		if err := writeFile(hfs, path.Join(dir, keymasterFile), b.String()); err != nil {
+			return err
+		}
 	}
 	for _, kind := range c.ringKinds() {
 		if err := rings[kind.name].Save(hfs, path.Join(dir, kind.name+".ring.gz")); err != nil {
