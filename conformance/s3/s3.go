@@ -32,7 +32,7 @@ func groups() [][]Case {
 		serviceCases(), bucketCases(), unsupportedCases(), aclCases(),
 		objectCases(), headerCases(), rangeCases(), conditionCases(), nameCases(), copyCases(), deleteCases(),
 		listCases(), pageCases(), uploadCases(), partCases(), completeCases(), uploadListCases(), uploadChecksumCases(),
-		sequenceCases(),
+		sequenceCases(), encryptionCases(),
 		versionCases(), versionListCases(), markerCases(), conditionalDeleteCases(), tagCases(), accessCases(), policyCases(), attributeCases(), lockCases(), lockEdgeCases(), formCases(),
 	}
 }

@@ -20,6 +20,7 @@ var actions = map[string]map[string][2]string{
 	"OWNERSHIP_CONTROLS":  settingActions("BucketOwnershipControls"),
 	"PUBLIC_ACCESS_BLOCK": settingActions("BucketPublicAccessBlock"),
 	"CORS":                settingActions("BucketCORS"),
+	"ENCRYPTION":          settingActions("EncryptionConfiguration"),
 	"LIFECYCLE":           settingActions("LifecycleConfiguration"),
 	"OBJECT_LOCK":         settingActions("BucketObjectLockConfiguration"),
 	"OBJECT_ATTRIBUTES":   {"GET": {"", "GetObjectAttributes"}},

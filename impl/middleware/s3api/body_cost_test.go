@@ -44,6 +44,7 @@ func bodyOperations(uploadID string) []bodyOperation {
 		{"PUT", "/bucket?versioning", "VersioningConfiguration", "Rule", maxSettings},
 		{"PUT", "/bucket?tagging", "Tagging", "Tag", maxTagging},
 		{"PUT", "/bucket/o?tagging", "Tagging", "Tag", maxTagging},
+		{"PUT", "/bucket?encryption", "ServerSideEncryptionConfiguration", "Rule", maxSettings},
 		{"PUT", "/bucket?ownershipControls", "OwnershipControls", "Rule", maxSettings},
 		{"PUT", "/bucket?publicAccessBlock", "PublicAccessBlockConfiguration", "Rule", maxSettings},
 		{"PUT", "/bucket?cors", "CORSConfiguration", "CORSRule", maxCORS},

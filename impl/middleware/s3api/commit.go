@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"apus/impl/lib/atrest"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
@@ -66,14 +67,15 @@ func (m *completion) commit() (*multipart.Record, error) {
 		return m.release(record, translatePartError(err, m.upload), !certainlyFailed(err))
 	}
 	resp.Discard()
-	return m.confirm(record, resp.Header.Get("X-Object-Version-Id"))
+	return m.confirm(record, resp.Header)
 }
 
-// confirm records that this request's manifest write has succeeded.
-func (m *completion) confirm(record *multipart.Record, version string) (*multipart.Record, error) {
+// confirm records that this request's manifest write has succeeded, with the response header h.
+func (m *completion) confirm(record *multipart.Record, h http.Header) (*multipart.Record, error) {
 	ctx := m.call.detached().ctx
 	done := record.With(multipart.Completed)
-	done.Version, done.Unconfirmed = version, false
+	done.Version, done.Unconfirmed = h.Get("X-Object-Version-Id"), false
+	done.Encrypted = h.Get(atrest.CipherHeader) == atrest.Cipher
 	if record.Conditional {
 		other, err := m.records.Swap(ctx, record, done)
 		if !errors.Is(err, multipart.ErrConflict) {

@@ -265,10 +265,14 @@ func (h *completeHandler) completedResponse(u *upload, record *multipart.Record,
 		Location: c.client.HostURL() + swift.QuotePath(c.client.Path), Bucket: c.bucket, Key: c.key,
 		ETag: `"` + etag + `"`, Sum: checksumElements(record.Checksum),
 	})
-	if err == nil && record.Version != "" {
+	if err != nil {
+		return nil, err
+	}
+	if record.Version != "" {
 		resp.Header.Set("X-Object-Version-Id", record.Version)
 	}
-	return resp, err
+	reportEncryption(resp, record.Encrypted)
+	return resp, nil
 }
 
 // translatePartError returns the S3 error for parts that the slo filter rejects.

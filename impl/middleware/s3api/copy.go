@@ -141,7 +141,7 @@ type copyResult struct {
 }
 
 // copyResponse returns the response to a successful copy.
-func copyResponse(resp *web.Response, name string) (*web.Response, error) {
+func (c *call) copyResponse(resp *web.Response, name string) (*web.Response, error) {
 	resp.Discard()
 	at, _ := web.ParseDate(resp.Header.Get("Last-Modified"))
 	result, err := xmlResponse(copyResult{
@@ -155,6 +155,7 @@ func copyResponse(resp *web.Response, name string) (*web.Response, error) {
 			result.Header[name] = v
 		}
 	}
+	reportEncryption(result, c.encrypts)
 	return result, nil
 }
 
@@ -173,7 +174,7 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 	}
 	defer o.close()
 	replaced := c.header.Get(metaDirective) == "REPLACE"
-	if !replaced && o.bucket == c.bucket && o.key == c.key && len(o.query) == 0 {
+	if !replaced && o.bucket == c.bucket && o.key == c.key && len(o.query) == 0 && c.header.Get(sseHeader) == "" {
 		return nil, s3err.InvalidRequest.WithMessage("This copy request is illegal because it is trying to copy an object to itself " +
 			"without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
@@ -202,5 +203,5 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 		resp.Discard()
 		return nil, err
 	}
-	return copyResponse(resp, "CopyObjectResult")
+	return c.copyResponse(resp, "CopyObjectResult")
 }

@@ -32,6 +32,7 @@ type handlers struct {
 	completeHandler
 	corsHandler
 	deleteHandler
+	encryptionHandler
 	formHandler
 	lifecycleHandler
 	listingHandler
@@ -61,6 +62,7 @@ func newHandlers(c *call) *handlers {
 		versions: &h.versioningHandler, metadata: &h.metadata,
 	}
 	h.lifecycleHandler = lifecycleHandler{call: c, config: &h.config}
+	h.encryptionHandler = encryptionHandler{call: c}
 	h.corsHandler = corsHandler{call: c, config: &h.config}
 	h.aclHandler = aclHandler{call: c, acls: &h.acls, versions: &h.versioningHandler, sums: &h.sums}
 	h.policyHandler = policyHandler{call: c, config: &h.config, acls: &h.acls, auth: &h.auth}

@@ -26,6 +26,8 @@ const (
 	largeObject     = "X-Static-Large-Object"
 )
 
+const noCustomerKeys = "Server-side encryption with customer-provided keys is not supported."
+
 // unsupportedHeaders request features that are not implemented. They are rejected so that
 // clients do not assume that they took effect.
 var unsupportedHeaders = map[string]string{
@@ -34,8 +36,8 @@ var unsupportedHeaders = map[string]string{
 	"X-Amz-Write-Offset-Bytes":                        "Appending to an object is not supported.",
 	"X-Amz-Mfa":                                       "MFA Delete is not supported.",
 	"X-Amz-Website-Redirect-Location":                 "Website redirection is not supported.",
-	"X-Amz-Server-Side-Encryption-Customer-Algorithm": "Server-side encryption is not supported.",
-	"X-Amz-Server-Side-Encryption-Customer-Key":       "Server-side encryption is not supported.",
+	"X-Amz-Server-Side-Encryption-Customer-Algorithm": noCustomerKeys,
+	"X-Amz-Server-Side-Encryption-Customer-Key":       noCustomerKeys,
 }
 
 // checkHeader rejects invalid and unsupported headers before the operation runs.
@@ -52,11 +54,8 @@ func (c *call) checkHeader() error {
 	if v := h.Get(metaDirective); v != "" && v != "COPY" && v != "REPLACE" {
 		return s3err.Argument("x-amz-metadata-directive", v, "Unknown metadata directive.")
 	}
-	if v := h.Get("X-Amz-Server-Side-Encryption"); v != "" {
-		if v != "aws:kms" && v != "AES256" {
-			return s3err.Argument("x-amz-server-side-encryption", v, "The encryption method specified is not supported")
-		}
-		return s3err.NotImplemented.WithMessage("Server-side encryption is not supported.")
+	if err := c.checkEncryptionHeaders(); err != nil {
+		return err
 	}
 	if v := h.Get(copySource); v != "" {
 		path, _, _ := strings.Cut(v, "?")

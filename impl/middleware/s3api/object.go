@@ -57,6 +57,7 @@ func (h *objectHandler) getObject() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	reportEncryption(resp, c.isEncrypted(resp))
 	if resp.Status == http.StatusOK {
 		h.lifecycle.addExpirationHeader(resp, resp.Header, resp.ContentLength)
 	}

@@ -86,6 +86,11 @@ var subresources = []resource{
 		"PUT":    {run: (*handlers).putPublicAccessBlock, permission: permOwner},
 		"DELETE": {run: (*handlers).deletePublicAccessBlock, permission: permOwner},
 	}},
+	{"encryption", "ENCRYPTION", map[string]operation{
+		"GET":    {run: (*handlers).getBucketEncryption, permission: permOwner},
+		"PUT":    {run: (*handlers).putBucketEncryption, permission: permOwner},
+		"DELETE": {run: (*handlers).deleteBucketEncryption, permission: permOwner},
+	}},
 	{"cors", "CORS", map[string]operation{
 		"GET":    {run: (*handlers).getBucketCORS, permission: permOwner},
 		"PUT":    {run: (*handlers).putBucketCORS, permission: permOwner},
@@ -124,7 +129,7 @@ var subresources = []resource{
 // unimplementedParams name subresources that are not implemented. Ignoring them would run a
 // different operation than the client requested.
 var unimplementedParams = []string{
-	"abac", "accelerate", "analytics", "annotation", "encryption", "intelligent-tiering", "inventory",
+	"abac", "accelerate", "analytics", "annotation", "intelligent-tiering", "inventory",
 	"metadataConfiguration", "metadataTable", "metrics", "notification", "renameObject", "replication", "requestPayment",
 	"restore", "select", "session", "torrent", "website",
 }

@@ -201,7 +201,7 @@ func (g *partGuard) copyPart(r *web.Request) (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return copyResponse(resp, "CopyPartResult")
+	return g.call.copyResponse(resp, "CopyPartResult")
 }
 
 // endsBeyond reports whether a valid range ends beyond the end of the object.

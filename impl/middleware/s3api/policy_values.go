@@ -66,6 +66,11 @@ func (q *conditionContext) lookUp(key string) ([]string, error) {
 			return []string{id.Internal()}, nil
 		}
 		return nonEmpty(q.target.version), nil
+	case "s3:x-amz-server-side-encryption":
+		// Clients ask for encryption only when they create an upload, which the policy has allowed.
+		if q.action == "PutObject" && q.call.query.Has("uploadId") && q.call.encrypts {
+			return []string{sseS3}, nil
+		}
 	case "s3:x-amz-copy-source":
 		path, _, _ := strings.Cut(q.call.header.Get(copySource), "?")
 		return nonEmpty(strings.TrimPrefix(swift.Unquote(path), "/")), nil

@@ -160,7 +160,10 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 		resp.Discard()
 		return nil, err
 	}
-	return h.formResponse(f, resp)
+	if resp, err = h.formResponse(f, resp); err == nil {
+		reportEncryption(resp, c.encrypts)
+	}
+	return resp, err
 }
 
 // errorRecorder records an S3 error from reading the file of a form.

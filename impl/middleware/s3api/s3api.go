@@ -56,6 +56,8 @@ type filter struct {
 	// capabilities returns the sections of GET /info, which show the other filters in the
 	// pipeline.
 	capabilities func() map[string]any
+	// encrypts is set if a later filter encrypts all new data.
+	encrypts bool
 	// parsed caches the policies and rules of buckets.
 	parsed *parsedSettings
 	// largeDeletes bounds the memory of concurrent DeleteObjects requests.
@@ -73,7 +75,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	s.publish(env.Info)
 	policies := env.Swift.Policies
 	f := filter{
-		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits, policies: policies,
+		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits, policies: policies, encrypts: env.Info.Encrypts(),
 		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots),
 		policyName: func(index int) string {
 			if p := policies.ByIndex(index); p != nil {

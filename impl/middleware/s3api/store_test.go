@@ -56,9 +56,11 @@ func newWorld(t *testing.T, options string, containers ...string) *world {
 // newWorldUntracked is like newWorld, for a test that already tracks bodies.
 func newWorldUntracked(t *testing.T, options string, containers ...string) *world {
 	t.Helper()
-	return newWorldWithAuth(t, "[filter:s3api]\n"+options, func(*middleware.Env, *config.Section) (web.Filter, error) {
-		return func(h web.Handler) web.Handler { return ownerAuth{h} }, nil
-	}, containers...)
+	return newWorldWithAuth(t, "[filter:s3api]\n"+options, ownerAuthFilter, containers...)
+}
+
+func ownerAuthFilter(*middleware.Env, *config.Section) (web.Filter, error) {
+	return func(h web.Handler) web.Handler { return ownerAuth{h} }, nil
 }
 
 // newWorldWithAuth returns a world with the given auth filter, whose section is filter:auth.
@@ -67,6 +69,19 @@ func newWorldWithAuth(t *testing.T, conf string, authFilter middleware.Construct
 	clock := filtertest.NewClock(1_500_000_000)
 	w := &world{Store: archivetest.New(clock, containers...), t: t, clock: clock, tombstones: map[string]string{}}
 	w.signer = signtest.Client{Key: "test:tester", Secret: "testing", Region: "us-east-1"}
+	w.start(conf, authFilter)
+	return w
+}
+
+type namedFilter struct {
+	section string
+	build   middleware.Constructor
+}
+
+// start builds the pipeline, with inner filters after the usual ones.
+func (w *world) start(conf string, authFilter middleware.Constructor, inner ...namedFilter) {
+	t, clock := w.t, w.clock
+	t.Helper()
 	env := &middleware.Env{
 		Host: &host.Host{Clock: clock}, Swift: &config.Swift{Limits: swift.DefaultLimits(), Policies: policy.Default()},
 		Info: middleware.NewCapabilities(),
@@ -76,10 +91,8 @@ func newWorldWithAuth(t *testing.T, conf string, authFilter middleware.Construct
 		t.Fatal(err)
 	}
 	var h web.Handler = web.HandlerFunc(w.cluster)
-	for _, f := range []struct {
-		section string
-		build   middleware.Constructor
-	}{{"symlink", symlink.New}, {"versioned_writes", versionedwrites.New}, {"slo", slo.New}, {"copy", copy.New}, {"auth", authFilter}, {"s3api", New}} {
+	usual := []namedFilter{{"symlink", symlink.New}, {"versioned_writes", versionedwrites.New}, {"slo", slo.New}, {"copy", copy.New}, {"auth", authFilter}, {"s3api", New}}
+	for _, f := range append(inner, usual...) {
 		filter, err := f.build(env, file.Section("filter:"+f.section))
 		if err != nil {
 			t.Fatal(err)
@@ -87,7 +100,6 @@ func newWorldWithAuth(t *testing.T, conf string, authFilter middleware.Construct
 		h = filter(h)
 	}
 	w.h = h
-	return w
 }
 
 // ownerAuth accepts every signature as that of the owner of account a.

@@ -181,7 +181,9 @@ func (m *uploadManager) findUpload() (*upload, error) {
 	}
 	u.Container, u.record = c.bucket+uploadsSuffix+h.Get(objectPartsSysmeta), u.record.With(multipart.Completed)
 	u.record.ConfirmByDeletedMarker()
-	u.record.Result = multipart.Result{ETag: h.Get(etagSysmeta), Checksum: storedChecksum(h, resp.ContentLength), Version: h.Get("X-Object-Version-Id")}
+	u.record.Result = multipart.Result{
+		ETag: h.Get(etagSysmeta), Checksum: storedChecksum(h, resp.ContentLength), Version: h.Get("X-Object-Version-Id"), Encrypted: c.isEncrypted(resp),
+	}
 	return u, nil
 }
 

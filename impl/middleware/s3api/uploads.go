@@ -85,6 +85,9 @@ func (h *multipartHandler) createMultipartUpload() (*web.Response, error) {
 	if err := h.acls.setUploadGrants(r); err != nil {
 		return nil, err
 	}
+	if c.header.Get(sseHeader) != "" {
+		r.Header.Set(uploadEncryptionSysmeta, sseS3)
+	}
 	h.setInitiatorAndOwner(r)
 	if err := h.uploads.openUpload(id, r); err != nil {
 		return nil, err
@@ -92,6 +95,7 @@ func (h *multipartHandler) createMultipartUpload() (*web.Response, error) {
 	resp, err := xmlResponse(initiateResult{Bucket: c.bucket, Key: c.key, UploadID: id})
 	if err == nil {
 		echoUploadChecksum(r, resp)
+		reportEncryption(resp, c.encrypts)
 	}
 	return resp, err
 }
@@ -125,6 +129,11 @@ func (h *multipartHandler) uploadPart() (*web.Response, error) {
 	}
 	if h.uploads.partsSuffix != "" && c.header.Get("X-Delete-At")+c.header.Get("X-Delete-After") != "" {
 		return nil, s3err.NotImplemented.WithMessage("Parts cannot expire in a bucket with object lock.")
+	}
+	if algorithm := u.header.Get(uploadEncryptionSysmeta); algorithm != "" { // this proxy may differ from the one that created the upload
+		if err := c.requireEncryption(algorithm); err != nil {
+			return nil, err
+		}
 	}
 	guard := h.guardPart(u, part)
 	return guard.finish(guard.write())

@@ -35,6 +35,7 @@ func (w *objectWriter) store(r *web.Request) (*web.Response, error) {
 // storedResponse returns the response for a stored body, including the verified checksum.
 func (w *objectWriter) storedResponse(resp *web.Response) *web.Response {
 	resp = stripBody(resp, http.StatusOK)
+	reportEncryption(resp, w.call.encrypts)
 	if name, value := w.call.body.Checksum(); name != "" {
 		resp.Header.Set(name, value)
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"apus/impl/config"
+	"apus/impl/lib/atrest"
 	"apus/impl/middleware/segments"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -126,6 +127,9 @@ func setLargeObjectHeaders(resp *web.Response, size int64, etag string) {
 	h.Set(manifestEtag, web.BareETag(h.Get("Etag")))
 	h.Set("Etag", `"`+etag+`"`)
 	h.Del("Content-Range")
+	if h.Get(cipherHeader) == "" { // an encrypted manifest does not imply encrypted segments
+		h.Del(atrest.CipherHeader)
+	}
 	resp.SetLength(size)
 }
 

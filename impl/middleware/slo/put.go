@@ -14,6 +14,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/config"
+	"apus/impl/lib/atrest"
 	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -100,7 +101,7 @@ func (u *upload) run(ctx context.Context) (resp *web.Response, failures []heartb
 	if u.markSharedParts(ctx, m.objects()) != nil {
 		return web.NewResponse(http.StatusServiceUnavailable), nil
 	}
-	return u.store(ctx, u.req, text, size, etag), nil
+	return u.store(ctx, u.req, text, size, etag, u.encrypts && !m.plaintext), nil
 }
 
 // maxReportBody limits the size of the PUT's response body that a report includes.
@@ -175,6 +176,7 @@ type headResult struct {
 	contentType  string
 	lastModified string
 	large        bool
+	encrypted    bool
 }
 
 // headAll sends concurrent HEADs for objects. They pass through this filter, so that nested
@@ -219,17 +221,18 @@ func (f *filter) head(ctx context.Context, req *web.Request, base, object string
 	return headResult{
 		status: resp.Status, size: resp.ContentLength, etag: web.BareETag(resp.Header.Get("Etag")),
 		contentType: kind, lastModified: modified,
-		large: config.Truth(resp.Header.Get(markerHeader)),
+		large: config.Truth(resp.Header.Get(markerHeader)), encrypted: resp.Header.Get(atrest.CipherHeader) == atrest.Cipher,
 	}
 }
 
 // manifestBuilder builds the stored manifest from the client's entries.
 type manifestBuilder struct {
-	entries  []clientSegment
-	segments []segment
-	stored   []any // elements of the stored JSON list
-	problems []heartbeat.Failure
-	minSize  int64 // minimum size in bytes of all segments but the last
+	entries   []clientSegment
+	segments  []segment
+	stored    []any // elements of the stored JSON list
+	problems  []heartbeat.Failure
+	minSize   int64 // minimum size in bytes of all segments but the last
+	plaintext bool  // a segment has data that is not encrypted
 }
 
 // objects returns the distinct objects that the segments reference, in order.
@@ -294,7 +297,7 @@ func (m *manifestBuilder) addObject(i int, o headResult) {
 	if w.hasEtag && w.etag != o.etag {
 		fail("Etag Mismatch")
 	}
-	m.segments[i] = s
+	m.segments[i], m.plaintext = s, m.plaintext || o.size > 0 && !o.encrypted
 	j := storedSegment{
 		Name: s.name, Bytes: looseInt(s.size), Hash: s.hash, ContentType: o.contentType,
 		LastModified: listingTime(o.lastModified), SubSLO: looseBool(s.nested),
@@ -322,7 +325,7 @@ func listingTime(httpDate string) string {
 }
 
 // store writes the manifest as an object, with the large object's size and ETag in sysmeta.
-func (f *filter) store(ctx context.Context, req *web.Request, text []byte, size int64, etag string) *web.Response {
+func (f *filter) store(ctx context.Context, req *web.Request, text []byte, size int64, etag string, encrypted bool) *web.Response {
 	sum := md5.Sum(text)
 	storedEtag := hex.EncodeToString(sum[:])
 	out := *req
@@ -335,6 +338,9 @@ func (f *filter) store(ctx context.Context, req *web.Request, text []byte, size 
 	h.Set(sizeHeader, strconv.FormatInt(size, 10))
 	h.Set(markerHeader, "True")
 	h.Set("Etag", storedEtag)
+	if h.Del(cipherHeader); encrypted { // a copy of a manifest carries that of its source
+		h.Set(cipherHeader, atrest.Cipher)
+	}
 	// An earlier filter may have set its own ETag for listings.
 	value, params, has := strings.Cut(h.Get(listingEtag), ";")
 	if value == "" {
@@ -355,6 +361,9 @@ func (f *filter) store(ctx context.Context, req *web.Request, text []byte, size 
 	resp := f.next.Serve(ctx, &out)
 	if resp.OK() {
 		resp.Header.Set("Etag", `"`+etag+`"`)
+		if resp.Header.Del(atrest.CipherHeader); encrypted {
+			resp.Header.Set(atrest.CipherHeader, atrest.Cipher)
+		}
 	}
 	return resp
 }

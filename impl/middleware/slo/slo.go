@@ -42,6 +42,8 @@ const (
 	markerHeader = "X-Static-Large-Object"
 	etagHeader   = "X-Object-Sysmeta-Slo-Etag"
 	sizeHeader   = "X-Object-Sysmeta-Slo-Size"
+	// cipherHeader is stored if the manifest and all its segments are encrypted.
+	cipherHeader = "X-Object-Sysmeta-Slo-Cipher"
 	manifestEtag = "X-Manifest-Etag"
 	listingEtag  = "X-Object-Sysmeta-Container-Update-Override-Etag"
 
@@ -95,7 +97,10 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		"min_segment_size":      1,
 		"allow_async_delete":    o.asyncDelete,
 	})
-	return func(next web.Handler) web.Handler { return &filter{options: o, env: env, next: next} }, nil
+	encrypts := env.Info.Encrypts()
+	return func(next web.Handler) web.Handler {
+		return &filter{options: o, env: env, next: next, encrypts: encrypts}
+	}, nil
 }
 
 type filter struct {
@@ -103,6 +108,8 @@ type filter struct {
 	env   *middleware.Env
 	next  web.Handler
 	cache manifestCache
+	// encrypts is set if a later filter encrypts all new data.
+	encrypts bool
 }
 
 var _ web.Handler = (*filter)(nil)

@@ -64,6 +64,8 @@ type Result struct {
 	ETag      string `json:"etag,omitempty"` // as S3 clients see it
 	Checksum  string `json:"checksum,omitempty"`
 	Version   string `json:"version,omitempty"` // known once the upload is Completed
+	// Encrypted is set once the upload is Completed, if all its data is known to be encrypted at rest.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // Stored reports whether the record exists. Uploads of Python proxies and of earlier releases

@@ -138,7 +138,7 @@ var subresources = [...]string{
 
 // unsignable lists subresources that clients do not sign in version 2, so the holder of a URL
 // could add them.
-var unsignable = [...]string{"attributes", "legal-hold", "ownershipControls", "policyStatus", "retention"}
+var unsignable = [...]string{"attributes", "encryption", "legal-hold", "ownershipControls", "policyStatus", "retention"}
 
 func signV2(secret, text string) string {
 	h := hmac.New(sha1.New, []byte(secret))

@@ -1,0 +1,164 @@
+package s3api
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/config"
+	"apus/impl/lib/atrest"
+	"apus/impl/middleware"
+	"apus/impl/middleware/encryption"
+	"apus/impl/middleware/filtertest"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// setEncryption restarts the proxy with the encryption filter, which is enabled or only decrypts.
+func (w *world) setEncryption(enabled bool) {
+	secret, err := atrest.NewSecret(make([]byte, atrest.MinSecretSize))
+	require.NoError(w.t, err)
+	secrets, err := atrest.NewSecrets(map[string]atrest.Secret{"": secret}, "", atrest.Version2)
+	require.NoError(w.t, err)
+	conf := fmt.Sprintf("[filter:s3api]\nmin_segment_size = 1\n[filter:encryption]\ndisable_encryption = %v\n", !enabled)
+	w.start(conf, ownerAuthFilter, namedFilter{"encryption", func(env *middleware.Env, opts *config.Section) (web.Filter, error) {
+		env.Host.Log = slog.New(slog.DiscardHandler)
+		f, err := encryption.New(env, opts)
+		return func(next web.Handler) web.Handler {
+			inner := f(next)
+			return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+				return inner.Serve(atrest.WithSecrets(ctx, secrets), req)
+			})
+		}, err
+	}})
+}
+
+func (w *world) reported(path string) string { return w.ok("HEAD", path, "").Header.Get(sseHeader) }
+
+func TestEncryptionHeaders(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.fails("NotImplemented", "PUT", "/bucket/o", "x", sseHeader, sseS3)
+	w.setEncryption(false)
+	w.fails("NotImplemented", "PUT", "/bucket/o", "x", sseHeader, sseS3)
+	w.fails("NotImplemented", "POST", "/bucket/o?uploads", "", sseHeader, sseS3)
+	w.setEncryption(true)
+	w.fails("NotImplemented", "PUT", "/bucket/o", "x", sseHeader, sseKMS)
+	w.fails("NotImplemented", "PUT", "/bucket/o", "x", sseHeader+"-Customer-Algorithm", sseS3)
+	w.fails("InvalidArgument", "PUT", "/bucket/o", "x", sseHeader, "aes256")
+	w.fails("InvalidArgument", "PUT", "/bucket/o", "x", sseHeader, sseS3, sseHeader+"-Aws-Kms-Key-Id", "key")
+	w.fails("InvalidArgument", "PUT", "/bucket/o", "x", sseHeader+"-Context", "e30=")
+	w.fails("NoSuchKey", "GET", "/bucket/o", "")
+	w.ok("PUT", "/bucket/o", "x", sseHeader, sseS3)
+	w.fails("InvalidArgument", "GET", "/bucket/o", "", sseHeader, sseS3)
+}
+
+// Reads report how the data is stored, whatever happens to new data.
+func TestEncryptionIsReportedByObject(t *testing.T) {
+	w := newWorld(t, "min_segment_size = 1", "bucket")
+	w.ok("PUT", "/bucket/old", "x")
+	w.upload("/bucket/old-parts", nil, "a", "b")
+	list, id := w.uploadParts("/bucket/mixed", nil, "a", "b")
+
+	w.setEncryption(true)
+	require.Equal(t, sseS3, w.ok("PUT", "/bucket/mixed?partNumber=2&uploadId="+id, "b").Header.Get(sseHeader))
+	require.Empty(t, w.ok("POST", "/bucket/mixed?uploadId="+id, list).Header.Get(sseHeader))
+	list, id = w.uploadParts("/bucket/new-parts", nil, "a", "")
+	for range 2 {
+		require.Equal(t, sseS3, w.ok("POST", "/bucket/new-parts?uploadId="+id, list).Header.Get(sseHeader))
+	}
+	w.ok("PUT", "/bucket/copy", "", copySource, "bucket/mixed")
+	require.Equal(t, 201, filtertest.Do(w.h, filtertest.Request("PUT", "/v1/a/bucket/nested?multipart-manifest=get",
+		"X-Copy-From", "bucket/old-parts", "Content-Length", "0")).Status)
+	for _, enabled := range []bool{true, false} {
+		w.setEncryption(enabled)
+		for key, want := range map[string]string{"old": "", "old-parts": "", "mixed": "", "nested": "", "new-parts": sseS3, "copy": sseS3} {
+			require.Equal(t, want, w.reported("/bucket/"+key), key)
+			require.Equal(t, want, w.ok("GET", "/bucket/"+key, "").Header.Get(sseHeader), key)
+		}
+	}
+	require.Empty(t, w.ok("PUT", "/bucket/plain", "", copySource, "bucket/new-parts").Header.Get(sseHeader))
+	require.Empty(t, w.reported("/bucket/plain"))
+}
+
+func TestUploadThatAskedForEncryptionGetsNoPlaintextPart(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.setEncryption(true)
+	w.ok("PUT", "/bucket/source", "x")
+	_, asked := w.uploadParts("/bucket/o", []string{sseHeader, sseS3}, "a")
+	_, other := w.uploadParts("/bucket/o", nil, "a")
+	w.setEncryption(false)
+	w.fails("NotImplemented", "PUT", "/bucket/o?partNumber=2&uploadId="+asked, "b")
+	w.fails("NotImplemented", "PUT", "/bucket/o?partNumber=2&uploadId="+asked, "", copySource, "bucket/source")
+	w.ok("PUT", "/bucket/o?partNumber=2&uploadId="+other, "b")
+}
+
+func TestNoPlaintextReachesTheProxy(t *testing.T) {
+	const secret = "confidential"
+	w := newWorld(t, "", "bucket")
+	w.setEncryption(true)
+	paths := map[swift.Path]bool{}
+	w.before = func(req *web.Request) {
+		require.NotContains(t, fmt.Sprint(req.Header), secret, "%s %q", req.Method, req.Path)
+		if _, p, _ := req.Swift(); p.IsObject() && p.Account == "a" {
+			paths[p] = true
+		}
+	}
+	meta := []string{"X-Amz-Meta-A", secret}
+	for range 2 {
+		w.ok("PUT", "/bucket/o", secret, meta...)
+		w.ok("PUT", "/bucket/o?tagging", "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>")
+		w.ok("PUT", "/bucket/copy", "", copySource, "bucket/o")
+		w.upload("/bucket/parts", meta, secret, secret)
+		w.uploadParts("/bucket/open", meta, secret)
+		for _, key := range []string{"o", "copy", "parts"} {
+			got := w.ok("GET", "/bucket/"+key, "")
+			require.True(t, strings.HasPrefix(got.Body, secret), key)
+			require.Equal(t, secret, got.Header.Get(meta[0]), key)
+		}
+		w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	}
+	stored := 0
+	for p := range paths {
+		if o, ok := w.Object(p.Container + "/" + p.Object); ok {
+			stored++
+			require.NotContains(t, fmt.Sprint(o), secret, "%q", p)
+		}
+	}
+	require.Greater(t, stored, 10)
+}
+
+func TestBucketEncryption(t *testing.T) {
+	rule := func(settings, more string) string {
+		return "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>" + settings +
+			"</ApplyServerSideEncryptionByDefault>" + more + "</Rule></ServerSideEncryptionConfiguration>"
+	}
+	const path, aes = "/bucket?encryption", "<SSEAlgorithm>AES256</SSEAlgorithm>"
+	w := newWorld(t, "", "bucket")
+	w.setEncryption(true)
+	for text, code := range map[string]string{
+		"":                                     "MalformedXML",
+		"<ServerSideEncryptionConfiguration/>": "MalformedXML",
+		rule("", ""):                           "MalformedXML",
+		rule(aes, "<Other/>"):                  "MalformedXML",
+		rule(aes+"<KMSMasterKeyID>k</KMSMasterKeyID>", ""):                                                  "InvalidArgument",
+		rule("<SSEAlgorithm>aws:kms</SSEAlgorithm>", ""):                                                    "NotImplemented",
+		rule(aes, "<BlockedEncryptionTypes><EncryptionType>NONE</EncryptionType></BlockedEncryptionTypes>"): "NotImplemented",
+	} {
+		w.fails(code, "PUT", path, text)
+	}
+	w.ok("PUT", path, rule(aes, "<BucketKeyEnabled>true</BucketKeyEnabled>"))
+	w.ok("DELETE", path, "")
+	require.Contains(t, w.ok("GET", path, "").Body, aes)
+	w.ok("PUT", path, rule(aes, ""))
+	for _, method := range []string{"GET", "PUT", "DELETE"} {
+		w.fails("NoSuchBucket", method, "/missing?encryption", rule(aes, ""))
+	}
+	w.setEncryption(false)
+	w.fails("ServerSideEncryptionConfigurationNotFoundError", "GET", path, "")
+	w.fails("NotImplemented", "PUT", path, rule(aes, ""))
+	w.ok("DELETE", path, "")
+}
