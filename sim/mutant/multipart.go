@@ -4,7 +4,7 @@ var (
 	ignoreCompleteLease    = Edit{"impl/queue/multipart/record.go", "return (r.State == Replacing || r.State == Completing) &&", "return r.State == Replacing &&"}
 	newTimestampOnRetry    = Edit{"impl/middleware/s3api/commit.go", "	if !claimed.InDoubt {\n", "	if claimed.Stored() {\n"}
 	ignoreManifestInFlight = Edit{"impl/object/collector/garbage.go", "hint != nil && hint.Completing &&", "hint != nil && hint.Name == \"\" &&"}
-	ignoreReferences       = Edit{"impl/object/collector/garbage.go", "{ return f.refs.Parts[p.Name] }", "{ return p.Name == \"\" }"}
+	ignoreReferences       = Edit{"impl/object/collector/garbage.go", "{ return f.refs.Has(p.Name) }", "{ return p.Name == \"\" }"}
 )
 
 // ignoreManifestOnAbort lets an abort delete parts that a manifest refers to.

@@ -14,6 +14,7 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/encryption"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/queue/registry"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -161,4 +162,48 @@ func TestBucketEncryption(t *testing.T) {
 	w.fails("ServerSideEncryptionConfigurationNotFoundError", "GET", path, "")
 	w.fails("NotImplemented", "PUT", path, rule(aes, ""))
 	w.ok("DELETE", path, "")
+}
+
+// Swift's object-expirer needs no keys, so existing configurations give it none.
+func TestCollectorWithoutKeys(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.setEncryption(true)
+	w.upload("/bucket/overwritten", nil, "a", "b")
+	w.upload("/bucket/archived", nil, "c", "d")
+	w.upload("/bucket/current", nil, "e", "f")
+	w.ok("PUT", "/bucket/overwritten", "x")
+	w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	w.ok("PUT", "/bucket/archived", "x")
+	w.clock.Advance(8 * day)
+	w.collect()
+	require.Len(t, w.Names("bucket+segments"), 4)
+	w.wantObject("/bucket/archived?versionId=null", "cd")
+	w.wantObject("/bucket/current", "ef")
+	w.ok("DELETE", "/bucket/archived?versionId=null", "")
+	w.collect()
+	require.Len(t, w.Names("bucket+segments"), 2)
+}
+
+func TestLifecyclePassWithoutKeys(t *testing.T) {
+	for versioned, want := range map[bool]int{false: 200, true: 500} {
+		t.Run(fmt.Sprint(versioned), func(t *testing.T) {
+			w := newWorld(t, "lifecycle = yes", "bucket")
+			keyless := w.h
+			w.ok("PUT", "/bucket?lifecycle", lifecycleDocument("<Filter/>"+afterADay))
+			w.setEncryption(true)
+			if versioned {
+				w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+			}
+			w.ok("PUT", "/bucket/o", "x")
+			w.clock.Advance(3 * day)
+			req := filtertest.Request("POST", "/v1/a/bucket", registry.Header, "yes")
+			req.AuthorizeOverride, req.Owner = true, true
+			require.Equal(t, want, filtertest.Do(keyless, req).Status)
+			if versioned {
+				w.wantObject("/bucket/o", "x")
+				require.Equal(t, registry.PassResult{Objects: 1}, w.lifecyclePass())
+			}
+			w.fails("NoSuchKey", "GET", "/bucket/o", "")
+		})
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/lib/atrest"
 	"apus/impl/middleware/s3api/lifecycle"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/signature"
@@ -106,6 +107,10 @@ func (p *lifecyclePass) readRules() error {
 	return decodeSetting(text, p.rules)
 }
 
+// errNoKeys ends the pass over a versioned bucket whose listing cannot be decrypted. The hashes of its
+// rows tell links from objects and mark null versions.
+var errNoKeys = errors.New("the bucket has versions that cannot be decrypted; add the proxies' keymaster and encryption filters to the object-expirer's internal client")
+
 // walk is like eachRow, but rereads the rules whenever they are older than maxRulesAge.
 func (p *lifecyclePass) walk(container string, query map[string]string, do func(listingRow) error) error {
 	return p.call.eachRow(container, query, func(row listingRow) error {
@@ -113,6 +118,9 @@ func (p *lifecyclePass) walk(container string, query map[string]string, do func(
 			if err := p.readRules(); err != nil {
 				return err
 			}
+		}
+		if p.versioned && container == p.call.bucket && atrest.Unreadable(row.Hash) {
+			return errNoKeys
 		}
 		return do(row)
 	})

@@ -104,11 +104,11 @@ func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) ([]multipa
 		return nil, err
 	}
 	refs, err := a.finder.Find(ctx, record)
-	if err != nil || open && !refs.BucketDeleted || refs.Incomplete && len(refs.Parts) == 0 {
+	if err != nil || open && !refs.BucketDeleted || refs.Incomplete && !refs.Any() {
 		return nil, err
 	}
 	parts, _, err := a.Parts(ctx, u)
-	return slices.DeleteFunc(parts, func(p multipart.Part) bool { return refs.Parts[p.Name] }), err
+	return slices.DeleteFunc(parts, func(p multipart.Part) bool { return refs.Has(p.Name) }), err
 }
 
 // readManifests notes the candidates that the manifests in a container refer to.

@@ -65,12 +65,12 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 	switch written, _ := swift.ParseTimestamp(r.Timestamp); {
 	case refs.BucketDeleted, r.State == multipart.Aborted && !r.InDoubt:
 		found.closed = true
-	case refs.Incomplete && len(refs.Parts) == 0 && !refs.Deleted:
+	case refs.Incomplete && !refs.Any() && !refs.Deleted:
 		// Replication may yet spread a manifest from the node that has not responded.
 	case r.State == multipart.Aborted:
 		found.closed = true
 	case r.State == multipart.Completed:
-		found.closed = len(refs.Parts) > 0 || refs.Deleted || reclaimed(written.Time())
+		found.closed = refs.Any() || refs.Deleted || reclaimed(written.Time())
 	default:
 		found.closed = !open && (!multipart.Timestamp(marker).IsZero() || reclaimed(r.Created))
 	}
@@ -81,6 +81,9 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 func (f *findings) digest() string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%v %s %q", f.closed, f.record.State, slices.Sorted(maps.Keys(f.refs.Parts)))
+	if f.refs.Opaque {
+		fmt.Fprint(h, " opaque")
+	}
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
@@ -94,7 +97,7 @@ func (f *findings) remove(ctx context.Context, s *multipart.Store) (Freed, error
 	if marker && err == nil {
 		err = s.Delete(ctx, u.Marker(), swift.Timestamp{})
 	}
-	parts = slices.DeleteFunc(parts, func(p multipart.Part) bool { return f.refs.Parts[p.Name] })
+	parts = slices.DeleteFunc(parts, func(p multipart.Part) bool { return f.refs.Has(p.Name) })
 	if len(parts) == 0 || err != nil {
 		return Freed{}, err
 	}
@@ -107,7 +110,7 @@ func (f *findings) remove(ctx context.Context, s *multipart.Store) (Freed, error
 // cleanUp deletes the state that is unneeded after remove: the record of an upload without an
 // object, and the parts container of a deleted bucket once it is empty.
 func (f *findings) cleanUp(ctx context.Context, s *multipart.Store) error {
-	if !f.closed || len(f.refs.Parts) > 0 {
+	if !f.closed || f.refs.Any() {
 		return nil
 	}
 	if f.refs.BucketDeleted {

@@ -11,6 +11,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/config"
+	"apus/impl/lib/atrest"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 )
@@ -19,6 +20,9 @@ import (
 type References struct {
 	// Parts has the names of the parts that a manifest refers to.
 	Parts map[string]bool
+	// Opaque is set if a manifest of the upload is encrypted and the pipeline has no keys. It may
+	// refer to any part.
+	Opaque bool
 	// Result describes one of these manifests, a tentative one only if there is no other.
 	Result Result
 	// Written is set if there is such a manifest that is not tentative. A noncurrent version of a
@@ -39,6 +43,12 @@ type References struct {
 	// BucketDeleted is set if the bucket does not exist.
 	BucketDeleted bool
 }
+
+// Any reports whether a manifest refers to a part.
+func (r *References) Any() bool { return len(r.Parts) > 0 || r.Opaque }
+
+// Has reports whether a manifest may refer to the named part.
+func (r *References) Has(part string) bool { return r.Parts[part] || r.Opaque }
 
 // Finder searches a key's current object and versions for references to the parts of uploads.
 // It is not safe for concurrent use.
@@ -246,6 +256,10 @@ func (s *search) read(ctx context.Context, p swift.Path) (h http.Header, refers 
 	s.refs.Incomplete = s.refs.Incomplete || h.Get(info.Incomplete) != ""
 	if id := h.Get(IDSysmeta); !exists || !isManifest(h) || id != "" && id != s.record.ID {
 		return h, false, err
+	}
+	if h.Get(atrest.BodyMetaHeader) != "" && h.Get(IDSysmeta) != "" {
+		s.refs.Opaque = true
+		return h, true, nil
 	}
 	segments, err := s.Segments(ctx, p)
 	for _, segment := range segments {

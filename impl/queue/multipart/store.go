@@ -129,7 +129,9 @@ func (s *Store) Delete(ctx context.Context, p swift.Path, at swift.Timestamp) er
 	return nil
 }
 
-// put writes a small object of Account, and first its container if that is missing.
+// put writes a small object of Account, and first its container if that is missing. The object is not
+// encrypted, so that a collector without keys can read it. It has only names and digests that the
+// manifest's sysmeta also has in plaintext.
 func (s *Store) put(ctx context.Context, p swift.Path, body string, header http.Header) (status int) {
 	send := func(p swift.Path, body string, header http.Header) int {
 		r := s.request(http.MethodPut, p)
@@ -138,7 +140,7 @@ func (s *Store) put(ctx context.Context, p swift.Path, body string, header http.
 		}
 		r.Body, r.ContentLength = web.Bytes(body), int64(len(body))
 		r.Header.Set("Content-Length", strconv.Itoa(len(body)))
-		resp := s.Proxy.Serve(ctx, r)
+		resp := s.Proxy.Serve(atrest.WithOverride(ctx), r)
 		resp.Discard()
 		return resp.Status
 	}
