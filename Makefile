@@ -39,7 +39,7 @@ RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
 .PHONY: help check fmt vet lint unit sim nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
-        docker-test aio bench bench-object bench-container bench-peer bench-ec functional s3-clients s3-tests probe interop openstack takeover monitoring \
+        docker-test aio bench bench-object bench-container bench-peer bench-ec bench-encryption functional s3-clients s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
 help:
@@ -144,6 +144,10 @@ aio: build
 ## bench: benchmark PUT and GET through a cluster on loopback
 bench: build
 	$(GO) run ./ci/bench
+
+## bench-encryption: benchmark 64 MiB objects with and without encryption; fails if it costs 20 % or more
+bench-encryption: build
+	$(GO) run ./ci/bench --encryption --length 1s
 
 ## interop: test rings, disks and clusters shared with Python Swift
 interop:

@@ -4,6 +4,7 @@
 //	make bench                   builds bin/apus and runs
 //	go run ./ci/bench
 //	go run ./ci/bench --json     one JSON object per row
+//	make bench-encryption        compares clusters with and without encryption
 //
 // Each row of the table is measured in several rounds, which alternate with those of the other
 // rows, and shows the median of the rounds. The client holds one raw keep-alive connection per
@@ -36,6 +37,7 @@ type options struct {
 	rounds          int
 	length          time.Duration
 	asJSON          bool
+	encryption      bool
 }
 
 func main() {
@@ -63,12 +65,18 @@ func command() *cobra.Command {
 	f.IntVar(&o.rounds, "rounds", 5, "rounds per row")
 	f.DurationVar(&o.length, "length", 2*time.Second, "duration of each round")
 	f.BoolVar(&o.asJSON, "json", false, "print rows as JSON lines")
+	f.BoolVar(&o.encryption, "encryption", false, "compare 64 MiB objects in clusters with and without encryption")
+	cmd.MarkFlagsMutuallyExclusive("encryption", "auth")
+	cmd.MarkFlagsMutuallyExclusive("encryption", "json")
 	return cmd
 }
 
 func run(ctx context.Context, o options) (err error) {
 	if o.rounds < 1 || o.length <= 0 {
 		return fmt.Errorf("--rounds %d --length %v: both must be positive", o.rounds, o.length)
+	}
+	if o.encryption {
+		return compareEncryption(ctx, o)
 	}
 	if o.auth == "" {
 		c, err := start(o.binary, o.dir)
@@ -123,7 +131,8 @@ type cluster struct {
 
 const startTimeout = time.Minute
 
-func start(binary, parent string) (*cluster, error) {
+// start runs "apus aio" with the given additional flags in a new subdirectory of parent.
+func start(binary, parent string, flags ...string) (*cluster, error) {
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return nil, err
 	}
@@ -132,14 +141,14 @@ func start(binary, parent string) (*cluster, error) {
 		return nil, err
 	}
 	c := &cluster{dir: dir}
-	if err := c.start(binary); err != nil {
+	if err := c.start(binary, flags); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return c, nil
 }
 
-func (c *cluster) start(binary string) error {
-	c.cmd = exec.Command(binary, "aio", filepath.Join(c.dir, "aio"), "--port", "0", "--json")
+func (c *cluster) start(binary string, flags []string) error {
+	c.cmd = exec.Command(binary, append([]string{"aio", filepath.Join(c.dir, "aio"), "--port", "0", "--json"}, flags...)...)
 	c.cmd.Stderr = os.Stderr
 	// A terminal interrupt must reach only this process, which then stops the cluster.
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -94,8 +94,6 @@ const (
 	container = "bench"
 	// Listing is the container that List reads. The caller must fill it.
 	Listing = "bench-list"
-	// readObjects is the number of objects of each size that Get chooses from.
-	readObjects = 64
 	// maxRetainedBytes is how many bytes of each object size Put may leave behind. A round
 	// that exceeds it deletes the objects. Overwriting them instead would be a different
 	// workload, and would penalize the faster cluster, which reaches the limit sooner.
@@ -123,6 +121,9 @@ func Login(auth, user, key string) (*Endpoint, error) {
 
 func (e *Endpoint) client() *client { return &client{host: e.Host, token: e.Token} }
 
+// readObjects returns the number of objects of a size that Get chooses from.
+func readObjects(size int) int { return max(1, min(64, (128<<20)/max(size, 1))) }
+
 func readName(size, i int) string { return fmt.Sprintf("get-%d-%d", size, i) }
 
 func putName(size int, i int64) string { return fmt.Sprintf("put-%d-%d", size, i) }
@@ -142,7 +143,7 @@ func (e *Endpoint) Prepare(ctx context.Context, rows []Row) error {
 		body := make([]byte, r.Size)
 		_, _ = rng.Read(body) // never fails
 		e.contents[r.Size] = &content{body: body}
-		for i := range readObjects {
+		for i := range readObjects(r.Size) {
 			if err := e.Create(ctx, container+"/"+readName(r.Size, i), body); err != nil {
 				return err
 			}
@@ -262,7 +263,7 @@ func (e *Endpoint) runOnce(c *client, r Row) error {
 		body := [][]byte{[]byte(name), content.body[len(name):]}
 		return e.expect(c, "PUT", container+"/"+name, body, 201, nil)
 	case Get:
-		return e.expect(c, "GET", container+"/"+readName(r.Size, rand.IntN(readObjects)), nil, 200, e.contents[r.Size].body)
+		return e.expect(c, "GET", container+"/"+readName(r.Size, rand.IntN(readObjects(r.Size))), nil, 200, e.contents[r.Size].body)
 	default:
 		names := 0
 		got, err := c.do("GET", fmt.Sprintf("%s/%s?limit=%d", e.Base, Listing, r.Size), "", nil, func(piece []byte) {
