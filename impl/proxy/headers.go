@@ -61,9 +61,10 @@ var notForwarded = [...]string{
 // forwardedHeader returns the client's headers to forward to an object server, or with an
 // account or container read.
 func (c *call) forwardedHeader() http.Header {
-	h := make(http.Header, len(c.req.Header)+4)
+	const typical = 10 // with Keystone, most of the request's headers are not forwarded
+	h := make(http.Header, min(len(c.req.Header), typical)+4)
 	for name, values := range c.req.Header {
-		if !keystone.IsIdentityHeader(name) { // a catalog can exceed the servers' max_header_size
+		if !keystone.IsIdentityHeader(name) {
 			h[name] = values
 		}
 	}

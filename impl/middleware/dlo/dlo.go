@@ -17,6 +17,7 @@ package dlo
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -96,7 +97,7 @@ func validManifest(manifest string) bool {
 // get serves GET and HEAD of an object that may be a manifest.
 func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
 	req := *client
-	req.Header = client.Header.Clone()
+	req.Header = maps.Clone(client.Header) // a shallow copy suffices to replace headers
 	// Ranges apply to the large object, not to the stored manifest.
 	ignore := manifestHeader
 	if have := req.Header.Get(swift.BackendIgnoreRangeIfMetadataPresent); have != "" {

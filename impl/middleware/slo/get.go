@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net/http"
 	"strconv"
@@ -19,7 +20,7 @@ import (
 func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
 	query := client.Query()
 	req := *client
-	req.Header = client.Header.Clone()
+	req.Header = maps.Clone(client.Header) // a shallow copy suffices to replace headers
 	if query.Get("multipart-manifest") == "get" {
 		return f.getManifest(ctx, &req, query.Get("format") == "raw")
 	}
