@@ -9,10 +9,13 @@ import (
 // are omitted.
 func redact(option, text string) string {
 	if text == "" || !isSecret(strings.ToLower(option)) || placeholder.MatchString(text) {
-		return text
+		return userInfo.ReplaceAllString(text, "://(secret)@")
 	}
 	return "(secret)"
 }
+
+// userInfo matches the user and password in a URL.
+var userInfo = regexp.MustCompile(`://.*@`)
 
 // placeholder matches an unfilled template placeholder, which is not a secret.
 var placeholder = regexp.MustCompile(`^%[A-Z0-9_]+%$`)
