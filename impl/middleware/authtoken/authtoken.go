@@ -35,6 +35,7 @@ var _ middleware.Constructor = New
 // New constructs the filter from keystonemiddleware's options.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	s, cfg := readSettings(opts)
+	s.maxHeaderSize = env.Swift.Limits.MaxHeaderSize
 	client, err := keystone.New(env.Host, cfg)
 	if err != nil {
 		return nil, err

@@ -104,6 +104,9 @@ func TestHeaders(t *testing.T) {
 		require.NotContains(t, storage, identity.ServiceStatus)
 		storage["X-Roles"][0] = "admin"
 		require.Equal(t, "member,reader", get(proxy, token).Header.Get("X-Roles"), "requests share no values")
+
+		f.AddEndpoint("compute", "East", "http://"+strings.Repeat("x", 3000))
+		require.NotContains(t, get(f.proxy(""), token).Header, identity.Catalog, "the catalog exceeds max_header_size")
 	})
 }
 

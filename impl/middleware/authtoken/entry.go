@@ -34,7 +34,9 @@ func (s *settings) newEntry(t *keystone.Token) (*entry, error) {
 		size:           entryOverhead + len(t.JSON),
 	}
 	if s.catalog && t.Catalog != nil {
-		e.asUser = e.asUser.With(identity.Catalog, catalogHeader(t.Catalog))
+		if catalog := catalogHeader(t.Catalog); len(catalog) <= s.maxHeaderSize { // the proxy refuses writes with a longer header
+			e.asUser = e.asUser.With(identity.Catalog, catalog)
+		}
 	}
 	return e, nil
 }

@@ -13,6 +13,7 @@ type settings struct {
 	delayDecision bool
 	challenge     string // the value of WWW-Authenticate
 	catalog       bool
+	maxHeaderSize int
 	// cacheTime is zero if tokens are not cached.
 	cacheTime            time.Duration
 	serviceRoles         []string

@@ -27,7 +27,8 @@ func build(t *testing.T, section string) ([]string, error) {
 	require.NoError(t, err)
 	require.Equal(t, "authtoken", filters[0].Use)
 	clock := filtertest.NewClock(0)
-	_, err = New(&middleware.Env{Host: &host.Host{FS: memory.New(1<<20, clock), Clock: clock}, Lifecycle: new(middleware.Lifecycle)}, filters[0].Options)
+	h := &host.Host{FS: memory.New(1<<20, clock), Clock: clock}
+	_, err = New(&middleware.Env{Host: h, Swift: new(config.Swift), Lifecycle: new(middleware.Lifecycle)}, filters[0].Options)
 	return file.Advice("filter:auth"), file.Join(err)
 }
 
