@@ -31,6 +31,9 @@ func isSecret(option string) bool {
 			return true
 		}
 	}
+	if option == "url" || option == "transport_url" { // the URL of a message broker has its password
+		return true
+	}
 	return strings.Contains(option, "secret") || strings.Contains(option, "password")
 }
 
