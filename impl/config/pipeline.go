@@ -127,6 +127,9 @@ func (s *Section) follow(kinds []string, use string, depth int) (string, error) 
 		if rest == "keystonemiddleware#auth_token" {
 			return "authtoken", nil
 		}
+		if rest == "ceilometermiddleware#swift" {
+			return "ceilometer", nil
+		}
 		if rest == "swift3#s3token" || rest == "keystonemiddleware#s3_token" {
 			return "s3token", nil
 		}
@@ -175,6 +178,8 @@ func entryPoint(factory string) (string, bool) {
 		return "authtoken", function == "filter_factory"
 	case "keystonemiddleware.s3_token", "keystoneclient.middleware.s3_token", "keystone.middleware.s3_token", "swift3.s3_token_middleware":
 		return "s3token", function == "filter_factory"
+	case "ceilometermiddleware.swift":
+		return "ceilometer", function == "filter_factory"
 	case "swift.obj.server":
 		return "object", function == "app_factory"
 	case "swift.common.middleware.crypto":

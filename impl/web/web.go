@@ -90,6 +90,9 @@ type Request struct {
 	// Logged is set when the request has, or will have, its own line in the access log. A copy
 	// of the request keeps the flag; a sub-request does not, and is logged separately.
 	Logged bool
+	// Unmetered marks a sub-request that has no Source because it must be validated like a
+	// client's own, such as the PUT of a server-side copy.
+	Unmetered bool
 	Grant
 
 	query url.Values
@@ -113,6 +116,9 @@ type Meta struct {
 	// LogPath is set by a filter that rewrites the path of the client's request. The access
 	// log then shows LogPath.
 	LogPath string
+	// BackendPath is the path in the Swift API that the client's request addresses, if a filter
+	// has derived it from an S3 request or from the host name.
+	BackendPath string
 	// Mu guards Subject and Info, as sub-requests may run at the same time.
 	Mu sync.Mutex
 	// Subject is the resource that the client's request addresses, as far as filters have
@@ -177,6 +183,9 @@ func (r *Request) PreAuthorized(method, path, source string) *Request {
 	s.Review, s.Owner = nil, true
 	return s
 }
+
+// Metered reports whether the request counts toward its client's usage. Sub-requests do not.
+func (r *Request) Metered() bool { return r.Source == "" && !r.Unmetered }
 
 // Query returns RawQuery parsed by [ParseQuery]. If a parameter is repeated, only the last
 // value is kept, as in Swift. Do not modify the result; after changing RawQuery, call

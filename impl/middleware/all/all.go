@@ -9,6 +9,7 @@ import (
 	"apus/impl/middleware/bulk"
 	"apus/impl/middleware/cache"
 	"apus/impl/middleware/catcherrors"
+	"apus/impl/middleware/ceilometer"
 	"apus/impl/middleware/cnamelookup"
 	"apus/impl/middleware/containerquotas"
 	"apus/impl/middleware/containersync"
@@ -22,6 +23,7 @@ import (
 	"apus/impl/middleware/gatekeeper"
 	"apus/impl/middleware/healthcheck"
 	"apus/impl/middleware/keymaster"
+	"apus/impl/middleware/keymaster/keyserver"
 	"apus/impl/middleware/keystoneauth"
 	"apus/impl/middleware/listendpoints"
 	"apus/impl/middleware/listingformats"
@@ -49,6 +51,7 @@ func Registry() map[string]middleware.Constructor {
 		"backend_ratelimit": backendratelimit.New,
 		"bulk":              bulk.New,
 		"catch_errors":      catcherrors.New,
+		"ceilometer":        ceilometer.New,
 		"cname_lookup":      cnamelookup.New,
 		"container_quotas":  containerquotas.New,
 		"container_sync":    containersync.New,
@@ -90,5 +93,7 @@ func Registry() map[string]middleware.Constructor {
 func Keymasters() []keymaster.Kind {
 	return []keymaster.Kind{
 		keymaster.Configured(),
+		keyserver.KMIP(),
+		keyserver.KMS(),
 	}
 }

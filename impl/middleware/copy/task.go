@@ -106,6 +106,7 @@ func (t *task) query() url.Values {
 func (t *task) put(src *web.Response) *web.Request {
 	p := *t.client
 	p.Method, p.Phases, p.ContentLength = http.MethodPut, nil, src.ContentLength
+	p.Unmetered = true
 	p.SetSwift(t.version, t.to)
 	p.Header = mergeHeaders(src.Header, t.header(), config.Truth(t.client.Header.Get("X-Fresh-Metadata")))
 	p.Header.Set("Content-Length", strconv.FormatInt(src.ContentLength, 10))

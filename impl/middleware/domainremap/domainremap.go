@@ -75,6 +75,9 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	out := *req
 	out.Path = "/" + f.root + "/" + account + "/" + container + f.relativePath(req.Path)
 	out.RawPath = swift.QuotePath(out.Path)
+	if req.Source == "" {
+		req.Meta.BackendPath = out.Path
+	}
 	resp := f.next.Serve(ctx, &out)
 	for _, name := range [...]string{"Location", "Content-Location"} {
 		if v := resp.Header.Get(name); v != "" {

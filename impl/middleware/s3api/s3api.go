@@ -108,6 +108,9 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return f.serveNative(ctx, req)
 	}
 	req.Meta.AlwaysContinue = true
+	if req.Proof != nil || c.unsignedAccount != "" {
+		req.Meta.BackendPath = "/v1" + swift.Path{Account: c.account(), Container: c.bucket, Object: c.key}.String()
+	}
 	if err != nil {
 		resp = h.responder.errorResponse(h.auth.maskNotFound(err))
 	}

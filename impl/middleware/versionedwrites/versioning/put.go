@@ -149,6 +149,7 @@ func (c *countingBody) Read(p []byte) (int, error) {
 func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSent func() bool) (target, *web.Response) {
 	put := o.mover.Request(o.req, http.MethodPut, o.version, o.versionPath(id))
 	put.Source, put.Logged = "", o.req.Logged // validate and log it as the client's own request
+	put.Unmetered = !o.req.Metered()
 	put.Header = withoutExpiry(o.req.Header)
 	put.Header.Set(swift.BackendAllowReservedNames, "true")
 	removeConditions(put.Header)
