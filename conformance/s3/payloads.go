@@ -36,6 +36,16 @@ func awsChunkedCases() []Case {
 	}
 	return []Case{
 		good("frames-signed", "a body in signed chunks is stored without the chunk framing", awsChunked{payloadType: streamingSigned, size: chunkSize}),
+		{"frames-trailer-kept", "PUT", "object", f, "a trailing checksum after a long body is stored with the object", func(e *Env) {
+			b, text, mode := e.bucket(), strings.Repeat(chunkedText(), 8), hdr("X-Amz-Checksum-Mode", "ENABLED")
+			p := e.put(b, "header", "x", hdr("X-Amz-Checksum-Crc32", crc32Of("x")))
+			if e.do("HEAD", p, mode).status(200).header.Get("X-Amz-Checksum-Crc32") == "" {
+				e.Skip("the endpoint does not store checksums")
+			}
+			sum := "x-amz-checksum-crc32:" + crc32Of(text)
+			p = e.put(b, "trailer", text, awsChunked{payloadType: streamingUnsignedTrailer, size: chunkSize, trailer: sum}.option())
+			e.do("GET", p, mode).status(200).wantBody(text).wantHeaders(sum)
+		}},
 		good("frames-one", "a body in one signed chunk is stored", awsChunked{payloadType: streamingSigned, size: 1 << 20}),
 		good("frames-signed-trailer", "signed chunks may have a signed trailing checksum", awsChunked{payloadType: streamingSignedTrailer, size: chunkSize, trailer: crc}),
 		good("frames-trailer", "unsigned chunks may have a trailing checksum", awsChunked{payloadType: streamingUnsignedTrailer, size: chunkSize, trailer: crc}),
