@@ -56,7 +56,7 @@ func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
 		return nil, err
 	}
 	if err := cp.auth.checkSourceGrants(o); err != nil {
-		return nil, err
+		return nil, sourceError(err)
 	}
 	r := c.request(http.MethodGet, o.bucket, o.key)
 	r.SetQuery(o.query)
@@ -71,10 +71,7 @@ func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
 	resp := c.next.Serve(c.ctx, r)
 	// The caller reports an unsatisfiable range, with the size of the source.
 	if !resp.OK() && resp.Status != http.StatusRequestedRangeNotSatisfiable {
-		if err = cp.auth.maskMissingKey(c.translateError(r, path, resp), o.bucket, o.key); isDeleteMarkerError(err) {
-			err = s3err.InvalidRequest.WithMessage("The source of a copy request may not specifically refer to a delete marker by version id.")
-		}
-		return nil, err
+		return nil, sourceError(cp.auth.maskMissingKey(c.translateError(r, path, resp), o.bucket, o.key))
 	}
 	if clientEtag(resp.Header) != "" && evaluatePreconditions(c.header, copySource+"-", resp.Header) != http.StatusOK {
 		resp.Abandon()
@@ -82,6 +79,14 @@ func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
 	}
 	o.resp, o.header, o.size, o.large = resp, resp.Header, objectSize(resp), config.Truth(resp.Header.Get(largeObject))
 	return o, nil
+}
+
+// sourceError returns the error of a copy whose source cannot be read because of err.
+func sourceError(err error) error {
+	if isDeleteMarkerError(err) {
+		return s3err.InvalidRequest.WithMessage("The source of a copy request may not specifically refer to a delete marker by version id.")
+	}
+	return err
 }
 
 // close releases the source unless writeCopy has consumed it.
