@@ -64,10 +64,15 @@ func encryptionCases() []Case {
 				r.status(200).wantHeaders(sseHeader + ": AES256")
 			}
 		}},
-		{"encryption-self-copy", "PUT", "object", f, "an object can be copied onto itself in order to encrypt it", func(e *Env) {
-			p := e.object("x", hdr("X-Amz-Meta-A", "b"))
-			e.do("PUT", p, copySource(p), aes).skipIfNotImplemented(f).status(200)
-			e.do("GET", p).status(200).wantBody("x").wantHeaders(sseHeader+": AES256", "X-Amz-Meta-A: b")
+		{"encryption-self-copy", "PUT", "object", f, "a copy of an object onto itself with AES256 encrypts it, or is refused", func(e *Env) {
+			b := e.bucket()
+			want, encrypts := e.encryption(b)
+			p := e.put(b, "o", "x", hdr("X-Amz-Meta-A", "b"))
+			if r := e.do("PUT", p, copySource(p), aes); r.code != http.StatusNotImplemented || encrypts {
+				want = sseHeader + ": AES256"
+				r.status(200)
+			}
+			e.do("GET", p).status(200).wantBody("x").wantHeaders(want, "X-Amz-Meta-A: b")
 		}},
 		{"encryption-other-keys", "PUT", "object", f, "a request for a KMS key or a customer's key is never silently ignored", func(e *Env) {
 			p := e.bucket() + "/o"
