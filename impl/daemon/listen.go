@@ -16,7 +16,8 @@ import (
 
 // listenConfig describes how a daemon listens on an address: the backlog, and TCP keepalive
 // after keep_idle seconds. If the address is in use, for example by the process being
-// replaced, listening is retried for bind_timeout seconds.
+// replaced, or is a host name that does not resolve yet, listening is retried for bind_timeout
+// seconds.
 type listenConfig struct {
 	ip      string
 	port    int64
@@ -65,13 +66,16 @@ func (l listenConfig) listen(ctx context.Context, n host.Net, log *slog.Logger) 
 	}
 	for warned := false; ; warned = true {
 		ln, err := try()
+		unresolved := errors.As(err, new(*net.DNSError))
 		switch {
 		case err == nil:
 			return ln, nil
-		case !errors.Is(err, host.ErrAddrInUse):
+		case !unresolved && !errors.Is(err, host.ErrAddrInUse):
 			return fail(fmt.Errorf("%w; check bind_ip and bind_port", err))
 		case since.Elapsed() >= l.timeout:
 			return fail(fmt.Errorf("%w, still after bind_timeout = %g seconds", err, l.timeout.Seconds()))
+		case !warned && unresolved:
+			log.Warn("cannot resolve bind_ip; retrying until bind_timeout", "error", err, "bind_timeout", l.timeout)
 		case !warned:
 			log.Warn("address is in use by another process; retrying until bind_timeout", "addr", l.addr(), "bind_timeout", l.timeout)
 		}

@@ -162,6 +162,9 @@ func (c *Cluster) close() {
 	}
 }
 
+// Resolve makes a host name resolve to an address. If ip is empty, the name no longer exists.
+func (c *Cluster) Resolve(name, ip string) { c.net.Name(name, ip) }
+
 // FS returns the machine's disks, through a process that is never killed.
 func (m *Machine) FS() host.FS { return m.disks.Inspector("test") }
 

@@ -25,6 +25,9 @@ func TestModule(t *testing.T) {
 		require.NoError(t, err, template)
 		require.Equal(t, want, got)
 	}
+	got, err := Module("{replication_ip}::object", &ring.Device{ReplicationIP: "node-0.storage.example"})
+	require.NoError(t, err)
+	require.Equal(t, "node-0.storage.example::object", got)
 	for _, template := range []string{"{", "}", "{ip", "{nonsense}", "x}y", "{}"} {
 		_, err := Module(template, d)
 		require.Error(t, err, template)

@@ -66,8 +66,13 @@ func (r *fixture) Must(method, target, body string, header ...string) trial.Resp
 	return r.Cluster.Must(method, target, body, append(header, "X-Auth-Token", r.token)...)
 }
 
-func withCluster(t *testing.T, syncTo string, test func(*fixture)) {
-	allow := func(l *layout.Cluster) { l.Container = []string{"allowed_sync_hosts = 10.0.1.1"} }
+func withCluster(t *testing.T, syncTo string, test func(*fixture), tune ...func(*layout.Cluster)) {
+	allow := func(l *layout.Cluster) {
+		l.Container = []string{"allowed_sync_hosts = 10.0.1.1"}
+		for _, change := range tune {
+			change(l)
+		}
+	}
 	trial.Run(t, 3, allow, func(t *testing.T, c *trial.Cluster) {
 		for _, m := range append([]*trial.Machine{c.Proxy}, c.Nodes...) {
 			m.Write("/etc/swift/container-sync-realms.conf", realmsConf)
@@ -118,6 +123,18 @@ func (r *fixture) checkSynced(names int) {
 	if one != other || strings.Count(one, "\n")+1 != names {
 		r.t.Errorf("%d objects expected\nsource:\n%s\ndestination:\n%s", names, one, other)
 	}
+}
+
+func TestRingWithHostNames(t *testing.T) {
+	withCluster(t, "//us/here/AUTH_test/to%20%C3%A9", func(r *fixture) {
+		r.Must("PUT", from+"/o", "content")
+		r.pass(nil)
+		r.checkSynced(1)
+	}, func(l *layout.Cluster) {
+		for i := range l.Nodes {
+			l.Nodes[i].IP = l.Nodes[i].Name
+		}
+	})
 }
 
 func TestSync(t *testing.T) {

@@ -69,10 +69,10 @@ func (m Machine) local(n host.Net, r *ring.Ring, address func(*ring.Device) (str
 			candidates, names = append(candidates, d), append(names, name)
 		}
 	}
-	found := m.names.resolveAll(n, names)
+	found, err := m.names.resolveAll(n, names), own.err
 	for i, d := range candidates {
 		at := found[names[i]]
-		if strings.EqualFold(names[i], m.ip) || slices.ContainsFunc(at.ips, func(ip string) bool { return slices.Contains(own, ip) }) {
+		if strings.EqualFold(names[i], m.ip) || slices.ContainsFunc(at.ips, func(ip string) bool { return slices.Contains(own.ips, ip) }) {
 			local = append(local, d)
 		}
 		err = cmp.Or(err, at.err)
@@ -85,20 +85,20 @@ func (m Machine) local(n host.Net, r *ring.Ring, address func(*ring.Device) (str
 
 // ownAddresses returns the IP addresses that this machine may have in a ring: all of its interfaces
 // for a wildcard. A host name that cannot be resolved has none, and matches only itself.
-func (m Machine) ownAddresses(n host.Net) (own []string, err error) {
+func (m Machine) ownAddresses(n host.Net) (own resolved, err error) {
 	if addr, err := netip.ParseAddr(m.ip); m.ip != "" && (err != nil || !addr.IsUnspecified()) {
-		return m.names.resolveAll(n, []string{m.ip})[m.ip].ips, nil
+		return *m.names.resolveAll(n, []string{m.ip})[m.ip], nil
 	}
 	machine, ok := n.(addressLister)
 	if !ok {
-		return nil, fmt.Errorf("cannot determine the addresses of this machine; set ring_ip to its address in the ring")
+		return own, fmt.Errorf("cannot determine the addresses of this machine; set ring_ip to its address in the ring")
 	}
 	all, err := machine.Addresses()
 	if err != nil {
-		return nil, fmt.Errorf("cannot list the addresses of this machine: %w", err)
+		return own, fmt.Errorf("cannot list the addresses of this machine: %w", err)
 	}
 	for _, ip := range all {
-		own = append(own, canonicalIP(ip))
+		own.ips = append(own.ips, canonicalIP(ip))
 	}
 	return own, nil
 }

@@ -3,6 +3,7 @@ package devices
 import (
 	"context"
 	"errors"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -127,4 +128,64 @@ func TestHostNamesFollowChangesAndSurviveOutages(t *testing.T) {
 			time.Sleep(lookupLifetime)
 		}
 	})
+}
+
+// lookupFunc is a name service.
+type lookupFunc struct {
+	machineNet
+	lookup func(name string) ([]string, error)
+}
+
+func (n lookupFunc) LookupHost(_ context.Context, name string) ([]string, error) {
+	return n.lookup(name)
+}
+
+// A machine that inherits the address of a deleted one must not keep claiming its devices.
+func TestDeletedNameLosesItsAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := ring.New([]*ring.Device{{IP: "a.example", Port: 6200}, {ID: 1, IP: "deleted.example", Port: 6200}}, 0, [][]uint16{{0}})
+		stale := true
+		n, m := lookupFunc{lookup: func(name string) ([]string, error) {
+			if name == "deleted.example" && !stale {
+				return nil, &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
+			}
+			return []string{"10.0.0.1"}, nil
+		}}, readMachine(t, "bind_ip = 10.0.0.1")
+		found, err := m.Local(n, r)
+		require.NoError(t, err)
+		require.Len(t, found, 2)
+		stale = false
+		time.Sleep(lookupLifetime)
+		found, err = m.Local(n, r)
+		require.NoError(t, err)
+		require.Equal(t, r.Devices()[:1], found)
+	})
+}
+
+// Daemons check devices once per container or partition, which must not cost a timeout each.
+func TestFailedLookupsAreCachedBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lookups := 0
+		n, m := lookupFunc{lookup: func(string) ([]string, error) {
+			if lookups++; lookups == 1 {
+				return nil, errors.New("timeout")
+			}
+			return []string{"10.0.0.1"}, nil
+		}}, readMachine(t, "bind_ip = 10.0.0.1")
+		d := &ring.Device{IP: "a.example", Port: 6200}
+		for range 3 {
+			_, err := m.Has(n, d)
+			require.ErrorContains(t, err, "cannot resolve a.example: timeout")
+		}
+		time.Sleep(failureLifetime)
+		local, err := m.Has(n, d)
+		require.NoError(t, err)
+		require.True(t, local)
+	})
+}
+
+func TestUnresolvedRingIPIsReported(t *testing.T) {
+	r := ring.New([]*ring.Device{{IP: "10.0.0.1", Port: 6200}}, 0, [][]uint16{{0}})
+	_, err := readMachine(t, "ring_ip = a.example").Local(namedNet{}, r)
+	require.ErrorContains(t, err, "cannot resolve a.example")
 }

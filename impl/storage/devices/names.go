@@ -2,7 +2,9 @@ package devices
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"sync"
 	"time"
@@ -16,10 +18,12 @@ const (
 	lookupTimeout        = 5 * time.Second
 	maxConcurrentLookups = 32
 	lookupLifetime       = 30 * time.Second
+	failureLifetime      = 5 * time.Second
 )
 
 // resolver resolves the host names in rings. It caches addresses for lookupLifetime, and keeps using
-// them while lookups fail, so that an outage of the name service does not stop repair or close ports.
+// them while the name service fails, so that its outage does not stop repair or close ports. A name
+// that no longer exists loses its addresses, because they may have been given to this machine.
 type resolver struct {
 	mu    sync.Mutex
 	known map[string]resolved
@@ -29,6 +33,14 @@ type resolved struct {
 	ips []string // in canonical form
 	err error
 	age host.Stopwatch
+}
+
+// fresh reports whether the result can be used without another lookup.
+func (r resolved) fresh() bool {
+	if r.err != nil {
+		return r.age.Elapsed() < failureLifetime
+	}
+	return r.age.Elapsed() < lookupLifetime
 }
 
 // resolveAll resolves each of the names, which may be IP addresses and may repeat.
@@ -63,21 +75,23 @@ func (r *resolver) resolve(n host.Net, name string) resolved {
 	r.mu.Lock()
 	last, cached := r.known[name]
 	r.mu.Unlock()
-	if cached && last.age.Elapsed() < lookupLifetime {
+	if cached && last.fresh() {
 		return last
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	ips, err := dns.LookupHost(ctx, name)
-	if err != nil && !cached {
-		return resolved{err: fmt.Errorf("cannot resolve %s: %w", name, err)}
-	}
-	if last.age = host.StartStopwatch(); err == nil {
-		last.ips = nil
+	var dnsErr *net.DNSError
+	switch {
+	case err == nil:
+		last = resolved{}
 		for _, ip := range ips {
 			last.ips = append(last.ips, canonicalIP(ip))
 		}
+	case last.ips == nil, errors.As(err, &dnsErr) && dnsErr.IsNotFound:
+		last = resolved{err: fmt.Errorf("cannot resolve %s: %w", name, err)}
 	}
+	last.age = host.StartStopwatch()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.known[name] = last
