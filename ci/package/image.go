@@ -18,30 +18,42 @@ import (
 	"strings"
 )
 
-// The users of the image. Mounted disks must be owned by imageUser, unless the container runs
-// as root.
+// The users of the image. A container may also run as any other user that can write to its
+// mounted disks.
 const (
-	imagePasswd = "root:x:0:0::/root:/\nswift:x:100:100::/var/lib/swift:/\n"
-	imageGroup  = "root:x:0:\nswift:x:100:\n"
+	imagePasswd = "root:x:0:0::/root:/\nswift:x:100:100::/var/lib/swift:/\nnobody:x:65534:65534::/:/\n"
+	imageGroup  = "root:x:0:\nswift:x:100:\nnogroup:x:65534:\n"
 	imageUser   = 100
 )
 
-// writeImage builds an image that contains only apus, its symlinks and the samples. The
-// archive is an OCI layout that docker load also accepts.
-func writeImage(bin, out, version string) error {
-	if err := requireStatic(filepath.Join(bin, "apus")); err != nil {
-		return err
+// image describes a container image. It always contains apus, its symlinks and the samples.
+type image struct {
+	bin, out, version string
+	certificates      string   // a directory of CA certificates, named *.crt
+	busybox           string   // a static BusyBox
+	programs          []string // further programs of this machine
+	notices           []string // copyright files of all these
+}
+
+// write builds the image. The archive is an OCI layout that docker load also accepts.
+func (m *image) write() error {
+	if err := requireStatic(filepath.Join(m.bin, "apus")); err != nil {
+		return fmt.Errorf("%w; use make build for a static binary", err)
 	}
 	root, err := os.MkdirTemp("", "apus-image-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(root)
-	l := layout{bin: bin, root: root, prefix: "/usr"}
+	l := layout{bin: m.bin, root: root, prefix: "/usr"}
 	if err := l.install(); err != nil {
 		return err
 	}
-	layer, err := packLayer(root)
+	extras := layout{root: filepath.Join(root, "extras")}
+	if err := m.addExtras(&extras); err != nil {
+		return err
+	}
+	layer, err := packLayer(root, extras.root)
 	if err != nil {
 		return err
 	}
@@ -53,49 +65,62 @@ func writeImage(bin, out, version string) error {
 	if err := z.Close(); err != nil {
 		return err
 	}
-	f, err := os.Create(out)
+	f, err := os.Create(m.out)
 	if err != nil {
 		return err
 	}
-	return errors.Join(writeArchive(f, digest(layer), packed.Bytes(), "apus:"+version), f.Close())
+	return errors.Join(writeArchive(f, digest(layer), packed.Bytes(), "apus:"+m.version, m.process()), f.Close())
+}
+
+// process returns the part of the image's configuration that says what a container runs. An
+// image with a shell has no entry point, so that it runs any command, as Swift's images do.
+func (m *image) process() map[string]any {
+	if m.busybox != "" {
+		return map[string]any{"Cmd": []string{"/usr/bin/apus", "node"}, "Env": []string{"PATH=/usr/bin:/bin"}, "StopSignal": "SIGTERM"}
+	}
+	return map[string]any{"Entrypoint": []string{"/usr/bin/apus"}, "Cmd": []string{"node"}, "Env": []string{"PATH=/usr/bin"}, "StopSignal": "SIGTERM"}
 }
 
 // requireStatic rejects a program that needs a dynamic loader, which the image does not have.
 func requireStatic(program string) error {
 	f, err := elf.Open(program)
 	if err != nil {
-		return nil // a real problem is reported when the program is run to generate its manual pages
+		return nil // a real problem is reported when the program is run
 	}
 	defer f.Close()
 	for _, part := range f.Progs {
 		if part.Type == elf.PT_INTERP {
-			return fmt.Errorf("%s is dynamically linked, but the image has no libraries; use make build for a static binary", program)
+			return fmt.Errorf("%s is dynamically linked, but the image has no libraries", program)
 		}
 	}
 	return nil
 }
 
-// packLayer returns a tar archive of the image's files.
-func packLayer(root string) ([]byte, error) {
+// packLayer returns a tar archive of the image's files: those of the installation under root,
+// and all under extras.
+func packLayer(root, extras string) ([]byte, error) {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
-	for _, dir := range []string{"etc/", "etc/swift/", "srv/", "srv/node/", "run/", "run/swift/", "tmp/", "var/", "var/cache/", "var/cache/swift/", "var/lib/", "var/lib/swift/"} {
-		h := &tar.Header{Typeflag: tar.TypeDir, Name: dir, Mode: 0o755}
-		if strings.HasSuffix(dir, "swift/") && dir != "etc/swift/" || dir == "srv/node/" {
-			h.Uid, h.Gid = imageUser, imageUser
-		}
-		if dir == "tmp/" {
-			h.Mode = 0o1777
-		}
-		if err := w.WriteHeader(h); err != nil {
+	const anyUser = 0o1777
+	for _, dir := range []struct {
+		name  string
+		mode  int64
+		owner int
+	}{
+		{"etc/", 0o755, 0}, {"etc/swift/", 0o755, 0}, {"srv/", 0o755, 0}, {"srv/node/", 0o755, imageUser},
+		{"run/", 0o755, 0}, {"run/swift/", anyUser, imageUser}, {"tmp/", anyUser, 0},
+		{"var/", 0o755, 0}, {"var/cache/", 0o755, 0}, {"var/cache/swift/", anyUser, imageUser},
+		{"var/lib/", 0o755, 0}, {"var/lib/swift/", 0o755, imageUser}, {"var/lock/", anyUser, 0},
+	} {
+		if err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: dir.name, Mode: dir.mode, Uid: dir.owner, Gid: dir.owner}); err != nil {
 			return nil, err
 		}
 	}
-	err := errors.Join(addFile(w, "etc/passwd", []byte(imagePasswd), 0o644), addFile(w, "etc/group", []byte(imageGroup), 0o644))
-	for _, part := range []string{"usr/bin", "usr/share/apus"} {
-		err = errors.Join(err, addTree(w, root, part))
-	}
-	err = errors.Join(err, w.Close())
+	err := errors.Join(
+		w.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: "var/run", Linkname: "../run", Mode: 0o777}),
+		addFile(w, "etc/passwd", []byte(imagePasswd), 0o644), addFile(w, "etc/group", []byte(imageGroup), 0o644),
+		addTree(w, root, "usr/bin"), addTree(w, root, "usr/share/apus"), addTree(w, extras, "."), w.Close(),
+	)
 	return b.Bytes(), err
 }
 
@@ -142,12 +167,12 @@ func digest(text []byte) string {
 
 // writeArchive writes an image with one compressed layer; diff is the digest of the
 // uncompressed layer.
-func writeArchive(out io.Writer, diff string, layer []byte, name string) error {
+func writeArchive(out io.Writer, diff string, layer []byte, name string, process map[string]any) error {
 	const media = "application/vnd.oci.image."
 	type object = map[string]any
 	config, _ := json.Marshal(object{
 		"architecture": runtime.GOARCH, "os": "linux",
-		"config": object{"Entrypoint": []string{"/usr/bin/apus"}, "Cmd": []string{"node"}, "Env": []string{"PATH=/usr/bin"}, "StopSignal": "SIGTERM"},
+		"config": process,
 		"rootfs": object{"type": "layers", "diff_ids": []string{"sha256:" + diff}},
 	})
 	blob := func(kind string, text []byte) object {

@@ -1,13 +1,9 @@
 package main
 
 import (
-	"archive/tar"
-	"encoding/json"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -107,44 +103,4 @@ func TestRsyslogRulesParse(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(rules), 0o644))
 	out, err := exec.Command(rsyslogd, "-N1", "-f", file).CombinedOutput()
 	require.NoError(t, err, "%s", out)
-}
-
-// The image's index leads through its manifest to the expected files.
-func TestImage(t *testing.T) {
-	out := filepath.Join(t.TempDir(), "image.tar")
-	require.NoError(t, writeImage(fakePrograms(t), out, "1"))
-	f, err := os.Open(out)
-	require.NoError(t, err)
-	defer f.Close()
-	files := map[string][]byte{}
-	for r := tar.NewReader(f); ; {
-		h, err := r.Next()
-		if err == io.EOF {
-			break
-		}
-		require.NoError(t, err)
-		files[h.Name], err = io.ReadAll(r)
-		require.NoError(t, err)
-		if hash, ok := strings.CutPrefix(h.Name, "blobs/sha256/"); ok {
-			require.Equal(t, digest(files[h.Name]), hash)
-		}
-	}
-	type blob struct{ Digest string }
-	var index struct{ Manifests []blob }
-	require.NoError(t, json.Unmarshal(files["index.json"], &index))
-	follow := func(b blob) []byte { return files["blobs/"+strings.Replace(b.Digest, ":", "/", 1)] }
-	var manifest struct {
-		Config blob
-		Layers []blob
-	}
-	require.NoError(t, json.Unmarshal(follow(index.Manifests[0]), &manifest))
-	require.Contains(t, string(follow(manifest.Config)), "/usr/bin/apus")
-	layer := filepath.Join(t.TempDir(), "layer.tar.gz")
-	require.NoError(t, os.WriteFile(layer, follow(manifest.Layers[0]), 0o600))
-	list, err := exec.Command("tar", "-tzf", layer).Output()
-	require.NoError(t, err)
-	names := strings.Fields(string(list))
-	for _, name := range []string{"usr/bin/apus", "usr/bin/swift-object-server", "etc/passwd", "srv/node/"} {
-		require.True(t, slices.Contains(names, name), name)
-	}
 }

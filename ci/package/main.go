@@ -45,13 +45,18 @@ func installCommand() *cobra.Command {
 }
 
 func imageCommand() *cobra.Command {
-	var bin, out, version string
+	var m image
 	cmd := &cobra.Command{
 		Use: "image", Short: "Build a container image, without an engine or a registry", Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return writeImage(bin, out, version) },
+		RunE: func(*cobra.Command, []string) error { return m.write() },
 	}
-	cmd.Flags().StringVar(&bin, "bin", "bin", "directory that contains the built program")
-	cmd.Flags().StringVar(&out, "out", "apus.tar", "archive to write")
-	cmd.Flags().StringVar(&version, "version", "latest", "image tag")
+	f := cmd.Flags()
+	f.StringVar(&m.bin, "bin", "bin", "directory that contains the built program")
+	f.StringVar(&m.out, "out", "apus.tar", "archive to write")
+	f.StringVar(&m.version, "version", "latest", "image tag")
+	f.StringVar(&m.certificates, "certificates", "", "directory of CA certificates (*.crt) to trust")
+	f.StringVar(&m.busybox, "busybox", "", "static BusyBox to add as the shell; the image then has no entry point")
+	f.StringArrayVar(&m.programs, "program", nil, "program to add to /usr/bin, with its shared libraries; may be repeated")
+	f.StringArrayVar(&m.notices, "notice", nil, "copyright file to add under its own path; may be repeated")
 	return cmd
 }

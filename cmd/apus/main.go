@@ -39,6 +39,7 @@ const (
 const ballastSize = 32 << 20
 
 func main() {
+	runNamedCommand()
 	root := rootCommand()
 	if tool, ok := strings.CutPrefix(filepath.Base(os.Args[0]), "swift-"); ok {
 		root.SetArgs(append([]string{tool}, os.Args[1:]...))
@@ -58,6 +59,21 @@ func main() {
 		os.Exit(exitCode(err))
 	}
 	os.Exit(exitOK)
+}
+
+// runNamedCommand makes "apus swift-NAME …" and "apus /usr/bin/swift-NAME …" replace this
+// process with "swift-NAME …". That is how a container whose entry point is apus receives a
+// command that was written for an image of Swift.
+func runNamedCommand() {
+	if len(os.Args) < 2 || filepath.Base(os.Args[0]) != "apus" || !strings.HasPrefix(filepath.Base(os.Args[1]), "swift-") {
+		return
+	}
+	self, err := os.Executable()
+	if err == nil {
+		err = syscall.Exec(self, os.Args[1:], os.Environ())
+	}
+	fmt.Fprintln(os.Stderr, "apus:", err)
+	os.Exit(exitError)
 }
 
 // usageError marks an error in the command line.
