@@ -23,6 +23,7 @@ import (
 	"apus/impl/tools/formsignature"
 	"apus/impl/tools/getnodes"
 	"apus/impl/tools/healthreport"
+	"apus/impl/tools/kubernetesrings"
 	"apus/impl/tools/objectinfo"
 	"apus/impl/tools/oldies"
 	"apus/impl/tools/orphans"
@@ -73,6 +74,8 @@ var operatorTools = []tool{
 		"  apus health --since 12h /etc/swift", healthreport.Run},
 	{"init", "Start, stop and reload daemons",
 		"  swift-init main start\n  swift-init proxy reload-seamless", swiftinit.Run},
+	{"kubernetes-rings", "Build and update the rings of the Helm chart in a ConfigMap",
+		"  apus kubernetes-rings --help", kubernetesrings.Run},
 	{"object-info", "Show the metadata of an object file and check its content",
 		"  swift-object-info 1500000000.00000.data", noGracefulStop(objectinfo.Run)},
 	{"oldies", "List long-running daemons",

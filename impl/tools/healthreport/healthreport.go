@@ -178,7 +178,7 @@ func checkCluster(ctx context.Context, h *host.Host, dir string, replicationAge,
 	r := &result{Dir: dir, Now: health.UnixTimeOf(now), Healthy: true}
 	limits := health.Cutoffs{Compared: health.UnixTimeOf(now.Add(-replicationAge)), Audited: health.UnixTimeOf(now.Add(-auditAge))}
 	for _, one := range c.rings {
-		c.queryRing(ctx, h, &one)
+		QueryRing(ctx, h, &one)
 		report := health.Evaluate(one, limits)
 		r.Rings = append(r.Rings, report)
 		r.Healthy = r.Healthy && report.Healthy

@@ -50,8 +50,8 @@ const (
 	maxResponseSize = 512 << 20
 )
 
-// queryRing queries each node of a ring once and stores the results in r.
-func (c *cluster) queryRing(ctx context.Context, h *host.Host, r *health.Ring) {
+// QueryRing queries each node of a ring once and stores the results in r.
+func QueryRing(ctx context.Context, h *host.Host, r *health.Ring) {
 	client := backend.New(h.Net, backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout})
 	defer client.Close()
 	var nodes []string

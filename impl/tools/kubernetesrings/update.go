@@ -1,0 +1,176 @@
+package kubernetesrings
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"apus/impl/host"
+	"apus/impl/ring"
+	"apus/impl/ring/builder"
+	"apus/impl/storage/health"
+	"apus/impl/tools/healthreport"
+)
+
+// maxReplicationAge is how recently every partition must have been replicated before a change.
+const maxReplicationAge = 24 * time.Hour
+
+// postponed is the reason why a change must wait for a later run.
+type postponed string
+
+func (p postponed) Error() string { return string(p) }
+
+// ringUpdate is the next step of one ring.
+type ringUpdate struct {
+	kind          health.Kind
+	port          int
+	builder       *builder.Builder
+	current, next *ring.Ring    // current is nil for a new ring
+	locked        time.Duration // what is left of min_part_hours
+	change
+}
+
+type updater struct {
+	options
+	host *host.Host
+	api  *client
+	out  io.Writer
+}
+
+// update publishes the next step of the rings, if there is one.
+func (u *updater) update(ctx context.Context) error {
+	stored, err := u.api.get(ctx)
+	if err != nil {
+		return err
+	}
+	if stored == nil && !u.create {
+		return fmt.Errorf("the ConfigMap %s does not exist; restore it from a backup, or use --create for a cluster without data", u.configMap)
+	}
+	rings := []*ringUpdate{{kind: health.Accounts, port: 6202}, {kind: health.Containers, port: 6201}, {kind: health.Objects, port: 6200}}
+	pods := 0
+	for _, r := range rings {
+		if err := u.plan(r, stored); err != nil {
+			return fmt.Errorf("%s ring: %w", r.kind, err)
+		}
+		pods = max(pods, u.neededPods(r.builder))
+	}
+	rings = slices.DeleteFunc(rings, func(r *ringUpdate) bool { return r.empty() })
+	if len(rings) == 0 {
+		fmt.Fprintf(u.out, "The rings are up to date and need %d pods.\n", pods)
+		return nil
+	}
+	for _, r := range rings {
+		if stored == nil {
+			err = u.checkUnused(ctx, r)
+		} else {
+			err = u.checkReady(ctx, r, stored)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return u.publish(ctx, rings, stored, pods)
+}
+
+// plan loads or creates a ring's builder and applies the next step to it.
+func (u *updater) plan(r *ringUpdate, stored *configMap) (err error) {
+	if stored == nil {
+		r.builder, err = builder.New(u.host.Clock.Now, u.partPower, float64(u.replicas), u.minPartHours)
+	} else if r.builder, err = stored.builder(u.host.Clock, r.kind); err == nil {
+		r.current, err = r.builder.Ring()
+	}
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(u.check(r.builder), r.builder.SetMinPartHours(u.minPartHours)); err != nil {
+		return err
+	}
+	r.locked = time.Duration(r.builder.MinPartSecondsLeft()) * time.Second
+	if r.change, err = u.step(r.builder, r.port); err != nil {
+		return err
+	}
+	r.next, err = r.builder.Ring()
+	return err
+}
+
+func (u *updater) query(ctx context.Context, kind health.Kind, r *ring.Ring) health.Ring {
+	status := health.Ring{Name: health.RingName(kind, 0), Kind: kind, Ring: r}
+	healthreport.QueryRing(ctx, u.host, &status)
+	return status
+}
+
+// checkUnused refuses new rings for pods that are running, which they cannot do without rings.
+func (u *updater) checkUnused(ctx context.Context, r *ringUpdate) error {
+	status := u.query(ctx, r.kind, r.next)
+	for _, d := range r.added {
+		if status.Disks[d.ID].Unusable != "" {
+			continue
+		}
+		if stored, err := u.api.get(ctx); err == nil && stored != nil {
+			return errConflict
+		}
+		return fmt.Errorf("the ConfigMap %s does not exist, but %s already runs with rings; restore the ConfigMap from a backup", u.configMap, d.IP)
+	}
+	return nil
+}
+
+// checkReady returns a postponed error unless the previous change is complete and the next one
+// is safe.
+func (u *updater) checkReady(ctx context.Context, r *ringUpdate, stored *configMap) error {
+	changed, err := time.Parse(time.RFC3339, stored.Data[changedKey])
+	if err != nil {
+		return fmt.Errorf("the key %s of the ConfigMap %s: %w", changedKey, u.configMap, err)
+	}
+	now := u.host.Clock.Now()
+	if left := max(r.locked, changed.Add(u.propagation).Sub(now)); left > 0 {
+		return postponed(fmt.Sprintf("the last change was too recent; %v remain", left.Round(time.Second)))
+	}
+	if len(r.added) > 0 {
+		status := u.query(ctx, r.kind, r.next)
+		for _, d := range r.added {
+			if why := status.Disks[d.ID].Unusable; why != "" {
+				return postponed(fmt.Sprintf("the new pod %s is not ready: %s", d.IP, why))
+			}
+		}
+	}
+	if u.ignoreHealth && len(r.removed) == 0 {
+		return nil
+	}
+	status := u.query(ctx, r.kind, r.current)
+	since := max(health.UnixTimeOf(changed), health.UnixTimeOf(now.Add(-maxReplicationAge)))
+	if report := health.Evaluate(status, health.Cutoffs{Compared: since}); !report.Healthy {
+		p := report.Problems[0]
+		return postponed(fmt.Sprintf("the %s ring is not healthy: %s: %s", r.kind, p.Node, p.Reason))
+	}
+	for _, d := range r.removed {
+		if n := len(status.Disks[d.ID].Compared.Entries); n > 0 { // every device of a healthy ring has a record
+			return postponed(fmt.Sprintf("%s still holds %d %s partitions", d.IP, n, r.kind))
+		}
+	}
+	return nil
+}
+
+// publish writes the changed rings, unless the ConfigMap has changed since it was read.
+func (u *updater) publish(ctx context.Context, rings []*ringUpdate, stored *configMap, pods int) error {
+	next := &configMap{
+		Data:       map[string]string{changedKey: u.host.Clock.Now().UTC().Format(time.RFC3339), podsKey: strconv.Itoa(pods)},
+		BinaryData: map[string][]byte{},
+	}
+	for _, r := range rings {
+		if err := next.put(u.host.Clock, r.kind, r.builder, r.next); err != nil {
+			return err
+		}
+	}
+	if err := u.api.write(ctx, next, stored); err != nil {
+		return err
+	}
+	for _, r := range rings {
+		fmt.Fprintf(u.out, "%s ring: added %d devices, removed %d, reassigned %d replicas of partitions.\n", r.kind, len(r.added), len(r.removed), r.moved)
+	}
+	fmt.Fprintf(u.out, "The rings now need %d pods.\n", pods)
+	return nil
+}
