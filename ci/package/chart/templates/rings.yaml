@@ -1,0 +1,110 @@
+{{- $name := include "apus.name" . }}
+{{- $pods := int .Values.storage.replicas }}
+{{- $nodes := int .Values.rings.nodes | default $pods }}
+{{- if or (lt $nodes (int .Values.rings.replicas)) (gt $nodes $pods) }}
+{{- fail (printf "rings.replicas (%v) <= rings.nodes (%d) <= storage.replicas (%d) must hold" .Values.rings.replicas $nodes $pods) }}
+{{- end }}
+
+{{- /* The Job creates this ConfigMap. Helm does not own it, so no upgrade, rollback or uninstallation touches it. */}}
+{{- $rings := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-rings" $name) }}
+{{- if and (not $rings) (include "apus.hasVolumes" .) (not .Values.rings.create) }}
+{{- fail (printf "storage volumes exist, but the ConfigMap %s-rings does not; restore it from a backup, or set rings.create if the volumes have never held data" $name) }}
+{{- end }}
+{{- $needed := int (dig "data" "pods" "0" $rings) }}
+{{- if lt $pods $needed }}
+{{- fail (printf "%d storage pods hold data; keep storage.replicas at %d, set rings.nodes to %d, and wait until the key pods of the ConfigMap %s-rings is %d" $needed $needed $pods $name $pods) }}
+{{- end }}
+
+{{- /* Arguments: the root context, then further options of the command. */}}
+{{- define "apus.ringsJob" -}}
+{{- $ := first . }}
+{{- $name := include "apus.name" $ -}}
+backoffLimit: 3
+template:
+  metadata:
+    labels:
+      {{- include "apus.labels" (list $ "rings") | nindent 6 }}
+  spec:
+    {{- include "apus.pod" $ | nindent 4 }}
+    serviceAccountName: {{ $name }}-rings
+    restartPolicy: Never
+    containers:
+      - name: rings
+        {{- include "apus.container" $ | nindent 8 }}
+        command:
+          - /usr/bin/apus
+          - kubernetes-rings
+          - --api-host=$(KUBERNETES_SERVICE_HOST)
+          - --api-port=$(KUBERNETES_SERVICE_PORT)
+          - --config-map={{ $name }}-rings
+          - --host={{ $name }}-storage-{}.{{ $name }}-storage.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}
+          - --pods={{ $.Values.storage.replicas }}
+          - --nodes={{ $.Values.rings.nodes }}
+          - --part-power={{ $.Values.rings.partPower }}
+          - --replicas={{ $.Values.rings.replicas }}
+          - --min-part-hours={{ $.Values.rings.minPartHours }}
+          - --propagation={{ $.Values.rings.propagationSeconds }}s
+          - --ignore-health={{ $.Values.rings.ignoreHealth }}
+          {{- range rest . }}
+          - {{ . }}
+          {{- end }}
+        resources: {{ toJson $.Values.rings.resources }}
+{{- end }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "apus.metadata" (list . "rings") | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "apus.metadata" (list . "rings") | nindent 2 }}
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ $name }}-rings]
+    verbs: [get, patch]
+  {{- if not $rings }}
+  # Kubernetes cannot restrict this verb to a name. The first upgrade revokes it.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [create]
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- include "apus.metadata" (list . "rings") | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}-rings
+subjects:
+  - kind: ServiceAccount
+    name: {{ $name }}-rings
+    namespace: {{ .Release.Namespace | quote }}
+---
+{{- $job := include "apus.ringsJob" (list . "--wait=5m" (printf "--create=%t" (not $rings))) }}
+# A Job cannot be changed, so each revision has its own.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- $metadata := include "apus.metadata" (list . "rings") | fromYaml }}
+  {{- set $metadata "name" (printf "%s-rings-%d-%s" $name .Release.Revision (sha256sum $job | trunc 6)) | toYaml | nindent 2 }}
+spec:
+  {{- $job | nindent 2 }}
+---
+# Continues a change that takes several rebalances or had to wait.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  {{- include "apus.metadata" (list . "rings") | nindent 2 }}
+spec:
+  schedule: {{ quote .Values.rings.schedule }}
+  concurrencyPolicy: Forbid
+  successfulJobsHistoryLimit: 1
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: 1800
+      {{- include "apus.ringsJob" (list .) | nindent 6 }}

@@ -1,0 +1,56 @@
+{{- $name := include "apus.name" . }}
+{{- if not .Values.existingHashSecret }}
+{{- $old := dig "data" "swift.conf" "" (lookup "v1" "Secret" .Release.Namespace (printf "%s-hash" $name)) }}
+{{- if and (not $old) (include "apus.hasVolumes" .) }}
+{{- fail (printf "storage volumes exist, but the Secret %s-hash does not, and their data cannot be found without it; restore it from a backup, or delete the volumes" $name) }}
+{{- end }}
+{{- $new := printf "[swift-hash]\nswift_hash_path_prefix = %s\nswift_hash_path_suffix = %s\n" (randAlphaNum 32) (randAlphaNum 32) }}
+---
+# Kubernetes refuses a change of this Secret, even from a tool that renders the chart without lookups.
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "apus.metadata" (list . "hash") | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+immutable: true
+data:
+  swift.conf: {{ $old | default (b64enc $new) | quote }}
+{{- end }}
+
+{{- if not .Values.auth.existingSecret }}
+{{- $old := dig "data" dict (lookup "v1" "Secret" .Release.Namespace (printf "%s-auth" $name)) }}
+{{- $lines := list }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "apus.metadata" (list . "auth") | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+data:
+  {{- if eq .Values.auth.type "tempauth" }}
+  {{- $fernet := get $old "fernet-key" | b64dec | default (randBytes 32 | replace "+" "-" | replace "/" "_") }}
+  {{- $lines = list "[filter:tempauth]" "active_fernet_key_id = chart" (print "fernet_key_chart = " $fernet) }}
+  fernet-key: {{ b64enc $fernet | quote }}
+  {{- range .Values.auth.tempauth.users }}
+  {{- $id := printf "user_%s_%s" .account .name }}
+  {{- $key := .key | default (get $old $id | b64dec) | default (randAlphaNum 32) }}
+  {{- $lines = append $lines (printf "%s = %s %s" $id $key (join " " .groups)) }}
+  {{ $id }}: {{ b64enc $key | quote }}
+  {{- end }}
+  {{- else }}
+  {{- range ternary (list "authtoken" "s3token") (list "authtoken") .Values.s3.enabled }}
+  {{- $keystone := $.Values.auth.keystone }}
+  {{- $lines = concat $lines (list
+    (printf "[filter:%s]" .)
+    "auth_type = password"
+    (print "username = " $keystone.username)
+    (print "password = " (required "auth.type keystone needs auth.keystone.password or auth.existingSecret" $keystone.password))
+    (print "project_name = " $keystone.project)
+    (print "user_domain_name = " $keystone.domain)
+    (print "project_domain_name = " $keystone.domain)) }}
+  {{- end }}
+  {{- end }}
+  auth.conf: {{ print (join "\n" $lines) "\n" | b64enc | quote }}
+{{- end }}

@@ -1,0 +1,119 @@
+# The image of "make package", pushed to your registry. Required.
+image: ""
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The cluster's DNS domain. It is part of the names in the rings and cannot be changed later.
+clusterDomain: cluster.local
+
+# A Secret with the key swift.conf, which holds the hash path prefix and suffix and at most one
+# storage policy. By default the chart generates one. Its content must never change.
+existingHashSecret: ""
+
+# A ConfigMap of further CA certificates in PEM format, for Keystone and Barbican.
+existingCAConfigMap: ""
+
+rings:
+  # These two cannot be changed later. Allow about 100 partitions per pod at the largest size.
+  partPower: 10
+  replicas: 3
+  # How many storage pods hold data; the pods with higher ordinals are drained. 0 means all.
+  nodes: 0
+  minPartHours: 1
+  # The time within which every pod has loaded a changed ring.
+  propagationSeconds: 300
+  # When to continue a rebalance that takes several steps.
+  schedule: "*/10 * * * *"
+  # Rebalance although the cluster is not healthy, for example because its volumes are full.
+  ignoreHealth: false
+  # Build new rings although volumes exist. Only for volumes that have never held data.
+  create: false
+  resources: {}
+
+storage:
+  replicas: 3
+  # Kubernetes does not let these two change later. The file system should be XFS.
+  size: 100Gi
+  storageClassName: ""
+  # "required" puts every pod on a different Kubernetes node; "preferred" tries to.
+  antiAffinity: required
+  # The pause between two pods of a rolling restart.
+  minReadySeconds: 60
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+
+proxy:
+  replicas: 2
+  antiAffinity: preferred
+  service:
+    type: ClusterIP
+    port: 8080
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+
+expirer:
+  resources: {}
+
+memcached:
+  # Existing servers, as HOST:PORT. By default the chart runs one.
+  servers: []
+  image: memcached:1.6
+  megabytes: 256
+  resources: {}
+
+s3:
+  enabled: true
+  region: us-east-1
+
+auth:
+  # tempauth or keystone
+  type: tempauth
+  # A Secret with the key auth.conf, which replaces the users or credentials below. It has the
+  # section [filter:tempauth], or [filter:authtoken] and [filter:s3token].
+  existingSecret: ""
+  tempauth:
+    # A user without "key" gets a generated one.
+    users:
+      - account: admin
+        name: admin
+        groups: [.admin]
+    # https if clients reach the proxies through a TLS terminator.
+    storageURLScheme: default
+  keystone:
+    # For example https://keystone.example.com:5000/v3
+    url: ""
+    region: ""
+    username: swift
+    password: ""
+    project: service
+    domain: Default
+    operatorRoles: [admin, swiftoperator]
+
+encryption:
+  enabled: false
+  # keymaster, kms_keymaster or kmip_keymaster
+  keymaster: keymaster
+  # A Secret with the key keymaster.conf. All its keys are mounted in /etc/keymaster.
+  existingSecret: ""
+
+# Further options by file, in Swift's syntax. They override those of the chart.
+extraConfig:
+  proxy-server: ""
+  account-server: ""
+  container-server: ""
+  object-server: ""
+  object-expirer: ""
+
+# Storage servers and memcached have no authentication, so only this release's pods may reach them.
+networkPolicy: true
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 100
+  runAsGroup: 100
+  fsGroup: 100
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
