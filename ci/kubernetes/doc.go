@@ -1,0 +1,8 @@
+// Package kubernetes tests the Helm chart in ci/package/chart and the container images.
+//
+// Helm's own libraries lint and render the chart, and the result is decoded strictly into the
+// types of the Kubernetes API. The rendered pods then run as Docker containers. The tests play
+// the parts of the API server, the controllers and the kubelet; no real Kubernetes is involved.
+//
+// It is a separate module because nothing else needs Helm's many dependencies.
+package kubernetes
