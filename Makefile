@@ -39,7 +39,7 @@ RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
 .PHONY: help check fmt vet lint unit sim nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
-        docker-test aio bench bench-object bench-container bench-peer bench-ec bench-encryption functional s3-clients s3-tests probe interop openstack takeover monitoring \
+        docker-test chart-test aio bench bench-object bench-container bench-peer bench-ec bench-encryption functional s3-clients s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
 help:
@@ -136,6 +136,11 @@ upgrade:
 ## docker-test: test a cluster in containers, with fault injection
 docker-test:
 	cd ci/containers && $(GO) test -count=1 -timeout 15m ./...
+
+## chart-test: lint and render the Helm chart, and run its pods and the images under Docker, as root
+chart-test: build
+	ci/debian 'make chart-test' attr busybox-static ca-certificates memcached rsync
+	cd ci/kubernetes && $(GO) test -count=1 -timeout 20m -v ./...
 
 ## aio: start an all-in-one cluster on loopback
 aio: build
