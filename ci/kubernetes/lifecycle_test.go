@@ -31,7 +31,9 @@ func (c *client) do(method, path, body string, header ...string) (*http.Response
 	service := c.objects["Service/"+prefix+"proxy"].(*corev1.Service)
 	req, err := http.NewRequest(method, "http://"+c.pod("proxy-0").address(service.Spec.Ports[0].TargetPort)+path, strings.NewReader(body))
 	require.NoError(c.t, err)
-	req.Header.Set("X-Auth-Token", c.token)
+	if c.token != "" {
+		req.Header.Set("X-Auth-Token", c.token)
+	}
 	for i := 0; i < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
@@ -72,6 +74,18 @@ func (c *cluster) files(ordinal int, extension string) []string {
 	return files
 }
 
+// checkLogs checks that no pod has warned about its configuration, has been refused access to a
+// file, or has logged a secret.
+func (c *cluster) checkLogs(secrets ...string) {
+	bad := `\.conf line \d+|unknown section|permission denied|read-only file system`
+	for _, s := range secrets {
+		bad += "|" + regexp.QuoteMeta(s)
+	}
+	for _, p := range c.pods {
+		require.Empty(c.t, regexp.MustCompile(`(?m)^.*(`+bad+`).*$`).FindString(p.logs()), p.name)
+	}
+}
+
 // testLifecycle takes a release through installation, failures, growth and shrinking.
 func testLifecycle(t *testing.T, k *cluster) {
 	require.NoError(t, k.apply())
@@ -90,16 +104,13 @@ func testLifecycle(t *testing.T, k *cluster) {
 		c.upload(fmt.Sprint("object", i), 1<<(i%17))
 	}
 	c.checkDownloads()
-	for _, p := range k.pods {
-		require.NotRegexp(t, `unknown option|no effect|permission denied|read-only file|`+string(key), p.logs(), p.name)
-	}
+	k.checkLogs(string(key))
 
 	for _, step := range []func(*testing.T, *client){changeAddress, emptyVolume, scaleUp, scaleDown, expire} {
-		start := time.Now()
 		step(t, c)
 		c.checkDownloads()
-		t.Logf("step took %v", time.Since(start).Round(time.Second))
 	}
+	k.checkLogs(string(key))
 	for _, p := range k.pods {
 		k.deletePod(p)
 	}

@@ -57,6 +57,21 @@ type Server struct {
 // Start serves HTTPS on ln until stop is called. authorize decides on each request, like a
 // Role; the name is empty for the verb create.
 func Start(t testing.TB, ln net.Listener, authorize func(verb, name string) bool) (s *Server, stop func()) {
+	ln, ca := Secure(t, ln)
+	s = &Server{authorize: authorize, objects: map[string]ConfigMap{}, Files: map[string][]byte{
+		"namespace": []byte(Namespace), "token": []byte(Token), "ca.crt": ca,
+	}}
+	server := &http.Server{Handler: s}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(ln) }) // ends with Close
+	return s, func() {
+		_ = server.Close() // the test is over
+		serving.Wait()
+	}
+}
+
+// Secure adds TLS to a listener, with a new self-signed certificate for its IP address.
+func Secure(t testing.TB, ln net.Listener) (secure net.Listener, certificatePEM []byte) {
 	ip, _, err := net.SplitHostPort(ln.Addr().String())
 	require.NoError(t, err)
 	public, private, err := ed25519.GenerateKey(nil)
@@ -64,18 +79,8 @@ func Start(t testing.TB, ln net.Listener, authorize func(verb, name string) bool
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), IPAddresses: []net.IP{net.ParseIP(ip)}, NotAfter: time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	require.NoError(t, err)
-	s = &Server{authorize: authorize, objects: map[string]ConfigMap{}, Files: map[string][]byte{
-		"namespace": []byte(Namespace), "token": []byte(Token), "ca.crt": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-	}}
-	server := &http.Server{Handler: s}
-	var serving sync.WaitGroup
-	serving.Go(func() {
-		_ = server.Serve(tls.NewListener(ln, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}})) // ends with Close
-	})
-	return s, func() {
-		_ = server.Close() // the test is over
-		serving.Wait()
-	}
+	config := &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}}
+	return tls.NewListener(ln, config), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
 // Get returns a copy of a ConfigMap.
