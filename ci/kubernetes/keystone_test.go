@@ -31,7 +31,7 @@ type listening struct {
 func (n listening) Listen(string) (net.Listener, error) { return n.ln, nil }
 
 func testKeystoneAndEncryption(t *testing.T, k *cluster) {
-	const password = "100% #secret"
+	const password = "100%#se: cret"
 	ln, ca := apitest.Secure(t, k.listen())
 	identity, url := keystone.New(listening{ln: ln}, real.Clock{}, ln.Addr().String()), "https://"+ln.Addr().String()+"/v3"
 	identity.AddEndpoint("identity", "one", url)
