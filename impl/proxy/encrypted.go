@@ -8,6 +8,12 @@ import (
 	"apus/impl/web"
 )
 
+// acceptsCiphertext reports whether the call comes from the encryption filter, or from other code
+// that recognizes the stored form.
+func (c *call) acceptsCiphertext() bool {
+	return atrest.Overridden(c.ctx) || isTrue(c.req.Header.Get(atrest.AcceptHeader))
+}
+
 // refuseCiphertext replaces the response to a GET or HEAD of an encrypted object that no filter
 // will decrypt. Clients, daemons and filters would take the ciphertext and its ETag for the object's,
 // and copy them, link to them or delete because of them.

@@ -128,7 +128,7 @@ func readObject(c *call) *web.Response {
 		delete(unranged, "Range")
 		resp = c.getObject(t, unranged)
 	}
-	if resp.OK() && atrest.Encrypted(resp.Header) && !atrest.Overridden(c.ctx) {
+	if resp.OK() && atrest.Encrypted(resp.Header) && !c.acceptsCiphertext() {
 		return c.refuseCiphertext(resp)
 	}
 	cleanHeader(resp.Header)

@@ -48,6 +48,10 @@ const (
 // CipherHeader, in a response of the encryption filter, names the cipher of the stored body.
 const CipherHeader = "X-Backend-Crypto-Cipher"
 
+// AcceptHeader marks a request whose sender recognizes the stored form. If no filter decrypts the
+// object, the proxy returns it as stored instead of refusing.
+const AcceptHeader = "X-Backend-Accept-Encrypted"
+
 // IsCryptoHeader reports whether name is a header that only encryption uses.
 func IsCryptoHeader(name string) bool {
 	return strings.HasPrefix(name, SysmetaPrefix) || strings.HasPrefix(name, TransientPrefix)

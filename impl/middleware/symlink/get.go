@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"apus/impl/config"
+	"apus/impl/lib/atrest"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -92,6 +93,9 @@ func mayLeadTo(link, target string) bool {
 
 // finish checks the final target's ETag and sets Content-Location on its response.
 func (w *walk) finish(resp *web.Response, etag string) *web.Response {
+	if resp.Header[atrest.BodyMetaHeader] != nil {
+		etag = "" // the caller accepts the stored form, whose ETag is that of the ciphertext
+	}
 	if found := web.BareETag(resp.Header.Get("Etag")); etag != "" && found != "" && etag != found {
 		resp.Abandon() // the body may be large
 		return w.conflict("Object Etag '" + found + "' does not match X-Symlink-Target-Etag header '" + etag + "'")

@@ -43,3 +43,12 @@ func TestUploadOfVersion(t *testing.T) {
 		}
 	}
 }
+
+// A hash that cannot be decrypted must not hide a manifest, whose parts would then be deleted.
+func TestUnreadableRows(t *testing.T) {
+	for hash, want := range map[string]bool{"other": false, "etag; slo_etag=x": true, "<unknown>": true, "AAAA; swift_meta=x": true} {
+		if r := (Row{Hash: hash}); r.MayBeManifest() != want || r.mayHaveETag("etag") != want {
+			t.Errorf("%q: want %v", hash, want)
+		}
+	}
+}

@@ -74,11 +74,13 @@ func (s *Store) request(method string, p swift.Path) *web.Request {
 }
 
 // Head returns the header of an object or container and whether it exists. Large objects
-// are not resolved. The header of a deleted object has the timestamp of its tombstone.
+// are not resolved. The header of a deleted object has the timestamp of its tombstone. If the
+// pipeline cannot decrypt, only the sysmeta and the timestamps of an encrypted object are valid.
 func (s *Store) Head(ctx context.Context, p swift.Path) (h http.Header, exists bool, err error) {
 	r := s.request(http.MethodHead, p)
 	if p.IsObject() {
 		r.SetQuery(url.Values{"multipart-manifest": {"get"}})
+		r.Header.Set(atrest.AcceptHeader, "true")
 	}
 	resp := s.Proxy.Serve(ctx, r)
 	resp.Discard()
