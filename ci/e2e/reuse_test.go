@@ -18,7 +18,7 @@ func TestAIOFlagsForExistingDirectory(t *testing.T) {
 	require.NoError(t, exec.Command(bin(t, "apus"), "aio", dir, "--healthy").Run())
 	first.stop(t)
 
-	for _, flags := range []string{"--nodes 5", "--bind 127.0.0.2", "--region eu-west-1", "--erasure-coding 2+1", "--port 70000"} {
+	for _, flags := range []string{"--nodes 5", "--bind 127.0.0.2", "--region eu-west-1", "--erasure-coding 2+1", "--encrypt=true", "--port 70000"} {
 		out, err := exec.CommandContext(t.Context(), bin(t, "apus"), append([]string{"aio", dir}, strings.Fields(flags)...)...).CombinedOutput()
 		require.Error(t, err, flags)
 		require.Contains(t, string(out), flags+":")

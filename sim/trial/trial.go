@@ -306,7 +306,7 @@ func (c *Cluster) send(addr, method, target, body string, header []string) Respo
 	}
 	target, query, _ := strings.Cut(target, "?")
 	req := &backend.Request{Method: method, Addr: addr, Path: target, RawQuery: query, Header: h}
-	if method == "PUT" {
+	if method == "PUT" || body != "" {
 		req.Body, req.ContentLength = strings.NewReader(body), int64(len(body))
 	}
 	resp, err := c.client.Do(context.Background(), req)

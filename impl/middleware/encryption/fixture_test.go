@@ -35,6 +35,15 @@ allow_reserved_names_header = true
 [filter:versioned_writes]
 use = egg:swift#versioned_writes
 allow_object_versioning = true
+[filter:s3api]
+use = egg:swift#s3api
+lifecycle = true
+[filter:tempauth]
+use = egg:swift#tempauth
+user_a_user = key .admin
+[filter:cache]
+use = egg:swift#memcache
+memcache_backend = local
 [filter:slo]
 use = egg:swift#slo
 [filter:symlink]
@@ -82,10 +91,18 @@ func (c cluster) encrypt(keymaster string) { c.restart("keymaster encryption", k
 
 // restart restarts the proxy with a pipeline that ends in filters.
 func (c cluster) restart(filters, keymaster string) {
+	c.restartWith("gatekeeper slo versioned_writes symlink "+filters, keymaster)
+}
+
+// restartS3 is like restart, for the S3 API and the first root secret.
+func (c cluster) restartS3(filters string) {
+	c.restartWith("gatekeeper cache s3api tempauth slo versioned_writes symlink "+filters, first)
+}
+
+func (c cluster) restartWith(filters, keymaster string) {
 	c.Proxy.Stop(daemon.ProxyServer)
 	time.Sleep(time.Minute) // the client drops its idle connections
-	c.Proxy.Write("/etc/swift/proxy-server.conf",
-		"[DEFAULT]\nbind_ip = "+c.Proxy.IP+"\n"+pipeline("gatekeeper slo versioned_writes symlink "+filters, keymaster))
+	c.Proxy.Write("/etc/swift/proxy-server.conf", "[DEFAULT]\nbind_ip = "+c.Proxy.IP+"\n"+pipeline(filters, keymaster))
 	c.Proxy.Start(daemon.ProxyServer)
 }
 

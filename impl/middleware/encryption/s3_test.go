@@ -1,0 +1,119 @@
+package encryption_test
+
+import (
+	"crypto/hmac"
+	"crypto/md5"
+	"crypto/sha1"
+	"encoding/base64"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/daemon"
+	"apus/impl/swift"
+	"apus/sim/trial"
+)
+
+const versioningEnabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
+// s3 sends a request with a version 2 signature.
+func (c cluster) s3(method, target, body string, header ...string) trial.Response {
+	sum := md5.Sum([]byte(body))
+	digest, date := base64.StdEncoding.EncodeToString(sum[:]), c.Proxy.Clock.Now().UTC().Format(http.TimeFormat)
+	mac := hmac.New(sha1.New, []byte("key"))
+	resource := strings.TrimSuffix(target, "?legal-hold") // which version 2 does not sign
+	mac.Write([]byte(method + "\n" + digest + "\n\n" + date + "\n" + resource))
+	return c.Do(method, target, body, append(header,
+		"Content-Md5", digest, "Date", date, "Authorization", "AWS a:user:"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))...)
+}
+
+func (c cluster) mustS3(method, target, body string) trial.Response {
+	got := c.s3(method, target, body)
+	require.Less(c.t, got.Status, 300, got.Body)
+	return got
+}
+
+// upload stores a multipart object of one part.
+func (c cluster) upload(key, body string) trial.Response {
+	id := regexp.MustCompile("<UploadId>(.*)</UploadId>").FindStringSubmatch(c.mustS3("POST", key+"?uploads", "").Body)[1]
+	c.mustS3("PUT", key+"?partNumber=1&uploadId="+id, body)
+	return c.mustS3("POST", key+"?uploadId="+id,
+		"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag(body)+"</ETag></Part></CompleteMultipartUpload>")
+}
+
+// expire runs passes of the object-expirer, days apart, with these filters in its pipeline.
+func (c cluster) expire(filters string) {
+	for range 2 {
+		for _, m := range append(c.Nodes, c.Proxy) {
+			m.Clock.Step(3 * 24 * time.Hour)
+		}
+		c.Proxy.Once(c.t.Context(), daemon.ObjectExpirer, "[object-expirer]\ns3_lifecycle_interval = 1\n"+pipeline("symlink "+filters, first), nil)
+	}
+}
+
+func (c cluster) parts() string {
+	return c.Direct(c.Nodes[0], "container", "GET", swift.Path{Account: "AUTH_a", Container: "bucket+segments"}).Body
+}
+
+// An object-expirer that cannot decrypt deletes only the parts of objects that are gone. One that
+// can also applies lifecycle rules, for which it archives objects.
+func TestExpirer(t *testing.T) {
+	run(t, func(t *testing.T, c cluster) {
+		c.restartS3("keymaster encryption")
+		c.mustS3("PUT", "/bucket", "")
+		c.upload("/bucket/kept", "overwritten")
+		c.upload("/bucket/kept", "oldest")
+		c.mustS3("PUT", "/bucket/expiring", "body")
+		c.mustS3("PUT", "/bucket?versioning", versioningEnabled)
+		c.upload("/bucket/kept", "newest")
+		c.mustS3("PUT", "/bucket?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Prefix>expiring</Prefix>"+
+			"<Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>")
+		require.Equal(t, 3, strings.Count(c.parts(), "swift_meta="))
+
+		c.expire("")
+		require.Equal(t, 2, strings.Count(c.parts(), "swift_meta="))
+		c.mustS3("HEAD", "/bucket/expiring", "")
+
+		c.expire("keymaster encryption")
+		require.Equal(t, 2, strings.Count(c.parts(), "swift_meta="))
+		require.Equal(t, 404, c.s3("HEAD", "/bucket/expiring", "").Status)
+		require.Equal(t, "body", c.s3("GET", "/bucket/expiring?versionId=null", "", "If-Match", etag("body")).Body)
+		require.Equal(t, "oldest", c.mustS3("GET", "/bucket/kept?versionId=null", "").Body)
+		require.Equal(t, "newest", c.mustS3("GET", "/bucket/kept", "").Body)
+	})
+}
+
+func TestConditionalWrites(t *testing.T) {
+	run(t, func(t *testing.T, c cluster) {
+		c.restartS3("keymaster encryption")
+		c.mustS3("PUT", "/bucket", "")
+		c.mustS3("PUT", "/bucket/a", "old")
+		c.mustS3("PUT", "/bucket/b", "old")
+		c.restartS3("keymaster disabled")
+		for method, key := range map[string]string{"PUT": "/bucket/a", "DELETE": "/bucket/b"} {
+			require.Equal(t, 412, c.s3(method, key, "", "If-Match", etag("other")).Status)
+			require.Less(t, c.s3(method, key, "", "If-Match", etag("old")).Status, 300)
+		}
+	})
+}
+
+// Object lock lets a locked object be archived, also repeatedly, although its copies have
+// different ciphertexts.
+func TestLockedObjectIsArchived(t *testing.T) {
+	run(t, func(t *testing.T, c cluster) {
+		c.restartS3("keymaster encryption")
+		c.mustS3("PUT", "/bucket", "")
+		c.mustS3("PUT", "/bucket/o", "locked")
+		c.mustS3("PUT", "/bucket?versioning", versioningEnabled)
+		c.mustS3("PUT", "/bucket?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
+		c.mustS3("PUT", "/bucket/o?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
+		require.Equal(t, 412, c.s3("PUT", "/bucket/o", "refused", "If-Match", etag("other")).Status)
+		c.mustS3("PUT", "/bucket/o", "new")
+		require.Equal(t, 403, c.s3("DELETE", "/bucket/o?versionId=null", "").Status)
+		require.Equal(t, "locked", c.mustS3("GET", "/bucket/o?versionId=null", "").Body)
+	})
+}
