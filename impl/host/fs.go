@@ -90,6 +90,21 @@ type Owned interface {
 	CopyOwner(from File) error
 }
 
+// Cloner is an optional interface for a File that can share the blocks of another (reflink).
+type Cloner interface {
+	// Clone gives an empty file the content of another file of the same file system, without
+	// copying it. It returns ErrUnsupported if the file system cannot.
+	Clone(from File) error
+}
+
+// Exchanger is an optional interface for an FS that can swap two files.
+type Exchanger interface {
+	// Exchange atomically swaps the files that two names refer to. Unlike Rename it never
+	// creates a name: it returns fs.ErrNotExist if either is missing. It needs SyncDir of the
+	// parent of b, and returns ErrUnsupported if the file system cannot swap files.
+	Exchange(a, b string) error
+}
+
 // Committer is an optional interface for an FS that lets independent users of one file system,
 // such as several devices or several hosts in this process, share syncs (group commit).
 type Committer interface {

@@ -58,6 +58,15 @@ func (b *Before) Rename(oldName, newName string) error {
 	return b.FS.Rename(oldName, newName)
 }
 
+// Exchange implements host.Exchanger.
+func (b *Before) Exchange(x, y string) error {
+	defer b.use()()
+	if e, ok := b.FS.(host.Exchanger); ok {
+		return e.Exchange(x, y)
+	}
+	return host.ErrUnsupported
+}
+
 // SyncDir implements host.FS.
 func (b *Before) SyncDir(name string) error {
 	defer b.use()()

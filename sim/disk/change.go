@@ -7,6 +7,7 @@ import "time"
 type change struct {
 	from, to *place
 	ino      *inode // the inode that is linked or moved; nil for a removal
+	swapped  *inode // of an exchange: the inode that moves to from
 	deps     []*change
 	depth    int       // pending transactions of the same name before this one
 	waiters  []*change // synced moves that wait for this transaction to name their destination directory
@@ -35,6 +36,15 @@ func (c *change) places() []*place {
 		out = append(out, c.to)
 	}
 	return out
+}
+
+// vacate applies the transaction to the entries of the directory of c.from.
+func (c *change) vacate(entries *names) {
+	if c.swapped != nil {
+		entries.set(c.from.name, c.swapped)
+	} else {
+		entries.drop(c.from.name)
+	}
 }
 
 // record appends a transaction to the log. removedDir is a directory that the transaction
@@ -129,7 +139,7 @@ func (d *Disk) commit(c *change) {
 	}
 	c.deps = nil
 	if p := c.from; p != nil {
-		p.dir.dir.durable.drop(p.name)
+		c.vacate(&p.dir.dir.durable)
 	}
 	if p := c.to; p != nil {
 		p.dir.dir.durable.set(p.name, c.ino)

@@ -168,6 +168,21 @@ var crashMatrix = []struct {
 			ok(w.SyncDir("/"))
 		},
 		"/a=new", "/a=new", nil},
+	{"exchanged: both names change or neither",
+		func(w *world) {
+			w.durable("/a", "old")
+			w.durable("/t", "new")
+			ok(w.FS.(host.Exchanger).Exchange("/t", "/a"))
+		},
+		"/a=old /t=new", "/a=new /t=old", nil},
+	{"exchanged, directory synced",
+		func(w *world) {
+			w.durable("/a", "old")
+			w.durable("/t", "new")
+			ok(w.FS.(host.Exchanger).Exchange("/t", "/a"))
+			ok(w.SyncDir("/"))
+		},
+		"/a=new /t=old", "/a=new /t=old", nil},
 	{"renamed before the data was written: an empty file",
 		func(w *world) {
 			w.durable("/a", "old")

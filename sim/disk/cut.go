@@ -89,7 +89,7 @@ func (c *cut) choose() {
 func (c *cut) apply(ch *change) {
 	if p := ch.from; p != nil {
 		now := c.entriesOf(p.dir)
-		now.drop(p.name)
+		ch.vacate(&now)
 		c.entries[p.dir] = now
 	}
 	if p := ch.to; p != nil {

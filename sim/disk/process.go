@@ -341,6 +341,28 @@ func (p *Process) Rename(oldName, newName string) error {
 	return nil
 }
 
+// Exchange implements host.Exchanger, for files only. Fault rules see it as a rename.
+func (p *Process) Exchange(a, b string) error {
+	c, from, to, ino, other, err := p.beginPair(OpRename, "exchange", a, b)
+	if err != nil {
+		return err
+	}
+	d := c.mt.d
+	defer d.mu.Unlock()
+	switch {
+	case other == nil:
+		return c.fail(fs.ErrNotExist)
+	case ino.dir != nil || other.dir != nil:
+		return c.fail(host.ErrUnsupported)
+	}
+	from.dir.dir.entries.set(from.name, other)
+	to.dir.dir.entries.set(to.name, ino)
+	from.dir.mtime, to.dir.mtime = c.now, c.now
+	d.record(&change{from: from, to: to, ino: ino, swapped: other}, nil)
+	ino.rel, other.rel = c.rel2, c.rel
+	return nil
+}
+
 // Link implements host.FS.
 func (p *Process) Link(oldName, newName string) error {
 	c, _, to, ino, old, err := p.beginPair(OpLink, "link", oldName, newName)

@@ -86,6 +86,37 @@ var nameCases = []testCase[dirFS]{
 		wantErr(t, d.Rename(d.at("y"), d.at("no/y")), fs.ErrNotExist)
 		want(t, "names", d.list(t, ""), "y")
 	}},
+	{"exchange", func(t *testing.T, d dirFS) {
+		x, ok := d.FS.(host.Exchanger)
+		if !ok {
+			t.Skip("no exchange here")
+		}
+		must(t, d.Mkdir(d.at("a"), 0o755))
+		d.write(t, "x", "one")
+		wantErr(t, x.Exchange(d.at("x"), d.at("a/y")), fs.ErrNotExist)
+		wantErr(t, x.Exchange(d.at("a/y"), d.at("x")), fs.ErrNotExist)
+		want(t, "names", d.list(t, "a"), "")
+		d.write(t, "a/y", "two")
+		f := d.open(t, "a/y", host.ReadOnly)
+		must(t, x.Exchange(d.at("x"), d.at("a/y")))
+		want(t, "contents", d.read(t, "x")+" "+d.read(t, "a/y"), "two one")
+		same, err := f.Is(d.at("x"))
+		must(t, err)
+		want(t, "the open file has moved", same, true)
+	}},
+	{"clone", func(t *testing.T, d dirFS) {
+		d.write(t, "x", "one")
+		c, ok := d.open(t, "y", host.ReadWrite|host.Create).(host.Cloner)
+		if !ok {
+			t.Skip("no clones here")
+		}
+		if err := c.Clone(d.open(t, "x", host.ReadOnly)); err != nil {
+			wantErr(t, err, host.ErrUnsupported)
+			want(t, "content", d.read(t, "y"), "")
+			return
+		}
+		want(t, "content", d.read(t, "y"), "one")
+	}},
 	{"rename directories", func(t *testing.T, d dirFS) {
 		must(t, d.MkdirAll(d.at("a/b"), 0o755))
 		d.write(t, "a/b/x", "deep")

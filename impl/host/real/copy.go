@@ -9,6 +9,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"apus/impl/host"
 )
 
 // directMin is the size below which a second descriptor for sendfile costs more than copying.
@@ -68,6 +70,23 @@ func (f *File) ReadFrom(r io.Reader) (int64, error) {
 	}
 	n, err := dst.ReadFrom(r)
 	return n, f.wrapOwn("write", err)
+}
+
+// Clone implements host.Cloner.
+func (f *File) Clone(from host.File) error {
+	src, ok := from.(*File)
+	if !ok {
+		return wrap("clone", f.name, host.ErrUnsupported)
+	}
+	return src.do("clone", func(srcFD int) error {
+		return f.do("clone", func(fd int) error {
+			err := unix.IoctlFileClone(fd, srcFD)
+			if err == unix.EINVAL || err == unix.ENOTTY {
+				err = unix.EOPNOTSUPP
+			}
+			return err
+		})
+	})
 }
 
 // wrapOwn wraps errors of this file and leaves those of the other side alone.

@@ -112,6 +112,15 @@ func (FS) Rename(oldName, newName string) error {
 	return wrap("rename", oldName, err)
 }
 
+// Exchange implements host.Exchanger.
+func (FS) Exchange(a, b string) error {
+	err := retry(func() error { return unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE) })
+	if err == unix.EINVAL {
+		err = unix.EOPNOTSUPP
+	}
+	return wrap("exchange", b, err)
+}
+
 // Link implements host.FS.
 func (FS) Link(oldName, newName string) error {
 	return wrap("link", newName, os.Link(oldName, newName))
