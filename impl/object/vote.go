@@ -3,12 +3,14 @@ package object
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
 	"strconv"
 
+	"apus/impl/lib/atrest"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -58,6 +60,7 @@ func (c *call) currentState() (diskfile.LocalState, error) {
 	at := f.Metadata.DeleteAt()
 	if s.State.Exists = at == 0 || at > c.time.Ticks()/swift.TicksPerSecond; s.State.Exists {
 		s.State.ETag, s.State.Size = c.etag(f.Metadata), clientSize(f.Metadata)
+		s.State.IV = bodyIV(f.Metadata)
 	}
 	return s, nil
 }
@@ -72,6 +75,16 @@ func (c *call) etag(md diskfile.Metadata) string {
 		return web.BareETag(e)
 	}
 	return md[diskfile.KeyETag]
+}
+
+// bodyIV returns the IV of an encrypted body, or "".
+func bodyIV(md diskfile.Metadata) string {
+	if text := md[atrest.BodyMetaHeader]; text != "" {
+		if m, err := atrest.ParseMeta(text); err == nil && m.IV != nil {
+			return hex.EncodeToString(m.IV[:])
+		}
+	}
+	return ""
 }
 
 // clientSize returns the size that clients see. For a large object or a symlink's target, it

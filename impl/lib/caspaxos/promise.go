@@ -8,6 +8,19 @@ type State struct {
 	Exists bool            `json:"exists,omitempty"`
 	ETag   string          `json:"etag,omitempty"`
 	Size   int64           `json:"size,omitempty"`
+	// IV identifies the write of an encrypted body. Its ETag here is a MAC that depends on the
+	// root secret, and so differs between replicas while they are being rewrapped.
+	IV string `json:"iv,omitempty"`
+}
+
+// same reports whether two devices have the same version.
+func (s State) same(other State) bool {
+	if s.IV == "" || other.IV == "" { // earlier releases report none
+		s.IV = other.IV
+	} else {
+		s.ETag = other.ETag
+	}
+	return s == other
 }
 
 // Promise is a device's Paxos promise for one name.

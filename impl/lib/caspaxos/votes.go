@@ -169,7 +169,7 @@ func (v *Votes) Evaluate(r Config, holds func(State) bool) (Verdict, State) {
 	}
 	same, clear, none := 0, 0, 0
 	for _, a := range all {
-		if a.State.Time == newest.Time && a.State != newest {
+		if a.State.Time == newest.Time && !a.State.same(newest) {
 			return Indeterminate, newest
 		}
 	}
@@ -177,7 +177,7 @@ func (v *Votes) Evaluate(r Config, holds func(State) bool) (Verdict, State) {
 		if !a.State.Exists {
 			none++
 		}
-		if a.State == newest {
+		if a.State.same(newest) {
 			same++
 			if !a.Doubt {
 				clear++

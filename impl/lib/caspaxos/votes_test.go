@@ -43,3 +43,29 @@ func TestLaggingMembersAreSentJoin(t *testing.T) {
 		})
 	}
 }
+
+// Replicas of an encrypted object report different ETags while only some have been rewrapped.
+func TestEvaluateIdentifiesEncryptedWritesByIV(t *testing.T) {
+	cfg := newConfig(1, 1, "a", "b", "c")
+	for name, c := range map[string]struct {
+		etag, iv string // of device 2; the others have "old" and "1"
+		want     Verdict
+	}{
+		"identical":                      {"old", "1", Holds},
+		"rewrapped":                      {"new", "1", Holds},
+		"another write at the same time": {"other", "2", Indeterminate},
+		"the same plaintext again":       {"old", "2", Indeterminate},
+		"no IV reported":                 {"old", "", Holds},
+		"no IV and another ETag":         {"new", "", Indeterminate},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := Votes{IDs: []int{0, 1, 2}, Responses: map[int]Response{}}
+			for id, s := range []State{{ETag: "old", IV: "1"}, {ETag: "old", IV: "1"}, {ETag: c.etag, IV: c.iv}} {
+				s.Time, s.Exists = at(1), true
+				v.Responses[id] = Response{Config: &cfg, Joined: true, State: s}
+			}
+			got, _ := v.Evaluate(cfg, func(State) bool { return true })
+			require.Equal(t, c.want, got)
+		})
+	}
+}
