@@ -58,6 +58,11 @@
 // Records that cannot be replayed on a full, read-only or failing device stay pending. Their
 // objects can be written but not read ([ReplayPendingError]); other objects are unaffected.
 //
+// # Replacing metadata
+//
+// Only [Device.ReplaceMetadata] changes what a name refers to, to retire a root secret. It builds
+// a complete file with the same body and exchanges the two.
+//
 // # Full devices
 //
 // A DELETE needs no free space. If there is not even a block for the tombstone's metadata, the
