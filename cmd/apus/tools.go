@@ -36,6 +36,7 @@ import (
 	"apus/impl/tools/ringbuilder"
 	"apus/impl/tools/ringbuilderanalyzer"
 	"apus/impl/tools/ringcomposer"
+	"apus/impl/tools/rootsecret"
 	"apus/impl/tools/s3parts"
 	"apus/impl/tools/swiftconfig"
 	"apus/impl/tools/swiftinit"
@@ -102,6 +103,9 @@ var operatorTools = []tool{
 		"  swift-ring-builder-safe object.builder rebalance", noGracefulStop(ringbuilder.RunSafe)},
 	{"ring-composer", "Compose one ring from several builders",
 		"  swift-ring-composer all.composite compose r1.builder r2.builder --output object.ring.gz", noGracefulStop(ringcomposer.Run)},
+	{"root-secret", "Count and rewrap the data that depends on an encryption root secret",
+		"  apus root-secret rewrap --secret 2025 --keymaster /run/keymaster.conf\n  apus root-secret status --secret 2025 --proxy http://10.0.0.1:8080",
+		rootsecret.Command(becomeDataOwner)},
 	{"s3-parts", "Report and delete orphaned parts of S3 multipart uploads",
 		"  apus s3-parts AUTH_test\n  apus s3-parts --remove AUTH_test photos", s3parts.Run},
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -92,13 +94,18 @@ func reasonToStayRoot(chosen bool, uid int, found []ownedDir) string {
 }
 
 // deviceDirs lists the storage daemons' directories on the devices.
-func (g *group) deviceDirs() (found []ownedDir) {
+func (g *group) deviceDirs() []ownedDir {
 	var roots []string
 	for _, d := range g.daemons {
 		if dir := d.Devices(); dir != "" && !slices.Contains(roots, dir) {
 			roots = append(roots, dir)
 		}
 	}
+	return dirsOnDevices(roots)
+}
+
+// dirsOnDevices lists the devices in the given directories, and the storage daemons' directories on them.
+func dirsOnDevices(roots []string) (found []ownedDir) {
 	for _, root := range roots {
 		devices, _ := os.ReadDir(root) // the daemons report this error themselves
 		for _, device := range devices {
@@ -113,6 +120,39 @@ func (g *group) deviceDirs() (found []ownedDir) {
 		}
 	}
 	return found
+}
+
+// becomeDataOwner switches a tool that runs as root to the user who owns the data on the devices.
+// The servers could not use the lock files and database journals that root would leave.
+func becomeDataOwner(roots []string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	uid, err := dataOwner(dirsOnDevices(roots))
+	if err != nil || uid == 0 {
+		return err
+	}
+	u, err := user.LookupId(strconv.Itoa(uid))
+	if err != nil {
+		return fmt.Errorf("the devices belong to UID %d; run this command with that UID: %w", uid, err)
+	}
+	return service.DropPrivileges(u.Username)
+}
+
+// dataOwner returns the user that the servers must run as to use all of the directories.
+func dataOwner(found []ownedDir) (uid int, err error) {
+	for _, o := range found {
+		switch {
+		case o.uid == 0 && o.data:
+			return 0, nil
+		case o.uid == 0 || o.uid == uid: // the mount point of an absent device belongs to root
+		case uid == 0:
+			uid = o.uid
+		default:
+			err = fmt.Errorf("%s belongs to UID %d and other data to UID %d; run this command as the servers' user", o.path, o.uid, uid)
+		}
+	}
+	return uid, err
 }
 
 // escapeGlob escapes the glob metacharacters in path.

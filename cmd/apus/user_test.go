@@ -67,3 +67,23 @@ func TestDeviceDirs(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestDataOwner(t *testing.T) {
+	for name, c := range map[string]struct {
+		found []ownedDir
+		want  int // -1 for an error
+	}{
+		"no devices":           {nil, 0},
+		"one user":             {[]ownedDir{{"d1", 0, false}, {"d1/objects", 7, true}, {"d2", 7, false}}, 7},
+		"data written by root": {[]ownedDir{{"d1", 7, false}, {"d1/objects", 0, true}}, 0},
+		"two users":            {[]ownedDir{{"d1", 7, false}, {"d2", 8, false}}, -1},
+	} {
+		uid, err := dataOwner(c.found)
+		if err != nil {
+			uid = -1
+		}
+		if uid != c.want {
+			t.Errorf("%s: got %d, %v; want %d", name, uid, err, c.want)
+		}
+	}
+}

@@ -121,7 +121,7 @@ func TestActualCORSRequests(t *testing.T) {
 
 func TestInfoAccess(t *testing.T) {
 	const now = 1000
-	get, head := string(infoSignature("key", "GET", 2000)), string(infoSignature("key", "HEAD", 2000))
+	get, head := string(InfoSignature("key", "GET", 2000)), string(InfoSignature("key", "HEAD", 2000))
 	for _, x := range []struct {
 		name, key, method, sig, expires string
 		want                            int
@@ -133,8 +133,8 @@ func TestInfoAccess(t *testing.T) {
 		{"no key", "", "GET", get, "2000", 403},
 		{"another key", "yek", "GET", get, "2000", 401},
 		{"another expiry", "key", "GET", get, "2001", 401},
-		{"expired", "key", "GET", string(infoSignature("key", "GET", 999)), "999", 401},
-		{"last second", "key", "GET", string(infoSignature("key", "GET", 1000)), "1000", 0},
+		{"expired", "key", "GET", string(InfoSignature("key", "GET", 999)), "999", 401},
+		{"last second", "key", "GET", string(InfoSignature("key", "GET", 1000)), "1000", 0},
 		{"no expiry", "key", "GET", get, "", 401},
 		{"nonsense", "key", "GET", get, "2e3", 401},
 		{"no signature", "key", "GET", "", "2000", 401},
@@ -149,7 +149,7 @@ func TestInfoAdmin(t *testing.T) {
 		c.srv.caps.Register("tempurl", map[string]any{"methods": 1, "digests": 2})
 		until := clock{}.Now().Unix() + 100
 		req := c.request("GET", "/info", "", "Origin", shopOrigin)
-		req.RawQuery = fmt.Sprintf("swiftinfo_sig=%s&swiftinfo_expires=%d", infoSignature("key", "GET", until), until)
+		req.RawQuery = fmt.Sprintf("swiftinfo_sig=%s&swiftinfo_expires=%d", InfoSignature("key", "GET", until), until)
 		a := c.serve(t, req)
 		require.Equal(t, 200, a.status)
 		require.Equal(t, shopOrigin, a.header.Get("Access-Control-Allow-Origin"))

@@ -68,9 +68,9 @@ func infoAccess(key, method, sig, expires string, now int64) int {
 	if err != nil || until < now {
 		return http.StatusUnauthorized
 	}
-	good := hmac.Equal([]byte(sig), infoSignature(key, method, until))
+	good := hmac.Equal([]byte(sig), InfoSignature(key, method, until))
 	if method == http.MethodHead {
-		good = hmac.Equal([]byte(sig), infoSignature(key, http.MethodGet, until)) || good
+		good = hmac.Equal([]byte(sig), InfoSignature(key, http.MethodGet, until)) || good
 	}
 	if !good {
 		return http.StatusUnauthorized
@@ -78,7 +78,8 @@ func infoAccess(key, method, sig, expires string, now int64) int {
 	return 0
 }
 
-func infoSignature(key, method string, expires int64) []byte {
+// InfoSignature returns the swiftinfo_sig of a request for the admin section.
+func InfoSignature(key, method string, expires int64) []byte {
 	m := hmac.New(sha1.New, []byte(key))
 	fmt.Fprintf(m, "%s\n%d\n/info", method, expires)
 	return []byte(hex.EncodeToString(m.Sum(nil)))

@@ -122,3 +122,17 @@ func TestSecretsAreLoadedAtStart(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualError(t, env.Lifecycle.Start(t.Context()), "remote: cannot load the root secrets: connection refused")
 }
+
+// Pipelines are built from the innermost filter, whose secret is the active one.
+func TestInfo(t *testing.T) {
+	file, err := config.Parse(strings.ReplaceAll("[inner]\nencryption_root_secret_b = $S\nactive_root_secret_id = b\n[outer]\nencryption_root_secret = $S\n", "$S", secret), "proxy.conf")
+	require.NoError(t, err)
+	clock := filtertest.NewClock(7)
+	env := &middleware.Env{Host: &host.Host{Clock: clock}, Info: middleware.NewCapabilities(), Lifecycle: new(middleware.Lifecycle)}
+	for _, name := range file.Sections() {
+		_, err := keymaster.Configured().New(env, file.Section(name))
+		require.NoError(t, err)
+	}
+	require.Equal(t, keymaster.Info{Active: "b", IDs: []string{"", "b"}, Since: clock.Now()}, env.Info.Admin()[keymaster.InfoSection])
+	require.Empty(t, env.Info.Public())
+}

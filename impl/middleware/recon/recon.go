@@ -21,6 +21,7 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/policy"
 	"apus/impl/storage/devices"
+	"apus/impl/storage/secretusage"
 	"apus/impl/swift"
 	"apus/impl/telemetry/recon"
 	"apus/impl/web"
@@ -99,6 +100,9 @@ func (f *filter) route(rest string) report {
 	}
 	if check == "whole" {
 		return f.healthReport(kind)
+	}
+	if check == "root_secrets" {
+		return f.secretUsage(secretusage.Server(kind))
 	}
 	if keys, ok := cachedReports()[check+"/"+kind]; ok {
 		return func(ctx context.Context) (any, error) { return f.fromCache(ctx, keys), nil }

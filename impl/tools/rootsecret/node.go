@@ -1,0 +1,138 @@
+package rootsecret
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"sync"
+
+	"apus/impl/daemon"
+	"apus/impl/middleware/all"
+	"apus/impl/middleware/keymaster"
+	"apus/impl/storage/secretusage"
+	"apus/impl/tools"
+	"apus/impl/tools/rootsecret/scan"
+)
+
+// scan runs "scan" or "rewrap".
+func (c *command) scan(ctx context.Context, args []string, rewrap bool) (int, error) {
+	o, err := c.scanOptions(ctx, args, rewrap)
+	if err != nil {
+		return exitError, err
+	}
+	node, err := c.loadNode()
+	if err == nil && c.switchUser != nil {
+		err = c.switchUser(node.DeviceRoots())
+	}
+	if err != nil {
+		return exitError, err
+	}
+	results, err := node.Run(ctx, o)
+	if ctx.Err() != nil {
+		err = errors.New("interrupted; the same command resumes")
+	}
+	if len(results) == 0 {
+		return exitError, err
+	}
+	var total secretusage.Tally
+	for _, r := range results {
+		total.Add(r.Tally)
+	}
+	if c.json {
+		err = errors.Join(err, c.printJSON(results))
+	} else if err == nil {
+		printResults(c.std.Out, results, total, rewrap)
+	}
+	switch {
+	case err != nil:
+		return exitError, err
+	case total.Errors > 0:
+		return exitError, fmt.Errorf("%d errors, so the counts are incomplete; correct them and run this command again", total.Errors)
+	case c.hasSecret() && total.Secrets[c.secret].Total() > 0:
+		return exitNeeded, nil
+	}
+	return exitOK, nil
+}
+
+func (c *command) scanOptions(ctx context.Context, args []string, rewrap bool) (o scan.Options, err error) {
+	f, r, file := c.flags, &scan.Rewrap{}, ""
+	list := f.BoolP("list", "l", false, "")
+	f.IntVar(&o.Concurrency, "concurrency", 4, "")
+	f.Float64Var(&o.FilesPerSecond, "files-per-second", 200, "")
+	f.Float64Var(&o.RowsPerSecond, "rows-per-second", 10_000, "")
+	f.Float64Var(&o.BytesPerSecond, "bytes-per-second", 50_000_000, "")
+	if rewrap {
+		f.StringVar(&file, "keymaster", "", "")
+		f.StringArrayVar(&r.Fingerprints, "fingerprint", nil, "")
+	}
+	switch err := c.parse(args, rewrap); {
+	case err != nil:
+		return o, err
+	case o.Concurrency < 1 || !(min(o.FilesPerSecond, o.RowsPerSecond, o.BytesPerSecond) >= 0):
+		return o, errors.New("--concurrency must be at least 1, and rates must not be negative")
+	case *list && (!c.hasSecret() || c.json):
+		return o, errors.New("--list needs --secret or --default-secret, and excludes --json")
+	case rewrap && file == "":
+		return o, errors.New("rewrap needs --keymaster FILE, with the old secret and the active one")
+	}
+	if *list {
+		var mu sync.Mutex
+		o.Left = func(secret, file, name string) {
+			if secret == c.secret {
+				mu.Lock()
+				defer mu.Unlock()
+				fmt.Fprintf(c.std.Out, "%s %q\n", file, name)
+			}
+		}
+	}
+	if rewrap {
+		o.Rewrap, r.From = r, c.secret
+		r.Secrets, err = keymaster.Load(ctx, c.host, c.std.Abs(file), all.Keymasters())
+	}
+	return o, err
+}
+
+func (c *command) loadNode() (*scan.Node, error) {
+	dirs := c.flags.Args()
+	if len(dirs) == 0 {
+		dirs = []string{defaultDir}
+	}
+	var files []string
+	for _, dir := range dirs {
+		for _, kind := range []daemon.Kind{daemon.ObjectServer, daemon.ContainerServer} {
+			found, err := daemon.Files(c.host.FS, c.std.Abs(dir), kind)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, found...)
+		}
+	}
+	return scan.Load(c.host, files)
+}
+
+func (c *command) fingerprint(ctx context.Context, args []string) error {
+	if err := tools.ParseOptions(c.flags, args); err != nil {
+		return err
+	}
+	file, err := c.argument(path.Join(defaultDir, proxyConfig))
+	if err != nil {
+		return err
+	}
+	secrets, err := keymaster.Load(ctx, c.host, file, all.Keymasters())
+	if err != nil {
+		return err
+	}
+	for _, id := range secrets.IDs() {
+		fingerprint, err := scan.Fingerprint(secrets, id)
+		if err != nil {
+			return err
+		}
+		note := ""
+		if id == secrets.Active() {
+			note = " (active)"
+		}
+		fmt.Fprintf(c.std.Out, "%s %s%s\n", fingerprint, secretusage.Name(id), note)
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+// Package rootsecret is the command "apus root-secret", which retires a root secret of encryption
+// at rest. Package scan does the work on a node, and package impl/storage/secretusage decides when
+// the secret can be removed.
+package rootsecret
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/pflag"
+
+	"apus/impl/host"
+	"apus/impl/tools"
+)
+
+const help = `Usage: apus root-secret scan [SECRET] [options] [DIR...]
+       apus root-secret rewrap SECRET --keymaster FILE [options] [DIR...]
+       apus root-secret status SECRET {--proxy URL... | --switched-at TIME} [options] [DIR]
+       apus root-secret fingerprint [FILE]
+
+Retires a root secret of encryption at rest. SECRET is "--secret ID", or "--default-secret" for the
+one without an ID. DIR is the configuration directory (default /etc/swift). Servers may be running.
+
+scan         On a storage node: counts the object files, rows and pending updates that depend on
+             each secret, and records the result on each device. It needs no secret.
+rewrap       On a storage node: does the same, and moves what depends on SECRET to the active
+             secret. Bodies, timestamps and everything that clients see stay the same.
+status       Anywhere: collects the results of all devices in the rings, and says whether SECRET
+             can be removed. That takes two rounds of scans that do not find it.
+fingerprint  On a proxy: prints a fingerprint of each secret in FILE (default
+             /etc/swift/proxy-server.conf).
+
+scan and rewrap resume where they were interrupted. The exit status is 1 if data still depends on
+SECRET or, for status, if it must be kept for another reason, and 2 after an error.
+
+Options:
+  -h, --help              show this help message and exit
+  -j, --json              print JSON
+
+Options of scan and rewrap (rates are for each device; 0 means no limit):
+  -l, --list              print the file and name of each copy that still depends on SECRET
+  --concurrency=N         devices to work on at a time (default 4)
+  --files-per-second=N    object files and databases (default 200)
+  --rows-per-second=N     container rows (default 10000)
+  --bytes-per-second=N    bodies copied on file systems without reflinks (default 50000000)
+
+Options of rewrap:
+  --keymaster=FILE        a proxy's configuration, or the file at its keymaster_config_path
+  --fingerprint=TEXT      trust a secret with this fingerprint, if no data on the node can verify
+                          it; may be repeated
+
+Options of status:
+  --proxy=URL             check that this proxy encrypts with another secret, and since when;
+                          repeat it for every proxy
+  --proxy-config=FILE     the file with the proxies' admin_key (default DIR/proxy-server.conf)
+  --switched-at=TIME      the time since which you know that nothing encrypts with SECRET, such as
+                          2026-01-31T12:00:00Z; it replaces the proxies' start times
+  --settle=DURATION       the longest that replication or an upload takes to transfer an object,
+                          which must pass between the two rounds (default 30m)
+`
+
+// Exit codes.
+const (
+	exitOK     = 0
+	exitNeeded = 1
+	exitError  = 2
+)
+
+const defaultDir = "/etc/swift"
+
+// command is one invocation.
+type command struct {
+	host       *host.Host
+	std        tools.Std
+	switchUser func(deviceRoots []string) error
+	flags      *pflag.FlagSet
+
+	secret        string
+	defaultSecret bool
+	json          bool
+}
+
+// Command returns the tool. switchUser, if not nil, is called with the directories that hold the
+// devices, after the secrets have been read and before any device is used.
+func Command(switchUser func(deviceRoots []string) error) tools.Tool {
+	return func(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
+		c := &command{host: h, std: std, switchUser: switchUser, flags: pflag.NewFlagSet("root-secret", pflag.ContinueOnError)}
+		code, err := c.run(ctx, args)
+		if errors.Is(err, pflag.ErrHelp) {
+			fmt.Fprint(std.Out, help)
+			return exitOK
+		}
+		if err != nil {
+			fmt.Fprintln(std.Err, "apus root-secret:", err)
+			return exitError
+		}
+		return code
+	}
+}
+
+func (c *command) run(ctx context.Context, args []string) (code int, err error) {
+	verb := ""
+	if len(args) > 0 {
+		verb, args = args[0], args[1:]
+	}
+	switch verb {
+	case "scan", "rewrap":
+		return c.scan(ctx, args, verb == "rewrap")
+	case "status":
+		return c.status(ctx, args)
+	case "fingerprint":
+		return exitOK, c.fingerprint(ctx, args)
+	case "-h", "--help":
+		return exitOK, pflag.ErrHelp
+	}
+	return exitError, errors.New("the first argument must be scan, rewrap, status or fingerprint; --help explains them")
+}
+
+// parse parses the options, which include those that select a secret.
+func (c *command) parse(args []string, needsSecret bool) error {
+	c.flags.StringVar(&c.secret, "secret", "", "")
+	c.flags.BoolVar(&c.defaultSecret, "default-secret", false, "")
+	c.flags.BoolVarP(&c.json, "json", "j", false, "")
+	if err := tools.ParseOptions(c.flags, args); err != nil {
+		return err
+	}
+	if c.flags.Changed("secret") && (c.secret == "" || c.defaultSecret) || needsSecret && !c.hasSecret() {
+		return errors.New("name one secret: --secret ID, or --default-secret for encryption_root_secret without an ID")
+	}
+	return nil
+}
+
+func (c *command) hasSecret() bool { return c.secret != "" || c.defaultSecret }
+
+// argument returns the only positional argument as an absolute path.
+func (c *command) argument(fallback string) (string, error) {
+	switch args := c.flags.Args(); len(args) {
+	case 0:
+		return fallback, nil
+	case 1:
+		return c.std.Abs(args[0]), nil
+	default:
+		return "", fmt.Errorf("unexpected argument %q", args[1])
+	}
+}
+
+func (c *command) printJSON(v any) error {
+	out := json.NewEncoder(c.std.Out)
+	out.SetIndent("", "  ")
+	return out.Encode(v)
+}
