@@ -39,13 +39,15 @@
 //
 // The path between two storage nodes carries no client requests, only listing updates, which
 // may be late. A fault on it impairs only the zone of its target. A fault between a client and
-// a proxy impairs only that client, which is always allowed.
+// a proxy impairs only that client, which is always allowed. So are faults of outside
+// services.
 package budget
 
 import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"apus/faults/catalog"
@@ -60,6 +62,8 @@ type Node struct {
 	// Processes are the processes that run on it, by their names in the catalog.
 	Processes []string
 	Client    bool
+	// Service marks an outside service, such as Keystone. Only "service-" faults apply to it.
+	Service bool
 }
 
 // IsProxy reports whether a proxy runs on the machine.
@@ -248,6 +252,9 @@ func (l *Ledger) checkTargets(e plan.Event) error {
 	}
 	if !ok {
 		return fmt.Errorf("the cluster has no %q", e.Target)
+	}
+	if n.Service != strings.HasPrefix(e.Kind, "service-") {
+		return fmt.Errorf("%s does not apply to %q", e.Kind, e.Target)
 	}
 	if _, ok := l.topology.Node(e.Peer); e.Way != plan.NoPeer && !ok {
 		return fmt.Errorf("the cluster has no %q", e.Peer)

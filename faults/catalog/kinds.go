@@ -12,7 +12,7 @@ const (
 // Kinds returns the catalog.
 func Kinds() []Kind {
 	var all []Kind
-	for _, group := range [][]Kind{processKinds(), netKinds(), diskKinds(), ringKinds(), clockKinds(), bootKinds()} {
+	for _, group := range [][]Kind{processKinds(), netKinds(), diskKinds(), ringKinds(), clockKinds(), bootKinds(), serviceKinds()} {
 		all = append(all, group...)
 	}
 	return all
@@ -218,6 +218,25 @@ func bootKinds() []Kind {
 				{Name: "state", Type: Choice, Default: "full", Choices: []string{"full", "readonly"}, Doc: "the reason: no space is left, or the file system is mounted read-only"},
 				unsynced(),
 			},
+		},
+	}
+}
+
+// serviceKinds act on outside services. They impair no machine of the cluster.
+func serviceKinds() []Kind {
+	return []Kind{
+		{
+			Name: "service-down", Target: Machine, Peer: Never, For: Must,
+			Doc: "The outside service (keystone, keyserver or broker) closes its connections and accepts no new ones. It keeps its data.",
+		},
+		{
+			Name: "service-slow", Target: Machine, Peer: Never, For: Must,
+			Doc:  "The outside service responds late.",
+			Args: []Arg{{Name: "delay", Type: Duration, Default: "2s", Min: ms, Max: hour, Doc: "added to each request"}},
+		},
+		{
+			Name: "service-error", Target: Machine, Peer: Never, For: Must,
+			Doc: "The outside service responds to every request with its protocol's internal error.",
 		},
 	}
 }

@@ -42,8 +42,9 @@ func Profiles() []Profile {
 	}
 	crashes := map[string]int{"kill": 4, "power-cut": 4, "restart": 2, "pause": 2, "boot-disk": 1}
 	clocks := map[string]int{"clock-skew": 2, "clock-step": 1, "boot-clock": 1}
+	services := map[string]int{"service-down": 3, "service-slow": 3, "service-error": 2}
 	all := map[string]int{}
-	for _, m := range []map[string]int{net, disks, crashes, clocks} {
+	for _, m := range []map[string]int{net, disks, crashes, clocks, services} {
 		maps.Copy(all, m)
 	}
 	const gap, lasts = 6 * time.Second, 5 * time.Second
@@ -53,6 +54,7 @@ func Profiles() []Profile {
 		{Name: "disks", Doc: "devices that fail, fill up, stall or vanish", Weights: disks, Gap: gap, For: lasts},
 		{Name: "crashes", Doc: "killed, restarted and paused processes, power cuts", Weights: crashes, Gap: gap, For: lasts},
 		{Name: "clocks", Doc: "wrong wall clocks", Weights: clocks, Gap: gap, For: 2 * lasts},
+		{Name: "services", Doc: "outages of Keystone, key servers and message brokers, where a cluster uses them", Weights: services, Gap: gap, For: lasts},
 		{Name: "everything", Doc: "all of the above", Weights: all, Gap: gap, For: lasts},
 		{Name: "swarm", Doc: "a random subset of all faults, different for each plan", Weights: all, Gap: gap, For: lasts, Subset: true},
 	}
@@ -73,7 +75,7 @@ func ByName(name string) (Profile, error) {
 // Draw generates a plan whose events all begin and end within length. An event that the budget
 // refuses is generated again, a few times; after that, its slot stays empty.
 func (p Profile) Draw(rng *rand.Rand, t budget.Topology, rules budget.Rules, length time.Duration) plan.Plan {
-	weights := p.weights(rng)
+	weights := p.weights(rng, t)
 	ledger := budget.NewLedger(t, rules)
 	if len(weights) == 0 {
 		return nil
@@ -97,11 +99,15 @@ func (p Profile) Draw(rng *rand.Rand, t budget.Topology, rules budget.Rules, len
 }
 
 // weights returns the weights for one plan.
-func (p Profile) weights(rng *rand.Rand) map[string]int {
-	if !p.Subset {
-		return p.Weights
+func (p Profile) weights(rng *rand.Rand, t budget.Topology) map[string]int {
+	usable := maps.Clone(p.Weights)
+	if !slices.ContainsFunc(t, func(n budget.Node) bool { return n.Service }) {
+		maps.DeleteFunc(usable, func(kind string, _ int) bool { return strings.HasPrefix(kind, "service-") })
 	}
-	names := slices.Sorted(maps.Keys(p.Weights))
+	if !p.Subset || len(usable) == 0 {
+		return usable
+	}
+	names := slices.Sorted(maps.Keys(usable))
 	rng.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	out := map[string]int{}
 	for _, name := range names[:1+rng.IntN(len(names))] {
@@ -176,7 +182,7 @@ func event(rng *rand.Rand, t budget.Topology, kind string, at time.Duration) (pl
 func targets(t budget.Topology, k catalog.Kind) []string {
 	var out []string
 	for _, n := range t {
-		if n.Client {
+		if n.Client || n.Service != strings.HasPrefix(k.Name, "service-") {
 			continue
 		}
 		if k.Target&catalog.Machine != 0 {
@@ -202,7 +208,7 @@ func peer(rng *rand.Rand, t budget.Topology, target string) (string, bool) {
 	var out []string
 	self, _ := t.Node(target)
 	for _, n := range t {
-		if n.Name != target && !(n.Client && !self.IsProxy()) && !(n.IsProxy() && self.IsProxy()) {
+		if n.Name != target && !n.Service && !(n.Client && !self.IsProxy()) && !(n.IsProxy() && self.IsProxy()) {
 			out = append(out, n.Name)
 		}
 	}
@@ -217,6 +223,8 @@ func value(rng *rand.Rand, kind string, a catalog.Arg) (string, bool) {
 	switch kind + "." + a.Name {
 	case "net-latency.delay", "net-latency.jitter", "disk-slow.delay":
 		return logUniform(rng, time.Millisecond, 2*time.Second).String(), true
+	case "service-slow.delay":
+		return logUniform(rng, 10*time.Millisecond, time.Minute).String(), true
 	case "net-bandwidth.rate":
 		return strconv.Itoa(1 << (12 + rng.IntN(9))), true
 	case "net-reset.after":

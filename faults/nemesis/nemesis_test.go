@@ -18,7 +18,7 @@ func topology() budget.Topology {
 	procs := []string{"account", "container", "object", "container-updater", "object-updater"}
 	t := budget.Topology{
 		{Name: "proxy1", Processes: []string{"proxy"}}, {Name: "proxy2", Processes: []string{"proxy"}},
-		{Name: "client1", Client: true},
+		{Name: "client1", Client: true}, {Name: "keystone", Service: true},
 	}
 	for i, name := range []string{"node1", "node2", "node3", "node4"} {
 		t = append(t, budget.Node{Name: name, Zone: i + 1, Devices: []string{"d1", "d2"}, Processes: procs})

@@ -53,6 +53,8 @@ type Config struct {
 	Repair Repair
 	Disk   disk.Config
 	Net    simnet.Config
+	// Services are the outside services that run beside the cluster.
+	Services []ServiceConfig
 	// Tune changes the layout before it is written.
 	Tune func(*layout.Cluster)
 	// Beside is a cluster at another site whose network this one shares. The machines of this
@@ -104,6 +106,7 @@ type Cluster struct {
 
 	nodes, proxies, clients []*machine
 	caches                  []*machine // with memcached
+	services                []*outsideService
 	clientNets              []*simnet.Process
 	faults                  faultState
 	drains                  sync.WaitGroup // incarnations that were killed
@@ -151,6 +154,9 @@ func New(w *engine.World, cfg Config) (*Cluster, error) {
 		m := c.newMachine(cfg.machineName(clientName(i)), cfg.address(2, i))
 		c.clients = append(c.clients, m)
 		c.clientNets = append(c.clientNets, c.net.Process(m.name, m.ip))
+	}
+	if err := c.addServices(); err != nil {
+		return nil, err
 	}
 	if cfg.Tune != nil {
 		cfg.Tune(&c.layout)
@@ -258,6 +264,9 @@ const bootLimit = time.Minute
 
 // Start boots every daemon and waits until all are ready.
 func (c *Cluster) Start(ctx context.Context) error {
+	if err := c.startServices(); err != nil {
+		return err
+	}
 	for _, m := range c.daemons() {
 		m.start()
 	}
@@ -286,6 +295,7 @@ func (c *Cluster) Stop() error {
 		errs = append(errs, m.stop())
 	}
 	c.drains.Wait()
+	c.stopServices()
 	fired := c.Fired()
 	for _, e := range slices.Sorted(maps.Keys(fired)) {
 		c.world.Note(NoteFired, e, fired[e])

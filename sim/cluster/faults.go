@@ -64,6 +64,9 @@ func (c *Cluster) apply(e plan.Event) (func(context.Context) error, error) {
 	if err := (catalog.Vocabulary{}).Check(e); err != nil {
 		return nil, err
 	}
+	if strings.HasPrefix(e.Kind, "service-") {
+		return c.applyService(e)
+	}
 	name, part := catalog.Split(e.Target)
 	m := c.machine(name)
 	if m == nil {

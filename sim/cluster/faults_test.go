@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"apus/impl/host"
 	"apus/sim/disk"
 	"apus/sim/engine"
+	"apus/sim/keystone"
 )
 
 // fixture is a storage node with running daemons, and a process on it for the test.
@@ -25,7 +27,10 @@ type fixture struct {
 
 func onNode(t *testing.T, test func(ctx context.Context, l *fixture)) {
 	engine.RunTest(t, 1, func(ctx context.Context, w *engine.World) (*engine.Report, error) {
-		c, err := New(w, Config{Nodes: 1, Replicas: 1, Clients: 1})
+		identity := ServiceConfig{Name: "keystone", New: func(h *host.Host, ip string) (Service, error) {
+			return KeystoneService(keystone.New(h.Net, h.Clock, ip+":5000")), nil
+		}}
+		c, err := New(w, Config{Nodes: 1, Replicas: 1, Clients: 1, Services: []ServiceConfig{identity}})
 		if err != nil {
 			return nil, err
 		}
@@ -99,6 +104,9 @@ func TestEveryKind(t *testing.T) {
 			e := plan.Event{Kind: k.Name, Target: "node1", Args: map[string]string{}}
 			if k.Target&catalog.Machine == 0 {
 				e.Target = "node1/d1"
+			}
+			if strings.HasPrefix(k.Name, "service-") {
+				e.Target = "keystone"
 			}
 			if k.Peer == catalog.Must {
 				e.Way, e.Peer = plan.Both, "proxy1"

@@ -66,5 +66,8 @@ func (c Config) Topology() budget.Topology {
 	for i := range c.Clients {
 		out = append(out, budget.Node{Name: c.machineName(clientName(i)), Client: true})
 	}
+	for _, s := range c.Services {
+		out = append(out, budget.Node{Name: s.Name, Service: true})
+	}
 	return out
 }
