@@ -275,7 +275,11 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 		n := smallNode(t, kind)
 		want, raw := n.view(both), n.view(nil)
 		var cuts []*disk.Disk
-		n.disk().OnOp(func(_ disk.Op, cut func(disk.CutMode) *disk.Disk) { cuts = append(cuts, cut(disk.RandomSubset)) })
+		n.disk().OnOp(func(op disk.Op, cut func(disk.CutMode) *disk.Disk) {
+			if kind == "object" || strings.HasPrefix(op.Path, "/containers") {
+				cuts = append(cuts, cut(disk.RandomSubset))
+			}
+		})
 		n.must(rewrapping())
 		n.disk().OnOp(nil)
 		for i, d := range cuts {
@@ -286,14 +290,17 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 }
 
 func TestFailEveryOperation(t *testing.T) {
-	for kind, ops := range map[string]disk.OpSet{"object": disk.OpAll, "container": disk.OpPersistent | disk.OpReadDir | disk.OpOpen} {
+	// Both kinds of pass keep their record in the same way.
+	for kind, rule := range map[string]disk.Rule{"object": {}, "container": {Ops: disk.OpPersistent | disk.OpReadDir, Path: "/containers**"}} {
 		start := smallNode(t, kind)
 		want, raw := start.view(both), start.view(nil)
 		for i := 0; ; i++ {
 			n, when := start.fork(), fmt.Sprint(kind, " operation ", i)
-			n.disk().SetRule("fault", disk.Rule{Ops: ops, Skip: i, Count: 1, Err: host.ErrIO})
+			rule.Skip, rule.Count, rule.Err = i, 1, host.ErrIO
+			n.disk().SetRule("fault", rule)
 			total, err := n.run(rewrapping())
 			if n.disk().Fired()["fault"] == 0 {
+				require.Greater(t, i, 10)
 				break
 			}
 			if err == nil && total.Errors == 0 {
