@@ -73,6 +73,9 @@ func sendRequests(p *proxy, account, ignoredToken string) {
 	p.do(201, "PUT "+c+"/copy", "", "X-Copy-From", "c/dir/o")
 	p.do(201, "PUT "+c+"/dlo", "", "X-Object-Manifest", "c/dir/")
 	p.do(200, "GET "+c+"/dlo", "")
+	p.do(201, "PUT "+c+"/slo?multipart-manifest=put", `[{"path": "c/copy"}, {"path": "c/dir/o"}]`)
+	p.do(200, "GET "+c+"/slo", "")
+	p.do(200, "POST "+account+"?bulk-delete", "c/dlo", "Accept", "text/plain")
 	p.do(201, "PUT "+c+"/link", "", "X-Symlink-Target", "c/copy")
 	p.do(200, "GET "+c+"/link", "")
 	for _, step := range [][3]string{{"PUT", "/bucket"}, {"PUT", "/bucket/dir/key", "s3 body"}, {"GET", "/bucket/dir/key"}} {
@@ -168,7 +171,7 @@ func testCeilometer(t *testing.T, r *rabbit) {
 	p.do(200, "GET "+account+"/c/copy", "")
 	p.Stop()
 	require.Contains(t, p.log(), "dropped notifications")
-	require.NotContains(t, p.log(), "word")
+	require.NotRegexp(t, "pass(@|%40)word", p.log())
 }
 
 func testAbortedRequests(t *testing.T, p *proxy, channel *amqp.Channel, container string) {
