@@ -156,7 +156,7 @@ func TestRolling(t *testing.T) {
 			restarted[e.Target] = e.Kind == "restart"
 		}
 		for _, n := range topology() {
-			if restarted[n.Name] == n.Client {
+			if restarted[n.Name] == (n.Client || n.Service) {
 				t.Errorf("%s: restarted %t", n.Name, restarted[n.Name])
 			}
 		}

@@ -21,7 +21,7 @@ func Rolling(rng *rand.Rand, t budget.Topology, rules budget.Rules, at time.Dura
 		}
 	}
 	for _, n := range t {
-		if !n.Client && (!n.IsProxy() || proxies > 1 || rules.LoneProxy) {
+		if !n.Client && !n.Service && (!n.IsProxy() || proxies > 1 || rules.LoneProxy) {
 			machines = append(machines, n.Name)
 		}
 	}
