@@ -11,6 +11,7 @@ import (
 // accessRules are the requests that an application credential may make to this service.
 type accessRules struct {
 	restricted bool // if false, every request is allowed
+	unusable   bool // restricted, and it is unknown which rules are for this service
 	rules      []keystone.AccessRule
 }
 
@@ -19,8 +20,9 @@ type accessRules struct {
 func newAccessRules(t *keystone.Token, serviceType string) accessRules {
 	r := accessRules{restricted: t.ApplicationCredential.AccessRules != nil}
 	listed := t.Catalog == nil || slices.ContainsFunc(t.Catalog, func(s keystone.Service) bool { return s.Type == serviceType })
+	r.unusable = r.restricted && (serviceType == "" || !listed)
 	for _, rule := range t.ApplicationCredential.AccessRules {
-		if listed && serviceType != "" && rule.Service == serviceType {
+		if !r.unusable && rule.Service == serviceType {
 			r.rules = append(r.rules, rule)
 		}
 	}

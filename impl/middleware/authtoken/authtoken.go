@@ -121,7 +121,7 @@ func (f *filter) authenticate(ctx context.Context, req *web.Request) error {
 	// one that the user's access rules allowed.
 	byService := service != nil && service.hasServiceRole && service.rules.allow(req.Method, req.Path)
 	user, err := f.tokens.validate(ctx, req.Meta, userToken, byService)
-	if err == nil && !byService && !user.rules.allow(req.Method, req.Path) {
+	if err == nil && (user.rules.unusable || !byService && !isProbe(req) && !user.rules.allow(req.Method, req.Path)) {
 		req.Meta.Log.Info("the access rules of the application credential do not allow the request", "service_type", f.serviceType)
 		err = keystone.ErrInvalid
 	}
@@ -132,6 +132,10 @@ func (f *filter) authenticate(ctx context.Context, req *web.Request) error {
 	user.asUser.Apply(h)
 	return serviceErr
 }
+
+// isProbe reports whether info.ProbeWrite sent req for an earlier filter. No access rule can name
+// its method. It reaches no storage node, and the rules apply to the writes that follow it.
+func isProbe(req *web.Request) bool { return req.Method == "TEST" && req.Source != "" }
 
 // header returns the value of a header with a canonical name.
 func header(h http.Header, name string) string {

@@ -246,6 +246,8 @@ func TestAccessRules(t *testing.T) {
 			{"no service_type", "", restricted, "GET", inside, "", false},
 			{"service_type not in the catalog", "service_type = image", restricted, "PUT", inside, "", false},
 			{"service token", typed, restricted, "PUT", outside, f.IssueToken(f.swift, time.Hour), true},
+			{"service token, but no service_type", "", restricted, "GET", inside, f.IssueToken(f.swift, time.Hour), false},
+			{"service token, but a wrong service_type", "service_type = image", restricted, "GET", inside, f.IssueToken(f.swift, time.Hour), false},
 			{"invalid service token", lax, restricted, "GET", outside, "unknown", false},
 			{"service token without the role", lax, restricted, "GET", outside, restricted, false},
 			{"restricted token as its own service token", typed, restrictedService, "GET", outside, restrictedService, false},

@@ -105,7 +105,15 @@ func (f *filter) authorizesAnonymous(req *web.Request) bool {
 	if req.Authorize == nil || req.AuthorizeOverride {
 		return true
 	}
+	if req.Meta.User == User && hasRefusedToken(req.Header) { // a sub-request, which has inherited the user's authorizer
+		return true
+	}
 	return req.Proof == nil && req.Meta.User == "" && f.manages(targetOf(req.Path).account)
+}
+
+// hasRefusedToken reports whether a request without a user has a token that authtoken has checked.
+func hasRefusedToken(h http.Header) bool {
+	return h[identity.Status] != nil && (h["X-Auth-Token"] != nil || h["X-Storage-Token"] != nil)
 }
 
 // caller is the sender of a request. Its sub-requests are authorized for the same caller.
@@ -148,7 +156,7 @@ func (c *caller) authorize(ctx context.Context, req *web.Request) *web.Response 
 func (c *caller) denial(req *web.Request) *web.Response {
 	req.Meta.Log.Debug("denied", "user", req.Meta.UserID, "method", req.Method, "path", req.Path)
 	switch {
-	case req.Meta.User != "":
+	case c.user != nil, req.Meta.User != "" && req.Meta.User != User: // User may be left from an earlier sub-request
 		return web.NewResponse(http.StatusForbidden)
 	case c.unverified:
 		return web.NewResponse(http.StatusServiceUnavailable)
