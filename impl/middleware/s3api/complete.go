@@ -136,6 +136,11 @@ func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, et
 	for _, p := range pieces {
 		fmt.Fprintf(digest, " %q", p.Path)
 	}
+	// Attempts with one digest share a timestamp, so they must store the same bytes. An erasure-coded
+	// manifest cannot be decoded from the fragments of two ciphertexts.
+	if h.call.encrypts {
+		fmt.Fprintf(digest, " encrypted with %q", h.call.activeSecretID())
+	}
 	return &completion{
 		call: h.call, upload: u, records: h.call.uploadStore(), manifest: r, parts: pieces, hasCondition: conditions != [len(conditions)]string{},
 		want: multipart.Result{Request: hex.EncodeToString(digest.Sum(nil)), ETag: etag, Checksum: sum},

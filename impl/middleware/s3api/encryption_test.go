@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,20 +15,25 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/encryption"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/middleware/keymaster"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
 
 // setEncryption restarts the proxy with the encryption filter, which is enabled or only decrypts.
-func (w *world) setEncryption(enabled bool) {
+func (w *world) setEncryption(enabled bool) { w.setEncryptionWith(enabled, "") }
+
+// setEncryptionWith is like setEncryption, with the ID of the active root secret: "" or "2".
+func (w *world) setEncryptionWith(enabled bool, active string) {
 	secret, err := atrest.NewSecret(make([]byte, atrest.MinSecretSize))
 	require.NoError(w.t, err)
-	secrets, err := atrest.NewSecrets(map[string]atrest.Secret{"": secret}, "", atrest.Version2)
+	secrets, err := atrest.NewSecrets(map[string]atrest.Secret{"": secret, "2": secret}, active, atrest.Version2)
 	require.NoError(w.t, err)
 	conf := fmt.Sprintf("[filter:s3api]\nmin_segment_size = 1\n[filter:encryption]\ndisable_encryption = %v\n", !enabled)
 	w.start(conf, ownerAuthFilter, namedFilter{"encryption", func(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		env.Host.Log = slog.New(slog.DiscardHandler)
+		env.Info.RegisterAdmin(keymaster.InfoSection, keymaster.Info{Active: active})
 		f, err := encryption.New(env, opts)
 		return func(next web.Handler) web.Handler {
 			inner := f(next)
@@ -204,6 +210,41 @@ func TestLifecyclePassWithoutKeys(t *testing.T) {
 				require.Equal(t, registry.PassResult{Objects: 1}, w.lifecyclePass())
 			}
 			w.fails("NoSuchKey", "GET", "/bucket/o", "")
+		})
+	}
+}
+
+// Fragments of two ciphertexts with one timestamp could leave too few of either.
+func TestRetriedCompleteSharesTimestampOnlyWithSameCiphertext(t *testing.T) {
+	type proxy struct {
+		encrypts bool
+		active   string
+	}
+	for _, attempts := range [][2]proxy{
+		{{true, ""}, {true, ""}}, {{true, ""}, {true, "2"}}, {{true, ""}, {false, ""}}, {{false, ""}, {true, ""}}, {{false, ""}, {false, "2"}},
+	} {
+		t.Run(fmt.Sprint(attempts), func(t *testing.T) {
+			w := newWorld(t, "", "bucket")
+			list, id := w.uploadParts("/bucket/key", nil, "new")
+			var stamps []string
+			w.Fail = func(req *web.Request) int {
+				if req.Method != "PUT" || req.Header.Get("X-Static-Large-Object") == "" {
+					return 0
+				}
+				if stamps = append(stamps, req.Header.Get("X-Timestamp")); len(stamps) == 1 {
+					return 503
+				}
+				return 0
+			}
+			for _, p := range attempts {
+				w.setEncryptionWith(p.encrypts, p.active)
+				w.s3("POST", "/bucket/key?uploadId="+id, list)
+				w.clock.Advance(time.Second)
+			}
+			w.wantObject("/bucket/key", "new")
+			require.Len(t, stamps, 2)
+			same := attempts[0] == attempts[1] || !attempts[0].encrypts && !attempts[1].encrypts
+			require.Equal(t, same, stamps[0] == stamps[1])
 		})
 	}
 }

@@ -38,6 +38,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/middleware"
+	"apus/impl/middleware/keymaster"
 	storagepolicy "apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -58,6 +59,8 @@ type filter struct {
 	capabilities func() map[string]any
 	// encrypts is set if a later filter encrypts all new data.
 	encrypts bool
+	// activeSecretID returns the ID of the root secret with which it does so.
+	activeSecretID func() string
 	// parsed caches the policies and rules of buckets.
 	parsed *parsedSettings
 	// largeDeletes bounds the memory of concurrent DeleteObjects requests.
@@ -77,6 +80,10 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	f := filter{
 		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits, policies: policies, encrypts: env.Info.Encrypts(),
 		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots),
+		activeSecretID: func() string { // a keymaster may be built after this filter
+			keys, _ := env.Info.Admin()[keymaster.InfoSection].(keymaster.Info)
+			return keys.Active
+		},
 		policyName: func(index int) string {
 			if p := policies.ByIndex(index); p != nil {
 				return p.Name
