@@ -177,6 +177,11 @@ func (p *pass) visit(ctx context.Context, it *item) (values, error) {
 			return nil, err
 		}
 	}
+	// The pass creates data under the active secret, so it is no evidence that this one is unused.
+	if err := p.noteFound([]string{p.options.Rewrap.Secrets.Active()}); err != nil {
+		p.stop(err)
+		return nil, err
+	}
 	return p.options.Rewrap.apply(it.name, it.values)
 }
 

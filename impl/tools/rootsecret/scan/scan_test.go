@@ -402,3 +402,15 @@ func TestOnePassAtATime(t *testing.T) {
 	n.must(Options{Left: func(_, _, _ string) { second, _ = n.run(Options{}) }})
 	require.Contains(t, fmt.Sprint(second.Messages), "another process is scanning")
 }
+
+// A node with an outdated keymaster.conf may move data to the very secret that is being retired.
+func TestRewrapRecordsTheSecretThatItWrites(t *testing.T) {
+	n := newNode(t, disk.Config{}, "object")
+	n.put(onlyOld, "objects", "old", stamp+".data", "body")
+	fingerprint, err := Fingerprint(both, newID)
+	require.NoError(t, err)
+	o := rewrapping()
+	o.Rewrap.Fingerprints = []string{fingerprint}
+	n.must(o)
+	require.Equal(t, []string{oldID, newID}, n.record(secretusage.Object).History[0].Found)
+}
