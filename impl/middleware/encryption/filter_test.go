@@ -214,3 +214,15 @@ func FuzzResponses(f *testing.F) {
 		}
 	})
 }
+
+// The proxy may accept a request with a header over the limit: it replaces this content type first.
+func TestLongHeaderDoesNotDisableEncryption(t *testing.T) {
+	a := &app{}
+	h, _ := newFilter(t, a)
+	req := putRequest("plaintext", "X-Object-Meta-A", "plaintext", "X-Detect-Content-Type", "true")
+	half := strings.Repeat("t", swift.DefaultLimits().MaxHeaderSize/2+1)
+	req.Header["Content-Type"] = []string{half, half}
+	require.Equal(t, 201, filtertest.Do(h, req).Status)
+	require.NotEqual(t, "plaintext", a.body)
+	require.NotContains(t, a.header, "X-Object-Meta-A")
+}

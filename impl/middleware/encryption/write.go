@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -18,11 +19,11 @@ import (
 func (c *call) write(ctx context.Context) *web.Response {
 	defer preserve(c.req)()
 	c.addEtagMACs(swift.BackendIfMatch, swift.BackendIfNoneMatch)
-	// The limits apply to the plaintext. The proxy rejects a request that exceeds them, after it
-	// has authorized the client.
-	if c.enabled && c.req.Method != http.MethodDelete && c.limits.CheckMetadata("object", c.req.Header) == nil {
+	if c.enabled && c.req.Method != http.MethodDelete {
 		keys := c.secrets.ActiveKeys(c.path)
-		keys.EncryptUserMeta(c.req.Header)
+		if c.userMetaIsValid() {
+			keys.EncryptUserMeta(c.req.Header)
+		}
 		if c.req.Method == http.MethodPut {
 			return c.put(ctx, keys)
 		}
@@ -30,6 +31,18 @@ func (c *call) write(ctx context.Context) *web.Response {
 	resp := c.next.Serve(ctx, c.req)
 	dropCryptoHeaders(resp.Header) // the response to a POST has the object's sysmeta
 	return resp
+}
+
+// userMetaIsValid applies the limits to the plaintext of the user metadata. Invalid metadata stays as it
+// is, so that the proxy rejects the request after it has authorized the client. Other headers must not
+// count: the proxy replaces some before it checks them, and would then store the plaintext.
+func (c *call) userMetaIsValid() bool {
+	if c.limits.CheckMetadata("object", c.req.Header) == nil {
+		return true
+	}
+	meta := maps.Clone(c.req.Header)
+	maps.DeleteFunc(meta, func(name string, _ []string) bool { return !strings.HasPrefix(name, "X-Object-Meta-") })
+	return c.limits.CheckMetadata("object", meta) == nil
 }
 
 // upload is an object PUT whose body is being encrypted.
