@@ -58,7 +58,7 @@ func (a *app) Serve(_ context.Context, req *web.Request) *web.Response {
 
 func newFilter(t testing.TB, next web.Handler) (web.Handler, *bytes.Buffer) {
 	log := new(bytes.Buffer)
-	h := &host.Host{Log: slog.New(slog.NewTextHandler(log, nil))}
+	h := &host.Host{Clock: filtertest.NewClock(0), Log: slog.New(slog.NewTextHandler(log, nil))}
 	keys, _ := filtertest.Filter(t, keymaster.Configured().New, h, first, nil)
 	filter, env := filtertest.Filter(t, encryption.New, h, "", nil)
 	require.True(t, env.Info.Encrypts())

@@ -96,7 +96,7 @@ func TestLoad(t *testing.T) {
 }
 
 func TestFilterPassesSecrets(t *testing.T) {
-	filter, _ := filtertest.Filter(t, keymaster.Configured().New, &host.Host{}, "encryption_root_secret = "+secret, nil)
+	filter, _ := filtertest.Filter(t, keymaster.Configured().New, &host.Host{Clock: filtertest.NewClock(0)}, "encryption_root_secret = "+secret, nil)
 	got := filtertest.Do(filter(web.HandlerFunc(func(ctx context.Context, _ *web.Request) *web.Response {
 		require.Equal(t, []string{""}, atrest.SecretsFrom(ctx).IDs())
 		return web.Empty(204)
