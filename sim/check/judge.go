@@ -35,6 +35,9 @@ func Judge(h *model.History, opt Options) (Report, []Picture) {
 	add("newest", n, Newest(h))
 	add("listing", n, ListingAnswers(h))
 	add("liveness", n, Liveness(h, opt.Within))
+	if h.Facts.Keystone != nil {
+		add("access", n+len(h.Probes), Access(h))
+	}
 	if opt.Strict {
 		add("available", n, Available(h))
 	}

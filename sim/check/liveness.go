@@ -24,12 +24,13 @@ import (
 // A POST may return 503 if the name was written or deleted while a node was impaired. A
 // replica that missed the write responds 202 and the others 404, or the reverse; Swift finds
 // no quorum in that, and nothing replicates yet. The same happens while a PUT or DELETE of the
-// name has reached only some nodes.
+// name has reached only some nodes. A request with a token may return 503 during an outage of
+// Keystone, here and in Available.
 func Liveness(h *model.History, within time.Duration) []Violation {
 	l := &livenessChecker{h: h, segmentsRemovedAt: segmentRemovalTimes(h)}
 	by := byPath(h)
 	for _, o := range h.Ops {
-		if !clientWaited(o) || !h.Facts.Quiet(o.Start, o.End) {
+		if !clientWaited(o) || !h.Facts.Quiet(o.Start, o.End) || unauthenticated(&h.Facts, o) {
 			continue
 		}
 		if o.Kind == model.ObjectPost && o.Resp.Status == http.StatusServiceUnavailable && replicasMayDisagree(h, by[o.Path()], o) {
@@ -78,7 +79,7 @@ func Available(h *model.History) []Violation {
 		case model.ObjectPost, model.ObjectCopy, model.ContainerPost, model.AccountPost, model.ContainerDelete, model.ManifestDelete, model.Auth:
 			continue
 		}
-		if clientWaited(o) && atMostOneZoneImpaired(&h.Facts, o) && o.Resp.Status >= 500 {
+		if clientWaited(o) && atMostOneZoneImpaired(&h.Facts, o) && o.Resp.Status >= 500 && !unauthenticated(&h.Facts, o) {
 			l.fail("available", "error", o)
 		}
 	}

@@ -48,6 +48,16 @@ func (c *Cluster) addServices() error {
 	return nil
 }
 
+// Service returns the outside service with the given name, or nil.
+func (c *Cluster) Service(name string) Service {
+	for _, s := range c.services {
+		if s.name == name {
+			return s.Service
+		}
+	}
+	return nil
+}
+
 func (c *Cluster) startServices() (err error) {
 	for _, s := range c.services {
 		if s.stop, err = s.Start(); err != nil {

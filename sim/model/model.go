@@ -294,6 +294,8 @@ type History struct {
 	Facts  Facts             `json:"facts"`
 	Values map[ValueID]Value `json:"values"`
 	Ops    []*Op             `json:"ops"` // by Start, then ID
+	// Probes are the tests of access in a run with Keystone.
+	Probes []*Probe `json:"probes,omitempty"`
 }
 
 // Facts are the circumstances of a run that determine which guarantees apply.
@@ -326,6 +328,8 @@ type Facts struct {
 	Healed time.Duration `json:"healed"`
 	// Still is the time after which nothing changes; 0 if that never happens.
 	Still time.Duration `json:"still,omitempty"`
+	// Keystone is nil if clients use tempauth.
+	Keystone *Keystone `json:"keystone,omitempty"`
 }
 
 // Device is one disk of one node.

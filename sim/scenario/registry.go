@@ -33,7 +33,7 @@ type Entry struct {
 
 // Registry lists every scenario by name.
 func Registry() map[string]*Entry {
-	inputs := []string{harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption}
+	inputs := []string{harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption, harness.KeystoneOption}
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{
 		Mix: {

@@ -21,6 +21,8 @@ type World struct {
 	Proxies []string
 	// User and Key are sent to /auth/v1.0 once by each client.
 	User, Key string
+	// Identity, unless nil, issues the tokens instead.
+	Identity Identity
 	// Start is virtual time zero, and Epoch is the true wall-clock time at that instant.
 	Start, Epoch time.Time
 	// Known are values that were written before; may be nil.
@@ -49,6 +51,7 @@ func Run(ctx context.Context, s *Script, w World) (*model.History, error) {
 	for _, c := range clients {
 		c.transport.CloseIdleConnections()
 		h.Ops = append(h.Ops, c.ops...)
+		h.Probes = append(h.Probes, c.probes...)
 	}
 	h.Sort()
 	return h, err
@@ -104,6 +107,8 @@ type client struct {
 	ops       []*model.Op
 	seen      map[string]seen // by decoded path
 	versions  map[string][]string
+	held      credentials
+	probes    []*model.Probe
 }
 
 // seen holds the validators that a client last received for a name.
@@ -150,6 +155,8 @@ func (c *client) step(ctx context.Context, st Step) *model.Op {
 	}
 	var op *model.Op
 	switch st.Kind {
+	case model.AccessProbe:
+		c.probe(ctx, st)
 	case model.ObjectPut:
 		op = c.putObject(ctx, st)
 	case model.ManifestPut:
@@ -171,6 +178,10 @@ func (c *client) step(ctx context.Context, st Step) *model.Op {
 
 // authenticate fetches a token and the account, trying every proxy once.
 func (c *client) authenticate(ctx context.Context) bool {
+	if id := c.w.Identity; id != nil {
+		c.token, c.account = id.IssueToken(Owner, longLifetime), id.Account()
+		return true
+	}
 	for range c.w.Proxies {
 		op := &model.Op{Client: c.id, Kind: model.Auth}
 		ex := c.begin(ctx, op, Step{}, http.MethodGet, "")

@@ -75,6 +75,12 @@ type Step struct {
 	Push          bool       `json:"push,omitempty"`
 	// Objects are those of a BulkDelete.
 	Objects []model.Name `json:"objects,omitempty"`
+
+	// Access is the action of an AccessProbe, and Role the user of a new token. With Forged the
+	// request also has identity headers that describe the account's owner.
+	Access Access `json:"access,omitempty"`
+	Role   Role   `json:"role,omitempty"`
+	Forged bool   `json:"forged,omitempty"`
 }
 
 // Cond is a condition on a request.

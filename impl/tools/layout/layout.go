@@ -56,6 +56,9 @@ type Cluster struct {
 	// Keymaster holds the "key = value" lines of keymaster.conf, such as the root secret. If there
 	// are any, the proxies and the daemons' internal clients encrypt.
 	Keymaster []string
+	// AuthFilters, if set, names the filters that take the place of tempauth in the proxies'
+	// pipeline. It may include tempauth.
+	AuthFilters []string
 	// Filters holds extra "key = value" lines for the proxies' filters, by filter name.
 	Filters map[string][]string
 	// Extra "key = value" lines: Proxy, Object, Container and Account for the app sections,
@@ -278,6 +281,14 @@ func proxyFilters() []filter {
 // filters returns the filters of one of this cluster's proxies.
 func (c *Cluster) filters(p Proxy) []filter {
 	all := proxyFilters()
+	if len(c.AuthFilters) > 0 {
+		var auth []filter
+		for _, name := range c.AuthFilters {
+			auth = append(auth, filter{name: name, use: name})
+		}
+		i := slices.IndexFunc(all, func(f filter) bool { return f.name == "tempauth" })
+		all = slices.Replace(all, i, i+1, auth...)
+	}
 	all = slices.Insert(all, len(all)-1, c.encryptionFilters(p.ConfDir, p.SwiftDir)...)
 	if len(c.Memcached) > 0 {
 		i := slices.IndexFunc(all, func(f filter) bool { return f.name == "cache" })

@@ -29,6 +29,9 @@ const (
 // quiesce waits until all resources are released and all updates are delivered, and then makes
 // the requests whose results are only guaranteed from then on.
 func (s *simulation) quiesce(ctx context.Context) error {
+	if err := s.checkBroker(ctx); err != nil {
+		return err
+	}
 	if !s.repairEnabled() { // with repair daemons, leaks are checked after they stop
 		s.checkLeaks()
 	}
@@ -122,7 +125,7 @@ func (s *simulation) checkLeaks() {
 	for waited := time.Duration(0); waited < recoveryTimeout; waited += every {
 		time.Sleep(every)
 		synctest.Wait()
-		if found = CheckLeaks(s.cluster, s.bodies, s.baseline, "the last client"); len(found) == 0 {
+		if found = s.findLeaks(); len(found) == 0 {
 			return
 		}
 		for _, v := range found {

@@ -58,6 +58,9 @@ func (s Spec) inputs(w *engine.World) (plan.Plan, *workload.Script, error) {
 	}
 	cfg.Steps = int(length/cfg.Think) * 3 / 4
 	script, err := workload.Draw(w.Seed, w.Stream("workload"), cfg)
+	if _, keystone := s.cluster(w).Topology().Node(keystoneName); keystone && err == nil {
+		script.AddProbes(w.Stream("probes"), cfg)
+	}
 	return faults, script, err
 }
 

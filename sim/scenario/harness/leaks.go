@@ -32,9 +32,12 @@ const noLeak = "no leak"
 // CheckLeaks reports unreleased resources, likely causes first: an unclosed body holds a
 // connection, which holds a goroutine, which may hold a file.
 func CheckLeaks(c *cluster.Cluster, bodies *web.BodyTracker, baseline GoroutineSnapshot, after string) []engine.Violation {
+	return leaksAmong(c, c.Conns(), bodies, baseline, after)
+}
+
+func leaksAmong(c *cluster.Cluster, conns []simnet.ConnInfo, bodies *web.BodyTracker, baseline GoroutineSnapshot, after string) []engine.Violation {
 	var out []engine.Violation
 	late := fmt.Sprintf("%v after %q: ", LeakTimeout, after)
-	conns := c.Conns()
 	for _, stack := range bodies.Open() {
 		v := engine.Violation{Check: noLeak, Detail: stack, Message: late + "body is not closed: " + firstLine(stack) + OpenedBy(stack), At: c.Since(time.Now())}
 		for _, conn := range conns { // find the connection of the body

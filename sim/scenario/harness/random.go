@@ -27,14 +27,14 @@ import (
 //
 // Options: plan (the text of a fault plan to use instead of a random one), profile (see
 // faults/nemesis; default swarm), script (a workload as JSON), draw ("only": save the plan and
-// the script without running them).
+// the script without running them), keystone (see [KeystoneOption]).
 func Random(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return simulate(ctx, w, RandomSpec())
 }
 
 // RandomSpec returns the specification of [Random].
 func RandomSpec() Spec {
-	return Spec{cluster: ClusterConfig, workload: randomWorkload, rules: budget.DefaultRules()}
+	return Spec{cluster: withKeystone(ClusterConfig), workload: randomWorkload, rules: budget.DefaultRules()}
 }
 
 func randomWorkload(w *engine.World) (workload.Config, string) {
@@ -221,7 +221,7 @@ func (s *simulation) runFaultPhase(ctx context.Context, script *workload.Script)
 	})
 	s.history, err = workload.Run(ctx, script, workload.World{
 		Net: s.cluster.Client, Proxies: s.cluster.ProxyAddrs(),
-		User: cluster.AuthUser, Key: cluster.AuthKey, Start: s.start, Epoch: engine.Epoch.Add(s.began),
+		User: cluster.AuthUser, Key: cluster.AuthKey, Identity: s.identity(), Start: s.start, Epoch: engine.Epoch.Add(s.began),
 	})
 	faults.Wait()
 	s.healed = time.Since(s.start)
@@ -266,7 +266,7 @@ func (s *simulation) runCalmPhase(ctx context.Context, before *workload.Script) 
 func (s *simulation) runScript(ctx context.Context, script *workload.Script, first int) error {
 	more, err := workload.Run(ctx, script, workload.World{
 		Net: s.cluster.Client, Proxies: s.cluster.ProxyAddrs(),
-		User: cluster.AuthUser, Key: cluster.AuthKey, Start: s.start, Epoch: engine.Epoch.Add(s.began), Known: s.history.Values,
+		User: cluster.AuthUser, Key: cluster.AuthKey, Identity: s.identity(), Start: s.start, Epoch: engine.Epoch.Add(s.began), Known: s.history.Values,
 	})
 	if more != nil {
 		for _, op := range more.Ops {
@@ -333,6 +333,7 @@ func (s *simulation) facts() model.Facts {
 	} else {
 		f.Lacking = s.quarantineImpairments()
 	}
+	f.Keystone = s.keystoneFacts()
 	f.RecordPlan(s.plan, s.cluster.Topology(), 0)
 	return f
 }
