@@ -6,6 +6,7 @@ func Table() []Mutant {
 	for _, group := range [][]Mutant{
 		resurrectionBugs(),
 		advisories(),
+		keystoneBugs(),
 		bucketDecisionBugs(),
 		exposureBugs(),
 		multipartBugs(),

@@ -47,6 +47,9 @@ func (s Spec) inputs(w *engine.World) (plan.Plan, *workload.Script, error) {
 	if profile == "" {
 		profile = defaultProfile
 	}
+	if err := checkKeystoneOption(w); err != nil {
+		return nil, nil, err
+	}
 	length := s.duration(w)
 	faults, err := s.plan(w, profile, length)
 	if err != nil {

@@ -28,6 +28,14 @@ const (
 // the fault budget.
 const keystoneTimeout = 2 * time.Second
 
+// checkKeystoneOption returns an error if [KeystoneOption] has an invalid value.
+func checkKeystoneOption(w *engine.World) error {
+	if value, given := w.Options[KeystoneOption]; given && value != "on" && value != "off" {
+		return fmt.Errorf("option %s is %q; it must be on or off", KeystoneOption, value)
+	}
+	return nil
+}
+
 // keystoneSetup is the way in which the proxies of a run use Keystone.
 type keystoneSetup struct {
 	cacheTime  time.Duration
