@@ -78,7 +78,7 @@ func (s *Section) advice(paste bool) []string {
 	var out []string
 	warn := func(option, text string, args ...any) {
 		v := s.values[option]
-		out = append(out, fmt.Sprintf("%s line %d: [%s] %s ", v.file, v.line, s.Name, option)+fmt.Sprintf(text, args...))
+		out = append(out, fmt.Sprintf("%s line %d: [%s] %s ", v.file, v.line, s.Name, redactName(option))+fmt.Sprintf(text, args...))
 	}
 	for _, written := range s.namesInFileOrder() {
 		option := strings.TrimPrefix(strings.TrimPrefix(written, setPrefix), getPrefix)

@@ -199,7 +199,7 @@ func (s *Section) fail(key, text, want string) {
 			at = fmt.Sprintf("line %d: ", v.line)
 		}
 	}
-	err := swift.E("config", name, swift.Invalid, fmt.Errorf("%s[%s] %s = %q: %s", at, s.Name, key, redact(key, text), want))
+	err := swift.E("config", name, swift.Invalid, fmt.Errorf("%s[%s] %s = %q: %s", at, s.Name, redactName(key), redact(key, text), want))
 	duplicate := func(other error) bool { return other.Error() == err.Error() }
 	if !slices.ContainsFunc(s.file.errs, duplicate) { // options are read more than once
 		s.file.errs = append(s.file.errs, err)

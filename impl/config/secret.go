@@ -37,12 +37,19 @@ func isSecret(option string) bool {
 	return strings.Contains(option, "secret") || strings.Contains(option, "password")
 }
 
+// base64Secret matches the encoding of 30 or more bytes.
+var base64Secret = regexp.MustCompile(`[A-Za-z0-9+/]{40,}`)
+
+// redactName returns an option's name for use in errors and warnings. A secret becomes part of a name
+// if it is on a line of its own or lacks the equals sign, because the line is then split at its padding.
+func redactName(name string) string { return base64Secret.ReplaceAllString(name, "(secret)") }
+
 // redactLine truncates a line before its value.
 func redactLine(line string) string {
 	line = strip(line)
 	at := strings.IndexAny(line, "=: \t")
 	if strings.HasPrefix(line, "[") || at < 0 {
-		return line
+		return redactName(line)
 	}
-	return line[:at] + " …"
+	return redactName(line[:at]) + " …"
 }

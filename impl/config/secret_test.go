@@ -25,3 +25,14 @@ func TestSecretsStayOutOfMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestSecretOnItsOwnLineIsNotQuoted(t *testing.T) {
+	f, err := Parse("[filter:k]\nencryption_root_secret =\n"+strings.Repeat("hidden1", 6)+"A=\n", "p.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Section("filter:k")
+	if text := strings.Join(f.Advice("filter:k"), "\n"); strings.Contains(text, "hidden") || !strings.Contains(text, "line 3") {
+		t.Error(text)
+	}
+}

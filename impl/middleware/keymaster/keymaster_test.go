@@ -117,7 +117,7 @@ func TestSecretsAreLoadedAtStart(t *testing.T) {
 	kind := keymaster.Kind{Name: "remote", NewSource: func(*host.Host, *config.Section) (keymaster.Source, error) { return unreachable{}, nil }}
 	file, err := config.Parse("", "proxy.conf")
 	require.NoError(t, err)
-	env := &middleware.Env{Lifecycle: new(middleware.Lifecycle)}
+	env := &middleware.Env{Host: &host.Host{Clock: filtertest.NewClock(0)}, Info: middleware.NewCapabilities(), Lifecycle: new(middleware.Lifecycle)}
 	_, err = kind.New(env, file.Section("filter:remote"))
 	require.NoError(t, err)
 	require.EqualError(t, env.Lifecycle.Start(t.Context()), "remote: cannot load the root secrets: connection refused")
@@ -135,4 +135,18 @@ func TestInfo(t *testing.T) {
 	}
 	require.Equal(t, keymaster.Info{Active: "b", IDs: []string{"", "b"}, Since: clock.Now()}, env.Info.Admin()[keymaster.InfoSection])
 	require.Empty(t, env.Info.Public())
+}
+
+// Without its equals sign, a line is split at the secret's padding, and the secret becomes part of the name.
+func TestSecretInOptionNameIsNotQuoted(t *testing.T) {
+	text := strings.Repeat("Zm9v+/", 7) + "A"
+	for _, line := range []string{
+		"encryption_root_secret " + text + "=",
+		"encryption_root_secret_2 " + text + "=",
+		"encryption_root_secret =\n" + text + "A",
+	} {
+		_, err := load(t, "/keymaster.conf", "[keymaster]\n"+line+"\n")
+		require.ErrorContains(t, err, "line ")
+		require.NotContains(t, strings.ToLower(err.Error()), "zm9v")
+	}
 }
