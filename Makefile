@@ -160,7 +160,7 @@ interop:
 	ci/interop/run $(GO) test -count=1 -timeout 20m -v ./ci/interop
 
 ## openstack: test with real OpenStack services on loopback, such as Keystone
-openstack:
+openstack: build
 	ci/openstack/install
 	APUS_OPENSTACK=yes $(GO) test -count=1 -timeout 30m -v ./ci/openstack/...
 
@@ -196,12 +196,14 @@ bench-ec:
 	MEASURE=1 ci/interop/run $(GO) test -count=1 -v -run TestErasureCodeSpeed ./ci/interop
 
 ## functional: run Swift's functional tests from a checkout of openstack/swift, for example
-## make functional UPSTREAM=~/src/swift; TESTS="file.py::Class …" runs some of them
+## make functional UPSTREAM=~/src/swift; TESTS="file.py::Class …" runs some of them,
+## AUTH=keystone authenticates with Debian's Keystone, and ENCRYPT=yes encrypts objects
 functional: build
 	@[ -n "$(UPSTREAM)" ] || { echo 'make functional needs a checkout of openstack/swift: make functional UPSTREAM=DIR'; exit 2; }
 	ci/functional/install
+	[ '$(AUTH)' != keystone ] || ci/openstack/install
 	$(GO) build -o $(OUT)/functional ./ci/functional
-	ci/functional/run '$(UPSTREAM)' $(TESTS)
+	AUTH='$(AUTH)' ENCRYPT='$(ENCRYPT)' ci/functional/run '$(UPSTREAM)' $(TESTS)
 
 ## s3-clients: test common S3 tools and SDKs against a fresh cluster
 s3-clients: build

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -24,41 +25,57 @@ func users() []user {
 	}
 }
 
-// testConf returns the contents of test.conf.
-func testConf(auth string) (string, error) {
+// Parts of test.conf that do not depend on the auth system.
+const (
+	commonOptions = "collate = C\ninsecure = no\nstorage_domain = example.net\nservice_prefix = SERVICE\n"
+	unitOptions   = "\n[unit_test]\nfake_syslog = False\n"
+)
+
+// tempauthConf returns the contents of test.conf, and creates the accounts. An account that has
+// never been written to appears to exist but does not, which fails one test.
+func tempauthConf(ctx context.Context, auth string) (string, error) {
 	u, err := url.Parse(auth)
 	if err != nil || u.Host == "" || !strings.HasPrefix(u.Scheme, "http") {
 		return "", fmt.Errorf("--auth %q is not an auth URL such as http://127.0.0.1:8080/auth/v1.0", auth)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "[func_test]\nauth_uri = %s\ncollate = C\ninsecure = no\nstorage_domain = example.net\nservice_prefix = SERVICE\n", auth)
+	fmt.Fprintf(&b, "[func_test]\nauth_uri = %s\n%s", auth, commonOptions)
 	for _, u := range users() {
 		if u.suffix != "3" { // user 3 shares the first user's account
 			fmt.Fprintf(&b, "account%s = %s\n", u.suffix, u.account)
 		}
 		fmt.Fprintf(&b, "username%s = %s\npassword%s = %s\n", u.suffix, u.name, u.suffix, u.key)
 	}
-	b.WriteString(s3Options(u))
-	return b.String() + "\n[unit_test]\nfake_syslog = False\n", nil
+	for _, u := range users()[:2] {
+		if err := createAccount(ctx, auth, u); err != nil {
+			return "", err
+		}
+	}
+	keys := [3]s3Key{{"test:tester", "testing"}, {"test:tester2", "testing2"}, {"test:tester3", "testing3"}}
+	return b.String() + s3Options(u.Scheme+"://"+u.Host, keys) + unitOptions, nil
 }
 
-// s3Users returns the users of the S3 tests: an account's owner, a second user with the same
-// privileges, and one with none.
-func s3Users() [3]user {
-	return [3]user{{"", "test", "tester", "testing"}, {"2", "test", "tester2", "testing2"}, {"3", "test", "tester3", "testing3"}}
+type s3Key struct{ access, secret string }
+
+// optionSuffix returns the end of the option names of the user with an index.
+func optionSuffix(i int) string {
+	if i == 0 {
+		return ""
+	}
+	return strconv.Itoa(i + 1)
 }
 
-// s3Options returns the endpoint and credential options of both S3 suites.
-func s3Options(auth *url.URL) string {
+// s3Options returns the endpoint and credential options of both S3 suites. The keys are those of
+// an account's owner, of a second user with the same privileges, and of one with none.
+func s3Options(root string, keys [3]s3Key) string {
 	var b strings.Builder
-	root := auth.Scheme + "://" + auth.Host
 	fmt.Fprintf(&b, "s3_storage_url = %s/\ns3_region = us-east-1\n", root)
-	for _, u := range s3Users() {
-		fmt.Fprintf(&b, "s3_access_key%s = %s:%s\ns3_secret_key%s = %s\n", u.suffix, u.account, u.name, u.suffix, u.key)
+	for i, k := range keys {
+		fmt.Fprintf(&b, "s3_access_key%s = %s\ns3_secret_key%s = %s\n", optionSuffix(i), k.access, optionSuffix(i), k.secret)
 	}
 	fmt.Fprintf(&b, "\n[s3api_test]\nendpoint = %s\nregion = us-east-1\ns3_acl_tests_enabled = True\n", root)
-	for i, u := range s3Users() {
-		fmt.Fprintf(&b, "access_key%d = %s:%s\nsecret_key%d = %s\n", i+1, u.account, u.name, i+1, u.key)
+	for i, k := range keys {
+		fmt.Fprintf(&b, "access_key%d = %s\nsecret_key%d = %s\n", i+1, k.access, i+1, k.secret)
 	}
 	return b.String()
 }

@@ -7,6 +7,9 @@
 // "apus aio" from a test.conf in a temporary directory. pytest runs them, and a plugin reports
 // the results, one line per test.
 //
+// With --keystone it instead starts Debian's Keystone and a cluster that uses it, and creates the
+// users there.
+//
 // The last line is a summary: "849 passed, 0 failed, 17 skipped". The exit code is 1 if a test
 // failed or none ran, and 2 if the tests cannot be run. Tests that expect a feature that apus
 // implements to be rejected are listed and counted separately.
@@ -35,6 +38,7 @@ var plugin string
 
 type options struct {
 	upstream, auth, suite, python, junit string
+	keystone, aioOptions                 string
 	limit                                time.Duration
 	verbose                              bool
 	tests                                []string
@@ -82,6 +86,8 @@ func command() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&o.upstream, "upstream", "", "checkout of openstack/swift; its test/ is run and its swift/ imported by the tests")
 	f.StringVar(&o.auth, "auth", "", "auth URL of the cluster, as apus aio prints it")
+	f.StringVar(&o.keystone, "keystone", "", "instead of --auth: path of the apus executable with which to start a cluster that uses Keystone")
+	f.StringVar(&o.aioOptions, "aio-options", "", "with --keystone: further flags for apus aio")
 	f.StringVar(&o.suite, "suite", "core", "tests to run: core (all but the S3 API), functional, s3, boto3")
 	f.StringVar(&o.python, "python", "/usr/bin/python3", "Python interpreter that has pytest and the tests' dependencies")
 	f.StringVar(&o.junit, "junit", "", "write a JUnit report to this file")
@@ -109,7 +115,17 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := prepare(ctx, dir, o); err != nil {
+	conf, stop := "", func() {}
+	if o.keystone != "" {
+		conf, stop, err = startKeystoneCluster(ctx, o)
+	} else {
+		conf, err = tempauthConf(ctx, o.auth)
+	}
+	defer stop()
+	if err == nil {
+		err = prepare(dir, conf)
+	}
+	if err != nil {
 		return err
 	}
 	results, err := pytest(ctx, dir, o, selected)
@@ -119,15 +135,10 @@ func run(ctx context.Context, o options) error {
 	return report(results)
 }
 
-// prepare writes the tests' configuration files and creates the accounts. An account that has
-// never been written to appears to exist but does not, which fails one test.
-func prepare(ctx context.Context, dir string, o options) error {
-	text, err := testConf(o.auth)
-	if err != nil {
-		return err
-	}
+// prepare writes the tests' configuration files.
+func prepare(dir, conf string) error {
 	for name, content := range map[string]string{
-		"test.conf":                      text,
+		"test.conf":                      conf,
 		"site/apus_functional_plugin.py": plugin,
 		// The swift library looks up its own version.
 		"site/swift.egg-info/PKG-INFO": "Metadata-Version: 1.1\nName: swift\nVersion: 99.0.0\n",
@@ -137,11 +148,6 @@ func prepare(ctx context.Context, dir string, o options) error {
 			return err
 		}
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			return err
-		}
-	}
-	for _, u := range users()[:2] {
-		if err := createAccount(ctx, o.auth, u); err != nil {
 			return err
 		}
 	}
