@@ -43,6 +43,7 @@ func TestDocs(t *testing.T) {
 		}
 	}
 	want["prometheus_bind_ip"], want["memcache_local_max_bytes"], want["open_databases"] = "bind_ip", "67108864", "8 to 512"
+	want["s3_name_domains"], want["trust_identity_headers"] = "", "false"
 	require.Equal(t, slices.Sorted(maps.Keys(want)), slices.Sorted(maps.Keys(defaults)))
 	require.Equal(t, want, defaults)
 }
