@@ -52,7 +52,7 @@ func tempauthConf(ctx context.Context, auth string) (string, error) {
 		}
 	}
 	keys := [3]s3Key{{"test:tester", "testing"}, {"test:tester2", "testing2"}, {"test:tester3", "testing3"}}
-	return b.String() + s3Options(u.Scheme+"://"+u.Host, keys) + unitOptions, nil
+	return b.String() + s3Options(u.Scheme+"://"+u.Host, keys, true) + unitOptions, nil
 }
 
 type s3Key struct{ access, secret string }
@@ -67,13 +67,13 @@ func optionSuffix(i int) string {
 
 // s3Options returns the endpoint and credential options of both S3 suites. The keys are those of
 // an account's owner, of a second user with the same privileges, and of one with none.
-func s3Options(root string, keys [3]s3Key) string {
+func s3Options(root string, keys [3]s3Key, s3ACL bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "s3_storage_url = %s/\ns3_region = us-east-1\n", root)
 	for i, k := range keys {
 		fmt.Fprintf(&b, "s3_access_key%s = %s\ns3_secret_key%s = %s\n", optionSuffix(i), k.access, optionSuffix(i), k.secret)
 	}
-	fmt.Fprintf(&b, "\n[s3api_test]\nendpoint = %s\nregion = us-east-1\ns3_acl_tests_enabled = True\n", root)
+	fmt.Fprintf(&b, "\n[s3api_test]\nendpoint = %s\nregion = us-east-1\ns3_acl_tests_enabled = %t\n", root, s3ACL)
 	for i, k := range keys {
 		fmt.Fprintf(&b, "access_key%d = %s\nsecret_key%d = %s\n", i+1, k.access, i+1, k.secret)
 	}

@@ -53,9 +53,6 @@ func startKeystoneCluster(ctx context.Context, o options) (conf string, stop fun
 		// TestRBAC sends tokens of ordinary users as service tokens, and expects the default of keystonemiddleware before 13.0.
 		"authtoken": "service_token_roles_required = false",
 	}}
-	if o.suite == "s3" || o.suite == "boto3" {
-		cluster.Options["s3api"] = "s3_acl = yes\ncheck_bucket_owner = yes"
-	}
 	swift, err := admin.StartSwift(o.keystone, cluster)
 	if err != nil {
 		return "", stop, err
@@ -81,5 +78,6 @@ func startKeystoneCluster(ctx context.Context, o options) (conf string, stop fun
 	for i, u := range []keystone.User{users[0], secondOwner, users[2]} {
 		keys[i].access, keys[i].secret = admin.AddEC2Credential(u)
 	}
-	return b.String() + s3Options(swift.URL, keys) + unitOptions, stop, nil
+	// As in Swift's own runs with Keystone, s3_acl is off: with it, the tests expect access keys as owner IDs.
+	return b.String() + s3Options(swift.URL, keys, false) + unitOptions, stop, nil
 }

@@ -2,9 +2,10 @@
 
     s3token.py ENDPOINT JSON
 
-JSON has "secrets" (whether the proxy can read secret keys), "s3_acl", and "users": an owner,
-a user of another project, and a user with the owner's names in another domain. Each has "key",
-"secret", "project" and "id". "fresh" holds further keys of the owner, which the proxy has not seen.
+JSON has "secrets" (whether the proxy can read secret keys), "s3_acl" (whether it has that option
+and allows CORS), and "users": an owner, a user of another project, and a user with the owner's
+names in another domain. Each has "key", "secret", "project" and "id". "fresh" holds further keys
+of the owner, which the proxy has not seen.
 """
 import json
 import sys
@@ -81,3 +82,8 @@ if setup['s3_acl']:
     s3.put_bucket_acl(Bucket='bucket', GrantRead='id="%(project)s:%(id)s"' % namesake)
     client(namesake).list_objects(Bucket='bucket')
     refused('AccessDenied', client(visitor).list_objects, Bucket='bucket')
+
+    s3.put_bucket_cors(Bucket='bucket', CORSConfiguration={'CORSRules': [{'AllowedOrigins': ['*'], 'AllowedMethods': ['GET'], 'MaxAgeSeconds': 123}]})
+    preflight = http.options(fresh('s3v4').generate_presigned_url('get_object', where),
+                             headers={'Origin': 'http://example.com', 'Access-Control-Request-Method': 'GET'})
+    assert preflight.headers['Access-Control-Max-Age'] == '123', preflight.headers

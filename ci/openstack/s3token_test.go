@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	api "apus/impl/client/keystone"
 	"apus/impl/middleware/s3api/grants"
 	"apus/impl/middleware/s3api/signature/signtest"
 	"apus/impl/web"
@@ -37,7 +39,7 @@ func (s *Swift) putSignedChunks(t *testing.T, path, key, secret string) int {
 
 func TestS3Token(t *testing.T) {
 	for name, o := range map[string]SwiftOptions{
-		"authtoken first": {Options: map[string]string{"s3api": "s3_acl = yes"}},
+		"authtoken first": {Options: map[string]string{"s3api": "s3_acl = yes\ncors_preflight_allow_origin = *"}},
 		"authtoken last":  {Filters: "s3api s3token authtoken keystoneauth"},
 		"no secrets":      {Filters: "s3api authtoken s3token keystoneauth tempauth", ServiceRole: "service", Options: map[string]string{"s3token": "delay_auth_decision = true"}},
 	} {
@@ -50,7 +52,7 @@ func TestS3Token(t *testing.T) {
 			}
 			alice := k.AddUser(keystone.User{Name: "s3-alice", Project: "s3-acme", Roles: operator})
 			var fresh []map[string]string
-			for range 7 {
+			for range 8 {
 				fresh = append(fresh, withKey(alice))
 			}
 			setup, err := json.Marshal(object{"secrets": secrets, "s3_acl": o.Options["s3api"] != "", "fresh": fresh, "users": []any{
@@ -72,6 +74,19 @@ func TestS3Token(t *testing.T) {
 				require.Equal(t, 404, s.putSignedChunks(t, "/bucket/o", "test:tester", "testing"), "tempauth's user has no such bucket")
 			}
 		})
+	}
+}
+
+func TestS3TokenRefusesKeysWithAccessRules(t *testing.T) {
+	k := SharedKeystone(t)
+	s, u := k.Swift(t, SwiftOptions{}), k.AddUser(keystone.User{Name: "s3-restricted", Roles: []string{"swiftoperator"}})
+	s.expect(t, 201, k.IssueToken(u, time.Hour), "PUT", "/v1/AUTH_"+u.ProjectID+"/bucket")
+	for want, rules := range map[int][]api.AccessRule{200: nil, 403: {{Service: "object-store", Method: "GET", Path: "/**"}}} {
+		key := fmt.Sprint("s3-restricted-", want)
+		id, _ := k.AddApplicationCredential(u, key, rules...)
+		blob := fmt.Sprintf(`{"access": %q, "secret": "secret", "app_cred_id": %q}`, key, id)
+		k.Call(http.MethodPost, "/credentials", object{"credential": object{"type": "ec2", "user_id": u.ID, "project_id": u.ProjectID, "blob": blob}}, nil)
+		require.Equal(t, want, s.putSignedChunks(t, "/bucket/o", key, "secret"))
 	}
 }
 
