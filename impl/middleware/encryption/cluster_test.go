@@ -31,7 +31,7 @@ func (c cluster) hashes(container string) map[string]string {
 func TestNodesSeeNoPlaintext(t *testing.T) {
 	run(t, func(t *testing.T, c cluster) {
 		for _, container := range containers {
-			for _, size := range []int{0, 20, 100_000, 512<<10 + 1} {
+			for _, size := range []int{0, 20, 100_000, 1<<20 + 1} {
 				name, body := "é"+strconv.Itoa(size), content(size)
 				url := "/v1/a/" + container + "/" + name
 				require.Equal(t, 422, c.Do("PUT", url, body, "Etag", etag("other")).Status)

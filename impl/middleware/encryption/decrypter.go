@@ -15,7 +15,7 @@ import (
 // bufferSize is the unit in which large bodies are decrypted and hashed. It fits a core's cache.
 const bufferSize = 256 << 10
 
-var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
+var buffers = sync.Pool{New: func() any { return new(make([]byte, bufferSize)) }}
 
 // decrypter decrypts a body in the reader's buffer.
 type decrypter struct {
@@ -33,9 +33,9 @@ func (d *decrypter) Read(p []byte) (int, error) {
 type bulkDecrypter struct{ *decrypter }
 
 func (d bulkDecrypter) WriteTo(w io.Writer) (int64, error) {
-	buf := buffers.Get().(*[bufferSize]byte)
+	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf)
-	return io.CopyBuffer(struct{ io.Writer }{w}, d.decrypter, buf[:])
+	return io.CopyBuffer(struct{ io.Writer }{w}, d.decrypter, *buf)
 }
 
 // rangesReader decrypts the parts of a multipart/byteranges body. It leaves the framing as it is,

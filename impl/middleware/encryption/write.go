@@ -60,7 +60,7 @@ func (c *call) put(ctx context.Context, keys atrest.Keys) *web.Response {
 	req := c.req
 	u := &upload{call: c, outer: req.Footers, declared: req.Header.Get("Etag"), listAs: req.Header[atrest.ListingEtagHeader]}
 	u.body = u.newBody(keys)
-	u.in = &encrypter{in: req.Body, stream: u.body.Stream(0), skipCipherSum: c.proxyHashes(ctx)}
+	u.in = newEncrypter(req.Body, u.body.Stream(0), c.proxyHashes(ctx))
 	defer u.in.close()
 	delete(req.Header, "Etag")
 	delete(req.Header, atrest.ListingEtagHeader)
@@ -112,16 +112,13 @@ func (u *upload) footers(h http.Header) error {
 			return err
 		}
 	}
-	u.body.Etag = swift.EmptyMD5
-	if u.in.size > 0 {
-		u.body.Etag = u.in.plain.sum()
-	}
+	u.body.Etag = u.in.plain.sum()
 	if want := normalizeEtag(cmp.Or(h.Get("Etag"), u.declared)); want != "" && want != u.body.Etag {
 		return swift.E("encryption.PUT", u.path.String(), swift.Unprocessable, nil)
 	}
 	if delete(h, "Etag"); u.in.size > 0 {
 		u.body.Store(h)
-		if !u.in.skipCipherSum {
+		if u.in.cipher != nil {
 			h["Etag"] = []string{u.in.cipher.sum()}
 		}
 	}
