@@ -17,7 +17,7 @@ func (c Counts) Total() int64 { return c.DataFiles + c.MetaFiles + c.Rows + c.Pe
 // Tally is what a pass has left behind.
 type Tally struct {
 	Secrets map[string]Counts `json:"secrets,omitempty"`
-	// Unencrypted counts the .data files with a body in plaintext.
+	// Unencrypted counts the .data files with a client's data in plaintext.
 	Unencrypted int64 `json:"unencrypted"`
 	// Quarantined counts quarantined objects and databases. They are never served and are not examined.
 	Quarantined int64 `json:"quarantined"`

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"path"
+	"strings"
 
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
+	"apus/impl/queue/multipart"
 	"apus/impl/storage/diskfile"
 	"apus/impl/storage/secretusage"
 	"apus/impl/swift"
@@ -51,6 +53,13 @@ func (w *walker) withFile(ctx context.Context, file string, do func(host.File) e
 	return do(f)
 }
 
+// isUnencrypted reports whether a .data file holds a client's data in plaintext. The records of
+// multipart uploads are never encrypted, and hold none.
+func isUnencrypted(md diskfile.Metadata) bool {
+	return md[atrest.BodyMetaHeader] == "" && md[diskfile.KeyContentLength] != "0" &&
+		!strings.HasPrefix(md[diskfile.KeyName], "/"+multipart.Account+"/")
+}
+
 func (w *walker) objectFile(ctx context.Context, f host.File, name diskfile.Name) error {
 	md, err := diskfile.ReadMetadata(f)
 	if err != nil {
@@ -59,7 +68,7 @@ func (w *walker) objectFile(ctx context.Context, f host.File, name diskfile.Name
 	counts := secretusage.Counts{MetaFiles: 1}
 	if name.Ext == diskfile.ExtData {
 		counts = secretusage.Counts{DataFiles: 1}
-		if md[atrest.BodyMetaHeader] == "" && md[diskfile.KeyContentLength] != "0" {
+		if isUnencrypted(md) {
 			w.tally.Unencrypted++
 		}
 	}

@@ -37,6 +37,7 @@ func TestEveryCopyIsCountedAndRewrapped(t *testing.T) {
 	n.put(onlyOld, "objects-7", "fragments", "1700000001.00000#1.data", "never confirmed")
 	n.write("objects/0/abc/link/"+stamp+".data", "", values{"name": named("link").String(), "Content-Length": "0", atrest.ListingEtagHeader: listed(onlyOld, "link")})
 	n.write("objects/0/abc/plain/"+stamp+".data", "x", values{"name": named("plain").String(), "Content-Length": "1"})
+	n.write("objects/0/abc/record/"+stamp+".data", "{}", values{"name": "/.s3_multipart/uploads-0/record", "Content-Length": "2"})
 	n.write("objects/0/abc/deleted/"+stamp+".ts", "", nil)
 	n.write("objects/0/hashes.pkl", "", nil)
 	n.put(onlyOld, "quarantined/objects", "bad", stamp+".data", "body")
