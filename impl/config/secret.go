@@ -9,9 +9,19 @@ import (
 // are omitted.
 func redact(option, text string) string {
 	if text == "" || !isSecret(strings.ToLower(option)) || placeholder.MatchString(text) {
-		return userInfo.ReplaceAllString(text, "://(secret)@")
+		return userInfo.ReplaceAllString(redactContinuation(text), "://(secret)@")
 	}
 	return "(secret)"
+}
+
+// redactContinuation omits secrets from the continuation lines of a value. An option that is
+// indented by mistake becomes such a line.
+func redactContinuation(text string) string {
+	lines := strings.Split(text, "\n")
+	for i := 1; i < len(lines); i++ {
+		lines[i] = redactName(lines[i])
+	}
+	return strings.Join(lines, "\n")
 }
 
 // userInfo matches the user and password in a URL.
@@ -42,7 +52,19 @@ var base64Secret = regexp.MustCompile(`[A-Za-z0-9+/]{40,}`)
 
 // redactName returns an option's name for use in errors and warnings. A secret becomes part of a name
 // if it is on a line of its own or lacks the equals sign, because the line is then split at its padding.
-func redactName(name string) string { return base64Secret.ReplaceAllString(name, "(secret)") }
+// Whatever follows the name of a secret option is omitted too.
+func redactName(name string) string {
+	for _, word := range nameWord.FindAllStringIndex(name, -1) {
+		if end := word[1]; end < len(name) && isSecret(strings.ToLower(name[word[0]:end])) {
+			name = name[:end] + " …"
+			break
+		}
+	}
+	return base64Secret.ReplaceAllString(name, "(secret)")
+}
+
+// nameWord matches a word that could be an option's name.
+var nameWord = regexp.MustCompile(`[^=:\s]+`)
 
 // redactLine truncates a line before its value.
 func redactLine(line string) string {

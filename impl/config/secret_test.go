@@ -36,3 +36,28 @@ func TestSecretOnItsOwnLineIsNotQuoted(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestMistypedLinesDoNotRevealSecrets(t *testing.T) {
+	const key = "hiddenhiddenhiddenhidden+hidden/hiddenhidde"
+	for _, lines := range []string{
+		"password hidden=", "set password hidden:", "user_a_b hidden .admin http://host",
+		"encryption_root_secret " + key + "=", "encryption_root_secret_2" + key + "=",
+		key, key + "=", key + "=\n" + key + "=",
+		"auth_type = password\n  password = hidden", "auth_type = password\n  region = a\n  Admin_Key:hidden",
+		"auth_type = password\n  " + key + "=",
+	} {
+		f, err := Parse("[filter:t]\n"+lines, "p.conf")
+		var advice []string
+		if err == nil {
+			advice = f.Advice("filter:t")
+			s := f.Section("filter:t")
+			for _, option := range s.Prefixed("") {
+				s.Fail(option, "must be otherwise")
+			}
+			err = f.Err()
+		}
+		if text := err.Error() + strings.Join(advice, "\n"); strings.Contains(text, "hidden") || !strings.Contains(text, "line ") {
+			t.Errorf("%q: %s", lines, text)
+		}
+	}
+}

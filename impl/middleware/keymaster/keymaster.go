@@ -87,6 +87,9 @@ func (k Kind) fromFilter(h *host.Host, opts *config.Section) (loader, error) {
 	if name == "" {
 		return k.fromSection(h, opts)
 	}
+	if strings.Contains(name, "\n") { // the errors below would quote the next line, which may be a secret
+		return loader{}, fmt.Errorf("%s must be one line; remove the indentation of the line after it", pathOption)
+	}
 	for _, pattern := range append([]string{activeOption}, k.Options...) {
 		prefix, wildcard := strings.CutSuffix(pattern, "*")
 		for _, option := range opts.Prefixed(prefix) {

@@ -70,6 +70,7 @@ func TestInvalidOptions(t *testing.T) {
 		{"encryption_root_secret = $S\nmeta_version_to_write = 4\n", "", "must be 1, 2 or 3"},
 		{external + "encryption_root_secret_1 = $S\n", valid, "must not be set together with keymaster_config_path"},
 		{external + "active_root_secret_id =\n", valid, "must not be set together with keymaster_config_path"},
+		{external + " encryption_root_secret = $S\n", valid, "must be one line"},
 		{external, "[kms_keymaster]\n", "has no section [keymaster]"},
 		{external, valid + "encryption_root_secret_1 = $S$S\n", "/keymaster.conf"},
 		{"keymaster_config_path = /missing.conf\n", "", "/missing.conf"},
