@@ -5,7 +5,9 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/hmac"
+	"crypto/sha1"
 	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net"
@@ -199,6 +201,13 @@ func (f *hostedFilters) checkSignatures(t *testing.T) {
 	const object = hostedContainer + "/a b+=~/ä//x"
 	c := f.dial(t)
 	c.token = ""
+	date, v2 := time.Now().UTC().Format(http.TimeFormat), hmac.New(sha1.New, []byte("testing"))
+	fmt.Fprintf(v2, "PUT\n\n\n%s\n/bucket/%%65mpty", date)
+	c.begin("PUT /bucket/%65mpty", "Content-Length: 0", "Expect: 100-continue", "Date: "+date,
+		"Authorization: AWS test:tester:"+base64.StdEncoding.EncodeToString(v2.Sum(nil)))
+	c.head(100, "PUT") // S3 clients expect it even without a body
+	c.head(200, "PUT")
+
 	for ip, status := range map[string]int{"127.0.0.9": 200, "127.0.0.1": 401} {
 		expires := time.Now().Add(time.Hour).Unix()
 		mac := hmac.New(sha256.New, []byte("key"))

@@ -233,6 +233,7 @@ class Upload:
         if coding.lower() not in ('', 'chunked'):
             raise swob.HTTPNotImplemented(body=b'Unsupported Transfer-Encoding')
         self.input = env.get('wsgi.input')
+        self.client = env.get('eventlet.input')  # None in a sub-request
         self.chunked = bool(coding)
         self.length = int(env.get('CONTENT_LENGTH') or 0)
         self.headers = []
@@ -243,10 +244,14 @@ class Upload:
         self.thread = None
         self.error = None  # the response to a body that could not be read
 
+    def send_continue(self):
+        # eventlet sends 100 Continue on the first read, even of no bytes.
+        if self.client is not None:
+            self.client.read(0)
+
     def start(self, sock):
         if self.thread is None and (self.chunked or self.length):
             self.thread = eventlet.spawn(self.run, sock)
-            eventlet.sleep()  # 100 Continue must precede the response
 
     def running(self):
         return self.thread is not None and not self.thread.dead
@@ -323,6 +328,7 @@ class Exchange:
                 self.upload.start(self.sock)
             self.read_head()
             while self.status.startswith('100'):
+                self.upload.send_continue()
                 self.upload.start(self.sock)
                 self.read_head()
             self.frame_body(env['REQUEST_METHOD'])
