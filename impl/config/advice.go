@@ -98,7 +98,7 @@ func (s *Section) advice(paste bool) []string {
 		case !wasRead:
 			s.adviseUnknown(option, func(text string) { warn(written, "%s", text) })
 		case paste && written == option && inDefault && def.text != s.values[written].text:
-			warn(written, "is ignored, because [DEFAULT] also sets it; write: set %s = %s", option, redact(option, s.values[written].text))
+			warn(written, shadowedWarning+"; write: set %s = %s", option, redact(option, s.values[written].text))
 		case s.doubts[written] != "":
 			warn(written, "= %s is treated as %s", redact(option, s.values[written].text), s.doubts[written])
 		case syntaxWarning(s.values[written].text) != "":

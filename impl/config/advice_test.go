@@ -188,7 +188,7 @@ func TestObsoleteOptionsAndComments(t *testing.T) {
 	}
 	advice := f.Advice("x")
 	for i, want := range []string{"memcache_serialization_support is obsolete", "lenient = 12 # each is treated as unset", "strict contains", "zzz is not known"} {
-		if len(advice) != 4 || !strings.Contains(advice[i], want) || IsObsolete(advice[i]) != (i == 0) {
+		if len(advice) != 4 || !strings.Contains(advice[i], want) || IgnoredBySwift(advice[i]) != (i < 2) {
 			t.Fatalf("line %d lacks %q: %q", i, want, advice)
 		}
 	}

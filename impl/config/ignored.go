@@ -57,7 +57,15 @@ var obsoleteOptions = [...]string{
 	"post_as_copy", "put_queue_depth", "revocation_cache_time", "signing_dir", "vm_test_mode",
 }
 
-const obsoleteWarning = "is obsolete; current Swift ignores it too"
+// The warnings about options that have no effect in Swift either.
+const (
+	obsoleteWarning = "is obsolete; current Swift ignores it too"
+	shadowedWarning = "is ignored, because [DEFAULT] also sets it"
+	lenientWarning  = "unset, as in Swift, because it is not an integer"
+)
 
-// IsObsolete reports whether a line of [File.Advice] is about an obsolete option.
-func IsObsolete(advice string) bool { return strings.HasSuffix(advice, obsoleteWarning) }
+// IgnoredBySwift reports whether a line of [File.Advice] is about an option that has no effect in
+// Swift either.
+func IgnoredBySwift(advice string) bool {
+	return strings.Contains(advice, obsoleteWarning) || strings.Contains(advice, shadowedWarning) || strings.Contains(advice, lenientWarning)
+}

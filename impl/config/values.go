@@ -75,7 +75,7 @@ func (s *Section) LenientInt(key string, def int64) int64 {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		s.Doubt(key, "unset, as in Swift, because it is not an integer"+syntaxHint(text))
+		s.Doubt(key, lenientWarning+syntaxHint(text))
 		return def
 	}
 	return n

@@ -45,7 +45,7 @@ func DryRun(h *host.Host, kind Kind, conf string) (DryRunResult, error) {
 func (t *DryRunResult) noteEncryption(p *buildEnv) {
 	encrypts := func(file *config.File) bool {
 		filters, _, err := file.Pipeline()
-		return err == nil && indexOf(filters, "encryption") >= 0
+		return err == nil && indexOf(filters, encryptionFilter) >= 0
 	}
 	switch {
 	case p.kind == ProxyServer:

@@ -255,6 +255,7 @@ func TestConfigurations(t *testing.T) {
 			"proxy-server.conf": fmt.Sprintf(proxy, "swauth") + "client_timeou = 3\n[filter:swauth]\nuse = egg:swauth#swauth\n",
 		}, 2, []string{"may authenticate", "client_timeou is not known; did you mean client_timeout?"}},
 		{"an obsolete option", map[string]string{"proxy-server.conf": fmt.Sprintf(proxy, "") + "object_post_as_copy = false\n"}, 0, nil},
+		{"an option that [DEFAULT] overrides", map[string]string{"proxy-server.conf": fmt.Sprintf(proxy, "") + "log_name = a\n[DEFAULT]\nlog_name = b\n"}, 0, nil},
 		{"other daemons' files in the servers' directories", map[string]string{
 			"container-server/internal-client.conf":      client,
 			"container-server/container-reconciler.conf": client + "[container-reconciler]\n",
@@ -280,6 +281,40 @@ func TestConfigurations(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Filters that use other services are checked without contacting them: the machine's network
+// panics on a dial. Internal clients need the proxy's keys.
+func TestKeystoneAndEncryption(t *testing.T) {
+	const (
+		login = "auth_url = http://keystone.example\nauth_type = password\nusername = swift\npassword = secret\n" +
+			"project_name = service\nuser_domain_id = default\nproject_domain_id = default\n"
+		keys = "[filter:keymaster]\nuse = egg:swift#kms_keymaster\nkey_id = 00000000-0000-4000-8000-000000000000\n" +
+			"auth_endpoint = http://keystone.example/v3\nusername = swift\npassword = secret\n" +
+			"project_name = service\nuser_domain_id = default\nproject_domain_id = default\n[filter:encryption]\nuse = egg:swift#encryption\n"
+	)
+	files := map[string]string{
+		"proxy-server.conf": fmt.Sprintf(proxy, "authtoken keystoneauth keymaster encryption") + keys + "[filter:keystoneauth]\nuse = egg:swift#keystoneauth\n" +
+			"[filter:authtoken]\npaste.filter_factory = keystonemiddleware.auth_token:filter_factory\n" + login,
+		"container-server.conf": fmt.Sprintf(storage, "container") + "[container-sync]\n",
+		"object-server.conf":    fmt.Sprintf(storage, "object") + "[object-expirer]\n",
+		"internal-client.conf":  client,
+	}
+	code, got := run(t, machine(t, files))
+	require.Equal(t, 1, code, got.titles())
+	require.Equal(t, `differs: Objects are encrypted, but an internal client cannot decrypt them
+  /etc/swift/internal-client.conf: the pipeline of the container-sync
+  /etc/swift/internal-client.conf: the pipeline of the object-expirer
+`, got.titles())
+
+	files["internal-client.conf"] = strings.Replace(client, "pipeline = ", "pipeline = keymaster encryption ", 1) + keys
+	code, got = run(t, machine(t, files))
+	require.Equal(t, 0, code, got.titles())
+
+	files["proxy-server.conf"] += "token_cache_time = soon\n"
+	code, got = run(t, machine(t, files))
+	require.Equal(t, 2, code)
+	require.Contains(t, got.titles(), "token_cache_time")
 }
 
 // Neither the report nor a daemon's error advises removing a filter, which may protect data.

@@ -157,8 +157,8 @@ func (l *checker) tryDaemon(kind daemon.Kind, conf string) {
 		l.report.add(unsupportedTopic(lack), errorText(lack.Err))
 	}
 	for _, line := range t.Advice {
-		if config.IsObsolete(line) {
-			l.report.add(obsolete, line)
+		if config.IgnoredBySwift(line) {
+			l.report.add(ignoredBySwift, line)
 		} else {
 			l.report.add(options, line)
 		}

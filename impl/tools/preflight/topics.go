@@ -58,7 +58,7 @@ var (
 		"Move the options that you need to the [object-expirer] section of the object server's file, and remove this file."}
 	clientWithoutKeys = &topic{differs, "Objects are encrypted, but an internal client cannot decrypt them",
 		"Add the proxy's keymaster and encryption filters to that pipeline, before proxy-server. " +
-			"Until then container-sync sends ciphertext, and the object-expirer cannot read the manifests of multipart uploads."}
+			"Until then container-sync and S3 lifecycle rules skip encrypted objects, and unused parts of multipart uploads are kept."}
 	options = &topic{differs, "Options that behave differently or are ignored",
 		"Review each line. The daemons still start, and log the same warnings."}
 	sharded = &topic{differs, "Containers that Swift has sharded",
@@ -76,8 +76,8 @@ var (
 		"Mount them and run this again, if they belong to this machine."}
 	missingDaemon = &topic{note, "Daemons that apus does not implement",
 		"If you shard containers, keep Swift's container-sharder running alongside apus. Otherwise nothing."}
-	obsolete = &topic{note, "Obsolete options",
-		"Nothing. You can delete them."}
+	ignoredBySwift = &topic{note, "Options that neither Swift nor apus uses",
+		"Nothing, unless you meant them to take effect."}
 	bySSYNC = &topic{note, "Objects will be replicated by SSYNC, whereas Swift's replicators use rsync",
 		"Nothing: Swift's object servers accept both. To keep rsync, set \"sync_method = rsync\" in [object-replicator]."}
 	rsyncd = &topic{note, "Swift nodes transfer databases and objects by rsync",
@@ -90,7 +90,7 @@ var (
 var topics = []*topic{
 	hashMismatch, securityFilter, auditFilter, unknownFilter, invalidConfig, noRing, notInRing, partPowerIncrease, sharding,
 	unreadable, noDevices, samePort, unknownUser, twoExpirers, clientWithoutKeys, options, sharded, autoSharding, damaged, misplaced, unknownPolicy,
-	absentDevice, missingDaemon, obsolete, bySSYNC, rsyncd, underUWSGI,
+	absentDevice, missingDaemon, ignoredBySwift, bySSYNC, rsyncd, underUWSGI,
 }
 
 // unsupportedTopic returns the topic for a filter or feature that package daemon reports as
