@@ -38,7 +38,7 @@ COMMIT := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null)+$(COMMIT))
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
-.PHONY: help check fmt vet lint unit sim nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
+.PHONY: help deployments check fmt vet lint unit sim nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
         docker-test chart-test aio bench bench-object bench-container bench-peer bench-ec bench-encryption functional s3-clients s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
@@ -163,6 +163,13 @@ interop:
 openstack: build
 	ci/openstack/install
 	APUS_OPENSTACK=yes $(GO) test -count=1 -timeout 30m -v ./ci/openstack/...
+
+## deployments: test the configurations that OpenStack's deployment tools generate, as root, for example
+## make deployments CHECKOUTS=~/src; ci/deployments/run lists the repositories that it needs there
+deployments:
+	@[ -n "$(CHECKOUTS)" ] || { echo 'make deployments needs a directory of checkouts: make deployments CHECKOUTS=DIR'; exit 2; }
+	ci/deployments/install
+	ci/deployments/run '$(CHECKOUTS)' $(ARGS)
 
 ## takeover: migrate a Python Swift cluster to apus node by node under load, including a rollback
 takeover:
