@@ -61,11 +61,11 @@ func (g *Grant) Decide(authorize Authorizer) {
 	}
 	g.Authorize = func(ctx context.Context, req *Request) *Response {
 		// Owning the source of a copy is independent of owning its destination.
-		before := req.Owner
+		preAuthorized := req.Owner && req.AuthorizeOverride
 		req.Owner = false
 		denial := authorize(ctx, req)
 		owner := req.Owner
-		req.Owner = before || owner
+		req.Owner = preAuthorized || owner
 		if denial == nil && denyAny != nil {
 			denial = denyAny(ctx, req)
 		}

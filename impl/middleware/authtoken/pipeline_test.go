@@ -48,13 +48,17 @@ func (f *fixture) restrictedToken(t *testing.T, method string) string {
 func TestSubRequestsWithRefusedToken(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		h, account := f.authorizing(), "/v1/AUTH_"+f.alice.ProjectID
-		req := filtertest.Request("GET", account+"/open/manifest", "X-Auth-Token", f.restrictedToken(t, "GET"))
-		require.Equal(t, http.StatusOK, filtertest.Do(h, req).Status)
-		segment := func(path string) int {
-			return filtertest.Do(h, segments.Sub(req, "GET", account+path, "SLO", "")).Status
+		token := f.restrictedToken(t, "GET")
+		for _, name := range []string{"X-Auth-Token", "X-Storage-Token"} {
+			req := filtertest.Request("GET", account+"/open/manifest", name, token)
+			require.Equal(t, http.StatusOK, filtertest.Do(h, req).Status)
+			segment := func(path string) int {
+				return filtertest.Do(h, segments.Sub(req, "GET", account+path, "SLO", "")).Status
+			}
+			require.Equal(t, http.StatusOK, segment("/open/segment"), name)
+			require.Equal(t, http.StatusUnauthorized, segment("/closed/segment"), name)
+			require.Equal(t, http.StatusUnauthorized, filtertest.Do(h, req.Sub("GET", account+"/closed/o", "X")).Status, "no token")
 		}
-		require.Equal(t, http.StatusOK, segment("/open/segment"))
-		require.Equal(t, http.StatusUnauthorized, segment("/closed/segment"))
 	})
 }
 

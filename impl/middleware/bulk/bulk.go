@@ -102,7 +102,7 @@ func (f *filter) respond(ctx context.Context, format string, step func() []byte)
 // subrequest makes a sub-request on behalf of the client.
 func subrequest(req *web.Request, method, path, source, agent string) *web.Request {
 	s := req.Sub(method, path, source)
-	for _, name := range [...]string{"X-Auth-Token", "Origin"} {
+	for _, name := range [...]string{"X-Auth-Token", "X-Storage-Token", "X-Service-Token", "Origin"} {
 		if v := req.Header.Get(name); v != "" {
 			s.Header.Set(name, v)
 		}

@@ -94,7 +94,7 @@ func (s *settings) decideByACL(u *user, a access, ownProject bool) verdict {
 	named := func() bool {
 		return s.allowNames && s.isDefault(u.domain) && s.isDefault(u.projectDomain) && grants(list, u, true)
 	}
-	isRole := func(element string) bool { return u.roles.has(strings.ToLower(element)) }
+	isRole := func(element string) bool { return u.roles.has(lowerRole(element)) }
 	switch {
 	case a.isPublic(list), grants(list, u, false):
 		return allowed

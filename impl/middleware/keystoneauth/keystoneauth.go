@@ -105,15 +105,11 @@ func (f *filter) authorizesAnonymous(req *web.Request) bool {
 	if req.Authorize == nil || req.AuthorizeOverride {
 		return true
 	}
-	if req.Meta.User == User && hasRefusedToken(req.Header) { // a sub-request, which has inherited the user's authorizer
+	// A sub-request has inherited the user's authorizer, but authtoken has found no valid token in it.
+	if req.Meta.User == User && req.Header[identity.Status] != nil {
 		return true
 	}
 	return req.Proof == nil && req.Meta.User == "" && f.manages(targetOf(req.Path).account)
-}
-
-// hasRefusedToken reports whether a request without a user has a token that authtoken has checked.
-func hasRefusedToken(h http.Header) bool {
-	return h[identity.Status] != nil && (h["X-Auth-Token"] != nil || h["X-Storage-Token"] != nil)
 }
 
 // caller is the sender of a request. Its sub-requests are authorized for the same caller.

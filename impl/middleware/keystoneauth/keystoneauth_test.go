@@ -287,3 +287,23 @@ func BenchmarkOperatorGet(b *testing.B) {
 		h.Serve(b.Context(), req)
 	}
 }
+
+func TestRolesThatResembleOthers(t *testing.T) {
+	h, a := newFilter(t, "operator_roles = admin, kunde, Ärzte")
+	a.acl = "editor"
+	for role, status := range map[string]int{"ADMIN": 200, "äRZTE": 200, "Editor": 200, "admİn": 403, "ResellerAdmİn": 403, "\u212aunde": 403, "edİtor": 403} {
+		require.Equal(t, status, filtertest.Do(h, request("GET", "/v1/AUTH_p1/c/o", role)).Status, role)
+	}
+}
+
+// s3api's Veto must not make a sub-request the owner of another account.
+func TestOwnerIsNotInherited(t *testing.T) {
+	h, a := newFilter(t, "")
+	req := request("GET", "/v1/AUTH_p1/c", "admin")
+	req.Veto = func(context.Context, *web.Request) *web.Response { return nil }
+	require.Equal(t, 200, filtertest.Do(h, req).Status)
+	require.True(t, req.Owner)
+	a.acl = "p1:u1"
+	require.Equal(t, 200, filtertest.Do(a, req.Sub("GET", "/v1/AUTH_p2/c", "X")).Status)
+	require.False(t, a.last.Owner)
+}

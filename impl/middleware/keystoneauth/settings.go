@@ -31,8 +31,8 @@ type prefix struct {
 
 func readSettings(opts *config.Section) *settings {
 	s := &settings{
-		resellerAdminRole: strings.ToLower(strings.TrimSpace(opts.String("reseller_admin_role", "ResellerAdmin"))),
-		systemReaderRoles: config.SplitList(strings.ToLower(opts.String("system_reader_roles", ""))),
+		resellerAdminRole: lowerRole(strings.TrimSpace(opts.String("reseller_admin_role", "ResellerAdmin"))),
+		systemReaderRoles: config.SplitList(lowerRole(opts.String("system_reader_roles", ""))),
 		allowOverrides:    opts.Bool("allow_overrides", true),
 		allowNames:        opts.Bool("allow_names_in_acls", true),
 		defaultDomain:     opts.String("default_domain_id", "default"),
@@ -48,7 +48,7 @@ func readSettings(opts *config.Section) *settings {
 			for _, name := range [...]string{option, own} {
 				if value := opts.String(name, ""); value != "" {
 					// Blank elements stay, so that "service_roles = ," requires a role that nobody has.
-					def = strings.Split(strings.ToLower(value), ",")
+					def = strings.Split(lowerRole(value), ",")
 					for i := range def {
 						def[i] = strings.TrimSpace(def[i])
 					}

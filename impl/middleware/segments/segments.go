@@ -93,7 +93,7 @@ func Sub(req *web.Request, method, path, source, agent string) *web.Request {
 	if method == http.MethodGet || method == http.MethodHead {
 		info.InheritMajority(s, req)
 	}
-	for _, name := range [...]string{"X-Auth-Token", "X-Open-Expired"} {
+	for _, name := range [...]string{"X-Auth-Token", "X-Storage-Token", "X-Service-Token", "X-Open-Expired"} {
 		if v := req.Header.Get(name); v != "" {
 			s.Header.Set(name, v)
 		}
