@@ -241,6 +241,24 @@ func TestConcurrentRequestsDoNotShareVerdicts(t *testing.T) {
 	})
 }
 
+// Anyone who knows an access key can send a request on which Keystone fails, such as one that
+// exceeds its size limit.
+func TestConcurrentRequestsDoNotShareErrors(t *testing.T) {
+	run(t, "admin", "", func(t *testing.T, w *world) {
+		require.Equal(t, 401, w.status(signed(w.key, "wrong", "makes the filter log in")))
+		w.SetFault(keystone.Fault{Delay: time.Second, Status: 413})
+		statuses := w.concurrently(3, func(i int) *web.Request {
+			if i == 0 {
+				return signed(w.key, "wrong", "too large")
+			}
+			time.Sleep(time.Second / 2)
+			w.SetFault(keystone.Fault{})
+			return signed(w.key, w.secret, fmt.Sprint(i))
+		})
+		require.Equal(t, []int{503, 200, 200}, statuses)
+	})
+}
+
 func TestFirstClientDisconnects(t *testing.T) {
 	run(t, "admin", "", func(t *testing.T, w *world) {
 		w.SetFault(keystone.Fault{Delay: time.Second})

@@ -59,7 +59,8 @@ const maxWaits = 3
 
 // verify verifies the signature in p. Of the concurrent requests with one access key, one asks
 // Keystone and the others then use the secret that it has cached. Only a request with the same
-// signature of the same string takes over another's result.
+// signature of the same string takes over another's result: anyone who knows the access key can
+// send a request on which Keystone fails.
 func (v *verifier) verify(ctx context.Context, accessKey string, p *web.Proof) result {
 	cached := v.cache.get(accessKey)
 	if cached.signed(p) {
@@ -87,7 +88,7 @@ func (v *verifier) verify(ctx context.Context, accessKey string, p *web.Proof) r
 		if cached = v.cache.get(accessKey); cached.signed(p) {
 			return result{user: cached.user}
 		}
-		if f.result == (result{err: errUnavailable}) || f.answers(p) {
+		if f.answers(p) {
 			return f.result
 		}
 	}
