@@ -29,6 +29,8 @@ type filter struct {
 	headers  []metadataHeader
 	// beforeAuth is set if requests arrive with the identity headers that their client has sent.
 	beforeAuth bool
+	// forgeable is set if no filter replaces those headers, so that events must not use them.
+	forgeable bool
 }
 
 // metadataHeader is a request header, and the key under which events have its value.
@@ -43,12 +45,14 @@ const (
 var _ middleware.Constructor = New
 
 // New reads metadata_headers, reseller_prefix, ignore_projects, nonblocking_notify,
-// send_queue_size, and the options of notifier.ReadConfig and keystone.ReadConfig.
+// send_queue_size, trust_identity_headers, and the options of notifier.ReadConfig and keystone.ReadConfig.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	f := &filter{clock: env.Host.Clock, prefix: opts.String("reseller_prefix", "AUTH_"), beforeAuth: slices.Contains(env.After, "authtoken")}
 	if f.prefix != "" && !strings.HasSuffix(f.prefix, "_") {
 		f.prefix += "_"
 	}
+	inPipeline := func(name string) bool { return slices.Contains(env.Before, name) || slices.Contains(env.After, name) }
+	f.forgeable = !opts.Bool("trust_identity_headers", false) && !inPipeline("authtoken") && (inPipeline("s3token") || inPipeline("tempauth"))
 	for _, name := range opts.List("metadata_headers") {
 		key := "http_header_" + strings.ToLower(strings.ReplaceAll(name, "-", "_"))
 		f.headers = append(f.headers, metadataHeader{strings.ReplaceAll(name, "_", "-"), key})

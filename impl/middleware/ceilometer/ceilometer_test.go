@@ -193,6 +193,19 @@ func TestLaterFilters(t *testing.T) {
 	})
 }
 
+// Without authtoken, nothing replaces the identity headers of a client.
+func TestForgedIdentity(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		for _, auth := range []string{"s3token", "tempauth"} {
+			for options, want := range map[string]string{"ignore_projects = service": "", "trust_identity_headers = true": "claimed"} {
+				f.start(options, auth)
+				f.do(filtertest.Request("GET", "/v1/AUTH_p", "X-Project-Id", "claimed", "X-Service-Project-Id", "service"), "")
+				require.Equal(t, want, f.event().Initiator.Project, auth)
+			}
+		}
+	})
+}
+
 // In front of a filter that makes sub-requests, the request is reported with the path that it
 // addresses. Behind it, nothing is reported.
 func TestPositionInPipeline(t *testing.T) {

@@ -22,15 +22,19 @@ type meter struct {
 // report queues the request's event. Later filters have by now added the identity to the headers.
 func (m *meter) report(outcome string) {
 	h, meta := m.req.Header, m.req.Meta
+	identity := h
+	if m.forgeable {
+		identity = nil
+	}
 	u := &usage{
 		time: m.clock.Now(), outcome: outcome, method: m.method, path: cmp.Or(meta.LogPath, meta.BackendPath, m.path),
-		user: h.Get("X-User-Id"), project: cmp.Or(h.Get("X-Project-Id"), h.Get("X-Tenant-Id")),
+		user: identity.Get("X-User-Id"), project: cmp.Or(identity.Get("X-Project-Id"), identity.Get("X-Tenant-Id")),
 		received: m.received.Load(), sent: m.sent.Load(),
 	}
 	if proof := m.req.Proof; proof != nil && proof.Project != "" { // s3token adds headers only to sub-requests
 		u.user, u.project = strings.TrimPrefix(proof.User, proof.Project+":"), proof.Project
 	}
-	if _, _, ok := cutVersion(u.path); !ok || m.ignored.contains(cmp.Or(h.Get("X-Service-Project-Id"), u.project)) {
+	if _, _, ok := cutVersion(u.path); !ok || m.ignored.contains(cmp.Or(identity.Get("X-Service-Project-Id"), u.project)) {
 		return
 	}
 	switch {
