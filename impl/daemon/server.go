@@ -163,6 +163,9 @@ func serverConfig(p *buildEnv) (web.ServerConfig, error) {
 		Clock:                p.host.Clock,
 		Log:                  p.log,
 	}
+	if p.kind != ProxyServer {
+		cfg.MaxHeaders += backendHeaders
+	}
 	cfg.Splicer, _ = p.host.Net.(host.Splicer)
 	if system, ok := p.host.Net.(interface{ Descriptors() int }); ok {
 		cfg.Crowd = system.Descriptors() / 2
@@ -204,6 +207,10 @@ func keepAlive(own *config.Section, clients time.Duration) time.Duration {
 
 // otherHeaders is the number of headers that a request may have in addition to metadata.
 const otherHeaders = 36
+
+// backendHeaders is the number of further headers that a storage server accepts. The proxy and its
+// filters add them to a client's, for container updates, S3, erasure coding and encryption.
+const backendHeaders = 64
 
 func readPEM(h *host.Host, name string) ([]byte, error) {
 	text, err := host.ReadFile(h.FS, name, 1<<20)

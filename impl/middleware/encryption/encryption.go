@@ -99,7 +99,7 @@ func preserve(req *web.Request) (restore func()) {
 // isRewritten reports whether the filter may change a request header.
 func isRewritten(name string) bool {
 	switch name {
-	case "Etag", atrest.ListingEtagHeader, "If-Match", "If-None-Match", "If-Range", "Range",
+	case "Etag", atrest.ListingEtagHeader, "If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since", "If-Range", "Range",
 		swift.BackendIfMatch, swift.BackendIfNoneMatch, swift.BackendEtagIsAt:
 		return true
 	}

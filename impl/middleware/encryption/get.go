@@ -28,7 +28,11 @@ func (c *call) get(ctx context.Context) *web.Response {
 // fetch requests the object, with or without the request's Range, and decrypts the response.
 func (c *call) fetch(ctx context.Context, ranged bool) *web.Response {
 	restore := preserve(c.req)
-	c.addEtagMACs("If-Match", "If-None-Match")
+	var deferred http.Header
+	if !c.addEtagMACs("If-Match", "If-None-Match") {
+		restore()
+		deferred = takeConditions(c.req.Header)
+	}
 	delete(c.req.Header, "If-Range")
 	if !ranged {
 		delete(c.req.Header, "Range")
@@ -38,6 +42,9 @@ func (c *call) fetch(ctx context.Context, ranged bool) *web.Response {
 	if err := c.decrypt(resp); err != nil {
 		resp.Abandon()
 		return c.fail("Error decrypting object", err)
+	}
+	if deferred != nil {
+		return applyConditions(deferred, resp)
 	}
 	return resp
 }

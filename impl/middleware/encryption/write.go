@@ -18,7 +18,12 @@ import (
 // write serves an object PUT, POST or DELETE.
 func (c *call) write(ctx context.Context) *web.Response {
 	defer preserve(c.req)()
-	c.addEtagMACs(swift.BackendIfMatch, swift.BackendIfNoneMatch)
+	if !c.addEtagMACs(swift.BackendIfMatch, swift.BackendIfNoneMatch) {
+		if denial := info.AuthorizeWrite(ctx, c.next, c.req); denial != nil {
+			return denial
+		}
+		return web.Plain(http.StatusBadRequest, "The list of ETags is too long.")
+	}
 	if c.enabled && c.req.Method != http.MethodDelete {
 		keys := c.secrets.ActiveKeys(c.path)
 		if c.userMetaIsValid() {
@@ -138,7 +143,12 @@ func (u *upload) setListingEtag(h http.Header) {
 		etag = strings.Join(values, ",")
 	}
 	if etag != "" && (etag != swift.EmptyMD5 || u.in.size > 0) {
-		u.storedRow = u.body.Keys.EncryptListingEtag(etag)
+		keys := u.body.Keys
+		if u.storedRow = keys.EncryptListingEtag(etag); lineSize(atrest.ListingEtagHeader, u.storedRow) > u.limits.MaxHeaderSize {
+			// The hash of a link includes its target. The key depends only on the container's path.
+			keys.ID = atrest.NewKeyID(keys.ID.Version, swift.Path{Account: u.path.Account, Container: u.path.Container}, keys.ID.SecretID)
+			u.storedRow = keys.EncryptListingEtag(etag)
+		}
 		h[atrest.ListingEtagHeader] = []string{u.storedRow}
 	}
 }
@@ -147,12 +157,14 @@ func (u *upload) setListingEtag(h http.Header) {
 // the headers of container updates, replication and responses.
 func (u *upload) checkSizes(h http.Header) error {
 	for _, name := range [...]string{atrest.BodyMetaHeader, atrest.ListingEtagHeader} {
-		if n := len(name) + len(": \r\n") + len(h.Get(name)); n > u.limits.MaxHeaderSize {
+		if n := lineSize(name, h.Get(name)); n > u.limits.MaxHeaderSize {
 			return swift.E("encryption.PUT", "", swift.Invalid,
 				fmt.Errorf("the object name is too long for encryption: it needs a header of %d bytes, and max_header_size is %d", n, u.limits.MaxHeaderSize))
 		}
 	}
 	return nil
 }
+
+func lineSize(name, value string) int { return len(name) + len(": \r\n") + len(value) }
 
 func normalizeEtag(etag string) string { return strings.ToLower(web.BareETag(strings.TrimSpace(etag))) }
