@@ -149,6 +149,9 @@ func (r Report) String() string {
 // Seen is the content of all storage devices after all faults have healed and all daemons have
 // stopped. Its slices are unordered.
 type Seen struct {
+	// Undecryptable lists the records and rows that are not in the encrypted format.
+	Undecryptable []Violation
+
 	Records []Record
 	// Rows are the object rows of every replica of every container database, including pending
 	// rows that were not yet merged.
@@ -180,7 +183,8 @@ type Record struct {
 	// ETag that does not match the body.
 	Damage string
 
-	fragments [][]byte // of an erasure-coded object, until DecodeFragments runs
+	fragments  [][]byte // of an erasure-coded object, until DecodeFragments runs
+	ciphertext []byte   // of an encrypted object, until it is decrypted
 }
 
 // newest returns the timestamp of the record's last change.
@@ -203,6 +207,8 @@ type Row struct {
 	ETag      string
 	Type      string // content_type
 	Policy    int
+	// StoredETag is ETag before any decryption.
+	StoredETag string
 }
 
 // Usage is the object and byte count that a database reports.

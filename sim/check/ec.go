@@ -142,6 +142,9 @@ func (c ecLayout) verifyFragments(numbers []int, fragments [][]byte, segment []b
 func (c ecLayout) toObjectRecord(r *Record, body []byte) {
 	sum := md5.Sum(body)
 	r.Size, r.MD5 = int64(len(body)), hex.EncodeToString(sum[:])
+	if r.ciphertext != nil {
+		r.ciphertext = body
+	}
 	number, etag, size := fragmentIndex(r), r.Metadata["X-Object-Sysmeta-Ec-Etag"], r.Metadata["X-Object-Sysmeta-Ec-Content-Length"]
 	at := slices.Index(c.primaries, r.Device)
 	switch {

@@ -151,6 +151,9 @@ func (s *scanner) read(r *Record, data, meta string) error {
 		r.Damage = fmt.Sprintf("metadata of %s: %v", path.Base(data), err)
 		return nil
 	}
+	if r.Metadata[bodyMetaHeader] != "" {
+		r.ciphertext = archive.Bytes()
+	}
 	r.Damage = metadataMismatch(r)
 	if meta == "" || r.Damage != "" {
 		return nil
@@ -164,7 +167,7 @@ func (s *scanner) read(r *Record, data, meta string) error {
 		return err
 	}
 	for k := range r.Metadata {
-		if strings.HasPrefix(k, "X-Object-Meta-") || k == "X-Delete-At" {
+		if strings.HasPrefix(k, "X-Object-Meta-") || strings.HasPrefix(k, userMetaHeader) || k == "X-Delete-At" {
 			delete(r.Metadata, k)
 		}
 	}

@@ -71,6 +71,8 @@ type Config struct {
 	Events func(machine string) *event.Sink
 	// Logged is called for each line that a daemon logs; may be nil.
 	Logged func(machine string, kind daemon.Kind, level slog.Level, message string)
+
+	encryption *Encryption // see WithEncryption
 }
 
 func (c *Config) setDefaults() {

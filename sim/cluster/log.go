@@ -22,9 +22,10 @@ type logBuffer struct {
 }
 
 type logStorage struct {
-	world   *engine.World
-	machine string
-	mu      struct {
+	world      *engine.World
+	machine    string
+	encryption *Encryption // nil unless the cluster encrypts
+	mu         struct {
 		sync.Mutex
 		text []byte
 	}
@@ -38,6 +39,7 @@ func newLogBuffer(w *engine.World, machine string, clock *engine.Clock) *logBuff
 // Write appends a record, dropping the older half of the log when it is full.
 func (s *logStorage) Write(p []byte) (int, error) {
 	s.world.Note(NoteLog, s.machine, string(p))
+	s.encryption.inspectLog(s.machine, p)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.mu.text)+len(p) > logLimit {

@@ -37,6 +37,7 @@ func (m *machine) paused() bool { return m.pauses.begun.Load() > m.pauses.ended.
 func (c *Cluster) newMachine(name, ip string) *machine {
 	clock := c.world.Clock(0)
 	m := &machine{cluster: c, name: name, ip: ip, clock: clock, disks: disk.NewMachine(clock), detached: map[string]*disk.Disk{}, log: newLogBuffer(c.world, name, clock)}
+	m.log.storage.encryption = c.cfg.encryption
 	m.disks.Mount("/", disk.New(name+"/root", c.world.Stream("disk "+name+"/root"), disk.Config{}))
 	return m
 }
@@ -138,6 +139,7 @@ func (p *process) start() {
 	}
 	p.mu.inc = inc
 	p.machine.cluster.world.Milestone("start", inc.name)
+	p.machine.cluster.cfg.encryption.watchBoot(p, inc)
 	go func() {
 		defer close(inc.done)
 		p.supervise(ctx, inc)

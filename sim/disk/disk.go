@@ -40,6 +40,9 @@ type Config struct {
 	// Trace, if not nil, is called for every operation that changes stored data or makes it
 	// durable, in order. It must not call back into the disk.
 	Trace func(kind string, args ...any)
+	// Written, if not nil, is shown the bytes of every write to a file or an extended attribute.
+	// It must not keep them or call back into the disk.
+	Written func(file string, data []byte)
 	// MaxPending bounds the pending name transactions; beyond it the oldest
 	// are committed. The default is 65536.
 	MaxPending int

@@ -243,6 +243,7 @@ func (f *File) write(p []byte, off int64) (int, error) {
 	if n > 0 {
 		d.markDirty(f.ino, min(at, f.ino.vol.size)/pageSize, pagesOf(at+n))
 		f.ino.vol.writeAt(p[:n], at)
+		f.showWritten(p[:n])
 		f.ino.mtime = c.now
 		if off < 0 {
 			f.pos = at + n
@@ -414,7 +415,14 @@ func (f *File) SetXattr(name string, value []byte) error {
 		return c.fail(host.ErrNoSpace)
 	}
 	f.setXattrs(next)
+	f.showWritten(value)
 	return nil
+}
+
+func (f *File) showWritten(data []byte) {
+	if written := f.mt.d.cfg.Written; written != nil {
+		written(f.displayName, data)
+	}
 }
 
 // maxXattr is the largest attribute value that Linux accepts.

@@ -9,6 +9,7 @@ func Table() []Mutant {
 		keystoneBugs(),
 		bucketDecisionBugs(),
 		exposureBugs(),
+		encryptionBugs(),
 		multipartBugs(),
 		objectLockBugs(),
 		leakBugs(), filterBugs(), quorumBugs(), durabilityBugs(), bodyBugs(), lostWriteBugs(), lifetimeBugs(), storageBugs(), clusterBugs(), repairBugs(), repairCostBugs(),

@@ -33,7 +33,10 @@ type Entry struct {
 
 // Registry lists every scenario by name.
 func Registry() map[string]*Entry {
-	inputs := []string{harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption, harness.KeystoneOption}
+	inputs := []string{
+		harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption,
+		harness.KeystoneOption, harness.EncryptionOption, harness.RotationOption,
+	}
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{
 		Mix: {
@@ -89,6 +92,9 @@ func Registry() map[string]*Entry {
 		"races": {Doc: "S3 operations are atomic when requests overlap at two proxies, reach a stale replica or meet failing backend requests. Takes seconds.", Run: s3.Races, Options: append(parts, "match", "rounds", "coded")},
 
 		"s3": {Doc: "Runs the S3 conformance cases against a simulated cluster, a third of them per seed, and checks for leaks. Takes seconds.", Run: s3.S3, Options: append(parts, "match", "s3_acl", "anonymous")},
+	}
+	for _, name := range []string{"founding", "features", "conformance", "s3", "uploads", "races"} {
+		all[name].Options = append(all[name].Options, harness.EncryptionOption)
 	}
 	for _, e := range all {
 		e.Run = withCoverageMarks(e.Run)

@@ -5,6 +5,7 @@
 package layout
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -56,6 +57,8 @@ type Cluster struct {
 	// Keymaster holds the "key = value" lines of keymaster.conf, such as the root secret. If there
 	// are any, the proxies and the daemons' internal clients encrypt.
 	Keymaster []string
+	// KeymasterFilter is the filter that reads those lines; the default is "keymaster".
+	KeymasterFilter string
 	// AuthFilters, if set, names the filters that take the place of tempauth in the proxies'
 	// pipeline. It may include tempauth.
 	AuthFilters []string
@@ -301,13 +304,15 @@ func (c *Cluster) filters(p Proxy) []filter {
 
 const keymasterFile = "keymaster.conf"
 
+func (c *Cluster) keymaster() string { return cmp.Or(c.KeymasterFilter, "keymaster") }
+
 // encryptionFilters returns the filters that encrypt, if any, for a configuration file in home.
 func (c *Cluster) encryptionFilters(home, swiftDir string) []filter {
 	if len(c.Keymaster) == 0 {
 		return nil
 	}
 	return []filter{
-		{"keymaster", "keymaster", []string{"keymaster_config_path = " + c.dir(home, path.Join(swiftDir, keymasterFile))}},
+		{c.keymaster(), c.keymaster(), []string{"keymaster_config_path = " + c.dir(home, path.Join(swiftDir, keymasterFile))}},
 		{"encryption", "encryption", nil},
 	}
 }
@@ -469,7 +474,7 @@ func (c *Cluster) WriteSwiftDir(hfs host.FS, dir string, rings map[string]*ring.
 	}
 	if len(c.Keymaster) > 0 {
 		var b iniBuilder
-		b.section("keymaster", c.Keymaster...)
+		b.section(c.keymaster(), c.Keymaster...)
 		if err := writeFile(hfs, path.Join(dir, keymasterFile), b.String()); err != nil {
 			return err
 		}

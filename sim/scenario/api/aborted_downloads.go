@@ -253,13 +253,13 @@ func AbortedDownloads(ctx context.Context, w *engine.World) (*engine.Report, err
 	var nodeErrors harness.NodeErrorObserver
 	// Keep the updaters from running: the resources that they hold would look like leaks.
 	// Their first pass starts at a random point in the interval.
-	c, err := cluster.New(w, cluster.Config{
+	c, err := cluster.New(w, harness.VaryEncryption(w, cluster.Config{
 		Tune: func(l *layout.Cluster) {
 			harness.Tune(l)
 			harness.DisableInlinePut(l) // so that aborted short bodies reach the object servers
 		},
 		UpdaterInterval: harness.Century, Events: nodeErrors.Sink,
-	})
+	}))
 	if err != nil {
 		return nil, err
 	}

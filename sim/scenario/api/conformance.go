@@ -24,7 +24,7 @@ func Conformance(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	bodies, untrack := web.TrackBodies()
 	defer untrack()
 	// Keep the updaters from running: the resources that they hold would look like leaks.
-	c, err := cluster.New(w, cluster.Config{Tune: tuneAccountManagement, UpdaterInterval: 24 * time.Hour})
+	c, err := cluster.New(w, harness.VaryEncryption(w, cluster.Config{Tune: tuneAccountManagement, UpdaterInterval: 24 * time.Hour}))
 	if err != nil {
 		return nil, err
 	}

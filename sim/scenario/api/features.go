@@ -27,7 +27,7 @@ func Features(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	bodies, untrack := web.TrackBodies()
 	defer untrack()
 	var nodeErrors harness.NodeErrorObserver
-	c, err := cluster.New(w, cluster.Config{Tune: tuneFeatures, UpdaterInterval: harness.Century, Events: nodeErrors.Sink})
+	c, err := cluster.New(w, harness.VaryEncryption(w, cluster.Config{Tune: tuneFeatures, UpdaterInterval: harness.Century, Events: nodeErrors.Sink}))
 	if err != nil {
 		return nil, err
 	}

@@ -79,6 +79,7 @@ func ScanDisks(ctx context.Context, w *engine.World, c *cluster.Cluster, disks [
 		}
 	}
 	seen.Records = check.DecodeFragments(seen.Records, c.Policies(), Placement(c))
+	decrypt(c, seen)
 	return seen, nil
 }
 
@@ -233,6 +234,7 @@ func readContainer(conn *sqlitevfs.Conn, d *check.Database, seen *check.Seen) er
 				Device: d.Device, Account: d.Account, Container: d.Container, Name: s.ColumnText(0),
 				Deleted: s.ColumnBool(1), Size: s.ColumnInt64(2), ETag: s.ColumnText(3), Type: s.ColumnText(4), Policy: s.ColumnInt(5),
 			}
+			r.StoredETag = r.ETag
 			err := scanTimestamps(s, 6, &r.Timestamp)
 			seen.Rows = append(seen.Rows, r)
 			return err

@@ -43,6 +43,9 @@ func (s Spec) duration(w *engine.World) time.Duration { return cmp.Or(w.For, s.l
 
 // inputs generates the plan and the workload, or takes them from the options.
 func (s Spec) inputs(w *engine.World) (plan.Plan, *workload.Script, error) {
+	if err := CheckEncryptionOptions(w); err != nil {
+		return nil, nil, err
+	}
 	cfg, profile := s.workload(w)
 	if profile == "" {
 		profile = defaultProfile

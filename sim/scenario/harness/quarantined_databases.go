@@ -92,6 +92,7 @@ func (s *simulation) quarantinedRows() (rows []check.Row, err error) {
 			if err != nil {
 				return nil, err
 			}
+			decrypt(s.cluster, &seen)
 			rows = append(rows, seen.Rows...)
 		}
 	}

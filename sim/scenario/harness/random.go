@@ -89,6 +89,8 @@ type simulation struct {
 	history     *model.History
 	reads       readObserver
 	quarantines quarantineObserver
+	plaintext   check.Plaintext
+	rotation    *rotation   // nil unless the run replaces its root secret
 	seen        *check.Seen // the final scan of the disks
 	report      *engine.Report
 
@@ -104,7 +106,7 @@ func simulate(ctx context.Context, w *engine.World, spec Spec) (*engine.Report, 
 	config.Events = func(machine string) *event.Sink {
 		return event.Tee(s.reads.sink(machine), s.quarantines.sink(machine, w.Elapsed))
 	}
-	if s.cluster, err = cluster.New(w, config); err != nil {
+	if s.cluster, err = cluster.New(w, s.watchPlaintext(config)); err != nil {
 		return nil, err
 	}
 	var script *workload.Script
@@ -168,7 +170,7 @@ func ClusterConfig(w *engine.World) cluster.Config {
 		// size is affected.
 		cfg.Disk.XattrLimit = 150 + rng.IntN(300)
 	}
-	return cfg
+	return VaryEncryption(w, cfg)
 }
 
 // policies returns the storage policies of the run: one or two, and in some runs one is
@@ -213,6 +215,7 @@ func (s *simulation) runFaultPhase(ctx context.Context, script *workload.Script)
 		return err
 	}
 	s.began = s.world.Elapsed()
+	pauseRotation := s.startRotation(ctx)
 	var faults sync.WaitGroup
 	faults.Go(func() {
 		planErr = plan.Run(ctx, s.plan, s.cluster, func(step plan.Step) {
@@ -224,6 +227,7 @@ func (s *simulation) runFaultPhase(ctx context.Context, script *workload.Script)
 		User: cluster.AuthUser, Key: cluster.AuthKey, Identity: s.identity(), Start: s.start, Epoch: engine.Epoch.Add(s.began),
 	})
 	faults.Wait()
+	err = errors.Join(err, pauseRotation())
 	s.healed = time.Since(s.start)
 	if err = errors.Join(err, planErr); err != nil {
 		return err
@@ -315,6 +319,9 @@ func (s *simulation) finish(ctx context.Context) (*engine.Report, error) {
 			return nil, err
 		}
 	}
+	if err := s.checkEncryption(); err != nil {
+		return nil, err
+	}
 	r.Faults = s.cluster.FiredByKind(s.plan)
 	for _, e := range plan.Unfired(s.plan, s.cluster.Fired()) {
 		s.world.Mark("promised and not fired: " + e.Kind)
@@ -334,6 +341,6 @@ func (s *simulation) facts() model.Facts {
 		f.Lacking = s.quarantineImpairments()
 	}
 	f.Keystone = s.keystoneFacts()
-	f.RecordPlan(s.plan, s.cluster.Topology(), 0)
+	f.RecordPlan(s.planWithOutages(), s.cluster.Topology(), 0)
 	return f
 }

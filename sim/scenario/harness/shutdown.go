@@ -8,11 +8,14 @@ import (
 	"apus/sim/engine"
 )
 
-// Shutdown stops a cluster. It returns violations for daemons that do not stop and for panics
-// logged during the run.
+// Shutdown stops a cluster. It returns violations for daemons that do not stop, and for panics and
+// secrets logged during the run.
 func Shutdown(c *cluster.Cluster) (found []engine.Violation) {
 	if err := c.Stop(); err != nil {
 		found = append(found, engine.Violation{Check: "drain", Message: "the daemons did not shut down cleanly", Detail: err.Error()})
+	}
+	if line := c.LoggedSecret(); line != "" {
+		found = append(found, engine.Violation{Check: "log/secret", Message: "a root secret or the key server's password was logged", Detail: line})
 	}
 	return append(found, loggedPanics(c.Complaints())...)
 }

@@ -25,7 +25,7 @@ import (
 func S3(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	bodies, untrack := web.TrackBodies()
 	defer untrack()
-	c, err := cluster.New(w, cluster.Config{Tune: s3Access(w.Options), UpdaterInterval: harness.Century})
+	c, err := cluster.New(w, harness.VaryEncryption(w, cluster.Config{Tune: s3Access(w.Options), UpdaterInterval: harness.Century}))
 	if err != nil {
 		return nil, err
 	}

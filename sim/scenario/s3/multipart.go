@@ -40,10 +40,10 @@ const (
 func Uploads(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	bodies, untrack := web.TrackBodies()
 	defer untrack()
-	c, err := cluster.New(w, cluster.Config{Nodes: 5, Proxies: 2, Clients: uploaders, UpdaterInterval: harness.Century, Tune: func(l *layout.Cluster) {
+	c, err := cluster.New(w, harness.VaryEncryption(w, cluster.Config{Nodes: 5, Proxies: 2, Clients: uploaders, UpdaterInterval: harness.Century, Tune: func(l *layout.Cluster) {
 		harness.TuneSmallParts(l)
 		l.Filters["s3api"] = []string{"min_segment_size = 1", fmt.Sprint("immutable_parts = ", w.Stream("part names").IntN(2) == 0)}
-	}})
+	}}))
 	if err != nil {
 		return nil, err
 	}

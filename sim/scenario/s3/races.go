@@ -40,7 +40,7 @@ func Races(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	}
 	rng := w.Stream("cluster")
 	backend := &harness.Tap{Kinds: []string{string(daemon.ProxyServer)}, Now: w.Elapsed}
-	c, err := cluster.New(w, cluster.Config{
+	c, err := cluster.New(w, harness.VaryEncryption(w, cluster.Config{
 		Nodes: 3 + rng.IntN(2), Proxies: 2, Memcacheds: 1, Clients: 1, PartPower: 2, UpdaterInterval: harness.Century,
 		Net: simnet.Config{Latency: raceLatency, Tail: raceLatency}, Nets: backend.WrapNet,
 		Tune: func(l *layout.Cluster) {
@@ -52,7 +52,7 @@ func Races(ctx context.Context, w *engine.World) (*engine.Report, error) {
 			}
 			l.Filters = map[string][]string{"s3api": {"min_segment_size = 1", fmt.Sprint("immutable_parts = ", w.Stream("part names").IntN(2) == 0), fmt.Sprint("s3_acl = ", rng.IntN(2) == 0)}}
 		},
-	})
+	}))
 	if err != nil {
 		return nil, err
 	}

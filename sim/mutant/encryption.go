@@ -1,0 +1,30 @@
+package mutant
+
+// foundEncrypted returns a bug for the general workload with encryption. rotation is "on" or "off".
+func foundEncrypted(rotation, name, bug, property string, edits ...Edit) Mutant {
+	m := foundBy("random", name, bug, property, edits...)
+	m.Options = map[string]string{"encryption": "keymaster", "rotation": rotation}
+	return m
+}
+
+// encryptionBugs returns bugs in encryption at rest and in the retirement of root secrets.
+func encryptionBugs() []Mutant {
+	const write = "impl/middleware/encryption/write.go"
+	return []Mutant{
+		foundEncrypted("off", "encryption-skips-chunked", "a body of unknown length is stored unencrypted", "plaintext/body",
+			Edit{write, "		if c.req.Method == http.MethodPut {\n", "		if c.req.Method == http.MethodPut && c.req.ContentLength >= 0 {\n"}),
+		foundEncrypted("off", "encryption-skips-post", "the metadata of a POST is stored unencrypted", "plaintext/metadata",
+			Edit{write, "c.enabled && c.req.Method != http.MethodDelete {", "c.enabled && c.req.Method == http.MethodPut {"}),
+		foundEncrypted("off", "encryption-skips-listing", "container databases get the MD5 of the plaintext", "plaintext/etag",
+			Edit{write, "u.storedRow = u.body.Keys.EncryptListingEtag(etag)", "u.storedRow = etag"}),
+		foundEncrypted("off", "encryption-private-format", "bodies are encrypted in a way that only apus can decrypt", "encryption/format",
+			Edit{"impl/lib/atrest/object.go", "b.Key.Stream(b.IV, offset)", "b.Key.Stream(b.IV, offset+16)"}),
+		foundEncrypted("off", "encryption-logs-secret", "the keymaster logs its options", "log/secret",
+			Edit{"impl/middleware/keymaster/configured.go", "func readSecrets(_ *host.Host, opts *config.Section) (Source, error) {\n",
+				"func readSecrets(h *host.Host, opts *config.Section) (Source, error) {\n	h.Log.Info(\"keymaster\", \"options\", SecretOptions(opts, secretOption))\n"}),
+		foundEncrypted("on", "rewrap-skips-meta-files", "the metadata of a POST is neither rewrapped nor counted", "rotation/needed",
+			Edit{"impl/tools/rootsecret/scan/objects.go", "!ok || name.Ext != diskfile.ExtData && name.Ext != diskfile.ExtMeta", "!ok || name.Ext != diskfile.ExtData"}),
+		foundEncrypted("on", "rewrap-keeps-rows", "rows are counted but never rewrapped", "rotation/stuck",
+			Edit{"impl/tools/rootsecret/scan/containers.go", "it.readOnly = store.IsHidden(file)", "it.readOnly = true"}),
+	}
+}

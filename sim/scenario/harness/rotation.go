@@ -1,0 +1,235 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"apus/impl/host"
+	"apus/impl/storage/diskfile"
+	"apus/impl/tools/rootsecret"
+	"apus/sim/check"
+	"apus/sim/cluster"
+	"apus/sim/engine"
+	"apus/sim/model"
+	"apus/sim/workload"
+)
+
+const (
+	// rotationSettle is the option --settle of "apus root-secret status".
+	rotationSettle = 20 * time.Second
+	// rotationTimeout limits a restart of all proxies, and the retirement once the faults have ended.
+	rotationTimeout = 10 * time.Minute
+	rotationClients = 400
+	commandMachine  = "proxy1"
+)
+
+// rotation replaces the first root secret as docs/encryption.md tells an operator to.
+type rotation struct {
+	world        *engine.World
+	cluster      *cluster.Cluster
+	rng          *rand.Rand
+	fingerprints []string // as options
+	retired      bool
+	status       string // the output of the last command that failed
+}
+
+// startRotation begins a rotation beside the clients and the faults, in half of the runs that
+// encrypt. pause waits until the new secret is active, and interrupts the rest.
+func (s *simulation) startRotation(ctx context.Context) (pause func() error) {
+	rng, choice := s.world.Stream("rotation"), s.world.Options[RotationOption]
+	_, profile := s.spec.workload(s.world)
+	if drawn := rng.IntN(2) == 0 && profile != "calm"; s.cluster.Encryption() == nil || choice == "off" || choice == "" && !drawn {
+		return func() error { return nil }
+	}
+	r := &rotation{world: s.world, cluster: s.cluster, rng: rng}
+	s.rotation = r
+	rewrapping, stop := context.WithCancel(ctx)
+	done := make(chan error, 1)
+	go func() {
+		time.Sleep(time.Duration(rng.Int64N(int64(s.spec.duration(s.world) / 3))))
+		first := s.cluster.Encryption().First
+		err := errors.Join(r.setSecrets(ctx, first, first, nextSecret), r.setSecrets(ctx, nextSecret, first, nextSecret))
+		if err == nil && r.awaitRemovable(rewrapping, true) {
+			s.world.Mark("root secret removed under load")
+			err = r.remove(ctx)
+		}
+		done <- err
+	}()
+	return func() error { stop(); return <-done }
+}
+
+// finishRotation retires the first secret if that is still to be done, and then reads and lists
+// everything.
+func (s *simulation) finishRotation(ctx context.Context) error {
+	r := s.rotation
+	if r == nil {
+		return nil
+	}
+	s.report.Checks++
+	if !r.retired {
+		limited, cancel := context.WithTimeout(ctx, rotationTimeout)
+		defer cancel()
+		if !r.awaitRemovable(limited, false) {
+			s.report.Violations = append(s.report.Violations, engine.Violation{
+				Check: "rotation/stuck", Message: fmt.Sprintf("the old root secret is still needed after %v without faults", rotationTimeout), Detail: r.status,
+			})
+			return nil
+		}
+		if err := r.remove(ctx); err != nil {
+			return err
+		}
+	}
+	return s.runScript(ctx, s.readEverything(), rotationClients)
+}
+
+// readEverything returns a script that lists every container and reads every object. It leaves
+// out what the model cannot judge: symlinks, the listing of dynamic large objects, and segments
+// other than through their manifests.
+func (s *simulation) readEverything() *workload.Script {
+	var steps []workload.Step
+	listed := map[string]bool{}
+	paths, _ := s.history.ByObject()
+	for _, p := range paths {
+		if p.Container == workload.LinkContainer {
+			continue
+		}
+		if !listed[p.Container] && p.Container != workload.DynamicContainer {
+			listed[p.Container] = true
+			steps = append(steps, workload.Step{N: len(steps), Kind: model.ContainerGet, Container: model.Name(p.Container), Query: check.WholeListing})
+		}
+		if p.Container != workload.SegmentContainer {
+			steps = append(steps, workload.Step{N: len(steps), Kind: model.ObjectGet, Container: model.Name(p.Container), Object: model.Name(p.Object)})
+		}
+	}
+	return &workload.Script{Seed: s.world.Seed, Timeout: ResponseTimeout, Clients: [][]workload.Step{steps}}
+}
+
+func (r *rotation) setSecrets(ctx context.Context, active string, ids ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
+	defer cancel()
+	r.world.Milestone("root secrets", strings.Join(ids, ","), active)
+	err := r.cluster.SetRootSecrets(ctx, active, ids...)
+	time.Sleep(2 * time.Second) // the clients find the proxies again
+	return err
+}
+
+func (r *rotation) remove(ctx context.Context) error {
+	r.retired = true
+	r.world.Mark("root secret removed")
+	return r.setSecrets(ctx, nextSecret, nextSecret)
+}
+
+// awaitRemovable rewraps all nodes again and again, until the report says that the first secret
+// can be removed or ctx ends. With kills, some of the commands are killed.
+func (r *rotation) awaitRemovable(ctx context.Context, kills bool) bool {
+	secret := "--default-secret"
+	if id := r.cluster.Encryption().First; id != "" {
+		secret = "--secret=" + id
+	}
+	status := []string{"status", secret, "--settle=" + rotationSettle.String()}
+	for _, addr := range r.cluster.ProxyAddrs() {
+		status = append(status, "--proxy=http://"+addr)
+	}
+	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, 2*rotationSettle) {
+		r.rewrap(ctx, secret, kills)
+		code, output := r.cluster.RunTool(ctx, commandMachine, rootsecret.Command(nil), status...)
+		if code == 0 {
+			return true
+		}
+		if ctx.Err() == nil {
+			r.status = output
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+// rewrap runs the command once on all nodes, slowly enough to meet requests and faults.
+func (r *rotation) rewrap(ctx context.Context, secret string, kills bool) {
+	if r.fingerprints == nil {
+		code, output := r.cluster.RunTool(ctx, commandMachine, rootsecret.Command(nil), "fingerprint")
+		if code != 0 {
+			return
+		}
+		for line := range strings.Lines(output) {
+			r.fingerprints = append(r.fingerprints, "--fingerprint="+strings.Fields(line)[0])
+		}
+	}
+	args := append([]string{"rewrap", secret, "--keymaster=/etc/swift/keymaster.conf", "--files-per-second=20"}, r.fingerprints...)
+	var nodes sync.WaitGroup
+	for _, n := range r.cluster.Nodes() {
+		limit := rotationTimeout
+		if kills && r.rng.IntN(4) == 0 {
+			limit = time.Duration(r.rng.Int64N(int64(2 * time.Second)))
+		}
+		nodes.Go(func() {
+			ctx, kill := context.WithTimeout(ctx, limit)
+			defer kill()
+			if r.cluster.RunTool(ctx, n.Name, rootsecret.Command(nil), args...); ctx.Err() != nil {
+				r.world.Mark("rewrap killed")
+			}
+		})
+	}
+	nodes.Wait()
+}
+
+// checkRetired reports what still needs a root secret that has been removed: any object file,
+// current or not, queued container update or row.
+func (s *simulation) checkRetired() error {
+	if s.rotation == nil || !s.rotation.retired {
+		return nil
+	}
+	var needy []string
+	for _, row := range s.seen.Rows {
+		if check.NeedsOtherSecret(row.StoredETag, nextSecret) {
+			needy = append(needy, fmt.Sprintf("the row %q of %q on %s", row.Name, row.Container, row.Device))
+		}
+	}
+	err := forEachDevice(s.cluster, func(fs host.FS, node int, dir string) error {
+		return WalkFiles(fs, dir, func(name string) error {
+			text, err := storedHeaders(fs, dir, name)
+			if check.NeedsOtherSecret(text, nextSecret) {
+				needy = append(needy, fmt.Sprintf("%s on node%d", name, node+1))
+			}
+			return err
+		})
+	})
+	if len(needy) > 0 {
+		s.report.Violations = append(s.report.Violations, engine.Violation{
+			Check: "rotation/needed", Message: "the root secret was reported as removable, but it is needed by " + needy[0], Detail: strings.Join(needy, "\n"),
+		})
+	}
+	return err
+}
+
+// storedHeaders returns the metadata of an object file or the content of a queued update. For
+// other files of a device it returns "".
+func storedHeaders(fs host.FS, device, name string) (string, error) {
+	queued := strings.HasPrefix(name, device+"/async_pending")
+	if ext := path.Ext(name); !queued && (!strings.HasPrefix(name, device+"/objects") || ext != ".data" && ext != ".meta") {
+		return "", nil
+	}
+	f, err := fs.OpenFile(name, host.ReadOnly, 0)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = f.Close() }()
+	if queued {
+		raw, err := io.ReadAll(f)
+		return string(raw), err
+	}
+	metadata, _ := diskfile.ReadMetadata(f) // other checks report damaged files
+	return strings.Join(slices.Sorted(maps.Values(metadata)), "\n"), nil
+}
