@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"apus/impl/host"
 	"apus/impl/lib/ec"
+	"apus/impl/middleware/filtertest"
 	"apus/sim/disk"
 )
 
@@ -145,4 +147,44 @@ func TestFragmentRetry(t *testing.T) {
 			t.Errorf("%d %q", r.Status, r.Body)
 		}
 	})
+}
+
+// A node holds fragments of only one body for each timestamp. The first one stays unless it has been abandoned.
+func TestFragmentOfAnotherBody(t *testing.T) {
+	for _, tc := range []struct {
+		name, noCommit string
+		wait           time.Duration
+		body           string
+		index, status  int
+		left           string // the indexes that the node has afterwards
+	}{
+		{"same body", "True", 0, "first", 1, 201, "[1]"},
+		{"awaiting its commit", "True", 0, "second", 1, 423, "[1]"},
+		{"awaiting its commit, other index", "True", 0, "second", 2, 423, "[1]"},
+		{"abandoned", "True", 2 * time.Minute, "second", 1, 201, "[1]"},
+		{"abandoned, other index", "True", 2 * time.Minute, "second", 2, 201, "[2]"},
+		{"durable, other index", "False", 2 * time.Minute, "second", 2, 423, "[1]"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			bubble(t, "", func(t *testing.T, n *node) {
+				put := func(body string, index int, noCommit string) int {
+					return n.put(1, archive(t, body, index), "X-Backend-Storage-Policy-Index", "2", "X-Object-Sysmeta-Ec-Etag", sum(body),
+						"X-Object-Sysmeta-Ec-Frag-Index", fmt.Sprint(index), "X-Backend-Ssync-Frag-Index", fmt.Sprint(index),
+						"X-Backend-No-Commit", noCommit).Status
+				}
+				put("first", 1, tc.noCommit)
+				n.host.Clock.(*filtertest.Clock).Advance(tc.wait)
+				want := archive(t, "first", 1)
+				if status := put(tc.body, tc.index, "False"); status != tc.status {
+					t.Errorf("status %d, want %d", status, tc.status)
+				} else if status == 201 {
+					want = archive(t, tc.body, tc.index)
+				}
+				r := n.do("GET", target, "", "X-Backend-Storage-Policy-Index", "2", fragmentPreferences, "[]")
+				if left := r.Header.Get("X-Backend-Fragments"); r.Body != want || !strings.Contains(left, tc.left) {
+					t.Errorf("fragments %s, body %q", left, r.Body)
+				}
+			})
+		})
+	}
 }

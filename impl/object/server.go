@@ -351,6 +351,9 @@ func (c *call) commitErrorResponse(err error) *web.Response {
 	if errors.As(err, &stale) {
 		return conflict(stale.Timestamp)
 	}
+	if errors.Is(err, diskfile.ErrOtherWrite) { // proxies and ssync count 409 as success, and 5xx against the node
+		return web.Plain(http.StatusLocked, "%v", diskfile.ErrOtherWrite)
+	}
 	return c.errorResponse(err)
 }
 

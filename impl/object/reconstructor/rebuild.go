@@ -17,7 +17,7 @@ import (
 // Metadata keys of fragments.
 const (
 	keyFragIndex  = "X-Object-Sysmeta-Ec-Frag-Index"
-	keyObjectETag = "X-Object-Sysmeta-Ec-Etag"
+	keyObjectETag = diskfile.KeyObjectETag
 )
 
 // rebuilder rebuilds fragments for a device that lacks them.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"apus/impl/lib/atrest"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 )
@@ -42,7 +43,8 @@ func (r *Receiver) choice() (c diskfile.FragmentPrefs) {
 
 // localFragment completes localState for an offered fragment that may be stored here as
 // non-durable. If the offer is durable, it makes the local fragment durable too. In neither
-// case is another copy needed.
+// case is another copy needed, unless the local fragment is encrypted: an offer does not identify
+// the ciphertext, and a failed write may have left another one.
 func (x *exchange) localFragment(o *diskfile.Object, offer Offer, l Local) (Local, error) {
 	want := x.choice()
 	have, err := o.State()
@@ -58,11 +60,30 @@ func (x *exchange) localFragment(o *diskfile.Object, offer Offer, l Local) (Loca
 	if offer.Nondurable {
 		return Local{Data: offer.Data, Meta: latest(l.Meta, offer.Data), ContentType: latest(l.ContentType, offer.Data)}, nil
 	}
+	if isEncrypted(o, offer.Data, want.Fragment, x.Policy.EC.Unique()) {
+		return l, nil
+	}
 	if err := o.Confirm(offer.Data, want.Fragment); err != nil {
 		x.log(slog.LevelError, "cannot make a fragment durable", err)
 		return l, nil
 	}
 	return x.readState(o)
+}
+
+// isEncrypted reports whether a non-durable fragment is encrypted, or may be because it cannot be read.
+func isEncrypted(o *diskfile.Object, at swift.Timestamp, index, unique int) bool {
+	only := diskfile.Preference{Timestamp: at}
+	for i := range unique {
+		if i != index {
+			only.Exclude = append(only.Exclude, i)
+		}
+	}
+	f, err := o.Open(diskfile.OpenOptions{Expired: true, Prefs: diskfile.FragmentPrefs{Unconfirmed: true, Prefer: []diskfile.Preference{only}}})
+	if err != nil {
+		return true
+	}
+	defer f.Close()
+	return f.DataMetadata[atrest.BodyMetaHeader] != ""
 }
 
 // isPostToNondurable reports whether head is a POST to an object whose only local fragments

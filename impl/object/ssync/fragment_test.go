@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"apus/impl/object/ssync"
 	"apus/impl/storage/diskfile"
@@ -75,6 +76,30 @@ func TestFragments(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A failed write has left a fragment of another ciphertext. If the receiver made that durable, a handoff
+// would delete the right one.
+func TestEncryptedFragmentOfFailedWrite(t *testing.T) {
+	bubble(t, "", func(t *testing.T, w *world) {
+		put := func(n *node, body, noCommit string) {
+			n.must("PUT", "o", w.archive(body, 1), stamp(1), "X-Backend-Storage-Policy-Index", "1", "X-Object-Sysmeta-Ec-Frag-Index", "1",
+				diskfile.KeyObjectETag, body, "X-Object-Sysmeta-Crypto-Body-Meta", body, "X-Backend-No-Commit", noCommit)
+		}
+		put(w.to, "failed", "True")
+		put(w.from, "stored", "False")
+		job := &ssync.Fragment{Local: diskfile.FragmentPrefs{Only: true, Fragment: 1}, RemoteIndex: 1}
+		if _, err := w.sendFragments(job); err == nil || w.to.fragmentFiles("o") != "1#1" {
+			t.Errorf("within the commit window: %v, files %q", err, w.to.fragmentFiles("o"))
+		}
+		w.clock.Advance(2 * time.Minute)
+		if _, err := w.sendFragments(job); err != nil {
+			t.Error(err)
+		}
+		if r := w.to.do("GET", "o", "", "X-Backend-Storage-Policy-Index", "1"); r.Body != w.archive("stored", 1) {
+			t.Errorf("%d %q", r.Status, r.Body)
+		}
+	})
 }
 
 // A node with a different fragment index sends a rebuilt fragment. A truncated one leaves

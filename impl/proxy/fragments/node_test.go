@@ -65,6 +65,7 @@ const (
 	dies           // all connections are closed
 	refuse         // 503
 	hangs
+	locked // 423
 )
 
 func (n *node) Listen() net.Listener {
@@ -132,6 +133,8 @@ func (n *node) inject(s step) (resp *web.Response) {
 		n.breakAll()
 	case hangs:
 		time.Sleep(time.Minute)
+	case locked:
+		return web.NewResponse(423)
 	case none:
 		return nil
 	}

@@ -262,6 +262,8 @@ func (p *putter) gather(etag string) (fanout.Result, error) {
 		a.Header = fanout.StoredHeader(etag, p.nodes.Results())
 	case a.Status == http.StatusConflict:
 		a = fanout.Result{Status: http.StatusAccepted}
+	case a.Status == http.StatusLocked: // another write with this timestamp, which may yet fail
+		a = fanout.Result{Status: http.StatusServiceUnavailable}
 	}
 	return a, nil
 }

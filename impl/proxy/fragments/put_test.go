@@ -250,3 +250,15 @@ func TestRepeatedPutCountsEachFragmentOnce(t *testing.T) {
 		w.requireObject(body)
 	})
 }
+
+// Nodes that have a fragment of another write with the same timestamp do not count toward a quorum.
+func TestPutAgainstAnotherWrite(t *testing.T) {
+	for _, at := range []step{received, ready} {
+		for nodes, want := range []int{201, 201, 503, 503, 503, 503, 503} {
+			run(t, 4, 2, 1, func(w *cluster) {
+				w.fail([]int{0, 1, 2, 3, 4, 5}[:nodes], at, locked)
+				require.Equal(t, want, w.put([]byte("body")), "%d nodes at step %d", nodes, at)
+			})
+		}
+	}
+}

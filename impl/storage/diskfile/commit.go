@@ -125,6 +125,9 @@ func (w *Writer) install(name Name) ([]string, error) {
 	if err != nil {
 		return nil, wrapError(op, o.Dir, err)
 	}
+	if files, err = w.excludeOtherBodies(files, name); err != nil {
+		return nil, err
+	}
 	visible := o.visible(files)
 	if same, err := w.checkConflict(visible, name); err != nil || same {
 		return nil, err
@@ -331,7 +334,7 @@ func (w *Writer) link(target string, dirMissing bool) error {
 	switch {
 	case w.linkedPath != "":
 		if same, err := w.file.Is(w.linkedPath); err == nil && !same && !w.equals(path.Base(w.linkedPath)) {
-			return swift.E("diskfile.Confirm", dir, swift.Conflict, &StaleError{w.name.Timestamp})
+			return swift.E("diskfile.Confirm", dir, swift.Conflict, ErrOtherWrite) // which may never be confirmed
 		}
 		doLink = func() error { return d.fs.Link(w.linkedPath, target) }
 	case w.tmp != "":

@@ -1,6 +1,7 @@
 package diskfile_test
 
 import (
+	"errors"
 	"io"
 	"path"
 	"slices"
@@ -129,7 +130,7 @@ func TestFragmentWrittenAgain(t *testing.T) {
 			must(t, err)
 			must(t, first.CommitFragment(at, metadata(at, archive), 1))
 			must(t, putFragment(o, at, "again", false))
-			if err := first.Confirm(); !swift.Is(err, swift.Conflict) {
+			if err := first.Confirm(); !errors.Is(err, diskfile.ErrOtherWrite) { // not stale: nothing is durable yet
 				t.Errorf("confirmed a replaced fragment: %v", err)
 			}
 			must(t, putFragment(o, at, "again", true))
