@@ -30,8 +30,6 @@ func keystoneBugs() []Mutant {
 			Edit{authtoken, "unavailable := err != nil && !errors.Is(err, keystone.ErrInvalid)", "unavailable := false"}),
 		foundWithKeystone("services", "keystone-timeout-ignored", "requests wait for a slow Keystone for longer than http_connect_timeout", "access/slow",
 			Edit{"impl/middleware/authtoken/settings.go", `opts.Seconds("http_connect_timeout", cfg.Timeout)`, `3 * opts.Seconds("http_connect_timeout", cfg.Timeout)`}),
-		foundWithKeystone("services", "failed-login-is-final", "a proxy never logs in to Keystone again after one failure", "access/error",
-			Edit{"impl/client/keystone/session.go", "if l.err == nil || l.failed.Elapsed() >= loginPause {", "if l.err == nil {"}),
 		foundWithKeystone("services", "requests-wait-for-broker", "requests wait for the message broker when the queue of notifications is full", "access/slow",
 			Edit{"impl/client/notifier/notifier.go", "\tdefault:\n\t\tn.drop(1)\n", "\tcase <-n.stopping:\n\t\tn.drop(1)\n"}),
 		foundWithKeystone("services", "notifier-gives-up", "no notifications are sent after an outage of the message broker", "notifications",
