@@ -16,7 +16,7 @@ func encryptionBugs() []Mutant {
 		foundEncrypted("off", "encryption-skips-post", "the metadata of a POST is stored unencrypted", "plaintext/metadata",
 			Edit{write, "c.enabled && c.req.Method != http.MethodDelete {", "c.enabled && c.req.Method == http.MethodPut {"}),
 		foundEncrypted("off", "encryption-skips-listing", "container databases get the MD5 of the plaintext", "plaintext/etag",
-			Edit{write, "u.storedRow = u.body.Keys.EncryptListingEtag(etag)", "u.storedRow = etag"}),
+			Edit{write, "if u.storedRow = keys.EncryptListingEtag(etag);", "if u.storedRow = etag;"}),
 		foundEncrypted("off", "encryption-private-format", "bodies are encrypted in a way that only apus can decrypt", "encryption/format",
 			Edit{"impl/lib/atrest/object.go", "b.Key.Stream(b.IV, offset)", "b.Key.Stream(b.IV, offset+16)"}),
 		foundEncrypted("off", "encryption-logs-secret", "the keymaster logs its options", "log/secret",
