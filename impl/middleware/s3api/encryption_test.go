@@ -190,10 +190,27 @@ func TestCollectorWithoutKeys(t *testing.T) {
 	require.Len(t, w.Names("bucket+segments"), 2)
 }
 
+// refuseCiphertext responds to reads of encrypted objects as a proxy without the encryption filter does.
+func refuseCiphertext(*middleware.Env, *config.Section) (web.Filter, error) {
+	return func(next web.Handler) web.Handler {
+		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			resp := next.Serve(ctx, req)
+			read := req.Method == "GET" || req.Method == "HEAD"
+			if read && resp.OK() && atrest.Encrypted(resp.Header) && req.Header.Get(atrest.AcceptHeader) == "" {
+				resp.Abandon()
+				return filtertest.Response(500, "")
+			}
+			return resp
+		})
+	}, nil
+}
+
+// A pass without keys keeps encrypted objects and reports that. A pass with keys then deletes them.
 func TestLifecyclePassWithoutKeys(t *testing.T) {
-	for versioned, want := range map[bool]int{false: 200, true: 500} {
+	for _, versioned := range []bool{false, true} {
 		t.Run(fmt.Sprint(versioned), func(t *testing.T) {
 			w := newWorld(t, "lifecycle = yes", "bucket")
+			w.start("[filter:s3api]\nlifecycle = yes", ownerAuthFilter, namedFilter{"keyless", refuseCiphertext})
 			keyless := w.h
 			w.ok("PUT", "/bucket?lifecycle", lifecycleDocument("<Filter/>"+afterADay))
 			w.setEncryption(true)
@@ -204,11 +221,16 @@ func TestLifecyclePassWithoutKeys(t *testing.T) {
 			w.clock.Advance(3 * day)
 			req := filtertest.Request("POST", "/v1/a/bucket", registry.Header, "yes")
 			req.AuthorizeOverride, req.Owner = true, true
-			require.Equal(t, want, filtertest.Do(keyless, req).Status)
+			req.Meta.Log = slog.New(slog.DiscardHandler)
+			got := filtertest.Do(keyless, req)
 			if versioned {
-				w.wantObject("/bucket/o", "x")
-				require.Equal(t, registry.PassResult{Objects: 1}, w.lifecyclePass())
+				require.Equal(t, 500, got.Status)
+			} else {
+				require.Equal(t, 200, got.Status)
+				require.JSONEq(t, `{"objects": 0, "versions": 0, "uploads": 0, "errors": 1}`, got.Body)
 			}
+			w.wantObject("/bucket/o", "x")
+			require.Equal(t, registry.PassResult{Objects: 1}, w.lifecyclePass())
 			w.fails("NoSuchKey", "GET", "/bucket/o", "")
 		})
 	}
