@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/lib/atrest"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -45,6 +46,22 @@ func TestLinksWithLongNames(t *testing.T) {
 		c.Must("PUT", "/v1/a/ec/"+link, "", "X-Symlink-Target", "ec/"+swift.QuotePath(target))
 		require.Equal(t, "target", c.Must("GET", "/v1/a/ec/"+link, "").Body)
 		require.Equal(t, swift.EmptyMD5, c.hashes("ec")[link])
+	})
+}
+
+// Swift's keymaster fails on a key ID of version 1 or 2 that has a non-ASCII path without an object.
+// Its proxies would respond 500 to every listing with such a row.
+func TestShortenedKeyIDHasObject(t *testing.T) {
+	run(t, func(t *testing.T, c cluster) {
+		link, target := strings.Repeat("ü", 250), strings.Repeat("é", 512)
+		c.Must("PUT", "/v1/a/é", "")
+		c.Must("PUT", "/v1/a/é/"+link, "", "X-Symlink-Target", "ec/"+swift.QuotePath(target))
+		require.Equal(t, swift.EmptyMD5, c.hashes("é")[link])
+
+		stored := c.Direct(c.Nodes[0], "object", "HEAD", swift.Path{Account: "a", Container: "é", Object: link})
+		row, err := atrest.ParseValue(stored.Header.Get(atrest.ListingEtagHeader))
+		require.NoError(t, err)
+		require.Equal(t, atrest.KeyID{Path: "/a/Ã©/-", Version: atrest.Version2}, row.KeyID)
 	})
 }
 

@@ -145,8 +145,10 @@ func (u *upload) setListingEtag(h http.Header) {
 	if etag != "" && (etag != swift.EmptyMD5 || u.in.size > 0) {
 		keys := u.body.Keys
 		if u.storedRow = keys.EncryptListingEtag(etag); lineSize(atrest.ListingEtagHeader, u.storedRow) > u.limits.MaxHeaderSize {
-			// The hash of a link includes its target. The key depends only on the container's path.
-			keys.ID = atrest.NewKeyID(keys.ID.Version, swift.Path{Account: u.path.Account, Container: u.path.Container}, keys.ID.SecretID)
+			// The hash of a link includes its target. The key depends only on the container's path,
+			// but Swift cannot read a non-ASCII path that has no object.
+			short := swift.Path{Account: u.path.Account, Container: u.path.Container, Object: "-"}
+			keys.ID = atrest.NewKeyID(keys.ID.Version, short, keys.ID.SecretID)
 			u.storedRow = keys.EncryptListingEtag(etag)
 		}
 		h[atrest.ListingEtagHeader] = []string{u.storedRow}
