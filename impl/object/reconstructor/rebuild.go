@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"apus/impl/lib/atrest"
 	"apus/impl/object/ssync"
 	"apus/impl/policy"
 	"apus/impl/rare"
@@ -77,13 +78,29 @@ func (r *rebuilder) rebuild(ctx context.Context, f *diskfile.File) (*ssync.Conte
 func (r *rebuilder) open(ctx context.Context, f *diskfile.File, version objectVersion) (*archive, error) {
 	h := &sourceSearch{rebuilder: r, version: version, have: map[int]*source{}}
 	sources, err := h.run(ctx)
-	if err != nil {
+	if err != nil && f.DataMetadata[atrest.BodyMetaHeader] != "" {
+		sources = r.targetCopy(ctx, version)
+	}
+	if sources == nil {
 		return nil, r.quarantineIfSolitary(f, h, err)
 	}
 	return &archive{
 		code: r.codes[r.Policy.Index], index: r.index, segment: r.Policy.EC.FragmentSizeOf(f.DataMetadata[policy.KeySegment]),
 		sources: sources, left: version.size, onSourceError: func(a *archive) { r.sourceFailed = r.excludeFailed(a) || r.sourceFailed },
 	}, nil
+}
+
+// targetCopy returns the target's own fragment of the write as the only source, or nil. A receiver requests
+// an encrypted non-durable fragment again, even if the object cannot be decoded without it. Unless it gets
+// that fragment back as a durable one, it removes it at the reclaim age.
+func (r *rebuilder) targetCopy(ctx context.Context, version objectVersion) []*source {
+	if ctx.Err() != nil || r.avoid[location{version.name, r.to.ID}] {
+		return nil
+	}
+	h := &sourceSearch{rebuilder: r, version: version, have: map[int]*source{}, rejected: map[string]int{}}
+	defer h.closeAll()
+	h.fetch(ctx, []*ring.Device{r.to})
+	return h.selectSources()
 }
 
 // excludeFailed adds an archive's failed sources to avoid, and reports whether there were any.
