@@ -292,9 +292,7 @@ func indexOf(filters []config.Part, use string) int {
 func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Handler) (web.Handler, error) {
 	registry := all.Registry()
 	var unknown []error
-	var uses []string
 	for _, f := range filters {
-		uses = append(uses, f.Use)
 		if err := checkFilterExists(p.conf, f); err != nil {
 			unknown = append(unknown, err)
 		}
@@ -304,6 +302,15 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 	}
 	if err := checkEncryptionOrder(filters); err != nil {
 		return nil, swift.E("daemon.New", p.conf.Path, swift.Invalid, err)
+	}
+	filters, moved := authorizeFirst(filters)
+	if len(moved) > 0 {
+		p.log.Warn("filters that depend on authorization run after the auth filters; list them there in the pipeline",
+			"filters", strings.Join(moved, " "))
+	}
+	var uses []string
+	for _, f := range filters {
+		uses = append(uses, f.Use)
 	}
 	handler := inner
 	for i := len(filters) - 1; i >= 0; i-- {

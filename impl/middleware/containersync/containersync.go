@@ -112,6 +112,11 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return unauthorized(path.Account)
 	}
 	out.AuthorizeOverride, out.Verbatim = true, true
+	if out.Bar != nil { // set by an earlier s3api; the auth filter will not run it
+		if denial := out.Bar(ctx, &out); denial != nil {
+			return denial
+		}
+	}
 	return f.next.Serve(ctx, &out)
 }
 

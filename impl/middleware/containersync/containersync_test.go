@@ -98,6 +98,19 @@ func TestSignatures(t *testing.T) {
 	}
 }
 
+// Object lock also holds if s3api precedes this filter.
+func TestSignedRequestIsBarred(t *testing.T) {
+	filtertest.TrackBodies(t)
+	var seen []*web.Request
+	f, _, _ := build(t, "")
+	req := filtertest.Request("DELETE", "/v1/a/c/o",
+		"X-Container-Sync-Auth", "US nonce "+realms.Sign("DELETE", "/v1/a/c/o", "0", "nonce", "first", "userkey"))
+	req.Bar = func(filtertest.Context, *web.Request) *web.Response { return web.NewResponse(403) }
+	if got := filtertest.Do(f(fakeProxy(&seen)), req); got.Status != 403 || len(seen) != 0 {
+		t.Errorf("status %d after %d requests", got.Status, len(seen))
+	}
+}
+
 func TestOtherRequestsArePassedOn(t *testing.T) {
 	filtertest.TrackBodies(t)
 	f, _, _ := build(t, "")

@@ -10,11 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
-	"apus/impl/config"
 	"apus/impl/host"
-	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/queue/expiry"
 	"apus/impl/web"
@@ -159,28 +155,6 @@ func TestDeleteAsyncAuthorization(t *testing.T) {
 		if denied != "" && (got.Status != 403 || len(q.updates) != 0 || q.objects["/v1/a/c/o"] == nil) {
 			t.Errorf("denied %s: %d, updates %q", denied, got.Status, q.updates)
 		}
-	}
-}
-
-// An auth filter after this one lets the pre-authorized update of the expirer's queue pass.
-func TestReaderCannotQueueSegmentsBeforeAuth(t *testing.T) {
-	q, h := newQueueStore(t)
-	q.put("/seg/a", "aa")
-	putLarge(t, h, "/c/o", `[{"path":"/seg/a"}]`)
-	for _, auth := range []string{"tempauth", "authtoken", "keystoneauth"} {
-		f, _ := filtertest.Filter(t, func(env *middleware.Env, opts *config.Section) (web.Filter, error) {
-			env.After = []string{auth}
-			return New(env, opts)
-		}, &host.Host{Clock: filtertest.NewClock(1_800_000_000)}, "", nil)
-		readOnly := web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-			if req.Method != "GET" && !req.AuthorizeOverride {
-				return filtertest.Response(403, "no")
-			}
-			return q.Serve(ctx, req)
-		})
-		got := filtertest.Do(f(readOnly), filtertest.Request("DELETE", "/v1/a/c/o"+asyncDeleteQuery))
-		require.Empty(t, q.updates, auth)
-		require.Contains(t, got.Body, "403 Forbidden", auth)
 	}
 }
 

@@ -27,7 +27,6 @@ import (
 	"context"
 	"math"
 	"net/http"
-	"slices"
 	"time"
 
 	"apus/impl/config"
@@ -91,9 +90,6 @@ func readConcurrency(s *config.Section, key string, def int64) int64 {
 // New builds the filter.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	o := readOptions(opts)
-	if slices.ContainsFunc(env.After, isAuthFilter) { // it would not see the deletions that the expirer makes
-		o.asyncDelete = false
-	}
 	env.Info.Register("slo", map[string]any{
 		"max_manifest_segments": o.maxSegments,
 		"max_manifest_size":     o.maxManifestSize,
@@ -105,10 +101,6 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler {
 		return &filter{options: o, env: env, next: next, encrypts: encrypts}
 	}, nil
-}
-
-func isAuthFilter(name string) bool {
-	return name == "tempauth" || name == "authtoken" || name == "keystoneauth"
 }
 
 type filter struct {

@@ -1,0 +1,50 @@
+package daemon
+
+import (
+	"slices"
+
+	"apus/impl/config"
+)
+
+// isAuthFilter reports whether a filter denies clients without valid credentials.
+func isAuthFilter(f config.Part) bool {
+	return f.Use == "tempauth" || f.Use == "authtoken" || f.Use == "keystoneauth"
+}
+
+// setsAuthorizer reports whether a filter takes part in the decision about a request.
+func setsAuthorizer(f config.Part) bool {
+	return isAuthFilter(f) || f.Use == "tempurl" || f.Use == "formpost" || f.Use == "s3api"
+}
+
+// needsAuthorizer reports whether a filter must follow all that set the authorizer. Such a filter
+// takes a request without an authorizer as allowed, and then sends pre-authorized sub-requests or
+// reveals settings; or else it must keep its position relative to a filter that does.
+func needsAuthorizer(f config.Part) bool {
+	switch f.Use {
+	case "account_quotas", "container_quotas", "copy", "dlo", "encryption", "slo", "symlink", "versioned_writes":
+		return true
+	}
+	return isKeymaster(f)
+}
+
+// authorizeFirst moves the filters that need the authorizer, in their order, to just after the
+// last filter that sets it. It returns the new pipeline and the names of the moved filters. A
+// pipeline without an auth filter is unchanged.
+func authorizeFirst(filters []config.Part) (ordered []config.Part, moved []string) {
+	if !slices.ContainsFunc(filters, isAuthFilter) {
+		return filters, nil
+	}
+	end := len(filters)
+	for !setsAuthorizer(filters[end-1]) {
+		end--
+	}
+	var early []config.Part
+	for _, f := range filters[:end] {
+		if needsAuthorizer(f) {
+			early, moved = append(early, f), append(moved, f.Name)
+		} else {
+			ordered = append(ordered, f)
+		}
+	}
+	return slices.Concat(ordered, early, filters[end:]), moved
+}
