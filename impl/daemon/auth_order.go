@@ -11,12 +11,13 @@ func isAuthFilter(f config.Part) bool {
 	return f.Use == "tempauth" || f.Use == "authtoken" || f.Use == "keystoneauth"
 }
 
-// setsAuthorizer reports whether a filter takes part in the decision about a request.
-func setsAuthorizer(f config.Part) bool {
-	return isAuthFilter(f) || f.Use == "tempurl" || f.Use == "formpost" || f.Use == "s3api"
+// affectsDecision reports whether a filter sets the authorizer, or changes the path to which it
+// applies. domain_remap would redirect an earlier filter's pre-authorized sub-requests.
+func affectsDecision(f config.Part) bool {
+	return isAuthFilter(f) || f.Use == "tempurl" || f.Use == "formpost" || f.Use == "s3api" || f.Use == "domain_remap"
 }
 
-// needsAuthorizer reports whether a filter must follow all that set the authorizer. Such a filter
+// needsAuthorizer reports whether a filter must follow all that affect the decision. Such a filter
 // takes a request without an authorizer as allowed, and then sends pre-authorized sub-requests or
 // reveals settings; or else it must keep its position relative to a filter that does.
 func needsAuthorizer(f config.Part) bool {
@@ -28,14 +29,14 @@ func needsAuthorizer(f config.Part) bool {
 }
 
 // authorizeFirst moves the filters that need the authorizer, in their order, to just after the
-// last filter that sets it. It returns the new pipeline and the names of the moved filters. A
-// pipeline without an auth filter is unchanged.
+// last filter that affects the decision. It returns the new pipeline and the names of the moved
+// filters. A pipeline without an auth filter is unchanged.
 func authorizeFirst(filters []config.Part) (ordered []config.Part, moved []string) {
 	if !slices.ContainsFunc(filters, isAuthFilter) {
 		return filters, nil
 	}
 	end := len(filters)
-	for !setsAuthorizer(filters[end-1]) {
+	for !affectsDecision(filters[end-1]) {
 		end--
 	}
 	var early []config.Part

@@ -29,6 +29,7 @@ func TestAuthorizeFirst(t *testing.T) {
 		{"bulk copy slo memcache tempauth dlo", "bulk memcache tempauth copy slo dlo"},
 		{"authtoken slo s3api s3token symlink keystoneauth", "authtoken s3api s3token keystoneauth slo symlink"},
 		{"tempauth account_quotas authtoken keystoneauth", "tempauth authtoken keystoneauth account_quotas"},
+		{"tempauth versioned_writes domain_remap", "tempauth domain_remap versioned_writes"},
 		{"versioned_writes tempauth tempurl", "tempauth tempurl versioned_writes"},
 		{"versioned_writes kms_keymaster encryption tempauth", "tempauth versioned_writes kms_keymaster encryption"},
 	} {
