@@ -53,7 +53,8 @@ func (c *call) ssync(ctx context.Context) *web.Response {
 	}
 	r := &ssync.Receiver{
 		Device: c.dev, Policy: c.policy, Partition: c.part, FragIndex: index,
-		Apply: c.s.Serve, Acquire: c.acquireSsync, Limits: c.s.cfg.ssync.limits, Log: c.s.log,
+		SenderResends: config.Truth(c.Header.Get(ssync.ResendsFragmentsHeader)),
+		Apply:         c.s.Serve, Acquire: c.acquireSsync, Limits: c.s.cfg.ssync.limits, Log: c.s.log,
 	}
 	return &web.Response{
 		Status: http.StatusOK, ContentLength: -1, Duplex: true,

@@ -62,6 +62,7 @@ func (c *conn) begin(j *Job) error {
 		index := strconv.Itoa(j.Fragment.RemoteIndex)
 		head = http1.AppendField(head, swift.BackendSsyncFragIndex, index)
 		head = http1.AppendField(head, "X-Backend-Ssync-Node-Index", index) // its name up to Swift 2.20
+		head = http1.AppendField(head, ResendsFragmentsHeader, "True")
 	}
 	_ = c.nc.SetWriteDeadline(host.Deadline(c.cfg.NodeTimeout))
 	if _, err := c.nc.Write(append(head, lineEnd...)); err != nil {

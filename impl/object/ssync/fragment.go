@@ -41,10 +41,15 @@ func (r *Receiver) choice() (c diskfile.FragmentPrefs) {
 	return c
 }
 
+// ResendsFragmentsHeader on an SSYNC request means that the sender returns the receiver's own fragment
+// if it cannot rebuild one. Swift's reconstructor does not, so a receiver that requested its non-durable
+// fragment again might never get it, and would delete it at the reclaim age.
+const ResendsFragmentsHeader = "X-Backend-Ssync-Resends-Fragments"
+
 // localFragment completes localState for an offered fragment that may be stored here as
 // non-durable. If the offer is durable, it makes the local fragment durable too. In neither
-// case is another copy needed, unless the local fragment is encrypted: an offer does not identify
-// the ciphertext, and a failed write may have left another one.
+// case is another copy needed, unless the local fragment is encrypted and the sender resends: an
+// offer does not identify the ciphertext, and a failed write may have left another one.
 func (x *exchange) localFragment(o *diskfile.Object, offer Offer, l Local) (Local, error) {
 	want := x.choice()
 	have, err := o.State()
@@ -60,7 +65,7 @@ func (x *exchange) localFragment(o *diskfile.Object, offer Offer, l Local) (Loca
 	if offer.Nondurable {
 		return Local{Data: offer.Data, Meta: latest(l.Meta, offer.Data), ContentType: latest(l.ContentType, offer.Data)}, nil
 	}
-	if isEncrypted(o, offer.Data, want.Fragment, x.Policy.EC.Unique()) {
+	if x.SenderResends && isEncrypted(o, offer.Data, want.Fragment, x.Policy.EC.Unique()) {
 		return l, nil
 	}
 	if err := o.Confirm(offer.Data, want.Fragment); err != nil {

@@ -102,6 +102,22 @@ func TestEncryptedFragmentOfFailedWrite(t *testing.T) {
 	})
 }
 
+// Swift's reconstructor may be unable to send a fragment again, so its offer makes the local one durable.
+func TestEncryptedFragmentOfferedBySwift(t *testing.T) {
+	bubble(t, "", func(t *testing.T, w *world) {
+		w.to.must("PUT", "o", w.archive("stored", 1), stamp(1), "X-Backend-Storage-Policy-Index", "1", "X-Object-Sysmeta-Ec-Frag-Index", "1",
+			diskfile.KeyObjectETag, "stored", "X-Object-Sysmeta-Crypto-Body-Meta", "stored", "X-Backend-No-Commit", "True")
+		p, resp := w.begin(t, "X-Backend-Storage-Policy-Index: 1", "X-Backend-Ssync-Frag-Index: 1")
+		defer p.nc.Close()
+		lines := fmt.Sprintf(":MISSING_CHECK: START\r\n%s %s\r\n:MISSING_CHECK: END\r\n:UPDATES: START\r\n:UPDATES: END\r\n", w.hash("o"), stamp(1))
+		p.write(fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(lines), lines))
+		text, err := io.ReadAll(resp.Body)
+		if files := w.to.fragmentFiles("o"); err != nil || files != "1#1#d" {
+			t.Errorf("files %q after %q, %v", files, text, err)
+		}
+	})
+}
+
 // A node with a different fragment index sends a rebuilt fragment. A truncated one leaves
 // nothing on the receiver.
 func TestRebuiltFragment(t *testing.T) {

@@ -26,6 +26,8 @@ type Receiver struct {
 	Partition uint32
 	// FragIndex is the value of X-Backend-Ssync-Frag-Index, or "".
 	FragIndex string
+	// SenderResends is the value of ResendsFragmentsHeader.
+	SenderResends bool
 	// Apply passes a sub-request to the object server.
 	Apply func(context.Context, *web.Request) *web.Response
 	// Acquire takes the locks for the exchange. ErrBusy does not count as a failure.
