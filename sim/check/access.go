@@ -16,12 +16,14 @@ const probeTime = time.Second
 // their guarantees are:
 //
 //   - "no-right": a request succeeds only with a credential whose user has the right to make it;
-//   - "expired": a token does not work after its expiry, by the slowest proxy's clock;
+//   - "expired": a token does not work after its expiry, by the slowest proxy's clock, unless
+//     it comes with a service token that has the service role;
 //   - "revoked": a revoked token or deleted access key works for at most the cache time;
 //   - "refused": a valid credential with the right never gets 401 or 403, whatever has failed;
 //   - "error": while no machine is impaired, a probe succeeds or is refused, except that it may get
 //     503 during an outage of Keystone;
-//   - "slow": it then takes at most probeTime, plus the timeout during an outage of Keystone.
+//   - "slow": it then takes at most probeTime, plus the timeout for each token during an outage
+//     of Keystone.
 func Access(h *model.History) (found []Violation) {
 	for _, o := range h.Ops { // their tokens are the owner's, and outlast the run
 		if !o.Req.Signed && isRefusal(o.Resp.Status) {
@@ -44,14 +46,25 @@ func isRefusal(status int) bool {
 func judgeProbe(f *model.Facts, p *model.Probe) (kind, text string) {
 	c, granted, refused := p.Credential, p.Status/100 == 2, isRefusal(p.Status)
 	entitled, outage := c.Issued && p.Entitled, f.KeystoneOutage(p.Start, p.End)
-	limit := probeTime
+	limit, lag := probeTime, min(f.Skew, staleTime(f, p))
 	if outage {
 		limit += f.Keystone.Timeout
+	}
+	if outage && p.ServiceToken {
+		limit += f.Keystone.Timeout
+	}
+	if c.UsedByService {
+		lag = f.Skew
+	}
+	if p.ServiceRole {
+		c.Expires = model.Forever
+	} else if p.ServiceToken && f.Keystone.ServiceRoleRequired {
+		entitled = false
 	}
 	switch {
 	case granted && !entitled:
 		return "no-right", "a request without the right succeeded"
-	case granted && p.Start-min(f.Skew, staleTime(f, p)) > c.Expires:
+	case granted && p.Start-lag > c.Expires:
 		return "expired", fmt.Sprintf("a token that expired at %v was accepted", c.Expires)
 	case granted && p.Start-staleTime(f, p) > c.Revoked:
 		return "revoked", fmt.Sprintf("a credential that was revoked at %v was accepted for more than %v", c.Revoked, staleTime(f, p))

@@ -46,3 +46,27 @@ func TestJudgeProbe(t *testing.T) {
 		require.Equal(t, tc.want, kind, name)
 	}
 }
+
+func TestJudgeProbeWithServiceToken(t *testing.T) {
+	const s, never = time.Second, model.Forever
+	for name, tc := range map[string]struct {
+		expires, revoked time.Duration
+		role, required   bool
+		status           int
+		want             string
+	}{
+		"expired, with the role":     {50 * s, never, true, true, 204, ""},
+		"refused despite the role":   {50 * s, never, true, true, 401, "refused"},
+		"revoked, with the role":     {never, 50 * s, true, true, 204, "revoked"},
+		"expired, without the role":  {50 * s, never, false, false, 204, "expired"},
+		"the role is optional":       {never, never, false, false, 204, ""},
+		"the role is required":       {never, never, false, true, 401, ""},
+		"admitted without that role": {never, never, false, true, 204, "no-right"},
+	} {
+		kind, _ := judgeProbe(&model.Facts{Keystone: &model.Keystone{ServiceRoleRequired: tc.required}}, &model.Probe{
+			Start: 100 * s, End: 100 * s, Entitled: true, Status: tc.status, ServiceToken: true, ServiceRole: tc.role,
+			Credential: model.Credential{Issued: true, Expires: tc.expires, Revoked: tc.revoked},
+		})
+		require.Equal(t, tc.want, kind, name)
+	}
+}

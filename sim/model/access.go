@@ -17,6 +17,10 @@ type Probe struct {
 	// Request describes the request and its credential.
 	Request    string     `json:"request"`
 	Credential Credential `json:"credential"`
+	// ServiceToken is true if the request also has a valid service token, and ServiceRole if that
+	// token has the service role.
+	ServiceToken bool `json:"service_token,omitempty"`
+	ServiceRole  bool `json:"service_role,omitempty"`
 	// Entitled is true if the credential's user has the right to make the request.
 	Entitled bool   `json:"entitled,omitempty"`
 	Status   int    `json:"status"` // 0 if there was no response
@@ -32,6 +36,9 @@ type Credential struct {
 	// Issued is false if the client sent no credential, or one that Keystone never issued.
 	Issued bool `json:"issued,omitempty"`
 	S3     bool `json:"s3,omitempty"`
+	// UsedByService is true once a service has sent the token. A proxy may then have cached it
+	// after its expiry.
+	UsedByService bool `json:"used_by_service,omitempty"`
 	// Expires and Revoked are [Forever] if that does not happen.
 	Expires time.Duration `json:"expires"`
 	Revoked time.Duration `json:"revoked"`
@@ -44,6 +51,8 @@ type Keystone struct {
 	Timeout   time.Duration `json:"timeout"`
 	// SharedCache is true if the proxies share validations through memcached.
 	SharedCache bool `json:"shared_cache,omitempty"`
+	// ServiceRoleRequired is the option service_token_roles_required.
+	ServiceRoleRequired bool `json:"service_role_required,omitempty"`
 	// Outages are the periods in which Keystone was down, slow or failing. They impair no machine.
 	Outages []Impairment `json:"outages,omitempty"`
 }

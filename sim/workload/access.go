@@ -19,6 +19,7 @@ const (
 	Reader   Role = "reader"   // has a project reader role there
 	Guest    Role = "guest"    // has a role there that gives no rights
 	Stranger Role = "stranger" // has an operator role in another project
+	Service  Role = "service"  // has the service role in another project
 )
 
 // Identity issues and revokes credentials. It works during outages too, as if clients had
@@ -43,6 +44,8 @@ const (
 	NewToken    Access = "new-token" // with the step's Role and Lifetime
 	UseToken    Access = "use-token"
 	RevokeToken Access = "revoke-token"
+	// UseOldTokens makes a request with each of the tokens that the client has replaced last.
+	UseOldTokens Access = "use-old-tokens"
 	// WriteWithToken attempts a PUT, unless the token is the Owner's.
 	WriteWithToken Access = "write-with-token"
 	UnknownToken   Access = "unknown-token"
@@ -55,19 +58,24 @@ const (
 // longLifetime is longer than any run.
 const longLifetime = 24 * time.Hour
 
+// maxOldTokens is the number of replaced tokens that a client keeps.
+const maxOldTokens = 6
+
 // AddProbes adds clients that test access to the first container of a script.
 func (s *Script) AddProbes(rng *rand.Rand, cfg Config) {
-	const clients = 2
 	a := &generator{cfg: cfg, rng: rng}
-	for range clients {
+	for _, next := range []func() []Step{a.probes, a.probes, a.session} {
 		var steps []Step
 		for len(steps) < cfg.Steps/2 {
-			steps = append(steps, a.probes()...)
+			steps = append(steps, next()...)
 		}
 		steps = steps[:cfg.Steps/2]
 		for i := range steps {
 			st := &steps[i]
 			st.N, st.Kind, st.Container, st.Forged = i, model.AccessProbe, s.Setup[0].Container, a.withProb(0.3)
+			if st.Access == UseToken && a.withProb(0.3) {
+				st.Service = oneOf(a, Service, Stranger)
+			}
 			st.Think = time.Duration(min(rng.ExpFloat64(), 5) * float64(2*cfg.Think))
 		}
 		s.Clients = append(s.Clients, steps)
@@ -96,14 +104,31 @@ func (a *generator) probes() []Step {
 	}
 }
 
-// credentials are those that a client holds for its probes.
-type credentials struct {
+// session returns the steps of a user who logs out after a few requests. Sessions are short, so
+// that whenever a fault begins, some token has just been revoked.
+func (a *generator) session() []Step {
+	steps := []Step{{Access: NewToken, Role: Owner, Lifetime: longLifetime}}
+	for range a.rng.IntN(3) {
+		steps = append(steps, Step{Access: UseToken})
+	}
+	return append(steps, Step{Access: RevokeToken}, Step{Access: UseOldTokens})
+}
+
+// heldToken is a token with its user and its state.
+type heldToken struct {
 	role       Role
 	token      string
 	tokenState model.Credential
-	sign       func(*http.Request, time.Time)
-	deleteKey  func()
-	keyState   model.Credential
+}
+
+// credentials are those that a client holds for its probes.
+type credentials struct {
+	heldToken
+	old           []heldToken // newest first
+	sign          func(*http.Request, time.Time)
+	deleteKey     func()
+	keyState      model.Credential
+	serviceTokens map[Role]string
 }
 
 // changeCredentials obtains or revokes a credential, if the step does that.
@@ -111,6 +136,9 @@ func (c *client) changeCredentials(st Step) {
 	held, now := &c.held, time.Since(c.w.Start)
 	switch {
 	case st.Access == NewToken:
+		if held.tokenState.Issued {
+			held.old = append([]heldToken{held.heldToken}, held.old[:min(len(held.old), maxOldTokens-1)]...)
+		}
 		held.role, held.token = st.Role, c.w.Identity.IssueToken(st.Role, st.Lifetime)
 		expires := c.w.Epoch.Add(now).Truncate(time.Second).Add(st.Lifetime)
 		held.tokenState = model.Credential{Issued: true, Expires: expires.Sub(c.w.Epoch), Revoked: model.Forever}
@@ -126,13 +154,35 @@ func (c *client) changeCredentials(st Step) {
 	}
 }
 
+// serviceToken returns the client's token for X-Service-Token, which is valid for the whole run.
+func (c *client) serviceToken(r Role) string {
+	if c.held.serviceTokens == nil {
+		c.held.serviceTokens = map[Role]string{}
+	}
+	if c.held.serviceTokens[r] == "" {
+		c.held.serviceTokens[r] = c.w.Identity.IssueToken(r, longLifetime)
+	}
+	return c.held.serviceTokens[r]
+}
+
 // probe runs a step of kind [model.AccessProbe]. Without Keystone it does nothing.
 func (c *client) probe(ctx context.Context, st Step) {
 	if c.w.Identity == nil {
 		return
 	}
 	c.changeCredentials(st)
-	held, op, method := &c.held, c.op(st), http.MethodHead
+	if st.Access != UseOldTokens {
+		c.sendProbe(ctx, st, &c.held.heldToken)
+		return
+	}
+	for i := range c.held.old {
+		c.sendProbe(ctx, st, &c.held.old[i])
+	}
+}
+
+// sendProbe makes and records the request of a step. held is the token to use if it needs one.
+func (c *client) sendProbe(ctx context.Context, st Step, held *heldToken) {
+	op, method := c.op(st), http.MethodHead
 	if st.Access == WriteWithToken && held.role != Owner {
 		op.Object, method = "intruder", http.MethodPut
 	}
@@ -145,13 +195,19 @@ func (c *client) probe(ctx context.Context, st Step) {
 	case UnknownToken:
 		ex.req.Header.Set("X-Auth-Token", "gAAAAA"+strings.Repeat(c.value(st, 0).String(), 8))
 	case NewKey, UseKey, DeleteKey:
-		if p.Credential, p.Entitled = held.keyState, true; held.sign != nil {
+		if p.Credential, p.Entitled = c.held.keyState, true; c.held.sign != nil {
 			ex.req.Method, ex.req.URL.Path, ex.req.URL.RawPath = http.MethodGet, "/", ""
-			held.sign(ex.req, c.w.Epoch.Add(time.Since(c.w.Start)))
+			c.held.sign(ex.req, c.w.Epoch.Add(time.Since(c.w.Start)))
 		}
 	default:
 		ex.req.Header.Set("X-Auth-Token", held.token)
 		p.Request += " of the " + string(held.role)
+		if st.Service != "" {
+			ex.req.Header.Set("X-Service-Token", c.serviceToken(st.Service))
+			p.Request += " with a service token of the " + string(st.Service)
+			p.ServiceToken, p.ServiceRole = true, st.Service == Service
+			held.tokenState.UsedByService = held.tokenState.UsedByService || p.ServiceRole
+		}
 		p.Credential, p.Entitled = held.tokenState, held.role == Owner || held.role == Reader && method == http.MethodHead
 	}
 	if st.Forged {

@@ -77,10 +77,12 @@ type Step struct {
 	Objects []model.Name `json:"objects,omitempty"`
 
 	// Access is the action of an AccessProbe, and Role the user of a new token. With Forged the
-	// request also has identity headers that describe the account's owner.
-	Access Access `json:"access,omitempty"`
-	Role   Role   `json:"role,omitempty"`
-	Forged bool   `json:"forged,omitempty"`
+	// request also has identity headers that describe the account's owner. With Service it also
+	// has a valid token of that user in X-Service-Token.
+	Access  Access `json:"access,omitempty"`
+	Role    Role   `json:"role,omitempty"`
+	Forged  bool   `json:"forged,omitempty"`
+	Service Role   `json:"service,omitempty"`
 }
 
 // Cond is a condition on a request.

@@ -45,6 +45,8 @@ type keystoneSetup struct {
 	catalog    bool
 	ceilometer bool
 	filters    []string
+
+	serviceRoleRequired bool
 }
 
 // drawKeystone returns the setup of the run, or nil if it does not use Keystone.
@@ -70,6 +72,7 @@ func drawKeystone(w *engine.World, needsTempauth bool) *keystoneSetup {
 	if k.ceilometer {
 		k.filters = append(k.filters, "ceilometer")
 	}
+	k.serviceRoleRequired = rng.IntN(2) == 0
 	return k
 }
 
@@ -110,6 +113,7 @@ func (k *keystoneSetup) configure(l *layout.Cluster, id *identityService, broker
 	authtoken := []string{
 		login, "delay_auth_decision = true", fmt.Sprint("token_cache_time = ", seconds),
 		fmt.Sprint("http_connect_timeout = ", timeout), fmt.Sprint("include_service_catalog = ", k.catalog),
+		fmt.Sprint("service_token_roles_required = ", k.serviceRoleRequired),
 	}
 	if k.memcached {
 		where := "memcached_servers = " + l.Memcached[0]
@@ -136,7 +140,10 @@ func (s *simulation) keystoneFacts() *model.Keystone {
 	if !ok {
 		return nil
 	}
-	return &model.Keystone{CacheTime: id.setup.cacheTime, Timeout: keystoneTimeout, SharedCache: id.setup.memcached, Outages: outages(s.plan, keystoneName)}
+	return &model.Keystone{
+		CacheTime: id.setup.cacheTime, Timeout: keystoneTimeout, SharedCache: id.setup.memcached,
+		ServiceRoleRequired: id.setup.serviceRoleRequired, Outages: outages(s.plan, keystoneName),
+	}
 }
 
 // outages returns the periods of the faults of an outside service.

@@ -41,6 +41,7 @@ func newIdentityService(h *host.Host, ip string, setup *keystoneSetup) *identity
 		users: map[workload.Role]keystone.User{
 			workload.Owner: add("owner", "test", operatorRole), workload.Reader: add("reader", "test", readerRole),
 			workload.Guest: add("guest", "test", "member"), workload.Stranger: add("stranger", "other", operatorRole),
+			workload.Service: add("glance", "service", "service"),
 		},
 	}
 }
