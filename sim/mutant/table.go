@@ -7,6 +7,7 @@ func Table() []Mutant {
 		resurrectionBugs(),
 		advisories(),
 		keystoneBugs(),
+		tokenAndKeyBugs(),
 		bucketDecisionBugs(),
 		exposureBugs(),
 		encryptionBugs(),
