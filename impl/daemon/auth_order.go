@@ -12,7 +12,7 @@ func isAuthFilter(f config.Part) bool {
 }
 
 // affectsDecision reports whether a filter sets the authorizer, or changes the path to which it
-// applies. domain_remap would redirect an earlier filter's pre-authorized sub-requests.
+// applies, as domain_remap does.
 func affectsDecision(f config.Part) bool {
 	return isAuthFilter(f) || f.Use == "tempurl" || f.Use == "formpost" || f.Use == "s3api" || f.Use == "domain_remap"
 }

@@ -55,10 +55,12 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler { return &filter{s, next} }, nil
 }
 
-// Serve translates the path.
+// Serve translates the path, unless an earlier filter has authorized the request for that path.
+// Otherwise the client's Host would redirect a signed request to another account, or a lookup whose
+// result is cached under the original name.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	parts, ok := f.subdomainLabels(req.Host)
-	if !ok {
+	if !ok || req.AuthorizeOverride {
 		return f.next.Serve(ctx, req)
 	}
 	if len(parts) > 2 {
