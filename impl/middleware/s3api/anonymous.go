@@ -17,3 +17,12 @@ func (c *call) isAnonymousS3() bool {
 	}
 	return !c.client.ValidVersion(first)
 }
+
+// setAnonymous marks the request as an unsigned one for anonymous_account. If an auth filter
+// precedes s3api, its authorizer does not include the Veto and Review hooks yet.
+func (c *call) setAnonymous() {
+	c.unsignedAccount = c.anonymousAccount
+	if c.client.Authorize != nil {
+		c.client.Decide(c.client.Authorize)
+	}
+}

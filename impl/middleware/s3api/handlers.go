@@ -107,7 +107,7 @@ func (h *handlers) dispatch() (*web.Response, error) {
 	case sig == nil && !c.isAnonymousS3():
 		return nil, errNotS3
 	case sig == nil:
-		c.unsignedAccount = c.anonymousAccount
+		c.setAnonymous()
 		if sig, s3Err = signature.None(c.client); s3Err != nil {
 			return nil, s3Err
 		}

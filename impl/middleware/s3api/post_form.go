@@ -70,7 +70,8 @@ func (h *formHandler) postObject(inHost string) (*web.Response, error) {
 	case sig == nil && c.anonymousAccount == "":
 		return nil, s3err.AccessDenied.WithReason("anonymous")
 	case sig == nil:
-		sig, c.unsignedAccount = &signature.Signature{}, c.anonymousAccount
+		sig = &signature.Signature{}
+		c.setAnonymous()
 	default:
 		policy, err := form.ParsePolicy(f.Fields["policy"])
 		if err != nil {
