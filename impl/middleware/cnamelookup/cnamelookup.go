@@ -31,6 +31,9 @@ type Resolver interface {
 	CNAME(ctx context.Context, domain string) (target string, ttl time.Duration, err error)
 }
 
+// s3Source is the Source of the sub-requests of s3api.
+const s3Source = "S3"
+
 type settings struct {
 	domains  []string // each begins with a dot
 	depth    int64
@@ -74,7 +77,7 @@ func With(r Resolver) middleware.Constructor {
 // Serve rewrites the request's Host to the storage domain.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	domain, port := splitPort(req.Host)
-	if len(f.domains) == 0 || domain == "" || isIP(domain) || f.isStorageDomain(domain) {
+	if len(f.domains) == 0 || domain == "" || isIP(domain) || f.isStorageDomain(domain) || isInternal(req) {
 		return f.next.Serve(ctx, req)
 	}
 	found, problem := f.follow(ctx, req, domain)
@@ -90,6 +93,13 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		}
 	}
 	return resp
+}
+
+// isInternal reports whether req is a pre-authorized sub-request or one of s3api. Earlier filters
+// decide on access with these, so the outcome must not depend on DNS records that the client
+// controls. s3api also reads the authorizer that the auth filter sets on the request itself.
+func isInternal(req *web.Request) bool {
+	return req.AuthorizeOverride && req.Owner || req.Source == s3Source
 }
 
 // splitPort splits a Host into the domain and ":port".

@@ -38,3 +38,25 @@ func TestSignedPathIsKept(t *testing.T) {
 		t.Errorf("path %s", got)
 	}
 }
+
+// s3api authorizes an operation with some sub-requests and completes it with pre-authorized ones,
+// so all of them must address the same bucket.
+func TestS3SubrequestIgnoresHost(t *testing.T) {
+	f, _ := filtertest.Filter(t, domainremap.New, nil, "", nil)
+	var path string
+	next := f(web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+		path = req.Path
+		req.Decide(func(context.Context, *web.Request) *web.Response { return web.NewResponse(http.StatusForbidden) })
+		return filtertest.Response(http.StatusNoContent, "")
+	}))
+	req := filtertest.Request("POST", "/v1/AUTH_a/c")
+	req.Host, req.Source = "c.AUTH-other.example.com", "S3"
+	if denial := info.ProbeWrite(t.Context(), next, req); denial == nil {
+		t.Error("the auth filter's denial was lost")
+	} else {
+		denial.Discard()
+	}
+	if filtertest.Do(next, req); path != "/v1/AUTH_a/c" {
+		t.Errorf("path %s", path)
+	}
+}

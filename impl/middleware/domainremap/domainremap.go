@@ -22,6 +22,9 @@ import (
 	"apus/impl/web"
 )
 
+// s3Source is the Source of the sub-requests of s3api.
+const s3Source = "S3"
+
 type settings struct {
 	domains       []string // each begins with a dot
 	root          string   // "v1"
@@ -57,10 +60,11 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 
 // Serve translates the path, unless an earlier filter has authorized the request for that path.
 // Otherwise the client's Host would redirect a signed request to another account, or a lookup whose
-// result is cached under the original name.
+// result is cached under the original name. The sub-requests of s3api also keep their paths, because
+// some of them authorize the others.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	parts, ok := f.subdomainLabels(req.Host)
-	if !ok || req.AuthorizeOverride {
+	if !ok || req.AuthorizeOverride || req.Source == s3Source {
 		return f.next.Serve(ctx, req)
 	}
 	if len(parts) > 2 {
