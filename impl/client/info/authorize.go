@@ -44,8 +44,8 @@ func ProbeWrite(ctx context.Context, next web.Handler, req *web.Request) *web.Re
 		probe.SetSwift(version, swift.Path{Account: path.Account})
 	}
 	resp := next.Serve(ctx, probe)
-	if (resp.Status == http.StatusUnauthorized || resp.Status == http.StatusServiceUnavailable) && probe.Authorize == nil { // the token was not accepted
-		return resp
+	if probe.Authorize == nil && resp.Status >= http.StatusBadRequest && resp.Status != http.StatusMethodNotAllowed {
+		return resp // a filter such as authtoken or ratelimit has refused the probe before an authorizer was set
 	}
 	resp.Discard()
 	check := *req

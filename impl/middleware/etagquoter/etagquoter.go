@@ -83,7 +83,7 @@ func (f *filter) translate(ctx context.Context, req *web.Request, kind string) *
 	public, stored := "X-"+kind+"-Rfc-Compliant-Etags", "X-"+kind+"-Sysmeta-Rfc-Compliant-Etags"
 	values, present := req.Header[public]
 	remove := req.Header.Get("X-Remove-"+public[len("X-"):]) != ""
-	if present || remove {
+	if (present || remove) && (req.Method == http.MethodPut || req.Method == http.MethodPost) { // a copy would hide the authorizer from info.ProbeWrite
 		out := *req
 		out.Header = req.Header.Clone()
 		value := ""

@@ -102,6 +102,8 @@ func (h *handlers) dispatch() (*web.Response, error) {
 		return nil, c.preflightError()
 	case s3Err != nil:
 		return nil, s3Err
+	case sig != nil && c.client.Verbatim: // container_sync has disabled the auth filter, but only for a Swift path
+		return nil, s3err.AccessDenied.WithReason("forbidden")
 	case sig == nil && c.isForm():
 		return h.formHandler.postObject(inHost)
 	case sig == nil && !c.isAnonymousS3():

@@ -281,7 +281,9 @@ func (f *filter) denyNativePublicACL(ctx context.Context, req *web.Request, path
 	if !unknown && !flagEnabled(text, blockACLs) && !flagEnabled(text, ignoreACLs) {
 		return nil
 	}
-	if denial := info.ProbeWrite(ctx, f.next, req); denial != nil { // do not reveal the block to unauthorized clients
+	probe := *req
+	probe.Source = source                                              // so that later filters do not treat it as the client's request
+	if denial := info.ProbeWrite(ctx, f.next, &probe); denial != nil { // do not reveal the block to unauthorized clients
 		return denial
 	}
 	if unknown {

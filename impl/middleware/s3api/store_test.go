@@ -124,7 +124,7 @@ func (a ownerAuth) Serve(ctx context.Context, req *web.Request) *web.Response {
 		})
 	}
 	if req.Method == "TEST" {
-		return filtertest.Response(http.StatusNotImplemented, "")
+		return filtertest.Response(http.StatusMethodNotAllowed, "")
 	}
 	return a.next.Serve(ctx, req)
 }
