@@ -7,6 +7,10 @@
 // bypasses further authorization, the write keeps its timestamp from the source cluster, and
 // manifests and symlinks are stored verbatim. Otherwise the response is 401.
 //
+// Sub-requests inherit that bypass, and the signature covers neither the query nor other headers.
+// So a signed request of a kind that no sync daemon sends is refused with 403, and a HEAD
+// describes a symlink or manifest itself, not the objects that it refers to.
+//
 // X-Container-Sync-To is rejected on versioned containers, and as a full URL unless
 // allow_full_urls is set. The container server does the remaining validation. The option
 // current, "//REALM/CLUSTER", marks this cluster in /info.
@@ -16,6 +20,7 @@ import (
 	"context"
 	"crypto/subtle"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"apus/impl/client/info"
@@ -111,6 +116,13 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if verdict != valid {
 		return unauthorized(path.Account)
 	}
+	if !isSyncRequest(req, path) {
+		return web.Plain(http.StatusForbidden,
+			"X-Container-Sync-Auth allows only HEAD, PUT and DELETE of an object, without a query or X-Copy-From.")
+	}
+	if req.Method == http.MethodHead {
+		out.SetQuery(url.Values{"symlink": {"get"}, "multipart-manifest": {"get"}})
+	}
 	out.AuthorizeOverride, out.Verbatim = true, true
 	if out.Bar != nil { // set by an earlier s3api; the auth filter will not run it
 		if denial := out.Bar(ctx, &out); denial != nil {
@@ -118,6 +130,15 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		}
 	}
 	return f.next.Serve(ctx, &out)
+}
+
+// isSyncRequest reports whether the sync daemon of apus or Swift could have sent req.
+func isSyncRequest(req *web.Request, path swift.Path) bool {
+	switch req.Method {
+	case http.MethodHead, http.MethodPut, http.MethodDelete:
+		return path.IsObject() && req.RawQuery == "" && req.Header["X-Copy-From"] == nil
+	}
+	return false
 }
 
 // checkSyncTo returns the error message for an unacceptable X-Container-Sync-To, or "".

@@ -95,6 +95,7 @@ func (m *Mover) Store(
 		// stripped from GET responses.
 		sub.Header.Set("Content-Type", from.Header.Get("Content-Type")+"; swift_bytes="+size)
 	}
+	sub.Verbatim = req.Verbatim // a sync signature does not cover the target of a symlink
 	sub.Body, sub.ContentLength = from.Body, from.ContentLength
 	return m.Next.Serve(ctx, sub)
 }

@@ -150,6 +150,7 @@ func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSe
 	put := o.mover.Request(o.req, http.MethodPut, o.version, o.versionPath(id))
 	put.Source, put.Logged = "", o.req.Logged // validate and log it as the client's own request
 	put.Unmetered = !o.req.Metered()
+	put.Verbatim = o.req.Verbatim
 	put.Header = withoutExpiry(o.req.Header)
 	put.Header.Set(swift.BackendAllowReservedNames, "true")
 	removeConditions(put.Header)
