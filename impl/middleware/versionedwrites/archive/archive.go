@@ -97,8 +97,16 @@ func (m *Mover) Store(
 	}
 	sub.Verbatim = req.Verbatim // a sync signature does not cover the target of a symlink
 	sub.Body, sub.ContentLength = from.Body, from.ContentLength
-	return m.Next.Serve(ctx, sub)
+	resp := m.Next.Serve(ctx, sub)
+	if resp.Status == http.StatusConflict && IsStaticSymlink(sub.Header) {
+		resp.Discard() // it has the ETag of a target that the client may have no right to read
+		return web.NewResponse(http.StatusConflict)
+	}
+	return resp
 }
+
+// IsStaticSymlink reports whether a PUT with this header creates a static symlink.
+func IsStaticSymlink(h http.Header) bool { return h.Get("X-Symlink-Target-Etag") != "" }
 
 // isObjectHeader reports whether a header belongs to the object rather than to the response.
 func isObjectHeader(name string) bool {

@@ -129,6 +129,17 @@ type target struct {
 	existed                  bool // an earlier request wrote the version, and may have made it current
 }
 
+// writesOnly returns an authorizer that allows a PUT and leaves other methods to the client's
+// authorizer. The symlink filter thereby reads a static symlink's target with the client's rights.
+func writesOnly(client web.Authorizer) web.Authorizer {
+	return func(ctx context.Context, req *web.Request) *web.Response {
+		if req.Method == http.MethodPut {
+			return nil
+		}
+		return client(ctx, req)
+	}
+}
+
 // countingBody counts the bytes of a body whose length may be unknown.
 type countingBody struct {
 	web.Reader
@@ -151,6 +162,9 @@ func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSe
 	put.Source, put.Logged = "", o.req.Logged // validate and log it as the client's own request
 	put.Unmetered = !o.req.Metered()
 	put.Verbatim = o.req.Verbatim
+	if o.req.Authorize != nil && archive.IsStaticSymlink(o.req.Header) {
+		put.Authorize = writesOnly(o.req.Authorize)
+	}
 	put.Header = withoutExpiry(o.req.Header)
 	put.Header.Set(swift.BackendAllowReservedNames, "true")
 	removeConditions(put.Header)

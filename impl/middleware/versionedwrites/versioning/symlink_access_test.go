@@ -1,0 +1,48 @@
+package versioning_test
+
+import (
+	"context"
+	"crypto/md5"
+	"fmt"
+	"strings"
+	"testing"
+
+	"apus/impl/middleware/filtertest"
+	"apus/impl/web"
+)
+
+// A writer learns nothing about an object that it may not read by way of a static symlink.
+func TestStaticSymlinkHidesUnreadableTarget(t *testing.T) {
+	w := newFixture(t)
+	etag := func(body string) string { return fmt.Sprintf("%x", md5.Sum([]byte(body))) }
+	put := func(name string, header ...string) filtertest.Result {
+		req := request("PUT", "c/"+name, "", header...)
+		req.Authorize = func(_ context.Context, r *web.Request) *web.Response {
+			if strings.HasPrefix(r.Path, "/v1/a/other/private") {
+				return web.NewResponse(403)
+			}
+			return nil
+		}
+		return filtertest.Do(w.h, req)
+	}
+	w.do(201, "PUT", "other/private", "first")
+	w.do(201, "PUT", "other/public", "public")
+	w.do(201, "POST", "c", "", "X-Versions-Enabled", "false")
+	w.do(201, "PUT", "c/old", "", "X-Symlink-Target", "other/private", "X-Symlink-Target-Etag", etag("first"))
+	w.do(201, "PUT", "other/private", "secret")
+	w.do(201, "POST", "c", "", "X-Versions-Enabled", "true")
+	for _, tt := range []struct {
+		name   string
+		got    filtertest.Result
+		status int
+	}{
+		{"wrong ETag", put("new", "X-Symlink-Target", "other/private", "X-Symlink-Target-Etag", "e"), 403},
+		{"right ETag", put("new", "X-Symlink-Target", "other/private", "X-Symlink-Target-Etag", etag("secret")), 403},
+		{"readable target", put("new", "X-Symlink-Target", "other/public", "X-Symlink-Target-Etag", etag("public")), 201},
+		{"archiving an outdated link", put("old"), 409},
+	} {
+		if tt.got.Status != tt.status || strings.Contains(tt.got.Body, etag("secret")) {
+			t.Errorf("%s: %d %q, want %d", tt.name, tt.got.Status, tt.got.Body, tt.status)
+		}
+	}
+}
