@@ -63,7 +63,12 @@ func uncommented(t *testing.T, name string) string {
 	var filters []string
 	ls := lines(t, name)
 	for _, l := range ls {
-		if filter, ok := strings.CutPrefix(l.Section, "filter:"); ok && l.Option == "" {
+		filter, ok := strings.CutPrefix(l.Section, "filter:")
+		switch {
+		case !ok || l.Option != "":
+		case filter == "domain_remap" || filter == "formpost": // optional filters that belong before auth
+			filters = slices.Insert(filters, slices.Index(filters, "tempurl"), filter)
+		default:
 			filters = append(filters, filter)
 		}
 	}
