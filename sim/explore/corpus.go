@@ -84,6 +84,9 @@ func escapeGlob(dir string) string {
 // learn saves a run if it hit marks that too few other runs hit, and otherwise removes its
 // file. It returns the marks that no other run hit.
 func (c *corpus) learn(r Run, marks []string) (first []string, err error) {
+	if slices.ContainsFunc(c.runs, func(k corpusEntry) bool { return k.Run == r }) {
+		return nil, nil // a mutation can reproduce a saved run, which must be neither counted twice nor removed
+	}
 	useful := false
 	for _, p := range marks {
 		n := c.hitCount(p)
