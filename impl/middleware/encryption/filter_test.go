@@ -144,7 +144,8 @@ func TestRepeatedWrites(t *testing.T) {
 		{backdated[:2], false},
 		{backdated[2:], false},
 	} {
-		require.Equal(t, test.same, ciphertext(body, test.header...) == ciphertext(body, test.header...), test.header)
+		first, second := ciphertext(body, test.header...), ciphertext(body, test.header...)
+		require.Equal(t, test.same, first == second, test.header)
 	}
 	require.NotEqual(t, ciphertext(body, backdated...), ciphertext(body, "X-Timestamp", "1001", "Etag", etag(body)))
 	require.NotEqual(t, ciphertext(body, backdated...), ciphertext(body+"!", "X-Timestamp", "1000", "Etag", etag(body+"!")))
