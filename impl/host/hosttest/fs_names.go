@@ -89,7 +89,7 @@ var nameCases = []testCase[dirFS]{
 	{"exchange", func(t *testing.T, d dirFS) {
 		x, ok := d.FS.(host.Exchanger)
 		if !ok {
-			t.Skip("no exchange here")
+			t.Skip("this file system does not implement host.Exchanger")
 		}
 		must(t, d.Mkdir(d.at("a"), 0o755))
 		d.write(t, "x", "one")
@@ -108,7 +108,7 @@ var nameCases = []testCase[dirFS]{
 		d.write(t, "x", "one")
 		c, ok := d.open(t, "y", host.ReadWrite|host.Create).(host.Cloner)
 		if !ok {
-			t.Skip("no clones here")
+			t.Skip("this file system does not implement host.Cloner")
 		}
 		if err := c.Clone(d.open(t, "x", host.ReadOnly)); err != nil {
 			wantErr(t, err, host.ErrUnsupported)
