@@ -2,12 +2,18 @@ package diskfile
 
 import (
 	"context"
+	"crypto/md5"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
+	"io"
 	"io/fs"
 	"log/slog"
 	"path"
 	"strconv"
+
+	"apus/impl/host"
+	"apus/impl/swift"
 )
 
 // atPartPower returns the object's location in a ring with 1<<power partitions, or nil if
@@ -16,11 +22,67 @@ func (o *Object) atPartPower(power int) *Object {
 	if power < 1 || power > 32 {
 		return nil
 	}
-	part := binary.BigEndian.Uint32(o.hash[:4]) >> (32 - power)
+	part := o.partitionAt(power)
 	return &Object{
 		Path: o.Path, Policy: o.Policy, NextPartPower: o.NextPartPower, dev: o.dev, isEC: o.isEC, hash: o.hash,
 		Dir: path.Join(path.Dir(o.partitionDir()), strconv.FormatUint(uint64(part), 10), o.hash.Suffix(), o.hash.String()),
 	}
+}
+
+func (o *Object) partitionAt(power int) uint32 {
+	return binary.BigEndian.Uint32(o.hash[:4]) >> (32 - power)
+}
+
+// linkFile links a file into another location of the object, without syncing. It returns
+// fs.ErrExist if another file has the name there.
+func (o *Object) linkFile(to *Object, file string) (created bool, err error) {
+	d, from, target := o.dev, path.Join(o.Dir, file), path.Join(to.Dir, file)
+	err = d.fs.Link(from, target)
+	for i := 0; notExist(err) && i < mkdirAttempts; i++ { // another process may be removing empty directories
+		if _, err = d.fs.Stat(from); err != nil {
+			return false, err
+		}
+		if _, err = d.makeDir(to.Dir); err == nil {
+			err = d.fs.Link(from, target)
+		}
+	}
+	if !errors.Is(err, fs.ErrExist) {
+		return err == nil, err
+	}
+	f, err := d.fs.OpenFile(from, host.ReadOnly, 0)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close() // only compared
+	if same, err := f.Is(target); same || err != nil {
+		return false, err
+	}
+	return false, fs.ErrExist
+}
+
+// verifiedMetadata returns the metadata of a file, or nil if the file is corrupt.
+func (o *Object) verifiedMetadata(file string) (Metadata, error) {
+	f, err := o.dev.fs.OpenFile(path.Join(o.Dir, file), host.ReadOnly, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // only read from
+	s, err := readStoredMetadata(f)
+	if swift.Is(err, swift.Corrupt) {
+		return nil, nil
+	}
+	if err != nil || path.Ext(file) != ExtData {
+		return s.metadata, err
+	}
+	size, _ := strconv.ParseInt(s.metadata[KeyContentLength], 10, 64) // a wrong size fails the comparison
+	sum := md5.New()
+	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, size)); err != nil {
+		return nil, err
+	}
+	if hex.EncodeToString(sum.Sum(nil)) != s.metadata[KeyETag] {
+		return nil, nil
+	}
+	return s.metadata, nil
 }
 
 // relink links a file written during a partition power increase into the other partition. This
