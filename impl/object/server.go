@@ -142,6 +142,8 @@ type call struct {
 	time     swift.Timestamp
 	joined   map[string]string // cache for joinedHeaders
 	promised *diskfile.Promise // the Paxos promise that a conditional write requires; nil for other writes
+	// nextPower is the next partition power of the sender's ring during an increase, and 0 otherwise.
+	nextPower int
 	// containerDeleted is set by a container update, which may outlive the call.
 	containerDeleted atomic.Bool
 }
@@ -246,8 +248,7 @@ func (c *call) resolve(m method) *web.Response {
 	if c.time, err = c.timestamp(m.write); err != nil {
 		return web.Plain(http.StatusBadRequest, "%v", err)
 	}
-	power, err := c.nextPartPower()
-	if err != nil {
+	if c.nextPower, err = c.nextPartPower(); err != nil {
 		return web.Plain(http.StatusBadRequest, "%v", err)
 	}
 	if c.dev, err = c.s.disks.Device(device); devices.IsAbsent(err) {
@@ -257,7 +258,7 @@ func (c *call) resolve(m method) *web.Response {
 	}
 	if !partitionOnly {
 		c.obj = c.dev.Object(c.policy, c.part, name)
-		c.obj.NextPartPower, c.obj.Replication = power, c.boolHeader(swift.BackendReplication)
+		c.obj.NextPartPower, c.obj.Replication = c.nextPower, c.boolHeader(swift.BackendReplication)
 	}
 	return nil
 }

@@ -52,13 +52,13 @@ func (c *call) ssync(ctx context.Context) *web.Response {
 		return web.HTML(http.StatusBadRequest, "Invalid X-Backend-Ssync-Frag-Index '"+index+"'")
 	}
 	r := &ssync.Receiver{
-		Device: c.dev, Policy: c.policy, Partition: c.part, FragIndex: index,
+		Device: c.dev, Policy: c.policy, Partition: c.part, NextPartPower: c.nextPower, FragIndex: index,
 		SenderResends: config.Truth(c.Header.Get(ssync.ResendsFragmentsHeader)),
 		Apply:         c.s.Serve, Acquire: c.acquireSsync, Limits: c.s.cfg.ssync.limits, Log: c.s.log,
 	}
 	return &web.Response{
 		Status: http.StatusOK, ContentLength: -1, Duplex: true,
-		Header: http.Header{"Content-Type": {"text/html; charset=UTF-8"}, swift.BackendAcceptNoCommit: {"True"}},
+		Header: swift.WithNextPartPower(http.Header{"Content-Type": {"text/html; charset=UTF-8"}, swift.BackendAcceptNoCommit: {"True"}}, c.nextPower),
 		Body:   web.Track("SSYNC "+c.Path, r.Serve(ctx, c.Request)),
 	}
 }

@@ -37,8 +37,6 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		return web.Plain(http.StatusNotImplemented, "Conditional writes need a replicated storage policy; %s is erasure coded", t.policy.Name)
 	case n < 3 && len(t.ring.Devices()) > 1:
 		return web.Plain(http.StatusNotImplemented, "Conditional writes need a storage policy of 3 replicas; %s has %d", t.policy.Name, n)
-	case t.ring.Info().NextPartPower != 0: // the old and the new partition could vote independently
-		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	for _, h := range headers {
 		delete(h, swift.BackendIfMatch)

@@ -248,7 +248,7 @@ func (m *mergedRead) prober(index string) func(string) (exists, ok bool) {
 		h := http.Header{swift.BackendStoragePolicyIndex: {strconv.Itoa(n)}, swift.BackendOpenExpired: {"true"}, swift.BackendAllowReservedNames: {"true"}}
 		m.identify(h)
 		resp := m.fan.Get(m.ctx, fanout.GetRequest{
-			Method: http.MethodHead, Entity: object.String(), Header: h, Server: fanout.ServerObject, TxnID: m.get.TxnID,
+			Method: http.MethodHead, Entity: object.String(), Header: swift.WithNextPartPower(h, r.Info().NextPartPower), Server: fanout.ServerObject, TxnID: m.get.TxnID,
 			Nodes: m.nodesFor(r, object, m.opts.preferences.forPolicy(n), fanout.Reading), Newest: true, Majority: true,
 		})
 		resp.Discard()

@@ -89,9 +89,6 @@ func (c *call) objectWriteHeaders(t target, replicas int, x queueEntry) ([]http.
 	if updated != c.path.Parent() {
 		common.Set(swift.BackendQuotedContainerPath, swift.QuotePath(updated.Account+"/"+updated.Container))
 	}
-	if next := t.ring.Info().NextPartPower; next != 0 {
-		common[swift.BackendNextPartPower] = []string{strconv.Itoa(next)}
-	}
 	_, cleaning := common[swift.BackendCleanExpiringObjectQueue]
 	for i := range headers {
 		h := common

@@ -109,7 +109,7 @@ func (c *call) target() (t target, errResp *web.Response) {
 func (c *call) objectHeader(t target) http.Header {
 	h := c.forwardedHeader()
 	h[swift.BackendStoragePolicyIndex] = []string{strconv.Itoa(t.policy.Index)}
-	return h
+	return swift.WithNextPartPower(h, t.ring.Info().NextPartPower)
 }
 
 func readObject(c *call) *web.Response {

@@ -46,7 +46,9 @@ var (
 
 // Conditional writes.
 var (
-	SeatRegained = place("seat-regained", "object-replicator: a new or wiped device catches up and may vote on conditional writes again")
+	BallotsSplit   = place("ballots-split", "object server: the voting state of a partition is split in a partition power increase")
+	LinkedOnDemand = place("linked-on-demand", "object server: a request finds a file only under the other partition power, and links it")
+	SeatRegained   = place("seat-regained", "object-replicator: a new or wiped device catches up and may vote on conditional writes again")
 )
 
 // Write-ahead logs.

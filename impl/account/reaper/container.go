@@ -188,13 +188,15 @@ func (c *containerJob) object(ctx context.Context, db *database, name string, po
 	}
 	part := r.Partition(c.swift.Hasher.Hash(target))
 	nodes := r.Primaries(part)
-	if c.checkLocks && c.locked(ctx, nodes, part, target, http.Header{swift.BackendStoragePolicyIndex: {strconv.Itoa(policy)}}) {
+	common := swift.WithNextPartPower(http.Header{swift.BackendStoragePolicyIndex: {strconv.Itoa(policy)}}, r.Info().NextPartPower)
+	if c.checkLocks && c.locked(ctx, nodes, part, target, common.Clone()) {
 		c.count("objects_remaining")
 		return false
 	}
 	headers := make([]http.Header, len(nodes))
 	for i := range headers {
-		headers[i] = http.Header{"X-Timestamp": {c.stamp.Internal()}, swift.BackendStoragePolicyIndex: {strconv.Itoa(policy)}}
+		headers[i] = common.Clone()
+		headers[i].Set("X-Timestamp", c.stamp.Internal())
 		if db.path != c.path {
 			headers[i].Set(swift.BackendQuotedContainerPath, swift.QuotePath(db.path.Account+"/"+db.path.Container))
 		}

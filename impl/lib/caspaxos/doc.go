@@ -81,6 +81,17 @@
 // quorum is left. No decision depends on a clock: a proxy whose clock is behind picks the next
 // timestamp above the highest that it has seen.
 //
-// TestModel runs these rules with lost, delayed and duplicated messages, wiped devices and
-// ring changes.
+// # Partition power increase
+//
+// An increase splits a partition in two and leaves both halves on its devices. The rules above
+// hold for each name separately, and a membership request for a partition is the same request for
+// each of its names. So a device may replace its state by two copies at any time, independently of
+// the other devices ([VoterState.Half]). It does so at the first request with the higher power.
+// From then on it applies a request with the lower power to the half that has the request's name,
+// which for the other half is a lost message, and refuses one without a name. Proxies with either
+// ring thus vote on the same promises. The device must also report the same object to both,
+// although it stores the object under two paths.
+//
+// TestModel runs these rules with lost, delayed and duplicated messages, wiped devices, ring
+// changes and partition power increases.
 package caspaxos

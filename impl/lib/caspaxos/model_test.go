@@ -15,9 +15,14 @@ import (
 // The model runs the protocol for one name in one partition, to which the ring assigns three
 // or five of a handful of devices. Messages are lost, duplicated and delayed, devices are
 // wiped or lose the object, replication runs at any time, and rings change while proxies still
-// use the old ones. At the end all replicas converge on the newest write.
+// use the old ones. Some rings increase the partition power, and each device splits its state
+// when it first sees the new one. At the end all replicas converge on the newest write.
 
-const modelDevices = 7
+const (
+	modelDevices = 7
+	modelName    = "a5c3f00d000000000000000000000000"
+	modelHash    = 0xa5c3f00d // the first bytes of modelName
+)
 
 // write is a version of the object. Its number is its ETag.
 type write struct {
@@ -39,6 +44,8 @@ type model struct {
 	n       int
 	devices [modelDevices]*device
 	rings   [][]int // by version - 1
+	powers  []int   // of the rings
+	splits  int     // of a voter's state
 	writes  []write // 0 is the initial, absent object
 	fails   [][]int // for each failed condition, the writes it may have failed on
 	late    []func()
@@ -55,7 +62,7 @@ type model struct {
 func (m *model) logf(format string, args ...any) { m.log = append(m.log, fmt.Sprintf(format, args...)) }
 
 func newModel(seed uint64) *model {
-	m := &model{rng: rand.New(rand.NewPCG(seed, 1)), writes: []write{{}}, down: -1}
+	m := &model{rng: rand.New(rand.NewPCG(seed, 1)), powers: []int{1}, writes: []write{{}}, down: -1}
 	m.n = 3 + 2*m.rng.IntN(2)
 	for i := range m.devices {
 		m.devices[i] = &device{}
@@ -82,7 +89,8 @@ func (m *model) store(d *device, w int) {
 
 // call runs a request on a device. The request may be lost, delayed or duplicated, and the
 // response may be lost.
-func (m *model) call(yield func(struct{}) bool, id int, do func(d *device) Response) (a Response, responded bool) {
+func (m *model) call(yield func(struct{}) bool, id, power int, request func(d *device) Response) (a Response, responded bool) {
+	do := func(d *device) Response { m.split(d, power); return request(d) }
 	yield(struct{}{})
 	if id == m.down {
 		return a, false
@@ -102,6 +110,23 @@ func (m *model) call(yield func(struct{}) bool, id int, do func(d *device) Respo
 	return do(m.devices[id]), true
 }
 
+// split brings the state of a device up to a partition power, by way of the stored format.
+func (m *model) split(d *device, power int) {
+	for d.membership.Power < power {
+		state := &VoterState{Membership: d.membership, promises: map[string]Promise{}}
+		d.promise.Name = modelName
+		state.setPromise(d.promise)
+		half, err := Parse(state.Half(modelHash>>(31-d.membership.Power)).Marshal(), modelName)
+		if err != nil {
+			panic(err)
+		}
+		if d.membership.Joined {
+			m.splits++
+		}
+		d.membership, d.promise = half.Membership, half.Promise(modelName)
+	}
+}
+
 func (m *model) response(d *device, done bool) Response {
 	a := d.membership.Response(d.promise, m.state(d), swift.Timestamp{})
 	a.Done = done
@@ -111,7 +136,7 @@ func (m *model) response(d *device, done bool) Response {
 func (d *device) initialize() {
 	if d.membership.Incarnation == "" {
 		d.incarnations++
-		d.membership = Membership{Incarnation: fmt.Sprint("m", d.incarnations)}
+		d.membership = Membership{Incarnation: fmt.Sprint("m", d.incarnations), Power: d.membership.Power}
 	}
 }
 
@@ -130,13 +155,13 @@ func (m *model) reachQuorum(yield func(struct{}) bool, ring int) (*Votes, *Confi
 	for range 8 {
 		v := &Votes{IDs: m.rings[ring], Ring: int64(ring + 1), Responses: map[int]Response{}}
 		for _, id := range v.IDs {
-			if a, ok := m.call(yield, id, func(d *device) Response { return m.response(d, true) }); ok {
+			if a, ok := m.call(yield, id, m.powers[ring], func(d *device) Response { return m.response(d, true) }); ok {
 				v.Responses[id] = a
 			}
 		}
 		next := v.NextStep()
 		for _, id := range next.To {
-			m.call(yield, id, func(d *device) Response {
+			m.call(yield, id, m.powers[ring], func(d *device) Response {
 				switch next.Op {
 				case OpInit:
 					d.initialize()
@@ -175,7 +200,7 @@ func (m *model) client(yield func(struct{}) bool, name string) {
 	ballot := swift.NewTimestamp(queried.Seen().Ticks()+1+int64(m.rng.IntN(3)), 0)
 	v := &Votes{IDs: queried.IDs, Ring: queried.Ring, Responses: map[int]Response{}}
 	for _, id := range v.IDs {
-		a, ok := m.call(yield, id, func(d *device) Response {
+		a, ok := m.call(yield, id, m.powers[ring], func(d *device) Response {
 			a := m.response(d, false)
 			if promise, ok := d.membership.PromiseBallot(d.promise, a.State, swift.Timestamp{}, ballot, name); ok {
 				d.promise, a.Done = promise, true
@@ -218,7 +243,7 @@ func (m *model) accept(yield func(struct{}) bool, name string, v *Votes, cfg *Co
 		if !ok {
 			continue
 		}
-		a, responded := m.call(yield, id, func(d *device) Response {
+		a, responded := m.call(yield, id, m.powers[v.Ring-1], func(d *device) Response {
 			done := d.membership.CanAccept(d.promise, m.writes[d.have].at, w.at, name)
 			if done {
 				d.have = number
@@ -260,20 +285,28 @@ func (m *model) healthy() bool {
 
 // catchUp makes a random voter send its state to a device that is not a voter.
 func (m *model) catchUp(yield func(struct{}) bool) {
-	ids := m.rings[len(m.rings)-1]
+	ids, power := m.rings[len(m.rings)-1], m.powers[len(m.rings)-1-m.rng.IntN(min(2, len(m.rings)))]
 	from, to := ids[m.rng.IntN(m.n)], ids[m.rng.IntN(m.n)]
-	d, cfg := m.devices[from], m.devices[from].membership.Config
-	a, ok := m.call(yield, to, func(d *device) Response { d.initialize(); return m.response(d, true) })
-	if !ok || !d.membership.Joined || d.membership.Config != cfg || from == to || a.Joined && a.Config.Epoch >= cfg.Epoch {
+	d := m.devices[from]
+	m.split(d, power)
+	cfg := d.membership.Config
+	a, ok := m.call(yield, to, power, func(d *device) Response { d.initialize(); return m.response(d, true) })
+	if !ok || !d.membership.Joined || !d.membership.Config.Equal(cfg) || from == to || a.Joined && a.Config.Epoch >= cfg.Epoch {
+		return
+	}
+	if d.membership.Power > power { // a request without a name is refused after a split
 		return
 	}
 	d.membership = d.membership.Fence()
 	membership, promise, have := d.membership, d.membership.withFloor(d.promise), d.have
-	if _, ok = m.call(yield, to, func(d *device) Response { m.store(d, have); return Response{} }); !ok {
+	if _, ok = m.call(yield, to, 0, func(d *device) Response { m.store(d, have); return Response{} }); !ok {
 		return
 	}
-	m.call(yield, to, func(d *device) Response {
+	m.call(yield, to, power, func(d *device) Response {
 		done := false
+		if d.membership.Power > power {
+			return Response{}
+		}
 		if d.membership, done = d.membership.CatchUp(to, from, a.Incarnation, *cfg, membership.Floor); done {
 			d.promise = d.promise.Merge(promise)
 		}
@@ -335,9 +368,14 @@ func (m *model) step() {
 			if !slices.Contains(ids, in) {
 				next[out] = in
 				slices.Sort(next)
-				m.rings = append(m.rings, next)
+				m.rings, m.powers = append(m.rings, next), append(m.powers, m.powers[len(m.powers)-1])
 				m.logf("ring %d: %v", len(m.rings), next)
 			}
+		}
+	case 16:
+		if power := m.powers[len(m.powers)-1]; power < 32 && m.rng.IntN(4) == 0 {
+			m.rings, m.powers = append(m.rings, ids), append(m.powers, power+1)
+			m.logf("ring %d: power %d", len(m.rings), power+1)
 		}
 	default:
 		if n := len(m.tasks); n > 0 {
@@ -392,7 +430,7 @@ func (m *model) check() (problems []string) {
 }
 
 func TestModel(t *testing.T) {
-	written, fails, lost, rings := 0, 0, 0, 0
+	written, fails, lost, rings, splits := 0, 0, 0, 0, 0
 	for seed := range uint64(*runs) {
 		m := newModel(seed)
 		for range 1500 {
@@ -411,10 +449,10 @@ func TestModel(t *testing.T) {
 				written++
 			}
 		}
-		fails, lost, rings = fails+len(m.fails), lost+m.lost, rings+len(m.rings)-1
+		fails, lost, rings, splits = fails+len(m.fails), lost+m.lost, rings+len(m.rings)-m.powers[len(m.powers)-1], splits+m.splits
 	}
-	t.Logf("%d written, %d conditions failed, %d data losses, %d ring changes", written, fails, lost, rings)
-	if written == 0 || fails == 0 || lost == 0 || rings == 0 {
+	t.Logf("%d written, %d conditions failed, %d data losses, %d ring changes, %d splits", written, fails, lost, rings, splits)
+	if written == 0 || fails == 0 || lost == 0 || rings == 0 || splits == 0 {
 		t.Error("the model did not cover every kind of event")
 	}
 }

@@ -26,7 +26,7 @@ const (
 type Request struct {
 	Op     Op  `json:"errand"`
 	Device int `json:"me"`    // ID of the receiving device
-	Power  int `json:"power"` // partition power, which is part of a partition's identity
+	Power  int `json:"power"` // partition power of the sender's ring
 
 	Ballot swift.Timestamp `json:"ballot"`         // to be promised
 	By     string          `json:"by,omitempty"`   // the proposer, or a random incarnation for OpInit
@@ -37,14 +37,6 @@ type Request struct {
 	Incarnation string          `json:"mark,omitempty"` // of the device that is being caught up
 	Floor       swift.Timestamp `json:"floor"`
 	Promises    []Promise       `json:"vows,omitempty"`
-}
-
-// At returns m, or an empty state if m was recorded under a different partition power.
-func (m *VoterState) At(power int) *VoterState {
-	if m.Membership.Incarnation != "" && m.Membership.Power != power {
-		return NewVoterState()
-	}
-	return m
 }
 
 // Handle applies a request to the voter state. name is empty for requests about the partition;
@@ -61,7 +53,7 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 		}
 	case OpInit:
 		if m.Membership.Incarnation == "" {
-			m.setMembership(Membership{Incarnation: req.By, Power: req.Power, Generation: m.Membership.Generation + 1})
+			m.setMembership(Membership{Incarnation: req.By, Power: max(req.Power, m.Membership.Power), Generation: m.Membership.Generation + 1})
 		}
 	case OpOffer, OpJoin, OpFence, OpCatchUp:
 		var s Membership

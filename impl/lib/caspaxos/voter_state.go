@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"apus/impl/swift"
@@ -35,6 +36,27 @@ var ErrCorrupt = errors.New("the device's voting state for conditional writes is
 
 // NewVoterState returns an empty state that replaces any existing file.
 func NewVoterState() *VoterState { return &VoterState{promises: map[string]Promise{}, torn: true} }
+
+// NonVoter returns the initial state of a partition in a ring with the given power.
+func NonVoter(power int) *VoterState {
+	return &VoterState{Membership: Membership{Power: power, Generation: 1}, promises: map[string]Promise{}}
+}
+
+// Exists reports whether the state has a Membership, and so a partition power.
+func (m *VoterState) Exists() bool { return m.Membership.Generation != 0 }
+
+// Half returns the state of one of the two partitions that m's becomes in a partition power
+// increase: the same membership, and the promises for its names. Parse must have loaded m
+// without a name.
+func (m *VoterState) Half(partition uint32) *VoterState {
+	half := &VoterState{Membership: m.Membership, promises: maps.Clone(m.promises)}
+	half.Membership.Power++
+	maps.DeleteFunc(half.promises, func(name string, _ Promise) bool {
+		top, err := strconv.ParseUint(name[:min(len(name), 8)], 16, 32)
+		return err == nil && top>>max(32-half.Membership.Power, 0) != uint64(partition)
+	})
+	return half
+}
 
 // line is the JSON body of one line of the file.
 type line struct {

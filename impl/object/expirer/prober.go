@@ -107,7 +107,7 @@ func (e *prober) probe(ctx context.Context, object swift.Path) ([]replicaState, 
 	results := make([]*replicaState, len(primaries))
 	var wg sync.WaitGroup
 	for i, dev := range primaries {
-		wg.Go(func() { results[i] = e.head(ctx, pol, dev, part, object) })
+		wg.Go(func() { results[i] = e.head(ctx, pol, r, dev, object) })
 	}
 	wg.Wait()
 	var states []replicaState
@@ -127,7 +127,7 @@ func (e *prober) probe(ctx context.Context, object swift.Path) ([]replicaState, 
 			break
 		}
 		tries--
-		if s := e.head(ctx, pol, dev, part, object); s != nil {
+		if s := e.head(ctx, pol, r, dev, object); s != nil {
 			states = append(states, *s)
 			missing--
 		}
@@ -136,18 +136,18 @@ func (e *prober) probe(ctx context.Context, object swift.Path) ([]replicaState, 
 }
 
 // head returns the object's state on one node, or nil if the node does not report it.
-func (e *prober) head(ctx context.Context, pol *policy.Policy, dev *ring.Device, part uint32, object swift.Path) *replicaState {
-	addr := dev.ReplicationAddr()
+func (e *prober) head(ctx context.Context, pol *policy.Policy, r *ring.Ring, dev *ring.Device, object swift.Path) *replicaState {
+	addr, part := dev.ReplicationAddr(), r.Partition(e.swift.Hasher.Hash(object))
 	if e.isDown(addr) {
 		return nil
 	}
 	resp, err := e.client.Do(ctx, &backend.Request{
 		Method: http.MethodHead, Addr: addr, Path: "/" + dev.Device + "/" + strconv.FormatUint(uint64(part), 10) + object.String(),
-		Header: http.Header{
+		Header: swift.WithNextPartPower(http.Header{
 			"User-Agent": {Agent}, swift.BackendStoragePolicyIndex: {strconv.Itoa(pol.Index)},
 			// New servers use the first header, old servers the second.
 			swift.BackendOpenExpired: {"true"}, swift.BackendReplication: {"true"},
-		},
+		}, r.Info().NextPartPower),
 	})
 	if err != nil {
 		e.mu.Lock()

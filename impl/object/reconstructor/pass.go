@@ -137,15 +137,16 @@ func (w *partitionSync) loadHashes(ctx context.Context) error {
 	if err := w.hash(ctx, nil); err != nil {
 		return err
 	}
-	suffixes, err := w.Device.Suffixes(w.Policy, w.Part)
-	if err != nil {
-		return err
-	}
-	if !w.Handoff {
+	var suffixes []string
+	var err error
+	if w.Handoff {
+		suffixes, err = w.SuffixesToRevert()
+	} else {
+		suffixes, err = w.Device.Suffixes(w.Policy, w.Part)
 		suffixes = repair.MismatchedSuffixes(suffixes, w.hashes)
 	}
-	if len(suffixes) == 0 {
-		return nil
+	if err != nil || len(suffixes) == 0 {
+		return err
 	}
 	return w.hash(ctx, suffixes)
 }

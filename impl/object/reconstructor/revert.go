@@ -152,7 +152,9 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 	if err := g.CheckRing(g.Job); err != nil {
 		return err
 	}
-	released, err := g.Device.PurgeFragments(ctx, g.Policy, g.Part, index, have.ConfirmedBy(required))
+	released, err := g.Purge(have.ConfirmedBy(required), func(partition uint32, objects []diskfile.RemoteState) (int64, error) {
+		return g.Device.PurgeFragments(ctx, g.Policy, partition, index, objects)
+	})
 	if err != nil && released > 0 && ctx.Err() == nil { // with nothing released, the error concerns the entire device
 		g.incomplete = true
 		g.LogLocalError(ctx, g.Job, revertErrorMessage, err)

@@ -157,7 +157,7 @@ func (h *sourceSearch) closeAll() {
 // fetch requests fragments from devices concurrently.
 func (h *sourceSearch) fetch(ctx context.Context, devs []*ring.Device) {
 	responses, errs := make([]*web.Response, len(devs)), make([]error, len(devs))
-	header := h.header()
+	header := swift.WithNextPartPower(h.header(), h.NextPartPower())
 	var wg sync.WaitGroup
 	for i, d := range devs {
 		wg.Go(func() {

@@ -109,7 +109,7 @@ func (w *partitionSync) checkNode(ctx context.Context, d *ring.Device, index int
 		return none, err
 	}
 	absent := slices.DeleteFunc(slices.Clone(suffixes), func(s string) bool { _, there := theirs[s]; return there })
-	if n, err := w.Device.Count(ctx, w.Policy, w.Part, absent); err != nil || n > 0 {
+	if n, err := w.Count(ctx, absent); err != nil || n > 0 {
 		return ssync.Result{Missing: n}, err
 	}
 	done, ok := w.AcquireTransfer(ctx)

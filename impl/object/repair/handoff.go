@@ -25,6 +25,11 @@ func (d *Daemon) CheckRing(j *Job) error {
 // although no other device has failed, it quarantines the stray files and tries again.
 func (d *Daemon) RemoveHandoff(ctx context.Context, j *Job, stats *Counters) (gone bool, err error) {
 	gone, err = j.Device.RemovePartition(j.Policy, j.Part)
+	if !gone && err == nil && j.NextPartPower() != 0 { // the directory stays for the links of the other power
+		if left, err := j.SuffixesToRevert(); err != nil || len(left) == 0 {
+			return err == nil, err
+		}
+	}
 	if !gone && err == nil && !j.peerFailed() {
 		var moved int
 		if moved, err = j.Device.QuarantineStrays(j.Policy, j.Part); moved > 0 && err == nil {

@@ -83,7 +83,7 @@ func (d *Daemon) ReportHealth(ctx context.Context, j *Job, found health.Comparis
 		if err != nil {
 			return 0, err
 		}
-		return j.Device.Count(ctx, j.Policy, j.Part, suffixes)
+		return j.Count(ctx, suffixes)
 	}
 	var err error
 	if j.Handoff {

@@ -118,12 +118,6 @@ func (p *Pass) Collect(ctx context.Context, policyType policy.Type) (jobs []*Job
 			d.Log(ctx, slog.LevelError, "cannot load the ring of a policy", slog.String("policy", pol.Name), slog.Any("error", err))
 			continue
 		}
-		if r.Info().NextPartPower != 0 {
-			// Every object has two paths during a partition power increase, and they would be
-			// replicated as two objects.
-			d.Log(ctx, slog.LevelWarn, fmt.Sprintf("next_part_power set in policy '%s'. Skipping", pol.Name))
-			continue
-		}
 		local, err := d.Machine.Local(d.Host.Net, r)
 		if err == nil && len(local) == 0 {
 			err = fmt.Errorf("no device in the ring has the address %v", d.Machine)
@@ -161,7 +155,7 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 		parts, err = d.Partitions(pol)
 	}
 	if err == nil {
-		withBallots, err = d.BallotPartitions(pol)
+		withBallots, err = d.BallotPartitions(pol, r.PartPower())
 	}
 	stats := p.Stats.ForDevice(self.Device)
 	if err != nil {
@@ -175,7 +169,10 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 		}
 		_, exists := slices.BinarySearch(parts, part)
 		if int64(part) >= int64(r.Partitions()) {
-			if !exists || removeEmpty(ctx, d, pol, part) {
+			if !exists || r.Info().NextPartPower != 0 { // it holds the links of the next power
+				continue
+			}
+			if p.moveOtherLinks(ctx, &Job{Device: d, Self: self, Ring: r, Policy: pol, Part: part}); removeEmpty(ctx, d, pol, part) {
 				continue
 			}
 			p.daemon.Log(ctx, slog.LevelError, "the ring has no such partition", slog.String("device", self.Device), slog.Uint64("partition", uint64(part)))

@@ -162,6 +162,12 @@ func (p *Pass) Send(ctx context.Context, j *Job, to *ring.Device, s ssync.Job) (
 		return ssync.Result{}, ErrUnresponsive
 	}
 	s.Device, s.Policy, s.Partition, s.To = j.Device, j.Policy, j.Part, to
+	s.NextPartPower = j.NextPartPower()
+	only, foundLinks := s.Only, false
+	s.Only = func(hash swift.Hash) bool {
+		foundLinks = foundLinks || !j.owns(hash)
+		return j.owns(hash) && (only == nil || only(hash))
+	}
 	watch := host.StartStopwatch()
 	var res ssync.Result
 	var err error
@@ -172,6 +178,9 @@ func (p *Pass) Send(ctx context.Context, j *Job, to *ring.Device, s ssync.Job) (
 	}
 	if err != nil && !errors.Is(err, ssync.ErrBusy) && !errors.Is(err, ssync.ErrUnread) && res.Missing+res.Outdated == 0 {
 		p.backoff.add(to.ReplicationAddr(), p.Watch.Elapsed(), watch.Elapsed())
+	}
+	if foundLinks && s.NextPartPower == 0 {
+		p.moveOtherLinks(ctx, j)
 	}
 	return res, err
 }

@@ -95,7 +95,7 @@ func (h *reverter) run(ctx context.Context) (gone bool, err error) {
 	default:
 		defer unlock()
 	}
-	suffixes, err := h.Device.Suffixes(h.Policy, h.Part)
+	suffixes, err := h.SuffixesToRevert()
 	if err != nil {
 		return false, err
 	}
@@ -161,7 +161,9 @@ func (h *reverter) revertBatch(ctx context.Context, suffixes []string) error {
 		handoffDelete = 0 // a primary may be this same device, which confirms nothing while the partition is locked
 	}
 	objects := have.ConfirmedBy(requiredConfirmations(len(h.devs), handoffDelete))
-	released, err := h.Device.Purge(ctx, h.Policy, h.Part, objects)
+	released, err := h.Purge(objects, func(partition uint32, objects []diskfile.RemoteState) (int64, error) {
+		return h.Device.Purge(ctx, h.Policy, partition, objects)
+	})
 	h.moved = h.moved || released > 0
 	if err != nil && released > 0 && ctx.Err() == nil { // with nothing released, the error concerns the entire device
 		h.recordLocalError(ctx, err)

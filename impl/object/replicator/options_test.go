@@ -12,7 +12,6 @@ import (
 	"apus/impl/host"
 	"apus/impl/object/replicator"
 	"apus/impl/policy"
-	"apus/impl/ring"
 	"apus/impl/swift"
 )
 
@@ -85,19 +84,6 @@ func TestHandoffsFirst(t *testing.T) {
 		n.pass()
 		if _, checked := n.found[3]; !checked || n.partitions() != 1 {
 			t.Errorf("%+v, found %v", r.Stats, n.found)
-		}
-	})
-}
-
-// Nothing is replicated during a partition power increase, when each object has two paths.
-func TestNextPartPower(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 2, ringOf(2, 0, 1))
-		defer c.close()
-		c.nodes[0].put("o", 1, "body")
-		c.nodes[0].ring = c.ring.WithInfo(ring.Info{NextPartPower: power + 1})
-		if r := c.nodes[0].pass(); r.Attempted != 0 || len(c.nodes[1].files()) != 0 {
-			t.Errorf("%+v", r.Stats)
 		}
 	})
 }

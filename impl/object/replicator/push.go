@@ -22,7 +22,7 @@ func (p *pass) push(ctx context.Context, j *repair.Job, to *ring.Device, s ssync
 	if p.Unresponsive(to) {
 		return ssync.Result{}, repair.ErrUnresponsive
 	}
-	if p.useRsync && !s.CheckOnly {
+	if p.useRsync && !s.CheckOnly && j.NextPartPower() == 0 { // rsync would copy the links of both partition powers
 		if err := p.copy(ctx, j, to, s.Suffixes); err != nil || s.Proved == nil {
 			return ssync.Result{}, err
 		}

@@ -58,6 +58,9 @@ func (c *conn) begin(j *Job) error {
 	head = http1.AppendField(head, "Host", j.To.ReplicationAddr())
 	head = http1.AppendField(head, "Transfer-Encoding", "chunked")
 	head = http1.AppendField(head, swift.BackendStoragePolicyIndex, strconv.Itoa(j.Policy.Index))
+	if j.NextPartPower != 0 {
+		head = http1.AppendField(head, swift.BackendNextPartPower, strconv.Itoa(j.NextPartPower))
+	}
 	if j.Fragment != nil {
 		index := strconv.Itoa(j.Fragment.RemoteIndex)
 		head = http1.AppendField(head, swift.BackendSsyncFragIndex, index)
@@ -79,11 +82,18 @@ func (c *conn) begin(j *Job) error {
 		text, _ := io.ReadAll(io.LimitReader(respBody, 1024))
 		return statusError(resp.Status, string(text))
 	}
+	if j.NextPartPower != 0 && resp.Header.Get(swift.BackendNextPartPower) != strconv.Itoa(j.NextPartPower) {
+		return ErrCannotRelink
+	}
 	c.acceptsNondurable = config.Truth(resp.Header.Get(swift.BackendAcceptNoCommit))
 	c.in = newInput(respBody, c.cfg.HTTPTimeout)
 	c.out = bufio.NewWriterSize(&deadlineWriter{http1.NewChunkWriter(c.nc), c}, maxLine)
 	return nil
 }
+
+// ErrCannotRelink means that the receiver, such as Python Swift, would store objects under one
+// partition power only.
+var ErrCannotRelink = errors.New("the node does not support replication during a partition power increase; it is repaired when the increase has finished")
 
 // statusError returns the error for an unexpected response status.
 func statusError(status int, text string) error {

@@ -44,6 +44,9 @@
 // The sender limits an exchange to 4000 objects and makes as many exchanges as it needs, which
 // bounds the memory on both sides.
 //
+// During a partition power increase the request has X-Backend-Next-Part-Power. A receiver that
+// applies it to every object repeats it in the response. Otherwise the sender ends the exchange.
+//
 // # Guarantees
 //
 // The receiver applies each sub-request with the object server's code, so everything that it

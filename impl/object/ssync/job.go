@@ -17,6 +17,9 @@ type Job struct {
 	Device    *diskfile.Device // the local device
 	Policy    *policy.Policy
 	Partition uint32
+	// NextPartPower is nonzero during a partition power increase. The job then fails with
+	// ErrCannotRelink unless the receiver stores objects under both powers.
+	NextPartPower int
 	// Suffixes are the suffixes to sync, in order. If it is empty, there is nothing to do.
 	Suffixes []string
 	// To is the receiving device, contacted at its ReplicationAddr.

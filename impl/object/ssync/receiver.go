@@ -24,6 +24,8 @@ type Receiver struct {
 	Device    *diskfile.Device
 	Policy    *policy.Policy
 	Partition uint32
+	// NextPartPower is the value of X-Backend-Next-Part-Power, or 0.
+	NextPartPower int
 	// FragIndex is the value of X-Backend-Ssync-Frag-Index, or "".
 	FragIndex string
 	// SenderResends is the value of ResendsFragmentsHeader.
@@ -255,6 +257,7 @@ func (x *exchange) missingCheck() error {
 // quarantines it, so that it is requested.
 func (x *exchange) localState(offer Offer) (l Local, err error) {
 	o := x.Device.ObjectByHash(x.Policy, x.Partition, offer.Hash)
+	o.NextPartPower = x.NextPartPower
 	l, err = x.readState(o)
 	if err == nil && x.Policy.EC != nil && l.Data.Before(offer.Data) {
 		return x.localFragment(o, offer, l)

@@ -211,7 +211,7 @@ func (x *exchange) request(head *Request, content io.Reader) *web.Request {
 			keep = append(keep, name)
 		}
 	}
-	h := req.Header
+	h := swift.WithNextPartPower(req.Header, x.NextPartPower)
 	h.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(x.Policy.Index))
 	h.Set(swift.BackendReplication, "True")
 	if x.FragIndex != "" {

@@ -165,7 +165,7 @@ func (c *conditional) requestVote(ctx context.Context, n *Node, req *caspaxos.Re
 func (c *conditional) voteHeader(now swift.Timestamp) http.Header {
 	h := http.Header{"X-Timestamp": {now.Internal()}}
 	for _, name := range []string{
-		swift.BackendStoragePolicyIndex, swift.BackendEtagIsAt, "X-Trans-Id", "User-Agent", "Referer",
+		swift.BackendStoragePolicyIndex, swift.BackendNextPartPower, swift.BackendEtagIsAt, "X-Trans-Id", "User-Agent", "Referer",
 	} {
 		if v, ok := c.r.Headers[0][name]; ok {
 			h[name] = v

@@ -1,11 +1,11 @@
 package diskfile
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"io"
 	"path"
-	"slices"
 	"strconv"
 
 	"apus/impl/host"
@@ -18,13 +18,13 @@ import (
 // partition: <device>/ballots/objects[-N]/<partition>. Package caspaxos defines the format.
 const ballotsDir = "ballots"
 
-func (d *Device) ballotsFile(p *policy.Policy, partition string) string {
-	return path.Join(d.Path, ballotsDir, p.DataDir(), partition)
+func (d *Device) ballotsFile(p *policy.Policy, partition uint32) string {
+	return path.Join(d.Path, ballotsDir, p.DataDir(), strconv.FormatUint(uint64(partition), 10))
 }
 
-// ballotsFile returns the path of the ballots file for the object's partition.
-func (o *Object) ballotsFile() string {
-	return o.dev.ballotsFile(o.Policy, path.Base(o.partitionDir()))
+// ballotsKey returns the key of the object's voting state, whatever its partition power.
+func (o *Object) ballotsKey() ballotsKey {
+	return ballotsKey{policy: o.Policy, partition: o.partition(), hash: o.hash, name: o.hash.String()}
 }
 
 // LocalState is a device's state of an object at the time of a vote.
@@ -37,20 +37,22 @@ type LocalState struct {
 // returns the object's state; it is called again after a concurrent write.
 func (o *Object) Vote(a *caspaxos.Request, read func() (LocalState, error)) (caspaxos.Response, error) {
 	const op = "diskfile.Vote"
-	name, file := o.hash.String(), o.ballotsFile()
+	key := o.ballotsKey()
+	key.power, key.create = a.Power, a.Op != caspaxos.OpQuery
+	file := o.dev.ballotsFile(o.Policy, key.partition)
 	for range openAttempts {
 		state, err := read()
 		if err != nil {
 			return caspaxos.Response{}, err
 		}
 		if a.Op == caspaxos.OpQuery { // the object was read before the promises, so any proposer that got a promise since knows its state
-			m, err := o.dev.readBallots(file, name)
+			m, err := o.dev.readState(key)
 			if err != nil {
 				return caspaxos.Response{}, wrapError(op, file, err)
 			}
-			return m.At(a.Power).Handle(a, name, state.State, state.Newest), nil
+			return m.Handle(a, key.name, state.State, state.Newest), nil
 		}
-		resp, err := o.vote(a, name, file, state)
+		resp, err := o.vote(a, key, state)
 		if errors.Is(err, errChanged) {
 			continue
 		}
@@ -59,47 +61,50 @@ func (o *Object) Vote(a *caspaxos.Request, read func() (LocalState, error)) (cas
 	return caspaxos.Response{}, swift.E(op, o.Dir, swift.Unavailable, errChanged)
 }
 
-func (o *Object) vote(a *caspaxos.Request, name, file string, state LocalState) (resp caspaxos.Response, err error) {
-	f, unlock, err := o.dev.lockBallots(file)
+func (o *Object) vote(a *caspaxos.Request, key ballotsKey, state LocalState) (resp caspaxos.Response, err error) {
+	b, err := o.dev.lockState(key)
 	if err != nil {
 		return resp, err
 	}
-	defer unlock()
+	defer b.unlock()
 	if same, err := o.lastWriteIs(state.State.Time); err != nil || !same {
 		return resp, errors.Join(err, errChanged)
 	}
-	err = o.dev.updateBallots(f, file, name, func(m *caspaxos.VoterState) *caspaxos.VoterState {
-		m = m.At(a.Power)
-		resp = m.Handle(a, name, state.State, state.Newest)
-		return m
-	})
+	err = o.dev.updateBallots(b, func(m *caspaxos.VoterState) { resp = m.Handle(a, key.name, state.State, state.Newest) })
 	return resp, err
 }
+
+// errSplit refuses a request for an entire partition, of which each half has its own voting state.
+var errSplit = errors.New("the device has the voting state of a higher partition power; update the ring")
 
 // VotePartition handles a voting request that concerns an entire partition.
 func (d *Device) VotePartition(p *policy.Policy, partition uint32, a *caspaxos.Request) (resp caspaxos.Response, err error) {
 	const op = "diskfile.Vote"
-	file := d.ballotsFile(p, strconv.FormatUint(uint64(partition), 10))
+	file := d.ballotsFile(p, partition)
+	key := ballotsKey{policy: p, partition: partition, hash: firstHash(partition, a.Power), name: noName, power: a.Power}
 	if a.Op == caspaxos.OpQuery {
-		m, err := d.readBallots(file, noName)
+		m, err := d.readState(key)
 		if err != nil {
 			return resp, wrapError(op, file, err)
 		}
-		return m.At(a.Power).Handle(a, "", caspaxos.State{}, swift.Timestamp{}), nil
+		if m.Membership.Power > a.Power {
+			return resp, swift.E(op, file, swift.Unavailable, errSplit)
+		}
+		return m.Handle(a, "", caspaxos.State{}, swift.Timestamp{}), nil
 	}
 	if d.log.ReplayPending() { // some acknowledged writes are not on the device yet
 		return resp, swift.E(op, file, swift.Unavailable, errReplayPending)
 	}
-	f, unlock, err := d.lockBallots(file)
+	key.name, key.create = "", true
+	b, err := d.lockState(key)
 	if err != nil {
 		return resp, wrapError(op, file, err)
 	}
-	defer unlock()
-	err = d.updateBallots(f, file, "", func(m *caspaxos.VoterState) *caspaxos.VoterState {
-		m = m.At(a.Power)
-		resp = m.Handle(a, "", caspaxos.State{}, swift.Timestamp{})
-		return m
-	})
+	defer b.unlock()
+	if b.state.Membership.Power > a.Power {
+		return resp, swift.E(op, file, swift.Unavailable, errSplit)
+	}
+	err = d.updateBallots(b, func(m *caspaxos.VoterState) { resp = m.Handle(a, "", caspaxos.State{}, swift.Timestamp{}) })
 	return resp, wrapError(op, file, err)
 }
 
@@ -108,31 +113,14 @@ const noName = "-"
 
 var errReplayPending = errors.New("the write-ahead log has writes that cannot be replayed yet")
 
-// BallotPartitions returns the partitions of a policy that have a ballots file on the device,
-// in ascending order.
-func (d *Device) BallotPartitions(p *policy.Policy) ([]uint32, error) {
-	dir := path.Dir(d.ballotsFile(p, noName))
-	entries, err := d.fs.ReadDir(dir)
-	if err != nil && !notExist(err) {
-		return nil, wrapError("diskfile.BallotPartitions", dir, err)
-	}
-	var parts []uint32
-	for _, e := range entries {
-		if n, err := strconv.ParseUint(e.Name(), 10, 32); err == nil {
-			parts = append(parts, uint32(n))
-		}
-	}
-	slices.Sort(parts)
-	return parts, nil
-}
-
 // lastWriteIs reports whether the last PUT or DELETE has timestamp t.
 func (o *Object) lastWriteIs(t swift.Timestamp) (bool, error) {
 	files, err := o.list()
 	if err != nil {
 		return false, err
 	}
-	return o.lastWrite(o.visible(o.withPendingReplay(files))) == t, nil
+	last, err := o.lastWriteAnywhere(o.visible(o.withPendingReplay(files)))
+	return last == t, err
 }
 
 // lastWrite returns the timestamp of the last PUT or DELETE among files.
@@ -161,67 +149,61 @@ func (o *Object) holdPromise(p *Promise, files []string, syncErr error) (done fu
 	if syncErr != nil {
 		return nil, syncErr
 	}
-	file, name := o.ballotsFile(), o.hash.String()
-	f, unlock, err := o.dev.lockBallots(file)
+	key := o.ballotsKey()
+	b, err := o.dev.lockState(key)
 	if err != nil {
 		return nil, err
 	}
-	text, err := readAll(f)
-	if err == nil {
-		m := parseBallots(text, name)
-		if m.Membership.CanAccept(m.Promise(name), o.lastWrite(files), p.Ballot, p.By) {
-			return unlock, nil
+	if b != nil {
+		var last swift.Timestamp
+		last, err = o.lastWriteAnywhere(files)
+		if err == nil && b.state.Membership.CanAccept(b.state.Promise(key.name), last, p.Ballot, p.By) {
+			return b.unlock, nil
 		}
-		err = swift.E("diskfile.Commit", o.Dir, swift.Conflict, ErrPromiseBroken)
+		b.unlock()
 	}
-	unlock()
-	return nil, err
+	return nil, cmp.Or(err, error(swift.E("diskfile.Commit", o.Dir, swift.Conflict, ErrPromiseBroken)))
 }
 
 // recordLoss records in the ballots file that the object is about to be discarded, so that the
 // device does not vote as if it had never existed. files are the object's known files.
 func (o *Object) recordLoss(files []string, entireSuffix bool) error {
-	file, name := o.ballotsFile(), o.hash.String()
-	if _, err := o.dev.fs.Stat(file); notExist(err) {
-		return nil
+	if n := o.partition(); entireSuffix { // an unknown set of objects is lost, of this partition power or an adjacent one
+		return o.dev.withBallotsTable(o.Policy, false, func(t *ballotsTable) error { return t.discardAround(n) })
 	}
-	f, unlock, err := o.dev.lockBallots(file)
-	if err != nil {
+	key := o.ballotsKey()
+	b, err := o.dev.lockState(key)
+	if err != nil || b == nil {
 		return err
 	}
-	defer unlock()
-	return o.dev.updateBallots(f, file, name, func(m *caspaxos.VoterState) *caspaxos.VoterState {
-		if entireSuffix { // an unknown set of objects is lost
-			return caspaxos.NewVoterState()
-		}
+	defer b.unlock()
+	return o.dev.updateBallots(b, func(m *caspaxos.VoterState) {
 		at := o.lastWrite(files)
 		if at.IsZero() {
 			at = swift.TimestampOf(o.dev.m.host.Clock.Now())
-			if v := m.Promise(name); v.Ballot.After(at) {
+			if v := m.Promise(key.name); v.Ballot.After(at) {
 				at = v.Ballot
 			}
 		}
-		m.MarkLost(name, at)
-		return m
+		m.MarkLost(key.name, at)
 	})
 }
 
-// removeBallots ends the device's voter membership for a partition whose objects are about to
-// be removed from it.
-func (d *Device) removeBallots(p *policy.Policy, partition uint32) error {
-	file := d.ballotsFile(p, strconv.FormatUint(uint64(partition), 10))
-	if _, err := d.fs.Stat(file); notExist(err) {
+// removeBallots ends the device's voter membership for objects that are about to be removed
+// from it.
+func (d *Device) removeBallots(p *policy.Policy, objects []RemoteState) error {
+	return d.withBallotsTable(p, false, func(t *ballotsTable) error {
+		for _, e := range objects {
+			partition, found, err := t.find(e.Hash, 0)
+			if found {
+				err = t.discard(partition)
+			}
+			if err != nil {
+				return err
+			}
+		}
 		return nil
-	}
-	_, unlock, err := d.lockBallots(file)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	if err := d.fs.Remove(file); err != nil && !notExist(err) {
-		return err
-	}
-	return d.fs.SyncDir(path.Dir(file))
+	})
 }
 
 // NewIncarnation returns a random incarnation ID for a device's voting state.
@@ -235,7 +217,7 @@ func (d *Device) readBallots(file, name string) (*caspaxos.VoterState, error) {
 		return parseBallots(nil, name), nil
 	}
 	if err != nil {
-		return nil, err
+		return caspaxos.NewVoterState(), err
 	}
 	defer f.Close() // only read from
 	text, err := readAll(f)

@@ -18,18 +18,7 @@ func (d *Device) lockBallots(file string) (f host.File, unlock func(), err error
 	key := fnv.New32a()
 	key.Write([]byte(file))
 	release := d.ballots.lock(key.Sum32())
-	for waited := time.Duration(0); ; waited += lockPoll {
-		f, err = d.tryLock(file)
-		if !errors.Is(err, host.ErrWouldBlock) {
-			break
-		}
-		if waited >= lockTimeout {
-			err = errLockTimeout
-			break
-		}
-		time.Sleep(lockPoll)
-	}
-	if err != nil {
+	if f, err = d.awaitLock(file); err != nil {
 		release()
 		return nil, nil, err
 	}
@@ -39,6 +28,20 @@ func (d *Device) lockBallots(file string) (f host.File, unlock func(), err error
 		return nil, nil, err
 	}
 	return f, unlock, nil
+}
+
+// awaitLock opens a file, creating it if necessary, and waits for its exclusive lock.
+func (d *Device) awaitLock(file string) (host.File, error) {
+	for waited := time.Duration(0); ; waited += lockPoll {
+		f, err := d.tryLock(file)
+		if !errors.Is(err, host.ErrWouldBlock) {
+			return f, err
+		}
+		if waited >= lockTimeout {
+			return nil, errLockTimeout
+		}
+		time.Sleep(lockPoll)
+	}
 }
 
 // syncRenames makes the names of rewritten ballots files durable if an earlier attempt failed.
@@ -55,30 +58,25 @@ func (d *Device) syncRenames() error {
 	return err
 }
 
-// updateBallots applies update to the voting state of an object and returns once the result is
-// durable. It may call update twice. The caller holds the file's lock.
-func (d *Device) updateBallots(f host.File, file, name string, update func(*caspaxos.VoterState) *caspaxos.VoterState) error {
-	text, err := readAll(f)
-	if err != nil {
-		return err
-	}
-	m := update(parseBallots(text, name))
-	lines, rewrite := m.Changes(len(text))
+// updateBallots applies update to the voting state in a locked file and returns once the result
+// is durable. It may call update twice.
+func (d *Device) updateBallots(b *lockedBallots, update func(*caspaxos.VoterState)) error {
+	update(b.state)
+	lines, rewrite := b.state.Changes(len(b.text))
 	switch {
 	case len(lines) == 0:
 		return nil
 	case rewrite:
-		return d.rewriteBallots(file, update(parseBallots(text, "")).Marshal())
-	case len(text) == 0: // the name of a new file must be durable before any vote depends on it
-		if err := d.syncDirs(path.Dir(file)); err != nil {
-			return err
-		}
+		all := parseBallots(b.text, "")
+		update(all)
+		return d.rewriteBallots(b.path, all.Marshal())
 	}
-	if _, err = f.WriteAt(lines, int64(len(text))); err == nil {
-		err = d.commit(f.Sync, f.Settled)
+	_, err := b.WriteAt(lines, int64(len(b.text)))
+	if err == nil {
+		err = d.commit(b.Sync, b.Settled)
 	}
 	if err != nil { // the new lines were never acknowledged
-		return errors.Join(err, f.Truncate(int64(len(text))))
+		return errors.Join(err, b.Truncate(int64(len(b.text))))
 	}
 	return nil
 }

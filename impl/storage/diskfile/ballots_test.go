@@ -95,7 +95,7 @@ func ballotsAt(t *testing.T, fill int64, mode disk.CutMode, n int64) (done bool)
 	for i, size := 0, int64(0); size < fill; i++ { // other names
 		o := d.Object(pol, part, swift.Path{Account: "a", Container: "c", Object: fmt.Sprint(i)})
 		must(t, promise(o, 1, "x"))
-		info, err := w.host.FS.Stat(d.Path + "/ballots/objects/7")
+		info, err := w.host.FS.Stat(d.Path + "/ballots/objects/0")
 		must(t, err)
 		size = info.Size()
 	}
@@ -109,7 +109,7 @@ func ballotsAt(t *testing.T, fill int64, mode disk.CutMode, n int64) (done bool)
 		acked--
 	}
 	w.boot(t, w.machine.PowerCut(mode))
-	if info, serr := w.host.FS.Stat(d.Path + "/ballots/objects/7"); err == nil && serr == nil && info.Size() > max(fill, 4000) {
+	if info, serr := w.host.FS.Stat(d.Path + "/ballots/objects/0"); err == nil && serr == nil && info.Size() > max(fill, 4000) {
 		t.Errorf("a full ballots file was not rewritten: it has %d bytes", info.Size())
 	}
 	o = w.object(t)

@@ -118,6 +118,7 @@ type Device struct {
 	sums          hashSums           // of partitions
 
 	ballots        lockTable   // by file
+	ballotsTables  lockTable   // a single lock, held while ballots files are created, split or removed
 	renames        lockTable   // a single lock, held while a ballots file is replaced
 	renameUnsynced atomic.Bool // the name of a replaced ballots file may not be durable
 }
@@ -163,7 +164,7 @@ func (m *Manager) device(name, dir string) (*Device, error) {
 	d := &Device{
 		Name: name, Path: dir, m: m, fs: m.host.FS,
 		objects: newLockTable(objectLocks), parts: newLockTable(partLocks),
-		ballots: newLockTable(ballotLocks), renames: newLockTable(1),
+		ballots: newLockTable(ballotLocks), ballotsTables: newLockTable(1), renames: newLockTable(1),
 		initLock: make(chan struct{}, 1),
 	}
 	d.names.mu.hidden, d.names.mu.newDirs = map[string]hiddenFiles{}, map[string]dirCreation{}

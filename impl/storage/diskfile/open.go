@@ -87,6 +87,10 @@ var errChanged = errors.New("files keep being replaced")
 // corrupt object is quarantined.
 func (o *Object) Open(opt OpenOptions) (*File, error) {
 	const op = "diskfile.Open"
+	o, err := o.readLocation()
+	if err != nil {
+		return nil, wrapError(op, o.Dir, err)
+	}
 	for range openAttempts {
 		f, err := o.tryOpen(opt)
 		if errors.Is(err, errChanged) {

@@ -100,6 +100,11 @@ func (d *Device) Suffixes(p *policy.Policy, partition uint32) ([]string, error) 
 // Count returns the number of objects in the given suffixes of a partition, excluding deleted
 // ones.
 func (d *Device) Count(ctx context.Context, p *policy.Policy, partition uint32, suffixes []string) (n int64, err error) {
+	return d.CountOnly(ctx, p, partition, suffixes, func(swift.Hash) bool { return true })
+}
+
+// CountOnly is Count for the objects that only selects.
+func (d *Device) CountOnly(ctx context.Context, p *policy.Policy, partition uint32, suffixes []string, only func(swift.Hash) bool) (n int64, err error) {
 	for _, s := range suffixes {
 		if err := ctx.Err(); err != nil {
 			return n, err
@@ -108,7 +113,7 @@ func (d *Device) Count(ctx context.Context, p *policy.Policy, partition uint32, 
 			if err != nil {
 				return n, err
 			}
-			if have, err := o.State(); err == nil && have.Data != nil {
+			if have, err := o.State(); err == nil && have.Data != nil && only(o.hash) {
 				n++
 			}
 		}
@@ -170,7 +175,7 @@ func (d *Device) purgeAll(
 		return 0, nil
 	}
 	part := d.partitionDir(p, partition)
-	if err := d.removeBallots(p, partition); err != nil {
+	if err := d.removeBallots(p, objects); err != nil {
 		return 0, wrapError(op, part, err)
 	}
 	l := &invalidation{dev: d, part: part}

@@ -66,6 +66,9 @@ func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 	if err := errors.Join(o.invalidate(), o.recordLoss(corrupt, false)); err != nil {
 		return err
 	}
+	if err := o.unlinkElsewhere(corrupt); err != nil {
+		return err
+	}
 	d, dir, moved := o.dev, path.Join(o.dev.Path, quarantineDir, o.Policy.DataDir()), o.Dir
 	to, err := d.renameInto(moved, dir)
 	if err != nil && errors.Is(reason, errUnlistable) && !errors.Is(reason, host.ErrNotDir) {

@@ -1,0 +1,89 @@
+package replicator_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"apus/impl/ring"
+	"apus/impl/swift"
+)
+
+// stages returns the rings of a partition power increase of r.
+func stages(r *ring.Ring) (prepared, increased, finished *ring.Ring) {
+	rows := make([][]uint16, r.Replicas())
+	for i := range rows {
+		for part := range uint32(2 << power) {
+			rows[i] = append(rows[i], uint16(r.Assigned(i, part/2).ID))
+		}
+	}
+	finished = ring.New(r.Devices(), power+1, rows)
+	next := ring.Info{NextPartPower: power + 1}
+	return r.WithInfo(next), finished.WithInfo(next), finished
+}
+
+// links returns the partition powers under which the node has an object.
+func (n *node) links(name string) (out string) {
+	p, _ := n.c.path(name)
+	hash := n.c.sw.Hasher.Hash(p)
+	for part := range 2 << power {
+		files, _ := n.machine.Inspector("judge").ReadDir(fmt.Sprintf("/srv/node/d1/objects/%d/%s/%s", part, hash.Suffix(), hash))
+		switch {
+		case len(files) == 0:
+		case part == int(hash[0]>>(8-power)):
+			out += " old"
+		case part == int(hash[0]>>(7-power)):
+			out += " new"
+		default:
+			out += fmt.Sprint(" ", part)
+		}
+	}
+	return strings.TrimSpace(out)
+}
+
+// Objects that were written with the prepared ring reach the primaries, and leave the handoff,
+// whichever ring the replicator has.
+func TestReplicationDuringIncrease(t *testing.T) {
+	base := ringOf(3, 0, 1)
+	prepared, increased, finished := stages(base)
+	for _, tc := range []struct {
+		name             string
+		ring             *ring.Ring
+		sender, receiver string
+	}{
+		{"not yet prepared", base, "old", "old"},
+		{"prepared", prepared, "old new", "old new"},
+		{"canceled", base.WithInfo(ring.Info{NextPartPower: power}), "old new", "old"},
+		{"increased", increased, "old new", "new"},
+		{"finished without a cleanup", finished, "new", "new"},
+	} {
+		for _, sender := range []int{0, 2} {
+			bubble(t, func(t *testing.T) {
+				c := newCluster(t, 3, base)
+				defer c.close()
+				n := c.nodes[sender]
+				var names []string
+				for i := 0; len(names) < 12; i++ {
+					if p, _ := c.path(fmt.Sprint(i)); c.sw.Hasher.Hash(p)[0]>>(7-power) != 0 { // partition 0 is the same under both powers
+						names = append(names, p.Object)
+						n.do("PUT", p.Object, 1, "body", swift.BackendNextPartPower, fmt.Sprint(power+1))
+					}
+				}
+				n.ring = tc.ring
+				if r := n.pass(); r.Failure != 0 {
+					t.Errorf("%s: %+v: %q", tc.name, r.Stats, n.takeWarnings())
+				}
+				want := tc.sender
+				if sender == 2 {
+					n.pass() // for links that the first pass has moved
+					want = ""
+				}
+				for _, name := range names {
+					if here, there := n.links(name), c.nodes[1].links(name); here != want || there != tc.receiver {
+						t.Errorf("%s: node %d has %s as %q, the receiver as %q", tc.name, sender, name, here, there)
+					}
+				}
+			})
+		}
+	}
+}
