@@ -115,6 +115,7 @@ type Cluster struct {
 	mu                      struct {
 		sync.Mutex
 		undrained       []error
+		rings           ringState
 		complaints      []Complaint
 		complaintCounts map[string]int // counts by message
 	}

@@ -22,10 +22,10 @@ import (
 // the fault ends. A device with weight 0 stays in the rings, so that its node moves its data
 // away. Setting 0 a second time removes it, and it can then be added again.
 func (c *Cluster) ringChange(e plan.Event, m *machine, device string) (func(context.Context) error, error) {
-	rings := map[string]*ring.Ring{}
-	for i, name := range slices.Sorted(maps.Keys(c.rings)) {
+	rings, distributed := c.beginRingChange()
+	for i, name := range slices.Sorted(maps.Keys(rings)) {
 		weight := float64(catalog.ArgsOf(e).Int("weight"))
-		r, err := reweighed(c.rings[name], m, c.ringDevice(name, m, device, weight), c.world.Seed+uint64(c.faults.next+i))
+		r, err := reweighed(rings[name], m, c.ringDevice(name, m, device, weight), c.world.Seed+uint64(c.faults.next+i))
 		if err != nil {
 			return nil, fmt.Errorf("%s of the %s ring: %w", e.Kind, name, err)
 		}
@@ -38,9 +38,9 @@ func (c *Cluster) ringChange(e plan.Event, m *machine, device string) (func(cont
 	if err := distribute(machines[:half], rings); err != nil {
 		return nil, err
 	}
-	c.rings = rings
+	c.replaceRings(rings)
 	c.faults.counter.Hit(e)
-	return func(context.Context) error { return distributeBackdated(machines[half:], rings) }, nil
+	return func(context.Context) error { defer distributed(); return distributeBackdated(machines[half:], rings) }, nil
 }
 
 // ringAge is the age of ring files that are copied with their modification time preserved.
