@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"context"
-
 	"github.com/ncruces/go-sqlite3"
 
 	"apus/impl/swift"
@@ -42,12 +40,7 @@ func (x *ContainerTx) List(policy int, o ListOptions) ([]ObjectEntry, error) {
 // EachServed calls fn for the objects that clients see in a listing. During sharding these are
 // the rows of the retiring file, since newer rows belong in shards.
 func (x *ContainerTx) EachServed(policy int, o ListOptions, fn func(*ObjectRow) error) error {
-	if len(x.t.f.Present) < 2 {
-		return x.each(policy, o, fn)
-	}
-	old := x.t.f.retiring()
-	defer old.Close()
-	return old.Transact(context.Background(), false, func(t *Tx) error { return t.Container().each(policy, o, fn) })
+	return x.ViewSource(func(source *ContainerTx) error { return source.each(policy, o, fn) })
 }
 
 func (x *ContainerTx) each(policy int, o ListOptions, fn func(*ObjectRow) error) error {

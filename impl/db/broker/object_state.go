@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"context"
-
 	"github.com/ncruces/go-sqlite3"
 
 	"apus/impl/swift"
@@ -19,12 +17,7 @@ type ObjectState struct {
 // EachState is like EachServed, but includes tombstones and ignores delimiter and path.
 func (x *ContainerTx) EachState(policy int, o ListOptions, fn func(*ObjectState) error) error {
 	o.Delimiter, o.Path = "", nil
-	if len(x.t.f.Present) < 2 {
-		return eachState(x.t, policy, o, fn)
-	}
-	old := x.t.f.retiring()
-	defer old.Close()
-	return old.Transact(context.Background(), false, func(t *Tx) error { return eachState(t, policy, o, fn) })
+	return x.ViewSource(func(source *ContainerTx) error { return eachState(source.t, policy, o, fn) })
 }
 
 // eachState interleaves live rows and tombstones, which the index on (deleted, name) keeps apart.

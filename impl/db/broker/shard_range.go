@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"net/url"
 	"slices"
 	"strings"
@@ -282,11 +281,9 @@ func (x *ContainerTx) stats() (DBState, *ObjectStat, error) {
 
 // retiringStats reads the counts of the retiring file.
 func (x *ContainerTx) retiringStats() (*ObjectStat, error) {
-	old := x.t.f.retiring()
-	defer old.Close()
 	stat := &ObjectStat{}
-	err := old.Transact(context.Background(), false, func(t *Tx) error {
-		_, err := t.row("SELECT storage_policy_index, object_count, bytes_used FROM container_stat", nil,
+	err := x.ViewSource(func(old *ContainerTx) error {
+		_, err := old.t.row("SELECT storage_policy_index, object_count, bytes_used FROM container_stat", nil,
 			func(s *sqlite3.Stmt) { *stat = ObjectStat{s.ColumnInt(0), s.ColumnInt64(1), s.ColumnInt64(2)} })
 		return err
 	})

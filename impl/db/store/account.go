@@ -29,7 +29,7 @@ func (p *Pool) AccountFile(file string) *Account {
 // Create creates the database. It fails with kind Conflict if it exists.
 func (a *Account) Create(ctx context.Context, put swift.Timestamp, metadata broker.Metadata, limits swift.Limits) error {
 	return a.with("Create", func(d *db) error {
-		return d.create(ctx, func(f *broker.File) error { return f.BuildAccount(a.account, put, metadata, limits) })
+		return d.create(ctx, d.file, func(f *broker.File) error { return f.BuildAccount(a.account, put, metadata, limits) })
 	})
 }
 

@@ -28,9 +28,7 @@ func (p *Pool) ContainerFile(file string) *Container {
 
 // Create creates the database. It fails with kind Conflict if it exists.
 func (c *Container) Create(ctx context.Context, init broker.ContainerInit) error {
-	return c.with("Create", func(d *db) error {
-		return d.create(ctx, func(f *broker.File) error { return f.BuildContainer(c.account, c.container, init) })
-	})
+	return c.CreateAt(ctx, "", init)
 }
 
 // PutObject durably records one row update. Later reads include it. A row passes through three
@@ -57,6 +55,7 @@ func (c *Container) PutObject(ctx context.Context, o broker.Object) error {
 }
 
 // View runs fn on a consistent snapshot that includes all previously acknowledged row updates.
+// fn is called again if the sharder removes the retiring file meanwhile.
 func (c *Container) View(ctx context.Context, fn func(*broker.ContainerTx) error) error {
 	return c.view(ctx, "View", func(t *broker.Tx) error { return fn(t.Container()) })
 }

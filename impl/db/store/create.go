@@ -13,13 +13,13 @@ import (
 	"apus/impl/swift"
 )
 
-// create builds the database in a temporary file and renames it into place when it is
+// create builds the database in a temporary file and renames it to name when it is
 // complete. An error of kind Conflict means that it exists.
-func (d *db) create(ctx context.Context, build func(*broker.File) error) error {
-	return d.withDir(func() error { return d.createInDir(ctx, build) })
+func (d *db) create(ctx context.Context, name string, build func(*broker.File) error) error {
+	return d.withDir(func() error { return d.createInDir(ctx, name, build) })
 }
 
-func (d *db) createInDir(ctx context.Context, build func(*broker.File) error) error {
+func (d *db) createInDir(ctx context.Context, name string, build func(*broker.File) error) error {
 	if err := d.lockExclusive(ctx); err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (d *db) createInDir(ctx context.Context, build func(*broker.File) error) er
 	tmp := path.Join(d.dir, hex.EncodeToString(random[:])+".tmp")
 	err := build(d.newFile(tmp))
 	if err == nil {
-		err = d.withDirLock(ctx, func() error { return d.publish(tmp) })
+		err = d.withDirLock(ctx, func() error { return d.publish(tmp, name) })
 	}
 	if err != nil {
 		_ = d.pool.host.FS.Remove(tmp) // the first error matters
@@ -37,7 +37,7 @@ func (d *db) createInDir(ctx context.Context, build func(*broker.File) error) er
 	return err
 }
 
-func (d *db) publish(tmp string) error {
+func (d *db) publish(tmp, name string) error {
 	files, err := d.dbFiles()
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (d *db) publish(tmp string) error {
 	if len(files) > 0 {
 		return swift.E("broker.create", d.file, swift.Conflict, fs.ErrExist)
 	}
-	if err := d.install(tmp, d.file); err != nil {
+	if err := d.install(tmp, name); err != nil {
 		return err
 	}
 	d.dirSynced = true

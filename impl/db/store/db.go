@@ -88,10 +88,23 @@ func (d *db) transact(ctx context.Context, write bool, fn func(*broker.Tx) error
 
 // transactHeld is like transact, for callers that hold d.sql.
 func (d *db) transactHeld(ctx context.Context, write bool, fn func(*broker.Tx) error) error {
+	if !write {
+		return d.withCurrent(func() error { return d.current.Transact(ctx, false, fn) })
+	}
 	if err := d.selectFile(); err != nil {
 		return err
 	}
-	return d.current.Transact(ctx, write, fn)
+	return d.current.Transact(ctx, true, fn)
+}
+
+// withCurrent points d.current at the newest file and runs fn, which reads it. The caller holds d.sql.
+func (d *db) withCurrent(fn func() error) error {
+	return d.readRetrying(func() ([]string, error) {
+		if err := d.selectFile(); err != nil {
+			return nil, err
+		}
+		return d.current.Present, fn()
+	})
 }
 
 // view runs fn in a read transaction, after merging all acknowledged rows.

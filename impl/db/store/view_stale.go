@@ -51,9 +51,7 @@ func (d *db) viewStale(ctx context.Context, fn func(*broker.Tx) error) error {
 	}
 	switch {
 	case err == nil:
-		if err = d.selectFile(); err == nil {
-			err = d.current.ViewTimeout(ctx, staleWait, fn)
-		}
+		err = d.withCurrent(func() error { return d.current.ViewTimeout(ctx, staleWait, fn) })
 		d.sql.unlock()
 		if err != nil && broker.IsDamage(err) {
 			return d.lockAndQuarantine(ctx, err)
@@ -71,18 +69,20 @@ func (d *db) viewStale(ctx context.Context, fn func(*broker.Tx) error) error {
 func (d *db) readCommitted(ctx context.Context, fn func(*broker.Tx) error) error {
 	rare.ReadBeside.Hit()
 	unmerged := d.unmergedRows()
-	files, err := d.dbFiles()
-	if err != nil {
-		return err
-	}
-	file := d.file // opening it will report that it is missing
-	if len(files) > 0 {
-		file = files[len(files)-1]
-	}
-	x := d.newFile(file)
-	x.Present, x.Unmerged = files, unmerged
-	defer x.Close()
-	return x.ViewCommitted(ctx, d.staleReaders, fn)
+	return d.readRetrying(func() ([]string, error) {
+		files, err := d.dbFiles()
+		if err != nil {
+			return nil, err
+		}
+		file := d.file // opening it will report that it is missing
+		if len(files) > 0 {
+			file = files[len(files)-1]
+		}
+		x := d.newFile(file)
+		x.Present, x.Unmerged = files, unmerged
+		defer x.Close()
+		return files, x.ViewCommitted(ctx, d.staleReaders, fn)
+	})
 }
 
 // unmergedRows returns the rows that the database does not have yet, as far as they are
