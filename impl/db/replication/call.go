@@ -140,6 +140,8 @@ func (a *arguments) call(op json.RawMessage) (Call, error) {
 		return MergeShardRanges{a.shardRanges(0)}, nil
 	case "get_shard_ranges":
 		return GetShardRanges{}, nil
+	case "get_rows":
+		return a.getRows(), nil
 	case "versions":
 		return Versions{a.hashes(0)}, nil
 	}

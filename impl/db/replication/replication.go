@@ -10,6 +10,7 @@
 //	["rsync_then_merge", id]
 //	["merge_shard_ranges", [{"name": …, …}, …]]     containers only
 //	["get_shard_ranges"]                            containers only
+//	["get_rows", [{"name": …, …}, …], {…}]          containers, between apus nodes only; see [GetRows]
 //	["versions", [hash, …]]                         between apus nodes only
 //
 // A replicator sends "sync" first. A 404 means that the server has no replica: the replicator
@@ -113,6 +114,8 @@ func (s *Server) handle(ctx context.Context, device, partition, hash string, bod
 	switch call := call.(type) {
 	case Versions:
 		return s.versions(device, partition, call.Hashes)
+	case GetRows:
+		return s.getRows(ctx, c, call)
 	case CompleteRsync:
 		file := path.Join(tmp, call.ID)
 		return s.fileResponse(file, d.Replace(ctx, file, call.ID, call.Name))

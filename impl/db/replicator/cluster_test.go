@@ -186,7 +186,7 @@ func (n *node) start() {
 func (n *node) replicator() *Replicator {
 	h := n.host("replicator")
 	h.Rsync = n.rsync
-	return newReplicator(n.kind, h, n.cluster.swift, n.section("replicator"), n, nil)
+	return newReplicator(n.kind, h, n.cluster.swift, n.section("replicator"), n, nil, connTimeout)
 }
 
 // pass runs one pass and returns its stats.

@@ -23,6 +23,9 @@ type dbTask struct {
 	wrongPart bool                    // it is stored in another partition
 	maybeSelf bool                    // one of nodes may be the device that it is on
 	nodes     []*ring.Device          // primaries of homePart
+	synced    int                     // the number of nodes that are up to date
+	// forSharder is set for [Session.Replicate].
+	forSharder bool
 }
 
 // replicate runs all steps for one database.
@@ -58,7 +61,12 @@ func (s *dbTask) run(ctx context.Context) (o outcome, err error) {
 		return outcome{held: true}, ctx.Err()
 	}
 	o = summarize(results)
-	if s.db.container != nil {
+	for _, node := range s.nodes {
+		if node == s.device && !s.wrongPart || slices.ContainsFunc(results, func(x *peer) bool { return x.node == node && x.ok }) {
+			s.synced++
+		}
+	}
+	if s.db.container != nil && !s.forSharder {
 		s.afterContainer(ctx, results)
 	}
 	failed := s.failures(results)

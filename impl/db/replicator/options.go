@@ -30,7 +30,7 @@ type options struct {
 	handoffDelete     int // 0: all
 }
 
-func readOptions(s *config.Section, k kind, h *host.Host) options {
+func readOptions(s *config.Section, k kind, h *host.Host, connTimeout time.Duration) options {
 	o := options{
 		devices: devices.ReadConfig(s), machine: devices.ReadMachine(s, k.port), overrides: sweep.ReadOverrides(s),
 		perDiff:       int(s.Int("per_diff", 1000, 1, 1<<20)),
@@ -39,7 +39,7 @@ func readOptions(s *config.Section, k kind, h *host.Host) options {
 		interval:      readInterval(s, k, h),
 		perSecond:     s.Float("databases_per_second", 50, 0, 1e6),
 		nodeTimeout:   s.Seconds("node_timeout", 10*time.Second),
-		connTimeout:   s.Seconds("conn_timeout", 500*time.Millisecond),
+		connTimeout:   s.Seconds("conn_timeout", connTimeout),
 		reclaimAge:    s.Seconds("reclaim_age", 7*24*time.Hour),
 		rsyncModule:   strings.TrimRight(s.String("rsync_module", ""), "/"),
 		rsyncCompress: s.Bool("rsync_compress", false),

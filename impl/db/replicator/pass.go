@@ -18,13 +18,14 @@ import (
 // pass is one replication pass over all local databases.
 type pass struct {
 	*Replicator
-	ring   *ring.Ring
-	pool   *store.Pool
-	client *backend.Client
-	tally  *tally
-	local  []*ring.Device // usable local devices
-	queues queues
-	full   fullDevices
+	ring    *ring.Ring
+	pool    *store.Pool
+	client  *backend.Client
+	tally   *tally
+	mounted []*ring.Device // usable local devices
+	local   []*ring.Device // those of them that the pass covers
+	queues  queues
+	full    fullDevices
 }
 
 func (p *pass) run(ctx context.Context) error {
@@ -67,7 +68,7 @@ func (p *pass) findDevices(ctx context.Context) error {
 			p.host.Log.Warn("Skipping: "+d.Device+" "+err.Error(), "device", d.Device)
 			continue
 		}
-		if !p.overrides.Device(d.Device) {
+		if p.mounted = append(p.mounted, d); !p.overrides.Device(d.Device) {
 			continue
 		}
 		p.local, names = append(p.local, d), append(names, d.Device)

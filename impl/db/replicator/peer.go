@@ -228,7 +228,7 @@ func (x *peer) sendRows(ctx context.Context, a *syncResponse, point int64) bool 
 		if len(items) == 0 {
 			break
 		}
-		if batch == x.maxDiffs {
+		if batch == x.maxDiffs && !x.forSharder {
 			x.tally.add("diff_caps", func(s *Stats) *int64 { return &s.DiffCapped })
 			return false
 		}

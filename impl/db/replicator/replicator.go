@@ -17,9 +17,9 @@
 //
 // # Sharded containers
 //
-// The container-replicator moves rows that a sharded container holds itself to its shards, and
-// reports the usage of each shard to its root (shards.go). It does not split or shrink
-// containers.
+// Replicas of a container that has begun to shard exchange only shard ranges. On a node without
+// a container-sharder, the container-replicator also moves misplaced rows to their shards and
+// reports the usage of each shard to its root (shards.go).
 //
 // # Removal
 //
@@ -85,6 +85,8 @@ type Replicator struct {
 	Report func(Stats)
 	// SyncStore, if set, maintains the list of containers for container-sync.
 	SyncStore SyncStore
+	// HasSharder leaves misplaced rows and the usage of shards to the node's container-sharder.
+	HasSharder bool
 }
 
 // SyncStore is the list of containers that have container sync enabled.
@@ -95,16 +97,30 @@ type SyncStore interface {
 
 // NewAccounts returns the account-replicator.
 func NewAccounts(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *event.Sink) *Replicator {
-	return newReplicator(accounts, h, sw, opts, rings, ev)
+	return newReplicator(accounts, h, sw, opts, rings, ev, connTimeout)
 }
 
 // NewContainers returns the container-replicator.
 func NewContainers(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *event.Sink) *Replicator {
-	return newReplicator(containers, h, sw, opts, rings, ev)
+	return newReplicator(containers, h, sw, opts, rings, ev, connTimeout)
 }
 
-func newReplicator(k kind, h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *event.Sink) *Replicator {
-	r := &Replicator{options: readOptions(opts, k, h), kind: k, host: h, swift: sw, rings: rings, events: ev}
+// NewForSharder returns the replicator whose sessions the container-sharder uses.
+func NewForSharder(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *event.Sink) *Replicator {
+	return newReplicator(containers, h, sw, opts, rings, ev, sharderConnTimeout)
+}
+
+// Defaults of conn_timeout.
+const (
+	connTimeout        = 500 * time.Millisecond
+	sharderConnTimeout = 5 * time.Second
+)
+
+// ClearOverrides makes passes cover all devices and partitions. Overrides are for single passes.
+func (r *Replicator) ClearOverrides() { r.overrides = sweep.Overrides{} }
+
+func newReplicator(k kind, h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *event.Sink, connTimeout time.Duration) *Replicator {
+	r := &Replicator{options: readOptions(opts, k, h, connTimeout), kind: k, host: h, swift: sw, rings: rings, events: ev}
 	r.broker = store.ReadDaemonConfig(h.FS, opts, r.concurrency)
 	return r
 }
@@ -112,9 +128,9 @@ func newReplicator(k kind, h *host.Host, sw *config.Swift, opts *config.Section,
 // Run makes a pass every interval until ctx ends. The first pass starts after a random part of
 // the interval.
 func (r *Replicator) Run(ctx context.Context) error {
-	r.overrides = sweep.Overrides{} // overrides apply only to Once
+	r.ClearOverrides()
 	r.syncCache = newSyncCache()
-	pool := r.newPool()
+	pool := r.NewPool()
 	defer pool.Close()
 	sweep.Every(ctx, r.interval, r.events, func() error {
 		err := r.runPass(ctx, pool)
@@ -139,7 +155,7 @@ func (r *Replicator) Once(ctx context.Context) error {
 // CreatedAt returns the creation time of the oldest replica whose rows the database in file
 // has.
 func (r *Replicator) CreatedAt(file string) (time.Time, error) {
-	pool := r.newPool()
+	pool := r.NewPool()
 	defer pool.Close()
 	p := &pass{Replicator: r, pool: pool}
 	const timeout = 2 * time.Second
@@ -154,24 +170,27 @@ func (r *Replicator) CreatedAt(file string) (time.Time, error) {
 }
 
 func (r *Replicator) runOnce(ctx context.Context) error {
-	pool := r.newPool()
+	pool := r.NewPool()
 	defer pool.Close()
 	return r.runPass(ctx, pool)
 }
 
-func (r *Replicator) newPool() *store.Pool {
-	return store.NewPool(r.host, r.swift.Hasher, r.broker, r.events)
-}
-
 func (r *Replicator) runPass(ctx context.Context, pool *store.Pool) error {
-	found, err := r.rings.Ring(r.kind.name)
+	p, err := r.newPass(pool)
 	if err != nil {
 		return err
 	}
-	client := backend.New(r.host.Net, backend.Config{ConnTimeout: r.connTimeout, NodeTimeout: r.nodeTimeout})
-	defer client.Close()
-	p := &pass{Replicator: r, ring: found, pool: pool, client: client, tally: newTally(r.events, r.host.Clock.Now())}
+	defer p.client.Close()
 	return p.run(ctx)
+}
+
+func (r *Replicator) newPass(pool *store.Pool) (*pass, error) {
+	found, err := r.rings.Ring(r.kind.name)
+	if err != nil {
+		return nil, err
+	}
+	client := backend.New(r.host.Net, backend.Config{ConnTimeout: r.connTimeout, NodeTimeout: r.nodeTimeout})
+	return &pass{Replicator: r, ring: found, pool: pool, client: client, tally: newTally(r.events, r.host.Clock.Now())}, nil
 }
 
 // pacer limits a rate of operations. After slow operations it catches up by at most

@@ -20,7 +20,7 @@ import (
 // depends on: it moves misplaced rows to their shards, and reports a shard's usage to its root.
 // Both are idempotent, so a sharder may be running as well.
 func (s *dbTask) maintainShards(ctx context.Context) error {
-	if s.info.ShardMaxRow < 0 {
+	if s.HasSharder || s.info.ShardMaxRow < 0 {
 		return nil
 	}
 	var (

@@ -92,6 +92,13 @@ func (t *tally) succeeded(devices int) {
 	t.mu.Success += int64(devices)
 }
 
+// snapshot returns the stats so far.
+func (t *tally) snapshot() Stats {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.mu.Stats
+}
+
 // end returns the final stats and logs them in Swift's format.
 func (t *tally) end(h *host.Host) Stats {
 	t.mu.Lock()

@@ -56,7 +56,7 @@ func TestOptions(t *testing.T) {
 	read := func(text string) options {
 		conf, err := config.Parse("[x]\nbind_ip = 10.0.0.1\n"+text, "x.conf")
 		require.NoError(t, err)
-		o := readOptions(conf.Section("x"), containers, &host.Host{FS: real.New("x", nil).FS, Log: slog.New(slog.DiscardHandler)})
+		o := readOptions(conf.Section("x"), containers, &host.Host{FS: real.New("x", nil).FS, Log: slog.New(slog.DiscardHandler)}, connTimeout)
 		require.NoError(t, conf.Err())
 		return o
 	}
