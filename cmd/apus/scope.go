@@ -18,11 +18,13 @@ type scopeFlag struct {
 
 // scopeFlags returns the scope flags that Swift's daemons have.
 func scopeFlags() []scopeFlag {
-	replicators := []daemon.Kind{daemon.AccountReplicator, daemon.ContainerReplicator, daemon.ObjectReplicator, daemon.ObjectReconstructor}
+	replicators := []daemon.Kind{
+		daemon.AccountReplicator, daemon.ContainerReplicator, daemon.ContainerSharder, daemon.ObjectReplicator, daemon.ObjectReconstructor,
+	}
 	return []scopeFlag{
 		{"devices", "d", "override_devices", "with --once: process only these devices (comma-separated)", replicators, false},
 		{"partitions", "p", "override_partitions", "with --once: process only these partitions (comma-separated)", replicators, false},
-		{"policies", "i", "override_policies", "with --once: process only these storage policy indexes (comma-separated)", replicators[2:], false},
+		{"policies", "i", "override_policies", "with --once: process only these storage policy indexes (comma-separated)", replicators[3:], false},
 		{"devices", "d", "override_devices", "audit only these devices (comma-separated)", []daemon.Kind{daemon.ObjectAuditor}, true},
 		{"zero_byte_fps", "z", "zero_byte_fps", "run only the zero-byte file scan, at this many files per second", []daemon.Kind{daemon.ObjectAuditor}, true},
 		{"processes", "", "processes", "number of processes that share the work", []daemon.Kind{daemon.ObjectExpirer}, true},
@@ -32,8 +34,9 @@ func scopeFlags() []scopeFlag {
 
 // scopeOptions holds the scope flags of one daemon's command line.
 type scopeOptions struct {
-	flags     *pflag.FlagSet
-	supported []scopeFlag
+	flags       *pflag.FlagSet
+	supported   []scopeFlag
+	noAutoShard bool
 }
 
 func addScopeFlags(flags *pflag.FlagSet, kind daemon.Kind) *scopeOptions {
@@ -43,6 +46,9 @@ func addScopeFlags(flags *pflag.FlagSet, kind daemon.Kind) *scopeOptions {
 			flags.StringP(f.name, f.short, "", f.help)
 			n.supported = append(n.supported, f)
 		}
+	}
+	if kind == daemon.ContainerSharder {
+		flags.BoolVar(&n.noAutoShard, "no-auto-shard", false, "disable automatic sharding, whatever the configuration says")
 	}
 	return n
 }
@@ -60,6 +66,9 @@ func (n *scopeOptions) ignored(once bool) (names []string) {
 // options returns the configuration options that the flags override.
 func (n *scopeOptions) options(once bool) map[string]string {
 	options := map[string]string{}
+	if n.noAutoShard {
+		options["auto_shard"] = "false"
+	}
 	for _, f := range n.supported {
 		if given := n.flags.Lookup(f.name); given.Changed && (once || f.always) {
 			options[f.option] = given.Value.String()

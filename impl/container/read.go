@@ -111,7 +111,7 @@ func (s *Server) view(ctx context.Context, req *web.Request, t server.Target,
 // listShards handles a GET of shard ranges. For a deleted container it requires
 // X-Backend-Override-Deleted.
 func (s *Server) listShards(x *broker.ContainerTx, info *broker.ContainerInfo, req *web.Request, q server.ReadRequest) (*web.Response, error) {
-	if info.Deleted() && !config.Truth(req.Header.Get("X-Backend-Override-Deleted")) {
+	if info.Deleted() && !config.Truth(req.Header.Get(swift.BackendOverrideDeleted)) {
 		return notFound(info), nil
 	}
 	shards, more, errResp := readShardQuery(req, q.List, info.DBState)

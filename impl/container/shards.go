@@ -84,7 +84,7 @@ func readShardQuery(req *web.Request, o broker.ListOptions, state broker.DBState
 	h = http.Header{}
 	q.filter = broker.ShardFilter{
 		Marker: o.Marker, EndMarker: o.EndMarker, Includes: includes, None: none, Reverse: o.Reverse,
-		IncludeDeleted: config.Truth(req.Header.Get("X-Backend-Include-Deleted")),
+		IncludeDeleted: config.Truth(req.Header.Get(swift.BackendIncludeDeleted)),
 	}
 	// Proxies cache all shards of a fully sharded container.
 	if state == broker.DBSharded && strings.EqualFold(req.Header.Get("X-Backend-Override-Shard-Name-Filter"), "sharded") {

@@ -11,6 +11,7 @@ import (
 func buildContainerReplicator(p *buildEnv) (worker, error) {
 	r := replicator.NewContainers(p.host, p.swift, p.own, p.rings, p.events)
 	r.Report = newReporter(p).containerReplication
+	r.HasSharder = p.conf.Has(string(ContainerSharder))
 	r.SyncStore = syncstore.New(p.host.FS, devices.ReadRoot(p.own))
 	w := p.recordReplication(&r.Observer, health.Containers, background{r})
 	w.recorder.CreatedAt = r.CreatedAt

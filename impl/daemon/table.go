@@ -21,6 +21,7 @@ const (
 	ContainerUpdater    Kind = "container-updater"
 	ContainerAuditor    Kind = "container-auditor"
 	ContainerSync       Kind = "container-sync"
+	ContainerSharder    Kind = "container-sharder"
 	ContainerReconciler Kind = "container-reconciler"
 	ObjectServer        Kind = "object-server"
 	ObjectReplicator    Kind = "object-replicator"
@@ -49,6 +50,8 @@ func (k Kind) builder() builder {
 		return buildContainerAuditor
 	case ContainerSync:
 		return buildContainerSync
+	case ContainerSharder:
+		return buildContainerSharder
 	case ContainerReconciler:
 		return buildContainerReconciler
 	case ObjectReplicator:

@@ -114,6 +114,8 @@ const (
 	BackendLocationIsQuoted         = "X-Backend-Location-Is-Quoted"
 	BackendRedirectTimestamp        = "X-Backend-Redirect-Timestamp"
 	BackendRecordType               = "X-Backend-Record-Type"
+	BackendIncludeDeleted           = "X-Backend-Include-Deleted"  // list deleted shard ranges too
+	BackendOverrideDeleted          = "X-Backend-Override-Deleted" // list the shard ranges of a deleted container
 	BackendRecordShardFormat        = "X-Backend-Record-Shard-Format"
 	BackendRecordStoragePolicyIndex = "X-Backend-Record-Storage-Policy-Index"
 	BackendShardingState            = "X-Backend-Sharding-State"

@@ -20,7 +20,7 @@ type Repair struct {
 	Interval time.Duration
 	// ReclaimAge is how long tombstones and deleted databases are kept; default one week.
 	ReclaimAge time.Duration
-	// Only are the kinds that run; default all.
+	// Only are the kinds that run; default all, except a container-sharder that has no Options.
 	Only []daemon.Kind
 	// Options are extra lines for the configuration section of each kind.
 	Options map[daemon.Kind][]string
@@ -54,7 +54,7 @@ func (c Config) background(i int) (kinds []daemon.Kind) {
 }
 
 func (r Repair) runs(k daemon.Kind) bool {
-	return r.Interval > 0 && (r.Only == nil || slices.Contains(r.Only, k))
+	return r.Interval > 0 && (r.Only == nil && (k != daemon.ContainerSharder || r.Options[k] != nil) || slices.Contains(r.Only, k))
 }
 
 // confOf returns the name of a daemon's configuration file.

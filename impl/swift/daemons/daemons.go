@@ -30,7 +30,7 @@ func All() []Daemon {
 		{Name: "container-updater", Home: container},
 		{Name: "container-auditor", Home: container},
 		{Name: "container-sync", Home: container},
-		{Name: "container-sharder", Home: container, PythonOnly: true},
+		{Name: "container-sharder", Home: container},
 		{Name: "container-reconciler", Home: "container-reconciler"},
 		{Name: object, Home: object},
 		{Name: "object-replicator", Home: object},

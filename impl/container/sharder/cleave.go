@@ -1,0 +1,153 @@
+package sharder
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"apus/impl/db/broker"
+	"apus/impl/event"
+	"apus/impl/swift"
+)
+
+// quotedRootHeader names the root of a shard.
+const quotedRootHeader = "X-Container-Sysmeta-Shard-Quoted-Root"
+
+// createShards creates the containers of the ranges that are in the state found. It stops at the
+// first failure, because cleaving could not go past that range.
+func (v *visit) createShards(ctx context.Context) (bool, error) {
+	h := http.Header{
+		swift.BackendStoragePolicyIndex: {strconv.Itoa(v.info.Policy)}, swift.BackendAutoCreate: {"true"},
+		quotedRootHeader: {swift.QuotePath(v.rootName())}, shardingHeader: {"True"},
+	}
+	var created []broker.ShardRange
+	for _, r := range v.shards(broker.ShardFound) {
+		v.tally.count("created", "attempted", 1)
+		r.Advance(broker.ShardCreated)
+		err := v.putRanges(ctx, r.Path(), h, r)
+		if v.tally.outcome("created", err == nil); err != nil {
+			v.log.Warn("Failed to create shard container", "error", err.Error())
+			break
+		}
+		created = append(created, r)
+	}
+	if err := v.merge(ctx, created...); err != nil || len(created) == 0 {
+		return false, err
+	}
+	if !v.isRoot {
+		v.notify(ctx, v.root, created...)
+	}
+	v.log.Info("Created shard containers", "count", len(created))
+	return true, nil
+}
+
+// cleave copies the next cleave_batch_size ranges of the retiring file to their shards, and
+// removes the file after the last one.
+func (v *visit) cleave(ctx context.Context) error {
+	from, err := v.readSource(ctx)
+	if err != nil {
+		return err
+	}
+	c, err := v.contextOf(from)
+	if err != nil {
+		return err
+	}
+	if !c.MisplacedDone {
+		if c.MisplacedDone, err = v.moveRows(ctx, v.fileRows(from.file), outside(v.own)); err != nil {
+			return err
+		}
+	}
+	if !c.CleavingDone {
+		if err := v.cleaveRanges(ctx, from, c); err != nil {
+			return err
+		}
+	}
+	switch {
+	case c.done():
+		return v.finish(ctx, c)
+	case c.CleavingDone && c.MisplacedDone:
+		v.log.Warn("The retiring database has gained rows; cleaving again")
+		c = &cleavingContext{Ref: c.Ref, MaxRow: c.MaxRow, CleaveToRow: c.CleaveToRow, LastCleaveToRow: c.CleaveToRow}
+	}
+	return v.saveContext(ctx, c)
+}
+
+func (v *visit) cleaveRanges(ctx context.Context, from source, c *cleavingContext) error {
+	if c.Cursor == "" {
+		c.Cursor, c.CleaveToRow, c.RangesDone, c.ReplicationTime = v.own.Lower, c.MaxRow, 0, 0
+	}
+	todo := slices.DeleteFunc(v.shards(), func(r broker.ShardRange) bool {
+		return r.State == broker.ShardShrinking || r.Upper != "" && r.Upper <= c.Cursor
+	})
+	c.RangesTodo = len(todo)
+	for batch := 0; len(todo) > 0 && batch < v.cleaveBatch && !c.CleavingDone; todo = todo[1:] {
+		r := todo[0]
+		if r.Lower > c.Cursor || r.State < broker.ShardCreated || r.State > broker.ShardActive {
+			v.log.Info("Stopped cleaving at a gap or at a range that is not ready", "cursor", c.Cursor, "state", broker.ShardStateName(r.State))
+			return nil
+		}
+		job := &cleaving{visit: v, from: from, progress: c, shard: r}
+		v.tally.count("cleaved", "attempted", 1)
+		if err := job.run(ctx); err != nil {
+			if v.tally.outcome("cleaved", false); ctx.Err() == nil {
+				v.log.Warn("Failed to cleave shard range", "shard", swift.QuotePath(r.Name), "error", err.Error())
+			}
+			return ctx.Err()
+		}
+		if err := job.commit(ctx); err != nil {
+			return err
+		}
+		if job.local != nil { // empty ranges do not count
+			batch++
+		}
+	}
+	return nil
+}
+
+// finish makes the shards active, retires the own range and removes the retiring file.
+func (v *visit) finish(ctx context.Context, c *cleavingContext) error {
+	own, changed := v.own, []broker.ShardRange(nil)
+	own.SetUsage(0, 0, own.Tombstones, v.now())
+	if own.IsShrinking() {
+		own.Advance(broker.ShardShrunk)
+	} else {
+		own.Advance(broker.ShardSharded)
+		changed = v.shards(broker.ShardCleaved)
+		for i := range changed {
+			changed[i].Advance(broker.ShardActive)
+		}
+	}
+	if !v.isRoot {
+		own.MarkDeleted(v.now())
+	}
+	if err := v.saveContext(ctx, c, append(changed, own)...); err != nil {
+		return err
+	}
+	if err := v.db.FinishSharding(ctx, c.Ref, *c.CleaveToRow); err != nil {
+		return err
+	}
+	v.tally.emit("visited", "completed", 1)
+	v.events.EmitTiming(event.Timing{Name: "sharder.sharding.completed", Duration: v.host.Clock.Now().Sub(own.EpochTime().Time())})
+	v.log.Info("Completed cleaving, DB set to sharded state")
+	return v.load(ctx)
+}
+
+// absorbRetiring merges the retiring file into the fresh one. That is where its rows belong if the
+// container has shrunk back to a single database before this replica finished cleaving.
+func (v *visit) absorbRetiring(ctx context.Context) error {
+	from, err := v.readSource(ctx)
+	if err != nil {
+		return err
+	}
+	err = eachPage(ctx, broker.RowRange{Since: -1, Limit: v.rowBatch}, v.fileRows(from.file).read, func(items []broker.Item) error {
+		return v.db.MergeItems(ctx, items, "")
+	})
+	if err == nil {
+		err = v.db.FinishSharding(ctx, from.info.ID, from.info.MaxRow)
+	}
+	if err != nil {
+		return err
+	}
+	return v.load(ctx)
+}

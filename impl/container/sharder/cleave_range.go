@@ -1,0 +1,221 @@
+package sharder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"apus/impl/db/broker"
+	"apus/impl/db/replication"
+	"apus/impl/db/replicator"
+	"apus/impl/db/store"
+	"apus/impl/host"
+	"apus/impl/swift"
+)
+
+// cleaving copies the rows of one range into a local replica of its shard, and replicates that.
+type cleaving struct {
+	*visit
+	from     source
+	progress *cleavingContext
+	shard    broker.ShardRange
+
+	local        *store.Container // nil while the range is empty and there is no local replica
+	localReplica replicator.Replica
+	localID      string
+	usage        broker.ObjectStat // of local
+}
+
+// switchesListings reports whether listings will use the shard instead of this container because of
+// this cleaving. Otherwise another replica has cleaved the range already.
+func (c *cleaving) switchesListings() bool {
+	if c.own.IsShrinking() {
+		return c.own.Deleted == 0
+	}
+	return c.shard.State == broker.ShardCreated
+}
+
+// run returns nil when a quorum of the shard's primaries has the rows.
+func (c *cleaving) run(ctx context.Context) error {
+	watch := host.StartStopwatch()
+	err := c.openLocal(ctx, false)
+	if err == nil {
+		err = c.copyOwnRows(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	var incomplete error
+	if c.switchesListings() {
+		incomplete = c.copyPeerRows(ctx)
+	}
+	if c.local == nil {
+		return incomplete
+	}
+	if err := errors.Join(incomplete, c.replicate(ctx)); err != nil {
+		return err
+	}
+	c.tally.outcome("cleaved", true)
+	c.tally.time("cleaved", watch.Elapsed())
+	c.log.Info("Cleaved shard range", "shard", swift.QuotePath(c.shard.Name), "seconds", watch.Elapsed().Seconds())
+	return nil
+}
+
+// openLocal sets c.local if there is a local replica of the shard, or if create is set.
+func (c *cleaving) openLocal(ctx context.Context, create bool) (err error) {
+	p := c.shard.Path()
+	if c.localReplica.Device == nil {
+		c.localReplica.Partition, _ = c.nodesOf(p)
+		if c.localReplica.Device, err = c.session.LocalDevice(c.localReplica.Partition); err != nil {
+			return err
+		}
+	}
+	db := c.pool.Container(c.localReplica.Device.Device, fmt.Sprint(c.localReplica.Partition), p.Account, p.Container)
+	exists, err := db.Exists(ctx)
+	if err != nil || !exists && !create {
+		return err
+	}
+	if exists {
+		c.tally.emit("cleaved", "db_exists", 1)
+	} else if err := c.createLocal(ctx, db); err != nil && !swift.Is(err, swift.Conflict) {
+		return err
+	}
+	err = db.Update(ctx, func(x *broker.ContainerTx) (err error) {
+		if c.localID, err = x.Tx().ID(); err != nil {
+			return err
+		}
+		return x.MergeShardRanges([]broker.ShardRange{c.shard})
+	})
+	if err == nil {
+		// The replicator may remove or replace the replica, and with it the rows copied so far.
+		db.RequireID(c.localID)
+		c.local, c.localReplica.File = db, db.File()
+	}
+	return err
+}
+
+// createLocal creates a replica as of the time of the shard range. With the current time, its
+// replication would undo a later deletion of the container, which may be the root.
+func (c *cleaving) createLocal(ctx context.Context, db *store.Container) error {
+	at, err := swift.ParseTimestamp(c.shard.Timestamp)
+	if err != nil {
+		return err
+	}
+	init, epoch := broker.ContainerInit{PutTimestamp: at, Policy: c.info.Policy, Metadata: broker.Metadata{}, Limits: c.swift.Limits}, ""
+	init.Metadata.Set(quotedRootHeader, swift.QuotePath(c.rootName()), at)
+	if c.shard.Name != c.rootName() {
+		init.Metadata.Set(shardingHeader, "True", at)
+	}
+	if c.shard.Epoch != nil {
+		epoch = c.shard.EpochTime().Normal()
+	}
+	c.tally.emit("cleaved", "db_created", 1)
+	return db.CreateAt(ctx, epoch, init)
+}
+
+// add merges rows into the local replica.
+func (c *cleaving) add(ctx context.Context, items []broker.Item) error {
+	if c.local == nil {
+		if err := c.openLocal(ctx, true); err != nil {
+			return err
+		}
+	}
+	return c.local.MergeItems(ctx, items, "")
+}
+
+// copyOwnRows copies the rows of the retiring file that the local replica does not have yet,
+// according to its sync point.
+func (c *cleaving) copyOwnRows(ctx context.Context) (err error) {
+	rows := broker.RowRange{Lower: c.shard.Lower, Upper: c.shard.Upper, Since: -1, Limit: c.rowBatch}
+	if c.local != nil {
+		if rows.Since, err = c.local.Sync(ctx, c.from.info.ID, true); err != nil {
+			return err
+		}
+	}
+	if last := c.progress.LastCleaveToRow; last != nil {
+		rows.Since = max(rows.Since, *last)
+	}
+	if rows.Since >= c.from.info.MaxRow {
+		return nil
+	}
+	err = eachPage(ctx, rows, c.fileRows(c.from.file).read, func(items []broker.Item) error { return c.add(ctx, items) })
+	if err != nil || c.local == nil {
+		return err
+	}
+	// The sync points of a donor hold for its namespace only, and not for that of its acceptor.
+	points := []broker.SyncPoint{{RemoteID: c.from.info.ID, SyncPoint: c.from.info.MaxRow}}
+	if c.own.Includes(c.shard) && !c.own.IsShrinking() {
+		points = append(points, c.from.points...)
+	}
+	return c.local.MergeSyncs(ctx, points, true)
+}
+
+// copyPeerRows copies the rows that only other replicas have. It fails unless that covers a majority.
+func (c *cleaving) copyPeerRows(ctx context.Context) error {
+	rows := broker.RowRange{Lower: max(c.shard.Lower, c.own.Lower), Upper: c.shard.Upper, Limit: min(c.rowBatch, replication.MaxRowsPage)}
+	if c.shard.Reaches(c.own.Upper) {
+		rows.Upper = c.own.Upper
+	}
+	var errs []error
+	if c.index >= 0 && c.fileEpoch() != c.own.EpochTime().Normal() {
+		errs = append(errs, errors.New("the local retiring file is from an earlier epoch"))
+	}
+	for _, node := range c.peers() {
+		call := replication.GetRows{Ranges: []broker.ShardRange{c.own, c.shard}}
+		fetch := func(ctx context.Context, page broker.RowRange) ([]broker.Item, error) {
+			call.RowQuery = replication.RowQuery{RowRange: page, Hash: c.from.info.Hash, Points: c.from.points}
+			items, err := c.session.FetchRows(ctx, c.home(), node, call)
+			call.Ranges = nil // the peer has them now
+			return items, err
+		}
+		if err := eachPage(ctx, rows, fetch, func(items []broker.Item) error { return c.add(ctx, items) }); err != nil {
+			errs = append(errs, err)
+		}
+	}
+	if len(c.primaries)-len(errs) < swift.Majority(len(c.primaries)) {
+		return fmt.Errorf("cannot read the rows of a majority of replicas: %w", errors.Join(errs...))
+	}
+	return nil
+}
+
+// replicate sends the local replica to the shard's primaries, and removes it if it is a handoff.
+func (c *cleaving) replicate(ctx context.Context) error {
+	info, err := c.local.ReplicationInfo(ctx)
+	if err != nil {
+		return err
+	}
+	c.usage = broker.ObjectStat{ObjectCount: info.Count, BytesUsed: info.BytesUsed}
+	watch := host.StartStopwatch()
+	synced, err := c.session.Replicate(ctx, c.localReplica, c.localID)
+	c.progress.ReplicationTime += watch.Elapsed().Seconds()
+	_, nodes := c.nodesOf(c.shard.Path())
+	if need := c.quorum(len(nodes), c.shard.State != broker.ShardCreated); err == nil && synced < need {
+		err = fmt.Errorf("%d primaries have the rows of the shard, %d are required", synced, need)
+	}
+	return err
+}
+
+// commit records that the range is cleaved, and tells the shard. Any replica that knows the new
+// state can pass it on to the root, so none may know it before run has succeeded.
+func (c *cleaving) commit(ctx context.Context) error {
+	var changed []broker.ShardRange
+	switch own, shard := c.own, c.shard; {
+	case !c.switchesListings():
+	case !own.IsShrinking():
+		shard.SetUsage(c.usage.ObjectCount, c.usage.BytesUsed, shard.Tombstones, c.now())
+		shard.Advance(broker.ShardCleaved)
+		changed = append(changed, shard)
+	case shard.Includes(own):
+		// The acceptor reports the deletion together with its new usage.
+		own.Advance(broker.ShardShrunk)
+		own.MarkDeleted(c.now())
+		changed = append(changed, own)
+	}
+	p := c.progress
+	p.Cursor, p.RangesDone, p.RangesTodo, p.CleavingDone = c.shard.Upper, p.RangesDone+1, p.RangesTodo-1, c.shard.Reaches(c.own.Upper)
+	if err := c.saveContext(ctx, p, changed...); err != nil || len(changed) == 0 {
+		return err
+	}
+	c.notify(ctx, c.shard.Path(), changed...)
+	return nil
+}

@@ -1,0 +1,147 @@
+package sharder
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync"
+
+	"apus/impl/client/backend"
+	"apus/impl/db/broker"
+	"apus/impl/db/replication"
+	"apus/impl/ring"
+	"apus/impl/swift"
+)
+
+// maxResponseSize limits a list of shard ranges.
+const maxResponseSize = 64 << 20
+
+func (p *pass) nodesOf(container swift.Path) (partition uint32, primaries []*ring.Device) {
+	r := p.session.Ring()
+	partition = r.Partition(p.swift.Hasher.Hash(container))
+	return partition, r.Primaries(partition)
+}
+
+// request is a request for each primary of a container.
+type request struct {
+	method string
+	to     swift.Path
+	query  url.Values
+	header http.Header
+	body   []byte
+}
+
+// responses holds the bodies of the successful responses to a request, and the errors of the others.
+type responses struct {
+	bodies    [][]byte
+	primaries int
+	err       error
+}
+
+// quorum returns nil if a quorum of the primaries succeeded.
+func (r responses) quorum() error {
+	if len(r.bodies) >= swift.WriteQuorum(r.primaries) {
+		return nil
+	}
+	return r.err
+}
+
+// send sends a request to all primaries concurrently.
+func (p *pass) send(ctx context.Context, r request) responses {
+	partition, nodes := p.nodesOf(r.to)
+	h := http.Header{
+		"User-Agent": {"container-sharder"}, "Content-Type": {"application/json"}, "X-Timestamp": {p.now().Internal()},
+		swift.BackendRecordType: {"shard"}, swift.BackendAutoCreate: {"false"}, swift.BackendAllowReservedNames: {"true"},
+	}
+	maps.Copy(h, r.header)
+	bodies, errs := make([][]byte, len(nodes)), make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		req := &backend.Request{
+			Method: r.method, Addr: node.ReplicationAddr(), RawQuery: r.query.Encode(), Header: h,
+			Path: "/" + node.Device + "/" + strconv.FormatUint(uint64(partition), 10) + r.to.String(),
+		}
+		if r.body != nil {
+			req.Body, req.ContentLength = bytes.NewReader(r.body), int64(len(r.body))
+		}
+		wg.Go(func() {
+			if bodies[i], errs[i] = p.do(ctx, req); errs[i] != nil {
+				errs[i] = fmt.Errorf("%s %s on %s/%s: %w", r.method, swift.QuotePath(r.to.String()), req.Addr, node.Device, errs[i])
+			}
+		})
+	}
+	wg.Wait()
+	result := responses{primaries: len(nodes), err: errors.Join(errs...)}
+	for i, body := range bodies {
+		if errs[i] == nil {
+			result.bodies = append(result.bodies, body)
+		}
+	}
+	return result
+}
+
+func (p *pass) do(ctx context.Context, req *backend.Request) ([]byte, error) {
+	resp, err := p.session.Client().Do(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	body, err := resp.ReadAll(maxResponseSize)
+	if err == nil && !resp.OK() {
+		err = fmt.Errorf("status %d", resp.Status)
+	}
+	return body, err
+}
+
+// putRanges merges shard ranges into a quorum of the replicas of a container.
+func (p *pass) putRanges(ctx context.Context, to swift.Path, h http.Header, ranges ...broker.ShardRange) error {
+	ranges = slices.Clone(ranges)
+	for i := range ranges {
+		ranges[i].Reported = 0
+	}
+	body, err := json.Marshal(ranges)
+	if err != nil {
+		return err
+	}
+	return p.send(ctx, request{method: http.MethodPut, to: to, header: h, body: body}).quorum()
+}
+
+// notify is putRanges for ranges that the container would also learn by its own audit.
+func (v *visit) notify(ctx context.Context, to swift.Path, ranges ...broker.ShardRange) {
+	if err := v.putRanges(ctx, to, nil, ranges...); err != nil && ctx.Err() == nil {
+		v.log.Warn("Failed to put shard ranges", "error", err.Error())
+	}
+}
+
+// rangesOfRoot returns what the root's primaries together know about the ranges that overlap a
+// namespace, including the root's own range and deleted ones.
+func (v *visit) rangesOfRoot(ctx context.Context, lower, upper string) ([]broker.ShardRange, error) {
+	r := v.send(ctx, request{
+		method: http.MethodGet, to: v.root,
+		query: url.Values{"format": {"json"}, "states": {"auditing"}, "marker": {lower}, "end_marker": {upper}},
+		header: http.Header{
+			swift.BackendRecordShardFormat: {"full"}, swift.BackendOverrideDeleted: {"true"}, swift.BackendIncludeDeleted: {"true"},
+		},
+	})
+	if len(r.bodies) == 0 {
+		return nil, r.err
+	}
+	var all []broker.ShardRange
+	for _, body := range r.bodies {
+		ranges, err := replication.ParseShardRanges(body)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, ranges...)
+	}
+	return broker.CombineShardRanges(all), nil
+}
+
+// rootName returns the name of the root's own shard range.
+func (v *visit) rootName() string { return v.root.Account + "/" + v.root.Container }

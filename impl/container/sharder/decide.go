@@ -1,0 +1,129 @@
+package sharder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"apus/impl/client/internalclient"
+	"apus/impl/container/shardranges"
+	"apus/impl/db/broker"
+	"apus/impl/host"
+	"apus/impl/swift"
+)
+
+// decide makes the decision that planner finds necessary, if this replica leads.
+func (v *visit) decide(ctx context.Context, planner func(layout) plan) error {
+	if !v.autoShard || planner(v.layout).isEmpty() || !v.leads() {
+		return nil
+	}
+	err := v.agree(ctx, planner)
+	switch internalclient.Status(err) {
+	case http.StatusPreconditionFailed, http.StatusConflict:
+		v.log.Info("Another replica has made a sharding decision; it is applied in the next pass")
+		return nil
+	case http.StatusNotImplemented:
+		v.warnPeriodically("Automatic sharding needs conditional writes: apus object servers and a replicated policy with at least 3 " +
+			"replicas. Use swift-manage-shard-ranges instead")
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("no sharding decision: %w", err)
+	}
+	return nil
+}
+
+// leads reports whether this replica should make a decision that is due. The first primary does so
+// at once, and each later one, and finally a handoff, after one more takeover delay. Safety does not
+// depend on this.
+func (v *visit) leads() bool {
+	since, known := v.waiting[v.replica.File]
+	if !known {
+		since = host.StartStopwatch()
+	}
+	v.stillWaiting[v.replica.File] = since
+	rank := v.index
+	if rank < 0 {
+		rank = len(v.primaries)
+	}
+	return since.Elapsed() >= time.Duration(rank)*v.takeoverDelay
+}
+
+// agree plans again with all earlier decisions, appends the plan to the decision log, and only then
+// merges it. The log that it reads may be an unfinished write that later loses to another, so even
+// that is merged only after a conditional write based on it has succeeded.
+func (v *visit) agree(ctx context.Context, planner func(layout) plan) error {
+	log, err := v.logs.read(ctx, v.own.Path())
+	if err != nil {
+		return err
+	}
+	log.expire(func(d decision) bool { return v.isOlder(d.Timestamp, v.reclaimAge) })
+	// A replica on a new disk cannot tell whether the log is about an earlier container of this name.
+	if err := v.learnFromPeers(ctx, log.Sequence > 0 && v.with(log.ranges()).own.Epoch == nil); err != nil {
+		return err
+	}
+	known := v.with(log.ranges())
+	p := planner(known)
+	if p.search != nil {
+		found, err := v.search(ctx, *p.search, known.with(p.ranges).decisionTime(v.now()))
+		if err != nil {
+			return err
+		}
+		p.ranges = append(p.ranges, found...)
+	}
+	if len(p.ranges) > 0 {
+		log.Decisions = append(log.Decisions, decision{Timestamp: v.now().Normal(), Ranges: p.ranges})
+	} else if !v.lacks(log.ranges()) {
+		return nil
+	}
+	if err := v.logs.write(ctx, log); err != nil {
+		return err
+	}
+	v.decided = true
+	v.log.Info("Recorded a sharding decision", "sequence", log.Sequence, "ranges", len(p.ranges))
+	return v.merge(ctx, log.ranges()...)
+}
+
+// learnFromPeers merges the shard ranges of the other replicas, which have the decisions that were
+// made by hand or have expired from the log. It needs a majority of the primaries, or all of them.
+func (v *visit) learnFromPeers(ctx context.Context, all bool) error {
+	var errs []error
+	for _, node := range v.peers() {
+		ranges, err := v.session.FetchShardRanges(ctx, v.home(), node)
+		if err == nil && v.lacks(ranges) {
+			err = v.update(ctx, func(x *broker.ContainerTx) error { return x.MergeRemoteShardRanges(ranges, node.ReplicationAddr()) })
+		}
+		if err != nil {
+			errs = append(errs, err)
+		}
+	}
+	if n := len(v.primaries); all && len(errs) > 0 || n-len(errs) < swift.Majority(n) {
+		return fmt.Errorf("cannot read the shard ranges of enough replicas: %w", errors.Join(errs...))
+	}
+	return nil
+}
+
+// search finds the next batch of shards among the local rows.
+func (v *visit) search(ctx context.Context, s shardranges.Search, now swift.Timestamp) (ranges []broker.ShardRange, err error) {
+	v.tally.count("scanned", "attempted", 1)
+	watch := host.StartStopwatch()
+	found, err := v.limits.Find(s, func(after string, n int64) (name string, err error) {
+		err = v.db.View(ctx, func(x *broker.ContainerTx) error {
+			return x.ViewSource(func(source *broker.ContainerTx) (err error) { name, err = source.NthName(after, n); return err })
+		})
+		return name, err
+	})
+	if v.tally.outcome("scanned", err == nil); err != nil {
+		return nil, err
+	}
+	v.tally.count("scanned", "found", int64(len(found)))
+	v.tally.time("scanned", watch.Elapsed()/time.Duration(len(found)))
+	for _, f := range found {
+		r := broker.NewShardRange(shardranges.ChildName(v.root, v.info.Container, now, f.Index).String(), f.Lower, f.Upper, now)
+		r.ObjectCount = f.Objects
+		ranges = append(ranges, r)
+	}
+	return ranges, nil
+}

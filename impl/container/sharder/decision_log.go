@@ -1,0 +1,140 @@
+package sharder
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"apus/impl/client/internalclient"
+	"apus/impl/config"
+	"apus/impl/db/broker"
+	"apus/impl/db/replicator"
+	"apus/impl/policy"
+	"apus/impl/swift"
+)
+
+// Each container that was sharded automatically has a decision log: a JSON object in this
+// container, named by the container's hash. It is only ever changed by conditional writes.
+const (
+	logAccount   = ".sharder"
+	logContainer = "decisions"
+)
+
+// decisionLog holds the recent decisions about the shards of one container.
+type decisionLog struct {
+	Container string     `json:"container"` // quoted
+	Sequence  int64      `json:"sequence"`  // the number of writes, which makes each ETag unique
+	Decisions []decision `json:"decisions"`
+
+	object swift.Path
+	etag   string // empty if the object does not exist
+}
+
+// decision holds shard ranges that must be merged together.
+type decision struct {
+	Timestamp string              `json:"timestamp"`
+	Ranges    []broker.ShardRange `json:"ranges"`
+}
+
+// expire drops decisions that are older than reclaim_age. Every replica has them by then, and
+// merging them again could restore ranges whose deletion has been reclaimed.
+func (l *decisionLog) expire(isOld func(decision) bool) {
+	l.Decisions = slices.DeleteFunc(l.Decisions, isOld)
+}
+
+func (l *decisionLog) ranges() (all []broker.ShardRange) {
+	for _, d := range l.Decisions {
+		all = append(all, d.Ranges...)
+	}
+	return all
+}
+
+// decisionLogs reads and writes decision logs.
+type decisionLogs struct {
+	client *internalclient.Client
+	swift  *config.Swift
+	rings  replicator.Rings
+}
+
+func (s *decisionLogs) objectOf(container swift.Path) swift.Path {
+	return swift.Path{Account: logAccount, Container: logContainer, Object: s.swift.Hasher.Hash(container).String()}
+}
+
+// read returns the log of a container, which is empty if it does not exist. If the result is stale,
+// writing it fails.
+func (s *decisionLogs) read(ctx context.Context, container swift.Path) (*decisionLog, error) {
+	log := &decisionLog{Container: swift.QuotePath(container.String()), object: s.objectOf(container)}
+	req := internalclient.Request(http.MethodGet, log.object)
+	req.Header.Set("X-Newest", "true")
+	resp, err := s.client.Do(ctx, req, internalclient.OK(http.StatusNotFound))
+	if err != nil {
+		return nil, err
+	}
+	body, err := resp.ReadAll(maxResponseSize)
+	if err != nil || !resp.OK() {
+		return log, err
+	}
+	if err := json.Unmarshal(body, log); err != nil {
+		return nil, fmt.Errorf("%s: %w", log.object, err)
+	}
+	log.etag = strings.Trim(resp.Header.Get("Etag"), `"`)
+	return log, nil
+}
+
+// write replaces the log if it is still the one that was read.
+func (s *decisionLogs) write(ctx context.Context, log *decisionLog) error {
+	log.Sequence++
+	body, err := json.Marshal(log)
+	if err != nil {
+		return err
+	}
+	req := internalclient.Request(http.MethodPut, log.object)
+	req.Header.Set("Content-Type", "application/json")
+	req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body)) // not seekable, so not retried
+	if log.etag != "" {
+		req.Header.Set(swift.BackendIfMatch, `"`+log.etag+`"`)
+	} else {
+		req.Header.Set(swift.BackendIfNoneMatch, "*")
+		err = s.ensureContainer(ctx)
+	}
+	if err == nil {
+		_, err = s.client.Send(ctx, req, nil)
+	}
+	return err
+}
+
+// ensureContainer creates the container of the logs if it does not exist.
+func (s *decisionLogs) ensureContainer(ctx context.Context) error {
+	p := swift.Path{Account: logAccount, Container: logContainer}
+	_, err := s.client.Send(ctx, internalclient.Request(http.MethodHead, p), nil)
+	if internalclient.Status(err) != http.StatusNotFound {
+		return err
+	}
+	req := internalclient.Request(http.MethodPut, p)
+	req.Header.Set("X-Storage-Policy", s.logPolicy().Name)
+	_, err = s.client.Send(ctx, req, nil)
+	return err
+}
+
+// logPolicy returns the policy with the lowest index among those that support conditional writes.
+// All nodes must choose the same, even while the default policy is being changed.
+func (s *decisionLogs) logPolicy() *policy.Policy {
+	all := slices.SortedFunc(slices.Values(s.swift.Policies.All()), func(a, b *policy.Policy) int { return a.Index - b.Index })
+	for _, p := range all {
+		if r, err := s.rings.Ring(p.RingName()); err == nil && r.Replicas() >= 3 && p.Type == policy.Replication && !p.Deprecated {
+			return p
+		}
+	}
+	return s.swift.Policies.Default()
+}
+
+// remove deletes the log of a container that will make no more decisions.
+func (s *decisionLogs) remove(ctx context.Context, container swift.Path) error {
+	_, err := s.client.Send(ctx, internalclient.Request(http.MethodDelete, s.objectOf(container)), internalclient.OK(http.StatusNotFound))
+	return err
+}

@@ -1,0 +1,55 @@
+package sharder
+
+import (
+	"context"
+
+	"apus/impl/db/broker"
+)
+
+// pageReader returns a page of rows.
+type pageReader func(context.Context, broker.RowRange) ([]broker.Item, error)
+
+// eachPage calls do with pages of the objects in a range, and then with those of its tombstones. In
+// that order it cannot miss a name that is deleted meanwhile.
+func eachPage(ctx context.Context, rows broker.RowRange, read pageReader, do func([]broker.Item) error) error {
+	for _, deleted := range []bool{false, true} {
+		page := rows
+		page.Deleted = deleted
+		for more := true; more; {
+			items, err := read(ctx, page)
+			if err != nil {
+				return err
+			}
+			if len(items) == 0 {
+				break
+			}
+			page.Lower, more = items[len(items)-1].Object().Name, len(items) >= page.Limit
+			if err := do(items); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// rowFile gives access to the rows of one file of a database.
+type rowFile struct{ view, update transactor }
+
+// newestRows returns the file that takes writes.
+func (v *visit) newestRows() rowFile { return rowFile{v.db.View, v.db.Update} }
+
+func (v *visit) fileRows(file string) rowFile {
+	return rowFile{
+		view: func(ctx context.Context, fn func(*broker.ContainerTx) error) error {
+			return v.db.ViewFile(ctx, file, fn)
+		},
+		update: func(ctx context.Context, fn func(*broker.ContainerTx) error) error {
+			return v.db.UpdateFile(ctx, file, fn)
+		},
+	}
+}
+
+func (f rowFile) read(ctx context.Context, rows broker.RowRange) (items []broker.Item, err error) {
+	err = f.view(ctx, func(x *broker.ContainerTx) (err error) { items, err = x.RowsInRange(rows); return err })
+	return items, err
+}

@@ -1,0 +1,157 @@
+// Package sharder implements the container-sharder, which splits large containers into shards and
+// compacts small shards. Files, tables, states and cleaving contexts are Swift's, so either
+// implementation can finish what the other began.
+//
+// # A pass
+//
+// For each local database that has sharding enabled or has shard ranges (visit.go):
+//
+//  1. Audit. A root checks its ranges for gaps and overlaps. A shard fetches from its root what
+//     has been decided about it.
+//  2. Rows that belong in another container are moved there.
+//  3. A container whose own range is sharding or shrinking gets a fresh file for new writes. The
+//     sharder creates the shards, cleaves (copies) the rows of the retiring file into them, and
+//     finally removes that file.
+//  4. A root tells its shards to shard or shrink, and a shard reports its usage to its root.
+//
+// # Listings during cleaving
+//
+// Listings use a shard as soon as one replica of its parent has marked it cleaved, and ignore a
+// donor as soon as one of its replicas has marked it shrunk. That replica may have missed rows. So
+// before it changes the state, it adds the rows of a majority of the parent's replicas to the
+// shard, and replicates the shard to a quorum.
+//
+// # Automatic sharding
+//
+// Three decisions can conflict: where to split a container, which shard to split, and which
+// shards to compact. The first primary of a container normally makes them, but two nodes can
+// both act as that leader, for example while their rings differ. Therefore a decision takes effect
+// only after a conditional write has appended it to the container's decision log (decision_log.go),
+// and each decision is made with knowledge of all earlier ones.
+package sharder
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"apus/impl/client/internalclient"
+	"apus/impl/config"
+	"apus/impl/db/replicator"
+	"apus/impl/db/store"
+	"apus/impl/event"
+	"apus/impl/host"
+	"apus/impl/storage/sweep"
+	"apus/impl/swift"
+)
+
+// Agent is the User-Agent of the sharder's requests.
+const Agent = "Swift Container Sharder"
+
+// Sharder is the container-sharder daemon.
+type Sharder struct {
+	options
+	host       *host.Host
+	swift      *config.Swift
+	events     *event.Sink
+	replicator *replicator.Replicator
+	logs       *decisionLogs
+
+	// waiting has the databases that needed a decision in the last pass, and since when.
+	waiting map[string]host.Stopwatch
+	// warned has the periodic warnings that were logged since warnedSince.
+	warned      map[[2]string]bool
+	warnedSince host.Stopwatch
+
+	// Report, if set, receives the stats after each pass and every stats_interval during it.
+	Report func(Stats)
+}
+
+// New returns a sharder. The client is used for the decision logs of automatic sharding.
+func New(h *host.Host, sw *config.Swift, opts *config.Section, rings replicator.Rings, client *internalclient.Client, ev *event.Sink) (*Sharder, error) {
+	s := &Sharder{
+		options: readOptions(opts), host: h, swift: sw, events: ev,
+		replicator: replicator.NewForSharder(h, sw, opts, rings, ev),
+		logs:       &decisionLogs{client: client, swift: sw, rings: rings},
+		warned:     map[[2]string]bool{}, warnedSince: host.StartStopwatch(),
+	}
+	if err := s.limits.Validate(); err != nil {
+		return nil, swift.E("sharder.New", "[container-sharder]", swift.Invalid, err)
+	}
+	return s, nil
+}
+
+// Run makes a pass every interval until ctx ends.
+func (s *Sharder) Run(ctx context.Context) error {
+	s.replicator.ClearOverrides()
+	pool := s.replicator.NewPool()
+	defer pool.Close()
+	sweep.Every(ctx, s.interval, s.events, func() error {
+		err := s.runPass(ctx, pool)
+		if err != nil && ctx.Err() == nil {
+			s.events.Tick("", "errors")
+			s.host.Log.Error("Container sharder cycle failed", "error", err.Error())
+		}
+		return err
+	})
+	return nil
+}
+
+// Once makes one pass, which covers all writes acknowledged before the call.
+func (s *Sharder) Once(ctx context.Context) error {
+	if err := host.Sleep(ctx, store.VisibilityDelay); err != nil {
+		return err
+	}
+	pool := s.replicator.NewPool()
+	defer pool.Close()
+	return s.runPass(ctx, pool)
+}
+
+// pass is one pass over all local databases.
+type pass struct {
+	*Sharder
+	session      *replicator.Session
+	pool         *store.Pool
+	tally        *tally
+	stillWaiting map[string]host.Stopwatch // becomes Sharder.waiting
+}
+
+func (s *Sharder) runPass(ctx context.Context, pool *store.Pool) error {
+	session, err := s.replicator.NewSession(ctx, pool)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	s.host.Log.Info("Container sharder cycle starting", "auto_shard", s.autoShard)
+	p := &pass{Sharder: s, session: session, pool: pool, tally: newTally(s.events), stillWaiting: map[string]host.Stopwatch{}}
+	began, reported := host.StartStopwatch(), host.StartStopwatch()
+	for replica := range session.Replicas(ctx) {
+		p.visit(ctx, replica)
+		if reported.Elapsed() >= s.statsInterval {
+			p.report(began.Elapsed())
+			reported = host.StartStopwatch()
+		}
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	s.waiting = p.stillWaiting
+	p.report(began.Elapsed())
+	s.host.Log.Info(fmt.Sprintf("Container sharder cycle completed: %.02fs", began.Elapsed().Seconds()))
+	return nil
+}
+
+func (p *pass) report(elapsed time.Duration) {
+	p.tally.log(p.host.Log)
+	if p.Report != nil {
+		p.Report(Stats{Stats: p.session.Stats(), Sharding: p.tally.categories(p.candidatesLimit), Duration: elapsed})
+	}
+}
+
+func (s *Sharder) now() swift.Timestamp { return swift.TimestampOf(s.host.Clock.Now()) }
+
+// isOlder reports whether the timestamp in text lies more than age in the past.
+func (s *Sharder) isOlder(text string, age time.Duration) bool {
+	at, err := swift.ParseTimestamp(text)
+	return err == nil && s.host.Clock.Now().Sub(at.Time()) > age
+}
