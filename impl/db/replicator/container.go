@@ -51,11 +51,21 @@ func (x *peer) exchangeShards(ctx context.Context, peerHasRanges bool) bool {
 			}
 		}
 	}
-	ranges, err := c.AllShardRanges(ctx)
-	if err != nil || len(ranges) == 0 {
-		return err == nil
+	var (
+		ranges []broker.ShardRange
+		info   *broker.ReplicationInfo
+	)
+	err := c.View(ctx, func(t *broker.ContainerTx) (err error) {
+		if info, err = t.Tx().ReplicationInfo(); err == nil {
+			ranges, err = t.ShardRanges(broker.ShardFilter{IncludeDeleted: true, IncludeOwn: true})
+		}
+		return err
+	})
+	if err != nil || len(ranges) > 0 && !x.send(ctx, 0, "merge_shard_ranges", ranges, x.info.ID) {
+		return false
 	}
-	return x.send(ctx, 0, "merge_shard_ranges", ranges, x.info.ID)
+	x.sentShardRow = info.ShardMaxRow
+	return true
 }
 
 // mustKeep reports whether a container must stay on this device although it does not belong

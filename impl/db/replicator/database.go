@@ -24,6 +24,9 @@ type dbTask struct {
 	maybeSelf bool                    // one of nodes may be the device that it is on
 	nodes     []*ring.Device          // primaries of homePart
 	synced    int                     // the number of nodes that are up to date
+	// sentShardRow is the last row of the shard ranges that a peer has received. It is beyond that
+	// of info if ranges of the peers were merged.
+	sentShardRow int64
 	// forSharder is set for [Session.Replicate].
 	forSharder bool
 }
@@ -52,6 +55,7 @@ func (p *pass) replicate(ctx context.Context, j job) {
 }
 
 func (s *dbTask) run(ctx context.Context) (o outcome, err error) {
+	s.sentShardRow = -1
 	exists, done, err := s.prepare(ctx)
 	if done || err != nil {
 		return outcome{held: exists}, err
@@ -226,7 +230,7 @@ func (s *dbTask) revert(ctx context.Context, results []*peer) (removed bool, err
 		return false, nil
 	}
 	removed, err = s.db.RemoveIf(ctx, func(now *broker.ReplicationInfo) bool {
-		if now.ContainerReplication != nil && now.ShardMaxRow != s.info.ShardMaxRow {
+		if now.ContainerReplication != nil && now.ShardMaxRow != max(s.info.ShardMaxRow, s.sentShardRow) {
 			return false // the peers may not have the latest shard ranges
 		}
 		for _, x := range results {
