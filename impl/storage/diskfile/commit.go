@@ -370,7 +370,6 @@ func (w *Writer) resolveRace(name Name) error {
 // removeObsolete removes the object's superseded files. The caller holds the object's lock.
 func (w *Writer) removeObsolete(files []string) {
 	if len(files) > 0 {
-		w.obj.cleanup(files)
-		w.obj.cleanupOtherPartition()
+		w.obj.cleanupOtherPartitions(w.obj.cleanup(files))
 	}
 }

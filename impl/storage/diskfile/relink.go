@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path"
+	"slices"
 	"strconv"
 
 	"apus/impl/host"
@@ -98,49 +99,64 @@ func (o *Object) relink(file string) {
 	}
 }
 
+// linkInto durably links a file into another location of the object.
 func (o *Object) linkInto(to *Object, file string) error {
-	d, from, target := o.dev, path.Join(o.Dir, file), path.Join(to.Dir, file)
-	if _, err := d.makeDir(to.Dir); err != nil {
+	l := to.newInvalidation()
+	defer l.close()
+	if _, err := o.dev.makeDir(to.Dir); err != nil {
 		return err
 	}
-	if err := to.invalidate(); err != nil {
+	if err := l.ensure(); err != nil {
 		return err
 	}
-	if err := d.fs.Link(from, target); err != nil && !(errors.Is(err, fs.ErrExist) && o.sameFile(from, target)) {
+	if _, err := o.linkFile(to, file); err != nil {
 		return err
 	}
-	return d.syncDirs(to.Dir)
+	return errors.Join(l.ensure(), o.dev.syncDirs(to.Dir)) // a rehash may have consumed the line too early
 }
 
-// sameFile reports whether two paths hold the same file, as they do if a relinker linked it
-// first. Files are immutable, so comparing size and modification time is enough.
-func (o *Object) sameFile(a, b string) bool {
-	x, err := o.dev.fs.Stat(a)
-	if err != nil {
-		return notExist(err)
+// cleanupOtherPartitions removes obsolete files from the object's other location during a
+// partition power increase: the new location before the ring switches, the old one afterwards, and
+// the new one again after a cancellation. have is the state of this location.
+func (o *Object) cleanupOtherPartitions(have OnDisk) {
+	if o.NextPartPower == 0 {
+		return
 	}
-	y, err := o.dev.fs.Stat(b)
-	return err == nil && x.Size() == y.Size() && x.ModTime().Equal(y.ModTime())
+	powers := []int{o.NextPartPower}
+	if to := o.atPartPower(o.NextPartPower); to != nil && to.Dir == o.Dir {
+		powers = []int{o.NextPartPower - 1, o.NextPartPower + 1}
+	}
+	for _, power := range powers {
+		other := o.atPartPower(power)
+		if other == nil || other.Dir == o.Dir {
+			continue
+		}
+		if err := other.cleanupAfter(have.Tombstone); err != nil {
+			o.dev.m.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "cannot clean up an object's other partition",
+				slog.String("path", other.Dir), slog.Any("error", err))
+		}
+	}
 }
 
-// cleanupOtherPartition removes obsolete files from the object's other location during a
-// partition power increase: the new location before the ring switches, and the old one
-// afterwards.
-func (o *Object) cleanupOtherPartition() {
-	other := o.atPartPower(o.NextPartPower)
-	if other != nil && other.Dir == o.Dir {
-		other = o.atPartPower(o.NextPartPower - 1)
+// cleanupAfter is cleanup that also removes what a tombstone in another location supersedes, if
+// there is one. The relinker would restore those files once the tombstone has been reclaimed.
+func (o *Object) cleanupAfter(tombstone *Name) error {
+	files, err := o.list()
+	if err != nil || len(files) == 0 {
+		return err
 	}
-	if other == nil {
-		return
+	if tombstone == nil || slices.Contains(files, tombstone.File) {
+		o.cleanup(files)
+		return nil
 	}
-	files, err := other.list()
-	if err != nil {
-		o.dev.m.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "cannot clean up an object's other partition",
-			slog.String("path", other.Dir), slog.Any("error", err))
-		return
+	l := o.newInvalidation()
+	defer l.close()
+	if err := l.ensureOrDropHashes(); err != nil {
+		return err
 	}
-	if len(files) > 0 {
-		other.cleanup(files)
+	for _, n := range o.classify(append(files, tombstone.File)).Obsolete {
+		o.removeFile(n.File)
 	}
+	o.dev.removeDir(o.Dir)
+	return l.ensureOrDropHashes()
 }

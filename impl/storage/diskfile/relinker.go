@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/policy"
 )
@@ -287,9 +289,13 @@ func (r *Relinker) resolveCollision(m *move, file string) (created bool, err err
 	case r.opts.Cleanup:
 		return false, nil
 	}
-	if err := m.to.moveToQuarantine(errCollision, []string{file}); err != nil {
+	// Only this link is quarantined: the file with the same name in the old location replaces it.
+	d, name := r.dev, path.Join(m.to.Dir, file)
+	if err := d.moveTo(name, path.Join(d.Path, quarantineDir, r.policy.DataDir(), path.Base(m.to.Dir))); err != nil {
 		return false, err
 	}
+	d.m.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "quarantined a file after a hardlink collision", slog.String("path", name))
+	d.m.events.EmitQuarantine(event.Quarantine{Path: name, Reason: errCollision.Error()})
 	return m.from.linkFile(m.to, file)
 }
 
