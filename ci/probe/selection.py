@@ -13,7 +13,6 @@ from requests.structures import CaseInsensitiveDict
 
 LEFT_OUT = {
     'test_mpu.py': 's3api',
-    'test_object_partpower_increase.py': 'part power',
     'test_signals.py': 'Python Swift\'s process model',
 }
 

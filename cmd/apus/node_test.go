@@ -31,8 +31,8 @@ func TestAddNode(t *testing.T) {
 		wantLog []string
 	}{
 		{"two nodes of one machine", map[string]string{
-			"object-server/1.conf": portA + serverConf + "[object-updater]\n", "object-server/2.conf": portB + serverConf + "[object-updater]\n[object-relinker]\n",
-		}, []string{"object-server 1.conf", "object-server 2.conf", "object-updater 1.conf", "object-updater 2.conf"}, []string{`daemons=object-relinker`}},
+			"object-server/1.conf": portA + serverConf + "[object-updater]\n", "object-server/2.conf": portB + serverConf + "[object-updater]\n[object-relinker]\n[object-indexer]\n",
+		}, []string{"object-server 1.conf", "object-server 2.conf", "object-updater 1.conf", "object-updater 2.conf"}, []string{`daemons=object-indexer`}},
 		{"a server for replication only", map[string]string{
 			"object-server/1.conf": portA + serverConf + "[object-updater]\n", "object-server/2.conf": portB + serverConf,
 		}, []string{"object-server 1.conf", "object-server 2.conf", "object-updater 1.conf"}, nil},

@@ -25,9 +25,11 @@ import (
 	"apus/impl/tools/healthreport"
 	"apus/impl/tools/kubernetesrings"
 	"apus/impl/tools/objectinfo"
+	"apus/impl/tools/objectrelinker"
 	"apus/impl/tools/oldies"
 	"apus/impl/tools/orphans"
 	"apus/impl/tools/overflow"
+	"apus/impl/tools/partitionpower"
 	"apus/impl/tools/preflight"
 	"apus/impl/tools/recon"
 	"apus/impl/tools/reconcilerenqueue"
@@ -79,12 +81,16 @@ var operatorTools = []tool{
 		"  apus kubernetes-rings --help", kubernetesrings.Run},
 	{"object-info", "Show the metadata of an object file and check its content",
 		"  swift-object-info 1500000000.00000.data", noGracefulStop(objectinfo.Run)},
+	{"object-relinker", "Relink and clean up a node's objects for a partition power increase",
+		"  swift-object-relinker relink /etc/swift/object-server.conf", objectrelinker.Command(becomeUserOrDataOwner)},
 	{"oldies", "List long-running daemons",
 		"  swift-oldies --age 48", noGracefulStop(oldies.Run)},
 	{"orphans", "List or signal daemons that have no PID file",
 		"  swift-orphans --age 2 --kill TERM", noGracefulStop(orphans.Run)},
 	{"overflow", "Count and convert object files whose metadata Python Swift cannot read",
 		"  apus overflow --convert /srv/node", overflow.Run},
+	{"partition-power", "Report the progress of a partition power increase and whether the next step is safe",
+		"  apus partition-power --proxies-checked /etc/swift", partitionpower.Run},
 	{"preflight", "Check whether this machine can migrate from Python Swift",
 		"  apus preflight /etc/swift", preflight.Run},
 	{"recon", "Query the storage nodes for status and statistics",
@@ -142,6 +148,7 @@ func toolCommand(t tool) *cobra.Command {
 			out := &logs.Outputs{Console: os.Stderr}
 			switch t.name {
 			case "drive-audit", // run by cron, which mails anything that is printed
+				"object-relinker",               // its section configures its log
 				"container-deleter", "s3-parts": // their internal proxy logs its requests
 				out.Sockets = real.LogSockets{}
 			}

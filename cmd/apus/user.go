@@ -139,6 +139,14 @@ func becomeDataOwner(roots []string) error {
 	return service.DropPrivileges(u.Username)
 }
 
+// becomeUserOrDataOwner switches a tool to the given user or, if there is none, to the owner of the data.
+func becomeUserOrDataOwner(name, root string) error {
+	if name != "" {
+		return service.DropPrivileges(name)
+	}
+	return becomeDataOwner([]string{root})
+}
+
 // dataOwner returns the user that the servers must run as to use all of the directories.
 func dataOwner(found []ownedDir) (uid int, err error) {
 	for _, o := range found {

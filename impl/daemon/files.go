@@ -155,7 +155,7 @@ func (k Kind) NeedsSection() bool { return !strings.HasSuffix(string(k), "-updat
 func Missing(file *config.File) (names []string) {
 	for _, section := range file.Sections() {
 		server, task, ok := strings.Cut(section, "-")
-		if !ok || strings.ContainsAny(task, ":-") || task == "server" {
+		if !ok || strings.ContainsAny(task, ":-") || task == "server" || task == "relinker" { // the relinker is a command
 			continue
 		}
 		storage := server == "account" || server == "container" || server == "object"

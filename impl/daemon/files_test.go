@@ -76,5 +76,5 @@ func TestGuests(t *testing.T) {
 func TestMissingDaemons(t *testing.T) {
 	f, err := config.Parse("[app:object-server]\n[object-server]\n[object-updater]\n[object-relinker]\n[container-sharder]\n[filter:a-b]\n[other-thing]\n", "x.conf")
 	require.NoError(t, err)
-	require.Equal(t, []string{"object-relinker", "container-sharder"}, daemon.Missing(f))
+	require.Equal(t, []string{"container-sharder"}, daemon.Missing(f))
 }

@@ -29,7 +29,11 @@ func (c *Composite) Compose(builders []*builder.Builder, files []string, force b
 		return nil, swift.E("composite.Compose", "", swift.Invalid, err)
 	}
 	*c = next
-	return join(builders), nil
+	r := join(builders)
+	if next := builders[0].NextPartPower(); next != 0 { // the version tells this increase from an earlier one
+		r = r.WithInfo(ring.Info{Version: int64(c.Version), NextPartPower: next})
+	}
+	return r, nil
 }
 
 func checkIDs(components []Component) error {
@@ -90,6 +94,9 @@ func checkCompatible(builders []*builder.Builder) error {
 	for i, b := range builders {
 		if b.PartPower() != builders[0].PartPower() {
 			errs = append(errs, fmt.Errorf("builder %d has part power %d, but the first has %d; all must have the same", i+1, b.PartPower(), builders[0].PartPower()))
+		}
+		if b.NextPartPower() != builders[0].NextPartPower() {
+			errs = append(errs, fmt.Errorf("builder %d and the first are at different steps of a partition power increase; apply each step to all builders", i+1))
 		}
 		if b.Replicas() != math.Trunc(b.Replicas()) {
 			errs = append(errs, fmt.Errorf("builder %d has %g replicas; the count must be an integer", i+1, b.Replicas()))

@@ -99,7 +99,8 @@
 // # Partition power increase
 //
 // While [Object.NextPartPower] is set, a write is also linked into the other partition and
-// removes obsolete files there. A failure to do so is logged and left to the relinker.
+// removes obsolete files there. A failure to do so is logged and left to the [Relinker], which
+// links the objects that were written earlier and later removes the unused links.
 //
 // # Ballots
 //

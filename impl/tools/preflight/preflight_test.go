@@ -417,7 +417,7 @@ func TestPartPowerIncrease(t *testing.T) {
 	for _, next := range []int{r.PartPower() + 1, r.PartPower()} {
 		require.NoError(t, r.WithInfo(ring.Info{NextPartPower: next}).Save(h.FS, "/etc/swift/object.ring.gz"))
 		code, got := run(t, h)
-		require.Equal(t, 2, code)
+		require.Equal(t, 1, code)
 		require.Contains(t, got.titles(), fmt.Sprint("object.ring.gz: next_part_power is ", next))
 	}
 }

@@ -185,9 +185,7 @@ func (l *checker) checkKeys() {
 // Swift's own daemons.
 func (l *checker) checkInterop(file *config.File) {
 	for _, name := range daemon.Missing(file) {
-		if name != "object-relinker" { // a command; partPowerIncrease reports when it is needed
-			l.report.add(missingDaemon, file.Path+": ["+name+"]")
-		}
+		l.report.add(missingDaemon, file.Path+": ["+name+"]")
 	}
 	if file.Section("container-sharder").Bool("auto_shard", false) {
 		l.report.add(autoSharding, file.Path+": [container-sharder] auto_shard")

@@ -41,8 +41,6 @@ var (
 		"Copy the .ring.gz files from another machine of the cluster. Without them, proxies do not start and nothing is repaired."}
 	notInRing = &topic{unsupported, "Storage servers that cannot find themselves in the rings",
 		"Make bind_ip (or ring_ip) and bind_port match this node's devices in the ring; a host name there must resolve to that address. Until then nothing is replicated."}
-	partPowerIncrease = &topic{unsupported, "A partition power increase is in progress",
-		"Finish it with Swift first: run swift-object-relinker relink, deploy the new ring, and run the cleanup. apus has no relinker."}
 	sharding = &topic{unsupported, "Containers are being sharded now",
 		"Let Swift's container-sharder finish before migrating the container servers."}
 
@@ -65,6 +63,8 @@ var (
 		"apus lists and updates them. Keep Swift's container-sharder running alongside apus if shards still need to be split or shrunk."}
 	autoSharding = &topic{differs, "Large containers are sharded automatically",
 		"Keep Swift's container-sharder running alongside apus, which does not split containers."}
+	partPowerIncrease = &topic{differs, "A partition power increase is in progress",
+		"apus continues it from the relinker's state files; \"apus partition-power\" shows the next step. Unlike Swift's, its replicators keep repairing the policy."}
 	damaged = &topic{differs, "Damaged files",
 		"The auditors of both apus and Swift quarantine them. Run Swift's auditors and replicators before migrating."}
 	misplaced = &topic{differs, "Files that are not in the partition that the ring assigns them",
@@ -88,8 +88,8 @@ var (
 
 // topics lists all topics, the most important first.
 var topics = []*topic{
-	hashMismatch, securityFilter, auditFilter, unknownFilter, invalidConfig, noRing, notInRing, partPowerIncrease, sharding,
-	unreadable, noDevices, samePort, unknownUser, twoExpirers, clientWithoutKeys, options, sharded, autoSharding, damaged, misplaced, unknownPolicy,
+	hashMismatch, securityFilter, auditFilter, unknownFilter, invalidConfig, noRing, notInRing, sharding,
+	unreadable, noDevices, samePort, unknownUser, twoExpirers, clientWithoutKeys, options, sharded, autoSharding, partPowerIncrease, damaged, misplaced, unknownPolicy,
 	absentDevice, missingDaemon, ignoredBySwift, bySSYNC, rsyncd, underUWSGI,
 }
 

@@ -131,3 +131,29 @@ func TestErrors(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(d.dir, "x"))
 	require.NoFileExists(t, filepath.Join(d.dir, "all"))
 }
+
+// The composite ring carries a partition power increase, once all components have taken the step.
+func TestPartPowerIncrease(t *testing.T) {
+	d, h := workDir{t, t.TempDir()}, real.New("here", slog.New(slog.DiscardHandler))
+	d.build("a.builder", 3, 1, 1)
+	d.build("b.builder", 3, 1, 2)
+	const compose = "all.composite compose a.builder b.builder --output object.ring.gz"
+	for _, step := range []struct {
+		do          func(*builder.Builder) bool
+		power, next int
+	}{{(*builder.Builder).PrepareIncrease, 3, 4}, {(*builder.Builder).Increase, 4, 4}, {(*builder.Builder).FinishIncrease, 4, 0}} {
+		for i, name := range []string{"a.builder", "b.builder"} {
+			b, err := builder.Load(h.FS, h.Clock.Now, filepath.Join(d.dir, name))
+			require.NoError(t, err)
+			require.True(t, step.do(b))
+			require.NoError(t, b.Save(h.FS, filepath.Join(d.dir, name)))
+			if i == 0 {
+				d.mustFail(compose, "power")
+			}
+		}
+		d.must(compose)
+		r, err := ring.Load(h.FS, filepath.Join(d.dir, "object.ring.gz"))
+		require.NoError(t, err)
+		require.Equal(t, []int{step.power, step.next}, []int{r.PartPower(), r.Info().NextPartPower})
+	}
+}
