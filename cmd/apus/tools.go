@@ -24,6 +24,7 @@ import (
 	"apus/impl/tools/getnodes"
 	"apus/impl/tools/healthreport"
 	"apus/impl/tools/kubernetesrings"
+	"apus/impl/tools/manageshardranges"
 	"apus/impl/tools/objectinfo"
 	"apus/impl/tools/objectrelinker"
 	"apus/impl/tools/oldies"
@@ -79,6 +80,8 @@ var operatorTools = []tool{
 		"  swift-init main start\n  swift-init proxy reload-seamless", swiftinit.Run},
 	{"kubernetes-rings", "Build and update the rings of the Helm chart in a ConfigMap",
 		"  apus kubernetes-rings --help", kubernetesrings.Run},
+	{"manage-shard-ranges", "Inspect, create, compact and repair the shard ranges of a container",
+		"  swift-manage-shard-ranges HASH.db find_and_replace 500000 --enable", manageshardranges.Run},
 	{"object-info", "Show the metadata of an object file and check its content",
 		"  swift-object-info 1500000000.00000.data", noGracefulStop(objectinfo.Run)},
 	{"object-relinker", "Relink and clean up a node's objects for a partition power increase",

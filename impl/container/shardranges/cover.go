@@ -29,6 +29,20 @@ func Gaps(ranges []broker.ShardRange, within broker.ShardRange) (gaps []Gap) {
 	return append(gaps, Gap{covered, within.Upper})
 }
 
+// Neighbor returns an active range that can be expanded to fill the gap, if possible the one after it.
+func (g Gap) Neighbor(ranges []broker.ShardRange) (found broker.ShardRange, ok bool) {
+	for _, r := range slices.Backward(ranges) {
+		switch {
+		case r.State != broker.ShardActive:
+		case g.Upper != "" && r.Lower == g.Upper:
+			return r, true
+		case g.Lower != "" && r.Upper == g.Lower && !ok:
+			found, ok = r, true
+		}
+	}
+	return found, ok
+}
+
 // Overlaps returns groups of overlapping ranges: each range that overlaps later ones, followed by
 // those. It ignores the pairs for which expected, unless it is nil, returns true.
 func Overlaps(ranges []broker.ShardRange, expected func(a, b broker.ShardRange) bool) (groups [][]broker.ShardRange) {

@@ -57,3 +57,18 @@ func IsChild(child, parent broker.ShardRange) bool {
 	_, container, _ := strings.Cut(parent.Name, "/")
 	return ok && name.ParentHash == hashOf(container)
 }
+
+// RelatedTo returns a function that reports whether a range is the parent or a child of any of ranges.
+func RelatedTo(ranges []broker.ShardRange) func(broker.ShardRange) bool {
+	own, parents := map[string]bool{}, map[string]bool{}
+	for _, r := range ranges {
+		own[hashOf(r.Path().Container)] = true
+		if name, ok := ParseName(r.Name); ok {
+			parents[name.ParentHash] = true
+		}
+	}
+	return func(r broker.ShardRange) bool {
+		name, ok := ParseName(r.Name)
+		return ok && own[name.ParentHash] || parents[hashOf(r.Path().Container)]
+	}
+}

@@ -60,6 +60,13 @@ func (c *Container) View(ctx context.Context, fn func(*broker.ContainerTx) error
 	return c.view(ctx, "View", func(t *broker.Tx) error { return fn(t.Container()) })
 }
 
+// ViewMerged is like View, but sees only the rows that have already been merged into the database.
+func (c *Container) ViewMerged(ctx context.Context, fn func(*broker.ContainerTx) error) error {
+	return c.with("ViewMerged", func(d *db) error {
+		return d.transact(ctx, false, func(t *broker.Tx) error { return fn(t.Container()) })
+	})
+}
+
 // Update is like View, in a write transaction. If fn returns nil, all its changes are durable;
 // otherwise none is applied.
 func (c *Container) Update(ctx context.Context, fn func(*broker.ContainerTx) error) error {
