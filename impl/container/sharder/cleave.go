@@ -87,7 +87,7 @@ func (v *visit) cleaveRanges(ctx context.Context, from source, c *cleavingContex
 			v.log.Info("Stopped cleaving at a gap or at a range that is not ready", "cursor", c.Cursor, "state", broker.ShardStateName(r.State))
 			return nil
 		}
-		job := &cleaving{visit: v, from: from, progress: c, shard: r}
+		job := &cleaving{visit: v, from: from, progress: c, shard: r, usage: &broker.ReplicationInfo{}}
 		v.tally.count("cleaved", "attempted", 1)
 		if err := job.run(ctx); err != nil {
 			if v.tally.outcome("cleaved", false); ctx.Err() == nil {

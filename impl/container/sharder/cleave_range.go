@@ -23,7 +23,7 @@ type cleaving struct {
 	local        *store.Container // nil while the range is empty and there is no local replica
 	localReplica replicator.Replica
 	localID      string
-	usage        broker.ObjectStat // of local
+	usage        *broker.ReplicationInfo // of local with this replica's rows; an estimate until the shard reports
 }
 
 // switchesListings reports whether listings will use the shard instead of this container because of
@@ -42,11 +42,14 @@ func (c *cleaving) run(ctx context.Context) error {
 	if err == nil {
 		err = c.copyOwnRows(ctx)
 	}
+	if err == nil && c.local != nil {
+		c.usage, err = c.local.ReplicationInfo(ctx)
+	}
 	if err != nil {
 		return err
 	}
 	var incomplete error
-	if c.switchesListings() {
+	if c.fromMajority && c.switchesListings() {
 		incomplete = c.copyPeerRows(ctx)
 	}
 	if c.local == nil {
@@ -180,11 +183,6 @@ func (c *cleaving) copyPeerRows(ctx context.Context) error {
 
 // replicate sends the local replica to the shard's primaries, and removes it if it is a handoff.
 func (c *cleaving) replicate(ctx context.Context) error {
-	info, err := c.local.ReplicationInfo(ctx)
-	if err != nil {
-		return err
-	}
-	c.usage = broker.ObjectStat{ObjectCount: info.Count, BytesUsed: info.BytesUsed}
 	watch := host.StartStopwatch()
 	synced, err := c.session.Replicate(ctx, c.localReplica, c.localID)
 	c.progress.ReplicationTime += watch.Elapsed().Seconds()
@@ -202,7 +200,7 @@ func (c *cleaving) commit(ctx context.Context) error {
 	switch own, shard := c.own, c.shard; {
 	case !c.switchesListings():
 	case !own.IsShrinking():
-		shard.SetUsage(c.usage.ObjectCount, c.usage.BytesUsed, shard.Tombstones, c.now())
+		shard.SetUsage(c.usage.Count, c.usage.BytesUsed, shard.Tombstones, c.now())
 		shard.Advance(broker.ShardCleaved)
 		changed = append(changed, shard)
 	case shard.Includes(own):

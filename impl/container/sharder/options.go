@@ -17,6 +17,7 @@ type options struct {
 	autoShard     bool
 	autoShardAll  bool
 	takeoverDelay time.Duration
+	fromMajority  bool
 
 	scanBatch, cleaveBatch, rowBatch int
 	newQuorum, existingQuorum        int // 0: automatic
@@ -33,6 +34,7 @@ func readOptions(s *config.Section) options {
 		autoShard:        s.Bool("auto_shard", false),
 		autoShardAll:     s.Bool("auto_shard_all_containers", false),
 		takeoverDelay:    s.Seconds("auto_shard_takeover_delay", 10*time.Minute),
+		fromMajority:     s.Bool("cleave_from_majority", true),
 		scanBatch:        int(s.Int("shard_scanner_batch_size", 10, 1, math.MaxInt32)),
 		cleaveBatch:      int(s.Int("cleave_batch_size", 2, 1, math.MaxInt32)),
 		rowBatch:         int(s.Int("cleave_row_batch_size", 10000, 1, math.MaxInt32)),
