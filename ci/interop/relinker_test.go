@@ -47,12 +47,13 @@ func TestRelinkerStateFiles(t *testing.T) {
 				var cache struct {
 					Devices map[string]struct {
 						Done  int `json:"parts_done"`
+						Total int `json:"total_parts"`
 						Stats map[string]int
 					}
 				}
 				require.NoError(t, json.Unmarshal(text, &cache))
 				require.Equal(t, 1+2*i, cache.Devices["d1"].Stats["hash_dirs"], "%v %s: %s", pair[i], step.name, text)
-				require.Equal(t, 1+3*i, cache.Devices["d1"].Done, "%v %s: %s", pair[i], step.name, text)
+				require.Equal(t, []int{1, cache.Devices["d1"].Total}[i], cache.Devices["d1"].Done, "%v %s: %s", pair[i], step.name, text)
 			}
 		}
 		left, err := filepath.Glob(filepath.Join(device, "objects/*/*/*/*"))

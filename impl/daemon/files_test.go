@@ -74,7 +74,7 @@ func TestGuests(t *testing.T) {
 }
 
 func TestMissingDaemons(t *testing.T) {
-	f, err := config.Parse("[app:object-server]\n[object-server]\n[object-updater]\n[object-relinker]\n[container-sharder]\n[filter:a-b]\n[other-thing]\n", "x.conf")
+	f, err := config.Parse("[app:object-server]\n[object-server]\n[object-updater]\n[object-relinker]\n[object-indexer]\n[container-sharder]\n[filter:a-b]\n[other-thing]\n", "x.conf")
 	require.NoError(t, err)
-	require.Equal(t, []string{"container-sharder"}, daemon.Missing(f))
+	require.Equal(t, []string{"object-indexer"}, daemon.Missing(f))
 }

@@ -122,6 +122,21 @@ func TestResumeAndSecondIncrease(t *testing.T) {
 	})
 }
 
+// A slow cleanup after a cancellation must not go on to remove the links of the next increase.
+func TestOvertakenCleanup(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		n := newNode(t, 0, 1)
+		n.populate(12)
+		n.setRing(power, power+1)
+		linked := n.mustRun(Relink).Linked
+		n.setRing(power, power)
+		time.AfterFunc(time.Second, func() { n.setRing(power, power+1) })
+		stats, err := n.run(Job{Step: Cleanup}, "files_per_second = 0.01")
+		require.ErrorIs(t, err, ErrIncomplete)
+		require.Less(t, stats.Removed, linked)
+	})
+}
+
 func TestPending(t *testing.T) {
 	written := time.Unix(1000, 0)
 	for _, tt := range []struct {

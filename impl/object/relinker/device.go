@@ -79,7 +79,7 @@ func (p *devicePass) partitions(ctx context.Context, limiter *sweep.Limiter) (er
 		if len(p.Partitions) > 0 && !slices.Contains(p.Partitions, part) {
 			continue
 		}
-		if err := errors.Join(ctx.Err(), p.links.CheckMounted()); err != nil {
+		if err := errors.Join(ctx.Err(), p.links.CheckMounted(), p.checkRing()); err != nil {
 			return err
 		}
 		p.partition(ctx, part)
@@ -88,6 +88,18 @@ func (p *devicePass) partitions(ctx context.Context, limiter *sweep.Limiter) (er
 		p.progress.set(ctx, p.dev.Name, p.ring.Policy.Index, now, false)
 	}
 	return p.links.CheckMounted()
+}
+
+// checkRing stops a cleanup that has been overtaken by another increase, whose links it would remove.
+func (p *devicePass) checkRing() error {
+	if p.Step != Cleanup {
+		return nil
+	}
+	now, err := p.rings.Ring(p.ring.Policy.RingName())
+	if err == nil && (now.PartPower() != p.ring.PartPower() || StepFor(now) == Relink) {
+		err = errors.New("the ring has moved on to another partition power increase")
+	}
+	return err
 }
 
 // lock waits until no other relinker works on the device and policy.

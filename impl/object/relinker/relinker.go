@@ -130,6 +130,7 @@ type run struct {
 	Job
 	log      *slog.Logger
 	manager  *diskfile.Manager
+	rings    *ring.Store // follows the ring files during the run
 	progress *progress
 }
 
@@ -148,7 +149,7 @@ func (r *Relinker) Run(ctx context.Context, job Job) (total diskfile.RelinkStats
 	if err != nil {
 		return total, err
 	}
-	n.manager = diskfile.New(r.host, r.swift.Hasher, r.disks, r.events)
+	n.manager, n.rings = diskfile.New(r.host, r.swift.Hasher, r.disks, r.events), ring.NewStore(r.host.FS, r.swiftDir)
 	n.progress = newProgress(ctx, n, names)
 	workers := len(names)
 	if r.workers >= 0 {

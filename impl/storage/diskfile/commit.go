@@ -370,6 +370,7 @@ func (w *Writer) resolveRace(name Name) error {
 // removeObsolete removes the object's superseded files. The caller holds the object's lock.
 func (w *Writer) removeObsolete(files []string) {
 	if len(files) > 0 {
-		w.obj.cleanupOtherPartitions(w.obj.cleanup(files))
+		w.obj.cleanup(files)
+		w.obj.cleanupOtherPartitions(files)
 	}
 }

@@ -117,8 +117,8 @@ func (o *Object) linkInto(to *Object, file string) error {
 
 // cleanupOtherPartitions removes obsolete files from the object's other location during a
 // partition power increase: the new location before the ring switches, the old one afterwards, and
-// the new one again after a cancellation. have is the state of this location.
-func (o *Object) cleanupOtherPartitions(have OnDisk) {
+// the new one again after a cancellation. files are those of this location.
+func (o *Object) cleanupOtherPartitions(files []string) {
 	if o.NextPartPower == 0 {
 		return
 	}
@@ -131,7 +131,7 @@ func (o *Object) cleanupOtherPartitions(have OnDisk) {
 		if other == nil || other.Dir == o.Dir {
 			continue
 		}
-		if err := other.cleanupAfter(have.Tombstone); err != nil {
+		if err := other.cleanupAfter(o.classify(o.visible(files)).Tombstone); err != nil {
 			o.dev.m.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "cannot clean up an object's other partition",
 				slog.String("path", other.Dir), slog.Any("error", err))
 		}
