@@ -35,7 +35,7 @@ type Entry struct {
 func Registry() map[string]*Entry {
 	inputs := []string{
 		harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption,
-		harness.KeystoneOption, harness.EncryptionOption, harness.RotationOption,
+		harness.KeystoneOption, harness.EncryptionOption, harness.RotationOption, harness.RelinkOption,
 	}
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{
@@ -52,7 +52,7 @@ func Registry() map[string]*Entry {
 		"features":  {Doc: "Aborted and failed requests for each proxy feature return the right response and leak no resources. Takes seconds.", Run: api.Features, Options: append(parts, "match")},
 		"boundary":  {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
 		"repairs":   {Doc: "A cluster recovers from power cuts and I/O errors at the disk operations of its repair daemons. Takes minutes.", Run: repair.Repairs, Options: parts},
-		"contended": {Doc: "Under faults, at most one of several competing conditional writes succeeds, and every precondition failure is justified. Takes seconds.", Run: s3.ConditionalWrites, Options: parts},
+		"contended": {Doc: "Under faults, at most one of several competing conditional writes succeeds, and every precondition failure is justified. Takes seconds.", Run: s3.ConditionalWrites, Options: append(parts, harness.RelinkOption)},
 		"absence":   {Doc: "A node that was down for less than reclaim_age does not resurrect deleted data. Takes minutes.", Run: repair.NodeOutage, Options: parts},
 		"missed":    {Doc: "A node catches up with every kind of change that it missed while it was down. Takes seconds.", Run: repair.MissedWrites, Options: parts},
 		"handover":  {Doc: "Two nodes with conflicting rings move objects to each other without losing any. Takes seconds.", Run: repair.ConflictingRings, Options: parts},

@@ -29,6 +29,9 @@ const (
 // quiesce waits until all resources are released and all updates are delivered, and then makes
 // the requests whose results are only guaranteed from then on.
 func (s *simulation) quiesce(ctx context.Context) error {
+	if err := s.increase.Await(s.report); err != nil {
+		return err
+	}
 	if err := s.finishRotation(ctx); err != nil {
 		return err
 	}

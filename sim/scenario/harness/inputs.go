@@ -39,11 +39,21 @@ func (s Spec) Ground(w *engine.World) Ground {
 	return Ground{Topology: s.cluster(w).Topology(), Rules: s.rules, Length: s.duration(w)}
 }
 
-func (s Spec) duration(w *engine.World) time.Duration { return cmp.Or(w.For, s.length, FaultDuration) }
+func (s Spec) duration(w *engine.World) time.Duration {
+	return cmp.Or(w.For, s.length, FaultDuration*s.stretch(w))
+}
+
+// stretch returns the factor by which a run is slowed down, so that a partition power increase fits in.
+func (s Spec) stretch(w *engine.World) time.Duration {
+	if w.For == 0 && s.length == 0 && s.relinks(w) {
+		return relinkStretch
+	}
+	return 1
+}
 
 // inputs generates the plan and the workload, or takes them from the options.
 func (s Spec) inputs(w *engine.World) (plan.Plan, *workload.Script, error) {
-	if err := CheckEncryptionOptions(w); err != nil {
+	if err := cmp.Or(CheckEncryptionOptions(w), CheckRelinkOption(w)); err != nil {
 		return nil, nil, err
 	}
 	cfg, profile := s.workload(w)
@@ -62,10 +72,14 @@ func (s Spec) inputs(w *engine.World) (plan.Plan, *workload.Script, error) {
 		script, err := workload.Load(strings.NewReader(text))
 		return faults, script, err
 	}
+	cfg.Think *= s.stretch(w)
 	cfg.Steps = int(length/cfg.Think) * 3 / 4
 	script, err := workload.Draw(w.Seed, w.Stream("workload"), cfg)
 	if _, keystone := s.cluster(w).Topology().Node(keystoneName); keystone && err == nil {
 		script.AddProbes(w.Stream("probes"), cfg)
+	}
+	if err == nil && s.relinks(w) {
+		script.AddWitness(w.Stream("witness"), cfg)
 	}
 	return faults, script, err
 }

@@ -91,6 +91,7 @@ type simulation struct {
 	quarantines quarantineObserver
 	plaintext   check.Plaintext
 	rotation    *rotation   // nil unless the run replaces its root secret
+	increase    *Increase   // nil unless the run increases a partition power
 	seen        *check.Seen // the final scan of the disks
 	report      *engine.Report
 
@@ -125,10 +126,11 @@ func simulate(ctx context.Context, w *engine.World, spec Spec) (*engine.Report, 
 	if err := s.fillAndDeleteAccount(ctx); err != nil {
 		return nil, errors.Join(err, s.cluster.Stop())
 	}
-	if err := s.runFaultPhase(ctx, script); err != nil {
-		return nil, errors.Join(err, s.cluster.Stop())
+	if err = s.runFaultPhase(ctx, script); err == nil {
+		err = s.runCalmPhase(ctx, script)
 	}
-	if err := s.runCalmPhase(ctx, script); err != nil {
+	if err != nil {
+		s.increase.Abort()
 		return nil, errors.Join(err, s.cluster.Stop())
 	}
 	if err := s.quiesce(ctx); err != nil {
@@ -216,6 +218,9 @@ func (s *simulation) runFaultPhase(ctx context.Context, script *workload.Script)
 	}
 	s.began = s.world.Elapsed()
 	pauseRotation := s.startRotation(ctx)
+	if s.spec.relinks(s.world) {
+		s.increase = StartIncrease(ctx, s.world, s.cluster, s.spec.duration(s.world)/3)
+	}
 	var faults sync.WaitGroup
 	faults.Go(func() {
 		planErr = plan.Run(ctx, s.plan, s.cluster, func(step plan.Step) {
@@ -319,7 +324,7 @@ func (s *simulation) finish(ctx context.Context) (*engine.Report, error) {
 			return nil, err
 		}
 	}
-	if err := s.checkEncryption(); err != nil {
+	if err := errors.Join(s.checkEncryption(), s.increase.CheckLeftovers(r)); err != nil {
 		return nil, err
 	}
 	r.Faults = s.cluster.FiredByKind(s.plan)

@@ -45,14 +45,18 @@ const (
 
 // ConditionalWrites lets clients increment counters: each reads an object and writes the next
 // number on the condition that the object is unchanged. The proxies' clocks differ, nodes lose
-// power, disks and connectivity, and rings change. Some clients create and delete the objects
-// conditionally, and others write unconditionally. No increment may be lost except to an
-// unconditional write, no value may have two successors, and every precondition failure must be
-// justified. After the faults end, each object must be writable again.
+// power, disks and connectivity, rings change, and the partition power may increase.
+// Some clients create and delete the objects conditionally, and others write unconditionally. No
+// increment may be lost except to an unconditional write, no value may have two successors, and
+// every precondition failure must be justified. After the faults end, each object must be writable
+// again.
 //
 // Most seeds run only object servers and send them requests as a proxy would, which makes a
 // write three times cheaper to simulate.
 func ConditionalWrites(ctx context.Context, w *engine.World) (*engine.Report, error) {
+	if err := harness.CheckRelinkOption(w); err != nil {
+		return nil, err
+	}
 	r := &counterRun{world: w, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}, Marks: map[string]int{}}}
 	r.full = w.Stream("cluster").IntN(fullClusterOdds) == 0
 	c, err := cluster.New(w, cluster.Config{
@@ -153,7 +157,12 @@ func (r *counterRun) run(ctx context.Context) (err error) {
 		rng := r.world.Stream(fmt.Sprint("client ", i))
 		clients.Go(func() { r.runClient(ctx, over, i, rng) })
 	}
-	err = r.injectFaults(ctx)
+	increase := harness.StartIncrease(ctx, r.world, r.c, counterFaultTime/10)
+	if err = r.injectFaults(ctx); err == nil {
+		err = increase.Await(r.report)
+	} else {
+		increase.Abort()
+	}
 	close(over)
 	clients.Wait()
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"apus/faults/plan"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/ring"
 	"apus/sim/cluster"
 	"apus/sim/scenario/harness"
 )
@@ -170,23 +171,20 @@ func (r *counterRun) awaitAllVoters(ctx context.Context) (bool, error) {
 // membershipsAgree reports whether the primaries of each partition have the same voter
 // membership and configuration in their ballot files.
 func (r *counterRun) membershipsAgree() (bool, error) {
-	ring, nodes := r.c.Ring("object"), r.c.Nodes()
-	for part := range uint32(ring.Partitions()) {
+	objects := r.c.Ring("object")
+	for part := range uint32(objects.Partitions()) {
 		var first *caspaxos.Membership
-		for _, d := range ring.Primaries(part) {
-			node := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.IP == d.IP })
-			text, err := host.ReadFile(r.c.Inspect(node), fmt.Sprintf("/srv/node/%s/ballots/objects/%d", d.Device, part), 4*caspaxos.MaxFileSize)
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		for _, d := range objects.Primaries(part) {
+			m, err := r.membership(d, part, objects.PartPower())
+			if errors.Is(err, caspaxos.ErrCorrupt) {
+				return false, nil // the device will start with an empty state
+			} else if err != nil {
 				return false, err
 			}
-			m, err := caspaxos.Parse(text, "")
-			if err != nil {
-				return false, nil // the device will start with an empty state
-			}
 			if first == nil {
-				first = &m.Membership
+				first = &m
 			}
-			if m.Membership.Joined != first.Joined || m.Membership.Joined && !m.Membership.Config.Equal(first.Config) {
+			if m.Joined != first.Joined || m.Joined && !m.Config.Equal(first.Config) {
 				return false, nil
 			}
 		}
@@ -194,15 +192,33 @@ func (r *counterRun) membershipsAgree() (bool, error) {
 	return true, nil
 }
 
+// membership reads a device's voter membership in a partition, or in the one that it is half of if
+// the device has not split that yet.
+func (r *counterRun) membership(d *ring.Device, part uint32, power int) (none caspaxos.Membership, err error) {
+	node := slices.IndexFunc(r.c.Nodes(), func(n cluster.Node) bool { return n.IP == d.IP })
+	for up := range 2 {
+		text, err := host.ReadFile(r.c.Inspect(node), fmt.Sprintf("/srv/node/%s/ballots/objects/%d", d.Device, part>>up), 4*caspaxos.MaxFileSize)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return none, err
+		}
+		m, err := caspaxos.Parse(text, "")
+		if err != nil {
+			return none, err
+		}
+		if m.Membership.Power == power-up {
+			return m.Membership, nil
+		}
+	}
+	return none, nil
+}
+
 // describeMemberships formats the voter membership of each primary of an object.
 func (r *counterRun) describeMemberships(name string) (out string) {
-	ring, nodes := r.c.Ring("object"), r.c.Nodes()
-	part := ring.Partition(r.c.Hasher().Hash(counterPath(name)))
-	for _, d := range ring.Primaries(part) {
-		node := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.IP == d.IP })
-		text, _ := host.ReadFile(r.c.Inspect(node), fmt.Sprintf("/srv/node/%s/ballots/objects/%d", d.Device, part), 4*caspaxos.MaxFileSize)
-		if m, err := caspaxos.Parse(text, ""); err == nil {
-			out += fmt.Sprintf(" [%d: %s joined %v, %+v, caught up from %v]", d.ID, m.Membership.Incarnation, m.Membership.Joined, m.Membership.Config, m.Membership.CaughtUpBy)
+	objects := r.c.Ring("object")
+	part := objects.Partition(r.c.Hasher().Hash(counterPath(name)))
+	for _, d := range objects.Primaries(part) {
+		if m, err := r.membership(d, part, objects.PartPower()); err == nil {
+			out += fmt.Sprintf(" [%d: %s joined %v, %+v, caught up from %v]", d.ID, m.Incarnation, m.Joined, m.Config, m.CaughtUpBy)
 		}
 	}
 	return out

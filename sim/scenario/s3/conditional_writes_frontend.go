@@ -178,7 +178,7 @@ func (f *fanoutFrontend) send(ctx context.Context, q counterRequest) (a counterR
 	headers := make([]http.Header, r.Replicas())
 	for i := range headers {
 		headers[i] = http.Header{"X-Timestamp": {at.Internal()}, "X-Trans-Id": {txn}, "X-Backend-Storage-Policy-Index": {"0"}}
-		maps.Copy(headers[i], q.header())
+		maps.Copy(headers[i], swift.WithNextPartPower(q.header(), r.Info().NextPartPower))
 	}
 	if q.conditional {
 		return f.conditional(ctx, q, headers, r, part, txn)
