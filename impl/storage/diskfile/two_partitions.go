@@ -112,7 +112,12 @@ func (o *Object) readLocation() (*Object, error) {
 		return o, nil // opening the object deals with the error
 	}
 	defer o.lock()()
-	if err := o.mergeFrom(other); err != nil && o.lastWrite(theirs).After(o.lastWrite(own)) {
+	for range openAttempts {
+		if err = o.mergeFrom(other); !notExist(err) { // the relinker may be moving the files
+			break
+		}
+	}
+	if err != nil && o.lastWrite(theirs).After(o.lastWrite(own)) {
 		return other, nil
 	}
 	return o, nil
