@@ -5,16 +5,31 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"time"
 
+	"apus/impl/host"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
 )
+
+// ObjectServerConf is the path of the object server's configuration file on a storage node.
+const ObjectServerConf = swiftDir + "/object-server.conf"
 
 // ringState keeps an operator's rebalances apart from partition power increases.
 type ringState struct {
 	distributing int             // ring-change faults whose rings some machines still lack
 	increasing   map[string]bool // by ring name
+}
+
+// addRelinkerSection lets the relinker share the defaults of a node's object server.
+func addRelinkerSection(fs host.FS) error {
+	text, err := host.ReadFile(fs, ObjectServerConf, 1<<20)
+	if err != nil || strings.Contains(string(text), "[object-relinker]") {
+		return err
+	}
+	return replaceFile(fs, ObjectServerConf, string(text)+"\n[object-relinker]\n")
 }
 
 // BeginIncrease reserves a ring for a partition power increase, in which a ring-change fault leaves
@@ -74,7 +89,7 @@ func (c *Cluster) StepRing(ctx context.Context, name string, step func(*builder.
 	if err != nil {
 		return err
 	}
-	rings, machines := map[string]*ring.Ring{name: r}, c.daemons()
+	rings, machines := map[string]*ring.Ring{name: r}, slices.Concat(c.nodes, c.proxies)
 	c.replaceRings(rings)
 	for _, i := range rng.Perm(len(machines)) {
 		time.Sleep(time.Duration(rng.Float64() * 2 * float64(spread) / float64(len(machines))))

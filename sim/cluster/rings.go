@@ -32,7 +32,7 @@ func (c *Cluster) ringChange(e plan.Event, m *machine, device string) (func(cont
 		rings[name] = r
 	}
 	c.ruleID(e) // advances the counter, so that the next change uses other seeds
-	machines := c.daemons()
+	machines := slices.Concat(c.nodes, c.proxies)
 	c.faultRand().Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
 	half := len(machines) / 2
 	if err := distribute(machines[:half], rings); err != nil {

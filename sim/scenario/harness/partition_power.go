@@ -38,7 +38,7 @@ const (
 	// maxRingSpread is the longest time in which a ring is copied to all machines.
 	maxRingSpread = 12 * time.Second
 	// increaseTimeout limits what remains of an increase once the faults have ended.
-	increaseTimeout = 10 * time.Minute
+	increaseTimeout = 4 * time.Minute
 )
 
 // relinkChoice returns "off", "on" or "cancel" for a run.
@@ -81,7 +81,7 @@ type Increase struct {
 	mu      struct {
 		sync.Mutex
 		stage  string
-		output string // of the last command that failed
+		output string // of the last command
 	}
 }
 
@@ -149,7 +149,7 @@ func (x *Increase) status(ctx context.Context) int {
 
 func (x *Increase) command(ctx context.Context, machine string, tool tools.Tool, args ...string) int {
 	code, output := x.cluster.RunTool(ctx, machine, tool, args...)
-	if code != 0 && ctx.Err() == nil {
+	if ctx.Err() == nil {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.mu.output = output
@@ -191,7 +191,7 @@ func (x *Increase) relink(ctx context.Context, node, command string, rng *rand.R
 	ctx, kill := context.WithTimeout(ctx, limit)
 	defer kill()
 	sameUser := func(user, devices string) error { return nil }
-	code := x.command(ctx, node, objectrelinker.Command(sameUser), command, "--files-per-second=20")
+	code := x.command(ctx, node, objectrelinker.Command(sameUser), command, cluster.ObjectServerConf, "--files-per-second=20")
 	if ctx.Err() != nil {
 		x.world.Mark("relinker killed")
 	}
