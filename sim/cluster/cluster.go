@@ -233,7 +233,7 @@ func (c *Cluster) write() error {
 	c.world.Note(NoteSuffix, c.layout.HashSuffix)
 	for i, n := range c.layout.Nodes {
 		if err := c.nodes[i].setUp(func(fs host.FS) error {
-			return errors.Join(c.layout.WriteNode(fs, n, rings), c.writeRepair(fs, i, n), addRelinkerSection(fs), c.writeFiles(fs))
+			return errors.Join(c.layout.WriteNode(fs, n, rings), c.writeRepair(fs, i, n), c.writeFiles(fs))
 		}); err != nil {
 			return err
 		}

@@ -6,10 +6,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
-	"apus/impl/host"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
 )
@@ -21,15 +19,6 @@ const ObjectServerConf = swiftDir + "/object-server.conf"
 type ringState struct {
 	distributing int             // ring-change faults whose rings some machines still lack
 	increasing   map[string]bool // by ring name
-}
-
-// addRelinkerSection lets the relinker share the defaults of a node's object server.
-func addRelinkerSection(fs host.FS) error {
-	text, err := host.ReadFile(fs, ObjectServerConf, 1<<20)
-	if err != nil || strings.Contains(string(text), "[object-relinker]") {
-		return err
-	}
-	return replaceFile(fs, ObjectServerConf, string(text)+"\n[object-relinker]\n")
 }
 
 // BeginIncrease reserves a ring for a partition power increase, in which a ring-change fault leaves

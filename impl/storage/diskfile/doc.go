@@ -101,6 +101,8 @@
 // While [Object.NextPartPower] is set, a write is also linked into the other partition and
 // removes obsolete files there. A failure to do so is logged and left to the [Relinker], which
 // links the objects that were written earlier and later removes the unused links.
+// [Object.Open] first links the current files that only the other partition has, so requests
+// with either ring see the same object. Quarantining a file removes its other link.
 //
 // # Ballots
 //
@@ -108,7 +110,8 @@
 // per partition (see package caspaxos). Both making a promise and committing a promised write
 // hold the file's lock from checking the object until the result is durable. The object lock
 // is taken first. The loss of an object is recorded there before it is quarantined, and the
-// file is removed before objects are reverted.
+// file is removed before objects are reverted. The first request with a higher partition power
+// splits the file in two.
 //
 // # Fragments
 //

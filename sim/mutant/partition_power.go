@@ -1,0 +1,26 @@
+package mutant
+
+// partitionPowerBugs returns bugs in a partition power increase.
+func partitionPowerBugs() []Mutant {
+	on := map[string]string{"relink": "on"}
+	return []Mutant{
+		{
+			Name: "cleanup-trusts-relink-state", Bug: "the relinker's cleanup skips the partitions that the relink step has recorded as done",
+			Scenario: "random", Options: on, Property: "relink/leftover",
+			Edits: []Edit{{"impl/object/relinker/state.go", "\t\ts.PrevPartPower = &old.PartPower\n", "\t\ts.PrevPartPower, s.Done = &old.PartPower, old.Done\n"}},
+		}, {
+			Name: "relinker-skips-new-directories", Bug: "the relinker links only the objects that the new partition already has, and the cleanup deletes the others",
+			Scenario: "random", Options: on, Property: "durability/lost",
+			Edits: []Edit{{"impl/storage/diskfile/relinker.go", "\tfor _, file := range m.required() {\n", "\tfor _, file := range m.required() {\n\t\tif len(m.cur) == 0 {\n\t\t\tbreak\n\t\t}\n"}},
+		}, {
+			Name: "links-reverted-as-handoffs", Bug: "during a partition power increase, repair takes the links of the other power for handoff data, and moves objects off their primaries",
+			Scenario: "heal", Options: on, Property: "no-lie/absent",
+			Edits: []Edit{{"impl/object/repair/increase.go", "return !diskfile.IsOtherLink(hash, j.Part, j.Ring.PartPower())", "return true"},
+				{"impl/object/repair/increase.go", "return j.Device.OwnSuffixes(j.Policy, j.Part, j.Ring.PartPower())", "return j.Device.Suffixes(j.Policy, j.Part)"}},
+		}, {
+			Name: "old-ring-votes-on-old-partition", Bug: "a node reports only the old partition to a proxy with the prepared ring, which so misses the conditional writes of the increased ring",
+			Scenario: "contended", Options: on, Property: "contended/order",
+			Edits: []Edit{{"impl/storage/diskfile/two_partitions.go", "range []int{o.NextPartPower, o.NextPartPower - 1} {", "range []int{o.NextPartPower - 1} {"}},
+		},
+	}
+}
