@@ -177,7 +177,10 @@ func (v *visit) shard(ctx context.Context) error {
 	defer v.timing("cleave", host.StartStopwatch())
 	created, err := v.createShards(ctx)
 	if err == nil && (created || v.decided) {
-		_, err = v.session.Replicate(ctx, v.replica, "") // so that the peers redirect updates to the shards
+		// The peers learn of the shards, and this replica of any ranges that conflict with them.
+		if _, err = v.session.Replicate(ctx, v.replica, ""); err == nil {
+			err = v.load(ctx)
+		}
 	}
 	if err != nil {
 		return err
