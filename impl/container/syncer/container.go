@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net/http"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -23,35 +24,44 @@ const versionsHeader = "X-Container-Sysmeta-Versions-Container"
 // batch is how many rows are read at a time. The sync points are saved after each batch.
 const batch = 100
 
+// shardTimeout is how long a container server may take to respond about a shard.
+const shardTimeout = 10 * time.Second
+
 // errChanged stops the sync of a container until the next pass.
 var errChanged = errors.New("the sync destination has changed")
 
 // job is one container in one pass.
 type job struct {
 	*Syncer
+	settings
 	db      *store.Container
+	file    string // the retiring file while its rows are sent, and otherwise empty
 	remote  *remote
-	info    *broker.ContainerInfo
-	meta    broker.Metadata
+	info    *broker.ContainerInfo // of the file whose rows are sent
+	source  swift.Path            // the container of the objects: for a shard, its root
+	shards  []broker.ShardRange   // of a root
 	to      target
 	ordinal int // this node's index among the primaries
 	nodes   int
 	watch   host.Stopwatch
 	done    tally
 	checked bool // whether the target was checked against a majority
+	stale   bool // the result of that check
 
 	point1, point2 int64 // the sync points as last saved
+}
+
+// settings is what container sync needs to know about the container of the objects.
+type settings struct {
+	destination, key string
+	versioned        bool
+	policy           int
 }
 
 // container syncs c, which is stored on device, if this node is responsible for it.
 func (s *Syncer) container(ctx context.Context, c *store.Container, device string, r *remote) error {
 	j := &job{Syncer: s, db: c, remote: r, watch: host.StartStopwatch()}
-	err := c.View(ctx, func(x *broker.ContainerTx) (err error) {
-		if j.info, err = x.Info(); err == nil {
-			j.meta, err = x.Metadata()
-		}
-		return err
-	})
+	err := c.View(ctx, j.load)
 	if swift.Is(err, swift.NotFound) { // the sync store entry is stale
 		return errors.Join(err, s.store.Remove(c.File()))
 	}
@@ -63,44 +73,69 @@ func (s *Syncer) container(ctx context.Context, c *store.Container, device strin
 	if j.ordinal, j.nodes, err = s.position(path, device); err != nil || j.ordinal < 0 {
 		return err
 	}
-	if j.meta[versionsHeader].Value != "" {
+	if j.source != path && !j.info.Deleted() {
+		if err := j.useRootSettings(ctx); err != nil {
+			return err
+		}
+	}
+	if j.versioned {
 		s.skipped()
-		s.host.Log.Warn("Skipping container " + path.String()[1:] + " with object versioning configured")
+		s.host.Log.Warn("Skipping container " + j.source.String()[1:] + " with object versioning configured")
 		return nil
 	}
 	if j.info.Deleted() {
 		return nil
 	}
-	value := j.meta[syncstore.ToHeader].Value
-	j.to.key = j.meta[syncstore.KeyHeader].Value
-	if value == "" || j.to.key == "" {
+	if j.to.key = j.key; j.destination == "" || j.key == "" {
 		s.skipped()
 		return nil
 	}
 	var reason string
-	if j.to.Target, reason = s.realms.Known().Target(value, s.hosts); reason != "" {
+	if j.to.Target, reason = s.realms.Known().Target(j.destination, s.hosts); reason != "" {
 		return errors.New(reason)
 	}
 	if j.to.URL == nil {
 		s.skipped()
 		return nil
 	}
-	return j.run(ctx)
+	return errors.Join(j.enrollShards(ctx), j.run(ctx), j.runRetiring(ctx))
+}
+
+// load reads the state of the database.
+func (j *job) load(x *broker.ContainerTx) (err error) {
+	var (
+		errs [4]error
+		meta broker.Metadata
+	)
+	j.info, errs[0] = x.Info()
+	meta, errs[1] = x.Metadata()
+	j.source, errs[2] = x.ListedAs()
+	j.shards, errs[3] = x.ShardRanges(broker.ShardFilter{})
+	if err := errors.Join(errs[:]...); err != nil {
+		return err
+	}
+	j.settings = settings{meta[syncstore.ToHeader].Value, meta[syncstore.KeyHeader].Value, meta[versionsHeader].Value != "", j.info.Policy}
+	return nil
+}
+
+// headSource returns the headers of the container of the objects, from a majority if that is set.
+func (j *job) headSource(ctx context.Context, majority bool) (http.Header, error) {
+	head := internalclient.Request(http.MethodHead, j.source)
+	if head.Owner = true; majority {
+		info.RequireMajority(head)
+	}
+	return j.client.Send(ctx, head, nil)
 }
 
 // targetIsStale reports whether a majority has another target than this replica, or none. Rows would then
 // overwrite and delete objects in a container that is no longer a mirror. Only the first call checks.
 func (j *job) targetIsStale(ctx context.Context) bool {
-	if j.checked {
-		return false
+	if !j.checked {
+		h, err := j.headSource(ctx, true)
+		// Without a majority, syncing continues, because it is how data leaves a failing cluster.
+		j.checked, j.stale = true, err == nil && h.Get(syncstore.ToHeader) != j.destination
 	}
-	j.checked = true
-	head := internalclient.Request(http.MethodHead, swift.Path{Account: j.info.Account, Container: j.info.Container})
-	head.Owner = true
-	info.RequireMajority(head)
-	h, err := j.client.Send(ctx, head, nil)
-	// Without a majority, syncing continues, because it is how data leaves a failing cluster.
-	return err == nil && h.Get(syncstore.ToHeader) != j.meta[syncstore.ToHeader].Value
+	return j.stale
 }
 
 func (j *job) run(ctx context.Context) error {
@@ -113,7 +148,7 @@ func (j *job) run(ctx context.Context) error {
 	switch {
 	case err == nil:
 		j.add("syncs", func(c *counts) { c.syncs++ })
-	case errors.Is(err, errChanged), swift.Is(err, swift.Conflict): // Conflict means that the database file was replaced
+	case errors.Is(err, errChanged), isReplaced(err):
 		err = nil // the next pass resumes from the saved sync points
 	}
 	j.host.Log.Info("Container sync report: "+j.info.Account+"/"+j.info.Container,
@@ -130,7 +165,7 @@ func (j *job) outOfTime() bool { return j.watch.Elapsed() >= j.budget }
 func (j *job) resendSeen(ctx context.Context) error {
 	at, good := j.point2, true // the last row processed, and whether all have succeeded
 	for at < j.point1 && !j.outOfTime() {
-		items, err := j.db.ItemsSince(ctx, at, batch)
+		items, err := j.rowsAfter(ctx, at)
 		if err != nil {
 			return err
 		}
@@ -168,7 +203,7 @@ func (j *job) resendSeen(ctx context.Context) error {
 // pass resends all of them.
 func (j *job) sendNew(ctx context.Context) error {
 	for !j.outOfTime() {
-		items, err := j.db.ItemsSince(ctx, j.point1, batch)
+		items, err := j.rowsAfter(ctx, j.point1)
 		if err != nil || len(items) == 0 {
 			return err
 		}
@@ -213,7 +248,7 @@ func (j *job) save(ctx context.Context, point1, point2 int64) error {
 	if point1 == j.point1 && point2 == j.point2 {
 		return nil
 	}
-	err := j.db.Update(ctx, func(x *broker.ContainerTx) error {
+	err := j.update(ctx, func(x *broker.ContainerTx) error {
 		info, err := x.Info()
 		if err != nil {
 			return err
@@ -222,7 +257,7 @@ func (j *job) save(ctx context.Context, point1, point2 int64) error {
 		if err != nil {
 			return err
 		}
-		if info.SyncPoint1 != j.point1 || info.SyncPoint2 != j.point2 || meta[syncstore.ToHeader].Value != j.meta[syncstore.ToHeader].Value {
+		if info.SyncPoint1 != j.point1 || info.SyncPoint2 != j.point2 || meta[syncstore.ToHeader].Value != j.destination {
 			return errChanged
 		}
 		return x.SetSyncPoints(point1, point2)

@@ -30,7 +30,7 @@ func (j *job) syncRow(ctx context.Context, o *broker.Object) bool {
 	data, _, changed, err := o.Times()
 	switch {
 	case err != nil:
-	case o.Deleted && o.Policy != j.info.Policy && data.Counter() != 0:
+	case o.Deleted && o.Policy != j.policy && data.Counter() != 0:
 		// The reconciler has moved the object to another policy, where it still exists.
 	case o.Deleted:
 		err = j.delete(ctx, o, data)
@@ -44,7 +44,7 @@ func (j *job) syncRow(ctx context.Context, o *broker.Object) bool {
 		return false
 	}
 	j.failed()
-	from := "/" + j.info.Account + "/" + j.info.Container
+	from := j.source.String()
 	switch status(err) {
 	case http.StatusUnauthorized:
 		j.host.Log.Info("Unauth", "sync_from", from, "sync_to", j.to.URL.String())
@@ -143,7 +143,7 @@ var errSource = errors.New("cannot read the local object")
 // send copies the newest version of an object. sent is its size, or -1 if the object is not
 // synced.
 func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestamp) (sent int64, err error) {
-	req := internalclient.Request(http.MethodGet, swift.Path{Account: j.info.Account, Container: j.info.Container, Object: o.Name})
+	req := internalclient.Request(http.MethodGet, swift.Path{Account: j.source.Account, Container: j.source.Container, Object: o.Name})
 	req.Header.Set("X-Newest", "true")
 	req.Header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(o.Policy))
 	req.SetQuery(url.Values{"symlink": {"get"}})
@@ -153,7 +153,7 @@ func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestam
 	}
 	defer resp.Abandon()
 	if resp.Header.Get(versionsLink) != "" {
-		j.host.Log.Info("Skipping versioning symlink " + j.info.Account + "/" + j.info.Container + "/" + o.Name)
+		j.host.Log.Info("Skipping versioning symlink " + j.source.Account + "/" + j.source.Container + "/" + o.Name)
 		return -1, nil
 	}
 	have := objectTimestamp(resp)

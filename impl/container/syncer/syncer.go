@@ -20,6 +20,16 @@
 // containers can be synced to each other. Manifests and symlinks are sent as they are, without
 // being resolved.
 //
+// # Sharded containers
+//
+// Each replica of a shard sends its own rows and has its own sync points. The root's pass stores
+// X-Container-Sync-To in its shards, which puts them on their devices' lists and resets their sync
+// points when the destination changes. The key and all other settings are read from the root in each
+// pass. Without a key of its own, a shard is ignored by Swift's container-sync.
+//
+// A row that the sharder moves is a new row at its destination, and is sent from there whether or
+// not it was sent before. So nothing is lost with the sync points of a retiring file.
+//
 // # Destinations
 //
 // The destination is user input, so it is validated again before anything is sent. It must be

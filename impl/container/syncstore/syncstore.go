@@ -28,7 +28,7 @@ const Dir = "sync_containers"
 // depth is how many directories are between Dir and an entry.
 const depth = 3
 
-// A container is synced if it has both of these headers.
+// A container is synced if it has both of these headers. A shard uses the key of its root.
 const (
 	ToHeader  = "X-Container-Sync-To"
 	KeyHeader = "X-Container-Sync-Key"
@@ -47,9 +47,12 @@ func New(fsys host.FS, devices string) *Store { return &Store{fsys, path.Clean(d
 // container that never had sync headers, it costs one database read.
 func (s *Store) Update(ctx context.Context, c *store.Container) error {
 	var meta broker.Metadata
-	deleted := false
+	deleted, isRoot := false, true
 	err := c.View(ctx, func(x *broker.ContainerTx) (err error) {
 		if meta, err = x.Metadata(); err != nil {
+			return err
+		}
+		if isRoot, err = x.IsRoot(); err != nil {
 			return err
 		}
 		info, err := x.Info()
@@ -67,7 +70,7 @@ func (s *Store) Update(ctx context.Context, c *store.Container) error {
 	switch {
 	case !hasTo && !hasKey:
 		return nil
-	case !deleted && to.Value != "" && key.Value != "":
+	case !deleted && to.Value != "" && (key.Value != "" || !isRoot):
 		return s.add(c.File())
 	}
 	return s.Remove(c.File())
