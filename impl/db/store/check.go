@@ -14,13 +14,32 @@ import (
 // Check verifies the database for an auditor, and reports whether it is marked deleted. As
 // with any other operation, a damaged database is quarantined and the error is of kind
 // Corrupt. A large one is read in batches, with pauses that let other operations run.
+// A container that is being sharded has two files, and both are verified.
 func (b *Database) Check(ctx context.Context) (deleted bool, err error) {
+	deleted, err = checkFile(ctx, func(fn func(*broker.Tx) error) error { return b.view(ctx, "Check", fn) })
+	if err != nil || b.kind != broker.Containers {
+		return deleted, err
+	}
+	var files []string
+	if err = b.with("Check", func(d *db) (err error) { files, err = d.dbFiles(); return err }); err != nil || len(files) < 2 {
+		return deleted, err
+	}
+	_, err = checkFile(ctx, func(fn func(*broker.Tx) error) error {
+		return b.view(ctx, "Check", func(t *broker.Tx) error {
+			return t.Container().ViewSource(func(retiring *broker.ContainerTx) error { return fn(retiring.Tx()) })
+		})
+	})
+	return deleted, err
+}
+
+// checkFile verifies the file that view reads.
+func checkFile(ctx context.Context, view func(func(*broker.Tx) error) error) (deleted bool, err error) {
 	complete := false
-	err = b.view(ctx, "Check", func(t *broker.Tx) (err error) { deleted, complete, err = t.Check(); return err })
+	err = view(func(t *broker.Tx) (err error) { deleted, complete, err = t.Check(); return err })
 	at, rows := broker.CheckCursor{}, maxCheckRows
 	for err == nil && !complete && !deleted && !at.Finished {
 		watch := host.StartStopwatch()
-		err = b.view(ctx, "Check", func(t *broker.Tx) error { return t.CheckRows(&at, rows) })
+		err = view(func(t *broker.Tx) error { return t.CheckRows(&at, rows) })
 		took := watch.Elapsed()
 		if took > maxCheckTime {
 			rows = max(rows/2, 1)
