@@ -12,6 +12,7 @@
 //
 // The objects of a sharded container are listed in the root and in each shard. The root
 // accepts its deletion in a later pass, after the shards have reported that they are empty.
+// The shards themselves are left to the container-sharder, which compacts those of a deleted root.
 package reaper
 
 import (

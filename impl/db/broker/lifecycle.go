@@ -50,8 +50,10 @@ func (x *ContainerTx) emptyEverywhere() (bool, error) {
 		return false, err
 	}
 	if root {
-		others, err := x.hasOtherShards()
-		if err != nil || others || state == DBSharding {
+		// Deleted ranges count until they are reclaimed. A replica of such a shard may still have to
+		// be cleaved into the root, which would create the root again, without its deletion.
+		others, err := x.ShardRanges(ShardFilter{IncludeDeleted: true})
+		if err != nil || len(others) > 0 || state == DBSharding {
 			return false, err
 		}
 	}
