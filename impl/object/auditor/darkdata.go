@@ -31,7 +31,8 @@ import (
 //     server;
 //   - an update of its listing is pending on a device of this node;
 //   - the container is missing, is being sharded, or has another storage policy, in which
-//     case the reconciler moves the object.
+//     case the reconciler moves the object;
+//   - its shard has been compacted into a container that was searched earlier.
 //
 // Pending updates on other nodes are not visible, so grace_age must be longer than any outage
 // of a node with undelivered updates.
@@ -159,8 +160,11 @@ func (w *darkData) findRow(ctx context.Context, o *diskfile.Object, graceEnd tim
 			return v
 		}
 		for _, s := range shards {
-			if !slices.Contains(containers, s) {
+			switch at := slices.Index(containers, s); {
+			case at < 0:
 				containers = append(containers, s)
+			case at < i: // a donor has moved its rows there, possibly after it was searched
+				return indeterminate
 			}
 		}
 	}

@@ -133,7 +133,7 @@ func TestDarkData(t *testing.T) {
 		}), want: "unknown 0 ok 1 dark 0"},
 		"a shard does not have it":                      {setup: all(func(r *replica) { r.shards["AUTH_a/c"] = ".shards_a/s" }), want: "unknown 0 ok 0 dark 1"},
 		"a shard points back to the root, which has it": {setup: all(func(r *replica) { r.shards["AUTH_a/c"], r.rows["AUTH_a/c"] = "AUTH_a/c", `[{"name": "o"}]` }), want: "unknown 0 ok 1 dark 0"},
-		"shards form a cycle":                           {setup: all(func(r *replica) { r.shards["AUTH_a/c"], r.shards["x/y"] = "x/y", "AUTH_a/c" }), want: "unknown 0 ok 0 dark 1"},
+		"a donor points back to the root":               {setup: all(func(r *replica) { r.shards["AUTH_a/c"], r.shards["x/y"] = "x/y", "AUTH_a/c" }), want: "unknown 1 ok 0 dark 0"},
 	} {
 		for _, action := range []string{"log", "quarantine", "delete"} {
 			t.Run(name+" "+action, func(t *testing.T) {
