@@ -17,6 +17,7 @@ import (
 
 	"apus/impl/client/backend"
 	"apus/impl/config"
+	"apus/impl/db/broker"
 	"apus/impl/db/misplaced"
 	"apus/impl/ring"
 	"apus/impl/swift"
@@ -192,37 +193,62 @@ func (a *auditor) container(ctx context.Context, p swift.Path) listing {
 		if _, listed := a.account(ctx, p.Parent()).rows[p.Container]; !listed {
 			f.report("Container %s not in account listing!", p)
 		}
-		all := listing{rows: map[string]row{}}
-		var counts []int
-		var headers []http.Header
-		replicas := a.listReplicas(ctx, "container", p)
-		for _, r := range replicas {
-			switch {
-			case r.status/100 != 2 && r.err == nil:
-				n.missing.Add(1)
-				f.report(`Bad status GETting container "%s" on %s/%s`, p.String(), r.node.IP, r.node.Device)
-			case r.err != nil:
-				n.failed.Add(1)
-				f.report(`Exception GETting container "%s" on %s/%s`, p.String(), r.node.IP, r.node.Device)
+		all, shards := f.database(ctx, p)
+		for seen := map[swift.Path]bool{p: true}; len(shards) > 0; shards = shards[1:] {
+			if seen[shards[0]] {
+				continue
 			}
-			if r.header != nil {
-				headers = append(headers, r.header)
-				counts = append(counts, intHeader(r.header, "X-Container-Object-Count"))
-			}
-			for _, row := range r.rows {
-				f.merge(all, p, row, n)
+			seen[shards[0]] = true
+			shard, more := f.database(ctx, shards[0])
+			shards = append(shards, more...)
+			for name, r := range shard.rows { // during cleaving, a shard and its parent differ
+				if r.Modified >= all.rows[name].Modified {
+					all.rows[name] = r
+				}
 			}
 		}
-		if len(counts) == 0 {
-			f.report("Failed to fetch container %s at all!", p)
-		} else if f.reportMismatch(counts, "Container databases don't agree on number of objects.") {
-			n.mismatch.Add(1)
-		}
-		all.policy, _ = misplaced.Policy(headers, len(replicas))
 		n.checked.Add(1)
 		f.finish(p)
 		return all
 	})
+}
+
+// database compares the replicas of a container or of one of its shards. It returns their merged
+// rows and their shards.
+func (f *finding) database(ctx context.Context, p swift.Path) (all listing, shards []swift.Path) {
+	n := &f.a.stats.container
+	all.rows = map[string]row{}
+	var counts []int
+	var headers []http.Header
+	replicas := f.a.listReplicas(ctx, "container", p)
+	for _, r := range replicas {
+		switch {
+		case r.status/100 != 2 && r.err == nil:
+			n.missing.Add(1)
+			f.report(`Bad status GETting container "%s" on %s/%s`, p.String(), r.node.IP, r.node.Device)
+		case r.err != nil:
+			n.failed.Add(1)
+			f.report(`Exception GETting container "%s" on %s/%s`, p.String(), r.node.IP, r.node.Device)
+		}
+		if r.header != nil {
+			headers = append(headers, r.header)
+			counts = append(counts, intHeader(r.header, "X-Container-Object-Count"))
+		}
+		for _, row := range r.rows {
+			f.merge(all, p, row, n)
+		}
+		shards = append(shards, r.shards...)
+	}
+	if slices.ContainsFunc(headers, func(h http.Header) bool { return shardingState(h) == broker.DBSharding }) {
+		f.a.printLine("  Container %s is being sharded; objects deleted since then may be reported as missing.", p)
+	}
+	if len(counts) == 0 {
+		f.report("Failed to fetch container %s at all!", p)
+	} else if f.reportMismatch(counts, "Container databases don't agree on number of objects.") {
+		n.mismatch.Add(1)
+	}
+	all.policy, _ = misplaced.Policy(headers, len(replicas))
+	return all, shards
 }
 
 // merge adds one replica's row to the merged listing. The newest version wins.

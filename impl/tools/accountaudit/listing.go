@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"apus/impl/client/backend"
+	"apus/impl/db/broker"
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -29,6 +30,7 @@ type replica struct {
 	node   *ring.Device
 	header http.Header // of the first page; nil if there was none
 	rows   []row
+	shards []swift.Path
 
 	// The status of the last response, and the error that ended the listing, if any.
 	status int
@@ -44,9 +46,35 @@ func (a *auditor) listReplicas(ctx context.Context, kind string, p swift.Path) [
 	part := r.Partition(a.conf.Hasher.Hash(p))
 	var all []replica
 	for _, node := range r.Primaries(part) {
-		all = append(all, a.list(ctx, node, part, p))
+		one := a.list(ctx, node, part, p)
+		if one.err == nil && shardingState(one.header).HasShards() {
+			one.shards, one.err = a.listShards(ctx, node, part, p)
+		}
+		all = append(all, one)
 	}
 	return all
+}
+
+func shardingState(h http.Header) broker.DBState {
+	return broker.DBState(h.Get(swift.BackendShardingState))
+}
+
+// listShards returns the shards of one replica that have rows or take updates.
+func (a *auditor) listShards(ctx context.Context, node *ring.Device, part uint32, p swift.Path) (shards []swift.Path, err error) {
+	const query = "format=json&states=created,cleaved,active,sharding,shrinking"
+	resp, err := a.client.Do(ctx, request(http.MethodGet, node, part, p, query, http.Header{swift.BackendRecordType: {"shard"}}))
+	if err != nil {
+		return nil, err
+	}
+	if !resp.OK() {
+		resp.Discard()
+		return nil, fmt.Errorf("status %d", resp.Status)
+	}
+	ranges, err := readPage(resp)
+	for _, r := range ranges {
+		shards = append(shards, broker.ShardRange{Name: r.Name}.Path())
+	}
+	return shards, err
 }
 
 func (a *auditor) list(ctx context.Context, node *ring.Device, part uint32, p swift.Path) replica {
