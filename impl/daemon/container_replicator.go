@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"apus/impl/container/sharder"
 	"apus/impl/container/syncstore"
 	"apus/impl/db/replicator"
 	"apus/impl/storage/devices"
@@ -12,6 +13,7 @@ func buildContainerReplicator(p *buildEnv) (worker, error) {
 	r := replicator.NewContainers(p.host, p.swift, p.own, p.rings, p.events)
 	r.Report = newReporter(p).containerReplication
 	r.HasSharder = p.conf.Has(string(ContainerSharder))
+	r.ShardingTimeout = sharder.ReadTimeout(p.conf.Section(string(ContainerSharder)))
 	r.SyncStore = syncstore.New(p.host.FS, devices.ReadRoot(p.own))
 	w := p.recordReplication(&r.Observer, health.Containers, background{r})
 	w.recorder.CreatedAt = r.CreatedAt

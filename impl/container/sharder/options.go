@@ -45,9 +45,14 @@ func readOptions(s *config.Section) options {
 		warningsInterval: s.Seconds("periodic_warnings_interval", 24*time.Hour),
 		reclaimAge:       s.Seconds("reclaim_age", 7*24*time.Hour),
 		shardedTimeout:   s.Seconds("recon_sharded_timeout", 12*time.Hour),
-		shardingTimeout:  s.Seconds("container_sharding_timeout", 48*time.Hour),
+		shardingTimeout:  ReadTimeout(s),
 		candidatesLimit:  int(s.Int("recon_candidates_limit", 5, math.MinInt32, math.MaxInt32)),
 	}
+}
+
+// ReadTimeout reads how long the sharding of a container may take before it is reported as stuck.
+func ReadTimeout(s *config.Section) time.Duration {
+	return s.Seconds("container_sharding_timeout", 48*time.Hour)
 }
 
 // readQuorum reads a number of replicas, or "auto" as 0. Swift's 0 becomes 1.

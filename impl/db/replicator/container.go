@@ -6,6 +6,8 @@ import (
 	"apus/impl/db/broker"
 	"apus/impl/db/misplaced"
 	"apus/impl/db/replication"
+	"apus/impl/storage/health"
+	"apus/impl/swift"
 )
 
 // compareShards exchanges all shard ranges with a peer, as upstream does each time. If done is
@@ -87,11 +89,36 @@ func (s *dbTask) mustKeep(ctx context.Context) (bool, error) {
 	return keep, err
 }
 
+// reportStuckSharding tells the observer about a container that should have been cleaved by now. Its
+// replicas seem to be in sync, because they exchange no rows.
+func (s *dbTask) reportStuckSharding(ctx context.Context) error {
+	if s.ShardingTimeout == 0 || s.info.ShardMaxRow < 0 {
+		return nil
+	}
+	return ignoreAbsent(s.db.container.View(ctx, func(x *broker.ContainerTx) error {
+		required, err := x.ShardingRequired()
+		if err != nil || !required {
+			return err
+		}
+		own, err := x.OwnShardRange(false)
+		if err == nil && s.host.Clock.Now().Sub(own.EpochTime().Time()) > s.ShardingTimeout {
+			s.part.markStuck(health.Failure{
+				Device: s.device.ID, Cause: health.CauseSharding, Path: s.file,
+				Detail: swift.QuotePath(own.Name) + " began sharding at " + own.EpochTime().ISO(),
+			})
+		}
+		return err
+	}))
+}
+
 // afterContainer does the container-specific work that follows replication.
 func (s *dbTask) afterContainer(ctx context.Context, results []*peer) {
 	if err := s.maintainShards(ctx); err != nil {
 		s.fingerprint = nil // the next pass must not skip this database
 		s.logError(ctx, "Failed to update shards or root", "db", s.file, "error", err.Error())
+	}
+	if err := s.reportStuckSharding(ctx); err != nil {
+		s.logError(ctx, "Cannot read the sharding state", "db", s.file, "error", err.Error())
 	}
 	if s.info.Account == misplaced.Account {
 		return
@@ -100,6 +127,10 @@ func (s *dbTask) afterContainer(ctx context.Context, results []*peer) {
 		if err := s.SyncStore.Update(ctx, s.db.container); err != nil {
 			s.logError(ctx, "Failed to update sync_store", "db", s.file, "error", err.Error())
 		}
+	}
+	if err := s.followRootPolicy(ctx); err != nil {
+		s.fingerprint = nil
+		s.logError(ctx, "Cannot compare the storage policy of a shard with that of its root", "db", s.file, "error", err.Error())
 	}
 	if err := s.queueMisplaced(ctx, results); err != nil {
 		s.logError(ctx, "UNHANDLED EXCEPTION: in post replicate hook", "db", s.file, "error", err.Error())

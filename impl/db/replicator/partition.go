@@ -44,6 +44,14 @@ func (t *partition) markUnreadable() {
 	t.mu.Unknown = union(t.mu.Unknown, t.others)
 }
 
+// markStuck records that the rows of a local database are not being replicated, because of the failure.
+func (t *partition) markStuck(f health.Failure) {
+	t.markUnreadable()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.mu.Failures = []health.Failure{f}
+}
+
 // expect sets the number of databases in the partition.
 func (t *partition) expect(databases int) {
 	t.mu.Lock()

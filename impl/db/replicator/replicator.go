@@ -87,6 +87,8 @@ type Replicator struct {
 	SyncStore SyncStore
 	// HasSharder leaves misplaced rows and the usage of shards to the node's container-sharder.
 	HasSharder bool
+	// ShardingTimeout, if set, is how long sharding may take before it is reported to the Observer.
+	ShardingTimeout time.Duration
 }
 
 // SyncStore is the list of containers that have container sync enabled.

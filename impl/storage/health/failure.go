@@ -24,6 +24,7 @@ const (
 	CauseUnreachable Cause = "unreachable"
 	CauseBusy        Cause = "busy"
 	CauseRejected    Cause = "rejected"
+	CauseSharding    Cause = "sharding"
 	CauseOther       Cause = "other"
 )
 
@@ -49,6 +50,9 @@ func (c Cause) describe() (reason, remedy string) {
 		return "the device is busy with other replication", "Wait for the next pass. If this persists, raise replication_concurrency."
 	case CauseRejected:
 		return "the device rejects replicated objects", "Search the log of its object server for \"ssync\". A full or failing disk is the usual cause."
+	case CauseSharding:
+		return "a container has not finished sharding within container_sharding_timeout",
+			"Its rows are not replicated meanwhile. Check that the container-sharder runs on this node, and search its log for the path."
 	}
 	return "replication failed", "Read the logs of the replicator and of the server of this device."
 }
