@@ -116,3 +116,15 @@ var (
 	AccountAlone       = place("account-alone", "reaper: an account is deleted on this node but not on a majority")
 	AccountHalfDeleted = place("account-half-deleted", "reaper: a node takes over the share of a node that missed the deletion")
 )
+
+// The container-sharder.
+var (
+	RootSharded      = place("root-sharded", "sharder: a replica of a root container finishes sharding")
+	ShardSplit       = place("shard-split", "sharder: a replica of a shard finishes sharding")
+	ShardShrunk      = place("shard-shrunk", "sharder: a shard is cleaved into another shard")
+	RootCollapsed    = place("root-collapsed", "sharder: a shard is cleaved into its root")
+	RootShardedAgain = place("root-sharded-again", "sharder: a root that has collapsed begins to shard again")
+	DecisionLost     = place("decision-lost", "sharder: another leader has changed the decision log first")
+	PeerRowsCleaved  = place("peer-rows-cleaved", "sharder: rows of another replica are cleaved into a shard")
+	RowsMoved        = place("rows-moved", "sharder: misplaced rows are moved to another container")
+)

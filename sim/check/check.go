@@ -200,6 +200,7 @@ type Row struct {
 	Device    model.Device
 	Account   string
 	Container string
+	Root      swift.Path // if the container is a shard
 	Name      string
 	Timestamp swift.Timestamp // created_at without its deltas
 	Deleted   bool
@@ -234,6 +235,7 @@ type Database struct {
 	// Handoff is true if the ring assigns no replica to this device: the replica was created
 	// while a server was down and has not been reverted.
 	Handoff bool
+	Sharding
 	// Listed are the container rows of an account.
 	Listed []ContainerRow
 	// Damage describes why the database is unreadable. Account and Container are then unknown.

@@ -29,6 +29,8 @@ type Healing struct {
 	ReclaimAge time.Duration
 	// Late is the maximum delay allowed for the expirer.
 	Late time.Duration
+	// Threshold is the shard_container_threshold of automatic sharding, or 0.
+	Threshold int64
 }
 
 // Healed checks every replica of a cluster that has repaired itself, using only the disks. The
@@ -39,7 +41,11 @@ type Healing struct {
 //     holds any part of it ("handoff");
 //   - "databases": the same for containers and accounts, except for the counts, which
 //     Usages checks;
-//   - "rows": each container replica lists exactly the live objects in its policy;
+//   - "rows": each container replica lists exactly the live objects in its policy and, for a
+//     shard, in its range;
+//   - "shards": sharding and shrinking have finished ("retiring", "unfinished", "misplaced",
+//     "large"), the ranges of each root replica have no gap or overlap ("cover"), agree with the
+//     shards ("missing", "differs") and count the live objects ("usage");
 //   - "totals": each account replica lists exactly the live containers, with their counts;
 //   - "unreaped": a deleted account contains nothing;
 //   - "queues": no object is misplaced, and no overdue entry remains in the expirer's

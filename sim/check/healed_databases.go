@@ -50,6 +50,7 @@ func (j *healedChecker) checkDatabases() {
 				j.checkTotals(d, all)
 			default:
 				j.checkRows(d, rows[p][d.Device])
+				j.checkSharding(d, rows[p][d.Device], all)
 			}
 		}
 	}
@@ -121,13 +122,16 @@ func stateOf(d *Database) string {
 
 // checkRows compares one container replica with the live objects.
 func (j *healedChecker) checkRows(d *Database, rows map[string]*Row) {
-	p := swift.Path{Account: d.Account, Container: d.Container}
+	p := d.root()
 	live := j.live[policyOf(p, d.Policy)]
 	if d.Account == QueueAccount || d.Account == misplacedAccount {
 		j.checkQueue(d, rows)
 		return
 	}
 	for name, r := range live {
+		if !d.holds(name) {
+			continue
+		}
 		row := rows[name]
 		if kind, text := compareRow(r, row); kind != "" {
 			j.fail("rows", kind, p.String()+"/"+name, "%s: %s; %s", d.Device, text, describe([]*Record{r}))
@@ -177,7 +181,7 @@ func (j *healedChecker) checkTotals(d *Database, all map[swift.Path][]*Database)
 		}
 		c := slices.MaxFunc(replicas, func(a, b *Database) int { return a.changed().Compare(b.changed()) })
 		listed := row != nil && !row.Deleted
-		if listed != c.alive() || listed && row.Usage != c.Usage {
+		if listed != c.alive() || listed && row.Usage != c.AccountUsage() {
 			j.fail("totals", "container", p.String(), "account replica %s has %s; the container replicas have %s", d.Device, describeRow(row), describeDatabases(replicas))
 		}
 	}

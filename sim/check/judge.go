@@ -33,7 +33,11 @@ func Judge(h *model.History, opt Options) (Report, []Picture) {
 	add("integrity", n, Integrity(h))
 	add("no-lie", n, NoLie(h))
 	add("newest", n, Newest(h))
-	add("listing", n, ListingAnswers(h))
+	listing := ListingAnswers(h)
+	if h.Facts.Heal > 0 {
+		listing = append(listing, CompleteListings(h)...)
+	}
+	add("listing", n, listing)
 	add("liveness", n, Liveness(h, opt.Within))
 	if h.Facts.Keystone != nil {
 		add("access", n+len(h.Probes), Access(h))

@@ -53,7 +53,7 @@ func mergeRows(rows []Row) map[swift.Path]*Row {
 	merged := map[swift.Path]*Row{}
 	for i := range rows {
 		r := &rows[i]
-		p := swift.Path{Account: r.Account, Container: r.Container, Object: r.Name}
+		p := r.object()
 		old := merged[p]
 		if old == nil || r.Timestamp.After(old.Timestamp) || r.Timestamp == old.Timestamp && r.Deleted {
 			merged[p] = r
@@ -163,6 +163,9 @@ func (l *listingChecker) checkParams(o *model.Op, q url.Values, r model.Row) {
 		if !ok || delimiter == "" || strings.Index(rest, delimiter) != len(rest)-len(delimiter) {
 			l.fail("delimiter", o, "subdir %q does not follow from prefix %q and delimiter %q", sub, prefix, delimiter)
 		}
+		if sub == q.Get("marker") {
+			l.fail("marker", o, "subdir %q repeats the marker", sub)
+		}
 		return
 	}
 	rest, ok := strings.CutPrefix(name, prefix)
@@ -188,6 +191,9 @@ func (l *listingChecker) origin(o *model.Op, r model.Row) {
 			continue
 		}
 		begun = true
+		if o.Req.S3 {
+			r.ContentType = w.Req.Value.ContentType()
+		}
 		if o.Kind == model.AccountGet || l.describes(r, l.h.Values[w.Req.Value]) {
 			return
 		}

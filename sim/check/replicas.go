@@ -31,21 +31,21 @@ import (
 //   - A node that boots with a clock far ahead considers all deletions older than
 //     reclaim_age and reclaims their rows, as in Swift.
 func Replicas(h *model.History, s *Seen, hasher swift.Hasher) []Violation {
-	r := &replicaChecker{h: h, order: newOrder(h, s.Records), rows: map[swift.Path]map[model.Device]*Row{}, primaries: map[swift.Path][]*Database{}}
+	r := &replicaChecker{h: h, order: newOrder(h, s.Records), rows: map[swift.Path]map[replicaID]*Row{}, primaries: map[swift.Path][]*Database{}}
 	for i := range s.Databases {
 		d := &s.Databases[i]
-		p := swift.Path{Account: d.Account, Container: d.Container}
+		p := d.root()
 		if d.Container != "" && !d.Handoff && !h.Facts.WasDestroyed(d.Device) {
 			r.primaries[p] = append(r.primaries[p], d)
 		}
 	}
 	for i := range s.Rows {
 		row := &s.Rows[i]
-		p := swift.Path{Account: row.Account, Container: row.Container, Object: row.Name}
+		p := row.object()
 		if r.rows[p] == nil {
-			r.rows[p] = map[model.Device]*Row{}
+			r.rows[p] = map[replicaID]*Row{}
 		}
-		r.rows[p][row.Device] = row
+		r.rows[p][replicaID{swift.Path{Account: row.Account, Container: row.Container}, row.Device}] = row
 	}
 	r.records, r.hasher = recordsByHash(s.Records), hasher
 	paths, by := h.ByObject()
@@ -59,8 +59,8 @@ func Replicas(h *model.History, s *Seen, hasher swift.Hasher) []Violation {
 type replicaChecker struct {
 	h         *model.History
 	order     *order
-	rows      map[swift.Path]map[model.Device]*Row
-	primaries map[swift.Path][]*Database
+	rows      map[swift.Path]map[replicaID]*Row
+	primaries map[swift.Path][]*Database // by root container
 	found     []Violation
 
 	records map[swift.Hash][]*Record
@@ -76,8 +76,8 @@ func (r *replicaChecker) behind(p swift.Path, ops []*model.Op) {
 			continue
 		}
 		low := r.order.bounds(o).Low
-		for _, d := range r.primaries[p.Parent()] {
-			row := r.rows[p][d.Device]
+		for _, d := range holders(r.primaries[p.Parent()], p.Object) {
+			row := r.rows[p][replicaID{d.path(), d.Device}]
 			if !d.Created.Before(low) || row != nil && !row.Timestamp.Before(low) || r.lateWritebackError(p, o, low) ||
 				row == nil && r.mayHaveReclaimed(d.Device.Node, o) {
 				continue
@@ -109,14 +109,14 @@ func (r *replicaChecker) lateWritebackError(p swift.Path, o *model.Op, low swift
 			has[rec.Device.Node] = true
 		}
 	}
-	return len(has) < len(r.primaries[p.Parent()]) && slices.ContainsFunc(r.h.Facts.Impaired, func(i model.Impairment) bool {
+	return len(has) < len(holders(r.primaries[p.Parent()], p.Object)) && slices.ContainsFunc(r.h.Facts.Impaired, func(i model.Impairment) bool {
 		return strings.Contains(i.Why, "disk-writeback") && i.From < o.Start && !has[i.Node]
 	})
 }
 
 func (r *replicaChecker) wrong(p swift.Path, newest *Record) {
 	for _, d := range r.primaries[p.Parent()] {
-		row := r.rows[p][d.Device]
+		row := r.rows[p][replicaID{d.path(), d.Device}]
 		if row == nil || newest == nil || row.Timestamp.Compare(newest.Timestamp) != 0 {
 			continue
 		}

@@ -50,8 +50,8 @@ func Usages(h *model.History, s *Seen) []Violation {
 			if rows == nil {
 				rows = &Usage{}
 			}
-			if *rows != d.Usage {
-				u.fail("counts", d, "its counts are %+v, but its rows add up to %+v", d.Usage, *rows)
+			if own := cmp.Or(d.Rows, &d.Usage); *rows != *own {
+				u.fail("counts", d, "its counts are %+v, but its rows add up to %+v", *own, *rows)
 			}
 			if d.Untold && !d.Put.IsZero() && !h.Facts.WasDestroyed(d.Device) {
 				u.fail("untold", d, "it has not reported its state to the account: put at %s, deleted at %s, usage %+v", d.Put.Internal(), d.Delete.Internal(), d.Usage)
@@ -138,7 +138,7 @@ func (u *usageChecker) checkContainerRows(d *Database) {
 			if row == nil || row.Deleted {
 				return !c.alive()
 			}
-			return c.alive() && row.Usage == c.Usage
+			return c.alive() && row.Usage == c.AccountUsage()
 		}
 		if !slices.ContainsFunc(replicas, fits) {
 			u.fail("account", d, "for container %q it has %s; the container replicas have %s", p.Container, describeRow(row), describeDatabases(replicas))

@@ -91,6 +91,7 @@ type process struct {
 	machine *machine
 	kind    daemon.Kind
 	conf    string
+	options atomic.Pointer[map[string]string] // set by Reconfigure
 
 	mu struct {
 		sync.Mutex
@@ -181,7 +182,11 @@ func (p *process) program(h *host.Host) (program, error) {
 	if p.kind == memcachedKind {
 		return memcached.New(h.Net, h.Clock, p.machine.ip+memcachedPort), nil
 	}
-	return daemon.New(h, p.kind, p.conf, p.machine.sink())
+	g := &daemon.Group{}
+	if options := p.options.Load(); options != nil {
+		g.Options = *options
+	}
+	return g.New(h, p.kind, p.conf, p.machine.sink())
 }
 
 // runOnce runs a program and signals when it is ready.

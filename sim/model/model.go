@@ -138,6 +138,9 @@ type Request struct {
 	// Signed is true if the request used a TempURL instead of a token. By Swift's default, the
 	// response then has no metadata.
 	Signed bool `json:"signed,omitempty"`
+	// S3 is true for an S3 listing. Query is then that of the equivalent Swift listing, and the
+	// rows have no Content-Type.
+	S3 bool `json:"s3,omitempty"`
 	// From is the source of a copy: "/account/container/object".
 	From Name `json:"from,omitempty"`
 	// Version is the version ID of a VersionGet.

@@ -35,7 +35,7 @@ type Entry struct {
 func Registry() map[string]*Entry {
 	inputs := []string{
 		harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption,
-		harness.KeystoneOption, harness.EncryptionOption, harness.RotationOption, harness.RelinkOption,
+		harness.KeystoneOption, harness.EncryptionOption, harness.RotationOption, harness.RelinkOption, harness.ShardingOption,
 	}
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{

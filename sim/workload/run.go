@@ -168,7 +168,11 @@ func (c *client) step(ctx context.Context, st Step) *model.Op {
 	case model.BulkDelete:
 		op = c.bulkDelete(ctx, st)
 	default:
-		op = c.simple(ctx, st)
+		if st.Paged {
+			op = c.listPages(ctx, st)
+		} else {
+			op = c.simple(ctx, st)
+		}
 	}
 	if op != nil && op.Resp.Status == http.StatusUnauthorized && !op.Req.Signed {
 		c.token = ""

@@ -47,6 +47,9 @@ type Step struct {
 	Range  string `json:"range,omitempty"`
 	Cond   Cond   `json:"cond,omitempty"`
 	Query  string `json:"query,omitempty"`
+	// Paged continues a container listing until its last page, with S3 through the S3 API.
+	Paged bool `json:"paged,omitempty"`
+	S3    bool `json:"s3,omitempty"`
 
 	// Target makes a PUT create a symlink to "container/object".
 	Target model.Name `json:"target,omitempty"`

@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/event"
+	"apus/impl/rare"
 	"apus/impl/swift"
 )
 
@@ -112,6 +113,8 @@ func (v *visit) finish(ctx context.Context, c *cleavingContext) error {
 	if own.IsShrinking() {
 		own.Advance(broker.ShardShrunk)
 	} else {
+		rare.RootSharded.HitIf(v.isRoot)
+		rare.ShardSplit.HitIf(!v.isRoot)
 		own.Advance(broker.ShardSharded)
 		changed = v.shards(broker.ShardCleaved)
 		for i := range changed {

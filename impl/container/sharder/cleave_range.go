@@ -10,6 +10,7 @@ import (
 	"apus/impl/db/replicator"
 	"apus/impl/db/store"
 	"apus/impl/host"
+	"apus/impl/rare"
 	"apus/impl/swift"
 )
 
@@ -168,6 +169,7 @@ func (c *cleaving) copyPeerRows(ctx context.Context) error {
 		fetch := func(ctx context.Context, page broker.RowRange) ([]broker.Item, error) {
 			call.RowQuery = replication.RowQuery{RowRange: page, Hash: c.from.info.Hash, Points: c.from.points}
 			items, err := c.session.FetchRows(ctx, c.home(), node, call)
+			rare.PeerRowsCleaved.HitIf(len(items) > 0)
 			call.Ranges = nil // the peer has them now
 			return items, err
 		}
@@ -205,6 +207,8 @@ func (c *cleaving) commit(ctx context.Context) error {
 		changed = append(changed, shard)
 	case shard.Includes(own):
 		// The acceptor reports the deletion together with its new usage.
+		rare.ShardShrunk.HitIf(shard.Name != c.rootName())
+		rare.RootCollapsed.HitIf(shard.Name == c.rootName())
 		own.Advance(broker.ShardShrunk)
 		own.MarkDeleted(c.now())
 		changed = append(changed, own)

@@ -11,6 +11,7 @@ import (
 	"apus/impl/container/shardranges"
 	"apus/impl/db/broker"
 	"apus/impl/host"
+	"apus/impl/rare"
 	"apus/impl/swift"
 )
 
@@ -22,6 +23,7 @@ func (v *visit) decide(ctx context.Context, planner func(layout) plan) error {
 	err := v.agree(ctx, planner)
 	switch internalclient.Status(err) {
 	case http.StatusPreconditionFailed, http.StatusConflict:
+		rare.DecisionLost.Hit()
 		v.log.Info("Another replica has made a sharding decision; it is applied in the next pass")
 		return nil
 	case http.StatusNotImplemented:

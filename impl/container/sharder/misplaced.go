@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"apus/impl/db/broker"
+	"apus/impl/rare"
 	"apus/impl/swift"
 )
 
@@ -128,6 +129,7 @@ func (m *mover) place(ctx context.Context, items []broker.Item) (moved []broker.
 			m.unplaced += int64(len(batches[name]))
 			continue
 		}
+		rare.RowsMoved.Hit()
 		moved = append(moved, batches[name]...)
 	}
 	return moved

@@ -13,6 +13,7 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/rare"
 	"apus/impl/ring"
 	"apus/impl/swift"
 )
@@ -162,6 +163,7 @@ func (v *visit) shard(ctx context.Context) error {
 		if err := v.db.BeginSharding(ctx); err != nil {
 			return err
 		}
+		rare.RootShardedAgain.HitIf(v.isRoot && v.fileEpoch() != "")
 		v.timing("set_state", watch)
 		v.log.Info("Began cleaving", "state", broker.ShardStateName(v.own.State))
 		if err := v.load(ctx); err != nil {

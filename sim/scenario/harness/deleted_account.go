@@ -54,8 +54,9 @@ func (s *simulation) fillAndDeleteAccount(ctx context.Context) error {
 	return send("DELETE", "")
 }
 
-// seenWithoutDeletedAccount returns the disk scan without the objects of DeletedAccount.
-func (s *simulation) seenWithoutDeletedAccount() *check.Seen {
+// seenOfClients returns the disk scan without the objects of DeletedAccount and the decision logs
+// of the sharder.
+func (s *simulation) seenOfClients() *check.Seen {
 	if !s.repairEnabled() {
 		return s.seen
 	}
@@ -64,6 +65,10 @@ func (s *simulation) seenWithoutDeletedAccount() *check.Seen {
 		gone = append(gone, s.cluster.Hasher().Hash(p))
 	}
 	seen := *s.seen
-	seen.Records = slices.DeleteFunc(slices.Clone(seen.Records), func(r check.Record) bool { return slices.Contains(gone, r.Hash) })
+	seen.Records = slices.DeleteFunc(slices.Clone(seen.Records), func(r check.Record) bool {
+		return slices.Contains(gone, r.Hash) || r.IsDecisionLog()
+	})
+	seen.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(r check.Row) bool { return r.Account == check.DecisionAccount })
+	seen.Databases = slices.DeleteFunc(slices.Clone(seen.Databases), func(d check.Database) bool { return d.Account == check.DecisionAccount })
 	return &seen
 }

@@ -90,6 +90,10 @@ func ScanNode(ctx context.Context, w *engine.World, c *cluster.Cluster, n cluste
 		return err
 	}
 	seen.Records = append(seen.Records, records...)
+	return scanDatabases(ctx, w, c, n, disks, seen)
+}
+
+func scanDatabases(ctx context.Context, w *engine.World, c *cluster.Cluster, n cluster.Node, disks host.FS, seen *check.Seen) error {
 	h := &host.Host{Name: "judge", FS: disks, Clock: w.Clock(0), Log: slog.New(slog.DiscardHandler)}
 	before := len(seen.Databases)
 	for _, d := range n.Devices {
@@ -158,6 +162,7 @@ func Databases(ctx context.Context, h *host.Host, hasher swift.Hasher, device mo
 				return nil
 			}
 			d := check.Database{Device: device}
+			d.Retiring = isRetiring(h.FS, name)
 			err := kind.merge(name)
 			if err == nil {
 				err = ReadDB(vfs, name, func(conn *sqlitevfs.Conn) error { return kind.read(conn, &d, seen) })
@@ -216,22 +221,27 @@ func scanTimestamps(s *sqlite3.Stmt, column int, into ...*swift.Timestamp) error
 }
 
 func readContainer(conn *sqlitevfs.Conn, d *check.Database, seen *check.Seen) error {
+	var reported check.Usage
 	err := forEachRow(conn, `SELECT account, container, storage_policy_index, object_count, bytes_used, created_at, put_timestamp, delete_timestamp, metadata, id,
-		put_timestamp > reported_put_timestamp OR delete_timestamp > reported_delete_timestamp
-			OR object_count != reported_object_count OR bytes_used != reported_bytes_used
+		put_timestamp > reported_put_timestamp OR delete_timestamp > reported_delete_timestamp, reported_object_count, reported_bytes_used
 		FROM container_stat`, func(s *sqlite3.Stmt) error {
 		d.Account, d.Container, d.Policy = s.ColumnText(0), s.ColumnText(1), s.ColumnInt(2)
 		d.Usage = check.Usage{Objects: s.ColumnInt64(3), Bytes: s.ColumnInt64(4)}
 		d.Metadata, d.ID, d.Untold = s.ColumnText(8), s.ColumnText(9), s.ColumnBool(10)
+		reported = check.Usage{Objects: s.ColumnInt64(11), Bytes: s.ColumnInt64(12)}
 		return scanTimestamps(s, 5, &d.Created, &d.Put, &d.Delete)
 	})
+	if err == nil {
+		err = readSharding(conn, d)
+	}
 	if err != nil {
 		return err
 	}
+	d.Untold = d.Untold || reported != d.AccountUsage()
 	return forEachRow(conn, `SELECT name, deleted, size, etag, content_type, storage_policy_index, created_at FROM object ORDER BY name`,
 		func(s *sqlite3.Stmt) error {
 			r := check.Row{
-				Device: d.Device, Account: d.Account, Container: d.Container, Name: s.ColumnText(0),
+				Device: d.Device, Account: d.Account, Container: d.Container, Root: d.Root, Name: s.ColumnText(0),
 				Deleted: s.ColumnBool(1), Size: s.ColumnInt64(2), ETag: s.ColumnText(3), Type: s.ColumnText(4), Policy: s.ColumnInt(5),
 			}
 			r.StoredETag = r.ETag

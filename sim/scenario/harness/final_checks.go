@@ -82,7 +82,7 @@ func (s *simulation) finalReads() *workload.Script {
 // failed or artifacts were requested.
 func (s *simulation) checkHistory(r *engine.Report) {
 	opt := check.Options{
-		Within: ResponseTimeout, Strict: true, Fresh: maxListingLag, Limits: check.DefaultLimits(), Seen: s.seenWithoutDeletedAccount(), Hasher: s.cluster.Hasher(),
+		Within: ResponseTimeout, Strict: true, Fresh: maxListingLag, Limits: check.DefaultLimits(), Seen: s.seenOfClients(), Hasher: s.cluster.Hasher(),
 	}
 	verdicts, pictures := check.Judge(s.history, opt)
 	r.Checks += int64(verdicts.Checked())

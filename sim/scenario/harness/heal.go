@@ -49,7 +49,7 @@ func Heal(ctx context.Context, w *engine.World) (*engine.Report, error) {
 func HealSpec() Spec {
 	rules := budget.DefaultRules()
 	rules.Heal = healTime
-	return Spec{cluster: withKeystone(healCluster), workload: healWorkload, rules: rules, faults: healPlan, length: damageRounds * roundLength}
+	return Spec{cluster: withKeystone(healCluster), workload: healWorkload, rules: rules, faults: healPlan, length: damageRounds * roundLength, shardingOdds: 3}
 }
 
 func healCluster(w *engine.World) cluster.Config {
@@ -142,7 +142,7 @@ func (s *simulation) awaitConvergence(ctx context.Context) error {
 func (s *simulation) healingState(seen *check.Seen, elapsed time.Duration) *check.Healing {
 	return &check.Healing{
 		Seen: seen, Place: Placement(s.cluster), Hasher: s.cluster.Hasher(),
-		Now: engine.Epoch.Add(elapsed), ReclaimAge: HealReclaimAge, Late: 2 * healTime,
+		Now: engine.Epoch.Add(elapsed), ReclaimAge: HealReclaimAge, Late: 2 * healTime, Threshold: s.threshold(),
 	}
 }
 
@@ -151,6 +151,7 @@ func (s *simulation) healingState(seen *check.Seen, elapsed time.Duration) *chec
 func (s *simulation) checkConvergence(r *engine.Report) {
 	now := swift.TimestampOf(engine.Epoch.Add(r.VirtualTime))
 	r.Checks += int64(len(s.seen.Records) + len(s.seen.Rows) + len(s.seen.Databases))
+	s.addViolations(check.CompetingRanges(s.seen))
 	s.addViolations(check.Healed(s.healingState(s.seen, r.VirtualTime)))
 	s.addViolations(check.Deletions(s.history, s.seen.Records, s.cluster.Hasher(), now))
 }

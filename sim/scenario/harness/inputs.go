@@ -25,6 +25,9 @@ type Spec struct {
 	faults func(w *engine.World, t budget.Topology, rules budget.Rules) plan.Plan
 	// length is the default duration of the workload and the faults. Zero means FaultDuration.
 	length time.Duration
+	// shardingOdds makes one in this many seeds shard their containers. Zero means none.
+	shardingOdds int
+	shards       bool // set by forSeed
 }
 
 // Ground holds the constraints that the fault plan of a run must satisfy.
@@ -36,6 +39,7 @@ type Ground struct {
 
 // Ground returns the constraints on the fault plan of a run.
 func (s Spec) Ground(w *engine.World) Ground {
+	s = s.forSeed(w)
 	return Ground{Topology: s.cluster(w).Topology(), Rules: s.rules, Length: s.duration(w)}
 }
 
@@ -60,7 +64,7 @@ func (s Spec) inputs(w *engine.World) (plan.Plan, *workload.Script, error) {
 	if profile == "" {
 		profile = defaultProfile
 	}
-	if err := checkKeystoneOption(w); err != nil {
+	if err := cmp.Or(checkKeystoneOption(w), checkShardingOption(w)); err != nil {
 		return nil, nil, err
 	}
 	length := s.duration(w)
@@ -75,6 +79,9 @@ func (s Spec) inputs(w *engine.World) (plan.Plan, *workload.Script, error) {
 	cfg.Think *= s.stretch(w)
 	cfg.Steps = int(length/cfg.Think) * 3 / 4
 	script, err := workload.Draw(w.Seed, w.Stream("workload"), cfg)
+	if s.shards && err == nil {
+		script.AddWaves(w.Stream("waves"), cfg, s.warmup(), s.phase(w))
+	}
 	if _, keystone := s.cluster(w).Topology().Node(keystoneName); keystone && err == nil {
 		script.AddProbes(w.Stream("probes"), cfg)
 	}
@@ -94,20 +101,27 @@ func (s Spec) plan(w *engine.World, profile string, length time.Duration) (plan.
 	}
 	topology := s.cluster(w).Topology()
 	if _, given := w.Options[ProfileOption]; s.faults != nil && !given {
-		return s.faults(w, topology, s.rules), nil
+		return delayed(s.faults(w, topology, s.rules), s.warmup()), nil
 	}
 	p, err := nemesis.ByName(profile)
 	if err != nil {
 		return nil, err
 	}
-	return p.Draw(w.Stream("faults"), topology, s.rules, length), nil
+	return delayed(p.Draw(w.Stream("faults"), topology, s.rules, length-s.warmup()), s.warmup()), nil
+}
+
+func delayed(p plan.Plan, by time.Duration) plan.Plan {
+	for i := range p {
+		p[i].At += by
+	}
+	return p
 }
 
 // Settle returns the options of a run with its plan and workload added. Every run receives
 // both as options: a run that generated them itself would use memory and random numbers
 // differently, and would diverge from one that was given them.
 func (s Spec) Settle(w *engine.World) (map[string]string, error) {
-	faults, script, err := s.inputs(w)
+	faults, script, err := s.forSeed(w).inputs(w)
 	if err != nil {
 		return nil, err
 	}

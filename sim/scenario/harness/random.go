@@ -34,7 +34,7 @@ func Random(ctx context.Context, w *engine.World) (*engine.Report, error) {
 
 // RandomSpec returns the specification of [Random].
 func RandomSpec() Spec {
-	return Spec{cluster: withKeystone(ClusterConfig), workload: randomWorkload, rules: budget.DefaultRules()}
+	return Spec{cluster: withKeystone(ClusterConfig), workload: randomWorkload, rules: budget.DefaultRules(), shardingOdds: 4}
 }
 
 func randomWorkload(w *engine.World) (workload.Config, string) {
@@ -94,11 +94,13 @@ type simulation struct {
 	increase    *Increase   // nil unless the run increases a partition power
 	seen        *check.Seen // the final scan of the disks
 	report      *engine.Report
+	overlaps    []check.Violation // the first that were found during the faults
 
 	began time.Duration // start of the history, in simulation time
 }
 
 func simulate(ctx context.Context, w *engine.World, spec Spec) (*engine.Report, error) {
+	spec = spec.forSeed(w)
 	bodies, untrack := web.TrackBodies()
 	defer untrack()
 	s := &simulation{world: w, spec: spec, bodies: bodies, report: &engine.Report{Artifacts: map[string][]byte{}}}
@@ -222,6 +224,7 @@ func (s *simulation) runFaultPhase(ctx context.Context, script *workload.Script)
 		s.increase = StartIncrease(ctx, s.world, s.cluster, s.spec.duration(s.world)/3)
 	}
 	var faults sync.WaitGroup
+	awaitSharding := s.startSharding(ctx)
 	faults.Go(func() {
 		planErr = plan.Run(ctx, s.plan, s.cluster, func(step plan.Step) {
 			s.world.Trace("fault", step.String())
@@ -232,7 +235,7 @@ func (s *simulation) runFaultPhase(ctx context.Context, script *workload.Script)
 		User: cluster.AuthUser, Key: cluster.AuthKey, Identity: s.identity(), Start: s.start, Epoch: engine.Epoch.Add(s.began),
 	})
 	faults.Wait()
-	err = errors.Join(err, pauseRotation())
+	err = errors.Join(err, pauseRotation(), awaitSharding())
 	s.healed = time.Since(s.start)
 	if err = errors.Join(err, planErr); err != nil {
 		return err

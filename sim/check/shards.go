@@ -1,0 +1,186 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"apus/impl/db/broker"
+	"apus/impl/swift"
+	"apus/sim/model"
+)
+
+// DecisionAccount holds the decision logs of automatic sharding. No client writes them, and they are
+// not encrypted: they have only names, as container databases do.
+const DecisionAccount = ".sharder"
+
+// IsDecisionLog reports whether the record is an object of DecisionAccount.
+func (r *Record) IsDecisionLog() bool {
+	return strings.HasPrefix(r.Metadata["name"], "/"+DecisionAccount+"/")
+}
+
+// Sharding is what a replica of a container stores about shards.
+type Sharding struct {
+	Root     swift.Path          // of a shard; otherwise zero
+	Own      *broker.ShardRange  // nil if none is stored
+	Shards   []broker.ShardRange // the other ranges, including deleted ones
+	Retiring bool                // the file is not the newest of its directory
+	// Rows is the usage of the replica's own rows if it is a sharded root, whose Database.Usage is
+	// that of its shards. Otherwise it is nil.
+	Rows *Usage
+}
+
+func (d *Database) path() swift.Path { return swift.Path{Account: d.Account, Container: d.Container} }
+
+// root returns the container whose objects the database lists.
+func (d *Database) root() swift.Path { return cmp.Or(d.Root, d.path()) }
+
+// AccountUsage returns the usage that the container should report to its account. The objects of a
+// shard are counted in its root.
+func (d *Database) AccountUsage() Usage {
+	if d.Root != (swift.Path{}) {
+		return Usage{}
+	}
+	return d.Usage
+}
+
+// liveShards returns the ranges other than its own that are not deleted, by lower bound.
+func (d *Database) liveShards() []broker.ShardRange { return undeleted(d.Shards) }
+
+func undeleted(ranges []broker.ShardRange) []broker.ShardRange {
+	ranges = slices.DeleteFunc(slices.Clone(ranges), func(r broker.ShardRange) bool { return r.Deleted != 0 })
+	slices.SortStableFunc(ranges, func(a, b broker.ShardRange) int { return cmp.Compare(a.Lower, b.Lower) })
+	return ranges
+}
+
+// holds reports whether the row of a name belongs in the database when no sharding is in progress.
+func (d *Database) holds(name string) bool {
+	if d.Root == (swift.Path{}) {
+		return len(d.liveShards()) == 0
+	}
+	return d.Own != nil && d.Own.Deleted == 0 && name > d.Own.Lower && (d.Own.Upper == "" || name <= d.Own.Upper)
+}
+
+// object returns the path of the object that the row lists.
+func (r *Row) object() swift.Path {
+	p := cmp.Or(r.Root, swift.Path{Account: r.Account, Container: r.Container})
+	p.Object = r.Name
+	return p
+}
+
+// CompetingRanges checks, at any time, that all replicas together know no two shard ranges that
+// were split from the same parent and overlap ("overlap"). Ranges that are being or have been
+// compacted do not count. Nothing repairs an overlap, so a later check finds it too.
+func CompetingRanges(s *Seen) (found []Violation) {
+	known := map[swift.Path][]broker.ShardRange{}
+	for i := range s.Databases {
+		d := &s.Databases[i]
+		known[d.root()] = append(known[d.root()], d.Shards...)
+		if d.Own != nil {
+			known[d.root()] = append(known[d.root()], *d.Own)
+		}
+	}
+	for root, ranges := range known {
+		last := map[string]broker.ShardRange{} // by parent
+		for _, r := range undeleted(broker.CombineShardRanges(ranges)) {
+			if r.Path() == root || r.IsShrinking() {
+				continue
+			}
+			parts := strings.Split(r.Name, "-") // the name ends in the parent's hash, a timestamp and an index
+			parent := parts[max(len(parts)-3, 0)]
+			if before, ok := last[parent]; ok && (before.Upper == "" || before.Upper > r.Lower) {
+				found = append(found, Violation{Property: "shards", Kind: "overlap", Path: root.String(), Text: describeRanges(before, r)})
+				break
+			}
+			last[parent] = r
+		}
+	}
+	slices.SortFunc(found, func(a, b Violation) int { return cmp.Compare(a.Path, b.Path) })
+	return found
+}
+
+func describeRanges(ranges ...broker.ShardRange) string {
+	var out []string
+	for _, r := range ranges {
+		out = append(out, fmt.Sprintf("%s (%.20q, %.20q] %s with %d objects", r.Name[max(len(r.Name)-24, 0):], r.Lower, r.Upper, broker.ShardStateName(r.State), r.ObjectCount))
+	}
+	return strings.Join(out, "; ")
+}
+
+// checkSharding checks that a primary replica of a container has finished sharding and shrinking.
+func (j *healedChecker) checkSharding(d *Database, rows map[string]*Row, all map[swift.Path][]*Database) {
+	fail := func(kind, format string, args ...any) {
+		j.fail("shards", kind, d.path().String(), "%s: %s", d.Device, fmt.Sprintf(format, args...))
+	}
+	if d.Retiring {
+		fail("retiring", "the retiring file remains; %s", describeRanges(d.liveShards()...))
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		if !d.holds(name) {
+			fail("misplaced", "the row %q belongs in another container", name)
+		}
+	}
+	if own := cmp.Or(d.Rows, &d.Usage); j.Threshold > 0 && own.Objects >= j.Threshold && d.Account != misplacedAccount {
+		fail("large", "%d objects, and the threshold is %d", own.Objects, j.Threshold)
+	}
+	if d.Root == (swift.Path{}) {
+		j.checkRoot(d, all, fail)
+		return
+	}
+	for _, root := range all[d.Root] {
+		ranges := root.liveShards()
+		i := slices.IndexFunc(ranges, func(r broker.ShardRange) bool { return r.Path() == d.path() })
+		switch {
+		case d.Own == nil:
+			fail("differs", "the shard has no own range")
+		case (i >= 0) != (d.Own.Deleted == 0) || i >= 0 && describeRanges(ranges[i]) != describeRanges(*d.Own):
+			fail("differs", "the own range is %s, deleted %d; the root on %s has %s", describeRanges(*d.Own), d.Own.Deleted, root.Device, describeRanges(ranges...))
+		}
+	}
+}
+
+// checkRoot checks that the ranges of a root are active, cover each name once, and count its objects.
+func (j *healedChecker) checkRoot(d *Database, all map[swift.Path][]*Database, fail func(kind, format string, args ...any)) {
+	ranges, covered := d.liveShards(), ""
+	if len(ranges) == 0 {
+		if d.Own != nil && d.Own.State != broker.ShardActive {
+			fail("unfinished", "there are no shards, but the own range is %s", describeRanges(*d.Own))
+		}
+		return
+	}
+	for i, r := range ranges {
+		switch {
+		case r.State != broker.ShardActive || d.Rows == nil || d.Own.State != broker.ShardSharded:
+			fail("unfinished", "%s", describeRanges(ranges...))
+		case r.Lower != covered || (r.Upper == "") != (i == len(ranges)-1):
+			fail("cover", "the ranges have a gap or an overlap: %s", describeRanges(ranges...))
+		case all[r.Path()] == nil:
+			fail("missing", "no device has the shard %s", r.Name)
+		default:
+			covered = r.Upper
+			continue
+		}
+		return
+	}
+	var want Usage
+	for _, r := range j.live[policyOf(d.path(), d.Policy)] {
+		want.Objects, want.Bytes = want.Objects+1, want.Bytes+r.Size
+	}
+	if want != d.Usage {
+		fail("usage", "the objects add up to %+v, the ranges to %+v: %s", want, d.Usage, describeRanges(ranges...))
+	}
+}
+
+// holders returns the replicas among those of a container and its shards that should list a name.
+func holders(replicas []*Database, name string) []*Database {
+	return slices.DeleteFunc(slices.Clone(replicas), func(d *Database) bool { return !d.holds(name) })
+}
+
+// replicaID identifies one replica of a database.
+type replicaID struct {
+	path   swift.Path
+	device model.Device
+}

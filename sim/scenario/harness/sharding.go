@@ -1,0 +1,148 @@
+package harness
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"apus/impl/daemon"
+	"apus/impl/host"
+	"apus/sim/check"
+	"apus/sim/cluster"
+	"apus/sim/engine"
+	"apus/sim/model"
+	"apus/sim/workload"
+)
+
+// ShardingOption overrides whether a run shards its containers: "off" or "on".
+const ShardingOption = "sharding"
+
+const (
+	// shardingWarmup is the time without faults at the start, in which the first objects reach all
+	// replicas of their containers.
+	shardingWarmup = 15 * time.Second
+	// shardingLength is the duration of a run of Random with sharding.
+	shardingLength = shardingWarmup + 150*time.Second
+	// passesPerPhase is the number of passes that a sharder makes with one threshold.
+	passesPerPhase = 16
+	// calmSharderInterval is the time between passes after the last phase.
+	calmSharderInterval = 15 * time.Second
+)
+
+func checkShardingOption(w *engine.World) error {
+	if v := w.Options[ShardingOption]; !slices.Contains([]string{"", "off", "on"}, v) {
+		return fmt.Errorf("the option %s is %q; use on or off", ShardingOption, v)
+	}
+	return nil
+}
+
+// forSeed returns the specification of one run. A run that shards needs all daemons, so it has the
+// cluster and the workload of Heal.
+func (s Spec) forSeed(w *engine.World) Spec {
+	choice := w.Options[ShardingOption]
+	if s.shardingOdds == 0 || choice == "off" || choice != "on" && w.Stream("sharding").IntN(s.shardingOdds) != 0 {
+		return s
+	}
+	heal := HealSpec()
+	s.shards, s.rules, s.length = true, heal.rules, cmp.Or(s.length, shardingLength)
+	s.cluster = func(w *engine.World) cluster.Config {
+		cfg := heal.cluster(w)
+		cfg.Repair.Options[daemon.ContainerSharder] = sharderOptions(w)
+		return cfg
+	}
+	s.workload = func(w *engine.World) (workload.Config, string) {
+		cfg, _ := heal.workload(w)
+		cfg.Clients, cfg.MaxSize, cfg.MaxParts, cfg.Mix[model.ManifestPut] = 2, 64<<10, 3, 2
+		return cfg, w.Options[ProfileOption]
+	}
+	return s
+}
+
+// warmup returns the time before the first fault.
+func (s Spec) warmup() time.Duration {
+	if s.shards {
+		return shardingWarmup
+	}
+	return 0
+}
+
+// phase returns the duration of each of the three phases of a run that shards.
+func (s Spec) phase(w *engine.World) time.Duration {
+	return max(s.duration(w)-s.warmup(), passesPerPhase*time.Second) / 3
+}
+
+// sharderOptions returns the options that stay the same during a run. In most runs every replica
+// acts as the leader at once.
+func sharderOptions(w *engine.World) []string {
+	rng := w.Stream("sharder options")
+	oneOf := func(key string, values ...int) string { return fmt.Sprint(key, " = ", values[rng.IntN(len(values))]) }
+	return []string{
+		"auto_shard = true", "auto_shard_all_containers = true", oneOf("auto_shard_takeover_delay", 0, 0, 0, 5),
+		oneOf("shard_scanner_batch_size", 1, 2, 10), oneOf("cleave_batch_size", 1, 2, 10), oneOf("cleave_row_batch_size", 2, 3, 10000),
+		oneOf("max_shrinking", 1, 2, 10, 10),
+	}
+}
+
+// shardThreshold returns the number of objects from which containers are split.
+func shardThreshold(w *engine.World) int64 { return 9 + w.Stream("shard threshold").Int64N(4) }
+
+// startSharding runs the three phases beside the clients and the faults. Containers are split while
+// the threshold is small. Their tombstones outlive the run and count as rows, so an operator makes
+// the shards shrink by raising the threshold, and later lowers it again.
+func (s *simulation) startSharding(ctx context.Context) (wait func() error) {
+	if !s.spec.shards {
+		return func() error { return nil }
+	}
+	phase, done := s.spec.phase(s.world), make(chan error, 1)
+	small := map[string]string{"shard_container_threshold": strconv.FormatInt(shardThreshold(s.world), 10)}
+	configure := func(limits map[string]string, interval time.Duration) {
+		options := map[string]string{"interval": fmt.Sprint(interval.Seconds())}
+		maps.Copy(options, limits)
+		s.cluster.Reconfigure(daemon.ContainerSharder, options)
+	}
+	run := func() error {
+		if err := host.Sleep(ctx, shardingWarmup); err != nil {
+			return err
+		}
+		for _, limits := range []map[string]string{small, nil, small} {
+			configure(limits, phase/passesPerPhase)
+			if err := cmp.Or(host.Sleep(ctx, phase), s.checkRanges(ctx)); err != nil {
+				return err
+			}
+		}
+		configure(small, calmSharderInterval)
+		return nil
+	}
+	go func() { done <- run() }()
+	return func() error {
+		err := <-done
+		s.addViolations(s.overlaps)
+		return err
+	}
+}
+
+// checkRanges looks for competing shard ranges in a snapshot of the disks.
+func (s *simulation) checkRanges(ctx context.Context) error {
+	seen := &check.Seen{}
+	for i, disks := range s.cluster.Snapshot() {
+		if err := scanDatabases(ctx, s.world, s.cluster, s.cluster.Nodes()[i], disks, seen); err != nil {
+			return err
+		}
+	}
+	if s.overlaps == nil {
+		s.overlaps = check.CompetingRanges(seen)
+	}
+	return nil
+}
+
+// threshold returns the shard_container_threshold at the end of the run, or 0 if it does not shard.
+func (s *simulation) threshold() int64 {
+	if !s.spec.shards {
+		return 0
+	}
+	return shardThreshold(s.world)
+}

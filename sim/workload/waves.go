@@ -1,0 +1,78 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"apus/sim/model"
+)
+
+// WaveContainer grows, drains and grows again. Its name is also valid for an S3 bucket.
+const WaveContainer = "waves"
+
+const (
+	permanentNames = 8  // are written first and never deleted
+	waveNames      = 20 // come and go
+	// waveListings is the number of listings of WaveContainer, each of several pages.
+	waveListings = 60
+)
+
+// AddWaves adds a client that fills WaveContainer, deletes most of its objects and fills it again,
+// and one that lists it meanwhile. Each of the three periods lasts for phase, and the first begins
+// after warmup.
+func (s *Script) AddWaves(rng *rand.Rand, cfg Config, warmup, phase time.Duration) {
+	a := &generator{cfg: cfg, rng: rng}
+	all := names(rng, permanentNames+waveNames, 0.25, "", weirdObjects())
+	for i, name := range all {
+		if name == model.Name(strconv.Itoa(i)) {
+			all[i] = model.Name(fmt.Sprintf("%s%c%d", oneOf(a, "", "a/", "e/", "e/f/"), 'a'+rng.IntN(26), i))
+		}
+	}
+	a.objects = map[model.Name][]model.Name{WaveContainer: all}
+	s.Setup = append(s.Setup, Step{N: firstSetup + len(s.Setup), Kind: model.ContainerPut, Container: WaveContainer, Policy: a.policy(WaveContainer)})
+	var writes, listings []Step
+	write := func(kind model.Kind, names []model.Name, within time.Duration) {
+		for _, name := range names {
+			writes = append(writes, Step{
+				N: len(writes), Kind: kind, Container: WaveContainer, Object: name, Size: rng.Int64N(100), Think: within / time.Duration(len(names)),
+			})
+		}
+	}
+	write(model.ObjectPut, all[:permanentNames], 0)
+	for _, kind := range []model.Kind{model.ObjectPut, model.ObjectDelete, model.ObjectPut} {
+		wave := slices.Clone(all[permanentNames:])
+		if slices.Sort(wave); a.withProb(0.5) {
+			rng.Shuffle(len(wave), func(i, j int) { wave[i], wave[j] = wave[j], wave[i] })
+		}
+		write(kind, wave, phase)
+	}
+	writes[permanentNames].Think += warmup
+	for n := range waveListings {
+		st := a.pagedListing()
+		st.N, st.Think = n, time.Duration(rng.Int64N(int64(2*3*phase/waveListings)))
+		listings = append(listings, st)
+	}
+	listings[0].Think += warmup
+	s.Clients = append(s.Clients, writes, listings)
+}
+
+// pagedListing returns a step that lists all names of WaveContainer that match some parameters.
+func (a *generator) pagedListing() Step {
+	st := Step{Kind: model.ContainerGet, Container: WaveContainer, Paged: true, S3: a.withProb(0.3)}
+	q := url.Values{"format": {"json"}, "limit": {oneOf(a, "3", "7", "12", "100")}}
+	if a.withProb(0.2) {
+		q.Set("prefix", head(string(oneOf(a, a.objects[WaveContainer]...)), 1+a.rng.IntN(2)))
+	}
+	if a.withProb(0.3) {
+		q.Set("delimiter", "/")
+	}
+	if !st.S3 && a.withProb(0.3) {
+		q.Set("reverse", "true")
+	}
+	st.Query = q.Encode()
+	return st
+}
