@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"apus/impl/container/shardranges"
 	"apus/impl/db/broker"
@@ -67,11 +68,18 @@ func (v *visit) isRecentSplit(a, b broker.ShardRange) bool {
 	return shardranges.IsChild(a, b) && !v.isOlder(a.Timestamp, v.reclaimAge) || shardranges.IsChild(b, a) && !v.isOlder(b.Timestamp, v.reclaimAge)
 }
 
+// retiredAuditInterval is how often a shard that has been replaced is audited once its root knows
+// that. Such shards remain for reclaim_age, and each audit is a request to every replica of the root.
+const retiredAuditInterval = 10 * time.Minute
+
 // auditShard merges what the root knows about the shard, and deletes a shard that was replaced
 // more than reclaim_age ago.
 func (v *visit) auditShard(ctx context.Context) error {
 	if !strings.HasPrefix(v.info.Account, shardranges.AccountPrefix) {
 		v.log.Warn("Audit warning for shard: its account does not begin with " + shardranges.AccountPrefix)
+	}
+	if v.own.Deleted != 0 && v.own.Reported != 0 && v.info.DBState == broker.DBSharded && v.retired[v.replica.File] {
+		return nil
 	}
 	ranges, err := v.rangesOfRoot(ctx, v.own.Lower, v.own.Upper)
 	i := slices.IndexFunc(ranges, func(r broker.ShardRange) bool { return r.Name == v.own.Name })
@@ -88,6 +96,9 @@ func (v *visit) auditShard(ctx context.Context) error {
 		}
 	}
 	v.rootBehind = i >= 0 && v.own.Supersedes(ranges[i])
+	if v.own.Deleted != 0 && i >= 0 && !v.rootBehind {
+		v.retired[v.replica.File] = true
+	}
 	if v.own.State < broker.ShardSharded || v.own.Deleted == 0 || !v.isOlder(v.own.Timestamp, v.reclaimAge) || !v.empty {
 		return nil
 	}

@@ -62,6 +62,9 @@ type Sharder struct {
 	// warned has the periodic warnings that were logged since warnedSince.
 	warned      map[[2]string]bool
 	warnedSince host.Stopwatch
+	// retired has the replaced shards that were audited since retiredSince.
+	retired      map[string]bool
+	retiredSince host.Stopwatch
 
 	// Report, if set, receives the stats after each pass and every stats_interval during it.
 	Report func(Stats)
@@ -102,6 +105,7 @@ func (s *Sharder) Once(ctx context.Context) error {
 	if err := host.Sleep(ctx, store.VisibilityDelay); err != nil {
 		return err
 	}
+	s.retired = nil
 	pool := s.replicator.NewPool()
 	defer pool.Close()
 	return s.runPass(ctx, pool)
@@ -123,6 +127,9 @@ func (s *Sharder) runPass(ctx context.Context, pool *store.Pool) error {
 	}
 	defer session.Close()
 	s.host.Log.Info("Container sharder cycle starting", "auto_shard", s.autoShard)
+	if s.retired == nil || s.retiredSince.Elapsed() >= retiredAuditInterval {
+		s.retired, s.retiredSince = map[string]bool{}, host.StartStopwatch()
+	}
 	p := &pass{Sharder: s, session: session, pool: pool, tally: newTally(s.events), stillWaiting: map[string]host.Stopwatch{}}
 	began, reported := host.StartStopwatch(), host.StartStopwatch()
 	for replica := range session.Replicas(ctx) {
