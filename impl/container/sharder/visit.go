@@ -142,6 +142,10 @@ func (v *visit) process(ctx context.Context) error {
 	case v.isRoot && v.info.DBState == broker.DBSharded && (!v.info.Deleted() || v.isAbandoned()):
 		v.noteShrinkingCandidate()
 		undecided = errors.Join(undecided, v.decide(ctx, v.planShards))
+		if v.decided { // so that the peers do not learn of an acceptor before its donors, which looks like an overlap
+			_, err := v.session.Replicate(ctx, v.replica, "")
+			undecided = errors.Join(undecided, err)
+		}
 		v.notifyShards(ctx)
 		v.timing("send_sr", watch)
 	case !v.isRoot && !v.info.Deleted():
