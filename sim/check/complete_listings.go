@@ -25,6 +25,9 @@ import (
 // must not be used before it is complete. The exception is a container PUT during a fault, which may
 // create an empty replica, as in Swift. The write must then spread again.
 //
+// An S3 listing merges all replicas that respond. It also has a write that reached only one of them,
+// if nothing has been impaired for twice Facts.Settle, in which time the updaters make a pass.
+//
 // Together with the order and marker rules of ListingAnswers, it follows that a sequence of pages
 // has each name that existed throughout exactly once.
 func CompleteListings(h *model.History) []Violation {
@@ -128,6 +131,9 @@ func (c *completeness) hasSpread(w, listing *model.Op) bool {
 	f := c.facts
 	quietFor := func(from, length time.Duration) bool {
 		return from >= since && from+length <= listing.Start && f.Quiet(from, from+length)
+	}
+	if listing.Req.S3 && w.End+f.Settle <= listing.Start && f.Quiet(listing.Start-f.Settle, listing.End) {
+		return true
 	}
 	return direct && f.Quiet(w.Start, w.End) && quietFor(since, f.Settle) || quietFor(since, f.Heal) ||
 		slices.ContainsFunc(f.Impaired, func(i model.Impairment) bool { return quietFor(i.To+f.Settle+1, f.Heal) })

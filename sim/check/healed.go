@@ -44,7 +44,7 @@ type Healing struct {
 //   - "rows": each container replica lists exactly the live objects in its policy and, for a
 //     shard, in its range;
 //   - "shards": sharding and shrinking have finished ("retiring", "unfinished", "misplaced",
-//     "large"), the ranges of each root replica have no gap or overlap ("cover"), agree with the
+//     "large", "contexts", "unreported"), the ranges of each root replica have no gap or overlap ("cover"), agree with the
 //     shards ("missing", "differs") and count the live objects ("usage");
 //   - "totals": each account replica lists exactly the live containers, with their counts;
 //   - "unreaped": a deleted account contains nothing;

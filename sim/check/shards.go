@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -126,9 +127,15 @@ func (j *healedChecker) checkSharding(d *Database, rows map[string]*Row, all map
 	if own := cmp.Or(d.Rows, &d.Usage); j.Threshold > 0 && own.Objects >= j.Threshold && d.Account != misplacedAccount {
 		fail("large", "%d objects, and the threshold is %d", own.Objects, j.Threshold)
 	}
+	if names := j.oldContexts(d); j.Threshold > 0 && d.alive() && len(names) > 0 {
+		fail("contexts", "finished cleaving contexts remain: %q", names)
+	}
 	if d.Root == (swift.Path{}) {
 		j.checkRoot(d, all, fail)
 		return
+	}
+	if j.Threshold > 0 && d.alive() && d.Own != nil && d.Own.Reported == 0 {
+		fail("unreported", "the shard has not recorded a report to its root, and so repeats it")
 	}
 	for _, root := range all[d.Root] {
 		ranges := root.liveShards()
@@ -140,6 +147,23 @@ func (j *healedChecker) checkSharding(d *Database, rows map[string]*Row, all map
 			fail("differs", "the own range is %s, deleted %d; the root on %s has %s", describeRanges(*d.Own), d.Own.Deleted, root.Device, describeRanges(ranges...))
 		}
 	}
+}
+
+// oldContexts returns the names of the cleaving contexts that were finished more than Late ago.
+func (j *healedChecker) oldContexts(d *Database) (names []string) {
+	var metadata map[string][2]string
+	_ = json.Unmarshal([]byte(d.Metadata), &metadata) // compareDatabases reports invalid metadata
+	for _, name := range slices.Sorted(maps.Keys(metadata)) {
+		var c struct {
+			Cleaved bool `json:"cleaving_done"`
+			Moved   bool `json:"misplaced_done"`
+		}
+		at, err := swift.ParseTimestamp(metadata[name][1])
+		if err == nil && json.Unmarshal([]byte(metadata[name][0]), &c) == nil && c.Cleaved && c.Moved && j.Now.Sub(at.Time()) > j.Late {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // checkRoot checks that the ranges of a root are active, cover each name once, and count its objects.

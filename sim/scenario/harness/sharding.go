@@ -11,6 +11,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
+	"apus/impl/tools/layout"
 	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/engine"
@@ -52,6 +53,12 @@ func (s Spec) forSeed(w *engine.World) Spec {
 	s.cluster = func(w *engine.World) cluster.Config {
 		cfg := heal.cluster(w)
 		cfg.Repair.Options[daemon.ContainerSharder] = sharderOptions(w)
+		tuned := cfg.Tune
+		cfg.Tune = func(l *layout.Cluster) {
+			if tuned(l); l.Policies[0].EC != nil { // the decision logs need a replicated policy
+				l.Policies = append(l.Policies, layout.Policy{Name: "silver", Replicas: 3})
+			}
+		}
 		return cfg
 	}
 	s.workload = func(w *engine.World) (workload.Config, string) {
@@ -81,7 +88,7 @@ func sharderOptions(w *engine.World) []string {
 	rng := w.Stream("sharder options")
 	oneOf := func(key string, values ...int) string { return fmt.Sprint(key, " = ", values[rng.IntN(len(values))]) }
 	return []string{
-		"auto_shard = true", "auto_shard_all_containers = true", oneOf("auto_shard_takeover_delay", 0, 0, 0, 5),
+		"auto_shard = true", "auto_shard_all_containers = true", "recon_sharded_timeout = 30", oneOf("auto_shard_takeover_delay", 0, 0, 0, 5),
 		oneOf("shard_scanner_batch_size", 1, 2, 10), oneOf("cleave_batch_size", 1, 2, 10), oneOf("cleave_row_batch_size", 2, 3, 10000),
 		oneOf("max_shrinking", 1, 2, 10, 10),
 	}
