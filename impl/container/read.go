@@ -56,6 +56,9 @@ func (s *Server) get(ctx context.Context, req *web.Request) *web.Response {
 	if _, _, _, errResp := shardParams(req); errResp != nil {
 		return errResp
 	}
+	if config.Truth(req.Header.Get(merge.PageHeader)) {
+		return s.getPage(ctx, req, q)
+	}
 	resp, err := s.view(ctx, req, q.Target, func(x *broker.ContainerTx, info *broker.ContainerInfo) (*web.Response, error) {
 		if server.WantsState(req) {
 			return s.listState(x, info, req, q)
@@ -84,18 +87,26 @@ func (s *Server) get(ctx context.Context, req *web.Request) *web.Response {
 // A majority read waits for locks and pending rows; other reads may return slightly stale data
 // instead.
 func (s *Server) view(ctx context.Context, req *web.Request, t server.Target,
-	fn func(*broker.ContainerTx, *broker.ContainerInfo) (*web.Response, error)) (resp *web.Response, err error) {
+	fn func(*broker.ContainerTx, *broker.ContainerInfo) (*web.Response, error)) (*web.Response, error) {
+	return s.snapshot(ctx, req, t, func(x *broker.ContainerTx) (*web.Response, error) {
+		info, err := x.Info()
+		if err != nil {
+			return nil, err
+		}
+		return fn(x, info)
+	})
+}
+
+// snapshot is view without the container's info.
+func (s *Server) snapshot(ctx context.Context, req *web.Request, t server.Target,
+	fn func(*broker.ContainerTx) (*web.Response, error)) (resp *web.Response, err error) {
 	b := s.container(t)
 	read := b.ViewStale
 	if majorityRead(req) {
 		read = b.View
 	}
-	err = read(ctx, func(x *broker.ContainerTx) error {
-		info, err := x.Info()
-		if err != nil {
-			return err
-		}
-		resp, err = fn(x, info)
+	err = read(ctx, func(x *broker.ContainerTx) (err error) {
+		resp, err = fn(x)
 		return err
 	})
 	if err != nil && resp != nil { // the transaction failed after fn returned
@@ -152,6 +163,9 @@ func (s *Server) listObjects(x *broker.ContainerTx, info *broker.ContainerInfo, 
 	h.Set(swift.BackendRecordType, "object")
 	h.Set(swift.BackendRecordStoragePolicyIndex, strconv.Itoa(policy))
 	l, add := listing(q.Format, q.Container)
+	if h.Get(merge.KnowsShardsHeader) != "" && config.Truth(req.Header.Get(merge.AcceptPagesHeader)) {
+		return l.Response(h), nil
+	}
 	var subdirs subdirDigest
 	if majorityRead(req) {
 		add = subdirs.record(add)
@@ -171,7 +185,11 @@ func (s *Server) fullHeaders(x *broker.ContainerTx, info *broker.ContainerInfo) 
 	}
 	h := headers(info)
 	server.Restore(h, meta, "container", s.savedHeaders)
-	return h, nil
+	known, err := x.KnowsShards()
+	if known {
+		h.Set(merge.KnowsShardsHeader, "true")
+	}
+	return h, err
 }
 
 // notFound returns a 404 with the backend headers of a missing or deleted container.

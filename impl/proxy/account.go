@@ -27,7 +27,7 @@ func accountVerbs(managed bool) map[string]verb {
 
 // readDatabase serves a GET or HEAD of an account or container. It always requests JSON; a
 // filter converts the listing to the client's format.
-func (c *call) readDatabase(server string) *web.Response {
+func (c *call) readDatabase(server string, h http.Header) *web.Response {
 	r, errResp := c.ring(server)
 	if errResp != nil {
 		return errResp
@@ -35,7 +35,7 @@ func (c *call) readDatabase(server string) *web.Response {
 	q := c.req.Query()
 	q.Set("format", "json")
 	get := fanout.GetRequest{
-		Method: c.req.Method, Entity: c.path.String(), RawQuery: q.Encode(), Header: c.forwardedHeader(),
+		Method: c.req.Method, Entity: c.path.String(), RawQuery: q.Encode(), Header: h,
 		Nodes: c.nodes(r, c.path), Server: server, TxnID: c.req.Meta.TxnID,
 		Newest: isTrue(c.req.Header.Get("X-Newest")), Majority: info.RequiresMajority(c.req),
 	}
@@ -87,7 +87,7 @@ func readAccount(c *call) *web.Response {
 			return errResp
 		}
 	}
-	resp := c.readDatabase(fanout.ServerAccount)
+	resp := c.readDatabase(fanout.ServerAccount, c.forwardedHeader())
 	if found := resp.Header; resp.Status == http.StatusNotFound {
 		switch {
 		case strings.EqualFold(resp.Header.Get("X-Account-Status"), "deleted"):

@@ -56,14 +56,28 @@ func readContainer(c *call) *web.Response {
 			return errResp
 		}
 	}
-	resp := c.readDatabase(fanout.ServerContainer)
+	kind := strings.ToLower(c.req.Header.Get(swift.BackendRecordType))
+	allRows := c.req.Method == http.MethodGet && kind != "object" && kind != "shard"
+	h := c.forwardedHeader()
+	if allRows {
+		h.Set(swift.BackendRecordType, "object")
+		h.Set(merge.AcceptPagesHeader, "true")
+	}
+	resp := c.readDatabase(fanout.ServerContainer, h)
+	if inShards(resp.Header) && strings.EqualFold(resp.Header.Get(swift.BackendShardingState), "unsharded") {
+		resp.Header.Set(swift.BackendShardingState, "sharding") // another replica has begun, or is about to
+	}
 	resp.Header.Set(info.RecheckContainer, strconv.Itoa(c.opts.recheckContainer))
-	if denial := c.authorize(c.refreshInfo(resp)); denial != nil {
+	readACL, dbState := c.refreshInfo(resp)
+	if denial := c.authorize(readACL); denial != nil {
 		resp.Discard()
 		return denial
 	}
-	if resp.OK() && c.req.Method == http.MethodGet && inShards(resp.Header) && c.req.Header.Get(swift.BackendRecordType) == "" {
+	if allRows && resp.OK() && (inShards(resp.Header) || isSharded(dbState) || dbState == "collapsed") {
 		resp = c.listShards(resp)
+	}
+	if allRows {
+		delete(resp.Header, swift.BackendRecordType)
 	}
 	c.dropOwnerHeaders(resp.Header)
 	if c.req.Reseller {
@@ -73,22 +87,22 @@ func readContainer(c *call) *web.Response {
 	return resp
 }
 
-// refreshInfo updates the cached info after a HEAD or GET and returns the read ACL. A listing may come
-// from a stale replica, so it never enters the cache: if it differs from the info, a merged HEAD decides.
-func (c *call) refreshInfo(resp *web.Response) (readACL string) {
+// refreshInfo updates the cached info after a HEAD or GET and returns the read ACL and the sharding state. A listing
+// may come from a stale replica, so it never enters the cache: if it differs from the info, a merged HEAD decides.
+func (c *call) refreshInfo(resp *web.Response) (readACL, dbState string) {
 	p := c.path
 	if c.req.Method == http.MethodHead {
-		return info.SetContainer(c.ctx, c.req, p.Account, p.Container, resp.Status, resp.Header).ReadACL
+		return info.SetContainer(c.ctx, c.req, p.Account, p.Container, resp.Status, resp.Header).ReadACL, ""
 	}
 	authorized := c.allowed || c.req.Authorize == nil
 	if !resp.OK() || authorized && (c.req.Meta.Cache == nil || info.RequiresMajority(c.req)) {
-		return resp.Header.Get("X-Container-Read")
+		return resp.Header.Get("X-Container-Read"), ""
 	}
 	cached := info.Container(c.ctx, c.Server, c.req, p.Account, p.Container)
 	if !cached.SameSettings(resp.Header) {
 		cached = info.RefreshContainer(c.ctx, c.Server, c.req, p.Account, p.Container)
 	}
-	return cached.ReadACL
+	return cached.ReadACL, cached.ShardingState
 }
 
 func pythonBool(b bool) string {

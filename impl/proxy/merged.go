@@ -111,6 +111,9 @@ func (m *mergedRead) respond() *web.Response {
 	}
 	resp := &web.Response{Status: base.Status, Header: base.Header.Clone(), Body: http.NoBody}
 	delete(resp.Header, merge.SubdirDigestHeader)
+	if m.inShards() {
+		resp.Header.Set(merge.KnowsShardsHeader, "true")
+	}
 	if !m.exists(base) {
 		if !m.acceptsObjects(base) {
 			return m.notFound()
@@ -123,11 +126,9 @@ func (m *mergedRead) respond() *web.Response {
 		return resp
 	}
 	body := base.Body
-	if slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return isTrue(a.Header.Get(merge.UnlistedHeader)) }) {
-		resp.Header.Set(merge.UnlistedHeader, "true")
-	}
 	switch {
 	case listsShards(*base) || sameListing(m.responses):
+	case inShards(resp.Header) && m.get.Header.Get(merge.AcceptPagesHeader) != "":
 	case m.get.Server == fanout.ServerAccount:
 		m.unconfirmed = merge.ErrUndecided // account servers do not report rows
 	default:
@@ -139,6 +140,11 @@ func (m *mergedRead) respond() *web.Response {
 	}
 	resp.Replace(web.Slice(body), int64(len(body)))
 	return resp
+}
+
+// inShards reports whether any replica knows of shards.
+func (m *mergedRead) inShards() bool {
+	return slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return inShards(a.Header) })
 }
 
 func listsShards(a fanout.Result) bool {
@@ -171,7 +177,7 @@ func (m *mergedRead) exists(base *fanout.Result) bool {
 	case merge.Absent:
 		return false
 	case merge.DependsOnRows:
-		if inShards(base.Header) {
+		if isSharded(base.Header.Get(swift.BackendShardingState)) {
 			return true
 		}
 		entries, err := m.entries(merge.Query{Limit: 1}, base)
@@ -295,6 +301,13 @@ func (m *mergedRead) reports(q url.Values, policy string) ([]merge.Report, error
 		return nil, errors.New("no replica reported its state")
 	}
 	return reports, nil
+}
+
+func pageParams(page merge.Query) url.Values {
+	return url.Values{
+		"format": {"json"}, "limit": {strconv.Itoa(page.Limit)}, "marker": {page.Marker}, "end_marker": {page.EndMarker},
+		"prefix": {page.Prefix}, "reverse": {strconv.FormatBool(page.Reverse)},
+	}
 }
 
 // listQuery parses the parameters of a listing that a container server has accepted.

@@ -79,7 +79,7 @@ func (a *aio) emulatePython(python bool, down ...replica) {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
 		if python {
-			for _, name := range []string{merge.StateHeader, info.MajorityHeader, merge.ReserveToCreate, merge.ReserveToDelete} {
+			for _, name := range []string{merge.StateHeader, merge.PageHeader, merge.AcceptPagesHeader, info.MajorityHeader, merge.ReserveToCreate, merge.ReserveToDelete} {
 				req.Header.Del(name)
 			}
 		}

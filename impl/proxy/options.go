@@ -24,6 +24,7 @@ type options struct {
 	recheckAccount         int      // seconds
 	recheckContainer       int
 	recheckNamespaces      time.Duration
+	strictSharding         bool
 	maxContainers          int64
 	maxContainersExempt    []string
 	denyHosts              []string
@@ -72,6 +73,7 @@ func readOptions(s *config.Section, policies *policy.Set) options {
 		recheckAccount:         int(s.Int("recheck_account_existence", 60, 0, maxValue)),
 		recheckContainer:       int(s.Int("recheck_container_existence", 60, 0, maxValue)),
 		recheckNamespaces:      time.Duration(s.Int("recheck_updating_shard_ranges", 3600, 0, maxValue)) * time.Second,
+		strictSharding:         s.Bool("strict_sharding", true),
 		maxContainers:          s.Int("max_containers_per_account", 0, 0, maxValue),
 		maxContainersExempt:    s.List("max_containers_whitelist"),
 		denyHosts:              s.List("deny_host_headers"),

@@ -39,6 +39,19 @@ func updateContainer(c *call) *web.Response {
 	return c.updateShards(body)
 }
 
+// row is an element of a JSON list of rows.
+type row struct {
+	json.RawMessage
+	name string
+}
+
+func (r *row) UnmarshalJSON(text []byte) error {
+	var e struct{ Name string }
+	err := json.Unmarshal(text, &e)
+	*r = row{RawMessage: append(json.RawMessage(nil), text...), name: e.Name}
+	return err
+}
+
 // updateShards sends each row to the shard that includes its name. It stops at the first shard that
 // fails; merging rows is idempotent, so the caller may repeat the entire request.
 func (c *call) updateShards(body []byte) *web.Response {

@@ -1,167 +1,235 @@
-package proxy
+package proxy_test
 
 import (
 	"encoding/json"
-	"io"
+	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/impl/container"
+	"apus/impl/db/broker"
+	"apus/impl/db/merge"
+	"apus/impl/db/store"
+	"apus/impl/web"
 )
 
-// shardedStore is a mock server for the container /a/c. Its objects are in two shards, except
-// for the gap between them, whose rows are still in the root database.
-type shardedStore struct {
-	objects map[string][]string // by container
-	status  int                 // of the second shard
-	shrunk  bool                // the first shard has shrunk into a shard with a wider range
+// rangeOf returns a shard range for a container below the test account.
+func rangeOf(path, lower, upper string, state int) broker.ShardRange {
+	r := broker.ShardRange{
+		Name: "AUTH_test" + path, Lower: lower, Upper: upper, State: state, Timestamp: stamp(3), MetaTimestamp: stamp(3), StateTimestamp: stamp(3), Epoch: new(stamp(3)),
+	}
+	if state >= broker.ShardSharded && path != "/root" {
+		r.Deleted, r.Timestamp = 1, stamp(3500)
+	}
+	return r
 }
 
-const shardList = `[{"name":".shards_a/c-1","lower":"","upper":"f"},{"name":"a/c","lower":"f","upper":"m"},{"name":".shards_a/c-2","lower":"m","upper":""}]`
+// replicaSet is some replicas of one container.
+type replicaSet []replica
 
-func (s *shardedStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	_, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/") // strip the device
-	_, path, _ = strings.Cut(path, "/")                                 // strip the partition
-	h := w.Header()
-	h.Set("X-Backend-Storage-Policy-Index", "0")
-	h.Set("X-Container-Object-Count", "7")
-	kind := r.Header.Get("X-Backend-Record-Type")
-	if path == "a/c" {
-		h.Set("X-Backend-Sharding-State", "sharding")
-		if kind == "auto" {
-			h.Set("X-Backend-Record-Type", "shard")
-			ranges := shardList
-			if r.URL.Query().Get("reverse") != "" {
-				var all []json.RawMessage
-				_ = json.Unmarshal([]byte(shardList), &all)
-				slices.Reverse(all)
-				text, _ := json.Marshal(all)
-				ranges = string(text)
+func (r replica) db() *store.Container {
+	parts := strings.SplitN(r.path, "/", 5)
+	return r.a.servers[r.server].(*container.Server).Pool.Container(parts[1], parts[2], parts[3], parts[4])
+}
+
+func (s replicaSet) learn(t testing.TB, ranges ...broker.ShardRange) replicaSet {
+	for _, r := range s {
+		require.NoError(t, r.db().MergeShardRanges(t.Context(), ranges))
+	}
+	return s
+}
+
+// write updates the rows of the space-separated names.
+func (s replicaSet) write(t testing.TB, method string, at int, names string) replicaSet {
+	for _, r := range s {
+		for name := range strings.FieldsSeq(names) {
+			r.write(t, method, "/"+name, at)
+		}
+	}
+	return s
+}
+
+func (s replicaSet) begin(t testing.TB) replicaSet {
+	for _, r := range s {
+		require.NoError(t, r.db().BeginSharding(t.Context()))
+	}
+	return s
+}
+
+// finish removes the retiring files.
+func (s replicaSet) finish(t testing.TB) replicaSet {
+	for _, r := range s {
+		file, err := r.db().RetiringFile()
+		require.NoError(t, err)
+		var info *broker.ReplicationInfo
+		require.NoError(t, r.db().ViewFile(t.Context(), file, func(x *broker.ContainerTx) (err error) { info, err = x.Tx().ReplicationInfo(); return err }))
+		require.NoError(t, r.db().FinishSharding(t.Context(), info.ID, info.MaxRow))
+	}
+	return s
+}
+
+func listedNames(t *testing.T, r reply) string {
+	require.Equal(t, 200, r.status)
+	var entries []struct{ Name, Subdir string }
+	require.NoError(t, json.Unmarshal([]byte(r.body), &entries), r.body)
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.Name+e.Subdir)
+	}
+	return strings.Join(names, " ")
+}
+
+// beforePage calls fn once, before the first request for a page of a container is served.
+func (a *aio) beforePage(path string, fn func()) {
+	var once sync.Once
+	f := func(_ string, req *web.Request) *web.Response {
+		if req.Header.Get(merge.PageHeader) != "" && strings.HasSuffix(req.Path, path) {
+			once.Do(fn)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+}
+
+// stages is a root and two other containers, which each case brings into a state that lists "a b y z".
+type stages struct {
+	*aio
+	root, left, right replicaSet
+}
+
+func shardingStages() map[string]func(*testing.T, stages) {
+	sharding, sharded := rangeOf("/root", "", "", broker.ShardSharding), rangeOf("/root", "", "", broker.ShardSharded)
+	left := func(state int) broker.ShardRange { return rangeOf("/left", "", "m", state) }
+	right := func(state int) broker.ShardRange { return rangeOf("/right", "m", "", state) }
+	whole := func(path string, state int) broker.ShardRange { return rangeOf(path, "", "", state) }
+	return map[string]func(*testing.T, stages){
+		"one replica of each shard lacks the rows": func(t *testing.T, s stages) {
+			s.root.learn(t, sharded, left(broker.ShardActive), right(broker.ShardActive)).begin(t).finish(t)
+			s.left[1:].write(t, "PUT", 2, "a b")
+			s.right[:2].write(t, "PUT", 2, "y z")
+		},
+		"updates in a shard that is not cleaved, and in the fresh file": func(t *testing.T, s stages) {
+			s.root.write(t, "PUT", 2, "a c d").learn(t, sharding, left(broker.ShardCreated)).begin(t).write(t, "PUT", 4, "y z").write(t, "DELETE", 4, "d")
+			s.left.write(t, "PUT", 4, "b").write(t, "DELETE", 4, "c")
+		},
+		"a new primary has only the fresh file": func(t *testing.T, s stages) {
+			s.root.write(t, "PUT", 2, "a b y z").learn(t, sharding, left(broker.ShardFound)).begin(t)[:1].finish(t)
+		},
+		"one replica of the root knows of no shards": func(t *testing.T, s stages) {
+			s.root.write(t, "PUT", 2, "a c y")[1:].learn(t, sharding, left(broker.ShardCreated), right(broker.ShardCreated))
+			s.left.write(t, "PUT", 4, "b").write(t, "DELETE", 4, "c")
+			s.right.write(t, "PUT", 4, "z")
+		},
+		"the root names a shard that has been split": func(t *testing.T, s stages) {
+			s.root.learn(t, sharded, whole("/left", broker.ShardActive)).begin(t).finish(t)
+			s.left.write(t, "PUT", 2, "a b").learn(t, whole("/left", broker.ShardSharding), right(broker.ShardCleaved))
+			s.right.write(t, "PUT", 2, "y z")
+		},
+		"stale namespaces send updates to a shrunk donor": func(t *testing.T, s stages) {
+			s.root.learn(t, sharded, left(broker.ShardShrunk), whole("/right", broker.ShardActive)).begin(t).finish(t)
+			s.right.write(t, "PUT", 2, "a c y z")
+			s.left.learn(t, left(broker.ShardShrunk), whole("/right", broker.ShardActive)).begin(t).finish(t).write(t, "PUT", 4, "b").write(t, "DELETE", 4, "c")
+		},
+		"the root has collapsed": func(t *testing.T, s stages) {
+			s.root.learn(t, whole("/root", broker.ShardActive), whole("/left", broker.ShardShrunk))[1:].write(t, "PUT", 2, "a b y")
+			s.left.write(t, "PUT", 4, "z")
+		},
+		"the last donor shrinks into the root during the listing": func(t *testing.T, s stages) {
+			s.root.learn(t, whole("/root", broker.ShardActive), whole("/left", broker.ShardShrinking))
+			s.left.write(t, "PUT", 2, "a b y z").learn(t, whole("/root", broker.ShardActive), whole("/left", broker.ShardShrinking)).begin(t)
+			s.beforePage("/left", func() {
+				s.root[1:].write(t, "PUT", 2, "a b y z")
+				s.left.finish(t)
+			})
+		},
+		"the root finishes sharding during the listing": func(t *testing.T, s stages) {
+			s.root.write(t, "PUT", 2, "a b y z").learn(t, sharding, left(broker.ShardCleaved)).begin(t)
+			s.left.write(t, "PUT", 2, "a b")
+			s.beforePage("/left", func() {
+				s.right[1:].write(t, "PUT", 2, "y z")
+				s.root.learn(t, sharded, right(broker.ShardActive)).finish(t)
+			})
+		},
+	}
+}
+
+func startStages(t *testing.T) stages {
+	a := start(t)
+	return stages{a, a.container(t, "/root")[:3], a.container(t, "/left")[:3], a.container(t, "/right")[:3]}
+}
+
+func TestListingAtEachStageOfSharding(t *testing.T) {
+	for name, prepare := range shardingStages() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startStages(t)
+			prepare(t, s)
+			got := s.do(t, "GET", "/root", nil)
+			require.Equal(t, "a b y z", listedNames(t, got))
+			require.Equal(t, "4", got.header.Get("X-Container-Object-Count"))
+			require.Empty(t, got.header.Get("X-Backend-Record-Type"))
+			for _, down := range s.replicas(t, "/root") {
+				s.setDown(down)
+				require.Equal(t, "a b y z", listedNames(t, s.do(t, "GET", "/root", nil, majority...)), down.server)
+				require.Equal(t, "y b", listedNames(t, s.do(t, "GET", "/root?reverse=on&marker=z&limit=2", nil)), down.server)
+				require.Equal(t, 409, s.do(t, "DELETE", "/root", nil).status, down.server)
 			}
-			_, _ = io.WriteString(w, ranges)
-			return
+		})
+	}
+}
+
+func TestShardedListingWithoutMajority(t *testing.T) {
+	s := startStages(t)
+	s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharded), rangeOf("/left", "", "m", broker.ShardActive), rangeOf("/gone", "m", "", broker.ShardActive))
+	s.left.write(t, "PUT", 2, "a")
+	require.Equal(t, 503, s.do(t, "GET", "/root", nil).status, "a missing shard is not an empty one")
+	f := func(server string, req *web.Request) *web.Response {
+		if strings.HasSuffix(req.Path, "/left") && server != s.left[0].server {
+			return web.NewResponse(http.StatusServiceUnavailable)
 		}
-	} else if path == ".shards_a/c-1" && s.shrunk && kind == "auto" {
-		h.Set("X-Backend-Record-Type", "shard")
-		_, _ = io.WriteString(w, `[{"name":".shards_a/c-3","lower":"","upper":""}]`)
-		return
-	} else if path == ".shards_a/c-2" && s.status != 0 {
-		w.WriteHeader(s.status)
-		return
+		return nil
 	}
-	h.Set("X-Backend-Record-Type", "object")
-	text, _ := json.Marshal(list(s.objects[path], r.URL.Query()))
-	_, _ = w.Write(text)
+	s.intercept.Store(&f)
+	require.Equal(t, "a", listedNames(t, s.do(t, "GET", "/root?end_marker=m", nil)))
+	require.Equal(t, 503, s.do(t, "GET", "/root?end_marker=m", nil, majority...).status)
+	require.Equal(t, 503, s.do(t, "DELETE", "/root", nil).status)
 }
 
-// list emulates a container server's listing, as far as these tests need.
-func list(names []string, q url.Values) []map[string]any {
-	rows, limit := []map[string]any{}, 10000
-	if n, err := strconv.Atoi(q.Get("limit")); err == nil {
-		limit = n
-	}
-	names = slices.Sorted(slices.Values(names))
-	from, to := q.Get("marker"), q.Get("end_marker")
-	if q.Get("reverse") != "" {
-		slices.Reverse(names)
-		from, to = to, from
-	}
-	seen := ""
-	for _, name := range names {
-		group, _, isGroup := strings.Cut(name, "/")
-		isGroup = isGroup && q.Get("delimiter") == "/"
-		switch {
-		case len(rows) == limit || from != "" && name <= from || to != "" && name >= to || !strings.HasPrefix(name, q.Get("prefix")):
-		case isGroup && (group == seen || strings.HasPrefix(q.Get("marker"), group+"/")):
-		case isGroup:
-			seen = group
-			rows = append(rows, map[string]any{"subdir": group + "/"})
-		default:
-			rows = append(rows, map[string]any{"name": name, "bytes": 5})
+// Rows are scattered over the replicas of the root and of the shards. The listing must be that of one database
+// with all of them.
+func TestShardedListingEqualsUnsharded(t *testing.T) {
+	for _, python := range []bool{false, true} {
+		a, rnd := start(t), rand.New(rand.NewPCG(1, 2))
+		root, whole := replicaSet(a.container(t, "/root")[:3]), replicaSet(a.container(t, "/whole")[:3])
+		bounds := []string{"", "-é", "/", "a/", "a/b", "b", "é/", ""}
+		var shards []replicaSet
+		for i := range len(bounds) - 1 {
+			path := "/shard" + strconv.Itoa(i)
+			shards = append(shards, a.container(t, path)[:3])
+			root.learn(t, rangeOf(path, bounds[i], bounds[i+1], broker.ShardCreated+10*(i%2)))
 		}
-	}
-	return rows
-}
-
-func names(t *testing.T, body string) (out []string) {
-	var rows []row
-	require.NoError(t, json.Unmarshal([]byte(body), &rows), body)
-	for _, r := range rows {
-		out = append(out, r.name)
-	}
-	return out
-}
-
-func TestShardedListing(t *testing.T) {
-	run(t, "", func(t *testing.T, c *cluster) {
-		store := &shardedStore{objects: map[string][]string{
-			// Rows outside a shard's bounds are misplaced and have not been moved yet.
-			".shards_a/c-1": {"a", "b", "d/1", "d/2", "q"}, "a/c": {"a", "g", "h"}, ".shards_a/c-2": {"a", "n", "z"},
-		}}
-		c.scriptExisting()
-		c.scripts["container GET"] = store.ServeHTTP
-		for query, want := range map[string][]string{
-			"":                          {"a", "b", "d/1", "d/2", "g", "h", "n", "z"},
-			"?limit=3":                  {"a", "b", "d/1"},
-			"?limit=6&marker=b":         {"d/1", "d/2", "g", "h", "n", "z"},
-			"?end_marker=h":             {"a", "b", "d/1", "d/2", "g"},
-			"?prefix=n":                 {"n"},
-			"?prefix=d/":                {"d/1", "d/2"},
-			"?delimiter=/":              {"a", "b", "d/", "g", "h", "n", "z"},
-			"?reverse=true":             {"z", "n", "h", "g", "d/2", "d/1", "b", "a"},
-			"?reverse=true&limit=3":     {"z", "n", "h"},
-			"?reverse=on&end_marker=g":  {"z", "n", "h"},
-			"?marker=z":                 nil,
-			"?limit=0":                  nil,
-			"?prefix=none&delimiter=/":  nil,
-			"?marker=a&end_marker=b":    nil,
-			"?marker=a&end_marker=c":    {"b"},
-			"?prefix=d&delimiter=/":     {"d/"},
-			"?limit=2&marker=d/&prefix": {"d/1", "d/2"},
-		} {
-			path, raw, _ := strings.Cut("/v1/a/c"+query, "?")
-			req := c.request("GET", path, "")
-			req.RawQuery = raw
-			r := c.serve(t, req)
-			require.Equal(t, 200, r.status, query)
-			require.Equal(t, want, names(t, r.body), query)
-			if query == "" {
-				require.Equal(t, "8", r.header.Get("X-Container-Object-Count"))
-				require.Equal(t, "40", r.header.Get("X-Container-Bytes-Used"))
+		rows := map[replica][]broker.Object{}
+		for i := range 1500 {
+			o := broker.Object{Name: randomName(rnd, 4) + []string{"a", "/"}[rnd.IntN(2)], CreatedAt: stamp(5 + i), Size: int64(i), ContentType: "a/b", ETag: "e"}
+			o.Deleted = !python && (rnd.IntN(2) == 0 || i > 700 && strings.HasPrefix(o.Name, "b"))
+			at, _ := slices.BinarySearch(bounds[1:len(bounds)-1], o.Name)
+			for _, r := range append(replicaSet{[]replicaSet{root, shards[at]}[rnd.IntN(2)][rnd.IntN(3)]}, whole...) {
+				rows[r] = append(rows[r], o)
 			}
 		}
-		// An incomplete listing is an error.
-		store.status = 404
-		require.Equal(t, 503, c.do(t, "GET", "/v1/a/c", "").status)
-		require.Equal(t, 200, c.do(t, "GET", "/v1/a/c", "", "X-Backend-Record-Type", "object").status)
-	})
-}
-
-// A shard that redirects to another shard still covers only its own range, because the other
-// shard may hold misplaced rows beyond it.
-func TestShardRedirectKeepsBounds(t *testing.T) {
-	run(t, "", func(t *testing.T, c *cluster) {
-		store := &shardedStore{shrunk: true, objects: map[string][]string{
-			".shards_a/c-3": {"a", "b", "h", "q"}, "a/c": {"g", "h"}, ".shards_a/c-2": {"n", "q"},
-		}}
-		c.scriptExisting()
-		c.scripts["container GET"] = store.ServeHTTP
-		for query, want := range map[string][]string{
-			"":                          {"a", "b", "g", "h", "n", "q"},
-			"end_marker=h":              {"a", "b", "g"},
-			"end_marker=b":              {"a"},
-			"reverse=true":              {"q", "n", "h", "g", "b", "a"},
-			"reverse=true&end_marker=a": {"q", "n", "h", "g", "b"},
-		} {
-			req := c.request("GET", "/v1/a/c", "")
-			req.RawQuery = query
-			r := c.serve(t, req)
-			require.Equal(t, 200, r.status, query)
-			require.Equal(t, want, names(t, r.body), query)
+		for r, objects := range rows {
+			require.NoError(t, r.db().Update(t.Context(), func(x *broker.ContainerTx) error { return x.MergeObjects(objects) }))
 		}
-	})
+		a.emulatePython(python)
+		for range 150 {
+			q := randomQuery(rnd)
+			require.Equal(t, a.do(t, "GET", "/whole?"+q, nil).body, a.do(t, "GET", "/root?"+q, nil).body, "python=%v %s", python, q)
+		}
+	}
 }

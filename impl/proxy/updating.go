@@ -17,6 +17,12 @@ func isSharded(dbState string) bool {
 	return strings.EqualFold(dbState, "sharded") || strings.EqualFold(dbState, "sharding")
 }
 
+// shard is the namespace of one shard: the names in (Lower, Upper].
+type shard struct {
+	Name         string `json:"name"` // "account/container"
+	Lower, Upper string // empty means unbounded
+}
+
 // updateTarget returns the container that takes the update for the object of the request: its shard,
 // or the root. The root also takes the update if the shard cannot be determined; listings include
 // such rows, and the container-replicator moves them.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -50,4 +51,44 @@ func HasMarker(text []byte, marker string, at int) bool {
 		}
 		from += i + 1
 	}
+}
+
+// AppendJSON appends a JSON string in ASCII, as Python's json writes it.
+func AppendJSON(b, s []byte) []byte {
+	b = append(b, '"')
+	for {
+		plain := PlainJSON(s)
+		b = append(b, s[:plain]...)
+		if s = s[plain:]; len(s) == 0 {
+			return append(b, '"')
+		}
+		size := 1
+		switch c := s[0]; c {
+		case '"', '\\':
+			b = append(b, '\\', c)
+		case '\n':
+			b = append(b, `\n`...)
+		case '\r':
+			b = append(b, `\r`...)
+		case '\t':
+			b = append(b, `\t`...)
+		case '\b':
+			b = append(b, `\b`...)
+		case '\f':
+			b = append(b, `\f`...)
+		default:
+			var r rune
+			r, size = utf8.DecodeRune(s)
+			b = appendUnicodeEscape(b, r)
+		}
+		s = s[size:]
+	}
+}
+
+func appendUnicodeEscape(b []byte, r rune) []byte {
+	const hexDigits = "0123456789abcdef"
+	if hi, lo := utf16.EncodeRune(r); hi != utf8.RuneError {
+		return appendUnicodeEscape(appendUnicodeEscape(b, hi), lo)
+	}
+	return append(b, '\\', 'u', hexDigits[r>>12&15], hexDigits[r>>8&15], hexDigits[r>>4&15], hexDigits[r&15])
 }

@@ -27,7 +27,7 @@ type lister struct {
 	filter string // condition on other columns
 	args   []any  // of filter
 	// row adds the entry at s. group adds a subdir, whose first name is first. The names are
-	// valid only until the functions return.
+	// valid only until the functions return. If group is nil, the first row stands for the subdir.
 	row   func(name []byte, s *sqlite3.Stmt) error
 	group func(name, first []byte) error
 }
@@ -47,6 +47,11 @@ func (l *lister) list(t *Tx, o ListOptions) error {
 	if o.Reverse {
 		c.low, c.high = c.high, c.low
 	}
+	return l.listFrom(t, o, c)
+}
+
+// listFrom is like list, with c in place of the markers.
+func (l *lister) listFrom(t *Tx, o ListOptions, c cursor) error {
 	first, last := c.low, []byte(nil)
 	if o.Path != nil {
 		o.Prefix, o.Delimiter = *o.Path, "/"
@@ -70,6 +75,10 @@ func (l *lister) list(t *Tx, o ListOptions) error {
 			}
 			grouped = true
 			c.skipGroup(string(group), o.Reverse)
+			if o.Path == nil && l.group == nil {
+				count++
+				return false, l.row(last, s)
+			}
 			if o.Path == nil && string(group) != first {
 				count++
 				return false, l.group(group, last)
@@ -102,7 +111,7 @@ func (t *Tx) skipNested(o ListOptions, c *cursor) (more bool, err error) {
 	}
 	within := o.clip(*c)
 	if within.high == "" {
-		within.high = "\U0010FFFF\U0010FFFF" // sorts after every valid name
+		within.high = "\xff" // sorts after every valid name
 	}
 	if !within.inclusive && within.low != "" {
 		within.low += "\x00"

@@ -25,6 +25,8 @@ type ObjectRow struct {
 	ContentType, ETag []byte
 	First             []byte // of a Subdir: the first object in it
 	text              []byte // holds ContentType and ETag
+	// LastModified is the timestamp of the metadata.
+	DataTimestamp, ContentTypeTimestamp swift.Timestamp
 }
 
 // List lists the objects of a policy.
@@ -64,10 +66,10 @@ func (x *ContainerTx) each(policy int, o ListOptions, fn func(*ObjectRow) error)
 func (r *ObjectRow) read(name []byte, s *sqlite3.Stmt) (err error) {
 	at := s.ColumnRawText(1)
 	var ok bool
-	if r.LastModified, ok = swift.ParseNormal(at); !ok {
-		if _, _, r.LastModified, err = decodeTimes(string(at)); err != nil {
-			return err
-		}
+	if r.LastModified, ok = swift.ParseNormal(at); ok {
+		r.DataTimestamp, r.ContentTypeTimestamp = r.LastModified, r.LastModified
+	} else if r.DataTimestamp, r.ContentTypeTimestamp, r.LastModified, err = decodeTimes(string(at)); err != nil {
+		return err
 	}
 	r.Name, r.Size = name, s.ColumnInt64(2)
 	r.text = append(r.text[:0], s.ColumnRawText(3)...)

@@ -1,17 +1,11 @@
 package broker
 
-import (
-	"github.com/ncruces/go-sqlite3"
+import "github.com/ncruces/go-sqlite3"
 
-	"apus/impl/swift"
-)
-
-// ObjectState is a row of a container, tombstones included, with its timestamps. LastModified is that of
-// the metadata.
+// ObjectState is a row of a container, tombstones included.
 type ObjectState struct {
 	ObjectRow
-	Deleted                             bool
-	DataTimestamp, ContentTypeTimestamp swift.Timestamp
+	Deleted bool
 }
 
 // EachState is like EachServed, but includes tombstones and ignores delimiter and path.
@@ -50,9 +44,6 @@ func readStates(t *Tx, policy int, o ListOptions, deleted bool) ([]ObjectState, 
 		filter: "deleted = ? AND storage_policy_index = ?", args: []any{deleted, policy},
 		row: func(name []byte, s *sqlite3.Stmt) (err error) {
 			row := ObjectState{Deleted: deleted}
-			if row.DataTimestamp, row.ContentTypeTimestamp, _, err = decodeTimes(s.ColumnText(1)); err != nil {
-				return err
-			}
 			err = row.read(append([]byte(nil), name...), s)
 			out = append(out, row)
 			return err

@@ -209,8 +209,26 @@ func (x *ContainerTx) OwnShardRange(noDefault bool) (*ShardRange, error) {
 // hasOtherShards reports whether there is an undeleted shard range other than the container's
 // own.
 func (x *ContainerTx) hasOtherShards() (bool, error) {
-	ranges, err := x.ShardRanges(ShardFilter{})
-	return len(ranges) > 0, err
+	return x.hasShardRange("deleted = 0")
+}
+
+// KnowsShards reports whether there is a shard range other than the container's own, deleted or not.
+func (x *ContainerTx) KnowsShards() (bool, error) { return x.hasShardRange("1") }
+
+func (x *ContainerTx) hasShardRange(condition string) (bool, error) {
+	return x.selectOthers("1", condition, nil, func(*sqlite3.Stmt) {})
+}
+
+// selectOthers reads the first result row of a query over the ranges other than the container's own.
+func (x *ContainerTx) selectOthers(columns, condition string, args []any, fn func(*sqlite3.Stmt)) (found bool, err error) {
+	if sql, err := x.t.shardSelect(); err != nil || sql == "" {
+		return false, err
+	}
+	own, err := x.path()
+	if err != nil {
+		return false, err
+	}
+	return x.t.row("SELECT "+columns+" FROM shard_range WHERE "+condition+" AND name <> ?", append(args, own), fn)
 }
 
 // ShardingInitiated reports whether the container has begun to be split or
@@ -292,12 +310,9 @@ func (x *ContainerTx) retiringStats() (*ObjectStat, error) {
 
 // ShardUsage sums the usage of the shards that are active, sharding or shrinking.
 func (x *ContainerTx) ShardUsage() (*ObjectStat, error) {
-	ranges, err := x.ShardRanges(ShardFilter{States: []int{ShardActive, ShardSharding, ShardShrinking}})
 	sum := &ObjectStat{}
-	for _, r := range ranges {
-		sum.ObjectCount += r.ObjectCount
-		sum.BytesUsed += r.BytesUsed
-	}
+	_, err := x.selectOthers("sum(object_count), sum(bytes_used)", "deleted = 0 AND state IN (?, ?, ?)", []any{ShardActive, ShardSharding, ShardShrinking},
+		func(s *sqlite3.Stmt) { sum.ObjectCount, sum.BytesUsed = s.ColumnInt64(0), s.ColumnInt64(1) })
 	return sum, err
 }
 

@@ -19,6 +19,17 @@ type Query struct {
 	Probe func(name string) (exists, ok bool)
 }
 
+// resolvePath returns q with the prefix and delimiter that its path implies.
+func (q Query) resolvePath() Query {
+	if q.Path != nil {
+		q.Prefix, q.Delimiter = *q.Path, "/"
+		if q.Prefix != "" {
+			q.Prefix = strings.TrimRight(q.Prefix, "/") + "/"
+		}
+	}
+	return q
+}
+
 // Entry is an object or, if Subdir is set, a subdirectory.
 type Entry struct {
 	Object
@@ -45,12 +56,7 @@ const (
 
 // List returns the listing of the merged replicas. No page that it fetches is longer than maxPage.
 func List(q Query, majority, maxPage int, fetch Fetch) ([]Entry, error) {
-	if q.Path != nil {
-		q.Prefix, q.Delimiter = *q.Path, "/"
-		if q.Prefix != "" {
-			q.Prefix = strings.TrimRight(q.Prefix, "/") + "/"
-		}
-	}
+	q = q.resolvePath()
 	l := listing{Query: q, entries: []Entry{}}
 	page := Query{Limit: q.Limit, Marker: q.Marker, EndMarker: q.EndMarker, Prefix: q.Prefix, Reverse: q.Reverse}
 	for len(l.entries) < q.Limit {
@@ -172,21 +178,29 @@ func (l *listing) voteOnRows(reports []Report, rows []*Row, majority int) (Row, 
 
 // add lists a live object, or the subdirectory that it is in.
 func (l *listing) add(o Object) {
-	subdir := l.subdirOf(o.Name)
-	switch {
-	case l.Path != nil && o.Name == l.Prefix:
-	case subdir == "" || l.Path != nil && subdir == o.Name:
+	switch object, subdir := l.admit(o.Name); {
+	case object:
 		l.entries = append(l.entries, Entry{Object: o})
-	default:
-		l.subdir = subdir
-		lower := l.Marker
-		if l.Reverse {
-			lower = l.EndMarker
-		}
-		if l.Path == nil && subdir != lower {
-			l.entries = append(l.entries, Entry{Subdir: subdir})
-		}
+	case subdir:
+		l.entries = append(l.entries, Entry{Subdir: l.subdir})
 	}
+}
+
+// admit reports whether a live object is listed itself, or as the subdirectory l.subdir, or not at all.
+func (l *listing) admit(name string) (object, subdir bool) {
+	group := l.subdirOf(name)
+	switch {
+	case l.Path != nil && name == l.Prefix:
+		return false, false
+	case group == "" || l.Path != nil && group == name:
+		return true, false
+	}
+	l.subdir = group
+	lower := l.Marker
+	if l.Reverse {
+		lower = l.EndMarker
+	}
+	return false, l.Path == nil && group != lower
 }
 
 // subdirOf returns name up to and including the first delimiter after the prefix; empty without one.

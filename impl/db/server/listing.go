@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"apus/impl/config"
@@ -182,7 +181,7 @@ func (l *Listing) Entry(name []byte, fields []Field) {
 			if f.Number != nil {
 				l.b = strconv.AppendInt(l.b, *f.Number, 10)
 			} else {
-				l.b = appendJSON(l.b, f.Text)
+				l.b = swift.AppendJSON(l.b, f.Text)
 			}
 		}
 		l.b = append(l.b, '}')
@@ -209,7 +208,7 @@ func (l *Listing) Subdir(name []byte) {
 	switch {
 	case l.isJSON():
 		l.comma()
-		l.b = append(appendJSON(append(l.b, `{"subdir": `...), name), '}')
+		l.b = append(swift.AppendJSON(append(l.b, `{"subdir": `...), name), '}')
 	case l.isXML():
 		l.openXML()
 		l.b = append(appendAttribute(append(l.b, `<subdir name="`...), string(name)), '"')
@@ -279,47 +278,6 @@ func (l *Listing) Response(h http.Header) *web.Response {
 	*l.buf = l.b
 	b := &body{*bytes.NewReader(l.b), l.buf}
 	return &web.Response{Status: status, Header: h, Body: web.Track("listing", b), ContentLength: int64(len(l.b))}
-}
-
-const hexDigits = "0123456789abcdef"
-
-// appendJSON appends a JSON string in ASCII, as Python's json writes it.
-func appendJSON(b, s []byte) []byte {
-	b = append(b, '"')
-	for {
-		plain := swift.PlainJSON(s)
-		b = append(b, s[:plain]...)
-		if s = s[plain:]; len(s) == 0 {
-			return append(b, '"')
-		}
-		size := 1
-		switch c := s[0]; c {
-		case '"', '\\':
-			b = append(b, '\\', c)
-		case '\n':
-			b = append(b, `\n`...)
-		case '\r':
-			b = append(b, `\r`...)
-		case '\t':
-			b = append(b, `\t`...)
-		case '\b':
-			b = append(b, `\b`...)
-		case '\f':
-			b = append(b, `\f`...)
-		default:
-			var r rune
-			r, size = utf8.DecodeRune(s)
-			b = appendEscape(b, r)
-		}
-		s = s[size:]
-	}
-}
-
-func appendEscape(b []byte, r rune) []byte {
-	if hi, lo := utf16.EncodeRune(r); hi != utf8.RuneError {
-		return appendEscape(appendEscape(b, hi), lo)
-	}
-	return append(b, '\\', 'u', hexDigits[r>>12&15], hexDigits[r>>8&15], hexDigits[r>>4&15], hexDigits[r&15])
 }
 
 // Text and attributes escape differently, as upstream's library writes them.

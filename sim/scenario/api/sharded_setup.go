@@ -29,7 +29,7 @@ func shardedPath(container, object string) swift.Path {
 
 // shard puts the containers in the state in which Swift's sharder would leave them. The root
 // of "parted" records its shards as empty. In "parting" the last two shards are created but
-// not cleaved.
+// not cleaved, and nothing has happened for two days.
 func (s *shardedRun) shard(ctx context.Context) error {
 	s.split("parted", shardedShards, 0)
 	s.split("parting", shardedShards-2, 1)
@@ -70,7 +70,7 @@ func (s *shardedRun) shard(ctx context.Context) error {
 // split creates the shards of a container, at any bounds, also within a subdirectory. It fills the
 // cleaved ones, and records count as the object count of each.
 func (s *shardedRun) split(container string, cleaved int, count int64) {
-	at, epoch, root := s.ago(100).Internal(), strings.Trim(shardedEpoch, "_.db"), cluster.Account+"/"+container
+	at, epoch, root := s.ago(2*24*60*60).Internal(), strings.Trim(shardedEpoch, "_.db"), cluster.Account+"/"+container
 	own := broker.ShardRange{
 		Name: root, Timestamp: at, MetaTimestamp: at, StateTimestamp: at, State: broker.ShardSharding, Epoch: &epoch, Tombstones: -1,
 	}

@@ -1,0 +1,81 @@
+package container
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"apus/impl/db/broker"
+	"apus/impl/db/merge"
+	"apus/impl/db/server"
+	"apus/impl/web"
+)
+
+// stalledAfter is how long a replica may lag behind in cleaving before listings ignore its old rows. It is well
+// below the usual reclaim_age.
+const stalledAfter = 24 * time.Hour
+
+// getPage responds with a merge.Page: the shard ranges at the start of a span, and the rows of this replica,
+// from one snapshot. A deleted container responds too.
+func (s *Server) getPage(ctx context.Context, req *web.Request, q server.ReadRequest) *web.Response {
+	policy, errResp := s.Policy(req)
+	if errResp != nil {
+		return errResp
+	}
+	resp, err := s.snapshot(ctx, req, q.Target, func(x *broker.ContainerTx) (*web.Response, error) {
+		want := merge.ParsePageRequest(req.Query(), q.List.Limit, q.List.Reverse)
+		ranges, next, err := x.ShardsAt(want.First(), want.Reverse)
+		if err != nil {
+			return nil, err
+		}
+		w := merge.NewPageWriter(pageRanges(ranges), next, &want)
+		err = x.ViewRows(ranges, s.Host.Clock.Now().Add(-stalledAfter), func(file *broker.ContainerTx) error {
+			return writeRun(w, file, max(policy, 0), want, q.List.AllowReserved)
+		})
+		if err != nil {
+			return nil, err
+		}
+		h := http.Header{merge.PageHeader: {"true"}, "Content-Type": {"application/octet-stream"}}
+		return &web.Response{Status: http.StatusOK, Header: h, Body: web.Slice(w.Bytes()), ContentLength: int64(len(w.Bytes()))}, nil
+	})
+	if err != nil {
+		return s.Fail(req, err)
+	}
+	return resp
+}
+
+func pageRanges(ranges []broker.ShardRange) (out []merge.Range) {
+	for _, r := range ranges {
+		out = append(out, merge.Range{
+			Name: r.Name, Lower: r.Lower, Upper: r.Upper, Timestamp: r.Timestamp, State: r.State, StateTimestamp: r.StateTimestamp, Deleted: r.Deleted,
+		})
+	}
+	return out
+}
+
+// writeRun writes the objects of one file, and then the tombstones among them.
+func writeRun(w *merge.PageWriter, x *broker.ContainerTx, policy int, want merge.PageRequest, allowReserved bool) error {
+	var last []byte
+	n, o := 0, broker.ListOptions{
+		Limit: want.Limit, Prefix: want.Prefix, Delimiter: want.Delimiter, Path: want.Path, Reverse: want.Reverse, AllowReserved: allowReserved,
+	}
+	add := func(r *broker.ObjectRow) {
+		contentType, size := listedTypeAndSize(r)
+		w.Add(&merge.Record{
+			Name: r.Name, Hash: r.ETag, ContentType: contentType, Bytes: size,
+			Data: r.DataTimestamp, Type: r.ContentTypeTimestamp, Meta: r.LastModified,
+		})
+		if n++; n == want.Limit {
+			last = append(last, r.Name...)
+		}
+	}
+	if err := x.EachIn(policy, o, want.From, want.To, false, add); err != nil {
+		return err
+	}
+	if w.EndList(); last != nil {
+		want.StopAfter(string(last))
+	}
+	o.Delimiter, o.Path = "", nil
+	defer w.EndList()
+	return x.EachIn(policy, o, want.From, want.To, true, add)
+}
