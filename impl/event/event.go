@@ -26,6 +26,7 @@ type Sink struct {
 	Timing      func(Timing)
 	Copies      func(Copies)
 	Pass        func(Pass)
+	Cleaving    func(Cleaving)
 	Waiting     func(Waiting)
 	Devices     func(Devices)
 }
@@ -121,6 +122,14 @@ type Copies struct {
 // Pass reports that a background daemon has completed a full pass.
 type Pass struct {
 	Duration time.Duration
+}
+
+// Cleaving reports that the sharder has begun or finished cleaving a replica of a container.
+type Cleaving struct {
+	Account, Container string
+	Done               bool
+	Ranges             int           // shard ranges to cleave, or cleaved if Done
+	Elapsed            time.Duration // since the container's sharding epoch
 }
 
 // Waiting reports the backlog that the last pass left in a queue, such as "async_updates".
@@ -264,6 +273,13 @@ func (s *Sink) EmitCopies(e Copies) {
 	}
 }
 
+// EmitCleaving calls the listener, if there is one.
+func (s *Sink) EmitCleaving(e Cleaving) {
+	if s != nil && s.Cleaving != nil {
+		s.Cleaving(e)
+	}
+}
+
 // EmitPass calls the listener, if there is one.
 func (s *Sink) EmitPass(e Pass) {
 	if s != nil && s.Pass != nil {
@@ -313,6 +329,7 @@ func Tee(sinks ...*Sink) *Sink {
 		Timing:      tee(kept, (*Sink).EmitTiming),
 		Copies:      tee(kept, (*Sink).EmitCopies),
 		Pass:        tee(kept, (*Sink).EmitPass),
+		Cleaving:    tee(kept, (*Sink).EmitCleaving),
 		Waiting:     tee(kept, (*Sink).EmitWaiting),
 		Devices:     tee(kept, (*Sink).EmitDevices),
 	}

@@ -18,6 +18,7 @@ func TestSinksWithoutListeners(t *testing.T) {
 		s.EmitRateLimit(RateLimit{})
 		s.EmitCount(Count{})
 		s.EmitTiming(Timing{})
+		s.EmitCleaving(Cleaving{})
 		s.Tick("", "")
 	}
 	if Tee(nil, nil) != nil {
@@ -36,6 +37,7 @@ func recorder(got *[]any) *Sink {
 		NodeError:   func(e NodeError) { *got = append(*got, e) },
 		ErrorLimit:  func(e ErrorLimit) { *got = append(*got, e) },
 		RateLimit:   func(e RateLimit) { *got = append(*got, e) },
+		Cleaving:    func(e Cleaving) { *got = append(*got, e) },
 		Count:       func(e Count) { *got = append(*got, e) },
 		Timing:      func(e Timing) { *got = append(*got, e) },
 	}
@@ -58,9 +60,11 @@ func TestTeeForwardsEvents(t *testing.T) {
 	s.EmitRateLimit(RateLimit{Device: "sda"})
 	s.Tick("tempauth.AUTH_", "errors")
 	s.EmitTiming(Timing{Name: "timing", Duration: 5})
+	s.EmitCleaving(Cleaving{Ranges: 2})
 	want := []any{
 		Request{Path: "/a"}, Transfer{Bytes: 3, In: true}, Backend{Path: "/b"}, Quarantine{Path: "/c"},
 		AsyncUpdate{Path: "/d", Sent: true}, NodeError{Node: "n"}, ErrorLimit{Node: "n"}, RateLimit{Device: "sda"}, Count{"tempauth.AUTH_", "errors", 1}, Timing{Name: "timing", Duration: 5},
+		Cleaving{Ranges: 2},
 	}
 	for i, got := range [][]any{one, two} {
 		if !reflect.DeepEqual(got, want) {

@@ -63,6 +63,9 @@ func (v *visit) cleave(ctx context.Context) error {
 		if err := v.cleaveRanges(ctx, from, c); err != nil {
 			return err
 		}
+		if c.CleavingDone {
+			v.emitCleaving(true, c.RangesDone)
+		}
 	}
 	switch {
 	case c.done():
@@ -81,7 +84,9 @@ func (v *visit) cleaveRanges(ctx context.Context, from source, c *cleavingContex
 	todo := slices.DeleteFunc(v.shards(), func(r broker.ShardRange) bool {
 		return r.State == broker.ShardShrinking || r.Upper != "" && r.Upper <= c.Cursor
 	})
-	c.RangesTodo = len(todo)
+	if c.RangesTodo = len(todo); c.RangesDone == 0 {
+		v.emitCleaving(false, c.RangesTodo)
+	}
 	for batch := 0; len(todo) > 0 && batch < v.cleaveBatch && !c.CleavingDone; todo = todo[1:] {
 		r := todo[0]
 		if r.Lower > c.Cursor || r.State < broker.ShardCreated || r.State > broker.ShardActive {
@@ -104,6 +109,11 @@ func (v *visit) cleaveRanges(ctx context.Context, from source, c *cleavingContex
 		}
 	}
 	return nil
+}
+
+func (v *visit) emitCleaving(done bool, ranges int) {
+	elapsed := v.host.Clock.Now().Sub(v.own.EpochTime().Time())
+	v.events.EmitCleaving(event.Cleaving{Account: v.info.Account, Container: v.info.Container, Done: done, Ranges: ranges, Elapsed: elapsed})
 }
 
 // finish makes the shards active, retires the own range and removes the retiring file.

@@ -109,6 +109,8 @@ const (
 	streamingIn    = "swift_proxy_server_request_body_streaming_bytes"
 	streamingOut   = "swift_proxy_server_response_body_streaming_bytes"
 	objectTiming   = "swift_object_server_request_timing"
+	firstCleave    = "swift_container_sharder_time_to_first_cleave"
+	lastCleave     = "swift_container_sharder_time_to_last_cleave"
 )
 
 // requestLabels returns the labels of a request to a proxy. Unknown values are empty, so that
@@ -196,4 +198,17 @@ func (l *listener) sendObjectLabelled(e event.Request) {
 		return
 	}
 	l.sendLabelled(objectTiming, milliseconds(e.Duration), "ms", labels...)
+}
+
+// sendCleaving sends the labelled metrics of the container-sharder.
+func (l *listener) sendCleaving(e event.Cleaving) {
+	if l.mode == nil {
+		return
+	}
+	name, ranges := firstCleave, "ranges_todo"
+	if e.Done {
+		name, ranges = lastCleave, "ranges_done"
+	}
+	l.sendLabelled(name, milliseconds(e.Elapsed), "ms", label{"account", swift.Quote(e.Account, "")},
+		label{"container", swift.Quote(e.Container, "")}, label{ranges, strconv.Itoa(e.Ranges)})
 }

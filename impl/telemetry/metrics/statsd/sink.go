@@ -43,6 +43,7 @@ func (c *Client) Sink(n Names) *event.Sink {
 		RateLimit:   func(event.RateLimit) { l.tick("backend.ratelimit") },
 		Count:       func(e event.Count) { c.count(l.name(e.Scope, e.Name), e.Value, useDefaultRate) },
 		Timing:      l.sendTiming,
+		Cleaving:    l.sendCleaving,
 	}
 }
 

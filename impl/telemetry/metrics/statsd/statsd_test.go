@@ -284,6 +284,11 @@ func TestLabels(t *testing.T) {
 swift_proxy_server_request_timing;account=a;api=swift;container=c%3Bd;method=GET;policy=0;resource=object;status=206;user_at=x:2.0|ms
 swift_proxy_server_request_body_bytes;account=a;api=swift;container=c%3Bd;method=GET;policy=0;resource=object;status=206;user_at=x:1|c
 swift_proxy_server_response_body_bytes;account=a;api=swift;container=c%3Bd;method=GET;policy=0;resource=object;status=206;user_at=x:20|c`},
+		{"sharder", func() {
+			s.EmitCleaving(event.Cleaving{Account: "a", Container: "c;d", Ranges: 3, Elapsed: ms})
+			s.EmitCleaving(event.Cleaving{Account: "a", Container: "c", Done: true, Ranges: 3, Elapsed: 2 * ms})
+		}, `swift_container_sharder_time_to_first_cleave;account=a;container=c%3Bd;ranges_todo=3;user_at=x:1.0|ms
+swift_container_sharder_time_to_last_cleave;account=a;container=c;ranges_done=3;user_at=x:2.0|ms`},
 		{"nothing known", func() {
 			s.EmitRequest(event.Request{Server: "proxy-server", Method: "FOO", Status: 405, WireStatus: 405, Duration: ms, Policy: "0"})
 		}, `swift_proxy_server_request_timing;account=;api=swift;method=BAD_METHOD;resource=;status=405;user_at=x:1.0|ms
