@@ -93,7 +93,7 @@ func (d deployment) install(t *testing.T, s *services, apus string) {
 }
 
 // checkPreflight accepts only notes, and the warning that no tool gives the internal clients
-// the keys. The only daemon that may be missing is the sharder.
+// the keys.
 func checkPreflight(t *testing.T, apus string) {
 	out, err := exec.CommandContext(t.Context(), apus, "preflight", "--json").Output()
 	var report struct {
@@ -105,14 +105,9 @@ func checkPreflight(t *testing.T, apus string) {
 	require.NoError(t, json.Unmarshal(out, &report), "preflight: %v", err)
 	for _, f := range report.Findings {
 		text := f.Title + "\n  " + strings.Join(f.Found, "\n  ")
-		switch {
-		case f.Title == "Daemons that apus does not implement":
-			require.Len(t, f.Found, 1)
-			require.Contains(t, f.Found[0], "[container-sharder]")
+		if f.Level == "note" || f.Title == "Objects are encrypted, but an internal client cannot decrypt them" {
 			t.Log(text)
-		case f.Level == "note" || f.Title == "Objects are encrypted, but an internal client cannot decrypt them":
-			t.Log(text)
-		default:
+		} else {
 			t.Errorf("%s: %s", f.Level, text)
 		}
 	}

@@ -107,8 +107,12 @@ use = egg:swift#catch_errors
 use = egg:swift#proxy
 account_autocreate = true
 `), 0o600))
-	daemons := "\n[container-replicator]\n[container-sharder]\ncleave_batch_size = 3\ninternal_client_conf_path = " + client + "\n"
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "daemons.conf"), append(server, daemons...), 0o600))
+	// Separate files, because a replicator leaves shards alone if its file configures a sharder.
+	for daemon, options := range map[string]string{
+		"container-replicator": "", "container-sharder": "cleave_batch_size = 3\ninternal_client_conf_path = " + client + "\n",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, daemon+".conf"), []byte(string(server)+"\n["+daemon+"]\n"+options), 0o600))
+	}
 	return x
 }
 
@@ -119,7 +123,7 @@ func (x *shardedCluster) run(m peer.Implementation, name string, args ...string)
 
 func (x *shardedCluster) pass(m peer.Implementation, daemon string) {
 	x.t.Helper()
-	x.run(m, daemon, filepath.Join(x.Dir, "daemons.conf"), "once", "-v")
+	x.run(m, daemon, filepath.Join(x.Dir, daemon+".conf"), "once", "-v")
 }
 
 // do sends a request to the apus proxy.

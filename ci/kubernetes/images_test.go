@@ -73,8 +73,8 @@ func testImages(t *testing.T, built images) {
 	require.Contains(t, output(built.shell, "head", "-1", "/etc/ssl/cert.pem"), "BEGIN CERTIFICATE")
 
 	overlay := buildOverlay(t, built)
-	require.Contains(t, output(overlay, "sh", "-c", "swift-object-server --version; swift-container-sharder"), "object-server version")
-	require.Contains(t, output(overlay, "swift-container-sharder"), "Python")
+	require.Contains(t, output(overlay, "sh", "-c", "swift-object-server --version"), "object-server version")
+	require.Contains(t, output(overlay, "swift-container-sharder", "--version"), "container-sharder version")
 }
 
 // buildOverlay follows docs/install.md to copy apus into an image whose commands are scripts in a

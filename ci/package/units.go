@@ -11,9 +11,9 @@ import (
 // servers returns the sorted names of the background daemons of each service.
 func servers() map[string][]string {
 	all := map[string][]string{}
-	for _, s := range daemons.Implemented() {
+	for _, s := range daemons.All() {
 		if s.IsServer() {
-			all[s.Service()] = daemons.Names(daemons.Implemented(), func(d daemons.Daemon) bool {
+			all[s.Service()] = daemons.Names(func(d daemons.Daemon) bool {
 				return d.IsBackground() && d.Service() == s.Service()
 			})
 			slices.Sort(all[s.Service()])
@@ -26,7 +26,7 @@ func servers() map[string][]string {
 // Swift units, so that enabled units stay enabled: swift-object.service is the object server.
 func units(bin string) map[string]string {
 	all := map[string]string{}
-	for _, d := range daemons.Implemented() {
+	for _, d := range daemons.All() {
 		all["swift-"+strings.TrimSuffix(d.Name, "-server")+".service"] = service(bin, "swift-"+d.Service()+".target", d.Name, d.Home)
 	}
 	for server, background := range servers() {

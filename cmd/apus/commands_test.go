@@ -4,6 +4,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,21 +13,18 @@ import (
 // upstreamCommands is how many console scripts OpenStack Swift's master has.
 const upstreamCommands = 41
 
-// The table in docs/commands.md marks exactly the commands that the binary has as supported.
+// docs/commands.md lists exactly the commands that the binary has, and all of Swift's are among them.
 func TestCommandsPage(t *testing.T) {
 	page, err := os.ReadFile("../../docs/commands.md")
 	require.NoError(t, err)
-	var here, upstream []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `(swift-|apus )([a-z0-9-]+)` \\| ([^|]*) \\|(.*\\|)?$").FindAllStringSubmatch(string(page), -1) {
-		own := row[4] == "" // the second table has two columns
-		if !own {
-			upstream = append(upstream, row[2])
-			require.Regexp(t, `^(yes|no: .+)$`, row[3], row[2])
+	names := func(text string) (found []string) {
+		for _, row := range regexp.MustCompile("(?m)^\\| `(swift-|apus )([a-z0-9-]+)` \\|").FindAllStringSubmatch(text, -1) {
+			found = append(found, row[2])
 		}
-		if own || row[3] == "yes" {
-			here = append(here, row[2])
-		}
+		return found
 	}
+	_, section, _ := strings.Cut(string(page), "## Swift's commands")
+	here, upstream := names(string(page)), names(section)
 	require.Len(t, upstream, upstreamCommands)
 	require.True(t, slices.IsSorted(upstream), "the commands must be sorted by name")
 

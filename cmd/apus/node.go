@@ -77,19 +77,19 @@ func logTags(dirs []string) []string {
 // addNode adds the daemons that are configured in dir.
 func (g *group) addNode(h *host.Host, dir string) error {
 	before := len(g.daemons)
-	var missing []string
+	var skipped []string
 	for _, server := range daemon.Kinds() {
 		if !server.IsServer() {
 			continue
 		}
-		lacking, err := g.addServers(h, dir, server)
+		unknown, err := g.addServers(h, dir, server)
 		if errors.Is(err, fs.ErrNotExist) {
 			return usageError{err}
 		}
 		if err != nil {
 			return err
 		}
-		missing = append(missing, lacking...)
+		skipped = append(skipped, unknown...)
 	}
 	if len(g.daemons) == before {
 		return usageError{fmt.Errorf("%s has no server configuration: expected account-server, container-server, object-server or proxy-server, "+
@@ -98,15 +98,15 @@ func (g *group) addNode(h *host.Host, dir string) error {
 	if err := g.addStandalone(h, dir); err != nil {
 		return err
 	}
-	if slices.Sort(missing); len(missing) > 0 {
-		h.Log.Warn("skipping daemons that apus does not implement; run Python Swift's alongside it", "daemons", strings.Join(slices.Compact(missing), " "))
+	if slices.Sort(skipped); len(skipped) > 0 {
+		h.Log.Warn("skipping daemons that apus does not implement; they are not Swift's, so start them separately", "daemons", strings.Join(slices.Compact(skipped), " "))
 	}
 	return nil
 }
 
 // addServers adds the servers of one kind that dir configures, and the background daemons in
-// their files. It returns the names of configured daemons that apus does not implement.
-func (g *group) addServers(h *host.Host, dir string, server daemon.Kind) (missing []string, err error) {
+// their files. It returns the names of configured third-party daemons.
+func (g *group) addServers(h *host.Host, dir string, server daemon.Kind) (skipped []string, err error) {
 	confs, err := daemon.Files(h.FS, dir, server)
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (g *group) addServers(h *host.Host, dir string, server daemon.Kind) (missin
 		if files[conf], err = config.Load(h.FS, conf); err != nil {
 			return nil, err
 		}
-		missing = append(missing, daemon.Missing(files[conf])...)
+		skipped = append(skipped, daemon.ThirdParty(files[conf])...)
 		d, err := g.add(h, server, conf)
 		if err != nil {
 			return nil, err
@@ -148,7 +148,7 @@ func (g *group) addServers(h *host.Host, dir string, server daemon.Kind) (missin
 			}
 		}
 	}
-	return missing, nil
+	return skipped, nil
 }
 
 // addStandalone adds the background daemons that have their own configuration files in dir.

@@ -21,7 +21,7 @@ func aioDaemons() map[string][]string {
 	return map[string][]string{
 		"account-replicator": every(30), "container-replicator": every(30), "object-replicator": every(60), "object-reconstructor": every(60),
 		"account-auditor": every(1800), "container-auditor": every(1800), "object-auditor": every(1800),
-		"account-reaper": every(60), "container-sync": every(60), "container-reconciler": every(60),
+		"account-reaper": every(60), "container-sync": every(60), "container-sharder": every(30), "container-reconciler": every(60),
 		"object-expirer": every(30, "dequeue_from_legacy = true", "s3_parts_interval = 10", "s3_parts_grace = 90", "s3_parts_sweep_interval = 3600"),
 	}
 }

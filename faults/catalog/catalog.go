@@ -172,7 +172,7 @@ func Names() []string {
 
 // processes are the processes that a node may run.
 var processes = sync.OnceValue(func() (names []string) {
-	for _, d := range daemons.Implemented() {
+	for _, d := range daemons.All() {
 		names = append(names, strings.TrimSuffix(d.Name, "-server"))
 	}
 	return names

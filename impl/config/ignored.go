@@ -16,6 +16,7 @@ var ignoredOptions = map[string]struct {
 	"updater_workers":            {silent: true, reason: "one process uses all processors"},
 	"workers":                    {silent: true, reason: "one process uses all processors"},
 	"splice":                     {silent: true, reason: "the kernel copies files to sockets wherever it can"},
+	"broker_timeout":             {silent: true, reason: "the sharder tries a locked database again in its next pass"},
 	"db_preallocation":           {silent: true, reason: "databases are not preallocated"},
 	"disable_fallocate":          {silent: true, reason: "databases are not preallocated"}, // but object servers obey it
 	"diskfile_module":            {silent: true, reason: "the policy type determines how objects are stored"},

@@ -150,9 +150,9 @@ func OwnFiles() []Kind { return []Kind{ObjectExpirer, ContainerReconciler} }
 // Updaters run on every node, because listings depend on them.
 func (k Kind) NeedsSection() bool { return !strings.HasSuffix(string(k), "-updater") }
 
-// Missing returns the daemons that have a section in a configuration but that apus does not
-// implement.
-func Missing(file *config.File) (names []string) {
+// ThirdParty returns the sections of a configuration that are named like those of daemons, such as
+// object-indexer, but belong to none of Swift's.
+func ThirdParty(file *config.File) (names []string) {
 	for _, section := range file.Sections() {
 		server, task, ok := strings.Cut(section, "-")
 		if !ok || strings.ContainsAny(task, ":-") || task == "server" || task == "relinker" { // the relinker is a command

@@ -73,8 +73,8 @@ func TestGuests(t *testing.T) {
 	}
 }
 
-func TestMissingDaemons(t *testing.T) {
-	f, err := config.Parse("[app:object-server]\n[object-server]\n[object-updater]\n[object-relinker]\n[object-indexer]\n[container-sharder]\n[filter:a-b]\n[other-thing]\n", "x.conf")
+func TestThirdPartyDaemons(t *testing.T) {
+	f, err := config.Parse("[app:object-server]\n[object-server]\n[object-updater]\n[object-relinker]\n[container-sharder]\n[object-indexer]\n[filter:a-b]\n[other-thing]\n", "x.conf")
 	require.NoError(t, err)
-	require.Equal(t, []string{"object-indexer"}, daemon.Missing(f))
+	require.Equal(t, []string{"object-indexer"}, daemon.ThirdParty(f))
 }

@@ -31,7 +31,7 @@ const (
 	ObjectExpirer       Kind = "object-expirer"
 )
 
-// builder returns the constructor of a daemon in daemons.Implemented, or nil for any other kind.
+// builder returns the constructor of a daemon, or nil for an unknown kind.
 func (k Kind) builder() builder {
 	switch k {
 	case AccountServer, ContainerServer, ObjectServer, ProxyServer:
@@ -68,10 +68,10 @@ func (k Kind) builder() builder {
 	return nil
 }
 
-// Kinds lists all implemented daemons, storage daemons first.
+// Kinds lists all daemons, storage daemons first.
 func Kinds() []Kind {
 	var kinds []Kind
-	for _, d := range daemons.Implemented() {
+	for _, d := range daemons.All() {
 		kinds = append(kinds, Kind(d.Name))
 	}
 	return kinds
@@ -79,7 +79,7 @@ func Kinds() []Kind {
 
 // Home returns the server whose configuration file contains the daemon's section.
 func (k Kind) Home() Kind {
-	for _, d := range daemons.Implemented() {
+	for _, d := range daemons.All() {
 		if Kind(d.Name) == k {
 			return Kind(d.Home)
 		}
@@ -98,13 +98,12 @@ func (k Kind) IsServer() bool { return daemons.Daemon{Name: string(k)}.IsServer(
 // only through a proxy.
 func (k Kind) hasDevices() bool { return k != ProxyServer && !slices.Contains(OwnFiles(), k) }
 
-// sections returns the daemon sections, including those of Swift-only daemons, that may share
-// a file with k's.
+// sections returns the daemon sections that may share a file with k's.
 func (k Kind) sections() (names []string) {
 	if !k.IsServer() { // other misspelt sections are reported by their daemon or by the server
 		return []string{string(k)}
 	}
-	names = daemons.Names(daemons.All(), func(d daemons.Daemon) bool { return d.IsBackground() && Kind(d.Home) == k })
+	names = daemons.Names(func(d daemons.Daemon) bool { return d.IsBackground() && Kind(d.Home) == k })
 	if k == ObjectServer {
 		names = append(names, "object-relinker")
 	}

@@ -10,5 +10,5 @@ func TestEveryKindHasABuilder(t *testing.T) {
 	for _, k := range Kinds() {
 		require.NotNil(t, k.builder(), k)
 	}
-	require.Nil(t, Kind("container-sharder").builder())
+	require.Nil(t, Kind("container-polisher").builder())
 }

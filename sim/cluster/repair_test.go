@@ -20,7 +20,8 @@ import (
 // snapshot is a copy.
 func TestRepair(t *testing.T) {
 	engine.RunTest(t, 1, func(ctx context.Context, w *engine.World) (*engine.Report, error) {
-		c, err := New(w, Config{Clients: 1, PartPower: 2, Repair: Repair{Interval: time.Minute}})
+		options := map[daemon.Kind][]string{daemon.ContainerSharder: {}}
+		c, err := New(w, Config{Clients: 1, PartPower: 2, Repair: Repair{Interval: time.Minute, Options: options}})
 		if err != nil {
 			return nil, err
 		}

@@ -31,6 +31,7 @@ var needsExternalFile = map[string]string{
 // omittedOptions lists supported options that no sample contains, with the reason.
 var omittedOptions = map[string]string{
 	"run_pause": "an older name of interval", "slowdown": "an older way to set the rate limit",
+	"shard_shrink_point": "an older way to set shrink_threshold", "shard_shrink_merge_point": "an older way to set expansion_limit",
 	"delay_reaping_AUTH_test2": "an example of a per-account option", "user_test_tester2": "an example of a per-user option",
 	"user_test2_tester2": "an example of a per-user option", "user_test5_tester5": "an example of a per-user option",
 }

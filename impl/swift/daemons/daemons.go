@@ -2,21 +2,16 @@
 // configurations, systemd units and fault plans derive their lists from it.
 package daemons
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Daemon is a server or a background daemon.
 type Daemon struct {
 	Name string // Swift's command without "swift-", such as "object-auditor"
 	// Home is the daemon whose configuration file has this daemon's section.
 	Home string
-	// PythonOnly marks a daemon that apus does not implement.
-	PythonOnly bool
 }
 
-// All returns the daemons of Python Swift, those of storage nodes first. A node starts them in this order,
+// All returns the daemons, those of storage nodes first. A node starts them in this order,
 // so reordering them changes simulations.
 func All() []Daemon {
 	const account, container, object = "account-server", "container-server", "object-server"
@@ -42,15 +37,10 @@ func All() []Daemon {
 	}
 }
 
-// Implemented returns the daemons that apus implements, in the order of All.
-func Implemented() []Daemon {
-	return slices.DeleteFunc(All(), func(d Daemon) bool { return d.PythonOnly })
-}
-
-// Names returns the names of the daemons in list for which match is true.
-func Names(list []Daemon, match func(Daemon) bool) []string {
+// Names returns the names of the daemons for which match is true.
+func Names(match func(Daemon) bool) []string {
 	var names []string
-	for _, d := range list {
+	for _, d := range All() {
 		if match(d) {
 			names = append(names, d.Name)
 		}

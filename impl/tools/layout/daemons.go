@@ -11,7 +11,7 @@ import (
 
 // backgroundDaemons returns the daemons that have a section in a storage server's file.
 func backgroundDaemons(server string) []string {
-	names := daemons.Names(daemons.Implemented(), func(d daemons.Daemon) bool { return d.IsBackground() && d.Home == server+"-server" })
+	names := daemons.Names(func(d daemons.Daemon) bool { return d.IsBackground() && d.Home == server+"-server" })
 	// Generated files have the auditor's section before the updater's.
 	if u, a := slices.Index(names, server+"-updater"), slices.Index(names, server+"-auditor"); 0 <= u && u < a {
 		names[u], names[a] = names[a], names[u]

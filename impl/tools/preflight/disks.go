@@ -255,11 +255,8 @@ func (d *device) checkContainer(x *broker.ContainerTx, file string) (swift.Path,
 	}
 	d.report.count(&d.report.checked.Containers)
 	name := swift.Path{Account: i.Account, Container: i.Container}
-	switch {
-	case shardingRequired:
+	if shardingRequired {
 		d.report.add(sharding, file)
-	case i.DBState == broker.DBSharded:
-		d.report.add(sharded, name.String())
 	}
 	if d.Policies.ByIndex(i.Policy) == nil {
 		d.report.add(unknownPolicy, fmt.Sprintf("%s is a container of policy %d", file, i.Policy))

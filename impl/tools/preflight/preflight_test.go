@@ -267,8 +267,8 @@ func TestConfigurations(t *testing.T) {
 			[]string{"differs: Options", "nice_priority has no effect here"}},
 		{"log level ERROR", map[string]string{"object-server.conf": strings.Replace(fmt.Sprintf(storage, "object"), "mount_check = no", "log_level = ERROR\nnice_priority = 5", 1)}, 1,
 			[]string{"nice_priority has no effect here"}},
-		{"containers are sharded", map[string]string{"container-server.conf": fmt.Sprintf(storage, "container") + "[container-sharder]\nauto_shard = true\n"}, 1,
-			[]string{"Large containers are sharded automatically"}},
+		{"automatic sharding", map[string]string{"container-server.conf": fmt.Sprintf(storage, "container") + "[container-sharder]\nauto_shard = true\n"}, 1,
+			[]string{"Automatic sharding needs conditional writes"}},
 		{"no ring", map[string]string{"object.ring.gz": ""}, 2, []string{"Rings", "object.ring.gz"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -399,7 +399,8 @@ func TestFindingsFromStoredData(t *testing.T) {
 		dir := fmt.Sprintf("/srv/node/d1/containers/%d/%s/%s/", c.Rings["container"].Partition(hash), hash.Suffix(), hash)
 		m.Write(dir+hash.String()+"_1700000000.00000.db", "")
 		_, got = run(t, m.Host("preflight"), "/etc/swift")
-		require.Contains(t, got.titles(), "unsupported: Containers are being sharded now\n  "+dir)
+		require.NotContains(t, got.titles(), "sharded", "it does not prevent the migration")
+		require.Contains(t, fmt.Sprint(got.Findings), "Containers are being sharded now")
 
 		hash = c.Swift.Hasher.Hash(swift.Path{Account: "AUTH_a"})
 		m.Write(fmt.Sprintf("/srv/node/d1/accounts/%d/%s/%s/%[3]s.db", c.Rings["account"].Partition(hash), hash.Suffix(), hash), strings.Repeat("no database", 100))

@@ -182,10 +182,10 @@ func (l *checker) checkKeys() {
 }
 
 // checkInterop records the settings in a storage server's file that involve other nodes or
-// Swift's own daemons.
+// third-party daemons.
 func (l *checker) checkInterop(file *config.File) {
-	for _, name := range daemon.Missing(file) {
-		l.report.add(missingDaemon, file.Path+": ["+name+"]")
+	for _, name := range daemon.ThirdParty(file) {
+		l.report.add(thirdPartyDaemon, file.Path+": ["+name+"]")
 	}
 	if file.Section("container-sharder").Bool("auto_shard", false) {
 		l.report.add(autoSharding, file.Path+": [container-sharder] auto_shard")

@@ -41,8 +41,6 @@ var (
 		"Copy the .ring.gz files from another machine of the cluster. Without them, proxies do not start and nothing is repaired."}
 	notInRing = &topic{unsupported, "Storage servers that cannot find themselves in the rings",
 		"Make bind_ip (or ring_ip) and bind_port match this node's devices in the ring; a host name there must resolve to that address. Until then nothing is replicated."}
-	sharding = &topic{unsupported, "Containers are being sharded now",
-		"Let Swift's container-sharder finish before migrating the container servers."}
 
 	unreadable = &topic{differs, "Could not be read, and so was not checked",
 		"Run this again as root, or as the user that Swift's servers run as."}
@@ -59,10 +57,9 @@ var (
 			"Until then container-sync and S3 lifecycle rules skip encrypted objects, and unused parts of multipart uploads are kept."}
 	options = &topic{differs, "Options that behave differently or are ignored",
 		"Review each line. The daemons still start, and log the same warnings."}
-	sharded = &topic{differs, "Containers that Swift has sharded",
-		"apus lists and updates them. Keep Swift's container-sharder running alongside apus if shards still need to be split or shrunk."}
-	autoSharding = &topic{differs, "Large containers are sharded automatically",
-		"Keep Swift's container-sharder running alongside apus, which does not split containers."}
+	autoSharding = &topic{differs, "Automatic sharding needs conditional writes",
+		"apus records each decision of auto_shard with a conditional write. That needs apus on all object servers, and a replicated policy with at least 3 replicas. " +
+			"Until then apus begins no sharding by itself. Set \"auto_shard = false\" for Swift's sharders, which ignore these decisions."}
 	partPowerIncrease = &topic{differs, "A partition power increase is in progress",
 		"apus continues it from the relinker's state files; \"apus partition-power\" shows the next step. Unlike Swift's, its replicators keep repairing the policy."}
 	damaged = &topic{differs, "Damaged files",
@@ -74,8 +71,10 @@ var (
 
 	absentDevice = &topic{note, "Devices that are missing or not mounted",
 		"Mount them and run this again, if they belong to this machine."}
-	missingDaemon = &topic{note, "Daemons that apus does not implement",
-		"If you shard containers, keep Swift's container-sharder running alongside apus. Otherwise nothing."}
+	sharding = &topic{note, "Containers are being sharded now",
+		"Run the container-sharder of apus instead of Swift's on this machine. It continues where Swift's stopped."}
+	thirdPartyDaemon = &topic{note, "Daemons that apus does not implement",
+		"They are not Swift's. Keep starting them as you do now."}
 	ignoredBySwift = &topic{note, "Options that neither Swift nor apus uses",
 		"Nothing, unless you meant them to take effect."}
 	bySSYNC = &topic{note, "Objects will be replicated by SSYNC, whereas Swift's replicators use rsync",
@@ -88,9 +87,9 @@ var (
 
 // topics lists all topics, the most important first.
 var topics = []*topic{
-	hashMismatch, securityFilter, auditFilter, unknownFilter, invalidConfig, noRing, notInRing, sharding,
-	unreadable, noDevices, samePort, unknownUser, twoExpirers, clientWithoutKeys, options, sharded, autoSharding, partPowerIncrease, damaged, misplaced, unknownPolicy,
-	absentDevice, missingDaemon, ignoredBySwift, bySSYNC, rsyncd, underUWSGI,
+	hashMismatch, securityFilter, auditFilter, unknownFilter, invalidConfig, noRing, notInRing,
+	unreadable, noDevices, samePort, unknownUser, twoExpirers, clientWithoutKeys, options, autoSharding, partPowerIncrease, damaged, misplaced, unknownPolicy,
+	absentDevice, sharding, thirdPartyDaemon, ignoredBySwift, bySSYNC, rsyncd, underUWSGI,
 }
 
 // unsupportedTopic returns the topic for a filter or feature that package daemon reports as

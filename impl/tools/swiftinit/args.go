@@ -17,7 +17,7 @@ func servers() []string { return sortedNames(daemons.Daemon.IsServer) }
 func background() []string { return sortedNames(daemons.Daemon.IsBackground) }
 
 func sortedNames(match func(daemons.Daemon) bool) []string {
-	return slices.Sorted(slices.Values(daemons.Names(daemons.All(), match)))
+	return slices.Sorted(slices.Values(daemons.Names(match)))
 }
 
 func isServer(d configurations.Daemon) bool { return slices.Contains(servers(), d.Name) }

@@ -6,19 +6,18 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/tools/configurations"
 )
 
 // restartable returns the daemons that could start again with their current configurations. It
 // reports the others, which are left running: if stopped, they would stay down until the file
-// is fixed, or permanently if apus does not implement them.
+// is fixed.
 func (q request) restartable(ctx context.Context, daemons []configurations.Daemon) (good []configurations.Daemon, ok bool) {
 	ok = true
 	good = slices.DeleteFunc(slices.Clone(daemons), func(d configurations.Daemon) bool {
 		blocked := len(q.signal(d, sigNone)) > 0 && !q.canRestart(ctx, d)
-		ok = ok && (!blocked || q.isOptional(d))
+		ok = ok && !blocked
 		return blocked
 	})
 	return good, ok
@@ -26,10 +25,6 @@ func (q request) restartable(ctx context.Context, daemons []configurations.Daemo
 
 // canRestart reports whether a daemon could start again, and prints the reason if not.
 func (q request) canRestart(ctx context.Context, d configurations.Daemon) bool {
-	if !slices.Contains(daemon.Kinds(), daemon.Kind(d.Name)) {
-		q.errorf("leaving %s running: apus does not implement this Swift daemon, and could not start it again", d.Name)
-		return false
-	}
 	found, err := d.Find(q.host.FS, q.confDir)
 	if err != nil {
 		q.errorf("leaving %s running, because it could not start again: %v", d.Name, err)

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/tools/configurations"
 )
@@ -55,10 +54,6 @@ func (q request) configurations(d configurations.Daemon) (chosen []string, ok bo
 func (q request) launch(d configurations.Daemon) (all []started) {
 	confs, ok := q.configurations(d)
 	if !ok || len(confs) == 0 || q.isRunning(d, confs) {
-		return nil
-	}
-	if !slices.Contains(daemon.Kinds(), daemon.Kind(d.Name)) {
-		q.linef("not starting %s: apus does not implement it; run Swift's daemon alongside apus if %s requires it", d.Name, confs[0])
 		return nil
 	}
 	format := "Starting %s...(%s)"
@@ -182,7 +177,7 @@ func (q request) reload(ctx context.Context, daemons []configurations.Daemon) bo
 	for _, d := range daemons {
 		one := []configurations.Daemon{d}
 		stopped := q.stop(ctx, one)
-		ok = (q.start(ctx, one) && stopped || q.isOptional(d)) && ok
+		ok = q.start(ctx, one) && stopped && ok
 	}
 	return ok
 }
@@ -199,7 +194,7 @@ func (q request) reloadSeamless(ctx context.Context, daemons []configurations.Da
 		running := q.signal(d, signal)
 		if len(running) == 0 {
 			q.linef("No %s running", d.Name)
-			ok = ok && q.isOptional(d)
+			ok = false
 		} else if !isServer(d) {
 			ok = q.awaitExit(ctx, running) && q.start(ctx, []configurations.Daemon{d}) && ok
 		}

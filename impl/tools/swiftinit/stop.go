@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/tools/configurations"
 	"apus/impl/tools/processes"
@@ -107,7 +106,7 @@ func (q request) removePIDFile(p process) { _ = q.host.FS.Remove(p.file) }
 func (q request) status(_ context.Context, daemons []configurations.Daemon) bool {
 	all := true
 	for _, d := range daemons {
-		all = (q.printStatus(d) || q.isOptional(d)) && all
+		all = q.printStatus(d) && all
 	}
 	return all
 }
@@ -127,12 +126,6 @@ func (q request) printStatus(d configurations.Daemon) (runs bool) {
 		q.linef("%s #%d not running (%s)", d.Name, q.number, conf[q.number-1])
 	}
 	return false
-}
-
-// isOptional reports whether a daemon need not run, because it was selected through a group
-// and apus does not implement it.
-func (q request) isOptional(d configurations.Daemon) bool {
-	return q.groups && !slices.Contains(daemon.Kinds(), daemon.Kind(d.Name))
 }
 
 // stop stops daemons. It reports whether at least one was running and all have exited.

@@ -13,8 +13,8 @@
 //     of them apply;
 //   - reload-seamless, which background daemons do not support, restarts the running ones
 //     instead of leaving them stopped;
-//   - restart and reload do not stop Swift daemons that apus does not implement, because
-//     they could not be started again;
+//   - restart and reload do not stop a daemon whose configuration is invalid, because it
+//     could not be started again;
 //   - files of other programs in a server's directory, such as internal-client.conf, are not
 //     taken for servers, and the container-reconciler is found in container-server/;
 //   - reload looks for daemons in the directory given by --run-dir;
@@ -85,8 +85,6 @@ type request struct {
 	number, killWait int    // killWait is in seconds
 
 	verbose, once, noWait, noDaemon, graceful, killAfter bool
-
-	groups bool // a group or a pattern was given
 
 	strict, strictGiven bool
 }
@@ -178,7 +176,6 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	for _, word := range selected.unknown {
 		q.errorf("ignoring %q: not a Swift daemon; see swift-init --help for the groups; the servers are %s", word, strings.Join(servers(), ", "))
 	}
-	q.groups = !selected.explicit
 	if !q.strictGiven {
 		q.strict = selected.explicit
 	}

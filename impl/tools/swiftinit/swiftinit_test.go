@@ -142,14 +142,6 @@ func TestLifecycle(t *testing.T) {
 	})
 }
 
-// Daemons that apus does not implement are not started.
-func TestStartWithoutDaemon(t *testing.T) {
-	const conf = "/etc/swift/container-server.conf"
-	newMachine(t, "container-server.conf").steps([]step{
-		{"container-sharder start", 1, "not starting container-sharder: apus does not implement it; run Swift's daemon alongside apus if " + conf + " requires it\n", ""},
-	})
-}
-
 func TestNumbered(t *testing.T) {
 	const dir = "/etc/swift/object-server/"
 	newMachine(t, "object-server/1.conf object-server/2.conf.d/a.conf object-server/11.conf").steps([]step{
@@ -223,44 +215,27 @@ func TestProcessesThatDoNotExit(t *testing.T) {
 	})
 }
 
-// The status of a group is good even if unimplemented daemons are not running.
+// The status of a group is good only if all its daemons run.
 func TestGroupStatus(t *testing.T) {
 	m := newMachine(t, "container-server.conf")
 	m.call("container-s* start -w")
 	code, out, _ := m.call("container-s* status")
 	require.Zero(t, code, out)
-	require.Contains(t, out, "No container-sharder running")
-	code, _, _ = m.call("container-sharder status")
+	require.Contains(t, out, "container-sharder running (")
+	m.call("container-sharder stop")
+	code, _, _ = m.call("container-s* status")
 	require.Equal(t, 1, code)
-	code, _, _ = m.call("container* status")
-	require.Equal(t, 1, code, "the others have to run")
 }
 
-// An unimplemented daemon does not prevent stopping or reloading its group. Swift's own
-// process is left running if apus could not start it again.
-func TestGroupWithUnimplementedDaemon(t *testing.T) {
+// A restart replaces a daemon of Python Swift with that of apus.
+func TestRestartReplacesPythonDaemon(t *testing.T) {
 	m := newMachine(t, "container-server.conf")
-	for _, verb := range []string{"kill", "start -w", "reload"} {
-		code, out, _ := m.call("container-s* " + verb)
-		require.Zero(t, code, verb+"\n"+out)
-	}
 	processestest.Start(t, m.Process, "9 1 50 /usr/bin/python3 /usr/bin/swift-container-sharder c\n")
 	processestest.Write(t, m.Process, "/var/run/swift/container-sharder.pid", "9")
-	for _, c := range []struct {
-		args  string
-		code  int
-		stops bool
-	}{
-		{"container-s* reload", 0, false},
-		{"container-s* reload-seamless", 0, false},
-		{"container-s* restart", 0, false},
-		{"container-sharder restart", 1, false},
-		{"container-s* stop", 0, true},
-	} {
-		code, out, _ := m.call(c.args)
-		require.Equal(t, c.code, code, c.args+"\n"+out)
-		require.Equal(t, c.stops, slices.Contains(m.log, "9<15"), c.args)
-	}
+	code, out, _ := m.call("container-sharder restart")
+	require.Zero(t, code, out)
+	require.Contains(t, m.log, "9<15")
+	require.Contains(t, out, "Starting container-sharder...")
 }
 
 // A server may take a long time to finish its requests. It is started again once it has

@@ -26,6 +26,9 @@ slash in the path under /etc/swift.
   [{{ $server }}-replicator]
   [{{ $server }}-auditor]
   [{{ $server }}-{{ get $daemons $server }}]
+  {{- if eq $server "container" }}
+  [container-sharder]
+  {{- end }}
 {{ $server }}-server.conf.d_30-extra.conf: {{ get $.Values.extraConfig (printf "%s-server" $server) | toJson }}
 {{- end }}
 {{- end }}
