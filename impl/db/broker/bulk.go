@@ -27,7 +27,7 @@ func (t *Tx) withoutTriggers(fn func() error) (err error) {
 
 const (
 	// insertChunk is the number of rows per multi-row INSERT.
-	insertChunk = 8
+	insertChunk = 32
 	rowColumns  = 7 // of object and container alike
 )
 

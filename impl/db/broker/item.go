@@ -228,6 +228,20 @@ const (
 	largeCache = "PRAGMA cache_size = -32768"
 )
 
+// AppendObjects merges object rows that are mostly in order and after all stored ones. That needs few
+// pages, so the connection gets a small cache until it is closed: growing one costs more than it saves.
+func (t *Tx) AppendObjects(items []Item) error {
+	rows := make([]Row, len(items))
+	for i, item := range items {
+		rows[i] = item.Object()
+	}
+	t.f.conn.NoReuse = true
+	if err := t.f.conn.Exec("PRAGMA cache_size = -2048"); err != nil {
+		return err
+	}
+	return mergeObjects(t, rows)
+}
+
 // MergeItems merges rows from another replica and advances the incoming sync point of source.
 func (t *Tx) MergeItems(items []Item, source string) error {
 	if len(items) == 0 {

@@ -14,6 +14,16 @@ const readChunk = 64
 // Equal names must be adjacent, and sorted names are fastest. The index is on (deleted, name),
 // so if the table has no tombstones each name is looked up once instead of twice.
 func (t *Tx) lookUp(table, columns string, n int, name func(int) string, fn func(*sqlite3.Stmt)) error {
+	if n > readChunk { // rows that are appended in order, as by the sharder, need no lookups
+		first, last := name(0), name(0)
+		for i := range n {
+			first, last = min(first, name(i)), max(last, name(i))
+		}
+		sql := "SELECT 1 FROM " + table + " WHERE deleted IN (0, 1) AND name BETWEEN ? AND ? LIMIT 1"
+		if found, err := t.row(sql, []any{first, last}, func(*sqlite3.Stmt) {}); err != nil || !found {
+			return err
+		}
+	}
 	flags := "0"
 	if _, err := t.row("SELECT 1 FROM "+table+" WHERE deleted = 1 LIMIT 1", nil, func(*sqlite3.Stmt) { flags = "0, 1" }); err != nil {
 		return err

@@ -22,6 +22,7 @@ func (k objectKey) compare(other objectKey) int {
 // objectChange is the effect of a merge on one row.
 type objectChange struct {
 	key     objectKey
+	updates []*Object      // in the order given
 	was     []storedObject // at most one, unless the table was modified by hand
 	now     *Object        // nil: none
 	changed bool
@@ -37,43 +38,34 @@ type storedObject struct {
 // policy, the newest data, content type and metadata timestamps win independently; on a tie
 // the stored row wins. Rows are visited in index order.
 func mergeObjects(t *Tx, items []Row) error {
-	index := make(map[objectKey]int, len(items))
-	changes := make([]objectChange, 0, len(items))
-	updates := make([][]*Object, 0, len(items))
-	for _, item := range items {
-		o := item.(*Object)
-		key := objectKey{o.Name, o.Policy}
-		i, known := index[key]
-		if !known {
-			i = len(changes)
-			index[key] = i
-			changes, updates = append(changes, objectChange{key: key}), append(updates, nil)
-		}
-		updates[i] = append(updates[i], o)
-	}
-	order := make([]int, len(changes))
+	key := func(i int) objectKey { o := items[i].(*Object); return objectKey{o.Name, o.Policy} }
+	order := make([]int, len(items))
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortFunc(order, func(a, b int) int { return changes[a].key.compare(changes[b].key) })
-	sorted := make([]objectChange, len(order))
+	slices.SortFunc(order, func(a, b int) int { return cmp.Or(key(a).compare(key(b)), a-b) })
+	sorted, updates := make([]objectChange, 0, len(items)), make([]*Object, len(items))
 	for i, j := range order {
-		sorted[i] = changes[j]
+		if i == 0 || key(j) != key(order[i-1]) {
+			sorted = append(sorted, objectChange{key: key(j), updates: updates[i:i]})
+		}
+		c := &sorted[len(sorted)-1]
+		c.updates = append(c.updates, items[j].(*Object))
 	}
 	if err := t.readObjects(sorted); err != nil {
 		return err
 	}
-	for i, j := range order {
-		t.foldObject(&sorted[i], updates[j])
+	for i := range sorted {
+		t.foldObject(&sorted[i])
 	}
 	return t.applyObjects(slices.DeleteFunc(sorted, func(c objectChange) bool { return !c.changed }))
 }
 
-// foldObject merges updates into the row of c, in order. An update that is newer than the
+// foldObject merges the updates of c into its row, in order. An update that is newer than the
 // stored row is then merged with the result of the earlier updates.
-func (t *Tx) foldObject(c *objectChange, updates []*Object) {
+func (t *Tx) foldObject(c *objectChange) {
 	row := c.now
-	for _, o := range updates {
+	for _, o := range c.updates {
 		update := *o
 		times, err := o.times()
 		if err != nil {
