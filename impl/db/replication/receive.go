@@ -15,7 +15,8 @@ import (
 	"apus/impl/web"
 )
 
-// Headers for sending files without rsync.
+// Headers for sending files without rsync. In the response to "rsync_then_merge", IDHeader has the
+// new ID of the receiver's replica.
 const (
 	AcceptHeader = "X-Backend-Accept-Database"
 	IDHeader     = "X-Backend-Database-Id"

@@ -68,7 +68,7 @@ type Database interface {
 	MergeSyncs(ctx context.Context, points []broker.SyncPoint, incoming bool) error
 	MergeItems(ctx context.Context, items []broker.Item, source string) error
 	Replace(ctx context.Context, tmp, remoteID, name string) error
-	MergeFrom(ctx context.Context, tmp, remoteID string) error
+	MergeFrom(ctx context.Context, tmp, remoteID string) (id string, err error)
 }
 
 var (
@@ -121,7 +121,12 @@ func (s *Server) handle(ctx context.Context, device, partition, hash string, bod
 		return s.fileResponse(file, d.Replace(ctx, file, call.ID, call.Name))
 	case RsyncThenMerge:
 		file := path.Join(tmp, call.ID)
-		return s.fileResponse(file, d.MergeFrom(ctx, file, call.ID))
+		id, merr := d.MergeFrom(ctx, file, call.ID)
+		resp, err := s.fileResponse(file, merr)
+		if merr == nil {
+			resp.Header.Set(IDHeader, id)
+		}
+		return resp, err
 	}
 	// The replicator may be about to send a file, and rsync does not create directories.
 	if err := s.host.FS.MkdirAll(tmp, 0o755); err != nil {

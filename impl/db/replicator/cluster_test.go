@@ -303,3 +303,5 @@ func (l *logBuffer) text() string {
 	defer l.Unlock()
 	return l.String()
 }
+
+func errOf(_ string, err error) error { return err }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"apus/impl/db/broker"
 	"apus/impl/event"
@@ -64,6 +65,7 @@ func (s *dbTask) run(ctx context.Context) (o outcome, err error) {
 	if ctx.Err() != nil {
 		return outcome{held: true}, ctx.Err()
 	}
+	s.introduceCopies(ctx, results)
 	o = summarize(results)
 	for _, node := range s.nodes {
 		if node == s.device && !s.wrongPart || slices.ContainsFunc(results, func(x *peer) bool { return x.node == node && x.ok }) {
@@ -156,10 +158,15 @@ func (s *dbTask) exchange(ctx context.Context) []*peer {
 	var results []*peer
 	var handoffs []*ring.Device
 	todo, unmounted := slices.Clone(s.peers()), 0
+	if s.forSharder { // it replicates one database at a time
+		results = s.replicateAtOnce(ctx, todo)
+	}
 	for i := 0; i < len(todo) && ctx.Err() == nil; i++ {
-		x := &peer{dbTask: s, node: todo[i]}
-		x.replicate(ctx)
-		results = append(results, x)
+		if i == len(results) {
+			results = append(results, &peer{dbTask: s, node: todo[i]})
+			results[i].replicate(ctx)
+		}
+		x := results[i]
 		if x.ok {
 			s.events.Tick("", "successes")
 		} else {
@@ -178,6 +185,17 @@ func (s *dbTask) exchange(ctx context.Context) []*peer {
 			}
 		}
 	}
+	return results
+}
+
+func (s *dbTask) replicateAtOnce(ctx context.Context, nodes []*ring.Device) (results []*peer) {
+	var wg sync.WaitGroup
+	for _, node := range nodes {
+		x := &peer{dbTask: s, node: node}
+		results = append(results, x)
+		wg.Go(func() { x.replicate(ctx) })
+	}
+	wg.Wait()
 	return results
 }
 

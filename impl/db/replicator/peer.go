@@ -31,6 +31,8 @@ type peer struct {
 	unmounted    bool
 	acceptsFiles bool // it accepts files without rsync
 	inSync       bool // there was nothing to exchange
+	// copyID is the ID of its replica, if that has just been made from the local file.
+	copyID string
 }
 
 func (x *peer) addr() string { return x.node.ReplicationAddr() }
@@ -76,6 +78,9 @@ func (x *peer) send(ctx context.Context, timeout time.Duration, call ...any) boo
 	resp, _, err := x.rpc(ctx, timeout, call...)
 	if err != nil {
 		return false
+	}
+	if id := resp.Header.Get(replication.IDHeader); id != "" {
+		x.copyID = id
 	}
 	if !resp.OK() {
 		x.host.Log.Error(fmt.Sprintf("ERROR Bad response %d from %s", resp.Status, x.addr()), "device", x.node.Device, "db", x.file, "call", call[0])

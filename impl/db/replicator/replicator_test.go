@@ -108,7 +108,7 @@ func TestReplacedConcurrently(t *testing.T) {
 					fsys := n.machine.Process("test")
 					require.NoError(t, fsys.MkdirAll(path.Dir(tmp), 0o755))
 					require.NoError(t, fsys.Rename(from.File(), tmp))
-					require.NoError(t, n.container(p, "c").MergeFrom(bg, tmp, "third"))
+					require.NoError(t, errOf(n.container(p, "c").MergeFrom(bg, tmp, "third")))
 				})
 			}
 		}

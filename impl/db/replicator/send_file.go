@@ -12,10 +12,12 @@ import (
 	"io"
 	"math"
 	"path"
+	"slices"
 	"strconv"
 	"time"
 
 	"apus/impl/client/rsync"
+	"apus/impl/db/broker"
 	"apus/impl/db/replication"
 	"apus/impl/db/store"
 	"apus/impl/host"
@@ -48,6 +50,26 @@ func (x *peer) sendFile(ctx context.Context, call string, timeout time.Duration)
 		return false
 	}
 	return x.send(ctx, max(timeout, x.nodeTimeout), call, x.info.ID, name)
+}
+
+// introduceCopies gives the local replica, and those that were just made from its file, sync points
+// for each other. Up to the local MaxRow they have the same rows under the same ROWIDs. Without the
+// sync points, each copy would send all its rows to the others as soon as one write made their hashes
+// differ. A failure therefore costs only time.
+func (s *dbTask) introduceCopies(ctx context.Context, results []*peer) {
+	var points []broker.SyncPoint
+	copies := slices.DeleteFunc(slices.Clone(results), func(x *peer) bool { return !x.ok || x.copyID == "" })
+	for _, x := range copies {
+		points = append(points, broker.SyncPoint{RemoteID: x.copyID, SyncPoint: s.info.MaxRow})
+	}
+	if len(points) == 0 || s.db.MergeSyncs(ctx, points, true) != nil {
+		return
+	}
+	for i, x := range copies {
+		if others := slices.Delete(slices.Clone(points), i, i+1); len(others) > 0 {
+			x.send(ctx, 0, "merge_syncs", others)
+		}
+	}
 }
 
 // stream sends the file over HTTP. It sends from a copy, so that the database is locked only

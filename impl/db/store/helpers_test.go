@@ -104,3 +104,5 @@ func (c *Container) PutObjectOrCreate(ctx context.Context) error {
 	}
 	return err
 }
+
+func errOf(_ string, err error) error { return err }

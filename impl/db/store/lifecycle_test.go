@@ -91,7 +91,7 @@ func TestMergeFromSurvivesEverything(t *testing.T) {
 			receive(t, p)
 		})
 	}, func(p *Pool) error {
-		return container(p).MergeFrom(bg, "/sda/tmp/remote-id", "remote-id")
+		return errOf(container(p).MergeFrom(bg, "/sda/tmp/remote-id", "remote-id"))
 	}, func(p *Pool, done bool) {
 		c := container(p)
 		require.NoError(t, c.PutObject(bg, object("n", 30)))
@@ -114,7 +114,7 @@ func TestMergeFromTakesTheNewerOfBoth(t *testing.T) {
 		before := info(t, c)
 		tmp := receive(t, p)
 		require.NoError(t, c.PutObject(bg, object("pending", 40)), "still in the pending file")
-		require.NoError(t, c.MergeFrom(bg, tmp, "remote-id"))
+		require.NoError(t, errOf(c.MergeFrom(bg, tmp, "remote-id")))
 		require.Equal(t, []string{"a", "b", "pending", "z"}, names(t, c, broker.ListOptions{}))
 		after := info(t, c)
 		require.NotEqual(t, before.ID, after.ID)
@@ -126,12 +126,12 @@ func TestMergeFromTakesTheNewerOfBoth(t *testing.T) {
 		ranges, err := c.AllShardRanges(bg)
 		require.NoError(t, err)
 		require.Len(t, ranges, 1)
-		require.True(t, swift.Is(c.MergeFrom(bg, tmp, "remote-id"), swift.NotFound), "the file was consumed")
+		require.True(t, swift.Is(errOf(c.MergeFrom(bg, tmp, "remote-id")), swift.NotFound), "the file was consumed")
 		require.True(t, swift.Is(c.Replace(bg, tmp, "remote-id", ""), swift.NotFound))
 		tmp = receive(t, p)
 		require.True(t, swift.Is(c.Replace(bg, tmp, "remote-id", ""), swift.Conflict))
 		require.True(t, swift.Is(c.Replace(bg, tmp, "remote-id", "../x.db"), swift.Invalid))
-		require.True(t, swift.Is(p.Container("sda", "7", "AUTH_test", "none").MergeFrom(bg, tmp, "remote-id"), swift.NotFound))
+		require.True(t, swift.Is(errOf(p.Container("sda", "7", "AUTH_test", "none").MergeFrom(bg, tmp, "remote-id")), swift.NotFound))
 	})
 }
 

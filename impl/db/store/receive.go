@@ -104,53 +104,55 @@ func (d *db) adopt(ctx context.Context, file, remoteID string) error {
 
 // mergeFrom merges most rows into the received file while writes continue, and the remainder
 // under the lock.
-func (d *db) mergeFrom(ctx context.Context, tmp, remoteID string) error {
+func (d *db) mergeFrom(ctx context.Context, tmp, remoteID string) (id string, err error) {
 	if err := d.statReceived(tmp); err != nil {
-		return err
+		return "", err
 	}
 	files, err := d.dbFiles()
 	if err != nil {
-		return err
+		return "", err
 	}
 	if len(files) == 0 {
-		return swift.E("broker.mergeFrom", d.file, swift.NotFound, fs.ErrNotExist)
+		return "", swift.E("broker.mergeFrom", d.file, swift.NotFound, fs.ErrNotExist)
 	}
 	own, err := d.claimReceived(tmp)
 	if err != nil {
-		return err
+		return "", err
 	}
-	if err = d.mergeWith(ctx, own, remoteID); err != nil {
+	r, err := d.openReceived(own)
+	if err == nil {
+		id, err = d.mergeWith(ctx, r, own, remoteID)
+	}
+	if err != nil {
 		_ = d.pool.host.FS.Remove(own) // the first error matters
 	}
-	return err
+	return id, err
 }
 
-func (d *db) mergeWith(ctx context.Context, own, remoteID string) error {
-	r, err := d.openReceived(own)
-	if err != nil {
-		return err
-	}
+// mergeWith merges d into the private file r at the path own, closes that, and makes it the database.
+func (d *db) mergeWith(ctx context.Context, r *broker.File, own, remoteID string) (id string, err error) {
 	defer r.Close()
 	// Rows merged into the file follow those of the other replica, and must not count toward
 	// its sync point.
 	theirs := int64(-1)
 	if err := r.Transact(ctx, false, func(t *broker.Tx) (err error) { theirs, err = t.LastRow(); return err }); err != nil {
-		return err
+		return "", err
 	}
 	var at mergeProgress
 	for {
 		if err := d.copyRows(ctx, r, &at); err != nil {
-			return err
+			return "", err
 		}
 		if err := d.lockExclusive(ctx); err != nil {
-			return err
+			return "", err
 		}
-		err := d.withDirLock(ctx, func() error {
-			return d.finishMerge(ctx, r, at, own, broker.SyncPoint{RemoteID: remoteID, SyncPoint: theirs})
+		err := d.withDirLock(ctx, func() (err error) {
+			id, err = d.finishMerge(ctx, r, at, own, broker.SyncPoint{RemoteID: remoteID, SyncPoint: theirs})
+			return err
 		})
 		d.unlockExclusive()
 		if !errors.Is(err, errReplaced) {
-			return err
+			return id, err
 		}
 	}
 }
@@ -198,18 +200,23 @@ func (d *db) copyRows(ctx context.Context, r *broker.File, at *mergeProgress) er
 
 // finishMerge blocks all other writers with .lock and a transaction that writes nothing. A
 // transaction that wrote would leave a journal next to the new file.
-func (d *db) finishMerge(ctx context.Context, r *broker.File, at mergeProgress, tmp string, from broker.SyncPoint) error {
+func (d *db) finishMerge(ctx context.Context, r *broker.File, at mergeProgress, tmp string, from broker.SyncPoint) (newID string, err error) {
 	if err := d.mergeLocked(ctx, nil, nil); err != nil {
-		return err
+		return "", err
 	}
-	err := d.transact(ctx, true, func(t *broker.Tx) error {
+	err = d.transact(ctx, true, func(t *broker.Tx) error {
 		if id, err := t.ID(); err != nil || id != at.id {
 			return cmp.Or(err, errReplaced)
 		}
 		if err := t.CheckUnsharded(); err != nil {
 			return err
 		}
-		if err := r.Transact(ctx, true, func(rt *broker.Tx) error { return t.MergeIntoReceived(rt, at.point, from) }); err != nil {
+		if err := r.Transact(ctx, true, func(rt *broker.Tx) (err error) {
+			if err = t.MergeIntoReceived(rt, at.point, from); err == nil {
+				newID, err = rt.ID()
+			}
+			return err
+		}); err != nil {
 			return err
 		}
 		if err := r.Sync(); err != nil {
@@ -228,5 +235,5 @@ func (d *db) finishMerge(ctx context.Context, r *broker.File, at mergeProgress, 
 		d.closeFile() // the open file was replaced
 		d.sql.unlock()
 	}
-	return err
+	return newID, err
 }

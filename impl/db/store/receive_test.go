@@ -69,8 +69,8 @@ func TestMergeFromTwoAtOnce(t *testing.T) {
 		c := seed(t, p)
 		first := receiveAs(t, p, "first", "of first 1", "of first 2", "of first 3", "of first 4", "of first 5")
 		second := receiveAs(t, p, "second", "of second")
-		f.name, f.run = second, func() { require.NoError(t, c.MergeFrom(bg, first, "first")) }
-		require.NoError(t, c.MergeFrom(bg, second, "second"))
+		f.name, f.run = second, func() { require.NoError(t, errOf(c.MergeFrom(bg, first, "first"))) }
+		require.NoError(t, errOf(c.MergeFrom(bg, second, "second")))
 		require.Nil(t, f.run)
 		require.Equal(t, []string{"a", "b", "of first 1", "of first 2", "of first 3", "of first 4", "of first 5", "of second"},
 			names(t, c, broker.ListOptions{}))
@@ -86,7 +86,7 @@ func TestMergeFromWhileFileIsResent(t *testing.T) {
 		again := receiveAs(t, p, "again", "theirs", "new")
 		tmp := receiveAs(t, p, "remote-id", "theirs")
 		f.name, f.run = tmp, func() { require.NoError(t, f.FS.Rename(again, tmp)) }
-		require.NoError(t, c.MergeFrom(bg, tmp, "remote-id"))
+		require.NoError(t, errOf(c.MergeFrom(bg, tmp, "remote-id")))
 		require.Nil(t, f.run)
 		require.Subset(t, names(t, c, broker.ListOptions{}), []string{"a", "b", "theirs"})
 	})

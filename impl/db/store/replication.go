@@ -71,7 +71,9 @@ func (b *Database) Replace(ctx context.Context, tmp, remoteID, name string) erro
 // MergeFrom merges this database into the file tmp, received from the replica remoteID, and
 // replaces the database with the result. Rows, sync points, shard ranges and metadata of both
 // are kept, the newer ones winning. It fails with kind NotFound if either file is missing, and
-// Conflict if the container has begun to shard.
-func (b *Database) MergeFrom(ctx context.Context, tmp, remoteID string) error {
-	return b.with("MergeFrom", func(d *db) error { return d.mergeFrom(ctx, tmp, remoteID) })
+// Conflict if the container has begun to shard. It returns the database's new ID. The rows of tmp
+// keep their ROWIDs.
+func (b *Database) MergeFrom(ctx context.Context, tmp, remoteID string) (id string, err error) {
+	err = b.with("MergeFrom", func(d *db) (err error) { id, err = d.mergeFrom(ctx, tmp, remoteID); return err })
+	return id, err
 }

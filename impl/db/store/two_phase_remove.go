@@ -283,7 +283,7 @@ func (d *db) mergeIntoHiddenCopy(ctx context.Context, hidden string) error {
 	}
 	fsys, tmp := d.pool.host.FS, path.Join(d.dir, rand.Text()+".tmp")
 	if err = d.copyFile(hidden, tmp); err == nil {
-		err = d.mergeFrom(ctx, tmp, info.ID)
+		_, err = d.mergeFrom(ctx, tmp, info.ID)
 	}
 	if err != nil {
 		_ = fsys.Remove(tmp) // the first error matters
