@@ -93,6 +93,9 @@ func (v *visit) cleaveRanges(ctx context.Context, from source, c *cleavingContex
 			v.log.Info("Stopped cleaving at a gap or at a range that is not ready", "cursor", c.Cursor, "state", broker.ShardStateName(r.State))
 			return nil
 		}
+		if v.leavesToLeader(todo) {
+			return nil
+		}
 		job := &cleaving{visit: v, from: from, progress: c, shard: r, usage: &broker.ReplicationInfo{}}
 		v.tally.count("cleaved", "attempted", 1)
 		if err := job.run(ctx); err != nil {
@@ -114,6 +117,24 @@ func (v *visit) cleaveRanges(ctx context.Context, from source, c *cleavingContex
 func (v *visit) emitCleaving(done bool, ranges int) {
 	elapsed := v.host.Clock.Now().Sub(v.own.EpochTime().Time())
 	v.events.EmitCleaving(event.Cleaving{Account: v.info.Account, Container: v.info.Container, Done: done, Ranges: ranges, Elapsed: elapsed})
+}
+
+// leavesToLeader reports whether this replica should wait for an earlier primary to cleave the first
+// of the ranges. Replicas that fill a shard at the same time each send all its rows to the others,
+// whereas one that follows adds only the rows that it alone has. A replica that has waited long
+// enough cleaves the later ranges too. Safety does not depend on this.
+func (v *visit) leavesToLeader(ranges []broker.ShardRange) bool {
+	if !v.autoShard || !v.continuous || v.own.IsShrinking() || ranges[0].State != broker.ShardCreated {
+		return false
+	}
+	key := func(r broker.ShardRange) string { return v.replica.File + " " + r.Name }
+	if !v.leads(key(ranges[0])) {
+		return true
+	}
+	for _, r := range ranges[1:] {
+		v.stillWaiting[key(r)] = v.stillWaiting[key(ranges[0])]
+	}
+	return false
 }
 
 // finish makes the shards active, retires the own range and removes the retiring file.

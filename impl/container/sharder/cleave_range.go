@@ -98,18 +98,24 @@ func (c *cleaving) openLocal(ctx context.Context, create bool) (err error) {
 	return err
 }
 
-// createLocal creates a replica as of the time of the shard range. With the current time, its
+// initialState is that of a replica as of the time of the shard range. With the current time, its
 // replication would undo a later deletion of the container, which may be the root.
-func (c *cleaving) createLocal(ctx context.Context, db *store.Container) error {
+func (c *cleaving) initialState() (broker.ContainerInit, error) {
 	at, err := swift.ParseTimestamp(c.shard.Timestamp)
-	if err != nil {
-		return err
-	}
-	init, epoch := broker.ContainerInit{PutTimestamp: at, Policy: c.info.Policy, Metadata: broker.Metadata{}, Limits: c.swift.Limits}, ""
+	init := broker.ContainerInit{PutTimestamp: at, Policy: c.info.Policy, Metadata: broker.Metadata{}, Limits: c.swift.Limits}
 	init.Metadata.Set(quotedRootHeader, swift.QuotePath(c.rootName()), at)
 	if c.shard.Name != c.rootName() {
 		init.Metadata.Set(shardingHeader, "True", at)
 	}
+	return init, err
+}
+
+func (c *cleaving) createLocal(ctx context.Context, db *store.Container) error {
+	init, err := c.initialState()
+	if err != nil {
+		return err
+	}
+	epoch := ""
 	if c.shard.Epoch != nil {
 		epoch = c.shard.EpochTime().Normal()
 	}
@@ -142,7 +148,17 @@ func (c *cleaving) copyOwnRows(ctx context.Context) (err error) {
 	if rows.Since >= c.from.info.MaxRow {
 		return nil
 	}
-	err = eachPage(ctx, rows, c.fileRows(c.from.file).read, func(items []broker.Item) error { return c.add(ctx, items) })
+	copyTo := func(add func([]broker.Item) error) error {
+		return eachPageAhead(ctx, rows, c.fileRows(c.from.file).read, add)
+	}
+	bulk, err := c.suitsBulkLoad(ctx, rows)
+	switch {
+	case err != nil:
+	case bulk:
+		err = c.bulkLoad(ctx, copyTo)
+	default:
+		err = copyTo(func(items []broker.Item) error { return c.add(ctx, items) })
+	}
 	if err != nil || c.local == nil {
 		return err
 	}
@@ -152,6 +168,39 @@ func (c *cleaving) copyOwnRows(ctx context.Context) (err error) {
 		points = append(points, c.from.points...)
 	}
 	return c.local.MergeSyncs(ctx, points, true)
+}
+
+// suitsBulkLoad reports whether all rows of a new shard are to be copied, and are expected to be more
+// than a page and to far outnumber those of the local replica.
+func (c *cleaving) suitsBulkLoad(ctx context.Context, rows broker.RowRange) (bool, error) {
+	if rows.Since >= 0 || c.own.IsShrinking() || c.shard.State != broker.ShardCreated || c.shard.ObjectCount <= int64(rows.Limit) {
+		return false, nil
+	}
+	if c.local == nil {
+		return true, nil
+	}
+	info, err := c.local.ReplicationInfo(ctx)
+	if err != nil {
+		return false, err
+	}
+	begun, err := c.local.ShardingInitiated(ctx)
+	return !begun && info.Policy == c.info.Policy && 2*info.MaxRow < c.shard.ObjectCount, err
+}
+
+// bulkLoad adds rows to the local replica all at once. That also keeps the replicator from sending
+// a partial file, after which the rest would have to follow row by row.
+func (c *cleaving) bulkLoad(ctx context.Context, copyTo func(add func([]broker.Item) error) error) error {
+	init, err := c.initialState()
+	if err == nil && c.local == nil {
+		err = c.openLocal(ctx, true)
+	}
+	if err != nil {
+		return err
+	}
+	if c.localID, err = c.local.Load(ctx, init, copyTo); err == nil {
+		c.local.RequireID(c.localID)
+	}
+	return err
 }
 
 // copyPeerRows copies the rows that only other replicas have. It fails unless that covers a majority.

@@ -17,7 +17,7 @@ import (
 
 // decide makes the decision that planner finds necessary, if this replica leads.
 func (v *visit) decide(ctx context.Context, planner func(layout) plan) error {
-	if !v.autoShard || planner(v.layout).isEmpty() || !v.leads() {
+	if !v.autoShard || planner(v.layout).isEmpty() || !v.leads(v.replica.File) {
 		return nil
 	}
 	err := v.agree(ctx, planner)
@@ -37,15 +37,18 @@ func (v *visit) decide(ctx context.Context, planner func(layout) plan) error {
 	return nil
 }
 
-// leads reports whether this replica should make a decision that is due. The first primary does so
+// leads reports whether this replica should do the named task, which is due. The first primary does so
 // at once, and each later one, and finally a handoff, after one more takeover delay. Safety does not
 // depend on this.
-func (v *visit) leads() bool {
-	since, known := v.waiting[v.replica.File]
+func (v *visit) leads(task string) bool {
+	since, known := v.stillWaiting[task]
+	if !known {
+		since, known = v.waiting[task]
+	}
 	if !known {
 		since = host.StartStopwatch()
 	}
-	v.stillWaiting[v.replica.File] = since
+	v.stillWaiting[task] = since
 	rank := v.index
 	if rank < 0 {
 		rank = len(v.primaries)

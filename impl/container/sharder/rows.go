@@ -1,6 +1,7 @@
 package sharder
 
 import (
+	"cmp"
 	"context"
 
 	"apus/impl/db/broker"
@@ -30,6 +31,27 @@ func eachPage(ctx context.Context, rows broker.RowRange, read pageReader, do fun
 		}
 	}
 	return nil
+}
+
+// eachPageAhead is like eachPage, but reads the next page while do runs.
+func eachPageAhead(ctx context.Context, rows broker.RowRange, read pageReader, do func([]broker.Item) error) (err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var readErr error
+	pages := make(chan []broker.Item)
+	go func() {
+		defer close(pages)
+		readErr = eachPage(ctx, rows, read, func(items []broker.Item) error { pages <- items; return ctx.Err() })
+	}()
+	for items := range pages {
+		if err != nil {
+			continue // until the reader has stopped
+		}
+		if err = do(items); err != nil {
+			cancel()
+		}
+	}
+	return cmp.Or(err, readErr)
 }
 
 // rowFile gives access to the rows of one file of a database.

@@ -57,7 +57,9 @@ type Sharder struct {
 	replicator *replicator.Replicator
 	logs       *decisionLogs
 
-	// waiting has the databases that needed a decision in the last pass, and since when.
+	continuous bool // it makes more than one pass
+	// waiting has the databases that needed a decision in the last pass, and the ranges that needed
+	// cleaving, and since when.
 	waiting map[string]host.Stopwatch
 	// warned has the periodic warnings that were logged since warnedSince.
 	warned      map[[2]string]bool
@@ -87,6 +89,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings replicator.
 // Run makes a pass every interval until ctx ends.
 func (s *Sharder) Run(ctx context.Context) error {
 	s.replicator.ClearOverrides()
+	s.continuous = true
 	pool := s.replicator.NewPool()
 	defer pool.Close()
 	sweep.Every(ctx, s.interval, s.events, func() error {
