@@ -3,6 +3,7 @@ package info
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sort"
 	"time"
 
@@ -24,6 +25,10 @@ func (n Namespaces) Find(object string) (container swift.Path, ok bool) {
 	container, err := swift.ParsePath("/" + n[i][1])
 	return container, err == nil && container.IsContainer()
 }
+
+// incompleteTTL limits the caching of namespaces while the root itself has one, as it does until the
+// sharder has created all shards. The sharder must move every row that the root takes after that.
+const incompleteTTL = 10 * time.Second
 
 // UpdatingNamespaces returns the namespaces of a root container from the request, from the shared
 // cache, or from fetch, whose result it caches for ttl unless it is empty. The request must have a
@@ -49,6 +54,9 @@ func UpdatingNamespaces(ctx context.Context, req *web.Request, root swift.Path, 
 	req.Meta.Events.Tick("", metric+"cache."+state)
 	n := fetch()
 	if len(n) > 0 {
+		if slices.ContainsFunc(n, func(ns [2]string) bool { return ns[1] == root.Account+"/"+root.Container }) {
+			ttl = min(ttl, incompleteTTL)
+		}
 		k.namespaces.set(key, n)
 		storeShared(ctx, req, key, n, ttl)
 	}
