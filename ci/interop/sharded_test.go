@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,7 +18,7 @@ import (
 	"apus/impl/swift"
 )
 
-// shardedCluster has one storage node, an apus proxy and a Python proxy.
+// shardedCluster has a replica on each storage node, an apus proxy and a Python proxy.
 type shardedCluster struct {
 	*peer.Cluster
 	t        *testing.T
@@ -28,10 +29,9 @@ type shardedCluster struct {
 
 // TestShardedBySwift lets Python Swift's sharder finish one container and stop halfway through
 // another. The node then runs apus, without a sharder: new writes and rows left in the roots
-// must be listed. When the sharder runs again it finishes, and both proxies return the same
-// listing.
+// must be listed. Then the sharder of apus finishes, and both proxies return the same listing.
 func TestShardedBySwift(t *testing.T) {
-	x := newShardedCluster(t)
+	x := newShardedCluster(t, []peer.Implementation{peer.PythonSwift})
 	containers := []string{"/done", "/half"}
 	var names []string
 	for i := range 12 {
@@ -66,22 +66,28 @@ func TestShardedBySwift(t *testing.T) {
 		x.expectListing(peer.Apus, container, names)
 		x.do("DELETE", container, 409)
 	}
+	// A replicator leaves shards alone if its file configures a sharder.
+	both, err := os.ReadFile(x.SharderConf(0))
+	require.NoError(t, err)
+	alone, _, _ := bytes.Cut(both, []byte("[container-sharder]"))
+	conf := filepath.Join(x.Dir, "replicator.conf")
+	require.NoError(t, os.WriteFile(conf, alone, 0o600))
 	for range 2 { // a shard may be replicated before the root
-		x.pass(peer.Apus, "container-replicator")
+		x.run(peer.Apus, "container-replicator", conf, "once")
 	}
 	x.expectListing(peer.PythonSwift, "/done", names)
 	require.Equal(t, strconv.Itoa(len(names)), x.direct("HEAD", "/done", "X-Container-Object-Count"))
 
-	x.pass(peer.PythonSwift, "container-sharder")
+	x.pass(peer.Apus, "container-sharder")
 	require.Equal(t, "sharded", x.direct("HEAD", "/half", "X-Backend-Sharding-State"))
 	for _, m := range implementations {
 		x.expectListing(m, "/half", names)
 	}
 }
 
-func newShardedCluster(t *testing.T) *shardedCluster {
+func newShardedCluster(t *testing.T, storage []peer.Implementation, sharder ...string) *shardedCluster {
 	b, dir := requireInterop(t)
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{Dir: dir, Storage: []peer.Implementation{peer.PythonSwift}, Proxies: implementations[:], Replicas: 1})
+	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{Dir: dir, Storage: storage, Proxies: implementations[:], Replicas: len(storage)})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if c.Down(); t.Failed() {
@@ -95,35 +101,27 @@ func newShardedCluster(t *testing.T) *shardedCluster {
 		x.sessions[m], err = tenants.Login(c.Auth[i], "test:tester", "testing")
 		require.NoError(t, err)
 	}
-	server, err := os.ReadFile(filepath.Join(c.Layout.Nodes[0].ConfDir, "container-server.conf"))
-	require.NoError(t, err)
-	client := filepath.Join(dir, "client.conf")
-	require.NoError(t, os.WriteFile(client, []byte("[DEFAULT]\nswift_dir = "+c.Layout.Nodes[0].SwiftDir+`
-[pipeline:main]
-pipeline = catch_errors proxy-server
-[filter:catch_errors]
-use = egg:swift#catch_errors
-[app:proxy-server]
-use = egg:swift#proxy
-account_autocreate = true
-`), 0o600))
-	// Separate files, because a replicator leaves shards alone if its file configures a sharder.
-	for daemon, options := range map[string]string{
-		"container-replicator": "", "container-sharder": "cleave_batch_size = 3\ninternal_client_conf_path = " + client + "\n",
-	} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, daemon+".conf"), []byte(string(server)+"\n["+daemon+"]\n"+options), 0o600))
-	}
+	require.NoError(t, c.ConfigureSharding(t.Context(), ports(), append(sharder, "cleave_batch_size = 3")...))
 	return x
 }
 
-func (x *shardedCluster) run(m peer.Implementation, name string, args ...string) {
+func (x *shardedCluster) run(m peer.Implementation, name string, args ...string) string {
 	x.t.Helper()
-	command(x.t, slices.Concat(x.bin.Command(m, x.Layout.Nodes[0].SwiftDir, name), args)...)
+	return command(x.t, slices.Concat(x.bin.Command(m, x.Layout.Nodes[0].SwiftDir, name), args)...)
 }
 
+// pass runs a daemon once on each node.
 func (x *shardedCluster) pass(m peer.Implementation, daemon string) {
 	x.t.Helper()
-	x.run(m, daemon, filepath.Join(x.Dir, daemon+".conf"), "once", "-v")
+	for node := range x.Layout.Nodes {
+		x.passOn(node, m, daemon)
+	}
+}
+
+func (x *shardedCluster) passOn(node int, m peer.Implementation, daemon string) {
+	x.t.Helper()
+	out := x.run(m, daemon, x.SharderConf(node), "once", "-v")
+	require.NotRegexp(x.t, "ERROR|Traceback", out, "the %s of %s on node %d", daemon, m, node+1)
 }
 
 // do sends a request to the apus proxy.
