@@ -39,7 +39,7 @@ RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
 .PHONY: help deployments check fmt vet lint unit sim nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
-        docker-test chart-test aio bench bench-object bench-container bench-peer bench-ec bench-encryption functional s3-clients s3-tests probe interop openstack takeover monitoring \
+        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption functional s3-clients s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
 help:
@@ -157,7 +157,7 @@ bench-encryption: build
 ## interop: test rings, disks and clusters shared with Python Swift
 interop:
 	ci/interop/install
-	ci/interop/run $(GO) test -count=1 -timeout 20m -v ./ci/interop
+	ci/interop/run $(GO) test -count=1 -timeout 20m -v ./ci/interop -mixed-sharders
 
 ## openstack: test with real OpenStack services on loopback, such as Keystone
 openstack: build
@@ -190,6 +190,11 @@ bench-object:
 ## bench-container: benchmark the container and account servers with a million rows; fails below the targets
 bench-container:
 	$(GO) run ./ci/bench/container
+
+## bench-sharding: shard ten million rows under load, and cleave a million against Python Swift; fails below the targets
+bench-sharding:
+	ci/interop/install
+	$(GO) run ./ci/bench/sharding $(ARGS)
 
 ## bench-peer: benchmark an apus cluster against a Python Swift cluster; fails below the targets
 bench-peer:

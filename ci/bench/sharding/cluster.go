@@ -1,0 +1,173 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"apus/ci/interop/peer"
+	"apus/ci/tenants"
+	"apus/impl/swift"
+	"apus/impl/tools/layout"
+)
+
+const replicas = 3
+
+// cluster has a replica of the container on each of its nodes. Its proxy is always that of apus.
+type cluster struct {
+	*peer.Cluster
+	session *tenants.Session
+	files   []string // the container's databases, without an epoch
+}
+
+// start starts a cluster whose nodes run m, with copies of a database. The caller must call Down.
+func (b *bench) start(ctx context.Context, name string, m peer.Implementation, database string, rows int, sharder ...string) (*cluster, error) {
+	up, err := peer.Up(ctx, b.bin.Quiet(), b.ports, peer.Plan{
+		Dir: filepath.Join(b.root, name), Replicas: replicas, OneProcess: true,
+		Storage: slices.Repeat([]peer.Implementation{m}, replicas), Proxies: []peer.Implementation{peer.Apus},
+		Tune: func(l *layout.Cluster) {
+			l.PartPower = 3 // few suffix directories to create
+			l.Default[slices.Index(l.Default, "log_level = INFO")] = "log_level = WARNING"
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	c := &cluster{Cluster: up}
+	if err = c.ConfigureSharding(ctx, b.ports, append(sharder, "log_level = INFO")...); err == nil {
+		err = c.fill(database, rows)
+	}
+	if err != nil {
+		c.Down()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *cluster) fill(database string, rows int) error {
+	rings, err := c.Layout.Rings()
+	if err != nil {
+		return err
+	}
+	hasher, err := swift.NewHasher("", c.Layout.HashSuffix)
+	if err != nil {
+		return err
+	}
+	hash := hasher.Hash(containerPath())
+	partition, text := fmt.Sprint(rings["container"].Partition(hash)), hash.String()
+	for _, n := range c.Layout.Nodes {
+		c.files = append(c.files, filepath.Join(n.DeviceDir, n.Devices[0], "containers", partition, text[len(text)-3:], text, text+".db"))
+	}
+	if err := install(database, rows, c.files); err != nil {
+		return err
+	}
+	if c.session, err = tenants.Login(c.Auth[0], "test:tester", "testing"); err != nil {
+		return err
+	}
+	_, _, err = c.do(http.MethodPut, "-other") // creates the account
+	return err
+}
+
+// do sends a request for the path of the container followed by suffix.
+func (c *cluster) do(method, suffix string) (http.Header, string, error) {
+	path := "/" + containerPath().Container + suffix
+	status, h, text, err := c.session.Try(method, path, "", "")
+	if err == nil && status/100 != 2 {
+		err = fmt.Errorf("%s %s: status %d", method, path, status)
+	}
+	return h, text, err
+}
+
+// page lists up to limit names after marker.
+func (c *cluster) page(marker string, limit int) ([]string, error) {
+	_, text, err := c.do(http.MethodGet, fmt.Sprintf("?limit=%d&marker=%s", limit, url.QueryEscape(marker)))
+	return strings.Fields(text), err
+}
+
+// verify compares the entire listing with the initial names and the sorted names in added.
+func (c *cluster) verify(ctx context.Context, initial names, added []string) error {
+	done := 0
+	for marker := ""; ctx.Err() == nil; {
+		page, err := c.page(marker, 10_000)
+		if err != nil {
+			return err
+		}
+		for _, name := range page {
+			switch {
+			case len(added) > 0 && name == added[0]:
+				added = added[1:]
+			case done < initial.count && name == initial.at(done):
+				done++
+			default:
+				return fmt.Errorf("the listing has %q after %q: a name is missing, repeated or unknown", name, marker)
+			}
+			marker = name
+		}
+		if len(page) > 0 {
+			continue
+		}
+		if missing := initial.count - done + len(added); missing > 0 {
+			return fmt.Errorf("the listing ends at %q and lacks %d names", marker, missing)
+		}
+		return nil
+	}
+	return ctx.Err()
+}
+
+// sharded returns the number of replicas that have removed their retiring file.
+func (c *cluster) sharded() (n int) {
+	for _, file := range c.files {
+		fresh, _ := filepath.Glob(strings.TrimSuffix(file, ".db") + "_*.db") // the pattern is valid
+		if _, err := os.Stat(file); os.IsNotExist(err) && len(fresh) == 1 {
+			n++
+		}
+	}
+	return n
+}
+
+// databaseBytes returns the size of the container databases of the first node.
+func (c *cluster) databaseBytes() (size int64) {
+	files, _ := filepath.Glob(filepath.Join(c.Layout.Nodes[0].DeviceDir, "*/containers/*/*/*/*.db")) // the pattern is valid
+	for _, file := range files {
+		if info, err := os.Stat(file); err == nil {
+			size += info.Size()
+		}
+	}
+	return size
+}
+
+// cpuTime returns the CPU time of running processes and of their children that have ended.
+func cpuTime(pids ...int) (sum time.Duration) {
+	const tick = 10 * time.Millisecond
+	for _, pid := range pids {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		if err != nil {
+			continue // a child that has just ended
+		}
+		_, rest, _ := strings.Cut(string(text), ") ")
+		for _, field := range strings.Fields(rest)[11:15] {
+			ticks, _ := strconv.Atoi(field) // the kernel writes numbers
+			sum += time.Duration(ticks) * tick
+		}
+	}
+	return sum
+}
+
+// peakMemory returns the largest resident size that a running process has had, in bytes.
+func peakMemory(pid int) (int64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0, err
+	}
+	var kib int64
+	_, rest, _ := strings.Cut(string(text), "VmHWM:")
+	_, err = fmt.Sscan(rest, &kib)
+	return kib << 10, err
+}
