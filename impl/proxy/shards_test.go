@@ -159,7 +159,7 @@ func shardingStages() map[string]func(*testing.T, stages) {
 	}
 }
 
-func startStages(t *testing.T) stages {
+func startStages(t testing.TB) stages {
 	a := start(t)
 	return stages{a, a.container(t, "/root")[:3], a.container(t, "/left")[:3], a.container(t, "/right")[:3]}
 }

@@ -1,11 +1,14 @@
 package proxy
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
+	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/proxy/fanout"
@@ -25,7 +28,7 @@ type shard struct {
 
 // updateTarget returns the container that takes the update for the object of the request: its shard,
 // or the root. The root also takes the update if the shard cannot be determined; listings include
-// such rows, and the container-replicator moves them.
+// such rows, and the sharder or the container-replicator moves them.
 func (c *call) updateTarget(container *info.ContainerInfo) swift.Path {
 	root := c.path.Parent()
 	if !isSharded(container.ShardingState) {
@@ -40,25 +43,37 @@ func (c *call) updateTarget(container *info.ContainerInfo) swift.Path {
 // updatingNamespaces returns the namespaces of root, or none if they are unavailable. If includes is
 // not empty, the result need only be correct for that object name.
 func (c *call) updatingNamespaces(root swift.Path, includes string) info.Namespaces {
-	fetch := func() info.Namespaces {
-		shards, err := c.updatingShards(root, includes)
+	fetch := func() (info.Namespaces, time.Duration) {
+		shards, confirmed, err := c.updatingShards(root, includes)
 		if err != nil {
 			c.log().Warn("cannot get shard ranges; the root container takes the update", "txn", c.req.Meta.TxnID, "err", err)
+			return nil, 0
 		}
-		return namespacesOf(root, shards)
+		n := namespacesOf(root, shards)
+		if !confirmed || slices.ContainsFunc(n, func(e [2]string) bool { return e[1] == root.Account+"/"+root.Container }) {
+			return n, min(c.opts.recheckNamespaces, recheckProvisional)
+		}
+		return n, c.opts.recheckNamespaces
 	}
 	if c.req.Meta.Cache == nil || c.opts.recheckNamespaces == 0 {
-		return fetch()
+		n, _ := fetch()
+		return n
 	}
 	includes = ""
-	return info.UpdatingNamespaces(c.ctx, c.req, root, c.opts.recheckNamespaces, fetch)
+	return info.UpdatingNamespaces(c.ctx, c.req, root, fetch)
 }
 
-// updatingShards requests the shard ranges of p that take updates: all, or the one that includes a name.
-func (c *call) updatingShards(p swift.Path, includes string) (shards []shard, err error) {
+// recheckProvisional is the time to cache namespaces that are about to change: the root's replicas disagree, or
+// shards do not cover all names yet.
+const recheckProvisional = 5 * time.Second
+
+// updatingShards requests the shard ranges of p that take updates: all, or the one that includes a name. If a
+// majority of the primaries respond, it returns the ranges that a majority has, since a listing from another
+// majority must find the rows. confirmed reports that all of a majority agree.
+func (c *call) updatingShards(p swift.Path, includes string) (shards []shard, confirmed bool, err error) {
 	containers, err := c.rings.Ring(fanout.ServerContainer)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	q := url.Values{"format": {"json"}, "states": {"updating"}}
 	if includes != "" {
@@ -68,21 +83,41 @@ func (c *call) updatingShards(p swift.Path, includes string) (shards []shard, er
 		swift.BackendRecordType: {"shard"}, swift.BackendRecordShardFormat: {"namespace"}, swift.BackendAllowReservedNames: {"true"},
 	}
 	c.identify(h)
-	resp := c.list(fanout.GetRequest{
+	poll := c.fan.Poll(fanout.GetRequest{
 		Method: http.MethodGet, Entity: p.String(), RawQuery: q.Encode(), Header: h, Nodes: c.nodes(containers, p),
 		Server: fanout.ServerContainer, TxnID: c.req.Meta.TxnID,
 	})
-	body, err := resp.ReadAll(maxShardResponse)
-	if err == nil && (!resp.OK() || !strings.EqualFold(resp.Header.Get(swift.BackendRecordType), "shard")) {
-		err = fmt.Errorf("status %d, record type %q", resp.Status, resp.Header.Get(swift.BackendRecordType))
+	var lists [][]shard
+	for _, a := range poll.Primaries(c.ctx, sameShards) {
+		var list []shard
+		if a.Status == http.StatusOK && listsShards(a) && json.Unmarshal(a.Body, &list) == nil {
+			lists = append(lists, list)
+		}
 	}
-	if err == nil {
-		err = json.Unmarshal(body, &shards)
+	if len(lists) == 0 {
+		return nil, false, fmt.Errorf("no primary of %s has responded with its shard ranges", p)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", p, err)
+	shards = commonShards(lists, min(len(lists), poll.Majority()))
+	return shards, len(lists) >= poll.Majority() && !slices.ContainsFunc(lists, func(l []shard) bool { return len(l) != len(shards) }), nil
+}
+
+func sameShards(results []fanout.Result) bool {
+	return !slices.ContainsFunc(results, func(a fanout.Result) bool { return a.Status != http.StatusOK }) && sameListing(results)
+}
+
+// commonShards returns the shards that are in at least n lists, ordered by upper bound and then by width.
+func commonShards(lists [][]shard, n int) (common []shard) {
+	count := map[shard]int{}
+	for _, s := range slices.Concat(lists...) {
+		if count[s]++; count[s] == n {
+			common = append(common, s)
+		}
 	}
-	return shards, nil
+	const unbounded = "\xff" // sorts after all UTF-8
+	slices.SortStableFunc(common, func(a, b shard) int {
+		return cmp.Or(strings.Compare(cmp.Or(a.Upper, unbounded), cmp.Or(b.Upper, unbounded)), strings.Compare(b.Lower, a.Lower))
+	})
+	return common
 }
 
 // namespacesOf converts shard ranges in the container server's order, in which sub-shards precede the
@@ -101,8 +136,5 @@ func namespacesOf(root swift.Path, shards []shard) (n info.Namespaces) {
 			return n
 		}
 	}
-	if len(n) > 0 {
-		n = append(n, [2]string{covered, rootName})
-	}
-	return n
+	return append(n, [2]string{covered, rootName})
 }

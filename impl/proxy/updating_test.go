@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -59,7 +60,7 @@ func TestUpdatesGoToShards(t *testing.T) {
 			require.Equal(t, ".shards_a/c-1", c.updated(t, method, "m"))
 			require.Equal(t, ".shards_a/%00c%202", c.updated(t, method, "n"))
 		}
-		require.Len(t, c.requestsTo("container", "GET"), 1)
+		require.Len(t, c.requestsTo("container", "GET"), 2, "one fetch, from a majority")
 		entry, _ := c.cache.Get(t.Context(), "shard-updating-v2/a/c")
 		require.JSONEq(t, `[["", ".shards_a/c-1"], ["m", ".shards_a/\u0000c 2"]]`, string(entry), "Python proxies read this entry")
 
@@ -69,14 +70,64 @@ func TestUpdatesGoToShards(t *testing.T) {
 	})
 }
 
+func TestCommonShards(t *testing.T) {
+	parent, first, second := shard{"s/old", "", ""}, shard{"s/1", "", "f"}, shard{"s/2", "f", ""}
+	for name, tc := range map[string]struct {
+		lists [][]shard
+		want  []shard
+	}{
+		"one replica knows the split":  {[][]shard{{first, second, parent}, {parent}, {parent}}, []shard{parent}},
+		"two replicas know the split":  {[][]shard{{parent}, {first, second, parent}, {first, second}}, []shard{first, second, parent}},
+		"one replica knows new bounds": {[][]shard{{{"s/2", "", ""}}, {first, second}, {first, second}}, []shard{first, second}},
+		"no agreement":                 {[][]shard{{parent}, {first, second}}, nil},
+	} {
+		require.Equal(t, tc.want, commonShards(tc.lists, 2), name)
+	}
+}
+
+func TestConcurrentMissesFetchNamespacesOnce(t *testing.T) {
+	run(t, "", func(t *testing.T, c *cluster) {
+		c.shardedRoot()
+		respond := c.scripts["container GET"]
+		c.scripts["container GET"] = func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(100 * time.Millisecond)
+			respond(w, r)
+		}
+		var wg sync.WaitGroup
+		for range 20 {
+			wg.Go(func() { c.do(t, "PUT", "/v1/a/c/a", "") })
+		}
+		wg.Wait()
+		require.Len(t, c.requestsTo("container", "GET"), 2)
+		for _, put := range c.requestsTo("object", "PUT") {
+			require.Equal(t, ".shards_a/c-1", put.header.Get("X-Backend-Quoted-Container-Path"))
+		}
+	})
+}
+
+func TestIncompleteNamespacesExpireSoon(t *testing.T) {
+	run(t, "", func(t *testing.T, c *cluster) {
+		c.shardedRoot()
+		c.scripts["container GET"] = func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(swift.BackendRecordType, "shard")
+			_, _ = io.WriteString(w, `[{"name":".shards_a/c-1","lower":"","upper":"m"}]`)
+		}
+		require.Empty(t, c.updated(t, "PUT", "n"))
+		c.shardedRoot()
+		require.Empty(t, c.updated(t, "PUT", "n"))
+		time.Sleep(recheckProvisional + time.Second)
+		require.NotEmpty(t, c.updated(t, "PUT", "n"))
+	})
+}
+
 func TestUpdatingShardWithoutCache(t *testing.T) {
 	run(t, "recheck_updating_shard_ranges = 0\n", func(t *testing.T, c *cluster) {
 		c.shardedRoot()
 		require.Equal(t, ".shards_a/c-1", c.updated(t, "PUT", "a"))
 		c.updated(t, "PUT", "b")
 		requests := c.requestsTo("container", "GET")
-		require.Len(t, requests, 2)
-		q, err := url.ParseQuery(requests[1].query)
+		require.Len(t, requests, 4)
+		q, err := url.ParseQuery(requests[3].query)
 		require.NoError(t, err)
 		require.Equal(t, url.Values{"format": {"json"}, "states": {"updating"}, "includes": {"b"}}, q)
 	})

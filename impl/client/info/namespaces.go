@@ -7,6 +7,7 @@ import (
 	"sort"
 	"time"
 
+	"apus/impl/host"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -31,9 +32,11 @@ func (n Namespaces) Find(object string) (container swift.Path, ok bool) {
 const incompleteTTL = 10 * time.Second
 
 // UpdatingNamespaces returns the namespaces of a root container from the request, from the shared
-// cache, or from fetch, whose result it caches for ttl unless it is empty. The request must have a
-// shared cache. The result is shared: do not modify.
-func UpdatingNamespaces(ctx context.Context, req *web.Request, root swift.Path, ttl time.Duration, fetch func() Namespaces) Namespaces {
+// cache, or from fetch, whose result it caches for the time that fetch returns unless it is empty.
+// Of all requests that miss the cache, one at a time calls fetch. The others wait for its result,
+// and return none if that takes too long. The request must have a shared cache. The result is
+// shared: do not modify.
+func UpdatingNamespaces(ctx context.Context, req *web.Request, root swift.Path, fetch func() (Namespaces, time.Duration)) Namespaces {
 	const metric = "object.shard_updating."
 	k, key := cacheOf(req), "shard-updating-v2/"+root.Account+"/"+root.Container
 	if n, ok := k.namespaces.get(key); ok {
@@ -42,17 +45,20 @@ func UpdatingNamespaces(ctx context.Context, req *web.Request, root swift.Path, 
 	}
 	state := cacheSkipped
 	if k.common == nil || !withProbability(k.common.SkipNamespaces) {
-		state = cacheMiss
-		if entry, ok := req.Meta.Cache.Get(ctx, key); ok {
-			if n := decoded(req, key, entry, decodeNamespaces); n != nil {
-				req.Meta.Events.Tick("", metric+"cache.hit")
-				k.namespaces.set(key, *n)
-				return *n
-			}
+		n, mustFetch := awaitNamespaces(ctx, req, key)
+		if n != nil {
+			req.Meta.Events.Tick("", metric+"cache.hit")
+			k.namespaces.set(key, *n)
+			return *n
 		}
+		if state = cacheMiss; !mustFetch {
+			req.Meta.Events.Tick("", metric+"cache."+state)
+			return nil
+		}
+		defer req.Meta.Cache.Delete(context.WithoutCancel(ctx), tokenPrefix+key)
 	}
 	req.Meta.Events.Tick("", metric+"cache."+state)
-	n := fetch()
+	n, ttl := fetch()
 	if len(n) > 0 {
 		if slices.ContainsFunc(n, func(ns [2]string) bool { return ns[1] == root.Account+"/"+root.Container }) {
 			ttl = min(ttl, incompleteTTL)
@@ -61,6 +67,31 @@ func UpdatingNamespaces(ctx context.Context, req *web.Request, root swift.Path, 
 		storeShared(ctx, req, key, n, ttl)
 	}
 	return n
+}
+
+// The request that increments a token to 1 fetches the entry. The key is Swift's.
+const (
+	tokenPrefix = "_cache_token/"
+	tokenTTL    = 10 * time.Second // after which another request replaces a proxy that has crashed
+	// A waiting request doubles its pause from the first to the last.
+	firstTokenPause, lastTokenPause = 5 * time.Millisecond, 320 * time.Millisecond
+)
+
+// awaitNamespaces returns the cache entry, or mustFetch if the caller holds the token, or neither.
+func awaitNamespaces(ctx context.Context, req *web.Request, key string) (n *Namespaces, mustFetch bool) {
+	for pause := firstTokenPause; ; pause *= 2 {
+		if entry, ok := req.Meta.Cache.Get(ctx, key); ok {
+			if n := decoded(req, key, entry, decodeNamespaces); n != nil {
+				return n, false
+			}
+		}
+		if turn, err := req.Meta.Cache.Incr(ctx, tokenPrefix+key, 1, tokenTTL); err != nil || turn == 1 {
+			return nil, true
+		}
+		if pause > lastTokenPause || host.Sleep(ctx, pause) != nil {
+			return nil, false
+		}
+	}
 }
 
 func decodeNamespaces(entry []byte) *Namespaces {

@@ -23,6 +23,7 @@ import (
 // nodeResult is one container server's response to an update.
 type nodeResult struct {
 	ok       bool
+	missing  bool   // the server has no such container
 	redirect string // the shard that the server redirected to
 	since    swift.Timestamp
 }
@@ -68,20 +69,27 @@ func destination(u *diskfile.Update) swift.Path {
 
 // recordResults applies the nodes' responses to u. It does no I/O.
 func recordResults(u *diskfile.Update, nodes []*ring.Device, results []nodeResult) outcome {
-	done := true
+	done, missing := true, 0
 	var latest nodeResult
 	for i, a := range results {
 		if a.ok {
 			u.Successes = append(u.Successes, nodes[i].ID)
 			continue
 		}
-		done = false
+		if done = false; a.missing {
+			missing++
+		}
 		if a.redirect != "" && (latest.redirect == "" || a.since.After(latest.since)) {
 			latest = a
 		}
 	}
 	if !done && latest.redirect != "" {
 		follow(u, latest.redirect)
+		return outcome{redirected: true}
+	}
+	if u.ContainerPath != "" && len(u.Successes) == 0 && !done && missing == len(results) {
+		// The shard has been replaced and reclaimed. The root knows its successor.
+		u.ContainerPath, u.Redirects = "", nil
 		return outcome{redirected: true}
 	}
 	return outcome{done: done}
@@ -121,5 +129,5 @@ func (p *pass) send(ctx context.Context, req *backend.Request) nodeResult {
 			return nodeResult{redirect: target, since: since}
 		}
 	}
-	return nodeResult{}
+	return nodeResult{missing: resp.Status == http.StatusNotFound}
 }
