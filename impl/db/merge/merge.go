@@ -15,6 +15,11 @@
 // missed one. Such replicas vote on each key and each name instead: a value stands if all voters show it,
 // or a majority of the primaries. Otherwise the result is [ErrUndecided]. For a disputed name, the object
 // servers are queried first.
+//
+// # Sharded containers
+//
+// The rows of a sharded container are in several databases. The proxy requests a [Page] from each replica of each,
+// and [Union] merges them into a listing.
 package merge
 
 import "errors"
