@@ -64,9 +64,11 @@ func (v *visit) agree(ctx context.Context, planner func(layout) plan) error {
 	if err != nil {
 		return err
 	}
-	log.expire(func(d decision) bool { return v.isOlder(d.Timestamp, v.reclaimAge) })
+	// A decision may only seem old because of a wrong clock, and still be known to one replica alone.
+	expired := log.expire(func(d decision) bool { return v.isOlder(d.Timestamp, v.reclaimAge) })
+	unknown := len(expired) > 0 && !v.hasAny(expired[len(expired)-1].Ranges)
 	// A replica on a new disk cannot tell whether the log is about an earlier container of this name.
-	if err := v.learnFromPeers(ctx, log.Sequence > 0 && v.with(log.ranges()).own.Epoch == nil); err != nil {
+	if err := v.learnFromPeers(ctx, unknown || log.Sequence > 0 && v.with(log.ranges()).own.Epoch == nil); err != nil {
 		return err
 	}
 	known := v.with(log.ranges())

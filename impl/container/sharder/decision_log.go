@@ -41,10 +41,17 @@ type decision struct {
 	Ranges    []broker.ShardRange `json:"ranges"`
 }
 
-// expire drops decisions that are older than reclaim_age. Every replica has them by then, and
-// merging them again could restore ranges whose deletion has been reclaimed.
-func (l *decisionLog) expire(isOld func(decision) bool) {
-	l.Decisions = slices.DeleteFunc(l.Decisions, isOld)
+// expire removes and returns the decisions that are older than reclaim_age. Merging them again could
+// restore ranges whose deletion has been reclaimed.
+func (l *decisionLog) expire(isOld func(decision) bool) (expired []decision) {
+	l.Decisions = slices.DeleteFunc(l.Decisions, func(d decision) bool {
+		old := isOld(d)
+		if old {
+			expired = append(expired, d)
+		}
+		return old
+	})
+	return expired
 }
 
 func (l *decisionLog) ranges() (all []broker.ShardRange) {

@@ -56,6 +56,11 @@ func (l layout) lacks(ranges []broker.ShardRange) bool {
 	})
 }
 
+// hasAny reports whether any of ranges is known, or a newer version of it.
+func (l layout) hasAny(ranges []broker.ShardRange) bool {
+	return slices.ContainsFunc(ranges, func(r broker.ShardRange) bool { return !l.lacks([]broker.ShardRange{r}) })
+}
+
 // state is a snapshot of a database.
 type state struct {
 	layout
