@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"apus/impl/swift"
 	"apus/sim/check"
@@ -68,7 +69,8 @@ func (s *simulation) seenOfClients() *check.Seen {
 	seen.Records = slices.DeleteFunc(slices.Clone(seen.Records), func(r check.Record) bool {
 		return slices.Contains(gone, r.Hash) || r.IsDecisionLog()
 	})
-	seen.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(r check.Row) bool { return r.Account == check.DecisionAccount })
-	seen.Databases = slices.DeleteFunc(slices.Clone(seen.Databases), func(d check.Database) bool { return d.Account == check.DecisionAccount })
+	isLog := func(account string) bool { return strings.TrimPrefix(account, ".shards_") == check.DecisionAccount }
+	seen.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(r check.Row) bool { return isLog(r.Account) })
+	seen.Databases = slices.DeleteFunc(slices.Clone(seen.Databases), func(d check.Database) bool { return isLog(d.Account) })
 	return &seen
 }
