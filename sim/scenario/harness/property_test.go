@@ -53,7 +53,7 @@ func TestRandomPlansAndWorkloads(t *testing.T) {
 			rt.Fatal(err)
 		}
 		report, err := engine.Run(t, engine.Job{Scenario: "random", Seed: seed, Options: map[string]string{
-			PlanOption: faults.String(), ScriptOption: text.String(),
+			PlanOption: faults.String(), ScriptOption: text.String(), ShardingOption: "off",
 		}}, Random)
 		if err != nil {
 			rt.Fatalf("seed %d (%s engine): %v\nplan:\n%s", seed, engine.Engine, err, faults)
