@@ -87,3 +87,24 @@ func TestReplicationDuringIncrease(t *testing.T) {
 		}
 	}
 }
+
+// A handoff keeps its objects while a primary, like Python Swift, would store one link only.
+func TestIncreaseWithReceiverThatCannotRelink(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 2, ringOf(2, 1))
+		defer c.close()
+		const hasEverything = ":MISSING_CHECK: START\r\n:MISSING_CHECK: END\r\n:UPDATES: START\r\n:UPDATES: END\r\n"
+		defer c.nodes[1].misbehave(respondOK(hasEverything))()
+		n := c.nodes[0]
+		n.put("o", 1, "body")
+		n.ring, _, _ = stages(c.ring)
+		r := n.pass()
+		if warnings := fmt.Sprint(n.takeWarnings()); r.Failure != 1 || len(n.files()) != 1 || !strings.Contains(warnings, "partition power increase") {
+			t.Errorf("%+v, files %v, warnings %s", r.Stats, n.files(), warnings)
+		}
+		n.ring = c.ring
+		if n.pass(); len(n.files()) != 0 {
+			t.Errorf("without an increase, the handoff keeps %v", n.files())
+		}
+	})
+}
