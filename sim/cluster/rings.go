@@ -25,6 +25,11 @@ func (c *Cluster) ringChange(e plan.Event, m *machine, device string) (func(cont
 	rings, distributed := c.beginRingChange()
 	for i, name := range slices.Sorted(maps.Keys(rings)) {
 		weight := float64(catalog.ArgsOf(e).Int("weight"))
+		remains := func(d *ring.Device) bool { return d.Weight > 0 && (d.IP != m.ip || d.Device != device) }
+		if weight == 0 && countDevices(rings[name], remains) < rings[name].Replicas() { // the builder would refuse
+			delete(rings, name)
+			continue
+		}
 		r, err := reweighed(rings[name], m, c.ringDevice(name, m, device, weight), c.world.Seed+uint64(c.faults.next+i))
 		if err != nil {
 			return nil, fmt.Errorf("%s of the %s ring: %w", e.Kind, name, err)
@@ -41,6 +46,15 @@ func (c *Cluster) ringChange(e plan.Event, m *machine, device string) (func(cont
 	c.replaceRings(rings)
 	c.faults.counter.Hit(e)
 	return func(context.Context) error { defer distributed(); return distributeBackdated(machines[half:], rings) }, nil
+}
+
+func countDevices(r *ring.Ring, counts func(*ring.Device) bool) (n int) {
+	for _, d := range r.Devices() {
+		if counts(d) {
+			n++
+		}
+	}
+	return n
 }
 
 // ringAge is the age of ring files that are copied with their modification time preserved.

@@ -13,9 +13,11 @@ func partitionPowerBugs() []Mutant {
 			Scenario: "random", Options: on, Property: "durability/lost",
 			Edits: []Edit{{"impl/storage/diskfile/relinker.go", "\tfor _, file := range m.required() {\n", "\tfor _, file := range m.required() {\n\t\tif len(m.cur) == 0 {\n\t\t\tbreak\n\t\t}\n"}},
 		}, {
-			Name: "links-reverted-as-handoffs", Bug: "during a partition power increase, repair takes the links of the other power for handoff data, and moves objects off their primaries",
-			Scenario: "heal", Options: on, Property: "no-lie/absent",
-			Edits: []Edit{{"impl/object/repair/increase.go", "return !diskfile.IsOtherLink(hash, j.Part, j.Ring.PartPower())", "return true"},
+			Name: "links-removed-with-handoff", Bug: "during a partition power increase, reverting a directory also removes the objects that have their other link in it, which were not sent",
+			Scenario: "heal", Options: on, Property: "durability/lost",
+			Edits: []Edit{{"impl/object/repair/peers.go", "\t\tfoundLinks = foundLinks || !j.owns(hash)\n",
+				"\t\tif last := swift.NewTimestamp(swift.MaxTicks, 0); !j.owns(hash) && s.Proved != nil {\n" +
+					"\t\t\t_ = s.Proved(ssync.Proof{Hash: hash, Data: last, Meta: last, ContentType: last})\n\t\t}\n"},
 				{"impl/object/repair/increase.go", "return j.Device.OwnSuffixes(j.Policy, j.Part, j.Ring.PartPower())", "return j.Device.Suffixes(j.Policy, j.Part)"}},
 		}, {
 			Name: "old-ring-votes-on-old-partition", Bug: "a node reports only the old partition to a proxy with the prepared ring, which so misses the conditional writes of the increased ring",
