@@ -53,7 +53,7 @@ func (f *statsRun) pass(ctx context.Context, node int, kind daemon.Kind) error {
 	if !w.once { // it started at some point in the first second
 		w.took.least = max(p.Last-p.First, p.Last-time.Second).Seconds() - durationTolerance
 	}
-	if kind == daemon.ContainerReplicator && w.once {
+	if (kind == daemon.ContainerReplicator || kind == daemon.ContainerSharder) && w.once {
 		w.took.least -= store.VisibilityDelay.Seconds() // it waits this long before it starts
 	}
 	if err := f.fetchRecon(ctx, w.reported, node, kind); err != nil {

@@ -145,6 +145,7 @@ var reconPaths = map[daemon.Kind]string{
 	daemon.ObjectReconstructor: "reconstruction/object",
 	daemon.AccountAuditor:      "auditor/account", daemon.ContainerAuditor: "auditor/container", daemon.ObjectAuditor: "auditor/object",
 	daemon.ContainerUpdater: "updater/container", daemon.ObjectUpdater: "updater/object", daemon.ObjectExpirer: "expirer/object",
+	daemon.ContainerSharder: "sharding",
 }
 
 // clearRecon empties the recon cache files of a node, so that later content is known to be
@@ -175,7 +176,7 @@ func (f *statsRun) fetchRecon(ctx context.Context, t reportedStats, node int, ki
 		return nil
 	}
 	ports := map[string]int{"object": 6200, "container": 6201, "account": 6202}
-	_, server, _ := strings.Cut(path, "/")
+	server := strings.TrimSuffix(string(kind.Server()), "-server")
 	k := *f.client
 	k.BaseURL, k.Account = fmt.Sprintf("http://%s:%d", f.c.Nodes()[node].IP, ports[server]), ""
 	text, err := k.Expect(ctx, 200, "GET", "/recon/"+path, "", nil)

@@ -1,10 +1,12 @@
 package daemons
 
 import (
+	"slices"
 	"strings"
 	"time"
 
 	"apus/impl/daemon"
+	"apus/sim/check"
 )
 
 // statistic is a value that a daemon reports about a pass (see [reportedStats]), with its
@@ -54,6 +56,8 @@ func statisticsOf(kind daemon.Kind) []statistic {
 		return databaseReplicator(true)
 	case daemon.ContainerSync:
 		return containerSync
+	case daemon.ContainerSharder:
+		return containerSharder()
 	case daemon.ContainerReconciler:
 		return containerReconciler
 	}
@@ -322,6 +326,36 @@ func objectAuditorStatistics() []statistic {
 		{always, recon + "audit_time", func(w *passRecord) []any { return []any{w.busy()} }},
 		{always, recon + "start_time", timeIfLogged(since)},
 	}
+}
+
+// containerSharder returns the statistics of a pass that skips all containers, since none has
+// sharding enabled.
+func containerSharder() []statistic {
+	const recon, since, outcomes = "recon sharding sharding_", "log Since the cycle began ", " - attempted:# success:# failure:#"
+	rows := []statistic{
+		{always, "log Container sharder cycle starting", logged},
+		{always, "log Container sharder cycle starting: auto_shard", func(*passRecord) []any { return []any{"false"} }},
+		{always, "log Container sharder cycle completed: #s", passDuration},
+		{always, since + "visited" + outcomes + " skipped:# completed:#", func(w *passRecord) []any {
+			return []any{0., 0., 0., float64(w.countDatabases(w.before, func(d *check.Database) bool { return d.Container != "" })), 0.}
+		}},
+		{forever, "pass", onePass},
+		{always, recon + "time", passDuration},
+		{always, recon + "last", passEnd},
+		{always, recon + "stats.start", timeInPass},
+		{always, recon + "stats.sharding…", number(func(*passRecord) int { return 1 })}, // JSON with the figures of the log
+	}
+	for _, step := range [][2]string{
+		{"scanned", " found:# min_time:# max_time:#"}, {"created", ""}, {"cleaved", " min_time:# max_time:#"},
+		{"misplaced", " found:# placed:# unplaced:#"}, {"audit_root", " has_overlap:# num_overlap:#"}, {"audit_shard", ""},
+	} {
+		key := since + step[0] + outcomes + step[1]
+		rows = append(rows, statistic{always, key, func(*passRecord) []any { return slices.Repeat([]any{0.}, strings.Count(key, "#")) }})
+	}
+	for name := range strings.FieldsSeq("attempted success failure ts_repl no_change hashmatch rsync diff remove empty remote_merge diff_capped deferred") {
+		rows = append(rows, statistic{always, recon + "stats." + name, zero})
+	}
+	return rows
 }
 
 var accountReaper = []statistic{
