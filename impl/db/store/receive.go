@@ -10,6 +10,7 @@ import (
 	"path"
 
 	"apus/impl/db/broker"
+	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -52,7 +53,37 @@ func (d *db) replace(ctx context.Context, tmp, remoteID, name string) error {
 	if err := d.statReceived(tmp); err != nil {
 		return err
 	}
+	if _, err := d.pool.host.FS.Stat(d.dir); notExist(err) {
+		return d.installDir(ctx, tmp, remoteID, target)
+	}
 	return d.withDir(func() error { return d.replaceInDir(ctx, tmp, remoteID, target) })
+}
+
+// installDir renames a directory with the received file into place, which needs no lock because it
+// fails if anything has been created there. As with Swift, the directory then holds only the database.
+func (d *db) installDir(ctx context.Context, tmp, remoteID, target string) error {
+	fsys, stage := d.pool.host.FS, path.Join(path.Dir(tmp), rand.Text()+".tmp")
+	if err := fsys.Mkdir(stage, 0o755); err != nil {
+		return err
+	}
+	defer fsys.RemoveAll(stage) // otherwise the replicator eventually removes it
+	own := path.Join(stage, path.Base(target))
+	for _, step := range []func() error{
+		func() error { return fsys.Rename(tmp, own) },
+		func() error { return d.adopt(ctx, own, remoteID) },
+		func() error { return fsys.SyncDir(stage) },
+		func() error { return d.makeDirs(path.Dir(d.dir)) },
+		func() error { return fsys.Rename(stage, d.dir) },
+		func() error { return fsys.SyncDir(path.Dir(d.dir)) },
+		func() error { return d.checkInstalled(target) },
+	} {
+		if err := step(); errors.Is(err, host.ErrNotEmpty) {
+			return swift.E("broker.replace", target, swift.Conflict, fs.ErrExist)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *db) replaceInDir(ctx context.Context, tmp, remoteID, target string) error {
