@@ -60,6 +60,9 @@ func (v *visit) leads(task string) bool {
 // merges it. The log that it reads may be an unfinished write that later loses to another, so even
 // that is merged only after a conditional write based on it has succeeded.
 func (v *visit) agree(ctx context.Context, planner func(layout) plan) error {
+	if err := v.ensureLogContainer(ctx); err != nil {
+		return err
+	}
 	log, err := v.logs.read(ctx, v.own.Path())
 	if err != nil {
 		return err

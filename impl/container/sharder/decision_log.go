@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"apus/impl/client/internalclient"
@@ -107,25 +108,20 @@ func (s *decisionLogs) write(ctx context.Context, log *decisionLog) error {
 		req.Header.Set(swift.BackendIfMatch, `"`+log.etag+`"`)
 	} else {
 		req.Header.Set(swift.BackendIfNoneMatch, "*")
-		err = s.ensureContainer(ctx)
 	}
-	if err == nil {
-		_, err = s.client.Send(ctx, req, nil)
-	}
+	_, err = s.client.Send(ctx, req, nil)
 	return err
 }
 
-// ensureContainer creates the container of the logs if it does not exist.
-func (s *decisionLogs) ensureContainer(ctx context.Context) error {
-	p := swift.Path{Account: logAccount, Container: logContainer}
-	_, err := s.client.Send(ctx, internalclient.Request(http.MethodHead, p), nil)
-	if internalclient.Status(err) != http.StatusNotFound {
-		return err
+// ensureLogContainer creates the container of the logs if no primary has it. It bypasses the internal
+// client, whose configuration may not allow it to create the account.
+func (p *pass) ensureLogContainer(ctx context.Context) error {
+	container := swift.Path{Account: logAccount, Container: logContainer}
+	if found := p.send(ctx, request{method: http.MethodHead, to: container}); len(found.bodies) > 0 {
+		return nil
 	}
-	req := internalclient.Request(http.MethodPut, p)
-	req.Header.Set("X-Storage-Policy", s.logPolicy().Name)
-	_, err = s.client.Send(ctx, req, nil)
-	return err
+	h := http.Header{swift.BackendStoragePolicyIndex: {strconv.Itoa(p.logs.logPolicy().Index)}, swift.BackendAutoCreate: {"true"}}
+	return p.send(ctx, request{method: http.MethodPut, to: container, header: h, body: []byte("[]")}).quorum()
 }
 
 // logPolicy returns the policy with the lowest index among those that support conditional writes.
