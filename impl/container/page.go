@@ -11,8 +11,8 @@ import (
 	"apus/impl/web"
 )
 
-// stalledAfter is how long a replica may lag behind in cleaving before listings ignore its old rows. It is well
-// below the usual reclaim_age.
+// stalledAfter is how long a replica may lag behind in cleaving before ordinary listings ignore its old rows. It
+// is well below the usual reclaim_age.
 const stalledAfter = 24 * time.Hour
 
 // getPage responds with a merge.Page: the shard ranges at the start of a span, and the rows of this replica,
@@ -22,6 +22,10 @@ func (s *Server) getPage(ctx context.Context, req *web.Request, q server.ReadReq
 	if errResp != nil {
 		return errResp
 	}
+	var stalled time.Time
+	if !majorityRead(req) {
+		stalled = s.Host.Clock.Now().Add(-stalledAfter)
+	}
 	resp, err := s.snapshot(ctx, req, q.Target, func(x *broker.ContainerTx) (*web.Response, error) {
 		want := merge.ParsePageRequest(req.Query(), q.List.Limit, q.List.Reverse)
 		ranges, next, err := x.ShardsAt(want.First(), want.Reverse)
@@ -29,7 +33,7 @@ func (s *Server) getPage(ctx context.Context, req *web.Request, q server.ReadReq
 			return nil, err
 		}
 		w := merge.NewPageWriter(pageRanges(ranges), next, &want)
-		err = x.ViewRows(ranges, s.Host.Clock.Now().Add(-stalledAfter), func(file *broker.ContainerTx) error {
+		err = x.ViewRows(ranges, stalled, func(file *broker.ContainerTx) error {
 			return writeRun(w, file, max(policy, 0), want, q.List.AllowReserved)
 		})
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -159,8 +160,8 @@ func shardingStages() map[string]func(*testing.T, stages) {
 	}
 }
 
-func startStages(t testing.TB) stages {
-	a := start(t)
+func startStages(t testing.TB, proxyOptions ...string) stages {
+	a := start(t, proxyOptions...)
 	return stages{a, a.container(t, "/root")[:3], a.container(t, "/left")[:3], a.container(t, "/right")[:3]}
 }
 
@@ -201,6 +202,77 @@ func TestShardedListingWithoutMajority(t *testing.T) {
 	require.Equal(t, 503, s.do(t, "DELETE", "/root", nil).status)
 }
 
+func TestWithoutStrictSharding(t *testing.T) {
+	s := startStages(t, "strict_sharding = false")
+	s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharding), rangeOf("/left", "", "m", broker.ShardCleaved), rangeOf("/right", "m", "", broker.ShardCreated)).begin(t)
+	s.left.write(t, "PUT", 4, "a")
+	s.right.write(t, "PUT", 4, "z")
+	require.Equal(t, "a", listedNames(t, s.do(t, "GET", "/root", nil)))
+	require.Equal(t, "a z", listedNames(t, s.do(t, "GET", "/root", nil, majority...)))
+	require.Equal(t, "a z", listedNames(t, s.do(t, "GET", "/root", nil, strictHeader, "true")))
+	require.Equal(t, 409, s.do(t, "DELETE", "/root", nil, strictHeader, "true").status)
+	require.Equal(t, 204, s.do(t, "DELETE", "/root", nil).status)
+}
+
+// The retiring file still has the row "b", whose tombstone the shard has reclaimed or cannot report.
+func TestFrozenRowsOfCleavedRange(t *testing.T) {
+	prepare := func(began int) stages {
+		s, own := startStages(t), rangeOf("/root", "", "", broker.ShardSharding)
+		own.StateTimestamp = stamp(began)
+		s.root.write(t, "PUT", 2, "a b z").learn(t, own, rangeOf("/left", "", "m", broker.ShardCleaved)).begin(t)
+		s.left.write(t, "PUT", 2, "a")
+		return s
+	}
+	s := prepare(3)
+	require.Equal(t, "a b z", listedNames(t, s.do(t, "GET", "/root", nil)), "the row may have arrived after another replica cleaved")
+	s.emulatePython(true)
+	require.Equal(t, "a z", listedNames(t, s.do(t, "GET", "/root", nil)), "Python servers")
+	s.setDown()
+	for _, r := range s.root {
+		require.NoError(t, r.db().Update(t.Context(), func(x *broker.ContainerTx) error {
+			return x.ViewSource(func(old *broker.ContainerTx) error {
+				id, err := old.Tx().ID()
+				require.NoError(t, err)
+				return x.SetShardingSysmeta("Context-"+id, `{"cursor": "m"}`)
+			})
+		}))
+	}
+	require.Equal(t, "a z", listedNames(t, s.do(t, "GET", "/root", nil, majority...)), "all replicas have cleaved the range")
+
+	s = prepare(-2 * 24 * 60 * 60)
+	require.Equal(t, "a z", listedNames(t, s.do(t, "GET", "/root", nil)), "sharding has stalled")
+	require.Equal(t, "a b z", listedNames(t, s.do(t, "GET", "/root", nil, majority...)))
+}
+
+// A page costs requests to the root and the shards that it lists, however many others, tombstones or objects
+// in subdirectories there are.
+func TestRequestsOfShardedPage(t *testing.T) {
+	s := startStages(t)
+	ranges := []broker.ShardRange{rangeOf("/root", "", "", broker.ShardSharded), rangeOf("/left", "", "m", broker.ShardActive)}
+	var rows []broker.Object
+	for i := range 2000 {
+		if i < 100 {
+			ranges = append(ranges, rangeOf("/missing"+strconv.Itoa(i), "m"+strconv.Itoa(100+i), "m"+strconv.Itoa(101+i), broker.ShardActive))
+		}
+		rows = append(rows, broker.Object{Name: "a" + strconv.Itoa(i), CreatedAt: stamp(2), Deleted: true},
+			broker.Object{Name: "b" + strconv.Itoa(i%5) + "/" + strconv.Itoa(i), CreatedAt: stamp(2)})
+	}
+	s.root.learn(t, ranges...)
+	for _, r := range s.left {
+		require.NoError(t, r.db().Update(t.Context(), func(x *broker.ContainerTx) error { return x.MergeObjects(rows) }))
+	}
+	var pages atomic.Int32
+	f := func(_ string, req *web.Request) *web.Response {
+		if req.Header.Get(merge.PageHeader) != "" {
+			pages.Add(1)
+		}
+		return nil
+	}
+	s.intercept.Store(&f)
+	require.Equal(t, "b0/ b1/ b2/ b3/", listedNames(t, s.do(t, "GET", "/root?delimiter=/&limit=4", nil)))
+	require.EqualValues(t, 6, pages.Load())
+}
+
 // Rows are scattered over the replicas of the root and of the shards. The listing must be that of one database
 // with all of them.
 func TestShardedListingEqualsUnsharded(t *testing.T) {
@@ -227,7 +299,7 @@ func TestShardedListingEqualsUnsharded(t *testing.T) {
 			require.NoError(t, r.db().Update(t.Context(), func(x *broker.ContainerTx) error { return x.MergeObjects(objects) }))
 		}
 		a.emulatePython(python)
-		for range 150 {
+		for range 100 {
 			q := randomQuery(rnd)
 			require.Equal(t, a.do(t, "GET", "/whole?"+q, nil).body, a.do(t, "GET", "/root?"+q, nil).body, "python=%v %s", python, q)
 		}

@@ -76,7 +76,7 @@ func swiftConf(t testing.TB) *config.Swift {
 
 const nodes = 4
 
-func start(t testing.TB) *aio {
+func start(t testing.TB, proxyOptions ...string) *aio {
 	h := real.New("test", slog.New(slog.DiscardHandler))
 	sw := swiftConf(t)
 	a := &aio{rings: rings{}, stops: map[string]func(){}, servers: map[string]web.Handler{}}
@@ -101,7 +101,7 @@ func start(t testing.TB) *aio {
 		a.rings[name] = ring.New(devs, 2, [][]uint16{{0, 1, 2, 3}, {1, 2, 3, 0}, {2, 3, 0, 1}})
 	}
 	a.rings["object-1"] = a.rings["object"]
-	p, err := proxy.New(h, sw, a.rings, section(t, "account_autocreate = yes\nerror_suppression_limit = 100000\n"), middleware.NewCapabilities(), nil)
+	p, err := proxy.New(h, sw, a.rings, section(t, "account_autocreate = yes\nerror_suppression_limit = 100000\n"+strings.Join(proxyOptions, "\n")), middleware.NewCapabilities(), nil)
 	require.NoError(t, err)
 	cache := memcache.NewLocal(1<<20, h.Clock)
 	a.proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
