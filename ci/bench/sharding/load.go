@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -25,7 +26,8 @@ const (
 )
 
 func (b *bench) shardUnderLoad(ctx context.Context) error {
-	fmt.Printf("Sharding %d rows into %d shards, with %d clients that PUT and one that lists\n", b.rows, loadShards, b.clients)
+	fmt.Printf("Sharding %d rows into %d shards, with %d clients that PUT and one that lists; sharders at nice %d\n",
+		b.rows, loadShards, b.clients, b.nice)
 	initial, database, begun := names{b.rows}, filepath.Join(b.root, "load.db"), time.Now()
 	if err := initial.build(ctx, database, 0); err != nil {
 		return err
@@ -117,6 +119,11 @@ func (b *bench) measure(ctx context.Context, l *clients) ([]*peer.Daemon, error)
 	sharders, err := l.startAll("container-sharder")
 	if err != nil {
 		return nil, err
+	}
+	for _, d := range sharders {
+		if err := syscall.Setpriority(syscall.PRIO_PGRP, d.PID(), b.nice); err != nil {
+			return nil, fmt.Errorf("--nice %d: %w", b.nice, err)
+		}
 	}
 	var rates []float64
 	begun := time.Now()

@@ -35,7 +35,7 @@ import (
 type options struct {
 	dir, only        string
 	rows, cleaveRows int
-	clients          int
+	clients, nice    int
 	window, timeout  time.Duration
 	interval         time.Duration
 	alone, keep      bool
@@ -73,6 +73,7 @@ func command() *cobra.Command {
 	f.IntVar(&o.rows, "rows", 10_000_000, "rows of the container that is sharded under load")
 	f.IntVar(&o.cleaveRows, "cleave-rows", 1_000_000, "rows of the container that both implementations cleave")
 	f.IntVar(&o.clients, "clients", 8, "clients that PUT objects without a pause")
+	f.IntVar(&o.nice, "nice", 0, "nice value of the sharders under load, which share the processors with the servers and clients")
 	f.DurationVar(&o.window, "window", 5*time.Second, "period over which the PUT rate is measured")
 	f.DurationVar(&o.interval, "interval", 10*time.Second, "interval of the sharders under load")
 	f.DurationVar(&o.timeout, "timeout", 10*time.Minute, "longest time that sharding under load may take")
