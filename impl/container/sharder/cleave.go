@@ -79,7 +79,7 @@ func (v *visit) cleave(ctx context.Context) error {
 
 func (v *visit) cleaveRanges(ctx context.Context, from source, c *cleavingContext) error {
 	if c.Cursor == "" {
-		c.Cursor, c.CleaveToRow, c.RangesDone, c.ReplicationTime = v.own.Lower, c.MaxRow, 0, 0
+		c.Cursor, c.CleaveToRow, c.RangesDone = v.own.Lower, c.MaxRow, 0
 	}
 	todo := slices.DeleteFunc(v.shards(), func(r broker.ShardRange) bool {
 		return r.State == broker.ShardShrinking || r.Upper != "" && r.Upper <= c.Cursor

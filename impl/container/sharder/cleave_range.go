@@ -236,7 +236,7 @@ func (c *cleaving) copyPeerRows(ctx context.Context) error {
 func (c *cleaving) replicate(ctx context.Context) error {
 	watch := host.StartStopwatch()
 	synced, err := c.session.Replicate(ctx, c.localReplica, c.localID)
-	c.progress.ReplicationTime += watch.Elapsed().Seconds()
+	c.replicationTime[c.replica.File] += watch.Elapsed().Seconds()
 	_, nodes := c.nodesOf(c.shard.Path())
 	if need := c.quorum(len(nodes), c.shard.State != broker.ShardCreated); err == nil && synced < need {
 		err = fmt.Errorf("%d primaries have the rows of the shard, %d are required", synced, need)

@@ -12,7 +12,7 @@ import (
 )
 
 // A cleaving context is stored as JSON in the container's sysmeta, under the ID of the retiring
-// file. Swift refuses unknown keys.
+// file. Swift refuses unknown keys, so "replication_time", which 2.30 does not have, is left out.
 const (
 	contextKey    = "Context-"
 	contextHeader = "X-Container-Sysmeta-Shard-" + contextKey
@@ -20,16 +20,15 @@ const (
 
 // cleavingContext is the progress of cleaving one replica's retiring file.
 type cleavingContext struct {
-	Ref             string  `json:"ref"`
-	Cursor          string  `json:"cursor"`             // names up to it have been cleaved
-	MaxRow          *int64  `json:"max_row"`            // of the retiring file, when it was last read
-	CleaveToRow     *int64  `json:"cleave_to_row"`      // MaxRow at the start of this round
-	LastCleaveToRow *int64  `json:"last_cleave_to_row"` // rows up to it were cleaved in an earlier round
-	CleavingDone    bool    `json:"cleaving_done"`
-	MisplacedDone   bool    `json:"misplaced_done"` // rows outside the own range have been moved
-	RangesDone      int     `json:"ranges_done"`
-	RangesTodo      int     `json:"ranges_todo"`
-	ReplicationTime float64 `json:"replication_time"` // in seconds
+	Ref             string `json:"ref"`
+	Cursor          string `json:"cursor"`             // names up to it have been cleaved
+	MaxRow          *int64 `json:"max_row"`            // of the retiring file, when it was last read
+	CleaveToRow     *int64 `json:"cleave_to_row"`      // MaxRow at the start of this round
+	LastCleaveToRow *int64 `json:"last_cleave_to_row"` // rows up to it were cleaved in an earlier round
+	CleavingDone    bool   `json:"cleaving_done"`
+	MisplacedDone   bool   `json:"misplaced_done"` // rows outside the own range have been moved
+	RangesDone      int    `json:"ranges_done"`
+	RangesTodo      int    `json:"ranges_todo"`
 }
 
 // done reports whether all rows of the retiring file are elsewhere.
@@ -110,6 +109,9 @@ func (v *visit) removeOldContexts(ctx context.Context) error {
 	})
 	if len(old) == 0 {
 		return nil
+	}
+	if len(old) == len(v.contexts()) {
+		delete(v.replicationTime, v.replica.File)
 	}
 	return v.update(ctx, func(x *broker.ContainerTx) error {
 		for _, c := range old {

@@ -61,6 +61,8 @@ type Sharder struct {
 	// waiting has the databases that needed a decision in the last pass, and the ranges that needed
 	// cleaving, and since when.
 	waiting map[string]host.Stopwatch
+	// replicationTime has the seconds that this process has spent replicating the shards of a database.
+	replicationTime map[string]float64
 	// warned has the periodic warnings that were logged since warnedSince.
 	warned      map[[2]string]bool
 	warnedSince host.Stopwatch
@@ -78,7 +80,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings replicator.
 		options: readOptions(opts), host: h, swift: sw, events: ev,
 		replicator: replicator.NewForSharder(h, sw, opts, rings, ev),
 		logs:       &decisionLogs{client: client, swift: sw, rings: rings},
-		warned:     map[[2]string]bool{}, warnedSince: host.StartStopwatch(),
+		warned:     map[[2]string]bool{}, warnedSince: host.StartStopwatch(), replicationTime: map[string]float64{},
 	}
 	if err := s.limits.Validate(); err != nil {
 		return nil, swift.E("sharder.New", "[container-sharder]", swift.Invalid, err)

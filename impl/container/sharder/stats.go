@@ -156,7 +156,7 @@ func (v *visit) noteProgress(failure error, took time.Duration) {
 		}
 		last := contexts[len(contexts)-1]
 		ended, _ := swift.ParseTimestamp(last.timestamp) // an invalid one only distorts the figure
-		s["total_replicate_time"], s["total_sharding_time"] = last.ReplicationTime, ended.Time().Sub(v.own.EpochTime().Time()).Seconds()
+		s["total_replicate_time"], s["total_sharding_time"] = v.replicationTime[v.replica.File], ended.Time().Sub(v.own.EpochTime().Time()).Seconds()
 	} else if v.own.Epoch != nil && len(v.shards()) > 0 && v.isOlder(*v.own.Epoch, v.shardingTimeout) {
 		v.log.Warn("Cleaving has not completed within container_sharding_timeout", "since", v.own.EpochTime().ISO(), "db_state", string(v.info.DBState))
 	}
