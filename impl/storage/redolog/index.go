@@ -8,7 +8,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"sync"
 
 	"apus/impl/host"
 )
@@ -21,10 +20,9 @@ type Index struct {
 	fs  host.FS
 	dir string
 	key func(record []byte) string
-	mu  struct {
-		sync.Mutex
-		segments map[string]*segmentIndex // by file name
-	}
+	// lock guards segments. It is held during I/O, and waiting for a sync.Mutex would stop simulated time.
+	lock     chan struct{}
+	segments map[string]*segmentIndex // by file name
 }
 
 // segmentIndex indexes the part of a segment that has been read.
@@ -37,20 +35,18 @@ type segmentIndex struct {
 
 // NewIndex returns an index of the log in dir. It does no I/O.
 func NewIndex(fsys host.FS, dir string, key func(record []byte) string) *Index {
-	x := &Index{fs: fsys, dir: dir, key: key}
-	x.mu.segments = map[string]*segmentIndex{}
-	return x
+	return &Index{fs: fsys, dir: dir, key: key, lock: make(chan struct{}, 1), segments: map[string]*segmentIndex{}}
 }
 
 // Find calls do, in log order, for each record that has the key. do must not keep the record.
 func (x *Index) Find(key string, do func(segment string, record []byte)) error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	x.lock <- struct{}{}
+	defer func() { <-x.lock }()
 	names, err := segments(x.fs, x.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	maps.DeleteFunc(x.mu.segments, func(name string, _ *segmentIndex) bool { return !slices.Contains(names, name) })
+	maps.DeleteFunc(x.segments, func(name string, _ *segmentIndex) bool { return !slices.Contains(names, name) })
 	for _, name := range names {
 		err := x.findLocked(name, key, do)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errEnd) { // otherwise the segment has been checkpointed
@@ -70,10 +66,10 @@ func (x *Index) findLocked(name, key string, do func(segment string, record []by
 	if err := r.readHeader(); err != nil {
 		return err
 	}
-	s := x.mu.segments[name]
+	s := x.segments[name]
 	if s == nil || !bytes.Equal(s.salt, r.salt) {
 		s = &segmentIndex{salt: r.salt, end: r.at, offsets: map[uint32][]int64{}, void: map[int64]bool{}}
-		x.mu.segments[name] = s
+		x.segments[name] = s
 	}
 	device, _ := parseName(path.Base(name))
 	if err := s.extend(&r, device, x.key); err != nil {
