@@ -30,7 +30,7 @@ type visit struct {
 	primaries []*ring.Device
 	index     int // of the replica among the primaries; -1 on a handoff
 
-	decided    bool // this visit made a decision
+	decided    bool // the current step made a decision
 	rootBehind bool // the root has an older version of the own range
 }
 
@@ -141,6 +141,7 @@ func (v *visit) process(ctx context.Context) error {
 	switch {
 	case v.isRoot && v.info.DBState == broker.DBSharded && (!v.info.Deleted() || v.isAbandoned()):
 		v.noteShrinkingCandidate()
+		v.decided = false
 		undecided = errors.Join(undecided, v.decide(ctx, v.planShards))
 		if v.decided { // so that the peers do not learn of an acceptor before its donors, which looks like an overlap
 			_, err := v.session.Replicate(ctx, v.replica, "")
