@@ -191,11 +191,29 @@ func (t *Tx) shards(conditions []string, args []any) ([]ShardRange, error) {
 	return out, err
 }
 
+// storeShards replaces the stored ranges of the same names.
 func (t *Tx) storeShards(ranges []ShardRange) error {
+	if len(ranges) == 0 {
+		return nil
+	}
+	replaced := make(map[string][]int64, len(ranges))
+	for _, r := range ranges {
+		replaced[r.Name] = nil
+	}
+	if err := t.query("SELECT ROWID, name FROM shard_range", nil, func(s *sqlite3.Stmt) (bool, error) {
+		if rows, ok := replaced[string(s.ColumnRawText(1))]; ok {
+			replaced[s.ColumnText(1)] = append(rows, s.ColumnInt64(0))
+		}
+		return true, nil
+	}); err != nil {
+		return err
+	}
 	for i := range ranges {
 		r := &ranges[i]
-		if err := t.exec("DELETE FROM shard_range WHERE deleted IN (0, 1) AND name = ?", r.Name); err != nil {
-			return err
+		for _, row := range replaced[r.Name] {
+			if err := t.exec("DELETE FROM shard_range WHERE ROWID = ?", row); err != nil {
+				return err
+			}
 		}
 		if err := t.exec("INSERT INTO shard_range ("+shardColumns+`, reported, tombstones)
 			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, r.Name, r.Timestamp, r.Lower, r.Upper, r.ObjectCount, r.BytesUsed,

@@ -146,6 +146,10 @@ func (x *ContainerTx) path() (string, error) {
 	return name, err
 }
 
+// fewShards is the number of ranges up to which a merge reads only the stored ones of those names. Swift's
+// table has no index, so each query scans all of it.
+const fewShards = 16
+
 // MergeShardRanges merges ranges into the stored shard ranges.
 func (x *ContainerTx) MergeShardRanges(ranges []ShardRange) error {
 	if len(ranges) == 0 {
@@ -154,20 +158,21 @@ func (x *ContainerTx) MergeShardRanges(ranges []ShardRange) error {
 	if err := x.t.migrateShards(); err != nil {
 		return err
 	}
-	old := map[string]*ShardRange{}
-	for i := range ranges {
-		name := ranges[i].Name
-		if _, known := old[name]; known {
-			continue
+	var conditions []string
+	var args []any
+	if len(ranges) <= fewShards {
+		conditions = []string{"name IN (?" + strings.Repeat(", ?", len(ranges)-1) + ")"}
+		for _, r := range ranges {
+			args = append(args, r.Name)
 		}
-		rows, err := x.t.shards([]string{"deleted IN (0, 1)", "name = ?"}, []any{name})
-		if err != nil {
-			return err
-		}
-		old[name] = nil
-		if len(rows) > 0 {
-			old[name] = &rows[len(rows)-1]
-		}
+	}
+	stored, err := x.t.shards(conditions, args)
+	if err != nil {
+		return err
+	}
+	old := make(map[string]*ShardRange, len(stored))
+	for i := range stored {
+		old[stored[i].Name] = &stored[i]
 	}
 	return x.t.storeShards(siftShards(ranges, old))
 }
