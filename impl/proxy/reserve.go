@@ -144,7 +144,8 @@ func (r *reservation) deleteErrorStatus() int {
 	if occupied >= swift.WriteQuorum(r.get.Nodes.Replicas()) {
 		return http.StatusConflict
 	}
-	if base := r.base(); occupied > 0 && base != nil {
+	// The root's replicas cannot decide for a sharded container, whose tombstones are in its shards.
+	if base := r.base(); occupied > 0 && base != nil && !(r.inShards() && r.isStrict()) {
 		// Either the replica missed the deletion of its objects, or the other replicas have
 		// not received their rows yet.
 		switch entries, err := r.entries(merge.Query{Limit: 1}, base); {
