@@ -93,6 +93,10 @@ func (v *visit) cleaveRanges(ctx context.Context, from source, c *cleavingContex
 			v.log.Info("Stopped cleaving at a gap or at a range that is not ready", "cursor", c.Cursor, "state", broker.ShardStateName(r.State))
 			return nil
 		}
+		if r.State == broker.ShardCreated && !v.own.IsShrinking() && v.isGrandchild(r) {
+			v.log.Info("Stopped cleaving at a range that its parent has yet to cleave", "cursor", c.Cursor)
+			return nil
+		}
 		if v.leavesToLeader(todo) {
 			return nil
 		}
@@ -147,7 +151,7 @@ func (v *visit) finish(ctx context.Context, c *cleavingContext) error {
 		rare.RootSharded.HitIf(v.isRoot)
 		rare.ShardSplit.HitIf(!v.isRoot)
 		own.Advance(broker.ShardSharded)
-		changed = v.shards(broker.ShardCleaved)
+		changed = slices.DeleteFunc(v.shards(broker.ShardCleaved), v.isGrandchild)
 		for i := range changed {
 			changed[i].Advance(broker.ShardActive)
 		}

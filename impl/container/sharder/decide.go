@@ -37,6 +37,15 @@ func (v *visit) decide(ctx context.Context, planner func(layout) plan) error {
 	return nil
 }
 
+// replayDecisions merges the decision log into a root that has failed its audit. If the replica that made
+// a decision is lost, the others may have learned only a part of it, from the shards.
+func (v *visit) replayDecisions(ctx context.Context) error {
+	if !v.autoShard || !v.isRoot || !v.leads(v.replica.File) {
+		return nil
+	}
+	return v.agree(ctx, func(layout) plan { return plan{} })
+}
+
 // leads reports whether this replica should do the named task, which is due. The first primary does so
 // at once, and each later one, and finally a handoff, after one more takeover delay. Safety does not
 // depend on this.

@@ -43,7 +43,7 @@ func readOptions(s *config.Section) options {
 		interval:         cmp.Or(s.Seconds("interval", 30*time.Second), 30*time.Second),
 		statsInterval:    s.Seconds("stats_interval", time.Hour),
 		warningsInterval: s.Seconds("periodic_warnings_interval", 24*time.Hour),
-		reclaimAge:       s.Seconds("reclaim_age", 7*24*time.Hour),
+		reclaimAge:       readReclaimAge(s),
 		shardedTimeout:   s.Seconds("recon_sharded_timeout", 12*time.Hour),
 		shardingTimeout:  ReadTimeout(s),
 		candidatesLimit:  int(s.Int("recon_candidates_limit", 5, math.MinInt32, math.MaxInt32)),
@@ -53,6 +53,12 @@ func readOptions(s *config.Section) options {
 // ReadTimeout reads how long the sharding of a container may take before it is reported as stuck.
 func ReadTimeout(s *config.Section) time.Duration {
 	return s.Seconds("container_sharding_timeout", 48*time.Hour)
+}
+
+// readReclaimAge returns the time after which either the sharder or the replicator reclaims deletions.
+func readReclaimAge(s *config.Section) time.Duration {
+	const week = 7 * 24 * time.Hour
+	return min(s.Seconds("reclaim_age", week), s.Sibling("container-replicator").Seconds("reclaim_age", week))
 }
 
 // readQuorum reads a number of replicas, or "auto" as 0. Swift's 0 becomes 1.

@@ -152,3 +152,13 @@ func TestAdoptable(t *testing.T) {
 		require.Equal(t, k.want, describe(layoutOf(with(broker.ShardActive)).adoptable(k.fromRoot, "a/c", k.cleaved)), k.name)
 	}
 }
+
+func TestIsGrandchild(t *testing.T) {
+	own := rootRange(broker.ShardSharded)
+	parent := child(own, 20, "", "", broker.ShardSharding, 1)
+	grandchild := child(parent, 30, "", "m", broker.ShardCreated, 1)
+	l := layoutOf(own, parent, grandchild)
+	require.True(t, l.isGrandchild(grandchild))
+	require.False(t, l.isGrandchild(parent))
+	require.False(t, layoutOf(parent, grandchild).isGrandchild(grandchild))
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"apus/impl/container/shardranges"
 	"apus/impl/db/broker"
 	"apus/impl/swift"
 )
@@ -22,6 +23,14 @@ type layout struct {
 func (l layout) shards(states ...int) []broker.ShardRange {
 	return slices.DeleteFunc(slices.Clone(l.others), func(r broker.ShardRange) bool {
 		return r.Deleted != 0 || len(states) > 0 && !slices.Contains(states, r.State)
+	})
+}
+
+// isGrandchild reports whether r was split from another shard, which a replica that lags behind may
+// find. Only that shard has all the rows, so only it may advance the state of r.
+func (l layout) isGrandchild(r broker.ShardRange) bool {
+	return !shardranges.IsChild(r, l.own) && slices.ContainsFunc(l.others, func(parent broker.ShardRange) bool {
+		return parent.IsSharding() && shardranges.IsChild(r, parent)
 	})
 }
 

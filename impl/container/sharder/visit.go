@@ -125,8 +125,10 @@ func (v *visit) isEnabled() bool {
 
 // process runs all steps. A step that fails on other nodes does not hold up the later ones.
 func (v *visit) process(ctx context.Context) error {
-	if ok, err := v.audit(ctx); !ok || err != nil {
+	if ok, err := v.audit(ctx); err != nil {
 		return err
+	} else if !ok {
+		return v.replayDecisions(ctx)
 	}
 	watch := host.StartStopwatch()
 	if err := v.moveMisplaced(ctx); err != nil {
