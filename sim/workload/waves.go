@@ -22,8 +22,8 @@ const (
 )
 
 // AddWaves adds a client that fills WaveContainer, deletes most of its objects and fills it again,
-// and one that lists it meanwhile. Each of the three periods lasts for phase, and the first begins
-// after warmup.
+// one that lists it meanwhile, and one that deletes a sharded container. Each of the three periods
+// lasts for phase, and the first begins after warmup.
 func (s *Script) AddWaves(rng *rand.Rand, cfg Config, warmup, phase time.Duration) {
 	a := &generator{cfg: cfg, rng: rng}
 	all := names(rng, permanentNames+waveNames, 0.25, "", weirdObjects())
@@ -57,7 +57,37 @@ func (s *Script) AddWaves(rng *rand.Rand, cfg Config, warmup, phase time.Duratio
 		listings = append(listings, st)
 	}
 	listings[0].Think += warmup
-	s.Clients = append(s.Clients, writes, listings)
+	s.Clients = append(s.Clients, writes, listings, a.shortLife(warmup, phase))
+}
+
+// shortLife returns the steps of a client that fills a container, empties and deletes it once it
+// has been sharded, and creates it again.
+func (a *generator) shortLife(warmup, phase time.Duration) (steps []Step) {
+	const container, objects = "short-lived", 13
+	add := func(kind model.Kind, count int, think time.Duration) {
+		for i := range count {
+			st := Step{N: len(steps), Kind: kind, Container: container}
+			if kind.WritesObject() {
+				st.Object, st.Size = model.Name(fmt.Sprint("object", i)), 1
+			}
+			if i == 0 || !kind.WritesObject() {
+				st.Think = think
+			}
+			steps = append(steps, st)
+		}
+	}
+	add(model.ContainerPut, 1, 0)
+	add(model.ObjectPut, objects, 0)
+	add(model.ContainerDelete, 1, warmup+time.Duration(a.rng.Int64N(int64(phase/2)))) // is refused
+	add(model.ObjectDelete, objects, 0)
+	add(model.ContainerDelete, 3, phase/8)
+	add(model.ContainerPut, 1, time.Duration(a.rng.Int64N(int64(phase))))
+	add(model.ObjectPut, 3, phase/4)
+	add(model.ContainerGet, 3, phase/4)
+	for i := range 3 {
+		steps[len(steps)-1-i].Query = "format=json"
+	}
+	return steps
 }
 
 // pagedListing returns a step that lists all names of WaveContainer that match some parameters.
