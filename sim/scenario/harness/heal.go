@@ -49,7 +49,7 @@ func Heal(ctx context.Context, w *engine.World) (*engine.Report, error) {
 func HealSpec() Spec {
 	rules := budget.DefaultRules()
 	rules.Heal = healTime
-	return Spec{cluster: withKeystone(healCluster), workload: healWorkload, rules: rules, faults: healPlan, length: damageRounds * roundLength, shardingOdds: 3}
+	return Spec{cluster: withKeystone(healCluster), workload: healWorkload, rules: rules, faults: healPlan, length: damageRounds * roundLength, shardingOdds: 4}
 }
 
 func healCluster(w *engine.World) cluster.Config {
