@@ -75,17 +75,9 @@ func (r *Row) object() swift.Path {
 // were split from the same parent and overlap ("overlap"). Ranges that are being or have been
 // compacted do not count. Nothing repairs an overlap, so a later check finds it too.
 func CompetingRanges(s *Seen) (found []Violation) {
-	known := map[swift.Path][]broker.ShardRange{}
-	for i := range s.Databases {
-		d := &s.Databases[i]
-		known[d.root()] = append(known[d.root()], d.Shards...)
-		if d.Own != nil {
-			known[d.root()] = append(known[d.root()], *d.Own)
-		}
-	}
-	for root, ranges := range known {
+	for root, ranges := range knownRanges(s) {
 		last := map[string]broker.ShardRange{} // by parent
-		for _, r := range undeleted(broker.CombineShardRanges(ranges)) {
+		for _, r := range ranges {
 			if r.Path() == root || r.IsShrinking() {
 				continue
 			}
@@ -100,6 +92,53 @@ func CompetingRanges(s *Seen) (found []Violation) {
 	}
 	slices.SortFunc(found, func(a, b Violation) int { return cmp.Compare(a.Path, b.Path) })
 	return found
+}
+
+// knownRanges merges the ranges of all replicas of each root and its shards, and returns those that
+// are not deleted.
+func knownRanges(s *Seen) map[swift.Path][]broker.ShardRange {
+	known := map[swift.Path][]broker.ShardRange{}
+	for i := range s.Databases {
+		d := &s.Databases[i]
+		known[d.root()] = append(known[d.root()], d.Shards...)
+		if d.Own != nil {
+			known[d.root()] = append(known[d.root()], *d.Own)
+		}
+	}
+	for root, ranges := range known {
+		known[root] = undeleted(broker.CombineShardRanges(ranges))
+	}
+	return known
+}
+
+// CleavedRanges checks, at any time before a disk has failed, that a shard which any replica knows
+// as cleaved or active is on a quorum of devices ("unreplicated"). It considers the names that had
+// reached all replicas by the time given, except those that a donor has yet to hand over.
+func CleavedRanges(s *Seen, spread swift.Timestamp, quorum int) []Violation {
+	known, copies := knownRanges(s), map[swift.Path]map[model.Device]bool{}
+	for _, r := range s.Rows {
+		p := swift.Path{Account: r.Account, Container: r.Container, Object: r.Name}
+		if copies[p] == nil {
+			copies[p] = map[model.Device]bool{}
+		}
+		copies[p][r.Device] = true
+	}
+	for _, row := range s.Rows {
+		ranges := slices.DeleteFunc(slices.Clone(known[row.object().Parent()]), func(r broker.ShardRange) bool {
+			return r.Path() == row.object().Parent() || row.Name <= r.Lower || !r.Reaches(row.Name)
+		})
+		if !row.Timestamp.Before(spread) || slices.ContainsFunc(ranges, broker.ShardRange.IsShrinking) {
+			continue
+		}
+		for _, r := range ranges {
+			p := r.Path()
+			if p.Object = row.Name; (r.State == broker.ShardCleaved || r.State == broker.ShardActive) && len(copies[p]) < quorum {
+				text := fmt.Sprintf("%d devices have the row in the shard %s", len(copies[p]), describeRanges(r))
+				return []Violation{{Property: "shards", Kind: "unreplicated", Path: row.object().String(), Text: text}}
+			}
+		}
+	}
+	return nil
 }
 
 func describeRanges(ranges ...broker.ShardRange) string {

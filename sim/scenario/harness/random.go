@@ -94,7 +94,9 @@ type simulation struct {
 	increase    *Increase   // nil unless the run increases a partition power
 	seen        *check.Seen // the final scan of the disks
 	report      *engine.Report
-	overlaps    []check.Violation // the first that were found during the faults
+
+	cleaved         chan struct{}     // see noteCleaving
+	rangeViolations []check.Violation // found during the faults
 
 	began time.Duration // start of the history, in simulation time
 }
@@ -106,6 +108,7 @@ func simulate(ctx context.Context, w *engine.World, spec Spec) (*engine.Report, 
 	s := &simulation{world: w, spec: spec, bodies: bodies, report: &engine.Report{Artifacts: map[string][]byte{}}}
 	var err error
 	config := spec.cluster(w)
+	s.cleaved, config.Logged = make(chan struct{}), s.noteCleaving
 	config.Events = func(machine string) *event.Sink {
 		return event.Tee(s.reads.sink(machine), s.quarantines.sink(machine, w.Elapsed))
 	}

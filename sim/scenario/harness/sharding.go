@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"apus/faults/plan"
 	"apus/impl/daemon"
 	"apus/impl/host"
+	"apus/impl/swift"
 	"apus/impl/tools/layout"
 	"apus/sim/check"
 	"apus/sim/cluster"
@@ -117,7 +121,7 @@ func (s *simulation) startSharding(ctx context.Context) (wait func() error) {
 		}
 		for _, limits := range []map[string]string{small, nil, small} {
 			configure(limits, phase/passesPerPhase)
-			if err := cmp.Or(host.Sleep(ctx, phase), s.checkRanges(ctx)); err != nil {
+			if err := s.watchPhase(ctx, phase); err != nil {
 				return err
 			}
 		}
@@ -127,21 +131,51 @@ func (s *simulation) startSharding(ctx context.Context) (wait func() error) {
 	go func() { done <- run() }()
 	return func() error {
 		err := <-done
-		s.addViolations(s.overlaps)
+		s.addViolations(s.rangeViolations)
 		return err
 	}
 }
 
-// checkRanges looks for competing shard ranges in a snapshot of the disks.
+// noteCleaving signals that a sharder is about to mark a range as cleaved.
+func (s *simulation) noteCleaving(_ string, _ daemon.Kind, _ slog.Level, message string) {
+	if message == "Cleaved shard range" {
+		select {
+		case s.cleaved <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// watchPhase checks the shard ranges just after the first cleaving of a phase, and at its end.
+func (s *simulation) watchPhase(ctx context.Context, length time.Duration) error {
+	const commitTime = 50 * time.Millisecond
+	end := time.Now().Add(length)
+	select {
+	case <-s.cleaved:
+		if err := cmp.Or(host.Sleep(ctx, commitTime), s.checkRanges(ctx)); err != nil {
+			return err
+		}
+	case <-time.After(length):
+	case <-ctx.Done():
+	}
+	return cmp.Or(host.Sleep(ctx, time.Until(end)), s.checkRanges(ctx))
+}
+
+// checkRanges checks the shard ranges in a snapshot of the disks.
 func (s *simulation) checkRanges(ctx context.Context) error {
-	seen := &check.Seen{}
+	seen, now := &check.Seen{}, time.Since(s.start)
 	for i, disks := range s.cluster.Snapshot() {
 		if err := scanDatabases(ctx, s.world, s.cluster, s.cluster.Nodes()[i], disks, seen); err != nil {
 			return err
 		}
 	}
-	if s.overlaps == nil {
-		s.overlaps = check.CompetingRanges(seen)
+	s.rangeViolations = append(s.rangeViolations, check.CompetingRanges(seen)...)
+	mayLoseRows := func(e plan.Event) bool {
+		return e.At <= now && (strings.Contains(e.Kind, "disk") || e.Kind == "database-rot" || e.Kind == "boot-clock")
+	}
+	if !slices.ContainsFunc(s.plan, mayLoseRows) {
+		spread := swift.TimestampOf(engine.Epoch.Add(s.began + shardingWarmup - s.spec.rules.Settle))
+		s.rangeViolations = append(s.rangeViolations, check.CleavedRanges(seen, spread, swift.WriteQuorum(s.cluster.Ring("container").Replicas()))...)
 	}
 	return nil
 }
