@@ -27,7 +27,7 @@ func (s *Server) getPage(ctx context.Context, req *web.Request, q server.ReadReq
 		stalled = s.Host.Clock.Now().Add(-stalledAfter)
 	}
 	resp, err := s.snapshot(ctx, req, q.Target, func(x *broker.ContainerTx) (*web.Response, error) {
-		want := merge.ParsePageRequest(req.Query(), q.List.Limit, q.List.Reverse)
+		want := merge.ParsePageRequest(req.Header, q.List.Limit, q.List.Reverse)
 		ranges, next, err := x.ShardsAt(want.First(), want.Reverse)
 		if err != nil {
 			return nil, err

@@ -24,8 +24,10 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 	if err != nil {
 		return nil, err
 	}
+	h := l.header.Clone()
+	want.SetHeaders(h)
 	poll := l.fan.Poll(fanout.GetRequest{
-		Method: http.MethodGet, Entity: p.String(), RawQuery: want.Values().Encode(), Header: l.header,
+		Method: http.MethodGet, Entity: p.String(), RawQuery: want.Values().Encode(), Header: h,
 		Nodes: l.nodes(containers, p), Server: fanout.ServerContainer, TxnID: l.req.Meta.TxnID,
 	})
 	results := poll.AllPrimaries(l.ctx)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -303,5 +304,23 @@ func TestShardedListingEqualsUnsharded(t *testing.T) {
 			q := randomQuery(rnd)
 			require.Equal(t, a.do(t, "GET", "/whole?"+q, nil).body, a.do(t, "GET", "/root?"+q, nil).body, "python=%v %s", python, q)
 		}
+	}
+}
+
+// Bounds and prefix are percent-encoded, and together longer than a request line may be.
+func TestShardedListingOfLongNames(t *testing.T) {
+	for _, python := range []bool{false, true} {
+		a, prefix := start(t), strings.Repeat("語", 340)
+		root, bounds := replicaSet(a.container(t, "/root")[:3]), []string{"", prefix + "a", prefix + "b", ""}
+		for i, last := range []string{"a", "b", "c"} {
+			path := "/shard" + last
+			root.learn(t, rangeOf(path, bounds[i], bounds[i+1], broker.ShardActive))
+			for _, r := range replicaSet(a.container(t, path)[:3]) {
+				require.NoError(t, r.db().PutObject(t.Context(), broker.Object{Name: prefix + last, CreatedAt: stamp(5), ContentType: "a/b", ETag: "e"}))
+			}
+		}
+		a.emulatePython(python)
+		got := a.do(t, "GET", "/root?prefix="+url.QueryEscape(prefix), nil)
+		require.Equal(t, 3, strings.Count(got.body, `"name"`), "python=%v: %.100s", python, got.body)
 	}
 }

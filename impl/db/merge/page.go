@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -23,22 +24,41 @@ type PageRequest struct {
 	Reverse           bool
 }
 
+// Headers of a PageRequest, whose values are percent-encoded. Together they could exceed max_request_line.
+const (
+	pageFromHeader      = "X-Backend-Page-From"
+	pageToHeader        = "X-Backend-Page-To"
+	pagePrefixHeader    = "X-Backend-Page-Prefix"
+	pageDelimiterHeader = "X-Backend-Page-Delimiter"
+	pagePathHeader      = "X-Backend-Page-Path"
+)
+
+// SetHeaders adds the request to h, except for its limit and direction, which are in the query.
+func (r *PageRequest) SetHeaders(h http.Header) {
+	h.Set(pageFromHeader, url.QueryEscape(r.From))
+	h.Set(pageToHeader, url.QueryEscape(r.To))
+	h.Set(pagePrefixHeader, url.QueryEscape(r.Prefix))
+	h.Set(pageDelimiterHeader, url.QueryEscape(r.Delimiter))
+	if r.Path != nil {
+		h.Set(pagePathHeader, url.QueryEscape(*r.Path))
+	}
+}
+
+// maxQuery leaves room for the path within the default max_request_line.
+const maxQuery = 6300
+
 // Values returns the query of the request. A server that has no pages understands it as a plain listing of
 // at least the span.
 func (r *PageRequest) Values() url.Values {
-	v := url.Values{
-		"format": {"json"}, "limit": {strconv.Itoa(r.Limit)}, "prefix": {r.Prefix}, "reverse": {strconv.FormatBool(r.Reverse)},
-		"page_from": {r.From}, "page_to": {r.To}, "page_delimiter": {r.Delimiter},
-	}
-	if r.Path != nil {
-		v.Set("page_path", *r.Path)
-	}
+	v := url.Values{"format": {"json"}, "limit": {strconv.Itoa(r.Limit)}, "prefix": {r.Prefix}, "reverse": {strconv.FormatBool(r.Reverse)}}
 	low, high := "marker", "end_marker"
 	if r.Reverse {
 		low, high = high, low
 	}
 	if v.Set(low, markerBefore(r.From)); utf8.ValidString(r.To) { // otherwise it is the end of the prefix
-		v.Set(high, r.To)
+		if v.Set(high, r.To); len(v.Encode()) > maxQuery {
+			v.Del("prefix") // the span lies within it
+		}
 	}
 	return v
 }
@@ -56,11 +76,18 @@ func markerBefore(from string) string {
 	return strings.ToValidUTF8(before, "")
 }
 
-// ParsePageRequest is the inverse of Values. The caller has validated limit and reverse.
-func ParsePageRequest(v url.Values, limit int, reverse bool) PageRequest {
-	r := PageRequest{Span: Span{v.Get("page_from"), v.Get("page_to")}, Limit: limit, Prefix: v.Get("prefix"), Delimiter: v.Get("page_delimiter"), Reverse: reverse}
-	if v.Has("page_path") {
-		r.Path = new(v.Get("page_path"))
+// ParsePageRequest is the inverse of SetHeaders.
+func ParsePageRequest(h http.Header, limit int, reverse bool) PageRequest {
+	get := func(name string) string {
+		text, _ := url.QueryUnescape(h.Get(name)) // proxies send valid values
+		return text
+	}
+	r := PageRequest{
+		Span: Span{get(pageFromHeader), get(pageToHeader)}, Limit: limit, Reverse: reverse,
+		Prefix: get(pagePrefixHeader), Delimiter: get(pageDelimiterHeader),
+	}
+	if _, ok := h[pagePathHeader]; ok {
+		r.Path = new(get(pagePathHeader))
 	}
 	return r
 }
