@@ -59,8 +59,9 @@ func (c *call) updatingNamespaces(root swift.Path, includes string) info.Namespa
 		n, _ := fetch()
 		return n
 	}
+	object := includes
 	includes = ""
-	return info.UpdatingNamespaces(c.ctx, c.req, root, fetch)
+	return info.UpdatingNamespaces(c.ctx, c.req, root, object, fetch)
 }
 
 // recheckProvisional is the time to cache namespaces that are about to change: the root's replicas disagree, or

@@ -3,7 +3,6 @@ package info
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"sort"
 	"time"
 
@@ -19,24 +18,24 @@ type Namespaces [][2]string
 
 // Find returns the container whose namespace includes the object name.
 func (n Namespaces) Find(object string) (container swift.Path, ok bool) {
-	i := sort.Search(len(n), func(i int) bool { return n[i][0] >= object }) - 1
-	if i < 0 {
-		return swift.Path{}, false
-	}
-	container, err := swift.ParsePath("/" + n[i][1])
+	container, err := swift.ParsePath("/" + n.valueOf(object))
 	return container, err == nil && container.IsContainer()
 }
 
-// incompleteTTL limits the caching of namespaces while the root itself has one, as it does until the
-// sharder has created all shards. The sharder must move every row that the root takes after that.
-const incompleteTTL = 10 * time.Second
+// valueOf returns the second element of the pair that includes the object name, or "".
+func (n Namespaces) valueOf(object string) string {
+	if i := sort.Search(len(n), func(i int) bool { return n[i][0] >= object }) - 1; i >= 0 {
+		return n[i][1]
+	}
+	return ""
+}
 
 // UpdatingNamespaces returns the namespaces of a root container from the request, from the shared
 // cache, or from fetch, whose result it caches for the time that fetch returns unless it is empty.
 // Of all requests that miss the cache, one at a time calls fetch. The others wait for its result,
-// and return none if that takes too long. The request must have a shared cache. The result is
-// shared: do not modify.
-func UpdatingNamespaces(ctx context.Context, req *web.Request, root swift.Path, fetch func() (Namespaces, time.Duration)) Namespaces {
+// and return none if that takes too long. The request must have a shared cache. The result may be
+// only the part that includes the name object, and is shared: do not modify.
+func UpdatingNamespaces(ctx context.Context, req *web.Request, root swift.Path, object string, fetch func() (Namespaces, time.Duration)) Namespaces {
 	const metric = "object.shard_updating."
 	k, key := cacheOf(req), "shard-updating-v2/"+root.Account+"/"+root.Container
 	if n, ok := k.namespaces.get(key); ok {
@@ -45,10 +44,12 @@ func UpdatingNamespaces(ctx context.Context, req *web.Request, root swift.Path, 
 	}
 	state := cacheSkipped
 	if k.common == nil || !withProbability(k.common.SkipNamespaces) {
-		n, mustFetch := awaitNamespaces(ctx, req, key)
+		n, mustFetch := awaitNamespaces(ctx, req, key, object)
 		if n != nil {
 			req.Meta.Events.Tick("", metric+"cache.hit")
-			k.namespaces.set(key, *n)
+			if n.isWhole() {
+				k.namespaces.set(key, *n)
+			}
 			return *n
 		}
 		if state = cacheMiss; !mustFetch {
@@ -60,11 +61,8 @@ func UpdatingNamespaces(ctx context.Context, req *web.Request, root swift.Path, 
 	req.Meta.Events.Tick("", metric+"cache."+state)
 	n, ttl := fetch()
 	if len(n) > 0 {
-		if slices.ContainsFunc(n, func(ns [2]string) bool { return ns[1] == root.Account+"/"+root.Container }) {
-			ttl = min(ttl, incompleteTTL)
-		}
 		k.namespaces.set(key, n)
-		storeShared(ctx, req, key, n, ttl)
+		storeNamespaces(ctx, req, key, n, ttl)
 	}
 	return n
 }
@@ -78,12 +76,10 @@ const (
 )
 
 // awaitNamespaces returns the cache entry, or mustFetch if the caller holds the token, or neither.
-func awaitNamespaces(ctx context.Context, req *web.Request, key string) (n *Namespaces, mustFetch bool) {
+func awaitNamespaces(ctx context.Context, req *web.Request, key, object string) (n *Namespaces, mustFetch bool) {
 	for pause := firstTokenPause; ; pause *= 2 {
-		if entry, ok := req.Meta.Cache.Get(ctx, key); ok {
-			if n := decoded(req, key, entry, decodeNamespaces); n != nil {
-				return n, false
-			}
+		if n := loadNamespaces(ctx, req, key, object); n != nil {
+			return n, false
 		}
 		if turn, err := req.Meta.Cache.Incr(ctx, tokenPrefix+key, 1, tokenTTL); err != nil || turn == 1 {
 			return nil, true

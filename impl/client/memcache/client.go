@@ -217,13 +217,20 @@ func (c *Client) Set(ctx context.Context, key string, value []byte, ttl time.Dur
 	if c.cfg.PythonMemcached {
 		flags = 0
 	}
-	return c.do(ctx, "set", hash, func(cn *conn) error {
+	tooLarge := false
+	err := c.do(ctx, "set", hash, func(cn *conn) error {
 		line, err := cn.roundTrip(fmt.Appendf(nil, "set %s %d %d %d\r\n%s\r\n", hash, flags, c.expiry(ttl), len(value), value))
-		if err == nil && line != "STORED" {
+		// That refusal is no failure of the server, which other keys still need.
+		if tooLarge = line == "SERVER_ERROR object too large for cache"; err == nil && line != "STORED" && !tooLarge {
 			err = fmt.Errorf("unexpected response to set: %q", line)
 		}
 		return err
 	})
+	if tooLarge {
+		c.cfg.Log.Warn("value is too large for memcached", "key_prefix", keyPrefix(key), "bytes", len(value))
+		return fmt.Errorf("a value of %d bytes is too large for memcached", len(value))
+	}
+	return err
 }
 
 // Delete removes the key from the first server that responds.
