@@ -22,12 +22,13 @@ const (
 // devicePass is a step on one device for one policy.
 type devicePass struct {
 	*run
-	ring   *RingFile
-	log    *slog.Logger
-	dev    *diskfile.Device
-	links  *diskfile.Relinker
-	state  *state
-	report PolicyProgress
+	ring    *RingFile
+	log     *slog.Logger
+	dev     *diskfile.Device
+	links   *diskfile.Relinker
+	state   *state
+	report  PolicyProgress
+	unsaved int // partitions that are done but not in the state file
 }
 
 // device performs the step on one device and reports the outcome.
@@ -75,6 +76,7 @@ func (p *devicePass) partitions(ctx context.Context, limiter *sweep.Limiter) (er
 	}
 	pending := p.state.pending(onDevice)
 	p.progress.set(ctx, p.dev.Name, p.ring.Policy.Index, p.snapshot(), true)
+	defer p.saveState(ctx)
 	for _, part := range pending {
 		if len(p.Partitions) > 0 && !slices.Contains(p.Partitions, part) {
 			continue
@@ -83,9 +85,9 @@ func (p *devicePass) partitions(ctx context.Context, limiter *sweep.Limiter) (er
 			return err
 		}
 		p.partition(ctx, part)
-		now := p.snapshot()
-		p.log.Info(fmt.Sprintf("Device: %s Policy: %s Partitions: %d/%d", p.dev.Name, p.ring.Policy.Name, now.PartsDone, now.TotalParts))
-		p.progress.set(ctx, p.dev.Name, p.ring.Policy.Index, now, false)
+		if p.unsaved*maxStateEntriesPerPartition >= len(p.state.Done) {
+			p.saveState(ctx)
+		}
 	}
 	return p.links.CheckMounted()
 }
@@ -139,10 +141,26 @@ func (p *devicePass) partition(ctx context.Context, part uint32) {
 		p.removePartition(ctx, part)
 	}
 	p.state.Done[part] = true
+	p.unsaved++
+}
+
+// maxStateEntriesPerPartition limits the cost of the state file, which is written as a whole. On a device
+// with more partitions it is written less often, and a crash repeats up to 1/64 of them.
+const maxStateEntriesPerPartition = 64
+
+// saveState records and reports the partitions that are done.
+func (p *devicePass) saveState(ctx context.Context) {
+	if p.unsaved == 0 {
+		return
+	}
+	p.unsaved = 0
 	if err := p.state.save(p.host.FS, p.dev.Path, p.ring.Policy); err != nil {
 		// The cleanup must be able to finish on a full device. Only a later run loses by it.
 		p.log.Warn("Cannot write the state file", "error", err)
 	}
+	now := p.snapshot()
+	p.log.Info(fmt.Sprintf("Device: %s Policy: %s Partitions: %d/%d", p.dev.Name, p.ring.Policy.Name, now.PartsDone, now.TotalParts))
+	p.progress.set(ctx, p.dev.Name, p.ring.Policy.Index, now, false)
 }
 
 // rehash updates a partition's suffix hashes and reports whether the partition is empty. After an

@@ -145,6 +145,11 @@ func (r *Relinker) Run(ctx context.Context, job Job) (total diskfile.RelinkStats
 		n.log.Warn("No policy found to increase the partition power.")
 		return total, ErrNoPolicy
 	}
+	for _, part := range job.Partitions {
+		if !slices.ContainsFunc(rings, func(rg *RingFile) bool { return uint64(part) < 2*uint64(rg.Partitions()) }) {
+			return total, fmt.Errorf("--partition %d: no ring that is being increased has that partition", part)
+		}
+	}
 	names, err := n.deviceNames()
 	if err != nil {
 		return total, err
