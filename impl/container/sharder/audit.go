@@ -68,9 +68,23 @@ func (v *visit) isRecentSplit(a, b broker.ShardRange) bool {
 	return shardranges.IsChild(a, b) && !v.isOlder(a.Timestamp, v.reclaimAge) || shardranges.IsChild(b, a) && !v.isOlder(b.Timestamp, v.reclaimAge)
 }
 
-// retiredAuditInterval is how often a shard that has been replaced is audited once its root knows
-// that. Such shards remain for reclaim_age, and each audit is a request to every replica of the root.
-const retiredAuditInterval = 10 * time.Minute
+// fullAuditInterval is how often a shard for which nothing is pending is audited with all replicas of its
+// root. Otherwise the load on the root would be too high, since each audit scans all its ranges.
+const fullAuditInterval = 10 * time.Minute
+
+// auditScope reports whether a shard that was in step with its root at a recent audit can skip this one, or
+// needs only one replica of the root. With auto_shard the root announces its decisions, and replication
+// spreads what the first primary learns.
+func (v *visit) auditScope() (skip, oneReplica bool) {
+	if !v.audited[v.replica.File] || v.own.Reported == 0 {
+		return false, false
+	}
+	if v.own.Deleted != 0 {
+		return v.info.DBState == broker.DBSharded, false
+	}
+	settled := v.autoShard && v.own.State == broker.ShardActive
+	return settled && v.index > 0, settled
+}
 
 // auditShard merges what the root knows about the shard, and deletes a shard that was replaced
 // more than reclaim_age ago.
@@ -78,10 +92,11 @@ func (v *visit) auditShard(ctx context.Context) error {
 	if !strings.HasPrefix(v.info.Account, shardranges.AccountPrefix) {
 		v.log.Warn("Audit warning for shard: its account does not begin with " + shardranges.AccountPrefix)
 	}
-	if v.own.Deleted != 0 && v.own.Reported != 0 && v.info.DBState == broker.DBSharded && v.retired[v.replica.File] {
+	skip, oneReplica := v.auditScope()
+	if skip {
 		return nil
 	}
-	ranges, err := v.rangesOfRoot(ctx, v.own.Lower, v.own.Upper)
+	ranges, err := v.rangesOfRoot(ctx, v.own.Lower, v.own.Upper, oneReplica)
 	i := slices.IndexFunc(ranges, func(r broker.ShardRange) bool { return r.Name == v.own.Name })
 	switch {
 	case v.own.Deleted != 0 || ctx.Err() != nil: // the root may have reclaimed the range
@@ -96,9 +111,7 @@ func (v *visit) auditShard(ctx context.Context) error {
 		}
 	}
 	v.rootBehind = i >= 0 && v.own.Supersedes(ranges[i])
-	if v.own.Deleted != 0 && i >= 0 && !v.rootBehind {
-		v.retired[v.replica.File] = true
-	}
+	v.audited[v.replica.File] = i >= 0 && !v.rootBehind && ranges[i].Deleted == v.own.Deleted
 	if v.own.State < broker.ShardSharded || v.own.Deleted == 0 || !v.isOlder(v.own.Timestamp, v.reclaimAge) || !v.empty {
 		return nil
 	}

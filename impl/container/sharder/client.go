@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -36,6 +37,8 @@ type request struct {
 	query  url.Values
 	header http.Header
 	body   []byte
+	// oneReplica sends it only to a random primary.
+	oneReplica bool
 }
 
 // responses holds the bodies of the successful responses to a request, and the errors of the others.
@@ -56,6 +59,9 @@ func (r responses) quorum() error {
 // send sends a request to all primaries concurrently.
 func (p *pass) send(ctx context.Context, r request) responses {
 	partition, nodes := p.nodesOf(r.to)
+	if r.oneReplica {
+		nodes = []*ring.Device{nodes[rand.IntN(len(nodes))]}
+	}
 	h := http.Header{
 		"User-Agent": {"container-sharder"}, "Content-Type": {"application/json"}, "X-Timestamp": {p.now().Internal()},
 		swift.BackendRecordType: {"shard"}, swift.BackendAutoCreate: {"false"}, swift.BackendAllowReservedNames: {"true"},
@@ -121,9 +127,9 @@ func (v *visit) notify(ctx context.Context, to swift.Path, ranges ...broker.Shar
 
 // rangesOfRoot returns what the root's primaries together know about the ranges that overlap a
 // namespace, including the root's own range and deleted ones.
-func (v *visit) rangesOfRoot(ctx context.Context, lower, upper string) ([]broker.ShardRange, error) {
+func (v *visit) rangesOfRoot(ctx context.Context, lower, upper string, oneReplica bool) ([]broker.ShardRange, error) {
 	r := v.send(ctx, request{
-		method: http.MethodGet, to: v.root,
+		method: http.MethodGet, to: v.root, oneReplica: oneReplica,
 		query: url.Values{"format": {"json"}, "states": {"auditing"}, "marker": {lower}, "end_marker": {upper}},
 		header: http.Header{
 			swift.BackendRecordShardFormat: {"full"}, swift.BackendOverrideDeleted: {"true"}, swift.BackendIncludeDeleted: {"true"},

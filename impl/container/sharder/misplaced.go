@@ -96,7 +96,7 @@ type mover struct {
 func (m *mover) loadTargets(ctx context.Context) {
 	known := m.layout
 	if m.loaded = true; !m.isRoot {
-		ranges, err := m.rangesOfRoot(ctx, m.span.Lower, m.span.Upper)
+		ranges, err := m.rangesOfRoot(ctx, m.span.Lower, m.span.Upper, false)
 		if err != nil && ctx.Err() == nil {
 			m.log.Warn("Failed to get shard ranges from the root", "error", err.Error())
 		}

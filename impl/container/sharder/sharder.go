@@ -66,9 +66,9 @@ type Sharder struct {
 	// warned has the periodic warnings that were logged since warnedSince.
 	warned      map[[2]string]bool
 	warnedSince host.Stopwatch
-	// retired has the replaced shards that were audited since retiredSince.
-	retired      map[string]bool
-	retiredSince host.Stopwatch
+	// audited has the shards that were in step with their root at an audit since auditedSince.
+	audited      map[string]bool
+	auditedSince host.Stopwatch
 
 	// Report, if set, receives the stats after each pass and every stats_interval during it.
 	Report func(Stats)
@@ -110,7 +110,7 @@ func (s *Sharder) Once(ctx context.Context) error {
 	if err := host.Sleep(ctx, store.VisibilityDelay); err != nil {
 		return err
 	}
-	s.retired = nil
+	s.audited = nil
 	pool := s.replicator.NewPool()
 	defer pool.Close()
 	return s.runPass(ctx, pool)
@@ -132,8 +132,8 @@ func (s *Sharder) runPass(ctx context.Context, pool *store.Pool) error {
 	}
 	defer session.Close()
 	s.host.Log.Info("Container sharder cycle starting", "auto_shard", s.autoShard)
-	if s.retired == nil || s.retiredSince.Elapsed() >= retiredAuditInterval {
-		s.retired, s.retiredSince = map[string]bool{}, host.StartStopwatch()
+	if s.audited == nil || s.auditedSince.Elapsed() >= fullAuditInterval {
+		s.audited, s.auditedSince = map[string]bool{}, host.StartStopwatch()
 	}
 	p := &pass{Sharder: s, session: session, pool: pool, tally: newTally(s.events), stillWaiting: map[string]host.Stopwatch{}}
 	began, reported := host.StartStopwatch(), host.StartStopwatch()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strconv"
@@ -27,8 +28,11 @@ func (j *job) enrollShards(ctx context.Context) error {
 	defer client.Close()
 	var g errgroup.Group
 	g.SetLimit(j.concurrency)
-	for _, r := range j.shards {
-		if r.State != broker.ShardFound { // which has no container yet
+	for _, i := range rand.Perm(len(j.shards)) { // so that passes that run out of time reach all shards
+		if j.outOfTime() {
+			break
+		}
+		if r := j.shards[i]; r.State != broker.ShardFound { // which has no container yet
 			g.Go(func() error { return j.enroll(ctx, client, r.Path()) })
 		}
 	}
