@@ -145,7 +145,7 @@ func (r *reservation) deleteErrorStatus() int {
 		return http.StatusConflict
 	}
 	// The root's replicas cannot decide for a sharded container, whose tombstones are in its shards.
-	if base := r.base(); occupied > 0 && base != nil && !(r.inShards() && r.isStrict()) {
+	if base := r.base(); occupied > 0 && base != nil && (empty < needed || !r.inShards() || !r.isStrict()) {
 		// Either the replica missed the deletion of its objects, or the other replicas have
 		// not received their rows yet.
 		switch entries, err := r.entries(merge.Query{Limit: 1}, base); {

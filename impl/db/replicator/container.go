@@ -113,6 +113,10 @@ func (s *dbTask) reportStuckSharding(ctx context.Context) error {
 
 // afterContainer does the container-specific work that follows replication.
 func (s *dbTask) afterContainer(ctx context.Context, results []*peer) {
+	if _, err := s.db.Syncs(ctx, true); swift.Is(err, swift.Conflict) {
+		s.fingerprint = nil // the sharder or a peer has replaced the file, which the next pass handles
+		return
+	}
 	if err := s.maintainShards(ctx); err != nil {
 		s.fingerprint = nil // the next pass must not skip this database
 		s.logError(ctx, "Failed to update shards or root", "db", s.file, "error", err.Error())
