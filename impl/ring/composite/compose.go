@@ -29,11 +29,8 @@ func (c *Composite) Compose(builders []*builder.Builder, files []string, force b
 		return nil, swift.E("composite.Compose", "", swift.Invalid, err)
 	}
 	*c = next
-	r := join(builders)
-	if next := builders[0].NextPartPower(); next != 0 { // the version tells this increase from an earlier one
-		r = r.WithInfo(ring.Info{Version: int64(c.Version), NextPartPower: next})
-	}
-	return r, nil
+	// Swift's composer writes no version, but the voters of conditional writes need one to follow a rebalance.
+	return join(builders).WithInfo(ring.Info{Version: int64(c.Version), NextPartPower: builders[0].NextPartPower()}), nil
 }
 
 func checkIDs(components []Component) error {

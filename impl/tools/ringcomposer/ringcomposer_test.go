@@ -82,6 +82,7 @@ func TestComposes(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 3, r.Replicas())
 	require.Len(t, r.Devices(), 6)
+	require.EqualValues(t, 1, r.Info().Version)
 	for part := range r.Partitions() {
 		for replica, region := range []int{1, 1, 2} {
 			require.Equal(t, region, r.Assigned(replica, uint32(part)).Region)
