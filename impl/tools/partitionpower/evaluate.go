@@ -2,8 +2,10 @@ package partitionpower
 
 import (
 	"fmt"
+	"slices"
 
 	"apus/impl/object/relinker"
+	"apus/impl/ring"
 )
 
 // stage is the state of one device.
@@ -37,6 +39,7 @@ type report struct {
 	Instruction   string         `json:"instruction"`
 	Safe          bool           `json:"safe"`
 	Problems      []string       `json:"problems"`
+	Unverified    []string       `json:"unverified,omitempty"` // what the nodes do not report, with the remedy
 	Devices       []deviceReport `json:"devices"`
 }
 
@@ -98,7 +101,25 @@ func (o *options) evaluate(rg *relinker.RingFile, nodes map[string]*node) report
 	}
 	r.NextStep = map[relinker.Step]string{"": prepare, relinker.Relink: increase, relinker.Cleanup: finish}[step]
 	r.Instruction = fmt.Sprintf("swift-ring-builder %s.builder %s, then write_ring, and distribute the ring", rg.Policy.RingName(), r.NextStep)
+	r.Unverified = unverified(rg, nodes)
 	return r
+}
+
+// unverified returns the conditions for the next builder step that recon cannot confirm. It tells
+// neither when a proxy got its ring, nor which run wrote a relinker's state file.
+func unverified(rg *relinker.RingFile, nodes map[string]*node) []string {
+	step := relinker.StepFor(rg.Ring)
+	remedy := fmt.Sprintf("delete relink.%s.json from its devices and run swift-object-relinker %s again", rg.Policy.DataDir(), step)
+	bySwift := func(d *ring.Device) bool {
+		return nodes[d.Addr()].progress[d.Device].Policies[rg.Policy.Index].RingMD5 == ""
+	}
+	switch {
+	case step == relinker.Relink:
+		return []string{"if a node began to relink before every proxy had the prepared ring, " + remedy}
+	case step == relinker.Cleanup && slices.ContainsFunc(rg.Devices(), bySwift):
+		return []string{"if this increase was cancelled, Swift's relinker may have trusted the state of an earlier one; on each node that ran it, " + remedy}
+	}
+	return nil
 }
 
 func ringStage(rg *relinker.RingFile, n *node) (stage, string) {

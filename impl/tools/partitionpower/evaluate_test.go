@@ -3,6 +3,7 @@ package partitionpower
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -53,5 +54,28 @@ func TestEvidence(t *testing.T) {
 		got := o.evaluate(rg, map[string]*node{"10.0.0.1:6200": n, "proxy:80": {rings: map[string]string{"object.ring.gz": "b"}}})
 		require.Equal(t, tt.stage, got.Devices[0].Stage, tt.name)
 		require.Equal(t, tt.code, exitCode([]report{got}), tt.name)
+	}
+}
+
+// A safe builder step comes with the remedy for what recon cannot confirm.
+func TestUnverified(t *testing.T) {
+	for _, tt := range []struct {
+		next            int
+		step, md5, want string
+	}{
+		{2, "relink", "a", "before every proxy had the prepared ring, delete relink.objects.json"},
+		{1, "cleanup", "", "Swift's relinker may have trusted"},
+		{1, "cleanup", "a", ""},
+		{0, "cleanup", "", ""},
+	} {
+		r := ring.New([]*ring.Device{{IP: "10.0.0.1", Port: 6200, Device: "d1"}}, 1, [][]uint16{{0, 0}}).WithInfo(ring.Info{NextPartPower: tt.next})
+		rg := &relinker.RingFile{Ring: r, Policy: &policy.Policy{}, MD5: "a"}
+		n := &node{rings: map[string]string{"object.ring.gz": "a"}}
+		require.NoError(t, json.Unmarshal(fmt.Appendf(nil, `{"d1": {"policies": {"0": {"step": %q, "ring_md5": %q, "part_power": 1,
+			"next_part_power": %d, "total_time": 0}}}}`, tt.step, tt.md5, tt.next), &n.progress))
+		var out strings.Builder
+		require.NoError(t, printReports(&out, []report{(&options{proxiesChecked: true}).evaluate(rg, map[string]*node{"10.0.0.1:6200": n})}))
+		require.Contains(t, out.String(), tt.want)
+		require.Equal(t, tt.want != "", strings.Contains(out.String(), "Not checked"), out.String())
 	}
 }

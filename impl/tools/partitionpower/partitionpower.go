@@ -203,6 +203,9 @@ func printReports(out io.Writer, reports []report) error {
 		fmt.Fprintf(w, "Next step: %s\n", r.Instruction)
 		if r.Safe {
 			fmt.Fprintln(w, "It is safe now.")
+			for _, u := range r.Unverified {
+				fmt.Fprintf(w, "Not checked: %s.\n", u)
+			}
 			continue
 		}
 		fmt.Fprintln(w, "It is NOT safe:")
