@@ -108,3 +108,29 @@ func TestIncreaseWithReceiverThatCannotRelink(t *testing.T) {
 		}
 	})
 }
+
+// rsync does not spread the links that are left from a finished increase.
+func TestRsyncAfterMissedCleanup(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		base := ringOf(3, 0, 1)
+		c := newCluster(t, 3, base)
+		defer c.close()
+		n := c.nodes[0]
+		name := ""
+		for i := 0; name == ""; i++ {
+			if p, _ := c.path(fmt.Sprint(i)); c.sw.Hasher.Hash(p)[0]>>(7-power) != 0 {
+				name = p.Object
+			}
+		}
+		n.do("PUT", name, 1, "body", swift.BackendNextPartPower, fmt.Sprint(power+1))
+		_, _, n.ring = stages(base)
+		n.rsync = c.rsyncTo(n, new([]string))
+		if r := n.pass("sync_method = rsync"); r.Failure != 0 {
+			t.Errorf("%+v: %q", r.Stats, n.takeWarnings())
+		}
+		n.pass("sync_method = rsync")
+		if here, there := n.links(name), c.nodes[1].links(name); here != "new" || there != "new" {
+			t.Errorf("the sender has the object as %q, the receiver as %q", here, there)
+		}
+	})
+}

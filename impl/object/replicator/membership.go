@@ -92,10 +92,9 @@ func (u *update) catchUp(ctx context.Context, to *ring.Device, state caspaxos.Re
 // syncFully rehashes all suffixes from disk, ignoring cached hashes, and sends the data that
 // the device lacks. After an error the device may still lack data.
 func (u *update) syncFully(ctx context.Context, to *ring.Device) error {
-	if u.NextPartPower() != 0 { // a proxy with the other ring may have written to the other partition only
-		if err := u.Device.MergeInto(ctx, u.Policy, u.Part, u.Ring.PartPower()); err != nil {
-			return err
-		}
+	// A proxy with another ring may have written to the other partition only, or the relinker has missed the device.
+	if err := u.Device.MergeInto(ctx, u.Policy, u.Part, u.Ring.PartPower(), u.NextPartPower() != 0); err != nil {
+		return err
 	}
 	suffixes, err := u.Device.Suffixes(u.Policy, u.Part)
 	if err != nil || len(suffixes) == 0 {

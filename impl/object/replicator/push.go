@@ -22,7 +22,8 @@ func (p *pass) push(ctx context.Context, j *repair.Job, to *ring.Device, s ssync
 	if p.Unresponsive(to) {
 		return ssync.Result{}, repair.ErrUnresponsive
 	}
-	if p.useRsync && !s.CheckOnly && j.NextPartPower() == 0 { // rsync would copy the links of both partition powers
+	// rsync would copy the links of both partition powers. Send skips them, and moves those left from an increase.
+	if p.useRsync && !s.CheckOnly && j.NextPartPower() == 0 && !j.Device.HasOtherLinks(j.Policy, j.Part, j.Ring.PartPower(), s.Suffixes) {
 		if err := p.copy(ctx, j, to, s.Suffixes); err != nil || s.Proved == nil {
 			return ssync.Result{}, err
 		}

@@ -40,6 +40,9 @@ func (o *Object) Vote(a *caspaxos.Request, read func() (LocalState, error)) (cas
 	key := o.ballotsKey()
 	key.power, key.create = a.Power, a.Op != caspaxos.OpQuery
 	file := o.dev.ballotsFile(o.Policy, key.partition)
+	if err := o.mergeFromPreviousPower(a.Power); err != nil {
+		return caspaxos.Response{}, wrapError(op, o.Dir, err)
+	}
 	for range openAttempts {
 		state, err := read()
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 
@@ -122,6 +123,26 @@ func TestFirstVotesAcrossPowers(t *testing.T) {
 			if a := voteAt(t, w.eighth(t, n, power, 2), power, caspaxos.Request{Op: caspaxos.OpQuery}); a.Incarnation != want {
 				t.Errorf("power %d: object %d has the incarnation %q", power, n, a.Incarnation)
 			}
+		}
+	}
+}
+
+// A file that format version 4 wrote keeps its membership and its promise, also when it is split.
+func TestBallotsOfVersion4(t *testing.T) {
+	text, err := os.ReadFile("testdata/ballots-version-4")
+	must(t, err)
+	w := simWorld(t, disk.Config{}, 1)
+	const dir = "/srv/node/d1/ballots/objects"
+	must(t, w.host.FS.MkdirAll(dir, 0o755))
+	f, err := w.host.FS.OpenFile(dir+"/1", host.ReadWrite|host.Create, 0o600)
+	must(t, err)
+	_, err = f.Write(text)
+	must(t, errors.Join(err, f.Close()))
+	for power := 1; power <= 2; power++ {
+		o := w.device(t).ObjectByHash(pol, 0xa0>>(8-power), swift.Hash{0xa0})
+		got := voteAt(t, o, power, caspaxos.Request{Op: caspaxos.OpQuery})
+		if !got.Joined || got.Incarnation != "m0" || len(got.Config.Members) != 3 || got.Seen != stamp(6) {
+			t.Errorf("power %d: %+v", power, got)
 		}
 	}
 }

@@ -237,9 +237,13 @@ func (d *Device) OtherLinks(p *policy.Policy, partition uint32, objects []Remote
 }
 
 // MergeInto links into a partition, of a ring with the given power, the current files that its
-// objects have only under the previous or the next power.
-func (d *Device) MergeInto(ctx context.Context, p *policy.Policy, partition uint32, power int) error {
-	for _, from := range []uint32{partition / 2, 2 * partition, 2*partition + 1} {
+// objects have only under the previous power or, during an increase, the next.
+func (d *Device) MergeInto(ctx context.Context, p *policy.Policy, partition uint32, power int, increasing bool) error {
+	sources := []uint32{partition / 2}
+	if increasing {
+		sources = append(sources, 2*partition, 2*partition+1)
+	}
+	for _, from := range sources {
 		err := d.forEachOtherLink(ctx, p, from, power, func(link, home *Object) error {
 			if home.partition() != partition {
 				return nil
@@ -254,9 +258,13 @@ func (d *Device) MergeInto(ctx context.Context, p *policy.Policy, partition uint
 }
 
 // MoveOtherLinks moves the files that a partition power increase has left in a partition to where
-// a ring with the given power puts them.
+// a ring with the given power puts them. Files of the next power are never moved, because that
+// ring may be outdated; only the redundant ones, which a canceled increase leaves, are removed.
 func (d *Device) MoveOtherLinks(ctx context.Context, p *policy.Policy, partition uint32, power int) error {
 	return d.forEachOtherLink(ctx, p, partition, power, func(link, home *Object) error {
+		if link.partition() == partitionAt(link.hash, power+1) {
+			return link.removeRedundant(home)
+		}
 		files, err := link.durableFiles() // before the merge, which may miss a later file
 		if err == nil {
 			err = home.mergeFrom(link)
