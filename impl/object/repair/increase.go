@@ -37,15 +37,13 @@ func (j *Job) SuffixesToRevert() ([]string, error) {
 	return j.Device.OwnSuffixes(j.Policy, j.Part, j.Ring.PartPower())
 }
 
-// Purge removes reverted objects by calling purge for their partition. During a partition power
-// increase it first removes their other links, which would otherwise be linked back.
+// Purge removes reverted objects by calling purge for their partition. It first removes their links
+// of another partition power, which would otherwise be linked back or stay forever.
 func (j *Job) Purge(objects []diskfile.RemoteState, purge func(partition uint32, objects []diskfile.RemoteState) (int64, error)) (int64, error) {
-	if j.NextPartPower() != 0 {
-		links := j.Device.OtherLinks(j.Policy, j.Part, objects)
-		for _, partition := range slices.Sorted(maps.Keys(links)) {
-			if _, err := purge(partition, links[partition]); err != nil {
-				return 0, err
-			}
+	links := j.Device.OtherLinks(j.Policy, j.Part, objects)
+	for _, partition := range slices.Sorted(maps.Keys(links)) {
+		if _, err := purge(partition, links[partition]); err != nil {
+			return 0, err
 		}
 	}
 	return purge(j.Part, objects)
