@@ -88,7 +88,7 @@ func (p *pass) cleanTmp(dir string) {
 		file := path.Join(dir, name)
 		if p.isOlder(file, p.reclaimAge) || strings.HasSuffix(name, replication.PartSuffix) && p.isOlder(file, leftoverAge) ||
 			strings.HasSuffix(name, copySuffix) && p.abandoned(file) {
-			_ = p.host.FS.RemoveAll(file) // the next pass tries again
+			_ = p.host.FS.Remove(file) // the next pass tries again
 		}
 	}
 }

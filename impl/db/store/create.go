@@ -73,13 +73,8 @@ func (d *db) install(tmp, name string) error {
 	if err := fsys.SyncDir(d.dir); err != nil {
 		return err
 	}
-	return d.checkInstalled(name)
-}
-
-// checkInstalled follows the SyncDir that makes a file's name durable. If the device was remounted
-// meanwhile, that synced the newly mounted file system.
-func (d *db) checkInstalled(name string) error {
-	if _, err := d.pool.host.FS.Stat(name); notExist(err) {
+	// If the device was remounted meanwhile, SyncDir synced the newly mounted file system.
+	if _, err := fsys.Stat(name); notExist(err) {
 		rare.MountedUnderCreate.Hit()
 		return broker.Unavailable(name, errors.New("the device was remounted"))
 	}
@@ -93,7 +88,7 @@ const dirTries = 5
 // withDir creates the directories, and then runs fn, which puts a file there.
 func (d *db) withDir(fn func() error) error {
 	for try := 1; ; try++ {
-		err := d.makeDirs(d.dir)
+		err := d.makeDir()
 		if err == nil {
 			err = fn()
 		}
@@ -103,16 +98,16 @@ func (d *db) withDir(fn func() error) error {
 	}
 }
 
-// makeDirs durably creates last and the directories between the device and it. An existing
+// makeDir durably creates the directories between the device and the file. An existing
 // directory may come from a process that died before syncing it, so all are synced. The device
 // itself must exist: an unmounted one must not be written to.
-func (d *db) makeDirs(last string) error {
+func (d *db) makeDir() error {
 	fsys, device := d.pool.host.FS, broker.DeviceOf(d.file)
 	if _, err := fsys.Stat(device); err != nil {
 		return swift.E("broker.create", device, swift.NoDevice, err)
 	}
 	var chain []string
-	for dir := last; dir != device; dir = path.Dir(dir) {
+	for dir := d.dir; dir != device; dir = path.Dir(dir) {
 		chain = append(chain, dir)
 	}
 	for i := len(chain) - 1; i >= 0; i-- {

@@ -10,7 +10,6 @@ import (
 	"path"
 
 	"apus/impl/db/broker"
-	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -53,37 +52,7 @@ func (d *db) replace(ctx context.Context, tmp, remoteID, name string) error {
 	if err := d.statReceived(tmp); err != nil {
 		return err
 	}
-	if _, err := d.pool.host.FS.Stat(d.dir); notExist(err) {
-		return d.installDir(ctx, tmp, remoteID, target)
-	}
 	return d.withDir(func() error { return d.replaceInDir(ctx, tmp, remoteID, target) })
-}
-
-// installDir renames a directory with the received file into place, which needs no lock because it
-// fails if anything has been created there. As with Swift, the directory then holds only the database.
-func (d *db) installDir(ctx context.Context, tmp, remoteID, target string) error {
-	fsys, stage := d.pool.host.FS, path.Join(path.Dir(tmp), rand.Text()+".tmp")
-	if err := fsys.Mkdir(stage, 0o755); err != nil {
-		return err
-	}
-	defer fsys.RemoveAll(stage) // otherwise the replicator eventually removes it
-	own := path.Join(stage, path.Base(target))
-	for _, step := range []func() error{
-		func() error { return fsys.Rename(tmp, own) },
-		func() error { return d.adopt(ctx, own, remoteID) },
-		func() error { return fsys.SyncDir(stage) },
-		func() error { return d.makeDirs(path.Dir(d.dir)) },
-		func() error { return fsys.Rename(stage, d.dir) },
-		func() error { return fsys.SyncDir(path.Dir(d.dir)) },
-		func() error { return d.checkInstalled(target) },
-	} {
-		if err := step(); errors.Is(err, host.ErrNotEmpty) {
-			return swift.E("broker.replace", target, swift.Conflict, fs.ErrExist)
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (d *db) replaceInDir(ctx context.Context, tmp, remoteID, target string) error {
@@ -108,8 +77,13 @@ func (d *db) replaceInDir(ctx context.Context, tmp, remoteID, target string) err
 		}
 		if err != nil {
 			_ = d.pool.host.FS.Remove(own) // the first error matters
+			return err
 		}
-		return err
+		// As with Swift, a new replica's directory holds only the database. Waiters notice the removal.
+		if entries, err := d.pool.host.FS.ReadDir(d.dir); err == nil && len(entries) == 2 {
+			_ = d.pool.host.FS.Remove(path.Join(d.dir, ".lock")) // it does no harm if it stays
+		}
+		return nil
 	})
 }
 
