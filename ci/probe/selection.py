@@ -21,6 +21,7 @@ LEFT_OUT = {
 # cleave_from_majority off.
 WEAK_SHARDING = {
     'test_listing_under_populated_replica',
+    'test_manage_shard_ranges_repair_root_gap',
     'test_misplaced_object_movement',
     'test_misplaced_object_movement_from_deleted_shard',
     'test_object_update_redirection',

@@ -38,7 +38,8 @@ func storeNamespaces(ctx context.Context, req *web.Request, key string, n Namesp
 	storeShared(ctx, req, indexPrefix+key, index, ttl)
 }
 
-// loadNamespaces returns the cached namespaces, or the part that includes the object name, or nil.
+// loadNamespaces returns the cached namespaces, or nil. Unless object is empty, it may return only the
+// part that includes that name.
 func loadNamespaces(ctx context.Context, req *web.Request, key, object string) *Namespaces {
 	get := func(key string) *Namespaces {
 		if entry, ok := req.Meta.Cache.Get(ctx, key); ok {
@@ -49,8 +50,20 @@ func loadNamespaces(ctx context.Context, req *web.Request, key, object string) *
 	if n := get(key); n != nil {
 		return n
 	}
-	if index := get(indexPrefix + key); index != nil && object != "" {
+	index := get(indexPrefix + key)
+	switch {
+	case index == nil:
+		return nil
+	case object != "":
 		return get(index.valueOf(object))
 	}
-	return nil
+	var all Namespaces
+	for _, entry := range *index {
+		part := get(entry[1])
+		if part == nil {
+			return nil
+		}
+		all = append(all, (*part)[:min(len(*part), namespacesPerPart)]...)
+	}
+	return &all
 }

@@ -17,6 +17,7 @@ func TestManyNamespacesAreCachedInParts(t *testing.T) {
 	}
 	cache, root := newCache(), swift.Path{Account: "a", Container: "c"}
 	storeNamespaces(t.Context(), client(cache), "shard-updating-v2/a/c", all, time.Hour)
+	require.Equal(t, &all, loadNamespaces(t.Context(), client(cache), "shard-updating-v2/a/c", ""))
 	req := client(cache) // as with sub-requests, one request looks up many names
 	for _, ns := range all[1:] {
 		for _, name := range []string{ns[0], ns[0] + "x"} {

@@ -25,9 +25,6 @@ type dbTask struct {
 	maybeSelf bool                    // one of nodes may be the device that it is on
 	nodes     []*ring.Device          // primaries of homePart
 	synced    int                     // the number of nodes that are up to date
-	// sentShardRow is the last row of the shard ranges that a peer has received. It is beyond that
-	// of info if ranges of the peers were merged.
-	sentShardRow int64
 	// forSharder is set for [Session.Replicate].
 	forSharder bool
 }
@@ -56,7 +53,6 @@ func (p *pass) replicate(ctx context.Context, j job) {
 }
 
 func (s *dbTask) run(ctx context.Context) (o outcome, err error) {
-	s.sentShardRow = -1
 	exists, done, err := s.prepare(ctx)
 	if done || err != nil {
 		return outcome{held: exists}, err
@@ -248,7 +244,8 @@ func (s *dbTask) revert(ctx context.Context, results []*peer) (removed bool, err
 		return false, nil
 	}
 	removed, err = s.db.RemoveIf(ctx, func(now *broker.ReplicationInfo) bool {
-		if now.ContainerReplication != nil && now.ShardMaxRow != max(s.info.ShardMaxRow, s.sentShardRow) {
+		if now.ContainerReplication != nil && now.ShardMaxRow != s.info.ShardMaxRow &&
+			!slices.ContainsFunc(results, func(x *peer) bool { return x.sentShardRow == now.ShardMaxRow }) {
 			return false // the peers may not have the latest shard ranges
 		}
 		for _, x := range results {

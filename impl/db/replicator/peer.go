@@ -33,6 +33,9 @@ type peer struct {
 	inSync       bool // there was nothing to exchange
 	// copyID is the ID of its replica, if that has just been made from the local file.
 	copyID string
+	// sentShardRow is the last row of the shard ranges that it has received. It is beyond that of
+	// info if ranges of the peers were merged.
+	sentShardRow int64
 }
 
 func (x *peer) addr() string { return x.node.ReplicationAddr() }

@@ -49,7 +49,11 @@ func (x *peer) sendFile(ctx context.Context, call string, timeout time.Duration)
 		x.logError(ctx, "ERROR sending a database", "node", x.addr(), "device", x.node.Device, "db", x.file, "error", err.Error())
 		return false
 	}
-	return x.send(ctx, max(timeout, x.nodeTimeout), call, x.info.ID, name)
+	if !x.send(ctx, max(timeout, x.nodeTimeout), call, x.info.ID, name) {
+		return false
+	}
+	// The replicator and the sharder upload under the same name, so the peer may have got an older file.
+	return x.copyID == "" && !x.forSharder || x.confirms(ctx, x.info)
 }
 
 // introduceCopies gives the local replica, and those that were just made from its file, sync points
