@@ -28,6 +28,8 @@ type Sharding struct {
 	Own      *broker.ShardRange  // nil if none is stored
 	Shards   []broker.ShardRange // the other ranges, including deleted ones
 	Retiring bool                // the file is not the newest of its directory
+	// FileEpoch is the epoch in the name of the file, if any.
+	FileEpoch string
 	// Rows is the usage of the replica's own rows if it is a sharded root, whose Database.Usage is
 	// that of its shards. Otherwise it is nil.
 	Rows *Usage

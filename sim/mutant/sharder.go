@@ -1,10 +1,32 @@
 package mutant
 
+import "fmt"
+
 // foundBySharding returns a bug for the runs of the general workload that shard their containers.
 func foundBySharding(name, bug, property string, edits ...Edit) Mutant {
 	m := foundBy("random", name, bug, property, edits...)
 	m.Options = map[string]string{"sharding": "on", "relink": "off", "rotation": "off"}
 	return m
+}
+
+// foundWithPlan is like foundBySharding, with a fixed fault plan.
+func foundWithPlan(plan, name, bug, property string, edits ...Edit) Mutant {
+	m := foundBySharding(name, bug, property, edits...)
+	m.Options["plan"] = plan
+	return m
+}
+
+// missedShards is a fault plan in which one node misses the creation of the first shards.
+const missedShards = "at 14s for 25s kill node1\n"
+
+// missedRows returns a fault plan in which each container server in turn misses an update, and nothing
+// repairs that before the first cleaving.
+func missedRows() (plan string) {
+	for node := 1; node <= 4; node++ {
+		plan += fmt.Sprintf("at 0s for 25s kill node%d/object-updater\nat 0s for 25s kill node%[1]d/container-replicator\n", node)
+		plan += fmt.Sprintf("at %dms for 280ms kill node%d/container\n", 800*node, node)
+	}
+	return plan
 }
 
 // sharderBugs returns bugs in sharding and shrinking.
@@ -14,20 +36,24 @@ func sharderBugs() []Mutant {
 		foundBySharding("sharder-leaders-without-agreement", "two replicas act as the leader and split a container at different names", "shards/overlap",
 			Edit{dir + "decide.go", "	for _, node := range v.peers() {\n", "	for _, node := range v.peers()[:0] {\n"},
 			Edit{dir + "decide.go", "	if err := v.logs.write(ctx, log); err != nil {\n		return err\n	}\n	v.decided = true\n", ""}),
-		foundBySharding("sharder-cleaved-before-replication", "a range is marked as cleaved while only a local replica of the shard has its rows", "shards/unreplicated",
+		foundWithPlan(missedShards, "sharder-cleaved-before-replication", "a range is marked as cleaved while only a local replica of the shard has its rows", "shards/unreplicated",
 			Edit{dir + "cleave_range.go", "errors.Join(incomplete, c.replicate(ctx))", "incomplete"}),
-		foundBySharding("sharder-active-before-cleaving", "new shards are active, and therefore listed, before they have their rows", "shards/unreplicated",
+		foundWithPlan(missedShards, "sharder-active-before-cleaving", "new shards are active, and therefore listed, before they have their rows", "shards/unreplicated",
 			Edit{dir + "cleave.go", "		r.Advance(broker.ShardCreated)\n", "		r.Advance(broker.ShardActive)\n"}),
-		foundBySharding("sharder-leaves-tombstones", "tombstones are neither cleaved nor moved (#1928459)", "healed shards/misplaced",
+		foundWithPlan(missedShards, "sharder-leaves-tombstones", "tombstones are neither cleaved nor moved (#1928459)", "shards/lost",
 			Edit{dir + "rows.go", "[]bool{false, true}", "[]bool{false}"}),
 		foundBySharding("sharder-keeps-contexts", "finished cleaving contexts accumulate in the headers of a container (#1843313)", "healed shards/contexts",
 			Edit{dir + "context.go", "	if len(old) == 0 {\n", "	if len(old) >= 0 {\n"}),
 		foundBySharding("sharder-reports-every-pass", "every shard sends its unchanged usage to the root in every pass (#1781291)", "healed shards/unreported",
 			Edit{dir + "notify.go", "	own.Reported = 1\n", ""}),
-		foundBySharding("sharder-loses-policy", "shards are created in storage policy 0, so that their rows are not counted", "healed rows/policy",
+		foundWithPlan(missedShards, "sharder-loses-policy", "shards are created in storage policy 0, so that their rows are not counted", "shards/policy",
 			Edit{dir + "cleave.go", "{strconv.Itoa(v.info.Policy)}", "{strconv.Itoa(0)}"}),
-		foundBySharding("sharder-epoch-overwritten", "a replica that missed the decision stores an own range without an epoch, which unshards the root (#1980451)", "healed shards/unfinished",
+		foundWithPlan(missedShards, "sharder-epoch-overwritten", "a replica that missed the decision stores an own range without an epoch, which unshards the root (#1980451)", "shards/epoch",
 			Edit{"impl/db/broker/shard_range.go", "	ranges, ignored := dropEpochless(ranges, own)\n",
 				"	_, ignored := dropEpochless(ranges, own)\n	if name, _ := x.path(); own == nil && len(ranges) > 0 {\n		ranges = append(ranges, *x.t.defaultOwn(name))\n	}\n"}),
+		foundWithPlan(missedShards, "sharder-update-creates-shard", "an object update creates an empty replica of a shard, which listings then use (#1881210)", "shards/auto-created",
+			Edit{"impl/container/container.go", ` && !strings.HasPrefix(account, ".shards_")`, ""}),
+		foundWithPlan(missedRows(), "sharder-ignores-peer-rows", "a range is marked as cleaved without the rows that only the other replicas have", "shards/unreplicated",
+			Edit{dir + "cleave_range.go", "c.fromMajority && c.switchesListings()", "false"}),
 	}
 }

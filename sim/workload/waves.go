@@ -33,7 +33,11 @@ func (s *Script) AddWaves(rng *rand.Rand, cfg Config, warmup, phase time.Duratio
 		}
 	}
 	a.objects = map[model.Name][]model.Name{WaveContainer: all}
-	s.Setup = append(s.Setup, Step{N: firstSetup + len(s.Setup), Kind: model.ContainerPut, Container: WaveContainer, Policy: a.policy(WaveContainer)})
+	create := Step{N: firstSetup + len(s.Setup), Kind: model.ContainerPut, Container: WaveContainer}
+	if n := len(cfg.Policies); n > 0 {
+		create.Policy = cfg.Policies[n-1] // not the default, which a shard would get by mistake
+	}
+	s.Setup = append(s.Setup, create)
 	var writes, listings []Step
 	write := func(kind model.Kind, names []model.Name, within time.Duration) {
 		for _, name := range names {
@@ -78,6 +82,9 @@ func (a *generator) shortLife(warmup, phase time.Duration) (steps []Step) {
 	}
 	add(model.ContainerPut, 1, 0)
 	add(model.ObjectPut, objects, 0)
+	for i := range objects {
+		steps[1+i].Think = warmup / 4 / objects // so that a replica can miss some of them
+	}
 	add(model.ContainerDelete, 1, warmup+time.Duration(a.rng.Int64N(int64(phase/2)))) // is refused
 	add(model.ObjectDelete, objects, 0)
 	add(model.ContainerDelete, 3, phase/8)

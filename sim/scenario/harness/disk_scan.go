@@ -163,6 +163,7 @@ func Databases(ctx context.Context, h *host.Host, hasher swift.Hasher, device mo
 			}
 			d := check.Database{Device: device}
 			d.Retiring = isRetiring(h.FS, name)
+			_, d.FileEpoch, _ = broker.SplitName(name)
 			err := kind.merge(name)
 			if err == nil {
 				err = ReadDB(vfs, name, func(conn *sqlitevfs.Conn) error { return kind.read(conn, &d, seen) })

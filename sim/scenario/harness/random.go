@@ -95,7 +95,8 @@ type simulation struct {
 	seen        *check.Seen // the final scan of the disks
 	report      *engine.Report
 
-	cleaved         chan struct{}     // see noteCleaving
+	cleaved         chan struct{} // see noteCleaving
+	keptRows        check.KeptRows
 	rangeViolations []check.Violation // found during the faults
 
 	began time.Duration // start of the history, in simulation time
@@ -108,7 +109,7 @@ func simulate(ctx context.Context, w *engine.World, spec Spec) (*engine.Report, 
 	s := &simulation{world: w, spec: spec, bodies: bodies, report: &engine.Report{Artifacts: map[string][]byte{}}}
 	var err error
 	config := spec.cluster(w)
-	s.cleaved, config.Logged = make(chan struct{}), s.noteCleaving
+	s.cleaved, s.keptRows, config.Logged = make(chan struct{}), check.KeptRows{}, s.noteCleaving
 	config.Events = func(machine string) *event.Sink {
 		return event.Tee(s.reads.sink(machine), s.quarantines.sink(machine, w.Elapsed))
 	}
@@ -133,6 +134,12 @@ func simulate(ctx context.Context, w *engine.World, spec Spec) (*engine.Report, 
 	}
 	if err = s.runFaultPhase(ctx, script); err == nil {
 		err = s.runCalmPhase(ctx, script)
+	}
+	if errors.Is(err, errRangeViolation) {
+		s.increase.Abort()
+		s.addViolations(s.rangeViolations)
+		s.report.VirtualTime = w.Elapsed()
+		return s.report, s.cluster.Stop()
 	}
 	if err != nil {
 		s.increase.Abort()
@@ -227,13 +234,15 @@ func (s *simulation) runFaultPhase(ctx context.Context, script *workload.Script)
 		s.increase = StartIncrease(ctx, s.world, s.cluster, s.spec.duration(s.world)/3)
 	}
 	var faults sync.WaitGroup
-	awaitSharding := s.startSharding(ctx)
+	clientCtx, stopClients := context.WithCancel(ctx)
+	defer stopClients()
+	awaitSharding := s.startSharding(ctx, stopClients)
 	faults.Go(func() {
 		planErr = plan.Run(ctx, s.plan, s.cluster, func(step plan.Step) {
 			s.world.Trace("fault", step.String())
 		})
 	})
-	s.history, err = workload.Run(ctx, script, workload.World{
+	s.history, err = workload.Run(clientCtx, script, workload.World{
 		Net: s.cluster.Client, Proxies: s.cluster.ProxyAddrs(),
 		User: cluster.AuthUser, Key: cluster.AuthKey, Identity: s.identity(), Start: s.start, Epoch: engine.Epoch.Add(s.began),
 	})

@@ -3,6 +3,7 @@ package harness
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -37,6 +38,10 @@ const (
 	// calmSharderInterval is the time between passes after the last phase.
 	calmSharderInterval = 15 * time.Second
 )
+
+// errRangeViolation ends a run in which a snapshot has shown a violation. The final checks would only
+// report its consequences, after waiting in vain for the cluster to converge.
+var errRangeViolation = errors.New("a snapshot of the shards shows a violation")
 
 func checkShardingOption(w *engine.World) error {
 	if v := w.Options[ShardingOption]; !slices.Contains([]string{"", "off", "on"}, v) {
@@ -104,7 +109,7 @@ func shardThreshold(w *engine.World) int64 { return 9 + w.Stream("shard threshol
 // startSharding runs the three phases beside the clients and the faults. Containers are split while
 // the threshold is small. Their tombstones outlive the run and count as rows, so an operator makes
 // the shards shrink by raising the threshold, and later lowers it again.
-func (s *simulation) startSharding(ctx context.Context) (wait func() error) {
+func (s *simulation) startSharding(ctx context.Context, stopClients func()) (wait func() error) {
 	if !s.spec.shards {
 		return func() error { return nil }
 	}
@@ -128,12 +133,14 @@ func (s *simulation) startSharding(ctx context.Context) (wait func() error) {
 		configure(small, calmSharderInterval)
 		return nil
 	}
-	go func() { done <- run() }()
-	return func() error {
-		err := <-done
-		s.addViolations(s.rangeViolations)
-		return err
-	}
+	go func() {
+		err := run()
+		if err != nil {
+			stopClients()
+		}
+		done <- err
+	}()
+	return func() error { return <-done }
 }
 
 // noteCleaving signals that a sharder is about to mark a range as cleaved.
@@ -146,36 +153,46 @@ func (s *simulation) noteCleaving(_ string, _ daemon.Kind, _ slog.Level, message
 	}
 }
 
-// watchPhase checks the shard ranges just after the first cleaving of a phase, and at its end.
+// watchPhase checks the shard ranges just before and after the first range of a phase is marked as
+// cleaved, and at the end of the phase.
 func (s *simulation) watchPhase(ctx context.Context, length time.Duration) error {
 	const commitTime = 50 * time.Millisecond
 	end := time.Now().Add(length)
 	select {
 	case <-s.cleaved:
-		if err := cmp.Or(host.Sleep(ctx, commitTime), s.checkRanges(ctx)); err != nil {
+		before := s.cluster.Snapshot()
+		err := host.Sleep(ctx, commitTime)
+		after := s.cluster.Snapshot()
+		if err := cmp.Or(err, s.checkRanges(ctx, before), s.checkRanges(ctx, after)); err != nil {
 			return err
 		}
 	case <-time.After(length):
 	case <-ctx.Done():
 	}
-	return cmp.Or(host.Sleep(ctx, time.Until(end)), s.checkRanges(ctx))
+	return cmp.Or(host.Sleep(ctx, time.Until(end)), s.checkRanges(ctx, s.cluster.Snapshot()))
 }
 
 // checkRanges checks the shard ranges in a snapshot of the disks.
-func (s *simulation) checkRanges(ctx context.Context) error {
+func (s *simulation) checkRanges(ctx context.Context, snapshot []host.FS) error {
 	seen, now := &check.Seen{}, time.Since(s.start)
-	for i, disks := range s.cluster.Snapshot() {
+	for i, disks := range snapshot {
 		if err := scanDatabases(ctx, s.world, s.cluster, s.cluster.Nodes()[i], disks, seen); err != nil {
 			return err
 		}
 	}
-	s.rangeViolations = append(s.rangeViolations, check.CompetingRanges(seen)...)
+	s.rangeViolations = slices.Concat(s.rangeViolations, check.CompetingRanges(seen), check.ShardReplicas(seen))
 	mayLoseRows := func(e plan.Event) bool {
 		return e.At <= now && (strings.Contains(e.Kind, "disk") || e.Kind == "database-rot" || e.Kind == "boot-clock")
 	}
 	if !slices.ContainsFunc(s.plan, mayLoseRows) {
-		spread := swift.TimestampOf(engine.Epoch.Add(s.began + shardingWarmup - s.spec.rules.Settle))
-		s.rangeViolations = append(s.rangeViolations, check.CleavedRanges(seen, spread, swift.WriteQuorum(s.cluster.Ring("container").Replicas()))...)
+		settledBy := func(t time.Duration) swift.Timestamp {
+			return swift.TimestampOf(engine.Epoch.Add(s.began + t - s.spec.rules.Settle))
+		}
+		quorum := swift.WriteQuorum(s.cluster.Ring("container").Replicas())
+		s.rangeViolations = slices.Concat(s.rangeViolations, check.CleavedRanges(seen, settledBy(shardingWarmup), quorum), s.keptRows.Check(seen, settledBy(now), quorum))
+	}
+	if len(s.rangeViolations) > 0 {
+		return errRangeViolation
 	}
 	return nil
 }
