@@ -48,7 +48,7 @@ func sharderBugs() []Mutant {
 			Edit{dir + "notify.go", "	own.Reported = 1\n", ""}),
 		foundWithPlan(missedShards, "sharder-loses-policy", "shards are created in storage policy 0, so that their rows are not counted", "shards/policy",
 			Edit{dir + "cleave.go", "{strconv.Itoa(v.info.Policy)}", "{strconv.Itoa(0)}"}),
-		foundWithPlan(missedShards, "sharder-epoch-overwritten", "a replica that missed the decision stores an own range without an epoch, which unshards the root (#1980451)", "shards/epoch",
+		foundWithPlan(missedShards, "sharder-epoch-overwritten", "a new replica stores a default own range, without epoch or bounds, which replaces the real one (#1980451)", "shards/unreplicated",
 			Edit{"impl/db/broker/shard_range.go", "	ranges, ignored := dropEpochless(ranges, own)\n",
 				"	_, ignored := dropEpochless(ranges, own)\n	if name, _ := x.path(); own == nil && len(ranges) > 0 {\n		ranges = append(ranges, *x.t.defaultOwn(name))\n	}\n"}),
 		foundWithPlan(missedShards, "sharder-update-creates-shard", "an object update creates an empty replica of a shard, which listings then use (#1881210)", "shards/auto-created",
