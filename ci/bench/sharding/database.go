@@ -53,27 +53,31 @@ func (n names) build(ctx context.Context, file string, shards int) error {
 	}
 	o, row := broker.Object{ContentType: "application/octet-stream"}, int64(0)
 	items := make([]broker.Item, prefixes)
-	return f.Transact(ctx, true, func(t *broker.Tx) error {
-		for turn := range n.count / prefixes {
-			for i := range items {
-				o.Name = n.at(i*n.count/prefixes + turn)
-				row++
-				sum := md5.Sum([]byte(o.Name))
-				o.CreatedAt, o.Size, o.ETag = swift.NewTimestamp(now.Ticks()+row-int64(n.count), 0).Internal(), row, hex.EncodeToString(sum[:])
-				items[i] = broker.ObjectItem(0, o)
+	const turnsPerTransaction = 100 // a single transaction would exceed SQLite's memory limit
+	for first, turns := 0, n.count/prefixes; first < turns; first += turnsPerTransaction {
+		err := f.Transact(ctx, true, func(t *broker.Tx) error {
+			for turn := first; turn < min(first+turnsPerTransaction, turns); turn++ {
+				for i := range items {
+					o.Name = n.at(i*n.count/prefixes + turn)
+					row++
+					sum := md5.Sum([]byte(o.Name))
+					o.CreatedAt, o.Size, o.ETag = swift.NewTimestamp(now.Ticks()+row-int64(n.count), 0).Internal(), row, hex.EncodeToString(sum[:])
+					items[i] = broker.ObjectItem(0, o)
+				}
+				if err := t.MergeItems(items, ""); err != nil {
+					return err
+				}
 			}
-			if err := t.MergeItems(items, ""); err != nil {
-				return err
-			}
-			if err := ctx.Err(); err != nil {
-				return err
-			}
+			return ctx.Err()
+		})
+		if err != nil {
+			return err
 		}
-		if shards == 0 {
-			return nil
-		}
-		return t.Container().MergeShardRanges(n.ranges(shards, now))
-	})
+	}
+	if shards == 0 {
+		return nil
+	}
+	return f.Transact(ctx, true, func(t *broker.Tx) error { return t.Container().MergeShardRanges(n.ranges(shards, now)) })
 }
 
 // ranges returns the shard ranges that "swift-manage-shard-ranges find_and_replace --enable" leaves.
