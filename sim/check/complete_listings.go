@@ -31,7 +31,7 @@ import (
 // Together with the order and marker rules of ListingAnswers, it follows that a sequence of pages
 // has each name that existed throughout exactly once.
 func CompleteListings(h *model.History) []Violation {
-	c := &completeness{facts: &h.Facts, homes: newContainerHistory(h)}
+	c := &completeness{history: h, facts: &h.Facts, homes: newContainerHistory(h)}
 	paths, by := h.ByObject()
 	versions := newLegacy(h)
 	for _, o := range h.Ops {
@@ -92,6 +92,7 @@ func entryOf(name string, q url.Values, page []model.Row) (entry string, due boo
 }
 
 type completeness struct {
+	history   *model.History
 	facts     *model.Facts
 	homes     *containerHistory
 	riskyPuts []*model.Op // of containers, during faults
@@ -113,11 +114,22 @@ func (c *completeness) contradiction(listing *model.Op, ops []*model.Op, listed 
 			opposite := listed && o.Kind.PutsObject() || !listed && (o.Kind.DeletesObject() || expiring)
 			return opposite && o.Outcome != model.Failed && o.Start <= listing.End && o.Until() >= w.Start-2*c.facts.Skew
 		}
-		if !slices.ContainsFunc(ops, undoes) {
+		if !slices.ContainsFunc(ops, undoes) && (listed || !c.deletedWithManifest(w, listing)) {
 			return w
 		}
 	}
 	return nil
+}
+
+// deletedWithManifest reports whether the object that put wrote is a segment that may have been deleted
+// together with its manifest before the listing ended.
+func (c *completeness) deletedWithManifest(put, listing *model.Op) bool {
+	return slices.ContainsFunc(c.history.Ops, func(d *model.Op) bool {
+		return d.Kind == model.ManifestDelete && d.Outcome != model.Failed && d.Start <= listing.End &&
+			slices.ContainsFunc(c.history.Ops, func(m *model.Op) bool {
+				return m.Kind == model.ManifestPut && m.Path() == d.Path() && hasPart(c.history.Values[m.Req.Value], put.Req.Value)
+			})
+	})
 }
 
 // hasSpread reports whether every replica had the write w when a listing began.
