@@ -82,11 +82,12 @@ var (
 //   - the timestamps of a shard range that was synthesized to fill a gap
 //   - storage policies in account listings and the shard range format header, which are
 //     newer than Debian's packages
+//   - the header by which an apus server tells proxies that it has shard ranges
 //   - the server's version
 //   - the Content-Length of a 204 or 304, which HTTP forbids and Go does not send
 func (a Response) Normalized() Response {
 	a.Header = slices.DeleteFunc(slices.Clone(a.Header), func(h string) bool {
-		return strings.HasPrefix(h, "X-Backend-Record-Shard-Format: ") ||
+		return strings.HasPrefix(h, "X-Backend-Record-Shard-Format: ") || h == "X-Backend-Knows-Shards: true" ||
 			a.Body != "" && strings.HasPrefix(h, "Content-Length: ") || // net/http has already checked it against the body
 			(a.Status == http.StatusNoContent || a.Status == http.StatusNotModified) && h == "Content-Length: 0"
 	})

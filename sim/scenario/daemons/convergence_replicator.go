@@ -50,7 +50,7 @@ func replicatorCases() []passCase {
 			"3 × asks REPLICATE container merge_items",
 			"asks REPLICATE container merge_syncs",
 			"asks REPLICATE container rsync_then_merge",
-			"3 × asks REPLICATE container sync",
+			"4 × asks REPLICATE container sync",
 			"counts attempts",
 			"counts diffs",
 			"counts remote_merges",
