@@ -125,6 +125,9 @@ func (x *peer) sync(ctx context.Context, info *broker.ReplicationInfo) *syncResp
 // confirms reports whether the peer itself confirms that it has all rows of the state now.
 func (x *peer) confirms(ctx context.Context, now *broker.ReplicationInfo) bool {
 	a := x.sync(ctx, now)
+	if a == nil || a.MaxRow < now.LastRow {
+		x.copyID = "" // it has the rows under other ROWIDs, if at all
+	}
 	return a != nil && (a.Hash == now.Hash || a.Point >= now.LastRow)
 }
 

@@ -40,13 +40,15 @@ func (o *Object) Vote(a *caspaxos.Request, read func() (LocalState, error)) (cas
 	key := o.ballotsKey()
 	key.power, key.create = a.Power, a.Op != caspaxos.OpQuery
 	file := o.dev.ballotsFile(o.Policy, key.partition)
-	if err := o.mergeFromPreviousPower(a.Power); err != nil {
-		return caspaxos.Response{}, wrapError(op, o.Dir, err)
-	}
 	for range openAttempts {
 		state, err := read()
 		if err != nil {
 			return caspaxos.Response{}, err
+		}
+		if newer, err := o.mergeFromPreviousPower(a.Power, state.State.Time); err != nil {
+			return caspaxos.Response{}, wrapError(op, o.Dir, err)
+		} else if newer {
+			continue
 		}
 		if a.Op == caspaxos.OpQuery { // the object was read before the promises, so any proposer that got a promise since knows its state
 			m, err := o.dev.readState(key)

@@ -2,37 +2,42 @@ package diskfile
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 
-	"apus/impl/host"
 	"apus/impl/policy"
+	"apus/impl/swift"
 )
 
 // A request or a ring without a next partition power is no proof that an object has one location.
 // The sender's ring may be outdated, and the device may have missed a step of the relinker.
 
-// mergeFromPreviousPower links the files that a device which has missed the relinker has only
-// under the previous partition power.
-func (o *Object) mergeFromPreviousPower(power int) error {
+// mergeFromPreviousPower links the object's files of the previous partition power if they include a
+// write after newest, and reports whether they do. A device that has missed the relinker has them
+// only there, and a daemon with an outdated ring may remove the links again.
+func (o *Object) mergeFromPreviousPower(power int, newest swift.Timestamp) (newer bool, err error) {
 	previous := partitionAt(o.hash, power-1)
 	if o.NextPartPower != 0 || partitionAt(o.hash, power) != o.partition() || previous == o.partition() {
-		return nil
+		return false, nil
 	}
 	other := o.inPartition(previous)
-	if files, err := other.listLinks(); err != nil || len(files) == 0 {
-		return err
+	files, err := other.listLinks()
+	if err != nil || !slices.ContainsFunc(files, func(f string) bool {
+		n, ok := ParseName(f)
+		return ok && n.Timestamp.After(newest) && !strings.HasSuffix(f, ".meta") && !other.obsolete(files, f)
+	}) {
+		return false, err
 	}
 	defer o.lock()()
-	return o.mergeFrom(other)
+	return true, o.mergeFrom(other)
 }
 
-// listLinks is list for a location that the request does not name. A file in place of one of its
-// directories holds no links.
+// listLinks is list for a location that the request does not name. A corrupt directory holds no usable
+// links, and must not affect objects in other partitions.
 func (o *Object) listLinks() ([]string, error) {
 	files, err := o.list()
-	if errors.Is(err, host.ErrNotDir) {
+	if unlistable(err) {
 		return nil, nil
 	}
 	return o.withPendingReplay(files), err

@@ -228,7 +228,7 @@ func (d *Device) OtherLinks(p *policy.Policy, partition uint32, objects []Remote
 	out := map[uint32][]RemoteState{}
 	for _, e := range objects {
 		for _, other := range neighbors(e.Hash, partition) {
-			if _, err := d.fs.Stat(d.ObjectByHash(p, other, e.Hash).Dir); !errors.Is(err, fs.ErrNotExist) {
+			if _, err := d.fs.Stat(d.ObjectByHash(p, other, e.Hash).Dir); !errors.Is(err, fs.ErrNotExist) && !unlistable(err) {
 				out[other] = append(out[other], e)
 			}
 		}
@@ -263,6 +263,14 @@ func (d *Device) MergeInto(ctx context.Context, p *policy.Policy, partition uint
 func (d *Device) MoveOtherLinks(ctx context.Context, p *policy.Policy, partition uint32, power int) error {
 	return d.forEachOtherLink(ctx, p, partition, power, func(link, home *Object) error {
 		if link.partition() == partitionAt(link.hash, power+1) {
+			// A relinker with a newer ring may be about to remove the other link.
+			exclusive, err := d.Relinker(p, RelinkOptions{})
+			if errors.Is(err, host.ErrWouldBlock) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			defer exclusive.Close()
 			return link.removeRedundant(home)
 		}
 		files, err := link.durableFiles() // before the merge, which may miss a later file
@@ -283,11 +291,14 @@ func (d *Device) MoveOtherLinks(ctx context.Context, p *policy.Policy, partition
 // partition for which IsOtherLink is true. home is its location under the given power.
 func (d *Device) forEachOtherLink(ctx context.Context, p *policy.Policy, partition uint32, power int, visit func(link, home *Object) error) error {
 	suffixes, err := d.Suffixes(p, partition)
-	if err != nil {
+	if err != nil && !unlistable(err) {
 		return err
 	}
 	for _, suffix := range suffixes {
 		for o, err := range d.inSuffix(p, partition, suffix) {
+			if unlistable(err) { // the auditor quarantines it
+				continue
+			}
 			if err = errors.Join(err, ctx.Err()); err == nil && IsOtherLink(o.hash, partition, power) {
 				unlock := o.lock()
 				err = visit(o, o.inPartition(partitionAt(o.hash, power)))
