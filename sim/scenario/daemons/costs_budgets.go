@@ -10,7 +10,7 @@ package daemons
 // raise one. Every run saves its own costs in the same format as costs.txt.
 //
 // A HEAD of an account or container, and so each miss of the info cache, reads a majority of
-// the replicas.
+// the replicas. That of a container also reads the table of shard ranges.
 //
 // "min-max" is for work that must not be skipped: each server syncs the writes that it
 // acknowledges, a partition is compared with every other replica, an auditor reads every
@@ -179,7 +179,7 @@ full: 20 small objects written and read 3 times while the disk of a node is full
 beside: 5 times 8 objects of 100 KiB at the same instant
   account-server              32       0           13888      5     45      0      0       0    259              63380         0     32
   client                       0      33         4127655      0      0      0      0       0      0                  0         0      0
-  container-server       120-128       0           23216     38     31    113      9  10-119   1099              63218     54091    128
+  container-server       120-128       0           23216     38     40    113      9  10-119   1099              74332     54091    128
   object-server          120-120      60           68742    369    360    614    399  10-330   1409               1094  12534313    120
   proxy-server                72      56        12617153      0      0      0      0       0      5                  0         0     72
 `
