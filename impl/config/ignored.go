@@ -24,8 +24,8 @@ var ignoredOptions = map[string]struct {
 	"recon_lock_path":            {silent: true, reason: "only swift-recon-cron uses it"},
 
 	"container_listing_shard_ranges_skip_cache_pct": {silent: true, reason: "shard ranges are not cached for listings"},
-	"namespace_avg_backend_fetch_time":              {silent: true, reason: "proxies fetch shard ranges without tokens"},
-	"namespace_cache_tokens_per_session":            {silent: true, reason: "proxies fetch shard ranges without tokens"},
+	"namespace_avg_backend_fetch_time":              {silent: true, reason: "one request at a time fetches shard ranges; the others wait up to 0.6 s, and then update the root"},
+	"namespace_cache_tokens_per_session":            {silent: true, reason: "one request at a time fetches shard ranges; the others wait up to 0.6 s, and then update the root"},
 	"recheck_listing_shard_ranges":                  {silent: true, reason: "shard ranges are not cached for listings"},
 
 	"daemonize":           {off: "true", reason: "use --once for a single pass"},
