@@ -67,7 +67,8 @@ func TestIncrease(t *testing.T) {
 			status(1, "distribute the newest ring")
 			deploy(s.power, 4, c.Nodes[2])
 			call(t, c.Proxy, partitionpower.Run, "", 1, "--proxies-checked")
-			call(t, c.Nodes[0], relinker, s.step+conf+" -p 99", 0, "")
+			call(t, c.Nodes[0], relinker, s.step+conf+" -p 99", 1, "--partition 99")
+			call(t, c.Nodes[0], relinker, s.step+conf+" -p 15", 0, "") // only the new power has it
 			status(3, "unfinished: 0 of")
 			for _, m := range c.Nodes {
 				status(3, "swift-object-relinker "+s.step)
