@@ -1,6 +1,7 @@
 package explore
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,12 +11,25 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/faults/plan"
+	"apus/sim/engine"
 	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 )
 
 func newSearch(t *testing.T, dir string) *Search {
 	t.Helper()
-	s, err := New(dir, "random", scenario.Registry()["random"], 1)
+	// The counts of TestSearch assume runs of the usual length, which sharding and relinking extend.
+	entry := *scenario.Registry()["random"]
+	plain := func(w *engine.World) *engine.World {
+		options := map[string]string{harness.ShardingOption: "off", harness.RelinkOption: "off"}
+		maps.Copy(options, w.Options)
+		w.Options = options
+		return w
+	}
+	settle, ground := entry.Settle, entry.Ground
+	entry.Settle = func(w *engine.World) (map[string]string, error) { return settle(plain(w)) }
+	entry.Ground = func(w *engine.World) harness.Ground { return ground(plain(w)) }
+	s, err := New(dir, "random", &entry, 1)
 	require.NoError(t, err)
 	return s
 }

@@ -12,7 +12,7 @@ func shardingBugs() []Mutant {
 		foundBy("sharded", "sharded-tombstones-reclaimed", "a deleted object is listed again because its tombstone is reclaimed before it meets the row", "sharded/listing",
 			Edit{"impl/db/broker/lifecycle.go", "keepsTombstones(); err != nil || keep {", "keepsTombstones(); err != nil && keep {"}),
 		foundBy("sharded", "sharded-container-deleted-with-objects", "a container is deleted although its shards have objects", "sharded/refused",
-			Edit{"impl/proxy/shards.go", "	case string(body) != \"[]\":\n		return web.NewResponse(http.StatusConflict)\n", ""}),
+			Edit{"impl/proxy/shards.go", "	case string(body) != \"[]\":\n		return web.NewResponse(http.StatusConflict)\n", "	case string(body) != \"[]\":\n"}),
 		foundBy("sharded", "sharded-container-not-reaped", "the objects in the shards of a deleted account are not reaped", "sharded/reaped",
 			Edit{"impl/account/reaper/container.go", "		complete = c.emptyShards(ctx, containers, root) && complete\n", ""}),
 	}
