@@ -67,7 +67,7 @@ func (x *ContainerTx) keepsTombstones() (bool, error) {
 }
 
 // ShardedElsewhere reports whether another replica has finished sharding while this one has not begun, for
-// example because a PUT created it on an empty disk. It gets neither rows nor updates, and only Swift's sharder
+// example because a PUT created it on an empty disk. It gets neither rows nor updates, and only the container-sharder
 // changes its state.
 func (x *ContainerTx) ShardedElsewhere(info *ContainerInfo) (bool, error) {
 	if info.DBState != DBUnsharded {

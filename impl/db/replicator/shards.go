@@ -16,7 +16,7 @@ import (
 	"apus/impl/swift"
 )
 
-// maintainShards does the two jobs of Swift's container-sharder that an already sharded container
+// maintainShards does the two jobs of the container-sharder that an already sharded container
 // depends on: it moves misplaced rows to their shards, and reports a shard's usage to its root.
 // Both are idempotent, so a sharder may be running as well.
 func (s *dbTask) maintainShards(ctx context.Context) error {
