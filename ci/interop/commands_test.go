@@ -102,7 +102,7 @@ func without(pattern string) func(string) string {
 // with times and signatures masked.
 func signatureLines(out string) string {
 	head, _, _ := strings.Cut(out, "\n\n")
-	return regexp.MustCompile(`\d{10}|[0-9a-f]{40}`).ReplaceAllString(head, "#")
+	return regexp.MustCompile(`[0-9a-f]{40}|\d{10}`).ReplaceAllString(head, "#")
 }
 
 // processLines returns the heading and the line of the process that the test started, which
