@@ -51,6 +51,7 @@ type File struct {
 	busyTimeout time.Duration // maximum wait for another process's lock
 	blocked     atomic.Bool   // currently waiting for such a lock
 	conn        *sqlitevfs.Conn
+	parsed      parsedMetadata
 }
 
 // File returns a handle for the file name of the database base.
@@ -225,30 +226,31 @@ func (f *File) replaced() bool {
 // writeTx runs fn in a write transaction and commits it. The first write to a database of an
 // older Swift migrates its schema.
 func (f *File) writeTx(ctx context.Context, fn func(*Tx) error) error {
-	err := f.conn.Exec("BEGIN IMMEDIATE")
+	t := &Tx{f}
+	err := t.exec("BEGIN IMMEDIATE")
 	f.blocked.Store(false)
 	if err != nil {
 		return err
 	}
-	t := &Tx{f}
 	err = t.migrate()
 	if err == nil {
 		err = fn(t)
 	}
 	if err != nil {
+		clear(f.conn.SchemaChecks) // the rollback undoes any migration
 		f.rollback(ctx, &err)
 		return err
 	}
-	return f.conn.Exec("COMMIT")
+	return t.exec("COMMIT")
 }
 
 // readTx runs fn in a read-only transaction. It migrates an old schema and merges f.Unmerged
 // in memory only.
 func (f *File) readTx(ctx context.Context, fn func(*Tx) error) error {
-	if err := f.conn.Exec("BEGIN"); err != nil {
+	t := &Tx{f}
+	if err := t.exec("BEGIN"); err != nil {
 		return err
 	}
-	t := &Tx{f}
 	old, err := t.needsMigration()
 	if err == nil && (old || len(f.Unmerged) > 0) {
 		return f.inMemoryTx(ctx, fn)
@@ -286,7 +288,7 @@ func (f *File) inMemoryTx(ctx context.Context, fn func(*Tx) error) error {
 // already an SQLite error.
 func (f *File) rollback(ctx context.Context, err *error) {
 	f.conn.SetInterrupt(context.WithoutCancel(ctx))
-	if rerr := f.conn.Exec("ROLLBACK"); *err == nil || rerr != nil && !isSQLite(*err) {
+	if rerr := (&Tx{f}).exec("ROLLBACK"); *err == nil || rerr != nil && !isSQLite(*err) {
 		*err = rerr
 	}
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -73,6 +74,12 @@ func (m Metadata) check(prefix string, limits swift.Limits) error {
 	return nil
 }
 
+// parsedMetadata caches the last metadata column that was read. Most requests read it several times.
+type parsedMetadata struct {
+	text   []byte
+	values Metadata
+}
+
 // metadata reads the metadata column.
 func (t *Tx) metadata() (Metadata, error) {
 	m := Metadata{}
@@ -85,10 +92,13 @@ func (t *Tx) metadata() (Metadata, error) {
 		return nil, errMissingRow
 	case len(text) == 0:
 		return m, nil
+	case bytes.Equal(text, t.f.parsed.text):
+		return maps.Clone(t.f.parsed.values), nil
 	}
 	if err := json.Unmarshal(text, &m); err != nil {
 		return nil, fmt.Errorf("metadata column: %w", err)
 	}
+	t.f.parsed = parsedMetadata{text, maps.Clone(m)}
 	return m, nil
 }
 

@@ -21,22 +21,22 @@ const (
 
 // needsMigration reports whether the schema is outdated.
 func (t *Tx) needsMigration() (bool, error) {
-	if t.f.conn.SchemaChecked {
-		return false, nil
-	}
 	probe := accountProbe
 	if t.f.kind == Containers {
 		probe = containerProbe
 	}
 	ok, err := t.canPrepare(probe)
-	t.f.conn.SchemaChecked = ok
 	return !ok, err
 }
 
 // canPrepare reports whether all tables and columns that a statement uses exist.
 func (t *Tx) canPrepare(sql string) (bool, error) {
+	if t.f.conn.SchemaChecks[sql] {
+		return true, nil
+	}
 	s, _, err := t.f.conn.PrepareFlags(sql, 0)
 	if err == nil {
+		t.f.conn.SchemaChecks[sql] = true
 		return true, s.Close()
 	}
 	if isSchemaMissing(err) {
@@ -56,12 +56,9 @@ func (t *Tx) migrate() error {
 		return err
 	}
 	if t.f.kind == Containers {
-		err = t.migrateContainer()
-	} else {
-		err = t.migrateAccount()
+		return t.migrateContainer()
 	}
-	t.f.conn.SchemaChecked = false // a rollback restores the old schema
-	return err
+	return t.migrateAccount()
 }
 
 // columns lists the columns of a table or view; none if it does not exist.

@@ -74,6 +74,15 @@ func siftShards(updates []ShardRange, old map[string]*ShardRange) []ShardRange {
 	return out
 }
 
+// AddsShardRanges reports whether merging updates would change a database that has the stored ranges.
+func AddsShardRanges(updates, stored []ShardRange) bool {
+	old := make(map[string]*ShardRange, len(stored))
+	for i := range stored {
+		old[stored[i].Name] = &stored[i]
+	}
+	return len(siftShards(updates, old)) > 0
+}
+
 // dropEpochless drops remote copies of the own shard range that lack an epoch if own has one,
 // since merging them would undo the sharding of the container.
 func dropEpochless(ranges []ShardRange, own *ShardRange) (kept []ShardRange, ignored []ShardRange) {

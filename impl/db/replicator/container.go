@@ -34,18 +34,18 @@ func (x *peer) compareShards(ctx context.Context, a *syncResponse) (done, ok boo
 }
 
 // exchangeShards fetches and merges the peer's shard ranges if it has any, and sends the local
-// ones.
+// ones unless the peer has them all.
 func (x *peer) exchangeShards(ctx context.Context, peerHasRanges bool) bool {
 	c := x.db.container
+	var theirs []broker.ShardRange
 	if peerHasRanges {
 		resp, text, err := x.rpcLimit(ctx, 0, maxRangesSize, "get_shard_ranges")
 		if err != nil {
 			return false
 		}
 		if resp.OK() {
-			ranges, err := replication.ParseShardRanges(text)
-			if err == nil {
-				err = c.MergeRemoteShardRanges(ctx, ranges, x.addr())
+			if theirs, err = replication.ParseShardRanges(text); err == nil {
+				err = c.MergeRemoteShardRanges(ctx, theirs, x.addr())
 			}
 			if err != nil {
 				x.logError(ctx, "Cannot merge shard ranges", "node", x.addr(), "device", x.node.Device, "db", x.file, "error", err.Error())
@@ -63,7 +63,7 @@ func (x *peer) exchangeShards(ctx context.Context, peerHasRanges bool) bool {
 		}
 		return err
 	})
-	if err != nil || len(ranges) > 0 && !x.send(ctx, 0, "merge_shard_ranges", ranges, x.info.ID) {
+	if err != nil || broker.AddsShardRanges(ranges, theirs) && !x.send(ctx, 0, "merge_shard_ranges", ranges, x.info.ID) {
 		return false
 	}
 	x.sentShardRow = info.ShardMaxRow

@@ -32,9 +32,9 @@ type Conn struct {
 	// NoReuse makes Close destroy the connection. Set it after an error, or after changing the
 	// connection's settings.
 	NoReuse bool
-	// SchemaChecked is set by a caller that has verified the schema. It is reset when the
-	// schema differs from the previous file's.
-	SchemaChecked bool
+	// SchemaChecks has the names of the caller's checks that the schema has passed. It is
+	// cleared when the schema differs from the previous file's.
+	SchemaChecks map[string]bool
 	// schema holds the sqlite_schema rows that SQLite has parsed; read is a scratch buffer.
 	schema, read []byte
 }
@@ -117,7 +117,7 @@ func (v *FS) getConn(reuse bool) (*Conn, error) {
 		return c, nil
 	}
 	v.mu.next++
-	c := &Conn{fs: v, alias: fmt.Sprint("/", v.mu.next), stmts: map[string]*sqlite3.Stmt{}}
+	c := &Conn{fs: v, alias: fmt.Sprint("/", v.mu.next), stmts: map[string]*sqlite3.Stmt{}, SchemaChecks: map[string]bool{}}
 	c.main.File = &scratch{}
 	v.mu.conns[c.alias] = c
 	v.mu.Unlock()
@@ -163,7 +163,7 @@ func (c *Conn) loadSchema() error {
 		return err
 	}
 	if changed || !bytes.Equal(c.read, c.schema) {
-		c.SchemaChecked = false
+		clear(c.SchemaChecks)
 		if err := c.Exec("PRAGMA writable_schema = RESET"); err != nil {
 			return err
 		}

@@ -160,8 +160,8 @@ func TestCheckedLastsAsLongAsTheSchema(t *testing.T) {
 	}{{one, false}, {same, true}, {one, true}, {same, true}, {other, false}, {other, true}, {one, false}, {same, true}} {
 		c, err := v.OpenConn(step.name, false)
 		require.NoError(t, err)
-		require.Equal(t, step.checked, c.SchemaChecked, "file %d", i)
-		c.SchemaChecked = true
+		require.Equal(t, step.checked, c.SchemaChecks["x"], "file %d", i)
+		c.SchemaChecks["x"] = true
 		require.NoError(t, c.Close())
 	}
 }
