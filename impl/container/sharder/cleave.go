@@ -46,11 +46,7 @@ func (v *visit) createShards(ctx context.Context) (bool, error) {
 // cleave copies the next cleave_batch_size ranges of the retiring file to their shards, and
 // removes the file after the last one.
 func (v *visit) cleave(ctx context.Context) error {
-	from, err := v.readSource(ctx)
-	if err != nil {
-		return err
-	}
-	c, err := v.contextOf(from)
+	from, c, err := v.readProgress(ctx)
 	if err != nil {
 		return err
 	}

@@ -56,16 +56,20 @@ func (v *visit) readSource(ctx context.Context) (s source, err error) {
 	return s, err
 }
 
-// contextOf returns the stored context of the retiring file, or a new one.
-func (v *visit) contextOf(s source) (*cleavingContext, error) {
+// readProgress returns the retiring file and its stored context, or a new one.
+func (v *visit) readProgress(ctx context.Context) (source, *cleavingContext, error) {
+	s, err := v.readSource(ctx)
+	if err != nil {
+		return s, nil, err
+	}
 	c := &cleavingContext{}
 	if text := v.metadata[contextHeader+s.info.ID].Value; text != "" {
 		if err := json.Unmarshal([]byte(text), c); err != nil {
-			return nil, fmt.Errorf("cleaving context %s: %w", s.info.ID, err)
+			return s, nil, fmt.Errorf("cleaving context %s: %w", s.info.ID, err)
 		}
 	}
 	c.Ref, c.MaxRow = s.info.ID, new(s.info.MaxRow)
-	return c, nil
+	return s, c, nil
 }
 
 // saveContext stores the context together with changed shard ranges.

@@ -35,11 +35,7 @@ func (v *visit) moveMisplaced(ctx context.Context) error {
 		_, err := v.moveRows(ctx, v.newestRows(), []broker.RowRange{{}})
 		return err
 	case broker.DBSharding:
-		from, err := v.readSource(ctx)
-		if err != nil {
-			return err
-		}
-		c, err := v.contextOf(from)
+		_, c, err := v.readProgress(ctx)
 		if err != nil {
 			return err
 		}

@@ -145,3 +145,17 @@ func (d *db) update(ctx context.Context, fn func(*broker.Tx) error) error {
 	defer d.unlockExclusive()
 	return d.withDirLock(ctx, func() error { return d.mergeLocked(ctx, nil, fn) })
 }
+
+// withRowsMerged runs fn with all acknowledged rows merged and other writers blocked.
+func (d *db) withRowsMerged(ctx context.Context, fn func() error) error {
+	if err := d.lockExclusive(ctx); err != nil {
+		return err
+	}
+	defer d.unlockExclusive()
+	return d.withDirLock(ctx, func() error {
+		if err := d.mergeLocked(ctx, nil, nil); err != nil {
+			return err
+		}
+		return fn()
+	})
+}

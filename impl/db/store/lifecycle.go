@@ -98,19 +98,10 @@ func (d *db) removeFilesIf(ctx context.Context, removable func(*broker.Tx) (bool
 	return removed && err == nil, err
 }
 
+// lockAndRemove removes the database. An empty pending file that survives it after a power failure
+// does not harm one created later.
 func (d *db) lockAndRemove(ctx context.Context) error {
-	if err := d.lockExclusive(ctx); err != nil {
-		return err
-	}
-	defer d.unlockExclusive()
-	return d.withDirLock(ctx, func() error {
-		// An empty pending file that survives the database after a power failure does not harm
-		// one created later.
-		if err := d.mergeLocked(ctx, nil, nil); err != nil {
-			return err
-		}
-		return d.removeLocked(ctx)
-	})
+	return d.withRowsMerged(ctx, func() error { return d.removeLocked(ctx) })
 }
 
 // removeLocked removes the directory and its empty parents. It removes the database before its

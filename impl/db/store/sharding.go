@@ -91,17 +91,9 @@ func (c *Container) FinishSharding(ctx context.Context, id string, maxRow int64)
 	})
 }
 
-// changeFiles runs fn, which adds or removes a database file, with all acknowledged rows merged and
-// other writers blocked.
+// changeFiles is like withRowsMerged, for a function that adds or removes a database file.
 func (d *db) changeFiles(ctx context.Context, fn func() error) error {
-	if err := d.lockExclusive(ctx); err != nil {
-		return err
-	}
-	defer d.unlockExclusive()
-	return d.withDirLock(ctx, func() error {
-		if err := d.mergeLocked(ctx, nil, nil); err != nil {
-			return err
-		}
+	return d.withRowsMerged(ctx, func() error {
 		defer d.invalidate(ctx)
 		return fn()
 	})
