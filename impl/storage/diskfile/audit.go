@@ -324,8 +324,15 @@ func (d *Device) quarantineCorruptDir(p *policy.Policy, dir string, reason error
 	if _, err := d.fs.ReadDir(dir); err == nil {
 		return reason // the error was transient
 	}
-	if part := path.Dir(dir); path.Base(part) != p.DataDir() {
+	part := dir
+	if path.Base(path.Dir(dir)) != p.DataDir() {
+		part = path.Dir(dir)
 		if err := d.invalidateSuffix(part, path.Base(dir)); err != nil {
+			return errors.Join(reason, err)
+		}
+	}
+	if n, err := strconv.ParseUint(path.Base(part), 10, 32); err == nil {
+		if err := d.recordUnknownLoss(p, uint32(n)); err != nil {
 			return errors.Join(reason, err)
 		}
 	}

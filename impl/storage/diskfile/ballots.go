@@ -41,14 +41,21 @@ func (o *Object) Vote(a *caspaxos.Request, read func() (LocalState, error)) (cas
 	key.power, key.create = a.Power, a.Op != caspaxos.OpQuery
 	file := o.dev.ballotsFile(o.Policy, key.partition)
 	for range openAttempts {
+		elsewhere, err := o.lastWriteElsewhere(a.Power) // first, because a daemon may be moving it here
+		if err != nil {
+			return caspaxos.Response{}, wrapError(op, o.Dir, err)
+		}
 		state, err := read()
 		if err != nil {
 			return caspaxos.Response{}, err
 		}
-		if newer, err := o.mergeFromPreviousPower(a.Power, state.State.Time); err != nil {
-			return caspaxos.Response{}, wrapError(op, o.Dir, err)
-		} else if newer {
-			continue
+		if elsewhere.supersedes(state.State.Time) {
+			unlock := o.lock()
+			err := o.mergeFrom(elsewhere.at)
+			if unlock(); err != nil && !notExist(err) {
+				return caspaxos.Response{}, wrapError(op, o.Dir, err)
+			}
+			continue // a daemon with an outdated ring may remove the links again
 		}
 		if a.Op == caspaxos.OpQuery { // the object was read before the promises, so any proposer that got a promise since knows its state
 			m, err := o.dev.readState(key)
@@ -72,7 +79,7 @@ func (o *Object) vote(a *caspaxos.Request, key ballotsKey, state LocalState) (re
 		return resp, err
 	}
 	defer b.unlock()
-	if same, err := o.lastWriteIs(state.State.Time); err != nil || !same {
+	if same, err := o.lastWriteIs(state.State.Time, a.Power); err != nil || !same {
 		return resp, errors.Join(err, errChanged)
 	}
 	err = o.dev.updateBallots(b, func(m *caspaxos.VoterState) { resp = m.Handle(a, key.name, state.State, state.Newest) })
@@ -118,8 +125,11 @@ const noName = "-"
 
 var errReplayPending = errors.New("the write-ahead log has writes that cannot be replayed yet")
 
-// lastWriteIs reports whether the last PUT or DELETE has timestamp t.
-func (o *Object) lastWriteIs(t swift.Timestamp) (bool, error) {
+// lastWriteIs reports whether the last PUT or DELETE has timestamp t, for a request of a partition power.
+func (o *Object) lastWriteIs(t swift.Timestamp, power int) (bool, error) {
+	if elsewhere, err := o.lastWriteElsewhere(power); err != nil || elsewhere.supersedes(t) {
+		return false, err
+	}
 	files, err := o.list()
 	if err != nil {
 		return false, err
@@ -172,10 +182,7 @@ func (o *Object) holdPromise(p *Promise, files []string, syncErr error) (done fu
 
 // recordLoss records in the ballots file that the object is about to be discarded, so that the
 // device does not vote as if it had never existed. files are the object's known files.
-func (o *Object) recordLoss(files []string, entireSuffix bool) error {
-	if n := o.partition(); entireSuffix { // an unknown set of objects is lost, of this partition power or an adjacent one
-		return o.dev.withBallotsTable(o.Policy, false, func(t *ballotsTable) error { return t.discardAround(n) })
-	}
+func (o *Object) recordLoss(files []string) error {
 	key := o.ballotsKey()
 	b, err := o.dev.lockState(key)
 	if err != nil || b == nil {
@@ -192,6 +199,12 @@ func (o *Object) recordLoss(files []string, entireSuffix bool) error {
 		}
 		m.MarkLost(key.name, at)
 	})
+}
+
+// recordUnknownLoss ends the device's voter membership before it discards an unknown set of objects
+// from a partition directory. They may be of the ring's partition power or an adjacent one.
+func (d *Device) recordUnknownLoss(p *policy.Policy, partition uint32) error {
+	return d.withBallotsTable(p, false, func(t *ballotsTable) error { return t.discardAround(partition) })
 }
 
 // removeBallots ends the device's voter membership for objects that are about to be removed

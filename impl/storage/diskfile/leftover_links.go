@@ -3,8 +3,8 @@ package diskfile
 import (
 	"context"
 	"log/slog"
+	"path"
 	"slices"
-	"strings"
 
 	"apus/impl/policy"
 	"apus/impl/swift"
@@ -13,24 +13,43 @@ import (
 // A request or a ring without a next partition power is no proof that an object has one location.
 // The sender's ring may be outdated, and the device may have missed a step of the relinker.
 
-// mergeFromPreviousPower links the object's files of the previous partition power if they include a
-// write after newest, and reports whether they do. A device that has missed the relinker has them
-// only there, and a daemon with an outdated ring may remove the links again.
-func (o *Object) mergeFromPreviousPower(power int, newest swift.Timestamp) (newer bool, err error) {
-	previous := partitionAt(o.hash, power-1)
-	if o.NextPartPower != 0 || partitionAt(o.hash, power) != o.partition() || previous == o.partition() {
-		return false, nil
+// otherWrite is the last PUT or DELETE of an object under another partition power.
+type otherWrite struct {
+	at   *Object
+	last *Name // nil if there is none
+}
+
+// lastWriteElsewhere returns the object's last write under the powers next to that of a request. A
+// device that has missed the relinker has it only under the previous power. A request that began
+// before an increase finds later writes only under the next.
+func (o *Object) lastWriteElsewhere(power int) (w otherWrite, err error) {
+	if o.NextPartPower != 0 || partitionAt(o.hash, power) != o.partition() {
+		return w, nil
 	}
-	other := o.inPartition(previous)
-	files, err := other.listLinks()
-	if err != nil || !slices.ContainsFunc(files, func(f string) bool {
-		n, ok := ParseName(f)
-		return ok && n.Timestamp.After(newest) && !strings.HasSuffix(f, ".meta") && !other.obsolete(files, f)
-	}) {
-		return false, err
+	for _, partition := range []uint32{partitionAt(o.hash, power-1), partitionAt(o.hash, power+1)} {
+		if partition == o.partition() {
+			continue
+		}
+		other := o.inPartition(partition)
+		files, err := other.listLinks()
+		if err != nil {
+			return w, err
+		}
+		have := other.classify(other.visible(files))
+		if last := have.newest(); last != nil && (w.last == nil || last.Timestamp.After(w.last.Timestamp)) {
+			w = otherWrite{other, last}
+		}
 	}
-	defer o.lock()()
-	return true, o.mergeFrom(other)
+	return w, nil
+}
+
+// supersedes reports whether merging w would change an object whose last write has timestamp t. An
+// expired tombstone would be reclaimed at once.
+func (w otherWrite) supersedes(t swift.Timestamp) bool {
+	if w.last == nil || t.IsZero() && path.Ext(w.last.File) == ExtTombstone && w.at.dev.expired(w.last.Timestamp) {
+		return false
+	}
+	return w.last.Timestamp.After(t)
 }
 
 // listLinks is list for a location that the request does not name. A corrupt directory holds no usable

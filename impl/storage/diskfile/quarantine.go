@@ -63,7 +63,7 @@ func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 	if errors.Is(reason, host.ErrNotDir) && o.dev.isFile(o.suffixDir()) {
 		return o.dev.quarantineSuffixFile(o.Policy, o.suffixDir())
 	}
-	if err := errors.Join(o.invalidate(), o.recordLoss(corrupt, false)); err != nil {
+	if err := errors.Join(o.invalidate(), o.recordLoss(corrupt)); err != nil {
 		return err
 	}
 	if err := o.unlinkElsewhere(corrupt); err != nil {
@@ -73,7 +73,7 @@ func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 	to, err := d.renameInto(moved, dir)
 	if err != nil && errors.Is(reason, errUnlistable) && !errors.Is(reason, host.ErrNotDir) {
 		moved = o.suffixDir()
-		if err = o.recordLoss(nil, true); err == nil {
+		if err = d.recordUnknownLoss(o.Policy, o.partition()); err == nil {
 			to, err = d.renameInto(moved, dir)
 		}
 	}

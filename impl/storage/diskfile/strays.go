@@ -130,7 +130,7 @@ func (d *Device) quarantineSuffixFile(p *policy.Policy, name string) error {
 		return fs.ErrNotExist
 	}
 	o := &Object{Dir: path.Join(name, "unknown"), Policy: p, dev: d}
-	if err := errors.Join(o.invalidate(), o.recordLoss(nil, true)); err != nil {
+	if err := errors.Join(o.invalidate(), d.recordUnknownLoss(p, o.partition())); err != nil {
 		return err
 	}
 	unlock, err := d.lockPartition(path.Dir(name))

@@ -104,6 +104,9 @@ func (o *Object) lacking(own, theirs []string) (out []string) {
 // written to, it returns the location with the last write.
 func (o *Object) readLocation() (*Object, error) {
 	other, theirs, err := o.counterpart()
+	if unlistable(err) { // the auditor quarantines it
+		return o, nil
+	}
 	if err != nil || len(theirs) == 0 {
 		return o, err
 	}
