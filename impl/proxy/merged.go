@@ -178,7 +178,12 @@ func (m *mergedRead) exists(base *fanout.Result) bool {
 		return false
 	case merge.DependsOnRows:
 		if isSharded(base.Header.Get(swift.BackendShardingState)) {
-			return true
+			if !m.isStrict() {
+				return true
+			}
+			listing, err := m.unionListing(merge.Query{Limit: 1}, base.Header)
+			m.unconfirmed = cmp.Or(m.unconfirmed, err)
+			return err != nil || listing.Entries > 0
 		}
 		entries, err := m.entries(merge.Query{Limit: 1}, base)
 		m.unconfirmed = cmp.Or(m.unconfirmed, err)

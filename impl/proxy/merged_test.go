@@ -33,7 +33,8 @@ func (a *aio) replicas(t testing.TB, path string) []replica {
 	p, err := swift.ParsePath("/AUTH_test" + path)
 	require.NoError(t, err)
 	kind := []string{"account", "container", "object"}[min(strings.Count(path, "/"), 2)]
-	r := a.rings[kind]
+	r, err := a.rings.Ring(kind)
+	require.NoError(t, err)
 	part := r.Partition(swiftConf(t).Hasher.Hash(p))
 	var out []replica
 	for _, d := range slices.AppendSeq(slices.Clone(r.Primaries(part)), r.Handoffs(part)) {

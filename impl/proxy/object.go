@@ -21,8 +21,8 @@ import (
 
 func objectVerbs() map[string]verb {
 	return map[string]verb{
-		"GET": {readObject, true}, "HEAD": {readObject, true}, "PUT": {putObject, true},
-		"POST": {postObject, true}, "DELETE": {deleteObject, true},
+		"GET": {readObject, true}, "HEAD": {readObject, true}, "PUT": {checkingPower(putObject), true},
+		"POST": {checkingPower(postObject), true}, "DELETE": {checkingPower(deleteObject), true},
 		"OPTIONS": {serve: serveOptions},
 	}
 }
@@ -95,6 +95,7 @@ func (c *call) target() (t target, errResp *web.Response) {
 	if t.ring, errResp = c.ring(t.policy.RingName()); errResp != nil {
 		return t, errResp
 	}
+	c.objectRing = t.ring
 	if err := t.policy.Fits(t.ring); err != nil {
 		c.log().Error("ring does not match its storage policy", "ring", t.policy.RingName(), "err", err)
 		return t, web.NewResponse(http.StatusServiceUnavailable)

@@ -125,9 +125,10 @@ type call struct {
 	stamped bool
 	// allowed is set if the client is authorized regardless of the container's ACL.
 	allowed bool
-	// policy of the object, once it is known.
-	policy  *policy.Policy
-	footers footers // of an object PUT
+	// policy of the object and its ring, once they are known.
+	policy     *policy.Policy
+	objectRing *ring.Ring
+	footers    footers // of an object PUT
 }
 
 // verb handles one HTTP method for one resource type.

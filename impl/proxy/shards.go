@@ -47,20 +47,8 @@ const retiredGrace = time.Hour
 // listing cannot be completed.
 func (c *call) listShards(resp *web.Response) *web.Response {
 	resp.Discard()
-	l := &shardedListing{call: c, header: c.forwardedHeader(), strict: c.isStrict()}
-	for _, name := range append(web.ConditionHeaders[:], "Range", "Accept") { // these apply to the combined listing
-		l.header.Del(name)
-	}
-	// Shards keep the storage policy of their creation, whereas a root can be recreated with another.
-	l.header.Set(swift.BackendStoragePolicyIndex, cmp.Or(
-		c.req.Header.Get(swift.BackendStoragePolicyIndex), resp.Header.Get(swift.BackendStoragePolicyIndex), "0"))
-	l.header.Set(swift.BackendRecordType, "object")
-	l.header.Set(merge.PageHeader, "true")
-	if !info.RequiresMajority(c.req) {
-		l.retiredAfter = c.host.Clock.Now().Add(-c.opts.recheckNamespaces - retiredGrace)
-	}
 	q := listQuery(c.req.RawQuery, c.swift.Limits.ContainerListingLimit)
-	listing, err := merge.Union(q, c.swift.Limits.ContainerListingLimit, l.collect)
+	listing, err := c.unionListing(q, resp.Header)
 	if err != nil {
 		c.log().Error("cannot list shards", "container", c.path.String(), "txn", c.req.Meta.TxnID, "err", err)
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -73,6 +61,23 @@ func (c *call) listShards(resp *web.Response) *web.Response {
 		resp.Header.Set("X-Container-Bytes-Used", strconv.FormatInt(listing.Bytes, 10))
 	}
 	return resp
+}
+
+// unionListing lists a container and its shards. root is the header of a response from the container.
+func (c *call) unionListing(q merge.Query, root http.Header) (merge.Listing, error) {
+	l := &shardedListing{call: c, header: c.forwardedHeader(), strict: c.isStrict()}
+	for _, name := range append(web.ConditionHeaders[:], "Range", "Accept") { // these apply to the combined listing
+		l.header.Del(name)
+	}
+	// Shards keep the storage policy of their creation, whereas a root can be recreated with another.
+	l.header.Set(swift.BackendStoragePolicyIndex, cmp.Or(
+		c.req.Header.Get(swift.BackendStoragePolicyIndex), root.Get(swift.BackendStoragePolicyIndex), "0"))
+	l.header.Set(swift.BackendRecordType, "object")
+	l.header.Set(merge.PageHeader, "true")
+	if !info.RequiresMajority(c.req) {
+		l.retiredAfter = c.host.Clock.Now().Add(-c.opts.recheckNamespaces - retiredGrace)
+	}
+	return merge.Union(q, c.swift.Limits.ContainerListingLimit, l.collect)
 }
 
 // isStrict reports whether the request must see rows that Swift ignores until the sharder has run.

@@ -203,6 +203,20 @@ func TestShardedListingWithoutMajority(t *testing.T) {
 	require.Equal(t, 503, s.do(t, "DELETE", "/root", nil).status)
 }
 
+// One replica of the root has the deletion, one has missed it and the shards' last report, and one is down.
+func TestDeletedRootWithStaleCounts(t *testing.T) {
+	for names, want := range map[string]int{"": 404, "a": 204} {
+		s, shard := startStages(t), rangeOf("/left", "", "", broker.ShardActive)
+		s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharded), shard).begin(t).finish(t)
+		s.left.write(t, "PUT", 2, names)
+		shard.ObjectCount, shard.MetaTimestamp = 1, stamp(4)
+		s.root[:1].learn(t, shard)
+		s.root[1].write(t, "DELETE", "", 5)
+		s.setDown(s.root[2])
+		require.Equal(t, want, s.do(t, "HEAD", "/root", nil).status, "with objects %q", names)
+	}
+}
+
 func TestWithoutStrictSharding(t *testing.T) {
 	s := startStages(t, "strict_sharding = false")
 	s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharding), rangeOf("/left", "", "m", broker.ShardCleaved), rangeOf("/right", "m", "", broker.ShardCreated)).begin(t)

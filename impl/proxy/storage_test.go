@@ -38,18 +38,21 @@ import (
 type aio struct {
 	url   string
 	proxy web.Handler
-	rings rings
+	rings *rings
 	stops map[string]func() // "object0" stops a server
 	// intercept, if set, sees each request to a storage server first and may respond in its place.
 	intercept atomic.Pointer[func(server string, req *web.Request) *web.Response]
 	servers   map[string]web.Handler
 }
 
-type rings map[string]*ring.Ring
+// rings holds rings by name. They may be replaced during a request.
+type rings struct{ sync.Map }
 
-func (r rings) Ring(name string) (*ring.Ring, error) {
-	if x := r[name]; x != nil {
-		return x, nil
+func (r *rings) set(name string, x *ring.Ring) { r.Store(name, x) }
+
+func (r *rings) Ring(name string) (*ring.Ring, error) {
+	if x, ok := r.Load(name); ok {
+		return x.(*ring.Ring), nil
 	}
 	return nil, fmt.Errorf("no ring %q", name)
 }
@@ -79,7 +82,7 @@ const nodes = 4
 func start(t testing.TB, proxyOptions ...string) *aio {
 	h := real.New("test", slog.New(slog.DiscardHandler))
 	sw := swiftConf(t)
-	a := &aio{rings: rings{}, stops: map[string]func(){}, servers: map[string]web.Handler{}}
+	a := &aio{rings: &rings{}, stops: map[string]func(){}, servers: map[string]web.Handler{}}
 	constructors := map[string]func(*config.Section) (server, error){
 		"account":   func(s *config.Section) (server, error) { return account.New(h, sw, s, nil) },
 		"container": func(s *config.Section) (server, error) { return container.New(h, sw, s, nil) },
@@ -98,9 +101,11 @@ func start(t testing.TB, proxyOptions ...string) *aio {
 			a.stops[fmt.Sprint(name, i)] = stop
 			devs = append(devs, &ring.Device{ID: i, Region: 1, Zone: i, IP: "127.0.0.1", Port: addr.Port, Device: "sda", Weight: 1})
 		}
-		a.rings[name] = ring.New(devs, 2, [][]uint16{{0, 1, 2, 3}, {1, 2, 3, 0}, {2, 3, 0, 1}})
+		r := ring.New(devs, 2, [][]uint16{{0, 1, 2, 3}, {1, 2, 3, 0}, {2, 3, 0, 1}})
+		if a.rings.set(name, r); name == "object" {
+			a.rings.set("object-1", r)
+		}
 	}
-	a.rings["object-1"] = a.rings["object"]
 	p, err := proxy.New(h, sw, a.rings, section(t, "account_autocreate = yes\nerror_suppression_limit = 100000\n"+strings.Join(proxyOptions, "\n")), middleware.NewCapabilities(), nil)
 	require.NoError(t, err)
 	cache := memcache.NewLocal(1<<20, h.Clock)
