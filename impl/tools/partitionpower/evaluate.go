@@ -29,13 +29,16 @@ const (
 	finish   = "finish_increase_partition_power"
 )
 
+// distribute is the step that follows each step of the ring builder.
+const distribute = "distribute_ring"
+
 // report is the result for one policy.
 type report struct {
 	Index         int            `json:"index"`
 	Name          string         `json:"name"`
 	PartPower     int            `json:"part_power"`
 	NextPartPower int            `json:"next_part_power"`
-	NextStep      string         `json:"next_step"` // a verb of the ring builder or the relinker
+	NextStep      string         `json:"next_step"` // a verb of the ring builder or the relinker, or distribute
 	Instruction   string         `json:"instruction"`
 	Safe          bool           `json:"safe"`
 	Problems      []string       `json:"problems"`
@@ -94,6 +97,10 @@ func (o *options) evaluate(rg *relinker.RingFile, nodes map[string]*node) report
 		r.Problems = append(r.Problems, "the ring has no devices")
 	}
 	r.Safe = len(r.Problems) == 0
+	if slices.ContainsFunc(r.Devices, func(d deviceReport) bool { return d.Stage == otherRing }) {
+		r.NextStep, r.Instruction = distribute, fmt.Sprintf("copy the newest %s.ring.gz to all nodes", rg.Policy.RingName())
+		return r
+	}
 	if step != "" && pending > 0 {
 		r.NextStep = string(step)
 		r.Instruction = fmt.Sprintf("swift-object-relinker %s, on the nodes of the %d of %d devices that are not done", step, pending, len(r.Devices))
