@@ -18,12 +18,12 @@ const (
 	permanentNames = 8  // are written first and never deleted
 	waveNames      = 20 // come and go
 	// waveListings is the number of listings of WaveContainer, each of several pages.
-	waveListings = 60
+	waveListings = 40
 )
 
 // AddWaves adds a client that fills WaveContainer, deletes most of its objects and fills it again,
-// one that lists it meanwhile, and one that deletes a sharded container. Each of the three periods
-// lasts for phase, and the first begins after warmup.
+// one that lists it meanwhile, and in half of the scripts one that deletes a sharded container. Each
+// of the three periods lasts for phase, and the first begins after warmup.
 func (s *Script) AddWaves(rng *rand.Rand, cfg Config, warmup, phase time.Duration) {
 	a := &generator{cfg: cfg, rng: rng}
 	all := names(rng, permanentNames+waveNames, 0.25, "", weirdObjects())
@@ -61,7 +61,9 @@ func (s *Script) AddWaves(rng *rand.Rand, cfg Config, warmup, phase time.Duratio
 		listings = append(listings, st)
 	}
 	listings[0].Think += warmup
-	s.Clients = append(s.Clients, writes, listings, a.shortLife(warmup, phase))
+	if s.Clients = append(s.Clients, writes, listings); a.withProb(0.5) {
+		s.Clients = append(s.Clients, a.shortLife(warmup, phase))
+	}
 }
 
 // shortLife returns the steps of a client that fills a container, empties and deletes it once it

@@ -146,16 +146,12 @@ func Databases(ctx context.Context, h *host.Host, hasher swift.Hasher, device mo
 	vfs := sqlitevfs.Register(h.FS)
 	defer vfs.Close()
 	for _, kind := range []struct {
-		dir   string
-		merge func(name string) error
-		read  func(*sqlitevfs.Conn, *check.Database, *check.Seen) error
+		dir  string
+		open func(name string) *store.Database
+		read func(*sqlitevfs.Conn, *check.Database, *check.Seen) error
 	}{
-		{broker.ContainersDir, func(name string) error {
-			return pool.ContainerFile(name).View(ctx, func(*broker.ContainerTx) error { return nil })
-		}, readContainer},
-		{broker.AccountsDir, func(name string) error {
-			return pool.AccountFile(name).View(ctx, func(*broker.AccountTx) error { return nil })
-		}, readAccount},
+		{broker.ContainersDir, func(name string) *store.Database { return &pool.ContainerFile(name).Database }, readContainer},
+		{broker.AccountsDir, func(name string) *store.Database { return &pool.AccountFile(name).Database }, readAccount},
 	} {
 		err := WalkFiles(h.FS, path.Join(dir, kind.dir), func(name string) error {
 			if !strings.HasSuffix(name, ".db") {
@@ -164,7 +160,7 @@ func Databases(ctx context.Context, h *host.Host, hasher swift.Hasher, device mo
 			d := check.Database{Device: device}
 			d.Retiring = isRetiring(h.FS, name)
 			_, d.FileEpoch, _ = broker.SplitName(name)
-			err := kind.merge(name)
+			err := mergePending(ctx, kind.open(name))
 			if err == nil {
 				err = ReadDB(vfs, name, func(conn *sqlitevfs.Conn) error { return kind.read(conn, &d, seen) })
 			}
@@ -179,6 +175,15 @@ func Databases(ctx context.Context, h *host.Host, hasher swift.Hasher, device mo
 		}
 	}
 	return nil
+}
+
+// mergePending merges the rows that a database has only in its pending file or a write-ahead log.
+func mergePending(ctx context.Context, db *store.Database) error {
+	if _, merged, err := db.Version(); merged && err == nil {
+		return nil
+	}
+	_, err := db.Syncs(ctx, true) // any read merges first
+	return err
 }
 
 // ReadDB opens a database, calls fn with the connection and closes it.

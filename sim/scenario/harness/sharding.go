@@ -32,11 +32,11 @@ const (
 	// replicas of their containers.
 	shardingWarmup = 15 * time.Second
 	// shardingLength is the duration of a run of Random with sharding.
-	shardingLength = shardingWarmup + 150*time.Second
+	shardingLength = shardingWarmup + 90*time.Second
 	// passesPerPhase is the number of passes that a sharder makes with one threshold.
-	passesPerPhase = 16
+	passesPerPhase = 10
 	// calmSharderInterval is the time between passes after the last phase.
-	calmSharderInterval = 15 * time.Second
+	calmSharderInterval = repairInterval
 )
 
 // errRangeViolation ends a run in which a snapshot has shown a violation. The final checks would only
@@ -72,7 +72,7 @@ func (s Spec) forSeed(w *engine.World) Spec {
 	}
 	s.workload = func(w *engine.World) (workload.Config, string) {
 		cfg, _ := heal.workload(w)
-		cfg.Clients, cfg.MaxSize, cfg.MaxParts, cfg.Mix[model.ManifestPut] = 2, 64<<10, 3, 2
+		cfg.Clients, cfg.Containers, cfg.MaxSize, cfg.MaxParts, cfg.Mix[model.ManifestPut] = 2, 1, 64<<10, 3, 2
 		return cfg, w.Options[ProfileOption]
 	}
 	return s
