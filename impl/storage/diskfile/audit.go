@@ -235,7 +235,7 @@ func (o *Object) Discard(audited AuditResult, reason error, permanently bool) er
 // power cut cannot expose an older state of the object. Files written since files was listed
 // are kept.
 func (o *Object) remove(files []string) error {
-	if err := o.invalidate(); err != nil {
+	if err := errors.Join(o.invalidate(), o.recordLoss(files)); err != nil {
 		return err
 	}
 	tmp := path.Join(o.dev.Path, o.Policy.TmpDir())

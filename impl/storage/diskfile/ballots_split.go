@@ -232,6 +232,15 @@ func (t *ballotsTable) discardAround(partition uint32) error {
 	return nil
 }
 
+func (t *ballotsTable) discardAll() error {
+	for _, n := range slices.Sorted(maps.Keys(t.powers)) {
+		if err := t.discard(n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (t *ballotsTable) remove(file string) error {
 	if err := t.dev.fs.Remove(file); err != nil && !notExist(err) {
 		return err

@@ -21,9 +21,14 @@ type otherWrite struct {
 
 // lastWriteElsewhere returns the object's last write under the powers next to that of a request. A
 // device that has missed the relinker has it only under the previous power. A request that began
-// before an increase finds later writes only under the next.
+// before an increase finds later writes only under the next. A directory that cannot be listed is an
+// error, because it may hold that write.
 func (o *Object) lastWriteElsewhere(power int) (w otherWrite, err error) {
-	if o.NextPartPower != 0 || partitionAt(o.hash, power) != o.partition() {
+	if o.NextPartPower != 0 { // reading the object merges its other location
+		_, _, err = o.counterpart()
+		return w, err
+	}
+	if partitionAt(o.hash, power) != o.partition() {
 		return w, nil
 	}
 	for _, partition := range []uint32{partitionAt(o.hash, power-1), partitionAt(o.hash, power+1)} {
@@ -31,11 +36,11 @@ func (o *Object) lastWriteElsewhere(power int) (w otherWrite, err error) {
 			continue
 		}
 		other := o.inPartition(partition)
-		files, err := other.listLinks()
+		files, err := other.list()
 		if err != nil {
 			return w, err
 		}
-		have := other.classify(other.visible(files))
+		have := other.classify(other.visible(other.withPendingReplay(files)))
 		if last := have.newest(); last != nil && (w.last == nil || last.Timestamp.After(w.last.Timestamp)) {
 			w = otherWrite{other, last}
 		}

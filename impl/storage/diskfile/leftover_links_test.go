@@ -146,37 +146,53 @@ func TestMoveYieldsToRelinker(t *testing.T) {
 	relinker.Close()
 }
 
-// A corrupt directory under one power does not affect the object under the other.
+// A corrupt directory under one power does not affect reads under the other, but may hide a write from a vote.
 func TestCorruptDirectoryOfOtherPower(t *testing.T) {
 	w := votingWorld(t, 1)
 	old, o := w.eighth(t, 5, 1, 2), w.eighth(t, 5, 2, 2)
 	must(t, put(old, stamp(20), "body"))
 	w.disk().SetRule("sick", disk.Rule{Ops: disk.OpReadDir, Path: strings.TrimPrefix(old.Dir, "/srv/node/d1"), Err: host.ErrCorrupt})
 	wantBody(t, o, "body")
-	if got := voteAt(t, w.eighth(t, 5, 2, 0), 2, caspaxos.Request{Op: caspaxos.OpQuery}); got.State.Time != stamp(20) {
-		t.Errorf("the device votes %+v", got.State)
+	for _, voter := range []*diskfile.Object{o, w.eighth(t, 5, 2, 0)} {
+		if got, err := voter.Vote(&caspaxos.Request{Op: caspaxos.OpQuery, Power: 2}, readLocalState(voter)); err == nil {
+			t.Errorf("with next power %d the device votes %+v", voter.NextPartPower, got.State)
+		}
 	}
 }
 
-// A device that quarantines a directory of unknown objects does not vote as if they had never existed.
-func TestQuarantinedDirectoryEndsMembership(t *testing.T) {
-	for up := 1; up <= 2; up++ {
+// A device that discards a directory of unknown objects does not vote as if they had never existed.
+func TestDiscardedDirectoryEndsMembership(t *testing.T) {
+	unlistable := func(w *world, dir string) {
+		w.disk().SetRule("sick", disk.Rule{Ops: disk.OpReadDir, Path: strings.TrimPrefix(dir, "/srv/node/d1"), Err: host.ErrCorrupt})
+		defer w.disk().ClearRule("sick")
+		for _, err := range w.device(t).AuditPartition(pol, 1) {
+			if !diskfile.Quarantined(err) {
+				t.Errorf("%s: %v", dir, err)
+			}
+		}
+	}
+	becomesFile := func(w *world, dir string) {
+		must(t, w.host.FS.RemoveAll(dir))
+		f, err := w.host.FS.OpenFile(dir, host.ReadWrite|host.Create, 0o600)
+		must(t, err)
+		must(t, f.Close())
+		_, err = w.device(t).Partitions(pol)
+		must(t, err)
+	}
+	for _, tc := range []struct {
+		levelsUp int // from the object's directory
+		damage   func(w *world, dir string)
+	}{{1, unlistable}, {2, unlistable}, {2, becomesFile}, {3, becomesFile}} {
 		w := votingWorld(t, 1)
 		o := w.eighth(t, 5, 1, 0)
 		must(t, put(o, stamp(20), "body"))
-		before, bad := voteAt(t, o, 1, caspaxos.Request{Op: caspaxos.OpQuery}), o.Dir
-		for range up {
-			bad = path.Dir(bad)
+		before, dir := voteAt(t, o, 1, caspaxos.Request{Op: caspaxos.OpQuery}), o.Dir
+		for range tc.levelsUp {
+			dir = path.Dir(dir)
 		}
-		w.disk().SetRule("sick", disk.Rule{Ops: disk.OpReadDir, Path: strings.TrimPrefix(bad, "/srv/node/d1"), Err: host.ErrCorrupt})
-		for _, err := range w.device(t).AuditPartition(pol, 1) {
-			if !diskfile.Quarantined(err) {
-				t.Errorf("%s: %v", bad, err)
-			}
-		}
-		w.disk().ClearRule("sick")
+		tc.damage(w, dir)
 		if after := voteAt(t, o, 1, caspaxos.Request{Op: caspaxos.OpQuery}); after.Incarnation == before.Incarnation {
-			t.Errorf("without %s the device votes %+v", bad, after)
+			t.Errorf("without %s the device votes %+v", dir, after)
 		}
 	}
 }

@@ -24,7 +24,9 @@ func (d *Device) Partitions(p *policy.Policy) ([]uint32, error) {
 	root := path.Join(d.Path, p.DataDir())
 	entries, err := d.fs.ReadDir(root)
 	if errors.Is(err, host.ErrNotDir) && d.isFile(root) {
-		err = cmp.Or(d.quarantineStray(p, root), fs.ErrNotExist)
+		if err = d.withBallotsTable(p, false, (*ballotsTable).discardAll); err == nil {
+			err = cmp.Or(d.quarantineStray(p, root), fs.ErrNotExist)
+		}
 	}
 	if notExist(err) {
 		_, err = d.makeDir(root)
@@ -40,7 +42,7 @@ func (d *Device) Partitions(p *policy.Policy) ([]uint32, error) {
 			continue // such as the auditor's status files
 		}
 		if !e.IsDir() {
-			d.removeStray(p, path.Join(root, e.Name()))
+			d.removeStray(p, uint32(n))
 			continue
 		}
 		parts = append(parts, uint32(n))
@@ -52,8 +54,12 @@ func (d *Device) Partitions(p *policy.Policy) ([]uint32, error) {
 // removeStray removes a file in place of a partition directory, which a damaged file system
 // may leave and which would block writes to the partition. A non-empty file is quarantined
 // instead.
-func (d *Device) removeStray(p *policy.Policy, name string) {
+func (d *Device) removeStray(p *policy.Policy, partition uint32) {
+	name := d.partitionDir(p, partition)
 	info, err := d.fs.Stat(name)
+	if err == nil {
+		err = d.recordUnknownLoss(p, partition)
+	}
 	switch {
 	case err != nil:
 	case info.Size() == 0:
