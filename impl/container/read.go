@@ -195,7 +195,9 @@ func (s *Server) fullHeaders(x *broker.ContainerTx, info *broker.ContainerInfo) 
 // notFound returns a 404 with the backend headers of a missing or deleted container.
 func notFound(info *broker.ContainerInfo) *web.Response {
 	resp := web.NewResponse(http.StatusNotFound)
-	backendHeaders(resp.Header, info)
+	if backendHeaders(resp.Header, info); info.DBState.HasShards() {
+		resp.Header.Set(merge.KnowsShardsHeader, "true")
+	}
 	return resp
 }
 

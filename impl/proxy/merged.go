@@ -177,11 +177,11 @@ func (m *mergedRead) exists(base *fanout.Result) bool {
 	case merge.Absent:
 		return false
 	case merge.DependsOnRows:
-		if isSharded(base.Header.Get(swift.BackendShardingState)) {
+		if m.inShards() {
 			if !m.isStrict() {
 				return true
 			}
-			listing, err := m.unionListing(merge.Query{Limit: 1}, base.Header)
+			listing, err := m.unionListing(merge.Query{Limit: 1}, base.Header, true)
 			m.unconfirmed = cmp.Or(m.unconfirmed, err)
 			return err != nil || listing.Entries > 0
 		}

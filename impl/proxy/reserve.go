@@ -176,8 +176,10 @@ func (c *call) deletedButOnStaleReplica() bool {
 
 // checkContainer completes an object PUT. If a container server has refused the object's row and a
 // majority confirms that the container is deleted, the object is removed again and the response is 404.
+// A shard does not know that its root is deleted, so a strict PUT to a sharded container is always checked.
 func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
-	if resp.Header.Get(merge.ContainerDeleted) == "" {
+	inShard := resp.OK() && c.req.Meta.StrictContainers && isSharded(t.container.ShardingState)
+	if resp.Header.Get(merge.ContainerDeleted) == "" && !inShard {
 		return resp
 	}
 	delete(resp.Header, merge.ContainerDeleted)

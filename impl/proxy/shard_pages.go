@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
@@ -31,7 +30,7 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 		Nodes: l.nodes(containers, p), Server: fanout.ServerContainer, TxnID: l.req.Meta.TxnID,
 	})
 	results := poll.AllPrimaries(l.ctx)
-	if info.RequiresMajority(l.req) && !poll.HasMajority(results) {
+	if l.majority && !poll.HasMajority(results) {
 		return nil, fmt.Errorf("%s: %w", p, errNoMajority)
 	}
 	failed := func(a fanout.Result) bool { return a.Status != http.StatusOK }
@@ -99,7 +98,7 @@ func (l *shardedListing) plainPages(poll *fanout.Poll, name string, listings []f
 		}
 		pages = append(pages, page)
 	}
-	if len(pages) == 0 || info.RequiresMajority(l.req) && len(pages) < min(len(listings), poll.Majority()) {
+	if len(pages) == 0 || l.majority && len(pages) < min(len(listings), poll.Majority()) {
 		return nil, fmt.Errorf("%d of %d replicas have responded with their shard ranges", len(pages), len(listings))
 	}
 	return pages, nil

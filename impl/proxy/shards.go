@@ -37,6 +37,7 @@ type shardedListing struct {
 	// replaced since retiredAfter, to which proxies with cached namespaces still send rows.
 	strict       bool
 	retiredAfter time.Time
+	majority     bool // a majority of the primaries of each database must respond
 }
 
 // retiredGrace is the time that the sharder has to move the last rows out of a replaced shard, before ordinary
@@ -48,7 +49,7 @@ const retiredGrace = time.Hour
 func (c *call) listShards(resp *web.Response) *web.Response {
 	resp.Discard()
 	q := listQuery(c.req.RawQuery, c.swift.Limits.ContainerListingLimit)
-	listing, err := c.unionListing(q, resp.Header)
+	listing, err := c.unionListing(q, resp.Header, info.RequiresMajority(c.req))
 	if err != nil {
 		c.log().Error("cannot list shards", "container", c.path.String(), "txn", c.req.Meta.TxnID, "err", err)
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -64,8 +65,8 @@ func (c *call) listShards(resp *web.Response) *web.Response {
 }
 
 // unionListing lists a container and its shards. root is the header of a response from the container.
-func (c *call) unionListing(q merge.Query, root http.Header) (merge.Listing, error) {
-	l := &shardedListing{call: c, header: c.forwardedHeader(), strict: c.isStrict()}
+func (c *call) unionListing(q merge.Query, root http.Header, majority bool) (merge.Listing, error) {
+	l := &shardedListing{call: c, header: c.forwardedHeader(), strict: c.isStrict(), majority: majority}
 	for _, name := range append(web.ConditionHeaders[:], "Range", "Accept") { // these apply to the combined listing
 		l.header.Del(name)
 	}
@@ -74,7 +75,7 @@ func (c *call) unionListing(q merge.Query, root http.Header) (merge.Listing, err
 		c.req.Header.Get(swift.BackendStoragePolicyIndex), root.Get(swift.BackendStoragePolicyIndex), "0"))
 	l.header.Set(swift.BackendRecordType, "object")
 	l.header.Set(merge.PageHeader, "true")
-	if !info.RequiresMajority(c.req) {
+	if !majority {
 		l.retiredAfter = c.host.Clock.Now().Add(-c.opts.recheckNamespaces - retiredGrace)
 	}
 	return merge.Union(q, c.swift.Limits.ContainerListingLimit, l.collect)

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/container"
@@ -215,6 +216,35 @@ func TestDeletedRootWithStaleCounts(t *testing.T) {
 		s.setDown(s.root[2])
 		require.Equal(t, want, s.do(t, "HEAD", "/root", nil).status, "with objects %q", names)
 	}
+}
+
+// The only live replica of a deleted root has missed the sharding, and so the tombstones of its rows.
+func TestDeletedRootWithUnshardedReplica(t *testing.T) {
+	s := startStages(t)
+	s.root.write(t, "PUT", 2, "a")[1:].learn(t, rangeOf("/root", "", "", broker.ShardSharded), rangeOf("/left", "", "", broker.ShardActive)).begin(t).finish(t)
+	s.left.write(t, "DELETE", 4, "a")
+	s.root[1].write(t, "DELETE", "", 5)
+	s.setDown(s.root[2])
+	require.Equal(t, 404, s.do(t, "HEAD", "/root", nil).status)
+}
+
+// The row of the upload goes to a shard, which knows nothing of the deletion.
+func TestPutThatOutlastsItsShardedContainerFails(t *testing.T) {
+	s := startStages(t)
+	s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharded), rangeOf("/left", "", "", broker.ShardActive)).begin(t).finish(t)
+	require.Equal(t, 204, s.do(t, "POST", "/root", nil).status) // clears the proxy's cache
+	require.Equal(t, 201, s.do(t, "PUT", "/root/first", nil, strictHeader, "true").status)
+	require.Equal(t, 204, s.do(t, "DELETE", "/root/first", nil).status)
+	deleteRoot := sync.OnceFunc(func() { assert.Equal(t, 204, s.do(t, "DELETE", "/root", nil, strictHeader, "true").status) })
+	f := func(server string, _ *web.Request) *web.Response {
+		if strings.HasPrefix(server, "object") {
+			deleteRoot()
+		}
+		return nil
+	}
+	s.intercept.Store(&f)
+	require.Equal(t, 404, s.do(t, "PUT", "/root/late", nil, strictHeader, "true").status)
+	require.Empty(t, listedNames(t, s.do(t, "GET", "/left", nil, majority...)))
 }
 
 func TestWithoutStrictSharding(t *testing.T) {
