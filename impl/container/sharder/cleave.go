@@ -37,7 +37,7 @@ func (v *visit) createShards(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	if !v.isRoot {
-		v.notify(ctx, v.root, created...)
+		v.notify(ctx, v.root, append(created, v.own)...) // without it, a lagging root would take them for its own
 	}
 	v.log.Info("Created shard containers", "count", len(created))
 	return true, nil
