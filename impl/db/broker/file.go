@@ -52,6 +52,7 @@ type File struct {
 	blocked     atomic.Bool   // currently waiting for such a lock
 	conn        *sqlitevfs.Conn
 	parsed      parsedMetadata
+	old         *File // see retiring
 }
 
 // File returns a handle for the file name of the database base.
@@ -66,7 +67,9 @@ func (f *File) Select(name string, present []string) {
 		f.Close()
 		f.name = name
 	}
-	f.Present = present
+	if f.Present = present; len(present) < 2 {
+		f.closeRetiring()
+	}
 }
 
 // IsOpen reports whether f has an open connection.
@@ -83,6 +86,7 @@ func (f *File) Close() {
 		_ = f.conn.Close()                           // no acknowledged write is uncommitted
 	}
 	f.conn = nil
+	f.closeRetiring()
 }
 
 // ensureOpen opens the connection, or reopens it if the path now refers to another file.
@@ -366,5 +370,19 @@ func (f *File) OpenPrivate() (err error) {
 // Sync makes a file that was opened by OpenPrivate durable.
 func (f *File) Sync() error { return f.conn.Sync() }
 
-// retiring returns the second newest file of a container that is being sharded.
-func (f *File) retiring() *File { return f.Files.File(f.kind, f.base, f.Present[len(f.Present)-2]) }
+// retiring returns the second newest file of a container that is being sharded. It stays open as long
+// as f does, because every request reads it, and a listing needs many of its pages.
+func (f *File) retiring() *File {
+	if name := f.Present[len(f.Present)-2]; f.old == nil || f.old.name != name {
+		f.closeRetiring()
+		f.old = f.Files.File(f.kind, f.base, name)
+	}
+	return f.old
+}
+
+func (f *File) closeRetiring() {
+	if f.old != nil {
+		f.old.Close()
+	}
+	f.old = nil
+}

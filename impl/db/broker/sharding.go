@@ -34,9 +34,7 @@ func (x *ContainerTx) ViewSource(fn func(*ContainerTx) error) error {
 	if len(x.t.f.Present) < 2 {
 		return fn(x)
 	}
-	old := x.t.f.retiring()
-	defer old.Close()
-	return old.Transact(context.Background(), false, func(t *Tx) error { return fn(t.Container()) })
+	return x.t.f.retiring().Transact(context.Background(), false, func(t *Tx) error { return fn(t.Container()) })
 }
 
 // RowRange selects either the objects or the tombstones of a namespace, of all storage policies.

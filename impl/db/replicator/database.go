@@ -18,13 +18,14 @@ import (
 type dbTask struct {
 	job
 	*pass
-	db        *database
-	info      *broker.ReplicationInfo // as read at the start
-	homePart  uint32                  // the partition where it belongs
-	wrongPart bool                    // it is stored in another partition
-	maybeSelf bool                    // one of nodes may be the device that it is on
-	nodes     []*ring.Device          // primaries of homePart
-	synced    int                     // the number of nodes that are up to date
+	db         *database
+	info       *broker.ReplicationInfo // as read at the start
+	tombstones int64                   // that were left at the start
+	homePart   uint32                  // the partition where it belongs
+	wrongPart  bool                    // it is stored in another partition
+	maybeSelf  bool                    // one of nodes may be the device that it is on
+	nodes      []*ring.Device          // primaries of homePart
+	synced     int                     // the number of nodes that are up to date
 	// forSharder is set for [Session.Replicate].
 	forSharder bool
 }
@@ -95,7 +96,8 @@ func (s *dbTask) prepare(ctx context.Context) (exists, done bool, err error) {
 	now := s.host.Clock.Now()
 	age, syncAge := swift.TimestampOf(now.Add(-s.reclaimAge)), swift.TimestampOf(now.Add(-2*s.reclaimAge))
 	reclaimable := false
-	if _, err = s.db.Reclaim(ctx, age, syncAge); err == nil {
+	reclaimed, err := s.db.Reclaim(ctx, age, syncAge)
+	if s.tombstones = reclaimed.Remaining; err == nil {
 		if s.info, err = s.db.ReplicationInfo(ctx); err == nil {
 			s.db.RequireID(s.info.ID)
 			reclaimable, err = s.db.Reclaimable(ctx, now, s.reclaimAge)

@@ -86,13 +86,14 @@ func (s *dbTask) moveToShards(ctx context.Context, shards []broker.ShardRange) e
 }
 
 // reportUsage sends the object count and bytes used of a shard to its root, if they differ from those
-// in its own shard range. State changes are left to the sharder, and so is the flag Reported.
+// in its own shard range. Its tombstones go with them, or a sharder would shrink it too early. State
+// changes are left to the sharder, and so is the flag Reported.
 func (s *dbTask) reportUsage(ctx context.Context, root string, own broker.ShardRange, info *broker.ContainerInfo) error {
 	counted := own.State == broker.ShardCleaved || own.State == broker.ShardActive || own.State == broker.ShardShrinking
 	if !counted || own.Deleted != 0 || own.ObjectCount == info.ObjectCount && own.BytesUsed == info.BytesUsed {
 		return nil
 	}
-	own.ObjectCount, own.BytesUsed, own.Reported = info.ObjectCount, info.BytesUsed, 0
+	own.ObjectCount, own.BytesUsed, own.Tombstones, own.Reported = info.ObjectCount, info.BytesUsed, s.tombstones, 0
 	own.MetaTimestamp = laterOf(swift.TimestampOf(s.host.Clock.Now()), own.MetaTimestamp).Internal()
 	ranges := []broker.ShardRange{own}
 	if majority, err := s.sendToContainer(ctx, http.MethodPut, root, "shard", ranges); !majority {

@@ -17,18 +17,16 @@ func (d *db) reclaim(ctx context.Context, age, syncAge swift.Timestamp) (Reclaim
 		return r, err
 	}
 	marker := ""
-	for done := false; !done; {
-		err := d.update(ctx, func(t *broker.Tx) error {
+	for done := false; !done && err == nil; {
+		err = d.update(ctx, func(t *broker.Tx) error {
 			next, n, err := t.ReclaimRows(marker, rowAge)
 			marker, done = next, next == ""
-			r.Rows += n
+			if r.Rows += n; done && err == nil {
+				r.Remaining, err = t.ReclaimOther(age, syncAge)
+			}
 			return err
 		})
-		if err != nil {
-			return r, err
-		}
 	}
-	err = d.update(ctx, func(t *broker.Tx) (err error) { r.Remaining, err = t.ReclaimOther(age, syncAge); return err })
 	return r, err
 }
 
