@@ -48,6 +48,8 @@ func sharderBugs() []Mutant {
 			Edit{dir + "notify.go", "	own.Reported = 1\n", ""}),
 		foundWithPlan(missedShards, "sharder-loses-policy", "shards are created in storage policy 0, so that their rows are not counted", "shards/policy",
 			Edit{dir + "cleave.go", "{strconv.Itoa(v.info.Policy)}", "{strconv.Itoa(0)}"}),
+		foundBySharding("sharder-listing-loses-policy", "the requests for the pages of shards lack the storage policy of the root (#2143220)", "listing/skipped",
+			Edit{"impl/proxy/shards.go", "	l.header.Set(swift.BackendRecordType, \"object\")\n", "	l.header.Set(swift.BackendRecordType, \"object\")\n	l.header.Del(swift.BackendStoragePolicyIndex)\n"}),
 		foundWithPlan(missedShards, "sharder-epoch-overwritten", "a new replica stores a default own range, without epoch or bounds, which replaces the real one (#1980451)", "shards/unreplicated",
 			Edit{"impl/db/broker/shard_range.go", "	ranges, ignored := dropEpochless(ranges, own)\n",
 				"	_, ignored := dropEpochless(ranges, own)\n	if name, _ := x.path(); own == nil && len(ranges) > 0 {\n		ranges = append(ranges, *x.t.defaultOwn(name))\n	}\n"}),

@@ -66,7 +66,7 @@ func Registry() map[string]*Entry {
 		"costs":     {Doc: "Requests and daemon passes stay within their budgets of connections, requests, bytes, disk operations and log lines. Takes seconds.", Run: daemons.Costs, Options: parts},
 		"cached":    {Doc: "Proxies share account and container information through memcached, and respond correctly while it fails. Takes seconds.", Run: api.Memcache, Options: parts},
 		"beside":    {Doc: "Servers read and write databases correctly while another SQLite process writes to them, stalls or crashes. Takes seconds.", Run: node.ConcurrentAccess, Options: parts},
-		"sharded":   {Doc: "A sharded container is listed, updated, audited and reaped correctly without a sharder. Takes seconds.", Run: api.Sharded, Options: parts},
+		"sharded":   {Doc: "A sharded container is listed, updated, audited, reaped and reclaimed correctly. Takes seconds.", Run: api.Sharded, Options: parts},
 		"refused":   {Doc: "A rejected request changes nothing, for every kind of user and resource. Takes seconds.", Run: api.RejectedRequests, Options: parts},
 		"filled":    {Doc: "When all disks are full, clients can still read, and can free space by deleting. Takes seconds.", Run: api.FullDisks, Options: parts},
 		"idle":      {Doc: "The daemons of an idle cluster use almost no resources. Takes seconds.", Run: daemons.Idle, Options: parts},

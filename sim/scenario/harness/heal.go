@@ -26,7 +26,7 @@ const (
 	// HealTimeout is how long the cluster may take to converge once faults and clients have
 	// stopped.
 	HealTimeout       = 5 * time.Minute
-	healCheckInterval = time.Minute // between checks for convergence
+	healCheckInterval = 30 * time.Second // between checks for convergence
 	// HealReclaimAge is longer than any run.
 	HealReclaimAge = 7 * 24 * time.Hour
 )
