@@ -35,9 +35,10 @@ type clients struct {
 	pages map[int][]time.Duration // by limit
 }
 
-// putObjects writes objects all over the namespace until ctx ends.
-func (l *clients) putObjects(ctx context.Context) error {
-	for ctx.Err() == nil {
+// putObjects writes objects all over the namespace until ctx ends, each at one of the ticks. A tick
+// at which all clients are busy is lost.
+func (l *clients) putObjects(ctx context.Context, ticks <-chan time.Time) error {
+	for <-ticks; ctx.Err() == nil; <-ticks {
 		i := int(l.next.Add(1))
 		if i%2 == 0 {
 			i %= 2 * hotObjects

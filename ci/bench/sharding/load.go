@@ -26,8 +26,8 @@ const (
 )
 
 func (b *bench) shardUnderLoad(ctx context.Context) error {
-	fmt.Printf("Sharding %d rows into %d shards, with %d clients that PUT and one that lists; sharders at nice %d\n",
-		b.rows, loadShards, b.clients, b.nice)
+	fmt.Printf("Sharding %d rows into %d shards, with %d clients that offer %d PUTs/s and one that lists; sharders at nice %d\n",
+		b.rows, loadShards, b.clients, b.rate, b.nice)
 	initial, database, begun := names{b.rows}, filepath.Join(b.root, "load.db"), time.Now()
 	if err := initial.build(ctx, database, 0); err != nil {
 		return err
@@ -57,8 +57,10 @@ func (b *bench) runLoad(ctx context.Context, l *clients) error {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	group, running := errgroup.WithContext(running)
+	pace := time.NewTicker(time.Second / time.Duration(b.rate))
+	defer pace.Stop()
 	for range b.clients {
-		group.Go(func() error { return l.putObjects(running) })
+		group.Go(func() error { return l.putObjects(running, pace.C) })
 	}
 	group.Go(func() error { return l.listPages(running) })
 	var sharders []*peer.Daemon

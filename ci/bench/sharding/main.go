@@ -33,12 +33,12 @@ import (
 )
 
 type options struct {
-	dir, only        string
-	rows, cleaveRows int
-	clients, nice    int
-	window, timeout  time.Duration
-	interval         time.Duration
-	alone, keep      bool
+	dir, only           string
+	rows, cleaveRows    int
+	clients, rate, nice int
+	window, timeout     time.Duration
+	interval            time.Duration
+	alone, keep         bool
 }
 
 // Targets.
@@ -49,7 +49,10 @@ const (
 	speedupTarget = 5
 )
 
-const minRows = 20_000
+const (
+	minRows = 20_000
+	maxRate = 100_000
+)
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
@@ -72,7 +75,8 @@ func command() *cobra.Command {
 	f.StringVar(&o.only, "only", "", "run one part: cleave or load")
 	f.IntVar(&o.rows, "rows", 10_000_000, "rows of the container that is sharded under load")
 	f.IntVar(&o.cleaveRows, "cleave-rows", 1_000_000, "rows of the container that both implementations cleave")
-	f.IntVar(&o.clients, "clients", 8, "clients that PUT objects without a pause")
+	f.IntVar(&o.clients, "clients", 8, "clients that PUT objects")
+	f.IntVar(&o.rate, "rate", 200, "PUTs per second that the clients offer together; a high rate leaves them no pause")
 	f.IntVar(&o.nice, "nice", 0, "nice value of the sharders under load, which share the processors with the servers and clients")
 	f.DurationVar(&o.window, "window", 5*time.Second, "period over which the PUT rate is measured")
 	f.DurationVar(&o.interval, "interval", 10*time.Second, "interval of the sharders under load")
@@ -90,6 +94,8 @@ func (o options) validate() error {
 		return fmt.Errorf("--rows %d --cleave-rows %d: both must be multiples of %d, and at least %d", o.rows, o.cleaveRows, prefixes, minRows)
 	case o.clients < 1 || min(o.window, o.interval, o.timeout) <= 0:
 		return fmt.Errorf("--clients %d --window %v --interval %v --timeout %v: all must be positive", o.clients, o.window, o.interval, o.timeout)
+	case o.rate < 1 || o.rate > maxRate:
+		return fmt.Errorf("--rate %d: choose 1 to %d", o.rate, maxRate)
 	case o.only != "load" && !o.alone:
 		return peer.CheckPythonSwift()
 	}
