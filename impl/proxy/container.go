@@ -212,9 +212,10 @@ func postContainer(c *call) *web.Response {
 	if errResp := missingAccount(c.account()); errResp != nil {
 		return errResp
 	}
-	if !c.req.Meta.StrictContainers && c.deletedButOnStaleReplica() {
-		info.Clear(c.ctx, c.req, c.path)
-		return web.NewResponse(http.StatusNotFound)
+	if !c.req.Meta.StrictContainers {
+		if errResp := c.refuseIfDeleted(); errResp != nil {
+			return errResp
+		}
 	}
 	return c.writeContainer(func(h http.Header) {
 		if c.req.Meta.StrictContainers { // otherwise the POST could supersede a concurrent DELETE

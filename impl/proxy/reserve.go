@@ -161,25 +161,31 @@ func (r *reservation) deleteErrorStatus() int {
 	return 0
 }
 
-// deletedButOnStaleReplica reports whether the container is deleted although a replica still
-// has it. A POST would give that replica a put timestamp after the DELETE, and replication
+// refuseIfDeleted returns an error response if the container is or may be deleted although a replica
+// still has it. A POST would give that replica a put timestamp after the DELETE, and replication
 // would resurrect the container without its metadata.
-func (c *call) deletedButOnStaleReplica() bool {
+func (c *call) refuseIfDeleted() *web.Response {
 	m, errResp := c.headPrimaries(c.path, nil)
 	if errResp != nil {
-		errResp.Discard()
-		return false
+		return errResp
 	}
-	base := m.base()
-	return base != nil && m.poll.HasMajority(m.responses) && !m.exists(base)
+	switch base := m.base(); {
+	case base == nil || !m.poll.HasMajority(m.responses):
+	case !m.exists(base):
+		info.Clear(c.ctx, c.req, c.path)
+		return web.NewResponse(http.StatusNotFound)
+	case m.unconfirmed != nil:
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return nil
 }
 
 // checkContainer completes an object PUT. If a container server has refused the object's row and a
 // majority confirms that the container is deleted, the object is removed again and the response is 404.
 // A shard does not know that its root is deleted, so a strict PUT to a sharded container is always checked.
 func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
-	inShard := resp.OK() && c.req.Meta.StrictContainers && isSharded(t.container.ShardingState)
-	if resp.Header.Get(merge.ContainerDeleted) == "" && !inShard {
+	refused := resp.Header.Get(merge.ContainerDeleted) != ""
+	if inShard := resp.OK() && c.req.Meta.StrictContainers && isSharded(t.container.ShardingState); !refused && !inShard {
 		return resp
 	}
 	delete(resp.Header, merge.ContainerDeleted)
@@ -189,9 +195,9 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 		resp.Discard()
 		return errResp
 	}
-	deleted := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return headOf(a).Live() })
+	deleted := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Deleted() })
 	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
-	if m.poll.HasMajority(live) {
+	if m.poll.HasMajority(live) || !refused && len(deleted) == 0 && m.poll.HasMajority(m.responses) {
 		return resp
 	}
 	resp.Discard()

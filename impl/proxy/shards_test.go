@@ -247,6 +247,29 @@ func TestPutThatOutlastsItsShardedContainerFails(t *testing.T) {
 	require.Empty(t, listedNames(t, s.do(t, "GET", "/left", nil, majority...)))
 }
 
+// Only a majority that has the deletion undoes an upload. A primary without the database proves nothing.
+func TestStrictPutWithoutReplicasOfRoot(t *testing.T) {
+	for _, tc := range []struct {
+		statuses []int // of the root's primaries; 0 is a live replica
+		want     int
+	}{{[]int{404, 404, 503}, 201}, {[]int{0, 404, 503}, 201}, {[]int{0, 503, 503}, 503}} {
+		s := startStages(t)
+		s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharded), rangeOf("/left", "", "", broker.ShardActive)).begin(t).finish(t)
+		require.Equal(t, 204, s.do(t, "POST", "/root", nil).status)
+		require.Equal(t, 201, s.do(t, "PUT", "/root/o", nil).status)
+		f := func(server string, req *web.Request) *web.Response {
+			i := slices.IndexFunc(s.root, func(r replica) bool { return r.server == server })
+			if i < 0 || tc.statuses[i] == 0 || !strings.HasSuffix(req.Path, "/root") {
+				return nil
+			}
+			return web.NewResponse(tc.statuses[i])
+		}
+		s.intercept.Store(&f)
+		require.Equal(t, tc.want, s.do(t, "PUT", "/root/o", nil, strictHeader, "true").status, tc.statuses)
+		require.Equal(t, 200, s.do(t, "GET", "/root/o", nil, "X-Newest", "true").status, tc.statuses)
+	}
+}
+
 func TestWithoutStrictSharding(t *testing.T) {
 	s := startStages(t, "strict_sharding = false")
 	s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharding), rangeOf("/left", "", "m", broker.ShardCleaved), rangeOf("/right", "m", "", broker.ShardCreated)).begin(t)

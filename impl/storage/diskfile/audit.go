@@ -233,9 +233,9 @@ func (o *Object) Discard(audited AuditResult, reason error, permanently bool) er
 
 // remove renames the hash directory away atomically and then deletes its contents, so that a
 // power cut cannot expose an older state of the object. Files written since files was listed
-// are kept.
+// are kept. No loss is recorded: no copy will return, so conditional writes would be blocked forever.
 func (o *Object) remove(files []string) error {
-	if err := errors.Join(o.invalidate(), o.recordLoss(files)); err != nil {
+	if err := o.invalidate(); err != nil {
 		return err
 	}
 	tmp := path.Join(o.dev.Path, o.Policy.TmpDir())

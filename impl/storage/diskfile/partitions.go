@@ -59,6 +59,9 @@ func (d *Device) removeStray(p *policy.Policy, partition uint32) {
 	info, err := d.fs.Stat(name)
 	if err == nil {
 		err = d.recordUnknownLoss(p, partition)
+		if info.Mode().IsRegular() && !d.isFile(name) { // another daemon has removed it meanwhile
+			return
+		}
 	}
 	switch {
 	case err != nil:
