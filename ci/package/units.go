@@ -69,6 +69,9 @@ ExecStart=%s
 	if daemon == "proxy-server" {
 		b.WriteString("# ports 80 and 443\nAmbientCapabilities=CAP_NET_BIND_SERVICE\n")
 	}
+	if daemon == "container-sharder" {
+		b.WriteString("# cleaving keeps a processor busy, and must not delay requests\nNice=10\n")
+	}
 	b.WriteString(`Restart=on-failure
 RestartSec=1
 KillMode=mixed

@@ -77,7 +77,7 @@ func command() *cobra.Command {
 	f.IntVar(&o.cleaveRows, "cleave-rows", 1_000_000, "rows of the container that both implementations cleave")
 	f.IntVar(&o.clients, "clients", 8, "clients that PUT objects")
 	f.IntVar(&o.rate, "rate", 200, "PUTs per second that the clients offer together; a high rate leaves them no pause")
-	f.IntVar(&o.nice, "nice", 0, "nice value of the sharders under load, which share the processors with the servers and clients")
+	f.IntVar(&o.nice, "nice", 10, "nice value of the sharders under load; the default is that of their systemd unit")
 	f.DurationVar(&o.window, "window", 5*time.Second, "period over which the PUT rate is measured")
 	f.DurationVar(&o.interval, "interval", 10*time.Second, "interval of the sharders under load")
 	f.DurationVar(&o.timeout, "timeout", 10*time.Minute, "longest time that sharding under load may take")
