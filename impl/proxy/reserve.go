@@ -170,8 +170,8 @@ func (c *call) refuseIfDeleted() *web.Response {
 		return errResp
 	}
 	switch base := m.base(); {
-	case base == nil || !m.poll.HasMajority(m.responses):
-	case !m.exists(base):
+	case !m.poll.HasMajority(m.responses), base == nil && !m.poll.HasMajority(withDatabase(m.responses)):
+	case base == nil || !m.exists(base):
 		info.Clear(c.ctx, c.req, c.path)
 		return web.NewResponse(http.StatusNotFound)
 	case m.unconfirmed != nil:

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/db/merge"
+	"apus/impl/web"
 )
 
 const (
@@ -76,6 +77,23 @@ func TestOutdatedDeleteChangesNothing(t *testing.T) {
 	require.Equal(t, 409, rs[0].send(t, "DELETE", "", "", "X-Timestamp", stamp(3), merge.Release, "token").status)
 	require.Equal(t, 409, a.do(t, "DELETE", "/c", nil, "X-Timestamp", stamp(3)).status)
 	require.Equal(t, []string{"alice", "alice", "alice"}, owners(t, rs))
+}
+
+func TestPostSparesStaleReplicaThatFailsItsHead(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c")
+	for _, r := range rs[1:3] {
+		r.write(t, "DELETE", "", 3)
+	}
+	f := func(server string, req *web.Request) *web.Response {
+		if server == rs[0].server && req.Method == "HEAD" {
+			return web.NewResponse(503)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	require.Equal(t, 404, a.do(t, "POST", "/c", nil).status)
+	require.Equal(t, stamp(1), rs[0].send(t, "HEAD", "", "").header.Get("X-Backend-Put-Timestamp"))
 }
 
 func TestCreateAfterDeleteThatAReplicaMissed(t *testing.T) {

@@ -22,7 +22,7 @@ func bucketDecisionBugs() []Mutant {
 			Edit{"impl/proxy/container.go", "status := r.deleteErrorStatus(); status != 0 {", "status := r.deleteErrorStatus(); status < 0 {"},
 			Edit{"impl/db/broker/saved_metadata.go", "|| !save || len(saved) == 0 {", "|| !save || len(saved) >= 0 {"}),
 		race("bucket-put-unchecked", "DeleteBucket and a concurrent PUT both succeed", "race-delete-bucket-put",
-			Edit{reserve, `	if resp.Header.Get(merge.ContainerDeleted) == "" {`, `	if resp.Status > 0 {`}),
+			Edit{reserve, `	refused := resp.Header.Get(merge.ContainerDeleted) != ""`, `	refused := resp.Status < 0`}),
 		race("bucket-created-twice", "two concurrent creations of a bucket both succeed, and their settings mix", "race-create-bucket",
 			Edit{"impl/container/reserve.go", "\tif r.held[t] != nil || r.released", "\tif r.held[t] != nil && toDelete || r.released"}),
 		race("bucket-revived-by-post", "a rejected update of a deleted bucket brings it back without settings, through a replica that missed the deletion",

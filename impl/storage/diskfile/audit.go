@@ -214,7 +214,8 @@ func (o *Object) Invalidate() error {
 }
 
 // Discard quarantines or permanently deletes an audited object, unless its files have changed
-// since the audit. Replication restores the object if other devices have it.
+// since the audit. Replication restores the object if other devices have it. No loss is recorded
+// for votes: all devices discard dark data, so conditional writes of its name would be blocked forever.
 func (o *Object) Discard(audited AuditResult, reason error, permanently bool) error {
 	const op = "diskfile.Discard"
 	defer o.lock()()
@@ -225,19 +226,19 @@ func (o *Object) Discard(audited AuditResult, reason error, permanently bool) er
 	if len(audited.files) == 0 || !slices.Equal(files, audited.files) {
 		return swift.E(op, o.Dir, swift.Conflict, errChanged)
 	}
+	if err := o.invalidate(); err != nil {
+		return wrapError(op, o.Dir, err)
+	}
 	if !permanently {
-		return wrapError(op, o.Dir, o.moveToQuarantine(reason, files))
+		return wrapError(op, o.Dir, o.moveAside(reason, files))
 	}
 	return wrapError(op, o.Dir, o.remove(files))
 }
 
 // remove renames the hash directory away atomically and then deletes its contents, so that a
 // power cut cannot expose an older state of the object. Files written since files was listed
-// are kept. No loss is recorded: no copy will return, so conditional writes would be blocked forever.
+// are kept. The caller has invalidated the suffix.
 func (o *Object) remove(files []string) error {
-	if err := o.invalidate(); err != nil {
-		return err
-	}
 	tmp := path.Join(o.dev.Path, o.Policy.TmpDir())
 	if err := o.dev.ensureDir(tmp); err != nil {
 		return err

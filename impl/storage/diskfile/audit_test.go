@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 	"apus/sim/disk"
@@ -234,6 +235,19 @@ func TestAuditAbortsOnPaceError(t *testing.T) {
 
 // An object is discarded only if it is unchanged since the audit, and atomically: a power cut
 // or an error leaves the object or nothing, never an older state.
+func TestDiscardedObjectIsAbsentInVotes(t *testing.T) {
+	for _, permanently := range []bool{false, true} {
+		o := votingWorld(t, 1).eighth(t, 5, 1, 0)
+		must(t, put(o, stamp(20), "body"))
+		seen, err := o.Audit(fullAudit())
+		must(t, err)
+		must(t, o.Discard(seen, errors.New("dark data"), permanently))
+		if got := voteAt(t, o, 1, caspaxos.Request{Op: caspaxos.OpQuery}); got.Lost || got.State.Exists {
+			t.Errorf("permanently %v: the device votes %+v", permanently, got)
+		}
+	}
+}
+
 func TestDiscard(t *testing.T) {
 	w := simWorld(t, disk.Config{}, 1)
 	o := w.object(t)

@@ -42,7 +42,7 @@ func (d *Device) Partitions(p *policy.Policy) ([]uint32, error) {
 			continue // such as the auditor's status files
 		}
 		if !e.IsDir() {
-			d.removeStray(p, uint32(n))
+			d.removeStray(p, uint32(n), e)
 			continue
 		}
 		parts = append(parts, uint32(n))
@@ -54,15 +54,13 @@ func (d *Device) Partitions(p *policy.Policy) ([]uint32, error) {
 // removeStray removes a file in place of a partition directory, which a damaged file system
 // may leave and which would block writes to the partition. A non-empty file is quarantined
 // instead.
-func (d *Device) removeStray(p *policy.Policy, partition uint32) {
-	name := d.partitionDir(p, partition)
-	info, err := d.fs.Stat(name)
-	if err == nil {
-		err = d.recordUnknownLoss(p, partition)
-		if info.Mode().IsRegular() && !d.isFile(name) { // another daemon has removed it meanwhile
-			return
-		}
+func (d *Device) removeStray(p *policy.Policy, partition uint32, listed fs.DirEntry) {
+	name, err := d.partitionDir(p, partition), d.recordUnknownLoss(p, partition)
+	info, statErr := d.fs.Stat(name)
+	if statErr == nil && info.IsDir() && listed.Type().IsRegular() { // another daemon has removed it meanwhile
+		return
 	}
+	err = cmp.Or(err, statErr)
 	switch {
 	case err != nil:
 	case info.Size() == 0:

@@ -66,6 +66,11 @@ func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 	if err := errors.Join(o.invalidate(), o.recordLoss(corrupt)); err != nil {
 		return err
 	}
+	return o.moveAside(reason, corrupt)
+}
+
+// moveAside is the part of moveToQuarantine that moves the files. The caller has invalidated the suffix.
+func (o *Object) moveAside(reason error, corrupt []string) error {
 	if err := o.unlinkElsewhere(corrupt); err != nil {
 		return err
 	}
