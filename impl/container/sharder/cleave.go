@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"apus/impl/container/shardranges"
 	"apus/impl/db/broker"
 	"apus/impl/event"
 	"apus/impl/rare"
@@ -137,32 +138,43 @@ func (v *visit) leavesToLeader(ranges []broker.ShardRange) bool {
 	return false
 }
 
-// finish makes the shards active, retires the own range and removes the retiring file.
-func (v *visit) finish(ctx context.Context, c *cleavingContext) error {
-	own, changed := v.own, []broker.ShardRange(nil)
-	own.SetUsage(0, 0, own.Tombstones, v.now())
+// finishedRanges returns the ranges to store when the retiring file has been cleaved: the shards become
+// active, and the own range is retired. It returns none if a later decision has arrived during the
+// cleaving, which must not be recorded as carried out.
+func (s state) finishedRanges(now swift.Timestamp) (changed []broker.ShardRange) {
+	own := s.own
+	incomplete := len(s.shards(broker.ShardFound, broker.ShardCreated)) > 0 || len(shardranges.Gaps(s.shards(), own)) > 0
+	if !own.IsCleaving() || incomplete && s.fileEpoch() != own.EpochTime().Normal() {
+		return nil
+	}
+	own.SetUsage(0, 0, own.Tombstones, now)
 	if own.IsShrinking() {
 		own.Advance(broker.ShardShrunk)
 	} else {
-		rare.RootSharded.HitIf(v.isRoot)
-		rare.ShardSplit.HitIf(!v.isRoot)
+		rare.RootSharded.HitIf(s.isRoot)
+		rare.ShardSplit.HitIf(!s.isRoot)
 		own.Advance(broker.ShardSharded)
-		changed = slices.DeleteFunc(v.shards(broker.ShardCleaved), v.isGrandchild)
+		changed = slices.DeleteFunc(s.shards(broker.ShardCleaved), s.isGrandchild)
 		for i := range changed {
 			changed[i].Advance(broker.ShardActive)
 		}
 	}
-	if !v.isRoot {
-		own.MarkDeleted(v.now())
+	if !s.isRoot {
+		own.MarkDeleted(now)
 	}
-	if err := v.saveContext(ctx, c, append(changed, own)...); err != nil {
+	return append(changed, own)
+}
+
+// finish records that cleaving is complete, and removes the retiring file.
+func (v *visit) finish(ctx context.Context, c *cleavingContext) error {
+	if err := v.saveContext(ctx, c, v.finishedRanges(v.now())...); err != nil {
 		return err
 	}
 	if err := v.db.FinishSharding(ctx, c.Ref, *c.CleaveToRow); err != nil {
 		return err
 	}
 	v.tally.emit("visited", "completed", 1)
-	v.events.EmitTiming(event.Timing{Name: "sharder.sharding.completed", Duration: v.host.Clock.Now().Sub(own.EpochTime().Time())})
+	v.events.EmitTiming(event.Timing{Name: "sharder.sharding.completed", Duration: v.host.Clock.Now().Sub(v.own.EpochTime().Time())})
 	v.log.Info("Completed cleaving, DB set to sharded state")
 	return v.load(ctx)
 }
