@@ -79,7 +79,7 @@ func (r *replicaChecker) behind(p swift.Path, ops []*model.Op) {
 		for _, d := range holders(r.primaries[p.Parent()], p.Object) {
 			row := r.rows[p][replicaID{d.path(), d.Device}]
 			if !d.Created.Before(low) || row != nil && !row.Timestamp.Before(low) || r.lateWritebackError(p, o, low) ||
-				row == nil && r.mayHaveReclaimed(d.Device.Node, o) {
+				row == nil && r.mayHaveReclaimed(d.Device.Node, o, ops) {
 				continue
 			}
 			has := "no row for the object"
@@ -92,11 +92,13 @@ func (r *replicaChecker) behind(p swift.Path, ops []*model.Op) {
 	}
 }
 
-// mayHaveReclaimed reports whether a node may have reclaimed a deletion, because it later
-// booted with a clock that was ahead.
-func (r *replicaChecker) mayHaveReclaimed(node string, o *model.Op) bool {
-	return o.Kind.DeletesObject() && slices.ContainsFunc(r.h.Facts.Impaired, func(i model.Impairment) bool {
-		return i.Node == node && strings.Contains(i.Why, "boot-clock") && !strings.Contains(i.Why, "by=-") && i.To > o.Start
+// mayHaveReclaimed reports whether a node may have reclaimed a deletion that is o or supersedes it,
+// because it later booted with a clock that was ahead. ops are the operations on the object.
+func (r *replicaChecker) mayHaveReclaimed(node string, o *model.Op, ops []*model.Op) bool {
+	return slices.ContainsFunc(ops, func(deletion *model.Op) bool {
+		return deletion.Kind.DeletesObject() && deletion.End >= o.Start && slices.ContainsFunc(r.h.Facts.Impaired, func(i model.Impairment) bool {
+			return i.Node == node && strings.Contains(i.Why, "boot-clock") && !strings.Contains(i.Why, "by=-") && i.To > deletion.Start
+		})
 	})
 }
 

@@ -65,6 +65,10 @@ func (s *simulation) seenOfClients() *check.Seen {
 	for _, p := range deletedAccountObjects() {
 		gone = append(gone, s.cluster.Hasher().Hash(p))
 	}
+	for _, d := range s.seen.Databases { // the tombstone of a log has no name
+		container := s.cluster.Hasher().Hash(swift.Path{Account: d.Account, Container: d.Container})
+		gone = append(gone, s.cluster.Hasher().Hash(swift.Path{Account: check.DecisionAccount, Container: "decisions", Object: container.String()}))
+	}
 	seen := *s.seen
 	seen.Records = slices.DeleteFunc(slices.Clone(seen.Records), func(r check.Record) bool {
 		return slices.Contains(gone, r.Hash) || r.IsDecisionLog()
