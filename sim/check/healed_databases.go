@@ -181,7 +181,8 @@ func (j *healedChecker) checkTotals(d *Database, all map[swift.Path][]*Database)
 		}
 		c := slices.MaxFunc(replicas, func(a, b *Database) int { return a.changed().Compare(b.changed()) })
 		listed := row != nil && !row.Deleted
-		if listed != c.alive() || listed && row.Usage != c.AccountUsage() {
+		// Counts are certain only after a report without faults. Clients cause one for their own containers only.
+		if listed != c.alive() || listed && row.Usage != c.AccountUsage() && d.Account != DecisionAccount {
 			j.fail("totals", "container", p.String(), "account replica %s has %s; the container replicas have %s", d.Device, describeRow(row), describeDatabases(replicas))
 		}
 	}
