@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"apus/impl/db/broker"
 	"apus/impl/db/replication"
@@ -213,8 +214,10 @@ func (c *cleaving) copyPeerRows(ctx context.Context) error {
 	if c.index >= 0 && c.fileEpoch() != c.own.EpochTime().Normal() {
 		errs = append(errs, errors.New("the local retiring file is from an earlier epoch"))
 	}
+	// A peer that learned of this epoch without the deletions would take earlier shards for its ranges.
+	news := append(slices.DeleteFunc(slices.Clone(c.others), func(r broker.ShardRange) bool { return r.Deleted == 0 }), c.own, c.shard)
 	for _, node := range c.peers() {
-		call := replication.GetRows{Ranges: []broker.ShardRange{c.own, c.shard}}
+		call := replication.GetRows{Ranges: news}
 		fetch := func(ctx context.Context, page broker.RowRange) ([]broker.Item, error) {
 			call.RowQuery = replication.RowQuery{RowRange: page, Hash: c.from.info.Hash, Points: c.from.points}
 			items, err := c.session.FetchRows(ctx, c.home(), node, call)

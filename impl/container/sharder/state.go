@@ -27,11 +27,11 @@ func (l layout) shards(states ...int) []broker.ShardRange {
 }
 
 // isGrandchild reports whether r was split from another shard, which a replica that lags behind may
-// find. Only that shard has all the rows, so only it may advance the state of r.
+// find. Only that shard has all the rows, so only it may advance the state of r. A replaced shard
+// need not know that parent.
 func (l layout) isGrandchild(r broker.ShardRange) bool {
-	return !shardranges.IsChild(r, l.own) && slices.ContainsFunc(l.others, func(parent broker.ShardRange) bool {
-		return parent.IsSharding() && shardranges.IsChild(r, parent)
-	})
+	isParent := func(parent broker.ShardRange) bool { return parent.IsSharding() && shardranges.IsChild(r, parent) }
+	return !shardranges.IsChild(r, l.own) && (l.own.Deleted != 0 || slices.ContainsFunc(l.others, isParent))
 }
 
 // stored returns all ranges of the database.
