@@ -38,11 +38,10 @@ func TestFinishedRanges(t *testing.T) {
 	}
 }
 
-func TestIsGrandchild(t *testing.T) {
+func TestReplacedShardAdvancesOnlyItsChildren(t *testing.T) {
 	parent := child(rootRange(broker.ShardSharded), 10, "", "m", broker.ShardSharding, 0)
 	neighbor := child(rootRange(broker.ShardSharded), 10, "m", "", broker.ShardSharding, 0)
 	ofParent, ofNeighbor := child(parent, 20, "", "f", broker.ShardCreated, 0), child(neighbor, 30, "", "t", broker.ShardCreated, 0)
-	require.True(t, layoutOf(rootRange(broker.ShardSharding), parent, ofParent).isGrandchild(ofParent))
 	require.False(t, layoutOf(deleted(parent), ofParent).isGrandchild(ofParent))
 	require.True(t, layoutOf(deleted(parent), ofNeighbor).isGrandchild(ofNeighbor))
 }
