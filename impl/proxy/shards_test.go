@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -19,6 +20,7 @@ import (
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/db/store"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -268,6 +270,16 @@ func TestStrictPutWithoutReplicasOfRoot(t *testing.T) {
 		require.Equal(t, tc.want, s.do(t, "PUT", "/root/o", nil, strictHeader, "true").status, tc.statuses)
 		require.Equal(t, 200, s.do(t, "GET", "/root/o", nil, "X-Newest", "true").status, tc.statuses)
 	}
+}
+
+// While a donor shrinks into the root, its node has a new replica of the root with only the donor's rows.
+func TestNewestListingBesideDonorsCopyOfRoot(t *testing.T) {
+	s := startStages(t)
+	s.root.learn(t, rangeOf("/root", "", "", broker.ShardActive), rangeOf("/left", "", "m", broker.ShardShrunk)).write(t, "PUT", 2, "a z")
+	handoff, at := s.replicas(t, "/root")[3:], swift.TimestampOf(time.Now())
+	require.NoError(t, handoff[0].db().CreateAt(t.Context(), stamp(3), broker.ContainerInit{PutTimestamp: at, Limits: swift.DefaultLimits()}))
+	replicaSet(handoff).write(t, "PUT", 2, "a")
+	require.Equal(t, "a z", listedNames(t, s.do(t, "GET", "/root", nil, "X-Newest", "true")))
 }
 
 func TestWithoutStrictSharding(t *testing.T) {

@@ -218,7 +218,13 @@ func (x *ContainerTx) hasOtherShards() (bool, error) {
 }
 
 // KnowsShards reports whether there is a shard range other than the container's own, deleted or not.
-func (x *ContainerTx) KnowsShards() (bool, error) { return x.hasShardRange("1") }
+// A file with an epoch counts too: a donor creates one for a root on its own node, with only the donor's rows.
+func (x *ContainerTx) KnowsShards() (bool, error) {
+	if _, epoch, _ := SplitName(x.t.f.name); epoch != "" {
+		return true, nil
+	}
+	return x.hasShardRange("1")
+}
 
 func (x *ContainerTx) hasShardRange(condition string) (bool, error) {
 	return x.selectOthers("1", condition, nil, func(*sqlite3.Stmt) {})
