@@ -90,10 +90,6 @@ func (v *visit) cleaveRanges(ctx context.Context, from source, c *cleavingContex
 			v.log.Info("Stopped cleaving at a gap or at a range that is not ready", "cursor", c.Cursor, "state", broker.ShardStateName(r.State))
 			return nil
 		}
-		if r.State == broker.ShardCreated && !v.own.IsShrinking() && v.isGrandchild(r) {
-			v.log.Info("Stopped cleaving at a range that its parent has yet to cleave", "cursor", c.Cursor)
-			return nil
-		}
 		if v.leavesToLeader(todo) {
 			return nil
 		}

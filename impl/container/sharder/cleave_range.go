@@ -29,12 +29,12 @@ type cleaving struct {
 }
 
 // switchesListings reports whether listings will use the shard instead of this container because of
-// this cleaving. Otherwise another replica has cleaved the range already.
+// this cleaving. Otherwise another replica has cleaved the range already, or its parent will.
 func (c *cleaving) switchesListings() bool {
 	if c.own.IsShrinking() {
 		return c.own.Deleted == 0
 	}
-	return c.shard.State == broker.ShardCreated
+	return c.shard.State == broker.ShardCreated && !c.isGrandchild(c.shard)
 }
 
 // run returns nil when a quorum of the shard's primaries has the rows.
