@@ -279,6 +279,7 @@ func TestNewestListingBesideDonorsCopyOfRoot(t *testing.T) {
 	handoff, at := s.replicas(t, "/root")[3:], swift.TimestampOf(time.Now())
 	require.NoError(t, handoff[0].db().CreateAt(t.Context(), stamp(3), broker.ContainerInit{PutTimestamp: at, Limits: swift.DefaultLimits()}))
 	replicaSet(handoff).write(t, "PUT", 2, "a")
+	require.NotEmpty(t, handoff[0].send(t, "GET", "", "").header.Get(merge.KnowsShardsHeader), "a proxy without a cache has no other sign of shards")
 	require.Equal(t, "a z", listedNames(t, s.do(t, "GET", "/root", nil, "X-Newest", "true")))
 }
 
