@@ -25,6 +25,7 @@ func timelineInput(r *engine.Result, replay string) (in trace.Input, err error) 
 	return in, errors.Join(
 		loadArtifact(r, scenario.HistoryArtifact, func(text io.Reader) (err error) { in.History, err = model.Load(text); return err }),
 		loadArtifact(r, scenario.NodeArtifact, func(text io.Reader) (err error) { in.NodeHistory, err = model.LoadNode(text); return err }),
+		loadArtifact(r, trace.RequestsArtifact, func(text io.Reader) error { return json.NewDecoder(text).Decode(&in.Requests) }),
 		loadArtifact(r, scenario.PicturesArtifact, func(text io.Reader) error { return json.NewDecoder(text).Decode(&in.Pictures) }),
 	)
 }

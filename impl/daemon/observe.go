@@ -34,7 +34,9 @@ type Group struct {
 	// Options override those in the daemons' sections. They come from the command line.
 	Options map[string]string
 	// Front, if not nil, wraps the entire pipeline of each server.
-	Front     func(h *host.Host, kind Kind, next web.Handler) web.Handler
+	Front func(h *host.Host, kind Kind, next web.Handler) web.Handler
+	// Between, if not nil, wraps the handler that each filter passes its requests to.
+	Between   func(h *host.Host, kind Kind, next web.Handler) web.Handler
 	dryRun    *DryRunResult // non-nil during DryRun
 	mu        sync.Mutex
 	endpoints map[string]*metricsEndpoint // by address

@@ -323,6 +323,9 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 		if err != nil {
 			return nil, swift.E("daemon.New", "[filter:"+f.Name+"]", swift.Other, err)
 		}
+		if p.between != nil {
+			handler = p.between(p.host, p.kind, handler)
+		}
 		handler = filter(handler)
 	}
 	return handler, nil

@@ -67,6 +67,8 @@ type Config struct {
 	Disks func(process string, disks host.FS) host.FS
 	// Nets wraps or replaces the network of a process; may be nil.
 	Nets func(process string, n host.Net) host.Net
+	// Group changes the group of each process before its daemon is built; may be nil.
+	Group func(*daemon.Group)
 	// Events returns the sink for the events of a machine's daemons; may be nil.
 	Events func(machine string) *event.Sink
 	// Logged is called for each line that a daemon logs; may be nil.
@@ -182,7 +184,9 @@ func (c *Cluster) addNodes() {
 		c.layout.Nodes = append(c.layout.Nodes, n)
 		m.devices = n.Devices
 		for _, k := range append(c.cfg.servers(), c.cfg.background(i)...) {
-			m.add(k)
+			if k.IsServer() || !c.cfg.Repair.OnDemand {
+				m.add(k)
+			}
 		}
 		c.nodes = append(c.nodes, m)
 	}

@@ -186,6 +186,9 @@ func (p *process) program(h *host.Host) (program, error) {
 	if options := p.options.Load(); options != nil {
 		g.Options = *options
 	}
+	if change := p.machine.cluster.cfg.Group; change != nil {
+		change(g)
+	}
 	return g.New(h, p.kind, p.conf, p.machine.sink())
 }
 

@@ -20,6 +20,8 @@ type Repair struct {
 	Interval time.Duration
 	// ReclaimAge is how long tombstones and deleted databases are kept; default one week.
 	ReclaimAge time.Duration
+	// OnDemand configures the daemons, including the updaters, but starts none. [Cluster.Once] runs them.
+	OnDemand bool
 	// Only are the kinds that run; default all, except a container-sharder that has no Options.
 	Only []daemon.Kind
 	// Options are extra lines for the configuration section of each kind.

@@ -7,6 +7,7 @@ import (
 	"apus/sim/engine"
 	"apus/sim/scenario/api"
 	"apus/sim/scenario/daemons"
+	"apus/sim/scenario/general"
 	"apus/sim/scenario/harness"
 	"apus/sim/scenario/node"
 	"apus/sim/scenario/repair"
@@ -15,6 +16,9 @@ import (
 
 // Mix is the name of the scenario that runs when none is named.
 const Mix = "mix"
+
+// General is the name of the scenario that checks both APIs against the reference model.
+const General = "general"
 
 // Entry is a scenario that can be run by name.
 type Entry struct {
@@ -42,6 +46,10 @@ func Registry() map[string]*Entry {
 		Mix: {
 			Doc: "The default, used by make sim: each seed runs one of the other scenarios, most often random. Takes seconds, for some seeds minutes.",
 			Run: runMix, Settle: completeMixOptions, Options: append(append(parts, "match"), inputs...),
+		},
+		General: {
+			Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Takes seconds.",
+			Run: general.Run, Options: append(parts, general.FeaturesOption, general.ModeOption, harness.EncryptionOption),
 		},
 		"random":    {Doc: "Clients run a random workload during random disk, network, power and clock faults; the history and the disks are checked. Takes seconds.", Run: harness.Random, Settle: harness.RandomSpec().Settle, Ground: harness.RandomSpec().Ground, Options: inputs},
 		"register":  {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},

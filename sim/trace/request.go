@@ -1,8 +1,11 @@
 package trace
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
+	"time"
 
 	"apus/sim/model"
 )
@@ -32,7 +35,40 @@ func requestsOf(in Input) []request {
 			}})
 		}
 	}
+	for i, r := range in.Requests {
+		out = append(out, request{client: r.Client, path: r.Path, bar: bar{
+			At: r.Start, End: r.End, Class: Class(r.outcome()), Label: label(r.Kind, r.Status), Text: r.Text, Op: i,
+		}})
+	}
 	return out
+}
+
+// Request is a client request of a scenario that has neither kind of history.
+type Request struct {
+	Client     int           `json:"client"`
+	Path       string        `json:"path"` // as violations name it
+	Kind       string        `json:"kind"`
+	Status     int           `json:"status"`
+	Indefinite bool          `json:"indefinite,omitempty"` // it may or may not have taken effect
+	Start      time.Duration `json:"start"`
+	End        time.Duration `json:"end"`
+	Text       string        `json:"text"`
+}
+
+// RequestsArtifact is the artifact of a run that holds its requests, by number.
+const RequestsArtifact = "requests.json"
+
+// EncodeRequests returns the content of RequestsArtifact.
+func EncodeRequests(requests []Request) ([]byte, error) { return json.MarshalIndent(requests, "", " ") }
+
+func (r Request) outcome() model.Outcome {
+	switch {
+	case r.Indefinite:
+		return model.Unknown
+	case r.Status >= http.StatusBadRequest:
+		return model.Failed
+	}
+	return model.OK
 }
 
 func nodeOutcome(o *model.NodeOp) model.Outcome {

@@ -27,6 +27,7 @@ type Input struct {
 	EventLog    *EventLog
 	History     *model.History
 	NodeHistory *model.NodeHistory
+	Requests    []Request
 	Violations  []engine.Violation
 	Pictures    []Picture
 }

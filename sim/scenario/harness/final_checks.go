@@ -131,7 +131,7 @@ func (s *simulation) checkLeaks() {
 	for waited := time.Duration(0); waited < recoveryTimeout; waited += every {
 		time.Sleep(every)
 		synctest.Wait()
-		if found = s.findLeaks(); len(found) == 0 {
+		if found = FindLeaks(s.cluster, s.bodies, s.baseline); len(found) == 0 {
 			return
 		}
 		for _, v := range found {

@@ -55,7 +55,7 @@ func HealSpec() Spec {
 func healCluster(w *engine.World) cluster.Config {
 	cfg := ClusterConfig(w)
 	cfg.Nodes, cfg.PartPower = 4, 3 // keep daemon passes cheap
-	cfg.Repair = cluster.Repair{Interval: repairInterval, ReclaimAge: HealReclaimAge, Options: daemonOptionVariants(w)}
+	cfg.Repair = cluster.Repair{Interval: repairInterval, ReclaimAge: HealReclaimAge, Options: DaemonOptionVariants(w)}
 	tuned := cfg.Tune
 	cfg.Tune = func(l *layout.Cluster) {
 		tuned(l)

@@ -76,8 +76,8 @@ func VaryOptions(w *engine.World, l *layout.Cluster) {
 	}
 }
 
-// daemonOptionVariants returns the option variants of the run for the repair daemons.
-func daemonOptionVariants(w *engine.World) map[daemon.Kind][]string {
+// DaemonOptionVariants returns the option variants of the run for the repair daemons.
+func DaemonOptionVariants(w *engine.World) map[daemon.Kind][]string {
 	out := map[daemon.Kind][]string{}
 	for _, s := range optionVariants() {
 		if s.enabled(w) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/web"
+	"apus/sim/cluster"
 	"apus/sim/engine"
 	"apus/sim/model"
 	simnet "apus/sim/net"
@@ -23,10 +25,10 @@ const (
 	brokerClients = 400
 )
 
-// findLeaks is like [CheckLeaks], but permits the pools of connections to memcached.
-func (s *simulation) findLeaks() []engine.Violation {
-	baseline, pooled := s.baseline, map[string]int{}
-	conns := slices.DeleteFunc(s.cluster.Conns(), func(c simnet.ConnInfo) bool {
+// FindLeaks is like [CheckLeaks], but permits the pools of connections to memcached.
+func FindLeaks(in *cluster.Cluster, bodies *web.BodyTracker, baseline GoroutineSnapshot) []engine.Violation {
+	pooled := map[string]int{}
+	conns := slices.DeleteFunc(in.Conns(), func(c simnet.ConnInfo) bool {
 		if !strings.Contains(c.ListenerProc, "memcached") {
 			return false
 		}
@@ -34,7 +36,7 @@ func (s *simulation) findLeaks() []engine.Violation {
 		pooled[c.DialerProc]++
 		return pooled[c.DialerProc] <= maxPooled
 	})
-	return leaksAmong(s.cluster, conns, s.bodies, baseline, "the last client")
+	return leaksAmong(in, conns, bodies, baseline, "the last client")
 }
 
 // checkBroker checks that notifications reach the message broker again after the faults, if the

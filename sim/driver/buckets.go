@@ -1,0 +1,153 @@
+package driver
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"apus/sim/reference"
+)
+
+func (c *call) createBucket() reference.Result {
+	r := c.request(http.MethodPut, "").set("X-Storage-Policy", c.policy)
+	if c.op.To.Lock {
+		r.set("X-Amz-Bucket-Object-Lock-Enabled", "true")
+	}
+	return c.send(r).Result
+}
+
+func (c *call) deleteBucket() reference.Result {
+	return c.send(c.request(http.MethodDelete, "")).Result
+}
+
+func (c *call) headBucket() reference.Result {
+	resp := c.send(c.request(http.MethodHead, ""))
+	if resp.OK() {
+		resp.Fields[reference.Metadata] = resp.header.Get("X-Container-Meta-Step")
+		resp.Fields[reference.Count] = resp.header.Get("X-Container-Object-Count")
+		resp.Fields[reference.Bytes] = resp.header.Get("X-Container-Bytes-Used")
+	}
+	return resp.Result
+}
+
+func (c *call) listBuckets() reference.Result {
+	var doc struct {
+		Names []string `xml:"Buckets>Bucket>Name"`
+	}
+	resp := c.send(newRequest(http.MethodGet, "/"))
+	if resp.decode(&doc) {
+		resp.Fields[reference.Value] = strconv.FormatBool(slices.Contains(doc.Names, c.Name))
+	}
+	return resp.Result
+}
+
+func (c *call) putSetting() reference.Result {
+	to, setting := c.op.To, c.op.Setting
+	switch {
+	case setting == reference.MetadataSetting:
+		r := c.request(http.MethodPost, "")
+		r.header.Set("X-Container-Meta-Step", to.Value(setting))
+		return c.send(r).Result
+	case setting == reference.ACLSetting:
+		return c.send(c.aclRequest(to.ACL)).Result
+	case to.Value(setting) == "":
+		return c.send(c.request(http.MethodDelete, "").subresource(string(setting))).Result
+	}
+	return c.upload(c.request(http.MethodPut, "").subresource(string(setting)), c.document(setting, to)).Result
+}
+
+func (c *call) aclRequest(acl reference.ACL) *request {
+	var read, write []string
+	if acl.Public {
+		read = []string{map[bool]string{false: ".r:*", true: ".referrer:*"}[c.op.Alternate], ".rlistings"}
+	}
+	if acl.GuestReads {
+		read = append(read, users[reference.Guest].Name)
+	}
+	if acl.GuestWrites {
+		write = append(write, users[reference.Guest].Name)
+	}
+	r := c.request(http.MethodPost, "")
+	r.header.Set("X-Container-Read", strings.Join(read, ","))
+	r.header.Set("X-Container-Write", strings.Join(write, ","))
+	return r
+}
+
+// document returns the body that sets a setting. Those with an ID carry their value in it.
+func (c *call) document(setting reference.Setting, to reference.Settings) string {
+	const oneDay = "1"
+	var inner string
+	switch setting {
+	case reference.VersioningSetting:
+		return nest(to.Versioning, "VersioningConfiguration", "Status")
+	case reference.LockSetting:
+		if to.DefaultMode != "" {
+			inner = nest(element("Mode", to.DefaultMode)+element("Days", oneDay), "Rule", "DefaultRetention")
+		}
+		return nest(element("ObjectLockEnabled", reference.Enabled)+inner, "ObjectLockConfiguration")
+	case reference.TagsSetting:
+		return tagging(to.Tags)
+	case reference.BlockSetting:
+		for _, name := range []string{"BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"} {
+			inner += element(name, "true")
+		}
+		return nest(inner, "PublicAccessBlockConfiguration")
+	case reference.LifecycleSetting:
+		rule := to.Lifecycle
+		inner = element("ID", to.Value(setting)) + nest(element("Prefix", rule.Prefix), "Filter") + element("Status", reference.Enabled)
+		if rule.Current {
+			inner += nest(oneDay, "Expiration", "Days")
+		}
+		if rule.Noncurrent {
+			inner += nest(oneDay, "NoncurrentVersionExpiration", "NoncurrentDays")
+		}
+		if rule.Aborts {
+			inner += nest(oneDay, "AbortIncompleteMultipartUpload", "DaysAfterInitiation")
+		}
+		return nest(inner, "LifecycleConfiguration", "Rule")
+	}
+	return c.policyDocument(to)
+}
+
+func (c *call) policyDocument(to reference.Settings) string {
+	p := to.Policy
+	statement := map[string]any{
+		"Effect": "Allow", "Principal": map[string]string{"AWS": users[reference.Guest].Name},
+		"Action": []string{fmt.Sprint("s3:", p.Action)}, "Resource": "arn:aws:s3:::" + c.locate(p.Key),
+	}
+	if p.Action != reference.WriteObject {
+		statement["Action"] = []string{fmt.Sprint("s3:", p.Action), fmt.Sprint("s3:", p.Action, "Version")}
+	}
+	if p.Deny {
+		statement["Effect"] = "Deny"
+	}
+	if p.Everyone {
+		statement["Principal"] = "*"
+	}
+	text, _ := json.Marshal(map[string]any{"Version": "2012-10-17", "Id": to.Value(reference.PolicySetting), "Statement": []any{statement}}) // strings always encode
+	return string(text)
+}
+
+func (c *call) getSetting() reference.Result {
+	resp := c.send(c.request(http.MethodGet, "").subresource(string(c.op.Setting)))
+	var doc struct {
+		Status, ObjectLockEnabled, BlockPublicAcls string
+		Mode                                       string `xml:"Rule>DefaultRetention>Mode"`
+		ID                                         string `xml:"Rule>ID" json:"Id"`
+	}
+	switch {
+	case c.op.Setting == reference.TagsSetting:
+		return resp.withTags()
+	case c.op.Setting != reference.PolicySetting:
+		resp.decode(&doc)
+	case resp.OK() && json.Unmarshal([]byte(resp.text), &doc) != nil:
+		resp.malformed()
+	}
+	if resp.OK() {
+		resp.Fields[reference.Value] = doc.Status + doc.ObjectLockEnabled + doc.Mode + doc.BlockPublicAcls + doc.ID
+	}
+	return resp.Result
+}

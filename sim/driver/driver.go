@@ -1,0 +1,327 @@
+// Package driver sends the operations of the reference model to a Swift endpoint with the S3 API,
+// and translates the responses. It uses only HTTP, so the endpoint can be simulated or real.
+package driver
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"apus/conformance/s3"
+	"apus/conformance/target"
+	"apus/sim/reference"
+)
+
+// Names that all buckets of an endpoint share.
+const (
+	account     = "/v1/AUTH_test"
+	vaultBucket = "vault"
+	vaultKey    = "secret"
+	tempURLKey  = "key of the driver"
+)
+
+// users holds the tempauth users that Swift's functional tests use too.
+var users = map[reference.User]*target.User{
+	reference.Owner:    {Name: "test:tester", Key: "testing"},
+	reference.Guest:    {Name: "test:tester3", Key: "testing3"},
+	reference.Stranger: {Name: "test2:tester2", Key: "testing2"},
+}
+
+// Endpoint is a cluster as its clients see it.
+type Endpoint struct {
+	Client  *http.Client     // must not follow redirects
+	Proxies []string         // "host:port"
+	Now     func() time.Time // the time on the proxies' clocks
+
+	tokens map[reference.User]string
+}
+
+// Prepare authenticates the users, sets the account's TempURL key and stores [reference.Vault].
+func (e *Endpoint) Prepare(ctx context.Context) error {
+	e.tokens = map[reference.User]string{}
+	c := &call{Bucket: e.Bucket(vaultBucket, ""), ctx: ctx, op: &reference.Op{Swift: true}}
+	for _, u := range []reference.User{reference.Owner, reference.Guest, reference.Stranger} {
+		resp := c.send(newRequest(http.MethodGet, "/auth/v1.0").set("X-Auth-User", users[u].Name).set("X-Auth-Key", users[u].Key))
+		if e.tokens[u] = resp.header.Get("X-Auth-Token"); e.tokens[u] == "" {
+			return fmt.Errorf("authenticating %s: %v", users[u].Name, resp.Result)
+		}
+	}
+	for _, r := range []*request{
+		newRequest(http.MethodPost, account).set("X-Account-Meta-Temp-URL-Key", tempURLKey),
+		c.request(http.MethodPut, ""),
+		c.request(http.MethodPut, vaultKey).withBody(reference.Secret().Text),
+	} {
+		if resp := c.send(r); !resp.OK() {
+			return fmt.Errorf("%s %s: %v", r.method, r.path, resp.Result)
+		}
+	}
+	return nil
+}
+
+// Bucket is a bucket of an endpoint.
+type Bucket struct {
+	*Endpoint
+	Name   string
+	policy string
+
+	mu      sync.Mutex
+	uploads map[int]string // IDs by step
+}
+
+// Bucket returns a bucket that is created in a storage policy, or in the default one.
+func (e *Endpoint) Bucket(name, policy string) *Bucket {
+	return &Bucket{Endpoint: e, Name: name, policy: policy, uploads: map[int]string{}}
+}
+
+// UploadID returns the ID of the upload that a step created, or "" if no response has named it.
+func (b *Bucket) UploadID(step int) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.uploads[step]
+}
+
+func (b *Bucket) uploadStep(id string) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for step, known := range b.uploads {
+		if known == id {
+			return step
+		}
+	}
+	return 0
+}
+
+// Delivery is how the client sends an operation.
+type Delivery struct {
+	Proxy int
+	Tag   string // becomes the end of the transaction ID
+	// Midway, if set, is called once when half of the body has been sent or received. If it
+	// returns an error, the client disconnects.
+	Midway func() error
+}
+
+// Do executes an operation. It returns one record, or one for each deletion of a batch.
+func (b *Bucket) Do(ctx context.Context, op reference.Op, d Delivery) []*reference.Record {
+	c := &call{Bucket: b, ctx: ctx, op: &op, Delivery: d, start: b.Now()}
+	if op.Kind == reference.DeleteMany {
+		var records []*reference.Record
+		for i, result := range c.deleteMany() {
+			records = append(records, &reference.Record{Op: op.Batch[i], Result: result, Start: c.start, End: b.Now()})
+		}
+		return records
+	}
+	result := senders[op.Kind](c)
+	return []*reference.Record{{Op: op, Result: result, Start: c.start, End: b.Now()}}
+}
+
+// call is an operation in progress.
+type call struct {
+	*Bucket
+	Delivery
+	ctx   context.Context
+	op    *reference.Op
+	start time.Time
+}
+
+type request struct {
+	method, path string
+	query        url.Values
+	header       http.Header
+	body         string
+	chunked      bool
+}
+
+func newRequest(method, path string) *request {
+	return &request{method: method, path: path, query: url.Values{}, header: http.Header{}}
+}
+
+// request returns a request for a key, or for the bucket if the key is empty.
+func (c *call) request(method, key string) *request {
+	r := newRequest(method, strings.TrimSuffix("/"+c.Name+"/"+key, "/"))
+	if c.op.Swift {
+		r.path = account + r.path
+	}
+	return r
+}
+
+// set sets a header, unless the value is empty.
+func (r *request) set(name, value string) *request {
+	if value != "" {
+		r.header.Set(name, value)
+	}
+	return r
+}
+
+// param sets a query parameter, unless the value is empty.
+func (r *request) param(name, value string) *request {
+	if value != "" {
+		r.query.Set(name, value)
+	}
+	return r
+}
+
+// subresource adds a query parameter without a value.
+func (r *request) subresource(name string) *request {
+	r.query.Set(name, "")
+	return r
+}
+
+func (r *request) withBody(text string) *request {
+	r.body = text
+	return r
+}
+
+// escape percent-encodes a path as Signature Version 4 does.
+func escape(path string) string {
+	return strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(path))
+}
+
+type response struct {
+	reference.Result
+	header http.Header
+	text   string
+}
+
+func (c *call) send(r *request) *response {
+	u := "http://" + c.Proxies[c.Proxy%len(c.Proxies)] + escape(r.path)
+	if c.op.User == reference.TempURL {
+		c.signURL(r)
+	}
+	if len(r.query) > 0 {
+		u += "?" + strings.ReplaceAll(r.query.Encode(), "+", "%20")
+	}
+	req, err := http.NewRequestWithContext(c.ctx, r.method, u, nil)
+	if err != nil {
+		panic(fmt.Sprintf("driver: %v is not a valid request: %v", c.op, err))
+	}
+	if req.Header = r.set("X-Trans-Id-Extra", c.Tag).header; r.body != "" {
+		req.Body, req.ContentLength = io.NopCloser(c.pause(strings.NewReader(r.body), int64(len(r.body)))), int64(len(r.body))
+		if r.chunked {
+			req.ContentLength = -1
+		}
+	}
+	c.authenticate(req)
+	resp, err := c.Client.Do(req)
+	if err != nil {
+		return &response{header: http.Header{}}
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(c.pause(resp.Body, resp.ContentLength))
+	return c.parse(resp, string(text), err)
+}
+
+// pause returns a reader that calls Midway after half of its size, if no other one has.
+func (c *call) pause(r io.Reader, size int64) io.Reader {
+	midway := c.Midway
+	if midway == nil || size <= 1 {
+		return r
+	}
+	c.Midway = nil
+	return io.MultiReader(io.LimitReader(r, size/2), hook(midway), r)
+}
+
+// hook is an empty reader that calls a function.
+type hook func() error
+
+func (h hook) Read([]byte) (int, error) { return 0, cmp.Or(h(), io.EOF) }
+
+func (c *call) authenticate(req *http.Request) {
+	user := users[c.op.User]
+	switch {
+	case user == nil:
+	case c.op.Swift:
+		if token := c.tokens[c.op.User]; token != "" {
+			req.Header.Set("X-Auth-Token", token)
+		}
+	case c.op.Alternate && c.op.User == reference.Guest:
+		s3.Sign(req, &target.User{Name: strings.TrimPrefix(user.Name, "test:"), Key: user.Key}, c.Now())
+	default:
+		s3.Sign(req, user, c.Now())
+	}
+}
+
+func (c *call) signURL(r *request) {
+	expires := c.Now().Add(time.Hour).Unix()
+	mac := hmac.New(sha256.New, []byte(tempURLKey))
+	fmt.Fprintf(mac, "%s\n%d\n%s", r.method, expires, r.path)
+	r.param("temp_url_sig", fmt.Sprintf("%x", mac.Sum(nil))).param("temp_url_expires", fmt.Sprint(expires))
+}
+
+func (c *call) parse(resp *http.Response, text string, readErr error) *response {
+	r := &response{header: resp.Header, text: text}
+	r.Status, r.Truncated, r.Fields = resp.StatusCode, readErr != nil, map[reference.Field]string{}
+	r.Fields[reference.VersionID] = resp.Header.Get("X-Amz-Version-Id") + resp.Header.Get("X-Object-Version-Id")
+	r.Fields[reference.ETag] = unquote(resp.Header.Get("Etag"))
+	if c.op.Kind == reference.Get && r.OK() {
+		return r
+	}
+	var failure struct {
+		XMLName xml.Name `xml:"Error"`
+		Code    string
+	}
+	if xml.Unmarshal([]byte(text), &failure) == nil {
+		if r.Code = failure.Code; r.OK() { // a slow request fails after its header
+			r.Status = statusOf(r.Code)
+		}
+	}
+	if r.Truncated {
+		r.Status = 0
+	}
+	return r
+}
+
+// statusOf returns the status of an S3 error code that comes without one.
+func statusOf(code string) int {
+	switch code {
+	case "AccessDenied":
+		return http.StatusForbidden
+	case "NoSuchUpload", "NoSuchKey", "NoSuchBucket":
+		return http.StatusNotFound
+	case "PreconditionFailed":
+		return http.StatusPreconditionFailed
+	case "OperationAborted", "ConditionalRequestConflict":
+		return http.StatusConflict
+	case "InvalidPart", "EntityTooSmall", "InvalidRequest", "InvalidArgument":
+		return http.StatusBadRequest
+	case "NotImplemented":
+		return http.StatusNotImplemented
+	}
+	return http.StatusServiceUnavailable
+}
+
+// decode parses the XML of a successful response. One that is invalid gets a status that no rule expects.
+func (r *response) decode(into any) bool {
+	if r.OK() && xml.Unmarshal([]byte(r.text), into) != nil {
+		r.malformed()
+	}
+	return r.OK()
+}
+
+func (r *response) malformed() { r.Status, r.Code = http.StatusTeapot, "MalformedResponse" }
+
+func unquote(etag string) string { return strings.Trim(etag, `"`) }
+
+var senders = map[reference.Kind]func(*call) reference.Result{
+	reference.CreateBucket: (*call).createBucket, reference.DeleteBucket: (*call).deleteBucket, reference.HeadBucket: (*call).headBucket,
+	reference.ListBuckets: (*call).listBuckets, reference.PutSetting: (*call).putSetting, reference.GetSetting: (*call).getSetting,
+
+	reference.Put: (*call).put, reference.Copy: (*call).copy, reference.PutSLO: (*call).putSLO, reference.PutDLO: (*call).putDLO,
+	reference.PutSymlink: (*call).putSymlink, reference.Get: (*call).get, reference.Head: (*call).get, reference.Delete: (*call).delete,
+	reference.Post: (*call).post, reference.List: (*call).list, reference.ListVersions: (*call).listVersions,
+
+	reference.PutTags: (*call).putTags, reference.GetTags: (*call).getTags,
+	reference.PutRetention: (*call).putRetention, reference.PutHold: (*call).putHold,
+
+	reference.CreateUpload: (*call).createUpload, reference.UploadPart: (*call).uploadPart, reference.Complete: (*call).complete,
+	reference.Abort: (*call).abort, reference.ListParts: (*call).listParts, reference.ListUploads: (*call).listUploads,
+	reference.GetPart: (*call).getPart, reference.ListStoredParts: (*call).listStoredParts,
+}

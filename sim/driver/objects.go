@@ -1,0 +1,272 @@
+package driver
+
+import (
+	"cmp"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"html"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"apus/sim/reference"
+)
+
+func (c *call) metadataHeader() string {
+	if c.op.Swift {
+		return "X-Object-Meta-Step"
+	}
+	return "X-Amz-Meta-Step"
+}
+
+func quoted(etag string) string {
+	if etag == "" || etag == "*" {
+		return etag
+	}
+	return `"` + etag + `"`
+}
+
+func (c *call) conditions(r *request) *request {
+	return r.set("If-Match", quoted(c.op.IfMatch)).set("If-None-Match", quoted(c.op.IfNoneMatch))
+}
+
+func (c *call) bypass(r *request) *request {
+	if c.op.Bypass {
+		r.set("X-Amz-Bypass-Governance-Retention", "true")
+	}
+	return r
+}
+
+// version returns a request for the version that the operation selects.
+func (c *call) version(method string) *request {
+	if c.op.Swift {
+		return c.request(method, c.op.Key).param("version-id", c.op.VersionID)
+	}
+	return c.request(method, c.op.Key).param("versionId", c.op.VersionID)
+}
+
+// write returns a request with the attributes of a new object.
+func (c *call) write(method string) *request {
+	op := c.op
+	r := c.conditions(c.request(method, op.Key)).set(c.metadataHeader(), strconv.Itoa(op.Step))
+	if op.Tagged {
+		r.set("X-Amz-Tagging", fmt.Sprint("step=", op.Step)).set("X-Amz-Tagging-Directive", "REPLACE")
+	}
+	if op.ExpiresAfter > 0 {
+		r.set("X-Delete-After", fmt.Sprint(int(op.ExpiresAfter.Seconds())))
+	}
+	if op.Mode != "" {
+		r.set("X-Amz-Object-Lock-Mode", op.Mode).set("X-Amz-Object-Lock-Retain-Until-Date", c.retainUntil())
+	}
+	if op.Hold {
+		r.set("X-Amz-Object-Lock-Legal-Hold", "ON")
+	}
+	return r
+}
+
+func (c *call) retainUntil() string {
+	until := c.op.RetainUntil(c.start)
+	if c.op.RetainFor == reference.Forever {
+		until = until.Add(time.Second - time.Microsecond)
+	}
+	return until.Format(time.RFC3339Nano)
+}
+
+// upload sends a request with a body and its digest.
+func (c *call) upload(r *request, body string) *response {
+	sum := md5.Sum([]byte(body))
+	if c.op.Corrupt {
+		sum[0]++
+	}
+	switch {
+	case !c.op.Swift:
+		r.set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
+	case c.op.Corrupt || c.op.Step%2 == 0:
+		r.set("Etag", fmt.Sprintf("%x", sum))
+	}
+	r.chunked = c.op.Swift && c.op.Alternate
+	return c.send(r.withBody(body))
+}
+
+func (c *call) put() reference.Result {
+	return c.upload(c.write(http.MethodPut), reference.Generate(c.op.Step, c.op.Size).Text).Result
+}
+
+// locate returns the bucket and the key of a source.
+func (c *call) locate(key string) string {
+	if key == reference.Vault {
+		return vaultBucket + "/" + vaultKey
+	}
+	return c.Name + "/" + key
+}
+
+func (c *call) copy() reference.Result {
+	r := c.write(http.MethodPut)
+	if c.op.Swift {
+		return c.send(r.set("X-Copy-From", escape(c.locate(c.op.Source)))).Result
+	}
+	return c.copyS3(r.set("X-Amz-Metadata-Directive", "REPLACE"))
+}
+
+func (c *call) copyS3(r *request) reference.Result {
+	source := "/" + escape(c.locate(c.op.Source))
+	if c.op.VersionID != "" {
+		source += "?versionId=" + c.op.VersionID
+	}
+	resp := c.send(r.set("X-Amz-Copy-Source", source).set("X-Amz-Copy-Source-If-Match", quoted(c.op.SourceIfMatch)))
+	return resp.withETagElement()
+}
+
+func (r *response) withETagElement() reference.Result {
+	var doc struct{ ETag string }
+	if r.decode(&doc) {
+		r.Fields[reference.ETag] = unquote(doc.ETag)
+	}
+	return r.Result
+}
+
+func byteRange(unit string, r *reference.Range) string {
+	if r == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s%d-%d", unit, r.First, r.Last)
+}
+
+func (c *call) putSLO() reference.Result {
+	type segment struct {
+		Path  string `json:"path"`
+		ETag  string `json:"etag"`
+		Range string `json:"range,omitempty"`
+	}
+	var list []segment
+	for _, s := range c.op.Segments {
+		list = append(list, segment{"/" + c.locate(s.Key), s.ETag, byteRange("", s.Range)})
+	}
+	text, _ := json.Marshal(list) // strings always encode
+	return c.send(c.write(http.MethodPut).param("multipart-manifest", "put").withBody(string(text))).Result
+}
+
+func (c *call) putDLO() reference.Result {
+	return c.send(c.write(http.MethodPut).set("X-Object-Manifest", escape(c.locate(c.op.Source)))).Result
+}
+
+func (c *call) putSymlink() reference.Result {
+	return c.send(c.write(http.MethodPut).set("X-Symlink-Target", escape(c.locate(c.op.Source)))).Result
+}
+
+func (c *call) post() reference.Result { return c.send(c.write(http.MethodPost)).Result }
+
+func (c *call) get() reference.Result {
+	r := c.conditions(c.version(http.MethodGet)).set("Range", byteRange("bytes=", c.op.Range))
+	if c.op.Kind == reference.Head {
+		r.method = http.MethodHead
+	}
+	if c.op.Newest {
+		r.set("X-Newest", "true")
+	}
+	if c.op.Part > 0 {
+		r.param("partNumber", strconv.Itoa(c.op.Part))
+	}
+	resp := c.send(r)
+	if !resp.OK() {
+		return resp.Result
+	}
+	h := resp.header
+	resp.Fields[reference.Length] = cmp.Or(h.Get("Content-Length"), strconv.Itoa(len(resp.text)))
+	resp.Fields[reference.Metadata] = h.Get(c.metadataHeader())
+	if !c.op.Swift {
+		until, _ := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // the zero time matches no retention
+		resp.Fields[reference.Retention] = reference.FormatRetention(h.Get("X-Amz-Object-Lock-Mode"), until)
+		resp.Fields[reference.LegalHold] = strconv.FormatBool(h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON")
+	}
+	if c.op.Kind == reference.Get {
+		resp.Body = &resp.text
+	}
+	return resp.Result
+}
+
+func (c *call) delete() reference.Result {
+	return c.send(c.bypass(c.conditions(c.version(http.MethodDelete)))).Result
+}
+
+// deleteMany returns the result of each deletion of a batch.
+func (c *call) deleteMany() []reference.Result {
+	body := "<Delete>"
+	for _, d := range c.op.Batch {
+		body += "<Object>" + element("Key", d.Key) + element("VersionId", d.VersionID) + "</Object>"
+	}
+	resp := c.upload(c.bypass(c.request(http.MethodPost, "").subresource("delete")), body+"</Delete>")
+	type entry struct{ Key, VersionId, DeleteMarkerVersionId, Code string }
+	var doc struct{ Deleted, Error []entry }
+	var results []reference.Result
+	for _, d := range c.op.Batch {
+		if doc.Deleted, doc.Error = nil, nil; !resp.decode(&doc) {
+			results = append(results, resp.Result)
+			continue
+		}
+		same := func(e entry) bool { return e.Key == d.Key && e.VersionId == d.VersionID }
+		r := reference.Result{Status: http.StatusTeapot, Code: "NotReported"}
+		if i := slices.IndexFunc(doc.Error, same); i >= 0 {
+			r = reference.Result{Status: statusOf(doc.Error[i].Code), Code: doc.Error[i].Code}
+		} else if i := slices.IndexFunc(doc.Deleted, same); i >= 0 {
+			r = reference.Result{Status: http.StatusOK, Fields: map[reference.Field]string{reference.VersionID: doc.Deleted[i].DeleteMarkerVersionId}}
+		}
+		results = append(results, r)
+	}
+	return results
+}
+
+// element returns an XML element with text, or nothing if the text is empty.
+func element(name, text string) string {
+	if text == "" {
+		return ""
+	}
+	return nest(html.EscapeString(text), name)
+}
+
+// nest wraps XML in elements, the outermost first.
+func nest(inner string, names ...string) string {
+	for _, name := range slices.Backward(names) {
+		inner = "<" + name + ">" + inner + "</" + name + ">"
+	}
+	return inner
+}
+
+func tagging(step int) string {
+	return nest(element("Key", "step")+element("Value", strconv.Itoa(step)), "Tagging", "TagSet", "Tag")
+}
+
+func (c *call) putTags() reference.Result {
+	if !c.op.Tagged {
+		return c.send(c.version(http.MethodDelete).subresource("tagging")).Result
+	}
+	return c.upload(c.version(http.MethodPut).subresource("tagging"), tagging(c.op.Step)).Result
+}
+
+func (c *call) getTags() reference.Result {
+	return c.send(c.version(http.MethodGet).subresource("tagging")).withTags()
+}
+
+func (r *response) withTags() reference.Result {
+	var doc struct {
+		Values []string `xml:"TagSet>Tag>Value"`
+	}
+	if r.decode(&doc) {
+		r.Fields[reference.Value] = strings.Join(doc.Values, ",")
+	}
+	return r.Result
+}
+
+func (c *call) putRetention() reference.Result {
+	body := nest(element("Mode", c.op.Mode)+element("RetainUntilDate", c.retainUntil()), "Retention")
+	return c.upload(c.bypass(c.version(http.MethodPut).subresource("retention")), body).Result
+}
+
+func (c *call) putHold() reference.Result {
+	state := map[bool]string{true: "ON", false: "OFF"}[c.op.Hold]
+	return c.upload(c.version(http.MethodPut).subresource("legal-hold"), nest(state, "LegalHold", "Status")).Result
+}

@@ -1,0 +1,217 @@
+// Package message injects faults into single sub-requests of a client's request. It counts them
+// in two places: between the filters of a proxy, and at the storage servers, where the requests
+// to the replicas of one item count as one. Sub-requests belong to a client's request if their
+// transaction ID ends with its tag, which the client sends as X-Trans-Id-Extra.
+package message
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing/iotest"
+	"time"
+
+	"apus/impl/daemon"
+	"apus/impl/host"
+	"apus/impl/web"
+)
+
+// Effect is what a fault does to a sub-request.
+type Effect string
+
+// The effects.
+const (
+	Fail      Effect = "fails"                     // it gets 503 and has no effect
+	FailAll   Effect = "fails, as do all after it" // the same for every later sub-request
+	FailAfter Effect = "takes effect and fails"    // its response is replaced by 503
+	Lose      Effect = "gets no response"          // it takes effect, and the sender times out
+	Truncate  Effect = "gets half of its body"
+	Hold      Effect = "is held up"      // until Trap.Release, or for at most MaxHold
+	Kill      Effect = "kills the proxy" // before it is sent
+)
+
+// MaxHold limits how long a sub-request is held up. It is shorter than the proxy's timeouts.
+const MaxHold = 2 * time.Second
+
+// All is the number of replicas that means all of them, and their handoffs.
+const All = 99
+
+// Fault selects a sub-request and says what happens to it.
+type Fault struct {
+	Index int // from 0
+	// Replicas is the number of storage servers at which the sub-request is affected. If it is 0,
+	// the fault acts between filters.
+	Replicas int
+	Effect   Effect
+}
+
+func (f Fault) String() string {
+	where := map[int]string{0: "between filters", 1: "on one replica", All: "on all replicas"}[f.Replicas]
+	if where == "" {
+		where = fmt.Sprintf("on %d replicas", f.Replicas)
+	}
+	return fmt.Sprintf("sub-request %d %s %s", f.Index, where, f.Effect)
+}
+
+// Injector applies faults to the daemons that it is installed in. The zero value has no traps.
+type Injector struct {
+	// Kill kills the proxy on a machine. It must not block.
+	Kill func(machine string)
+
+	mu    sync.Mutex
+	traps map[string]*Trap // by tag
+}
+
+// Trap counts the sub-requests of one client's request, and applies a fault to one of them.
+type Trap struct {
+	fault    *Fault
+	fired    chan struct{}
+	released chan struct{}
+
+	mu       sync.Mutex
+	target   string // the sub-request that the fault has hit
+	seen     []*web.Request
+	fanOuts  []string       // in order of their first arrival
+	arrivals map[string]int // by fan-out, and by machine and request
+}
+
+// Set sets a trap for a tag, replacing an earlier one. A trap without a fault only counts.
+func (in *Injector) Set(tag string, f *Fault) *Trap {
+	t := &Trap{fault: f, fired: make(chan struct{}), released: make(chan struct{}), arrivals: map[string]int{}}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.traps == nil {
+		in.traps = map[string]*Trap{}
+	}
+	in.traps[tag] = t
+	return t
+}
+
+func (in *Injector) trap(txn string) *Trap {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.traps[txn[strings.LastIndex(txn, "-")+1:]]
+}
+
+// Fired returns a channel that is closed when the fault has hit a sub-request.
+func (t *Trap) Fired() <-chan struct{} { return t.fired }
+
+// Release lets a sub-request that is held up continue. It must be called at most once.
+func (t *Trap) Release() { close(t.released) }
+
+// Target describes the sub-request that the fault has hit, or returns "".
+func (t *Trap) Target() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.target
+}
+
+// Counts returns the number of sub-requests so far between filters and to storage servers.
+func (t *Trap) Counts() (filters, servers int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.seen), len(t.fanOuts)
+}
+
+// hitLocked reports whether the fault applies to the sub-request with an index.
+func (t *Trap) hitLocked(index int, target string) bool {
+	hit := index == t.fault.Index || index > t.fault.Index && t.fault.Effect == FailAll
+	if hit && t.target == "" {
+		t.target = target
+		close(t.fired)
+	}
+	return hit
+}
+
+// betweenFilters counts a request unless it has passed an outer filter already.
+func (t *Trap) betweenFilters(req *web.Request) (hit bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if slices.Contains(t.seen, req) {
+		return false
+	}
+	t.seen = append(t.seen, req)
+	return t.fault != nil && t.fault.Replicas == 0 && t.hitLocked(len(t.seen)-1, req.Method+" "+req.Path)
+}
+
+// atServer counts a request. The n-th time that each machine gets a request is one fan-out.
+func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	names := strings.SplitN(req.Path, "/", 4) // after the device and the partition
+	target := fmt.Sprintf("%s %s /%s", kind, req.Method, names[len(names)-1])
+	t.arrivals[machine+target]++
+	fanOut := fmt.Sprint(t.arrivals[machine+target], target)
+	if t.arrivals[fanOut]++; t.arrivals[fanOut] == 1 {
+		t.fanOuts = append(t.fanOuts, fanOut)
+	}
+	return t.fault != nil && t.arrivals[fanOut] <= t.fault.Replicas && t.hitLocked(slices.Index(t.fanOuts, fanOut), target)
+}
+
+// Install makes the daemons of a group subject to the traps.
+func (in *Injector) Install(g *daemon.Group) {
+	g.Front = func(h *host.Host, kind daemon.Kind, next web.Handler) web.Handler {
+		if kind == daemon.ProxyServer {
+			return next
+		}
+		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			if t := in.trap(req.Header.Get("X-Trans-Id")); t != nil && t.atServer(h.Name, kind, req) {
+				return t.apply(ctx, req, next)
+			}
+			return next.Serve(ctx, req)
+		})
+	}
+	g.Between = func(h *host.Host, kind daemon.Kind, next web.Handler) web.Handler {
+		if kind != daemon.ProxyServer {
+			return next
+		}
+		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			t := in.trap(req.Meta.TxnID)
+			if t == nil || !t.betweenFilters(req) {
+				return next.Serve(ctx, req)
+			}
+			if t.fault.Effect == Kill {
+				in.Kill(h.Name)
+			}
+			return t.apply(ctx, req, next)
+		})
+	}
+}
+
+// maxSilence exceeds the time for which a sender waits for a response.
+const maxSilence = 8 * time.Second
+
+func (t *Trap) apply(ctx context.Context, req *web.Request, next web.Handler) *web.Response {
+	switch t.fault.Effect {
+	case Hold:
+		select {
+		case <-t.released:
+		case <-time.After(MaxHold):
+		}
+		return next.Serve(ctx, req)
+	case Truncate:
+		resp := next.Serve(ctx, req)
+		if req.Method == http.MethodGet && resp.ContentLength > 1 {
+			resp.Body = truncated{io.MultiReader(io.LimitReader(resp.Body, resp.ContentLength/2), iotest.ErrReader(errTruncated)), resp.Body}
+		}
+		return resp
+	case FailAfter:
+		next.Serve(ctx, req).Discard()
+	case Lose:
+		next.Serve(ctx, req).Discard()
+		_ = host.Sleep(ctx, maxSilence) // it ends early when the sender gives up
+	}
+	return web.NewResponse(http.StatusServiceUnavailable)
+}
+
+var errTruncated = errors.New("the body was truncated by an injected fault")
+
+type truncated struct {
+	io.Reader
+	io.Closer
+}

@@ -1,0 +1,80 @@
+package reference
+
+// Action is what a request needs the right to do.
+type Action string
+
+// The actions. A bucket policy names one of the first three.
+const (
+	ReadObject   Action = "GetObject"
+	WriteObject  Action = "PutObject"
+	DeleteObject Action = "DeleteObject"
+
+	listBucket Action = "ListBucket"
+	administer Action = "administer"
+)
+
+// decision returns what the policy says about a request: whether it applies, and whether it allows.
+func (s Settings) decision(u User, a Action, key string) (applies, allows bool) {
+	p := s.Policy
+	if p.Action != a || p.Key != key || !p.Everyone && u != Guest {
+		return false, false
+	}
+	if !p.Deny && s.Block && u == Anonymous {
+		return false, false
+	}
+	return true, !p.Deny
+}
+
+// aclAllows reports whether the Swift ACL, or being the owner, gives a user a right.
+func (s Settings) aclAllows(u User, a Action) bool {
+	switch {
+	case u == Owner:
+		return true
+	case a == ReadObject || a == listBucket:
+		return s.ACL.Public && !s.Block || u == Guest && s.ACL.GuestReads
+	case a == WriteObject || a == DeleteObject:
+		return u == Guest && s.ACL.GuestWrites
+	}
+	return false
+}
+
+// may reports whether the request's user has a right.
+func (x *execution) may(s Settings, a Action, key string) bool {
+	switch {
+	case key == Vault:
+		return x.User == Owner
+	case x.Swift && x.User != Owner && s.Policy.Deny: // the Swift API does not evaluate policies
+		return false
+	case x.User == TempURL:
+		return key == x.Key
+	}
+	if applies, allows := s.decision(x.User, a, key); applies && !x.Swift {
+		return allows
+	}
+	return s.aclAllows(x.User, a)
+}
+
+// admit checks that the bucket exists and that the user may act on the request's key. It returns
+// the settings, or false and the refusal.
+func (x *execution) admit(a Action) (Settings, Result, bool) {
+	s := x.settings()
+	writes := a == WriteObject || a == DeleteObject
+	switch {
+	case !s.Exists && (x.User == Owner || x.maybe()):
+		return s, notFound(), false
+	case !s.Exists, !x.may(s, a, x.Key), x.Swift && writes && s.Lock:
+		return s, forbidden(), false
+	case x.User != Owner && !x.elementary() && x.maybe():
+		return s, forbidden(), false
+	}
+	return s, Result{}, true
+}
+
+// elementary reports whether one right is documented to suffice for the request.
+func (x *execution) elementary() bool {
+	switch x.Kind {
+	case Put, Get, Head, Delete, List:
+		return x.VersionID == "" && !x.Tagged && (x.Kind.Reads() || !x.conditional())
+	}
+	return false
+}

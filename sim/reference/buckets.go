@@ -1,0 +1,120 @@
+package reference
+
+import (
+	"maps"
+	"slices"
+)
+
+func (x *execution) createBucket() Result {
+	if x.User != Owner {
+		return forbidden()
+	}
+	if x.view(majority, scope{}).Exists {
+		return conflict()
+	}
+	x.require(!x.state().Exists || x.inDoubt(scope{}))
+	x.commit(func(b *Bucket) {
+		if b.Exists = true; x.To.Lock {
+			b.Lock, b.Versioning = true, Enabled
+		}
+	})
+	return success()
+}
+
+func (x *execution) deleteBucket() Result {
+	if _, refusal, ok := x.admit(administer); !ok {
+		return refusal
+	}
+	if !x.state().Exists && !x.inDoubt(scope{}) {
+		return notFound()
+	}
+	for _, name := range x.names() {
+		if len(x.key(anyReplica, name).Versions) > 0 {
+			return conflict()
+		}
+	}
+	if (x.contended() || len(x.doubts) > 0) && x.maybe() { // the row of a write that is then refused
+		return conflict()
+	}
+	for _, k := range x.state().Keys { // an expired object is deleted at some time
+		x.require(len(k.Versions) == 1 && x.passed(k.Versions[0].Expires))
+	}
+	x.commit(func(b *Bucket) { *b = Bucket{Keys: map[string]Key{}, Uploads: map[int]Upload{}} })
+	return success()
+}
+
+// names returns all keys that a read could see.
+func (x *execution) names() []string {
+	names := map[string]bool{}
+	for _, b := range slices.Concat(x.trail, x.past) {
+		for name := range b.Keys {
+			names[name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+func (x *execution) headBucket() Result {
+	if x.stale && x.view(anyReplica, scope{}).Exists != x.state().Exists {
+		return unspecified()
+	}
+	if _, refusal, ok := x.admit(listBucket); !ok {
+		return refusal
+	}
+	r := success()
+	if !x.Swift {
+		return r
+	}
+	r.with(Metadata, stepText(x.view(anyReplica, scope{}).Metadata))
+	if x.inFlux() || x.state().Versioning != "" {
+		return r
+	}
+	var count, bytes int
+	for _, k := range x.state().Keys {
+		v, _ := k.Object()
+		if v.Layout != Plain || v.Expires != 0 {
+			return r
+		}
+		count, bytes = count+1, bytes+len(v.Data.Text)
+	}
+	return r.with(Count, count).with(Bytes, bytes)
+}
+
+func (x *execution) listBuckets() Result {
+	return success().with(Value, x.view(anyReplica, scope{}).Exists)
+}
+
+func (x *execution) putSetting() Result {
+	s, refusal, ok := x.admit(administer)
+	if !ok {
+		return refusal
+	}
+	public := x.Setting == ACLSetting && x.To.ACL.Public || x.Setting == PolicySetting && x.To.Policy.Everyone && !x.To.Policy.Deny
+	switch {
+	case s.Block && public:
+		return forbidden()
+	case x.Setting == VersioningSetting && s.Lock && x.To.Versioning != Enabled, x.Setting == LockSetting && s.Versioning != Enabled:
+		return conflict()
+	}
+	x.commit(func(b *Bucket) {
+		if b.Exists {
+			b.set(x.Setting, x.To)
+		}
+	})
+	return success()
+}
+
+func (x *execution) getSetting() Result {
+	s := x.view(anyReplica, scope{}).Settings
+	switch {
+	case x.User != Owner && (s.Exists || x.maybe()):
+		return forbidden()
+	case !s.Exists:
+		return notFound()
+	}
+	value := x.view(anyReplica, scope{}).Value(x.Setting) // replicas merge each setting on its own
+	if value == "" && x.Setting != VersioningSetting {
+		return notFound()
+	}
+	return success().with(Value, value)
+}

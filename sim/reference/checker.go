@@ -1,0 +1,281 @@
+package reference
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// Config holds the options of a cluster that change what its clients may expect.
+type Config struct {
+	MinPartSize    int
+	ImmutableParts bool
+	// Coded reports that the bucket is erasure-coded, and so has no conditional writes.
+	Coded bool
+}
+
+// Checker checks the history of one bucket, which does not exist at first.
+type Checker struct {
+	Config
+	states []*Bucket
+	// past holds all states since the replicas last agreed.
+	past []*Bucket
+	// doubts holds, for each scope with a write that a majority may lack, where it began in past.
+	doubts map[scope]int
+	stale  bool // a replica may have missed a write
+	failed bool // a request has ever had no definite outcome
+}
+
+// NewChecker returns a checker for an empty history.
+func NewChecker(cfg Config) *Checker {
+	c := &Checker{Config: cfg, states: []*Bucket{{}}}
+	c.Converged()
+	return c
+}
+
+// Undefined is the error for a history about whose future nothing is promised. It names the reason.
+type Undefined string
+
+func (u Undefined) Error() string { return string(u) }
+
+// maxStates limits the states that a checker follows.
+const maxStates = 400
+
+// Converged records that all replicas agree, and that no request or cached setting is outstanding.
+func (c *Checker) Converged() {
+	c.past, c.doubts, c.stale = slices.Clone(c.states), map[scope]int{}, false
+}
+
+// Emptied records that a replica may have lost all its objects and listings.
+func (c *Checker) Emptied() {
+	c.past, c.stale = append(c.past, &Bucket{Settings: c.states[0].Settings}), true
+}
+
+// States returns the states that the bucket can be in.
+func (c *Checker) States() []*Bucket { return c.states }
+
+// IDOf returns the ID of the version that a step wrote, if a response has named it.
+func (c *Checker) IDOf(key string, step int) (string, bool) {
+	for _, b := range slices.Concat(c.states, c.past) {
+		if v, ok := b.Keys[key].find(func(v Version) bool { return v.Step == step && v.ID != "" }); ok {
+			return v.ID, true
+		}
+	}
+	return "", false
+}
+
+// Check takes a round of requests, all of which began after those of earlier rounds had ended.
+// It returns a [*Violation], an [Undefined] or nil. After an error the checker must not be used.
+func (c *Checker) Check(round ...*Record) error {
+	for _, r := range round {
+		c.stale = c.stale || r.Health != Healthy || !r.Kind.Reads() && (r.Interrupted || r.Result.Indefinite())
+		c.failed = c.failed || !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted)
+	}
+	for _, r := range round {
+		if c.unavailable(r, round) {
+			return &Violation{Kind: "unavailable", Record: r, States: c.states}
+		}
+		c.noteDoubts(r)
+	}
+	s := &search{checker: c, round: round, seen: map[string]bool{}}
+	for _, b := range c.states {
+		s.extend([]*Bucket{b}, round)
+	}
+	switch {
+	case s.undefined != "":
+		return s.undefined
+	case len(s.states) == 0:
+		return s.violation()
+	case len(s.states) > maxStates:
+		return Undefined("too many possible states")
+	}
+	c.states, c.past = s.states, append(c.past, distinct(s.visited, c.past)...)
+	return nil
+}
+
+// noteDoubts records the scopes in which a request may leave a write on a minority of replicas.
+func (c *Checker) noteDoubts(r *Record) {
+	weak := r.Health == Degraded && r.Result.Status < 500 && !r.Kind.Reads() && r.Key != ""
+	if !weak && (r.Kind.Reads() || !r.Result.Indefinite()) {
+		return
+	}
+	scopes := []scope{{key: r.Key}}
+	switch r.Kind {
+	case CreateUpload:
+		scopes = []scope{{upload: r.Step}}
+	case UploadPart, Abort:
+		scopes = []scope{{upload: r.Upload}}
+	case Complete:
+		scopes = append(scopes, scope{upload: r.Upload})
+	case ApplyLifecycle, DeleteBucket:
+		for _, b := range c.states {
+			for name := range b.Keys {
+				scopes = append(scopes, scope{key: name})
+			}
+			for step := range b.Uploads {
+				scopes = append(scopes, scope{upload: step})
+			}
+		}
+	}
+	for _, s := range scopes {
+		if _, ok := c.doubts[s]; !ok {
+			c.doubts[s], c.past = len(c.past), append(c.past, c.states...)
+		}
+	}
+}
+
+// unavailable reports whether a request failed although nothing excuses it.
+func (c *Checker) unavailable(r *Record, round []*Record) bool {
+	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || r.Kind == ApplyLifecycle || len(c.doubts) > 0 {
+		return false
+	}
+	if slices.ContainsFunc(round, func(o *Record) bool { return o.Kind == DeleteBucket || o.Kind == CreateBucket }) && len(round) > 1 {
+		return false
+	}
+	basic := slices.Contains([]Kind{Put, Get, Head, Delete, List}, r.Kind) && !r.conditional() && r.VersionID == ""
+	for _, b := range c.past {
+		for _, k := range b.Keys {
+			if _, indirect := k.find(func(v Version) bool { return v.Layout > Multipart }); indirect && (r.Kind == Get || r.Source != "") {
+				return false // the rules of reads decide whether a segment is missing
+			}
+		}
+	}
+	return basic && r.Health == Impaired && len(round) == 1 || !c.stale && (basic || len(round) == 1)
+}
+
+// distinct returns the states that are neither repeated nor among the known ones.
+func distinct(states, known []*Bucket) []*Bucket {
+	seen, pointers := map[string]bool{}, map[*Bucket]bool{}
+	return slices.DeleteFunc(states, func(b *Bucket) bool {
+		if pointers[b] || slices.Contains(known, b) {
+			return true
+		}
+		id := b.fingerprint()
+		defer func() { seen[id], pointers[b] = true, true }()
+		return seen[id]
+	})
+}
+
+// search finds the states that a round can lead to.
+type search struct {
+	checker   *Checker
+	round     []*Record
+	states    []*Bucket
+	visited   []*Bucket // all states on the way to them
+	seen      map[string]bool
+	undefined Undefined
+
+	// The request that failed on the path that got furthest, and what it could have returned.
+	left     int
+	culprit  *Record
+	expected []Result
+}
+
+// extend tries each of the remaining requests as the next one to take effect.
+func (s *search) extend(trail []*Bucket, remaining []*Record) {
+	if len(remaining) == 0 {
+		b := trail[len(trail)-1]
+		if id := b.fingerprint(); !s.seen[id] {
+			s.seen[id], s.states = true, append(s.states, b)
+		}
+		s.visited = append(s.visited, trail...)
+		return
+	}
+	for i, r := range remaining {
+		if slices.ContainsFunc(remaining, func(o *Record) bool { return o.End.Before(r.Start) && !o.Result.Indefinite() }) {
+			continue
+		}
+		rest := slices.Delete(slices.Clone(remaining), i, i+1)
+		for _, next := range s.outcomes(trail, r, len(remaining)) {
+			s.extend(next, rest)
+		}
+	}
+}
+
+// outcomes returns the distinct trails after a request whose rule predicts its response.
+func (s *search) outcomes(trail []*Bucket, r *Record, left int) (trails [][]*Bucket) {
+	seen := map[string]bool{}
+	for c, more := new(choices), true; more; more = c.next() {
+		x := &execution{Record: r, choices: c, Checker: s.checker, round: s.round, trail: trail}
+		want := x.run()
+		switch {
+		case x.impossible:
+		case x.undefined != "":
+			s.undefined = x.undefined
+		case !x.indefinite && !want.matches(r):
+			s.mismatch(r, want, left)
+		default:
+			var id strings.Builder
+			for _, b := range x.trail[len(trail):] {
+				id.WriteString(b.fingerprint())
+			}
+			if !seen[id.String()] {
+				seen[id.String()], trails = true, append(trails, x.trail)
+			}
+		}
+	}
+	return trails
+}
+
+func (s *search) mismatch(r *Record, want Result, left int) {
+	if s.culprit == nil || left < s.left {
+		s.culprit, s.left, s.expected = r, left, nil
+	}
+	if s.culprit == r && !slices.ContainsFunc(s.expected, func(e Result) bool { return e.String() == want.String() }) {
+		s.expected = append(s.expected, want)
+	}
+}
+
+func (s *search) violation() *Violation {
+	v := &Violation{Record: s.culprit, Expected: s.expected, States: s.checker.states}
+	if v.Record == nil {
+		v.Record = s.round[len(s.round)-1]
+	}
+	v.Kind = v.classify()
+	return v
+}
+
+// Predict returns the state after an operation of a single client on a healthy cluster. The IDs
+// of its versions are made up.
+func Predict(cfg Config, b *Bucket, r Record) *Bucket {
+	r.Result = success().with(VersionID, fmt.Sprint("#", r.Step))
+	x := &execution{Record: &r, choices: new(choices), Checker: &Checker{Config: cfg}, trail: []*Bucket{b}}
+	x.run()
+	return x.state()
+}
+
+// run executes the rule of the operation.
+func (x *execution) run() Result {
+	got := x.Result
+	x.indefinite = got.Indefinite()
+	if x.indefinite && x.maybe() {
+		return unspecified() // it never arrived
+	}
+	busy := got.Code == "OperationAborted" || got.Code == "ConditionalRequestConflict"
+	if busy && (x.contended() || x.failed) {
+		return conflict()
+	}
+	if x.Swift && got.Status == http.StatusConflict && !x.Kind.Reads() && x.contended() {
+		x.indefinite = true // some replicas had a newer write
+	}
+	x.finishLinks()
+	return rules[x.Kind](x)
+}
+
+var rules = map[Kind]func(*execution) Result{
+	CreateBucket: (*execution).createBucket, DeleteBucket: (*execution).deleteBucket, HeadBucket: (*execution).headBucket,
+	ListBuckets: (*execution).listBuckets, PutSetting: (*execution).putSetting, GetSetting: (*execution).getSetting,
+
+	Put: (*execution).put, Copy: (*execution).copy, PutSLO: (*execution).put, PutDLO: (*execution).put, PutSymlink: (*execution).put,
+	Get: (*execution).get, Head: (*execution).get, Delete: (*execution).delete, Post: (*execution).post,
+	List: (*execution).list, ListVersions: (*execution).listVersions,
+
+	PutTags: (*execution).putTags, GetTags: (*execution).getTags, PutRetention: (*execution).putLock, PutHold: (*execution).putLock,
+
+	CreateUpload: (*execution).createUpload, UploadPart: (*execution).uploadPart, Complete: (*execution).complete,
+	Abort: (*execution).abort, ListParts: (*execution).listParts, ListUploads: (*execution).listUploads,
+	GetPart: (*execution).getPart, ListStoredParts: (*execution).listStoredParts,
+
+	ApplyLifecycle: (*execution).applyLifecycle,
+}

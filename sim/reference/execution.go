@@ -1,0 +1,175 @@
+package reference
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// choices enumerates the paths through a rule.
+type choices struct {
+	path []choice
+	at   int
+}
+
+type choice struct{ taken, of int }
+
+// choose returns one of n alternatives.
+func (c *choices) choose(n int) int {
+	if n <= 1 {
+		return 0
+	}
+	if c.at == len(c.path) {
+		c.path = append(c.path, choice{of: n})
+	}
+	c.at++
+	return c.path[c.at-1].taken
+}
+
+// maybe returns false first, and true on another path.
+func (c *choices) maybe() bool { return c.choose(2) == 1 }
+
+// next advances to the next path and reports whether there is one.
+func (c *choices) next() bool {
+	for c.at = 0; len(c.path) > 0; c.path = c.path[:len(c.path)-1] {
+		if last := &c.path[len(c.path)-1]; last.taken+1 < last.of {
+			last.taken++
+			return true
+		}
+	}
+	return false
+}
+
+// execution is one path through the rule of an operation.
+type execution struct {
+	*Record
+	*choices
+	*Checker
+	round []*Record
+	// trail holds the states of this round. The last one is the true state.
+	trail []*Bucket
+	// indefinite permits the rule to stop before each write.
+	indefinite, stopped bool
+	impossible          bool
+	undefined           Undefined
+}
+
+// state returns the true state.
+func (x *execution) state() *Bucket { return x.trail[len(x.trail)-1] }
+
+// commit performs one atomic write, unless the request has failed by now.
+func (x *execution) commit(write func(*Bucket)) {
+	if x.stopped = x.stopped || x.indefinite && x.maybe(); !x.stopped {
+		x.update(write)
+	}
+}
+
+// update changes the true state.
+func (x *execution) update(write func(*Bucket)) {
+	next := x.state().clone()
+	write(next)
+	x.trail = append(slices.Clip(x.trail), next)
+}
+
+// require discards the path unless ok is true.
+func (x *execution) require(ok bool) { x.impossible = x.impossible || !ok && !x.stopped }
+
+// level is how many replicas a read consults.
+type level int
+
+const (
+	majority level = iota
+	newest
+	anyReplica
+)
+
+// scope names a part of the state that is stored, and can be stale, on its own.
+type scope struct {
+	key    string
+	upload int
+}
+
+func (s scope) fingerprint(b *Bucket) string {
+	switch {
+	case s.upload != 0:
+		return fmt.Sprint(b.Uploads[s.upload])
+	case s.key != "":
+		return fmt.Sprint(b.Keys[s.key])
+	}
+	return fmt.Sprint(b.Settings)
+}
+
+// views returns the states that a read can see, as far as they differ in a scope.
+func (x *execution) views(l level, s scope) []*Bucket {
+	all := []*Bucket{x.state()}
+	if l >= newest {
+		all = append(all, x.trail...)
+	}
+	if since, ok := x.doubts[s]; ok {
+		all = slices.Concat(all, x.trail, x.past[since:])
+	}
+	if x.stale && (l == anyReplica || l == newest && x.Health == Degraded) {
+		all = append(all, x.past...)
+	}
+	if len(all) == 1 {
+		return all
+	}
+	seen := map[string]bool{}
+	return slices.DeleteFunc(all, func(b *Bucket) bool {
+		id := s.fingerprint(b)
+		defer func() { seen[id] = true }()
+		return seen[id]
+	})
+}
+
+func (x *execution) view(l level, s scope) *Bucket {
+	all := x.views(l, s)
+	return all[x.choose(len(all))]
+}
+
+// settings returns the settings that a request acts on. It reads them before it takes effect.
+func (x *execution) settings() Settings { return x.view(newest, scope{}).Settings }
+
+func (x *execution) key(l level, name string) Key {
+	if name == Vault {
+		return Key{Current: -1, Versions: []Version{{Step: -1, ID: Null, Data: Secret(), ETag: Secret().MD5}}}
+	}
+	return x.view(l, scope{key: name}).Keys[name]
+}
+
+func (x *execution) upload(l level) (Upload, bool) {
+	u, ok := x.view(l, scope{upload: x.Upload}).Uploads[x.Upload]
+	return u, ok
+}
+
+// contended reports whether the request overlaps one that writes.
+func (x *execution) contended() bool {
+	return x.overlaps(func(o *Record) bool { return !o.Kind.Reads() })
+}
+
+func (x *execution) overlaps(match func(*Record) bool) bool {
+	return slices.ContainsFunc(x.round, func(o *Record) bool { return o != x.Record && match(o) })
+}
+
+// inFlux reports whether the parts of a response may come from different states.
+func (x *execution) inFlux() bool { return x.stale || x.contended() }
+
+// inDoubt reports whether a majority may not know the last write in a scope.
+func (x *execution) inDoubt(s scope) bool {
+	_, ok := x.doubts[s]
+	return ok
+}
+
+// passed reports whether an instant is in the past. Close to the request, either is possible.
+func (x *execution) passed(t Instant) bool {
+	const tolerance = 2 // seconds; both the instant and the comparison are rounded
+	switch {
+	case t == 0 || t > instant(x.End)+tolerance:
+		return false
+	case t < instant(x.Start)-tolerance:
+		return true
+	}
+	return x.maybe()
+}
+
+const day = 24 * time.Hour

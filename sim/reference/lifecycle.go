@@ -1,0 +1,77 @@
+package reference
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// applyLifecycle is the rule of a pass that applies the bucket's lifecycle rule. An indefinite
+// pass may leave out any of its deletions.
+func (x *execution) applyLifecycle() Result {
+	s := x.settings()
+	rule := s.Lifecycle
+	for _, name := range x.names() {
+		if strings.HasPrefix(name, rule.Prefix) {
+			x.expireKey(s, name)
+		}
+	}
+	for _, step := range slices.Sorted(maps.Keys(x.state().Uploads)) {
+		if u := x.state().Uploads[step]; rule.Aborts && u.State == Open && strings.HasPrefix(u.Key, rule.Prefix) && x.due(u.Created) {
+			x.update(func(b *Bucket) {
+				b.updateUpload(step, func(u *Upload) { u.State, u.Unfinished = Aborted, u.Unfinished || x.indefinite })
+			})
+		}
+	}
+	return success()
+}
+
+// due reports whether the pass acts on something that is a day old at the first midnight after that.
+func (x *execution) due(since Instant) bool {
+	midnight := time.Unix(int64(since), 0).Add(day).Truncate(day).Add(day)
+	return x.passed(instant(midnight)) && !(x.indefinite && x.maybe())
+}
+
+func (x *execution) expireKey(s Settings, name string) {
+	rule, before := s.Lifecycle, x.state().Keys[name]
+	if rule == (Lifecycle{}) {
+		return
+	}
+	if before.unfinished() {
+		x.undefined = "lifecycle rules meet a write that stopped half-way"
+	}
+	for i, v := range before.Versions {
+		if i > 0 && rule.Noncurrent && !x.protected(v) && x.due(before.Versions[i-1].Written) {
+			x.update(func(b *Bucket) {
+				b.setKey(name, b.Keys[name].without(func(o Version) bool { return o.Step == v.Step }))
+			})
+		}
+	}
+	v, ok := x.state().Keys[name].Latest()
+	switch {
+	case !ok || !rule.Current:
+	case v.Marker:
+		if len(x.state().Keys[name].Versions) == 1 && x.maybe() {
+			x.update(func(b *Bucket) { b.setKey(name, Key{}) })
+		}
+	case !x.due(v.Written):
+	case s.Versioning == "":
+		x.update(func(b *Bucket) { b.setKey(name, Key{}) })
+	default:
+		x.expireCurrent(s, name, v)
+	}
+}
+
+// expireCurrent hides a current version behind a delete marker.
+func (x *execution) expireCurrent(s Settings, name string, v Version) {
+	marker := Version{Step: -v.Step - x.Step<<16, Marker: true, Written: instant(x.Start)}
+	if s.Versioning == Suspended {
+		marker.ID = Null
+	}
+	x.update(func(b *Bucket) {
+		k := b.Keys[name].without(func(o Version) bool { return isNull(o) && isNull(marker) })
+		k.Versions = slices.Insert(k.Versions, 0, marker)
+		b.setKey(name, k.relinked())
+	})
+}

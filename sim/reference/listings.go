@@ -1,0 +1,96 @@
+package reference
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// page applies the parameters of a listing to entries that are sorted by key.
+func (q Query) page(all []Entry) (entries []Entry) {
+	if q.Reverse {
+		slices.Reverse(all)
+	}
+	follows := func(name string) bool { return q.After == "" || name != q.After && name > q.After != q.Reverse }
+	for _, e := range all {
+		rest, ok := strings.CutPrefix(e.Key, q.Prefix)
+		if !ok || !follows(e.Key) {
+			continue
+		}
+		if before, _, found := strings.Cut(rest, q.Delimiter); found && q.Delimiter != "" {
+			e = Entry{Key: q.Prefix + before + q.Delimiter}
+			if slices.Contains(entries, e) || e.Key == q.After {
+				continue
+			}
+		}
+		entries = append(entries, e)
+	}
+	return entries
+}
+
+func (x *execution) entry(name string, v Version) Entry {
+	e := Entry{Key: name, ETag: x.etag(v)}
+	if v.Layout <= Static && !v.Marker {
+		e.Size = strconv.Itoa(len(v.Data.Text))
+	}
+	return e
+}
+
+func (x *execution) list() Result {
+	if x.stale && x.view(anyReplica, scope{}).Exists != x.state().Exists {
+		return unspecified()
+	}
+	if _, refusal, ok := x.admit(listBucket); !ok {
+		return refusal
+	}
+	var all []Entry
+	for _, name := range x.names() {
+		if v, ok := x.key(anyReplica, name).Object(); ok && !(x.passed(v.Expires) && !x.maybe()) {
+			all = append(all, x.entry(name, v))
+		}
+	}
+	return listing(x.Query.page(all))
+}
+
+func (x *execution) listVersions() Result {
+	if x.inFlux() && x.User == Owner {
+		return unspecified() // the current versions and the others are in separate listings
+	}
+	if _, refusal, ok := x.admit(administer); !ok {
+		if x.state().aclAllows(x.User, listBucket) || x.inFlux() {
+			return unspecified()
+		}
+		return refusal
+	}
+	var all []Entry
+	steps := map[int]int{} // by index in all
+	for _, name := range x.names() {
+		k := x.state().Keys[name]
+		for _, v := range k.Versions {
+			if x.passed(v.Expires) && !x.maybe() {
+				continue
+			}
+			e := x.entry(name, v)
+			e.ID, e.Marker, e.Latest = v.ID, v.Marker, v.Step == k.Current
+			if k.unfinished() && x.maybe() {
+				e.Latest = !e.Latest
+			}
+			steps[len(all)], all = v.Step, append(all, e)
+		}
+	}
+	want := listing(x.Query.page(slices.Clone(all)))
+	if want.matches(x.Record) && len(want.Listing.Entries) == len(all) && x.Query.Delimiter == "" {
+		x.learnIDs(all, steps)
+	}
+	return want
+}
+
+// learnIDs takes the IDs that no response has named yet from a complete listing of versions.
+func (x *execution) learnIDs(all []Entry, steps map[int]int) {
+	for i, e := range all {
+		if id := x.Result.Listing.Entries[i].ID; e.ID == "" {
+			x.require(id != Null)
+			x.update(func(b *Bucket) { b.updateVersion(e.Key, steps[i], func(v *Version) { v.ID = id }) })
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package reference
+
+import "net/http"
+
+// retained reports whether a retention that the request does not bypass is in force.
+func (x *execution) retained(v Version) bool {
+	return v.Mode != "" && !x.passed(v.Until) && (v.Mode == Compliance || !x.Bypass || x.User != Owner)
+}
+
+// protected reports whether Object Lock forbids the request to delete a version.
+func (x *execution) protected(v Version) bool { return v.Hold || x.retained(v) }
+
+// target returns the version whose attributes a request changes, or false and the response.
+func (x *execution) target() (Version, Result, bool) {
+	v, refusal, ok := x.lookUp(majority, x.Key, x.VersionID)
+	if !ok && v.Marker && x.maybe() {
+		refusal = status(http.StatusMethodNotAllowed)
+	}
+	if ok && v.Layout > Multipart && !x.Result.OK() && !x.indefinite {
+		return v, unspecified(), false
+	}
+	return v, refusal, ok
+}
+
+func (x *execution) putTags() Result {
+	if _, refusal, ok := x.admit(administer); !ok {
+		return refusal
+	}
+	v, refusal, ok := x.target()
+	if !ok {
+		return refusal
+	}
+	if v.Layout == Symlink {
+		x.undefined = "tags on a symlink"
+	}
+	x.commit(func(b *Bucket) {
+		b.updateVersion(x.Key, v.Step, func(v *Version) {
+			if v.Tags = 0; x.Tagged {
+				v.Tags = x.Step
+			}
+		})
+	})
+	return success()
+}
+
+// putLock changes the retention or the legal hold of a version.
+func (x *execution) putLock() Result {
+	s, refusal, ok := x.admit(administer)
+	if !ok {
+		return refusal
+	}
+	if !s.Lock {
+		return badRequest()
+	}
+	v, refusal, ok := x.target()
+	if !ok {
+		return refusal
+	}
+	if v.Unlockable && x.Result.Status/100 == 4 {
+		return unspecified()
+	}
+	until := instant(x.RetainUntil(x.Start))
+	if x.Kind == PutRetention && x.retained(v) && (until < v.Until || x.Mode != v.Mode) {
+		return forbidden()
+	}
+	_, exists := x.state().Keys[x.Key].find(func(o Version) bool { return o.Step == v.Step })
+	x.require(exists || x.indefinite || x.Kind == PutHold && !x.Hold)
+	x.commit(func(b *Bucket) {
+		b.updateVersion(x.Key, v.Step, func(v *Version) {
+			if x.Kind == PutHold {
+				v.Hold = x.Hold
+			} else {
+				v.Mode, v.Until = x.Mode, until
+			}
+		})
+	})
+	return success()
+}

@@ -1,0 +1,239 @@
+package reference
+
+import (
+	"crypto/md5"
+	"encoding/hex"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Kind is a kind of operation.
+type Kind string
+
+// The kinds. Those that only one API has are named as in that API.
+const (
+	CreateBucket Kind = "CreateBucket"
+	DeleteBucket Kind = "DeleteBucket"
+	HeadBucket   Kind = "HeadBucket"
+	ListBuckets  Kind = "ListBuckets"
+	PutSetting   Kind = "PutSetting"
+	GetSetting   Kind = "GetSetting"
+
+	Put        Kind = "PutObject"
+	Copy       Kind = "CopyObject"
+	Get        Kind = "GetObject"
+	Head       Kind = "HeadObject"
+	Delete     Kind = "DeleteObject"
+	DeleteMany Kind = "DeleteObjects"
+	Post       Kind = "PostMetadata"
+	PutSLO     Kind = "PutSLO"
+	PutDLO     Kind = "PutDLO"
+	PutSymlink Kind = "PutSymlink"
+
+	List         Kind = "ListObjects"
+	ListVersions Kind = "ListObjectVersions"
+
+	PutTags      Kind = "PutObjectTagging"
+	GetTags      Kind = "GetObjectTagging"
+	PutRetention Kind = "PutObjectRetention"
+	PutHold      Kind = "PutObjectLegalHold"
+
+	CreateUpload Kind = "CreateMultipartUpload"
+	UploadPart   Kind = "UploadPart"
+	Complete     Kind = "CompleteMultipartUpload"
+	Abort        Kind = "AbortMultipartUpload"
+	ListParts    Kind = "ListParts"
+	ListUploads  Kind = "ListMultipartUploads"
+	// GetPart reads a stored part directly from the container of parts.
+	GetPart Kind = "GetStoredPart"
+	// ListStoredParts lists the container of parts, once the part collector has finished.
+	ListStoredParts Kind = "ListStoredParts"
+
+	// ApplyLifecycle is not a request but a pass of the daemon that applies lifecycle rules.
+	ApplyLifecycle Kind = "ApplyLifecycle"
+)
+
+// Reads reports whether operations of the kind change nothing.
+func (k Kind) Reads() bool {
+	return strings.HasPrefix(string(k), "Get") || strings.HasPrefix(string(k), "List") || strings.HasPrefix(string(k), "Head")
+}
+
+// User is who sends a request.
+type User string
+
+// The users.
+const (
+	Owner     User = ""
+	Guest     User = "guest"    // a user of the account who has only the rights that the bucket grants
+	Stranger  User = "stranger" // the owner of another account
+	Anonymous User = "anonymous"
+	TempURL   User = "tempurl" // the holder of a URL that is signed for the request's method and key
+)
+
+// Vault stands for a key in another bucket, which only the owner may read. It holds [Secret].
+const Vault = "<vault>"
+
+// Secret returns the content of [Vault].
+func Secret() Content { return Generate(0, 40) }
+
+// Null is the ID of the version that is written while versioning is not enabled.
+const Null = "null"
+
+// Op is one operation. It refers to versions and uploads by the step that created them.
+type Op struct {
+	Step  int // identifies the operation, and is the value of the metadata and tags that it writes
+	Kind  Kind
+	Swift bool // uses the Swift API instead of the S3 API
+	User  User
+	Key   string
+	Size  int // of the body, which is Generate(Step, Size)
+
+	// Version selects a version of Key, or of Source if there is one. VersionID is its ID, or
+	// Null, and must be set before the operation is sent.
+	Version   int
+	VersionID string
+	Source    string // of a copy or a symlink, or the prefix of a DLO
+	Segments  []Segment
+	Batch     []Op // the deletions of DeleteMany
+
+	IfMatch, IfNoneMatch string // an ETag or "*"
+	SourceIfMatch        string
+	Range                *Range
+	Newest               bool
+
+	Upload int
+	Part   int    // the number of a part to upload or read
+	Parts  []Part // to complete an upload with
+
+	Tagged       bool
+	ExpiresAfter time.Duration
+	Mode         string        // of a retention
+	RetainFor    time.Duration // from the start of the request, or Forever
+	Hold, Bypass bool
+
+	Setting Setting
+	To      Settings // the new value of Setting, or the settings of a new bucket
+	Query   Query
+
+	// Corrupt sends a digest that does not match the body.
+	Corrupt bool
+	// Alternate selects an equivalent form of the request: a chunked body, a short access key,
+	// another spelling of an ACL, or the first version of ListObjects.
+	Alternate bool
+}
+
+// Range is a range of bytes, including both ends.
+type Range struct{ First, Last int }
+
+// Segment is a segment of a static large object.
+type Segment struct {
+	Key, ETag string
+	Range     *Range
+}
+
+// Part is a part in the list that completes an upload.
+type Part struct {
+	Number int
+	ETag   string
+}
+
+// Query holds the parameters of a listing. The client requests pages until the listing ends.
+type Query struct {
+	Prefix, Delimiter, After string
+	Page                     int
+	Reverse                  bool
+}
+
+// Forever is a retention period that ends at the last instant that the API can express.
+const Forever = time.Duration(1<<63 - 1)
+
+// RetainUntil returns the end of the retention that the operation sets if it is sent at start.
+func (o *Op) RetainUntil(start time.Time) time.Time {
+	if o.RetainFor == Forever {
+		return time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
+	}
+	return start.Add(o.RetainFor).Truncate(time.Second).UTC()
+}
+
+func (o *Op) conditional() bool { return o.IfMatch != "" || o.IfNoneMatch != "" }
+
+// String returns the kind and every argument that is set.
+func (o Op) String() string {
+	words := []string{"S3 " + string(o.Kind)}
+	if o.Swift {
+		words[0] = "Swift " + string(o.Kind)
+	}
+	add := func(set bool, format string, args ...any) {
+		if set {
+			words = append(words, fmt.Sprintf(format, args...))
+		}
+	}
+	add(o.Key != "", "%q", o.Key)
+	add(o.User != Owner, "as=%s", o.User)
+	add(o.Size > 0, "size=%d", o.Size)
+	add(o.Source != "", "source=%q", o.Source)
+	add(o.Version != 0, "version=#%d", o.Version)
+	add(o.VersionID != "", "id=%s", o.VersionID)
+	for _, s := range o.Segments {
+		add(true, "segment=%q:%.6s%v", s.Key, s.ETag, s.Range)
+	}
+	for _, d := range o.Batch {
+		add(true, "{%v}", d)
+	}
+	add(o.IfMatch != "", "if-match=%.6s", o.IfMatch)
+	add(o.IfNoneMatch != "", "if-none-match=%.6s", o.IfNoneMatch)
+	add(o.SourceIfMatch != "", "source-if-match=%.6s", o.SourceIfMatch)
+	add(o.Range != nil, "range=%v", o.Range)
+	add(o.Newest, "x-newest")
+	add(o.Upload != 0, "upload=#%d", o.Upload)
+	add(o.Part != 0, "part=%d", o.Part)
+	for _, p := range o.Parts {
+		add(true, "part%d=%.6s", p.Number, p.ETag)
+	}
+	add(o.Tagged, "tagged")
+	add(o.ExpiresAfter > 0, "delete-after=%v", o.ExpiresAfter)
+	add(o.RetainFor == Forever, "retain=%s:forever", o.Mode)
+	add(o.Mode != "" && o.RetainFor != Forever, "retain=%s:%v", o.Mode, o.RetainFor)
+	add(o.Hold || o.Kind == PutHold, "hold=%t", o.Hold)
+	add(o.Bypass, "bypass-governance")
+	add(o.Kind == GetSetting, "%s", o.Setting)
+	add(o.Kind == PutSetting, "%s=%q", o.Setting, o.To.Value(o.Setting))
+	add(o.Kind == CreateBucket && o.To.Lock, "object-lock")
+	add(o.Query != Query{}, "%+v", o.Query)
+	add(o.Corrupt, "wrong-digest")
+	add(o.Alternate, "alternate-form")
+	return strings.Join(words, " ")
+}
+
+// String formats a range, which may be nil.
+func (r *Range) String() string {
+	if r == nil {
+		return ""
+	}
+	return fmt.Sprintf("[%d-%d]", r.First, r.Last)
+}
+
+// Content is the data of an object or a part.
+type Content struct{ Text, MD5 string }
+
+// NewContent returns the content with the given text.
+func NewContent(text string) Content {
+	sum := md5.Sum([]byte(text))
+	return Content{text, hex.EncodeToString(sum[:])}
+}
+
+// Watermark ends each line of generated content.
+const Watermark = "~plaintext\n"
+
+// Generate returns the content that a step writes. Each line names the step and its own offset.
+func Generate(step, size int) Content {
+	text := make([]byte, 0, size+32)
+	for len(text) < size {
+		text = fmt.Appendf(text, "#%d@%d%s", step, len(text), Watermark)
+	}
+	return NewContent(string(text[:size]))
+}
+
+// String identifies the content briefly.
+func (c Content) String() string { return fmt.Sprintf("%d:%.8s", len(c.Text), c.MD5) }

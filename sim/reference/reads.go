@@ -1,0 +1,224 @@
+package reference
+
+import (
+	"net/http"
+	"strings"
+	"time"
+)
+
+// lookUp returns the version that a read of a key finds, or false and the response.
+func (x *execution) lookUp(l level, name, id string) (Version, Result, bool) {
+	v, ok := x.key(l, name).Select(id)
+	if (!ok || v.Marker && id == "") && l == anyReplica && !x.followsStaleLinks() {
+		// The proxy asks every replica before it responds with 404.
+		v, ok = x.key(newest, name).Select(id)
+	}
+	switch {
+	case !ok && id == "" && x.followsStaleLinks(), !ok, v.Marker && (id == "" || x.Swift), x.passed(v.Expires):
+		return v, notFound(), false
+	case v.Marker:
+		return v, status(http.StatusMethodNotAllowed), false
+	case x.followsStaleLinks() && x.maybe():
+		return v, notFound(), false
+	}
+	return v, Result{}, true
+}
+
+// followsStaleLinks reports whether a read can follow a link to a version that has been deleted.
+// The S3 API then looks for the next version, but the Swift API returns 404.
+func (x *execution) followsStaleLinks() bool {
+	return x.Swift && x.state().Versioning != "" && x.inFlux()
+}
+
+// object is the data that a read of a version returns.
+type object struct {
+	Version
+	// broken reports that a segment is missing or was replaced, so that the read may fail.
+	broken bool
+}
+
+// resolve follows symlinks and the manifests of large objects. It returns false and the response
+// if that does not lead to known data.
+func (x *execution) resolve(s Settings, l level, v Version) (object, Result, bool) {
+	reaches := func(key string) bool { return key != Vault && s.aclAllows(x.User, ReadObject) || x.User == Owner }
+	if v.Layout > Multipart && x.User == TempURL {
+		return object{}, unspecified(), false
+	}
+	switch v.Layout {
+	case Symlink:
+		if !reaches(v.Source) {
+			return object{}, forbidden(), false
+		}
+		target, refusal, ok := x.lookUp(l, v.Source, "")
+		if ok && target.Layout > Multipart {
+			return object{}, unspecified(), false
+		}
+		return object{Version: target}, refusal, ok
+	case Static:
+		o := object{Version: v}
+		for _, seg := range v.Segments {
+			if !reaches(seg.Key) && x.Range == nil && x.Kind == Get && x.Result.OK() && !x.Result.Truncated {
+				return o, forbidden(), false
+			}
+			now, _, ok := x.lookUp(anyReplica, seg.Key, "")
+			o.broken = o.broken || !ok || now.ETag != seg.ETag || now.Layout != Plain || !reaches(seg.Key)
+		}
+		return o, Result{}, true
+	case Dynamic:
+		if !reaches("") {
+			return object{}, forbidden(), false
+		}
+		data, known := x.concatenate(v.Source)
+		v.Data = data
+		return object{Version: v}, unspecified(), known
+	}
+	return object{Version: v}, unspecified(), v.Layout != Opaque
+}
+
+// concatenate returns the content of a dynamic large object, if the model knows it.
+func (x *execution) concatenate(prefix string) (Content, bool) {
+	var text strings.Builder
+	for _, name := range x.names() {
+		if v, ok := x.state().Keys[name].Object(); ok && strings.HasPrefix(name, prefix) {
+			if v.Layout != Plain || v.Expires != 0 {
+				return Content{}, false
+			}
+			text.WriteString(v.Data.Text)
+		}
+	}
+	return NewContent(text.String()), !x.inFlux()
+}
+
+// etag returns the ETag of a version in the request's API, or "" if it is unspecified.
+func (x *execution) etag(v Version) string {
+	if x.Swift && v.Layout != Plain {
+		return ""
+	}
+	return v.ETag
+}
+
+// etagMatches evaluates the value of an If-Match header for an object that exists.
+func (x *execution) etagMatches(v Version, value string) bool {
+	if value != "*" && x.etag(v) == "" {
+		return x.maybe()
+	}
+	return value == "*" || value == x.etag(v)
+}
+
+func (x *execution) get() Result {
+	s, refusal, ok := x.admit(ReadObject)
+	if !ok && refusal.Status == http.StatusNotFound && x.stale && x.maybe() {
+		s, ok = x.view(anyReplica, scope{}).Settings, true // reads of objects do not need their container
+	}
+	if !ok {
+		return refusal
+	}
+	l := anyReplica
+	if x.Newest {
+		l = newest
+	}
+	v, refusal, ok := x.lookUp(l, x.Key, x.VersionID)
+	if !ok {
+		if !s.aclAllows(x.User, listBucket) && x.maybe() {
+			return forbidden()
+		}
+		return refusal
+	}
+	o, refusal, ok := x.resolve(s, l, v)
+	switch {
+	case !ok:
+		return refusal
+	case x.IfMatch != "" && !x.etagMatches(o.Version, x.IfMatch):
+		return Result{Status: http.StatusPreconditionFailed, Truncated: o.broken}
+	case x.IfNoneMatch != "" && x.etagMatches(o.Version, x.IfNoneMatch):
+		return Result{Status: http.StatusNotModified, Truncated: o.broken}
+	}
+	r := x.selectBytes(o)
+	if r.Truncated = o.broken; r.OK() && v.Layout != Symlink {
+		x.describe(r, v)
+	}
+	return r
+}
+
+// selectBytes returns the response with the requested range or part of an object.
+func (x *execution) selectBytes(o object) Result {
+	r, text, want := success(), o.Data.Text, x.Range
+	if x.Part > 0 {
+		switch {
+		case o.Layout != Multipart || len(text) == 0:
+			return unspecified()
+		case x.Part > len(o.Parts):
+			return status(http.StatusRequestedRangeNotSatisfiable)
+		}
+		want = &Range{Last: -1}
+		for _, size := range o.Parts[:x.Part] {
+			want.First, want.Last = want.Last+1, want.Last+size
+		}
+		if want.Last < want.First {
+			return unspecified()
+		}
+	}
+	if want != nil {
+		switch {
+		case len(text) == 0:
+			return unspecified()
+		case want.First >= len(text):
+			return status(http.StatusRequestedRangeNotSatisfiable)
+		}
+		r.Status, text = http.StatusPartialContent, text[want.First:min(want.Last+1, len(text))]
+	}
+	if x.Kind == Get {
+		r.Body = &text
+	}
+	return r.with(Length, len(text))
+}
+
+// describe adds the attributes of a version to the response to a read.
+func (x *execution) describe(r Result, v Version) {
+	if etag := x.etag(v); etag != "" {
+		r.with(ETag, etag)
+	}
+	if !x.Swift && v.ID != "" && v.ID != Null {
+		r.with(VersionID, v.ID)
+	}
+	if x.User == TempURL {
+		return
+	}
+	if x.inFlux() { // a replica can have the data of one write and the metadata of another
+		if other, ok := x.key(anyReplica, x.Key).Select(x.VersionID); ok {
+			v = other
+		}
+	}
+	r.with(Metadata, stepText(v.Metadata))
+	if x.Swift || x.User != Owner || x.inFlux() {
+		return
+	}
+	r.with(LegalHold, v.Hold)
+	if v.Mode == "" || v.Until != v.Written+Instant(day/time.Second) { // a default retention is not exact to the second
+		r.with(Retention, FormatRetention(v.Mode, time.Unix(int64(v.Until), 0)))
+	}
+}
+
+// FormatRetention returns the value of the field Retention.
+func FormatRetention(mode string, until time.Time) string {
+	if mode == "" {
+		return ""
+	}
+	return mode + ":" + until.UTC().Format(time.RFC3339)
+}
+
+func (x *execution) getTags() Result {
+	if _, refusal, ok := x.admit(administer); !ok {
+		return refusal
+	}
+	v, refusal, ok := x.lookUp(anyReplica, x.Key, x.VersionID)
+	switch {
+	case !ok && v.Marker && x.maybe():
+		return status(http.StatusMethodNotAllowed)
+	case !ok:
+		return refusal
+	case v.Layout > Multipart:
+		return unspecified()
+	}
+	return success().with(Value, stepText(v.Tags))
+}

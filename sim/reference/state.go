@@ -1,0 +1,337 @@
+package reference
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Bucket is a state of the model. Once it is shared, it does not change.
+type Bucket struct {
+	Settings
+	Keys    map[string]Key
+	Uploads map[int]Upload // by the step that created them
+}
+
+// Settings are the settings of a bucket.
+type Settings struct {
+	Exists     bool
+	Versioning string // "", Enabled or Suspended
+	Lock       bool
+	// DefaultMode, if set, retains new versions for a day.
+	DefaultMode    string
+	Tags, Metadata int
+	ACL            ACL
+	Policy         Policy
+	// Block turns on all four settings of the public access block.
+	Block     bool
+	Lifecycle Lifecycle
+}
+
+// Values of Settings.Versioning, and modes of retention.
+const (
+	Enabled    = "Enabled"
+	Suspended  = "Suspended"
+	Governance = "GOVERNANCE"
+	Compliance = "COMPLIANCE"
+)
+
+// ACL is the Swift ACL of a bucket.
+type ACL struct{ Public, GuestReads, GuestWrites bool }
+
+// Policy is a bucket policy with one statement. The zero value is no policy.
+type Policy struct {
+	Deny     bool
+	Everyone bool // otherwise the principal is Guest
+	Action   Action
+	Key      string
+}
+
+// Lifecycle is a lifecycle rule, all of whose periods are one day. The zero value is no rule.
+type Lifecycle struct {
+	Prefix                      string
+	Current, Noncurrent, Aborts bool
+}
+
+// Setting names a part of Settings that one request changes.
+type Setting string
+
+// The settings.
+const (
+	VersioningSetting Setting = "versioning"
+	LockSetting       Setting = "object-lock"
+	TagsSetting       Setting = "tagging"
+	MetadataSetting   Setting = "metadata"
+	ACLSetting        Setting = "acl"
+	PolicySetting     Setting = "policy"
+	BlockSetting      Setting = "publicAccessBlock"
+	LifecycleSetting  Setting = "lifecycle"
+)
+
+// Value returns a setting as text, which is empty if it is not set.
+func (s Settings) Value(of Setting) string {
+	text := func(set bool, value any) string {
+		if !set {
+			return ""
+		}
+		return fmt.Sprintf("%+v", value)
+	}
+	return map[Setting]string{
+		VersioningSetting: s.Versioning,
+		LockSetting:       text(s.Lock, Enabled+s.DefaultMode),
+		TagsSetting:       stepText(s.Tags),
+		MetadataSetting:   stepText(s.Metadata),
+		ACLSetting:        text(s.ACL != ACL{}, s.ACL),
+		PolicySetting:     text(s.Policy != Policy{}, s.Policy),
+		BlockSetting:      text(s.Block, true),
+		LifecycleSetting:  text(s.Lifecycle != Lifecycle{}, s.Lifecycle),
+	}[of]
+}
+
+func (s *Settings) set(of Setting, from Settings) {
+	switch of {
+	case VersioningSetting:
+		s.Versioning = from.Versioning
+	case LockSetting:
+		s.Lock, s.DefaultMode = from.Lock, from.DefaultMode
+	case TagsSetting:
+		s.Tags = from.Tags
+	case MetadataSetting:
+		s.Metadata = from.Metadata
+	case ACLSetting:
+		s.ACL = from.ACL
+	case PolicySetting:
+		s.Policy = from.Policy
+	case BlockSetting:
+		s.Block = from.Block
+	case LifecycleSetting:
+		s.Lifecycle = from.Lifecycle
+	}
+}
+
+func stepText(step int) string {
+	if step == 0 {
+		return ""
+	}
+	return strconv.Itoa(step)
+}
+
+// Key holds the versions of a key.
+type Key struct {
+	Versions []Version // newest first
+	// Current is the step of the current version. That is the newest one, unless a request
+	// stopped between writing a version and making it current.
+	Current int
+}
+
+// Version is a version of an object or a delete marker.
+type Version struct {
+	Step   int
+	ID     string // empty until a response has named it
+	Marker bool
+	Data   Content
+	ETag   string // in the S3 API; empty if unspecified
+	Layout Layout
+
+	Upload   int
+	Parts    []int // the sizes of the parts
+	Segments []Segment
+	Source   string // of a symlink or a DLO
+
+	Metadata, Tags int
+	Mode           string
+	Until          Instant
+	Hold           bool
+	// Unlockable reports that Object Lock may refuse the version.
+	Unlockable       bool
+	Written, Expires Instant
+}
+
+// Layout is how the data of a version is stored.
+type Layout int
+
+// The layouts.
+const (
+	Plain Layout = iota
+	Multipart
+	Static
+	Dynamic
+	Symlink
+	// Opaque is an object made of other large objects or symlinks, whose content is not modelled.
+	Opaque
+)
+
+// Instant is a Unix time in seconds. Zero means none.
+type Instant int64
+
+func instant(t time.Time) Instant { return Instant(t.Unix()) }
+
+// Upload is a multipart upload.
+type Upload struct {
+	Key            string
+	Known          bool // a response has named its ID
+	State          UploadState
+	Attempts       []Attempt // oldest first
+	Metadata, Tags int
+	Created        Instant
+	BeforeLock     bool
+	ETag           string // of the object that it was completed to
+
+	// Unfinished reports that a completion or an abort had no definite outcome.
+	Unfinished bool
+	// Written reports that a completion has stored a version, which may have been deleted since.
+	Written bool
+	// Superseded reports that the key was written while the upload was unfinished. A repeated
+	// completion keeps its first timestamp, and so loses to that write.
+	Superseded bool
+}
+
+// UploadState is the state of an upload.
+type UploadState int
+
+// The states.
+const (
+	Open UploadState = iota
+	Completed
+	Aborted
+)
+
+// Attempt is one upload of a part.
+type Attempt struct {
+	Number int
+	Data   Content
+}
+
+// Parts returns the newest attempt at each part, by number.
+func (u Upload) Parts() (parts []Attempt) {
+	newest := map[int]Attempt{}
+	for _, a := range u.Attempts {
+		newest[a.Number] = a
+	}
+	for _, n := range slices.Sorted(maps.Keys(newest)) {
+		parts = append(parts, newest[n])
+	}
+	return parts
+}
+
+// Latest returns the current version, which may be a delete marker.
+func (k Key) Latest() (Version, bool) {
+	return k.find(func(v Version) bool { return v.Step == k.Current })
+}
+
+// Object returns the current version unless that is a delete marker.
+func (k Key) Object() (Version, bool) {
+	v, ok := k.Latest()
+	return v, ok && !v.Marker
+}
+
+// Select returns the version with an ID, or the current one if the ID is empty.
+func (k Key) Select(id string) (Version, bool) {
+	if id == "" {
+		return k.Latest()
+	}
+	return k.find(func(v Version) bool { return v.ID == id })
+}
+
+func (k Key) find(match func(Version) bool) (Version, bool) {
+	if i := slices.IndexFunc(k.Versions, match); i >= 0 {
+		return k.Versions[i], true
+	}
+	return Version{}, false
+}
+
+// unfinished reports whether the newest version is not the current one.
+func (k Key) unfinished() bool { return len(k.Versions) > 0 && k.Versions[0].Step != k.Current }
+
+// without returns the key without the versions that match. It does not choose a new current one.
+func (k Key) without(match func(Version) bool) Key {
+	k.Versions = slices.DeleteFunc(slices.Clone(k.Versions), match)
+	if _, ok := k.Latest(); !ok {
+		k.Current = 0
+	}
+	return k
+}
+
+// relinked returns the key with its newest version as the current one.
+func (k Key) relinked() Key {
+	if len(k.Versions) > 0 {
+		k.Current = k.Versions[0].Step
+	}
+	return k
+}
+
+func isNull(v Version) bool { return v.ID == Null }
+
+func (b *Bucket) clone() *Bucket {
+	c := &Bucket{Settings: b.Settings, Keys: map[string]Key{}, Uploads: map[int]Upload{}}
+	maps.Copy(c.Keys, b.Keys)
+	maps.Copy(c.Uploads, b.Uploads)
+	return c
+}
+
+func (b *Bucket) setKey(name string, k Key) {
+	if b.Keys[name] = k; len(k.Versions) == 0 {
+		delete(b.Keys, name)
+	}
+}
+
+// updateVersion changes the version that a step wrote, if it still exists.
+func (b *Bucket) updateVersion(name string, step int, change func(*Version)) {
+	k := b.Keys[name]
+	k.Versions = slices.Clone(k.Versions)
+	for i := range k.Versions {
+		if k.Versions[i].Step == step {
+			change(&k.Versions[i])
+		}
+	}
+	b.setKey(name, k)
+}
+
+func (b *Bucket) updateUpload(step int, change func(*Upload)) {
+	if u, ok := b.Uploads[step]; ok {
+		change(&u)
+		b.Uploads[step] = u
+	}
+}
+
+// fingerprint returns a text that is equal for equal states.
+func (b *Bucket) fingerprint() string { return fmt.Sprint(b.Settings, b.Keys, b.Uploads) }
+
+// String describes the state for a report.
+func (b *Bucket) String() string {
+	if !b.Exists {
+		return "no bucket"
+	}
+	words := []string{"bucket"}
+	for _, s := range []Setting{VersioningSetting, LockSetting, ACLSetting, PolicySetting, BlockSetting, LifecycleSetting} {
+		if value := b.Value(s); value != "" {
+			words = append(words, fmt.Sprintf("%s=%s", s, value))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.Keys)) {
+		words = append(words, fmt.Sprintf("%q:", name))
+		for _, v := range b.Keys[name].Versions {
+			words = append(words, v.describe(v.Step == b.Keys[name].Current))
+		}
+	}
+	for _, step := range slices.Sorted(maps.Keys(b.Uploads)) {
+		words = append(words, fmt.Sprintf("upload#%d(%s)", step, [...]string{"open", "completed", "aborted"}[b.Uploads[step].State]))
+	}
+	return strings.Join(words, " ")
+}
+
+func (v Version) describe(current bool) string {
+	var notes []string
+	for _, n := range []struct {
+		set  bool
+		text string
+	}{{current, "current"}, {v.Marker, "marker"}, {isNull(v), Null}, {v.Hold, "hold"}, {v.Mode != "", v.Mode}} {
+		if n.set {
+			notes = append(notes, n.text)
+		}
+	}
+	return fmt.Sprintf("#%d%v", v.Step, notes)
+}

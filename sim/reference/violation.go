@@ -1,0 +1,64 @@
+package reference
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// Violation is a response that no state of the model explains.
+type Violation struct {
+	// Kind says how the response differs: unavailable, unauthorized, refused, missing, resurrected,
+	// accepted, status, content, listing, garbage or attribute.
+	Kind     string
+	Record   *Record
+	Expected []Result
+	States   []*Bucket // before the round
+}
+
+// maxShown limits the alternatives in a message.
+const maxShown = 3
+
+func (v *Violation) Error() string {
+	var want []string
+	for _, r := range v.Expected[:min(maxShown, len(v.Expected))] {
+		want = append(want, r.String())
+	}
+	switch {
+	case v.Kind == "unavailable":
+		return fmt.Sprintf("%v, although no fault explains the failure", v.Record)
+	case want == nil:
+		return fmt.Sprintf("%v, which contradicts an acknowledged write", v.Record)
+	}
+	return fmt.Sprintf("%v; expected %s", v.Record, strings.Join(want, ", or "))
+}
+
+func (v *Violation) classify() string {
+	got := v.Record.Result
+	all := func(codes ...int) bool {
+		return !slices.ContainsFunc(v.Expected, func(r Result) bool { return !slices.Contains(codes, class(r.Status)) })
+	}
+	sameStatus := slices.ContainsFunc(v.Expected, func(r Result) bool { return class(r.Status) == class(got.Status) })
+	switch {
+	case v.Record.Kind == ListStoredParts:
+		return "garbage"
+	case sameStatus && got.Listing != nil:
+		return "listing"
+	case sameStatus && got.Body != nil && !slices.ContainsFunc(v.Expected, func(r Result) bool { return r.Body != nil && *r.Body == *got.Body }):
+		return "content"
+	case sameStatus:
+		return "attribute"
+	case got.OK() && len(v.Expected) > 0 && all(http.StatusForbidden):
+		return "unauthorized"
+	case got.OK() && v.Record.Kind.Reads() && all(http.StatusNotFound):
+		return "resurrected"
+	case got.OK():
+		return "accepted"
+	case got.Status == http.StatusNotFound && all(http.StatusOK, http.StatusPartialContent):
+		return "missing"
+	case all(http.StatusOK, http.StatusPartialContent):
+		return "refused"
+	}
+	return "status"
+}

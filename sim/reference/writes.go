@@ -1,0 +1,358 @@
+package reference
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+// newVersion returns a version with the attributes that the request gives it.
+func (x *execution) newVersion(s Settings) Version {
+	v := Version{Step: x.Step, Metadata: x.Step, Written: instant(x.Start), Hold: x.Hold}
+	if x.Tagged {
+		v.Tags = x.Step
+	}
+	if x.ExpiresAfter > 0 {
+		v.Expires, v.Unlockable = instant(x.Start.Add(x.ExpiresAfter)), true
+	}
+	if x.Mode != "" {
+		v.Mode, v.Until = x.Mode, instant(x.RetainUntil(x.Start))
+	} else if s.DefaultMode != "" {
+		v.Mode, v.Until = s.DefaultMode, v.Written+Instant(day/time.Second)
+	}
+	return v
+}
+
+// put is the rule of all uploads that consist of one request.
+func (x *execution) put() Result {
+	s, refusal, ok := x.admit(WriteObject)
+	if !ok {
+		return refusal
+	}
+	v := x.newVersion(s)
+	switch x.Kind {
+	case PutSymlink:
+		v.Layout, v.Source = Symlink, x.Source
+	case PutDLO:
+		v.Layout, v.Source = Dynamic, x.Source
+	case PutSLO:
+		if !x.assemble(s, &v) {
+			return Result{Status: http.StatusBadRequest, Truncated: true}
+		}
+	default:
+		v.Data = Generate(x.Step, x.Size)
+		v.ETag = v.Data.MD5
+	}
+	if x.Kind != Put && x.User == TempURL {
+		return badRequest()
+	}
+	if x.Corrupt && (!x.conditional() || x.maybe()) {
+		if x.Swift {
+			return status(http.StatusUnprocessableEntity)
+		}
+		return badRequest()
+	}
+	r := x.write(s, v)
+	x.require(!x.Corrupt || !r.OK())
+	return r
+}
+
+// assemble makes v a static large object, and reports whether its segments are valid.
+func (x *execution) assemble(s Settings, v *Version) bool {
+	var text strings.Builder
+	v.Layout, v.Segments = Static, x.Segments
+	for _, seg := range x.Segments {
+		found, _, ok := x.lookUp(anyReplica, seg.Key, "")
+		switch size := len(found.Data.Text); {
+		case !ok || !x.may(s, ReadObject, seg.Key):
+			return false
+		case found.Layout != Plain:
+			v.Layout = Opaque
+			return !x.maybe()
+		case found.ETag != seg.ETag || size == 0:
+			return false
+		case seg.Range != nil:
+			text.WriteString(found.Data.Text[seg.Range.First:min(seg.Range.Last+1, size)])
+		default:
+			text.WriteString(found.Data.Text)
+		}
+	}
+	v.Data = NewContent(text.String())
+	return true
+}
+
+// source returns the data that a copy reads, or false and the response.
+func (x *execution) source(s Settings) (object, Result, bool) {
+	if x.User == TempURL {
+		return object{}, badRequest(), false
+	}
+	if !x.may(s, ReadObject, x.Source) {
+		return object{}, forbidden(), false
+	}
+	v, refusal, ok := x.lookUp(newest, x.Source, x.VersionID)
+	if !ok {
+		if refusal.Status == http.StatusMethodNotAllowed {
+			refusal = badRequest()
+		}
+		return object{}, refusal, false
+	}
+	o, refusal, ok := x.resolve(s, newest, v)
+	switch {
+	case !ok && refusal.Status == anyStatus && (x.Result.OK() || x.indefinite):
+		return object{Version: Version{Layout: Opaque}}, Result{}, true
+	case !ok:
+		return o, refusal, false
+	case o.broken && x.maybe():
+		return o, Result{Status: http.StatusConflict, Truncated: true}, false
+	case x.SourceIfMatch != "" && !x.etagMatches(o.Version, x.SourceIfMatch):
+		return o, status(http.StatusPreconditionFailed), false
+	}
+	return o, Result{}, true
+}
+
+// refusedEarly returns the refusal of a request that is wrong in several ways, since the order of
+// the checks is not specified.
+func (x *execution) refusedEarly(first Result) Result {
+	if got := x.Result.Status; got/100 == 4 && x.maybe() {
+		return status(got)
+	}
+	return first
+}
+
+func (x *execution) copy() Result {
+	s, refusal, ok := x.admit(WriteObject)
+	if !ok {
+		return x.refusedEarly(refusal)
+	}
+	from, refusal, ok := x.source(s)
+	if !ok && (x.User != Owner || x.conditional()) {
+		return x.refusedEarly(refusal)
+	} else if !ok {
+		return refusal
+	}
+	v := x.newVersion(s)
+	if v.Data, v.ETag = from.Data, from.Data.MD5; from.Layout == Opaque {
+		v.Layout, v.ETag = Opaque, ""
+	}
+	if !x.Tagged {
+		v.Tags = from.Tags
+		if x.inFlux() || from.Layout != Plain {
+			other, _ := x.key(anyReplica, x.Source).Select(x.VersionID)
+			v.Tags = []int{from.Tags, other.Tags, 0}[x.choose(3)]
+		}
+	}
+	if x.Swift && from.Expires != 0 && !x.maybe() { // Swift copies X-Delete-At
+		v.Expires = from.Expires
+	}
+	return x.write(s, v)
+}
+
+// checkCondition evaluates the preconditions of a write. It returns false and the response if
+// they fail.
+func (x *execution) checkCondition(s Settings) (Result, bool) {
+	if !x.conditional() {
+		return Result{}, true
+	}
+	if x.Coded && !x.Swift && (x.Result.Status == http.StatusNotImplemented || x.Result.OK() || x.indefinite) {
+		return status(http.StatusNotImplemented), false
+	}
+	l := majority
+	switch {
+	case x.Swift:
+		l = anyReplica
+	case x.overlaps(func(o *Record) bool {
+		return o.Key == x.Key && !o.Kind.Reads() && (!o.conditional() || o.Swift) && o.VersionID == ""
+	}):
+		l = newest // an unconditional write in flight may win or lose
+	}
+	v, exists := x.key(l, x.Key).Object()
+	if exists && x.passed(v.Expires) {
+		exists = false
+	}
+	failed := status(http.StatusPreconditionFailed)
+	switch {
+	case exists && v.Layout > Multipart && x.Swift && x.maybe():
+		return Result{}, s.Versioning != "" // the versioning filter follows symlinks
+	case x.IfNoneMatch != "":
+		return failed, !exists || !x.etagMatches(v, x.IfNoneMatch)
+	case exists:
+		return failed, x.etagMatches(v, x.IfMatch)
+	case x.Kind != Delete:
+		return notFound(), false
+	case v.Marker && x.IfMatch != "*":
+		return failed, false
+	}
+	return success(), s.Versioning != "" && x.maybe()
+}
+
+// write stores a version or a delete marker, and makes it current.
+func (x *execution) write(s Settings, v Version) Result {
+	if (v.Hold || x.Mode != "") && !s.Lock {
+		return x.refusedEarly(badRequest())
+	}
+	if x.indefinite && x.conditional() && s.Versioning == Enabled && x.maybe() {
+		x.commit(func(b *Bucket) { x.insert(b, v, 0) }) // the version is stored before the condition is evaluated
+		return unspecified()
+	}
+	if refusal, ok := x.checkCondition(s); !ok {
+		return refusal
+	}
+	x.require(x.state().Exists || x.indefinite)
+	r := success()
+	if v.ID = Null; s.Versioning == Enabled {
+		v.ID = x.Result.Fields[VersionID]
+		x.require(v.ID != Null && (v.ID != "" || x.indefinite || x.Swift))
+	}
+	if etag := x.etag(v); etag != "" {
+		r.with(ETag, etag)
+	}
+	if !x.state().Exists {
+		return r
+	}
+	if _, replaces := x.state().Keys[x.Key].Select(Null); !isNull(v) || v.Marker && !(replaces && x.nullIsCurrent()) {
+		x.commit(func(b *Bucket) { x.insert(b, v, 0) })
+	}
+	x.commit(func(b *Bucket) {
+		x.insert(b, v, 0)
+		b.setKey(x.Key, b.Keys[x.Key].relinked())
+		x.supersedeUploads(b)
+	})
+	return r
+}
+
+func (x *execution) nullIsCurrent() bool {
+	v, _ := x.state().Keys[x.Key].Latest()
+	return isNull(v)
+}
+
+// insert adds a version behind at most the given number of newer ones. It does not become current.
+func (x *execution) insert(b *Bucket, v Version, newer int) {
+	k := b.Keys[x.Key].without(func(o Version) bool { return o.Step == v.Step || isNull(o) && isNull(v) })
+	k.Versions = slices.Insert(k.Versions, min(newer, len(k.Versions)), v)
+	b.setKey(x.Key, k)
+	if v.Upload != 0 {
+		b.updateUpload(v.Upload, func(u *Upload) { u.Written = true })
+	}
+}
+
+func (x *execution) supersedeUploads(b *Bucket) {
+	for step, u := range b.Uploads {
+		if u.Key == x.Key && u.Unfinished && step != x.Upload {
+			b.updateUpload(step, func(u *Upload) { u.Superseded = true })
+		}
+	}
+}
+
+// finishLinks lets a write that stopped half-way finish. Any S3 request for its key may do that.
+func (x *execution) finishLinks() {
+	for _, name := range x.names() {
+		if k := x.state().Keys[name]; k.unfinished() && x.maybe() {
+			x.update(func(b *Bucket) { b.setKey(name, k.relinked()) })
+		}
+	}
+}
+
+func (x *execution) delete() Result {
+	s, refusal, ok := x.admit(DeleteObject)
+	switch {
+	case !ok:
+		return refusal
+	case x.VersionID != "":
+		return x.deleteVersion()
+	}
+	r := success()
+	if x.Swift { // it writes a tombstone whatever it returns
+		if v, ok := x.key(anyReplica, x.Key).Object(); !ok || x.passed(v.Expires) || x.stale && x.maybe() {
+			r = notFound()
+		}
+	}
+	if s.Versioning != "" {
+		marker := x.write(s, Version{Step: x.Step, Marker: true, Written: instant(x.Start)})
+		if !marker.OK() {
+			return marker
+		}
+		return r
+	}
+	if refusal, ok := x.checkCondition(s); !ok {
+		return refusal
+	}
+	x.commit(func(b *Bucket) {
+		k := b.Keys[x.Key].without(isNull)
+		k.Current = 0
+		b.setKey(x.Key, k)
+		x.supersedeUploads(b)
+	})
+	return r
+}
+
+func (x *execution) deleteVersion() Result {
+	if v, ok := x.key(majority, x.Key).Select(x.VersionID); ok && x.protected(v) {
+		return forbidden()
+	}
+	v, ok := x.state().Keys[x.Key].Select(x.VersionID)
+	if !ok {
+		return success()
+	}
+	x.require(!x.protected(v))
+	x.removeVersion(x.Key, v.Step)
+	return success()
+}
+
+// removeVersion deletes a version. If that was the current one, the next takes its place first.
+func (x *execution) removeVersion(name string, step int) {
+	k := x.state().Keys[name]
+	rest := k.without(func(v Version) bool { return v.Step == step })
+	if k.Current == step {
+		rest = rest.relinked()
+		if x.inDoubt(scope{key: name}) { // the listing of versions may lack the newest ones
+			if i := x.choose(len(rest.Versions) + 1); i < len(rest.Versions) {
+				rest.Current = rest.Versions[i].Step
+			} else {
+				rest.Current = 0
+			}
+		}
+		if v, _ := k.Latest(); !isNull(v) && x.indefinite {
+			x.commit(func(b *Bucket) { b.setKey(name, Key{Versions: k.Versions, Current: rest.Current}) })
+		}
+	}
+	x.commit(func(b *Bucket) { b.setKey(name, rest) })
+}
+
+// post replaces the metadata and the expiry of an object through the Swift API.
+func (x *execution) post() Result {
+	if _, refusal, ok := x.admit(WriteObject); !ok {
+		return refusal
+	}
+	seen, refusal, ok := x.lookUp(anyReplica, x.Key, "")
+	if !ok && !x.inFlux() {
+		return refusal
+	}
+	r := success()
+	if seen.Layout == Symlink {
+		r = status(http.StatusTemporaryRedirect)
+	}
+	if !ok { // other replicas may have applied it
+		if r = refusal; !x.maybe() {
+			return r
+		}
+	}
+	target, _ := x.state().Keys[x.Key].Object()
+	if ok && !isNull(seen) {
+		target = seen
+	}
+	x.commit(func(b *Bucket) {
+		b.updateVersion(x.Key, target.Step, func(v *Version) {
+			if v.Metadata, v.Expires = x.Step, 0; x.ExpiresAfter > 0 {
+				v.Expires, v.Unlockable = instant(x.Start.Add(x.ExpiresAfter)), true
+			}
+			if v.Tags != seen.Tags && x.maybe() { // it carries over the tags that it has read
+				v.Tags = seen.Tags
+			}
+			if v.Layout == Dynamic { // the request has no X-Object-Manifest
+				v.Layout, v.Data, v.ETag = Plain, NewContent(""), NewContent("").MD5
+			}
+		})
+	})
+	return r
+}

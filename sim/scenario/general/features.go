@@ -1,0 +1,509 @@
+package general
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	ref "apus/sim/reference"
+)
+
+// feature is a group of operations. Each bucket uses a few features, so that they meet.
+type feature struct {
+	name string
+	// setUp returns the operations that follow the creation of the bucket. It may be nil.
+	setUp func(*generator) []ref.Op
+	// draw returns an operation, or one without a kind if none makes sense now.
+	draw func(*generator) ref.Op
+	// modify changes the operations of all features. It may be nil.
+	modify func(*generator, *ref.Op)
+	// excludes names the features whose combination with this one is not modelled.
+	excludes []string
+}
+
+// Names of the features that others refer to.
+const (
+	versioning   = "versioning"
+	suspension   = "suspension"
+	objectLock   = "lock"
+	swiftAPI     = "swift"
+	largeObjects = "large"
+	symlinks     = "symlinks"
+	listings     = "listings"
+	expiry       = "expiry"
+	multipart    = "multipart"
+	lifecycle    = "lifecycle"
+)
+
+// allFeatures returns the features in the order in which they are set up and modify operations.
+// Every bucket has the first one.
+func allFeatures() []*feature {
+	return []*feature{
+		{name: "objects", draw: (*generator).basic},
+		{name: versioning, setUp: (*generator).enableVersioning, draw: (*generator).onVersion},
+		{name: suspension, setUp: (*generator).enableVersioning, draw: (*generator).switchVersioning, excludes: []string{swiftAPI, largeObjects, symlinks}},
+		{name: objectLock, setUp: (*generator).enableLock, draw: (*generator).lock, modify: (*generator).addLock, excludes: []string{largeObjects, symlinks}},
+		{name: multipart, draw: (*generator).multipart},
+		{name: "copies", draw: (*generator).copy},
+		{name: "tags", draw: (*generator).tags, modify: (*generator).addTags, excludes: []string{symlinks, largeObjects}},
+		{name: listings, draw: (*generator).list},
+		{name: "buckets", draw: (*generator).onBucket, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
+		{name: lifecycle, draw: (*generator).setLifecycle, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
+		{name: largeObjects, draw: (*generator).largeObject},
+		{name: symlinks, draw: (*generator).symlink},
+		{name: expiry, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
+		{name: swiftAPI, draw: (*generator).onlyInSwift, modify: (*generator).useSwift},
+		{name: "conditions", draw: (*generator).basic, modify: (*generator).addCondition},
+		{name: "users", setUp: (*generator).grantSomething, draw: (*generator).access, modify: (*generator).changeUser},
+	}
+}
+
+// parseFeatures returns the features with the given comma-separated names.
+func parseFeatures(list string) ([]*feature, error) {
+	all, wanted := allFeatures(), strings.Split(list, ",")
+	var names []string
+	for _, f := range all {
+		names = append(names, f.name)
+	}
+	for _, name := range wanted {
+		if !slices.Contains(names, name) {
+			return nil, fmt.Errorf("the option %s has %q; use some of %s", FeaturesOption, name, strings.Join(names, ", "))
+		}
+	}
+	chosen := slices.DeleteFunc(all, func(f *feature) bool { return f.name != names[0] && !slices.Contains(wanted, f.name) })
+	for _, f := range chosen {
+		if i := slices.IndexFunc(f.excludes, func(name string) bool { return slices.Contains(wanted, name) }); i >= 0 {
+			return nil, fmt.Errorf("the option %s has %s and %s, which the model does not combine; remove one", FeaturesOption, f.name, f.excludes[i])
+		}
+	}
+	return chosen, nil
+}
+
+// drawFeatures returns up to four features besides the first.
+func drawFeatures(rng *rand.Rand) []*feature {
+	for all := allFeatures(); ; {
+		var names []string
+		for range 2 + rng.IntN(3) {
+			names = append(names, pick(rng, pick(rng, all...).name, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, swiftAPI)))
+		}
+		if chosen, err := parseFeatures(strings.Join(names, ",")); err == nil {
+			return chosen
+		}
+	}
+}
+
+func (g *generator) size() int {
+	near := func(n int) int { return n - 1 + g.rng.IntN(3) }
+	return pick(g.rng, 0, near(minPartSize), 20, 20, 40, 100, near(ecSegmentSize), near(2*ecSegmentSize), pick(g.rng, 60, 5*netBuffer))
+}
+
+// current returns the predicted object of a key, which has the step 0 if there is none.
+func (g *generator) current(key string) ref.Version {
+	if v, ok := g.state.Keys[key].Object(); ok {
+		return v
+	}
+	return ref.Version{}
+}
+
+// someETag returns the current ETag of a key, or sometimes an earlier or an unknown one.
+func (g *generator) someETag(key string) string {
+	etag := g.current(key).ETag
+	if old := g.written[key]; len(old) > 0 && g.oneIn(4) {
+		etag = pick(g.rng, old...).ETag
+	}
+	if etag == "" {
+		return ref.Secret().MD5
+	}
+	return etag
+}
+
+// someRange returns a range whose ends are at the boundaries of a version, plus or minus one.
+func (g *generator) someRange(v ref.Version) *ref.Range {
+	size := len(v.Data.Text)
+	bounds, sum := []int{0, size, min(size, ecSegmentSize)}, 0
+	for _, n := range v.Parts {
+		sum += n
+		bounds = append(bounds, sum, sum)
+	}
+	for _, s := range v.Segments {
+		if s.Range != nil {
+			sum += s.Range.Last + 1 - s.Range.First
+		} else {
+			sum += len(g.current(s.Key).Data.Text)
+		}
+		bounds = append(bounds, sum, sum)
+	}
+	a, b := max(0, pick(g.rng, bounds...)-g.rng.IntN(2)), max(0, pick(g.rng, bounds...)+1-g.rng.IntN(3))
+	return &ref.Range{First: min(a, b), Last: max(a, b)}
+}
+
+func (g *generator) put(key string) ref.Op {
+	return ref.Op{Kind: ref.Put, Key: key, Size: g.size(), Corrupt: g.oneIn(16), Alternate: g.oneIn(4)}
+}
+
+func (g *generator) read() ref.Op {
+	op, v := ref.Op{Kind: pick(g.rng, ref.Get, ref.Get, ref.Get, ref.Head), Key: g.focus}, g.current(g.focus)
+	switch {
+	case v.Layout == ref.Multipart && g.oneIn(3):
+		op.Part = 1 + g.rng.IntN(len(v.Parts)+1)
+	case op.Kind == ref.Get && g.oneIn(2):
+		op.Range = g.someRange(v)
+	}
+	return op
+}
+
+func (g *generator) basic() ref.Op {
+	switch n := g.rng.IntN(10); {
+	case n < 4 || g.current(g.focus).Step == 0 && n < 8:
+		return g.put(g.focus)
+	case n < 6:
+		return ref.Op{Kind: ref.Delete, Key: g.focus}
+	}
+	return g.read()
+}
+
+// selectVersion makes an operation address one of the versions that a key has had.
+func (g *generator) selectVersion(op ref.Op, key string) ref.Op {
+	versions := g.state.Keys[key].Versions
+	if len(versions) == 0 || g.oneIn(8) {
+		versions = g.written[key]
+	}
+	if len(versions) == 0 {
+		return ref.Op{}
+	}
+	if v := pick(g.rng, versions[0], pick(g.rng, versions...)); v.ID == ref.Null {
+		op.VersionID = ref.Null
+	} else {
+		op.Version = v.Step
+	}
+	return op
+}
+
+// maybeVersion is like selectVersion, but often leaves the operation with the current version.
+func (g *generator) maybeVersion(op ref.Op, key string) ref.Op {
+	if g.state.Versioning == "" || g.oneIn(2) {
+		return op
+	}
+	return g.selectVersion(op, key)
+}
+
+func setting(s ref.Setting, to ref.Settings) ref.Op {
+	return ref.Op{Kind: ref.PutSetting, Setting: s, To: to, Swift: s == ref.ACLSetting || s == ref.MetadataSetting}
+}
+
+func (g *generator) enableVersioning() []ref.Op {
+	if g.oneIn(3) { // later, when there are objects
+		return nil
+	}
+	return []ref.Op{setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Enabled})}
+}
+
+func (g *generator) onVersion() ref.Op {
+	remove := func() ref.Op { return g.selectVersion(ref.Op{Kind: ref.Delete, Key: g.focus}, g.focus) }
+	switch n := g.rng.IntN(10); {
+	case g.state.Versioning == "" && n < 5:
+		return setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Enabled})
+	case n < 3:
+		return g.put(g.focus)
+	case n < 7:
+		return remove()
+	case n < 8:
+		a, b := remove(), pick(g.rng, remove(), ref.Op{Kind: ref.Delete, Key: pick(g.rng, g.keys...)})
+		if a.Kind == "" || b.Kind == "" || a.String() == b.String() {
+			return ref.Op{}
+		}
+		return ref.Op{Kind: ref.DeleteMany, Batch: []ref.Op{a, b}}
+	}
+	return g.selectVersion(ref.Op{Kind: ref.Get, Key: g.focus}, g.focus)
+}
+
+func (g *generator) switchVersioning() ref.Op {
+	if !g.oneIn(3) {
+		return g.onVersion()
+	}
+	next := map[string]string{"": pick(g.rng, ref.Enabled, ref.Suspended), ref.Enabled: ref.Suspended, ref.Suspended: ref.Enabled}
+	return setting(ref.VersioningSetting, ref.Settings{Versioning: next[g.state.Versioning]})
+}
+
+func (g *generator) enableLock() []ref.Op {
+	if g.oneIn(4) {
+		return nil
+	}
+	return []ref.Op{setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Enabled}), setting(ref.LockSetting, ref.Settings{Lock: true})}
+}
+
+func (g *generator) retention(op *ref.Op) {
+	op.Mode, op.RetainFor = pick(g.rng, ref.Governance, ref.Compliance), pick(g.rng, 5*time.Minute, 30*time.Hour, 1000*time.Hour, ref.Forever)
+}
+
+func (g *generator) lock() ref.Op {
+	op := ref.Op{Kind: ref.PutHold, Key: g.focus, Hold: !g.oneIn(3)}
+	switch n := g.rng.IntN(10); {
+	case g.state.Versioning == ref.Enabled && !g.state.Lock && n < 5 || n == 0:
+		return setting(ref.LockSetting, ref.Settings{Lock: true, DefaultMode: pick(g.rng, "", "", ref.Governance, ref.Compliance)})
+	case !g.state.Lock || n < 5:
+		return g.onVersion()
+	case n < 8:
+		op.Kind, op.Hold = ref.PutRetention, false
+		g.retention(&op)
+	}
+	return g.maybeVersion(op, g.focus)
+}
+
+func (g *generator) addLock(op *ref.Op) {
+	switch op.Kind {
+	case ref.Put, ref.Copy:
+		if !op.Swift && g.state.Lock && g.oneIn(2) {
+			if op.Hold = g.oneIn(3); !op.Hold {
+				g.retention(op)
+			}
+		}
+	case ref.Delete, ref.DeleteMany, ref.PutRetention:
+		op.Bypass = g.oneIn(3)
+	}
+}
+
+func (g *generator) multipart() ref.Op {
+	steps := slices.Sorted(maps.Keys(g.state.Uploads))
+	if len(steps) == 0 || g.state.Uploads[steps[len(steps)-1]].State != ref.Open && g.oneIn(2) || g.oneIn(12) {
+		return ref.Op{Kind: ref.CreateUpload, Key: g.focus}
+	}
+	id := pick(g.rng, steps[len(steps)-1], steps[len(steps)-1], pick(g.rng, steps...))
+	u := g.state.Uploads[id]
+	op, parts := ref.Op{Kind: ref.UploadPart, Key: u.Key, Upload: id}, u.Parts()
+	g.focus = u.Key
+	switch n := g.rng.IntN(12); {
+	case len(parts) == 0 || n < 4:
+		op.Part = 1 + g.rng.IntN(min(len(parts)+1, 3))
+		if source := pick(g.rng, g.keys...); g.current(source).Step != 0 && g.oneIn(4) {
+			op.Source, op.Range = source, pick(g.rng, nil, g.someRange(g.current(source)))
+		} else {
+			op.Size = max(g.size(), pick(g.rng, 0, 20, 20))
+		}
+	case n < 9:
+		op.Kind = ref.Complete
+		for i, p := range parts {
+			if i > 0 && g.oneIn(6) {
+				continue
+			}
+			if g.oneIn(12) {
+				p.Data = pick(g.rng, u.Attempts...).Data
+			}
+			op.Parts = append(op.Parts, ref.Part{Number: p.Number, ETag: p.Data.MD5})
+		}
+	case n < 11:
+		op.Kind = ref.Abort
+	default:
+		op.Kind, op.Query.Page = ref.ListParts, g.rng.IntN(3)
+	}
+	return op
+}
+
+func (g *generator) copy() ref.Op {
+	op := ref.Op{Kind: ref.Copy, Key: pick(g.rng, g.keys...), Source: g.focus}
+	switch {
+	case g.oneIn(8):
+		op.Source = ref.Vault
+		return op
+	case g.current(op.Source).Step == 0 && !g.oneIn(4):
+		return g.put(op.Source)
+	case g.oneIn(2):
+		op.SourceIfMatch = g.someETag(op.Source)
+	}
+	return g.maybeVersion(op, op.Source)
+}
+
+func (g *generator) tags() ref.Op {
+	op := ref.Op{Kind: pick(g.rng, ref.PutTags, ref.PutTags, ref.GetTags), Key: g.focus}
+	op.Tagged = op.Kind == ref.PutTags && !g.oneIn(4)
+	return g.maybeVersion(op, g.focus)
+}
+
+func (g *generator) addTags(op *ref.Op) {
+	if op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.CreateUpload {
+		op.Tagged = !op.Swift && g.oneIn(2)
+	}
+}
+
+func (g *generator) list() ref.Op {
+	if key := pick(g.rng, g.keys...); g.current(key).Step == 0 && !g.oneIn(3) {
+		return g.put(key)
+	}
+	op := ref.Op{Kind: ref.List, Alternate: g.oneIn(2), Query: ref.Query{
+		Prefix: pick(g.rng, "", "", "a", "d/"), Delimiter: pick(g.rng, "", "/"), After: pick(g.rng, "", "", g.focus), Page: g.rng.IntN(3),
+	}}
+	if g.state.Versioning != "" && g.oneIn(2) {
+		op.Kind = ref.ListVersions
+	}
+	if op.Query.Delimiter != "" && strings.Contains(op.Query.After, "/") { // the APIs differ on a marker within a common prefix
+		op.Query.After = ""
+	}
+	return op
+}
+
+func (g *generator) onBucket() ref.Op {
+	switch n := g.rng.IntN(10); {
+	case n < 2:
+		return setting(ref.TagsSetting, ref.Settings{Tags: pick(g.rng, 0, g.steps, g.steps)})
+	case n < 3:
+		return ref.Op{Kind: ref.CreateBucket}
+	case n < 7 && len(g.state.Keys) > 0:
+		key := pick(g.rng, slices.Sorted(maps.Keys(g.state.Keys))...)
+		if g.state.Versioning == "" {
+			return ref.Op{Kind: ref.Delete, Key: key}
+		}
+		return g.selectVersion(ref.Op{Kind: ref.Delete, Key: key}, key)
+	}
+	return ref.Op{Kind: ref.DeleteBucket}
+}
+
+func (g *generator) setLifecycle() ref.Op {
+	rule := ref.Lifecycle{Prefix: pick(g.rng, "", "", "a", "d/"), Current: g.oneIn(2), Noncurrent: g.oneIn(2), Aborts: g.oneIn(2)}
+	switch {
+	case g.state.Lifecycle != ref.Lifecycle{} && !g.oneIn(3):
+		return g.put(pick(g.rng, g.keys...))
+	case !rule.Current && !rule.Noncurrent && !rule.Aborts:
+		rule = ref.Lifecycle{}
+	}
+	return setting(ref.LifecycleSetting, ref.Settings{Lifecycle: rule})
+}
+
+// otherKey returns a key that is not the first, which is the one for manifests and symlinks.
+func (g *generator) otherKey() string { return pick(g.rng, g.keys[1:]...) }
+
+func (g *generator) largeObject() ref.Op {
+	op := ref.Op{Kind: ref.PutSLO, Swift: true, Key: g.keys[0]}
+	switch layout := g.current(op.Key).Layout; {
+	case (layout == ref.Static || layout == ref.Dynamic) && !g.oneIn(3):
+		g.focus = op.Key
+		return g.read()
+	case !strings.HasPrefix(op.Key, "d/") && g.oneIn(3):
+		op.Kind, op.Source = ref.PutDLO, "d/"
+		return op
+	}
+	for range 1 + g.rng.IntN(3) {
+		seg := ref.Segment{Key: g.otherKey()}
+		v := g.current(seg.Key)
+		if len(v.Data.Text) == 0 || v.Layout != ref.Plain {
+			return g.put(seg.Key)
+		}
+		if r := g.someRange(v); r.Last < len(v.Data.Text) && g.oneIn(3) {
+			seg.Range = r
+		}
+		seg.ETag = v.ETag
+		op.Segments = append(op.Segments, seg)
+	}
+	return op
+}
+
+func (g *generator) symlink() ref.Op {
+	if g.focus = g.keys[0]; g.current(g.focus).Layout == ref.Symlink && !g.oneIn(4) {
+		return pick(g.rng, g.read(), g.read(), g.put(g.otherKey()))
+	}
+	return ref.Op{Kind: ref.PutSymlink, Swift: true, Key: g.focus, Source: pick(g.rng, g.otherKey(), g.otherKey(), ref.Vault)}
+}
+
+func (g *generator) expiring() ref.Op {
+	op := pick(g.rng, g.put(g.focus), ref.Op{Kind: ref.Post, Key: g.focus})
+	op.Swift, op.ExpiresAfter = true, pick(g.rng, 0, time.Minute, time.Minute, 10*time.Minute, 100*time.Hour)
+	return op
+}
+
+func (g *generator) onlyInSwift() ref.Op {
+	switch n := g.rng.IntN(8); {
+	case n < 3:
+		return ref.Op{Kind: ref.Post, Swift: true, Key: g.focus}
+	case n < 4:
+		return setting(ref.MetadataSetting, ref.Settings{Metadata: pick(g.rng, 0, g.steps, g.steps)})
+	case n < 6:
+		return ref.Op{Kind: ref.Get, Swift: true, Key: g.focus, Newest: true}
+	}
+	return g.basic()
+}
+
+// useSwift sends most operations that both APIs have through the Swift API.
+func (g *generator) useSwift(op *ref.Op) {
+	shared := slices.Contains([]ref.Kind{ref.Put, ref.Get, ref.Head, ref.Delete, ref.Copy, ref.List}, op.Kind)
+	s3Only := op.Version != 0 || op.VersionID != "" || op.Part > 0 || op.Tagged || op.Hold || op.Mode != "" || op.SourceIfMatch != "" || op.Bypass
+	if shared && !s3Only && !g.oneIn(3) {
+		op.Swift, op.Query.Reverse = true, op.Kind == ref.List && g.oneIn(3)
+	}
+}
+
+func (g *generator) addCondition(op *ref.Op) {
+	if op.Version != 0 || op.VersionID != "" || g.oneIn(4) {
+		return
+	}
+	exists := g.current(op.Key).Step != 0
+	switch op.Kind {
+	case ref.Get, ref.Head:
+		*pick(g.rng, &op.IfMatch, &op.IfNoneMatch) = g.someETag(op.Key)
+	case ref.Put, ref.Complete, ref.Copy:
+		if op.Swift && op.Kind != ref.Put {
+			return
+		}
+		if op.Swift || exists == g.oneIn(4) {
+			op.IfNoneMatch = "*"
+		} else {
+			op.IfMatch = g.someETag(op.Key)
+		}
+	case ref.Delete:
+		if !op.Swift {
+			op.IfMatch = g.someETag(op.Key)
+		}
+	}
+}
+
+func (g *generator) grant() ref.Op {
+	switch g.rng.IntN(5) {
+	case 0:
+		return setting(ref.BlockSetting, ref.Settings{Block: !g.state.Block})
+	case 1, 2:
+		op := setting(ref.ACLSetting, ref.Settings{ACL: ref.ACL{Public: g.oneIn(3), GuestReads: g.oneIn(2), GuestWrites: g.oneIn(2)}})
+		op.Alternate = g.oneIn(2)
+		return op
+	}
+	p := ref.Policy{Deny: g.oneIn(2), Everyone: g.oneIn(3), Action: pick(g.rng, ref.ReadObject, ref.WriteObject, ref.DeleteObject), Key: g.focus}
+	if p.Everyone { // the owner must stay able to read, and anonymous clients only read
+		p.Action = map[bool]ref.Action{true: ref.DeleteObject, false: ref.ReadObject}[p.Deny]
+	}
+	return setting(ref.PolicySetting, ref.Settings{Policy: pick(g.rng, p, p, p, ref.Policy{})})
+}
+
+func (g *generator) grantSomething() []ref.Op { return []ref.Op{g.grant()} }
+
+func (g *generator) access() ref.Op {
+	switch steps := slices.Sorted(maps.Keys(g.state.Uploads)); {
+	case len(steps) > 0 && g.oneIn(3):
+		id := pick(g.rng, steps...)
+		return ref.Op{Kind: ref.GetPart, Swift: true, User: pick(g.rng, ref.Guest, ref.Anonymous), Key: g.state.Uploads[id].Key, Upload: id}
+	case g.oneIn(2):
+		return g.basic()
+	}
+	return g.grant()
+}
+
+func (g *generator) changeUser(op *ref.Op) {
+	switch op.Kind {
+	case ref.Get, ref.Head, ref.List, ref.Put, ref.Copy, ref.Delete, ref.DeleteMany, ref.Post, ref.PutSymlink, ref.PutSLO:
+		users := []ref.User{ref.Owner, ref.Owner, ref.Guest, ref.Guest}
+		if op.Kind.Reads() {
+			users = append(users, ref.Anonymous)
+		}
+		if op.Swift {
+			users = append(users, ref.Stranger)
+		}
+		if op.Swift && (op.Kind == ref.Get || op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.Delete) {
+			users = append(users, ref.TempURL)
+		}
+		op.User = pick(g.rng, users...)
+		op.Alternate = op.Alternate || op.User == ref.Guest && g.oneIn(2)
+	case ref.PutSetting, ref.DeleteBucket, ref.PutHold, ref.PutRetention:
+		if g.oneIn(10) {
+			op.User = ref.Guest
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package general
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"apus/sim/engine"
+	"apus/sim/message"
+	"apus/sim/reference"
+)
+
+// step is an operation and how it is sent.
+type step struct {
+	reference.Op
+	proxy int
+	delay time.Duration // from the start of its round, or from the moment that the first step is held up
+
+	fault  *message.Fault
+	client clientFault
+}
+
+// clientFault is how a client disturbs its own request.
+type clientFault string
+
+const (
+	pausesMidway      clientFault = "the client pauses in the middle of the body"
+	disconnectsMidway clientFault = "the client disconnects in the middle of the body"
+	// disconnects happens when the step's fault holds up a sub-request.
+	disconnects clientFault = "the client disconnects"
+)
+
+// round holds steps that overlap. If the first one is held up, the others run meanwhile.
+type round []step
+
+// Sizes in bytes.
+const (
+	minPartSize   = 8
+	ecSegmentSize = 5000
+	netBuffer     = 16 << 10
+)
+
+// generator draws the rounds for one bucket. It takes the arguments from the state that the model
+// predicts if every request succeeds.
+type generator struct {
+	rng      *rand.Rand
+	cfg      reference.Config
+	features []*feature
+	keys     []string
+	state    *reference.Bucket
+	steps    int
+	// focus is the key of the round.
+	focus string
+	// queue holds operations that must come next.
+	queue []reference.Op
+	// written holds every version that a key has had.
+	written map[string][]reference.Version
+	// changed holds the settings that the script changes through the S3 API.
+	changed map[reference.Setting]bool
+}
+
+func newGenerator(rng *rand.Rand, cfg reference.Config, features []*feature) *generator {
+	g := &generator{rng: rng, cfg: cfg, features: features, state: &reference.Bucket{}, written: map[string][]reference.Version{}, changed: map[reference.Setting]bool{}}
+	keys := []string{"a", "a/b", "d/1", "d/2", "d/ü +%2F&"}
+	rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	n := 1 + rng.IntN(3)
+	if g.has(largeObjects) || g.has(symlinks) || g.has(listings) {
+		n = 3
+	}
+	g.keys, g.focus = keys[:n], keys[0]
+	return g
+}
+
+func (g *generator) has(name string) bool {
+	return slices.ContainsFunc(g.features, func(f *feature) bool { return f.name == name })
+}
+
+func (g *generator) oneIn(n int) bool { return g.rng.IntN(n) == 0 }
+
+func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
+
+// setUp returns the operations that create the bucket and turn on its features.
+func (g *generator) setUp() []reference.Op {
+	ops := []reference.Op{{Kind: reference.CreateBucket, To: reference.Settings{Lock: g.has(objectLock) && g.oneIn(2)}}}
+	for _, f := range g.features {
+		if f.setUp != nil {
+			ops = append(ops, f.setUp(g)...)
+		}
+	}
+	return ops
+}
+
+// operation draws an operation that makes sense in the predicted state.
+func (g *generator) operation() reference.Op {
+	if !g.state.Exists && len(g.queue) == 0 && !g.oneIn(3) {
+		g.queue = g.setUp()
+	}
+	if len(g.queue) > 0 {
+		op := g.queue[0]
+		g.queue = g.queue[1:]
+		return op
+	}
+	for {
+		op := pick(g.rng, g.features...).draw(g)
+		if op.Kind == "" {
+			continue
+		}
+		for _, f := range g.features {
+			if f.modify != nil {
+				f.modify(g, &op)
+			}
+		}
+		return op
+	}
+}
+
+// number makes an operation the next step.
+func (g *generator) number(op reference.Op) step {
+	g.steps++
+	op.Step, op.Batch = g.steps, slices.Clone(op.Batch)
+	for i := range op.Batch {
+		g.steps++
+		op.Batch[i].Step, op.Batch[i].User, op.Batch[i].Bypass = g.steps, op.User, op.Bypass
+	}
+	return step{Op: op, proxy: g.rng.IntN(proxies)}
+}
+
+// round draws a round of n steps, and advances the predicted state.
+func (g *generator) round(n int) round {
+	if g.oneIn(2) {
+		g.focus = pick(g.rng, g.keys...)
+	}
+	var r round
+	for len(r) < n {
+		queued := len(g.queue) > 0
+		s := g.number(g.operation())
+		if len(r) > 0 {
+			s.delay = time.Duration(pick(g.rng, 0, 1, 1, 4, 16)*g.rng.IntN(1000)) * time.Microsecond
+		}
+		if r = append(r, s); len(s.Batch) > 0 && len(r) > 1 || len(g.queue) > 0 || queued && !g.state.Exists {
+			break
+		}
+	}
+	for _, s := range r {
+		g.predict(s.Op)
+	}
+	return r
+}
+
+func (g *generator) predict(op reference.Op) {
+	if op.Kind == reference.DeleteMany {
+		for _, d := range op.Batch {
+			g.predict(d)
+		}
+		return
+	}
+	if op.Kind == reference.PutSetting && !op.Swift {
+		g.changed[op.Setting] = true
+	}
+	if op.Version != 0 {
+		op.VersionID = fmt.Sprint("#", op.Version)
+	}
+	g.state = reference.Predict(g.cfg, g.state, reference.Record{Op: op, Start: engine.Epoch, End: engine.Epoch})
+	if v, ok := g.state.Keys[op.Key].Latest(); ok && v.Step == op.Step {
+		g.written[op.Key] = append(g.written[op.Key], v)
+	}
+}
+
+// script draws n rounds. With faults, some steps get a fault and are then often repeated.
+func (g *generator) script(n int, faults []message.Fault) (rounds []round) {
+	for range n {
+		r := g.round(pick(g.rng, 1, 1, 1, 2, 2, 3))
+		switch first := &r[0]; {
+		case len(r) > 1 && g.oneIn(2):
+			g.holdUp(first)
+		case len(faults) > 0 && g.oneIn(4):
+			g.disturb(first, faults)
+			if !first.Kind.Reads() && len(g.queue) == 0 && g.oneIn(2) {
+				g.queue = append(g.queue, first.Op)
+			}
+		}
+		rounds = append(rounds, r)
+	}
+	return rounds
+}
+
+// holdUp makes a step wait in its middle for the other steps of its round.
+func (g *generator) holdUp(s *step) {
+	if (s.Size > 1 || s.Kind == reference.Get) && g.oneIn(2) {
+		s.client = pausesMidway
+		return
+	}
+	s.fault = &message.Fault{Index: g.subRequest(s.Kind), Replicas: pick(g.rng, 0, 0, 0, 1, 2, message.All), Effect: message.Hold}
+}
+
+func (g *generator) disturb(s *step, faults []message.Fault) {
+	f := pick(g.rng, faults...)
+	f.Index = g.subRequest(s.Kind)
+	switch {
+	case (s.Size > 1 || s.Kind == reference.Get) && g.oneIn(4):
+		s.client = disconnectsMidway
+	case f.Effect == message.Hold:
+		s.fault, s.client = &f, disconnects
+	default:
+		s.fault = &f
+	}
+}
+
+// subRequest draws the index of a sub-request that an operation is likely to have.
+func (g *generator) subRequest(k reference.Kind) int {
+	n := 4
+	switch {
+	case k == reference.Complete || k == reference.Abort || k == reference.DeleteBucket:
+		n = 20
+	case !k.Reads() && g.state.Versioning != "" || k == reference.CreateUpload || k == reference.UploadPart || k == reference.DeleteMany:
+		n = 10
+	}
+	return g.rng.IntN(n)
+}
