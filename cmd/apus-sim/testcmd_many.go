@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -76,13 +77,10 @@ func (m *manySeeds) next() uint64 {
 
 func (m *manySeeds) record(r *gotest.Result) {
 	m.done[r.Seed]++
+	attachPanic(r)
 	fresh := m.tally.Add(r)
 	if len(r.Failures()) > 0 {
-		file := m.outputFile(r.Package, r.Seed)
-		err := os.MkdirAll(filepath.Dir(file), 0o755)
-		if err == nil {
-			err = os.WriteFile(file, []byte(r.Output), 0o644)
-		}
+		err := m.saveOutput(r)
 		if m.saveErr == nil { // not fatal: the failures can still be reported
 			m.saveErr = err
 		}
@@ -114,6 +112,36 @@ func (m *manySeeds) recordError(err error) {
 // outputFile returns the file for the output of a failing run.
 func (t *tester) outputFile(importPath string, seed uint64) string {
 	return filepath.Join(t.outDir, filepath.FromSlash(importPath), fmt.Sprintf("seed-%d.txt", seed))
+}
+
+// saveOutput saves the output of a failing run. The parents of --out get no .gitignore, which
+// would hide files that the user adds to them later.
+func (t *tester) saveOutput(r *gotest.Result) error {
+	if err := os.MkdirAll(filepath.Dir(filepath.Clean(t.outDir)), 0o755); err != nil {
+		return err
+	}
+	file := t.outputFile(r.Package, r.Seed)
+	if err := mkdirIgnored(filepath.Dir(file)); err != nil {
+		return err
+	}
+	return os.WriteFile(file, []byte(r.Output), 0o644)
+}
+
+// mkdirIgnored is like os.MkdirAll, but hides the directories that it creates from Git with a
+// .gitignore in each. It adds nothing to directories that already exist.
+func mkdirIgnored(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if parent := filepath.Dir(dir); parent != dir {
+		if err := mkdirIgnored(parent); err != nil {
+			return err
+		}
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o644)
 }
 
 // report prints the findings. ctx is the context of the entire command. stopped is true if the

@@ -59,7 +59,32 @@ func (m *manySeeds) printFailure(test *gotest.TestStats, repro replay) {
 	fmt.Fprintf(m.stdout, "  %s\n  replay: %s\n", kept, repro.line)
 }
 
-// excerpt returns the first and last lines of a test's output.
+// isPanicLine reports whether a line is the first of a panic or of a fatal runtime error.
+func isPanicLine(line string) bool {
+	return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ")
+}
+
+// attachPanic appends the panic line of a crashed run to the output of the test that failed
+// last, unless a failure already shows it. The panic of a subtest is printed after its parent's
+// result, so it counts as output of the parent, and long output is truncated in the middle.
+func attachPanic(r *gotest.Result) {
+	_, line, found := strings.Cut(r.Crash, ": ")
+	if !found || !isPanicLine(line) {
+		return
+	}
+	failures := r.Failures()
+	if slices.ContainsFunc(failures, func(test gotest.Test) bool { return strings.Contains(test.Output, line) }) {
+		return
+	}
+	for i := range r.Tests {
+		if test := &r.Tests[i]; test.Outcome == gotest.Failed && test.Name == failures[len(failures)-1].Name {
+			test.Output += line + "\n"
+		}
+	}
+}
+
+// excerpt returns the first and last lines of a test's output, and the first line of a panic
+// between them.
 func excerpt(output string) (lines []string) {
 	for line := range strings.Lines(output) {
 		line = strings.TrimRight(line, " \t\r\n")
@@ -68,11 +93,23 @@ func excerpt(output string) (lines []string) {
 		}
 		lines = append(lines, line)
 	}
-	if over := len(lines) - maxLines; over > 0 {
-		middle := fmt.Sprintf("… %d lines …", over+1)
-		lines = slices.Concat(lines[:maxLines/2], []string{middle}, lines[maxLines/2+over+1:])
+	over := len(lines) - maxLines
+	if over <= 0 {
+		return lines
 	}
-	return lines
+	head, middle, tail := lines[:maxLines/2], lines[maxLines/2:maxLines/2+over+1], lines[maxLines/2+over+1:]
+	if i := slices.IndexFunc(middle, isPanicLine); i >= 0 {
+		return slices.Concat(head, elide(middle[:i]), middle[i:i+1], elide(middle[i+1:]), tail)
+	}
+	return slices.Concat(head, elide(middle), tail)
+}
+
+// elide replaces two or more lines with their number.
+func elide(lines []string) []string {
+	if len(lines) < 2 {
+		return lines
+	}
+	return []string{fmt.Sprintf("… %d lines …", len(lines))}
 }
 
 // printUncontrolled lists the tests and events that the seed did not control.
