@@ -50,7 +50,7 @@ Exit codes:
   1  a property was violated, a run crashed or hung, two runs of a seed differed,
      a planted bug was not found, or a required coverage mark was not hit
   2  the command could not finish: wrong usage, a passing seed given to shrink,
-     an I/O error, or an interrupt
+     an incomplete campaign given to merge, an I/O error, or an interrupt
 explain and shrink exit with 0 once they have written the timeline or the
 minimized case.`,
 		Example:       "  apus-sim run --seeds 200\n  apus-sim explain 17\n  apus-sim shrink 17",
@@ -62,7 +62,7 @@ minimized case.`,
 	root.SetFlagErrorFunc(explainFlags)
 	// Each command gets its own settings, so that their flag defaults stay independent.
 	one := func(make func(*settings) *cobra.Command) *cobra.Command { return make(&settings{registry: known}) }
-	root.AddCommand(manual.Command(root), one(runCommand), one(exploreCommand), one(replayCommand), one(shrinkCommand), one(explainCommand), one(determinismCommand),
+	root.AddCommand(manual.Command(root), one(runCommand), mergeCommand(), one(exploreCommand), one(replayCommand), one(shrinkCommand), one(explainCommand), one(determinismCommand),
 		one(benchCommand), one(scenariosCommand), faultsCommand(), marksCommand(), plantedBugsCommand(known), mutateCommand(known),
 		confinedCommand(), testCommand(), overlayCommand(), one(workerCommand), spinCommand())
 	return root

@@ -33,7 +33,7 @@ func (f *findings) open(cmd *cobra.Command, s *settings, state func() string) (e
 	if err := os.MkdirAll(s.out, 0o755); err != nil {
 		return err
 	}
-	if f.results, err = os.Create(filepath.Join(s.out, "results.jsonl")); err != nil {
+	if f.results, err = os.Create(filepath.Join(s.out, resultsName)); err != nil {
 		return err
 	}
 	f.out, f.dir, f.status = cmd.OutOrStdout(), s.out, state

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -16,8 +17,11 @@ import (
 // defaultSeeds is the number of seeds to run when neither --seeds nor --stop-after is given.
 const defaultSeeds = 200
 
+// marksMissed is printed when --reach-all fails.
+const marksMissed = "apus-sim: some coverage marks were never hit; run more seeds, or extend the workload or the faults"
+
 func runCommand(s *settings) *cobra.Command {
-	r := &seedRun{s: s}
+	r := &seedRun{s: s, shard: shard{1, 1}}
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run many seeds and check each run",
@@ -30,9 +34,13 @@ mark fails the command.
 With --fail-fast, no new seed starts after a failure, which suits git bisect run.
 
 With --stop-after, seeds run until the time is up or --seeds is reached. An
-interrupt stops the run immediately. The summary is printed in both cases.`,
+interrupt stops the run immediately. The summary is printed in both cases.
+
+With --shard K/N, only the K-th of N disjoint parts of the seeds runs. Give every
+shard the same flags and its own --out, then combine them with apus-sim merge.`,
 		Example: `  apus-sim run --seeds 200
   apus-sim run --stop-after 10m --first 1000
+  apus-sim run --seeds 10000 --shard 2/8 --out out/shard-2
   apus-sim run --scenario random --profile crashes --first 1000 --seeds 50
   apus-sim run --scenario random --plan my-plan.txt --seeds 10
   apus-sim run --scenario register --json | jq .report.requests`,
@@ -46,6 +54,10 @@ interrupt stops the run immediately. The summary is printed in both cases.`,
 				return errors.New("--seeds must be at least 1")
 			case cmd.Flags().Changed("stop-after") && r.stopAfter <= 0:
 				return fmt.Errorf("--stop-after %v: must be a positive duration, for example 2m", r.stopAfter)
+			case r.sharded() && r.seeds > math.MaxUint64-r.first:
+				return fmt.Errorf("--first %d with --seeds %d exceeds the range of seeds; lower one of them", r.first, r.seeds)
+			case r.sharded() && r.reachAll:
+				return fmt.Errorf("--reach-all cannot be combined with --shard %s; use apus-sim merge --reach-all", r.shard)
 			}
 			if r.reachAll && s.scenario != scenario.Mix {
 				return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Mix, s.scenario)
@@ -57,6 +69,7 @@ interrupt stops the run immediately. The summary is printed in both cases.`,
 	f := cmd.Flags()
 	f.Uint64Var(&r.seeds, "seeds", 0, fmt.Sprintf("number of seeds (default %d, or as many as --stop-after allows)", defaultSeeds))
 	f.Uint64Var(&r.first, "first", 1, "the first seed")
+	f.Var(&r.shard, "shard", "run only the K-th of N parts of the seeds, counted from 1; see apus-sim merge")
 	f.DurationVar(&r.stopAfter, "stop-after", 0, "stop after this wall-clock time, for example 2m")
 	f.BoolVar(&r.failFast, "fail-fast", false, "start no new seeds after a failure")
 	f.BoolVar(&r.reachAll, "reach-all", false, "fail if a coverage mark is never hit; see apus-sim marks")
@@ -68,23 +81,30 @@ interrupt stops the run immediately. The summary is printed in both cases.`,
 type seedRun struct {
 	s            *settings
 	seeds, first uint64 // if seeds is 0, run until stopAfter
+	shard        shard
 	stopAfter    time.Duration
 	reachAll     bool
 	failFast     bool
 	stopped      atomic.Bool // set when --fail-fast has seen a failure
 
 	findings
-	done map[uint64]bool // by seed
+	done  seedSet
+	total uint64 // seeds of this shard, if seeds is not 0
 }
+
+func (r *seedRun) sharded() bool { return r.shard.count > 1 }
 
 func (r *seedRun) run(cmd *cobra.Command) error {
 	farm, err := r.s.farm()
 	if err != nil {
 		return err
 	}
-	r.done = map[uint64]bool{}
+	r.done, r.total = seedSet{}, r.shard.seedsBelow(r.first+r.seeds)-r.shard.seedsBelow(r.first)
 	if err := r.open(cmd, r.s, r.status); err != nil {
 		return err
+	}
+	if err := r.saveManifest(stateRunning); err != nil {
+		return errors.Join(err, r.close())
 	}
 	ctx, cancel := withOptionalTimeout(cmd.Context(), r.stopAfter)
 	defer cancel()
@@ -92,8 +112,11 @@ func (r *seedRun) run(cmd *cobra.Command) error {
 	if err := errors.Join(err, r.close()); err != nil {
 		return err
 	}
-	if ctx.Err() != nil && !r.json {
-		fmt.Fprintf(r.out, "stopped after %v; resume with --first %d\n", time.Since(r.sum.begun).Round(time.Second), r.next())
+	if err := r.saveManifest(r.endState(cmd.Context().Err() != nil)); err != nil {
+		return err
+	}
+	if ctx.Err() != nil && !r.json && !(r.sharded() && r.finished()) {
+		fmt.Fprintf(r.out, "stopped after %v; resume with %s\n", time.Since(r.sum.begun).Round(time.Second), r.resumeFlags())
 	}
 	if !r.json {
 		r.sum.print(r.out)
@@ -101,12 +124,12 @@ func (r *seedRun) run(cmd *cobra.Command) error {
 	switch {
 	case cmd.Context().Err() != nil:
 		return fmt.Errorf("interrupted after %s", r.seedCount())
-	case r.sum.seeds == 0:
+	case r.sum.seeds == 0 && !r.finished(): // a shard of a small campaign may have no seeds
 		return fmt.Errorf("no seed finished within %v; increase --stop-after", r.stopAfter)
 	case r.sum.failed > 0:
 		return errFound
 	case r.reachAll && len(r.sum.coverage.missed()) > 0:
-		fmt.Fprintln(cmd.ErrOrStderr(), "apus-sim: some coverage marks were never hit; run more seeds, or extend the workload or the faults")
+		fmt.Fprintln(cmd.ErrOrStderr(), marksMissed)
 		return errFound
 	}
 	return nil
@@ -115,20 +138,36 @@ func (r *seedRun) run(cmd *cobra.Command) error {
 func (r *seedRun) jobs() iter.Seq[engine.Job] {
 	return func(yield func(engine.Job) bool) {
 		for i := uint64(0); (r.seeds == 0 || i < r.seeds) && !r.stopped.Load(); i++ {
-			if !yield(r.s.job(r.first + i)) {
+			if r.shard.owns(r.first+i) && !yield(r.s.job(r.first+i)) {
 				return
 			}
 		}
 	}
 }
 
-// next returns the first seed that has not finished.
-func (r *seedRun) next() uint64 {
-	seed := r.first
-	for r.done[seed] {
-		seed++
+// finished reports whether all seeds of the shard have run.
+func (r *seedRun) finished() bool { return r.seeds != 0 && uint64(r.sum.seeds) == r.total }
+
+func (r *seedRun) endState(interrupted bool) runState {
+	switch {
+	case r.finished():
+		return stateFinished
+	case interrupted:
+		return stateInterrupted
 	}
-	return seed
+	return stateStopped
+}
+
+// resumeFlags returns the flags that continue at the first seed that has not finished.
+func (r *seedRun) resumeFlags() string {
+	next := r.shard.next(r.first, r.done)
+	switch {
+	case !r.sharded():
+		return fmt.Sprintf("--first %d", next)
+	case r.seeds == 0:
+		return r.shard.resumeFlags(next, 0)
+	}
+	return r.shard.resumeFlags(next, r.first+r.seeds)
 }
 
 // seedCount formats the number of finished seeds, with the total if it is known.
@@ -136,7 +175,7 @@ func (r *seedRun) seedCount() string {
 	if r.seeds == 0 {
 		return fmt.Sprintf("%d seeds", r.sum.seeds)
 	}
-	return fmt.Sprintf("%d of %d seeds", r.sum.seeds, r.seeds)
+	return fmt.Sprintf("%d of %d seeds", r.sum.seeds, r.total)
 }
 
 // status returns the progress line.
@@ -148,7 +187,10 @@ func (r *seedRun) status() string {
 }
 
 func (r *seedRun) record(result engine.Result) {
-	r.done[result.Seed] = true
-	r.findings.record(r.s, fmt.Sprintf("seed-%d", result.Seed), result)
+	r.done.add(result.Seed)
+	r.findings.record(r.s, seedDirName(result.Seed), result)
 	r.stopped.Store(r.failFast && r.sum.failed > 0)
 }
+
+// seedDirName returns the name of the directory in which a failing seed is saved.
+func seedDirName(seed uint64) string { return fmt.Sprintf("seed-%d", seed) }

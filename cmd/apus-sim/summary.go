@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -22,6 +23,10 @@ type summary struct {
 	coverage         coverage // if unset, coverage marks are counted like other marks
 	begun            time.Time
 	maxRSS           int64
+
+	// For results of other processes. The defaults are those of this process.
+	engine string
+	wall   time.Duration
 }
 
 func (s *summary) begin() {
@@ -79,7 +84,7 @@ func (s *summary) print(w io.Writer) {
 	s.coverage.print(w)
 	fmt.Fprintf(w, "faults by kind: %s\n", orNone(strings.Join(kinds, ", ")))
 	fmt.Fprintf(w, "engine: %s, %v wall, %v CPU, %d MiB peak memory\n",
-		engine.Engine, time.Since(s.begun).Round(100*time.Millisecond), s.cpu.Round(100*time.Millisecond), s.maxRSS>>20)
+		cmp.Or(s.engine, engine.Engine), cmp.Or(s.wall, time.Since(s.begun)).Round(100*time.Millisecond), s.cpu.Round(100*time.Millisecond), s.maxRSS>>20)
 	fmt.Fprintf(w, "sim: %d seeds, %v virtual time, %s requests, %s events, %s faults of %d kinds, %s checks, %d violations, %s\n",
 		s.seeds, s.virtual.Round(time.Second), thousands(s.requests), thousands(s.events), thousands(int64(fired)), len(kinds),
 		thousands(s.checks), s.violations, s.rate())

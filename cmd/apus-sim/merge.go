@@ -1,0 +1,257 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"apus/cmd/version"
+	"apus/sim/engine"
+	"apus/sim/scenario"
+)
+
+func mergeCommand() *cobra.Command {
+	m := &merger{done: seedSet{}, failed: seedSet{}, causes: causes{}, problems: []string{}, notes: []string{}}
+	cmd := &cobra.Command{
+		Use:   "merge DIR...",
+		Short: "Combine the shards of a campaign into one report",
+		Long: `Combine the results of run --shard into one report, with failures grouped by cause.
+Each DIR is the --out directory of a shard, or of a run that resumed a shard.
+
+Duplicate shards and shards of different campaigns are refused. If a shard is
+missing, unfinished or damaged, the report says so and the exit code is 2.`,
+		Example: "  apus-sim merge out/shard-*\n  apus-sim merge --json out/shard-* | jq '.causes[].example.replay'",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return errors.New("merge requires the --out directory of each shard; for example: apus-sim merge out/shard-*")
+			}
+			return nil
+		},
+		RunE: m.run,
+	}
+	cmd.Flags().BoolVar(&m.json, "json", false, "print the report as one JSON object")
+	cmd.Flags().BoolVar(&m.reachAll, "reach-all", false, "fail if no shard hit a coverage mark; see apus-sim marks")
+	return cmd
+}
+
+// merger is one invocation of merge. It keeps one bit for each passing seed.
+type merger struct {
+	json, reachAll bool
+
+	campaign *manifest // the run with the lowest first seed
+	done     seedSet
+	failed   seedSet
+	repeated int // results for seeds that already had one
+	sum      summary
+	causes   causes
+	problems []string // reasons why the campaign is incomplete
+	notes    []string
+}
+
+func (m *merger) run(cmd *cobra.Command, dirs []string) error {
+	runs, err := loadCampaign(dirs)
+	if err != nil {
+		return err
+	}
+	m.campaign = runs[0]
+	if m.reachAll && m.campaign.Scenario != scenario.Mix {
+		return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Mix, m.campaign.Scenario)
+	}
+	if err := m.read(cmd.Context(), runs); err != nil {
+		return err
+	}
+	if !m.json {
+		m.print(cmd.OutOrStdout())
+	} else if err := printJSON(cmd.OutOrStdout(), m.report()); err != nil {
+		return err
+	}
+	switch {
+	case len(m.problems) > 0:
+		return fmt.Errorf("the campaign is incomplete: %s", m.problems[0])
+	case m.sum.seeds == 0:
+		return errors.New("no seed finished in any shard; increase --stop-after")
+	case m.sum.failed > 0:
+		return errFound
+	case m.reachAll && len(m.sum.coverage.missed()) > 0:
+		fmt.Fprintln(cmd.ErrOrStderr(), marksMissed)
+		return errFound
+	}
+	return nil
+}
+
+// loadCampaign returns the manifests of the directories, ordered by first seed. It fails unless
+// they are distinct runs of one campaign.
+func loadCampaign(dirs []string) (runs []*manifest, err error) {
+	seen := map[[2]uint64]*manifest{}
+	for _, dir := range dirs {
+		run, err := loadManifest(dir)
+		if err != nil {
+			return nil, err
+		}
+		runs = append(runs, run)
+		if err := runs[0].checkSameCampaign(run); err != nil {
+			return nil, err
+		}
+		key := [2]uint64{run.Shard.index, run.First}
+		if other := seen[key]; other != nil {
+			return nil, fmt.Errorf("%s and %s both hold shard %s from seed %d; give only one of them", other.dir, dir, run.Shard, run.First)
+		}
+		seen[key] = run
+	}
+	slices.SortStableFunc(runs, func(a, b *manifest) int { return cmp.Compare(a.First, b.First) })
+	return runs, nil
+}
+
+// read adds up the results of all runs and checks that each shard is complete.
+func (m *merger) read(ctx context.Context, runs []*manifest) error {
+	m.sum.begin()
+	m.sum.coverage, m.sum.engine = newCoverage(), m.campaign.Engine
+	if m.campaign.Commit != version.Commit() {
+		m.note("the shards ran commit %s, but this binary is commit %s; replay with the binary that ran them", m.campaign.Commit, version.Commit())
+	}
+	latest := map[uint64]*manifest{} // by shard
+	for _, run := range runs {
+		if err := m.readResults(ctx, run); err != nil {
+			return err
+		}
+		latest[run.Shard.index] = run
+		m.sum.wall = max(m.sum.wall, run.Wall, time.Nanosecond)
+	}
+	m.sum.failed = 0
+	for _, group := range m.causes {
+		m.sum.failed += group.Count
+	}
+	if m.repeated > 0 {
+		m.note("%d results repeat a seed; each seed is counted once", m.repeated)
+	}
+	var missing []string
+	for i := range m.campaign.Shard.count {
+		if run := latest[i+1]; run != nil {
+			m.checkShard(run)
+		} else {
+			missing = append(missing, shard{i + 1, m.campaign.Shard.count}.String())
+		}
+	}
+	if len(missing) > 0 {
+		m.problem("missing shards: %s", abbreviate(missing))
+	}
+	return nil
+}
+
+// readResults reads the results of one run, a line at a time.
+func (m *merger) readResults(ctx context.Context, run *manifest) error {
+	name := filepath.Join(run.dir, resultsName)
+	file, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	reader := bufio.NewReader(file)
+	valid, invalid, firstInvalid := 0, 0, 0
+	for number := 1; ; number++ {
+		line, err := reader.ReadBytes('\n')
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if errors.Is(err, io.EOF) {
+			if len(line) > 0 {
+				m.note("%s: ignored the truncated last line", name)
+			}
+			break
+		}
+		if err != nil {
+			return err
+		}
+		var result engine.Result
+		if json.Unmarshal(line, &result) != nil || !run.expects(result.Job) {
+			invalid, firstInvalid = invalid+1, cmp.Or(firstInvalid, number)
+			continue
+		}
+		valid++
+		m.add(run, &result)
+	}
+	switch {
+	case invalid > 0:
+		m.problem("%s:%d: not a result of shard %s (%d such lines); run the shard again", name, firstInvalid, run.Shard, invalid)
+	case run.State != stateRunning && valid != run.Results:
+		m.problem("%s has %d results, but the run wrote %d; copy it again", name, valid, run.Results)
+	}
+	return nil
+}
+
+// add counts each seed once. A resumed run repeats the seeds that had finished out of order.
+// Such a seed has failed if any of its runs has.
+func (m *merger) add(run *manifest, result *engine.Result) {
+	if m.done.has(result.Seed) {
+		m.repeated++
+	} else {
+		m.done.add(result.Seed)
+		m.sum.add(result)
+	}
+	if result.Failed() && !m.failed.has(result.Seed) {
+		m.failed.add(result.Seed)
+		m.causes.add(run, result)
+	}
+}
+
+// checkShard reports the seeds that a shard has not run. run is the shard's latest run.
+func (m *merger) checkShard(run *manifest) {
+	next, end := run.Shard.next(m.campaign.First, m.done), run.end()
+	if end != 0 && next >= end {
+		return
+	}
+	resume := run.Shard.resumeFlags(next, end)
+	switch {
+	case next < run.First || run.State == stateFinished:
+		m.problem("shard %s in %s has no result for seed %d; resume with %s", run.Shard, run.dir, next, resume)
+	case run.State == stateStopped:
+		m.note("shard %s was stopped by --stop-after or --fail-fast; resume with %s", run.Shard, resume)
+	default:
+		m.problem("shard %s in %s is unfinished (%s); resume with %s", run.Shard, run.dir, run.State, resume)
+	}
+}
+
+func (m *merger) problem(format string, args ...any) {
+	m.problems = append(m.problems, fmt.Sprintf(format, args...))
+}
+
+func (m *merger) note(format string, args ...any) {
+	m.notes = append(m.notes, fmt.Sprintf(format, args...))
+}
+
+func (m *merger) print(w io.Writer) {
+	for _, group := range m.causes.sorted() {
+		group.print(w)
+	}
+	for _, note := range m.notes {
+		fmt.Fprintf(w, "note: %s\n", note)
+	}
+	for _, problem := range m.problems {
+		fmt.Fprintf(w, "incomplete: %s\n", problem)
+	}
+	fmt.Fprintf(w, "campaign: scenario %s, commit %s, %d shards, %d failed seeds, %d causes\n",
+		m.campaign.Scenario, m.campaign.Commit, m.campaign.Shard.count, m.sum.failed, len(m.causes))
+	m.sum.print(w)
+}
+
+// report returns the output of --json.
+func (m *merger) report() map[string]any {
+	c, s := m.campaign, &m.sum
+	return map[string]any{
+		"commit": c.Commit, "engine": c.Engine, "scenario": c.Scenario, "shards": c.Shard.count, "first": c.First,
+		"complete": len(m.problems) == 0, "problems": m.problems, "notes": m.notes, "causes": m.causes.sorted(),
+		"seeds": s.seeds, "failed": s.failed, "violations": s.violations, "requests": s.requests, "events": s.events, "checks": s.checks,
+		"virtual_time": s.virtual, "wall": s.wall, "cpu": s.cpu, "max_rss": s.maxRSS,
+		"faults": s.faults, "counters": s.marks, "marks": s.coverage.runs, "missed_marks": s.coverage.missed(),
+	}
+}
