@@ -97,7 +97,11 @@ func (c *call) store(w *diskfile.Writer, size int64) (md, footers diskfile.Metad
 	if want = web.BareETag(strings.TrimSpace(want)); want != "" && !strings.EqualFold(want, w.ETag()) {
 		return nil, nil, web.NewResponse(http.StatusUnprocessableEntity)
 	}
-	return md, footers, c.commit(w, up, md)
+	resp = c.commit(w, up, md)
+	if resp != nil && resp.Status == http.StatusConflict && c.policy.EC == nil {
+		resp.Header.Set("Etag", `"`+w.ETag()+`"`) // S3 clients get the ETag of a superseded write too
+	}
+	return md, footers, resp
 }
 
 // commit commits the written data. The object takes effect only after the proxy's

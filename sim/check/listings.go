@@ -74,7 +74,11 @@ func compareRow(rec *Record, row *Row) (kind, text string) {
 		return "", ""
 	}
 	etag, _, _ := strings.Cut(row.ETag, ";")
-	if row.Size != rec.Size || strings.TrimSpace(etag) != rec.MD5 ||
+	want := rec.MD5
+	if target := rec.Metadata["X-Object-Sysmeta-Symlink-Target-Etag"]; strings.Contains(row.ETag, "; slo_etag=") && target != "" {
+		want = target // a static link to a large object is listed with the ETag of the manifest
+	}
+	if row.Size != rec.Size || strings.TrimSpace(etag) != want ||
 		model.ValueOfType(row.Type) != model.ValueOfType(rec.Metadata["Content-Type"]) {
 		return "wrong", fmt.Sprintf("the row on %s has %d bytes, %s, %s; the object has %d bytes, %s, %s",
 			row.Device, row.Size, row.ETag, row.Type, rec.Size, rec.MD5, rec.Metadata["Content-Type"])

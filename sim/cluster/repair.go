@@ -20,7 +20,8 @@ type Repair struct {
 	Interval time.Duration
 	// ReclaimAge is how long tombstones and deleted databases are kept; default one week.
 	ReclaimAge time.Duration
-	// OnDemand configures the daemons, including the updaters, but starts none. [Cluster.Once] runs them.
+	// OnDemand configures the daemons, including the updaters and an internal client that can
+	// decrypt, but starts none. [Cluster.Once] runs them.
 	OnDemand bool
 	// Only are the kinds that run; default all, except a container-sharder that has no Options.
 	Only []daemon.Kind
@@ -90,6 +91,12 @@ func (r Repair) section(k daemon.Kind) string {
 // writeRepair adds a section for each repair daemon to the configuration of a node, in the
 // file of its server or in the daemon's own file.
 func (c *Cluster) writeRepair(fs host.FS, i int, n layout.Node) error {
+	if l := c.layout; c.cfg.Repair.OnDemand {
+		l.Daemons = map[string][]string{}
+		if err := l.WriteInternal(fs, n); err != nil {
+			return err
+		}
+	}
 	for _, k := range c.cfg.background(i) {
 		if k == daemon.ContainerUpdater || k == daemon.ObjectUpdater {
 			continue // the layout has them

@@ -128,11 +128,15 @@ func (t *Trap) hitLocked(index int, target string) bool {
 	return hit
 }
 
+// authProbe is the method of a request with which s3api asks the auth filter for the user. It
+// reaches no server, and cannot fail.
+const authProbe = "TEST"
+
 // betweenFilters counts a request unless it has passed an outer filter already.
 func (t *Trap) betweenFilters(req *web.Request) (hit bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if slices.Contains(t.seen, req) {
+	if slices.Contains(t.seen, req) || req.Method == authProbe {
 		return false
 	}
 	t.seen = append(t.seen, req)

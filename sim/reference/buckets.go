@@ -1,10 +1,5 @@
 package reference
 
-import (
-	"maps"
-	"slices"
-)
-
 func (x *execution) createBucket() Result {
 	if x.User != Owner {
 		return forbidden()
@@ -28,7 +23,7 @@ func (x *execution) deleteBucket() Result {
 	if !x.state().Exists && !x.inDoubt(scope{}) {
 		return notFound()
 	}
-	for _, name := range x.names() {
+	for _, name := range x.keys {
 		if len(x.key(anyReplica, name).Versions) > 0 {
 			return conflict()
 		}
@@ -41,17 +36,6 @@ func (x *execution) deleteBucket() Result {
 	}
 	x.commit(func(b *Bucket) { *b = Bucket{Keys: map[string]Key{}, Uploads: map[int]Upload{}} })
 	return success()
-}
-
-// names returns all keys that a read could see.
-func (x *execution) names() []string {
-	names := map[string]bool{}
-	for _, b := range slices.Concat(x.trail, x.past) {
-		for name := range b.Keys {
-			names[name] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(names))
 }
 
 func (x *execution) headBucket() Result {

@@ -2,9 +2,9 @@ package reference
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
-	"strings"
 )
 
 // Config holds the options of a cluster that change what its clients may expect.
@@ -23,8 +23,10 @@ type Checker struct {
 	past []*Bucket
 	// doubts holds, for each scope with a write that a majority may lack, where it began in past.
 	doubts map[scope]int
-	stale  bool // a replica may have missed a write
-	failed bool // a request has ever had no definite outcome
+	cache  map[pastFrom][]*Bucket // for one round
+	keys   []string               // of all states so far, sorted
+	stale  bool                   // a replica may have missed a write
+	failed bool                   // a request has ever had no definite outcome
 }
 
 // NewChecker returns a checker for an empty history.
@@ -39,8 +41,13 @@ type Undefined string
 
 func (u Undefined) Error() string { return string(u) }
 
-// maxStates limits the states that a checker follows.
-const maxStates = 400
+// Limits of the search.
+const (
+	maxStates     = 300
+	maxExecutions = 10_000 // in one round
+)
+
+const tooComplex = Undefined("too many ways to explain a round")
 
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
@@ -69,16 +76,20 @@ func (c *Checker) IDOf(key string, step int) (string, bool) {
 // It returns a [*Violation], an [Undefined] or nil. After an error the checker must not be used.
 func (c *Checker) Check(round ...*Record) error {
 	for _, r := range round {
-		c.stale = c.stale || r.Health != Healthy || !r.Kind.Reads() && (r.Interrupted || r.Result.Indefinite())
-		c.failed = c.failed || !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted)
-	}
-	for _, r := range round {
 		if c.unavailable(r, round) {
 			return &Violation{Kind: "unavailable", Record: r, States: c.states}
 		}
-		c.noteDoubts(r)
 	}
-	s := &search{checker: c, round: round, seen: map[string]bool{}}
+	for _, r := range round {
+		if i, known := slices.BinarySearch(c.keys, r.Key); !known && r.Key != "" {
+			c.keys = slices.Insert(c.keys, i, r.Key)
+		}
+		c.noteDoubts(r)
+		c.stale = c.stale || r.Health != Healthy || !r.Kind.Reads() && (r.Interrupted || r.Result.Indefinite())
+		c.failed = c.failed || !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted)
+	}
+	c.cache = map[pastFrom][]*Bucket{}
+	s := &search{checker: c, round: round, seen: map[uint64]bool{}}
 	for _, b := range c.states {
 		s.extend([]*Bucket{b}, round)
 	}
@@ -130,7 +141,10 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || r.Kind == ApplyLifecycle || len(c.doubts) > 0 {
 		return false
 	}
-	if slices.ContainsFunc(round, func(o *Record) bool { return o.Kind == DeleteBucket || o.Kind == CreateBucket }) && len(round) > 1 {
+	disturbs := func(o *Record) bool {
+		return o != r && (o.Kind == DeleteBucket || o.Kind == CreateBucket || o.Interrupted || o.Health != Healthy)
+	}
+	if slices.ContainsFunc(round, disturbs) {
 		return false
 	}
 	basic := slices.Contains([]Kind{Put, Get, Head, Delete, List}, r.Kind) && !r.conditional() && r.VersionID == ""
@@ -141,30 +155,34 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 			}
 		}
 	}
-	return basic && r.Health == Impaired && len(round) == 1 || !c.stale && (basic || len(round) == 1)
+	return basic && r.Health == Impaired && len(round) == 1 || !c.stale && r.Health == Healthy && (basic || len(round) == 1)
 }
 
 // distinct returns the states that are neither repeated nor among the known ones.
 func distinct(states, known []*Bucket) []*Bucket {
-	seen, pointers := map[string]bool{}, map[*Bucket]bool{}
+	seen := map[*Bucket]bool{}
+	for _, b := range known {
+		seen[b] = true
+	}
+	ids := map[uint64]bool{}
 	return slices.DeleteFunc(states, func(b *Bucket) bool {
-		if pointers[b] || slices.Contains(known, b) {
-			return true
+		repeated := seen[b] || ids[b.fingerprint()]
+		if seen[b] = true; !repeated {
+			ids[b.fingerprint()] = true
 		}
-		id := b.fingerprint()
-		defer func() { seen[id], pointers[b] = true, true }()
-		return seen[id]
+		return repeated
 	})
 }
 
 // search finds the states that a round can lead to.
 type search struct {
-	checker   *Checker
-	round     []*Record
-	states    []*Bucket
-	visited   []*Bucket // all states on the way to them
-	seen      map[string]bool
-	undefined Undefined
+	checker    *Checker
+	round      []*Record
+	states     []*Bucket
+	visited    []*Bucket // all states on the way to them
+	seen       map[uint64]bool
+	undefined  Undefined
+	executions int
 
 	// The request that failed on the path that got furthest, and what it could have returned.
 	left     int
@@ -174,6 +192,9 @@ type search struct {
 
 // extend tries each of the remaining requests as the next one to take effect.
 func (s *search) extend(trail []*Bucket, remaining []*Record) {
+	if s.undefined != "" {
+		return
+	}
 	if len(remaining) == 0 {
 		b := trail[len(trail)-1]
 		if id := b.fingerprint(); !s.seen[id] {
@@ -187,16 +208,39 @@ func (s *search) extend(trail []*Bucket, remaining []*Record) {
 			continue
 		}
 		rest := slices.Delete(slices.Clone(remaining), i, i+1)
-		for _, next := range s.outcomes(trail, r, len(remaining)) {
-			s.extend(next, rest)
+		for _, before := range finishLinks(trail, r) {
+			for _, next := range s.outcomes(before, r, len(remaining)) {
+				s.extend(next, rest)
+			}
 		}
 	}
 }
 
+// finishLinks returns a trail, and those in which writes that stopped half-way have finished
+// before a request can see them. Any S3 request for their key may finish them.
+func finishLinks(trail []*Bucket, r *Record) [][]*Bucket {
+	trails := [][]*Bucket{trail}
+	keys := trail[len(trail)-1].Keys
+	for _, name := range slices.Sorted(maps.Keys(keys)) {
+		if !keys[name].unfinished() || name != r.Key && name != r.Source {
+			continue
+		}
+		for _, t := range trails {
+			next := t[len(t)-1].clone()
+			next.setKey(name, keys[name].relinked())
+			trails = append(trails, append(slices.Clip(t), next))
+		}
+	}
+	return trails
+}
+
 // outcomes returns the distinct trails after a request whose rule predicts its response.
 func (s *search) outcomes(trail []*Bucket, r *Record, left int) (trails [][]*Bucket) {
-	seen := map[string]bool{}
-	for c, more := new(choices), true; more; more = c.next() {
+	seen := map[uint64]bool{}
+	for c, more := new(choices), true; more && s.undefined == ""; more = c.next() {
+		if s.executions++; s.executions > maxExecutions {
+			s.undefined = tooComplex
+		}
 		x := &execution{Record: r, choices: c, Checker: s.checker, round: s.round, trail: trail}
 		want := x.run()
 		switch {
@@ -205,13 +249,15 @@ func (s *search) outcomes(trail []*Bucket, r *Record, left int) (trails [][]*Buc
 			s.undefined = x.undefined
 		case !x.indefinite && !want.matches(r):
 			s.mismatch(r, want, left)
+		case r.Kind.Reads():
+			return [][]*Bucket{x.trail} // one explanation is enough
 		default:
-			var id strings.Builder
+			var id uint64
 			for _, b := range x.trail[len(trail):] {
-				id.WriteString(b.fingerprint())
+				id = id*prime + b.fingerprint()
 			}
-			if !seen[id.String()] {
-				seen[id.String()], trails = true, append(trails, x.trail)
+			if !seen[id] {
+				seen[id], trails = true, append(trails, x.trail)
 			}
 		}
 	}
@@ -240,7 +286,7 @@ func (s *search) violation() *Violation {
 // of its versions are made up.
 func Predict(cfg Config, b *Bucket, r Record) *Bucket {
 	r.Result = success().with(VersionID, fmt.Sprint("#", r.Step))
-	x := &execution{Record: &r, choices: new(choices), Checker: &Checker{Config: cfg}, trail: []*Bucket{b}}
+	x := &execution{Record: &r, choices: new(choices), Checker: &Checker{Config: cfg, keys: slices.Sorted(maps.Keys(b.Keys))}, trail: []*Bucket{b}}
 	x.run()
 	return x.state()
 }
@@ -259,7 +305,6 @@ func (x *execution) run() Result {
 	if x.Swift && got.Status == http.StatusConflict && !x.Kind.Reads() && x.contended() {
 		x.indefinite = true // some replicas had a newer write
 	}
-	x.finishLinks()
 	return rules[x.Kind](x)
 }
 

@@ -2,6 +2,7 @@ package reference
 
 import (
 	"fmt"
+	"hash/fnv"
 	"slices"
 	"time"
 )
@@ -89,37 +90,71 @@ type scope struct {
 	upload int
 }
 
-func (s scope) fingerprint(b *Bucket) string {
+// fingerprint returns a value that is equal for states that are equal in the scope.
+func (s scope) fingerprint(b *Bucket) uint64 {
+	if id, ok := b.fingerprints[s]; ok {
+		return id
+	}
+	var text []byte
 	switch {
 	case s.upload != 0:
-		return fmt.Sprint(b.Uploads[s.upload])
+		text = fmt.Append(nil, s.upload, b.Uploads[s.upload])
 	case s.key != "":
-		return fmt.Sprint(b.Keys[s.key])
+		text = b.Keys[s.key].appendTo([]byte(s.key))
+	default:
+		text = fmt.Append(nil, b.Settings)
 	}
-	return fmt.Sprint(b.Settings)
+	if b.fingerprints == nil {
+		b.fingerprints = map[scope]uint64{}
+	}
+	sum := fnv.New64a()
+	sum.Write(text)
+	b.fingerprints[s] = sum.Sum64()
+	return b.fingerprints[s]
 }
 
 // views returns the states that a read can see, as far as they differ in a scope.
 func (x *execution) views(l level, s scope) []*Bucket {
-	all := []*Bucket{x.state()}
-	if l >= newest {
-		all = append(all, x.trail...)
-	}
-	if since, ok := x.doubts[s]; ok {
-		all = slices.Concat(all, x.trail, x.past[since:])
+	candidates := [][]*Bucket{x.trail[len(x.trail)-1:]}
+	since, doubtful := x.doubts[s]
+	if l >= newest || doubtful {
+		candidates = append(candidates, x.trail)
 	}
 	if x.stale && (l == anyReplica || l == newest && x.Health == Degraded) {
-		all = append(all, x.past...)
+		candidates = append(candidates, x.distinctPast(s, 0))
+	} else if doubtful {
+		candidates = append(candidates, x.distinctPast(s, since))
 	}
-	if len(all) == 1 {
-		return all
+	all := []*Bucket{x.state()}
+	for _, b := range slices.Concat(candidates...) {
+		all = s.addDistinct(all, b)
 	}
-	seen := map[string]bool{}
-	return slices.DeleteFunc(all, func(b *Bucket) bool {
-		id := s.fingerprint(b)
-		defer func() { seen[id] = true }()
-		return seen[id]
-	})
+	return all
+}
+
+func (s scope) addDistinct(list []*Bucket, b *Bucket) []*Bucket {
+	if slices.ContainsFunc(list, func(o *Bucket) bool { return o == b || s.fingerprint(o) == s.fingerprint(b) }) {
+		return list
+	}
+	return append(list, b)
+}
+
+// pastFrom is a suffix of Checker.past in one scope.
+type pastFrom struct {
+	scope
+	index int
+}
+
+// distinctPast returns the past states from an index on that differ in a scope.
+func (c *Checker) distinctPast(s scope, index int) []*Bucket {
+	list, ok := c.cache[pastFrom{s, index}]
+	if !ok {
+		for _, b := range c.past[index:] {
+			list = s.addDistinct(list, b)
+		}
+		c.cache[pastFrom{s, index}] = list
+	}
+	return list
 }
 
 func (x *execution) view(l level, s scope) *Bucket {

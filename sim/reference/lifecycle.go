@@ -12,7 +12,7 @@ import (
 func (x *execution) applyLifecycle() Result {
 	s := x.settings()
 	rule := s.Lifecycle
-	for _, name := range x.names() {
+	for _, name := range x.keys {
 		if strings.HasPrefix(name, rule.Prefix) {
 			x.expireKey(s, name)
 		}

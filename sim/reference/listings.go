@@ -44,7 +44,10 @@ func (x *execution) list() Result {
 		return refusal
 	}
 	var all []Entry
-	for _, name := range x.names() {
+	for _, name := range x.keys {
+		if !strings.HasPrefix(name, x.Query.Prefix) {
+			continue
+		}
 		if v, ok := x.key(anyReplica, name).Object(); ok && !(x.passed(v.Expires) && !x.maybe()) {
 			all = append(all, x.entry(name, v))
 		}
@@ -64,7 +67,7 @@ func (x *execution) listVersions() Result {
 	}
 	var all []Entry
 	steps := map[int]int{} // by index in all
-	for _, name := range x.names() {
+	for _, name := range x.keys {
 		k := x.state().Keys[name]
 		for _, v := range k.Versions {
 			if x.passed(v.Expires) && !x.maybe() {

@@ -30,6 +30,9 @@ func (x *execution) putTags() Result {
 	if !ok {
 		return refusal
 	}
+	if isNull(v) && x.losesUpdate() {
+		return success()
+	}
 	if v.Layout == Symlink {
 		x.undefined = "tags on a symlink"
 	}

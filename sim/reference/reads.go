@@ -78,7 +78,7 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 // concatenate returns the content of a dynamic large object, if the model knows it.
 func (x *execution) concatenate(prefix string) (Content, bool) {
 	var text strings.Builder
-	for _, name := range x.names() {
+	for _, name := range x.keys {
 		if v, ok := x.state().Keys[name].Object(); ok && strings.HasPrefix(name, prefix) {
 			if v.Layout != Plain || v.Expires != 0 {
 				return Content{}, false

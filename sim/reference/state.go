@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +15,8 @@ type Bucket struct {
 	Settings
 	Keys    map[string]Key
 	Uploads map[int]Upload // by the step that created them
+
+	fingerprints map[scope]uint64 // a cache
 }
 
 // Settings are the settings of a bucket.
@@ -263,16 +266,31 @@ func (k Key) relinked() Key {
 	return k
 }
 
+// appendTo appends what distinguishes two states of a key. The rest follows from the steps.
+func (k Key) appendTo(text []byte) []byte {
+	text = binary.AppendVarint(text, int64(k.Current))
+	for _, v := range k.Versions {
+		for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Tags, int(v.Until), int(v.Expires)} {
+			text = binary.AppendVarint(text, int64(n))
+		}
+		text = strconv.AppendBool(append(text, v.ID+v.Data.MD5+v.Mode...), v.Hold)
+	}
+	return text
+}
+
 func isNull(v Version) bool { return v.ID == Null }
 
 func (b *Bucket) clone() *Bucket {
 	c := &Bucket{Settings: b.Settings, Keys: map[string]Key{}, Uploads: map[int]Upload{}}
+	c.fingerprints = maps.Clone(b.fingerprints)
+	delete(c.fingerprints, scope{}) // the setters delete the others
 	maps.Copy(c.Keys, b.Keys)
 	maps.Copy(c.Uploads, b.Uploads)
 	return c
 }
 
 func (b *Bucket) setKey(name string, k Key) {
+	delete(b.fingerprints, scope{key: name})
 	if b.Keys[name] = k; len(k.Versions) == 0 {
 		delete(b.Keys, name)
 	}
@@ -293,12 +311,29 @@ func (b *Bucket) updateVersion(name string, step int, change func(*Version)) {
 func (b *Bucket) updateUpload(step int, change func(*Upload)) {
 	if u, ok := b.Uploads[step]; ok {
 		change(&u)
-		b.Uploads[step] = u
+		b.setUpload(step, u)
 	}
 }
 
-// fingerprint returns a text that is equal for equal states.
-func (b *Bucket) fingerprint() string { return fmt.Sprint(b.Settings, b.Keys, b.Uploads) }
+func (b *Bucket) setUpload(step int, u Upload) {
+	delete(b.fingerprints, scope{upload: step})
+	b.Uploads[step] = u
+}
+
+// prime is the multiplier with which hashes are combined.
+const prime = 1099511628211
+
+// fingerprint returns a hash that is equal for equal states.
+func (b *Bucket) fingerprint() uint64 {
+	id := scope{}.fingerprint(b)
+	for _, name := range slices.Sorted(maps.Keys(b.Keys)) {
+		id = id*prime + scope{key: name}.fingerprint(b)
+	}
+	for _, step := range slices.Sorted(maps.Keys(b.Uploads)) {
+		id = id*prime + scope{upload: step}.fingerprint(b)
+	}
+	return id
+}
 
 // String describes the state for a report.
 func (b *Bucket) String() string {

@@ -19,7 +19,7 @@ func (x *execution) createUpload() Result {
 	v := x.newVersion(s)
 	x.commit(func(b *Bucket) {
 		if b.Exists {
-			b.Uploads[x.Step] = Upload{Key: x.Key, Known: !x.indefinite, Metadata: v.Metadata, Tags: v.Tags, Created: v.Written, BeforeLock: !s.Lock}
+			b.setUpload(x.Step, Upload{Key: x.Key, Known: !x.indefinite, Metadata: v.Metadata, Tags: v.Tags, Created: v.Written, BeforeLock: !s.Lock})
 		}
 	})
 	return success()

@@ -27,7 +27,9 @@ func (x *execution) newVersion(s Settings) Version {
 // put is the rule of all uploads that consist of one request.
 func (x *execution) put() Result {
 	s, refusal, ok := x.admit(WriteObject)
-	if !ok {
+	if !ok && (x.Kind != Put || x.Corrupt || x.Hold || x.Mode != "") {
+		return x.refusedEarly(refusal)
+	} else if !ok {
 		return refusal
 	}
 	v := x.newVersion(s)
@@ -204,11 +206,15 @@ func (x *execution) write(s Settings, v Version) Result {
 		v.ID = x.Result.Fields[VersionID]
 		x.require(v.ID != Null && (v.ID != "" || x.indefinite || x.Swift))
 	}
-	if etag := x.etag(v); etag != "" {
+	if etag := x.etag(v); etag != "" && x.Result.Status != http.StatusAccepted { // Swift does not read a superseded body
 		r.with(ETag, etag)
 	}
 	if !x.state().Exists {
 		return r
+	}
+	if current, _ := x.state().Keys[x.Key].Object(); x.Swift && s.Versioning == Enabled && isNull(current) && !(x.inFlux() && x.maybe()) {
+		// The Swift API archives the null version under a timestamp.
+		x.commit(func(b *Bucket) { b.updateVersion(x.Key, current.Step, func(v *Version) { v.ID = "" }) })
 	}
 	if _, replaces := x.state().Keys[x.Key].Select(Null); !isNull(v) || v.Marker && !(replaces && x.nullIsCurrent()) {
 		x.commit(func(b *Bucket) { x.insert(b, v, 0) })
@@ -244,20 +250,13 @@ func (x *execution) supersedeUploads(b *Bucket) {
 	}
 }
 
-// finishLinks lets a write that stopped half-way finish. Any S3 request for its key may do that.
-func (x *execution) finishLinks() {
-	for _, name := range x.names() {
-		if k := x.state().Keys[name]; k.unfinished() && x.maybe() {
-			x.update(func(b *Bucket) { b.setKey(name, k.relinked()) })
-		}
-	}
-}
-
 func (x *execution) delete() Result {
 	s, refusal, ok := x.admit(DeleteObject)
 	switch {
 	case !ok:
 		return refusal
+	case !x.Swift && slices.ContainsFunc(x.views(anyReplica, scope{key: x.Key}), x.deletesSegments):
+		x.undefined = "the S3 API deletes a static large object together with its segments"
 	case x.VersionID != "":
 		return x.deleteVersion()
 	}
@@ -284,6 +283,11 @@ func (x *execution) delete() Result {
 		x.supersedeUploads(b)
 	})
 	return r
+}
+
+func (x *execution) deletesSegments(b *Bucket) bool {
+	v, _ := b.Keys[x.Key].Select(x.VersionID)
+	return len(v.Segments) > 0 && (b.Versioning == "" || x.VersionID != "")
 }
 
 func (x *execution) deleteVersion() Result {
@@ -337,6 +341,9 @@ func (x *execution) post() Result {
 			return r
 		}
 	}
+	if x.losesUpdate() {
+		return r
+	}
 	target, _ := x.state().Keys[x.Key].Object()
 	if ok && !isNull(seen) {
 		target = seen
@@ -355,4 +362,11 @@ func (x *execution) post() Result {
 		})
 	})
 	return r
+}
+
+// losesUpdate reports whether a change of metadata goes to an object that another request has
+// already copied to the versions container, or to a link that it has replaced.
+func (x *execution) losesUpdate() bool {
+	replaces := func(o *Record) bool { return o.Key == x.Key && !o.Kind.Reads() && o.Kind != x.Kind }
+	return x.state().Versioning != "" && (x.overlaps(replaces) || x.inDoubt(scope{key: x.Key})) && x.maybe()
 }

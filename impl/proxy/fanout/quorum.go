@@ -93,7 +93,7 @@ func putResult(results []Result, n int) Result {
 	etag := ""
 	for i := range results {
 		a := &results[i]
-		if a.Status/100 != 2 {
+		if a.Status/100 != 2 && a.Status != http.StatusConflict {
 			continue
 		}
 		e := strings.Trim(a.get("Etag"), `"`)

@@ -52,7 +52,7 @@ func allFeatures() []*feature {
 		{name: listings, draw: (*generator).list},
 		{name: "buckets", draw: (*generator).onBucket, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
 		{name: lifecycle, draw: (*generator).setLifecycle, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
-		{name: largeObjects, draw: (*generator).largeObject},
+		{name: largeObjects, draw: (*generator).largeObject, modify: (*generator).keepSegments},
 		{name: symlinks, draw: (*generator).symlink},
 		{name: expiry, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
 		{name: swiftAPI, draw: (*generator).onlyInSwift, modify: (*generator).useSwift},
@@ -397,6 +397,13 @@ func (g *generator) largeObject() ref.Op {
 		op.Segments = append(op.Segments, seg)
 	}
 	return op
+}
+
+// keepSegments deletes manifests through the Swift API. The S3 API would delete the segments too.
+func (g *generator) keepSegments(op *ref.Op) {
+	if op.Kind == ref.Delete && op.Key == g.keys[0] && op.Version == 0 && op.VersionID == "" {
+		op.Swift = true
+	}
 }
 
 func (g *generator) symlink() ref.Op {

@@ -71,6 +71,7 @@ type run struct {
 	outages  outages
 
 	phasesEnded int
+	convergedAt time.Duration
 
 	mu       sync.Mutex // guards the following
 	report   *engine.Report

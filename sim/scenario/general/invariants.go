@@ -49,8 +49,12 @@ const (
 func (r *run) converge(ctx context.Context) error {
 	c := r.cluster
 	var problems []check.Violation
-	for range maxRepairs {
-		for _, kind := range r.daemons() {
+	for pass := range 1 + maxRepairs {
+		kinds := r.daemons()
+		if pass == 0 && r.outages.health(r.convergedAt) == reference.Healthy { // replication is costly and may be needless
+			kinds = []daemon.Kind{daemon.ObjectUpdater, daemon.ContainerUpdater, daemon.ObjectExpirer}
+		}
+		for _, kind := range kinds {
 			for node := range c.Nodes() {
 				r.pass(ctx, node, kind, nil)
 			}
@@ -65,6 +69,7 @@ func (r *run) converge(ctx context.Context) error {
 		})
 		if len(problems) == 0 {
 			time.Sleep(cacheTime)
+			r.convergedAt = r.world.Now()
 			return nil
 		}
 		time.Sleep(2 * suppressionTime)

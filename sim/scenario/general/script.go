@@ -174,10 +174,10 @@ func (g *generator) script(n int, faults []message.Fault) (rounds []round) {
 		switch first := &r[0]; {
 		case len(r) > 1 && g.oneIn(2):
 			g.holdUp(first)
-		case len(faults) > 0 && g.oneIn(4):
+		case len(faults) > 0 && g.oneIn(4) && (first.Kind != reference.CreateBucket || g.has("buckets")):
 			g.disturb(first, faults)
-			if !first.Kind.Reads() && len(g.queue) == 0 && g.oneIn(2) {
-				g.queue = append(g.queue, first.Op)
+			if !first.Kind.Reads() && (len(g.queue) > 0 || g.oneIn(2)) {
+				g.queue = slices.Insert(g.queue, 0, first.Op)
 			}
 		}
 		rounds = append(rounds, r)
