@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,7 @@ func plantedBugsCommand(known registry) *cobra.Command {
 	var seeds uint64
 	var jobs int
 	var limit time.Duration
-	var out string
+	var out, only, file string
 	cmd := &cobra.Command{
 		Use:     "planted-bugs",
 		Aliases: []string{"ladder"},
@@ -42,13 +43,17 @@ func plantedBugsCommand(known registry) *cobra.Command {
 when a seed violates the bug's property and the same seed does not violate it
 without the bug. The last line counts the bugs found.
 
+With --scenario, that scenario alone must find every bug. Any failure then counts
+if the same seed passes without the bug. With --bugs, the bugs come from a JSON
+file: an array of {"Name", "Bug", "Edits": [{"File", "Old", "New"}]}.
+
 Run this command in the root of the source tree.`,
 		Example: "  apus-sim planted-bugs\n  apus-sim planted-bugs --match 'slo-*'\n  apus-sim planted-bugs --list",
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l := &bugSuite{
 				out: cmd.OutOrStdout(), progress: cmd.ErrOrStderr(), dir: out,
-				match: match, seeds: seeds, jobs: jobs, limit: limit, registry: known,
+				match: match, seeds: seeds, jobs: jobs, limit: limit, registry: known, scenario: only, file: file,
 			}
 			if list {
 				return l.list()
@@ -57,6 +62,8 @@ Run this command in the root of the source tree.`,
 		},
 	}
 	cmd.Flags().StringSliceVar(&match, "match", []string{"*"}, "run only the bugs whose names match these comma-separated globs")
+	cmd.Flags().StringVar(&only, "scenario", "", "search with this scenario instead of each bug's own")
+	cmd.Flags().StringVar(&file, "bugs", "", "JSON file of bugs to search for instead of the planted ones; needs --scenario")
 	cmd.Flags().BoolVar(&list, "list", false, "list the planted bugs and exit")
 	cmd.Flags().Uint64Var(&seeds, "seeds", defaultSeedsPerBug, "maximum number of seeds per bug")
 	cmd.Flags().IntVarP(&jobs, "jobs", "j", runtime.NumCPU(), "number of parallel workers")
@@ -87,6 +94,8 @@ type bugSuite struct {
 	jobs          int
 	limit         time.Duration
 	registry      registry
+	scenario      string // replaces the scenario and the property of every bug
+	file          string
 
 	module       string
 	display      *progress
@@ -99,9 +108,31 @@ type bugSuite struct {
 // has this name.
 const sharedBuild = "_all"
 
+// table returns all bugs, each with the scenario that must find it.
+func (l *bugSuite) table() ([]mutant.Mutant, error) {
+	all := mutant.Table()
+	if l.scenario == "" && l.file != "" {
+		return nil, errors.New("--bugs needs --scenario, for example --scenario general")
+	} else if l.scenario == "" {
+		return all, nil
+	}
+	_, err := l.registry.find(l.scenario)
+	if err == nil && l.file != "" {
+		all, err = mutant.Load(l.file)
+	}
+	for i := range all {
+		all[i].Scenario, all[i].Options, all[i].Property = l.scenario, nil, ""
+	}
+	return all, err
+}
+
 // selected returns the planted bugs that --match selects.
 func (l *bugSuite) selected() ([]mutant.Mutant, error) {
-	all, wanted := mutant.Table(), map[string]bool{}
+	all, err := l.table()
+	if err != nil {
+		return nil, err
+	}
+	wanted := map[string]bool{}
 	if len(l.match) == 0 {
 		return nil, errors.New("--match is empty; use a glob such as 'slo-*'")
 	}
@@ -236,10 +267,10 @@ func (h *bugSearch) run(ctx context.Context) (err error) {
 		h.seeds++
 		h.l.display.show(fmt.Sprintf("%s: %d seeds", h.m.Name, h.seeds))
 		switch {
-		case violationIndex(&r, h.m.Property) >= 0:
+		case h.shows(&r):
 			var baseline engine.Result
 			baseline, failed = h.baseline(ctx, r.Job)
-			if baseline.Report != nil && violationIndex(&baseline, h.m.Property) < 0 {
+			if baseline.Report != nil && !h.shows(&baseline) {
 				h.caught = &r
 				stop()
 				return
@@ -253,6 +284,11 @@ func (h *bugSearch) run(ctx context.Context) (err error) {
 		return errors.Join(err, ctx.Err())
 	}
 	return saveArtifacts(filepath.Join(h.l.dir, h.m.Name), "", h.caught)
+}
+
+// shows reports whether a run violates the bug's property. Without one, any failure counts.
+func (h *bugSearch) shows(r *engine.Result) bool {
+	return h.m.Property == "" && r.Failed() || violationIndex(r, h.m.Property) >= 0
 }
 
 // baseline returns the result of a job without a planted bug. Many bugs are found by the same
@@ -291,7 +327,7 @@ func (h *bugSearch) printResult() {
 		return
 	}
 	fmt.Fprintf(h.l.out, "MISSED %-24s %d seeds of %s, %v, without %q: %s\n",
-		h.m.Name, h.seeds, h.m.Scenario, took, h.m.Property, h.m.Bug)
+		h.m.Name, h.seeds, h.m.Scenario, took, cmp.Or(h.m.Property, "a failure"), h.m.Bug)
 	if h.otherFailure != nil {
 		fmt.Fprintf(h.l.out, "       seed %d failed for another reason: %s\n", h.otherFailure.Seed, describe(h.otherFailure, h.m.Property))
 	}

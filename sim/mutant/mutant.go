@@ -4,6 +4,7 @@
 package mutant
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -31,6 +32,26 @@ type Edit struct {
 	File string // relative to the module
 	Old  string
 	New  string
+}
+
+// Load reads bugs from a file that holds a JSON array.
+func Load(file string) ([]Mutant, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var all []Mutant
+	if err := json.Unmarshal(text, &all); err != nil {
+		return nil, fmt.Errorf("%s: %w; expected an array of bugs", file, err)
+	}
+	names := map[string]bool{}
+	for i, m := range all {
+		if !filepath.IsLocal(m.Name) || names[m.Name] || len(m.Edits) == 0 {
+			return nil, fmt.Errorf("%s: bug %d is named %q and has %d edits; give it an edit, and a unique name that suits a directory", file, i+1, m.Name, len(m.Edits))
+		}
+		names[m.Name] = true
+	}
+	return all, nil
 }
 
 // Write writes the modified files below dir, and returns a map from each original file to its

@@ -44,7 +44,7 @@ func (u Undefined) Error() string { return string(u) }
 // Limits of the search.
 const (
 	maxStates     = 300
-	maxExecutions = 10_000 // in one round
+	maxExecutions = 4000 // in one round
 )
 
 const tooComplex = Undefined("too many ways to explain a round")
@@ -268,7 +268,8 @@ func (s *search) mismatch(r *Record, want Result, left int) {
 	if s.culprit == nil || left < s.left {
 		s.culprit, s.left, s.expected = r, left, nil
 	}
-	if s.culprit == r && !slices.ContainsFunc(s.expected, func(e Result) bool { return e.String() == want.String() }) {
+	const maxExpected = 20
+	if s.culprit == r && len(s.expected) < maxExpected {
 		s.expected = append(s.expected, want)
 	}
 }
@@ -295,15 +296,17 @@ func Predict(cfg Config, b *Bucket, r Record) *Bucket {
 func (x *execution) run() Result {
 	got := x.Result
 	x.indefinite = got.Indefinite()
-	if x.indefinite && x.maybe() {
+	if x.indefinite && (x.Kind.Reads() || x.maybe()) {
 		return unspecified() // it never arrived
 	}
 	busy := got.Code == "OperationAborted" || got.Code == "ConditionalRequestConflict"
 	if busy && (x.contended() || x.failed) {
 		return conflict()
 	}
-	if x.Swift && got.Status == http.StatusConflict && !x.Kind.Reads() && x.contended() {
-		x.indefinite = true // some replicas had a newer write
+	if x.Swift && !x.Kind.Reads() && x.contended() {
+		// Some replicas had a newer write, or a link was refused after its version had been stored.
+		keepsVersion := got.Status == http.StatusPreconditionFailed && x.state().Versioning != ""
+		x.indefinite = x.indefinite || got.Status == http.StatusConflict || keepsVersion
 	}
 	return rules[x.Kind](x)
 }

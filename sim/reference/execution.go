@@ -125,18 +125,18 @@ func (x *execution) views(l level, s scope) []*Bucket {
 	} else if doubtful {
 		candidates = append(candidates, x.distinctPast(s, since))
 	}
-	all := []*Bucket{x.state()}
-	for _, b := range slices.Concat(candidates...) {
-		all = s.addDistinct(all, b)
-	}
-	return all
+	return s.distinct(slices.Concat(candidates...))
 }
 
-func (s scope) addDistinct(list []*Bucket, b *Bucket) []*Bucket {
-	if slices.ContainsFunc(list, func(o *Bucket) bool { return o == b || s.fingerprint(o) == s.fingerprint(b) }) {
-		return list
+// distinct returns the states that differ from all earlier ones in the scope.
+func (s scope) distinct(states []*Bucket) (list []*Bucket) {
+	var ids []uint64
+	for _, b := range states {
+		if id := s.fingerprint(b); !slices.Contains(ids, id) {
+			list, ids = append(list, b), append(ids, id)
+		}
 	}
-	return append(list, b)
+	return list
 }
 
 // pastFrom is a suffix of Checker.past in one scope.
@@ -149,9 +149,7 @@ type pastFrom struct {
 func (c *Checker) distinctPast(s scope, index int) []*Bucket {
 	list, ok := c.cache[pastFrom{s, index}]
 	if !ok {
-		for _, b := range c.past[index:] {
-			list = s.addDistinct(list, b)
-		}
+		list = s.distinct(c.past[index:])
 		c.cache[pastFrom{s, index}] = list
 	}
 	return list

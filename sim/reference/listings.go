@@ -75,8 +75,8 @@ func (x *execution) listVersions() Result {
 			}
 			e := x.entry(name, v)
 			e.ID, e.Marker, e.Latest = v.ID, v.Marker, v.Step == k.Current
-			if k.unfinished() && x.maybe() {
-				e.Latest = !e.Latest
+			if k.unfinished() && k.Current == 0 && v.Step == k.Versions[0].Step && v.Marker {
+				e.Latest = true // a current delete marker has no link
 			}
 			steps[len(all)], all = v.Step, append(all, e)
 		}

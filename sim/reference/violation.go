@@ -22,8 +22,10 @@ const maxShown = 3
 
 func (v *Violation) Error() string {
 	var want []string
-	for _, r := range v.Expected[:min(maxShown, len(v.Expected))] {
-		want = append(want, r.String())
+	for _, r := range v.Expected {
+		if text := r.String(); len(want) < maxShown && !slices.Contains(want, text) {
+			want = append(want, text)
+		}
 	}
 	switch {
 	case v.Kind == "unavailable":

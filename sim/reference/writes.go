@@ -266,6 +266,9 @@ func (x *execution) delete() Result {
 			r = notFound()
 		}
 	}
+	if x.Swift && x.contended() && x.maybe() { // its status comes from the replicas' state when they got it
+		r = status(map[bool]int{true: http.StatusOK, false: http.StatusNotFound}[x.Result.OK()])
+	}
 	if s.Versioning != "" {
 		marker := x.write(s, Version{Step: x.Step, Marker: true, Written: instant(x.Start)})
 		if !marker.OK() {
