@@ -182,10 +182,12 @@ func (c *call) refuseIfDeleted() *web.Response {
 
 // checkContainer completes an object PUT. If a container server has refused the object's row and a
 // majority confirms that the container is deleted, the object is removed again and the response is 404.
-// A shard does not know that its root is deleted, so a strict PUT to a sharded container is always checked.
+// A shard does not know that its root is deleted, and a superseded PUT sends no row, so a strict PUT
+// is always checked in these cases.
 func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	refused := resp.Header.Get(merge.ContainerDeleted) != ""
-	if inShard := resp.OK() && c.req.Meta.StrictContainers && isSharded(t.container.ShardingState); !refused && !inShard {
+	unseen := isSharded(t.container.ShardingState) || resp.Status == http.StatusAccepted
+	if !refused && !(unseen && resp.OK() && c.req.Meta.StrictContainers) {
 		return resp
 	}
 	delete(resp.Header, merge.ContainerDeleted)

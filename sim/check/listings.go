@@ -75,8 +75,8 @@ func compareRow(rec *Record, row *Row) (kind, text string) {
 	}
 	etag, _, _ := strings.Cut(row.ETag, ";")
 	want := rec.MD5
-	if target := rec.Metadata["X-Object-Sysmeta-Symlink-Target-Etag"]; strings.Contains(row.ETag, "; slo_etag=") && target != "" {
-		want = target // a static link to a large object is listed with the ETag of the manifest
+	if target := rec.Metadata["X-Object-Sysmeta-Symlink-Target-Etag"]; target != "" && strings.HasPrefix(row.ETag, target) && strings.Contains(row.ETag, "; slo_etag=") {
+		want = target // the link that completes a large object is listed with the ETag of its manifest
 	}
 	if row.Size != rec.Size || strings.TrimSpace(etag) != want ||
 		model.ValueOfType(row.Type) != model.ValueOfType(rec.Metadata["Content-Type"]) {

@@ -147,6 +147,9 @@ func (t *Trap) betweenFilters(req *web.Request) (hit bool) {
 func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.fault != nil && t.fault.Effect == Truncate && req.Method != http.MethodGet {
+		return false // only GETs count, because no other response has a body
+	}
 	names := strings.SplitN(req.Path, "/", 4) // after the device and the partition
 	target := fmt.Sprintf("%s %s /%s", kind, req.Method, names[len(names)-1])
 	t.arrivals[machine+target]++

@@ -38,9 +38,23 @@ func (x *execution) deleteBucket() Result {
 	return success()
 }
 
+// staleExistence returns the response of a replica that has missed the creation or the deletion of
+// the bucket, if the request reaches one.
+func (x *execution) staleExistence() (Result, bool) {
+	switch exists := x.state().Exists; {
+	case x.view(anyReplica, scope{}).Exists == exists:
+		return Result{}, false
+	case !exists && x.User == Owner:
+		return unspecified(), true
+	case x.User != Owner && x.maybe():
+		return forbidden(), true
+	}
+	return notFound(), true
+}
+
 func (x *execution) headBucket() Result {
-	if x.stale && x.view(anyReplica, scope{}).Exists != x.state().Exists {
-		return unspecified()
+	if r, differs := x.staleExistence(); differs {
+		return r
 	}
 	if _, refusal, ok := x.admit(listBucket); !ok {
 		return refusal
@@ -85,6 +99,15 @@ func (x *execution) putSetting() Result {
 			b.set(x.Setting, x.To)
 		}
 	})
+	rival := func(o *Record) bool {
+		return o.Setting != x.Setting && (o.Setting == ACLSetting || o.Setting == BlockSetting)
+	}
+	switch now := x.state(); {
+	case now.Lock && now.Versioning != Enabled:
+		x.undefined = "versioning is suspended while Object Lock is enabled"
+	case (x.Setting == ACLSetting || x.Setting == BlockSetting) && (s.ACL.Public || now.ACL.Public) && (x.overlaps(rival) || x.inDoubt(scope{})):
+		x.undefined = "a public ACL and the public access block are changed at once"
+	}
 	return success()
 }
 

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"time"
 )
 
 // Config holds the options of a cluster that change what its clients may expect.
@@ -23,10 +24,13 @@ type Checker struct {
 	past []*Bucket
 	// doubts holds, for each scope with a write that a majority may lack, where it began in past.
 	doubts map[scope]int
-	cache  map[pastFrom][]*Bucket // for one round
-	keys   []string               // of all states so far, sorted
-	stale  bool                   // a replica may have missed a write
-	failed bool                   // a request has ever had no definite outcome
+	// weak holds the scopes in doubt of which a majority may lack an acknowledged write or row.
+	weak  map[scope]bool
+	cache map[pastFrom][]*Bucket // for one round
+	keys  []string               // of all states so far, sorted
+	stale bool                   // a replica may have missed a write
+	// leases is the time until which a request that has failed may still exclude others.
+	leases time.Time
 }
 
 // NewChecker returns a checker for an empty history.
@@ -41,17 +45,20 @@ type Undefined string
 
 func (u Undefined) Error() string { return string(u) }
 
+// maxLease exceeds the five minutes for which a deletion that has failed excludes new locks.
+const maxLease = 6 * time.Minute
+
 // Limits of the search.
 const (
 	maxStates     = 300
-	maxExecutions = 4000 // in one round
+	maxExecutions = 15_000 // in one round
 )
 
 const tooComplex = Undefined("too many ways to explain a round")
 
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
-	c.past, c.doubts, c.stale = slices.Clone(c.states), map[scope]int{}, false
+	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
 }
 
 // Emptied records that a replica may have lost all its objects and listings.
@@ -86,7 +93,9 @@ func (c *Checker) Check(round ...*Record) error {
 		}
 		c.noteDoubts(r)
 		c.stale = c.stale || r.Health != Healthy || !r.Kind.Reads() && (r.Interrupted || r.Result.Indefinite())
-		c.failed = c.failed || !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted)
+		if !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted) {
+			c.leases = r.End.Add(maxLease)
+		}
 	}
 	c.cache = map[pastFrom][]*Bucket{}
 	s := &search{checker: c, round: round, seen: map[uint64]bool{}}
@@ -107,8 +116,9 @@ func (c *Checker) Check(round ...*Record) error {
 
 // noteDoubts records the scopes in which a request may leave a write on a minority of replicas.
 func (c *Checker) noteDoubts(r *Record) {
-	weak := r.Health == Degraded && r.Result.Status < 500 && !r.Kind.Reads() && r.Key != ""
-	if !weak && (r.Kind.Reads() || !r.Result.Indefinite()) {
+	applied := r.Result.OK() || r.Swift && r.Result.Status == http.StatusNotFound
+	weak := r.Health == Degraded && applied && r.Key != "" && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
+	if r.Kind.Reads() || !weak && !r.Result.Indefinite() {
 		return
 	}
 	scopes := []scope{{key: r.Key}}
@@ -130,6 +140,7 @@ func (c *Checker) noteDoubts(r *Record) {
 		}
 	}
 	for _, s := range scopes {
+		c.weak[s] = c.weak[s] || r.Health == Degraded
 		if _, ok := c.doubts[s]; !ok {
 			c.doubts[s], c.past = len(c.past), append(c.past, c.states...)
 		}
@@ -138,7 +149,7 @@ func (c *Checker) noteDoubts(r *Record) {
 
 // unavailable reports whether a request failed although nothing excuses it.
 func (c *Checker) unavailable(r *Record, round []*Record) bool {
-	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || r.Kind == ApplyLifecycle || len(c.doubts) > 0 {
+	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
 	}
 	disturbs := func(o *Record) bool {
@@ -149,9 +160,9 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	}
 	basic := slices.Contains([]Kind{Put, Get, Head, Delete, List}, r.Kind) && !r.conditional() && r.VersionID == ""
 	for _, b := range c.past {
-		for _, k := range b.Keys {
+		for _, k := range []Key{b.Keys[r.Key], b.Keys[r.Source]} {
 			if _, indirect := k.find(func(v Version) bool { return v.Layout > Multipart }); indirect && (r.Kind == Get || r.Source != "") {
-				return false // the rules of reads decide whether a segment is missing
+				return false // a segment may be missing
 			}
 		}
 	}
@@ -300,7 +311,7 @@ func (x *execution) run() Result {
 		return unspecified() // it never arrived
 	}
 	busy := got.Code == "OperationAborted" || got.Code == "ConditionalRequestConflict"
-	if busy && (x.contended() || x.failed) {
+	if busy && (x.contended() || x.stale || x.Start.Before(x.leases)) {
 		return conflict()
 	}
 	if x.Swift && !x.Kind.Reads() && x.contended() {

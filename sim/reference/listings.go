@@ -37,8 +37,8 @@ func (x *execution) entry(name string, v Version) Entry {
 }
 
 func (x *execution) list() Result {
-	if x.stale && x.view(anyReplica, scope{}).Exists != x.state().Exists {
-		return unspecified()
+	if r, differs := x.staleExistence(); differs {
+		return r
 	}
 	if _, refusal, ok := x.admit(listBucket); !ok {
 		return refusal
@@ -77,6 +77,8 @@ func (x *execution) listVersions() Result {
 			e.ID, e.Marker, e.Latest = v.ID, v.Marker, v.Step == k.Current
 			if k.unfinished() && k.Current == 0 && v.Step == k.Versions[0].Step && v.Marker {
 				e.Latest = true // a current delete marker has no link
+			} else if e.Latest && v.Marker && k.unfinished() && x.maybe() {
+				e.Latest = false
 			}
 			steps[len(all)], all = v.Step, append(all, e)
 		}

@@ -59,15 +59,19 @@ func (x *execution) putLock() Result {
 	if !ok {
 		return refusal
 	}
-	if v.Unlockable && x.Result.Status/100 == 4 {
+	if v.Unlockable && x.Result.Status == http.StatusNotImplemented {
 		return unspecified()
 	}
 	until := instant(x.RetainUntil(x.Start))
-	if x.Kind == PutRetention && x.retained(v) && (until < v.Until || x.Mode != v.Mode) {
+	weakens := func(v Version) bool {
+		return x.Kind == PutRetention && x.retained(v) && (until < v.Until || x.Mode != v.Mode)
+	}
+	if weakens(v) {
 		return forbidden()
 	}
-	_, exists := x.state().Keys[x.Key].find(func(o Version) bool { return o.Step == v.Step })
+	now, exists := x.state().Keys[x.Key].find(func(o Version) bool { return o.Step == v.Step })
 	x.require(exists || x.indefinite || x.Kind == PutHold && !x.Hold)
+	x.require(!weakens(now))
 	x.commit(func(b *Bucket) {
 		b.updateVersion(x.Key, v.Step, func(v *Version) {
 			if x.Kind == PutHold {

@@ -108,7 +108,7 @@ func (x *execution) etagMatches(v Version, value string) bool {
 func (x *execution) get() Result {
 	s, refusal, ok := x.admit(ReadObject)
 	if !ok && refusal.Status == http.StatusNotFound && x.stale && x.maybe() {
-		s, ok = x.view(anyReplica, scope{}).Settings, true // reads of objects do not need their container
+		ok = x.User == Owner // the owner's reads of objects do not need their container
 	}
 	if !ok {
 		return refusal

@@ -41,7 +41,9 @@ func (x *execution) uploadPart() Result {
 	data := Generate(x.Step, x.Size)
 	if x.Source != "" {
 		from, refusal, ok := x.source(s)
-		if !ok {
+		if !ok && x.User != Owner {
+			return x.refusedEarly(refusal)
+		} else if !ok {
 			return refusal
 		}
 		if data = from.Data; from.Layout == Opaque {
@@ -111,7 +113,7 @@ func (x *execution) checkDecision() {
 func (x *execution) complete() Result {
 	s, refusal, ok := x.admit(WriteObject)
 	if !ok {
-		return refusal
+		return x.refusedEarly(refusal)
 	}
 	x.checkDecision()
 	u, exists := x.upload(majority)
@@ -217,6 +219,9 @@ func (x *execution) listParts() Result {
 		return refusal
 	}
 	u, exists := x.upload(newest)
+	if u.State == Completed && x.Result.OK() {
+		return unspecified() // unlike Amazon, Swift lists the parts for as long as the object exists
+	}
 	if !x.isOpen(u, exists) {
 		return notFound()
 	}

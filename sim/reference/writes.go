@@ -168,7 +168,11 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 	}):
 		l = newest // an unconditional write in flight may win or lose
 	}
-	v, exists := x.key(l, x.Key).Object()
+	k := x.state().Keys[x.Key] // what a write replaces is what it has seen
+	if l != majority || !x.Result.OK() || x.weak[scope{key: x.Key}] {
+		k = x.key(l, x.Key)
+	}
+	v, exists := k.Object()
 	if exists && x.passed(v.Expires) {
 		exists = false
 	}
@@ -204,7 +208,7 @@ func (x *execution) write(s Settings, v Version) Result {
 	r := success()
 	if v.ID = Null; s.Versioning == Enabled {
 		v.ID = x.Result.Fields[VersionID]
-		x.require(v.ID != Null && (v.ID != "" || x.indefinite || x.Swift))
+		x.require(!x.Result.OK() || v.ID != Null && (v.ID != "" || x.Swift))
 	}
 	if etag := x.etag(v); etag != "" && x.Result.Status != http.StatusAccepted { // Swift does not read a superseded body
 		r.with(ETag, etag)
@@ -312,7 +316,7 @@ func (x *execution) removeVersion(name string, step int) {
 	rest := k.without(func(v Version) bool { return v.Step == step })
 	if k.Current == step {
 		rest = rest.relinked()
-		if x.inDoubt(scope{key: name}) { // the listing of versions may lack the newest ones
+		if x.weak[scope{key: name}] { // the listing of versions may lack the newest ones
 			if i := x.choose(len(rest.Versions) + 1); i < len(rest.Versions) {
 				rest.Current = rest.Versions[i].Step
 			} else {

@@ -121,11 +121,14 @@ func (h *publicAccessHandler) setPublicAccess(text string, status int) (*web.Res
 	resp.Discard()
 	r := c.request(http.MethodPost, c.bucket, "")
 	r.Header.Set(publicAccessSysmeta, text)
-	if readers, ignored := resp.Header.Get("X-Container-Read"), resp.Header.Get(ignoredSysmeta); !c.s3ACL {
-		setReaders(r.Header, joinACLs(readers, ignored), flagEnabled(text, ignoreACLs))
+	readers := joinACLs(resp.Header.Get("X-Container-Read"), resp.Header.Get(ignoredSysmeta))
+	public, _ := splitReaders(readers)
+	rewrites := public != "" && !c.s3ACL // a needless write would undo a concurrent change of the ACL
+	if rewrites {
+		setReaders(r.Header, readers, flagEnabled(text, ignoreACLs))
 	}
 	given := r.Header.Clone()
-	if err = c.doDiscard(r); err == nil && !c.s3ACL {
+	if err = c.doDiscard(r); err == nil && rewrites {
 		err = h.acls.copyACLsToParts(given)
 	}
 	if err != nil {

@@ -91,9 +91,6 @@ func (h *multipartHandler) listParts() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if u.record.Closed() {
-		return nil, u.noSuchUpload()
-	}
 	limit, err := c.intParam("max-parts", min(1000, c.maxPartsListing), c.maxPartsListing)
 	if err != nil {
 		return nil, err

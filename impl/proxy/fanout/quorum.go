@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
@@ -90,13 +91,16 @@ func conclusive(handoff bool, status int, h http.Header) bool {
 // body. A conflict with an equally new or newer object becomes 202.
 func putResult(results []Result, n int) Result {
 	results = pad(results, n)
-	etag := ""
+	var etag, superseded string // of the stored body, and of one that has lost to a newer write
 	for i := range results {
 		a := &results[i]
-		if a.Status/100 != 2 && a.Status != http.StatusConflict {
+		e := strings.Trim(a.get("Etag"), `"`)
+		if a.Status == http.StatusConflict {
+			superseded = cmp.Or(superseded, e)
+		}
+		if a.Status/100 != 2 {
 			continue
 		}
-		e := strings.Trim(a.get("Etag"), `"`)
 		if etag != "" && e != "" && e != etag {
 			return Result{Status: http.StatusInternalServerError}
 		}
@@ -109,7 +113,7 @@ func putResult(results []Result, n int) Result {
 	if out.Status == http.StatusConflict {
 		out = Result{Status: http.StatusAccepted}
 	}
-	if etag != "" && out.Status/100 == 2 {
+	if etag = cmp.Or(etag, superseded); etag != "" && out.Status/100 == 2 {
 		out.Header = StoredHeader(etag, results)
 	}
 	return out

@@ -261,7 +261,7 @@ func (p *putter) gather(etag string) (fanout.Result, error) {
 	case a.Status/100 == 2:
 		a.Header = fanout.StoredHeader(etag, p.nodes.Results())
 	case a.Status == http.StatusConflict:
-		a = fanout.Result{Status: http.StatusAccepted}
+		a = fanout.Result{Status: http.StatusAccepted, Header: fanout.StoredHeader(etag, nil)}
 	case a.Status == http.StatusLocked: // another write with this timestamp, which may yet fail
 		a = fanout.Result{Status: http.StatusServiceUnavailable}
 	}

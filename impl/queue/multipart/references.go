@@ -175,6 +175,12 @@ func (s *search) current(ctx context.Context) error {
 			return err
 		}
 	}
+	// The timestamp of a client's symlink, not of its target, tells whether it has replaced the manifest.
+	if target := swift.Unquote(h.Get("Content-Location")); target != "" && !refers && !strings.Contains(target, "/"+all.Container+"/") {
+		if h, _, err = s.head(ctx, s.record.Object(), "symlink"); err != nil {
+			return err
+		}
+	}
 	written, parseErr := swift.ParseTimestamp(s.record.Timestamp)
 	reached := parseErr == nil && !Timestamp(h).Before(written)
 	s.refs.Committed = s.refs.Committed || reached && s.refs.Written

@@ -77,9 +77,14 @@ func (s *Store) request(method string, p swift.Path) *web.Request {
 // are not resolved. The header of a deleted object has the timestamp of its tombstone. If the
 // pipeline cannot decrypt, only the sysmeta and the timestamps of an encrypted object are valid.
 func (s *Store) Head(ctx context.Context, p swift.Path) (h http.Header, exists bool, err error) {
+	return s.head(ctx, p, "multipart-manifest")
+}
+
+// head is like Head. The query parameter raw names the kind of object that is not followed.
+func (s *Store) head(ctx context.Context, p swift.Path, raw string) (h http.Header, exists bool, err error) {
 	r := s.request(http.MethodHead, p)
 	if p.IsObject() {
-		r.SetQuery(url.Values{"multipart-manifest": {"get"}})
+		r.SetQuery(url.Values{raw: {"get"}})
 		r.Header.Set(atrest.AcceptHeader, "true")
 	}
 	resp := s.Proxy.Serve(ctx, r)

@@ -48,6 +48,8 @@ func (r *run) addBucket(stream string) *bucket {
 }
 
 func (b *bucket) note(format string, args ...any) {
+	b.run.mu.Lock()
+	defer b.run.mu.Unlock()
 	b.history = append(b.history, fmt.Sprintf("%10.3fs  ", b.run.world.Now().Seconds())+fmt.Sprintf(format, args...))
 }
 
@@ -148,6 +150,7 @@ func (b *bucket) check(records ...*reference.Record) {
 	err := b.checker.Check(records...)
 	b.run.mu.Lock()
 	b.run.report.Checks += int64(len(records))
+	history := slices.Clone(b.history)
 	b.run.mu.Unlock()
 	var undefined reference.Undefined
 	var v *reference.Violation
@@ -155,7 +158,7 @@ func (b *bucket) check(records ...*reference.Record) {
 	case errors.As(err, &undefined):
 		b.run.world.Mark("not checked further: " + err.Error())
 	case errors.As(err, &v):
-		detail := slices.Concat(b.history, []string{"", "before the last round, the bucket could be:"})
+		detail := append(history, "", "before the last round, the bucket could be:")
 		for _, state := range v.States {
 			detail = append(detail, "  "+state.String())
 		}
@@ -172,9 +175,9 @@ func (b *bucket) check(records ...*reference.Record) {
 // record adds a request to the bucket's history and the run's timeline.
 func (b *bucket) record(rec *reference.Record, begun time.Duration, client int, remark string) {
 	r := b.run
-	b.history = append(b.history, fmt.Sprintf("%10.3fs  %v%s", begun.Seconds(), rec, remark))
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	b.history = append(b.history, fmt.Sprintf("%10.3fs  %v%s", begun.Seconds(), rec, remark))
 	r.report.Requests++
 	b.numbers[rec] = len(r.requests)
 	r.requests = append(r.requests, trace.Request{

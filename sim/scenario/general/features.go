@@ -280,6 +280,8 @@ func (g *generator) multipart() ref.Op {
 		op.Part = 1 + g.rng.IntN(min(len(parts)+1, 3))
 		if source := pick(g.rng, g.keys...); g.current(source).Step != 0 && g.oneIn(4) {
 			op.Source, op.Range = source, pick(g.rng, nil, g.someRange(g.current(source)))
+		} else if g.oneIn(10) {
+			op.Source = ref.Vault
 		} else {
 			op.Size = max(g.size(), pick(g.rng, 0, 20, 20))
 		}
@@ -393,7 +395,9 @@ func (g *generator) largeObject() ref.Op {
 		if r := g.someRange(v); r.Last < len(v.Data.Text) && g.oneIn(3) {
 			seg.Range = r
 		}
-		seg.ETag = v.ETag
+		if seg.ETag = v.ETag; g.oneIn(10) {
+			seg = ref.Segment{Key: ref.Vault, ETag: ref.Secret().MD5}
+		}
 		op.Segments = append(op.Segments, seg)
 	}
 	return op
@@ -495,9 +499,10 @@ func (g *generator) access() ref.Op {
 
 func (g *generator) changeUser(op *ref.Op) {
 	switch op.Kind {
-	case ref.Get, ref.Head, ref.List, ref.Put, ref.Copy, ref.Delete, ref.DeleteMany, ref.Post, ref.PutSymlink, ref.PutSLO:
-		users := []ref.User{ref.Owner, ref.Owner, ref.Guest, ref.Guest}
-		if op.Kind.Reads() {
+	case ref.Get, ref.Head, ref.List, ref.Put, ref.Copy, ref.Delete, ref.DeleteMany, ref.Post, ref.PutSymlink, ref.PutSLO, ref.PutDLO,
+		ref.CreateUpload, ref.UploadPart, ref.Complete:
+		users := []ref.User{ref.Owner, ref.Owner, ref.Owner, ref.Guest, ref.Guest}
+		if op.Kind.Reads() || op.Kind == ref.Put || op.Kind == ref.Delete {
 			users = append(users, ref.Anonymous)
 		}
 		if op.Swift {

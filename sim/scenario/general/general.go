@@ -231,6 +231,7 @@ func (r *run) enumerate(ctx context.Context) error {
 	}
 	for _, f := range r.faultPoints(probe.traps[script[last][0].Step], size > 1) {
 		b := r.addBucket(stream)
+		b.generator = g
 		for i, rd := range script {
 			if i == last {
 				rd = slices.Clone(rd)

@@ -17,8 +17,9 @@ import (
 )
 
 // daemons returns the daemons that repair the cluster, in an order in which each helps the next.
+// The counts in an account's rows have no timestamp, so a stale replica must not be merged last.
 func (r *run) daemons() []daemon.Kind {
-	kinds := []daemon.Kind{daemon.ContainerReplicator, daemon.ObjectReplicator, daemon.ObjectUpdater, daemon.ContainerUpdater, daemon.AccountReplicator}
+	kinds := []daemon.Kind{daemon.ContainerReplicator, daemon.ObjectReplicator, daemon.ObjectUpdater, daemon.AccountReplicator, daemon.ContainerUpdater}
 	if len(r.policies) > 1 {
 		kinds = append(kinds, daemon.ObjectReconstructor)
 	}
