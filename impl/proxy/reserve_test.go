@@ -1,12 +1,14 @@
 package proxy_test
 
 import (
+	"crypto/md5"
 	"fmt"
 	"io"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/db/merge"
@@ -167,6 +169,34 @@ func TestPutThatOutlastsItsContainerFails(t *testing.T) {
 	require.Equal(t, []string{"404", "404", "404"}, owners(t, rs))
 	require.Equal(t, 201, a.create(t, "/c", "bob"))
 	require.Equal(t, 404, a.do(t, "GET", "/c/o", nil, majority...).status)
+}
+
+func TestSupersededPutThatOutlastsItsContainerFails(t *testing.T) {
+	a := start(t)
+	a.container(t, "/c", owner, "alice")
+	for _, c := range []struct {
+		deleted []string
+		want    int
+	}{{[]string{"/c/o"}, 202}, {[]string{"/c/o", "/c"}, 404}} {
+		body, client := io.Pipe()
+		data := make([]byte, 16<<20) // more than the buffers hold: the PUT has begun
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			resp := a.do(t, "PUT", "/c/o", body, strict...)
+			assert.Equal(t, c.want, resp.status)
+			if c.want == 202 {
+				assert.Contains(t, resp.header.Get("Etag"), fmt.Sprintf("%x", md5.Sum(data)))
+			}
+		}()
+		_, err := client.Write(data)
+		require.NoError(t, err)
+		for _, path := range c.deleted {
+			require.Contains(t, []int{204, 404}, a.do(t, "DELETE", path, nil, strict...).status)
+		}
+		require.NoError(t, client.Close())
+		<-done
+	}
 }
 
 func TestLateRowRestoresSettings(t *testing.T) {

@@ -51,9 +51,9 @@ func (v *Violation) classify() string {
 		return "content"
 	case sameStatus:
 		return "attribute"
-	case got.OK() && len(v.Expected) > 0 && all(http.StatusForbidden):
+	case got.OK() && all(http.StatusForbidden, http.StatusNotFound) && !all(http.StatusNotFound):
 		return "unauthorized"
-	case got.OK() && v.Record.Kind.Reads() && all(http.StatusNotFound):
+	case got.OK() && v.Record.Kind.Reads() && len(v.Expected) > 0 && all(http.StatusNotFound):
 		return "resurrected"
 	case got.OK():
 		return "accepted"

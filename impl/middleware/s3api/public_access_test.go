@@ -60,6 +60,18 @@ func TestPublicAccessBlock(t *testing.T) {
 }
 
 // Named readers are not public.
+// Writing an ACL back would undo a change that another client makes meanwhile.
+func TestPublicAccessBlockLeavesPrivateACLAlone(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	const readers, unnormalized = "X-Container-Read", "friend:joe , friend:ann"
+	w.Set("bucket", readers, unnormalized)
+	w.ok("PUT", "/bucket?publicAccessBlock", blockDocument(ignoreACLs))
+	w.ok("DELETE", "/bucket?publicAccessBlock", "")
+	if got := w.Container("bucket").Get(readers); got != unnormalized {
+		t.Errorf("the ACL was rewritten as %q", got)
+	}
+}
+
 func TestSplitReaders(t *testing.T) {
 	for list, want := range map[string][2]string{
 		"": {"", ""}, ".r:*,.rlistings": {".r:*,.rlistings", ""}, "a:b,.r:*, c ,.r:-x": {".r:*,.r:-x", "a:b,c"}, ".": {"", "."},

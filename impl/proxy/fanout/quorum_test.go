@@ -103,6 +103,8 @@ func TestPutResult(t *testing.T) {
 		{"one short, others failed", []Result{etag(201, "a"), {Status: 500}, {Status: 507}}, 503, ""},
 		{"different contents", []Result{etag(201, "a"), etag(201, "b")}, 500, ""},
 		{"newer ones", []Result{{Status: 409}, {Status: 409}, etag(201, "a")}, 202, "a"},
+		{"newer ones after the body", []Result{etag(409, "a"), etag(409, "a"), {Status: 409}}, 202, "a"},
+		{"another content that was not stored", []Result{etag(409, "b"), etag(201, "a"), etag(201, "a")}, 201, "a"},
 		{"bad etag", []Result{{Status: 422}, {Status: 422}}, 422, ""},
 		{"none", nil, 503, ""},
 	} {

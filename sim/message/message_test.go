@@ -1,0 +1,47 @@
+package message
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"apus/impl/daemon"
+	"apus/impl/host"
+	"apus/impl/web"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A client's request makes three fan-outs to three servers. The first and the last are equal.
+func TestFaultsAtServers(t *testing.T) {
+	for _, c := range []struct {
+		fault          Fault
+		failed, served string // one digit for each fan-out
+	}{
+		{Fault{Index: 0, Replicas: 1, Effect: Fail}, "100", "233"},
+		{Fault{Index: 2, Replicas: 2, Effect: Fail}, "002", "331"},
+		{Fault{Index: 1, Replicas: All, Effect: FailAfter}, "030", "333"},
+		{Fault{Index: 1, Replicas: All, Effect: FailAll}, "033", "300"},
+		{Fault{Index: 3, Replicas: All, Effect: Fail}, "000", "333"},
+		{Fault{Index: 0, Effect: Fail}, "000", "333"},
+	} {
+		var in Injector
+		var g daemon.Group
+		in.Install(&g)
+		trap := in.Set("tag", &c.fault)
+		failed, served := []byte("000"), []byte("000")
+		for i, method := range []string{http.MethodHead, http.MethodPut, http.MethodHead} {
+			server := web.HandlerFunc(func(context.Context, *web.Request) *web.Response { served[i]++; return web.Empty(http.StatusOK) })
+			for _, node := range []string{"node1", "node2", "node3"} {
+				req := web.NewRequest(method, "/"+node+"/0/a/c/o")
+				req.Header.Set("X-Trans-Id", "tx1-2-tag")
+				resp := g.Front(&host.Host{Name: node}, daemon.ObjectServer, server).Serve(t.Context(), req)
+				if resp.Discard(); !resp.OK() {
+					failed[i]++
+				}
+			}
+		}
+		require.Equal(t, []string{c.failed, c.served}, []string{string(failed), string(served)}, c.fault)
+		require.Equal(t, c.failed != "000", trap.Target() != "", c.fault)
+	}
+}

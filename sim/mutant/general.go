@@ -1,0 +1,17 @@
+package mutant
+
+// generalBugs returns bugs that the scenario general has found in released code.
+func generalBugs() []Mutant {
+	one := func(name, bug, property, features string, edits ...Edit) Mutant {
+		options := map[string]string{"mode": "calm", "features": features}
+		return Mutant{Name: name, Bug: bug, Scenario: "general", Options: options, Property: property, Edits: edits}
+	}
+	return []Mutant{
+		one("s3-superseded-put-fails", "an S3 PUT that loses to a newer write while it sends its body gets 503", "model/unavailable", "objects",
+			Edit{"impl/proxy/fanout/quorum.go", "superseded = cmp.Or(superseded, e)", "superseded = cmp.Or(superseded)"}),
+		one("s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage", "multipart,symlinks",
+			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
+		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",
+			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
+	}
+}

@@ -1,0 +1,134 @@
+package reference
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// event is a request of a test history. Its step is its position, from 1.
+type event struct {
+	op       Op
+	status   int
+	value    int // the step whose content a GET has returned
+	health   Health
+	overlaps bool // the previous event
+	converge bool // before it
+}
+
+const size = 20
+
+// verdict checks a history and returns the kind of violation at its last round, or "".
+func verdict(t *testing.T, events []event) string {
+	c, now := NewChecker(Config{ImmutableParts: true}), time.Unix(1_800_000_000, 0)
+	var round []*Record
+	for i, e := range events {
+		if e.converge {
+			c.Converged()
+		}
+		r := &Record{Op: e.op, Start: now, End: now.Add(time.Second), Health: e.health, Interrupted: e.status == 503}
+		r.Step, r.Size, r.Result = i+1, size, Result{Status: e.status, Fields: map[Field]string{}}
+		r.Result.with(VersionID, fmt.Sprint("v", i+1)).with(ETag, Generate(i+1, size).MD5)
+		if e.op.Kind == Complete {
+			r.Result.with(ETag, MultipartETag(e.op.Parts))
+		}
+		if e.value != 0 {
+			data := Generate(e.value, size)
+			r.Result.Body = &data.Text
+			r.Result.with(ETag, data.MD5).with(Length, size).with(Metadata, e.value).with(LegalHold, false).with(VersionID, fmt.Sprint("v", e.value))
+		}
+		if round = append(round, r); i+1 < len(events) && events[i+1].overlaps {
+			continue
+		}
+		err := c.Check(round...)
+		var v *Violation
+		if errors.As(err, &v) && i+1 == len(events) {
+			return v.Kind
+		}
+		require.NoError(t, err, "event %d", i+1)
+		round, now = nil, now.Add(time.Minute)
+	}
+	return ""
+}
+
+func TestHistories(t *testing.T) {
+	var (
+		create   = event{op: Op{Kind: CreateBucket}, status: 200}
+		locked   = event{op: Op{Kind: CreateBucket, To: Settings{Lock: true}}, status: 200}
+		versions = event{op: Op{Kind: PutSetting, Setting: VersioningSetting, To: Settings{Versioning: Enabled}}, status: 200}
+		put      = event{op: Op{Kind: Put, Key: "k"}, status: 200}
+		failed   = event{op: put.op, status: 503}
+		impaired = event{op: put.op, status: 200, health: Impaired}
+		get      = Op{Kind: Get, Key: "k"}
+		ifAbsent = Op{Kind: Put, Key: "k", IfNoneMatch: "*"}
+		upload   = event{op: Op{Kind: CreateUpload, Key: "k"}, status: 200}
+		part     = event{op: Op{Kind: UploadPart, Key: "k", Upload: 2, Part: 1}, status: 200}
+		complete = event{op: Op{Kind: Complete, Key: "k", Upload: 2, Parts: []Part{{1, Generate(3, size).MD5}}}, status: 200}
+		abort    = Op{Kind: Abort, Key: "k", Upload: 2}
+	)
+	read := func(value int) event { return event{op: get, status: 200, value: value} }
+	agreed := func(e event) event { e.converge = true; return e }
+	retain := func(d time.Duration, status int) event {
+		return event{op: Op{Kind: PutRetention, Key: "k", Mode: Compliance, RetainFor: d}, status: status}
+	}
+	remove := func(id string, status int) event {
+		return event{op: Op{Kind: Delete, Key: "k", VersionID: id}, status: status}
+	}
+	for _, c := range []struct {
+		name, want string
+		events     []event
+	}{
+		{"a read of the last write", "", []event{create, put, put, read(3)}},
+		{"a stale read without faults", "content", []event{create, put, put, read(2)}},
+		{"a stale read after a fault", "", []event{create, put, impaired, read(2)}},
+		{"a stale read after repair", "content", []event{create, put, impaired, agreed(read(2))}},
+		{"404 after a fault", "missing", []event{create, impaired, {op: get, status: 404}}},
+		{"a failed write that comes and goes", "", []event{create, put, failed, read(3), read(2), agreed(read(3))}},
+		{"a failed write that goes after repair", "content", []event{create, put, failed, agreed(read(3)), read(2)}},
+		{"a refused write that is visible", "content", []event{create, put, {op: ifAbsent, status: 412}, read(3)}},
+		{"a deleted object", "resurrected", []event{create, put, remove("", 204), read(2)}},
+		{"an error without a fault", "unavailable", []event{create, put, {op: get, status: 500}}},
+		{"either order of overlapping writes", "", []event{create, put, {op: put.op, status: 200, overlaps: true}, read(2)}},
+		{"one winner of a condition", "", []event{create, {op: ifAbsent, status: 412}, {op: ifAbsent, status: 200, overlaps: true}}},
+		{"two winners of a condition", "accepted", []event{
+			create, {op: ifAbsent, status: 200, health: Degraded}, {op: ifAbsent, status: 200, health: Degraded, overlaps: true},
+		}},
+		{"a condition on an overwritten object", "accepted", []event{
+			create, put, failed, put, {op: Op{Kind: Put, Key: "k", IfMatch: Generate(2, size).MD5}, status: 200},
+		}},
+		{"an anonymous read without a majority", "unauthorized", []event{
+			create, put, {op: Op{Kind: Get, Key: "k", User: Anonymous}, status: 200, value: 2, health: Degraded},
+		}},
+		{"the next version becomes current", "", []event{create, versions, put, put, put, remove("v5", 204), read(4)}},
+		{"an older version becomes current", "content", []event{create, versions, put, put, put, remove("v5", 204), read(3)}},
+		{"a locked version is deleted", "unauthorized", []event{locked, put, retain(time.Hour, 200), remove("v2", 204)}},
+		{"a retention has ended", "", []event{locked, put, retain(10*time.Second, 200), remove("v2", 204)}},
+		{"a retention is shortened after a failure", "unauthorized", []event{locked, put, retain(day, 503), retain(day, 200), retain(time.Hour, 200)}},
+		{"Complete wins against Abort", "", []event{create, upload, part, complete, {op: abort, status: 404, overlaps: true}}},
+		{"Complete and Abort both win", "accepted", []event{create, upload, part, complete, {op: abort, status: 204, overlaps: true}}},
+		{"DeleteBucket and PUT both win", "accepted", []event{create, put, {op: Op{Kind: DeleteBucket}, status: 204, overlaps: true}}},
+	} {
+		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, verdict(t, c.events)) })
+	}
+}
+
+func TestQueryPage(t *testing.T) {
+	for _, c := range []struct {
+		query Query
+		want  []string
+	}{
+		{Query{}, []string{"a", "a/b", "d/1", "d/2"}},
+		{Query{Delimiter: "/"}, []string{"a", "a/", "d/"}},
+		{Query{Prefix: "d/", Delimiter: "/", After: "d/1"}, []string{"d/2"}},
+		{Query{Reverse: true, After: "d/1"}, []string{"a/b", "a"}},
+	} {
+		var got []string
+		for _, e := range c.query.page([]Entry{{Key: "a"}, {Key: "a/b"}, {Key: "d/1"}, {Key: "d/2"}}) {
+			got = append(got, e.Key)
+		}
+		require.Equal(t, c.want, got, "%+v", c.query)
+	}
+}
