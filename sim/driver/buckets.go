@@ -114,12 +114,16 @@ func (c *call) document(setting reference.Setting, to reference.Settings) string
 
 func (c *call) policyDocument(to reference.Settings) string {
 	p := to.Policy
+	var actions []string
+	if p.Plain {
+		actions = append(actions, fmt.Sprint("s3:", p.Action))
+	}
+	if p.Versioned {
+		actions = append(actions, fmt.Sprint("s3:", p.Action, "Version"))
+	}
 	statement := map[string]any{
 		"Effect": "Allow", "Principal": map[string]string{"AWS": users[reference.Guest].Name},
-		"Action": []string{fmt.Sprint("s3:", p.Action)}, "Resource": "arn:aws:s3:::" + c.locate(p.Key),
-	}
-	if p.Action != reference.WriteObject {
-		statement["Action"] = []string{fmt.Sprint("s3:", p.Action), fmt.Sprint("s3:", p.Action, "Version")}
+		"Action": actions, "Resource": "arn:aws:s3:::" + c.locate(p.Key),
 	}
 	if p.Deny {
 		statement["Effect"] = "Deny"

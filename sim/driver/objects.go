@@ -109,7 +109,13 @@ func (c *call) copy() reference.Result {
 	if c.op.Swift {
 		return c.send(r.set("X-Copy-From", escape(c.locate(c.op.Source)))).Result
 	}
-	return c.copyS3(r.set("X-Amz-Metadata-Directive", "REPLACE"))
+	if c.op.DropTags {
+		r.set("X-Amz-Tagging-Directive", "REPLACE")
+	}
+	if !c.op.KeepMetadata {
+		r.set("X-Amz-Metadata-Directive", "REPLACE")
+	}
+	return c.copyS3(r)
 }
 
 func (c *call) copyS3(r *request) reference.Result {

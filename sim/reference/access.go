@@ -14,9 +14,9 @@ const (
 )
 
 // decision returns what the policy says about a request: whether it applies, and whether it allows.
-func (s Settings) decision(u User, a Action, key string) (applies, allows bool) {
+func (s Settings) decision(u User, a Action, key string, byID bool) (applies, allows bool) {
 	p := s.Policy
-	if p.Action != a || p.Key != key || !p.Everyone && u != Guest {
+	if p.Action != a || p.Key != key || byID && !p.Versioned || !byID && !p.Plain || !p.Everyone && u != Guest {
 		return false, false
 	}
 	if !p.Deny && s.Block && u == Anonymous {
@@ -48,7 +48,8 @@ func (x *execution) may(s Settings, a Action, key string) bool {
 	case x.User == TempURL:
 		return key == x.Key
 	}
-	if applies, allows := s.decision(x.User, a, key); applies && !x.Swift {
+	byID := x.VersionID != "" && a != WriteObject
+	if applies, allows := s.decision(x.User, a, key, byID); applies && !x.Swift {
 		return allows
 	}
 	return s.aclAllows(x.User, a)

@@ -50,7 +50,7 @@ func (x *execution) putTags() Result {
 func (x *execution) putLock() Result {
 	s, refusal, ok := x.admit(administer)
 	if !ok {
-		return refusal
+		return x.refusedEarly(refusal)
 	}
 	if !s.Lock {
 		return badRequest()
@@ -77,7 +77,7 @@ func (x *execution) putLock() Result {
 			if x.Kind == PutHold {
 				v.Hold = x.Hold
 			} else {
-				v.Mode, v.Until = x.Mode, until
+				v.Mode, v.Until, v.Approximate = x.Mode, until, false
 			}
 		})
 	})

@@ -106,11 +106,13 @@ type Op struct {
 	Part   int    // the number of a part to upload or read
 	Parts  []Part // to complete an upload with
 
-	Tagged       bool
-	ExpiresAfter time.Duration
-	Mode         string        // of a retention
-	RetainFor    time.Duration // from the start of the request, or Forever
-	Hold, Bypass bool
+	Tagged bool
+	// DropTags and KeepMetadata are the directives of a copy in the S3 API.
+	DropTags, KeepMetadata bool
+	ExpiresAfter           time.Duration
+	Mode                   string        // of a retention
+	RetainFor              time.Duration // from the start of the request, or Forever
+	Hold, Bypass           bool
 
 	Setting Setting
 	To      Settings // the new value of Setting, or the settings of a new bucket
@@ -192,6 +194,8 @@ func (o Op) String() string {
 		add(true, "part%d=%.6s", p.Number, p.ETag)
 	}
 	add(o.Tagged, "tagged")
+	add(o.DropTags, "drop-tags")
+	add(o.KeepMetadata, "keep-metadata")
 	add(o.ExpiresAfter > 0, "delete-after=%v", o.ExpiresAfter)
 	add(o.RetainFor == Forever, "retain=%s:forever", o.Mode)
 	add(o.Mode != "" && o.RetainFor != Forever, "retain=%s:%v", o.Mode, o.RetainFor)

@@ -194,7 +194,7 @@ func (x *execution) describe(r Result, v Version) {
 		return
 	}
 	r.with(LegalHold, v.Hold)
-	if v.Mode == "" || v.Until != v.Written+Instant(day/time.Second) { // a default retention is not exact to the second
+	if v.Mode == "" || !v.Approximate {
 		r.with(Retention, FormatRetention(v.Mode, time.Unix(int64(v.Until), 0)))
 	}
 }

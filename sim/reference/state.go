@@ -50,7 +50,10 @@ type Policy struct {
 	Deny     bool
 	Everyone bool // otherwise the principal is Guest
 	Action   Action
-	Key      string
+	// Plain and Versioned say whether it covers requests without and with a version ID, which are
+	// different actions.
+	Plain, Versioned bool
+	Key              string
 }
 
 // Lifecycle is a lifecycle rule, all of whose periods are one day. The zero value is no rule.
@@ -148,6 +151,8 @@ type Version struct {
 	Mode           string
 	Until          Instant
 	Hold           bool
+	// Approximate reports that Until comes from a default retention, and is not exact to the second.
+	Approximate bool
 	// Unlockable reports that Object Lock may refuse the version.
 	Unlockable       bool
 	Written, Expires Instant
@@ -179,6 +184,9 @@ type Upload struct {
 	State          UploadState
 	Attempts       []Attempt // oldest first
 	Metadata, Tags int
+	Mode           string
+	Until          Instant
+	Hold           bool
 	Created        Instant
 	BeforeLock     bool
 	ETag           string // of the object that it was completed to

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 func (x *execution) createUpload() Result {
@@ -16,10 +17,16 @@ func (x *execution) createUpload() Result {
 	if !ok {
 		return refusal
 	}
+	if (x.Hold || x.Mode != "") && !s.Lock {
+		return x.refusedEarly(badRequest())
+	}
 	v := x.newVersion(s)
 	x.commit(func(b *Bucket) {
 		if b.Exists {
-			b.setUpload(x.Step, Upload{Key: x.Key, Known: !x.indefinite, Metadata: v.Metadata, Tags: v.Tags, Created: v.Written, BeforeLock: !s.Lock})
+			b.setUpload(x.Step, Upload{
+				Key: x.Key, Known: !x.indefinite, Metadata: v.Metadata, Tags: v.Tags, Mode: v.Mode, Until: v.Until, Hold: v.Hold,
+				Created: v.Written, BeforeLock: !s.Lock,
+			})
 		}
 	})
 	return success()
@@ -85,6 +92,12 @@ func MultipartETag(parts []Part) string {
 func (x *execution) join(s Settings, u Upload) (Version, bool) {
 	v := x.newVersion(s)
 	v.Layout, v.Upload, v.ETag, v.Metadata, v.Tags, v.Unlockable = Multipart, x.Upload, MultipartETag(x.Parts), u.Metadata, u.Tags, u.BeforeLock
+	// A default retention may be that of the creation or that of the completion.
+	if byDefault := u.Mode == "" || u.Until == u.Created+Instant(day/time.Second); !byDefault || u.Mode != v.Mode && x.maybe() {
+		v.Mode, v.Until = u.Mode, u.Until
+		v.Approximate = byDefault
+	}
+	v.Hold = u.Hold
 	usable := u.Parts()
 	if u.Unfinished && x.maybe() { // a retry may name the parts of the first attempt
 		usable = u.Attempts

@@ -19,7 +19,7 @@ func (x *execution) newVersion(s Settings) Version {
 	if x.Mode != "" {
 		v.Mode, v.Until = x.Mode, instant(x.RetainUntil(x.Start))
 	} else if s.DefaultMode != "" {
-		v.Mode, v.Until = s.DefaultMode, v.Written+Instant(day/time.Second)
+		v.Mode, v.Until, v.Approximate = s.DefaultMode, v.Written+Instant(day/time.Second), true
 	}
 	return v
 }
@@ -48,6 +48,9 @@ func (x *execution) put() Result {
 	}
 	if x.Kind != Put && x.User == TempURL {
 		return badRequest()
+	}
+	if x.Corrupt && x.Swift && x.Result.Status == http.StatusAccepted && x.inFlux() {
+		return success() // Swift does not verify a superseded body
 	}
 	if x.Corrupt && (!x.conditional() || x.maybe()) {
 		if x.Swift {
@@ -137,7 +140,16 @@ func (x *execution) copy() Result {
 	if v.Data, v.ETag = from.Data, from.Data.MD5; from.Layout == Opaque {
 		v.Layout, v.ETag = Opaque, ""
 	}
-	if !x.Tagged {
+	if x.KeepMetadata {
+		v.Metadata = from.Metadata
+		if other, ok := x.key(anyReplica, x.Source).Select(x.VersionID); ok && x.inFlux() && x.maybe() {
+			v.Metadata = other.Metadata
+		}
+		if from.Layout == Opaque {
+			x.undefined = "a copy whose metadata is not modelled"
+		}
+	}
+	if !x.Tagged && !x.DropTags {
 		v.Tags = from.Tags
 		if x.inFlux() || from.Layout != Plain {
 			other, _ := x.key(anyReplica, x.Source).Select(x.VersionID)

@@ -78,4 +78,7 @@ func dropOverrides(h, client http.Header) {
 func dropManifest(h http.Header) {
 	delete(h, "X-Object-Sysmeta-Slo-Etag")
 	delete(h, "X-Object-Sysmeta-Slo-Size")
+	// S3 conditions would be evaluated against the ETag of the multipart upload.
+	delete(h, sysmetaPrefix+"S3api-Etag")
+	delete(h, sysmetaPrefix+"Swift3-Etag")
 }

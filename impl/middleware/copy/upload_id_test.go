@@ -18,3 +18,14 @@ func TestUploadIDStaysWithItsManifest(t *testing.T) {
 		}
 	}
 }
+
+func TestMultipartETagStaysWithManifests(t *testing.T) {
+	const name = "X-Object-Sysmeta-S3api-Etag"
+	for target, want := range map[string]string{"other": "", "other?multipart-manifest=get": "etag-2"} {
+		p, h := newProxy(source200("[]", name, "etag-2", "X-Static-Large-Object", "True"))
+		filtertest.Do(h, filtertest.Request("PUT", "/v1/a/c/"+target, "X-Copy-From", "c/o", "Content-Length", "0"))
+		if got := p.puts[0].Header.Get(name); got != want {
+			t.Errorf("%s has the multipart ETag %q, want %q", target, got, want)
+		}
+	}
+}

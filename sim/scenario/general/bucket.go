@@ -220,7 +220,12 @@ func (b *bucket) readBack(ctx context.Context) {
 		}
 	}
 	b.read(ctx, reference.Op{Kind: reference.List, Swift: true})
-	if list := b.read(ctx, reference.Op{Kind: reference.ListVersions}).Listing; list != nil {
+	list := b.read(ctx, reference.Op{Kind: reference.ListVersions}).Listing
+	rng := b.run.world.Stream(fmt.Sprint("listings of ", b.Name, " ", b.run.phasesEnded))
+	for range 2 {
+		b.read(ctx, g.listing(rng))
+	}
+	if list != nil {
 		for _, e := range list.Entries {
 			if !e.Marker && !e.Latest {
 				b.read(ctx, reference.Op{Kind: reference.Get, Key: e.Key, VersionID: e.ID})

@@ -36,7 +36,7 @@ func messageFaults(mode string) (faults []message.Fault) {
 	return faults
 }
 
-// phase holds the faults of machines and the passes of daemons during some rounds.
+// phase holds the faults of machines and the passes of daemons during some turns.
 type phase struct {
 	number int
 	victim string // the node that may fail within the budget
@@ -46,24 +46,24 @@ type phase struct {
 	passes  []pass
 }
 
-// outage is a fault that begins in the round from, and ends before the round to.
+// outage is a fault that begins in the turn from, and ends before the turn to.
 type outage struct {
-	plan.Event // At is the time from the start of the round
+	plan.Event // At is the time from the start of the turn
 	from, to   int
 	health     reference.Health
 }
 
-// pass is a pass of a daemon that overlaps a round.
+// pass is a pass of a daemon that overlaps a turn.
 type pass struct {
-	round, node int
-	kind        daemon.Kind
+	turn, node int
+	kind       daemon.Kind
 }
 
 func (r *run) drawPhase(number int) *phase {
 	rng, nodes := r.world.Stream(fmt.Sprint("phase ", number)), r.cluster.Nodes()
 	p := &phase{number: number, victim: pick(rng, nodes...).Name}
 	for range rng.IntN(5) {
-		p.passes = append(p.passes, pass{rng.IntN(roundsPerPhase), rng.IntN(len(nodes)), pick(rng, r.daemons()...)})
+		p.passes = append(p.passes, pass{rng.IntN(turnsPerPhase), rng.IntN(len(nodes)), pick(rng, r.daemons()...)})
 	}
 	switch {
 	case r.mode == calm:
@@ -73,7 +73,7 @@ func (r *run) drawPhase(number int) *phase {
 		p.damage = &e
 		return p
 	}
-	for from := rng.IntN(4); from < roundsPerPhase; {
+	for from := rng.IntN(4); from < turnsPerPhase; {
 		to := from + 1 + rng.IntN(4)
 		e := r.drawEvent(rng, p.victim, "kill", "kill", "kill", "power-cut", "power-cut", "net-refuse", "net-blackhole", "disk-eio", "disk-full", "disk-unmount")
 		p.outages = append(p.outages, outage{e, from, to, reference.Impaired})
@@ -85,7 +85,7 @@ func (r *run) drawPhase(number int) *phase {
 	return p
 }
 
-// drawEvent draws a fault of a node, which begins before or shortly after the start of a round.
+// drawEvent draws a fault of a node, which begins before or shortly after the start of a turn.
 func (r *run) drawEvent(rng *rand.Rand, node string, kinds ...string) plan.Event {
 	for kind := pick(rng, kinds...); ; {
 		e := nemesis.Event(rng, r.cluster.Topology(), kind)
@@ -109,17 +109,17 @@ func (r *run) runPhase(ctx context.Context, p *phase) error {
 		}
 	}
 	p.outages = slices.DeleteFunc(p.outages, func(o outage) bool {
-		return !r.world.Part(fmt.Sprintf("phase %d, rounds %d to %d: %v", p.number, o.from, o.to-1, o.Event))
+		return !r.world.Part(fmt.Sprintf("phase %d, turns %d to %d: %v", p.number, o.from, o.to-1, o.Event))
 	})
 	p.passes = slices.DeleteFunc(p.passes, func(d pass) bool {
-		return !r.world.Part(fmt.Sprintf("phase %d, round %d: a pass of the %s on node%d", p.number, d.round, d.kind, d.node+1))
+		return !r.world.Part(fmt.Sprintf("phase %d, turn %d: a pass of the %s on node%d", p.number, d.turn, d.kind, d.node+1))
 	})
-	var scripts [][]round
+	var scripts [][][]round // by bucket and turn
 	for _, b := range r.buckets {
-		scripts = append(scripts, b.generator.script(roundsPerPhase, faults))
+		scripts = append(scripts, b.generator.script(turnsPerPhase, faults))
 	}
-	for n := range roundsPerPhase {
-		if err := r.runRound(ctx, p, n, scripts); err != nil {
+	for n := range turnsPerPhase {
+		if err := r.runTurn(ctx, p, n, scripts); err != nil {
 			return err
 		}
 	}
@@ -129,8 +129,8 @@ func (r *run) runPhase(ctx context.Context, p *phase) error {
 	return r.endPhase(ctx)
 }
 
-// runRound plays one round of every bucket.
-func (r *run) runRound(ctx context.Context, p *phase, n int, scripts [][]round) error {
+// runTurn plays one turn of every bucket.
+func (r *run) runTurn(ctx context.Context, p *phase, n int, scripts [][][]round) error {
 	if err := r.outages.end(ctx, func(o outage) bool { return o.to == n }); err != nil {
 		return err
 	}
@@ -145,12 +145,16 @@ func (r *run) runRound(ctx context.Context, p *phase, n int, scripts [][]round) 
 		}
 	}
 	for _, d := range p.passes {
-		if d.round == n && !slices.ContainsFunc(p.outages, func(o outage) bool { return o.from <= n && n < o.to && o.stops(d.node) }) {
+		if d.turn == n && !slices.ContainsFunc(p.outages, func(o outage) bool { return o.from <= n && n < o.to && o.stops(d.node) }) {
 			running.Go(func() { r.pass(ctx, d.node, d.kind, nil) })
 		}
 	}
 	for i, b := range r.buckets {
-		running.Go(func() { b.play(ctx, scripts[i][n], true) })
+		running.Go(func() {
+			for _, rd := range scripts[i][n] {
+				b.play(ctx, rd, true)
+			}
+		})
 	}
 	running.Wait()
 	r.checkIdleConnections()

@@ -255,7 +255,7 @@ func (g *generator) lock() ref.Op {
 
 func (g *generator) addLock(op *ref.Op) {
 	switch op.Kind {
-	case ref.Put, ref.Copy:
+	case ref.Put, ref.Copy, ref.CreateUpload:
 		if !op.Swift && g.state.Lock && g.oneIn(2) {
 			if op.Hold = g.oneIn(3); !op.Hold {
 				g.retention(op)
@@ -315,6 +315,7 @@ func (g *generator) copy() ref.Op {
 	case g.oneIn(2):
 		op.SourceIfMatch = g.someETag(op.Source)
 	}
+	op.KeepMetadata = op.Key != op.Source && g.oneIn(3)
 	return g.maybeVersion(op, op.Source)
 }
 
@@ -327,6 +328,7 @@ func (g *generator) tags() ref.Op {
 func (g *generator) addTags(op *ref.Op) {
 	if op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.CreateUpload {
 		op.Tagged = !op.Swift && g.oneIn(2)
+		op.DropTags = op.Kind == ref.Copy && !op.Tagged && g.oneIn(2)
 	}
 }
 
@@ -334,10 +336,15 @@ func (g *generator) list() ref.Op {
 	if key := pick(g.rng, g.keys...); g.current(key).Step == 0 && !g.oneIn(3) {
 		return g.put(key)
 	}
-	op := ref.Op{Kind: ref.List, Alternate: g.oneIn(2), Query: ref.Query{
-		Prefix: pick(g.rng, "", "", "a", "d/"), Delimiter: pick(g.rng, "", "/"), After: pick(g.rng, "", "", g.focus), Page: g.rng.IntN(3),
+	return g.listing(g.rng)
+}
+
+// listing draws a listing of objects or versions.
+func (g *generator) listing(rng *rand.Rand) ref.Op {
+	op := ref.Op{Kind: ref.List, Alternate: rng.IntN(2) == 0, Query: ref.Query{
+		Prefix: pick(rng, "", "", "a", "d/"), Delimiter: pick(rng, "", "/"), After: pick(rng, "", "", "A", pick(rng, g.keys...)), Page: pick(rng, 0, 1, 1, 2),
 	}}
-	if g.state.Versioning != "" && g.oneIn(2) {
+	if g.state.Versioning != "" && rng.IntN(2) == 0 {
 		op.Kind = ref.ListVersions
 	}
 	if op.Query.Delimiter != "" && strings.Contains(op.Query.After, "/") { // the APIs differ on a marker within a common prefix
@@ -438,7 +445,8 @@ func (g *generator) onlyInSwift() ref.Op {
 // useSwift sends most operations that both APIs have through the Swift API.
 func (g *generator) useSwift(op *ref.Op) {
 	shared := slices.Contains([]ref.Kind{ref.Put, ref.Get, ref.Head, ref.Delete, ref.Copy, ref.List}, op.Kind)
-	s3Only := op.Version != 0 || op.VersionID != "" || op.Part > 0 || op.Tagged || op.Hold || op.Mode != "" || op.SourceIfMatch != "" || op.Bypass
+	s3Only := op.Version != 0 || op.VersionID != "" || op.Part > 0 || op.Tagged || op.Hold || op.Mode != "" || op.SourceIfMatch != "" || op.Bypass ||
+		op.DropTags || op.KeepMetadata
 	if shared && !s3Only && !g.oneIn(3) {
 		op.Swift, op.Query.Reverse = true, op.Kind == ref.List && g.oneIn(3)
 	}
@@ -481,6 +489,8 @@ func (g *generator) grant() ref.Op {
 	if p.Everyone { // the owner must stay able to read, and anonymous clients only read
 		p.Action = map[bool]ref.Action{true: ref.DeleteObject, false: ref.ReadObject}[p.Deny]
 	}
+	p.Versioned = p.Action != ref.WriteObject && g.state.Versioning != "" && !g.oneIn(3)
+	p.Plain = !p.Versioned || g.oneIn(2)
 	return setting(ref.PolicySetting, ref.Settings{Policy: pick(g.rng, p, p, p, ref.Policy{})})
 }
 

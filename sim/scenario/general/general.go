@@ -49,10 +49,10 @@ const (
 
 // Size of a run.
 const (
-	proxies        = 2
-	buckets        = 6
-	phases         = 2
-	roundsPerPhase = 10
+	proxies       = 2
+	buckets       = 6
+	phases        = 2
+	turnsPerPhase = 10
 )
 
 // run is the state of the scenario.
@@ -215,7 +215,7 @@ func (r *run) enumerate(ctx context.Context) error {
 	const stream = "script"
 	probe := r.addBucket(stream)
 	g := probe.generator
-	script := g.script(4+g.rng.IntN(roundsPerPhase), nil)
+	script := g.rounds(4+g.rng.IntN(turnsPerPhase), nil)
 	size := pick(g.rng, 1, 1, 2)
 	for len(script) == 0 || script[len(script)-1][0].Kind.Reads() || len(script[len(script)-1]) < size {
 		script = append(script, g.round(size))

@@ -52,6 +52,10 @@ type generator struct {
 	steps    int
 	// focus is the key of the round.
 	focus string
+	// last is the feature of the previous operation.
+	last *feature
+	// uploading reports that the last round has prepared a multipart upload for its completion.
+	uploading bool
 	// queue holds operations that must come next.
 	queue []reference.Op
 	// written holds every version that a key has had.
@@ -91,8 +95,9 @@ func (g *generator) setUp() []reference.Op {
 	return ops
 }
 
-// operation draws an operation that makes sense in the predicted state.
-func (g *generator) operation() reference.Op {
+// operation draws an operation that makes sense in the predicted state. One that is related to
+// the previous one mostly comes from the same feature.
+func (g *generator) operation(related bool) reference.Op {
 	if !g.state.Exists && len(g.queue) == 0 && !g.oneIn(3) {
 		g.queue = g.setUp()
 	}
@@ -102,8 +107,12 @@ func (g *generator) operation() reference.Op {
 		return op
 	}
 	for {
-		op := pick(g.rng, g.features...).draw(g)
+		if !related || g.last == nil || g.oneIn(3) {
+			g.last = pick(g.rng, g.features...)
+		}
+		op := g.last.draw(g)
 		if op.Kind == "" {
+			related = false
 			continue
 		}
 		for _, f := range g.features {
@@ -134,7 +143,7 @@ func (g *generator) round(n int) round {
 	var r round
 	for len(r) < n {
 		queued := len(g.queue) > 0
-		s := g.number(g.operation())
+		s := g.number(g.operation(len(r) > 0 || g.uploading))
 		if len(r) > 0 {
 			s.delay = time.Duration(pick(g.rng, 0, 1, 1, 4, 16)*g.rng.IntN(1000)) * time.Microsecond
 		}
@@ -145,6 +154,7 @@ func (g *generator) round(n int) round {
 	for _, s := range r {
 		g.predict(s.Op)
 	}
+	g.uploading = r[0].Kind == reference.CreateUpload || r[0].Kind == reference.UploadPart
 	return r
 }
 
@@ -167,8 +177,25 @@ func (g *generator) predict(op reference.Op) {
 	}
 }
 
-// script draws n rounds. With faults, some steps get a fault and are then often repeated.
-func (g *generator) script(n int, faults []message.Fault) (rounds []round) {
+// script draws n turns. A turn is a round and those that only prepare for the next one.
+func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
+	const maxRounds = 3
+	for range n {
+		turn := g.rounds(1, faults)
+		for len(turn) < maxRounds && turn[len(turn)-1].prepares() {
+			turn = append(turn, g.rounds(1, faults)...)
+		}
+		turns = append(turns, turn)
+	}
+	return turns
+}
+
+func (r round) prepares() bool {
+	return len(r) == 1 && slices.Contains([]reference.Kind{reference.CreateBucket, reference.PutSetting, reference.CreateUpload, reference.UploadPart}, r[0].Kind)
+}
+
+// rounds draws n rounds. With faults, some steps get a fault and are then often repeated.
+func (g *generator) rounds(n int, faults []message.Fault) (rounds []round) {
 	for range n {
 		r := g.round(pick(g.rng, 1, 1, 1, 2, 2, 3))
 		switch first := &r[0]; {

@@ -25,6 +25,7 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 	if _, errResp := o.archiveCurrent(ctx); errResp != nil {
 		return errResp
 	}
+	mayRepeat := o.req.Header.Get("X-Timestamp") != ""
 	at, errResp := o.ensureTimestamp()
 	if errResp != nil {
 		return errResp
@@ -38,6 +39,9 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 	t, errResp := o.putVersion(putCtx, versionOf(at), ignoreDisconnect)
 	if errResp != nil {
 		return errResp
+	}
+	if t.existed && !mayRepeat { // another proxy has chosen the same timestamp, so the version is not this one
+		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	ctx = context.WithoutCancel(ctx)
 	resp := o.link(ctx, t)

@@ -422,6 +422,21 @@ func TestRepeatedPutChangesNothing(t *testing.T) {
 	}
 }
 
+// Two proxies can choose the same timestamp. The second must not acknowledge the first one's data.
+func TestPutWhoseVersionIDIsTakenFails(t *testing.T) {
+	w := newS3Fixture(t)
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if req.Method == "PUT" {
+			w.intercept = nil
+			w.s3("PUT", "c/o", "a", "X-Timestamp", req.Header.Get("X-Timestamp"))
+		}
+		return serve()
+	}
+	if got := w.s3("PUT", "c/o", "b"); got.Status != 503 || w.history() != "a" {
+		t.Errorf("got %d, versions %q; want 503 and the first write", got.Status, w.history())
+	}
+}
+
 // before runs inner once, before the first sub-request that match accepts.
 func (w *s3Fixture) before(match func(*web.Request) bool, inner func()) {
 	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
