@@ -158,6 +158,9 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if slices.ContainsFunc(round, disturbs) {
 		return false
 	}
+	if c.Coded && r.Kind.Reads() && len(round) > 1 {
+		return false // while an object is overwritten, no version may have enough durable fragments
+	}
 	basic := slices.Contains([]Kind{Put, Get, Head, Delete, List}, r.Kind) && !r.conditional() && r.VersionID == ""
 	for _, b := range c.past {
 		for _, k := range []Key{b.Keys[r.Key], b.Keys[r.Source]} {

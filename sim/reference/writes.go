@@ -156,7 +156,7 @@ func (x *execution) copy() Result {
 			v.Tags = []int{from.Tags, other.Tags, 0}[x.choose(3)]
 		}
 	}
-	if x.Swift && from.Expires != 0 && !x.maybe() { // Swift copies X-Delete-At
+	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && !x.maybe() { // Swift copies X-Delete-At
 		v.Expires = from.Expires
 	}
 	return x.write(s, v)
@@ -204,6 +204,9 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 	return success(), s.Versioning != "" && x.maybe()
 }
 
+// keepAlive is the time after which a slow request gets its header, and so no version ID.
+const keepAlive = 10 * time.Second
+
 // write stores a version or a delete marker, and makes it current.
 func (x *execution) write(s Settings, v Version) Result {
 	if (v.Hold || x.Mode != "") && !s.Lock {
@@ -220,7 +223,7 @@ func (x *execution) write(s Settings, v Version) Result {
 	r := success()
 	if v.ID = Null; s.Versioning == Enabled {
 		v.ID = x.Result.Fields[VersionID]
-		x.require(!x.Result.OK() || v.ID != Null && (v.ID != "" || x.Swift))
+		x.require(!x.Result.OK() || v.ID != Null && (v.ID != "" || x.Swift || x.End.Sub(x.Start) > keepAlive))
 	}
 	if etag := x.etag(v); etag != "" && x.Result.Status != http.StatusAccepted { // Swift does not read a superseded body
 		r.with(ETag, etag)

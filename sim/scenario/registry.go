@@ -47,10 +47,7 @@ func Registry() map[string]*Entry {
 			Doc: "The default, used by make sim: each seed runs one of the other scenarios, most often random. Takes seconds, for some seeds minutes.",
 			Run: runMix, Settle: completeMixOptions, Options: append(append(parts, "match"), inputs...),
 		},
-		General: {
-			Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Takes seconds.",
-			Run: general.Run, Options: append(parts, general.FeaturesOption, general.ModeOption, harness.EncryptionOption),
-		},
+		General:     generalEntry(),
 		"random":    {Doc: "Clients run a random workload during random disk, network, power and clock faults; the history and the disks are checked. Takes seconds.", Run: harness.Random, Settle: harness.RandomSpec().Settle, Ground: harness.RandomSpec().Ground, Options: inputs},
 		"register":  {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
 		"heal":      {Doc: "A cluster repairs itself after losing disks, nodes and data in one zone after another. Takes minutes.", Run: harness.Heal, Settle: harness.HealSpec().Settle, Ground: harness.HealSpec().Ground, Options: inputs},
@@ -108,6 +105,13 @@ func Registry() map[string]*Entry {
 		e.Run = withCoverageMarks(e.Run)
 	}
 	return all
+}
+
+func generalEntry() *Entry {
+	return &Entry{
+		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Takes seconds.",
+		Run: general.Run, Options: []string{engine.PartsOption, general.FeaturesOption, general.ModeOption, harness.EncryptionOption},
+	}
 }
 
 // runMix runs the scenario that the seed selects. Most runs inject random faults; some check

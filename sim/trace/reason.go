@@ -3,6 +3,7 @@ package trace
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +27,8 @@ type Reason struct {
 	Again  int // number of later duplicates of the violation
 }
 
-// Reasons explains the violations of a run, in order and without duplicates.
+// Reasons explains the violations of a run without duplicates. The one that became unavoidable
+// first leads, because the others may be its symptoms.
 func Reasons(in Input) []Reason {
 	var out []Reason
 	requests := requestsOf(in)
@@ -49,6 +51,8 @@ func Reasons(in Input) []Reason {
 		r.Before = precedingOps(r, requests)
 		out = append(out, r)
 	}
+	const unknown = time.Duration(math.MaxInt64)
+	slices.SortStableFunc(out, func(a, b Reason) int { return cmp.Compare(cmp.Or(a.At, unknown), cmp.Or(b.At, unknown)) })
 	return out
 }
 

@@ -254,3 +254,19 @@ func TestChrome(t *testing.T) {
 		}
 	}
 }
+
+func TestEarliestReasonLeads(t *testing.T) {
+	reasons := Reasons(Input{
+		Requests: []Request{{Start: time.Second, End: 2 * time.Second}},
+		Violations: []engine.Violation{
+			{Check: "drain"}, {Check: "healed", At: time.Minute}, {Check: "model/missing", At: time.Hour, Ops: []int{0}},
+		},
+	})
+	var order []string
+	for _, r := range reasons {
+		order = append(order, r.Check)
+	}
+	if want := []string{"model/missing", "healed", "drain"}; !slices.Equal(order, want) {
+		t.Errorf("got %q, want %q", order, want)
+	}
+}

@@ -33,6 +33,9 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 		if denial := f.denyNativePublicACL(ctx, req, path); denial != nil {
 			return denial
 		}
+		if req.Header["X-Container-Read"] != nil || req.Header["X-Remove-Container-Read"] != nil {
+			req.Header.Set(ignoredSysmeta, "") // or removing the public access block would restore the replaced ACL
+		}
 	}
 	if ok && path.IsObject() && req.Method == http.MethodPost &&
 		info.Container(ctx, f.next, req, path.Account, path.Container).Sysmeta[mutableMetaKey] != "" {

@@ -3,6 +3,7 @@ package s3api
 import (
 	"context"
 	"encoding/xml"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -121,15 +122,13 @@ func (h *publicAccessHandler) setPublicAccess(text string, status int) (*web.Res
 	resp.Discard()
 	r := c.request(http.MethodPost, c.bucket, "")
 	r.Header.Set(publicAccessSysmeta, text)
-	readers := joinACLs(resp.Header.Get("X-Container-Read"), resp.Header.Get(ignoredSysmeta))
-	public, _ := splitReaders(readers)
-	rewrites := public != "" && !c.s3ACL // a needless write would undo a concurrent change of the ACL
-	if rewrites {
-		setReaders(r.Header, readers, flagEnabled(text, ignoreACLs))
+	readers, acls := joinACLs(resp.Header.Get("X-Container-Read"), resp.Header.Get(ignoredSysmeta)), http.Header{}
+	setReaders(acls, readers, flagEnabled(text, ignoreACLs))
+	if public, _ := splitReaders(readers); public != "" && !c.s3ACL { // a needless write would undo a concurrent change of the ACL
+		maps.Copy(r.Header, acls)
 	}
-	given := r.Header.Clone()
-	if err = c.doDiscard(r); err == nil && rewrites {
-		err = h.acls.copyACLsToParts(given)
+	if err = c.doDiscard(r); err == nil && !c.s3ACL {
+		err = h.acls.copyACLsToParts(acls)
 	}
 	if err != nil {
 		return nil, err

@@ -176,9 +176,14 @@ func (s *search) current(ctx context.Context) error {
 		}
 	}
 	// The timestamp of a client's symlink, not of its target, tells whether it has replaced the manifest.
-	if target := swift.Unquote(h.Get("Content-Location")); target != "" && !refers && !strings.Contains(target, "/"+all.Container+"/") {
+	if target := swift.Unquote(h.Get("Content-Location")); target != "" && !refers && !strings.Contains(target, "/"+all.Container+"/"+all.Object) {
 		if h, _, err = s.head(ctx, s.record.Object(), "symlink"); err != nil {
 			return err
+		}
+		s.refs.Incomplete = s.refs.Incomplete || h.Get(info.Incomplete) != ""
+		if isManifest(h) && h.Get(IDSysmeta) == s.record.ID { // the manifest has just replaced the symlink
+			s.refs.Incomplete = true
+			return nil
 		}
 	}
 	written, parseErr := swift.ParseTimestamp(s.record.Timestamp)

@@ -37,11 +37,14 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 	ignoreDisconnect := context.AfterFunc(ctx, cancel)
 	defer ignoreDisconnect()
 	t, errResp := o.putVersion(putCtx, versionOf(at), ignoreDisconnect)
+	if t.existed && !mayRepeat && (errResp == nil || errResp.OK()) { // another proxy has chosen the same timestamp
+		if errResp != nil {
+			errResp.Discard()
+		}
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
 	if errResp != nil {
 		return errResp
-	}
-	if t.existed && !mayRepeat { // another proxy has chosen the same timestamp, so the version is not this one
-		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	ctx = context.WithoutCancel(ctx)
 	resp := o.link(ctx, t)
