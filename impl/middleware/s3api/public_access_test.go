@@ -62,14 +62,16 @@ func TestPublicAccessBlock(t *testing.T) {
 // Named readers are not public.
 func TestACLRevokedThroughSwiftIsNotRestored(t *testing.T) {
 	for _, header := range [][]string{{"X-Container-Read", "friend:joe"}, {"X-Remove-Container-Read", "x"}} {
-		w := newWorld(t, "", "bucket")
-		w.ok("PUT", "/bucket?acl", "", "X-Amz-Acl", "public-read")
-		w.ok("PUT", "/bucket?publicAccessBlock", blockDocument(ignoreACLs))
-		filtertest.Do(w.h, filtertest.Request("POST", "/v1/a/bucket", header...))
-		w.ok("DELETE", "/bucket?publicAccessBlock", "")
-		if got := w.Container("bucket").Get("X-Container-Read"); isPublicACL(got) {
-			t.Errorf("after %s, the bucket is public again: %q", header[0], got)
-		}
+		t.Run(header[0], func(t *testing.T) {
+			w := newWorld(t, "", "bucket")
+			w.ok("PUT", "/bucket?acl", "", "X-Amz-Acl", "public-read")
+			w.ok("PUT", "/bucket?publicAccessBlock", blockDocument(ignoreACLs))
+			filtertest.Do(w.h, filtertest.Request("POST", "/v1/a/bucket", header...))
+			w.ok("DELETE", "/bucket?publicAccessBlock", "")
+			if got := w.Container("bucket").Get("X-Container-Read"); isPublicACL(got) {
+				t.Errorf("after %s, the bucket is public again: %q", header[0], got)
+			}
+		})
 	}
 }
 
