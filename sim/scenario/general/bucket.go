@@ -105,11 +105,8 @@ const (
 	abandonedTime = 2 * time.Minute
 )
 
-// play sends the steps of a round and checks their responses. Shrinking can remove optional ones.
-func (b *bucket) play(ctx context.Context, rd round, optional bool) {
-	if optional {
-		rd = b.enabled(rd)
-	}
+// play sends the steps of a round and checks their responses.
+func (b *bucket) play(ctx context.Context, rd round) {
 	if b.checker == nil || b.run.failed() {
 		return
 	}

@@ -152,7 +152,7 @@ func (r *run) runTurn(ctx context.Context, p *phase, n int, scripts [][][]round)
 	for i, b := range r.buckets {
 		running.Go(func() {
 			for _, rd := range scripts[i][n] {
-				b.play(ctx, rd, true)
+				b.play(ctx, b.enabled(rd))
 			}
 		})
 	}

@@ -226,10 +226,15 @@ func (r *run) enumerate(ctx context.Context) error {
 		g.queue = []reference.Op{script[last][0].Op}
 	}
 	script = append(script, g.round(1))
-	for _, rd := range script {
-		probe.play(ctx, rd, false)
+	target := script[last][0].Step
+	for i, rd := range script {
+		script[i] = probe.enabled(rd)
+		probe.play(ctx, script[i])
 	}
-	for _, f := range r.faultPoints(probe.traps[script[last][0].Step], size > 1) {
+	for _, f := range r.faultPoints(probe.traps[target], size > 1) {
+		if !r.world.Part(fmt.Sprintf("the same requests on a new bucket, where in request %d %v", target, f)) {
+			continue
+		}
 		b := r.addBucket(stream)
 		b.generator = g
 		for i, rd := range script {
@@ -237,7 +242,7 @@ func (r *run) enumerate(ctx context.Context) error {
 				rd = slices.Clone(rd)
 				rd[0].fault = &f
 			}
-			b.play(ctx, rd, true)
+			b.play(ctx, rd)
 		}
 	}
 	return r.endPhase(ctx)
