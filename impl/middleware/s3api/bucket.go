@@ -145,7 +145,7 @@ func (h *bucketHandler) matchesExisting(wanted *web.Request, have http.Header) b
 		return err == nil && storedErr == nil && list.Owner == stored.Owner && slices.Equal(list.Grants, stored.Grants)
 	}
 	readers, writers := wanted.Header.Get("X-Container-Read"), wanted.Header.Get("X-Container-Write")
-	return cmp.Or(readers, privateACL) == cmp.Or(have.Get("X-Container-Read"), privateACL) &&
+	return cmp.Or(readers, privateACL) == cmp.Or(joinACLs(have.Get("X-Container-Read"), have.Get(ignoredSysmeta)), privateACL) &&
 		cmp.Or(writers, privateACL) == cmp.Or(have.Get("X-Container-Write"), privateACL)
 }
 

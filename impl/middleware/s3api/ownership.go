@@ -102,7 +102,11 @@ func (h *ownershipHandler) requirePrivateACL() error {
 		if err != nil {
 			return err
 		}
-		foreign = isPublicACL(readers)
+		ignored, err := h.config.readSetting(ignoredSysmeta) // it returns when the public access block is removed
+		if err != nil {
+			return err
+		}
+		foreign = isPublicACL(joinACLs(readers, ignored))
 	}
 	if foreign {
 		return s3err.InvalidBucketACLWithOwnership.New()

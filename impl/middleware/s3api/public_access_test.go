@@ -75,6 +75,15 @@ func TestACLRevokedThroughSwiftIsNotRestored(t *testing.T) {
 	}
 }
 
+// An ignored ACL returns when the block is removed, so the bucket does not count as private.
+func TestIgnoredACLIsNotPrivate(t *testing.T) {
+	w := newWorld(t, "recreate_own_bucket = yes", "bucket")
+	w.ok("PUT", "/bucket?acl", "", "X-Amz-Acl", "public-read")
+	w.ok("PUT", "/bucket?publicAccessBlock", blockDocument(ignoreACLs))
+	w.fails("InvalidBucketAclWithObjectOwnership", "PUT", "/bucket?ownershipControls", ownershipDocument(bucketOwnerEnforced))
+	w.fails("BucketAlreadyOwnedByYou", "PUT", "/bucket", "", "X-Amz-Acl", "private")
+}
+
 // Writing an ACL back would undo a change that another client makes meanwhile.
 func TestPublicAccessBlockLeavesPrivateACLAlone(t *testing.T) {
 	w := newWorld(t, "", "bucket")
