@@ -52,11 +52,8 @@ func (e *Engine) get(ctx context.Context, r fanout.GetRequest, newest http.Heade
 	if prefs.Concurrent {
 		extra = prefs.ExtraFragments
 	}
-	found := newResponseSet(g.scheme)
-	found.deleted = fanout.TimestampOf(newest, swift.BackendDataTimestamp)
-	known := found.deleted
-	g.find(found, h, extra)
-	w := found.chooseWrite()
+	known := fanout.TimestampOf(newest, swift.BackendDataTimestamp)
+	w, found := g.findWrite(h, extra, known)
 	if w == nil && newest != nil && !found.deleted.After(known) {
 		return web.NewResponse(http.StatusServiceUnavailable) // the object exists, but too few fragments are reachable
 	}
@@ -71,6 +68,26 @@ func (e *Engine) get(ctx context.Context, r fanout.GetRequest, newest http.Heade
 		fanout.MergePost(w.header, newest)
 	}
 	return g.respond(w)
+}
+
+// maxSearches limits the searches of one read.
+const maxSearches = 3
+
+// findWrite returns the write to serve, or nil, and the responses that led to it. It ignores writes
+// before since. If a write became durable during the search, the nodes that responded earlier
+// have it by now, so they are queried again.
+func (g *getter) findWrite(h http.Header, extra int, since swift.Timestamp) (*write, *responseSet) {
+	var sought swift.Timestamp
+	for n := 1; ; n++ {
+		found := newResponseSet(g.scheme)
+		found.deleted = since
+		g.find(found, h, extra)
+		best := found.best()
+		if w := found.chooseWrite(); w != nil || n == maxSearches || !found.overtakenBy(best) || !best.at.After(sought) {
+			return w, found
+		}
+		sought, g.r.Nodes, g.queried, g.deferred = best.at, g.r.Nodes.Restart(), 0, nil
+	}
 }
 
 // getter holds the state of one Get. The object's body retains it.

@@ -84,6 +84,21 @@ func TestConcurrentGet(t *testing.T) {
 	}
 }
 
+// One node responds only after a write that the others had not seen when they responded.
+func TestGetOvertakenByAWrite(t *testing.T) {
+	run(t, 4, 2, 1, func(w *cluster) {
+		body := content(3*segment, 1)
+		w.fail([]int{2}, reading, dawdles)
+		read := make(chan response)
+		go func() { read <- w.get() }()
+		time.Sleep(time.Second / 2)
+		require.Equal(t, 201, w.put(body))
+		a := <-read
+		require.Equal(t, 200, a.Status)
+		require.Equal(t, body, a.body)
+	})
+}
+
 // A corrupt fragment is replaced like a missing one.
 func TestGetOfDamagedFragments(t *testing.T) {
 	run(t, 4, 2, 1, func(w *cluster) {

@@ -65,7 +65,8 @@ const (
 	dies           // all connections are closed
 	refuse         // 503
 	hangs
-	locked // 423
+	dawdles // continues after a second
+	locked  // 423
 )
 
 func (n *node) Listen() net.Listener {
@@ -133,6 +134,9 @@ func (n *node) inject(s step) (resp *web.Response) {
 		n.breakAll()
 	case hangs:
 		time.Sleep(time.Minute)
+	case dawdles:
+		time.Sleep(time.Second)
+		return nil
 	case locked:
 		return web.NewResponse(423)
 	case none:

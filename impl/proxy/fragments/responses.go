@@ -235,6 +235,12 @@ func (a *responseSet) best() *write {
 	return nil
 }
 
+// overtakenBy reports whether w is durable, and some node responded with an earlier state.
+func (a *responseSet) overtakenBy(w *write) bool {
+	notFound := func(r fanout.Result) bool { return r.Status == http.StatusNotFound }
+	return w != nil && w.durable && (len(a.writes) > 1 || slices.ContainsFunc(a.failures, notFound))
+}
+
 // requestsNeeded returns how many requests should be in flight, or 0 if there are enough
 // fragments. For a non-durable write it keeps querying, because another node may report it as
 // durable.
