@@ -53,10 +53,36 @@ func (c *call) putSetting() reference.Result {
 		return c.send(r).Result
 	case setting == reference.ACLSetting:
 		return c.send(c.aclRequest(to.ACL)).Result
+	case setting == reference.ArchiveSetting:
+		header := map[string]string{reference.Stack: "X-Versions-Location", reference.History: "X-History-Location"}[to.Archive]
+		return c.attach(archiveSuffix, c.request(http.MethodPost, "").set(header, c.Name+archiveSuffix))
+	case setting == reference.MirrorSetting:
+		target := "http://" + c.Proxies[0] + account + "/" + c.Mirror().Name
+		return c.attach(mirrorSuffix, c.request(http.MethodPost, "").set("X-Container-Sync-To", target).set("X-Container-Sync-Key", syncKey))
 	case to.Value(setting) == "":
 		return c.send(c.request(http.MethodDelete, "").subresource(string(setting))).Result
 	}
 	return c.upload(c.request(http.MethodPut, "").subresource(string(setting)), c.document(setting, to)).Result
+}
+
+// The containers that belong to a bucket have its name and a suffix.
+const (
+	archiveSuffix = "-archive"
+	mirrorSuffix  = "-mirror"
+	syncKey       = "key of the mirror"
+)
+
+// Mirror returns the container to which container sync copies the bucket.
+func (b *Bucket) Mirror() *Bucket { return b.Bucket(b.Name+mirrorSuffix, b.policy) }
+
+// attach creates a container that belongs to the bucket, and then sends the request that names it.
+func (c *call) attach(suffix string, r *request) reference.Result {
+	create := newRequest(http.MethodPut, account+"/"+c.Name+suffix).set("X-Container-Sync-Key", syncKey)
+	create.set("X-Container-Read", ".r:*") // the key does not authorize the HEAD that precedes each upload
+	if resp := c.send(create); !resp.OK() {
+		return resp.Result
+	}
+	return c.send(r).Result
 }
 
 func (c *call) aclRequest(acl reference.ACL) *request {

@@ -47,14 +47,10 @@ type Endpoint struct {
 
 // Prepare authenticates the users, sets the account's TempURL key and stores [reference.Vault].
 func (e *Endpoint) Prepare(ctx context.Context) error {
-	e.tokens = map[reference.User]string{}
-	c := &call{Bucket: e.Bucket(vaultBucket, ""), ctx: ctx, op: &reference.Op{Swift: true}}
-	for _, u := range []reference.User{reference.Owner, reference.Guest, reference.Stranger} {
-		resp := c.send(newRequest(http.MethodGet, "/auth/v1.0").set("X-Auth-User", users[u].Name).set("X-Auth-Key", users[u].Key))
-		if e.tokens[u] = resp.header.Get("X-Auth-Token"); e.tokens[u] == "" {
-			return fmt.Errorf("authenticating %s: %v", users[u].Name, resp.Result)
-		}
+	if err := e.LogIn(ctx); err != nil {
+		return err
 	}
+	c := e.ownerCall(ctx)
 	for _, r := range []*request{
 		newRequest(http.MethodPost, account).set("X-Account-Meta-Temp-URL-Key", tempURLKey),
 		c.request(http.MethodPut, ""),
@@ -62,6 +58,23 @@ func (e *Endpoint) Prepare(ctx context.Context) error {
 	} {
 		if resp := c.send(r); !resp.OK() {
 			return fmt.Errorf("%s %s: %v", r.method, r.path, resp.Result)
+		}
+	}
+	return nil
+}
+
+func (e *Endpoint) ownerCall(ctx context.Context) *call {
+	return &call{Bucket: e.Bucket(vaultBucket, ""), ctx: ctx, op: &reference.Op{Swift: true}}
+}
+
+// LogIn gets new tokens for the users.
+func (e *Endpoint) LogIn(ctx context.Context) error {
+	e.tokens = map[reference.User]string{}
+	c := e.ownerCall(ctx)
+	for _, u := range []reference.User{reference.Owner, reference.Guest, reference.Stranger} {
+		resp := c.send(newRequest(http.MethodGet, "/auth/v1.0").set("X-Auth-User", users[u].Name).set("X-Auth-Key", users[u].Key))
+		if e.tokens[u] = resp.header.Get("X-Auth-Token"); e.tokens[u] == "" {
+			return fmt.Errorf("authenticating %s: %v", users[u].Name, resp.Result)
 		}
 	}
 	return nil
@@ -114,7 +127,11 @@ func (b *Bucket) Do(ctx context.Context, op reference.Op, d Delivery) []*referen
 	c := &call{Bucket: b, ctx: ctx, op: &op, Delivery: d, start: b.Now()}
 	if op.Kind == reference.DeleteMany {
 		var records []*reference.Record
-		for i, result := range c.deleteMany() {
+		send := c.deleteMany
+		if op.Swift {
+			send = c.bulkDelete
+		}
+		for i, result := range send() {
 			records = append(records, &reference.Record{Op: op.Batch[i], Result: result, Start: c.start, End: b.Now()})
 		}
 		return records
@@ -317,6 +334,7 @@ var senders = map[reference.Kind]func(*call) reference.Result{
 	reference.Put: (*call).put, reference.Copy: (*call).copy, reference.PutSLO: (*call).putSLO, reference.PutDLO: (*call).putDLO,
 	reference.PutSymlink: (*call).putSymlink, reference.Get: (*call).get, reference.Head: (*call).get, reference.Delete: (*call).delete,
 	reference.Post: (*call).post, reference.List: (*call).list, reference.ListVersions: (*call).listVersions,
+	reference.DeleteSLO: (*call).deleteSLO, reference.ListArchive: (*call).listArchive,
 
 	reference.PutTags: (*call).putTags, reference.GetTags: (*call).getTags,
 	reference.PutRetention: (*call).putRetention, reference.PutHold: (*call).putHold,

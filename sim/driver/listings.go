@@ -165,3 +165,18 @@ func (c *call) listStoredParts() reference.Result {
 	reference.SortUploads(result.Listing.Entries)
 	return result
 }
+
+// listArchive lists the old versions by key. Each is named by the length of its key in three
+// digits, the key, a slash and a timestamp.
+func (c *call) listArchive() reference.Result {
+	const digits = 3
+	result := c.listSwift(newRequest(http.MethodGet, account+"/"+c.Name+archiveSuffix))
+	if result.Listing != nil {
+		entries := result.Listing.Entries
+		for i, e := range entries {
+			entries[i].Key = e.Key[digits:strings.LastIndex(e.Key, "/")]
+		}
+		slices.SortStableFunc(entries, func(a, b reference.Entry) int { return strings.Compare(a.Key, b.Key) })
+	}
+	return result
+}

@@ -4,9 +4,14 @@ import (
 	"cmp"
 	"crypto/md5"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"html"
+	"io"
+	"mime"
+	"mime/multipart"
 	"net/http"
 	"slices"
 	"strconv"
@@ -53,6 +58,9 @@ func (c *call) version(method string) *request {
 func (c *call) write(method string) *request {
 	op := c.op
 	r := c.conditions(c.request(method, op.Key)).set(c.metadataHeader(), strconv.Itoa(op.Step))
+	if op.Kind == reference.Put || op.Kind == reference.Post && op.Alternate {
+		r.set("Content-Type", fmt.Sprint("text/x-step", op.Step))
+	}
 	if op.Tagged {
 		r.set("X-Amz-Tagging", fmt.Sprint("step=", op.Step)).set("X-Amz-Tagging-Directive", "REPLACE")
 	}
@@ -93,7 +101,17 @@ func (c *call) upload(r *request, body string) *response {
 }
 
 func (c *call) put() reference.Result {
-	return c.upload(c.write(http.MethodPut), reference.Generate(c.op.Step, c.op.Size).Text).Result
+	r, body := c.write(http.MethodPut), reference.Generate(c.op.Step, c.op.Size).Text
+	if !c.op.Swift && c.op.Alternate {
+		r.set(checksumHeader, checksum(body))
+	}
+	return c.upload(r, body).Result
+}
+
+const checksumHeader = "X-Amz-Checksum-Crc32"
+
+func checksum(text string) string {
+	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE([]byte(text))))
 }
 
 // locate returns the bucket and the key of a source.
@@ -161,13 +179,16 @@ func (c *call) putDLO() reference.Result {
 }
 
 func (c *call) putSymlink() reference.Result {
-	return c.send(c.write(http.MethodPut).set("X-Symlink-Target", escape(c.locate(c.op.Source)))).Result
+	return c.send(c.write(http.MethodPut).set("X-Symlink-Target", escape(c.locate(c.op.Source))).set("X-Symlink-Target-Etag", c.op.SourceIfMatch)).Result
 }
 
 func (c *call) post() reference.Result { return c.send(c.write(http.MethodPost)).Result }
 
 func (c *call) get() reference.Result {
-	r := c.conditions(c.version(http.MethodGet)).set("Range", byteRange("bytes=", c.op.Range))
+	r := c.conditions(c.version(http.MethodGet)).set("Range", byteRange("bytes=", c.op.Range)+byteRange(",", c.op.SecondRange))
+	if !c.op.Swift {
+		r.set("X-Amz-Checksum-Mode", "ENABLED")
+	}
 	if c.op.Kind == reference.Head {
 		r.method = http.MethodHead
 	}
@@ -175,7 +196,7 @@ func (c *call) get() reference.Result {
 		r.set("X-Newest", "true")
 	}
 	if c.op.Part > 0 {
-		r.param("partNumber", strconv.Itoa(c.op.Part))
+		r.param(map[bool]string{false: "partNumber", true: "part-number"}[c.op.Swift], strconv.Itoa(c.op.Part))
 	}
 	resp := c.send(r)
 	if !resp.OK() {
@@ -190,9 +211,35 @@ func (c *call) get() reference.Result {
 		resp.Fields[reference.LegalHold] = strconv.FormatBool(h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON")
 	}
 	if c.op.Kind == reference.Get {
-		resp.Body = &resp.text
+		resp.readBody()
 	}
 	return resp.Result
+}
+
+// readBody sets the body of the result. It joins several ranges, and verifies a checksum.
+func (r *response) readBody() {
+	r.Body = &r.text
+	if sum := r.header.Get(checksumHeader); sum != "" && !r.Truncated && sum != checksum(r.text) {
+		r.Status, r.Code = http.StatusTeapot, "ChecksumMismatch"
+	}
+	kind, params, _ := mime.ParseMediaType(r.header.Get("Content-Type")) // an invalid type has no ranges
+	if kind != "multipart/byteranges" {
+		return
+	}
+	var joined strings.Builder
+	parts := multipart.NewReader(strings.NewReader(r.text), params["boundary"])
+	part, err := parts.NextPart()
+	for ; err == nil; part, err = parts.NextPart() {
+		_, _ = io.Copy(&joined, part) // the next call returns the error
+	}
+	if r.text = joined.String(); r.Truncated {
+		r.text = "" // its end may be a piece of a boundary
+		delete(r.Fields, reference.Length)
+		return
+	}
+	if r.Fields[reference.Length] = strconv.Itoa(len(r.text)); err != io.EOF {
+		r.malformed()
+	}
 }
 
 func (c *call) delete() reference.Result {

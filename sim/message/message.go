@@ -1,7 +1,8 @@
 // Package message injects faults into single sub-requests of a client's request. It counts them
 // in two places: between the filters of a proxy, and at the storage servers, where the requests
 // to the replicas of one item count as one. Sub-requests belong to a client's request if their
-// transaction ID ends with its tag, which the client sends as X-Trans-Id-Extra.
+// transaction ID ends with its tag, which the client sends as X-Trans-Id-Extra. All other
+// requests, which are those of daemons, are subject to [Noise].
 package message
 
 import (
@@ -48,6 +49,19 @@ type Fault struct {
 	// the fault acts between filters.
 	Replicas int
 	Effect   Effect
+	// Writes counts only the sub-requests that are neither GET nor HEAD.
+	Writes bool
+}
+
+// counts reports whether a sub-request counts towards the index of the fault, which may be nil.
+func (f *Fault) counts(req *web.Request) bool {
+	switch {
+	case f == nil:
+		return true
+	case f.Effect == Truncate: // no other response has a body
+		return req.Method == http.MethodGet
+	}
+	return !f.Writes || req.Method != http.MethodGet && req.Method != http.MethodHead
 }
 
 func (f Fault) String() string {
@@ -55,7 +69,8 @@ func (f Fault) String() string {
 	if where == "" {
 		where = fmt.Sprintf("on %d replicas", f.Replicas)
 	}
-	return fmt.Sprintf("sub-request %d %s %s", f.Index, where, f.Effect)
+	what := map[bool]string{false: "sub-request", true: "writing sub-request"}[f.Writes]
+	return fmt.Sprintf("%s %d %s %s", what, f.Index, where, f.Effect)
 }
 
 // Injector applies faults to the daemons that it is installed in. The zero value has no traps.
@@ -65,6 +80,7 @@ type Injector struct {
 
 	mu    sync.Mutex
 	traps map[string]*Trap // by tag
+	noise *Noise
 }
 
 // Trap counts the sub-requests of one client's request, and applies a fault to one of them.
@@ -136,7 +152,7 @@ const authProbe = "TEST"
 func (t *Trap) betweenFilters(req *web.Request) (hit bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if slices.Contains(t.seen, req) || req.Method == authProbe {
+	if slices.Contains(t.seen, req) || req.Method == authProbe || !t.fault.counts(req) {
 		return false
 	}
 	t.seen = append(t.seen, req)
@@ -147,8 +163,8 @@ func (t *Trap) betweenFilters(req *web.Request) (hit bool) {
 func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.fault != nil && t.fault.Effect == Truncate && req.Method != http.MethodGet {
-		return false // only GETs count, because no other response has a body
+	if !t.fault.counts(req) {
+		return false
 	}
 	names := strings.SplitN(req.Path, "/", 4) // after the device and the partition
 	target := fmt.Sprintf("%s %s /%s", kind, req.Method, names[len(names)-1])
@@ -167,8 +183,12 @@ func (in *Injector) Install(g *daemon.Group) {
 			return next
 		}
 		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-			if t := in.trap(req.Header.Get("X-Trans-Id")); t != nil && t.atServer(h.Name, kind, req) {
+			t := in.trap(req.Header.Get("X-Trans-Id"))
+			if t != nil && t.atServer(h.Name, kind, req) {
 				return t.apply(ctx, req, next)
+			}
+			if effect := in.disturbs(t == nil, kind); effect != "" {
+				return (&Trap{fault: &Fault{Effect: effect}}).apply(ctx, req, next)
 			}
 			return next.Serve(ctx, req)
 		})

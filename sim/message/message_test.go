@@ -45,3 +45,24 @@ func TestFaultsAtServers(t *testing.T) {
 		require.Equal(t, c.failed != "000", trap.Target() != "", c.fault)
 	}
 }
+
+func TestNoiseSparesClientsAndOtherServers(t *testing.T) {
+	var in Injector
+	var g daemon.Group
+	in.Install(&g)
+	in.Set("tag", nil)
+	succeeds := func(kind daemon.Kind, txn string) bool {
+		req := web.NewRequest(http.MethodPut, "/d1/0/a/c")
+		req.Header.Set("X-Trans-Id", txn)
+		server := web.HandlerFunc(func(context.Context, *web.Request) *web.Response { return web.Empty(http.StatusOK) })
+		resp := g.Front(&host.Host{}, kind, server).Serve(t.Context(), req)
+		resp.Discard()
+		return resp.OK()
+	}
+	end := in.SetNoise(Noise{Server: daemon.AccountServer, OneIn: 1, Effect: Fail})
+	require.False(t, succeeds(daemon.AccountServer, "tx1-2"))
+	require.True(t, succeeds(daemon.AccountServer, "tx1-2-tag"))
+	require.True(t, succeeds(daemon.ObjectServer, "tx1-2"))
+	require.Equal(t, 1, end())
+	require.True(t, succeeds(daemon.AccountServer, "tx1-2"))
+}

@@ -28,7 +28,7 @@ func (x *execution) deleteBucket() Result {
 			return conflict()
 		}
 	}
-	if (x.contended() || len(x.doubts) > 0) && x.maybe() { // the row of a write that is then refused
+	if (x.contended() || len(x.doubts) > 0 || x.interrupted) && x.maybe() { // the row of a write that is then refused
 		return conflict()
 	}
 	for _, k := range x.state().Keys { // an expired object is deleted at some time
@@ -98,14 +98,14 @@ func (x *execution) putSetting() Result {
 		if b.Exists {
 			b.set(x.Setting, x.To)
 		}
+		if b.Lock { // also if a request to suspend it was admitted before
+			b.Versioning = Enabled
+		}
 	})
 	rival := func(o *Record) bool {
 		return o.Setting != x.Setting && (o.Setting == ACLSetting || o.Setting == BlockSetting)
 	}
-	switch now := x.state(); {
-	case now.Lock && now.Versioning != Enabled:
-		x.undefined = "versioning is suspended while Object Lock is enabled"
-	case (x.Setting == ACLSetting || x.Setting == BlockSetting) && (s.ACL.Public || now.ACL.Public) && (x.overlaps(rival) || x.inDoubt(scope{})):
+	if public := s.ACL.Public || x.state().ACL.Public; public && (x.Setting == ACLSetting || x.Setting == BlockSetting) && (x.overlaps(rival) || x.inDoubt(scope{})) {
 		x.undefined = "a public ACL and the public access block are changed at once"
 	}
 	return success()

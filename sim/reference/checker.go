@@ -29,6 +29,8 @@ type Checker struct {
 	cache map[pastFrom][]*Bucket // for one round
 	keys  []string               // of all states so far, sorted
 	stale bool                   // a replica may have missed a write
+	// interrupted reports that a write has failed, and may have left work for later requests or daemons.
+	interrupted bool
 	// leases is the time until which a request that has failed may still exclude others.
 	leases time.Time
 }
@@ -59,7 +61,11 @@ const tooComplex = Undefined("too many ways to explain a round")
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
+	c.interrupted = false
 }
+
+// Disturbed records that the replicas may differ, although no request has met a fault.
+func (c *Checker) Disturbed() { c.stale = true }
 
 // Emptied records that a replica may have lost all its objects and listings.
 func (c *Checker) Emptied() {
@@ -92,7 +98,8 @@ func (c *Checker) Check(round ...*Record) error {
 			c.keys = slices.Insert(c.keys, i, r.Key)
 		}
 		c.noteDoubts(r)
-		c.stale = c.stale || r.Health != Healthy || !r.Kind.Reads() && (r.Interrupted || r.Result.Indefinite())
+		c.stale = c.stale || r.splitsReplicas()
+		c.interrupted = c.interrupted || !r.Kind.Reads() && r.Result.Indefinite()
 		if !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted) {
 			c.leases = r.End.Add(maxLease)
 		}
@@ -118,7 +125,7 @@ func (c *Checker) Check(round ...*Record) error {
 func (c *Checker) noteDoubts(r *Record) {
 	applied := r.Result.OK() || r.Swift && r.Result.Status == http.StatusNotFound
 	weak := r.Health == Degraded && applied && r.Key != "" && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
-	if r.Kind.Reads() || !weak && !r.Result.Indefinite() {
+	if r.Kind.Reads() || !r.splitsReplicas() || !weak && !r.Result.Indefinite() {
 		return
 	}
 	scopes := []scope{{key: r.Key}}
@@ -129,7 +136,7 @@ func (c *Checker) noteDoubts(r *Record) {
 		scopes = []scope{{upload: r.Upload}}
 	case Complete:
 		scopes = append(scopes, scope{upload: r.Upload})
-	case ApplyLifecycle, DeleteBucket:
+	case ApplyLifecycle, DeleteBucket, DeleteSLO:
 		for _, b := range c.states {
 			for name := range b.Keys {
 				scopes = append(scopes, scope{key: name})
@@ -152,14 +159,14 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
 	}
+	if r.Kind == DeleteSLO || c.states[0].Archive != "" && c.stale {
+		return false // one error stands for all segments, and for the copy to the archive
+	}
 	disturbs := func(o *Record) bool {
 		return o != r && (o.Kind == DeleteBucket || o.Kind == CreateBucket || o.Interrupted || o.Health != Healthy)
 	}
 	if slices.ContainsFunc(round, disturbs) {
 		return false
-	}
-	if c.Coded && r.Kind.Reads() && len(round) > 1 {
-		return false // while an object is overwritten, no version may have enough durable fragments
 	}
 	basic := slices.Contains([]Kind{Put, Get, Head, Delete, List}, r.Kind) && !r.conditional() && r.VersionID == ""
 	for _, b := range c.past {
@@ -322,7 +329,11 @@ func (x *execution) run() Result {
 		keepsVersion := got.Status == http.StatusPreconditionFailed && x.state().Versioning != ""
 		x.indefinite = x.indefinite || got.Status == http.StatusConflict || keepsVersion
 	}
-	return rules[x.Kind](x)
+	want := rules[x.Kind](x)
+	if x.Bulk && want.Status == http.StatusNotFound {
+		return success()
+	}
+	return want
 }
 
 var rules = map[Kind]func(*execution) Result{
@@ -331,6 +342,7 @@ var rules = map[Kind]func(*execution) Result{
 
 	Put: (*execution).put, Copy: (*execution).copy, PutSLO: (*execution).put, PutDLO: (*execution).put, PutSymlink: (*execution).put,
 	Get: (*execution).get, Head: (*execution).get, Delete: (*execution).delete, Post: (*execution).post,
+	DeleteSLO: (*execution).deleteSLO, ListArchive: (*execution).listArchive,
 	List: (*execution).list, ListVersions: (*execution).listVersions,
 
 	PutTags: (*execution).putTags, GetTags: (*execution).getTags, PutRetention: (*execution).putLock, PutHold: (*execution).putLock,

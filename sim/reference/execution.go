@@ -51,6 +51,7 @@ type execution struct {
 	trail []*Bucket
 	// indefinite permits the rule to stop before each write.
 	indefinite, stopped bool
+	begun               bool // it has written
 	impossible          bool
 	undefined           Undefined
 }
@@ -60,7 +61,9 @@ func (x *execution) state() *Bucket { return x.trail[len(x.trail)-1] }
 
 // commit performs one atomic write, unless the request has failed by now.
 func (x *execution) commit(write func(*Bucket)) {
-	if x.stopped = x.stopped || x.indefinite && x.maybe(); !x.stopped {
+	stoppable := x.indefinite && !(x.Abandoned && x.begun)
+	if x.stopped = x.stopped || stoppable && x.maybe(); !x.stopped {
+		x.begun = true
 		x.update(write)
 	}
 }

@@ -45,6 +45,10 @@ const (
 	Abort        Kind = "AbortMultipartUpload"
 	ListParts    Kind = "ListParts"
 	ListUploads  Kind = "ListMultipartUploads"
+	// DeleteSLO deletes a static large object and its segments.
+	DeleteSLO Kind = "DeleteSLO"
+	// ListArchive lists the container in which legacy versioning keeps old versions.
+	ListArchive Kind = "ListArchive"
 	// GetPart reads a stored part directly from the container of parts.
 	GetPart Kind = "GetStoredPart"
 	// ListStoredParts lists the container of parts, once the part collector has finished.
@@ -98,8 +102,9 @@ type Op struct {
 	Batch     []Op // the deletions of DeleteMany
 
 	IfMatch, IfNoneMatch string // an ETag or "*"
-	SourceIfMatch        string
+	SourceIfMatch        string // on a symlink, it makes the link static
 	Range                *Range
+	SecondRange          *Range // follows Range without touching it
 	Newest               bool
 
 	Upload int
@@ -118,10 +123,12 @@ type Op struct {
 	To      Settings // the new value of Setting, or the settings of a new bucket
 	Query   Query
 
+	// Bulk marks a deletion of a batch in the Swift API, which does not report missing objects.
+	Bulk bool
 	// Corrupt sends a digest that does not match the body.
 	Corrupt bool
-	// Alternate selects an equivalent form of the request: a chunked body, a short access key,
-	// another spelling of an ACL, or the first version of ListObjects.
+	// Alternate selects an equivalent form of the request: a chunked body, a checksum, a content
+	// type, a short access key, another spelling of an ACL, or the first version of ListObjects.
 	Alternate bool
 }
 
@@ -186,7 +193,7 @@ func (o Op) String() string {
 	add(o.IfMatch != "", "if-match=%.6s", o.IfMatch)
 	add(o.IfNoneMatch != "", "if-none-match=%.6s", o.IfNoneMatch)
 	add(o.SourceIfMatch != "", "source-if-match=%.6s", o.SourceIfMatch)
-	add(o.Range != nil, "range=%v", o.Range)
+	add(o.Range != nil, "range=%v%v", o.Range, o.SecondRange)
 	add(o.Newest, "x-newest")
 	add(o.Upload != 0, "upload=#%d", o.Upload)
 	add(o.Part != 0, "part=%d", o.Part)
@@ -205,6 +212,7 @@ func (o Op) String() string {
 	add(o.Kind == PutSetting, "%s=%q", o.Setting, o.To.Value(o.Setting))
 	add(o.Kind == CreateBucket && o.To.Lock, "object-lock")
 	add(o.Query != Query{}, "%+v", o.Query)
+	add(o.Bulk, "bulk")
 	add(o.Corrupt, "wrong-digest")
 	add(o.Alternate, "alternate-form")
 	return strings.Join(words, " ")

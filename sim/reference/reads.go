@@ -50,8 +50,11 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 			return object{}, forbidden(), false
 		}
 		target, refusal, ok := x.lookUp(l, v.Source, "")
-		if ok && target.Layout > Multipart {
+		if ok && target.Layout > Multipart || ok && v.SourceETag != "" && target.Layout != Plain {
 			return object{}, unspecified(), false
+		}
+		if ok && v.SourceETag != "" && v.SourceETag != target.ETag {
+			return object{}, x.refusedEarly(conflict()), false
 		}
 		return object{Version: target}, refusal, ok
 	case Static:
@@ -145,7 +148,7 @@ func (x *execution) selectBytes(o object) Result {
 	r, text, want := success(), o.Data.Text, x.Range
 	if x.Part > 0 {
 		switch {
-		case o.Layout != Multipart || len(text) == 0:
+		case o.Layout != Multipart && o.Layout != Static || len(text) == 0:
 			return unspecified()
 		case x.Part > len(o.Parts):
 			return status(http.StatusRequestedRangeNotSatisfiable)
@@ -165,12 +168,24 @@ func (x *execution) selectBytes(o object) Result {
 		case want.First >= len(text):
 			return status(http.StatusRequestedRangeNotSatisfiable)
 		}
-		r.Status, text = http.StatusPartialContent, text[want.First:min(want.Last+1, len(text))]
+		r.Status, text = http.StatusPartialContent, want.of(text)
+		if x.SecondRange != nil && o.Layout == Dynamic {
+			return unspecified() // Swift ignores several ranges of a DLO
+		}
+		text += x.SecondRange.of(o.Data.Text)
 	}
 	if x.Kind == Get {
 		r.Body = &text
 	}
 	return r.with(Length, len(text))
+}
+
+// of returns the bytes of a text that are in the range, which may be nil.
+func (r *Range) of(text string) string {
+	if r == nil || r.First >= len(text) {
+		return ""
+	}
+	return text[r.First:min(r.Last+1, len(text))]
 }
 
 // describe adds the attributes of a version to the response to a read.

@@ -67,8 +67,19 @@ type Record struct {
 	// Interrupted reports a fault that can end the request in any state of health: a sub-request
 	// or the proxy failed, or the client disconnected.
 	Interrupted bool
+	// Clean reports that the interruption was a sub-request that failed as a whole. It has
+	// reached all of its replicas or none.
+	Clean bool
+	// Abandoned reports that the interruption was only a client that disconnected. The proxy
+	// then finishes a change that it has begun.
+	Abandoned bool
 	// Delayed reports that a sub-request was held up.
 	Delayed bool
+}
+
+// splitsReplicas reports whether the replicas may differ after the request.
+func (r *Record) splitsReplicas() bool {
+	return r.Health != Healthy || !r.Kind.Reads() && !r.Clean && (r.Interrupted || r.Result.Indefinite())
 }
 
 // anyStatus is the expectation of a response that is not specified.
@@ -118,7 +129,7 @@ func (r Result) matches(rec *Record) bool {
 		return false
 	}
 	for f, want := range r.Fields {
-		if got.Fields[f] != want {
+		if value, known := got.Fields[f]; value != want && (known || !got.Truncated) {
 			return false
 		}
 	}

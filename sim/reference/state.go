@@ -32,12 +32,16 @@ type Settings struct {
 	// Block turns on all four settings of the public access block.
 	Block     bool
 	Lifecycle Lifecycle
+	Archive   string // the mode of legacy versioning: "", Stack or History
+	Mirrored  bool   // by container sync
 }
 
-// Values of Settings.Versioning, and modes of retention.
+// Values of Settings.Versioning and Settings.Archive, and modes of retention.
 const (
 	Enabled    = "Enabled"
 	Suspended  = "Suspended"
+	Stack      = "stack"
+	History    = "history"
 	Governance = "GOVERNANCE"
 	Compliance = "COMPLIANCE"
 )
@@ -75,6 +79,8 @@ const (
 	PolicySetting     Setting = "policy"
 	BlockSetting      Setting = "publicAccessBlock"
 	LifecycleSetting  Setting = "lifecycle"
+	ArchiveSetting    Setting = "archive"
+	MirrorSetting     Setting = "mirror"
 )
 
 // Value returns a setting as text, which is empty if it is not set.
@@ -94,6 +100,8 @@ func (s Settings) Value(of Setting) string {
 		PolicySetting:     text(s.Policy != Policy{}, s.Policy),
 		BlockSetting:      text(s.Block, true),
 		LifecycleSetting:  text(s.Lifecycle != Lifecycle{}, s.Lifecycle),
+		ArchiveSetting:    s.Archive,
+		MirrorSetting:     text(s.Mirrored, true),
 	}[of]
 }
 
@@ -115,6 +123,10 @@ func (s *Settings) set(of Setting, from Settings) {
 		s.Block = from.Block
 	case LifecycleSetting:
 		s.Lifecycle = from.Lifecycle
+	case ArchiveSetting:
+		s.Archive = from.Archive
+	case MirrorSetting:
+		s.Mirrored = from.Mirrored
 	}
 }
 
@@ -131,6 +143,8 @@ type Key struct {
 	// Current is the step of the current version. That is the newest one, unless a request
 	// stopped between writing a version and making it current.
 	Current int
+	// Archive holds the versions that legacy versioning has put aside, oldest first.
+	Archive []Version
 }
 
 // Version is a version of an object or a delete marker.
@@ -146,6 +160,8 @@ type Version struct {
 	Parts    []int // the sizes of the parts
 	Segments []Segment
 	Source   string // of a symlink or a DLO
+	// SourceETag is the ETag that a static symlink requires of its target.
+	SourceETag string
 
 	Metadata, Tags int
 	Mode           string
@@ -277,7 +293,8 @@ func (k Key) relinked() Key {
 // appendTo appends what distinguishes two states of a key. The rest follows from the steps.
 func (k Key) appendTo(text []byte) []byte {
 	text = binary.AppendVarint(text, int64(k.Current))
-	for _, v := range k.Versions {
+	text = binary.AppendVarint(text, int64(len(k.Archive)))
+	for _, v := range slices.Concat(k.Archive, k.Versions) {
 		for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Tags, int(v.Until), int(v.Expires)} {
 			text = binary.AppendVarint(text, int64(n))
 		}
@@ -299,7 +316,7 @@ func (b *Bucket) clone() *Bucket {
 
 func (b *Bucket) setKey(name string, k Key) {
 	delete(b.fingerprints, scope{key: name})
-	if b.Keys[name] = k; len(k.Versions) == 0 {
+	if b.Keys[name] = k; len(k.Versions)+len(k.Archive) == 0 {
 		delete(b.Keys, name)
 	}
 }
@@ -349,7 +366,7 @@ func (b *Bucket) String() string {
 		return "no bucket"
 	}
 	words := []string{"bucket"}
-	for _, s := range []Setting{VersioningSetting, LockSetting, ACLSetting, PolicySetting, BlockSetting, LifecycleSetting} {
+	for _, s := range []Setting{VersioningSetting, LockSetting, ACLSetting, PolicySetting, BlockSetting, LifecycleSetting, ArchiveSetting} {
 		if value := b.Value(s); value != "" {
 			words = append(words, fmt.Sprintf("%s=%s", s, value))
 		}
@@ -358,6 +375,9 @@ func (b *Bucket) String() string {
 		words = append(words, fmt.Sprintf("%q:", name))
 		for _, v := range b.Keys[name].Versions {
 			words = append(words, v.describe(v.Step == b.Keys[name].Current))
+		}
+		for _, v := range b.Keys[name].Archive {
+			words = append(words, "archived"+v.describe(false))
 		}
 	}
 	for _, step := range slices.Sorted(maps.Keys(b.Uploads)) {

@@ -33,9 +33,13 @@ func (x *execution) put() Result {
 		return refusal
 	}
 	v := x.newVersion(s)
+	x.archiveCurrent(s)
 	switch x.Kind {
 	case PutSymlink:
-		v.Layout, v.Source = Symlink, x.Source
+		v.Layout, v.Source, v.SourceETag = Symlink, x.Source, x.SourceIfMatch
+		if refusal, ok := x.checkTarget(s); !ok {
+			return x.refusedEarly(refusal)
+		}
 	case PutDLO:
 		v.Layout, v.Source = Dynamic, x.Source
 	case PutSLO:
@@ -63,6 +67,19 @@ func (x *execution) put() Result {
 	return r
 }
 
+// checkTarget checks the target of a static symlink. It returns false and the response if the
+// target does not match.
+func (x *execution) checkTarget(s Settings) (Result, bool) {
+	if x.SourceIfMatch == "" {
+		return Result{}, true
+	}
+	if !x.may(s, ReadObject, x.Source) {
+		return forbidden(), false
+	}
+	target, _, ok := x.lookUp(anyReplica, x.Source, "")
+	return conflict(), ok && x.etagMatches(target, x.SourceIfMatch)
+}
+
 // assemble makes v a static large object, and reports whether its segments are valid.
 func (x *execution) assemble(s Settings, v *Version) bool {
 	var text strings.Builder
@@ -77,11 +94,13 @@ func (x *execution) assemble(s Settings, v *Version) bool {
 			return !x.maybe()
 		case found.ETag != seg.ETag || size == 0:
 			return false
-		case seg.Range != nil:
-			text.WriteString(found.Data.Text[seg.Range.First:min(seg.Range.Last+1, size)])
-		default:
-			text.WriteString(found.Data.Text)
 		}
+		data := found.Data.Text
+		if seg.Range != nil {
+			data = seg.Range.of(data)
+		}
+		text.WriteString(data)
+		v.Parts = append(v.Parts, len(data))
 	}
 	v.Data = NewContent(text.String())
 	return true
@@ -159,6 +178,7 @@ func (x *execution) copy() Result {
 	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && !x.maybe() { // Swift copies X-Delete-At
 		v.Expires = from.Expires
 	}
+	x.archiveCurrent(s)
 	return x.write(s, v)
 }
 
@@ -198,7 +218,7 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 		return failed, x.etagMatches(v, x.IfMatch)
 	case x.Kind != Delete:
 		return notFound(), false
-	case v.Marker && x.IfMatch != "*":
+	case (v.Marker || k.unfinished() && x.maybe()) && x.IfMatch != "*":
 		return failed, false
 	}
 	return success(), s.Versioning != "" && x.maybe()
@@ -278,6 +298,11 @@ func (x *execution) delete() Result {
 		x.undefined = "the S3 API deletes a static large object together with its segments"
 	case x.VersionID != "":
 		return x.deleteVersion()
+	case s.Archive == Stack && x.restoreArchived(s):
+		return success()
+	case s.Archive == History:
+		x.archiveCurrent(s)
+		x.archive(Version{Step: x.Step, Marker: true, ETag: NewContent("").MD5})
 	}
 	r := success()
 	if x.Swift { // it writes a tombstone whatever it returns
@@ -299,12 +324,43 @@ func (x *execution) delete() Result {
 		return refusal
 	}
 	x.commit(func(b *Bucket) {
-		k := b.Keys[x.Key].without(isNull)
-		k.Current = 0
-		b.setKey(x.Key, k)
+		b.removeNull(x.Key)
 		x.supersedeUploads(b)
 	})
 	return r
+}
+
+// removeNull deletes the object of a key without versioning.
+func (b *Bucket) removeNull(name string) {
+	k := b.Keys[name].without(isNull)
+	k.Current = 0
+	b.setKey(name, k)
+}
+
+// deleteSLO deletes the segments of a static large object in any order, and then its manifest.
+func (x *execution) deleteSLO() Result {
+	s, refusal, ok := x.admit(DeleteObject)
+	if !ok {
+		return refusal
+	}
+	v, _, ok := x.lookUp(anyReplica, x.Key, "")
+	switch {
+	case s.Versioning != "" || ok && v.Layout > Static:
+		x.undefined = "the deletion of segments behind a link is not modelled"
+	case !ok:
+		return success()
+	case v.Layout != Static:
+		return badRequest()
+	}
+	for _, seg := range v.Segments {
+		if x.indefinite && x.maybe() {
+			x.stopped = x.stopped || x.Abandoned || !x.maybe()
+			continue
+		}
+		x.update(func(b *Bucket) { b.removeNull(seg.Key) })
+	}
+	x.commit(func(b *Bucket) { b.removeNull(x.Key) })
+	return success()
 }
 
 func (x *execution) deletesSegments(b *Bucket) bool {

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"apus/sim/driver"
@@ -22,7 +21,9 @@ type bucket struct {
 	*driver.Bucket
 	run       *run
 	generator *generator
-	checker   *reference.Checker // nil once the model can say no more
+	checker   *reference.Checker
+	unchecked bool // the model can say no more, but the requests go on
+	disturbed bool // the replicas may differ, and the checker does not know yet
 	traps     map[int]*message.Trap
 	history   []string
 	numbers   map[*reference.Record]int // in the timeline
@@ -107,7 +108,7 @@ const (
 
 // play sends the steps of a round and checks their responses.
 func (b *bucket) play(ctx context.Context, rd round) {
-	if b.checker == nil || b.run.failed() {
+	if b.run.failed() {
 		return
 	}
 	var exchanges []*exchange
@@ -144,10 +145,15 @@ func (b *bucket) tag(op reference.Op) string { return fmt.Sprintf("%s_%d", b.Nam
 
 // check passes a round to the checker, and reports its verdict.
 func (b *bucket) check(records ...*reference.Record) {
+	if b.unchecked {
+		return
+	}
+	if b.disturbed {
+		b.checker.Disturbed()
+	}
 	err := b.checker.Check(records...)
 	b.run.mu.Lock()
 	b.run.report.Checks += int64(len(records))
-	history := slices.Clone(b.history)
 	b.run.mu.Unlock()
 	var undefined reference.Undefined
 	var v *reference.Violation
@@ -155,7 +161,7 @@ func (b *bucket) check(records ...*reference.Record) {
 	case errors.As(err, &undefined):
 		b.run.world.Mark("not checked further: " + err.Error())
 	case errors.As(err, &v):
-		detail := append(history, "", "before the last round, the bucket could be:")
+		detail := []string{b.story(), "", "before the last round, the bucket could be:"}
 		for _, state := range v.States {
 			detail = append(detail, "  "+state.String())
 		}
@@ -166,7 +172,20 @@ func (b *bucket) check(records ...*reference.Record) {
 	default:
 		return
 	}
-	b.checker = nil
+	b.unchecked = true
+}
+
+// story returns the history of the bucket as text.
+func (b *bucket) story() string {
+	b.run.mu.Lock()
+	defer b.run.mu.Unlock()
+	return strings.Join(b.history, "\n")
+}
+
+// owns reports whether a path is in the bucket, or in a container that belongs to it.
+func (b *bucket) owns(path string) bool {
+	_, rest, found := strings.Cut(path, b.Name)
+	return found && (rest == "" || rest[0] < '0' || rest[0] > '9')
 }
 
 // record adds a request to the bucket's history and the run's timeline.
@@ -185,23 +204,50 @@ func (b *bucket) record(rec *reference.Record, begun time.Duration, client int, 
 
 // read sends one request of the checker's own, on a cluster without faults.
 func (b *bucket) read(ctx context.Context, op reference.Op) reference.Result {
-	if b.checker == nil {
+	return b.readFrom(ctx, b.Bucket, op)
+}
+
+func (b *bucket) readFrom(ctx context.Context, from *driver.Bucket, op reference.Op) reference.Result {
+	if b.unchecked || b.run.failed() {
 		return reference.Result{}
 	}
-	begun := b.run.world.Now()
-	rec := b.Do(ctx, op, driver.Delivery{Proxy: len(b.history)})[0]
-	b.record(rec, begun, 0, "")
+	begun, remark := b.run.world.Now(), ""
+	if from != b.Bucket {
+		remark = "  [in " + from.Name + "]"
+	}
+	rec := from.Do(ctx, op, driver.Delivery{Proxy: len(b.history)})[0]
+	b.record(rec, begun, 0, remark)
 	b.check(rec)
 	return rec.Result
+}
+
+// readCorrupt reads each object a few times while some replicas are corrupt. A download may break
+// off after wrong bytes, but one that ends must be right.
+func (b *bucket) readCorrupt(ctx context.Context) {
+	for _, key := range b.generator.keys {
+		for _, whole := range []*reference.Range{nil, {Last: 1 << 20}, nil} {
+			if v := b.generator.current(key); v.Step == 0 || v.Layout != reference.Plain {
+				continue
+			}
+			begun := b.run.world.Now()
+			rec := b.Do(ctx, reference.Op{Kind: reference.Get, Swift: true, Key: key, Range: whole}, driver.Delivery{})[0]
+			if rec.Health, rec.Interrupted = reference.Impaired, true; rec.Result.Truncated && rec.Result.Body != nil {
+				*rec.Result.Body = ""
+			}
+			b.record(rec, begun, 0, "  [corrupt replicas]")
+			b.check(rec)
+		}
+	}
 }
 
 // readBack reads everything that the script may have changed. The responses decide among the
 // states that requests without a definite outcome have left.
 func (b *bucket) readBack(ctx context.Context) {
-	if b.checker == nil || len(b.traps) == 0 {
+	if b.unchecked || len(b.traps) == 0 {
 		return
 	}
 	b.checker.Converged()
+	b.disturbed = false
 	b.note("the replicas agree")
 	g := b.generator
 	b.read(ctx, reference.Op{Kind: reference.HeadBucket, Swift: true})
@@ -211,12 +257,18 @@ func (b *bucket) readBack(ctx context.Context) {
 	}
 	for _, key := range g.keys {
 		b.read(ctx, reference.Op{Kind: reference.Get, Key: key})
-		if g.has("users") {
+		if b.isMirrored() {
+			b.readFrom(ctx, b.Mirror(), reference.Op{Kind: reference.Get, Swift: true, Key: key})
+		}
+		if g.has(users) {
 			b.read(ctx, reference.Op{Kind: reference.Head, Key: key, User: reference.Guest})
 			b.read(ctx, reference.Op{Kind: reference.Head, Key: key, User: reference.Anonymous, Swift: true})
 		}
 	}
 	b.read(ctx, reference.Op{Kind: reference.List, Swift: true})
+	if g.has(archive) {
+		b.read(ctx, reference.Op{Kind: reference.ListArchive, Swift: true})
+	}
 	list := b.read(ctx, reference.Op{Kind: reference.ListVersions}).Listing
 	rng := b.run.world.Stream(fmt.Sprint("listings of ", b.Name, " ", b.run.phasesEnded))
 	for range 2 {
@@ -232,7 +284,7 @@ func (b *bucket) readBack(ctx context.Context) {
 			}
 		}
 	}
-	if !g.has(multipart) || b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Page: 2}}).Listing == nil || b.checker == nil {
+	if !g.has(multipart) || b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Page: 2}}).Listing == nil || b.unchecked {
 		return
 	}
 	uploads := b.checker.States()[0].Uploads
@@ -243,107 +295,7 @@ func (b *bucket) readBack(ctx context.Context) {
 	}
 }
 
-// exchange is a step in progress.
-type exchange struct {
-	step
-	bucket *bucket
-	trap   *message.Trap
-	// The client closes held when it pauses, and continues when resume is closed.
-	held, resume chan struct{}
-
-	begun        time.Duration
-	disconnected bool
-	records      []*reference.Record
-}
-
-// overlap sends the steps of a round. If the first is to be held up, the others begin then, and
-// it continues when they have ended.
-func overlap(ctx context.Context, first *exchange, others []*exchange) {
-	firstCtx, disconnect := context.WithCancel(ctx)
-	defer disconnect()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		first.send(firstCtx)
-	}()
-	if first.client == pausesMidway || first.fault != nil && first.fault.Effect == message.Hold {
-		select {
-		case <-first.trap.Fired():
-			if first.client == disconnects {
-				first.disconnected = true
-				disconnect()
-				time.Sleep(10 * time.Millisecond) // until the proxy has noticed
-			}
-		case <-first.held:
-		case <-done:
-		}
-	}
-	var running sync.WaitGroup
-	for _, e := range others {
-		running.Go(func() {
-			time.Sleep(e.delay)
-			e.send(ctx)
-		})
-	}
-	running.Wait()
-	first.trap.Release()
-	close(first.resume)
-	<-done
-}
-
-var errDisconnected = errors.New("the client has disconnected")
-
-func (e *exchange) send(ctx context.Context) {
-	d := driver.Delivery{Proxy: e.proxy, Tag: e.bucket.tag(e.Op)}
-	switch e.client {
-	case disconnectsMidway:
-		d.Midway = func() error { e.disconnected = true; return errDisconnected }
-	case pausesMidway:
-		d.Midway = func() error {
-			close(e.held)
-			select {
-			case <-e.resume:
-			case <-time.After(message.MaxHold):
-			}
-			return nil
-		}
-	}
-	e.begun = e.bucket.run.world.Now()
-	e.records = e.bucket.Do(ctx, e.Op, d)
-}
-
-// classify tells the checker which faults the records have met, given the health of the machines
-// since the start of the round.
-func (e *exchange) classify(machines reference.Health, since time.Duration) {
-	r, health, remark := e.bucket.run, machines, ""
-	interrupted, delayed := e.disconnected || r.outages.interrupted(since), false
-	if e.disconnected {
-		r.countFault("client-disconnect")
-		remark = "  [" + string(e.client) + "]"
-	}
-	if target := e.trap.Target(); target != "" {
-		remark = fmt.Sprintf("  [%s: %q]", e.describeFault(), target)
-		r.countFault(faultNames[e.fault.Effect])
-		switch f := e.fault; {
-		case f.Effect == message.Hold:
-			delayed = true
-		case f.Replicas == 0:
-			interrupted = true
-		case f.Replicas == 1 && machines == reference.Healthy && f.Effect != message.FailAll:
-			health = reference.Impaired
-		default:
-			health = reference.Degraded
-		}
-	}
-	remark += [...]string{"", "  [impaired]", "  [degraded]"}[health]
-	for _, rec := range e.records {
-		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
-		e.bucket.record(rec, e.begun, e.proxy+1, remark)
-	}
-}
-
-// faultNames holds the names under which the summary counts faults of sub-requests.
-var faultNames = map[message.Effect]string{
-	message.Fail: "request-fail", message.FailAll: "request-fail", message.FailAfter: "response-fail", message.Lose: "response-lost",
-	message.Truncate: "response-truncated", message.Hold: "request-held", message.Kill: "proxy-kill",
+// isMirrored reports whether container sync is certainly set up.
+func (b *bucket) isMirrored() bool {
+	return !slices.ContainsFunc(b.checker.States(), func(s *reference.Bucket) bool { return !s.Mirrored })
 }

@@ -36,6 +36,9 @@ const (
 	expiry       = "expiry"
 	multipart    = "multipart"
 	lifecycle    = "lifecycle"
+	archive      = "archive"
+	mirror       = "mirror"
+	users        = "users"
 )
 
 // allFeatures returns the features in the order in which they are set up and modify operations.
@@ -55,9 +58,15 @@ func allFeatures() []*feature {
 		{name: largeObjects, draw: (*generator).largeObject, modify: (*generator).keepSegments},
 		{name: symlinks, draw: (*generator).symlink},
 		{name: expiry, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
+		{name: archive, setUp: (*generator).enableArchive, draw: (*generator).basic, modify: (*generator).useSwift, excludes: []string{
+			versioning, suspension, objectLock, multipart, "tags", "buckets", lifecycle, largeObjects, symlinks, expiry, "conditions", users,
+		}},
+		{name: mirror, setUp: (*generator).enableMirror, draw: (*generator).onlyInSwift, excludes: []string{
+			versioning, suspension, objectLock, multipart, "buckets", lifecycle, largeObjects, symlinks, expiry, users, archive,
+		}},
 		{name: swiftAPI, draw: (*generator).onlyInSwift, modify: (*generator).useSwift},
 		{name: "conditions", draw: (*generator).basic, modify: (*generator).addCondition},
-		{name: "users", setUp: (*generator).grantSomething, draw: (*generator).access, modify: (*generator).changeUser},
+		{name: users, setUp: (*generator).grantSomething, draw: (*generator).access, modify: (*generator).changeUser},
 	}
 }
 
@@ -82,17 +91,19 @@ func parseFeatures(list string) ([]*feature, error) {
 	return chosen, nil
 }
 
-// drawFeatures returns up to four features besides the first.
+// drawFeatures returns up to four features besides the first. Those that have many interactions
+// are more likely.
 func drawFeatures(rng *rand.Rand) []*feature {
-	for all := allFeatures(); ; {
-		var names []string
-		for range 2 + rng.IntN(3) {
-			names = append(names, pick(rng, pick(rng, all...).name, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, swiftAPI)))
-		}
-		if chosen, err := parseFeatures(strings.Join(names, ",")); err == nil {
-			return chosen
+	all := allFeatures()
+	names := []string{pick(rng, all...).name}
+	chosen, _ := parseFeatures(names[0]) // one feature excludes nothing
+	for range 1 + rng.IntN(3) {
+		more := append(names, pick(rng, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, swiftAPI, users)))
+		if features, err := parseFeatures(strings.Join(more, ",")); err == nil {
+			names, chosen = more, features
 		}
 	}
+	return chosen
 }
 
 func (g *generator) size() int {
@@ -128,14 +139,6 @@ func (g *generator) someRange(v ref.Version) *ref.Range {
 		sum += n
 		bounds = append(bounds, sum, sum)
 	}
-	for _, s := range v.Segments {
-		if s.Range != nil {
-			sum += s.Range.Last + 1 - s.Range.First
-		} else {
-			sum += len(g.current(s.Key).Data.Text)
-		}
-		bounds = append(bounds, sum, sum)
-	}
 	a, b := max(0, pick(g.rng, bounds...)-g.rng.IntN(2)), max(0, pick(g.rng, bounds...)+1-g.rng.IntN(3))
 	return &ref.Range{First: min(a, b), Last: max(a, b)}
 }
@@ -146,13 +149,36 @@ func (g *generator) put(key string) ref.Op {
 
 func (g *generator) read() ref.Op {
 	op, v := ref.Op{Kind: pick(g.rng, ref.Get, ref.Get, ref.Get, ref.Head), Key: g.focus}, g.current(g.focus)
+	if v.Layout == ref.Symlink {
+		v = g.current(v.Source)
+	}
 	switch {
-	case v.Layout == ref.Multipart && g.oneIn(3):
+	case len(v.Parts) > 0 && g.oneIn(3) || g.oneIn(20):
 		op.Part = 1 + g.rng.IntN(len(v.Parts)+1)
 	case op.Kind == ref.Get && g.oneIn(2):
 		op.Range = g.someRange(v)
+		if r := g.someRange(v); r.First > op.Range.Last+1 {
+			op.SecondRange, op.Swift = r, true
+		}
 	}
 	return op
+}
+
+// observe returns a read that shows the effect of a write.
+func (g *generator) observe(write ref.Op) ref.Op {
+	if write.Key != "" {
+		g.focus = write.Key
+	}
+	op := g.read()
+	switch n := g.rng.IntN(8); {
+	case n == 0:
+		op = g.listing(g.rng)
+	case n == 1:
+		op = ref.Op{Kind: ref.Get, Swift: true, Key: g.focus, Newest: true}
+	case n < 6 && write.Kind == ref.UploadPart:
+		return ref.Op{Kind: ref.ListParts, Key: write.Key, Upload: write.Upload}
+	}
+	return g.modified(op)
 }
 
 func (g *generator) basic() ref.Op {
@@ -191,7 +217,8 @@ func (g *generator) maybeVersion(op ref.Op, key string) ref.Op {
 }
 
 func setting(s ref.Setting, to ref.Settings) ref.Op {
-	return ref.Op{Kind: ref.PutSetting, Setting: s, To: to, Swift: s == ref.ACLSetting || s == ref.MetadataSetting}
+	inSwift := []ref.Setting{ref.ACLSetting, ref.MetadataSetting, ref.ArchiveSetting, ref.MirrorSetting}
+	return ref.Op{Kind: ref.PutSetting, Setting: s, To: to, Swift: slices.Contains(inSwift, s)}
 }
 
 func (g *generator) enableVersioning() []ref.Op {
@@ -386,6 +413,10 @@ func (g *generator) otherKey() string { return pick(g.rng, g.keys[1:]...) }
 func (g *generator) largeObject() ref.Op {
 	op := ref.Op{Kind: ref.PutSLO, Swift: true, Key: g.keys[0]}
 	switch layout := g.current(op.Key).Layout; {
+	case g.current(op.Key).Step != 0 && !g.has(versioning) && !g.has(multipart) && g.oneIn(8):
+		return ref.Op{Kind: ref.DeleteSLO, Swift: true, Key: op.Key}
+	case layout == ref.Static && g.oneIn(6):
+		return pick(g.rng, g.put(g.otherKey()), ref.Op{Kind: ref.Delete, Key: g.otherKey()})
 	case (layout == ref.Static || layout == ref.Dynamic) && !g.oneIn(3):
 		g.focus = op.Key
 		return g.read()
@@ -421,19 +452,37 @@ func (g *generator) symlink() ref.Op {
 	if g.focus = g.keys[0]; g.current(g.focus).Layout == ref.Symlink && !g.oneIn(4) {
 		return pick(g.rng, g.read(), g.read(), g.put(g.otherKey()))
 	}
-	return ref.Op{Kind: ref.PutSymlink, Swift: true, Key: g.focus, Source: pick(g.rng, g.otherKey(), g.otherKey(), ref.Vault)}
+	op := ref.Op{Kind: ref.PutSymlink, Swift: true, Key: g.focus, Source: pick(g.rng, g.otherKey(), g.otherKey(), g.otherKey(), ref.Vault)}
+	if op.Source != ref.Vault && g.current(op.Source).Step == 0 && !g.oneIn(4) {
+		return g.put(op.Source)
+	}
+	if g.oneIn(2) {
+		op.SourceIfMatch = g.someETag(op.Source)
+	}
+	return op
+}
+
+func (g *generator) enableArchive() []ref.Op {
+	return []ref.Op{setting(ref.ArchiveSetting, ref.Settings{Archive: pick(g.rng, ref.Stack, ref.Stack, ref.History)})}
+}
+
+func (g *generator) enableMirror() []ref.Op {
+	return []ref.Op{setting(ref.MirrorSetting, ref.Settings{Mirrored: true})}
 }
 
 func (g *generator) expiring() ref.Op {
-	op := pick(g.rng, g.put(g.focus), ref.Op{Kind: ref.Post, Key: g.focus})
+	op := pick(g.rng, g.put(g.focus), ref.Op{Kind: ref.Post, Key: g.focus, Alternate: g.oneIn(2)})
 	op.Swift, op.ExpiresAfter = true, pick(g.rng, 0, time.Minute, time.Minute, 10*time.Minute, 100*time.Hour)
 	return op
 }
 
 func (g *generator) onlyInSwift() ref.Op {
-	switch n := g.rng.IntN(8); {
+	switch n := g.rng.IntN(9); {
+	case n == 8 && len(g.keys) > 1:
+		remove := func(key string) ref.Op { return ref.Op{Kind: ref.Delete, Swift: true, Bulk: true, Key: key} }
+		return ref.Op{Kind: ref.DeleteMany, Swift: true, Batch: []ref.Op{remove(g.keys[0]), remove(g.otherKey())}}
 	case n < 3:
-		return ref.Op{Kind: ref.Post, Swift: true, Key: g.focus}
+		return ref.Op{Kind: ref.Post, Swift: true, Key: g.focus, Alternate: g.oneIn(2)}
 	case n < 4:
 		return setting(ref.MetadataSetting, ref.Settings{Metadata: pick(g.rng, 0, g.steps, g.steps)})
 	case n < 6:
@@ -445,9 +494,9 @@ func (g *generator) onlyInSwift() ref.Op {
 // useSwift sends most operations that both APIs have through the Swift API.
 func (g *generator) useSwift(op *ref.Op) {
 	shared := slices.Contains([]ref.Kind{ref.Put, ref.Get, ref.Head, ref.Delete, ref.Copy, ref.List}, op.Kind)
-	s3Only := op.Version != 0 || op.VersionID != "" || op.Part > 0 || op.Tagged || op.Hold || op.Mode != "" || op.SourceIfMatch != "" || op.Bypass ||
+	s3Only := op.Version != 0 || op.VersionID != "" || op.Part > 0 && !op.Kind.Reads() || op.Tagged || op.Hold || op.Mode != "" || op.SourceIfMatch != "" || op.Bypass ||
 		op.DropTags || op.KeepMetadata
-	if shared && !s3Only && !g.oneIn(3) {
+	if shared && !s3Only && (!g.oneIn(3) || g.has(archive)) {
 		op.Swift, op.Query.Reverse = true, op.Kind == ref.List && g.oneIn(3)
 	}
 }
@@ -511,17 +560,17 @@ func (g *generator) changeUser(op *ref.Op) {
 	switch op.Kind {
 	case ref.Get, ref.Head, ref.List, ref.Put, ref.Copy, ref.Delete, ref.DeleteMany, ref.Post, ref.PutSymlink, ref.PutSLO, ref.PutDLO,
 		ref.CreateUpload, ref.UploadPart, ref.Complete:
-		users := []ref.User{ref.Owner, ref.Owner, ref.Owner, ref.Guest, ref.Guest}
+		senders := []ref.User{ref.Owner, ref.Owner, ref.Owner, ref.Guest, ref.Guest}
 		if op.Kind.Reads() || op.Kind == ref.Put || op.Kind == ref.Delete {
-			users = append(users, ref.Anonymous)
+			senders = append(senders, ref.Anonymous)
 		}
-		if op.Swift {
-			users = append(users, ref.Stranger)
+		if op.Swift && op.Kind != ref.DeleteMany {
+			senders = append(senders, ref.Stranger)
 		}
-		if op.Swift && (op.Kind == ref.Get || op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.Delete) {
-			users = append(users, ref.TempURL)
+		if op.Swift && (op.Kind == ref.Get && op.Part == 0 || op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.Delete) {
+			senders = append(senders, ref.TempURL)
 		}
-		op.User = pick(g.rng, users...)
+		op.User = pick(g.rng, senders...)
 		op.Alternate = op.Alternate || op.User == ref.Guest && g.oneIn(2)
 	case ref.PutSetting, ref.DeleteBucket, ref.PutHold, ref.PutRetention:
 		if g.oneIn(10) {

@@ -115,13 +115,18 @@ func (g *generator) operation(related bool) reference.Op {
 			related = false
 			continue
 		}
-		for _, f := range g.features {
-			if f.modify != nil {
-				f.modify(g, &op)
-			}
-		}
-		return op
+		return g.modified(op)
 	}
+}
+
+// modified returns an operation with the changes that the features make to it.
+func (g *generator) modified(op reference.Op) reference.Op {
+	for _, f := range g.features {
+		if f.modify != nil {
+			f.modify(g, &op)
+		}
+	}
+	return op
 }
 
 // number makes an operation the next step.
@@ -137,6 +142,9 @@ func (g *generator) number(op reference.Op) step {
 
 // round draws a round of n steps, and advances the predicted state.
 func (g *generator) round(n int) round {
+	if g.has(archive) { // legacy versioning loses versions if writes overlap
+		n = 1
+	}
 	if g.oneIn(2) {
 		g.focus = pick(g.rng, g.keys...)
 	}
@@ -177,13 +185,20 @@ func (g *generator) predict(op reference.Op) {
 	}
 }
 
-// script draws n turns. A turn is a round and those that only prepare for the next one.
+// script draws n turns. A turn is a round, the rounds that only prepare for it, and reads of its effect.
 func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 	const maxRounds = 3
 	for range n {
 		turn := g.rounds(1, faults)
 		for len(turn) < maxRounds && turn[len(turn)-1].prepares() {
 			turn = append(turn, g.rounds(1, faults)...)
+		}
+		for write := turn[len(turn)-1][0].Op; !write.Kind.Reads() && g.state.Exists && !g.oneIn(3); {
+			read := g.number(g.observe(write))
+			if len(faults) > 0 && g.oneIn(4) {
+				g.disturb(&read, faults)
+			}
+			turn = append(turn, round{read})
 		}
 		turns = append(turns, turn)
 	}
@@ -218,24 +233,26 @@ func (g *generator) holdUp(s *step) {
 		s.client = pausesMidway
 		return
 	}
-	s.fault = &message.Fault{Index: g.subRequest(s.Kind), Replicas: pick(g.rng, 0, 0, 0, 1, 2, message.All), Effect: message.Hold}
+	s.fault = g.aim(message.Fault{Replicas: pick(g.rng, 0, 0, 0, 1, 2, message.All), Effect: message.Hold}, s.Kind)
 }
 
 func (g *generator) disturb(s *step, faults []message.Fault) {
 	f := pick(g.rng, faults...)
-	f.Index = g.subRequest(s.Kind)
+	if i := slices.IndexFunc(faults, func(f message.Fault) bool { return f.Effect == message.Truncate }); i >= 0 && s.Kind == reference.Get && g.oneIn(2) {
+		f = faults[i]
+	}
 	switch {
 	case (s.Size > 1 || s.Kind == reference.Get) && g.oneIn(4):
 		s.client = disconnectsMidway
 	case f.Effect == message.Hold:
-		s.fault, s.client = &f, disconnects
+		s.fault, s.client = g.aim(f, s.Kind), disconnects
 	default:
-		s.fault = &f
+		s.fault = g.aim(f, s.Kind)
 	}
 }
 
-// subRequest draws the index of a sub-request that an operation is likely to have.
-func (g *generator) subRequest(k reference.Kind) int {
+// aim returns a fault at a sub-request that an operation is likely to have.
+func (g *generator) aim(f message.Fault, k reference.Kind) *message.Fault {
 	n := 4
 	switch {
 	case k == reference.Complete || k == reference.Abort || k == reference.DeleteBucket:
@@ -243,5 +260,9 @@ func (g *generator) subRequest(k reference.Kind) int {
 	case !k.Reads() && g.state.Versioning != "" || k == reference.CreateUpload || k == reference.UploadPart || k == reference.DeleteMany:
 		n = 10
 	}
-	return g.rng.IntN(n)
+	if f.Writes = !k.Reads() && g.oneIn(2); f.Writes || f.Effect == message.Truncate {
+		n = (n + 2) / 3
+	}
+	f.Index = g.rng.IntN(n)
+	return &f
 }

@@ -24,11 +24,18 @@ const nextSecret = "next"
 // VaryEncryption returns cfg with encryption at rest in half of the runs. Half of those fetch
 // their root secrets from a key server.
 func VaryEncryption(w *engine.World, cfg cluster.Config) cluster.Config {
+	return varyEncryption(w, cfg, w.Options[RotationOption] == "on")
+}
+
+// Encrypt is like VaryEncryption, but encrypts in every run unless the option turns that off.
+func Encrypt(w *engine.World, cfg cluster.Config) cluster.Config { return varyEncryption(w, cfg, true) }
+
+func varyEncryption(w *engine.World, cfg cluster.Config, always bool) cluster.Config {
 	rng := w.Stream("encryption")
 	kinds := []string{cluster.Keymaster, cluster.Keymaster, cluster.KMSKeymaster, cluster.KMIPKeymaster}
 	drawn := []string{"off", "on"}[rng.IntN(2)]
 	e := &cluster.Encryption{Keymaster: kinds[rng.IntN(len(kinds))], First: []string{"", "first"}[rng.IntN(2)], Secrets: map[string][]byte{}}
-	if w.Options[RotationOption] == "on" {
+	if always {
 		drawn = "on"
 	}
 	switch choice := cmp.Or(w.Options[EncryptionOption], drawn); choice {
@@ -85,7 +92,7 @@ func (s *simulation) checkEncryption() error {
 	s.report.Checks += int64(len(s.history.Values) + len(s.seen.Records) + len(s.seen.Rows))
 	s.addViolations(s.seen.Undecryptable)
 	s.addViolations(s.plaintext.Violations(s.history))
-	return s.checkRetired()
+	return s.rotation.CheckRetired(s.seen, s.report)
 }
 
 // planWithOutages returns the fault plan together with the times in which a proxy was down for

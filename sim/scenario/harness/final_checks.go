@@ -52,7 +52,7 @@ func (s *simulation) quiesce(ctx context.Context) error {
 	if err := s.runScript(ctx, s.finalReads(), finalClients); err != nil {
 		return err
 	}
-	if err := s.checkSampledHashes(ctx); err != nil || !s.repairEnabled() {
+	if err := CheckSampledHashes(ctx, s.world, s.cluster, s.report); err != nil || !s.repairEnabled() {
 		return err
 	}
 	err := s.cluster.StopRepair()

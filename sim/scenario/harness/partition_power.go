@@ -88,15 +88,22 @@ type Increase struct {
 // StartIncrease begins an increase at a random time within the given one. It returns nil if the
 // run has none.
 func StartIncrease(ctx context.Context, w *engine.World, c *cluster.Cluster, within time.Duration) *Increase {
-	choice, rng, all := relinkChoice(w), w.Stream("increase"), c.Policies().All()
+	choice := relinkChoice(w)
 	if choice == "off" {
 		return nil
 	}
+	return NewIncrease(ctx, w, c, within, choice == "cancel")
+}
+
+// NewIncrease is like StartIncrease for a caller that has decided on an increase, and on whether it
+// is canceled.
+func NewIncrease(ctx context.Context, w *engine.World, c *cluster.Cluster, within time.Duration, cancel bool) *Increase {
+	rng, all := w.Stream("increase"), c.Policies().All()
 	x := &Increase{world: w, cluster: c, policy: all[rng.IntN(len(all))], rng: rng, done: make(chan error, 1)}
 	ctx, x.stop = context.WithCancel(ctx)
 	go func() {
 		_ = host.Sleep(ctx, time.Duration(rng.Int64N(int64(within)))) // run returns the error
-		x.done <- x.run(ctx, choice == "cancel")
+		x.done <- x.run(ctx, cancel)
 	}()
 	return x
 }

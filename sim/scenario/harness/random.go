@@ -90,7 +90,7 @@ type simulation struct {
 	reads       readObserver
 	quarantines quarantineObserver
 	plaintext   check.Plaintext
-	rotation    *rotation   // nil unless the run replaces its root secret
+	rotation    *Rotation   // nil unless the run replaces its root secret
 	increase    *Increase   // nil unless the run increases a partition power
 	seen        *check.Seen // the final scan of the disks
 	report      *engine.Report

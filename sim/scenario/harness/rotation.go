@@ -32,14 +32,44 @@ const (
 	commandMachine  = "proxy1"
 )
 
-// rotation replaces the first root secret as docs/encryption.md tells an operator to.
-type rotation struct {
+// Rotation replaces the first root secret as docs/encryption.md tells an operator to.
+type Rotation struct {
 	world        *engine.World
 	cluster      *cluster.Cluster
 	rng          *rand.Rand
 	fingerprints []string // as options
 	retired      bool
 	status       string // the output of the last command that failed
+}
+
+// NewRotation returns a rotation for a cluster that encrypts.
+func NewRotation(w *engine.World, c *cluster.Cluster, rng *rand.Rand) *Rotation {
+	return &Rotation{world: w, cluster: c, rng: rng}
+}
+
+// Activate distributes the new secret and then makes it the active one. It restarts the proxies.
+func (r *Rotation) Activate(ctx context.Context) error {
+	first := r.cluster.Encryption().First
+	return errors.Join(r.setSecrets(ctx, first, first, nextSecret), r.setSecrets(ctx, nextSecret, first, nextSecret))
+}
+
+// Rewrap runs "apus root-secret rewrap" once on all nodes. Some of the commands are killed.
+func (r *Rotation) Rewrap(ctx context.Context) { r.rewrap(ctx, true) }
+
+// Retire rewraps until the first secret is reported as removable, and removes it.
+func (r *Rotation) Retire(ctx context.Context, report *engine.Report) error {
+	if report.Checks++; r.retired {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, rotationTimeout)
+	defer cancel()
+	if !r.awaitRemovable(limited, false) {
+		report.Violations = append(report.Violations, engine.Violation{
+			Check: "rotation/stuck", Message: fmt.Sprintf("the old root secret is still needed after %v without faults", rotationTimeout), Detail: r.status,
+		})
+		return nil
+	}
+	return r.remove(ctx)
 }
 
 // startRotation begins a rotation beside the clients and the faults, in half of the runs that
@@ -50,14 +80,13 @@ func (s *simulation) startRotation(ctx context.Context) (pause func() error) {
 	if drawn := rng.IntN(2) == 0 && profile != "calm"; s.cluster.Encryption() == nil || choice == "off" || choice == "" && !drawn {
 		return func() error { return nil }
 	}
-	r := &rotation{world: s.world, cluster: s.cluster, rng: rng}
+	r := NewRotation(s.world, s.cluster, rng)
 	s.rotation = r
 	rewrapping, stop := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() {
 		time.Sleep(time.Duration(rng.Int64N(int64(s.spec.duration(s.world) / 3))))
-		first := s.cluster.Encryption().First
-		err := errors.Join(r.setSecrets(ctx, first, first, nextSecret), r.setSecrets(ctx, nextSecret, first, nextSecret))
+		err := r.Activate(ctx)
 		if err == nil && r.awaitRemovable(rewrapping, true) {
 			s.world.Mark("root secret removed under load")
 			err = r.remove(ctx)
@@ -74,19 +103,8 @@ func (s *simulation) finishRotation(ctx context.Context) error {
 	if r == nil {
 		return nil
 	}
-	s.report.Checks++
-	if !r.retired {
-		limited, cancel := context.WithTimeout(ctx, rotationTimeout)
-		defer cancel()
-		if !r.awaitRemovable(limited, false) {
-			s.report.Violations = append(s.report.Violations, engine.Violation{
-				Check: "rotation/stuck", Message: fmt.Sprintf("the old root secret is still needed after %v without faults", rotationTimeout), Detail: r.status,
-			})
-			return nil
-		}
-		if err := r.remove(ctx); err != nil {
-			return err
-		}
+	if err := r.Retire(ctx, s.report); err != nil || !r.retired {
+		return err
 	}
 	return s.runScript(ctx, s.readEverything(), rotationClients)
 }
@@ -113,7 +131,7 @@ func (s *simulation) readEverything() *workload.Script {
 	return &workload.Script{Seed: s.world.Seed, Timeout: ResponseTimeout, Clients: [][]workload.Step{steps}}
 }
 
-func (r *rotation) setSecrets(ctx context.Context, active string, ids ...string) error {
+func (r *Rotation) setSecrets(ctx context.Context, active string, ids ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
 	r.world.Milestone("root secrets", strings.Join(ids, ","), active)
@@ -122,7 +140,7 @@ func (r *rotation) setSecrets(ctx context.Context, active string, ids ...string)
 	return err
 }
 
-func (r *rotation) remove(ctx context.Context) error {
+func (r *Rotation) remove(ctx context.Context) error {
 	r.retired = true
 	r.world.Mark("root secret removed")
 	return r.setSecrets(ctx, nextSecret, nextSecret)
@@ -130,17 +148,13 @@ func (r *rotation) remove(ctx context.Context) error {
 
 // awaitRemovable rewraps all nodes again and again, until the report says that the first secret
 // can be removed or ctx ends. With kills, some of the commands are killed.
-func (r *rotation) awaitRemovable(ctx context.Context, kills bool) bool {
-	secret := "--default-secret"
-	if id := r.cluster.Encryption().First; id != "" {
-		secret = "--secret=" + id
-	}
-	status := []string{"status", secret, "--settle=" + rotationSettle.String()}
+func (r *Rotation) awaitRemovable(ctx context.Context, kills bool) bool {
+	status := []string{"status", r.secretFlag(), "--settle=" + rotationSettle.String()}
 	for _, addr := range r.cluster.ProxyAddrs() {
 		status = append(status, "--proxy=http://"+addr)
 	}
 	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, 2*rotationSettle) {
-		r.rewrap(ctx, secret, kills)
+		r.rewrap(ctx, kills)
 		code, output := r.cluster.RunTool(ctx, commandMachine, rootsecret.Command(nil), status...)
 		if code == 0 {
 			return true
@@ -156,8 +170,16 @@ func (r *rotation) awaitRemovable(ctx context.Context, kills bool) bool {
 	return false
 }
 
+// secretFlag returns the flag that names the first secret.
+func (r *Rotation) secretFlag() string {
+	if id := r.cluster.Encryption().First; id != "" {
+		return "--secret=" + id
+	}
+	return "--default-secret"
+}
+
 // rewrap runs the command once on all nodes, slowly enough to meet requests and faults.
-func (r *rotation) rewrap(ctx context.Context, secret string, kills bool) {
+func (r *Rotation) rewrap(ctx context.Context, kills bool) {
 	if r.fingerprints == nil {
 		code, output := r.cluster.RunTool(ctx, commandMachine, rootsecret.Command(nil), "fingerprint")
 		if code != 0 {
@@ -167,7 +189,7 @@ func (r *rotation) rewrap(ctx context.Context, secret string, kills bool) {
 			r.fingerprints = append(r.fingerprints, "--fingerprint="+strings.Fields(line)[0])
 		}
 	}
-	args := append([]string{"rewrap", secret, "--keymaster=/etc/swift/keymaster.conf", "--files-per-second=20"}, r.fingerprints...)
+	args := append([]string{"rewrap", r.secretFlag(), "--keymaster=/etc/swift/keymaster.conf", "--files-per-second=20"}, r.fingerprints...)
 	var nodes sync.WaitGroup
 	for _, n := range r.cluster.Nodes() {
 		limit := rotationTimeout
@@ -185,19 +207,19 @@ func (r *rotation) rewrap(ctx context.Context, secret string, kills bool) {
 	nodes.Wait()
 }
 
-// checkRetired reports what still needs a root secret that has been removed: any object file,
-// current or not, queued container update or row.
-func (s *simulation) checkRetired() error {
-	if s.rotation == nil || !s.rotation.retired {
+// CheckRetired reports what still needs a root secret that has been removed: any object file,
+// current or not, queued container update or row. r may be nil.
+func (r *Rotation) CheckRetired(seen *check.Seen, report *engine.Report) error {
+	if r == nil || !r.retired {
 		return nil
 	}
 	var needy []string
-	for _, row := range s.seen.Rows {
+	for _, row := range seen.Rows {
 		if check.NeedsOtherSecret(row.StoredETag, nextSecret) {
 			needy = append(needy, fmt.Sprintf("the row %q of %q on %s", row.Name, row.Container, row.Device))
 		}
 	}
-	err := forEachDevice(s.cluster, func(fs host.FS, node int, dir string) error {
+	err := forEachDevice(r.cluster, func(fs host.FS, node int, dir string) error {
 		return WalkFiles(fs, dir, func(name string) error {
 			text, err := storedHeaders(fs, dir, name)
 			if check.NeedsOtherSecret(text, nextSecret) {
@@ -207,7 +229,7 @@ func (s *simulation) checkRetired() error {
 		})
 	})
 	if len(needy) > 0 {
-		s.report.Violations = append(s.report.Violations, engine.Violation{
+		report.Violations = append(report.Violations, engine.Violation{
 			Check: "rotation/needed", Message: "the root secret was reported as removable, but it is needed by " + needy[0], Detail: strings.Join(needy, "\n"),
 		})
 	}

@@ -61,7 +61,7 @@ func (s Spec) forSeed(w *engine.World) Spec {
 	s.shards, s.rules, s.length = true, heal.rules, cmp.Or(s.length, shardingLength)
 	s.cluster = func(w *engine.World) cluster.Config {
 		cfg := heal.cluster(w)
-		cfg.Repair.Options[daemon.ContainerSharder] = sharderOptions(w)
+		cfg.Repair.Options[daemon.ContainerSharder] = SharderOptions(w)
 		tuned := cfg.Tune
 		cfg.Tune = func(l *layout.Cluster) {
 			if tuned(l); l.Policies[0].EC != nil { // the decision logs need a replicated policy
@@ -91,9 +91,9 @@ func (s Spec) phase(w *engine.World) time.Duration {
 	return max(s.duration(w)-s.warmup(), passesPerPhase*time.Second) / 3
 }
 
-// sharderOptions returns the options that stay the same during a run. In most runs every replica
+// SharderOptions returns the options that stay the same during a run. In most runs every replica
 // acts as the leader at once.
-func sharderOptions(w *engine.World) []string {
+func SharderOptions(w *engine.World) []string {
 	rng := w.Stream("sharder options")
 	oneOf := func(key string, values ...int) string { return fmt.Sprint(key, " = ", values[rng.IntN(len(values))]) }
 	return []string{

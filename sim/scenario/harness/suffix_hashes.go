@@ -73,11 +73,11 @@ func CheckSuffixHashes(ctx context.Context, c *cluster.Cluster, h *model.NodeHis
 // hashedPartitions is the number of partitions whose hashes a random run checks.
 const hashedPartitions = 12
 
-// checkSampledHashes compares the suffix hashes of some partitions with the disks. It prefers
+// CheckSampledHashes compares the suffix hashes of some partitions with the disks. It prefers
 // partitions that hold timestamps with offsets.
-func (s *simulation) checkSampledHashes(ctx context.Context) error {
+func CheckSampledHashes(ctx context.Context, w *engine.World, c *cluster.Cluster, r *engine.Report) error {
 	var offset, plain []partition
-	err := forEachDevice(s.cluster, func(fs host.FS, node int, dir string) error {
+	err := forEachDevice(c, func(fs host.FS, node int, dir string) error {
 		seen := map[partition]bool{}
 		return WalkFiles(fs, dir, func(name string) error {
 			at := strings.Split(strings.TrimPrefix(name, dir+"/"), "/")
@@ -98,22 +98,19 @@ func (s *simulation) checkSampledHashes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rng := s.world.Stream("suffix hashes")
+	rng := w.Stream("suffix hashes")
 	for _, list := range [][]partition{offset, plain} {
 		rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	}
-	r := &engine.Report{}
 	all := append(offset, plain...)
 	for _, p := range all[:min(len(all), hashedPartitions)] {
-		if err := CompareSuffixHashes(ctx, s.cluster, p, false, r); err != nil {
+		if err := CompareSuffixHashes(ctx, c, p, false, r); err != nil {
 			return err
 		}
 	}
 	if len(offset) > 0 {
-		s.world.Mark("suffix hashes of timestamps with offsets")
+		w.Mark("suffix hashes of timestamps with offsets")
 	}
-	s.report.Checks += r.Checks
-	s.report.Violations = append(s.report.Violations, r.Violations...)
 	return nil
 }
 

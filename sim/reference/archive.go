@@ -1,0 +1,61 @@
+package reference
+
+import "slices"
+
+// archiveCurrent copies the current object to the archive of legacy versioning. That happens
+// before the request's body is read, so also for a PUT that is then refused.
+func (x *execution) archiveCurrent(s Settings) {
+	if s.Archive == "" {
+		return
+	}
+	if v, ok := x.key(newest, x.Key).Object(); ok {
+		x.archive(v)
+	}
+}
+
+// archive stores a version under its timestamp, unless the archive has it already.
+func (x *execution) archive(v Version) {
+	x.commit(func(b *Bucket) {
+		k := b.Keys[x.Key]
+		if i, found := slices.BinarySearchFunc(k.Archive, v.Step, func(o Version, step int) int { return o.Step - step }); !found {
+			k.Archive = slices.Insert(slices.Clone(k.Archive), i, v)
+		}
+		b.setKey(x.Key, k)
+	})
+}
+
+// restoreArchived is a DELETE in stack mode: the newest archived version replaces the object and
+// leaves the archive. It reports false if there is none.
+func (x *execution) restoreArchived(s Settings) bool {
+	listed := x.key(anyReplica, x.Key).Archive
+	if x.stale && len(listed) > 0 { // the listing may have entries of versions that are gone
+		listed = listed[:len(listed)-x.choose(len(listed)+1)]
+	}
+	if len(listed) == 0 {
+		return false
+	}
+	old := listed[len(listed)-1]
+	v := old
+	v.Step = x.Step
+	x.write(s, v)
+	x.commit(func(b *Bucket) {
+		k := b.Keys[x.Key]
+		k.Archive = slices.DeleteFunc(slices.Clone(k.Archive), func(o Version) bool { return o.Step == old.Step })
+		b.setKey(x.Key, k)
+	})
+	return true
+}
+
+// listArchive expects the archived versions by key, oldest first.
+func (x *execution) listArchive() Result {
+	if x.inFlux() || x.state().Archive == "" {
+		return unspecified()
+	}
+	var entries []Entry
+	for _, name := range x.keys {
+		for _, v := range x.state().Keys[name].Archive {
+			entries = append(entries, Entry{Key: name, ETag: v.ETag})
+		}
+	}
+	return listing(entries)
+}

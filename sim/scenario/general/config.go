@@ -1,0 +1,86 @@
+package general
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/impl/daemon"
+	"apus/impl/event"
+	"apus/impl/tools/layout"
+	"apus/sim/cluster"
+	"apus/sim/disk"
+	simnet "apus/sim/net"
+	"apus/sim/reference"
+	"apus/sim/scenario/harness"
+)
+
+// partsGrace is the time for which the part collector keeps unused parts.
+const partsGrace = time.Hour
+
+// clusterConfig draws the topology, the storage policies and the options of the run.
+func (r *run) clusterConfig() cluster.Config {
+	w, rng := r.world, r.world.Stream("cluster")
+	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(6) > 0}
+	r.policies = []layout.Policy{{Name: "gold", Replicas: replicas}}
+	if rng.IntN(5) < 2 {
+		coded := layout.Policy{Name: "coded", Replicas: 4, EC: &layout.EC{Type: "isa_l_rs_vand", Data: 2, Parity: 2, Segment: ecSegmentSize}}
+		r.policies = append(r.policies, coded)
+	}
+	cfg := cluster.Config{
+		Nodes: 3 + len(r.policies) + rng.IntN(3)/2, Proxies: proxies, Clients: 1, Memcacheds: rng.IntN(2), PartPower: 2, UpdaterInterval: harness.Century,
+		Net: simnet.Config{Buffer: netBuffer}, Group: r.injector.Install, Tune: r.tune,
+		Repair: cluster.Repair{Interval: harness.Century, OnDemand: true, Options: harness.DaemonOptionVariants(w)},
+		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, Written: r.checkPlaintext},
+		Events: func(machine string) *event.Sink {
+			if !strings.HasPrefix(machine, "proxy") {
+				return &event.Sink{}
+			}
+			return &event.Sink{ErrorLimit: r.noteErrorLimit}
+		},
+	}
+	options := cfg.Repair.Options
+	options[daemon.ObjectExpirer] = append(options[daemon.ObjectExpirer], fmt.Sprint("s3_parts_grace = ", partsGrace.Seconds()))
+	options[daemon.ContainerSync] = append(options[daemon.ContainerSync], harness.SyncHostsOption)
+	if r.handoffCopies = replicas; slices.Contains(options[daemon.ObjectReplicator], "handoff_delete = 2") {
+		r.handoffCopies = 2
+	}
+	if rng.IntN(2) == 0 {
+		cfg.Disk.Latency = harness.SSDLatency
+	}
+	if rng.IntN(6) == 0 { // like ext4, but so tight that ordinary metadata is affected
+		cfg.Disk.XattrLimit = 150 + rng.IntN(300)
+	}
+	return r.task.configure(cfg)
+}
+
+func (r *run) tune(l *layout.Cluster) {
+	harness.Tune(l)
+	harness.SetReclaimAge(l, harness.HealReclaimAge)
+	harness.VaryOptions(r.world, l)
+	// The model assumes that a write to a healthy cluster is listed when it is acknowledged.
+	l.Object = slices.DeleteFunc(l.Object, func(line string) bool { return strings.HasPrefix(line, "container_update_timeout") })
+	l.Default = append(l.Default, "shunt_inbound_x_timestamp = no") // for container sync without realms
+	rng := r.world.Stream("layout")
+	for _, variant := range []func(*layout.Cluster){harness.DisableInlinePut, harness.DisableRedoLog, harness.UseTwoRegions} {
+		if rng.IntN(3) == 0 {
+			variant(l)
+		}
+	}
+	l.Proxy = append(l.Proxy, "allow_account_management = true")
+	l.Container = append(l.Container, harness.SyncHostsOption)
+	l.Policies, l.AccessKeyAccount = r.policies, "test"
+	l.Filters = map[string][]string{"s3api": {
+		fmt.Sprint("min_segment_size = ", minPartSize), fmt.Sprint("immutable_parts = ", r.model.ImmutableParts),
+		"anonymous_account = " + cluster.Account, "lifecycle = true",
+	}}
+}
+
+// checkPlaintext reports content that reaches a disk of a cluster that encrypts.
+func (r *run) checkPlaintext(file string, data []byte) {
+	if r.cluster != nil && r.cluster.Encryption() != nil && bytes.Contains(data, []byte(reference.Watermark)) && !r.failed() {
+		r.violate("plaintext/body", "", "an object's body was written unencrypted to %s", file)
+	}
+}

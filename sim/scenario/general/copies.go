@@ -1,0 +1,100 @@
+package general
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"apus/impl/daemon"
+	"apus/impl/swift"
+	"apus/sim/scenario/harness"
+)
+
+// copies says where the newest write of an object, or a database, is stored.
+type copies struct {
+	newest    string // the timestamp; empty for a database
+	tombstone bool
+	// places holds the nodes, or the indexes of fragments, of which a second one adds no safety.
+	places map[string]bool
+	coded  bool
+}
+
+// checkedSweep is a sweep while no client is active. A replicator may remove a copy only if
+// enough others remain.
+func (r *run) checkedSweep(ctx context.Context, kind daemon.Kind, first int) {
+	if !slices.Contains(append(harness.Replicators(), daemon.ObjectReconstructor), kind) {
+		r.sweep(ctx, kind, first, nil)
+		return
+	}
+	before := r.findCopies()
+	r.sweep(ctx, kind, first, nil)
+	after := r.findCopies()
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		was, is := before[name], after[name]
+		if r.report.Checks++; is.newest > was.newest || r.reclaimable(was) {
+			continue
+		}
+		needed := len(was.places)
+		if !was.coded {
+			needed = min(needed, r.handoffCopies)
+		}
+		if (is.newest < was.newest || len(is.places) < needed) && !r.failed() {
+			r.violate("copies/removed", name, "before a pass of each %s, %s %s was on %v; then %s was on %v",
+				kind, name, was.newest, slices.Sorted(maps.Keys(was.places)), is.newest, slices.Sorted(maps.Keys(is.places)))
+		}
+	}
+}
+
+// reclaimable reports whether the copies may be those of a deletion that is older than reclaim_age.
+func (r *run) reclaimable(c copies) bool {
+	at, err := swift.ParseTimestamp(c.newest)
+	if err != nil {
+		return r.skipped > harness.HealReclaimAge
+	}
+	return c.tombstone && r.endpoint.Now().Sub(at.Time()) > harness.HealReclaimAge
+}
+
+// findCopies returns the copies of everything, by top-level directory and hash. Of erasure-coded
+// objects it counts the fragments of the newest write that is durable on some node.
+func (r *run) findCopies() map[string]copies {
+	type file struct{ node, name string }
+	files := map[string][]file{}
+	for i, n := range r.cluster.Nodes() {
+		root := path.Join("/srv/node", n.Devices[0]) + "/"
+		_ = harness.WalkFiles(r.cluster.Inspect(i), root, func(name string) error { // a device that has failed holds nothing
+			if at := strings.Split(strings.TrimPrefix(name, root), "/"); len(at) == 5 {
+				files[at[0]+"/"+at[3]] = append(files[at[0]+"/"+at[3]], file{n.Name, at[4]})
+			}
+			return nil
+		})
+	}
+	all := map[string]copies{}
+	for name, list := range files {
+		c := copies{places: map[string]bool{}}
+		for _, f := range list {
+			if at, index, ext := splitName(f.name); at > c.newest && (ext == ".ts" || ext == ".data" && (index == "" || strings.HasSuffix(f.name, "#d.data"))) {
+				c.newest, c.tombstone, c.coded = at, ext == ".ts", index != ""
+			}
+		}
+		for _, f := range list {
+			switch at, index, ext := splitName(f.name); {
+			case c.coded && at == c.newest && ext == ".data":
+				c.places["fragment "+index] = true
+			case ext == ".db", at == c.newest && ext != ".meta":
+				c.places[f.node] = true
+			}
+		}
+		all[name] = c
+	}
+	return all
+}
+
+// splitName splits the name of an object's file into its timestamp, fragment index and extension.
+func splitName(name string) (at, index, ext string) {
+	ext = path.Ext(name)
+	at, rest, _ := strings.Cut(strings.TrimSuffix(name, ext), "#")
+	index, _, _ = strings.Cut(rest, "#")
+	return at, index, ext
+}

@@ -1,0 +1,121 @@
+package general
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"apus/sim/driver"
+	"apus/sim/message"
+	"apus/sim/reference"
+)
+
+// exchange is a step in progress.
+type exchange struct {
+	step
+	bucket *bucket
+	trap   *message.Trap
+	// The client closes held when it pauses, and continues when resume is closed.
+	held, resume chan struct{}
+
+	begun        time.Duration
+	disconnected bool
+	records      []*reference.Record
+}
+
+// overlap sends the steps of a round. If the first is to be held up, the others begin then, and
+// it continues when they have ended.
+func overlap(ctx context.Context, first *exchange, others []*exchange) {
+	firstCtx, disconnect := context.WithCancel(ctx)
+	defer disconnect()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		first.send(firstCtx)
+	}()
+	if first.client == pausesMidway || first.fault != nil && first.fault.Effect == message.Hold {
+		select {
+		case <-first.trap.Fired():
+			if first.client == disconnects {
+				first.disconnected = true
+				disconnect()
+				time.Sleep(10 * time.Millisecond) // until the proxy has noticed
+			}
+		case <-first.held:
+		case <-done:
+		}
+	}
+	var running sync.WaitGroup
+	for _, e := range others {
+		running.Go(func() {
+			time.Sleep(e.delay)
+			e.send(ctx)
+		})
+	}
+	running.Wait()
+	first.trap.Release()
+	close(first.resume)
+	<-done
+}
+
+var errDisconnected = errors.New("the client has disconnected")
+
+func (e *exchange) send(ctx context.Context) {
+	d := driver.Delivery{Proxy: e.proxy, Tag: e.bucket.tag(e.Op)}
+	switch e.client {
+	case disconnectsMidway:
+		d.Midway = func() error { e.disconnected = true; return errDisconnected }
+	case pausesMidway:
+		d.Midway = func() error {
+			close(e.held)
+			select {
+			case <-e.resume:
+			case <-time.After(message.MaxHold):
+			}
+			return nil
+		}
+	}
+	e.begun = e.bucket.run.world.Now()
+	e.records = e.bucket.Do(ctx, e.Op, d)
+}
+
+// classify tells the checker which faults the records have met, given the health of the machines
+// since the start of the round.
+func (e *exchange) classify(machines reference.Health, since time.Duration) {
+	r, health, remark := e.bucket.run, machines, ""
+	killed := r.outages.interrupted(since)
+	interrupted, delayed := e.disconnected || killed, false
+	if e.disconnected {
+		r.countFault("client-disconnect")
+		remark = "  [" + string(e.client) + "]"
+	}
+	if target := e.trap.Target(); target != "" {
+		remark = fmt.Sprintf("  [%s: %q]", e.describeFault(), target)
+		r.countFault(faultNames[e.fault.Effect])
+		switch f := e.fault; {
+		case f.Effect == message.Hold:
+			delayed = true
+		case f.Replicas == 0:
+			interrupted = true
+		case f.Replicas == 1 && machines == reference.Healthy && f.Effect != message.FailAll:
+			health = reference.Impaired
+		default:
+			health = reference.Degraded
+		}
+	}
+	remark += [...]string{"", "  [impaired]", "  [degraded]"}[health]
+	for _, rec := range e.records {
+		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
+		rec.Clean = interrupted && !killed && !e.disconnected
+		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
+		e.bucket.record(rec, e.begun, e.proxy+1, remark)
+	}
+}
+
+// faultNames holds the names under which the summary counts faults of sub-requests.
+var faultNames = map[message.Effect]string{
+	message.Fail: "request-fail", message.FailAll: "request-fail", message.FailAfter: "response-fail", message.Lose: "response-lost",
+	message.Truncate: "response-truncated", message.Hold: "request-held", message.Kill: "proxy-kill",
+}

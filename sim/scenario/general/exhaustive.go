@@ -1,0 +1,71 @@
+package general
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"apus/sim/message"
+	"apus/sim/reference"
+)
+
+// enumerate runs a script once to count the sub-requests of its last round, and then on a new
+// bucket for each of them, with a fault there. A last round repeats the request, as a client would.
+func (r *run) enumerate(ctx context.Context) error {
+	const stream = "script"
+	probe := r.addBucket(stream)
+	g := probe.generator
+	g.rng = r.stream(scriptStream(0, 1))
+	script := g.rounds(4+g.rng.IntN(turnsPerPhase), nil)
+	size := pick(g.rng, 1, 1, 2)
+	for len(script) == 0 || script[len(script)-1][0].Kind.Reads() || len(script[len(script)-1]) < size {
+		script = append(script, g.round(size))
+	}
+	last := len(script) - 1
+	script[last][0].fault, script[last][0].client = nil, ""
+	if g.oneIn(2) {
+		g.queue = []reference.Op{script[last][0].Op}
+	}
+	script = append(script, g.round(1))
+	target := script[last][0].Step
+	for i, rd := range script {
+		script[i] = probe.enabled(rd)
+		probe.play(ctx, script[i])
+	}
+	for _, f := range r.faultPoints(probe.traps[target], size > 1) {
+		if !r.world.Part(fmt.Sprintf("the same requests on a new bucket, where in request %d %v", target, f)) {
+			continue
+		}
+		b := r.addBucket(stream)
+		b.generator = g
+		for i, rd := range script {
+			if i == last {
+				rd = slices.Clone(rd)
+				rd[0].fault = &f
+			}
+			b.play(ctx, rd)
+		}
+	}
+	return r.endPhase(ctx, &phase{number: 1})
+}
+
+// maxPoints limits the buckets of a run in mode exhaustive.
+const maxPoints = 40
+
+// faultPoints returns a fault for each sub-request in one of the two places.
+func (r *run) faultPoints(t *message.Trap, overlapping bool) (points []message.Fault) {
+	if t == nil {
+		return nil
+	}
+	rng := r.stream(faultsStream(1))
+	f := pick(rng, messageFaults(beyond)...)
+	if overlapping {
+		f.Effect = message.Hold
+	}
+	filters, servers := t.Counts()
+	n := map[bool]int{true: filters, false: servers}[f.Replicas == 0]
+	for f.Index = 0; f.Index < min(n, maxPoints); f.Index++ {
+		points = append(points, f)
+	}
+	return points
+}

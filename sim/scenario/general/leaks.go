@@ -1,0 +1,28 @@
+package general
+
+import (
+	"testing/synctest"
+	"time"
+
+	"apus/sim/reference"
+	"apus/sim/scenario/harness"
+)
+
+// checkIdleConnections reports a pooled connection with an unread response, which its next
+// request would receive. It applies while all machines work.
+func (r *run) checkIdleConnections() {
+	synctest.Wait()
+	r.report.Checks++
+	for _, c := range r.cluster.Conns() {
+		if c.DialerOpen && c.Unread > 0 && r.outages.health(r.world.Now()-abandonedTime) == reference.Healthy && !r.failed() {
+			r.violate("no leak/unread", c.DialerProc, "the idle connection %s → %s has %d unread bytes%s", c.DialerProc, c.Addr, c.Unread, harness.OpenedBy(c.Stack))
+		}
+	}
+}
+
+func (r *run) checkLeaks() {
+	time.Sleep(abandonedTime)
+	synctest.Wait()
+	r.report.Checks++
+	r.report.Violations = append(r.report.Violations, harness.FindLeaks(r.cluster, r.bodies, r.baseline)...)
+}

@@ -1,0 +1,273 @@
+package general
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"strconv"
+	"time"
+
+	"apus/faults/plan"
+	"apus/impl/daemon"
+	"apus/sim/cluster"
+	"apus/sim/reference"
+	"apus/sim/scenario/harness"
+)
+
+// task is what the operator does in the last phase of a run.
+type task interface {
+	configure(cluster.Config) cluster.Config
+	buckets() int
+	// usesBudget reports that the task costs one replica, so that nothing else may fail.
+	usesBudget() bool
+	// daemons returns the daemons that the task adds to the repair, and options their options for a pass.
+	daemons() []daemon.Kind
+	options(kind daemon.Kind, given map[string]string) map[string]string
+
+	begin(context.Context, *phase) error // on a cluster that has converged
+	overlap(ctx context.Context, p *phase, turn int)
+	finish(context.Context) error // once the outages have ended
+	verify(context.Context) error // once the cluster has converged
+	abort()
+}
+
+var tasks = map[string]func(idle) task{
+	"none":     func(i idle) task { return i },
+	"disk":     func(i idle) task { return &diskLoss{idle: i} },
+	"ring":     func(i idle) task { return rebalance{i} },
+	"sharding": func(i idle) task { return &sharding{idle: i} },
+	"rotation": func(i idle) task { return &rotation{idle: i} },
+	"relink":   func(i idle) task { return &relink{idle: i} },
+	"account":  func(i idle) task { return &accountDeletion{idle: i} },
+}
+
+// idle is the task of an operator who does nothing. The other tasks embed it.
+type idle struct{ *run }
+
+func (t idle) configure(c cluster.Config) cluster.Config                      { return harness.VaryEncryption(t.world, c) }
+func (idle) buckets() int                                                     { return buckets }
+func (idle) usesBudget() bool                                                 { return false }
+func (idle) daemons() []daemon.Kind                                           { return nil }
+func (idle) options(_ daemon.Kind, given map[string]string) map[string]string { return given }
+func (idle) begin(context.Context, *phase) error                              { return nil }
+func (idle) overlap(context.Context, *phase, int)                             {}
+func (idle) finish(context.Context) error                                     { return nil }
+func (idle) verify(context.Context) error                                     { return nil }
+func (idle) abort()                                                           {}
+
+// loseReplica applies an event after which one replica of anything may be missing until the repair.
+func (t idle) loseReplica(ctx context.Context, p *phase, e plan.Event) (applied bool, err error) {
+	if !t.part(p, "the operator's task: %v", e) {
+		return false, nil
+	}
+	for _, b := range t.run.buckets {
+		b.checker.Emptied()
+	}
+	return true, t.outages.apply(ctx, outage{Event: e, to: -1, health: reference.Impaired})
+}
+
+// diskLoss replaces a disk by an empty one, or has the auditors find corruption on it.
+type diskLoss struct {
+	idle
+	corrupt bool
+}
+
+func (*diskLoss) usesBudget() bool { return true }
+
+func (t *diskLoss) begin(ctx context.Context, p *phase) error {
+	rng := t.world.Stream("disk")
+	e := t.drawEvent(rng, p.victim, pick(rng, "disk-wipe", "disk-wipe", "disk-rot", "disk-rot", "disk-lost-write", "database-rot"))
+	if t.corrupt = e.Kind != "disk-wipe"; t.corrupt {
+		e.Args = map[string]string{"files": strconv.Itoa(1 + rng.IntN(12)), "how": pick(rng, "page", "cut", "gone")}
+		if e.Kind != "database-rot" {
+			delete(e.Args, "how")
+		}
+	}
+	if applied, err := t.loseReplica(ctx, p, e); !applied || err != nil || !t.corrupt {
+		return err
+	}
+	if rng.IntN(2) == 0 {
+		for _, b := range t.run.buckets {
+			b.readCorrupt(ctx)
+		}
+	}
+	for _, kind := range auditors { // Swift does not verify ranges, so clients must wait for the auditors
+		t.sweep(ctx, kind, 0, nil)
+	}
+	return nil
+}
+
+// rebalance changes the weight of a device. Half of the machines get the new rings only after the last turn.
+type rebalance struct{ idle }
+
+func (rebalance) usesBudget() bool { return true }
+
+// ringReload is how long a daemon may keep using a ring whose file has been replaced.
+const ringReload = 16 * time.Second
+
+func (t rebalance) begin(ctx context.Context, p *phase) error {
+	rng := t.world.Stream("ring")
+	e := t.drawEvent(rng, p.victim, "ring-change")
+	e.Args = map[string]string{"weight": pick(rng, "0", "30", "300")}
+	_, err := t.loseReplica(ctx, p, e)
+	time.Sleep(ringReload)
+	return err
+}
+
+func (rebalance) finish(context.Context) error { time.Sleep(ringReload); return nil }
+
+// sharding splits every container with a few rows. In half of the runs the shards then shrink again.
+type sharding struct {
+	idle
+	threshold string // empty until the task begins
+}
+
+func (t *sharding) configure(c cluster.Config) cluster.Config {
+	c.Repair.Options[daemon.ContainerSharder] = harness.SharderOptions(t.world)
+	return t.idle.configure(c)
+}
+
+func (*sharding) buckets() int { return buckets / 2 }
+
+func (t *sharding) daemons() []daemon.Kind {
+	if t.threshold == "" {
+		return nil
+	}
+	return []daemon.Kind{daemon.ContainerSharder}
+}
+
+func (t *sharding) options(kind daemon.Kind, given map[string]string) map[string]string {
+	if kind != daemon.ContainerSharder {
+		return given
+	}
+	options := map[string]string{"shard_container_threshold": t.threshold}
+	if t.threshold == smallThreshold {
+		options["rows_per_shard"], options["minimum_shard_size"] = "2", "1"
+	}
+	maps.Copy(options, given)
+	return options
+}
+
+const smallThreshold = "3"
+
+// begin degrades the cluster for the rest of the run, because updates that a shard redirects wait
+// in async_pending, where no listing sees them.
+func (t *sharding) begin(ctx context.Context, p *phase) error {
+	t.threshold = smallThreshold
+	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
+	for n := range t.world.Stream("sharding").IntN(4) {
+		t.overlap(ctx, p, -2*(n+1))
+	}
+	return nil
+}
+
+func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
+	if turn%2 == 0 && t.part(p, "turn %d: a pass of each sharder", turn) {
+		t.note("a pass of each sharder")
+		t.sweep(ctx, daemon.ContainerSharder, 0, nil)
+	}
+}
+
+func (t *sharding) finish(context.Context) error {
+	t.threshold = pick(t.world.Stream("shrinking"), smallThreshold, "1000")
+	return nil
+}
+
+// rotation replaces the root secret.
+type rotation struct {
+	idle
+	*harness.Rotation
+}
+
+func (t *rotation) configure(c cluster.Config) cluster.Config { return harness.Encrypt(t.world, c) }
+
+func (t *rotation) begin(ctx context.Context, _ *phase) error {
+	t.Rotation = harness.NewRotation(t.world, t.cluster, t.world.Stream("rotation"))
+	return errors.Join(t.Activate(ctx), t.endpoint.LogIn(ctx))
+}
+
+func (t *rotation) overlap(ctx context.Context, p *phase, turn int) {
+	if turn%4 == 1 && t.part(p, "turn %d: apus root-secret rewrap", turn) {
+		t.note("apus root-secret rewrap")
+		t.Rewrap(ctx)
+	}
+}
+
+func (t *rotation) verify(ctx context.Context) error {
+	if err := errors.Join(t.Retire(ctx, t.report), t.endpoint.LogIn(ctx), t.converge(ctx)); err != nil {
+		return err
+	}
+	seen, _, err := t.inspect(ctx)
+	if err != nil {
+		return err
+	}
+	return t.CheckRetired(seen, t.report)
+}
+
+// relink increases the partition power of a storage policy, or cancels the increase.
+type relink struct {
+	idle
+	increase *harness.Increase // nil unless it is in progress
+	done     *harness.Increase
+}
+
+func (t *relink) begin(ctx context.Context, p *phase) error {
+	if cancel := t.world.Stream("relink").IntN(4) == 0; t.part(p, "the operator's task: a partition power increase") {
+		t.increase = harness.NewIncrease(ctx, t.world, t.cluster, time.Second, cancel)
+		t.outages.add(&period{outage: outage{to: -1}, health: reference.Impaired})
+	}
+	return nil
+}
+
+func (t *relink) finish(context.Context) error {
+	t.done, t.increase = t.increase, nil
+	return t.done.Await(t.report)
+}
+
+func (t *relink) verify(context.Context) error { return t.done.CheckLeftovers(t.report) }
+func (t *relink) abort()                       { t.increase.Abort() }
+
+// accountDeletion fills another account and deletes it. Its contents must be gone after the repair.
+type accountDeletion struct {
+	idle
+	admin *harness.Client
+}
+
+func (t *accountDeletion) daemons() []daemon.Kind {
+	if t.admin == nil {
+		return nil
+	}
+	return []daemon.Kind{daemon.AccountReaper}
+}
+
+func (t *accountDeletion) begin(ctx context.Context, _ *phase) (err error) {
+	if t.admin, err = harness.Dial(ctx, t.cluster, 0); err == nil {
+		t.admin, err = t.admin.AsUser(ctx, "admin:admin", "admin")
+	}
+	if err != nil {
+		return err
+	}
+	t.admin.Account = "/v1/" + harness.DeletedAccount
+	for i, name := range []string{"/plain", "/versioned"} {
+		_, err = t.admin.Expect(ctx, http.StatusCreated, http.MethodPut, name, "", harness.Header{"X-Versions-Enabled": strconv.FormatBool(i > 0)})
+		for n := 0; n < 3 && err == nil; n++ {
+			_, err = t.admin.Expect(ctx, http.StatusCreated, http.MethodPut, fmt.Sprint(name, "/object", n/2), "content", nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// overlap deletes the account amid the faults. If that fails, it tries again in the next turn.
+func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
+	if turn >= 2 && t.part(p, "turn %d: the account is deleted and reaped", turn) {
+		_, _, _ = t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
+		if turn%3 == 0 {
+			t.sweep(ctx, daemon.AccountReaper, 0, nil)
+		}
+	}
+}

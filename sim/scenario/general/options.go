@@ -1,0 +1,87 @@
+package general
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"apus/sim/scenario/harness"
+)
+
+// Options that override what the seed chooses.
+const (
+	FeaturesOption = "features" // comma-separated names, for every bucket
+	ModeOption     = "mode"
+	OperatorOption = "operator" // the operator's task
+	// VaryOption is a list of numbers, each of which redraws one script or the faults of one phase.
+	VaryOption = "vary"
+)
+
+func (r *run) readOptions() error {
+	rng := r.world.Stream("mode")
+	r.mode = pick(rng, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, exhaustive, exhaustive, exhaustive)
+	name := pick(rng, "none", "none", "none", "none", "disk", "disk", "disk", "ring", "ring", "sharding", "rotation", "relink", "account")
+	_, named := r.world.Options[OperatorOption]
+	if named && r.mode == exhaustive {
+		r.mode = budget
+	}
+	err := errors.Join(
+		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive),
+		r.choice(OperatorOption, &name, slices.Sorted(maps.Keys(tasks))...),
+		r.readVariations(), harness.CheckEncryptionOptions(r.world),
+	)
+	if list, given := r.world.Options[FeaturesOption]; given && err == nil {
+		r.features, err = parseFeatures(list)
+	}
+	impossible := r.mode == exhaustive && name != "none" || name == "rotation" && r.world.Options[harness.EncryptionOption] == "off"
+	switch {
+	case err != nil:
+		return err
+	case impossible && named:
+		return fmt.Errorf("the option %s is %s, which the options %s and %s rule out; remove one", OperatorOption, name, ModeOption, harness.EncryptionOption)
+	case impossible:
+		name = "none"
+	}
+	r.task = tasks[name](idle{r})
+	r.watchesHealth = r.mode != exhaustive && (rng.IntN(10) == 0 || name == "disk" && rng.IntN(2) == 0)
+	r.world.Mark("operator: " + name)
+	return nil
+}
+
+// choice replaces a value by that of an option, if it is given.
+func (r *run) choice(option string, value *string, valid ...string) error {
+	given, ok := r.world.Options[option]
+	if ok && !slices.Contains(valid, given) {
+		return fmt.Errorf("the option %s is %q; use one of %s", option, given, strings.Join(valid, ", "))
+	} else if ok {
+		*value = given
+	}
+	return nil
+}
+
+func scriptStream(bucket, phase int) string { return fmt.Sprintf("script %d, phase %d", bucket, phase) }
+func faultsStream(phase int) string         { return fmt.Sprint("phase ", phase) }
+
+func (r *run) readVariations() error {
+	r.variations = map[string]string{}
+	for text := range strings.FieldsFuncSeq(r.world.Options[VaryOption], func(c rune) bool { return c == ',' }) {
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return fmt.Errorf("the option %s has %q; use numbers, separated by commas", VaryOption, text)
+		}
+		rng := rand.New(rand.NewPCG(n, 0))
+		phase, bucket := 1+rng.IntN(phases), rng.IntN(buckets)
+		if r.mode == exhaustive {
+			phase, bucket = 1, 0
+		}
+		r.variations[pick(rng, faultsStream(phase), scriptStream(bucket, phase))] = " " + text
+	}
+	return nil
+}
+
+// stream returns a random stream that VaryOption can replace.
+func (r *run) stream(name string) *rand.Rand { return r.world.Stream(name + r.variations[name]) }

@@ -1,0 +1,157 @@
+package general
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"apus/faults/catalog"
+	"apus/faults/plan"
+	"apus/impl/event"
+	"apus/sim/reference"
+)
+
+// outage is a fault that begins in the turn from, and ends before the turn to.
+type outage struct {
+	plan.Event // At is the time from the start of the turn
+	from, to   int
+	health     reference.Health
+}
+
+// stops reports whether no daemon can run on a node during the outage.
+func (o outage) stops(node string) bool {
+	machine, _ := catalog.Split(o.Target)
+	return machine == node && slices.Contains([]string{"kill", "restart", "power-cut", "pause", "disk-stall"}, o.Kind)
+}
+
+// blackout cuts the power of all storage nodes, and starts them again at once.
+func (r *run) blackout(ctx context.Context, mode string) error {
+	cut := &period{health: reference.Degraded, interrupts: true, outage: outage{to: -1}}
+	r.outages.add(cut)
+	r.countFault("blackout")
+	r.note("all nodes lose power, and start again")
+	var starts []func(context.Context) error
+	for _, n := range r.cluster.Nodes() {
+		start, err := r.cluster.Apply(ctx, plan.Event{Kind: "power-cut", Target: n.Name, Args: map[string]string{"mode": mode}})
+		if err != nil {
+			return err
+		}
+		starts = append(starts, start)
+	}
+	var err error
+	for _, start := range starts {
+		err = errors.Join(err, start(ctx))
+	}
+	err = errors.Join(err, r.cluster.AwaitReady(ctx, time.Minute))
+	cut.to = r.world.Now()
+	time.Sleep(2 * suppressionTime)
+	return err
+}
+
+// killProxy kills a proxy, and starts it again at once.
+func (r *run) killProxy(ctx context.Context, machine string) {
+	const bootTime = 2 * time.Second // including the keys from a key server
+	r.outages.add(&period{to: r.world.Now() + bootTime, interrupts: true})
+	start, err := r.cluster.Apply(ctx, plan.Event{Kind: "kill", Target: machine})
+	if err == nil {
+		err = start(ctx)
+	}
+	if err != nil {
+		r.violate("error", machine, "restarting %s: %v", machine, err)
+	}
+}
+
+// suppressionTime is how long proxies skip a node that has had too many errors, and a second more.
+const suppressionTime = 6 * time.Second
+
+// noteErrorLimit records that a proxy skips a node.
+func (r *run) noteErrorLimit(e event.ErrorLimit) {
+	health := reference.Degraded
+	for _, n := range r.cluster.Nodes() {
+		if strings.HasPrefix(e.Node, n.IP+":") && n.Name == r.outages.victim && r.mode == budget {
+			health = reference.Impaired
+		}
+	}
+	r.outages.add(&period{to: r.world.Now() + suppressionTime, health: health})
+}
+
+// outages records when the machines were affected.
+type outages struct {
+	run    *run
+	victim string
+
+	mu      sync.Mutex
+	periods []*period
+}
+
+// period is a time in which a fault lasted.
+type period struct {
+	outage
+	to         time.Duration // 0 while it lasts
+	health     reference.Health
+	interrupts bool // any request may get no response
+	undo       func(context.Context) error
+}
+
+func (o *outages) add(p *period) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.periods = append(o.periods, p)
+}
+
+func (o *outages) since(t time.Duration) []*period {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(o.periods), func(p *period) bool { return p.to != 0 && p.to < t })
+}
+
+// health returns the worst health since a time.
+func (o *outages) health(since time.Duration) (worst reference.Health) {
+	for _, p := range o.since(since) {
+		worst = max(worst, p.health)
+	}
+	return worst
+}
+
+func (o *outages) interrupted(since time.Duration) bool {
+	return slices.ContainsFunc(o.since(since), func(p *period) bool { return p.interrupts })
+}
+
+func (o *outages) apply(ctx context.Context, out outage) error {
+	undo, err := o.run.cluster.Apply(ctx, out.Event)
+	o.add(&period{outage: out, health: out.health, undo: undo})
+	o.run.countFault(out.Kind)
+	o.run.note("fault begins: %v", out.Event)
+	return err
+}
+
+// end ends the selected outages, and waits until the proxies use their nodes again.
+func (o *outages) end(ctx context.Context, selected func(outage) bool) error {
+	ending := slices.DeleteFunc(o.since(o.run.world.Now()), func(p *period) bool { return p.to != 0 || !selected(p.outage) })
+	if len(ending) == 0 {
+		return nil
+	}
+	var err error
+	for _, p := range ending {
+		if p.undo != nil {
+			err = errors.Join(err, p.undo(ctx))
+		}
+		if p.Kind != "" {
+			o.run.note("fault ends: %v", p.Event)
+		}
+	}
+	err = errors.Join(err, o.run.cluster.AwaitReady(ctx, time.Minute))
+	for _, p := range ending {
+		p.to = o.run.world.Now()
+	}
+	time.Sleep(2 * suppressionTime)
+	return err
+}
+
+// stopped reports whether no daemon can run on a node now.
+func (o *outages) stopped(node string) bool {
+	return slices.ContainsFunc(o.since(o.run.world.Now()), func(p *period) bool { return p.to == 0 && p.stops(node) })
+}

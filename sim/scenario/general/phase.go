@@ -1,0 +1,246 @@
+package general
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"apus/faults/catalog"
+	"apus/faults/nemesis"
+	"apus/faults/plan"
+	"apus/sim/message"
+	"apus/sim/reference"
+)
+
+// messageFaults returns the faults of sub-requests in a mode, without their index.
+func messageFaults(mode string) (faults []message.Fault) {
+	if mode == calm {
+		return nil
+	}
+	for _, e := range []message.Effect{message.Fail, message.FailAll, message.FailAfter, message.Hold, message.Kill} {
+		faults = append(faults, message.Fault{Effect: e})
+	}
+	for _, e := range []message.Effect{message.Fail, message.FailAfter, message.Lose, message.Truncate} {
+		faults = append(faults, message.Fault{Effect: e, Replicas: 1})
+		if mode == beyond {
+			faults = append(faults, message.Fault{Effect: e, Replicas: 2}, message.Fault{Effect: e, Replicas: message.All})
+		}
+	}
+	return faults
+}
+
+// phase holds everything that happens beside the clients' requests during some turns.
+type phase struct {
+	number   int
+	victim   string // the node that may fail within the budget
+	messages []message.Fault
+	// age passes before the first turn, and idle after the last one, while its outages go on.
+	age, idle time.Duration
+	outages   []outage
+	// blackouts holds by turn when all nodes lose power. A negative time means before the turn.
+	blackouts map[int]time.Duration
+	cutMode   string
+	sweeps    []sweep
+}
+
+// Turns of the sweeps that follow the last turn, before and after the outages end.
+const (
+	duringOutages = turnsPerPhase + iota
+	afterOutages
+)
+
+const day = 24 * time.Hour
+
+func (r *run) drawPhase(number int) *phase {
+	rng := r.stream(faultsStream(number))
+	p := &phase{
+		number: number, victim: pick(rng, r.cluster.Nodes()...).Name, messages: messageFaults(r.mode), blackouts: map[int]time.Duration{},
+		idle: pick(rng, 0, 0, 15*time.Minute, 50*time.Hour, 5*day), cutMode: pick(rng, "drop", "drop", "random"),
+	}
+	if number > 1 && rng.IntN(4) == 0 {
+		p.age = 8 * day // more than reclaim_age
+	}
+	for _, turn := range []int{rng.IntN(turnsPerPhase), rng.IntN(turnsPerPhase), duringOutages, duringOutages, afterOutages, afterOutages} {
+		if s := r.drawSweep(rng, turn); rng.IntN(3) > 0 {
+			p.sweeps = append(p.sweeps, s)
+		}
+	}
+	switch {
+	case number == phases && r.task.usesBudget():
+		p.messages = slices.DeleteFunc(p.messages, func(f message.Fault) bool { return f.Replicas > 0 })
+	case r.mode == calm:
+	case rng.IntN(5) == 0:
+		for range 2 {
+			p.blackouts[rng.IntN(turnsPerPhase+1)] = pick(rng, -1, -1, time.Duration(rng.IntN(10_000))*time.Microsecond)
+		}
+	default:
+		r.drawOutages(rng, p)
+	}
+	return p
+}
+
+// drawOutages draws faults of the victim. Beyond the budget, a second node joins some of them.
+func (r *run) drawOutages(rng *rand.Rand, p *phase) {
+	for from := rng.IntN(4); from < turnsPerPhase; {
+		to := from + 1 + rng.IntN(4)
+		e := r.drawEvent(rng, p.victim, pick(rng,
+			pick(rng, "kill", "kill", "power-cut", "net-refuse", "disk-unmount"), pick(rng, "kill", "power-cut", "disk-full", "disk-eio"),
+			pick(rng, "net-blackhole", "net-latency", "net-reset", "pause", "restart", "disk-slow", "disk-dropout", "disk-writeback", "disk-readonly"),
+		))
+		if to >= turnsPerPhase-1 {
+			to = afterOutages
+		}
+		p.outages = append(p.outages, outage{e, from, to, reference.Impaired})
+		if other := pick(rng, r.cluster.Nodes()...).Name; r.mode == beyond && other != p.victim && rng.IntN(3) > 0 {
+			e := r.drawEvent(rng, other, pick(rng, "kill", "net-refuse", "partition"))
+			p.outages = append(p.outages, outage{e, from + rng.IntN(min(to, turnsPerPhase)-from), to, reference.Degraded})
+		}
+		from = to + 1 + rng.IntN(4)
+	}
+}
+
+// drawEvent draws a fault of a node, which begins before or shortly after the start of a turn.
+func (r *run) drawEvent(rng *rand.Rand, node, kind string) plan.Event {
+	for {
+		e := nemesis.Event(rng, r.cluster.Topology(), kind)
+		machine, process := catalog.Split(e.Target)
+		if machine == node && !strings.Contains(process, "-") && (e.Peer == "" || strings.HasPrefix(e.Peer, "proxy")) {
+			if kind, _ := catalog.Lookup(kind); kind.For == catalog.Must {
+				e.For = time.Second // the phase ends the fault, whatever its duration
+			}
+			e.At = pick(rng, 0, time.Duration(rng.IntN(10_000))*time.Microsecond)
+			return e
+		}
+	}
+}
+
+// part reports whether shrinking has left a part of the phase.
+func (r *run) part(p *phase, format string, args ...any) bool {
+	return r.world.Part(fmt.Sprintf("phase %d, ", p.number) + fmt.Sprintf(format, args...))
+}
+
+func (r *run) runPhase(ctx context.Context, p *phase) error {
+	r.outages.victim = p.victim
+	p.outages = slices.DeleteFunc(p.outages, func(o outage) bool { return !r.part(p, "turns %d to %d: %v", o.from, o.to-1, o.Event) })
+	if p.age > 0 && r.part(p, "before the first turn: %v pass", p.age) {
+		if err := errors.Join(r.advance(ctx, p.age), r.converge(ctx)); err != nil {
+			return err
+		}
+	}
+	if p.number == phases {
+		if err := r.task.begin(ctx, p); err != nil {
+			return err
+		}
+	}
+	var scripts [][][]round // by bucket and turn
+	for i, b := range r.buckets {
+		b.generator.rng = r.stream(scriptStream(i, p.number))
+		scripts = append(scripts, b.generator.script(turnsPerPhase, p.messages))
+	}
+	for n := 0; n < turnsPerPhase && !r.failed(); n++ {
+		if err := r.runTurn(ctx, p, n, scripts); err != nil {
+			return err
+		}
+	}
+	return r.endPhase(ctx, p)
+}
+
+// runTurn plays one turn of every bucket.
+func (r *run) runTurn(ctx context.Context, p *phase, n int, scripts [][][]round) error {
+	if err := errors.Join(r.outages.end(ctx, func(o outage) bool { return o.to == n }), r.cutPower(ctx, p, n, true)); err != nil {
+		return err
+	}
+	var running sync.WaitGroup
+	errs := make([]error, len(p.outages)+1)
+	for i, o := range p.outages {
+		if o.from == n {
+			running.Go(func() {
+				time.Sleep(o.At)
+				errs[i] = r.outages.apply(ctx, o)
+			})
+		}
+	}
+	running.Go(func() { errs[len(p.outages)] = r.cutPower(ctx, p, n, false) })
+	if _, cut := p.blackouts[n]; !cut && !slices.ContainsFunc(p.outages, func(o outage) bool { return o.from == n }) {
+		running.Go(func() { r.runSweeps(ctx, p, n) })
+		if p.number == phases {
+			running.Go(func() { r.task.overlap(ctx, p, n) })
+		}
+	}
+	for i, b := range r.buckets {
+		running.Go(func() {
+			for _, rd := range scripts[i][n] {
+				b.play(ctx, b.enabled(rd))
+			}
+		})
+	}
+	running.Wait()
+	r.changedAt = r.endpoint.Now()
+	r.checkIdleConnections()
+	return errors.Join(errs...)
+}
+
+// cutPower applies the blackout before or during a turn, if there is one.
+func (r *run) cutPower(ctx context.Context, p *phase, turn int, before bool) error {
+	at, ok := p.blackouts[turn]
+	if !ok || before != (at < 0 || turn == turnsPerPhase) || !r.part(p, "turn %d: all nodes lose power", turn) {
+		return nil
+	}
+	time.Sleep(at)
+	for _, b := range r.buckets {
+		b.disturbed = true
+	}
+	return r.blackout(ctx, p.cutMode)
+}
+
+// endPhase lets daemons work on what the turns have left, at first while the outages go on. Then
+// the cluster must converge, and clients read every bucket.
+func (r *run) endPhase(ctx context.Context, p *phase) error {
+	r.changedAt = r.endpoint.Now()
+	steps := []func() error{
+		func() error { return r.cutPower(ctx, p, turnsPerPhase, true) },
+		func() error {
+			if p.idle == 0 || !r.part(p, "after the last turn: %v pass", p.idle) {
+				return nil
+			}
+			return r.advance(ctx, p.idle)
+		},
+		func() error { r.runSweeps(ctx, p, duringOutages); return r.probeHealth(ctx) },
+		func() error { return r.outages.end(ctx, func(outage) bool { return true }) },
+		func() error { time.Sleep(2 * suppressionTime); r.runSweeps(ctx, p, afterOutages); return nil },
+		func() error { return r.onLastPhase(ctx, p, r.task.finish) },
+		func() error { return r.converge(ctx) },
+		func() error { return r.awaitHealth(ctx) },
+		func() error { return r.onLastPhase(ctx, p, r.task.verify) },
+		func() error { r.phasesEnded++; r.readBack(ctx); return nil },
+	}
+	for _, step := range steps {
+		if r.failed() {
+			return r.outages.end(ctx, func(outage) bool { return true })
+		}
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) onLastPhase(ctx context.Context, p *phase, do func(context.Context) error) error {
+	if p.number < phases {
+		return nil
+	}
+	return do(ctx)
+}
+
+// advance lets time pass in which nothing runs. Tokens expire meanwhile.
+func (r *run) advance(ctx context.Context, by time.Duration) error {
+	r.cluster.AdvanceClocks(by)
+	r.skipped += by
+	r.note("%v pass", by)
+	return r.endpoint.LogIn(ctx)
+}
