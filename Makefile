@@ -38,7 +38,7 @@ COMMIT := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null)+$(COMMIT))
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
-.PHONY: help deployments check fmt vet lint unit sim nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
+.PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
         docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption functional s3-clients s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
@@ -76,6 +76,10 @@ include sim/engine/engine.mk
 ## sim: run the simulator for the duration FOR (2m), or for SEEDS seeds; exit 1 on a violation
 sim: $(SIM)
 	$(SIM) run $(if $(FOR),--stop-after $(FOR)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SCENARIO),--scenario $(SCENARIO))
+
+## coverage: list the code in impl that SEEDS (50) seeds of SCENARIO (general) never reach, in out/coverage
+coverage: $(SIM)
+	$(SIM) coverage --out $(OUT)/coverage $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SCENARIO),--scenario $(SCENARIO))
 
 ## nightly: run NIGHT (500) seeds, which must hit all coverage marks, then a coverage-guided search for EXPLORE (10m)
 nightly: $(SIM)

@@ -15,6 +15,7 @@ import (
 
 	"apus/cmd/manual"
 	"apus/cmd/version"
+	"apus/sim/cover"
 	"apus/sim/engine"
 	"apus/sim/scenario"
 )
@@ -29,7 +30,8 @@ type settings struct {
 	out      string
 	order    engine.Order
 
-	registry registry
+	registry     registry
+	instrumented *cover.Simulator // if not nil, the workers run this build
 }
 
 // registry maps names to the scenarios that can be run.
@@ -63,7 +65,7 @@ minimized case.`,
 	// Each command gets its own settings, so that their flag defaults stay independent.
 	one := func(make func(*settings) *cobra.Command) *cobra.Command { return make(&settings{registry: known}) }
 	root.AddCommand(manual.Command(root), one(runCommand), mergeCommand(), one(exploreCommand), one(replayCommand), one(shrinkCommand), one(explainCommand), one(determinismCommand),
-		one(benchCommand), one(scenariosCommand), faultsCommand(), marksCommand(), plantedBugsCommand(known), mutateCommand(known),
+		one(coverageCommand), one(benchCommand), one(scenariosCommand), faultsCommand(), marksCommand(), plantedBugsCommand(known), mutateCommand(known),
 		confinedCommand(), testCommand(), overlayCommand(), one(workerCommand), spinCommand())
 	return root
 }
@@ -90,10 +92,15 @@ func (s *settings) job(seed uint64) engine.Job {
 	return engine.Job{Scenario: s.scenario, Seed: seed, For: s.virtual, Options: s.options.values, Order: s.order}
 }
 
-// farm returns a worker pool that runs this binary.
+// farm returns a worker pool that runs this binary, or the instrumented one if there is one.
 func (s *settings) farm() (*engine.Farm, error) {
 	if err := s.validate(); err != nil {
 		return nil, err
+	}
+	if s.instrumented != nil {
+		farm := s.registry.farm(s.instrumented.Binary, s.workers, s.limit)
+		farm.Cover = s.instrumented.Read
+		return farm, nil
 	}
 	self, err := os.Executable()
 	if err != nil {

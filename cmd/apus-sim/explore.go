@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"apus/sim/cover"
 	"apus/sim/engine"
 	"apus/sim/explore"
 	"apus/sim/scenario"
@@ -23,14 +24,19 @@ func exploreCommand(s *settings) *cobra.Command {
 	var corpus string
 	cmd := &cobra.Command{
 		Use:   "explore",
-		Short: "Run a coverage-guided search over fault plans",
-		Long: `Search for runs that hit coverage marks (see apus-sim marks). Their fault plans are
-saved in a corpus and mutated: different times, targets, additional faults, clusters
-and clients. Every run is checked as in apus-sim run.
+		Short: "Run a coverage-guided search",
+		Long: `Search for runs that cover new blocks of code in impl or hit new coverage marks (see
+apus-sim marks). They are saved in a corpus and mutated, most often those with the
+rarest coverage. In the scenario general, a mutation regenerates one part of the
+workload or the faults. In random and heal, it changes the fault plan, the cluster
+and the clients. Every run is checked as in apus-sim run.
 
-A plan stays in the corpus while it hits a mark that fewer than two other plans hit.
-The next search runs the corpus first, so the corpus is also a regression test.`,
-		Example: "  apus-sim explore --stop-after 10m\n  apus-sim explore --scenario heal --runs 200 --corpus nightly",
+In the root of the source tree, the command compiles a simulator with Go's coverage
+instrumentation. Elsewhere, or without Go, only the marks guide the search.
+
+A run stays in the corpus while it has a block or mark that fewer than two other runs
+have. The next search runs the corpus first, so the corpus is also a regression test.`,
+		Example: "  apus-sim explore --scenario general --stop-after 10m\n  apus-sim explore --scenario heal --runs 200 --corpus nightly",
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("runs") == cmd.Flags().Changed("stop-after") {
@@ -46,14 +52,22 @@ The next search runs the corpus first, so the corpus is also a regression test.`
 			if e.search, err = explore.New(corpus, s.scenario, found, first); err != nil {
 				return err
 			}
+			switch remove, err := s.instrument(cmd); {
+			case errors.Is(err, cover.ErrUnavailable):
+				fmt.Fprintf(cmd.OutOrStdout(), "only coverage marks guide this search: %v\n", err)
+			case err != nil:
+				return err
+			default:
+				defer remove()
+			}
 			return e.run(cmd)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&s.scenario, "scenario", "random", "scenario to run: random or heal")
-	f.StringVar(&corpus, "corpus", "out/corpus", "directory of saved fault plans")
+	f.StringVar(&s.scenario, "scenario", "random", "scenario to run: general, random or heal")
+	f.StringVar(&corpus, "corpus", "out/corpus", "directory of saved runs")
 	f.IntVar(&e.runs, "runs", 0, "number of runs")
-	f.DurationVar(&e.stopAfter, "stop-after", 0, "stop after this wall-clock time, for example 10m")
+	f.DurationVar(&e.stopAfter, "stop-after", 0, "stop after this wall-clock time, not counting compilation, for example 10m")
 	f.Uint64Var(&first, "first", 0, "the first new seed (default: after the seeds in the corpus)")
 	s.workerFlags(cmd)
 	return cmd
@@ -67,7 +81,8 @@ type exploration struct {
 	stopAfter time.Duration
 
 	findings
-	newMarks int // coverage marks hit for the first time
+	newMarks  int // coverage marks hit for the first time
+	newBlocks int // blocks covered for the first time
 }
 
 // roundSize is the number of runs in a batch, after which the next batch is generated. It is
@@ -114,36 +129,54 @@ func (e *exploration) round(ctx context.Context, farm *engine.Farm) error {
 	if err != nil {
 		return err
 	}
-	reached := map[explore.Run][]string{}
+	type features struct{ marks, blocks []string }
+	reached := map[explore.Run]features{}
 	jobs := func(yield func(engine.Job) bool) {
 		for _, r := range runs {
-			if !yield(withOptions(e.s.job(r.Seed), scenario.PlanOption, r.Plan)) {
+			if !yield(e.job(r)) {
 				return
 			}
 		}
 	}
 	err = farm.Run(ctx, jobs, func(result engine.Result) {
 		e.record(result)
-		reached[explore.Run{Seed: result.Seed, Plan: result.Options[scenario.PlanOption]}] = e.coverageMarks(&result)
+		r := explore.Run{Seed: result.Seed, Plan: result.Options[scenario.PlanOption], Vary: result.Options[explore.VaryOption]}
+		reached[r] = features{e.coverageMarks(&result), result.Blocks}
 	})
 	if err != nil {
 		return err
 	}
 	for _, r := range runs {
-		places, done := reached[r]
+		got, done := reached[r]
 		if !done {
 			continue // the time limit was reached
 		}
-		first, err := e.search.Learn(r, places)
+		news, blocks, err := e.search.LearnBlocks(r, got.marks, got.blocks)
 		if err != nil {
 			return err
 		}
-		if len(first) > 0 {
-			e.newMarks += len(first)
-			e.progress.suspend(func() { fmt.Fprintf(e.out, "%s: %s\n", e.search.File(r), strings.Join(first, ", ")) })
+		e.newMarks += len(news)
+		e.newBlocks += blocks
+		if blocks > 0 {
+			news = append(news, fmt.Sprint(blocks, " new blocks"))
+		}
+		if len(news) > 0 {
+			e.progress.suspend(func() { fmt.Fprintf(e.out, "%s: %s\n", e.search.File(r), strings.Join(news, ", ")) })
 		}
 	}
 	return nil
+}
+
+// job returns the job that executes a run.
+func (e *exploration) job(r explore.Run) engine.Job {
+	job := e.s.job(r.Seed)
+	switch {
+	case r.Vary != "":
+		return withOptions(job, explore.VaryOption, r.Vary)
+	case slices.Contains(e.s.registry[job.Scenario].Options, explore.VaryOption):
+		return job
+	}
+	return withOptions(job, scenario.PlanOption, r.Plan)
 }
 
 // record saves a failed run in a directory named after its run number, since several runs may
@@ -152,8 +185,8 @@ func (e *exploration) record(result engine.Result) {
 	name := fmt.Sprintf("explored-%d", e.sum.seeds+1)
 	file := filepath.Join(e.dir, name, scenario.PlanArtifact)
 	e.findings.record(e.s.withFiles(map[string]string{scenario.PlanOption: file}), name, result)
-	if result.Failed() { // a crashed run has not saved its own plan
-		e.recordError(os.WriteFile(file, []byte(result.Options[scenario.PlanOption]), 0o644))
+	if plan, given := result.Options[scenario.PlanOption]; given && result.Failed() { // a crashed run has not saved its own plan
+		e.recordError(os.WriteFile(file, []byte(plan), 0o644))
 	}
 }
 
@@ -172,5 +205,9 @@ func (e *exploration) coverageMarks(result *engine.Result) (names []string) {
 }
 
 func (e *exploration) status() string {
-	return fmt.Sprintf("%d runs, %d failed, %d marks hit, %d plans in the corpus", e.sum.seeds, e.sum.failed, e.newMarks, e.search.CorpusSize())
+	status := fmt.Sprintf("%d runs, %d failed, %d marks hit, %d plans in the corpus", e.sum.seeds, e.sum.failed, e.newMarks, e.search.CorpusSize())
+	if e.s.instrumented != nil {
+		status += fmt.Sprintf(", %d blocks covered", e.newBlocks)
+	}
+	return status
 }

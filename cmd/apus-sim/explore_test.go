@@ -42,6 +42,23 @@ func TestExplore(t *testing.T) {
 	require.Equal(t, fileNames(kept), fileNames(again))
 }
 
+// A search appends to the option vary, prints it in the replay command, and takes the same path
+// with any number of workers. The test runs outside the root of the source tree.
+func TestExploreVariations(t *testing.T) {
+	var corpora [][]string
+	for _, jobs := range []string{"1", "3"} {
+		corpus := t.TempDir()
+		out, err := simulate(t, "explore", "--scenario", "varies", "--runs", "48", "-j", jobs, "--out", t.TempDir(), "--corpus", corpus)
+		require.ErrorIs(t, err, errFound, out)
+		require.Equal(t, 1, strings.Count(out, "only coverage marks guide this search"), out)
+		require.Regexp(t, `replay \d+ --scenario varies -o 'vary=\d+,\d+'\n`, out)
+		kept, err := os.ReadDir(corpus)
+		require.NoError(t, err)
+		corpora = append(corpora, fileNames(kept))
+	}
+	require.Equal(t, corpora[0], corpora[1])
+}
+
 func fileNames(entries []os.DirEntry) (names []string) {
 	for _, e := range entries {
 		names = append(names, e.Name())

@@ -48,6 +48,7 @@ var testScenarios = func() registry {
 		return options, nil
 	}
 	all["parts"].Options = []string{engine.PartsOption}
+	all["varies"].Options = []string{"vary"}
 	all["wanders"].Options = []string{scenario.PlanOption}
 	all["wanders"].Settle = func(w *engine.World) (map[string]string, error) {
 		options := map[string]string{scenario.PlanOption: fmt.Sprintf("at %ds kill node1\n", w.Seed%60)}
@@ -84,6 +85,15 @@ var testRuns = map[string]engine.Scenario{
 			report.Violations = []engine.Violation{{Check: "calm", Message: "four faults"}}
 		}
 		return report, nil
+	},
+	// Each number of variations hits a different coverage mark, and two cause a violation.
+	"varies": func(_ context.Context, w *engine.World) (*engine.Report, error) {
+		n := len(strings.Fields(strings.ReplaceAll(w.Options["vary"], ",", " ")))
+		w.Mark(scenario.Places()[n].Name)
+		if n != 2 {
+			return nil, nil
+		}
+		return &engine.Report{Violations: []engine.Violation{{Check: "calm", Message: "varied by " + w.Options["vary"]}}}, nil
 	},
 	"parts": func(_ context.Context, w *engine.World) (*engine.Report, error) {
 		taken := 0
@@ -320,7 +330,7 @@ func TestRunFailFast(t *testing.T) {
 func TestUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"run --scenario nothing":        `no scenario "nothing"; there are: errs, hangs, leaks, mix`,
-		"simulate":                      `no command "simulate"; there are: bench, completion, determinism, explain`,
+		"simulate":                      `no command "simulate"; there are: bench, completion, coverage, determinism, explain`,
 		"run 17":                        `apus-sim run takes no arguments, only flags: "17"; for one seed use apus-sim replay 17`,
 		"replay":                        `apus-sim replay requires one seed, not 0 arguments; for example: apus-sim replay 17`,
 		"shrink -- -5":                  `seed "-5": not an integer`,

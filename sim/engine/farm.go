@@ -35,6 +35,9 @@ type Farm struct {
 	// are dumped, then it is killed. Time that the worker spent waiting for a processor is not
 	// counted, so a busy machine causes no false hangs.
 	Limit time.Duration
+	// Cover is set if the workers were built with go build -cover. It returns the blocks that
+	// a run covered, given the directory to which the worker wrote its coverage data.
+	Cover func(ctx context.Context, dir string) ([]string, error)
 }
 
 // keptOutput is how many bytes of a worker's output are kept.
@@ -72,6 +75,29 @@ func (f *Farm) Run(ctx context.Context, jobs iter.Seq[Job], each func(Result)) e
 
 // One runs one job.
 func (f *Farm) One(ctx context.Context, job Job) (Result, error) {
+	if f.Cover == nil {
+		return f.runWorker(ctx, job, nil)
+	}
+	path, err := os.MkdirTemp("", "apus-sim-")
+	if err != nil {
+		return Result{Job: job}, err
+	}
+	defer os.RemoveAll(path)
+	dir, err := os.Open(path)
+	if err != nil {
+		return Result{Job: job}, err
+	}
+	defer dir.Close()
+	result, err := f.runWorker(ctx, job, dir)
+	if err == nil && result.Report != nil { // a worker that crashes or hangs writes no counters
+		result.Blocks, err = f.Cover(ctx, path)
+	}
+	return result, err
+}
+
+// runWorker runs a job in a new process, which writes its coverage data to coverDir if that is
+// not nil.
+func (f *Farm) runWorker(ctx context.Context, job Job, coverDir *os.File) (Result, error) {
 	result := Result{Job: job}
 	encoded, parts, err := f.encode(job)
 	if err != nil {
@@ -96,6 +122,10 @@ func (f *Farm) One(ctx context.Context, job Job) (Result, error) {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(encoded), output, output
 	cmd.ExtraFiles = []*os.File{writer, logFile, parts}
 	cmd.Env = environ
+	if coverDir != nil { // passed as a descriptor, so that the environment is the same in every run
+		cmd.ExtraFiles = append(cmd.ExtraFiles, coverDir)
+		cmd.Env = append(cmd.Env, fmt.Sprint("GOCOVERDIR=/proc/self/fd/", coverFile))
+	}
 	// An interrupt from the terminal must reach only this process, which reports its progress
 	// and stops its workers.
 	cmd.SysProcAttr = child.Attributes()

@@ -26,6 +26,7 @@ const (
 	resultFile = 3
 	textFile   = 4
 	partsFile  = 5
+	coverFile  = 6 // the directory for coverage data; only open if [Farm.Cover] is set
 
 	textFileSize  = 4 << 30 // the file is sparse
 	partsFileSize = 4 << 20
@@ -43,6 +44,8 @@ type Result struct {
 
 	// Story is the text log of a failed run that has no EventLog.
 	Story []byte `json:"-"`
+	// Blocks are the basic blocks that the run covered, if [Farm.Cover] is set.
+	Blocks []string `json:"-"`
 
 	Wall   time.Duration `json:"wall"`
 	CPU    time.Duration `json:"cpu"`

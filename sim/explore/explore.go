@@ -1,20 +1,27 @@
-// Package explore implements a coverage-guided search for runs that hit the coverage marks in
-// the code and the workload (package scenario lists them). Fault plans that hit a mark are
-// saved as files and mutated, since one rare branch is often close to another.
+// Package explore implements a coverage-guided search for runs that cover new basic blocks
+// (package cover measures them) or hit new coverage marks (package scenario lists them). Such
+// runs are saved as files and mutated, since one rare branch is often close to another.
 //
-// The runs to try depend only on the round number, the corpus and the marks that earlier runs
-// hit, so a search takes the same path on any number of CPUs.
+// The runs to try depend only on the round number, the corpus and the coverage of earlier
+// runs, so a search takes the same path on any number of CPUs.
 package explore
 
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 
 	"apus/faults/nemesis"
 	"apus/faults/plan"
 	"apus/sim/engine"
 	"apus/sim/scenario"
 )
+
+// VaryOption is the scenario option whose value is a comma-separated list of numbers, each of
+// which regenerates one part of the seed's run. If a scenario accepts it, a search appends
+// numbers to that list instead of mutating fault plans.
+const VaryOption = "vary"
 
 // Search is the state of a search in one scenario.
 type Search struct {
@@ -31,10 +38,11 @@ type Search struct {
 // stay only if they are still useful. New seeds start at first or, if that is 0, after the
 // highest seed in the corpus.
 func New(dir, name string, entry *scenario.Entry, first uint64) (*Search, error) {
-	if entry.Ground == nil {
-		return nil, fmt.Errorf("scenario %s generates no faults that could be mutated", name)
+	varies := slices.Contains(entry.Options, VaryOption)
+	if entry.Ground == nil && !varies {
+		return nil, fmt.Errorf("scenario %s generates no faults that could be mutated, and has no option %s", name, VaryOption)
 	}
-	s := &Search{Next: first, entry: entry, corpus: corpus{dir: dir, scenario: name}}
+	s := &Search{Next: first, entry: entry, corpus: corpus{dir: dir, scenario: name, varies: varies, hits: map[string]int{}}}
 	var err error
 	if s.old, err = s.corpus.load(); err != nil {
 		return nil, err
@@ -73,8 +81,8 @@ func (s *Search) Round(n int) ([]Run, error) {
 }
 
 // nextRun returns the runs saved by an earlier search until there are none left. After that it
-// returns either a new seed with its own plan, or a mutation of a corpus plan, with the
-// original seed's cluster and clients or those of a new seed.
+// returns either a new seed or a mutation of a saved run. A mutated plan runs with the original
+// seed's cluster and clients or those of a new seed.
 func (s *Search) nextRun(rng *rand.Rand) (Run, error) {
 	if len(s.old) > 0 {
 		r := s.old[0]
@@ -83,7 +91,13 @@ func (s *Search) nextRun(rng *rand.Rand) (Run, error) {
 	}
 	const fresh = 2 // one run in this many uses an unmutated seed
 	from, found := s.corpus.pick(rng)
-	if !found || rng.IntN(fresh) == 0 {
+	switch mutate := found && rng.IntN(fresh) != 0; {
+	case s.corpus.varies && mutate:
+		from.Vary = strings.TrimPrefix(fmt.Sprint(from.Vary, ",", rng.Uint64()), ",")
+		return from, nil
+	case s.corpus.varies:
+		return Run{Seed: s.nextSeed()}, nil
+	case !mutate:
 		seed := s.nextSeed()
 		options, err := s.entry.Settle(engine.NewWorld(seed))
 		return Run{Seed: seed, Plan: options[scenario.PlanOption]}, err
@@ -108,4 +122,13 @@ func (s *Search) nextSeed() uint64 {
 
 // Learn records the coverage marks that a run hit, and returns those that no run in the corpus
 // had hit before. The runs of a round must be passed in order.
-func (s *Search) Learn(r Run, marks []string) ([]string, error) { return s.corpus.learn(r, marks) }
+func (s *Search) Learn(r Run, marks []string) ([]string, error) {
+	first, _, err := s.LearnBlocks(r, marks, nil)
+	return first, err
+}
+
+// LearnBlocks is like [Search.Learn], and also records the basic blocks that the run covered.
+// newBlocks is the number of them that no earlier run covered.
+func (s *Search) LearnBlocks(r Run, marks, blocks []string) (newMarks []string, newBlocks int, err error) {
+	return s.corpus.learn(r, marks, blocks)
+}

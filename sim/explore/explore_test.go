@@ -1,6 +1,7 @@
 package explore
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -137,4 +138,72 @@ func TestBadCorpus(t *testing.T) {
 	}
 	_, err := New(t.TempDir(), "node", scenario.Registry()["node"], 1)
 	require.ErrorContains(t, err, "node generates no faults")
+}
+
+func newVarySearch(t *testing.T, dir string) *Search {
+	t.Helper()
+	s, err := New(dir, "fake", &scenario.Entry{Options: []string{VaryOption}}, 0)
+	require.NoError(t, err)
+	return s
+}
+
+// A run with one rare block is mutated more often than runs with many common ones, and a
+// mutation appends one number.
+func TestRareBlocksCountMost(t *testing.T) {
+	s := newVarySearch(t, t.TempDir())
+	var common []string
+	for i := range 1000 {
+		common = append(common, fmt.Sprint("block ", i))
+	}
+	for seed := range uint64(200) {
+		_, _, err := s.LearnBlocks(Run{Seed: 1000 + seed}, nil, common)
+		require.NoError(t, err)
+	}
+	marks, blocks, err := s.LearnBlocks(Run{Seed: 5000, Vary: "7"}, nil, append(common, "rare"))
+	require.NoError(t, err)
+	require.Empty(t, marks)
+	require.Equal(t, 1, blocks)
+	require.Equal(t, 3, s.CorpusSize())
+
+	runs, err := s.Round(200)
+	require.NoError(t, err)
+	mutations := 0
+	for _, r := range runs {
+		if r.Seed == 5000 {
+			require.Regexp(t, `^7,\d+$`, r.Vary)
+			mutations++
+		}
+	}
+	require.Greater(t, mutations, 80, "half of the runs are mutations")
+}
+
+// The next search reads the variations back, and only prunes them if it measures blocks too.
+func TestVariationsAreSaved(t *testing.T) {
+	dir := t.TempDir()
+	saved := []Run{{Seed: 1}, {Seed: 2, Vary: "18446744073709551615,3"}}
+	for _, r := range saved {
+		_, _, err := newVarySearch(t, dir).LearnBlocks(r, []string{"mark"}, []string{"block"})
+		require.NoError(t, err)
+	}
+	s := newVarySearch(t, dir)
+	runs, err := s.Round(2)
+	require.NoError(t, err)
+	require.Equal(t, saved, runs)
+
+	for seed := range uint64(runsPerFeature) {
+		_, _, err := s.LearnBlocks(Run{Seed: 10 + seed}, nil, []string{"block"})
+		require.NoError(t, err)
+	}
+	_, err = newVarySearch(t, dir).Learn(saved[0], []string{"mark"})
+	require.NoError(t, err)
+	_, err = s.Learn(saved[0], nil)
+	require.NoError(t, err)
+	require.FileExists(t, s.File(saved[0]))
+	_, _, err = s.LearnBlocks(saved[1], nil, []string{"block"})
+	require.NoError(t, err)
+	require.NoFileExists(t, s.File(saved[1]))
+
+	require.NoError(t, os.WriteFile(s.File(saved[1]), []byte("1,x\n"), 0o644))
+	_, err = New(dir, "fake", s.entry, 0)
+	require.ErrorContains(t, err, `"x" is not an unsigned 64-bit integer`)
 }

@@ -91,6 +91,11 @@ func linkOutsideModCache(root, dir string) (string, error) {
 // Compile returns the command that builds the main package pkg into the deterministic
 // executable binary, using the given overlay JSON file.
 func Compile(ctx context.Context, overlay, binary, pkg string) *exec.Cmd {
-	return exec.CommandContext(ctx, "go", "build", "-tags", Tag, "-overlay", overlay,
-		"-ldflags", "-X testing.testBinary=1", "-o", binary, pkg)
+	return CompileWith(ctx, overlay, binary, pkg)
+}
+
+// CompileWith is like [Compile], with additional flags for go build.
+func CompileWith(ctx context.Context, overlay, binary, pkg string, flags ...string) *exec.Cmd {
+	args := []string{"build", "-tags", Tag, "-overlay", overlay, "-ldflags", "-X testing.testBinary=1", "-o", binary}
+	return exec.CommandContext(ctx, "go", append(append(args, flags...), pkg)...)
 }
