@@ -43,12 +43,13 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		delete(h, swift.BackendIfNoneMatch)
 		delete(h, swift.BackendIfSize)
 		delete(h, swift.BackendIfLastModified)
+		delete(h, swift.BackendVersionID)
 	}
 	a, at, err := c.fan.Conditional(c.ctx, fanout.ConditionalRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Ring: t.ring, Partition: part,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)),
 		Holds:       holds, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
-		MaxSize: c.swift.Limits.MaxFileSize, TxnID: c.req.Meta.TxnID,
+		MaxSize: c.swift.Limits.MaxFileSize, TxnID: c.req.Meta.TxnID, VersionID: fanout.TimestampOf(c.req.Header, swift.BackendVersionID),
 	})
 	if err != nil {
 		return c.abortedWrite(err)

@@ -61,6 +61,9 @@ const (
 	BackendIfNoneMatch    = "X-Backend-If-None-Match"    // likewise
 	BackendIfSize         = "X-Backend-If-Size"          // in bytes
 	BackendIfLastModified = "X-Backend-If-Last-Modified" // in Unix seconds
+	// BackendVersionID is the ID of the version that a conditional write makes current. The write takes it as its
+	// timestamp if it can, and gets 409 if the object is newer.
+	BackendVersionID = "X-Backend-Conditional-Version-Id"
 	// BackendCondition, in a response, gives the outcome of the condition. Package fanout lists the values.
 	BackendCondition = "X-Backend-Condition"
 )

@@ -32,6 +32,9 @@ type ConditionalRequest struct {
 	Footers     func() (http.Header, error) // as in PutRequest
 	MaxSize     int64
 	TxnID       string
+	// VersionID, unless zero, is the write's position among the versions of the object. It
+	// replaces Now, and the write is refused with 409 if the object is newer.
+	VersionID swift.Timestamp
 }
 
 // ConditionConflict is the value of swift.BackendCondition in a 409: nothing was written, and a retry may succeed.
@@ -61,7 +64,7 @@ type conditional struct {
 //
 //   - 2xx: written.
 //   - 412, or 404 if there is no object to match: definitely not written.
-//   - 409: not written, and the condition is undecided.
+//   - 409: not written; the condition is undecided, or the object is newer than VersionID.
 //   - 501: the nodes do not support conditional writes.
 //   - 503: the outcome is unknown.
 func (f *Fanout) Conditional(ctx context.Context, r ConditionalRequest) (a Result, at swift.Timestamp, err error) {
@@ -102,6 +105,8 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 	}
 	if verdict, state := current.Evaluate(*voters, c.r.Holds); verdict != caspaxos.Holds {
 		return verdictResult(verdict, state), at, verdict == caspaxos.Indeterminate, nil
+	} else if c.superseded(state) {
+		return conflictResult(), at, false, nil
 	}
 	if c.r.Method == http.MethodPut && c.upload == nil {
 		if a, done, err := c.stage(); done || err != nil {
@@ -111,7 +116,9 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 	// A promise made between another writer's promise and its write would leave that write on
 	// a minority, and its client with an indeterminate result.
 	defer c.f.writeLocks.Acquire(c.ctx, c.r.Entity)()
-	at = c.r.Now()
+	if at = c.r.VersionID; at.IsZero() {
+		at = c.r.Now()
+	}
 	if seen := current.Seen(); !at.After(seen) {
 		at = swift.NewTimestamp(seen.Ticks()+1, 0)
 	}
@@ -131,8 +138,16 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 	if verdict != caspaxos.Holds { // the voter configuration may have changed
 		return verdictResult(verdict, state), at, verdict == caspaxos.Indeterminate || verdict == caspaxos.NoQuorum, nil
 	}
+	if c.superseded(state) {
+		return conflictResult(), at, false, nil
+	}
 	a, err = c.write(votes, *voters, at, proposer)
 	return a, at, false, err
+}
+
+// superseded reports whether the write would replace a state that is newer than its version.
+func (c *conditional) superseded(s caspaxos.State) bool {
+	return !c.r.VersionID.IsZero() && s.Time.Ticks() > c.r.VersionID.Ticks()
 }
 
 // dropRejections removes the votes of nodes that rejected the request, and reports whether

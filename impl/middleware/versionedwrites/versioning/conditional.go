@@ -2,9 +2,12 @@ package versioning
 
 import (
 	"context"
+	"math/rand/v2"
 	"net/http"
 	"slices"
+	"time"
 
+	"apus/impl/host"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -15,7 +18,8 @@ import (
 // removed if the link is rejected.
 var conditions = [...]string{swift.BackendIfMatch, swift.BackendIfNoneMatch, swift.BackendIfSize, swift.BackendIfLastModified}
 
-// tentativeHeader marks versions that were written before their condition was evaluated.
+// tentativeHeader marks versions that were written before their condition was evaluated, and
+// their links if those were written with swift.BackendVersionID.
 const tentativeHeader = "X-Object-Sysmeta-Versions-Conditional"
 
 // markTentative sets tentativeHeader in a version's header h if the write is conditional, and
@@ -30,10 +34,42 @@ func removeConditions(h http.Header) {
 	for _, name := range conditions {
 		h.Del(name)
 	}
+	h.Del(swift.BackendVersionID)
 }
 
 func (o *objectRequest) conditional() bool {
 	return slices.ContainsFunc(conditions[:], func(name string) bool { return o.req.Header.Get(name) != "" })
+}
+
+const (
+	// maxClockWait is how long a conditional write waits for this proxy's clock to pass the
+	// timestamp of the object.
+	maxClockWait = time.Second
+	// idJitter is the number of ticks over which ids are spread that cannot be taken from the clock.
+	idJitter = 256
+)
+
+// orderAfter chooses the id of a conditional write's version, which must be newer than the object
+// on which the condition holds. The proxy app refuses the link if it is not, so the id has to be
+// after cur even if another proxy's clock is ahead.
+func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
+	lead := cur.modified.Time().Sub(o.mover.Clock.Now())
+	if given, err := swift.ParseTimestamp(o.req.Header.Get("X-Timestamp")); err == nil {
+		if lead <= maxClockWait { // otherwise retries would be refused until the clock has caught up
+			o.req.Header.Set(swift.BackendVersionID, versionOf(given).Internal())
+		}
+		return
+	}
+	if lead <= maxClockWait {
+		_ = host.Sleep(ctx, lead) // the write itself notices a disconnect
+	}
+	id := o.mover.Now()
+	if !id.After(cur.modified) {
+		// Concurrent writes must not share an id: the one that loses deletes its version.
+		id = o.idsAhead.Next(swift.NewTimestamp(cur.modified.Ticks()+1+rand.Int64N(idJitter), 0).Time())
+	}
+	o.req.Header.Set("X-Timestamp", id.Internal())
+	o.req.Header.Set(swift.BackendVersionID, id.Internal())
 }
 
 // rollBackVersion removes a version whose link was definitely rejected. If the outcome is

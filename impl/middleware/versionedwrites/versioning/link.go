@@ -14,6 +14,7 @@ import (
 // a version, a plain object (the null version), or neither.
 type currentState struct {
 	linked, plain bool
+	conditional   bool // the link has tentativeHeader
 	// id is the version that the link leads to, or the one that a plain object becomes when it is
 	// archived. For a tombstone it is the id of the delete marker that may have been written with it.
 	id       swift.Timestamp
@@ -55,6 +56,7 @@ func (o *objectRequest) parseCurrent(resp *web.Response) (cur currentState) {
 	id, ok := o.versionOfTarget(resp.Header.Get(targetHeader))
 	if cur.linked = ok && resp.Header.Get(versionsSymlinkHeader) == "true"; cur.linked {
 		cur.id, _ = swift.ParseTimestamp(id) // versionOfTarget has parsed it
+		cur.conditional = resp.Header.Get(tentativeHeader) != ""
 	}
 	cur.plain = !cur.linked
 	return cur

@@ -22,10 +22,14 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 	if err := expiry.NormalizeHeaders(o.req.Header.Clone(), o.mover.Now(), false); err != nil {
 		return web.Plain(http.StatusBadRequest, "%v", err)
 	}
-	if _, errResp := o.archiveCurrent(ctx); errResp != nil {
+	cur, errResp := o.archiveCurrent(ctx)
+	if errResp != nil {
 		return errResp
 	}
 	mayRepeat := o.req.Header.Get("X-Timestamp") != ""
+	if o.conditional() {
+		o.orderAfter(ctx, cur)
+	}
 	at, errResp := o.ensureTimestamp()
 	if errResp != nil {
 		return errResp
@@ -242,6 +246,9 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 		h.Del(name)
 	}
 	o.setLinkHeaders(h, t, at.WithOffset(clientOffset)) // sorts after its target
+	if h.Del(tentativeHeader); h.Get(swift.BackendVersionID) != "" {
+		h.Set(tentativeHeader, "true")
+	}
 	h.Del("Transfer-Encoding")
 	h.Del("Expect")
 	req.Method, req.Body, req.ContentLength, req.Phases, req.Source = http.MethodPut, http.NoBody, 0, nil, source
@@ -318,7 +325,9 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	if errResp != nil {
 		return id, errResp
 	}
-	if o.s3() && !hasTimestamp && cur.modified.Ticks() >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
+	if o.conditional() && !hasTimestamp {
+		o.orderAfter(ctx, cur)
+	} else if o.s3() && !hasTimestamp && cur.modified.Ticks() >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
 		// The clock of the proxy that wrote the object is ahead.
 		o.req.Header.Set("X-Timestamp", swift.NewTimestamp(max(cur.modified.Ticks()+1, o.mover.Now().Ticks()), 0).Internal())
 	}

@@ -110,10 +110,12 @@ func (c *currentState) matches(want *storedVersion) bool {
 
 // mayPrecede reports whether the version that c names, if it exists, ranks before the newest listed
 // one. It does if the listing does not have it yet, or if a client made it current after want was
-// written: by a conditional PUT that began earlier, or through the Swift API.
+// written. A conditional PUT that began before want wins only against another conditional write,
+// which is then refused.
 func (c *currentState) mayPrecede(want *storedVersion) bool {
 	return want == nil || want.id.Before(c.id) ||
-		c.linked && c.written.Offset() <= clientOffset && !want.id.After(c.written)
+		c.linked && c.written.Offset() <= clientOffset && !want.id.After(c.written) &&
+			(!c.conditional || want.header.Get(tentativeHeader) != "")
 }
 
 // relink replaces cur in one write so that it matches want. Losing to a newer write is not a

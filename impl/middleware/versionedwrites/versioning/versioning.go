@@ -89,6 +89,7 @@ type filter struct {
 	mover    *archive.Mover
 	policies *policy.Set
 	limits   *swift.Limits
+	idsAhead swift.Stamps // version ids that are ahead of the clock
 }
 
 var _ web.Handler = (*filter)(nil)
@@ -101,7 +102,7 @@ func New(env *middleware.Env) web.Filter {
 		if env.Host != nil {
 			move.Clock = env.Host.Clock
 		}
-		return &filter{next, move, env.Swift.Policies, limits}
+		return &filter{next: next, mover: move, policies: env.Swift.Policies, limits: limits}
 	}
 }
 

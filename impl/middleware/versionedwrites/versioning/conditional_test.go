@@ -1,0 +1,65 @@
+package versioning_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+func isLinkWrite(req *web.Request) bool {
+	return req.Path == "/v1/a/c/o" && (req.Method == http.MethodPut || req.Method == http.MethodDelete)
+}
+
+// The proxy app refuses a link that replaces a newer object, so the id must be after the object's
+// timestamp, however far ahead that is.
+func TestConditionalWriteNamesItsVersion(t *testing.T) {
+	for _, method := range []string{"PUT", "DELETE"} {
+		for _, lead := range []time.Duration{-time.Second, 20 * time.Millisecond, time.Hour} {
+			w := newS3Fixture(t)
+			base := swift.TimestampOf(w.clock.Now().Add(lead))
+			w.s3("PUT", "c/o", "a", "X-Timestamp", base.Internal())
+			var named string
+			w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+				if v := req.Header.Get(swift.BackendVersionID); isLinkWrite(req) {
+					named = v
+				} else if v != "" {
+					t.Errorf("%s %q has the version id", req.Method, req.Path)
+				}
+				return serve()
+			}
+			got := w.s3(method, "c/o", "b", swift.BackendIfMatch, "*")
+			id, _ := swift.ParseTimestamp(named)
+			if got.Status/100 != 2 || got.Header.Get("X-Object-Version-Id") != named || !id.After(base) {
+				t.Errorf("%s, lead %v: status %d, id %q after %v", method, lead, got.Status, named, base)
+			}
+		}
+	}
+}
+
+// A multipart completion cannot change its id, and must not be refused while the clock catches up.
+func TestConditionalPutWithTimestampBehindClock(t *testing.T) {
+	w := newS3Fixture(t)
+	w.s3("PUT", "c/o", "a", "X-Timestamp", swift.TimestampOf(w.clock.Now().Add(time.Hour)).Internal())
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if req.Header.Get(swift.BackendVersionID) != "" {
+			t.Errorf("%s %q has the version id", req.Method, req.Path)
+		}
+		return serve()
+	}
+	w.s3("PUT", "c/o", "b", swift.BackendIfMatch, "*", "X-Timestamp", swift.TimestampOf(w.clock.Now()).Internal())
+}
+
+// The fixture gives a conditional link the current time, as a proxy does if a higher ballot was promised.
+func TestWriteThatBeganLaterReplacesConditionalLink(t *testing.T) {
+	for step, want := range map[string]string{"b": "b a", "-": "- a"} {
+		w := newS3Fixture(t)
+		early := swift.TimestampOf(w.clock.Now()).Internal()
+		w.before(isLinkWrite, func() { w.s3("PUT", "c/o", "a", swift.BackendIfNoneMatch, "*", "X-Timestamp", early) })
+		if w.play(step); w.history() != want {
+			t.Errorf("versions %q, want %q", w.history(), want)
+		}
+	}
+}
