@@ -149,6 +149,9 @@ func (f *filter) choosePolicy(req *web.Request, containerInfo *info.ContainerInf
 func (f *filter) deleteContainer(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	containerInfo := f.settings(ctx, req, path)
 	name := containerInfo.VersionsContainer()
+	if name == "" && containerInfo.OK() && req.Meta.StrictContainers {
+		name = f.unusedVersionsContainer(ctx, req, path)
+	}
 	if name == "" && containerInfo.Status < 500 {
 		return f.next.Serve(ctx, req)
 	}
@@ -188,6 +191,20 @@ func (f *filter) deleteContainer(ctx context.Context, req *web.Request, path swi
 		f.next.Serve(ctx, recreate).Discard()
 	}
 	return resp
+}
+
+// unusedVersionsContainer returns the name of the container's versions container if that exists and
+// is empty. A failed attempt to enable versioning leaves one that the container does not refer to.
+func (f *filter) unusedVersionsContainer(ctx context.Context, req *web.Request, path swift.Path) string {
+	name, ok := hiddenContainer(path.Container)
+	if !ok || !info.Container(ctx, f.next, req, path.Account, name).OK() {
+		return ""
+	}
+	if errResp := f.requireEmpty(ctx, req, swift.Path{Account: path.Account, Container: name}, ""); errResp != nil {
+		errResp.Discard()
+		return ""
+	}
+	return name
 }
 
 // createRequest returns the PUT of a versions container.

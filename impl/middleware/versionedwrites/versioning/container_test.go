@@ -2,6 +2,7 @@ package versioning_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"apus/impl/middleware/filtertest"
@@ -47,5 +48,40 @@ func TestContainerDeleteWithStaleCounts(t *testing.T) {
 	got := filtertest.Do(w.h, request("DELETE", "c", ""))
 	if got.Status == 204 || w.Container("c") == nil {
 		t.Errorf("status %d, and %d versions are orphaned", got.Status, len(w.Names(hidden)))
+	}
+}
+
+// s3Request is a request with the settings of the s3api filter.
+func s3Request(method, path, body string, header ...string) *web.Request {
+	req := request(method, path, body, header...)
+	req.Meta.S3Versioning, req.Meta.StrictContainers = true, true
+	return req
+}
+
+func TestListBucketsOmitsOrphanedVersionsContainer(t *testing.T) {
+	w := newFixture(t)
+	filtertest.Do(w.Store, request("DELETE", "c", ""))
+	if got := filtertest.Do(w.h, s3Request("GET", "", "")); got.Status != 200 || strings.Contains(got.Body, `"c"`) {
+		t.Errorf("got %d %s", got.Status, got.Body)
+	}
+}
+
+func TestDeleteBucketAfterFailureToEnableVersioning(t *testing.T) {
+	w := newFixture(t)
+	const unused = "\x00versions\x00other"
+	w.Fail = func(req *web.Request) int { return map[string]int{"POST": 503}[req.Method] }
+	if w.do(503, "POST", "other", "", "X-Versions-Enabled", "true"); w.Container(unused) == nil {
+		t.Fatal("no versions container was created")
+	}
+	if got := filtertest.Do(w.h, s3Request("DELETE", "other", "")); got.Status != 204 || w.Container(unused) != nil {
+		t.Errorf("status %d, versions container %v", got.Status, w.Container(unused))
+	}
+}
+
+func TestPutIntoDeletedBucketLeavesNoVersion(t *testing.T) {
+	w := newS3Fixture(t)
+	w.before(isLinkWrite, func() { filtertest.Do(w.Store, request("DELETE", "c", "")) })
+	if got := filtertest.Do(w.h, s3Request("PUT", "c/o", "a")); got.Status != 404 || len(w.Names(hidden)) > 0 {
+		t.Errorf("status %d, versions %q", got.Status, w.Names(hidden))
 	}
 }

@@ -253,9 +253,11 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 	h.Del("Expect")
 	req.Method, req.Body, req.ContentLength, req.Phases, req.Source = http.MethodPut, http.NoBody, 0, nil, source
 	req.Footers = nil // they describe the version's body
-	// The version is kept even if the link is rejected, unless this request wrote it under a condition.
+	// The version is kept even if the link is rejected, unless this request wrote it under a condition
+	// or the bucket has been deleted. Its row would then resurrect the versions container.
 	resp := o.next.Serve(ctx, &req)
-	if o.conditional() && !t.existed {
+	bucketDeleted := resp.Status == http.StatusNotFound && o.req.Meta.StrictContainers
+	if (o.conditional() || bucketDeleted) && !t.existed {
 		o.rollBackVersion(ctx, t.id, resp)
 	}
 	return t.addHeaders(resp)

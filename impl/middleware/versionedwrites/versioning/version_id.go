@@ -172,6 +172,7 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp) *web.Re
 	if o.expiring(head.Header) {
 		return web.Plain(http.StatusConflict, "A lifecycle rule is deleting the specified version")
 	}
+	t.existed = true
 	resp := o.link(ctx, t)
 	if !resp.OK() {
 		return resp

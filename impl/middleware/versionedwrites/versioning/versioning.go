@@ -113,7 +113,7 @@ func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
 		return f.next.Serve(ctx, client)
 	}
 	switch {
-	case path.IsAccount() && client.Method == http.MethodGet:
+	case path.IsAccount() && client.Method == http.MethodGet && !client.Meta.S3Versioning: // ListBuckets shows no usage
 		return f.serveAccountListing(ctx, client, path)
 	case path.IsAccount():
 		return f.next.Serve(ctx, client)
