@@ -244,6 +244,7 @@ func deleteContainer(c *call) *web.Response {
 		r.release()
 		return errResp
 	}
+	existed := c.req.Meta.StrictContainers && merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Present
 	resp := c.writeContainer(func(h http.Header) {
 		h.Set(merge.Release, r.token)
 		if c.req.Meta.StrictContainers { // servers then save the metadata
@@ -252,6 +253,10 @@ func deleteContainer(c *call) *web.Response {
 		h.Set(swift.BackendStoragePolicyDefault, strconv.Itoa(c.swift.Policies.Default().Index))
 		transferHeaders(c.req.Header, h, "Container", containerSettings...)
 	}, true)
+	if resp.Status == http.StatusNotFound && existed {
+		resp.Discard()
+		return c.confirmDeletion()
+	}
 	if resp.Status == http.StatusAccepted { // no server had the container
 		resp.Discard()
 		return web.NewResponse(http.StatusNotFound)

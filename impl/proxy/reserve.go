@@ -161,6 +161,23 @@ func (r *reservation) deleteErrorStatus() int {
 	return 0
 }
 
+// confirmDeletion decides the DELETE of an existing container to which a quorum has responded with 404.
+// A server does so if it has no database, and also if it has deleted the container but its account
+// server has no database.
+func (c *call) confirmDeletion() *web.Response {
+	m, errResp := c.headPrimaries(c.path, http.Header{info.MajorityHeader: {"true"}})
+	if errResp != nil {
+		return errResp
+	}
+	gone := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool {
+		return a.Status != http.StatusNotFound && headOf(a).PutTimestamp().Before(c.stamp) // a newer one was created since
+	})
+	if _, deleted := merge.Timestamps(heads(m.responses)); deleted.Before(c.stamp) || !m.poll.HasMajority(gone) {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return web.NewResponse(http.StatusNoContent)
+}
+
 // refuseIfDeleted returns an error response if the container is or may be deleted although a replica
 // still has it. A POST would give that replica a put timestamp after the DELETE, and replication
 // would resurrect the container without its metadata.

@@ -81,6 +81,22 @@ func TestOutdatedDeleteChangesNothing(t *testing.T) {
 	require.Equal(t, []string{"alice", "alice", "alice"}, owners(t, rs))
 }
 
+// A container server responds with 404 if its account server lacks the account, as after a disk replacement.
+func TestDeleteThatAccountServersAnswerWith404(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c", owner, "alice")
+	f := func(server string, req *web.Request) *web.Response {
+		if strings.HasPrefix(server, "account") && req.Method == "PUT" {
+			return web.NewResponse(404)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	require.Equal(t, 204, a.do(t, "DELETE", "/c", nil, strict...).status)
+	require.Equal(t, []string{"404", "404", "404"}, owners(t, rs))
+	require.Equal(t, 404, a.do(t, "DELETE", "/c", nil, strict...).status)
+}
+
 func TestPostSparesStaleReplicaThatFailsItsHead(t *testing.T) {
 	a := start(t)
 	rs := a.container(t, "/c")
