@@ -52,7 +52,7 @@ func (m *metadataUpdater) update(prefix string, fill func(post, object http.Head
 	return "", s3err.ServiceUnavailable.WithReason("overwritten")
 }
 
-// updateOnce returns PreconditionFailed if the object is overwritten between its HEAD and its POST.
+// updateOnce returns PreconditionFailed if the object is overwritten or deleted between its HEAD and its POST.
 func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(post, object http.Header) error) (string, error) {
 	c := m.call
 	bucket, err := c.container(c.bucket)
@@ -77,7 +77,9 @@ func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(
 	if err := fill(post.Header, object); err != nil {
 		return "", err
 	}
-	if err := m.patch(post, prefix, object); err != nil {
+	if err := m.patch(post, prefix, object); hasErrorCode(err, s3err.NoSuchKey) {
+		return "", s3err.PreconditionFailed.New() // another version may have taken its place
+	} else if err != nil {
 		return "", err
 	}
 	return object.Get("X-Object-Version-Id"), m.config.markMutableMeta()

@@ -47,7 +47,15 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 		}
 	}
 	r.Header.Set(objectGrants, list.Encode())
-	return c.doDiscard(r)
+	if err := c.doDiscard(r); !hasErrorCode(err, s3err.NoSuchKey) && !hasErrorCode(err, s3err.NoSuchBucket) {
+		return err
+	}
+	// The source of the copy has been deleted. If another version has taken its place, the client must
+	// retry: it was authorized by the grants of the deleted one.
+	if _, err := c.headVersion(c.key, version); err != nil {
+		return err
+	}
+	return s3err.ServiceUnavailable.WithReason("overwritten")
 }
 
 // justAfterData returns the timestamp for a copy of an object onto itself. It is one tick newer than the data,

@@ -24,6 +24,40 @@ func TestGetBucketVersioningChecksAccess(t *testing.T) {
 	}
 }
 
+// twoVersions stores two versions of bucket/o, and deletes the newer one just before the first
+// request that has the method and addresses a stored version.
+func (w *world) twoVersions(method string) (older string) {
+	w.ok("PUT", "/bucket?versioning", keepVersions)
+	older = w.ok("PUT", "/bucket/o", "first").Header.Get("X-Amz-Version-Id")
+	w.clock.Advance(time.Second)
+	newer := w.ok("PUT", "/bucket/o", "second").Header.Get("X-Amz-Version-Id")
+	w.clock.Advance(time.Second)
+	w.before = func(r *web.Request) {
+		if _, p, _ := r.Swift(); r.Method == method && p.IsObject() && p.Container != "bucket" {
+			w.before = nil
+			w.ok("DELETE", "/bucket/o?versionId="+newer, "")
+		}
+	}
+	return older
+}
+
+func TestTaggingWhileCurrentVersionIsDeleted(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	older := w.twoVersions("POST")
+	got := w.ok("PUT", "/bucket/o?tagging", "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>")
+	if id := got.Header.Get("X-Amz-Version-Id"); id != older || !strings.Contains(w.ok("GET", "/bucket/o?tagging", "").Body, "<Key>k</Key>") {
+		t.Errorf("version %s was tagged, want %s", id, older)
+	}
+}
+
+func TestPutObjectAclWhileCurrentVersionIsDeleted(t *testing.T) {
+	w := newS3ACLWorld(t)
+	w.ok("PUT", "/bucket", "")
+	w.twoVersions("GET")
+	w.fails("ServiceUnavailable", "PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
+	w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
+}
+
 // Whichever request interleaves with the deletion of a version, the object ends up as the
 // newest remaining version, never as a dangling link.
 func TestVersionsDeletedConcurrently(t *testing.T) {
