@@ -106,34 +106,59 @@ func (c *currentState) chooseNull(stored []swift.Timestamp) swift.Timestamp {
 	return swift.Timestamp{}
 }
 
-// readArchivedNull serves GET and HEAD of the null version for S3, wherever it is stored.
+// readArchivedNull serves GET and HEAD of the null version for S3, wherever it is stored. A write
+// moves it between the two containers, so a search that began with a stale state of the object can
+// miss it in both.
 func (o *objectRequest) readArchivedNull(ctx context.Context) *web.Response {
+	for range maxRepairs {
+		resp, seen := o.searchNull(ctx)
+		if resp.Status != http.StatusNotFound || isMarker(resp.Header) {
+			return resp
+		}
+		cur, errResp := o.loadCurrent(ctx)
+		if errResp == nil && cur.written == seen {
+			return resp
+		}
+		if resp.Discard(); errResp != nil {
+			return errResp
+		}
+		info.RequireMajority(o.req)
+	}
+	return web.NewResponse(http.StatusServiceUnavailable)
+}
+
+// searchNull reads the null version. It also returns the write time of the current object or
+// tombstone that it found.
+func (o *objectRequest) searchNull(ctx context.Context) (*web.Response, swift.Timestamp) {
 	probe := o.req.Sub(http.MethodHead, o.req.Path, source) // with the client's permissions, but without its conditions
 	probe.RawQuery = "symlink=get"
 	info.InheritMajority(probe, o.req)
 	resp := o.next.Serve(ctx, probe)
 	if !resp.OK() && resp.Status != http.StatusNotFound {
-		return resp
+		return resp, swift.Timestamp{}
 	}
 	resp.Discard()
 	cur := o.parseCurrent(resp)
+	seen := cur.written
 	if cur.plain {
 		resp := o.readNull(ctx)
 		if resp.Status != http.StatusNotFound {
-			return resp
+			return resp, seen
 		}
 		resp.Discard() // it has just been archived or deleted
-		cur = currentState{}
+		if cur = (currentState{}); !info.RequiresMajority(o.req) {
+			seen = swift.Timestamp{} // or another replica has responded, a stale one
+		}
 	}
 	stored, errResp := o.listNulls(ctx)
 	if errResp != nil {
-		return errResp
+		return errResp, seen
 	}
 	id := cur.chooseNull(stored)
 	if id.IsZero() {
-		return web.NewResponse(http.StatusNotFound)
+		return web.NewResponse(http.StatusNotFound), seen
 	}
-	return o.readVersion(ctx, id, id.Internal())
+	return o.readVersion(ctx, id, id.Internal()), seen
 }
 
 // putSuspended stores a plain object, which replaces the null version wherever that is stored.

@@ -82,7 +82,8 @@ func isMarkerType(contentType string) bool { return contentType == archive.Delet
 
 // readNull serves GET and HEAD of an object that was written while versioning was off.
 func (o *objectRequest) readNull(ctx context.Context) *web.Response {
-	resp := o.next.Serve(ctx, o.req)
+	req := *o.req
+	resp := o.next.Serve(ctx, &req)
 	if !resp.OK() {
 		return resp
 	}
