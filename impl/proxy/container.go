@@ -13,6 +13,7 @@ import (
 	"apus/impl/proxy/fanout"
 	"apus/impl/ring"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -67,6 +68,7 @@ func readContainer(c *call) *web.Response {
 	if inShards(resp.Header) && strings.EqualFold(resp.Header.Get(swift.BackendShardingState), "unsharded") {
 		resp.Header.Set(swift.BackendShardingState, "sharding") // another replica has begun, or is about to
 	}
+	objectlock.ForceVersioning(resp.Header)
 	resp.Header.Set(info.RecheckContainer, strconv.Itoa(c.opts.recheckContainer))
 	readACL, dbState := c.refreshInfo(resp)
 	if denial := c.authorize(readACL); denial != nil {

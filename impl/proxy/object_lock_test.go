@@ -58,6 +58,16 @@ func retainForAnHour(mode string) string {
 	return objectlock.NewRetention(mode, time.Now().Add(time.Hour)).Encode()
 }
 
+func TestLockedBucketShowsVersioningAsEnabled(t *testing.T) {
+	const enabled = "X-Container-Sysmeta-Versions-Enabled"
+	a := startBucket(t, enabled, "False")
+	require.Equal(t, "False", a.internal(t, "HEAD", "/b", nil).header.Get(enabled))
+	require.Equal(t, 204, a.internal(t, "POST", "/b", nil, objectlock.BucketHeader, "{}").status)
+	for _, method := range []string{"HEAD", "GET"} {
+		require.Equal(t, "True", a.internal(t, method, "/b", nil).header.Get(enabled), method)
+	}
+}
+
 // The bucket's settings do not include object lock, as if they came from a stale replica.
 func TestVersionIsProtectedByItsOwnLock(t *testing.T) {
 	a := startBucket(t)

@@ -13,6 +13,14 @@ const (
 	BucketKey    = "s3api-object-lock"
 )
 
+// ForceVersioning makes the header of a container with object lock show versioning as enabled. The
+// stored setting can differ, because one request can suspend versioning while another enables the lock.
+func ForceVersioning(container http.Header) {
+	if container.Get(BucketHeader) != "" && container.Get("X-Container-Sysmeta-Versions-Container") != "" {
+		container.Set("X-Container-Sysmeta-Versions-Enabled", "True")
+	}
+}
+
 // Role is the kind of data that a container holds for its bucket.
 type Role int
 
