@@ -13,6 +13,7 @@ import (
 	"apus/impl/proxy/fanout"
 	"apus/impl/ring"
 	"apus/impl/swift"
+	"apus/impl/swift/acl"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
@@ -137,7 +138,11 @@ func (c *call) prepareWrite() *web.Response {
 	if errResp := c.checkMetadata("container"); errResp != nil {
 		return errResp
 	}
+	setsReaders := h["X-Container-Read"] != nil
 	c.dropOwnerHeaders(h)
+	if setsReaders && h["X-Container-Read"] == nil && h["X-Remove-Container-Read"] == nil {
+		delete(h, acl.IgnoredReadHeader) // it is part of the ACL, which this client may not change
+	}
 	if v := h.Get("X-Container-Sharding"); c.req.Reseller && v != "" {
 		h.Set("X-Container-Sysmeta-Sharding", pythonBool(isTrue(v)))
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/xml"
 	"net/http"
 
+	"apus/impl/client/info"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/web"
@@ -98,15 +99,15 @@ func (h *ownershipHandler) requirePrivateACL() error {
 			foreign = foreign || g.Grantee != list.Owner
 		}
 	} else {
-		readers, err := h.config.readSetting("X-Container-Read")
+		// A change of the public access block moves the public elements between two headers, so one read gets both.
+		head := h.call.request(http.MethodHead, h.call.bucket, "")
+		info.RequireMajority(head)
+		resp, err := h.call.do(head)
 		if err != nil {
 			return err
 		}
-		ignored, err := h.config.readSetting(ignoredSysmeta) // it returns when the public access block is removed
-		if err != nil {
-			return err
-		}
-		foreign = isPublicACL(joinACLs(readers, ignored))
+		resp.Discard()
+		foreign = isPublicACL(joinACLs(resp.Header.Get("X-Container-Read"), resp.Header.Get(ignoredSysmeta)))
 	}
 	if foreign {
 		return s3err.InvalidBucketACLWithOwnership.New()

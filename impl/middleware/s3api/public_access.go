@@ -28,7 +28,7 @@ const (
 	publicAccessKey     = "s3api-public-access-block"
 	// ignoredSysmeta holds the elements removed from X-Container-Read, so that they can be
 	// restored.
-	ignoredSysmeta = "X-Container-Sysmeta-S3api-Ignored-Read"
+	ignoredSysmeta = acl.IgnoredReadHeader
 	// noFlags is stored if all settings are off.
 	noFlags = "none"
 )

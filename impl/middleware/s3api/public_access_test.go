@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/web"
 )
 
 func blockDocument(on ...string) string {
@@ -59,7 +60,6 @@ func TestPublicAccessBlock(t *testing.T) {
 	w.fails("MalformedXML", "PUT", path, blockDocument("Odd"))
 }
 
-// Named readers are not public.
 func TestACLRevokedThroughSwiftIsNotRestored(t *testing.T) {
 	for _, header := range [][]string{{"X-Container-Read", "friend:joe"}, {"X-Remove-Container-Read", "x"}} {
 		t.Run(header[0], func(t *testing.T) {
@@ -82,6 +82,23 @@ func TestIgnoredACLIsNotPrivate(t *testing.T) {
 	w.ok("PUT", "/bucket?publicAccessBlock", blockDocument(ignoreACLs))
 	w.fails("InvalidBucketAclWithObjectOwnership", "PUT", "/bucket?ownershipControls", ownershipDocument(bucketOwnerEnforced))
 	w.fails("BucketAlreadyOwnedByYou", "PUT", "/bucket", "", "X-Amz-Acl", "private")
+}
+
+// Whenever the block is removed, the bucket does not count as private.
+func TestOwnershipSeesACLThatIsBeingRestored(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket?acl", "", "X-Amz-Acl", "public-read")
+	for at := 0; w.before == nil; at++ {
+		w.ok("PUT", "/bucket?publicAccessBlock", blockDocument(ignoreACLs))
+		remaining := at
+		w.before = func(*web.Request) {
+			if remaining--; remaining < 0 {
+				w.before = nil
+				w.ok("DELETE", "/bucket?publicAccessBlock", "")
+			}
+		}
+		w.fails("InvalidBucketAclWithObjectOwnership", "PUT", "/bucket?ownershipControls", ownershipDocument(bucketOwnerEnforced))
+	}
 }
 
 // Writing an ACL back would undo a change that another client makes meanwhile.

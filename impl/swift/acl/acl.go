@@ -19,6 +19,9 @@ import (
 // ReferrerListings is the group that lets referrers list the container, too.
 const ReferrerListings = ".rlistings"
 
+// IgnoredReadHeader holds the elements of X-Container-Read that an S3 public access block has removed.
+const IgnoredReadHeader = "X-Container-Sysmeta-S3api-Ignored-Read"
+
 // Clean validates the container ACL that a client sets in header and returns it in the form to
 // store. The error text is sent to the client.
 func Clean(header, list string) (string, error) {
