@@ -224,12 +224,17 @@ func postContainer(c *call) *web.Response {
 			return errResp
 		}
 	}
-	return c.writeContainer(func(h http.Header) {
+	resp := c.writeContainer(func(h http.Header) {
 		if c.req.Meta.StrictContainers { // otherwise the POST could supersede a concurrent DELETE
 			h.Set(swift.BackendNoTimestampUpdate, "true")
 		}
 		transferHeaders(c.req.Header, h, "Container", containerSettings...)
 	}, false)
+	if resp.Status == http.StatusNotFound && c.req.Meta.StrictContainers && c.existsOnMinority() {
+		resp.Discard() // replication spreads the POST from there
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return resp
 }
 
 func deleteContainer(c *call) *web.Response {

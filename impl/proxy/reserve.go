@@ -178,6 +178,18 @@ func (c *call) confirmDeletion() *web.Response {
 	return web.NewResponse(http.StatusNoContent)
 }
 
+// existsOnMinority reports whether the container exists although most of its primaries lack it, as
+// after a creation for which handoffs stood in.
+func (c *call) existsOnMinority() bool {
+	m, errResp := c.headPrimaries(c.path, nil)
+	if errResp != nil {
+		errResp.Discard()
+		return false
+	}
+	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
+	return merge.Exists(heads(m.responses), m.poll.Majority()) == merge.Present && !m.poll.HasMajority(live)
+}
+
 // refuseIfDeleted returns an error response if the container is or may be deleted although a replica
 // still has it. A POST would give that replica a put timestamp after the DELETE, and replication
 // would resurrect the container without its metadata.

@@ -97,6 +97,17 @@ func TestDeleteThatAccountServersAnswerWith404(t *testing.T) {
 	require.Equal(t, 404, a.do(t, "DELETE", "/c", nil, strict...).status)
 }
 
+func TestPostThatOneReplicaAcceptsIsNotRefused(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c")
+	for _, r := range rs[1:3] {
+		r.write(t, "DELETE", "", 3)
+	}
+	require.Equal(t, 404, a.do(t, "POST", "/c", nil, strict...).status, "the replica is stale")
+	rs[0].write(t, "PUT", "", 5)
+	require.Equal(t, 503, a.do(t, "POST", "/c", nil, strict...).status, "the replica has a new container")
+}
+
 func TestPostSparesStaleReplicaThatFailsItsHead(t *testing.T) {
 	a := start(t)
 	rs := a.container(t, "/c")
