@@ -73,19 +73,24 @@ func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
 }
 
 // rollBackVersion removes a version whose link was definitely rejected. If the outcome is
-// unknown, the version is kept, because it may be current.
-func (o *objectRequest) rollBackVersion(ctx context.Context, id swift.Timestamp, resp *web.Response) {
+// unknown, the version is kept, because it may be current. It returns the response for the
+// client: resp, or 503 if a rejected version may remain.
+func (o *objectRequest) rollBackVersion(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
 	switch resp.Status {
 	case http.StatusPreconditionFailed, http.StatusConflict, http.StatusNotFound, http.StatusNotImplemented:
 	default:
-		return
+		return resp
 	}
 	r := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
 	r.Header.Set(swift.BackendAllowReservedNames, "true")
 	objectlock.RollBack(r.Header)
-	o.next.Serve(ctx, r).Discard()
+	deleted := o.next.Serve(ctx, r)
+	if deleted.Discard(); deleted.Status >= http.StatusInternalServerError {
+		resp.Discard()
+		resp = web.NewResponse(http.StatusServiceUnavailable)
+	}
 	if !o.s3() {
-		return
+		return resp
 	}
 	// A concurrent delete may have made this version current. The client gets the rejection
 	// even if the repair fails; the next read retries it.
@@ -96,4 +101,5 @@ func (o *objectRequest) rollBackVersion(ctx context.Context, id swift.Timestamp,
 	if errResp != nil {
 		errResp.Discard()
 	}
+	return resp
 }

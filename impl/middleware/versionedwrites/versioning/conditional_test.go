@@ -63,3 +63,13 @@ func TestWriteThatBeganLaterReplacesConditionalLink(t *testing.T) {
 		}
 	}
 }
+
+// After a 412 the client may assume that nothing was written.
+func TestRefusedVersionThatRemainsIsReported(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("a")
+	w.Fail = func(req *web.Request) int { return map[string]int{"DELETE": 503}[req.Method] }
+	if got := w.s3("PUT", "c/o", "b", swift.BackendIfNoneMatch, "*"); got.Status != http.StatusServiceUnavailable {
+		t.Errorf("status %d, with the versions %q", got.Status, w.Data(hidden))
+	}
+}

@@ -258,7 +258,7 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 	resp := o.next.Serve(ctx, &req)
 	bucketDeleted := resp.Status == http.StatusNotFound && o.req.Meta.StrictContainers
 	if (o.conditional() || bucketDeleted) && !t.existed {
-		o.rollBackVersion(ctx, t.id, resp)
+		resp = o.rollBackVersion(ctx, t.id, resp)
 	}
 	return t.addHeaders(resp)
 }
@@ -295,8 +295,7 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 	lost := resp.Status == http.StatusConflict
 	switch {
 	case o.conditional() && !resp.OK(), lost && null && hasTimestamp:
-		o.rollBackVersion(ctx, id, resp)
-		return resp
+		return o.rollBackVersion(ctx, id, resp)
 	case lost && o.s3() && !hasTimestamp:
 		resp.Discard()
 		resp = web.NewResponse(http.StatusNoContent)
