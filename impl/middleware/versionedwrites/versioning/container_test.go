@@ -85,3 +85,12 @@ func TestPutIntoDeletedBucketLeavesNoVersion(t *testing.T) {
 		t.Errorf("status %d, versions %q", got.Status, w.Names(hidden))
 	}
 }
+
+// DeleteBucket deletes the versions container first.
+func TestDeleteObjectWhileBucketIsDeleted(t *testing.T) {
+	w := newFixture(t)
+	filtertest.Do(w.Store, request("DELETE", hidden, "", "X-Backend-Allow-Reserved-Names", "true"))
+	if got := filtertest.Do(w.h, s3Request("DELETE", "c/o", "")); got.Status != 503 {
+		t.Errorf("status %d, want 503", got.Status)
+	}
+}

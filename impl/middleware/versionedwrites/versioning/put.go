@@ -341,6 +341,9 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	}
 	id = versionOf(at)
 	marker := o.mover.PutMarker(context.WithoutCancel(ctx), o.req, o.version, o.versionPath(id), at, o.markerHeader(id, null))
+	if o.req.Meta.StrictContainers { // S3 clients would take a 412 for a failed condition
+		return id, o.checkVersionWrite(marker)
+	}
 	if errResp := translateError(marker); errResp != nil {
 		return id, errResp
 	}
