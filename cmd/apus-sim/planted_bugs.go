@@ -44,8 +44,9 @@ when a seed violates the bug's property and the same seed does not violate it
 without the bug. The last line counts the bugs found.
 
 With --scenario, that scenario alone must find every bug. Any failure then counts
-if the same seed passes without the bug. With --bugs, the bugs come from a JSON
-file: an array of {"Name", "Bug", "Edits": [{"File", "Old", "New"}]}.
+if the same seed passes without the bug. Each seed first runs with all remaining bugs
+enabled; if it fails, bisection finds the bugs with which it fails alone. With --bugs,
+the bugs come from a JSON file: an array of {"Name", "Bug", "Edits": [{"File", "Old", "New"}]}.
 
 Run this command in the root of the source tree.`,
 		Example: "  apus-sim planted-bugs\n  apus-sim planted-bugs --match 'slo-*'\n  apus-sim planted-bugs --list",
@@ -174,8 +175,20 @@ func (l *bugSuite) run(ctx context.Context) error {
 		}
 		defer os.Remove(l.sharedBinary) // tens of megabytes
 	}
-	found, err := l.searchAll(ctx, mutants)
+	var pooled, single []mutant.Mutant
+	for _, m := range mutants {
+		if _, joined := l.combined.Numbers[m.Name]; joined && l.scenario != "" {
+			pooled = append(pooled, m)
+		} else {
+			single = append(single, m)
+		}
+	}
+	together, err := l.searchPooled(ctx, pooled)
 	if err != nil {
+		return err
+	}
+	found, err := l.searchAll(ctx, single)
+	if found += together; err != nil {
 		return err
 	}
 	l.display.suspend(func() { fmt.Fprintf(l.out, "ladder: %d of %d found\n", found, len(mutants)) })

@@ -2,12 +2,16 @@
 // separate from package toggle, which acts on them as soon as it is linked.
 package argument
 
-import "fmt"
+import (
+	"encoding/hex"
+	"fmt"
+)
 
 // Prefixes of the arguments, which may appear anywhere that the process ignores them.
 const (
 	Active  = "mutant="
 	Reached = "reached="
+	Set     = "mutants="
 )
 
 // Of returns the arguments that enable a mutant (0 for none) and name the file, with one byte
@@ -19,3 +23,13 @@ func Of(number uint32, file string) []string {
 
 // On returns the argument that enables a mutant.
 func On(number uint32) string { return fmt.Sprintf("%s%05d", Active, number) }
+
+// All returns the argument that enables several mutants, none of which exceeds highest. It holds
+// one bit for each number.
+func All(numbers []uint32, highest uint32) string {
+	bits := make([]byte, highest/8+1)
+	for _, n := range numbers {
+		bits[n/8] |= 1 << (n % 8)
+	}
+	return Set + hex.EncodeToString(bits)
+}

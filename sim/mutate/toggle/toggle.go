@@ -1,11 +1,12 @@
-// Package toggle is called by rewritten sources. It enables one of the mutants that are
-// compiled into a binary, and records which mutants were reached. Two command-line arguments
-// select the mutant and the file for the record, because nothing else may differ between
+// Package toggle is called by rewritten sources. It enables some of the mutants that are
+// compiled into a binary, and records which mutants were reached. Command-line arguments
+// select the mutants and the file for the record, because nothing else may differ between
 // simulator workers. Only builds with an overlay from sim/mutate link it.
 package toggle
 
 import (
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"os"
 	"strconv"
@@ -17,6 +18,9 @@ import (
 
 // active is the number of the enabled mutant, or 0 for none.
 var active uint32
+
+// set has a bit for each further mutant that is enabled.
+var set []byte
 
 // reached has a byte for each mutant, which is set to 1 when execution reaches a point where
 // the mutant makes a difference.
@@ -32,12 +36,22 @@ func init() {
 			number, err := strconv.ParseUint(text, 10, 32)
 			must(given, err)
 			active = uint32(number)
-			must("memory limit", syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: memoryLimit, Max: memoryLimit}))
+			limitMemory()
+		}
+		if text, ok := strings.CutPrefix(given, argument.Set); ok {
+			var err error
+			set, err = hex.DecodeString(text)
+			must(given, err)
+			limitMemory()
 		}
 		if name, ok := strings.CutPrefix(given, argument.Reached); ok {
 			must(given, mapReached(name))
 		}
 	}
+}
+
+func limitMemory() {
+	must("memory limit", syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: memoryLimit, Max: memoryLimit}))
 }
 
 func must(what string, err error) {
@@ -70,7 +84,7 @@ func On(number uint32) bool {
 	if reached[number] == 0 {
 		reached[number] = 1
 	}
-	return number == active
+	return number == active || int(number/8) < len(set) && set[number/8]&(1<<(number%8)) != 0
 }
 
 // Less returns a < b, or a <= b if the mutant is enabled.

@@ -1,0 +1,40 @@
+package mutant
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPool(t *testing.T) {
+	var all []uint32
+	for n := range uint32(64) {
+		all = append(all, n+1)
+	}
+	has := slices.Contains[[]uint32]
+	for _, c := range []struct {
+		name    string
+		fails   func([]uint32) bool
+		found   []uint32
+		maxRuns int
+	}{
+		{"no bug shows", func([]uint32) bool { return false }, nil, 1},
+		{"the seed fails anyway", func([]uint32) bool { return true }, nil, 2},
+		{"one bug shows", func(b []uint32) bool { return has(b, 7) }, []uint32{7}, 15},
+		{"three bugs show", func(b []uint32) bool { return has(b, 1) || has(b, 30) || has(b, 64) }, []uint32{1, 30, 64}, 36},
+		{"two bugs fail only together", func(b []uint32) bool { return has(b, 3) && has(b, 4) }, nil, 15},
+	} {
+		for seed := range uint64(20) {
+			pool, runs := NewPool(all), 0
+			var found, last []uint32
+			pool.Try(seed, func(b []uint32) bool { runs, last = runs+1, b; return c.fails(b) }, func(bug uint32) {
+				require.Equal(t, []uint32{bug}, last, c.name)
+				found = append(found, bug)
+			})
+			require.ElementsMatch(t, c.found, found, c.name)
+			require.Len(t, pool.Remaining(), len(all)-len(found), c.name)
+			require.LessOrEqual(t, runs, c.maxRuns, c.name)
+		}
+	}
+}
