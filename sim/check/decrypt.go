@@ -40,7 +40,7 @@ func (s RootSecrets) Decrypt(seen *Seen) {
 	}
 	for i := range seen.Records {
 		r := &seen.Records[i]
-		if !r.Tombstone && r.Damage == "" && !strings.HasPrefix(r.Metadata["name"], "/.") { // internal accounts are not encrypted
+		if !r.Tombstone && r.Damage == "" && (r.ciphertext != nil || !strings.HasPrefix(r.Metadata["name"], "/.")) { // internal accounts need not be encrypted
 			fail(r.Metadata["name"], r.Device, errors.Join(s.decryptBody(r), s.decryptUserMeta(r)))
 		}
 		r.ciphertext = nil

@@ -78,12 +78,17 @@ func compareRow(rec *Record, row *Row) (kind, text string) {
 	if target := rec.Metadata["X-Object-Sysmeta-Symlink-Target-Etag"]; target != "" && strings.HasPrefix(row.ETag, target) && strings.Contains(row.ETag, "; slo_etag=") {
 		want = target // the link that completes a large object is listed with the ETag of its manifest
 	}
-	if row.Size != rec.Size || strings.TrimSpace(etag) != want ||
+	if row.Size != rec.Size || strings.TrimSpace(etag) != want || mediaType(row.Type) != mediaType(rec.Metadata["Content-Type"]) ||
 		model.ValueOfType(row.Type) != model.ValueOfType(rec.Metadata["Content-Type"]) {
 		return "wrong", fmt.Sprintf("the row on %s has %d bytes, %s, %s; the object has %d bytes, %s, %s",
 			row.Device, row.Size, row.ETag, row.Type, rec.Size, rec.MD5, rec.Metadata["Content-Type"])
 	}
 	return "", ""
+}
+
+func mediaType(contentType string) string {
+	kind, _, _ := strings.Cut(contentType, ";")
+	return kind
 }
 
 // ListingAnswers checks every listing that a client received, under any faults:

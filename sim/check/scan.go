@@ -105,6 +105,9 @@ func (s *scanner) object(dir string, entries []fs.DirEntry) error {
 		if err := s.read(&r, path.Join(dir, data), meta); err != nil {
 			return err
 		}
+		if err := s.readContentType(&r, entries); err != nil {
+			return err
+		}
 	}
 	s.records = append(s.records, r)
 	return nil
@@ -172,9 +175,32 @@ func (s *scanner) read(r *Record, data, meta string) error {
 		}
 	}
 	for k, v := range over {
-		r.Metadata[k] = v
+		if !strings.HasPrefix(k, "Content-Type") {
+			r.Metadata[k] = v
+		}
 	}
 	return nil
+}
+
+// readContentType takes the content type from the .meta file with the newest one, unless the data is
+// newer. After concurrent POSTs that need not be the newest file.
+func (s *scanner) readContentType(r *Record, entries []fs.DirEntry) error {
+	newest, file := r.Timestamp, ""
+	for _, e := range entries {
+		if ts, ext, ok := fileTimestamp(e.Name()); ok && ext == ".meta" && typeTimestamp(e.Name(), ts).After(newest) {
+			newest, file = typeTimestamp(e.Name(), ts), e.Name()
+		}
+	}
+	if file == "" || r.Damage != "" {
+		return nil
+	}
+	meta, err := s.readMeta(path.Join(r.Dir, file))
+	if damage := new(damageError); errors.As(err, &damage) {
+		r.Damage = fmt.Sprintf("metadata of %s: %v", file, damage.err)
+		return nil
+	}
+	r.Metadata["Content-Type"], r.Metadata["Content-Type-Timestamp"] = meta["Content-Type"], meta["Content-Type-Timestamp"]
+	return err
 }
 
 // metadataTrailerAttr is the attribute of a file whose metadata did not fit in extended

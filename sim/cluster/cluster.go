@@ -67,6 +67,8 @@ type Config struct {
 	Disks func(process string, disks host.FS) host.FS
 	// Nets wraps or replaces the network of a process; may be nil.
 	Nets func(process string, n host.Net) host.Net
+	// Clocks wraps or replaces the wall clock that the processes of a machine read; may be nil.
+	Clocks func(machine string, c host.Clock) host.Clock
 	// Group changes the group of each process before its daemon is built; may be nil.
 	Group func(*daemon.Group)
 	// Events returns the sink for the events of a machine's daemons; may be nil.

@@ -231,8 +231,12 @@ func (m *machine) host(process string, kind daemon.Kind, disks host.FS, network 
 	if change := m.cluster.cfg.Nets; change != nil {
 		network = change(process, network)
 	}
+	var clock host.Clock = m.clock
+	if change := m.cluster.cfg.Clocks; change != nil {
+		clock = change(m.name, clock)
+	}
 	return &host.Host{
-		Name: m.name, FS: disks, Net: network, Clock: m.clock,
+		Name: m.name, FS: disks, Net: network, Clock: clock,
 		Log: slog.New(&complaintHandler{m.log, m, kind}).With("process", process),
 	}
 }

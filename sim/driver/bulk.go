@@ -67,7 +67,13 @@ func (c *call) bulkDelete() (results []reference.Result) {
 func (c *call) deleteSLO() reference.Result {
 	report, worst := c.sendBulk(c.request(http.MethodDelete, c.op.Key).param("multipart-manifest", "delete"))
 	for _, e := range report.Errors {
-		if r := fromStatusLine(e[1]); r.Status > worst.Status {
+		r := fromStatusLine(e[1])
+		if e[1] == "Not an SLO manifest" {
+			r.Status = http.StatusBadRequest
+		} else if r.Status == http.StatusTeapot { // the other messages are about manifests that cannot be read
+			r.Status = http.StatusServiceUnavailable
+		}
+		if r.Status > worst.Status {
 			worst = r
 		}
 	}

@@ -69,7 +69,10 @@ func (x *execution) headBucket() Result {
 	}
 	var count, bytes int
 	for _, k := range x.state().Keys {
-		v, _ := k.Object()
+		v, exists := k.Object()
+		if !exists {
+			continue
+		}
 		if v.Layout != Plain || v.Expires != 0 {
 			return r
 		}

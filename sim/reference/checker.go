@@ -320,6 +320,9 @@ func (x *execution) run() Result {
 	if x.indefinite && (x.Kind.Reads() || x.maybe()) {
 		return unspecified() // it never arrived
 	}
+	if x.User == TempURL && got.Status == http.StatusUnauthorized && (x.Interrupted || x.Health == Degraded) {
+		return forbidden() // the account's keys could not be read
+	}
 	busy := got.Code == "OperationAborted" || got.Code == "ConditionalRequestConflict"
 	if busy && (x.contended() || x.stale || x.Start.Before(x.leases)) {
 		return conflict()

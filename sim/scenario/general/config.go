@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/event"
+	"apus/impl/host"
 	"apus/impl/tools/layout"
 	"apus/sim/cluster"
 	"apus/sim/disk"
@@ -31,7 +32,7 @@ func (r *run) clusterConfig() cluster.Config {
 	}
 	cfg := cluster.Config{
 		Nodes: 3 + len(r.policies) + rng.IntN(3)/2, Proxies: proxies, Clients: 1, Memcacheds: rng.IntN(2), PartPower: 2, UpdaterInterval: harness.Century,
-		Net: simnet.Config{Buffer: netBuffer}, Group: r.injector.Install, Tune: r.tune,
+		Net: simnet.Config{Buffer: netBuffer}, Group: r.injector.Install, Tune: r.tune, Clocks: separateTicks,
 		Repair: cluster.Repair{Interval: harness.Century, OnDemand: true, Options: harness.DaemonOptionVariants(w)},
 		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, Written: r.checkPlaintext},
 		Events: func(machine string) *event.Sink {
@@ -76,6 +77,27 @@ func (r *run) tune(l *layout.Cluster) {
 		fmt.Sprint("min_segment_size = ", minPartSize), fmt.Sprint("immutable_parts = ", r.model.ImmutableParts),
 		"anonymous_account = " + cluster.Account, "lifecycle = true",
 	}}
+}
+
+// separateTicks keeps two proxies from choosing the same timestamp, which docs/s3.md names as a limit
+// of the format. Their clocks advance in steps, and half a step apart.
+func separateTicks(machine string, c host.Clock) host.Clock {
+	offset, ok := map[string]time.Duration{"proxy1": 0, "proxy2": clockStep / 2}[machine]
+	if !ok {
+		return c
+	}
+	return steppedClock{c, offset}
+}
+
+const clockStep = 80 * time.Microsecond
+
+type steppedClock struct {
+	host.Clock
+	offset time.Duration
+}
+
+func (c steppedClock) Now() time.Time {
+	return c.Clock.Now().Add(-c.offset).Truncate(clockStep).Add(c.offset)
 }
 
 // checkPlaintext reports content that reaches a disk of a cluster that encrypts.

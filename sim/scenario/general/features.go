@@ -433,7 +433,7 @@ func (g *generator) largeObject() ref.Op {
 		if r := g.someRange(v); r.Last < len(v.Data.Text) && g.oneIn(3) {
 			seg.Range = r
 		}
-		if seg.ETag = v.ETag; g.oneIn(10) {
+		if seg.ETag = v.ETag; g.has(users) && g.oneIn(6) {
 			seg = ref.Segment{Key: ref.Vault, ETag: ref.Secret().MD5}
 		}
 		op.Segments = append(op.Segments, seg)
@@ -571,6 +571,9 @@ func (g *generator) changeUser(op *ref.Op) {
 			senders = append(senders, ref.TempURL)
 		}
 		op.User = pick(g.rng, senders...)
+		if slices.ContainsFunc(op.Segments, func(s ref.Segment) bool { return s.Key == ref.Vault }) {
+			op.User = ref.Guest // the owner could delete the vault's object together with the manifest
+		}
 		op.Alternate = op.Alternate || op.User == ref.Guest && g.oneIn(2)
 	case ref.PutSetting, ref.DeleteBucket, ref.PutHold, ref.PutRetention:
 		if g.oneIn(10) {

@@ -140,11 +140,17 @@ func (g *generator) number(op reference.Op) step {
 	return step{Op: op, proxy: g.rng.IntN(proxies)}
 }
 
+// maxRound returns how many steps may overlap. Legacy versioning loses versions if writes do.
+func (g *generator) maxRound() int {
+	if g.has(archive) {
+		return 1
+	}
+	return 3
+}
+
 // round draws a round of n steps, and advances the predicted state.
 func (g *generator) round(n int) round {
-	if g.has(archive) { // legacy versioning loses versions if writes overlap
-		n = 1
-	}
+	n = min(n, g.maxRound())
 	if g.oneIn(2) {
 		g.focus = pick(g.rng, g.keys...)
 	}
