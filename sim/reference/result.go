@@ -129,7 +129,7 @@ func (r Result) matches(rec *Record) bool {
 		return false
 	}
 	for f, want := range r.Fields {
-		if value, known := got.Fields[f]; value != want && (known || !got.Truncated) {
+		if value, known := got.Fields[f]; value != want && (known || f != Length || !got.Truncated) { // several ranges that break off have no length
 			return false
 		}
 	}
