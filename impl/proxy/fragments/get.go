@@ -78,15 +78,20 @@ const maxSearches = 3
 // have it by now, so they are queried again.
 func (g *getter) findWrite(h http.Header, extra int, since swift.Timestamp) (*write, *responseSet) {
 	var sought swift.Timestamp
+	var previous *responseSet
 	for n := 1; ; n++ {
 		found := newResponseSet(g.scheme)
 		found.deleted = since
 		g.find(found, h, extra)
-		best := found.best()
-		if w := found.chooseWrite(); w != nil || n == maxSearches || !found.overtakenBy(best) || !best.at.After(sought) {
+		best, w := found.best(), found.chooseWrite()
+		switch lost := best == nil || !best.durable; {
+		case w == nil && lost && previous != nil && !found.deleted.After(sought):
+			return nil, previous // the object exists, although its nodes no longer respond
+		case w != nil || n == maxSearches || !found.overtakenBy(best) || !best.at.After(sought):
 			return w, found
 		}
-		sought, g.r.Nodes, g.queried, g.deferred = best.at, g.r.Nodes.Restart(), 0, nil
+		previous, sought = found, best.at
+		g.r.Nodes, g.queried, g.deferred = g.r.Nodes.Restart(), 0, nil
 	}
 }
 

@@ -99,6 +99,25 @@ func TestGetOvertakenByAWrite(t *testing.T) {
 	})
 }
 
+// The only node with a fragment fails before the second search. The object still exists.
+func TestGetRemembersAWriteAcrossSearches(t *testing.T) {
+	run(t, 4, 2, 1, func(w *cluster) {
+		require.Equal(t, 201, w.put(content(segment, 1)))
+		for _, n := range w.nodes[1:] {
+			clear(n.archives)
+		}
+		reads := 0
+		w.nodes[0].fails = func(s step) failure {
+			if s == reading {
+				reads++
+			}
+			return map[bool]failure{false: none, true: refuse}[reads > 1]
+		}
+		require.Equal(t, 503, w.get().Status)
+		require.Equal(t, 2, reads)
+	})
+}
+
 // A corrupt fragment is replaced like a missing one.
 func TestGetOfDamagedFragments(t *testing.T) {
 	run(t, 4, 2, 1, func(w *cluster) {
