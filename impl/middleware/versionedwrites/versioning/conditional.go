@@ -84,8 +84,11 @@ func (o *objectRequest) rollBackVersion(ctx context.Context, id swift.Timestamp,
 	r := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
 	r.Header.Set(swift.BackendAllowReservedNames, "true")
 	objectlock.RollBack(r.Header)
+	if now := o.mover.Clock.Now(); id.Ticks() >= swift.TimestampOf(now).Ticks() { // see orderAfter
+		r.Header.Set("X-Timestamp", swift.TombstoneAfter(id, now).Internal())
+	}
 	deleted := o.next.Serve(ctx, r)
-	if deleted.Discard(); deleted.Status >= http.StatusInternalServerError {
+	if deleted.Discard(); !deleted.OK() && deleted.Status != http.StatusNotFound {
 		resp.Discard()
 		resp = web.NewResponse(http.StatusServiceUnavailable)
 	}

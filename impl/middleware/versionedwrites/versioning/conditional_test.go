@@ -73,3 +73,15 @@ func TestRefusedVersionThatRemainsIsReported(t *testing.T) {
 		t.Errorf("status %d, with the versions %q", got.Status, w.Data(hidden))
 	}
 }
+
+// A deletion at the time of this proxy's clock would lose to a version whose id is ahead of it.
+func TestRefusedVersionAheadOfClockIsRemoved(t *testing.T) {
+	for _, method := range []string{"PUT", "DELETE"} {
+		w := newS3Fixture(t)
+		w.s3("PUT", "c/o", "a", "X-Timestamp", swift.TimestampOf(w.clock.Now().Add(time.Hour)).Internal())
+		got := w.s3(method, "c/o", "b", swift.BackendIfNoneMatch, "*")
+		if got.Status != http.StatusPreconditionFailed || len(w.Names(hidden)) != 1 {
+			t.Errorf("%s: status %d, with the versions %q", method, got.Status, w.Data(hidden))
+		}
+	}
+}
