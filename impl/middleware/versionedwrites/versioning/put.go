@@ -341,6 +341,10 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	}
 	id = versionOf(at)
 	marker := o.mover.PutMarker(context.WithoutCancel(ctx), o.req, o.version, o.versionPath(id), at, o.markerHeader(id, null))
+	if marker.Status == http.StatusAccepted && !hasTimestamp && !o.canShareMarker(ctx, id) {
+		marker.Discard()
+		return id, web.NewResponse(http.StatusServiceUnavailable)
+	}
 	if o.req.Meta.StrictContainers { // S3 clients would take a 412 for a failed condition
 		return id, o.checkVersionWrite(marker)
 	}
@@ -349,6 +353,14 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	}
 	marker.Discard()
 	return id, nil
+}
+
+// canShareMarker reports whether the version that another request has stored under id can serve as
+// this request's delete marker. Neither request may be conditional, or it could remove the marker again.
+func (o *objectRequest) canShareMarker(ctx context.Context, id swift.Timestamp) bool {
+	head := o.head(ctx, id)
+	head.Discard()
+	return head.OK() && isMarker(head.Header) && head.Header.Get(tentativeHeader) == "" && !o.conditional()
 }
 
 // post updates the metadata of the link and, if the link targets a version, of that version.

@@ -1,0 +1,44 @@
+package versioning_test
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// Another proxy stores a version under the id that a DELETE has chosen for its marker.
+func TestDeleteMarkerWhoseIDIsTaken(t *testing.T) {
+	for _, condition := range [][]string{nil, {swift.BackendIfNoneMatch, "*"}} {
+		w := newS3Fixture(t)
+		var at string
+		w.before(func(req *web.Request) bool {
+			at = req.Header.Get("X-Timestamp")
+			return req.Method == http.MethodPut
+		}, func() { w.s3("PUT", "c/o", "a", "X-Timestamp", at) })
+		got := w.s3("DELETE", "c/o", "", condition...)
+		if got.Status != http.StatusServiceUnavailable || w.read() != "a" || !slices.Equal(w.Data(hidden), []string{"a"}) {
+			t.Errorf("condition %q: status %d, object %q, versions %q", condition, got.Status, w.read(), w.Data(hidden))
+		}
+	}
+}
+
+// While the proxy's clock is behind the object, a retry chooses the id of the first attempt's marker.
+func TestRetriedDeleteReusesItsMarker(t *testing.T) {
+	w := newS3Fixture(t)
+	w.s3("PUT", "c/o", "a", "X-Timestamp", swift.TimestampOf(w.clock.Now().Add(time.Hour)).Internal())
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if req.Method == http.MethodDelete {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		return serve()
+	}
+	w.play("-")
+	w.intercept = nil
+	if got := w.s3("DELETE", "c/o", ""); got.Status != http.StatusNoContent || w.history() != "- a" {
+		t.Errorf("status %d, versions %q", got.Status, w.history())
+	}
+}
