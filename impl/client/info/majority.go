@@ -64,6 +64,11 @@ func RefreshContainer(ctx context.Context, next web.Handler, req *web.Request, a
 	return headContainer(ctx, next, req, account, container, cacheSkipped, false)
 }
 
+// CurrentContainer is like ConfirmedContainer, but bypasses the caches.
+func CurrentContainer(ctx context.Context, next web.Handler, req *web.Request, account, container string) *ContainerInfo {
+	return headContainer(ctx, next, req, account, container, cacheSkipped, true)
+}
+
 // SameSettings reports whether the header of a successful response agrees with c in all but the counts.
 func (c *ContainerInfo) SameSettings(h http.Header) bool {
 	o := containerOf(http.StatusOK, h)

@@ -183,7 +183,8 @@ func (f *filter) deleteContainer(ctx context.Context, req *web.Request, path swi
 	default:
 		resp = web.NewResponse(http.StatusServiceUnavailable)
 	}
-	if !resp.OK() && resp.Status != http.StatusNotFound { // the container remains, so recreate its versions container
+	gone := resp.OK() || resp.Status == http.StatusNotFound || resp.Status >= 500 && f.bucketDeleted(ctx, req, path)
+	if !gone { // the container may remain, so recreate its versions container
 		recreate := f.createRequest(req, "v1", hidden)
 		if errResp := f.choosePolicy(req, containerInfo, recreate.Header); errResp != nil {
 			errResp.Discard()
@@ -191,6 +192,11 @@ func (f *filter) deleteContainer(ctx context.Context, req *web.Request, path swi
 		f.next.Serve(ctx, recreate).Discard()
 	}
 	return resp
+}
+
+// bucketDeleted reports whether the request is for an S3 bucket that a majority shows not to exist.
+func (f *filter) bucketDeleted(ctx context.Context, req *web.Request, path swift.Path) bool {
+	return req.Meta.StrictContainers && info.CurrentContainer(ctx, f.next, req, path.Account, path.Container).Status == http.StatusNotFound
 }
 
 // unusedVersionsContainer returns the name of the container's versions container if that exists and

@@ -2,9 +2,11 @@ package versioning_test
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"testing"
 
+	"apus/impl/client/info"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/web"
 )
@@ -92,5 +94,39 @@ func TestDeleteObjectWhileBucketIsDeleted(t *testing.T) {
 	filtertest.Do(w.Store, request("DELETE", hidden, "", "X-Backend-Allow-Reserved-Names", "true"))
 	if got := filtertest.Do(w.h, s3Request("DELETE", "c/o", "")); got.Status != 503 {
 		t.Errorf("status %d, want 503", got.Status)
+	}
+}
+
+// withCachedSettings makes req find the given header of container c in its cache.
+func withCachedSettings(req *web.Request, h http.Header) *web.Request {
+	info.SetContainer(context.Background(), req, "a", "c", http.StatusNoContent, h)
+	return req
+}
+
+// A proxy that has cached the old settings must not write versions for a new bucket of the same name.
+func TestDeleteBucketThatFailsButTakesEffect(t *testing.T) {
+	w := newFixture(t)
+	old := w.Container("c").Clone()
+	w.build(filtertest.NewClock(1_000_001_000), web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		resp := w.Store.Serve(ctx, req)
+		if req.Method == "DELETE" && req.Path == "/v1/a/c" {
+			resp.Status = http.StatusServiceUnavailable
+		}
+		return resp
+	}))
+	if got := filtertest.Do(w.h, s3Request("DELETE", "c", "")); got.Status != 503 {
+		t.Fatalf("status %d, want 503", got.Status)
+	}
+	w.do(201, "PUT", "c", "")
+	if got := filtertest.Do(w.h, withCachedSettings(s3Request("PUT", "c/o", "a"), old)); w.Container(hidden) != nil {
+		t.Errorf("the versions container remains; a PUT got %d and left the versions %q", got.Status, w.Data(hidden))
+	}
+}
+
+func TestDeleteObjectInDeletedBucketLeavesNoMarker(t *testing.T) {
+	w := newS3Fixture(t)
+	w.before(isLinkWrite, func() { filtertest.Do(w.Store, request("DELETE", "c", "")) })
+	if got := filtertest.Do(w.h, s3Request("DELETE", "c/o", "")); got.Status != 404 || len(w.Names(hidden)) > 0 {
+		t.Errorf("status %d, versions %q", got.Status, w.Names(hidden))
 	}
 }

@@ -296,6 +296,8 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 	switch {
 	case o.conditional() && !resp.OK(), lost && null && hasTimestamp:
 		return o.rollBackVersion(ctx, id, resp)
+	case resp.Status == http.StatusNotFound && o.bucketDeleted(ctx, o.req, o.path): // the marker would outlive it
+		return o.rollBackVersion(ctx, id, resp)
 	case lost && o.s3() && !hasTimestamp:
 		resp.Discard()
 		resp = web.NewResponse(http.StatusNoContent)
