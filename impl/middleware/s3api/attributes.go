@@ -42,7 +42,6 @@ type objectPart struct {
 
 // getObjectAttributes returns the attributes listed in x-amz-object-attributes.
 func (h *objectHandler) getObjectAttributes() (*web.Response, error) {
-	c := h.call
 	wanted, err := h.requestedAttributes()
 	if err != nil {
 		return nil, err
@@ -51,8 +50,23 @@ func (h *objectHandler) getObjectAttributes() (*web.Response, error) {
 	if err := h.versions.addVersionID(query); err != nil {
 		return nil, err
 	}
+	for attempt := range maxUpdateAttempts {
+		// The two reads may have differed because a replica is stale.
+		if resp, err := h.readAttributes(wanted, query, attempt > 0); !hasErrorCode(err, s3err.PreconditionFailed) {
+			return resp, err
+		}
+	}
+	return nil, s3err.ServiceUnavailable.WithReason("overwritten")
+}
+
+// readAttributes returns PreconditionFailed if the header and the manifest that it reads belong to different objects.
+func (h *objectHandler) readAttributes(wanted map[string]bool, query url.Values, newest bool) (*web.Response, error) {
+	c := h.call
 	r := c.request(http.MethodHead, c.bucket, c.key)
 	r.SetQuery(query)
+	if newest {
+		r.Header.Set("X-Newest", "true")
+	}
 	resp, err := c.do(r)
 	if err != nil {
 		return nil, err
@@ -73,7 +87,11 @@ func (h *objectHandler) getObjectAttributes() (*web.Response, error) {
 		doc.ObjectSize = &resp.ContentLength
 	}
 	if wanted["ObjectParts"] && config.Truth(resp.Header.Get(largeObject)) {
-		if doc.ObjectParts, err = h.objectParts(query, sum); err != nil {
+		pieces, err := c.manifestOf(c.key, query, resp.Header, newest)
+		if err != nil {
+			return nil, err
+		}
+		if doc.ObjectParts, err = h.objectParts(pieces, sum); err != nil {
 			return nil, err
 		}
 	}
@@ -108,17 +126,13 @@ func (h *objectHandler) requestedAttributes() (map[string]bool, error) {
 }
 
 // objectParts returns a page of an object's parts, with their checksums if the object has one.
-func (h *objectHandler) objectParts(version url.Values, sum string) (*objectParts, error) {
+func (h *objectHandler) objectParts(pieces []manifestPart, sum string) (*objectParts, error) {
 	out := &objectParts{}
 	var err error
 	if out.Max, err = h.headerNumber("X-Amz-Max-Parts", 1000, 1000); err != nil {
 		return nil, err
 	}
 	if out.Marker, err = h.headerNumber("X-Amz-Part-Number-Marker", 0, math.MaxInt32); err != nil {
-		return nil, err
-	}
-	pieces, err := h.call.manifestOf(h.call.key, version)
-	if err != nil {
 		return nil, err
 	}
 	out.Total = len(pieces)

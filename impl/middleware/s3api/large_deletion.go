@@ -96,10 +96,12 @@ func (d *largeDeletion) prepare() (large bool, err error) {
 	if d.upload.ID != "" {
 		return true, nil
 	}
-	pieces, err := d.reader().manifestOf(d.key, d.version)
+	pieces, err := d.reader().manifestOf(d.key, d.version, d.header, true)
 	if err != nil { // no error if a write has replaced the manifest since the HEAD
 		if gone, _, _ := d.gone(); gone {
 			err = nil
+		} else if hasErrorCode(err, s3err.PreconditionFailed) {
+			err = s3err.ServiceUnavailable.WithReason("overwritten")
 		}
 		return false, err
 	}

@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"apus/impl/client/info"
+	"apus/impl/client/metaupdate"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
 	"apus/impl/web"
@@ -19,9 +20,13 @@ func (c *call) uploadStore() *multipart.Store {
 // maxManifest limits how much of a manifest is read.
 const maxManifest = 16 << 20
 
-// manifestOf lists the parts of an object.
-func (c *call) manifestOf(key string, version url.Values) ([]manifestPart, error) {
+// manifestOf lists the parts of the object whose header is given, optionally from the newest replica.
+// It returns PreconditionFailed if it finds another object.
+func (c *call) manifestOf(key string, version url.Values, object http.Header, newest bool) ([]manifestPart, error) {
 	r := c.request(http.MethodGet, c.bucket, key)
+	if newest {
+		r.Header.Set("X-Newest", "true")
+	}
 	query := url.Values{"multipart-manifest": {"get"}}
 	for name, v := range version {
 		query[name] = v
@@ -31,6 +36,10 @@ func (c *call) manifestOf(key string, version url.Values) ([]manifestPart, error
 	resp, err := c.do(r)
 	if err != nil {
 		return nil, err
+	}
+	if metaupdate.DataTimestamp(resp.Header) != metaupdate.DataTimestamp(object) {
+		resp.Abandon()
+		return nil, s3err.PreconditionFailed.New()
 	}
 	text, err := resp.ReadAll(maxManifest)
 	if err != nil {
