@@ -134,6 +134,9 @@ func nearest(word string, names []string) string {
 	slices.Sort(names)
 	best, least := "", max(1, len(word)/8)+1
 	for _, name := range names {
+		if max(len(word)-len(name), len(name)-len(word)) >= least {
+			continue
+		}
 		if d := distance(word, name); d > 0 && d < least {
 			best, least = name, d
 		}
