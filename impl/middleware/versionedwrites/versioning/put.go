@@ -151,6 +151,16 @@ func writesOnly(client web.Authorizer) web.Authorizer {
 	}
 }
 
+// allowingHead returns an authorizer that allows a HEAD of one object and leaves the rest to the client's.
+func allowingHead(client web.Authorizer, object swift.Path) web.Authorizer {
+	return func(ctx context.Context, req *web.Request) *web.Response {
+		if _, p, _ := req.Swift(); req.Method == http.MethodHead && p == object {
+			return nil
+		}
+		return client(ctx, req)
+	}
+}
+
 // countingBody counts the bytes of a body whose length may be unknown.
 type countingBody struct {
 	web.Reader
@@ -253,11 +263,15 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 	h.Del("Expect")
 	req.Method, req.Body, req.ContentLength, req.Phases, req.Source = http.MethodPut, http.NoBody, 0, nil, source
 	req.Footers = nil // they describe the version's body
+	static := archive.IsStaticSymlink(h) // the symlink filter verifies it again, through the version
+	if static && req.Authorize != nil {
+		req.Authorize = allowingHead(o.req.Authorize, o.versionPath(t.id))
+	}
 	// The version is kept even if the link is rejected, unless this request wrote it under a condition
 	// or the bucket has been deleted. Its row would then resurrect the versions container.
 	resp := o.next.Serve(ctx, &req)
 	bucketDeleted := resp.Status == http.StatusNotFound && o.req.Meta.StrictContainers
-	if (o.conditional() || bucketDeleted) && !t.existed {
+	if (o.conditional() || bucketDeleted || static && resp.Status/100 == 4) && !t.existed {
 		resp = o.rollBackVersion(ctx, t.id, resp)
 	}
 	return t.addHeaders(resp)

@@ -18,7 +18,7 @@ func TestStaticSymlinkHidesUnreadableTarget(t *testing.T) {
 	put := func(name string, header ...string) filtertest.Result {
 		req := request("PUT", "c/"+name, "", header...)
 		req.Authorize = func(_ context.Context, r *web.Request) *web.Response {
-			if strings.HasPrefix(r.Path, "/v1/a/other/private") {
+			if strings.HasPrefix(r.Path, "/v1/a/other/private") || strings.Contains(r.Path, "\x00") { // only owners may read versions directly
 				return web.NewResponse(403)
 			}
 			return nil
@@ -44,5 +44,16 @@ func TestStaticSymlinkHidesUnreadableTarget(t *testing.T) {
 		if tt.got.Status != tt.status || strings.Contains(tt.got.Body, etag("secret")) {
 			t.Errorf("%s: %d %q, want %d", tt.name, tt.got.Status, tt.got.Body, tt.status)
 		}
+	}
+}
+
+func TestRestoredStaticSymlinkIsReadable(t *testing.T) {
+	w := newFixture(t)
+	w.do(201, "PUT", "other/target", "content")
+	link := w.do(201, "PUT", "c/o", "", "X-Symlink-Target", "other/target", "X-Symlink-Target-Etag", fmt.Sprintf("%x", md5.Sum([]byte("content"))))
+	w.write("PUT", "c/o", "newer")
+	w.do(201, "PUT", "c/o?version-id="+link.Header.Get("X-Object-Version-Id"), "")
+	if got := w.do(200, "GET", "c/o", ""); got.Body != "content" {
+		t.Errorf("got %q", got.Body)
 	}
 }

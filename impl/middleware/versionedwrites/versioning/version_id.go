@@ -211,8 +211,9 @@ func targetOf(v *storedVersion, link http.Header) target {
 	} else if etag := v.header.Get(sloEtag); etag != "" {
 		link.Set(listingEtag, swift.EmptyMD5+"; slo_etag="+etag) // as in the PUT of a large object
 	}
+	// A link to a static symlink must name the ETag of that symlink's target.
 	return target{
-		id: v.id, etag: web.BareETag(v.header.Get("Etag")), contentType: v.header.Get("Content-Type"),
+		id: v.id, etag: cmp.Or(v.header.Get("X-Symlink-Target-Etag"), web.BareETag(v.header.Get("Etag"))), contentType: v.header.Get("Content-Type"),
 		bytes: cmp.Or(v.header.Get(sloSize), formatLength(v.size)),
 	}
 }
