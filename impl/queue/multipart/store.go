@@ -89,6 +89,9 @@ func (s *Store) head(ctx context.Context, p swift.Path, raw string) (h http.Head
 	}
 	resp := s.Proxy.Serve(ctx, r)
 	resp.Discard()
+	if resp.Status == http.StatusConflict && p.IsObject() && raw != "symlink" { // a symlink that loops, or whose target has changed
+		return s.head(ctx, p, "symlink")
+	}
 	if !resp.OK() && !missing(resp.Status) {
 		return nil, false, &StatusError{r.Method, p, resp.Status}
 	}
@@ -126,7 +129,7 @@ func (s *Store) Delete(ctx context.Context, p swift.Path, at swift.Timestamp) er
 	r := s.request(http.MethodDelete, p)
 	objectlock.AllowPartWrite(r.Header)
 	if !at.IsZero() {
-		r.Header.Set("X-Timestamp", at.Internal())
+		r.Header.Set("X-Timestamp", at.BackdatedAt(s.Clock.Now()).Internal())
 	}
 	resp := s.Proxy.Serve(ctx, r)
 	resp.Discard()
