@@ -180,6 +180,7 @@ func (g *partGuard) copyPart(r *web.Request) (*web.Response, error) {
 	}
 	// A part is plain data, whatever its source was, and does not expire with it.
 	r.Header.Set("X-Fresh-Metadata", "true")
+	r.Header.Set("Content-Type", "application/octet-stream") // as in the row that ensureListed sends
 	for _, name := range [...]string{etagSysmeta, oldEtagSysmeta, "X-Object-Sysmeta-Slo-Etag", "X-Object-Sysmeta-Slo-Size"} {
 		r.Header.Set(name, "")
 	}
