@@ -150,6 +150,9 @@ func (c *call) finishPut(old priorState, md, footers diskfile.Metadata) *web.Res
 	}
 	resp := web.NewResponse(http.StatusCreated)
 	resp.Header.Set("Etag", `"`+md[diskfile.KeyETag]+`"`)
+	if c.unansweredRows.Load() > 0 {
+		resp.Header.Set(merge.RowPending, "true")
+	}
 	if c.containerDeleted.Load() {
 		resp.Header.Set(merge.ContainerDeleted, "true")
 	}

@@ -119,6 +119,8 @@ type update struct {
 	// containerDeleted, if not nil, makes the row conditional on its container not being deleted, and is
 	// set if the container server refuses it for that reason.
 	containerDeleted *atomic.Bool
+	// unanswered, if not nil, is decremented when the container server has responded.
+	unanswered *atomic.Int32
 }
 
 // updateContainers sends the updates for the expirer's queue and for the object's listing row.
@@ -170,7 +172,8 @@ func (c *call) containerUpdates(op string, row map[string]string) []update {
 	}
 	proto.header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(c.policy.Index))
 	if c.Header.Get(merge.RequireContainer) != "" {
-		proto.containerDeleted = &c.containerDeleted
+		proto.containerDeleted, proto.unanswered = &c.containerDeleted, &c.unansweredRows
+		c.unansweredRows.Store(int32(len(hosts)))
 	}
 	list := make([]update, len(hosts))
 	for i := range hosts {
@@ -299,6 +302,9 @@ func (u *update) trySend(ctx context.Context) bool {
 		Method: u.op, Addr: u.host, Path: "/" + u.device + "/" + u.part + "/" + target + "/" + u.object.Object,
 		Header: h,
 	})
+	if u.unanswered != nil && !swift.Is(err, swift.Timeout) {
+		defer u.unanswered.Add(-1)
+	}
 	if err != nil {
 		u.log(slog.LevelWarn, "container update failed; saving it in async_pending", slog.Any("error", err))
 		return false

@@ -73,8 +73,11 @@ func readContainer(c *call) *web.Response {
 	resp.Header.Set(info.RecheckContainer, strconv.Itoa(c.opts.recheckContainer))
 	readACL, dbState := c.refreshInfo(resp)
 	if denial := c.authorize(readACL); denial != nil {
-		resp.Discard()
-		return denial
+		if resp.Discard(); resp.Status < http.StatusInternalServerError {
+			return denial
+		}
+		denial.Discard()
+		return web.NewResponse(http.StatusServiceUnavailable) // the ACL is unknown
 	}
 	if allRows && resp.OK() && (inShards(resp.Header) || isSharded(dbState) || dbState == "collapsed") {
 		resp = c.listShards(resp)
@@ -182,7 +185,10 @@ func putContainer(c *call) *web.Response {
 		if !c.createAccount() {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
-		a = c.account()
+		if a = c.account(); !a.Exists { // a concurrent lookup has cached its 404 since
+			info.Clear(c.ctx, c.req, swift.Path{Account: c.path.Account})
+			a = c.account()
+		}
 	}
 	if errResp := missingAccount(a); errResp != nil {
 		return errResp
@@ -268,6 +274,12 @@ func deleteContainer(c *call) *web.Response {
 	if resp.Status == http.StatusNotFound && existed {
 		resp.Discard()
 		return c.confirmDeletion()
+	}
+	if resp.Status == http.StatusConflict && c.req.Meta.StrictContainers && !c.stillExists() { // a stale replica has refused
+		if resp.Discard(); merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Absent {
+			return web.NewResponse(http.StatusNotFound)
+		}
+		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	if resp.Status == http.StatusAccepted { // no server had the container
 		resp.Discard()

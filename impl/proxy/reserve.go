@@ -178,6 +178,17 @@ func (c *call) confirmDeletion() *web.Response {
 	return web.NewResponse(http.StatusNoContent)
 }
 
+// stillExists reports whether a majority confirms that the container exists.
+func (c *call) stillExists() bool {
+	m, errResp := c.headPrimaries(c.path, nil)
+	if errResp != nil {
+		errResp.Discard()
+		return false
+	}
+	base := m.base()
+	return base != nil && m.exists(base)
+}
+
 // existsOnMinority reports whether the container exists although most of its primaries lack it, as
 // after a creation for which handoffs stood in.
 func (c *call) existsOnMinority() bool {
@@ -211,12 +222,12 @@ func (c *call) refuseIfDeleted() *web.Response {
 
 // checkContainer completes an object PUT. If a container server has refused the object's row and a
 // majority confirms that the container is deleted, the object is removed again and the response is 404.
-// A shard does not know that its root is deleted, and a superseded PUT sends no row, so a strict PUT
-// is always checked in these cases.
+// A shard does not know that its root is deleted, a superseded PUT sends no row, and a pending row may
+// yet be refused, so a strict PUT is always checked in these cases.
 func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	refused := resp.Header.Get(merge.ContainerDeleted) != ""
-	unseen := isSharded(t.container.ShardingState) || resp.Status == http.StatusAccepted
-	if !refused && !(unseen && resp.OK() && c.req.Meta.StrictContainers) {
+	unseen := isSharded(t.container.ShardingState) || resp.Status == http.StatusAccepted || resp.Header.Get(merge.RowPending) != ""
+	if delete(resp.Header, merge.RowPending); !refused && !(unseen && resp.OK() && c.req.Meta.StrictContainers) {
 		return resp
 	}
 	delete(resp.Header, merge.ContainerDeleted)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -180,6 +181,25 @@ func TestDeleteOrConcurrentPutFails(t *testing.T) {
 		head := a.do(t, "HEAD", path, nil)
 		require.Contains(t, []string{"201 409 204 alice", "404 204 404 "}, fmt.Sprint(put, deleted, head.status, " ", head.header.Get(owner)))
 	}
+}
+
+// The rows wait for the deletion for longer than the object servers wait for the rows.
+func TestPutDuringASlowDeleteFails(t *testing.T) {
+	a := start(t)
+	a.container(t, "/c", owner, "alice")
+	require.Equal(t, 204, a.do(t, "HEAD", "/c", nil).status)
+	var once sync.Once
+	put := make(chan int, 1)
+	slow := func(server string, req *web.Request) *web.Response {
+		if strings.HasPrefix(server, "container") && req.Header.Get(merge.Release) != "" && req.Method == "DELETE" {
+			once.Do(func() { go func() { put <- a.do(t, "PUT", "/c/o", strings.NewReader("x"), strict...).status }() })
+			time.Sleep(1500 * time.Millisecond)
+		}
+		return nil
+	}
+	a.intercept.Store(&slow)
+	require.Equal(t, 204, a.do(t, "DELETE", "/c", nil, strict...).status)
+	require.Equal(t, 404, <-put)
 }
 
 func TestPutThatOutlastsItsContainerFails(t *testing.T) {

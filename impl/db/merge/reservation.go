@@ -26,6 +26,9 @@ const (
 	RequireContainer = "X-Backend-Require-Container"
 	// ContainerDeleted marks the refusal of such a row, and the object server's response to the PUT.
 	ContainerDeleted = "X-Backend-Container-Deleted"
+	// RowPending marks the response to such a PUT if a container server has not answered in time. It
+	// may be holding the row back for a deletion.
+	RowPending = "X-Backend-Row-Pending"
 )
 
 // Lease is how long a reservation lasts if its proxy never ends it.

@@ -124,7 +124,7 @@ func putResult(results []Result, n int) Result {
 func StoredHeader(etag string, results []Result) http.Header {
 	h := http.Header{"Etag": {etag}}
 	for i := range results {
-		for _, name := range [...]string{merge.ContainerDeleted, swift.BackendReplacedUploadID} {
+		for _, name := range [...]string{merge.ContainerDeleted, merge.RowPending, swift.BackendReplacedUploadID} {
 			if v := results[i].get(name); v != "" {
 				h.Set(name, v)
 			}
