@@ -54,12 +54,18 @@ func (c *call) version(method string) *request {
 	return c.request(method, c.op.Key).param("versionId", c.op.VersionID)
 }
 
+// typePrefix is followed by a step in the content type of an object.
+const typePrefix = "text/x-step"
+
 // write returns a request with the attributes of a new object.
 func (c *call) write(method string) *request {
 	op := c.op
 	r := c.conditions(c.request(method, op.Key)).set(c.metadataHeader(), strconv.Itoa(op.Step))
 	if op.Kind == reference.Put || op.Kind == reference.Post && op.Alternate {
-		r.set("Content-Type", fmt.Sprint("text/x-step", op.Step))
+		r.set("Content-Type", fmt.Sprint(typePrefix, op.Step))
+	}
+	if op.Private {
+		r.set("X-Amz-Acl", "private")
 	}
 	if op.Tagged {
 		r.set("X-Amz-Tagging", fmt.Sprint("step=", op.Step)).set("X-Amz-Tagging-Directive", "REPLACE")
@@ -205,6 +211,9 @@ func (c *call) get() reference.Result {
 	h := resp.header
 	resp.Fields[reference.Length] = cmp.Or(h.Get("Content-Length"), strconv.Itoa(len(resp.text)))
 	resp.Fields[reference.Metadata] = h.Get(c.metadataHeader())
+	if step, ok := strings.CutPrefix(h.Get("Content-Type"), typePrefix); ok {
+		resp.Fields[reference.Type] = step
+	}
 	if !c.op.Swift {
 		until, _ := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // the zero time matches no retention
 		resp.Fields[reference.Retention] = reference.FormatRetention(h.Get("X-Amz-Object-Lock-Mode"), until)

@@ -43,11 +43,15 @@ func (c *call) complete() reference.Result {
 
 func (c *call) abort() reference.Result { return c.send(c.uploadRequest(http.MethodDelete)).Result }
 
-// getPart reads the first stored part of an upload through the Swift API.
+// getPart reads the first stored part of an upload.
 func (c *call) getPart() reference.Result {
 	list := c.storedParts(c.op.Key + "/" + c.UploadID(c.op.Upload) + "/")
 	if list.Listing == nil || len(list.Listing.Entries) == 0 {
 		return reference.Result{Status: http.StatusNotFound}
 	}
-	return c.send(newRequest(http.MethodGet, account+"/"+c.Name+partsSuffix+"/"+list.Listing.Entries[0].Key)).Result
+	part := "/" + c.Name + partsSuffix + "/" + list.Listing.Entries[0].Key
+	if !c.op.Swift {
+		return c.send(c.request(http.MethodPut, c.op.Key).set("X-Amz-Copy-Source", escape(part))).Result
+	}
+	return c.send(newRequest(http.MethodGet, account+part)).Result
 }

@@ -75,7 +75,7 @@ func (x *execution) admit(a Action) (Settings, Result, bool) {
 func (x *execution) elementary() bool {
 	switch x.Kind {
 	case Put, Get, Head, Delete, List:
-		return x.VersionID == "" && !x.Tagged && !x.Hold && x.Mode == "" && !x.Bypass && (x.Kind.Reads() || !x.conditional())
+		return x.VersionID == "" && !x.Bulk && !x.Tagged && !x.Private && !x.Hold && x.Mode == "" && !x.Bypass && (x.Kind.Reads() || !x.conditional())
 	}
 	return false
 }

@@ -17,12 +17,15 @@ func (x *execution) archiveCurrent(s Settings) {
 func (x *execution) archive(v Version) {
 	x.commit(func(b *Bucket) {
 		k := b.Keys[x.Key]
-		if i, found := slices.BinarySearchFunc(k.Archive, v.Step, func(o Version, step int) int { return o.Step - step }); !found {
+		if i, found := slices.BinarySearchFunc(k.Archive, v.modified(), func(o Version, step int) int { return o.modified() - step }); !found {
 			k.Archive = slices.Insert(slices.Clone(k.Archive), i, v)
 		}
 		b.setKey(x.Key, k)
 	})
 }
+
+// modified returns the step of the last change, which a POST is too.
+func (v Version) modified() int { return max(v.Step, v.Metadata) }
 
 // restoreArchived is a DELETE in stack mode: the newest archived version replaces the object and
 // leaves the archive. It reports false if there is none.
@@ -40,7 +43,7 @@ func (x *execution) restoreArchived(s Settings) bool {
 	x.write(s, v)
 	x.commit(func(b *Bucket) {
 		k := b.Keys[x.Key]
-		k.Archive = slices.DeleteFunc(slices.Clone(k.Archive), func(o Version) bool { return o.Step == old.Step })
+		k.Archive = slices.DeleteFunc(slices.Clone(k.Archive), func(o Version) bool { return o.modified() == old.modified() })
 		b.setKey(x.Key, k)
 	})
 	return true

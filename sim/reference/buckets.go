@@ -87,6 +87,9 @@ func (x *execution) listBuckets() Result {
 
 func (x *execution) putSetting() Result {
 	s, refusal, ok := x.admit(administer)
+	if !ok && x.Swift && x.User == Owner && x.inDoubt(scope{}) && x.state().Exists && x.maybe() { // a minority has the container
+		x.commit(func(b *Bucket) { b.set(x.Setting, x.To) })
+	}
 	if !ok {
 		return refusal
 	}

@@ -26,6 +26,7 @@ type Checker struct {
 	doubts map[scope]int
 	// weak holds the scopes in doubt of which a majority may lack an acknowledged write or row.
 	weak  map[scope]bool
+	posts map[string][]int       // by key, the steps that have sent metadata since the replicas last agreed
 	cache map[pastFrom][]*Bucket // for one round
 	keys  []string               // of all states so far, sorted
 	stale bool                   // a replica may have missed a write
@@ -53,7 +54,7 @@ const maxLease = 6 * time.Minute
 // Limits of the search.
 const (
 	maxStates     = 300
-	maxExecutions = 15_000 // in one round
+	maxExecutions = 6_000 // in one round
 )
 
 const tooComplex = Undefined("too many ways to explain a round")
@@ -61,7 +62,7 @@ const tooComplex = Undefined("too many ways to explain a round")
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
-	c.interrupted = false
+	c.interrupted, c.posts = false, map[string][]int{}
 }
 
 // Disturbed records that the replicas may differ, although no request has met a fault.
@@ -97,8 +98,12 @@ func (c *Checker) Check(round ...*Record) error {
 		if i, known := slices.BinarySearch(c.keys, r.Key); !known && r.Key != "" {
 			c.keys = slices.Insert(c.keys, i, r.Key)
 		}
+		if r.Kind == Post {
+			c.posts[r.Key] = append(c.posts[r.Key], r.Step)
+		}
 		c.noteDoubts(r)
-		c.stale = c.stale || r.splitsReplicas()
+		c.noteRollback(r, round)
+		c.stale = c.stale || r.splitsReplicas() || competes(r, round)
 		c.interrupted = c.interrupted || !r.Kind.Reads() && r.Result.Indefinite()
 		if !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted) {
 			c.leases = r.End.Add(maxLease)
@@ -121,10 +126,17 @@ func (c *Checker) Check(round ...*Record) error {
 	return nil
 }
 
+// competes reports whether a request is one of several conditional writes of a key. The winner
+// needs only a majority, and a replica that has promised itself to a loser refuses it.
+func competes(r *Record, round []*Record) bool {
+	votes := func(o *Record) bool { return o.Key == r.Key && !o.Kind.Reads() && !o.Swift && o.conditional() }
+	return votes(r) && slices.ContainsFunc(round, func(o *Record) bool { return o != r && votes(o) })
+}
+
 // noteDoubts records the scopes in which a request may leave a write on a minority of replicas.
 func (c *Checker) noteDoubts(r *Record) {
 	applied := r.Result.OK() || r.Swift && r.Result.Status == http.StatusNotFound
-	weak := r.Health == Degraded && applied && r.Key != "" && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
+	weak := r.Health == Degraded && applied && (r.Key != "" || r.Swift) && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
 	if r.Kind.Reads() || !r.splitsReplicas() || !weak && !r.Result.Indefinite() {
 		return
 	}
@@ -154,10 +166,21 @@ func (c *Checker) noteDoubts(r *Record) {
 	}
 }
 
+// noteRollback records an upload that may have been stored, and removed again because its bucket was
+// being deleted. A replica that has missed the removal still has the object.
+func (c *Checker) noteRollback(r *Record, round []*Record) {
+	if r.Kind == Put && r.Health != Healthy && !r.Result.OK() && slices.ContainsFunc(round, func(o *Record) bool { return o.Kind == DeleteBucket }) {
+		c.past = append(c.past, Predict(c.Config, c.states[0], *r))
+	}
+}
+
 // unavailable reports whether a request failed although nothing excuses it.
 func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
+	}
+	if len(round) > 1 && c.Coded && c.states[0].Versioning != "" && !r.Kind.Reads() {
+		return false // two requests cannot archive the null version at once
 	}
 	if r.Kind == DeleteSLO || c.states[0].Archive != "" && c.stale {
 		return false // one error stands for all segments, and for the copy to the archive
@@ -168,10 +191,11 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if slices.ContainsFunc(round, disturbs) {
 		return false
 	}
-	basic := slices.Contains([]Kind{Put, Get, Head, Delete, List}, r.Kind) && !r.conditional() && r.VersionID == ""
+	basic := slices.Contains([]Kind{Put, Get, Head, Delete, List}, r.Kind) && !r.conditional() && r.VersionID == "" &&
+		!r.Newest // such a read does not resume on another replica
 	for _, b := range c.past {
 		for _, k := range []Key{b.Keys[r.Key], b.Keys[r.Source]} {
-			if _, indirect := k.find(func(v Version) bool { return v.Layout > Multipart }); indirect && (r.Kind == Get || r.Source != "") {
+			if _, indirect := k.find(func(v Version) bool { return v.Layout > Multipart }); indirect && (r.Kind == Get || r.Kind == Head || r.Source != "") {
 				return false // a segment may be missing
 			}
 		}
@@ -333,7 +357,7 @@ func (x *execution) run() Result {
 		x.indefinite = x.indefinite || got.Status == http.StatusConflict || keepsVersion
 	}
 	want := rules[x.Kind](x)
-	if x.Bulk && want.Status == http.StatusNotFound {
+	if x.Bulk && x.Swift && want.Status == http.StatusNotFound {
 		return success()
 	}
 	return want

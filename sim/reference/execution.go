@@ -198,7 +198,7 @@ func (x *execution) inDoubt(s scope) bool {
 
 // passed reports whether an instant is in the past. Close to the request, either is possible.
 func (x *execution) passed(t Instant) bool {
-	const tolerance = 2 // seconds; both the instant and the comparison are rounded
+	const tolerance = 1 // second; both the instant and the comparison are rounded
 	switch {
 	case t == 0 || t > instant(x.End)+tolerance:
 		return false

@@ -42,6 +42,9 @@ func (x *execution) expireKey(s Settings, name string) {
 		x.undefined = "lifecycle rules meet a write that stopped half-way"
 	}
 	for i, v := range before.Versions {
+		if i == 1 && rule.Current && s.Versioning == Suspended && isNull(before.Versions[0]) && x.maybe() {
+			continue // a new null marker is its successor, and restarts its period
+		}
 		if i > 0 && rule.Noncurrent && !x.protected(v) && x.due(before.Versions[i-1].Written) {
 			x.update(func(b *Bucket) {
 				b.setKey(name, b.Keys[name].without(func(o Version) bool { return o.Step == v.Step }))
@@ -69,9 +72,12 @@ func (x *execution) expireCurrent(s Settings, name string, v Version) {
 	if s.Versioning == Suspended {
 		marker.ID = Null
 	}
+	halfWay := x.indefinite && x.maybe()
 	x.update(func(b *Bucket) {
 		k := b.Keys[name].without(func(o Version) bool { return isNull(o) && isNull(marker) })
-		k.Versions = slices.Insert(k.Versions, 0, marker)
-		b.setKey(name, k.relinked())
+		if k.Versions = slices.Insert(k.Versions, 0, marker); !halfWay {
+			k = k.relinked()
+		}
+		b.setKey(name, k)
 	})
 }

@@ -69,7 +69,11 @@ func (x *execution) listVersions() Result {
 	steps := map[int]int{} // by index in all
 	for _, name := range x.keys {
 		k := x.state().Keys[name]
-		for _, v := range k.Versions {
+		versions := k.Versions
+		if current, ok := k.Latest(); ok && isNull(current) && k.unfinished() { // it is listed before the archived ones
+			versions = append([]Version{current}, k.without(isNull).Versions...)
+		}
+		for _, v := range versions {
 			if x.passed(v.Expires) && !x.maybe() {
 				continue
 			}

@@ -49,7 +49,7 @@ const (
 	DeleteSLO Kind = "DeleteSLO"
 	// ListArchive lists the container in which legacy versioning keeps old versions.
 	ListArchive Kind = "ListArchive"
-	// GetPart reads a stored part directly from the container of parts.
+	// GetPart reads a stored part directly from the container of parts, in the S3 API by copying it.
 	GetPart Kind = "GetStoredPart"
 	// ListStoredParts lists the container of parts, once the part collector has finished.
 	ListStoredParts Kind = "ListStoredParts"
@@ -111,6 +111,9 @@ type Op struct {
 	Part   int    // the number of a part to upload or read
 	Parts  []Part // to complete an upload with
 
+	// Private sends the canned ACL of that name.
+	Private bool
+
 	Tagged bool
 	// DropTags and KeepMetadata are the directives of a copy in the S3 API.
 	DropTags, KeepMetadata bool
@@ -123,7 +126,7 @@ type Op struct {
 	To      Settings // the new value of Setting, or the settings of a new bucket
 	Query   Query
 
-	// Bulk marks a deletion of a batch in the Swift API, which does not report missing objects.
+	// Bulk marks a deletion of a batch, which does not report missing objects.
 	Bulk bool
 	// Corrupt sends a digest that does not match the body.
 	Corrupt bool
@@ -200,6 +203,7 @@ func (o Op) String() string {
 	for _, p := range o.Parts {
 		add(true, "part%d=%.6s", p.Number, p.ETag)
 	}
+	add(o.Private, "acl=private")
 	add(o.Tagged, "tagged")
 	add(o.DropTags, "drop-tags")
 	add(o.KeepMetadata, "keep-metadata")

@@ -40,7 +40,10 @@ type object struct {
 // resolve follows symlinks and the manifests of large objects. It returns false and the response
 // if that does not lead to known data.
 func (x *execution) resolve(s Settings, l level, v Version) (object, Result, bool) {
-	reaches := func(key string) bool { return key != Vault && s.aclAllows(x.User, ReadObject) || x.User == Owner }
+	denied := v.Layout > Multipart && s.Policy.Deny && x.User != Owner && !x.maybe() // any Deny closes the Swift API, through which links lead
+	reaches := func(key string) bool {
+		return key != Vault && s.aclAllows(x.User, ReadObject) && !denied || x.User == Owner
+	}
 	if v.Layout > Multipart && x.User == TempURL {
 		return object{}, unspecified(), false
 	}
@@ -129,6 +132,8 @@ func (x *execution) get() Result {
 	}
 	o, refusal, ok := x.resolve(s, l, v)
 	switch {
+	case v.Layout == Symlink && x.VersionID == Null && x.maybe(): // Swift takes it for a link to a version if its target is one
+		return notFound()
 	case !ok:
 		return refusal
 	case x.IfMatch != "" && !x.etagMatches(o.Version, x.IfMatch):
@@ -204,7 +209,14 @@ func (x *execution) describe(r Result, v Version) {
 			v = other
 		}
 	}
+	if posts := x.posts[x.Key]; x.stale && len(posts) > 0 && x.maybe() { // also of an object that the others have deleted
+		v.Metadata = posts[x.choose(len(posts))]
+		x.require(v.Metadata > v.Step && x.state().Keys[x.Key].Current != v.Step)
+	}
 	r.with(Metadata, stepText(v.Metadata))
+	if v.Type != 0 && x.SecondRange == nil && !x.inFlux() {
+		r.with(Type, v.Type)
+	}
 	if x.Swift || x.User != Owner || x.inFlux() {
 		return
 	}

@@ -18,6 +18,7 @@ const (
 	VersionID Field = "version"
 	Length    Field = "length"
 	Metadata  Field = "metadata"
+	Type      Field = "type"
 	Retention Field = "retention"
 	LegalHold Field = "hold"
 	Value     Field = "value" // a setting or tags

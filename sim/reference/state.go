@@ -152,9 +152,11 @@ type Version struct {
 	Step   int
 	ID     string // empty until a response has named it
 	Marker bool
-	Data   Content
-	ETag   string // in the S3 API; empty if unspecified
-	Layout Layout
+	// Tentative reports that its condition was never evaluated, so that it need not become current.
+	Tentative bool
+	Data      Content
+	ETag      string // in the S3 API; empty if unspecified
+	Layout    Layout
 
 	Upload   int
 	Parts    []int // the sizes of the parts
@@ -164,6 +166,7 @@ type Version struct {
 	SourceETag string
 
 	Metadata, Tags int
+	Type           int // the step that set the content type; 0 if that is unspecified
 	Mode           string
 	Until          Instant
 	Hold           bool
@@ -195,22 +198,24 @@ func instant(t time.Time) Instant { return Instant(t.Unix()) }
 
 // Upload is a multipart upload.
 type Upload struct {
-	Key            string
-	Known          bool // a response has named its ID
-	State          UploadState
-	Attempts       []Attempt // oldest first
-	Metadata, Tags int
-	Mode           string
-	Until          Instant
-	Hold           bool
-	Created        Instant
-	BeforeLock     bool
-	ETag           string // of the object that it was completed to
+	Key             string
+	Known           bool // a response has named its ID
+	State           UploadState
+	Attempts        []Attempt // oldest first
+	Metadata, Tags  int
+	Mode            string
+	Until           Instant
+	Hold            bool
+	Created, Closed Instant
+	BeforeLock      bool
+	ETag            string // of the object that it was completed to
 
 	// Unfinished reports that a completion or an abort had no definite outcome.
 	Unfinished bool
 	// Written reports that a completion has stored a version, which may have been deleted since.
 	Written bool
+	// Null reports that it was the null version.
+	Null bool
 	// Superseded reports that the key was written while the upload was unfinished. A repeated
 	// completion keeps its first timestamp, and so loses to that write.
 	Superseded bool
@@ -295,10 +300,10 @@ func (k Key) appendTo(text []byte) []byte {
 	text = binary.AppendVarint(text, int64(k.Current))
 	text = binary.AppendVarint(text, int64(len(k.Archive)))
 	for _, v := range slices.Concat(k.Archive, k.Versions) {
-		for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Tags, int(v.Until), int(v.Expires)} {
+		for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Tags, v.Type, int(v.Until), int(v.Expires)} {
 			text = binary.AppendVarint(text, int64(n))
 		}
-		text = strconv.AppendBool(append(text, v.ID+v.Data.MD5+v.Mode...), v.Hold)
+		text = strconv.AppendBool(strconv.AppendBool(append(text, v.ID+v.Data.MD5+v.Mode...), v.Hold), v.Tentative)
 	}
 	return text
 }

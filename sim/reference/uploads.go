@@ -20,6 +20,9 @@ func (x *execution) createUpload() Result {
 	if (x.Hold || x.Mode != "") && !s.Lock {
 		return x.refusedEarly(badRequest())
 	}
+	if x.overlaps(func(o *Record) bool { return o.Kind == DeleteBucket && (o.Result.OK() || o.Result.Indefinite()) }) {
+		x.undefined = "an upload is created while its bucket is deleted"
+	}
 	v := x.newVersion(s)
 	x.commit(func(b *Bucket) {
 		if b.Exists {
@@ -201,7 +204,7 @@ func (x *execution) closeUpload(state UploadState, etag string) {
 	x.commit(func(b *Bucket) {
 		b.updateUpload(x.Upload, func(u *Upload) {
 			if u.Unfinished = u.Unfinished || x.indefinite; u.State == Open {
-				u.State, u.ETag = state, etag
+				u.State, u.ETag, u.Closed = state, etag, instant(x.End)
 			}
 		})
 	})
@@ -287,7 +290,7 @@ func (x *execution) getPart() Result {
 		return unspecified()
 	}
 	s := x.settings()
-	if v, ok := x.key(anyReplica, x.Key).Object(); !ok || v.Upload != x.Upload || !x.may(s, ReadObject, x.Key) {
+	if v, ok := x.key(anyReplica, x.Key).Object(); !x.Swift || !ok || v.Upload != x.Upload || !x.may(s, ReadObject, x.Key) {
 		return forbidden()
 	}
 	return success()
@@ -310,7 +313,9 @@ func (x *execution) listStoredParts() Result {
 			if stored && u.State != Open && !u.Unfinished {
 				e.Size = strconv.Itoa(len(v.Parts))
 			}
-			if stored || u.State == Open {
+			// The parts of a null version stay for reclaim_age if an older version has taken its place.
+			older := func(v Version) bool { return v.Step == x.state().Keys[u.Key].Current && v.Written <= u.Closed }
+			if _, replaced := x.state().Keys[u.Key].find(older); stored || u.State == Open || u.Null && replaced {
 				needed = append(needed, e)
 				break
 			}

@@ -27,13 +27,17 @@ func (x *execution) newVersion(s Settings) Version {
 // put is the rule of all uploads that consist of one request.
 func (x *execution) put() Result {
 	s, refusal, ok := x.admit(WriteObject)
-	if !ok && (x.Kind != Put || x.Corrupt || x.Hold || x.Mode != "") {
+	if !ok && (x.Kind != Put || x.Corrupt || x.Hold || x.Mode != "" || x.Private) {
 		return x.refusedEarly(refusal)
 	} else if !ok {
 		return refusal
 	}
+	if x.Private && s.ACL.Public && !s.Block { // objects have the ACL of their bucket
+		return x.refusedEarly(badRequest())
+	}
 	v := x.newVersion(s)
 	x.archiveCurrent(s)
+	x.begun = false // the body is read only now
 	switch x.Kind {
 	case PutSymlink:
 		v.Layout, v.Source, v.SourceETag = Symlink, x.Source, x.SourceIfMatch
@@ -43,12 +47,12 @@ func (x *execution) put() Result {
 	case PutDLO:
 		v.Layout, v.Source = Dynamic, x.Source
 	case PutSLO:
-		if !x.assemble(s, &v) {
+		if !x.assemble(s, &v) || (x.Interrupted || x.Health == Degraded) && x.maybe() { // also if a segment cannot be read
 			return Result{Status: http.StatusBadRequest, Truncated: true}
 		}
 	default:
 		v.Data = Generate(x.Step, x.Size)
-		v.ETag = v.Data.MD5
+		v.ETag, v.Type = v.Data.MD5, x.Step
 	}
 	if x.Kind != Put && x.User == TempURL {
 		return badRequest()
@@ -218,7 +222,7 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 		return failed, x.etagMatches(v, x.IfMatch)
 	case x.Kind != Delete:
 		return notFound(), false
-	case (v.Marker || k.unfinished() && x.maybe()) && x.IfMatch != "*":
+	case (v.Marker || (k.unfinished() || s.Versioning != "" && x.contended()) && x.maybe()) && x.IfMatch != "*":
 		return failed, false
 	}
 	return success(), s.Versioning != "" && x.maybe()
@@ -233,6 +237,7 @@ func (x *execution) write(s Settings, v Version) Result {
 		return x.refusedEarly(badRequest())
 	}
 	if x.indefinite && x.conditional() && s.Versioning == Enabled && x.maybe() {
+		v.Tentative = true
 		x.commit(func(b *Bucket) { x.insert(b, v, 0) }) // the version is stored before the condition is evaluated
 		return unspecified()
 	}
@@ -251,9 +256,8 @@ func (x *execution) write(s Settings, v Version) Result {
 	if !x.state().Exists {
 		return r
 	}
-	if current, _ := x.state().Keys[x.Key].Object(); x.Swift && s.Versioning == Enabled && isNull(current) && !(x.inFlux() && x.maybe()) {
-		// The Swift API archives the null version under a timestamp.
-		x.commit(func(b *Bucket) { b.updateVersion(x.Key, current.Step, func(v *Version) { v.ID = "" }) })
+	if x.Swift && s.Versioning == Enabled {
+		x.archiveNull()
 	}
 	if _, replaces := x.state().Keys[x.Key].Select(Null); !isNull(v) || v.Marker && !(replaces && x.nullIsCurrent()) {
 		x.commit(func(b *Bucket) { x.insert(b, v, 0) })
@@ -264,6 +268,17 @@ func (x *execution) write(s Settings, v Version) Result {
 		x.supersedeUploads(b)
 	})
 	return r
+}
+
+// archiveNull gives the null version an ID, as the Swift API does if it sees it as the current one.
+func (x *execution) archiveNull() {
+	null, ok := x.state().Keys[x.Key].Select(Null)
+	if !ok || null.Marker {
+		return
+	}
+	if seen, _ := x.key(anyReplica, x.Key).Object(); seen.Step == null.Step && !(x.inFlux() && x.maybe()) {
+		x.commit(func(b *Bucket) { b.updateVersion(x.Key, null.Step, func(v *Version) { v.ID = "" }) })
+	}
 }
 
 func (x *execution) nullIsCurrent() bool {
@@ -277,7 +292,7 @@ func (x *execution) insert(b *Bucket, v Version, newer int) {
 	k.Versions = slices.Insert(k.Versions, min(newer, len(k.Versions)), v)
 	b.setKey(x.Key, k)
 	if v.Upload != 0 {
-		b.updateUpload(v.Upload, func(u *Upload) { u.Written = true })
+		b.updateUpload(v.Upload, func(u *Upload) { u.Written, u.Null = true, isNull(v) })
 	}
 }
 
@@ -296,6 +311,7 @@ func (x *execution) delete() Result {
 		return refusal
 	case !x.Swift && slices.ContainsFunc(x.views(anyReplica, scope{key: x.Key}), x.deletesSegments):
 		x.undefined = "the S3 API deletes a static large object together with its segments"
+		return unspecified()
 	case x.VersionID != "":
 		return x.deleteVersion()
 	case s.Archive == Stack && x.restoreArchived(s):
@@ -387,7 +403,7 @@ func (x *execution) removeVersion(name string, step int) {
 	rest := k.without(func(v Version) bool { return v.Step == step })
 	if k.Current == step {
 		rest = rest.relinked()
-		if x.weak[scope{key: name}] { // the listing of versions may lack the newest ones
+		if _, tentative := rest.find(func(v Version) bool { return v.Tentative }); tentative || x.weak[scope{key: name}] { // the listing of versions may lack the newest ones
 			if i := x.choose(len(rest.Versions) + 1); i < len(rest.Versions) {
 				rest.Current = rest.Versions[i].Step
 			} else {
@@ -405,6 +421,9 @@ func (x *execution) removeVersion(name string, step int) {
 func (x *execution) post() Result {
 	if _, refusal, ok := x.admit(WriteObject); !ok {
 		return refusal
+	}
+	if x.Result.Status == http.StatusTemporaryRedirect && x.Interrupted && x.state().Versioning != "" && x.maybe() {
+		return unspecified() // without the container's settings, the link to the version is an ordinary symlink
 	}
 	seen, refusal, ok := x.lookUp(anyReplica, x.Key, "")
 	if !ok && !x.inFlux() {
@@ -430,6 +449,9 @@ func (x *execution) post() Result {
 		b.updateVersion(x.Key, target.Step, func(v *Version) {
 			if v.Metadata, v.Expires = x.Step, 0; x.ExpiresAfter > 0 {
 				v.Expires, v.Unlockable = instant(x.Start.Add(x.ExpiresAfter)), true
+			}
+			if x.Alternate {
+				v.Type = x.Step
 			}
 			if v.Tags != seen.Tags && x.maybe() { // it carries over the tags that it has read
 				v.Tags = seen.Tags
