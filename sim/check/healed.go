@@ -31,6 +31,9 @@ type Healing struct {
 	Late time.Duration
 	// Threshold is the shard_container_threshold of automatic sharding, or 0.
 	Threshold int64
+	// StaleCounts permits an account to have old counts of a container that has reported newer ones.
+	// The counts have no timestamp, so an account replica that missed the report can restore them.
+	StaleCounts bool
 }
 
 // Healed checks every replica of a cluster that has repaired itself, using only the disks. The
@@ -132,10 +135,20 @@ func (j *healedChecker) checkReplicas(name string, newest *Record, records []*Re
 			if !newest.Tombstone || !j.reclaimable(newest.Timestamp) {
 				j.fail("objects", "stale", name, "%s does not have the newest state: %s", d, describe(records))
 			}
-		case r.Tombstone != newest.Tombstone || r.MD5 != newest.MD5 || !maps.Equal(r.Metadata, newest.Metadata):
+		case r.Tombstone != newest.Tombstone || r.MD5 != newest.MD5 || !maps.Equal(r.plainMetadata(), newest.plainMetadata()):
 			j.fail("objects", "differs", name, "%s has %v, %s has %v", d, r.Metadata, newest.Device, newest.Metadata)
 		}
 	}
+}
+
+// plainMetadata returns the metadata without its ciphertext. That differs between replicas while a
+// root secret is replaced, and if two requests have archived the same object.
+func (r *Record) plainMetadata() map[string]string {
+	m := maps.Clone(r.Metadata)
+	maps.DeleteFunc(m, func(name, value string) bool {
+		return strings.Contains(name, "-Sysmeta-Crypto-") || strings.Contains(value, cryptoMetaMarker)
+	})
+	return m
 }
 
 // addLive records a live object for the listing checks, and reports a violation if it should

@@ -117,6 +117,7 @@ func stateOf(d *Database) string {
 	if err := json.Unmarshal([]byte(d.Metadata), &metadata); err != nil && d.Metadata != "" {
 		return fmt.Sprintf("metadata that is not valid JSON: %q", d.Metadata)
 	}
+	delete(metadata, "X-Backend-Saved-Metadata") // what each replica had when it was deleted
 	return fmt.Sprintf("put %s, deleted %s, policy %d, metadata %v", d.Put.Internal(), d.Delete.Internal(), d.Policy, metadata)
 }
 
@@ -153,11 +154,13 @@ func (j *healedChecker) checkQueue(d *Database, rows map[string]*Row) {
 		if row.Deleted {
 			continue
 		}
-		at, _, _ := strings.Cut(name, "-")
+		at, target, _ := strings.Cut(name, "-")
 		due, err := strconv.ParseInt(at, 10, 64)
 		switch {
 		case d.Account == misplacedAccount:
 			j.fail("queues", "misplaced", name, "%s is still in the reconciler queue on %s", name, d.Device)
+		case !j.reclaimable(swift.TimestampOf(time.Unix(due, 0))) && j.unknown(target, row.Timestamp):
+			// The expirer retries for reclaim_age, because the write may be on a node that is down.
 		case err == nil && time.Unix(due, 0).Add(j.Late).Before(j.Now):
 			j.fail("queues", "expired", name, "%s is still in the expirer queue on %s with timestamp %s, %v after it was due", name, d.Device, row.Timestamp.Internal(), j.Now.Sub(time.Unix(due, 0)))
 		}
@@ -182,7 +185,8 @@ func (j *healedChecker) checkTotals(d *Database, all map[swift.Path][]*Database)
 		c := slices.MaxFunc(replicas, func(a, b *Database) int { return a.changed().Compare(b.changed()) })
 		listed := row != nil && !row.Deleted
 		// Counts are certain only after a report without faults. Clients cause one for their own containers only.
-		if listed != c.alive() || listed && row.Usage != c.AccountUsage() && d.Account != DecisionAccount {
+		uncertain := d.Account == DecisionAccount || j.StaleCounts && !slices.ContainsFunc(replicas, func(r *Database) bool { return r.Untold })
+		if listed != c.alive() || listed && row.Usage != c.AccountUsage() && !uncertain {
 			j.fail("totals", "container", p.String(), "account replica %s has %s; the container replicas have %s", d.Device, describeRow(row), describeDatabases(replicas))
 		}
 	}
@@ -191,4 +195,10 @@ func (j *healedChecker) checkTotals(d *Database, all map[swift.Path][]*Database)
 			j.fail("totals", "ghost", d.Account+"/"+name, "account replica %s lists the container with %+v, but it does not exist", d.Device, row.Usage)
 		}
 	}
+}
+
+// unknown reports whether no device has a write of an object, not even a tombstone, from a time on.
+func (j *healedChecker) unknown(name string, from swift.Timestamp) bool {
+	p, err := swift.ParsePath("/" + name)
+	return err == nil && !slices.ContainsFunc(j.Seen.Records, func(r Record) bool { return r.Hash == j.Hasher.Hash(p) && !r.newest().Before(from) })
 }

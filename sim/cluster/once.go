@@ -61,6 +61,9 @@ func (c *Cluster) AdvanceClocks(by time.Duration) {
 	for _, m := range slices.Concat(c.nodes, c.proxies, c.clients) {
 		m.clock.Step(by)
 	}
+	for _, s := range c.services {
+		s.clock.Step(by)
+	}
 }
 
 // Backdate calls do on the disks of the i-th node with the node's clock set back by age. do

@@ -9,6 +9,7 @@ import (
 	"apus/faults/catalog"
 	"apus/faults/plan"
 	"apus/impl/host"
+	"apus/sim/engine"
 )
 
 // Service is a simulated outside service, such as Keystone or a key server.
@@ -31,19 +32,21 @@ type ServiceConfig struct {
 
 type outsideService struct {
 	Service
-	name string
-	stop func() // nil unless started
+	name  string
+	clock *engine.Clock
+	stop  func() // nil unless started
 }
 
 func (c *Cluster) addServices() error {
 	for i, cfg := range c.cfg.Services {
 		ip := c.cfg.address(4, i)
-		h := &host.Host{Name: cfg.Name, Net: c.net.Process(cfg.Name, ip), Clock: c.world.Clock(0), Log: slog.New(slog.DiscardHandler)}
+		clock := c.world.Clock(0)
+		h := &host.Host{Name: cfg.Name, Net: c.net.Process(cfg.Name, ip), Clock: clock, Log: slog.New(slog.DiscardHandler)}
 		s, err := cfg.New(h, ip)
 		if err != nil {
 			return fmt.Errorf("creating %s: %w", cfg.Name, err)
 		}
-		c.services = append(c.services, &outsideService{Service: s, name: cfg.Name})
+		c.services = append(c.services, &outsideService{Service: s, name: cfg.Name, clock: clock})
 	}
 	return nil
 }

@@ -32,8 +32,9 @@ const (
 	FailAfter Effect = "takes effect and fails"    // its response is replaced by 503
 	Lose      Effect = "gets no response"          // it takes effect, and the sender times out
 	Truncate  Effect = "gets half of its body"
-	Hold      Effect = "is held up"      // until Trap.Release, or for at most MaxHold
-	Kill      Effect = "kills the proxy" // before it is sent
+	NoCommit  Effect = "is stored but not committed" // for erasure-coded writes
+	Hold      Effect = "is held up"                  // until Trap.Release, or for at most MaxHold
+	Kill      Effect = "kills the proxy"             // before it is sent
 )
 
 // MaxHold limits how long a sub-request is held up. It is shorter than the proxy's timeouts.
@@ -60,6 +61,8 @@ func (f *Fault) counts(req *web.Request) bool {
 		return true
 	case f.Effect == Truncate: // no other response has a body
 		return req.Method == http.MethodGet
+	case f.Effect == NoCommit:
+		return req.Header.Get("X-Backend-Obj-Multiphase-Commit") != ""
 	}
 	return !f.Writes || req.Method != http.MethodGet && req.Method != http.MethodHead
 }
@@ -77,6 +80,8 @@ func (f Fault) String() string {
 type Injector struct {
 	// Kill kills the proxy on a machine. It must not block.
 	Kill func(machine string)
+	// Served, if set, is called with each response of a storage server, before a fault changes it.
+	Served func(machine string, kind daemon.Kind, req *web.Request, status int)
 
 	mu    sync.Mutex
 	traps map[string]*Trap // by tag
@@ -111,8 +116,11 @@ func (in *Injector) Set(tag string, f *Fault) *Trap {
 func (in *Injector) trap(txn string) *Trap {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.traps[txn[strings.LastIndex(txn, "-")+1:]]
+	return in.traps[Tag(txn)]
 }
+
+// Tag returns the tag in a transaction ID.
+func Tag(txn string) string { return txn[strings.LastIndex(txn, "-")+1:] }
 
 // Fired returns a channel that is closed when the fault has hit a sub-request.
 func (t *Trap) Fired() <-chan struct{} { return t.fired }
@@ -182,6 +190,7 @@ func (in *Injector) Install(g *daemon.Group) {
 		if kind == daemon.ProxyServer {
 			return next
 		}
+		next = in.observe(h.Name, kind, next)
 		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 			t := in.trap(req.Header.Get("X-Trans-Id"))
 			if t != nil && t.atServer(h.Name, kind, req) {
@@ -210,6 +219,17 @@ func (in *Injector) Install(g *daemon.Group) {
 	}
 }
 
+func (in *Injector) observe(machine string, kind daemon.Kind, next web.Handler) web.Handler {
+	if in.Served == nil {
+		return next
+	}
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		resp := next.Serve(ctx, req)
+		in.Served(machine, kind, req, resp.Status)
+		return resp
+	})
+}
+
 // maxSilence exceeds the time for which a sender waits for a response.
 const maxSilence = 8 * time.Second
 
@@ -223,10 +243,13 @@ func (t *Trap) apply(ctx context.Context, req *web.Request, next web.Handler) *w
 		return next.Serve(ctx, req)
 	case Truncate:
 		resp := next.Serve(ctx, req)
-		if req.Method == http.MethodGet && resp.ContentLength > 1 {
+		if req.Method == http.MethodGet && resp.OK() && resp.ContentLength > 1 {
 			resp.Body = truncated{io.MultiReader(io.LimitReader(resp.Body, resp.ContentLength/2), iotest.ErrReader(errTruncated)), resp.Body}
 		}
 		return resp
+	case NoCommit:
+		req.Phases = uncommitted{req.Phases}
+		return next.Serve(ctx, req)
 	case FailAfter:
 		next.Serve(ctx, req).Discard()
 	case Lose:
@@ -241,4 +264,12 @@ var errTruncated = errors.New("the body was truncated by an injected fault")
 type truncated struct {
 	io.Reader
 	io.Closer
+}
+
+// uncommitted breaks off a request after its first phase.
+type uncommitted struct{ web.Phases }
+
+func (u uncommitted) Next(h http.Header) (web.Reader, error) {
+	_, err := u.Phases.Next(h)
+	return iotest.ErrReader(errTruncated), err
 }

@@ -24,18 +24,21 @@ type bucket struct {
 	checker   *reference.Checker
 	unchecked bool // the model can say no more, but the requests go on
 	disturbed bool // the replicas may differ, and the checker does not know yet
-	traps     map[int]*message.Trap
-	history   []string
-	numbers   map[*reference.Record]int // in the timeline
+	// failedWidely reports that a write has failed on most nodes. One that has stored it may have
+	// lost power before it updated the container, or may have been assigned no update.
+	failedWidely bool
+	traps        map[int]*message.Trap
+	history      []string
+	numbers      map[*reference.Record]int // in the timeline
 }
 
 // addBucket adds a bucket whose features and script come from the named random stream.
 func (r *run) addBucket(stream string) *bucket {
 	rng, cfg, features := r.world.Stream(stream), r.model, r.features
-	policy := r.policies[rng.IntN(len(r.policies))]
+	policy := pick(rng, pick(rng, r.policies...), r.policies[len(r.policies)-1], pick(rng, r.policies...))
 	cfg.Coded = policy.EC != nil
 	if features == nil {
-		features = drawFeatures(rng)
+		features = drawFeatures(rng, r.task.favours()...)
 	}
 	b := &bucket{
 		Bucket: r.endpoint.Bucket(fmt.Sprint("bucket", len(r.buckets)+1), policy.Name), run: r,
@@ -137,6 +140,7 @@ func (b *bucket) play(ctx context.Context, rd round) {
 	health := b.run.outages.health(begun)
 	for _, e := range exchanges {
 		e.classify(health, begun)
+		e.checkReplicas(len(exchanges) == 1)
 	}
 	b.check(records...)
 }

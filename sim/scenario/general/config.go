@@ -1,7 +1,6 @@
 package general
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,7 +25,7 @@ func (r *run) clusterConfig() cluster.Config {
 	w, rng := r.world, r.world.Stream("cluster")
 	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(6) > 0}
 	r.policies = []layout.Policy{{Name: "gold", Replicas: replicas}}
-	if rng.IntN(5) < 2 {
+	if rng.IntN(2) == 0 {
 		coded := layout.Policy{Name: "coded", Replicas: 4, EC: &layout.EC{Type: "isa_l_rs_vand", Data: 2, Parity: 2, Segment: ecSegmentSize}}
 		r.policies = append(r.policies, coded)
 	}
@@ -37,9 +36,9 @@ func (r *run) clusterConfig() cluster.Config {
 		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, Written: r.checkPlaintext},
 		Events: func(machine string) *event.Sink {
 			if !strings.HasPrefix(machine, "proxy") {
-				return &event.Sink{}
+				return &event.Sink{Quarantine: func(e event.Quarantine) { r.checkQuarantine(machine, e) }}
 			}
-			return &event.Sink{ErrorLimit: r.noteErrorLimit}
+			return &event.Sink{ErrorLimit: r.noteErrorLimit, NodeError: r.replicas.noteError}
 		},
 	}
 	options := cfg.Repair.Options
@@ -98,11 +97,4 @@ type steppedClock struct {
 
 func (c steppedClock) Now() time.Time {
 	return c.Clock.Now().Add(-c.offset).Truncate(clockStep).Add(c.offset)
-}
-
-// checkPlaintext reports content that reaches a disk of a cluster that encrypts.
-func (r *run) checkPlaintext(file string, data []byte) {
-	if r.cluster != nil && r.cluster.Encryption() != nil && bytes.Contains(data, []byte(reference.Watermark)) && !r.failed() {
-		r.violate("plaintext/body", "", "an object's body was written unencrypted to %s", file)
-	}
 }

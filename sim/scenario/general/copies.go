@@ -23,13 +23,17 @@ type copies struct {
 
 // checkedSweep is a sweep while no client is active. A replicator may remove a copy only if
 // enough others remain.
-func (r *run) checkedSweep(ctx context.Context, kind daemon.Kind, first int) {
-	if !slices.Contains(append(harness.Replicators(), daemon.ObjectReconstructor), kind) {
-		r.sweep(ctx, kind, first, nil)
+func (r *run) checkedSweep(ctx context.Context, s sweep) {
+	if !slices.Contains(append(harness.Replicators(), daemon.ObjectReconstructor), s.kind) || r.outages.failsReads() {
+		r.sweep(ctx, s)
 		return
 	}
 	before := r.findCopies()
-	r.sweep(ctx, kind, first, nil)
+	if r.sweep(ctx, s); s.thenBlackout {
+		if err := r.blackout(ctx, "drop"); err != nil {
+			r.violate("error", "", "starting the nodes after a blackout: %v", err)
+		}
+	}
 	after := r.findCopies()
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		was, is := before[name], after[name]
@@ -42,7 +46,7 @@ func (r *run) checkedSweep(ctx context.Context, kind daemon.Kind, first int) {
 		}
 		if (is.newest < was.newest || len(is.places) < needed) && !r.failed() {
 			r.violate("copies/removed", name, "before a pass of each %s, %s %s was on %v; then %s was on %v",
-				kind, name, was.newest, slices.Sorted(maps.Keys(was.places)), is.newest, slices.Sorted(maps.Keys(is.places)))
+				s.kind, name, was.newest, slices.Sorted(maps.Keys(was.places)), is.newest, slices.Sorted(maps.Keys(is.places)))
 		}
 	}
 }
@@ -56,22 +60,29 @@ func (r *run) reclaimable(c copies) bool {
 	return c.tombstone && r.endpoint.Now().Sub(at.Time()) > harness.HealReclaimAge
 }
 
-// findCopies returns the copies of everything, by top-level directory and hash. Of erasure-coded
-// objects it counts the fragments of the newest write that is durable on some node.
-func (r *run) findCopies() map[string]copies {
-	type file struct{ node, name string }
+// file is a file of an object or a database.
+type file struct{ node, name string }
+
+// findFiles returns the files of everything, by top-level directory and hash.
+func (r *run) findFiles() map[string][]file {
 	files := map[string][]file{}
 	for i, n := range r.cluster.Nodes() {
-		root := path.Join("/srv/node", n.Devices[0]) + "/"
+		root := path.Join("/srv/node", n.Devices[0])
 		_ = harness.WalkFiles(r.cluster.Inspect(i), root, func(name string) error { // a device that has failed holds nothing
-			if at := strings.Split(strings.TrimPrefix(name, root), "/"); len(at) == 5 {
+			if at := strings.Split(strings.TrimPrefix(name, root+"/"), "/"); len(at) == 5 && !slices.Contains([]string{"quarantined", "sync_containers"}, at[0]) {
 				files[at[0]+"/"+at[3]] = append(files[at[0]+"/"+at[3]], file{n.Name, at[4]})
 			}
 			return nil
 		})
 	}
+	return files
+}
+
+// findCopies returns the copies of everything, by top-level directory and hash. Of erasure-coded
+// objects it counts the fragments of the newest write that is durable on some node.
+func (r *run) findCopies() map[string]copies {
 	all := map[string]copies{}
-	for name, list := range files {
+	for name, list := range r.findFiles() {
 		c := copies{places: map[string]bool{}}
 		for _, f := range list {
 			if at, index, ext := splitName(f.name); at > c.newest && (ext == ".ts" || ext == ".data" && (index == "" || strings.HasSuffix(f.name, "#d.data"))) {

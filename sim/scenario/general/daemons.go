@@ -2,17 +2,13 @@ package general
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"apus/impl/daemon"
 	"apus/sim/check"
-	"apus/sim/cluster"
-	"apus/sim/message"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
@@ -36,91 +32,11 @@ func (r *run) uses(feature string) bool {
 	return slices.ContainsFunc(r.buckets, func(b *bucket) bool { return b.generator.has(feature) })
 }
 
-// sweep is a pass of a daemon on every node that runs, one after another.
-type sweep struct {
-	turn  int
-	kind  daemon.Kind
-	noise *message.Noise
-	first int // node
-}
-
-func (r *run) drawSweep(rng *rand.Rand, turn int) sweep {
-	s := sweep{turn: turn, kind: pick(rng, slices.Concat(r.daemons(), r.objectRepairers(), []daemon.Kind{daemon.ObjectExpirer})...), first: rng.IntN(len(r.cluster.Nodes()))}
-	if r.mode != calm && rng.IntN(2) == 0 {
-		s.noise = &message.Noise{OneIn: pick(rng, 1, 2, 3, 5), Effect: pick(rng, message.Fail, message.Fail, message.FailAfter, message.Truncate), Seed: rng.Uint64()}
-		if s.kind == daemon.ObjectExpirer || s.kind == daemon.ContainerSync {
-			s.noise.Server = daemon.ObjectServer // it must find its work
-		}
-	}
-	return s
-}
-
-func (s sweep) String() string {
-	text := fmt.Sprint("a pass of each ", s.kind)
-	if s.noise != nil {
-		text += fmt.Sprint(", while ", s.noise)
-	}
-	return text
-}
-
-// runSweeps runs the sweeps of a turn.
-func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
-	for i, s := range p.sweeps {
-		if s.turn != turn || !r.part(p, "turn %d, sweep %d: %v", turn, i+1, s) {
-			continue
-		}
-		r.note("%v", s)
-		end := func() int { return 0 }
-		if s.noise != nil {
-			end = r.injector.SetNoise(*s.noise)
-			r.outages.add(&period{to: r.world.Now(), health: reference.Impaired})
-		}
-		switch {
-		case turn < turnsPerPhase:
-			r.sweep(ctx, s.kind, s.first, nil)
-		case s.kind == daemon.ObjectExpirer:
-			r.applyLifecycle(ctx, false)
-		default:
-			r.checkedSweep(ctx, s.kind, s.first)
-		}
-		if end() > 0 {
-			r.countFault("daemon-request-fail")
-		}
-	}
-}
-
-// sweep runs a pass of a daemon on every node, and reports whether all passes succeeded. The
-// daemons of which a cluster has only one run on the first node.
-func (r *run) sweep(ctx context.Context, kind daemon.Kind, first int, options map[string]string) bool {
-	nodes, ok := r.cluster.Nodes(), true
-	if kind == daemon.ContainerReconciler || kind == daemon.ObjectExpirer {
-		nodes = nodes[:1]
-	}
-	for i := range nodes {
-		node := (first + i) % len(nodes)
-		if r.outages.stopped(nodes[node].Name) {
-			ok = false
-			continue
-		}
-		err := r.cluster.OnceWith(ctx, node, kind, r.task.options(kind, options), nil)
-		if err != nil {
-			r.note("the %s on %s fails: %.200v", kind, nodes[node].Name, err)
-		}
-		if ok = ok && err == nil; errors.Is(err, cluster.ErrOpen) {
-			r.violate("no leak", "", "the %s on %s: %v", kind, nodes[node].Name, err)
-		}
-	}
-	if !slices.Contains(r.inspectors(), kind) {
-		r.changedAt = r.endpoint.Now()
-	}
-	return ok
-}
-
 // applyLifecycle runs a pass of the expirer that applies the lifecycle rules. Unless the cluster
 // has converged, the pass may miss any of its deletions.
 func (r *run) applyLifecycle(ctx context.Context, converged bool) {
 	start := r.endpoint.Now()
-	done := r.sweep(ctx, daemon.ObjectExpirer, 0, map[string]string{"s3_lifecycle_interval": "1"})
+	done := r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, options: map[string]string{"s3_lifecycle_interval": "1"}})
 	for _, b := range r.buckets {
 		if b.generator.has(lifecycle) && r.skipped > 0 {
 			b.generator.steps++
@@ -152,9 +68,25 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 		return nil, nil, err
 	}
 	r.report.Checks += int64(len(seen.Records) + len(seen.Databases))
-	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, check.Healed(&check.Healing{
+	problems := check.Healed(&check.Healing{
 		Seen: seen, Place: harness.Placement(c), Hasher: c.Hasher(), Now: r.endpoint.Now(), ReclaimAge: harness.HealReclaimAge, Late: cacheTime,
-	})), nil
+		StaleCounts: r.mode != calm,
+	})
+	problems = slices.DeleteFunc(problems, r.excuses)
+	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), problems), nil
+}
+
+// excuses reports whether a difference from a repaired cluster is the row of a write that has failed.
+func (r *run) excuses(v check.Violation) bool {
+	i := slices.IndexFunc(r.buckets, func(b *bucket) bool { return b.failedWidely && (b.owns(v.Path) || strings.HasPrefix(v.Path, "/.")) })
+	if v.Property != "healed rows" || v.Kind == "policy" || v.Kind == "orphan" || i < 0 {
+		return false
+	}
+	if !r.buckets[i].unchecked {
+		r.world.Mark("not checked further: a failed write has reached no container")
+	}
+	r.buckets[i].unchecked = true
+	return true
 }
 
 // converge runs all daemons until the disks show a healthy cluster.
@@ -166,19 +98,26 @@ func (r *run) converge(ctx context.Context) error {
 			kinds = []daemon.Kind{daemon.ObjectUpdater, daemon.ObjectExpirer, daemon.ContainerUpdater}
 		}
 		for _, kind := range kinds {
-			r.checkedSweep(ctx, kind, 0)
+			r.checkedSweep(ctx, sweep{kind: kind})
 		}
 		var err error
 		if _, problems, err = r.inspect(ctx); err != nil {
 			return err
 		}
-		if len(problems) == 0 {
+		const maxDeliveries = 3 // the updates of a container that is gone stay
+		if queued, _ := harness.AsyncPendings(r.cluster); len(problems) == 0 && (queued == "" || pass >= maxDeliveries) {
 			time.Sleep(cacheTime)
 			r.convergedAt = r.world.Now()
 			return nil
 		}
 		time.Sleep(2 * suppressionTime)
 	}
+	r.addProblems(problems)
+	return nil
+}
+
+// addProblems reports what a check of the disks has found, with the history of its bucket.
+func (r *run) addProblems(problems []check.Violation) {
 	for _, p := range problems {
 		v := harness.AsViolation(p)
 		v.At = r.world.Now()
@@ -187,13 +126,12 @@ func (r *run) converge(ctx context.Context) error {
 		}
 		r.addViolation(v)
 	}
-	return nil
 }
 
 func (r *run) readBack(ctx context.Context) {
 	if r.uses(mirror) { // in its first pass a node sends its share of the rows, in the second all others
-		r.sweep(ctx, daemon.ContainerSync, 0, nil)
-		r.sweep(ctx, daemon.ContainerSync, 0, nil)
+		r.sweep(ctx, sweep{kind: daemon.ContainerSync})
+		r.sweep(ctx, sweep{kind: daemon.ContainerSync})
 	}
 	for _, b := range r.buckets {
 		if !r.failed() {
@@ -213,7 +151,7 @@ func (r *run) collectGarbage(ctx context.Context) error {
 	}
 	r.applyLifecycle(ctx, true)
 	for range 2 { // the collector looks twice, a grace period apart
-		r.sweep(ctx, daemon.ObjectExpirer, 0, nil)
+		r.sweep(ctx, sweep{kind: daemon.ObjectExpirer})
 		r.cluster.AdvanceClocks(partsGrace + time.Minute)
 	}
 	if err := r.converge(ctx); err != nil {
@@ -228,4 +166,16 @@ func (r *run) collectGarbage(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// checkHashes compares some suffix hashes with the disks. If all writes are older than
+// reclaim_age, no tombstone may remain.
+func (r *run) checkHashes(ctx context.Context, aged bool) error {
+	if aged {
+		return harness.CheckReclaimed(ctx, r.world, r.cluster, r.report)
+	}
+	if r.skipped >= harness.HealReclaimAge { // a hash omits tombstones that are due to be reclaimed
+		return nil
+	}
+	return harness.CheckSampledHashes(ctx, r.world, r.cluster, r.report)
 }

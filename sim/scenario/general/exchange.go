@@ -110,6 +110,9 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
+		if !rec.Kind.Reads() && rec.Result.Indefinite() && health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) {
+			e.bucket.failedWidely = true
+		}
 		e.bucket.record(rec, e.begun, e.proxy+1, remark)
 	}
 }

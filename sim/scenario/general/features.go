@@ -39,6 +39,7 @@ const (
 	archive      = "archive"
 	mirror       = "mirror"
 	users        = "users"
+	conditions   = "conditions"
 )
 
 // allFeatures returns the features in the order in which they are set up and modify operations.
@@ -59,13 +60,13 @@ func allFeatures() []*feature {
 		{name: symlinks, draw: (*generator).symlink},
 		{name: expiry, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
 		{name: archive, setUp: (*generator).enableArchive, draw: (*generator).basic, modify: (*generator).useSwift, excludes: []string{
-			versioning, suspension, objectLock, multipart, "tags", "buckets", lifecycle, largeObjects, symlinks, expiry, "conditions", users,
+			versioning, suspension, objectLock, multipart, "tags", "buckets", lifecycle, largeObjects, symlinks, expiry, conditions, users,
 		}},
 		{name: mirror, setUp: (*generator).enableMirror, draw: (*generator).onlyInSwift, excludes: []string{
 			versioning, suspension, objectLock, multipart, "buckets", lifecycle, largeObjects, symlinks, expiry, users, archive,
 		}},
 		{name: swiftAPI, draw: (*generator).onlyInSwift, modify: (*generator).useSwift},
-		{name: "conditions", draw: (*generator).basic, modify: (*generator).addCondition},
+		{name: conditions, draw: (*generator).basic, modify: (*generator).addCondition},
 		{name: users, setUp: (*generator).grantSomething, draw: (*generator).access, modify: (*generator).changeUser},
 	}
 }
@@ -92,10 +93,10 @@ func parseFeatures(list string) ([]*feature, error) {
 }
 
 // drawFeatures returns up to four features besides the first. Those that have many interactions
-// are more likely.
-func drawFeatures(rng *rand.Rand) []*feature {
+// are more likely, and so are the favoured ones.
+func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 	all := allFeatures()
-	names := []string{pick(rng, all...).name}
+	names := []string{pick(rng, append(favoured, pick(rng, all...).name)...)}
 	chosen, _ := parseFeatures(names[0]) // one feature excludes nothing
 	for range 1 + rng.IntN(3) {
 		more := append(names, pick(rng, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, swiftAPI, users)))
@@ -413,7 +414,7 @@ func (g *generator) otherKey() string { return pick(g.rng, g.keys[1:]...) }
 func (g *generator) largeObject() ref.Op {
 	op := ref.Op{Kind: ref.PutSLO, Swift: true, Key: g.keys[0]}
 	switch layout := g.current(op.Key).Layout; {
-	case g.current(op.Key).Step != 0 && !g.has(versioning) && !g.has(multipart) && g.oneIn(8):
+	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && g.oneIn(8):
 		return ref.Op{Kind: ref.DeleteSLO, Swift: true, Key: op.Key}
 	case layout == ref.Static && g.oneIn(6):
 		return pick(g.rng, g.put(g.otherKey()), ref.Op{Kind: ref.Delete, Key: g.otherKey()})
@@ -472,14 +473,14 @@ func (g *generator) enableMirror() []ref.Op {
 
 func (g *generator) expiring() ref.Op {
 	op := pick(g.rng, g.put(g.focus), ref.Op{Kind: ref.Post, Key: g.focus, Alternate: g.oneIn(2)})
-	op.Swift, op.ExpiresAfter = true, pick(g.rng, 0, time.Minute, time.Minute, 10*time.Minute, 100*time.Hour)
+	op.Swift, op.ExpiresAfter = true, pick(g.rng, 0, 0, 4*time.Second, time.Minute, 10*time.Minute, 100*time.Hour)
 	return op
 }
 
 func (g *generator) onlyInSwift() ref.Op {
 	switch n := g.rng.IntN(9); {
 	case n == 8 && len(g.keys) > 1:
-		remove := func(key string) ref.Op { return ref.Op{Kind: ref.Delete, Swift: true, Bulk: true, Key: key} }
+		remove := func(key string) ref.Op { return ref.Op{Kind: ref.Delete, Swift: true, Key: key} }
 		return ref.Op{Kind: ref.DeleteMany, Swift: true, Batch: []ref.Op{remove(g.keys[0]), remove(g.otherKey())}}
 	case n < 3:
 		return ref.Op{Kind: ref.Post, Swift: true, Key: g.focus, Alternate: g.oneIn(2)}
@@ -549,7 +550,8 @@ func (g *generator) access() ref.Op {
 	switch steps := slices.Sorted(maps.Keys(g.state.Uploads)); {
 	case len(steps) > 0 && g.oneIn(3):
 		id := pick(g.rng, steps...)
-		return ref.Op{Kind: ref.GetPart, Swift: true, User: pick(g.rng, ref.Guest, ref.Anonymous), Key: g.state.Uploads[id].Key, Upload: id}
+		user := pick(g.rng, ref.Guest, ref.Guest, ref.Anonymous, ref.Anonymous, ref.Owner)
+		return ref.Op{Kind: ref.GetPart, Swift: user != ref.Owner, User: user, Key: g.state.Uploads[id].Key, Upload: id}
 	case g.oneIn(2):
 		return g.basic()
 	}
@@ -574,6 +576,7 @@ func (g *generator) changeUser(op *ref.Op) {
 		if slices.ContainsFunc(op.Segments, func(s ref.Segment) bool { return s.Key == ref.Vault }) {
 			op.User = ref.Guest // the owner could delete the vault's object together with the manifest
 		}
+		op.Private = op.Kind == ref.Put && !op.Swift && g.oneIn(4)
 		op.Alternate = op.Alternate || op.User == ref.Guest && g.oneIn(2)
 	case ref.PutSetting, ref.DeleteBucket, ref.PutHold, ref.PutRetention:
 		if g.oneIn(10) {

@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"apus/impl/event"
 	"apus/impl/tools/layout"
 	"apus/impl/web"
 	"apus/sim/cluster"
@@ -41,7 +42,8 @@ const (
 	replicas      = 3
 	buckets       = 6
 	phases        = 2
-	turnsPerPhase = 10
+	codedQuorum   = 3
+	turnsPerPhase = 8
 )
 
 // run is the state of the scenario.
@@ -61,6 +63,7 @@ type run struct {
 	baseline      harness.GoroutineSnapshot
 	buckets       []*bucket
 	outages       outages
+	replicas      replicaLog
 
 	phasesEnded   int
 	convergedAt   time.Duration
@@ -76,7 +79,8 @@ type run struct {
 // Run runs the scenario.
 func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	r := &run{world: w, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
-	r.outages.run = r
+	r.outages.run, r.injector.Served = r, r.replicas.served
+	r.replicas.puts, r.replicas.errors = map[string][]replicaWrite{}, map[string]event.NodeError{}
 	if err := r.readOptions(); err != nil {
 		return nil, err
 	}
@@ -95,8 +99,8 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err == nil && !r.failed() {
 		err = r.collectGarbage(ctx)
 	}
-	if err == nil && !r.failed() && r.skipped < harness.HealReclaimAge { // a hash omits tombstones that are due to be reclaimed
-		err = harness.CheckSampledHashes(ctx, w, r.cluster, r.report)
+	if err == nil && !r.failed() && r.skipped < harness.HealReclaimAge && w.Stream("at rest").IntN(2) == 0 {
+		r.checkAtRest(ctx)
 	}
 	r.task.abort()
 	if err != nil {

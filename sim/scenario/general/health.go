@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"apus/impl/daemon"
 	"apus/impl/tools/healthreport"
 	"apus/sim/check"
+	"apus/sim/scenario/harness"
 )
 
 var auditors = []daemon.Kind{daemon.AccountAuditor, daemon.ContainerAuditor, daemon.ObjectAuditor}
@@ -27,7 +29,7 @@ const healthTolerance = 2 * time.Second
 func (r *run) queryHealth(ctx context.Context) (healthy bool, output string, err error) {
 	time.Sleep(2 * healthTolerance)
 	for _, kind := range r.inspectors() {
-		r.checkedSweep(ctx, kind, 0)
+		r.checkedSweep(ctx, sweep{kind: kind})
 	}
 	code, output := r.cluster.RunTool(ctx, "proxy1", healthreport.Run, "--json")
 	var reports []struct {
@@ -64,6 +66,10 @@ func (r *run) awaitHealth(ctx context.Context) error {
 		healthy, output, err := r.queryHealth(ctx)
 		if healthy || err != nil {
 			return err
+		}
+		if r.skipped >= harness.HealReclaimAge && r.outages.hasHad("database-rot") && strings.Contains(output, `"lost"`) {
+			r.world.Mark("not checked further: a corrupt database may be the last copy of a deleted container")
+			break
 		}
 		if n == maxQueries {
 			r.violate("health/red", "", "the cluster has converged, but after %d more passes apus health reports %s", n, output)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"strconv"
 	"time"
@@ -20,6 +19,8 @@ import (
 type task interface {
 	configure(cluster.Config) cluster.Config
 	buckets() int
+	// favours returns features that half of the buckets should have.
+	favours() []string
 	// usesBudget reports that the task costs one replica, so that nothing else may fail.
 	usesBudget() bool
 	// daemons returns the daemons that the task adds to the repair, and options their options for a pass.
@@ -40,6 +41,7 @@ var tasks = map[string]func(idle) task{
 	"sharding": func(i idle) task { return &sharding{idle: i} },
 	"rotation": func(i idle) task { return &rotation{idle: i} },
 	"relink":   func(i idle) task { return &relink{idle: i} },
+	"keystone": func(i idle) task { return revocation{i} },
 	"account":  func(i idle) task { return &accountDeletion{idle: i} },
 }
 
@@ -48,6 +50,7 @@ type idle struct{ *run }
 
 func (t idle) configure(c cluster.Config) cluster.Config                      { return harness.VaryEncryption(t.world, c) }
 func (idle) buckets() int                                                     { return buckets }
+func (idle) favours() []string                                                { return nil }
 func (idle) usesBudget() bool                                                 { return false }
 func (idle) daemons() []daemon.Kind                                           { return nil }
 func (idle) options(_ daemon.Kind, given map[string]string) map[string]string { return given }
@@ -62,6 +65,7 @@ func (t idle) loseReplica(ctx context.Context, p *phase, e plan.Event) (applied 
 	if !t.part(p, "the operator's task: %v", e) {
 		return false, nil
 	}
+	t.replicas.move()()
 	for _, b := range t.run.buckets {
 		b.checker.Emptied()
 	}
@@ -74,7 +78,8 @@ type diskLoss struct {
 	corrupt bool
 }
 
-func (*diskLoss) usesBudget() bool { return true }
+func (*diskLoss) usesBudget() bool  { return true }
+func (*diskLoss) favours() []string { return []string{conditions} }
 
 func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 	rng := t.world.Stream("disk")
@@ -94,7 +99,7 @@ func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 		}
 	}
 	for _, kind := range auditors { // Swift does not verify ranges, so clients must wait for the auditors
-		t.sweep(ctx, kind, 0, nil)
+		t.sweep(ctx, sweep{kind: kind})
 	}
 	return nil
 }
@@ -117,63 +122,6 @@ func (t rebalance) begin(ctx context.Context, p *phase) error {
 }
 
 func (rebalance) finish(context.Context) error { time.Sleep(ringReload); return nil }
-
-// sharding splits every container with a few rows. In half of the runs the shards then shrink again.
-type sharding struct {
-	idle
-	threshold string // empty until the task begins
-}
-
-func (t *sharding) configure(c cluster.Config) cluster.Config {
-	c.Repair.Options[daemon.ContainerSharder] = harness.SharderOptions(t.world)
-	return t.idle.configure(c)
-}
-
-func (*sharding) buckets() int { return buckets / 2 }
-
-func (t *sharding) daemons() []daemon.Kind {
-	if t.threshold == "" {
-		return nil
-	}
-	return []daemon.Kind{daemon.ContainerSharder}
-}
-
-func (t *sharding) options(kind daemon.Kind, given map[string]string) map[string]string {
-	if kind != daemon.ContainerSharder {
-		return given
-	}
-	options := map[string]string{"shard_container_threshold": t.threshold}
-	if t.threshold == smallThreshold {
-		options["rows_per_shard"], options["minimum_shard_size"] = "2", "1"
-	}
-	maps.Copy(options, given)
-	return options
-}
-
-const smallThreshold = "3"
-
-// begin degrades the cluster for the rest of the run, because updates that a shard redirects wait
-// in async_pending, where no listing sees them.
-func (t *sharding) begin(ctx context.Context, p *phase) error {
-	t.threshold = smallThreshold
-	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
-	for n := range t.world.Stream("sharding").IntN(4) {
-		t.overlap(ctx, p, -2*(n+1))
-	}
-	return nil
-}
-
-func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
-	if turn%2 == 0 && t.part(p, "turn %d: a pass of each sharder", turn) {
-		t.note("a pass of each sharder")
-		t.sweep(ctx, daemon.ContainerSharder, 0, nil)
-	}
-}
-
-func (t *sharding) finish(context.Context) error {
-	t.threshold = pick(t.world.Stream("shrinking"), smallThreshold, "1000")
-	return nil
-}
 
 // rotation replaces the root secret.
 type rotation struct {
@@ -212,6 +160,8 @@ type relink struct {
 	increase *harness.Increase // nil unless it is in progress
 	done     *harness.Increase
 }
+
+func (*relink) favours() []string { return []string{conditions} }
 
 func (t *relink) begin(ctx context.Context, p *phase) error {
 	if cancel := t.world.Stream("relink").IntN(4) == 0; t.part(p, "the operator's task: a partition power increase") {
@@ -267,7 +217,23 @@ func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
 	if turn >= 2 && t.part(p, "turn %d: the account is deleted and reaped", turn) {
 		_, _, _ = t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
 		if turn%3 == 0 {
-			t.sweep(ctx, daemon.AccountReaper, 0, nil)
+			t.sweep(ctx, sweep{kind: daemon.AccountReaper})
 		}
 	}
+}
+
+// revocation adds Keystone to the cluster. Its users' credentials expire and are revoked while it fails.
+type revocation struct{ idle }
+
+func (t revocation) configure(c cluster.Config) cluster.Config {
+	return harness.AddKeystone(t.world, t.idle.configure(c))
+}
+
+func (t revocation) begin(ctx context.Context, p *phase) error {
+	if !t.part(p, "the operator's task: credentials are revoked") {
+		return nil
+	}
+	found, err := harness.ProbeAccess(ctx, t.world, t.cluster)
+	t.addProblems(found)
+	return err
 }

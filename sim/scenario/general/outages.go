@@ -29,8 +29,11 @@ func (o outage) stops(node string) bool {
 
 // blackout cuts the power of all storage nodes, and starts them again at once.
 func (r *run) blackout(ctx context.Context, mode string) error {
-	cut := &period{health: reference.Degraded, interrupts: true, outage: outage{to: -1}}
+	cut := &period{health: reference.Degraded, interrupts: true, outage: outage{Event: plan.Event{Kind: "power-cut"}, to: -1}}
 	r.outages.add(cut)
+	for _, b := range r.buckets {
+		b.disturbed = true
+	}
 	r.countFault("blackout")
 	r.note("all nodes lose power, and start again")
 	var starts []func(context.Context) error
@@ -122,6 +125,9 @@ func (o *outages) interrupted(since time.Duration) bool {
 
 func (o *outages) apply(ctx context.Context, out outage) error {
 	undo, err := o.run.cluster.Apply(ctx, out.Event)
+	if out.health == reference.Impaired {
+		o.victim, _ = catalog.Split(out.Target)
+	}
 	o.add(&period{outage: out, health: out.health, undo: undo})
 	o.run.countFault(out.Kind)
 	o.run.note("fault begins: %v", out.Event)
@@ -154,4 +160,24 @@ func (o *outages) end(ctx context.Context, selected func(outage) bool) error {
 // stopped reports whether no daemon can run on a node now.
 func (o *outages) stopped(node string) bool {
 	return slices.ContainsFunc(o.since(o.run.world.Now()), func(p *period) bool { return p.to == 0 && p.stops(node) })
+}
+
+// affects reports whether a node has a fault now.
+func (o *outages) affects(node string) bool {
+	return slices.ContainsFunc(o.since(o.run.world.Now()), func(p *period) bool {
+		machine, _ := catalog.Split(p.Target)
+		return p.to == 0 && machine == node
+	})
+}
+
+// hasHad reports whether there has been a fault whose kind begins with one of the prefixes.
+func (o *outages) hasHad(prefixes ...string) bool {
+	return slices.ContainsFunc(o.since(0), func(p *period) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Kind, prefix) })
+	})
+}
+
+// failsReads reports whether a disk returns errors, for which a daemon quarantines a file.
+func (o *outages) failsReads() bool {
+	return slices.ContainsFunc(o.since(o.run.world.Now()), func(p *period) bool { return p.to == 0 && p.Kind == "disk-eio" })
 }

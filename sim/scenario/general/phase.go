@@ -46,6 +46,7 @@ type phase struct {
 	blackouts map[int]time.Duration
 	cutMode   string
 	sweeps    []sweep
+	scripts   map[*bucket][][]round // by turn
 }
 
 // Turns of the sweeps that follow the last turn, before and after the outages end.
@@ -53,6 +54,9 @@ const (
 	duringOutages = turnsPerPhase + iota
 	afterOutages
 )
+
+// lateTurns follow the end of the outages, and precede the repair.
+const lateTurns = 2
 
 const day = 24 * time.Hour
 
@@ -65,11 +69,7 @@ func (r *run) drawPhase(number int) *phase {
 	if number > 1 && rng.IntN(4) == 0 {
 		p.age = 8 * day // more than reclaim_age
 	}
-	for _, turn := range []int{rng.IntN(turnsPerPhase), rng.IntN(turnsPerPhase), duringOutages, duringOutages, afterOutages, afterOutages} {
-		if s := r.drawSweep(rng, turn); rng.IntN(3) > 0 {
-			p.sweeps = append(p.sweeps, s)
-		}
-	}
+	p.sweeps = r.drawSweeps(rng)
 	switch {
 	case number == phases && r.task.usesBudget():
 		p.messages = slices.DeleteFunc(p.messages, func(f message.Fault) bool { return f.Replicas > 0 })
@@ -84,23 +84,23 @@ func (r *run) drawPhase(number int) *phase {
 	return p
 }
 
-// drawOutages draws faults of the victim. Beyond the budget, a second node joins some of them.
+// drawOutages draws faults of one node at a time. Beyond the budget, a second node joins some of them.
 func (r *run) drawOutages(rng *rand.Rand, p *phase) {
-	for from := rng.IntN(4); from < turnsPerPhase; {
-		to := from + 1 + rng.IntN(4)
-		e := r.drawEvent(rng, p.victim, pick(rng,
-			pick(rng, "kill", "kill", "power-cut", "net-refuse", "disk-unmount"), pick(rng, "kill", "power-cut", "disk-full", "disk-eio"),
-			pick(rng, "net-blackhole", "net-latency", "net-reset", "pause", "restart", "disk-slow", "disk-dropout", "disk-writeback", "disk-readonly"),
+	for from := rng.IntN(3); from < turnsPerPhase; {
+		to, victim := from+1+rng.IntN(4), pick(rng, p.victim, pick(rng, r.cluster.Nodes()...).Name)
+		e := r.drawEvent(rng, victim, pick(rng,
+			pick(rng, "kill", "kill", "power-cut", "net-refuse", "disk-unmount"), pick(rng, "power-cut", "power-cut", "disk-full", "disk-eio", "disk-dropout", "disk-writeback"),
+			pick(rng, "net-blackhole", "net-latency", "net-reset", "pause", "restart", "disk-slow", "disk-readonly"),
 		))
 		if to >= turnsPerPhase-1 {
 			to = afterOutages
 		}
 		p.outages = append(p.outages, outage{e, from, to, reference.Impaired})
-		if other := pick(rng, r.cluster.Nodes()...).Name; r.mode == beyond && other != p.victim && rng.IntN(3) > 0 {
+		if other := pick(rng, r.cluster.Nodes()...).Name; r.mode == beyond && other != victim && rng.IntN(3) > 0 {
 			e := r.drawEvent(rng, other, pick(rng, "kill", "net-refuse", "partition"))
 			p.outages = append(p.outages, outage{e, from + rng.IntN(min(to, turnsPerPhase)-from), to, reference.Degraded})
 		}
-		from = to + 1 + rng.IntN(4)
+		from = to + rng.IntN(3)
 	}
 }
 
@@ -127,8 +127,9 @@ func (r *run) part(p *phase, format string, args ...any) bool {
 func (r *run) runPhase(ctx context.Context, p *phase) error {
 	r.outages.victim = p.victim
 	p.outages = slices.DeleteFunc(p.outages, func(o outage) bool { return !r.part(p, "turns %d to %d: %v", o.from, o.to-1, o.Event) })
-	if p.age > 0 && r.part(p, "before the first turn: %v pass", p.age) {
-		if err := errors.Join(r.advance(ctx, p.age), r.converge(ctx)); err != nil {
+	aged := p.age > 0 && r.part(p, "before the first turn: %v pass", p.age)
+	if aged {
+		if err := errors.Join(r.advance(ctx, p.age), r.checkHashes(ctx, true), r.converge(ctx)); err != nil {
 			return err
 		}
 	}
@@ -137,24 +138,39 @@ func (r *run) runPhase(ctx context.Context, p *phase) error {
 			return err
 		}
 	}
-	var scripts [][][]round // by bucket and turn
-	for i, b := range r.buckets {
-		b.generator.rng = r.stream(scriptStream(i, p.number))
-		scripts = append(scripts, b.generator.script(turnsPerPhase, p.messages))
-	}
+	r.drawScripts(p, aged)
 	for n := 0; n < turnsPerPhase && !r.failed(); n++ {
-		if err := r.runTurn(ctx, p, n, scripts); err != nil {
+		if err := r.runTurn(ctx, p, n); err != nil {
 			return err
 		}
 	}
 	return r.endPhase(ctx, p)
 }
 
+// drawScripts draws the scripts of a phase. A bucket about which the model can say no more is replaced.
+func (r *run) drawScripts(p *phase, aged bool) {
+	p.scripts = map[*bucket][][]round{}
+	for i, b := range r.buckets {
+		if b.unchecked {
+			b = r.addBucket(fmt.Sprint("script ", i))
+		}
+		g := b.generator
+		g.rng = r.stream(scriptStream(i, p.number))
+		var first []round
+		if aged {
+			first = g.cleanUp(p.messages)
+		}
+		p.scripts[b] = g.script(turnsPerPhase+lateTurns, p.messages)
+		p.scripts[b][0] = append(first, p.scripts[b][0]...)
+	}
+}
+
 // runTurn plays one turn of every bucket.
-func (r *run) runTurn(ctx context.Context, p *phase, n int, scripts [][][]round) error {
+func (r *run) runTurn(ctx context.Context, p *phase, n int) error {
 	if err := errors.Join(r.outages.end(ctx, func(o outage) bool { return o.to == n }), r.cutPower(ctx, p, n, true)); err != nil {
 		return err
 	}
+	r.checkAcknowledged(ctx)
 	var running sync.WaitGroup
 	errs := make([]error, len(p.outages)+1)
 	for i, o := range p.outages {
@@ -172,17 +188,26 @@ func (r *run) runTurn(ctx context.Context, p *phase, n int, scripts [][][]round)
 			running.Go(func() { r.task.overlap(ctx, p, n) })
 		}
 	}
-	for i, b := range r.buckets {
-		running.Go(func() {
-			for _, rd := range scripts[i][n] {
-				b.play(ctx, b.enabled(rd))
-			}
-		})
+	r.play(ctx, p, n)
+	running.Wait()
+	r.checkIdleConnections()
+	return errors.Join(errs...)
+}
+
+// play sends the clients' requests of one turn.
+func (r *run) play(ctx context.Context, p *phase, turn int) {
+	var running sync.WaitGroup
+	for _, b := range r.buckets {
+		if script := p.scripts[b]; script != nil {
+			running.Go(func() {
+				for _, rd := range script[turn] {
+					b.play(ctx, b.enabled(rd))
+				}
+			})
+		}
 	}
 	running.Wait()
 	r.changedAt = r.endpoint.Now()
-	r.checkIdleConnections()
-	return errors.Join(errs...)
 }
 
 // cutPower applies the blackout before or during a turn, if there is one.
@@ -192,9 +217,6 @@ func (r *run) cutPower(ctx context.Context, p *phase, turn int, before bool) err
 		return nil
 	}
 	time.Sleep(at)
-	for _, b := range r.buckets {
-		b.disturbed = true
-	}
 	return r.blackout(ctx, p.cutMode)
 }
 
@@ -212,7 +234,13 @@ func (r *run) endPhase(ctx context.Context, p *phase) error {
 		},
 		func() error { r.runSweeps(ctx, p, duringOutages); return r.probeHealth(ctx) },
 		func() error { return r.outages.end(ctx, func(outage) bool { return true }) },
-		func() error { time.Sleep(2 * suppressionTime); r.runSweeps(ctx, p, afterOutages); return nil },
+		func() error {
+			time.Sleep(2 * suppressionTime)
+			r.checkAcknowledged(ctx)
+			return r.checkHashes(ctx, false)
+		},
+		func() error { r.play(ctx, p, turnsPerPhase); r.runSweeps(ctx, p, afterOutages); return nil },
+		func() error { r.play(ctx, p, turnsPerPhase+1); return nil },
 		func() error { return r.onLastPhase(ctx, p, r.task.finish) },
 		func() error { return r.converge(ctx) },
 		func() error { return r.awaitHealth(ctx) },
@@ -241,6 +269,7 @@ func (r *run) onLastPhase(ctx context.Context, p *phase, do func(context.Context
 func (r *run) advance(ctx context.Context, by time.Duration) error {
 	r.cluster.AdvanceClocks(by)
 	r.skipped += by
+	r.replicas.move()() // tombstones may be reclaimed
 	r.note("%v pass", by)
 	return r.endpoint.LogIn(ctx)
 }

@@ -135,7 +135,7 @@ func (g *generator) number(op reference.Op) step {
 	op.Step, op.Batch = g.steps, slices.Clone(op.Batch)
 	for i := range op.Batch {
 		g.steps++
-		op.Batch[i].Step, op.Batch[i].User, op.Batch[i].Bypass = g.steps, op.User, op.Bypass
+		op.Batch[i].Step, op.Batch[i].User, op.Batch[i].Bypass, op.Batch[i].Bulk = g.steps, op.User, op.Bypass, true
 	}
 	return step{Op: op, proxy: g.rng.IntN(proxies)}
 }
@@ -211,6 +211,24 @@ func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 	return turns
 }
 
+// cleanUp returns rounds that delete some of the current objects, while one replica misses a write.
+func (g *generator) cleanUp(faults []message.Fault) (rounds []round) {
+	for _, key := range g.keys {
+		op := g.modified(g.maybeVersion(reference.Op{Kind: reference.Delete, Key: key}, key))
+		if g.current(key).Step == 0 || op.Kind == "" || g.has(largeObjects) || g.oneIn(3) {
+			continue
+		}
+		s := g.number(op)
+		if missed := (message.Fault{Effect: message.Fail, Replicas: 1}); slices.Contains(faults, missed) {
+			missed.Writes, missed.Index = true, pick(g.rng, 0, 0, 1, 2)
+			s.fault = &missed
+		}
+		g.predict(s.Op)
+		rounds = append(rounds, round{s})
+	}
+	return rounds
+}
+
 func (r round) prepares() bool {
 	return len(r) == 1 && slices.Contains([]reference.Kind{reference.CreateBucket, reference.PutSetting, reference.CreateUpload, reference.UploadPart}, r[0].Kind)
 }
@@ -247,6 +265,9 @@ func (g *generator) disturb(s *step, faults []message.Fault) {
 	if i := slices.IndexFunc(faults, func(f message.Fault) bool { return f.Effect == message.Truncate }); i >= 0 && s.Kind == reference.Get && g.oneIn(2) {
 		f = faults[i]
 	}
+	if g.cfg.Coded && f.Replicas > 0 && s.Size > 0 && g.oneIn(2) {
+		f.Effect = message.NoCommit
+	}
 	switch {
 	case (s.Size > 1 || s.Kind == reference.Get) && g.oneIn(4):
 		s.client = disconnectsMidway
@@ -269,6 +290,8 @@ func (g *generator) aim(f message.Fault, k reference.Kind) *message.Fault {
 	if f.Writes = !k.Reads() && g.oneIn(2); f.Writes || f.Effect == message.Truncate {
 		n = (n + 2) / 3
 	}
-	f.Index = g.rng.IntN(n)
+	if f.Effect != message.NoCommit {
+		f.Index = g.rng.IntN(n)
+	}
 	return &f
 }

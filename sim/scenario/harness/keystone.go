@@ -47,12 +47,13 @@ type keystoneSetup struct {
 	filters    []string
 
 	serviceRoleRequired bool
+	s3Beside            bool // tempauth has S3 users too
 }
 
 // drawKeystone returns the setup of the run, or nil if it does not use Keystone.
-func drawKeystone(w *engine.World, needsTempauth bool) *keystoneSetup {
+func drawKeystone(w *engine.World, option string, needsTempauth bool) *keystoneSetup {
 	rng := w.Stream("keystone")
-	if drawn, option := rng.IntN(3) == 0, w.Options[KeystoneOption]; option == "off" || option != "on" && !drawn {
+	if drawn := rng.IntN(3) == 0; option == "off" || option != "on" && !drawn {
 		return nil
 	}
 	k := &keystoneSetup{
@@ -80,32 +81,43 @@ func drawKeystone(w *engine.World, needsTempauth bool) *keystoneSetup {
 func withKeystone(base func(*engine.World) cluster.Config) func(*engine.World) cluster.Config {
 	return func(w *engine.World) cluster.Config {
 		cfg := base(w)
-		k := drawKeystone(w, cfg.Repair.Interval > 0) // tempauth's reseller admin deletes an account
-		if k == nil {
-			return cfg
-		}
-		var id *identityService
-		var brokerAddr string
-		cfg.Services = append(cfg.Services, cluster.ServiceConfig{Name: keystoneName, New: func(h *host.Host, ip string) (cluster.Service, error) {
-			id = newIdentityService(h, ip, k)
-			return id, nil
-		}})
-		if k.ceilometer {
-			cfg.Services = append(cfg.Services, cluster.ServiceConfig{Name: brokerName, New: func(h *host.Host, ip string) (cluster.Service, error) {
-				brokerAddr = ip + ":5672"
-				return rabbitmq.New(h.Net, brokerAddr, rabbitmq.Config{Username: "swift", Password: "broker-password", VirtualHost: "/"}), nil
-			}})
-		}
-		if k.memcached {
-			cfg.Memcacheds = 1
-		}
-		tuned := cfg.Tune
-		cfg.Tune = func(l *layout.Cluster) {
-			tuned(l)
-			k.configure(l, id, brokerAddr)
+		// Tempauth's reseller admin deletes an account.
+		if k := drawKeystone(w, w.Options[KeystoneOption], cfg.Repair.Interval > 0); k != nil {
+			return k.addTo(cfg)
 		}
 		return cfg
 	}
+}
+
+// AddKeystone returns cfg with Keystone beside tempauth.
+func AddKeystone(w *engine.World, cfg cluster.Config) cluster.Config {
+	k := drawKeystone(w, "on", true)
+	k.s3Beside = true
+	return k.addTo(cfg)
+}
+
+func (k *keystoneSetup) addTo(cfg cluster.Config) cluster.Config {
+	var id *identityService
+	var brokerAddr string
+	cfg.Services = append(cfg.Services, cluster.ServiceConfig{Name: keystoneName, New: func(h *host.Host, ip string) (cluster.Service, error) {
+		id = newIdentityService(h, ip, k)
+		return id, nil
+	}})
+	if k.ceilometer {
+		cfg.Services = append(cfg.Services, cluster.ServiceConfig{Name: brokerName, New: func(h *host.Host, ip string) (cluster.Service, error) {
+			brokerAddr = ip + ":5672"
+			return rabbitmq.New(h.Net, brokerAddr, rabbitmq.Config{Username: "swift", Password: "broker-password", VirtualHost: "/"}), nil
+		}})
+	}
+	if k.memcached {
+		cfg.Memcacheds = 1
+	}
+	tuned := cfg.Tune
+	cfg.Tune = func(l *layout.Cluster) {
+		tuned(l)
+		k.configure(l, id, brokerAddr)
+	}
+	return cfg
 }
 
 func (k *keystoneSetup) configure(l *layout.Cluster, id *identityService, brokerAddr string) {
@@ -130,19 +142,20 @@ func (k *keystoneSetup) configure(l *layout.Cluster, id *identityService, broker
 	l.Filters["keystoneauth"] = []string{prefix, "operator_roles = " + operatorRole, "project_reader_roles = " + readerRole}
 	l.Filters["s3token"] = []string{
 		login, prefix, "auth_uri = " + id.server.URL(), fmt.Sprint("http_timeout = ", timeout), fmt.Sprint("secret_cache_duration = ", seconds),
+		fmt.Sprint("delay_auth_decision = ", k.s3Beside),
 	}
 	l.Filters["ceilometer"] = []string{prefix, "url = rabbit://swift:broker-password@" + brokerAddr + "/", "send_queue_size = 20", "ignore_projects ="}
 }
 
 // keystoneFacts returns the facts about Keystone, or nil if the run does not use it.
-func (s *simulation) keystoneFacts() *model.Keystone {
-	id, ok := s.cluster.Service(keystoneName).(*identityService)
+func keystoneFacts(c *cluster.Cluster, p plan.Plan) *model.Keystone {
+	id, ok := c.Service(keystoneName).(*identityService)
 	if !ok {
 		return nil
 	}
 	return &model.Keystone{
 		CacheTime: id.setup.cacheTime, Timeout: keystoneTimeout, SharedCache: id.setup.memcached,
-		ServiceRoleRequired: id.setup.serviceRoleRequired, Outages: outages(s.plan, keystoneName),
+		ServiceRoleRequired: id.setup.serviceRoleRequired, Outages: outages(p, keystoneName),
 	}
 }
 

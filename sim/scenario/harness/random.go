@@ -360,7 +360,7 @@ func (s *simulation) facts() model.Facts {
 	} else {
 		f.Lacking = s.quarantineImpairments()
 	}
-	f.Keystone = s.keystoneFacts()
+	f.Keystone = keystoneFacts(s.cluster, s.plan)
 	f.RecordPlan(s.planWithOutages(), s.cluster.Topology(), 0)
 	return f
 }

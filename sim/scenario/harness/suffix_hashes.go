@@ -76,6 +76,16 @@ const hashedPartitions = 12
 // CheckSampledHashes compares the suffix hashes of some partitions with the disks. It prefers
 // partitions that hold timestamps with offsets.
 func CheckSampledHashes(ctx context.Context, w *engine.World, c *cluster.Cluster, r *engine.Report) error {
+	return checkSample(ctx, w, c, false, r)
+}
+
+// CheckReclaimed is like [CheckSampledHashes] for a cluster whose writes are all older than
+// reclaim_age. No tombstones may remain once the hashes are recomputed.
+func CheckReclaimed(ctx context.Context, w *engine.World, c *cluster.Cluster, r *engine.Report) error {
+	return checkSample(ctx, w, c, true, r)
+}
+
+func checkSample(ctx context.Context, w *engine.World, c *cluster.Cluster, aged bool, r *engine.Report) error {
 	var offset, plain []partition
 	err := forEachDevice(c, func(fs host.FS, node int, dir string) error {
 		seen := map[partition]bool{}
@@ -104,7 +114,7 @@ func CheckSampledHashes(ctx context.Context, w *engine.World, c *cluster.Cluster
 	}
 	all := append(offset, plain...)
 	for _, p := range all[:min(len(all), hashedPartitions)] {
-		if err := CompareSuffixHashes(ctx, c, p, false, r); err != nil {
+		if err := CompareSuffixHashes(ctx, c, p, aged, r); err != nil {
 			return err
 		}
 	}

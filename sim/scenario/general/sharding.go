@@ -1,0 +1,89 @@
+package general
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"apus/impl/daemon"
+	"apus/impl/swift"
+	"apus/sim/check"
+	"apus/sim/cluster"
+	"apus/sim/reference"
+	"apus/sim/scenario/harness"
+)
+
+// sharding splits every container with a few rows. In half of the runs the shards then shrink again.
+type sharding struct {
+	idle
+	threshold string // empty until the task begins
+	began     swift.Timestamp
+	kept      check.KeptRows
+}
+
+func (t *sharding) configure(c cluster.Config) cluster.Config {
+	c.Repair.Options[daemon.ContainerSharder] = harness.SharderOptions(t.world)
+	return t.idle.configure(c)
+}
+
+func (*sharding) buckets() int      { return buckets / 2 }
+func (*sharding) favours() []string { return []string{listings} }
+
+func (t *sharding) daemons() []daemon.Kind {
+	if t.threshold == "" {
+		return nil
+	}
+	return []daemon.Kind{daemon.ContainerSharder}
+}
+
+func (t *sharding) options(kind daemon.Kind, given map[string]string) map[string]string {
+	if kind != daemon.ContainerSharder {
+		return given
+	}
+	options := map[string]string{"shard_container_threshold": t.threshold}
+	if t.threshold == smallThreshold {
+		options["rows_per_shard"], options["minimum_shard_size"] = "2", "1"
+	}
+	maps.Copy(options, given)
+	return options
+}
+
+const smallThreshold = "3"
+
+// begin degrades the cluster for the rest of the run, because updates that a shard redirects wait
+// in async_pending, where no listing sees them.
+func (t *sharding) begin(ctx context.Context, p *phase) error {
+	t.threshold, t.began, t.kept = smallThreshold, swift.TimestampOf(t.endpoint.Now()), check.KeptRows{}
+	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
+	for n := range t.world.Stream("sharding").IntN(4) {
+		t.overlap(ctx, p, -2*(n+1))
+	}
+	return nil
+}
+
+func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
+	if turn%2 == 0 && t.part(p, "turn %d: a pass of each sharder", turn) {
+		t.note("a pass of each sharder")
+		t.sweep(ctx, sweep{kind: daemon.ContainerSharder, atOnce: true})
+		t.checkShards(ctx)
+	}
+}
+
+func (t *sharding) finish(context.Context) error {
+	t.threshold = pick(t.world.Stream("shrinking"), smallThreshold, "1000")
+	return nil
+}
+
+// checkShards checks what must hold for the shards at any time.
+func (t *sharding) checkShards(ctx context.Context) {
+	seen, err := harness.ScanDisks(ctx, t.world, t.cluster, t.cluster.Snapshot())
+	if err != nil {
+		t.violate("error", "", "reading the disks: %v", err)
+		return
+	}
+	found := slices.Concat(check.CompetingRanges(seen), check.ShardReplicas(seen))
+	if quorum := swift.WriteQuorum(replicas); !t.outages.hasHad("disk-") && t.skipped < harness.HealReclaimAge {
+		found = slices.Concat(found, check.CleavedRanges(seen, t.began, quorum), t.kept.Check(seen, t.began, quorum))
+	}
+	t.addProblems(found)
+}

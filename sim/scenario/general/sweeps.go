@@ -1,0 +1,139 @@
+package general
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"apus/impl/daemon"
+	"apus/sim/cluster"
+	"apus/sim/message"
+	"apus/sim/reference"
+)
+
+// sweep is a pass of a daemon on every node that runs.
+type sweep struct {
+	turn    int
+	kind    daemon.Kind
+	options map[string]string
+	noise   *message.Noise
+	first   int  // node
+	atOnce  bool // otherwise one node after another
+	// thenBlackout cuts the power of all nodes after the passes of a replicator.
+	thenBlackout bool
+}
+
+// drawSweeps draws a few sweeps that overlap clients' requests, and more around the end of the outages.
+func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
+	kinds := slices.Concat(r.daemons(), r.objectRepairers(), []daemon.Kind{daemon.ContainerReplicator, daemon.ObjectExpirer, daemon.ObjectAuditor})
+	for _, turn := range []int{rng.IntN(turnsPerPhase), rng.IntN(turnsPerPhase), duringOutages, afterOutages} {
+		for range pick(rng, 0, 1, 1, 2, 4) {
+			sweeps = append(sweeps, r.drawSweep(rng, turn, pick(rng, kinds...)))
+		}
+	}
+	return sweeps
+}
+
+func (r *run) drawSweep(rng *rand.Rand, turn int, kind daemon.Kind) sweep {
+	s := sweep{turn: turn, kind: kind, first: rng.IntN(len(r.cluster.Nodes())), atOnce: rng.IntN(2) == 0}
+	switch {
+	case turn < turnsPerPhase && rng.IntN(3) == 0:
+		s.noise = &message.Noise{OneIn: pick(rng, 2, 5), Effect: message.Hold, Seed: rng.Uint64()}
+	case r.mode == calm:
+	case turn == afterOutages && rng.IntN(4) == 0:
+		s.thenBlackout = true
+	case rng.IntN(3) == 0:
+		s.noise = &message.Noise{OneIn: pick(rng, 1, 2, 3, 5), Effect: pick(rng, message.Fail, message.Fail, message.FailAfter, message.Truncate), Seed: rng.Uint64()}
+		if kind == daemon.ObjectExpirer || kind == daemon.ContainerSync {
+			s.noise.Server = daemon.ObjectServer // it must find its work
+		}
+	}
+	return s
+}
+
+func (s sweep) String() string {
+	text := fmt.Sprint("a pass of each ", s.kind)
+	if s.atOnce {
+		text += ", all at once"
+	}
+	if s.noise != nil {
+		text += fmt.Sprint(", while ", s.noise)
+	}
+	return text
+}
+
+// runSweeps runs the sweeps of a turn.
+func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
+	for i, s := range p.sweeps {
+		if s.turn != turn || !r.part(p, "turn %d, sweep %d: %v", turn, i+1, s) {
+			continue
+		}
+		r.note("%v", s)
+		end := func() int { return 0 }
+		if s.noise != nil {
+			end = r.injector.SetNoise(*s.noise)
+			r.outages.add(&period{to: r.world.Now(), health: reference.Impaired})
+		}
+		switch {
+		case turn < turnsPerPhase:
+			r.sweep(ctx, s)
+		case s.kind == daemon.ObjectExpirer:
+			r.applyLifecycle(ctx, false)
+		default:
+			r.checkedSweep(ctx, s)
+		}
+		if end() > 0 {
+			r.countFault("daemon-request-fail")
+		}
+	}
+}
+
+// sweep runs a sweep without its faults, and reports whether all passes succeeded. The daemons of
+// which a cluster has only one run on the first node.
+func (r *run) sweep(ctx context.Context, s sweep) bool {
+	nodes := r.cluster.Nodes()
+	if s.kind == daemon.ContainerReconciler || s.kind == daemon.ObjectExpirer {
+		nodes = nodes[:1]
+	}
+	if slices.Contains(r.objectRepairers(), s.kind) {
+		defer r.replicas.move()()
+	}
+	var failed atomic.Bool
+	var running sync.WaitGroup
+	for i := range nodes {
+		running.Go(func() {
+			time.Sleep(time.Duration(i) * time.Microsecond)
+			if !r.pass(ctx, (s.first+i)%len(nodes), s) {
+				failed.Store(true)
+			}
+		})
+		if !s.atOnce {
+			running.Wait()
+		}
+	}
+	running.Wait()
+	if !slices.Contains(r.inspectors(), s.kind) {
+		r.changedAt = r.endpoint.Now()
+	}
+	return !failed.Load()
+}
+
+func (r *run) pass(ctx context.Context, node int, s sweep) bool {
+	name := r.cluster.Nodes()[node].Name
+	if r.outages.stopped(name) {
+		return false
+	}
+	err := r.cluster.OnceWith(ctx, node, s.kind, r.task.options(s.kind, s.options), nil)
+	if err != nil {
+		r.note("the %s on %s fails: %.200v", s.kind, name, err)
+	}
+	if errors.Is(err, cluster.ErrOpen) {
+		r.violate("no leak", "", "the %s on %s: %v", s.kind, name, err)
+	}
+	return err == nil
+}

@@ -1,0 +1,49 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"apus/faults/budget"
+	"apus/faults/plan"
+	"apus/sim/check"
+	"apus/sim/cluster"
+	"apus/sim/engine"
+	"apus/sim/model"
+	"apus/sim/rabbitmq"
+	"apus/sim/workload"
+)
+
+// ProbeAccess lets clients use valid, expired, revoked and forged credentials while Keystone and
+// the message broker fail. The cluster must come from [AddKeystone], and have no other fault.
+func ProbeAccess(ctx context.Context, w *engine.World, c *cluster.Cluster) ([]check.Violation, error) {
+	rng, cfg, settle := w.Stream("probes"), workload.FullConfig(), budget.DefaultRules().Settle
+	cfg.Steps = int(FaultDuration / cfg.Think)
+	script := &workload.Script{Seed: w.Seed, Timeout: ResponseTimeout, Setup: []workload.Step{{Kind: model.ContainerPut, Container: "probed"}}}
+	script.AddProbes(rng, cfg)
+	var faults plan.Plan
+	for _, name := range []string{keystoneName, brokerName} {
+		e := plan.Event{At: time.Duration(5+rng.IntN(10)) * time.Second, For: time.Duration(3+rng.IntN(15)) * time.Second, Target: name}
+		if e.Kind = []string{"service-down", "service-error", "service-slow"}[rng.IntN(3)]; e.Kind == "service-slow" {
+			e.Args = map[string]string{"delay": "10s"}
+		}
+		if c.Service(name) != nil {
+			faults = append(faults, e)
+		}
+	}
+	var running sync.WaitGroup
+	var planErr error
+	running.Go(func() { planErr = plan.Run(ctx, faults, c, func(s plan.Step) { w.Trace("fault", s.String()) }) })
+	h, err := workload.Run(ctx, script, workload.World{
+		Net: c.Client, Proxies: c.ProxyAddrs(), Identity: c.Service(keystoneName).(workload.Identity), Start: time.Now(), Epoch: c.Host(0).Clock.Now(),
+	})
+	running.Wait()
+	time.Sleep(settle)
+	if broker, ok := c.Service(brokerName).(*rabbitmq.Server); ok {
+		broker.SetDown(true) // the proxies must release their connections to it
+	}
+	h.Facts = model.Facts{Settle: settle, Skew: time.Millisecond, Keystone: keystoneFacts(c, faults)}
+	return check.Access(h), errors.Join(err, planErr)
+}
