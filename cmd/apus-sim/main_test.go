@@ -379,7 +379,7 @@ func TestOwnInputsGiveTheSameRun(t *testing.T) {
 	all := scenarios()
 	checked := 0
 	for seed := range uint64(600) {
-		job := engine.Job{Scenario: scenario.Mix, Seed: seed}
+		job := engine.Job{Scenario: scenario.Mix, Seed: seed * scenario.Stride}
 		generated, err := all.resolveJob(job)
 		require.NoError(t, err)
 		if generated.Options[scenario.PlanOption] == "" && generated.Options[scenario.ScriptOption] == "" {

@@ -19,12 +19,13 @@ import (
 	"apus/sim/scenario"
 )
 
-// mutateSeeds returns one round of the default scenario's seeds, so that every kind of run is
-// included.
-func mutateSeeds() []uint {
-	seeds := make([]uint, scenario.Round)
-	for i := range seeds {
-		seeds[i] = uint(i + 1)
+// mutateSeeds returns seeds of the default scenario that include every kind of run.
+func mutateSeeds() (seeds []uint) {
+	const lastGeneral = 20
+	for seed := uint(1); seed <= scenario.Round*scenario.Stride; seed++ {
+		if seed <= lastGeneral || seed%scenario.Stride == 0 {
+			seeds = append(seeds, seed)
+		}
 	}
 	return seeds
 }
@@ -92,7 +93,7 @@ interrupted run resumes, and a source change reruns only the affected mutants.`,
 	f.IntVar(&m.mutants, "mutants", mutateMutants, "number of mutants, spread evenly over the packages")
 	f.Uint64Var(&m.seed, "seed", 1, "seed for choosing the mutants")
 	f.UintSliceVar(&m.seeds, "seeds", mutateSeeds(), "simulator seeds to test the mutants with")
-	f.Lookup("seeds").DefValue = fmt.Sprint("1 to ", scenario.Round)
+	f.Lookup("seeds").DefValue = "some of each kind"
 	f.IntVar(&m.tries, "tries", mutateTries, "maximum number of those seeds per mutant; the fastest of each scenario run first")
 	f.BoolVar(&m.tests, "tests", true, "run unit tests on mutants that survive the simulator; --tests=false avoids compiling them")
 	f.BoolVar(&m.thorough, "thorough", false, "run unit tests on every mutant, and include known equivalent mutants")

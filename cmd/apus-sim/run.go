@@ -59,7 +59,9 @@ shard the same flags and its own --out, then combine them with apus-sim merge.`,
 			case r.sharded() && r.reachAll:
 				return fmt.Errorf("--reach-all cannot be combined with --shard %s; use apus-sim merge --reach-all", r.shard)
 			}
-			if r.reachAll && s.scenario != scenario.Mix {
+			if r.reachAll && s.scenario == scenario.Mix {
+				s.scenario = scenario.Targeted // it hits the rarest marks in fewer seeds
+			} else if r.reachAll && s.scenario != scenario.Targeted {
 				return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Mix, s.scenario)
 			}
 			return r.run(cmd)
@@ -72,7 +74,7 @@ shard the same flags and its own --out, then combine them with apus-sim merge.`,
 	f.Var(&r.shard, "shard", "run only the K-th of N parts of the seeds, counted from 1; see apus-sim merge")
 	f.DurationVar(&r.stopAfter, "stop-after", 0, "stop after this wall-clock time, for example 2m")
 	f.BoolVar(&r.failFast, "fail-fast", false, "start no new seeds after a failure")
-	f.BoolVar(&r.reachAll, "reach-all", false, "fail if a coverage mark is never hit; see apus-sim marks")
+	f.BoolVar(&r.reachAll, "reach-all", false, "run scenario targeted, and fail if a coverage mark is never hit; see apus-sim marks")
 	f.BoolVar(&r.json, "json", false, "print each result as a line of JSON instead of the summary")
 	return cmd
 }

@@ -44,10 +44,10 @@ func (s *shard) UnmarshalText(text []byte) error { return s.Set(string(text)) }
 // owns reports whether a seed belongs to the shard. The answer does not depend on --first, so a
 // resumed shard keeps its seeds.
 //
-// Scenario mix selects a scenario by the seed's position in a round of 64. Each round is spread
+// Scenario targeted selects a scenario by the seed's position in a round of 64. Each round is spread
 // evenly over the shards, and the assignment rotates by one shard per round, so that in a block
 // of N rounds every shard gets every position once. It rotates once more per block, because
-// some scenarios also select their cases by the seed modulo a small number.
+// mix and some others also select by the seed modulo a small number.
 func (s shard) owns(seed uint64) bool {
 	round, position := seed/scenario.Round, seed%scenario.Round
 	spread := position * max(s.count, scenario.Round) / scenario.Round

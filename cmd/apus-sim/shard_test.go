@@ -16,10 +16,10 @@ import (
 
 func TestShardsPartitionSeedsEvenly(t *testing.T) {
 	for _, n := range []uint64{1, 2, 3, 6, 8, 64, 100} {
-		// Every block has the same scenarios in each shard. Their cases take more blocks to even out.
-		end, kind := n*scenario.Round, func(seed uint64) string { return strings.Fields(scenario.Kind(seed))[0] }
+		// Every block has the same positions in each shard. The kinds of mix take more blocks to even out.
+		end, kind := n*scenario.Round, func(seed uint64) string { return strconv.FormatUint(seed%scenario.Round, 10) }
 		if n <= 8 {
-			end, kind = 3*n*end, scenario.Kind
+			end, kind = 3*scenario.Stride*n*end, scenario.Kind
 		}
 		owners := make([]int, end)
 		var want map[string]int

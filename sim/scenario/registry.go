@@ -1,9 +1,6 @@
 package scenario
 
 import (
-	"context"
-	"fmt"
-
 	"apus/sim/engine"
 	"apus/sim/scenario/api"
 	"apus/sim/scenario/daemons"
@@ -14,11 +11,15 @@ import (
 	"apus/sim/scenario/s3"
 )
 
-// Mix is the name of the scenario that runs when none is named.
-const Mix = "mix"
-
-// General is the name of the scenario that checks both APIs against the reference model.
-const General = "general"
+// Names of scenarios.
+const (
+	// Mix runs when none is named.
+	Mix = "mix"
+	// General checks both APIs against the reference model.
+	General = "general"
+	// Targeted runs the other scenarios in turn.
+	Targeted = "targeted"
+)
 
 // Entry is a scenario that can be run by name.
 type Entry struct {
@@ -37,16 +38,11 @@ type Entry struct {
 
 // Registry lists every scenario by name.
 func Registry() map[string]*Entry {
-	inputs := []string{
-		harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption,
-		harness.KeystoneOption, harness.EncryptionOption, harness.RotationOption, harness.RelinkOption, harness.ShardingOption,
-	}
+	inputs := randomOptions()
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{
-		Mix: {
-			Doc: "The default, used by make sim: each seed runs one of the other scenarios, most often random. Takes seconds, for some seeds minutes.",
-			Run: runMix, Settle: completeMixOptions, Options: append(append(parts, "match"), inputs...),
-		},
+		Mix:         rotation(mixScenario, "The default, used by make sim: four of five seeds run general, and the fifth runs targeted. Takes seconds, for some seeds minutes."),
+		Targeted:    rotation(targetedScenario, "Each seed runs one of the scenarios other than general, most often random. Takes seconds, for some seeds minutes."),
 		General:     generalEntry(),
 		"random":    {Doc: "Clients run a random workload during random disk, network, power and clock faults; the history and the disks are checked. Takes seconds.", Run: harness.Random, Settle: harness.RandomSpec().Settle, Ground: harness.RandomSpec().Ground, Options: inputs},
 		"register":  {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
@@ -114,43 +110,10 @@ func generalEntry() *Entry {
 	}
 }
 
-// runMix runs the scenario that the seed selects. Most runs inject random faults; some check
-// properties that hold only without faults.
-func runMix(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()[mixScenario(w.Seed)].Run(ctx, w)
-}
-
-func completeMixOptions(w *engine.World) (map[string]string, error) {
-	if settle := Registry()[mixScenario(w.Seed)].Settle; settle != nil {
-		return settle(w)
-	}
-	return w.Options, nil
-}
-
-// Round is the number of consecutive seeds of [Mix] that cover every kind of run.
-const Round = 64
-
-// mix is the cycle of scenarios that the seeds of [Mix] run. Scenarios that take ten times as
-// long as the others appear once.
-var mix = [Round]string{
-	"conformance", "random", "node", "random", "heal", "register", "handover", "node", "updates", "minority",
-	"features", "random", "settled", "boundary", "missed", "servers", "verdict", "obeyed", "figures", "random",
-	"founding", "random", "moves", "contended", "repairs", "s3", "beside", "conformance", "moves", "cached",
-	"features", "random", "copies", "random", "sync", "costs", "s3", "conformance", "s3", "random",
-	"founding", "random", "figures", "random", "absence", "obeyed", "settled", "races", "beside", "cached",
-	"uploads", "verdict", "copies", "sharded", "coded", "refused", "filled",
-	"refused", "planned", "between", "between", "idle", "lifecycle", "meetings",
-}
-
-// mixScenario returns the name of the scenario that a seed of [Mix] runs.
-func mixScenario(seed uint64) string { return mix[seed%uint64(len(mix))] }
-
-// Kind returns a label that is equal for seeds of [Mix] that run the same kind of test.
-func Kind(seed uint64) string {
-	switch name := mixScenario(seed); name {
-	case "conformance", "s3":
-		return fmt.Sprint(name, " ", seed%harness.ConformanceShards) // each shard runs different cases
-	default:
-		return name
+// randomOptions returns the options of the scenarios that have a fault plan and a workload.
+func randomOptions() []string {
+	return []string{
+		harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption,
+		harness.KeystoneOption, harness.EncryptionOption, harness.RotationOption, harness.RelinkOption, harness.ShardingOption,
 	}
 }

@@ -1,0 +1,74 @@
+package scenario
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"apus/sim/engine"
+	"apus/sim/scenario/harness"
+)
+
+// Round is the number of consecutive seeds of [Targeted] that cover every kind of run.
+const Round = 64
+
+// Stride is the distance between the seeds of [Mix] that run [Targeted]. The others run [General].
+const Stride = 5
+
+// targeted is the order in which [Mix] runs the scenarios other than [General]. Those that check
+// the most in the least time come first. Those that take ten times as long as the others appear once.
+var targeted = [Round]string{
+	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
+	"s3", "copies", "moves", "random", "missed", "coded", "obeyed", "figures", "races", "sharded",
+	"between", "contended", "minority", "updates", "lifecycle", "handover", "verdict", "cached", "beside", "filled",
+	"planned", "refused", "founding", "uploads", "meetings", "register", "idle", "costs", "boundary", "random",
+	"heal", "random", "repairs", "random", "sync", "random", "absence", "random", "features", "node",
+	"settled", "random", "copies", "moves", "random", "obeyed", "figures", "random", "between", "verdict",
+	"random", "cached", "beside", "random",
+}
+
+// targetedScenario returns the scenario that a seed of [Targeted] runs.
+func targetedScenario(seed uint64, _ map[string]string) string {
+	const inverseOfStride = 13 // modulo Round
+	return targeted[seed%Round*inverseOfStride%Round]
+}
+
+// mixScenario returns the scenario that a seed of [Mix] runs. Every seed runs [Targeted] if an
+// option is given that [General] does not have.
+func mixScenario(seed uint64, options map[string]string) string {
+	inGeneral := seed%Stride != 0
+	for name := range options {
+		inGeneral = inGeneral && slices.Contains(generalEntry().Options, name)
+	}
+	if inGeneral {
+		return General
+	}
+	return targetedScenario(seed, options)
+}
+
+// rotation returns a scenario each of whose seeds runs another one.
+func rotation(choose func(seed uint64, options map[string]string) string, doc string) *Entry {
+	chosen := func(w *engine.World) *Entry { return Registry()[choose(w.Seed, w.Options)] }
+	return &Entry{
+		Doc: doc, Options: append([]string{engine.PartsOption, "match"}, randomOptions()...),
+		Run: func(ctx context.Context, w *engine.World) (*engine.Report, error) { return chosen(w).Run(ctx, w) },
+		Settle: func(w *engine.World) (map[string]string, error) {
+			if settle := chosen(w).Settle; settle != nil {
+				return settle(w)
+			}
+			return w.Options, nil
+		},
+	}
+}
+
+// Kind returns a label that is equal for seeds of [Mix] that run the same kind of test.
+func Kind(seed uint64) string {
+	switch name := mixScenario(seed, nil); name {
+	case General:
+		return fmt.Sprint(name, " ", seed%Stride) // it stands for many kinds
+	case "conformance", "s3":
+		return fmt.Sprint(name, " ", seed%harness.ConformanceShards) // each shard runs different cases
+	default:
+		return name
+	}
+}

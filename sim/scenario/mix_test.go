@@ -1,0 +1,35 @@
+package scenario
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/sim/scenario/harness"
+)
+
+func TestMixAndTargetedRunEveryScenario(t *testing.T) {
+	inMix, inTargeted := map[string]int{}, map[string]int{}
+	for i := range uint64(Round) {
+		inTargeted[targetedScenario(i, nil)]++
+		inMix[mixScenario(i*Stride, nil)]++
+		require.Equal(t, targeted[i], mixScenario(i*Stride, nil))
+		require.Equal(t, General, mixScenario(i*Stride+1, map[string]string{harness.EncryptionOption: "on"}))
+		require.Equal(t, targetedScenario(i, nil), mixScenario(i, map[string]string{harness.ProfileOption: "disks"}))
+	}
+	require.Equal(t, inTargeted, inMix)
+	for name := range inMix {
+		require.Contains(t, Registry(), name)
+	}
+}
+
+func TestFirstSeedsRunAllConformanceCases(t *testing.T) {
+	var kinds []string
+	for seed := range uint64(Round) {
+		kinds = append(kinds, Kind(seed))
+	}
+	for shard := range harness.ConformanceShards {
+		require.Subset(t, kinds, []string{fmt.Sprint("conformance ", shard), fmt.Sprint("s3 ", shard)})
+	}
+}
