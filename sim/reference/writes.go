@@ -277,6 +277,9 @@ func (x *execution) archiveNull() {
 		return
 	}
 	if seen, _ := x.key(anyReplica, x.Key).Object(); seen.Step == null.Step && !(x.inFlux() && x.maybe()) {
+		if x.indefinite {
+			x.undefined = "a failed write through the Swift API may leave a second copy of the null version"
+		}
 		x.commit(func(b *Bucket) { b.updateVersion(x.Key, null.Step, func(v *Version) { v.ID = "" }) })
 	}
 }
