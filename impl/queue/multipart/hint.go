@@ -87,7 +87,7 @@ func (s *Store) SaveHint(ctx context.Context, h *Hint) error {
 
 // DropHint deletes a hint, but not one that was queued since it was read.
 func (s *Store) DropHint(ctx context.Context, h *Hint) error {
-	return s.Delete(ctx, hintPath(h.Name), next(h.written))
+	return s.Delete(ctx, hintPath(h.Name), s.tombstoneFor(h.written))
 }
 
 const (

@@ -162,7 +162,7 @@ func (s *Store) Save(ctx context.Context, changed *Record) (*Record, error) {
 
 // DeleteRecord deletes a record unless it has changed since it was loaded.
 func (s *Store) DeleteRecord(ctx context.Context, r *Record) error {
-	return s.Delete(ctx, recordPath(r.Name()), next(r.written))
+	return s.Delete(ctx, recordPath(r.Name()), s.tombstoneFor(r.written))
 }
 
 // encode returns the stored form and sets etag.

@@ -129,7 +129,7 @@ func (s *Store) Delete(ctx context.Context, p swift.Path, at swift.Timestamp) er
 	r := s.request(http.MethodDelete, p)
 	objectlock.AllowPartWrite(r.Header)
 	if !at.IsZero() {
-		r.Header.Set("X-Timestamp", at.BackdatedAt(s.Clock.Now()).Internal())
+		r.Header.Set("X-Timestamp", at.Internal())
 	}
 	resp := s.Proxy.Serve(ctx, r)
 	resp.Discard()
@@ -188,6 +188,15 @@ func (s *Store) overwrite(ctx context.Context, p swift.Path, body, contentType s
 func (s *Store) after(t swift.Timestamp) swift.Timestamp {
 	if now := swift.TimestampOf(s.Clock.Now()); now.After(t) {
 		return now
+	}
+	return next(t)
+}
+
+// tombstoneFor returns the timestamp of a deletion that removes the write at t. If t is in the past, the
+// deletion is ordered before next(t), at which a concurrent change may have been saved.
+func (s *Store) tombstoneFor(t swift.Timestamp) swift.Timestamp {
+	if at := t.BackdatedAt(s.Clock.Now()); at.After(t) {
+		return at
 	}
 	return next(t)
 }

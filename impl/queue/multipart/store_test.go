@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -23,4 +24,30 @@ func TestHeadReadsASymlinkThatCannotBeFollowed(t *testing.T) {
 	_, exists, err := s.Head(t.Context(), swift.Path{Account: "a", Container: "b", Object: "k"})
 	require.NoError(t, err)
 	require.True(t, exists)
+}
+
+type fixedClock time.Time
+
+func (c fixedClock) Now() time.Time { return time.Time(c) }
+
+// A tombstone must last for reclaim_age from now, and lose to a change that was saved since the read.
+func TestTombstonesOfHintsAndRecords(t *testing.T) {
+	now := time.Unix(2_000_000_000, 0)
+	written := swift.TimestampOf(now.Add(-30 * 24 * time.Hour))
+	var at swift.Timestamp
+	s := &Store{Clock: fixedClock(now)}
+	s.NewRequest = func(method string, p swift.Path) *web.Request { return web.NewRequest(method, "/v1"+p.String()) }
+	s.Proxy = web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+		at, _ = swift.ParseTimestamp(req.Header.Get("X-Timestamp"))
+		return web.NewResponse(http.StatusNoContent)
+	})
+	for _, remove := range []func() error{
+		func() error { return s.DropHint(t.Context(), &Hint{Name: "0a", written: written}) },
+		func() error { return s.DeleteRecord(t.Context(), &Record{written: written}) },
+	} {
+		require.NoError(t, remove())
+		require.True(t, at.After(written))
+		require.Equal(t, swift.TimestampOf(now), at.DeletedAt())
+		require.True(t, at.Before(next(written)), "the tombstone would replace the next change")
+	}
 }
