@@ -77,7 +77,8 @@ func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
 // client: resp, or 503 if a rejected version may remain.
 func (o *objectRequest) rollBackVersion(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
 	switch resp.Status {
-	case http.StatusPreconditionFailed, http.StatusConflict, http.StatusNotFound, http.StatusNotImplemented:
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,
+		http.StatusConflict, http.StatusPreconditionFailed, http.StatusNotImplemented:
 	default:
 		return resp
 	}

@@ -263,6 +263,7 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 	h.Del("Expect")
 	req.Method, req.Body, req.ContentLength, req.Phases, req.Source = http.MethodPut, http.NoBody, 0, nil, source
 	req.Footers = nil // they describe the version's body
+
 	static := archive.IsStaticSymlink(h) // the symlink filter verifies it again, through the version
 	if static && req.Authorize != nil {
 		req.Authorize = allowingHead(o.req.Authorize, o.versionPath(t.id))
@@ -357,7 +358,8 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	}
 	id = versionOf(at)
 	marker := o.mover.PutMarker(context.WithoutCancel(ctx), o.req, o.version, o.versionPath(id), at, o.markerHeader(id, null))
-	if marker.Status == http.StatusAccepted && !hasTimestamp && !o.canShareMarker(ctx, id) {
+	mayRollBack := o.conditional() || null && hasTimestamp // which would delete what another request has stored
+	if marker.Status == http.StatusAccepted && (mayRollBack || !hasTimestamp && !o.canShareMarker(ctx, id)) {
 		marker.Discard()
 		return id, web.NewResponse(http.StatusServiceUnavailable)
 	}
@@ -372,11 +374,11 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 }
 
 // canShareMarker reports whether the version that another request has stored under id can serve as
-// this request's delete marker. Neither request may be conditional, or it could remove the marker again.
+// this request's delete marker. The other request must not be conditional, or it could remove the marker again.
 func (o *objectRequest) canShareMarker(ctx context.Context, id swift.Timestamp) bool {
 	head := o.head(ctx, id)
 	head.Discard()
-	return head.OK() && isMarker(head.Header) && head.Header.Get(tentativeHeader) == "" && !o.conditional()
+	return head.OK() && isMarker(head.Header) && head.Header.Get(tentativeHeader) == ""
 }
 
 // post updates the metadata of the link and, if the link targets a version, of that version.

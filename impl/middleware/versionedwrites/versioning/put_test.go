@@ -42,3 +42,13 @@ func TestRetriedDeleteReusesItsMarker(t *testing.T) {
 		t.Errorf("status %d, versions %q", got.Status, w.history())
 	}
 }
+
+// A DELETE with a timestamp of its own must not roll back the version that has this timestamp.
+func TestTimestampedDeleteKeepsVersionWithItsID(t *testing.T) {
+	w := newS3Fixture(t)
+	id := w.play("a")[0]
+	got := w.s3("DELETE", "c/o", "", "X-Timestamp", id, swift.BackendIfMatch, "other")
+	if got.Status/100 == 2 || w.read() != "a" || !slices.Equal(w.Data(hidden), []string{"a"}) {
+		t.Errorf("status %d, object %q, versions %q", got.Status, w.read(), w.Data(hidden))
+	}
+}

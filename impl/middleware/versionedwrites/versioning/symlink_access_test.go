@@ -57,3 +57,33 @@ func TestRestoredStaticSymlinkIsReadable(t *testing.T) {
 		t.Errorf("got %q", got.Body)
 	}
 }
+
+func TestRestoredStaticSymlinkKeepsItsListedSize(t *testing.T) {
+	w := newFixture(t)
+	w.do(201, "PUT", "other/target", "content", "Content-Type", "text/plain")
+	link := w.do(201, "PUT", "c/o", "", "X-Symlink-Target", "other/target", "X-Symlink-Target-Etag", fmt.Sprintf("%x", md5.Sum([]byte("content"))))
+	before := w.list("")
+	w.write("PUT", "c/o", "newer")
+	w.do(201, "PUT", "c/o?version-id="+link.Header.Get("X-Object-Version-Id"), "")
+	w.wantList("", before...)
+}
+
+// The writer loses read access to the target after the version has been stored.
+func TestForbiddenStaticSymlinkLeavesNoVersion(t *testing.T) {
+	w := newFixture(t)
+	w.do(201, "PUT", "other/target", "content")
+	req := request("PUT", "c/o", "", "X-Symlink-Target", "other/target", "X-Symlink-Target-Etag", fmt.Sprintf("%x", md5.Sum([]byte("content"))))
+	reads := 0
+	req.Authorize = func(_ context.Context, r *web.Request) *web.Response {
+		if r.Path == "/v1/a/other/target" {
+			if reads++; reads > 1 {
+				return web.NewResponse(403)
+			}
+		}
+		return nil
+	}
+	if got := filtertest.Do(w.h, req); got.Status != 403 {
+		t.Errorf("status %d", got.Status)
+	}
+	w.want(hidden)
+}

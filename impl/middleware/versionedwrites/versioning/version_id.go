@@ -211,10 +211,10 @@ func targetOf(v *storedVersion, link http.Header) target {
 	} else if etag := v.header.Get(sloEtag); etag != "" {
 		link.Set(listingEtag, swift.EmptyMD5+"; slo_etag="+etag) // as in the PUT of a large object
 	}
-	// A link to a static symlink must name the ETag of that symlink's target.
+	// A link to a static symlink must name the ETag and size of that symlink's target.
 	return target{
 		id: v.id, etag: cmp.Or(v.header.Get("X-Symlink-Target-Etag"), web.BareETag(v.header.Get("Etag"))), contentType: v.header.Get("Content-Type"),
-		bytes: cmp.Or(v.header.Get(sloSize), formatLength(v.size)),
+		bytes: cmp.Or(v.header.Get("X-Symlink-Target-Bytes"), v.header.Get(sloSize), formatLength(v.size)),
 	}
 }
 
