@@ -52,7 +52,8 @@ func readContainer(c *call) *web.Response {
 	}
 	if !strings.HasPrefix(c.path.Account, info.AutoCreatePrefix) {
 		if errResp := missingAccount(c.account()); errResp != nil {
-			if denial := c.authorize(""); denial != nil {
+			if denial := c.authorizeRead("", errResp.Status); denial != nil {
+				errResp.Discard()
 				return denial
 			}
 			return errResp
@@ -71,13 +72,10 @@ func readContainer(c *call) *web.Response {
 	}
 	objectlock.ForceVersioning(resp.Header)
 	resp.Header.Set(info.RecheckContainer, strconv.Itoa(c.opts.recheckContainer))
-	readACL, dbState := c.refreshInfo(resp)
-	if denial := c.authorize(readACL); denial != nil {
-		if resp.Discard(); resp.Status < http.StatusInternalServerError {
-			return denial
-		}
-		denial.Discard()
-		return web.NewResponse(http.StatusServiceUnavailable) // the ACL is unknown
+	readACL, dbState, status := c.refreshInfo(resp)
+	if denial := c.authorizeRead(readACL, status); denial != nil {
+		resp.Discard()
+		return denial
 	}
 	if allRows && resp.OK() && (inShards(resp.Header) || isSharded(dbState) || dbState == "collapsed") {
 		resp = c.listShards(resp)
@@ -93,22 +91,34 @@ func readContainer(c *call) *web.Response {
 	return resp
 }
 
-// refreshInfo updates the cached info after a HEAD or GET and returns the read ACL and the sharding state. A listing
-// may come from a stale replica, so it never enters the cache: if it differs from the info, a merged HEAD decides.
-func (c *call) refreshInfo(resp *web.Response) (readACL, dbState string) {
+// authorizeRead is like authorize, but returns 503 instead of a denial if the lookup of the ACL, whose
+// status is given, has failed.
+func (c *call) authorizeRead(readACL string, status int) *web.Response {
+	denial := c.authorize(readACL)
+	if denial == nil || status < http.StatusInternalServerError {
+		return denial
+	}
+	denial.Discard()
+	return web.NewResponse(http.StatusServiceUnavailable)
+}
+
+// refreshInfo updates the cached info after a HEAD or GET. It returns the read ACL, the sharding state
+// and the status of the response that they come from. A listing may come from a stale replica, so it never
+// enters the cache: if it differs from the info, a merged HEAD decides.
+func (c *call) refreshInfo(resp *web.Response) (readACL, dbState string, status int) {
 	p := c.path
 	if c.req.Method == http.MethodHead {
-		return info.SetContainer(c.ctx, c.req, p.Account, p.Container, resp.Status, resp.Header).ReadACL, ""
+		return info.SetContainer(c.ctx, c.req, p.Account, p.Container, resp.Status, resp.Header).ReadACL, "", resp.Status
 	}
 	authorized := c.allowed || c.req.Authorize == nil
 	if !resp.OK() || authorized && (c.req.Meta.Cache == nil || info.RequiresMajority(c.req)) {
-		return resp.Header.Get("X-Container-Read"), ""
+		return resp.Header.Get("X-Container-Read"), "", resp.Status
 	}
 	cached := info.Container(c.ctx, c.Server, c.req, p.Account, p.Container)
 	if !cached.SameSettings(resp.Header) {
 		cached = info.RefreshContainer(c.ctx, c.Server, c.req, p.Account, p.Container)
 	}
-	return cached.ReadACL, cached.ShardingState
+	return cached.ReadACL, cached.ShardingState, cached.Status
 }
 
 func pythonBool(b bool) string {
