@@ -146,6 +146,7 @@ type call struct {
 	nextPower int
 	// containerDeleted is set by a container update, which may outlive the call.
 	containerDeleted atomic.Bool
+	// unansweredRows counts the conditional rows to which no container server has responded.
 	unansweredRows atomic.Int32
 }
 
