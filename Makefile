@@ -81,9 +81,10 @@ sim: $(SIM)
 coverage: $(SIM)
 	$(SIM) coverage --out $(OUT)/coverage $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SCENARIO),--scenario $(SCENARIO))
 
-## nightly: run NIGHT (500) seeds, which must hit all coverage marks, then a coverage-guided search for EXPLORE (10m)
+## nightly: run NIGHT (500) seeds of targeted, which must hit all coverage marks, as many of general, then a coverage-guided search for EXPLORE (10m)
 nightly: $(SIM)
-	$(SIM) run --seeds $(NIGHT) --reach-all
+	$(SIM) run --seeds $(NIGHT) --scenario targeted --reach-all
+	$(SIM) run --seeds $(NIGHT) --scenario general --out $(OUT)/general
 	$(SIM) explore --stop-after $(EXPLORE) --corpus $(OUT)/corpus
 
 ## replay: replay one seed, for example make replay SEED=17

@@ -65,7 +65,7 @@ func (m *merger) run(cmd *cobra.Command, dirs []string) error {
 	}
 	m.campaign = runs[0]
 	if m.reachAll && m.campaign.Scenario != scenario.Mix && m.campaign.Scenario != scenario.Targeted {
-		return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Mix, m.campaign.Scenario)
+		return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Targeted, m.campaign.Scenario)
 	}
 	if err := m.read(cmd.Context(), runs); err != nil {
 		return err

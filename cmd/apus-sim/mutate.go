@@ -144,6 +144,9 @@ func (m *mutation) kind() func(uint64) string {
 	if m.scenario == scenario.Mix {
 		return scenario.Kind
 	}
+	if m.scenario == scenario.Targeted {
+		return func(seed uint64) string { return scenario.Kind(seed * scenario.Stride) }
+	}
 	return func(uint64) string { return m.scenario }
 }
 

@@ -57,12 +57,12 @@ shard the same flags and its own --out, then combine them with apus-sim merge.`,
 			case r.sharded() && r.seeds > math.MaxUint64-r.first:
 				return fmt.Errorf("--first %d with --seeds %d exceeds the range of seeds; lower one of them", r.first, r.seeds)
 			case r.sharded() && r.reachAll:
-				return fmt.Errorf("--reach-all cannot be combined with --shard %s; use apus-sim merge --reach-all", r.shard)
+				return fmt.Errorf("--reach-all cannot be combined with --shard %s; use apus-sim merge --reach-all on shards of --scenario targeted", r.shard)
 			}
 			if r.reachAll && s.scenario == scenario.Mix {
 				s.scenario = scenario.Targeted // it hits the rarest marks in fewer seeds
 			} else if r.reachAll && s.scenario != scenario.Targeted {
-				return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Mix, s.scenario)
+				return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Targeted, s.scenario)
 			}
 			return r.run(cmd)
 		},

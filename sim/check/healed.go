@@ -31,9 +31,9 @@ type Healing struct {
 	Late time.Duration
 	// Threshold is the shard_container_threshold of automatic sharding, or 0.
 	Threshold int64
-	// StaleCounts permits an account to have old counts of a container that has reported newer ones.
-	// The counts have no timestamp, so an account replica that missed the report can restore them.
-	StaleCounts bool
+	// Reported, if not nil, reports whether an account server has accepted the given counts of a
+	// container. The counts have no timestamp, so a replica that missed them can restore older ones.
+	Reported func(container swift.Path, u Usage) bool
 }
 
 // Healed checks every replica of a cluster that has repaired itself, using only the disks. The

@@ -185,7 +185,7 @@ func (j *healedChecker) checkTotals(d *Database, all map[swift.Path][]*Database)
 		c := slices.MaxFunc(replicas, func(a, b *Database) int { return a.changed().Compare(b.changed()) })
 		listed := row != nil && !row.Deleted
 		// Counts are certain only after a report without faults. Clients cause one for their own containers only.
-		uncertain := d.Account == DecisionAccount || j.StaleCounts && !slices.ContainsFunc(replicas, func(r *Database) bool { return r.Untold })
+		uncertain := d.Account == DecisionAccount || j.Reported != nil && j.Reported(p, c.AccountUsage())
 		if listed != c.alive() || listed && row.Usage != c.AccountUsage() && !uncertain {
 			j.fail("totals", "container", p.String(), "account replica %s has %s; the container replicas have %s", d.Device, describeRow(row), describeDatabases(replicas))
 		}
@@ -197,7 +197,7 @@ func (j *healedChecker) checkTotals(d *Database, all map[swift.Path][]*Database)
 	}
 }
 
-// unknown reports whether no device has a write of an object, not even a tombstone, from a time on.
+// unknown reports whether no device has a write of an object, not even a tombstone, at or after from.
 func (j *healedChecker) unknown(name string, from swift.Timestamp) bool {
 	p, err := swift.ParsePath("/" + name)
 	return err == nil && !slices.ContainsFunc(j.Seen.Records, func(r Record) bool { return r.Hash == j.Hasher.Hash(p) && !r.newest().Before(from) })

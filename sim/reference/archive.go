@@ -24,7 +24,7 @@ func (x *execution) archive(v Version) {
 	})
 }
 
-// modified returns the step of the last change, which a POST is too.
+// modified returns the step of the last change, including a POST.
 func (v Version) modified() int { return max(v.Step, v.Metadata) }
 
 // restoreArchived is a DELETE in stack mode: the newest archived version replaces the object and

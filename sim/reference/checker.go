@@ -179,7 +179,9 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
 	}
-	if len(round) > 1 && c.Coded && c.states[0].Versioning != "" && !r.Kind.Reads() {
+	rival := func(o *Record) bool { return o != r && o.Key == r.Key && !o.Kind.Reads() }
+	hasNull := func(b *Bucket) bool { _, ok := b.Keys[r.Key].Select(Null); return ok && b.Versioning != "" }
+	if c.Coded && !r.Kind.Reads() && slices.ContainsFunc(round, rival) && slices.ContainsFunc(c.states, hasNull) {
 		return false // two requests cannot archive the null version at once
 	}
 	if r.Kind == DeleteSLO || c.states[0].Archive != "" && c.stale {

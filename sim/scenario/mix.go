@@ -15,7 +15,7 @@ const Round = 64
 // Stride is the distance between the seeds of [Mix] that run [Targeted]. The others run [General].
 const Stride = 5
 
-// targeted is the order in which [Mix] runs the scenarios other than [General]. Those that check
+// targeted is the order in which [Targeted] runs the scenarios other than [General]. Those that check
 // the most in the least time come first. Those that take ten times as long as the others appear once.
 var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
@@ -28,22 +28,20 @@ var targeted = [Round]string{
 }
 
 // targetedScenario returns the scenario that a seed of [Targeted] runs.
-func targetedScenario(seed uint64, _ map[string]string) string {
-	const inverseOfStride = 13 // modulo Round
-	return targeted[seed%Round*inverseOfStride%Round]
-}
+func targetedScenario(seed uint64, _ map[string]string) string { return targeted[seed%Round] }
 
 // mixScenario returns the scenario that a seed of [Mix] runs. Every seed runs [Targeted] if an
 // option is given that [General] does not have.
 func mixScenario(seed uint64, options map[string]string) string {
-	inGeneral := seed%Stride != 0
+	if seed%Stride == 0 {
+		return targetedScenario(seed/Stride, options)
+	}
 	for name := range options {
-		inGeneral = inGeneral && slices.Contains(generalEntry().Options, name)
+		if !slices.Contains(generalEntry().Options, name) {
+			return targetedScenario(seed, options)
+		}
 	}
-	if inGeneral {
-		return General
-	}
-	return targetedScenario(seed, options)
+	return General
 }
 
 // rotation returns a scenario each of whose seeds runs another one.
@@ -65,7 +63,7 @@ func rotation(choose func(seed uint64, options map[string]string) string, doc st
 func Kind(seed uint64) string {
 	switch name := mixScenario(seed, nil); name {
 	case General:
-		return fmt.Sprint(name, " ", seed%Stride) // it stands for many kinds
+		return fmt.Sprint(name, " ", seed%Stride) // so that mutation testing tries several of its seeds
 	case "conformance", "s3":
 		return fmt.Sprint(name, " ", seed%harness.ConformanceShards) // each shard runs different cases
 	default:

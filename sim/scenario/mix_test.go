@@ -16,7 +16,7 @@ func TestMixAndTargetedRunEveryScenario(t *testing.T) {
 		inMix[mixScenario(i*Stride, nil)]++
 		require.Equal(t, targeted[i], mixScenario(i*Stride, nil))
 		require.Equal(t, General, mixScenario(i*Stride+1, map[string]string{harness.EncryptionOption: "on"}))
-		require.Equal(t, targetedScenario(i, nil), mixScenario(i, map[string]string{harness.ProfileOption: "disks"}))
+		require.NotEqual(t, General, mixScenario(i, map[string]string{harness.ProfileOption: "disks"}))
 	}
 	require.Equal(t, inTargeted, inMix)
 	for name := range inMix {

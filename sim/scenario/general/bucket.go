@@ -24,12 +24,12 @@ type bucket struct {
 	checker   *reference.Checker
 	unchecked bool // the model can say no more, but the requests go on
 	disturbed bool // the replicas may differ, and the checker does not know yet
-	// failedWidely reports that a write has failed on most nodes. One that has stored it may have
-	// lost power before it updated the container, or may have been assigned no update.
-	failedWidely bool
-	traps        map[int]*message.Trap
-	history      []string
-	numbers      map[*reference.Record]int // in the timeline
+	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
+	// such a write may have lost power before it updated the container, or was assigned no update.
+	failedOnMajority []string
+	traps            map[int]*message.Trap
+	history          []string
+	numbers          map[*reference.Record]int // in the timeline
 }
 
 // addBucket adds a bucket whose features and script come from the named random stream.

@@ -70,15 +70,18 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 	r.report.Checks += int64(len(seen.Records) + len(seen.Databases))
 	problems := check.Healed(&check.Healing{
 		Seen: seen, Place: harness.Placement(c), Hasher: c.Hasher(), Now: r.endpoint.Now(), ReclaimAge: harness.HealReclaimAge, Late: cacheTime,
-		StaleCounts: r.mode != calm,
+		Reported: r.replicas.wasReported,
 	})
-	problems = slices.DeleteFunc(problems, r.excuses)
 	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), problems), nil
 }
 
 // excuses reports whether a difference from a repaired cluster is the row of a write that has failed.
 func (r *run) excuses(v check.Violation) bool {
-	i := slices.IndexFunc(r.buckets, func(b *bucket) bool { return b.failedWidely && (b.owns(v.Path) || strings.HasPrefix(v.Path, "/.")) })
+	i := slices.IndexFunc(r.buckets, func(b *bucket) bool {
+		return slices.ContainsFunc(b.failedOnMajority, func(key string) bool {
+			return b.owns(v.Path) && strings.Contains(v.Path, key) || strings.HasPrefix(v.Path, "/.s3_")
+		})
+	})
 	if v.Property != "healed rows" || v.Kind == "policy" || v.Kind == "orphan" || i < 0 {
 		return false
 	}
@@ -103,6 +106,9 @@ func (r *run) converge(ctx context.Context) error {
 		var err error
 		if _, problems, err = r.inspect(ctx); err != nil {
 			return err
+		}
+		if pass == maxRepairs {
+			problems = slices.DeleteFunc(problems, r.excuses)
 		}
 		const maxDeliveries = 3 // the updates of a container that is gone stay
 		if queued, _ := harness.AsyncPendings(r.cluster); len(problems) == 0 && (queued == "" || pass >= maxDeliveries) {

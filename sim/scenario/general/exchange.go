@@ -111,7 +111,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) {
-			e.bucket.failedWidely = true
+			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
 		}
 		e.bucket.record(rec, e.begun, e.proxy+1, remark)
 	}

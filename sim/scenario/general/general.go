@@ -80,7 +80,7 @@ type run struct {
 func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	r := &run{world: w, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
 	r.outages.run, r.injector.Served = r, r.replicas.served
-	r.replicas.puts, r.replicas.errors = map[string][]replicaWrite{}, map[string]event.NodeError{}
+	r.replicas.puts, r.replicas.errors, r.replicas.reports = map[string][]replicaWrite{}, map[string]event.NodeError{}, map[string]bool{}
 	if err := r.readOptions(); err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		err = r.collectGarbage(ctx)
 	}
 	if err == nil && !r.failed() && r.skipped < harness.HealReclaimAge && w.Stream("at rest").IntN(2) == 0 {
-		r.checkAtRest(ctx)
+		r.checkNoResync(ctx)
 	}
 	r.task.abort()
 	if err != nil {
@@ -180,4 +180,10 @@ func (r *run) note(format string, args ...any) {
 	for _, b := range r.buckets {
 		b.note(format, args...)
 	}
+}
+
+func (r *run) noteChange() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.changedAt = r.endpoint.Now()
 }

@@ -65,7 +65,7 @@ func (t idle) loseReplica(ctx context.Context, p *phase, e plan.Event) (applied 
 	if !t.part(p, "the operator's task: %v", e) {
 		return false, nil
 	}
-	t.replicas.move()()
+	t.replicas.suspend()()
 	for _, b := range t.run.buckets {
 		b.checker.Emptied()
 	}

@@ -74,7 +74,7 @@ const suppressionTime = 6 * time.Second
 func (r *run) noteErrorLimit(e event.ErrorLimit) {
 	health := reference.Degraded
 	for _, n := range r.cluster.Nodes() {
-		if strings.HasPrefix(e.Node, n.IP+":") && n.Name == r.outages.victim && r.mode == budget {
+		if strings.HasPrefix(e.Node, n.IP+":") && n.Name == r.outages.victim() && r.mode == budget {
 			health = reference.Impaired
 		}
 	}
@@ -83,8 +83,7 @@ func (r *run) noteErrorLimit(e event.ErrorLimit) {
 
 // outages records when the machines were affected.
 type outages struct {
-	run    *run
-	victim string
+	run *run
 
 	mu      sync.Mutex
 	periods []*period
@@ -125,9 +124,6 @@ func (o *outages) interrupted(since time.Duration) bool {
 
 func (o *outages) apply(ctx context.Context, out outage) error {
 	undo, err := o.run.cluster.Apply(ctx, out.Event)
-	if out.health == reference.Impaired {
-		o.victim, _ = catalog.Split(out.Target)
-	}
 	o.add(&period{outage: out, health: out.health, undo: undo})
 	o.run.countFault(out.Kind)
 	o.run.note("fault begins: %v", out.Event)
@@ -180,4 +176,14 @@ func (o *outages) hasHad(prefixes ...string) bool {
 // failsReads reports whether a disk returns errors, for which a daemon quarantines a file.
 func (o *outages) failsReads() bool {
 	return slices.ContainsFunc(o.since(o.run.world.Now()), func(p *period) bool { return p.to == 0 && p.Kind == "disk-eio" })
+}
+
+// victim returns the node that has last had a fault within the budget, or "".
+func (o *outages) victim() (node string) {
+	for _, p := range o.since(0) {
+		if p.Target != "" && p.health == reference.Impaired {
+			node, _ = catalog.Split(p.Target)
+		}
+	}
+	return node
 }

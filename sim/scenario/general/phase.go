@@ -125,7 +125,6 @@ func (r *run) part(p *phase, format string, args ...any) bool {
 }
 
 func (r *run) runPhase(ctx context.Context, p *phase) error {
-	r.outages.victim = p.victim
 	p.outages = slices.DeleteFunc(p.outages, func(o outage) bool { return !r.part(p, "turns %d to %d: %v", o.from, o.to-1, o.Event) })
 	aged := p.age > 0 && r.part(p, "before the first turn: %v pass", p.age)
 	if aged {
@@ -207,7 +206,7 @@ func (r *run) play(ctx context.Context, p *phase, turn int) {
 		}
 	}
 	running.Wait()
-	r.changedAt = r.endpoint.Now()
+	r.noteChange()
 }
 
 // cutPower applies the blackout before or during a turn, if there is one.
@@ -223,7 +222,7 @@ func (r *run) cutPower(ctx context.Context, p *phase, turn int, before bool) err
 // endPhase lets daemons work on what the turns have left, at first while the outages go on. Then
 // the cluster must converge, and clients read every bucket.
 func (r *run) endPhase(ctx context.Context, p *phase) error {
-	r.changedAt = r.endpoint.Now()
+	r.noteChange()
 	steps := []func() error{
 		func() error { return r.cutPower(ctx, p, turnsPerPhase, true) },
 		func() error {
@@ -269,7 +268,7 @@ func (r *run) onLastPhase(ctx context.Context, p *phase, do func(context.Context
 func (r *run) advance(ctx context.Context, by time.Duration) error {
 	r.cluster.AdvanceClocks(by)
 	r.skipped += by
-	r.replicas.move()() // tombstones may be reclaimed
+	r.replicas.suspend()() // tombstones may be reclaimed
 	r.note("%v pass", by)
 	return r.endpoint.LogIn(ctx)
 }

@@ -2,6 +2,8 @@ package general
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"net/http"
 	"path"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/swift"
 	"apus/impl/web"
+	"apus/sim/check"
 	"apus/sim/message"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
@@ -24,10 +27,11 @@ type replicaLog struct {
 	// kept holds the writes that nothing has had a reason to remove.
 	kept []replicaWrite
 	// moving counts the passes in progress that may move or remove copies.
-	moving int
-	puts   map[string][]replicaWrite  // by the tag of the client's request
-	errors map[string]event.NodeError // likewise
-	syncs  int                        // SSYNC requests
+	moving  int
+	puts    map[string][]replicaWrite  // by the tag of the client's request
+	errors  map[string]event.NodeError // likewise
+	reports map[string]bool            // the counts of containers that account servers have accepted
+	syncs   int                        // SSYNC requests
 }
 
 // replicaWrite is a write that one object server has acknowledged.
@@ -44,6 +48,9 @@ func (l *replicaLog) served(node string, kind daemon.Kind, req *web.Request, sta
 		l.syncs++
 	}
 	names := strings.SplitN(req.Path, "/", 6) // the device and the partition come first
+	if kind == daemon.AccountServer && req.Method == http.MethodPut && len(names) == 5 && status/100 == 2 {
+		l.reports[strings.Join([]string{names[3], names[4], req.Header.Get("X-Object-Count"), req.Header.Get("X-Bytes-Used")}, "/")] = true
+	}
 	at, err := swift.ParseTimestamp(req.Header.Get("X-Timestamp"))
 	if kind != daemon.ObjectServer || len(names) < 6 || err != nil {
 		return
@@ -61,14 +68,20 @@ func (l *replicaLog) served(node string, kind daemon.Kind, req *web.Request, sta
 	}
 }
 
+func (l *replicaLog) wasReported(p swift.Path, u check.Usage) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.reports[fmt.Sprintf("%s/%s/%d/%d", p.Account, p.Container, u.Objects, u.Bytes)]
+}
+
 func (l *replicaLog) noteError(e event.NodeError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.errors[message.Tag(e.TxnID)] = e
 }
 
-// move forgets the writes so far, and those until end is called.
-func (l *replicaLog) move() (end func()) {
+// suspend forgets the writes so far, and those until end is called.
+func (l *replicaLog) suspend() (end func()) {
 	add := func(n int) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -124,29 +137,33 @@ func (e *exchange) checkReplicas(alone bool) {
 	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && !rec.Delayed && alone {
 		r.violate("nodes/blamed", e.bucket.Name, "%s: during %v the proxy counted an error against %s, although no node had a fault: %s", e.bucket.Name, rec, blame.Node, blame.Reason)
 	}
-	if rec.Kind != reference.Put && rec.Kind != reference.UploadPart || !rec.Result.OK() || !alone || rec.IfMatch+rec.IfNoneMatch != "" || len(puts) == 0 {
+	if rec.Kind != reference.Put && rec.Kind != reference.UploadPart || !rec.Result.OK() || !alone || rec.IfMatch+rec.IfNoneMatch != "" {
 		return
 	}
-	first, quorum := puts[0], swift.WriteQuorum(replicas)
-	if first.policy != "0" {
+	copies, quorum := map[swift.Path]int{}, swift.WriteQuorum(replicas)
+	if e.bucket.generator.cfg.Coded {
 		quorum = codedQuorum
 	}
-	puts = slices.DeleteFunc(slices.Clone(puts), func(w replicaWrite) bool { return w.object != first.object || w.at != first.at })
-	if len(puts) < quorum {
-		r.violate("copies/few", e.bucket.Name, "%s: %v, although only %d nodes have stored %q", e.bucket.Name, rec, len(puts), first.object)
+	for _, w := range puts {
+		if e.bucket.owns(w.object.Container) && w.at.Ticks() == puts[len(puts)-1].at.Ticks() { // the object, or the version and its link
+			copies[w.object]++
+		}
+	}
+	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
+		r.violate("copies/few", e.bucket.Name, "%s: %v, although the numbers of copies are %v", e.bucket.Name, rec, copies)
 	}
 }
 
 // checkQuarantine reports a quarantine in a run whose disks have not failed.
 func (r *run) checkQuarantine(node string, e event.Quarantine) {
-	r.replicas.move()()
-	if !r.outages.hasHad("disk-", "database-", "power-cut") {
+	r.replicas.suspend()()
+	if !r.outages.hasHad("disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "database-rot", "power-cut") {
 		r.violate("copies/quarantined", node, "%s has quarantined %+v, although no disk has failed", node, e)
 	}
 }
 
-// checkAtRest reports object replicators that send data in a cluster that has converged.
-func (r *run) checkAtRest(ctx context.Context) {
+// checkNoResync reports object replicators that send data in a cluster that has converged.
+func (r *run) checkNoResync(ctx context.Context) {
 	count := func() int {
 		r.replicas.mu.Lock()
 		defer r.replicas.mu.Unlock()

@@ -101,7 +101,7 @@ func (r *run) sweep(ctx context.Context, s sweep) bool {
 		nodes = nodes[:1]
 	}
 	if slices.Contains(r.objectRepairers(), s.kind) {
-		defer r.replicas.move()()
+		defer r.replicas.suspend()()
 	}
 	var failed atomic.Bool
 	var running sync.WaitGroup
@@ -118,7 +118,7 @@ func (r *run) sweep(ctx context.Context, s sweep) bool {
 	}
 	running.Wait()
 	if !slices.Contains(r.inspectors(), s.kind) {
-		r.changedAt = r.endpoint.Now()
+		r.noteChange()
 	}
 	return !failed.Load()
 }

@@ -47,7 +47,7 @@ type keystoneSetup struct {
 	filters    []string
 
 	serviceRoleRequired bool
-	s3Beside            bool // tempauth has S3 users too
+	delayS3Decision     bool // tempauth has S3 users too
 }
 
 // drawKeystone returns the setup of the run, or nil if it does not use Keystone.
@@ -92,7 +92,7 @@ func withKeystone(base func(*engine.World) cluster.Config) func(*engine.World) c
 // AddKeystone returns cfg with Keystone beside tempauth.
 func AddKeystone(w *engine.World, cfg cluster.Config) cluster.Config {
 	k := drawKeystone(w, "on", true)
-	k.s3Beside = true
+	k.delayS3Decision = true
 	return k.addTo(cfg)
 }
 
@@ -142,7 +142,7 @@ func (k *keystoneSetup) configure(l *layout.Cluster, id *identityService, broker
 	l.Filters["keystoneauth"] = []string{prefix, "operator_roles = " + operatorRole, "project_reader_roles = " + readerRole}
 	l.Filters["s3token"] = []string{
 		login, prefix, "auth_uri = " + id.server.URL(), fmt.Sprint("http_timeout = ", timeout), fmt.Sprint("secret_cache_duration = ", seconds),
-		fmt.Sprint("delay_auth_decision = ", k.s3Beside),
+		fmt.Sprint("delay_auth_decision = ", k.delayS3Decision),
 	}
 	l.Filters["ceilometer"] = []string{prefix, "url = rabbit://swift:broker-password@" + brokerAddr + "/", "send_queue_size = 20", "ignore_projects ="}
 }

@@ -51,6 +51,7 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 		return errResp
 	}
 	ctx = context.WithoutCancel(ctx)
+	t.repeatable = mayRepeat
 	resp := o.link(ctx, t)
 	if !resp.OK() {
 		return resp
@@ -138,6 +139,7 @@ type target struct {
 	id                       swift.Timestamp
 	etag, bytes, contentType string
 	existed                  bool // an earlier request wrote the version, and may have made it current
+	repeatable               bool // a retry has the same timestamp, and so would lose to a tombstone
 }
 
 // writesOnly returns an authorizer that allows a PUT and leaves other methods to the client's
@@ -272,7 +274,7 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 	// or the bucket has been deleted. Its row would then resurrect the versions container.
 	resp := o.next.Serve(ctx, &req)
 	bucketDeleted := resp.Status == http.StatusNotFound && o.req.Meta.StrictContainers
-	if (o.conditional() || bucketDeleted || static && resp.Status/100 == 4) && !t.existed {
+	if (o.conditional() || bucketDeleted || static && !t.repeatable && resp.Status/100 == 4) && !t.existed {
 		resp = o.rollBackVersion(ctx, t.id, resp)
 	}
 	return t.addHeaders(resp)
