@@ -32,6 +32,8 @@ const (
 	FailAfter Effect = "takes effect and fails"    // its response is replaced by 503
 	Lose      Effect = "gets no response"          // it takes effect, and the sender times out
 	Truncate  Effect = "gets half of its body"
+	Stall     Effect = "is held up after half of its body, and breaks off"
+	Miss      Effect = "fails, as do all later ones on that node"
 	NoCommit  Effect = "is stored but not committed" // for erasure-coded writes
 	Hold      Effect = "is held up"                  // until Trap.Release, or for at most MaxHold
 	Kill      Effect = "kills the proxy"             // before it is sent
@@ -59,7 +61,7 @@ func (f *Fault) counts(req *web.Request) bool {
 	switch {
 	case f == nil:
 		return true
-	case f.Effect == Truncate: // no other response has a body
+	case f.Effect == Truncate || f.Effect == Stall: // no other response has a body
 		return req.Method == http.MethodGet
 	case f.Effect == NoCommit:
 		return req.Header.Get("X-Backend-Obj-Multiphase-Commit") != ""
@@ -96,6 +98,7 @@ type Trap struct {
 
 	mu       sync.Mutex
 	target   string // the sub-request that the fault has hit
+	missing  string // the machine that the effect Miss has hit
 	seen     []*web.Request
 	fanOuts  []string       // in order of their first arrival
 	arrivals map[string]int // by fan-out, and by machine and request
@@ -111,6 +114,13 @@ func (in *Injector) Set(tag string, f *Fault) *Trap {
 	}
 	in.traps[tag] = t
 	return t
+}
+
+// Clear removes the trap for a tag. Queued container updates keep their transaction ID, and would go on meeting it.
+func (in *Injector) Clear(tag string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	delete(in.traps, tag)
 }
 
 func (in *Injector) trap(txn string) *Trap {
@@ -181,7 +191,14 @@ func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit
 	if t.arrivals[fanOut]++; t.arrivals[fanOut] == 1 {
 		t.fanOuts = append(t.fanOuts, fanOut)
 	}
-	return t.fault != nil && t.arrivals[fanOut] <= t.fault.Replicas && t.hitLocked(slices.Index(t.fanOuts, fanOut), target)
+	if t.missing != "" {
+		return machine == t.missing
+	}
+	hit = t.fault != nil && t.arrivals[fanOut] <= t.fault.Replicas && t.hitLocked(slices.Index(t.fanOuts, fanOut), target)
+	if hit && t.fault.Effect == Miss {
+		t.missing = machine
+	}
+	return hit
 }
 
 // Install makes the daemons of a group subject to the traps.
@@ -236,15 +253,12 @@ const maxSilence = 8 * time.Second
 func (t *Trap) apply(ctx context.Context, req *web.Request, next web.Handler) *web.Response {
 	switch t.fault.Effect {
 	case Hold:
-		select {
-		case <-t.released:
-		case <-time.After(MaxHold):
-		}
+		t.wait()
 		return next.Serve(ctx, req)
-	case Truncate:
+	case Truncate, Stall:
 		resp := next.Serve(ctx, req)
 		if req.Method == http.MethodGet && resp.OK() && resp.ContentLength > 1 {
-			resp.Body = truncated{io.MultiReader(io.LimitReader(resp.Body, resp.ContentLength/2), iotest.ErrReader(errTruncated)), resp.Body}
+			resp.Body = truncated{io.MultiReader(io.LimitReader(resp.Body, resp.ContentLength/2), breakOff{t}), resp.Body}
 		}
 		return resp
 	case NoCommit:
@@ -272,4 +286,21 @@ type uncommitted struct{ web.Phases }
 func (u uncommitted) Next(h http.Header) (web.Reader, error) {
 	_, err := u.Phases.Next(h)
 	return iotest.ErrReader(errTruncated), err
+}
+
+func (t *Trap) wait() {
+	select {
+	case <-t.released:
+	case <-time.After(MaxHold):
+	}
+}
+
+// breakOff is the missing rest of a body.
+type breakOff struct{ trap *Trap }
+
+func (b breakOff) Read([]byte) (int, error) {
+	if b.trap.fault.Effect == Stall {
+		b.trap.wait()
+	}
+	return 0, errTruncated
 }

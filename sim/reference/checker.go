@@ -126,11 +126,13 @@ func (c *Checker) Check(round ...*Record) error {
 	return nil
 }
 
-// competes reports whether a request is one of several conditional writes of a key. The winner
-// needs only a majority, and a replica that has promised itself to a loser refuses it.
+// competes reports whether a request may miss some replicas because of another write of its key. A
+// replica refuses a conditional write if it has promised itself to another, and a POST if it lacks the object.
 func competes(r *Record, round []*Record) bool {
-	votes := func(o *Record) bool { return o.Key == r.Key && !o.Kind.Reads() && !o.Swift && o.conditional() }
-	return votes(r) && slices.ContainsFunc(round, func(o *Record) bool { return o != r && votes(o) })
+	votes := func(o *Record) bool { return !o.Swift && o.conditional() }
+	return !r.Kind.Reads() && slices.ContainsFunc(round, func(o *Record) bool {
+		return o != r && o.Key == r.Key && !o.Kind.Reads() && (votes(r) && votes(o) || r.Kind == Post && o.Kind != Post)
+	})
 }
 
 // noteDoubts records the scopes in which a request may leave a write on a minority of replicas.

@@ -139,6 +139,7 @@ func (b *bucket) play(ctx context.Context, rd round) {
 	time.Sleep(pause)
 	health := b.run.outages.health(begun)
 	for _, e := range exchanges {
+		b.run.injector.Clear(b.tag(e.Op))
 		e.classify(health, begun)
 		e.checkReplicas(len(exchanges) == 1)
 	}

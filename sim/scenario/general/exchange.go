@@ -35,7 +35,7 @@ func overlap(ctx context.Context, first *exchange, others []*exchange) {
 		defer close(done)
 		first.send(firstCtx)
 	}()
-	if first.client == pausesMidway || first.fault != nil && first.fault.Effect == message.Hold {
+	if first.client == pausesMidway || first.fault != nil && (first.fault.Effect == message.Hold || first.fault.Effect == message.Stall) {
 		select {
 		case <-first.trap.Fired():
 			if first.client == disconnects {
@@ -94,6 +94,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 	if target := e.trap.Target(); target != "" {
 		remark = fmt.Sprintf("  [%s: %q]", e.describeFault(), target)
 		r.countFault(faultNames[e.fault.Effect])
+		delayed = e.fault.Effect == message.Stall
 		switch f := e.fault; {
 		case f.Effect == message.Hold:
 			delayed = true
@@ -120,5 +121,6 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 // faultNames holds the names under which the summary counts faults of sub-requests.
 var faultNames = map[message.Effect]string{
 	message.Fail: "request-fail", message.FailAll: "request-fail", message.FailAfter: "response-fail", message.Lose: "response-lost",
+	message.Miss: "request-fail", message.NoCommit: "request-fail", message.Stall: "response-truncated",
 	message.Truncate: "response-truncated", message.Hold: "request-held", message.Kill: "proxy-kill",
 }

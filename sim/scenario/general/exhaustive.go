@@ -17,7 +17,7 @@ func (r *run) enumerate(ctx context.Context) error {
 	g := probe.generator
 	g.rng = r.stream(scriptStream(0, 1))
 	script := g.rounds(4+g.rng.IntN(turnsPerPhase), nil)
-	size := min(pick(g.rng, 1, 1, 2), g.maxRound())
+	size := min(pick(g.rng, 1, 2), g.maxRound())
 	for len(script) == 0 || script[len(script)-1][0].Kind.Reads() || len(script[len(script)-1]) < size {
 		script = append(script, g.round(size))
 	}

@@ -1,6 +1,7 @@
 package general
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -56,6 +57,8 @@ type generator struct {
 	last *feature
 	// uploading reports that the last round has prepared a multipart upload for its completion.
 	uploading bool
+	// missed is the last write if a node has missed it. The next round begins with its rival.
+	missed *reference.Op
 	// queue holds operations that must come next.
 	queue []reference.Op
 	// written holds every version that a key has had.
@@ -119,6 +122,23 @@ func (g *generator) operation(related bool) reference.Op {
 	}
 }
 
+// rival draws an operation that, if possible, works on the same upload or version as another one.
+func (g *generator) rival(of reference.Op) reference.Op {
+	const attempts = 12
+	version := func(op reference.Op) int { return cmp.Or(op.Version, g.state.Keys[op.Key].Current) }
+	for range attempts {
+		if of.Key != "" {
+			g.focus = of.Key
+		}
+		op := g.operation(of.Upload != 0)
+		same := op.Upload == of.Upload && op.Key == of.Key && version(op) == version(of) || of.Key == "" && op.Kind == reference.Put
+		if len(g.queue) > 0 || !g.state.Exists || same && (op.Kind != of.Kind || g.oneIn(3)) && !(op.Kind.Reads() && (of.Kind.Reads() || g.oneIn(2))) {
+			return op
+		}
+	}
+	return g.operation(true)
+}
+
 // modified returns an operation with the changes that the features make to it.
 func (g *generator) modified(op reference.Op) reference.Op {
 	for _, f := range g.features {
@@ -157,7 +177,15 @@ func (g *generator) round(n int) round {
 	var r round
 	for len(r) < n {
 		queued := len(g.queue) > 0
-		s := g.number(g.operation(len(r) > 0 || g.uploading))
+		var s step
+		switch {
+		case len(r) > 0 && !queued && !g.oneIn(3):
+			s = g.number(g.rival(r[0].Op))
+		case len(r) == 0 && !queued && g.missed != nil:
+			s, g.missed = g.number(g.rival(*g.missed)), nil
+		default:
+			s = g.number(g.operation(len(r) > 0 || g.uploading))
+		}
 		if len(r) > 0 {
 			s.delay = time.Duration(pick(g.rng, 0, 1, 1, 4, 16)*g.rng.IntN(1000)) * time.Microsecond
 		}
@@ -219,9 +247,8 @@ func (g *generator) cleanUp(faults []message.Fault) (rounds []round) {
 			continue
 		}
 		s := g.number(op)
-		if missed := (message.Fault{Effect: message.Fail, Replicas: 1}); slices.Contains(faults, missed) {
-			missed.Writes, missed.Index = true, pick(g.rng, 0, 0, 1, 2)
-			s.fault = &missed
+		if slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) {
+			s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}
 		}
 		g.predict(s.Op)
 		rounds = append(rounds, round{s})
@@ -239,7 +266,9 @@ func (g *generator) rounds(n int, faults []message.Fault) (rounds []round) {
 		r := g.round(pick(g.rng, 1, 1, 1, 2, 2, 3))
 		switch first := &r[0]; {
 		case len(r) > 1 && g.oneIn(2):
-			g.holdUp(first)
+			g.holdUp(first, faults)
+		case slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) && first.Key != "" && !first.Kind.Reads() && g.oneIn(5):
+			first.fault, g.missed = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}, &first.Op
 		case len(faults) > 0 && g.oneIn(4) && (first.Kind != reference.CreateBucket || g.has("buckets")):
 			g.disturb(first, faults)
 			if !first.Kind.Reads() && (len(g.queue) > 0 || g.oneIn(2)) {
@@ -252,7 +281,11 @@ func (g *generator) rounds(n int, faults []message.Fault) (rounds []round) {
 }
 
 // holdUp makes a step wait in its middle for the other steps of its round.
-func (g *generator) holdUp(s *step) {
+func (g *generator) holdUp(s *step, faults []message.Fault) {
+	if s.Kind == reference.Get && len(faults) > 0 && g.oneIn(2) {
+		s.fault = g.aim(message.Fault{Replicas: 1, Effect: message.Stall}, s.Kind)
+		return
+	}
 	if (s.Size > 1 || s.Kind == reference.Get) && g.oneIn(2) {
 		s.client = pausesMidway
 		return
@@ -287,7 +320,7 @@ func (g *generator) aim(f message.Fault, k reference.Kind) *message.Fault {
 	case !k.Reads() && g.state.Versioning != "" || k == reference.CreateUpload || k == reference.UploadPart || k == reference.DeleteMany:
 		n = 10
 	}
-	if f.Writes = !k.Reads() && g.oneIn(2); f.Writes || f.Effect == message.Truncate {
+	if f.Writes = !k.Reads() && g.oneIn(2); f.Writes || f.Effect == message.Truncate || f.Effect == message.Stall {
 		n = (n + 2) / 3
 	}
 	if f.Effect != message.NoCommit {
