@@ -24,14 +24,14 @@ func s3Bugs() []Mutant {
 			Edits: []Edit{{"impl/middleware/s3api/condition.go", "\t\t\tr.Header.Set(swift.BackendPrefix+name, expandEtags(v))\n", ""}},
 		}, {
 			Name: "s3-parts-of-versions", Bug: "deleting an S3 multipart object deletes the parts of the version that is kept",
-			Scenario: "uploads", Property: "uploads",
+			Scenario: "uploads", Property: "model/refused",
 			Edits: []Edit{
 				{"impl/object/collector/garbage.go", "|| refs.Deleted ||", "|| r.Stored() ||"},
 				{"impl/queue/multipart/references.go", "Versions-Container\") != \"\" {", "Versions-Container\") == \"none\" {"},
 			},
 		}, {
 			Name: "s3-last-part-left-out", Bug: "a completed S3 multipart upload lacks its last part",
-			Scenario: "uploads", Property: "uploads",
+			Scenario: "uploads", Property: "model/refused",
 			Edits: []Edit{{"impl/middleware/s3api/complete.go", "json.Marshal(pieces)", "json.Marshal(pieces[:max(1, len(pieces)-1)])"}},
 		}, {
 			Name: "s3-restored-if-he-stays", Bug: "an S3 client that disconnects while the newest version is being deleted hides the previous version permanently",

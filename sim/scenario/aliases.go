@@ -240,9 +240,9 @@ func Updates(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return node.Updates(ctx, w)
 }
 
-// Uploads calls [s3.Uploads].
+// Uploads runs the scenario of that name, which is a preset of [General].
 func Uploads(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return s3.Uploads(ctx, w)
+	return Registry()["uploads"].Run(ctx, w)
 }
 
 // Verdict calls [repair.HealthReport].

@@ -21,7 +21,7 @@ var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
 	"s3", "copies", "moves", "random", "missed", "coded", "obeyed", "figures", "races", "sharded",
 	"between", "contended", "minority", "updates", "lifecycle", "handover", "verdict", "cached", "beside", "filled",
-	"planned", "refused", "founding", "uploads", "meetings", "register", "idle", "costs", "boundary", "random",
+	"planned", "refused", "founding", "random", "meetings", "register", "idle", "costs", "boundary", "random",
 	"heal", "random", "repairs", "random", "sync", "random", "absence", "random", "features", "node",
 	"settled", "random", "copies", "moves", "random", "obeyed", "figures", "random", "between", "verdict",
 	"random", "cached", "beside", "random",

@@ -1,6 +1,9 @@
 package scenario
 
 import (
+	"context"
+	"maps"
+
 	"apus/sim/engine"
 	"apus/sim/scenario/api"
 	"apus/sim/scenario/daemons"
@@ -84,7 +87,7 @@ func Registry() map[string]*Entry {
 
 		"planned": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 
-		"uploads": {Doc: "Under faults, the object of an S3 multipart upload is either complete or absent. Takes seconds.", Run: s3.Uploads, Options: parts},
+		"uploads": preset("Under faults, the object of an S3 multipart upload is either complete or absent.", uploadsOptions()),
 
 		"lifecycle": {Doc: "S3 lifecycle rules delete exactly what they select, despite stale replicas and concurrent changes. Takes seconds.", Run: s3.Lifecycle, Options: parts},
 
@@ -94,7 +97,7 @@ func Registry() map[string]*Entry {
 
 		"s3": {Doc: "Runs the S3 conformance cases against a simulated cluster, a third of them per seed, and checks for leaks. Takes seconds.", Run: s3.S3, Options: append(parts, "match", "s3_acl", "anonymous")},
 	}
-	for _, name := range []string{"founding", "features", "conformance", "s3", "uploads", "races"} {
+	for _, name := range []string{"founding", "features", "conformance", "s3", "races"} {
 		all[name].Options = append(all[name].Options, harness.EncryptionOption)
 	}
 	for _, e := range all {
@@ -116,4 +119,21 @@ func randomOptions() []string {
 		harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption,
 		harness.KeystoneOption, harness.EncryptionOption, harness.RotationOption, harness.RelinkOption, harness.ShardingOption,
 	}
+}
+
+// preset returns [General] with other defaults for some of its options.
+func preset(doc string, defaults map[string]string) *Entry {
+	e := generalEntry()
+	e.Doc = doc + " A preset of general."
+	e.Run = func(ctx context.Context, w *engine.World) (*engine.Report, error) {
+		options := maps.Clone(defaults)
+		maps.Copy(options, w.Options)
+		w.Options = options
+		return general.Run(ctx, w)
+	}
+	return e
+}
+
+func uploadsOptions() map[string]string {
+	return map[string]string{general.FeaturesOption: "multipart,versioning", general.ModeOption: "budget"}
 }
