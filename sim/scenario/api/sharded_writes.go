@@ -22,6 +22,7 @@ const shardedWrites = 40
 // write puts and deletes the same objects in all containers: first through the proxy, whose updates must go
 // to the shards, and then also with updates that go to the roots.
 func (s *shardedRun) write(ctx context.Context) error {
+	inRoot := map[string]bool{}
 	for i := range shardedWrites {
 		if i == shardedWrites/4 {
 			s.expectNoRows(ctx, "routing", shardedPath("parted", ""), "after writes through the proxy")
@@ -32,6 +33,9 @@ func (s *shardedRun) write(ctx context.Context) error {
 		}
 		method := []string{http.MethodPut, http.MethodDelete}[s.rng.IntN(2)]
 		toRoot := i >= shardedWrites/4 && s.rng.IntN(3) > 0
+		// replicate lets reclaim_age pass first, so a tombstone in a shard would not outlast a row in the root.
+		toRoot = toRoot || method == http.MethodDelete && inRoot[name]
+		inRoot[name] = inRoot[name] || toRoot
 		for _, container := range shardedContainers() {
 			s.writeOne(ctx, method, shardedPath(container, name), toRoot)
 		}
