@@ -226,7 +226,7 @@ func (c *call) refuseIfDeleted() *web.Response {
 // yet be refused, so a strict PUT is always checked in these cases.
 func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	refused := resp.Header.Get(merge.ContainerDeleted) != ""
-	unseen := isSharded(t.container.ShardingState) || resp.Status == http.StatusAccepted || resp.Header.Get(merge.RowPending) != ""
+	unseen := isSharded(t.container.ShardingState) || resp.Header.Get(merge.RowPending) != "" || resp.Status == http.StatusAccepted
 	if delete(resp.Header, merge.RowPending); !refused && !(unseen && resp.OK() && c.req.Meta.StrictContainers) {
 		return resp
 	}

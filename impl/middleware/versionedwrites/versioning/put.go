@@ -50,8 +50,8 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	ctx = context.WithoutCancel(ctx)
 	t.repeatable = mayRepeat
+	ctx = context.WithoutCancel(ctx)
 	resp := o.link(ctx, t)
 	if !resp.OK() {
 		return resp
