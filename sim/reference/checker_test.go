@@ -38,7 +38,7 @@ func verdict(t *testing.T, events []event) string {
 		if e.value != 0 {
 			data := Generate(e.value, size)
 			r.Result.Body = &data.Text
-			r.Result.with(ETag, data.MD5).with(Length, size).with(Metadata, e.value).with(LegalHold, false).with(VersionID, fmt.Sprint("v", e.value))
+			r.Result.with(ETag, data.MD5).with(Length, size).with(Metadata, e.value).with(Type, e.value).with(LegalHold, false).with(VersionID, fmt.Sprint("v", e.value))
 		}
 		if round = append(round, r); i+1 < len(events) && events[i+1].overlaps {
 			continue
