@@ -31,7 +31,7 @@ func s3Bugs() []Mutant {
 			},
 		}, {
 			Name: "s3-last-part-left-out", Bug: "a completed S3 multipart upload lacks its last part",
-			Scenario: "uploads", Property: "model/refused",
+			Scenario: "uploads", Property: "model/content",
 			Edits: []Edit{{"impl/middleware/s3api/complete.go", "json.Marshal(pieces)", "json.Marshal(pieces[:max(1, len(pieces)-1)])"}},
 		}, {
 			Name: "s3-restored-if-he-stays", Bug: "an S3 client that disconnects while the newest version is being deleted hides the previous version permanently",

@@ -318,6 +318,9 @@ func (x *execution) delete() Result {
 	case x.VersionID != "":
 		return x.deleteVersion()
 	case s.Archive == Stack && x.restoreArchived(s):
+		if x.stale && x.maybe() { // the status is that of deleting the archived version
+			return notFound()
+		}
 		return success()
 	case s.Archive == History:
 		x.archiveCurrent(s)

@@ -304,8 +304,8 @@ func (g *generator) multipart() ref.Op {
 	op, parts := ref.Op{Kind: ref.UploadPart, Key: u.Key, Upload: id}, u.Parts()
 	g.focus = u.Key
 	switch n := g.rng.IntN(12); {
-	case len(parts) == 0 || n < 4:
-		op.Part = 1 + g.rng.IntN(min(len(parts)+1, 3))
+	case len(parts) == 0 || n < 3 || len(parts) == 1 && n < 8 && u.State == ref.Open:
+		op.Part = min(pick(g.rng, len(parts), len(parts), g.rng.IntN(len(parts)+1)), 2) + 1
 		if source := pick(g.rng, g.keys...); g.current(source).Step != 0 && g.oneIn(4) {
 			op.Source, op.Range = source, pick(g.rng, nil, g.someRange(g.current(source)))
 		} else if g.oneIn(10) {

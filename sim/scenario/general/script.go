@@ -221,7 +221,7 @@ func (g *generator) predict(op reference.Op) {
 
 // script draws n turns. A turn is a round, the rounds that only prepare for it, and reads of its effect.
 func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
-	const maxRounds = 3
+	const maxRounds = 4
 	for range n {
 		turn := g.rounds(1, faults)
 		for len(turn) < maxRounds && turn[len(turn)-1].prepares() {
