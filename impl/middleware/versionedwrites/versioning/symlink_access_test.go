@@ -87,3 +87,23 @@ func TestForbiddenStaticSymlinkLeavesNoVersion(t *testing.T) {
 	}
 	w.want(hidden)
 }
+
+// Container sync repeats a write with its timestamp, so a tombstone would hide the retry.
+func TestRefusedStaticSymlinkWithATimestampKeepsItsVersion(t *testing.T) {
+	w := newFixture(t)
+	w.do(201, "PUT", "other/target", "content")
+	header := []string{"X-Symlink-Target", "other/target", "X-Symlink-Target-Etag", fmt.Sprintf("%x", md5.Sum([]byte("content"))), "X-Timestamp", "1500000000.00000"}
+	req := request("PUT", "c/o", "", header...)
+	req.Authorize = func(_ context.Context, r *web.Request) *web.Response {
+		if r.Method == "PUT" && strings.Contains(r.Header.Get("X-Object-Sysmeta-Symlink-Target"), "versions") {
+			return web.NewResponse(403)
+		}
+		return nil
+	}
+	if got := filtertest.Do(w.h, req); got.Status != 403 {
+		t.Fatalf("the link got %d, want 403", got.Status)
+	}
+	if got := w.do(200, "GET", "c/o?version-id=1500000000.00000", ""); got.Body != "content" {
+		t.Errorf("got %q", got.Body)
+	}
+}
