@@ -6,8 +6,8 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -189,11 +189,23 @@ func TestPutDuringASlowDeleteFails(t *testing.T) {
 	a.container(t, "/c", owner, "alice")
 	require.Equal(t, 204, a.do(t, "HEAD", "/c", nil).status)
 	var once sync.Once
-	put := make(chan int, 1)
+	var stored atomic.Bool
+	put, proceed := make(chan int, 1), make(chan struct{})
+	release := sync.OnceFunc(func() { close(proceed) })
 	slow := func(server string, req *web.Request) *web.Response {
-		if strings.HasPrefix(server, "container") && req.Header.Get(merge.Release) != "" && req.Method == "DELETE" {
-			once.Do(func() { go func() { put <- a.do(t, "PUT", "/c/o", strings.NewReader("x"), strict...).status }() })
-			time.Sleep(1500 * time.Millisecond)
+		switch {
+		case strings.HasPrefix(server, "object") && req.Method == "PUT":
+			stored.Store(true)
+		case strings.HasPrefix(server, "container") && req.Method == "HEAD" && stored.Load(): // the proxy checks the container
+			release()
+		case req.Header.Get(merge.Release) != "" && req.Method == "DELETE":
+			once.Do(func() {
+				go func() {
+					defer release()
+					put <- a.do(t, "PUT", "/c/o", strings.NewReader("x"), strict...).status
+				}()
+			})
+			<-proceed
 		}
 		return nil
 	}
