@@ -48,3 +48,24 @@ func TestBackdatedTombstoneReachesStaleNode(t *testing.T) {
 		}
 	})
 }
+
+// Suffix hashes omit a tombstone with an old timestamp, so only the handoff can send it to every primary.
+func TestBackdatedTombstoneIsRevertedToAnotherRegion(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := ringOf(4, 0, 1, 2)
+		for _, d := range r.Primaries(0) {
+			d.Region += 100
+		}
+		c := newCluster(t, 4, r)
+		defer c.close()
+		c.clock.Advance(30 * 24 * time.Hour)
+		c.nodes[3].do("DELETE", "o", 0, "", "X-Timestamp", swift.TombstoneAfter(stamp(1), c.clock.Now()).Internal())
+		time.Sleep(time.Minute)
+		c.nodes[3].pass()
+		for _, n := range c.nodes {
+			if has := len(n.files()) > 0; has != (n.i < 3) {
+				t.Errorf("node %d has the files %v", n.i, n.files())
+			}
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 
 	"apus/impl/host"
@@ -118,7 +119,7 @@ func (w *session) exchange(first diskfile.Offer) error {
 	if err == nil {
 		err = w.readWanted(c)
 	}
-	if err == nil && !w.CheckOnly {
+	if err == nil && (!w.CheckOnly || slices.ContainsFunc(w.batch, w.sends)) {
 		if err = w.sendUpdates(c); err != nil {
 			rare.SsyncNotTaken.Hit()
 			err = fmt.Errorf("%w: %w", ErrUpdatesFailed, c.withRemoteError(err))
@@ -232,13 +233,18 @@ func (w *session) find(hash swift.Hash, from int) int {
 	return -1
 }
 
+// sends reports whether the receiver wants an object that the job may send.
+func (w *session) sends(it item) bool {
+	return it.want != 0 && (!w.CheckOnly || w.SendTombstones && it.Deleted)
+}
+
 // sendUpdates sends the wanted objects and waits for the confirmation.
 func (w *session) sendUpdates(c *conn) error {
 	c.writeLine(updatesStart)
 	var sent int64
 	for i := range w.batch {
 		it := &w.batch[i]
-		if it.want == 0 {
+		if !w.sends(*it) {
 			continue
 		}
 		err := w.send(c, it)
