@@ -42,9 +42,9 @@ type reservation struct {
 	token string
 }
 
-// reserve retries until a majority of the primaries is not reserved by another request, for at
-// most the lease that a crashed proxy may hold. From here on the call ignores client
-// disconnects.
+// reserve retries until no primary is reserved by another request, because that request's majority
+// may be one of another ring. After the lease that a crashed proxy may hold, a majority suffices.
+// From here on the call ignores client disconnects.
 func (c *call) reserve(purpose string) (*reservation, *web.Response) {
 	c.ctx = context.WithoutCancel(c.ctx)
 	for sw, pause := host.StartStopwatch(), 4*time.Millisecond; ; pause = min(2*pause, time.Second/2) {
@@ -54,11 +54,11 @@ func (c *call) reserve(purpose string) (*reservation, *web.Response) {
 			return nil, errResp
 		}
 		r := &reservation{m, token}
-		if busy := r.with(merge.Busy); len(busy) == 0 || m.poll.HasMajority(r.without(merge.Busy)) {
+		late := sw.Elapsed() > merge.Lease
+		if len(r.with(merge.Busy)) == 0 || late && m.poll.HasMajority(r.without(merge.Busy)) {
 			return r, nil
 		}
-		r.release()
-		if sw.Elapsed() > merge.Lease {
+		if r.release(); late {
 			return nil, web.NewResponse(http.StatusServiceUnavailable)
 		}
 		time.Sleep(pause/2 + rand.N(pause))
