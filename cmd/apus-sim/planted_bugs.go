@@ -35,6 +35,7 @@ func plantedBugsCommand(known registry) *cobra.Command {
 	var jobs int
 	var limit time.Duration
 	var out, only, file string
+	var opts options
 	cmd := &cobra.Command{
 		Use:     "planted-bugs",
 		Aliases: []string{"ladder"},
@@ -45,7 +46,8 @@ without the bug. The last line counts the bugs found.
 
 With --scenario, that scenario alone must find every bug. Any failure then counts
 if the same seed passes without the bug. Each seed first runs with all remaining bugs
-enabled; if it fails, bisection finds the bugs with which it fails alone. With --bugs,
+enabled; if it fails, bisection finds the bugs with which it fails alone. The line
+"reached" counts the bugs whose changed statement was executed. With --bugs,
 the bugs come from a JSON file: an array of {"Name", "Bug", "Edits": [{"File", "Old", "New"}]}.
 
 Run this command in the root of the source tree.`,
@@ -54,7 +56,7 @@ Run this command in the root of the source tree.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l := &bugSuite{
 				out: cmd.OutOrStdout(), progress: cmd.ErrOrStderr(), dir: out,
-				match: match, seeds: seeds, jobs: jobs, limit: limit, registry: known, scenario: only, file: file,
+				match: match, seeds: seeds, jobs: jobs, limit: limit, registry: known, scenario: only, file: file, options: opts.values,
 			}
 			if list {
 				return l.list()
@@ -64,6 +66,7 @@ Run this command in the root of the source tree.`,
 	}
 	cmd.Flags().StringSliceVar(&match, "match", []string{"*"}, "run only the bugs whose names match these comma-separated globs")
 	cmd.Flags().StringVar(&only, "scenario", "", "search with this scenario instead of each bug's own")
+	cmd.Flags().VarP(&opts, "option", "o", "option of --scenario, name=value or name=@file; may be repeated")
 	cmd.Flags().StringVar(&file, "bugs", "", "JSON file of bugs to search for instead of the planted ones; needs --scenario")
 	cmd.Flags().BoolVar(&list, "list", false, "list the planted bugs and exit")
 	cmd.Flags().Uint64Var(&seeds, "seeds", defaultSeedsPerBug, "maximum number of seeds per bug")
@@ -95,7 +98,8 @@ type bugSuite struct {
 	jobs          int
 	limit         time.Duration
 	registry      registry
-	scenario      string // replaces the scenario and the property of every bug
+	scenario      string            // replaces the scenario and the property of every bug
+	options       map[string]string // of that scenario
 	file          string
 
 	module       string
@@ -112,8 +116,8 @@ const sharedBuild = "_all"
 // table returns all bugs, each with the scenario that must find it.
 func (l *bugSuite) table() ([]mutant.Mutant, error) {
 	all := mutant.Table()
-	if l.scenario == "" && l.file != "" {
-		return nil, errors.New("--bugs needs --scenario, for example --scenario general")
+	if l.scenario == "" && (l.file != "" || len(l.options) > 0) {
+		return nil, errors.New("--bugs and --option need --scenario, for example --scenario general")
 	} else if l.scenario == "" {
 		return all, nil
 	}
@@ -122,7 +126,7 @@ func (l *bugSuite) table() ([]mutant.Mutant, error) {
 		all, err = mutant.Load(l.file)
 	}
 	for i := range all {
-		all[i].Scenario, all[i].Options, all[i].Property = l.scenario, nil, ""
+		all[i].Scenario, all[i].Options, all[i].Property = l.scenario, l.options, ""
 	}
 	return all, err
 }

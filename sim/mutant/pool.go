@@ -10,6 +10,9 @@ import (
 // with all of them enabled shows. If that run fails, bisection names the bugs that fail alone.
 // A Pool is safe for concurrent use.
 type Pool struct {
+	// Conflict, if set, reports whether two bugs must not be enabled in the same run.
+	Conflict func(a, b uint32) bool
+
 	mu        sync.Mutex
 	remaining []uint32
 }
@@ -29,12 +32,22 @@ func (p *Pool) Remaining() []uint32 {
 // finds nothing.
 func (p *Pool) Try(seed uint64, fails func(bugs []uint32) bool, found func(bug uint32)) {
 	bugs := p.Remaining()
-	if len(bugs) == 0 || !fails(bugs) || fails(nil) {
-		return
-	}
 	// Two bugs can hide each other, or fail only together. Each seed pairs them differently.
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(bugs), func(i, j int) { bugs[i], bugs[j] = bugs[j], bugs[i] })
-	p.bisect(bugs, true, fails, found)
+	failsAnyway := sync.OnceValue(func() bool { return fails(nil) })
+	for len(bugs) > 0 {
+		var group []uint32
+		bugs = slices.DeleteFunc(bugs, func(bug uint32) bool {
+			fits := p.Conflict == nil || !slices.ContainsFunc(group, func(other uint32) bool { return p.Conflict(bug, other) })
+			if fits {
+				group = append(group, bug)
+			}
+			return fits
+		})
+		if fails(group) && !failsAnyway() {
+			p.bisect(group, true, fails, found)
+		}
+	}
 }
 
 // bisect reports whether the bugs fail together. If they are suspected to, that is not tested.

@@ -7,6 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Of two bugs in one function only the first acts, so they must run apart.
+func TestPoolSeparatesConflicts(t *testing.T) {
+	pool := NewPool([]uint32{1, 2, 3})
+	pool.Conflict = func(a, b uint32) bool { return a+b == 3 }
+	pool.Try(1, func(b []uint32) bool { return slices.Contains(b, 2) && !slices.Contains(b, 1) }, func(uint32) {})
+	require.Equal(t, []uint32{1, 3}, pool.Remaining())
+}
+
 func TestPool(t *testing.T) {
 	var all []uint32
 	for n := range uint32(64) {

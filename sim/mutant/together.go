@@ -25,6 +25,8 @@ type Together struct {
 	Numbers map[string]uint32
 
 	module string
+	count  uint32                     // of all bugs
+	funcs  map[uint32][]*ast.FuncDecl // that each bug changes
 	files  map[string]*combinedFile
 }
 
@@ -39,6 +41,7 @@ type combinedFile struct {
 // Join combines those planted bugs of a module that can share a program.
 func Join(module string, mutants []Mutant) (*Together, error) {
 	t := &Together{Numbers: map[string]uint32{}, module: module, files: map[string]*combinedFile{}}
+	t.count, t.funcs = uint32(len(mutants)), map[uint32][]*ast.FuncDecl{}
 	for i, m := range mutants {
 		if err := t.add(m, uint32(i+1)); err != nil {
 			return nil, err
@@ -66,10 +69,19 @@ func (t *Together) add(m Mutant, number uint32) error {
 		}
 	}
 	for file, with := range changed {
-		file.add(with, number)
+		t.funcs[number] = append(t.funcs[number], file.add(with, number, t.Marker(number))...)
 	}
 	t.Numbers[m.Name] = number
 	return nil
+}
+
+// Marker returns the number that the program records as reached when it is about to execute a
+// statement that an enabled bug has changed. It is at most twice the number of bugs.
+func (t *Together) Marker(number uint32) uint32 { return t.count + number }
+
+// Conflict reports whether two bugs change the same function. If both are enabled, only one acts.
+func (t *Together) Conflict(a, b uint32) bool {
+	return slices.ContainsFunc(t.funcs[a], func(f *ast.FuncDecl) bool { return slices.Contains(t.funcs[b], f) })
 }
 
 func (t *Together) file(name string) (*combinedFile, error) {
@@ -138,16 +150,18 @@ func canForward(f *ast.FuncDecl) bool {
 }
 
 // add adds a copy of each function that differs in changed, which canCombine must have
-// accepted.
-func (j *combinedFile) add(changed *parsedFile, number uint32) {
+// accepted. It returns the originals.
+func (j *combinedFile) add(changed *parsedFile, number, marker uint32) (funcs []*ast.FuncDecl) {
 	for i, was := range j.decls {
 		if j.source(was) == changed.source(changed.decls[i]) {
 			continue
 		}
 		f, now := was.(*ast.FuncDecl), changed.decls[i].(*ast.FuncDecl)
 		suffix := fmt.Sprint("_mutant", number)
-		fmt.Fprintf(&j.copies, "\n//line :%d:1\n%s%s%s\n", changed.file.Line(now.Pos()),
-			changed.between(now.Pos(), now.Name.End()), suffix, changed.between(now.Name.End(), now.End()))
+		at := changed.firstChange(now.Body, j.source(f.Body))
+		fmt.Fprintf(&j.copies, "\n//line :%d:1\n%s%s%sapusToggle.On(%d);%s\n", changed.file.Line(now.Pos()),
+			changed.between(now.Pos(), now.Name.End()), suffix, changed.between(now.Name.End(), at), marker, changed.between(at, now.End()))
+		funcs = append(funcs, f)
 		call := j.call(f, f.Name.Name+suffix)
 		if f.Type.Results.NumFields() == 0 {
 			call += "; return"
@@ -161,6 +175,37 @@ func (j *combinedFile) add(changed *parsedFile, number uint32) {
 			j.imports = append(j.imports, spec)
 		}
 	}
+	return funcs
+}
+
+// firstChange returns the start of the innermost statement in which a body first differs from
+// the text that it had.
+func (p *parsedFile) firstChange(body *ast.BlockStmt, was string) token.Pos {
+	now, same := p.source(body), 0
+	for same < min(len(now), len(was)) && now[same] == was[same] {
+		same++
+	}
+	change, start := body.Pos()+token.Pos(same), body.Lbrace+1
+	ast.Inspect(body, func(n ast.Node) bool {
+		var list []ast.Stmt
+		switch n := n.(type) {
+		case *ast.BlockStmt:
+			list = n.List
+		case *ast.CaseClause:
+			list = n.Body
+		case *ast.CommClause:
+			list = n.Body
+		}
+		for _, s := range list {
+			_, isCase := s.(*ast.CaseClause)
+			_, isComm := s.(*ast.CommClause)
+			if !isCase && !isComm && s.Pos() <= change && change <= s.End() {
+				start = s.Pos()
+			}
+		}
+		return true
+	})
+	return start
 }
 
 // call returns the source of a call to name with f's own receiver and arguments.
