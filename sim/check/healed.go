@@ -132,7 +132,7 @@ func (j *healedChecker) checkReplicas(name string, newest *Record, records []*Re
 		case r == nil:
 			j.fail("objects", "missing", name, "%s has no replica of the object; replicas: %s", d, describe(records))
 		case r.newest() != newest.newest() || r.Timestamp != newest.Timestamp:
-			if !newest.Tombstone || !j.reclaimable(newest.Timestamp) {
+			if !newest.Tombstone || !j.reclaimable(newest.Timestamp.DeletedAt()) && !r.Tombstone || !j.reclaimable(newest.Timestamp) {
 				j.fail("objects", "stale", name, "%s does not have the newest state: %s", d, describe(records))
 			}
 		case r.Tombstone != newest.Tombstone || r.MD5 != newest.MD5 || !maps.Equal(r.plainMetadata(), newest.plainMetadata()):

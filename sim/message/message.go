@@ -37,6 +37,8 @@ const (
 	NoCommit  Effect = "is stored but not committed" // for erasure-coded writes
 	Hold      Effect = "is held up"                  // until Trap.Release, or for at most MaxHold
 	Kill      Effect = "kills the proxy"             // before it is sent
+	// Observe calls Trap.Observer after each sub-request from the selected one on.
+	Observe Effect = "is followed by a read, as are all after it"
 )
 
 // MaxHold limits how long a sub-request is held up. It is shorter than the proxy's timeouts.
@@ -92,6 +94,9 @@ type Injector struct {
 
 // Trap counts the sub-requests of one client's request, and applies a fault to one of them.
 type Trap struct {
+	// Observer must be set for the effect Observe, before the request is sent.
+	Observer func()
+
 	fault    *Fault
 	fired    chan struct{}
 	released chan struct{}
@@ -154,7 +159,7 @@ func (t *Trap) Counts() (filters, servers int) {
 
 // hitLocked reports whether the fault applies to the sub-request with an index.
 func (t *Trap) hitLocked(index int, target string) bool {
-	hit := index == t.fault.Index || index > t.fault.Index && t.fault.Effect == FailAll
+	hit := index == t.fault.Index || index > t.fault.Index && (t.fault.Effect == FailAll || t.fault.Effect == Observe)
 	if hit && t.target == "" {
 		t.target = target
 		close(t.fired)
@@ -254,6 +259,9 @@ func (t *Trap) apply(ctx context.Context, req *web.Request, next web.Handler) *w
 	switch t.fault.Effect {
 	case Hold:
 		t.wait()
+		return next.Serve(ctx, req)
+	case Observe:
+		defer t.Observer()
 		return next.Serve(ctx, req)
 	case Truncate, Stall:
 		resp := next.Serve(ctx, req)

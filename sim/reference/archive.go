@@ -8,7 +8,7 @@ func (x *execution) archiveCurrent(s Settings) {
 	if s.Archive == "" {
 		return
 	}
-	if v, ok := x.key(newest, x.Key).Object(); ok {
+	if v, ok := x.object(newest, x.Key); ok {
 		x.archive(v)
 	}
 }

@@ -166,11 +166,30 @@ func (x *execution) view(l level, s scope) *Bucket {
 // settings returns the settings that a request acts on. It reads them before it takes effect.
 func (x *execution) settings() Settings { return x.view(newest, scope{}).Settings }
 
-func (x *execution) key(l level, name string) Key {
+func (x *execution) key(l level, name string) Key { return x.view(l, scope{key: name}).Keys[name] }
+
+// version returns the version with an ID, or the current one, in some view. Views that differ
+// only in other versions are one alternative, which keeps the search small.
+func (x *execution) version(l level, name, id string) (Version, bool) {
 	if name == Vault {
-		return Key{Current: -1, Versions: []Version{{Step: -1, ID: Null, Data: Secret(), ETag: Secret().MD5}}}
+		return Version{Step: -1, ID: Null, Data: Secret(), ETag: Secret().MD5}, true
 	}
-	return x.view(l, scope{key: name}).Keys[name]
+	var found []*Bucket
+	var texts []string
+	var text []byte
+	for _, b := range x.views(l, scope{key: name}) {
+		v, _ := b.Keys[name].Select(id)
+		if text = v.appendTo(text[:0]); !slices.ContainsFunc(texts, func(t string) bool { return t == string(text) }) {
+			found, texts = append(found, b), append(texts, string(text))
+		}
+	}
+	return found[x.choose(len(found))].Keys[name].Select(id)
+}
+
+// object is like version for the current one, but does not return a delete marker.
+func (x *execution) object(l level, name string) (Version, bool) {
+	v, ok := x.version(l, name, "")
+	return v, ok && !v.Marker
 }
 
 func (x *execution) upload(l level) (Upload, bool) {

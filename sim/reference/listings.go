@@ -48,7 +48,7 @@ func (x *execution) list() Result {
 		if !strings.HasPrefix(name, x.Query.Prefix) {
 			continue
 		}
-		if v, ok := x.key(anyReplica, name).Object(); ok && !(x.passed(v.Expires) && !x.maybe()) {
+		if v, ok := x.object(anyReplica, name); ok && !(x.passed(v.Expires) && !x.maybe()) {
 			all = append(all, x.entry(name, v))
 		}
 	}

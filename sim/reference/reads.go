@@ -8,10 +8,10 @@ import (
 
 // lookUp returns the version that a read of a key finds, or false and the response.
 func (x *execution) lookUp(l level, name, id string) (Version, Result, bool) {
-	v, ok := x.key(l, name).Select(id)
+	v, ok := x.version(l, name, id)
 	if (!ok || v.Marker && id == "") && l == anyReplica && !x.followsStaleLinks() {
 		// The proxy asks every replica before it responds with 404.
-		v, ok = x.key(newest, name).Select(id)
+		v, ok = x.version(newest, name, id)
 	}
 	switch {
 	case !ok && id == "" && x.followsStaleLinks(), !ok, v.Marker && (id == "" || x.Swift), x.passed(v.Expires):
@@ -132,6 +132,8 @@ func (x *execution) get() Result {
 	}
 	o, refusal, ok := x.resolve(s, l, v)
 	switch {
+	case x.Swift && x.VersionID == Null && s.Versioning != "" && x.maybe(): // only the S3 API finds it in the versions container
+		return notFound()
 	case v.Layout == Symlink && x.VersionID == Null && x.maybe(): // Swift takes it for a link to a version if its target is one
 		return notFound()
 	case !ok:
@@ -201,11 +203,11 @@ func (x *execution) describe(r Result, v Version) {
 	if !x.Swift && v.ID != "" && v.ID != Null {
 		r.with(VersionID, v.ID)
 	}
-	if x.User == TempURL {
+	if x.User == TempURL || !r.matches(x.Record) { // no choice below would help
 		return
 	}
 	if x.inFlux() { // a replica can have the data of one write and the metadata of another
-		if other, ok := x.key(anyReplica, x.Key).Select(x.VersionID); ok {
+		if other, ok := x.version(anyReplica, x.Key, x.VersionID); ok {
 			v = other
 		}
 	}

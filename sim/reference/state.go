@@ -300,12 +300,17 @@ func (k Key) appendTo(text []byte) []byte {
 	text = binary.AppendVarint(text, int64(k.Current))
 	text = binary.AppendVarint(text, int64(len(k.Archive)))
 	for _, v := range slices.Concat(k.Archive, k.Versions) {
-		for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Tags, v.Type, int(v.Until), int(v.Expires)} {
-			text = binary.AppendVarint(text, int64(n))
-		}
-		text = strconv.AppendBool(strconv.AppendBool(append(text, v.ID+v.Data.MD5+v.Mode...), v.Hold), v.Tentative)
+		text = v.appendTo(text)
 	}
 	return text
+}
+
+func (v Version) appendTo(text []byte) []byte {
+	for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Tags, v.Type, int(v.Until), int(v.Expires)} {
+		text = binary.AppendVarint(text, int64(n))
+	}
+	text = append(append(append(text, v.ID...), v.Data.MD5...), v.Mode...)
+	return strconv.AppendBool(strconv.AppendBool(text, v.Hold), v.Tentative)
 }
 
 func isNull(v Version) bool { return v.ID == Null }
@@ -403,3 +408,6 @@ func (v Version) describe(current bool) string {
 	}
 	return fmt.Sprintf("#%d%v", v.Step, notes)
 }
+
+// Equal reports whether two states are the same.
+func (b *Bucket) Equal(other *Bucket) bool { return b.fingerprint() == other.fingerprint() }

@@ -290,7 +290,7 @@ func (x *execution) getPart() Result {
 		return unspecified()
 	}
 	s := x.settings()
-	if v, ok := x.key(anyReplica, x.Key).Object(); !x.Swift || !ok || v.Upload != x.Upload || !x.may(s, ReadObject, x.Key) {
+	if v, ok := x.object(anyReplica, x.Key); !x.Swift || !ok || v.Upload != x.Upload || !x.may(s, ReadObject, x.Key) {
 		return forbidden()
 	}
 	return success()

@@ -165,7 +165,9 @@ func (x *execution) copy() Result {
 	}
 	if x.KeepMetadata {
 		v.Metadata = from.Metadata
-		if other, ok := x.key(anyReplica, x.Source).Select(x.VersionID); ok && x.inFlux() && x.maybe() {
+		if x.inFlux() && x.maybe() {
+			other, ok := x.version(anyReplica, x.Source, x.VersionID)
+			x.require(ok)
 			v.Metadata = other.Metadata
 		}
 		if from.Layout == Opaque {
@@ -175,8 +177,13 @@ func (x *execution) copy() Result {
 	if !x.Tagged && !x.DropTags {
 		v.Tags = from.Tags
 		if x.inFlux() || from.Layout != Plain {
-			other, _ := x.key(anyReplica, x.Source).Select(x.VersionID)
-			v.Tags = []int{from.Tags, other.Tags, 0}[x.choose(3)]
+			tags := []int{from.Tags, 0}
+			for _, b := range x.views(anyReplica, scope{key: x.Source}) {
+				other, _ := b.Keys[x.Source].Select(x.VersionID)
+				tags = append(tags, other.Tags)
+			}
+			tags = slices.Compact(append(tags[:1], slices.Sorted(slices.Values(tags[1:]))...))
+			v.Tags = tags[x.choose(len(tags))]
 		}
 	}
 	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && !x.maybe() { // Swift copies X-Delete-At
@@ -276,7 +283,7 @@ func (x *execution) archiveNull() {
 	if !ok || null.Marker {
 		return
 	}
-	if seen, _ := x.key(anyReplica, x.Key).Object(); seen.Step == null.Step && !(x.inFlux() && x.maybe()) {
+	if seen, _ := x.object(anyReplica, x.Key); seen.Step == null.Step && !(x.inFlux() && x.maybe()) {
 		if x.indefinite {
 			x.undefined = "a failed write through the Swift API may leave a second copy of the null version"
 		}
@@ -328,7 +335,9 @@ func (x *execution) delete() Result {
 	}
 	r := success()
 	if x.Swift { // it writes a tombstone whatever it returns
-		if v, ok := x.key(anyReplica, x.Key).Object(); !ok || x.passed(v.Expires) || x.stale && x.maybe() {
+		if x.stale {
+			r = status([]int{http.StatusOK, http.StatusNotFound}[x.choose(2)])
+		} else if v, ok := x.object(anyReplica, x.Key); !ok || x.passed(v.Expires) {
 			r = notFound()
 		}
 	}
@@ -391,15 +400,31 @@ func (x *execution) deletesSegments(b *Bucket) bool {
 }
 
 func (x *execution) deleteVersion() Result {
-	if v, ok := x.key(majority, x.Key).Select(x.VersionID); ok && x.protected(v) {
+	if v, ok := x.version(majority, x.Key, x.VersionID); ok && x.protected(v) {
 		return forbidden()
 	}
 	v, ok := x.state().Keys[x.Key].Select(x.VersionID)
-	if !ok {
-		return success()
+	x.require(!ok || !x.protected(v))
+	switch {
+	case x.Swift:
+		return x.unlinkVersion(v, ok)
+	case ok:
+		x.removeVersion(x.Key, v.Step)
 	}
-	x.require(!x.protected(v))
-	x.removeVersion(x.Key, v.Step)
+	return success()
+}
+
+// unlinkVersion deletes a version through the Swift API, which makes no other version current.
+func (x *execution) unlinkVersion(v Version, exists bool) Result {
+	if k := x.state().Keys[x.Key]; exists {
+		if k.Current == v.Step {
+			x.commit(func(b *Bucket) { b.setKey(x.Key, Key{Versions: k.Versions}) })
+		}
+		x.commit(func(b *Bucket) { b.setKey(x.Key, k.without(func(o Version) bool { return o.Step == v.Step })) })
+	}
+	if exists == (x.inFlux() && x.maybe()) {
+		return notFound()
+	}
 	return success()
 }
 

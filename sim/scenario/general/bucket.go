@@ -45,7 +45,7 @@ func (r *run) addBucket(stream string) *bucket {
 		generator: newGenerator(rng, cfg, features), checker: reference.NewChecker(cfg),
 		traps: map[int]*message.Trap{}, numbers: map[*reference.Record]int{},
 	}
-	b.generator.queue = b.generator.setUp()
+	b.generator.queue, b.generator.racing = b.generator.setUp(), r.mode == calm
 	b.note("storage policy %s, immutable_parts = %t", policy.Name, cfg.ImmutableParts)
 	r.buckets = append(r.buckets, b)
 	return b
@@ -127,6 +127,9 @@ func (b *bucket) play(ctx context.Context, rd round) {
 	begun := b.run.world.Now()
 	overlap(ctx, exchanges[0], exchanges[1:])
 	pause := settleTime
+	if b.generator.racing && b.run.outages.health(begun) == reference.Healthy {
+		pause /= 10 // so that writes fall within one second
+	}
 	var records []*reference.Record
 	for _, e := range exchanges {
 		if records = append(records, e.records...); e.trap.Target() != "" || e.client != "" {
@@ -230,7 +233,8 @@ func (b *bucket) readFrom(ctx context.Context, from *driver.Bucket, op reference
 // off after wrong bytes, but one that ends must be right.
 func (b *bucket) readCorrupt(ctx context.Context) {
 	for _, key := range b.generator.keys {
-		for _, whole := range []*reference.Range{nil, {Last: 1 << 20}, nil} {
+		whole := pick(b.generator.rng, nil, &reference.Range{Last: 1 << 20})
+		for range 2 * replicas {
 			if v := b.generator.current(key); v.Step == 0 || v.Layout != reference.Plain {
 				continue
 			}
@@ -289,6 +293,9 @@ func (b *bucket) readBack(ctx context.Context) {
 			}
 		}
 	}
+	if g.has(multipart) && g.has(users) {
+		b.readStoredParts(ctx)
+	}
 	if !g.has(multipart) || b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Page: 2}}).Listing == nil || b.unchecked {
 		return
 	}
@@ -296,6 +303,18 @@ func (b *bucket) readBack(ctx context.Context) {
 	for _, step := range slices.Sorted(maps.Keys(uploads)) {
 		if u := uploads[step]; u.Known && u.State == reference.Open {
 			b.read(ctx, reference.Op{Kind: reference.ListParts, Key: u.Key, Upload: step})
+		}
+	}
+}
+
+// readStoredParts has other users read the parts of the last uploads from their container.
+func (b *bucket) readStoredParts(ctx context.Context) {
+	const maxUploads = 3
+	uploads := b.generator.state.Uploads
+	steps := slices.DeleteFunc(slices.Sorted(maps.Keys(uploads)), func(step int) bool { return b.UploadID(step) == "" })
+	for _, step := range steps[max(0, len(steps)-maxUploads):] {
+		for _, user := range []reference.User{reference.Guest, reference.Anonymous} {
+			b.read(ctx, reference.Op{Kind: reference.GetPart, Swift: true, User: user, Key: uploads[step].Key, Upload: step})
 		}
 	}
 }

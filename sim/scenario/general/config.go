@@ -23,7 +23,7 @@ const partsGrace = time.Hour
 // clusterConfig draws the topology, the storage policies and the options of the run.
 func (r *run) clusterConfig() cluster.Config {
 	w, rng := r.world, r.world.Stream("cluster")
-	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(6) > 0}
+	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(4) > 0}
 	r.policies = []layout.Policy{{Name: "gold", Replicas: replicas}}
 	if rng.IntN(2) == 0 {
 		coded := layout.Policy{Name: "coded", Replicas: 4, EC: &layout.EC{Type: "isa_l_rs_vand", Data: 2, Parity: 2, Segment: ecSegmentSize}}

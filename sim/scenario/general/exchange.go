@@ -28,6 +28,10 @@ type exchange struct {
 // overlap sends the steps of a round. If the first is to be held up, the others begin then, and
 // it continues when they have ended.
 func overlap(ctx context.Context, first *exchange, others []*exchange) {
+	if first.fault != nil && first.fault.Effect == message.Observe {
+		sendObserved(ctx, first, others)
+		return
+	}
 	firstCtx, disconnect := context.WithCancel(ctx)
 	defer disconnect()
 	done := make(chan struct{})
@@ -60,6 +64,25 @@ func overlap(ctx context.Context, first *exchange, others []*exchange) {
 	<-done
 }
 
+// sendObserved sends a write, and reads after each of its writing sub-requests and at its end.
+func sendObserved(ctx context.Context, write *exchange, reads []*exchange) {
+	const maxReads = 6
+	budget := make(chan int, 1) // empty while a read is in progress
+	budget <- maxReads
+	write.trap.Observer = func() {
+		left := <-budget
+		for _, e := range reads[:min(left, len(reads))] {
+			time.Sleep(time.Microsecond) // so that the checker knows their order
+			e.send(ctx)
+		}
+		budget <- max(0, left-len(reads))
+	}
+	write.send(ctx)
+	write.trap.Observer()
+	<-budget
+	budget <- 0 // the proxy may still be working
+}
+
 var errDisconnected = errors.New("the client has disconnected")
 
 func (e *exchange) send(ctx context.Context) {
@@ -77,8 +100,10 @@ func (e *exchange) send(ctx context.Context) {
 			return nil
 		}
 	}
-	e.begun = e.bucket.run.world.Now()
-	e.records = e.bucket.Do(ctx, e.Op, d)
+	if len(e.records) == 0 {
+		e.begun = e.bucket.run.world.Now()
+	}
+	e.records = append(e.records, e.bucket.Do(ctx, e.Op, d)...)
 }
 
 // classify tells the checker which faults the records have met, given the health of the machines
@@ -96,7 +121,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		r.countFault(faultNames[e.fault.Effect])
 		delayed = e.fault.Effect == message.Stall
 		switch f := e.fault; {
-		case f.Effect == message.Hold:
+		case f.Effect == message.Hold, f.Effect == message.Observe, delayed && e.disconnected:
 			delayed = true
 		case f.Replicas == 0:
 			interrupted = true
@@ -114,7 +139,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
 		}
-		e.bucket.record(rec, e.begun, e.proxy+1, remark)
+		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark)
 	}
 }
 
@@ -122,5 +147,5 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 var faultNames = map[message.Effect]string{
 	message.Fail: "request-fail", message.FailAll: "request-fail", message.FailAfter: "response-fail", message.Lose: "response-lost",
 	message.Miss: "request-fail", message.NoCommit: "request-fail", message.Stall: "response-truncated",
-	message.Truncate: "response-truncated", message.Hold: "request-held", message.Kill: "proxy-kill",
+	message.Truncate: "response-truncated", message.Hold: "request-held", message.Observe: "request-held", message.Kill: "proxy-kill",
 }

@@ -18,15 +18,16 @@ func (r *run) enumerate(ctx context.Context) error {
 	g.rng = r.stream(scriptStream(0, 1))
 	script := g.rounds(4+g.rng.IntN(turnsPerPhase), nil)
 	size := min(pick(g.rng, 1, 2), g.maxRound())
-	for len(script) == 0 || script[len(script)-1][0].Kind.Reads() || len(script[len(script)-1]) < size {
-		script = append(script, g.round(size))
+	for len(script) == 0 || script[len(script)-1][0].Kind.Reads() || len(script[len(script)-1]) < size ||
+		script[len(script)-1][0].fault != nil {
+		script = append(script, g.round(size, true))
 	}
 	last := len(script) - 1
 	script[last][0].fault, script[last][0].client = nil, ""
 	if g.oneIn(2) {
 		g.queue = []reference.Op{script[last][0].Op}
 	}
-	script = append(script, g.round(1))
+	script = append(script, g.round(1, false))
 	target := script[last][0].Step
 	for i, rd := range script {
 		script[i] = probe.enabled(rd)

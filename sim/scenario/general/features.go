@@ -108,6 +108,9 @@ func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 }
 
 func (g *generator) size() int {
+	if g.bulky && g.oneIn(2) {
+		return pick(g.rng, 5, 5, 9) * netBuffer
+	}
 	near := func(n int) int { return n - 1 + g.rng.IntN(3) }
 	return pick(g.rng, 0, near(minPartSize), 20, 20, 40, 100, near(ecSegmentSize), near(2*ecSegmentSize), pick(g.rng, 60, 5*netBuffer))
 }
@@ -145,7 +148,11 @@ func (g *generator) someRange(v ref.Version) *ref.Range {
 }
 
 func (g *generator) put(key string) ref.Op {
-	return ref.Op{Kind: ref.Put, Key: key, Size: g.size(), Corrupt: g.oneIn(16), Alternate: g.oneIn(4)}
+	size := g.size()
+	if old := len(g.current(key).Data.Text); old > 0 && g.oneIn(3) { // so that only the content differs
+		size = old
+	}
+	return ref.Op{Kind: ref.Put, Key: key, Size: size, Corrupt: g.oneIn(16), Alternate: g.oneIn(4)}
 }
 
 func (g *generator) read() ref.Op {
@@ -174,8 +181,10 @@ func (g *generator) observe(write ref.Op) ref.Op {
 	switch n := g.rng.IntN(8); {
 	case n == 0:
 		op = g.listing(g.rng)
-	case n == 1:
+	case n == 1, n < 4 && write.Kind == ref.Post:
 		op = ref.Op{Kind: ref.Get, Swift: true, Key: g.focus, Newest: true}
+	case n == 7 && !g.has(conditions):
+		g.addCondition(&op)
 	case n < 6 && write.Kind == ref.UploadPart:
 		return ref.Op{Kind: ref.ListParts, Key: write.Key, Upload: write.Upload}
 	}
@@ -245,7 +254,7 @@ func (g *generator) onVersion() ref.Op {
 		}
 		return ref.Op{Kind: ref.DeleteMany, Batch: []ref.Op{a, b}}
 	}
-	return g.selectVersion(ref.Op{Kind: ref.Get, Key: g.focus}, g.focus)
+	return g.selectVersion(ref.Op{Kind: ref.Get, Key: g.focus, Swift: g.oneIn(3)}, g.focus)
 }
 
 func (g *generator) switchVersioning() ref.Op {
@@ -495,7 +504,8 @@ func (g *generator) onlyInSwift() ref.Op {
 // useSwift sends most operations that both APIs have through the Swift API.
 func (g *generator) useSwift(op *ref.Op) {
 	shared := slices.Contains([]ref.Kind{ref.Put, ref.Get, ref.Head, ref.Delete, ref.Copy, ref.List}, op.Kind)
-	s3Only := op.Version != 0 || op.VersionID != "" || op.Part > 0 && !op.Kind.Reads() || op.Tagged || op.Hold || op.Mode != "" || op.SourceIfMatch != "" || op.Bypass ||
+	byID := op.Version != 0 || op.VersionID != ""
+	s3Only := byID && !op.Kind.Reads() && (op.Kind != ref.Delete || op.Version == 0 || g.has(objectLock)) || op.Part > 0 && !op.Kind.Reads() || op.Tagged || op.Hold || op.Mode != "" || op.SourceIfMatch != "" || op.Bypass ||
 		op.DropTags || op.KeepMetadata
 	if shared && !s3Only && (!g.oneIn(3) || g.has(archive)) {
 		op.Swift, op.Query.Reverse = true, op.Kind == ref.List && g.oneIn(3)
@@ -569,10 +579,12 @@ func (g *generator) changeUser(op *ref.Op) {
 		if op.Swift && op.Kind != ref.DeleteMany {
 			senders = append(senders, ref.Stranger)
 		}
-		if op.Swift && (op.Kind == ref.Get && op.Part == 0 || op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.Delete) {
+		if op.Swift && op.Version == 0 && op.VersionID == "" && (op.Kind == ref.Get && op.Part == 0 || op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.Delete) {
 			senders = append(senders, ref.TempURL)
 		}
-		op.User = pick(g.rng, senders...)
+		if op.User = pick(g.rng, senders...); op.User == ref.Anonymous && op.Kind == ref.Delete && op.Version != 0 {
+			op.Swift = op.Swift || g.oneIn(2) // it is refused, so it suits every bucket
+		}
 		if slices.ContainsFunc(op.Segments, func(s ref.Segment) bool { return s.Key == ref.Vault }) {
 			op.User = ref.Guest // the owner could delete the vault's object together with the manifest
 		}

@@ -93,7 +93,7 @@ func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 	if applied, err := t.loseReplica(ctx, p, e); !applied || err != nil || !t.corrupt {
 		return err
 	}
-	if rng.IntN(2) == 0 {
+	if rng.IntN(3) > 0 {
 		for _, b := range t.run.buckets {
 			b.readCorrupt(ctx)
 		}

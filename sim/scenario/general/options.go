@@ -23,8 +23,8 @@ const (
 
 func (r *run) readOptions() error {
 	rng := r.world.Stream("mode")
-	r.mode = pick(rng, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, exhaustive, exhaustive, exhaustive)
-	name := pick(rng, "none", "none", "none", "none", "disk", "disk", "disk", "ring", "ring", "sharding", "rotation", "relink", "account", "keystone", "keystone")
+	r.mode = pick(rng, calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, exhaustive, exhaustive, exhaustive)
+	name := pick(rng, "none", "none", "none", "none", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "rotation", "relink", "account", "keystone", "keystone")
 	_, named := r.world.Options[OperatorOption]
 	if named && r.mode == exhaustive {
 		r.mode = budget

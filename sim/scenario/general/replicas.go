@@ -134,7 +134,7 @@ func (e *exchange) checkReplicas(alone bool) {
 	blame, blamed := r.replicas.errors[tag]
 	r.replicas.mu.Unlock()
 	blamed = blamed && !r.outages.hasHad("power-cut", "net-", "partition") // which leave dead connections in the pools
-	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && !rec.Delayed && alone {
+	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
 		r.violate("nodes/blamed", e.bucket.Name, "%s: during %v the proxy counted an error against %s, although no node had a fault: %s", e.bucket.Name, rec, blame.Node, blame.Reason)
 	}
 	if rec.Kind != reference.Put && rec.Kind != reference.UploadPart || !rec.Result.OK() || !alone || rec.IfMatch+rec.IfNoneMatch != "" {

@@ -1,7 +1,6 @@
 package general
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -59,6 +58,12 @@ type generator struct {
 	uploading bool
 	// missed is the last write if a node has missed it. The next round begins with its rival.
 	missed *reference.Op
+	// before is the predicted state before the last round.
+	before *reference.Bucket
+	// bulky makes half of the objects so large that they are sent in pieces.
+	bulky bool
+	// racing makes most rounds overlap, and turns longer.
+	racing bool
 	// queue holds operations that must come next.
 	queue []reference.Op
 	// written holds every version that a key has had.
@@ -75,7 +80,7 @@ func newGenerator(rng *rand.Rand, cfg reference.Config, features []*feature) *ge
 	if g.has(largeObjects) || g.has(symlinks) || g.has(listings) {
 		n = 3
 	}
-	g.keys, g.focus = keys[:n], keys[0]
+	g.keys, g.focus, g.bulky = keys[:n], keys[0], rng.IntN(4) == 0
 	return g
 }
 
@@ -122,23 +127,6 @@ func (g *generator) operation(related bool) reference.Op {
 	}
 }
 
-// rival draws an operation that, if possible, works on the same upload or version as another one.
-func (g *generator) rival(of reference.Op) reference.Op {
-	const attempts = 12
-	version := func(op reference.Op) int { return cmp.Or(op.Version, g.state.Keys[op.Key].Current) }
-	for range attempts {
-		if of.Key != "" {
-			g.focus = of.Key
-		}
-		op := g.operation(of.Upload != 0)
-		same := op.Upload == of.Upload && op.Key == of.Key && version(op) == version(of) || of.Key == "" && op.Kind == reference.Put
-		if len(g.queue) > 0 || !g.state.Exists || same && (op.Kind != of.Kind || g.oneIn(3)) && !(op.Kind.Reads() && (of.Kind.Reads() || g.oneIn(2))) {
-			return op
-		}
-	}
-	return g.operation(true)
-}
-
 // modified returns an operation with the changes that the features make to it.
 func (g *generator) modified(op reference.Op) reference.Op {
 	for _, f := range g.features {
@@ -168,8 +156,9 @@ func (g *generator) maxRound() int {
 	return 3
 }
 
-// round draws a round of n steps, and advances the predicted state.
-func (g *generator) round(n int) round {
+// round draws a round of n steps, and advances the predicted state. If the first step is to be
+// disturbed, all kinds of operation are equally likely.
+func (g *generator) round(n int, disturbed bool) round {
 	n = min(n, g.maxRound())
 	if g.oneIn(2) {
 		g.focus = pick(g.rng, g.keys...)
@@ -178,11 +167,13 @@ func (g *generator) round(n int) round {
 	for len(r) < n {
 		queued := len(g.queue) > 0
 		var s step
-		switch {
-		case len(r) > 0 && !queued && !g.oneIn(3):
-			s = g.number(g.rival(r[0].Op))
-		case len(r) == 0 && !queued && g.missed != nil:
-			s, g.missed = g.number(g.rival(*g.missed)), nil
+		switch free := !queued && g.state.Exists; {
+		case free && len(r) > 0 && !g.oneIn(5):
+			s = g.number(g.rival(r[0].Op, g.state))
+		case free && len(r) == 0 && g.missed != nil:
+			s, g.missed = g.number(g.rival(*g.missed, g.before)), nil
+		case free && len(r) == 0 && disturbed:
+			s = g.number(g.anyKind())
 		default:
 			s = g.number(g.operation(len(r) > 0 || g.uploading))
 		}
@@ -193,6 +184,7 @@ func (g *generator) round(n int) round {
 			break
 		}
 	}
+	g.before = g.state
 	for _, s := range r {
 		g.predict(s.Op)
 	}
@@ -200,43 +192,68 @@ func (g *generator) round(n int) round {
 	return r
 }
 
+// predict advances the predicted state.
 func (g *generator) predict(op reference.Op) {
-	if op.Kind == reference.DeleteMany {
-		for _, d := range op.Batch {
-			g.predict(d)
-		}
+	for _, d := range op.Batch {
+		g.predict(d)
+	}
+	if len(op.Batch) > 0 {
 		return
 	}
 	if op.Kind == reference.PutSetting && !op.Swift {
 		g.changed[op.Setting] = true
 	}
-	if op.Version != 0 {
-		op.VersionID = fmt.Sprint("#", op.Version)
-	}
-	g.state = reference.Predict(g.cfg, g.state, reference.Record{Op: op, Start: engine.Epoch, End: engine.Epoch})
+	g.state = g.after(g.state, op)
 	if v, ok := g.state.Keys[op.Key].Latest(); ok && v.Step == op.Step {
 		g.written[op.Key] = append(g.written[op.Key], v)
 	}
 }
 
-// script draws n turns. A turn is a round, the rounds that only prepare for it, and reads of its effect.
-func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
-	const maxRounds = 4
-	for range n {
-		turn := g.rounds(1, faults)
-		for len(turn) < maxRounds && turn[len(turn)-1].prepares() {
-			turn = append(turn, g.rounds(1, faults)...)
+// after returns the state after some operations that succeed if they can.
+func (g *generator) after(b *reference.Bucket, ops ...reference.Op) *reference.Bucket {
+	for _, op := range ops {
+		if op.Version != 0 {
+			op.VersionID = fmt.Sprint("#", op.Version)
 		}
-		for write := turn[len(turn)-1][0].Op; !write.Kind.Reads() && g.state.Exists && !g.oneIn(3); {
-			read := g.number(g.observe(write))
-			if len(faults) > 0 && g.oneIn(4) {
-				g.disturb(&read, faults)
-			}
-			turn = append(turn, round{read})
+		if len(op.Batch) > 0 {
+			b = g.after(b, op.Batch...)
+		} else if !op.Kind.Reads() {
+			b = reference.Predict(g.cfg, b, reference.Record{Op: op, Start: engine.Epoch, End: engine.Epoch})
+		}
+	}
+	return b
+}
+
+// script draws n turns.
+func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
+	const racesPerTurn = 3
+	for range n {
+		turn := g.episode(faults)
+		for i := 1; g.racing && i < racesPerTurn; i++ {
+			turn = append(turn, g.episode(faults)...)
 		}
 		turns = append(turns, turn)
 	}
 	return turns
+}
+
+// episode draws a round, the rounds that only prepare for it, and reads of its effect.
+func (g *generator) episode(faults []message.Fault) []round {
+	const maxRounds = 4
+	rounds := g.rounds(1, faults)
+	for len(rounds) < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil) {
+		rounds = append(rounds, g.rounds(1, faults)...)
+	}
+	for write := rounds[len(rounds)-1][0].Op; !write.Kind.Reads() && g.state.Exists && !g.oneIn(3); {
+		read := g.number(g.observe(write))
+		if len(faults) > 0 && g.oneIn(4) {
+			g.disturb(&read, faults)
+		}
+		if rounds = append(rounds, round{read}); g.racing {
+			break
+		}
+	}
+	return rounds
 }
 
 // cleanUp returns rounds that delete some of the current objects, while one replica misses a write.
@@ -263,21 +280,38 @@ func (r round) prepares() bool {
 // rounds draws n rounds. With faults, some steps get a fault and are then often repeated.
 func (g *generator) rounds(n int, faults []message.Fault) (rounds []round) {
 	for range n {
-		r := g.round(pick(g.rng, 1, 1, 1, 2, 2, 3))
+		size := pick(g.rng, 1, 1, 1, 2, 2, 3)
+		if g.racing {
+			size = pick(g.rng, 1, 1, 2, 2, 2, 3)
+		}
+		misses := slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) && g.missed == nil && g.oneIn(4)
+		if misses {
+			size = 1
+		}
+		r := g.round(size, misses || size > 1 && !g.oneIn(4))
 		switch first := &r[0]; {
-		case len(r) > 1 && g.oneIn(2):
+		case len(r) > 1 && (g.racing && !g.oneIn(3) || g.oneIn(2)):
 			g.holdUp(first, faults)
-		case slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) && first.Key != "" && !first.Kind.Reads() && g.oneIn(5):
+		case misses && first.Kind != reference.CreateBucket && first.Kind != reference.DeleteBucket && !first.Kind.Reads():
 			first.fault, g.missed = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}, &first.Op
 		case len(faults) > 0 && g.oneIn(4) && (first.Kind != reference.CreateBucket || g.has("buckets")):
 			g.disturb(first, faults)
 			if !first.Kind.Reads() && (len(g.queue) > 0 || g.oneIn(2)) {
 				g.queue = slices.Insert(g.queue, 0, first.Op)
 			}
+		case len(r) == 1 && g.maxRound() > 1 && g.hasSteps(first.Op) && g.oneIn(3):
+			first.fault = &message.Fault{Effect: message.Observe, Writes: true}
+			r = append(r, g.number(g.observe(first.Op)))
 		}
 		rounds = append(rounds, r)
 	}
 	return rounds
+}
+
+// hasSteps reports whether an operation is likely to consist of several writes to its key.
+func (g *generator) hasSteps(op reference.Op) bool {
+	changesKey := !op.Kind.Reads() && op.Key != "" && op.Kind != reference.CreateUpload && op.Kind != reference.UploadPart
+	return changesKey && (g.state.Versioning != "" || op.Kind == reference.Complete || op.Kind == reference.DeleteSLO)
 }
 
 // holdUp makes a step wait in its middle for the other steps of its round.
@@ -290,7 +324,11 @@ func (g *generator) holdUp(s *step, faults []message.Fault) {
 		s.client = pausesMidway
 		return
 	}
-	s.fault = g.aim(message.Fault{Replicas: pick(g.rng, 0, 0, 0, 1, 2, message.All), Effect: message.Hold}, s.Kind)
+	f := message.Fault{Replicas: pick(g.rng, 0, 0, 1, 2), Effect: message.Hold}
+	if !s.Kind.Reads() && !g.oneIn(3) { // between a check and the write that relies on it
+		f.Replicas, f.Writes = message.All, true
+	}
+	s.fault = g.aim(f, s.Kind)
 }
 
 func (g *generator) disturb(s *step, faults []message.Fault) {
@@ -302,6 +340,8 @@ func (g *generator) disturb(s *step, faults []message.Fault) {
 		f.Effect = message.NoCommit
 	}
 	switch {
+	case s.Kind == reference.Get && g.oneIn(6):
+		s.fault, s.client = g.aim(message.Fault{Replicas: 1, Effect: message.Stall}, s.Kind), disconnects
 	case (s.Size > 1 || s.Kind == reference.Get) && g.oneIn(4):
 		s.client = disconnectsMidway
 	case f.Effect == message.Hold:
@@ -320,11 +360,12 @@ func (g *generator) aim(f message.Fault, k reference.Kind) *message.Fault {
 	case !k.Reads() && g.state.Versioning != "" || k == reference.CreateUpload || k == reference.UploadPart || k == reference.DeleteMany:
 		n = 10
 	}
-	if f.Writes = !k.Reads() && g.oneIn(2); f.Writes || f.Effect == message.Truncate || f.Effect == message.Stall {
+	if f.Writes = f.Writes || !k.Reads() && g.oneIn(2); f.Writes || f.Effect == message.Truncate || f.Effect == message.Stall {
 		n = (n + 2) / 3
 	}
-	if f.Effect != message.NoCommit {
-		f.Index = g.rng.IntN(n)
+	plain := k == reference.Get && g.current(g.focus).Layout == reference.Plain && g.state.Versioning == ""
+	if f.Effect != message.NoCommit && !(plain && (f.Effect == message.Truncate || f.Effect == message.Stall)) {
+		f.Index = min(g.rng.IntN(n), g.rng.IntN(2*n))
 	}
 	return &f
 }

@@ -1,0 +1,80 @@
+package general
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"apus/sim/reference"
+)
+
+// byClass draws some operations, and returns one from a random class. So a rare kind of operation
+// is as likely as a common one. An operation may be in several classes, or in none.
+func (g *generator) byClass(draw func() reference.Op, classify func(reference.Op) []string) reference.Op {
+	const candidates = 32
+	var names []string
+	var ops []reference.Op
+	for range candidates {
+		op := draw()
+		op.Step = g.steps + 1
+		for _, name := range classify(op) {
+			if !slices.Contains(names, name) {
+				names, ops = append(names, name), append(ops, op)
+			}
+		}
+	}
+	if len(ops) == 0 {
+		return draw()
+	}
+	op := pick(g.rng, ops...)
+	g.focus = cmp.Or(op.Key, g.focus)
+	return op
+}
+
+// repeat returns n classes, and at least one, that differ only in their names.
+func repeat(class string, n int) (classes []string) {
+	for i := range max(1, n) {
+		classes = append(classes, fmt.Sprint(class, i))
+	}
+	return classes
+}
+
+// anyKind draws a download or an operation that changes the state. The bucket must exist.
+func (g *generator) anyKind() reference.Op {
+	return g.byClass(func() reference.Op { return g.operation(g.uploading) }, func(op reference.Op) []string {
+		if op.Kind != reference.Get && g.after(g.state, op).Equal(g.state) {
+			return nil
+		}
+		replaces := slices.ContainsFunc(g.state.Uploads[op.Upload].Attempts, func(a reference.Attempt) bool { return a.Number == op.Part })
+		class := fmt.Sprint(op.Kind, op.Version == 0, op.Version == g.state.Keys[op.Key].Current, replaces)
+		return repeat(class, map[reference.Kind]int{reference.Complete: 4, reference.Abort: 2, reference.DeleteBucket: 3, reference.Get: 2}[op.Kind])
+	})
+}
+
+// rival draws an operation that meets another one, which began in the state before. It works on the
+// same key or on the whole bucket. Those whose order changes the outcome are the most likely.
+func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.Op {
+	draw := func() reference.Op {
+		g.focus = cmp.Or(of.Key, g.focus)
+		return g.operation(g.oneIn(2))
+	}
+	return g.byClass(draw, func(op reference.Op) []string {
+		kind := string(op.Kind)
+		switch {
+		case of.Kind == reference.Get && op.Kind == reference.Put && op.Key == of.Key:
+			return repeat(kind, 4)
+		case !g.after(before, of, op).Equal(g.after(before, op, of)):
+			if kind += " conflicts"; op.Kind == reference.Put || op.Kind == reference.Copy { // as they do with most writes
+				return repeat(kind, 2)
+			}
+			return repeat(kind, 5)
+		case op.Key != of.Key && op.Source != of.Key && op.Key != "" && of.Key != "", op.Kind.Reads() && of.Kind.Reads():
+			return nil
+		case op.Kind.Reads():
+			return []string{"read"}
+		case g.after(before, op).Equal(before):
+			return []string{"no change"}
+		}
+		return []string{kind}
+	})
+}
