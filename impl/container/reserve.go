@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/db/broker"
@@ -30,6 +31,7 @@ type reservations struct {
 type reservation struct {
 	token    string
 	toDelete bool
+	granted  atomic.Bool // no earlier write is in progress
 	expiry   *time.Timer
 	done     chan struct{}
 }
@@ -49,18 +51,19 @@ func containerOf(t server.Target) server.Target {
 	return t
 }
 
-// reserve reports whether the reservation was granted. A reservation to delete first waits for
-// earlier writes to finish.
+// reserve reports whether the reservation was granted, now or by an earlier request with the token. A
+// reservation to delete first waits for earlier writes to finish.
 func (r *reservations) reserve(ctx context.Context, t server.Target, token string, toDelete bool) bool {
 	r.mu.Lock()
-	if r.held[t] != nil || r.released.get(t) == token {
+	if v := r.held[t]; v != nil || r.released.get(t) == token {
 		r.mu.Unlock()
-		return false
+		return v != nil && v.token == token && v.granted.Load()
 	}
 	v := &reservation{token: token, toDelete: toDelete, done: make(chan struct{})}
 	r.held[t], v.expiry = v, time.AfterFunc(merge.Lease, func() { r.release(t, token) })
 	w := r.writers[t]
 	if w == nil || !toDelete {
+		v.granted.Store(true)
 		r.mu.Unlock()
 		return true
 	}
@@ -71,6 +74,7 @@ func (r *reservations) reserve(ctx context.Context, t server.Target, token strin
 	r.mu.Unlock()
 	select {
 	case <-idle:
+		v.granted.Store(true)
 		return true
 	case <-v.done:
 	case <-ctx.Done():

@@ -48,20 +48,35 @@ type reservation struct {
 func (c *call) reserve(purpose string) (*reservation, *web.Response) {
 	c.ctx = context.WithoutCancel(c.ctx)
 	for sw, pause := host.StartStopwatch(), 4*time.Millisecond; ; pause = min(2*pause, time.Second/2) {
-		token := fmt.Sprintf("%016x", rand.Uint64())
-		m, errResp := c.headPrimaries(c.path, http.Header{purpose: {token}, info.MajorityHeader: {"true"}})
+		r, errResp := c.tryToReserve(purpose)
 		if errResp != nil {
 			return nil, errResp
 		}
-		r := &reservation{m, token}
 		late := sw.Elapsed() > merge.Lease
-		if len(r.with(merge.Busy)) == 0 || late && m.poll.HasMajority(r.without(merge.Busy)) {
+		if len(r.with(merge.Busy)) == 0 || late && r.poll.HasMajority(r.without(merge.Busy)) {
 			return r, nil
 		}
 		if r.release(); late {
 			return nil, web.NewResponse(http.StatusServiceUnavailable)
 		}
 		time.Sleep(pause/2 + rand.N(pause))
+	}
+}
+
+// tryToReserve requests a reservation. If a majority grants it, it briefly waits for the rivals on
+// the other primaries to give up, so that one of many concurrent requests wins.
+func (c *call) tryToReserve(purpose string) (*reservation, *web.Response) {
+	const patience = merge.Lease / 20
+	token := fmt.Sprintf("%016x", rand.Uint64())
+	for sw := host.StartStopwatch(); ; time.Sleep(time.Millisecond + sw.Elapsed()/4) {
+		m, errResp := c.headPrimaries(c.path, http.Header{purpose: {token}, info.MajorityHeader: {"true"}})
+		if errResp != nil {
+			return nil, errResp
+		}
+		r := &reservation{m, token}
+		if len(r.with(merge.Busy)) == 0 || !m.poll.HasMajority(r.without(merge.Busy)) || sw.Elapsed() > patience {
+			return r, nil
+		}
 	}
 }
 

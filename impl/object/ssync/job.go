@@ -26,7 +26,8 @@ type Job struct {
 	To *ring.Device
 	// Only, if not nil, selects the objects to sync.
 	Only func(swift.Hash) bool
-	// CheckOnly runs only the missing check and sends no data. With SendTombstones it sends those.
+	// CheckOnly runs only the missing check and sends no data. With SendTombstones, it still sends
+	// the tombstones that the receiver wants.
 	CheckOnly, SendTombstones bool
 	// Proved, if not nil, is called for each object and tombstone that the receiver is known
 	// to have, in that version or a newer one. It is called on the goroutine of Send after

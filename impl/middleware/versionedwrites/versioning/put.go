@@ -270,8 +270,8 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 	if static && req.Authorize != nil {
 		req.Authorize = allowingHead(o.req.Authorize, o.versionPath(t.id))
 	}
-	// The version is kept even if the link is rejected, unless this request wrote it under a condition
-	// or the bucket has been deleted. Its row would then resurrect the versions container.
+	// The version is kept even if the link is rejected, unless this request wrote it under a condition or
+	// as a static symlink, or the bucket has been deleted. Its row would then resurrect the versions container.
 	resp := o.next.Serve(ctx, &req)
 	bucketDeleted := resp.Status == http.StatusNotFound && o.req.Meta.StrictContainers
 	if (o.conditional() || bucketDeleted || static && !t.repeatable && resp.Status/100 == 4) && !t.existed {
