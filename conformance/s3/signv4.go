@@ -94,9 +94,14 @@ func presignV4(valid time.Duration) func(*request) {
 // this package. The X-Amz-Content-Sha256 header gives the payload hash; without it, the
 // payload is unsigned.
 func Sign(req *http.Request, user *target.User, at time.Time) {
+	SignForRegion(req, user, "us-east-1", at)
+}
+
+// SignForRegion is like Sign, but for the given region.
+func SignForRegion(req *http.Request, user *target.User, region string, at time.Time) {
 	r := &request{
 		method: req.Method, host: req.URL.Host, path: req.URL.Path, query: map[string]string{}, header: req.Header,
-		user: user, region: "us-east-1", at: at, payload: cmp.Or(req.Header.Get("X-Amz-Content-Sha256"), unsignedPayload),
+		user: user, region: region, at: at, payload: cmp.Or(req.Header.Get("X-Amz-Content-Sha256"), unsignedPayload),
 	}
 	for name, values := range req.URL.Query() {
 		r.query[name] = values[0]
