@@ -71,7 +71,7 @@ func command(code *int) *cobra.Command {
 			return err
 		},
 	}
-	cmd.AddCommand(s3Command(code), diffCommand(code), manual.Command(cmd))
+	cmd.AddCommand(s3Command(code), diffCommand(code), consistencyCommand(code), manual.Command(cmd))
 	f := cmd.Flags()
 	f.StringVar(&o.auth, "auth", "", "auth URL of the endpoint, ending in /auth/v1.0")
 	f.StringVar(&o.owner.Name, "user", "test:tester", "owner of the account to test in, as account:name")
