@@ -88,7 +88,13 @@ func readPolicy(s *Section, index int) policy.Policy {
 		Default: s.Bool("default", false), Deprecated: s.Bool("deprecated", false),
 		Type: policy.Type(s.String("policy_type", string(policy.Replication))),
 	}
-	known := []string{"name", "aliases", "default", "deprecated", "policy_type", "diskfile_module"}
+	known := []string{"name", "aliases", "default", "deprecated", "policy_type", "diskfile_module", "consistency"}
+	switch consistency := s.String("consistency", "eventual"); consistency {
+	case "eventual", "strong":
+		p.Strong = consistency == "strong"
+	default:
+		s.Fail("consistency", "must be eventual or strong")
+	}
 	if p.Type == policy.ErasureCoding {
 		p.EC = readEC(s)
 		known = append(known, "ec_type", "ec_num_data_fragments", "ec_num_parity_fragments", "ec_object_segment_size", "ec_duplication_factor")

@@ -23,6 +23,8 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -30,9 +32,10 @@ import (
 // Server is the container server.
 type Server struct {
 	*server.Base
-	accounts  *backend.Client
-	syncTo    *syncCheck
-	syncStore *syncstore.Store
+	accounts    *backend.Client
+	syncTo      *syncCheck
+	syncStore   *syncstore.Store
+	replication *replication.Server
 
 	savedHeaders map[string]bool
 	reservations *reservations
@@ -64,12 +67,20 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 		reservations: newReservations(),
 	}
 	s.syncStore = syncstore.New(h.FS, s.Devices())
-	repl := replication.New(h, s.Pool, s.Devices(), broker.ContainersDir)
-	s.SetMethods(map[string]server.Method{
+	s.replication = replication.New(h, s.Pool, s.Devices(), broker.ContainersDir)
+	methods := map[string]server.Method{
 		http.MethodPut: s.put, http.MethodPost: s.post, http.MethodGet: s.get,
 		http.MethodHead: s.head, http.MethodDelete: s.delete,
 		"UPDATE": s.update,
-	}, repl.Serve)
+	}
+	if sw.Policies.HasStrong() {
+		methods[quorum.MethodExport], methods[quorum.MethodImport] = s.export, s.importState
+		for name, method := range methods {
+			methods[name] = s.voting(method)
+		}
+		methods[caspaxos.MethodVote] = s.vote
+	}
+	s.SetMethods(methods, s.replication.Serve)
 	return s, nil
 }
 

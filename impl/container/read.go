@@ -28,7 +28,8 @@ func (s *Server) head(ctx context.Context, req *web.Request) *web.Response {
 	}
 	resp, err := s.view(ctx, req, q.Target, func(x *broker.ContainerTx, info *broker.ContainerInfo) (*web.Response, error) {
 		if info.Deleted() {
-			return notFound(info), nil
+			resp := notFound(info)
+			return resp, setState(req, resp.Header, x, info)
 		}
 		h, err := s.fullHeaders(x, info)
 		if err != nil {
@@ -37,7 +38,7 @@ func (s *Server) head(ctx context.Context, req *web.Request) *web.Response {
 		h.Set("Content-Type", q.Format+"; charset=utf-8")
 		resp := web.Empty(http.StatusNoContent)
 		resp.Header = h
-		return resp, nil
+		return resp, setState(req, h, x, info)
 	})
 	if err != nil {
 		return s.Fail(req, err)

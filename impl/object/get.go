@@ -24,11 +24,22 @@ func (c *call) get(_ context.Context) *web.Response {
 	}
 	if id := c.Header.Get(swift.CopyIDHeader); id != "" && id != swift.AnyCopy {
 		opt = diskfile.OptionsForCopy(id)
+	} else if power, ok := c.votePower(); ok {
+		return c.getVoting(power, opt)
 	}
 	f, err := c.openVerified(opt)
 	if err != nil {
 		return c.openErrorResponse(err)
 	}
+	resp, err := c.serveFile(f)
+	if err != nil {
+		return c.openErrorResponse(err)
+	}
+	return resp
+}
+
+// serveFile responds to a GET or HEAD with an open object, which it takes ownership of.
+func (c *call) serveFile(f *diskfile.File) (*web.Response, error) {
 	resp := &web.Response{Status: http.StatusOK, Header: http.Header{}, Body: http.NoBody, ContentLength: f.Size}
 	c.setObjectHeaders(resp.Header, f)
 	if info.RequiresMajority(c.Request) { // the proxy merges the metadata of several replicas
@@ -40,14 +51,14 @@ func (c *call) get(_ context.Context) *web.Response {
 	c.Header.Del("If-Range")
 	if c.Method == http.MethodHead {
 		f.Close()
-		return web.Conditional(c.Request, resp, web.ConditionalOptions{})
+		return web.Conditional(c.Request, resp, web.ConditionalOptions{}), nil
 	}
 	body, err := f.Body(diskfile.BodyOptions{Entire: wantsAll(c.Header.Get("Range"), f.Size), KeepCache: c.keepCache(f.Metadata)})
 	if err != nil {
-		return c.openErrorResponse(err)
+		return nil, err
 	}
 	resp.Body = web.Track("object "+c.Path, body)
-	return web.Conditional(c.Request, resp, web.ConditionalOptions{})
+	return web.Conditional(c.Request, resp, web.ConditionalOptions{}), nil
 }
 
 // openVerified opens the object, and first verifies its body if the request requires it.

@@ -29,6 +29,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/lib/quorum"
 	"apus/impl/policy"
 	"apus/impl/queue/expiry"
 	"apus/impl/storage/devices"
@@ -148,6 +149,7 @@ type call struct {
 	containerDeleted atomic.Bool
 	// unansweredRows counts the conditional rows to which no container server has responded.
 	unansweredRows atomic.Int32
+	rowVotes       rowVotes
 }
 
 type method struct {
@@ -165,6 +167,9 @@ var methods = map[string]method{
 	http.MethodDelete:     {run: (*call).delete, write: true},
 	caspaxos.MethodVote:   {run: (*call).vote, partition: true},
 	caspaxos.MethodAccept: {run: (*call).accept, write: true},
+	quorum.MethodSendRow:  {run: (*call).sendRow, write: true},
+	quorum.MethodExport:   {run: (*call).export},
+	quorum.MethodImport:   {run: (*call).importState},
 	"REPLICATE":           {run: (*call).replicate, replication: true},
 	"SSYNC":               {run: (*call).ssync, replication: true},
 }
@@ -219,7 +224,11 @@ func (s *Server) handle(ctx context.Context, req *web.Request) *web.Response {
 	if resp := c.resolve(m); resp != nil {
 		return resp
 	}
-	return m.run(c, ctx)
+	resp := m.run(c, ctx)
+	if power, ok := c.votePower(); ok && m.write {
+		c.addVote(power, resp)
+	}
+	return resp
 }
 
 // resolve determines the request's policy, device, object or partition, and timestamp. It

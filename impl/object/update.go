@@ -13,6 +13,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/db/merge"
 	"apus/impl/event"
+	"apus/impl/lib/quorum"
 	"apus/impl/policy"
 	"apus/impl/rare"
 	"apus/impl/storage/diskfile"
@@ -121,6 +122,8 @@ type update struct {
 	containerDeleted *atomic.Bool
 	// unanswered, if not nil, is decremented when the container server has responded.
 	unanswered *atomic.Int32
+	// votes, if not nil, receives the vote of the container server that stores the row.
+	votes *rowVotes
 }
 
 // updateContainers sends the updates for the expirer's queue and for the object's listing row.
@@ -174,6 +177,9 @@ func (c *call) containerUpdates(op string, row map[string]string) []update {
 	if c.Header.Get(merge.RequireContainer) != "" {
 		proto.containerDeleted, proto.unanswered = &c.containerDeleted, &c.unansweredRows
 		c.unansweredRows.Store(int32(len(hosts)))
+	}
+	if _, ok := c.votePower(); ok {
+		proto.votes = &c.rowVotes
 	}
 	list := make([]update, len(hosts))
 	for i := range hosts {
@@ -298,6 +304,9 @@ func (u *update) trySend(ctx context.Context) bool {
 	if u.containerDeleted != nil { // not saved in async_pending: by the time of a retry, the client has seen success
 		h.Set(merge.RequireContainer, "true")
 	}
+	if u.votes != nil {
+		h.Set(quorum.Header, "0")
+	}
 	resp, err := u.s.updates.client.Do(ctx, &backend.Request{
 		Method: u.op, Addr: u.host, Path: "/" + u.device + "/" + u.part + "/" + target + "/" + u.object.Object,
 		Header: h,
@@ -310,6 +319,9 @@ func (u *update) trySend(ctx context.Context) bool {
 		return false
 	}
 	defer resp.Discard()
+	if resp.OK() && u.votes != nil {
+		u.votes.add(u.host+"/"+u.device, resp.Header)
+	}
 	if resp.OK() {
 		return true
 	}

@@ -29,6 +29,8 @@ type Policy struct {
 	Deprecated bool
 	Type       Type
 	EC         *EC // of a policy of type ErasureCoding, else nil
+	// Strong makes the policy strongly consistent; see package quorum.
+	Strong bool
 }
 
 // DataDir returns the directory on a device that holds the policy's objects.
@@ -56,6 +58,7 @@ type Set struct {
 	byName  map[string]*Policy // upper case, names and aliases
 	all     []*Policy          // by index
 	def     *Policy
+	strong  bool
 }
 
 // Default returns the Set of a swift.conf without policies: one replicated "Policy-0".
@@ -122,6 +125,10 @@ func (s *Set) add(p *Policy) error {
 			return err
 		}
 	}
+	if p.Strong && p.Type == ErasureCoding {
+		return errors.New("consistency = strong is not available with erasure coding; remove it, or use a replicated policy")
+	}
+	s.strong = s.strong || p.Strong
 	for i, name := range append([]string{p.Name}, p.Aliases...) {
 		key := strings.ToUpper(name)
 		if i > 0 && name == p.Name {
@@ -160,3 +167,11 @@ func (s *Set) ByIndex(i int) *Policy { return s.byIndex[i] }
 
 // ByName returns the policy with this name or alias, ignoring case, or nil.
 func (s *Set) ByName(name string) *Policy { return s.byName[strings.ToUpper(name)] }
+
+// HasStrong reports whether any policy is strongly consistent. The set may be nil.
+func (s *Set) HasStrong() bool { return s != nil && s.strong }
+
+// IsStrong reports whether there is a strongly consistent policy with index i. The set may be nil.
+func (s *Set) IsStrong(i int) bool {
+	return s.HasStrong() && s.byIndex[i] != nil && s.byIndex[i].Strong
+}

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"math"
 
 	"apus/impl/host"
 	"apus/impl/ring"
@@ -16,6 +17,9 @@ func (s *Set) Rings(fs host.FS, dir string) *ring.Store {
 			if p.RingName() == name {
 				return p.Fits(r)
 			}
+			if name == "container" && p.Strong {
+				return p.checkVoters(r)
+			}
 		}
 		return nil
 	}
@@ -23,11 +27,24 @@ func (s *Set) Rings(fs host.FS, dir string) *ring.Store {
 }
 
 // Fits returns an error unless the ring has exactly one replica for each fragment of the
-// policy.
+// policy, or enough replicas for strong consistency.
 func (p *Policy) Fits(r *ring.Ring) error {
+	if p.Strong {
+		return p.checkVoters(r)
+	}
 	if p.EC == nil || r.ReplicaCount() == float64(p.EC.Nodes()) {
 		return nil
 	}
 	return fmt.Errorf("ring has %g replicas, but policy %s needs exactly %d: (%d data + %d parity fragments) * %d; fix it with swift-ring-builder set_replicas",
 		r.ReplicaCount(), p.Name, p.EC.Nodes(), p.EC.Data, p.EC.Parity, p.EC.Duplication)
+}
+
+// checkVoters returns an error unless a majority of the replicas survives the replacement of a device.
+func (p *Policy) checkVoters(r *ring.Ring) error {
+	n := r.ReplicaCount()
+	if n >= 3 && n == math.Trunc(n) || n == 1 && len(r.Devices()) == 1 {
+		return nil
+	}
+	return fmt.Errorf("ring has %g replicas, but the strong consistency of policy %s needs a whole number from 3, or a single device; "+
+		"fix it with swift-ring-builder set_replicas, or remove consistency = strong", n, p.Name)
 }

@@ -14,6 +14,7 @@ import (
 // rsync, container updates and database replication, through Python Swift nodes too.
 const (
 	deletionTag   = 0xde
+	nonceTag      = 0x5c // see WithNonce
 	tagShift      = 56
 	counterBits   = 16
 	deletionLimit = 1 << (tagShift - counterBits)
@@ -46,10 +47,10 @@ func (t Timestamp) DeletedAt() Timestamp {
 	return Timestamp{ticks: max(t.ticks, seconds*TicksPerSecond)}
 }
 
-// Counter returns the offset without any recorded deletion time, that is, the increments added
+// Counter returns the offset without any recorded deletion time or nonce, that is, the increments added
 // by daemons.
 func (t Timestamp) Counter() uint64 {
-	if t.offset>>tagShift != deletionTag {
+	if tag := t.offset >> tagShift; tag != deletionTag && tag != nonceTag {
 		return t.offset
 	}
 	return t.offset % (1 << counterBits)
@@ -60,4 +61,10 @@ func (t Timestamp) Counter() uint64 {
 // is not before t if the offset is not less than first.
 func DeletionOffsets(t Timestamp) (prefix, first string) {
 	return fmt.Sprintf("%x", deletionTag), fmt.Sprintf("%x%010x0000", deletionTag, max(t.CeilSeconds(), 0))
+}
+
+// WithNonce returns t with an offset that tells apart writes of the same tick. It has the form of a
+// backdated tombstone's, with the tag 5c and 40 bits of the nonce, and so sorts before those.
+func (t Timestamp) WithNonce(nonce uint64) Timestamp {
+	return Timestamp{t.ticks, nonceTag<<tagShift | nonce%deletionLimit<<counterBits}
 }

@@ -54,7 +54,7 @@ func (p *pass) reconcile(ctx context.Context, e misplaced.Entry, log *slog.Logge
 			p.stats.count(ctx, log, slog.LevelDebug, "found_object", "destination is newer than queue", "found", have.Internal())
 			return p.clean(ctx, e, log)
 		}
-		if have.Offset() == 0 { // a client's write, which replication spreads to the other nodes
+		if have.Offset() == 0 || have.Counter() == 0 && have.DeletedAt() == have { // a client's write, which replication spreads to the other nodes
 			p.stats.count(ctx, log, slog.LevelDebug, "unavailable_destination", "too few nodes have the destination object", "found", have.Internal())
 			return false
 		}

@@ -52,3 +52,17 @@ func readStates(t *Tx, policy int, o ListOptions, deleted bool) ([]ObjectState, 
 	err := l.list(t, o)
 	return out, err
 }
+
+// RowsNamed returns the objects and tombstones with the given sorted names, including those in a
+// file that is being sharded.
+func (x *ContainerTx) RowsNamed(names []string) (items []Item, err error) {
+	read := func(file *ContainerTx) error {
+		return file.t.lookUp("object", objectColumns, len(names), func(i int) string { return names[i] }, func(s *sqlite3.Stmt) {
+			items = append(items, ObjectItem(s.ColumnInt64(0), readObject(s)))
+		})
+	}
+	if err = read(x); err == nil && len(x.t.f.Present) > 1 {
+		err = x.ViewSource(read)
+	}
+	return items, err
+}

@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"encoding/json"
+	"math"
 	"net/http"
 
 	"apus/impl/db/broker"
@@ -58,6 +59,16 @@ func (s *Server) sync(ctx context.Context, d Database, c *store.Container, call 
 		return nil, err
 	}
 	return web.Text(http.StatusOK, string(text), "text/html; charset=UTF-8"), nil
+}
+
+// Adopt merges the metadata, timestamps and policy of another replica of a container, but no sync point.
+func (s *Server) Adopt(ctx context.Context, c *store.Container, other Sync) error {
+	other.Point, other.Hash = math.MaxInt64, ""
+	resp, err := s.sync(ctx, c, c, other)
+	if err == nil {
+		resp.Discard()
+	}
+	return err
 }
 
 // policyWins reports whether the caller's policy should replace the local one.

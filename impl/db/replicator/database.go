@@ -245,6 +245,11 @@ func (s *dbTask) revert(ctx context.Context, results []*peer) (removed bool, err
 	if !s.enoughReplicas(results) {
 		return false, nil
 	}
+	if s.db.container != nil && !s.wrongPart {
+		if err := s.voters(s.device).Discard(partitionName(s.homePart)); err != nil {
+			return false, err
+		}
+	}
 	removed, err = s.db.RemoveIf(ctx, func(now *broker.ReplicationInfo) bool {
 		if now.ContainerReplication != nil && now.ShardMaxRow != s.info.ShardMaxRow &&
 			!slices.ContainsFunc(results, func(x *peer) bool { return x.sentShardRow == now.ShardMaxRow }) {

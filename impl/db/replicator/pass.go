@@ -39,6 +39,9 @@ func (p *pass) run(ctx context.Context) error {
 	p.host.Log.Info("Beginning replication run")
 	p.replicateAll(ctx, p.jobs(ctx))
 	p.replicateAll(ctx, slices.Values(p.queues.take()))
+	if p.kind == containers && p.swift.Policies.HasStrong() {
+		p.updateMemberships(ctx)
+	}
 	p.full.log(p.host.Log)
 	p.host.Log.Info("Replication run OVER")
 	stats := p.tally.end(p.host)

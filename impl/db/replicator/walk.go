@@ -62,16 +62,23 @@ func (d *datadir) next(ctx context.Context) (job, bool) {
 }
 
 // partition lists the databases of a partition, and removes empty directories.
-func (d *datadir) partition(ctx context.Context, number uint32) (jobs []job) {
+func (d *datadir) partition(ctx context.Context, number uint32) []job {
 	part := d.pass.beginPartition(d.device, number)
+	jobs := d.databases(ctx, part, part.markUnreadable)
+	part.expect(len(jobs))
+	return d.pass.skipUnchanged(ctx, jobs)
+}
+
+// databases returns a job for each database of a partition. It calls failed for each directory that it cannot read.
+func (d *datadir) databases(ctx context.Context, part *partition, failed func()) (jobs []job) {
 	list := func(dir string) []string {
 		names, err := d.pass.readDir(dir)
 		if err != nil {
-			part.markUnreadable()
+			failed()
 		}
 		return names
 	}
-	dir := path.Join(d.root, strconv.FormatUint(uint64(number), 10))
+	dir := path.Join(d.root, partitionName(part.number))
 	suffixes := list(dir)
 	for _, suffix := range suffixes {
 		hashes := list(path.Join(dir, suffix))
@@ -84,9 +91,10 @@ func (d *datadir) partition(ctx context.Context, number uint32) (jobs []job) {
 		d.pass.prune(path.Join(dir, suffix), hashes)
 	}
 	d.pass.prune(dir, suffixes)
-	part.expect(len(jobs))
-	return d.pass.skipUnchanged(ctx, jobs)
+	return jobs
 }
+
+func partitionName(number uint32) string { return strconv.FormatUint(uint64(number), 10) }
 
 // prune removes a directory if readDir found it empty. The removal fails if it has been filled
 // since.

@@ -69,6 +69,9 @@ func QuarantineDir(fsys host.FS, device, datadir, dir string) error {
 	if err := fsys.MkdirAll(to, 0o755); err != nil {
 		return err
 	}
+	if err := discardVoter(fsys, device, datadir, dir); err != nil {
+		return err
+	}
 	if err := fsys.Rename(dir, path.Join(to, path.Base(dir)+"-"+uuid.NewString())); err != nil {
 		return err
 	}

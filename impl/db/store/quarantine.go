@@ -7,10 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"strings"
 
 	"github.com/google/uuid"
 
 	"apus/impl/db/broker"
+	"apus/impl/db/voters"
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/rare"
@@ -43,6 +45,9 @@ func (d *db) quarantine(reason error) error {
 	fsys, device := d.pool.host.FS, broker.DeviceOf(d.file)
 	target := path.Join(device, "quarantined", d.kind.Datadir, path.Base(d.dir))
 	if err := fsys.MkdirAll(path.Dir(target), 0o755); err != nil {
+		return err
+	}
+	if err := discardVoter(fsys, device, d.kind.Datadir, d.dir); err != nil {
 		return err
 	}
 	if _, err := fsys.Stat(target); err == nil {
@@ -85,4 +90,14 @@ func (d *db) unreadable() bool {
 		}
 	}
 	return false
+}
+
+// discardVoter ends the device's voter membership in the partition that contains dir, which is about to be lost.
+func discardVoter(fsys host.FS, device, datadir, dir string) error {
+	if datadir != broker.ContainersDir {
+		return nil
+	}
+	below := strings.TrimPrefix(strings.TrimPrefix(dir, path.Join(device, datadir)), "/")
+	partition, _, _ := strings.Cut(below, "/")
+	return voters.Device{FS: fsys, Path: device}.Discard(partition)
 }

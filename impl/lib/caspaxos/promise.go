@@ -37,12 +37,15 @@ type Promise struct {
 	// Lost is the timestamp of the newest version that the device had to discard. Until it has
 	// that version or a newer one, its vote does not count for this name.
 	Lost swift.Timestamp `json:"lost"`
+	// LostMetadata, if not zero, is the timestamp of metadata that was discarded with it. Only strongly
+	// consistent reads depend on it.
+	LostMetadata swift.Timestamp `json:"lost_metadata,omitzero"`
 }
 
 // withFloor returns the effective promise: v, or a promise of the floor if v is below it.
 func (s Membership) withFloor(v Promise) Promise {
 	if v.Ballot.Before(s.Floor) {
-		return Promise{Name: v.Name, Ballot: s.Floor, Lost: v.Lost}
+		return Promise{Name: v.Name, Ballot: s.Floor, Lost: v.Lost, LostMetadata: v.LostMetadata}
 	}
 	return v
 }
@@ -69,6 +72,9 @@ func (s Membership) PromiseBallot(v Promise, now State, seen, ballot swift.Times
 	p := Promise{Name: v.Name, Ballot: ballot, By: by, Generation: s.Generation, Reported: now.Time, Doubt: v.doubt(now.Time)}
 	if now.Time.Before(v.Lost) {
 		p.Lost = v.Lost
+	}
+	if seen.Before(v.LostMetadata) {
+		p.LostMetadata = v.LostMetadata
 	}
 	return p, true
 }
@@ -117,5 +123,9 @@ func (v Promise) Merge(o Promise) Promise {
 	if !o.Ballot.After(v.Ballot) {
 		return v
 	}
-	return Promise{Name: v.Name, Ballot: o.Ballot, Lost: v.Lost}
+	return Promise{Name: v.Name, Ballot: o.Ballot, Lost: v.Lost, LostMetadata: v.LostMetadata}
 }
+
+// InDoubt reports whether a ballot above the current state was promised to a proposer that did not
+// know that state.
+func (v Promise) InDoubt(now swift.Timestamp) bool { return !v.doubt(now).IsZero() }

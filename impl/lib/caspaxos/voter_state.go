@@ -163,7 +163,7 @@ func (m *VoterState) Marshal() []byte {
 	var lines []byte
 	for _, v := range promises {
 		next := line{Promise: &v}.append(lines)
-		if len(next) > MaxFileSize/2 && v.Lost.IsZero() {
+		if len(next) > MaxFileSize/2 && v.Lost.IsZero() && v.LostMetadata.IsZero() {
 			if v.Ballot.After(m.Membership.Floor) {
 				m.Membership.Floor = v.Ballot
 			}
@@ -179,6 +179,14 @@ func (m *VoterState) MarkLost(name string, at swift.Timestamp) {
 	v := m.Promise(name)
 	if v.Lost.Before(at) {
 		v.Lost = at
+		m.setPromise(v)
+	}
+}
+
+// MarkLostMetadata is like MarkLost for the metadata of a POST.
+func (m *VoterState) MarkLostMetadata(name string, at swift.Timestamp) {
+	if v := m.Promise(name); v.LostMetadata.Before(at) {
+		v.LostMetadata = at
 		m.setPromise(v)
 	}
 }

@@ -48,7 +48,7 @@ type Job struct {
 	Positions   []int // the device's positions among the primaries; several if it is in the ring more than once
 	Handoff     bool  // the ring assigns the partition to other devices
 	Deferred    bool  // the job has been deferred once
-	HasBallots  bool  // the partition has voting state from conditional writes
+	HasBallots  bool  // the partition has voting state, or needs it
 	BallotsOnly bool  // the partition has only voting state and no objects
 
 	transfers chan struct{}    // semaphore for the worker's concurrent transfers
@@ -156,6 +156,9 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 	}
 	if err == nil {
 		withBallots, err = d.BallotPartitions(pol, r.PartPower())
+	}
+	if err == nil && pol.Strong { // a partition needs its voters before a node fails
+		withBallots = slices.Compact(slices.Sorted(slices.Values(append(withBallots, r.PartitionsOf(self)...))))
 	}
 	stats := p.Stats.ForDevice(self.Device)
 	if err != nil {

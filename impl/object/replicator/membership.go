@@ -16,77 +16,32 @@ import (
 	"apus/impl/object/ssync"
 	"apus/impl/rare"
 	"apus/impl/ring"
-	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 )
 
-// updateMembership maintains the voter membership of a partition with conditional writes (see
-// package caspaxos). The voter configuration follows the ring, and a device becomes a voter
-// once enough other voters have caught it up with all their data.
+// updateMembership maintains the voter membership of a partition with conditional writes or strong
+// consistency (see package caspaxos).
 func (u *update) updateMembership(ctx context.Context) {
-	votes := u.poll(ctx)
-	next := votes.NextStep()
-	if next.Op == caspaxos.OpJoin {
-		for _, id := range next.To {
-			if a, ok := u.sendVote(ctx, u.Ring.Primaries(u.Part), id, &caspaxos.Request{Op: caspaxos.OpJoin, Config: &next.Config}); ok {
-				votes.Responses[id] = a
-			}
-		}
-		votes = u.poll(ctx)
-		next = votes.NextStep()
-	}
-	for _, id := range next.To {
-		u.sendVote(ctx, u.Ring.Primaries(u.Part), id, &caspaxos.Request{Op: caspaxos.OpJoin, Config: &next.Config})
-	}
-	own := votes.Responses[u.Self.ID]
-	if next.Op != caspaxos.Ready || !own.Joined || !own.Config.Equal(&next.Config) {
-		return
-	}
-	for _, d := range repair.Others(u.Ring.Primaries(u.Part), u.Self) {
-		a, ok := votes.Responses[d.ID]
-		if ok && !(a.Joined && a.Config.Equal(&next.Config)) && !slices.Contains(next.To, d.ID) {
-			u.catchUp(ctx, d, a, next.Config)
-		}
-	}
-}
-
-// poll requests the membership of every primary.
-func (u *update) poll(ctx context.Context) *caspaxos.Votes {
 	devs := u.Ring.Primaries(u.Part)
-	v := &caspaxos.Votes{Ring: u.Ring.Info().Version, Responses: map[int]caspaxos.Response{}}
+	m := &caspaxos.Maintainer{
+		Ring: u.Ring.Info().Version, Self: u.Self.ID, Bootstrap: u.Policy.Strong,
+		Send: func(id int, req *caspaxos.Request) (caspaxos.Response, bool) { return u.sendVote(ctx, devs, id, req) },
+	}
 	for _, d := range devs {
-		v.IDs = append(v.IDs, d.ID)
-		if a, ok := u.sendVote(ctx, devs, d.ID, &caspaxos.Request{Op: caspaxos.OpQuery}); ok {
-			v.Responses[d.ID] = a
+		m.IDs = append(m.IDs, d.ID)
+	}
+	slices.Sort(m.IDs)
+	all, err := m.Advance()
+	if err != nil {
+		u.Log(ctx, slog.LevelError, err.Error(), u.LogAttrs()...)
+	}
+	for _, lagging := range all {
+		to := devs[slices.IndexFunc(devs, func(d *ring.Device) bool { return d.ID == lagging.ID })]
+		joined, err := m.CatchUp(lagging, func() error { return u.syncFully(ctx, to) })
+		if rare.SeatRegained.HitIf(joined); err != nil {
+			u.Log(ctx, slog.LevelInfo, "cannot yet catch up a new voter", append(u.LogAttrs(), slog.String("node", nodeName(to)), slog.Any("error", err))...)
 		}
 	}
-	slices.Sort(v.IDs)
-	return v
-}
-
-// catchUp sends a device all local data and then notifies it that it is caught up. It first
-// fences the local promises, because a proposer that holds one may rely on state that the
-// device had before it was wiped.
-func (u *update) catchUp(ctx context.Context, to *ring.Device, state caspaxos.Response, voters caspaxos.Config) {
-	devs := u.Ring.Primaries(u.Part)
-	if state.Incarnation == "" {
-		var ok bool
-		if state, ok = u.sendVote(ctx, devs, to.ID, &caspaxos.Request{Op: caspaxos.OpInit, By: diskfile.NewIncarnation()}); !ok {
-			return
-		}
-	}
-	own, ok := u.sendVote(ctx, devs, u.Self.ID, &caspaxos.Request{Op: caspaxos.OpFence})
-	if !ok || !own.Done || !own.Config.Equal(&voters) {
-		return
-	}
-	if err := u.syncFully(ctx, to); err != nil {
-		u.Log(ctx, slog.LevelInfo, "cannot yet catch up a new voter for conditional writes", append(u.LogAttrs(), slog.String("node", nodeName(to)), slog.Any("error", err))...)
-		return
-	}
-	a, ok := u.sendVote(ctx, devs, to.ID, &caspaxos.Request{
-		Op: caspaxos.OpCatchUp, From: u.Self.ID, Incarnation: state.Incarnation, Config: &voters, Floor: own.Floor, Promises: own.Promises,
-	})
-	rare.SeatRegained.HitIf(ok && a.Joined)
 }
 
 // syncFully rehashes all suffixes from disk, ignoring cached hashes, and sends the data that

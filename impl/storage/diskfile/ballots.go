@@ -86,6 +86,30 @@ func (o *Object) vote(a *caspaxos.Request, key ballotsKey, state LocalState) (re
 	return resp, err
 }
 
+// Voter returns the device's membership in the object's partition, and its promise for the object.
+// power is the partition power of the requester's ring.
+func (o *Object) Voter(power int) (caspaxos.Membership, caspaxos.Promise, error) {
+	key := o.ballotsKey()
+	key.power = power
+	m, err := o.dev.readState(key)
+	if err != nil {
+		return caspaxos.Membership{}, caspaxos.Promise{}, wrapError("diskfile.Voter", o.Dir, err)
+	}
+	return m.Membership, m.Promise(key.name), nil
+}
+
+// MergeOtherPowers brings in a write that the device has only under another partition power.
+func (o *Object) MergeOtherPowers(power int) error {
+	elsewhere, err := o.lastWriteElsewhere(power)
+	if err == nil && elsewhere.supersedes(swift.Timestamp{}) {
+		defer o.lock()()
+		if err = o.mergeFrom(elsewhere.at); notExist(err) {
+			err = nil
+		}
+	}
+	return wrapError("diskfile.Voter", o.Dir, err)
+}
+
 // errSplit refuses a request for an entire partition, of which each half has its own voting state.
 var errSplit = errors.New("the device has the voting state of a higher partition power; update the ring")
 
@@ -191,6 +215,9 @@ func (o *Object) recordLoss(files []string) error {
 	defer b.unlock()
 	return o.dev.updateBallots(b, func(m *caspaxos.VoterState) {
 		at := o.lastWrite(files)
+		if have := o.classify(files); o.Policy.Strong && have.Data != nil && have.Meta != nil && have.Meta.Timestamp.After(at) {
+			m.MarkLostMetadata(key.name, have.Meta.Timestamp)
+		}
 		if at.IsZero() {
 			at = swift.TimestampOf(o.dev.m.host.Clock.Now())
 			if v := m.Promise(key.name); v.Ballot.After(at) {

@@ -80,6 +80,8 @@ type Policy struct {
 	Replicas int
 	// EC, if set, makes the policy erasure-coded. Replicas is then the number of fragments.
 	EC *EC
+	// Strong makes the policy strongly consistent.
+	Strong bool
 }
 
 // EC holds the erasure coding parameters of a policy.
@@ -249,6 +251,9 @@ func (c *Cluster) SwiftConf() string {
 		}
 		if i == 0 {
 			b.lines([]string{"default = yes"})
+		}
+		if p.Strong {
+			b.lines([]string{"consistency = strong"})
 		}
 		b.lines(p.lines())
 	}

@@ -1,0 +1,205 @@
+package container
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"apus/impl/db/broker"
+	"apus/impl/db/replication"
+	"apus/impl/db/server"
+	"apus/impl/db/store"
+	"apus/impl/db/voters"
+	"apus/impl/lib/caspaxos"
+	"apus/impl/lib/quorum"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// This file serves the requests of strongly consistent policies; see package quorum.
+
+// votersOf returns the voting state of the device in a request's path, and the partition.
+func (s *Server) votersOf(req *web.Request) (d voters.Device, partition string, errResp *web.Response) {
+	device, rest, _ := strings.Cut(strings.TrimPrefix(req.Path, "/"), "/")
+	partition, _, _ = strings.Cut(rest, "/")
+	if _, err := strconv.ParseUint(partition, 10, 32); err != nil {
+		return d, "", web.Plain(http.StatusBadRequest, "Invalid path: %s", swift.QuotePath(req.Path))
+	}
+	return voters.Device{FS: s.Host.FS, Path: path.Join(s.Devices(), device)}, partition, s.CheckDevice(device)
+}
+
+// vote handles a membership request for a partition.
+func (s *Server) vote(_ context.Context, req *web.Request) *web.Response {
+	d, partition, errResp := s.votersOf(req)
+	if errResp != nil {
+		return errResp
+	}
+	var call caspaxos.Request
+	if errResp := s.readJSON(req, &call); errResp != nil {
+		return errResp
+	}
+	result, err := d.Vote(partition, &call)
+	return s.jsonResponse(req, result, err)
+}
+
+func (s *Server) readJSON(req *web.Request, v any) *web.Response {
+	body, release, errResp := s.ReadBody(req)
+	if errResp != nil {
+		return errResp
+	}
+	defer release()
+	if err := json.Unmarshal(body, v); err != nil {
+		return web.Plain(http.StatusBadRequest, "Invalid body of %s: %v", req.Method, err)
+	}
+	return nil
+}
+
+func (s *Server) jsonResponse(req *web.Request, v any, err error) *web.Response {
+	var text []byte
+	if err == nil {
+		text, err = json.Marshal(v)
+	}
+	if err != nil {
+		return s.Fail(req, err)
+	}
+	return web.Text(http.StatusOK, string(text), "application/json")
+}
+
+// voting adds the device's vote to the responses of a method, if the request asks for it. The device
+// counts if it has been a voter throughout the request.
+func (s *Server) voting(method server.Method) server.Method {
+	return func(ctx context.Context, req *web.Request) *web.Response {
+		if req.Header[quorum.Header] == nil {
+			return method(ctx, req)
+		}
+		d, partition, errResp := s.votersOf(req)
+		if errResp != nil {
+			return errResp
+		}
+		before, _ := d.Read(partition) // after an error it is no voter
+		resp := method(ctx, req)
+		v, _ := quorum.Parse(resp.Header) // a HEAD has set the state
+		if after, _ := d.Read(partition); before.Joined && before.Incarnation == after.Incarnation {
+			v.Config = quorum.ConfigOf(after)
+		}
+		resp.Header.Set(quorum.Header, v.String())
+		return resp
+	}
+}
+
+// setState describes the container's existence and settings in the response to a HEAD that asks for a vote.
+func setState(req *web.Request, h http.Header, x *broker.ContainerTx, info *broker.ContainerInfo) error {
+	if req.Header[quorum.Header] == nil {
+		return nil
+	}
+	meta, err := x.Metadata()
+	state, sum := quorum.State{Data: info.PutTimestamp, Type: info.DeleteTimestamp, Deleted: info.Deleted()}, fnv.New64a()
+	for _, name := range slices.Sorted(maps.Keys(meta)) {
+		fmt.Fprintf(sum, "%q%q%s", name, meta[name].Value, meta[name].Timestamp)
+		if at, _ := swift.ParseTimestamp(meta[name].Timestamp); at.After(state.Meta) { // an invalid one is zero
+			state.Meta = at
+		}
+	}
+	state.Digest = fmt.Sprintf("%d.%x", info.Policy, sum.Sum64())
+	h.Set(quorum.Header, quorum.Vote{State: state}.String())
+	return err
+}
+
+// exported is the body of an import: some rows of a replica, or else its existence and settings.
+type exported struct {
+	Rows     []broker.Item     `json:"rows,omitempty"`
+	Settings *replication.Sync `json:"settings,omitempty"`
+}
+
+// export responds with the rows whose names the body lists, or with the settings if it lists none.
+func (s *Server) export(ctx context.Context, req *web.Request) *web.Response {
+	t, errResp := server.Split(req, 4, 4)
+	var names []string
+	if errResp == nil {
+		errResp = s.CheckDevice(t.Device)
+	}
+	if errResp == nil {
+		errResp = s.readJSON(req, &names)
+	}
+	if errResp != nil {
+		return errResp
+	}
+	slices.Sort(names)
+	var out exported
+	view := s.container(t).ViewStale // which is current in all but rows, and works on a full disk
+	if len(names) > 0 {
+		view = s.container(t).View
+	}
+	err := view(ctx, func(x *broker.ContainerTx) error {
+		info, err := x.Tx().ReplicationInfo()
+		switch {
+		case err != nil:
+		case len(names) > 0:
+			if out.Rows, err = x.RowsNamed(names); err == nil && countNames(out.Rows) < len(names) {
+				err = swift.E("container.EXPORT", req.Path, swift.Conflict, fmt.Errorf("some of %d rows have moved", len(names)))
+			}
+		default:
+			out.Settings = &replication.Sync{
+				ID: info.ID, CreatedAt: info.CreatedAt, PutTimestamp: info.PutTimestamp, DeleteTimestamp: info.DeleteTimestamp,
+				Policy: &replication.SyncPolicy{StatusChangedAt: info.StatusChangedAt, Count: info.Count, Index: info.Policy},
+			}
+			out.Settings.Metadata, err = x.Metadata()
+		}
+		return err
+	})
+	return s.jsonResponse(req, out, err)
+}
+
+func countNames(rows []broker.Item) int {
+	names := map[string]bool{}
+	for _, r := range rows {
+		names[r.Object().Name] = true
+	}
+	return len(names)
+}
+
+// importState merges the result of another replica's export, as replication would.
+func (s *Server) importState(ctx context.Context, req *web.Request) *web.Response {
+	t, errResp := server.Split(req, 4, 4)
+	var in exported
+	if errResp == nil {
+		errResp = s.CheckSpace(t.Device)
+	}
+	if errResp == nil {
+		errResp = s.readJSON(req, &in)
+	}
+	if errResp != nil {
+		return errResp
+	}
+	b, err := s.container(t), error(nil)
+	if in.Settings == nil || in.Settings.Policy == nil {
+		err = b.MergeItems(ctx, in.Rows, "")
+	} else if err = s.adopt(ctx, b, *in.Settings); err == nil {
+		s.updateSyncStore(ctx, b, req)
+	}
+	if err != nil {
+		return s.Fail(req, err)
+	}
+	return web.Empty(http.StatusOK)
+}
+
+// adopt merges the settings of another replica, and first creates the database if it is missing.
+func (s *Server) adopt(ctx context.Context, b *store.Container, other replication.Sync) error {
+	err := s.replication.Adopt(ctx, b, other)
+	if !swift.Is(err, swift.NotFound) {
+		return err
+	}
+	put, _ := swift.ParseTimestamp(other.PutTimestamp) // zero if rows have created the database
+	err = b.Create(ctx, broker.ContainerInit{PutTimestamp: put, Policy: other.Policy.Index, Metadata: other.Metadata, Limits: s.Swift.Limits})
+	if err != nil && !swift.Is(err, swift.Conflict) {
+		return err
+	}
+	return s.replication.Adopt(ctx, b, other)
+}

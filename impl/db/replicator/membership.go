@@ -1,0 +1,145 @@
+package replicator
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"path"
+	"slices"
+	"time"
+
+	"apus/impl/client/backend"
+	"apus/impl/db/broker"
+	"apus/impl/db/store"
+	"apus/impl/db/voters"
+	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
+	"apus/impl/ring"
+)
+
+func (p *pass) voters(d *ring.Device) voters.Device {
+	return voters.Device{FS: p.host.FS, Path: path.Join(p.devices.Root, d.Device)}
+}
+
+// membershipBudget limits the time that a pass spends on polling voters, and again on catching them up.
+// The partitions of a large ring take several passes, in random order.
+const membershipBudget = 30 * time.Second
+
+// updateMemberships maintains the voters of the local partitions of the container ring, which
+// strongly consistent policies need; see package quorum.
+func (p *pass) updateMemberships(ctx context.Context) {
+	var steps, catchUps []func()
+	down := map[string]bool{} // servers that have not responded in this pass
+	for _, self := range p.local {
+		for _, number := range p.ring.PartitionsOf(self) {
+			if p.wants(self, number) {
+				steps = append(steps, func() { catchUps = append(catchUps, p.advance(ctx, self, number, down)...) })
+			}
+		}
+	}
+	run := func(work []func()) {
+		rand.Shuffle(len(work), func(i, j int) { work[i], work[j] = work[j], work[i] })
+		for sw := host.StartStopwatch(); len(work) > 0 && sw.Elapsed() < membershipBudget && ctx.Err() == nil; work = work[1:] {
+			work[0]()
+		}
+	}
+	// The rows that the previous configurations have acknowledged must be visible to this process.
+	if run(steps); len(catchUps) > 0 && host.Sleep(ctx, store.VisibilityDelay) == nil {
+		run(catchUps)
+	}
+}
+
+// advance moves the voters of a partition to its primaries, and returns the catch-ups that remain.
+func (p *pass) advance(ctx context.Context, self *ring.Device, number uint32, down map[string]bool) (catchUps []func()) {
+	m := p.maintainer(ctx, self, number, down)
+	lagging, err := m.Advance()
+	if err != nil {
+		p.host.Log.Error(err.Error(), "device", self.Device, "partition", number)
+	}
+	for _, to := range lagging {
+		catchUps = append(catchUps, func() {
+			if _, err := m.CatchUp(to, func() error { return p.syncFully(ctx, self, number, p.primary(number, to.ID)) }); err != nil {
+				p.host.Log.Info("cannot yet catch up a new voter", "device", self.Device, "partition", number, "error", err.Error())
+			}
+		})
+	}
+	return catchUps
+}
+
+func (p *pass) primary(partition uint32, id int) *ring.Device {
+	devs := p.ring.Primaries(partition)
+	return devs[slices.IndexFunc(devs, func(d *ring.Device) bool { return d.ID == id })]
+}
+
+func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint32, down map[string]bool) *caspaxos.Maintainer {
+	m := &caspaxos.Maintainer{Ring: p.ring.Info().Version, Self: self.ID, Bootstrap: true}
+	for _, d := range p.ring.Primaries(partition) {
+		m.IDs = append(m.IDs, d.ID)
+	}
+	slices.Sort(m.IDs)
+	m.Send = func(id int, req *caspaxos.Request) (a caspaxos.Response, ok bool) {
+		to := p.primary(partition, id)
+		if req.Device, req.Power = id, p.ring.PartPower(); id == self.ID {
+			a, err := p.voters(self).Vote(partitionName(partition), req)
+			return a, err == nil
+		}
+		body, err := json.Marshal(req)
+		if err != nil || down[to.ReplicationAddr()] {
+			return a, false
+		}
+		resp, err := p.client.Do(ctx, &backend.Request{
+			Method: caspaxos.MethodVote, Addr: to.ReplicationAddr(), Path: "/" + to.Device + "/" + partitionName(partition),
+			Header: http.Header{"User-Agent": {p.kind.name + "-replicator"}}, Body: bytes.NewReader(body), ContentLength: int64(len(body)),
+		})
+		if down[to.ReplicationAddr()] = err != nil; err != nil {
+			return a, false
+		}
+		text, err := resp.ReadAll(maxResponseSize)
+		return a, err == nil && resp.Status == http.StatusOK && json.Unmarshal(text, &a) == nil
+	}
+	return m
+}
+
+// syncFully brings all databases of a partition up to date on another device.
+func (p *pass) syncFully(ctx context.Context, self *ring.Device, number uint32, to *ring.Device) (err error) {
+	dir := &datadir{pass: p, device: self, root: path.Join(p.devices.Root, self.Device, p.kind.datadir)}
+	jobs := dir.databases(ctx, &partition{number: number}, func() { err = errors.New("a directory cannot be read") })
+	for _, j := range jobs {
+		if err != nil {
+			break
+		}
+		s := &dbTask{job: j, pass: p, db: p.open(j.file)}
+		var done bool
+		if _, done, err = s.prepare(ctx); done || err != nil || s.wrongPart {
+			continue
+		}
+		x := &peer{dbTask: s, node: to}
+		if x.replicate(ctx); !x.ok {
+			return fmt.Errorf("%s is not up to date on %s/%s", j.file, x.addr(), to.Device)
+		}
+		if p.swift.Policies.IsStrong(s.info.Policy) {
+			err = s.db.container.View(ctx, checkRowsReplicate)
+		}
+	}
+	return err
+}
+
+// checkRowsReplicate returns an error if the database has rows that only the sharder passes on.
+func checkRowsReplicate(x *broker.ContainerTx) error {
+	if begun, err := x.ShardingInitiated(); err != nil || !begun {
+		return err
+	}
+	required, err := x.ShardingRequired()
+	if err != nil {
+		return err
+	}
+	rows, err := x.Tx().ItemsSince(-1, 1)
+	if err == nil && (required || len(rows) > 0) {
+		err = fmt.Errorf("%s has rows that have not moved to their shards yet", x.FileName())
+	}
+	return err
+}

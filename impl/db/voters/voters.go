@@ -1,0 +1,147 @@
+// Package voters stores a device's voter membership in the partitions of the container ring, which
+// strongly consistent policies need. Each partition has a file <device>/ballots/containers/<partition>
+// in the format of package caspaxos.
+package voters
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"time"
+
+	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
+	"apus/impl/swift"
+)
+
+// Device is the voting state of the device with a path.
+type Device struct {
+	FS   host.FS
+	Path string
+}
+
+func (d Device) dir() string { return path.Join(d.Path, "ballots", "containers") }
+
+// Read returns the membership in a partition, which is the zero value if there is none.
+func (d Device) Read(partition string) (caspaxos.Membership, error) {
+	m, err := d.load(partition)
+	if err != nil {
+		return caspaxos.Membership{}, err
+	}
+	return m.Membership, nil
+}
+
+// load returns an empty state for a missing or corrupt file, as on a wiped device.
+func (d Device) load(partition string) (*caspaxos.VoterState, error) {
+	f, err := d.FS.OpenFile(path.Join(d.dir(), partition), host.ReadOnly, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return caspaxos.NewVoterState(), nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close() // only read from
+	text, err := io.ReadAll(io.LimitReader(f, caspaxos.MaxFileSize))
+	if err != nil {
+		return nil, err
+	}
+	if m, err := caspaxos.Parse(text, ""); err == nil {
+		return m, nil
+	}
+	return caspaxos.NewVoterState(), nil
+}
+
+// Vote handles a membership request, and returns once the outcome is durable.
+func (d Device) Vote(partition string, req *caspaxos.Request) (resp caspaxos.Response, err error) {
+	if req.Op != caspaxos.OpQuery {
+		unlock, err := d.lock()
+		if err != nil {
+			return resp, err
+		}
+		defer unlock()
+	}
+	m, err := d.load(partition)
+	if err != nil {
+		return resp, err
+	}
+	resp = m.Handle(req, "", caspaxos.State{}, swift.Timestamp{})
+	if changes, _ := m.Changes(0); len(changes) > 0 {
+		err = d.replace(partition, m.Marshal())
+	}
+	return resp, err
+}
+
+// replace makes a file durable before it appears under its name, and the name before it returns.
+func (d Device) replace(partition string, text []byte) error {
+	tmp := path.Join(d.dir(), ".new")
+	f, err := d.FS.OpenFile(tmp, host.ReadWrite|host.Create, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(text, 0)
+	if err = errors.Join(err, f.Truncate(int64(len(text))), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := d.FS.Rename(tmp, path.Join(d.dir(), partition)); err != nil {
+		return err
+	}
+	return d.FS.SyncDir(d.dir())
+}
+
+// Discard durably ends the membership in a partition, or in all if partition is empty. It must precede
+// the removal of a database that the partition's other voters still need.
+func (d Device) Discard(partition string) error {
+	if _, err := d.FS.Stat(path.Join(d.dir(), partition)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	unlock, err := d.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	names := []string{partition}
+	if partition == "" {
+		var entries []fs.DirEntry
+		entries, err = d.FS.ReadDir(d.dir())
+		names = nil
+		for _, e := range entries {
+			names = append(names, e.Name())
+		}
+	}
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == lockName }) {
+		if removeErr := d.FS.Remove(path.Join(d.dir(), name)); !errors.Is(removeErr, fs.ErrNotExist) {
+			err = errors.Join(err, removeErr)
+		}
+	}
+	return errors.Join(err, d.FS.SyncDir(d.dir()))
+}
+
+const (
+	lockName    = ".lock"
+	lockTimeout = 10 * time.Second
+)
+
+// lock excludes other changes of the device's memberships, also by other processes.
+func (d Device) lock() (unlock func(), err error) {
+	f, err := d.FS.OpenFile(path.Join(d.dir(), lockName), host.ReadWrite, 0)
+	if errors.Is(err, fs.ErrNotExist) { // the lock file shows that the directories are durable
+		if err := errors.Join(d.FS.MkdirAll(d.dir(), 0o755), d.FS.SyncDir(path.Dir(d.dir())), d.FS.SyncDir(d.Path)); err != nil {
+			return nil, err
+		}
+		f, err = d.FS.OpenFile(path.Join(d.dir(), lockName), host.ReadWrite|host.Create, 0o644)
+	}
+	if err != nil {
+		return nil, err
+	}
+	unlock = func() { _ = f.Close() } // nothing was written to it
+	for sw := host.StartStopwatch(); ; time.Sleep(time.Millisecond) {
+		if err = f.TryLock(host.Exclusively); err == nil {
+			return unlock, nil
+		}
+		if !errors.Is(err, host.ErrWouldBlock) || sw.Elapsed() > lockTimeout {
+			unlock()
+			return nil, swift.E("voters.lock", d.dir(), swift.Unavailable, err)
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package caspaxos
+
+import (
+	"crypto/rand"
+	"errors"
+	"slices"
+)
+
+// Maintainer keeps the voter configuration of a partition in step with the ring. The replicator of
+// each primary runs one.
+type Maintainer struct {
+	IDs  []int // of the ring's primaries, in order
+	Ring int64 // version of that ring
+	Self int
+	// Bootstrap creates the first configuration if there is none.
+	Bootstrap bool
+	// Send sends a request to a device. ok is false if that does not respond.
+	Send func(id int, req *Request) (resp Response, ok bool)
+}
+
+// Lagging is a device that must be caught up before it votes.
+type Lagging struct {
+	ID          int
+	incarnation string
+	config      Config
+}
+
+// ErrStuck means that all primaries respond, but too few are voters to catch up the others.
+var ErrStuck = errors.New("the partition has lost its quorum of voters, or its number of replicas has changed; " +
+	"once the cluster is healthy, delete the partition's file under ballots on all its devices")
+
+// Advance moves the voters to the ring's primaries. It returns those that the local device must catch up.
+func (m *Maintainer) Advance() (lagging []Lagging, err error) {
+	const maxSteps = 3 // those of the first configuration
+	votes := m.poll()
+	next := votes.NextStep()
+	for n := 0; n < maxSteps && next.Op != Ready && next.Op != Wait && (m.Bootstrap || next.Op == OpJoin); n++ {
+		m.take(next.Op, next)
+		votes = m.poll()
+		next = votes.NextStep()
+	}
+	if latest := votes.latest(); next.Op == Wait && len(votes.Responses) == len(m.IDs) && latest != nil && latest.Ring <= m.Ring {
+		return nil, ErrStuck
+	} else if next.Op != Ready {
+		return nil, nil
+	}
+	m.take(OpJoin, next)
+	if own := votes.Responses[m.Self]; !own.Joined || !own.Config.Equal(&next.Config) {
+		return nil, nil
+	}
+	for _, id := range m.IDs {
+		if a, ok := votes.Responses[id]; ok && !(a.Joined && a.Config.Equal(&next.Config)) && !slices.Contains(next.To, id) {
+			lagging = append(lagging, Lagging{id, a.Incarnation, next.Config})
+		}
+	}
+	return lagging, nil
+}
+
+func (m *Maintainer) take(op Op, step Step) {
+	for _, id := range step.To {
+		req := &Request{Op: op, Config: &step.Config}
+		if op == OpInit {
+			req.By = rand.Text()
+		}
+		m.Send(id, req)
+	}
+}
+
+func (m *Maintainer) poll() *Votes {
+	v := &Votes{IDs: m.IDs, Ring: m.Ring, Responses: map[int]Response{}}
+	for _, id := range m.IDs {
+		if a, ok := m.Send(id, &Request{Op: OpQuery}); ok {
+			v.Responses[id] = a
+		}
+	}
+	return v
+}
+
+// CatchUp calls sync, which must send the device all local data, and then notifies the device. It first
+// fences the local promises, because a proposer that holds one may rely on state that the device had
+// before it was wiped. It reports whether the device is now a voter.
+func (m *Maintainer) CatchUp(to Lagging, sync func() error) (joined bool, err error) {
+	if to.incarnation == "" {
+		a, ok := m.Send(to.ID, &Request{Op: OpInit, By: rand.Text()})
+		if to.incarnation = a.Incarnation; !ok {
+			return false, nil
+		}
+	}
+	own, ok := m.Send(m.Self, &Request{Op: OpFence})
+	if !ok || !own.Done || !own.Config.Equal(&to.config) {
+		return false, nil
+	}
+	if err := sync(); err != nil {
+		return false, err
+	}
+	// If local data was quarantined meanwhile, the device has not received it.
+	if now, ok := m.Send(m.Self, &Request{Op: OpQuery}); !ok || now.Incarnation != own.Incarnation {
+		return false, nil
+	}
+	a, ok := m.Send(to.ID, &Request{
+		Op: OpCatchUp, From: m.Self, Incarnation: to.incarnation, Config: &to.config, Floor: own.Floor, Promises: own.Promises,
+	})
+	return ok && a.Joined, nil
+}

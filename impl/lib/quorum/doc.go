@@ -1,0 +1,35 @@
+// Package quorum holds the rules and the wire format of strongly consistent storage policies. It does
+// no I/O.
+//
+// # Protocol
+//
+// Objects are ABD registers (Attiya, Bar-Noy and Dolev) whose tags are Swift's timestamps, so
+// replication orders writes as the protocol does. A storage server adds a [Vote] to its response: its
+// state of the item, and the voter configuration that it has joined for the partition. A quorum is a
+// majority of one configuration. Package caspaxos maintains the configurations, so a handoff, or a
+// device that is new or has lost data, is in none until the others have sent it all their data.
+//
+// A write reads the timestamps of a quorum, takes a later one ([Stamp]), and is acknowledged once it is
+// [Stable]. A node that has received a newer write meanwhile counts too: the two writes were concurrent.
+// A write is never repeated with another timestamp, because it could then take effect twice. The exception
+// is a POST that has met another with its timestamp, since the replicas would otherwise never agree.
+//
+// A read returns the state of one replica if that is [Fresh] and [Stable]. If no state is, the proxy
+// copies the newest one to the other replicas, and reads again. This is the write-back.
+//
+// A container's settings, and each of its rows, are registers of the same kind on the container servers.
+// An object write is acknowledged only once its row is on a quorum too.
+//
+// # Conditional writes
+//
+// A conditional write that only a minority has accepted may still supersede a state that its condition
+// has never seen. A device that has promised such a ballot is in doubt, and does not make a state stable.
+// If the doubt lasts, a reader ends it by writing the state again, conditionally and so with a higher ballot.
+// Promises that a device has merged into its floor cause no doubt, because that would apply to all its
+// older objects.
+//
+// # Assumptions
+//
+// A device loses data only by being emptied or by quarantining it, and is not emptied and caught up
+// again while one request is in progress.
+package quorum

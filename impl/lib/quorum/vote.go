@@ -1,0 +1,152 @@
+package quorum
+
+import (
+	"fmt"
+	"hash/fnv"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"apus/impl/lib/caspaxos"
+	"apus/impl/swift"
+)
+
+// Headers and methods of the protocol.
+const (
+	// Header in a request holds the partition power of the sender's ring, and asks for a vote. In a
+	// response it holds the Vote.
+	Header = "X-Backend-Vote"
+	// OnlyHeader makes an object server respond to a HEAD with nothing but its vote.
+	OnlyHeader = "X-Backend-Vote-Only"
+	// RowsHeader lists the container replicas that have stored the row of an object write; see RowVote.
+	RowsHeader = "X-Backend-Row-Votes"
+	// OrderedHeader marks a write whose timestamp a filter has chosen after NewestHeader. Other writes
+	// with a timestamp may lose to any write.
+	OrderedHeader = "X-Backend-Timestamp-Ordered"
+	// NewestHeader tells filters the timestamp that a write of the object must exceed.
+	NewestHeader = "X-Backend-Newest-Timestamp"
+
+	// MethodExport returns a replica's state of an item, and MethodImport merges it into another
+	// replica. The proxy passes the body on without reading it.
+	MethodExport = "EXPORT"
+	MethodImport = "IMPORT"
+	// HasDataHeader makes an export omit the data of an object unless it is newer than this timestamp.
+	HasDataHeader = "X-Backend-Has-Data"
+	// MethodSendRow makes an object server send the row of its state to the containers that the request names.
+	MethodSendRow = "SENDROW"
+)
+
+// State describes a replica's state of an object. For a container, Data is the put timestamp, Type the
+// delete timestamp, Meta the newest timestamp of its metadata, and Digest describes that metadata.
+type State struct {
+	Data, Meta, Type swift.Timestamp // of the PUT or DELETE, the metadata and the content type
+	Deleted          bool            // also if there has been no write
+	// Commit reports that the metadata is the commit of an atomic update. Its abort has the same timestamp.
+	Commit bool
+	// Digest tells different data with one timestamp apart. If it is empty, it matches any.
+	Digest string
+}
+
+// Covers reports whether s is o or a later state.
+func (s State) Covers(o State) bool {
+	switch {
+	case s.Data.Before(o.Data), s.Data == o.Data && s.Digest != o.Digest && s.Digest != "" && o.Digest != "":
+		return false
+	case s.Deleted || o.Deleted:
+		return true
+	}
+	return !s.Type.Before(o.Type) && (s.Meta.After(o.Meta) || s.Meta == o.Meta && s.Commit == o.Commit)
+}
+
+// Config identifies a voter configuration. It is empty for a device that is not a voter.
+type Config string
+
+// ConfigOf returns the configuration that a device has joined.
+func ConfigOf(m caspaxos.Membership) Config {
+	if !m.Joined {
+		return ""
+	}
+	sum := fnv.New64a()
+	for _, member := range m.Config.Members {
+		sum.Write(append(strconv.AppendInt(nil, int64(member.ID), 10), member.Incarnation...))
+	}
+	return Config(fmt.Sprintf("%d.%d.%x", len(m.Config.Members), m.Config.Epoch, sum.Sum64()))
+}
+
+func (c Config) size() int {
+	text, _, _ := strings.Cut(string(c), ".")
+	n, _ := strconv.Atoi(text) // 0 for no configuration
+	return n
+}
+
+// Vote is what one replica reports. The zero value counts for nothing.
+type Vote struct {
+	State
+	Config Config
+	// Promised is the highest ballot that the device has promised for the object. Doubt reports that
+	// its proposer may not know State.
+	Promised swift.Timestamp
+	Doubt    bool
+}
+
+// String returns the value of Header.
+func (v Vote) String() string {
+	flags := ""
+	for i, set := range [...]bool{v.Deleted, v.Commit, v.Doubt} {
+		if set {
+			flags += flagLetters[i : i+1]
+		}
+	}
+	text := func(t swift.Timestamp, omitted swift.Timestamp) string {
+		if t == omitted {
+			return ""
+		}
+		return t.Internal()
+	}
+	var zero swift.Timestamp
+	return strings.Join([]string{
+		string(v.Config), flags, text(v.Data, zero), text(v.Meta, v.Data), text(v.Type, v.Data), text(v.Promised, zero), v.Digest,
+	}, ",")
+}
+
+const flagLetters = "dcu"
+
+// Parse returns the vote in a response's header, or false if it has no valid one.
+func Parse(h http.Header) (v Vote, ok bool) {
+	fields := strings.SplitN(h.Get(Header), ",", 7)
+	if ok = len(fields) == 7; !ok {
+		return v, false
+	}
+	timestamp := func(text string, omitted swift.Timestamp) swift.Timestamp {
+		if text == "" {
+			return omitted
+		}
+		t, err := swift.ParseTimestamp(text)
+		ok = ok && err == nil
+		return t
+	}
+	for i, flag := range [...]*bool{&v.Deleted, &v.Commit, &v.Doubt} {
+		*flag = strings.Contains(fields[1], flagLetters[i:i+1])
+	}
+	v.Config, v.Digest = Config(fields[0]), fields[6]
+	v.Data, v.Promised = timestamp(fields[2], swift.Timestamp{}), timestamp(fields[5], swift.Timestamp{})
+	if v.Meta, v.Type = timestamp(fields[3], v.Data), timestamp(fields[4], v.Data); !ok {
+		return Vote{}, false
+	}
+	return v, true
+}
+
+// RowVote returns the element of RowsHeader for a container replica.
+func RowVote(replica string, v Vote) string { return string(v.Config) + "@" + replica }
+
+// RowIsStable reports whether the values of RowsHeader name a quorum of container replicas.
+func RowIsStable(values []string) bool {
+	var votes []Vote
+	seen := map[string]bool{}
+	for _, element := range strings.Fields(strings.Join(values, " ")) {
+		if config, _, _ := strings.Cut(element, "@"); !seen[element] {
+			seen[element], votes = true, append(votes, Vote{Config: Config(config)})
+		}
+	}
+	return Exists(votes)
+}

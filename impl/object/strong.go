@@ -1,0 +1,191 @@
+package object
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+
+	"apus/impl/client/metaupdate"
+	"apus/impl/lib/caspaxos"
+	"apus/impl/lib/quorum"
+	"apus/impl/object/ssync"
+	"apus/impl/storage/diskfile"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// This file serves the requests of strongly consistent policies; see package quorum.
+
+// votePower returns the partition power in a request for a vote, or false if it asks for none.
+func (c *call) votePower() (int, bool) {
+	v, ok := c.Header[quorum.Header]
+	if !ok || c.obj == nil {
+		return 0, false
+	}
+	power, err := strconv.Atoi(v[0])
+	return power, err == nil && power >= 0 && power <= maxPartPower
+}
+
+// stateOf describes the result of opening the object. It returns an error unless the state is known.
+func stateOf(f *diskfile.File, err error) (quorum.State, error) {
+	var m *diskfile.Missing
+	switch {
+	case errors.As(err, &m):
+		return quorum.State{Data: m.Timestamp, Meta: m.Timestamp, Type: m.Timestamp, Deleted: true}, nil
+	case err != nil:
+		return quorum.State{}, err
+	}
+	return quorum.State{
+		Data: f.DataTimestamp, Meta: f.Timestamp(), Type: f.ContentTypeTimestamp(), Digest: f.Metadata[diskfile.KeyETag],
+		Commit: metaupdate.IsCommit(f.Metadata[metaupdate.PhaseHeader], f.Timestamp()),
+	}, nil
+}
+
+func voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise) quorum.Vote {
+	v := quorum.Vote{State: s, Promised: p.Ballot, Doubt: p.InDoubt(s.Data)}
+	if !s.Data.Before(p.Lost) && (s.Deleted || !s.Meta.Before(p.LostMetadata)) {
+		v.Config = quorum.ConfigOf(m)
+	}
+	return v
+}
+
+// openVoting opens the object even if it has expired. The file is nil if the vote says that there is none.
+//
+// The membership is read before the object, which a new voter has only by then, and again afterwards, because
+// the object may have been quarantined, or a ballot promised, in between.
+func (c *call) openVoting(power int, opt diskfile.OpenOptions) (*diskfile.File, quorum.Vote, error) {
+	before, _, err := c.obj.Voter(power)
+	if err == nil {
+		err = c.obj.MergeOtherPowers(power)
+	}
+	if err != nil {
+		return nil, quorum.Vote{}, err
+	}
+	opt.Expired = true
+	f, err := c.openVerified(opt)
+	s, err := stateOf(f, err)
+	if err != nil {
+		return nil, quorum.Vote{}, err
+	}
+	after, promise, err := c.obj.Voter(power)
+	if err != nil && f != nil {
+		f.Close()
+	}
+	if !before.Joined || before.Incarnation != after.Incarnation {
+		after.Joined = false
+	}
+	return f, voteOn(s, after, promise), err
+}
+
+// getVoting is get for a request that asks for a vote.
+func (c *call) getVoting(power int, opt diskfile.OpenOptions) *web.Response {
+	f, v, err := c.openVoting(power, opt)
+	if err != nil {
+		return c.errorResponse(err)
+	}
+	var resp *web.Response
+	switch {
+	case f == nil && c.boolHeader(quorum.OnlyHeader):
+		resp = web.Empty(http.StatusNoContent)
+	case f == nil:
+		resp = c.openErrorResponse(&diskfile.Missing{Timestamp: v.Data})
+	case c.boolHeader(quorum.OnlyHeader):
+		f.Close()
+		resp = web.Empty(http.StatusNoContent)
+	case !opt.Expired && f.Metadata.DeleteAt() != 0 && f.Metadata.DeleteAt() <= c.time.Ticks()/swift.TicksPerSecond:
+		f.Close()
+		resp = c.openErrorResponse(&diskfile.Missing{Timestamp: f.Timestamp()})
+	default:
+		if resp, err = c.serveFile(f); err != nil { // without a vote: the object may have been quarantined
+			return c.openErrorResponse(err)
+		}
+	}
+	resp.Header.Set(quorum.Header, v.String())
+	return resp
+}
+
+// addVote adds the device's vote to the response to a write. The membership is read after the write, so a
+// device that then moves to another configuration passes the write on to its new voters.
+func (c *call) addVote(power int, resp *web.Response) {
+	if votes := c.rowVotes.String(); votes != "" {
+		resp.Header.Set(quorum.RowsHeader, votes)
+	}
+	switch resp.Status {
+	case http.StatusCreated:
+		if m, promise, err := c.obj.Voter(power); err == nil {
+			resp.Header.Set(quorum.Header, voteOn(quorum.State{Data: c.time, Meta: c.time, Type: c.time}, m, promise).String())
+		}
+	case http.StatusAccepted, http.StatusNoContent, http.StatusNotFound, http.StatusConflict:
+		if f, v, err := c.openVoting(power, diskfile.OpenOptions{Now: c.time}); err == nil {
+			if resp.Header.Set(quorum.Header, v.String()); f != nil {
+				f.Close()
+			}
+		}
+	}
+}
+
+// rowVotes collects the votes of the container servers that have stored a request's row.
+type rowVotes struct {
+	mu    sync.Mutex
+	votes []string
+}
+
+func (r *rowVotes) add(replica string, h http.Header) {
+	if v, ok := quorum.Parse(h); ok && v.Config != "" {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.votes = append(r.votes, quorum.RowVote(replica, v))
+	}
+}
+
+func (r *rowVotes) String() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return strings.Join(r.votes, " ")
+}
+
+// sendRow sends the row of the object's current state, unless that is older than the request.
+func (c *call) sendRow(context.Context) *web.Response {
+	f, err := c.obj.Open(diskfile.OpenOptions{Expired: true})
+	s, err := stateOf(f, err)
+	if err != nil {
+		return c.errorResponse(err)
+	}
+	op, row := http.MethodDelete, map[string]string{"X-Timestamp": s.Data.Internal()}
+	if !s.Deleted {
+		f.Close()
+		listed := listedType(f, timestampedType{f.Metadata[diskfile.KeyContentType], s.Type})
+		op, row = http.MethodPut, c.postRow(f, diskfile.Metadata{diskfile.KeyTimestamp: s.Meta.Internal()}, s.Type, listed)
+	}
+	if s.Meta.Before(c.time) {
+		return conflict(s.Meta)
+	}
+	updates := c.containerUpdates(op, row)
+	for i := range updates {
+		updates[i].mustWait = true
+	}
+	if err := c.s.send(updates); err != nil {
+		return c.errorResponse(err)
+	}
+	return web.Empty(http.StatusOK)
+}
+
+func (c *call) export(context.Context) *web.Response {
+	has, _ := swift.ParseTimestamp(c.Header.Get(quorum.HasDataHeader)) // zero if the header is missing
+	body, length, err := ssync.Export(c.obj, has)
+	if err != nil {
+		return c.errorResponse(err)
+	}
+	return &web.Response{Status: http.StatusOK, Header: http.Header{}, Body: web.Track("export "+c.Path, body), ContentLength: length}
+}
+
+func (c *call) importState(ctx context.Context) *web.Response {
+	r := &ssync.Receiver{Device: c.dev, Policy: c.policy, Partition: c.part, NextPartPower: c.nextPower, Apply: c.s.Serve}
+	if err := r.Import(ctx, c.Request); err != nil {
+		return web.Plain(http.StatusUnprocessableEntity, "%v", err)
+	}
+	return web.Empty(http.StatusOK)
+}
