@@ -39,7 +39,10 @@ func (c *call) readDatabase(server string, h http.Header) *web.Response {
 		Nodes: c.nodes(r, c.path), Server: server, TxnID: c.req.Meta.TxnID,
 		Newest: isTrue(c.req.Header.Get("X-Newest")), Majority: info.RequiresMajority(c.req),
 	}
-	resp := c.list(get)
+	return c.finishDatabaseRead(c.list(get))
+}
+
+func (c *call) finishDatabaseRead(resp *web.Response) *web.Response {
 	cleanHeader(resp.Header)
 	if resp.OK() {
 		resp.Header.Set("Accept-Ranges", "bytes")

@@ -10,6 +10,7 @@ type policyCapability struct {
 	Name    string `json:"name"`
 	Aliases string `json:"aliases"`
 	Default bool   `json:"default,omitempty"`
+	Strong  bool   `json:"strongly_consistent,omitempty"`
 }
 
 type capability struct {
@@ -31,7 +32,7 @@ func (s *Server) capabilities() capability {
 	for _, p := range s.swift.Policies.All() {
 		if !p.Deprecated {
 			names := append([]string{p.Name}, p.Aliases...)
-			c.Policies = append(c.Policies, policyCapability{p.Name, strings.Join(names, ", "), p == s.swift.Policies.Default()})
+			c.Policies = append(c.Policies, policyCapability{p.Name, strings.Join(names, ", "), p == s.swift.Policies.Default(), p.Strong})
 		}
 	}
 	return c

@@ -55,8 +55,10 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		return c.abortedWrite(err)
 	}
 	resp := clientResponse(a)
-	if resp.Status == http.StatusCreated {
+	if resp.OK() {
 		c.stamp = at
+	}
+	if resp.Status == http.StatusCreated {
 		resp.Header.Set("Last-Modified", lastModified(at))
 	}
 	return resp

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/config"
@@ -29,7 +30,11 @@ func containerVerbs() map[string]verb {
 func isTrue(v string) bool { return config.Truth(v) }
 
 func (c *call) account() *info.AccountInfo {
-	return info.Account(c.ctx, c.Server, c.req, c.path.Account)
+	a := info.Account(c.ctx, c.Server, c.req, c.path.Account)
+	if a.Status < 500 && !a.Exists && c.swift.Policies.HasStrong() { // another proxy may have just created it, and a container
+		a = info.RefreshAccount(c.ctx, c.Server, c.req, c.path.Account)
+	}
+	return a
 }
 
 // missingAccount returns an error response if the account does not exist or is unreachable,
@@ -66,18 +71,25 @@ func readContainer(c *call) *web.Response {
 		h.Set(swift.BackendRecordType, "object")
 		h.Set(merge.AcceptPagesHeader, "true")
 	}
-	resp := c.readDatabase(fanout.ServerContainer, h)
+	var resp *web.Response
+	if allRows && c.swift.Policies.HasStrong() {
+		resp = c.listStrong()
+	}
+	strong := resp != nil
+	if !strong {
+		resp = c.readDatabase(fanout.ServerContainer, h)
+	}
 	if inShards(resp.Header) && strings.EqualFold(resp.Header.Get(swift.BackendShardingState), "unsharded") {
 		resp.Header.Set(swift.BackendShardingState, "sharding") // another replica has begun, or is about to
 	}
 	objectlock.ForceVersioning(resp.Header)
 	resp.Header.Set(info.RecheckContainer, strconv.Itoa(c.opts.recheckContainer))
-	readACL, dbState, status := c.refreshInfo(resp)
+	readACL, dbState, status := c.refreshInfo(resp, strong)
 	if denial := c.authorizeRead(readACL, status); denial != nil {
 		resp.Discard()
 		return denial
 	}
-	if allRows && resp.OK() && (inShards(resp.Header) || isSharded(dbState) || dbState == "collapsed") {
+	if allRows && resp.OK() && (strong || inShards(resp.Header) || isSharded(dbState) || dbState == "collapsed") {
 		resp = c.listShards(resp)
 	}
 	if allRows {
@@ -105,13 +117,13 @@ func (c *call) authorizeRead(readACL string, status int) *web.Response {
 // refreshInfo updates the cached info after a HEAD or GET. It returns the read ACL, the sharding state
 // and the status of the response that they come from. A listing may come from a stale replica, so it never
 // enters the cache: if it differs from the info, a merged HEAD decides.
-func (c *call) refreshInfo(resp *web.Response) (readACL, dbState string, status int) {
+func (c *call) refreshInfo(resp *web.Response, strong bool) (readACL, dbState string, status int) {
 	p := c.path
 	if c.req.Method == http.MethodHead {
 		return info.SetContainer(c.ctx, c.req, p.Account, p.Container, resp.Status, resp.Header).ReadACL, "", resp.Status
 	}
 	authorized := c.allowed || c.req.Authorize == nil
-	if !resp.OK() || authorized && (c.req.Meta.Cache == nil || info.RequiresMajority(c.req)) {
+	if !resp.OK() || strong || authorized && (c.req.Meta.Cache == nil || info.RequiresMajority(c.req)) {
 		return resp.Header.Get("X-Container-Read"), "", resp.Status
 	}
 	cached := info.Container(c.ctx, c.Server, c.req, p.Account, p.Container)
@@ -261,7 +273,7 @@ func deleteContainer(c *call) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	if c.req.Meta.StrictContainers {
+	if c.req.Meta.StrictContainers || r.isStrong(r.responses) {
 		r.restamp()
 	}
 	if status := r.deleteErrorStatus(); status != 0 {
@@ -309,6 +321,18 @@ func (c *call) writeContainer(fill func(http.Header), updateAccount bool) *web.R
 	if errResp != nil {
 		return errResp
 	}
+	var strong bool
+	var lease time.Duration
+	if c.swift.Policies.HasStrong() {
+		h := http.Header{}
+		fill(h)
+		if strong, lease, errResp = c.orderContainer(h); errResp != nil {
+			if token := h[merge.Release]; token != nil {
+				_, _ = c.headPrimaries(c.path, http.Header{merge.Release: token}) // otherwise the lease ends the reservation
+			}
+			return errResp
+		}
+	}
 	nodes := c.nodes(containers, c.path)
 	headers := make([]http.Header, nodes.Replicas())
 	for i := range headers {
@@ -320,9 +344,11 @@ func (c *call) writeContainer(fill func(http.Header), updateAccount bool) *web.R
 		assignAccountUpdates(headers, accounts.Primaries(part), part)
 	}
 	info.Clear(c.ctx, c.req, c.path)
-	resp := c.sendToAll(nodes, c.path, c.req.Method, headers, nil)
-	info.Changed(c.ctx, c.req, c.path)
-	return resp
+	defer info.Changed(c.ctx, c.req, c.path)
+	if strong {
+		return c.writeStrongContainer(nodes, headers, containers, lease)
+	}
+	return c.sendToAll(nodes, c.path, c.req.Method, headers, nil)
 }
 
 // assignAccountUpdates distributes the account servers over the requests.

@@ -15,6 +15,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
+	"apus/impl/lib/quorum"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -36,13 +37,13 @@ type mergedRead struct {
 // primaries. Without a majority it responds with 503 if get.Majority is set, and otherwise
 // with the merged state of the replicas it can reach, marked as unconfirmed.
 func (c *call) readMerged(get fanout.GetRequest) *web.Response {
-	m := &mergedRead{call: c, get: get, poll: c.fan.Poll(get)}
+	m := c.newMergedRead(get)
 	all := get.Newest && !get.Majority // the client's X-Newest
 	// While one node is down, the row of an acknowledged write may reach only one container replica.
 	if all || get.Method == http.MethodGet && get.Server == fanout.ServerContainer {
 		m.responses = m.poll.Primaries(c.ctx, nil)
 	} else {
-		m.responses = m.poll.Primaries(c.ctx, agree)
+		m.responses = m.poll.Primaries(c.ctx, m.agree)
 	}
 	if !m.poll.HasMajority(m.responses) {
 		m.unconfirmed = errNoMajority
@@ -51,11 +52,19 @@ func (c *call) readMerged(get fanout.GetRequest) *web.Response {
 		m.responses = append(m.responses, m.poll.Handoffs(c.ctx)...)
 	}
 	lacking := m.poll.HalfMayLack(m.responses)
+	if m.poll.Strong != nil && c.isStrong(m.responses) {
+		m.preferQuorum()
+	}
 	resp := m.respond()
 	if lacking {
 		resp.Header.Set(info.HalfMayLack, "true")
 	}
-	switch {
+	switch delete(resp.Header, quorum.Header); {
+	case m.strong() && (m.unconfirmed != nil || !m.stabilize()):
+		resp.Discard()
+		return c.noQuorum("container")
+	case m.strong() && resp.OK():
+		m.countsOfQuorum(resp.Header)
 	case m.unconfirmed == nil || resp.Status/100 == 4 && resp.Status != http.StatusNotFound:
 	case get.Majority:
 		resp.Discard()
@@ -84,8 +93,12 @@ func heads(responses []fanout.Result) []merge.Head {
 
 // agree reports whether all replicas that responded are live and have the same metadata and
 // listing.
-func agree(responses []fanout.Result) bool {
+func (m *mergedRead) agree(responses []fanout.Result) bool {
 	responses = slices.DeleteFunc(slices.Clone(responses), func(a fanout.Result) bool { return a.Status >= 500 })
+	if m.poll.Strong != nil && m.isStrong(responses) {
+		counts := m.req.Source == info.ContainerSource || !slices.ContainsFunc(responses, func(a fanout.Result) bool { return !sameCounts(a, responses[0]) })
+		return counts && sameState(responses)
+	}
 	return !slices.ContainsFunc(responses, func(a fanout.Result) bool { return !headOf(a).Live() }) &&
 		merge.SameMetadata(heads(responses)) && sameListing(responses)
 }
@@ -197,7 +210,7 @@ func (m *mergedRead) exists(base *fanout.Result) bool {
 // resurrect it. This behavior is preserved unless the container would return without its
 // former settings.
 func (m *mergedRead) acceptsObjects(stale *fanout.Result) bool {
-	return !m.get.Majority && !m.req.Meta.StrictContainers && m.req.Source == info.ContainerSource && len(headOf(*stale).Metadata()) == 0
+	return !m.get.Majority && !m.strong() && !m.req.Meta.StrictContainers && m.req.Source == info.ContainerSource && len(headOf(*stale).Metadata()) == 0
 }
 
 // notFound responds for a database that only stale replicas show.

@@ -63,13 +63,23 @@ func (p replicas) Post(ctx context.Context, at swift.Timestamp, metadata http.He
 func (p replicas) send(ctx context.Context, r fanout.DevicesRequest) []metaupdate.Response {
 	r.Devices, r.Entity, r.TxnID = p.devices, p.c.path.String(), p.c.req.Meta.TxnID
 	var responses []metaupdate.Response
-	for _, a := range p.c.fan.ToDevices(ctx, r) {
+	r.Urgent = r.Urgent && !p.t.policy.Strong // the first majority may not be one of voters
+	results := p.c.fan.ToDevices(ctx, r)
+	if p.t.policy.Strong {
+		results = onlyVoters(results)
+	}
+	for _, a := range results {
 		responses = append(responses, metaupdate.Response{Status: a.Status, Header: a.Header})
 	}
 	return responses
 }
 
-func (p replicas) inspect() (*metaupdate.View, error) { return metaupdate.Inspect(p.Head(p.c.ctx)) }
+func (p replicas) inspect() (*metaupdate.View, error) {
+	if p.t.policy.Strong && p.c.settle(p.t, http.Header{}).Status >= http.StatusInternalServerError {
+		return nil, metaupdate.ErrNoMajority
+	}
+	return metaupdate.Inspect(p.Head(p.c.ctx))
+}
 
 // withHandoffs replaces the primaries that lack the newest data by handoff nodes that have it. An object is on
 // handoffs from a PUT with write affinity, or during an outage, until the next replication pass.
@@ -80,7 +90,7 @@ func (p replicas) withHandoffs() replicas {
 			break
 		}
 	}
-	if len(others.devices) == 0 {
+	if len(others.devices) == 0 || p.t.policy.Strong {
 		return p
 	}
 	all, n := slices.Concat(p.devices, others.devices), len(p.devices)
@@ -156,12 +166,21 @@ func (c *call) updateMetadata(t target) *web.Response {
 		return updateErrorResponse(err)
 	}
 	resp := web.NewResponse(http.StatusAccepted)
-	for name, values := range result.Object {
-		if strings.HasPrefix(name, "X-Object-Sysmeta-") { // as an object server responds, for the symlink filter
-			resp.Header[name] = values
-		}
+	copySysmeta(resp.Header, result.Object)
+	if request.Get("Content-Type") != "" { // listings show it
+		c.stamp = result.At
+		return c.ensureRow(t, resp)
 	}
 	return resp
+}
+
+// copySysmeta gives the response to a POST the object's sysmeta, as an object server does for the symlink filter.
+func copySysmeta(resp, object http.Header) {
+	for name, values := range object {
+		if strings.HasPrefix(name, "X-Object-Sysmeta-") {
+			resp[name] = values
+		}
+	}
 }
 
 // merge returns the metadata that a POST gives the object, unless the object's lock forbids it.

@@ -10,6 +10,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/lib/atrest"
+	"apus/impl/lib/quorum"
 	"apus/impl/policy"
 	"apus/impl/proxy/fanout"
 	"apus/impl/proxy/fragments"
@@ -110,6 +111,9 @@ func (c *call) target() (t target, errResp *web.Response) {
 func (c *call) objectHeader(t target) http.Header {
 	h := c.forwardedHeader()
 	h[swift.BackendStoragePolicyIndex] = []string{strconv.Itoa(t.policy.Index)}
+	if t.policy.Strong {
+		askForVote(h, t.ring)
+	}
 	return swift.WithNextPartPower(h, t.ring.Info().NextPartPower)
 }
 
@@ -152,11 +156,18 @@ func isRangeStatus(status int) bool {
 // after a node fails.
 func (c *call) getObject(t target, h http.Header) *web.Response {
 	delete(h, "If-Range")
-	return t.engine.Get(c.ctx, fanout.GetRequest{
+	r := fanout.GetRequest{
 		Method: c.req.Method, Entity: c.path.String(), RawQuery: c.req.RawQuery, Header: h,
 		Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
-		Newest: isTrue(c.req.Header.Get("X-Newest")), Majority: info.RequiresMajority(c.req),
-	})
+		Newest: isTrue(c.req.Header.Get("X-Newest")), Majority: info.RequiresMajority(c.req), Strong: t.policy.Strong,
+	}
+	resp := t.engine.Get(c.ctx, r)
+	if r.Strong && resp.Header[fanout.UndecidedHeader] != nil && c.decide(t) {
+		resp.Discard()
+		r.Nodes = r.Nodes.Restart()
+		resp = t.engine.Get(c.ctx, r)
+	}
+	return resp
 }
 
 // cleanContentType removes the swift_bytes parameter, which is appended to a large object's
@@ -210,6 +221,11 @@ func putObject(c *call) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
+	if t.policy.Strong { // first, because the lock check depends on the timestamp
+		if errResp := c.orderPut(t); errResp != nil {
+			return errResp
+		}
+	}
 	if errResp := c.enforceLock(t); errResp != nil {
 		return errResp
 	}
@@ -223,11 +239,11 @@ func putObject(c *call) *web.Response {
 	}
 	c.footers.callback = req.Footers
 	if holds := c.condition(); holds != nil {
-		return c.checkContainer(t, c.writeIf(holds, t, headers))
+		return c.ensureRow(t, c.checkContainer(t, c.writeIf(holds, t, headers)))
 	}
 	a, err := c.put(c.ctx, t.engine, fanout.PutRequest{
 		Entity: c.path.String(), Headers: headers, Nodes: nodes, Body: req.Body, Length: req.ContentLength, Footers: c.footers.source(),
-		MaxSize: c.swift.Limits.MaxFileSize, IfNoneMatch: conditional, TxnID: req.Meta.TxnID,
+		MaxSize: c.swift.Limits.MaxFileSize, IfNoneMatch: conditional && !t.policy.Strong, Stable: c.stored(t), TxnID: req.Meta.TxnID,
 		RequireQuorum: isTrue(req.Header.Get(swift.BackendRequireQuorum)),
 	})
 	if err != nil {
@@ -237,7 +253,7 @@ func putObject(c *call) *web.Response {
 	if resp.Status == http.StatusCreated || resp.Status == http.StatusUnprocessableEntity {
 		resp.Header.Set("Last-Modified", lastModified(c.stamp))
 	}
-	return c.checkContainer(t, resp)
+	return c.ensureRow(t, c.checkContainer(t, resp))
 }
 
 // abortedWrite returns the response to a write that failed because of the client's body or its footers.
@@ -292,6 +308,9 @@ func postObject(c *call) *web.Response {
 	if resp := c.updateMetadata(t); resp != nil {
 		return resp
 	}
+	if t.policy.Strong {
+		return c.ensureRow(t, c.postStrong(t, x))
+	}
 	nodes := c.objectNodes(t, fanout.Reading)
 	headers, errResp := c.objectWriteHeaders(t, nodes.Replicas(), x)
 	if errResp != nil {
@@ -307,6 +326,12 @@ func deleteObject(c *call) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
+	var before []quorum.Vote
+	if t.policy.Strong && c.condition() == nil { // first, because the lock check depends on the timestamp
+		if before, errResp = c.order(t); errResp != nil {
+			return errResp
+		}
+	}
 	if errResp := c.enforceLock(t); errResp != nil {
 		return errResp
 	}
@@ -319,7 +344,14 @@ func deleteObject(c *call) *web.Response {
 		return errResp
 	}
 	if holds := c.condition(); holds != nil {
-		return c.writeIf(holds, t, headers)
+		resp := c.writeIf(holds, t, headers)
+		if resp.OK() {
+			resp = c.ensureRow(t, resp)
+		}
+		return resp
+	}
+	if t.policy.Strong {
+		return c.ensureRow(t, c.deleteStrong(t, headers, before))
 	}
 	return c.sendToAll(nodes, c.path, http.MethodDelete, headers, map[int]int{http.StatusNotFound: http.StatusNoContent})
 }

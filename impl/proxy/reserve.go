@@ -30,7 +30,7 @@ func (c *call) headPrimaries(container swift.Path, extra http.Header) (*mergedRe
 		Method: http.MethodHead, Entity: container.String(), Header: h, Nodes: c.nodes(r, container),
 		Server: fanout.ServerContainer, TxnID: c.req.Meta.TxnID,
 	}
-	m := &mergedRead{call: c, get: get, poll: c.fan.Poll(get)}
+	m := c.newMergedRead(get)
 	m.responses = m.poll.AllPrimaries(c.ctx)
 	return m, nil
 }
@@ -112,7 +112,7 @@ func (c *call) createContainer(fill func(http.Header)) *web.Response {
 	base := r.base()
 	exists := base != nil && r.exists(base)
 	switch {
-	case !r.poll.HasMajority(r.responses) || r.unconfirmed != nil:
+	case !r.poll.HasMajority(r.responses) || r.unconfirmed != nil, exists && c.isStrong(r.responses) && !r.confirm():
 		r.release()
 		return web.NewResponse(http.StatusServiceUnavailable)
 	case exists:
@@ -138,7 +138,7 @@ func (c *call) createContainer(fill func(http.Header)) *web.Response {
 func (r *reservation) deleteErrorStatus() int {
 	needed := r.poll.Majority()
 	if !r.poll.HasMajority(r.responses) {
-		if r.req.Meta.StrictContainers {
+		if r.req.Meta.StrictContainers || r.isStrong(r.responses) {
 			return http.StatusServiceUnavailable
 		}
 		// As for any Swift write, handoffs that have the container stand in for primaries.
@@ -226,6 +226,8 @@ func (c *call) refuseIfDeleted() *web.Response {
 	}
 	switch base := m.base(); {
 	case !m.poll.HasMajority(m.responses), base == nil && !m.poll.HasMajority(withDatabase(m.responses)):
+	case (base == nil || !m.exists(base)) && c.isStrong(m.responses) && !m.confirm():
+		return c.noQuorum("container")
 	case base == nil || !m.exists(base):
 		info.Clear(c.ctx, c.req, c.path)
 		return web.NewResponse(http.StatusNotFound)

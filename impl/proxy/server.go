@@ -107,6 +107,7 @@ func (s *Server) Close(ctx context.Context) error {
 // up account and container info.
 func (s *Server) Prepare(next web.Handler) web.Handler {
 	common := &info.Common{SkipAccount: s.opts.skipAccountCache, SkipContainer: s.opts.skipContainerCache, SkipNamespaces: s.opts.skipNamespaceCache}
+	common.Policies = s.swift.Policies
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		info.Begin(req, common)
 		req.Meta.APIVersions = s.swift.Limits.ValidAPIVersions
@@ -129,6 +130,7 @@ type call struct {
 	policy     *policy.Policy
 	objectRing *ring.Ring
 	footers    footers // of an object PUT
+	voters     []int   // the devices that have responded in the first phase of a strongly consistent write
 }
 
 // verb handles one HTTP method for one resource type.
@@ -259,12 +261,17 @@ func (c *call) nodes(r *ring.Ring, p swift.Path) *fanout.Nodes {
 
 // objectNodes returns the node iterator for the request's object.
 func (c *call) objectNodes(t target, purpose fanout.Purpose) *fanout.Nodes {
-	return c.nodesFor(t.ring, c.path, c.opts.preferences.forPolicy(t.policy.Index), purpose)
+	prefs := c.opts.preferences.forPolicy(t.policy.Index)
+	if t.policy.Strong && prefs != nil && len(prefs.WriteAffinity) > 0 { // handoffs do not count
+		plain := *prefs
+		plain.WriteAffinity, prefs = nil, &plain
+	}
+	return c.nodesFor(t.ring, c.path, prefs, purpose)
 }
 
 func (c *call) nodesFor(r *ring.Ring, p swift.Path, prefs *fanout.Preferences, purpose fanout.Purpose) *fanout.Nodes {
 	o := fanout.NodeOptions{
-		Preferences: prefs, Purpose: purpose,
+		Preferences: prefs, Purpose: purpose, Voters: c.voters,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)),
 	}
 	if c.opts.logHandoffs {

@@ -29,6 +29,9 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 		Method: http.MethodGet, Entity: p.String(), RawQuery: want.Values().Encode(), Header: h,
 		Nodes: l.nodes(containers, p), Server: fanout.ServerContainer, TxnID: l.req.Meta.TxnID,
 	})
+	if l.strong {
+		return l.readVotedPages(poll, p, required)
+	}
 	results := poll.AllPrimaries(l.ctx)
 	if l.majority && !poll.HasMajority(results) {
 		return nil, fmt.Errorf("%s: %w", p, errNoMajority)

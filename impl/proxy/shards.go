@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -38,6 +40,12 @@ type shardedListing struct {
 	strict       bool
 	retiredAfter time.Time
 	majority     bool // a majority of the primaries of each database must respond
+
+	// strong makes the listing strongly consistent. It then keeps the pages of a round for the write-back.
+	strong bool
+	mu     sync.Mutex
+	voted  []votedPages
+	differ bool // the replicas of some database have different rows
 }
 
 // retiredGrace is the time that the sharder has to move the last rows out of a replaced shard, before ordinary
@@ -59,14 +67,21 @@ func (c *call) listShards(resp *web.Response) *web.Response {
 	resp.Header.Set("Content-Type", "application/json; charset=utf-8")
 	if listing.Entries < q.Limit && !constrained(c.req.Query()) { // shards report their counts only periodically
 		resp.Header.Set("X-Container-Object-Count", strconv.Itoa(listing.Entries))
-		resp.Header.Set("X-Container-Bytes-Used", strconv.FormatInt(listing.Bytes, 10))
+		if inShards(resp.Header) || !c.namesStrongPolicy(resp.Header.Get(swift.BackendStoragePolicyIndex)) { // it counts the segments of large objects
+			resp.Header.Set("X-Container-Bytes-Used", strconv.FormatInt(listing.Bytes, 10))
+		}
 	}
 	return resp
 }
 
 // unionListing lists a container and its shards. root is the header of a response from the container.
 func (c *call) unionListing(q merge.Query, root http.Header, majority bool) (merge.Listing, error) {
-	l := &shardedListing{call: c, header: c.forwardedHeader(), strict: c.isStrict(), majority: majority}
+	strong := c.namesStrongPolicy(root.Get(swift.BackendStoragePolicyIndex))
+	majority = majority || strong
+	l := &shardedListing{call: c, header: c.forwardedHeader(), strict: c.isStrict() || strong, majority: majority, strong: strong}
+	if strong {
+		l.header[quorum.Header], l.header[info.MajorityHeader] = []string{"0"}, []string{"true"}
+	}
 	for _, name := range append(web.ConditionHeaders[:], "Range", "Accept") { // these apply to the combined listing
 		l.header.Del(name)
 	}
@@ -78,7 +93,12 @@ func (c *call) unionListing(q merge.Query, root http.Header, majority bool) (mer
 	if !majority {
 		l.retiredAfter = c.host.Clock.Now().Add(-c.opts.recheckNamespaces - retiredGrace)
 	}
-	return merge.Union(q, c.swift.Limits.ContainerListingLimit, l.collect)
+	for attempt := 1; ; attempt++ { // the sharder may move a row before it is written back
+		listing, err := merge.Union(q, c.swift.Limits.ContainerListingLimit, l.collect)
+		if !errors.Is(err, errWriteBack) || attempt == 3 {
+			return listing, err
+		}
+	}
 }
 
 // isStrict reports whether the request must see rows that Swift ignores until the sharder has run.
@@ -127,7 +147,7 @@ func (l *shardedListing) collect(round *merge.Round) error {
 			}
 		}
 	}
-	return nil
+	return l.stabilizeRows(round.Span)
 }
 
 func (l *shardedListing) mayHoldRows(r merge.Range) bool {
@@ -158,7 +178,7 @@ func (l *shardedListing) nextBatch(waiting map[string]bool, known map[string]mer
 // checkShardsEmpty refuses the deletion of a sharded container that lists an object. Its servers cannot
 // decide that: they only know the object counts that the shards last reported.
 func (r *reservation) checkShardsEmpty() *web.Response {
-	if !r.inShards() || !r.isStrict() {
+	if (!r.inShards() || !r.isStrict()) && !r.isStrong(r.responses) {
 		return nil
 	}
 	sub := r.req.PreAuthorized(http.MethodGet, "", "SHARDS")

@@ -95,8 +95,8 @@ func (c *call) updatingShards(p swift.Path, includes string) (shards []shard, co
 			lists = append(lists, list)
 		}
 	}
-	if len(lists) == 0 {
-		return nil, false, fmt.Errorf("no primary of %s has responded with its shard ranges", p)
+	if len(lists) == 0 || len(lists) < poll.Majority() && c.policy != nil && c.policy.Strong {
+		return nil, false, fmt.Errorf("too few primaries of %s have responded with their shard ranges", p)
 	}
 	shards = commonShards(lists, min(len(lists), poll.Majority()))
 	return shards, len(lists) >= poll.Majority() && !slices.ContainsFunc(lists, func(l []shard) bool { return len(l) != len(shards) }), nil

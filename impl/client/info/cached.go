@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/policy"
 	"apus/impl/web"
 )
 
@@ -18,8 +19,11 @@ type Common struct {
 	SkipAccount, SkipContainer float64
 	// SkipNamespaces is the same for the updating namespaces of sharded containers.
 	SkipNamespaces float64
+	// Policies tells which containers are strongly consistent. It may be nil.
+	Policies *policy.Set
 
 	decodeCache decodeCache
+	leases      leases
 }
 
 // Begin attaches c to a request. Call it once, when the request arrives.

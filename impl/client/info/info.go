@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/host"
 	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -149,9 +150,19 @@ func Container(ctx context.Context, next web.Handler, req *web.Request, account,
 		countLookup(req, "container", "infocache.hit")
 		return c
 	}
+	common := strongCommon(req)
+	if common != nil {
+		c, done := common.leases.get(ctx, key)
+		if c != nil {
+			countLookup(req, "container", "lease.hit")
+			cacheOf(req).containers.set(key, c)
+			return c
+		}
+		defer done()
+	}
 	v, state := cachedContainer(ctx, req, key, accountKey(account))
-	if v != nil {
-		if c := decoded(req, key, v, decodeContainer); c != nil {
+	if v != nil { // a container that was missing may have been created in a strong policy
+		if c := decoded(req, key, v, decodeContainer); c != nil && (common == nil || c.OK() && !Strong(req, c)) {
 			countLookup(req, "container", "cache.hit")
 			cacheOf(req).containers.set(key, c)
 			return c
@@ -173,9 +184,15 @@ func headContainer(ctx context.Context, next web.Handler, req *web.Request, acco
 	key := containerKey(account, container)
 	sub := subrequest(req, swift.Path{Account: account, Container: container}, ContainerSource, majority)
 	before, _ := cacheOf(req).containers.get(key)
+	age := host.StartStopwatch()
 	resp := next.Serve(ctx, sub)
 	resp.Discard()
 	countLookup(req, "container", "cache."+state+"."+strconv.Itoa(resp.Status))
+	if common := strongCommon(req); common != nil {
+		if c := containerOf(resp.Status, resp.Header); Strong(req, c) {
+			common.leases.set(key, &leased{info: c, age: age})
+		}
+	}
 	if c, _ := cacheOf(req).containers.get(key); c != nil && c != before {
 		return c // the proxy has already cached it
 	}

@@ -165,6 +165,11 @@ func writeOf(h http.Header) string {
 	return write
 }
 
+// IsCommit reports whether the value of PhaseHeader marks metadata with the timestamp at as a commit.
+func IsCommit(write string, at swift.Timestamp) bool {
+	return write != "" && strings.HasPrefix(write, commit+" "+at.Internal()+" ")
+}
+
 func phaseOf(write string) string {
 	phase, _, _ := strings.Cut(write, " ")
 	return phase

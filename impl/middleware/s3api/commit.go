@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"apus/impl/lib/atrest"
+	"apus/impl/lib/quorum"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
@@ -61,6 +62,9 @@ func (m *completion) commit() (*multipart.Record, error) {
 	writer := *m.call
 	writer.ctx = ctx
 	m.manifest.Header.Set("X-Timestamp", record.Timestamp)
+	if delete(m.manifest.Header, quorum.OrderedHeader); !record.InDoubt && m.call.isStrong() {
+		m.manifest.Header.Set(quorum.OrderedHeader, "true")
+	}
 	m.manifest.Header.Set(swift.BackendRequireQuorum, "true") // another attempt may have reached a single replica
 	resp, err := writer.do(m.manifest)
 	if err != nil {
@@ -102,9 +106,13 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	case r.Held(now) && r.ETag != m.want.ETag:
 		return nil, s3err.OperationAborted.New()
 	}
+	at, err := m.call.objectTimestamp()
+	if err != nil {
+		return nil, err
+	}
 	claimed := r.With(multipart.Completing)
 	claimed.Result, claimed.Deadline = m.want, now.Add(m.lease())
-	claimed.Timestamp = swift.TimestampOf(now).Internal()
+	claimed.Timestamp = at.Internal()
 	claimed.Conditional = m.hasCondition || claimed.InDoubt && r.Conditional
 	if !claimed.InDoubt {
 		return claimed, nil
@@ -130,7 +138,7 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	// A read cannot show that a conditional write has won, so the condition is evaluated again. It
 	// fails if the earlier manifest is current, which protects later changes to that object.
 	if refs.Deleted { // the condition is evaluated against a newer state, which the write must supersede
-		claimed.Timestamp = swift.TimestampOf(now).Internal()
+		claimed.Timestamp = at.Internal()
 	}
 	return claimed, nil
 }

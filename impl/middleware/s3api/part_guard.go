@@ -10,7 +10,6 @@ import (
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
-	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -24,6 +23,7 @@ type partGuard struct {
 	sums    *checksummer
 
 	upload    *upload
+	number    int64
 	name      string
 	immutable bool
 
@@ -40,7 +40,7 @@ func (h *multipartHandler) guardPart(u *upload, number int64) *partGuard {
 	c := h.call
 	g := &partGuard{
 		call: c, uploads: h.uploads, writer: h.writer, copier: h.copier, sums: h.sums,
-		upload: u, name: u.PartName(number),
+		upload: u, number: number, name: u.PartName(number),
 	}
 	// A manifest that may exist already must not lose a part either.
 	wanted := h.uploads.namesPartsImmutably() || u.Container != c.bucket+uploadsSuffix || u.record.MayHaveManifest()
@@ -145,7 +145,11 @@ func (g *partGuard) finish(resp *web.Response, err error) (*web.Response, error)
 // write stores the client's body, or the source of a copy, as the part.
 func (g *partGuard) write() (resp *web.Response, err error) {
 	r := g.call.request(http.MethodPut, g.upload.Container, g.name)
-	r.Header.Set("X-Timestamp", swift.TimestampOf(g.call.clock.Now()).Internal())
+	at, err := g.call.partTimestamp(g.upload, g.number)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("X-Timestamp", at.Internal())
 	if g.call.header.Get(copySource) != "" {
 		return g.copyPart(r)
 	}

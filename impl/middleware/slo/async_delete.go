@@ -107,7 +107,9 @@ func (f *filter) enqueue(ctx context.Context, req *web.Request, path swift.Path,
 	now, err := swift.ParseTimestamp(req.Header.Get("X-Timestamp"))
 	if err != nil {
 		now = swift.TimestampOf(f.env.Host.Clock.Now())
-		req.Header.Set("X-Timestamp", now.Internal()) // also the timestamp of the manifest's deletion
+		if !info.Strong(req, info.Container(ctx, f.next, req, path.Account, path.Container)) { // there the proxy app must choose it
+			req.Header.Set("X-Timestamp", now.Internal()) // also the timestamp of the manifest's deletion
+		}
 	}
 	tasks := make([]expiry.Task, len(objects))
 	for i, object := range objects {

@@ -54,8 +54,9 @@ type conditional struct {
 	ctx            context.Context
 	nodes          []*Node // the primaries, in order of their IDs
 	iter           *Nodes
-	unsupported    bool // a node does not support the protocol
-	includeLimited bool // also query error-limited nodes
+	server         string // ServerObject if empty
+	unsupported    bool   // a node does not support the protocol
+	includeLimited bool   // also query error-limited nodes
 	upload         *stagedUpload
 }
 

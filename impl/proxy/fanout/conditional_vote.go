@@ -20,7 +20,7 @@ import (
 // limiting, because only primaries vote.
 func (c *conditional) loadPrimaries() {
 	c.iter = c.f.NodesFor(c.r.Ring, c.r.Partition, NodeOptions{Replication: c.r.Replication})
-	c.iter.Server, c.iter.Method = ServerObject, c.r.Method
+	c.iter.Server, c.iter.Method = cmp.Or(c.server, ServerObject), c.r.Method
 	for _, d := range c.r.Ring.Primaries(c.r.Partition) {
 		c.nodes = append(c.nodes, c.iter.withAddr(&Node{Device: d, load: c.f.loads.counter(d)}))
 	}

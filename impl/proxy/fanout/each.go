@@ -24,7 +24,9 @@ type EachRequest struct {
 	// Count is the number of responses from which the quorum is computed. 0 means the number
 	// of replicas.
 	Count int
-	TxnID string
+	// Stable, if not nil, replaces the quorum after which the remaining requests get PostQuorumTimeout.
+	Stable func([]Result) bool
+	TxnID  string
 }
 
 // maxResultBody limits how much is read of a response that should be small.
@@ -57,7 +59,7 @@ func (f *Fanout) Each(ctx context.Context, r EachRequest) []Result {
 			responses = append(responses, *a)
 		}
 	}
-	for pending > 0 && !HaveQuorum(responses, swift.WriteQuorum(r.Count)) {
+	for pending > 0 && (r.Stable == nil && !HaveQuorum(responses, swift.WriteQuorum(r.Count)) || r.Stable != nil && !r.Stable(responses)) {
 		take(<-results)
 	}
 	if pending > 0 {

@@ -21,6 +21,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"apus/impl/client/backend"
 	"apus/impl/event"
 	"apus/impl/host"
@@ -80,6 +82,7 @@ type Fanout struct {
 	timings    timings
 	loads      loads
 	writeLocks keylock.Map // serializes conditional writes per object
+	writeBacks singleflight.Group
 	events     *event.Sink
 	chunks     *backend.Chunks
 	baseCtx    context.Context // canceled by Close

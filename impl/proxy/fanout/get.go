@@ -31,7 +31,9 @@ type GetRequest struct {
 	// WriteQuorum is the number of nodes that an erasure-coded PUT needs. Where that is less than half, a
 	// majority read needs more than a majority to overlap it.
 	WriteQuorum int
-	TxnID       string
+	// Strong makes an object read strongly consistent. Header must ask for votes; see package quorum.
+	Strong bool
+	TxnID  string
 }
 
 // Get returns the response of the first node that has the resource, otherwise the response
@@ -39,6 +41,9 @@ type GetRequest struct {
 // its node fails. The caller owns the response.
 func (f *Fanout) Get(ctx context.Context, r GetRequest) *web.Response {
 	r.Nodes.Method = r.Method
+	if r.Strong {
+		return f.getStrong(ctx, r)
+	}
 	if r.Majority {
 		return f.getMajority(ctx, r)
 	}

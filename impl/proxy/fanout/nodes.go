@@ -42,6 +42,8 @@ type NodeOptions struct {
 	Purpose     Purpose
 	// Replication selects the nodes' replication network addresses.
 	Replication bool
+	// Voters lists the IDs of devices that are used even if they are error-limited.
+	Voters []int
 	// Log, if not nil, receives a warning for each handoff beyond the number that a request
 	// normally may try.
 	Log *slog.Logger
@@ -146,6 +148,24 @@ func (n *Nodes) Restart() *Nodes {
 	return fresh
 }
 
+// without is like Restart, but leaves out one primary.
+func (n *Nodes) without(node *Node) *Nodes {
+	fresh := n.Restart()
+	fresh.Method = n.Method
+	fresh.mu.first = slices.DeleteFunc(fresh.mu.first, func(o *Node) bool { return o.ID == node.ID })
+	return fresh
+}
+
+// withLimited returns nodes and the primaries that it lacks, which are error-limited.
+func (n *Nodes) withLimited(nodes []*Node) []*Node {
+	for i, d := range n.ring.Primaries(n.part) {
+		if !slices.ContainsFunc(nodes, func(node *Node) bool { return node.ID == d.ID }) {
+			nodes = append(nodes, n.withAddr(&Node{Device: d, Index: i, load: n.f.loads.counter(d)}))
+		}
+	}
+	return nodes
+}
+
 // Replicas returns the number of primaries.
 func (n *Nodes) Replicas() int { return n.replicas }
 
@@ -194,7 +214,7 @@ func (n *Nodes) next() (node *Node, limited, handoffs int) {
 		switch {
 		case node == nil:
 			return nil, limited, 0
-		case n.f.limiter.limited(node, n.Method):
+		case n.f.limiter.limited(node, n.Method) && !slices.Contains(n.opts.Voters, node.ID):
 			limited++
 			continue
 		case node.Handoff:

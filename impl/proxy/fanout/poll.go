@@ -1,11 +1,17 @@
 package fanout
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"net/http"
+	"slices"
+	"sync"
 	"time"
 
+	"apus/impl/client/backend"
 	"apus/impl/host"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -83,6 +89,9 @@ type Poll struct {
 	f       *Fanout
 	r       GetRequest
 	handoff *Node // the first handoff, if the iterator returned it while collecting primaries
+	// Strong, if set, reports from the results of the primaries whether only voters count. The request must
+	// ask for votes; see package quorum.
+	Strong func([]Result) bool
 }
 
 // pollLimit bounds a response: a listing of 10,000 names of 1,024 escaped bytes fits.
@@ -98,7 +107,12 @@ func (f *Fanout) Poll(r GetRequest) *Poll {
 func (p *Poll) Majority() int { return swift.Majority(p.r.Nodes.Replicas()) }
 
 // HasMajority reports whether a majority of the primaries reported their state.
-func (p *Poll) HasMajority(results []Result) bool { return countPrimaries(results) >= p.Majority() }
+func (p *Poll) HasMajority(results []Result) bool {
+	if p.Strong != nil && p.Strong(results) {
+		return quorum.Exists(Votes(results))
+	}
+	return countPrimaries(results) >= p.Majority()
+}
 
 // HasExactlyHalf is like HasMajority for exactly half of the primaries.
 func (p *Poll) HasExactlyHalf(results []Result) bool {
@@ -133,9 +147,9 @@ func (p *Poll) Primaries(ctx context.Context, agree func([]Result) bool) []Resul
 	if agree == nil {
 		first = len(nodes)
 	}
-	return p.read(ctx, &p.r, nodes, first, func(results []Result) progress {
+	return p.readPrimaries(ctx, nodes, first, func(results []Result) progress {
 		switch {
-		case !p.HasMajority(results) || countClass(results, 2) == 0:
+		case !p.HasMajority(results) || countClass(results, 2) == 0 && p.Strong == nil:
 			return waitForAll
 		case agree != nil && agree(results):
 			return finished
@@ -148,12 +162,47 @@ func (p *Poll) Primaries(ctx context.Context, agree func([]Result) bool) []Resul
 // rest once a majority has responded, even with 404.
 func (p *Poll) AllPrimaries(ctx context.Context) []Result {
 	nodes := p.primaries()
-	return p.read(ctx, &p.r, nodes, len(nodes), func(results []Result) progress {
+	return p.readPrimaries(ctx, nodes, len(nodes), func(results []Result) progress {
 		if p.HasMajority(results) {
 			return waitBriefly
 		}
 		return waitForAll
 	})
+}
+
+// readPrimaries is like read, but tries harder to reach a quorum of voters. Afterwards Strong no longer
+// depends on its argument, which may then be a part of the results.
+func (p *Poll) readPrimaries(ctx context.Context, nodes []*Node, first int, evaluate func([]Result) progress) []Result {
+	results := p.read(ctx, &p.r, nodes, first, evaluate)
+	if p.Strong == nil {
+		return results
+	}
+	for n := 0; n < maxWidenings && p.Strong(results) && !p.HasMajority(results); n++ {
+		if nodes = p.f.widen(ctx, &p.r, nodes, countPrimaries(results)); nodes == nil {
+			break
+		}
+		results = p.read(ctx, &p.r, nodes, len(nodes), evaluate)
+	}
+	strong := p.Strong(results)
+	p.Strong = func([]Result) bool { return strong }
+	return results
+}
+
+// WriteBack merges the rows with the given names, or else the settings, from one replica of a container
+// into others. It returns the results of those that have succeeded.
+func (p *Poll) WriteBack(ctx context.Context, from *Node, to []*Node, names []string) []Result {
+	body, _ := json.Marshal(names) // strings always encode
+	results, h := make([]Result, len(to)), transferHeader(p.r.Header)
+	var transfers sync.WaitGroup
+	for i, node := range to {
+		transfers.Go(func() {
+			if a, ok := p.f.transfer(ctx, &p.r, from, node, backend.Request{Header: h, Body: bytes.NewReader(body), ContentLength: int64(len(body))}); ok {
+				results[i] = a
+			}
+		})
+	}
+	transfers.Wait()
+	return slices.DeleteFunc(results, func(a Result) bool { return a.Node == nil })
 }
 
 func (p *Poll) primaries() (nodes []*Node) {

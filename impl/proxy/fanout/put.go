@@ -29,7 +29,10 @@ type PutRequest struct {
 	IfNoneMatch bool
 	// RequireQuorum is described at swift.BackendRequireQuorum.
 	RequireQuorum bool
-	TxnID         string
+	// Stable, if not nil, replaces the write quorum: the PUT succeeds only if it accepts the nodes' results.
+	// A node that has a newer write is among them with 202.
+	Stable func([]Result) bool
+	TxnID  string
 }
 
 // Put stores the object on one node per header, and on at least a quorum. The client's body is
@@ -50,8 +53,17 @@ func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 		Uploads: f.Uploads(ctx, r.Nodes, r.Entity, r.TxnID, r.Length, len(r.Headers)), r: &r, n: len(r.Headers),
 		in: &ClientBody{Body: r.Body, Entity: r.Entity, Length: r.Length, Max: r.MaxSize},
 	}
-	p.CountConflicts = r.RequireQuorum
+	p.CountConflicts = r.RequireQuorum || r.Stable != nil
 	defer func() { p.Close(p.complete) }()
+	a, err := p.run()
+	if err == nil && a.Status/100 == 2 && r.Stable != nil && !r.Stable(p.results) {
+		return unavailable(), nil
+	}
+	return a, err
+}
+
+func (p *putter) run() (Result, error) {
+	f, r := p.f, p.r
 	if f.cfg.InlinePut > 0 && r.Length >= 0 && r.Length <= int64(f.cfg.InlinePut) && !r.IfNoneMatch {
 		if err := p.readBody(); err != nil {
 			return Result{}, err
@@ -240,7 +252,12 @@ func (p *putter) finish() error {
 // gather waits for the responses of the nodes that receive the entire body. replace, if not
 // nil, is called for each node that does not respond.
 func (p *putter) gather(replace func(http.Header)) (Result, error) {
-	err := p.Await(replace, func() bool { return len(p.live) == 0 }, func() bool { return HaveQuorum(p.results, swift.WriteQuorum(p.n)) })
+	err := p.Await(replace, func() bool { return len(p.live) == 0 }, func() bool {
+		if p.r.Stable != nil {
+			return p.r.Stable(p.results)
+		}
+		return HaveQuorum(p.results, swift.WriteQuorum(p.n))
+	})
 	if err != nil {
 		return Result{}, err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"apus/impl/db/merge"
+	"apus/impl/lib/quorum"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -130,7 +131,18 @@ func StoredHeader(etag string, results []Result) http.Header {
 			}
 		}
 	}
+	if rows := RowVotes(results); rows != nil {
+		h[quorum.RowsHeader] = rows
+	}
 	return h
+}
+
+// RowVotes returns all values of quorum.RowsHeader.
+func RowVotes(results []Result) (values []string) {
+	for i := range results {
+		values = append(values, results[i].Header[quorum.RowsHeader]...)
+	}
+	return values
 }
 
 // EarlyPutResult decides a PUT to n nodes from the responses received before the body is read.

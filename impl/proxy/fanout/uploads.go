@@ -7,6 +7,7 @@ import (
 
 	"apus/impl/client/backend"
 	"apus/impl/host"
+	"apus/impl/lib/quorum"
 	"apus/impl/rare"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -196,7 +197,11 @@ func (u *Uploads) collect(l *Upload) (ok bool) {
 			return false
 		}
 		u.upToDate = append(u.upToDate, l.Node)
-		u.results = append(u.results, Result{Status: http.StatusAccepted, Node: l.Node})
+		a := Result{Status: http.StatusAccepted, Node: l.Node}
+		if resp.Header[quorum.Header] != nil {
+			a.Header = resp.Header
+		}
+		u.results = append(u.results, a)
 		return true
 	}
 	u.results = append(u.results, Result{Status: resp.Status, Header: resp.Header, Body: body, Node: l.Node})

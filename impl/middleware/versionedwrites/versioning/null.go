@@ -2,6 +2,7 @@ package versioning
 
 import (
 	"context"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -163,9 +164,13 @@ func (o *objectRequest) searchNull(ctx context.Context) (*web.Response, swift.Ti
 
 // putSuspended stores a plain object, which replaces the null version wherever that is stored.
 func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
+	repeatable := o.req.Header.Get("X-Timestamp") != ""
 	at, errResp := o.ensureTimestamp()
 	if errResp != nil {
 		return errResp
+	}
+	if o.strong && !repeatable { // see quorum.Stamp
+		o.req.Header.Set("X-Timestamp", at.WithNonce(rand.Uint64()).Internal())
 	}
 	resp := o.next.Serve(ctx, o.req)
 	if !resp.OK() {

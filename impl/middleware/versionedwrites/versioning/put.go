@@ -347,7 +347,7 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	}
 	if o.conditional() && !hasTimestamp {
 		o.orderAfter(ctx, cur)
-	} else if o.s3() && !hasTimestamp && cur.modified.Ticks() >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
+	} else if o.s3() && !hasTimestamp && !o.strong && cur.modified.Ticks() >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
 		// The clock of the proxy that wrote the object is ahead.
 		o.req.Header.Set("X-Timestamp", swift.NewTimestamp(max(cur.modified.Ticks()+1, o.mover.Now().Ticks()), 0).Internal())
 	}

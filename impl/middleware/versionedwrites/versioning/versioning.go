@@ -34,7 +34,9 @@ import (
 	"context"
 	"net/http"
 
+	"apus/impl/client/info"
 	"apus/impl/config"
+	"apus/impl/lib/quorum"
 	"apus/impl/middleware"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/policy"
@@ -125,19 +127,23 @@ func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
 
 // serveObject dispatches an object request according to the container's settings.
 func (f *filter) serveObject(ctx context.Context, client *web.Request, version string, path swift.Path) *web.Response {
-	containerInfo := f.settings(ctx, client, path)
-	if containerInfo.Status >= 500 && (client.Method == http.MethodPut || client.Method == http.MethodDelete) {
+	containerInfo, id := f.settings(ctx, client, path), client.Query().Get("version-id")
+	if containerInfo.Status >= 500 && (client.Method == http.MethodPut || client.Method == http.MethodDelete || id != "" && id != nullVersion) {
 		// It is unknown whether the container is versioned.
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	hidden := containerInfo.VersionsContainer()
-	id := client.Query().Get("version-id")
 	if id == "" && hidden == "" {
 		return f.next.Serve(ctx, client)
 	}
 	req := *client
 	req.Header = client.Header.Clone()
 	o := &objectRequest{filter: f, req: &req, version: version, path: path, hidden: hidden}
+	if o.strong = info.Strong(client, containerInfo) && (req.Method == http.MethodPut || req.Method == http.MethodDelete && id == ""); o.strong {
+		if errResp := o.readFloor(ctx); errResp != nil {
+			return errResp
+		}
+	}
 	if id != "" {
 		return o.serveVersionID(ctx, id)
 	}
@@ -169,6 +175,9 @@ type objectRequest struct {
 	version string // of the API
 	path    swift.Path
 	hidden  string // the versions container; empty if there never was one
+	// strong is set for a write in a strongly consistent policy, and floor is then the timestamp that it must exceed.
+	strong bool
+	floor  swift.Timestamp
 }
 
 // s3 reports whether the request gets Amazon's semantics.
@@ -188,9 +197,34 @@ func (o *objectRequest) ensureTimestamp() (swift.Timestamp, *web.Response) {
 		}
 		return t, nil
 	}
-	t := o.mover.Now()
+	now := o.mover.Now()
+	t, ok := quorum.After(o.floor, now)
+	if !ok {
+		return t, web.Plain(http.StatusServiceUnavailable, "The last write is dated %s, more than %v ahead of this proxy's clock", o.floor.ISO(), quorum.MaxLead)
+	}
+	if t != now { // concurrent writes must not share an id
+		t = o.idsAhead.Next(t.Time())
+	}
+	if o.strong {
+		o.req.Header.Set(quorum.OrderedHeader, "true")
+	}
 	o.req.Header.Set("X-Timestamp", t.Internal())
 	return t, nil
+}
+
+// readFloor sets o.floor. The proxy app cannot order the write itself, because the filter gives it a timestamp.
+func (o *objectRequest) readFloor(ctx context.Context) *web.Response {
+	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
+		return denial
+	}
+	head := o.mover.Request(o.req, http.MethodHead, o.version, o.path)
+	head.RawQuery = "symlink=get"
+	resp := o.next.Serve(ctx, head)
+	if resp.Discard(); resp.Status >= http.StatusInternalServerError {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	o.floor, _ = swift.ParseTimestamp(resp.Header.Get(quorum.NewestHeader)) // missing if the name is invalid
+	return nil
 }
 
 // translateError returns nil if a sub-request succeeded, and otherwise the error response for

@@ -1,0 +1,88 @@
+package fanout
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"apus/impl/client/backend"
+	"apus/impl/host"
+	"apus/impl/lib/quorum"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// Votes returns the votes in some results.
+func Votes(results []Result) (votes []quorum.Vote) {
+	for _, a := range results {
+		if v, ok := quorum.Parse(a.Header); ok && a.Status < http.StatusInternalServerError {
+			votes = append(votes, v)
+		}
+	}
+	return votes
+}
+
+// EstablishVoters creates or advances the voter configuration of a partition, which replicators otherwise
+// do in their next pass. h is the header of a request to the nodes. It reports whether there is a quorum.
+func (f *Fanout) EstablishVoters(ctx context.Context, nodes *Nodes, h http.Header, txn string) bool {
+	stamp := TimestampOf(h, "X-Timestamp")
+	c := &conditional{f: f, ctx: ctx, server: nodes.Server, includeLimited: true, r: &ConditionalRequest{
+		Method: http.MethodHead, Headers: []http.Header{h}, Ring: nodes.ring, Partition: nodes.part, Replication: nodes.opts.Replication,
+		Now: func() swift.Timestamp { return stamp }, TxnID: txn,
+	}}
+	c.loadPrimaries()
+	_, config := c.establishConfig()
+	return config != nil
+}
+
+// widen returns the nodes with which a read that has found no quorum among tried may find one, or nil.
+// responded is the number of primaries that have voted.
+func (f *Fanout) widen(ctx context.Context, r *GetRequest, tried []*Node, responded int) []*Node {
+	all := r.Nodes.withLimited(slices.Clip(tried))
+	if len(all) > len(tried) || responded >= swift.Majority(r.Nodes.Replicas()) && f.EstablishVoters(ctx, r.Nodes, r.Header, r.TxnID) {
+		return all
+	}
+	return nil
+}
+
+// maxWidenings is how often widen can help: with error-limited primaries, and with a new configuration.
+const maxWidenings = 2
+
+// transfer passes the export of one replica to another, and returns the latter's result. A failure of the
+// source counts against no node, because a receiver cannot tell it from its own.
+func (f *Fanout) transfer(ctx context.Context, r *GetRequest, from, to *Node, export backend.Request) (Result, bool) {
+	export.Method, export.Addr, export.Path = quorum.MethodExport, from.addr, r.Nodes.path(from, r.Entity)
+	sw := host.StartStopwatch()
+	state, err := f.client.Do(ctx, &export)
+	if err != nil {
+		f.recordFailure(from, export.Method, r.Entity, r.TxnID, sw, err)
+		return Result{}, false
+	}
+	defer state.Abandon()
+	if f.emitResponse(from, export.Method, r.Entity, r.TxnID, sw, state); !state.OK() {
+		return Result{}, false
+	}
+	var resp *web.Response
+	if resp, err = f.client.Do(ctx, &backend.Request{
+		Method: quorum.MethodImport, Addr: to.addr, Path: r.Nodes.path(to, r.Entity), Header: export.Header, Body: state.Body, ContentLength: state.ContentLength,
+	}); err != nil {
+		return Result{}, false
+	}
+	f.emitResponse(to, quorum.MethodImport, r.Entity, r.TxnID, sw, resp)
+	resp.Discard()
+	f.events.Tick("", r.Server+".write_backs")
+	return Result{Status: resp.Status, Header: resp.Header, Node: to}, resp.OK()
+}
+
+// transferHeader returns the header of an export and an import for a read.
+func transferHeader(read http.Header) http.Header {
+	h := http.Header{}
+	for _, name := range []string{
+		quorum.Header, swift.BackendStoragePolicyIndex, swift.BackendNextPartPower, swift.BackendAllowReservedNames, "X-Trans-Id", "User-Agent", "Referer",
+	} {
+		if v, ok := read[name]; ok {
+			h[name] = v
+		}
+	}
+	return h
+}

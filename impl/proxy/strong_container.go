@@ -1,0 +1,282 @@
+package proxy
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"apus/impl/client/info"
+	"apus/impl/db/merge"
+	"apus/impl/lib/quorum"
+	"apus/impl/proxy/fanout"
+	"apus/impl/ring"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// This file serves the containers of strongly consistent policies; see package quorum.
+
+// mayBeStrong reports whether the responses to a HEAD show a strong policy, or no container at all.
+func (c *call) mayBeStrong(results []fanout.Result) bool {
+	return c.isStrong(results) || !slices.ContainsFunc(results, func(a fanout.Result) bool { return headOf(a).Live() })
+}
+
+// isStrong reports whether any replica has the container in a strong policy.
+func (c *call) isStrong(results []fanout.Result) bool {
+	return c.swift.Policies.HasStrong() && slices.ContainsFunc(results, func(a fanout.Result) bool {
+		return headOf(a).Live() && c.namesStrongPolicy(a.Header.Get(swift.BackendStoragePolicyIndex))
+	})
+}
+
+func (c *call) namesStrongPolicy(index string) bool {
+	n, err := strconv.Atoi(index)
+	return err == nil && c.swift.Policies.IsStrong(n)
+}
+
+// newMergedRead prepares a read of an account or container. If the cluster has a strong policy, a HEAD of
+// a container asks for votes, since only its response shows the policy.
+func (c *call) newMergedRead(get fanout.GetRequest) *mergedRead {
+	m := &mergedRead{call: c, get: get, poll: c.fan.Poll(get)}
+	if c.swift.Policies.HasStrong() && get.Server == fanout.ServerContainer && get.Method == http.MethodHead {
+		get.Header[quorum.Header], m.poll.Strong = []string{"0"}, c.mayBeStrong
+	}
+	return m
+}
+
+// strong reports whether the read must be strongly consistent.
+func (m *mergedRead) strong() bool { return m.poll.Strong != nil && m.mayBeStrong(m.responses) }
+
+// sameState reports whether the replicas have the same timestamps and metadata, including removed items.
+func sameState(results []fanout.Result) bool {
+	votes := fanout.Votes(results)
+	return !slices.ContainsFunc(votes, func(v quorum.Vote) bool { return v.State != votes[0].State })
+}
+
+// sameCounts reports whether two replicas have the same numbers of objects and bytes.
+func sameCounts(a, b fanout.Result) bool {
+	same := func(name string) bool { return a.Header.Get(name) == b.Header.Get(name) }
+	return same("X-Container-Object-Count") && same("X-Container-Bytes-Used")
+}
+
+// countsOfQuorum sets the counts in h to those that a quorum has. Counts cannot be merged.
+func (m *mergedRead) countsOfQuorum(h http.Header) {
+	for _, a := range m.responses {
+		if headOf(a).Live() && m.poll.HasMajority(slices.DeleteFunc(slices.Clone(m.responses), func(b fanout.Result) bool { return !sameCounts(a, b) })) {
+			h["X-Container-Object-Count"], h["X-Container-Bytes-Used"] = a.Header["X-Container-Object-Count"], a.Header["X-Container-Bytes-Used"]
+		}
+	}
+}
+
+// preferQuorum drops the responses that differ from those of a quorum, if one agrees. Its state is both
+// fresh and stable.
+func (m *mergedRead) preferQuorum() {
+	for _, a := range m.responses {
+		same := slices.DeleteFunc(slices.Clone(m.responses), func(b fanout.Result) bool { return b.Status >= 500 || !sameState([]fanout.Result{a, b}) })
+		if a.Status < 500 && m.poll.HasMajority(same) {
+			m.responses = same
+			return
+		}
+	}
+}
+
+// stabilize reports whether a quorum has the existence and settings that any responding replica had. It
+// writes them back if necessary, which must come after the reads on which the response depends.
+func (m *mergedRead) stabilize() bool {
+	if !m.poll.HasMajority(m.responses) {
+		return false
+	}
+	primaries := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return a.Node.Handoff || a.Status >= 500 })
+	sources := withDatabase(m.responses)
+	if sameState(slices.Concat(primaries, sources)) {
+		return true
+	}
+	defer time.Sleep(info.LeaseExpiry) // the settings may be those of a change that was never acknowledged
+	return !slices.ContainsFunc(sources, func(from fanout.Result) bool {
+		var to []*fanout.Node
+		for _, a := range primaries {
+			if a.Node != from.Node {
+				to = append(to, a.Node)
+			}
+		}
+		return !m.poll.HasMajority(append(m.poll.WriteBack(m.ctx, from.Node, to, nil), from))
+	})
+}
+
+// confirm is like stabilize for a decision that has used all responses. A replica that cannot take part in
+// the write-back does not matter if a quorum agrees with the decision.
+func (m *mergedRead) confirm() bool {
+	exists := merge.Exists(heads(m.responses), m.poll.Majority())
+	agreeing := *m
+	agreeing.preferQuorum()
+	return merge.Exists(heads(agreeing.responses), m.poll.Majority()) == exists && agreeing.stabilize() || m.stabilize()
+}
+
+// orderContainer is the first phase of a container write with the given header. It reports whether the
+// container is or will be in a strong policy, and how long other proxies may use its old settings.
+func (c *call) orderContainer(write http.Header) (strong bool, lease time.Duration, errResp *web.Response) {
+	m, errResp := c.headPrimaries(c.path, nil)
+	if errResp != nil {
+		return false, 0, errResp
+	}
+	creates := c.req.Method == http.MethodPut &&
+		(c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyIndex)) || c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyDefault)))
+	if !c.isStrong(m.responses) && !(m.strong() && creates) {
+		return false, 0, nil
+	}
+	newest := quorum.Newest(fanout.Votes(m.responses))
+	c.voters = nil
+	for _, a := range m.responses {
+		c.voters = append(c.voters, a.Node.ID)
+	}
+	if m.preferQuorum(); !m.stabilize() {
+		return true, 0, c.noQuorum("container")
+	}
+	unchanged := c.req.Method == http.MethodPut && merge.Exists(heads(m.responses), m.poll.Majority()) == merge.Present &&
+		!slices.ContainsFunc(slices.Collect(maps.Keys(write)), merge.IsMetadata)
+	if !unchanged && len(withDatabase(m.responses)) > 0 {
+		lease = info.LeaseExpiry
+	}
+	return true, lease, c.stampAfter(newest)
+}
+
+// writeStrongContainer is the second phase.
+func (c *call) writeStrongContainer(nodes *fanout.Nodes, headers []http.Header, containers *ring.Ring, lease time.Duration) *web.Response {
+	for _, h := range headers {
+		askForVote(h, containers)
+	}
+	inClass := func(results []fanout.Result, class int) bool {
+		return quorum.Exists(fanout.Votes(slices.DeleteFunc(slices.Clone(results), func(a fanout.Result) bool { return a.Status/100 != class })))
+	}
+	results := c.fan.Each(c.ctx, fanout.EachRequest{
+		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Nodes: nodes, TxnID: c.req.Meta.TxnID,
+		Stable: func(results []fanout.Result) bool { return inClass(results, 2) || inClass(results, 4) },
+	})
+	time.Sleep(lease) // whatever the outcome, since a failed write may have taken effect
+	best := fanout.Best(results, swift.WriteQuorum(len(results)), nil)
+	if !inClass(results, best.Status/100) {
+		return c.noQuorum("container")
+	}
+	delete(best.Header, quorum.Header)
+	return clientResponse(best)
+}
+
+// listStrong responds to a listing of a strong container, or of one that turns out to be missing. It
+// returns nil for other containers.
+func (c *call) listStrong() *web.Response {
+	known := info.Container(c.ctx, c.Server, c.req, c.path.Account, c.path.Container)
+	if known.OK() && !c.swift.Policies.IsStrong(known.PolicyIndex) {
+		return nil
+	}
+	r, errResp := c.ring(fanout.ServerContainer)
+	if errResp != nil {
+		return errResp
+	}
+	h := c.backendHeader()
+	delete(h, swift.BackendRecordType)
+	delete(h, info.MajorityHeader) // it would wait for a deletion, which may be waiting for this listing
+	resp := c.readMerged(fanout.GetRequest{
+		Method: http.MethodHead, Entity: c.path.String(), RawQuery: "format=json", Header: h, Nodes: c.nodes(r, c.path),
+		Server: fanout.ServerContainer, TxnID: c.req.Meta.TxnID,
+	})
+	if resp.OK() && !c.namesStrongPolicy(resp.Header.Get(swift.BackendStoragePolicyIndex)) {
+		resp.Discard()
+		return nil
+	}
+	return c.finishDatabaseRead(resp)
+}
+
+// votedPages are the pages of one database in a strong listing.
+type votedPages struct {
+	poll    *fanout.Poll
+	results []fanout.Result
+	pages   []merge.Page // one for each result; empty where the replica has no database
+}
+
+// readVotedPages returns the pages of a quorum. If its replicas have the same rows, no other counts.
+func (l *shardedListing) readVotedPages(poll *fanout.Poll, p swift.Path, required bool) ([]merge.Page, error) {
+	poll.Strong = func([]fanout.Result) bool { return true }
+	agreeing := func(results []fanout.Result) []fanout.Result {
+		for _, a := range results {
+			same := slices.DeleteFunc(slices.Clone(results), func(b fanout.Result) bool {
+				return a.Status != http.StatusOK || b.Status != http.StatusOK || !slices.Equal(a.Body, b.Body)
+			})
+			if poll.HasMajority(same) {
+				return same
+			}
+		}
+		return nil
+	}
+	results := poll.Primaries(l.ctx, func(results []fanout.Result) bool { return agreeing(results) != nil })
+	if !poll.HasMajority(results) {
+		return nil, fmt.Errorf("%s: %w", p, errNoMajority)
+	}
+	v, same := votedPages{poll: poll}, agreeing(results)
+	if same != nil {
+		results = same
+	}
+	found := false
+	for i, a := range results {
+		var page merge.Page
+		var err error
+		switch {
+		case same != nil && i > 0:
+			page = v.pages[0]
+		case a.Status == http.StatusOK:
+			page, err = merge.ParsePage(a.Body, true)
+			found = true
+		case a.Status != http.StatusNotFound:
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", p, err)
+		}
+		v.results, v.pages = append(v.results, a), append(v.pages, page)
+	}
+	if required && !found {
+		return nil, fmt.Errorf("no node has responded with a replica of %s", p)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.voted, l.differ = append(l.voted, v), l.differ || same == nil; same != nil {
+		return v.pages[:1], nil
+	}
+	return slices.Clone(v.pages), nil
+}
+
+var errWriteBack = errors.New("rows that only a minority of the replicas has cannot be written back")
+
+// stabilizeRows writes back the newest rows of a round that no database has on a quorum.
+func (l *shardedListing) stabilizeRows(span merge.Span) error {
+	voted, differ := l.voted, l.differ
+	if l.voted, l.differ = nil, false; !differ {
+		return nil
+	}
+	databases := make([]merge.Replicas, len(voted))
+	for i, v := range voted {
+		databases[i] = merge.Replicas{Pages: v.pages, IsQuorum: func(replicas []int) bool {
+			var results []fanout.Result
+			for _, n := range replicas {
+				results = append(results, v.results[n])
+			}
+			return v.poll.HasMajority(results)
+		}}
+	}
+	for _, rows := range merge.Unstable(databases, span) {
+		v := voted[rows.Database]
+		from := v.results[rows.Replica]
+		var to []*fanout.Node
+		for _, a := range v.results {
+			if a.Node != from.Node {
+				to = append(to, a.Node)
+			}
+		}
+		if !v.poll.HasMajority(append(v.poll.WriteBack(l.ctx, from.Node, to, rows.Names), from)) {
+			return errWriteBack
+		}
+	}
+	return nil
+}

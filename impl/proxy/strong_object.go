@@ -1,0 +1,307 @@
+package proxy
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"apus/impl/client/info"
+	"apus/impl/client/metaupdate"
+	"apus/impl/db/merge"
+	"apus/impl/lib/caspaxos"
+	"apus/impl/lib/quorum"
+	"apus/impl/proxy/fanout"
+	"apus/impl/ring"
+	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
+	"apus/impl/web"
+)
+
+// This file serves the objects of strongly consistent policies; see package quorum.
+
+// askForVote makes a request to the servers of a ring ask for their vote.
+func askForVote(h http.Header, r *ring.Ring) {
+	h[quorum.Header] = []string{strconv.Itoa(r.PartPower())}
+}
+
+// decide ends a situation in which a read finds no stable state, and reports whether it has tried.
+func (c *call) decide(t target) bool {
+	p := c.replicas(t)
+	responses := p.Head(c.ctx)
+	v, err := metaupdate.Inspect(responses)
+	inDoubt := slices.ContainsFunc(responses, func(r metaupdate.Response) bool { v, _ := quorum.Parse(r.Header); return v.Doubt })
+	switch {
+	case err != nil:
+	case inDoubt:
+		c.rewrite(t)
+	default: // the commit and the abort of an atomic metadata update have each reached a minority
+		_, err = metaupdate.Update(c.ctx, p, v, func(*metaupdate.View) (http.Header, error) { return nil, nil })
+	}
+	return err == nil
+}
+
+// rewrite stores the newest state again as a conditional write, which no older proposal can supersede.
+func (c *call) rewrite(t target) {
+	get := c.derive(http.MethodGet, c.path, http.Header{swift.BackendOpenExpired: {"true"}})
+	h := get.objectHeader(t)
+	delete(h, quorum.Header)
+	newest := c.fan.Get(c.ctx, fanout.GetRequest{
+		Method: http.MethodGet, Entity: c.path.String(), Header: h, Nodes: get.objectNodes(t, fanout.Reading), Server: fanout.ServerObject,
+		Majority: true, TxnID: c.req.Meta.TxnID,
+	})
+	defer newest.Abandon()
+	write := c.derive(http.MethodDelete, c.path, http.Header{})
+	if newest.OK() {
+		write.req.Method, write.req.Body, write.req.ContentLength = http.MethodPut, newest.Body, newest.ContentLength
+		for name, values := range newest.Header {
+			if !strings.HasPrefix(name, swift.BackendPrefix) && !slices.Contains(notReturned[:], name) {
+				write.req.Header[name] = values
+			}
+		}
+	} else if newest.Status != http.StatusNotFound {
+		return
+	}
+	objectlock.SetChecked(write.req.Header) // the lock is written again too
+	x, errResp := write.queueEntry()
+	var headers []http.Header
+	if errResp == nil {
+		headers, errResp = write.objectWriteHeaders(t, t.ring.Replicas(), x)
+	}
+	if errResp == nil {
+		at := metaupdate.DataTimestamp(newest.Header)
+		errResp = write.writeIf(func(s caspaxos.State) bool { return s.Time == at }, t, headers)
+	}
+	errResp.Discard() // the next read shows the outcome
+}
+
+// settle returns the response to a HEAD of the object, without a body, after a quorum has its newest state.
+func (c *call) settle(t target, h http.Header) *web.Response {
+	head := c.derive(http.MethodHead, c.path, h)
+	info.RequireMajority(head.req)
+	resp := head.getObject(t, head.objectHeader(t))
+	resp.Discard()
+	return resp
+}
+
+// order is the first phase of a write. Unless a filter has chosen the timestamp, it takes one after those of
+// a quorum. It returns their votes.
+func (c *call) order(t target) ([]quorum.Vote, *web.Response) {
+	var votes []quorum.Vote
+	votes, c.voters = c.fan.Query(c.ctx, fanout.GetRequest{
+		Entity: c.path.String(), Header: c.objectHeader(t), Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
+	})
+	if len(votes) == 0 {
+		return nil, c.noQuorum("object")
+	}
+	return votes, c.stampAfter(quorum.Newest(votes))
+}
+
+func (c *call) stampAfter(newest swift.Timestamp) *web.Response {
+	if c.stamped {
+		return nil
+	}
+	choose := quorum.Stamp
+	if c.path.IsObject() && c.req.Method == http.MethodPost {
+		choose = quorum.After
+	}
+	stamp, ok := choose(newest, c.stamp)
+	if !ok {
+		c.log().Error("a stored timestamp is too far ahead of this proxy's clock; synchronize the clocks of all proxies",
+			"path", c.path.String(), "stored", newest.ISO(), "now", c.stamp.ISO(), "txn", c.req.Meta.TxnID)
+		return web.Plain(http.StatusServiceUnavailable, "The last write is dated %s, more than %v ahead of this proxy's clock", newest.ISO(), quorum.MaxLead)
+	}
+	c.stamp = stamp
+	c.req.Header.Set("X-Timestamp", stamp.Internal())
+	return nil
+}
+
+func (c *call) noQuorum(of string) *web.Response {
+	if c.ctx.Err() == nil {
+		c.log().Warn("no quorum of voters for strong consistency", "of", of, "method", c.req.Method, "path", c.path.String(), "txn", c.req.Meta.TxnID)
+		c.events.Tick("", of+".no_quorum")
+	}
+	return web.NewResponse(http.StatusServiceUnavailable)
+}
+
+// stored returns the test of whether the results of the call's PUT or DELETE make it stable, or nil if
+// the policy is not strong.
+func (c *call) stored(t target) func([]fanout.Result) bool {
+	if !t.policy.Strong {
+		return nil
+	}
+	return func(results []fanout.Result) bool {
+		if c.stamped && c.req.Header[quorum.OrderedHeader] == nil {
+			return quorum.Has(fanout.Votes(results), func(v quorum.Vote) bool { return !v.Data.Before(c.stamp) })
+		}
+		return quorum.Stable(fanout.Votes(results), quorum.State{Data: c.stamp, Deleted: true})
+	}
+}
+
+// orderPut prepares a PUT. A stale replica must not evaluate its If-None-Match.
+func (c *call) orderPut(t target) *web.Response {
+	if _, ok := c.req.Header["If-None-Match"]; ok {
+		if delete(c.req.Header, "If-None-Match"); !c.stamped {
+			c.req.Header.Set(swift.BackendIfNoneMatch, "*")
+		} else if resp := c.settle(t, http.Header{}); resp.OK() {
+			return web.NewResponse(http.StatusPreconditionFailed)
+		} else if resp.Status != http.StatusNotFound {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+	}
+	if c.condition() != nil {
+		return nil
+	}
+	_, errResp := c.order(t)
+	return errResp
+}
+
+// writeStrong sends a DELETE or POST to all replicas, and returns the best result and whether stable accepts them.
+func (c *call) writeStrong(t target, headers []http.Header, stable func([]fanout.Result) bool) (*web.Response, bool) {
+	results := c.fan.Each(c.ctx, fanout.EachRequest{
+		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Nodes: c.objectNodes(t, fanout.Reading), Stable: stable, TxnID: c.req.Meta.TxnID,
+	})
+	best := fanout.Best(results, swift.WriteQuorum(len(results)), nil)
+	ok := stable(results)
+	if i := slices.IndexFunc(results, func(a fanout.Result) bool { return a.Status/100 == 2 }); ok && i >= 0 && (!c.stamped || best.Status >= 500) {
+		best = results[i]
+	}
+	resp := clientResponse(best)
+	resp.Header[quorum.RowsHeader] = fanout.RowVotes(results)
+	delete(resp.Header, quorum.Header)
+	return resp, ok
+}
+
+// deleteStrong writes a tombstone. before holds the votes of the first phase.
+func (c *call) deleteStrong(t target, headers []http.Header, before []quorum.Vote) *web.Response {
+	resp, stable := c.writeStrong(t, headers, c.stored(t))
+	switch {
+	case !stable && (resp.OK() || resp.Status == http.StatusConflict || resp.Status == http.StatusNotFound && c.req.Header["X-If-Delete-At"] == nil):
+		resp.Discard()
+		return c.noQuorum("object")
+	case !stable, c.stamped && resp.Status < 500:
+		return resp
+	}
+	last := slices.MaxFunc(before, func(a, b quorum.Vote) int { return a.Data.Compare(b.Data) })
+	expired := resp.Status == http.StatusNotFound && resp.Header.Get(swift.BackendContentType) != ""
+	if last.Deleted || expired {
+		return withStatus(resp, http.StatusNotFound)
+	}
+	return withStatus(resp, http.StatusNoContent)
+}
+
+// withStatus returns the standard response for a status, with the internal headers of resp.
+func withStatus(resp *web.Response, status int) *web.Response {
+	resp.Discard()
+	return clientResponse(fanout.Result{Status: status, Header: resp.Header})
+}
+
+// postStrong serves a POST, for which a quorum must first have the object's data.
+func (c *call) postStrong(t target, x queueEntry) *web.Response {
+	object := c.settle(t, http.Header{swift.BackendOpenExpired: {c.req.Header.Get(swift.BackendOpenExpired)}})
+	switch {
+	case object.Status == http.StatusNotFound:
+		return web.NewResponse(object.Status)
+	case !object.OK():
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	_, errResp := c.order(t)
+	var headers []http.Header
+	if errResp == nil {
+		headers, errResp = c.objectWriteHeaders(t, t.ring.Replicas(), x)
+	}
+	if errResp != nil {
+		return errResp
+	}
+	var gone, tied bool
+	stored := func(results []fanout.Result) bool {
+		votes := fanout.Votes(results)
+		gone = quorum.Has(votes, func(v quorum.Vote) bool { return v.Deleted })
+		tied = slices.ContainsFunc(results, func(a fanout.Result) bool {
+			return a.Status == http.StatusConflict && fanout.TimestampOf(a.Header, swift.BackendTimestamp) == c.stamp
+		})
+		return quorum.Has(votes, func(v quorum.Vote) bool { return !v.Meta.Before(c.stamp) && !v.Deleted })
+	}
+	resp, stable := c.writeStrong(t, headers, stored)
+	if tied && !c.stamped { // with another proxy's POST, which would leave the replicas different
+		resp.Discard()
+		c.stamp, _ = quorum.After(c.stamp, c.stamp) // which is within MaxLead
+		for i := range headers {
+			headers[i] = headers[i].Clone() // a slow node may still be receiving the first request
+			headers[i].Set("X-Timestamp", c.stamp.Internal())
+		}
+		resp, stable = c.writeStrong(t, headers, stored)
+	}
+	switch {
+	case stable && resp.Status == http.StatusConflict && !c.stamped: // a concurrent write has superseded it
+		copySysmeta(resp.Header, object.Header)
+		return withStatus(resp, http.StatusAccepted)
+	case stable && resp.Status != http.StatusNotFound, resp.Status == http.StatusBadRequest:
+		return resp
+	case gone:
+		return withStatus(resp, http.StatusNotFound)
+	}
+	resp.Discard()
+	return c.noQuorum("object")
+}
+
+// ensureRow lets the response to a write pass once a quorum of container replicas has its row, or a newer one.
+func (c *call) ensureRow(t target, resp *web.Response) *web.Response {
+	written := resp.OK() || resp.Status == http.StatusNotFound && c.req.Method == http.MethodDelete && c.req.Header["X-If-Delete-At"] == nil
+	if !t.policy.Strong || !written {
+		return resp
+	}
+	rows := resp.Header[quorum.RowsHeader]
+	if delete(resp.Header, quorum.RowsHeader); quorum.RowIsStable(rows) {
+		return resp
+	}
+	containers, errResp := c.ring(fanout.ServerContainer)
+	if errResp != nil {
+		resp.Discard()
+		return errResp
+	}
+	// Listings of a strong policy include the root's rows, so the root can stand in for a shard.
+	for _, to := range slices.Compact([]swift.Path{c.updateTarget(t.container), c.path.Parent()}) {
+		if c.sendRow(t, containers, to) || c.fan.EstablishVoters(c.ctx, c.nodes(containers, to), c.backendHeader(), c.req.Meta.TxnID) && c.sendRow(t, containers, to) {
+			return resp
+		}
+	}
+	resp.Discard()
+	return c.noQuorum("container")
+}
+
+// sendRow has an object server with the call's write send its row to all replicas of a container. It reports
+// whether a quorum has stored the row.
+func (c *call) sendRow(t target, containers *ring.Ring, to swift.Path) bool {
+	h := c.derive(quorum.MethodSendRow, c.path, http.Header{}).objectHeader(t)
+	if to != c.path.Parent() {
+		h.Set(swift.BackendQuotedContainerPath, swift.QuotePath(to.Account+"/"+to.Container))
+	}
+	if c.req.Meta.StrictContainers && c.req.Method == http.MethodPut {
+		h.Set(merge.RequireContainer, "true")
+	}
+	part := containers.Partition(c.swift.Hasher.Hash(to))
+	for _, d := range containers.Primaries(part) {
+		assignContainerUpdate(h, d, part, t.container)
+	}
+	r := &fanout.GetRequest{Method: quorum.MethodSendRow, Entity: c.path.String(), Nodes: c.objectNodes(t, fanout.Reading), TxnID: c.req.Meta.TxnID}
+	var rows []string
+	for node, ok := r.Nodes.Next(); ok && !node.Handoff && !quorum.RowIsStable(rows); node, ok = r.Nodes.Next() {
+		if resp := c.fan.RequestNode(c.ctx, r, node, h); resp != nil {
+			resp.Discard()
+			rows = append(rows, resp.Header[quorum.RowsHeader]...)
+		}
+	}
+	return quorum.RowIsStable(rows)
+}
+
+// onlyVoters removes the responses of the nodes that are not in the quorum's configuration.
+func onlyVoters(results []fanout.Result) []fanout.Result {
+	config := quorum.Of(fanout.Votes(results), quorum.Any)
+	for i, a := range results {
+		if v, _ := quorum.Parse(a.Header); (config == "" || v.Config != config) && a.Status != http.StatusBadRequest {
+			results[i] = fanout.Result{}
+		}
+	}
+	return results
+}
