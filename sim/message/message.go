@@ -34,6 +34,7 @@ const (
 	Truncate  Effect = "gets half of its body"
 	Stall     Effect = "is held up after half of its body, and breaks off"
 	Miss      Effect = "fails, as do all later ones on that node"
+	Spare     Effect = "fails on all nodes but one"
 	NoCommit  Effect = "is stored but not committed" // for erasure-coded writes
 	Hold      Effect = "is held up"                  // until Trap.Release, or for at most MaxHold
 	Kill      Effect = "kills the proxy"             // before it is sent
@@ -198,6 +199,9 @@ func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit
 	}
 	if t.missing != "" {
 		return machine == t.missing
+	}
+	if t.fault != nil && t.fault.Effect == Spare && t.arrivals[fanOut] == 1 {
+		return false
 	}
 	hit = t.fault != nil && t.arrivals[fanOut] <= t.fault.Replicas && t.hitLocked(slices.Index(t.fanOuts, fanOut), target)
 	if hit && t.fault.Effect == Miss {

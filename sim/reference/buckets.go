@@ -64,7 +64,7 @@ func (x *execution) headBucket() Result {
 		return r
 	}
 	r.with(Metadata, stepText(x.view(anyReplica, scope{}).Metadata))
-	if x.inFlux() || x.state().Versioning != "" {
+	if x.inFlux() || x.diverged || x.state().Versioning != "" { // counts come from one replica
 		return r
 	}
 	var count, bytes int
@@ -82,6 +82,9 @@ func (x *execution) headBucket() Result {
 }
 
 func (x *execution) listBuckets() Result {
+	if x.Strong && x.diverged { // accounts have no storage policy
+		return unspecified()
+	}
 	return success().with(Value, x.view(anyReplica, scope{}).Exists)
 }
 

@@ -14,6 +14,11 @@ type Config struct {
 	ImmutableParts bool
 	// Coded reports that the bucket is erasure-coded, and so has no conditional writes.
 	Coded bool
+	// Strong reports that the bucket's policy is strongly consistent. Replicas that differ then show only
+	// in the writes that have no definite outcome.
+	Strong bool
+	// Skew is the largest difference between the clocks of a proxy and a client.
+	Skew time.Duration
 }
 
 // Checker checks the history of one bucket, which does not exist at first.
@@ -29,7 +34,8 @@ type Checker struct {
 	posts map[string][]int       // by key, the steps that have sent metadata since the replicas last agreed
 	cache map[pastFrom][]*Bucket // for one round
 	keys  []string               // of all states so far, sorted
-	stale bool                   // a replica may have missed a write
+	// diverged reports that a replica may have missed a write, and stale that requests may then see that.
+	diverged, stale bool
 	// interrupted reports that a write has failed, and may have left work for later requests or daemons.
 	interrupted bool
 	// leases is the time until which a request that has failed may still exclude others.
@@ -62,15 +68,17 @@ const tooComplex = Undefined("too many ways to explain a round")
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
-	c.interrupted, c.posts = false, map[string][]int{}
+	c.diverged, c.interrupted, c.posts = false, false, map[string][]int{}
 }
 
 // Disturbed records that the replicas may differ, although no request has met a fault.
-func (c *Checker) Disturbed() { c.stale = true }
+func (c *Checker) Disturbed() { c.diverged, c.stale = true, c.stale || !c.Strong }
 
 // Emptied records that a replica may have lost all its objects and listings.
 func (c *Checker) Emptied() {
-	c.past, c.stale = append(c.past, &Bucket{Settings: c.states[0].Settings}), true
+	if c.Disturbed(); !c.Strong {
+		c.past = append(c.past, &Bucket{Settings: c.states[0].Settings})
+	}
 }
 
 // States returns the states that the bucket can be in.
@@ -103,7 +111,8 @@ func (c *Checker) Check(round ...*Record) error {
 		}
 		c.noteDoubts(r)
 		c.noteRollback(r, round)
-		c.stale = c.stale || r.splitsReplicas() || competes(r, round)
+		c.diverged = c.diverged || r.splitsReplicas() || competes(r, round)
+		c.stale = c.diverged && (!c.Strong || len(c.doubts) > 0)
 		c.interrupted = c.interrupted || !r.Kind.Reads() && r.Result.Indefinite()
 		if !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted) {
 			c.leases = r.End.Add(maxLease)
@@ -138,7 +147,7 @@ func competes(r *Record, round []*Record) bool {
 // noteDoubts records the scopes in which a request may leave a write on a minority of replicas.
 func (c *Checker) noteDoubts(r *Record) {
 	applied := r.Result.OK() || r.Swift && r.Result.Status == http.StatusNotFound
-	weak := r.Health == Degraded && applied && (r.Key != "" || r.Swift) && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
+	weak := !c.Strong && r.Health == Degraded && applied && (r.Key != "" || r.Swift) && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
 	if r.Kind.Reads() || !r.splitsReplicas() || !weak && !r.Result.Indefinite() {
 		return
 	}
@@ -186,6 +195,9 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if c.Coded && !r.Kind.Reads() && slices.ContainsFunc(round, rival) && slices.ContainsFunc(c.states, hasNull) {
 		return false // two requests cannot archive the null version at once
 	}
+	if c.Strong && slices.ContainsFunc(round, func(o *Record) bool { return rival(o) && o.conditional() }) {
+		return false // a promise to the conditional write leaves the replicas in doubt
+	}
 	if r.Kind == DeleteSLO || c.states[0].Archive != "" && c.stale {
 		return false // one error stands for all segments, and for the copy to the archive
 	}
@@ -204,7 +216,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 			}
 		}
 	}
-	return basic && r.Health == Impaired && len(round) == 1 || !c.stale && r.Health == Healthy && (basic || len(round) == 1)
+	return basic && r.Health == Impaired && len(round) == 1 || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
 }
 
 // distinct returns the states that are neither repeated nor among the known ones.
@@ -352,7 +364,7 @@ func (x *execution) run() Result {
 		return forbidden() // the account's keys could not be read
 	}
 	busy := got.Code == "OperationAborted" || got.Code == "ConditionalRequestConflict"
-	if busy && (x.contended() || x.stale || x.Start.Before(x.leases)) {
+	if busy && (x.contended() || x.diverged || x.Start.Before(x.leases)) {
 		return conflict()
 	}
 	if x.Swift && !x.Kind.Reads() && x.contended() {

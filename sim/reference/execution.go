@@ -123,7 +123,7 @@ func (x *execution) views(l level, s scope) []*Bucket {
 	if l >= newest || doubtful {
 		candidates = append(candidates, x.trail)
 	}
-	if x.stale && (l == anyReplica || l == newest && x.Health == Degraded) {
+	if x.stale && !x.Strong && (l == anyReplica || l == newest && x.Health == Degraded) {
 		candidates = append(candidates, x.distinctPast(s, 0))
 	} else if doubtful {
 		candidates = append(candidates, x.distinctPast(s, since))
@@ -217,7 +217,7 @@ func (x *execution) inDoubt(s scope) bool {
 
 // passed reports whether an instant is in the past. Close to the request, either is possible.
 func (x *execution) passed(t Instant) bool {
-	const tolerance = 1 // second; both the instant and the comparison are rounded
+	tolerance := 1 + Instant(x.Skew/time.Second) // both the instant and the comparison are rounded
 	switch {
 	case t == 0 || t > instant(x.End)+tolerance:
 		return false

@@ -119,6 +119,9 @@ func (x *execution) get() Result {
 	if !ok {
 		return refusal
 	}
+	if x.Swift && x.VersionID != "" && x.VersionID != Null && s.Versioning == "" {
+		return badRequest()
+	}
 	l := anyReplica
 	if x.Newest {
 		l = newest

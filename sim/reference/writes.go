@@ -243,8 +243,10 @@ func (x *execution) write(s Settings, v Version) Result {
 	if (v.Hold || x.Mode != "") && !s.Lock {
 		return x.refusedEarly(badRequest())
 	}
-	if x.indefinite && x.conditional() && s.Versioning == Enabled && x.maybe() {
-		v.Tentative = true
+	if x.indefinite && x.conditional() && (s.Versioning == Enabled || v.Marker) && x.maybe() {
+		if v.Tentative = true; s.Versioning != Enabled {
+			v.ID = Null
+		}
 		x.commit(func(b *Bucket) { x.insert(b, v, 0) }) // the version is stored before the condition is evaluated
 		return unspecified()
 	}

@@ -109,7 +109,9 @@ func Registry() map[string]*Entry {
 func generalEntry() *Entry {
 	return &Entry{
 		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Takes seconds.",
-		Run: general.Run, Options: []string{engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.VaryOption, harness.EncryptionOption},
+		Run: general.Run, Options: []string{
+			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.VaryOption, harness.EncryptionOption,
+		},
 	}
 }
 

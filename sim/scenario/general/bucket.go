@@ -22,8 +22,9 @@ type bucket struct {
 	run       *run
 	generator *generator
 	checker   *reference.Checker
-	unchecked bool // the model can say no more, but the requests go on
-	disturbed bool // the replicas may differ, and the checker does not know yet
+	registers *reference.Registers // may be nil
+	unchecked bool                 // the model can say no more, but the requests go on
+	disturbed bool                 // the replicas may differ, and the checker does not know yet
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
 	// such a write may have lost power before it updated the container, or was assigned no update.
 	failedOnMajority []string
@@ -36,7 +37,7 @@ type bucket struct {
 func (r *run) addBucket(stream string) *bucket {
 	rng, cfg, features := r.world.Stream(stream), r.model, r.features
 	policy := pick(rng, pick(rng, r.policies...), r.policies[len(r.policies)-1], pick(rng, r.policies...))
-	cfg.Coded = policy.EC != nil
+	cfg.Coded, cfg.Strong = policy.EC != nil, policy.Strong
 	if features == nil {
 		features = drawFeatures(rng, r.task.favours()...)
 	}
@@ -46,7 +47,8 @@ func (r *run) addBucket(stream string) *bucket {
 		traps: map[int]*message.Trap{}, numbers: map[*reference.Record]int{},
 	}
 	b.generator.queue, b.generator.racing = b.generator.setUp(), r.mode == calm
-	b.note("storage policy %s, immutable_parts = %t", policy.Name, cfg.ImmutableParts)
+	b.registers = newRegisters(b.generator)
+	b.note("storage policy %s, strong consistency = %t, immutable_parts = %t", policy.Name, cfg.Strong, cfg.ImmutableParts)
 	r.buckets = append(r.buckets, b)
 	return b
 }
@@ -135,6 +137,9 @@ func (b *bucket) play(ctx context.Context, rd round) {
 		if records = append(records, e.records...); e.trap.Target() != "" || e.client != "" {
 			pause = max(pause, 2*message.MaxHold)
 		}
+		if e.records[0].Result.Indefinite() { // the model orders it before later rounds
+			pause = max(pause, 2*b.generator.cfg.Skew)
+		}
 		if e.records[0].Result.Status == 0 || e.records[0].End.Sub(e.records[0].Start) > 10*time.Second {
 			pause = abandonedTime
 		}
@@ -153,6 +158,11 @@ func (b *bucket) tag(op reference.Op) string { return fmt.Sprintf("%s_%d", b.Nam
 
 // check passes a round to the checker, and reports its verdict.
 func (b *bucket) check(records ...*reference.Record) {
+	if b.registers != nil {
+		for _, rec := range records {
+			b.registers.Add(rec)
+		}
+	}
 	if b.unchecked {
 		return
 	}

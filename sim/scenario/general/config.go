@@ -24,14 +24,17 @@ const partsGrace = time.Hour
 func (r *run) clusterConfig() cluster.Config {
 	w, rng := r.world, r.world.Stream("cluster")
 	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(4) > 0}
-	r.policies = []layout.Policy{{Name: "gold", Replicas: replicas}}
-	if rng.IntN(2) == 0 {
+	r.policies = []layout.Policy{{Name: "gold", Replicas: replicas, Strong: r.consistency != eventual}}
+	if r.consistency == skewed {
+		r.model.Skew = skew
+	}
+	if rng.IntN(2) == 0 && !r.onlyStrong() || r.consistency == mixed {
 		coded := layout.Policy{Name: "coded", Replicas: 4, EC: &layout.EC{Type: "isa_l_rs_vand", Data: 2, Parity: 2, Segment: ecSegmentSize}}
 		r.policies = append(r.policies, coded)
 	}
 	cfg := cluster.Config{
 		Nodes: 3 + len(r.policies) + rng.IntN(3)/2, Proxies: proxies, Clients: 1, Memcacheds: rng.IntN(2), PartPower: 2, UpdaterInterval: harness.Century,
-		Net: simnet.Config{Buffer: netBuffer}, Group: r.injector.Install, Tune: r.tune, Clocks: separateTicks,
+		Net: simnet.Config{Buffer: netBuffer}, Group: r.injector.Install, Tune: r.tune, Clocks: r.separateTicks,
 		Repair: cluster.Repair{Interval: harness.Century, OnDemand: true, Options: harness.DaemonOptionVariants(w)},
 		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, Written: r.checkPlaintext},
 		Events: func(machine string) *event.Sink {
@@ -80,21 +83,24 @@ func (r *run) tune(l *layout.Cluster) {
 
 // separateTicks keeps two proxies from choosing the same timestamp, which docs/s3.md names as a limit
 // of the format. Their clocks advance in steps, and half a step apart.
-func separateTicks(machine string, c host.Clock) host.Clock {
+func (r *run) separateTicks(machine string, c host.Clock) host.Clock {
 	offset, ok := map[string]time.Duration{"proxy1": 0, "proxy2": clockStep / 2}[machine]
 	if !ok {
 		return c
 	}
-	return steppedClock{c, offset}
+	if machine == "proxy2" {
+		return steppedClock{c, offset, r.model.Skew}
+	}
+	return steppedClock{c, offset, 0}
 }
 
 const clockStep = 80 * time.Microsecond
 
 type steppedClock struct {
 	host.Clock
-	offset time.Duration
+	offset, lead time.Duration
 }
 
 func (c steppedClock) Now() time.Time {
-	return c.Clock.Now().Add(-c.offset).Truncate(clockStep).Add(c.offset)
+	return c.Clock.Now().Add(-c.offset).Truncate(clockStep).Add(c.offset + c.lead)
 }

@@ -112,6 +112,9 @@ func (r *run) converge(ctx context.Context) error {
 		}
 		const maxDeliveries = 3 // the updates of a container that is gone stay
 		if queued, _ := harness.AsyncPendings(r.cluster); len(problems) == 0 && (queued == "" || pass >= maxDeliveries) {
+			if r.consistency != eventual && r.lostVoter.Load() {
+				r.updateVoters(ctx, 2)
+			}
 			time.Sleep(cacheTime)
 			r.convergedAt = r.world.Now()
 			return nil
@@ -142,6 +145,7 @@ func (r *run) readBack(ctx context.Context) {
 	for _, b := range r.buckets {
 		if !r.failed() {
 			b.readBack(ctx)
+			b.checkRegisters()
 		}
 	}
 }

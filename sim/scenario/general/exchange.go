@@ -131,12 +131,15 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 			health = reference.Degraded
 		}
 	}
+	if health == reference.Impaired && r.lostVoter.Load() && e.bucket.generator.cfg.Strong && (e.trap.Target() != "" || !r.task.usesBudget()) {
+		health = reference.Degraded
+	}
 	remark += [...]string{"", "  [impaired]", "  [degraded]"}[health]
 	for _, rec := range e.records {
 		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
-		if !rec.Kind.Reads() && rec.Result.Indefinite() && health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) {
+		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
 		}
 		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark)
@@ -146,6 +149,6 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 // faultNames holds the names under which the summary counts faults of sub-requests.
 var faultNames = map[message.Effect]string{
 	message.Fail: "request-fail", message.FailAll: "request-fail", message.FailAfter: "response-fail", message.Lose: "response-lost",
-	message.Miss: "request-fail", message.NoCommit: "request-fail", message.Stall: "response-truncated",
+	message.Miss: "request-fail", message.Spare: "request-fail", message.NoCommit: "request-fail", message.Stall: "response-truncated",
 	message.Truncate: "response-truncated", message.Hold: "request-held", message.Observe: "request-held", message.Kill: "proxy-kill",
 }

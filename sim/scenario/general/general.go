@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -48,9 +49,12 @@ const (
 
 // run is the state of the scenario.
 type run struct {
-	world         *engine.World
-	cluster       *cluster.Cluster
-	mode          string
+	world       *engine.World
+	cluster     *cluster.Cluster
+	mode        string
+	consistency string
+	// lostVoter reports that a device may have stopped voting, which leaves no room for another fault.
+	lostVoter     atomic.Bool
 	features      []*feature // nil if each bucket draws its own
 	task          task
 	watchesHealth bool
@@ -137,6 +141,9 @@ func (r *run) start(ctx context.Context) error {
 			DisableKeepAlives: true, DisableCompression: true,
 		},
 	}}
+	if r.consistency != eventual && r.mode != calm { // otherwise the proxies create the voters
+		r.updateVoters(ctx, 1)
+	}
 	return r.endpoint.Prepare(ctx)
 }
 

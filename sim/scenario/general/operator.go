@@ -66,6 +66,7 @@ func (t idle) loseReplica(ctx context.Context, p *phase, e plan.Event) (applied 
 		return false, nil
 	}
 	t.replicas.suspend()()
+	t.lostVoter.Store(true)
 	for _, b := range t.run.buckets {
 		b.checker.Emptied()
 	}
@@ -84,6 +85,9 @@ func (*diskLoss) favours() []string { return []string{conditions} }
 func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 	rng := t.world.Stream("disk")
 	e := t.drawEvent(rng, p.victim, pick(rng, "disk-wipe", "disk-wipe", "disk-rot", "disk-rot", "disk-lost-write", "database-rot"))
+	if t.taskTurn() > 0 { // a server cannot know that it has lost data silently
+		e = t.drawEvent(rng, p.victim, pick(rng, "disk-wipe", "disk-wipe", "disk-rot"))
+	}
 	if t.corrupt = e.Kind != "disk-wipe"; t.corrupt {
 		e.Args = map[string]string{"files": strconv.Itoa(1 + rng.IntN(12)), "how": pick(rng, "page", "cut", "gone")}
 		if e.Kind != "database-rot" {

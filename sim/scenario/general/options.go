@@ -14,9 +14,10 @@ import (
 
 // Options that override what the seed chooses.
 const (
-	FeaturesOption = "features" // comma-separated names, for every bucket
-	ModeOption     = "mode"
-	OperatorOption = "operator" // the operator's task
+	FeaturesOption    = "features" // comma-separated names, for every bucket
+	ModeOption        = "mode"
+	OperatorOption    = "operator" // the operator's task
+	ConsistencyOption = "consistency"
 	// VaryOption is a list of numbers, each of which redraws one script or the faults of one phase.
 	VaryOption = "vary"
 )
@@ -29,7 +30,9 @@ func (r *run) readOptions() error {
 	if named && r.mode == exhaustive {
 		r.mode = budget
 	}
+	r.consistency = pick(r.world.Stream("consistency"), strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual)
 	err := errors.Join(
+		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
 		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive),
 		r.choice(OperatorOption, &name, slices.Sorted(maps.Keys(tasks))...),
 		r.readVariations(), harness.CheckEncryptionOptions(r.world),
@@ -45,6 +48,9 @@ func (r *run) readOptions() error {
 		return fmt.Errorf("the option %s is %s, which the options %s and %s rule out; remove one", OperatorOption, name, ModeOption, harness.EncryptionOption)
 	case impossible:
 		name = "none"
+	}
+	if name == "keystone" && r.consistency == skewed { // its checks of expiry need right clocks
+		r.consistency = strong
 	}
 	r.task = tasks[name](idle{r})
 	r.watchesHealth = r.mode != exhaustive && (rng.IntN(10) == 0 || name == "disk" && rng.IntN(2) == 0)

@@ -71,6 +71,7 @@ func (r *run) drawPhase(number int) *phase {
 	}
 	p.sweeps = r.drawSweeps(rng)
 	switch {
+	case number == phases && r.taskTurn() > 0:
 	case number == phases && r.task.usesBudget():
 		p.messages = slices.DeleteFunc(p.messages, func(f message.Fault) bool { return f.Replicas > 0 })
 	case r.mode == calm:
@@ -132,13 +133,15 @@ func (r *run) runPhase(ctx context.Context, p *phase) error {
 			return err
 		}
 	}
-	if p.number == phases {
-		if err := r.task.begin(ctx, p); err != nil {
-			return err
-		}
-	}
-	r.drawScripts(p, aged)
 	for n := 0; n < turnsPerPhase && !r.failed(); n++ {
+		if p.number == phases && n == r.taskTurn() {
+			if err := r.task.begin(ctx, p); err != nil {
+				return err
+			}
+		}
+		if n == 0 {
+			r.drawScripts(p, aged)
+		}
 		if err := r.runTurn(ctx, p, n); err != nil {
 			return err
 		}

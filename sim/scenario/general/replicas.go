@@ -157,6 +157,7 @@ func (e *exchange) checkReplicas(alone bool) {
 // checkQuarantine reports a quarantine in a run whose disks have not failed.
 func (r *run) checkQuarantine(node string, e event.Quarantine) {
 	r.replicas.suspend()()
+	r.lostVoter.Store(true)
 	if !r.outages.hasHad("disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "database-rot", "power-cut") {
 		r.violate("copies/quarantined", node, "%s has quarantined %+v, although no disk has failed", node, e)
 	}

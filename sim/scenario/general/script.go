@@ -240,6 +240,9 @@ func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 // episode draws a round, the rounds that only prepare for it, and reads of its effect.
 func (g *generator) episode(faults []message.Fault) []round {
 	const maxRounds = 4
+	if g.cfg.Strong && g.state.Exists && len(g.queue) == 0 && slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(6) {
+		return g.minorityWrite()
+	}
 	rounds := g.rounds(1, faults)
 	for len(rounds) < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil) {
 		rounds = append(rounds, g.rounds(1, faults)...)

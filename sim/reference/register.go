@@ -1,0 +1,134 @@
+package reference
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+// Registers checks that each key of a strongly consistent bucket is a linearizable register, once as
+// objects show it and once as listings do. Unlike a Checker it lets a write without a definite outcome
+// take effect at any later time, but only once. The bucket must have no symlinks, large objects of the
+// Swift API, or objects that expire.
+type Registers struct {
+	keys       []string
+	operations map[register][]porcupine.Operation
+}
+
+type register struct {
+	key     string
+	listing bool
+}
+
+// access is the input of an operation. Its value is an ETag, absent or unknown.
+type access struct {
+	write  bool
+	value  string
+	record *Record
+}
+
+const (
+	absent  = "absent"
+	unknown = "" // the state after a write whose effect depends on more than the current object
+)
+
+// NewRegisters returns a checker for some keys that do not exist yet.
+func NewRegisters(keys []string) *Registers {
+	return &Registers{keys: keys, operations: map[register][]porcupine.Operation{}}
+}
+
+// Add adds a request to the history.
+func (g *Registers) Add(r *Record) {
+	got := r.Result
+	switch {
+	case r.Kind == List && got.Listing != nil && r.Query.Delimiter == "" && r.Query.After == "":
+		for _, key := range g.keys {
+			i := slices.IndexFunc(got.Listing.Entries, func(e Entry) bool { return e.Key == key })
+			if i >= 0 && !r.Swift {
+				g.add(register{key, true}, access{value: got.Listing.Entries[i].ETag, record: r})
+			} else if i < 0 && strings.HasPrefix(key, r.Query.Prefix) {
+				g.add(register{key, true}, access{value: absent, record: r})
+			}
+		}
+	case (r.Kind == Get || r.Kind == Head) && r.VersionID == "":
+		if got.Status == http.StatusNotFound && !r.Swift {
+			g.add(register{key: r.Key}, access{value: absent, record: r})
+		} else if got.OK() && !r.Swift && r.Part == 0 {
+			g.add(register{key: r.Key}, access{value: got.Fields[ETag], record: r})
+		}
+	case r.Kind == Put, r.Kind == Copy, r.Kind == Complete, r.Kind == Delete:
+		g.addWrite(r)
+	}
+}
+
+func (g *Registers) addWrite(r *Record) {
+	got, values := r.Result, []string{unknown}
+	switch applied := got.OK() || r.Swift && r.Kind == Delete && got.Status == http.StatusNotFound; {
+	case !applied && !got.Indefinite() && !(r.Swift && got.Status == http.StatusConflict), r.Corrupt:
+		return
+	case r.VersionID != "" && r.Kind == Delete:
+		values = append(values, unknown) // a failed deletion moves the link back
+	case r.Kind == Delete && (got.OK() || !r.conditional()):
+		values[0] = absent
+	case r.Kind == Put:
+		values[0] = Generate(r.Step, r.Size).MD5
+	}
+	for _, value := range values {
+		g.add(register{r.Key, false}, access{true, value, r})
+		g.add(register{r.Key, true}, access{true, value, r})
+	}
+}
+
+func (g *Registers) add(to register, a access) {
+	op := porcupine.Operation{Input: a, Call: a.record.Start.UnixNano(), Return: a.record.End.UnixNano()}
+	if got := a.record.Result; a.write && !got.OK() && got.Status != http.StatusNotFound {
+		op.Return = math.MaxInt64
+	}
+	g.operations[to] = append(g.operations[to], op)
+}
+
+var registerModel = porcupine.Model{
+	Init: func() any { return absent },
+	Step: func(state, input, _ any) (bool, any) {
+		a := input.(access)
+		return a.write || state == unknown || state == a.value, a.value
+	},
+}
+
+// maxPending limits the writes of a key without a definite outcome, because each doubles the search.
+const maxPending = 10
+
+// Check returns an error that names the first read that no order explains, an Undefined, or nil.
+func (g *Registers) Check() (err error) {
+	order := func(a, b register) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) }
+	for _, name := range slices.SortedFunc(maps.Keys(g.operations), order) {
+		ops := g.operations[name]
+		if len(slices.DeleteFunc(slices.Clone(ops), func(op porcupine.Operation) bool { return op.Return != math.MaxInt64 })) > maxPending {
+			err = Undefined("too many failed writes to check linearizability")
+		} else if !porcupine.CheckOperations(registerModel, ops) {
+			return fmt.Errorf("%q is not linearizable: %v returns a state that is no longer current", name.key, firstAnomaly(ops))
+		}
+	}
+	return err
+}
+
+// firstAnomaly returns the earliest read that makes a history illegal.
+func firstAnomaly(ops []porcupine.Operation) *Record {
+	var end time.Time
+	for _, op := range ops {
+		if r := op.Input.(access).record; !op.Input.(access).write && r.End.After(end) {
+			end = r.End
+			prefix := slices.DeleteFunc(slices.Clone(ops), func(o porcupine.Operation) bool { return !o.Input.(access).write && o.Return > op.Return })
+			if !porcupine.CheckOperations(registerModel, prefix) {
+				return r
+			}
+		}
+	}
+	return ops[len(ops)-1].Input.(access).record
+}

@@ -1,0 +1,85 @@
+package general
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"apus/impl/daemon"
+	"apus/sim/engine"
+	"apus/sim/message"
+	"apus/sim/reference"
+)
+
+// Values of ConsistencyOption.
+const (
+	eventual = "eventual"
+	strong   = "strong" // the only policy is strongly consistent
+	skewed   = "skewed" // likewise, and the second proxy's clock is ahead
+	mixed    = "mixed"  // the replicated policy is strongly consistent, and there is an erasure-coded one
+)
+
+// skew exceeds the pause between rounds.
+const skew = 3 * time.Second
+
+func (r *run) onlyStrong() bool { return r.consistency == strong || r.consistency == skewed }
+
+// taskTurn returns the turn before which the operator's task begins. Strong consistency must survive
+// the loss of a replica while others have missed writes.
+func (r *run) taskTurn() int {
+	if r.onlyStrong() && r.task.usesBudget() {
+		return turnsPerPhase / 2
+	}
+	return 0
+}
+
+// updateVoters lets the replicators give every partition all its voters. A new one needs a pass of
+// the others, and another pass records it.
+func (r *run) updateVoters(ctx context.Context, passes int) {
+	for range passes {
+		r.sweep(ctx, sweep{kind: daemon.ObjectReplicator})
+		r.sweep(ctx, sweep{kind: daemon.ContainerReplicator})
+	}
+	r.lostVoter.Store(false)
+}
+
+// newRegisters returns the linearizability checker for a bucket, or nil if its keys are no registers.
+func newRegisters(g *generator) *reference.Registers {
+	if !g.cfg.Strong || slices.ContainsFunc([]string{symlinks, largeObjects, expiry, lifecycle, archive}, g.has) {
+		return nil
+	}
+	return reference.NewRegisters(g.keys)
+}
+
+// checkRegisters checks the entire history of a strongly consistent bucket.
+func (b *bucket) checkRegisters() {
+	if b.registers == nil || b.run.failed() {
+		return
+	}
+	b.run.report.Checks++
+	var undefined reference.Undefined
+	switch err := b.registers.Check(); {
+	case errors.As(err, &undefined):
+		b.run.world.Mark("not checked further: " + err.Error())
+	case err != nil:
+		b.run.addViolation(engine.Violation{Check: "strong/linearizable", Path: b.Name, At: b.run.world.Now(), Message: b.Name + ": " + err.Error(), Detail: b.story()})
+	}
+}
+
+// minorityWrite draws a write that only one replica receives, and reads for which different nodes fail.
+func (g *generator) minorityWrite() []round {
+	const reads = 6
+	write := g.number(g.modified(pick(g.rng, g.put(g.focus), g.put(g.focus), reference.Op{Kind: reference.Delete, Key: g.focus})))
+	write.fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true}
+	g.predict(write.Op)
+	rounds, op := []round{{write}}, pick(g.rng, reference.Op{Kind: reference.Get, Key: g.focus}, reference.Op{Kind: reference.List})
+	for range reads {
+		read := g.number(op)
+		if g.oneIn(2) {
+			read.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Index: g.rng.IntN(4)}
+		}
+		rounds = append(rounds, round{read})
+	}
+	return rounds
+}
