@@ -30,6 +30,7 @@ type aioOptions struct {
 	nodes       int
 	coding      string
 	ec          *layout.EC // parsed from coding; nil means three replicas
+	consistency string     // of the default policy; empty if the flag is not given
 	encrypt     bool
 	memory      bool
 	limit       string
@@ -53,9 +54,10 @@ func aioCommand() *cobra.Command {
 		Long: "Run a complete cluster in one process on loopback, by default a proxy and four storage\n" +
 			"nodes with three replicas. DIR (default ./apus-aio) holds the configuration, rings, data\n" +
 			"and log. If DIR is empty or absent, a new cluster is created; otherwise the existing one\n" +
-			"is started, and --bind, --nodes, --erasure-coding, --encrypt and --region must match it.\n" +
-			"DIR can be moved or copied while the cluster is stopped. With --memory, nothing is written\n" +
-			"to disk. SIGTERM or Ctrl-C stops the cluster after the requests in progress.\n\n" +
+			"is started, and --bind, --nodes, --erasure-coding, --consistency, --encrypt and --region\n" +
+			"must match it. DIR can be moved or copied while the cluster is stopped. With --memory,\n" +
+			"nothing is written to disk. SIGTERM or Ctrl-C stops the cluster after the requests in\n" +
+			"progress.\n\n" +
 			"Environment: without --user, credentials are read from MINIO_ROOT_USER and\n" +
 			"MINIO_ROOT_PASSWORD, or MINIO_ACCESS_KEY and MINIO_SECRET_KEY. MINIO_DEFAULT_BUCKETS and\n" +
 			"S3_BUCKETS name additional buckets. MINIO_REGION, APUS_FAULTS and APUS_SEED correspond to\n" +
@@ -82,6 +84,9 @@ func aioCommand() *cobra.Command {
 			if len(args) == 1 {
 				o.dir = args[0]
 			}
+			if err := o.checkConsistency(); err != nil {
+				return usageError{err}
+			}
 			if err := o.parseCoding(cmd.Flags().Changed("nodes")); err != nil {
 				return usageError{err}
 			}
@@ -93,6 +98,7 @@ func aioCommand() *cobra.Command {
 	f.IntVar(&o.port, "port", 8080, "port of the proxy; 0 picks a free port for a new cluster. An existing cluster keeps its port unless another is given")
 	f.IntVar(&o.nodes, "nodes", 4, "number of storage nodes in a new cluster, at least 3, each with one device")
 	f.StringVar(&o.coding, "erasure-coding", "", "erasure-code a new cluster's objects into DATA+PARITY fragments, such as 4+2, with one node per fragment")
+	f.StringVar(&o.consistency, "consistency", "", "consistency of a new cluster's default storage policy: strong or eventual (default eventual)")
 	f.BoolVar(&o.encrypt, "encrypt", false, "encrypt a new cluster's objects at rest, with a random root secret in DIR/etc/keymaster.conf")
 	f.BoolVar(&o.memory, "memory", false, "store all data in memory and discard it on exit; warnings go to standard error")
 	f.StringVar(&o.limit, "memory-limit", "1GiB", "with --memory: storage capacity, counting all replicas or fragments; uploads beyond it get 507")

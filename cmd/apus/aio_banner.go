@@ -18,7 +18,7 @@ type banner struct {
 	state     aioState
 	dir       string // empty for an in-memory cluster
 	memory    int64
-	storage   string // replica or fragment counts, as text
+	storage   string // replica or fragment counts and consistency, as text
 	encrypts  bool
 	user      layout.User
 	s3        bool // whether the S3 API is enabled

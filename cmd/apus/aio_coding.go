@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -42,9 +43,23 @@ func (o *aioOptions) parseCoding(nodesGiven bool) error {
 	return nil
 }
 
+// The values of --consistency.
+const strong, eventual = "strong", "eventual"
+
+// checkConsistency validates --consistency.
+func (o *aioOptions) checkConsistency() error {
+	switch {
+	case o.given["consistency"] && o.consistency != strong && o.consistency != eventual:
+		return fmt.Errorf("--consistency should be strong or eventual; was %q", o.consistency)
+	case o.consistency == strong && o.coding != "":
+		return errors.New("--consistency strong is not available with --erasure-coding; omit one of the flags")
+	}
+	return nil
+}
+
 // policies returns the storage policies of a new cluster.
 func (o *aioOptions) policies() []layout.Policy {
-	gold := layout.Policy{Name: "gold", Replicas: aioReplicas}
+	gold := layout.Policy{Name: "gold", Replicas: aioReplicas, Strong: o.consistency == strong}
 	if o.ec != nil {
 		gold.Replicas, gold.EC = o.ec.Data+o.ec.Parity, o.ec
 	}
@@ -62,7 +77,7 @@ func (o *aioOptions) storedSize(length uint64) uint64 {
 }
 
 // storageScheme describes how the cluster in dir stores objects. It fails if an existing
-// cluster does not match --erasure-coding.
+// cluster does not match --erasure-coding or --consistency.
 func (o *aioOptions) storageScheme(hfs host.FS, dir string) (string, error) {
 	file, err := config.Load(hfs, filepath.Join(dir, "etc", "swift.conf"))
 	if err != nil {
@@ -79,6 +94,16 @@ func (o *aioOptions) storageScheme(hfs host.FS, dir string) (string, error) {
 	}
 	if c := o.ec; c != nil && (e == nil || e.Data != c.Data || e.Parity != c.Parity) {
 		return "", usageError{fmt.Errorf("--erasure-coding %s: the existing cluster in %s stores objects as %s; omit the flag or use another directory", o.coding, dir, scheme)}
+	}
+	consistency := eventual
+	if conf.Policies.Default().Strong {
+		consistency = strong
+	}
+	if o.consistency != "" && o.consistency != consistency {
+		return "", usageError{fmt.Errorf("--consistency %s: the existing cluster in %s has %s consistency; omit the flag or use another directory", o.consistency, dir, consistency)}
+	}
+	if consistency == strong {
+		scheme += ", strongly consistent"
 	}
 	return scheme, nil
 }

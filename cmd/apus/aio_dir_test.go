@@ -88,6 +88,47 @@ func TestStorageSchemeOfExistingDir(t *testing.T) {
 	}
 }
 
+// --consistency applies to a new cluster, and must match an existing one.
+func TestConsistencyOfExistingDir(t *testing.T) {
+	for existing, results := range map[string]map[string]string{
+		"": {"": "3 replicas", eventual: "3 replicas", strong: "has eventual consistency; omit the flag or use another directory"},
+		strong: {
+			"": "3 replicas, strongly consistent", strong: "3 replicas, strongly consistent",
+			eventual: "has strong consistency; omit the flag or use another directory",
+		},
+	} {
+		dir := t.TempDir()
+		if _, err := openClusterDir(dir, aioOptions{bind: loopback, nodes: aioReplicas, consistency: existing}); err != nil {
+			t.Fatal(err)
+		}
+		for requested, want := range results {
+			o := aioOptions{consistency: requested}
+			got, err := o.storageScheme(real.New("aio", slog.New(slog.DiscardHandler)).FS, dir)
+			if err != nil {
+				got = err.Error()
+			}
+			if !strings.HasSuffix(got, want) {
+				t.Errorf("created with %q, started with %q: %s; want %s", existing, requested, got, want)
+			}
+		}
+	}
+}
+
+func TestCheckConsistency(t *testing.T) {
+	for _, tt := range []struct{ consistency, coding, err string }{
+		{strong, "", ""},
+		{eventual, "4+2", ""},
+		{strong, "4+2", "not available with --erasure-coding"},
+		{"maybe", "", `should be strong or eventual; was "maybe"`},
+		{"", "", `should be strong or eventual; was ""`},
+	} {
+		o := aioOptions{consistency: tt.consistency, coding: tt.coding, given: map[string]bool{"consistency": true}}
+		if err := o.checkConsistency(); (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
+			t.Errorf("%q with %q: error %v, want %q", tt.consistency, tt.coding, err, tt.err)
+		}
+	}
+}
+
 // Absolute paths to the directory's old location become relative, and the user's own settings
 // are kept.
 func TestMigrateConfigs(t *testing.T) {
