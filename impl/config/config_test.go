@@ -165,11 +165,17 @@ func TestRangesInWords(t *testing.T) {
 }
 
 func TestReadSwift(t *testing.T) {
+	const gold = "[storage-policy:0]\nname = gold\n"
+	const coded = "policy_type = erasure_coding\nec_type = isa_l_rs_vand\nec_num_data_fragments = 4\nec_num_parity_fragments = 2\n"
 	const hash = "[swift-hash]\nswift_hash_path_suffix = end\n"
 	for _, tt := range []struct{ name, text, err string }{
 		{"least", hash, ""},
 		{"policies", hash + "[storage-policy:0]\nname = gold\naliases = yellow, orange\ndefault = yes\n[storage-policy:1]\nname = silver\n", ""},
 		{"constraints", hash + "[swift-constraints]\nmax_file_size = 5\nmax_meta_count = 2\n", ""},
+		{"consistency", hash + gold + "default = yes\nconsistency = strong\n[storage-policy:1]\nname = b\nconsistency = eventual\n[storage-policy:2]\nname = c\n", ""},
+		{"unknown consistency", hash + gold + "consistency = maybe\n", "must be eventual or strong"},
+		{"eventual with erasure coding", hash + gold + coded + "consistency = eventual\n", ""},
+		{"strong with erasure coding", hash + gold + coded + "consistency = strong\n", "not available with erasure coding"},
 		{"no hash", "", "both empty"},
 		{"policy index", hash + "[storage-policy:x]\nname = gold\n", "not a policy index"},
 		{"policy name", hash + "[storage-policy:0]\nname = g d\n", "letters, digits and dashes"},
@@ -196,6 +202,10 @@ func TestReadSwift(t *testing.T) {
 			case "policies":
 				if p := sw.Policies.ByName("ORANGE"); p == nil || p.Index != 0 || len(sw.Policies.All()) != 2 {
 					t.Errorf("policies %v", sw.Policies.All())
+				}
+			case "consistency":
+				if s := sw.Policies; !s.IsStrong(0) || s.IsStrong(1) || s.IsStrong(2) {
+					t.Errorf("policies 0, 1 and 2 are strong: %t, %t, %t", s.IsStrong(0), s.IsStrong(1), s.IsStrong(2))
 				}
 			case "constraints":
 				if sw.Limits.MaxFileSize != 5 || sw.Limits.MaxMetaCount != 2 || sw.Limits.MaxHeaderSize != 8192 {
