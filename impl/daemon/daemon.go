@@ -23,6 +23,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/middleware"
+	"apus/impl/policy"
 	"apus/impl/ring"
 	"apus/impl/storage/devices"
 	"apus/impl/swift"
@@ -135,7 +136,9 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	}
 	o.worker, err = build(p)
 	if err = file.Join(err); err == nil && g.dryRun == nil {
-		err = p.requireRings()
+		if err = p.checkStrongRings(swiftDir); err == nil {
+			err = p.requireRings()
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -201,6 +204,30 @@ func (p *buildEnv) openRings(dir string) {
 			p.log.Error("cannot use the new ring; keeping the old one", "ring", name, "error", err)
 		}
 	}
+}
+
+// checkStrongRings returns an error if the replica count of a ring in dir rules out the strong
+// consistency of a policy. Rings that are missing or unreadable are left to the code that needs
+// them, and account daemons use none of these rings.
+func (p *buildEnv) checkStrongRings(dir string) error {
+	policies := p.swift.Policies
+	if !policies.HasStrong() || p.kind.Server() == AccountServer {
+		return nil
+	}
+	names := []string{"container"}
+	for _, one := range policies.All() {
+		if one.Strong {
+			names = append(names, one.RingName())
+		}
+	}
+	rings := policies.Rings(p.host.FS, dir) // p.rings would retain rings that the daemon never uses
+	var errs []error
+	for _, name := range names {
+		if _, err := rings.Ring(name); errors.Is(err, policy.ErrVoters) {
+			errs = append(errs, fmt.Errorf("the %s ring cannot be used: %w", name, err))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // requireRings loads the rings without which a proxy cannot serve requests. For an updater a

@@ -44,3 +44,38 @@ func TestRingWithWrongReplicaCount(t *testing.T) {
 		require.ErrorContains(t, err, why)
 	})
 }
+
+// With a strongly consistent policy, only the account daemons start if the object or container
+// ring has too few replicas.
+func TestStrongPolicyWithTooFewReplicas(t *testing.T) {
+	strong := func(c *layout.Cluster) {
+		c.Policies = []layout.Policy{{Name: "gold", Replicas: 3, Strong: true}}
+	}
+	trial.Run(t, 4, strong, func(t *testing.T, c *trial.Cluster) {
+		node := c.Nodes[0]
+		build := func(kind daemon.Kind) error {
+			machine := node
+			if kind == daemon.ProxyServer {
+				machine = c.Proxy
+			}
+			_, err := daemon.New(machine.Host("test"), kind, "/etc/swift/"+string(kind.Server())+".conf", nil)
+			return err
+		}
+		for _, name := range []string{"object", "container"} {
+			save := func(r *ring.Ring) {
+				require.NoError(t, r.Save(c.Proxy.FS(), "/etc/swift/"+name+".ring.gz"))
+				require.NoError(t, r.Save(node.FS(), "/etc/swift/"+name+".ring.gz"))
+			}
+			for replicas, table := range map[string][][]uint16{"2": {{0, 1}, {1, 2}}, "2.5": {{0, 1}, {1, 2}, {2}}} {
+				save(ring.New(c.Rings[name].Devices(), 1, table))
+				for _, kind := range []daemon.Kind{daemon.ProxyServer, daemon.ObjectServer, daemon.ContainerServer, daemon.ObjectUpdater} {
+					require.ErrorContains(t, build(kind), "ring has "+replicas+" replicas, but the strong consistency of policy gold", "%s, %s ring", kind, name)
+				}
+				require.NoError(t, build(daemon.AccountServer))
+			}
+			save(c.Rings[name])
+		}
+		require.NoError(t, node.FS().Remove("/etc/swift/object.ring.gz"))
+		require.NoError(t, build(daemon.ObjectServer), "a storage server may start before its ring arrives")
+	})
+}

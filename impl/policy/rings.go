@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"errors"
 	"fmt"
 	"math"
 
@@ -39,12 +40,15 @@ func (p *Policy) Fits(r *ring.Ring) error {
 		r.ReplicaCount(), p.Name, p.EC.Nodes(), p.EC.Data, p.EC.Parity, p.EC.Duplication)
 }
 
+// ErrVoters is wrapped by the error for a ring whose replica count rules out strong consistency.
+var ErrVoters = errors.New("needs a whole number of replicas, at least 3, or a single device")
+
 // checkVoters returns an error unless a majority of the replicas survives the replacement of a device.
 func (p *Policy) checkVoters(r *ring.Ring) error {
 	n := r.ReplicaCount()
 	if n >= 3 && n == math.Trunc(n) || n == 1 && len(r.Devices()) == 1 {
 		return nil
 	}
-	return fmt.Errorf("ring has %g replicas, but the strong consistency of policy %s needs a whole number from 3, or a single device; "+
-		"fix it with swift-ring-builder set_replicas, or remove consistency = strong", n, p.Name)
+	return fmt.Errorf("ring has %g replicas, but the strong consistency of policy %s %w; "+
+		"fix it with swift-ring-builder set_replicas, or remove consistency = strong", n, p.Name, ErrVoters)
 }
