@@ -21,7 +21,7 @@ const (
 	replicas   = 3
 )
 
-// side is one of the two clusters of the comparison, with its results.
+// side is one of the two clusters or policies of a comparison, with its results.
 type side struct {
 	*load.Endpoint
 	rows []load.Row
@@ -36,9 +36,12 @@ func largeRows() (rows []load.Row) {
 	return rows
 }
 
+// trim returns the free space of a virtual disk to its host. It needs root.
+func trim() { _ = exec.Command("fstrim", "--all").Run() }
+
 // compareEncryption measures a cluster without and a cluster with encryption in alternating rounds.
 func compareEncryption(ctx context.Context, o options) (err error) {
-	defer func() { _ = exec.Command("fstrim", "--all").Run() }() // returns the space of a virtual disk; needs root
+	defer trim()
 	var sides [2]side
 	for i, flags := range [2][]string{nil, {"--encrypt"}} {
 		var c *cluster

@@ -5,6 +5,7 @@
 //	go run ./ci/bench
 //	go run ./ci/bench --json     one JSON object per row
 //	make bench-encryption        compares clusters with and without encryption
+//	make bench-consistency       compares an eventually and a strongly consistent policy
 //
 // Each row of the table is measured in several rounds, which alternate with those of the other
 // rows, and shows the median of the rounds. The client holds one raw keep-alive connection per
@@ -38,6 +39,8 @@ type options struct {
 	length          time.Duration
 	asJSON          bool
 	encryption      bool
+	consistency     bool
+	only            string
 }
 
 func main() {
@@ -66,14 +69,22 @@ func command() *cobra.Command {
 	f.DurationVar(&o.length, "length", 2*time.Second, "duration of each round")
 	f.BoolVar(&o.asJSON, "json", false, "print rows as JSON lines")
 	f.BoolVar(&o.encryption, "encryption", false, "compare 64 MiB objects in clusters with and without encryption")
+	f.BoolVar(&o.consistency, "consistency", false, "compare the policies bronze (eventual) and gold (strong) of \"apus aio --consistency strong\"")
+	f.StringVar(&o.only, "only", "", "with --consistency: run only the workloads whose names contain this text, such as \"strong GET of 4 KiB\"")
+	cmd.MarkFlagsMutuallyExclusive("consistency", "encryption", "json")
 	cmd.MarkFlagsMutuallyExclusive("encryption", "auth")
-	cmd.MarkFlagsMutuallyExclusive("encryption", "json")
 	return cmd
 }
 
 func run(ctx context.Context, o options) (err error) {
 	if o.rounds < 1 || o.length <= 0 {
 		return fmt.Errorf("--rounds %d --length %v: both must be positive", o.rounds, o.length)
+	}
+	if o.consistency {
+		return compareConsistency(ctx, o)
+	}
+	if o.only != "" {
+		return errors.New("--only requires --consistency")
 	}
 	if o.encryption {
 		return compareEncryption(ctx, o)

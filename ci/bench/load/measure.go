@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/url"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +37,7 @@ type Sample struct {
 	Ops      int
 	PerSec   float64
 	P50, P99 time.Duration
+	CPU      time.Duration // of the cluster, per operation; 0 without Endpoint.CPU
 }
 
 // Name returns a description of the row.
@@ -54,6 +56,9 @@ func (r Row) SizeName() string {
 
 // Median returns the median of the rounds, field by field; Ops is the sum.
 func (r Row) Median() Sample {
+	if len(r.Rounds) == 0 {
+		return Sample{}
+	}
 	middle := func(value func(Sample) float64) float64 {
 		var v []float64
 		for _, s := range r.Rounds {
@@ -66,6 +71,7 @@ func (r Row) Median() Sample {
 		PerSec: middle(func(s Sample) float64 { return s.PerSec }),
 		P50:    time.Duration(middle(func(s Sample) float64 { return float64(s.P50) })),
 		P99:    time.Duration(middle(func(s Sample) float64 { return float64(s.P99) })),
+		CPU:    time.Duration(middle(func(s Sample) float64 { return float64(s.CPU) })),
 	}
 	for _, s := range r.Rounds {
 		m.Ops += s.Ops
@@ -79,6 +85,11 @@ type Endpoint struct {
 	// Flush returns once all writes that a server has deferred are on disk. Its duration is
 	// included in rounds of PUTs. It may be nil.
 	Flush func() error
+	// CPU returns the CPU time that the cluster has used so far. It may be nil.
+	CPU func() time.Duration
+	// Policy, if set, is the storage policy of the containers. It is also the prefix of their
+	// names, so that endpoints with different policies can share an account.
+	Policy string
 
 	contents map[int]*content // by size
 }
@@ -121,6 +132,16 @@ func Login(auth, user, key string) (*Endpoint, error) {
 
 func (e *Endpoint) client() *client { return &client{host: e.Host, token: e.Token} }
 
+// path returns the request path of a container or an object.
+func (e *Endpoint) path(name string) string { return e.Base + "/" + e.Policy + name }
+
+func (e *Endpoint) cpu() time.Duration {
+	if e.CPU == nil {
+		return 0
+	}
+	return e.CPU()
+}
+
 // readObjects returns the number of objects of a size that Get chooses from.
 func readObjects(size int) int { return max(1, min(64, (128<<20)/max(size, 1))) }
 
@@ -159,7 +180,11 @@ func (e *Endpoint) Create(ctx context.Context, path string, body []byte) error {
 	}
 	c := e.client()
 	defer c.close()
-	r, err := c.do("PUT", e.Base+"/"+path, "", [][]byte{body}, nil)
+	header := ""
+	if e.Policy != "" && !strings.Contains(path, "/") {
+		header = "X-Storage-Policy: " + e.Policy + "\r\n"
+	}
+	r, err := c.do("PUT", e.path(path), header, [][]byte{body}, nil)
 	if err == nil && r.status/100 != 2 {
 		err = fmt.Errorf("PUT %s: status %d", path, r.status)
 	}
@@ -177,7 +202,7 @@ func (e *Endpoint) Measure(ctx context.Context, r Row, length time.Duration) (Sa
 	}
 	took := make([][]time.Duration, r.Clients)
 	err := inParallel(clients, func(_ int, c *client) error { return e.runOnce(c, r) })
-	begun := time.Now()
+	begun, cpuBefore := time.Now(), e.cpu()
 	if err == nil {
 		err = inParallel(clients, func(i int, c *client) error {
 			for time.Since(begun) < length && ctx.Err() == nil {
@@ -193,7 +218,7 @@ func (e *Endpoint) Measure(ctx context.Context, r Row, length time.Duration) (Sa
 	if err == nil && r.Op == Put {
 		err = e.flush()
 	}
-	elapsed := time.Since(begun)
+	elapsed, cpu := time.Since(begun), e.cpu()-cpuBefore
 	if err != nil {
 		return Sample{}, fmt.Errorf("%s: %w", r.Name(), err)
 	}
@@ -206,7 +231,7 @@ func (e *Endpoint) Measure(ctx context.Context, r Row, length time.Duration) (Sa
 	slices.Sort(all)
 	return Sample{
 		Ops: len(all), PerSec: float64(len(all)) / elapsed.Seconds(),
-		P50: all[len(all)/2], P99: all[len(all)*99/100],
+		P50: all[len(all)/2], P99: all[len(all)*99/100], CPU: cpu / time.Duration(len(all)),
 	}, nil
 }
 
@@ -266,7 +291,7 @@ func (e *Endpoint) runOnce(c *client, r Row) error {
 		return e.expect(c, "GET", container+"/"+readName(r.Size, rand.IntN(readObjects(r.Size))), nil, 200, e.contents[r.Size].body)
 	default:
 		names := 0
-		got, err := c.do("GET", fmt.Sprintf("%s/%s?limit=%d", e.Base, Listing, r.Size), "", nil, func(piece []byte) {
+		got, err := c.do("GET", fmt.Sprintf("%s?limit=%d", e.path(Listing), r.Size), "", nil, func(piece []byte) {
 			names += bytes.Count(piece, []byte("\n"))
 		})
 		if err == nil && (got.status != 200 || names != r.Size) {
@@ -278,7 +303,7 @@ func (e *Endpoint) runOnce(c *client, r Row) error {
 
 func (e *Endpoint) expect(c *client, method, path string, send [][]byte, status int, body []byte) error {
 	have, same := 0, true
-	got, err := c.do(method, e.Base+"/"+path, "", send, func(piece []byte) {
+	got, err := c.do(method, e.path(path), "", send, func(piece []byte) {
 		if body != nil {
 			same = same && bytes.HasPrefix(body[min(have, len(body)):], piece)
 		}
