@@ -181,7 +181,7 @@ func (c *Checker) noteDoubts(r *Record) {
 // being deleted. A replica that has missed the removal still has the object.
 func (c *Checker) noteRollback(r *Record, round []*Record) {
 	if r.Kind == Put && r.Health != Healthy && !r.Result.OK() && slices.ContainsFunc(round, func(o *Record) bool { return o.Kind == DeleteBucket }) {
-		c.past = append(c.past, Predict(c.Config, c.states[0], *r))
+		c.past = append(c.past, predict(c.Config, c.states[0], *r, success())) // no response has named its version
 	}
 }
 
@@ -347,7 +347,11 @@ func (s *search) violation() *Violation {
 // Predict returns the state after an operation of a single client on a healthy cluster. The IDs
 // of its versions are made up.
 func Predict(cfg Config, b *Bucket, r Record) *Bucket {
-	r.Result = success().with(VersionID, fmt.Sprint("#", r.Step))
+	return predict(cfg, b, r, success().with(VersionID, fmt.Sprint("#", r.Step)))
+}
+
+func predict(cfg Config, b *Bucket, r Record, result Result) *Bucket {
+	r.Result = result
 	x := &execution{Record: &r, choices: new(choices), Checker: &Checker{Config: cfg, keys: slices.Sorted(maps.Keys(b.Keys))}, trail: []*Bucket{b}}
 	x.run()
 	return x.state()
