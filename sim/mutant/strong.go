@@ -10,22 +10,22 @@ func strongBugs() []Mutant {
 		return Mutant{Name: name, Bug: bug, Scenario: "general", Options: all, Property: property, Edits: edits}
 	}
 	return []Mutant{
-		one("strong-handoffs-count", "a handoff counts towards the quorum of a write", "", nil,
+		one("strong-handoffs-count", "a handoff counts towards the quorum of a write", "model/missing", nil,
 			Edit{"impl/proxy/strong_object.go", "		if c.stamped && c.req.Header[", "		if len(fanout.Votes(results)) >= 2 {\n			return true\n		}\n		if c.stamped && c.req.Header["}),
-		one("strong-no-write-back", "a read returns a write that only a minority has, without writing it back", "", nil,
+		one("strong-no-write-back", "a read returns a write that only a minority has, without writing it back", "strong/linearizable", nil,
 			Edit{"impl/proxy/fanout/strong.go", "	return s.inAnyRound(current, state, quorum.Stable)\n", "	return true\n"}),
-		one("strong-emptied-disk-votes", "an emptied disk votes as if nothing had been written", "", map[string]string{"operator": "disk"},
+		one("strong-emptied-disk-votes", "an emptied disk votes as if nothing had been written", "model/resurrected", map[string]string{"operator": "disk"},
 			Edit{"impl/lib/quorum/quorum.go", "if v.Config == first.Config && matches(v) {", "if (v.Config == first.Config || v.Config == \"\") && matches(v) {"},
 			Edit{"impl/lib/quorum/quorum.go", "range votes[i:] {", "range votes[i-i:] {"}),
-		one("strong-listing-ignores-tombstones", "a listing shows a deleted object that one replica still has", "", nil,
+		one("strong-listing-ignores-tombstones", "a listing shows a deleted object that one replica still has", "model/listing", nil,
 			Edit{"impl/db/merge/union.go", "deletedAt.After(row.Data) {", "deletedAt.IsZero() {"}),
-		one("strong-no-restamping", "a write through a proxy whose clock is behind is acknowledged and dropped", "", map[string]string{"consistency": "skewed", "mode": "calm"},
+		one("strong-no-restamping", "a write through a proxy whose clock is behind is acknowledged and dropped", "model/content", map[string]string{"consistency": "skewed", "mode": "calm"},
 			Edit{"impl/lib/quorum/quorum.go", "max(now.Ticks(), newest.Ticks()+margin)", "now.Ticks()"}),
-		one("strong-row-unconfirmed", "a write is acknowledged although only one container replica has its row", "", nil,
+		one("strong-row-unconfirmed", "a write is acknowledged although only one container replica has its row", "model/listing", nil,
 			Edit{"impl/proxy/strong_object.go", "; quorum.RowIsStable(rows) {\n		return resp", "; len(rows) >= 0 {\n		return resp"}),
-		one("strong-rows-not-written-back", "a listing shows a row that only a minority has, and a later one does not", "", nil,
+		one("strong-rows-not-written-back", "a listing shows a row that only a minority has, and a later one does not", "strong/linearizable", nil,
 			Edit{"impl/proxy/strong_container.go", "l.voted, l.differ = nil, false; !differ {", "l.voted, l.differ = nil, false; !differ || len(voted) > 0 {"}),
-		one("strong-settings-cached", "a proxy uses the old settings of a bucket after a change was acknowledged", "", map[string]string{"features": "users,versioning", "mode": "calm"},
+		one("strong-settings-cached", "a proxy uses the old settings of a bucket after a change was acknowledged", "model/accepted", map[string]string{"features": "users,versioning", "mode": "calm"},
 			Edit{"impl/client/info/lease.go", "e.age.Elapsed()-arrival.Elapsed(), e.renewal", "(e.age.Elapsed()-arrival.Elapsed())/100, e.renewal"}),
 	}
 }
