@@ -157,6 +157,7 @@ type method struct {
 	write       bool // requires X-Timestamp
 	replication bool // a replication method, disabled by replication_server = no
 	partition   bool // may address a partition instead of an object
+	strong      bool // only for strongly consistent policies
 }
 
 var methods = map[string]method{
@@ -167,9 +168,9 @@ var methods = map[string]method{
 	http.MethodDelete:     {run: (*call).delete, write: true},
 	caspaxos.MethodVote:   {run: (*call).vote, partition: true},
 	caspaxos.MethodAccept: {run: (*call).accept, write: true},
-	quorum.MethodSendRow:  {run: (*call).sendRow, write: true},
-	quorum.MethodExport:   {run: (*call).export},
-	quorum.MethodImport:   {run: (*call).importState},
+	quorum.MethodSendRow:  {run: (*call).sendRow, write: true, strong: true},
+	quorum.MethodExport:   {run: (*call).export, strong: true},
+	quorum.MethodImport:   {run: (*call).importState, strong: true},
 	"REPLICATE":           {run: (*call).replicate, replication: true},
 	"SSYNC":               {run: (*call).ssync, replication: true},
 }
@@ -223,6 +224,9 @@ func (s *Server) handle(ctx context.Context, req *web.Request) *web.Response {
 	c := &call{Request: req, s: s}
 	if resp := c.resolve(m); resp != nil {
 		return resp
+	}
+	if m.strong && !c.policy.Strong {
+		return web.Plain(http.StatusMethodNotAllowed, "%s needs consistency = strong in this server's storage policy %s", req.Method, c.policy.Name)
 	}
 	resp := m.run(c, ctx)
 	if power, ok := c.votePower(); ok && m.write {

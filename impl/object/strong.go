@@ -44,8 +44,11 @@ func stateOf(f *diskfile.File, err error) (quorum.State, error) {
 	}, nil
 }
 
-func voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise) quorum.Vote {
+func (c *call) voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise) quorum.Vote {
 	v := quorum.Vote{State: s, Promised: p.Ballot, Doubt: p.InDoubt(s.Data)}
+	if c.Method != http.MethodGet && c.Method != http.MethodHead && m.Floor.After(p.Ballot) {
+		v.Promised = m.Floor
+	}
 	if !s.Data.Before(p.Lost) && (s.Deleted || !s.Meta.Before(p.LostMetadata)) {
 		v.Config = quorum.ConfigOf(m)
 	}
@@ -77,7 +80,7 @@ func (c *call) openVoting(power int, opt diskfile.OpenOptions) (*diskfile.File, 
 	if !before.Joined || before.Incarnation != after.Incarnation {
 		after.Joined = false
 	}
-	return f, voteOn(s, after, promise), err
+	return f, c.voteOn(s, after, promise), err
 }
 
 // getVoting is get for a request that asks for a vote.
@@ -116,7 +119,7 @@ func (c *call) addVote(power int, resp *web.Response) {
 	switch resp.Status {
 	case http.StatusCreated:
 		if m, promise, err := c.obj.Voter(power); err == nil {
-			resp.Header.Set(quorum.Header, voteOn(quorum.State{Data: c.time, Meta: c.time, Type: c.time}, m, promise).String())
+			resp.Header.Set(quorum.Header, c.voteOn(quorum.State{Data: c.time, Meta: c.time, Type: c.time}, m, promise).String())
 		}
 	case http.StatusAccepted, http.StatusNoContent, http.StatusNotFound, http.StatusConflict:
 		if f, v, err := c.openVoting(power, diskfile.OpenOptions{Now: c.time}); err == nil {

@@ -4,17 +4,14 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/db/merge"
-	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/quorum"
 	"apus/impl/proxy/fanout"
 	"apus/impl/ring"
 	"apus/impl/swift"
-	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -25,54 +22,17 @@ func askForVote(h http.Header, r *ring.Ring) {
 	h[quorum.Header] = []string{strconv.Itoa(r.PartPower())}
 }
 
-// decide ends a situation in which a read finds no stable state, and reports whether it has tried.
+// decide ends an atomic metadata update whose commit and abort have each reached a minority, so that a read
+// finds no stable state. It reports whether it has succeeded.
 func (c *call) decide(t target) bool {
 	p := c.replicas(t)
 	responses := p.Head(c.ctx)
 	v, err := metaupdate.Inspect(responses)
-	inDoubt := slices.ContainsFunc(responses, func(r metaupdate.Response) bool { v, _ := quorum.Parse(r.Header); return v.Doubt })
-	switch {
-	case err != nil:
-	case inDoubt:
-		c.rewrite(t)
-	default: // the commit and the abort of an atomic metadata update have each reached a minority
-		_, err = metaupdate.Update(c.ctx, p, v, func(*metaupdate.View) (http.Header, error) { return nil, nil })
+	if err != nil || slices.ContainsFunc(responses, func(r metaupdate.Response) bool { v, _ := quorum.Parse(r.Header); return v.Doubt }) {
+		return false
 	}
+	_, err = metaupdate.Update(c.ctx, p, v, func(*metaupdate.View) (http.Header, error) { return nil, nil })
 	return err == nil
-}
-
-// rewrite stores the newest state again as a conditional write, which no older proposal can supersede.
-func (c *call) rewrite(t target) {
-	get := c.derive(http.MethodGet, c.path, http.Header{swift.BackendOpenExpired: {"true"}})
-	h := get.objectHeader(t)
-	delete(h, quorum.Header)
-	newest := c.fan.Get(c.ctx, fanout.GetRequest{
-		Method: http.MethodGet, Entity: c.path.String(), Header: h, Nodes: get.objectNodes(t, fanout.Reading), Server: fanout.ServerObject,
-		Majority: true, TxnID: c.req.Meta.TxnID,
-	})
-	defer newest.Abandon()
-	write := c.derive(http.MethodDelete, c.path, http.Header{})
-	if newest.OK() {
-		write.req.Method, write.req.Body, write.req.ContentLength = http.MethodPut, newest.Body, newest.ContentLength
-		for name, values := range newest.Header {
-			if !strings.HasPrefix(name, swift.BackendPrefix) && !slices.Contains(notReturned[:], name) {
-				write.req.Header[name] = values
-			}
-		}
-	} else if newest.Status != http.StatusNotFound {
-		return
-	}
-	objectlock.SetChecked(write.req.Header) // the lock is written again too
-	x, errResp := write.queueEntry()
-	var headers []http.Header
-	if errResp == nil {
-		headers, errResp = write.objectWriteHeaders(t, t.ring.Replicas(), x)
-	}
-	if errResp == nil {
-		at := metaupdate.DataTimestamp(newest.Header)
-		errResp = write.writeIf(func(s caspaxos.State) bool { return s.Time == at }, t, headers)
-	}
-	errResp.Discard() // the next read shows the outcome
 }
 
 // settle returns the response to a HEAD of the object, without a body, after a quorum has its newest state.

@@ -24,9 +24,10 @@
 //
 // A conditional write that only a minority has accepted may still supersede a state that its condition
 // has never seen. A device that has promised such a ballot is in doubt, and does not make a state stable.
-// If the doubt lasts, a reader ends it by writing the state again, conditionally and so with a higher ballot.
+// The doubt ends when all voters have the state, or with the next write. Until then reads are refused: writing
+// the state again with a higher ballot would void concurrent POSTs and backdated writes.
 // Promises that a device has merged into its floor cause no doubt, because that would apply to all its
-// older objects.
+// older objects. Votes on writes report the floor, since a slow write may have lost to such a promise.
 //
 // # Assumptions
 //

@@ -62,7 +62,7 @@ func (m *completion) commit() (*multipart.Record, error) {
 	writer := *m.call
 	writer.ctx = ctx
 	m.manifest.Header.Set("X-Timestamp", record.Timestamp)
-	if delete(m.manifest.Header, quorum.OrderedHeader); !record.InDoubt && m.call.isStrong() {
+	if m.call.isStrong() {
 		m.manifest.Header.Set(quorum.OrderedHeader, "true")
 	}
 	m.manifest.Header.Set(swift.BackendRequireQuorum, "true") // another attempt may have reached a single replica
