@@ -50,18 +50,39 @@ func TestOlderData(t *testing.T) {
 	}
 	for _, archive := range archives {
 		name := strings.TrimSuffix(archive, ".tar.gz")
-		t.Run(filepath.Base(name), func(t *testing.T) {
-			want, err := os.ReadFile(name + ".txt")
-			if err != nil {
-				t.Fatal(err)
-			}
-			dir := filepath.Join(t.TempDir(), "aio")
-			unpack(t, archive, dir)
-			s := login(t, startAIO(t, dir))
-			if got := dumpAccount(t, s); got != string(want) {
-				t.Errorf("got\n%s\nbut the older version returned\n%s", missingLines(got, string(want)), missingLines(string(want), got))
-			}
-		})
+		t.Run(filepath.Base(name), func(t *testing.T) { checkArchive(t, name, false) })
+		if strings.HasSuffix(name, "-stopped") {
+			t.Run(filepath.Base(name)+"-strong", func(t *testing.T) { checkArchive(t, name, true) })
+		}
+	}
+}
+
+// checkArchive serves an archive, optionally after making its first policy strongly consistent.
+func checkArchive(t *testing.T, name string, strong bool) {
+	want, err := os.ReadFile(name + ".txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(t.TempDir(), "aio")
+	unpack(t, name+".tar.gz", dir)
+	if strong {
+		const section = "[storage-policy:0]\n"
+		file := filepath.Join(dir, "etc", "swift.conf")
+		text, err := os.ReadFile(file)
+		before, after, found := strings.Cut(string(text), section)
+		if err != nil || !found {
+			t.Fatalf("no policy 0 in %s: %v", file, err)
+		}
+		if err := os.WriteFile(file, []byte(before+section+"consistency = strong\n"+after), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := login(t, startAIO(t, dir))
+	if got := dumpAccount(t, s); got != string(want) {
+		t.Errorf("got\n%s\nbut the older version returned\n%s", missingLines(got, string(want)), missingLines(string(want), got))
+	}
+	if voters, _ := filepath.Glob(filepath.Join(dir, "*", "*", "*", "ballots", "containers")); strong != (len(voters) > 0) {
+		t.Errorf("strong is %v, but the devices with container voters are %v", strong, voters)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/db/broker"
 	"apus/impl/host"
+	"apus/impl/policy"
 	"apus/impl/ring"
 	"apus/impl/storage/devices"
 	"apus/impl/swift"
@@ -222,7 +223,9 @@ func (l *checker) loadCluster(dir string) *cluster {
 	}
 	for _, name := range names {
 		r, err := c.rings.Ring(name)
-		if err != nil {
+		if errors.Is(err, policy.ErrVoters) {
+			l.addError(invalidConfig, err)
+		} else if err != nil {
 			l.addError(noRing, err)
 		} else if next := r.Info().NextPartPower; next != 0 {
 			l.report.add(partPowerIncrease, fmt.Sprintf("%s: next_part_power is %d", path.Join(dir, name+".ring.gz"), next))
