@@ -35,3 +35,39 @@ func TestMovedTombstoneKeepsDeletionTime(t *testing.T) {
 		t.Errorf("%s: deleted at %s, counter %d", plain, plain.DeletedAt(), plain.Counter())
 	}
 }
+
+func TestWithNonce(t *testing.T) {
+	now := time.Unix(1_790_000_000, 0)
+	base := swift.NewTimestamp(5, 3)
+	for nonce, want := range map[uint64]string{
+		0:         "0000000000.00005_5c00000000000000",
+		0xabc:     "0000000000.00005_5c0000000abc0000",
+		1<<40 + 1: "0000000000.00005_5c00000000010000",
+		1<<64 - 1: "0000000000.00005_5cffffffffff0000",
+	} {
+		got := base.WithNonce(nonce)
+		if parsed, err := swift.ParseTimestamp(want); got.Internal() != want || err != nil || parsed != got {
+			t.Errorf("nonce %x: %s, want %s, which parses as %s, %v", nonce, got, want, parsed, err)
+		}
+		moved := got.WithOffset(got.Offset() + 3)
+		if got.DeletedAt() != got || got.Counter() != 0 || moved.Counter() != 3 {
+			t.Errorf("%s: deleted at %s, counter %d, after a move %d", got, got.DeletedAt(), got.Counter(), moved.Counter())
+		}
+	}
+	ascending := []swift.Timestamp{
+		swift.NewTimestamp(4, 0).WithNonce(1<<64 - 1),
+		base,
+		base.WithNonce(0),
+		base.WithOffset(base.WithNonce(0).Offset() + 0xffff),
+		base.WithNonce(1),
+		base.WithNonce(1<<64 - 1),
+		base.WithNonce(1<<64 - 1).BackdatedAt(now),
+		swift.NewTimestamp(6, 0),
+	}
+	for i, later := range ascending[1:] {
+		// File names and rows are ordered by the text.
+		if earlier := ascending[i]; !earlier.Before(later) || earlier.Internal() >= later.Internal() {
+			t.Errorf("%s does not sort before %s", earlier, later)
+		}
+	}
+}
