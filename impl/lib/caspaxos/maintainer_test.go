@@ -1,0 +1,188 @@
+package caspaxos
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// partition holds the devices of one partition. The ring starts with devices 0, 1 and 2.
+type partition struct {
+	states [5]*VoterState
+	down   [5]bool
+	ids    []int
+	ring   int64
+}
+
+func newPartition() *partition {
+	p := &partition{ids: []int{0, 1, 2}, ring: 1}
+	for id := range p.states {
+		p.wipe(id)
+	}
+	return p
+}
+
+func bootstrapped(t *testing.T) *partition {
+	p := newPartition()
+	require.Empty(t, p.advance(t, 0))
+	return p
+}
+
+func (p *partition) wipe(id int) { p.states[id] = NewVoterState() }
+
+func (p *partition) maintainer(self int) *Maintainer {
+	return &Maintainer{IDs: p.ids, Ring: p.ring, Self: self, Bootstrap: true, Send: func(id int, req *Request) (Response, bool) {
+		if p.down[id] {
+			return Response{}, false
+		}
+		req.Device = id
+		return p.states[id].Handle(req, "", State{}, at(0)), true
+	}}
+}
+
+func (p *partition) advance(t *testing.T, self int) []Lagging {
+	t.Helper()
+	lagging, err := p.maintainer(self).Advance()
+	require.NoError(t, err)
+	return lagging
+}
+
+// catchUp makes self catch up the only lagging device, which must be to.
+func (p *partition) catchUp(t *testing.T, self, to int, sync func() error) (bool, error) {
+	t.Helper()
+	lagging := p.advance(t, self)
+	require.Len(t, lagging, 1)
+	require.Equal(t, to, lagging[0].ID)
+	return p.maintainer(self).CatchUp(lagging[0], sync)
+}
+
+// epochs returns the epoch that each device has joined, or 0.
+func (p *partition) epochs() (epochs [5]int64) {
+	for id, s := range p.states {
+		if s.Membership.Joined {
+			epochs[id] = s.Membership.Config.Epoch
+		}
+	}
+	return epochs
+}
+
+func TestMaintainerBootstraps(t *testing.T) {
+	p := newPartition()
+	passive := p.maintainer(0)
+	passive.Bootstrap = false
+	_, err := passive.Advance()
+	require.NoError(t, err)
+	require.False(t, p.states[0].Exists(), "without Bootstrap an unused partition gets no state")
+
+	p.down[2] = true
+	require.Empty(t, p.advance(t, 0))
+	require.Zero(t, p.epochs(), "the device that is down may be a voter")
+
+	p.down[2] = false
+	require.Empty(t, p.advance(t, 0))
+	require.Equal(t, [5]int64{1, 1, 1}, p.epochs())
+	before := p.states[0].Membership
+	require.Empty(t, p.advance(t, 1))
+	require.Equal(t, before, p.states[0].Membership, "a further pass changes nothing")
+}
+
+func TestMaintainerCatchesUpNewDevice(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*partition)
+		device int
+		want   [5]int64
+	}{
+		"wiped":    {func(p *partition) { p.wipe(2) }, 2, [5]int64{2, 2, 2}},
+		"replaced": {func(p *partition) { p.ids, p.ring = []int{0, 1, 3}, 2 }, 3, [5]int64{3, 3, 1, 3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p, syncs := bootstrapped(t), 0
+			require.True(t, p.states[1].Handle(&Request{Op: OpPromise, Ballot: at(9), By: "p"}, "n", State{}, at(0)).Done)
+			c.change(p)
+			require.Empty(t, p.advance(t, c.device), "only a voter catches up others")
+			for i, self := range []int{0, 0, 1} {
+				generation := p.states[self].Membership.Generation
+				joined, err := p.catchUp(t, self, c.device, func() error {
+					require.Greater(t, p.states[self].Membership.Generation, generation, "promises are fenced before data is sent")
+					syncs++
+					return nil
+				})
+				require.NoError(t, err)
+				require.Equal(t, i == 2, joined, "it joins once a quorum has sent its data")
+			}
+			require.Equal(t, 3, syncs)
+			require.Equal(t, at(9), p.states[c.device].Promise("n").Ballot)
+			require.Empty(t, p.advance(t, 0))
+			require.Equal(t, c.want, p.epochs(), "the next configuration lists the new incarnation")
+		})
+	}
+}
+
+func TestInterruptedCatchUpDoesNotCount(t *testing.T) {
+	errSync := errors.New("sync failed")
+	reset := func(p *partition, id int) {
+		p.wipe(id)
+		p.states[id].Handle(&Request{Op: OpInit, By: "new"}, "", State{}, at(0))
+	}
+	for name, c := range map[string]struct {
+		duringSync func(*partition)
+		err        error
+	}{
+		"the sync fails":         {func(*partition) {}, errSync},
+		"the sender loses data":  {func(p *partition) { p.wipe(1) }, nil},
+		"the sender starts over": {func(p *partition) { reset(p, 1) }, nil},
+		"the sender is down":     {func(p *partition) { p.down[1] = true }, nil},
+		"the receiver is wiped":  {func(p *partition) { reset(p, 2) }, nil},
+		"the receiver is down":   {func(p *partition) { p.down[2] = true }, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := bootstrapped(t)
+			p.wipe(2)
+			_, err := p.catchUp(t, 0, 2, func() error { return nil })
+			require.NoError(t, err)
+			joined, err := p.catchUp(t, 1, 2, func() error { c.duringSync(p); return c.err })
+			require.Equal(t, c.err, err)
+			require.False(t, joined)
+			require.False(t, p.states[2].Membership.Joined)
+			require.NotContains(t, p.states[2].Membership.CaughtUpBy, 1)
+		})
+	}
+}
+
+func TestObsoleteCatchUpSendsNoData(t *testing.T) {
+	for name, change := range map[string]func(*partition){
+		"the receiver is down":      func(p *partition) { p.down[2] = true },
+		"the sender is wiped":       func(p *partition) { p.wipe(0) },
+		"the configuration changes": func(p *partition) { p.ids, p.ring = []int{0, 1, 3}, 2; p.advance(t, 1) },
+	} {
+		p := bootstrapped(t)
+		p.wipe(2)
+		m, lagging := p.maintainer(0), p.advance(t, 0)
+		change(p)
+		joined, err := m.CatchUp(lagging[0], func() error { return errors.New("sync was called") })
+		require.NoError(t, err, name)
+		require.False(t, joined, name)
+	}
+}
+
+func TestMaintainerReportsLostQuorum(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*partition)
+		want   error
+	}{
+		"two wiped":           {func(p *partition) { p.wipe(1); p.wipe(2) }, ErrStuck},
+		"two replaced":        {func(p *partition) { p.ids, p.ring = []int{0, 3, 4}, 2 }, ErrStuck},
+		"one more replica":    {func(p *partition) { p.ids, p.ring = []int{0, 1, 2, 3}, 2 }, ErrStuck},
+		"one wiped, one down": {func(p *partition) { p.wipe(1); p.down[2] = true }, nil},
+		"an outdated ring":    {func(p *partition) { p.ids, p.ring = []int{0, 1, 3}, 0 }, nil},
+	} {
+		p := bootstrapped(t)
+		c.change(p)
+		before := p.epochs()
+		lagging, err := p.maintainer(0).Advance()
+		require.Equal(t, c.want, err, name)
+		require.Empty(t, lagging, name)
+		require.Equal(t, before, p.epochs(), name)
+	}
+}
