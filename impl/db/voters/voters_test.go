@@ -92,7 +92,7 @@ func TestJoin(t *testing.T) {
 	_, err := w.FS.Stat(mount + "/ballots/containers/7")
 	require.NoError(t, err)
 
-	w.disk().SetRule("read-only", disk.Rule{Ops: disk.OpPersistent, Err: syscall.EROFS})
+	w.disk().SetRule("no writes", disk.Rule{Ops: disk.OpPersistent &^ disk.OpSyncDir, Err: syscall.EROFS})
 	for _, c := range []struct {
 		req  caspaxos.Request
 		done bool
