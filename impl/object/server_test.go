@@ -66,6 +66,9 @@ policy_type = erasure_coding
 ec_type = isa_l_rs_vand
 ec_num_data_fragments = 2
 ec_num_parity_fragments = 2
+[storage-policy:4]
+name = strong
+consistency = strong
 [swift-constraints]
 max_file_size = 1000000
 `

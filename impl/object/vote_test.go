@@ -146,7 +146,10 @@ func TestVotingStateSurvivesFaults(t *testing.T) {
 }
 
 // objectFiles lists the .data files of the device.
-func (n *node) objectFiles() (out []string) {
+func (n *node) objectFiles() []string { return n.objectFilesIn("objects") }
+
+// objectFilesIn is like objectFiles for the directory of another policy.
+func (n *node) objectFilesIn(dataDir string) (out []string) {
 	var walk func(dir string)
 	walk = func(dir string) {
 		entries, err := n.host.FS.ReadDir(dir)
@@ -161,6 +164,6 @@ func (n *node) objectFiles() (out []string) {
 			}
 		}
 	}
-	walk(devices + "/d1/objects")
+	walk(devices + "/d1/" + dataDir)
 	return out
 }
