@@ -68,6 +68,8 @@ func (d Device) Vote(partition string, req *caspaxos.Request) (resp caspaxos.Res
 	resp = m.Handle(req, "", caspaxos.State{}, swift.Timestamp{})
 	if changes, _ := m.Changes(0); len(changes) > 0 {
 		err = d.replace(partition, m.Marshal())
+	} else if req.Op != caspaxos.OpQuery && resp.Done { // an earlier attempt may have failed after its rename
+		err = d.FS.SyncDir(d.dir())
 	}
 	return resp, err
 }
@@ -92,7 +94,7 @@ func (d Device) replace(partition string, text []byte) error {
 // Discard durably ends the membership in a partition, or in all if partition is empty. It must precede
 // the removal of a database that the partition's other voters still need.
 func (d Device) Discard(partition string) error {
-	if _, err := d.FS.Stat(path.Join(d.dir(), partition)); errors.Is(err, fs.ErrNotExist) {
+	if _, err := d.FS.Stat(d.dir()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	unlock, err := d.lock()

@@ -45,13 +45,12 @@ func Stable(votes []Vote, s State) bool {
 	}
 	// A device refuses a conditional write once its state has changed, so doubt ends when all have s.
 	same := func(v Vote) bool { return v.Data == s.Data && v.Covers(s) }
-	n := 0
+	config, n := Of(votes, same), 0
 	for _, v := range votes {
-		if same(v) {
+		if v.Config == config && same(v) {
 			n++
 		}
 	}
-	config := Of(votes, same)
 	return config != "" && n >= config.size()
 }
 

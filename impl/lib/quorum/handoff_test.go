@@ -1,0 +1,16 @@
+package quorum
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Doubt ends only when all members have the state. The third may still accept the conditional write.
+func TestOtherDevicesDoNotEndDoubt(t *testing.T) {
+	s := written(5)
+	for name, other := range map[string]Vote{"a handoff": {State: s}, "another configuration": {State: s, Config: second}} {
+		require.False(t, Stable([]Vote{inDoubt(s), inDoubt(s), other}, s), name)
+		require.False(t, Stable([]Vote{inDoubt(s), inDoubt(s), promised(written(4), 99), other}, s), name)
+	}
+}
