@@ -1,6 +1,7 @@
 package object_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -36,14 +37,15 @@ func stamp(second int64) string {
 
 // node is an object server on a simulated disk, with a container server.
 type node struct {
-	t       testing.TB
-	server  *object.Server
-	host    *host.Host
-	machine *disk.Machine
-	proc    *disk.Process
-	net     *backendtest.Net
-	log     *slog.Logger
-	asyncs  int
+	swiftConf string // replaces the default at the next boot
+	t         testing.TB
+	server    *object.Server
+	host      *host.Host
+	machine   *disk.Machine
+	proc      *disk.Process
+	net       *backendtest.Net
+	log       *slog.Logger
+	asyncs    int
 
 	mu   sync.Mutex
 	rows []*http.Request
@@ -90,7 +92,7 @@ func (n *node) boot(clock host.Clock, options string) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	sf, err := config.Parse(swiftConf, "swift.conf")
+	sf, err := config.Parse(cmp.Or(n.swiftConf, swiftConf), "swift.conf")
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -21,8 +21,16 @@ func replicas(t *testing.T, test func(t *testing.T, from, to *node)) {
 	bubble(t, "", func(t *testing.T, from *node) {
 		to := newNode(t, "")
 		defer to.close()
+		from.makeStrong()
+		to.makeStrong()
 		test(t, from, to)
 	})
+}
+
+// makeStrong restarts the server with a strongly consistent default policy.
+func (n *node) makeStrong() {
+	n.swiftConf = strings.Replace(swiftConf, "[storage-policy:0]\n", "[storage-policy:0]\nconsistency = strong\n", 1)
+	n.reboot("")
 }
 
 // write is one request in the history of a replica.
@@ -293,6 +301,8 @@ func TestSendRow(t *testing.T) {
 			return n.do(quorum.MethodSendRow, target, "", append([]string{"X-Timestamp", stamp(at)}, updateHeaders...)...)
 		}
 		n.apply(putAt(1, "hello"), postAt(2, "Content-Type", "a/b"), postAt(3))
+		checkStatus(t, send(3), 405)
+		n.makeStrong()
 		checkStatus(t, send(4), 409)
 		require.Empty(t, n.rows, "the replica lacks the write")
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"apus/impl/lib/caspaxos"
+	"apus/impl/lib/quorum"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -45,10 +46,14 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		delete(h, swift.BackendIfLastModified)
 		delete(h, swift.BackendVersionID)
 	}
+	var margin int64
+	if t.policy.Strong {
+		margin = quorum.Margin
+	}
 	a, at, err := c.fan.Conditional(c.ctx, fanout.ConditionalRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Ring: t.ring, Partition: part,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)),
-		Holds:       holds, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
+		Holds:       holds, Margin: margin, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
 		MaxSize: c.swift.Limits.MaxFileSize, TxnID: c.req.Meta.TxnID, VersionID: fanout.TimestampOf(c.req.Header, swift.BackendVersionID),
 	})
 	if err != nil {

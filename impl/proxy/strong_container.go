@@ -124,8 +124,8 @@ func (c *call) orderContainer(write http.Header) (strong bool, lease time.Durati
 	}
 	creates := c.req.Method == http.MethodPut &&
 		(c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyIndex)) || c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyDefault)))
-	// Without a quorum, a container that no primary shows may exist in a strong policy.
-	if !c.isStrong(m.responses) && !(m.strong() && (creates || !m.poll.HasMajority(m.responses))) {
+	// Whatever a minority shows, the container may exist in a strong policy.
+	if !c.isStrong(m.responses) && !(m.strong() && creates) && m.poll.HasMajority(m.responses) {
 		return false, 0, nil
 	}
 	newest := quorum.Newest(fanout.Votes(m.responses))

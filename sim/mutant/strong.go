@@ -20,7 +20,7 @@ func strongBugs() []Mutant {
 		one("strong-listing-ignores-tombstones", "a listing shows a deleted object that one replica still has", "model/listing", nil,
 			Edit{"impl/db/merge/union.go", "deletedAt.After(row.Data) {", "deletedAt.IsZero() {"}),
 		one("strong-no-restamping", "a write through a proxy whose clock is behind is acknowledged and dropped", "model/content", map[string]string{"consistency": "skewed", "mode": "calm"},
-			Edit{"impl/lib/quorum/quorum.go", "max(now.Ticks(), newest.Ticks()+margin)", "now.Ticks()"}),
+			Edit{"impl/lib/quorum/quorum.go", "max(now.Ticks(), newest.Ticks()+Margin)", "now.Ticks()"}),
 		one("strong-row-unconfirmed", "a write is acknowledged although only one container replica has its row", "model/listing", nil,
 			Edit{"impl/proxy/strong_object.go", "; quorum.RowIsStable(rows) {\n		return resp", "; len(rows) >= 0 {\n		return resp"}),
 		one("strong-rows-not-written-back", "a listing shows a row that only a minority has, and a later one does not", "strong/linearizable", nil,

@@ -27,7 +27,7 @@
 // The doubt ends when all voters have the state, or with the next write. Until then reads are refused: writing
 // the state again with a higher ballot would void concurrent POSTs and backdated writes.
 // Promises that a device has merged into its floor cause no doubt, because that would apply to all its
-// older objects. Votes on writes report the floor, since a slow write may have lost to such a promise.
+// older objects. In votes on writes they do, since a slow write may lose to such a promise.
 //
 // # Assumptions
 //

@@ -70,9 +70,9 @@ const (
 	// MaxLead is how far a stored timestamp may be ahead of a proxy's clock. Beyond it a write is
 	// refused, so that one wrong clock does not date all later writes.
 	MaxLead = 5 * time.Minute
-	// margin leaves ticks for the atomic metadata updates of the previous state that are in progress.
+	// Margin leaves ticks for the atomic metadata updates of the previous state that are in progress.
 	// They take two each, and must lose to the write.
-	margin = 16
+	Margin = 16
 	// jitter is the number of ticks over which After spreads concurrent writes.
 	jitter = 256
 )
@@ -81,7 +81,7 @@ const (
 // reports false if that is more than MaxLead after now. The result has no offset, which version IDs, and the
 // timestamps of a POST in file names and rows, cannot hold.
 func After(newest, now swift.Timestamp) (swift.Timestamp, bool) {
-	if earliest := newest.Ticks() + margin; now.Ticks() < earliest {
+	if earliest := newest.Ticks() + Margin; now.Ticks() < earliest {
 		t := swift.NewTimestamp(earliest+rand.Int64N(jitter), 0)
 		return t, t.Time().Sub(now.Time()) <= MaxLead
 	}
@@ -91,6 +91,6 @@ func After(newest, now swift.Timestamp) (swift.Timestamp, bool) {
 // Stamp is like After, but has a random offset instead. Two proxies could otherwise store different
 // writes with one timestamp, which replication never resolves.
 func Stamp(newest, now swift.Timestamp) (swift.Timestamp, bool) {
-	t := swift.NewTimestamp(max(now.Ticks(), newest.Ticks()+margin), 0).WithNonce(rand.Uint64())
+	t := swift.NewTimestamp(max(now.Ticks(), newest.Ticks()+Margin), 0).WithNonce(rand.Uint64())
 	return t, t.Time().Sub(now.Time()) <= MaxLead
 }

@@ -187,11 +187,11 @@ func TestStamp(t *testing.T) {
 		ok           bool
 	}{
 		"no earlier write":    {-nowTicks, 0, true},
-		"at the margin":       {-margin, 0, true},
-		"within the margin":   {-margin + 1, 1, true},
-		"the same tick":       {0, margin, true},
-		"at the longest lead": {leadTicks - margin, leadTicks, true},
-		"too far ahead":       {leadTicks - margin + 1, leadTicks + 1, false},
+		"at the margin":       {-Margin, 0, true},
+		"within the margin":   {-Margin + 1, 1, true},
+		"the same tick":       {0, Margin, true},
+		"at the longest lead": {leadTicks - Margin, leadTicks, true},
+		"too far ahead":       {leadTicks - Margin + 1, leadTicks + 1, false},
 	} {
 		newest := swift.NewTimestamp(nowTicks+c.newest, 1<<64-1)
 		got, ok := Stamp(newest, at(nowTicks))
@@ -216,10 +216,10 @@ func TestAfter(t *testing.T) {
 		ok                bool
 	}{
 		"no earlier write":    {-nowTicks, 0, 0, true},
-		"at the margin":       {-margin, 0, 0, true},
-		"within the margin":   {-margin + 1, 1, jitter, true},
-		"at the longest lead": {leadTicks - margin - jitter + 1, leadTicks - jitter + 1, leadTicks, true},
-		"too far ahead":       {leadTicks - margin + 1, leadTicks + 1, leadTicks + jitter, false},
+		"at the margin":       {-Margin, 0, 0, true},
+		"within the margin":   {-Margin + 1, 1, jitter, true},
+		"at the longest lead": {leadTicks - Margin - jitter + 1, leadTicks - jitter + 1, leadTicks, true},
+		"too far ahead":       {leadTicks - Margin + 1, leadTicks + 1, leadTicks + jitter, false},
 	} {
 		seen := map[int64]bool{}
 		for range 100 {

@@ -23,8 +23,6 @@ const (
 	// OrderedHeader marks a write whose timestamp a filter has chosen after NewestHeader. Other writes
 	// with a timestamp may lose to any write.
 	OrderedHeader = "X-Backend-Timestamp-Ordered"
-	// SupersededHeader marks the 503 for a PUT that can only succeed with a later timestamp.
-	SupersededHeader = "X-Backend-Write-Superseded"
 	// NewestHeader tells filters the timestamp that a write of the object must exceed.
 	NewestHeader = "X-Backend-Newest-Timestamp"
 

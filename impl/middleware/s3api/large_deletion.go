@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -149,7 +150,9 @@ func (d *largeDeletion) release() error {
 		done.Result = multipart.Result{
 			Timestamp: multipart.Timestamp(d.header).Internal(), ETag: d.header.Get(etagSysmeta), Version: versionOf(d.header),
 		}
-		record, err = store.Save(d.call.ctx, done)
+		if record, err = store.Swap(d.call.ctx, record, done); errors.Is(err, multipart.ErrConflict) {
+			err = nil // a repeated completion may have claimed the parts
+		}
 	}
 	if err == nil {
 		err = store.Queue(d.call.ctx, d.upload, false)

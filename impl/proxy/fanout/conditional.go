@@ -35,6 +35,8 @@ type ConditionalRequest struct {
 	// VersionID, unless zero, is the write's position among the versions of the object. It
 	// replaces Now, and the write is refused with 409 if the object is newer.
 	VersionID swift.Timestamp
+	// Margin is the least number of ticks by which a write without a VersionID follows the object's timestamps.
+	Margin int64
 }
 
 // ConditionConflict is the value of swift.BackendCondition in a 409: nothing was written, and a retry may succeed.
@@ -119,6 +121,9 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 	defer c.f.writeLocks.Acquire(c.ctx, c.r.Entity)()
 	if at = c.r.VersionID; at.IsZero() {
 		at = c.r.Now()
+		if earliest := current.Seen().Ticks() + c.r.Margin; at.Ticks() < earliest {
+			at = swift.NewTimestamp(earliest, 0)
+		}
 	}
 	if seen := current.Seen(); !at.After(seen) {
 		at = swift.NewTimestamp(seen.Ticks()+1, 0)

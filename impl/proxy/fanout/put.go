@@ -11,7 +11,6 @@ import (
 	"net/http"
 
 	"apus/impl/client/backend"
-	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 )
 
@@ -58,10 +57,7 @@ func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 	defer func() { p.Close(p.complete) }()
 	a, err := p.run()
 	if err == nil && a.Status/100 == 2 && r.Stable != nil && !r.Stable(p.results) {
-		at := TimestampOf(r.Headers[0], "X-Timestamp")
-		if a = unavailable(); quorum.Has(Votes(p.results), func(v quorum.Vote) bool { return v.Data.After(at) }) {
-			a.Header = http.Header{quorum.SupersededHeader: {"true"}}
-		}
+		return unavailable(), nil
 	}
 	return a, err
 }

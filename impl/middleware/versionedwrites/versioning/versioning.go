@@ -54,7 +54,7 @@ const (
 	// differs from X-Object-Version-Id for the null version, and is absent for a plain object.
 	StoredHeader = "X-Backend-Stored-Version-Id"
 	// SupersededHeader marks the 503 for a PUT that can only succeed with a later timestamp.
-	SupersededHeader = quorum.SupersededHeader
+	SupersededHeader = "X-Backend-Write-Superseded"
 	// ExpiringHeader is the time at which a lifecycle rule was about to delete a version. The rule sets it and
 	// then reads the link; restore writes the link and then reads it. So at least one of them sees the other.
 	ExpiringHeader = "X-Object-Transient-Sysmeta-Versions-Expiring"
