@@ -77,6 +77,11 @@ func (j *healedChecker) compareDatabases(p swift.Path, replicas []*Database) {
 		kind = "account"
 	}
 	at := j.Place(kind, j.Hasher.Hash(p))
+	// A retiring file receives no more changes. checkSharding reports it if it remains.
+	replicas = slices.DeleteFunc(slices.Clone(replicas), func(d *Database) bool { return d.Retiring && !d.Handoff })
+	if len(replicas) == 0 { // the newer files are damaged
+		return
+	}
 	newest := slices.MaxFunc(replicas, func(a, b *Database) int { return a.changed().Compare(b.changed()) })
 	old := !newest.alive() && p.Container != "" && j.reclaimable(newest.changed())
 	on, known := map[model.Device]*Database{}, map[string]*Database{}
