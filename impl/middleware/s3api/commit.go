@@ -135,6 +135,9 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	if refs.Committed && !claimed.Conditional || refs.Written && refs.Result.ETag != m.want.ETag {
 		return r.Completed(refs), nil
 	}
+	if refs.Deleted && !m.hasCondition && r.Request != "" && r.ETag == m.want.ETag && m.call.isStrong() {
+		return nil, s3err.ServiceUnavailable.WithReason("overwritten") // a new timestamp could apply the write twice
+	}
 	// A read cannot show that a conditional write has won, so the condition is evaluated again. It
 	// fails if the earlier manifest is current, which protects later changes to that object.
 	if refs.Deleted { // the condition is evaluated against a newer state, which the write must supersede

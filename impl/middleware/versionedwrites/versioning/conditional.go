@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -63,10 +64,13 @@ func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
 	if lead <= maxClockWait {
 		_ = host.Sleep(ctx, lead) // the write itself notices a disconnect
 	}
-	id := o.mover.Now()
-	if !id.After(cur.modified) {
+	id, last := o.mover.Now(), cur.modified
+	if o.strong {
+		last = swift.NewTimestamp(max(last.Ticks(), o.floor.Ticks())+quorum.Margin, 0)
+	}
+	if !id.After(last) {
 		// Concurrent writes must not share an id: the one that loses deletes its version.
-		id = o.idsAhead.Next(swift.NewTimestamp(cur.modified.Ticks()+1+rand.Int64N(idJitter), 0).Time())
+		id = o.idsAhead.Next(swift.NewTimestamp(last.Ticks()+1+rand.Int64N(idJitter), 0).Time())
 	}
 	o.req.Header.Set("X-Timestamp", id.Internal())
 	o.req.Header.Set(swift.BackendVersionID, id.Internal())
