@@ -29,6 +29,9 @@ type Options struct {
 	CheckTimeout time.Duration
 	// Started, if not nil, is called when the container exists and faults may begin.
 	Started func(container string)
+	// Completed, if not nil, is called by each client after each request of the workload, so that
+	// faults can depend on the workload's progress.
+	Completed func(Op)
 
 	pause time.Duration // of a client after an error
 }

@@ -138,6 +138,9 @@ func (r *run) client(ctx context.Context, id int) {
 			}
 		}
 		r.record(context.WithoutCancel(ctx), r.endpoints[id%len(r.endpoints)], &op, body)
+		if r.Completed != nil {
+			r.Completed(op)
+		}
 		if op.If != "" && op.Status == "501" {
 			r.noConditions.Store(true)
 		}
