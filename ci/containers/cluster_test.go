@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -28,13 +29,14 @@ func TestContainers(t *testing.T) {
 	pool := requireDocker(t)
 	image := buildImage(t, pool, "", "FROM scratch\nCOPY apus /apus\nENTRYPOINT [\"/apus\"]\n")
 	t.Run("Store", func(t *testing.T) { testStore(t, pool) })
-	t.Run("Conformance", func(t *testing.T) { testConformance(t, deploy(t, pool, image)) })
+	t.Run("Conformance", func(t *testing.T) { testConformance(t, deploy(t, pool, image, nil)) })
 	t.Run("Faults", func(t *testing.T) { testFaults(t, deploy(t, pool, image, fastUpdates)) })
+	t.Run("Consistency", func(t *testing.T) { testConsistency(t, deploy(t, pool, image, twoConsistencies)) })
 }
 
 // fastUpdates makes the updaters deliver updates delayed by a fault while the test waits. It
 // suits only clusters with few Swift containers, because every pass reads all of them.
-const fastUpdates = "interval = 5"
+func fastUpdates(c *layout.Cluster) { c.Updater = []string{"interval = 5"} }
 
 const (
 	proxyPort    = 8080
@@ -45,15 +47,14 @@ const (
 
 // deployment is the set of containers of one test.
 type deployment struct {
-	pool    *dockertest.Pool
-	image   string // image name
-	network *dockertest.Network
-	nodes   map[string]*dockertest.Resource
-	proxy   *dockertest.Resource
-	addr    string // of the proxy, on loopback
-	dir     string // dir/<name> is the root of machine <name>
-	layout  *layout.Cluster
-	counter plan.Counter
+	pool     *dockertest.Pool
+	image    string // image name
+	network  *dockertest.Network
+	machines map[string]*dockertest.Resource
+	addrs    []string // of the proxies, on loopback
+	dir      string   // dir/<name> is the root of machine <name>
+	layout   *layout.Cluster
+	counter  plan.Counter
 }
 
 // prefix returns the name prefix of this process's containers and network. The engine's DNS
@@ -78,24 +79,27 @@ func requireDocker(t *testing.T) *dockertest.Pool {
 	return pool
 }
 
-// deploy starts a cluster with the given updater options and removes it when the test ends.
-func deploy(t *testing.T, pool *dockertest.Pool, image string, updater ...string) *deployment {
+// deploy starts a cluster and removes it when the test ends. tune, if not nil, changes its layout.
+func deploy(t *testing.T, pool *dockertest.Pool, image string, tune func(*layout.Cluster)) *deployment {
 	t.Helper()
 	dir := t.TempDir() // created before the containers so that it is removed after them: they write until they stop
 	network, err := pool.CreateNetwork(prefix())
 	if err != nil {
 		t.Fatalf("creating a network: %v", err)
 	}
-	d := &deployment{pool: pool, image: image, network: network, nodes: map[string]*dockertest.Resource{}, dir: dir}
+	d := &deployment{pool: pool, image: image, network: network, machines: map[string]*dockertest.Resource{}, dir: dir}
 	t.Cleanup(func() { d.remove(t) })
-	d.layout = configure(t, dir, updater)
+	d.layout = configure(t, dir, tune)
 	for _, n := range d.layout.Nodes {
-		d.nodes[n.Name] = d.run(t, n.Name)
+		d.machines[n.Name] = d.run(t, n.Name)
 	}
 	port := docker.Port(fmt.Sprintf("%d/tcp", proxyPort))
-	d.proxy = d.run(t, "proxy1", port)
-	d.addr = net.JoinHostPort("127.0.0.1", d.proxy.GetPort(string(port)))
-	d.waitReady(t)
+	for _, p := range d.layout.Proxies {
+		r := d.run(t, p.Name, port)
+		addr := net.JoinHostPort("127.0.0.1", r.GetPort(string(port)))
+		d.machines[p.Name], d.addrs = r, append(d.addrs, addr)
+		d.waitReady(t, r, addr)
+	}
 	return d
 }
 
@@ -150,13 +154,12 @@ func buildImage(t *testing.T, pool *dockertest.Pool, suffix, dockerfile string) 
 
 // configure writes the configuration of every machine under dir. Machines address each other
 // by container name.
-func configure(t *testing.T, dir string, updater []string) *layout.Cluster {
+func configure(t *testing.T, dir string, tune func(*layout.Cluster)) *layout.Cluster {
 	t.Helper()
 	c := &layout.Cluster{
 		Replicas: 3, PartPower: 6, RingSeed: 1, Users: layout.TestUsers(), HashSuffix: "containers",
 		FernetKey: "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=",
 		Proxy:     []string{"error_suppression_interval = 5", "node_timeout = 5", "recoverable_node_timeout = 3"},
-		Updater:   updater,
 		Proxies:   []layout.Proxy{{Name: "proxy1", IP: "0.0.0.0", Port: proxyPort, ConfDir: "/etc/swift", SwiftDir: "/etc/swift"}},
 	}
 	for i := range nodes {
@@ -165,6 +168,9 @@ func configure(t *testing.T, dir string, updater []string) *layout.Cluster {
 			Name: name, IP: prefix() + "-" + name, Bind: "0.0.0.0", Region: 1, Zone: i + 1, Devices: []string{"d1"}, Ports: layout.DefaultPorts(),
 			ConfDir: "/etc/swift", SwiftDir: "/etc/swift", DeviceDir: "/srv/node",
 		})
+	}
+	if tune != nil {
+		tune(c)
 	}
 	rings, err := c.Rings()
 	if err != nil {
@@ -178,8 +184,10 @@ func configure(t *testing.T, dir string, updater []string) *layout.Cluster {
 			t.Fatal(err)
 		}
 	}
-	if err := c.WriteProxy(rootedFS{hfs, filepath.Join(dir, "proxy1")}, c.Proxies[0], rings); err != nil {
-		t.Fatal(err)
+	for _, p := range c.Proxies {
+		if err := c.WriteProxy(rootedFS{hfs, filepath.Join(dir, p.Name)}, p, rings); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return c
 }
@@ -211,11 +219,11 @@ func (d *deployment) run(t *testing.T, name string, published ...docker.Port) *d
 	return r
 }
 
-// waitReady waits until the proxy's healthcheck succeeds.
-func (d *deployment) waitReady(t *testing.T) {
+// waitReady waits until a proxy's healthcheck succeeds.
+func (d *deployment) waitReady(t *testing.T, proxy *dockertest.Resource, addr string) {
 	t.Helper()
 	err := d.pool.Retry(func() error {
-		resp, err := http.Get("http://" + d.addr + "/healthcheck")
+		resp, err := http.Get("http://" + addr + "/healthcheck")
 		if err != nil {
 			return err
 		}
@@ -226,7 +234,7 @@ func (d *deployment) waitReady(t *testing.T) {
 		return nil
 	})
 	if err != nil {
-		t.Fatalf("the cluster does not respond: %v\n%s", err, d.logs(d.proxy))
+		t.Fatalf("the cluster does not respond: %v\n%s", err, d.logs(proxy))
 	}
 }
 
@@ -250,10 +258,7 @@ func (d *deployment) state(r *dockertest.Resource) string {
 // remove deletes containers and network by id.
 func (d *deployment) remove(t *testing.T) {
 	for _, name := range d.names() {
-		r := d.resource(name)
-		if r == nil {
-			continue
-		}
+		r := d.machines[name]
 		if t.Failed() {
 			t.Logf("%s: %s; log:\n%s", name, d.state(r), d.logs(r))
 		}
@@ -270,24 +275,11 @@ func (d *deployment) remove(t *testing.T) {
 func (d *deployment) stop(t *testing.T) {
 	t.Helper()
 	for _, name := range slices.Backward(d.names()) {
-		if err := d.terminate(d.resource(name)); err != nil {
+		if err := d.terminate(d.machines[name]); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-func (d *deployment) names() []string {
-	var out []string
-	for name := range d.nodes {
-		out = append(out, name)
-	}
-	slices.Sort(out)
-	return append(out, "proxy1")
-}
-
-func (d *deployment) resource(name string) *dockertest.Resource {
-	if name == "proxy1" {
-		return d.proxy
-	}
-	return d.nodes[name]
-}
+// names returns the names of the machines, storage nodes first.
+func (d *deployment) names() []string { return slices.Sorted(maps.Keys(d.machines)) }

@@ -21,7 +21,7 @@ func testConformance(t *testing.T, d *deployment) {
 	ctx, cancel := context.WithTimeout(t.Context(), conformanceTimeout)
 	defer cancel()
 	to := &target.Target{
-		AuthURL: "http://" + d.addr + "/auth/v1.0", Client: target.NewClient(), Dial: target.Dial, StorageDomain: layout.StorageDomain,
+		AuthURL: "http://" + d.addrs[0] + "/auth/v1.0", Client: target.NewClient(), Dial: target.Dial, StorageDomain: layout.StorageDomain,
 		Owner:    target.User{Name: "test:tester", Key: "testing"},
 		Stranger: target.User{Name: "test2:tester2", Key: "testing2"},
 		Guest:    target.User{Name: "test:tester3", Key: "testing3"},

@@ -44,7 +44,7 @@ func (d *deployment) Apply(ctx context.Context, e plan.Event) (func(context.Cont
 	if err := (catalog.Vocabulary{}).Check(e); err != nil {
 		return nil, err
 	}
-	r := d.resource(e.Target)
+	r := d.machines[e.Target]
 	if r == nil {
 		return nil, fmt.Errorf("unknown target %q; the machines are %s", e.Target, strings.Join(d.names(), ", "))
 	}

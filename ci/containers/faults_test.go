@@ -162,7 +162,7 @@ func (r *faultRun) runWorkload(ctx context.Context, cfg workload.Config, seed ui
 	}
 	net := real.New("client", slog.New(slog.DiscardHandler)).Net
 	h, err := workload.Run(ctx, script, workload.World{
-		Net: func(int) host.Net { return net }, Proxies: []string{r.addr}, User: "test:tester", Key: "testing", Start: r.start,
+		Net: func(int) host.Net { return net }, Proxies: r.addrs, User: "test:tester", Key: "testing", Start: r.start,
 	})
 	if h != nil {
 		for _, op := range h.Ops {
