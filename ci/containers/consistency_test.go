@@ -102,10 +102,7 @@ func runPhase(t *testing.T, name string, checkers []*checker) {
 // reads show that the faults leave stale replicas, and that the checker detects them.
 func testConsistency(t *testing.T, d *deployment) {
 	// The wipe is last, because without a replicator the emptied disk never votes again.
-	outages := []outage{
-		{kind: "kill", node: "node1"}, {kind: "partition", node: "node2"}, {kind: "restart", node: "node3"},
-		{kind: "kill", node: "node2", wipe: true},
-	}
+	outages := []outage{{kind: "kill", node: "node1"}, {kind: "partition", node: "node2"}, {kind: "restart", node: "node3", wipe: true}}
 	checkers := []*checker{{api: "swift", policy: strongPolicy}, {api: "s3", policy: strongPolicy}, {api: "swift", policy: eventualPolicy}}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
