@@ -97,6 +97,12 @@ func (r *reservations) release(t server.Target, token string) {
 	}
 }
 
+func (r *reservations) wasReleased(t server.Target, token string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.released.get(t) == token
+}
+
 // beginWrite waits until no deletion of the container is being decided, and blocks further
 // deletions until done is called.
 func (r *reservations) beginWrite(ctx context.Context, t server.Target) (done func(), err error) {
@@ -179,10 +185,14 @@ func (s *Server) reserve(ctx context.Context, req *web.Request, t server.Target)
 			leave()
 		}
 		return "", err
-	case !s.reservations.reserve(ctx, t, create+remove, remove != ""):
-		return merge.Busy, nil
-	case remove == "":
-		return merge.Granted, nil
+	}
+	outcome := merge.Busy
+	if s.reservations.reserve(ctx, t, create+remove, remove != "") {
+		outcome = merge.Granted
+	}
+	// A repeated request, whose first response was NotEmpty, gets that response again.
+	if remove == "" || outcome == merge.Busy && !s.reservations.wasReleased(t, remove) {
+		return outcome, nil
 	}
 	isEmpty := true
 	err := s.container(t).View(ctx, func(x *broker.ContainerTx) error {
@@ -193,7 +203,7 @@ func (s *Server) reserve(ctx context.Context, req *web.Request, t server.Target)
 		return err
 	})
 	if swift.Is(err, swift.NotFound) || err == nil && isEmpty {
-		return merge.Granted, nil
+		return outcome, nil
 	}
 	s.reservations.release(t, create+remove)
 	return merge.NotEmpty, err

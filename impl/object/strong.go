@@ -175,7 +175,7 @@ func (c *call) sendRow(context.Context) *web.Response {
 	for i := range updates {
 		updates[i].mustWait = true
 	}
-	if err := c.s.send(updates); err != nil {
+	if err := c.s.sendUntil(updates, func() bool { return quorum.RowIsStable([]string{c.rowVotes.String()}) }); err != nil {
 		return c.errorResponse(err)
 	}
 	return web.Empty(http.StatusOK)

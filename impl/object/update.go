@@ -218,6 +218,11 @@ func (c *call) containerPath() string {
 // those with mustWait set. It returns an error if an update was neither delivered nor saved in
 // async_pending.
 func (s *Server) send(list []update) error {
+	return s.sendUntil(list, func() bool { return false })
+}
+
+// sendUntil is like send, but stops waiting as soon as enough returns true.
+func (s *Server) sendUntil(list []update, enough func() bool) error {
 	type result struct {
 		mustWait bool
 		err      error
@@ -244,7 +249,7 @@ func (s *Server) send(list []update) error {
 	}
 	var failed error
 	late := false
-	for done := 0; done < len(list) && !(late && required == 0); {
+	for done := 0; done < len(list) && !(late && required == 0) && !enough(); {
 		select {
 		case r := <-results:
 			done++

@@ -49,6 +49,9 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 	var margin int64
 	if t.policy.Strong {
 		margin = quorum.Margin
+		// The read's write-back lets a quorum that includes a stale replica decide the condition.
+		head := c.derive(http.MethodHead, c.path, http.Header{})
+		head.getObject(t, head.objectHeader(t)).Discard()
 	}
 	a, at, err := c.fan.Conditional(c.ctx, fanout.ConditionalRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Ring: t.ring, Partition: part,
