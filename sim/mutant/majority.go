@@ -24,7 +24,7 @@ func bucketDecisionBugs() []Mutant {
 		race("bucket-put-unchecked", "DeleteBucket and a concurrent PUT both succeed", "race-delete-bucket-put",
 			Edit{reserve, `	refused := resp.Header.Get(merge.ContainerDeleted) != ""`, `	refused := resp.Status < 0`}),
 		race("bucket-created-twice", "two concurrent creations of a bucket both succeed, and their settings mix", "race-create-bucket",
-			Edit{"impl/container/reserve.go", "\tif r.held[t] != nil || r.released", "\tif r.held[t] != nil && toDelete || r.released"}),
+			Edit{"impl/container/reserve.go", "; v != nil || r.released", "; v != nil && toDelete || r.released"}),
 		race("bucket-revived-by-post", "a rejected update of a deleted bucket brings it back without settings, through a replica that missed the deletion",
 			"stale-put-to-deleted-bucket",
 			Edit{"impl/proxy/container.go", `h.Set(swift.BackendNoTimestampUpdate, "true")`, `h.Set(swift.BackendNoTimestampUpdate, "false")`}),
