@@ -46,13 +46,9 @@ func stateOf(f *diskfile.File, err error) (quorum.State, error) {
 
 func (c *call) voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise) quorum.Vote {
 	v := quorum.Vote{State: s, Promised: p.Ballot, Doubt: p.InDoubt(s.Data)}
-	if c.Method != http.MethodGet && c.Method != http.MethodHead {
-		if v.Doubt && p.Generation != m.Generation { // a former voter may have accepted the ballot
-			return v
-		}
-		if m.Floor.After(p.Ballot) {
-			v.Promised, v.Doubt = m.Floor, v.Doubt || m.Floor.After(s.Data)
-		}
+	if m.Floor.After(p.Ballot) {
+		v.Promised = m.Floor
+		v.Doubt = v.Doubt || m.Floor.After(s.Data) && (c.Method == http.MethodPut || c.Method == http.MethodDelete)
 	}
 	if !s.Data.Before(p.Lost) && (s.Deleted || !s.Meta.Before(p.LostMetadata)) {
 		v.Config = quorum.ConfigOf(m)

@@ -10,7 +10,6 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/lib/atrest"
-	"apus/impl/lib/quorum"
 	"apus/impl/policy"
 	"apus/impl/proxy/fanout"
 	"apus/impl/proxy/fragments"
@@ -326,9 +325,8 @@ func deleteObject(c *call) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	var before []quorum.Vote
 	if t.policy.Strong && c.condition() == nil { // first, because the lock check depends on the timestamp
-		if before, errResp = c.order(t); errResp != nil {
+		if errResp := c.order(t); errResp != nil {
 			return errResp
 		}
 	}
@@ -351,7 +349,7 @@ func deleteObject(c *call) *web.Response {
 		return resp
 	}
 	if t.policy.Strong {
-		return c.ensureRow(t, c.deleteStrong(t, headers, before))
+		return c.ensureRow(t, c.deleteStrong(t, headers))
 	}
 	return c.sendToAll(nodes, c.path, http.MethodDelete, headers, map[int]int{http.StatusNotFound: http.StatusNoContent})
 }

@@ -22,6 +22,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/lib/keylock"
+	"apus/impl/lib/quorum"
 	"apus/impl/policy"
 	"apus/impl/proxy/fanout"
 	"apus/impl/ring"
@@ -131,6 +132,8 @@ type call struct {
 	objectRing *ring.Ring
 	footers    footers // of an object PUT
 	voters     []int   // the devices that have responded in the first phase of a strongly consistent write
+	// firstPhase holds the votes on which the timestamp of a strongly consistent object write is based.
+	firstPhase []quorum.Vote
 }
 
 // verb handles one HTTP method for one resource type.

@@ -45,16 +45,15 @@ func (c *call) settle(t target, h http.Header) *web.Response {
 }
 
 // order is the first phase of a write. Unless a filter has chosen the timestamp, it takes one after those of
-// a quorum. It returns their votes.
-func (c *call) order(t target) ([]quorum.Vote, *web.Response) {
-	var votes []quorum.Vote
-	votes, c.voters = c.fan.Query(c.ctx, fanout.GetRequest{
+// a quorum.
+func (c *call) order(t target) *web.Response {
+	c.firstPhase, c.voters = c.fan.Query(c.ctx, fanout.GetRequest{
 		Entity: c.path.String(), Header: c.objectHeader(t), Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
 	})
-	if len(votes) == 0 {
-		return nil, c.noQuorum("object")
+	if len(c.firstPhase) == 0 {
+		return c.noQuorum("object")
 	}
-	return votes, c.stampAfter(quorum.Newest(votes))
+	return c.stampAfter(quorum.Newest(c.firstPhase))
 }
 
 func (c *call) stampAfter(newest swift.Timestamp) *web.Response {
@@ -94,7 +93,7 @@ func (c *call) stored(t target) func([]fanout.Result) bool {
 		if c.stamped && c.req.Header[quorum.OrderedHeader] == nil {
 			return quorum.Has(fanout.Votes(results), func(v quorum.Vote) bool { return !v.Data.Before(c.stamp) })
 		}
-		return quorum.Stable(fanout.Votes(results), quorum.State{Data: c.stamp, Deleted: true})
+		return quorum.Stored(c.firstPhase, fanout.Votes(results), c.stamp)
 	}
 }
 
@@ -112,8 +111,7 @@ func (c *call) orderPut(t target) *web.Response {
 	if c.condition() != nil {
 		return nil
 	}
-	_, errResp := c.order(t)
-	return errResp
+	return c.order(t)
 }
 
 // writeStrong sends a DELETE or POST to all replicas, and returns the best result and whether stable accepts them.
@@ -132,8 +130,8 @@ func (c *call) writeStrong(t target, headers []http.Header, stable func([]fanout
 	return resp, ok
 }
 
-// deleteStrong writes a tombstone. before holds the votes of the first phase.
-func (c *call) deleteStrong(t target, headers []http.Header, before []quorum.Vote) *web.Response {
+// deleteStrong writes a tombstone.
+func (c *call) deleteStrong(t target, headers []http.Header) *web.Response {
 	resp, stable := c.writeStrong(t, headers, c.stored(t))
 	switch {
 	case !stable && (resp.OK() || resp.Status == http.StatusConflict || resp.Status == http.StatusNotFound && c.req.Header["X-If-Delete-At"] == nil):
@@ -142,7 +140,7 @@ func (c *call) deleteStrong(t target, headers []http.Header, before []quorum.Vot
 	case !stable, c.stamped && resp.Status < 500:
 		return resp
 	}
-	last := slices.MaxFunc(before, func(a, b quorum.Vote) int { return a.Data.Compare(b.Data) })
+	last := slices.MaxFunc(c.firstPhase, func(a, b quorum.Vote) int { return a.Data.Compare(b.Data) })
 	expired := resp.Status == http.StatusNotFound && resp.Header.Get(swift.BackendContentType) != ""
 	if last.Deleted || expired {
 		return withStatus(resp, http.StatusNotFound)
@@ -165,7 +163,7 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 	case !object.OK():
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	_, errResp := c.order(t)
+	errResp := c.order(t)
 	var headers []http.Header
 	if errResp == nil {
 		headers, errResp = c.objectWriteHeaders(t, t.ring.Replicas(), x)

@@ -40,10 +40,28 @@ func Fresh(votes []Vote, s State) bool {
 // Stable reports whether every later read returns s or a state that follows from it. That is so if a
 // quorum has s, or has passed it by unconditional writes, and no conditional write can bypass it.
 func Stable(votes []Vote, s State) bool {
-	if Has(votes, func(v Vote) bool { return v.Covers(s) && !v.Doubt && (v.Data == s.Data || v.Promised.Before(s.Data)) }) {
+	return undoubted(votes, s) || unanimous(votes, s) != ""
+}
+
+// Stored is like Stable for acknowledging a PUT or DELETE at t, whose first phase has got the votes before.
+// It also excludes a conditional write that only a former voter has accepted.
+func Stored(before, votes []Vote, t swift.Timestamp) bool {
+	s := State{Data: t, Deleted: true}
+	if undoubted(votes, s) {
 		return true
 	}
-	// A device refuses a conditional write once its state has changed, so doubt ends when all have s.
+	// Any higher ballot was promised after the first phase, and so in the same configuration.
+	config := Of(before, func(v Vote) bool { return v.Promised.Before(t) })
+	return config != "" && config == unanimous(votes, s)
+}
+
+func undoubted(votes []Vote, s State) bool {
+	return Has(votes, func(v Vote) bool { return v.Covers(s) && !v.Doubt && (v.Data == s.Data || v.Promised.Before(s.Data)) })
+}
+
+// unanimous returns the configuration of which all voters have s, or "". That ends their doubt, because a
+// device refuses a conditional write once its state has changed.
+func unanimous(votes []Vote, s State) Config {
 	same := func(v Vote) bool { return v.Data == s.Data && v.Covers(s) }
 	config, n := Of(votes, same), 0
 	for _, v := range votes {
@@ -51,7 +69,10 @@ func Stable(votes []Vote, s State) bool {
 			n++
 		}
 	}
-	return config != "" && n >= config.size()
+	if n < config.size() {
+		return ""
+	}
+	return config
 }
 
 // Newest returns the highest timestamp or ballot in the votes.

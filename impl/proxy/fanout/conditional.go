@@ -35,7 +35,7 @@ type ConditionalRequest struct {
 	// VersionID, unless zero, is the write's position among the versions of the object. It
 	// replaces Now, and the write is refused with 409 if the object is newer.
 	VersionID swift.Timestamp
-	// Margin is the least number of ticks by which a write without a VersionID follows the object's timestamps.
+	// Margin is the least number of ticks by which a write follows the object's timestamps, unless its VersionID already does.
 	Margin int64
 }
 
@@ -126,7 +126,7 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 		}
 	}
 	if seen := current.Seen(); !at.After(seen) {
-		at = swift.NewTimestamp(seen.Ticks()+1, 0)
+		at = swift.NewTimestamp(seen.Ticks()+max(1, c.r.Margin), 0)
 	}
 	if at.Ticks() > swift.MaxTicks { // the object already has the maximum timestamp
 		return conflictResult(), at, false, nil
