@@ -50,7 +50,7 @@ func Stored(before, votes []Vote, t swift.Timestamp) bool {
 	if undoubted(votes, s) {
 		return true
 	}
-	// Any higher ballot was promised after the first phase, and so in the same configuration.
+	// A higher ballot that the first phase has not seen was promised later, and so in the same configuration.
 	config := Of(before, func(v Vote) bool { return v.Promised.Before(t) })
 	return config != "" && config == unanimous(votes, s)
 }
