@@ -49,7 +49,7 @@ func Equivalents() []Equivalent {
 			Why:  "its loop ends anyway once the context is canceled",
 		},
 		{
-			ID:   "a78ecab176",
+			ID:   "246906f411",
 			What: "object: the timer for container updates is not stopped",
 			Why:  "nothing receives from it any more, and it is garbage collected",
 		},

@@ -51,13 +51,13 @@ func TestOneCallerRenewsLease(t *testing.T) {
 		c, _ := l.get(t.Context(), "c")
 		require.Same(t, old, c)
 
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		done, began := startRenewal(t, &l), host.StartStopwatch()
 		time.Sleep(lease/2 - 1)
 		c, _ = l.get(t.Context(), "c")
 		require.Same(t, old, c, "the others use the lease to its end")
 
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		got := waitingGet(t.Context(), t, &l)
 		// The lookup began less than a lease before the waiting caller arrived, however long it takes.
 		time.Sleep(time.Minute)
