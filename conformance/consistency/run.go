@@ -211,7 +211,17 @@ func (r *run) deleteAll(ctx context.Context, e *endpoint, keys []string) error {
 	var g errgroup.Group
 	g.SetLimit(r.Clients)
 	for _, key := range keys {
-		g.Go(func() error { return e.delete(ctx, "/"+key) })
+		g.Go(func() error {
+			if e.delete(ctx, "/"+key) == nil {
+				return nil
+			}
+			// A store may refuse to read, and so to delete, an object whose last write is undecided.
+			_, putErr := e.send(ctx, "PUT", "/"+key, "", nil)
+			if err := e.delete(ctx, "/"+key); err != nil {
+				return errors.Join(err, putErr)
+			}
+			return nil
+		})
 	}
 	if err := g.Wait(); err != nil {
 		return err
