@@ -46,13 +46,10 @@ func Stable(votes []Vote, s State) bool {
 // Stored is like Stable for acknowledging a PUT or DELETE at t, whose first phase has got the votes before.
 // It also excludes a conditional write that only a former voter has accepted.
 func Stored(before, votes []Vote, t swift.Timestamp) bool {
-	s := State{Data: t, Deleted: true}
-	if undoubted(votes, s) {
-		return true
-	}
 	// A higher ballot that the first phase has not seen was promised later, and so in the same configuration.
 	config := Of(before, func(v Vote) bool { return v.Promised.Before(t) })
-	return config != "" && config == unanimous(votes, s)
+	s := State{Data: t, Deleted: true}
+	return config != "" && (undoubted(votes, s) || config == unanimous(votes, s))
 }
 
 func undoubted(votes []Vote, s State) bool {

@@ -25,7 +25,8 @@ func TestStored(t *testing.T) {
 		after  []Vote
 		want   bool
 	}{
-		"a quorum without doubt":                 {Vote{Config: former, Promised: higher}, votes(2, stored), true},
+		"a quorum without doubt":                  {Vote{Config: former, Promised: lower}, votes(2, stored), true},
+		"a quorum, with a ballot promised before": {Vote{Config: current, Promised: higher}, votes(2, stored), false},
 		"a minority":                             {Vote{Config: current}, votes(1, stored), false},
 		"a quorum in doubt":                      {Vote{Config: current}, votes(2, inDoubt), false},
 		"all, with a ballot promised since":      {Vote{Config: current, Promised: lower}, votes(3, inDoubt), true},
