@@ -34,6 +34,8 @@ type Host struct {
 	Log   *slog.Logger
 
 	Operator Operator // may be nil
+	// Spares may be nil. The many short-lived processes of a simulation share one.
+	Spares *Spares
 }
 
 // Clock is the wall clock of the machine. It may be wrong and may jump in

@@ -102,6 +102,9 @@ type Node struct {
 
 // Cluster is a running cluster. Only its read-only methods may be called concurrently.
 type Cluster struct {
+	// Spares is shared by all processes, and closed by Stop.
+	Spares *host.Spares
+
 	world    *engine.World
 	cfg      Config
 	net      *simnet.Network
@@ -125,6 +128,9 @@ type Cluster struct {
 	}
 }
 
+// maxSpares exceeds the SQLite connections that the daemons of a small cluster use at once.
+const maxSpares = 256
+
 // Addresses and paths of the simulated machines.
 const (
 	devicesDir = "/srv/node"
@@ -143,7 +149,7 @@ const (
 func New(w *engine.World, cfg Config) (*Cluster, error) {
 	cfg.setDefaults()
 	cfg.Net.Trace, cfg.Disk.Trace = w.Trace, w.Trace
-	c := &Cluster{world: w, cfg: cfg}
+	c := &Cluster{Spares: &host.Spares{Limit: maxSpares}, world: w, cfg: cfg}
 	if cfg.Beside != nil {
 		c.net, c.faults.next = cfg.Beside.net, farRules
 	} else {
@@ -305,6 +311,7 @@ func (c *Cluster) Stop() error {
 	}
 	c.drains.Wait()
 	c.stopServices()
+	c.Spares.Close()
 	fired := c.Fired()
 	for _, e := range slices.Sorted(maps.Keys(fired)) {
 		c.world.Note(NoteFired, e, fired[e])

@@ -236,7 +236,7 @@ func (m *machine) host(process string, kind daemon.Kind, disks host.FS, network 
 		clock = change(m.name, clock)
 	}
 	return &host.Host{
-		Name: m.name, FS: disks, Net: network, Clock: clock,
+		Name: m.name, FS: disks, Net: network, Clock: clock, Spares: m.cluster.Spares,
 		Log: slog.New(&complaintHandler{m.log, m, kind}).With("process", process),
 	}
 }

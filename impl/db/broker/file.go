@@ -29,7 +29,7 @@ type Files struct {
 // file that another process has locked.
 func NewFiles(h *host.Host, busyTimeout time.Duration) *Files {
 	fs := &Files{host: h, vfs: sqlitevfs.Register(h.FS), busyTimeout: busyTimeout}
-	fs.vfs.Setup = fs.setup
+	fs.vfs.Setup, fs.vfs.Busy, fs.vfs.Spares = setup, fs.defaultBusyHandler, h.Spares
 	return fs
 }
 
@@ -82,8 +82,7 @@ func (f *File) IsBlocked() bool { return f.blocked.Load() }
 // Close releases the connection. The next transaction reopens the file.
 func (f *File) Close() {
 	if f.conn != nil {
-		_ = f.conn.BusyHandler(f.defaultBusyHandler) // the connection may be reused for another database
-		_ = f.conn.Close()                           // no acknowledged write is uncommitted
+		_ = f.conn.Close() // no acknowledged write is uncommitted
 	}
 	f.conn = nil
 	f.closeRetiring()
@@ -120,9 +119,8 @@ const (
 )
 
 // setup prepares a new connection.
-func (fs *Files) setup(conn *sqlite3.Conn) error {
+func setup(conn *sqlite3.Conn) error {
 	return cmp.Or(
-		conn.BusyHandler(fs.defaultBusyHandler),
 		conn.Exec("PRAGMA temp_store = MEMORY; PRAGMA cache_spill = 16384; "+durablePragmas),
 		conn.CreateFunction("chexor", 3, sqlite3.DETERMINISTIC|sqlite3.INNOCUOUS, chexor),
 		conn.CreateFunction("beyond", 3, sqlite3.DETERMINISTIC|sqlite3.INNOCUOUS, subdirBound),

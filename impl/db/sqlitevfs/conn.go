@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/url"
 	"runtime"
@@ -25,7 +26,7 @@ import (
 type Conn struct {
 	*sqlite3.Conn
 	fs    *FS
-	alias string // the file name that SQLite sees
+	setUp bool   // FS.Setup has prepared it
 	name  string // the real path; "" if no file is attached
 	main  mainFile
 	stmts map[string]*sqlite3.Stmt
@@ -55,8 +56,7 @@ func (v *FS) OpenConn(name string, create bool) (*Conn, error) {
 // process has denied count times.
 type Busy func(ctx context.Context, count int) (again bool)
 
-// OpenConnBusy is like OpenConn, but uses busy from the start instead of the handler that
-// Setup installed.
+// OpenConnBusy is like OpenConn, but uses busy instead of FS.Busy.
 func (v *FS) OpenConnBusy(name string, create bool, busy Busy) (*Conn, error) {
 	mode := host.ReadWrite
 	if create {
@@ -83,12 +83,15 @@ func (v *FS) OpenConnBusy(name string, create bool, busy Busy) (*Conn, error) {
 func (v *FS) attach(name string, main vfs.File, busy Busy) (*Conn, error) {
 	var head [HeaderSize]byte
 	n, _ := main.ReadAt(head[:], 0) // SQLite will hit the same error
-	c, err := v.getConn(n < HeaderSize || isStandardHeader(head[:]))
+	c, err := v.getConn(n < HeaderSize || isStandardHeader(head[:]), head[cookieFrom:cookieTo])
 	if err != nil {
 		_ = main.Close() // nothing was written
 		return nil, err
 	}
 	c.name, c.main.File = name, main
+	if busy == nil {
+		busy = v.Busy
+	}
 	if busy != nil {
 		err = c.BusyHandler(busy)
 	}
@@ -103,30 +106,39 @@ func (v *FS) attach(name string, main vfs.File, busy Busy) (*Conn, error) {
 }
 
 // getConn returns a connection without a file: a spare one if reuse is set and there is one,
-// otherwise a new one.
-func (v *FS) getConn(reuse bool) (*Conn, error) {
-	v.mu.Lock()
-	if v.mu.closed {
-		v.mu.Unlock()
+// otherwise a new one. It prefers one whose last file had the same schema cookie, since another
+// schema must be parsed, and every statement prepared again.
+func (v *FS) getConn(reuse bool, cookie []byte) (*Conn, error) {
+	if v.closed.Load() {
 		return nil, fs.ErrClosed
 	}
-	if last := len(v.mu.spare) - 1; reuse && last >= 0 {
-		c := v.mu.spare[last]
-		v.mu.spare = v.mu.spare[:last]
-		v.mu.Unlock()
-		return c, nil
+	for _, anySchema := range []bool{false, true} {
+		found := v.spares().Take(func(idle io.Closer) bool {
+			c, ok := idle.(*spareConn)
+			return reuse && ok && c.setUp == (v.Setup != nil) && (anySchema || bytes.Equal(c.main.cookie, cookie))
+		})
+		if c, ok := found.(*spareConn); ok {
+			c.fs = v
+			return (*Conn)(c), nil
+		}
 	}
-	v.mu.next++
-	c := &Conn{fs: v, alias: fmt.Sprint("/", v.mu.next), stmts: map[string]*sqlite3.Stmt{}, SchemaChecks: map[string]bool{}}
+	c := &Conn{fs: v, setUp: v.Setup != nil, stmts: map[string]*sqlite3.Stmt{}, SchemaChecks: map[string]bool{}}
 	c.main.File = &scratch{}
-	v.mu.conns[c.alias] = c
-	v.mu.Unlock()
+	vfs.Register(c.vfsName(), (*connVFS)(c))
 	if err := c.openSQLite(); err != nil {
 		_ = c.destroy() // the first error matters
 		return nil, err
 	}
 	return c, nil
 }
+
+// vfsName is unique while c lives, and it lives as long as it is registered.
+func (c *Conn) vfsName() string { return fmt.Sprintf("apus-%p", c) }
+
+// spareConn is a closed connection that waits for reuse.
+type spareConn Conn
+
+func (c *spareConn) Close() error { return (*Conn)(c).destroy() }
 
 // openSQLite creates the SQLite connection. SQLite must not fail to open a file, because the
 // library would leak the memory that it had mapped. So the connection opens no real file,
@@ -143,7 +155,7 @@ func (c *Conn) openSQLite() (err error) {
 		}
 		err = fmt.Errorf("no memory for another connection: %w", cause)
 	}()
-	u := url.URL{Scheme: "file", Path: c.alias, RawQuery: url.Values{"vfs": {c.fs.name}}.Encode()}
+	u := url.URL{Scheme: "file", Path: alias, RawQuery: url.Values{"vfs": {c.vfsName()}}.Encode()}
 	if c.Conn, err = sqlite3.OpenFlags(u.String(), sqlite3.OPEN_READWRITE|sqlite3.OPEN_URI); err != nil {
 		return err
 	}
@@ -212,23 +224,12 @@ func (c *Conn) Close() error {
 	c.SetInterrupt(context.Background())
 	err := c.main.Close()
 	c.name, c.main.File = "", &scratch{}
-	c.fs.mu.Lock()
-	keep := len(c.fs.mu.spare) < maxSpare && !c.fs.mu.closed
-	if keep {
-		c.fs.mu.spare = append(c.fs.mu.spare, c)
-	}
-	c.fs.mu.Unlock()
-	if !keep {
-		err = errors.Join(err, c.destroy())
-	}
-	return err
+	return errors.Join(err, c.fs.spares().Put((*spareConn)(c)))
 }
 
 // destroy closes the SQLite connection and frees its memory.
 func (c *Conn) destroy() error {
-	c.fs.mu.Lock()
-	delete(c.fs.mu.conns, c.alias)
-	c.fs.mu.Unlock()
+	defer vfs.Unregister(c.vfsName())
 	if c.Conn == nil {
 		return nil
 	}

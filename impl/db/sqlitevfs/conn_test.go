@@ -53,7 +53,8 @@ func TestConnectionReuse(t *testing.T) {
 	for _, f := range files {
 		names = append(names, database(t, v, f.sql))
 	}
-	v.mu.next = 0
+	created := 0
+	v.Setup = func(*sqlite3.Conn) error { created++; return nil }
 	for round := range 3 {
 		for i, f := range files {
 			c, err := v.OpenConn(names[(i*(round+1))%len(names)], false)
@@ -65,7 +66,7 @@ func TestConnectionReuse(t *testing.T) {
 			require.NoError(t, c.Close())
 		}
 	}
-	require.LessOrEqual(t, v.mu.next, 1+3*2, "only connections that had the two non-standard files are destroyed")
+	require.LessOrEqual(t, created, 1+3*2, "only connections that had the two non-standard files are destroyed")
 	for i, name := range names {
 		out, err := exec.Command("python3", "-c", "import sqlite3,sys; print(*sqlite3.connect(sys.argv[1]).execute('SELECT a FROM x').fetchone())", name).CombinedOutput()
 		require.NoError(t, err)
@@ -164,4 +165,35 @@ func TestCheckedLastsAsLongAsTheSchema(t *testing.T) {
 		c.SchemaChecks["x"] = true
 		require.NoError(t, c.Close())
 	}
+}
+
+// A shared connection must use the file system that has opened it last.
+func TestSharedSpares(t *testing.T) {
+	spares, created := &host.Spares{Limit: 1}, 0
+	defer spares.Close()
+	name := database(t, register(t), "CREATE TABLE x (a); INSERT INTO x VALUES (0)")
+	for i := range 3 {
+		files := &opens{FS: real.New("test", nil).FS}
+		v := Register(files)
+		v.Spares, v.Setup = spares, func(*sqlite3.Conn) error { created++; return nil }
+		c, err := v.OpenConn(name, false)
+		require.NoError(t, err)
+		require.NoError(t, c.Exec("UPDATE x SET a = a + 1"))
+		require.Equal(t, fmt.Sprint(i+1), exec1(t, c, "SELECT a FROM x"))
+		require.NoError(t, c.Close())
+		v.Close()
+		require.Equal(t, []string{name, name + "-journal"}, files.names)
+	}
+	require.Equal(t, 1, created)
+}
+
+// opens records the files that are opened.
+type opens struct {
+	host.FS
+	names []string
+}
+
+func (o *opens) OpenFile(name string, mode int, perm fs.FileMode) (host.File, error) {
+	o.names = append(o.names, name)
+	return o.FS.OpenFile(name, mode, perm)
 }

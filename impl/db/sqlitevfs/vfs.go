@@ -14,13 +14,13 @@
 package sqlitevfs
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"path"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/vfs"
@@ -28,81 +28,69 @@ import (
 	"apus/impl/host"
 )
 
-// FS is a host.FS registered with SQLite. Close it after the last Conn.
+// FS opens the databases of a host.FS. Close it after the last Conn.
 type FS struct {
 	// Setup prepares each new connection. It is called before a file is attached.
 	Setup func(*sqlite3.Conn) error
+	// Busy, if set, is the busy handler of the connections from OpenConn.
+	Busy Busy
+	// Spares, if set, keeps the closed connections beyond Close. All file systems that share it
+	// must have the same Setup, or none.
+	Spares *host.Spares
 
-	fs   host.FS
-	name string
-	mu   struct {
-		sync.Mutex
-		next   int
-		closed bool
-		conns  map[string]*Conn // all, by alias
-		spare  []*Conn
-	}
+	fs     host.FS
+	own    host.Spares
+	closed atomic.Bool
 }
 
-// Register registers fs with SQLite under a unique name.
-func Register(fs host.FS) *FS {
-	v := &FS{fs: fs}
-	v.name = fmt.Sprintf("apus-%p", v) // unique while v lives, and it lives as long as it is registered
-	v.mu.conns = map[string]*Conn{}
-	vfs.Register(v.name, v)
-	return v
-}
+// Register returns the SQLite file system for fs.
+func Register(fs host.FS) *FS { return &FS{fs: fs, own: host.Spares{Limit: maxSpare}} }
 
-// Close unregisters the file system from SQLite.
+// Close frees the closed connections.
 func (v *FS) Close() {
-	v.mu.Lock()
-	spare := v.mu.spare
-	v.mu.spare, v.mu.closed = nil, true
-	v.mu.Unlock()
-	for _, c := range spare {
-		_ = c.destroy() // it has no file
-	}
-	vfs.Unregister(v.name)
+	v.closed.Store(true)
+	v.own.Close()
 }
 
-// resolve maps a file name from SQLite to its connection and the real path of the database or
-// journal. The super-journal of a multi-database transaction is already named by its real
-// path.
-func (v *FS) resolve(name string) (c *Conn, realName string) {
-	alias, suffix := name, ""
-	if i := strings.IndexByte(name, '-'); i >= 0 {
-		alias, suffix = name[:i], name[i:]
-	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	switch c = v.mu.conns[alias]; {
-	case c == nil:
-		return nil, name
+func (v *FS) spares() *host.Spares { return cmp.Or(v.Spares, &v.own) }
+
+// connVFS is the VFS of one connection, so that the connection can move to another FS.
+type connVFS Conn
+
+var _ vfs.VFS = (*connVFS)(nil)
+
+// alias is the name under which SQLite knows the database of every connection.
+const alias = "/main"
+
+// resolve returns the real path of a database or journal, or "" if no file is attached.
+func (c *connVFS) resolve(name string) string {
+	switch suffix, own := strings.CutPrefix(name, alias); {
+	case !own || suffix != "" && suffix[0] != '-':
+		return name
 	case c.name == "":
-		return c, ""
+		return ""
+	default:
+		return c.name + suffix
 	}
-	return c, c.name + suffix
 }
-
-var _ vfs.VFS = (*FS)(nil)
 
 // filePerm is the mode of databases and journals, as in upstream. They hold users' object
 // names, so only the servers' own user may read them.
 const filePerm = 0o600
 
 // Open opens the database of a connection, a journal, or an unnamed temporary file.
-func (v *FS) Open(name string, flags vfs.OpenFlag) (vfs.File, vfs.OpenFlag, error) {
+func (c *connVFS) Open(name string, flags vfs.OpenFlag) (vfs.File, vfs.OpenFlag, error) {
 	if name == "" {
 		return &scratch{}, flags | vfs.OPEN_READWRITE, nil
 	}
-	c, realName := v.resolve(name)
-	if c != nil && flags&vfs.OPEN_MAIN_DB != 0 {
+	if name == alias {
 		return &c.main, flags, nil
 	}
+	realName := c.resolve(name)
 	if realName == "" {
 		return nil, flags, sqlite3.CANTOPEN
 	}
-	f, err := v.open(realName, flags)
+	f, err := c.fs.open(realName, flags)
 	if err != nil {
 		return nil, flags, err
 	}
@@ -131,8 +119,8 @@ func (v *FS) open(name string, flags vfs.OpenFlag) (*file, error) {
 }
 
 // Delete removes a file, durably if syncDir is set.
-func (v *FS) Delete(name string, syncDir bool) error {
-	_, name = v.resolve(name)
+func (c *connVFS) Delete(name string, syncDir bool) error {
+	v, name := c.fs, c.resolve(name)
 	err := v.fs.Remove(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return vfs.SystemError(err, sqlite3.IOERR_DELETE_NOENT)
@@ -147,8 +135,8 @@ func (v *FS) Delete(name string, syncDir bool) error {
 
 // Access reports whether a file exists. As in SQLite's Unix VFS, an empty file is reported as
 // missing: an empty journal has nothing to roll back.
-func (v *FS) Access(name string, _ vfs.AccessFlag) (bool, error) {
-	_, name = v.resolve(name)
+func (c *connVFS) Access(name string, _ vfs.AccessFlag) (bool, error) {
+	v, name := c.fs, c.resolve(name)
 	if name == "" {
 		return false, nil
 	}
@@ -163,7 +151,7 @@ func (v *FS) Access(name string, _ vfs.AccessFlag) (bool, error) {
 }
 
 // FullPathname is the identity: the names of connections are absolute.
-func (v *FS) FullPathname(name string) (string, error) { return name, nil }
+func (*connVFS) FullPathname(name string) (string, error) { return name, nil }
 
 // mapError maps the errors that SQLite must distinguish to its result codes. Other errors get
 // the default code of the operation.

@@ -94,7 +94,7 @@ func ScanNode(ctx context.Context, w *engine.World, c *cluster.Cluster, n cluste
 }
 
 func scanDatabases(ctx context.Context, w *engine.World, c *cluster.Cluster, n cluster.Node, disks host.FS, seen *check.Seen) error {
-	h := &host.Host{Name: "judge", FS: disks, Clock: w.Clock(0), Log: slog.New(slog.DiscardHandler)}
+	h := &host.Host{Name: "judge", FS: disks, Clock: w.Clock(0), Spares: c.Spares, Log: slog.New(slog.DiscardHandler)}
 	before := len(seen.Databases)
 	for _, d := range n.Devices {
 		if err := Databases(ctx, h, c.Hasher(), model.Device{Node: n.Name, Disk: d}, "/srv/node/"+d, seen); err != nil {
@@ -144,6 +144,7 @@ func Databases(ctx context.Context, h *host.Host, hasher swift.Hasher, device mo
 	pool := store.NewPool(h, hasher, cfg, nil)
 	defer func() { err = errors.Join(err, pool.Close()) }()
 	vfs := sqlitevfs.Register(h.FS)
+	vfs.Spares = h.Spares
 	defer vfs.Close()
 	for _, kind := range []struct {
 		dir  string
