@@ -24,7 +24,7 @@ type File struct {
 	fileErrMark mark // last error of this file that Sync or Settled reported
 	diskErrMark mark // last error of the disk that SyncAll reported
 	gone        bool // closed, or its process was killed or its disk unmounted
-	callers     [16]uintptr
+	callers     [8]uintptr
 }
 
 var (

@@ -1,8 +1,8 @@
 package reference
 
 import (
-	"fmt"
-	"hash/fnv"
+	"encoding/binary"
+	"hash/maphash"
 	"slices"
 	"time"
 )
@@ -95,26 +95,25 @@ type scope struct {
 
 // fingerprint returns a value that is equal for states that are equal in the scope.
 func (s scope) fingerprint(b *Bucket) uint64 {
-	if id, ok := b.fingerprints[s]; ok {
+	if s == (scope{}) {
+		return maphash.Comparable(hashSeed, b.Settings)
+	} else if id, ok := b.fingerprints[s]; ok {
 		return id
 	}
 	var text []byte
-	switch {
-	case s.upload != 0:
-		text = fmt.Append(nil, s.upload, b.Uploads[s.upload])
-	case s.key != "":
+	if s.upload != 0 {
+		text = b.Uploads[s.upload].appendTo(binary.AppendVarint(nil, int64(s.upload)))
+	} else {
 		text = b.Keys[s.key].appendTo([]byte(s.key))
-	default:
-		text = fmt.Append(nil, b.Settings)
 	}
 	if b.fingerprints == nil {
 		b.fingerprints = map[scope]uint64{}
 	}
-	sum := fnv.New64a()
-	sum.Write(text)
-	b.fingerprints[s] = sum.Sum64()
+	b.fingerprints[s] = maphash.Bytes(hashSeed, text)
 	return b.fingerprints[s]
 }
+
+var hashSeed = maphash.MakeSeed()
 
 // views returns the states that a read can see, as far as they differ in a scope.
 func (x *execution) views(l level, s scope) []*Bucket {

@@ -313,12 +313,24 @@ func (v Version) appendTo(text []byte) []byte {
 	return strconv.AppendBool(strconv.AppendBool(text, v.Hold), v.Tentative)
 }
 
+func (u Upload) appendTo(text []byte) []byte {
+	for _, a := range u.Attempts {
+		text = append(binary.AppendVarint(text, int64(a.Number)), a.Data.MD5...)
+	}
+	for _, n := range [...]int{int(u.State), u.Metadata, u.Tags, int(u.Until), int(u.Created), int(u.Closed)} {
+		text = binary.AppendVarint(text, int64(n))
+	}
+	for _, flag := range [...]bool{u.Known, u.Hold, u.BeforeLock, u.Unfinished, u.Written, u.Null, u.Superseded} {
+		text = strconv.AppendBool(text, flag)
+	}
+	return append(append(append(text, u.Key...), u.Mode...), u.ETag...)
+}
+
 func isNull(v Version) bool { return v.ID == Null }
 
 func (b *Bucket) clone() *Bucket {
 	c := &Bucket{Settings: b.Settings, Keys: map[string]Key{}, Uploads: map[int]Upload{}}
-	c.fingerprints = maps.Clone(b.fingerprints)
-	delete(c.fingerprints, scope{}) // the setters delete the others
+	c.fingerprints = maps.Clone(b.fingerprints) // the setters delete those that change
 	maps.Copy(c.Keys, b.Keys)
 	maps.Copy(c.Uploads, b.Uploads)
 	return c

@@ -28,6 +28,11 @@ var simulator = variant{
 				"	waitReasonSyncRWMutexRLock:      true,\n" +
 				"	waitReasonSyncRWMutexLock:       true,\n",
 			why: "a goroutine that waits for a mutex would stop virtual time; no goroutine outside the bubble holds one",
+		}, {
+			file:   "runtime/stack.go",
+			anchor: `	startingStackSize = uint32(round2(int32(avg)))`,
+			with:   `	startingStackSize = 16 << 10`,
+			why:    "growing the stacks of short-lived goroutines takes 4 % of a run",
 		},
 	},
 }
