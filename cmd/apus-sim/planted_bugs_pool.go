@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -29,26 +30,22 @@ func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (f
 	}
 	pool := mutant.NewPool(numbers)
 	pool.Conflict = l.combined.Conflict
-	reachedFile, err := filepath.Abs(filepath.Join(l.dir, sharedBuild, "reached"))
-	if err == nil {
-		err = os.WriteFile(reachedFile, make([]byte, l.combined.Marker(slices.Max(numbers))+1), 0o644)
-	}
-	if err != nil {
-		return 0, err
-	}
+	var everReached sync.Map
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(max(1, l.jobs))
 	for seed := uint64(1); seed <= l.seeds && len(pool.Remaining()) > 0 && ctx.Err() == nil; seed++ {
 		group.Go(func() (err error) {
 			l.display.show(fmt.Sprintf("planted-bugs: seed %d, %d bugs remain", seed, len(pool.Remaining())))
 			var last engine.Result
-			pool.Try(seed, func(bugs []uint32) bool {
+			pool.Try(seed, func(bugs []uint32) (failed bool, reached []uint32) {
 				if err == nil {
-					farm := searches[numbers[0]].farm(l.sharedBinary, argument.All(bugs, slices.Max(numbers)), argument.Reached+reachedFile)
-					last, err = farm.One(ctx, engine.Job{Scenario: l.scenario, Seed: seed, Options: l.options})
+					last, reached, err = searches[numbers[0]].runPooled(ctx, seed, bugs, slices.Max(numbers))
+				}
+				for _, bug := range reached {
+					everReached.Store(bug, true)
 				}
 				err = cmp.Or(err, ctx.Err())
-				return err == nil && last.Failed()
+				return err == nil && last.Failed(), reached
 			}, func(bug uint32) {
 				h := searches[bug]
 				h.caught, h.seeds = &last, seed
@@ -62,13 +59,10 @@ func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (f
 	if err := group.Wait(); err != nil {
 		return 0, err
 	}
-	reached, err := os.ReadFile(reachedFile)
-	if err != nil {
-		return 0, err
-	}
 	var unreached []string
 	for _, bug := range pool.Remaining() {
-		if l.display.suspend(searches[bug].printResult); reached[l.combined.Marker(bug)] == 0 {
+		l.display.suspend(searches[bug].printResult)
+		if _, ok := everReached.Load(bug); !ok {
 			unreached = append(unreached, searches[bug].m.Name)
 		}
 	}
@@ -76,4 +70,26 @@ func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (f
 		fmt.Fprintf(l.out, "reached: %d of %d; no run executed the changed statements of %v\n", len(mutants)-len(unreached), len(mutants), unreached)
 	})
 	return len(mutants) - len(pool.Remaining()), nil
+}
+
+// runPooled runs a seed with some of the bugs up to the number last, and returns those that it has reached.
+func (h *bugSearch) runPooled(ctx context.Context, seed uint64, bugs []uint32, last uint32) (r engine.Result, reached []uint32, err error) {
+	l := h.l
+	file, err := filepath.Abs(filepath.Join(l.dir, sharedBuild, fmt.Sprintf("reached-%020d", seed)))
+	if err == nil {
+		err = os.WriteFile(file, make([]byte, l.combined.Marker(last)+1), 0o644)
+	}
+	if err != nil {
+		return r, nil, err
+	}
+	defer os.Remove(file)
+	farm := h.farm(l.sharedBinary, argument.All(bugs, last), argument.Reached+file)
+	if r, err = farm.One(ctx, engine.Job{Scenario: l.scenario, Seed: seed, Options: l.options}); err != nil {
+		return r, nil, err
+	}
+	marks, err := os.ReadFile(file)
+	if err != nil {
+		return r, nil, err
+	}
+	return r, slices.DeleteFunc(slices.Clone(bugs), func(bug uint32) bool { return marks[l.combined.Marker(bug)] == 0 }), nil
 }

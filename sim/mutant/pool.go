@@ -27,14 +27,16 @@ func (p *Pool) Remaining() []uint32 {
 	return slices.Clone(p.remaining)
 }
 
-// Try searches with one seed. fails runs it with some bugs enabled. found is called, directly
-// after that run, for each bug with which the seed fails alone. A seed that fails without any bug
-// finds nothing.
-func (p *Pool) Try(seed uint64, fails func(bugs []uint32) bool, found func(bug uint32)) {
+// Trial runs a seed with some bugs enabled. It also returns those whose changed code was executed.
+type Trial func(bugs []uint32) (failed bool, reached []uint32)
+
+// Try searches with one seed. found is called, directly after that run, for each bug with which the
+// seed fails alone. A seed that fails without any bug finds nothing.
+func (p *Pool) Try(seed uint64, run Trial, found func(bug uint32)) {
 	bugs := p.Remaining()
 	// Two bugs can hide each other, or fail only together. Each seed pairs them differently.
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(bugs), func(i, j int) { bugs[i], bugs[j] = bugs[j], bugs[i] })
-	failsAnyway := sync.OnceValue(func() bool { return fails(nil) })
+	failsAnyway := sync.OnceValue(func() bool { failed, _ := run(nil); return failed })
 	for len(bugs) > 0 {
 		var group []uint32
 		bugs = slices.DeleteFunc(bugs, func(bug uint32) bool {
@@ -44,28 +46,35 @@ func (p *Pool) Try(seed uint64, fails func(bugs []uint32) bool, found func(bug u
 			}
 			return fits
 		})
-		if fails(group) && !failsAnyway() {
-			p.bisect(group, true, fails, found)
+		if failed, reached := run(group); failed && !failsAnyway() {
+			p.bisect(reached, true, run, found)
 		}
 	}
 }
 
 // bisect reports whether the bugs fail together. If they are suspected to, that is not tested.
-func (p *Pool) bisect(bugs []uint32, suspected bool, fails func([]uint32) bool, found func(uint32)) bool {
+func (p *Pool) bisect(bugs []uint32, suspected bool, run Trial, found func(uint32)) bool {
 	remaining := p.Remaining()
 	bugs = slices.DeleteFunc(slices.Clone(bugs), func(b uint32) bool { return !slices.Contains(remaining, b) })
-	if len(bugs) == 0 || (!suspected || len(bugs) == 1) && !fails(bugs) {
+	if len(bugs) == 0 {
 		return false
 	}
-	if len(bugs) == 1 {
-		if p.remove(bugs[0]) {
-			found(bugs[0])
+	if !suspected || len(bugs) == 1 {
+		failed, reached := run(bugs)
+		if !failed || len(reached) == 0 {
+			return false
 		}
-		return true
+		if len(bugs) == 1 {
+			if p.remove(bugs[0]) {
+				found(bugs[0])
+			}
+			return true
+		}
+		bugs = reached
 	}
 	half := len(bugs) / 2
-	explained := p.bisect(bugs[:half], false, fails, found)
-	return p.bisect(bugs[half:], !explained, fails, found) || explained || !suspected
+	explained := p.bisect(bugs[:half], false, run, found)
+	return p.bisect(bugs[half:], !explained, run, found) || explained || !suspected
 }
 
 func (p *Pool) remove(bug uint32) bool {

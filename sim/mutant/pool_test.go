@@ -11,7 +11,7 @@ import (
 func TestPoolSeparatesConflicts(t *testing.T) {
 	pool := NewPool([]uint32{1, 2, 3})
 	pool.Conflict = func(a, b uint32) bool { return a+b == 3 }
-	pool.Try(1, func(b []uint32) bool { return slices.Contains(b, 2) && !slices.Contains(b, 1) }, func(uint32) {})
+	pool.Try(1, func(b []uint32) (bool, []uint32) { return slices.Contains(b, 2) && !slices.Contains(b, 1), b }, func(uint32) {})
 	require.Equal(t, []uint32{1, 3}, pool.Remaining())
 }
 
@@ -36,7 +36,7 @@ func TestPool(t *testing.T) {
 		for seed := range uint64(20) {
 			pool, runs := NewPool(all), 0
 			var found, last []uint32
-			pool.Try(seed, func(b []uint32) bool { runs, last = runs+1, b; return c.fails(b) }, func(bug uint32) {
+			pool.Try(seed, func(b []uint32) (bool, []uint32) { runs, last = runs+1, b; return c.fails(b), b }, func(bug uint32) {
 				require.Equal(t, []uint32{bug}, last, c.name)
 				found = append(found, bug)
 			})
@@ -45,4 +45,15 @@ func TestPool(t *testing.T) {
 			require.LessOrEqual(t, runs, c.maxRuns, c.name)
 		}
 	}
+}
+
+// A bug whose code was not executed has not caused the failure.
+func TestPoolBisectsOnlyReachedBugs(t *testing.T) {
+	pool, runs := NewPool([]uint32{1, 2, 3, 4, 5, 6, 7, 8}), 0
+	pool.Try(1, func(b []uint32) (bool, []uint32) {
+		runs++
+		return len(b) > 0, slices.DeleteFunc(slices.Clone(b), func(bug uint32) bool { return bug != 5 })
+	}, func(uint32) {})
+	require.Equal(t, []uint32{1, 2, 3, 4, 6, 7, 8}, pool.Remaining())
+	require.Equal(t, 3, runs)
 }
