@@ -30,10 +30,10 @@ const ecPolicyHeader = "X-Backend-Storage-Policy-Index: 2"
 
 // sendFragment makes a two-phase PUT as a proxy does. If confirm is false, the proxy
 // disconnects between the phases.
-func (n *node) sendFragment(t *testing.T, second int64, body string, number int, confirm bool) {
+func (n *node) sendFragment(t *testing.T, second int64, body string, number int, confirm bool, header ...string) {
 	t.Helper()
 	n.dial(t, func(p *proxy) {
-		head := putHead(expect, commit, footer, ecPolicyHeader, "X-Container-Host: 10.0.0.1:6201", "X-Container-Partition: 12", "X-Container-Device: d9")
+		head := putHead(append(header, expect, commit, footer, ecPolicyHeader, "X-Container-Host: 10.0.0.1:6201", "X-Container-Partition: 12", "X-Container-Device: d9")...)
 		p.send(strings.Replace(head, stamp(1), stamp(second), 1))
 		p.expectContinue("yes", "yes")
 		a := archive(t, body, number)
@@ -134,6 +134,18 @@ func TestDeleteConflictsWithNewerFragment(t *testing.T) {
 			t.Errorf("X-Backend-Timestamp is %s, want %s", got, stamp(3))
 		}
 		checkStatus(t, n.do("DELETE", target, "", append(header, "X-Timestamp", stamp(4))...), 204)
+	})
+}
+
+// A 404 with the timestamp of the failed write would hide the object from the proxy.
+func TestExpiredFragmentOfFailedWrite(t *testing.T) {
+	bubble(t, "", func(t *testing.T, n *node) {
+		n.sendFragment(t, 1, "kept", 3, true)
+		n.sendFragment(t, 2, "failed", 3, false, "X-Delete-At: "+stamp(10)[:10])
+		r := n.do("GET", target, "", "X-Backend-Storage-Policy-Index", "2", fragmentPreferences, "[]", "X-Timestamp", stamp(20))
+		if r.Body != archive(t, "kept", 3) {
+			t.Errorf("%d %q", r.Status, r.Body)
+		}
 	})
 }
 

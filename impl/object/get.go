@@ -28,6 +28,11 @@ func (c *call) get(_ context.Context) *web.Response {
 		return c.getVoting(power, opt)
 	}
 	f, err := c.openVerified(opt)
+	if m := (*diskfile.Missing)(nil); opt.Prefs.Unconfirmed && errors.As(err, &m) && m.Expired {
+		// The proxy would take the 404 for a tombstone, although the write may have failed.
+		opt.Prefs = diskfile.FragmentPrefs{}
+		f, err = c.openVerified(opt)
+	}
 	if err != nil {
 		return c.openErrorResponse(err)
 	}
