@@ -79,7 +79,7 @@ func (g *lockGuard) forbidden() (bool, error) {
 		}
 	}
 	for name := range g.req.Header {
-		for _, prefix := range [...]string{"X-Versions-", "X-History-", "X-Remove-", "X-Container-Sysmeta-Versions-"} {
+		for _, prefix := range [...]string{"X-Versions-", "X-History-", "X-Remove-Versions-", "X-Remove-History-", "X-Container-Sysmeta-Versions-"} {
 			if strings.HasPrefix(name, prefix) {
 				return g.locked(g.path.Container)
 			}
