@@ -64,6 +64,10 @@ func (h *lifecycleHandler) putBucketLifecycle() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Rules must not become visible without their entry. An expirer that sees no rules yet may drop it again.
+	if err := h.register(); err != nil {
+		return nil, err
+	}
 	resp, err := h.config.writeSetting(lifecycleSysmeta, encodeSetting(rules), http.StatusOK)
 	if err != nil {
 		return nil, err
