@@ -165,7 +165,7 @@ func (j *healedChecker) checkSharding(d *Database, rows map[string]*Row, all map
 			fail("misplaced", "the row %q belongs in another container", name)
 		}
 	}
-	if own := cmp.Or(d.Rows, &d.Usage); j.Threshold > 0 && own.Objects >= j.Threshold && d.Account != misplacedAccount {
+	if own := cmp.Or(d.Rows, &d.Usage); j.Threshold > 0 && own.Objects >= j.Threshold && d.Account != misplacedAccount && d.Account != DecisionAccount {
 		fail("large", "%d objects, and the threshold is %d", own.Objects, j.Threshold)
 	}
 	if names := j.oldContexts(d); j.Threshold > 0 && d.alive() && len(names) > 0 {

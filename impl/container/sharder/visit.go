@@ -115,10 +115,11 @@ func (v *visit) home() replicator.Replica {
 }
 
 // isEnabled reports whether the sharder is responsible for the container. The reconciler's queues
-// are written and emptied by daemons that do not follow shards.
+// are written and emptied by daemons that do not follow shards. The decision log gains a row with
+// each split, including its own.
 func (v *visit) isEnabled() bool {
 	flag := v.metadata[shardingHeader].Value
-	byDefault := v.autoShard && v.autoShardAll && flag == "" && v.info.Account != misplaced.Account &&
+	byDefault := v.autoShard && v.autoShardAll && flag == "" && v.info.Account != misplaced.Account && v.info.Account != logAccount &&
 		(v.hasOwn || v.info.ObjectCount >= v.limits.Threshold)
 	return byDefault || config.Truth(flag) || len(v.shards()) > 0 || v.info.DBState == broker.DBSharding
 }
