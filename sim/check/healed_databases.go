@@ -145,6 +145,15 @@ func (j *healedChecker) checkRows(d *Database, rows map[string]*Row) {
 			j.fail("rows", "policy", p.String()+"/"+name, "%s lists it in storage policy %d, the container has %d", d.Device, row.Policy, d.Policy)
 		}
 	}
+	var listed Usage
+	for _, row := range rows {
+		if !row.Deleted && row.Policy == d.Policy {
+			listed = Usage{listed.Objects + 1, listed.Bytes + row.Size}
+		}
+	}
+	if d.Own == nil && len(d.liveShards()) == 0 && !d.Retiring && listed != d.Usage {
+		j.fail("rows", "usage", p.String(), "%s counts %+v, but its rows add up to %+v", d.Device, d.Usage, listed)
+	}
 	for name, row := range rows {
 		if live[name] == nil && !row.Deleted {
 			j.fail("rows", "ghost", p.String()+"/"+name, "%s lists the object with timestamp %s in storage policy %d, but it does not exist in that policy",

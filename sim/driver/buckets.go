@@ -50,6 +50,9 @@ func (c *call) putSetting() reference.Result {
 	case setting == reference.MetadataSetting:
 		r := c.request(http.MethodPost, "")
 		r.header.Set("X-Container-Meta-Step", to.Value(setting))
+		for i := 0; c.op.Alternate && i < 50; i++ { // more than half of max_meta_count
+			r.set(fmt.Sprintf("X-Remove-Container-Meta-%d-%d", c.op.Step, i), "x")
+		}
 		return c.send(r).Result
 	case setting == reference.ACLSetting:
 		return c.send(c.aclRequest(to.ACL)).Result

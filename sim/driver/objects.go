@@ -198,6 +198,9 @@ func (c *call) get() reference.Result {
 	if c.op.Kind == reference.Head {
 		r.method = http.MethodHead
 	}
+	if c.op.Override {
+		r.param("response-content-disposition", "inline")
+	}
 	if c.op.Newest {
 		r.set("X-Newest", "true")
 	}

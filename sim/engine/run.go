@@ -131,7 +131,7 @@ func (w *World) complete(r *Report) {
 // Memory limits of a worker.
 const (
 	// garbageLimit is the minimum allocation between two collections.
-	garbageLimit = 128 << 20
+	garbageLimit = 256 << 20
 	// memoryLimit is the heap size at which the Go runtime collects on its own. It protects
 	// the machine; runs that reach it are not deterministic.
 	memoryLimit = 2500 << 20

@@ -35,6 +35,9 @@ const (
 	Stall     Effect = "is held up after half of its body, and breaks off"
 	Miss      Effect = "fails, as do all later ones on that node"
 	Spare     Effect = "fails on all nodes but one"
+	FailLate  Effect = "fails after its body" // so that no handoff takes over
+	SpareLate Effect = "fails after its body on all nodes but one"
+	Unmounted Effect = "gets 507"
 	NoCommit  Effect = "is stored but not committed" // for erasure-coded writes
 	Hold      Effect = "is held up"                  // until Trap.Release, or for at most MaxHold
 	Kill      Effect = "kills the proxy"             // before it is sent
@@ -57,6 +60,8 @@ type Fault struct {
 	Effect   Effect
 	// Writes counts only the sub-requests that are neither GET nor HEAD.
 	Writes bool
+	// Server, if set, counts only the sub-requests to that kind of storage server.
+	Server daemon.Kind
 }
 
 // counts reports whether a sub-request counts towards the index of the fault, which may be nil.
@@ -66,6 +71,8 @@ func (f *Fault) counts(req *web.Request) bool {
 		return true
 	case f.Effect == Truncate || f.Effect == Stall: // no other response has a body
 		return req.Method == http.MethodGet
+	case f.Effect == FailLate || f.Effect == SpareLate:
+		return req.Method == http.MethodPut
 	case f.Effect == NoCommit:
 		return req.Header.Get("X-Backend-Obj-Multiphase-Commit") != ""
 	}
@@ -78,6 +85,9 @@ func (f Fault) String() string {
 		where = fmt.Sprintf("on %d replicas", f.Replicas)
 	}
 	what := map[bool]string{false: "sub-request", true: "writing sub-request"}[f.Writes]
+	if f.Server != "" {
+		what = string(f.Server) + " " + what
+	}
 	return fmt.Sprintf("%s %d %s %s", what, f.Index, where, f.Effect)
 }
 
@@ -85,8 +95,9 @@ func (f Fault) String() string {
 type Injector struct {
 	// Kill kills the proxy on a machine. It must not block.
 	Kill func(machine string)
-	// Served, if set, is called with each response of a storage server, before a fault changes it.
-	Served func(machine string, kind daemon.Kind, req *web.Request, status int)
+	// Serving, if set, is called with each request that reaches a storage server. The function that
+	// it returns is called with the response, before a fault changes that.
+	Serving func(machine string, kind daemon.Kind, req *web.Request) func(*web.Response)
 
 	mu    sync.Mutex
 	traps map[string]*Trap // by tag
@@ -103,8 +114,8 @@ type Trap struct {
 	released chan struct{}
 
 	mu       sync.Mutex
-	target   string // the sub-request that the fault has hit
-	missing  string // the machine that the effect Miss has hit
+	target   string   // the sub-request that the fault has hit
+	missing  []string // the machines that the effect Miss has hit
 	seen     []*web.Request
 	fanOuts  []string       // in order of their first arrival
 	arrivals map[string]int // by fan-out, and by machine and request
@@ -187,7 +198,7 @@ func (t *Trap) betweenFilters(req *web.Request) (hit bool) {
 func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.fault.counts(req) {
+	if !t.fault.counts(req) || t.fault != nil && t.fault.Server != "" && t.fault.Server != kind {
 		return false
 	}
 	names := strings.SplitN(req.Path, "/", 4) // after the device and the partition
@@ -197,15 +208,15 @@ func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit
 	if t.arrivals[fanOut]++; t.arrivals[fanOut] == 1 {
 		t.fanOuts = append(t.fanOuts, fanOut)
 	}
-	if t.missing != "" {
-		return machine == t.missing
+	if len(t.missing) > 0 && len(t.missing) >= t.fault.Replicas || slices.Contains(t.missing, machine) {
+		return slices.Contains(t.missing, machine)
 	}
-	if t.fault != nil && t.fault.Effect == Spare && t.arrivals[fanOut] == 1 {
+	if t.fault != nil && (t.fault.Effect == Spare || t.fault.Effect == SpareLate) && t.arrivals[fanOut] == 1 {
 		return false
 	}
 	hit = t.fault != nil && t.arrivals[fanOut] <= t.fault.Replicas && t.hitLocked(slices.Index(t.fanOuts, fanOut), target)
 	if hit && t.fault.Effect == Miss {
-		t.missing = machine
+		t.missing = append(t.missing, machine)
 	}
 	return hit
 }
@@ -246,12 +257,13 @@ func (in *Injector) Install(g *daemon.Group) {
 }
 
 func (in *Injector) observe(machine string, kind daemon.Kind, next web.Handler) web.Handler {
-	if in.Served == nil {
+	if in.Serving == nil {
 		return next
 	}
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		served := in.Serving(machine, kind, req)
 		resp := next.Serve(ctx, req)
-		in.Served(machine, kind, req, resp.Status)
+		served(resp)
 		return resp
 	})
 }
@@ -276,6 +288,11 @@ func (t *Trap) apply(ctx context.Context, req *web.Request, next web.Handler) *w
 	case NoCommit:
 		req.Phases = uncommitted{req.Phases}
 		return next.Serve(ctx, req)
+	case Unmounted:
+		return web.NewResponse(http.StatusInsufficientStorage)
+	case FailLate, SpareLate:
+		req.Body = discarded{req.Body}
+		next.Serve(ctx, req).Discard()
 	case FailAfter:
 		next.Serve(ctx, req).Discard()
 	case Lose:
@@ -290,6 +307,14 @@ var errTruncated = errors.New("the body was truncated by an injected fault")
 type truncated struct {
 	io.Reader
 	io.Closer
+}
+
+// discarded receives a body, and then fails to deliver it.
+type discarded struct{ web.Reader }
+
+func (d discarded) Read([]byte) (int, error) {
+	_, _ = io.Copy(io.Discard, d.Reader) // it fails either way
+	return 0, errTruncated
 }
 
 // uncommitted breaks off a request after its first phase.

@@ -24,6 +24,9 @@ func TestFaultsAtServers(t *testing.T) {
 		{Fault{Index: 1, Replicas: All, Effect: FailAll}, "033", "300"},
 		{Fault{Index: 3, Replicas: All, Effect: Fail}, "000", "333"},
 		{Fault{Index: 0, Effect: Fail}, "000", "333"},
+		{Fault{Index: 1, Replicas: 2, Effect: Miss}, "022", "311"},
+		{Fault{Replicas: All, Effect: SpareLate}, "020", "333"},
+		{Fault{Replicas: All, Effect: FailAll, Server: daemon.ContainerServer}, "000", "333"},
 	} {
 		var in Injector
 		var g daemon.Group

@@ -11,7 +11,7 @@ import (
 type Noise struct {
 	Server daemon.Kind // or "" for all
 	OneIn  int
-	Effect Effect // Fail, FailAfter, Truncate or Hold
+	Effect Effect // Fail, FailAfter, Unmounted, Truncate or Hold
 	Seed   uint64
 
 	rng  *rand.Rand

@@ -38,6 +38,10 @@ type Checker struct {
 	diverged, stale bool
 	// interrupted reports that a write has failed, and may have left work for later requests or daemons.
 	interrupted bool
+	// partial reports that a replica may have missed the creation of the bucket, and so refuses rows.
+	partial bool
+	// halfDeleted reports that some replicas may have taken a DeleteBucket that has failed. It wins whenever the bucket is empty.
+	halfDeleted bool
 	// leases is the time until which a request that has failed may still exclude others.
 	leases time.Time
 }
@@ -68,7 +72,7 @@ const tooComplex = Undefined("too many ways to explain a round")
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
-	c.diverged, c.interrupted, c.posts = false, false, map[string][]int{}
+	c.diverged, c.interrupted, c.partial, c.posts = false, false, false, map[string][]int{}
 }
 
 // Disturbed records that the replicas may differ, although no request has met a fault.
@@ -109,6 +113,8 @@ func (c *Checker) Check(round ...*Record) error {
 		if r.Kind == Post {
 			c.posts[r.Key] = append(c.posts[r.Key], r.Step)
 		}
+		c.partial = c.partial || (r.Kind == CreateBucket || r.Setting == VersioningSetting || r.Kind == CreateUpload) && r.Health != Healthy
+		c.halfDeleted = c.halfDeleted && (r.Kind != CreateBucket || !r.Result.OK()) || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Health == Degraded
 		c.noteDoubts(r)
 		c.noteRollback(r, round)
 		c.diverged = c.diverged || r.splitsReplicas() || competes(r, round)
@@ -131,6 +137,9 @@ func (c *Checker) Check(round ...*Record) error {
 	case len(s.states) > maxStates:
 		return Undefined("too many possible states")
 	}
+	if c.halfDeleted && slices.ContainsFunc(s.states, func(b *Bucket) bool { return len(b.Keys) == 0 }) {
+		s.extend([]*Bucket{{}}, nil)
+	}
 	c.states, c.past = s.states, append(c.past, distinct(s.visited, c.past)...)
 	return nil
 }
@@ -147,7 +156,7 @@ func competes(r *Record, round []*Record) bool {
 // noteDoubts records the scopes in which a request may leave a write on a minority of replicas.
 func (c *Checker) noteDoubts(r *Record) {
 	applied := r.Result.OK() || r.Swift && r.Result.Status == http.StatusNotFound
-	weak := !c.Strong && r.Health == Degraded && applied && (r.Key != "" || r.Swift) && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
+	weak := !c.Strong && r.Health == Degraded && applied && (r.Key != "" || r.Swift || r.Kind == CreateBucket) && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
 	if r.Kind.Reads() || !r.splitsReplicas() || !weak && !r.Result.Indefinite() {
 		return
 	}
@@ -189,6 +198,9 @@ func (c *Checker) noteRollback(r *Record, round []*Record) {
 func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
+	}
+	if c.Strong && c.partial && r.Health == Impaired && !r.Kind.Reads() {
+		return false // only one replica can take the row
 	}
 	rival := func(o *Record) bool { return o != r && o.Key == r.Key && !o.Kind.Reads() }
 	hasNull := func(b *Bucket) bool { _, ok := b.Keys[r.Key].Select(Null); return ok && b.Versioning != "" }
@@ -367,7 +379,8 @@ func (x *execution) run() Result {
 	if x.User == TempURL && got.Status == http.StatusUnauthorized && (x.Interrupted || x.Health == Degraded) {
 		return forbidden() // the account's keys could not be read
 	}
-	busy := got.Code == "OperationAborted" || got.Code == "ConditionalRequestConflict"
+	busy := got.Code == "OperationAborted" || got.Code == "ConditionalRequestConflict" ||
+		x.Strong && x.Swift && x.conditional() && !x.Kind.Reads() && got.Status == http.StatusConflict
 	if busy && (x.contended() || x.diverged || x.Start.Before(x.leases)) {
 		return conflict()
 	}

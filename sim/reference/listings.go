@@ -44,12 +44,21 @@ func (x *execution) list() Result {
 		return refusal
 	}
 	var all []Entry
+	refuted := false
 	for _, name := range x.keys {
 		if !strings.HasPrefix(name, x.Query.Prefix) {
 			continue
 		}
-		if v, ok := x.object(anyReplica, name); ok && !(x.passed(v.Expires) && !x.maybe()) {
+		v, ok := x.state().Keys[name].Object()
+		if !refuted { // further choices cannot help then, and there are exponentially many
+			v, ok = x.object(anyReplica, name)
+		}
+		if ok = ok && !(x.passed(v.Expires) && !x.maybe()); ok {
 			all = append(all, x.entry(name, v))
+		}
+		if got := x.Result.Listing; got != nil && x.Query.Delimiter == "" && x.Query.After == "" {
+			i := slices.IndexFunc(got.Entries, func(e Entry) bool { return e.Key == name })
+			refuted = refuted || ok != (i >= 0) || ok && !x.entry(name, v).matches(got.Entries[i])
 		}
 	}
 	return listing(x.Query.page(all))

@@ -108,6 +108,8 @@ type Op struct {
 	Range                *Range
 	SecondRange          *Range // follows Range without touching it
 	Newest               bool
+	// Override asks for a Content-Disposition in the response.
+	Override bool
 
 	Upload int
 	Part   int    // the number of a part to upload or read
@@ -133,7 +135,7 @@ type Op struct {
 	// Corrupt sends a digest that does not match the body.
 	Corrupt bool
 	// Alternate selects an equivalent form of the request: a chunked body, a checksum, a content
-	// type, a short access key, another spelling of an ACL, or the first version of ListObjects.
+	// type, a short access key, another spelling of an ACL, the removal of unused metadata, or the first version of ListObjects.
 	Alternate bool
 }
 
@@ -200,6 +202,7 @@ func (o Op) String() string {
 	add(o.SourceIfMatch != "", "source-if-match=%.6s", o.SourceIfMatch)
 	add(o.Range != nil, "range=%v%v", o.Range, o.SecondRange)
 	add(o.Newest, "x-newest")
+	add(o.Override, "response-content-disposition")
 	add(o.Upload != 0, "upload=#%d", o.Upload)
 	add(o.Part != 0, "part=%d", o.Part)
 	for _, p := range o.Parts {

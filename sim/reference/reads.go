@@ -116,6 +116,9 @@ func (x *execution) get() Result {
 	if !ok && refusal.Status == http.StatusNotFound && x.stale && x.maybe() {
 		ok = x.User == Owner // the owner's reads of objects do not need their container
 	}
+	if x.Override && x.User == Anonymous {
+		return x.refusedEarly(badRequest())
+	}
 	if !ok {
 		return refusal
 	}

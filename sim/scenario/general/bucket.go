@@ -38,8 +38,11 @@ func (r *run) addBucket(stream string) *bucket {
 	rng, cfg, features := r.world.Stream(stream), r.model, r.features
 	policy := pick(rng, pick(rng, r.policies...), r.policies[len(r.policies)-1], pick(rng, r.policies...))
 	cfg.Coded, cfg.Strong = policy.EC != nil, policy.Strong
-	if features == nil {
-		features = drawFeatures(rng, r.task.favours()...)
+	lossy := (r.mode == budget || r.mode == beyond) && rng.IntN(2) == 0
+	if favoured := r.task.favours(); features == nil && lossy {
+		features = drawFeatures(rng, append(favoured, swiftAPI, expiry, expiry, mirror)...)
+	} else if features == nil {
+		features = drawFeatures(rng, favoured...)
 	}
 	b := &bucket{
 		Bucket: r.endpoint.Bucket(fmt.Sprint("bucket", len(r.buckets)+1), policy.Name), run: r,
@@ -47,6 +50,9 @@ func (r *run) addBucket(stream string) *bucket {
 		traps: map[int]*message.Trap{}, numbers: map[*reference.Record]int{},
 	}
 	b.generator.queue, b.generator.racing = b.generator.setUp(), r.mode == calm
+	if b.generator.lossy = lossy; lossy && !b.generator.has(largeObjects) && !b.generator.has(symlinks) && rng.IntN(2) == 0 {
+		b.generator.keys = allKeys()
+	}
 	b.registers = newRegisters(b.generator)
 	b.note("storage policy %s, strong consistency = %t, immutable_parts = %t", policy.Name, cfg.Strong, cfg.ImmutableParts)
 	r.buckets = append(r.buckets, b)

@@ -28,7 +28,7 @@ func (r *run) clusterConfig() cluster.Config {
 	if r.consistency == skewed {
 		r.model.Skew = skew
 	}
-	if rng.IntN(2) == 0 && !r.onlyStrong() || r.consistency == mixed {
+	if _, conflict := r.task.(*policyConflict); rng.IntN(2) == 0 && !r.onlyStrong() || r.consistency == mixed || conflict {
 		coded := layout.Policy{Name: "coded", Replicas: 4, EC: &layout.EC{Type: "isa_l_rs_vand", Data: 2, Parity: 2, Segment: ecSegmentSize}}
 		r.policies = append(r.policies, coded)
 	}
@@ -71,6 +71,9 @@ func (r *run) tune(l *layout.Cluster) {
 		if rng.IntN(3) == 0 {
 			variant(l)
 		}
+	}
+	if rng.IntN(3) > 0 { // or else the faults of sub-requests soon make the proxies skip nodes
+		l.Proxy[slices.Index(l.Proxy, "error_suppression_limit = 10")] = "error_suppression_limit = 1000"
 	}
 	l.Proxy = append(l.Proxy, "allow_account_management = true")
 	l.Container = append(l.Container, harness.SyncHostsOption)

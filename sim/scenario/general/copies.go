@@ -24,7 +24,7 @@ type copies struct {
 // checkedSweep is a sweep while no client is active. A replicator may remove a copy only if
 // enough others remain.
 func (r *run) checkedSweep(ctx context.Context, s sweep) {
-	if !slices.Contains(append(harness.Replicators(), daemon.ObjectReconstructor), s.kind) || r.outages.failsReads() {
+	if !slices.Contains(append(harness.Replicators(), daemon.ObjectReconstructor), s.kind) && s.options["action"] == "" || r.outages.failsReads() {
 		r.sweep(ctx, s)
 		return
 	}
@@ -61,7 +61,9 @@ func (r *run) reclaimable(c copies) bool {
 }
 
 // file is a file of an object or a database.
-type file struct{ node, name string }
+type file struct{ node, name, path string }
+
+func (f file) String() string { return f.node + ":" + f.name }
 
 // findFiles returns the files of everything, by top-level directory and hash.
 func (r *run) findFiles() map[string][]file {
@@ -70,7 +72,7 @@ func (r *run) findFiles() map[string][]file {
 		root := path.Join("/srv/node", n.Devices[0])
 		_ = harness.WalkFiles(r.cluster.Inspect(i), root, func(name string) error { // a device that has failed holds nothing
 			if at := strings.Split(strings.TrimPrefix(name, root+"/"), "/"); len(at) == 5 && !slices.Contains([]string{"quarantined", "sync_containers"}, at[0]) {
-				files[at[0]+"/"+at[3]] = append(files[at[0]+"/"+at[3]], file{n.Name, at[4]})
+				files[at[0]+"/"+at[3]] = append(files[at[0]+"/"+at[3]], file{n.Name, at[4], name})
 			}
 			return nil
 		})

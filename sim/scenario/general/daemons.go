@@ -2,6 +2,7 @@ package general
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -70,9 +71,9 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 	r.report.Checks += int64(len(seen.Records) + len(seen.Databases))
 	problems := check.Healed(&check.Healing{
 		Seen: seen, Place: harness.Placement(c), Hasher: c.Hasher(), Now: r.endpoint.Now(), ReclaimAge: harness.HealReclaimAge, Late: cacheTime,
-		Reported: r.replicas.wasReported,
+		Reported: r.replicas.wasReported, Threshold: math.MaxInt64,
 	})
-	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), problems), nil
+	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems), nil
 }
 
 // excuses reports whether a difference from a repaired cluster is the row of a write that has failed.

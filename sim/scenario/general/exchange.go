@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -142,6 +143,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
 		}
+		e.checkReadable(rec, since)
 		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark)
 	}
 }
@@ -150,5 +152,16 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 var faultNames = map[message.Effect]string{
 	message.Fail: "request-fail", message.FailAll: "request-fail", message.FailAfter: "response-fail", message.Lose: "response-lost",
 	message.Miss: "request-fail", message.Spare: "request-fail", message.NoCommit: "request-fail", message.Stall: "response-truncated",
+	message.FailLate: "request-fail", message.SpareLate: "request-fail",
 	message.Truncate: "response-truncated", message.Hold: "request-held", message.Observe: "request-held", message.Kill: "proxy-kill",
+}
+
+// checkReadable reports a plain download that has failed although the only fault was a lack of space.
+func (e *exchange) checkReadable(rec *reference.Record, since time.Duration) {
+	g, r := e.bucket.generator, e.bucket.run
+	plain := rec.Kind == reference.Get && rec.Swift && rec.User == reference.Owner && !rec.Newest && g.state.Versioning == "" &&
+		!g.cfg.Coded && !g.cfg.Strong && !slices.ContainsFunc([]string{largeObjects, symlinks, multipart, versioning, objectLock}, g.has)
+	if plain && rec.Result.Status >= 500 && e.fault == nil && e.client == "" && r.outages.onlyFull(since) {
+		r.violate("model/unavailable", e.bucket.Name, "%s: %v, although the disks are only full", e.bucket.Name, rec)
+	}
 }

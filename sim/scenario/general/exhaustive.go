@@ -3,21 +3,32 @@ package general
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 
 	"apus/sim/message"
 	"apus/sim/reference"
 )
 
-// enumerate runs a script once to count the sub-requests of its last round, and then on a new
-// bucket for each of them, with a fault there. A last round repeats the request, as a client would.
+// scriptsPerRun is the number of scripts in mode exhaustive.
+const scriptsPerRun = 4
+
 func (r *run) enumerate(ctx context.Context) error {
-	const stream = "script"
+	for n := 0; n < scriptsPerRun && !r.failed(); n++ {
+		r.enumerateScript(ctx, n)
+	}
+	return r.endPhase(ctx, &phase{number: 1})
+}
+
+// enumerateScript runs a script once to count the sub-requests of its last round, and then on a new
+// bucket for each of them, with a fault there. A last round repeats the request, as a client would.
+func (r *run) enumerateScript(ctx context.Context, n int) {
+	stream := fmt.Sprint("script ", n)
 	probe := r.addBucket(stream)
 	g := probe.generator
-	g.rng = r.stream(scriptStream(0, 1))
-	script := g.rounds(4+g.rng.IntN(turnsPerPhase), nil)
-	size := min(pick(g.rng, 1, 2), g.maxRound())
+	g.rng = r.stream(scriptStream(n, 1))
+	script := g.rounds(3+g.rng.IntN(turnsPerPhase), pick(g.rng, nil, []message.Fault{{Effect: message.Fail, Replicas: 1}}))
+	size := min(pick(g.rng, 1, 2, 2), g.maxRound())
 	for len(script) == 0 || script[len(script)-1][0].Kind.Reads() || len(script[len(script)-1]) < size ||
 		script[len(script)-1][0].fault != nil {
 		script = append(script, g.round(size, true))
@@ -33,8 +44,8 @@ func (r *run) enumerate(ctx context.Context) error {
 		script[i] = probe.enabled(rd)
 		probe.play(ctx, script[i])
 	}
-	for _, f := range r.faultPoints(probe.traps[target], size > 1) {
-		if !r.world.Part(fmt.Sprintf("the same requests on a new bucket, where in request %d %v", target, f)) {
+	for _, f := range faultPoints(r.stream(faultsStream(n)), probe.traps[target], size > 1) {
+		if !r.world.Part(fmt.Sprintf("the requests of %s on a new bucket, where in request %d %v", probe.Name, target, f)) {
 			continue
 		}
 		b := r.addBucket(stream)
@@ -47,21 +58,19 @@ func (r *run) enumerate(ctx context.Context) error {
 			b.play(ctx, rd)
 		}
 	}
-	return r.endPhase(ctx, &phase{number: 1})
 }
 
-// maxPoints limits the buckets of a run in mode exhaustive.
+// maxPoints limits the buckets of a script in mode exhaustive.
 const maxPoints = 40
 
 // faultPoints returns a fault for each sub-request in one of the two places.
-func (r *run) faultPoints(t *message.Trap, overlapping bool) (points []message.Fault) {
+func faultPoints(rng *rand.Rand, t *message.Trap, overlapping bool) (points []message.Fault) {
 	if t == nil {
 		return nil
 	}
-	rng := r.stream(faultsStream(1))
 	f := pick(rng, messageFaults(beyond)...)
 	if overlapping {
-		f.Effect = message.Hold
+		f = message.Fault{Effect: message.Hold, Replicas: pick(rng, 0, 0, message.All, f.Replicas)}
 	}
 	filters, servers := t.Counts()
 	n := map[bool]int{true: filters, false: servers}[f.Replicas == 0]

@@ -92,16 +92,24 @@ func parseFeatures(list string) ([]*feature, error) {
 	return chosen, nil
 }
 
-// drawFeatures returns up to four features besides the first. Those that have many interactions
-// are more likely, and so are the favoured ones.
+// drawFeatures returns a few features besides the first. Those that have many interactions are more
+// likely, and so are the favoured ones.
 func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 	all := allFeatures()
-	names := []string{pick(rng, append(favoured, pick(rng, all...).name)...)}
-	chosen, _ := parseFeatures(names[0]) // one feature excludes nothing
-	for range 1 + rng.IntN(3) {
-		more := append(names, pick(rng, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, swiftAPI, users)))
-		if features, err := parseFeatures(strings.Join(more, ",")); err == nil {
-			names, chosen = more, features
+	wanted := []string{pick(rng, append(favoured, pick(rng, all...).name)...)}
+	for range rng.IntN(3) {
+		wanted = append(wanted, pick(rng, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, largeObjects)))
+	}
+	for _, name := range []string{swiftAPI, swiftAPI, users, conditions, "copies"} { // they vary the operations of the others
+		if rng.IntN(4) == 0 || name == swiftAPI && wanted[0] == expiry {
+			wanted = append(wanted, name)
+		}
+	}
+	var names []string
+	var chosen []*feature
+	for _, name := range wanted {
+		if features, err := parseFeatures(strings.Join(append(names, name), ",")); err == nil {
+			names, chosen = append(names, name), features
 		}
 	}
 	return chosen
@@ -152,7 +160,7 @@ func (g *generator) put(key string) ref.Op {
 	if old := len(g.current(key).Data.Text); old > 0 && g.oneIn(3) { // so that only the content differs
 		size = old
 	}
-	return ref.Op{Kind: ref.Put, Key: key, Size: size, Corrupt: g.oneIn(16), Alternate: g.oneIn(4)}
+	return ref.Op{Kind: ref.Put, Key: key, Size: size, Corrupt: g.oneIn(16) || size == 0 && g.oneIn(3), Alternate: g.oneIn(4)}
 }
 
 func (g *generator) read() ref.Op {
@@ -425,7 +433,7 @@ func (g *generator) largeObject() ref.Op {
 	switch layout := g.current(op.Key).Layout; {
 	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && g.oneIn(8):
 		return ref.Op{Kind: ref.DeleteSLO, Swift: true, Key: op.Key}
-	case layout == ref.Static && g.oneIn(6):
+	case layout == ref.Static && g.oneIn(4):
 		return pick(g.rng, g.put(g.otherKey()), ref.Op{Kind: ref.Delete, Key: g.otherKey()})
 	case (layout == ref.Static || layout == ref.Dynamic) && !g.oneIn(3):
 		g.focus = op.Key
@@ -494,7 +502,9 @@ func (g *generator) onlyInSwift() ref.Op {
 	case n < 3:
 		return ref.Op{Kind: ref.Post, Swift: true, Key: g.focus, Alternate: g.oneIn(2)}
 	case n < 4:
-		return setting(ref.MetadataSetting, ref.Settings{Metadata: pick(g.rng, 0, g.steps, g.steps)})
+		op := setting(ref.MetadataSetting, ref.Settings{Metadata: pick(g.rng, 0, g.steps, g.steps)})
+		op.Alternate = g.oneIn(3)
+		return op
 	case n < 6:
 		return ref.Op{Kind: ref.Get, Swift: true, Key: g.focus, Newest: true}
 	}
@@ -588,11 +598,12 @@ func (g *generator) changeUser(op *ref.Op) {
 		if slices.ContainsFunc(op.Segments, func(s ref.Segment) bool { return s.Key == ref.Vault }) {
 			op.User = ref.Guest // the owner could delete the vault's object together with the manifest
 		}
+		op.Override = op.Kind == ref.Get && !op.Swift && g.oneIn(3)
 		op.Private = op.Kind == ref.Put && !op.Swift && g.oneIn(4)
 		op.Alternate = op.Alternate || op.User == ref.Guest && g.oneIn(2)
 	case ref.PutSetting, ref.DeleteBucket, ref.PutHold, ref.PutRetention:
 		if g.oneIn(10) {
-			op.User = ref.Guest
+			op.User, op.Corrupt = ref.Guest, !op.Swift && op.Kind != ref.DeleteBucket && g.oneIn(2)
 		}
 	}
 }

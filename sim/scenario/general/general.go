@@ -17,7 +17,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"apus/impl/event"
 	"apus/impl/tools/layout"
 	"apus/impl/web"
 	"apus/sim/cluster"
@@ -41,7 +40,7 @@ const (
 const (
 	proxies       = 2
 	replicas      = 3
-	buckets       = 6
+	buckets       = 4
 	phases        = 2
 	codedQuorum   = 3
 	turnsPerPhase = 8
@@ -67,12 +66,13 @@ type run struct {
 	baseline      harness.GoroutineSnapshot
 	buckets       []*bucket
 	outages       outages
-	replicas      replicaLog
+	replicas      *replicaLog
 
 	phasesEnded   int
 	convergedAt   time.Duration
 	changedAt     time.Time     // of the last write by a client or a daemon, on the cluster's clocks
 	skipped       time.Duration // by advancing the clocks
+	crashed       bool          // a node may have lost unsynced data since the last check of its databases
 	handoffCopies int           // the copies that must exist before a handoff deletes its own
 
 	mu       sync.Mutex // guards the following
@@ -83,8 +83,8 @@ type run struct {
 // Run runs the scenario.
 func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	r := &run{world: w, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
-	r.outages.run, r.injector.Served = r, r.replicas.served
-	r.replicas.puts, r.replicas.errors, r.replicas.reports = map[string][]replicaWrite{}, map[string]event.NodeError{}, map[string]bool{}
+	r.outages.run, r.replicas = r, newReplicaLog(r)
+	r.injector.Serving = r.replicas.serving
 	if err := r.readOptions(); err != nil {
 		return nil, err
 	}
@@ -105,6 +105,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	}
 	if err == nil && !r.failed() && r.skipped < harness.HealReclaimAge && w.Stream("at rest").IntN(2) == 0 {
 		r.checkNoResync(ctx)
+	}
+	if err == nil && !r.failed() && r.watchesHealth {
+		err = r.checkLossIsReported(ctx)
 	}
 	r.task.abort()
 	if err != nil {

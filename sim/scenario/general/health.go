@@ -3,14 +3,20 @@ package general
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"apus/faults/plan"
 	"apus/impl/daemon"
+	"apus/impl/swift"
 	"apus/impl/tools/healthreport"
 	"apus/sim/check"
+	"apus/sim/cluster"
 	"apus/sim/scenario/harness"
 )
 
@@ -77,4 +83,63 @@ func (r *run) awaitHealth(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// checkLossIsReported destroys an object or a container on all nodes, which "apus health" must report.
+// It must go on doing so after a client has created the container again.
+func (r *run) checkLossIsReported(ctx context.Context) error {
+	rng := r.world.Stream("total loss")
+	index := rng.IntN(len(r.policies))
+	object := swift.Path{Account: cluster.Account, Container: "destroyed", Object: "object"}
+	lost, dir := object, strings.TrimSuffix(fmt.Sprint("objects-", index), "-0")
+	if rng.IntN(3) == 0 {
+		lost, dir = object.Parent(), "containers"
+	}
+	if !r.world.Part(fmt.Sprint("all copies of ", lost, " are destroyed")) {
+		return nil
+	}
+	client, err := harness.Dial(ctx, r.cluster, 0)
+	if err != nil {
+		return err
+	}
+	create := func() error {
+		_, _, err := client.Do(ctx, http.MethodPut, "/"+object.Container, "", harness.Header{"X-Storage-Policy": r.policies[index].Name})
+		return err
+	}
+	if err = create(); err == nil {
+		_, err = client.Expect(ctx, http.StatusCreated, http.MethodPut, "/"+object.Container+"/"+object.Object, "content", nil)
+	}
+	time.Sleep(cacheTime)
+	r.outages.add(&period{outage: outage{Event: plan.Event{Kind: "disk-rot"}}, to: r.world.Now()})
+	if err = errors.Join(err, r.destroy(path.Join(dir, r.cluster.Hasher().Hash(lost).String()))); err != nil {
+		return err
+	}
+	for n := range 2 {
+		time.Sleep(2 * healthTolerance)
+		for _, kind := range r.inspectors() {
+			r.sweep(ctx, sweep{kind: kind})
+		}
+		if n == 0 && lost != object {
+			err = create()
+		}
+	}
+	code, output := r.cluster.RunTool(ctx, "proxy1", healthreport.Run, "--json")
+	if r.report.Checks++; code == 0 || !strings.Contains(output, `"lost"`) {
+		r.violate("health/green", lost.String(), "all copies of %s are destroyed, but apus health reports %s", lost, output)
+	}
+	return err
+}
+
+// destroy truncates all replicas of an item, or removes all of its fragments but one.
+func (r *run) destroy(name string) (err error) {
+	for i, f := range r.findFiles()[name] {
+		fs := r.cluster.Inspect(slices.IndexFunc(r.cluster.Nodes(), func(n cluster.Node) bool { return n.Name == f.node }))
+		switch _, index, ext := splitName(f.name); {
+		case index != "" && i > 0:
+			err = errors.Join(err, fs.RemoveAll(path.Dir(f.path)))
+		case index == "" && (ext == ".data" || ext == ".db"):
+			err = errors.Join(err, harness.TruncateHalf(fs, f.path))
+		}
+	}
+	return err
 }

@@ -42,6 +42,7 @@ var tasks = map[string]func(idle) task{
 	"rotation": func(i idle) task { return &rotation{idle: i} },
 	"relink":   func(i idle) task { return &relink{idle: i} },
 	"keystone": func(i idle) task { return revocation{i} },
+	"policy":   func(i idle) task { return &policyConflict{idle: i} },
 	"account":  func(i idle) task { return &accountDeletion{idle: i} },
 }
 
@@ -97,6 +98,12 @@ func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 	if applied, err := t.loseReplica(ctx, p, e); !applied || err != nil || !t.corrupt {
 		return err
 	}
+	if t.taskTurn() == 0 && e.Kind != "database-rot" && rng.IntN(2) == 0 {
+		e.Kind, e.Args = "database-rot", map[string]string{"files": e.Args["files"], "how": pick(rng, "page", "page", "cut", "gone")}
+		if _, err := t.loseReplica(ctx, p, e); err != nil {
+			return err
+		}
+	}
 	if rng.IntN(3) > 0 {
 		for _, b := range t.run.buckets {
 			b.readCorrupt(ctx)
@@ -132,6 +139,8 @@ type rotation struct {
 	idle
 	*harness.Rotation
 }
+
+func (*rotation) favours() []string { return []string{swiftAPI} }
 
 func (t *rotation) configure(c cluster.Config) cluster.Config { return harness.Encrypt(t.world, c) }
 
@@ -219,7 +228,8 @@ func (t *accountDeletion) begin(ctx context.Context, _ *phase) (err error) {
 // overlap deletes the account amid the faults. If that fails, it tries again in the next turn.
 func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
 	if turn >= 2 && t.part(p, "turn %d: the account is deleted and reaped", turn) {
-		_, _, _ = t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
+		_, _, _ = t.admin.Do(ctx, http.MethodDelete, "", "", nil)                                  // the repair must complete a deletion that any replica has
+		_, _, _ = t.admin.Do(ctx, http.MethodPut, fmt.Sprint("/plain/late", turn), "content", nil) // a proxy may still accept it
 		if turn%3 == 0 {
 			t.sweep(ctx, sweep{kind: daemon.AccountReaper})
 		}

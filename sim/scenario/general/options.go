@@ -25,12 +25,15 @@ const (
 func (r *run) readOptions() error {
 	rng := r.world.Stream("mode")
 	r.mode = pick(rng, calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, exhaustive, exhaustive, exhaustive)
-	name := pick(rng, "none", "none", "none", "none", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "rotation", "relink", "account", "keystone", "keystone")
+	name := pick(rng, "none", "none", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "relink", "account", "keystone", "keystone")
 	_, named := r.world.Options[OperatorOption]
 	if named && r.mode == exhaustive {
 		r.mode = budget
 	}
 	r.consistency = pick(r.world.Stream("consistency"), strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual)
+	if named && r.world.Options[OperatorOption] == "policy" {
+		r.consistency = eventual
+	}
 	err := errors.Join(
 		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
 		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive),
@@ -40,12 +43,13 @@ func (r *run) readOptions() error {
 	if list, given := r.world.Options[FeaturesOption]; given && err == nil {
 		r.features, err = parseFeatures(list)
 	}
-	impossible := r.mode == exhaustive && name != "none" || name == "rotation" && r.world.Options[harness.EncryptionOption] == "off"
+	impossible := r.mode == exhaustive && name != "none" || name == "rotation" && r.world.Options[harness.EncryptionOption] == "off" ||
+		name == "policy" && r.consistency != eventual
 	switch {
 	case err != nil:
 		return err
 	case impossible && named:
-		return fmt.Errorf("the option %s is %s, which the options %s and %s rule out; remove one", OperatorOption, name, ModeOption, harness.EncryptionOption)
+		return fmt.Errorf("the option %s is %s, which the options %s, %s and %s rule out; remove one", OperatorOption, name, ModeOption, ConsistencyOption, harness.EncryptionOption)
 	case impossible:
 		name = "none"
 	}
@@ -82,7 +86,7 @@ func (r *run) readVariations() error {
 		rng := rand.New(rand.NewPCG(n, 0))
 		phase, bucket := 1+rng.IntN(phases), rng.IntN(buckets)
 		if r.mode == exhaustive {
-			phase, bucket = 1, 0
+			phase, bucket = 1, bucket%scriptsPerRun
 		}
 		r.variations[pick(rng, faultsStream(phase), scriptStream(bucket, phase))] = " " + text
 	}

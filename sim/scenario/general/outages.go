@@ -34,6 +34,7 @@ func (r *run) blackout(ctx context.Context, mode string) error {
 	for _, b := range r.buckets {
 		b.disturbed = true
 	}
+	r.crashed = true
 	r.countFault("blackout")
 	r.note("all nodes lose power, and start again")
 	var starts []func(context.Context) error
@@ -78,7 +79,7 @@ func (r *run) noteErrorLimit(e event.ErrorLimit) {
 			health = reference.Impaired
 		}
 	}
-	r.outages.add(&period{to: r.world.Now() + suppressionTime, health: health})
+	r.outages.add(&period{to: r.world.Now() + suppressionTime, health: health, limited: e.Forced})
 }
 
 // outages records when the machines were affected.
@@ -95,6 +96,7 @@ type period struct {
 	to         time.Duration // 0 while it lasts
 	health     reference.Health
 	interrupts bool // any request may get no response
+	limited    bool // a proxy skips a node
 	undo       func(context.Context) error
 }
 
@@ -141,7 +143,7 @@ func (o *outages) end(ctx context.Context, selected func(outage) bool) error {
 		if p.undo != nil {
 			err = errors.Join(err, p.undo(ctx))
 		}
-		if p.Kind != "" {
+		if o.run.crashed = o.run.crashed || slices.Contains([]string{"power-cut", "disk-dropout", "kill"}, p.Kind); p.Kind != "" {
 			o.run.note("fault ends: %v", p.Event)
 		}
 	}
@@ -186,4 +188,11 @@ func (o *outages) victim() (node string) {
 		}
 	}
 	return node
+}
+
+// onlyFull reports whether disks have been full since a time, and nothing else has failed in the run.
+func (o *outages) onlyFull(since time.Duration) bool {
+	full := func(p *period) bool { return p.Kind == "disk-full" }
+	other := func(p *period) bool { return !full(p) && !p.limited }
+	return slices.ContainsFunc(o.since(since), full) && !slices.ContainsFunc(o.since(0), other)
 }

@@ -25,11 +25,14 @@ func messageFaults(mode string) (faults []message.Fault) {
 	for _, e := range []message.Effect{message.Fail, message.FailAll, message.FailAfter, message.Hold, message.Kill} {
 		faults = append(faults, message.Fault{Effect: e})
 	}
-	for _, e := range []message.Effect{message.Fail, message.FailAfter, message.Lose, message.Truncate} {
+	for _, e := range []message.Effect{message.Fail, message.FailAfter, message.FailLate, message.Lose, message.Truncate} {
 		faults = append(faults, message.Fault{Effect: e, Replicas: 1})
 		if mode == beyond {
 			faults = append(faults, message.Fault{Effect: e, Replicas: 2}, message.Fault{Effect: e, Replicas: message.All})
 		}
+	}
+	if mode == beyond {
+		faults = append(faults, message.Fault{Effect: message.Fail, Replicas: replicas}, message.Fault{Effect: message.SpareLate, Replicas: message.All})
 	}
 	return faults
 }
@@ -75,14 +78,30 @@ func (r *run) drawPhase(number int) *phase {
 	case number == phases && r.task.usesBudget():
 		p.messages = slices.DeleteFunc(p.messages, func(f message.Fault) bool { return f.Replicas > 0 })
 	case r.mode == calm:
-	case rng.IntN(5) == 0:
-		for range 2 {
-			p.blackouts[rng.IntN(turnsPerPhase+1)] = pick(rng, -1, -1, time.Duration(rng.IntN(10_000))*time.Microsecond)
+	case rng.IntN(4) == 0:
+		r.drawBlackouts(rng, p)
+	case r.mode == beyond && rng.IntN(8) == 0:
+		for _, n := range r.cluster.Nodes() {
+			p.outages = append(p.outages, outage{r.drawEvent(rng, n.Name, "disk-full"), turnsPerPhase / 2, afterOutages, reference.Degraded})
 		}
 	default:
 		r.drawOutages(rng, p)
 	}
 	return p
+}
+
+// drawBlackouts lets all nodes lose power in many turns. In one of the others, a disk may lose unsynced data.
+func (r *run) drawBlackouts(rng *rand.Rand, p *phase) {
+	for turn := range turnsPerPhase + 1 {
+		if rng.IntN(2) == 0 {
+			p.blackouts[turn] = pick(rng, -1, time.Duration(rng.IntN(4000))*time.Microsecond, time.Duration(rng.IntN(20_000))*time.Microsecond)
+		}
+	}
+	if turn := rng.IntN(turnsPerPhase - 1); rng.IntN(2) == 0 {
+		e := r.drawEvent(rng, p.victim, pick(rng, "disk-writeback", "disk-writeback", "disk-dropout"))
+		p.outages, p.blackouts[turn+1] = []outage{{e, turn, turn + 1, reference.Impaired}}, -1
+		delete(p.blackouts, turn)
+	}
 }
 
 // drawOutages draws faults of one node at a time. Beyond the budget, a second node joins some of them.
@@ -247,7 +266,7 @@ func (r *run) endPhase(ctx context.Context, p *phase) error {
 		func() error { return r.converge(ctx) },
 		func() error { return r.awaitHealth(ctx) },
 		func() error { return r.onLastPhase(ctx, p, r.task.verify) },
-		func() error { r.phasesEnded++; r.readBack(ctx); return nil },
+		func() error { r.phasesEnded++; r.auditDarkData(ctx, p); r.readBack(ctx); return nil },
 	}
 	for _, step := range steps {
 		if r.failed() {

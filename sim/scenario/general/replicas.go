@@ -1,7 +1,9 @@
 package general
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -13,6 +15,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/event"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 	"apus/impl/web"
 	"apus/sim/check"
@@ -21,51 +24,123 @@ import (
 	"apus/sim/scenario/harness"
 )
 
-// replicaLog records what single object servers do, because replication hides their errors from clients.
+// replicaLog records what single storage servers do, because replication hides their errors from clients.
 type replicaLog struct {
+	run *run
+
 	mu sync.Mutex
-	// kept holds the writes that nothing has had a reason to remove.
-	kept []replicaWrite
-	// moving counts the passes in progress that may move or remove copies.
-	moving  int
+	// kept holds the writes that nothing has had a reason to remove, and newest their last timestamps.
+	kept   []replicaWrite
+	newest map[replica]swift.Timestamp
+	// moving counts the passes in progress that may move or remove copies, and moves all so far.
+	moving, moves int
+	// stamps holds the timestamps of all uploads. A zero one stands for a conditional write.
+	stamps  map[swift.Path][]swift.Timestamp
 	puts    map[string][]replicaWrite  // by the tag of the client's request
 	errors  map[string]event.NodeError // likewise
 	reports map[string]bool            // the counts of containers that account servers have accepted
 	syncs   int                        // SSYNC requests
 }
 
-// replicaWrite is a write that one object server has acknowledged.
-type replicaWrite struct {
-	node, method, policy string
-	object               swift.Path
-	at                   swift.Timestamp
+func newReplicaLog(r *run) *replicaLog {
+	return &replicaLog{
+		run: r, newest: map[replica]swift.Timestamp{}, stamps: map[swift.Path][]swift.Timestamp{},
+		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, reports: map[string]bool{},
+	}
 }
 
-func (l *replicaLog) served(node string, kind daemon.Kind, req *web.Request, status int) {
+// replica is an object, a row or a container on one server.
+type replica struct {
+	node, policy, partition string
+	server                  daemon.Kind
+	object                  swift.Path
+}
+
+// replicaWrite is a write that one server has acknowledged.
+type replicaWrite struct {
+	replica
+	method string
+	at     swift.Timestamp
+}
+
+func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
+	names := append(strings.SplitN(req.Path, "/", 6), "", "", "", "") // the device and the partition come first
+	at, _ := swift.ParseTimestamp(req.Header.Get("X-Timestamp"))      // zero for a read
+	w := replicaWrite{method: req.Method, at: at, replica: replica{
+		node: node, server: kind, partition: names[2], policy: req.Header.Get(swift.BackendStoragePolicyIndex),
+		object: swift.Path{Account: names[3], Container: names[4], Object: names[5]},
+	}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if req.Method == "SSYNC" {
+	switch {
+	case req.Method == "SSYNC":
 		l.syncs++
+	case kind == daemon.ObjectServer && req.Method == http.MethodPut:
+		l.stamps[w.object] = append(l.stamps[w.object], at)
+	case req.Method == caspaxos.MethodAccept:
+		l.stamps[w.object] = append(l.stamps[w.object], swift.Timestamp{})
 	}
-	names := strings.SplitN(req.Path, "/", 6) // the device and the partition come first
-	if kind == daemon.AccountServer && req.Method == http.MethodPut && len(names) == 5 && status/100 == 2 {
-		l.reports[strings.Join([]string{names[3], names[4], req.Header.Get("X-Object-Count"), req.Header.Get("X-Bytes-Used")}, "/")] = true
+	floor, moves := l.newest[w.replica], l.moves
+	return func(resp *web.Response) {
+		if l.served(w, req.Header, resp.Status, moves) && !floor.IsZero() {
+			l.run.checkOrder(w, floor, resp)
+		}
 	}
-	at, err := swift.ParseTimestamp(req.Header.Get("X-Timestamp"))
-	if kind != daemon.ObjectServer || len(names) < 6 || err != nil {
-		return
+}
+
+// served records a response. It reports whether no copy has been moved since the request began.
+func (l *replicaLog) served(w replicaWrite, h http.Header, status, moves int) (undisturbed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	undisturbed = l.moving == 0 && l.moves == moves
+	stored := map[string]int{http.MethodPut: http.StatusCreated, http.MethodPost: http.StatusAccepted, http.MethodDelete: http.StatusNoContent}
+	switch {
+	case w.server == daemon.AccountServer && w.method == http.MethodPut && w.object.Container != "" && status/100 == 2:
+		l.reports[strings.Join([]string{w.object.Account, w.object.Container, h.Get("X-Object-Count"), h.Get("X-Bytes-Used")}, "/")] = true
+	case w.server == daemon.AccountServer, w.at.IsZero(), w.object.Object == "" && w.method != http.MethodPut:
+	case status == stored[w.method] && undisturbed:
+		if l.kept = append(l.kept, w); w.method != http.MethodPost && w.server == daemon.ObjectServer && w.at.After(l.newest[w.replica]) {
+			l.newest[w.replica] = w.at
+		}
 	}
-	w := replicaWrite{
-		node: node, method: req.Method, policy: req.Header.Get("X-Backend-Storage-Policy-Index"),
-		object: swift.Path{Account: names[3], Container: names[4], Object: names[5]}, at: at,
-	}
-	if tag := message.Tag(req.Header.Get("X-Trans-Id")); req.Method == http.MethodPut && (status == http.StatusCreated || status == http.StatusConflict) {
+	if w.server == daemon.ObjectServer && w.method == http.MethodPut && (status == http.StatusCreated || status == http.StatusConflict) {
+		tag := message.Tag(h.Get("X-Trans-Id"))
 		l.puts[tag] = append(l.puts[tag], w)
 	}
-	stored := map[string]int{http.MethodPut: http.StatusCreated, http.MethodPost: http.StatusAccepted, http.MethodDelete: http.StatusNoContent}
-	if status == stored[req.Method] && l.moving == 0 {
-		l.kept = append(l.kept, w)
+	return undisturbed
+}
+
+// checkOrder reports a response of an object server that ignores a write which it had acknowledged before.
+// A fragment is exempt: the next one may never be committed.
+func (r *run) checkOrder(w replicaWrite, floor swift.Timestamp, resp *web.Response) {
+	if w.policy != "0" || r.outages.hasHad("disk-") || r.reclaimable(copies{newest: floor.Internal(), tombstone: true}) {
+		return
 	}
+	has, _ := swift.ParseTimestamp(cmp.Or(resp.Header.Get(swift.BackendDataTimestamp), resp.Header.Get(swift.BackendTimestamp))) // zero if it has nothing
+	reads := w.method == http.MethodGet || w.method == http.MethodHead
+	switch {
+	case reads && (resp.Status == http.StatusOK || resp.Status == http.StatusNotFound) && has.Before(floor):
+	case w.method == http.MethodPut && resp.Status == http.StatusCreated && w.at.Before(floor):
+		has = w.at
+	default:
+		return
+	}
+	r.violate("copies/order", w.object.String(), "%s has acknowledged a write of %q with the timestamp %s, but responds to a %s with %d and the timestamp %s",
+		w.node, w.object, floor.Internal(), w.method, resp.Status, has.Internal())
+}
+
+// invented reports objects with a timestamp that no upload has had.
+func (l *replicaLog) invented(seen *check.Seen) (found []check.Violation) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, rec := range seen.Records {
+		p, err := swift.ParsePath(rec.Metadata["name"])
+		if stamps := l.stamps[p]; err == nil && !rec.Tombstone && !slices.Contains(stamps, rec.Timestamp) && !slices.Contains(stamps, swift.Timestamp{}) {
+			found = append(found, check.Violation{Property: "copies", Kind: "invented", Path: p.String(), Text: fmt.Sprintf(
+				"%s has data with the timestamp %s, which no upload has had", rec.Device, rec.Timestamp.Internal())})
+		}
+	}
+	return found
 }
 
 func (l *replicaLog) wasReported(p swift.Path, u check.Usage) bool {
@@ -85,7 +160,8 @@ func (l *replicaLog) suspend() (end func()) {
 	add := func(n int) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.kept, l.moving = nil, l.moving+n
+		l.kept, l.moving, l.moves = nil, l.moving+n, l.moves+1
+		clear(l.newest)
 	}
 	add(1)
 	return func() { add(-1) }
@@ -93,6 +169,12 @@ func (l *replicaLog) suspend() (end func()) {
 
 // checkAcknowledged reports a write that an object server has acknowledged and no longer has.
 func (r *run) checkAcknowledged(ctx context.Context) {
+	if r.crashed && r.outages.health(r.world.Now()) == reference.Healthy {
+		r.crashed = false
+		if err := errors.Join(r.checkRows(ctx), r.checkHashes(ctx, false)); err != nil {
+			r.violate("error", "", "reading the disks: %v", err)
+		}
+	}
 	w, files := r.findLost()
 	if w != nil { // a server replays its log when a request first uses a device that has come back
 		for _, n := range r.cluster.Nodes() {
@@ -106,6 +188,35 @@ func (r *run) checkAcknowledged(ctx context.Context) {
 	}
 }
 
+// checkRows reports a container or a row that a container server has acknowledged and no longer has.
+func (r *run) checkRows(ctx context.Context) error {
+	r.replicas.mu.Lock()
+	kept := r.replicas.kept
+	r.replicas.mu.Unlock()
+	seen, err := harness.ScanDisks(ctx, r.world, r.cluster, r.cluster.Snapshot())
+	if err != nil {
+		return err
+	}
+	has := map[replica]swift.Timestamp{}
+	add := func(node string, p swift.Path, at swift.Timestamp) {
+		if key := (replica{node: node, object: p}); at.After(has[key]) {
+			has[key] = at
+		}
+	}
+	for _, d := range seen.Databases {
+		add(d.Device.Node, swift.Path{Account: d.Account, Container: d.Container}, d.Put)
+	}
+	for _, row := range seen.Rows {
+		add(row.Device.Node, swift.Path{Account: row.Account, Container: row.Container, Object: row.Name}, row.Timestamp)
+	}
+	for _, w := range kept {
+		if r.report.Checks++; w.server == daemon.ContainerServer && has[replica{node: w.node, object: w.object}].Before(w.at) && !r.failed() {
+			r.violate("copies/lost", w.object.String(), "the container server on %s has acknowledged %s %q with the timestamp %s, but no longer has it", w.node, w.method, w.object, w.at.Internal())
+		}
+	}
+	return nil
+}
+
 // findLost returns a write that a node without a fault lacks, and the files of its object.
 func (r *run) findLost() (*replicaWrite, []file) {
 	r.replicas.mu.Lock()
@@ -113,6 +224,9 @@ func (r *run) findLost() (*replicaWrite, []file) {
 	r.replicas.mu.Unlock()
 	files := r.findFiles()
 	for _, w := range kept {
+		if w.server != daemon.ObjectServer {
+			continue
+		}
 		dir := strings.TrimSuffix("objects-"+w.policy, "-0")
 		covers := func(f file) bool {
 			at, _, ext := splitName(f.name)
@@ -149,9 +263,38 @@ func (e *exchange) checkReplicas(alone bool) {
 			copies[w.object]++
 		}
 	}
+	if e.bucket.generator.cfg.Coded && e.trap.Target() != "" && len(puts) > 0 {
+		r.checkFragments(e.bucket, puts[len(puts)-1])
+	}
 	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
 		r.violate("copies/few", e.bucket.Name, "%s: %v, although the numbers of copies are %v", e.bucket.Name, rec, copies)
 	}
+}
+
+// checkFragments reports an upload that has given one fragment to several nodes. Proxies with different
+// rings may do that, and so may a repetition with the same timestamp.
+func (r *run) checkFragments(b *bucket, w replicaWrite) {
+	if w.policy == "0" || r.outages.hasHad("ring-change") || r.replicas.disturbed() {
+		return
+	}
+	holders := map[string]string{}
+	for _, f := range r.findFiles()[path.Join("objects-"+w.policy, r.cluster.Hasher().Hash(w.object).String())] {
+		at, index, ext := splitName(f.name)
+		if at != w.at.Internal() || ext != ".data" {
+			continue
+		}
+		if other := holders[index]; other != "" && other != f.node {
+			r.violate("copies/few", b.Name, "%s: both %s and %s have got fragment %s of %q", b.Name, other, f.node, index, w.object)
+		}
+		holders[index] = f.node
+	}
+}
+
+// disturbed reports whether copies may have been moved since the last acknowledged write.
+func (l *replicaLog) disturbed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.kept) == 0
 }
 
 // checkQuarantine reports a quarantine in a run whose disks have not failed.

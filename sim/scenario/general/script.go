@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/daemon"
 	"apus/sim/engine"
 	"apus/sim/message"
 	"apus/sim/reference"
@@ -64,6 +65,8 @@ type generator struct {
 	bulky bool
 	// racing makes most rounds overlap, and turns longer.
 	racing bool
+	// lossy makes replicas miss half of the writes, and turns longer.
+	lossy bool
 	// queue holds operations that must come next.
 	queue []reference.Op
 	// written holds every version that a key has had.
@@ -74,15 +77,17 @@ type generator struct {
 
 func newGenerator(rng *rand.Rand, cfg reference.Config, features []*feature) *generator {
 	g := &generator{rng: rng, cfg: cfg, features: features, state: &reference.Bucket{}, written: map[string][]reference.Version{}, changed: map[reference.Setting]bool{}}
-	keys := []string{"a", "a/b", "d/1", "d/2", "d/ü +%2F&"}
+	keys := allKeys()
 	rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	n := 1 + rng.IntN(3)
 	if g.has(largeObjects) || g.has(symlinks) || g.has(listings) {
 		n = 3
 	}
-	g.keys, g.focus, g.bulky = keys[:n], keys[0], rng.IntN(4) == 0
+	g.keys, g.focus, g.bulky = keys[:n], keys[0], rng.IntN(4) == 0 || g.has(largeObjects) && rng.IntN(2) == 0
 	return g
 }
+
+func allKeys() []string { return []string{"a", "a/b", "d/1", "d/2", "d/ü +%2F&"} }
 
 func (g *generator) has(name string) bool {
 	return slices.ContainsFunc(g.features, func(f *feature) bool { return f.name == name })
@@ -226,11 +231,14 @@ func (g *generator) after(b *reference.Bucket, ops ...reference.Op) *reference.B
 
 // script draws n turns.
 func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
-	const racesPerTurn = 3
+	const racesPerTurn = 2
 	for range n {
 		turn := g.episode(faults)
 		for i := 1; g.racing && i < racesPerTurn; i++ {
 			turn = append(turn, g.episode(faults)...)
+		}
+		if g.lossy {
+			turn = append(turn, g.diverge(faults)...)
 		}
 		turns = append(turns, turn)
 	}
@@ -246,6 +254,9 @@ func (g *generator) episode(faults []message.Fault) []round {
 	rounds := g.rounds(1, faults)
 	for len(rounds) < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil) {
 		rounds = append(rounds, g.rounds(1, faults)...)
+	}
+	if write := rounds[len(rounds)-1][0].Op; g.deservesReads(write) {
+		return append(rounds, g.reads(write.Key, faults)...)
 	}
 	for write := rounds[len(rounds)-1][0].Op; !write.Kind.Reads() && g.state.Exists && !g.oneIn(3); {
 		read := g.number(g.observe(write))
@@ -339,6 +350,9 @@ func (g *generator) disturb(s *step, faults []message.Fault) {
 	if i := slices.IndexFunc(faults, func(f message.Fault) bool { return f.Effect == message.Truncate }); i >= 0 && s.Kind == reference.Get && g.oneIn(2) {
 		f = faults[i]
 	}
+	if (f.Effect == message.FailLate || f.Effect == message.SpareLate) && s.Kind.Reads() {
+		f.Effect = message.Fail
+	}
 	if g.cfg.Coded && f.Replicas > 0 && s.Size > 0 && g.oneIn(2) {
 		f.Effect = message.NoCommit
 	}
@@ -366,8 +380,14 @@ func (g *generator) aim(f message.Fault, k reference.Kind) *message.Fault {
 	if f.Writes = f.Writes || !k.Reads() && g.oneIn(2); f.Writes || f.Effect == message.Truncate || f.Effect == message.Stall {
 		n = (n + 2) / 3
 	}
+	if f.Effect == message.FailLate || f.Effect == message.SpareLate {
+		f.Server, n = daemon.ObjectServer, (n+3)/4
+	}
 	plain := k == reference.Get && g.current(g.focus).Layout == reference.Plain && g.state.Versioning == ""
-	if f.Effect != message.NoCommit && !(plain && (f.Effect == message.Truncate || f.Effect == message.Stall)) {
+	if plain && f.Replicas == replicas {
+		f.Server = daemon.ObjectServer
+	}
+	if f.Effect != message.NoCommit && !(plain && (f.Effect == message.Truncate || f.Effect == message.Stall || f.Replicas == replicas)) {
 		f.Index = min(g.rng.IntN(n), g.rng.IntN(2*n))
 	}
 	return &f

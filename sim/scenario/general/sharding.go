@@ -26,8 +26,8 @@ func (t *sharding) configure(c cluster.Config) cluster.Config {
 	return t.idle.configure(c)
 }
 
-func (*sharding) buckets() int      { return buckets / 2 }
-func (*sharding) favours() []string { return []string{listings} }
+func (*sharding) buckets() int      { return buckets - 1 }
+func (*sharding) favours() []string { return []string{listings, listings, "buckets"} }
 
 func (t *sharding) daemons() []daemon.Kind {
 	if t.threshold == "" {
@@ -73,6 +73,9 @@ func (t *sharding) finish(context.Context) error {
 	t.threshold = pick(t.world.Stream("shrinking"), smallThreshold, "1000")
 	return nil
 }
+
+// verify repeats the repair, because the sharders clean up only after some time.
+func (t *sharding) verify(ctx context.Context) error { return t.converge(ctx) }
 
 // checkShards checks what must hold for the shards at any time.
 func (t *sharding) checkShards(ctx context.Context) {

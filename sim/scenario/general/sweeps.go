@@ -36,6 +36,17 @@ func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
 			sweeps = append(sweeps, r.drawSweep(rng, turn, pick(rng, kinds...)))
 		}
 	}
+	if r.mode != calm && rng.IntN(2) == 0 { // the daemons that remove data, while they cannot reach all replicas
+		for _, kind := range append(r.objectRepairers(), daemon.ContainerReplicator, daemon.ObjectUpdater) {
+			sweeps = append(sweeps, r.drawSweep(rng, duringOutages, kind))
+		}
+	}
+	for range pick(rng, 0, 3) {
+		if s := r.drawSweep(rng, afterOutages, daemon.ObjectExpirer); r.mode != calm {
+			s.noise = &message.Noise{Server: daemon.ObjectServer, OneIn: 2, Effect: pick(rng, message.Fail, message.Unmounted), Seed: rng.Uint64()}
+			sweeps = slices.Insert(sweeps, 0, s)
+		}
+	}
 	return sweeps
 }
 
@@ -77,7 +88,7 @@ func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
 		end := func() int { return 0 }
 		if s.noise != nil {
 			end = r.injector.SetNoise(*s.noise)
-			r.outages.add(&period{to: r.world.Now(), health: reference.Impaired})
+			r.noteNoise()
 		}
 		switch {
 		case turn < turnsPerPhase:
@@ -93,6 +104,9 @@ func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
 	}
 }
 
+// noteNoise records that the replicas may differ, because requests of daemons fail.
+func (r *run) noteNoise() { r.outages.add(&period{to: r.world.Now(), health: reference.Impaired}) }
+
 // sweep runs a sweep without its faults, and reports whether all passes succeeded. The daemons of
 // which a cluster has only one run on the first node.
 func (r *run) sweep(ctx context.Context, s sweep) bool {
@@ -100,7 +114,7 @@ func (r *run) sweep(ctx context.Context, s sweep) bool {
 	if s.kind == daemon.ContainerReconciler || s.kind == daemon.ObjectExpirer {
 		nodes = nodes[:1]
 	}
-	if slices.Contains(r.objectRepairers(), s.kind) {
+	if slices.Contains(append(r.objectRepairers(), daemon.ContainerReplicator, daemon.ContainerSharder), s.kind) {
 		defer r.replicas.suspend()()
 	}
 	var failed atomic.Bool
@@ -136,4 +150,16 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 		r.violate("no leak", "", "the %s on %s: %v", s.kind, name, err)
 	}
 	return err == nil
+}
+
+// auditDarkData lets the auditors delete unlisted objects from a cluster that has converged, and so has none.
+func (r *run) auditDarkData(ctx context.Context, p *phase) {
+	rng := r.stream(fmt.Sprint("dark data ", p.number))
+	if rng.IntN(4) > 0 || !r.part(p, "the auditors delete dark data") {
+		return
+	}
+	s := sweep{kind: daemon.ObjectAuditor, options: map[string]string{"watchers": "swift#dark_data", "action": "delete", "grace_age": "1"}}
+	r.note("%v, which deletes dark data", s)
+	defer r.injector.SetNoise(message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 2, 1000), Effect: message.Fail, Seed: rng.Uint64()})()
+	r.checkedSweep(ctx, s)
 }

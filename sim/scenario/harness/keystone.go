@@ -92,7 +92,9 @@ func withKeystone(base func(*engine.World) cluster.Config) func(*engine.World) c
 // AddKeystone returns cfg with Keystone beside tempauth.
 func AddKeystone(w *engine.World, cfg cluster.Config) cluster.Config {
 	k := drawKeystone(w, "on", true)
-	k.delayS3Decision = true
+	if k.delayS3Decision = true; !k.ceilometer && w.Stream("ceilometer").IntN(3) == 0 {
+		k.ceilometer, k.filters = true, append(k.filters, "ceilometer")
+	}
 	return k.addTo(cfg)
 }
 

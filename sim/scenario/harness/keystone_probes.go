@@ -12,7 +12,6 @@ import (
 	"apus/sim/cluster"
 	"apus/sim/engine"
 	"apus/sim/model"
-	"apus/sim/rabbitmq"
 	"apus/sim/workload"
 )
 
@@ -36,14 +35,15 @@ func ProbeAccess(ctx context.Context, w *engine.World, c *cluster.Cluster) ([]ch
 	var running sync.WaitGroup
 	var planErr error
 	running.Go(func() { planErr = plan.Run(ctx, faults, c, func(s plan.Step) { w.Trace("fault", s.String()) }) })
-	h, err := workload.Run(ctx, script, workload.World{
-		Net: c.Client, Proxies: c.ProxyAddrs(), Identity: c.Service(keystoneName).(workload.Identity), Start: time.Now(), Epoch: c.Host(0).Clock.Now(),
-	})
+	run := func(script *workload.Script) (*model.History, error) {
+		return workload.Run(ctx, script, workload.World{
+			Net: c.Client, Proxies: c.ProxyAddrs(), Identity: c.Service(keystoneName).(workload.Identity), Start: time.Now(), Epoch: c.Host(0).Clock.Now(),
+		})
+	}
+	h, err := run(script)
 	running.Wait()
 	time.Sleep(settle)
-	if broker, ok := c.Service(brokerName).(*rabbitmq.Server); ok {
-		broker.SetDown(true) // the proxies must release their connections to it
-	}
+	silent, brokerErr := checkNotifications(c, func(script *workload.Script) error { _, err := run(script); return err })
 	h.Facts = model.Facts{Settle: settle, Skew: time.Millisecond, Keystone: keystoneFacts(c, faults)}
-	return check.Access(h), errors.Join(err, planErr)
+	return append(check.Access(h), silent...), errors.Join(err, planErr, brokerErr)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"apus/impl/web"
+	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/engine"
 	"apus/sim/model"
@@ -43,25 +44,31 @@ func FindLeaks(in *cluster.Cluster, bodies *web.BodyTracker, baseline GoroutineS
 // run has one. It then takes the broker down, after which the proxies must release their
 // connections to it, and later shut down without it.
 func (s *simulation) checkBroker(ctx context.Context) error {
-	broker, ok := s.cluster.Service(brokerName).(*rabbitmq.Server)
-	if !ok {
-		return nil
+	found, err := checkNotifications(s.cluster, func(script *workload.Script) error { return s.runScript(ctx, script, brokerClients) })
+	s.report.Checks++
+	for _, v := range found {
+		s.report.Violations = append(s.report.Violations, engine.Violation{Check: v.Property, At: time.Since(s.start), Message: v.Text})
 	}
+	return err
+}
+
+func checkNotifications(c *cluster.Cluster, run func(*workload.Script) error) (found []check.Violation, err error) {
+	broker, ok := c.Service(brokerName).(*rabbitmq.Server)
+	if !ok {
+		return nil, nil
+	}
+	defer broker.SetDown(true)
 	const queue = "notifications.info"
 	time.Sleep(notifyTimeout)
 	broker.Take(queue)
-	script := &workload.Script{Seed: s.world.Seed, Timeout: ResponseTimeout, Clients: make([][]workload.Step, len(s.cluster.ProxyAddrs()))}
+	script := &workload.Script{Timeout: ResponseTimeout, Clients: make([][]workload.Step, len(c.ProxyAddrs()))}
 	for i := range script.Clients { // each client begins with another proxy
 		script.Clients[i] = []workload.Step{{Kind: model.AccountHead}}
 	}
-	err := s.runScript(ctx, script, brokerClients)
+	err = run(script)
 	time.Sleep(notifyTimeout)
-	s.report.Checks++
 	if got, want := len(broker.Take(queue)), len(script.Clients); got != want {
-		s.report.Violations = append(s.report.Violations, engine.Violation{
-			Check: "notifications", At: time.Since(s.start), Message: fmt.Sprintf("after the faults, %d requests caused %d notifications", want, got),
-		})
+		found = append(found, check.Violation{Property: "notifications", Text: fmt.Sprintf("after the faults, %d requests caused %d notifications", want, got)})
 	}
-	broker.SetDown(true)
-	return err
+	return found, err
 }

@@ -1,0 +1,92 @@
+package general
+
+import (
+	"slices"
+
+	"apus/impl/daemon"
+	"apus/sim/message"
+	"apus/sim/reference"
+)
+
+// diverge draws some writes of one key, of which different replicas miss different ones. Repair and
+// later requests then meet replicas that each have a part of the truth.
+func (g *generator) diverge(faults []message.Fault) (rounds []round) {
+	g.focus = pick(g.rng, g.keys...)
+	changes := func(op reference.Op) []string {
+		if op.Kind.Reads() || op.Key != g.focus && op.Key != "" || g.after(g.state, op).Equal(g.state) {
+			return nil
+		}
+		class := string(op.Kind) + op.IfNoneMatch
+		return repeat(class, map[reference.Kind]int{reference.Post: 3, reference.Put: 2}[op.Kind])
+	}
+	for range 2 + g.rng.IntN(3) {
+		if !g.state.Exists || len(g.queue) > 0 {
+			break
+		}
+		s := g.number(g.byClass(func() reference.Op { return g.operation(false) }, changes))
+		if g.predict(s.Op); !s.Kind.Reads() && !g.oneIn(3) {
+			s.fault = g.loss(s.Op, faults)
+		}
+		if rounds = append(rounds, round{s}); g.oneIn(3) && s.Key != "" {
+			newest := reference.Op{Kind: reference.Get, Swift: true, Key: s.Key, Newest: true}
+			rounds = append(rounds, round{g.number(pick(g.rng, newest, g.observe(s.Op), g.rival(s.Op, g.state)))})
+			g.predict(rounds[len(rounds)-1][0].Op)
+		}
+	}
+	return rounds
+}
+
+// loss returns a fault by which some replicas miss a write, as far as the faults of the phase permit, or nil.
+func (g *generator) loss(op reference.Op, faults []message.Fault) *message.Fault {
+	if !slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) {
+		return nil
+	}
+	miss := message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}
+	losses := []message.Fault{miss, miss}
+	if op.Size > 0 {
+		losses = append(losses, message.Fault{Effect: message.FailLate, Replicas: 1, Server: daemon.ObjectServer})
+	}
+	if op.Size > 0 && g.cfg.Coded {
+		losses = append(losses, message.Fault{Effect: message.NoCommit, Replicas: 1})
+	}
+	if slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(2) {
+		parent := map[bool]daemon.Kind{false: daemon.ContainerServer, true: daemon.AccountServer}[op.Key == ""]
+		for i := range losses {
+			losses[i].Replicas = 2
+		}
+		losses = append(losses[1:], message.Fault{Effect: message.FailAll, Replicas: message.All, Writes: true, Server: parent})
+	}
+	return &losses[g.rng.IntN(len(losses))]
+}
+
+// deservesReads reports whether a write has left an object that is read in several pieces or through another.
+func (g *generator) deservesReads(write reference.Op) bool {
+	if write.Kind.Reads() || write.Key == "" || !g.state.Exists {
+		return false
+	}
+	v := g.current(write.Key)
+	return v.Step == write.Step && (v.Layout != reference.Plain || len(v.Data.Text) > netBuffer || write.Kind == reference.Copy) ||
+		g.current(g.keys[0]).Layout > reference.Multipart && g.oneIn(2)
+}
+
+// reads draws downloads in all their forms, half of which meet a fault.
+func (g *generator) reads(key string, faults []message.Fault) (rounds []round) {
+	if g.focus = key; g.current(g.keys[0]).Layout > reference.Multipart {
+		g.focus = g.keys[0]
+	}
+	for range 2 + g.rng.IntN(4) {
+		op := g.read()
+		if op.Swift = op.Swift || g.oneIn(2); g.oneIn(4) && !g.has(conditions) {
+			g.addCondition(&op)
+		}
+		if g.state.Versioning != "" && op.IfMatch+op.IfNoneMatch == "" && op.Range == nil && op.Part == 0 && !g.has(conditions) && g.oneIn(3) {
+			op.VersionID = reference.Null
+		}
+		s := g.number(g.modified(op))
+		if len(faults) > 0 && s.Kind == reference.Get && g.oneIn(2) {
+			g.disturb(&s, faults)
+		}
+		rounds = append(rounds, round{s})
+	}
+	return rounds
+}
