@@ -212,6 +212,7 @@ func (c *call) get() reference.Result {
 		return resp.Result
 	}
 	h := resp.header
+	resp.Timestamp = h.Get("X-Timestamp")
 	resp.Fields[reference.Length] = cmp.Or(h.Get("Content-Length"), strconv.Itoa(len(resp.text)))
 	resp.Fields[reference.Metadata] = h.Get(c.metadataHeader())
 	if step, ok := strings.CutPrefix(h.Get("Content-Type"), typePrefix); ok {

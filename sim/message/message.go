@@ -60,6 +60,8 @@ type Fault struct {
 	Effect   Effect
 	// Writes counts only the sub-requests that are neither GET nor HEAD.
 	Writes bool
+	// Unlisted also fails all writes to container servers, which leaves the listings to the updaters.
+	Unlisted bool
 	// Server, if set, counts only the sub-requests to that kind of storage server.
 	Server daemon.Kind
 }
@@ -88,7 +90,7 @@ func (f Fault) String() string {
 	if f.Server != "" {
 		what = string(f.Server) + " " + what
 	}
-	return fmt.Sprintf("%s %d %s %s", what, f.Index, where, f.Effect)
+	return fmt.Sprintf("%s %d %s %s", what, f.Index, where, f.Effect) + map[bool]string{true: ", and so do all container updates"}[f.Unlisted]
 }
 
 // Injector applies faults to the daemons that it is installed in. The zero value has no traps.
@@ -207,6 +209,9 @@ func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit
 	fanOut := fmt.Sprint(t.arrivals[machine+target], target)
 	if t.arrivals[fanOut]++; t.arrivals[fanOut] == 1 {
 		t.fanOuts = append(t.fanOuts, fanOut)
+	}
+	if t.target != "" && t.fault.Unlisted && kind == daemon.ContainerServer {
+		return true
 	}
 	if len(t.missing) > 0 && len(t.missing) >= t.fault.Replicas || slices.Contains(t.missing, machine) {
 		return slices.Contains(t.missing, machine)

@@ -35,6 +35,8 @@ type object struct {
 	Version
 	// broken reports that a segment is missing or was replaced, so that the read may fail.
 	broken bool
+	// headless reports that the first segment is missing, which the status must show.
+	headless bool
 }
 
 // resolve follows symlinks and the manifests of large objects. It returns false and the response
@@ -62,11 +64,12 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 		return object{Version: target}, refusal, ok
 	case Static:
 		o := object{Version: v}
-		for _, seg := range v.Segments {
+		for i, seg := range v.Segments {
 			if !reaches(seg.Key) && x.Range == nil && x.Kind == Get && x.Result.OK() && !x.Result.Truncated {
 				return o, forbidden(), false
 			}
 			now, _, ok := x.lookUp(anyReplica, seg.Key, "")
+			o.headless = o.headless || i == 0 && !ok
 			o.broken = o.broken || !ok || now.ETag != seg.ETag || now.Layout != Plain || !reaches(seg.Key)
 		}
 		return o, Result{}, true
@@ -116,6 +119,9 @@ func (x *execution) get() Result {
 	if !ok && refusal.Status == http.StatusNotFound && x.stale && x.maybe() {
 		ok = x.User == Owner // the owner's reads of objects do not need their container
 	}
+	if x.Part > 0 && x.Range != nil && (!x.Swift || x.Result.Status == http.StatusBadRequest) {
+		return x.refusedEarly(badRequest())
+	}
 	if x.Override && x.User == Anonymous {
 		return x.refusedEarly(badRequest())
 	}
@@ -149,8 +155,12 @@ func (x *execution) get() Result {
 	case x.IfNoneMatch != "" && x.etagMatches(o.Version, x.IfNoneMatch):
 		return Result{Status: http.StatusNotModified, Truncated: o.broken}
 	}
+	if o.headless && x.Kind == Get && x.Range == nil && x.Part == 0 && !x.inFlux() {
+		return Result{Status: http.StatusConflict, Truncated: true}
+	}
 	r := x.selectBytes(o)
-	if r.Truncated = o.broken; r.OK() && v.Layout != Symlink {
+	overtaken := x.Coded && x.SecondRange != nil && x.contended() // each range has its own requests for fragments
+	if r.Truncated = o.broken || overtaken && x.Result.Truncated; r.OK() && v.Layout != Symlink {
 		x.describe(r, v)
 	}
 	return r

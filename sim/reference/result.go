@@ -36,6 +36,8 @@ type Result struct {
 	// error instead of the response.
 	Truncated bool
 	Listing   *Listing
+	// Timestamp is the X-Timestamp of a read. No rule predicts it.
+	Timestamp string
 }
 
 // Listing holds all pages of a listing.

@@ -204,6 +204,8 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 	}
 	l := majority
 	switch {
+	case x.Swift && !x.Strong && x.Health == Degraded && x.maybe(): // only handoffs have evaluated it
+		return Result{}, true
 	case x.Swift:
 		l = anyReplica
 	case x.overlaps(func(o *Record) bool {

@@ -40,7 +40,9 @@ func (r *run) addBucket(stream string) *bucket {
 	cfg.Coded, cfg.Strong = policy.EC != nil, policy.Strong
 	lossy := (r.mode == budget || r.mode == beyond) && rng.IntN(2) == 0
 	if favoured := r.task.favours(); features == nil && lossy {
-		features = drawFeatures(rng, append(favoured, swiftAPI, expiry, expiry, mirror)...)
+		features = drawFeatures(rng, append(favoured, swiftAPI, expiry, expiry, expiry, mirror, objectLock, versioning, "buckets")...)
+	} else if features == nil && (r.mode == calm || r.mode == exhaustive) && rng.IntN(2) == 0 { // their operations have many steps
+		features = drawFeatures(rng, append(favoured, multipart, multipart, multipart, versioning, objectLock)...)
 	} else if features == nil {
 		features = drawFeatures(rng, favoured...)
 	}
@@ -53,6 +55,7 @@ func (r *run) addBucket(stream string) *bucket {
 	if b.generator.lossy = lossy; lossy && !b.generator.has(largeObjects) && !b.generator.has(symlinks) && rng.IntN(2) == 0 {
 		b.generator.keys = allKeys()
 	}
+	r.task.adapt(b.generator)
 	b.registers = newRegisters(b.generator)
 	b.note("storage policy %s, strong consistency = %t, immutable_parts = %t", policy.Name, cfg.Strong, cfg.ImmutableParts)
 	r.buckets = append(r.buckets, b)
@@ -246,8 +249,8 @@ func (b *bucket) readFrom(ctx context.Context, from *driver.Bucket, op reference
 }
 
 // readCorrupt reads each object a few times while some replicas are corrupt. A download may break
-// off after wrong bytes, but one that ends must be right.
-func (b *bucket) readCorrupt(ctx context.Context) {
+// off after wrong bytes, but one that ends must be right. meanwhile, which may be nil, is called in the middle of large ones.
+func (b *bucket) readCorrupt(ctx context.Context, meanwhile func()) {
 	for _, key := range b.generator.keys {
 		whole := pick(b.generator.rng, nil, &reference.Range{Last: 1 << 20})
 		for range 2 * replicas {
@@ -255,7 +258,11 @@ func (b *bucket) readCorrupt(ctx context.Context) {
 				continue
 			}
 			begun := b.run.world.Now()
-			rec := b.Do(ctx, reference.Op{Kind: reference.Get, Swift: true, Key: key, Range: whole}, driver.Delivery{})[0]
+			var d driver.Delivery
+			if meanwhile != nil && len(b.generator.current(key).Data.Text) > netBuffer {
+				d.Midway = func() error { meanwhile(); return nil }
+			}
+			rec := b.Do(ctx, reference.Op{Kind: reference.Get, Swift: true, Key: key, Range: whole}, d)[0]
 			if rec.Health, rec.Interrupted = reference.Impaired, true; rec.Result.Truncated && rec.Result.Body != nil {
 				*rec.Result.Body = ""
 			}

@@ -54,7 +54,9 @@ func (g *generator) loss(op reference.Op, faults []message.Fault) *message.Fault
 		for i := range losses {
 			losses[i].Replicas = 2
 		}
-		losses = append(losses[1:], message.Fault{Effect: message.FailAll, Replicas: message.All, Writes: true, Server: parent})
+		unlisted := miss
+		unlisted.Unlisted = true
+		losses = append(losses[1:], unlisted, unlisted, message.Fault{Effect: message.FailAll, Replicas: message.All, Writes: true, Server: parent})
 	}
 	return &losses[g.rng.IntN(len(losses))]
 }
@@ -78,6 +80,9 @@ func (g *generator) reads(key string, faults []message.Fault) (rounds []round) {
 		op := g.read()
 		if op.Swift = op.Swift || g.oneIn(2); g.oneIn(4) && !g.has(conditions) {
 			g.addCondition(&op)
+		}
+		if op.Part > 0 && op.Kind == reference.Get && g.oneIn(4) {
+			op.Range = &reference.Range{}
 		}
 		if g.state.Versioning != "" && op.IfMatch+op.IfNoneMatch == "" && op.Range == nil && op.Part == 0 && !g.has(conditions) && g.oneIn(3) {
 			op.VersionID = reference.Null

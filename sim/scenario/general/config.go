@@ -75,6 +75,9 @@ func (r *run) tune(l *layout.Cluster) {
 	if rng.IntN(3) > 0 { // or else the faults of sub-requests soon make the proxies skip nodes
 		l.Proxy[slices.Index(l.Proxy, "error_suppression_limit = 10")] = "error_suppression_limit = 1000"
 	}
+	for _, options := range []*[]string{&l.Object, &l.Container, &l.Account} {
+		*options = append(*options, fmt.Sprint("fallocate_reserve = ", reserve))
+	}
 	l.Proxy = append(l.Proxy, "allow_account_management = true")
 	l.Container = append(l.Container, harness.SyncHostsOption)
 	l.Policies, l.AccessKeyAccount = r.policies, "test"

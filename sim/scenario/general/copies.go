@@ -2,6 +2,8 @@ package general
 
 import (
 	"context"
+	"encoding/hex"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -9,6 +11,8 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/swift"
+	"apus/sim/check"
+	"apus/sim/model"
 	"apus/sim/scenario/harness"
 )
 
@@ -33,6 +37,7 @@ func (r *run) checkedSweep(ctx context.Context, s sweep) {
 		if err := r.blackout(ctx, "drop"); err != nil {
 			r.violate("error", "", "starting the nodes after a blackout: %v", err)
 		}
+		r.checkAcknowledged(ctx)
 	}
 	after := r.findCopies()
 	for _, name := range slices.Sorted(maps.Keys(before)) {
@@ -110,4 +115,23 @@ func splitName(name string) (at, index, ext string) {
 	at, rest, _ := strings.Cut(strings.TrimSuffix(name, ext), "#")
 	index, _, _ = strings.Cut(rest, "#")
 	return at, index, ext
+}
+
+// strayFragments reports fragments on handoffs that were never committed, which the scan of the disks omits.
+func (r *run) strayFragments() (found []check.Violation) {
+	files := r.findFiles()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		dir, text, _ := strings.Cut(name, "/")
+		var hash swift.Hash
+		if _, err := hex.Decode(hash[:], []byte(text)); err != nil || !strings.HasPrefix(dir, "objects-") {
+			continue
+		}
+		primaries := harness.Placement(r.cluster)(strings.Replace(dir, "objects", "object", 1), hash)
+		for _, f := range files[name] {
+			if path.Ext(f.name) == ".data" && !slices.ContainsFunc(primaries, func(d model.Device) bool { return d.Node == f.node }) {
+				found = append(found, check.Violation{Property: "healed objects", Kind: "handoff", Path: name, Text: fmt.Sprintf("%v belongs on one of %v", f, primaries)})
+			}
+		}
+	}
+	return found
 }

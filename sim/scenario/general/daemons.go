@@ -2,6 +2,7 @@ package general
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"net/http"
 	"slices"
@@ -73,7 +74,7 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 		Seen: seen, Place: harness.Placement(c), Hasher: c.Hasher(), Now: r.endpoint.Now(), ReclaimAge: harness.HealReclaimAge, Late: cacheTime,
 		Reported: r.replicas.wasReported, Threshold: math.MaxInt64,
 	})
-	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems), nil
+	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems, r.strayFragments()), nil
 }
 
 // excuses reports whether a difference from a repaired cluster is the row of a write that has failed.
@@ -96,13 +97,14 @@ func (r *run) excuses(v check.Violation) bool {
 // converge runs all daemons until the disks show a healthy cluster.
 func (r *run) converge(ctx context.Context) error {
 	var problems []check.Violation
+	fragile := r.mode != calm && r.world.Stream(fmt.Sprint("repair ", r.phasesEnded)).IntN(4) == 0
 	for pass := 0; pass <= maxRepairs && !r.failed(); pass++ {
 		kinds := r.daemons()
 		if pass == 0 && r.outages.health(r.convergedAt) == reference.Healthy && len(r.task.daemons()) == 0 { // replication is costly and may be needless
 			kinds = []daemon.Kind{daemon.ObjectUpdater, daemon.ObjectExpirer, daemon.ContainerUpdater}
 		}
 		for _, kind := range kinds {
-			r.checkedSweep(ctx, sweep{kind: kind})
+			r.checkedSweep(ctx, sweep{kind: kind, thenBlackout: fragile && pass <= 1 && kind == daemon.ContainerReplicator})
 		}
 		var err error
 		if _, problems, err = r.inspect(ctx); err != nil {

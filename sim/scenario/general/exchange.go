@@ -126,7 +126,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 			delayed = true
 		case f.Replicas == 0:
 			interrupted = true
-		case f.Replicas == 1 && machines == reference.Healthy && f.Effect != message.FailAll:
+		case f.Replicas == 1 && machines == reference.Healthy && f.Effect != message.FailAll && !f.Unlisted:
 			health = reference.Impaired
 		default:
 			health = reference.Degraded
@@ -143,7 +143,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
 		}
-		e.checkReadable(rec, since)
+		e.checkSpace(rec, since)
 		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark)
 	}
 }
@@ -156,12 +156,14 @@ var faultNames = map[message.Effect]string{
 	message.Truncate: "response-truncated", message.Hold: "request-held", message.Observe: "request-held", message.Kill: "proxy-kill",
 }
 
-// checkReadable reports a plain download that has failed although the only fault was a lack of space.
-func (e *exchange) checkReadable(rec *reference.Record, since time.Duration) {
+// checkSpace reports a request that has failed although the only fault was a lack of space. Plain
+// objects must stay readable, and it must be possible to delete them while only the reserve is left.
+func (e *exchange) checkSpace(rec *reference.Record, since time.Duration) {
 	g, r := e.bucket.generator, e.bucket.run
-	plain := rec.Kind == reference.Get && rec.Swift && rec.User == reference.Owner && !rec.Newest && g.state.Versioning == "" &&
-		!g.cfg.Coded && !g.cfg.Strong && !slices.ContainsFunc([]string{largeObjects, symlinks, multipart, versioning, objectLock}, g.has)
-	if plain && rec.Result.Status >= 500 && e.fault == nil && e.client == "" && r.outages.onlyFull(since) {
-		r.violate("model/unavailable", e.bucket.Name, "%s: %v, although the disks are only full", e.bucket.Name, rec)
+	plain := rec.Swift && rec.User == reference.Owner && !rec.Newest && !g.cfg.Coded && !g.cfg.Strong && e.fault == nil && e.client == "" &&
+		!slices.ContainsFunc([]string{largeObjects, symlinks, multipart, versioning, suspension, objectLock, archive}, g.has)
+	reads := rec.Kind == reference.Get || rec.Kind == reference.Head
+	if plain && rec.Result.Status >= 500 && (reads && r.outages.only("disk-full", since) || (reads || rec.Kind == reference.Delete) && r.outages.only(lowSpace, since)) {
+		r.violate("model/unavailable", e.bucket.Name, "%s: %v, although the disks are only short of space", e.bucket.Name, rec)
 	}
 }

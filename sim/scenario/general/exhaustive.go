@@ -44,16 +44,23 @@ func (r *run) enumerateScript(ctx context.Context, n int) {
 		script[i] = probe.enabled(rd)
 		probe.play(ctx, script[i])
 	}
+	var variants []step
 	for _, f := range faultPoints(r.stream(faultsStream(n)), probe.traps[target], size > 1) {
-		if !r.world.Part(fmt.Sprintf("the requests of %s on a new bucket, where in request %d %v", probe.Name, target, f)) {
+		variants = append(variants, step{fault: &f})
+	}
+	if size > 1 && len(script[last]) > 0 && script[last][0].Size > 1 {
+		variants = append(variants, step{client: pausesMidway})
+	}
+	for _, v := range variants {
+		if !r.world.Part(fmt.Sprintf("the requests of %s on a new bucket, where in request %d %s", probe.Name, target, v.describeFault())) {
 			continue
 		}
 		b := r.addBucket(stream)
 		b.generator = g
 		for i, rd := range script {
-			if i == last {
+			if i == last && len(rd) > 0 {
 				rd = slices.Clone(rd)
-				rd[0].fault = &f
+				rd[0].fault, rd[0].client = v.fault, v.client
 			}
 			b.play(ctx, rd)
 		}

@@ -100,7 +100,7 @@ func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 	for range rng.IntN(3) {
 		wanted = append(wanted, pick(rng, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, largeObjects)))
 	}
-	for _, name := range []string{swiftAPI, swiftAPI, users, conditions, "copies"} { // they vary the operations of the others
+	for _, name := range []string{swiftAPI, swiftAPI, users, conditions, "copies", "tags"} { // they vary the operations of the others
 		if rng.IntN(4) == 0 || name == swiftAPI && wanted[0] == expiry {
 			wanted = append(wanted, name)
 		}
@@ -161,6 +161,11 @@ func (g *generator) put(key string) ref.Op {
 		size = old
 	}
 	return ref.Op{Kind: ref.Put, Key: key, Size: size, Corrupt: g.oneIn(16) || size == 0 && g.oneIn(3), Alternate: g.oneIn(4)}
+}
+
+// replace returns an upload that changes only the content of an object.
+func (g *generator) replace(key string) ref.Op {
+	return ref.Op{Kind: ref.Put, Key: key, Size: len(g.current(key).Data.Text)}
 }
 
 func (g *generator) read() ref.Op {
@@ -392,6 +397,9 @@ func (g *generator) listing(rng *rand.Rand) ref.Op {
 	if g.state.Versioning != "" && rng.IntN(2) == 0 {
 		op.Kind = ref.ListVersions
 	}
+	if op.Kind == ref.List && rng.IntN(3) == 0 {
+		op.Swift, op.Query.Reverse = true, true
+	}
 	if op.Query.Delimiter != "" && strings.Contains(op.Query.After, "/") { // the APIs differ on a marker within a common prefix
 		op.Query.After = ""
 	}
@@ -434,7 +442,13 @@ func (g *generator) largeObject() ref.Op {
 	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && g.oneIn(8):
 		return ref.Op{Kind: ref.DeleteSLO, Swift: true, Key: op.Key}
 	case layout == ref.Static && g.oneIn(4):
-		return pick(g.rng, g.put(g.otherKey()), ref.Op{Kind: ref.Delete, Key: g.otherKey()})
+		key := pick(g.rng, g.current(op.Key).Segments...).Key
+		if key == ref.Vault {
+			return ref.Op{}
+		}
+		return pick(g.rng, g.replace(key), g.replace(key), ref.Op{Kind: ref.Delete, Key: key})
+	case layout == ref.Static && g.oneIn(6):
+		return ref.Op{Kind: ref.Copy, Swift: true, Key: g.otherKey(), Source: op.Key}
 	case (layout == ref.Static || layout == ref.Dynamic) && !g.oneIn(3):
 		g.focus = op.Key
 		return g.read()
@@ -468,7 +482,10 @@ func (g *generator) keepSegments(op *ref.Op) {
 
 func (g *generator) symlink() ref.Op {
 	if g.focus = g.keys[0]; g.current(g.focus).Layout == ref.Symlink && !g.oneIn(4) {
-		return pick(g.rng, g.read(), g.read(), g.put(g.otherKey()))
+		if target := g.current(g.focus).Source; target != ref.Vault && g.oneIn(2) {
+			return g.put(target)
+		}
+		return g.read()
 	}
 	op := ref.Op{Kind: ref.PutSymlink, Swift: true, Key: g.focus, Source: pick(g.rng, g.otherKey(), g.otherKey(), g.otherKey(), ref.Vault)}
 	if op.Source != ref.Vault && g.current(op.Source).Step == 0 && !g.oneIn(4) {
@@ -572,6 +589,10 @@ func (g *generator) access() ref.Op {
 		id := pick(g.rng, steps...)
 		user := pick(g.rng, ref.Guest, ref.Guest, ref.Anonymous, ref.Anonymous, ref.Owner)
 		return ref.Op{Kind: ref.GetPart, Swift: user != ref.Owner, User: user, Key: g.state.Uploads[id].Key, Upload: id}
+	case g.oneIn(8) && !g.has(largeObjects):
+		return ref.Op{Kind: ref.DeleteMany, Batch: []ref.Op{{Kind: ref.Delete, Key: g.focus}}}
+	case g.oneIn(6) && g.has(swiftAPI):
+		return ref.Op{Kind: ref.Copy, Swift: true, Key: g.focus, Source: ref.Vault}
 	case g.oneIn(2):
 		return g.basic()
 	}

@@ -21,6 +21,8 @@ type task interface {
 	buckets() int
 	// favours returns features that half of the buckets should have.
 	favours() []string
+	// adapt changes the script of a new bucket.
+	adapt(*generator)
 	// usesBudget reports that the task costs one replica, so that nothing else may fail.
 	usesBudget() bool
 	// daemons returns the daemons that the task adds to the repair, and options their options for a pass.
@@ -52,6 +54,7 @@ type idle struct{ *run }
 func (t idle) configure(c cluster.Config) cluster.Config                      { return harness.VaryEncryption(t.world, c) }
 func (idle) buckets() int                                                     { return buckets }
 func (idle) favours() []string                                                { return nil }
+func (idle) adapt(*generator)                                                 {}
 func (idle) usesBudget() bool                                                 { return false }
 func (idle) daemons() []daemon.Kind                                           { return nil }
 func (idle) options(_ daemon.Kind, given map[string]string) map[string]string { return given }
@@ -80,8 +83,9 @@ type diskLoss struct {
 	corrupt bool
 }
 
-func (*diskLoss) usesBudget() bool  { return true }
-func (*diskLoss) favours() []string { return []string{conditions} }
+func (*diskLoss) adapt(g *generator) { g.bulky = true } // small objects are verified before they are sent
+func (*diskLoss) usesBudget() bool   { return true }
+func (*diskLoss) favours() []string  { return []string{conditions} }
 
 func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 	rng := t.world.Stream("disk")
@@ -90,7 +94,7 @@ func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 		e = t.drawEvent(rng, p.victim, pick(rng, "disk-wipe", "disk-wipe", "disk-rot"))
 	}
 	if t.corrupt = e.Kind != "disk-wipe"; t.corrupt {
-		e.Args = map[string]string{"files": strconv.Itoa(1 + rng.IntN(12)), "how": pick(rng, "page", "cut", "gone")}
+		e.Args = map[string]string{"files": strconv.Itoa(1 + rng.IntN(30)), "how": pick(rng, "page", "cut", "gone")}
 		if e.Kind != "database-rot" {
 			delete(e.Args, "how")
 		}
@@ -105,8 +109,12 @@ func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 		}
 	}
 	if rng.IntN(3) > 0 {
+		repair := pick(rng, nil, func() {
+			t.sweep(ctx, sweep{kind: daemon.ObjectAuditor})
+			t.sweep(ctx, sweep{kind: daemon.ObjectReplicator})
+		})
 		for _, b := range t.run.buckets {
-			b.readCorrupt(ctx)
+			b.readCorrupt(ctx, repair)
 		}
 	}
 	for _, kind := range auditors { // Swift does not verify ranges, so clients must wait for the auditors
@@ -130,6 +138,13 @@ func (t rebalance) begin(ctx context.Context, p *phase) error {
 	_, err := t.loseReplica(ctx, p, e)
 	time.Sleep(ringReload)
 	return err
+}
+
+// overlap lets nodes with different rings move partitions to each other.
+func (t rebalance) overlap(ctx context.Context, p *phase, turn int) {
+	if turn%3 == 1 && turn > t.taskTurn() && t.part(p, "turn %d: a pass of each object-replicator, all at once", turn) {
+		t.sweep(ctx, sweep{kind: daemon.ObjectReplicator, atOnce: true})
+	}
 }
 
 func (rebalance) finish(context.Context) error { time.Sleep(ringReload); return nil }
@@ -228,7 +243,11 @@ func (t *accountDeletion) begin(ctx context.Context, _ *phase) (err error) {
 // overlap deletes the account amid the faults. If that fails, it tries again in the next turn.
 func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
 	if turn >= 2 && t.part(p, "turn %d: the account is deleted and reaped", turn) {
-		_, _, _ = t.admin.Do(ctx, http.MethodDelete, "", "", nil)                                  // the repair must complete a deletion that any replica has
+		begun := t.world.Now()
+		status, _, _ := t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
+		if status >= 500 && t.outages.only(lowSpace, begun) {
+			t.violate("model/unavailable", harness.DeletedAccount, "the deletion of an account gets %d, although the disks are only short of space", status)
+		}
 		_, _, _ = t.admin.Do(ctx, http.MethodPut, fmt.Sprint("/plain/late", turn), "content", nil) // a proxy may still accept it
 		if turn%3 == 0 {
 			t.sweep(ctx, sweep{kind: daemon.AccountReaper})

@@ -11,6 +11,7 @@ import (
 	"apus/faults/catalog"
 	"apus/faults/plan"
 	"apus/impl/event"
+	"apus/sim/cluster"
 	"apus/sim/reference"
 )
 
@@ -125,7 +126,7 @@ func (o *outages) interrupted(since time.Duration) bool {
 }
 
 func (o *outages) apply(ctx context.Context, out outage) error {
-	undo, err := o.run.cluster.Apply(ctx, out.Event)
+	undo, err := o.begin(ctx, out.Event)
 	o.add(&period{outage: out, health: out.health, undo: undo})
 	o.run.countFault(out.Kind)
 	o.run.note("fault begins: %v", out.Event)
@@ -190,9 +191,24 @@ func (o *outages) victim() (node string) {
 	return node
 }
 
-// onlyFull reports whether disks have been full since a time, and nothing else has failed in the run.
-func (o *outages) onlyFull(since time.Duration) bool {
-	full := func(p *period) bool { return p.Kind == "disk-full" }
-	other := func(p *period) bool { return !full(p) && !p.limited }
-	return slices.ContainsFunc(o.since(since), full) && !slices.ContainsFunc(o.since(0), other)
+// only reports whether there has been a fault of one kind since a time, and none of another kind.
+func (o *outages) only(kind string, since time.Duration) bool {
+	periods := slices.DeleteFunc(o.since(since), func(p *period) bool { return p.limited })
+	return len(periods) > 0 && !slices.ContainsFunc(periods, func(p *period) bool { return p.Kind != kind })
+}
+
+// lowSpace is the kind of outage in which a disk has less free space than the reserve.
+const (
+	lowSpace = "disk-reserve"
+	reserve  = 1 << 30
+)
+
+func (o *outages) begin(ctx context.Context, e plan.Event) (undo func(context.Context) error, err error) {
+	if e.Kind != lowSpace {
+		return o.run.cluster.Apply(ctx, e)
+	}
+	name, device := catalog.Split(e.Target)
+	d := o.run.cluster.Device(slices.IndexFunc(o.run.cluster.Nodes(), func(n cluster.Node) bool { return n.Name == name }), device)
+	d.SetSize(reserve)
+	return func(context.Context) error { d.SetSize(0); return nil }, nil
 }

@@ -73,6 +73,7 @@ func (r *run) drawPhase(number int) *phase {
 		p.age = 8 * day // more than reclaim_age
 	}
 	p.sweeps = r.drawSweeps(rng)
+	_, deletesAccount := r.task.(*accountDeletion)
 	switch {
 	case number == phases && r.taskTurn() > 0:
 	case number == phases && r.task.usesBudget():
@@ -80,9 +81,10 @@ func (r *run) drawPhase(number int) *phase {
 	case r.mode == calm:
 	case rng.IntN(4) == 0:
 		r.drawBlackouts(rng, p)
-	case r.mode == beyond && rng.IntN(8) == 0:
+	case r.mode == beyond && (rng.IntN(6) == 0 || deletesAccount && number == phases):
+		kind, from := pick(rng, "disk-full", lowSpace, lowSpace), 1+rng.IntN(turnsPerPhase/2)
 		for _, n := range r.cluster.Nodes() {
-			p.outages = append(p.outages, outage{r.drawEvent(rng, n.Name, "disk-full"), turnsPerPhase / 2, afterOutages, reference.Degraded})
+			p.outages = append(p.outages, outage{plan.Event{Kind: kind, Target: n.Name + "/" + n.Devices[0]}, from, afterOutages, reference.Degraded})
 		}
 	default:
 		r.drawOutages(rng, p)

@@ -35,16 +35,19 @@ type replicaLog struct {
 	// moving counts the passes in progress that may move or remove copies, and moves all so far.
 	moving, moves int
 	// stamps holds the timestamps of all uploads. A zero one stands for a conditional write.
-	stamps  map[swift.Path][]swift.Timestamp
-	puts    map[string][]replicaWrite  // by the tag of the client's request
-	errors  map[string]event.NodeError // likewise
-	reports map[string]bool            // the counts of containers that account servers have accepted
-	syncs   int                        // SSYNC requests
+	stamps    map[swift.Path][]swift.Timestamp
+	deletions map[swift.Path][]swift.Timestamp
+	reads     map[string][]replicaRead   // by the tag of the client's request
+	puts      map[string][]replicaWrite  // likewise
+	errors    map[string]event.NodeError // likewise
+	reports   map[string]bool            // the counts of containers that account servers have accepted
+	syncs     int                        // SSYNC requests
 }
 
 func newReplicaLog(r *run) *replicaLog {
 	return &replicaLog{
 		run: r, newest: map[replica]swift.Timestamp{}, stamps: map[swift.Path][]swift.Timestamp{},
+		deletions: map[swift.Path][]swift.Timestamp{}, reads: map[string][]replicaRead{},
 		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, reports: map[string]bool{},
 	}
 }
@@ -77,11 +80,17 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 		l.syncs++
 	case kind == daemon.ObjectServer && req.Method == http.MethodPut:
 		l.stamps[w.object] = append(l.stamps[w.object], at)
+	case kind == daemon.ObjectServer && req.Method == http.MethodDelete:
+		l.deletions[w.object] = append(l.deletions[w.object], at)
 	case req.Method == caspaxos.MethodAccept:
+		l.deletions[w.object] = append(l.deletions[w.object], at)
 		l.stamps[w.object] = append(l.stamps[w.object], swift.Timestamp{})
 	}
 	floor, moves := l.newest[w.replica], l.moves
 	return func(resp *web.Response) {
+		if kind == daemon.ObjectServer && req.Method == http.MethodGet {
+			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.object, resp)
+		}
 		if l.served(w, req.Header, resp.Status, moves) && !floor.IsZero() {
 			l.run.checkOrder(w, floor, resp)
 		}
@@ -140,7 +149,41 @@ func (l *replicaLog) invented(seen *check.Seen) (found []check.Violation) {
 				"%s has data with the timestamp %s, which no upload has had", rec.Device, rec.Timestamp.Internal())})
 		}
 	}
+	for _, p := range slices.SortedFunc(maps.Keys(l.deletions), func(a, b swift.Path) int { return cmp.Compare(a.String(), b.String()) }) {
+		source, mirrored := p, false
+		source.Container, mirrored = strings.CutSuffix(p.Container, "-mirror")
+		if i := slices.IndexFunc(l.deletions[p], func(at swift.Timestamp) bool { return !slices.Contains(l.deletions[source], at) }); mirrored && i >= 0 {
+			found = append(found, check.Violation{Property: "copies", Kind: "invented", Path: p.String(), Text: fmt.Sprintf(
+				"container sync has sent a deletion with the timestamp %s, which no deletion of the source has had", l.deletions[p][i].Internal())})
+		}
+	}
 	return found
+}
+
+// replicaRead is the response of an object server to a GET.
+type replicaRead struct {
+	object swift.Path
+	status int
+	at     swift.Timestamp
+}
+
+func (l *replicaLog) noteRead(tag string, object swift.Path, resp *web.Response) {
+	at, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp)) // zero if it has nothing
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reads[tag] = append(l.reads[tag], replicaRead{object, resp.Status, at})
+}
+
+// checkSelection reports a download that is older than a tombstone which the proxy had seen before it.
+func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
+	served, err := swift.ParseTimestamp(rec.Result.Timestamp)
+	first := slices.IndexFunc(reads, func(r replicaRead) bool { return r.status/100 == 2 })
+	if err != nil || first < 1 || e.bucket.generator.cfg.Coded || slices.ContainsFunc(reads, func(r replicaRead) bool { return r.object != reads[0].object }) {
+		return
+	}
+	if reads[0].status == http.StatusNotFound && reads[0].at.Ticks() > served.Ticks() {
+		e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v has the timestamp %s, although the first replica has a tombstone from %s", e.bucket.Name, rec, served.Internal(), reads[0].at.Internal())
+	}
 }
 
 func (l *replicaLog) wasReported(p swift.Path, u check.Usage) bool {
@@ -204,6 +247,9 @@ func (r *run) checkRows(ctx context.Context) error {
 		}
 	}
 	for _, d := range seen.Databases {
+		if d.Damage != "" && !r.outages.hasHad("disk-", "database-") {
+			r.violate("copies/lost", d.Device.String(), "a power cut has corrupted a database: %s", d.Damage)
+		}
 		add(d.Device.Node, swift.Path{Account: d.Account, Container: d.Container}, d.Put)
 	}
 	for _, row := range seen.Rows {
@@ -244,9 +290,12 @@ func (r *run) findLost() (*replicaWrite, []file) {
 func (e *exchange) checkReplicas(alone bool) {
 	r, rec, tag := e.bucket.run, e.records[0], e.bucket.tag(e.Op)
 	r.replicas.mu.Lock()
-	puts := r.replicas.puts[tag]
+	puts, reads := r.replicas.puts[tag], r.replicas.reads[tag]
 	blame, blamed := r.replicas.errors[tag]
 	r.replicas.mu.Unlock()
+	if rec.Health == reference.Healthy && e.trap.Target() == "" && alone {
+		e.checkSelection(rec, reads)
+	}
 	blamed = blamed && !r.outages.hasHad("power-cut", "net-", "partition") // which leave dead connections in the pools
 	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
 		r.violate("nodes/blamed", e.bucket.Name, "%s: during %v the proxy counted an error against %s, although no node had a fault: %s", e.bucket.Name, rec, blame.Node, blame.Reason)

@@ -189,6 +189,9 @@ func (g *generator) round(n int, disturbed bool) round {
 			break
 		}
 	}
+	if n > 1 && len(r) == 1 && r[0].Kind == reference.CreateBucket && g.oneIn(2) {
+		r = append(r, g.number(r[0].Op))
+	}
 	g.before = g.state
 	for _, s := range r {
 		g.predict(s.Op)
@@ -347,8 +350,9 @@ func (g *generator) holdUp(s *step, faults []message.Fault) {
 
 func (g *generator) disturb(s *step, faults []message.Fault) {
 	f := pick(g.rng, faults...)
-	if i := slices.IndexFunc(faults, func(f message.Fault) bool { return f.Effect == message.Truncate }); i >= 0 && s.Kind == reference.Get && g.oneIn(2) {
-		f = faults[i]
+	truncations := slices.DeleteFunc(slices.Clone(faults), func(f message.Fault) bool { return f.Effect != message.Truncate })
+	if len(truncations) > 0 && s.Kind == reference.Get && g.oneIn(2) {
+		f = pick(g.rng, truncations...)
 	}
 	if (f.Effect == message.FailLate || f.Effect == message.SpareLate) && s.Kind.Reads() {
 		f.Effect = message.Fail

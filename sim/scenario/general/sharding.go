@@ -29,6 +29,12 @@ func (t *sharding) configure(c cluster.Config) cluster.Config {
 func (*sharding) buckets() int      { return buckets - 1 }
 func (*sharding) favours() []string { return []string{listings, listings, "buckets"} }
 
+func (*sharding) adapt(g *generator) {
+	if !g.has(largeObjects) && !g.has(symlinks) {
+		g.keys = allKeys()
+	}
+}
+
 func (t *sharding) daemons() []daemon.Kind {
 	if t.threshold == "" {
 		return nil

@@ -28,6 +28,9 @@ func ProbeAccess(ctx context.Context, w *engine.World, c *cluster.Cluster) ([]ch
 		if e.Kind = []string{"service-down", "service-error", "service-slow"}[rng.IntN(3)]; e.Kind == "service-slow" {
 			e.Args = map[string]string{"delay": "10s"}
 		}
+		if name == brokerName && rng.IntN(2) == 0 {
+			e.Kind, e.For, e.Args = "service-down", 2*time.Minute, nil
+		}
 		if c.Service(name) != nil {
 			faults = append(faults, e)
 		}
