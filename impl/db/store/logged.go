@@ -19,6 +19,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/storage/redolog"
+	"apus/impl/swift"
 )
 
 // Object rows become durable in their device's write-ahead log, and reach the pending file or
@@ -52,6 +53,7 @@ type device struct {
 	flusher      *redolog.Debouncer // schedules writeLogged
 	flushMu      ctxMutex           // held during writeLogged
 	logDirSynced atomic.Bool        // the log directory exists durably
+	contended    sync.Map           // the directories whose last replay has failed on another process's lock
 	logged       struct {
 		sync.Mutex
 		dbs map[*db]bool // databases with logged rows; they are pinned
@@ -193,6 +195,11 @@ func (d *device) Replay(record []byte, durably bool) (name string, err error) {
 		}
 		return x.syncPending()
 	})
+	if swift.Is(err, swift.Unavailable) {
+		d.contended.Store(path.Dir(file), nil)
+	} else {
+		d.contended.Delete(path.Dir(file))
+	}
 	if notExist(err) { // it was removed meanwhile
 		return "", nil
 	}

@@ -3,6 +3,7 @@ package store
 import (
 	"container/list"
 	"context"
+	"path"
 	"sync"
 	"time"
 
@@ -73,7 +74,7 @@ func (p *Pool) NumOpen() int {
 	return len(p.mu.open)
 }
 
-// acquire pins a database until release. With an error of kind NoDevice it still returns the
+// acquire pins a database until release. Together with an error it may still return the
 // database, for reading only: the device's write-ahead log has not been replayed yet.
 func (p *Pool) acquire(k *broker.Kind, file string) (*db, error) {
 	d := p.get(k, file)
@@ -81,7 +82,11 @@ func (p *Pool) acquire(k *broker.Kind, file string) (*db, error) {
 		return nil, swift.E("broker.acquire", file, swift.Unavailable, context.Canceled)
 	}
 	if err := d.device.ready(file); err != nil {
-		return d, swift.E("broker.acquire", file, swift.NoDevice, err)
+		kind := swift.NoDevice
+		if _, contended := d.device.contended.Load(path.Dir(file)); contended { // proxies stop using a device after a 507
+			kind = swift.Unavailable
+		}
+		return d, swift.E("broker.acquire", file, kind, err)
 	}
 	return d, nil
 }
