@@ -64,6 +64,9 @@ func (h *lifecycleHandler) putBucketLifecycle() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, err := h.call.container(h.call.bucket); err != nil {
+		return nil, err
+	}
 	// Rules must not become visible without their entry. An expirer that sees no rules yet may drop it again.
 	if err := h.register(); err != nil {
 		return nil, err
