@@ -27,6 +27,18 @@ func addHealthyCluster(s *stored) {
 func TestHealed(t *testing.T) {
 	const age = 1000 * time.Second
 	setTombstone := func(r *Record, at swift.Timestamp) { r.Tombstone, r.Timestamp, r.Metadata = true, at, nil }
+	unlist := func(s *stored) {
+		for i := range s.rows {
+			s.rows[i].Deleted = true
+		}
+		for i := range s.databases {
+			d := &s.databases[i]
+			d.Usage = Usage{}
+			for j := range d.Listed {
+				d.Listed[j].Usage = Usage{}
+			}
+		}
+	}
 	for _, tc := range []struct {
 		name  string
 		build func(s *stored)
@@ -48,26 +60,22 @@ func TestHealed(t *testing.T) {
 			setTombstone(&s.records[0], s.tick(-2000))
 			setTombstone(&s.records[1], s.tick(-2000))
 			s.records = s.records[:2]
-			for i := range s.rows {
-				s.rows[i].Deleted = true
-			}
+			unlist(s)
 		}, ""},
 		{"one replica has lost a recent deletion", func(s *stored) {
 			setTombstone(&s.records[0], s.tick(5))
 			setTombstone(&s.records[1], s.tick(5))
 			s.records = s.records[:2]
-			for i := range s.rows {
-				s.rows[i].Deleted = true
-			}
+			unlist(s)
 		}, "missing"},
 		{"it should have expired", func(s *stored) {
 			for i := range s.records {
 				s.records[i].Metadata["X-Delete-At"] = s.tick(10).Normal()[:10]
 			}
 		}, "expired"},
-		{"one replica lists nothing", func(s *stored) { s.rows = s.rows[1:] }, "missing"},
-		{"one lists another size", func(s *stored) { s.rows[0].Size = 3 }, "wrong"},
-		{"one lists too much", func(s *stored) { s.row(2, 1, 3).Name = "other" }, "ghost"},
+		{"one replica lists nothing", func(s *stored) { s.rows = s.rows[1:] }, "missing usage"},
+		{"one lists another size", func(s *stored) { s.rows[0].Size = 3 }, "usage wrong"},
+		{"one lists too much", func(s *stored) { s.row(2, 1, 3).Name = "other" }, "ghost usage"},
 		{"a replica is missing", func(s *stored) { s.databases = s.databases[2:] }, "missing"},
 		{"one is a handoff", func(s *stored) {
 			*s.replica(4) = Database{Device: s.device(4), Account: "AUTH_test", Container: "c", Handoff: true, Put: s.tick(1)}
@@ -89,7 +97,7 @@ func TestHealed(t *testing.T) {
 			for i := range s.databases {
 				s.databases[i].Policy = 1
 			}
-		}, "ghost orphan"},
+		}, "ghost orphan usage"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := &stored{hist: newHist()}
