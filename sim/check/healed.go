@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/client/metaupdate"
 	"apus/impl/swift"
 	"apus/sim/model"
 )
@@ -142,12 +143,14 @@ func (j *healedChecker) checkReplicas(name string, newest *Record, records []*Re
 }
 
 // plainMetadata returns the metadata without its ciphertext. That differs between replicas while a
-// root secret is replaced, and if two requests have archived the same object.
+// root secret is replaced, and if two requests have archived the same object. It also omits the
+// phase and nonce of a metadata update, which clients never see.
 func (r *Record) plainMetadata() map[string]string {
 	m := maps.Clone(r.Metadata)
 	maps.DeleteFunc(m, func(name, value string) bool {
 		return strings.Contains(name, "-Sysmeta-Crypto-") || strings.Contains(value, cryptoMetaMarker)
 	})
+	delete(m, metaupdate.PhaseHeader)
 	return m
 }
 
