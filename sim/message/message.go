@@ -101,9 +101,9 @@ type Injector struct {
 	// it returns is called with the response, before a fault changes that.
 	Serving func(machine string, kind daemon.Kind, req *web.Request) func(*web.Response)
 
-	mu    sync.Mutex
-	traps map[string]*Trap // by tag
-	noise *Noise
+	mu     sync.Mutex
+	traps  map[string]*Trap // by tag
+	noises []*Noise
 }
 
 // Trap counts the sub-requests of one client's request, and applies a fault to one of them.

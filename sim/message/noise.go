@@ -3,6 +3,7 @@ package message
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"apus/impl/daemon"
 )
@@ -30,11 +31,11 @@ func (n Noise) String() string {
 func (in *Injector) SetNoise(n Noise) (end func() int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	n.rng, in.noise = rand.New(rand.NewPCG(n.Seed, 0)), &n
+	n.rng, in.noises = rand.New(rand.NewPCG(n.Seed, 0)), append(in.noises, &n)
 	return func() int {
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		in.noise = nil
+		in.noises = slices.DeleteFunc(in.noises, func(other *Noise) bool { return other == &n })
 		return n.hits
 	}
 }
@@ -43,10 +44,11 @@ func (in *Injector) SetNoise(n Noise) (end func() int) {
 func (in *Injector) disturbs(ofDaemon bool, server daemon.Kind) Effect {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	n := in.noise
-	if n == nil || !ofDaemon || n.Server != "" && n.Server != server || n.rng.IntN(n.OneIn) != 0 {
-		return ""
+	for _, n := range in.noises {
+		if ofDaemon && (n.Server == "" || n.Server == server) && n.rng.IntN(n.OneIn) == 0 {
+			n.hits++
+			return n.Effect
+		}
 	}
-	n.hits++
-	return n.Effect
+	return ""
 }

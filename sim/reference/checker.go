@@ -114,7 +114,7 @@ func (c *Checker) Check(round ...*Record) error {
 			c.posts[r.Key] = append(c.posts[r.Key], r.Step)
 		}
 		c.partial = c.partial || (r.Kind == CreateBucket || r.Setting == VersioningSetting || r.Kind == CreateUpload) && r.Health != Healthy
-		c.halfDeleted = c.halfDeleted && (r.Kind != CreateBucket || !r.Result.OK()) || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Health == Degraded
+		c.halfDeleted = c.halfDeleted && (r.Kind != CreateBucket || !r.Result.OK()) || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Health == Degraded && (c.diverged || slices.ContainsFunc(c.states, isEmpty))
 		c.noteDoubts(r)
 		c.noteRollback(r, round)
 		c.diverged = c.diverged || r.splitsReplicas() || competes(r, round)
@@ -137,12 +137,18 @@ func (c *Checker) Check(round ...*Record) error {
 	case len(s.states) > maxStates:
 		return Undefined("too many possible states")
 	}
-	if c.halfDeleted && slices.ContainsFunc(s.states, func(b *Bucket) bool { return len(b.Keys) == 0 }) {
+	if !c.diverged && len(round) == 1 && round[0].Kind == HeadBucket && round[0].Result.OK() && round[0].Result.Fields[Count] == "0" && !slices.ContainsFunc(s.states, hasKeys) {
+		c.halfDeleted = false // it would have won by now
+	}
+	if c.halfDeleted && slices.ContainsFunc(s.states, isEmpty) {
 		s.extend([]*Bucket{{}}, nil)
 	}
 	c.states, c.past = s.states, append(c.past, distinct(s.visited, c.past)...)
 	return nil
 }
+
+func isEmpty(b *Bucket) bool { return len(b.Keys) == 0 }
+func hasKeys(b *Bucket) bool { return !isEmpty(b) }
 
 // competes reports whether a request may miss some replicas because of another write of its key. A
 // replica refuses a conditional write if it has promised itself to another, and a POST if it lacks the object.
@@ -390,7 +396,7 @@ func (x *execution) run() Result {
 		x.indefinite = x.indefinite || got.Status == http.StatusConflict || keepsVersion
 	}
 	want := rules[x.Kind](x)
-	if x.Bulk && x.Swift && want.Status == http.StatusNotFound {
+	if (x.Bulk && x.Swift || x.Kind == DeleteSLO) && want.Status == http.StatusNotFound {
 		return success()
 	}
 	return want

@@ -76,6 +76,8 @@ type Record struct {
 	// Abandoned reports that the interruption was only a client that disconnected. The proxy
 	// then finishes a change that it has begun.
 	Abandoned bool
+	// Handoffs reports that no primary has stored an upload of the request.
+	Handoffs bool
 	// Delayed reports that a sub-request was held up.
 	Delayed bool
 }

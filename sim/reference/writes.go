@@ -204,7 +204,7 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 	}
 	l := majority
 	switch {
-	case x.Swift && !x.Strong && x.Health == Degraded && x.maybe(): // only handoffs have evaluated it
+	case x.Swift && !x.Strong && x.Handoffs && x.maybe():
 		return Result{}, true
 	case x.Swift:
 		l = anyReplica

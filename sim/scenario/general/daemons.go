@@ -90,7 +90,7 @@ func (r *run) excuses(v check.Violation) bool {
 	if !r.buckets[i].unchecked {
 		r.world.Mark("not checked further: a failed write has reached no container")
 	}
-	r.buckets[i].unchecked = true
+	r.buckets[i].unchecked, r.excused = true, true
 	return true
 }
 

@@ -138,6 +138,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 	remark += [...]string{"", "  [impaired]", "  [degraded]"}[health]
 	for _, rec := range e.records {
 		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
+		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.bucket.tag(e.Op))
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {

@@ -73,6 +73,7 @@ type run struct {
 	changedAt     time.Time     // of the last write by a client or a daemon, on the cluster's clocks
 	skipped       time.Duration // by advancing the clocks
 	crashed       bool          // a node may have lost unsynced data since the last check of its databases
+	excused       bool          // an object may lack its row, or a row its object
 	handoffCopies int           // the copies that must exist before a handoff deletes its own
 
 	mu       sync.Mutex // guards the following

@@ -73,7 +73,7 @@ func (r *run) awaitHealth(ctx context.Context) error {
 		if healthy || err != nil {
 			return err
 		}
-		if r.skipped >= harness.HealReclaimAge && r.outages.hasHad("database-rot") && strings.Contains(output, `"lost"`) {
+		if r.skipped >= harness.HealReclaimAge && r.outages.hasHad("database-rot") && len(lostItems(output)) > 0 {
 			r.world.Mark("not checked further: a corrupt database may be the last copy of a deleted container")
 			break
 		}
@@ -124,7 +124,8 @@ func (r *run) checkLossIsReported(ctx context.Context) error {
 		}
 	}
 	code, output := r.cluster.RunTool(ctx, "proxy1", healthreport.Run, "--json")
-	if r.report.Checks++; code == 0 || !strings.Contains(output, `"lost"`) {
+	quarantined := lost != object || index == 0 // fragments were removed instead, and only quarantined items are listed as lost
+	if r.report.Checks++; code == 0 || quarantined && !slices.Contains(lostItems(output), r.cluster.Hasher().Hash(lost).String()) {
 		r.violate("health/green", lost.String(), "all copies of %s are destroyed, but apus health reports %s", lost, output)
 	}
 	return err
@@ -142,4 +143,16 @@ func (r *run) destroy(name string) (err error) {
 		}
 	}
 	return err
+}
+
+// lostItems returns the hashes that the output of "apus health --json" reports as lost.
+func lostItems(output string) (hashes []string) {
+	var reports []struct{ Rings []struct{ Lost []string } }
+	_ = json.Unmarshal([]byte(output), &reports) // invalid output reports none
+	for _, report := range reports {
+		for _, ring := range report.Rings {
+			hashes = append(hashes, ring.Lost...)
+		}
+	}
+	return hashes
 }

@@ -86,7 +86,9 @@ func (r *run) readVariations() error {
 		rng := rand.New(rand.NewPCG(n, 0))
 		phase, bucket := 1+rng.IntN(phases), rng.IntN(buckets)
 		if r.mode == exhaustive {
-			phase, bucket = 1, bucket%scriptsPerRun
+			bucket %= scriptsPerRun
+			r.variations[pick(rng, faultsStream(bucket), scriptStream(bucket, 1))] = " " + text
+			continue
 		}
 		r.variations[pick(rng, faultsStream(phase), scriptStream(bucket, phase))] = " " + text
 	}

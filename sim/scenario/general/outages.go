@@ -97,7 +97,7 @@ type period struct {
 	to         time.Duration // 0 while it lasts
 	health     reference.Health
 	interrupts bool // any request may get no response
-	limited    bool // a proxy skips a node
+	limited    bool // a proxy skips a node that is full or unmounted
 	undo       func(context.Context) error
 }
 

@@ -1,17 +1,12 @@
 package general
 
 import (
-	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"apus/impl/daemon"
 	"apus/impl/event"
@@ -20,8 +15,6 @@ import (
 	"apus/impl/web"
 	"apus/sim/check"
 	"apus/sim/message"
-	"apus/sim/reference"
-	"apus/sim/scenario/harness"
 )
 
 // replicaLog records what single storage servers do, because replication hides their errors from clients.
@@ -33,7 +26,7 @@ type replicaLog struct {
 	kept   []replicaWrite
 	newest map[replica]swift.Timestamp
 	// moving counts the passes in progress that may move or remove copies, and moves all so far.
-	moving, moves int
+	moving, moves map[daemon.Kind]int
 	// stamps holds the timestamps of all uploads. A zero one stands for a conditional write.
 	stamps    map[swift.Path][]swift.Timestamp
 	deletions map[swift.Path][]swift.Timestamp
@@ -46,7 +39,8 @@ type replicaLog struct {
 
 func newReplicaLog(r *run) *replicaLog {
 	return &replicaLog{
-		run: r, newest: map[replica]swift.Timestamp{}, stamps: map[swift.Path][]swift.Timestamp{},
+		run: r, moving: map[daemon.Kind]int{}, moves: map[daemon.Kind]int{},
+		newest: map[replica]swift.Timestamp{}, stamps: map[swift.Path][]swift.Timestamp{},
 		deletions: map[swift.Path][]swift.Timestamp{}, reads: map[string][]replicaRead{},
 		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, reports: map[string]bool{},
 	}
@@ -86,7 +80,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 		l.deletions[w.object] = append(l.deletions[w.object], at)
 		l.stamps[w.object] = append(l.stamps[w.object], swift.Timestamp{})
 	}
-	floor, moves := l.newest[w.replica], l.moves
+	floor, moves := l.newest[w.replica], l.moves[kind]
 	return func(resp *web.Response) {
 		if kind == daemon.ObjectServer && req.Method == http.MethodGet {
 			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.object, resp)
@@ -101,7 +95,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 func (l *replicaLog) served(w replicaWrite, h http.Header, status, moves int) (undisturbed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	undisturbed = l.moving == 0 && l.moves == moves
+	undisturbed = l.moving[w.server] == 0 && l.moves[w.server] == moves
 	stored := map[string]int{http.MethodPut: http.StatusCreated, http.MethodPost: http.StatusAccepted, http.MethodDelete: http.StatusNoContent}
 	switch {
 	case w.server == daemon.AccountServer && w.method == http.MethodPut && w.object.Container != "" && status/100 == 2:
@@ -119,47 +113,6 @@ func (l *replicaLog) served(w replicaWrite, h http.Header, status, moves int) (u
 	return undisturbed
 }
 
-// checkOrder reports a response of an object server that ignores a write which it had acknowledged before.
-// A fragment is exempt: the next one may never be committed.
-func (r *run) checkOrder(w replicaWrite, floor swift.Timestamp, resp *web.Response) {
-	if w.policy != "0" || r.outages.hasHad("disk-") || r.reclaimable(copies{newest: floor.Internal(), tombstone: true}) {
-		return
-	}
-	has, _ := swift.ParseTimestamp(cmp.Or(resp.Header.Get(swift.BackendDataTimestamp), resp.Header.Get(swift.BackendTimestamp))) // zero if it has nothing
-	reads := w.method == http.MethodGet || w.method == http.MethodHead
-	switch {
-	case reads && (resp.Status == http.StatusOK || resp.Status == http.StatusNotFound) && has.Before(floor):
-	case w.method == http.MethodPut && resp.Status == http.StatusCreated && w.at.Before(floor):
-		has = w.at
-	default:
-		return
-	}
-	r.violate("copies/order", w.object.String(), "%s has acknowledged a write of %q with the timestamp %s, but responds to a %s with %d and the timestamp %s",
-		w.node, w.object, floor.Internal(), w.method, resp.Status, has.Internal())
-}
-
-// invented reports objects with a timestamp that no upload has had.
-func (l *replicaLog) invented(seen *check.Seen) (found []check.Violation) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, rec := range seen.Records {
-		p, err := swift.ParsePath(rec.Metadata["name"])
-		if stamps := l.stamps[p]; err == nil && !rec.Tombstone && !slices.Contains(stamps, rec.Timestamp) && !slices.Contains(stamps, swift.Timestamp{}) {
-			found = append(found, check.Violation{Property: "copies", Kind: "invented", Path: p.String(), Text: fmt.Sprintf(
-				"%s has data with the timestamp %s, which no upload has had", rec.Device, rec.Timestamp.Internal())})
-		}
-	}
-	for _, p := range slices.SortedFunc(maps.Keys(l.deletions), func(a, b swift.Path) int { return cmp.Compare(a.String(), b.String()) }) {
-		source, mirrored := p, false
-		source.Container, mirrored = strings.CutSuffix(p.Container, "-mirror")
-		if i := slices.IndexFunc(l.deletions[p], func(at swift.Timestamp) bool { return !slices.Contains(l.deletions[source], at) }); mirrored && i >= 0 {
-			found = append(found, check.Violation{Property: "copies", Kind: "invented", Path: p.String(), Text: fmt.Sprintf(
-				"container sync has sent a deletion with the timestamp %s, which no deletion of the source has had", l.deletions[p][i].Internal())})
-		}
-	}
-	return found
-}
-
 // replicaRead is the response of an object server to a GET.
 type replicaRead struct {
 	object swift.Path
@@ -174,18 +127,6 @@ func (l *replicaLog) noteRead(tag string, object swift.Path, resp *web.Response)
 	l.reads[tag] = append(l.reads[tag], replicaRead{object, resp.Status, at})
 }
 
-// checkSelection reports a download that is older than a tombstone which the proxy had seen before it.
-func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
-	served, err := swift.ParseTimestamp(rec.Result.Timestamp)
-	first := slices.IndexFunc(reads, func(r replicaRead) bool { return r.status/100 == 2 })
-	if err != nil || first < 1 || e.bucket.generator.cfg.Coded || slices.ContainsFunc(reads, func(r replicaRead) bool { return r.object != reads[0].object }) {
-		return
-	}
-	if reads[0].status == http.StatusNotFound && reads[0].at.Ticks() > served.Ticks() {
-		e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v has the timestamp %s, although the first replica has a tombstone from %s", e.bucket.Name, rec, served.Internal(), reads[0].at.Internal())
-	}
-}
-
 func (l *replicaLog) wasReported(p swift.Path, u check.Usage) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -198,181 +139,28 @@ func (l *replicaLog) noteError(e event.NodeError) {
 	l.errors[message.Tag(e.TxnID)] = e
 }
 
-// suspend forgets the writes so far, and those until end is called.
-func (l *replicaLog) suspend() (end func()) {
+// suspend forgets the writes so far of some kinds of server, by default all, and those until end is called.
+func (l *replicaLog) suspend(servers ...daemon.Kind) (end func()) {
+	if len(servers) == 0 {
+		servers = []daemon.Kind{daemon.ObjectServer, daemon.ContainerServer}
+	}
 	add := func(n int) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.kept, l.moving, l.moves = nil, l.moving+n, l.moves+1
-		clear(l.newest)
+		l.kept = slices.DeleteFunc(slices.Clone(l.kept), func(w replicaWrite) bool { return slices.Contains(servers, w.server) })
+		maps.DeleteFunc(l.newest, func(r replica, _ swift.Timestamp) bool { return slices.Contains(servers, r.server) })
+		for _, s := range servers {
+			l.moving[s] += n
+			l.moves[s]++
+		}
 	}
 	add(1)
 	return func() { add(-1) }
-}
-
-// checkAcknowledged reports a write that an object server has acknowledged and no longer has.
-func (r *run) checkAcknowledged(ctx context.Context) {
-	if r.crashed && r.outages.health(r.world.Now()) == reference.Healthy {
-		r.crashed = false
-		if err := errors.Join(r.checkRows(ctx), r.checkHashes(ctx, false)); err != nil {
-			r.violate("error", "", "reading the disks: %v", err)
-		}
-	}
-	w, files := r.findLost()
-	if w != nil { // a server replays its log when a request first uses a device that has come back
-		for _, n := range r.cluster.Nodes() {
-			_ = harness.BackendRequest(ctx, r.cluster, http.MethodHead, "http://"+n.IP+":6200/"+n.Devices[0]+"/0/a/c/o", nil) // it gets 404
-		}
-		time.Sleep(harness.DeviceRecoveryTimeout)
-		w, files = r.findLost()
-	}
-	if r.report.Checks++; w != nil {
-		r.violate("copies/lost", w.object.String(), "%s has acknowledged %s %q with the timestamp %s, but the files are %v", w.node, w.method, w.object, w.at.Internal(), files)
-	}
-}
-
-// checkRows reports a container or a row that a container server has acknowledged and no longer has.
-func (r *run) checkRows(ctx context.Context) error {
-	r.replicas.mu.Lock()
-	kept := r.replicas.kept
-	r.replicas.mu.Unlock()
-	seen, err := harness.ScanDisks(ctx, r.world, r.cluster, r.cluster.Snapshot())
-	if err != nil {
-		return err
-	}
-	has := map[replica]swift.Timestamp{}
-	add := func(node string, p swift.Path, at swift.Timestamp) {
-		if key := (replica{node: node, object: p}); at.After(has[key]) {
-			has[key] = at
-		}
-	}
-	for _, d := range seen.Databases {
-		if d.Damage != "" && !r.outages.hasHad("disk-", "database-") {
-			r.violate("copies/lost", d.Device.String(), "a power cut has corrupted a database: %s", d.Damage)
-		}
-		add(d.Device.Node, swift.Path{Account: d.Account, Container: d.Container}, d.Put)
-	}
-	for _, row := range seen.Rows {
-		add(row.Device.Node, swift.Path{Account: row.Account, Container: row.Container, Object: row.Name}, row.Timestamp)
-	}
-	for _, w := range kept {
-		if r.report.Checks++; w.server == daemon.ContainerServer && has[replica{node: w.node, object: w.object}].Before(w.at) && !r.failed() {
-			r.violate("copies/lost", w.object.String(), "the container server on %s has acknowledged %s %q with the timestamp %s, but no longer has it", w.node, w.method, w.object, w.at.Internal())
-		}
-	}
-	return nil
-}
-
-// findLost returns a write that a node without a fault lacks, and the files of its object.
-func (r *run) findLost() (*replicaWrite, []file) {
-	r.replicas.mu.Lock()
-	kept := r.replicas.kept
-	r.replicas.mu.Unlock()
-	files := r.findFiles()
-	for _, w := range kept {
-		if w.server != daemon.ObjectServer {
-			continue
-		}
-		dir := strings.TrimSuffix("objects-"+w.policy, "-0")
-		covers := func(f file) bool {
-			at, _, ext := splitName(f.name)
-			return f.node == w.node && at >= w.at.Normal() && (ext != ".meta" || w.method == http.MethodPost)
-		}
-		all := files[path.Join(dir, r.cluster.Hasher().Hash(w.object).String())]
-		if !slices.ContainsFunc(all, covers) && !r.outages.affects(w.node) && !r.reclaimable(copies{newest: w.at.Internal(), tombstone: true}) {
-			return &w, all
-		}
-	}
-	return nil, nil
-}
-
-// checkReplicas checks what the object servers did for a request that has been classified.
-func (e *exchange) checkReplicas(alone bool) {
-	r, rec, tag := e.bucket.run, e.records[0], e.bucket.tag(e.Op)
-	r.replicas.mu.Lock()
-	puts, reads := r.replicas.puts[tag], r.replicas.reads[tag]
-	blame, blamed := r.replicas.errors[tag]
-	r.replicas.mu.Unlock()
-	if rec.Health == reference.Healthy && e.trap.Target() == "" && alone {
-		e.checkSelection(rec, reads)
-	}
-	blamed = blamed && !r.outages.hasHad("power-cut", "net-", "partition") // which leave dead connections in the pools
-	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
-		r.violate("nodes/blamed", e.bucket.Name, "%s: during %v the proxy counted an error against %s, although no node had a fault: %s", e.bucket.Name, rec, blame.Node, blame.Reason)
-	}
-	if rec.Kind != reference.Put && rec.Kind != reference.UploadPart || !rec.Result.OK() || !alone || rec.IfMatch+rec.IfNoneMatch != "" {
-		return
-	}
-	copies, quorum := map[swift.Path]int{}, swift.WriteQuorum(replicas)
-	if e.bucket.generator.cfg.Coded {
-		quorum = codedQuorum
-	}
-	for _, w := range puts {
-		if e.bucket.owns(w.object.Container) && w.at.Ticks() == puts[len(puts)-1].at.Ticks() { // the object, or the version and its link
-			copies[w.object]++
-		}
-	}
-	if e.bucket.generator.cfg.Coded && e.trap.Target() != "" && len(puts) > 0 {
-		r.checkFragments(e.bucket, puts[len(puts)-1])
-	}
-	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
-		r.violate("copies/few", e.bucket.Name, "%s: %v, although the numbers of copies are %v", e.bucket.Name, rec, copies)
-	}
-}
-
-// checkFragments reports an upload that has given one fragment to several nodes. Proxies with different
-// rings may do that, and so may a repetition with the same timestamp.
-func (r *run) checkFragments(b *bucket, w replicaWrite) {
-	if w.policy == "0" || r.outages.hasHad("ring-change") || r.replicas.disturbed() {
-		return
-	}
-	holders := map[string]string{}
-	for _, f := range r.findFiles()[path.Join("objects-"+w.policy, r.cluster.Hasher().Hash(w.object).String())] {
-		at, index, ext := splitName(f.name)
-		if at != w.at.Internal() || ext != ".data" {
-			continue
-		}
-		if other := holders[index]; other != "" && other != f.node {
-			r.violate("copies/few", b.Name, "%s: both %s and %s have got fragment %s of %q", b.Name, other, f.node, index, w.object)
-		}
-		holders[index] = f.node
-	}
 }
 
 // disturbed reports whether copies may have been moved since the last acknowledged write.
 func (l *replicaLog) disturbed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.kept) == 0
-}
-
-// checkQuarantine reports a quarantine in a run whose disks have not failed.
-func (r *run) checkQuarantine(node string, e event.Quarantine) {
-	r.replicas.suspend()()
-	r.lostVoter.Store(true)
-	if !r.outages.hasHad("disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "database-rot", "power-cut") {
-		r.violate("copies/quarantined", node, "%s has quarantined %+v, although no disk has failed", node, e)
-	}
-}
-
-// checkNoResync reports object replicators that send data in a cluster that has converged.
-func (r *run) checkNoResync(ctx context.Context) {
-	count := func() int {
-		r.replicas.mu.Lock()
-		defer r.replicas.mu.Unlock()
-		return r.replicas.syncs
-	}
-	kinds := r.objectRepairers()
-	for _, files := range r.findFiles() {
-		if slices.ContainsFunc(files, func(f file) bool { return strings.Contains(f.name, "#") && !strings.HasSuffix(f.name, "#d.data") }) {
-			kinds = kinds[:1] // a fragment that was never committed changes a suffix hash until it is reclaimed
-		}
-	}
-	for _, kind := range kinds {
-		before := count()
-		r.checkedSweep(ctx, sweep{kind: kind})
-		if r.report.Checks++; count() > before {
-			r.violate("copies/resent", "", "the replicas agree, but a pass of each %s made %d SSYNC requests", kind, count()-before)
-		}
-	}
+	return !slices.ContainsFunc(l.kept, func(w replicaWrite) bool { return w.server == daemon.ObjectServer })
 }

@@ -114,8 +114,10 @@ func (r *run) sweep(ctx context.Context, s sweep) bool {
 	if s.kind == daemon.ContainerReconciler || s.kind == daemon.ObjectExpirer {
 		nodes = nodes[:1]
 	}
-	if slices.Contains(append(r.objectRepairers(), daemon.ContainerReplicator, daemon.ContainerSharder), s.kind) {
-		defer r.replicas.suspend()()
+	if slices.Contains(r.objectRepairers(), s.kind) {
+		defer r.replicas.suspend(daemon.ObjectServer)()
+	} else if s.kind == daemon.ContainerReplicator || s.kind == daemon.ContainerSharder {
+		defer r.replicas.suspend(daemon.ContainerServer)()
 	}
 	var failed atomic.Bool
 	var running sync.WaitGroup
@@ -155,7 +157,7 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 // auditDarkData lets the auditors delete unlisted objects from a cluster that has converged, and so has none.
 func (r *run) auditDarkData(ctx context.Context, p *phase) {
 	rng := r.stream(fmt.Sprint("dark data ", p.number))
-	if rng.IntN(4) > 0 || !r.part(p, "the auditors delete dark data") {
+	if rng.IntN(4) > 0 || r.excused || !r.part(p, "the auditors delete dark data") {
 		return
 	}
 	s := sweep{kind: daemon.ObjectAuditor, options: map[string]string{"watchers": "swift#dark_data", "action": "delete", "grace_age": "1"}}

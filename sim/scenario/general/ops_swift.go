@@ -1,0 +1,114 @@
+package general
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	ref "apus/sim/reference"
+)
+
+func (g *generator) otherKey() string { return pick(g.rng, g.keys[1:]...) }
+
+func (g *generator) largeObject() ref.Op {
+	op := ref.Op{Kind: ref.PutSLO, Swift: true, Key: g.keys[0]}
+	switch layout := g.current(op.Key).Layout; {
+	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && g.oneIn(8):
+		return ref.Op{Kind: ref.DeleteSLO, Swift: true, Key: op.Key}
+	case layout == ref.Static && g.oneIn(4):
+		key := pick(g.rng, g.current(op.Key).Segments...).Key
+		if key == ref.Vault {
+			return ref.Op{}
+		}
+		return pick(g.rng, g.replace(key), g.replace(key), ref.Op{Kind: ref.Delete, Key: key})
+	case layout == ref.Static && g.oneIn(6):
+		return ref.Op{Kind: ref.Copy, Swift: true, Key: g.otherKey(), Source: op.Key}
+	case (layout == ref.Static || layout == ref.Dynamic) && !g.oneIn(3):
+		g.focus = op.Key
+		return g.read()
+	case !strings.HasPrefix(op.Key, "d/") && g.oneIn(3):
+		op.Kind, op.Source = ref.PutDLO, "d/"
+		return op
+	}
+	for range 1 + g.rng.IntN(3) {
+		seg := ref.Segment{Key: g.otherKey()}
+		v := g.current(seg.Key)
+		if len(v.Data.Text) == 0 || v.Layout != ref.Plain {
+			return g.put(seg.Key)
+		}
+		if r := g.someRange(v); r.Last < len(v.Data.Text) && g.oneIn(3) {
+			seg.Range = r
+		}
+		if seg.ETag = v.ETag; g.has(users) && g.oneIn(6) {
+			seg = ref.Segment{Key: ref.Vault, ETag: ref.Secret().MD5}
+		}
+		op.Segments = append(op.Segments, seg)
+	}
+	return op
+}
+
+// keepSegments deletes manifests through the Swift API. The S3 API would delete the segments too.
+func (g *generator) keepSegments(op *ref.Op) {
+	if op.Kind == ref.Delete && op.Key == g.keys[0] && op.Version == 0 && op.VersionID == "" {
+		op.Swift = true
+	}
+}
+
+func (g *generator) symlink() ref.Op {
+	if g.focus = g.keys[0]; g.current(g.focus).Layout == ref.Symlink && !g.oneIn(4) {
+		if target := g.current(g.focus).Source; target != ref.Vault && g.oneIn(2) {
+			return g.put(target)
+		}
+		return g.read()
+	}
+	op := ref.Op{Kind: ref.PutSymlink, Swift: true, Key: g.focus, Source: pick(g.rng, g.otherKey(), g.otherKey(), g.otherKey(), ref.Vault)}
+	if op.Source != ref.Vault && g.current(op.Source).Step == 0 && !g.oneIn(4) {
+		return g.put(op.Source)
+	}
+	if g.oneIn(2) {
+		op.SourceIfMatch = g.someETag(op.Source)
+	}
+	return op
+}
+
+func (g *generator) enableArchive() []ref.Op {
+	return []ref.Op{setting(ref.ArchiveSetting, ref.Settings{Archive: pick(g.rng, ref.Stack, ref.Stack, ref.History)})}
+}
+
+func (g *generator) enableMirror() []ref.Op {
+	return []ref.Op{setting(ref.MirrorSetting, ref.Settings{Mirrored: true})}
+}
+
+func (g *generator) expiring() ref.Op {
+	op := pick(g.rng, g.put(g.focus), ref.Op{Kind: ref.Post, Key: g.focus, Alternate: g.oneIn(2)})
+	op.Swift, op.ExpiresAfter = true, pick(g.rng, 0, 0, 4*time.Second, time.Minute, 10*time.Minute, 100*time.Hour)
+	return op
+}
+
+func (g *generator) onlyInSwift() ref.Op {
+	switch n := g.rng.IntN(9); {
+	case n == 8 && len(g.keys) > 1:
+		remove := func(key string) ref.Op { return ref.Op{Kind: ref.Delete, Swift: true, Key: key} }
+		return ref.Op{Kind: ref.DeleteMany, Swift: true, Batch: []ref.Op{remove(g.keys[0]), remove(g.otherKey())}}
+	case n < 3:
+		return ref.Op{Kind: ref.Post, Swift: true, Key: g.focus, Alternate: g.oneIn(2)}
+	case n < 4:
+		op := setting(ref.MetadataSetting, ref.Settings{Metadata: pick(g.rng, 0, g.steps, g.steps)})
+		op.Alternate = g.oneIn(3)
+		return op
+	case n < 6:
+		return ref.Op{Kind: ref.Get, Swift: true, Key: g.focus, Newest: true}
+	}
+	return g.basic()
+}
+
+// useSwift sends most operations that both APIs have through the Swift API.
+func (g *generator) useSwift(op *ref.Op) {
+	shared := slices.Contains([]ref.Kind{ref.Put, ref.Get, ref.Head, ref.Delete, ref.Copy, ref.List}, op.Kind)
+	byID := op.Version != 0 || op.VersionID != ""
+	s3Only := byID && !op.Kind.Reads() && (op.Kind != ref.Delete || op.Version == 0 || g.has(objectLock)) || op.Part > 0 && !op.Kind.Reads() || op.Tagged || op.Hold || op.Mode != "" || op.SourceIfMatch != "" || op.Bypass ||
+		op.DropTags || op.KeepMetadata
+	if shared && !s3Only && (!g.oneIn(3) || g.has(archive)) {
+		op.Swift, op.Query.Reverse = true, op.Kind == ref.List && g.oneIn(3)
+	}
+}

@@ -1,0 +1,74 @@
+package general
+
+import (
+	"maps"
+	"slices"
+
+	ref "apus/sim/reference"
+)
+
+func (g *generator) grant() ref.Op {
+	switch g.rng.IntN(5) {
+	case 0:
+		return setting(ref.BlockSetting, ref.Settings{Block: !g.state.Block})
+	case 1, 2:
+		op := setting(ref.ACLSetting, ref.Settings{ACL: ref.ACL{Public: g.oneIn(3), GuestReads: g.oneIn(2), GuestWrites: g.oneIn(2)}})
+		op.Alternate = g.oneIn(2)
+		return op
+	}
+	p := ref.Policy{Deny: g.oneIn(2), Everyone: g.oneIn(3), Action: pick(g.rng, ref.ReadObject, ref.WriteObject, ref.DeleteObject), Key: g.focus}
+	if p.Everyone { // the owner must stay able to read, and anonymous clients only read
+		p.Action = map[bool]ref.Action{true: ref.DeleteObject, false: ref.ReadObject}[p.Deny]
+	}
+	p.Versioned = p.Action != ref.WriteObject && g.state.Versioning != "" && !g.oneIn(3)
+	p.Plain = !p.Versioned || g.oneIn(2)
+	return setting(ref.PolicySetting, ref.Settings{Policy: pick(g.rng, p, p, p, ref.Policy{})})
+}
+
+func (g *generator) grantSomething() []ref.Op { return []ref.Op{g.grant()} }
+
+func (g *generator) access() ref.Op {
+	switch steps := slices.Sorted(maps.Keys(g.state.Uploads)); {
+	case len(steps) > 0 && g.oneIn(3):
+		id := pick(g.rng, steps...)
+		user := pick(g.rng, ref.Guest, ref.Guest, ref.Anonymous, ref.Anonymous, ref.Owner)
+		return ref.Op{Kind: ref.GetPart, Swift: user != ref.Owner, User: user, Key: g.state.Uploads[id].Key, Upload: id}
+	case g.oneIn(8) && !g.has(largeObjects):
+		return ref.Op{Kind: ref.DeleteMany, Batch: []ref.Op{{Kind: ref.Delete, Key: g.focus}}}
+	case g.oneIn(6) && g.has(swiftAPI):
+		return ref.Op{Kind: ref.Copy, Swift: true, Key: g.focus, Source: ref.Vault}
+	case g.oneIn(2):
+		return g.basic()
+	}
+	return g.grant()
+}
+
+func (g *generator) changeUser(op *ref.Op) {
+	switch op.Kind {
+	case ref.Get, ref.Head, ref.List, ref.Put, ref.Copy, ref.Delete, ref.DeleteMany, ref.Post, ref.PutSymlink, ref.PutSLO, ref.PutDLO,
+		ref.CreateUpload, ref.UploadPart, ref.Complete:
+		senders := []ref.User{ref.Owner, ref.Owner, ref.Owner, ref.Guest, ref.Guest}
+		if op.Kind.Reads() || op.Kind == ref.Put || op.Kind == ref.Delete {
+			senders = append(senders, ref.Anonymous)
+		}
+		if op.Swift && op.Kind != ref.DeleteMany {
+			senders = append(senders, ref.Stranger)
+		}
+		if op.Swift && op.Version == 0 && op.VersionID == "" && (op.Kind == ref.Get && op.Part == 0 || op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.Delete) {
+			senders = append(senders, ref.TempURL)
+		}
+		if op.User = pick(g.rng, senders...); op.User == ref.Anonymous && op.Kind == ref.Delete && op.Version != 0 {
+			op.Swift = op.Swift || g.oneIn(2) // it is refused, so it suits every bucket
+		}
+		if slices.ContainsFunc(op.Segments, func(s ref.Segment) bool { return s.Key == ref.Vault }) {
+			op.User = ref.Guest // the owner could delete the vault's object together with the manifest
+		}
+		op.Override = op.Kind == ref.Get && !op.Swift && g.oneIn(3)
+		op.Private = op.Kind == ref.Put && !op.Swift && g.oneIn(4)
+		op.Alternate = op.Alternate || op.User == ref.Guest && g.oneIn(2)
+	case ref.PutSetting, ref.DeleteBucket, ref.PutHold, ref.PutRetention:
+		if g.oneIn(10) {
+			op.User, op.Corrupt = ref.Guest, !op.Swift && op.Kind != ref.DeleteBucket && g.oneIn(2)
+		}
+	}
+}
