@@ -90,6 +90,17 @@ func (m *completion) confirm(record *multipart.Record, h http.Header) (*multipar
 		if other.Acknowledges(done.ETag) || other.State == multipart.Aborted || !other.Stored() {
 			return other, nil
 		}
+	} else if record.Strong { // Save could lose to the claim of a retry, which cannot confirm this write
+		other, err := m.records.Swap(ctx, record, done)
+		if errors.Is(err, multipart.ErrConflict) {
+			other, _, err = m.records.Update(ctx, other, func(r *multipart.Record) (*multipart.Record, error) {
+				if r.Acknowledges(done.ETag) {
+					return nil, nil
+				}
+				return done, nil
+			})
+		}
+		return other, err
 	}
 	return m.records.Save(ctx, done)
 }
@@ -112,7 +123,7 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	}
 	claimed := r.With(multipart.Completing)
 	claimed.Result, claimed.Deadline = m.want, now.Add(m.lease())
-	claimed.Timestamp = at.Internal()
+	claimed.Timestamp, claimed.Strong = at.Internal(), r.Strong || m.call.isStrong()
 	claimed.Conditional = m.hasCondition || claimed.InDoubt && r.Conditional
 	if !claimed.InDoubt {
 		return claimed, nil

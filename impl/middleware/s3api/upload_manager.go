@@ -97,7 +97,7 @@ func (m *uploadManager) uploadWithID(id string) multipart.Upload {
 func (m *uploadManager) openUpload(id string, marker *web.Request) error {
 	c := m.call
 	now := c.clock.Now()
-	record := &multipart.Record{Upload: m.uploadWithID(id), State: multipart.Open, Created: now.UTC()}
+	record := &multipart.Record{Upload: m.uploadWithID(id), State: multipart.Open, Created: now.UTC(), Strong: c.isStrong()}
 	if _, err := c.uploadStore().Save(c.ctx, record); err != nil {
 		return err
 	}
@@ -123,9 +123,13 @@ func (m *uploadManager) lookUpUpload() (*upload, error) {
 	if parsed, number, _ := multipart.Parse(u.Marker()); parsed != u.Upload || number > 0 {
 		return nil, u.noSuchUpload()
 	}
-	store := c.uploadStore()
-	var err error
-	if u.record, err = store.Load(c.ctx, u.Upload); err != nil {
+	load := func() (err error) {
+		if u.record, err = c.uploadStore().Load(c.ctx, u.Upload); err == nil {
+			u.record.Strong = u.record.Strong || c.isStrong()
+		}
+		return err
+	}
+	if err := load(); err != nil {
 		return nil, err
 	}
 	containers := m.partContainers()
@@ -147,9 +151,9 @@ func (m *uploadManager) lookUpUpload() (*upload, error) {
 		return u, nil
 	}
 	if !u.record.Closed() { // it may have been closed since it was read
-		u.record, err = store.Load(c.ctx, u.Upload)
+		return u, load()
 	}
-	return u, err
+	return u, nil
 }
 
 // findUpload is lookUpUpload for an upload that is open or has been completed.

@@ -45,6 +45,9 @@ type Record struct {
 	Released bool `json:"released,omitempty"`
 	// Conditional is set if the latest attempt, or an earlier one that is in doubt, had a condition.
 	Conditional bool `json:"conditional,omitempty"`
+	// Strong is set if the bucket is strongly consistent. Only the manifest's writer then confirms a
+	// completion: a read shows neither that its row is on a quorum, nor that no conditional write can replace it.
+	Strong bool `json:"strong,omitempty"`
 	// Unconfirmed is set if the upload is Completed only because a read found its manifest.
 	// A single replica may have that manifest, or its writer may still delete it, so no client
 	// may get a success for it.
@@ -96,7 +99,7 @@ func (r *Record) With(state State) *Record {
 	changed := *r
 	changed.State, changed.Deadline, changed.InDoubt = state, time.Time{}, r.InDoubt || r.State == Completing
 	changed.Released = false
-	changed.Unconfirmed = state == Completed && changed.InDoubt
+	changed.Unconfirmed = state == Completed && (changed.InDoubt || r.Strong)
 	return &changed
 }
 
@@ -113,8 +116,11 @@ func (r *Record) Completed(refs *References) *Record {
 // ConfirmByDeletedMarker clears Unconfirmed for an unconditional completion whose marker was
 // deleted while the stored record was not closed. Requests that only read the manifest close the
 // record first, with Swap. So the manifest's writer has deleted the marker after a successful write:
-// a Python proxy, or a request whose Save lost to a concurrent claim.
-func (r *Record) ConfirmByDeletedMarker() { r.Unconfirmed = r.Unconfirmed && r.Conditional }
+// a Python proxy, or a request whose Save lost to a concurrent claim. That fails
+// if the closed record has reached too few replicas, which a strongly consistent bucket cannot accept.
+func (r *Record) ConfirmByDeletedMarker() {
+	r.Unconfirmed = r.Unconfirmed && (r.Conditional || r.Strong)
+}
 
 // Shards lists the characters that end the names of the record containers.
 const Shards = "0123456789abcdef"
