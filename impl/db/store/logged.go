@@ -53,7 +53,7 @@ type device struct {
 	flusher      *redolog.Debouncer // schedules writeLogged
 	flushMu      ctxMutex           // held during writeLogged
 	logDirSynced atomic.Bool        // the log directory exists durably
-	contended    sync.Map           // the directories whose last replay has failed on another process's lock
+	contended    sync.Map           // the directories whose last failed replay waited for another process's lock
 	logged       struct {
 		sync.Mutex
 		dbs map[*db]bool // databases with logged rows; they are pinned
@@ -197,7 +197,7 @@ func (d *device) Replay(record []byte, durably bool) (name string, err error) {
 	})
 	if swift.Is(err, swift.Unavailable) {
 		d.contended.Store(path.Dir(file), nil)
-	} else {
+	} else if err != nil { // after a success the directory stays pending until the whole log is replayed
 		d.contended.Delete(path.Dir(file))
 	}
 	if notExist(err) { // it was removed meanwhile

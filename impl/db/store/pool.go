@@ -3,6 +3,7 @@ package store
 import (
 	"container/list"
 	"context"
+	"errors"
 	"path"
 	"sync"
 	"time"
@@ -83,8 +84,8 @@ func (p *Pool) acquire(k *broker.Kind, file string) (*db, error) {
 	}
 	if err := d.device.ready(file); err != nil {
 		kind := swift.NoDevice
-		if _, contended := d.device.contended.Load(path.Dir(file)); contended { // proxies stop using a device after a 507
-			kind = swift.Unavailable
+		if _, contended := d.device.contended.Load(path.Dir(file)); contended && errors.Is(err, errReplayPending) {
+			kind = swift.Unavailable // proxies stop using a device after a 507
 		}
 		return d, swift.E("broker.acquire", file, kind, err)
 	}
