@@ -144,7 +144,7 @@ func (j *healedChecker) checkReplicas(name string, newest *Record, records []*Re
 
 // plainMetadata returns the metadata without its ciphertext. That differs between replicas while a
 // root secret is replaced, and if two requests have archived the same object. It also omits the
-// phase and nonce of a metadata update, which clients never see.
+// phase and nonce of a metadata update, which differ if two proxies have aborted the same one.
 func (r *Record) plainMetadata() map[string]string {
 	m := maps.Clone(r.Metadata)
 	maps.DeleteFunc(m, func(name, value string) bool {

@@ -21,6 +21,9 @@
 //  2. Commit: that proxy writes the new metadata. The update is acknowledged once a
 //     majority has accepted it.
 //
+// If some node has not accepted the commit, the proxy repeats both steps with the new metadata, so
+// that replication replaces whatever that node has under the commit's timestamp.
+//
 // A proxy that finds a claim waits for the commit. If none arrives it writes an abort: the
 // claim's metadata, with the timestamp that the commit would have, so that each node has
 // either the commit or the abort. A proxy that finds a commit or an abort copies it to more

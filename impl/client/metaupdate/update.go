@@ -123,7 +123,22 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 	if !won || slices.ContainsFunc(responses, func(r Response) bool { return isRival(r, at) }) {
 		return nil, nil
 	}
+	if count(responses, accepted) < len(responses) {
+		u.repeat(context.WithoutCancel(ctx), at, next)
+	}
 	return outcome(&Result{at, next, v.Object}, changeErr)
+}
+
+// repeat writes a successful commit again with a newer timestamp. A node that has missed the
+// commit may have an abort with its timestamp, which replication would never replace. A failure
+// is ignored, because the update has taken effect.
+func (u *update) repeat(ctx context.Context, committed swift.Timestamp, metadata http.Header) {
+	if committed.Ticks() > swift.MaxTicks-2 {
+		return
+	}
+	if won, _ := u.write(ctx, after(committed), claim, metadata); won {
+		u.write(ctx, after(after(committed)), commit, metadata)
+	}
 }
 
 func outcome(result *Result, changeErr error) (*Result, error) {

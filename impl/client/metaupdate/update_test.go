@@ -84,6 +84,12 @@ func (c *cluster) Post(_ context.Context, at swift.Timestamp, metadata http.Head
 	})
 }
 
+// newest returns the metadata of the nodes that have the newest timestamp.
+func (c *cluster) newest() []http.Header {
+	at := timestamp(slices.MaxFunc(c.nodes, func(a, b http.Header) int { return timestamp(a).Compare(timestamp(b)) }))
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(h http.Header) bool { return timestamp(h) != at })
+}
+
 // race runs one update for each change at the same time, and returns their errors.
 func (c *cluster) race(changes ...Change) []error {
 	errs := make([]error, len(changes))
@@ -127,6 +133,13 @@ func TestConcurrentUpdates(t *testing.T) {
 			}
 			errs := c.race(set("Hold", "Delete"), set("Delete", "Hold"), set("A", "-"), set("B", "-"), set("C", "-"))
 			lossless := c.loss == 0
+			for _, node := range c.newest() { // replication would never repair one of these
+				for i, err := range errs {
+					if err == nil && node.Get(names[i]) == "" {
+						t.Errorf("seed %d: %s was acknowledged, but a node with the newest timestamp has %v", seed, names[i], node)
+					}
+				}
+			}
 			if c.loss = 0; len(c.nodes) > 1 {
 				c.down = int(seed) % len(c.nodes) // the remaining nodes must suffice
 			}
@@ -147,6 +160,25 @@ func TestConcurrentUpdates(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Replication compares only timestamps, so an acknowledged commit must not share one with an abort.
+func TestCommitSupersedesUnseenAbort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(1, 3)
+		at := after(after(timestamp(c.nodes[0])))
+		c.nodes[0].Set(swift.BackendTimestamp, at.Internal())
+		c.nodes[0].Set(PhaseHeader, newWrite(abort, at))
+		c.down = 0
+		if err := c.race(set("Hold", "-"))[0]; err != nil {
+			t.Fatal(err)
+		}
+		for _, node := range c.newest() {
+			if node.Get("Hold") == "" {
+				t.Errorf("a node with the newest timestamp has %v", node)
+			}
+		}
+	})
 }
 
 func TestInspect(t *testing.T) {
