@@ -73,7 +73,7 @@ func (m *uploadManager) abortListed(u multipart.Upload) (bool, error) {
 	if _, open, err := store.Head(c.ctx, u.Marker()); !open {
 		return false, err
 	}
-	record, err := store.Load(c.ctx, u)
+	record, err := c.loadRecord(u)
 	if err == nil {
 		record, _, err = m.abort(record)
 	}

@@ -80,29 +80,31 @@ func (m *completion) confirm(record *multipart.Record, h http.Header) (*multipar
 	done := record.With(multipart.Completed)
 	done.Version, done.Unconfirmed = h.Get("X-Object-Version-Id"), false
 	done.Encrypted = h.Get(atrest.CipherHeader) == atrest.Cipher
-	if record.Conditional {
-		other, err := m.records.Swap(ctx, record, done)
-		if !errors.Is(err, multipart.ErrConflict) {
-			return other, err
-		}
-		// The lease has expired. A retry may have acknowledged another version, or an abort may have
-		// deleted the parts.
-		if other.Acknowledges(done.ETag) || other.State == multipart.Aborted || !other.Stored() {
-			return other, nil
-		}
-	} else if record.Strong { // Save could lose to the claim of a retry, which cannot confirm this write
-		other, err := m.records.Swap(ctx, record, done)
-		if errors.Is(err, multipart.ErrConflict) {
-			other, _, err = m.records.Update(ctx, other, func(r *multipart.Record) (*multipart.Record, error) {
-				if r.Acknowledges(done.ETag) {
-					return nil, nil
-				}
-				return done, nil
-			})
-		}
-		return other, err
+	if !record.Conditional && !record.Strong {
+		return m.records.Save(ctx, done)
 	}
-	return m.records.Save(ctx, done)
+	// After a conflict the lease has expired. A retry may have acknowledged another version, or an
+	// abort may have deleted the parts of a conditional write.
+	superseded := func(r *multipart.Record) bool {
+		return r.Acknowledges(done.ETag) || record.Conditional && (r.State == multipart.Aborted || !r.Stored())
+	}
+	other, err := m.records.Swap(ctx, record, done)
+	switch {
+	case !errors.Is(err, multipart.ErrConflict):
+		return other, err
+	case superseded(other):
+		return other, nil
+	case !record.Strong:
+		return m.records.Save(ctx, done)
+	}
+	// Save could lose to the claim of a retry, which cannot confirm this write.
+	other, _, err = m.records.Update(ctx, other, func(r *multipart.Record) (*multipart.Record, error) {
+		if superseded(r) {
+			return nil, nil
+		}
+		return done, nil
+	})
+	return other, err
 }
 
 // claim returns the next state of the record r. It takes over from a request with the same part

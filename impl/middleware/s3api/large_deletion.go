@@ -142,7 +142,7 @@ func (d *largeDeletion) release() error {
 		return nil
 	}
 	store := d.call.uploadStore()
-	record, err := store.Load(d.call.ctx, d.upload)
+	record, err := d.call.loadRecord(d.upload)
 	if err == nil && record.State == multipart.Open {
 		// Another proxy completed this upload; close its record so that the parts can be
 		// deleted.

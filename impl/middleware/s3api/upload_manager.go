@@ -123,13 +123,8 @@ func (m *uploadManager) lookUpUpload() (*upload, error) {
 	if parsed, number, _ := multipart.Parse(u.Marker()); parsed != u.Upload || number > 0 {
 		return nil, u.noSuchUpload()
 	}
-	load := func() (err error) {
-		if u.record, err = c.uploadStore().Load(c.ctx, u.Upload); err == nil {
-			u.record.Strong = u.record.Strong || c.isStrong()
-		}
-		return err
-	}
-	if err := load(); err != nil {
+	var err error
+	if u.record, err = c.loadRecord(u.Upload); err != nil {
 		return nil, err
 	}
 	containers := m.partContainers()
@@ -151,9 +146,19 @@ func (m *uploadManager) lookUpUpload() (*upload, error) {
 		return u, nil
 	}
 	if !u.record.Closed() { // it may have been closed since it was read
-		return u, load()
+		u.record, err = c.loadRecord(u.Upload)
 	}
-	return u, nil
+	return u, err
+}
+
+// loadRecord reads the record of an upload to the call's bucket, which may have become strongly
+// consistent since the upload began.
+func (c *call) loadRecord(u multipart.Upload) (*multipart.Record, error) {
+	record, err := c.uploadStore().Load(c.ctx, u)
+	if err == nil && c.isStrong() {
+		record.Strong = true
+	}
+	return record, err
 }
 
 // findUpload is lookUpUpload for an upload that is open or has been completed.
