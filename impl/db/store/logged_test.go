@@ -13,6 +13,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/host"
+	"apus/impl/swift"
 	"apus/sim/disk"
 )
 
@@ -213,6 +214,33 @@ func TestLogOfServerThatDiesLater(t *testing.T) {
 		time.Sleep(time.Minute)
 		daemon.Recover(bg, []string{"sda"})
 		require.Equal(t, []string{"a", "b"}, names(t, daemon.ContainerFile(c.File()), broker.ListOptions{}))
+	})
+}
+
+// A database whose lock delays the replay is unavailable, but its device has not failed.
+func TestReplayWaitsForLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := slowDisk(t, bubbleClock{})
+		server := m.Process("server")
+		p, next := bubblePool(t, server), bubblePool(t, m.Process("next server"))
+		defer next.Close()
+		c := newContainer(t, p, "c")
+		require.NoError(t, c.PutObject(bg, object("a", 1)))
+		server.Fence()
+		_ = p.Close() // its process is gone
+		lock, err := m.Process("other").OpenFile(path.Join(path.Dir(c.File()), ".lock"), host.ReadWrite|host.Create, lockPerm)
+		require.NoError(t, err)
+		require.NoError(t, lock.TryLock(host.Exclusively))
+
+		c = next.ContainerFile(c.File())
+		err = c.PutObject(bg, object("b", 1))
+		require.ErrorIs(t, err, errReplayPending)
+		require.True(t, swift.Is(err, swift.Unavailable), "%v", err)
+
+		require.NoError(t, lock.Close())
+		time.Sleep(time.Minute)
+		require.NoError(t, c.PutObject(bg, object("b", 1)))
+		require.Equal(t, []string{"a", "b"}, names(t, c, broker.ListOptions{}))
 	})
 }
 
