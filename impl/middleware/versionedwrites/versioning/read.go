@@ -1,11 +1,28 @@
 package versioning
 
 import (
+	"context"
 	"strings"
 
 	"apus/impl/swift"
 	"apus/impl/web"
 )
+
+// serveUnversioned passes on a request for a container that is not known to be versioned. The container
+// may be unavailable or its replica stale, so a response that comes from a version still gets its id.
+func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version string, path swift.Path) *web.Response {
+	resp := f.next.Serve(ctx, req)
+	location := resp.Header.Get("Content-Location")
+	if location == "" {
+		return resp
+	}
+	o := &objectRequest{filter: f, req: req, version: version, path: path}
+	o.hidden, _ = hiddenContainer(path.Container)
+	if _, ok := o.versionAt(location); ok {
+		return o.addVersionHeaders(resp)
+	}
+	return resp
+}
 
 // addVersionHeaders sets the version id on a response and replaces reserved names in its
 // headers with public ones.

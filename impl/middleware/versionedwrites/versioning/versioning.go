@@ -134,7 +134,7 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 	}
 	hidden := containerInfo.VersionsContainer()
 	if id == "" && hidden == "" {
-		return f.next.Serve(ctx, client)
+		return f.serveUnversioned(ctx, client, version, path)
 	}
 	req := *client
 	req.Header = client.Header.Clone()
