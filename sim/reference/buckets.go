@@ -32,7 +32,7 @@ func (x *execution) deleteBucket() Result {
 		return conflict()
 	}
 	for _, k := range x.state().Keys { // an expired object is deleted at some time
-		x.require(len(k.Versions) == 1 && x.passed(k.Versions[0].Expires))
+		x.require(len(k.Versions) == 1 && x.expired(k.Versions[0]))
 	}
 	x.commit(func(b *Bucket) { *b = Bucket{Keys: map[string]Key{}, Uploads: map[int]Upload{}} })
 	return success()

@@ -205,6 +205,9 @@ func (x *execution) overlaps(match func(*Record) bool) bool {
 	return slices.ContainsFunc(x.round, func(o *Record) bool { return o != x.Record && match(o) })
 }
 
+// deletes reports whether another request deletes this one's key.
+func (x *execution) deletes(o *Record) bool { return o.Kind == Delete && o.Key == x.Key }
+
 // inFlux reports whether the parts of a response may come from different states.
 func (x *execution) inFlux() bool { return x.stale || x.contended() }
 
@@ -224,6 +227,15 @@ func (x *execution) passed(t Instant) bool {
 		return true
 	}
 	return x.maybe()
+}
+
+// setExpiry applies X-Delete-After, which counts from some moment during the request.
+func (x *execution) setExpiry(v *Version) {
+	v.Expires, v.ExpiresBy, v.Unlockable = instant(x.Start.Add(x.ExpiresAfter)), instant(x.End.Add(x.ExpiresAfter)), true
+}
+
+func (x *execution) expired(v Version) bool {
+	return x.passed(v.Expires) && (x.passed(v.ExpiresBy) || x.maybe())
 }
 
 const day = 24 * time.Hour

@@ -53,7 +53,7 @@ func (x *execution) list() Result {
 		if !refuted { // further choices cannot help then, and there are exponentially many
 			v, ok = x.object(anyReplica, name)
 		}
-		if ok = ok && !(x.passed(v.Expires) && !x.maybe()); ok {
+		if ok = ok && !(x.expired(v) && !x.maybe()); ok {
 			all = append(all, x.entry(name, v))
 		}
 		if got := x.Result.Listing; got != nil && x.Query.Delimiter == "" && x.Query.After == "" {
@@ -83,7 +83,7 @@ func (x *execution) listVersions() Result {
 			versions = append([]Version{current}, k.without(isNull).Versions...)
 		}
 		for _, v := range versions {
-			if x.passed(v.Expires) && !x.maybe() {
+			if x.expired(v) && !x.maybe() {
 				continue
 			}
 			e := x.entry(name, v)

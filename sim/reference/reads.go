@@ -14,7 +14,7 @@ func (x *execution) lookUp(l level, name, id string) (Version, Result, bool) {
 		v, ok = x.version(newest, name, id)
 	}
 	switch {
-	case !ok && id == "" && x.followsStaleLinks(), !ok, v.Marker && (id == "" || x.Swift), x.passed(v.Expires):
+	case !ok && id == "" && x.followsStaleLinks(), !ok, v.Marker && (id == "" || x.Swift), x.expired(v):
 		return v, notFound(), false
 	case v.Marker:
 		return v, status(http.StatusMethodNotAllowed), false
@@ -135,7 +135,7 @@ func (x *execution) get() Result {
 	if x.Newest {
 		l = newest
 	}
-	v, refusal, ok := x.lookUp(l, x.Key, x.VersionID)
+	v, refusal, ok := x.lookUp(l, x.Key, x.versionToRead(l))
 	if !ok {
 		if !s.aclAllows(x.User, listBucket) && x.maybe() {
 			return forbidden()
@@ -164,6 +164,17 @@ func (x *execution) get() Result {
 		x.describe(r, v)
 	}
 	return r
+}
+
+// versionToRead returns the version ID that a GET or HEAD selects. The Swift API takes a current
+// symlink for the null version if its target is in no versions container.
+func (x *execution) versionToRead(l level) string {
+	if x.Swift && x.VersionID == Null {
+		if v, ok := x.object(l, x.Key); ok && v.Layout == Symlink && x.maybe() {
+			return ""
+		}
+	}
+	return x.VersionID
 }
 
 // selectBytes returns the response with the requested range or part of an object.

@@ -173,8 +173,10 @@ type Version struct {
 	// Approximate reports that Until comes from a default retention, and is not exact to the second.
 	Approximate bool
 	// Unlockable reports that Object Lock may refuse the version.
-	Unlockable       bool
-	Written, Expires Instant
+	Unlockable bool
+	Written    Instant
+	// The version expires between Expires and ExpiresBy, or never if Expires is 0.
+	Expires, ExpiresBy Instant
 }
 
 // Layout is how the data of a version is stored.

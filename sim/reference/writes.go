@@ -14,7 +14,7 @@ func (x *execution) newVersion(s Settings) Version {
 		v.Tags = x.Step
 	}
 	if x.ExpiresAfter > 0 {
-		v.Expires, v.Unlockable = instant(x.Start.Add(x.ExpiresAfter)), true
+		x.setExpiry(&v)
 	}
 	if x.Mode != "" {
 		v.Mode, v.Until = x.Mode, instant(x.RetainUntil(x.Start))
@@ -187,7 +187,10 @@ func (x *execution) copy() Result {
 		}
 	}
 	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && !x.maybe() { // Swift copies X-Delete-At
-		v.Expires = from.Expires
+		v.Expires, v.ExpiresBy = from.Expires, from.ExpiresBy
+		if x.Result.Status == http.StatusBadRequest && x.expired(v) { // since it was read
+			return badRequest()
+		}
 	}
 	x.archiveCurrent(s)
 	return x.write(s, v)
@@ -206,6 +209,8 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 	switch {
 	case x.Swift && !x.Strong && x.Handoffs && x.maybe():
 		return Result{}, true
+	case x.Swift && !x.Strong && x.Result.Status == http.StatusAccepted && x.overlaps(x.deletes) && x.maybe():
+		return success(), false // the condition has met the newer tombstone, which supersedes the write
 	case x.Swift:
 		l = anyReplica
 	case x.overlaps(func(o *Record) bool {
@@ -218,7 +223,7 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 		k = x.key(l, x.Key)
 	}
 	v, exists := k.Object()
-	if exists && x.passed(v.Expires) {
+	if exists && x.expired(v) {
 		exists = false
 	}
 	failed := status(http.StatusPreconditionFailed)
@@ -341,7 +346,7 @@ func (x *execution) delete() Result {
 	if x.Swift { // it writes a tombstone whatever it returns
 		if x.stale {
 			r = status([]int{http.StatusOK, http.StatusNotFound}[x.choose(2)])
-		} else if v, ok := x.object(anyReplica, x.Key); !ok || x.passed(v.Expires) {
+		} else if v, ok := x.object(anyReplica, x.Key); !ok || x.expired(v) {
 			r = notFound()
 		}
 	}
@@ -483,7 +488,7 @@ func (x *execution) post() Result {
 	x.commit(func(b *Bucket) {
 		b.updateVersion(x.Key, target.Step, func(v *Version) {
 			if v.Metadata, v.Expires = x.Step, 0; x.ExpiresAfter > 0 {
-				v.Expires, v.Unlockable = instant(x.Start.Add(x.ExpiresAfter)), true
+				x.setExpiry(v)
 			}
 			if x.Alternate {
 				v.Type = x.Step
