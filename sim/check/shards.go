@@ -249,3 +249,11 @@ type replicaID struct {
 	path   swift.Path
 	device model.Device
 }
+
+// CountShards returns how many shard ranges exist that no replica knows as deleted.
+func CountShards(s *Seen) (n int) {
+	for _, ranges := range knownRanges(s) {
+		n += len(ranges)
+	}
+	return n
+}

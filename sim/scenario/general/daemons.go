@@ -55,7 +55,7 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool) {
 }
 
 const (
-	// maxRepairs limits the passes of each daemon in which the replicas must come to agree.
+	// maxRepairs limits the passes of each daemon in which the replicas must come to agree, or a shard must go.
 	maxRepairs = 12
 	// cacheTime exceeds the time for which proxies cache the settings of a bucket.
 	cacheTime = 61 * time.Second
@@ -98,7 +98,8 @@ func (r *run) excuses(v check.Violation) bool {
 func (r *run) converge(ctx context.Context) error {
 	var problems []check.Violation
 	fragile := r.mode != calm && r.world.Stream(fmt.Sprint("repair ", r.phasesEnded)).IntN(4) == 0
-	for pass := 0; pass <= maxRepairs && !r.failed(); pass++ {
+	last, fewestShards := maxRepairs, math.MaxInt
+	for pass := 0; pass <= last && !r.failed(); pass++ {
 		kinds := r.daemons()
 		if pass == 0 && r.outages.health(r.convergedAt) == reference.Healthy && len(r.task.daemons()) == 0 { // replication is costly and may be needless
 			kinds = []daemon.Kind{daemon.ObjectUpdater, daemon.ObjectExpirer, daemon.ContainerUpdater}
@@ -106,11 +107,14 @@ func (r *run) converge(ctx context.Context) error {
 		for _, kind := range kinds {
 			r.checkedSweep(ctx, sweep{kind: kind, thenBlackout: fragile && pass <= 1 && kind == daemon.ContainerReplicator})
 		}
-		var err error
-		if _, problems, err = r.inspect(ctx); err != nil {
+		seen, found, err := r.inspect(ctx)
+		if problems = found; err != nil {
 			return err
 		}
-		if pass == maxRepairs {
+		if n := check.CountShards(seen); n < fewestShards { // a sharder shrinks only a few shards in one pass
+			last, fewestShards = pass+maxRepairs, n
+		}
+		if pass == last {
 			problems = slices.DeleteFunc(problems, r.excuses)
 		}
 		const maxDeliveries = 3 // the updates of a container that is gone stay
