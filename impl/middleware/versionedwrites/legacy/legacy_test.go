@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"apus/impl/host"
+	"apus/impl/lib/quorum"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/versionedwrites"
 	"apus/impl/middleware/versionedwrites/archive"
@@ -149,6 +150,23 @@ func TestHistoryKeepsEverything(t *testing.T) {
 	w.do(204, "DELETE", "c/o", "")
 	w.want("c", "one")
 	w.want("arch")
+}
+
+func TestMarkerFollowsVersionOfFasterClock(t *testing.T) {
+	const ahead = "1000000003.00000"
+	w := newFixture(t, "history")
+	w.do(201, "PUT", "c/o", "one")
+	f, _ := filtertest.Filter(t, versionedwrites.New, &host.Host{Clock: filtertest.NewClock(1_000_000_001)}, "allow_versioned_writes = true", nil)
+	w.h = f(web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		resp := w.Store.Serve(ctx, req)
+		if req.Method == http.MethodGet && req.Path == "/v1/a/c/o" {
+			resp.Header.Set("X-Timestamp", ahead)
+			resp.Header.Set(quorum.NewestHeader, ahead)
+		}
+		return resp
+	}))
+	w.do(204, "DELETE", "c/o", "")
+	w.want("arch", "one", "")
 }
 
 func TestMissingVersionsAreSkipped(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"apus/impl/client/info"
+	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
@@ -18,6 +19,8 @@ type write struct {
 	version string // of the API
 	path    swift.Path
 	archive string
+	// newest is the last write of the object in a strongly consistent policy, once archiveCurrent has read it.
+	newest swift.Timestamp
 }
 
 // archivePath returns the path of the named version in the archive.
@@ -32,6 +35,7 @@ func (w *write) archiveCurrent(ctx context.Context) *web.Response {
 		return denial
 	}
 	current := w.mover.Open(ctx, w.req, w.version, w.path)
+	w.newest, _ = swift.ParseTimestamp(current.Header.Get(quorum.NewestHeader)) // missing in other policies
 	if current.Status == http.StatusNotFound {
 		current.Discard()
 		return nil
@@ -79,7 +83,11 @@ func (w *write) deleteToHistory(ctx context.Context) *web.Response {
 	if errResp := w.archiveCurrent(ctx); errResp != nil {
 		return errResp
 	}
-	name := prefix(w.path.Object) + w.mover.Now().Internal()
+	at := w.mover.Now()
+	if !at.After(w.newest) { // the marker must follow a version that a faster clock has dated
+		at = swift.NewTimestamp(w.newest.Ticks()+1, 0)
+	}
+	name := prefix(w.path.Object) + at.Internal()
 	marker := w.mover.PutMarker(ctx, w.req, w.version, w.archivePath(name), swift.Timestamp{}, nil)
 	if errResp := translateError(marker); errResp != nil {
 		return errResp
