@@ -250,10 +250,17 @@ type replicaID struct {
 	device model.Device
 }
 
-// CountShards returns how many shard ranges exist that no replica knows as deleted.
-func CountShards(s *Seen) (n int) {
-	for _, ranges := range knownRanges(s) {
-		n += len(ranges)
+// ShardProgress returns how many shard ranges have been created or deleted so far.
+func ShardProgress(s *Seen) int {
+	type change struct {
+		name    string
+		deleted bool
 	}
-	return n
+	changes := map[change]bool{}
+	for i := range s.Databases {
+		for _, r := range s.Databases[i].Shards {
+			changes[change{r.Name, false}], changes[change{r.Name, r.Deleted != 0}] = true, true
+		}
+	}
+	return len(changes)
 }

@@ -10,7 +10,7 @@ func blindBugs() []Mutant {
 		foundBy("between", "container-loses-rows-while-handed-over", "rows that arrive while a handoff reverts a container are deleted with its database", "between/lost",
 			Edit{"impl/db/replicator/peer.go", "return a != nil && (a.Hash == now.Hash || a.Point >= now.LastRow)",
 				"return a != nil && (a.Hash == now.Hash || a.Point >= x.info.LastRow)"}),
-		foundBy("moves", "reaper-deletes-as-of-closing", "objects written after an account's deletion are newer than the reaper's tombstones, and are never reaped", "moves/closed and still written to",
+		foundBy("moves", "reaper-deletes-as-of-closing", "objects written after an account's deletion are newer than the reaper's tombstones, and are never reaped", "healed objects/unreaped",
 			Edit{"impl/account/reaper/account.go", "a := &accountJob{pass: p, name: info.Account, at: at, slices: assignSlices(states, at.own)}",
 				"a := &accountJob{pass: p, name: info.Account, deleted: info.DeleteTimestamp, at: at, slices: assignSlices(states, at.own)}"},
 			Edit{"impl/account/reaper/account.go", "\tname   string\n\tat     placement\n" +
@@ -22,7 +22,7 @@ func blindBugs() []Mutant {
 		foundBy("coded", "first-fragment-has-the-metadata", "a GET returns the metadata of the node that responds first, which has missed a POST", "coded/metadata",
 			Edit{"impl/proxy/fragments/responses.go", "if stamp := metaTimestamp(resp.Header); w.header == nil || stamp.After(metaTimestamp(w.header)) {",
 				"if w.header == nil {"}),
-		foundBy("filled", "account-deletion-needs-room", "accounts cannot be deleted when disks are full", "filled",
+		foundBy("filled", "account-deletion-needs-room", "accounts cannot be deleted when disks are full", "model/unavailable",
 			Edit{"impl/account/account.go", "\tif errResp := s.CheckDevice(t.Device); errResp != nil {\n",
 				"\tif errResp := s.CheckSpace(t.Device); errResp != nil {\n"}),
 		onlyCase("a device that was busy for long", foundBy("settled", "waiting-keeps-place", "an SSYNC request that times out waiting for a busy device keeps its slot, until the server accepts no more of them", "settled/a device that was busy for long",

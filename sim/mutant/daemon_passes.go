@@ -6,7 +6,7 @@ func daemonPassBugs() []Mutant {
 	return []Mutant{
 		{
 			Name: "old-versions-stay", Bug: "the account-reaper permanently leaves the old object versions of a deleted account on disk",
-			Scenario: "moves", Property: "moves/closed",
+			Scenario: "moves", Property: "healed objects/unreaped",
 			Edits: []Edit{{"impl/account/reaper/account.go", "Marker: marker, AllowReserved: true}", "Marker: marker}"}},
 		}, {
 			Name: "updates-all-at-once", Bug: "the updater ignores max_objects_per_container_per_second",

@@ -1,6 +1,6 @@
 package mutant
 
-// foundByVerdict returns a bug for the scenario that runs "apus health" continuously.
+// foundByVerdict returns a bug for the scenario that queries "apus health" in every run.
 func foundByVerdict(name, bug, property string, edits ...Edit) Mutant {
 	return foundBy("verdict", name, bug, property, edits...)
 }
@@ -8,15 +8,15 @@ func foundByVerdict(name, bug, property string, edits ...Edit) Mutant {
 // healthBugs returns bugs in "apus health".
 func healthBugs() []Mutant {
 	return []Mutant{
-		foundByVerdict("lost-copies-called-whole", "an object whose copies are all quarantined is not reported as missing, because all devices agree", "verdict/whole",
+		foundByVerdict("lost-copies-called-whole", "an object whose copies are all quarantined is not reported as missing, because all devices agree", "health/green",
 			Edit{"impl/storage/health/evaluate.go", "		c.lost = j.lost[d.ID][p]\n", ""}),
-		foundByVerdict("remade-database-called-whole", "an account or container that a client recreated after all copies were lost is reported as healthy, although its rows are gone", "verdict/whole",
+		foundByVerdict("remade-database-called-whole", "an account or container that a client recreated after all copies were lost is reported as healthy, although its rows are gone", "health/green",
 			Edit{"impl/storage/health/quarantine.go", "		return err == nil && !made.After(changed)\n", "		return err == nil && !made.IsZero()\n"}),
-		foundByVerdict("back-and-not-noticed", "a quarantined item that has been restored is reported as missing forever", "verdict/red",
+		foundByVerdict("back-and-not-noticed", "a quarantined item that has been restored is reported as missing forever", "health/red",
 			Edit{"impl/storage/health/quarantine.go", "return !content.Before(lostContent) && ", "return content.Before(lostContent) && "}),
-		foundByVerdict("lost-fragments-called-whole", "an object with too few fragments left to rebuild the others is not reported as missing", "verdict/whole",
+		foundByVerdict("lost-fragments-called-whole", "an object with too few fragments left to rebuild the others is not reported as missing", "health/green",
 			Edit{"impl/object/reconstructor/survey.go", "	case res.Lacking() > 0:\n", "	case res.Lacking() < 0:\n"}),
-		foundByVerdict("parallel-audit-once", "an object-auditor with several workers reads nothing after its first pass", "verdict/red",
+		foundByVerdict("parallel-audit-once", "an object-auditor with several workers reads nothing after its first pass", "health/green",
 			Edit{"impl/object/auditor/auditor.go", "\t\ta.removeStatus(slices.Concat(complete...), all)\n", "\t\ta.removeStatus(slices.Concat(complete[:0]...), all)\n"}),
 	}
 }

@@ -22,14 +22,14 @@ func invariantBugs() []Mutant {
 			}),
 		foundBy("boundary", "redo-log-removes-segments-not-done", "of several write-ahead log segments that cannot be replayed, only the last one is kept", "object-node/order",
 			Edit{"impl/storage/redolog/recover.go", "failed.err, complete = err, min(complete, i)", "failed.err, complete = err, i"}),
-		foundBy("copies", "adopted-policy-forgets-misplaced-rows", "objects stay in their container's previous policy after the container adopts another replica's policy", "copies/policy",
+		foundBy("copies", "adopted-policy-forgets-misplaced-rows", "objects stay in their container's previous policy after the container adopts another replica's policy", "healed rows/ghost",
 			Edit{"impl/db/replication/sync.go", "\t\tif err := x.AdoptPolicy(policy, since); err != nil {\n\t\t\treturn err\n\t\t}\n" +
 				"\t\treturn x.RequeueMisplaced()\n", "		return x.AdoptPolicy(policy, since)\n"}),
 		foundBy("servers", "large-object-size-lost-at-second-type-change", "a large object is listed with the size of its manifest after its content type was changed twice", "servers/answer",
 			Edit{"impl/object/post.go", "swift.SplitSwiftBytes(f.DataMetadata[diskfile.KeyContentType])", "swift.SplitSwiftBytes(f.Metadata[diskfile.KeyContentType])"}),
 		foundBy("sharded", "reverse-listing-skips-a-shard", "a reverse listing omits the shard in which its marker lies", "sharded/listing",
 			Edit{"impl/db/broker/page.go", "nearest, follows = \"max(upper)\", \"upper < ? AND upper <> ''\"", "includes = \"upper < ?1 AND upper <> ''\""}),
-		foundBy("filled", "no-room-for-deletions", "on disks that are full up to the reserve, nothing can be deleted to free space", "filled",
+		foundBy("filled", "no-room-for-deletions", "on disks that are full up to the reserve, nothing can be deleted to free space", "model/unavailable",
 			Edit{"impl/storage/diskfile/writer.go", "		defer w.Close()\n		err = w.Commit(ts, Metadata{})\n", "\t\tdefer w.Close()\n\t\tif err := w.reserve(-1); err != nil {\n" +
 				"\t\t\treturn wrapError(\"diskfile.Delete\", o.Dir, err)\n\t\t}\n\t\terr = w.Commit(ts, Metadata{})\n"}),
 		foundBy("updates", "oldest-async-update-wins", "of several pending updates for one listing entry, the oldest is sent", "updates/wrong",

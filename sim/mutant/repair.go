@@ -5,8 +5,7 @@ func foundBy(scenario, name, bug, property string, edits ...Edit) Mutant {
 	return Mutant{Name: name, Bug: bug, Scenario: scenario, Property: property, Edits: edits}
 }
 
-// foundByAbsence returns a bug for the scenario in which nodes miss deletions and policy
-// changes.
+// foundByAbsence returns a bug for the scenario in which nodes are down for days.
 func foundByAbsence(name, bug, property string, edits ...Edit) Mutant {
 	return foundBy("absence", name, bug, property, edits...)
 }
@@ -73,7 +72,7 @@ func repairBugs() []Mutant {
 			Edit{"impl/object/expirer/prober.go", "	if !resp.OK() && resp.Status != http.StatusNotFound {\n", "	if !resp.OK() && resp.Status != http.StatusNotFound && resp.Status != http.StatusInsufficientStorage {\n"}),
 		foundByMissed("sync-misses-posts", "container-sync does not send metadata that was later POSTed to an object (#1540884)", "missed/copy",
 			Edit{"impl/container/syncer/row.go", "err = j.put(ctx, o, changed)", "_, err = changed, j.put(ctx, o, data)"}),
-		foundByAbsence("tombstone-forgotten-early", "tombstones are reclaimed after half of reclaim_age, and a node that was down brings the objects back", "absence/resurrected",
+		foundByAbsence("tombstone-forgotten-early", "tombstones are reclaimed after half of reclaim_age, and a node that was down brings the objects back", "copies/removed",
 			Edit{"impl/storage/diskfile/reclaim.go", "Add(-d.m.cfg.ReclaimAge))", "Add(-d.m.cfg.ReclaimAge / 2))"}),
 		foundByHandover("handed-over-crosswise", "two nodes with different rings revert a partition to each other, and then both delete it (#1897177)", "handover/lost",
 			Edit{"impl/object/replicator/handoff.go", "\tunlock, err := h.Device.LockPartition(ctx, h.Policy, h.Part, revertLockTimeout)\n", "	unlock, err := func() {}, error(nil)\n"}),

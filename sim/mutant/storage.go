@@ -118,7 +118,7 @@ func crashPointBugs() []Mutant {
 			Edit{"impl/storage/diskfile/async.go", "\tif err = d.syncDirs(path.Dir(name)); err != nil && !notExist(err) {\n", "	if err != nil && !notExist(err) {\n"}),
 		{
 			Name: "received-database-not-durable", Bug: "a database that a replicator copies in full is renamed into place before it is durable",
-			Scenario: "repairs", Property: "healed databases/damaged",
+			Scenario: "repairs", Property: "copies/lost",
 			Edits: []Edit{
 				{"impl/db/replication/receive.go", "		if serr := f.Sync(); serr != nil {\n", "		if serr := error(nil); serr != nil {\n"},
 				{"impl/db/store/receive.go", "	return r.Sync()\n", "	return nil\n"},

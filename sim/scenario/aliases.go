@@ -54,9 +54,9 @@ func EarlyEnds(ctx context.Context, n host.Net, base string, after func(name str
 	return api.EarlyEnds(ctx, n, base, after)
 }
 
-// Absence calls [repair.NodeOutage].
+// Absence runs the scenario of that name, which is a preset of [General].
 func Absence(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return repair.NodeOutage(ctx, w)
+	return Registry()["absence"].Run(ctx, w)
 }
 
 // Beside calls [node.ConcurrentAccess].
@@ -94,9 +94,9 @@ func Contended(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return s3.ConditionalWrites(ctx, w)
 }
 
-// Copies calls [repair.Replication].
+// Copies runs the scenario of that name, which is a preset of [General].
 func Copies(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return repair.Replication(ctx, w)
+	return Registry()["copies"].Run(ctx, w)
 }
 
 // Costs calls [daemons.Costs].
@@ -115,9 +115,9 @@ func Figures(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return daemons.Statistics(ctx, w)
 }
 
-// Filled calls [api.FullDisks].
+// Filled runs the scenario of that name, which is a preset of [General].
 func Filled(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return api.FullDisks(ctx, w)
+	return Registry()["filled"].Run(ctx, w)
 }
 
 // Founding calls [api.AbortedDownloads].
@@ -165,9 +165,9 @@ func Missed(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return repair.MissedWrites(ctx, w)
 }
 
-// Moves calls [daemons.Cleanup].
+// Moves runs the scenario of that name, which is a preset of [General].
 func Moves(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return daemons.Cleanup(ctx, w)
+	return Registry()["moves"].Run(ctx, w)
 }
 
 // Node calls [node.Node].
@@ -195,9 +195,9 @@ func Random(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return harness.Random(ctx, w)
 }
 
-// Refused calls [api.RejectedRequests].
+// Refused runs the scenario of that name, which is a preset of [General].
 func Refused(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return api.RejectedRequests(ctx, w)
+	return Registry()["refused"].Run(ctx, w)
 }
 
 // Register calls [harness.Register].
@@ -205,9 +205,9 @@ func Register(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return harness.Register(ctx, w)
 }
 
-// Repairs calls [repair.Repairs].
+// Repairs runs the scenario of that name, which is a preset of [General].
 func Repairs(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return repair.Repairs(ctx, w)
+	return Registry()["repairs"].Run(ctx, w)
 }
 
 // S3 calls [s3.S3].
@@ -245,7 +245,7 @@ func Uploads(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return Registry()["uploads"].Run(ctx, w)
 }
 
-// Verdict calls [repair.HealthReport].
+// Verdict runs the scenario of that name, which is a preset of [General].
 func Verdict(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return repair.HealthReport(ctx, w)
+	return Registry()["verdict"].Run(ctx, w)
 }

@@ -19,11 +19,11 @@ const Stride = 5
 // the most in the least time come first. Those that take ten times as long as the others appear once.
 var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
-	"s3", "copies", "moves", "random", "missed", "coded", "obeyed", "figures", "races", "sharded",
-	"between", "contended", "minority", "updates", "lifecycle", "handover", "verdict", "cached", "beside", "filled",
-	"planned", "refused", "founding", "random", "meetings", "register", "idle", "costs", "boundary", "random",
-	"heal", "random", "repairs", "random", "sync", "random", "absence", "random", "features", "node",
-	"settled", "random", "copies", "moves", "random", "obeyed", "figures", "random", "between", "verdict",
+	"s3", "coded", "missed", "random", "missed", "coded", "obeyed", "figures", "races", "sharded",
+	"between", "contended", "minority", "updates", "lifecycle", "handover", "node", "cached", "beside", "updates",
+	"planned", "contended", "founding", "random", "meetings", "register", "idle", "costs", "boundary", "random",
+	"heal", "random", "boundary", "random", "sync", "random", "minority", "random", "features", "node",
+	"settled", "random", "handover", "sharded", "random", "obeyed", "figures", "random", "between", "lifecycle",
 	"random", "cached", "beside", "random",
 }
 

@@ -3,6 +3,7 @@ package scenario
 import (
 	"context"
 	"maps"
+	"strings"
 
 	"apus/sim/engine"
 	"apus/sim/scenario/api"
@@ -55,24 +56,17 @@ func Registry() map[string]*Entry {
 		"founding":  {Doc: "Aborted downloads of large objects leak no connections, files or goroutines. Takes seconds.", Run: api.AbortedDownloads, Options: parts},
 		"features":  {Doc: "Aborted and failed requests for each proxy feature return the right response and leak no resources. Takes seconds.", Run: api.Features, Options: append(parts, "match")},
 		"boundary":  {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
-		"repairs":   {Doc: "A cluster recovers from power cuts and I/O errors at the disk operations of its repair daemons. Takes minutes.", Run: repair.Repairs, Options: parts},
 		"contended": {Doc: "Under faults, at most one of several competing conditional writes succeeds, and every precondition failure is justified. Takes seconds.", Run: s3.ConditionalWrites, Options: append(parts, harness.RelinkOption)},
-		"absence":   {Doc: "A node that was down for less than reclaim_age does not resurrect deleted data. Takes minutes.", Run: repair.NodeOutage, Options: parts},
 		"missed":    {Doc: "A node catches up with every kind of change that it missed while it was down. Takes seconds.", Run: repair.MissedWrites, Options: parts},
 		"handover":  {Doc: "Two nodes with conflicting rings move objects to each other without losing any. Takes seconds.", Run: repair.ConflictingRings, Options: parts},
 		"minority":  {Doc: "With a majority of replicas down, existing data is not reported as missing, and daemons do not act on a single replica. Takes seconds.", Run: daemons.Minority, Options: parts},
-		"verdict":   {Doc: "\"apus health\" never reports a damaged cluster as healthy, and reports it healthy after repair. Takes seconds.", Run: repair.HealthReport, Options: parts},
 		"sync":      {Doc: "Containers synced between two clusters converge despite node and network faults. Takes minutes.", Run: repair.Sync, Options: parts},
 		"large":     {Doc: "A large cluster restores a lost disk and transfers little more than the data that was on it. Takes minutes.", Run: repair.LargeCluster, Options: append(parts, "nodes", "disks", "objects")},
-		"moves":     {Doc: "The expirer, reconciler and reaper delete or move exactly the right objects, even if their requests fail. Takes seconds.", Run: daemons.Cleanup, Options: parts},
-		"copies":    {Doc: "One pass of each replicator and auditor makes exactly the expected changes to divergent replicas. Takes seconds.", Run: repair.Replication, Options: parts},
 		"coded":     {Doc: "Every device regains its erasure-coded fragments after missed writes and lost disks. Takes seconds.", Run: repair.ErasureCoding, Options: parts},
 		"costs":     {Doc: "Requests and daemon passes stay within their budgets of connections, requests, bytes, disk operations and log lines. Takes seconds.", Run: daemons.Costs, Options: parts},
 		"cached":    {Doc: "Proxies share account and container information through memcached, and respond correctly while it fails. Takes seconds.", Run: api.Memcache, Options: parts},
 		"beside":    {Doc: "Servers read and write databases correctly while another SQLite process writes to them, stalls or crashes. Takes seconds.", Run: node.ConcurrentAccess, Options: parts},
 		"sharded":   {Doc: "A sharded container is listed, updated, audited, reaped and reclaimed correctly. Takes seconds.", Run: api.Sharded, Options: parts},
-		"refused":   {Doc: "A rejected request changes nothing, for every kind of user and resource. Takes seconds.", Run: api.RejectedRequests, Options: parts},
-		"filled":    {Doc: "When all disks are full, clients can still read, and can free space by deleting. Takes seconds.", Run: api.FullDisks, Options: parts},
 		"idle":      {Doc: "The daemons of an idle cluster use almost no resources. Takes seconds.", Run: daemons.Idle, Options: parts},
 		"figures":   {Doc: "The logs, metrics and recon data of each daemon match what it did on disk. Takes seconds.", Run: daemons.Statistics, Options: parts},
 		"obeyed":    {Doc: "Daemons honour their configured rates, ages, delays, modes and timeouts. Takes seconds.", Run: daemons.DaemonOptions, Options: parts},
@@ -87,7 +81,14 @@ func Registry() map[string]*Entry {
 
 		"planned": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 
-		"uploads": preset("Under faults, the object of an S3 multipart upload is either complete or absent.", uploadsOptions()),
+		"repairs": preset("All nodes lose power during requests and after the passes of replicators.", "mode=budget outages=blackouts"),
+		"absence": preset("A node that was down does not resurrect deleted data.", "mode=budget outages=nodes operator=none"),
+		"verdict": preset("\"apus health\" never reports a damaged cluster as healthy, and reports it healthy after repair.", "mode=budget health=on"),
+		"moves":   preset("The expirer and the reaper delete exactly the right objects, even if their requests fail.", "mode=budget operator=account features=expiry,swift"),
+		"copies":  preset("The replicators and the reconciler repair divergent replicas.", "mode=budget operator=policy"),
+		"refused": preset("A rejected request changes nothing.", "mode=calm features=users,versioning,swift,copies"),
+		"filled":  preset("When all disks are full, clients can still read, and can free space by deleting.", "mode=beyond outages=space operator=account features=swift"),
+		"uploads": preset("Under faults, the object of an S3 multipart upload is either complete or absent.", "mode=budget features=multipart,versioning"),
 
 		"lifecycle": {Doc: "S3 lifecycle rules delete exactly what they select, despite stale replicas and concurrent changes. Takes seconds.", Run: s3.Lifecycle, Options: parts},
 
@@ -110,7 +111,8 @@ func generalEntry() *Entry {
 	return &Entry{
 		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Takes seconds.",
 		Run: general.Run, Options: []string{
-			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.VaryOption, harness.EncryptionOption,
+			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption,
+			general.OutagesOption, general.HealthOption, general.VaryOption, harness.EncryptionOption,
 		},
 	}
 }
@@ -123,19 +125,19 @@ func randomOptions() []string {
 	}
 }
 
-// preset returns [General] with other defaults for some of its options.
-func preset(doc string, defaults map[string]string) *Entry {
+// preset returns [General] with other defaults, given as name=value pairs, for some of its options.
+func preset(doc, defaults string) *Entry {
 	e := generalEntry()
-	e.Doc = doc + " A preset of general."
+	e.Doc = doc + " A preset of general: " + defaults + "."
 	e.Run = func(ctx context.Context, w *engine.World) (*engine.Report, error) {
-		options := maps.Clone(defaults)
+		options := map[string]string{}
+		for pair := range strings.FieldsSeq(defaults) {
+			name, value, _ := strings.Cut(pair, "=")
+			options[name] = value
+		}
 		maps.Copy(options, w.Options)
 		w.Options = options
 		return general.Run(ctx, w)
 	}
 	return e
-}
-
-func uploadsOptions() map[string]string {
-	return map[string]string{general.FeaturesOption: "multipart,versioning", general.ModeOption: "budget"}
 }

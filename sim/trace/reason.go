@@ -177,10 +177,18 @@ func explainCheck(check string) string {
 // checkDescriptions is keyed by the name of a check, or by a prefix of it that ends before a
 // slash or a space.
 var checkDescriptions = map[string]string{
-	"absence":              "A node that was down has resurrected deleted data or lost data.",
 	"boundary":             "A storage node lost an acknowledged write after a power cut or a failed disk operation.",
 	"conformance":          "A response differs from what the conformance case expects.",
 	"container-node/order": "The container server's responses about object rows are not linearizable.",
+	"copies/few":           "An upload succeeded although too few nodes have stored it.",
+	"copies/invented":      "An object has a timestamp that no request has had.",
+	"copies/lost":          "A storage server no longer has a write that it has acknowledged.",
+	"copies/order":         "An older write has prevailed over a newer one.",
+	"copies/quarantined":   "A file was quarantined although no disk has failed.",
+	"copies/removed":       "A daemon removed a copy without enough others.",
+	"copies/resent":        "A daemon sent data although the replicas agree.",
+	"health/green":         "apus health reported a damaged cluster as healthy.",
+	"health/red":           "apus health did not report a repaired cluster as healthy.",
 	"crash":                "The simulation crashed with a panic or a deadlock.",
 	"database-node/order":  "The container server's responses about containers are not linearizable.",
 	"deletions":            "A deleted object reappeared, or an object was deleted wrongly.",

@@ -11,7 +11,6 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
-	"apus/impl/swift"
 	"apus/impl/tools/layout"
 	"apus/sim/cluster"
 	"apus/sim/engine"
@@ -114,9 +113,7 @@ func (s *passRun) withCluster(ctx context.Context, name string, do func() error)
 		err = cl.StopRepair()
 	}
 	if err == nil {
-		m := &cleanupRun{world: s.world, c: cl, keptRows: map[swift.Path]string{}, earliestDelete: map[string]time.Time{}}
-		m.base = swift.NewTimestamp(cl.Host(0).Clock.Now().Unix()*swift.TicksPerSecond, 0)
-		s.fixture = m.newFixture(ctx, name, 0)
+		s.fixture = newFixture(ctx, s.world, cl, name)
 		s.object.Object = "o"
 		err = do()
 	}

@@ -120,9 +120,7 @@ func (m *minorityRun) checkDecisions(ctx context.Context) error {
 // first, because passes with more nodes available may resolve the disagreement.
 func (m *minorityRun) withoutNodes(ctx context.Context, c *cluster.Cluster, p decisionCase) error {
 	for node := range decisionNodes {
-		v := &cleanupRun{world: m.world, c: c, keptRows: map[swift.Path]string{}, earliestDelete: map[string]time.Time{}}
-		v.base = swift.NewTimestamp(c.Host(0).Clock.Now().Unix()*swift.TicksPerSecond, 0)
-		s := &passRun{world: m.world, fixture: v.newFixture(ctx, fmt.Sprint(p.kind, node), 0)}
+		s := &passRun{world: m.world, fixture: newFixture(ctx, m.world, c, fmt.Sprint(p.kind, node))}
 		s.object.Account, s.object.Container = "AUTH_"+string(p.kind), "c"
 		s.putContainer(0, s.ago(1000))
 		if p.diverge(s, node); s.err != nil {

@@ -66,6 +66,7 @@ type optionsRun struct {
 // optionTest is the state of one case. It prepares data with direct requests to storage nodes.
 type optionTest struct {
 	*fixture
+	report       *engine.Report
 	tc           optionCase
 	tap          harness.Tap
 	log          []timedLogLine // the daemon's log since the start of its pass
@@ -103,11 +104,8 @@ func (o *optionsRun) runCase(ctx context.Context, tc optionCase) error {
 		err = c.StopRepair()
 	}
 	if err == nil {
-		r.fixture = &fixture{
-			cleanupRun: &cleanupRun{world: o.world, c: c, report: o.report, keptRows: map[swift.Path]string{}, earliestDelete: map[string]time.Time{}},
-			ctx:        ctx, rng: o.rng(tc), name: tc.title(), object: swift.Path{Account: cluster.Account, Container: "c"},
-		}
-		r.base = swift.NewTimestamp(c.Host(0).Clock.Now().Unix()*swift.TicksPerSecond, 0)
+		r.fixture = newFixture(ctx, o.world, c, tc.title())
+		r.report, r.rng, r.object = o.report, o.rng(tc), swift.Path{Account: cluster.Account, Container: "c"}
 		tc.do(r)
 		err = r.err
 	}

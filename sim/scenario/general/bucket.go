@@ -28,9 +28,12 @@ type bucket struct {
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
 	// such a write may have lost power before it updated the container, or was assigned no update.
 	failedOnMajority []string
-	traps            map[int]*message.Trap
-	history          []string
-	numbers          map[*reference.Record]int // in the timeline
+	// unqueued holds the keys of failed erasure-coded writes with an expiry time. As in Swift, the nodes
+	// that have stored one may not be those that were to update the expirer's queue.
+	unqueued []string
+	traps    map[int]*message.Trap
+	history  []string
+	numbers  map[*reference.Record]int // in the timeline
 }
 
 // addBucket adds a bucket whose features and script come from the named random stream.
@@ -93,7 +96,8 @@ func (s step) describeFault() string {
 	return strings.TrimSuffix(s.fault.String()+", and "+string(s.client), ", and ")
 }
 
-// resolve replaces references to earlier steps by IDs. It reports false if no response has named one.
+// resolve replaces references to earlier steps by IDs. It reports false if no response has named one
+// that suits the request.
 func (b *bucket) resolve(op *reference.Op) bool {
 	op.Batch = slices.Clone(op.Batch)
 	for i := range op.Batch {
@@ -107,6 +111,9 @@ func (b *bucket) resolve(op *reference.Op) bool {
 			key = op.Source
 		}
 		if op.VersionID, _ = b.checker.IDOf(key, op.Version); op.VersionID == "" {
+			return false
+		}
+		if op.Swift && op.Kind == reference.Delete && op.VersionID == reference.Null { // Swift would delete the current link
 			return false
 		}
 	}

@@ -55,8 +55,10 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool) {
 }
 
 const (
-	// maxRepairs limits the passes of each daemon in which the replicas must come to agree, or a shard must go.
-	maxRepairs = 12
+	// maxRepairs limits the passes of each daemon in which the replicas must come to agree. The count
+	// begins again whenever a shard is created or deleted, up to maxShardingPasses in all.
+	maxRepairs        = 12
+	maxShardingPasses = 80
 	// cacheTime exceeds the time for which proxies cache the settings of a bucket.
 	cacheTime = 61 * time.Second
 )
@@ -77,14 +79,18 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems, r.strayFragments()), nil
 }
 
-// excuses reports whether a difference from a repaired cluster is the row of a write that has failed.
+// excuses reports whether a difference from a repaired cluster is a row that a failed write has left
+// out of its container or the expirer's queue.
 func (r *run) excuses(v check.Violation) bool {
 	i := slices.IndexFunc(r.buckets, func(b *bucket) bool {
-		return slices.ContainsFunc(b.failedOnMajority, func(key string) bool {
-			return b.owns(v.Path) && strings.Contains(v.Path, key) || strings.HasPrefix(v.Path, "/.s3_")
-		})
+		names := func(key string) bool { return b.owns(v.Path) && strings.Contains(v.Path, key) }
+		if v.Property == "healed objects" && v.Kind == "expired" {
+			return slices.ContainsFunc(b.unqueued, names)
+		}
+		return v.Property == "healed rows" && v.Kind != "policy" && v.Kind != "orphan" &&
+			slices.ContainsFunc(b.failedOnMajority, func(key string) bool { return names(key) || strings.HasPrefix(v.Path, "/.s3_") })
 	})
-	if v.Property != "healed rows" || v.Kind == "policy" || v.Kind == "orphan" || i < 0 {
+	if i < 0 {
 		return false
 	}
 	if !r.buckets[i].unchecked {
@@ -98,7 +104,7 @@ func (r *run) excuses(v check.Violation) bool {
 func (r *run) converge(ctx context.Context) error {
 	var problems []check.Violation
 	fragile := r.mode != calm && r.world.Stream(fmt.Sprint("repair ", r.phasesEnded)).IntN(4) == 0
-	last, fewestShards := maxRepairs, math.MaxInt
+	last, progress := maxRepairs, 0
 	for pass := 0; pass <= last && !r.failed(); pass++ {
 		kinds := r.daemons()
 		if pass == 0 && r.outages.health(r.convergedAt) == reference.Healthy && len(r.task.daemons()) == 0 { // replication is costly and may be needless
@@ -111,8 +117,8 @@ func (r *run) converge(ctx context.Context) error {
 		if problems = found; err != nil {
 			return err
 		}
-		if n := check.CountShards(seen); n < fewestShards { // a sharder shrinks only a few shards in one pass
-			last, fewestShards = pass+maxRepairs, n
+		if n := check.ShardProgress(seen); n > progress { // a sharder creates or shrinks only a few shards in one pass
+			last, progress = min(pass+maxRepairs, maxShardingPasses), n
 		}
 		if pass == last {
 			problems = slices.DeleteFunc(problems, r.excuses)

@@ -144,6 +144,9 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
 		}
+		if rec.ExpiresAfter > 0 && rec.Result.Indefinite() && e.bucket.generator.cfg.Coded {
+			e.bucket.unqueued = append(e.bucket.unqueued, rec.Key)
+		}
 		e.checkSpace(rec, since)
 		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark)
 	}

@@ -52,6 +52,7 @@ type run struct {
 	cluster     *cluster.Cluster
 	mode        string
 	consistency string
+	outageKind  string // empty if each phase draws its own
 	// lostVoter reports that a device may have stopped voting, which leaves no room for another fault.
 	lostVoter     atomic.Bool
 	features      []*feature // nil if each bucket draws its own

@@ -18,6 +18,8 @@ const (
 	ModeOption        = "mode"
 	OperatorOption    = "operator" // the operator's task
 	ConsistencyOption = "consistency"
+	OutagesOption     = "outages" // how the storage nodes fail
+	HealthOption      = "health"  // whether the operator queries "apus health"
 	// VaryOption is a list of numbers, each of which redraws one script or the faults of one phase.
 	VaryOption = "vary"
 )
@@ -30,11 +32,17 @@ func (r *run) readOptions() error {
 	if named && r.mode == exhaustive {
 		r.mode = budget
 	}
+	if r.world.Options[OutagesOption] != "" {
+		r.mode = beyond
+	}
 	r.consistency = pick(r.world.Stream("consistency"), strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual)
 	if named && r.world.Options[OperatorOption] == "policy" {
 		r.consistency = eventual
 	}
+	var health string
 	err := errors.Join(
+		r.choice(OutagesOption, &r.outageKind, ofNodes, blackouts, ofSpace),
+		r.choice(HealthOption, &health, "on", "off"),
 		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
 		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive),
 		r.choice(OperatorOption, &name, slices.Sorted(maps.Keys(tasks))...),
@@ -48,6 +56,8 @@ func (r *run) readOptions() error {
 	switch {
 	case err != nil:
 		return err
+	case r.outageKind != "" && r.mode != beyond && (r.mode != budget || r.outageKind == ofSpace):
+		return fmt.Errorf("the option %s is %s, which the mode %s rules out; set the option %s to %s", OutagesOption, r.outageKind, r.mode, ModeOption, beyond)
 	case impossible && named:
 		return fmt.Errorf("the option %s is %s, which the options %s, %s and %s rule out; remove one", OperatorOption, name, ModeOption, ConsistencyOption, harness.EncryptionOption)
 	case impossible:
@@ -58,6 +68,9 @@ func (r *run) readOptions() error {
 	}
 	r.task = tasks[name](idle{r})
 	r.watchesHealth = r.mode != exhaustive && (rng.IntN(10) == 0 || name == "disk" && rng.IntN(2) == 0)
+	if health != "" {
+		r.watchesHealth = health == "on"
+	}
 	r.world.Mark("operator: " + name)
 	return nil
 }

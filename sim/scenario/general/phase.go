@@ -73,23 +73,44 @@ func (r *run) drawPhase(number int) *phase {
 		p.age = 8 * day // more than reclaim_age
 	}
 	p.sweeps = r.drawSweeps(rng)
-	_, deletesAccount := r.task.(*accountDeletion)
 	switch {
 	case number == phases && r.taskTurn() > 0:
 	case number == phases && r.task.usesBudget():
 		p.messages = slices.DeleteFunc(p.messages, func(f message.Fault) bool { return f.Replicas > 0 })
 	case r.mode == calm:
-	case rng.IntN(4) == 0:
-		r.drawBlackouts(rng, p)
-	case r.mode == beyond && (rng.IntN(6) == 0 || deletesAccount && number == phases):
-		kind, from := pick(rng, "disk-full", lowSpace, lowSpace), 1+rng.IntN(turnsPerPhase/2)
-		for _, n := range r.cluster.Nodes() {
-			p.outages = append(p.outages, outage{plan.Event{Kind: kind, Target: n.Name + "/" + n.Devices[0]}, from, afterOutages, reference.Degraded})
-		}
 	default:
-		r.drawOutages(rng, p)
+		draw := map[string]func(*rand.Rand, *phase){ofNodes: r.drawOutages, blackouts: r.drawBlackouts, ofSpace: r.drawFullDisks}
+		draw[r.drawOutageKind(rng, number)](rng, p)
 	}
 	return p
+}
+
+// The kinds of outages in a phase.
+const (
+	ofNodes   = "nodes"
+	blackouts = "blackouts"
+	ofSpace   = "space"
+)
+
+func (r *run) drawOutageKind(rng *rand.Rand, phase int) string {
+	_, deletesAccount := r.task.(*accountDeletion)
+	switch {
+	case r.outageKind != "":
+		return r.outageKind
+	case rng.IntN(4) == 0:
+		return blackouts
+	case r.mode == beyond && (rng.IntN(6) == 0 || deletesAccount && phase == phases):
+		return ofSpace
+	}
+	return ofNodes
+}
+
+// drawFullDisks lets all nodes run out of space.
+func (r *run) drawFullDisks(rng *rand.Rand, p *phase) {
+	kind, from := pick(rng, "disk-full", lowSpace, lowSpace), 1+rng.IntN(turnsPerPhase/2)
+	for _, n := range r.cluster.Nodes() {
+		p.outages = append(p.outages, outage{plan.Event{Kind: kind, Target: n.Name + "/" + n.Devices[0]}, from, afterOutages, reference.Degraded})
+	}
 }
 
 // drawBlackouts lets all nodes lose power in many turns. In one of the others, a disk may lose unsynced data.

@@ -243,8 +243,12 @@ func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 		if g.lossy {
 			turn = append(turn, g.diverge(faults)...)
 		}
+		if g.oneIn(3) {
+			turn = append(turn, g.intrusion()...)
+		}
 		turns = append(turns, turn)
 	}
+	turns[n-1] = append(turns[n-1], g.abandonment()...)
 	return turns
 }
 

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"apus/impl/daemon"
-	"apus/sim/cluster"
 )
 
 // ErrorLog is a log handler that records the errors that a daemon logs.
@@ -48,17 +47,4 @@ func UndoAll(undo []func(context.Context) error) func(context.Context) error {
 		}
 		return err
 	}
-}
-
-// RunCleanupDaemons delivers pending container and account updates on every node, and then
-// runs the expirer on one node to delete expired objects and unused parts.
-func RunCleanupDaemons(ctx context.Context, c *cluster.Cluster) (err error) {
-	for _, kind := range []daemon.Kind{daemon.ObjectUpdater, daemon.ContainerReplicator, daemon.ContainerUpdater} {
-		for i := range c.Nodes() {
-			_, failed := c.Pass(ctx, i, kind, 0, nil)
-			err = errors.Join(err, failed)
-		}
-	}
-	_, failed := c.Pass(ctx, 0, daemon.ObjectExpirer, 0, map[string]string{"dequeue_from_legacy": "true", "s3_parts_grace": "0"})
-	return errors.Join(err, failed)
 }

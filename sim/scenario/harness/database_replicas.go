@@ -58,48 +58,6 @@ func MergeNewest(a, b map[string]TimestampedValue) map[string]TimestampedValue {
 	return out
 }
 
-// MergeInfo returns r after merging the timestamps, metadata and policy of another replica,
-// but not its rows.
-func (r DBReplica) MergeInfo(other DBReplica) DBReplica {
-	out := r
-	out.Meta = MergeNewest(r.Meta, other.Meta)
-	if r.Policy != other.Policy && otherPolicyWins(r, other) {
-		out.Policy, out.changed = other.Policy, other.changed
-	}
-	if other.Put.After(r.Put) {
-		out.Put = other.Put
-	}
-	if other.Deleted.After(r.Deleted) {
-		out.Deleted = other.Deleted
-	}
-	return out
-}
-
-// otherPolicyWins reports whether the storage policy of b replaces that of a. A recreated
-// container wins; otherwise the one created first does.
-func otherPolicyWins(a, b DBReplica) bool {
-	deleted := func(r DBReplica) bool { return r.Deleted.After(r.Put) && r.Count == 0 }
-	recreated := func(r DBReplica) bool { return r.Put.After(r.Deleted) && !r.Deleted.IsZero() }
-	if deleted(a) || deleted(b) {
-		return deleted(a) && (!deleted(b) || b.changed.After(a.changed))
-	}
-	if recreated(a) || recreated(b) {
-		last := a.Deleted
-		if b.Deleted.After(last) {
-			last = b.Deleted
-		}
-		switch {
-		case !recreated(a) || !recreated(b):
-			return !recreated(a)
-		case a.Put.Before(last):
-			return true
-		case b.Put.Before(last):
-			return false
-		}
-	}
-	return b.changed.Before(a.changed)
-}
-
 // DescribeDBReplicas returns the replicated state of the databases as text, with one entry for
 // each database, metadata item and row.
 func DescribeDBReplicas(all map[string]DBReplica) map[string]string {

@@ -10,7 +10,7 @@ import (
 	"apus/impl/web"
 	"apus/sim/cluster"
 	"apus/sim/engine"
-	"apus/sim/net"
+	simnet "apus/sim/net"
 
 	"go.uber.org/goleak"
 )

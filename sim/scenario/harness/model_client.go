@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -94,51 +93,6 @@ func (l *ModelClient) Request(ctx context.Context, method, name string, h Header
 	return status
 }
 
-// RandomOperation performs one random operation that is valid in the current state.
-func (l *ModelClient) RandomOperation(ctx context.Context, rng *rand.Rand) {
-	container := fmt.Sprint("/c", rng.IntN(modelContainers))
-	object := fmt.Sprint(container, "/o", rng.IntN(modelObjects))
-	policy := []string{"gold", "silver"}[rng.IntN(2)]
-	switch n := rng.IntN(20); {
-	case slices.Equal(l.Entry(container).Possible, []string{Absent}):
-		l.CreateContainer(ctx, container, policy)
-	case n < 9:
-		l.Put(ctx, object)
-	case n < 12:
-		l.Post(ctx, object)
-	case n < 17:
-		l.Request(ctx, http.MethodDelete, object, nil, ToAbsent)
-	case n < 18:
-		l.Post(ctx, container)
-	case n < 19:
-		l.Put(ctx, object)
-	default:
-		l.RemoveContainer(ctx, container)
-	}
-}
-
-// Fill creates all containers and most of their objects.
-func (l *ModelClient) Fill(ctx context.Context, rng *rand.Rand) {
-	for c := range modelContainers {
-		container := fmt.Sprint("/c", c)
-		l.CreateContainer(ctx, container, []string{"gold", "silver"}[rng.IntN(2)])
-		for o := range modelObjects {
-			if rng.IntN(5) > 0 {
-				l.Put(ctx, fmt.Sprint(container, "/o", o))
-			}
-		}
-	}
-}
-
-// RecreateContainer deletes a container and recreates it with the other storage policy.
-func (l *ModelClient) RecreateContainer(ctx context.Context, rng *rand.Rand) {
-	container := fmt.Sprint("/c", rng.IntN(modelContainers))
-	policy := map[string]string{"gold": "silver", "silver": "gold"}[l.policies[container]]
-	l.RemoveContainer(ctx, container)
-	l.CreateContainer(ctx, container, policy)
-	l.Put(ctx, container+"/o0")
-}
-
 // ToAbsent is the state transition of a DELETE, for [ModelClient.Request].
 func ToAbsent(string) string { return Absent }
 
@@ -193,35 +147,6 @@ func (l *ModelClient) RemoveContainer(ctx context.Context, container string) {
 		}
 	}
 	l.Request(ctx, http.MethodDelete, container, nil, ToAbsent)
-}
-
-// RewriteDeleted recreates the names that were deleted between two times, because a node that
-// missed a deletion may resurrect data whose tombstones the other nodes have reclaimed. It
-// never uploads to a deleted container: that node might report that the container exists,
-// which would resurrect it.
-func (l *ModelClient) RewriteDeleted(ctx context.Context, from, to time.Duration) error {
-	old := func(name string) bool { e := l.Entry(name); return e.deletedAt >= from && e.deletedAt < to }
-	for c := range modelContainers {
-		container := fmt.Sprint("/c", c)
-		var objects []string
-		for o := range modelObjects {
-			if object := fmt.Sprint(container, "/o", o); old(object) {
-				objects = append(objects, object)
-			}
-		}
-		e := l.Entry(container)
-		if old(container) || len(objects) > 0 && slices.Contains(e.Possible, Absent) {
-			e.Possible = append(e.Possible, " ")
-			if status := l.CreateContainer(ctx, container, "gold"); status/100 != 2 && status != http.StatusConflict {
-				return fmt.Errorf("PUT %s returned %d", container, status)
-			}
-			l.Post(ctx, container)
-		}
-		for _, object := range objects {
-			l.Put(ctx, object)
-		}
-	}
-	return nil
 }
 
 // Compare returns a violation for each name whose state in the cluster contradicts the model.

@@ -3,17 +3,10 @@ package harness
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"apus/impl/swift"
 	"apus/sim/check"
 )
-
-// ObjectKey returns a key that identifies an object within one storage policy.
-func ObjectKey(r *check.Record) string {
-	parts := strings.Split(r.Dir, "/")
-	return strings.Replace(parts[len(parts)-4], "objects", "object", 1) + " " + r.Hash.String()
-}
 
 // ObjectAbsent is the state of an object that has neither data nor a tombstone.
 const ObjectAbsent = "not there"

@@ -1,4 +1,4 @@
 // Package repair holds the scenarios that test how a cluster restores its data:
-// replication, erasure-code reconstruction, auditing, container sync, ring
-// rebalancing and health reporting.
+// replication, erasure-code reconstruction, container sync and ring
+// rebalancing.
 package repair

@@ -19,7 +19,7 @@ import (
 	"apus/sim/cluster"
 	"apus/sim/disk"
 	"apus/sim/engine"
-	"apus/sim/net"
+	simnet "apus/sim/net"
 	"apus/sim/scenario/harness"
 )
 

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"apus/faults/plan"
 	"apus/impl/daemon"
 	"apus/impl/db/misplaced"
 	"apus/impl/tools/layout"
@@ -20,27 +19,7 @@ import (
 	"apus/sim/scenario/harness"
 )
 
-// Timing of NodeOutage.
-const (
-	outagePassInterval = 20 * time.Second // between passes of the daemons
-	outageRounds       = 2
-	// outageReclaimAge is the reclaim_age of the cluster.
-	outageReclaimAge = 5 * time.Minute
-	// reclaimMargin is how long before reclaim_age a node must be back to learn of a deletion
-	// that it missed.
-	reclaimMargin = 3 * outagePassInterval
-)
-
-// NodeOutage takes down one node after another, for a fraction of reclaim_age or for longer.
-// Beforehand, a client deletes a container and recreates it with another storage policy.
-// During the outage and right after it, the client writes, posts and deletes objects. As in
-// Swift, an account server may restore stale counts of a container, because account rows have
-// no timestamp for them. All replicas must then converge on the client's latest writes. A
-// deletion that was younger than reclaim_age when the node returned must not be undone. The
-// client rewrites the names with older deletions, which may be resurrected.
-func NodeOutage(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return runWithOutages(ctx, w, &outageRun{reclaim: outageReclaimAge, updates: harness.UpdaterInterval}, (*outageRun).run)
-}
+const outagePassInterval = 20 * time.Second // between passes of the daemons
 
 // runWithOutages calls run with a cluster that is configured for node outages.
 func runWithOutages(ctx context.Context, w *engine.World, a *outageRun, run func(*outageRun, context.Context) error) (*engine.Report, error) {
@@ -90,64 +69,9 @@ type outageRun struct {
 	model  harness.ModelClient
 	report *engine.Report
 
-	reclaim            time.Duration // reclaim_age of the cluster
-	updates            time.Duration // between passes of the updaters
-	quarantinePause    quarantinePause
-	exceededReclaimAge bool // a node was down for so long that it may have resurrected data
-}
-
-func (a *outageRun) run(ctx context.Context) error {
-	nodes := a.rng.Perm(len(a.c.Nodes()))
-	for i, node := range nodes[:outageRounds] {
-		tenths := 5 + a.rng.IntN(4+4*i) // of reclaim_age; the first outage is always short enough
-		if err := a.round(ctx, a.c.Nodes()[node].Name, outageReclaimAge/10*time.Duration(tenths)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// round takes a node down, restarts it and checks the result.
-func (a *outageRun) round(ctx context.Context, node string, outage time.Duration) error {
-	a.model.Fill(ctx, a.rng)
-	a.model.RecreateContainer(ctx, a.rng)
-	time.Sleep(outagePassInterval)
-	kinds := []string{"kill", "net-refuse"}
-	e := plan.Event{Kind: kinds[a.rng.IntN(len(kinds))], Target: node, For: outage}
-	a.model.Logf("%s %s for %v", e.Kind, node, e.For)
-	left, undo := a.world.Elapsed(), func(context.Context) error { return nil }
-	if a.world.Part(fmt.Sprintf("%s %s for %v", e.Kind, node, e.For)) {
-		var err error
-		if undo, err = a.c.Apply(ctx, e); err != nil {
-			return err
-		}
-	}
-	const acts = 30
-	for range acts {
-		a.model.RandomOperation(ctx, a.rng)
-		time.Sleep(e.For / acts)
-	}
-	if err := errors.Join(undo(ctx), a.c.AwaitReady(ctx, harness.BootTimeout)); err != nil {
-		return err
-	}
-	a.report.Faults[e.Kind]++
-	a.model.Logf("%s is back", node)
-	if err := a.model.RewriteDeleted(ctx, left, a.world.Elapsed()+reclaimMargin-outageReclaimAge); err != nil {
-		return err
-	}
-	for range acts / 3 { // before all nodes know the policies of the containers
-		a.model.RandomOperation(ctx, a.rng)
-		time.Sleep(time.Second)
-	}
-	a.exceededReclaimAge = a.exceededReclaimAge || outage+reclaimMargin > outageReclaimAge
-	return a.checkConverged(ctx, fmt.Sprintf("after %s of %s for %v", e.Kind, node, e.For))
-}
-
-// isResurrected reports whether v is data that a node may resurrect after an outage longer
-// than reclaim_age and that the client cannot rewrite: objects in their container's previous
-// policy, and listed queue containers of the reconciler.
-func isResurrected(v check.Violation) bool {
-	return v.Kind == "orphan" || v.Kind == "ghost" && strings.HasPrefix(v.Path, misplaced.Account+"/")
+	reclaim         time.Duration // reclaim_age of the cluster
+	updates         time.Duration // between passes of the updaters
+	quarantinePause quarantinePause
 }
 
 // checkConverged waits until all replicas agree and compares them with the client's model.
@@ -191,9 +115,6 @@ func (a *outageRun) awaitConvergence(ctx context.Context) (found []check.Violati
 			Seen: seen, Place: harness.Placement(a.c), Hasher: a.c.Hasher(), Now: engine.Epoch.Add(a.world.Elapsed()), ReclaimAge: a.reclaim, Late: harness.HealTimeout,
 		})
 		found = slices.DeleteFunc(found, staleQueueCounts)
-		if a.exceededReclaimAge {
-			found = slices.DeleteFunc(found, isResurrected)
-		}
 		if len(found) == 0 {
 			break
 		}
@@ -202,7 +123,7 @@ func (a *outageRun) awaitConvergence(ctx context.Context) (found []check.Violati
 }
 
 // staleCounts reports whether v may be about counts that an account received from a node that
-// was down (see [NodeOutage]). This does not excuse a deleted container, which will never report
+// was down, because account rows have no timestamp for them. This does not excuse a deleted container, which will never report
 // again.
 func (a *outageRun) staleCounts(v check.Violation) bool {
 	name, inAccount := strings.CutPrefix(v.Path, a.account())

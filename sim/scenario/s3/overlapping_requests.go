@@ -16,7 +16,7 @@ import (
 	"apus/impl/tools/layout"
 	"apus/sim/cluster"
 	"apus/sim/engine"
-	"apus/sim/net"
+	simnet "apus/sim/net"
 	"apus/sim/scenario/harness"
 )
 

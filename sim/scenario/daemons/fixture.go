@@ -11,12 +11,16 @@ import (
 	"apus/impl/db/misplaced"
 	"apus/impl/queue/expiry"
 	"apus/impl/swift"
+	"apus/sim/cluster"
+	"apus/sim/engine"
 	"apus/sim/scenario/harness"
 )
 
 // fixture prepares one case with requests to storage nodes.
 type fixture struct {
-	*cleanupRun
+	world       *engine.World
+	c           *cluster.Cluster
+	base        swift.Timestamp // when the case is prepared, a whole second
 	ctx         context.Context
 	rng         *rand.Rand // used by this case only
 	name        string
@@ -25,21 +29,18 @@ type fixture struct {
 	err         error      // the first failure; later steps are skipped
 }
 
-// expectedObject is the required final state of an object in one policy.
-type expectedObject struct {
-	caseName string
-	object   swift.Path
-	policy   int
-	state    string // as from harness.ObjectState; deletedSometime matches any tombstone
+// newFixture returns the fixture for one case.
+func newFixture(ctx context.Context, w *engine.World, c *cluster.Cluster, name string) *fixture {
+	return &fixture{
+		world: w, c: c, ctx: ctx, rng: w.Stream("moves " + name), name: name, other: 1,
+		base:   swift.NewTimestamp(c.Host(0).Clock.Now().Unix()*swift.TicksPerSecond, 0),
+		object: swift.Path{Account: cluster.Account, Container: "c0", Object: strings.ReplaceAll(name, " ", "-")},
+	}
 }
 
-const (
-	deletedSometime = "deleted at any time"
-)
-
-// ago returns the timestamp that is a number of seconds before the cases were prepared.
-func (m *cleanupRun) ago(seconds int) swift.Timestamp {
-	return swift.NewTimestamp(m.base.Ticks()-int64(seconds)*swift.TicksPerSecond, 0)
+// ago returns the timestamp that is a number of seconds before the case was prepared.
+func (s *fixture) ago(seconds int) swift.Timestamp {
+	return swift.NewTimestamp(s.base.Ticks()-int64(seconds)*swift.TicksPerSecond, 0)
 }
 
 // send calls harness.SendToPrimaries unless an earlier step has failed.
@@ -96,11 +97,6 @@ func (s *fixture) deleteObject(policy int, at swift.Timestamp, on ...int) {
 	s.send(http.MethodDelete, "container", s.object, harness.PolicyHeader(policy, at))
 }
 
-// post changes the object's metadata without updating the container.
-func (s *fixture) post(policy int, at swift.Timestamp, h harness.Header, on ...int) {
-	s.send(http.MethodPost, harness.ObjectRing(policy), s.object, harness.MergeHeaders(harness.MergeHeaders(h, harness.PolicyHeader(policy, at)), harness.Header{"X-Backend-Replication": "true"}), on...)
-}
-
 // expires returns the header for an object that expires at a time.
 func expires(at swift.Timestamp) harness.Header {
 	return harness.Header{"X-Delete-At": expiry.FormatTime(at.CeilSeconds())}
@@ -127,24 +123,13 @@ func (s *fixture) enqueueMisplaced(policy int, at, recorded swift.Timestamp, kin
 	return s.enqueue(misplaced.Account, misplaced.Container(at), fmt.Sprint(policy, ":", s.object), recorded, at.Internal(), "application/x-"+kind)
 }
 
-// expectState records the required final state of the object in a policy.
-func (s *fixture) expectState(policy int, state string) {
-	s.objects = append(s.objects, expectedObject{s.name, s.object, policy, state})
-}
-
-// expectQueued records that a queue row must remain.
-func (s *fixture) expectQueued(row swift.Path) { s.keptRows[row] = s.name }
-
-// notBefore records that nothing with the path prefix name may be deleted before a time.
-func (s *fixture) notBefore(name string, at swift.Timestamp) { s.earliestDelete[name] = at.Time() }
-
-// liveState returns the state of an object whose content was written at one timestamp and is
-// stored with another. They differ if the object was moved.
-func (s *fixture) liveState(written, stored swift.Timestamp, h harness.Header) string {
-	return harness.DescribeObject(harness.ETagOf(s.body(written)), stored, h["X-Object-Meta-A"], h["X-Delete-At"])
-}
-
 // addOffset returns t with its offset increased.
 func addOffset(t swift.Timestamp, offset uint64) swift.Timestamp {
 	return t.WithOffset(t.Offset() + offset)
+}
+
+// putExpired stores an object that expired a number of seconds ago, and its row in the queue.
+func (s *fixture) putExpired(seconds int) {
+	s.putObject(s.home, s.ago(200), expires(s.ago(seconds)))
+	s.enqueueExpiry(s.ago(seconds), s.ago(200))
 }
