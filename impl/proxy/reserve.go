@@ -213,6 +213,9 @@ func (c *call) existsOnMinority() bool {
 		return false
 	}
 	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
+	if len(live) == 0 {
+		m.responses = append(m.responses, m.poll.Handoffs(c.ctx)...)
+	}
 	return merge.Exists(heads(m.responses), m.poll.Majority()) == merge.Present && !m.poll.HasMajority(live)
 }
 

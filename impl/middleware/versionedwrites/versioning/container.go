@@ -99,8 +99,9 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 	}
 	req.Header.Set(locationSysmeta, swift.QuotePath(hidden))
 	resp := f.applySetting(ctx, req)
-	if resp.Status/100 == 4 && created.Status == http.StatusCreated && containerInfo.VersionsContainer() == "" {
-		// Nothing refers to the new versions container. After a 5xx, some replica may.
+	// After a 5xx, or a 404 for a container that only a minority has, some replica may refer to the new versions container.
+	refused := resp.Status/100 == 4 && (resp.Status != http.StatusNotFound || !containerInfo.OK())
+	if refused && created.Status == http.StatusCreated && containerInfo.VersionsContainer() == "" {
 		undo := f.mover.Request(req, http.MethodDelete, version, swift.Path{Account: path.Account, Container: hidden})
 		f.next.Serve(ctx, undo).Discard()
 	}

@@ -490,24 +490,6 @@ func TestSubRequestErrors(t *testing.T) {
 	}
 }
 
-func TestReadWhileContainerIsUnavailable(t *testing.T) {
-	w := newFixture(t)
-	id := w.write("PUT", "c/o", "one")
-	w.do(201, "PUT", "other/o", "plain")
-	w.Fail = func(req *web.Request) int {
-		if _, p, _ := req.Swift(); p.IsContainer() {
-			return 503
-		}
-		return 0
-	}
-	for path, want := range map[string]string{"c/o": id, "other/o": ""} {
-		h := w.do(200, "GET", path, "").Header
-		if got, location := h.Get("X-Object-Version-Id"), h.Get("Content-Location"); got != want || strings.Contains(location, "%00") {
-			t.Errorf("GET %s: version id %q at %q, want %q", path, got, location, want)
-		}
-	}
-}
-
 // A failure of any sub-request loses no version, and a success response means that the work
 // was done.
 func TestEveryFailureKeepsTheVersions(t *testing.T) {

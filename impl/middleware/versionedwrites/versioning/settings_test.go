@@ -1,0 +1,46 @@
+package versioning_test
+
+import (
+	"apus/impl/web"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func TestReadWhileContainerIsUnavailable(t *testing.T) {
+	w := newFixture(t)
+	id := w.write("PUT", "c/o", "one")
+	w.do(201, "PUT", "other/o", "plain")
+	w.Fail = func(req *web.Request) int {
+		if _, p, _ := req.Swift(); p.IsContainer() {
+			return 503
+		}
+		return 0
+	}
+	for path, want := range map[string]string{"c/o": id, "other/o": ""} {
+		h := w.do(200, "GET", path, "").Header
+		if got, location := h.Get("X-Object-Version-Id"), h.Get("Content-Location"); got != want || strings.Contains(location, "%00") {
+			t.Errorf("GET %s: version id %q at %q, want %q", path, got, location, want)
+		}
+	}
+}
+
+// The container is on a minority of nodes, which accepts the setting although the POST gets 404.
+func TestVersionsContainerOutlivesPostToMinority(t *testing.T) {
+	w := newFixture(t)
+	deletes := 0
+	w.Fail = func(req *web.Request) int {
+		if req.Method == http.MethodDelete {
+			deletes++
+		}
+		return map[string]int{http.MethodPost: 404}[req.Method]
+	}
+	w.do(404, "POST", "other", "", "X-Versions-Enabled", "true")
+	if deletes != 0 {
+		t.Error("the versions container of an existing container was deleted")
+	}
+	w.do(404, "POST", "missing", "", "X-Versions-Enabled", "true")
+	if deletes != 1 {
+		t.Error("the versions container of a missing container was not deleted")
+	}
+}
