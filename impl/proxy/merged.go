@@ -31,6 +31,8 @@ type mergedRead struct {
 	responses []fanout.Result // responses to the initial request
 	// unconfirmed is the reason why the result is not backed by a majority, or nil.
 	unconfirmed error
+	// failedSource is the node whose state stabilize could not write back, or nil.
+	failedSource *fanout.Node
 }
 
 // readMerged responds to a HEAD, or to a GET with get.Majority, from a majority of the
@@ -56,11 +58,17 @@ func (c *call) readMerged(get fanout.GetRequest) *web.Response {
 		m.preferQuorum()
 	}
 	resp := m.respond()
+	unstable := m.strong() && (m.unconfirmed != nil || !m.stabilize())
+	if unstable && m.unconfirmed == nil && m.dropFailedSource() {
+		resp.Discard()
+		resp = m.respond()
+		unstable = m.unconfirmed != nil || !m.stabilize()
+	}
 	if lacking {
 		resp.Header.Set(info.HalfMayLack, "true")
 	}
 	switch delete(resp.Header, quorum.Header); {
-	case m.strong() && (m.unconfirmed != nil || !m.stabilize()):
+	case unstable:
 		resp.Discard()
 		return c.noQuorum("container")
 	case m.strong() && resp.OK():

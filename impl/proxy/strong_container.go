@@ -102,8 +102,19 @@ func (m *mergedRead) stabilize() bool {
 				to = append(to, a.Node)
 			}
 		}
-		return !m.poll.HasMajority(append(m.poll.WriteBack(m.ctx, from.Node, to, nil), from))
+		if m.poll.HasMajority(append(m.poll.WriteBack(m.ctx, from.Node, to, nil), from)) {
+			return false
+		}
+		m.failedSource = from.Node
+		return true
 	})
+}
+
+// dropFailedSource forgets the response of a node from which stabilize could not write back, as if
+// that node had failed earlier. It reports whether a quorum remains.
+func (m *mergedRead) dropFailedSource() bool {
+	m.responses = slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return a.Node == m.failedSource })
+	return m.failedSource != nil && m.poll.HasMajority(m.responses)
 }
 
 // confirm is like stabilize for a decision that has used all responses. A replica that cannot take part in
@@ -133,7 +144,7 @@ func (c *call) orderContainer(write http.Header) (strong bool, lease time.Durati
 	for _, a := range m.responses {
 		c.voters = append(c.voters, a.Node.ID)
 	}
-	if m.preferQuorum(); !m.stabilize() {
+	if m.preferQuorum(); !m.stabilize() && !(m.dropFailedSource() && m.stabilize()) {
 		return true, 0, c.noQuorum("container")
 	}
 	unchanged := c.req.Method == http.MethodPut && merge.Exists(heads(m.responses), m.poll.Majority()) == merge.Present &&
