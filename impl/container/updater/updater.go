@@ -306,7 +306,11 @@ func (s *pass) updateAccount(ctx context.Context, c *store.Container, info *brok
 	}
 	s.count(&s.failed, "failures")
 	s.suppress(info.Account)
-	return nil
+	if notFound == len(statuses) || info.ReportedPutTimestamp.IsZero() {
+		return nil
+	}
+	// A minority may have the new counts, so a report stays due even if the old ones return.
+	return c.Update(ctx, func(x *broker.ContainerTx) error { return x.SetReported(&broker.ContainerInfo{}) })
 }
 
 // report sends the update to all of the account's servers. A status is 0 if there was no

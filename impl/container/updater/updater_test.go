@@ -165,6 +165,20 @@ func TestMinorityIsNotEnough(t *testing.T) {
 	require.Empty(t, w.take())
 }
 
+func TestCountsOfMinorityAreCorrected(t *testing.T) {
+	w := newWorld(t, "account_suppression_time = 0")
+	c := w.container(t, "c", 5)
+	require.NoError(t, w.u.Once(bg))
+	w.object(t, c, "o", 1)
+	w.status["sd0"], w.status["sd1"] = 503, 503
+	require.NoError(t, w.u.Once(bg))
+	require.Len(t, w.take(), 6)
+	require.NoError(t, c.PutObject(bg, broker.Object{Name: "o", CreatedAt: "1700000001.00000", Deleted: true}))
+	clear(w.status)
+	require.NoError(t, w.u.Once(bg))
+	require.Len(t, w.take(), 3, "the counts are those last reported to a majority")
+}
+
 func TestUnknownAccount(t *testing.T) {
 	w := newWorld(t, "")
 	c := w.container(t, "c", 5)
