@@ -12,6 +12,7 @@ import (
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/db/server"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -76,5 +77,9 @@ func (s *Server) listState(x *broker.ContainerTx, info *broker.ContainerInfo, re
 	if err != nil {
 		return nil, err
 	}
-	return server.StateResponse(meta, "container", s.savedHeaders, rows)
+	resp, err := server.StateResponse(meta, "container", s.savedHeaders, rows)
+	if err == nil && info.Deleted() {
+		resp.Header.Set(swift.BackendDeleteTimestamp, info.DeleteTimestamp.Internal())
+	}
+	return resp, err
 }

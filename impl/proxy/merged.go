@@ -299,6 +299,9 @@ func (m *mergedRead) reports(q url.Values, policy string) ([]merge.Report, error
 	}
 	holders := withDatabase(m.responses)
 	responses := m.poll.Requery(m.ctx, holders, http.MethodGet, q.Encode(), h)
+	// A deletion since the first response would remove all settings from a container that seems to exist.
+	_, deleted := merge.Timestamps(heads(m.responses))
+	responses = slices.DeleteFunc(responses, func(a fanout.Result) bool { return headOf(a).DeleteTimestamp().After(deleted) })
 	lacking := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return headOf(a).Live() || headOf(a).Deleted() })
 	if m.poll.HasMajority(m.responses) && !m.poll.HasMajority(append(lacking, responses...)) {
 		return nil, errNoMajority

@@ -240,6 +240,25 @@ func TestHeadMergesMetadata(t *testing.T) {
 	}
 }
 
+func TestDeletionDuringHeadRemovesNoSettings(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c")
+	rs[0].write(t, "POST", "", 2, "X-Container-Meta-A", "x")
+	rs[1].write(t, "POST", "", 2, "X-Container-Meta-A", "x")
+	rs[2].write(t, "POST", "", 3, "X-Container-Meta-B", "y")
+	rs[1].write(t, "POST", "", 3, "X-Container-Meta-C", "z")
+	deletes := func(server string, req *web.Request) *web.Response {
+		if server == rs[0].server && req.Header.Get(merge.StateHeader) != "" {
+			rs[0].send(t, "DELETE", "", "", "X-Timestamp", stamp(4))
+		}
+		return nil
+	}
+	a.intercept.Store(&deletes)
+	got := a.do(t, "HEAD", "/c", nil)
+	require.Equal(t, 204, got.status)
+	require.Equal(t, "x", got.header.Get("X-Container-Meta-A"))
+}
+
 func TestStaleReplicaOfDeletedContainer(t *testing.T) {
 	a := start(t)
 	for path, c := range map[string]struct {
