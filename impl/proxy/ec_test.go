@@ -94,3 +94,18 @@ func TestECPolicyRingReplicaCount(t *testing.T) {
 		require.EqualError(t, err, "ring has 4 replicas, but policy coded needs exactly 3: (2 data + 1 parity fragments) * 1; fix it with swift-ring-builder set_replicas")
 	})
 }
+
+func TestEveryNodeSendsRowOfDeleteWithTimestamp(t *testing.T) {
+	run(t, "", func(t *testing.T, c *cluster) {
+		c.useECPolicy()
+		c.on("object DELETE", 204)
+		device := c.rings["container"].Primaries(0)[0]
+		c.rings["container"] = ring.New([]*ring.Device{device}, 1, [][]uint16{{0, 0}})
+		require.Equal(t, 204, c.do(t, "DELETE", "/v1/a/c/o", "", "X-Timestamp", "1000000000.00000").status)
+		requests := c.requestsTo("object", "DELETE")
+		require.Len(t, requests, 3)
+		for _, r := range requests {
+			require.Equal(t, device.Addr(), r.header.Get("X-Container-Host"))
+		}
+	})
+}

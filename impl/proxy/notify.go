@@ -110,6 +110,11 @@ func (c *call) objectWriteHeaders(t target, replicas int, x queueEntry) ([]http.
 		// Assign in reverse order to spread the work.
 		assignExpirerUpdate(headers[replicas-1-i%replicas], x.nodes[i%len(x.nodes)], x)
 	}
+	if c.stamped && c.req.Method == http.MethodDelete {
+		// The expirer and the reconciler retry with the same timestamp, which updates no container
+		// once the tombstone has spread. Any server that stores it must therefore send the row.
+		n = max(n, replicas)
+	}
 	senders := c.sendersPerContainer(t, replicas)
 	for i := range max(n, senders*len(containers)) {
 		assignContainerUpdate(headers[i%replicas], containers[i/senders%len(containers)], part, t.container)
