@@ -40,6 +40,10 @@ type Checker struct {
 	interrupted bool
 	// partial reports that a replica may have missed the creation of the bucket, and so refuses rows.
 	partial bool
+	// recreated reports that the bucket has been deleted since the replicas last agreed.
+	recreated bool
+	// unlisted holds the uploads with a failed part whose row may arrive after the collector has forgotten them.
+	unlisted []int
 	// halfDeleted reports that some replicas may have taken a DeleteBucket that has failed. It wins whenever the bucket is empty.
 	halfDeleted bool
 	// leases is the time until which a request that has failed may still exclude others.
@@ -72,7 +76,7 @@ const tooComplex = Undefined("too many ways to explain a round")
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
-	c.diverged, c.interrupted, c.partial, c.posts = false, false, false, map[string][]int{}
+	c.diverged, c.interrupted, c.partial, c.recreated, c.posts = false, false, false, false, map[string][]int{}
 }
 
 // Disturbed records that the replicas may differ, although no request has met a fault.
@@ -115,6 +119,10 @@ func (c *Checker) Check(round ...*Record) error {
 		}
 		c.partial = c.partial || (r.Kind == CreateBucket || r.Setting == VersioningSetting || r.Kind == CreateUpload) && r.Health != Healthy
 		c.halfDeleted = c.halfDeleted && (r.Kind != CreateBucket || !r.Result.OK()) || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Health == Degraded && (c.diverged || slices.ContainsFunc(c.states, isEmpty))
+		c.recreated = c.recreated || r.Kind == DeleteBucket && r.Result.OK()
+		if r.Kind == UploadPart && r.Result.Indefinite() && r.Health == Degraded {
+			c.unlisted = append(c.unlisted, r.Upload)
+		}
 		c.noteDoubts(r)
 		c.noteRollback(r, round)
 		c.diverged = c.diverged || r.splitsReplicas() || competes(r, round)
@@ -205,7 +213,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
 	}
-	if c.Strong && c.partial && r.Health == Impaired && !r.Kind.Reads() {
+	if (c.Strong || c.recreated) && c.partial && r.Health == Impaired && !r.Kind.Reads() {
 		return false // only one replica can take the row
 	}
 	rival := func(o *Record) bool { return o != r && o.Key == r.Key && !o.Kind.Reads() }

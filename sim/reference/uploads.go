@@ -315,7 +315,7 @@ func (x *execution) listStoredParts() Result {
 			}
 			// The parts of a null version stay for reclaim_age if an older version has taken its place.
 			older := func(v Version) bool { return v.Step == x.state().Keys[u.Key].Current && v.Written <= u.Closed }
-			if _, replaced := x.state().Keys[u.Key].find(older); stored || u.State == Open || u.Null && replaced {
+			if _, replaced := x.state().Keys[u.Key].find(older); stored || u.State == Open || u.Null && replaced || slices.Contains(x.unlisted, step) {
 				needed = append(needed, e)
 				break
 			}
