@@ -40,6 +40,13 @@ func (in *Injector) SetNoise(n Noise) (end func() int) {
 	}
 }
 
+// Noisy reports whether a noise has been started and not ended.
+func (in *Injector) Noisy() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return len(in.noises) > 0
+}
+
 // disturbs returns the effect of the noise on a request to a server, or "".
 func (in *Injector) disturbs(ofDaemon bool, server daemon.Kind) Effect {
 	in.mu.Lock()

@@ -23,6 +23,7 @@ type bucket struct {
 	generator *generator
 	checker   *reference.Checker
 	registers *reference.Registers // may be nil
+	created   bool                 // a request to create it has succeeded
 	unchecked bool                 // the model can say no more, but the requests go on
 	disturbed bool                 // the replicas may differ, and the checker does not know yet
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored

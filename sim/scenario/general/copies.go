@@ -12,6 +12,7 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/sim/check"
+	"apus/sim/cluster"
 	"apus/sim/model"
 	"apus/sim/scenario/harness"
 )
@@ -42,7 +43,7 @@ func (r *run) checkedSweep(ctx context.Context, s sweep) {
 	after := r.findCopies()
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		was, is := before[name], after[name]
-		if r.report.Checks++; is.newest > was.newest || r.reclaimable(was) {
+		if r.report.Checks++; is.newest > was.newest || r.reclaimable(was) || r.neverCreated(name) {
 			continue
 		}
 		needed := len(was.places)
@@ -63,6 +64,14 @@ func (r *run) reclaimable(c copies) bool {
 		return r.skipped > harness.HealReclaimAge
 	}
 	return c.tombstone && r.endpoint.Now().Sub(at.Time()) > harness.HealReclaimAge
+}
+
+// neverCreated reports whether a database is that of a bucket whose creation has never succeeded. It may
+// hold only a reservation, which the replicator removes.
+func (r *run) neverCreated(name string) bool {
+	return slices.ContainsFunc(r.buckets, func(b *bucket) bool {
+		return !b.created && name == "containers/"+r.cluster.Hasher().Hash(swift.Path{Account: cluster.Account, Container: b.Name}).String()
+	})
 }
 
 // file is a file of an object or a database.

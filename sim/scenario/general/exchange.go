@@ -147,6 +147,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		if rec.ExpiresAfter > 0 && rec.Result.Indefinite() && e.bucket.generator.cfg.Coded {
 			e.bucket.unqueued = append(e.bucket.unqueued, rec.Key)
 		}
+		e.bucket.created = e.bucket.created || rec.Kind == reference.CreateBucket && rec.Result.OK()
 		e.checkSpace(rec, since)
 		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark)
 	}

@@ -250,9 +250,9 @@ func (t *accountDeletion) begin(ctx context.Context, _ *phase) (err error) {
 func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
 	if turn >= 2 && t.part(p, "turn %d: the account is deleted and reaped", turn) {
 		_, _, _ = t.late.Do(ctx, http.MethodPut, "/plain/early", "content", nil) // so that this proxy caches the account
-		begun := t.world.Now()
+		begun, noisy := t.world.Now(), t.injector.Noisy()
 		status, _, _ := t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
-		if status >= 500 && t.outages.only(lowSpace, begun) {
+		if status >= 500 && !noisy && t.outages.only(lowSpace, begun) {
 			t.violate("model/unavailable", harness.DeletedAccount, "the deletion of an account gets %d, although the disks are only short of space", status)
 		}
 		_, _, _ = t.late.Do(ctx, http.MethodPut, fmt.Sprint("/plain/late", turn), "content", nil) // a proxy may still accept it

@@ -178,7 +178,7 @@ func (e *exchange) checkReplicas(alone bool) {
 			copies[w.object]++
 		}
 	}
-	if e.bucket.generator.cfg.Coded && e.trap.Target() != "" && len(puts) > 0 {
+	if e.bucket.generator.cfg.Coded && e.trap.Target() != "" && len(puts) > 0 && !r.replicas.movedSince(e.begun) {
 		r.checkFragments(e.bucket, puts[len(puts)-1])
 	}
 	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
@@ -189,7 +189,7 @@ func (e *exchange) checkReplicas(alone bool) {
 // checkFragments reports an upload that has given one fragment to several nodes. Proxies with different
 // rings may do that, and so may a repetition with the same timestamp.
 func (r *run) checkFragments(b *bucket, w replicaWrite) {
-	if w.policy == "0" || r.outages.hasHad("ring-change") || r.replicas.disturbed() {
+	if w.policy == "0" || r.outages.hasHad("ring-change") {
 		return
 	}
 	holders := map[string]string{}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"apus/impl/daemon"
 	"apus/impl/event"
@@ -27,6 +28,7 @@ type replicaLog struct {
 	newest map[replica]swift.Timestamp
 	// moving counts the passes in progress that may move or remove copies, and moves all so far.
 	moving, moves map[daemon.Kind]int
+	movedAt       time.Duration // the last start or end of a move of objects
 	// stamps holds the timestamps of all uploads. A zero one stands for a conditional write.
 	stamps    map[swift.Path][]swift.Timestamp
 	deletions map[swift.Path][]swift.Timestamp
@@ -152,15 +154,18 @@ func (l *replicaLog) suspend(servers ...daemon.Kind) (end func()) {
 		for _, s := range servers {
 			l.moving[s] += n
 			l.moves[s]++
+			if s == daemon.ObjectServer {
+				l.movedAt = l.run.world.Now()
+			}
 		}
 	}
 	add(1)
 	return func() { add(-1) }
 }
 
-// disturbed reports whether copies may have been moved since the last acknowledged write.
-func (l *replicaLog) disturbed() bool {
+// movedSince reports whether daemons or faults may have moved objects between nodes since a time.
+func (l *replicaLog) movedSince(t time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !slices.ContainsFunc(l.kept, func(w replicaWrite) bool { return w.server == daemon.ObjectServer })
+	return l.moving[daemon.ObjectServer] > 0 || l.movedAt >= t
 }
