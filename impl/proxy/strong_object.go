@@ -123,11 +123,18 @@ func (c *call) writeStrong(t target, headers []http.Header, stable func([]fanout
 	ok := stable(results)
 	if i := slices.IndexFunc(results, func(a fanout.Result) bool { return a.Status/100 == 2 }); ok && i >= 0 && (!c.stamped || best.Status >= 500) {
 		best = results[i]
+	} else if i := slices.IndexFunc(results, hadExpired); i >= 0 && best.Status == http.StatusNotFound {
+		best = results[i] // the others may have missed the object
 	}
 	resp := clientResponse(best)
 	resp.Header[quorum.RowsHeader] = fanout.RowVotes(results)
 	delete(resp.Header, quorum.Header)
 	return resp, ok
+}
+
+// hadExpired reports whether the response to a DELETE is that for an expired object.
+func hadExpired(a fanout.Result) bool {
+	return a.Status == http.StatusNotFound && a.Header.Get(swift.BackendContentType) != ""
 }
 
 // deleteStrong writes a tombstone.
@@ -141,8 +148,7 @@ func (c *call) deleteStrong(t target, headers []http.Header) *web.Response {
 		return resp
 	}
 	last := slices.MaxFunc(c.firstPhase, func(a, b quorum.Vote) int { return a.Data.Compare(b.Data) })
-	expired := resp.Status == http.StatusNotFound && resp.Header.Get(swift.BackendContentType) != ""
-	if last.Deleted || expired {
+	if last.Deleted || hadExpired(fanout.Result{Status: resp.Status, Header: resp.Header}) {
 		return withStatus(resp, http.StatusNotFound)
 	}
 	return withStatus(resp, http.StatusNoContent)
