@@ -398,10 +398,10 @@ func (x *execution) run() Result {
 	if busy && (x.contended() || x.diverged || x.Start.Before(x.leases)) {
 		return conflict()
 	}
-	if x.Swift && !x.Kind.Reads() && x.contended() {
-		// Some replicas had a newer write, or a link was refused after its version had been stored.
-		keepsVersion := got.Status == http.StatusPreconditionFailed && x.state().Versioning != ""
-		x.indefinite = x.indefinite || got.Status == http.StatusConflict || keepsVersion
+	if x.Swift && !x.Kind.Reads() {
+		// Some replicas had a newer write, or one refused a link after its version had been stored.
+		keepsVersion := got.Status == http.StatusPreconditionFailed && x.state().Versioning != "" && x.inFlux()
+		x.indefinite = x.indefinite || got.Status == http.StatusConflict && x.contended() || keepsVersion
 	}
 	want := rules[x.Kind](x)
 	if (x.Bulk && x.Swift || x.Kind == DeleteSLO) && want.Status == http.StatusNotFound {

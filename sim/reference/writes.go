@@ -214,7 +214,7 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 	case x.Swift:
 		l = anyReplica
 	case x.overlaps(func(o *Record) bool {
-		return o.Key == x.Key && !o.Kind.Reads() && (!o.conditional() || o.Swift) && (o.VersionID == "" || o.VersionID == Null)
+		return o.Key == x.Key && !o.Kind.Reads() && (!o.conditional() || o.Swift) && (o.VersionID == "" || o.VersionID == Null || o.Kind == Copy)
 	}):
 		l = newest // an unconditional write in flight may win or lose
 	}
