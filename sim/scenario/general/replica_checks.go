@@ -67,7 +67,8 @@ func (l *replicaLog) invented(seen *check.Seen) (found []check.Violation) {
 func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	served, err := swift.ParseTimestamp(rec.Result.Timestamp)
 	first := slices.IndexFunc(reads, func(r replicaRead) bool { return r.status/100 == 2 })
-	if err != nil || first < 1 || e.bucket.generator.cfg.Coded || slices.ContainsFunc(reads, func(r replicaRead) bool { return r.object != reads[0].object }) {
+	// In a strong policy a quorum outvotes the tombstone of a failed DELETE.
+	if cfg := e.bucket.generator.cfg; err != nil || first < 1 || cfg.Coded || cfg.Strong || slices.ContainsFunc(reads, func(r replicaRead) bool { return r.object != reads[0].object }) {
 		return
 	}
 	if reads[0].status == http.StatusNotFound && reads[0].at.Ticks() > served.Ticks() {
