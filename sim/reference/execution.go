@@ -234,6 +234,7 @@ func (x *execution) setExpiry(v *Version) {
 	v.Expires, v.ExpiresBy, v.Unlockable = instant(x.Start.Add(x.ExpiresAfter)), instant(x.End.Add(x.ExpiresAfter)), true
 }
 
+// expired reports whether a version has expired. Between its two expiry times, either is possible.
 func (x *execution) expired(v Version) bool {
 	return x.passed(v.Expires) && (x.passed(v.ExpiresBy) || x.maybe())
 }

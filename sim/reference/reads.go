@@ -15,7 +15,7 @@ func (x *execution) lookUp(l level, name, id string) (Version, Result, bool) {
 		v, ok = x.version(newest, name, id)
 	}
 	switch {
-	case !ok && id == "" && x.followsStaleLinks(), !ok, v.Marker && (id == "" || x.Swift), x.expired(v) && !x.reprieved(name, v):
+	case !ok && id == "" && x.followsStaleLinks(), !ok, v.Marker && (id == "" || x.Swift), x.expired(v) && !x.expiryChanged(name, v):
 		return v, notFound(), false
 	case v.Marker:
 		return v, status(http.StatusMethodNotAllowed), false
@@ -25,9 +25,9 @@ func (x *execution) lookUp(l level, name, id string) (Version, Result, bool) {
 	return v, Result{}, true
 }
 
-// reprieved reports whether a replica that missed an overwrite has had the expiry time of its old
+// expiryChanged reports whether a replica that missed an overwrite has had the expiry time of its old
 // object changed by a later POST.
-func (x *execution) reprieved(name string, v Version) bool {
+func (x *execution) expiryChanged(name string, v Version) bool {
 	posts := x.posts[name]
 	return x.stale && len(posts) > 0 && slices.Max(posts) > v.Step && x.state().Keys[name].Current != v.Step && x.maybe()
 }

@@ -30,7 +30,7 @@ import (
 
 // The modes.
 const (
-	calm       = "calm"       // no faults, only overlapping requests
+	calm       = "calm"       // no server fails, but requests overlap
 	budget     = "budget"     // one node or one replica fails at a time
 	beyond     = "beyond"     // majorities and proxies are cut off too, but no data is destroyed
 	exhaustive = "exhaustive" // one short script is repeated with a fault at each of its sub-requests

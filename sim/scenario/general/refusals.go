@@ -7,9 +7,9 @@ import (
 	ref "apus/sim/reference"
 )
 
-// intrusion draws a write that would change the bucket if its user had the right, and reads that
-// show whether it has. Every bucket gets these, whatever its features.
-func (g *generator) intrusion() []round {
+// unauthorizedWrite draws a write that would change the bucket if its user had the right, and reads that
+// show whether it has. It draws none if other users may have rights in the bucket.
+func (g *generator) unauthorizedWrite() []round {
 	if !g.state.Exists || len(g.queue) > 0 {
 		return nil
 	}
@@ -19,7 +19,7 @@ func (g *generator) intrusion() []round {
 		op.Swift = op.Swift || g.oneIn(2) // a refused request suits every bucket
 	}
 	switch {
-	case op.Kind.Reads() || op.Kind == ref.CreateBucket || g.has(users): // other users may have rights there
+	case op.Kind.Reads() || op.Kind == ref.CreateBucket || g.has(users):
 		return nil
 	case op.Swift && op.Kind != ref.DeleteMany && g.oneIn(2):
 		op.User = ref.Stranger
@@ -29,9 +29,9 @@ func (g *generator) intrusion() []round {
 	return append([]round{{g.number(op)}}, g.readNewest(op)...)
 }
 
-// abandonment draws a write whose client disconnects between two of its writing sub-requests.
+// abandonedWrite draws a write whose client disconnects between two of its writing sub-requests.
 // The model then expects little of the key until the repair, so it suits the end of a script.
-func (g *generator) abandonment() []round {
+func (g *generator) abandonedWrite() []round {
 	if !g.state.Exists || len(g.queue) > 0 {
 		return nil
 	}

@@ -244,11 +244,11 @@ func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 			turn = append(turn, g.diverge(faults)...)
 		}
 		if g.oneIn(3) {
-			turn = append(turn, g.intrusion()...)
+			turn = append(turn, g.unauthorizedWrite()...)
 		}
 		turns = append(turns, turn)
 	}
-	turns[n-1] = append(turns[n-1], g.abandonment()...)
+	turns[n-1] = append(turns[n-1], g.abandonedWrite()...)
 	return turns
 }
 
