@@ -18,18 +18,25 @@ import (
 	"apus/sim/trial"
 )
 
-// A corrupt byte early in a large object is detected only after most of it has been sent. That
-// download must be aborted, and the next one must be correct. A small object is verified
-// before any of it is sent.
+// Without block checksums, a corrupt byte early in a large object is detected only after most of it
+// has been sent. That download must be aborted, and the next one must be correct. A small object is
+// verified before any of it is sent.
 func TestCorruptDataIsNeverServedAsComplete(t *testing.T) {
 	for _, p := range []layout.Policy{
 		{Name: "copies", Replicas: 3},
 		{Name: "coded", Replicas: 3, EC: &layout.EC{Type: "isa_l_rs_vand", Data: 2, Parity: 1, Segment: 1 << 19}},
 	} {
-		for size, breaks := range map[int]int{500_000: 0, 5_000_000: 1} {
-			t.Run(fmt.Sprint(p.Name, " ", size), func(t *testing.T) {
-				trial.Run(t, 3, func(c *layout.Cluster) { c.Policies = []layout.Policy{p} }, func(t *testing.T, c *trial.Cluster) {
-					body := strings.Repeat("0123456789", size/10)
+		for _, tc := range []struct {
+			size      int
+			checksums bool
+			breaks    int
+		}{{500_000, false, 0}, {5_000_000, false, 1}, {5_000_000, true, 0}} {
+			t.Run(fmt.Sprint(p.Name, " ", tc), func(t *testing.T) {
+				tune := func(c *layout.Cluster) {
+					c.Policies, c.Object = []layout.Policy{p}, append(c.Object, fmt.Sprint("block_checksums = ", tc.checksums))
+				}
+				trial.Run(t, 3, tune, func(t *testing.T, c *trial.Cluster) {
+					body := strings.Repeat("0123456789", tc.size/10)
 					c.Must("PUT", "/v1/AUTH_a/c", "")
 					c.Must("PUT", "/v1/AUTH_a/c/o", body)
 					time.Sleep(time.Minute)
@@ -53,7 +60,7 @@ func TestCorruptDataIsNeverServedAsComplete(t *testing.T) {
 							t.Fatal("the download completed with wrong bytes")
 						}
 					}
-					require.Equal(t, breaks, broken)
+					require.Equal(t, tc.breaks, broken)
 				})
 			})
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -58,9 +57,12 @@ func (c *call) serveFile(f *diskfile.File) (*web.Response, error) {
 		f.Close()
 		return web.Conditional(c.Request, resp, web.ConditionalOptions{}), nil
 	}
-	body, err := f.Body(diskfile.BodyOptions{Entire: wantsAll(c.Header.Get("Range"), f.Size), KeepCache: c.keepCache(f.Metadata)})
+	body, err := f.Body(diskfile.BodyOptions{Verify: c.Header.Get(swift.VerifyWithinHeader) != "", KeepCache: c.keepCache(f.Metadata)})
 	if err != nil {
 		return nil, err
+	}
+	if body.VerifiesBlocks() && c.Header.Get(swift.CopyIDHeader) != "" {
+		resp.Header[swift.VerifiedHeader] = []string{"true"}
 	}
 	resp.Body = web.Track("object "+c.Path, body)
 	return web.Conditional(c.Request, resp, web.ConditionalOptions{}), nil
@@ -73,21 +75,15 @@ func (c *call) openVerified(opt diskfile.OpenOptions) (*diskfile.File, error) {
 	if err != nil || limit == "" {
 		return f, err
 	}
+	if c.Method == http.MethodGet && c.Header.Get(swift.CopyIDHeader) == swift.AnyCopy && f.HasBlockChecksums() {
+		return f, nil // only the bytes to be sent matter, and their blocks are verified
+	}
 	within, _ := time.ParseDuration(limit) // an invalid value is treated as zero
 	if err := f.Verify(within); err != nil {
 		f.Close()
 		return nil, err
 	}
 	return f, nil
-}
-
-// wantsAll reports whether the response to a Range header holds all of a body in one piece.
-func wantsAll(header string, size int64) bool {
-	if header == "" {
-		return true
-	}
-	ranges, verdict := web.ParseRange(header, size)
-	return verdict == web.RangeIgnored || slices.Contains(ranges, web.Range{End: size})
 }
 
 // openErrorResponse returns the response for an object that could not be opened.

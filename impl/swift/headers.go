@@ -139,4 +139,7 @@ const (
 	// the rest of the file while it sends the body, and aborts before the end if the file is
 	// corrupt.
 	VerifyingHeader = "X-Backend-Verifying"
+	// VerifiedHeader marks a response of which the server verifies each block before it sends it.
+	// Only the response to a request with CopyIDHeader has it.
+	VerifiedHeader = "X-Backend-Verified"
 )

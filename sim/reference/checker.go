@@ -291,7 +291,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 		return false
 	}
 	basic := slices.Contains([]Kind{Put, Get, Head, Delete, List}, r.Kind) && !r.conditional() && r.VersionID == "" &&
-		!r.Newest // such a read does not resume on another replica
+		!r.Newest // the newest version may be on the failing replica alone
 	for _, b := range c.past {
 		for _, k := range []Key{b.Keys[r.Key], b.Keys[r.Source]} {
 			if _, indirect := k.find(func(v Version) bool { return v.Layout > Multipart }); indirect && (r.Kind == Get || r.Kind == Head || r.Source != "") {

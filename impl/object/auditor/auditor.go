@@ -15,6 +15,8 @@
 // a quarantine, the last good object has become unreadable. A device without a single good
 // object is skipped until the auditor restarts (see quarantineGuard).
 //
+// ALL adds block checksums to intact files that lack them, within the same limits.
+//
 // ALL also detects files that have vanished, as after a file system repair. After each
 // partition it recomputes the suffix hashes and compares them with the cached ones, so that
 // the replicators restore those files too.

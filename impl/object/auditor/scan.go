@@ -234,6 +234,9 @@ func (s *scan) auditObject(d *diskfile.Device, o *diskfile.Object) (ok bool, err
 		Pace: func(n int) error { return s.bytes.Wait(s.ctx, n) },
 	})
 	s.stats.bytes += out.Read
+	if out.ChecksumsAdded {
+		s.events.Tick("", "block_checksums_added")
+	}
 	if s.ctx.Err() != nil {
 		return false, err
 	}

@@ -117,7 +117,7 @@ func (h *sourceSearch) addLocal() {
 		return
 	}
 	etag := f.DataMetadata[diskfile.KeyETag]
-	if b, err := f.Body(diskfile.BodyOptions{Entire: true}); err == nil {
+	if b, err := f.Body(diskfile.BodyOptions{}); err == nil {
 		h.found++
 		h.have[h.localIndex] = newSource(at, h.localIndex, etag, b)
 	}

@@ -59,7 +59,7 @@ func Export(o *diskfile.Object, has swift.Timestamp, fragment string) (*Exported
 		return x, nil
 	}
 	head = AppendRequest(nil, http.MethodPut, o.Path, f.DataMetadata, f.Size)
-	body, err := f.Body(diskfile.BodyOptions{Entire: true})
+	body, err := f.Body(diskfile.BodyOptions{})
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func (w *session) content(f *diskfile.File) (*Content, error) {
 		defer f.Close()
 		return w.Fragment.Rebuild(w.ctx, f)
 	}
-	b, err := f.Body(diskfile.BodyOptions{Entire: true})
+	b, err := f.Body(diskfile.BodyOptions{})
 	if err != nil {
 		return nil, err
 	}

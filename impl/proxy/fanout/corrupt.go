@@ -13,7 +13,8 @@ import (
 	"apus/impl/web"
 )
 
-// An object server verifies a file against its ETag while sending all of it, and aborts the
+// An object server sends only verified bytes of a file with block checksums, so such a download
+// can always resume. It verifies any other file against its ETag while sending all of it, and aborts the
 // transfer before the end on a mismatch. The aborted transfer is the only signal to the
 // client, so a download that resumes on another node consists of two unverified parts. The
 // proxy therefore has the nodes verify both files before it continues.
@@ -28,8 +29,9 @@ var ErrCorruptSent = errors.New("the client has received part of a copy that may
 
 // Copy is the file from which a node sends a body.
 type Copy struct {
-	id     string // empty from Python Swift, and for small files, which are verified before they are sent
-	entire bool   // the node verifies the entire file while sending it
+	id       string // empty from Python Swift, and for small files, which are verified before they are sent
+	entire   bool   // the node verifies the entire file while sending it
+	verified bool   // the node verifies each block before sending it
 }
 
 // WithCopyID returns a copy of a request's header that makes the node identify its file.
@@ -44,7 +46,7 @@ func WithCopyID(h http.Header) http.Header {
 func CopyOf(resp *web.Response) Copy {
 	r, size, ok := web.ParseContentRange(resp.Header.Get("Content-Range"))
 	entire := resp.Status == http.StatusOK || ok && r.Len() == size || isMultipart(resp) || verifying(resp)
-	return Copy{id: resp.Header.Get(swift.CopyIDHeader), entire: entire}
+	return Copy{id: resp.Header.Get(swift.CopyIDHeader), entire: entire, verified: resp.Header.Get(swift.VerifiedHeader) != ""}
 }
 
 func verifying(resp *web.Response) bool { return resp.Header.Get(swift.VerifyingHeader) != "" }
@@ -63,7 +65,7 @@ func (f *Fanout) RequestVerification(h http.Header) {
 // the same file and that it is intact, because a quarantined copy may since have been replaced
 // by a good one.
 func (f *Fanout) CheckSent(ctx context.Context, r GetRequest, node *Node, c Copy, remaining web.Range, cause error) error {
-	if !c.entire || remaining.Start == 0 || ctx.Err() != nil {
+	if c.verified || !c.entire || remaining.Start == 0 || ctx.Err() != nil {
 		return nil
 	}
 	nearEnd := remaining.Start >= withheld && remaining.Len() <= withheld

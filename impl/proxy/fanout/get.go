@@ -22,8 +22,7 @@ type GetRequest struct {
 	Header   http.Header
 	Nodes    *Nodes
 	Server   string // ServerObject, …
-	// Newest queries all nodes and selects the newest response, which cannot be resumed on
-	// another node.
+	// Newest queries all nodes and selects the newest response.
 	Newest bool
 	// Majority makes an object read a majority read, which returns 503 unless a majority of
 	// the primaries respond.
@@ -58,7 +57,7 @@ func (f *Fanout) Get(ctx context.Context, r GetRequest) *web.Response {
 	if r.Majority {
 		return f.getMajority(ctx, r)
 	}
-	if r.Server == ServerObject && r.Method == http.MethodGet && !r.Newest {
+	if r.Server == ServerObject && r.Method == http.MethodGet {
 		r.Header = WithCopyID(r.Header)
 	}
 	prefs := r.Nodes.opts.Preferences
@@ -79,7 +78,10 @@ func (f *Fanout) Get(ctx context.Context, r GetRequest) *web.Response {
 		resp.Body = http.NoBody
 		return resp
 	}
-	if g.selector.object && !r.Newest {
+	if g.selector.object {
+		if r.Newest { // every node has been queried
+			g.r.Nodes = r.Nodes.without(node)
+		}
 		resp.Body = g.resuming(resp, node)
 	}
 	return resp

@@ -18,6 +18,9 @@ import (
 // by the nodes.
 func (f *Fanout) getMajority(ctx context.Context, r GetRequest) *web.Response {
 	h := r.Header.Clone()
+	if r.Method == http.MethodGet {
+		h = WithCopyID(h)
+	}
 	for _, name := range web.ConditionHeaders {
 		delete(h, name)
 	}
@@ -48,6 +51,11 @@ func (f *Fanout) getMajority(ctx context.Context, r GetRequest) *web.Response {
 	default:
 		resp = responses[source]
 		resp.Body = &cancelBody{resp.Body, cancels[source]}
+		if r.Method == http.MethodGet && r.Server == ServerObject {
+			g := &getter{f: f, r: r, ctx: ctx}
+			g.r.Header, g.r.Nodes = h, r.Nodes.without(nodes[source])
+			resp.Body = g.resuming(resp, nodes[source])
+		}
 		mergeMetadata(resp.Header, responses)
 	}
 	for i, unused := range responses {

@@ -22,7 +22,8 @@ import (
 
 // AuditOptions controls how an object is audited.
 type AuditOptions struct {
-	// ReadBody also reads the body and compares it with the ETag.
+	// ReadBody also reads the body and compares it with the ETag. An intact body gets block
+	// checksums if it lacks them or they are wrong.
 	ReadBody bool
 	// ChunkSize is the number of bytes read at a time.
 	ChunkSize int
@@ -41,6 +42,8 @@ type AuditResult struct {
 	Size      int64
 	Expired   bool // the object is past its X-Delete-At
 	Read      int64
+	// ChecksumsAdded means that the audit has stored block checksums.
+	ChecksumsAdded bool
 	// Reclaimable means that only a tombstone older than the reclaim age remains.
 	Reclaimable bool
 
@@ -123,6 +126,7 @@ func (f *File) audit(a AuditOptions, out *AuditResult) error {
 		return nil
 	}
 	sum, buf := f.newSum(), make([]byte, min(int64(max(a.ChunkSize, 1)), max(f.Size, 1)))
+	blocks := newBlockSums()
 	f.file.DropCache(0, f.Size)
 	for pos := int64(0); pos < f.Size; {
 		piece := buf[:min(int64(len(buf)), f.Size-pos)]
@@ -141,10 +145,34 @@ func (f *File) audit(a AuditOptions, out *AuditResult) error {
 			return err
 		}
 		_, _ = sum.Write(piece) // verify reports errors
+		blocks.add(piece)
 		pos += int64(len(piece))
 		out.Read += int64(len(piece))
 	}
-	return sum.verify(f.Metadata[KeyETag])
+	if err := sum.verify(f.Metadata[KeyETag]); err != nil {
+		return err
+	}
+	out.ChecksumsAdded = f.repairBlockSums(blocks)
+	return nil
+}
+
+// repairBlockSums stores the checksums of a body that has matched its ETag, unless the file has
+// them. It reports whether it did. They are not synced, because the next audit restores them.
+func (f *File) repairBlockSums(right *blockSums) bool {
+	d, stored := f.obj.dev, f.blockSums()
+	if stored != nil && stored.agreeWith(right) {
+		return false
+	}
+	// Wrong checksums are always replaced, because a read would quarantine the file.
+	if stored == nil && (f.Size <= maxUnsummed || !d.m.cfg.BlockChecksums || d.checkReserve(0) != nil) {
+		return false
+	}
+	err := right.store(f.file, f.Metadata[KeyETag])
+	if err != nil && !noRoom(err) {
+		d.m.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "cannot store block checksums",
+			slog.String("path", f.obj.Dir), slog.Any("error", err))
+	}
+	return err == nil
 }
 
 // readChunk reads a chunk of the body. It retries once after an I/O error, which a controller

@@ -67,7 +67,7 @@ func BenchmarkGet(b *testing.B) {
 			for b.Loop() {
 				f, err := o.Open(diskfile.OpenOptions{Now: stamp(2)})
 				must(b, err)
-				body, err := f.Body(diskfile.BodyOptions{Entire: true, KeepCache: true})
+				body, err := f.Body(diskfile.BodyOptions{KeepCache: true})
 				must(b, err)
 				if _, err := body.WriteTo(io.Discard); err != nil {
 					b.Fatal(err)

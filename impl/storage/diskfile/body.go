@@ -3,6 +3,7 @@ package diskfile
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"sync"
@@ -14,7 +15,7 @@ import (
 const (
 	smallBody  = 64 << 10 // bodies up to this size are verified before they are sent
 	copyBuffer = 64 << 10 // chunk size for verifying larger bodies; fits the CPU cache
-	sendWindow = 1 << 20  // bytes of a larger body that are hashed ahead of sending
+	sendWindow = 1 << 20  // bytes of a larger body that are verified ahead of sending
 	dropWindow = 8 << 20  // pages are dropped from the cache after this many bytes
 )
 
@@ -25,23 +26,25 @@ var (
 
 // BodyOptions describes how a body will be read.
 type BodyOptions struct {
-	// Entire means that the caller will read the body from start to end. Small bodies are then
-	// read and verified immediately.
-	Entire bool
+	// Verify verifies the body regardless of Config.ValidatePercent.
+	Verify bool
 	// KeepCache leaves small bodies in the page cache.
 	KeepCache bool
 }
 
-// Body is the body of an open object. It is a web body that can serve ranges. When it is read
-// from start to end, also through a range, it is verified against the ETag. On a mismatch the
-// object is quarantined and the last bytes are withheld, so that the client cannot mistake the
-// body for complete. Partial ranges are not verified, except in small bodies that were just
-// written.
+// Body is the body of an open object. It is a web body that can serve ranges. A corrupt object is
+// quarantined when verification finds it:
+//
+//   - A small body is verified entirely before any of it is read.
+//   - With block checksums, each block is verified before any of it is read.
+//   - Any other body is verified against the ETag if it is read from start to end, also through a
+//     range. The last bytes are withheld, so that the client cannot mistake the body for complete.
 type Body struct {
 	f         *File
 	pos       int64
-	drop      int64    // position up to which pages were dropped from the cache
-	sum       *bodySum // nil if the body is not to be checked
+	drop      int64          // position up to which pages were dropped from the cache
+	sum       *bodySum       // set if the body is verified against the ETag
+	blocks    *blockVerifier // set if it is verified against block checksums
 	keepCache bool
 	small     *[]byte // content that was read ahead
 	err       error   // sticky
@@ -60,12 +63,16 @@ func (f *File) Body(opt BodyOptions) (*Body, error) {
 	// Writeback may have failed for data that is not checkpointed yet. The write-ahead log
 	// then still has it.
 	maybeInLog := f.Size <= smallBody && f.obj.dev.log.HasRecords()
-	check := maybeInLog || cfg.ValidatePercent >= 100 || rand.Float64()*100 < cfg.ValidatePercent
+	check := opt.Verify || maybeInLog || cfg.ValidatePercent >= 100 || rand.Float64()*100 < cfg.ValidatePercent
 	if !check {
 		return b, nil
 	}
-	if !maybeInLog && (!opt.Entire || f.Size > smallBody) {
-		b.sum = f.newSum()
+	if f.Size > smallBody {
+		if sums := f.blockSums(); sums != nil && !f.Verifying() {
+			b.blocks = &blockVerifier{b: b, sums: sums, headers: f.newHeaderChecker()}
+		} else {
+			b.sum = f.newSum()
+		}
 		return b, nil
 	}
 	b.small = smallBuffers.Get().(*[]byte)
@@ -75,6 +82,9 @@ func (f *File) Body(opt BodyOptions) (*Body, error) {
 	}
 	return b, nil
 }
+
+// VerifiesBlocks reports whether each block is verified just before it is read.
+func (b *Body) VerifiesBlocks() bool { return b.blocks != nil }
 
 // readChecked reads the entire body into p and quarantines the object if it is corrupt.
 func (f *File) readChecked(p []byte) error {
@@ -97,7 +107,7 @@ func (f *File) readChecked(p []byte) error {
 	return swift.E("diskfile.Body", f.obj.Dir, swift.NotFound, &Missing{Quarantined: true})
 }
 
-// errBadBody means that a body is unreadable or does not match its ETag.
+// errBadBody means that a body is unreadable or does not match its checksums.
 var errBadBody = errors.New("corrupt body")
 
 func (f *File) readAndVerify(p []byte) error {
@@ -107,6 +117,9 @@ func (f *File) readAndVerify(p []byte) error {
 	}
 	if err != nil {
 		return err
+	}
+	if sums := f.blockSums(); sums != nil && !f.obj.isEC { // the ETag's check covers fragment headers too
+		return sums.check(0, f.Size, crc32.Checksum(p, castagnoli))
 	}
 	sum := f.newSum()
 	_, _ = sum.Write(p) // verify reports errors
@@ -154,14 +167,24 @@ func (b *Body) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// fill fills p from the file. If the body is being verified, it hashes p and checks the sum at
-// the end of the body.
-func (b *Body) fill(p []byte, pos int64) error {
+// readAt fills p from the file, after verifying its blocks if they have checksums.
+func (b *Body) readAt(p []byte, pos int64) error {
+	if b.blocks != nil {
+		if err := b.blocks.verify(pos, pos+int64(len(p))); err != nil {
+			return err
+		}
+	}
 	if n, err := b.f.file.ReadAt(p, pos); n < len(p) {
 		return b.readError(err)
 	}
-	if b.sum == nil {
-		return nil
+	return nil
+}
+
+// fill fills p from the file. If the body is being verified against the ETag, it hashes p and
+// checks the sum at the end of the body.
+func (b *Body) fill(p []byte, pos int64) error {
+	if err := b.readAt(p, pos); err != nil || b.sum == nil {
+		return err
 	}
 	_, _ = b.sum.Write(p) // checkSum reports errors
 	if pos+int64(len(p)) < b.f.Size {
@@ -204,10 +227,14 @@ func (b *Body) sendError(err error) error {
 }
 
 func (b *Body) checkSum() error {
-	reason := b.sum.verify(b.f.Metadata[KeyETag])
-	if reason == nil {
-		return nil
+	if reason := b.sum.verify(b.f.Metadata[KeyETag]); reason != nil {
+		return b.corrupt(reason)
 	}
+	return nil
+}
+
+// corrupt quarantines the object and returns the error for the reader.
+func (b *Body) corrupt(reason error) error {
 	_ = b.f.quarantine(reason) // it was logged
 	return swift.E("diskfile.Read", b.f.obj.Dir, swift.Corrupt, reason)
 }
@@ -235,15 +262,20 @@ func (b *Body) WriteTo(w io.Writer) (int64, error) {
 }
 
 // writeRanges sends the rest of the body. A body that is being verified is sent window by
-// window, and the last window only after the checksum has matched.
+// window, each after its blocks have matched, or the last one after the ETag has.
 func (b *Body) writeRanges(w io.Writer, rw host.RangeWriter) (total int64, err error) {
 	for b.err == nil {
 		n := b.f.Size - b.pos
-		if b.sum != nil {
+		switch {
+		case b.blocks != nil:
 			n = min(n, sendWindow)
-			if b.err = b.check(n); b.err != nil {
-				return total, b.err
-			}
+			b.err = b.blocks.verify(b.pos, b.pos+n)
+		case b.sum != nil:
+			n = min(n, sendWindow)
+			b.err = b.check(n)
+		}
+		if b.err != nil {
+			return total, b.err
 		}
 		sent, err := rw.WriteRangeTo(w, b.pos, n)
 		total += sent
@@ -258,9 +290,6 @@ func (b *Body) writeRanges(w io.Writer, rw host.RangeWriter) (total int64, err e
 
 // check hashes the next n bytes.
 func (b *Body) check(n int64) error {
-	if n == 0 { // an empty object
-		return b.checkSum()
-	}
 	pooled := copyBuffers.Get().(*[]byte)
 	defer copyBuffers.Put(pooled)
 	for pos, end := b.pos, b.pos+n; pos < end; pos += copyBuffer {
@@ -336,12 +365,11 @@ func (p *bodyRange) Read(buf []byte) (int, error) {
 		return n, nil
 	}
 	buf = buf[:min(int64(len(buf)), p.end-p.pos)]
-	n, err := p.b.f.file.ReadAt(buf, p.pos)
-	p.pos += int64(n)
-	if n < len(buf) {
-		return n, p.b.readError(err)
+	if err := p.b.readAt(buf, p.pos); err != nil {
+		return 0, err
 	}
-	return n, nil
+	p.pos += int64(len(buf))
+	return len(buf), nil
 }
 
 // WriteTo implements io.WriterTo.
@@ -351,10 +379,23 @@ func (p *bodyRange) WriteTo(w io.Writer) (int64, error) {
 		p.pos += int64(n)
 		return int64(n), err
 	}
-	if rw, ok := p.b.f.file.(host.RangeWriter); ok {
-		n, err := rw.WriteRangeTo(w, p.pos, p.end-p.pos)
-		p.pos += n
-		return n, p.b.sendError(err)
+	rw, ok := p.b.f.file.(host.RangeWriter)
+	if !ok {
+		return p.b.f.copyAll(w, p)
 	}
-	return p.b.f.copyAll(w, p)
+	start := p.pos
+	for p.pos < p.end {
+		n := p.end - p.pos
+		if p.b.blocks != nil {
+			n = min(n, sendWindow)
+			if err := p.b.blocks.verify(p.pos, p.pos+n); err != nil {
+				return p.pos - start, err
+			}
+		}
+		sent, err := rw.WriteRangeTo(w, p.pos, n)
+		if p.pos += sent; err != nil {
+			return p.pos - start, p.b.sendError(err)
+		}
+	}
+	return p.pos - start, nil
 }

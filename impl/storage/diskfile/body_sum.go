@@ -19,11 +19,15 @@ type bodySum struct {
 }
 
 func (f *File) newSum() *bodySum {
-	s := &bodySum{Hash: md5sum.New()}
+	return &bodySum{Hash: md5sum.New(), headers: f.newHeaderChecker()}
+}
+
+// newHeaderChecker returns nil for a replicated object.
+func (f *File) newHeaderChecker() *ec.Checker {
 	if e := f.obj.Policy.EC; e != nil {
-		s.headers = ec.NewChecker(e.FragmentSizeOf(f.DataMetadata[policy.KeySegment]))
+		return ec.NewChecker(e.FragmentSizeOf(f.DataMetadata[policy.KeySegment]))
 	}
-	return s
+	return nil
 }
 
 // Write implements io.Writer.

@@ -17,7 +17,7 @@ import (
 // stores md with X-Timestamp and the object's name added. A conflict with the files on disk is
 // an error of kind swift.Conflict that wraps *StaleError.
 //
-//  1. The metadata is stored in the file (storeMetadata).
+//  1. The metadata and the block checksums are stored in the file (storeMetadata).
 //  2. A file that bypasses the write-ahead log is synced, together with its suffix's line
 //     in hashes.invalid (syncContent).
 //  3. The remaining steps hold the object's lock (publish). The files in the hash directory
@@ -60,6 +60,9 @@ func (w *Writer) storeMetadata(ts swift.Timestamp, md Metadata) (Name, error) {
 	w.metadata = md
 	var err error
 	w.pickle, err = writeMetadata(w.file, md, w.size)
+	if err == nil && w.blocks != nil && w.size > maxUnsummed {
+		err = w.blocks.storeIfRoom(w.file, w.ETag())
+	}
 	var contentTime swift.Timestamp
 	if w.ext == ExtMeta {
 		contentTime, _ = swift.ParseTimestamp(md[KeyContentTime])

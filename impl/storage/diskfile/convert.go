@@ -78,7 +78,7 @@ func copyConverted(to, from host.File, metadata []byte, size int64) error {
 		return err
 	}
 	for _, name := range names {
-		if name == overflowXattr {
+		if name == overflowXattr || name == blockSumsXattr {
 			continue
 		}
 		value, err := from.GetXattr(name)
@@ -86,6 +86,11 @@ func copyConverted(to, from host.File, metadata []byte, size int64) error {
 			err = to.SetXattr(name, value)
 		}
 		if err != nil {
+			return err
+		}
+	}
+	if md, err := DecodeMetadata(metadata); err == nil {
+		if err := copyBlockSums(to, from, size, md[KeyETag]); err != nil {
 			return err
 		}
 	}

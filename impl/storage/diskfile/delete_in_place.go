@@ -57,6 +57,7 @@ func (o *Object) convertToTombstone(target string, ts swift.Timestamp) error {
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
+	_ = f.RemoveXattr(blockSumsXattr) // usually absent, and harmless if it stays
 	if _, err := writeMetadata(f, Metadata{KeyName: o.Path.String(), KeyTimestamp: ts.Internal()}, 0); err != nil {
 		return err
 	}

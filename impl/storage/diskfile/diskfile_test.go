@@ -279,7 +279,7 @@ func TestBadEndIsWithheld(t *testing.T) {
 			send := func() (string, error) {
 				f, err := o.Open(diskfile.OpenOptions{Now: stamp(0)})
 				must(t, err)
-				b, err := f.Body(diskfile.BodyOptions{Entire: true})
+				b, err := f.Body(diskfile.BodyOptions{})
 				must(t, err)
 				defer b.Close()
 				var got strings.Builder
@@ -307,7 +307,7 @@ func TestQuarantineSparesNewer(t *testing.T) {
 		overwrite(t, w, o, func(f host.File) { _, _ = f.WriteAt([]byte("B"), 0) })
 		f, err := o.Open(diskfile.OpenOptions{Now: stamp(2)})
 		must(t, err)
-		b, err := f.Body(diskfile.BodyOptions{Entire: true})
+		b, err := f.Body(diskfile.BodyOptions{})
 		must(t, err)
 		must(t, put(o, stamp(2), "new"))
 		if _, err := io.ReadAll(b); !swift.Is(err, swift.Corrupt) {

@@ -20,6 +20,20 @@
 // corrupt; no reader sees an object with partial metadata. Swift cannot store such an object
 // on such a device at all.
 //
+// # Block checksums
+//
+// A .data file of more than 8 KiB has the extended attribute user.apus.crc32c, if there is room
+// after the metadata. Its integers are big-endian:
+//
+//	1 byte   version, 1
+//	1 byte   n, at least 16: a block has 2^n bytes
+//	4 bytes  for each block, the CRC32C of the body from its start to the end of that block
+//	4 bytes  the CRC32C of the bytes above followed by the ETag
+//
+// The writer chooses the smallest block size that needs at most 512 blocks and fits. An
+// attribute that is damaged or belongs to another body is ignored, and [Object.Audit] replaces
+// it. The write-ahead log does not record the attribute.
+//
 // # Durability
 //
 // [Writer.Commit] returns nil only when the write will survive a power cut: either the new
@@ -130,7 +144,7 @@
 // # Quarantine
 //
 // A corrupt object is moved to quarantined/objects[-N], and its suffix is invalidated. Corrupt
-// means: a body that is unreadable or does not match its ETag or length; metadata, also of a
+// means: a body that is unreadable or does not match its ETag, block checksums or length; metadata, also of a
 // tombstone, that is unreadable, incomplete or fails its checksum; a name that does not match
 // the directory; or a hash directory that cannot be listed (ENODATA, EUCLEAN) or is a file. If
 // an unlistable directory cannot be moved either, its entire suffix is quarantined.

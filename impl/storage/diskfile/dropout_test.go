@@ -38,7 +38,7 @@ func TestReadWhileDeviceDropsOut(t *testing.T) {
 		f, err := w.object(t).Open(diskfile.OpenOptions{Now: stamp(2)})
 		must(t, err)
 		w.machine.DropOut("/srv/node/d1", disk.DropUnsynced)
-		b, err := f.Body(diskfile.BodyOptions{Entire: true})
+		b, err := f.Body(diskfile.BodyOptions{})
 		if err == nil {
 			var got []byte
 			if got, err = io.ReadAll(b); err == nil && string(got) != body { // a short one may have been read already

@@ -36,8 +36,10 @@ type Config struct {
 	KeepCacheSize int64         // bodies at least this large leave the page cache
 	DiskChunk     int64         // minimum read size for a large body
 	NetworkChunk  int64         // read size for network connections
-	// ValidatePercent is the percentage of full reads that are verified against the ETag.
+	// ValidatePercent is the percentage of reads that are verified.
 	ValidatePercent float64
+	// BlockChecksums makes writes and audits store block checksums. Reads use existing ones regardless.
+	BlockChecksums bool
 	// LogSize is the size in bytes at which a device's write-ahead log is checkpointed. 0
 	// disables the log.
 	LogSize int64
@@ -50,7 +52,7 @@ func DefaultConfig() Config {
 	return Config{
 		Devices: devices.DefaultConfig(), Preallocate: true,
 		ReclaimAge: 7 * 24 * time.Hour, CommitWindow: time.Minute, BytesPerSync: 512 << 20, KeepCacheSize: 5 << 20,
-		DiskChunk: 64 << 10, NetworkChunk: 64 << 10, ValidatePercent: 100, LogSize: 64 << 20,
+		DiskChunk: 64 << 10, NetworkChunk: 64 << 10, ValidatePercent: 100, BlockChecksums: true, LogSize: 64 << 20,
 	}
 }
 
@@ -66,6 +68,7 @@ func ReadConfig(s *config.Section) Config {
 	c.DiskChunk = s.Int("disk_chunk_size", c.DiskChunk, 1, maxChunk)
 	c.NetworkChunk = s.Int("network_chunk_size", c.NetworkChunk, 1, maxChunk)
 	c.LogSize = s.Int("redo_log_mb", c.LogSize>>20, 0, 1<<20) << 20
+	c.BlockChecksums = s.Bool("block_checksums", c.BlockChecksums)
 	c.RefuseOverflow = !s.Bool("allow_metadata_overflow", true)
 	validate := strings.TrimSuffix(strings.TrimSpace(s.String("etag_validate_pct", "100")), "%")
 	if v, err := strconv.ParseFloat(validate, 64); err != nil || v < 0 || v > 100 {

@@ -46,6 +46,9 @@ type File struct {
 	name string   // of the .data file
 	tail overflow // location of metadata stored after the body
 
+	sums     *blockSums // valid if sumsRead
+	sumsRead bool
+
 	modified     time.Time // of the .data file
 	verification *Body     // progress of Verify, if it ran out of time
 }

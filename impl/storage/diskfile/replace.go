@@ -51,6 +51,9 @@ func (d *Device) ReplaceMetadata(f host.File, md Metadata, pace func(bytes int) 
 			}
 		}
 		raw, err := writeMetadata(to, md, size)
+		if err == nil {
+			err = copyBlockSums(to, f, size, md[KeyETag])
+		}
 		if err != nil {
 			return err
 		}
@@ -161,7 +164,8 @@ func (d *Device) exchange(tmp string, f host.File) error {
 	return ErrReplaced
 }
 
-// copyForeignAttributes copies the owner, and the extended attributes that are not Swift's metadata.
+// copyForeignAttributes copies the owner, and the extended attributes other than Swift's metadata and
+// the block checksums.
 func copyForeignAttributes(to, from host.File) error {
 	if owned, ok := to.(host.Owned); ok {
 		if err := owned.CopyOwner(from); err != nil {
@@ -173,7 +177,7 @@ func copyForeignAttributes(to, from host.File) error {
 		return err
 	}
 	for _, name := range names {
-		if !strings.HasPrefix(name, "user.") || strings.HasPrefix(name, metadataXattr) {
+		if !strings.HasPrefix(name, "user.") || strings.HasPrefix(name, metadataXattr) || name == blockSumsXattr {
 			continue
 		}
 		value, err := from.GetXattr(name)

@@ -196,7 +196,7 @@ func get(o *diskfile.Object) (string, diskfile.Metadata, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	b, err := f.Body(diskfile.BodyOptions{Entire: true})
+	b, err := f.Body(diskfile.BodyOptions{})
 	if err != nil {
 		return "", nil, err
 	}

@@ -27,10 +27,11 @@ type Writer struct {
 	// reserveCheckedTo is the size up to which the reserve has been checked. It is unbounded
 	// if the space was reserved.
 	reserveCheckedTo int64
-	sum              hash.Hash // MD5 of the body; nil for tombstones and .meta files
-	body             []byte    // copy of the body for the write-ahead log
-	buffering        bool      // body holds everything written so far
-	done             bool      // the file is closed or linked
+	sum              hash.Hash  // MD5 of the body; nil for tombstones and .meta files
+	blocks           *blockSums // of the body; nil if none are stored
+	body             []byte     // copy of the body for the write-ahead log
+	buffering        bool       // body holds everything written so far
+	done             bool       // the file is closed or linked
 
 	// Promise, if set before Commit, must still hold for the write to succeed.
 	Promise *Promise
@@ -59,6 +60,9 @@ func (o *Object) Create(size int64) (*Writer, error) {
 		return nil, wrapError(op, o.Dir, err)
 	}
 	w.sum = md5sum.New()
+	if o.dev.m.cfg.BlockChecksums && (size <= 0 || size > maxUnsummed) {
+		w.blocks = newBlockSums()
+	}
 	if w.buffering = !o.dev.log.Disabled() && size <= maxLogged; w.buffering {
 		w.body = make([]byte, 0, max(size, 0))
 	}
@@ -177,6 +181,9 @@ const reserveStep = 16 << 20
 // Write appends to the body.
 func (w *Writer) Write(p []byte) (int, error) {
 	n, err := w.file.Write(p)
+	if w.blocks != nil {
+		w.blocks.add(p[:n])
+	}
 	w.sum.Write(p[:n])
 	w.size += int64(n)
 	if w.buffering = w.buffering && w.size <= maxLogged; w.buffering {

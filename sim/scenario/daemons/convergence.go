@@ -77,6 +77,7 @@ func (s *passRun) config() cluster.Config {
 		Tune: func(l *layout.Cluster) {
 			harness.Tune(l)
 			harness.SetReclaimAge(l, passReclaimAge)
+			l.Object = append(l.Object, harness.NoBlockChecksums) // diskCases checks files as Swift writes them
 			l.Container = append(l.Container, "allowed_sync_hosts = 10.0.1.1")
 			l.Policies = []layout.Policy{{Name: "gold", Replicas: 3}, {Name: "silver", Replicas: 3}}
 		},

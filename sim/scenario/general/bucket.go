@@ -263,30 +263,6 @@ func (b *bucket) readFrom(ctx context.Context, from *driver.Bucket, op reference
 	return rec.Result
 }
 
-// readCorrupt reads each object a few times while some replicas are corrupt. A download may break
-// off after wrong bytes, but one that ends must be right. meanwhile, which may be nil, is called in the middle of large ones.
-func (b *bucket) readCorrupt(ctx context.Context, meanwhile func()) {
-	for _, key := range b.generator.keys {
-		whole := pick(b.generator.rng, nil, &reference.Range{Last: 1 << 20})
-		for range 2 * replicas {
-			if v := b.generator.current(key); v.Step == 0 || v.Layout != reference.Plain {
-				continue
-			}
-			begun := b.run.world.Now()
-			var d driver.Delivery
-			if meanwhile != nil && len(b.generator.current(key).Data.Text) > netBuffer {
-				d.Midway = func() error { meanwhile(); return nil }
-			}
-			rec := b.Do(ctx, reference.Op{Kind: reference.Get, Swift: true, Key: key, Range: whole}, d)[0]
-			if rec.Health, rec.Interrupted = reference.Impaired, true; rec.Result.Truncated && rec.Result.Body != nil {
-				*rec.Result.Body = ""
-			}
-			b.record(rec, begun, 0, "  [corrupt replicas]")
-			b.check(rec)
-		}
-	}
-}
-
 // readBack reads everything that the script may have changed. The responses decide among the
 // states that requests without a definite outcome have left.
 func (b *bucket) readBack(ctx context.Context) {

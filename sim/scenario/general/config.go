@@ -54,8 +54,10 @@ func (r *run) clusterConfig() cluster.Config {
 	if rng.IntN(2) == 0 {
 		cfg.Disk.Latency = harness.SSDLatency
 	}
+	r.blockChecksums = true
 	if rng.IntN(6) == 0 { // like ext4, but so tight that ordinary metadata is affected
 		cfg.Disk.XattrLimit = 150 + rng.IntN(300)
+		r.blockChecksums = false
 	}
 	return r.task.configure(cfg)
 }
@@ -66,6 +68,10 @@ func (r *run) tune(l *layout.Cluster) {
 	harness.VaryOptions(r.world, l)
 	// The model assumes that a write to a healthy cluster is listed when it is acknowledged.
 	l.Object = slices.DeleteFunc(l.Object, func(line string) bool { return strings.HasPrefix(line, "container_update_timeout") })
+	if r.world.Stream("block checksums").IntN(4) == 0 { // as on a node that Swift has filled
+		l.Object = append(l.Object, harness.NoBlockChecksums)
+	}
+	r.blockChecksums = r.blockChecksums && !slices.Contains(l.Object, harness.NoBlockChecksums)
 	l.Default = append(l.Default, "shunt_inbound_x_timestamp = no") // for container sync without realms
 	rng := r.world.Stream("layout")
 	for _, variant := range []func(*layout.Cluster){harness.DisableInlinePut, harness.DisableRedoLog, harness.UseTwoRegions} {

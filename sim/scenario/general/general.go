@@ -59,16 +59,18 @@ type run struct {
 	task          task
 	watchesHealth bool
 	onlyCoded     bool
-	variations    map[string]string // by stream; see VaryOption
-	model         reference.Config
-	policies      []layout.Policy
-	endpoint      *driver.Endpoint
-	injector      message.Injector
-	bodies        *web.BodyTracker
-	baseline      harness.GoroutineSnapshot
-	buckets       []*bucket
-	outages       outages
-	replicas      *replicaLog
+	// blockChecksums reports that object servers store block checksums and have room for them.
+	blockChecksums bool
+	variations     map[string]string // by stream; see VaryOption
+	model          reference.Config
+	policies       []layout.Policy
+	endpoint       *driver.Endpoint
+	injector       message.Injector
+	bodies         *web.BodyTracker
+	baseline       harness.GoroutineSnapshot
+	buckets        []*bucket
+	outages        outages
+	replicas       *replicaLog
 
 	phasesEnded   int
 	convergedAt   time.Duration

@@ -119,7 +119,7 @@ func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 			b.readCorrupt(ctx, repair)
 		}
 	}
-	for _, kind := range auditors { // Swift does not verify ranges, so clients must wait for the auditors
+	for _, kind := range auditors { // ranges without block checksums are not verified, so clients must wait for the auditors
 		t.sweep(ctx, sweep{kind: kind})
 	}
 	return nil

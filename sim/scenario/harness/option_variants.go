@@ -13,6 +13,9 @@ type optionVariant struct {
 	line string
 }
 
+// NoBlockChecksums makes object servers write files as Swift does. Auditors still add block checksums.
+const NoBlockChecksums = "block_checksums = false"
+
 // optionVariants returns the variants from which each run selects some.
 func optionVariants() []optionVariant {
 	return []optionVariant{
@@ -28,6 +31,7 @@ func optionVariants() []optionVariant {
 		{"object", "network_chunk_size = 1000"},
 		{"object", "keep_cache_private = true"},
 		{"object", "keep_cache_size = 0"},
+		{"object", NoBlockChecksums},
 		{"object", "mb_per_sync = 1"},
 		{"object", "slow = 0.05"},
 		{"object", "container_update_timeout = 0.01"},

@@ -1,0 +1,175 @@
+package diskfile_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/host"
+	"apus/impl/storage/diskfile"
+	"apus/impl/swift"
+	"apus/sim/disk"
+)
+
+const (
+	blockSumsXattr = "user.apus.crc32c"
+	block          = 64 << 10
+)
+
+func randomBody(size int) string {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
+	return string(b)
+}
+
+// withDataFile calls do with the object's only file.
+func withDataFile(t *testing.T, w *world, o *diskfile.Object, do func(host.File)) {
+	f, err := w.host.FS.OpenFile(path.Join(o.Dir, objectFiles(t, w, o)), host.ReadWrite, 0)
+	must(t, err)
+	do(f)
+	must(t, f.Close())
+}
+
+func invertByte(t *testing.T, w *world, o *diskfile.Object, body string, at int64) {
+	withDataFile(t, w, o, func(f host.File) {
+		_, err := f.WriteAt([]byte{^body[at]}, at)
+		must(t, err)
+	})
+}
+
+// readRange returns the bytes that a range yields before it ends or fails.
+func readRange(t *testing.T, o *diskfile.Object, start, end int64, writeTo bool) (string, error) {
+	f, err := o.Open(diskfile.OpenOptions{})
+	must(t, err)
+	b, err := f.Body(diskfile.BodyOptions{})
+	if err != nil {
+		return "", err
+	}
+	defer b.Close()
+	var r io.Reader = b
+	if end-start < f.Size {
+		r, err = b.OpenRange(start, end)
+		must(t, err)
+	}
+	if !writeTo {
+		r = struct{ io.Reader }{r}
+	}
+	var got bytes.Buffer
+	_, err = io.Copy(&got, r)
+	return got.String(), err
+}
+
+func hasBlockChecksums(t *testing.T, o *diskfile.Object) bool {
+	f, err := o.Open(diskfile.OpenOptions{})
+	must(t, err)
+	defer f.Close()
+	return f.HasBlockChecksums()
+}
+
+// A read yields no corrupt byte, and verifies no block that it does not touch.
+func TestReadsVerifyTheirBlocks(t *testing.T) {
+	const large = 18*block + 5
+	worlds(t, func(t *testing.T, w *world) {
+		for i, tc := range []struct {
+			size, corrupt, start, end int64
+			detected                  bool
+		}{
+			{100, 99, 0, 1, true},
+			{block, 0, block - 1, block, true},
+			{block + 1, block, 0, block, false},
+			{block + 1, block, 1, block + 1, true},
+			{large, 0, 0, large, true},
+			{large, large - 1, 0, large, true},
+			{large, 17 * block, 1, large, true},
+			{large, 3 * block, 3*block + 9, 3*block + 10, true},
+			{large, 3 * block, 2 * block, 3 * block, false},
+			{large, 3 * block, 2 * block, 3*block + 1, true},
+			{large, 3*block - 1, 3 * block, large, false},
+		} {
+			for _, writeTo := range []bool{false, true} {
+				body := randomBody(int(tc.size))
+				o := w.named(t, swift.Path{Account: "a", Container: "c", Object: fmt.Sprint(i, writeTo)})
+				must(t, put(o, stamp(1), body))
+				must(t, w.mgr.Close()) // or the write-ahead log would restore a small file
+				w.start(t, w.host.FS, false)
+				o = w.named(t, o.Path)
+				invertByte(t, w, o, body, tc.corrupt)
+				got, err := readRange(t, o, tc.start, tc.end, writeTo)
+				require.Equal(t, tc.detected, err != nil, "%+v: %v", tc, err)
+				require.True(t, strings.HasPrefix(body[tc.start:tc.end], got), "%+v: wrong bytes", tc)
+				require.Equal(t, tc.detected, int64(len(got)) < tc.end-tc.start, "%+v", tc)
+				_, err = w.host.FS.Stat(o.Dir)
+				require.Equal(t, tc.detected, err != nil, "%+v: quarantine", tc)
+			}
+		}
+	})
+}
+
+// Files of Swift and of earlier releases have no block checksums.
+func TestAuditAddsBlockChecksums(t *testing.T) {
+	body := randomBody(3 * block)
+	remove := func(f host.File) { must(t, f.RemoveXattr(blockSumsXattr)) }
+	garble := func(f host.File) { must(t, f.SetXattr(blockSumsXattr, []byte("\x01\x10 and garbage"))) }
+	worlds(t, func(t *testing.T, w *world) {
+		for i, damage := range []func(host.File){remove, garble} {
+			o := w.named(t, swift.Path{Account: "a", Container: "c", Object: fmt.Sprint(i)})
+			must(t, put(o, stamp(1), body))
+			withDataFile(t, w, o, damage)
+			wantBody(t, o, body)
+			for _, step := range []struct{ readBody, added, has bool }{{false, false, false}, {true, true, true}, {true, false, true}} {
+				a := fullAudit()
+				a.ReadBody = step.readBody
+				out, err := o.Audit(a)
+				must(t, err)
+				require.Equal(t, step.added, out.ChecksumsAdded)
+				require.Equal(t, step.has, hasBlockChecksums(t, o))
+			}
+			wantBody(t, o, body)
+
+			withDataFile(t, w, o, damage)
+			invertByte(t, w, o, body, block)
+			out, err := o.Audit(fullAudit())
+			require.True(t, diskfile.Quarantined(err), "%v", err)
+			require.False(t, out.ChecksumsAdded, "checksums of a corrupt body")
+		}
+	})
+}
+
+// Block checksums take only the room that the metadata leaves, so that Swift can still read the file.
+func TestBlockChecksumsNeverDisplaceMetadata(t *testing.T) {
+	body, with, without := randomBody(40*block), 0, 0
+	for limit := 300; limit < 600; limit += 20 {
+		w := simWorld(t, disk.Config{XattrLimit: limit}, 1)
+		o := w.object(t)
+		overflowed := func() (is bool) {
+			withDataFile(t, w, o, func(f host.File) { is, _ = diskfile.Overflowed(f) })
+			return is
+		}
+		must(t, put(o, stamp(1), body, "X-Object-Meta-Padding", strings.Repeat("x", 10)))
+		withDataFile(t, w, o, func(f host.File) {
+			md, err := diskfile.ReadMetadata(f)
+			must(t, err)
+			must(t, w.device(t).ReplaceMetadata(f, md, func(int) error { return nil }))
+		})
+		wantBody(t, o, body)
+		has, large := hasBlockChecksums(t, o), overflowed()
+		must(t, put(o, stamp(2), body[:maxUnsummedLength], "X-Object-Meta-Padding", strings.Repeat("x", 13)))
+		require.Equal(t, overflowed(), large, "limit %d", limit)
+		if has {
+			with++
+		} else {
+			without++
+		}
+	}
+	require.NotZero(t, with)
+	require.NotZero(t, without)
+}
+
+// maxUnsummedLength is a length that gets no block checksums.
+const maxUnsummedLength = 8 << 10

@@ -1,0 +1,48 @@
+package general
+
+import (
+	"context"
+	"net/http"
+
+	"apus/sim/driver"
+	"apus/sim/reference"
+)
+
+// readCorrupt reads each object a few times while some replicas are corrupt. meanwhile, which may be nil, is
+// called in the middle of large ones.
+//
+// With block checksums no response may hold a wrong byte, and an undisturbed one must be complete. Without
+// them only entire objects are verified: a download may break off after wrong bytes, but one that ends must be right.
+func (b *bucket) readCorrupt(ctx context.Context, meanwhile func()) {
+	g, r := b.generator, b.run
+	verified := r.blockChecksums && !r.outages.hasHad("disk-full")
+	for _, key := range g.keys {
+		whole := pick(g.rng, nil, &reference.Range{Last: 1 << 20})
+		for range 2 * replicas {
+			v := g.current(key)
+			if v.Step == 0 || v.Layout != reference.Plain && !(verified && len(v.Parts) > 0) {
+				continue
+			}
+			op := reference.Op{Kind: reference.Get, Swift: true, Key: key, Range: whole}
+			if size := len(v.Data.Text); verified && size > 0 && !g.oneIn(4) {
+				first := g.rng.IntN(size)
+				op.Range, op.Newest = &reference.Range{First: first, Last: first + g.rng.IntN(size)}, g.oneIn(4)
+			}
+			begun := r.world.Now()
+			var d driver.Delivery
+			if meanwhile != nil && len(v.Data.Text) > netBuffer {
+				d.Midway = func() error { meanwhile(); return nil }
+			}
+			rec := b.Do(ctx, op, d)[0]
+			if rec.Health, rec.Interrupted = reference.Impaired, true; !verified && rec.Result.Truncated && rec.Result.Body != nil {
+				*rec.Result.Body = ""
+			}
+			b.record(rec, begun, 0, "  [corrupt replicas]")
+			b.check(rec)
+			failed := rec.Result.Truncated || rec.Result.Status >= http.StatusInternalServerError
+			if failed && verified && meanwhile == nil && !b.unchecked && v.Layout == reference.Plain && !r.outages.hasHad("database-rot") {
+				r.violate("model/unavailable", b.Name+"/"+key, "a download failed although only one copy was corrupt: %v", rec.Op)
+			}
+		}
+	}
+}
