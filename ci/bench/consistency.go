@@ -9,10 +9,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
-
 	"apus/ci/bench/load"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -96,12 +94,7 @@ func preparePolicy(ctx context.Context, o options, policy string) (s side, err e
 	return s, writers.Wait()
 }
 
-// cpu returns the user and system time of the cluster's process, or 0 if it has exited.
-func (c *cluster) cpu() time.Duration {
-	var t unix.Timespec
-	_ = unix.ClockGettime(int32(^c.cmd.Process.Pid<<3|2), &t) // the clock of clock_getcpuclockid(3)
-	return time.Duration(t.Nano())
-}
+func (c *cluster) cpu() time.Duration { return load.CPUTime(c.cmd.Process.Pid) }
 
 // printRatios prints the medians of both policies, with a dash for what was not measured.
 func printRatios(eventual, strong []load.Row) error {

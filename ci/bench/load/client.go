@@ -1,6 +1,6 @@
-// Package load measures a Swift cluster through its proxy. Clients repeat the same request for
-// a fixed time, each over one raw keep-alive connection, to use as little of a shared machine
-// as possible.
+// Package load measures a cluster through its Swift or S3 API. Clients repeat the same request
+// for a fixed time, each over one raw keep-alive connection, to use as little of a shared
+// machine as possible.
 package load
 
 import (
@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http/httputil"
 	"strconv"
 	"time"
 )
@@ -17,6 +18,7 @@ import (
 // client is one keep-alive connection, used by one goroutine.
 type client struct {
 	host, token string
+	signer      *signer // nil unless the requests are S3 requests
 	conn        net.Conn
 	in          *bufio.Reader
 	head        []byte
@@ -35,6 +37,7 @@ type reply struct {
 	length  int64
 	storage string
 	token   string
+	etag    string
 }
 
 func (c *client) close() {
@@ -76,7 +79,10 @@ func (c *client) send(method, path, header string, body [][]byte) error {
 	if c.token != "" {
 		h = append(append(append(h, "X-Auth-Token: "...), c.token...), "\r\n"...)
 	}
-	if method == "PUT" {
+	if c.signer != nil {
+		h = c.signer.appendHeaders(h, method, c.host, path, time.Now())
+	}
+	if method == "PUT" || method == "POST" {
 		length := 0
 		for _, part := range body {
 			length += len(part)
@@ -108,6 +114,7 @@ func (c *client) receive(onChunk func([]byte)) (r reply, closing bool, err error
 		return r, false, fmt.Errorf("malformed status line %q", line)
 	}
 	r.length = -1
+	chunked := false
 	for {
 		if line, err = c.line(); err != nil {
 			return r, false, err
@@ -124,11 +131,19 @@ func (c *client) receive(onChunk func([]byte)) (r reply, closing bool, err error
 			}
 		case bytes.EqualFold(name, []byte("Connection")):
 			closing = bytes.EqualFold(value, []byte("close"))
+		case bytes.EqualFold(name, []byte("Transfer-Encoding")):
+			chunked = bytes.EqualFold(value, []byte("chunked"))
+		case bytes.EqualFold(name, []byte("ETag")):
+			r.etag = string(value)
 		case bytes.EqualFold(name, []byte("X-Storage-Url")):
 			r.storage = string(value)
 		case bytes.EqualFold(name, []byte("X-Auth-Token")):
 			r.token = string(value)
 		}
+	}
+	if chunked {
+		r.length, err = c.readChunked(onChunk)
+		return r, closing, err
 	}
 	if r.length < 0 && r.status == 204 {
 		r.length = 0
@@ -158,6 +173,21 @@ func (c *client) read(length int64, onChunk func([]byte)) error {
 		}
 	}
 	return nil
+}
+
+// readChunked reads a short body with chunked transfer encoding, such as an S3 XML document.
+func (c *client) readChunked(onChunk func([]byte)) (int64, error) {
+	body, err := io.ReadAll(httputil.NewChunkedReader(c.in))
+	for err == nil {
+		var trailer []byte
+		if trailer, err = c.line(); len(trailer) == 0 {
+			break
+		}
+	}
+	if onChunk != nil {
+		onChunk(body)
+	}
+	return int64(len(body)), err
 }
 
 func (c *client) line() ([]byte, error) {

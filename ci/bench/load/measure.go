@@ -2,6 +2,7 @@ package load
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -29,6 +30,7 @@ type Row struct {
 	Op      Operation
 	Size    int // object size in bytes, or number of names in a listing
 	Clients int
+	MaxOps  int // if positive, a round ends after this many measured operations
 	Rounds  []Sample
 }
 
@@ -79,7 +81,8 @@ func (r Row) Median() Sample {
 	return m
 }
 
-// Endpoint is a cluster under measurement.
+// Endpoint is a cluster under measurement. Copies made after Prepare share its objects, so a
+// copy may reach the same cluster through another proxy or API.
 type Endpoint struct {
 	Host, Base, Token string // Base is the path of the account
 	// Flush returns once all writes that a server has deferred are on disk. Its duration is
@@ -90,6 +93,17 @@ type Endpoint struct {
 	// Policy, if set, is the storage policy of the containers. It is also the prefix of their
 	// names, so that endpoints with different policies can share an account.
 	Policy string
+	// S3, if set, signs the requests with Signature Version 4. Base and Token are then empty.
+	S3 *Credentials
+	// Container is the container or bucket that holds the objects; the default is "bench".
+	Container string
+	// LengthOnly compares the bytes of a GET only in a client's first, unmeasured operation.
+	// The others check the status and the length.
+	LengthOnly bool
+	// Retain is how many bytes of each object size Put may leave behind; the default is 512 MiB.
+	// A round that exceeds it deletes the objects. Overwriting them instead would be a different
+	// workload, and would penalize the faster cluster, which reaches the limit sooner.
+	Retain int64
 
 	contents map[int]*content // by size
 }
@@ -97,18 +111,15 @@ type Endpoint struct {
 // content is the body shared by all objects of one size, except for their first bytes.
 type content struct {
 	body    []byte
+	stored  int          // number of objects that Prepare has stored for Get
 	puts    atomic.Int64 // Put has created objects 1 to puts
 	deleted int64        // objects 1 to deleted have been deleted
 }
 
 const (
-	container = "bench"
 	// Listing is the container that List reads. The caller must fill it.
-	Listing = "bench-list"
-	// maxRetainedBytes is how many bytes of each object size Put may leave behind. A round
-	// that exceeds it deletes the objects. Overwriting them instead would be a different
-	// workload, and would penalize the faster cluster, which reaches the limit sooner.
-	maxRetainedBytes = 512 << 20
+	Listing       = "bench-list"
+	defaultRetain = 512 << 20
 )
 
 // Login authenticates at a plain HTTP auth URL.
@@ -127,10 +138,29 @@ func Login(auth, user, key string) (*Endpoint, error) {
 	if err != nil || r.status/100 != 2 || r.token == "" {
 		return nil, fmt.Errorf("authenticating at %s as %s: status %d, X-Storage-Url %q", auth, user, r.status, r.storage)
 	}
-	return &Endpoint{Host: storage.Host, Base: storage.EscapedPath(), Token: r.token, contents: map[int]*content{}}, nil
+	return &Endpoint{Host: storage.Host, Base: storage.EscapedPath(), Token: r.token}, nil
 }
 
-func (e *Endpoint) client() *client { return &client{host: e.Host, token: e.Token} }
+func (e *Endpoint) client() *client {
+	c := &client{host: e.Host, token: e.Token}
+	if e.S3 != nil {
+		c.signer = &signer{Credentials: *e.S3}
+	}
+	return c
+}
+
+func (e *Endpoint) clients(n int) (clients []*client, closeAll func()) {
+	for range n {
+		clients = append(clients, e.client())
+	}
+	return clients, func() {
+		for _, c := range clients {
+			c.close()
+		}
+	}
+}
+
+func (e *Endpoint) container() string { return cmp.Or(e.Container, "bench") }
 
 // path returns the request path of a container or an object.
 func (e *Endpoint) path(name string) string { return e.Base + "/" + e.Policy + name }
@@ -151,26 +181,59 @@ func putName(size int, i int64) string { return fmt.Sprintf("put-%d-%d", size, i
 
 // Prepare creates the containers and stores the objects that the GET rows read.
 func (e *Endpoint) Prepare(ctx context.Context, rows []Row) error {
-	for _, name := range []string{container, Listing} {
-		if err := e.Create(ctx, name, nil); err != nil {
+	if err := e.Create(ctx, e.container(), nil); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(rows, func(r Row) bool { return r.Op == List }) {
+		if err := e.Create(ctx, Listing, nil); err != nil {
 			return err
 		}
 	}
-	rng := rand.NewChaCha8([32]byte{})
+	return e.PrepareWith(rows, func(path string, body []byte) error { return e.Create(ctx, path, body) })
+}
+
+// PrepareWith is like Prepare for a server that accepts no uploads: it passes each object to store.
+func (e *Endpoint) PrepareWith(rows []Row, store func(path string, body []byte) error) error {
+	e.contents = map[int]*content{}
 	for _, r := range rows {
-		if r.Op == List || e.contents[r.Size] != nil {
+		if r.Op == List {
 			continue
 		}
-		body := make([]byte, r.Size)
-		_, _ = rng.Read(body) // never fails
-		e.contents[r.Size] = &content{body: body}
-		for i := range readObjects(r.Size) {
-			if err := e.Create(ctx, container+"/"+readName(r.Size, i), body); err != nil {
+		if e.contents[r.Size] == nil {
+			e.contents[r.Size] = &content{body: RandomBytes(r.Size)}
+		}
+		for made := e.contents[r.Size]; r.Op == Get && made.stored < readObjects(r.Size); made.stored++ {
+			if err := store(e.container()+"/"+readName(r.Size, made.stored), made.body); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// RandomBytes returns incompressible data, the same in every run.
+func RandomBytes(size int) []byte {
+	body := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(body) // never fails
+	return body
+}
+
+// Remove deletes the objects that Prepare and Measure have stored, and their container.
+func (e *Endpoint) Remove(ctx context.Context) error {
+	clients, closeAll := e.clients(8)
+	defer closeAll()
+	for size, made := range e.contents {
+		if err := e.cleanUp(ctx, clients, size, 0); err != nil {
+			return err
+		}
+		for i := range made.stored {
+			if err := e.delete(clients[0], readName(size, i)); err != nil {
+				return err
+			}
+		}
+	}
+	_, err := e.expect(clients[0], "DELETE", "", "", nil, 204, nil)
+	return err
 }
 
 // Create creates a container or an object.
@@ -191,41 +254,55 @@ func (e *Endpoint) Create(ctx context.Context, path string, body []byte) error {
 	return err
 }
 
-// Measure runs one round of a row. Any unsuccessful response ends it. It excludes each
-// client's first operation, which opens the connection and warms up the servers, and the
-// cleanup after the round.
+// Measure runs one round of a row. Any unsuccessful response ends it. The cleanup after the
+// round is not measured.
 func (e *Endpoint) Measure(ctx context.Context, r Row, length time.Duration) (Sample, error) {
-	clients := make([]*client, r.Clients)
-	for i := range clients {
-		clients[i] = e.client()
-		defer clients[i].close()
+	clients, closeAll := e.clients(r.Clients)
+	defer closeAll()
+	s, err := e.Repeat(ctx, r, length, func(i int, first bool) error { return e.runOnce(clients[i], r, first) })
+	if err != nil {
+		return Sample{}, fmt.Errorf("%s: %w", r.Name(), err)
 	}
+	if r.Op == Put {
+		if err := e.cleanUp(ctx, clients, r.Size, cmp.Or(e.Retain, defaultRetain)); err != nil {
+			return Sample{}, fmt.Errorf("cleaning up after %s: %w", r.Name(), err)
+		}
+	}
+	return s, nil
+}
+
+// Repeat runs one round in which each client of r calls op repeatedly. It does not measure a
+// client's first operation, which opens the connection and warms up the servers. It uses only
+// e.CPU and e.Flush.
+func (e *Endpoint) Repeat(ctx context.Context, r Row, length time.Duration, op func(client int, first bool) error) (Sample, error) {
 	took := make([][]time.Duration, r.Clients)
-	err := inParallel(clients, func(_ int, c *client) error { return e.runOnce(c, r) })
-	begun, cpuBefore := time.Now(), e.cpu()
-	if err == nil {
-		err = inParallel(clients, func(i int, c *client) error {
-			for time.Since(begun) < length && ctx.Err() == nil {
-				at := time.Now()
-				if err := e.runOnce(c, r); err != nil {
-					return err
-				}
-				took[i] = append(took[i], time.Since(at))
-			}
-			return ctx.Err()
-		})
+	err := inParallel(took, func(i int, _ []time.Duration) error { return op(i, true) })
+	if err == nil && r.Op == Put {
+		err = e.flush()
 	}
+	if err != nil {
+		return Sample{}, err
+	}
+	var started atomic.Int64
+	cpuBefore, begun := e.cpu(), time.Now()
+	err = inParallel(took, func(i int, _ []time.Duration) error {
+		for ctx.Err() == nil && (r.MaxOps == 0 || started.Add(1) <= int64(r.MaxOps)) {
+			at := time.Now()
+			if err := op(i, false); err != nil {
+				return err
+			}
+			if took[i] = append(took[i], time.Since(at)); time.Since(begun) >= length {
+				break
+			}
+		}
+		return ctx.Err()
+	})
 	if err == nil && r.Op == Put {
 		err = e.flush()
 	}
 	elapsed, cpu := time.Since(begun), e.cpu()-cpuBefore
 	if err != nil {
-		return Sample{}, fmt.Errorf("%s: %w", r.Name(), err)
-	}
-	if r.Op == Put {
-		if err := e.cleanUp(ctx, clients, r.Size); err != nil {
-			return Sample{}, fmt.Errorf("cleaning up after %s: %w", r.Name(), err)
-		}
+		return Sample{}, err
 	}
 	all := slices.Concat(took...)
 	slices.Sort(all)
@@ -236,7 +313,7 @@ func (e *Endpoint) Measure(ctx context.Context, r Row, length time.Duration) (Sa
 }
 
 // inParallel calls do for all clients concurrently.
-func inParallel(clients []*client, do func(i int, c *client) error) error {
+func inParallel[T any](clients []T, do func(i int, c T) error) error {
 	var group errgroup.Group
 	for i, c := range clients {
 		group.Go(func() error { return do(i, c) })
@@ -252,22 +329,15 @@ func (e *Endpoint) flush() error {
 }
 
 // cleanUp deletes the objects of the given size that PUTs have created, if they exceed
-// maxRetainedBytes.
-func (e *Endpoint) cleanUp(ctx context.Context, clients []*client, size int) error {
+// retain bytes.
+func (e *Endpoint) cleanUp(ctx context.Context, clients []*client, size int, retain int64) error {
 	made := e.contents[size]
 	last := made.puts.Load()
-	if (last-made.deleted)*int64(size) <= maxRetainedBytes {
+	if (last-made.deleted)*int64(size) <= retain {
 		return nil
 	}
-	var next atomic.Int64
-	next.Store(made.deleted)
-	err := inParallel(clients, func(_ int, c *client) error {
-		for i := next.Add(1); i <= last && ctx.Err() == nil; i = next.Add(1) {
-			if err := e.expect(c, "DELETE", container+"/"+putName(size, i), nil, 204, nil); err != nil {
-				return err
-			}
-		}
-		return ctx.Err()
+	err := forEach(ctx, clients, int(last-made.deleted), func(c *client, i int) error {
+		return e.delete(c, putName(size, made.deleted+1+int64(i)))
 	})
 	if err != nil {
 		return err
@@ -277,7 +347,7 @@ func (e *Endpoint) cleanUp(ctx context.Context, clients []*client, size int) err
 }
 
 // runOnce performs one operation and verifies the data that it reads.
-func (e *Endpoint) runOnce(c *client, r Row) error {
+func (e *Endpoint) runOnce(c *client, r Row, first bool) error {
 	switch r.Op {
 	case Put:
 		content := e.contents[r.Size]
@@ -286,9 +356,10 @@ func (e *Endpoint) runOnce(c *client, r Row) error {
 		// few digits that ext4, which finds identical extended attribute blocks by a weak
 		// hash, would compare most of them with each other.
 		body := [][]byte{[]byte(name), content.body[len(name):]}
-		return e.expect(c, "PUT", container+"/"+name, body, 201, nil)
+		_, err := e.put(c, name, body)
+		return err
 	case Get:
-		return e.expect(c, "GET", container+"/"+readName(r.Size, rand.IntN(readObjects(r.Size))), nil, 200, e.contents[r.Size].body)
+		return e.get(c, readName(r.Size, rand.IntN(readObjects(r.Size))), e.contents[r.Size].body, first || !e.LengthOnly)
 	default:
 		names := 0
 		got, err := c.do("GET", fmt.Sprintf("%s?limit=%d", e.path(Listing), r.Size), "", nil, func(piece []byte) {
@@ -301,21 +372,39 @@ func (e *Endpoint) runOnce(c *client, r Row) error {
 	}
 }
 
-func (e *Endpoint) expect(c *client, method, path string, send [][]byte, status int, body []byte) error {
+// get reads an object of the container and checks the status and the length. If compare is
+// set, it also compares the bytes with want.
+func (e *Endpoint) get(c *client, name string, want []byte, compare bool) error {
 	have, same := 0, true
-	got, err := c.do(method, e.path(path), "", send, func(piece []byte) {
-		if body != nil {
-			same = same && bytes.HasPrefix(body[min(have, len(body)):], piece)
-		}
+	got, err := e.expect(c, "GET", "/"+name, "", nil, 200, func(piece []byte) {
+		same = same && (!compare || bytes.HasPrefix(want[min(have, len(want)):], piece))
 		have += len(piece)
 	})
-	switch {
-	case err != nil:
-		return err
-	case got.status != status:
-		return fmt.Errorf("status %d instead of %d", got.status, status)
-	case body != nil && (!same || have != len(body)):
-		return fmt.Errorf("received %d bytes that differ from the %d bytes stored", have, len(body))
+	if err == nil && (!same || have != len(want)) {
+		err = fmt.Errorf("received %d bytes that differ from the %d bytes stored", got.length, len(want))
 	}
-	return nil
+	return err
+}
+
+// put stores an object in the container. name may end in a query.
+func (e *Endpoint) put(c *client, name string, body [][]byte) (reply, error) {
+	status := 201
+	if e.S3 != nil {
+		status = 200
+	}
+	return e.expect(c, "PUT", "/"+name, "", body, status, nil)
+}
+
+func (e *Endpoint) delete(c *client, name string) error {
+	_, err := e.expect(c, "DELETE", "/"+name, "", nil, 204, nil)
+	return err
+}
+
+// expect sends a request for a path relative to the container, and checks the response's status.
+func (e *Endpoint) expect(c *client, method, path, header string, body [][]byte, status int, onChunk func([]byte)) (reply, error) {
+	got, err := c.do(method, e.path(e.container()+path), header, body, onChunk)
+	if err == nil && got.status != status {
+		err = fmt.Errorf("%s %s%s: status %d instead of %d", method, e.container(), path, got.status, status)
+	}
+	return got, err
 }

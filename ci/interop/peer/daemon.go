@@ -206,6 +206,20 @@ func Build(root, dir string) (*Binaries, error) {
 	return &Binaries{dir: dir}, os.WriteFile(filepath.Join(dir, "launch.py"), launcher, 0o644)
 }
 
+// Prebuilt returns Binaries that run an existing apus binary through a link in dir. They cannot
+// start Python Swift.
+func Prebuilt(binary, dir string) (*Binaries, error) {
+	binary, err := filepath.Abs(binary)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := exec.LookPath(binary); err != nil {
+		return nil, fmt.Errorf("%w; build it with \"make build\"", err)
+	}
+	b := &Binaries{dir: dir}
+	return b, os.Symlink(binary, b.Path("apus"))
+}
+
 //go:embed launch.py
 var launcher []byte
 

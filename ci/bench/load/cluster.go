@@ -1,0 +1,44 @@
+package load
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"apus/ci/interop/peer"
+)
+
+// Plan describes an apus cluster that runs in one process and does not log requests.
+func Plan(dir string, nodes, replicas int) peer.Plan {
+	apus := []peer.Implementation{peer.Apus}
+	options := slices.DeleteFunc(peer.Common(), func(line string) bool { return strings.HasPrefix(line, "log_level") })
+	return peer.Plan{
+		Dir: dir, Storage: slices.Repeat(apus, nodes), Proxies: apus, Replicas: replicas, OneProcess: true,
+		Default: append(options, "log_level = ERROR"),
+	}
+}
+
+// StartProxy starts a copy of c's first proxy in its own process. It returns the process, which
+// the caller must stop, and a copy of e that uses it.
+func StartProxy(ctx context.Context, bin *peer.Binaries, ports *peer.Ports, c *peer.Cluster, e Endpoint) (*peer.Daemon, *Endpoint, error) {
+	first := c.Layout.Proxies[0]
+	text, err := os.ReadFile(filepath.Join(first.ConfDir, "proxy-server.conf"))
+	if err != nil {
+		return nil, nil, err
+	}
+	port, err := ports.Take()
+	if err != nil {
+		return nil, nil, err
+	}
+	conf := filepath.Join(c.Dir, "separate-proxy.conf")
+	changed := strings.Replace(string(text), fmt.Sprint("bind_port = ", first.Port), fmt.Sprint("bind_port = ", port), 1)
+	if err := os.WriteFile(conf, []byte(changed), 0o600); err != nil {
+		return nil, nil, err
+	}
+	e.Host = fmt.Sprintf("%s:%d", first.IP, port)
+	d, err := bin.Serve(ctx, peer.Apus, "proxy-server", first.SwiftDir, conf, conf+".log", e.Host)
+	return d, &e, err
+}
