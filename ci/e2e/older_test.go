@@ -84,6 +84,33 @@ func checkArchive(t *testing.T, name string, strong bool) {
 	if voters, _ := filepath.Glob(filepath.Join(dir, "*", "*", "*", "ballots", "containers")); strong != (len(voters) > 0) {
 		t.Errorf("strong is %v, but the devices with container voters are %v", strong, voters)
 	}
+	addBlockChecksums(t, dir)
+	if got := dumpAccount(t, s); got != string(want) {
+		t.Errorf("with block checksums, got\n%s", missingLines(got, string(want)))
+	}
+}
+
+// addBlockChecksums runs the auditors of a cluster, which must give its large files block checksums.
+func addBlockChecksums(t *testing.T, dir string) {
+	confs, _ := filepath.Glob(filepath.Join(dir, "etc", "node*", "object-server.conf"))
+	for _, conf := range confs {
+		if out, err := exec.Command(bin(t, "apus"), "object-auditor", conf, "--once").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	files, _ := filepath.Glob(filepath.Join(dir, "srv", "*", "*", "objects", "*", "*", "*", "*.data"))
+	large := 0
+	for _, name := range files {
+		if info, err := os.Stat(name); err == nil && info.Size() > 64<<10 {
+			large++
+			if _, err := syscall.Getxattr(name, "user.apus.crc32c", nil); err != nil {
+				t.Errorf("%s has no block checksums: %v", name, err)
+			}
+		}
+	}
+	if large == 0 {
+		t.Error("the archive has no large file")
+	}
 }
 
 // missingLines returns the lines of a that are not in b.

@@ -15,7 +15,7 @@ func Table() []Mutant {
 		objectLockBugs(),
 		leakBugs(), filterBugs(), quorumBugs(), durabilityBugs(), bodyBugs(), lostWriteBugs(), lifetimeBugs(), storageBugs(), clusterBugs(), repairBugs(), repairCostBugs(),
 		containerSyncBugs(), daemonPassBugs(), votingBugs(), invariantBugs(), healthBugs(), s3Bugs(), s3LifecycleBugs(), s3ConcurrencyBugs(), ecBugs(), blindBugs(), shardingBugs(),
-		s3VersioningBugs(), degradedClusterBugs(), partitionPowerBugs(), sharderBugs(), generalBugs(), strongBugs(),
+		s3VersioningBugs(), degradedClusterBugs(), partitionPowerBugs(), sharderBugs(), generalBugs(), strongBugs(), blockChecksumBugs(),
 	} {
 		all = append(all, group...)
 	}
