@@ -17,6 +17,6 @@ func resurrectionBugs() []Mutant {
 			Edit{"impl/proxy/fanout/corrupt.go", "corrupt = resp.Header.Get(swift.CopyIDHeader) != c.id", "corrupt = resp.Status == http.StatusNotFound"}),
 		foundBy("settled", "whole-range-unverified", "a range that covers the entire file is sent without checking it against the ETag",
 			"settled/a range over all of a corrupt copy",
-			Edit{"impl/storage/diskfile/body.go", "\t\treturn fullRange{b}, nil\n", "		return &bodyRange{b, start, end}, nil\n"}),
+			Edit{"impl/storage/diskfile/body_range.go", "\t\treturn fullRange{b}, nil\n", "		return &bodyRange{b: b, pos: start, end: end}, nil\n"}),
 	}
 }

@@ -46,6 +46,7 @@ type Body struct {
 	sum       *bodySum       // set if the body is verified against the ETag
 	blocks    *blockVerifier // set if it is verified against block checksums
 	keepCache bool
+	ranged    bool    // ranges have been opened, which drop their own pages
 	small     *[]byte // content that was read ahead
 	err       error   // sticky
 }
@@ -137,7 +138,7 @@ func (b *Body) Close() error {
 		smallBuffers.Put(b.small)
 		b.small = nil
 	}
-	if !b.keepCache {
+	if !b.keepCache && (!b.ranged || b.f.Size <= smallBody) {
 		b.f.file.DropCache(0, b.f.Size)
 	}
 	return b.f.file.Close()
@@ -323,79 +324,4 @@ func (f *File) copyAll(w io.Writer, r io.Reader) (total int64, err error) {
 			return total, rerr
 		}
 	}
-}
-
-// OpenRange returns a reader for the bytes in [start, end). Closing it leaves the Body open.
-func (b *Body) OpenRange(start, end int64) (io.ReadCloser, error) {
-	if start < 0 || end < start || end > b.f.Size {
-		return nil, swift.E("diskfile.OpenRange", b.f.obj.Dir, swift.Invalid,
-			fmt.Errorf("range %d-%d is invalid for a body of %d bytes", start, end, b.f.Size))
-	}
-	if b.sum != nil && b.pos == 0 && start == 0 && end == b.f.Size {
-		return fullRange{b}, nil
-	}
-	if b.f.Verifying() {
-		return &verifyingRange{part: bodyRange{b, start, end}, hashed: b.f.verification}, nil
-	}
-	return &bodyRange{b, start, end}, nil
-}
-
-// fullRange is a range that covers an entire Body and is verified in the same way.
-type fullRange struct{ *Body }
-
-func (fullRange) Close() error { return nil }
-
-// bodyRange is a range of a Body.
-type bodyRange struct {
-	b        *Body
-	pos, end int64
-}
-
-var _ io.WriterTo = (*bodyRange)(nil)
-
-func (p *bodyRange) Close() error { return nil }
-
-func (p *bodyRange) Read(buf []byte) (int, error) {
-	if p.pos >= p.end {
-		return 0, io.EOF
-	}
-	if p.b.small != nil {
-		n := copy(buf, (*p.b.small)[p.pos:p.end])
-		p.pos += int64(n)
-		return n, nil
-	}
-	buf = buf[:min(int64(len(buf)), p.end-p.pos)]
-	if err := p.b.readAt(buf, p.pos); err != nil {
-		return 0, err
-	}
-	p.pos += int64(len(buf))
-	return len(buf), nil
-}
-
-// WriteTo implements io.WriterTo.
-func (p *bodyRange) WriteTo(w io.Writer) (int64, error) {
-	if p.b.small != nil {
-		n, err := w.Write((*p.b.small)[p.pos:p.end])
-		p.pos += int64(n)
-		return int64(n), err
-	}
-	rw, ok := p.b.f.file.(host.RangeWriter)
-	if !ok {
-		return p.b.f.copyAll(w, p)
-	}
-	start := p.pos
-	for p.pos < p.end {
-		n := p.end - p.pos
-		if p.b.blocks != nil {
-			n = min(n, sendWindow)
-			if err := p.b.blocks.verify(p.pos, p.pos+n); err != nil {
-				return p.pos - start, err
-			}
-		}
-		sent, err := rw.WriteRangeTo(w, p.pos, n)
-		if p.pos += sent; err != nil {
-			return p.pos - start, p.b.sendError(err)
-		}
-	}
-	return p.pos - start, nil
 }
