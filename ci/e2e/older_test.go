@@ -103,7 +103,7 @@ func addBlockChecksums(t *testing.T, dir string) {
 	for _, name := range files {
 		if info, err := os.Stat(name); err == nil && info.Size() > 64<<10 {
 			large++
-			if _, err := syscall.Getxattr(name, "user.apus.crc32c", nil); err != nil {
+			if _, err := syscall.Getxattr(name, "user.swift.metadata_crc32c", nil); err != nil {
 				t.Errorf("%s has no block checksums: %v", name, err)
 			}
 		}

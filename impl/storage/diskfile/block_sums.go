@@ -9,12 +9,16 @@ import (
 )
 
 // blockSumsXattr holds the block checksums of a .data file. The package comment describes its format.
-const blockSumsXattr = "user.apus.crc32c"
+// The name sorts after the metadata's attributes, because rsync sets attributes in that order
+// until the file is full.
+const blockSumsXattr = "user.swift.metadata_crc32c"
 
 const (
 	blockSumsVersion = 1
 	minBlockShift    = 16 // blocks have at least 64 KiB
-	maxBlockShift    = 40
+	// maxBlockShift limits blocks to 16 MiB, because a block is read before its first byte is sent
+	// and the proxy waits only for its node timeout.
+	maxBlockShift = 24
 	// maxBlocks makes the attribute fit beside ordinary metadata in the 4 KiB that ext4 allows.
 	maxBlocks = 512
 	// maxUnsummed is the size of the largest body without block checksums. Its MD5 is about as
@@ -121,15 +125,16 @@ func decodeBlockSums(b []byte, size int64, etag string) *blockSums {
 }
 
 // store sets the attribute, with larger blocks if it does not fit. The metadata must be stored
-// first, so that it is never displaced. The error is host.ErrXattrSize if not even one checksum fits.
+// first, so that it is never displaced. The error is host.ErrXattrSize if the blocks would be too large.
 func (s *blockSums) store(f host.File, etag string) error {
-	for {
+	for s.shift <= maxBlockShift {
 		err := f.SetXattr(blockSumsXattr, s.encode(etag))
 		if !errors.Is(err, host.ErrXattrSize) || len(s.crcs) == 1 {
 			return err
 		}
 		s.doubleBlockSize()
 	}
+	return host.ErrXattrSize
 }
 
 // storeIfRoom is like store, but leaves a file that has no room without block checksums.

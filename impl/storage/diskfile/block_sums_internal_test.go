@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/impl/host"
 )
 
 // The attribute is a stored format: version, shift, the CRC32C of "123456789", and its own checksum.
@@ -46,6 +48,41 @@ func TestBlockSumsOfRandomWrites(t *testing.T) {
 		}
 		s.crcs[0]++
 		require.False(t, s.agreeWith(finest))
+	}
+}
+
+// tightFile has room for an attribute of a given size.
+type tightFile struct {
+	host.File
+	room  int
+	value []byte
+}
+
+func (f *tightFile) SetXattr(_ string, value []byte) error {
+	if len(value) > f.room {
+		return host.ErrXattrSize
+	}
+	f.value = value
+	return nil
+}
+
+func TestBlocksGrowToFitUpToALimit(t *testing.T) {
+	for room, shift := range map[int]uint8{4000: 23, 6 + 4*257: 23, 6 + 4*256: 24, 6 + 4*128: 0, 0: 0} {
+		const size = 2<<30 + 1
+		s, f := &blockSums{shift: 23, size: size, crcs: make([]uint32, 257)}, &tightFile{room: room}
+		require.NoError(t, s.storeIfRoom(f, "etag"))
+		if shift == 0 {
+			require.Nil(t, f.value, "room for %d bytes", room)
+		} else {
+			require.Equal(t, shift, decodeBlockSums(f.value, size, "etag").shift, "room for %d bytes", room)
+		}
+	}
+}
+
+// rsync sets attributes in the order of their names, and keeps a file whose last ones do not fit.
+func TestBlockSumsSortAfterMetadata(t *testing.T) {
+	for _, name := range []string{chunkXattr(0), chunkXattr(9), checksumXattr, overflowXattr} {
+		require.Less(t, name, blockSumsXattr)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	blockSumsXattr = "user.apus.crc32c"
+	blockSumsXattr = "user.swift.metadata_crc32c"
 	block          = 64 << 10
 )
 

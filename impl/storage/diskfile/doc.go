@@ -22,17 +22,17 @@
 //
 // # Block checksums
 //
-// A .data file of more than 8 KiB has the extended attribute user.apus.crc32c, if there is room
+// A .data file of more than 8 KiB has the extended attribute user.swift.metadata_crc32c, if there is room
 // after the metadata. Its integers are big-endian:
 //
 //	1 byte   version, 1
-//	1 byte   n, at least 16: a block has 2^n bytes
+//	1 byte   n, from 16 to 24: a block has 2^n bytes
 //	4 bytes  for each block, the CRC32C of the body from its start to the end of that block
 //	4 bytes  the CRC32C of the bytes above followed by the ETag
 //
 // The writer chooses the smallest block size that needs at most 512 blocks and fits. An
-// attribute that is damaged or belongs to another body is ignored, and [Object.Audit] replaces
-// it. The write-ahead log does not record the attribute.
+// attribute that is damaged or belongs to another body is ignored, and [Object.Audit] treats
+// it as missing. The write-ahead log does not record the attribute.
 //
 // # Durability
 //

@@ -177,7 +177,7 @@ func copyForeignAttributes(to, from host.File) error {
 		return err
 	}
 	for _, name := range names {
-		if !strings.HasPrefix(name, "user.") || strings.HasPrefix(name, metadataXattr) || name == blockSumsXattr {
+		if !strings.HasPrefix(name, "user.") || strings.HasPrefix(name, metadataXattr) {
 			continue
 		}
 		value, err := from.GetXattr(name)
