@@ -2,14 +2,12 @@ package container
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"time"
 
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/db/server"
-	"apus/impl/lib/quorum"
 	"apus/impl/web"
 )
 
@@ -34,9 +32,6 @@ func (s *Server) getPage(ctx context.Context, req *web.Request, q server.ReadReq
 		if err != nil {
 			return nil, err
 		}
-		if resp, err := checkDigest(req, x, len(ranges) > 0 || next != ""); resp != nil || err != nil {
-			return resp, err
-		}
 		w := merge.NewPageWriter(server.Buffer(), pageRanges(ranges), next, &want)
 		err = x.ViewRows(ranges, stalled, func(file *broker.ContainerTx) error {
 			return writeRun(w, file, max(policy, 0), want, q.List.AllowReserved)
@@ -51,26 +46,6 @@ func (s *Server) getPage(ctx context.Context, req *web.Request, q server.ReadReq
 		return s.Fail(req, err)
 	}
 	return resp
-}
-
-// checkDigest handles quorum.DigestHeader. It returns nil if the page is to be sent.
-func checkDigest(req *web.Request, x *broker.ContainerTx, hasRanges bool) (*web.Response, error) {
-	want := req.Header.Get(quorum.DigestHeader)
-	if want == "" {
-		return nil, nil
-	}
-	info, err := x.Info()
-	if err != nil {
-		return nil, err
-	}
-	switch digest := fmt.Sprint(info.Hash, ".", info.Policy, ".", info.ObjectCount, ".", info.BytesUsed); {
-	case hasRanges || info.DBState.HasShards():
-	case want == quorum.AskDigest:
-		return web.Text(http.StatusOK, digest, "text/plain"), nil
-	case want == digest:
-		return nil, nil
-	}
-	return web.NewResponse(http.StatusPreconditionFailed), nil
 }
 
 func pageRanges(ranges []broker.ShardRange) (out []merge.Range) {

@@ -13,6 +13,7 @@ import (
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/db/server"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -38,6 +39,9 @@ func (s *Server) head(ctx context.Context, req *web.Request) *web.Response {
 		h.Set("Content-Type", q.Format+"; charset=utf-8")
 		resp := web.Empty(http.StatusNoContent)
 		resp.Header = h
+		if req.Header[quorum.DigestHeader] != nil && h[merge.KnowsShardsHeader] == nil && !info.DBState.HasShards() {
+			h.Set(quorum.DigestHeader, rowsDigest(info))
+		}
 		return resp, setState(req, h, x, info)
 	})
 	if err != nil {
@@ -56,6 +60,9 @@ func (s *Server) get(ctx context.Context, req *web.Request) *web.Response {
 	}
 	if _, _, _, errResp := shardParams(req); errResp != nil {
 		return errResp
+	}
+	if digest := req.Header.Get(quorum.DigestHeader); digest != "" {
+		return s.listIfUnchanged(ctx, req, q, digest)
 	}
 	if config.Truth(req.Header.Get(merge.PageHeader)) {
 		return s.getPage(ctx, req, q)
@@ -85,8 +92,8 @@ func (s *Server) get(ctx context.Context, req *web.Request) *web.Response {
 }
 
 // view runs fn on a snapshot of the container, even if it is deleted but still has a database.
-// A majority read waits for locks and pending rows; other reads may return slightly stale data
-// instead.
+// A majority read, and one of the rows' digest, waits for locks and pending rows; other reads may
+// return slightly stale data instead.
 func (s *Server) view(ctx context.Context, req *web.Request, t server.Target,
 	fn func(*broker.ContainerTx, *broker.ContainerInfo) (*web.Response, error)) (*web.Response, error) {
 	return s.snapshot(ctx, req, t, func(x *broker.ContainerTx) (*web.Response, error) {
@@ -103,7 +110,7 @@ func (s *Server) snapshot(ctx context.Context, req *web.Request, t server.Target
 	fn func(*broker.ContainerTx) (*web.Response, error)) (resp *web.Response, err error) {
 	b := s.container(t)
 	read := b.ViewStale
-	if majorityRead(req) {
+	if majorityRead(req) || req.Header[quorum.DigestHeader] != nil {
 		read = b.View
 	}
 	err = read(ctx, func(x *broker.ContainerTx) (err error) {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"apus/impl/db/broker"
+	"apus/impl/db/merge"
 	"apus/impl/db/replication"
 	"apus/impl/db/server"
 	"apus/impl/db/store"
@@ -110,6 +111,34 @@ func setState(req *web.Request, h http.Header, x *broker.ContainerTx, info *brok
 	state.Digest = fmt.Sprintf("%d.%x", info.Policy, sum.Sum64())
 	h.Set(quorum.Header, quorum.Vote{State: state}.String())
 	return err
+}
+
+// rowsDigest returns the value of quorum.DigestHeader for a container that knows of no shards.
+func rowsDigest(info *broker.ContainerInfo) string {
+	return fmt.Sprint(info.Hash, ".", info.Policy, ".", info.ObjectCount, ".", info.BytesUsed)
+}
+
+// listIfUnchanged responds with an ordinary listing if the rows still have the given digest, and otherwise with 412.
+// A request for a page always gets 412, so that its sender merges the pages of a quorum.
+func (s *Server) listIfUnchanged(ctx context.Context, req *web.Request, q server.ReadRequest, digest string) *web.Response {
+	resp, err := s.view(ctx, req, q.Target, func(x *broker.ContainerTx, info *broker.ContainerInfo) (*web.Response, error) {
+		sharded, err := x.KnowsShards()
+		if err != nil {
+			return nil, err
+		}
+		if sharded || info.DBState.HasShards() || rowsDigest(info) != digest || req.Header[merge.PageHeader] != nil {
+			return web.NewResponse(http.StatusPreconditionFailed), nil
+		}
+		resp, err := s.listObjects(x, info, req, q)
+		if err == nil {
+			resp.Header.Set(quorum.DigestHeader, digest)
+		}
+		return resp, err
+	})
+	if err != nil {
+		return s.Fail(req, err)
+	}
+	return resp
 }
 
 // exported is the body of an import: some rows of a replica, or else its existence and settings.

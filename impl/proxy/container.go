@@ -72,8 +72,9 @@ func readContainer(c *call) *web.Response {
 		h.Set(merge.AcceptPagesHeader, "true")
 	}
 	var resp *web.Response
+	var head *mergedRead
 	if allRows && c.swift.Policies.HasStrong() {
-		resp = c.listStrong()
+		resp, head = c.beginStrongListing()
 	}
 	strong := resp != nil
 	if !strong {
@@ -90,7 +91,9 @@ func readContainer(c *call) *web.Response {
 		return denial
 	}
 	if allRows && resp.OK() && (strong || inShards(resp.Header) || isSharded(dbState) || dbState == "collapsed") {
-		resp = c.listShards(resp)
+		if head == nil || !head.listAgreed(resp) {
+			resp = c.listShards(resp)
+		}
 	}
 	if allRows {
 		delete(resp.Header, swift.BackendRecordType)

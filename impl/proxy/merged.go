@@ -38,8 +38,10 @@ type mergedRead struct {
 // readMerged responds to a HEAD, or to a GET with get.Majority, from a majority of the
 // primaries. Without a majority it responds with 503 if get.Majority is set, and otherwise
 // with the merged state of the replicas it can reach, marked as unconfirmed.
-func (c *call) readMerged(get fanout.GetRequest) *web.Response {
-	m := c.newMergedRead(get)
+func (c *call) readMerged(get fanout.GetRequest) *web.Response { return c.newMergedRead(get).read() }
+
+func (m *mergedRead) read() *web.Response {
+	c, get := m.call, m.get
 	all := get.Newest && !get.Majority // the client's X-Newest
 	// While one node is down, the row of an acknowledged write may reach only one container replica.
 	if all || get.Method == http.MethodGet && get.Server == fanout.ServerContainer {
@@ -132,6 +134,7 @@ func (m *mergedRead) respond() *web.Response {
 	}
 	resp := &web.Response{Status: base.Status, Header: base.Header.Clone(), Body: http.NoBody}
 	delete(resp.Header, merge.SubdirDigestHeader)
+	delete(resp.Header, quorum.DigestHeader)
 	if m.inShards() {
 		resp.Header.Set(merge.KnowsShardsHeader, "true")
 	}
@@ -292,6 +295,7 @@ func (m *mergedRead) prober(index string) func(string) (exists, ok bool) {
 func (m *mergedRead) reports(q url.Values, policy string) ([]merge.Report, error) {
 	q.Set("format", "json")
 	h := m.get.Header.Clone()
+	delete(h, quorum.DigestHeader)
 	h.Set(merge.StateHeader, "true")
 	h.Set(swift.BackendRecordType, "object")
 	if policy != "" {

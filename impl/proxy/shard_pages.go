@@ -29,12 +29,6 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 		Method: http.MethodGet, Entity: p.String(), RawQuery: want.Values().Encode(), Header: h,
 		Nodes: l.nodes(containers, p), Server: fanout.ServerContainer, TxnID: l.req.Meta.TxnID,
 	}
-	if l.tryDigests {
-		if page, ok := l.readAgreedPage(get); ok {
-			return []merge.Page{page}, nil
-		}
-		l.tryDigests = false
-	}
 	poll := l.fan.Poll(get)
 	if l.strong {
 		return l.readVotedPages(poll, p, required)

@@ -34,8 +34,7 @@ func inShards(h http.Header) bool {
 // of one read is therefore found by a later one, however stale any replica's ranges are.
 type shardedListing struct {
 	*call
-	tryDigests bool        // the container is strong, and so far its replicas have agreed and had no shards
-	header     http.Header // of requests for pages
+	header http.Header // of requests for pages
 	// strict includes shards that only take updates: those that are not cleaved yet, and those that have been
 	// replaced since retiredAfter, to which proxies with cached namespaces still send rows.
 	strict       bool
@@ -63,9 +62,7 @@ func (c *call) listShards(resp *web.Response) *web.Response {
 		c.log().Error("cannot list shards", "container", c.path.String(), "txn", c.req.Meta.TxnID, "err", err)
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	resp.Status, resp.Body = http.StatusOK, web.Slice(listing.JSON)
-	resp.SetLength(int64(len(listing.JSON)))
-	resp.Header.Set("Content-Type", "application/json; charset=utf-8")
+	setListing(resp, listing.JSON)
 	if listing.Entries < q.Limit && !constrained(c.req.Query()) { // shards report their counts only periodically
 		resp.Header.Set("X-Container-Object-Count", strconv.Itoa(listing.Entries))
 		if inShards(resp.Header) || !c.namesStrongPolicy(resp.Header.Get(swift.BackendStoragePolicyIndex)) { // it counts the segments of large objects
@@ -75,18 +72,22 @@ func (c *call) listShards(resp *web.Response) *web.Response {
 	return resp
 }
 
+// setListing gives a JSON listing to a response whose body has been released.
+func setListing(resp *web.Response, body []byte) {
+	resp.Status, resp.Body = http.StatusOK, web.Slice(body)
+	resp.SetLength(int64(len(body)))
+	resp.Header.Set("Content-Type", "application/json; charset=utf-8")
+}
+
 // unionListing lists a container and its shards. root is the header of a response from the container.
 func (c *call) unionListing(q merge.Query, root http.Header, majority bool) (merge.Listing, error) {
 	strong := c.namesStrongPolicy(root.Get(swift.BackendStoragePolicyIndex))
 	majority = majority || strong
 	l := &shardedListing{call: c, header: c.forwardedHeader(), strict: c.isStrict() || strong, majority: majority, strong: strong}
 	if strong {
-		l.tryDigests = !inShards(root)
 		l.header[quorum.Header], l.header[info.MajorityHeader] = []string{"0"}, []string{"true"}
 	}
-	for _, name := range append(web.ConditionHeaders[:], "Range", "Accept") { // these apply to the combined listing
-		l.header.Del(name)
-	}
+	dropListingConditions(l.header)
 	// Shards keep the storage policy of their creation, whereas a root can be recreated with another.
 	l.header.Set(swift.BackendStoragePolicyIndex, cmp.Or(
 		c.req.Header.Get(swift.BackendStoragePolicyIndex), root.Get(swift.BackendStoragePolicyIndex), "0"))
@@ -100,6 +101,13 @@ func (c *call) unionListing(q merge.Query, root http.Header, majority bool) (mer
 		if !errors.Is(err, errWriteBack) || attempt == 3 {
 			return listing, err
 		}
+	}
+}
+
+// dropListingConditions removes the request headers that apply to the client's response, not to a replica's.
+func dropListingConditions(h http.Header) {
+	for _, name := range append(web.ConditionHeaders[:], "Range", "Accept") {
+		h.Del(name)
 	}
 }
 

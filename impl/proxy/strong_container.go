@@ -176,29 +176,60 @@ func (c *call) writeStrongContainer(nodes *fanout.Nodes, headers []http.Header, 
 	return clientResponse(best)
 }
 
-// listStrong responds to a listing of a strong container, or of one that turns out to be missing. It
-// returns nil for other containers.
-func (c *call) listStrong() *web.Response {
+// beginStrongListing returns the status and header for a listing of a strong container, or of one that turns
+// out to be missing, and the HEAD that they come from. It returns nil for other containers.
+func (c *call) beginStrongListing() (*web.Response, *mergedRead) {
 	known := info.Container(c.ctx, c.Server, c.req, c.path.Account, c.path.Container)
 	if known.OK() && !c.swift.Policies.IsStrong(known.PolicyIndex) {
-		return nil
+		return nil, nil
 	}
 	r, errResp := c.ring(fanout.ServerContainer)
 	if errResp != nil {
-		return errResp
+		return errResp, nil
 	}
 	h := c.backendHeader()
 	delete(h, swift.BackendRecordType)
 	delete(h, info.MajorityHeader) // it would wait for a deletion, which may be waiting for this listing
-	resp := c.readMerged(fanout.GetRequest{
+	// A digest waits for locks, which other policies must not. The rows of another policy index are merged.
+	if known.OK() && c.req.Header[swift.BackendStoragePolicyIndex] == nil {
+		h.Set(quorum.DigestHeader, quorum.AskDigest)
+	}
+	head := c.newMergedRead(fanout.GetRequest{
 		Method: http.MethodHead, Entity: c.path.String(), RawQuery: "format=json", Header: h, Nodes: c.nodes(r, c.path),
 		Server: fanout.ServerContainer, TxnID: c.req.Meta.TxnID,
 	})
+	resp := head.read()
 	if resp.OK() && !c.namesStrongPolicy(resp.Header.Get(swift.BackendStoragePolicyIndex)) {
 		resp.Discard()
-		return nil
+		return nil, nil
 	}
-	return c.finishDatabaseRead(resp)
+	return c.finishDatabaseRead(resp), head
+}
+
+// listAgreed adds the listing of one replica to resp, the result of the HEAD. It reports false unless a quorum
+// had the same rows in the HEAD, and that replica still has them. Those rows are both fresh and stable.
+func (m *mergedRead) listAgreed(resp *web.Response) bool {
+	digestOf := func(a fanout.Result) string { return a.Header.Get(quorum.DigestHeader) }
+	i := slices.IndexFunc(m.responses, func(a fanout.Result) bool {
+		same := slices.DeleteFunc(slices.Clone(m.responses), func(b fanout.Result) bool { return digestOf(b) != digestOf(a) })
+		return digestOf(a) != "" && quorum.Exists(fanout.Votes(same))
+	})
+	if i < 0 || inShards(resp.Header) {
+		return false
+	}
+	source, h, q := m.responses[i], m.forwardedHeader(), m.req.Query()
+	dropListingConditions(h)
+	delete(h, info.MajorityHeader)
+	h.Set(quorum.DigestHeader, digestOf(source))
+	h.Set(swift.BackendStoragePolicyIndex, resp.Header.Get(swift.BackendStoragePolicyIndex))
+	q.Set("format", "json")
+	listed := m.poll.Requery(m.ctx, []fanout.Result{source}, http.MethodGet, q.Encode(), h)
+	if len(listed) == 0 || listed[0].Status != http.StatusOK || digestOf(listed[0]) != digestOf(source) {
+		return false
+	}
+	resp.Discard()
+	setListing(resp, listed[0].Body)
+	return true
 }
 
 // votedPages are the pages of one database in a strong listing.
@@ -206,29 +237,6 @@ type votedPages struct {
 	poll    *fanout.Poll
 	results []fanout.Result
 	pages   []merge.Page // one for each result; empty where the replica has no database
-}
-
-// readAgreedPage reads a page from one replica, which saves the others a scan. It fails unless a quorum has the same rows.
-func (l *shardedListing) readAgreedPage(get fanout.GetRequest) (merge.Page, bool) {
-	withDigest := func(digest string) http.Header {
-		h := get.Header.Clone()
-		h.Set(quorum.DigestHeader, digest)
-		return h
-	}
-	ask := get
-	ask.Header, ask.Nodes = withDigest(quorum.AskDigest), get.Nodes.Restart()
-	poll := l.fan.Poll(ask)
-	poll.Strong = func([]fanout.Result) bool { return true }
-	same := agreeing(poll, poll.Primaries(l.ctx, func([]fanout.Result) bool { return true }))
-	if same == nil || same[0].Header[merge.PageHeader] != nil { // the replicas differ, or a server without digests has sent a page
-		return merge.Page{}, false
-	}
-	pages := poll.Requery(l.ctx, same[:1], http.MethodGet, get.RawQuery, withDigest(string(same[0].Body)))
-	if len(pages) == 0 || pages[0].Status != http.StatusOK {
-		return merge.Page{}, false
-	}
-	page, err := merge.ParsePage(pages[0].Body, true)
-	return page, err == nil
 }
 
 // agreeing returns the results of a quorum that has responded with the same body, or nil.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,6 +18,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/db/broker"
+	"apus/impl/db/merge"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/quorum"
 	"apus/impl/policy"
@@ -252,4 +255,116 @@ func TestErrorLimitedPrimaryIsTheLastResort(t *testing.T) {
 			require.Equal(t, body, a.do(t, "GET", "/c/o", nil).body, down)
 		}
 	}
+}
+
+// strongContainer creates the strong container /c with some empty objects, and returns its primaries.
+func strongContainer(t testing.TB, names ...string) (*aio, replicaSet) {
+	a := scheme{2, 1, 1, "strong"}.start(t)
+	require.Equal(t, 201, a.do(t, "PUT", "/c", nil).status)
+	for _, name := range names {
+		require.Equal(t, 201, a.do(t, "PUT", "/c/"+name, strings.NewReader("")).status)
+	}
+	return a, a.replicas(t, "/c")[:3]
+}
+
+// listingRequests returns the response to a listing, and its requests to container servers. before, if not nil,
+// is called ahead of the first GET.
+func (a *aio) listingRequests(t testing.TB, query string, before func()) (reply, []string) {
+	var mu sync.Mutex
+	var methods []string
+	f := func(server string, req *web.Request) *web.Response {
+		mu.Lock()
+		defer mu.Unlock()
+		if req.Method == "GET" && before != nil {
+			before()
+			before = nil
+		}
+		if req.Method != "HEAD" || req.Header[quorum.DigestHeader] != nil { // lookups of the settings depend on the lease
+			methods = append(methods, req.Method)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	defer a.intercept.Store(nil)
+	got := a.do(t, "GET", "/c"+query, nil)
+	mu.Lock()
+	defer mu.Unlock()
+	return got, slices.Clone(methods)
+}
+
+func TestStrongListingOfEqualReplicasReadsOne(t *testing.T) {
+	a, primaries := strongContainer(t)
+	primaries.write(t, "PUT", 1, "a b/1 b/2 c d").write(t, "DELETE", 2, "c")
+	for _, query := range []string{"", "limit=2", "limit=0", "delimiter=/", "prefix=b/&reverse=true", "marker=a&end_marker=d", "prefix=x", "path=b"} {
+		got, methods := a.listingRequests(t, "?"+query, nil)
+		require.Equal(t, []string{"HEAD", "HEAD", "GET"}, methods, query)
+		require.Equal(t, primaries[0].send(t, "GET", "?format=json&"+query, "").body, got.body, query)
+		require.Equal(t, "4", got.header.Get("X-Container-Object-Count"), query)
+		require.Empty(t, got.header.Get(quorum.DigestHeader), query)
+	}
+}
+
+// The replicas have the same counts, and every quorum includes both new rows.
+func TestStrongListingMergesReplicasThatDiffer(t *testing.T) {
+	a, primaries := strongContainer(t)
+	primaries[:1].write(t, "PUT", 1, "first")
+	primaries[1:2].write(t, "PUT", 1, "second")
+	a.setDown(primaries[2])
+	got := a.do(t, "GET", "/c", nil).body
+	require.Contains(t, got, "first")
+	require.Contains(t, got, "second")
+}
+
+// A row that arrives after the HEAD may be on one replica only, and must not be listed from there.
+func TestStrongListingRechecksTheDigest(t *testing.T) {
+	a, primaries := strongContainer(t, "old")
+	got, _ := a.listingRequests(t, "", func() {
+		for i := range primaries {
+			primaries[i:i+1].write(t, "PUT", 1, fmt.Sprint("new", i))
+		}
+	})
+	require.Contains(t, got.body, "new")
+	for i := range primaries {
+		name, holders := fmt.Sprint("new", i), 0
+		for _, r := range primaries {
+			holders += strings.Count(r.send(t, "GET", "?format=json", "").body, name)
+		}
+		if strings.Contains(got.body, name) {
+			require.GreaterOrEqual(t, holders, 2, name)
+		}
+	}
+}
+
+// Servers of earlier releases ignore the header in a HEAD and in an ordinary listing.
+func TestStrongListingFromServersWithoutDigests(t *testing.T) {
+	for _, ignoredIn := range []string{"HEAD", "GET"} {
+		a, _ := strongContainer(t, "o")
+		var pages atomic.Int32
+		f := func(server string, req *web.Request) *web.Response {
+			if req.Method == ignoredIn {
+				req.Header.Del(quorum.DigestHeader)
+			}
+			if req.Header[merge.PageHeader] != nil {
+				pages.Add(1)
+			}
+			return nil
+		}
+		a.intercept.Store(&f)
+		require.Contains(t, a.do(t, "GET", "/c", nil).body, `"name": "o"`)
+		require.GreaterOrEqual(t, pages.Load(), int32(2), ignoredIn)
+	}
+}
+
+func TestReplicaThatKnowsShardsHasNoDigest(t *testing.T) {
+	_, primaries := strongContainer(t, "o")
+	r := primaries[0]
+	ask := func() string {
+		return r.send(t, "HEAD", "", "", quorum.DigestHeader, quorum.AskDigest).header.Get(quorum.DigestHeader)
+	}
+	digest := ask()
+	require.Equal(t, 200, r.send(t, "GET", "", "", quorum.DigestHeader, digest).status)
+	require.Equal(t, 412, r.send(t, "GET", "", "", quorum.DigestHeader, digest, merge.PageHeader, "true").status)
+	primaries[:1].learn(t, broker.ShardRange{Name: ".shards_AUTH_test/c-0", Timestamp: stamp(1), MetaTimestamp: stamp(1), StateTimestamp: stamp(1), State: broker.ShardCreated})
+	require.Empty(t, ask())
+	require.Equal(t, 412, r.send(t, "GET", "", "", quorum.DigestHeader, digest).status)
 }

@@ -18,8 +18,9 @@
 // copies the newest one to the other replicas, and reads again. This is the write-back.
 //
 // A container's settings, and each of its rows, are registers of the same kind on the container servers.
-// An object write is acknowledged only once its row is on a quorum too. If a quorum reports the same
-// database hash, a listing reads the rows from one of its replicas.
+// An object write is acknowledged only once its row is on a quorum too. A listing begins with a HEAD. If a
+// quorum reports the same database hash there, one of its replicas serves the listing, provided that it
+// still has that hash. Otherwise the proxy merges the rows of a quorum.
 //
 // # Erasure coding
 //

@@ -25,8 +25,8 @@ const (
 	OrderedHeader = "X-Backend-Timestamp-Ordered"
 	// NewestHeader tells filters the timestamp that a write of the object must exceed.
 	NewestHeader = "X-Backend-Newest-Timestamp"
-	// DigestHeader applies to a request for a page of an unsharded container. With AskDigest, the response is a
-	// digest of all rows instead. With a digest, it is 412 unless the rows still match.
+	// DigestHeader in a response holds a digest of all rows of a container that knows of no shards. A HEAD
+	// requests it with AskDigest. A GET with a digest gets 412 unless the rows still match.
 	DigestHeader = "X-Backend-Rows-Digest"
 	AskDigest    = "?"
 
