@@ -84,12 +84,10 @@ func (s *Server) voting(method server.Method) server.Method {
 		if errResp != nil {
 			return errResp
 		}
-		before, _ := d.Read(partition) // after an error it is no voter
-		resp := method(ctx, req)
+		var resp *web.Response
+		membership := d.Throughout(partition, func() { resp = method(ctx, req) })
 		v, _ := quorum.Parse(resp.Header) // a HEAD has set the state
-		if after, _ := d.Read(partition); before.Joined && before.Incarnation == after.Incarnation {
-			v.Config = quorum.ConfigOf(after)
-		}
+		v.Config = quorum.ConfigOf(membership)
 		resp.Header.Set(quorum.Header, v.String())
 		return resp
 	}

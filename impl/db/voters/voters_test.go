@@ -107,6 +107,41 @@ func TestJoin(t *testing.T) {
 	}
 }
 
+// Another process changes the membership while a request is served.
+func TestThroughout(t *testing.T) {
+	next := caspaxos.Config{Epoch: 2, Members: config.Members}
+	vote := func(t *testing.T, w *world, requests ...caspaxos.Request) {
+		for _, req := range requests {
+			resp, err := w.Vote("7", &req)
+			require.NoError(t, err)
+			require.True(t, resp.Done, req.Op)
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*testing.T, *world)
+		want   *caspaxos.Config
+	}{
+		"no change":           {func(*testing.T, *world) {}, &config},
+		"a new configuration": {func(t *testing.T, w *world) { vote(t, w, caspaxos.Request{Op: caspaxos.OpJoin, Config: &next}) }, &next},
+		"discarded":           {func(t *testing.T, w *world) { require.NoError(t, w.Discard("7")) }, nil},
+		"emptied":             {func(t *testing.T, w *world) { require.NoError(t, w.FS.RemoveAll(mount+"/ballots")) }, nil},
+		"a new incarnation": {func(t *testing.T, w *world) {
+			require.NoError(t, w.Discard("7"))
+			again := caspaxos.Config{Epoch: 2, Members: []caspaxos.Member{{Incarnation: "z"}}}
+			vote(t, w, caspaxos.Request{Op: caspaxos.OpInit, By: "z"}, caspaxos.Request{Op: caspaxos.OpJoin, Config: &again})
+		}, nil},
+		"a failing disk": {func(t *testing.T, w *world) {
+			w.disk().SetRule("failing", disk.Rule{Ops: disk.OpStat | disk.OpOpen, Err: syscall.EIO})
+		}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(1)
+			require.Zero(t, w.Throughout("7", func() { w.join(t, "7") }), "it has joined too late")
+			require.Equal(t, c.want, w.Throughout("7", func() { c.change(t, boot(w.machine)) }).Config)
+		})
+	}
+}
+
 // Earlier releases have no ballots/containers, and have ballots only if they served a conditional write.
 func TestDeviceOfEarlierRelease(t *testing.T) {
 	for _, other := range []string{"containers/7/abc/0abc/0abc.db", "ballots/objects/7"} {
