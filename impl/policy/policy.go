@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sort"
+	"strconv"
 	"strings"
 
 	"apus/impl/swift"
@@ -49,7 +50,7 @@ func withIndex(base string, index int) string {
 	if index == 0 {
 		return base
 	}
-	return fmt.Sprintf("%s-%d", base, index)
+	return base + "-" + strconv.Itoa(index)
 }
 
 // Set is the policies of a cluster. It is immutable.

@@ -1,6 +1,8 @@
 package swift
 
 import (
+	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"math"
 	"strconv"
@@ -69,8 +71,15 @@ func ParseTimestamp(s string) (Timestamp, error) {
 	return ts, nil
 }
 
-// ParseNormal parses only the normal form.
-func ParseNormal(b []byte) (t Timestamp, ok bool) {
+// ParseInternal parses only the forms that Internal returns. It does not allocate.
+func ParseInternal(b []byte) (t Timestamp, ok bool) {
+	if len(b) == internalDigits && b[normalDigits] == '_' {
+		var offset [offsetDigits / 2]byte
+		if _, err := hex.Decode(offset[:], b[normalDigits+1:]); err != nil {
+			return t, false
+		}
+		b, t.offset = b[:normalDigits], binary.BigEndian.Uint64(offset[:])
+	}
 	t.ticks, ok = parseNormal(b)
 	return t, ok
 }
@@ -117,12 +126,19 @@ const (
 	normalDot    = 10
 )
 
+// internalDigits is the length of the internal form with an offset.
+const internalDigits = normalDigits + 1 + offsetDigits
+
 // Internal returns the form used between servers and in file names.
 func (t Timestamp) Internal() string {
 	if t.offset == 0 {
 		return t.Normal()
 	}
-	return fmt.Sprintf("%s_%016x", t.Normal(), t.offset)
+	var offset [offsetDigits / 2]byte
+	var digits [offsetDigits]byte
+	binary.BigEndian.PutUint64(offset[:], t.offset)
+	hex.Encode(digits[:], offset[:])
+	return t.Normal() + "_" + string(digits[:])
 }
 
 // String returns the internal form.

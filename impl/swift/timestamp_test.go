@@ -142,13 +142,24 @@ func TestISOAsTime(t *testing.T) {
 	}
 }
 
-func TestParseNormal(t *testing.T) {
+func TestParseInternal(t *testing.T) {
 	for text, want := range map[string]int64{
 		"1700000000.12345": 170000000012345, "0000000000.00001": 1, "1700000000.1234": -1, "1700000000,12345": -1, "17000000x0.12345": -1, "": -1,
+		"1700000000.12345_0000000000000000": 170000000012345, "1700000000.12345_1": -1, "1700000000.12345_00000000000001+2": -1,
+		"1700000000.12345+0000000000000001": -1, "170000000x.12345_0000000000000001": -1,
 	} {
-		got, ok := ParseNormal([]byte(text))
+		got, ok := ParseInternal([]byte(text))
 		if ok != (want >= 0) || ok && got != NewTimestamp(want, 0) {
 			t.Errorf("%q: %v, %v", text, got, ok)
+		}
+	}
+}
+
+func TestInternalFormWithOffset(t *testing.T) {
+	for offset, want := range map[uint64]string{1: "1700000000.12345_0000000000000001", 0xfedcba9876543210: "1700000000.12345_fedcba9876543210"} {
+		ts := NewTimestamp(170000000012345, offset)
+		if got, ok := ParseInternal([]byte(want)); ts.Internal() != want || !ok || got != ts {
+			t.Errorf("%s: formatted as %s, parsed as %v, %v", want, ts.Internal(), got, ok)
 		}
 	}
 }

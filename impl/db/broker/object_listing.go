@@ -66,7 +66,7 @@ func (x *ContainerTx) each(policy int, o ListOptions, fn func(*ObjectRow) error)
 func (r *ObjectRow) read(name []byte, s *sqlite3.Stmt) (err error) {
 	at := s.ColumnRawText(1)
 	var ok bool
-	if r.LastModified, ok = swift.ParseNormal(at); ok {
+	if r.LastModified, ok = swift.ParseInternal(at); ok {
 		r.DataTimestamp, r.ContentTypeTimestamp = r.LastModified, r.LastModified
 	} else if r.DataTimestamp, r.ContentTypeTimestamp, r.LastModified, err = decodeTimes(string(at)); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"fmt"
 	"hash/fnv"
 	"net/http"
 	"strconv"
@@ -77,11 +76,13 @@ func ConfigOf(m caspaxos.Membership) Config {
 	if !m.Joined {
 		return ""
 	}
-	sum := fnv.New64a()
+	sum, b := fnv.New64a(), make([]byte, 0, 64)
 	for _, member := range m.Config.Members {
-		sum.Write(append(strconv.AppendInt(nil, int64(member.ID), 10), member.Incarnation...))
+		sum.Write(append(strconv.AppendInt(b, int64(member.ID), 10), member.Incarnation...))
 	}
-	return Config(fmt.Sprintf("%d.%d.%x", len(m.Config.Members), m.Config.Epoch, sum.Sum64()))
+	b = append(strconv.AppendInt(b, int64(len(m.Config.Members)), 10), '.')
+	b = append(strconv.AppendInt(b, m.Config.Epoch, 10), '.')
+	return Config(strconv.AppendUint(b, sum.Sum64(), 16))
 }
 
 func (c Config) size() int {
@@ -149,9 +150,16 @@ const flagLetters = "dcur"
 
 // Parse returns the vote in a response's header, or false if it has no valid one.
 func Parse(h http.Header) (v Vote, ok bool) {
-	fields := strings.SplitN(h.Get(Header), ",", 7)
-	if ok = len(fields) == 7; !ok {
+	values := h[Header]
+	if len(values) == 0 {
 		return v, false
+	}
+	var fields [7]string
+	fields[6] = values[0]
+	for i := range 6 {
+		if fields[i], fields[6], ok = strings.Cut(fields[6], ","); !ok {
+			return v, false
+		}
 	}
 	timestamp := func(text string, omitted swift.Timestamp) swift.Timestamp {
 		if text == "" {

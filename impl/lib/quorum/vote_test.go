@@ -103,6 +103,8 @@ func TestConfigOf(t *testing.T) {
 		require.NotEqual(t, base, joined(change), name)
 	}
 	require.Empty(t, ConfigOf(caspaxos.Membership{}))
+	known := caspaxos.Config{Epoch: 12, Members: []caspaxos.Member{{ID: 1, Incarnation: "a"}, {ID: 20, Incarnation: "b"}}}
+	require.EqualValues(t, "2.12.3e307eefb72f065d", ConfigOf(caspaxos.Membership{Config: &known, Joined: true}), "servers of all releases must agree")
 	require.Empty(t, ConfigOf(caspaxos.Membership{Config: &caspaxos.Config{Epoch: 1}}), "it has only been offered")
 }
 

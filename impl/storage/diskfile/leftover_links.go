@@ -40,7 +40,10 @@ func (o *Object) lastWriteElsewhere(power int) (w otherWrite, err error) {
 		if err != nil {
 			return w, err
 		}
-		have := other.classify(other.visible(other.withPendingReplay(files)))
+		if files = other.withPendingReplay(files); len(files) == 0 {
+			continue
+		}
+		have := other.classify(other.visible(files))
 		if last := have.newest(); last != nil && (w.last == nil || last.Timestamp.After(w.last.Timestamp)) {
 			w = otherWrite{other, last}
 		}
