@@ -259,7 +259,7 @@ func TestErrorLimitedPrimaryIsTheLastResort(t *testing.T) {
 
 // strongContainer creates the strong container /c with some empty objects, and returns its primaries.
 func strongContainer(t testing.TB, names ...string) (*aio, replicaSet) {
-	a := scheme{2, 1, 1, "strong"}.start(t)
+	a := scheme{2, 1, 1, "strong"}.start(t, "post_quorum_timeout = 60") // a slow machine must not cause further requests
 	require.Equal(t, 201, a.do(t, "PUT", "/c", nil).status)
 	for _, name := range names {
 		require.Equal(t, 201, a.do(t, "PUT", "/c/"+name, strings.NewReader("")).status)
