@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"fmt"
 	"hash/fnv"
 	"net/http"
 	"strconv"
@@ -25,8 +24,8 @@ const (
 	OrderedHeader = "X-Backend-Timestamp-Ordered"
 	// NewestHeader tells filters the timestamp that a write of the object must exceed.
 	NewestHeader = "X-Backend-Newest-Timestamp"
-	// DigestHeader applies to a request for a page of an unsharded container. With AskDigest, the response is a
-	// digest of all rows instead. With a digest, it is 412 unless the rows still match.
+	// DigestHeader in a response holds a digest of all rows of a container that knows of no shards. A HEAD
+	// requests it with AskDigest. A GET with a digest gets 412 unless the rows still match.
 	DigestHeader = "X-Backend-Rows-Digest"
 	AskDigest    = "?"
 
@@ -77,11 +76,13 @@ func ConfigOf(m caspaxos.Membership) Config {
 	if !m.Joined {
 		return ""
 	}
-	sum := fnv.New64a()
+	sum, b := fnv.New64a(), make([]byte, 0, 64)
 	for _, member := range m.Config.Members {
-		sum.Write(append(strconv.AppendInt(nil, int64(member.ID), 10), member.Incarnation...))
+		sum.Write(append(strconv.AppendInt(b, int64(member.ID), 10), member.Incarnation...))
 	}
-	return Config(fmt.Sprintf("%d.%d.%x", len(m.Config.Members), m.Config.Epoch, sum.Sum64()))
+	b = append(strconv.AppendInt(b, int64(len(m.Config.Members)), 10), '.')
+	b = append(strconv.AppendInt(b, m.Config.Epoch, 10), '.')
+	return Config(strconv.AppendUint(b, sum.Sum64(), 16))
 }
 
 func (c Config) size() int {
@@ -149,9 +150,16 @@ const flagLetters = "dcur"
 
 // Parse returns the vote in a response's header, or false if it has no valid one.
 func Parse(h http.Header) (v Vote, ok bool) {
-	fields := strings.SplitN(h.Get(Header), ",", 7)
-	if ok = len(fields) == 7; !ok {
+	values := h[Header]
+	if len(values) == 0 {
 		return v, false
+	}
+	var fields [7]string
+	fields[6] = values[0]
+	for i := range 6 {
+		if fields[i], fields[6], ok = strings.Cut(fields[6], ","); !ok {
+			return v, false
+		}
 	}
 	timestamp := func(text string, omitted swift.Timestamp) swift.Timestamp {
 		if text == "" {
