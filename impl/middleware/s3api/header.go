@@ -48,9 +48,8 @@ func (c *call) checkHeader() error {
 			return s3err.NotImplemented.WithMessage("%s", text)
 		}
 	}
-	if v := h.Get(storageClassHeader); v != "" && v != standardClass && v != reducedClass {
-		return s3err.InvalidStorageClass.New("StorageClassRequested", v).
-			WithMessage("The storage class you specified is not valid. Use %s or %s instead of %q.", standardClass, reducedClass, v)
+	if err := checkStorageClass(h.Get(storageClassHeader)); err != nil {
+		return err
 	}
 	if v := h.Get(metaDirective); v != "" && v != "COPY" && v != "REPLACE" {
 		return s3err.Argument("x-amz-metadata-directive", v, "Unknown metadata directive.")

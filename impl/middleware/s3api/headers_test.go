@@ -122,10 +122,25 @@ func TestBucketStoragePolicy(t *testing.T) {
 
 func TestUnsupportedStorageClass(t *testing.T) {
 	w := newWorld(t, "", "bucket")
-	got := w.s3("PUT", "/bucket/o", "", storageClassHeader, "GLACIER")
-	for _, want := range []string{"<Code>InvalidStorageClass<", "<StorageClassRequested>GLACIER<", "STANDARD or REDUCED_REDUNDANCY"} {
-		if !strings.Contains(got.Body, want) {
-			t.Errorf("%s lacks %q", got.Body, want)
+	w.ok("PUT", "/bucket/source", "")
+	for class, code := range map[string]string{
+		"GLACIER": "NotImplemented", "STANDARD_IA": "NotImplemented", "INTELLIGENT_TIERING": "NotImplemented",
+		"INVALID": "InvalidStorageClass", "glacier": "InvalidStorageClass",
+	} {
+		wants := []string{"<Code>" + code + "<", "STANDARD or REDUCED_REDUNDANCY"}
+		if code == "InvalidStorageClass" {
+			wants = append(wants, "<StorageClassRequested>"+class+"<")
+		}
+		for operation, got := range map[string]string{
+			"PutObject":             w.s3("PUT", "/bucket/o", "", storageClassHeader, class).Body,
+			"CopyObject":            w.s3("PUT", "/bucket/o", "", storageClassHeader, class, copySource, "/bucket/source").Body,
+			"CreateMultipartUpload": w.s3("POST", "/bucket/o?uploads", "", storageClassHeader, class).Body,
+		} {
+			for _, want := range wants {
+				if !strings.Contains(got, want) {
+					t.Errorf("%s with %s: %s lacks %q", operation, class, got, want)
+				}
+			}
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 
+	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/web"
 )
 
@@ -16,6 +17,19 @@ const (
 	standardClass = "STANDARD"
 	reducedClass  = "REDUCED_REDUNDANCY"
 )
+
+// checkStorageClass rejects Amazon's other classes as unsupported, and unknown names as invalid.
+func checkStorageClass(class string) error {
+	switch class {
+	case "", standardClass, reducedClass:
+		return nil
+	case "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER", "GLACIER_IR", "DEEP_ARCHIVE", "EXPRESS_ONEZONE",
+		"OUTPOSTS", "SNOW", "FSX_ONTAP", "FSX_OPENZFS", "AWS_BACKUP_WARM", "AWS_BACKUP_LOW_COST_WARM":
+		return s3err.NotImplemented.WithMessage("The storage class %s is not supported. Use %s or %s.", class, standardClass, reducedClass)
+	}
+	return s3err.InvalidStorageClass.New("StorageClassRequested", class).
+		WithMessage("The storage class you specified is not valid. Use %s or %s instead of %q.", standardClass, reducedClass, class)
+}
 
 // setStorageClass makes the write r store the requested class.
 func (c *call) setStorageClass(r *web.Request) {
