@@ -190,8 +190,8 @@ func candidateDirs(hash string, present []uint32) (all []string) {
 const creationSpread = time.Second
 
 // isRestored reports whether the directory place holds the quarantined item or a newer
-// version. An older version does not count, nor does a database that was created after the
-// quarantined one last changed, which lacks its rows.
+// version. An older version does not count, nor does a database that was created more than
+// creationSpread after the quarantined one last changed, which lacks its rows.
 func (l *Recorder) isRestored(quarantined, place string, changed time.Time) bool {
 	if l.kind != Objects {
 		changed = changed.Add(creationSpread)

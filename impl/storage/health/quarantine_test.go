@@ -177,7 +177,10 @@ func TestQuarantinedDatabase(t *testing.T) {
 		n.file(db)
 		made = time.Now()
 		require.Equal(t, []string{hash1}, lost(), "the database was recreated")
-		made, failed = made.Add(-2*time.Minute+time.Millisecond), broken // another node created its replica just after this one
+		changed := made.Add(-2 * time.Minute)
+		made = changed.Add(time.Second + time.Millisecond)
+		require.Equal(t, []string{hash1}, lost(), "it was recreated before the damage was noticed")
+		made, failed = changed.Add(time.Millisecond), broken // another node created its replica just after this one
 		require.Equal(t, []string{hash1}, lost(), "the creation time is unknown")
 		failed = nil
 		require.Empty(t, lost(), "it has been merged with an old replica")
