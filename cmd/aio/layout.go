@@ -70,10 +70,12 @@ func writeLayout(hfs host.FS, l *layout.Cluster) error {
 	return writers.Wait()
 }
 
+const partPower = 8
+
 // layout returns the layout of a new cluster, without its nodes.
 func (c *Config) layout() *layout.Cluster {
 	l := &layout.Cluster{
-		Replicas: replicas, PartPower: 8, RingSeed: 1, Users: c.tempauthUsers(), AccessKeyAccount: sharedAccount,
+		Replicas: replicas, PartPower: partPower, RingSeed: 1, Users: c.tempauthUsers(), AccessKeyAccount: sharedAccount,
 		HashSuffix: randomText(hex.EncodeToString), FernetKey: randomText(base64.URLEncoding.EncodeToString),
 		Cache: true, Public: isPublic(c.Bind), Relocatable: true,
 		Policies: c.policies(),

@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -33,17 +37,42 @@ func (c *Cluster) StopNode(n int) error {
 // establishVoters runs a pass of the replicators of c.nodes[i]. A partition of a strong policy needs
 // all its nodes until it has voters, and a test may stop one before the daemons' own first pass ends.
 func (c *Cluster) establishVoters(i int) error {
-	g, name := c.newGroup(), nodeName(i)
-	for _, kind := range []daemon.Kind{"container-replicator", "object-replicator", "object-reconstructor"} {
-		d, err := g.Add(g.Host(name, name), kind, c.config.etc(name+"/"+string(kind.Home())+".conf"))
-		if err != nil {
-			return err
+	start := time.Now()
+	if err := c.runPass(i, "container-replicator", nil); err != nil {
+		return err
+	}
+	// That pass spends at most 30 seconds on voters, in which a slow process, such as one with the race
+	// detector, misses partitions. Batches reach them all, but each adds a wait of a second.
+	const batchSize = 16
+	slow := time.Since(start) > 25*time.Second
+	for first := 0; slow && first < 1<<partPower; first += batchSize {
+		var batch []string
+		for p := range batchSize {
+			batch = append(batch, strconv.Itoa(first+p))
 		}
-		if err := d.Once(context.Background()); err != nil {
+		if err := c.runPass(i, "container-replicator", batch); err != nil {
 			return err
 		}
 	}
-	return nil
+	if err := c.runPass(i, "object-replicator", nil); err != nil {
+		return err
+	}
+	return c.runPass(i, "object-reconstructor", nil)
+}
+
+// runPass runs one pass of a daemon of c.nodes[i] over the given partitions, or over all if there are none.
+func (c *Cluster) runPass(i int, kind daemon.Kind, partitions []string) error {
+	g, name := c.newGroup(), nodeName(i)
+	g.Overrides = func(kind daemon.Kind) map[string]string {
+		options := map[string]string{"override_partitions": strings.Join(partitions, ",")}
+		maps.Copy(options, c.config.overrides(kind))
+		return options
+	}
+	d, err := g.Add(g.Host(name, name), kind, c.config.etc(name+"/"+string(kind.Home())+".conf"))
+	if err != nil {
+		return err
+	}
+	return d.Once(context.Background())
 }
 
 // StartNode restarts storage node n, and returns when it serves requests. Replication later brings
