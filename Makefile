@@ -28,6 +28,7 @@ MUTATE_SEED ?= 1
 PREFIX  ?= /usr/local
 VERSION ?=
 FROM    ?= 227eb18
+BASE    ?= ab1e2cc2
 
 # The packages of the main module.
 PKGS := ./...
@@ -39,7 +40,7 @@ RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
 .PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
-        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-consistency bench-limit functional s3-clients s3-apps s3-minio-go s3-tests probe interop openstack takeover monitoring \
+        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-consistency bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
 help:
@@ -173,6 +174,15 @@ bench-consistency: build
 bench-limit: build
 	ci/debian 'make bench-limit' memcached nginx-light
 	$(GO) run ./ci/bench/limit $(ARGS)
+
+## bench-scale: compare the CPU time per object at 10,000 and 1,000,000 objects on a device, and measure memory; needs 28 GiB of disk
+bench-scale: build
+	ci/debian 'make bench-scale' memcached
+	$(GO) run ./ci/bench/scale $(ARGS)
+
+## bench-compare: compare the Go benchmarks of the hot paths with those of the commit BASE (ab1e2cc2, the last release)
+bench-compare:
+	GO='$(GO)' OUT='$(OUT)' ci/bench/compare '$(BASE)' $(ARGS)
 
 ## interop: test rings, disks and clusters shared with Python Swift
 interop:

@@ -111,10 +111,10 @@ func (b *bench) startApus(ctx context.Context) error {
 	}
 	b.stops = append(b.stops, proxy.Kill)
 	addBothAPIs := func(name string, e load.Endpoint, profiled map[string]string) {
-		pids := func() []int { return append(c.PIDs(), proxy.PID()) }
+		pids := func() []int { return append(c.PIDs(), proxy.PIDs()...) }
 		b.add(contender{name: name + "-swift", profiled: profiled}, e, pids)
-		e.Base, e.Token, e.S3 = "", "", &load.Credentials{AccessKey: "test:tester", SecretKey: "testing", Region: "us-east-1"}
-		b.add(contender{name: name + "-s3", profiled: profiled}, e, pids)
+		s3 := e.WithS3(load.Credentials{AccessKey: "test:tester", SecretKey: "testing", Region: "us-east-1"})
+		b.add(contender{name: name + "-s3", profiled: profiled}, *s3, pids)
 	}
 	addBothAPIs("one", *one, map[string]string{"node": one.Host})
 	addBothAPIs("separate", *separate, map[string]string{"node": one.Host, "proxy": separate.Host})

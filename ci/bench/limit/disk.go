@@ -50,25 +50,36 @@ func (b *bench) measureDisk(ctx context.Context, r load.Row, length time.Duratio
 // groupCommit shares one sync among all writers that are waiting when it starts.
 type groupCommit struct {
 	sync    func() error
-	running sync.Mutex // held during a sync
 	mu      sync.Mutex
-	next    func() error // runs or awaits the sync that has not started yet; nil if nobody waits for it
+	running bool
+	waiting []chan error // for the next sync
 }
 
 // wait returns the result of a sync that started after the call.
 func (g *groupCommit) wait() error {
+	result := make(chan error, 1)
 	g.mu.Lock()
-	if g.next == nil {
-		g.next = sync.OnceValue(func() error {
-			g.running.Lock()
-			defer g.running.Unlock()
-			g.mu.Lock()
-			g.next = nil
-			g.mu.Unlock()
-			return g.sync()
-		})
+	if g.waiting = append(g.waiting, result); !g.running {
+		g.running = true
+		go g.run()
 	}
-	next := g.next
 	g.mu.Unlock()
-	return next()
+	return <-result
+}
+
+// run syncs until no writer is waiting.
+func (g *groupCommit) run() {
+	for {
+		g.mu.Lock()
+		group := g.waiting
+		g.waiting, g.running = nil, len(group) > 0
+		g.mu.Unlock()
+		if len(group) == 0 {
+			return
+		}
+		err := g.sync()
+		for _, result := range group {
+			result <- err
+		}
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"apus/ci/bench/load"
@@ -36,20 +35,12 @@ func (b *bench) print(w io.Writer) {
 			large, targets = append(large, lines...), append(targets, verdicts...)
 		}
 	}
-	printTable(w, "case | contender | requests/s | slowest and fastest round | MiB/s | median ms | p99 ms | server CPU µs/request", 2, rates)
-	printTable(w, "object | contender | upload, MiB/s | download, MiB/s | parallel ranged download, MiB/s", 2, large)
-	printTable(w, "case | ratio | measured | target | result", 2, targets)
+	load.PrintTable(w, "case | contender | requests/s | slowest and fastest round | MiB/s | median ms | p99 ms | server CPU µs/request", 2, rates)
+	load.PrintTable(w, "object | contender | upload, MiB/s | download, MiB/s | parallel ranged download, MiB/s", 2, large)
+	load.PrintTable(w, "case | ratio | measured | target | result", 2, targets)
 	fmt.Fprintf(w, "Medians of %d alternating rounds of %v, with %d clients on %d of %d CPUs.\n", b.rounds, b.length, b.clients, b.threads, runtime.NumCPU())
 	if b.putMiB > 0 {
 		fmt.Fprintf(w, "A round of PUTs ends early after %d MiB.\n", b.putMiB)
-	}
-}
-
-// printTable prints a Markdown table whose first textColumns columns are aligned left.
-func printTable(w io.Writer, header string, textColumns int, lines []string) {
-	if len(lines) > 0 {
-		rule := strings.Repeat("---|", textColumns) + strings.Repeat("--:|", strings.Count(header, "|")+1-textColumns)
-		fmt.Fprintf(w, "| %s |\n|%s\n| %s |\n\n", header, rule, strings.Join(lines, " |\n| "))
 	}
 }
 
@@ -117,21 +108,14 @@ func (b *bench) targets(row int) (lines []string) {
 	for _, c := range b.all {
 		if m := c.rows[row].Median(); r.Op == load.Put && c.name != "disk" && c.name != "peer" && m.Ops > 0 {
 			tail := float64(m.P99) / float64(m.P50)
-			lines = append(lines, fmt.Sprintf("%s | %s: p99 ÷ median | %.2f | under %d | %s", caseName(r), c.name, tail, maxTail, verdict(tail < maxTail)))
+			lines = append(lines, fmt.Sprintf("%s | %s: p99 ÷ median | %.2f | under %d | %s", caseName(r), c.name, tail, maxTail, load.Verdict(tail < maxTail)))
 		}
 	}
 	return lines
 }
 
 func shareLine(name, ratio string, got, minimum float64) string {
-	return fmt.Sprintf("%s | %s | %.0f %% | at least %.0f %% | %s", name, ratio, got*100, minimum*100, verdict(got >= minimum))
-}
-
-func verdict(met bool) string {
-	if met {
-		return "met"
-	}
-	return "**missed**"
+	return fmt.Sprintf("%s | %s | %.0f %% | at least %.0f %% | %s", name, ratio, got*100, minimum*100, load.Verdict(got >= minimum))
 }
 
 // largeLines returns c's rates in the case "large", and its targets.

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -22,6 +23,23 @@ func CPUTime(pids ...int) (sum time.Duration) {
 		sum += time.Duration(t.Nano())
 	}
 	return sum
+}
+
+// PeakMemory returns the sum of the peak resident set sizes of running processes in bytes.
+func PeakMemory(pids ...int) (sum int64, err error) {
+	for _, pid := range pids {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		if err != nil {
+			return 0, err
+		}
+		_, rest, _ := strings.Cut(string(text), "VmHWM:")
+		var kilobytes int64
+		if _, err := fmt.Sscan(rest, &kilobytes); err != nil {
+			return 0, fmt.Errorf("peak memory of process %d: %w", pid, err)
+		}
+		sum += kilobytes << 10
+	}
+	return sum, nil
 }
 
 // TempDir creates a subdirectory of parent and returns its absolute path. remove deletes it

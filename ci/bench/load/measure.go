@@ -20,9 +20,10 @@ type Operation string
 
 // Operations.
 const (
-	Put  Operation = "PUT"  // new objects
-	Get  Operation = "GET"  // objects that Prepare stored
-	List Operation = "LIST" // the container named by Listing
+	Put    Operation = "PUT"     // new objects
+	Get    Operation = "GET"     // objects that Prepare stored
+	GetAny Operation = "GET any" // objects that Put created and retained
+	List   Operation = "LIST"    // the container named by Listing
 )
 
 // Row is one line of a table.
@@ -50,6 +51,8 @@ func (r Row) SizeName() string {
 	switch {
 	case r.Op == List:
 		return fmt.Sprintf("%d names", r.Size)
+	case r.Size < 1<<10:
+		return fmt.Sprintf("%d bytes", r.Size)
 	case r.Size >= 1<<20:
 		return fmt.Sprintf("%d MiB", r.Size>>20)
 	}
@@ -360,6 +363,9 @@ func (e *Endpoint) runOnce(c *client, r Row, first bool) error {
 		return err
 	case Get:
 		return e.get(c, readName(r.Size, rand.IntN(readObjects(r.Size))), e.contents[r.Size].body, first || !e.LengthOnly)
+	case GetAny:
+		made := e.contents[r.Size]
+		return e.get(c, putName(r.Size, made.deleted+1+rand.Int64N(made.puts.Load()-made.deleted)), made.body, false)
 	default:
 		names := 0
 		got, err := c.do("GET", fmt.Sprintf("%s?limit=%d", e.path(Listing), r.Size), "", nil, func(piece []byte) {

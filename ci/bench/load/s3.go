@@ -20,8 +20,15 @@ import (
 // Credentials are what an S3 client signs its requests with.
 type Credentials struct{ AccessKey, SecretKey, Region string }
 
-// signer signs the requests of one client with Signature Version 4 and UNSIGNED-PAYLOAD. It
-// derives the signing key once a second, and is several times cheaper than the AWS SDK's.
+// WithS3 returns a copy of e that uses the S3 API.
+func (e *Endpoint) WithS3(keys Credentials) *Endpoint {
+	s3 := *e
+	s3.Base, s3.Token, s3.S3 = "", "", &keys
+	return &s3
+}
+
+// signer signs the requests of one client with Signature Version 4 and UNSIGNED-PAYLOAD. To
+// stay cheap, it reuses its buffer and derives the signing key only once a second.
 type signer struct {
 	Credentials
 	second      int64

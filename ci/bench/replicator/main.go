@@ -9,8 +9,8 @@
 // opens none of them. Each replicator runs against servers of its own implementation, Python
 // Swift first. The first passes of each are not measured: Python Swift has to hash everything,
 // and apus finds that already done. The duration of a pass is the one that the replicator
-// reports (object_replication_time), which excludes startup. Memory is the peak of the
-// process.
+// reports (object_replication_time), which excludes startup. Memory is the sum of the
+// peaks of its processes.
 package main
 
 import (
@@ -30,6 +30,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"apus/ci/bench/load"
 	"apus/ci/interop/peer"
 	"apus/impl/ring"
 	"apus/impl/swift"
@@ -230,7 +231,7 @@ func (c *cluster) measure(ctx context.Context, m peer.Implementation, rounds int
 	passes = passes[warmupPasses:]
 	slices.Sort(passes)
 	r.pass = passes[len(passes)/2]
-	r.memory, err = peakMemory(d.PID())
+	r.memory, err = load.PeakMemory(d.PIDs()...)
 	return r, err
 }
 
@@ -258,18 +259,6 @@ func lastPass(n layout.Node) (took time.Duration, at float64, err error) {
 		return 0, 0, fmt.Errorf("the nodes are not in sync: %s", text)
 	}
 	return time.Duration(stats.Minutes * float64(time.Minute)), stats.Last, nil
-}
-
-// peakMemory returns the peak resident set size of a process.
-func peakMemory(pid int) (int64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	_, rest, _ := strings.Cut(string(text), "VmHWM:")
-	var kilobytes int64
-	_, err = fmt.Sscan(rest, &kilobytes)
-	return kilobytes << 10, err
 }
 
 func compare(results map[peer.Implementation]result, o options) error {
