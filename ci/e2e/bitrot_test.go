@@ -34,7 +34,7 @@ func TestRangesOfCorruptCopyInSimulator(t *testing.T) {
 		t.Run(p.Name, func(t *testing.T) {
 			tune := func(l *layout.Cluster) { l.Policies, l.Proxy = []layout.Policy{p}, append(l.Proxy, noErrorLimit) }
 			trial.Run(t, 3, tune, func(t *testing.T, c *trial.Cluster) {
-				readCorruptRanges(t, c.Nodes[0].FS(), "/srv/node", func(method, path, body string, header ...string) trial.Response {
+				readCorruptRanges(t, c.Nodes[0].FS(), "/srv/node", false, func(method, path, body string, header ...string) trial.Response {
 					return c.Do(method, "/v1/a"+path, body, header...)
 				})
 			})
@@ -72,7 +72,7 @@ func TestRangesOfCorruptCopyOnDisk(t *testing.T) {
 				return trial.Response{Status: resp.StatusCode, Header: resp.Header, Body: string(got)}
 			}
 			auth := send("GET", c.AuthURL, "", "X-Auth-User", c.SwiftUser, "X-Auth-Key", c.SwiftKey).Header
-			readCorruptRanges(t, &real.FS{}, cfg.Dir, func(method, path, body string, header ...string) trial.Response {
+			readCorruptRanges(t, &real.FS{}, cfg.Dir, true, func(method, path, body string, header ...string) trial.Response {
 				return send(method, auth.Get("X-Storage-Url")+path, body, append(header, "X-Auth-Token", auth.Get("X-Auth-Token"))...)
 			})
 		})
@@ -80,8 +80,9 @@ func TestRangesOfCorruptCopyOnDisk(t *testing.T) {
 }
 
 // readCorruptRanges reads 1,000 random ranges of an object. For each, one copy below root has a flipped
-// byte in or near the range. Every response must be complete and right.
-func readCorruptRanges(t *testing.T, fsys host.FS, root string, do func(method, path, body string, header ...string) trial.Response) {
+// byte in or near the range. Every response must be complete and right. With segment, the object is also read as
+// the segment of a large object.
+func readCorruptRanges(t *testing.T, fsys host.FS, root string, segment bool, do func(method, path, body string, header ...string) trial.Response) {
 	const size, ranges = 2<<20 + 300_001, 1000
 	random := rand.NewChaCha8([32]byte{})
 	rng, content := rand.New(random), make([]byte, size)
@@ -90,17 +91,28 @@ func readCorruptRanges(t *testing.T, fsys host.FS, root string, do func(method, 
 	require.Equal(t, http.StatusCreated, do("PUT", "/c/o", string(content)).Status)
 	time.Sleep(time.Second) // for the slowest node
 	victim := newRottingFile(t, fsys, root)
+	names := []string{"/c/o"}
+	if segment {
+		require.Equal(t, http.StatusCreated, do("PUT", "/c/large?multipart-manifest=put", `[{"path": "/c/o"}]`).Status)
+		names = append(names, "/c/large")
+	}
 
 	for range ranges {
 		start := rng.IntN(size)
 		end := min(size, start+1+rng.IntN(1<<rng.IntN(22)))
+		at := start + rng.IntN(end-start)
+		if rng.IntN(20) == 0 {
+			start, end = 0, size
+		}
 		spec, want := fmt.Sprintf("bytes=%d-%d", start, end-1), string(content[start:end])
 		if end < size-100 && rng.IntN(5) == 0 {
 			spec, want = spec+",-100", want+string(content[size-100:])
+		} else if end < size-100 && rng.IntN(5) == 0 {
+			spec, want = strings.Replace(spec, "=", "=-100,", 1), string(content[size-100:])+want
 		}
 		header := []string{"Range", spec, "X-Newest", fmt.Sprint(rng.IntN(5) == 0)}
-		restore := victim.flip(t, float64(start+rng.IntN(end-start))/size)
-		resp := do("GET", "/c/o", "", header...)
+		restore := victim.flip(t, float64(at)/size)
+		resp := do("GET", names[rng.IntN(len(names))], "", header...)
 		restore()
 		require.Equal(t, http.StatusPartialContent, resp.Status, header)
 		require.True(t, rangeBytes(t, resp) == want, "wrong bytes for %q", header)

@@ -67,16 +67,50 @@ func TestCorruptDataIsNeverServedAsComplete(t *testing.T) {
 	}
 }
 
+// A download that leaves a file with block checksums must not trust one without them.
+func TestResumeOnFileWithoutBlockChecksums(t *testing.T) {
+	tune := func(c *layout.Cluster) {
+		c.Proxy = append(c.Proxy, "sorting_method = affinity", "read_affinity = r1z1=1, r1z2=2")
+	}
+	trial.Run(t, 3, tune, func(t *testing.T, c *trial.Cluster) {
+		body := strings.Repeat("0123456789", 500_000)
+		c.Must("PUT", "/v1/AUTH_a/c", "")
+		c.Must("PUT", "/v1/AUTH_a/c/o", body)
+		time.Sleep(time.Minute)
+		var dirs []string
+		for i, m := range c.Nodes[:2] {
+			f, dir := openObjectFile(t, c, m)
+			_, err := f.WriteAt([]byte("X"), int64(i+1)*2_000_000)
+			require.NoError(t, err)
+			if dirs = append(dirs, dir); i == 1 {
+				require.NoError(t, f.RemoveXattr("user.swift.metadata_crc32c"))
+			}
+			require.NoError(t, f.Close())
+		}
+		require.True(t, c.Must("GET", "/v1/AUTH_a/c/o", "").Body == body, "wrong bytes")
+		for i, dir := range dirs {
+			_, err := c.Nodes[i].FS().Stat(dir)
+			require.Error(t, err, "the copy on node %d was not read", i)
+		}
+	})
+}
+
 // corruptObject changes a byte of a node's copy of the object, and returns its directory.
 func corruptObject(t *testing.T, c *trial.Cluster, m *trial.Machine) string {
+	f, dir := openObjectFile(t, c, m)
+	_, err := f.WriteAt([]byte("X"), 200)
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+	return dir
+}
+
+// openObjectFile opens a node's copy of the object for writing, and also returns its directory.
+func openObjectFile(t *testing.T, c *trial.Cluster, m *trial.Machine) (host.File, string) {
 	hash := c.Swift.Hasher.Hash(swift.Path{Account: "AUTH_a", Container: "c", Object: "o"})
 	dir := path.Join("/srv/node/d1/objects", fmt.Sprint(c.Rings["object"].Partition(hash)), hash.Suffix(), hash.String())
 	files, err := m.FS().ReadDir(dir)
 	require.NoError(t, err)
 	f, err := m.FS().OpenFile(path.Join(dir, files[0].Name()), host.ReadWrite, 0)
 	require.NoError(t, err)
-	_, err = f.WriteAt([]byte("X"), 200)
-	require.NoError(t, err)
-	require.NoError(t, f.Close())
-	return dir
+	return f, dir
 }

@@ -140,6 +140,7 @@ const (
 	// corrupt.
 	VerifyingHeader = "X-Backend-Verifying"
 	// VerifiedHeader marks a response of which the server verifies each block before it sends it.
-	// Only the response to a request with CopyIDHeader has it.
+	// Only the response to a request with CopyIDHeader has it. Such a segment of a large object is
+	// not hashed again.
 	VerifiedHeader = "X-Backend-Verified"
 )

@@ -169,12 +169,13 @@ func (b *rangesBody) readPart(p []byte) (int, error) {
 	return n, err
 }
 
-// WriteTo delegates a single range to that range's WriteTo, which may use sendfile.
+// WriteTo copies a single range directly if that may use sendfile or splice.
 func (b *rangesBody) WriteTo(w io.Writer) (int64, error) {
-	wt, ok := b.part.(io.WriterTo)
-	if ok && b.separators == nil && !b.started {
+	_, copies := b.part.(io.WriterTo)
+	_, splices := b.part.(ConnSource)
+	if (copies || splices) && b.separators == nil && !b.started {
 		b.started = true
-		n, err := wt.WriteTo(w)
+		n, err := io.Copy(w, b.part)
 		if want := b.ranges[0].Len(); err == nil && n != want {
 			err = errShortRange
 		}

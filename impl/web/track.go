@@ -103,6 +103,12 @@ func Track(what string, body io.ReadCloser) io.ReadCloser {
 			*trackedBody
 			io.WriterTo
 		}{b, w}
+	case ranges && conns:
+		return struct {
+			*trackedBody
+			Ranger
+			ConnSource
+		}{b, r, c}
 	case ranges:
 		return struct {
 			*trackedBody

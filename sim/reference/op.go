@@ -108,7 +108,7 @@ type Op struct {
 	IfMatch, IfNoneMatch string // an ETag or "*"
 	SourceIfMatch        string // on a symlink, it makes the link static
 	Range                *Range
-	SecondRange          *Range // follows Range without touching it
+	SecondRange          *Range // does not touch Range
 	Newest               bool
 	// Override asks for a Content-Disposition in the response.
 	Override bool

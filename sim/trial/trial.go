@@ -143,7 +143,7 @@ func (c *Cluster) writeConfigs() {
 		c.must(c.Layout.WriteNode(m.FS(), c.Layout.Nodes[i], rings))
 	}
 	c.must(c.Layout.WriteSwiftDir(c.Proxy.FS(), swiftDir, rings))
-	c.Proxy.Write(swiftDir+"/proxy-server.conf", proxyConf)
+	c.Proxy.Write(swiftDir+"/proxy-server.conf", proxyConf+strings.Join(c.Layout.Proxy, "\n")+"\n")
 }
 
 func (c *Cluster) must(err error) {

@@ -2,6 +2,7 @@ package segments
 
 import (
 	"io"
+	"net"
 
 	"apus/impl/web"
 )
@@ -16,8 +17,9 @@ type Body struct {
 }
 
 var (
-	_ io.ReadCloser = (*Body)(nil)
-	_ web.Ranger    = (*Body)(nil)
+	_ io.ReadCloser  = (*Body)(nil)
+	_ web.Ranger     = (*Body)(nil)
+	_ web.ConnSource = (*Body)(nil)
 )
 
 // NewBody returns a body of size bytes, or -1 if the size is unknown. pieces yields the pieces
@@ -40,6 +42,17 @@ func (b *Body) Read(p []byte) (int, error) {
 	}
 	return b.full.Read(p)
 }
+
+// Conn implements web.ConnSource.
+func (b *Body) Conn() (net.Conn, int64) {
+	if b.full == nil {
+		return nil, 0
+	}
+	return b.full.Conn()
+}
+
+// Took implements web.ConnSource.
+func (b *Body) Took(n int64, err error) error { return b.full.Took(n, err) }
 
 // Close closes the stream of the full body. Range readers must be closed separately.
 func (b *Body) Close() error {

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"hash"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
 
 	"apus/impl/lib/md5sum"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -24,7 +26,7 @@ type stream struct {
 	rd      io.Reader     // of the open segment or data
 	name    string        // of the segment
 	curLeft int64         // of the segment
-	sum     hash.Hash     // of the segment, when it can be verified
+	sum     hash.Hash     // of the segment, if it can be verified and its object server does not
 	want    string        // expected value of sum
 	err     error         // sticky
 }
@@ -50,6 +52,11 @@ func (s *stream) Read(p []byte) (int, error) {
 		return 0, s.err
 	}
 	n, err := s.read(p)
+	return n, s.endOn(err)
+}
+
+// endOn ends the stream if err is not nil, and returns err.
+func (s *stream) endOn(err error) error {
 	if err != nil {
 		s.err = err
 		_ = s.Close()
@@ -57,7 +64,34 @@ func (s *stream) Read(p []byte) (int, error) {
 			s.f.logError(err)
 		}
 	}
-	return n, err
+	return err
+}
+
+var _ web.ConnSource = (*stream)(nil)
+
+// Conn implements web.ConnSource for a segment that need not be hashed. The last byte of a segment is
+// left to Read, which moves on to the next one.
+func (s *stream) Conn() (net.Conn, int64) {
+	src, ok := s.rd.(web.ConnSource)
+	if !ok || s.sum != nil || s.f.checkDeadline() != nil {
+		return nil, 0
+	}
+	c, n := src.Conn()
+	if s.left >= 0 {
+		n = min(n, s.left-1)
+	}
+	return c, max(0, min(n, s.curLeft-1))
+}
+
+// Took implements web.ConnSource.
+func (s *stream) Took(n int64, err error) error {
+	if s.curLeft -= n; s.left >= 0 {
+		s.left -= n
+	}
+	if err = s.rd.(web.ConnSource).Took(n, err); err == io.EOF {
+		err = Conflict(s.name, "segment ended %d bytes early", s.curLeft)
+	}
+	return s.endOn(err)
 }
 
 func (s *stream) read(p []byte) (int, error) {
@@ -132,7 +166,7 @@ func (s *stream) advance() error {
 	if p.Hash == "" {
 		s.curLeft = s.cur.ContentLength
 	}
-	if p.isEntireObject() {
+	if p.isEntireObject() && s.cur.Header[swift.VerifiedHeader] == nil {
 		s.sum, s.want = md5sum.New(), web.BareETag(s.cur.Header.Get("Etag"))
 	}
 	return nil

@@ -271,6 +271,7 @@ func (g *getter) open(w *write) (*object, http.Header) {
 	o.layout = g.code.Layout(o.size, o.segment)
 	delete(h, "Content-Range")
 	delete(h, "Content-Length")
+	delete(h, swift.VerifiedHeader) // it vouches for one fragment, not for the decoded object
 	return o, h
 }
 

@@ -27,6 +27,9 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func()) {
 			if size := len(v.Data.Text); verified && size > 0 && !g.oneIn(4) {
 				first := g.rng.IntN(size)
 				op.Range, op.Newest = &reference.Range{First: first, Last: first + g.rng.IntN(size)}, g.oneIn(4)
+				if first > 1 && g.oneIn(3) { // a server that has verified a later block must not skip an earlier one
+					op.SecondRange = &reference.Range{First: g.rng.IntN(first - 1), Last: first - 2}
+				}
 			}
 			begun := r.world.Now()
 			var d driver.Delivery
