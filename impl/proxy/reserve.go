@@ -243,10 +243,12 @@ func (c *call) refuseIfDeleted() *web.Response {
 // checkContainer completes an object PUT. If a container server has refused the object's row and a
 // majority confirms that the container is deleted, the object is removed again and the response is 404.
 // A shard does not know that its root is deleted, a superseded PUT sends no row, and a pending row may
-// yet be refused, so a strict PUT is always checked in these cases.
+// yet be refused, so a strict PUT is always checked in these cases. If the container has been deleted
+// and created again meanwhile, a strict PUT succeeds only if the new container lists the object.
 func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	refused := resp.Header.Get(merge.ContainerDeleted) != ""
-	unseen := isSharded(t.container.ShardingState) || resp.Header.Get(merge.RowPending) != "" || resp.Status == http.StatusAccepted
+	pending := resp.Header.Get(merge.RowPending) != ""
+	unseen := isSharded(t.container.ShardingState) || pending || resp.Status == http.StatusAccepted
 	if delete(resp.Header, merge.RowPending); !refused && !(unseen && resp.OK() && c.req.Meta.StrictContainers) {
 		return resp
 	}
@@ -259,7 +261,9 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	}
 	deleted := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Deleted() })
 	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
-	if m.poll.HasMajority(live) && refused && resp.OK() && c.req.Meta.StrictContainers && !m.lists(c.path.Object) {
+	_, lastDeletion := merge.Timestamps(heads(m.responses))
+	mayLackRow := refused || pending && lastDeletion.After(t.container.DeleteTimestamp)
+	if m.poll.HasMajority(live) && mayLackRow && resp.OK() && c.req.Meta.StrictContainers && !m.lists(c.path.Object) {
 		resp.Discard() // the container has been created again since, and the next DELETE would not see the object
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}

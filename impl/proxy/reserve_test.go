@@ -249,6 +249,46 @@ func TestPutWhoseRowWasRefusedFails(t *testing.T) {
 	}
 }
 
+// The container servers refuse the rows only after the object servers have stopped waiting for them.
+func TestPutWithPendingRowInRecreatedContainerFails(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		overlaps bool // otherwise the container is recreated before the PUT
+		late     int  // replicas
+		want     int
+	}{
+		{"no replica has the row", true, 3, 503},
+		{"two replicas have the row", true, 1, 201},
+		{"the container was recreated earlier", false, 3, 201},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			a := start(t)
+			rs := a.container(t, "/c")
+			recreate := sync.OnceFunc(func() {
+				assert.Equal(t, 204, a.do(t, "DELETE", "/c", nil, strict...).status)
+				assert.Equal(t, 201, a.create(t, "/c", "alice"))
+			})
+			if !c.overlaps {
+				recreate()
+			}
+			responded := make(chan struct{})
+			defer close(responded)
+			f := func(server string, req *web.Request) *web.Response {
+				if req.Method != "PUT" || req.Header.Get(merge.RequireContainer) == "" {
+					return nil
+				}
+				if recreate(); !slices.ContainsFunc(rs[:c.late], func(r replica) bool { return r.server == server }) {
+					return nil
+				}
+				<-responded
+				return web.NewResponse(404)
+			}
+			a.intercept.Store(&f)
+			require.Equal(t, c.want, a.do(t, "PUT", "/c/o", strings.NewReader("x"), strict...).status)
+		})
+	}
+}
+
 func TestStrictPostNeedsMostPrimaries(t *testing.T) {
 	a := start(t)
 	rs := a.container(t, "/c")

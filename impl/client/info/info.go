@@ -52,6 +52,7 @@ type ContainerInfo struct {
 	ObjectCount, Bytes                 int64
 	PolicyIndex                        int
 	ShardingState                      string
+	DeleteTimestamp                    swift.Timestamp   // of the last container with this name; zero if there was none
 	Meta, Sysmeta                      map[string]string // lower case, without prefix
 	Unconfirmed                        bool              // not known to be from a majority of the primaries
 	Degraded                           bool              // unconfirmed although this or another apus proxy tried
