@@ -53,6 +53,13 @@ func (s *Server) sync(ctx context.Context, d Database, c *store.Container, call 
 			return nil, err
 		}
 	}
+	if c != nil && call.contradictsDeletion(info) {
+		// The caller's report makes the account list the container again, and a handoff is removed
+		// before it can correct that. The container-updater must therefore repeat the local report.
+		if err := c.Update(ctx, func(x *broker.ContainerTx) error { return x.SetReported(&broker.ContainerInfo{}) }); err != nil {
+			return nil, err
+		}
+	}
 	info.Point = &point
 	text, err := json.Marshal(info)
 	if err != nil {
@@ -80,6 +87,13 @@ func (s Sync) policyWins(info *broker.ReplicationInfo) bool {
 		PutTimestamp: s.PutTimestamp, DeleteTimestamp: s.DeleteTimestamp,
 		StatusChangedAt: s.Policy.StatusChangedAt, Count: s.Policy.Count,
 	}) > 0
+}
+
+// contradictsDeletion reports whether the caller counts objects in a container that the local replica
+// has reported to the account as deleted.
+func (s Sync) contradictsDeletion(info *broker.ReplicationInfo) bool {
+	return s.Policy != nil && s.Policy.Count > 0 && info.ContainerReplication != nil && info.Count == 0 &&
+		timestampOrZero(info.ReportedDeleteTimestamp).After(timestampOrZero(info.PutTimestamp))
 }
 
 // adoptPolicy gives the container the caller's policy.

@@ -95,7 +95,9 @@ func (x *peer) send(ctx context.Context, timeout time.Duration, call ...any) boo
 // replica or the call failed.
 func (x *peer) sync(ctx context.Context, info *broker.ReplicationInfo) *syncResponse {
 	call := []any{"sync", info.MaxRow, info.Hash, info.ID, info.CreatedAt, info.PutTimestamp, info.DeleteTimestamp, info.Metadata}
-	if info.ContainerReplication != nil && len(x.swift.Policies.All()) > 1 {
+	// With one policy, the peer needs the count only if objects keep a deleted container alive here.
+	undeleted := info.Count > 0 && looseString(info.DeleteTimestamp).timestamp().After(looseString(info.PutTimestamp).timestamp())
+	if info.ContainerReplication != nil && (len(x.swift.Policies.All()) > 1 || undeleted) {
 		call = append(call, info.StatusChangedAt, info.Count, info.Policy)
 	}
 	resp, text, err := x.rpc(ctx, 0, call...)

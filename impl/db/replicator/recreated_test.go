@@ -10,6 +10,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/db/store"
+	"apus/impl/policy"
 )
 
 // withContainer calls fn with the test's container.
@@ -80,4 +81,58 @@ func TestRecreatedConcurrently(t *testing.T) {
 		})
 		c.converge(0, 1, 2)
 	})
+}
+
+// report marks the container as reported, like the container-updater, and returns whether a report was due.
+func (n *node) report() (due bool) {
+	n.withContainer(func(db *store.Container) {
+		require.NoError(n.t, db.Update(bg, func(x *broker.ContainerTx) error {
+			info, err := x.Info()
+			if err != nil {
+				return err
+			}
+			due = info.Unreported()
+			return x.SetReported(info)
+		}))
+	})
+	return due
+}
+
+// Node 3 is a handoff that has missed the deletion of the container and its object. Its report makes
+// the account list the container again, and it never corrects that because it is removed.
+func TestDeletionIsReportedAgainAfterStaleHandoff(t *testing.T) {
+	for name, policies := range map[string]int{"one policy": 1, "two policies": 2} {
+		t.Run(name, func(t *testing.T) {
+			sim(t, 4, 3, func(t *testing.T, c *cluster) {
+				var err error
+				c.swift.Policies, err = policy.NewSet([]policy.Policy{{Index: 0, Name: "zero", Default: true}, {Index: 1, Name: "one"}}[:policies])
+				require.NoError(t, err)
+				time.Sleep(time.Hour) // now is after all the test's times
+				primaries, handoff := c.nodes[:3], c.nodes[3]
+				handoff.put("c", 1, "o")
+				for _, n := range primaries {
+					n.put("c", 1)
+					n.withContainer(func(db *store.Container) {
+						require.NoError(t, db.PutObject(bg, broker.Object{Name: "o", CreatedAt: at(2).Internal(), Deleted: true}))
+					})
+					n.remove(3)
+					require.True(t, n.report())
+				}
+				primaries[2].stop()
+				require.Zero(t, handoff.pass().Remove)
+				primaries[2].start()
+				for _, n := range c.nodes { // the handoff is the last
+					n.report()
+				}
+				require.EqualValues(t, 1, handoff.pass().Remove)
+				for _, n := range primaries {
+					require.True(t, n.report(), "node %d", n.id)
+				}
+				c.passAll()
+				for _, n := range primaries {
+					require.False(t, n.report(), "node %d, after the replicas agree", n.id)
+				}
+			})
+		})
+	}
 }
