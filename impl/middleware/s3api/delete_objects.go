@@ -210,9 +210,8 @@ func (h *deleteHandler) deleteObject() (*web.Response, error) {
 	if id != "" {
 		absent.Header.Set("x-amz-version-id", id)
 	}
-	if err := h.versions.addVersionID(query); hasErrorCode(err, s3err.NoSuchVersion) {
-		return absent, nil
-	} else if err != nil {
+	// NoSuchVersion rests on the bucket's cached settings. The versioning filter verifies it.
+	if err := h.versions.addVersionID(query); err != nil && !hasErrorCode(err, s3err.NoSuchVersion) {
 		return nil, err
 	}
 	resp, err := h.remover.remove(c.key, query, c.setWriteConditions)

@@ -78,6 +78,9 @@ func (d *largeDeletion) prepare() (large bool, err error) {
 	if err != nil {
 		return false, nil // the DELETE reports any problem with the bucket
 	}
+	if id := d.version.Get("version-id"); id != "" && id != "null" && have.VersionsContainer() == "" {
+		return false, nil // the DELETE removes nothing
+	}
 	if !d.version.Has("version-id") && have.VersionsContainer() != "" && !config.Truth(have.Sysmeta["versions-enabled"]) {
 		d.version = url.Values{"version-id": {"null"}} // with versioning suspended a delete marker replaces it
 	}

@@ -1,9 +1,13 @@
 package s3api
 
 import (
+	"crypto/md5"
+	"encoding/base64"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
 	"apus/impl/web"
@@ -106,4 +110,34 @@ func TestVersionsDeletedConcurrently(t *testing.T) {
 			}
 		})
 	}
+}
+
+// deleteVersionInBatch deletes a version of bucket/o with DeleteObjects, and returns the result document.
+func (w *world) deleteVersionInBatch(id string) string {
+	doc := "<Delete><Object><Key>o</Key><VersionId>" + id + "</VersionId></Object></Delete>"
+	sum := md5.Sum([]byte(doc))
+	return w.ok("POST", "/bucket?delete", doc, "Content-MD5", base64.StdEncoding.EncodeToString(sum[:])).Body
+}
+
+func TestDeleteVersionInUnversionedBucket(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket/o", "plain")
+	for _, id := range []string{"1500000000.00000", "malformed"} {
+		require.Equal(t, id, w.ok("DELETE", "/bucket/o?versionId="+id, "").Header.Get("X-Amz-Version-Id"))
+		require.Contains(t, w.deleteVersionInBatch(id), "<Deleted><Key>o</Key><VersionId>"+id+"</VersionId></Deleted>")
+	}
+	require.Equal(t, "plain", w.ok("GET", "/bucket/o", "").Body)
+	w.fails("NoSuchBucket", "DELETE", "/missing/o?versionId=1500000000.00000", "")
+}
+
+// A proxy can miss that versioning is enabled: its cache is stale, or only one replica has the setting.
+func TestDeleteVersionWithStaleSettings(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket?versioning", keepVersions)
+	id := w.ok("PUT", "/bucket/o", "first").Header.Get("X-Amz-Version-Id")
+	w.Container("bucket").Del("X-Container-Sysmeta-Versions-Enabled")
+	w.Container("bucket").Del("X-Container-Sysmeta-Versions-Container")
+	w.fails("ServiceUnavailable", "DELETE", "/bucket/o?versionId="+id, "")
+	require.Contains(t, w.deleteVersionInBatch(id), "<Code>ServiceUnavailable</Code>")
+	w.ok("DELETE", "/bucket/o?versionId=1400000000.00000", "")
 }

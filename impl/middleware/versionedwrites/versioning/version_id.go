@@ -21,6 +21,9 @@ func (o *objectRequest) serveVersionID(ctx context.Context, id string) *web.Resp
 		return web.HTML(http.StatusBadRequest, "POST to a specific version is not allowed")
 	}
 	if o.hidden == "" && id != nullVersion {
+		if o.req.Method == http.MethodDelete && o.s3() {
+			return o.deleteInUnversioned(ctx, id)
+		}
 		return web.HTML(http.StatusBadRequest, "version-aware operations require that the container is versioned")
 	}
 	var at swift.Timestamp
@@ -104,6 +107,27 @@ func (o *objectRequest) deleteForS3(ctx context.Context, at swift.Timestamp, id 
 	}
 	resp.Header.Set(versionHeader, id)
 	return resp
+}
+
+// deleteInUnversioned responds to an S3 DELETE of a version in a container that seems never to have been
+// versioned. S3 reports a 404 as success, so the version must be known not to exist: the cached settings may
+// be stale, or a failed request may have enabled versioning on a replica that was not read.
+func (o *objectRequest) deleteInUnversioned(ctx context.Context, id string) *web.Response {
+	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
+		return denial
+	}
+	at, err := swift.ParseTimestamp(id)
+	hidden, ok := hiddenContainer(o.path.Container)
+	if err != nil || !ok {
+		return web.NewResponse(http.StatusNotFound)
+	}
+	o.hidden = hidden
+	versions := info.CurrentContainer(ctx, o.next, o.req, o.path.Account, hidden)
+	if versions.Status == http.StatusNotFound || versions.OK() && o.deleted(ctx, at) {
+		return web.NewResponse(http.StatusNotFound)
+	}
+	info.Clear(ctx, o.req, o.path.Parent()) // a retry reads the settings again
+	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
 // deleteVersion permanently removes a version, and the link if it targets that version.
