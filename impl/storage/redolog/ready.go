@@ -14,6 +14,8 @@ import (
 const (
 	minRetryDelay = time.Second
 	maxRetryDelay = 30 * time.Second
+	// maxUnavailableDelay replaces maxRetryDelay while the failure makes the entire device unavailable.
+	maxUnavailableDelay = 10 * time.Second
 )
 
 // rescanInterval is how long the result of a scan of the log stays valid. The directory's
@@ -162,6 +164,9 @@ func (l *Log) retryLocked(err error) (first bool) {
 	}
 	first, r.mu.failing = !r.mu.failing, true
 	r.mu.pause = min(max(2*r.mu.pause, minRetryDelay), maxRetryDelay)
+	if r.mu.err != nil {
+		r.mu.pause = min(r.mu.pause, maxUnavailableDelay)
+	}
 	if r.mu.timer == nil {
 		r.mu.timer = time.AfterFunc(r.mu.pause, func() { _ = l.Recover() }) // the device has been notified
 	} else {

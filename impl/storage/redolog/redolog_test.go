@@ -506,6 +506,28 @@ func TestRetriesSurviveUnreadableLog(t *testing.T) {
 	})
 }
 
+// A segment that cannot be read makes the entire device unavailable, so the backoff stays short.
+func TestDeviceReturnsSoonAfterSegmentIsReadable(t *testing.T) {
+	for outage := time.Minute; outage < 90*time.Second; outage += 7 * time.Second {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMachine(t, 1)
+			must(t, m.a.write("one"))
+			m = boot(m.PowerCut(disk.DropUnsynced), config)
+			m.Disk("/").SetRule("sick", disk.Rule{Ops: disk.OpRead, Err: host.ErrIO})
+			if m.a.Ready() == nil {
+				t.Error("the device is ready although its log is unreadable")
+			}
+			time.Sleep(outage)
+			m.Disk("/").ClearRule("sick")
+			time.Sleep(10 * time.Second)
+			synctest.Wait()
+			if err := m.a.Ready(); err != nil {
+				t.Errorf("10 s after an outage of %v: %v", outage, err)
+			}
+		})
+	}
+}
+
 func TestTooLong(t *testing.T) {
 	m := newMachine(t, 1)
 	if _, err := m.a.Append(make([]byte, redolog.MaxRecord), []byte("x")); err == nil {
