@@ -29,8 +29,9 @@ type bucket struct {
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
 	// such a write may have lost power before it updated the container, or was assigned no update.
 	failedOnMajority []string
-	// unqueued holds the keys of failed erasure-coded uploads with an expiry time. As in Swift, the nodes
-	// that have stored one may not be those that were to update the expirer's queue.
+	// unqueued holds the keys of failed uploads whose expiry time may be missing from the expirer's queue. As in
+	// Swift, a node updates the queue after it has stored the object, and all nodes may lose power in between.
+	// With erasure coding, the nodes that have stored it may also not be those that were to update the queue.
 	unqueued []string
 	traps    map[int]*message.Trap
 	history  []string

@@ -125,6 +125,11 @@ func (o *outages) interrupted(since time.Duration) bool {
 	return slices.ContainsFunc(o.since(since), func(p *period) bool { return p.interrupts })
 }
 
+// blackedOut reports whether all nodes have lost power at once since a time.
+func (o *outages) blackedOut(since time.Duration) bool {
+	return slices.ContainsFunc(o.since(since), func(p *period) bool { return p.interrupts && p.Kind == "power-cut" })
+}
+
 func (o *outages) apply(ctx context.Context, out outage) error {
 	undo, err := o.begin(ctx, out.Event)
 	o.add(&period{outage: out, health: out.health, undo: undo})
