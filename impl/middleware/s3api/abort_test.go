@@ -39,3 +39,20 @@ func TestAbortCompletedUploadKeepsParts(t *testing.T) {
 		t.Errorf("remaining parts: %q", got)
 	}
 }
+
+// The queue's container is created with the first hint of the cluster.
+func TestPartsAreCollectedIfFirstHintWasNotQueued(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	_, id := w.uploadParts("/bucket/key", nil, "part")
+	w.Fail = func(r *web.Request) int {
+		if r.Method == http.MethodPut && strings.Contains(r.Path, "/hints") {
+			return http.StatusServiceUnavailable
+		}
+		return 0
+	}
+	w.fails("ServiceUnavailable", "DELETE", "/bucket/key?uploadId="+id, "")
+	w.Fail = nil
+	w.wantParts("part")
+	w.collect()
+	w.wantParts()
+}

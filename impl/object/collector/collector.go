@@ -25,6 +25,7 @@ import (
 	"apus/impl/policy"
 	"apus/impl/queue/multipart"
 	"apus/impl/storage/sweep"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -224,8 +225,9 @@ func (c *Collector) examine(ctx context.Context, finder *multipart.Finder, name 
 
 // sweep queues a hint for each upload that is neither open nor a live object.
 func (c *Collector) sweep(ctx context.Context) {
-	if _, exists, err := c.store.Head(ctx, multipart.HintContainer()); !exists {
-		c.warn(ctx, "cannot read the queue of multipart uploads", err)
+	// Records can exist without the queue, if no request has succeeded in queuing a hint yet.
+	if h, exists, err := c.store.Head(ctx, swift.Path{Account: multipart.Account}); !exists || h.Get("X-Account-Container-Count") == "0" {
+		c.warn(ctx, "cannot read the account of multipart uploads", err)
 		return
 	}
 	for _, shard := range []byte(multipart.Shards) {
