@@ -54,6 +54,8 @@ type Checker struct {
 	survivingUploads bool
 	// unlistedVersion reports that a failed write may have stored a version that no listing has yet.
 	unlistedVersion bool
+	// queuedRows holds the steps since the replicas last agreed whose rows may be only in async_pending.
+	queuedRows []int
 	// lastVersionDeletion holds, by key, the last step that has deleted a version.
 	lastVersionDeletion map[string]int
 	// halfDeleted reports that some replicas may have taken a DeleteBucket that has failed. It wins whenever the bucket is empty.
@@ -89,7 +91,7 @@ const tooComplex = Undefined("too many ways to explain a round")
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
-	c.pendingUpload, c.unlistedVersion = false, false
+	c.pendingUpload, c.unlistedVersion, c.queuedRows = false, false, nil
 	c.diverged, c.interrupted, c.partial, c.recreated, c.posts = false, false, false, false, map[string][]int{}
 }
 
@@ -136,6 +138,9 @@ func (c *Checker) Check(round ...*Record) error {
 		if r.Kind == DeleteBucket && r.Result.OK() && c.unlistedVersion {
 			return Undefined("a bucket is deleted while the row of a failed write may be pending")
 		}
+		if r.Kind == DeleteBucket && r.Result.OK() && slices.ContainsFunc(c.states, c.hasOnlyQueuedRows) {
+			return Undefined("a bucket is deleted while the rows of all its objects may be in async_pending")
+		}
 		c.note(r, round)
 	}
 	c.cache = map[pastFrom][]*Bucket{}
@@ -165,6 +170,9 @@ func (c *Checker) Check(round ...*Record) error {
 func (c *Checker) note(r *Record, round []*Record) {
 	if i, known := slices.BinarySearch(c.keys, r.Key); !known && r.Key != "" {
 		c.keys = slices.Insert(c.keys, i, r.Key)
+	}
+	if r.RowQueued && r.Result.OK() && !c.Strong {
+		c.queuedRows = append(c.queuedRows, r.Step)
 	}
 	if r.Kind == Post {
 		c.posts[r.Key] = append(c.posts[r.Key], r.Step)
@@ -197,6 +205,17 @@ func (c *Checker) note(r *Record, round []*Record) {
 func isEmpty(b *Bucket) bool        { return len(b.Keys) == 0 }
 func hasOnlyUploads(b *Bucket) bool { return isEmpty(b) && len(b.Uploads) > 0 }
 func hasKeys(b *Bucket) bool        { return !isEmpty(b) }
+
+// hasOnlyQueuedRows reports whether a bucket has objects, none of which a container server must know. As in
+// Swift, the servers then accept its deletion.
+func (c *Checker) hasOnlyQueuedRows(b *Bucket) bool {
+	for _, k := range b.Keys {
+		if _, listed := k.find(func(v Version) bool { return !slices.Contains(c.queuedRows, v.Step) }); listed {
+			return false
+		}
+	}
+	return hasKeys(b)
+}
 
 // enablesDuringWrites reports whether a write that has begun without versioning may be overwritten by one that
 // has begun with it. Amazon asks clients to wait after enabling versioning for the first time.

@@ -123,6 +123,41 @@ func TestHistories(t *testing.T) {
 	}
 }
 
+func TestDeleteBucketWithQueuedRows(t *testing.T) {
+	for name, c := range map[string]struct {
+		queued               []bool // for each object
+		strong, converge, ok bool
+	}{
+		"all rows are queued":     {queued: []bool{true, true}, ok: true},
+		"one row was delivered":   {queued: []bool{true, false}},
+		"the policy is strong":    {queued: []bool{true}, strong: true},
+		"the updaters have ended": {queued: []bool{true}, converge: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			checker, step := NewChecker(Config{Strong: c.strong}), 0
+			check := func(op Op, queued bool) error {
+				step++
+				at := time.Unix(1_800_000_000+60*int64(step), 0)
+				r := &Record{Op: op, Start: at, End: at.Add(time.Second), Health: Degraded, RowQueued: queued}
+				r.Step, r.Size, r.Result = step, size, success().with(ETag, Generate(step, size).MD5)
+				return checker.Check(r)
+			}
+			require.NoError(t, check(Op{Kind: CreateBucket}, false))
+			for i, queued := range c.queued {
+				require.NoError(t, check(Op{Kind: Put, Key: fmt.Sprint("k", i)}, queued))
+			}
+			if c.converge {
+				checker.Converged()
+			}
+			if err := check(Op{Kind: DeleteBucket}, false); c.ok {
+				require.ErrorAs(t, err, new(Undefined))
+			} else {
+				require.ErrorAs(t, err, new(*Violation))
+			}
+		})
+	}
+}
+
 func TestQueryPage(t *testing.T) {
 	for _, c := range []struct {
 		query Query

@@ -79,6 +79,8 @@ type Record struct {
 	Abandoned bool
 	// Handoffs reports that no primary has stored an upload of the request.
 	Handoffs bool
+	// RowQueued reports that all container updates of the request have failed, and await the object-updater.
+	RowQueued bool
 	// Delayed reports that a sub-request was held up.
 	Delayed bool
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/daemon"
 	"apus/sim/driver"
 	"apus/sim/message"
 	"apus/sim/reference"
@@ -139,6 +140,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 	for _, rec := range e.records {
 		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
 		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.bucket.tag(e.Op))
+		rec.RowQueued = e.trap.Target() != "" && failsAllRows(e.fault)
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
@@ -151,6 +153,11 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		e.checkSpace(rec, since)
 		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark)
 	}
+}
+
+// failsAllRows reports whether no container server receives the updates of a request with the fault.
+func failsAllRows(f *message.Fault) bool {
+	return f.Unlisted || f.Server == daemon.ContainerServer && f.Effect == message.FailAll && f.Replicas == message.All
 }
 
 // faultNames holds the names under which the summary counts faults of sub-requests.
