@@ -109,6 +109,7 @@ func (r *run) findCopies() map[string]copies {
 			switch at, index, ext := splitName(f.name); {
 			case c.coded && at == c.newest && ext == ".data":
 				c.places["fragment "+index] = true
+			case f.name == ".lock": // it outlasts a database that is lost
 			case ext == ".db", at == c.newest && ext != ".meta":
 				c.places[f.node] = true
 			}
