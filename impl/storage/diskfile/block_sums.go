@@ -124,22 +124,35 @@ func decodeBlockSums(b []byte, size int64, etag string) *blockSums {
 	return s
 }
 
-// store sets the attribute, with larger blocks if it does not fit. The metadata must be stored
-// first, so that it is never displaced. The error is host.ErrXattrSize if the blocks would be too large.
-func (s *blockSums) store(f host.File, etag string) error {
-	for s.shift <= maxBlockShift {
-		err := f.SetXattr(blockSumsXattr, s.encode(etag))
-		if !errors.Is(err, host.ErrXattrSize) || len(s.crcs) == 1 {
+// roomBeside returns how large the attribute may be beside a pickle of n bytes. A file whose metadata
+// fits on ext4 must still fit with its checksums, whatever file system it is on now, because cp and mv
+// silently drop the attributes that do not fit.
+func roomBeside(n int) int {
+	const ext4Block, namesAndLabels = 4096, 400
+	if n > ext4Block {
+		return ext4Block - namesAndLabels
+	}
+	return ext4Block - namesAndLabels - n
+}
+
+// store sets the attribute of a file whose pickle has pickleLen bytes, with larger blocks if it does not
+// fit. The metadata must be stored first. The error is host.ErrXattrSize if the blocks would be too large.
+func (s *blockSums) store(f host.File, etag string, pickleLen int) error {
+	for ; s.shift <= maxBlockShift; s.doubleBlockSize() {
+		b := s.encode(etag)
+		if len(b) > roomBeside(pickleLen) {
+			continue
+		}
+		if err := f.SetXattr(blockSumsXattr, b); !errors.Is(err, host.ErrXattrSize) || len(s.crcs) == 1 {
 			return err
 		}
-		s.doubleBlockSize()
 	}
 	return host.ErrXattrSize
 }
 
 // storeIfRoom is like store, but leaves a file that has no room without block checksums.
-func (s *blockSums) storeIfRoom(f host.File, etag string) error {
-	if err := s.store(f, etag); !noRoom(err) {
+func (s *blockSums) storeIfRoom(f host.File, etag string, pickleLen int) error {
+	if err := s.store(f, etag, pickleLen); !noRoom(err) {
 		return err
 	}
 	return nil
@@ -163,10 +176,10 @@ func readBlockSums(f host.File, size int64, etag string) (*blockSums, error) {
 }
 
 // copyBlockSums copies the block checksums to another file with the same body.
-func copyBlockSums(to, from host.File, size int64, etag string) error {
+func copyBlockSums(to, from host.File, size int64, etag string, pickleLen int) error {
 	s, err := readBlockSums(from, size, etag)
 	if s == nil {
 		return err
 	}
-	return s.storeIfRoom(to, etag)
+	return s.storeIfRoom(to, etag, pickleLen)
 }

@@ -171,5 +171,34 @@ func TestBlockChecksumsNeverDisplaceMetadata(t *testing.T) {
 	require.NotZero(t, without)
 }
 
+// A file from a roomy file system keeps all its attributes when it is copied to ext4, in any order.
+func TestBlockChecksumsFitOnExt4(t *testing.T) {
+	body := randomBody(300 * block)
+	for padding, want := range map[int]bool{100: true, 2800: true, 3100: true, 3600: false, 5000: true} {
+		for _, audited := range []bool{false, true} {
+			w := simWorld(t, disk.Config{}, 1)
+			o := w.object(t)
+			must(t, put(o, stamp(1), body, "X-Object-Meta-Padding", strings.Repeat("x", padding)))
+			if audited {
+				withDataFile(t, w, o, func(f host.File) { _ = f.RemoveXattr(blockSumsXattr) }) // it may have none
+				_, err := o.Audit(fullAudit())
+				must(t, err)
+			}
+			require.Equal(t, want, hasBlockChecksums(t, o), "padding %d", padding)
+			withDataFile(t, w, o, func(f host.File) {
+				names, err := f.ListXattr()
+				must(t, err)
+				used := 36 // ext4's header and terminator
+				for _, name := range names {
+					value, err := f.GetXattr(name)
+					must(t, err)
+					used += 16 + len(name) + len(value) + 6 // an entry, with alignment
+				}
+				require.True(t, used <= 4096 || !want || padding > 4096, "padding %d: %d bytes", padding, used)
+			})
+		}
+	}
+}
+
 // maxUnsummedLength is a length that gets no block checksums.
 const maxUnsummedLength = 8 << 10

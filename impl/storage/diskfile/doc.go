@@ -30,7 +30,8 @@
 //	4 bytes  for each block, the CRC32C of the body from its start to the end of that block
 //	4 bytes  the CRC32C of the bytes above followed by the ETag
 //
-// The writer chooses the smallest block size that needs at most 512 blocks and fits. An
+// The writer chooses the smallest block size that needs at most 512 blocks and fits, also
+// into the 4 KiB of ext4 if the file is copied there. An
 // attribute that is damaged or belongs to another body is ignored, and [Object.Audit] treats
 // it as missing. The write-ahead log does not record the attribute.
 //
