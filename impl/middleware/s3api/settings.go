@@ -43,6 +43,7 @@ func readSettings(opts *config.Section) *settings {
 	positive := func(key string, def int64) int64 { return opts.Int(key, def, 1, math.MaxInt32) }
 	s := &settings{
 		signing: signature.Settings{
+			Keys:      &signature.KeyCache{},
 			Region:    opts.String("location", "us-east-1"),
 			AnyRegion: opts.Bool("any_region", false),
 			Skew:      time.Duration(positive("allowable_clock_skew", 15*60)) * time.Second,

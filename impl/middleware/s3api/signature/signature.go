@@ -27,6 +27,7 @@ type Settings struct {
 	Region    string        // option location
 	AnyRegion bool          // option any_region
 	Skew      time.Duration // option allowable_clock_skew
+	Keys      *KeyCache
 }
 
 // AcceptsRegion reports whether clients may name the region. Some clients lower-case its name.
@@ -49,6 +50,7 @@ type Signature struct {
 	slashed   string // version 2: the string to sign with a slash after the bucket, as some clients use
 	head      link   // the request's own signature
 	last      link   // the most recently checked, which may be that of a chunk
+	keys      *KeyCache
 	key       atomic.Pointer[[]byte]
 	checked   atomic.Bool // an auth filter has a secret for AccessKey
 }
@@ -115,8 +117,8 @@ func (s *Signature) check(secret string) bool {
 		return equal(signV2(secret, s.head.text), s.head.signature) ||
 			s.slashed != "" && equal(signV2(secret, s.slashed), s.head.signature)
 	}
-	key := deriveKey(secret, s.scope)
-	if !equal(signV4(key, s.head.text), s.head.signature) {
+	key := s.keys.verify(keyInputs{secret, s.scope}, s.head)
+	if key == nil {
 		return false
 	}
 	s.key.CompareAndSwap(nil, &key)

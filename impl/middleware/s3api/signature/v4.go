@@ -34,7 +34,7 @@ func (r *request) headerV4(auth string) (*Signature, *s3err.Error) {
 	case part["SignedHeaders"] == "":
 		return nil, s3err.AuthorizationHeaderMalformed.New()
 	}
-	s := &Signature{Version: 4, AccessKey: c.key, Time: t}
+	s := &Signature{Version: 4, AccessKey: c.key, Time: t, keys: r.Keys}
 	return r.finishV4(s, c, part["SignedHeaders"], part["Signature"])
 }
 
@@ -57,7 +57,7 @@ func (r *request) urlV4() (*Signature, *s3err.Error) {
 	case !query.Has("X-Amz-SignedHeaders"):
 		return nil, s3err.AuthorizationHeaderMalformed.New()
 	}
-	s := &Signature{Version: 4, AccessKey: c.key, Presigned: true, Time: t}
+	s := &Signature{Version: 4, AccessKey: c.key, Presigned: true, Time: t, keys: r.Keys}
 	return r.finishV4(s, c, query.Get("X-Amz-SignedHeaders"), query.Get("X-Amz-Signature"))
 }
 
