@@ -140,7 +140,7 @@ const (
 	// corrupt.
 	VerifyingHeader = "X-Backend-Verifying"
 	// VerifiedHeader marks a response of which the server verifies each block before it sends it.
-	// Only the response to a request with CopyIDHeader has it. Such a segment of a large object is
-	// not hashed again.
+	// Only the response to a request with CopyIDHeader has it. The proxy passes it on to filters whose
+	// request has it too, and then resumes the download only on servers that verify their files.
 	VerifiedHeader = "X-Backend-Verified"
 )

@@ -90,6 +90,7 @@ func (b *bench) startApus(ctx context.Context) error {
 		return err
 	}
 	plan := load.Plan(filepath.Join(b.root, "cluster"), 4, 3)
+	plan.Default = append(plan.Default, fmt.Sprint("keep_cache_size = ", 128<<20)) // nginx reads from the page cache too
 	if b.profiles != "" {
 		plan.Tune = func(l *layout.Cluster) { l.AuthFilters = []string{"xprofile", "tempauth"} }
 	}

@@ -80,7 +80,7 @@ func command() *cobra.Command {
 	f.StringVar(&o.binary, "binary", "bin/apus", "apus binary to measure")
 	f.StringVar(&o.dir, "dir", "out", "directory on the disk to measure; a temporary subdirectory is created and removed")
 	f.IntVar(&o.small, "small", 10_000, "number of objects on a device at the first measurement")
-	f.IntVar(&o.large, "large", 1_000_000, "number of objects on a device at the second measurement")
+	f.IntVar(&o.large, "large", 500_000, "number of objects on a device at the second measurement; a million take 28 GiB")
 	f.IntVar(&o.readers, "readers", 1000, "clients that read 1 GiB slowly while the proxy's memory is monitored; 0 skips this")
 	return cmd
 }

@@ -200,7 +200,7 @@ func (s *stream) Close() error {
 
 // fetch opens a piece and verifies that the response matches it.
 func (f *Fetcher) fetch(p *Piece) (*web.Response, error) {
-	var header []string
+	header := []string{swift.VerifiedHeader, "true"}
 	if !p.isEntireObject() {
 		last := strconv.FormatInt(p.To-1, 10)
 		if p.To == p.Size {

@@ -132,6 +132,35 @@ func TestGetResumesWithTheSameObjectOnly(t *testing.T) {
 	})
 }
 
+// A filter that skips its own check of a verified body must not get the rest from Python Swift.
+func TestVerifiedDownloadResumesOnlyOnVerifyingNodes(t *testing.T) {
+	content := text(200_000)
+	for _, c := range []struct{ relies, othersVerify, completes bool }{{false, false, true}, {true, false, false}, {true, true, true}} {
+		run(t, func(t *testing.T, w *cluster) {
+			first, script := true, serving(content, cuts(70_000))
+			w.scriptAll(func(s *storage, rw http.ResponseWriter, r *http.Request) {
+				if first {
+					rw.Header().Set(swift.VerifiedHeader, "true")
+				}
+				if first || c.othersVerify {
+					rw.Header().Set(swift.CopyIDHeader, "1.data@1")
+				}
+				first = false
+				script(s, rw, r)
+			})
+			h := http.Header{}
+			if c.relies {
+				h.Set(swift.VerifiedHeader, "true")
+			}
+			resp := w.get(h)
+			require.Equal(t, c.relies, resp.Header[swift.VerifiedHeader] != nil, "%+v", c)
+			b, err := io.ReadAll(resp.Body)
+			require.Equal(t, c.completes, err == nil && string(b) == content, "%+v: %v", c, err)
+			require.NoError(t, resp.Body.Close())
+		})
+	}
+}
+
 func TestGetRefusesAWrongRange(t *testing.T) {
 	content := text(50_000)
 	run(t, func(t *testing.T, w *cluster) {

@@ -27,6 +27,7 @@ type resumer struct {
 	pending    string   // rest of a separator
 	copy       Copy     // the file behind cur
 	entire     bool     // the client requested the whole object
+	verified   bool     // the caller relies on swift.VerifiedHeader, so every source must verify its file
 	started    bool     // the separator of ranges[0] has been sent
 	err        error    // the latest failure
 }
@@ -36,6 +37,9 @@ type resumer struct {
 func (g *getter) resuming(resp *web.Response, node *Node) io.ReadCloser {
 	r := &resumer{g: g, node: node, sw: host.StartStopwatch(), cur: resp.Body, copy: CopyOf(resp)}
 	r.entire = r.copy.Entire()
+	if r.verified = r.copy.verified && g.r.Header[swift.VerifiedHeader] != nil; !r.verified {
+		delete(resp.Header, swift.VerifiedHeader)
+	}
 	if isMultipart(resp) {
 		if !r.parseMultipart(resp) {
 			return r.cur
@@ -194,7 +198,7 @@ func (r *resumer) resume() bool {
 			return false
 		}
 		r.cur, r.node, r.sw, r.frames = resp.Body, node, host.StartStopwatch(), nil
-		if r.matchesRemaining(resp) {
+		if r.matchesRemaining(resp) && (!r.verified || CopyOf(resp).id != "") { // Python Swift sends no ID
 			r.copy = CopyOf(resp)
 			rare.DownloadResumed.Hit()
 			return true

@@ -167,7 +167,10 @@ func (f *File) repairBlockSums(right *blockSums) bool {
 	if stored == nil && (f.Size <= maxUnsummed || !d.m.cfg.BlockChecksums || d.checkReserve(0) != nil) {
 		return false
 	}
-	err := right.store(f.file, f.Metadata[KeyETag], f.pickleLen)
+	used, err := usedRoom(f.file)
+	if err == nil {
+		err = right.store(f.file, f.Metadata[KeyETag], used)
+	}
 	if err != nil && !noRoom(err) {
 		d.m.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "cannot store block checksums",
 			slog.String("path", f.obj.Dir), slog.Any("error", err))

@@ -124,23 +124,47 @@ func decodeBlockSums(b []byte, size int64, etag string) *blockSums {
 	return s
 }
 
-// roomBeside returns how large the attribute may be beside a pickle of n bytes. A file whose metadata
-// fits on ext4 must still fit with its checksums, whatever file system it is on now, because cp and mv
-// silently drop the attributes that do not fit.
-func roomBeside(n int) int {
-	const ext4Block, namesAndLabels = 4096, 400
-	if n > ext4Block {
-		return ext4Block - namesAndLabels
+// Sizes of extended attributes on ext4.
+const (
+	ext4Room     = 4096
+	ext4Overhead = 24 // of an attribute, beyond its name and value, at most
+	// ext4Reserve is for the block's header, the name of blockSumsXattr and a security label.
+	ext4Reserve = 250
+	// metadataOverhead is what writeMetadata needs beyond the pickle.
+	metadataOverhead = 2*ext4Overhead + len(metadataXattr) + len(checksumXattr) + 32
+)
+
+// roomBeside returns how large the attribute may be if the others take up used bytes. A file whose
+// attributes fit on ext4 must still fit with its checksums, whatever file system it is on now, because cp
+// and mv silently drop the attributes that do not fit.
+func roomBeside(used int) int {
+	if used > ext4Room+ext4Reserve { // it cannot be copied there anyway
+		used = 0
 	}
-	return ext4Block - namesAndLabels - n
+	return ext4Room - ext4Reserve - used
 }
 
-// store sets the attribute of a file whose pickle has pickleLen bytes, with larger blocks if it does not
+// usedRoom returns how much a file's attributes, other than the block checksums, take up on ext4.
+func usedRoom(f host.File) (used int, err error) {
+	names, err := f.ListXattr()
+	for _, name := range names {
+		value, err := f.GetXattr(name)
+		if err != nil {
+			return 0, err
+		}
+		if name != blockSumsXattr {
+			used += ext4Overhead + len(name) + len(value)
+		}
+	}
+	return used, err
+}
+
+// store sets the attribute of a file whose other attributes take up used bytes, with larger blocks if it does not
 // fit. The metadata must be stored first. The error is host.ErrXattrSize if the blocks would be too large.
-func (s *blockSums) store(f host.File, etag string, pickleLen int) error {
+func (s *blockSums) store(f host.File, etag string, used int) error {
 	for ; s.shift <= maxBlockShift; s.doubleBlockSize() {
 		b := s.encode(etag)
-		if len(b) > roomBeside(pickleLen) {
+		if len(b) > roomBeside(used) {
 			continue
 		}
 		if err := f.SetXattr(blockSumsXattr, b); !errors.Is(err, host.ErrXattrSize) || len(s.crcs) == 1 {
@@ -151,8 +175,8 @@ func (s *blockSums) store(f host.File, etag string, pickleLen int) error {
 }
 
 // storeIfRoom is like store, but leaves a file that has no room without block checksums.
-func (s *blockSums) storeIfRoom(f host.File, etag string, pickleLen int) error {
-	if err := s.store(f, etag, pickleLen); !noRoom(err) {
+func (s *blockSums) storeIfRoom(f host.File, etag string, used int) error {
+	if err := s.store(f, etag, used); !noRoom(err) {
 		return err
 	}
 	return nil
@@ -176,10 +200,14 @@ func readBlockSums(f host.File, size int64, etag string) (*blockSums, error) {
 }
 
 // copyBlockSums copies the block checksums to another file with the same body.
-func copyBlockSums(to, from host.File, size int64, etag string, pickleLen int) error {
+func copyBlockSums(to, from host.File, size int64, etag string) error {
 	s, err := readBlockSums(from, size, etag)
 	if s == nil {
 		return err
 	}
-	return s.storeIfRoom(to, etag, pickleLen)
+	used, err := usedRoom(to)
+	if err != nil {
+		return err
+	}
+	return s.storeIfRoom(to, etag, used)
 }

@@ -180,7 +180,12 @@ func TestBlockChecksumsFitOnExt4(t *testing.T) {
 			o := w.object(t)
 			must(t, put(o, stamp(1), body, "X-Object-Meta-Padding", strings.Repeat("x", padding)))
 			if audited {
-				withDataFile(t, w, o, func(f host.File) { _ = f.RemoveXattr(blockSumsXattr) }) // it may have none
+				withDataFile(t, w, o, func(f host.File) {
+					_ = f.RemoveXattr(blockSumsXattr) // it may have none
+					if padding == 2800 {
+						must(t, f.SetXattr("user.foreign", make([]byte, 300)))
+					}
+				})
 				_, err := o.Audit(fullAudit())
 				must(t, err)
 			}

@@ -61,7 +61,7 @@ func (w *Writer) storeMetadata(ts swift.Timestamp, md Metadata) (Name, error) {
 	var err error
 	w.pickle, err = writeMetadata(w.file, md, w.size)
 	if err == nil && w.blocks != nil && w.size > maxUnsummed {
-		err = w.blocks.storeIfRoom(w.file, w.ETag(), len(w.pickle))
+		err = w.blocks.storeIfRoom(w.file, w.ETag(), len(w.pickle)+metadataOverhead)
 	}
 	var contentTime swift.Timestamp
 	if w.ext == ExtMeta {

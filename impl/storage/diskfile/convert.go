@@ -90,7 +90,7 @@ func copyConverted(to, from host.File, metadata []byte, size int64) error {
 		}
 	}
 	if md, err := DecodeMetadata(metadata); err == nil {
-		if err := copyBlockSums(to, from, size, md[KeyETag], len(metadata)); err != nil {
+		if err := copyBlockSums(to, from, size, md[KeyETag]); err != nil {
 			return err
 		}
 	}

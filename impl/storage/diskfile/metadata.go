@@ -163,7 +163,6 @@ type storedMetadata struct {
 	metadata    Metadata
 	tail        overflow // location of metadata stored after the body, or zero
 	sum         string   // MD5 of the pickle
-	length      int      // of the pickle
 	hasChecksum bool     // the file has a checksum attribute
 }
 
@@ -177,7 +176,6 @@ func readStoredMetadata(f host.File) (storedMetadata, error) {
 	default:
 		return storedMetadata{}, swift.E(op, f.Name(), swift.Other, err)
 	}
-	s.length = len(raw)
 	if s.metadata, err = DecodeMetadata(raw); err != nil {
 		return storedMetadata{}, swift.E(op, f.Name(), swift.Corrupt, err)
 	}

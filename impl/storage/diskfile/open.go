@@ -46,9 +46,8 @@ type File struct {
 	name string   // of the .data file
 	tail overflow // location of metadata stored after the body
 
-	sums      *blockSums // valid if sumsRead
-	sumsRead  bool
-	pickleLen int // of the .data file
+	sums     *blockSums // valid if sumsRead
+	sumsRead bool
 
 	modified     time.Time // of the .data file
 	verification *Body     // progress of Verify, if it ran out of time
@@ -193,7 +192,7 @@ func (f *File) open(have OnDisk, opt OpenOptions) error {
 	f.file = file
 	s, err := f.obj.readFileMetadata(file, opt)
 	if err == nil {
-		f.DataMetadata, f.Metadata, f.tail, f.pickleLen = s.metadata, s.metadata, s.tail, s.length
+		f.DataMetadata, f.Metadata, f.tail = s.metadata, s.metadata, s.tail
 		if have.Meta != nil {
 			err = f.readMeta(have, opt)
 		}

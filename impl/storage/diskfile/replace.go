@@ -52,7 +52,7 @@ func (d *Device) ReplaceMetadata(f host.File, md Metadata, pace func(bytes int) 
 		}
 		raw, err := writeMetadata(to, md, size)
 		if err == nil {
-			err = copyBlockSums(to, f, size, md[KeyETag], len(raw))
+			err = copyBlockSums(to, f, size, md[KeyETag])
 		}
 		if err != nil {
 			return err
