@@ -175,7 +175,7 @@ bench-limit: build
 	ci/debian 'make bench-limit' memcached nginx-light
 	$(GO) run ./ci/bench/limit $(ARGS)
 
-## bench-scale: compare the CPU time per object at 10,000 and 1,000,000 objects on a device, and measure memory; needs 28 GiB of disk
+## bench-scale: compare the CPU time per object at 10,000 and 500,000 objects on a device, and measure memory; needs 17 GiB of disk
 bench-scale: build
 	ci/debian 'make bench-scale' memcached
 	$(GO) run ./ci/bench/scale $(ARGS)
