@@ -51,6 +51,13 @@ func CopyOf(resp *web.Response) Copy {
 
 func verifying(resp *web.Response) bool { return resp.Header.Get(swift.VerifyingHeader) != "" }
 
+// verifiedBeforeSending reports whether the response to a request for verification holds only verified
+// bytes. Python Swift ignores the request, and sends no copy ID.
+func verifiedBeforeSending(resp *web.Response) bool {
+	c := CopyOf(resp)
+	return c.verified || c.id != "" && !verifying(resp)
+}
+
 // Entire reports whether the response holds, or may hold, the entire file.
 func (c Copy) Entire() bool { return c.entire }
 

@@ -132,17 +132,28 @@ func TestGetResumesWithTheSameObjectOnly(t *testing.T) {
 	})
 }
 
-// A filter that skips its own check of a verified body must not get the rest from Python Swift.
+// A filter that skips its own check of a verified body must not get an unverified rest.
 func TestVerifiedDownloadResumesOnlyOnVerifyingNodes(t *testing.T) {
 	content := text(200_000)
-	for _, c := range []struct{ relies, othersVerify, completes bool }{{false, false, true}, {true, false, false}, {true, true, true}} {
+	for _, c := range []struct {
+		relies    bool
+		cut       int
+		others    string
+		completes bool
+	}{
+		{false, 70_000, "python", true}, {true, 70_000, "python", false}, {true, 70_000, "still verifying", false},
+		{true, 70_000, "verified", true}, {true, 0, "verified", true},
+	} {
 		run(t, func(t *testing.T, w *cluster) {
-			first, script := true, serving(content, cuts(70_000))
+			first, script := true, serving(content, cuts(c.cut))
 			w.scriptAll(func(s *storage, rw http.ResponseWriter, r *http.Request) {
-				if first {
+				switch {
+				case first:
 					rw.Header().Set(swift.VerifiedHeader, "true")
+				case c.others == "still verifying", c.others == "verified" && r.Header.Get(swift.VerifyWithinHeader) == "":
+					rw.Header().Set(swift.VerifyingHeader, "true")
 				}
-				if first || c.othersVerify {
+				if first || c.others != "python" {
 					rw.Header().Set(swift.CopyIDHeader, "1.data@1")
 				}
 				first = false

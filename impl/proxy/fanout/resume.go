@@ -27,7 +27,7 @@ type resumer struct {
 	pending    string   // rest of a separator
 	copy       Copy     // the file behind cur
 	entire     bool     // the client requested the whole object
-	verified   bool     // the caller relies on swift.VerifiedHeader, so every source must verify its file
+	verified   bool     // the caller relies on swift.VerifiedHeader, so every source must verify bytes before it sends them
 	started    bool     // the separator of ranges[0] has been sent
 	err        error    // the latest failure
 }
@@ -187,7 +187,7 @@ func (r *resumer) resume() bool {
 		h.Del(name)
 	}
 	h.Del(swift.BackendIgnoreRangeIfMetadataPresent)
-	if r.entire && r.ranges[0].Start > 0 {
+	if r.verified || r.entire && r.ranges[0].Start > 0 {
 		r.g.f.RequestVerification(h)
 	}
 	h.Set("Range", web.RangeHeader(r.ranges))
@@ -198,7 +198,7 @@ func (r *resumer) resume() bool {
 			return false
 		}
 		r.cur, r.node, r.sw, r.frames = resp.Body, node, host.StartStopwatch(), nil
-		if r.matchesRemaining(resp) && (!r.verified || CopyOf(resp).id != "") { // Python Swift sends no ID
+		if r.matchesRemaining(resp) && (!r.verified || verifiedBeforeSending(resp)) {
 			r.copy = CopyOf(resp)
 			rare.DownloadResumed.Hit()
 			return true

@@ -138,7 +138,7 @@ const (
 // attributes fit on ext4 must still fit with its checksums, whatever file system it is on now, because cp
 // and mv silently drop the attributes that do not fit.
 func roomBeside(used int) int {
-	if used > ext4Room+ext4Reserve { // it cannot be copied there anyway
+	if used > 2*ext4Room { // it cannot be copied there anyway, not even with large inodes
 		used = 0
 	}
 	return ext4Room - ext4Reserve - used
