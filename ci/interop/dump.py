@@ -18,6 +18,7 @@ import sys
 
 VOLATILE = {'id', 'created_at'}  # columns of the table that describes a database
 ORDER = {'ROWID'}  # depends on the order in which pending rows were merged
+BLOCK_CHECKSUMS = 'user.swift.metadata_crc32c'  # an addition of apus, which Swift ignores
 
 
 def text(v):
@@ -40,7 +41,7 @@ def attributes(path):
             break
     if not raw:
         return None
-    names = sorted(n for n in os.listxattr(path) if n.startswith('user.'))
+    names = sorted(n for n in os.listxattr(path) if n.startswith('user.') and n != BLOCK_CHECKSUMS)
     check = os.getxattr(path, 'user.swift.metadata_checksum')
     return {'names': names, 'checksum': check == hashlib.md5(raw).hexdigest().encode(),
             'value': text(pickle.loads(raw, encoding='bytes'))}

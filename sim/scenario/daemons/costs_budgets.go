@@ -41,7 +41,7 @@ conditional: 20 unmodified objects
   proxy-server                20       5           15959      0      0      0      0       0      0                  0         0     20
 range: 10 bytes of each of 20 objects
   client                       0       0            5517      0      0      0      0       0      0                  0         0      0
-  object-server            20-20       0            8502     22     22      0      0       0    136                268         0     20
+  object-server            20-20       0            8502     22     22      0      0       0    136              20464         0     20
   proxy-server                20       5           17406      0      0      0      0       0      3                  0         0     20
 list: 20 listings of a container, 20 of the account
   account-server           20-41       0           28481     17     86     20      3      20    367             103114    163186     41
