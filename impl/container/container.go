@@ -247,7 +247,7 @@ func (s *Server) putContainer(ctx context.Context, req *web.Request, c writeRequ
 		return s.Fail(req, err)
 	}
 	update := func(x *broker.ContainerTx) (err error) {
-		result, err = s.putExisting(x, c, policy, meta, req.Header.Get(merge.CreateOnly) != "")
+		result, err = s.putExisting(x, c, policy, meta, req.Header.Get(merge.CreateOnly) != "", req.Header.Get(merge.Release))
 		return err
 	}
 	err := b.Update(ctx, update)
@@ -287,11 +287,15 @@ type outcome struct {
 
 // putExisting applies a PUT to a container that has a database. A deleted container may be
 // recreated with another policy. fresh means that a majority has shown that the container does
-// not exist, so this replica's state belongs to an earlier container of that name.
-func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, meta broker.Metadata, fresh bool) (outcome, error) {
+// not exist, so this replica's state belongs to an earlier container of that name. That holds only
+// while the reservation with the token does; otherwise another request may have created the container.
+func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, meta broker.Metadata, fresh bool, token string) (outcome, error) {
 	info, err := x.Info()
 	if err != nil {
 		return outcome{}, err
+	}
+	if fresh && !info.Deleted() && c.at != info.PutTimestamp && !s.reservations.holds(c.Target, token) {
+		return outcome{http.StatusPreconditionFailed, nil}, nil
 	}
 	fresh = fresh && c.at.After(info.PutTimestamp)
 	removed := info.Deleted() || fresh

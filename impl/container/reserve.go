@@ -97,6 +97,14 @@ func (r *reservations) release(t server.Target, token string) {
 	}
 }
 
+// holds reports whether a reservation still stands. It may have expired, or been lost in a restart.
+func (r *reservations) holds(t server.Target, token string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	v := r.held[t]
+	return v != nil && v.token == token
+}
+
 func (r *reservations) wasReleased(t server.Target, token string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -125,6 +125,10 @@ func (c *call) createContainer(fill func(http.Header)) *web.Response {
 		fill(h)
 		h.Set(merge.Release, r.token)
 	}, true)
+	if resp.Status == http.StatusPreconditionFailed { // the reservation was lost, but a minority may have taken the PUT
+		resp.Discard()
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
 	if resp.Status == http.StatusAccepted { // from a replica that has missed the last DELETE
 		resp.Discard()
 		return clientResponse(fanout.Result{Status: http.StatusCreated, Header: resp.Header})

@@ -74,6 +74,25 @@ func TestRefusedDeleteChangesNothing(t *testing.T) {
 	}
 }
 
+// Container servers forget their reservations when they restart, and another creation can then come first.
+func TestCreationThatLostItsReservationChangesNothing(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c", owner, "alice")
+	f := func(server string, req *web.Request) *web.Response {
+		if req.Header.Get(merge.ReserveToCreate) == "" {
+			return nil
+		}
+		resp := web.NewResponse(404) // the response from before the restart
+		resp.Header.Set(merge.Reservation, merge.Granted)
+		return resp
+	}
+	a.intercept.Store(&f)
+	require.Equal(t, 503, a.create(t, "/c", "bob"))
+	a.intercept.Store(nil)
+	require.Equal(t, []string{"alice", "alice", "alice"}, owners(t, rs))
+	require.Equal(t, 202, a.create(t, "/c", "bob"))
+}
+
 func TestOutdatedDeleteChangesNothing(t *testing.T) {
 	a := start(t)
 	rs := a.container(t, "/c", owner, "alice")

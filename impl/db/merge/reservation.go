@@ -19,7 +19,8 @@ const (
 	NotEmpty    = "not-empty"
 
 	// CreateOnly marks a container PUT that must not change an existing container. The proxy responds
-	// with 202 if there is one. Otherwise servers discard any metadata of an earlier container.
+	// with 202 if there is one. Otherwise servers discard any metadata of an earlier container. A server that
+	// has a live container and no longer holds the reservation responds with 412 instead.
 	CreateOnly = "X-Backend-Create-Only"
 
 	// RequireContainer marks an object PUT, and its row, that must not bring back a deleted container.
