@@ -57,8 +57,12 @@ func (f *fakeStore) object(w http.ResponseWriter, r *http.Request, key, body str
 	value := f.objects[key]
 	faulty := key != probeKey && f.requests%5 == 0
 	if r.Method == "GET" || r.Method == "HEAD" {
-		if faulty && (f.mode == string(StaleRead) || f.mode == string(BackInTime)) {
+		if faulty && f.mode == string(StaleRead) {
 			value = f.previous[key]
+		}
+		// All PUTs are indefinite in this mode, so only absence can be proved to be outdated.
+		if key != probeKey && f.requests%2 == 0 && f.mode == string(BackInTime) {
+			value = ""
 		}
 		if value == "" || f.mode == string(LostWrite) {
 			w.WriteHeader(404)
