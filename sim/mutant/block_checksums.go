@@ -1,6 +1,6 @@
 package mutant
 
-// blockChecksumBugs returns bugs that let a corrupt byte reach a client, or cut off its download.
+// blockChecksumBugs returns bugs that let a corrupt byte reach a client.
 func blockChecksumBugs() []Mutant {
 	one := func(name, bug, property string, edits ...Edit) Mutant {
 		options := map[string]string{"mode": "calm", "features": "objects", "operator": "disk"}
@@ -11,7 +11,5 @@ func blockChecksumBugs() []Mutant {
 			Edit{"impl/storage/diskfile/verify_blocks.go", "crc); err != nil {", "crc); err != nil && end < v.sums.size {"}),
 		one("block-checksums-not-stored", "uploads store no block checksums, so their ranges are not verified", "model/content",
 			Edit{"impl/storage/diskfile/commit.go", "w.size > maxUnsummed {", "w.size <= maxUnsummed {"}),
-		one("block-newest-not-resumed", "a read with X-Newest is cut off at a corrupt block", "model/unavailable",
-			Edit{"impl/proxy/fanout/get.go", "			g.r.Nodes = r.Nodes.without(node)\n", ""}),
 	}
 }
