@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -28,11 +27,16 @@ import (
 // noErrorLimit keeps the proxy reading from the node whose copy the test corrupts again and again.
 const noErrorLimit = "error_suppression_limit = 1000000"
 
+// awaitAllNodes makes a PUT return only when every copy is stored. An all-in-one cluster has this setting.
+const awaitAllNodes = "post_quorum_timeout = 60"
+
 func TestRangesOfCorruptCopyInSimulator(t *testing.T) {
 	coded := &layout.EC{Type: "isa_l_rs_vand", Data: 2, Parity: 1, Segment: 1 << 17}
 	for _, p := range []layout.Policy{{Name: "replicas", Replicas: 3}, {Name: "strong", Replicas: 3, Strong: true}, {Name: "coded", Replicas: 3, EC: coded}} {
 		t.Run(p.Name, func(t *testing.T) {
-			tune := func(l *layout.Cluster) { l.Policies, l.Proxy = []layout.Policy{p}, append(l.Proxy, noErrorLimit) }
+			tune := func(l *layout.Cluster) {
+				l.Policies, l.Proxy = []layout.Policy{p}, append(l.Proxy, noErrorLimit, awaitAllNodes)
+			}
 			trial.Run(t, 3, tune, func(t *testing.T, c *trial.Cluster) {
 				readCorruptRanges(t, c.Nodes[0].FS(), "/srv/node", false, func(method, path, body string, header ...string) trial.Response {
 					return c.Do(method, "/v1/a"+path, body, header...)
@@ -89,7 +93,6 @@ func readCorruptRanges(t *testing.T, fsys host.FS, root string, segment bool, do
 	_, _ = random.Read(content) // never fails
 	require.Equal(t, http.StatusCreated, do("PUT", "/c", "").Status)
 	require.Equal(t, http.StatusCreated, do("PUT", "/c/o", string(content)).Status)
-	time.Sleep(time.Second) // for the slowest node
 	victim := newRottingFile(t, fsys, root)
 	names := []string{"/c/o"}
 	if segment {
