@@ -33,9 +33,9 @@ type Checker struct {
 	doubts map[scope]int
 	// weak holds the scopes in doubt of which a majority may lack an acknowledged write or row.
 	weak  map[scope]bool
-	posts map[string][]int       // by key, the steps that have sent metadata since the replicas last agreed
-	cache map[pastFrom][]*Bucket // for one round
-	keys  []string               // of all states so far, sorted
+	posts map[string][]int        // by key, the steps that have sent metadata since the replicas last agreed
+	cache map[pastFrom]*pastCache // of past
+	keys  []string                // of all states so far, sorted
 	// diverged reports that a replica may have missed a write, and stale that requests may then see that.
 	diverged, stale bool
 	// interrupted reports that a write has failed, and may have left work for later requests or daemons.
@@ -91,7 +91,7 @@ const tooComplex = Undefined("too many ways to explain a round")
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
-	c.pendingUpload, c.unlistedVersion, c.queuedRows = false, false, nil
+	c.pendingUpload, c.unlistedVersion, c.queuedRows, c.cache = false, false, nil, map[pastFrom]*pastCache{}
 	c.diverged, c.interrupted, c.partial, c.recreated, c.posts = false, false, false, false, map[string][]int{}
 }
 
@@ -143,7 +143,6 @@ func (c *Checker) Check(round ...*Record) error {
 		}
 		c.note(r, round)
 	}
-	c.cache = map[pastFrom][]*Bucket{}
 	s := &search{checker: c, round: round, seen: map[uint64]bool{}}
 	for _, b := range c.states {
 		s.extend([]*Bucket{b}, round)

@@ -115,49 +115,100 @@ func (s scope) fingerprint(b *Bucket) uint64 {
 
 var hashSeed = maphash.MakeSeed()
 
-// views returns the states that a read can see, as far as they differ in a scope.
-func (x *execution) views(l level, s scope) []*Bucket {
-	candidates := [][]*Bucket{x.trail[len(x.trail)-1:]}
-	since, doubtful := x.doubts[s]
-	if l >= newest || doubtful {
-		candidates = append(candidates, x.trail)
-	}
-	if x.stale && !x.Strong && (l == anyReplica || l == newest && x.Health == Degraded) {
-		candidates = append(candidates, x.distinctPast(s, 0))
-	} else if doubtful {
-		candidates = append(candidates, x.distinctPast(s, since))
-	}
-	if last := len(candidates) - 1; len(candidates[last]) > maxViews {
-		x.undefined, candidates = tooComplex, candidates[:last]
-	}
-	return s.distinct(slices.Concat(candidates...))
+// sighting is a state, and the fingerprint of what a read finds in it.
+type sighting struct {
+	*Bucket
+	id uint64
 }
 
-// distinct returns the states that differ from all earlier ones in the scope.
-func (s scope) distinct(states []*Bucket) (list []*Bucket) {
-	var ids []uint64
+// projection is what a read looks at: a whole scope, or one version of its key.
+type projection struct {
+	scope
+	oneVersion bool
+	versionID  string
+}
+
+func (p projection) sight(b *Bucket) sighting {
+	if !p.oneVersion {
+		return sighting{b, p.fingerprint(b)}
+	}
+	v, _ := b.Keys[p.key].Select(p.versionID)
+	var text [128]byte
+	return sighting{b, maphash.Bytes(hashSeed, v.appendTo(text[:0]))}
+}
+
+// distinct returns the states that differ from all earlier ones in the projection.
+func (p projection) distinct(states []*Bucket) (list []sighting) {
+	seen := map[uint64]bool{}
 	for _, b := range states {
-		if id := s.fingerprint(b); !slices.Contains(ids, id) {
-			list, ids = append(list, b), append(ids, id)
+		if s := p.sight(b); !seen[s.id] {
+			list, seen[s.id] = append(list, s), true
 		}
 	}
 	return list
 }
 
-// pastFrom is a suffix of Checker.past in one scope.
+// sightings returns the states that a read can see, as far as they differ in a projection.
+func (x *execution) sightings(l level, p projection) []*Bucket {
+	recent := []*Bucket{x.state()}
+	since, doubtful := x.doubts[p.scope]
+	if l >= newest || doubtful {
+		recent = append(recent, x.trail...)
+	}
+	var past []sighting
+	if x.stale && !x.Strong && (l == anyReplica || l == newest && x.Health == Degraded) {
+		past = x.distinctPast(p, 0)
+	} else if doubtful {
+		past = x.distinctPast(p, since)
+	}
+	if len(past) > maxViews {
+		x.undefined, past = tooComplex, nil
+	}
+	if len(recent) == 1 && len(past) == 0 {
+		return recent
+	}
+	first := p.distinct(recent)
+	list := make([]*Bucket, 0, len(first)+len(past))
+	for _, s := range first {
+		list = append(list, s.Bucket)
+	}
+	for _, s := range past {
+		if !slices.ContainsFunc(first, func(f sighting) bool { return f.id == s.id }) {
+			list = append(list, s.Bucket)
+		}
+	}
+	return list
+}
+
+// views returns the states that a read can see, as far as they differ in a scope.
+func (x *execution) views(l level, s scope) []*Bucket { return x.sightings(l, projection{scope: s}) }
+
+// pastFrom is a suffix of Checker.past in one projection.
 type pastFrom struct {
-	scope
+	projection
 	index int
 }
 
-// distinctPast returns the past states from an index on that differ in a scope.
-func (c *Checker) distinctPast(s scope, index int) []*Bucket {
-	list, ok := c.cache[pastFrom{s, index}]
-	if !ok {
-		list = s.distinct(c.past[index:])
-		c.cache[pastFrom{s, index}] = list
+// distinctPast returns the past states from an index on that differ in a projection.
+func (c *Checker) distinctPast(p projection, index int) []sighting {
+	known := c.cache[pastFrom{p, index}]
+	if known == nil {
+		known = &pastCache{next: index, seen: map[uint64]bool{}}
+		c.cache[pastFrom{p, index}] = known
 	}
-	return list
+	for ; known.next < len(c.past); known.next++ {
+		if s := p.sight(c.past[known.next]); !known.seen[s.id] {
+			known.list, known.seen[s.id] = append(known.list, s), true
+		}
+	}
+	return known.list
+}
+
+// pastCache holds the result of distinctPast for the states before next. Later states are only appended.
+type pastCache struct {
+	list []sighting
+	seen map[uint64]bool
+	next int
 }
 
 func (x *execution) view(l level, s scope) *Bucket {
@@ -176,15 +227,7 @@ func (x *execution) version(l level, name, id string) (Version, bool) {
 	if name == Vault {
 		return Version{Step: -1, ID: Null, Data: Secret(), ETag: Secret().MD5}, true
 	}
-	var found []*Bucket
-	var texts []string
-	var text []byte
-	for _, b := range x.views(l, scope{key: name}) {
-		v, _ := b.Keys[name].Select(id)
-		if text = v.appendTo(text[:0]); !slices.ContainsFunc(texts, func(t string) bool { return t == string(text) }) {
-			found, texts = append(found, b), append(texts, string(text))
-		}
-	}
+	found := x.sightings(l, projection{scope{key: name}, true, id})
 	return found[x.choose(len(found))].Keys[name].Select(id)
 }
 

@@ -254,7 +254,12 @@ func (u Upload) Parts() (parts []Attempt) {
 
 // Latest returns the current version, which may be a delete marker.
 func (k Key) Latest() (Version, bool) {
-	return k.find(func(v Version) bool { return v.Step == k.Current })
+	for i := range k.Versions { // find would copy each version
+		if k.Versions[i].Step == k.Current {
+			return k.Versions[i], true
+		}
+	}
+	return Version{}, false
 }
 
 // Object returns the current version unless that is a delete marker.
@@ -268,7 +273,12 @@ func (k Key) Select(id string) (Version, bool) {
 	if id == "" {
 		return k.Latest()
 	}
-	return k.find(func(v Version) bool { return v.ID == id })
+	for i := range k.Versions {
+		if k.Versions[i].ID == id {
+			return k.Versions[i], true
+		}
+	}
+	return Version{}, false
 }
 
 func (k Key) find(match func(Version) bool) (Version, bool) {
@@ -302,13 +312,15 @@ func (k Key) relinked() Key {
 func (k Key) appendTo(text []byte) []byte {
 	text = binary.AppendVarint(text, int64(k.Current))
 	text = binary.AppendVarint(text, int64(len(k.Archive)))
-	for _, v := range slices.Concat(k.Archive, k.Versions) {
-		text = v.appendTo(text)
+	for _, versions := range [...][]Version{k.Archive, k.Versions} {
+		for i := range versions {
+			text = versions[i].appendTo(text)
+		}
 	}
 	return text
 }
 
-func (v Version) appendTo(text []byte) []byte {
+func (v *Version) appendTo(text []byte) []byte {
 	for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Tags, v.Type, slices.Index(Algorithms(), v.Checksum), int(v.Until), int(v.Expires)} {
 		text = binary.AppendVarint(text, int64(n))
 	}
