@@ -37,15 +37,19 @@ func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (f
 		group.Go(func() (err error) {
 			l.display.show(fmt.Sprintf("planted-bugs: seed %d, %d bugs remain", seed, len(pool.Remaining())))
 			var last engine.Result
-			pool.Try(seed, func(bugs []uint32) (failed bool, reached []uint32) {
+			pool.Try(seed, func(bugs []uint32, maxEvents int64) (out mutant.Outcome) {
 				if err == nil {
-					last, reached, err = searches[numbers[0]].runPooled(ctx, seed, bugs, slices.Max(numbers))
+					job := engine.Job{Scenario: l.scenario, Seed: seed, Options: l.options, MaxEvents: maxEvents}
+					last, out.Reached, err = searches[numbers[0]].runPooled(ctx, job, bugs, slices.Max(numbers))
 				}
-				for _, bug := range reached {
+				for _, bug := range out.Reached {
 					everReached.Store(bug, true)
 				}
-				err = cmp.Or(err, ctx.Err())
-				return err == nil && last.Failed(), reached
+				if err = cmp.Or(err, ctx.Err()); last.Report != nil {
+					out.Events = last.Report.Events
+				}
+				out.Failed = err == nil && last.Failed()
+				return out
 			}, func(bug uint32) {
 				h := searches[bug]
 				h.caught, h.seeds = &last, seed
@@ -72,10 +76,10 @@ func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (f
 	return len(mutants) - len(pool.Remaining()), nil
 }
 
-// runPooled runs a seed with some of the bugs up to the number last, and returns those that it has reached.
-func (h *bugSearch) runPooled(ctx context.Context, seed uint64, bugs []uint32, last uint32) (r engine.Result, reached []uint32, err error) {
+// runPooled runs a job with some of the bugs up to the number last, and returns those that it has reached.
+func (h *bugSearch) runPooled(ctx context.Context, job engine.Job, bugs []uint32, last uint32) (r engine.Result, reached []uint32, err error) {
 	l := h.l
-	file, err := filepath.Abs(filepath.Join(l.dir, sharedBuild, fmt.Sprintf("reached-%020d", seed)))
+	file, err := filepath.Abs(filepath.Join(l.dir, sharedBuild, fmt.Sprintf("reached-%020d", job.Seed)))
 	if err == nil {
 		err = os.WriteFile(file, make([]byte, l.combined.Marker(last)+1), 0o644)
 	}
@@ -84,7 +88,7 @@ func (h *bugSearch) runPooled(ctx context.Context, seed uint64, bugs []uint32, l
 	}
 	defer os.Remove(file)
 	farm := h.farm(l.sharedBinary, argument.All(bugs, last), argument.Reached+file)
-	if r, err = farm.One(ctx, engine.Job{Scenario: l.scenario, Seed: seed, Options: l.options}); err != nil {
+	if r, err = farm.One(ctx, job); err != nil {
 		return r, nil, err
 	}
 	marks, err := os.ReadFile(file)

@@ -27,8 +27,12 @@ type Job struct {
 	// CPUProfile is the absolute path of a file for the worker's CPU profile. The profiler
 	// allocates memory, so it may change the run.
 	CPUProfile string `json:"cpu_profile,omitempty"`
+	// MaxEvents, if set, lets a worker abandon the run after about so many events. Its report then
+	// has no violations, and only the number of events.
+	MaxEvents int64 `json:"max_events,omitempty"`
 
-	parts []byte // in a worker: the contents of partsFile
+	parts   []byte        // in a worker: the contents of partsFile
+	abandon func(*Report) // in a worker: reports a result and exits
 }
 
 // textLog is the destination of a run's text log.
@@ -78,7 +82,7 @@ func runBubble(t *testing.T, job Job, scenario Scenario, log textLog) (report *R
 		}
 		w.trace.logTo(log.buf, log.all)
 		w.parts.limit(job)
-		report, err = w.run(t.Context(), scenario)
+		report, err = w.run(t.Context(), job, scenario)
 	})
 	if report != nil && report.Judge != nil {
 		report.Judge(report)
@@ -87,12 +91,12 @@ func runBubble(t *testing.T, job Job, scenario Scenario, log textLog) (report *R
 	return report, err
 }
 
-func (w *World) run(ctx context.Context, scenario Scenario) (*Report, error) {
+func (w *World) run(ctx context.Context, job Job, scenario Scenario) (*Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	collected := make(chan struct{})
 	go func() {
 		defer close(collected)
-		w.collectGarbage(ctx)
+		w.supervise(ctx, job)
 	}()
 	report, err := scenario(ctx, w)
 	cancel()
@@ -145,8 +149,8 @@ const (
 	maxIdleTicks = 40
 )
 
-// collectGarbage collects garbage at quiescent instants, in a worker.
-func (w *World) collectGarbage(ctx context.Context) {
+// supervise collects garbage at quiescent instants and applies Job.MaxEvents, in a worker.
+func (w *World) supervise(ctx context.Context, job Job) {
 	if !w.worker() {
 		return
 	}
@@ -160,6 +164,9 @@ func (w *World) collectGarbage(ctx context.Context) {
 		case <-timer.C:
 		}
 		timer.Reset(collectEvery)
+		if job.abandon != nil && job.MaxEvents > 0 && w.Events() > job.MaxEvents {
+			job.abandon(&Report{Events: w.Events()})
+		}
 		if now := w.Events(); now-events >= busyEvents || ticks >= maxIdleTicks {
 			events, ticks = now, 0
 			w.collectIfFull()

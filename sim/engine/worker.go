@@ -79,6 +79,10 @@ func Work(job Job, scenario Scenario) {
 		fail(fmt.Errorf("mapping the files of a worker: %w", err))
 		return
 	}
+	job.abandon = func(r *Report) {
+		writeResult(out, &Result{Engine: Engine, Report: r})
+		syscall.Exit(0) // os.Exit(0) panics in a test
+	}
 	configureRuntime()
 	test := func(t *testing.T) {
 		defer profile(t, job.CPUProfile)()
