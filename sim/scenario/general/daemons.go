@@ -59,6 +59,8 @@ const (
 	// begins again whenever a shard is created or deleted, up to maxShardingPasses in all.
 	maxRepairs        = 12
 	maxShardingPasses = 80
+	// fullRepairInterval is the number of passes after which all daemons run, whatever the disks show.
+	fullRepairInterval = 4
 	// cacheTime exceeds the time for which proxies cache the settings of a bucket.
 	cacheTime = 61 * time.Second
 )
@@ -100,6 +102,22 @@ func (r *run) excuses(v check.Violation) bool {
 	return true
 }
 
+// helps reports whether a daemon may have work to do for some problems. Only the replicators
+// are costly enough to be left out.
+func helps(kind daemon.Kind, problems []check.Violation) bool {
+	return slices.ContainsFunc(problems, func(v check.Violation) bool {
+		switch kind {
+		case daemon.ObjectReplicator, daemon.ObjectReconstructor:
+			return v.Property == "healed objects"
+		case daemon.ContainerReplicator:
+			return v.Property != "healed totals" && (v.Property != "healed objects" || v.Kind == "expired" || v.Kind == "unreaped")
+		case daemon.AccountReplicator:
+			return v.Property == "healed totals" || v.Property == "healed databases"
+		}
+		return true
+	}) || kind == daemon.ObjectUpdater || kind == daemon.ContainerUpdater
+}
+
 // converge runs all daemons until the disks show a healthy cluster.
 func (r *run) converge(ctx context.Context) error {
 	var problems []check.Violation
@@ -109,6 +127,8 @@ func (r *run) converge(ctx context.Context) error {
 		kinds := r.daemons()
 		if pass == 0 && r.outages.health(r.convergedAt) == reference.Healthy && len(r.task.daemons()) == 0 { // replication is costly and may be needless
 			kinds = []daemon.Kind{daemon.ObjectUpdater, daemon.ObjectExpirer, daemon.ContainerUpdater}
+		} else if pass%fullRepairInterval != 0 {
+			kinds = slices.DeleteFunc(kinds, func(kind daemon.Kind) bool { return !helps(kind, problems) })
 		}
 		for _, kind := range kinds {
 			r.checkedSweep(ctx, sweep{kind: kind, thenBlackout: fragile && pass <= 1 && kind == daemon.ContainerReplicator})

@@ -11,7 +11,7 @@ import (
 )
 
 // scriptsPerRun is the number of scripts in mode exhaustive.
-const scriptsPerRun = 4
+const scriptsPerRun = 3
 
 func (r *run) enumerate(ctx context.Context) error {
 	for n := 0; n < scriptsPerRun && !r.failed(); n++ {

@@ -243,10 +243,15 @@ func (g *generator) after(b *reference.Bucket, ops ...reference.Op) *reference.B
 
 // script draws n turns.
 func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
-	const racesPerTurn = 2
+	episodes := 2
+	if g.racing {
+		episodes = 5
+	} else if g.lossy {
+		episodes = 1
+	}
 	for range n {
-		turn := g.episode(faults)
-		for i := 1; g.racing && i < racesPerTurn; i++ {
+		var turn []round
+		for range episodes {
 			turn = append(turn, g.episode(faults)...)
 		}
 		if g.lossy {
