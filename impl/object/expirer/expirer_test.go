@@ -263,6 +263,28 @@ func TestUnseen(t *testing.T) {
 	})
 }
 
+// A POST that fails after adding its row leaves one that is newer than every write of the object.
+func TestRowOfFailedPost(t *testing.T) {
+	withCluster(t, func(r *fixture) {
+		at, stamp := r.now()+100, func() string { return swift.TimestampOf(r.Proxy.Clock.Now()).Normal() }
+		r.put("other", at+5000) // creates the queue's account
+		r.put("o", 0)
+		written := r.Must("HEAD", "/v1/AUTH_a/c/o", "").Header.Get("X-Timestamp")
+		time.Sleep(time.Second)
+		r.Must("POST", "/v1/AUTH_a/c/o", "")
+		time.Sleep(time.Second)
+		row := swift.Path{Account: ".expiring_objects", Container: expiry.FormatTime(at - 100), Object: r.rowOf("o", at)}
+		for _, m := range r.primaries("container", row.Parent()) {
+			r.expect("status", r.Direct(m, "container", "PUT", row, "X-Timestamp", stamp(), "X-Content-Type-Timestamp", written,
+				"X-Size", "0", "X-Etag", swift.EmptyMD5, "X-Content-Type", "text/plain").Status, 201)
+		}
+		time.Sleep(200 * time.Second)
+		r.pass(map[string]string{"reclaim_age": "50"})
+		r.expect("queue", r.queue(), []string{r.rowOf("other", at+5000)})
+		r.expect("copies", r.copies("o"), 3)
+	})
+}
+
 // A fast clock does not cause early deletion.
 func TestClocks(t *testing.T) {
 	withCluster(t, func(r *fixture) {

@@ -39,7 +39,10 @@ func (p *pass) remove(ctx context.Context, t task) error {
 			// Delete the row with the timestamp of the newest known write, because a newer row
 			// of the same name belongs to a write that the nodes did not report. The row's own
 			// timestamp is unknown: listings show the data timestamp, and a POST is newer than
-			// that.
+			// that. The row of a failed POST is newer than every write, and stays until reclaim_age.
+			if p.reclaimable(t) {
+				modified = p.now()
+			}
 			return p.pop(ctx, t, modified)
 		case early:
 			rare.ExpiredEarly.Hit()
@@ -50,7 +53,7 @@ func (p *pass) remove(ctx context.Context, t task) error {
 		}
 	}
 	if status := internalclient.Status(err); errors.Is(err, errUnseen) || status == 404 || status == 412 {
-		if p.now().Ticks()-t.at.Ticks() > int64(p.reclaimAge.Seconds()*swift.TicksPerSecond) {
+		if p.reclaimable(t) {
 			err = nil
 		}
 	}
@@ -58,6 +61,11 @@ func (p *pass) remove(ctx context.Context, t task) error {
 		return err
 	}
 	return p.pop(ctx, t, p.now())
+}
+
+// reclaimable reports whether a row has been due for longer than reclaim_age.
+func (p *pass) reclaimable(t task) bool {
+	return p.now().Ticks()-t.at.Ticks() > int64(p.reclaimAge.Seconds()*swift.TicksPerSecond)
 }
 
 func (p *pass) now() swift.Timestamp { return swift.TimestampOf(p.host.Clock.Now()) }
