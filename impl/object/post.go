@@ -39,12 +39,14 @@ func (c *call) post(_ context.Context) *web.Response {
 	}
 	md, ts := c.metadata(), c.time
 	md[diskfile.KeyTimestamp] = c.time.Internal()
-	queue := c.queueUpdates(f.DataMetadata, f.Metadata.DeleteAt(), md.DeleteAt())
+	queue := c.dequeueUpdates(f.Metadata.DeleteAt(), md.DeleteAt())
 	if !f.Timestamp().Before(c.time) { // only the content type is newer
 		if f.MetaMetadata == nil {
 			return conflict(f.Timestamp())
 		}
 		md, ts, queue = f.MetaMetadata.Clone(), f.MetaMetadata.Timestamp(), nil
+	} else if resp := c.enqueue(f.DataMetadata, md.DeleteAt()); resp != nil {
+		return resp
 	}
 	contentType := c.chooseContentType(f, md, typeTime)
 	if err := c.obj.WriteMetadata(ts, md); err != nil {
@@ -179,7 +181,7 @@ func (c *call) delete(ctx context.Context) *web.Response {
 			return c.commitErrorResponse(err)
 		}
 		row := map[string]string{"X-Timestamp": c.time.Internal()}
-		if resp := c.updateContainers(c.queueUpdates(nil, md.DeleteAt(), 0), http.MethodDelete, row); resp != nil {
+		if resp := c.updateContainers(c.dequeueUpdates(md.DeleteAt(), 0), http.MethodDelete, row); resp != nil {
 			return resp
 		}
 	}

@@ -97,6 +97,9 @@ func (c *call) store(w *diskfile.Writer, size int64) (md, footers diskfile.Metad
 	if want = web.BareETag(strings.TrimSpace(want)); want != "" && !strings.EqualFold(want, w.ETag()) {
 		return nil, nil, web.NewResponse(http.StatusUnprocessableEntity)
 	}
+	if resp := c.enqueue(md, md.DeleteAt()); resp != nil {
+		return nil, nil, resp
+	}
 	resp = c.commit(w, up, md)
 	if resp != nil && resp.Status == http.StatusConflict && c.policy.EC == nil {
 		resp.Header.Set("Etag", `"`+w.ETag()+`"`) // S3 clients get the ETag of a superseded write too
@@ -133,8 +136,8 @@ func (c *call) commit(w *diskfile.Writer, up *upload, md diskfile.Metadata) *web
 	return nil
 }
 
-// finishPut updates the expirer's queue and the containers after an object is stored, and
-// returns the response.
+// finishPut removes the previous row from the expirer's queue and updates the containers after an
+// object is stored, and returns the response.
 func (c *call) finishPut(old priorState, md, footers diskfile.Metadata) *web.Response {
 	var before int64
 	if old.file != nil {
@@ -145,7 +148,7 @@ func (c *call) finishPut(old priorState, md, footers diskfile.Metadata) *web.Res
 		"X-Timestamp": c.time.Internal(), "X-Etag": md[diskfile.KeyETag],
 	}
 	applyOverrides(row, c.joinedHeaders(), footers)
-	if resp := c.updateContainers(c.queueUpdates(md, before, md.DeleteAt()), http.MethodPut, row); resp != nil {
+	if resp := c.updateContainers(c.dequeueUpdates(before, md.DeleteAt()), http.MethodPut, row); resp != nil {
 		return resp
 	}
 	resp := web.NewResponse(http.StatusCreated)

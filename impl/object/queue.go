@@ -10,26 +10,27 @@ import (
 	"apus/impl/queue/expiry"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
+	"apus/impl/web"
 )
 
 // queueType is the content type of a row in the expirer's queue.
 const queueType = "text/plain"
 
-// queueUpdates returns the changes that a write makes to the expirer's queue: it adds a row
-// for newDeleteAt and removes the row for oldDeleteAt. Zero means no expiration. md is the
-// metadata of the body that will expire.
-func (c *call) queueUpdates(md diskfile.Metadata, oldDeleteAt, newDeleteAt int64) []update {
-	if c.boolHeader(swift.BackendReplication) {
-		return nil // the node that received the client's write has updated the queue
+// A write adds the row for its expiration time before it takes effect, and removes the row for the
+// previous time afterwards. A failure in between leaves an extra row, which the expirer discards, and
+// never an expiring object without one. Replication changes no rows: the node that received the
+// client's write has done so.
+
+// enqueue adds the row for deleteAt to the expirer's queue, unless that is zero. md is the metadata of the
+// body that will expire. It returns an error response if the row was neither delivered nor saved in async_pending.
+func (c *call) enqueue(md diskfile.Metadata, deleteAt int64) *web.Response {
+	if deleteAt == 0 || c.boolHeader(swift.BackendReplication) {
+		return nil
 	}
-	var list []update
-	if newDeleteAt != 0 {
-		list = c.enqueue(md, newDeleteAt)
+	if err := c.s.send(c.enqueueUpdates(md, deleteAt)); err != nil {
+		return c.errorResponse(err)
 	}
-	if oldDeleteAt != 0 && oldDeleteAt != newDeleteAt {
-		list = append(list, c.dequeue(oldDeleteAt)...)
-	}
-	return list
+	return nil
 }
 
 // queueUpdate returns an update with the fields that all queue updates share.
@@ -48,10 +49,10 @@ func (c *call) queueUpdate(op string, deleteAt int64) update {
 	return u
 }
 
-// enqueue returns updates for the container servers in X-Delete-At-Host. If the header is
+// enqueueUpdates returns updates for the container servers in X-Delete-At-Host. If the header is
 // absent, other object servers update the queue. If it names no usable server, the row goes to
 // async_pending.
-func (c *call) enqueue(md diskfile.Metadata, deleteAt int64) []update {
+func (c *call) enqueueUpdates(md diskfile.Metadata, deleteAt int64) []update {
 	if _, named := c.Header["X-Delete-At-Host"]; !named {
 		return nil
 	}
@@ -97,11 +98,14 @@ func (c *call) queueContainer(guess string) string {
 	return expiry.FormatTime(n)
 }
 
-// dequeue removes a row through async_pending, unless the proxy assigned the removal to other
-// object servers.
-func (c *call) dequeue(deleteAt int64) []update {
+// dequeueUpdates returns the update that removes the row for oldDeleteAt through async_pending, unless
+// the time is unchanged or the proxy assigned the removal to other object servers. Zero means no expiration.
+func (c *call) dequeueUpdates(oldDeleteAt, newDeleteAt int64) []update {
+	if oldDeleteAt == 0 || oldDeleteAt == newDeleteAt || c.boolHeader(swift.BackendReplication) {
+		return nil
+	}
 	if v := c.Header.Get(swift.BackendCleanExpiringObjectQueue); v != "" && !config.Truth(v) {
 		return nil
 	}
-	return []update{c.queueUpdate(http.MethodDelete, deleteAt)}
+	return []update{c.queueUpdate(http.MethodDelete, oldDeleteAt)}
 }

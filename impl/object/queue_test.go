@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"apus/impl/host"
 )
 
 const (
@@ -156,3 +158,31 @@ func TestQueueIsWaitedFor(t *testing.T) {
 		time.Sleep(10 * time.Second)
 	})
 }
+
+// Whichever disk operation fails, the expiration time that the object ends up with has a row in the queue.
+func checkExpirationKeepsRow(t *testing.T, method string) {
+	queue := func(at string) []string { return []string{"X-Delete-At", at, "X-Delete-At-Host", ""} }
+	for at, done := int64(1), false; !done; at++ {
+		bubble(t, "", func(t *testing.T, n *node) {
+			checkStatus(t, n.put(1, "old", queue(expires)...), 201)
+			d := n.machine.Disk(devices + "/d1")
+			first := d.Ops()
+			d.FailAt(first+at, host.ErrIO)
+			n.do(method, target, "new", append(queue(later), "X-Timestamp", stamp(2), "Content-Type", "a/b")...)
+			if done = d.Ops() < first+at; done {
+				d.FailAt(0, nil)
+			}
+			row := "/" + n.do("HEAD", target, "").Header.Get("X-Delete-At") + "-AUTH_a/c/o"
+			has := func(op string) bool {
+				return slices.ContainsFunc(n.queued(), func(q string) bool { return strings.HasPrefix(q, "pending "+op) && strings.HasSuffix(q, row) })
+			}
+			if !has("PUT") || has("DELETE") {
+				t.Errorf("operation %d: no row %s in %q", at, row, n.queued())
+			}
+		})
+	}
+}
+
+func TestFailedPostLeavesExpirationQueued(t *testing.T) { checkExpirationKeepsRow(t, "POST") }
+
+func TestFailedPutLeavesExpirationQueued(t *testing.T) { checkExpirationKeepsRow(t, "PUT") }

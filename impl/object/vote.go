@@ -144,7 +144,7 @@ func (c *call) deletePromised() *web.Response {
 		before = old.file.Metadata.DeleteAt()
 	}
 	row := map[string]string{"X-Timestamp": c.time.Internal()}
-	if resp := c.updateContainers(c.queueUpdates(nil, before, 0), http.MethodDelete, row); resp != nil {
+	if resp := c.updateContainers(c.dequeueUpdates(before, 0), http.MethodDelete, row); resp != nil {
 		return resp
 	}
 	resp = web.NewResponse(http.StatusNoContent)

@@ -99,7 +99,7 @@ func updateBugs() []Mutant {
 			Edit{"impl/object/post.go", "		\"X-Size\": f.Metadata[diskfile.KeyContentLength], \"X-Content-Type\": contentType,\n",
 				"		\"X-Size\": \"0\", \"X-Content-Type\": contentType,\n"}),
 		mutant("old-expiry-stays-queued", "an object whose expiry time is changed is queued twice (#1741371)", "updates/stale queue",
-			Edit{"impl/object/queue.go", "\tif oldDeleteAt != 0 && oldDeleteAt != newDeleteAt {\n", "\tif oldDeleteAt != 0 && newDeleteAt == 0 {\n"}),
+			Edit{"impl/object/queue.go", " || oldDeleteAt == newDeleteAt || ", " || newDeleteAt != 0 || "}),
 		mutant("removal-not-kept", "a DELETE whose container update fails is not saved in async_pending", "updates/ghost",
 			Edit{"impl/object/update.go", "	if err == nil {\n		err = u.dev.SaveUpdate(", "	if err == nil && u.op != http.MethodDelete {\n		err = u.dev.SaveUpdate("}),
 	}
