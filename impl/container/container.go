@@ -233,7 +233,14 @@ func (s *Server) delete(ctx context.Context, req *web.Request) *web.Response {
 }
 
 func (s *Server) putContainer(ctx context.Context, req *web.Request, c writeRequest) *web.Response {
-	defer s.reservations.release(c.Target, req.Header.Get(merge.Release))
+	token, createOnly := req.Header.Get(merge.Release), req.Header.Get(merge.CreateOnly) != ""
+	defer s.reservations.release(c.Target, token)
+	var right claim
+	if createOnly {
+		if right = s.reservations.claim(c.Target, token); right == claimTaken {
+			return web.NewResponse(http.StatusPreconditionFailed)
+		}
+	}
 	policy := c.policy
 	if policy < 0 {
 		policy = s.Swift.Policies.Default().Index
@@ -247,7 +254,7 @@ func (s *Server) putContainer(ctx context.Context, req *web.Request, c writeRequ
 		return s.Fail(req, err)
 	}
 	update := func(x *broker.ContainerTx) (err error) {
-		result, err = s.putExisting(x, c, policy, meta, req.Header.Get(merge.CreateOnly) != "", req.Header.Get(merge.Release))
+		result, err = s.putExisting(x, c, policy, meta, createOnly, right)
 		return err
 	}
 	err := b.Update(ctx, update)
@@ -270,6 +277,9 @@ func (s *Server) putContainer(ctx context.Context, req *web.Request, c writeRequ
 	if !resp.OK() {
 		return resp
 	}
+	if createOnly {
+		s.reservations.setCreated(c.Target, token)
+	}
 	if len(meta) > 0 {
 		s.updateSyncStore(ctx, b, req)
 	}
@@ -288,13 +298,13 @@ type outcome struct {
 // putExisting applies a PUT to a container that has a database. A deleted container may be
 // recreated with another policy. fresh means that a majority has shown that the container does
 // not exist, so this replica's state belongs to an earlier container of that name. That holds only
-// while the reservation with the token does; otherwise another request may have created the container.
-func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, meta broker.Metadata, fresh bool, token string) (outcome, error) {
+// while the reservation does; otherwise another request may have created the container.
+func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, meta broker.Metadata, fresh bool, right claim) (outcome, error) {
 	info, err := x.Info()
 	if err != nil {
 		return outcome{}, err
 	}
-	if fresh && !info.Deleted() && c.at != info.PutTimestamp && !s.reservations.holds(c.Target, token) {
+	if fresh && !right.allows(info, c.at) {
 		return outcome{http.StatusPreconditionFailed, nil}, nil
 	}
 	fresh = fresh && c.at.After(info.PutTimestamp)

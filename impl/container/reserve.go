@@ -23,6 +23,8 @@ type reservations struct {
 	writers map[server.Target]*writers
 	// released holds the last released token, so that a late HEAD does not reserve again.
 	released recent[string]
+	// created holds the token of the last creation. A timestamp does not identify its request.
+	created recent[string]
 	// deleted holds recently deleted containers, so that rows for other containers need no
 	// database read.
 	deleted recent[bool]
@@ -59,8 +61,7 @@ func (r *reservations) reserve(ctx context.Context, t server.Target, token strin
 		r.mu.Unlock()
 		return v != nil && v.token == token && v.granted.Load()
 	}
-	v := &reservation{token: token, toDelete: toDelete, done: make(chan struct{})}
-	r.held[t], v.expiry = v, time.AfterFunc(merge.Lease, func() { r.release(t, token) })
+	v := r.addLocked(t, token, toDelete)
 	w := r.writers[t]
 	if w == nil || !toDelete {
 		v.granted.Store(true)
@@ -83,6 +84,13 @@ func (r *reservations) reserve(ctx context.Context, t server.Target, token strin
 	return false
 }
 
+// addLocked adds a reservation that is not granted yet.
+func (r *reservations) addLocked(t server.Target, token string, toDelete bool) *reservation {
+	v := &reservation{token: token, toDelete: toDelete, done: make(chan struct{})}
+	r.held[t], v.expiry = v, time.AfterFunc(merge.Lease, func() { r.release(t, token) })
+	return v
+}
+
 func (r *reservations) release(t server.Target, token string) {
 	if token == "" {
 		return
@@ -97,12 +105,45 @@ func (r *reservations) release(t server.Target, token string) {
 	}
 }
 
-// holds reports whether a reservation still stands. It may have expired, or been lost in a restart.
-func (r *reservations) holds(t server.Target, token string) bool {
+// A claim is the right of a create-only PUT to change a replica.
+type claim int
+
+const (
+	claimHeld   claim = iota // the reservation still stands
+	claimLost                // it has expired or was lost in a restart, or this server never granted it
+	claimTaken               // another request has the reservation, and may have found the container missing
+	claimRepeat              // the PUT has already been applied
+)
+
+// claim returns the right of the create-only PUT with the token. Unless another request has the
+// reservation, none can get it and read the container's state until the PUT releases the token.
+func (r *reservations) claim(t server.Target, token string) claim {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v := r.held[t]
-	return v != nil && v.token == token
+	switch v := r.held[t]; {
+	case token == "":
+	case r.created.get(t) == token:
+		return claimRepeat
+	case v == nil:
+		r.addLocked(t, token, false)
+	case v.token != token:
+		return claimTaken
+	case v.granted.Load():
+		v.expiry.Reset(merge.Lease)
+		return claimHeld
+	}
+	return claimLost
+}
+
+// allows reports whether a PUT with the timestamp at may change an existing database.
+func (c claim) allows(info *broker.ContainerInfo, at swift.Timestamp) bool {
+	return c == claimHeld || info.Deleted() || c == claimRepeat && at == info.PutTimestamp
+}
+
+func (r *reservations) setCreated(t server.Target, token string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.created.set(t, token)
 }
 
 func (r *reservations) wasReleased(t server.Target, token string) bool {

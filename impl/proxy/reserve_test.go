@@ -93,6 +93,36 @@ func TestCreationThatLostItsReservationChangesNothing(t *testing.T) {
 	require.Equal(t, 202, a.create(t, "/c", "bob"))
 }
 
+// createOn sends the PUT of a creation to the primaries, and returns their statuses.
+func createOn(t testing.TB, rs []replica, user string, at int) (statuses []int) {
+	for _, r := range rs[:3] {
+		statuses = append(statuses, r.send(t, "PUT", "", "", "X-Timestamp", stamp(at), merge.CreateOnly, "true", merge.Release, user, owner, user).status)
+	}
+	return statuses
+}
+
+// Bob's reservation has been lost, and Alice has reserved the container and found it missing.
+func TestCreationThatLostItsReservationYieldsToTheHolder(t *testing.T) {
+	rs := start(t).replicas(t, "/c")
+	for _, r := range rs[:3] {
+		require.Equal(t, merge.Granted, r.send(t, "HEAD", "", "", merge.ReserveToCreate, "alice").header.Get(merge.Reservation))
+	}
+	require.Equal(t, []int{412, 412, 412}, createOn(t, rs, "bob", 1))
+	require.Equal(t, []int{201, 201, 201}, createOn(t, rs, "alice", 2))
+	require.Equal(t, []string{"alice", "alice", "alice"}, owners(t, rs))
+}
+
+// Proxies whose clocks are behind the last deletion choose the same timestamp.
+func TestCreationWithTheSameTimestampIsNoRepetition(t *testing.T) {
+	rs := start(t).replicas(t, "/c")
+	require.Equal(t, []int{201, 201, 201}, createOn(t, rs, "alice", 1))
+	for range 2 {
+		require.Equal(t, []int{412, 412, 412}, createOn(t, rs, "bob", 1))
+	}
+	require.Equal(t, []int{202, 202, 202}, createOn(t, rs, "alice", 1))
+	require.Equal(t, []string{"alice", "alice", "alice"}, owners(t, rs))
+}
+
 func TestOutdatedDeleteChangesNothing(t *testing.T) {
 	a := start(t)
 	rs := a.container(t, "/c", owner, "alice")

@@ -20,7 +20,8 @@ const (
 
 	// CreateOnly marks a container PUT that must not change an existing container. The proxy responds
 	// with 202 if there is one. Otherwise servers discard any metadata of an earlier container. A server that
-	// has a live container and no longer holds the reservation responds with 412 instead.
+	// has a live container and no longer holds the reservation responds with 412 instead, as does one
+	// that holds the reservation of another request.
 	CreateOnly = "X-Backend-Create-Only"
 
 	// RequireContainer marks an object PUT, and its row, that must not bring back a deleted container.
