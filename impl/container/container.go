@@ -82,6 +82,10 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 		methods[caspaxos.MethodVote] = s.vote
 	}
 	s.SetMethods(methods, s.replication.Serve)
+	if !sw.Policies.HasStrong() {
+		s.AddUnlistedMethod(quorum.MethodExport, s.export)
+		s.AddUnlistedMethod(quorum.MethodImport, s.importState)
+	}
 	return s, nil
 }
 

@@ -24,7 +24,8 @@ import (
 	"apus/impl/web"
 )
 
-// This file serves the requests of strongly consistent policies; see package quorum.
+// This file serves the requests of strongly consistent policies; see package quorum. Export and
+// import also serve info.RequireStableRows, in any policy.
 
 // votersOf returns the voting state of the device in a request's path, and the partition.
 func (s *Server) votersOf(req *web.Request) (d voters.Device, partition string, errResp *web.Response) {

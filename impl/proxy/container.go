@@ -90,7 +90,7 @@ func readContainer(c *call) *web.Response {
 		resp.Discard()
 		return denial
 	}
-	if allRows && resp.OK() && (strong || inShards(resp.Header) || isSharded(dbState) || dbState == "collapsed") {
+	if allRows && resp.OK() && (strong || inShards(resp.Header) || isSharded(dbState) || dbState == "collapsed" || info.RequiresStableRows(c.req)) {
 		if head == nil || !head.listAgreed(resp) {
 			resp = c.listShards(resp)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -347,4 +348,41 @@ func TestMajorityReadReportsUnavailablePrimary(t *testing.T) {
 	got := a.do(t, "HEAD", "/c/o", nil, majority...)
 	require.Equal(t, 404, got.status)
 	require.NotEmpty(t, got.header.Get(info.Incomplete))
+}
+
+// A row that a stable listing has shown survives the failure of the only replica that had it.
+func TestStableListingWritesRowsBack(t *testing.T) {
+	a := start(t)
+	stable := append([]string{info.StableRowsHeader, "true"}, majority...)
+	rs := a.container(t, "/c")
+	rs[0].write(t, "PUT", "/o", 2)
+	a.setDown(rs[2])
+	require.Equal(t, "o", listedNames(t, a.do(t, "GET", "/c?format=json", nil, stable...)))
+	a.setDown(rs[0])
+	require.Equal(t, "o", listedNames(t, a.do(t, "GET", "/c?format=json", nil, majority...)))
+
+	rs[0].write(t, "PUT", "/p", 3)
+	f := func(_ string, req *web.Request) *web.Response {
+		if req.Method == quorum.MethodImport {
+			return web.NewResponse(http.StatusInsufficientStorage)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	require.Equal(t, 503, a.do(t, "GET", "/c?format=json&prefix=p", nil, stable...).status)
+	require.Equal(t, "o", listedNames(t, a.do(t, "GET", "/c?format=json&prefix=o", nil, stable...)), "a majority has this row")
+
+	a.emulatePython(true)
+	require.Equal(t, "o", listedNames(t, a.do(t, "GET", "/c?format=json&prefix=o", nil, stable...)))
+}
+
+func TestStableListingAtEachStageOfSharding(t *testing.T) {
+	for name, prepare := range shardingStages() {
+		t.Run(name, func(t *testing.T) {
+			s := startStages(t)
+			prepare(t, s)
+			got := s.do(t, "GET", "/root", nil, append([]string{info.StableRowsHeader, "true"}, majority...)...)
+			require.Equal(t, "a b y z", listedNames(t, got))
+		})
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
@@ -44,11 +45,17 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 	if required && len(results) == 0 {
 		return nil, fmt.Errorf("no node has responded with a replica of %s", p)
 	}
-	pages, plain, err := parsePages(results)
+	stable := info.RequiresStableRows(l.req)
+	pages, plain, err := parsePages(results, stable)
 	if err == nil && len(plain) > 0 && len(pages) < poll.Majority() {
 		var more []merge.Page
 		more, err = l.plainPages(poll, name, plain, want)
 		pages = append(pages, more...)
+	} else if err == nil && stable {
+		results = slices.DeleteFunc(results, isPlain)
+		l.mu.Lock()
+		l.voted, l.differ = append(l.voted, votedPages{poll, results, slices.Clone(pages)}), true
+		l.mu.Unlock()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", p, err)
@@ -56,15 +63,19 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 	return pages, nil
 }
 
-// parsePages decodes the results that are pages, and returns the others. It skips rows that it has seen.
-func parsePages(results []fanout.Result) (pages []merge.Page, plain []fanout.Result, err error) {
+// isPlain reports whether a server has responded to a request for a page with an ordinary listing.
+func isPlain(a fanout.Result) bool { return a.Header.Get(merge.PageHeader) == "" }
+
+// parsePages decodes the results that are pages, and returns the others. Unless allRows is set, it skips
+// rows that it has seen.
+func parsePages(results []fanout.Result, allRows bool) (pages []merge.Page, plain []fanout.Result, err error) {
 	for i, a := range results {
-		if a.Header.Get(merge.PageHeader) == "" {
+		if isPlain(a) {
 			plain = append(plain, a)
 			continue
 		}
 		seen := slices.ContainsFunc(results[:i], func(b fanout.Result) bool { return merge.SameRows(a.Body, b.Body) })
-		page, err := merge.ParsePage(a.Body, !seen)
+		page, err := merge.ParsePage(a.Body, allRows || !seen)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -41,7 +41,8 @@ type shardedListing struct {
 	retiredAfter time.Time
 	majority     bool // a majority of the primaries of each database must respond
 
-	// strong makes the listing strongly consistent. It then keeps the pages of a round for the write-back.
+	// strong makes the listing strongly consistent. It then keeps the pages of a round for the write-back,
+	// as does a listing with info.RequireStableRows.
 	strong bool
 	mu     sync.Mutex
 	voted  []votedPages

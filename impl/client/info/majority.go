@@ -13,6 +13,8 @@ import (
 const (
 	// MajorityHeader is the header that RequireMajority sets in addition to X-Newest.
 	MajorityHeader = "X-Backend-Heard-Most"
+	// StableRowsHeader is the header that RequireStableRows adds to those of RequireMajority.
+	StableRowsHeader = "X-Backend-Stable-Rows"
 	// Unconfirmed marks the response to an account or container HEAD that no majority of the primaries
 	// supports.
 	Unconfirmed = "X-Backend-Unconfirmed"
@@ -38,6 +40,17 @@ func RequireMajority(r *web.Request) {
 
 // RequiresMajority reports whether RequireMajority was called on r.
 func RequiresMajority(r *web.Request) bool { return config.Truth(r.Header.Get(MajorityHeader)) }
+
+// RequireStableRows makes a container listing a majority read whose rows every later majority read also
+// finds: the proxy writes back those that only a minority of the replicas has, or responds with 503.
+// Rows on Python Swift's container servers are listed but not written back.
+func RequireStableRows(r *web.Request) {
+	RequireMajority(r)
+	r.Header.Set(StableRowsHeader, "true")
+}
+
+// RequiresStableRows reports whether RequireStableRows was called on r.
+func RequiresStableRows(r *web.Request) bool { return config.Truth(r.Header.Get(StableRowsHeader)) }
 
 // InheritMajority makes sub a majority read if r is one.
 func InheritMajority(sub, r *web.Request) {

@@ -70,6 +70,10 @@ func (b *Base) SetMethods(methods map[string]Method, replicate Replicate) {
 	b.allow = strings.Join(names, ", ")
 }
 
+// AddUnlistedMethod adds a method that the Allow header omits, so that it stays the same as Swift's.
+// Call it after SetMethods.
+func (b *Base) AddUnlistedMethod(name string, method Method) { b.methods[name] = method }
+
 // Devices returns the directory that holds the device directories.
 func (b *Base) Devices() string { return b.devices.Root }
 

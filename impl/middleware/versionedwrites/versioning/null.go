@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -24,6 +25,9 @@ import (
 // A key has one null version. If a failure leaves several, it is the plain object, else the one
 // that the link leads to, else the newest. The others are hidden until the next write or deletion
 // of the null version removes them.
+//
+// Only its row leads to a null version in the versions container, and a row in async_pending is in no
+// listing. A write therefore replaces the plain object or the link only after confirmNullRow.
 
 const (
 	nullParameter = ";swift_null_version="
@@ -67,17 +71,23 @@ func (e entry) takeNull(id string) (null bool) {
 	return null
 }
 
+// isNull reports whether the version that is stored under id with header h is a null version.
+func isNull(h http.Header, id string) bool {
+	_, nullObject := cutNull(h.Get(listingType), id)
+	_, nullMarker := cutNull(h.Get(listingEtag), id)
+	return nullObject || nullMarker
+}
+
 // setVersionIDs sets the id headers of a stored version and removes the filter's internal
 // markers from h.
 func (o *objectRequest) setVersionIDs(h http.Header, id string) {
-	_, nullObject := cutNull(h.Get(listingType), id)
-	_, nullMarker := cutNull(h.Get(listingEtag), id)
+	null := isNull(h, id)
 	if strings.Contains(h.Get(listingType), nullParameter) {
 		h.Del(listingType)
 	}
 	h.Del(tentativeHeader)
 	h.Set(StoredHeader, id)
-	if o.s3() && (nullObject || nullMarker) {
+	if o.s3() && null {
 		id = nullVersion
 	}
 	h.Set(versionHeader, id)
@@ -93,6 +103,26 @@ func (o *objectRequest) listNulls(ctx context.Context) (ids []swift.Timestamp, e
 		}
 	}
 	return ids, list.errResp
+}
+
+// confirmNullRow returns 503 unless every later listNulls finds the null version that has just been
+// stored under id.
+func (o *objectRequest) confirmNullRow(ctx context.Context, id swift.Timestamp) *web.Response {
+	name := versionName(o.path.Object, id)
+	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
+	req.SetQuery(url.Values{"prefix": {name}})
+	info.RequireStableRows(req)
+	list := o.newRowIterator(req, "", 1)
+	if row := list.peek(ctx); list.errResp != nil || row != nil && row.key() == name && row.takeNull(id.Internal()) {
+		return list.errResp
+	}
+	// No row is needed if a concurrent request has deleted it, or archived it again through the Swift API.
+	head := o.head(ctx, id)
+	head.Discard()
+	if head.Status == http.StatusNotFound && head.Header.Get(swift.BackendTimestamp) != "" || head.OK() && !isNull(head.Header, id.Internal()) {
+		return nil
+	}
+	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
 // chooseNull returns the id of the key's null version, given those in the versions container,

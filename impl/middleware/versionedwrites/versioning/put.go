@@ -77,6 +77,9 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 	if superseded { // by an earlier copy or a tombstone, and the object may still be current
 		cur, _, errResp = o.archive(ctx, false)
 	}
+	if errResp == nil && cur.plain && o.s3() {
+		errResp = o.confirmNullRow(ctx, cur.id)
+	}
 	return cur, errResp
 }
 
@@ -312,6 +315,11 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 		return errResp
 	}
 	ctx = context.WithoutCancel(ctx) // otherwise the marker could be the newest version of an object that still exists
+	if null {
+		if errResp := o.confirmNullRow(ctx, id); errResp != nil {
+			return errResp
+		}
+	}
 	resp := o.next.Serve(ctx, o.req)
 	lost := resp.Status == http.StatusConflict
 	switch {
