@@ -44,21 +44,23 @@ func (x *execution) list() Result {
 		return refusal
 	}
 	var all []Entry
-	refuted := false
+	refuted, prefixes := false, map[string]bool{}
 	for _, name := range x.keys {
-		if !strings.HasPrefix(name, x.Query.Prefix) {
+		shown := x.Query.page([]Entry{{Key: name}})
+		if len(shown) == 0 || prefixes[shown[0].Key] { // the key makes no difference
 			continue
 		}
 		v, ok := x.state().Keys[name].Object()
 		if !refuted { // further choices cannot help then, and there are exponentially many
 			v, ok = x.object(anyReplica, name)
 		}
+		label := shown[0].Key
 		if ok = ok && !(x.expired(v) && !x.maybe()); ok {
-			all = append(all, x.entry(name, v))
+			all, prefixes[label] = append(all, x.entry(name, v)), true
 		}
-		if got := x.Result.Listing; got != nil && x.Query.Delimiter == "" && x.Query.After == "" {
-			i := slices.IndexFunc(got.Entries, func(e Entry) bool { return e.Key == name })
-			refuted = refuted || ok != (i >= 0) || ok && !x.entry(name, v).matches(got.Entries[i])
+		if got := x.Result.Listing; got != nil {
+			i := slices.IndexFunc(got.Entries, func(e Entry) bool { return e.Key == label })
+			refuted = refuted || ok && i < 0 || label == name && i >= 0 && !(ok && x.entry(name, v).matches(got.Entries[i]))
 		}
 	}
 	return listing(x.Query.page(all))

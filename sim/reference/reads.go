@@ -207,7 +207,7 @@ func (x *execution) selectBytes(o object) Result {
 		switch {
 		case len(text) == 0:
 			return unspecified()
-		case want.First >= len(text):
+		case want.of(text) == "" && x.SecondRange.of(text) == "":
 			return status(http.StatusRequestedRangeNotSatisfiable)
 		}
 		r.Status, text = http.StatusPartialContent, want.of(text)

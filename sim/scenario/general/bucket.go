@@ -29,9 +29,8 @@ type bucket struct {
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
 	// such a write may have lost power before it updated the container, or was assigned no update.
 	failedOnMajority []string
-	// unqueued holds the keys of failed uploads whose expiry time may be missing from the expirer's queue. As in
-	// Swift, a node updates the queue after it has stored the object, and all nodes may lose power in between.
-	// With erasure coding, the nodes that have stored it may also not be those that were to update the queue.
+	// unqueued holds the keys of failed uploads whose expiry time may be missing from the expirer's queue.
+	// With erasure coding, the nodes that have stored one may not be those that were to update the queue.
 	unqueued []string
 	traps    map[int]*message.Trap
 	history  []string
@@ -62,6 +61,9 @@ func (r *run) addBucket(stream string) *bucket {
 	b.generator.queue, b.generator.racing = b.generator.setUp(), r.mode == calm
 	if b.generator.lossy = lossy; lossy && !b.generator.has(largeObjects) && !b.generator.has(symlinks) && rng.IntN(2) == 0 {
 		b.generator.keys = allKeys()
+	}
+	if lossy && !b.generator.has("buckets") { // that feature needs an empty bucket
+		b.generator.maxSingleUse = phases * turnsPerPhase
 	}
 	b.generator.limited, b.generator.checksums = []reference.User{reference.Excluded}, true
 	if r.mode != exhaustive && slices.Contains(limitedBuckets(), b.Name) { // that mode repeats a script on further buckets
@@ -279,7 +281,7 @@ func (b *bucket) readBack(ctx context.Context) {
 	for _, s := range slices.Sorted(maps.Keys(g.changed)) {
 		b.read(ctx, reference.Op{Kind: reference.GetSetting, Setting: s})
 	}
-	for _, key := range g.keys {
+	for _, key := range g.usedKeys() {
 		b.read(ctx, reference.Op{Kind: reference.Get, Key: key})
 		if b.isMirrored() {
 			b.readFrom(ctx, b.Mirror(), reference.Op{Kind: reference.Get, Swift: true, Key: key})

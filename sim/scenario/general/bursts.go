@@ -1,6 +1,7 @@
 package general
 
 import (
+	"fmt"
 	"slices"
 
 	"apus/impl/daemon"
@@ -9,21 +10,29 @@ import (
 )
 
 // diverge draws some writes of one key, of which different replicas miss different ones. Repair and
-// later requests then meet replicas that each have a part of the truth.
+// later requests then meet replicas that each have a part of the truth. The key is mostly a new one that no
+// later write touches, so that its replicas still differ when the daemons come.
 func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 	g.focus = pick(g.rng, g.keys...)
+	writes := 2 + g.rng.IntN(3)
+	if len(g.singleUse) < g.maxSingleUse && g.state.Exists && len(g.queue) == 0 && !g.oneIn(4) {
+		g.focus, writes = fmt.Sprint("s/", len(g.singleUse)), writes+1
+		g.singleUse = append(g.singleUse, g.focus)
+		defer func() { g.focus = g.keys[0] }()
+	}
+	key := g.focus
 	changes := func(op reference.Op) []string {
-		if op.Kind.Reads() || op.Key != g.focus && op.Key != "" || g.after(g.state, op).Equal(g.state) {
+		if op.Kind.Reads() || op.Key != key && op.Key != "" || g.after(g.state, op).Equal(g.state) {
 			return nil
 		}
 		class := string(op.Kind) + op.IfNoneMatch
 		return repeat(class, map[reference.Kind]int{reference.Post: 3, reference.Put: 2}[op.Kind])
 	}
-	for range 2 + g.rng.IntN(3) {
+	for range writes {
 		if !g.state.Exists || len(g.queue) > 0 {
 			break
 		}
-		s := g.number(g.byClass(func() reference.Op { return g.operation(false) }, changes))
+		s := g.number(g.byClass(func() reference.Op { g.focus = key; return g.operation(false) }, changes))
 		if g.predict(s.Op); !s.Kind.Reads() && !g.oneIn(3) {
 			s.fault = g.loss(s.Op, faults)
 		}

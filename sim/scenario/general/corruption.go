@@ -16,7 +16,7 @@ import (
 func (b *bucket) readCorrupt(ctx context.Context, meanwhile func()) {
 	g, r := b.generator, b.run
 	verified := r.blockChecksums && !r.outages.hasHad("disk-full")
-	for _, key := range g.keys {
+	for _, key := range g.usedKeys() {
 		whole := pick(g.rng, nil, &reference.Range{Last: 1 << 20})
 		for range 2 * replicas {
 			v := g.current(key)

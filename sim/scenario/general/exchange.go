@@ -146,7 +146,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
 		}
-		if rec.ExpiresAfter > 0 && rec.Kind != reference.Post && rec.Result.Indefinite() && (e.bucket.generator.cfg.Coded || r.outages.blackedOut(since)) {
+		if rec.ExpiresAfter > 0 && rec.Kind != reference.Post && rec.Result.Indefinite() && e.bucket.generator.cfg.Coded {
 			e.bucket.unqueued = append(e.bucket.unqueued, rec.Key)
 		}
 		e.bucket.created = e.bucket.created || rec.Kind == reference.CreateBucket && rec.Result.OK()

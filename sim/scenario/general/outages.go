@@ -13,6 +13,7 @@ import (
 	"apus/impl/event"
 	"apus/sim/cluster"
 	"apus/sim/reference"
+	"apus/sim/scenario/harness"
 )
 
 // outage is a fault that begins in the turn from, and ends before the turn to.
@@ -53,6 +54,24 @@ func (r *run) blackout(ctx context.Context, mode string) error {
 	err = errors.Join(err, r.cluster.AwaitReady(ctx, time.Minute))
 	cut.to = r.world.Now()
 	time.Sleep(2 * suppressionTime)
+	return err
+}
+
+// idleBlackout is a blackout while no request is in progress. Every update in async_pending has then been
+// acknowledged, and must survive.
+func (r *run) idleBlackout(ctx context.Context, mode string) error {
+	before, _ := harness.AsyncPendings(r.cluster) // a device that has failed holds none
+	if err := r.blackout(ctx, mode); err != nil || r.outages.hasHad("disk-") {
+		return err
+	}
+	after, err := harness.AsyncPendings(r.cluster)
+	r.report.Checks++
+	for line := range strings.Lines(before) {
+		if !strings.Contains(after, line) {
+			r.violate("copies/lost", "", "a power cut has removed the queued container update %s", strings.TrimSpace(line))
+			break
+		}
+	}
 	return err
 }
 
@@ -123,11 +142,6 @@ func (o *outages) health(since time.Duration) (worst reference.Health) {
 
 func (o *outages) interrupted(since time.Duration) bool {
 	return slices.ContainsFunc(o.since(since), func(p *period) bool { return p.interrupts })
-}
-
-// blackedOut reports whether all nodes have lost power at once since a time.
-func (o *outages) blackedOut(since time.Duration) bool {
-	return slices.ContainsFunc(o.since(since), func(p *period) bool { return p.interrupts && p.Kind == "power-cut" })
 }
 
 func (o *outages) apply(ctx context.Context, out outage) error {

@@ -260,6 +260,9 @@ func (r *run) cutPower(ctx context.Context, p *phase, turn int, before bool) err
 	if !ok || before != (at < 0 || turn == turnsPerPhase) || !r.part(p, "turn %d: all nodes lose power", turn) {
 		return nil
 	}
+	if before {
+		return r.idleBlackout(ctx, p.cutMode)
+	}
 	time.Sleep(at)
 	return r.blackout(ctx, p.cutMode)
 }

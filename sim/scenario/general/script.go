@@ -49,8 +49,11 @@ type generator struct {
 	cfg      reference.Config
 	features []*feature
 	keys     []string
-	state    *reference.Bucket
-	steps    int
+	// singleUse holds further keys, each of which gets one burst of writes. There are at most maxSingleUse.
+	singleUse    []string
+	maxSingleUse int
+	state        *reference.Bucket
+	steps        int
 	// focus is the key of the round.
 	focus string
 	// last is the feature of the previous operation.
@@ -92,6 +95,8 @@ func newGenerator(rng *rand.Rand, cfg reference.Config, features []*feature) *ge
 }
 
 func allKeys() []string { return []string{"a", "a/b", "d/1", "d/2", "d/ü +%2F&"} }
+
+func (g *generator) usedKeys() []string { return slices.Concat(g.keys, g.singleUse) }
 
 func (g *generator) has(name string) bool {
 	return slices.ContainsFunc(g.features, func(f *feature) bool { return f.name == name })
@@ -293,7 +298,7 @@ func (g *generator) episode(faults []message.Fault) []round {
 
 // cleanUp returns rounds that delete some of the current objects, while one replica misses a write.
 func (g *generator) cleanUp(faults []message.Fault) (rounds []round) {
-	for _, key := range g.keys {
+	for _, key := range g.usedKeys() {
 		op := g.modified(g.maybeVersion(reference.Op{Kind: reference.Delete, Key: key}, key))
 		if g.current(key).Step == 0 || op.Kind == "" || g.has(largeObjects) || g.oneIn(3) {
 			continue

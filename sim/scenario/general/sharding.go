@@ -33,6 +33,7 @@ func (*sharding) adapt(g *generator) {
 	if !g.has(largeObjects) && !g.has(symlinks) {
 		g.keys = allKeys()
 	}
+	g.maxSingleUse /= 4 // each shard makes the repair more costly
 }
 
 func (t *sharding) daemons() []daemon.Kind {
