@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -78,8 +79,10 @@ func compareRow(rec *Record, row *Row) (kind, text string) {
 	if target := rec.Metadata["X-Object-Sysmeta-Symlink-Target-Etag"]; target != "" && strings.HasPrefix(row.ETag, target) && strings.Contains(row.ETag, "; slo_etag=") {
 		want = target // the link that completes a large object is listed with the ETag of its manifest
 	}
-	if row.Size != rec.Size || strings.TrimSpace(etag) != want || mediaType(row.Type) != mediaType(rec.Metadata["Content-Type"]) ||
-		model.ValueOfType(row.Type) != model.ValueOfType(rec.Metadata["Content-Type"]) {
+	// As in Swift, an override outlasts a POST that changes the content type.
+	wantType := cmp.Or(rec.Metadata["X-Object-Sysmeta-Container-Update-Override-Content-Type"], rec.Metadata["Content-Type"])
+	if row.Size != rec.Size || strings.TrimSpace(etag) != want || mediaType(row.Type) != mediaType(wantType) ||
+		model.ValueOfType(row.Type) != model.ValueOfType(wantType) {
 		return "wrong", fmt.Sprintf("the row on %s has %d bytes, %s, %s; the object has %d bytes, %s, %s",
 			row.Device, row.Size, row.ETag, row.Type, rec.Size, rec.MD5, rec.Metadata["Content-Type"])
 	}

@@ -83,6 +83,11 @@ func (f *Fault) counts(req *web.Request) bool {
 	return !f.Writes || req.Method != http.MethodGet && req.Method != http.MethodHead
 }
 
+// Harmless reports whether the fault alone leaves a request a quorum.
+func (f Fault) Harmless() bool {
+	return f.Effect == Hold || f.Effect == Observe || f.Replicas == 1 && f.Effect != FailAll
+}
+
 func (f Fault) String() string {
 	where := map[int]string{0: "between filters", 1: "on one replica", All: "on all replicas"}[f.Replicas]
 	if where == "" {

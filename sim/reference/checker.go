@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -82,11 +83,14 @@ const maxLease = 6 * time.Minute
 // Limits of the search.
 const (
 	maxStates     = 300
-	maxViews      = 1_000 // of one read
-	maxExecutions = 6_000 // in one round
+	maxViews      = 1_000  // of one read
+	maxExecutions = 20_000 // in one round
 )
 
 const tooComplex = Undefined("too many ways to explain a round")
+
+// ErrSkipped is the error for a round of reads that has too many explanations to be checked.
+var ErrSkipped = errors.New("reads with too many explanations")
 
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
@@ -119,7 +123,7 @@ func (c *Checker) IDOf(key string, step int) (string, bool) {
 }
 
 // Check takes a round of requests, all of which began after those of earlier rounds had ended.
-// It returns a [*Violation], an [Undefined] or nil. After an error the checker must not be used.
+// It returns a [*Violation], an [Undefined], [ErrSkipped] or nil. After the first two the checker must not be used.
 func (c *Checker) Check(round ...*Record) error {
 	if c.enablesDuringWrites(round) {
 		return Undefined("versioning is enabled during two writes of one key")
@@ -148,6 +152,8 @@ func (c *Checker) Check(round ...*Record) error {
 		s.extend([]*Bucket{b}, round)
 	}
 	switch {
+	case s.undefined == tooComplex && !slices.ContainsFunc(round, func(r *Record) bool { return !r.Kind.Reads() }) && !slices.ContainsFunc(c.states, isUnfinished):
+		return ErrSkipped
 	case s.undefined != "":
 		return s.undefined
 	case len(s.states) == 0:
@@ -204,6 +210,11 @@ func (c *Checker) note(r *Record, round []*Record) {
 func isEmpty(b *Bucket) bool        { return len(b.Keys) == 0 }
 func hasOnlyUploads(b *Bucket) bool { return isEmpty(b) && len(b.Uploads) > 0 }
 func hasKeys(b *Bucket) bool        { return !isEmpty(b) }
+
+// isUnfinished reports whether a read may change the state, by finishing a write.
+func isUnfinished(b *Bucket) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(b.Keys)), Key.unfinished)
+}
 
 // hasOnlyQueuedRows reports whether a bucket has objects, none of which a container server must know. As in
 // Swift, the servers then accept its deletion.
@@ -451,6 +462,19 @@ func Predict(cfg Config, b *Bucket, r Record) *Bucket {
 	return predict(cfg, b, r, success().with(VersionID, fmt.Sprint("#", r.Step)))
 }
 
+// Prediction returns one of the states that the bucket can be in, with version IDs like those of [Predict].
+func (c *Checker) Prediction() *Bucket {
+	b := c.states[0].clone()
+	for name, k := range c.states[0].Keys {
+		for _, v := range k.Versions {
+			if !isNull(v) {
+				b.updateVersion(name, v.Step, func(v *Version) { v.ID = fmt.Sprint("#", v.Step) })
+			}
+		}
+	}
+	return b
+}
+
 func predict(cfg Config, b *Bucket, r Record, result Result) *Bucket {
 	r.Result = result
 	x := &execution{Record: &r, choices: new(choices), Checker: &Checker{Config: cfg, keys: slices.Sorted(maps.Keys(b.Keys))}, trail: []*Bucket{b}}
@@ -462,7 +486,7 @@ func predict(cfg Config, b *Bucket, r Record, result Result) *Bucket {
 func (x *execution) run() Result {
 	got := x.Result
 	x.indefinite = got.Indefinite()
-	if x.indefinite && (x.Kind.Reads() || x.maybe()) {
+	if x.indefinite && (x.Kind.Reads() || x.Effect == Discarded || x.Effect == Unknown && x.maybe()) {
 		return unspecified() // it never arrived
 	}
 	if x.User == TempURL && got.Status == http.StatusUnauthorized && (x.Interrupted || x.Health == Degraded) {

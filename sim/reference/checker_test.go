@@ -16,6 +16,7 @@ type event struct {
 	value    int // the step whose content a GET has returned
 	listing  *Listing
 	health   Health
+	effect   Effect
 	overlaps bool // the previous event
 	converge bool // before it
 }
@@ -30,7 +31,7 @@ func verdict(t *testing.T, events []event) string {
 		if e.converge {
 			c.Converged()
 		}
-		r := &Record{Op: e.op, Start: now, End: now.Add(time.Second), Health: e.health, Interrupted: e.status == 503}
+		r := &Record{Op: e.op, Start: now, End: now.Add(time.Second), Health: e.health, Effect: e.effect, Interrupted: e.status == 503}
 		r.Step, r.Size, r.Result = i+1, size, Result{Status: e.status, Listing: e.listing, Fields: map[Field]string{}}
 		r.Result.with(VersionID, fmt.Sprint("v", i+1)).with(ETag, Generate(i+1, size).MD5)
 		if e.op.Kind == Complete {
@@ -90,6 +91,8 @@ func TestHistories(t *testing.T) {
 		{"404 after a fault", "missing", []event{create, impaired, {op: get, status: 404}}},
 		{"a failed write that comes and goes", "", []event{create, put, failed, read(3), read(2), agreed(read(3))}},
 		{"a failed write that goes after repair", "content", []event{create, put, failed, agreed(read(3)), read(2)}},
+		{"a discarded write that is visible", "content", []event{create, put, {op: put.op, status: 503, effect: Discarded}, read(3)}},
+		{"a stored write that repair loses", "content", []event{create, put, {op: put.op, status: 503, effect: Stored}, read(2), agreed(read(2))}},
 		{"a refused write that is visible", "content", []event{create, put, {op: ifAbsent, status: 412}, read(3)}},
 		{"a deleted object", "resurrected", []event{create, put, remove("", 204), read(2)}},
 		{"an error without a fault", "unavailable", []event{create, put, {op: get, status: 500}}},

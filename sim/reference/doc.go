@@ -17,6 +17,7 @@
 //
 // A refused request changes nothing. A request without a definite outcome, such as one that got
 // 503, can stop before each of its writes. It leaves several states, among which later reads decide.
+// If the storage servers were observed, [Record.Effect] can decide at once.
 //
 // A rule applies its writes to the true state, but decides on a view, which can be older:
 //

@@ -61,7 +61,7 @@ func (x *execution) state() *Bucket { return x.trail[len(x.trail)-1] }
 
 // commit performs one atomic write, unless the request has failed by now.
 func (x *execution) commit(write func(*Bucket)) {
-	stoppable := x.indefinite && !(x.Abandoned && x.begun)
+	stoppable := x.indefinite && x.Effect != Stored && !(x.Abandoned && x.begun)
 	if x.stopped = x.stopped || stoppable && x.maybe(); !x.stopped {
 		x.begun = true
 		x.update(write)

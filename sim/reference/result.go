@@ -83,7 +83,21 @@ type Record struct {
 	RowQueued bool
 	// Delayed reports that a sub-request was held up.
 	Delayed bool
+	// Effect is what the storage servers have done for a write whose client got no definite response.
+	Effect Effect
 }
+
+// Effect is what an observer of the storage servers knows about a write.
+type Effect int
+
+// The effects.
+const (
+	Unknown Effect = iota
+	// Discarded means that no server has stored anything.
+	Discarded
+	// Stored means that the write has a single step, which a server has acknowledged. Repair spreads it.
+	Stored
+)
 
 // splitsReplicas reports whether the replicas may differ after the request.
 func (r *Record) splitsReplicas() bool {

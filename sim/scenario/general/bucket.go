@@ -131,6 +131,28 @@ func (b *bucket) resolve(op *reference.Op) bool {
 	return op.Upload == 0 || b.UploadID(op.Upload) != ""
 }
 
+// maxUndecided is the number of possible states at which a bucket gets no more writes until reads or
+// the repair have decided among them. The model would otherwise soon give up, and not check the repair.
+const maxUndecided = 24
+
+// modelFollows reports whether the model is likely to be able to follow a step that overlaps others.
+func (b *bucket) modelFollows(s step, others []*exchange) bool {
+	if b.unchecked || s.Kind.Reads() {
+		return true
+	}
+	counterpart := map[reference.Setting]reference.Setting{reference.ACLSetting: reference.BlockSetting, reference.BlockSetting: reference.ACLSetting}[s.Setting]
+	if counterpart != "" && slices.ContainsFunc(others, func(e *exchange) bool { return e.Setting == counterpart }) {
+		return false
+	}
+	states := b.checker.States()
+	archivesNull := func(state *reference.Bucket) bool {
+		v, exists := state.Keys[s.Key].Select(reference.Null)
+		return exists && !v.Marker && state.Versioning == reference.Enabled && s.Swift && s.Kind != reference.Post && s.Version == 0
+	}
+	mayFail := s.client != "" && s.client != pausesMidway || s.fault != nil && !s.fault.Harmless() || b.run.outages.health(b.run.world.Now()) == reference.Degraded
+	return len(states) < maxUndecided && !(mayFail && slices.ContainsFunc(states, archivesNull))
+}
+
 // Pauses after a round, in which its last sub-requests end.
 const (
 	settleTime = time.Second
@@ -145,7 +167,7 @@ func (b *bucket) play(ctx context.Context, rd round) {
 	}
 	var exchanges []*exchange
 	for _, s := range rd {
-		if b.resolve(&s.Op) {
+		if b.modelFollows(s, exchanges) && b.resolve(&s.Op) {
 			b.traps[s.Step] = b.run.injector.Set(b.tag(s.Op), s.fault)
 			exchanges = append(exchanges, &exchange{bucket: b, step: s, trap: b.traps[s.Step], held: make(chan struct{}), resume: make(chan struct{})})
 		}
@@ -203,6 +225,9 @@ func (b *bucket) check(records ...*reference.Record) {
 	var undefined reference.Undefined
 	var v *reference.Violation
 	switch {
+	case errors.Is(err, reference.ErrSkipped):
+		b.run.world.Mark("not checked: " + err.Error())
+		return
 	case errors.As(err, &undefined):
 		b.run.world.Mark("not checked further: " + err.Error())
 	case errors.As(err, &v):

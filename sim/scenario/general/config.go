@@ -30,7 +30,7 @@ func (r *run) clusterConfig() cluster.Config {
 		r.model.Skew = skew
 	}
 	if _, conflict := r.task.(*policyConflict); rng.IntN(2) == 0 || r.consistency == mixed || conflict || r.onlyCoded {
-		coded := layout.Policy{Name: "coded", Replicas: 4, Strong: r.onlyStrong(), EC: &layout.EC{Type: "isa_l_rs_vand", Data: 2, Parity: 2, Segment: ecSegmentSize}}
+		coded := layout.Policy{Name: "coded", Replicas: 4, Strong: r.onlyStrong(), EC: &layout.EC{Type: "isa_l_rs_vand", Data: codedData, Parity: 2, Segment: ecSegmentSize}}
 		r.policies = append(r.policies, coded)
 	}
 	cfg := cluster.Config{

@@ -142,6 +142,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.bucket.tag(e.Op))
 		rec.RowQueued = e.trap.Target() != "" && failsAllRows(e.fault)
 		rec.Clean = interrupted && !killed && !e.disconnected
+		rec.Effect = e.effect(rec, since)
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
@@ -151,7 +152,8 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		}
 		e.bucket.created = e.bucket.created || rec.Kind == reference.CreateBucket && rec.Result.OK()
 		e.checkSpace(rec, since)
-		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark)
+		effect := [...]string{"", "  [no server has stored it]", "  [a server has stored it]"}[rec.Effect]
+		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark+effect)
 	}
 }
 

@@ -42,7 +42,8 @@ const (
 	replicas      = 3
 	buckets       = 4
 	phases        = 2
-	codedQuorum   = 3
+	codedData     = 2
+	codedQuorum   = codedData + 1
 	turnsPerPhase = 8
 )
 

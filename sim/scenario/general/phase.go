@@ -199,6 +199,9 @@ func (r *run) drawScripts(p *phase, aged bool) {
 			b = r.addBucket(fmt.Sprint("script ", i))
 		}
 		g := b.generator
+		if p.number > 1 && len(b.traps) > 0 { // failures have made the prediction wrong
+			g.state, g.missed = b.checker.Prediction(), nil
+		}
 		g.rng = r.stream(scriptStream(i, p.number))
 		var first []round
 		if aged {

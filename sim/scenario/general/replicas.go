@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/daemon"
@@ -35,6 +36,7 @@ type replicaLog struct {
 	reads     map[string][]replicaRead   // by the tag of the client's request
 	puts      map[string][]replicaWrite  // likewise
 	errors    map[string]event.NodeError // likewise
+	changes   map[string][]*change       // likewise
 	reports   map[string]bool            // the counts of containers that account servers have accepted
 	syncs     int                        // SSYNC requests
 }
@@ -44,7 +46,7 @@ func newReplicaLog(r *run) *replicaLog {
 		run: r, moving: map[daemon.Kind]int{}, moves: map[daemon.Kind]int{},
 		newest: map[replica]swift.Timestamp{}, stamps: map[swift.Path][]swift.Timestamp{},
 		deletions: map[swift.Path][]swift.Timestamp{}, reads: map[string][]replicaRead{},
-		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, reports: map[string]bool{},
+		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, changes: map[string][]*change{}, reports: map[string]bool{},
 	}
 }
 
@@ -60,6 +62,12 @@ type replicaWrite struct {
 	replica
 	method string
 	at     swift.Timestamp
+}
+
+// change is a request that may have changed a server.
+type change struct {
+	replicaWrite
+	status atomic.Int32 // 0 until the server responds
 }
 
 func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
@@ -83,7 +91,12 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 		l.stamps[w.object] = append(l.stamps[w.object], swift.Timestamp{})
 	}
 	floor, moves := l.newest[w.replica], l.moves[kind]
+	c := &change{replicaWrite: w}
+	if tag := message.Tag(req.Header.Get("X-Trans-Id")); req.Method != http.MethodGet && req.Method != http.MethodHead {
+		l.changes[tag] = append(l.changes[tag], c)
+	}
 	return func(resp *web.Response) {
+		c.status.Store(int32(resp.Status))
 		if kind == daemon.ObjectServer && req.Method == http.MethodGet {
 			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.object, resp)
 		}

@@ -1,0 +1,56 @@
+package general
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/impl/daemon"
+	"apus/impl/swift"
+	"apus/sim/cluster"
+	"apus/sim/reference"
+)
+
+// effect returns what the storage servers have done for a write that has failed for its client. The
+// model then need not follow both outcomes, and holds the repair to the one that has happened.
+func (e *exchange) effect(rec *reference.Record, since time.Duration) reference.Effect {
+	if rec.Kind.Reads() || !rec.Result.Indefinite() {
+		return reference.Unknown
+	}
+	r, g := e.bucket.run, e.bucket.generator
+	r.replicas.mu.Lock()
+	changes := slices.Clone(r.replicas.changes[e.bucket.tag(e.Op)])
+	r.replicas.mu.Unlock()
+	if r.outages.only(lowSpace, since) || r.outages.only("disk-unmount", since) { // servers check for these before they write
+		changes = slices.DeleteFunc(changes, func(c *change) bool { return c.status.Load() == http.StatusInsufficientStorage })
+	}
+	if len(changes) == 0 && !r.outages.delayedMessages(since) {
+		return reference.Discarded
+	}
+	single := slices.Contains([]reference.Kind{reference.Put, reference.Copy, reference.Delete, reference.Post}, rec.Kind) &&
+		rec.IfMatch+rec.IfNoneMatch == "" && !g.cfg.Strong && !slices.ContainsFunc([]string{versioning, suspension, objectLock, archive, "buckets"}, g.has)
+	if !single || r.task.usesBudget() || r.outages.hasHad("disk-eio", "disk-writeback", "disk-dropout") { // the only copy may be lost
+		return reference.Unknown
+	}
+	object := swift.Path{Account: cluster.Account, Container: e.bucket.Name, Object: rec.Key}
+	changes = slices.DeleteFunc(changes, func(c *change) bool {
+		return c.server != daemon.ObjectServer || c.object != object || !c.acknowledged()
+	})
+	if len(changes) >= codedData || len(changes) > 0 && !g.cfg.Coded {
+		return reference.Stored
+	}
+	return reference.Unknown
+}
+
+func (c *change) acknowledged() bool {
+	status := c.status.Load()
+	return status/100 == 2 || c.method == http.MethodDelete && status == http.StatusNotFound
+}
+
+// delayedMessages reports whether a request that was sent since a time may still reach its server.
+func (o *outages) delayedMessages(since time.Duration) bool {
+	return slices.ContainsFunc(o.since(since), func(p *period) bool {
+		return p.Kind == "pause" || p.Kind == "partition" || strings.HasPrefix(p.Kind, "net-") && p.Kind != "net-refuse"
+	})
+}
