@@ -1,10 +1,12 @@
 package object
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"apus/impl/config"
 	"apus/impl/queue/expiry"
@@ -15,6 +17,10 @@ import (
 
 // queueType is the content type of a row in the expirer's queue.
 const queueType = "text/plain"
+
+// enqueueWait is how long a write waits for the queue's container servers before it commits. It is well
+// below the proxy's post_quorum_timeout, so that a stalled one does not delay a replica beyond the client's response.
+const enqueueWait = 100 * time.Millisecond
 
 // A write adds the row for its expiration time before it takes effect, and removes the row for the
 // previous time afterwards. A failure in between leaves an extra row, which the expirer discards, and
@@ -27,8 +33,43 @@ func (c *call) enqueue(md diskfile.Metadata, deleteAt int64) *web.Response {
 	if deleteAt == 0 || c.boolHeader(swift.BackendReplication) {
 		return nil
 	}
-	if err := c.s.send(c.enqueueUpdates(md, deleteAt)); err != nil {
+	if err := c.s.sendOrSave(c.enqueueUpdates(md, deleteAt)); err != nil {
 		return c.errorResponse(err)
+	}
+	return nil
+}
+
+// sendOrSave sends one row to the container servers in list, and saves it in async_pending unless all have
+// responded within enqueueWait. Slow updates continue, so that the row need not wait for the object-updater.
+func (s *Server) sendOrSave(list []update) error {
+	if len(list) == 0 || list[0].host == "" {
+		return s.send(list)
+	}
+	results := make(chan error, len(list))
+	for _, u := range list {
+		ctx, cancel := context.WithCancel(s.updates.ctx)
+		if s.updates.add() > maxBackgroundUpdates {
+			defer cancel()
+		}
+		go func() {
+			defer s.updates.done()
+			defer cancel()
+			results <- u.deliver(ctx)
+		}()
+	}
+	timer := time.NewTimer(enqueueWait)
+	defer timer.Stop()
+	for range list {
+		select {
+		case err := <-results:
+			if err != nil {
+				return err
+			}
+		case <-timer.C:
+			pending := list[0]
+			pending.host = ""
+			return s.send([]update{pending})
+		}
 	}
 	return nil
 }

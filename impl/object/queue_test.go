@@ -141,22 +141,29 @@ func TestQueueRowHeaders(t *testing.T) {
 	})
 }
 
-// The server updates the queue before it responds, even past container_update_timeout. An
-// unresponsive container server delays the response by node_timeout, and the row is saved in
-// async_pending.
-func TestQueueIsWaitedFor(t *testing.T) {
-	bubble(t, "container_update_timeout = 0.2\nnode_timeout = 3", func(t *testing.T, n *node) {
-		n.respond = func(*http.Request) int { time.Sleep(5 * time.Second); return 201 }
-		start := time.Now()
-		checkStatus(t, n.put(1, "hello", append([]string{"X-Delete-At", expires}, queueHeaders...)...), 201)
-		if d := time.Since(start); d < 3*time.Second || d > 4*time.Second {
-			t.Errorf("the client waited %v", d)
-		}
-		if got := n.queued(); !slices.Contains(got, fmt.Sprintf("pending PUT 1789948770/%s-AUTH_a/c/o", expires)) {
-			t.Errorf("pending: %v", got)
-		}
-		time.Sleep(10 * time.Second)
-	})
+// A stalled container server of the queue does not delay the write: the row is saved in async_pending first.
+func TestStalledQueueDoesNotDelayWrite(t *testing.T) {
+	for method, status := range map[string]int{"PUT": 201, "POST": 202} {
+		bubble(t, "node_timeout = 3", func(t *testing.T, n *node) {
+			checkStatus(t, n.put(1, "old"), 201)
+			n.respond = func(r *http.Request) int {
+				if strings.HasPrefix(r.URL.Path, "/e2/") {
+					time.Sleep(5 * time.Second)
+				}
+				return 201
+			}
+			start := time.Now()
+			header := append([]string{"X-Timestamp", stamp(2), "Content-Type", "a/b", "X-Delete-At", expires}, queueHeaders...)
+			checkStatus(t, n.do(method, target, "new", header...), status)
+			if d := time.Since(start); d > 250*time.Millisecond {
+				t.Errorf("%s: the client waited %v", method, d)
+			}
+			if got := n.queued(); !slices.Contains(got, fmt.Sprintf("pending PUT 1789948770/%s-AUTH_a/c/o", expires)) {
+				t.Errorf("%s: pending: %v", method, got)
+			}
+			time.Sleep(10 * time.Second)
+		})
+	}
 }
 
 // Whichever disk operation fails, the expiration time that the object ends up with has a row in the queue.
