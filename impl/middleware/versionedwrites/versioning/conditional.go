@@ -86,6 +86,12 @@ func (o *objectRequest) rollBackVersion(ctx context.Context, id swift.Timestamp,
 	default:
 		return resp
 	}
+	return o.removeUnlinked(ctx, id, resp)
+}
+
+// removeUnlinked removes a version or delete marker that this request has stored and has not made
+// current. It returns resp, or 503 if the version may remain.
+func (o *objectRequest) removeUnlinked(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
 	r := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
 	r.Header.Set(swift.BackendAllowReservedNames, "true")
 	objectlock.RollBack(r.Header)

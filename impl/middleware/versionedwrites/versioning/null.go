@@ -7,8 +7,10 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"apus/impl/client/info"
+	"apus/impl/host"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -23,8 +25,8 @@ import (
 // version, it means nothing on a copy of the object.
 //
 // A key has one null version. If a failure leaves several, it is the plain object, else the one
-// that the link leads to, else the newest. The others are hidden until the next write or deletion
-// of the null version removes them.
+// that the link leads to, else the newest that is not the marker of an unfinished DELETE. The others
+// are hidden until the next write or deletion of the null version removes them.
 //
 // Only its row leads to a null version in the versions container, and a row in async_pending is in no
 // listing. A write therefore replaces the plain object or the link only after confirmNullRow.
@@ -33,6 +35,11 @@ const (
 	nullParameter = ";swift_null_version="
 	// listingType overrides an object's content type in container listings.
 	listingType = "X-Object-Sysmeta-Container-Update-Override-Content-Type"
+
+	// confirmNullRow repeats its listing after delays that double from firstRowDelay to lastRowDelay,
+	// about 3 seconds in total.
+	firstRowDelay = 50 * time.Millisecond
+	lastRowDelay  = 32 * firstRowDelay
 )
 
 // markNull makes the version that is written with header h the null version.
@@ -106,35 +113,84 @@ func (o *objectRequest) listNulls(ctx context.Context) (ids []swift.Timestamp, e
 }
 
 // confirmNullRow returns 503 unless every later listNulls finds the null version that has just been
-// stored under id.
+// stored under id. It waits for the row, because object servers respond after container_update_timeout
+// even if the update is still in progress.
 func (o *objectRequest) confirmNullRow(ctx context.Context, id swift.Timestamp) *web.Response {
+	for delay := firstRowDelay; ; delay *= 2 {
+		if missing, errResp := o.lacksNullRow(ctx, id); !missing {
+			return errResp
+		}
+		if delay > lastRowDelay || host.Sleep(ctx, delay) != nil {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+	}
+}
+
+// lacksNullRow reports whether the null version id needs a row that no container replica has yet.
+func (o *objectRequest) lacksNullRow(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
 	name := versionName(o.path.Object, id)
 	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
 	req.SetQuery(url.Values{"prefix": {name}})
 	info.RequireStableRows(req)
 	list := o.newRowIterator(req, "", 1)
 	if row := list.peek(ctx); list.errResp != nil || row != nil && row.key() == name && row.takeNull(id.Internal()) {
-		return list.errResp
+		return false, list.errResp
 	}
 	// No row is needed if a concurrent request has deleted it, or archived it again through the Swift API.
 	head := o.head(ctx, id)
 	head.Discard()
-	if head.Status == http.StatusNotFound && head.Header.Get(swift.BackendTimestamp) != "" || head.OK() && !isNull(head.Header, id.Internal()) {
-		return nil
-	}
-	return web.NewResponse(http.StatusServiceUnavailable)
+	return !isTombstone(head) && (!head.OK() || isNull(head.Header, id.Internal())), nil
+}
+
+func isTombstone(resp *web.Response) bool {
+	return resp.Status == http.StatusNotFound && resp.Header.Get(swift.BackendTimestamp) != ""
 }
 
 // chooseNull returns the id of the key's null version, given those in the versions container,
 // or zero if there is none.
-func (c *currentState) chooseNull(stored []swift.Timestamp) swift.Timestamp {
+func (o *objectRequest) chooseNull(ctx context.Context, cur currentState, stored []swift.Timestamp) (swift.Timestamp, *web.Response) {
 	switch {
-	case c.plain, c.linked && slices.Contains(stored, c.id):
-		return c.id
-	case len(stored) > 0:
-		return stored[0]
+	case cur.plain, cur.linked && slices.Contains(stored, cur.id):
+		return cur.id, nil
+	case len(stored) == 0:
+		return swift.Timestamp{}, nil
+	case len(stored) == 1:
+		return stored[0], nil
 	}
-	return swift.Timestamp{}
+	chosen := stored[0]
+	for _, id := range stored {
+		head := o.head(ctx, id)
+		if head.Discard(); isTombstone(head) { // such as a marker that was rolled back; the listing lags behind
+			continue
+		}
+		if !head.OK() && head.Status != http.StatusNotFound {
+			return id, web.NewResponse(http.StatusServiceUnavailable)
+		}
+		if chosen = id; !isMarker(head.Header) {
+			break
+		}
+		if replaces, errResp := o.markerReplacesNull(ctx, id, head.Header); replaces || errResp != nil {
+			return id, errResp
+		}
+	}
+	return chosen, nil
+}
+
+// markerReplacesNull reports whether the null marker id, with header h, hides older null versions. A DELETE
+// removes those before it succeeds, so if any exist, the marker's DELETE has failed or is in progress.
+func (o *objectRequest) markerReplacesNull(ctx context.Context, id swift.Timestamp, h http.Header) (bool, *web.Response) {
+	cur, errResp := o.loadCurrent(ctx) // the state that a listing has does not include the tombstone
+	switch {
+	case errResp != nil:
+		return false, errResp
+	case h.Get(tentativeHeader) == "":
+		return !cur.linked || cur.id.After(id), nil
+	case !cur.absent():
+		return false, nil
+	}
+	// Its condition is known to have held only while the marker is the current version.
+	current, errResp := o.newest(ctx, cur, swift.Timestamp{})
+	return current != nil && current.id == id, errResp
 }
 
 // readArchivedNull serves GET and HEAD of the null version for S3, wherever it is stored. A write
@@ -185,7 +241,10 @@ func (o *objectRequest) searchNull(ctx context.Context) (*web.Response, swift.Ti
 	if errResp != nil {
 		return errResp, seen
 	}
-	id := cur.chooseNull(stored)
+	id, errResp := o.chooseNull(ctx, cur, stored)
+	if errResp != nil {
+		return errResp, seen
+	}
 	if id.IsZero() {
 		return web.NewResponse(http.StatusNotFound), seen
 	}
@@ -265,7 +324,9 @@ func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur currentState) (
 	if errResp != nil {
 		return id, errResp
 	}
-	id = cur.chooseNull(stored)
+	if id, errResp = o.chooseNull(ctx, cur, stored); errResp != nil {
+		return id, errResp
+	}
 	hidden := slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return t == id })
 	if len(hidden) > 0 && hidden[0].After(id) {
 		// If the object has been written since cur was read, a newer null version is not hidden.

@@ -2,10 +2,14 @@ package versioning_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -48,6 +52,10 @@ func (w *s3Fixture) hideRows() {
 }
 
 func TestDeletedNullVersionWithPendingRowStaysDeleted(t *testing.T) {
+	synctest.Test(t, testDeletedNullVersionWithPendingRowStaysDeleted)
+}
+
+func testDeletedNullVersionWithPendingRowStaysDeleted(t *testing.T) {
 	for _, method := range []string{"PUT", "DELETE"} {
 		w := newS3Fixture(t)
 		w.play("off a on")
@@ -65,6 +73,10 @@ func TestDeletedNullVersionWithPendingRowStaysDeleted(t *testing.T) {
 }
 
 func TestWriteSucceedsOnceNullRowIsListed(t *testing.T) {
+	synctest.Test(t, testWriteSucceedsOnceNullRowIsListed)
+}
+
+func testWriteSucceedsOnceNullRowIsListed(t *testing.T) {
 	for _, test := range []struct{ before, method, after, withoutNull string }{
 		{"off a on", "PUT", "b a", "b"},
 		{"off a on", "DELETE", "- a", "-"},
@@ -97,5 +109,112 @@ func TestNullVersionThatIsDeletedWhileArchivedNeedsNoRow(t *testing.T) {
 	w.before(info.RequiresStableRows, func() { w.s3("DELETE", "c/o?version-id=null", "") })
 	if got := w.s3("PUT", "c/o", "b").Status; got != http.StatusCreated || w.history() != "b" {
 		t.Errorf("status %d, versions %q", got, w.history())
+	}
+}
+
+func TestWriteWaitsForSlowNullRow(t *testing.T) {
+	for _, test := range []struct{ before, method, after string }{{"off a on", "PUT", "b a"}, {"a off", "DELETE", "- a"}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newS3Fixture(t)
+			w.play(test.before)
+			start := time.Now()
+			w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+				if req.Query().Has("prefix") && time.Since(start) < 2500*time.Millisecond {
+					return filtertest.Response(http.StatusOK, "[]")
+				}
+				return serve()
+			}
+			if got := w.s3(test.method, "c/o", "b").Status; got/100 != 2 || w.history() != test.after {
+				t.Errorf("%v: status %d, versions %q", test, got, w.history())
+			}
+		})
+	}
+}
+
+// The fixture evaluates only If-None-Match.
+var falseCondition = []string{swift.BackendIfNoneMatch, "*"}
+
+func TestUnconfirmedNullMarkerIsRemoved(t *testing.T) {
+	for _, header := range [][]string{falseCondition, {"X-Timestamp", "1000000000.00001"}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newS3Fixture(t)
+			w.play("off a on b off")
+			w.hideRows()
+			got := w.s3("DELETE", "c/o", "", header...).Status
+			if w.intercept = nil; got != http.StatusServiceUnavailable || len(w.Names(hidden)) != 2 || w.history() != "b a" {
+				t.Errorf("%v: status %d, stored %q, versions %q", header, got, w.Names(hidden), w.history())
+			}
+		})
+	}
+}
+
+// crashDelete runs a DELETE whose sub-requests all fail from the first one that matches.
+func (w *s3Fixture) crashDelete(match func(*web.Request) bool, header ...string) {
+	crashed := false
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if crashed = crashed || match(req); crashed {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		return serve()
+	}
+	w.s3("DELETE", "c/o", "", header...)
+	w.intercept = nil
+}
+
+func TestMarkerOfCrashedDeleteDoesNotHideNullVersion(t *testing.T) {
+	for _, test := range []struct {
+		before, after, want string
+		header              []string
+	}{
+		{"b", "", "b a", nil},
+		{"b", "", "b a", falseCondition},
+		{"b", "on c", "c b a", falseCondition},
+		{"b", "on -", "- b a", falseCondition},
+		{"b -", "", "- b a", falseCondition},
+	} {
+		w := newS3Fixture(t)
+		w.play("off a on " + test.before + " off")
+		w.crashDelete(isLinkWrite, test.header...)
+		w.play(test.after)
+		if got := w.s3("GET", "c/o?version-id=null", ""); got.Body != "a" || w.history() != test.want {
+			t.Errorf("%v: the null version is %q (%d), versions %q", test, got.Body, got.Status, w.history())
+		}
+		// A rejected deletion of the null version removes the hidden ones.
+		w.s3("DELETE", "c/o?version-id=null", "", falseCondition...)
+		if got := w.history(); got != test.want {
+			t.Errorf("%v: versions %q after a rejected deletion", test, got)
+		}
+	}
+}
+
+func TestCurrentTentativeMarkerHidesNullVersion(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on b off")
+	w.crashDelete(func(*web.Request) bool { return w.read() == "-" }, swift.BackendIfMatch, "*")
+	if got := w.history(); got != "- b" || len(w.Names(hidden)) != 3 {
+		t.Errorf("versions %q, stored %q", got, w.Names(hidden))
+	}
+}
+
+func TestStaleRowOfRemovedMarkerDoesNotHideNullVersion(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on b off")
+	var stale string
+	w.before(isLinkWrite, func() {
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			if !req.Query().Has("prefix") {
+				return serve()
+			}
+			if stale == "" {
+				rows, _ := serve().ReadAll(1 << 20)
+				stale = string(rows)
+			}
+			return filtertest.Response(http.StatusOK, stale)
+		}
+		w.s3("GET", "c/o?version-id=null", "")
+	})
+	w.s3("DELETE", "c/o", "", falseCondition...)
+	if got := w.s3("GET", "c/o?version-id=null", ""); got.Body != "a" || strings.Count(stale, "swift_null_version") != 2 {
+		t.Errorf("the null version is %q (%d) with the rows %s", got.Body, got.Status, stale)
 	}
 }

@@ -316,7 +316,9 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 	}
 	ctx = context.WithoutCancel(ctx) // otherwise the marker could be the newest version of an object that still exists
 	if null {
-		if errResp := o.confirmNullRow(ctx, id); errResp != nil {
+		if errResp := o.confirmNullRow(ctx, id); errResp != nil && o.ownsMarker(null, hasTimestamp) {
+			return o.removeUnlinked(ctx, id, errResp)
+		} else if errResp != nil {
 			return errResp
 		}
 	}
@@ -372,8 +374,7 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	}
 	id = versionOf(at)
 	marker := o.mover.PutMarker(context.WithoutCancel(ctx), o.req, o.version, o.versionPath(id), at, o.markerHeader(id, null))
-	mayRollBack := o.conditional() || null && hasTimestamp // which would delete what another request has stored
-	if marker.Status == http.StatusAccepted && (mayRollBack || !hasTimestamp && !o.canShareMarker(ctx, id)) {
+	if marker.Status == http.StatusAccepted && (o.ownsMarker(null, hasTimestamp) || !hasTimestamp && !o.canShareMarker(ctx, id)) {
 		marker.Discard()
 		return id, web.NewResponse(http.StatusServiceUnavailable)
 	}
@@ -385,6 +386,12 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	}
 	marker.Discard()
 	return id, nil
+}
+
+// ownsMarker reports whether the DELETE removes its marker if it is rejected. It must then not use a
+// marker that another request has stored. Other DELETEs keep theirs, which a concurrent one may share.
+func (o *objectRequest) ownsMarker(null, hasTimestamp bool) bool {
+	return o.conditional() || null && hasTimestamp
 }
 
 // canShareMarker reports whether the version that another request has stored under id can serve as

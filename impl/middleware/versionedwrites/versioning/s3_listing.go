@@ -92,7 +92,9 @@ func (l *s3Listing) resume(ctx context.Context, after string) *web.Response {
 		if errResp != nil {
 			return errResp
 		}
-		id = cur.chooseNull(stored)
+		if id, errResp = l.chooseNull(ctx, cur, stored); errResp != nil {
+			return errResp
+		}
 	}
 	if l.resumed = versionPrefix(l.marker); !id.IsZero() {
 		l.resumed = versionName(l.marker, id)
@@ -196,10 +198,10 @@ func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 			k.link = row
 		}
 	}
-	for first := true; len(l.out) < l.limit && l.nextKey(ctx, l.versions) == key; first = false {
+	for start := len(l.out); len(l.out) < l.limit && l.nextKey(ctx, l.versions) == key; {
 		row := l.versions.peek(ctx)
 		l.versions.pop()
-		if errResp := l.listVersion(ctx, k, row, first); errResp != nil {
+		if errResp := l.listVersion(ctx, k, row, len(l.out) == start); errResp != nil {
 			return errResp
 		}
 	}
@@ -227,12 +229,15 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry, f
 	}
 	null := row.takeNull(id.Internal())
 	if null && k.null.IsZero() && !k.cur.plain {
-		if k.null = id; k.resumed || k.link != nil { // the key's null version may be a row that this page has not seen
+		// The key's null version may be a row that this page has not seen.
+		if k.null = id; k.resumed || k.link != nil || l.mayHaveOlderNull() {
 			stored, errResp := l.listNulls(ctx)
 			if errResp != nil {
 				return errResp
 			}
-			k.null = k.cur.chooseNull(stored)
+			if k.null, errResp = l.chooseNull(ctx, k.cur, stored); errResp != nil {
+				return errResp
+			}
 		}
 	}
 	if null && id != k.null {
@@ -243,6 +248,21 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry, f
 		row["version_id"] = nullVersion
 	}
 	return nil
+}
+
+// mayHaveOlderNull reports whether the key's remaining rows may include a null version. It reads only
+// buffered rows, so that most keys need no further request.
+func (l *s3Listing) mayHaveOlderNull() bool {
+	prefix := versionPrefix(l.path.Object)
+	for _, row := range l.versions.page {
+		if !strings.HasPrefix(row.key(), prefix) {
+			return false
+		}
+		if strings.Contains(row.text("content_type"), nullParameter) || strings.Contains(row.text("hash"), nullParameter) {
+			return true
+		}
+	}
+	return !l.versions.done
 }
 
 // listLink lists the current version by its link, because the versions container has no row for it yet.
