@@ -61,6 +61,9 @@ func (c *call) putSetting() reference.Result {
 		return c.attach(archiveSuffix, c.request(http.MethodPost, "").set(header, c.Name+archiveSuffix))
 	case setting == reference.MirrorSetting:
 		target := "http://" + c.Proxies[0] + account + "/" + c.Mirror().Name
+		if c.SyncRealm != "" {
+			target = c.SyncRealm + strings.TrimPrefix(account, "/v1") + "/" + c.Mirror().Name
+		}
 		return c.attach(mirrorSuffix, c.request(http.MethodPost, "").set("X-Container-Sync-To", target).set("X-Container-Sync-Key", syncKey))
 	case to.Value(setting) == "":
 		return c.send(c.request(http.MethodDelete, "").subresource(string(setting))).Result

@@ -45,6 +45,8 @@ type Endpoint struct {
 	Now     func() time.Time // the time on the proxies' clocks
 	// Limited reports that the cluster has the users test:limited and test:excluded, who are limited to some buckets.
 	Limited bool
+	// SyncRealm names the cluster as "//realm/cluster" for container sync. If it is empty, the first proxy's URL does.
+	SyncRealm string
 
 	tokens map[reference.User]string
 }

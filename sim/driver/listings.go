@@ -99,7 +99,7 @@ func (c *call) listS3(r *request, advance func(p *s3Page, lastKey string)) refer
 func (c *call) list() reference.Result {
 	q := c.op.Query
 	if c.op.Swift {
-		return c.listSwift(c.listing("", "limit").param("marker", q.After).param("reverse", strconv.FormatBool(q.Reverse)))
+		return c.listSwift(c.listing("", "limit").param("marker", q.After).param("end_marker", q.Before).param("reverse", strconv.FormatBool(q.Reverse)))
 	}
 	r := c.listing("", "max-keys")
 	if c.op.Alternate {

@@ -14,7 +14,7 @@ func (q Query) page(all []Entry) (entries []Entry) {
 	follows := func(name string) bool { return q.After == "" || name != q.After && name > q.After != q.Reverse }
 	for _, e := range all {
 		rest, ok := strings.CutPrefix(e.Key, q.Prefix)
-		if !ok || !follows(e.Key) {
+		if !ok || !follows(e.Key) || q.Before != "" && (e.Key == q.Before || e.Key > q.Before != q.Reverse) {
 			continue
 		}
 		if before, _, found := strings.Cut(rest, q.Delimiter); found && q.Delimiter != "" {

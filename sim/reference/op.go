@@ -161,6 +161,7 @@ type Part struct {
 // Query holds the parameters of a listing. The client requests pages until the listing ends.
 type Query struct {
 	Prefix, Delimiter, After string
+	Before                   string // the end marker of the Swift API
 	Page                     int
 	Reverse                  bool
 }

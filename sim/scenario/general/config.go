@@ -20,6 +20,9 @@ import (
 // partsGrace is the time for which the part collector keeps unused parts.
 const partsGrace = time.Hour
 
+// syncRealm is the realm of container sync, whose only cluster is the simulated one.
+const syncRealm = "realm"
+
 // clusterConfig draws the topology, the storage policies and the options of the run.
 func (r *run) clusterConfig() cluster.Config {
 	w, rng := r.world, r.world.Stream("cluster")
@@ -37,6 +40,7 @@ func (r *run) clusterConfig() cluster.Config {
 		Nodes: 3 + len(r.policies) + rng.IntN(3)/2, Proxies: proxies, Clients: 1, Memcacheds: rng.IntN(2), PartPower: 2, UpdaterInterval: harness.Century,
 		Net: simnet.Config{Buffer: netBuffer}, Group: r.injector.Install, Tune: r.tune, Clocks: r.separateTicks,
 		Repair: cluster.Repair{Interval: harness.Century, OnDemand: true, Options: harness.DaemonOptionVariants(w)},
+		Files:  map[string]string{"container-sync-realms.conf": "[" + syncRealm + "]\nkey = key of the realm\ncluster_here = http://10.0.1.1:8080/v1/\n"},
 		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, Written: r.checkPlaintext},
 		Events: func(machine string) *event.Sink {
 			if !strings.HasPrefix(machine, "proxy") {

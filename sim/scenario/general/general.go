@@ -59,6 +59,7 @@ type run struct {
 	features      []*feature // nil if each bucket draws its own
 	task          task
 	watchesHealth bool
+	fuzzes        bool
 	onlyCoded     bool
 	// blockChecksums reports that object servers store block checksums and have room for them.
 	blockChecksums bool
@@ -112,6 +113,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err == nil && !r.failed() && r.skipped < harness.HealReclaimAge && w.Stream("at rest").IntN(2) == 0 {
 		r.checkNoResync(ctx)
 	}
+	if err == nil && !r.failed() && r.fuzzes {
+		err = r.fuzz(ctx)
+	}
 	if err == nil && !r.failed() && r.watchesHealth {
 		err = r.checkLossIsReported(ctx)
 	}
@@ -150,6 +154,7 @@ func (r *run) start(ctx context.Context) error {
 			DisableKeepAlives: true, DisableCompression: true,
 		},
 	}}
+	r.endpoint.SyncRealm = pick(r.world.Stream("sync realm"), "", "//"+syncRealm+"/here")
 	if r.consistency != eventual && r.mode != calm { // otherwise the proxies create the voters
 		r.updateVoters(ctx, 1)
 	}

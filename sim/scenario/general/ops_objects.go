@@ -146,7 +146,10 @@ func (g *generator) listing(rng *rand.Rand) ref.Op {
 		op.Kind = ref.ListVersions
 	}
 	if op.Kind == ref.List && rng.IntN(3) == 0 {
-		op.Swift, op.Query.Reverse = true, true
+		op.Swift, op.Query.Reverse = true, rng.IntN(3) > 0
+		if op.Query.Delimiter == "" && rng.IntN(3) == 0 {
+			op.Query.Before = pick(rng, g.keys...)
+		}
 	}
 	if op.Query.Delimiter != "" && strings.Contains(op.Query.After, "/") { // the APIs differ on a marker within a common prefix
 		op.Query.After = ""

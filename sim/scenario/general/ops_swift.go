@@ -23,6 +23,8 @@ func (g *generator) largeObject() ref.Op {
 		return pick(g.rng, g.replace(key), g.replace(key), ref.Op{Kind: ref.Delete, Key: key})
 	case layout == ref.Static && g.oneIn(6):
 		return ref.Op{Kind: ref.Copy, Swift: true, Key: g.otherKey(), Source: op.Key}
+	case layout == ref.Static && g.oneIn(4): // the listing must keep the size
+		return ref.Op{Kind: ref.Post, Swift: true, Key: op.Key, Alternate: true}
 	case (layout == ref.Static || layout == ref.Dynamic) && !g.oneIn(3):
 		g.focus = op.Key
 		return g.read()

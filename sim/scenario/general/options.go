@@ -21,6 +21,7 @@ const (
 	OutagesOption     = "outages" // how the storage nodes fail
 	PolicyOption      = "policy"  // "coded" puts every bucket in the erasure-coded policy
 	HealthOption      = "health"  // whether the operator queries "apus health"
+	FuzzOption        = "fuzz"    // whether users send arbitrary requests at the end
 	// VaryOption is a list of numbers, each of which redraws one script or the faults of one phase.
 	VaryOption = "vary"
 )
@@ -40,10 +41,11 @@ func (r *run) readOptions() error {
 	if named && r.world.Options[OperatorOption] == "policy" {
 		r.consistency = eventual
 	}
-	var health, policy string
+	var health, fuzzing, policy string
 	err := errors.Join(
 		r.choice(OutagesOption, &r.outageKind, ofNodes, blackouts, ofSpace),
 		r.choice(PolicyOption, &policy, "any", "coded"),
+		r.choice(FuzzOption, &fuzzing, "on", "off"),
 		r.choice(HealthOption, &health, "on", "off"),
 		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
 		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive),
@@ -70,6 +72,10 @@ func (r *run) readOptions() error {
 	}
 	r.task, r.onlyCoded = tasks[name](idle{r}), policy == "coded"
 	r.watchesHealth = r.mode != exhaustive && (rng.IntN(10) == 0 || name == "disk" && rng.IntN(2) == 0)
+	r.fuzzes = !r.watchesHealth && r.world.Stream("fuzzing").IntN(3) == 0 // the fuzzer leaves work for the daemons
+	if fuzzing != "" {
+		r.fuzzes = fuzzing == "on"
+	}
 	if health != "" {
 		r.watchesHealth = health == "on"
 	}

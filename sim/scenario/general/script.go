@@ -94,7 +94,8 @@ func newGenerator(rng *rand.Rand, cfg reference.Config, features []*feature) *ge
 	return g
 }
 
-func allKeys() []string { return []string{"a", "a/b", "d/1", "d/2", "d/ü +%2F&"} }
+// allKeys returns keys that are prefixes of each other, need escaping, or directly follow a common prefix.
+func allKeys() []string { return []string{"a", "a/b", "d/1", "d/2", "d/ü +%2F&", "d0"} }
 
 func (g *generator) usedKeys() []string { return slices.Concat(g.keys, g.singleUse) }
 
