@@ -103,7 +103,7 @@ func (b *bucketConfig) lockRule() (rule lock.Rule, ok bool, err error) {
 	return rule, true, decodeSetting(have.Sysmeta[lockKey], &rule)
 }
 
-// noteMutableMeta calls markMutableMeta if r has set mutable metadata on an object.
+// noteMutableMeta calls markMutableMeta if r sets mutable metadata on an object.
 func (b *bucketConfig) noteMutableMeta(r *web.Request) error {
 	for name, v := range r.Header {
 		if strings.HasPrefix(name, mutableMeta) && len(v) > 0 && v[0] != "" {
@@ -113,6 +113,7 @@ func (b *bucketConfig) noteMutableMeta(r *web.Request) error {
 	return nil
 }
 
+// markMutableMeta must precede the write, which can take effect although it fails.
 func (b *bucketConfig) markMutableMeta() error {
 	c := b.call
 	have, err := c.container(c.bucket)

@@ -38,6 +38,7 @@ type manifestPart struct {
 // manifest, which a completion then commits.
 type completeHandler struct {
 	call      *call
+	config    *bucketConfig
 	responder *responder
 	sums      *checksummer
 	uploads   *uploadManager
@@ -247,6 +248,9 @@ func (h *completeHandler) manifestRequest(u *upload, pieces []manifestPart, etag
 	header.Set(etagSysmeta, etag)
 	header.Set(listingOverride, "; s3_etag="+etag) // the slo filter prepends its own ETag
 	copyUploadGrants(header, u.header)
+	if err := h.config.noteMutableMeta(r); err != nil {
+		return nil, err
+	}
 	return r, c.setWriteConditions(r)
 }
 

@@ -211,12 +211,11 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 	if err := h.writer.setWriteOptions(r); err != nil {
 		return nil, err
 	}
-	resp, sum, err := h.copier.writeCopy(r, o, cmp.Or(algorithm, o.checksumAlgorithm(), h.sums.defaultAlgorithm()))
-	if err != nil {
+	if err := h.config.noteMutableMeta(r); err != nil {
 		return nil, err
 	}
-	if err := h.config.noteMutableMeta(r); err != nil {
-		resp.Discard()
+	resp, sum, err := h.copier.writeCopy(r, o, cmp.Or(algorithm, o.checksumAlgorithm(), h.sums.defaultAlgorithm()))
+	if err != nil {
 		return nil, err
 	}
 	return c.copyResponse(resp, "CopyObjectResult", checksumElements(sum))

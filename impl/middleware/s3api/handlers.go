@@ -76,7 +76,7 @@ func newHandlers(c *call) *handlers {
 		call: c, acls: &h.acls, sums: &h.sums, tags: &h.taggingHandler,
 		locks: &h.lockHandler, writer: &h.writer, copier: &h.copier, uploads: &h.uploads,
 	}
-	h.completeHandler = completeHandler{call: c, responder: &h.responder, sums: &h.sums, uploads: &h.uploads}
+	h.completeHandler = completeHandler{call: c, config: &h.config, responder: &h.responder, sums: &h.sums, uploads: &h.uploads}
 	h.objectHandler = objectHandler{
 		call: c, config: &h.config, versions: &h.versioningHandler, sums: &h.sums,
 		tags: &h.taggingHandler, lifecycle: &h.lifecycleHandler, writer: &h.writer, copier: &h.copier,

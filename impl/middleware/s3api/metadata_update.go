@@ -77,12 +77,15 @@ func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(
 	if err := fill(post.Header, object); err != nil {
 		return "", err
 	}
+	if err := m.config.markMutableMeta(); err != nil {
+		return "", err
+	}
 	if err := m.patch(post, prefix, object); hasErrorCode(err, s3err.NoSuchKey) {
 		return "", s3err.PreconditionFailed.New() // another version may have taken its place
 	} else if err != nil {
 		return "", err
 	}
-	return object.Get("X-Object-Version-Id"), m.config.markMutableMeta()
+	return object.Get("X-Object-Version-Id"), nil
 }
 
 // patch sends a POST that replaces only the metadata beginning with prefix. It returns PreconditionFailed

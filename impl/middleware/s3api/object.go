@@ -162,12 +162,11 @@ func (h *objectHandler) putObject() (*web.Response, error) {
 	if err := h.writer.setWriteOptions(r); err != nil {
 		return nil, err
 	}
-	resp, err := h.writer.store(r, h.sums.defaultAlgorithm())
-	if err != nil {
+	if err := h.config.noteMutableMeta(r); err != nil {
 		return nil, err
 	}
-	if err := h.config.noteMutableMeta(r); err != nil {
-		resp.Discard()
+	resp, err := h.writer.store(r, h.sums.defaultAlgorithm())
+	if err != nil {
 		return nil, err
 	}
 	result := h.writer.storedResponse(resp)

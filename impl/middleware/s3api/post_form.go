@@ -149,6 +149,9 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 	r.Body, r.ContentLength = checked.Body, -1
 	r.Header.Set(swift.BackendRequireEtag, "true")
 	h.sums.setForWrite(r, h.sums.defaultAlgorithm())
+	if err := h.config.noteMutableMeta(r); err != nil {
+		return nil, err
+	}
 	resp, err := c.do(r)
 	if body.err != nil {
 		if err == nil {
@@ -157,10 +160,6 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 		return nil, body.err
 	}
 	if err != nil {
-		return nil, err
-	}
-	if err := h.config.noteMutableMeta(r); err != nil {
-		resp.Discard()
 		return nil, err
 	}
 	return h.formResponse(f, h.writer.storedResponse(resp))

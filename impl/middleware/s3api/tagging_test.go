@@ -160,3 +160,12 @@ func TestNativePost(t *testing.T) {
 		t.Errorf("the metadata is %v", h)
 	}
 }
+
+func TestNativePostKeepsTagsOfMultipartUpload(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.upload("/bucket/o", []string{"X-Amz-Tagging", "a=1"}, "part")
+	if got := filtertest.Do(w.h, filtertest.Request("POST", "/v1/a/bucket/o", "X-Object-Meta-N", "new")); got.Status != 202 {
+		t.Fatalf("POST: %d, want 202", got.Status)
+	}
+	w.wantTags("/bucket/o", "a=1")
+}
