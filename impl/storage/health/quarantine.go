@@ -206,7 +206,14 @@ func (l *Recorder) isRestored(quarantined, place string, changed time.Time) bool
 		return false
 	}
 	lostContent, lostLast := newest(l.host.FS, quarantined)
-	return !content.Before(lostContent) && !last.Before(lostLast)
+	// The tombstone of a version is dated just after its data, and so can be older than its metadata.
+	return !content.Before(lostContent) && (!last.Before(lostLast) || l.isDeleted(place, content))
+}
+
+// isDeleted reports whether an object's directory has a tombstone with the timestamp at.
+func (l *Recorder) isDeleted(dir string, at swift.Timestamp) bool {
+	_, err := l.host.FS.Stat(path.Join(dir, at.Internal()+diskfile.ExtTombstone))
+	return err == nil
 }
 
 // newest returns the timestamp of an object's newest content or tombstone, and that of its

@@ -46,6 +46,7 @@ func TestQuarantinedObject(t *testing.T) {
 		"older":                          {back: "1790000099.99999.data", want: []string{hash1}},
 		"half of it":                     {back: "1790000200.00000.meta", want: []string{hash1}},
 		"the same, without its metadata": {back: "1790000100.00000.data", posted: true, want: []string{hash1}},
+		"deleted before its metadata":    {back: "1790000100.00001.ts", posted: true},
 		"no object":                      {back: "README", want: []string{hash1}},
 	} {
 		t.Run(name, func(t *testing.T) {
