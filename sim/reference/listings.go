@@ -81,7 +81,7 @@ func (x *execution) listVersions() Result {
 	for _, name := range x.keys {
 		k := x.state().Keys[name]
 		versions := k.Versions
-		if current, ok := k.Latest(); ok && isNull(current) && k.unfinished() { // it is listed before the archived ones
+		if current, ok := k.Latest(); ok && isNull(current) && !current.Marker && k.unfinished() { // it is listed before the archived ones
 			versions = append([]Version{current}, k.without(isNull).Versions...)
 		}
 		for _, v := range versions {

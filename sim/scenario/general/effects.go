@@ -35,7 +35,7 @@ func (e *exchange) effect(rec *reference.Record, since time.Duration) reference.
 	}
 	object := swift.Path{Account: cluster.Account, Container: e.bucket.Name, Object: rec.Key}
 	changes = slices.DeleteFunc(changes, func(c *change) bool {
-		return c.server != daemon.ObjectServer || c.object != object || !c.acknowledged()
+		return c.server != daemon.ObjectServer || c.object != object || !c.acknowledged() || c.revocable
 	})
 	if len(changes) >= codedData || len(changes) > 0 && !g.cfg.Coded {
 		return reference.Stored

@@ -162,8 +162,7 @@ func (f *fuzzer) mayChange(user reference.User, c *change) bool {
 		return true
 	case p.Account == strangerAccount && (user == reference.Stranger || user == reference.Guest && f.guestWrites && p.Container != ""):
 		return true
-	case p.Account == strangerAccount && user == reference.Guest: // the stranger may have granted more
-		return p.Object != "" && p.Container != "vault"
 	}
-	return inShared && (user == reference.Guest || user == reference.TempURL)
+	archived := p.Account == strangerAccount && p.Object != "" // the stranger may have named any container as the archive
+	return (inShared || archived) && (user == reference.Guest || user == reference.TempURL)
 }

@@ -122,7 +122,7 @@ func (f *fuzzer) addNoise(a *arbitraryRequest) {
 	if f.rng.IntN(2) == 0 {
 		name, value, _ := strings.Cut(pick(f.rng,
 			"symlink=get", "symlink=get", "multipart-manifest=get", "format=raw", "format=xml", "version-id=null", "versions=", "async=yes", "heartbeat=on",
-			"part-number=2", "prefix=dir/", "delimiter=/", "limit=-1", "inline=", "filename=a\"b", "acl=", "tagging=",
+			"part-number=2", "prefix=dir/", "delimiter=/", "limit=-1", "inline=", "filename=a\"b", "acl=",
 		), "=")
 		a.query.Set(name, value)
 		return

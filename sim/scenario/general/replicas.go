@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/client/metaupdate"
 	"apus/impl/daemon"
 	"apus/impl/event"
 	"apus/impl/lib/caspaxos"
@@ -67,7 +68,8 @@ type replicaWrite struct {
 // change is a request that may have changed a server.
 type change struct {
 	replicaWrite
-	status atomic.Int32 // 0 until the server responds
+	revocable bool         // it is a step of a metadata update, which the proxy may abort
+	status    atomic.Int32 // 0 until the server responds
 }
 
 func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
@@ -91,7 +93,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 		l.stamps[w.object] = append(l.stamps[w.object], swift.Timestamp{})
 	}
 	floor, moves := l.newest[w.replica], l.moves[kind]
-	c := &change{replicaWrite: w}
+	c := &change{replicaWrite: w, revocable: req.Header.Get(metaupdate.PhaseHeader) != ""}
 	if tag := message.Tag(req.Header.Get("X-Trans-Id")); req.Method != http.MethodGet && req.Method != http.MethodHead {
 		l.changes[tag] = append(l.changes[tag], c)
 	}
