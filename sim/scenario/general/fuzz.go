@@ -23,8 +23,9 @@ import (
 // they send, they may not read the vault, change what is not theirs, or cause a server error or a leak.
 type fuzzer struct {
 	*run
-	rng     *rand.Rand
-	clients map[reference.User]*harness.Client
+	rng      *rand.Rand
+	features []fuzzFeature
+	clients  map[reference.User]*harness.Client
 	// guestWrites reports that the ACL of the stranger's account lets the guest write, and not only read.
 	guestWrites bool
 	history     []string
@@ -40,18 +41,23 @@ const (
 	hiddenName = "hidden-name"
 )
 
-const fuzzRequests = 250
+// fuzzRequests does not count the reads that follow writes.
+const fuzzRequests = 200
 
 // fuzz runs the fuzzer on a cluster that has converged.
 func (r *run) fuzz(ctx context.Context) error {
 	f := &fuzzer{run: r, rng: r.world.Stream("fuzzer")}
+	for range 6 { // a few features meet more often than all
+		f.features = append(f.features, pick(f.rng, fuzzFeatures()...))
+	}
 	if err := f.setUp(ctx); err != nil {
 		return fmt.Errorf("preparing the fuzzer's containers: %w", err)
 	}
 	for n := 0; n < fuzzRequests && !r.failed(); n++ {
-		req := f.draw()
-		if r.world.Part(fmt.Sprintf("arbitrary request %d: %v", n, req)) {
-			f.send(ctx, fmt.Sprint("fuzzer_", n), req)
+		for i, req := range f.draw() {
+			if r.world.Part(fmt.Sprintf("arbitrary request %d.%d: %v", n, i, req)) && !r.failed() {
+				f.send(ctx, fmt.Sprintf("fuzzer_%d_%d", n, i), req)
+			}
 		}
 	}
 	return nil

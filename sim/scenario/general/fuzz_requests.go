@@ -35,29 +35,32 @@ func (f *fuzzer) account() string {
 	return pick(f.rng, cluster.Account, cluster.Account, strangerAccount)
 }
 
-// reference returns a container and an object. Most are in the shared container, which users can fill with
-// references to the others.
-func (f *fuzzer) reference() string {
-	if f.rng.IntN(3) == 0 {
-		return pick(f.rng, "vault/secret", "vault/secret", "vault/secret", "vault/", sharedContainer+"/../vault/secret", "vault%2Fsecret")
-	}
+// sharedObject returns a name in the shared container, which users can fill with references to other objects.
+func (f *fuzzer) sharedObject() string {
 	return sharedContainer + "/" + pick(f.rng, "a", "b", "b", "c", "c", "dir", "dir/", "dir/index", "index", "404error")
 }
 
-// draw returns a request that uses one feature properly, and up to two others at random.
-func (f *fuzzer) draw() *arbitraryRequest {
-	a := &arbitraryRequest{
-		user:  pick(f.rng, reference.Guest, reference.Guest, reference.Guest, reference.Stranger, reference.Stranger, reference.Anonymous, reference.TempURL),
-		proxy: f.rng.IntN(proxies), query: url.Values{}, header: http.Header{},
-	}
-	account, path := f.account(), f.reference()
-	if a.user == reference.Stranger && f.rng.IntN(3) > 0 {
+// reference returns a container and an object, half of the time in the vault.
+func (f *fuzzer) reference() string {
+	private := pick(f.rng, "vault/secret", "vault/secret", "vault/secret", "vault/secret", "vault/", sharedContainer+"/../vault/secret", "vault%2Fsecret")
+	return pick(f.rng, private, f.sharedObject())
+}
+
+func (f *fuzzer) newRequest(user reference.User, method, path string) *arbitraryRequest {
+	return &arbitraryRequest{user: user, proxy: f.rng.IntN(proxies), method: method, path: path, query: url.Values{}, header: http.Header{}}
+}
+
+// draw returns a request that uses one feature properly and up to two others at random. If it writes, reads
+// of its object follow.
+func (f *fuzzer) draw() []*arbitraryRequest {
+	user := pick(f.rng, reference.Guest, reference.Guest, reference.Guest, reference.Stranger, reference.Anonymous, reference.TempURL)
+	account := f.account()
+	if user == reference.Stranger && f.rng.IntN(3) > 0 {
 		account = strangerAccount
 	}
-	a.method, a.path = pick(f.rng, http.MethodGet, http.MethodGet, http.MethodHead, http.MethodPut), "/v1/"+account+"/"+path
-	if a.user != reference.Anonymous || f.rng.IntN(3) == 0 {
-		f.useFeature(a)
-	}
+	path := "/v1/" + account + "/" + pick(f.rng, f.sharedObject(), f.sharedObject(), f.reference())
+	a := f.newRequest(user, pick(f.rng, http.MethodGet, http.MethodHead, http.MethodPut), path)
+	pick(f.rng, f.features...)(f, a)
 	for range pick(f.rng, 0, 0, 1, 2) {
 		f.addNoise(a)
 	}
@@ -70,51 +73,82 @@ func (f *fuzzer) draw() *arbitraryRequest {
 			a.header.Set("X-Amz-Copy-Source", "/"+from)
 		}
 	}
-	return a
+	if a.method != http.MethodPut && a.method != http.MethodPost {
+		return []*arbitraryRequest{a}
+	}
+	signed := f.newRequest(reference.TempURL, http.MethodGet, path)
+	f.signURL(signed)
+	return []*arbitraryRequest{a, signed, f.newRequest(pick(f.rng, reference.Guest, reference.Anonymous), http.MethodGet, path)}
 }
 
-// useFeature makes a request, which is for an object, use a feature or stay as it is.
-func (f *fuzzer) useFeature(a *arbitraryRequest) {
-	names := strings.SplitN(a.path, "/", 5)
-	account, container := strings.Join(names[:3], "/"), strings.Join(names[:4], "/")
-	refer := func(method, header, accountHeader string) {
+// A fuzzFeature makes a request for an object use a feature.
+type fuzzFeature func(*fuzzer, *arbitraryRequest)
+
+func fuzzFeatures() []fuzzFeature {
+	return []fuzzFeature{
+		func(*fuzzer, *arbitraryRequest) {},
+		referring(http.MethodPut, "X-Symlink-Target"), referring(http.MethodPut, "X-Copy-From"), referring("COPY", "Destination"),
+		(*fuzzer).putManifest, (*fuzzer).deleteObjects, (*fuzzer).extractArchive, (*fuzzer).postForm, (*fuzzer).onParent, (*fuzzer).sync,
+	}
+}
+
+// referring returns the feature whose header names another object, sometimes in another account.
+func referring(method, header string) fuzzFeature {
+	return func(f *fuzzer, a *arbitraryRequest) {
 		a.method = method
-		if a.header.Set(header, f.reference()); f.rng.IntN(2) == 0 {
-			a.header.Set(accountHeader, f.account())
+		if a.header.Set(header, f.reference()); f.rng.IntN(3) == 0 {
+			a.header.Set(header+"-Account", f.account())
 		}
 	}
-	switch f.rng.IntN(20) {
-	case 0, 1:
-		refer(http.MethodPut, "X-Symlink-Target", "X-Symlink-Target-Account")
-	case 2, 3:
-		refer(http.MethodPut, "X-Copy-From", "X-Copy-From-Account")
-	case 4:
-		refer("COPY", "Destination", "Destination-Account")
-	case 5:
+}
+
+// parents returns the paths of the account and the container of a request for an object.
+func (a *arbitraryRequest) parents() (account, container string) {
+	names := strings.SplitN(a.path, "/", 5)
+	return strings.Join(names[:3], "/"), strings.Join(names[:4], "/")
+}
+
+func (f *fuzzer) putManifest(a *arbitraryRequest) {
+	if f.rng.IntN(2) == 0 {
 		a.method = pick(f.rng, http.MethodPut, http.MethodPost)
 		a.header.Set("X-Object-Manifest", pick(f.rng, "vault/", sharedContainer+"/", sharedContainer+"/a"))
-	case 6:
-		a.method, a.body = http.MethodPut, fmt.Sprintf(`[{"path": %q}, {"path": %q}]`, f.reference(), sharedContainer+"/a")
-		a.query.Set("multipart-manifest", "put")
-	case 7:
-		a.method = http.MethodDelete
-		a.query.Set(pick(f.rng, "multipart-manifest", "unused"), "delete")
-	case 8:
-		a.method, a.path, a.body = http.MethodPost, account, f.reference()+"\n"+f.reference()+"\n"
-		a.query.Set("bulk-delete", "")
-	case 9:
-		a.method, a.path, a.body = http.MethodPut, pick(f.rng, account, container), archiveOf(f.reference())
-		a.query.Set("extract-archive", "tar")
-	case 10:
-		f.postForm(a, container)
-	case 11, 12:
-		a.method, a.path = pick(f.rng, http.MethodGet, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodOptions), pick(f.rng, account, container, container+"/")
-	case 13:
-		a.method, a.path = pick(f.rng, http.MethodPost, http.MethodPut), container
-		a.header.Set(pick(f.rng, "X-Versions-Location", "X-History-Location", "X-Container-Meta-Web-Index", "X-Container-Meta-Web-Listings-Css"), pick(f.rng, "vault", "../vault/secret", "b"))
-	case 14:
-		a.method = pick(f.rng, http.MethodPost, http.MethodOptions)
+		return
 	}
+	a.method, a.body = http.MethodPut, fmt.Sprintf(`[{"path": %q}, {"path": %q}]`, f.reference(), sharedContainer+"/a")
+	a.query.Set("multipart-manifest", "put")
+}
+
+func (f *fuzzer) deleteObjects(a *arbitraryRequest) {
+	switch a.method = http.MethodDelete; f.rng.IntN(3) {
+	case 0:
+		a.query.Set("multipart-manifest", "delete")
+	case 1:
+		a.path, _ = a.parents()
+		a.method, a.body = http.MethodPost, f.reference()+"\n"+f.reference()+"\n"
+		a.query.Set("bulk-delete", "")
+	}
+}
+
+func (f *fuzzer) extractArchive(a *arbitraryRequest) {
+	account, container := a.parents()
+	a.method, a.path, a.body = http.MethodPut, pick(f.rng, account, container), archiveOf(f.reference())
+	a.query.Set("extract-archive", "tar")
+}
+
+// onParent makes a request read or change the account or the container.
+func (f *fuzzer) onParent(a *arbitraryRequest) {
+	account, container := a.parents()
+	a.method = pick(f.rng, http.MethodGet, http.MethodPost, http.MethodPost, http.MethodPut, http.MethodOptions)
+	if a.path = pick(f.rng, account, account, container, container+"/"); a.path == container {
+		name := pick(f.rng, "X-Versions-Location", "X-History-Location", "X-Container-Meta-Web-Index", "X-Container-Meta-Web-Listings-Css")
+		a.header.Set(name, pick(f.rng, "vault", "../vault/secret", "b"))
+	}
+}
+
+// sync makes a request look like one of container sync, without the keys.
+func (f *fuzzer) sync(a *arbitraryRequest) {
+	a.header.Set("X-Timestamp", fmt.Sprint(f.endpoint.Now().Unix()))
+	a.header.Set(pick(f.rng, "X-Container-Sync-Auth", "X-Container-Sync-Key"), syncRealm+" nonce "+strings.Repeat("0", 40))
 }
 
 // addNoise adds a header or a parameter, whether or not it suits the request.
@@ -132,7 +166,6 @@ func (f *fuzzer) addNoise(a *arbitraryRequest) {
 		"X-Newest: true", "X-Delete-After: 100000", "X-Fresh-Metadata: true", "X-Web-Mode: true", "Origin: http://example.com", "Accept: application/json",
 		"X-Copy-From: vault/secret", "X-Symlink-Target-Etag: other", "X-Static-Large-Object: true", "X-Account-Meta-Changed: yes", "X-Container-Meta-Changed: yes",
 		"X-Object-Sysmeta-Symlink-Target: vault/secret", "X-Backend-Allow-Reserved-Names: true", "X-Backend-Storage-Policy-Index: 7",
-		"X-Container-Sync-Auth: "+syncRealm+" nonce 0123456789012345678901234567890123456789", "X-Container-Sync-Key: other",
 	), ": ")
 	a.header.Set(name, value)
 }
@@ -153,8 +186,9 @@ func (f *fuzzer) signURL(a *arbitraryRequest) {
 }
 
 // postForm makes a request a signed form upload.
-func (f *fuzzer) postForm(a *arbitraryRequest, container string) {
+func (f *fuzzer) postForm(a *arbitraryRequest) {
 	const maxSize, maxFiles = "1000", "1"
+	_, container := a.parents()
 	var body strings.Builder
 	form := mimemultipart.NewWriter(&body) // writing to a strings.Builder cannot fail
 	_ = form.SetBoundary("boundary")
