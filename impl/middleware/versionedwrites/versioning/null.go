@@ -319,26 +319,26 @@ func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestam
 
 // dropHiddenNulls removes all null versions except the key's visible one, whose id it returns.
 // It must run before that one is archived or deleted, or a hidden one could take its place.
-func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur currentState) (id swift.Timestamp, errResp *web.Response) {
+func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur currentState) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
 	stored, errResp := o.listNulls(ctx)
 	if errResp != nil {
-		return id, errResp
+		return id, false, errResp
 	}
 	if id, errResp = o.chooseNull(ctx, cur, stored); errResp != nil {
-		return id, errResp
+		return id, false, errResp
 	}
 	hidden := slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return t == id })
 	if len(hidden) > 0 && hidden[0].After(id) {
 		// If the object has been written since cur was read, a newer null version is not hidden.
 		now, errResp := o.loadCurrent(ctx)
 		if errResp != nil {
-			return id, errResp
+			return id, false, errResp
 		}
 		if now.written != cur.written {
 			hidden = slices.DeleteFunc(hidden, func(t swift.Timestamp) bool { return t.After(id) })
 		}
 	}
-	return id, o.deleteVersions(ctx, hidden, http.Header{})
+	return id, len(hidden) > 0 && hidden[0].After(id), o.deleteVersions(ctx, hidden, http.Header{})
 }
 
 // deleteNull deletes the null version or null delete marker for S3.
@@ -351,7 +351,10 @@ func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	id, errResp := o.dropHiddenNulls(ctx, cur)
+	id, droppedNewer, errResp := o.dropHiddenNulls(ctx, cur)
+	if errResp == nil && droppedNewer { // a marker, whose DELETE may have removed the link meanwhile
+		errResp = o.repairLink(ctx)
+	}
 	switch {
 	case errResp != nil:
 		return errResp

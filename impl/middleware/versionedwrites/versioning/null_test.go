@@ -218,3 +218,15 @@ func TestStaleRowOfRemovedMarkerDoesNotHideNullVersion(t *testing.T) {
 		t.Errorf("the null version is %q (%d) with the rows %s", got.Body, got.Status, stale)
 	}
 }
+
+func TestDeletionOfNullVersionsRestoresLinkThatMarkerHasRemoved(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on b off")
+	w.crashDelete(isLinkWrite)
+	removesMarker := func(req *web.Request) bool { return req.Method == http.MethodDelete }
+	w.before(removesMarker, func() { w.do(http.StatusNoContent, "DELETE", "c/o", "") }) // as the marker's DELETE would go on
+	w.s3("DELETE", "c/o?version-id=null", "")
+	if got := w.read(); got != "b" || w.history() != "b" {
+		t.Errorf("the object is %q, versions %q", got, w.history())
+	}
+}
