@@ -129,7 +129,7 @@ func (r *reservations) claim(t server.Target, token string) claim {
 	case v.token != token:
 		return claimTaken
 	case v.granted.Load():
-		v.expiry.Reset(merge.Lease)
+		v.expiry.Stop() // the PUT releases the reservation, however long it takes
 		return claimHeld
 	}
 	return claimLost
