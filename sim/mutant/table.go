@@ -73,8 +73,8 @@ func quorumBugs() []Mutant {
 		Options: map[string]string{"plan": failingFsync},
 		Edits: []Edit{{
 			"impl/proxy/fanout/quorum.go",
-			"\tout := Best(results, swift.WriteQuorum(len(results)), nil)\n",
-			"\tout := Best(results, swift.WriteQuorum(len(results))-1, nil)\n",
+			"\tout := Best(results, swift.WriteQuorum(len(results)), ",
+			"\tout := Best(results, swift.WriteQuorum(len(results))-1, ",
 		}},
 	})
 }

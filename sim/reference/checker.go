@@ -328,7 +328,8 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 			}
 		}
 	}
-	return basic && r.Health == Impaired && len(round) == 1 || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
+	onlyPuts := !c.Coded && !c.Strong && c.states[0].Versioning == "" && !slices.ContainsFunc(round, func(o *Record) bool { return o.Kind != Put || o.conditional() })
+	return basic && r.Health == Impaired && (len(round) == 1 || onlyPuts) || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
 }
 
 // distinct returns the states that are neither repeated nor among the known ones.
