@@ -147,6 +147,7 @@ upgrade:
 
 ## docker-test: test a cluster in containers, with fault injection
 docker-test:
+	ci/debian 'make docker-test' busybox-static curl
 	cd ci/containers && $(GO) test -count=1 -timeout 15m ./...
 
 ## chart-test: lint and render the Helm chart, and run its pods and the images under Docker, as root
