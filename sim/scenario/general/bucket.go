@@ -135,7 +135,7 @@ func (b *bucket) resolve(op *reference.Op) bool {
 // the repair have decided among them. The model would otherwise soon give up, and not check the repair.
 const maxUndecided = 24
 
-// modelFollows reports whether the model is likely to be able to follow a step that overlaps others.
+// modelFollows reports whether the model is likely to be able to follow a step, given the earlier ones of its round.
 func (b *bucket) modelFollows(s step, others []*exchange) bool {
 	if b.unchecked || s.Kind.Reads() {
 		return true
@@ -167,7 +167,9 @@ func (b *bucket) play(ctx context.Context, rd round) {
 	}
 	var exchanges []*exchange
 	for _, s := range rd {
-		if b.modelFollows(s, exchanges) && b.resolve(&s.Op) {
+		if !b.modelFollows(s, exchanges) {
+			b.run.world.Mark("not sent: a write that the model could not follow")
+		} else if b.resolve(&s.Op) {
 			b.traps[s.Step] = b.run.injector.Set(b.tag(s.Op), s.fault)
 			exchanges = append(exchanges, &exchange{bucket: b, step: s, trap: b.traps[s.Step], held: make(chan struct{}), resume: make(chan struct{})})
 		}

@@ -16,7 +16,7 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 	g.focus = pick(g.rng, g.keys...)
 	writes := 2 + g.rng.IntN(3)
 	if len(g.singleUse) < g.maxSingleUse && g.state.Exists && len(g.queue) == 0 && !g.oneIn(4) {
-		g.focus, writes = fmt.Sprint("s/", len(g.singleUse)), writes+1
+		g.focus, writes = singleUseKey(len(g.singleUse)), writes+1
 		g.singleUse = append(g.singleUse, g.focus)
 		defer func() { g.focus = g.keys[0] }()
 	}
@@ -44,6 +44,8 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 	}
 	return rounds
 }
+
+func singleUseKey(n int) string { return fmt.Sprint("s/", n) }
 
 // loss returns a fault by which some replicas miss a write, as far as the faults of the phase permit, or nil.
 func (g *generator) loss(op reference.Op, faults []message.Fault) *message.Fault {

@@ -30,7 +30,7 @@ func (e *exchange) effect(rec *reference.Record, since time.Duration) reference.
 	}
 	single := slices.Contains([]reference.Kind{reference.Put, reference.Copy, reference.Delete, reference.Post}, rec.Kind) &&
 		rec.IfMatch+rec.IfNoneMatch == "" && !g.cfg.Strong && !slices.ContainsFunc([]string{versioning, suspension, objectLock, archive, "buckets"}, g.has)
-	if !single || r.task.usesBudget() || r.outages.hasHad("disk-eio", "disk-writeback", "disk-dropout") { // the only copy may be lost
+	if !single || r.task.usesBudget() || r.disksMayFail { // the only copy may be lost
 		return reference.Unknown
 	}
 	object := swift.Path{Account: cluster.Account, Container: e.bucket.Name, Object: rec.Key}

@@ -28,7 +28,9 @@ type fuzzer struct {
 	clients  map[reference.User]*harness.Client
 	// guestWrites reports that the ACL of the stranger's account lets the guest write, and not only read.
 	guestWrites bool
-	history     []string
+	// archives holds the containers that the stranger has chosen for old versions.
+	archives map[string]bool
+	history  []string
 }
 
 // The fuzzer's fixtures. The owner's account and the stranger's each have a shared container.
@@ -46,7 +48,7 @@ const fuzzRequests = 200
 
 // fuzz runs the fuzzer on a cluster that has converged.
 func (r *run) fuzz(ctx context.Context) error {
-	f := &fuzzer{run: r, rng: r.world.Stream("fuzzer")}
+	f := &fuzzer{run: r, rng: r.world.Stream("fuzzer"), archives: map[string]bool{}}
 	for range 6 { // a few features meet more often than all
 		f.features = append(f.features, pick(f.rng, fuzzFeatures()...))
 	}
@@ -55,7 +57,7 @@ func (r *run) fuzz(ctx context.Context) error {
 	}
 	for n := 0; n < fuzzRequests && !r.failed(); n++ {
 		for i, req := range f.draw() {
-			if r.world.Part(fmt.Sprintf("arbitrary request %d.%d: %v", n, i, req)) && !r.failed() {
+			if r.world.Part(fmt.Sprintf("arbitrary request %d.%d: %s %s as=%s", n, i, req.method, req.path, req.user)) && !r.failed() {
 				f.send(ctx, fmt.Sprintf("fuzzer_%d_%d", n, i), req)
 			}
 		}
@@ -119,10 +121,13 @@ func (f *fuzzer) send(ctx context.Context, tag string, a *arbitraryRequest) {
 		f.fail("model/unavailable", a, "gets no response: %v", err)
 		return
 	}
-	header, _ := httputil.DumpResponse(resp, false)                                         // it does not read the body
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, pick[int64](f.rng, 1<<30, 1<<30, 100))) // a large object may break off
+	header, _ := httputil.DumpResponse(resp, false)               // it does not read the body
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, a.readLimit)) // a large object may break off
 	_ = resp.Body.Close()
 	f.history = append(f.history, fmt.Sprintf("%v → %s", a, resp.Status))
+	if resp.StatusCode/100 == 2 && a.user == reference.Stranger {
+		f.archives[a.header.Get("X-Versions-Location")+a.header.Get("X-History-Location")] = true
+	}
 	time.Sleep(settleTime)
 	f.report.Checks++
 	for _, secret := range []string{reference.Watermark, reference.Secret().MD5, hiddenName} {
@@ -169,6 +174,6 @@ func (f *fuzzer) mayChange(user reference.User, c *change) bool {
 	case p.Account == strangerAccount && (user == reference.Stranger || user == reference.Guest && f.guestWrites && p.Container != ""):
 		return true
 	}
-	archived := p.Account == strangerAccount && p.Object != "" // the stranger may have named any container as the archive
+	archived := p.Account == strangerAccount && p.Object != "" && f.archives[p.Container]
 	return (inShared || archived) && (user == reference.Guest || user == reference.TempURL)
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
+	"math"
 	mimemultipart "mime/multipart"
 	"net/http"
 	"net/url"
@@ -24,6 +25,7 @@ type arbitraryRequest struct {
 	query        url.Values
 	header       http.Header
 	body         string
+	readLimit    int64 // the client disconnects after so many bytes of the response
 }
 
 func (a *arbitraryRequest) String() string {
@@ -47,7 +49,10 @@ func (f *fuzzer) reference() string {
 }
 
 func (f *fuzzer) newRequest(user reference.User, method, path string) *arbitraryRequest {
-	return &arbitraryRequest{user: user, proxy: f.rng.IntN(proxies), method: method, path: path, query: url.Values{}, header: http.Header{}}
+	return &arbitraryRequest{
+		user: user, proxy: f.rng.IntN(proxies), method: method, path: path, query: url.Values{}, header: http.Header{},
+		readLimit: pick[int64](f.rng, math.MaxInt64, math.MaxInt64, 100),
+	}
 }
 
 // draw returns a request that uses one feature properly and up to two others at random. If it writes, reads

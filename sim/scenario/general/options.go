@@ -62,6 +62,8 @@ func (r *run) readOptions() error {
 		return err
 	case r.outageKind != "" && r.mode != beyond && (r.mode != budget || r.outageKind == ofSpace):
 		return fmt.Errorf("the option %s is %s, which the mode %s rules out; set the option %s to %s", OutagesOption, r.outageKind, r.mode, ModeOption, beyond)
+	case health == "on" && fuzzing == "on": // the fuzzer leaves work for the daemons
+		return fmt.Errorf("the options %s and %s are both on; turn one off", HealthOption, FuzzOption)
 	case impossible && named:
 		return fmt.Errorf("the option %s is %s, which the options %s, %s and %s rule out; remove one", OperatorOption, name, ModeOption, ConsistencyOption, harness.EncryptionOption)
 	case impossible:
@@ -72,13 +74,8 @@ func (r *run) readOptions() error {
 	}
 	r.task, r.onlyCoded = tasks[name](idle{r}), policy == "coded"
 	r.watchesHealth = r.mode != exhaustive && (rng.IntN(10) == 0 || name == "disk" && rng.IntN(2) == 0)
-	r.fuzzes = !r.watchesHealth && r.world.Stream("fuzzing").IntN(3) == 0 // the fuzzer leaves work for the daemons
-	if fuzzing != "" {
-		r.fuzzes = fuzzing == "on"
-	}
-	if health != "" {
-		r.watchesHealth = health == "on"
-	}
+	r.watchesHealth = health == "on" || health == "" && fuzzing != "on" && r.watchesHealth
+	r.fuzzes = fuzzing == "on" || fuzzing == "" && !r.watchesHealth && r.world.Stream("fuzzing").IntN(3) == 0
 	r.world.Mark("operator: " + name)
 	return nil
 }

@@ -169,6 +169,9 @@ func (r *run) part(p *phase, format string, args ...any) bool {
 
 func (r *run) runPhase(ctx context.Context, p *phase) error {
 	p.outages = slices.DeleteFunc(p.outages, func(o outage) bool { return !r.part(p, "turns %d to %d: %v", o.from, o.to-1, o.Event) })
+	r.disksMayFail = r.disksMayFail || slices.ContainsFunc(p.outages, func(o outage) bool {
+		return slices.Contains([]string{"disk-eio", "disk-writeback", "disk-dropout"}, o.Kind)
+	})
 	aged := p.age > 0 && r.part(p, "before the first turn: %v pass", p.age)
 	if aged {
 		if err := errors.Join(r.advance(ctx, p.age), r.checkHashes(ctx, true), r.converge(ctx)); err != nil {

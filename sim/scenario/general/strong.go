@@ -51,7 +51,11 @@ func newRegisters(g *generator) *reference.Registers {
 	if !g.cfg.Strong || slices.ContainsFunc([]string{symlinks, largeObjects, expiry, lifecycle, archive}, g.has) {
 		return nil
 	}
-	return reference.NewRegisters(g.keys, !slices.ContainsFunc([]string{versioning, suspension, objectLock}, g.has))
+	keys := slices.Clone(g.keys)
+	for n := range g.maxSingleUse {
+		keys = append(keys, singleUseKey(n))
+	}
+	return reference.NewRegisters(keys, !slices.ContainsFunc([]string{versioning, suspension, objectLock}, g.has))
 }
 
 // checkRegisters checks the entire history of a strongly consistent bucket.
