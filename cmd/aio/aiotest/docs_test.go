@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A module outside the checkout runs the first test and the first commands of the manual, offline.
+// A module outside the checkout runs the first test and the first commands of the manual. A workspace
+// needs the go.mod files of modules that no other build downloads.
 func TestOutsideModule(t *testing.T) {
 	if testing.Short() {
 		t.Skip("links a test binary")
@@ -29,7 +30,7 @@ func TestOutsideModule(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "store_test.go"), []byte(block("go")), 0o600))
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", "go mod init example.com/app\n"+block("sh"))
 	cmd.Dir = dir
-	cmd.Env = append(cmd.Environ(), "APUS="+checkout, "GOPROXY=off", "GOWORK=")
+	cmd.Env = append(cmd.Environ(), "APUS="+checkout, "GOWORK=")
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Regexp(t, `(?m)^ok\s+example.com/app\s+\S+$`, string(out))
