@@ -25,6 +25,9 @@ var departures = []departure{
 	{"no reads by part number (s3api/s3request.py: controller; slo.py)", func(op ref.Op, _ *ref.Bucket) bool {
 		return op.Kind.Reads() && op.Part > 0
 	}},
+	{"the container of parts is an ordinary bucket, and so a source of copies (s3api/s3request.py: check_copy_source)", func(op ref.Op, _ *ref.Bucket) bool {
+		return op.Kind == ref.GetPart && !op.Swift
+	}},
 	{"no conditional writes in the S3 API (s3api/s3request.py: _validate_headers)", func(op ref.Op, _ *ref.Bucket) bool {
 		return !op.Swift && !op.Kind.Reads() && op.IfMatch+op.IfNoneMatch != ""
 	}},
