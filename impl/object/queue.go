@@ -23,9 +23,9 @@ const queueType = "text/plain"
 const enqueueWait = 100 * time.Millisecond
 
 // A write adds the row for its expiration time before it takes effect, and removes the row for the
-// previous time afterwards. A failure in between leaves an extra row, which the expirer discards, and
-// never an expiring object without one. Replication changes no rows: the node that received the
-// client's write has done so.
+// previous time afterwards, whereas Swift's PUT does both afterwards. A failure in between leaves an extra
+// row, which the expirer discards. Only the nodes that the proxy has assigned a queue update add the row,
+// and replication changes no rows.
 
 // enqueue adds the row for deleteAt to the expirer's queue, unless that is zero. md is the metadata of the
 // body that will expire. It returns an error response if the row was neither delivered nor saved in async_pending.
