@@ -185,10 +185,9 @@ func (o *objectRequest) markerReplacesNull(ctx context.Context, id swift.Timesta
 		return false, errResp
 	case h.Get(tentativeHeader) == "":
 		return !cur.linked || cur.id.After(id), nil
-	case !cur.absent():
+	case !cur.absent() || cur.id != id: // its condition is known to have held only if its own DELETE has removed the link
 		return false, nil
 	}
-	// Its condition is known to have held only while the marker is the current version.
 	current, errResp := o.newest(ctx, cur, swift.Timestamp{})
 	return current != nil && current.id == id, errResp
 }
@@ -318,8 +317,9 @@ func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestam
 }
 
 // dropHiddenNulls removes all null versions except the key's visible one, whose id it returns.
-// It must run before that one is archived or deleted, or a hidden one could take its place.
-func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur currentState) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
+// It must run before that one is archived or deleted, or a hidden one could take its place. A request
+// that may still be refused must set keepNewer, because a newer one can belong to a DELETE in progress.
+func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur currentState, keepNewer bool) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
 	stored, errResp := o.listNulls(ctx)
 	if errResp != nil {
 		return id, false, errResp
@@ -327,7 +327,7 @@ func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur currentState) (
 	if id, errResp = o.chooseNull(ctx, cur, stored); errResp != nil {
 		return id, false, errResp
 	}
-	hidden := slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return t == id })
+	hidden := slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return t == id || keepNewer && t.After(id) })
 	if len(hidden) > 0 && hidden[0].After(id) {
 		// If the object has been written since cur was read, a newer null version is not hidden.
 		now, errResp := o.loadCurrent(ctx)
@@ -351,7 +351,12 @@ func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	id, droppedNewer, errResp := o.dropHiddenNulls(ctx, cur)
+	denial := o.mover.AuthorizeWrite(ctx, o.versionRequest(cur.id))
+	mayDeleteVersions := denial == nil
+	if denial != nil {
+		denial.Discard()
+	}
+	id, droppedNewer, errResp := o.dropHiddenNulls(ctx, cur, !mayDeleteVersions || o.conditional())
 	if errResp == nil && droppedNewer { // a marker, whose DELETE may have removed the link meanwhile
 		errResp = o.repairLink(ctx)
 	}
@@ -365,10 +370,10 @@ func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
 	}
 	// An earlier attempt may have failed before it moved the link. A deletion that left no marker,
 	// as Swift's does with versioning suspended, also counts as a null delete marker.
-	if denial := o.mover.AuthorizeWrite(ctx, o.versionRequest(id)); denial != nil {
-		denial.Discard()
-	} else if errResp := o.repairLink(ctx); errResp != nil {
-		return errResp
+	if mayDeleteVersions {
+		if errResp := o.repairLink(ctx); errResp != nil {
+			return errResp
+		}
 	}
 	return web.NewResponse(http.StatusNotFound)
 }

@@ -179,7 +179,6 @@ func TestMarkerOfCrashedDeleteDoesNotHideNullVersion(t *testing.T) {
 		if got := w.s3("GET", "c/o?version-id=null", ""); got.Body != "a" || w.history() != test.want {
 			t.Errorf("%v: the null version is %q (%d), versions %q", test, got.Body, got.Status, w.history())
 		}
-		// A rejected deletion of the null version removes the hidden ones.
 		w.s3("DELETE", "c/o?version-id=null", "", falseCondition...)
 		if got := w.history(); got != test.want {
 			t.Errorf("%v: versions %q after a rejected deletion", test, got)
@@ -228,5 +227,26 @@ func TestDeletionOfNullVersionsRestoresLinkThatMarkerHasRemoved(t *testing.T) {
 	w.s3("DELETE", "c/o?version-id=null", "")
 	if got := w.read(); got != "b" || w.history() != "b" {
 		t.Errorf("the object is %q, versions %q", got, w.history())
+	}
+}
+
+func TestRefusedDeletionOfNullVersionKeepsMarkerOfDeleteInProgress(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on b off")
+	var refused int
+	w.before(isLinkWrite, func() { refused = w.s3("DELETE", "c/o?version-id=null", "", falseCondition...).Status })
+	got := w.s3("DELETE", "c/o", "").Status
+	if refused != http.StatusPreconditionFailed || got != http.StatusNoContent || w.history() != "- b" {
+		t.Errorf("statuses %d and %d, versions %q", refused, got, w.history())
+	}
+}
+
+func TestMarkerWithUnevaluatedConditionNeverReplacesNullVersion(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on b off")
+	w.crashDelete(isLinkWrite, falseCondition...)
+	w.s3("DELETE", "c/o?version-id="+w.play("on c")[0], "")
+	if got := w.s3("GET", "c/o?version-id=null", ""); got.Body != "a" {
+		t.Errorf("the null version is %q (%d)", got.Body, got.Status)
 	}
 }

@@ -113,7 +113,7 @@ func (o *objectRequest) archive(ctx context.Context, keepTime bool) (cur current
 		stamp = cur.written
 	}
 	if o.s3() {
-		if _, _, errResp := o.dropHiddenNulls(ctx, cur); errResp != nil {
+		if _, _, errResp := o.dropHiddenNulls(ctx, cur, false); errResp != nil {
 			current.Abandon()
 			return cur, false, errResp
 		}
