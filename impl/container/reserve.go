@@ -116,7 +116,7 @@ const (
 )
 
 // claim returns the right of the create-only PUT with the token. Unless another request has the
-// reservation, none can get it and read the container's state until the PUT releases the token.
+// reservation, none can get it and read the container's state until the PUT releases the token, however long that takes.
 func (r *reservations) claim(t server.Target, token string) claim {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,11 +125,11 @@ func (r *reservations) claim(t server.Target, token string) claim {
 	case r.created.get(t) == token:
 		return claimRepeat
 	case v == nil:
-		r.addLocked(t, token, false)
+		r.addLocked(t, token, false).expiry.Stop()
 	case v.token != token:
 		return claimTaken
 	case v.granted.Load():
-		v.expiry.Stop() // the PUT releases the reservation, however long it takes
+		v.expiry.Stop()
 		return claimHeld
 	}
 	return claimLost
