@@ -205,7 +205,7 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 		r.Header.Set("X-Fresh-Metadata", "true")
 		setDefaultContentType(r)
 	}
-	if err := h.tags.setCopyTags(r, o, replaced); err != nil {
+	if err := h.tags.setCopyTags(r, o); err != nil {
 		return nil, err
 	}
 	if err := h.writer.setWriteOptions(r); err != nil {

@@ -108,9 +108,8 @@ func (h *taggingHandler) setObjectTags(r *web.Request) error {
 	return setHeaderChunks(r.Header, objectTags, list.Encode())
 }
 
-// setCopyTags gives a copy the tags of its source, unless the client replaces them. fresh
-// indicates that the copy inherits no metadata.
-func (h *taggingHandler) setCopyTags(r *web.Request, o *sourceObject, fresh bool) error {
+// setCopyTags gives a copy the tags of its source, unless the client replaces them.
+func (h *taggingHandler) setCopyTags(r *web.Request, o *sourceObject) error {
 	c := h.call
 	switch v := c.header.Get(tagDirective); {
 	case v == "REPLACE":
@@ -123,10 +122,8 @@ func (h *taggingHandler) setCopyTags(r *web.Request, o *sourceObject, fresh bool
 		return s3err.Argument("x-amz-tagging-directive", v, "Unknown tagging directive.")
 	case c.header.Get(tagHeader) != "":
 		return s3err.InvalidRequest.WithMessage("x-amz-tagging needs x-amz-tagging-directive: REPLACE when an object is copied.")
-	case fresh:
-		return setHeaderChunks(r.Header, objectTags, joinHeaderChunks(o.header, objectTags))
 	}
-	return nil
+	return setHeaderChunks(r.Header, objectTags, joinHeaderChunks(o.header, objectTags))
 }
 
 // addTagCount adds x-amz-tagging-count to a response.

@@ -161,6 +161,16 @@ func TestNativePost(t *testing.T) {
 	}
 }
 
+func TestNativePostKeepsTagsOfCopyInAnotherBucket(t *testing.T) {
+	w := newWorld(t, "", "bucket", "other")
+	w.upload("/bucket/o", []string{"X-Amz-Tagging", "a=1"}, "part")
+	w.ok("PUT", "/other/o", "", "X-Amz-Copy-Source", "/bucket/o")
+	if got := filtertest.Do(w.h, filtertest.Request("POST", "/v1/a/other/o", "X-Object-Meta-N", "new")); got.Status != 202 {
+		t.Fatalf("POST: %d, want 202", got.Status)
+	}
+	w.wantTags("/other/o", "a=1")
+}
+
 func TestNativePostKeepsTagsOfMultipartUpload(t *testing.T) {
 	w := newWorld(t, "", "bucket")
 	w.upload("/bucket/o", []string{"X-Amz-Tagging", "a=1"}, "part")
