@@ -106,7 +106,8 @@ func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
 	req.Header.Set(swift.BackendIgnoreRangeIfMetadataPresent, ignore)
 	resp := f.next.Serve(ctx, &req)
 	manifest, ok := resp.Header[manifestHeader]
-	if !ok || len(manifest) == 0 {
+	// A POST can add the header to a static large object, whose filter needs the stored manifest.
+	if !ok || len(manifest) == 0 || config.Truth(resp.Header.Get("X-Static-Large-Object")) {
 		return resp
 	}
 	if n := resp.ContentLength; n >= 0 && n < smallBody {

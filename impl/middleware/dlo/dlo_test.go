@@ -34,6 +34,13 @@ func TestPutChecksManifest(t *testing.T) {
 	}
 }
 
+func TestStaticLargeObjectIgnoresManifestHeader(t *testing.T) {
+	next := filtertest.NewNext(filtertest.Respond(200, "[]", manifestHeader, "c/p", "X-Static-Large-Object", "True"))
+	if got := filtertest.Do(&filter{next: next}, filtertest.Request("GET", "/v1/a/c/o")); got.Status != 200 || got.Body != "[]" {
+		t.Errorf("%d %q", got.Status, got.Body)
+	}
+}
+
 func TestGetEntireObject(t *testing.T) {
 	s, h, text := newFixture(t, 10000)
 	got := get(h, "/c/large", "X-Auth-Token", "tk", "X-Open-Expired", "yes")

@@ -90,6 +90,7 @@ func TestDeleteAsyncErrors(t *testing.T) {
 		{"nested", "/c/nested", 400, "No segments may be large objects."},
 		{"unreachable", "/c/down", 500, "Unable to load SLO manifest or segment."},
 		{"unauthorized", "/c/secret", 401, "401 Unauthorized"},
+		{"forbidden", "/c/foreign", 403, "Unable to load SLO manifest or segment."},
 		{"not UTF-8", "/c/\xff", 412, "Invalid UTF8 or contains NULL"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -99,7 +100,7 @@ func TestDeleteAsyncErrors(t *testing.T) {
 			putLarge(t, h, "/c/in", `[{"path":"/seg/a"}]`)
 			putLarge(t, h, "/c/two", `[{"path":"/seg/a"},{"path":"/other/a"}]`)
 			putLarge(t, h, "/c/nested", `[{"path":"/c/in"}]`)
-			q.rules = map[string]rule{"/v1/a/c/down": {status: 503}, "/v1/a/c/secret": {status: 401}}
+			q.rules = map[string]rule{"/v1/a/c/down": {status: 503}, "/v1/a/c/secret": {status: 401}, "/v1/a/c/foreign": {status: 403}}
 			got := filtertest.Do(h, filtertest.Request("DELETE", "/v1/a"+c.target+asyncDeleteQuery))
 			if got.Status != c.status || got.Body != c.body || len(q.updates) != 0 {
 				t.Errorf("%d %q, updates %q", got.Status, got.Body, q.updates)

@@ -20,6 +20,8 @@ const (
 	queueFactor = 10
 )
 
+const unreadableManifest = "Unable to load SLO manifest or segment."
+
 // delete removes the segments, including those of nested large objects, and then the
 // manifests. The status is sent before the work starts; the body reports the result.
 func (f *filter) delete(ctx context.Context, req *web.Request) *web.Response {
@@ -171,8 +173,10 @@ func (f *filter) loadForDelete(ctx context.Context, client *web.Request, name st
 		return nil, &deleteFailure{resp.Status, "SLO manifest not found"}
 	case http.StatusUnauthorized:
 		return nil, &deleteFailure{resp.Status, heartbeat.StatusLine(resp.Status)}
+	case http.StatusForbidden: // Swift has the same text, but the status 500
+		return nil, &deleteFailure{resp.Status, unreadableManifest}
 	}
-	return nil, &deleteFailure{http.StatusInternalServerError, "Unable to load SLO manifest or segment."}
+	return nil, &deleteFailure{http.StatusInternalServerError, unreadableManifest}
 }
 
 // remove deletes one object and returns the status.
