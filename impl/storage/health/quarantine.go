@@ -124,6 +124,9 @@ func readQuarantine(fsys host.FS, dir string, recorded map[string]QuarantineEntr
 				continue
 			}
 		}
+		if neverCommitted(fsys, path.Join(dir, one.name)) {
+			continue
+		}
 		q.Lost = append(q.Lost, one.hash)
 		if content, _ := newest(fsys, path.Join(dir, one.name)); content.After(q.written(one.hash)) {
 			if q.Written == nil {
@@ -135,6 +138,16 @@ func readQuarantine(fsys host.FS, dir string, recorded map[string]QuarantineEntr
 	slices.Sort(q.Lost)
 	q.Lost = slices.Compact(q.Lost)
 	return q
+}
+
+// neverCommitted reports whether a directory holds only non-durable fragments, as a failed upload leaves them.
+// If the upload was committed elsewhere, the devices with durable fragments account for the object.
+func neverCommitted(fsys host.FS, dir string) bool {
+	entries, err := fsys.ReadDir(dir)
+	return err == nil && len(entries) > 0 && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		n, valid := diskfile.ParseName(e.Name())
+		return !valid || !n.EC || n.Durable
+	})
 }
 
 // trackQuarantine updates the entries for the quarantined items. It remembers which have been

@@ -31,6 +31,22 @@ func (n *node) quarantine(datadir, below string, as string) {
 	require.NoError(n.t, n.host.FS.Rename(path.Join(devicePath, datadir, below), to))
 }
 
+func TestQuarantinedFragmentIsLostOnlyIfDurable(t *testing.T) {
+	for files, want := range map[[2]string][]string{
+		{"1790000100.00000#1.data", "1790000200.00000#1.data"}:   nil,
+		{"1790000100.00000#1#d.data", "1790000200.00000#1.data"}: {hash1},
+		{"1790000100.00000#1.data", "1790000100.00000.durable"}:  {hash1},
+	} {
+		bubble(t, func(t *testing.T, n *node) {
+			for _, name := range files {
+				n.file(path.Join(devicePath, "quarantined/objects", hash1, name))
+			}
+			n.recorder(Compare).Save()
+			require.Equal(t, want, n.status().Quarantine.Lost, files)
+		})
+	}
+}
+
 // A quarantined object is lost until it is restored or superseded. After that it may be
 // deleted.
 func TestQuarantinedObject(t *testing.T) {
