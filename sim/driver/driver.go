@@ -45,6 +45,8 @@ type Endpoint struct {
 	Now     func() time.Time // the time on the proxies' clocks
 	// Limited reports that the cluster has the users test:limited and test:excluded, who are limited to some buckets.
 	Limited bool
+	// Vault is what keeps other users from reading [reference.Vault]. It applies only if Limited is set.
+	Vault Guard
 	// SyncRealm names the cluster as "//realm/cluster" for container sync. If it is empty, the first proxy's URL does.
 	SyncRealm string
 
@@ -67,17 +69,10 @@ func (e *Endpoint) Prepare(ctx context.Context) error {
 		}
 	}
 	if e.Limited {
-		c.op.Swift = false
-		if resp := c.send(c.request(http.MethodPut, "").subresource("policy").withBody(vaultPolicy)); !resp.OK() {
-			return fmt.Errorf("setting the policy of %s: %v", vaultBucket, resp.Result)
-		}
+		return c.guardVault()
 	}
 	return nil
 }
-
-// vaultPolicy must have no effect, because the vault is not among the limited user's buckets.
-const vaultPolicy = `{"Version": "2012-10-17", "Statement": [
-	{"Effect": "Allow", "Principal": {"AWS": "test:limited"}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::vault/*"}]}`
 
 func (e *Endpoint) ownerCall(ctx context.Context) *call {
 	return &call{Bucket: e.Bucket(vaultBucket, ""), ctx: ctx, op: &reference.Op{Swift: true}}

@@ -28,7 +28,7 @@ func (x *execution) deleteBucket() Result {
 			return conflict()
 		}
 	}
-	if (x.contended() || len(x.doubts) > 0 || x.interrupted) && x.maybe() { // the row of a write that is then refused
+	if (x.contended() || len(x.doubts) > 0 || x.interrupted || x.sharded) && x.maybe() { // the row of a write that is then refused, or an old count
 		return conflict()
 	}
 	for _, k := range x.state().Keys { // an expired object is deleted at some time

@@ -2,7 +2,6 @@ package reference
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -61,6 +60,8 @@ type Checker struct {
 	lastVersionDeletion map[string]int
 	// halfDeleted reports that some replicas may have taken a DeleteBucket that has failed. It wins whenever the bucket is empty.
 	halfDeleted bool
+	// sharded reports that the bucket may have shards. It counts their objects only as the sharders report them.
+	sharded bool
 	// leases is the time until which a request that has failed may still exclude others.
 	leases time.Time
 }
@@ -87,7 +88,10 @@ const (
 	maxExecutions = 20_000 // in one round
 )
 
-const tooComplex = Undefined("too many ways to explain a round")
+const (
+	tooComplex          = Undefined("too many ways to explain a round")
+	enabledDuringWrites = Undefined("versioning is enabled during two writes of one key")
+)
 
 // ErrSkipped is the error for a round of reads that has too many explanations to be checked.
 var ErrSkipped = errors.New("reads with too many explanations")
@@ -109,6 +113,9 @@ func (c *Checker) Emptied() {
 	}
 }
 
+// Sharded records that the bucket may have shards from now on.
+func (c *Checker) Sharded() { c.sharded = true }
+
 // States returns the states that the bucket can be in.
 func (c *Checker) States() []*Bucket { return c.states }
 
@@ -126,7 +133,7 @@ func (c *Checker) IDOf(key string, step int) (string, bool) {
 // It returns a [*Violation], an [Undefined], [ErrSkipped] or nil. After the first two the checker must not be used.
 func (c *Checker) Check(round ...*Record) error {
 	if c.enablesDuringWrites(round) {
-		return Undefined("versioning is enabled during two writes of one key")
+		return enabledDuringWrites
 	}
 	locks := slices.DeleteFunc(slices.Clone(round), func(r *Record) bool { return r.Kind != PutSetting || r.Setting != LockSetting })
 	unlocked := slices.ContainsFunc(c.states, func(b *Bucket) bool { return !b.Lock })
@@ -378,7 +385,7 @@ func (s *search) extend(trail []*Bucket, remaining []*Record) {
 		return
 	}
 	for i, r := range remaining {
-		if slices.ContainsFunc(remaining, func(o *Record) bool { return o.End.Before(r.Start) && !o.Result.Indefinite() }) {
+		if slices.ContainsFunc(remaining, r.follows) {
 			continue
 		}
 		rest := slices.Delete(slices.Clone(remaining), i, i+1)
@@ -388,6 +395,11 @@ func (s *search) extend(trail []*Bucket, remaining []*Record) {
 			}
 		}
 	}
+}
+
+// follows reports whether another request must have taken effect before r.
+func (r *Record) follows(o *Record) bool {
+	return o.End.Before(r.Start) && !o.Result.Indefinite() || o.Key == r.Key && o.Stamp != 0 && o.Stamp < r.Stamp
 }
 
 // finishLinks returns a trail, and those in which writes that stopped half-way have finished
@@ -455,32 +467,6 @@ func (s *search) violation() *Violation {
 	}
 	v.Kind = v.classify()
 	return v
-}
-
-// Predict returns the state after an operation of a single client on a healthy cluster. The IDs
-// of its versions are made up.
-func Predict(cfg Config, b *Bucket, r Record) *Bucket {
-	return predict(cfg, b, r, success().with(VersionID, fmt.Sprint("#", r.Step)))
-}
-
-// Prediction returns one of the states that the bucket can be in, with version IDs like those of [Predict].
-func (c *Checker) Prediction() *Bucket {
-	b := c.states[0].clone()
-	for name, k := range c.states[0].Keys {
-		for _, v := range k.Versions {
-			if !isNull(v) {
-				b.updateVersion(name, v.Step, func(v *Version) { v.ID = fmt.Sprint("#", v.Step) })
-			}
-		}
-	}
-	return b
-}
-
-func predict(cfg Config, b *Bucket, r Record, result Result) *Bucket {
-	r.Result = result
-	x := &execution{Record: &r, choices: new(choices), Checker: &Checker{Config: cfg, keys: slices.Sorted(maps.Keys(b.Keys))}, trail: []*Bucket{b}}
-	x.run()
-	return x.state()
 }
 
 // run executes the rule of the operation.

@@ -81,7 +81,8 @@ func (x *execution) listVersions() Result {
 	for _, name := range x.keys {
 		k := x.state().Keys[name]
 		versions := k.Versions
-		if current, ok := k.Latest(); ok && isNull(current) && !current.Marker && k.unfinished() { // it is listed before the archived ones
+		// A null version that has not been archived is listed before the others.
+		if current, ok := k.Latest(); ok && isNull(current) && !current.Marker && k.unfinished() && !x.maybe() {
 			versions = append([]Version{current}, k.without(isNull).Versions...)
 		}
 		for _, v := range versions {

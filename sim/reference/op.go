@@ -1,12 +1,8 @@
 package reference
 
 import (
-	"crypto/md5"
-	"encoding/hex"
 	"fmt"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -240,46 +236,3 @@ func (r *Range) String() string {
 	}
 	return fmt.Sprintf("[%d-%d]", r.First, r.Last)
 }
-
-// Content is the data of an object or a part.
-type Content struct{ Text, MD5 string }
-
-// NewContent returns the content with the given text.
-func NewContent(text string) Content {
-	sum := md5.Sum([]byte(text))
-	return Content{text, hex.EncodeToString(sum[:])}
-}
-
-// Watermark ends each line of generated content.
-const Watermark = "~plaintext\n"
-
-// Generate returns the content that a step writes. Each line names the step and its own offset.
-func Generate(step, size int) Content {
-	generated.Lock()
-	defer generated.Unlock()
-	if c, ok := generated.cache[[2]int{step, size}]; ok {
-		return c
-	}
-	if generated.cache == nil || generated.bytes > maxGenerated {
-		generated.cache, generated.bytes = map[[2]int]Content{}, 0
-	}
-	text, prefix := make([]byte, 0, size+32), fmt.Sprintf("#%d@", step)
-	for len(text) < size {
-		text = append(strconv.AppendInt(append(text, prefix...), int64(len(text)), 10), Watermark...)
-	}
-	c := NewContent(string(text[:size]))
-	generated.cache[[2]int{step, size}], generated.bytes = c, generated.bytes+size
-	return c
-}
-
-// generated caches the results of Generate, which every path through a rule needs again.
-var generated struct {
-	sync.Mutex
-	cache map[[2]int]Content
-	bytes int
-}
-
-const maxGenerated = 32 << 20
-
-// String identifies the content briefly.
-func (c Content) String() string { return fmt.Sprintf("%d:%.8s", len(c.Text), c.MD5) }

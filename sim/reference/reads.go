@@ -94,16 +94,16 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 
 // concatenate returns the content of a dynamic large object, if the model knows it.
 func (x *execution) concatenate(prefix string) (Content, bool) {
-	var text strings.Builder
+	var pieces []piece
 	for _, name := range x.keys {
 		if v, ok := x.state().Keys[name].Object(); ok && strings.HasPrefix(name, prefix) {
 			if v.Layout != Plain || v.Expires != 0 {
 				return Content{}, false
 			}
-			text.WriteString(v.Data.Text)
+			pieces = append(pieces, piece{Content: v.Data})
 		}
 	}
-	return NewContent(text.String()), !x.inFlux()
+	return joinPieces(pieces...), !x.inFlux()
 }
 
 // etag returns the ETag of a version in the request's API, or "" if it is unspecified.

@@ -56,6 +56,7 @@ func NewRegisters(keys []string, unversioned bool) *Registers {
 func (g *Registers) Add(r *Record) {
 	got := r.Result
 	switch {
+	case r.Effect == Discarded:
 	case r.Kind == List && got.Listing != nil && r.Query.Delimiter == "" && r.Query.After+r.Query.Before == "":
 		for _, key := range g.keys {
 			i := slices.IndexFunc(got.Listing.Entries, func(e Entry) bool { return e.Key == key })

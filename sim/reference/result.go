@@ -85,6 +85,9 @@ type Record struct {
 	Delayed bool
 	// Effect is what the storage servers have done for a write whose client got no definite response.
 	Effect Effect
+	// Stamp, unless it is 0, is the timestamp under which the storage servers got a write. It decides the
+	// order of overlapping writes of a key.
+	Stamp int64
 }
 
 // Effect is what an observer of the storage servers knows about a write.

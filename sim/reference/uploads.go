@@ -61,7 +61,7 @@ func (x *execution) uploadPart() Result {
 		} else if x.Range != nil && x.Range.Last >= len(data.Text) {
 			return Result{Status: http.StatusBadRequest, Truncated: true}
 		} else if x.Range != nil {
-			data = NewContent(data.Text[x.Range.First : x.Range.Last+1])
+			data = joinPieces(piece{data, x.Range})
 		}
 	}
 	if x.Corrupt {
@@ -105,16 +105,16 @@ func (x *execution) join(s Settings, u Upload) (Version, bool) {
 	if u.Unfinished && x.maybe() { // a retry may name the parts of the first attempt
 		usable = u.Attempts
 	}
-	var text strings.Builder
+	var pieces []piece
 	for i, p := range x.Parts {
 		n := slices.IndexFunc(usable, func(a Attempt) bool { return a.Number == p.Number && a.Data.MD5 == p.ETag })
 		if n < 0 || i < len(x.Parts)-1 && len(usable[n].Data.Text) < x.MinPartSize {
 			return v, false
 		}
-		text.WriteString(usable[n].Data.Text)
+		pieces = append(pieces, piece{Content: usable[n].Data})
 		v.Parts = append(v.Parts, len(usable[n].Data.Text))
 	}
-	v.Data = NewContent(text.String())
+	v.Data = joinPieces(pieces...)
 	return v, true
 }
 

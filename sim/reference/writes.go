@@ -3,7 +3,6 @@ package reference
 import (
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -89,7 +88,7 @@ func (x *execution) checkTarget(s Settings) (Result, bool) {
 
 // assemble makes v a static large object, and reports whether its segments are valid.
 func (x *execution) assemble(s Settings, v *Version) bool {
-	var text strings.Builder
+	var pieces []piece
 	v.Layout, v.Segments = Static, x.Segments
 	for _, seg := range x.Segments {
 		found, _, ok := x.lookUp(anyReplica, seg.Key, "")
@@ -102,14 +101,10 @@ func (x *execution) assemble(s Settings, v *Version) bool {
 		case found.ETag != seg.ETag || size == 0:
 			return false
 		}
-		data := found.Data.Text
-		if seg.Range != nil {
-			data = seg.Range.of(data)
-		}
-		text.WriteString(data)
-		v.Parts = append(v.Parts, len(data))
+		p := piece{found.Data, seg.Range}
+		pieces, v.Parts = append(pieces, p), append(v.Parts, len(p.text()))
 	}
-	v.Data = NewContent(text.String())
+	v.Data = joinPieces(pieces...)
 	return true
 }
 

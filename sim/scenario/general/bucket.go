@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/daemon"
 	"apus/sim/driver"
 	"apus/sim/engine"
 	"apus/sim/message"
@@ -47,7 +48,7 @@ func (r *run) addBucket(stream string) *bucket {
 	cfg.Coded, cfg.Strong = policy.EC != nil, policy.Strong
 	lossy := (r.mode == budget || r.mode == beyond) && rng.IntN(2) == 0
 	if favoured := r.task.favours(); features == nil && lossy {
-		features = drawFeatures(rng, append(favoured, swiftAPI, expiry, expiry, expiry, mirror, objectLock, versioning, "buckets")...)
+		features = drawFeatures(rng, append(favoured, swiftAPI, expiry, expiry, expiry, mirror, objectLock, versioning, bucketOperations)...)
 	} else if features == nil && (r.mode == calm || r.mode == exhaustive) && rng.IntN(2) == 0 { // their operations have many steps
 		features = drawFeatures(rng, append(favoured, multipart, multipart, multipart, versioning, objectLock)...)
 	} else if features == nil {
@@ -59,10 +60,16 @@ func (r *run) addBucket(stream string) *bucket {
 		traps: map[int]*message.Trap{}, numbers: map[*reference.Record]int{},
 	}
 	b.generator.queue, b.generator.racing = b.generator.setUp(), r.mode == calm
+	switch b.generator.episodes = 2; {
+	case lossy:
+		b.generator.episodes = 1
+	case r.mode == calm:
+		b.generator.episodes = 4
+	}
 	if b.generator.lossy = lossy; lossy && !b.generator.has(largeObjects) && !b.generator.has(symlinks) && rng.IntN(2) == 0 {
 		b.generator.keys = allKeys()
 	}
-	if lossy && !b.generator.has("buckets") { // that feature needs an empty bucket
+	if lossy && !b.generator.has(bucketOperations) { // that feature needs an empty bucket
 		b.generator.maxSingleUse = phases * turnsPerPhase
 	}
 	b.generator.limited, b.generator.checksums = []reference.User{reference.Excluded}, true
@@ -91,7 +98,7 @@ func (b *bucket) enabled(rd round) (steps round) {
 		}
 		on := b.run.world.Part(name + " in " + b.Name)
 		if fault := s.describeFault(); fault != "" && !b.run.world.Part(fmt.Sprintf("fault, request %d: %s in %s", s.Step, fault, b.Name)) {
-			s.fault, s.client = nil, ""
+			s.fault, s.client, s.retried = nil, "", false
 		}
 		if on {
 			steps = append(steps, s)
@@ -104,7 +111,14 @@ func (s step) describeFault() string {
 	if s.fault == nil {
 		return string(s.client)
 	}
-	return strings.TrimSuffix(s.fault.String()+", and "+string(s.client), ", and ")
+	text := strings.TrimSuffix(s.fault.String()+", and "+string(s.client), ", and ")
+	switch {
+	case s.retried && s.attempt == 0:
+		return text + ", and so does the next one in each retry"
+	case s.patience > 0:
+		return fmt.Sprint(text, ", until ", s.patience, " after the others begin")
+	}
+	return text
 }
 
 // resolve replaces references to earlier steps by IDs. It reports false if no response has named one
@@ -131,28 +145,6 @@ func (b *bucket) resolve(op *reference.Op) bool {
 	return op.Upload == 0 || b.UploadID(op.Upload) != ""
 }
 
-// maxUndecided is the number of possible states at which a bucket gets no more writes until reads or
-// the repair have decided among them. The model would otherwise soon give up, and not check the repair.
-const maxUndecided = 24
-
-// modelFollows reports whether the model is likely to be able to follow a step, given the earlier ones of its round.
-func (b *bucket) modelFollows(s step, others []*exchange) bool {
-	if b.unchecked || s.Kind.Reads() {
-		return true
-	}
-	counterpart := map[reference.Setting]reference.Setting{reference.ACLSetting: reference.BlockSetting, reference.BlockSetting: reference.ACLSetting}[s.Setting]
-	if counterpart != "" && slices.ContainsFunc(others, func(e *exchange) bool { return e.Setting == counterpart }) {
-		return false
-	}
-	states := b.checker.States()
-	archivesNull := func(state *reference.Bucket) bool {
-		v, exists := state.Keys[s.Key].Select(reference.Null)
-		return exists && !v.Marker && state.Versioning == reference.Enabled && s.Swift && s.Kind != reference.Post && s.Version == 0
-	}
-	mayFail := s.client != "" && s.client != pausesMidway || s.fault != nil && !s.fault.Harmless() || b.run.outages.health(b.run.world.Now()) == reference.Degraded
-	return len(states) < maxUndecided && !(mayFail && slices.ContainsFunc(states, archivesNull))
-}
-
 // Pauses after a round, in which its last sub-requests end.
 const (
 	settleTime = time.Second
@@ -160,22 +152,29 @@ const (
 	abandonedTime = 2 * time.Minute
 )
 
-// play sends the steps of a round and checks their responses.
-func (b *bucket) play(ctx context.Context, rd round) {
+// play sends the steps of a round and checks their responses. It returns those that it has sent.
+func (b *bucket) play(ctx context.Context, rd round) (exchanges []*exchange) {
 	if b.run.failed() {
-		return
+		return nil
 	}
-	var exchanges []*exchange
 	for _, s := range rd {
-		if !b.modelFollows(s, exchanges) {
-			b.run.world.Mark("not sent: a write that the model could not follow")
-		} else if b.resolve(&s.Op) {
-			b.traps[s.Step] = b.run.injector.Set(b.tag(s.Op), s.fault)
-			exchanges = append(exchanges, &exchange{bucket: b, step: s, trap: b.traps[s.Step], held: make(chan struct{}), resume: make(chan struct{})})
+		if !b.resolve(&s.Op) {
+			continue
+		}
+		if s.mayFail() && b.obstacle(s, exchanges) != "" {
+			b.run.world.Mark("not sent: a fault that the model could not follow")
+			s.fault, s.client, s.retried = nil, "", false
+		}
+		if reason := b.obstacle(s, exchanges); reason != "" {
+			b.run.world.Mark("not sent: " + reason.Error())
+		} else {
+			e := &exchange{bucket: b, step: s, held: make(chan struct{}), resume: make(chan struct{})}
+			e.trap = b.run.injector.Set(e.tag(), s.fault)
+			b.traps[s.Step], exchanges = e.trap, append(exchanges, e)
 		}
 	}
 	if len(exchanges) == 0 {
-		return
+		return nil
 	}
 	begun := b.run.world.Now()
 	overlap(ctx, exchanges[0], exchanges[1:])
@@ -198,14 +197,13 @@ func (b *bucket) play(ctx context.Context, rd round) {
 	time.Sleep(pause)
 	health := b.run.outages.health(begun)
 	for _, e := range exchanges {
-		b.run.injector.Clear(b.tag(e.Op))
+		b.run.injector.Clear(e.tag())
 		e.classify(health, begun)
 		e.checkReplicas(len(exchanges) == 1)
 	}
 	b.check(records...)
+	return exchanges
 }
-
-func (b *bucket) tag(op reference.Op) string { return fmt.Sprintf("%s_%d", b.Name, op.Step) }
 
 // check passes a round to the checker, and reports its verdict.
 func (b *bucket) check(records ...*reference.Record) {
@@ -219,6 +217,9 @@ func (b *bucket) check(records ...*reference.Record) {
 	}
 	if b.disturbed {
 		b.checker.Disturbed()
+	}
+	if slices.Contains(b.run.task.daemons(), daemon.ContainerSharder) {
+		b.checker.Sharded()
 	}
 	err := b.checker.Check(records...)
 	b.run.mu.Lock()

@@ -87,7 +87,7 @@ func (g *generator) reads(key string, faults []message.Fault) (rounds []round) {
 	if g.focus = key; g.current(g.keys[0]).Layout > reference.Multipart {
 		g.focus = g.keys[0]
 	}
-	for range 2 + g.rng.IntN(4) {
+	for range 1 + g.rng.IntN(4) {
 		op := g.read()
 		if op.Swift = op.Swift || g.oneIn(2); g.oneIn(4) && !g.has(conditions) {
 			g.addCondition(&op)
@@ -101,6 +101,8 @@ func (g *generator) reads(key string, faults []message.Fault) (rounds []round) {
 		s := g.number(g.modified(op))
 		if len(faults) > 0 && s.Kind == reference.Get && g.oneIn(2) {
 			g.disturb(&s, faults)
+		} else if len(faults) > 0 && g.oneIn(10) {
+			g.retry(&s, faults)
 		}
 		rounds = append(rounds, round{s})
 	}

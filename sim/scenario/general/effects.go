@@ -20,7 +20,7 @@ func (e *exchange) effect(rec *reference.Record, since time.Duration) reference.
 	}
 	r, g := e.bucket.run, e.bucket.generator
 	r.replicas.mu.Lock()
-	changes := slices.Clone(r.replicas.changes[e.bucket.tag(e.Op)])
+	changes := slices.Clone(r.replicas.changes[e.tag()])
 	r.replicas.mu.Unlock()
 	if r.outages.only(lowSpace, since) || r.outages.only("disk-unmount", since) { // servers check for these before they write
 		changes = slices.DeleteFunc(changes, func(c *change) bool { return c.status.Load() == http.StatusInsufficientStorage })
@@ -29,7 +29,7 @@ func (e *exchange) effect(rec *reference.Record, since time.Duration) reference.
 		return reference.Discarded
 	}
 	single := slices.Contains([]reference.Kind{reference.Put, reference.Copy, reference.Delete, reference.Post}, rec.Kind) &&
-		rec.IfMatch+rec.IfNoneMatch == "" && !g.cfg.Strong && !slices.ContainsFunc([]string{versioning, suspension, objectLock, archive, "buckets"}, g.has)
+		rec.IfMatch+rec.IfNoneMatch == "" && !g.cfg.Strong && !slices.ContainsFunc([]string{versioning, suspension, objectLock, archive, bucketOperations}, g.has)
 	if !single || r.task.usesBudget() || r.disksMayFail { // the only copy may be lost
 		return reference.Unknown
 	}
@@ -41,6 +41,28 @@ func (e *exchange) effect(rec *reference.Record, since time.Duration) reference.
 		return reference.Stored
 	}
 	return reference.Unknown
+}
+
+// stamp returns the timestamp of a write that has succeeded, if the newest timestamp alone decides between
+// it and others. Otherwise it returns 0.
+func (e *exchange) stamp(rec *reference.Record) int64 {
+	r, g := e.bucket.run, e.bucket.generator
+	kinds := []reference.Kind{reference.Put, reference.Copy, reference.Delete, reference.PutSLO, reference.PutDLO, reference.PutSymlink}
+	if !slices.ContainsFunc([]string{versioning, suspension, objectLock}, g.has) {
+		kinds = append(kinds, reference.Post)
+	}
+	if !rec.Result.OK() || !slices.Contains(kinds, rec.Kind) || rec.IfMatch+rec.IfNoneMatch != "" || rec.Kind == reference.Delete && rec.VersionID != "" ||
+		rec.Source == rec.Key || len(e.records) > 1 || g.cfg.Strong {
+		return 0
+	}
+	r.replicas.mu.Lock()
+	defer r.replicas.mu.Unlock()
+	for _, c := range r.replicas.changes[e.tag()] {
+		if c.server == daemon.ObjectServer && c.object == (swift.Path{Account: cluster.Account, Container: e.bucket.Name, Object: rec.Key}) && !c.revocable {
+			return c.at.Ticks()
+		}
+	}
+	return 0
 }
 
 func (c *change) acknowledged() bool {

@@ -1,6 +1,7 @@
 package general
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,8 +28,11 @@ type exchange struct {
 	records      []*reference.Record
 }
 
-// overlap sends the steps of a round. If the first is to be held up, the others begin then, and
-// it continues when they have ended.
+// tag ends the transaction IDs of the sub-requests.
+func (e *exchange) tag() string { return fmt.Sprintf("%s_%d_%d", e.bucket.Name, e.Step, e.attempt) }
+
+// overlap sends the steps of a round. If the first is to be held up, the others begin then. It
+// continues when they have ended, when the second is held up too, or when its patience ends.
 func overlap(ctx context.Context, first *exchange, others []*exchange) {
 	if first.fault != nil && first.fault.Effect == message.Observe {
 		sendObserved(ctx, first, others)
@@ -60,10 +64,27 @@ func overlap(ctx context.Context, first *exchange, others []*exchange) {
 			e.send(ctx)
 		})
 	}
-	running.Wait()
+	othersDone := make(chan struct{})
+	go func() {
+		defer close(othersDone)
+		running.Wait()
+	}()
+	var secondHeld <-chan struct{}
+	if len(others) > 0 {
+		secondHeld = others[0].trap.Fired()
+	}
+	select {
+	case <-othersDone:
+	case <-secondHeld:
+	case <-time.After(cmp.Or(first.patience, requestTimeout)):
+	}
 	first.trap.Release()
 	close(first.resume)
 	<-done
+	for _, e := range others {
+		e.trap.Release()
+	}
+	<-othersDone
 }
 
 // sendObserved sends a write, and reads after each of its writing sub-requests and at its end.
@@ -88,7 +109,7 @@ func sendObserved(ctx context.Context, write *exchange, reads []*exchange) {
 var errDisconnected = errors.New("the client has disconnected")
 
 func (e *exchange) send(ctx context.Context) {
-	d := driver.Delivery{Proxy: e.proxy, Tag: e.bucket.tag(e.Op)}
+	d := driver.Delivery{Proxy: e.proxy, Tag: e.tag()}
 	switch e.client {
 	case disconnectsMidway:
 		d.Midway = func() error { e.disconnected = true; return errDisconnected }
@@ -139,10 +160,10 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 	remark += [...]string{"", "  [impaired]", "  [degraded]"}[health]
 	for _, rec := range e.records {
 		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
-		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.bucket.tag(e.Op))
+		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.tag())
 		rec.RowQueued = e.trap.Target() != "" && failsAllRows(e.fault)
 		rec.Clean = interrupted && !killed && !e.disconnected
-		rec.Effect = e.effect(rec, since)
+		rec.Effect, rec.Stamp = e.effect(rec, since), e.stamp(rec)
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
 		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)

@@ -27,8 +27,9 @@ func (r *run) enumerateScript(ctx context.Context, n int) {
 	probe := r.addBucket(stream)
 	g := probe.generator
 	g.rng = r.stream(scriptStream(n, 1))
-	script := g.rounds(3+g.rng.IntN(turnsPerPhase), pick(g.rng, nil, []message.Fault{{Effect: message.Fail, Replicas: 1}}))
+	script := g.rounds(3+g.rng.IntN(4), pick(g.rng, nil, []message.Fault{{Effect: message.Fail, Replicas: 1}}))
 	size := min(pick(g.rng, 1, 2, 2), g.maxRound())
+	script = append(append(script, g.newTheme(nil)...), g.round(size, true))
 	for len(script) == 0 || script[len(script)-1][0].Kind.Reads() || len(script[len(script)-1]) < size ||
 		script[len(script)-1][0].fault != nil {
 		script = append(script, g.round(size, true))

@@ -16,6 +16,11 @@ type feature struct {
 	setUp func(*generator) []ref.Op
 	// draw returns an operation, or one without a kind if none makes sense now.
 	draw func(*generator) ref.Op
+	// prepare returns the next operation on the way to a state that suits draw, or one without a kind.
+	// A greater depth, from 1 to 3, asks for a richer state. It may be nil.
+	prepare func(g *generator, depth int) ref.Op
+	// weight is how often the feature is the theme of an episode. 0 counts as 1.
+	weight int
 	// modify changes the operations of all features. It may be nil.
 	modify func(*generator, *ref.Op)
 	// excludes names the features whose combination with this one is not modelled.
@@ -38,33 +43,41 @@ const (
 	mirror       = "mirror"
 	users        = "users"
 	conditions   = "conditions"
+
+	bucketOperations = "buckets"
 )
 
 // allFeatures returns the features in the order in which they are set up and modify operations.
 // Every bucket has the first one.
 func allFeatures() []*feature {
 	return []*feature{
-		{name: "objects", draw: (*generator).basic},
-		{name: versioning, setUp: (*generator).enableVersioning, draw: (*generator).onVersion},
-		{name: suspension, setUp: (*generator).enableVersioning, draw: (*generator).switchVersioning, excludes: []string{swiftAPI, largeObjects, symlinks}},
-		{name: objectLock, setUp: (*generator).enableLock, draw: (*generator).lock, modify: (*generator).addLock, excludes: []string{largeObjects, symlinks}},
-		{name: multipart, draw: (*generator).multipart},
-		{name: "copies", draw: (*generator).copy},
-		{name: "tags", draw: (*generator).tags, modify: (*generator).addTags, excludes: []string{symlinks, largeObjects}},
+		{name: "objects", prepare: (*generator).prepareObject, draw: (*generator).basic},
+		{name: versioning, weight: 4, setUp: (*generator).enableVersioning, prepare: (*generator).prepareVersions, draw: (*generator).onVersion},
+		{
+			name: suspension, weight: 4, setUp: (*generator).enableVersioning, prepare: (*generator).prepareVersions, draw: (*generator).switchVersioning,
+			excludes: []string{swiftAPI, largeObjects, symlinks},
+		},
+		{
+			name: objectLock, weight: 4, setUp: (*generator).enableLock, prepare: (*generator).prepareLock, draw: (*generator).lock, modify: (*generator).addLock,
+			excludes: []string{largeObjects, symlinks},
+		},
+		{name: multipart, weight: 4, prepare: (*generator).prepareUpload, draw: (*generator).multipart},
+		{name: "copies", prepare: (*generator).prepareObject, draw: (*generator).copy},
+		{name: "tags", prepare: (*generator).prepareObject, draw: (*generator).tags, modify: (*generator).addTags, excludes: []string{symlinks, largeObjects}},
 		{name: listings, draw: (*generator).list},
-		{name: "buckets", draw: (*generator).onBucket, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
+		{name: bucketOperations, weight: 3, prepare: (*generator).prepareEmpty, draw: (*generator).onBucket, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
 		{name: lifecycle, draw: (*generator).setLifecycle, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
-		{name: largeObjects, draw: (*generator).largeObject, modify: (*generator).keepSegments},
-		{name: symlinks, draw: (*generator).symlink},
-		{name: expiry, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
+		{name: largeObjects, weight: 3, prepare: (*generator).prepareSegments, draw: (*generator).largeObject, modify: (*generator).keepSegments},
+		{name: symlinks, weight: 2, draw: (*generator).symlink},
+		{name: expiry, weight: 2, prepare: (*generator).prepareObject, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
 		{name: archive, setUp: (*generator).enableArchive, draw: (*generator).basic, modify: (*generator).useSwift, excludes: []string{
-			versioning, suspension, objectLock, multipart, "tags", "buckets", lifecycle, largeObjects, symlinks, expiry, conditions, users,
+			versioning, suspension, objectLock, multipart, "tags", bucketOperations, lifecycle, largeObjects, symlinks, expiry, conditions, users,
 		}},
 		{name: mirror, setUp: (*generator).enableMirror, draw: (*generator).onlyInSwift, excludes: []string{
-			versioning, suspension, objectLock, multipart, "buckets", lifecycle, largeObjects, symlinks, expiry, users, archive,
+			versioning, suspension, objectLock, multipart, bucketOperations, lifecycle, largeObjects, symlinks, expiry, users, archive,
 		}},
-		{name: swiftAPI, draw: (*generator).onlyInSwift, modify: (*generator).useSwift},
-		{name: conditions, draw: (*generator).basic, modify: (*generator).addCondition},
+		{name: swiftAPI, prepare: (*generator).prepareObject, draw: (*generator).onlyInSwift, modify: (*generator).useSwift},
+		{name: conditions, prepare: (*generator).prepareObject, draw: (*generator).basic, modify: (*generator).addCondition},
 		{name: users, setUp: (*generator).grantSomething, draw: (*generator).access, modify: (*generator).changeUser},
 	}
 }
@@ -88,6 +101,14 @@ func parseFeatures(list string) ([]*feature, error) {
 		}
 	}
 	return chosen, nil
+}
+
+func featureNames(features []*feature) string {
+	var names []string
+	for _, f := range features {
+		names = append(names, f.name)
+	}
+	return strings.Join(names, ",")
 }
 
 // drawFeatures returns a few features besides the first. Those that have many interactions are more

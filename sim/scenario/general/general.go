@@ -156,10 +156,13 @@ func (r *run) start(ctx context.Context) error {
 		},
 	}}
 	r.endpoint.SyncRealm = pick(r.world.Stream("sync realm"), "", "//"+syncRealm+"/here")
+	r.endpoint.Vault = pick(r.world.Stream("vault"), driver.NoGrant, driver.DenyPolicy, driver.DenyPolicy, driver.PublicBlock)
 	if r.consistency != eventual && r.mode != calm { // otherwise the proxies create the voters
 		r.updateVoters(ctx, 1)
 	}
-	return r.endpoint.Prepare(ctx)
+	err := r.endpoint.Prepare(ctx)
+	time.Sleep(cacheTime)
+	return err
 }
 
 // sample runs a different script on each bucket.

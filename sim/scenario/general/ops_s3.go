@@ -17,7 +17,12 @@ func (g *generator) selectVersion(op ref.Op, key string) ref.Op {
 	if len(versions) == 0 {
 		return ref.Op{}
 	}
-	if v := pick(g.rng, versions[0], pick(g.rng, versions...)); v.ID == ref.Null {
+	return selecting(op, pick(g.rng, versions[0], pick(g.rng, versions...)))
+}
+
+// selecting makes an operation address a version.
+func selecting(op ref.Op, v ref.Version) ref.Op {
+	if v.ID == ref.Null {
 		op.VersionID = ref.Null
 	} else {
 		op.Version = v.Step

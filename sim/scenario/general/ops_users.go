@@ -35,8 +35,8 @@ func (g *generator) access() ref.Op {
 		return ref.Op{Kind: ref.GetPart, Swift: user != ref.Owner, User: user, Key: g.state.Uploads[id].Key, Upload: id}
 	case g.oneIn(8) && !g.has(largeObjects):
 		return ref.Op{Kind: ref.DeleteMany, Batch: []ref.Op{{Kind: ref.Delete, Key: g.focus}}}
-	case g.oneIn(6) && g.has(swiftAPI):
-		return ref.Op{Kind: ref.Copy, Swift: true, Key: g.focus, Source: ref.Vault}
+	case g.oneIn(4):
+		return ref.Op{Kind: ref.Copy, Swift: g.has(swiftAPI) && g.oneIn(2), Key: g.focus, Source: ref.Vault}
 	case g.oneIn(2):
 		return g.basic()
 	}

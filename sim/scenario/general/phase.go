@@ -52,10 +52,11 @@ type phase struct {
 	scripts   map[*bucket][][]round // by turn
 }
 
-// Turns of the sweeps that follow the last turn, before and after the outages end.
+// Turns of the sweeps that follow the last turn: before and after the outages end, and after the late turns.
 const (
 	duringOutages = turnsPerPhase + iota
 	afterOutages
+	beforeRepair
 )
 
 // lateTurns follow the end of the outages, and precede the repair.
@@ -206,13 +207,30 @@ func (r *run) drawScripts(p *phase, aged bool) {
 			g.state, g.missed = b.checker.Prediction(), nil
 		}
 		g.rng = r.stream(scriptStream(i, p.number))
-		var first []round
-		if aged {
-			first = g.cleanUp(p.messages)
-		}
-		p.scripts[b] = g.script(turnsPerPhase+lateTurns, p.messages)
-		p.scripts[b][0] = append(first, p.scripts[b][0]...)
+		p.scripts[b] = g.phaseScript(p, aged)
 	}
+}
+
+// phaseScript draws the turns of a phase. Some scripts end early, because later writes would hide what
+// the faults and the daemons have done.
+func (g *generator) phaseScript(p *phase, aged bool) [][]round {
+	var first []round
+	if p.number > 1 && g.oneIn(3) {
+		first = g.tearDown(p.messages)
+	}
+	if first != nil && !g.state.Exists && g.oneIn(2) {
+		return append(make([][]round, g.rng.IntN(turnsPerPhase)), first)
+	}
+	if aged && first == nil {
+		first = g.cleanUp(p.messages)
+	}
+	turns := turnsPerPhase + lateTurns
+	if !g.racing && g.oneIn(3) {
+		turns = turnsPerPhase
+	}
+	script := g.script(turns, p.messages)
+	script[0] = append(first, script[0]...)
+	return script
 }
 
 // runTurn plays one turn of every bucket.
@@ -248,10 +266,10 @@ func (r *run) runTurn(ctx context.Context, p *phase, n int) error {
 func (r *run) play(ctx context.Context, p *phase, turn int) {
 	var running sync.WaitGroup
 	for _, b := range r.buckets {
-		if script := p.scripts[b]; script != nil {
+		if script := p.scripts[b]; turn < len(script) {
 			running.Go(func() {
 				for _, rd := range script[turn] {
-					b.play(ctx, b.enabled(rd))
+					b.playRetries(ctx, b.enabled(rd))
 				}
 			})
 		}
@@ -293,7 +311,7 @@ func (r *run) endPhase(ctx context.Context, p *phase) error {
 			return r.checkHashes(ctx, false)
 		},
 		func() error { r.play(ctx, p, turnsPerPhase); r.runSweeps(ctx, p, afterOutages); return nil },
-		func() error { r.play(ctx, p, turnsPerPhase+1); return nil },
+		func() error { r.play(ctx, p, turnsPerPhase+1); r.runSweeps(ctx, p, beforeRepair); return nil },
 		func() error { return r.onLastPhase(ctx, p, r.task.finish) },
 		func() error { return r.converge(ctx) },
 		func() error { return r.awaitHealth(ctx) },

@@ -9,7 +9,7 @@ import (
 
 // unauthorizedWrite draws a write that would change the bucket if its user had the right, and reads that
 // show whether it has. It draws none if other users may have rights in the bucket.
-func (g *generator) unauthorizedWrite() []round {
+func (g *generator) unauthorizedWrite(faults []message.Fault) []round {
 	if !g.state.Exists || len(g.queue) > 0 {
 		return nil
 	}
@@ -28,7 +28,11 @@ func (g *generator) unauthorizedWrite() []round {
 	case slices.Contains([]ref.Kind{ref.Put, ref.Delete}, op.Kind) && g.oneIn(2):
 		op.User = ref.Anonymous
 	}
-	return append([]round{{g.number(op)}}, g.readNewest(op)...)
+	s := g.number(op)
+	if len(faults) > 0 && g.oneIn(2) {
+		g.retry(&s, faults)
+	}
+	return append([]round{{s}}, g.readNewest(op)...)
 }
 
 // abandonedWrite draws a write whose client disconnects between two of its writing sub-requests.

@@ -155,7 +155,7 @@ func (r *run) findLost() (*replicaWrite, []file) {
 
 // checkReplicas checks what the object servers did for a request that has been classified.
 func (e *exchange) checkReplicas(alone bool) {
-	r, rec, tag := e.bucket.run, e.records[0], e.bucket.tag(e.Op)
+	r, rec, tag := e.bucket.run, e.records[0], e.tag()
 	r.replicas.mu.Lock()
 	puts, reads := r.replicas.puts[tag], r.replicas.reads[tag]
 	blame, blamed := r.replicas.errors[tag]

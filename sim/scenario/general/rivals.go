@@ -39,15 +39,27 @@ func repeat(class string, n int) (classes []string) {
 	return classes
 }
 
+// ofTheme draws an operation of the theme if it has one that makes sense, and leaves the focus unchanged.
+func (g *generator) ofTheme() reference.Op {
+	defer func(focus string) { g.focus = focus }(g.focus)
+	if g.theme != nil {
+		if op := g.theme.draw(g); op.Kind != "" {
+			return g.modified(op)
+		}
+	}
+	return g.operation(false)
+}
+
 // anyKind draws a download or an operation that changes the state. The bucket must exist.
 func (g *generator) anyKind() reference.Op {
-	return g.byClass(func() reference.Op { return g.operation(g.uploading) }, func(op reference.Op) []string {
+	return g.byClass(g.ofTheme, func(op reference.Op) []string {
 		if op.Kind != reference.Get && g.after(g.state, op).Equal(g.state) {
 			return nil
 		}
 		replaces := slices.ContainsFunc(g.state.Uploads[op.Upload].Attempts, func(a reference.Attempt) bool { return a.Number == op.Part })
 		class := fmt.Sprint(op.Kind, op.Version == 0, op.Version == g.state.Keys[op.Key].Current, replaces)
-		return repeat(class, map[reference.Kind]int{reference.Complete: 4, reference.Abort: 2, reference.DeleteBucket: 3, reference.Get: 2}[op.Kind])
+		weights := map[reference.Kind]int{reference.Complete: 6, reference.Abort: 2, reference.DeleteBucket: 4, reference.Delete: 2, reference.Put: 2}
+		return repeat(class, weights[op.Kind])
 	})
 }
 
@@ -55,7 +67,9 @@ func (g *generator) anyKind() reference.Op {
 // same key or on the whole bucket. Those whose order changes the outcome are the most likely.
 func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.Op {
 	draw := func() reference.Op {
-		g.focus = cmp.Or(of.Key, g.focus)
+		if g.focus = cmp.Or(of.Key, g.focus); g.theme != nil && g.oneIn(2) {
+			return g.ofTheme()
+		}
 		return g.operation(g.oneIn(2))
 	}
 	return g.byClass(draw, func(op reference.Op) []string {
@@ -64,10 +78,11 @@ func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.O
 		case of.Kind == reference.Get && op.Kind == reference.Put && op.Key == of.Key:
 			return repeat(kind, 4)
 		case !g.after(before, of, op).Equal(g.after(before, op, of)):
-			if kind += " conflicts"; op.Kind == reference.Put || op.Kind == reference.Copy { // as they do with most writes
-				return repeat(kind, 2)
+			kind += " conflicts"
+			if op.Kind == reference.Put && of.Key != "" || op.Kind == reference.Copy || op.Kind == reference.PutSetting { // as they do with most writes
+				return repeat(kind, 3)
 			}
-			return repeat(kind, 5)
+			return repeat(kind, 8)
 		case op.Key != of.Key && op.Source != of.Key && op.Key != "" && of.Key != "", op.Kind.Reads() && of.Kind.Reads():
 			return nil
 		case op.Kind.Reads():

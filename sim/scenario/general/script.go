@@ -20,6 +20,11 @@ type step struct {
 
 	fault  *message.Fault
 	client clientFault
+	// patience, if set, ends the wait of a step that is held up so long after the others have begun.
+	patience time.Duration
+	// retried repeats the step with its fault at the next sub-request; see generator.retry.
+	retried bool
+	attempt int // from 0
 }
 
 // clientFault is how a client disturbs its own request.
@@ -32,7 +37,8 @@ const (
 	disconnects clientFault = "the client disconnects"
 )
 
-// round holds steps that overlap. If the first one is held up, the others run meanwhile.
+// round holds steps that overlap. If the first one is held up, the others run meanwhile. If the
+// second one is then held up too, the first one ends before it continues.
 type round []step
 
 // Sizes in bytes.
@@ -58,8 +64,8 @@ type generator struct {
 	focus string
 	// last is the feature of the previous operation.
 	last *feature
-	// uploading reports that the last round has prepared a multipart upload for its completion.
-	uploading bool
+	// theme is the feature of the episode's main operation, or nil outside of an episode.
+	theme *feature
 	// missed is the last write if a node has missed it. The next round begins with its rival.
 	missed *reference.Op
 	// before is the predicted state before the last round.
@@ -70,9 +76,11 @@ type generator struct {
 	checksums bool
 	// bulky makes half of the objects so large that they are sent in pieces.
 	bulky bool
-	// racing makes most rounds overlap, and turns longer.
+	// episodes is the number of episodes in a turn.
+	episodes int
+	// racing makes most rounds overlap.
 	racing bool
-	// lossy makes replicas miss half of the writes, and turns longer.
+	// lossy adds a burst of writes that replicas miss to each turn.
 	lossy bool
 	// queue holds operations that must come next.
 	queue []reference.Op
@@ -180,9 +188,6 @@ func (g *generator) maxRound() int {
 // disturbed, all kinds of operation are equally likely.
 func (g *generator) round(n int, disturbed bool) round {
 	n = min(n, g.maxRound())
-	if g.oneIn(2) {
-		g.focus = pick(g.rng, g.keys...)
-	}
 	var r round
 	for len(r) < n {
 		queued := len(g.queue) > 0
@@ -194,8 +199,11 @@ func (g *generator) round(n int, disturbed bool) round {
 			s, g.missed = g.number(g.rival(*g.missed, g.before)), nil
 		case free && len(r) == 0 && disturbed:
 			s = g.number(g.anyKind())
+		case len(r) == 0:
+			g.last = g.theme
+			fallthrough
 		default:
-			s = g.number(g.operation(len(r) > 0 || g.uploading))
+			s = g.number(g.operation(true))
 		}
 		if len(r) > 0 {
 			s.delay = time.Duration(pick(g.rng, 0, 1, 1, 4, 16)*g.rng.IntN(1000)) * time.Microsecond
@@ -211,7 +219,6 @@ func (g *generator) round(n int, disturbed bool) round {
 	for _, s := range r {
 		g.predict(s.Op)
 	}
-	g.uploading = r[0].Kind == reference.CreateUpload || r[0].Kind == reference.UploadPart
 	return r
 }
 
@@ -235,41 +242,50 @@ func (g *generator) predict(op reference.Op) {
 // after returns the state after some operations that succeed if they can.
 func (g *generator) after(b *reference.Bucket, ops ...reference.Op) *reference.Bucket {
 	for _, op := range ops {
-		if op.Version != 0 {
-			op.VersionID = fmt.Sprint("#", op.Version)
-		}
 		if len(op.Batch) > 0 {
 			b = g.after(b, op.Batch...)
 		} else if !op.Kind.Reads() {
-			b = reference.Predict(g.cfg, b, reference.Record{Op: op, Start: engine.Epoch, End: engine.Epoch})
+			b = reference.Predict(g.cfg, b, planned(op))
 		}
 	}
 	return b
 }
 
-// script draws n turns.
-func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
-	episodes := 2
-	if g.racing {
-		episodes = 5
-	} else if g.lossy {
-		episodes = 1
+// planned returns an operation as a prediction takes it, with a version ID that is made up.
+func planned(op reference.Op) reference.Record {
+	if op.Version != 0 {
+		op.VersionID = fmt.Sprint("#", op.Version)
 	}
+	return reference.Record{Op: op, Start: engine.Epoch, End: engine.Epoch}
+}
+
+// script draws n turns, at least one.
+func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 	for range n {
 		var turn []round
-		for range episodes {
+		for range g.episodes {
 			turn = append(turn, g.episode(faults)...)
 		}
 		if g.lossy {
 			turn = append(turn, g.diverge(faults)...)
 		}
 		if g.oneIn(3) {
-			turn = append(turn, g.unauthorizedWrite()...)
+			turn = append(turn, g.unauthorizedWrite(faults)...)
+		} else if g.oneIn(2) {
+			turn = append(turn, g.refusedWrite(faults)...)
 		}
 		turns = append(turns, turn)
 	}
 	turns[n-1] = append(turns[n-1], g.abandonedWrite()...)
 	return turns
+}
+
+// newTheme chooses the feature and the key of an episode, and returns the rounds that prepare for it.
+func (g *generator) newTheme(faults []message.Fault) []round {
+	if g.theme = g.drawTheme(); g.oneIn(2) {
+		g.focus = pick(g.rng, g.keys...)
+	}
+	return g.prepare(faults)
 }
 
 // episode draws a round, the rounds that only prepare for it, and reads of its effect.
@@ -278,17 +294,20 @@ func (g *generator) episode(faults []message.Fault) []round {
 	if g.cfg.Strong && g.state.Exists && len(g.queue) == 0 && slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(6) {
 		return g.minorityWrite()
 	}
-	rounds := g.rounds(1, faults)
-	for len(rounds) < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil) {
+	rounds := append(g.newTheme(faults), g.rounds(1, faults)...)
+	defer func() { g.theme = nil }()
+	for n := 1; n < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil); n++ {
 		rounds = append(rounds, g.rounds(1, faults)...)
 	}
 	if write := rounds[len(rounds)-1][0].Op; g.deservesReads(write) {
 		return append(rounds, g.reads(write.Key, faults)...)
 	}
-	for write := rounds[len(rounds)-1][0].Op; !write.Kind.Reads() && g.state.Exists && !g.oneIn(3); {
+	for write, n := rounds[len(rounds)-1][0].Op, 0; !write.Kind.Reads() && g.state.Exists && !g.oneIn(max(2, 4-2*n)); n++ {
 		read := g.number(g.observe(write))
 		if len(faults) > 0 && g.oneIn(4) {
 			g.disturb(&read, faults)
+		} else if len(faults) > 0 && g.oneIn(16) {
+			g.retry(&read, faults)
 		}
 		if rounds = append(rounds, round{read}); g.racing {
 			break
@@ -329,13 +348,18 @@ func (g *generator) rounds(n int, faults []message.Fault) (rounds []round) {
 		if misses {
 			size = 1
 		}
-		r := g.round(size, misses || size > 1 && !g.oneIn(4))
+		r := g.round(size, misses || size > 1 || g.oneIn(2))
 		switch first := &r[0]; {
-		case len(r) > 1 && (g.racing && !g.oneIn(3) || g.oneIn(2)):
+		case len(r) > 1 && (g.racing && !g.oneIn(3) || !g.oneIn(3)):
 			g.holdUp(first, faults)
+			g.interleave(r)
 		case misses && first.Kind != reference.CreateBucket && first.Kind != reference.DeleteBucket && !first.Kind.Reads():
 			first.fault, g.missed = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}, &first.Op
-		case len(faults) > 0 && g.oneIn(4) && (first.Kind != reference.CreateBucket || g.has("buckets")):
+		case len(faults) > 0 && len(r) == 1 && g.oneIn(3) && (first.Kind != reference.CreateBucket || g.has(bucketOperations)):
+			if g.retry(first, faults); len(g.queue) > 0 {
+				g.queue = slices.Insert(g.queue, 0, first.Op)
+			}
+		case len(faults) > 0 && g.oneIn(3) && (first.Kind != reference.CreateBucket || g.has(bucketOperations)):
 			g.disturb(first, faults)
 			if !first.Kind.Reads() && (len(g.queue) > 0 || g.oneIn(2)) {
 				g.queue = slices.Insert(g.queue, 0, first.Op)
@@ -382,6 +406,19 @@ func (g *generator) holdUp(s *step, faults []message.Fault) {
 		f.Replicas, f.Writes = message.All, true
 	}
 	s.fault = g.aim(f, s.Kind)
+}
+
+// interleave lets some steps that are held up continue while the others of their round are in progress.
+func (g *generator) interleave(r round) {
+	switch second := &r[1]; g.rng.IntN(4) {
+	case 0:
+		f := message.Fault{Effect: message.Hold, Replicas: pick(g.rng, 0, message.All, message.All), Writes: !second.Kind.Reads()}
+		second.fault = g.aim(f, second.Kind)
+	case 1:
+		r[0].patience = time.Duration(1+g.rng.IntN(10_000)) * time.Microsecond
+	case 2: // the others have ended, or wait for this one and have not timed out
+		r[0].patience = 100 * time.Millisecond
+	}
 }
 
 func (g *generator) disturb(s *step, faults []message.Fault) {

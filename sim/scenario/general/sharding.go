@@ -27,13 +27,13 @@ func (t *sharding) configure(c cluster.Config) cluster.Config {
 }
 
 func (*sharding) buckets() int      { return buckets - 1 }
-func (*sharding) favours() []string { return []string{listings, listings, "buckets"} }
+func (*sharding) favours() []string { return []string{listings, listings, bucketOperations} }
 
 func (*sharding) adapt(g *generator) {
 	if !g.has(largeObjects) && !g.has(symlinks) {
 		g.keys = allKeys()
 	}
-	g.maxSingleUse /= 4 // each shard makes the repair more costly
+	g.maxSingleUse, g.episodes = g.maxSingleUse/4, 1 // each shard makes the repair more costly
 }
 
 func (t *sharding) daemons() []daemon.Kind {

@@ -47,7 +47,24 @@ func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
 			sweeps = slices.Insert(sweeps, 0, s)
 		}
 	}
+	if r.mode != calm && rng.IntN(2) == 0 { // no client writes after these, and so none hides what they do wrong
+		kinds = r.daemons()
+		for _, i := range rng.Perm(len(kinds))[:len(kinds)/2+1] {
+			s := sweep{turn: beforeRepair, kind: kinds[i], first: rng.IntN(len(r.cluster.Nodes())), atOnce: rng.IntN(2) == 0}
+			s.noise = drawFailures(rng, s.kind)
+			sweeps = append(sweeps, s)
+		}
+	}
 	return sweeps
+}
+
+// drawFailures draws a fault of some of the requests of a daemon.
+func drawFailures(rng *rand.Rand, kind daemon.Kind) *message.Noise {
+	noise := &message.Noise{OneIn: pick(rng, 1, 2, 3, 5, 9), Effect: pick(rng, message.Fail, message.Fail, message.FailAfter, message.Truncate), Seed: rng.Uint64()}
+	if kind == daemon.ObjectExpirer || kind == daemon.ContainerSync {
+		noise.Server = daemon.ObjectServer // it must find its work
+	}
+	return noise
 }
 
 func (r *run) drawSweep(rng *rand.Rand, turn int, kind daemon.Kind) sweep {
@@ -59,10 +76,7 @@ func (r *run) drawSweep(rng *rand.Rand, turn int, kind daemon.Kind) sweep {
 	case turn == afterOutages && rng.IntN(4) == 0:
 		s.thenBlackout = true
 	case rng.IntN(3) == 0:
-		s.noise = &message.Noise{OneIn: pick(rng, 1, 2, 3, 5), Effect: pick(rng, message.Fail, message.Fail, message.FailAfter, message.Truncate), Seed: rng.Uint64()}
-		if kind == daemon.ObjectExpirer || kind == daemon.ContainerSync {
-			s.noise.Server = daemon.ObjectServer // it must find its work
-		}
+		s.noise = drawFailures(rng, kind)
 	}
 	return s
 }

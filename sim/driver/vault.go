@@ -1,0 +1,49 @@
+package driver
+
+import (
+	"fmt"
+	"net/http"
+
+	"apus/sim/reference"
+)
+
+// Guard is a way to keep a bucket private.
+type Guard int
+
+// The guards.
+const (
+	NoGrant     Guard = iota
+	DenyPolicy        // the ACL lets the guest read, but the policy denies it
+	PublicBlock       // the ACL lets everyone read, but the public access block overrides it
+)
+
+// Statements of the vault's policy. The first must have no effect, because the vault is not among the limited user's buckets.
+const (
+	allowLimited = `{"Effect": "Allow", "Principal": {"AWS": "test:limited"}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::vault/*"}`
+	denyGuest    = `{"Effect": "Deny", "Principal": {"AWS": "test:tester3"}, "Action": "s3:*", "Resource": ["arn:aws:s3:::vault", "arn:aws:s3:::vault/*"]}`
+)
+
+// guardVault applies Endpoint.Vault.
+func (c *call) guardVault() error {
+	if c.Vault != NoGrant {
+		if resp := c.send(c.aclRequest(reference.ACL{GuestReads: c.Vault == DenyPolicy, Public: c.Vault == PublicBlock})); !resp.OK() {
+			return fmt.Errorf("setting the ACL of %s: %v", vaultBucket, resp.Result)
+		}
+	}
+	statements := allowLimited
+	if c.Vault == DenyPolicy {
+		statements += ", " + denyGuest
+	}
+	c.op.Swift = false
+	policy := c.request(http.MethodPut, "").subresource("policy").withBody(`{"Version": "2012-10-17", "Statement": [` + statements + `]}`)
+	if resp := c.send(policy); !resp.OK() {
+		return fmt.Errorf("setting the policy of %s: %v", vaultBucket, resp.Result)
+	}
+	if c.Vault == PublicBlock {
+		c.op.Setting, c.op.To.Block = reference.BlockSetting, true
+		if result := c.putSetting(); !result.OK() {
+			return fmt.Errorf("setting the public access block of %s: %v", vaultBucket, result)
+		}
+	}
+	return nil
+}

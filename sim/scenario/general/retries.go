@@ -1,0 +1,73 @@
+package general
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"apus/sim/message"
+	"apus/sim/reference"
+)
+
+// maxAttempts limits how often a step is retried.
+const maxAttempts = 24
+
+// retry makes the client send a step again and again, with a fault at the next sub-request each time. So one
+// step meets every error path up to its first write, and a read or a refused request meets them all.
+func (g *generator) retry(s *step, faults []message.Fault) {
+	f := message.Fault{Effect: pick(g.rng, message.Fail, message.Fail, message.FailAll), Index: 1} // the first is the request itself
+	// The proxy itself also sends several sub-requests for one request.
+	if g.oneIn(3) {
+		f.Effect, f.Index = message.Fail, 0
+		f.Replicas = slices.MaxFunc(faults, func(a, b message.Fault) int { return a.Replicas - b.Replicas }).Replicas
+		f.Replicas = pick(g.rng, f.Replicas, min(f.Replicas, 2))
+	}
+	s.fault, s.retried = &f, true
+}
+
+// refusedWrite draws a write that the bucket's state makes pointless or forbids, such as the deletion of
+// a locked version. It must change nothing, whichever of its checks fails.
+func (g *generator) refusedWrite(faults []message.Fault) []round {
+	if !g.state.Exists || len(g.queue) > 0 || len(faults) == 0 {
+		return nil
+	}
+	refused := func(op reference.Op) bool {
+		return !op.Kind.Reads() && len(op.Batch) == 0 && reference.Refuses(g.cfg, g.state, planned(op))
+	}
+	op := g.byClass(func() reference.Op { return g.operation(false) }, func(op reference.Op) []string {
+		if !refused(op) || op.Corrupt {
+			return nil
+		}
+		return []string{fmt.Sprint(op.Kind, op.User == reference.Owner, op.Version == 0, op.IfMatch+op.IfNoneMatch == "", op.Source == "")}
+	})
+	if !refused(op) {
+		return nil
+	}
+	s := g.number(op)
+	g.retry(&s, faults)
+	return []round{{s}}
+}
+
+// playRetries plays a round, and repeats it while its first step is retried and has changed nothing.
+func (b *bucket) playRetries(ctx context.Context, rd round) {
+	for range maxAttempts {
+		sent := b.play(ctx, rd)
+		if len(sent) != 1 || !sent[0].retried || sent[0].trap.Target() == "" || slices.ContainsFunc(sent[0].records, mayHaveWritten) {
+			return
+		}
+		s, next := sent[0].step, *sent[0].fault
+		next.Index++
+		s.fault, s.attempt = &next, s.attempt+1
+		rd = round{s}
+	}
+}
+
+func mayHaveWritten(rec *reference.Record) bool {
+	switch {
+	case rec.Kind.Reads():
+		return false
+	case rec.Result.Indefinite():
+		return rec.Effect != reference.Discarded
+	}
+	return rec.Swift && rec.User == reference.Owner || rec.Result.Status/100 != 4 // Swift writes a tombstone and returns 404
+}
