@@ -42,7 +42,8 @@ func (c *call) put(ctx context.Context, e engine, r fanout.PutRequest) (fanout.R
 	if want := web.BareETag(cmp.Or(footers.Get("Etag"), c.req.Header.Get("Etag"))); want != "" && want != etag {
 		return fanout.Result{Status: http.StatusUnprocessableEntity}, nil
 	}
-	a.Header = http.Header{"Etag": {etag}, "Last-Modified": {lastModified(c.stamp)}}
+	a.Header = fanout.StoredHeader(etag, []fanout.Result{a})
+	a.Header.Set("Last-Modified", lastModified(c.stamp))
 	return a, nil
 }
 

@@ -113,6 +113,7 @@ func (t *task) put(src *web.Response) *web.Request {
 	query := t.query()
 	_, static := src.Header["X-Static-Large-Object"]
 	_, dynamic := src.Header["X-Object-Manifest"]
+	dynamic = dynamic && !static
 	asStored := query.Get("multipart-manifest") == "get"
 	if asStored && static {
 		query.Set("multipart-manifest", "put")

@@ -89,15 +89,16 @@ func conclusive(handoff bool, status int, h http.Header) bool {
 }
 
 // putResult returns the client's result of a PUT, given the responses of n nodes to a complete
-// body. A conflict with an equally new or newer object counts towards the quorum. If the quorum needs one, the result is 202.
+// body. A conflict with an equally new or newer object counts towards the quorum, and makes a success 202.
 func putResult(results []Result, n int) Result {
 	results = pad(results, n)
 	var etag, superseded string // of the stored body, and of one that has lost to a newer write
+	var conflicts bool
 	for i := range results {
 		a := &results[i]
 		e := strings.Trim(a.get("Etag"), `"`)
 		if a.Status == http.StatusConflict {
-			superseded = cmp.Or(superseded, e)
+			superseded, conflicts = cmp.Or(superseded, e), true
 		}
 		if a.Status/100 != 2 {
 			continue
@@ -111,7 +112,7 @@ func putResult(results []Result, n int) Result {
 	}
 	out := Best(results, swift.WriteQuorum(len(results)), map[int]int{http.StatusConflict: http.StatusAccepted})
 	rare.PutShortByOne.HitIf(countClass(results, 2) == swift.WriteQuorum(len(results))-1)
-	if out.Status == http.StatusConflict || out.Status/100 == 2 && countClass(results, 2) < swift.WriteQuorum(len(results)) {
+	if out.Status == http.StatusConflict || out.Status/100 == 2 && conflicts {
 		out = Result{Status: http.StatusAccepted}
 	}
 	if etag = cmp.Or(etag, superseded); etag != "" && out.Status/100 == 2 {

@@ -104,7 +104,7 @@ func TestPutResult(t *testing.T) {
 		{"different contents", []Result{etag(201, "a"), etag(201, "b")}, 500, ""},
 		{"newer ones", []Result{{Status: 409}, {Status: 409}, etag(201, "a")}, 202, "a"},
 		{"newer ones after the body", []Result{etag(409, "a"), etag(409, "a"), {Status: 409}}, 202, "a"},
-		{"another content that was not stored", []Result{etag(409, "b"), etag(201, "a"), etag(201, "a")}, 201, "a"},
+		{"another content that was not stored", []Result{etag(409, "b"), etag(201, "a"), etag(201, "a")}, 202, "a"},
 		{"one has a newer one, and one is down", []Result{etag(201, "a"), etag(409, "a")}, 202, "a"},
 		{"only one has a newer one", []Result{etag(409, "a")}, 503, ""},
 		{"bad etag", []Result{{Status: 422}, {Status: 422}}, 422, ""},

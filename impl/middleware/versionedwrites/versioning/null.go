@@ -356,7 +356,7 @@ func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
 	if denial != nil {
 		denial.Discard()
 	}
-	id, droppedNewer, errResp := o.dropHiddenNulls(ctx, cur, !mayDeleteVersions || o.conditional())
+	id, droppedNewer, errResp := o.dropHiddenNulls(ctx, cur, !mayDeleteVersions && !cur.plain || o.conditional())
 	if errResp == nil && droppedNewer { // a marker, whose DELETE may have removed the link meanwhile
 		errResp = o.repairLink(ctx)
 	}
@@ -385,6 +385,7 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 		return errResp
 	}
 	var resp *web.Response
+	began := o.mover.Now()
 	if next == nil || isMarker(next.header) || o.conditional() {
 		resp = o.next.Serve(ctx, o.req)
 	} else {
@@ -394,7 +395,11 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 		return resp
 	}
 	// A PUT may have archived it, or be about to.
-	if errResp = o.deleteVersions(ctx, []swift.Timestamp{cur.id}, resp.Header); errResp == nil {
+	errResp = o.deleteVersions(ctx, []swift.Timestamp{cur.id}, resp.Header)
+	if errResp == nil && o.conditional() && resp.OK() {
+		errResp = o.dropTentativeNulls(ctx, began)
+	}
+	if errResp == nil {
 		errResp = o.repairLink(ctx)
 	}
 	if errResp != nil {
@@ -402,6 +407,25 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 		return errResp
 	}
 	return resp
+}
+
+// dropTentativeNulls removes the null markers of earlier conditional DELETEs, after another conditional
+// request has deleted the object that they were for.
+func (o *objectRequest) dropTentativeNulls(ctx context.Context, before swift.Timestamp) *web.Response {
+	stored, errResp := o.listNulls(ctx)
+	for _, id := range stored {
+		if errResp != nil {
+			break
+		}
+		head := o.head(ctx, id)
+		switch head.Discard(); {
+		case !head.OK() && head.Status != http.StatusNotFound:
+			errResp = web.NewResponse(http.StatusServiceUnavailable)
+		case isMarker(head.Header) && head.Header.Get(tentativeHeader) != "" && id.Before(before):
+			errResp = o.deleteVersions(ctx, []swift.Timestamp{id}, http.Header{})
+		}
+	}
+	return errResp
 }
 
 // replacePlain deletes a plain object by writing the link to the next version over it.

@@ -250,3 +250,35 @@ func TestMarkerWithUnevaluatedConditionNeverReplacesNullVersion(t *testing.T) {
 		t.Errorf("the null version is %q (%d)", got.Body, got.Status)
 	}
 }
+
+func TestDeletionOfPlainObjectDoesNotExposeMarkerWithUnevaluatedCondition(t *testing.T) {
+	for _, header := range [][]string{nil, {swift.BackendIfMatch, "*"}} {
+		w := newS3Fixture(t)
+		w.play("b off a")
+		w.crashDelete(isLinkWrite, falseCondition...)
+		if got := w.s3("DELETE", "c/o?version-id=null", "", header...).Status; got != http.StatusNoContent || w.read() != "b" || w.history() != "b" {
+			t.Errorf("%v: status %d, object %q, versions %q", header, got, w.read(), w.history())
+		}
+	}
+}
+
+func TestNullVersionThatIsDeletedWhileArchivedAgainStaysDeleted(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on")
+	var copies int
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if req.Method != http.MethodPut || !strings.Contains(req.Path, hidden) {
+			return serve()
+		}
+		if copies++; copies == 1 { // another PUT has archived it
+			serve().Discard()
+			return web.NewResponse(http.StatusAccepted)
+		}
+		w.intercept = nil
+		w.s3("DELETE", "c/o?version-id=null", "")
+		return serve()
+	}
+	if w.play("b"); w.history() != "b" {
+		t.Errorf("versions %q", w.history())
+	}
+}

@@ -86,6 +86,10 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 // archive copies a plain current object to the versions container. With keepTime the copy has the
 // object's timestamp, which preserves Last-Modified and loses to a concurrent deletion of the null version.
 func (o *objectRequest) archive(ctx context.Context, keepTime bool) (cur currentState, superseded bool, errResp *web.Response) {
+	var stamp swift.Timestamp
+	if o.s3() && !o.strong { // a deletion of the null version after the following read must win
+		stamp = o.mover.Now()
+	}
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
 	if current.Status == http.StatusNotFound {
 		current.Discard()
@@ -108,7 +112,6 @@ func (o *objectRequest) archive(ctx context.Context, keepTime bool) (cur current
 		current.Abandon()
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
-	var stamp swift.Timestamp
 	if keepTime {
 		stamp = cur.written
 	}

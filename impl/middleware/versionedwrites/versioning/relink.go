@@ -182,7 +182,8 @@ func (o *objectRequest) deleteChangesCurrent(ctx context.Context, cur currentSta
 	if next, errResp = o.newest(ctx, cur, id); errResp != nil || cur.linked {
 		return next, errResp == nil, errResp
 	}
-	if next == nil || next.id.After(id) || cur.id.After(id) && !o.deleted(ctx, cur.id) {
+	// The marker whose DELETE has removed the link is current, even if a failed PUT has left a newer version.
+	if next == nil || next.id.After(id) && cur.id != id || cur.id.After(id) && !o.deleted(ctx, cur.id) {
 		return nil, false, nil
 	}
 	// Deleting an id that never existed must not restore an object that the Swift API has

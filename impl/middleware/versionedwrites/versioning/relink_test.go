@@ -494,3 +494,19 @@ func TestRepeatedConditionalPutOfDeletedVersionFails(t *testing.T) {
 		t.Errorf("status %d, versions %q", got.Status, w.history())
 	}
 }
+
+func TestDeletionOfCurrentMarkerAfterFailedPutRestoresObject(t *testing.T) {
+	w := newS3Fixture(t)
+	marker := w.play("a -")[1]
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if isLinkWrite(req) {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		return serve()
+	}
+	w.play("b")
+	w.intercept = nil
+	if w.s3("DELETE", "c/o?version-id="+marker, ""); w.read() != "b" {
+		t.Errorf("the object is %q, versions %q", w.read(), w.history())
+	}
+}
