@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -99,12 +98,5 @@ func Sign(req *http.Request, user *target.User, at time.Time) {
 
 // SignForRegion is like Sign, but for the given region.
 func SignForRegion(req *http.Request, user *target.User, region string, at time.Time) {
-	r := &request{
-		method: req.Method, host: req.URL.Host, path: req.URL.Path, query: map[string]string{}, header: req.Header,
-		user: user, region: region, at: at, payload: cmp.Or(req.Header.Get("X-Amz-Content-Sha256"), unsignedPayload),
-	}
-	for name, values := range req.URL.Query() {
-		r.query[name] = values[0]
-	}
-	headerV4(r)
+	headerV4(newOutsideRequest(req, user, region, at))
 }

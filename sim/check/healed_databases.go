@@ -183,6 +183,9 @@ func (j *healedChecker) checkQueue(d *Database, rows map[string]*Row) {
 
 // checkTotals compares one account replica with the live containers.
 func (j *healedChecker) checkTotals(d *Database, all map[swift.Path][]*Database) {
+	if wrong := d.miscounts(); wrong != "" {
+		j.fail("totals", "counts", d.Account, "account replica %s: %s", d.Device, wrong)
+	}
 	rows := map[string]*ContainerRow{}
 	for i := range d.Listed {
 		rows[d.Listed[i].Name] = &d.Listed[i]

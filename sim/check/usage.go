@@ -43,7 +43,9 @@ func Usages(h *model.History, s *Seen) []Violation {
 			}
 		case d.Container == "":
 			u.accounts[d.Account] = append(u.accounts[d.Account], d)
-			u.account(d)
+			if wrong := d.miscounts(); wrong != "" {
+				u.fail("counts", d, "%s", wrong)
+			}
 		default:
 			u.containers[p] = append(u.containers[p], d)
 			rows := held[policyOf(p, d.Policy)][d.Device]
@@ -107,8 +109,8 @@ func (u *usageChecker) sum(held map[swift.Path]map[model.Device]*Usage, r *Row) 
 	}
 }
 
-// account compares the counts of an account with its own rows.
-func (u *usageChecker) account(d *Database) {
+// miscounts describes how the counts of an account differ from its own rows, or returns "".
+func (d *Database) miscounts() string {
 	var rows Usage
 	var containers int64
 	for _, c := range d.Listed {
@@ -119,8 +121,9 @@ func (u *usageChecker) account(d *Database) {
 		rows.Bytes += c.Usage.Bytes
 	}
 	if rows != d.Usage || containers != d.Containers {
-		u.fail("counts", d, "its counts are %d containers with %+v, but its rows add up to %d with %+v", d.Containers, d.Usage, containers, rows)
+		return fmt.Sprintf("its counts are %d containers with %+v, but its rows add up to %d with %+v", d.Containers, d.Usage, containers, rows)
 	}
+	return ""
 }
 
 // checkContainerRows compares the rows of an account with the containers.

@@ -139,7 +139,7 @@ func (c *call) document(setting reference.Setting, to reference.Settings) string
 		if rule.Aborts {
 			inner += nest(oneDay, "AbortIncompleteMultipartUpload", "DaysAfterInitiation")
 		}
-		return nest(inner, "LifecycleConfiguration", "Rule")
+		return nest(vary(c, "rules", "", idleRules())+nest(inner, "Rule"), "LifecycleConfiguration") // getSetting reads the last ID
 	}
 	return c.policyDocument(to)
 }
@@ -163,7 +163,18 @@ func (c *call) policyDocument(to reference.Settings) string {
 	if p.Everyone {
 		statement["Principal"] = "*"
 	}
-	text, _ := json.Marshal(map[string]any{"Version": "2012-10-17", "Id": to.Value(reference.PolicySetting), "Statement": []any{statement}}) // strings always encode
+	statements := []any{statement}
+	if c.Varied {
+		statements = append(c.idleStatements(), statement)
+	}
+	if c.Varied && (p.Deny || !p.Everyone) { // some conditions would keep the policy from being public
+		statement["Condition"] = conditionBlock(vary(c, "condition", policyConditions()...)[0])
+	}
+	return policyText(to.Value(reference.PolicySetting), statements)
+}
+
+func policyText(id string, statements []any) string {
+	text, _ := json.Marshal(map[string]any{"Version": "2012-10-17", "Id": id, "Statement": statements}) // strings always encode
 	return string(text)
 }
 

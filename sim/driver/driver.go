@@ -5,8 +5,6 @@ package driver
 import (
 	"cmp"
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -16,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"apus/conformance/s3"
 	"apus/conformance/target"
 	"apus/sim/reference"
 )
@@ -45,12 +42,22 @@ type Endpoint struct {
 	Now     func() time.Time // the time on the proxies' clocks
 	// Limited reports that the cluster has the users test:limited and test:excluded, who are limited to some buckets.
 	Limited bool
+	// Varied sends each operation in one of several equivalent forms, some of which Python Swift lacks.
+	Varied bool
+	// ListingLimit is the cluster's container_listing_limit, if a listing can reach it.
+	ListingLimit int
 	// Vault is what keeps other users from reading [reference.Vault]. It applies only if Limited is set.
 	Vault Guard
 	// SyncRealm names the cluster as "//realm/cluster" for container sync. If it is empty, the first proxy's URL does.
 	SyncRealm string
 
 	tokens map[reference.User]string
+	first  login // of the owner
+}
+
+type login struct {
+	token string
+	at    time.Time
 }
 
 // Prepare authenticates the users, sets the account's TempURL key and stores [reference.Vault].
@@ -92,6 +99,7 @@ func (e *Endpoint) LogIn(ctx context.Context) error {
 			return fmt.Errorf("authenticating %s: %v", users[u].Name, resp.Result)
 		}
 	}
+	e.first = cmp.Or(e.first, login{e.tokens[reference.Owner], e.Now()})
 	return nil
 }
 
@@ -170,6 +178,7 @@ type request struct {
 	header       http.Header
 	body         string
 	chunked      bool
+	trailer      string // of an aws-chunked body
 }
 
 func newRequest(method, path string) *request {
@@ -225,9 +234,6 @@ type response struct {
 
 func (c *call) send(r *request) *response {
 	u := "http://" + c.Proxies[c.Proxy%len(c.Proxies)] + escape(r.path)
-	if c.op.User == reference.TempURL {
-		c.signURL(r)
-	}
 	if len(r.query) > 0 {
 		u += "?" + strings.ReplaceAll(r.query.Encode(), "+", "%20")
 	}
@@ -235,13 +241,13 @@ func (c *call) send(r *request) *response {
 	if err != nil {
 		panic(fmt.Sprintf("driver: %v is not a valid request: %v", c.op, err))
 	}
-	if req.Header = r.set("X-Trans-Id-Extra", c.Tag).header; r.body != "" {
-		req.Body, req.ContentLength = io.NopCloser(c.pause(strings.NewReader(r.body), int64(len(r.body)))), int64(len(r.body))
+	req.Header = r.set("X-Trans-Id-Extra", c.Tag).header
+	if body := c.authenticate(req, r); body != "" {
+		req.Body, req.ContentLength = io.NopCloser(c.pause(strings.NewReader(body), int64(len(body)))), int64(len(body))
 		if r.chunked {
 			req.ContentLength = -1
 		}
 	}
-	c.authenticate(req)
 	resp, err := c.Client.Do(req)
 	if err != nil {
 		return &response{header: http.Header{}}
@@ -265,28 +271,6 @@ func (c *call) pause(r io.Reader, size int64) io.Reader {
 type hook func() error
 
 func (h hook) Read([]byte) (int, error) { return 0, cmp.Or(h(), io.EOF) }
-
-func (c *call) authenticate(req *http.Request) {
-	user := users[c.op.User]
-	switch {
-	case user == nil:
-	case c.op.Swift:
-		if token := c.tokens[c.op.User]; token != "" {
-			req.Header.Set("X-Auth-Token", token)
-		}
-	case c.op.Alternate && c.op.User == reference.Guest:
-		s3.Sign(req, &target.User{Name: strings.TrimPrefix(user.Name, "test:"), Key: user.Key}, c.Now())
-	default:
-		s3.Sign(req, user, c.Now())
-	}
-}
-
-func (c *call) signURL(r *request) {
-	expires := c.Now().Add(time.Hour).Unix()
-	mac := hmac.New(sha256.New, []byte(tempURLKey))
-	fmt.Fprintf(mac, "%s\n%d\n%s", r.method, expires, r.path)
-	r.param("temp_url_sig", fmt.Sprintf("%x", mac.Sum(nil))).param("temp_url_expires", fmt.Sprint(expires))
-}
 
 func (c *call) parse(resp *http.Response, text string, readErr error) *response {
 	r := &response{header: resp.Header, text: text}

@@ -12,7 +12,7 @@ import (
 )
 
 // maxPages exceeds the entries of any listing.
-const maxPages = 100
+const maxPages = 1000
 
 // pages sends a request until next, which adds a page to the entries and moves the request's
 // markers, reports the end.
@@ -54,7 +54,7 @@ func (c *call) listSwift(r *request) reference.Result {
 			*entries = append(*entries, reference.Entry{Key: row.Name + row.Subdir, ETag: row.Hash, Size: row.Bytes.String()})
 			r.param("marker", row.Name+row.Subdir)
 		}
-		return len(rows) > 0 && len(rows) == c.op.Query.Page
+		return len(rows) > 0 && (len(rows) == c.op.Query.Page || len(rows) == c.ListingLimit)
 	})
 }
 

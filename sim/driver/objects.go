@@ -3,6 +3,7 @@ package driver
 import (
 	"cmp"
 	"crypto/md5"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -62,6 +63,9 @@ func (c *call) write(method string) *request {
 	if op.Kind == reference.Put || op.Kind == reference.Post && op.Alternate {
 		r.set("Content-Type", fmt.Sprint(typePrefix, op.Step))
 	}
+	if c.Varied {
+		r.set("Cache-Control", fmt.Sprint(cacheControl, op.Step))
+	}
 	if op.Private {
 		r.set("X-Amz-Acl", "private")
 	}
@@ -88,28 +92,48 @@ func (c *call) retainUntil() string {
 	return until.Format(time.RFC3339Nano)
 }
 
-// upload sends a request with a body and its digest.
+// payloadHash is the header with the SHA-256 of a body.
+const payloadHash = "X-Amz-Content-Sha256"
+
+// upload sends a request with a body and its digests. If the operation is corrupt, one of them is wrong.
 func (c *call) upload(r *request, body string) *response {
-	sum := md5.Sum([]byte(body))
-	if c.op.Corrupt {
-		sum[0]++
-	}
+	op, wrong := c.op, ""
+	checksum := op.Kind == reference.Put && op.Checksum != ""
 	switch {
-	case !c.op.Swift:
+	case !op.Corrupt:
+	case op.Swift || op.Kind != reference.Put && op.Kind != reference.UploadPart:
+		wrong = "MD5"
+	case checksum:
+		wrong = vary(c, "digest", "MD5", "checksum", "checksum")
+	default:
+		wrong = vary(c, "digest", "MD5", "SHA-256")
+	}
+	digested := func(by string) string {
+		if by == wrong {
+			return body + "changed"
+		}
+		return body
+	}
+	switch sum := md5.Sum([]byte(digested("MD5"))); {
+	case !op.Swift:
 		r.set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
-	case c.op.Corrupt || c.op.Step%2 == 0:
+	case op.Corrupt || op.Step%2 == 0:
 		r.set("Etag", fmt.Sprintf("%x", sum))
 	}
-	r.chunked = c.op.Swift && c.op.Alternate
+	if wrong == "SHA-256" {
+		r.set(payloadHash, fmt.Sprintf("%x", sha256.Sum256([]byte(digested(wrong)))))
+	}
+	if checksum && op.User != reference.Anonymous && vary(c, "trailer", false, true) {
+		r.trailer = strings.ToLower(checksumHeader+op.Checksum) + ":" + reference.Sum(op.Checksum, digested("checksum"))
+	} else if checksum {
+		r.set(checksumHeader+op.Checksum, reference.Sum(op.Checksum, digested("checksum")))
+	}
+	r.chunked = op.Swift && op.Alternate
 	return c.send(r.withBody(body))
 }
 
 func (c *call) put() reference.Result {
-	r, body := c.write(http.MethodPut), reference.Generate(c.op.Step, c.op.Size).Text
-	if c.op.Checksum != "" {
-		r.set(checksumHeader+c.op.Checksum, reference.Sum(c.op.Checksum, body))
-	}
-	return c.upload(r, body).Result
+	return c.upload(c.write(http.MethodPut), reference.Generate(c.op.Step, c.op.Size).Text).Result
 }
 
 // locate returns the bucket and the key of a source.
@@ -154,6 +178,8 @@ func (r *response) withETagElement() reference.Result {
 func byteRange(unit string, r *reference.Range) string {
 	if r == nil {
 		return ""
+	} else if r.Last == reference.ToEnd {
+		return fmt.Sprintf("%s%d-", unit, r.First)
 	}
 	return fmt.Sprintf("%s%d-%d", unit, r.First, r.Last)
 }
@@ -199,6 +225,7 @@ func (c *call) get() reference.Result {
 	if c.op.Part > 0 {
 		r.param(map[bool]string{false: "partNumber", true: "part-number"}[c.op.Swift], strconv.Itoa(c.op.Part))
 	}
+	c.varyConditions(r)
 	resp := c.send(r)
 	if !resp.OK() {
 		return resp.Result
@@ -219,6 +246,7 @@ func (c *call) get() reference.Result {
 		resp.readBody()
 	}
 	resp.readChecksum()
+	c.checkHeaders(resp)
 	return resp.Result
 }
 

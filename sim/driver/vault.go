@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 
@@ -30,12 +31,12 @@ func (c *call) guardVault() error {
 			return fmt.Errorf("setting the ACL of %s: %v", vaultBucket, resp.Result)
 		}
 	}
-	statements := allowLimited
+	statements := append(c.idleStatements(), json.RawMessage(allowLimited))
 	if c.Vault == DenyPolicy {
-		statements += ", " + denyGuest
+		statements = append(statements, json.RawMessage(denyGuest))
 	}
 	c.op.Swift = false
-	policy := c.request(http.MethodPut, "").subresource("policy").withBody(`{"Version": "2012-10-17", "Statement": [` + statements + `]}`)
+	policy := c.request(http.MethodPut, "").subresource("policy").withBody(policyText(vaultBucket, statements))
 	if resp := c.send(policy); !resp.OK() {
 		return fmt.Errorf("setting the policy of %s: %v", vaultBucket, resp.Result)
 	}

@@ -250,7 +250,7 @@ func (in *Injector) Install(g *daemon.Group) {
 			if t != nil && t.atServer(h.Name, kind, req) {
 				return t.apply(ctx, req, next)
 			}
-			if effect := in.disturbs(t == nil, kind); effect != "" {
+			if effect := in.disturbs(t == nil, kind, req.Path); effect != "" {
 				return (&Trap{fault: &Fault{Effect: effect}}).apply(ctx, req, next)
 			}
 			return next.Serve(ctx, req)

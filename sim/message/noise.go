@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"apus/impl/daemon"
 )
@@ -11,6 +12,7 @@ import (
 // Noise is a fault of random requests to storage servers that belong to no trap.
 type Noise struct {
 	Server daemon.Kind // or "" for all
+	Path   string      // if set, only requests whose path contains it
 	OneIn  int
 	Effect Effect // Fail, FailAfter, Unmounted, Truncate or Hold
 	Seed   uint64
@@ -23,6 +25,9 @@ func (n Noise) String() string {
 	server := string(n.Server)
 	if server == "" {
 		server = "server"
+	}
+	if n.Path != "" {
+		server += fmt.Sprintf(" for %q", n.Path)
 	}
 	return fmt.Sprintf("one in %d requests to each %s %s", n.OneIn, server, n.Effect)
 }
@@ -48,11 +53,11 @@ func (in *Injector) Noisy() bool {
 }
 
 // disturbs returns the effect of the noise on a request to a server, or "".
-func (in *Injector) disturbs(ofDaemon bool, server daemon.Kind) Effect {
+func (in *Injector) disturbs(ofDaemon bool, server daemon.Kind, path string) Effect {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, n := range in.noises {
-		if ofDaemon && (n.Server == "" || n.Server == server) && n.rng.IntN(n.OneIn) == 0 {
+		if ofDaemon && (n.Server == "" || n.Server == server) && strings.Contains(path, n.Path) && n.rng.IntN(n.OneIn) == 0 {
 			n.hits++
 			return n.Effect
 		}

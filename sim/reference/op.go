@@ -72,6 +72,7 @@ const (
 	Limited   User = "limited"  // a user of the account who is limited to some buckets, including this one
 	Excluded  User = "excluded" // a user of the account who is limited to other buckets
 	Anonymous User = "anonymous"
+	Forger    User = "forger"  // claims to be the owner, with credentials that are wrong or have expired
 	TempURL   User = "tempurl" // the holder of a URL that is signed for the request's method and key
 )
 
@@ -141,6 +142,9 @@ type Op struct {
 
 // Range is a range of bytes, including both ends.
 type Range struct{ First, Last int }
+
+// ToEnd is the last byte of a range that has no end.
+const ToEnd = 1 << 30
 
 // Segment is a segment of a static large object.
 type Segment struct {

@@ -19,7 +19,7 @@ func (x *execution) lookUp(l level, name, id string) (Version, Result, bool) {
 		return v, notFound(), false
 	case v.Marker:
 		return v, status(http.StatusMethodNotAllowed), false
-	case x.followsStaleLinks() && x.maybe():
+	case (x.followsStaleLinks() || l != majority && x.expiredOnReplica(name, v)) && x.maybe():
 		return v, notFound(), false
 	}
 	return v, Result{}, true
@@ -30,6 +30,18 @@ func (x *execution) lookUp(l level, name, id string) (Version, Result, bool) {
 func (x *execution) expiryChanged(name string, v Version) bool {
 	posts := x.posts[name]
 	return x.stale && len(posts) > 0 && slices.Max(posts) > v.Step && x.state().Keys[name].Current != v.Step && x.maybe()
+}
+
+// expiredOnReplica reports whether a replica may have missed the POST that has saved a version from expiring.
+// As in Swift, its 404 then outranks the other replicas.
+func (x *execution) expiredOnReplica(name string, v Version) bool {
+	if !x.stale || x.Strong || len(x.posts[name]) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(x.sightings(anyReplica, projection{scope{key: name}, true, ""}), func(b *Bucket) bool {
+		old, _ := b.Keys[name].Object()
+		return old.Step == v.Step && old.Expires != 0 && old.Expires <= instant(x.End)+1
+	})
 }
 
 // followsStaleLinks reports whether a read can follow a link to a version that has been deleted.
@@ -254,7 +266,7 @@ func (x *execution) describe(r Result, v Version) {
 		x.require(v.Metadata > v.Step && x.state().Keys[x.Key].Current != v.Step)
 	}
 	r.with(Metadata, stepText(v.Metadata))
-	if v.Type != 0 && x.SecondRange == nil && !x.inFlux() {
+	if v.Type != 0 && x.SecondRange == nil && !x.inFlux() && !x.Synced {
 		r.with(Type, v.Type)
 	}
 	if x.Swift || x.User != Owner || x.inFlux() {

@@ -83,6 +83,9 @@ type Record struct {
 	RowQueued bool
 	// Delayed reports that a sub-request was held up.
 	Delayed bool
+	// Synced reports a read of a copy that container sync may have made while the replicas differed. Its content
+	// type can stay out of date, because only the timestamp of the metadata is sent.
+	Synced bool
 	// Effect is what the storage servers have done for a write whose client got no definite response.
 	Effect Effect
 	// Stamp, unless it is 0, is the timestamp under which the storage servers got a write. It decides the

@@ -289,6 +289,7 @@ func (b *bucket) readFrom(ctx context.Context, from *driver.Bucket, op reference
 		remark = "  [in " + from.Name + "]"
 	}
 	rec := from.Do(ctx, op, driver.Delivery{Proxy: len(b.history)})[0]
+	rec.Synced = from != b.Bucket && b.run.mode != calm
 	b.record(rec, begun, 0, remark)
 	b.check(rec)
 	return rec.Result

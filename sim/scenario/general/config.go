@@ -20,6 +20,8 @@ import (
 // partsGrace is the time for which the part collector keeps unused parts.
 const partsGrace = time.Hour
 
+const maxNodes = 6
+
 // syncRealm is the realm of container sync, whose only cluster is the simulated one.
 const syncRealm = "realm"
 
@@ -32,12 +34,21 @@ func (r *run) clusterConfig() cluster.Config {
 	if r.consistency == skewed {
 		r.model.Skew = skew
 	}
+	nodes := replicas + 1
 	if _, conflict := r.task.(*policyConflict); rng.IntN(2) == 0 || r.consistency == mixed || conflict || r.onlyCoded {
-		coded := layout.Policy{Name: "coded", Replicas: 4, Strong: r.onlyStrong(), EC: &layout.EC{Type: "isa_l_rs_vand", Data: codedData, Parity: 2, Segment: ecSegmentSize}}
-		r.policies = append(r.policies, coded)
+		const parity = 2
+		if r.codedData = 2; r.consistency == eventual && rng.IntN(3) == 0 { // otherwise all its quorums are equal
+			r.codedData = 3
+		}
+		code := &layout.EC{Type: "isa_l_rs_vand", Data: r.codedData, Parity: parity, Segment: ecSegmentSize}
+		r.policies = append(r.policies, layout.Policy{Name: "coded", Replicas: r.codedData + parity, Strong: r.onlyStrong(), EC: code})
+		nodes = r.codedData + parity + 1
+	}
+	if w.Stream("listing limit").IntN(4) == 0 {
+		r.listingLimit = 4
 	}
 	cfg := cluster.Config{
-		Nodes: 3 + len(r.policies) + rng.IntN(3)/2, Proxies: proxies, Clients: 1, Memcacheds: rng.IntN(2), PartPower: 2, UpdaterInterval: harness.Century,
+		Nodes: min(nodes+rng.IntN(3)/2, maxNodes), Proxies: proxies, Clients: 1, Memcacheds: rng.IntN(2), PartPower: 2, UpdaterInterval: harness.Century,
 		Net: simnet.Config{Buffer: netBuffer}, Group: r.injector.Install, Tune: r.tune, Clocks: r.separateTicks,
 		Repair: cluster.Repair{Interval: harness.Century, OnDemand: true, Options: harness.DaemonOptionVariants(w)},
 		Files:  map[string]string{"container-sync-realms.conf": "[" + syncRealm + "]\nkey = key of the realm\ncluster_here = http://10.0.1.1:8080/v1/\n"},
@@ -52,6 +63,11 @@ func (r *run) clusterConfig() cluster.Config {
 	options := cfg.Repair.Options
 	options[daemon.ObjectExpirer] = append(options[daemon.ObjectExpirer], fmt.Sprint("s3_parts_grace = ", partsGrace.Seconds()))
 	options[daemon.ContainerSync] = append(options[daemon.ContainerSync], harness.SyncHostsOption)
+	for _, kind := range []daemon.Kind{daemon.AccountReplicator, daemon.ContainerReplicator} {
+		if !slices.Contains(options[kind], "per_diff = 2") && w.Stream("batches").IntN(3) == 0 {
+			options[kind] = append(options[kind], "per_diff = 5")
+		}
+	}
 	if r.handoffCopies = replicas; slices.Contains(options[daemon.ObjectReplicator], "handoff_delete = 2") {
 		r.handoffCopies = 2
 	}
@@ -86,6 +102,7 @@ func (r *run) tune(l *layout.Cluster) {
 	if rng.IntN(3) > 0 { // or else the faults of sub-requests soon make the proxies skip nodes
 		l.Proxy[slices.Index(l.Proxy, "error_suppression_limit = 10")] = "error_suppression_limit = 1000"
 	}
+	r.varySizes(l)
 	for _, options := range []*[]string{&l.Object, &l.Container, &l.Account} {
 		*options = append(*options, fmt.Sprint("fallocate_reserve = ", reserve))
 	}
@@ -102,6 +119,23 @@ func (r *run) tune(l *layout.Cluster) {
 	}
 	excluded := layout.User{Account: "test", Name: "excluded", Key: "excluded", Groups: []string{".bucket=bucket"}} // a prefix of all names
 	l.Users = append(l.Users, limited, excluded)
+}
+
+// varySizes sets some limits so low that a short run reaches them.
+func (r *run) varySizes(l *layout.Cluster) {
+	if r.listingLimit > 0 {
+		l.Swift = append(l.Swift, "[swift-constraints]", fmt.Sprint("container_listing_limit = ", r.listingLimit))
+	}
+	rng := r.world.Stream("sizes")
+	if rng.IntN(8) == 0 {
+		l.Container = append(l.Container, "open_databases = 3")
+	}
+	if rng.IntN(6) == 0 {
+		l.Container, l.Account = append(l.Container, "redo_log_mb = 0"), append(l.Account, "redo_log_mb = 0")
+	}
+	if rng.IntN(4) == 0 {
+		l.Proxy = append(l.Proxy, "concurrent_ec_extra_requests = 1")
+	}
 }
 
 // limitedBuckets returns the buckets of the limited user.

@@ -21,6 +21,7 @@ import (
 type copies struct {
 	newest    string // the timestamp; empty for a database
 	tombstone bool
+	metadata  string // the timestamp of the newest POST on a replica with that write
 	// places holds the nodes, or the indexes of fragments, of which a second one adds no safety.
 	places map[string]bool
 	coded  bool
@@ -34,7 +35,7 @@ func (r *run) checkedSweep(ctx context.Context, s sweep) {
 		return
 	}
 	before := r.findCopies()
-	if r.sweep(ctx, s); s.thenBlackout {
+	if r.sweep(ctx, s); s.thenBlackout && r.services.stop == nil {
 		if err := r.blackout(ctx, "drop"); err != nil {
 			r.violate("error", "", "starting the nodes after a blackout: %v", err)
 		}
@@ -45,6 +46,9 @@ func (r *run) checkedSweep(ctx context.Context, s sweep) {
 		was, is := before[name], after[name]
 		if r.report.Checks++; is.newest > was.newest || r.reclaimable(was) || r.neverCreated(name) {
 			continue
+		}
+		if is.newest == was.newest && is.metadata < was.metadata && was.metadata > was.newest && !r.failed() {
+			r.violate("copies/removed", name, "a pass of each %s has removed the metadata of %s with the timestamp %s", s.kind, name, was.metadata)
 		}
 		needed := len(was.places)
 		if !was.coded {
@@ -109,6 +113,8 @@ func (r *run) findCopies() map[string]copies {
 			switch at, index, ext := splitName(f.name); {
 			case c.coded && at == c.newest && ext == ".data":
 				c.places["fragment "+index] = true
+			case ext == ".meta" && !c.coded && !c.tombstone && slices.Contains(list, file{f.node, c.newest + ".data", path.Join(path.Dir(f.path), c.newest+".data")}):
+				c.metadata = max(c.metadata, at[:min(len(at), len(swift.Timestamp{}.Normal()))])
 			case f.name == ".lock": // it outlasts a database that is lost
 			case ext == ".db", at == c.newest && ext != ".meta":
 				c.places[f.node] = true

@@ -2,10 +2,18 @@ package general
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
 	"net/http"
+	"path"
+	"slices"
+	"strings"
 
+	"apus/impl/host"
+	"apus/sim/cluster"
 	"apus/sim/driver"
 	"apus/sim/reference"
+	"apus/sim/scenario/harness"
 )
 
 // readCorrupt reads each object a few times while some replicas are corrupt. meanwhile, which may be nil, is
@@ -48,4 +56,37 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func()) {
 			}
 		}
 	}
+}
+
+// damageFiles truncates some of a node's data files and suffix hashes, and corrupts the metadata of others.
+func (r *run) damageFiles(rng *rand.Rand, node string) error {
+	index := slices.IndexFunc(r.cluster.Nodes(), func(n cluster.Node) bool { return n.Name == node })
+	fs := r.cluster.Inspect(index)
+	return harness.WalkFiles(fs, path.Join("/srv/node", r.cluster.Nodes()[index].Devices[0]), func(name string) error {
+		switch ext := path.Ext(name); {
+		case !strings.Contains(name, "/objects") || strings.Contains(name, "/quarantined/") || rng.IntN(4) > 0:
+			return nil
+		case ext == ".pkl", ext == ".data" && rng.IntN(2) == 0:
+			return harness.TruncateHalf(fs, name)
+		case ext == ".data", ext == ".meta":
+			return corruptMetadata(fs, name, rng)
+		}
+		return nil
+	})
+}
+
+// corruptMetadata flips a bit in the metadata of a file.
+func corruptMetadata(fs host.FS, name string, rng *rand.Rand) error {
+	const attribute = "user.swift.metadata"
+	f, err := fs.OpenFile(name, host.ReadWrite, 0)
+	if err != nil {
+		return err
+	}
+	value, err := f.GetXattr(attribute)
+	if err == nil && len(value) > 0 {
+		value = slices.Clone(value)
+		value[rng.IntN(len(value))] ^= 1
+		err = errors.Join(f.SetXattr(attribute, value), f.Sync())
+	}
+	return errors.Join(err, f.Close())
 }

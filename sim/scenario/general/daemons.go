@@ -11,6 +11,8 @@ import (
 
 	"apus/impl/daemon"
 	"apus/sim/check"
+	"apus/sim/cluster"
+	"apus/sim/message"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
@@ -193,10 +195,23 @@ func (r *run) collectGarbage(ctx context.Context) error {
 		return err
 	}
 	r.applyLifecycle(ctx, true)
-	for range 2 { // the collector looks twice, a grace period apart
-		r.sweep(ctx, sweep{kind: daemon.ObjectExpirer})
-		r.cluster.AdvanceClocks(partsGrace + time.Minute)
+	collect := func() {
+		for range 2 { // the collector looks twice, a grace period apart
+			r.sweep(ctx, sweep{kind: daemon.ObjectExpirer})
+			r.cluster.AdvanceClocks(partsGrace + time.Minute)
+		}
 	}
+	rng := r.world.Stream("collector")
+	noise := message.Noise{
+		Server: pick(rng, daemon.ObjectServer, daemon.ContainerServer), Path: pick(rng, "\x00versions\x00", "/"+cluster.Account+"/bucket"), OneIn: 1, Effect: message.Fail,
+	}
+	if r.mode != calm && r.uses(multipart) && r.world.Part(fmt.Sprint("the part collector runs while ", noise)) {
+		end := r.injector.SetNoise(noise)
+		collect()
+		end()
+		r.noteNoise()
+	}
+	collect()
 	if err := r.converge(ctx); err != nil {
 		return err
 	}

@@ -42,8 +42,6 @@ const (
 	replicas      = 3
 	buckets       = 4
 	phases        = 2
-	codedData     = 2
-	codedQuorum   = codedData + 1
 	turnsPerPhase = 8
 )
 
@@ -61,6 +59,8 @@ type run struct {
 	watchesHealth bool
 	fuzzes        bool
 	onlyCoded     bool
+	codedData     int // the data fragments of an erasure-coded object
+	listingLimit  int // 0 for the default
 	// blockChecksums reports that object servers store block checksums and have room for them.
 	blockChecksums bool
 	variations     map[string]string // by stream; see VaryOption
@@ -73,6 +73,7 @@ type run struct {
 	buckets        []*bucket
 	outages        outages
 	replicas       *replicaLog
+	services       services
 
 	phasesEnded   int
 	convergedAt   time.Duration
@@ -148,7 +149,7 @@ func (r *run) start(ctx context.Context) error {
 	r.baseline = harness.SnapshotGoroutines()
 	r.injector.Kill = func(machine string) { r.killProxy(ctx, machine) }
 	network := r.cluster.Client(0)
-	r.endpoint = &driver.Endpoint{Proxies: r.cluster.ProxyAddrs(), Now: r.cluster.Host(0).Clock.Now, Limited: true, Client: &http.Client{
+	r.endpoint = &driver.Endpoint{Proxies: r.cluster.ProxyAddrs(), Now: r.cluster.Host(0).Clock.Now, Limited: true, Varied: true, ListingLimit: r.listingLimit, Client: &http.Client{
 		Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
 			DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) },

@@ -1,6 +1,8 @@
 package general
 
 import (
+	"path"
+	"strings"
 	"testing/synctest"
 	"time"
 
@@ -25,4 +27,16 @@ func (r *run) checkLeaks() {
 	synctest.Wait()
 	r.report.Checks++
 	r.report.Violations = append(r.report.Violations, harness.FindLeaks(r.cluster, r.bodies, r.baseline)...)
+	if r.outages.hasHad("kill", "restart", "power-cut", "disk-", "database-") || r.report.Faults["daemon-disk-error"] > 0 { // these may keep a server from removing them
+		return
+	}
+	for i, n := range r.cluster.Nodes() {
+		root := path.Join("/srv/node", n.Devices[0])
+		_ = harness.WalkFiles(r.cluster.Inspect(i), root, func(name string) error { // no disk has failed
+			if strings.HasPrefix(name, root+"/tmp") && !r.failed() {
+				r.violate("no leak", n.Name, "%s has kept the temporary file %s", n.Name, name)
+			}
+			return nil
+		})
+	}
 }

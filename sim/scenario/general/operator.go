@@ -3,8 +3,6 @@ package general
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -105,6 +103,11 @@ func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 	if t.taskTurn() == 0 && e.Kind != "database-rot" && rng.IntN(2) == 0 {
 		e.Kind, e.Args = "database-rot", map[string]string{"files": e.Args["files"], "how": pick(rng, "page", "page", "cut", "gone")}
 		if _, err := t.loseReplica(ctx, p, e); err != nil {
+			return err
+		}
+	}
+	if t.taskTurn() == 0 && rng.IntN(2) == 0 && t.part(p, "the operator's task: metadata is corrupted, and files are truncated") {
+		if err := t.damageFiles(rng, p.victim); err != nil {
 			return err
 		}
 	}
@@ -210,61 +213,6 @@ func (t *relink) finish(context.Context) error {
 
 func (t *relink) verify(context.Context) error { return t.done.CheckLeftovers(t.report) }
 func (t *relink) abort()                       { t.increase.Abort() }
-
-// accountDeletion fills another account and deletes it. Its contents must be gone after the repair.
-type accountDeletion struct {
-	idle
-	admin *harness.Client
-	late  *harness.Client // at the other proxy
-}
-
-func (t *accountDeletion) daemons() []daemon.Kind {
-	if t.admin == nil {
-		return nil
-	}
-	return []daemon.Kind{daemon.AccountReaper}
-}
-
-func (t *accountDeletion) begin(ctx context.Context, _ *phase) (err error) {
-	if t.admin, err = harness.Dial(ctx, t.cluster, 0); err == nil {
-		t.admin, err = t.admin.AsUser(ctx, "admin:admin", "admin")
-	}
-	if err == nil {
-		other := *t.admin
-		other.BaseURL = "http://" + t.cluster.ProxyAddrs()[1]
-		t.late, err = other.AsUser(ctx, "admin:admin", "admin")
-	}
-	if err != nil {
-		return err
-	}
-	t.admin.Account, t.late.Account = "/v1/"+harness.DeletedAccount, "/v1/"+harness.DeletedAccount
-	for i, name := range []string{"/plain", "/versioned"} {
-		_, err = t.admin.Expect(ctx, http.StatusCreated, http.MethodPut, name, "", harness.Header{"X-Versions-Enabled": strconv.FormatBool(i > 0)})
-		for n := 0; n < 3 && err == nil; n++ {
-			_, err = t.admin.Expect(ctx, http.StatusCreated, http.MethodPut, fmt.Sprint(name, "/object", n/2), "content", nil)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// overlap deletes the account amid the faults. If that fails, it tries again in the next turn.
-func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
-	if turn >= 2 && t.part(p, "turn %d: the account is deleted and reaped", turn) {
-		_, _, _ = t.late.Do(ctx, http.MethodPut, "/plain/early", "content", nil) // so that this proxy caches the account
-		begun, noisy := t.world.Now(), t.injector.Noisy()
-		status, _, _ := t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
-		if status >= 500 && !noisy && t.outages.only(lowSpace, begun) {
-			t.violate("model/unavailable", harness.DeletedAccount, "the deletion of an account gets %d, although the disks are only short of space", status)
-		}
-		_, _, _ = t.late.Do(ctx, http.MethodPut, fmt.Sprint("/plain/late", turn), "content", nil) // a proxy may still accept it
-		if turn%3 == 0 {
-			t.sweep(ctx, sweep{kind: daemon.AccountReaper})
-		}
-	}
-}
 
 // revocation adds Keystone to the cluster. Its users' credentials expire and are revoked while it fails.
 type revocation struct{ idle }

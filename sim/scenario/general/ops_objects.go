@@ -69,7 +69,9 @@ func (g *generator) read() ref.Op {
 	case len(v.Parts) > 0 && g.oneIn(3) || g.oneIn(20):
 		op.Part = 1 + g.rng.IntN(len(v.Parts)+1)
 	case op.Kind == ref.Get && g.oneIn(2):
-		op.Range = g.someRange(v)
+		if op.Range = g.someRange(v); g.oneIn(6) {
+			op.Range.Last = ref.ToEnd
+		}
 		if r := g.someRange(v); r.First > op.Range.Last+1 {
 			op.SecondRange, op.Swift = r, true
 		}

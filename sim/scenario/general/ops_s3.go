@@ -132,7 +132,7 @@ func (g *generator) multipart() ref.Op {
 		} else if g.oneIn(10) {
 			op.Source = ref.Vault
 		} else {
-			op.Size = max(g.size(), pick(g.rng, 0, 20, 20))
+			op.Size, op.Corrupt = max(g.size(), pick(g.rng, 0, 20, 20)), g.oneIn(8)
 		}
 	case n < 9:
 		op.Kind = ref.Complete

@@ -197,7 +197,7 @@ func (o *outages) hasHad(prefixes ...string) bool {
 
 // failsReads reports whether a disk returns errors, for which a daemon quarantines a file.
 func (o *outages) failsReads() bool {
-	return slices.ContainsFunc(o.since(o.run.world.Now()), func(p *period) bool { return p.to == 0 && p.Kind == "disk-eio" })
+	return slices.ContainsFunc(o.since(o.run.world.Now()), func(p *period) bool { return p.to == 0 && p.Kind == "disk-eio" && p.Args["path"] == "" })
 }
 
 // victim returns the node that has last had a fault within the budget, or "".

@@ -136,6 +136,13 @@ func (r *run) drawOutages(rng *rand.Rand, p *phase) {
 			pick(rng, "kill", "kill", "power-cut", "net-refuse", "disk-unmount"), pick(rng, "power-cut", "power-cut", "disk-full", "disk-eio", "disk-dropout", "disk-writeback"),
 			pick(rng, "net-blackhole", "net-latency", "net-reset", "pause", "restart", "disk-slow", "disk-readonly"),
 		))
+		if n := len(p.outages); n > 0 && p.outages[n-1].Args["path"] != "" && rng.IntN(2) == 0 { // it shows what was not durable
+			victim, _ = catalog.Split(p.outages[n-1].Target)
+			e = r.drawEvent(rng, victim, "power-cut")
+		} else if rng.IntN(6) == 0 {
+			e = r.drawEvent(rng, victim, "disk-eio")
+			e.Args = map[string]string{"op": pick(rng, "fsync", "fsync", "write"), "p": "0.3", "path": pick(rng, "/objects**", "/objects**", "/redo_log**", "/containers**", "**hashes.*")}
+		}
 		if to >= turnsPerPhase-1 {
 			to = afterOutages
 		}
@@ -310,14 +317,16 @@ func (r *run) endPhase(ctx context.Context, p *phase) error {
 			r.checkAcknowledged(ctx)
 			return r.checkHashes(ctx, false)
 		},
+		func() error { r.startServices(ctx, p); return nil },
 		func() error { r.play(ctx, p, turnsPerPhase); r.runSweeps(ctx, p, afterOutages); return nil },
 		func() error { r.play(ctx, p, turnsPerPhase+1); r.runSweeps(ctx, p, beforeRepair); return nil },
 		func() error { return r.onLastPhase(ctx, p, r.task.finish) },
-		func() error { return r.converge(ctx) },
+		func() error { defer r.stopServices(); return r.converge(ctx) },
 		func() error { return r.awaitHealth(ctx) },
 		func() error { return r.onLastPhase(ctx, p, r.task.verify) },
 		func() error { r.phasesEnded++; r.auditDarkData(ctx, p); r.readBack(ctx); return nil },
 	}
+	defer r.stopServices()
 	for _, step := range steps {
 		if r.failed() {
 			return r.outages.end(ctx, func(outage) bool { return true })

@@ -19,7 +19,8 @@ import (
 type policyConflict struct {
 	idle
 	client *harness.Client
-	stored map[string]bool // by name; the name is also the content
+	stored map[string]string // by name, the content or "" after a deletion; no entry if a write has failed
+	writes int
 }
 
 const conflictContainer = "conflict"
@@ -36,7 +37,7 @@ func (t *policyConflict) begin(ctx context.Context, p *phase) (err error) {
 	if _, err := t.client.Expect(ctx, http.StatusCreated, http.MethodPut, "/"+conflictContainer, "", harness.Header{"X-Storage-Policy": t.policies[1-winner].Name}); err != nil {
 		return err
 	}
-	t.stored = map[string]bool{}
+	t.stored = map[string]string{}
 	for range 3 {
 		t.write(ctx)
 	}
@@ -52,19 +53,29 @@ func (t *policyConflict) begin(ctx context.Context, p *phase) (err error) {
 	return nil
 }
 
-// write uploads a new object, and changes its metadata.
+// write uploads, overwrites or deletes one of a few objects, and may change its metadata.
 func (t *policyConflict) write(ctx context.Context) {
-	name := fmt.Sprintf("/%s/object%d", conflictContainer, len(t.stored))
-	status, _, err := t.client.Do(ctx, http.MethodPut, name, name, nil)
-	if t.stored[name] = err == nil && status == http.StatusCreated; len(t.stored)%2 == 0 {
+	t.writes++
+	rng := t.world.Stream(fmt.Sprint("policy conflict, write ", t.writes))
+	name := fmt.Sprintf("/%s/object%d", conflictContainer, pick(rng, t.writes, 1+rng.IntN(t.writes)))
+	method, content := http.MethodPut, fmt.Sprint("content ", t.writes)
+	if t.stored[name] != "" && rng.IntN(2) == 0 {
+		method, content = http.MethodDelete, ""
+	}
+	status, _, err := t.client.Do(ctx, method, name, content, nil)
+	if t.stored[name] = content; err != nil || status/100 != 2 && (status != http.StatusNotFound || content != "") {
+		delete(t.stored, name)
+	}
+	if rng.IntN(2) == 0 {
 		_, _, _ = t.client.Do(ctx, http.MethodPost, name, "", harness.Header{"X-Object-Meta-Changed": "yes"}) // the replicas must agree either way
 	}
 }
 
 func (t *policyConflict) overlap(ctx context.Context, p *phase, turn int) {
-	if t.client == nil || !t.part(p, "turn %d: an upload to the container with two storage policies", turn) {
+	if t.client == nil || !t.part(p, "turn %d: writes to the container with two storage policies", turn) {
 		return
 	}
+	t.write(ctx)
 	t.write(ctx)
 	if rng := t.world.Stream(fmt.Sprint("policy conflict ", turn)); turn%2 == 1 && t.mode != calm {
 		t.sweep(ctx, sweep{kind: daemon.ContainerReplicator, first: turn})
@@ -85,8 +96,11 @@ func (t *policyConflict) verify(ctx context.Context) (err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.stored)) {
 		status, body, err := t.client.Do(ctx, http.MethodGet, name, "", nil)
-		if t.report.Checks++; t.stored[name] && string(body) != name {
-			t.violate("model/missing", name, "the upload of %s has succeeded, but after the reconciler's passes a GET returns %d %.40q (%v)", name, status, body, err)
+		switch t.report.Checks++; {
+		case t.stored[name] == "" && status != http.StatusNotFound:
+			t.violate("model/resurrected", name, "%s was deleted, but after the reconciler's passes a GET returns %d %.40q (%v)", name, status, body, err)
+		case t.stored[name] != "" && string(body) != t.stored[name]:
+			t.violate("model/missing", name, "%s has got %q, but after the reconciler's passes a GET returns %d %.40q (%v)", name, t.stored[name], status, body, err)
 		}
 	}
 	return nil

@@ -172,7 +172,7 @@ func (e *exchange) checkReplicas(alone bool) {
 	}
 	copies, quorum := map[swift.Path]int{}, swift.WriteQuorum(replicas)
 	if e.bucket.generator.cfg.Coded {
-		quorum = codedQuorum
+		quorum = r.codedData + 1
 	}
 	for _, w := range puts {
 		if e.bucket.owns(w.object.Container) && w.at.Ticks() == puts[len(puts)-1].at.Ticks() { // the object, or the version and its link

@@ -269,9 +269,9 @@ func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 		if g.lossy {
 			turn = append(turn, g.diverge(faults)...)
 		}
-		if g.oneIn(3) {
-			turn = append(turn, g.unauthorizedWrite(faults)...)
-		} else if g.oneIn(2) {
+		if g.oneIn(2) {
+			turn = append(turn, g.unauthorized(faults)...)
+		} else if !g.oneIn(3) {
 			turn = append(turn, g.refusedWrite(faults)...)
 		}
 		turns = append(turns, turn)

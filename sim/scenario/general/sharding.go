@@ -13,12 +13,14 @@ import (
 	"apus/sim/scenario/harness"
 )
 
-// sharding splits every container with a few rows. In half of the runs the shards then shrink again.
+// sharding splits every container with a few rows. In half of the runs the shards then shrink again,
+// and in half another account is deleted while its containers are sharded.
 type sharding struct {
 	idle
 	threshold string // empty until the task begins
 	began     swift.Timestamp
 	kept      check.KeptRows
+	deletion  task // may be nil
 }
 
 func (t *sharding) configure(c cluster.Config) cluster.Config {
@@ -40,6 +42,9 @@ func (t *sharding) daemons() []daemon.Kind {
 	if t.threshold == "" {
 		return nil
 	}
+	if t.deletion != nil {
+		return append(t.deletion.daemons(), daemon.ContainerSharder)
+	}
 	return []daemon.Kind{daemon.ContainerSharder}
 }
 
@@ -60,6 +65,12 @@ const smallThreshold = "3"
 // begin degrades the cluster for the rest of the run, because updates that a shard redirects wait
 // in async_pending, where no listing sees them.
 func (t *sharding) begin(ctx context.Context, p *phase) error {
+	if t.world.Stream("sharded account").IntN(2) == 0 {
+		t.deletion = &accountDeletion{idle: t.idle}
+		if err := t.deletion.begin(ctx, p); err != nil {
+			return err
+		}
+	}
 	t.threshold, t.began, t.kept = smallThreshold, swift.TimestampOf(t.endpoint.Now()), check.KeptRows{}
 	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
 	for n := range t.world.Stream("sharding").IntN(4) {
@@ -70,9 +81,11 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 
 func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
 	if turn%2 == 0 && t.part(p, "turn %d: a pass of each sharder", turn) {
-		t.note("a pass of each sharder")
-		t.sweep(ctx, sweep{kind: daemon.ContainerSharder, atOnce: true})
+		t.faultySweep(ctx, sweep{kind: daemon.ContainerSharder, atOnce: true}, turn)
 		t.checkShards(ctx)
+	}
+	if t.deletion != nil && turn >= turnsPerPhase-3 {
+		t.deletion.overlap(ctx, p, turn)
 	}
 }
 

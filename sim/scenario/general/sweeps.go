@@ -8,10 +8,13 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/host"
 	"apus/sim/cluster"
+	"apus/sim/disk"
 	"apus/sim/message"
 	"apus/sim/reference"
 )
@@ -22,8 +25,9 @@ type sweep struct {
 	kind    daemon.Kind
 	options map[string]string
 	noise   *message.Noise
-	first   int  // node
-	atOnce  bool // otherwise one node after another
+	disks   *disk.Rule // a fault of all disks
+	first   int        // node
+	atOnce  bool       // otherwise one node after another
 	// thenBlackout cuts the power of all nodes after the passes of a replicator.
 	thenBlackout bool
 }
@@ -51,7 +55,11 @@ func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
 		kinds = r.daemons()
 		for _, i := range rng.Perm(len(kinds))[:len(kinds)/2+1] {
 			s := sweep{turn: beforeRepair, kind: kinds[i], first: rng.IntN(len(r.cluster.Nodes())), atOnce: rng.IntN(2) == 0}
-			s.noise = drawFailures(rng, s.kind)
+			if rng.IntN(3) == 0 || slices.Contains(r.objectRepairers(), s.kind) && rng.IntN(2) == 0 { // noise does not reach into SSYNC
+				s.disks = drawDiskErrors(rng)
+			} else {
+				s.noise = drawFailures(rng, s.kind)
+			}
 			sweeps = append(sweeps, s)
 		}
 	}
@@ -65,6 +73,45 @@ func drawFailures(rng *rand.Rand, kind daemon.Kind) *message.Noise {
 		noise.Server = daemon.ObjectServer // it must find its work
 	}
 	return noise
+}
+
+// drawDiskErrors draws errors that say nothing about the stored data, and so justify no quarantine.
+func drawDiskErrors(rng *rand.Rand) *disk.Rule {
+	const daemons = "*/* once"
+	return pick(rng,
+		&disk.Rule{Ops: disk.OpLink | disk.OpRename | disk.OpSetXattr, Prob: 0.3, Err: host.ErrNoSpace},
+		&disk.Rule{Ops: disk.OpOpen | disk.OpReadDir, Prob: pick(rng, 0.02, 0.1), Err: syscall.EMFILE, Process: pick(rng, "", daemons)},
+		&disk.Rule{Ops: disk.OpOpen, Path: pick(rng, "**.data", "**.meta", "**.ts", "**.db"), Prob: 0.5, Err: syscall.EMFILE, Process: pick(rng, "", daemons)},
+		&disk.Rule{Ops: disk.OpOpen | disk.OpReadDir | disk.OpPersistent, Skip: rng.IntN(300), Err: syscall.ENOMEM, Process: daemons}, // like a crash
+	)
+}
+
+// failDisks applies a rule to all disks until end is called.
+func (r *run) failDisks(rule disk.Rule) (end func()) {
+	const id = "during a sweep"
+	var disks []*disk.Disk
+	for i, n := range r.cluster.Nodes() {
+		disks = append(disks, r.cluster.Device(i, n.Devices[0]))
+		disks[i].SetRule(id, rule)
+	}
+	r.countFault("daemon-disk-error")
+	r.noteNoise()
+	return func() {
+		for _, d := range disks {
+			d.ClearRule(id)
+		}
+	}
+}
+
+// faultySweep is a sweep of the operator's task, half of whose runs meet failing requests.
+func (r *run) faultySweep(ctx context.Context, s sweep, turn int) {
+	if rng := r.world.Stream(fmt.Sprint(s.kind, " in turn ", turn)); r.mode != calm && rng.IntN(2) == 0 {
+		s.noise = drawFailures(rng, s.kind)
+		defer r.injector.SetNoise(*s.noise)()
+		r.noteNoise()
+	}
+	r.note("%v", s)
+	r.sweep(ctx, s)
 }
 
 func (r *run) drawSweep(rng *rand.Rand, turn int, kind daemon.Kind) sweep {
@@ -89,6 +136,9 @@ func (s sweep) String() string {
 	if s.noise != nil {
 		text += fmt.Sprint(", while ", s.noise)
 	}
+	if d := s.disks; d != nil {
+		text += fmt.Sprintf(", while the disks fail with %q (%v on %q by %q, p=%v, after %d)", d.Err, d.Ops, d.Path, d.Process, d.Prob, d.Skip)
+	}
 	return text
 }
 
@@ -107,7 +157,7 @@ func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
 		switch {
 		case turn < turnsPerPhase:
 			r.sweep(ctx, s)
-		case s.kind == daemon.ObjectExpirer:
+		case s.kind == daemon.ObjectExpirer && s.disks == nil:
 			r.applyLifecycle(ctx, false)
 		default:
 			r.checkedSweep(ctx, s)
@@ -124,6 +174,14 @@ func (r *run) noteNoise() { r.outages.add(&period{to: r.world.Now(), health: ref
 // sweep runs a sweep without its faults, and reports whether all passes succeeded. The daemons of
 // which a cluster has only one run on the first node.
 func (r *run) sweep(ctx context.Context, s sweep) bool {
+	if r.services.include(s.kind) {
+		time.Sleep(serviceInterval)
+		r.noteChange()
+		return true
+	}
+	if s.disks != nil {
+		defer r.failDisks(*s.disks)()
+	}
 	nodes := r.cluster.Nodes()
 	if s.kind == daemon.ContainerReconciler || s.kind == daemon.ObjectExpirer {
 		nodes = nodes[:1]

@@ -1,0 +1,66 @@
+package general
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"apus/impl/daemon"
+	"apus/sim/scenario/harness"
+)
+
+// accountDeletion fills another account and deletes it. Its contents must be gone after the repair.
+type accountDeletion struct {
+	idle
+	admin *harness.Client
+	late  *harness.Client // at the other proxy
+}
+
+func (t *accountDeletion) daemons() []daemon.Kind {
+	if t.admin == nil {
+		return nil
+	}
+	return []daemon.Kind{daemon.AccountReaper}
+}
+
+func (t *accountDeletion) begin(ctx context.Context, _ *phase) (err error) {
+	if t.admin, err = harness.Dial(ctx, t.cluster, 0); err == nil {
+		t.admin, err = t.admin.AsUser(ctx, "admin:admin", "admin")
+	}
+	if err == nil {
+		other := *t.admin
+		other.BaseURL = "http://" + t.cluster.ProxyAddrs()[1]
+		t.late, err = other.AsUser(ctx, "admin:admin", "admin")
+	}
+	if err != nil {
+		return err
+	}
+	t.admin.Account, t.late.Account = "/v1/"+harness.DeletedAccount, "/v1/"+harness.DeletedAccount
+	for i, name := range []string{"/plain", "/versioned"} {
+		_, err = t.admin.Expect(ctx, http.StatusCreated, http.MethodPut, name, "", harness.Header{"X-Versions-Enabled": strconv.FormatBool(i > 0)})
+		for n := 0; n < 5 && err == nil; n++ {
+			_, err = t.admin.Expect(ctx, http.StatusCreated, http.MethodPut, fmt.Sprint(name, "/object", max(n, 1)), "content", nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// overlap deletes the account amid the faults. If that fails, it tries again in the next turn.
+func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
+	if turn >= 2 && t.part(p, "turn %d: the account is deleted and reaped", turn) {
+		_, _, _ = t.late.Do(ctx, http.MethodPut, "/plain/early", "content", nil) // so that this proxy caches the account
+		begun, noisy := t.world.Now(), t.injector.Noisy()
+		status, _, _ := t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
+		if status >= 500 && !noisy && t.outages.only(lowSpace, begun) {
+			t.violate("model/unavailable", harness.DeletedAccount, "the deletion of an account gets %d, although the disks are only short of space", status)
+		}
+		_, _, _ = t.late.Do(ctx, http.MethodPut, fmt.Sprint("/plain/late", turn), "content", nil) // a proxy may still accept it
+		if turn%3 == 0 {
+			t.faultySweep(ctx, sweep{kind: daemon.AccountReaper}, turn)
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package general
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"apus/impl/daemon"
+	"apus/sim/cluster"
+)
+
+// serviceInterval is the time between the passes of a service.
+const serviceInterval = 40 * time.Second
+
+// services are daemons that run pass after pass. Unlike single passes, they remember which databases
+// were up to date, and so can skip one by mistake for ever.
+type services struct {
+	kinds []daemon.Kind
+	stop  func()
+}
+
+// startServices leaves the databases to services until the cluster has converged, in some phases. Their
+// first passes meet faults.
+func (r *run) startServices(ctx context.Context, p *phase) {
+	rng := r.stream(fmt.Sprint("services ", p.number))
+	if r.mode == calm || rng.IntN(4) > 0 || len(r.task.daemons()) > 0 || !r.part(p, "the database replicators and the container-updater run as services") {
+		return
+	}
+	kinds := []daemon.Kind{daemon.ContainerReplicator, daemon.AccountReplicator, daemon.ContainerUpdater}
+	ctx, cancel := context.WithCancel(ctx)
+	resume := r.replicas.suspend(daemon.ContainerServer)
+	var running sync.WaitGroup
+	r.services = services{kinds, func() { cancel(); running.Wait(); resume() }}
+	noise := drawFailures(rng, "")
+	r.note("the services %v start, while %v", kinds, noise)
+	defer r.injector.SetNoise(*noise)()
+	for node := range r.cluster.Nodes() {
+		for _, kind := range kinds {
+			running.Go(func() {
+				err := r.cluster.RunDaemon(ctx, node, kind, map[string]string{"interval": fmt.Sprint(serviceInterval.Seconds())}, nil)
+				if errors.Is(err, cluster.ErrOpen) {
+					r.violate("no leak", "", "the %s on node%d: %v", kind, node+1, err)
+				} else if ctx.Err() == nil {
+					r.violate("error", "", "the %s on node%d has ended: %v", kind, node+1, err)
+				}
+			})
+		}
+	}
+	time.Sleep(2 * serviceInterval)
+	r.noteNoise()
+}
+
+func (r *run) stopServices() {
+	if r.services.stop != nil {
+		r.services.stop()
+	}
+	r.services = services{}
+}
+
+func (s services) include(kind daemon.Kind) bool { return slices.Contains(s.kinds, kind) }
