@@ -58,6 +58,10 @@ func (o *Object) convertToTombstone(target string, ts swift.Timestamp) error {
 		return err
 	}
 	_ = f.RemoveXattr(blockSumsXattr) // usually absent, and harmless if it stays
+	// Metadata without a checksum is valid. With the old checksum, a failure below would get the tombstone quarantined.
+	if err := f.RemoveXattr(checksumXattr); err != nil && !errors.Is(err, host.ErrNoXattr) {
+		return err
+	}
 	if _, err := writeMetadata(f, Metadata{KeyName: o.Path.String(), KeyTimestamp: ts.Internal()}, 0); err != nil {
 		return err
 	}
