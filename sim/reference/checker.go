@@ -195,9 +195,9 @@ func (c *Checker) note(r *Record, round []*Record) {
 	if r.Kind == UploadPart && r.Result.Indefinite() && r.Health == Degraded {
 		c.unlisted = append(c.unlisted, r.Upload)
 	}
-	c.unlistedVersion = c.unlistedVersion || r.Key != "" && !r.Kind.Reads() && r.Result.Indefinite() && r.Health == Degraded && c.states[0].Versioning != ""
+	c.unlistedVersion = c.unlistedVersion || r.Key != "" && !r.Kind.Reads() && r.Result.Indefinite() && r.Health == Degraded && r.Effect != Discarded
 	c.pendingUpload = c.pendingUpload || r.Kind == CreateUpload && r.Result.Indefinite() && r.Health != Healthy
-	c.survivingUploads = c.survivingUploads || r.Kind == DeleteBucket && (r.Result.OK() && c.pendingUpload || r.Result.Indefinite() && slices.ContainsFunc(c.states, hasOnlyUploads))
+	c.survivingUploads = c.survivingUploads || r.Kind == DeleteBucket && (r.Result.OK() && c.pendingUpload || r.mayLeaveUploads(round) && slices.ContainsFunc(c.states, hasOnlyUploads))
 	if r.Key != "" && !r.Kind.Reads() && (r.conditional() || r.Kind == Put && r.Result.OK()) {
 		c.promised[r.Key] = r.conditional() && (!r.Result.OK() || r.Kind == Delete) && (c.promised[r.Key] || r.Health != Healthy)
 	}
@@ -212,6 +212,12 @@ func (c *Checker) note(r *Record, round []*Record) {
 	if !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted) {
 		c.leases = r.End.Add(maxLease)
 	}
+}
+
+// mayLeaveUploads reports whether a DeleteBucket may have deleted the bucket, but not its uploads.
+func (r *Record) mayLeaveUploads(round []*Record) bool {
+	recreated := slices.ContainsFunc(round, func(o *Record) bool { return o.Kind == CreateBucket })
+	return r.Result.Indefinite() || r.Result.OK() && (recreated || r.Interrupted || r.Health == Degraded)
 }
 
 func isEmpty(b *Bucket) bool        { return len(b.Keys) == 0 }
