@@ -352,26 +352,15 @@ func (c *call) writeContainer(fill func(http.Header), updateAccount bool) *web.R
 	}
 	info.Clear(c.ctx, c.req, c.path)
 	defer info.Changed(c.ctx, c.req, c.path)
+	// Reads of these settings ask only primaries. A handoff may have a deleted container, and
+	// would pass a refused change on to the next one of that name.
+	if c.req.Method == http.MethodPost && (strong || c.req.Meta.StrictContainers) {
+		nodes = nodes.Primaries()
+	}
 	if strong {
 		return c.writeStrongContainer(nodes, headers, containers, lease)
 	}
-	if c.req.Meta.StrictContainers && c.req.Method == http.MethodPost {
-		return c.postToPrimaries(nodes, headers)
-	}
 	return c.sendToAll(nodes, c.path, c.req.Method, headers, nil)
-}
-
-// postToPrimaries changes a bucket's settings. Handoffs do not count, because reads of the settings ask only primaries.
-func (c *call) postToPrimaries(nodes *fanout.Nodes, headers []http.Header) *web.Response {
-	needed := swift.WriteQuorum(len(headers))
-	onPrimaries := func(results []fanout.Result) []fanout.Result {
-		return slices.DeleteFunc(slices.Clone(results), func(a fanout.Result) bool { return a.Status/100 == 2 && a.Node.Handoff })
-	}
-	results := c.fan.Each(c.ctx, fanout.EachRequest{
-		Method: http.MethodPost, Entity: c.path.String(), Headers: headers, Nodes: nodes, TxnID: c.req.Meta.TxnID,
-		Stable: func(results []fanout.Result) bool { return fanout.HaveQuorum(onPrimaries(results), needed) },
-	})
-	return clientResponse(fanout.Best(onPrimaries(results), needed, nil))
 }
 
 // assignAccountUpdates distributes the account servers over the requests.

@@ -28,6 +28,23 @@ func TestDeleteThatTookEffectIsNoConflict(t *testing.T) {
 	require.Equal(t, 503, a.do(t, "DELETE", "/c", nil, strict...).status)
 }
 
+func TestBucketSettingsNeverReachHandoff(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c")
+	rs[3].write(t, "PUT", "", 1)
+	var reached atomic.Bool
+	f := func(server string, req *web.Request) *web.Response {
+		reached.CompareAndSwap(false, req.Method == "POST" && server == rs[3].server)
+		if server == rs[0].server {
+			return web.NewResponse(503)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	require.Equal(t, 204, a.do(t, "POST", "/c", nil, append([]string{"X-Container-Meta-A", "b"}, strict...)...).status)
+	require.False(t, reached.Load())
+}
+
 func TestListingWithUnknownACLIsUnavailable(t *testing.T) {
 	for _, down := range []string{"account HEAD", "container GET", "container HEAD"} {
 		a := start(t)

@@ -57,13 +57,14 @@ type Nodes struct {
 	// Server is the server type, such as ServerObject. It prefixes the metric names.
 	Server string
 	// Method is the method of the request. A node may be error-limited for some methods only.
-	Method   string
-	f        *Fanout
-	ring     *ring.Ring
-	part     uint32
-	replicas int // primaries of the partition
-	opts     NodeOptions
-	mu       struct {
+	Method        string
+	f             *Fanout
+	ring          *ring.Ring
+	part          uint32
+	replicas      int // primaries of the partition
+	opts          NodeOptions
+	primariesOnly bool
+	mu            struct {
 		sync.Mutex
 		first        []*Node // the primaries, or the nodes that write affinity puts first
 		handoffs     []*Node
@@ -158,6 +159,13 @@ func (n *Nodes) RestartWithLimited() *Nodes {
 	return fresh
 }
 
+// Primaries is like Restart, but leaves out the handoffs.
+func (n *Nodes) Primaries() *Nodes {
+	fresh := n.Restart()
+	fresh.primariesOnly = true
+	return fresh
+}
+
 // without is like Restart, but leaves out one primary.
 func (n *Nodes) without(node *Node) *Nodes {
 	fresh := n.Restart()
@@ -224,6 +232,8 @@ func (n *Nodes) next() (node *Node, limited, handoffs int) {
 		switch {
 		case node == nil:
 			return nil, limited, 0
+		case node.Handoff && n.primariesOnly:
+			continue
 		case n.f.limiter.limited(node, n.Method) && !slices.Contains(n.opts.Voters, node.ID):
 			limited++
 			continue
