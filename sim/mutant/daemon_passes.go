@@ -19,7 +19,7 @@ func daemonPassBugs() []Mutant {
 		}, {
 			Name: "old-settings-remembered", Bug: "a request for a container during a change of its ACL makes proxies cache the old ACL",
 			Scenario: "cached", Property: "cached/shared",
-			Edits: []Edit{{"impl/proxy/container.go", "\tdefer info.Changed(c.ctx, c.req, c.path)\n\tif strong {", "\tif strong {"}},
+			Edits: []Edit{{"impl/proxy/container.go", "\tdefer info.Changed(c.ctx, c.req, c.path)\n\t// Reads", "\t// Reads"}},
 		}, {
 			Name: "memcached-turn-lost", Bug: "a proxy permanently loses one of its read slots when a memcached request fails",
 			Scenario: "cached", Property: "cached/forgotten",

@@ -8,7 +8,7 @@ func generalBugs() []Mutant {
 	}
 	return []Mutant{
 		one("s3-superseded-put-fails", "an S3 PUT that loses to a newer write while it sends its body gets 503", "model/unavailable", "objects",
-			Edit{"impl/proxy/fanout/quorum.go", "superseded = cmp.Or(superseded, e)", "superseded = cmp.Or(superseded)"}),
+			Edit{"impl/proxy/fanout/quorum.go", "cmp.Or(superseded, e)", "cmp.Or(superseded)"}),
 		one("s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage", "multipart,symlinks",
 			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",

@@ -91,6 +91,7 @@ func TestDeleteAsyncErrors(t *testing.T) {
 		{"unreachable", "/c/down", 500, "Unable to load SLO manifest or segment."},
 		{"unauthorized", "/c/secret", 401, "401 Unauthorized"},
 		{"forbidden", "/c/foreign", 403, "Unable to load SLO manifest or segment."},
+		{"not modified", "/c/same", 412, "Unable to load SLO manifest or segment."},
 		{"not UTF-8", "/c/\xff", 412, "Invalid UTF8 or contains NULL"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -100,7 +101,7 @@ func TestDeleteAsyncErrors(t *testing.T) {
 			putLarge(t, h, "/c/in", `[{"path":"/seg/a"}]`)
 			putLarge(t, h, "/c/two", `[{"path":"/seg/a"},{"path":"/other/a"}]`)
 			putLarge(t, h, "/c/nested", `[{"path":"/c/in"}]`)
-			q.rules = map[string]rule{"/v1/a/c/down": {status: 503}, "/v1/a/c/secret": {status: 401}, "/v1/a/c/foreign": {status: 403}}
+			q.rules = map[string]rule{"/v1/a/c/down": {status: 503}, "/v1/a/c/secret": {status: 401}, "/v1/a/c/foreign": {status: 403}, "/v1/a/c/same": {status: 304}}
 			got := filtertest.Do(h, filtertest.Request("DELETE", "/v1/a"+c.target+asyncDeleteQuery))
 			if got.Status != c.status || got.Body != c.body || len(q.updates) != 0 {
 				t.Errorf("%d %q, updates %q", got.Status, got.Body, q.updates)

@@ -173,7 +173,10 @@ func (f *filter) loadForDelete(ctx context.Context, client *web.Request, name st
 		return nil, &deleteFailure{resp.Status, "SLO manifest not found"}
 	case http.StatusUnauthorized:
 		return nil, &deleteFailure{resp.Status, heartbeat.StatusLine(resp.Status)}
-	case http.StatusForbidden: // Swift has the same text, but the status 500
+	case http.StatusNotModified:
+		return nil, &deleteFailure{http.StatusPreconditionFailed, unreadableManifest}
+	}
+	if resp.Status/100 == 4 { // Swift has the same text, but the status 500
 		return nil, &deleteFailure{resp.Status, unreadableManifest}
 	}
 	return nil, &deleteFailure{http.StatusInternalServerError, unreadableManifest}

@@ -25,6 +25,8 @@ type fuzzer struct {
 	*run
 	rng      *rand.Rand
 	features []fuzzFeature
+	users    []reference.User
+	target   string // the container at which half of the references point
 	clients  map[reference.User]*harness.Client
 	// guestWrites reports that the ACL of the stranger's account lets the guest write, and not only read.
 	guestWrites bool
@@ -48,21 +50,28 @@ const fuzzRequests = 200
 
 // fuzz runs the fuzzer on a cluster that has converged.
 func (r *run) fuzz(ctx context.Context) error {
-	f := &fuzzer{run: r, rng: r.world.Stream("fuzzer"), archives: map[string]bool{}}
+	f := &fuzzer{run: r, rng: r.world.Stream("fuzzer"), archives: map[string]bool{}, target: "vault"}
+	f.users = []reference.User{reference.Guest, reference.Guest, reference.Guest, reference.Stranger, reference.Anonymous, reference.TempURL}
 	for range 6 { // a few features meet more often than all
 		f.features = append(f.features, pick(f.rng, fuzzFeatures()...))
 	}
 	if err := f.setUp(ctx); err != nil {
 		return fmt.Errorf("preparing the fuzzer's containers: %w", err)
 	}
-	for n := 0; n < fuzzRequests && !r.failed(); n++ {
+	if f.sendAll(ctx, "user", fuzzRequests); r.failed() || f.rng.IntN(2) == 0 {
+		return nil
+	}
+	return f.attackLock(ctx)
+}
+
+func (f *fuzzer) sendAll(ctx context.Context, name string, count int) {
+	for n := 0; n < count && !f.failed(); n++ {
 		for i, req := range f.draw() {
-			if r.world.Part(fmt.Sprintf("arbitrary request %d.%d: %s %s as=%s", n, i, req.method, req.path, req.user)) && !r.failed() {
-				f.send(ctx, fmt.Sprintf("fuzzer_%d_%d", n, i), req)
+			if f.world.Part(fmt.Sprintf("arbitrary request %s %d.%d: %s %s as=%s", name, n, i, req.method, req.path, req.user)) && !f.failed() {
+				f.send(ctx, fmt.Sprintf("%s_%d_%d", name, n, i), req)
 			}
 		}
 	}
-	return nil
 }
 
 func (f *fuzzer) setUp(ctx context.Context) error {
@@ -75,7 +84,7 @@ func (f *fuzzer) setUp(ctx context.Context) error {
 	if err = errors.Join(guestErr, err); err != nil {
 		return err
 	}
-	f.clients = map[reference.User]*harness.Client{reference.Guest: guest, reference.Stranger: stranger}
+	f.clients = map[reference.User]*harness.Client{reference.Guest: guest, reference.Stranger: stranger, reference.Owner: owner}
 	do := func(c *harness.Client, method, path, body string, h harness.Header) {
 		if status, text, sendErr := c.Do(ctx, method, path, body, h); err == nil && status/100 != 2 {
 			err = fmt.Errorf("%s %s: %d %.100s (%v)", method, path, status, text, sendErr)
@@ -131,12 +140,12 @@ func (f *fuzzer) send(ctx context.Context, tag string, a *arbitraryRequest) {
 	time.Sleep(settleTime)
 	f.report.Checks++
 	for _, secret := range []string{reference.Watermark, reference.Secret().MD5, hiddenName} {
-		if strings.Contains(string(header)+string(body), secret) {
+		if strings.Contains(string(header)+string(body), secret) && f.target != lockedBucket {
 			f.fail("model/unauthorized", a, "reveals %q, which is in the vault", secret)
 			return
 		}
 	}
-	if c := f.forbiddenChange(tag, a.user); c != nil {
+	if c := f.forbiddenChange(tag, a.user); c != nil && f.target != lockedBucket {
 		f.fail("model/unauthorized", a, "has made the %s on %s accept %s %q", c.server, c.node, c.method, c.object)
 	} else if resp.StatusCode == http.StatusInternalServerError {
 		f.fail("model/unavailable", a, "gets %s: %.200s", resp.Status, body)

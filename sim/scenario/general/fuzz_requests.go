@@ -42,10 +42,10 @@ func (f *fuzzer) sharedObject() string {
 	return sharedContainer + "/" + pick(f.rng, "a", "b", "b", "c", "c", "dir", "dir/", "dir/index", "index", "404error")
 }
 
-// reference returns a container and an object, half of the time in the vault.
+// reference returns a container and an object, half of the time in the target.
 func (f *fuzzer) reference() string {
 	private := pick(f.rng, "vault/secret", "vault/secret", "vault/secret", "vault/secret", "vault/", sharedContainer+"/../vault/secret", "vault%2Fsecret")
-	return pick(f.rng, private, f.sharedObject())
+	return pick(f.rng, strings.Replace(private, "vault", f.target, 1), f.sharedObject())
 }
 
 func (f *fuzzer) newRequest(user reference.User, method, path string) *arbitraryRequest {
@@ -58,9 +58,10 @@ func (f *fuzzer) newRequest(user reference.User, method, path string) *arbitrary
 // draw returns a request that uses one feature properly and up to two others at random. If it writes, reads
 // of its object follow.
 func (f *fuzzer) draw() []*arbitraryRequest {
-	user := pick(f.rng, reference.Guest, reference.Guest, reference.Guest, reference.Stranger, reference.Anonymous, reference.TempURL)
-	account := f.account()
-	if user == reference.Stranger && f.rng.IntN(3) > 0 {
+	user, account := pick(f.rng, f.users...), f.account()
+	if user == reference.Owner {
+		account = cluster.Account
+	} else if user == reference.Stranger && f.rng.IntN(3) > 0 {
 		account = strangerAccount
 	}
 	path := "/v1/" + account + "/" + pick(f.rng, f.sharedObject(), f.sharedObject(), f.reference())
@@ -78,7 +79,7 @@ func (f *fuzzer) draw() []*arbitraryRequest {
 			a.header.Set("X-Amz-Copy-Source", "/"+from)
 		}
 	}
-	if a.method != http.MethodPut && a.method != http.MethodPost {
+	if a.method != http.MethodPut && a.method != http.MethodPost || user == reference.Owner {
 		return []*arbitraryRequest{a}
 	}
 	signed := f.newRequest(reference.TempURL, http.MethodGet, path)
@@ -127,6 +128,7 @@ func (f *fuzzer) deleteObjects(a *arbitraryRequest) {
 	switch a.method = http.MethodDelete; f.rng.IntN(3) {
 	case 0:
 		a.query.Set("multipart-manifest", "delete")
+		a.query.Set("async", pick(f.rng, "yes", "no"))
 	case 1:
 		a.path, _ = a.parents()
 		a.method, a.body = http.MethodPost, f.reference()+"\n"+f.reference()+"\n"

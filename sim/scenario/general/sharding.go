@@ -89,9 +89,15 @@ func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
 	}
 }
 
-func (t *sharding) finish(context.Context) error {
+// finish looks for dark data while the containers are partly sharded, if every object has a row somewhere.
+func (t *sharding) finish(ctx context.Context) error {
 	t.threshold = pick(t.world.Stream("shrinking"), smallThreshold, "1000")
-	return nil
+	t.sweep(ctx, sweep{kind: daemon.ObjectUpdater})
+	queued, err := harness.AsyncPendings(t.cluster)
+	if err == nil && queued == "" && !t.excused && !t.disksMayFail && !slices.ContainsFunc(t.run.buckets, func(b *bucket) bool { return len(b.failedOnMajority) > 0 }) {
+		t.deleteDarkData(ctx, t.world.Stream("dark data in shards"))
+	}
+	return err
 }
 
 // verify repeats the repair, because the sharders clean up only after some time.

@@ -229,9 +229,12 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 // auditDarkData lets the auditors delete unlisted objects from a cluster that has converged, and so has none.
 func (r *run) auditDarkData(ctx context.Context, p *phase) {
 	rng := r.stream(fmt.Sprint("dark data ", p.number))
-	if rng.IntN(4) > 0 || r.excused || !r.part(p, "the auditors delete dark data") {
-		return
+	if rng.IntN(4) == 0 && !r.excused && r.part(p, "the auditors delete dark data") {
+		r.deleteDarkData(ctx, rng)
 	}
+}
+
+func (r *run) deleteDarkData(ctx context.Context, rng *rand.Rand) {
 	s := sweep{kind: daemon.ObjectAuditor, options: map[string]string{"watchers": "swift#dark_data", "action": "delete", "grace_age": "1"}}
 	r.note("%v, which deletes dark data", s)
 	defer r.injector.SetNoise(message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 2, 1000), Effect: message.Fail, Seed: rng.Uint64()})()
