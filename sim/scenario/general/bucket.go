@@ -64,7 +64,7 @@ func (r *run) addBucket(stream string) *bucket {
 	case lossy:
 		b.generator.episodes = 1
 	case r.mode == calm:
-		b.generator.episodes = 4
+		b.generator.episodes = 3
 	}
 	if b.generator.lossy = lossy; lossy && !b.generator.has(largeObjects) && !b.generator.has(symlinks) && rng.IntN(2) == 0 {
 		b.generator.keys = allKeys()
