@@ -1,5 +1,7 @@
 package reference
 
+import "net/http"
+
 func (x *execution) createBucket() Result {
 	if x.User != Owner {
 		return forbidden()
@@ -18,6 +20,9 @@ func (x *execution) createBucket() Result {
 
 func (x *execution) deleteBucket() Result {
 	if _, refusal, ok := x.admit(administer); !ok {
+		if refusal.Status == http.StatusNotFound && x.inDoubt(scope{}) && isEmpty(x.state()) && x.maybe() { // only a minority had it
+			x.commit(removeBucket)
+		}
 		return refusal
 	}
 	if !x.state().Exists && !x.inDoubt(scope{}) {
@@ -34,9 +39,11 @@ func (x *execution) deleteBucket() Result {
 	for _, k := range x.state().Keys { // an expired object is deleted at some time
 		x.require(len(k.Versions) == 1 && x.expired(k.Versions[0]))
 	}
-	x.commit(func(b *Bucket) { *b = Bucket{Keys: map[string]Key{}, Uploads: map[int]Upload{}} })
+	x.commit(removeBucket)
 	return success()
 }
+
+func removeBucket(b *Bucket) { *b = Bucket{Keys: map[string]Key{}, Uploads: map[int]Upload{}} }
 
 // staleExistence returns the response of a replica that has missed the creation or the deletion of
 // the bucket, if the request reaches one.

@@ -456,8 +456,10 @@ func (s *search) outcomes(trail []*Bucket, r *Record, left int) (trails [][]*Buc
 	return trails
 }
 
+// mismatch notes a response that a path cannot explain. A request that should not have succeeded is
+// more likely the cause of a violation than one that was refused at the same time.
 func (s *search) mismatch(r *Record, want Result, left int) {
-	if s.culprit == nil || left < s.left {
+	if s.culprit == nil || left < s.left || left == s.left && r.Result.OK() && !s.culprit.Result.OK() {
 		s.culprit, s.left, s.expected = r, left, nil
 	}
 	const maxExpected = 20
