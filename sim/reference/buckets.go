@@ -71,7 +71,7 @@ func (x *execution) headBucket() Result {
 		return r
 	}
 	r.with(Metadata, stepText(x.view(anyReplica, scope{}).Metadata))
-	if x.inFlux() || x.diverged || x.state().Versioning != "" { // counts come from one replica
+	if x.inFlux() || x.diverged || x.sharded && x.wrote || x.state().Versioning != "" { // counts come from one replica
 		return r
 	}
 	var count, bytes int

@@ -62,6 +62,8 @@ type Checker struct {
 	halfDeleted bool
 	// sharded reports that the bucket may have shards. It counts their objects only as the sharders report them.
 	sharded bool
+	// wrote reports that there has been a write since the replicas last agreed.
+	wrote bool
 	// leases is the time until which a request that has failed may still exclude others.
 	leases time.Time
 }
@@ -100,7 +102,7 @@ var ErrSkipped = errors.New("reads with too many explanations")
 func (c *Checker) Converged() {
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
 	c.pendingUpload, c.unlistedVersion, c.queuedRows, c.cache = false, false, nil, map[pastFrom]*pastCache{}
-	c.diverged, c.interrupted, c.partial, c.recreated, c.posts = false, false, false, false, map[string][]int{}
+	c.diverged, c.interrupted, c.partial, c.recreated, c.wrote, c.posts = false, false, false, false, false, map[string][]int{}
 }
 
 // Disturbed records that the replicas may differ, although no request has met a fault.
@@ -204,6 +206,7 @@ func (c *Checker) note(r *Record, round []*Record) {
 	if r.Kind == Delete && r.VersionID != "" {
 		c.lastVersionDeletion[r.Key] = r.Step
 	}
+	c.wrote = c.wrote || !r.Kind.Reads()
 	c.noteDoubts(r)
 	c.noteRollback(r, round)
 	c.diverged = c.diverged || r.splitsReplicas() || competes(r, round)

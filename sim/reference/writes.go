@@ -201,7 +201,9 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 	if !x.conditional() {
 		return Result{}, true
 	}
-	rolledBack := func(o *Record) bool { return o.Key == x.Key && !o.Kind.Reads() && o.Result.Status == http.StatusNotFound }
+	rolledBack := func(o *Record) bool {
+		return o.Key == x.Key && !o.Kind.Reads() && o.Result.Status == http.StatusNotFound
+	}
 	if x.overlaps(rolledBack) && x.overlaps(func(o *Record) bool { return o.Kind == DeleteBucket }) && x.maybe() {
 		return status(http.StatusPreconditionFailed), false // it has met an upload that was removed again
 	}

@@ -69,8 +69,8 @@ func (r *run) addBucket(stream string) *bucket {
 	if b.generator.lossy = lossy; lossy && !b.generator.has(largeObjects) && !b.generator.has(symlinks) && rng.IntN(2) == 0 {
 		b.generator.keys = allKeys()
 	}
-	if lossy && !b.generator.has(bucketOperations) { // that feature needs an empty bucket
-		b.generator.maxSingleUse = phases * turnsPerPhase
+	if (r.mode == budget || r.mode == beyond) && !b.generator.has(bucketOperations) { // that feature needs an empty bucket
+		b.generator.maxSingleUse = phases * (turnsPerPhase + lateTurns)
 	}
 	b.generator.limited, b.generator.checksums = []reference.User{reference.Excluded}, true
 	if r.mode != exhaustive && slices.Contains(limitedBuckets(), b.Name) { // that mode repeats a script on further buckets
@@ -350,6 +350,18 @@ func (b *bucket) readBack(ctx context.Context) {
 		if u := uploads[step]; u.Known && u.State == reference.Open {
 			b.read(ctx, reference.Op{Kind: reference.ListParts, Key: u.Key, Upload: step})
 		}
+	}
+}
+
+// writeOnceMore checks that a bucket works as a healthy one does after the operator's task and the repair.
+func (b *bucket) writeOnceMore(ctx context.Context) {
+	if b.unchecked || len(b.traps) == 0 {
+		return
+	}
+	g := b.generator
+	key := g.keys[len(g.keys)-1]
+	for _, op := range []reference.Op{{Kind: reference.Put, Key: key, Size: 20, Swift: g.has(archive)}, {Kind: reference.List}, {Kind: reference.Get, Key: key}} {
+		b.play(ctx, b.enabled(round{g.number(op)}))
 	}
 }
 

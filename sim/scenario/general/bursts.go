@@ -54,6 +54,9 @@ func (g *generator) loss(op reference.Op, faults []message.Fault) *message.Fault
 	}
 	miss := message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}
 	losses := []message.Fault{miss, miss}
+	if op.Key != "" {
+		losses = append(losses, message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ContainerServer})
+	}
 	if op.Size > 0 {
 		losses = append(losses, message.Fault{Effect: message.FailLate, Replicas: 1, Server: daemon.ObjectServer})
 	}

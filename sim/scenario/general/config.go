@@ -88,7 +88,8 @@ func (r *run) tune(l *layout.Cluster) {
 	harness.VaryOptions(r.world, l)
 	// The model assumes that a write to a healthy cluster is listed when it is acknowledged.
 	l.Object = slices.DeleteFunc(l.Object, func(line string) bool { return strings.HasPrefix(line, "container_update_timeout") })
-	if r.world.Stream("block checksums").IntN(4) == 0 && !slices.Contains(l.Object, harness.NoBlockChecksums) { // as on a node that Swift has filled
+	_, corrupts := r.task.(*diskLoss)
+	if n := r.world.Stream("block checksums").IntN(5); (n == 0 || n == 1 && corrupts) && !slices.Contains(l.Object, harness.NoBlockChecksums) { // as on a node that Swift has filled
 		l.Object = append(l.Object, harness.NoBlockChecksums)
 	}
 	r.blockChecksums = r.blockChecksums && !slices.Contains(l.Object, harness.NoBlockChecksums)

@@ -78,7 +78,7 @@ func allFeatures() []*feature {
 		}},
 		{name: swiftAPI, prepare: (*generator).prepareObject, draw: (*generator).onlyInSwift, modify: (*generator).useSwift},
 		{name: conditions, prepare: (*generator).prepareObject, draw: (*generator).basic, modify: (*generator).addCondition},
-		{name: users, setUp: (*generator).grantSomething, draw: (*generator).access, modify: (*generator).changeUser},
+		{name: users, weight: 2, setUp: (*generator).grantSomething, prepare: (*generator).prepareGrant, draw: (*generator).access, modify: (*generator).changeUser},
 	}
 }
 

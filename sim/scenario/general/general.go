@@ -176,6 +176,9 @@ func (r *run) sample(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, b := range r.buckets {
+		b.writeOnceMore(ctx)
+	}
 	return nil
 }
 

@@ -37,8 +37,10 @@ func (g *generator) access() ref.Op {
 		return ref.Op{Kind: ref.DeleteMany, Batch: []ref.Op{{Kind: ref.Delete, Key: g.focus}}}
 	case g.oneIn(4):
 		return ref.Op{Kind: ref.Copy, Swift: g.has(swiftAPI) && g.oneIn(2), Key: g.focus, Source: ref.Vault}
-	case g.oneIn(2):
+	case g.oneIn(3):
 		return g.basic()
+	case g.oneIn(2): // other users try another feature
+		return pick(g.rng, g.features[:len(g.features)-1]...).draw(g)
 	}
 	return g.grant()
 }
@@ -48,6 +50,9 @@ func (g *generator) changeUser(op *ref.Op) {
 	case ref.Get, ref.Head, ref.List, ref.Put, ref.Copy, ref.Delete, ref.DeleteMany, ref.Post, ref.PutSymlink, ref.PutSLO, ref.PutDLO,
 		ref.CreateUpload, ref.UploadPart, ref.Complete:
 		senders := []ref.User{ref.Owner, ref.Owner, ref.Owner, ref.Guest, ref.Guest}
+		if g.theme != nil && g.theme.name == users {
+			senders = []ref.User{ref.Owner, ref.Guest, ref.Guest, ref.Guest, ref.Guest}
+		}
 		senders = append(senders, g.limited...)
 		if op.Kind.Reads() || op.Kind == ref.Put || op.Kind == ref.Delete {
 			senders = append(senders, ref.Anonymous)

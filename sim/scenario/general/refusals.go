@@ -33,6 +33,8 @@ func (g *generator) unauthorized(faults []message.Fault) []round {
 		op.User = ref.Stranger
 	case slices.Contains([]ref.Kind{ref.Put, ref.Delete}, op.Kind) && g.oneIn(2):
 		op.User = ref.Anonymous
+	case op.Kind == ref.PutSetting || op.Kind == ref.PutTags: // the right is checked before the body
+		op.Corrupt = !op.Swift
 	}
 	s := g.number(op)
 	if len(faults) > 0 && op.User != ref.Forger && g.oneIn(2) {

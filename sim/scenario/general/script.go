@@ -55,7 +55,7 @@ type generator struct {
 	cfg      reference.Config
 	features []*feature
 	keys     []string
-	// singleUse holds further keys, each of which gets one burst of writes. There are at most maxSingleUse.
+	// singleUse holds further keys, each of which gets one burst of writes or one episode. There are at most maxSingleUse.
 	singleUse    []string
 	maxSingleUse int
 	state        *reference.Bucket
@@ -264,7 +264,11 @@ func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 	for range n {
 		var turn []round
 		for range g.episodes {
-			turn = append(turn, g.episode(faults)...)
+			if len(g.singleUse) < g.maxSingleUse && g.state.Exists && len(g.queue) == 0 && g.oneIn(3) {
+				turn = append(turn, g.lastingEpisode(faults)...)
+			} else {
+				turn = append(turn, g.episode(faults)...)
+			}
 		}
 		if g.lossy {
 			turn = append(turn, g.diverge(faults)...)
@@ -278,14 +282,6 @@ func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 	}
 	turns[n-1] = append(turns[n-1], g.abandonedWrite()...)
 	return turns
-}
-
-// newTheme chooses the feature and the key of an episode, and returns the rounds that prepare for it.
-func (g *generator) newTheme(faults []message.Fault) []round {
-	if g.theme = g.drawTheme(); g.oneIn(2) {
-		g.focus = pick(g.rng, g.keys...)
-	}
-	return g.prepare(faults)
 }
 
 // episode draws a round, the rounds that only prepare for it, and reads of its effect.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"apus/impl/daemon"
 	"apus/sim/message"
 	ref "apus/sim/reference"
 )
@@ -17,9 +18,38 @@ func (g *generator) drawTheme() *feature {
 	return pick(g.rng, weighted...)
 }
 
+// newTheme chooses the feature and the key of an episode, and returns the rounds that prepare for it.
+func (g *generator) newTheme(faults []message.Fault) []round {
+	if g.theme = g.drawTheme(); g.oneIn(2) {
+		g.focus = pick(g.rng, g.keys...)
+	}
+	return g.prepare(faults, 5)
+}
+
+// lastingEpisode draws an episode on a key that no later one writes. Until the repair the model must
+// permit stale reads, so an overwrite would hide a wrong outcome. Only single replicas fail, which
+// leaves no doubt about the right one.
+func (g *generator) lastingEpisode(faults []message.Fault) []round {
+	faults = slices.DeleteFunc(slices.Clone(faults), func(f message.Fault) bool { return f.Replicas != 1 })
+	g.theme, g.focus = g.drawTheme(), singleUseKey(len(g.singleUse))
+	g.singleUse = append(g.singleUse, g.focus)
+	defer func() { g.theme, g.focus, g.missed = nil, g.keys[0], nil }()
+	rounds := g.prepare(faults, 2)
+	if !g.state.Exists || len(g.queue) > 0 {
+		return rounds
+	}
+	r := g.round(pick(g.rng, 1, 1, 2), true)
+	if len(r) > 1 {
+		g.holdUp(&r[0], faults)
+	} else if len(faults) > 0 && g.oneIn(2) {
+		r[0].fault = g.aim(message.Fault{Effect: pick(g.rng, message.Fail, message.FailAfter, message.Miss), Replicas: 1}, r[0].Kind)
+	}
+	return append(rounds, r)
+}
+
 // prepare draws the rounds that lead to a state in which the operations of the theme have something to
-// work on. A random walk seldom gets there. At most one replica misses each of them.
-func (g *generator) prepare(faults []message.Fault) (rounds []round) {
+// work on. A random walk seldom gets there. One replica misses one in so many of them.
+func (g *generator) prepare(faults []message.Fault, missOneIn int) (rounds []round) {
 	const maxRounds = 6
 	depth := pick(g.rng, 1, 2, 2, 3)
 	for len(rounds) < maxRounds && g.theme.prepare != nil && g.state.Exists && len(g.queue) == 0 {
@@ -28,8 +58,8 @@ func (g *generator) prepare(faults []message.Fault) (rounds []round) {
 			break
 		}
 		s := g.number(op)
-		if g.predict(s.Op); slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) && g.oneIn(5) {
-			s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}
+		if g.predict(s.Op); slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) && g.oneIn(missOneIn) {
+			s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: pick(g.rng, "", "", daemon.ContainerServer)}
 		}
 		rounds = append(rounds, round{s})
 	}
@@ -100,6 +130,15 @@ func (g *generator) prepareSegments(int) ref.Op {
 		}
 	}
 	return ref.Op{}
+}
+
+// prepareGrant mostly lets the guest write, whose other rights then matter.
+func (g *generator) prepareGrant(depth int) ref.Op {
+	if acl := g.state.ACL; depth > 1 && !acl.GuestWrites && !g.state.Block {
+		acl.GuestWrites = true
+		return setting(ref.ACLSetting, ref.Settings{ACL: acl})
+	}
+	return g.prepareObject(depth)
 }
 
 // prepareEmpty deletes what it can from the bucket.
