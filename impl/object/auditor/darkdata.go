@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"apus/impl/client/backend"
 	"apus/impl/config"
@@ -141,9 +142,7 @@ const (
 	unlisted
 )
 
-// findRow searches the container and its shards for a row of the object. A database is
-// searched before its shards, which is the direction in which rows are moved, so a row in
-// transit is not missed.
+// findRow searches the container and its shards for a row of the object.
 func (w *darkData) findRow(ctx context.Context, o *diskfile.Object, graceEnd time.Time) verdict {
 	if w.hasPendingUpdate(o) {
 		return indeterminate
@@ -153,22 +152,63 @@ func (w *darkData) findRow(ctx context.Context, o *diskfile.Object, graceEnd tim
 		return indeterminate
 	}
 	q := rowQuery{object: o.Path.Object, policy: o.Policy.Index, graceEnd: graceEnd}
-	containers := []swift.Path{o.Path.Parent()}
+	searched, v := w.searchShards(ctx, r, o.Path.Parent(), q)
+	if v != unlisted || len(searched) == 1 {
+		return v
+	}
+	if v := w.searchRetired(ctx, r, searched, q); v != unlisted {
+		return v
+	}
+	_, v = w.searchShards(ctx, r, o.Path.Parent(), q) // the row may have left a retired shard meanwhile
+	return v
+}
+
+// searchRetired searches the former shards of the root searched[0]. A proxy with cached shard ranges
+// can send a row to one of them, where it stays until a sharder moves it.
+func (w *darkData) searchRetired(ctx context.Context, r *ring.Ring, searched []swift.Path, q rowQuery) verdict {
+	q.records = "shard"
+	shards, v := w.query(ctx, r, searched[0], q)
+	q.records, q.mayBeGone = "object", true
+	for _, s := range shards {
+		if v == unlisted && !slices.Contains(searched, s) {
+			_, v = w.query(ctx, r, s, q)
+		}
+	}
+	return v
+}
+
+// searchShards searches a root and its current shards, and returns them. A database is searched before its
+// shards, which is the direction in which rows are moved, so a row in transit is not missed.
+func (w *darkData) searchShards(ctx context.Context, r *ring.Ring, root swift.Path, q rowQuery) ([]swift.Path, verdict) {
+	containers := []swift.Path{root}
 	for i := 0; i < len(containers); i++ {
 		shards, v := w.search(ctx, r, containers[i], q)
 		if v != unlisted {
-			return v
+			return nil, v
 		}
 		for _, s := range shards {
 			switch at := slices.Index(containers, s); {
 			case at < 0:
 				containers = append(containers, s)
 			case at < i: // a donor has moved its rows there, possibly after it was searched
-				return indeterminate
+				return nil, indeterminate
 			}
 		}
 	}
-	return unlisted
+	return containers, unlisted
+}
+
+// query sends a query to the replicas of a container, until one has the row.
+func (w *darkData) query(ctx context.Context, r *ring.Ring, c swift.Path, q rowQuery) ([]swift.Path, verdict) {
+	part := r.Partition(w.swift.Hasher.Hash(c))
+	var results []replicaResult
+	for _, node := range r.Primaries(part) {
+		a := w.queryReplica(ctx, node, part, c, q)
+		if results = append(results, a); a.listed {
+			return nil, listed
+		}
+	}
+	return combineResults(results, q)
 }
 
 // search looks for the row in one container and returns the shards that may have it instead. A
@@ -177,15 +217,7 @@ func (w *darkData) findRow(ctx context.Context, o *diskfile.Object, graceEnd tim
 func (w *darkData) search(ctx context.Context, r *ring.Ring, c swift.Path, q rowQuery) ([]swift.Path, verdict) {
 	query := func(records, states string) ([]swift.Path, verdict) {
 		q.records, q.states = records, states
-		part := r.Partition(w.swift.Hasher.Hash(c))
-		var results []replicaResult
-		for _, node := range r.Primaries(part) {
-			a := w.queryReplica(ctx, node, part, c, q)
-			if results = append(results, a); a.listed {
-				return nil, listed
-			}
-		}
-		return combineResults(results, q)
+		return w.query(ctx, r, c, q)
 	}
 	listing, v := query("auto", "listing")
 	if v != unlisted || len(listing) == 0 {
@@ -219,16 +251,18 @@ func (w *darkData) hasPendingUpdate(o *diskfile.Object) bool {
 
 // rowQuery is the query sent to each replica of a container.
 type rowQuery struct {
-	object   string
-	policy   int
-	records  string    // X-Backend-Record-Type
-	states   string    // of the shard ranges
-	graceEnd time.Time // time by which the listing should have the object
+	object    string
+	policy    int
+	records   string    // X-Backend-Record-Type
+	states    string    // of the shard ranges
+	graceEnd  time.Time // time by which the listing should have the object
+	mayBeGone bool      // the container may have been deleted
 }
 
 // replicaResult is one replica's response to a rowQuery.
 type replicaResult struct {
 	ok         bool // the replica sent a valid response
+	gone       bool // it has no such container, as the query permits
 	listed     bool
 	shards     []swift.Path
 	policy     string
@@ -246,6 +280,8 @@ func combineResults(results []replicaResult, q rowQuery) ([]swift.Path, verdict)
 	for _, a := range results {
 		if a.listed {
 			return nil, listed
+		} else if a.gone {
+			continue
 		}
 		if !a.ok || a.policy != strconv.Itoa(q.policy) || a.state == "sharding" || !a.serverTime.After(q.graceEnd) {
 			return nil, indeterminate
@@ -270,6 +306,11 @@ func (w *darkData) queryReplica(ctx context.Context, node *ring.Device, part uin
 	h.Set("User-Agent", "object-auditor "+w.host.Name)
 	h.Set(swift.BackendAllowReservedNames, "true")
 	h.Set(swift.BackendRecordType, q.records)
+	if q.records == "shard" { // "includes" would select only one of the ranges that have held the name
+		_, last := utf8.DecodeLastRuneInString(q.object)
+		params = url.Values{"format": {"json"}, "marker": {q.object[:len(q.object)-last]}, "end_marker": {q.object + "\x01"}}
+		h.Set(swift.BackendIncludeDeleted, "true")
+	}
 	resp, err := w.client.Do(ctx, &backend.Request{
 		Method: http.MethodGet, Addr: node.Addr(), Header: h, RawQuery: params.Encode(),
 		Path: "/" + node.Device + "/" + strconv.FormatUint(uint64(part), 10) + c.String(),
@@ -279,7 +320,7 @@ func (w *darkData) queryReplica(ctx context.Context, node *ring.Device, part uin
 	}
 	if !resp.OK() {
 		resp.Discard()
-		return replicaResult{}
+		return replicaResult{gone: q.mayBeGone && resp.Status == http.StatusNotFound}
 	}
 	return parseResult(resp, q.object)
 }

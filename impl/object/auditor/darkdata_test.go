@@ -28,6 +28,7 @@ type replica struct {
 	rows     map[string]string // JSON listing by container
 	shards   map[string]string // shard returned for record type auto, by container
 	acceptor string            // replaces the shard in requests for updating shard ranges
+	retired  string            // a deleted shard range of every container
 	policy   string
 	state    string
 	behind   time.Duration // how far its clock is behind
@@ -53,6 +54,12 @@ func (c *containers) Serve(_ context.Context, req *web.Request) *web.Response {
 		}
 		row, _ := json.Marshal([]map[string]string{{"name": to, "lower": "", "upper": ""}})
 		text, kind = string(row), "shard"
+	}
+	if r.retired != "" && req.Header.Get("X-Backend-Include-Deleted") != "" {
+		text, kind = `[{"name": "`+r.retired+`"}]`, "shard"
+	}
+	if name == r.retired && text == "" {
+		return web.NewResponse(http.StatusNotFound)
 	}
 	if text == "" {
 		text = "[]"
@@ -131,6 +138,10 @@ func TestDarkData(t *testing.T) {
 		"the acceptor of a shrinking shard has it": {setup: all(func(r *replica) {
 			r.shards["AUTH_a/c"], r.acceptor, r.rows[".shards_a/t"] = ".shards_a/s", ".shards_a/t", `[{"name": "o"}]`
 		}), want: "unknown 0 ok 1 dark 0"},
+		"a retired shard has it": {setup: all(func(r *replica) {
+			r.shards["AUTH_a/c"], r.retired, r.rows[".shards_a/old"] = ".shards_a/s", ".shards_a/old", `[{"name": "o"}]`
+		}), want: "unknown 0 ok 1 dark 0"},
+		"a retired shard is gone":                       {setup: all(func(r *replica) { r.shards["AUTH_a/c"], r.retired = ".shards_a/s", ".shards_a/old" }), want: "unknown 0 ok 0 dark 1"},
 		"a shard does not have it":                      {setup: all(func(r *replica) { r.shards["AUTH_a/c"] = ".shards_a/s" }), want: "unknown 0 ok 0 dark 1"},
 		"a shard points back to the root, which has it": {setup: all(func(r *replica) { r.shards["AUTH_a/c"], r.rows["AUTH_a/c"] = "AUTH_a/c", `[{"name": "o"}]` }), want: "unknown 0 ok 1 dark 0"},
 		"a donor points back to the root":               {setup: all(func(r *replica) { r.shards["AUTH_a/c"], r.shards["x/y"] = "x/y", "AUTH_a/c" }), want: "unknown 1 ok 0 dark 0"},
