@@ -45,6 +45,18 @@ func TestBucketSettingsNeverReachHandoff(t *testing.T) {
 	require.False(t, reached.Load())
 }
 
+// A row keeps the container alive on the one replica that has missed its deletion.
+func TestSettingThatOnlyAMinorityHasStoredIsNotRefused(t *testing.T) {
+	a := start(t)
+	rs := a.replicas(t, "/c")
+	require.Equal(t, 204, a.do(t, "POST", "", nil).status)
+	rs[0].write(t, "PUT", "", 1)
+	rs[1].write(t, "PUT", "", 1)
+	rs[0].write(t, "PUT", "/o", 2)
+	rs[1].write(t, "DELETE", "", 3)
+	require.Equal(t, 503, a.do(t, "POST", "/c", nil, append([]string{"X-Container-Meta-A", "b"}, strict...)...).status)
+}
+
 func TestListingWithUnknownACLIsUnavailable(t *testing.T) {
 	for _, down := range []string{"account HEAD", "container GET", "container HEAD"} {
 		a := start(t)

@@ -160,7 +160,8 @@ func (r *reservation) deleteErrorStatus() int {
 			empty++
 		}
 	}
-	if occupied >= swift.WriteQuorum(r.get.Nodes.Replicas()) {
+	// Each replica may have missed another deletion, which a strong policy must not report as an object.
+	if occupied >= swift.WriteQuorum(r.get.Nodes.Replicas()) && (!r.isStrong(r.responses) || r.inShards()) {
 		return http.StatusConflict
 	}
 	// The root's replicas cannot decide for a sharded container, whose tombstones are in its shards.
@@ -220,7 +221,8 @@ func (c *call) existsOnMinority() bool {
 	if len(live) == 0 {
 		m.responses = append(m.responses, m.poll.Handoffs(c.ctx)...)
 	}
-	return merge.Exists(heads(m.responses), m.poll.Majority()) == merge.Present && !m.poll.HasMajority(live)
+	base := m.base()
+	return base != nil && m.exists(base) && !m.poll.HasMajority(live)
 }
 
 // refuseIfDeleted returns an error response if the container is or may be deleted although a replica

@@ -315,6 +315,14 @@ func TestStrongListingMergesReplicasThatDiffer(t *testing.T) {
 	require.Contains(t, got, "second")
 }
 
+func TestStrongContainerIsNotOccupiedByRowsOfDeletedObjects(t *testing.T) {
+	a, primaries := strongContainer(t)
+	primaries.write(t, "PUT", 1, "first second")
+	primaries[:2].write(t, "DELETE", 2, "first")
+	primaries[1:].write(t, "DELETE", 2, "second")
+	require.Equal(t, 503, a.do(t, "DELETE", "/c", nil).status)
+}
+
 // A row that arrives after the HEAD may be on one replica only, and must not be listed from there.
 func TestStrongListingRechecksTheDigest(t *testing.T) {
 	a, primaries := strongContainer(t, "old")

@@ -145,11 +145,11 @@ func (x *execution) get() Result {
 	if x.Override && x.User == Anonymous {
 		return x.refusedEarly(badRequest())
 	}
+	if x.Swift && x.VersionID != "" && x.VersionID != Null && s.Versioning == "" && (ok || x.maybe()) {
+		return badRequest()
+	}
 	if !ok {
 		return refusal
-	}
-	if x.Swift && x.VersionID != "" && x.VersionID != Null && s.Versioning == "" {
-		return badRequest()
 	}
 	l := anyReplica
 	if x.Newest {
