@@ -190,20 +190,37 @@ func (j *healedChecker) checkSharding(d *Database, rows map[string]*Row, all map
 	}
 }
 
-// oldContexts returns the names of the cleaving contexts that were finished more than Late ago.
-func (j *healedChecker) oldContexts(d *Database) (names []string) {
+// cleavingContext is the progress of cleaving one replica's retiring file.
+type cleavingContext struct {
+	Cursor  string `json:"cursor"`
+	Cleaved bool   `json:"cleaving_done"`
+	Moved   bool   `json:"misplaced_done"`
+	changed swift.Timestamp
+}
+
+// cleavingContexts returns the contexts in the database's metadata, by header name.
+func (d *Database) cleavingContexts() map[string]cleavingContext {
 	var metadata map[string][2]string
 	_ = json.Unmarshal([]byte(d.Metadata), &metadata) // compareDatabases reports invalid metadata
-	for _, name := range slices.Sorted(maps.Keys(metadata)) {
-		var c struct {
-			Cleaved bool `json:"cleaving_done"`
-			Moved   bool `json:"misplaced_done"`
+	contexts := map[string]cleavingContext{}
+	for name, item := range metadata {
+		at, err := swift.ParseTimestamp(item[1])
+		c := cleavingContext{changed: at}
+		if err == nil && strings.HasPrefix(name, "X-Container-Sysmeta-Shard-Context-") && json.Unmarshal([]byte(item[0]), &c) == nil {
+			contexts[name] = c
 		}
-		at, err := swift.ParseTimestamp(metadata[name][1])
-		if err == nil && json.Unmarshal([]byte(metadata[name][0]), &c) == nil && c.Cleaved && c.Moved && j.Now.Sub(at.Time()) > j.Late {
+	}
+	return contexts
+}
+
+// oldContexts returns the names of the cleaving contexts that were finished more than Late ago.
+func (j *healedChecker) oldContexts(d *Database) (names []string) {
+	for name, c := range d.cleavingContexts() {
+		if c.Cleaved && c.Moved && j.Now.Sub(c.changed.Time()) > j.Late {
 			names = append(names, name)
 		}
 	}
+	slices.Sort(names)
 	return names
 }
 
@@ -250,17 +267,29 @@ type replicaID struct {
 	device model.Device
 }
 
-// ShardProgress returns how many shard ranges have been created or deleted so far.
-func ShardProgress(s *Seen) int {
-	type change struct {
-		name    string
-		deleted bool
-	}
-	changes := map[change]bool{}
+// ShardProgress records the steps of sharding that the disks have shown. A sharder takes only a few
+// in one pass: it creates or deletes a shard range, or cleaves one in its own replica.
+type ShardProgress map[shardStep]bool
+
+type shardStep struct {
+	name   string // of a shard range or a cleaving context
+	cursor string // of the context
+	done   bool   // the range is deleted, or the context has reached its last range
+}
+
+// Advance records the steps that a scan shows, and reports whether any is new. A sharder that
+// repeats a step makes no progress.
+func (p ShardProgress) Advance(s *Seen) bool {
+	before := len(p)
 	for i := range s.Databases {
-		for _, r := range s.Databases[i].Shards {
-			changes[change{r.Name, false}], changes[change{r.Name, r.Deleted != 0}] = true, true
+		d := &s.Databases[i]
+		for _, r := range d.Shards {
+			p[shardStep{name: r.Name}], p[shardStep{name: r.Name, done: r.Deleted != 0}] = true, true
+		}
+		// The states of the ranges would not show a replica that cleaves after the others.
+		for name, c := range d.cleavingContexts() {
+			p[shardStep{name, c.Cursor, c.Cleaved}] = true
 		}
 	}
-	return len(changes)
+	return len(p) > before
 }

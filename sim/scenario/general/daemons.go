@@ -58,7 +58,7 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool) {
 
 const (
 	// maxRepairs limits the passes of each daemon in which the replicas must come to agree. The count
-	// begins again whenever a shard is created or deleted, up to maxShardingPasses in all.
+	// begins again whenever a shard is created, cleaved or deleted, up to maxShardingPasses in all.
 	maxRepairs        = 12
 	maxShardingPasses = 80
 	// fullRepairInterval is the number of passes after which all daemons run, whatever the disks show.
@@ -124,7 +124,7 @@ func helps(kind daemon.Kind, problems []check.Violation) bool {
 func (r *run) converge(ctx context.Context) error {
 	var problems []check.Violation
 	fragile := r.mode != calm && r.world.Stream(fmt.Sprint("repair ", r.phasesEnded)).IntN(4) == 0
-	last, progress := maxRepairs, 0
+	last, progress := maxRepairs, check.ShardProgress{}
 	for pass := 0; pass <= last && !r.failed(); pass++ {
 		kinds := r.daemons()
 		if pass == 0 && r.outages.health(r.convergedAt) == reference.Healthy && len(r.task.daemons()) == 0 { // replication is costly and may be needless
@@ -139,8 +139,8 @@ func (r *run) converge(ctx context.Context) error {
 		if problems = found; err != nil {
 			return err
 		}
-		if n := check.ShardProgress(seen); n > progress { // a sharder creates or shrinks only a few shards in one pass
-			last, progress = min(pass+maxRepairs, maxShardingPasses), n
+		if progress.Advance(seen) {
+			last = min(pass+maxRepairs, maxShardingPasses)
 		}
 		if pass == last {
 			problems = slices.DeleteFunc(problems, r.excuses)
