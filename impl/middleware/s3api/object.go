@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
@@ -36,25 +37,10 @@ func (h *objectHandler) getObject() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := c.request(c.client.Method, c.bucket, c.key)
-	query := url.Values{}
-	if c.query.Has("partNumber") {
-		query.Set("part-number", strconv.FormatInt(part, 10))
-		r.Header.Set(swift.BackendSloAllowEmptyPart, "true")
+	resp, err := h.read(part, false)
+	if hasErrorCode(err, s3err.BrokenUpload) { // the manifest may come from a replica that has missed its deletion
+		resp, err = h.read(part, true)
 	}
-	if err := h.versions.addVersionID(query); err != nil {
-		return nil, err
-	}
-	r.SetQuery(query)
-	for _, name := range [...]string{"Range", "If-Range"} {
-		if v, ok := c.header[name]; ok {
-			r.Header[name] = v
-		}
-	}
-	maps.Copy(r.Header, preconditions(c.header, ""))
-	c.dates.toSwift(r.Header)
-	useS3Etag(r)
-	resp, err := c.do(r)
 	if err != nil {
 		return nil, err
 	}
@@ -74,6 +60,33 @@ func (h *objectHandler) getObject() (*web.Response, error) {
 	}
 	maps.Copy(resp.Header, overrides)
 	return resp, nil
+}
+
+// read sends the sub-request of a GET or HEAD.
+func (h *objectHandler) read(part int64, fromMajority bool) (*web.Response, error) {
+	c := h.call
+	r := c.request(c.client.Method, c.bucket, c.key)
+	query := url.Values{}
+	if c.query.Has("partNumber") {
+		query.Set("part-number", strconv.FormatInt(part, 10))
+		r.Header.Set(swift.BackendSloAllowEmptyPart, "true")
+	}
+	if err := h.versions.addVersionID(query); err != nil {
+		return nil, err
+	}
+	r.SetQuery(query)
+	for _, name := range [...]string{"Range", "If-Range"} {
+		if v, ok := c.header[name]; ok {
+			r.Header[name] = v
+		}
+	}
+	maps.Copy(r.Header, preconditions(c.header, ""))
+	c.dates.toSwift(r.Header)
+	useS3Etag(r)
+	if fromMajority {
+		info.RequireMajority(r)
+	}
+	return c.do(r)
 }
 
 // useS3Etag makes the conditions of r refer to the ETag that S3 clients see.
