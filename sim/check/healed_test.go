@@ -82,9 +82,11 @@ func TestHealed(t *testing.T) {
 		}, "handoff"},
 		{"two replicas have the same ID", func(s *stored) { s.databases[2].ID = s.databases[0].ID }, "twins"},
 		{"other metadata of a container", func(s *stored) { s.databases[0].Metadata = `{"a": ["b", "1"]}` }, "differs"},
-		{"an account has wrong counts", func(s *stored) { s.databases[1].Listed[0].Usage.Bytes = 7 }, "container"},
+		{"an account has wrong counts", func(s *stored) { s.databases[1].Listed[0].Usage.Bytes, s.databases[1].Usage.Bytes = 7, 7 }, "container"},
+		{"an account has wrong totals", func(s *stored) { s.databases[1].Containers++ }, "counts"},
 		{"an account lists a nonexistent container", func(s *stored) {
 			s.databases[1].Listed = append(s.databases[1].Listed, ContainerRow{Name: "gone"})
+			s.databases[1].Containers++
 		}, "ghost"},
 		{"the account was deleted", func(s *stored) {
 			for i := range s.databases {

@@ -155,7 +155,7 @@ func (f *fuzzer) onParent(a *arbitraryRequest) {
 // sync makes a request look like one of container sync, without the keys.
 func (f *fuzzer) sync(a *arbitraryRequest) {
 	a.header.Set("X-Timestamp", fmt.Sprint(f.endpoint.Now().Unix()))
-	a.header.Set(pick(f.rng, "X-Container-Sync-Auth", "X-Container-Sync-Key"), syncRealm+" nonce "+strings.Repeat("0", 40))
+	a.header.Set(pick(f.rng, "X-Container-Sync-Auth", "X-Container-Sync-Key"), fmt.Sprintf("%s nonce %040x", syncRealm, f.rng.Uint64())) // an owner may store it as the key
 }
 
 // addNoise adds a header or a parameter, whether or not it suits the request.

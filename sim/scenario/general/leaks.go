@@ -33,7 +33,8 @@ func (r *run) checkLeaks() {
 	for i, n := range r.cluster.Nodes() {
 		root := path.Join("/srv/node", n.Devices[0])
 		_ = harness.WalkFiles(r.cluster.Inspect(i), root, func(name string) error { // no disk has failed
-			if strings.HasPrefix(name, root+"/tmp") && !r.failed() {
+			// A database that was sent but never adopted is named after its device, and stays for reclaim_age.
+			if strings.HasPrefix(name, root+"/tmp") && !strings.HasSuffix(name, "-"+n.Devices[0]) && !r.failed() {
 				r.violate("no leak", n.Name, "%s has kept the temporary file %s", n.Name, name)
 			}
 			return nil
