@@ -105,6 +105,11 @@ func (c *call) idleStatements() (statements []any) {
 	for _, pair := range policyConditions() {
 		allow(c.Name+"/*", condition{"ArnNotLike", "aws:PrincipalArn", "arn:aws:iam::other:*"}, pair[1])
 	}
+	guest, bucket := map[string]string{"AWS": users[reference.Guest].Name}, "arn:aws:s3:::"+c.Name
+	statements = append(statements,
+		map[string]any{"Effect": "Allow", "Principal": guest, "NotAction": []string{"s3:Put*", "s3:*"}, "Resource": []string{bucket, bucket + "/*"}},
+		map[string]any{"Effect": "Allow", "Principal": guest, "Action": "s3:*", "NotResource": []string{bucket, bucket + "/*"}},
+	)
 	for _, near := range []string{"secre", "secret?", "d", "a?", "??/1", "*/c"} {
 		allow(c.Name + "/" + near)
 	}

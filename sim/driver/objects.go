@@ -279,7 +279,8 @@ func (c *call) delete() reference.Result {
 
 // deleteMany returns the result of each deletion of a batch.
 func (c *call) deleteMany() []reference.Result {
-	body := "<Delete>"
+	quiet := vary(c, "quiet", "", "", "true")
+	body := "<Delete>" + element("Quiet", quiet)
 	for _, d := range c.op.Batch {
 		body += "<Object>" + element("Key", d.Key) + element("VersionId", d.VersionID) + "</Object>"
 	}
@@ -298,6 +299,8 @@ func (c *call) deleteMany() []reference.Result {
 			r = reference.Result{Status: statusOf(doc.Error[i].Code), Code: doc.Error[i].Code}
 		} else if i := slices.IndexFunc(doc.Deleted, same); i >= 0 {
 			r = reference.Result{Status: http.StatusOK, Fields: map[reference.Field]string{reference.VersionID: doc.Deleted[i].DeleteMarkerVersionId}}
+		} else if quiet != "" {
+			r = reference.Result{Status: http.StatusOK}
 		}
 		results = append(results, r)
 	}

@@ -267,8 +267,9 @@ func (x *execution) write(s Settings, v Version) Result {
 	x.require(x.state().Exists || x.indefinite)
 	r := success()
 	if v.ID = Null; s.Versioning == Enabled {
-		v.ID = x.Result.Fields[VersionID]
-		x.require(!x.Result.OK() || v.ID != Null && (v.ID != "" || x.Swift || x.End.Sub(x.Start) > keepAlive))
+		id, reported := x.Result.Fields[VersionID] // a quiet DeleteObjects reports only errors
+		v.ID = id
+		x.require(!x.Result.OK() || v.ID != Null && (v.ID != "" || !reported || x.Swift || x.End.Sub(x.Start) > keepAlive))
 	}
 	if etag := x.etag(v); etag != "" && x.Result.Status != http.StatusAccepted { // Swift does not read a superseded body
 		r.with(ETag, etag)

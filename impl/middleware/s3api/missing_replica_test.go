@@ -38,16 +38,18 @@ func TestUploadCreatesMissingReplicaOfPartsContainer(t *testing.T) {
 
 func TestManifestOfDeletedObjectOnStaleReplicaIsNotBroken(t *testing.T) {
 	for deleted, want := range map[bool]int{true: http.StatusNotFound, false: http.StatusConflict} {
-		w := newWorld(t, "", "bucket")
-		w.upload("/bucket/key", nil, "part")
-		w.Fail = func(r *web.Request) int {
-			if _, p, _ := r.Swift(); p.IsObject() && (p.Container == "bucket+segments" || deleted && info.RequiresMajority(r)) {
-				return http.StatusNotFound
+		t.Run(fmt.Sprint("deleted=", deleted), func(t *testing.T) {
+			w := newWorld(t, "", "bucket")
+			w.upload("/bucket/key", nil, "part")
+			w.Fail = func(r *web.Request) int {
+				if _, p, _ := r.Swift(); p.IsObject() && (p.Container == "bucket+segments" || deleted && info.RequiresMajority(r)) {
+					return http.StatusNotFound
+				}
+				return 0
 			}
-			return 0
-		}
-		if got := w.s3("GET", "/bucket/key", "").Status; got != want {
-			t.Errorf("deleted on a majority: %t; status %d, want %d", deleted, got, want)
-		}
+			if got := w.s3("GET", "/bucket/key", "").Status; got != want {
+				t.Errorf("status %d, want %d", got, want)
+			}
+		})
 	}
 }

@@ -36,8 +36,10 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 		if g.predict(s.Op); !s.Kind.Reads() && !g.oneIn(3) {
 			s.fault = g.loss(s.Op, faults)
 		}
-		if rounds = append(rounds, round{s}); g.oneIn(3) && s.Key != "" {
-			newest := reference.Op{Kind: reference.Get, Swift: true, Key: s.Key, Newest: true}
+		newest := reference.Op{Kind: reference.Get, Swift: true, Key: s.Key, Newest: true}
+		if rounds = append(rounds, round{s}); s.Kind == reference.Post { // replicas can now have the same metadata and different data
+			rounds = append(rounds, round{g.number(newest)}, round{g.number(newest)})
+		} else if g.oneIn(3) && s.Key != "" {
 			rounds = append(rounds, round{g.number(pick(g.rng, newest, g.observe(s.Op), g.rival(s.Op, g.state)))})
 			g.predict(rounds[len(rounds)-1][0].Op)
 		}

@@ -180,6 +180,8 @@ func (f *fuzzer) mayChange(user reference.User, c *change) bool {
 		return !strings.Contains(p.Object, cluster.Account+"/vault")
 	case c.server == daemon.AccountServer && p.Container != "": // a report, which follows a change of the container
 		return true
+	case c.ownerOnly:
+		return p.Account == strangerAccount && user == reference.Stranger
 	case p.Account == strangerAccount && (user == reference.Stranger || user == reference.Guest && f.guestWrites && p.Container != ""):
 		return true
 	}

@@ -149,6 +149,8 @@ func (f *fuzzer) onParent(a *arbitraryRequest) {
 	if a.path = pick(f.rng, account, account, container, container+"/"); a.path == container {
 		name := pick(f.rng, "X-Versions-Location", "X-History-Location", "X-Container-Meta-Web-Index", "X-Container-Meta-Web-Listings-Css")
 		a.header.Set(name, pick(f.rng, "vault", "../vault/secret", "b"))
+	} else if a.user == reference.Guest {
+		a.header.Set(strings.Replace(pick(f.rng, ownerHeaders()...), "X-", pick(f.rng, "X-", "X-Remove-"), 1), "nobody")
 	}
 }
 

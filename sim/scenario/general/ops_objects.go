@@ -52,7 +52,7 @@ func (g *generator) put(key string) ref.Op {
 	if old := len(g.current(key).Data.Text); old > 0 && g.oneIn(3) { // so that only the content differs
 		size = old
 	}
-	return ref.Op{Kind: ref.Put, Key: key, Size: size, Corrupt: g.oneIn(16) || size == 0 && g.oneIn(3), Alternate: g.oneIn(4)}
+	return ref.Op{Kind: ref.Put, Key: key, Size: size, Corrupt: g.oneIn(16) || size == 0 && g.oneIn(3), Alternate: g.oneIn(4) || size > netBuffer && g.oneIn(2)}
 }
 
 // replace returns an upload that changes only the content of an object.

@@ -226,7 +226,7 @@ func (g *generator) phaseScript(p *phase, aged bool) [][]round {
 		first = g.tearDown(p.messages)
 	}
 	if first != nil && !g.state.Exists && g.oneIn(2) {
-		return append(make([][]round, g.rng.IntN(turnsPerPhase)), first)
+		return append(make([][]round, turnsPerPhase-1-g.rng.IntN(2)), first)
 	}
 	if aged && first == nil {
 		first = g.cleanUp(p.messages)

@@ -69,7 +69,12 @@ type replicaWrite struct {
 type change struct {
 	replicaWrite
 	revocable bool         // it is a step of a metadata update, which the proxy may abort
+	ownerOnly bool         // it changes a setting that only the owner of the account may
 	status    atomic.Int32 // 0 until the server responds
+}
+
+func ownerHeaders() []string {
+	return []string{"X-Container-Read", "X-Container-Write", "X-Container-Sync-Key", "X-Container-Meta-Temp-Url-Key", "X-Account-Meta-Temp-Url-Key"}
 }
 
 func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
@@ -94,6 +99,9 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	}
 	floor, moves := l.newest[w.replica], l.moves[kind]
 	c := &change{replicaWrite: w, revocable: req.Header.Get(metaupdate.PhaseHeader) != ""}
+	if w.object.Object == "" {
+		c.ownerOnly = slices.ContainsFunc(ownerHeaders(), func(name string) bool { return req.Header[name] != nil })
+	}
 	if tag := message.Tag(req.Header.Get("X-Trans-Id")); req.Method != http.MethodGet && req.Method != http.MethodHead {
 		l.changes[tag] = append(l.changes[tag], c)
 	}

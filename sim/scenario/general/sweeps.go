@@ -45,6 +45,9 @@ func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
 			sweeps = append(sweeps, r.drawSweep(rng, duringOutages, kind))
 		}
 	}
+	if r.mode != calm { // an account replica that is down then misses a report for good
+		sweeps = append(sweeps, sweep{turn: duringOutages, kind: daemon.ContainerUpdater})
+	}
 	for range pick(rng, 0, 3) {
 		if s := r.drawSweep(rng, afterOutages, daemon.ObjectExpirer); r.mode != calm {
 			s.noise = &message.Noise{Server: daemon.ObjectServer, OneIn: 2, Effect: pick(rng, message.Fail, message.Unmounted), Seed: rng.Uint64()}
