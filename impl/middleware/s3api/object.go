@@ -39,7 +39,10 @@ func (h *objectHandler) getObject() (*web.Response, error) {
 	}
 	resp, err := h.read(part, false)
 	if hasErrorCode(err, s3err.BrokenUpload) { // the manifest may come from a replica that has missed its deletion
-		resp, err = h.read(part, true)
+		if resp, err = h.read(part, true); err == nil && c.trusted { // the client was authorized for that manifest's object
+			resp.Abandon()
+			return nil, s3err.ServiceUnavailable.New()
+		}
 	}
 	if err != nil {
 		return nil, err

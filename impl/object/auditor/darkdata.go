@@ -153,10 +153,10 @@ func (w *darkData) findRow(ctx context.Context, o *diskfile.Object, graceEnd tim
 	}
 	q := rowQuery{object: o.Path.Object, policy: o.Policy.Index, graceEnd: graceEnd}
 	searched, v := w.searchShards(ctx, r, o.Path.Parent(), q)
-	if v != unlisted || len(searched) == 1 {
+	if v != unlisted {
 		return v
 	}
-	if v := w.searchRetired(ctx, r, searched, q); v != unlisted {
+	if found, v := w.searchRetired(ctx, r, searched, q); v != unlisted || !found {
 		return v
 	}
 	_, v = w.searchShards(ctx, r, o.Path.Parent(), q) // the row may have left a retired shard meanwhile
@@ -164,17 +164,18 @@ func (w *darkData) findRow(ctx context.Context, o *diskfile.Object, graceEnd tim
 }
 
 // searchRetired searches the former shards of the root searched[0]. A proxy with cached shard ranges
-// can send a row to one of them, where it stays until a sharder moves it.
-func (w *darkData) searchRetired(ctx context.Context, r *ring.Ring, searched []swift.Path, q rowQuery) verdict {
+// can send a row to one of them, where it stays until a sharder moves it. found reports whether there are any.
+func (w *darkData) searchRetired(ctx context.Context, r *ring.Ring, searched []swift.Path, q rowQuery) (found bool, v verdict) {
 	q.records = "shard"
 	shards, v := w.query(ctx, r, searched[0], q)
 	q.records, q.mayBeGone = "object", true
 	for _, s := range shards {
 		if v == unlisted && !slices.Contains(searched, s) {
+			found = true
 			_, v = w.query(ctx, r, s, q)
 		}
 	}
-	return v
+	return found, v
 }
 
 // searchShards searches a root and its current shards, and returns them. A database is searched before its
@@ -322,10 +323,10 @@ func (w *darkData) queryReplica(ctx context.Context, node *ring.Device, part uin
 		resp.Discard()
 		return replicaResult{gone: q.mayBeGone && resp.Status == http.StatusNotFound}
 	}
-	return parseResult(resp, q.object)
+	return parseResult(resp, q)
 }
 
-func parseResult(resp *web.Response, object string) replicaResult {
+func parseResult(resp *web.Response, q rowQuery) replicaResult {
 	text, err := resp.ReadAll(maxRow)
 	var rows []struct {
 		Name string `json:"name"`
@@ -342,10 +343,10 @@ func parseResult(resp *web.Response, object string) replicaResult {
 		policy: resp.Header.Get(swift.BackendStoragePolicyIndex), state: resp.Header.Get(swift.BackendShardingState),
 	}
 	if resp.Header.Get(swift.BackendRecordType) != "shard" {
-		a.listed = len(rows) > 0 && rows[0].Name == object
+		a.listed = len(rows) > 0 && rows[0].Name == q.object
 		return a
 	}
-	if len(rows) == 0 { // invalid: some shard must own the name
+	if len(rows) == 0 && q.records != "shard" { // invalid: some shard must own the name
 		return replicaResult{}
 	}
 	for _, r := range rows {

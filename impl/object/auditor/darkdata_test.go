@@ -55,8 +55,10 @@ func (c *containers) Serve(_ context.Context, req *web.Request) *web.Response {
 		row, _ := json.Marshal([]map[string]string{{"name": to, "lower": "", "upper": ""}})
 		text, kind = string(row), "shard"
 	}
-	if r.retired != "" && req.Header.Get("X-Backend-Include-Deleted") != "" {
-		text, kind = `[{"name": "`+r.retired+`"}]`, "shard"
+	if req.Header.Get("X-Backend-Include-Deleted") != "" {
+		if text, kind = "", "shard"; r.retired != "" {
+			text = `[{"name": "` + r.retired + `"}]`
+		}
 	}
 	if name == r.retired && text == "" {
 		return web.NewResponse(http.StatusNotFound)
@@ -140,6 +142,9 @@ func TestDarkData(t *testing.T) {
 		}), want: "unknown 0 ok 1 dark 0"},
 		"a retired shard has it": {setup: all(func(r *replica) {
 			r.shards["AUTH_a/c"], r.retired, r.rows[".shards_a/old"] = ".shards_a/s", ".shards_a/old", `[{"name": "o"}]`
+		}), want: "unknown 0 ok 1 dark 0"},
+		"the retired shard of a collapsed root has it": {setup: all(func(r *replica) {
+			r.state, r.retired, r.rows[".shards_a/old"] = "collapsed", ".shards_a/old", `[{"name": "o"}]`
 		}), want: "unknown 0 ok 1 dark 0"},
 		"a retired shard is gone":                       {setup: all(func(r *replica) { r.shards["AUTH_a/c"], r.retired = ".shards_a/s", ".shards_a/old" }), want: "unknown 0 ok 0 dark 1"},
 		"a shard does not have it":                      {setup: all(func(r *replica) { r.shards["AUTH_a/c"] = ".shards_a/s" }), want: "unknown 0 ok 0 dark 1"},

@@ -183,7 +183,9 @@ func (o *objectRequest) deleteChangesCurrent(ctx context.Context, cur currentSta
 		return next, errResp == nil, errResp
 	}
 	// The marker whose DELETE has removed the link is current, even if a failed PUT has left a newer version.
-	if next == nil || next.id.After(id) && cur.id != id || cur.id.After(id) && !o.deleted(ctx, cur.id) {
+	// Lifecycle rules follow the listing, in which it is noncurrent.
+	removedLink := cur.id == id && o.req.Header.Get(NoncurrentHeader) == ""
+	if next == nil || next.id.After(id) && !removedLink || cur.id.After(id) && !o.deleted(ctx, cur.id) {
 		return nil, false, nil
 	}
 	// Deleting an id that never existed must not restore an object that the Swift API has
