@@ -139,7 +139,7 @@ func (c *call) document(setting reference.Setting, to reference.Settings) string
 		if rule.Aborts {
 			inner += nest(oneDay, "AbortIncompleteMultipartUpload", "DaysAfterInitiation")
 		}
-		return nest(vary(c, "rules", "", idleRules())+nest(inner, "Rule"), "LifecycleConfiguration") // getSetting reads the last ID
+		return nest(vary(c, "rules", "", nonMatchingRules())+nest(inner, "Rule"), "LifecycleConfiguration") // getSetting reads the last ID
 	}
 	return c.policyDocument(to)
 }
@@ -165,7 +165,7 @@ func (c *call) policyDocument(to reference.Settings) string {
 	}
 	statements := []any{statement}
 	if c.Varied {
-		statements = append(c.idleStatements(), statement)
+		statements = append(c.nonMatchingStatements(), statement)
 	}
 	if c.Varied && (p.Deny || !p.Everyone) { // some conditions would keep the policy from being public
 		statement["Condition"] = conditionBlock(vary(c, "condition", policyConditions()...)[0])

@@ -47,7 +47,7 @@ type Endpoint struct {
 	// ListingLimit is the cluster's container_listing_limit, if a listing can reach it.
 	ListingLimit int
 	// Vault is what keeps other users from reading [reference.Vault]. It applies only if Limited is set.
-	Vault Guard
+	Vault AccessControl
 	// SyncRealm names the cluster as "//realm/cluster" for container sync. If it is empty, the first proxy's URL does.
 	SyncRealm string
 
@@ -76,7 +76,7 @@ func (e *Endpoint) Prepare(ctx context.Context) error {
 		}
 	}
 	if e.Limited {
-		return c.guardVault()
+		return c.protectVault()
 	}
 	return nil
 }

@@ -93,8 +93,8 @@ func conditionBlock(conditions ...condition) map[string]map[string]string {
 	return block
 }
 
-// idleStatements returns statements that allow the guest everything, but never apply.
-func (c *call) idleStatements() (statements []any) {
+// nonMatchingStatements returns statements that allow the guest everything, but never apply.
+func (c *call) nonMatchingStatements() (statements []any) {
 	allow := func(resource string, conditions ...condition) {
 		s := map[string]any{"Effect": "Allow", "Principal": map[string]string{"AWS": users[reference.Guest].Name}, "Action": "s3:*", "Resource": "arn:aws:s3:::" + resource}
 		if len(conditions) > 0 {
@@ -116,8 +116,8 @@ func (c *call) idleStatements() (statements []any) {
 	return statements
 }
 
-// idleRules returns lifecycle rules that never apply.
-func idleRules() string {
+// nonMatchingRules returns lifecycle rules that never apply.
+func nonMatchingRules() string {
 	soon, everything := nest("1", "Expiration", "Days"), nest("", "Filter")
 	var rules strings.Builder
 	for i, rule := range [][3]string{

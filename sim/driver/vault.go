@@ -8,14 +8,14 @@ import (
 	"apus/sim/reference"
 )
 
-// Guard is a way to keep a bucket private.
-type Guard int
+// AccessControl is a way to keep a bucket private.
+type AccessControl int
 
-// The guards.
+// The kinds of access control.
 const (
-	NoGrant     Guard = iota
-	DenyPolicy        // the ACL lets the guest read, but the policy denies it
-	PublicBlock       // the ACL lets everyone read, but the public access block overrides it
+	NoGrant     AccessControl = iota
+	DenyPolicy                // the ACL lets the guest read, but the policy denies it
+	PublicBlock               // the ACL lets everyone read, but the public access block overrides it
 )
 
 // Statements of the vault's policy. The first must have no effect, because the vault is not among the limited user's buckets.
@@ -24,14 +24,14 @@ const (
 	denyGuest    = `{"Effect": "Deny", "Principal": {"AWS": "test:tester3"}, "Action": "s3:*", "Resource": ["arn:aws:s3:::vault", "arn:aws:s3:::vault/*"]}`
 )
 
-// guardVault applies Endpoint.Vault.
-func (c *call) guardVault() error {
+// protectVault applies Endpoint.Vault.
+func (c *call) protectVault() error {
 	if c.Vault != NoGrant {
 		if resp := c.send(c.aclRequest(reference.ACL{GuestReads: c.Vault == DenyPolicy, Public: c.Vault == PublicBlock})); !resp.OK() {
 			return fmt.Errorf("setting the ACL of %s: %v", vaultBucket, resp.Result)
 		}
 	}
-	statements := append(c.idleStatements(), json.RawMessage(allowLimited))
+	statements := append(c.nonMatchingStatements(), json.RawMessage(allowLimited))
 	if c.Vault == DenyPolicy {
 		statements = append(statements, json.RawMessage(denyGuest))
 	}

@@ -52,7 +52,7 @@ type Checker struct {
 	pendingUpload bool
 	// survivingUploads reports that multipart uploads may have survived a DeleteBucket.
 	survivingUploads bool
-	// unlistedVersion reports that a failed write may have stored a version that no listing has yet.
+	// unlistedVersion reports that a failed write may have stored an object or a version that no listing has yet.
 	unlistedVersion bool
 	// queuedRows holds the steps since the replicas last agreed whose rows may be only in async_pending.
 	queuedRows []int
@@ -62,6 +62,8 @@ type Checker struct {
 	halfDeleted bool
 	// sharded reports that the bucket may have shards. It counts their objects only as the sharders report them.
 	sharded bool
+	// everDiverged reports that diverged was set before the replicas last agreed.
+	everDiverged bool
 	// wrote reports that there has been a write since the replicas last agreed.
 	wrote bool
 	// leases is the time until which a request that has failed may still exclude others.
@@ -100,6 +102,7 @@ var ErrSkipped = errors.New("reads with too many explanations")
 
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
+	c.everDiverged = c.everDiverged || c.diverged
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
 	c.pendingUpload, c.unlistedVersion, c.queuedRows, c.cache = false, false, nil, map[pastFrom]*pastCache{}
 	c.diverged, c.interrupted, c.partial, c.recreated, c.wrote, c.posts = false, false, false, false, false, map[string][]int{}
@@ -197,9 +200,10 @@ func (c *Checker) note(r *Record, round []*Record) {
 	if r.Kind == UploadPart && r.Result.Indefinite() && r.Health == Degraded {
 		c.unlisted = append(c.unlisted, r.Upload)
 	}
-	c.unlistedVersion = c.unlistedVersion || r.Key != "" && !r.Kind.Reads() && r.Result.Indefinite() && r.Health == Degraded && r.Effect != Discarded
+	stores := slices.Contains([]Kind{Put, Copy, Complete, PutSLO, PutDLO, PutSymlink}, r.Kind) || r.Key != "" && !r.Kind.Reads() && c.states[0].Versioning != ""
+	c.unlistedVersion = c.unlistedVersion || stores && r.Result.Indefinite() && r.Health == Degraded && r.Effect != Discarded
 	c.pendingUpload = c.pendingUpload || r.Kind == CreateUpload && r.Result.Indefinite() && r.Health != Healthy
-	c.survivingUploads = c.survivingUploads || r.Kind == DeleteBucket && (r.Result.OK() && c.pendingUpload || r.mayLeaveUploads(round) && slices.ContainsFunc(c.states, hasOnlyUploads))
+	c.survivingUploads = c.survivingUploads || r.Kind == DeleteBucket && c.mayLeaveUploads(r, round)
 	if r.Key != "" && !r.Kind.Reads() && (r.conditional() || r.Kind == Put && r.Result.OK()) {
 		c.promised[r.Key] = r.conditional() && (!r.Result.OK() || r.Kind == Delete) && (c.promised[r.Key] || r.Health != Healthy)
 	}
@@ -218,9 +222,15 @@ func (c *Checker) note(r *Record, round []*Record) {
 }
 
 // mayLeaveUploads reports whether a DeleteBucket may have deleted the bucket, but not its uploads.
-func (r *Record) mayLeaveUploads(round []*Record) bool {
-	recreated := slices.ContainsFunc(round, func(o *Record) bool { return o.Kind == CreateBucket })
-	return r.Result.Indefinite() || r.Result.OK() && (recreated || r.Interrupted || r.Health == Degraded)
+func (c *Checker) mayLeaveUploads(r *Record, round []*Record) bool {
+	if !r.Result.OK() {
+		return r.Result.Indefinite() && slices.ContainsFunc(c.states, hasOnlyUploads)
+	}
+	recreated := slices.ContainsFunc(round, func(o *Record) bool { return o.Kind == CreateBucket && o.Result.Status/100 != 4 })
+	hasOpenUpload := func(b *Bucket) bool {
+		return slices.ContainsFunc(slices.Collect(maps.Values(b.Uploads)), func(u Upload) bool { return u.State == Open || u.Unfinished })
+	}
+	return c.pendingUpload || (recreated || r.Interrupted || r.Health == Degraded) && slices.ContainsFunc(c.states, hasOpenUpload)
 }
 
 func isEmpty(b *Bucket) bool        { return len(b.Keys) == 0 }

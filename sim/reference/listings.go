@@ -81,8 +81,8 @@ func (x *execution) listVersions() Result {
 	for _, name := range x.keys {
 		k := x.state().Keys[name]
 		versions := k.Versions
-		// A null version that has not been archived is listed before the others.
-		if current, ok := k.Latest(); ok && isNull(current) && !current.Marker && k.unfinished() && !x.maybe() {
+		// A null version is listed before the others, unless it was archived and has become current again.
+		if current, ok := k.Latest(); ok && isNull(current) && !current.Marker && k.unfinished() && !(x.lastVersionDeletion[name] > current.Step && x.maybe()) {
 			versions = append([]Version{current}, k.without(isNull).Versions...)
 		}
 		for _, v := range versions {

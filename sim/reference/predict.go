@@ -45,9 +45,9 @@ func execute(cfg Config, b *Bucket, r Record, result Result) (*Bucket, Result) {
 	return x.state(), want
 }
 
-// Foresee returns why the checker is likely to stop after the last request of a round, given a guess of
+// PredictUndefined returns why the checker is likely to stop after the last request of a round, given a guess of
 // its result, or "". The others are the requests that overlap it.
-func (c *Checker) Foresee(round ...*Record) Undefined {
+func (c *Checker) PredictUndefined(round ...*Record) Undefined {
 	const maxPaths = 30
 	r := round[len(round)-1]
 	for _, b := range slices.Compact([]*Bucket{c.states[0], c.states[len(c.states)-1]}) {

@@ -266,7 +266,7 @@ func (x *execution) describe(r Result, v Version) {
 		x.require(v.Metadata > v.Step && x.state().Keys[x.Key].Current != v.Step)
 	}
 	r.with(Metadata, stepText(v.Metadata))
-	if v.Type != 0 && x.SecondRange == nil && !x.inFlux() && !x.Synced {
+	if v.Type != 0 && x.SecondRange == nil && !x.inFlux() && !(x.Synced && x.everDiverged) {
 		r.with(Type, v.Type)
 	}
 	if x.Swift || x.User != Owner || x.inFlux() {

@@ -83,7 +83,7 @@ type Record struct {
 	RowQueued bool
 	// Delayed reports that a sub-request was held up.
 	Delayed bool
-	// Synced reports a read of a copy that container sync may have made while the replicas differed. Its content
+	// Synced reports a read of a copy that container sync has made. If the replicas differed then, its content
 	// type can stay out of date, because only the timestamp of the metadata is sent.
 	Synced bool
 	// Effect is what the storage servers have done for a write whose client got no definite response.

@@ -115,8 +115,8 @@ func (s step) describeFault() string {
 	switch {
 	case s.retried && s.attempt == 0:
 		return text + ", and so does the next one in each retry"
-	case s.patience > 0:
-		return fmt.Sprint(text, ", until ", s.patience, " after the others begin")
+	case s.holdTimeout > 0:
+		return fmt.Sprint(text, ", until ", s.holdTimeout, " after the others begin")
 	}
 	return text
 }
@@ -161,11 +161,11 @@ func (b *bucket) play(ctx context.Context, rd round) (exchanges []*exchange) {
 		if !b.resolve(&s.Op) {
 			continue
 		}
-		if s.mayFail() && b.obstacle(s, exchanges) != "" {
+		if s.mayFail() && b.skipReason(s, exchanges) != "" {
 			b.run.world.Mark("not sent: a fault that the model could not follow")
 			s.fault, s.client, s.retried = nil, "", false
 		}
-		if reason := b.obstacle(s, exchanges); reason != "" {
+		if reason := b.skipReason(s, exchanges); reason != "" {
 			b.run.world.Mark("not sent: " + reason.Error())
 		} else {
 			e := &exchange{bucket: b, step: s, held: make(chan struct{}), resume: make(chan struct{})}
@@ -289,7 +289,7 @@ func (b *bucket) readFrom(ctx context.Context, from *driver.Bucket, op reference
 		remark = "  [in " + from.Name + "]"
 	}
 	rec := from.Do(ctx, op, driver.Delivery{Proxy: len(b.history)})[0]
-	rec.Synced = from != b.Bucket && b.run.mode != calm
+	rec.Synced = from != b.Bucket
 	b.record(rec, begun, 0, remark)
 	b.check(rec)
 	return rec.Result

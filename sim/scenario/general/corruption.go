@@ -83,7 +83,9 @@ func corruptMetadata(fs host.FS, name string, rng *rand.Rand) error {
 		return err
 	}
 	value, err := f.GetXattr(attribute)
-	if err == nil && len(value) > 0 {
+	if errors.Is(err, host.ErrNoXattr) { // the metadata has overflowed into the file
+		return f.Close()
+	} else if err == nil && len(value) > 0 {
 		value = slices.Clone(value)
 		value[rng.IntN(len(value))] ^= 1
 		err = errors.Join(f.SetXattr(attribute, value), f.Sync())

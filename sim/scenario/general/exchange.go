@@ -32,7 +32,7 @@ type exchange struct {
 func (e *exchange) tag() string { return fmt.Sprintf("%s_%d_%d", e.bucket.Name, e.Step, e.attempt) }
 
 // overlap sends the steps of a round. If the first is to be held up, the others begin then. It
-// continues when they have ended, when the second is held up too, or when its patience ends.
+// continues when they have ended, when the second is held up too, or when its holdTimeout has passed.
 func overlap(ctx context.Context, first *exchange, others []*exchange) {
 	if first.fault != nil && first.fault.Effect == message.Observe {
 		sendObserved(ctx, first, others)
@@ -76,7 +76,7 @@ func overlap(ctx context.Context, first *exchange, others []*exchange) {
 	select {
 	case <-othersDone:
 	case <-secondHeld:
-	case <-time.After(cmp.Or(first.patience, requestTimeout)):
+	case <-time.After(cmp.Or(first.holdTimeout, requestTimeout)):
 	}
 	first.trap.Release()
 	close(first.resume)

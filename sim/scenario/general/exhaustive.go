@@ -29,13 +29,13 @@ func (r *run) enumerateScript(ctx context.Context, n int) {
 	g.rng = r.stream(scriptStream(n, 1))
 	script := g.rounds(3+g.rng.IntN(4), pick(g.rng, nil, []message.Fault{{Effect: message.Fail, Replicas: 1}}))
 	size := min(pick(g.rng, 1, 2, 2), g.maxRound())
-	script = append(append(script, g.newTheme(nil)...), g.round(size, true))
+	script = append(append(script, g.beginEpisode(nil)...), g.round(size, true))
 	for len(script) == 0 || script[len(script)-1][0].Kind.Reads() || len(script[len(script)-1]) < size ||
 		script[len(script)-1][0].fault != nil {
 		script = append(script, g.round(size, true))
 	}
 	last := len(script) - 1
-	script[last][0].fault, script[last][0].client = nil, ""
+	script[last][0].fault, script[last][0].client, script[last][0].retried = nil, "", false
 	if g.oneIn(2) {
 		g.queue = []reference.Op{script[last][0].Op}
 	}
@@ -43,7 +43,7 @@ func (r *run) enumerateScript(ctx context.Context, n int) {
 	target := script[last][0].Step
 	for i, rd := range script {
 		script[i] = probe.enabled(rd)
-		probe.play(ctx, script[i])
+		probe.playRetries(ctx, script[i])
 	}
 	var variants []step
 	for _, f := range faultPoints(r.stream(faultsStream(n)), probe.traps[target], size > 1) {
@@ -63,7 +63,7 @@ func (r *run) enumerateScript(ctx context.Context, n int) {
 				rd = slices.Clone(rd)
 				rd[0].fault, rd[0].client = v.fault, v.client
 			}
-			b.play(ctx, rd)
+			b.playRetries(ctx, rd)
 		}
 	}
 }

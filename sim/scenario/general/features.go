@@ -19,7 +19,7 @@ type feature struct {
 	// prepare returns the next operation on the way to a state that suits draw, or one without a kind.
 	// A greater depth, from 1 to 3, asks for a richer state. It may be nil.
 	prepare func(g *generator, depth int) ref.Op
-	// weight is how often the feature is the theme of an episode. 0 counts as 1.
+	// weight is how often the feature is that of an episode. 0 counts as 1.
 	weight int
 	// modify changes the operations of all features. It may be nil.
 	modify func(*generator, *ref.Op)

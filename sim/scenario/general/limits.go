@@ -19,8 +19,8 @@ func (s step) mayFail() bool {
 	return s.client != "" && s.client != pausesMidway || s.fault != nil && !s.fault.Harmless()
 }
 
-// obstacle returns why the model is unlikely to follow a step, given the earlier ones of its round, or "".
-func (b *bucket) obstacle(s step, others []*exchange) reference.Undefined {
+// skipReason returns why the model is unlikely to follow a step, given the earlier ones of its round, or "".
+func (b *bucket) skipReason(s step, others []*exchange) reference.Undefined {
 	if b.unchecked || s.Kind.Reads() {
 		return ""
 	}
@@ -42,5 +42,5 @@ func (b *bucket) obstacle(s step, others []*exchange) reference.Undefined {
 	case len(s.Batch) > 0:
 		return ""
 	}
-	return b.checker.Foresee(append(round, guess)...)
+	return b.checker.PredictUndefined(append(round, guess)...)
 }

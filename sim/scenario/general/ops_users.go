@@ -50,7 +50,7 @@ func (g *generator) changeUser(op *ref.Op) {
 	case ref.Get, ref.Head, ref.List, ref.Put, ref.Copy, ref.Delete, ref.DeleteMany, ref.Post, ref.PutSymlink, ref.PutSLO, ref.PutDLO,
 		ref.CreateUpload, ref.UploadPart, ref.Complete:
 		senders := []ref.User{ref.Owner, ref.Owner, ref.Owner, ref.Guest, ref.Guest}
-		if g.theme != nil && g.theme.name == users {
+		if g.episodeFeature != nil && g.episodeFeature.name == users {
 			senders = []ref.User{ref.Owner, ref.Guest, ref.Guest, ref.Guest, ref.Guest}
 		}
 		senders = append(senders, g.limited...)

@@ -39,11 +39,11 @@ func repeat(class string, n int) (classes []string) {
 	return classes
 }
 
-// ofTheme draws an operation of the theme if it has one that makes sense, and leaves the focus unchanged.
-func (g *generator) ofTheme() reference.Op {
+// ofEpisode draws an operation of the episode's feature if it has one that makes sense, and leaves the focus unchanged.
+func (g *generator) ofEpisode() reference.Op {
 	defer func(focus string) { g.focus = focus }(g.focus)
-	if g.theme != nil {
-		if op := g.theme.draw(g); op.Kind != "" {
+	if g.episodeFeature != nil {
+		if op := g.episodeFeature.draw(g); op.Kind != "" {
 			return g.modified(op)
 		}
 	}
@@ -52,7 +52,7 @@ func (g *generator) ofTheme() reference.Op {
 
 // anyKind draws a download or an operation that changes the state. The bucket must exist.
 func (g *generator) anyKind() reference.Op {
-	return g.byClass(g.ofTheme, func(op reference.Op) []string {
+	return g.byClass(g.ofEpisode, func(op reference.Op) []string {
 		if op.Kind != reference.Get && g.after(g.state, op).Equal(g.state) {
 			return nil
 		}
@@ -67,8 +67,8 @@ func (g *generator) anyKind() reference.Op {
 // same key or on the whole bucket. Those whose order changes the outcome are the most likely.
 func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.Op {
 	draw := func() reference.Op {
-		if g.focus = cmp.Or(of.Key, g.focus); g.theme != nil && g.oneIn(2) {
-			return g.ofTheme()
+		if g.focus = cmp.Or(of.Key, g.focus); g.episodeFeature != nil && g.oneIn(2) {
+			return g.ofEpisode()
 		}
 		return g.operation(g.oneIn(2))
 	}

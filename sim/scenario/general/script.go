@@ -20,8 +20,8 @@ type step struct {
 
 	fault  *message.Fault
 	client clientFault
-	// patience, if set, ends the wait of a step that is held up so long after the others have begun.
-	patience time.Duration
+	// holdTimeout, if set, ends the wait of a step that is held up so long after the others have begun.
+	holdTimeout time.Duration
 	// retried repeats the step with its fault at the next sub-request; see generator.retry.
 	retried bool
 	attempt int // from 0
@@ -64,8 +64,8 @@ type generator struct {
 	focus string
 	// last is the feature of the previous operation.
 	last *feature
-	// theme is the feature of the episode's main operation, or nil outside of an episode.
-	theme *feature
+	// episodeFeature is the feature of the episode's main operation, or nil outside of an episode.
+	episodeFeature *feature
 	// missed is the last write if a node has missed it. The next round begins with its rival.
 	missed *reference.Op
 	// before is the predicted state before the last round.
@@ -200,7 +200,7 @@ func (g *generator) round(n int, disturbed bool) round {
 		case free && len(r) == 0 && disturbed:
 			s = g.number(g.anyKind())
 		case len(r) == 0:
-			g.last = g.theme
+			g.last = g.episodeFeature
 			fallthrough
 		default:
 			s = g.number(g.operation(true))
@@ -290,8 +290,8 @@ func (g *generator) episode(faults []message.Fault) []round {
 	if g.cfg.Strong && g.state.Exists && len(g.queue) == 0 && slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(6) {
 		return g.minorityWrite()
 	}
-	rounds := append(g.newTheme(faults), g.rounds(1, faults)...)
-	defer func() { g.theme = nil }()
+	rounds := append(g.beginEpisode(faults), g.rounds(1, faults)...)
+	defer func() { g.episodeFeature = nil }()
 	for n := 1; n < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil); n++ {
 		rounds = append(rounds, g.rounds(1, faults)...)
 	}
@@ -411,9 +411,9 @@ func (g *generator) interleave(r round) {
 		f := message.Fault{Effect: message.Hold, Replicas: pick(g.rng, 0, message.All, message.All), Writes: !second.Kind.Reads()}
 		second.fault = g.aim(f, second.Kind)
 	case 1:
-		r[0].patience = time.Duration(1+g.rng.IntN(10_000)) * time.Microsecond
+		r[0].holdTimeout = time.Duration(1+g.rng.IntN(10_000)) * time.Microsecond
 	case 2: // the others have ended, or wait for this one and have not timed out
-		r[0].patience = 100 * time.Millisecond
+		r[0].holdTimeout = 100 * time.Millisecond
 	}
 }
 

@@ -15,7 +15,7 @@ func (g *generator) tearDown(faults []message.Fault) (rounds []round) {
 	if err != nil || !g.state.Exists || len(g.queue) > 0 {
 		return nil
 	}
-	g.features = features
+	g.features, g.maxSingleUse = features, len(g.singleUse) // further keys would keep the bucket from being empty again
 	send := func(op reference.Op) {
 		s := g.number(op)
 		if g.predict(s.Op); slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) && g.oneIn(3) {

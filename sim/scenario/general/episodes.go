@@ -9,8 +9,8 @@ import (
 	ref "apus/sim/reference"
 )
 
-// drawTheme chooses the feature of an episode. Those whose operations have many steps are the most likely.
-func (g *generator) drawTheme() *feature {
+// drawEpisodeFeature chooses the feature of an episode. Those whose operations have many steps are the most likely.
+func (g *generator) drawEpisodeFeature() *feature {
 	var weighted []*feature
 	for _, f := range g.features {
 		weighted = append(weighted, slices.Repeat([]*feature{f}, max(1, f.weight))...)
@@ -18,22 +18,22 @@ func (g *generator) drawTheme() *feature {
 	return pick(g.rng, weighted...)
 }
 
-// newTheme chooses the feature and the key of an episode, and returns the rounds that prepare for it.
-func (g *generator) newTheme(faults []message.Fault) []round {
-	if g.theme = g.drawTheme(); g.oneIn(2) {
+// beginEpisode chooses the feature and the key of an episode, and returns the rounds that prepare for it.
+func (g *generator) beginEpisode(faults []message.Fault) []round {
+	if g.episodeFeature = g.drawEpisodeFeature(); g.oneIn(2) {
 		g.focus = pick(g.rng, g.keys...)
 	}
 	return g.prepare(faults, 5)
 }
 
-// lastingEpisode draws an episode on a key that no later one writes. Until the repair the model must
+// lastingEpisode draws an episode on a key that no later one writes, unless it leaves an upload open. Until the repair the model must
 // permit stale reads, so an overwrite would hide a wrong outcome. Only single replicas fail, which
 // leaves no doubt about the right one.
 func (g *generator) lastingEpisode(faults []message.Fault) []round {
 	faults = slices.DeleteFunc(slices.Clone(faults), func(f message.Fault) bool { return f.Replicas != 1 })
-	g.theme, g.focus = g.drawTheme(), singleUseKey(len(g.singleUse))
+	g.episodeFeature, g.focus = g.drawEpisodeFeature(), singleUseKey(len(g.singleUse))
 	g.singleUse = append(g.singleUse, g.focus)
-	defer func() { g.theme, g.focus, g.missed = nil, g.keys[0], nil }()
+	defer func() { g.episodeFeature, g.focus, g.missed = nil, g.keys[0], nil }()
 	rounds := g.prepare(faults, 2)
 	if !g.state.Exists || len(g.queue) > 0 {
 		return rounds
@@ -47,13 +47,13 @@ func (g *generator) lastingEpisode(faults []message.Fault) []round {
 	return append(rounds, r)
 }
 
-// prepare draws the rounds that lead to a state in which the operations of the theme have something to
+// prepare draws the rounds that lead to a state in which the operations of the episode's feature have something to
 // work on. A random walk seldom gets there. One replica misses one in so many of them.
 func (g *generator) prepare(faults []message.Fault, missOneIn int) (rounds []round) {
 	const maxRounds = 6
 	depth := pick(g.rng, 1, 2, 2, 3)
-	for len(rounds) < maxRounds && g.theme.prepare != nil && g.state.Exists && len(g.queue) == 0 {
-		op := g.theme.prepare(g, depth)
+	for len(rounds) < maxRounds && g.episodeFeature.prepare != nil && g.state.Exists && len(g.queue) == 0 {
+		op := g.episodeFeature.prepare(g, depth)
 		if op.Kind == "" {
 			break
 		}
