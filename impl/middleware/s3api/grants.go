@@ -65,6 +65,7 @@ func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List,
 		if ownership == bucketOwnerEnforced {
 			return s.grantsOf(bucket, "", nil)
 		}
+		c.dependOn(bucket, key, objectGrants, h)
 		return c.requester().storedGrants(h.Get(objectGrants), h.Get(oldSysmeta+"Acl"))
 	}
 	return c.requester().storedGrants(h.Get(containerGrants), h.Get(oldGrants))

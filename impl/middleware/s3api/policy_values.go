@@ -185,12 +185,14 @@ func (q *conditionContext) existingTag(name string) ([]string, error) {
 		q.tags = map[string]string{}
 		head, err := own.headVersion(q.target.key, query)
 		if hasErrorCode(err, s3err.NoSuchKey) {
+			q.call.dependOn(q.target.bucket, q.target.key, objectTags, nil)
 			return nil, nil
 		}
 		if err != nil {
 			q.tags = nil
 			return nil, err
 		}
+		q.call.dependOn(q.target.bucket, q.target.key, objectTags, head.Header)
 		for _, t := range tags.Decode(joinHeaderChunks(head.Header, objectTags)) {
 			q.tags[t.Key] = t.Value
 		}
