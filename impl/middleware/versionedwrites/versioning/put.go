@@ -73,9 +73,15 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
 		return currentState{}, denial
 	}
-	cur, superseded, errResp := o.archive(ctx, o.s3())
-	if superseded { // by an earlier copy or a tombstone, and the object may still be current
-		cur, _, errResp = o.archive(ctx, false)
+	attempts := []copyTime{objectTime, readTime, writeTime}
+	if !o.s3() {
+		attempts = []copyTime{writeTime}
+	} else if o.strong { // only the proxy can order a write after all earlier ones
+		attempts = []copyTime{objectTime, writeTime}
+	}
+	cur, again, errResp := o.archive(ctx, attempts[0])
+	for i := 1; again; i++ {
+		cur, again, errResp = o.archive(ctx, attempts[i])
 	}
 	if errResp == nil && cur.plain && o.s3() {
 		errResp = o.confirmNullRow(ctx, cur.id)
@@ -83,11 +89,23 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 	return cur, errResp
 }
 
-// archive copies a plain current object to the versions container. With keepTime the copy has the
-// object's timestamp, which preserves Last-Modified and loses to a concurrent deletion of the null version.
-func (o *objectRequest) archive(ctx context.Context, keepTime bool) (cur currentState, superseded bool, errResp *web.Response) {
+// copyTime is the timestamp of an archived copy.
+type copyTime int
+
+const (
+	// objectTime preserves Last-Modified. It loses to an earlier copy or a tombstone, although the object may still be current.
+	objectTime copyTime = iota
+	// readTime still loses to a concurrent deletion of the null version, but cannot replace a locked copy.
+	readTime
+	// writeTime is chosen by the proxy, which accepts a duplicate of a locked copy.
+	writeTime
+)
+
+// archive copies a plain current object to the versions container. again reports that the copy needs a later
+// timestamp; it is never set for writeTime.
+func (o *objectRequest) archive(ctx context.Context, at copyTime) (cur currentState, again bool, errResp *web.Response) {
 	var stamp swift.Timestamp
-	if o.s3() && !o.strong { // a deletion of the null version after the following read must win
+	if at == readTime {
 		stamp = o.mover.Now()
 	}
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
@@ -112,7 +130,7 @@ func (o *objectRequest) archive(ctx context.Context, keepTime bool) (cur current
 		current.Abandon()
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
-	if keepTime {
+	if at == objectTime {
 		stamp = cur.written
 	}
 	if o.s3() {
@@ -124,7 +142,11 @@ func (o *objectRequest) archive(ctx context.Context, keepTime bool) (cur current
 	}
 	objectlock.SetArchivedAs(o.req.Header, o.versionPath(cur.id))
 	stored := o.mover.Store(ctx, o.req, o.version, o.versionPath(cur.id), current, stamp)
-	return cur, keepTime && stored.Status == http.StatusAccepted, o.checkVersionWrite(stored)
+	if at == readTime && stored.Status == http.StatusForbidden {
+		stored.Discard()
+		return cur, true, nil
+	}
+	return cur, at == objectTime && stored.Status == http.StatusAccepted, o.checkVersionWrite(stored)
 }
 
 // checkVersionWrite consumes the response to a version write. It returns the error response
