@@ -265,8 +265,8 @@ func postContainer(c *call) *web.Response {
 		}
 		transferHeaders(c.req.Header, h, "Container", containerSettings...)
 	}, false)
-	if resp.Status == http.StatusNotFound && c.req.Meta.StrictContainers && c.existsOnMinority() {
-		resp.Discard() // replication spreads the POST from there
+	if resp.Status == http.StatusNotFound && c.req.Meta.StrictContainers && c.existsOnAnyReplica() {
+		resp.Discard() // that replica may have accepted the POST, and replication then spreads it
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	return resp

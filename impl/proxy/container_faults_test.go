@@ -57,6 +57,20 @@ func TestSettingThatOnlyAMinorityHasStoredIsNotRefused(t *testing.T) {
 	require.Equal(t, 503, a.do(t, "POST", "/c", nil, append([]string{"X-Container-Meta-A", "b"}, strict...)...).status)
 }
 
+// Two replicas get the POST before the container is created, and the third after that.
+func TestSettingThatOverlapsCreationIsNotRefused(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c")
+	f := func(server string, req *web.Request) *web.Response {
+		if req.Method == "POST" && server != rs[0].server {
+			return web.NewResponse(404)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	require.Equal(t, 503, a.do(t, "POST", "/c", nil, append([]string{"X-Container-Meta-A", "b"}, strict...)...).status)
+}
+
 func TestListingWithUnknownACLIsUnavailable(t *testing.T) {
 	for _, down := range []string{"account HEAD", "container GET", "container HEAD"} {
 		a := start(t)

@@ -209,20 +209,19 @@ func (c *call) stillExists() bool {
 	return base != nil && m.exists(base)
 }
 
-// existsOnMinority reports whether the container exists although most of its primaries lack it, as
+// existsOnAnyReplica reports whether the container exists, even if most of its primaries lack it, as
 // after a creation for which handoffs stood in.
-func (c *call) existsOnMinority() bool {
+func (c *call) existsOnAnyReplica() bool {
 	m, errResp := c.headPrimaries(c.path, nil)
 	if errResp != nil {
 		errResp.Discard()
 		return false
 	}
-	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
-	if len(live) == 0 {
+	if !slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return headOf(a).Live() }) {
 		m.responses = append(m.responses, m.poll.Handoffs(c.ctx)...)
 	}
 	base := m.base()
-	return base != nil && m.exists(base) && !m.poll.HasMajority(live)
+	return base != nil && m.exists(base)
 }
 
 // refuseIfDeleted returns an error response if the container is or may be deleted although a replica
