@@ -75,7 +75,7 @@ func (o *Object) purgeFragment(e *RemoteState, fragment int) (gone bool, err err
 		return false, nil
 	}
 	if left == 0 && have.Tombstone == nil {
-		names = append(names, metas...)
+		names = append(metas, names...) // replication ignores a .meta file that an interruption leaves behind
 	}
 	for _, n := range names {
 		if err := o.dev.fs.Remove(path.Join(o.Dir, n.File)); err != nil && !notExist(err) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"apus/impl/host"
 	"apus/impl/storage/diskfile"
 	"apus/sim/disk"
 )
@@ -60,5 +61,26 @@ func TestPurgeFragments(t *testing.T) {
 				t.Errorf("left %q, want %q", files, tc.left)
 			}
 		})
+	}
+}
+
+// The reconstructor does not revert a .meta file without data, so it would stay until reclaim_age.
+func TestInterruptedPurgeLeavesNoLoneMeta(t *testing.T) {
+	for n, over := int64(1), false; !over; n++ {
+		w := simWorld(t, disk.Config{}, 1)
+		w.isEC = true
+		o, d := w.object(t), w.device(t)
+		must(t, w.host.FS.MkdirAll(o.Dir, 0o755))
+		touch(t, w.host.FS, path.Join(o.Dir, stamp(1).Internal()+"#1#d.data"))
+		touch(t, w.host.FS, path.Join(o.Dir, stamp(2).Internal()+".meta"))
+		remote := diskfile.RemoteState{Hash: w.hasher.Hash(object), Data: stamp(1), Meta: stamp(2), ContentType: stamp(1)}
+		at := w.disk().Ops() + n
+		w.disk().FailAt(at, host.ErrIO)
+		_, err := d.PurgeFragments(t.Context(), ecPolicy, part, 1, []diskfile.RemoteState{remote})
+		over = w.disk().Ops() < at
+		w.disk().FailAt(0, nil)
+		if files := objectFiles(t, w, o); files != "" && (over || !strings.Contains(files, ".data")) {
+			t.Errorf("operation %d: left %q, error %v", n, files, err)
+		}
 	}
 }
