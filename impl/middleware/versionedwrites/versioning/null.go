@@ -269,8 +269,7 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	// this write with an older version. The client's retry has a later timestamp.
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp == nil && cur.linked && cur.written.Offset() > clientOffset && cur.written.After(at) && cur.id.Before(at) {
-		errResp = web.NewResponse(http.StatusServiceUnavailable)
-		errResp.Header.Set(SupersededHeader, "true")
+		errResp = superseded()
 	} else if errResp == nil && cur.linked && cur.id.After(at) && !repeatable {
 		// Versioning has been enabled meanwhile, and a newer write may not have archived this one.
 		errResp = web.NewResponse(http.StatusServiceUnavailable)

@@ -249,6 +249,8 @@ func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSe
 			return t, t.addHeaders(web.NewResponse(http.StatusAccepted))
 		case !head.OK():
 			return t, web.NewResponse(http.StatusServiceUnavailable)
+		case config.Truth(put.Header.Get(swift.BackendRequireQuorum)) && !hasETag(head.Header, put.Header.Get("Etag")):
+			return t, superseded() // another write has the same timestamp
 		}
 		t.etag, t.bytes = web.BareETag(head.Header.Get("Etag")), formatLength(head.ContentLength)
 	}
@@ -263,6 +265,18 @@ func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSe
 	}
 	t.contentType, _, _ = strings.Cut(t.contentType, ";")
 	return t, nil
+}
+
+// hasETag reports whether an object has the ETag that a PUT names, if it names one.
+func hasETag(object http.Header, etag string) bool {
+	return etag == "" || web.BareETag(etag) == web.BareETag(object.Get("Etag"))
+}
+
+// superseded returns the response to a PUT that can only succeed with a later timestamp.
+func superseded() *web.Response {
+	resp := web.NewResponse(http.StatusServiceUnavailable)
+	resp.Header.Set(SupersededHeader, "true")
+	return resp
 }
 
 // withoutExpiry returns a copy of h without expiry headers. Versions outlive their link.

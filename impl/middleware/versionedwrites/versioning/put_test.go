@@ -1,11 +1,14 @@
 package versioning_test
 
 import (
+	"crypto/md5"
+	"fmt"
 	"net/http"
 	"slices"
 	"testing"
 	"time"
 
+	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -22,6 +25,18 @@ func TestDeleteMarkerWhoseIDIsTaken(t *testing.T) {
 		got := w.s3("DELETE", "c/o", "", condition...)
 		if got.Status != http.StatusServiceUnavailable || w.read() != "a" || !slices.Equal(w.Data(hidden), []string{"a"}) {
 			t.Errorf("condition %q: status %d, object %q, versions %q", condition, got.Status, w.read(), w.Data(hidden))
+		}
+	}
+}
+
+// CompleteMultipartUpload repeats its write with one timestamp, which another write can have too.
+func TestRepeatableWriteWhoseIDIsTaken(t *testing.T) {
+	for body, want := range map[string]int{"a": http.StatusAccepted, "b": http.StatusServiceUnavailable} {
+		w := newS3Fixture(t)
+		etag := fmt.Sprintf("%x", md5.Sum([]byte(body)))
+		got := w.s3("PUT", "c/o", body, "X-Timestamp", w.play("a")[0], "Etag", etag, swift.BackendRequireQuorum, "true")
+		if superseded := got.Header.Get(versioning.SupersededHeader) != ""; got.Status != want || superseded != (body == "b") || w.history() != "a" {
+			t.Errorf("body %q: status %d, superseded %t, versions %q", body, got.Status, superseded, w.history())
 		}
 	}
 }
