@@ -55,8 +55,8 @@ func (h *completeHandler) completeMultipartUpload() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if at, err := swift.ParseTimestamp(u.header.Get(swift.BackendTimestamp)); err == nil && !at.Time().Before(c.clock.Now()) {
-		// The manifest could be written, but the marker could not be deleted.
+	if at, err := swift.ParseTimestamp(u.header.Get(swift.BackendTimestamp)); err == nil && !at.Time().Before(c.clock.Now()) && !c.isStrong() {
+		// The manifest could be written, but the marker could not be deleted. A strong policy orders the deletion after it.
 		c.client.Meta.Log.Error("cannot complete multipart upload: its start time is ahead of this proxy's clock",
 			"path", c.client.Path, "begun", at.Time())
 		return nil, s3err.ServiceUnavailable.WithReason("mpu_clock_skew")
