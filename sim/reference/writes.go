@@ -498,7 +498,7 @@ func (x *execution) post() Result {
 			if v.Metadata, v.Expires = x.Step, 0; x.ExpiresAfter > 0 {
 				x.setExpiry(v)
 			}
-			if x.Alternate {
+			if x.Alternate && !(x.indefinite && x.maybe()) { // the content type can be a second write
 				v.Type = x.Step
 			}
 			if v.Tags != seen.Tags && x.maybe() { // it carries over the tags that it has read
