@@ -2,12 +2,14 @@ package versioning
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
 
 	"apus/impl/config"
+	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/queue/expiry"
 	"apus/impl/swift"
@@ -73,15 +75,9 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
 		return currentState{}, denial
 	}
-	attempts := []copyTime{objectTime, readTime, writeTime}
-	if !o.s3() {
-		attempts = []copyTime{writeTime}
-	} else if o.strong { // only the proxy can order a write after all earlier ones
-		attempts = []copyTime{objectTime, writeTime}
-	}
-	cur, again, errResp := o.archive(ctx, attempts[0])
-	for i := 1; again; i++ {
-		cur, again, errResp = o.archive(ctx, attempts[i])
+	cur, superseded, errResp := o.archive(ctx, swift.Timestamp{})
+	if superseded { // by an earlier copy or a tombstone, and the object may still be current
+		cur, errResp = o.archiveAgain(ctx, cur.id)
 	}
 	if errResp == nil && cur.plain && o.s3() {
 		errResp = o.confirmNullRow(ctx, cur.id)
@@ -89,25 +85,30 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 	return cur, errResp
 }
 
-// copyTime is the timestamp of an archived copy.
-type copyTime int
-
-const (
-	// objectTime preserves Last-Modified. It loses to an earlier copy or a tombstone, although the object may still be current.
-	objectTime copyTime = iota
-	// readTime still loses to a concurrent deletion of the null version, but cannot replace a locked copy.
-	readTime
-	// writeTime is chosen by the proxy, which accepts a duplicate of a locked copy.
-	writeTime
-)
-
-// archive copies a plain current object to the versions container. again reports that the copy needs a later
-// timestamp; it is never set for writeTime.
-func (o *objectRequest) archive(ctx context.Context, at copyTime) (cur currentState, again bool, errResp *web.Response) {
-	var stamp swift.Timestamp
-	if at == readTime {
-		stamp = o.mover.Now()
+// archiveAgain replaces the copy or tombstone that is stored under id. It chooses the timestamp before it reads
+// the object: a deletion of the null version that the read misses is then later, however slow the copy is.
+func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (currentState, *web.Response) {
+	head := o.head(ctx, id)
+	if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
+		return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
 	}
+	stamp := o.mover.Now()
+	if o.strong {
+		newest, _ := swift.ParseTimestamp(head.Header.Get(quorum.NewestHeader)) // missing if the container is gone
+		var ok bool
+		if stamp, ok = quorum.Stamp(newest, stamp); !ok {
+			return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
+		}
+	} else if isTombstone(head) { // losing to it would lose the null version
+		stamp, _ = quorum.After(o.parseCurrent(head).modified, stamp)
+	}
+	cur, _, errResp := o.archive(ctx, stamp)
+	return cur, errResp
+}
+
+// archive copies a plain current object to the versions container. For S3 a zero stamp means the object's own
+// timestamp, which preserves Last-Modified, and superseded reports that the copy has lost to another write.
+func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur currentState, superseded bool, errResp *web.Response) {
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
 	if current.Status == http.StatusNotFound {
 		current.Discard()
@@ -130,7 +131,7 @@ func (o *objectRequest) archive(ctx context.Context, at copyTime) (cur currentSt
 		current.Abandon()
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
-	if at == objectTime {
+	if o.s3() && stamp.IsZero() {
 		stamp = cur.written
 	}
 	if o.s3() {
@@ -142,11 +143,21 @@ func (o *objectRequest) archive(ctx context.Context, at copyTime) (cur currentSt
 	}
 	objectlock.SetArchivedAs(o.req.Header, o.versionPath(cur.id))
 	stored := o.mover.Store(ctx, o.req, o.version, o.versionPath(cur.id), current, stamp)
-	if at == readTime && stored.Status == http.StatusForbidden {
+	if o.s3() && errors.Is(objectlock.Refusal(stored.Header), objectlock.ErrLocked) {
 		stored.Discard()
-		return cur, true, nil
+		return cur, false, o.checkLockedCopy(ctx, cur.id, current.Header)
 	}
-	return cur, at == objectTime && stored.Status == http.StatusAccepted, o.checkVersionWrite(stored)
+	return cur, o.s3() && stored.Status == http.StatusAccepted, o.checkVersionWrite(stored)
+}
+
+// checkLockedCopy returns 503 unless the locked version id, which cannot be replaced, has the data of the object
+// with header h. The proxy adds the object's lock to that version before it replaces the object.
+func (o *objectRequest) checkLockedCopy(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
+	head := o.head(ctx, id)
+	if head.Discard(); !head.OK() || web.BareETag(head.Header.Get("Etag")) != web.BareETag(h.Get("Etag")) {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return nil
 }
 
 // checkVersionWrite consumes the response to a version write. It returns the error response

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"apus/impl/client/info"
+	"apus/impl/lib/quorum"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/versionedwrites/archivetest"
 	"apus/impl/swift"
@@ -25,6 +26,7 @@ type s3Fixture struct {
 	*fixture
 	clock  *filtertest.Clock
 	stamps map[string]swift.Timestamp // of objects and tombstones, by path
+	strong bool                       // reads report the timestamp that a write must exceed
 	// intercept sees each request for an object or a listing. It may respond instead, or call serve.
 	intercept func(req *web.Request, serve func() *web.Response) *web.Response
 }
@@ -55,6 +57,9 @@ func (w *s3Fixture) serve(ctx context.Context, req *web.Request) *web.Response {
 		resp := w.Store.Serve(ctx, req)
 		if known {
 			resp.Header.Set("X-Backend-Timestamp", have.Internal())
+		}
+		if known && w.strong {
+			resp.Header.Set(quorum.NewestHeader, have.Internal())
 		}
 		return resp
 	}

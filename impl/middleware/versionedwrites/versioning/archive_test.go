@@ -1,0 +1,111 @@
+package versioning_test
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+
+	"apus/impl/client/info"
+	"apus/impl/lib/quorum"
+	"apus/impl/policy"
+	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
+	"apus/impl/web"
+)
+
+// inBothModels runs a test in an eventually and in a strongly consistent policy. The object is the null
+// version "a", and a failed PUT has archived it at the path copied.
+func inBothModels(t *testing.T, test func(w *s3Fixture, copied string)) {
+	for _, model := range []string{"eventual", "strong"} {
+		t.Run(model, func(t *testing.T) {
+			w := newS3Fixture(t)
+			p := *policy.Default().Default()
+			p.Strong = model == "strong"
+			policies, err := policy.NewSet([]policy.Policy{p})
+			if err != nil {
+				t.Fatal(err)
+			}
+			next := w.h
+			w.h = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+				info.Begin(req, &info.Common{Policies: policies})
+				return next.Serve(ctx, req)
+			})
+			w.strong = p.Strong
+			w.play("off a on")
+			w.s3("PUT", "c/o", "failed", "Etag", swift.EmptyMD5)
+			test(w, hidden+"/"+w.Names(hidden)[0])
+		})
+	}
+}
+
+// replacesCopy reports whether req is a PUT that would replace the existing copy.
+func (w *s3Fixture) replacesCopy(req *web.Request, copied string) bool {
+	at, err := swift.ParseTimestamp(req.Header.Get("X-Timestamp"))
+	_, exists := w.Object(copied)
+	return exists && req.Method == http.MethodPut && strings.HasSuffix(req.Path, copied) && (err != nil || at.After(w.stamps["/a/"+copied]))
+}
+
+func lockRefusal() *web.Response {
+	resp := web.NewResponse(http.StatusForbidden)
+	objectlock.SetRefusal(resp.Header, objectlock.ErrLocked)
+	return resp
+}
+
+func TestSlowSecondCopyLosesToDeletionOfNullVersion(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, copied string) {
+		w.before(func(req *web.Request) bool { return w.replacesCopy(req, copied) }, func() { w.s3("DELETE", "c/o?version-id=null", "") })
+		if w.play("b"); w.history() != "b" {
+			w.t.Errorf("versions %q", w.history())
+		}
+	})
+}
+
+// The proxy refuses to replace the locked copy. A deletion that bypasses the lock precedes any further attempt.
+func TestLockedCopyIsNotWrittenAgain(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, copied string) {
+		refused := false
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			if w.replacesCopy(req, copied) {
+				if !refused && req.Header.Get("X-Timestamp") != "" {
+					refused = true
+					return lockRefusal()
+				}
+				w.intercept = nil
+				w.s3("DELETE", "c/o?version-id=null", "")
+			}
+			return serve()
+		}
+		w.play("b")
+		if got := w.history(); w.intercept == nil || got != "b a" {
+			w.t.Errorf("deleted %v, versions %q", w.intercept == nil, got)
+		}
+	})
+}
+
+func TestLockedVersionWithOtherDataIsNoCopy(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, copied string) {
+		other, _ := w.Object(copied)
+		other.Header.Set("Etag", swift.EmptyMD5)
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			if w.replacesCopy(req, copied) {
+				return lockRefusal()
+			}
+			return serve()
+		}
+		if got := w.s3("PUT", "c/o", "b").Status; got != http.StatusServiceUnavailable || w.read() != "a" {
+			w.t.Errorf("status %d, the object is %q", got, w.read())
+		}
+	})
+}
+
+// A proxy whose clock is ahead has deleted only the copy, through the Swift API.
+func TestNullVersionIsArchivedOverTombstoneFromFastClock(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, copied string) {
+		ahead := swift.TimestampOf(w.clock.Now().Add(quorum.MaxLead / 2)).Internal()
+		w.do(204, "DELETE", copied, "", "X-Timestamp", ahead, swift.BackendAllowReservedNames, "true")
+		if w.play("b"); w.history() != "b a" {
+			w.t.Errorf("versions %q", w.history())
+		}
+	})
+}
