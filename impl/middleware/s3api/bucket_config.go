@@ -8,6 +8,7 @@ import (
 	"apus/impl/middleware/s3api/lock"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -105,12 +106,19 @@ func (b *bucketConfig) lockRule() (rule lock.Rule, ok bool, err error) {
 
 // noteMutableMeta calls markMutableMeta if r sets mutable metadata on an object.
 func (b *bucketConfig) noteMutableMeta(r *web.Request) error {
-	for name, v := range r.Header {
+	if !hasMutableMeta(r.Header) {
+		return nil
+	}
+	return b.markMutableMeta()
+}
+
+func hasMutableMeta(h http.Header) bool {
+	for name, v := range h {
 		if strings.HasPrefix(name, mutableMeta) && len(v) > 0 && v[0] != "" {
-			return b.markMutableMeta()
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
 // markMutableMeta must precede the write, which can take effect although it fails.
@@ -120,8 +128,13 @@ func (b *bucketConfig) markMutableMeta() error {
 	if err != nil || have.Sysmeta[mutableMetaKey] != "" {
 		return err
 	}
-	r := c.client.PreAuthorized(http.MethodPost, "", source)
-	r.SetSwift("v1", swiftPath(c.request(http.MethodPost, c.bucket, "")))
+	return c.doDiscard(mutableMetaRequest(c.client, swift.Path{Account: c.account(), Container: c.bucket}))
+}
+
+// mutableMetaRequest returns the sub-request of client that sets mutableMetaSysmeta.
+func mutableMetaRequest(client *web.Request, bucket swift.Path) *web.Request {
+	r := client.PreAuthorized(http.MethodPost, "", source)
+	r.SetSwift("v1", bucket)
 	r.Header.Set(mutableMetaSysmeta, "yes")
-	return c.doDiscard(r)
+	return r
 }

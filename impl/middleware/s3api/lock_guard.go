@@ -31,7 +31,7 @@ type lockGuard struct {
 	path swift.Path
 }
 
-// protectLocked rejects a Swift API request that would change a bucket with object lock. As
+// protectLocked rejects a Swift API request that would change a bucket with object lock. As part of
 // the request's Bar hook it runs only after the auth filter has allowed the request, and
 // also for the sub-requests of filters such as copy, bulk and slo.
 func (f *filter) protectLocked(ctx context.Context, req *web.Request) *web.Response {

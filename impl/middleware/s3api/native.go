@@ -43,3 +43,23 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 	}
 	return f.next.Serve(ctx, req)
 }
+
+// admitNative is the Bar hook of a Swift API request. It marks the bucket into which a copy brings tags: only
+// the PUT that the copy filter sends shows them, and the hook runs when that PUT has been authorized.
+func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Response {
+	if denial := f.protectLocked(ctx, req); denial != nil {
+		return denial
+	}
+	_, path, _ := req.Swift()
+	if req.Method != http.MethodPut || !path.IsObject() || !hasMutableMeta(req.Header) {
+		return nil
+	}
+	if have := info.Container(ctx, f.next, req, path.Account, path.Container); !have.OK() || have.Sysmeta[mutableMetaKey] != "" {
+		return nil
+	}
+	resp := f.next.Serve(ctx, mutableMetaRequest(req, path.Parent()))
+	if resp.Discard(); !resp.OK() {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return nil
+}

@@ -16,7 +16,7 @@ import (
 
 // guardPolicies installs the Veto, Bar and Review hooks on a Swift API request.
 func (f *filter) guardPolicies(req *web.Request) {
-	req.Veto, req.Bar, req.Review = f.deniedByPolicy, f.protectLocked, f.reviewNative
+	req.Veto, req.Bar, req.Review = f.deniedByPolicy, f.admitNative, f.reviewNative
 	if req.Authorize != nil { // set by tempurl
 		req.Decide(req.Authorize)
 	}

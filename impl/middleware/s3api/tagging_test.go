@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
@@ -178,4 +179,31 @@ func TestNativePostKeepsTagsOfMultipartUpload(t *testing.T) {
 		t.Fatalf("POST: %d, want 202", got.Status)
 	}
 	w.wantTags("/bucket/o", "a=1")
+}
+
+func TestNativePostKeepsTagsOfNativeCopy(t *testing.T) {
+	for _, versioned := range []bool{false, true} {
+		t.Run(fmt.Sprint("versioned=", versioned), func(t *testing.T) {
+			w := newWorld(t, "", "bucket", "other")
+			if versioned {
+				w.ok("PUT", "/other?versioning", enabled)
+			}
+			w.ok("PUT", "/bucket/o", "x", "X-Amz-Tagging", "a=1")
+			w.ok("PUT", "/bucket/untagged", "x")
+			native := func(want int, method, path string, header ...string) {
+				t.Helper()
+				if got := filtertest.Do(w.h, filtertest.Request(method, "/v1/a/"+path, header...)); got.Status != want {
+					t.Fatalf("%s %s: %d, want %d", method, path, got.Status, want)
+				}
+			}
+			native(201, "COPY", "bucket/untagged", "Destination", "other/o")
+			if w.Container("other").Get(mutableMetaSysmeta) != "" {
+				t.Error("a copy without tags has marked the bucket")
+			}
+			native(201, "COPY", "bucket/o", "Destination", "other/o")
+			w.wantTags("/other/o", "a=1")
+			native(202, "POST", "other/o", "X-Object-Meta-N", "new")
+			w.wantTags("/other/o", "a=1")
+		})
+	}
 }
