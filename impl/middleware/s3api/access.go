@@ -191,13 +191,13 @@ func (a *authorizer) authorizeByPolicy(op operation) error {
 			return err // a policy must not lock out the owner
 		}
 	}
-	all, err := a.policyAllowsAll(resourceRef{c.bucket, c.key, c.query.Get("versionId")}, a.requiredActions(op.action))
+	all, err := a.policyAllowsAll(c.object(), a.requiredActions(op.action))
 	if err != nil {
 		return err
 	}
 	if all {
 		if isRead(c.client.Method) && c.key != "" {
-			a.checkRead = a.deferReadGrant(resourceRef{c.bucket, c.key, c.query.Get("versionId")})
+			a.checkRead = a.deferReadGrant(c.object())
 		}
 		c.trusted = true
 		return nil
@@ -238,6 +238,7 @@ func (a *authorizer) policyAllowsAll(target resourceRef, list []requiredAction) 
 func (a *authorizer) decide(rules *policy.Policy, target resourceRef, action string) (policy.Decision, error) {
 	c := a.call
 	q := &conditionContext{call: c, formTags: a.formTags, target: target, action: action}
+	q.remembersTags = c.client.Method != http.MethodPost && (target.key == c.key || target == a.copySource)
 	d, err := rules.Decide(&policy.Request{
 		Action: action, Bucket: target.bucket, Key: target.key, Principal: c.requester().principal(), Value: q.value, Steps: a.steps,
 	})

@@ -67,7 +67,7 @@ func (h *objectHandler) readAttributes(wanted map[string]bool, query url.Values,
 	if newest {
 		r.Header.Set("X-Newest", "true")
 	}
-	resp, err := c.do(r)
+	resp, err := c.readAuthorized(c.object(), r)
 	if err != nil {
 		return nil, err
 	}

@@ -45,8 +45,8 @@ type call struct {
 	// readsTags is set while the call reads an object's tags for a policy condition. Authorizing
 	// its sub-requests must not evaluate the policy again.
 	readsTags bool
-	// authorizedBy holds, by name, the stored grants or tags on which the right to read the object depends.
-	authorizedBy map[string]string
+	// authorizedBy lets the operation verify that it reads the object for which it was authorized.
+	authorizedBy *authorizedBy
 }
 
 // subrequestAuthorizer confines the sub-requests of a trusted call to what the client was allowed.

@@ -71,6 +71,9 @@ func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
 	}
 	path := swiftPath(r)
 	resp := c.next.Serve(c.ctx, r)
+	if err := c.checkResponse(resourceRef{o.bucket, o.key, o.query.Get("version-id")}, resp); err != nil {
+		return nil, err
+	}
 	// The caller reports an unsatisfiable range, with the size of the source.
 	if !resp.OK() && resp.Status != http.StatusRequestedRangeNotSatisfiable {
 		return nil, sourceError(cp.auth.maskMissingKey(c.translateError(r, path, resp), o.bucket, o.key))
@@ -128,16 +131,6 @@ func (cp *copier) writeCopy(r *web.Request, o *sourceObject, algorithm string) (
 		resp.Header.Set("X-Copied-From-Version-Id", id)
 	}
 	return resp, cmp.Or(sum, checksumOf(data)), nil
-}
-
-// setCopyFrom turns r into a request for the copy filter.
-func (o *sourceObject) setCopyFrom(r *web.Request) {
-	r.Header.Set("X-Copy-From", swift.QuotePath(o.bucket+"/"+o.key))
-	r.Header.Set("Content-Length", "0")
-	r.SetQuery(o.query)
-	if o.large {
-		clearUploadSysmeta(r.Header)
-	}
 }
 
 // clearUploadSysmeta keeps a copy, which is a plain object, from inheriting the

@@ -51,7 +51,7 @@ func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List,
 	if key == "" || !isRead(c.client.Method) { // the read of an object may be stale, grants included
 		info.RequireMajority(r)
 	}
-	resp, err := c.do(r)
+	resp, err := c.readAuthorized(resourceRef{bucket, key, query.Get("version-id")}, r)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,6 @@ func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List,
 		if ownership == bucketOwnerEnforced {
 			return s.grantsOf(bucket, "", nil)
 		}
-		c.dependOn(bucket, key, objectGrants, h)
 		return c.requester().storedGrants(h.Get(objectGrants), h.Get(oldSysmeta+"Acl"))
 	}
 	return c.requester().storedGrants(h.Get(containerGrants), h.Get(oldGrants))

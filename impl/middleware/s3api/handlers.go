@@ -12,7 +12,8 @@ import (
 // handlers holds everything that serves one call, in a single allocation. Only the entry points
 // of the filter and the operation table use it: each component sees just its own dependencies.
 type handlers struct {
-	call *call
+	call         *call
+	authorizedBy authorizedBy
 
 	// Logic that several groups of operations share.
 	config    bucketConfig
@@ -88,7 +89,7 @@ func newHandlers(c *call) *handlers {
 		call: c, acls: &h.acls, locks: &h.lockHandler,
 		ownership: &h.ownershipHandler, uploads: &h.uploads,
 	}
-	c.subrequests = &h.auth
+	c.subrequests, c.authorizedBy = &h.auth, &h.authorizedBy
 	return h
 }
 

@@ -62,7 +62,7 @@ func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(
 	head := c.request(http.MethodHead, c.bucket, c.key)
 	head.SetQuery(query)
 	info.RequireMajority(head)
-	resp, err := c.do(head)
+	resp, err := c.readAuthorized(c.object(), head)
 	if err != nil {
 		return "", err
 	}

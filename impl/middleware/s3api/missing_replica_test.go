@@ -54,15 +54,12 @@ func TestManifestOfDeletedObjectOnStaleReplicaIsNotBroken(t *testing.T) {
 	}
 }
 
-func TestRepeatedReadServesNoObjectThatPolicyHasNotChecked(t *testing.T) {
-	for hasPolicy, want := range map[bool]int{false: http.StatusOK, true: http.StatusServiceUnavailable} {
-		t.Run(fmt.Sprint("policy=", hasPolicy), func(t *testing.T) {
+func TestRepeatedReadServesOnlyObjectThatPolicyHasChecked(t *testing.T) {
+	for overwritten, want := range map[bool]int{false: http.StatusOK, true: http.StatusServiceUnavailable} {
+		t.Run(fmt.Sprint("overwritten=", overwritten), func(t *testing.T) {
 			w := newWorld(t, "", "bucket")
 			w.upload("/bucket/key", nil, "part")
-			if hasPolicy {
-				w.ok("PUT", "/bucket?policy", `{"Version": "2012-10-17", "Statement": [
-					{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::bucket/other"}]}`)
-			}
+			w.putPolicy(rule("Deny", "GetObject", condition(`"StringEquals":{"s3:ExistingObjectTag/secret":"yes"}`)))
 			missed := false
 			w.Fail = func(r *web.Request) int {
 				if _, p, _ := r.Swift(); p.IsObject() && p.Container == "bucket+segments" && !missed {
@@ -71,26 +68,15 @@ func TestRepeatedReadServesNoObjectThatPolicyHasNotChecked(t *testing.T) {
 				}
 				return 0
 			}
+			w.before = func(r *web.Request) {
+				if overwritten && missed && swiftPath(r).Object == "key" {
+					w.before = nil
+					w.ok("PUT", "/bucket/key", "secret", tagHeader, "secret=yes")
+				}
+			}
 			if got := w.s3("GET", "/bucket/key", "").Status; got != want {
 				t.Errorf("status %d, want %d", got, want)
 			}
 		})
-	}
-}
-
-func TestObjectThatIsReplacedAfterItsTagsWereCheckedIsNotServed(t *testing.T) {
-	w := newWorld(t, "", "bucket")
-	w.ok("PUT", "/bucket/key", "public")
-	w.ok("PUT", "/bucket?policy", `{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
-		"Resource": "arn:aws:s3:::bucket/*", "Condition": {"StringEquals": {"s3:ExistingObjectTag/secret": "yes"}}}]}`)
-	w.ok("GET", "/bucket/key", "")
-	w.before = func(r *web.Request) {
-		if _, p, _ := r.Swift(); p.IsObject() && r.Method == http.MethodGet {
-			w.before = nil
-			w.ok("PUT", "/bucket/key", "secret", "X-Amz-Tagging", "secret=yes")
-		}
-	}
-	if got := w.s3("GET", "/bucket/key", ""); got.Status != http.StatusServiceUnavailable {
-		t.Errorf("%d %q", got.Status, got.Body)
 	}
 }

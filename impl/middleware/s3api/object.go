@@ -38,17 +38,11 @@ func (h *objectHandler) getObject() (*web.Response, error) {
 		return nil, err
 	}
 	resp, err := h.read(part, false)
-	if hasErrorCode(err, s3err.BrokenUpload) {
-		resp, err = h.readAgain(part)
+	if hasErrorCode(err, s3err.BrokenUpload) { // the manifest may come from a replica that has missed its deletion
+		resp, err = h.read(part, true)
 	}
 	if err != nil {
 		return nil, err
-	}
-	for name, value := range c.authorizedBy {
-		if resp.OK() && joinHeaderChunks(resp.Header, name) != value { // it has been replaced, or one of the replicas is stale
-			resp.Abandon()
-			return nil, s3err.ServiceUnavailable.New()
-		}
 	}
 	reportEncryption(resp, c.isEncrypted(resp))
 	if resp.Status == http.StatusOK {
@@ -92,34 +86,7 @@ func (h *objectHandler) read(part int64, fromMajority bool) (*web.Response, erro
 	if fromMajority {
 		info.RequireMajority(r)
 	}
-	return c.do(r)
-}
-
-// readAgain asks a majority after a read has missed parts, because the manifest may have come from a replica that has
-// missed its deletion. Grants and policies have authorized that object, so they must not give access to a newer one.
-func (h *objectHandler) readAgain(part int64) (*web.Response, error) {
-	resp, err := h.read(part, true)
-	if hasErrorCode(err, s3err.NoSuchKey) || hasErrorCode(err, s3err.NoSuchVersion) || hasErrorCode(err, s3err.BrokenUpload) {
-		return nil, err
-	}
-	if rules, unknown := h.config.policyOf(h.call.bucket); unknown == nil && rules == nil && !h.call.trusted {
-		return resp, err
-	}
-	if err == nil {
-		resp.Abandon()
-	}
-	return nil, s3err.ServiceUnavailable.New()
-}
-
-// dependOn records that a GET or HEAD is authorized by a header of the object, as another sub-request has read it.
-func (c *call) dependOn(bucket, key, name string, object http.Header) {
-	if !isRead(c.client.Method) || bucket != c.bucket || key != c.key {
-		return
-	}
-	if c.authorizedBy == nil {
-		c.authorizedBy = map[string]string{}
-	}
-	c.authorizedBy[name] = joinHeaderChunks(object, name)
+	return c.readAuthorized(c.object(), r)
 }
 
 // useS3Etag makes the conditions of r refer to the ETag that S3 clients see.

@@ -7,8 +7,10 @@ import (
 	"net/url"
 	"slices"
 
+	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/config"
+	"apus/impl/middleware/copy"
 	"apus/impl/middleware/s3api/grants"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
@@ -34,20 +36,21 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 		return err
 	}
 	header := head.Header
+	if err := c.checkAuthorized(c.object(), header); err != nil {
+		return err
+	}
 	id, noID := swift.ParseTimestamp(versionOf(header))
-	var r *web.Request
+	r := c.request(http.MethodPut, c.bucket, c.key)
+	r.Header.Set(objectGrants, list.Encode())
 	if noID == nil && !config.Truth(header.Get(largeObject)) && header.Get("X-Object-Manifest") == "" {
-		r = h.copyVersionRequest(bucket.VersionsContainer(), id, header)
+		err = h.copyVersion(r, bucket.VersionsContainer(), id, header)
 	} else {
 		if err := h.checkSelfCopy(header, noID == nil || config.Truth(bucket.Sysmeta["versions-enabled"]), old, list); err != nil {
 			return err
 		}
-		if r, err = h.copyCurrentRequest(head, bucket.VersionsContainer() != ""); err != nil {
-			return err
-		}
+		err = h.copyCurrent(r, header, bucket.VersionsContainer() != "")
 	}
-	r.Header.Set(objectGrants, list.Encode())
-	if err := c.doDiscard(r); !hasErrorCode(err, s3err.NoSuchKey) && !hasErrorCode(err, s3err.NoSuchBucket) {
+	if !hasErrorCode(err, s3err.NoSuchKey) && !hasErrorCode(err, s3err.NoSuchBucket) {
 		return err
 	}
 	// The source of the copy has been deleted. If another version has taken its place, the client must
@@ -64,16 +67,16 @@ func justAfterData(h http.Header) string {
 	return swift.NewTimestamp(metaupdate.DataTimestamp(h).Ticks()+1, rand.Uint64N(1<<16)).Internal()
 }
 
-// copyVersionRequest returns the request that copies a version onto itself.
-func (h *aclHandler) copyVersionRequest(versionsContainer string, id swift.Timestamp, header http.Header) *web.Request {
-	c := h.call
-	r := c.request(http.MethodPut, c.bucket, c.key)
+// copyVersion copies a version onto itself with the PUT request r.
+func (h *aclHandler) copyVersion(r *web.Request, versionsContainer string, id swift.Timestamp, header http.Header) error {
 	at := versioning.Stored(swiftPath(r), versionsContainer, id)
 	r.SetSwift("v1", at)
-	(&sourceObject{bucket: at.Container, key: at.Object, query: url.Values{"symlink": {"get"}}}).setCopyFrom(r)
+	r.SetQuery(url.Values{"symlink": {"get"}})
+	r.Header.Set("X-Copy-From", swift.QuotePath(at.Container+"/"+at.Object))
+	r.Header.Set("Content-Length", "0")
 	r.Header.Set(swift.BackendAllowReservedNames, "true")
 	r.Header.Set("X-Timestamp", justAfterData(header))
-	return r
+	return h.call.doDiscard(r)
 }
 
 // checkSelfCopy rejects an ACL change that a copy under the object's name cannot achieve.
@@ -98,28 +101,37 @@ func (h *aclHandler) checkSelfCopy(header http.Header, keepsSource bool, old, li
 	return nil
 }
 
-// copyCurrentRequest returns the request that copies the current object, whose header is
-// given, onto its own name. A multipart object keeps its parts, unless the bucket has
-// versions.
-func (h *aclHandler) copyCurrentRequest(head *web.Response, versions bool) (*web.Request, error) {
+// copyCurrent copies the current object, whose header is given, onto its own name with the PUT request r.
+// A multipart object keeps its parts, unless the bucket has versions. The copy filter cannot read the
+// source, because it would give the new grants to an object that has overwritten it.
+func (h *aclHandler) copyCurrent(r *web.Request, header http.Header, versions bool) error {
 	c := h.call
-	header := head.Header
-	r := c.request(http.MethodPut, c.bucket, c.key)
-	o := &sourceObject{bucket: c.bucket, key: c.key, header: header, size: head.ContentLength, large: versions && config.Truth(header.Get(largeObject))}
-	if o.large { // read the version whose checksum is carried over
-		o.query = url.Values{"version-id": {versionOf(header)}}
+	get := c.request(http.MethodGet, c.bucket, c.key)
+	info.RequireMajority(get)
+	joinsParts := versions && config.Truth(header.Get(largeObject))
+	if joinsParts {
+		get.SetQuery(url.Values{"version-id": {versionOf(header)}})
+	} else {
+		get.SetQuery(url.Values{"multipart-manifest": {"get"}, "format": {"raw"}})
+		r.SetQuery(url.Values{"multipart-manifest": {"get"}})
+	}
+	src, err := c.readAuthorized(c.object(), get)
+	if err != nil {
+		return err
+	}
+	o := &sourceObject{resp: src, header: src.Header, size: src.ContentLength}
+	defer o.close()
+	if o.size < 0 || o.size > c.limits.MaxFileSize {
+		return s3err.EntityTooLarge.New()
+	}
+	if joinsParts {
+		clearUploadSysmeta(r.Header)
+		o.inheritChecksum(r, o.checksumAlgorithm(), o.size)
+	} else if etag := cmp.Or(o.header.Get(etagSysmeta), o.header.Get(oldEtagSysmeta)); etag != "" {
+		r.Header.Set(listingOverride, "; s3_etag="+etag)
 	}
 	if !versions { // lose to an overwrite that was acknowledged since the HEAD
 		r.Header.Set("X-Timestamp", justAfterData(header))
 	}
-	o.setCopyFrom(r)
-	if o.large {
-		o.inheritChecksum(r, o.checksumAlgorithm(), o.size)
-		return r, nil
-	}
-	r.SetQuery(url.Values{"multipart-manifest": {"get"}})
-	if etag := cmp.Or(header.Get(etagSysmeta), header.Get(oldEtagSysmeta)); etag != "" {
-		r.Header.Set(listingOverride, "; s3_etag="+etag)
-	}
-	return r, nil
+	return c.doDiscard(copy.Put(r, src))
 }

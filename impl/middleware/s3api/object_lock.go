@@ -175,7 +175,7 @@ func (h *lockHandler) lockState() (http.Header, error) {
 	r := c.request(http.MethodHead, c.bucket, c.key)
 	r.SetQuery(query)
 	info.RequireMajority(r)
-	resp, err := c.do(r)
+	resp, err := c.readAuthorized(c.object(), r)
 	if err != nil {
 		return nil, err
 	}
@@ -281,7 +281,7 @@ func (h *lockHandler) changeLock(name, value string) (*web.Response, error) {
 			return s3err.NotImplemented.WithMessage("The parts of this object were stored before the bucket had object lock, and can be deleted. Copy it first.")
 		}
 		post.Set(name, value)
-		return h.auth.bypassGovernance(post, resourceRef{c.bucket, c.key, c.query.Get("versionId")})
+		return h.auth.bypassGovernance(post, c.object())
 	})
 	if err != nil {
 		return nil, err

@@ -25,6 +25,8 @@ type conditionContext struct {
 	target   resourceRef
 	action   string
 	tags     map[string]string // the object's existing tags; nil until loaded
+	// remembersTags is set if the operation may read the target: not for segments, or the keys of DeleteObjects.
+	remembersTags bool
 	// A policy can have hundreds of conditions on one body, which is parsed only once.
 	known map[string][]string // values by condition key
 	sent  *tags.List
@@ -182,18 +184,17 @@ func (q *conditionContext) existingTag(name string) ([]string, error) {
 		if q.target.version != "" {
 			query.Set("version-id", q.target.version)
 		}
-		q.tags = map[string]string{}
-		head, err := own.headVersion(q.target.key, query)
-		if hasErrorCode(err, s3err.NoSuchKey) {
-			q.call.dependOn(q.target.bucket, q.target.key, objectTags, nil)
-			return nil, nil
-		}
-		if err != nil {
-			q.tags = nil
+		stored := ""
+		if head, err := own.headVersion(q.target.key, query); err == nil {
+			stored = joinHeaderChunks(head.Header, objectTags)
+		} else if !hasErrorCode(err, s3err.NoSuchKey) {
 			return nil, err
 		}
-		q.call.dependOn(q.target.bucket, q.target.key, objectTags, head.Header)
-		for _, t := range tags.Decode(joinHeaderChunks(head.Header, objectTags)) {
+		if err := q.call.authorizedBy.compare(objectField{q.target, objectTags}, stored, q.remembersTags); err != nil {
+			return nil, err
+		}
+		q.tags = map[string]string{}
+		for _, t := range tags.Decode(stored) {
 			q.tags[t.Key] = t.Value
 		}
 	}

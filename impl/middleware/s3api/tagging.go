@@ -44,7 +44,7 @@ func (h *taggingHandler) getTagging() (*web.Response, error) {
 		r.SetQuery(query)
 		name = objectTags
 	}
-	resp, err := c.do(r)
+	resp, err := c.readAuthorized(c.object(), r)
 	if err != nil {
 		return nil, err
 	}

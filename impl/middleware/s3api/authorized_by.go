@@ -1,0 +1,82 @@
+package s3api
+
+import (
+	"cmp"
+	"net/http"
+	"sync"
+
+	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/web"
+)
+
+// One sub-request reads the grants or tags that authorize an operation, and another reads the object for the
+// operation. The second finds another object after an overwrite, or if one of them reaches a stale replica.
+
+// authorizedBy holds the grants and tags of objects as a request first read them. The copies of a call share it.
+type authorizedBy struct {
+	mu     sync.Mutex // segments are authorized while the response is sent
+	values map[objectField]string
+}
+
+// objectField identifies the grants or the tags of an object or version.
+type objectField struct {
+	object resourceRef
+	name   string
+}
+
+// compare returns ServiceUnavailable if the field had another value earlier. With remember, it stores the first value.
+func (a *authorizedBy) compare(field objectField, value string, remember bool) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch first, ok := a.values[field]; {
+	case ok && first != value:
+		return s3err.ServiceUnavailable.WithReason("overwritten")
+	case !ok && remember:
+		if a.values == nil {
+			a.values = map[objectField]string{}
+		}
+		a.values[field] = value
+	}
+	return nil
+}
+
+// object returns the object or version that the request addresses.
+func (c *call) object() resourceRef { return resourceRef{c.bucket, c.key, c.query.Get("versionId")} }
+
+// checkAuthorized returns an error unless h has the grants and tags by which access to object is decided.
+// Every read remembers the grants, because deferReadGrant can check them after the object has been read.
+func (c *call) checkAuthorized(object resourceRef, h http.Header) error {
+	if object.key == "" {
+		return nil
+	}
+	return cmp.Or(
+		c.authorizedBy.compare(objectField{object, objectGrants}, cmp.Or(h.Get(objectGrants), h.Get(oldSysmeta+"Acl")), c.s3ACL),
+		c.authorizedBy.compare(objectField{object, objectTags}, joinHeaderChunks(h, objectTags), false),
+	)
+}
+
+// checkResponse applies checkAuthorized to a response that describes the object, as a 304, 412 or 416 can.
+// It finishes the response if it returns an error.
+func (c *call) checkResponse(object resourceRef, resp *web.Response) error {
+	if !resp.OK() && (resp.Status == http.StatusNotFound || resp.Header.Get("X-Timestamp") == "") {
+		return nil
+	}
+	err := c.checkAuthorized(object, resp.Header)
+	if err != nil {
+		resp.Abandon()
+	}
+	return err
+}
+
+// readAuthorized is like do for a GET or HEAD of object, and applies checkResponse.
+func (c *call) readAuthorized(object resourceRef, r *web.Request) (*web.Response, error) {
+	path := swiftPath(r)
+	resp := c.next.Serve(c.ctx, r)
+	if err := c.checkResponse(object, resp); err != nil {
+		return nil, err
+	}
+	if !succeeded(r.Method, path, resp.Status) {
+		return nil, c.translateError(r, path, resp)
+	}
+	return resp, nil
+}
