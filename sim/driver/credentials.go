@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
@@ -21,9 +20,13 @@ func (c *call) authenticate(req *http.Request, r *request) (body string) {
 		c.signURL(req, req.Method, req.URL.Path, time.Hour)
 	case c.op.User == reference.Forger && c.op.Swift:
 		c.forgeSwift(req)
+	case c.op.User == reference.Forger && c.usesBrowserUpload(r):
+		return c.postObject(req, r, users[reference.Owner])
 	case c.op.User == reference.Forger:
 		return c.forgeS3(req, r)
 	case user == nil:
+	case c.usesBrowserUpload(r):
+		return c.postObject(req, r, user)
 	case c.op.Swift:
 		if token := c.tokens[c.op.User]; token != "" {
 			req.Header.Set("X-Auth-Token", token)
@@ -104,7 +107,6 @@ const tokenLife = 24*time.Hour + time.Minute
 // signURL makes req a TempURL with the signature for a method and a path.
 func (c *call) signURL(req *http.Request, method, path string, valid time.Duration) {
 	expires := c.Now().Add(valid).Unix()
-	mac := hmac.New(sha256.New, []byte(tempURLKey))
-	fmt.Fprintf(mac, "%s\n%d\n%s", method, expires, path)
-	req.URL.RawQuery = strings.TrimPrefix(fmt.Sprintf("%s&temp_url_sig=%x&temp_url_expires=%d", req.URL.RawQuery, mac.Sum(nil), expires), "&")
+	signature := mac(sha256.New, []byte(tempURLKey), fmt.Sprintf("%s\n%d\n%s", method, expires, path))
+	req.URL.RawQuery = strings.TrimPrefix(fmt.Sprintf("%s&temp_url_sig=%x&temp_url_expires=%d", req.URL.RawQuery, signature, expires), "&")
 }
