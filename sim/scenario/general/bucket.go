@@ -39,8 +39,11 @@ type bucket struct {
 }
 
 // addBucket adds a bucket whose features and script come from the named random stream.
-func (r *run) addBucket(stream string) *bucket {
-	rng, cfg, features := r.world.Stream(stream), r.model, r.features
+func (r *run) addBucket(stream string) *bucket { return r.addBucketWith(stream, r.features) }
+
+// addBucketWith is like addBucket, but draws the features only if they are nil.
+func (r *run) addBucketWith(stream string, features []*feature) *bucket {
+	rng, cfg := r.world.Stream(stream), r.model
 	policy := pick(rng, pick(rng, r.policies...), r.policies[len(r.policies)-1], pick(rng, r.policies...))
 	if r.onlyCoded {
 		policy = r.policies[1]

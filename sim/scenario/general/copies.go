@@ -67,7 +67,7 @@ func (r *run) reclaimable(c copies) bool {
 	if err != nil {
 		return r.skipped > harness.HealReclaimAge
 	}
-	return c.tombstone && r.endpoint.Now().Sub(at.Time()) > harness.HealReclaimAge
+	return c.tombstone && r.endpoint.Now().Sub(at.DeletedAt().Time()) > harness.HealReclaimAge
 }
 
 // neverCreated reports whether a database is that of a bucket whose creation has never succeeded. It may

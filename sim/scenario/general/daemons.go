@@ -212,6 +212,7 @@ func (r *run) collectGarbage(ctx context.Context) error {
 		r.noteNoise()
 	}
 	collect()
+	r.checkAcknowledged(ctx)
 	if err := r.converge(ctx); err != nil {
 		return err
 	}

@@ -1,0 +1,97 @@
+package general
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+
+	"apus/faults/plan"
+	"apus/impl/daemon"
+	"apus/sim/reference"
+)
+
+// rotOneNode flips a byte in each data file of one node, in a cluster that has converged. No client may receive
+// such a byte unnoticed, and the auditor must find the files that the clients have not.
+func (r *run) rotOneNode(ctx context.Context) error {
+	rng := r.world.Stream("rot")
+	node := rng.IntN(len(r.cluster.Nodes()))
+	if !r.world.Part(fmt.Sprintf("at the end, a byte flips in each data file of node%d", node+1)) {
+		return nil
+	}
+	b := r.addRotBucket(ctx, rng)
+	r.replicas.suspend()()
+	r.outages.add(&period{outage: outage{Event: plan.Event{Kind: "disk-rot"}, to: -1}, health: reference.Impaired})
+	r.countFault("disk-rot")
+	r.note("a byte flips in each data file of node%d", node+1)
+	corrupt, err := r.flipBytes(rng, node)
+	if err != nil {
+		return err
+	}
+	audit := func() { r.pass(ctx, node, sweep{kind: daemon.ObjectAuditor}) }
+	var meanwhile func()
+	if rng.IntN(3) == 0 {
+		meanwhile = func() {
+			audit()
+			for _, kind := range r.objectRepairers() {
+				r.sweep(ctx, sweep{kind: kind})
+			}
+		}
+	}
+	b.checker.Emptied()
+	if b.readCorrupt(ctx, meanwhile); meanwhile != nil { // the files may have been replaced
+		return nil
+	}
+	audit()
+	r.report.Checks++
+	for _, name := range corrupt {
+		if _, err := r.cluster.Inspect(node).Stat(name); err == nil && !r.failed() {
+			r.violate("healed objects/damaged", name, "the object-auditor on node%d has not quarantined %s, in which a byte has flipped", node+1, name)
+		}
+	}
+	return nil
+}
+
+// addRotBucket adds a bucket with objects of one block and of several.
+func (r *run) addRotBucket(ctx context.Context, rng *rand.Rand) *bucket {
+	b := r.addBucketWith("script for rot", allFeatures()[:1])
+	g := b.generator
+	g.keys = allKeys()[:4]
+	ops := []reference.Op{{Kind: reference.CreateBucket}}
+	for _, key := range g.keys {
+		ops = append(ops, reference.Op{Kind: reference.Put, Key: key, Size: pick(rng, 100, minPartSize, 2*netBuffer, 5*netBuffer, 8*netBuffer, 9*netBuffer)})
+	}
+	for _, op := range ops {
+		s := g.number(op)
+		g.predict(s.Op)
+		b.play(ctx, round{s})
+	}
+	return b
+}
+
+// flipBytes corrupts the current data files of a node, often in their first or last byte. It returns their paths.
+func (r *run) flipBytes(rng *rand.Rand, node int) (corrupt []string, err error) {
+	n, files, current := r.cluster.Nodes()[node], r.findFiles(), r.findCopies()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		for _, f := range files[name] {
+			if at, _, ext := splitName(f.name); f.node != n.Name || ext != ".data" || at != current[name].newest {
+				continue
+			}
+			info, err := r.cluster.Inspect(node).Stat(f.path)
+			if err != nil {
+				return nil, err
+			} else if info.Size() == 0 {
+				continue
+			}
+			offset := pick(rng, 0, info.Size()-1, rng.Int64N(info.Size()), rng.Int64N(info.Size()))
+			if err := r.cluster.Device(node, n.Devices[0]).Corrupt(strings.TrimPrefix(f.path, path.Join("/srv/node", n.Devices[0])+"/"), offset); err != nil {
+				return nil, err
+			}
+			corrupt = append(corrupt, f.path)
+		}
+	}
+	return corrupt, nil
+}
