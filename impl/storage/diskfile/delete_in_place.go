@@ -47,23 +47,43 @@ func (o *Object) deleteInPlace(ts swift.Timestamp) bool {
 	return true
 }
 
-// convertToTombstone truncates a former .data file and gives it a tombstone's metadata.
+// convertToTombstone truncates a former .data file and gives it a tombstone's metadata. The file
+// is valid after every step, because its quarantine would undo the deletion.
+//
+// A file with overflowed metadata is left as it is: truncation would destroy the pickle, and the
+// pickle and its mandatory checksum cannot be replaced in one step.
 func (o *Object) convertToTombstone(target string, ts swift.Timestamp) error {
+	raw, err := EncodeMetadata(Metadata{KeyName: o.Path.String(), KeyTimestamp: ts.Internal()})
+	if err != nil {
+		return err
+	}
 	f, err := o.dev.fs.OpenFile(target, host.ReadWrite, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close() // it is synced
+	if overflowed, err := Overflowed(f); overflowed || err != nil {
+		return err
+	}
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
 	_ = f.RemoveXattr(blockSumsXattr) // usually absent, and harmless if it stays
-	// Metadata without a checksum is valid. With the old checksum, a failure below would get the tombstone quarantined.
+	return errors.Join(overwritePickle(f, raw), f.Sync())
+}
+
+// overwritePickle replaces the pickle in a file's attributes by one that fits into a single chunk.
+// Unlike writePickle, it never overflows, and leaves the old or the new metadata valid if it fails.
+func overwritePickle(f host.File, raw []byte) error {
+	// Metadata in attributes is valid without a checksum.
 	if err := f.RemoveXattr(checksumXattr); err != nil && !errors.Is(err, host.ErrNoXattr) {
 		return err
 	}
-	if _, err := writeMetadata(f, Metadata{KeyName: o.Path.String(), KeyTimestamp: ts.Internal()}, 0); err != nil {
+	if err := f.SetXattr(metadataXattr, raw); err != nil {
 		return err
 	}
-	return f.Sync()
+	if err := removeChunks(f, 1); err != nil { // until then, readers ignore what follows the end of the pickle
+		return err
+	}
+	return f.SetXattr(checksumXattr, []byte(md5Hex(raw)))
 }

@@ -81,7 +81,8 @@
 // # Full devices
 //
 // A DELETE needs no free space. If there is not even a block for the tombstone's metadata, the
-// .data file is renamed to the tombstone's name and truncated.
+// .data file is renamed to the tombstone's name and truncated. If its metadata has overflowed, it
+// is only renamed, and occupies its space until the tombstone is reclaimed or superseded.
 //
 // # Group commit
 //

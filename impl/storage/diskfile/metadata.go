@@ -242,7 +242,8 @@ func readRemainingChunks(f host.File, raw []byte) ([]byte, error) {
 	return raw, nil
 }
 
-// writeMetadata stores m with a body of size bytes and returns its pickle.
+// writeMetadata stores m with a body of size bytes and returns its pickle. A failure can leave
+// the file invalid, so it must not be in a hash directory yet.
 func writeMetadata(f host.File, m Metadata, size int64) (raw []byte, err error) {
 	raw, err = EncodeMetadata(m)
 	if err != nil {
@@ -278,6 +279,19 @@ func writeChunks(f host.File, raw []byte) error {
 		raw = raw[n:]
 	}
 	return nil
+}
+
+// removeChunks removes the chunks of the pickle, starting with chunk first.
+func removeChunks(f host.File, first int) error {
+	for i := first; ; i++ {
+		err := f.RemoveXattr(chunkXattr(i))
+		if errors.Is(err, host.ErrNoXattr) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
 
 func md5Hex(b []byte) string {

@@ -36,14 +36,8 @@ func parseOverflow(s string) (overflow, error) {
 // writeOverflow appends raw to the file at offset size and records its location. It removes
 // any metadata attributes that were already set.
 func writeOverflow(f host.File, raw []byte, size int64) error {
-	for i := 0; ; i++ {
-		err := f.RemoveXattr(chunkXattr(i))
-		if errors.Is(err, host.ErrNoXattr) {
-			break
-		}
-		if err != nil {
-			return err
-		}
+	if err := removeChunks(f, 0); err != nil {
+		return err
 	}
 	if _, err := f.WriteAt(raw, size); err != nil {
 		return err

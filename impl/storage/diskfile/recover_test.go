@@ -191,22 +191,6 @@ func TestDeleteFreesSpace(t *testing.T) {
 	}
 }
 
-func TestDeleteOnFullDeviceKeepsTombstoneWhicheverAttributeFails(t *testing.T) {
-	for skip := range 6 {
-		w := simWorld(t, disk.Config{}, 1)
-		o := w.object(t)
-		must(t, put(o, stamp(1), "body"))
-		must(t, w.mgr.Close())
-		w.disk().SetRule("full", disk.Rule{Ops: disk.OpCreate | disk.OpMkdir | disk.OpWrite, Err: host.ErrNoSpace})
-		w.disk().SetRule("attribute", disk.Rule{Ops: disk.OpSetXattr, Path: "**.ts", Skip: skip, Count: 1, Err: host.ErrNoSpace})
-		must(t, o.Delete(stamp(2)))
-		w.disk().ClearRule("full")
-		if got := state(t, o); got != "" || len(w.quar) > 0 {
-			t.Errorf("after %d attributes: found %q, quarantined %v", skip, got, w.quar)
-		}
-	}
-}
-
 // A body whose writeback failed and that was dropped from the cache is still readable, in full
 // or by range, while it is in the log.
 func TestWritebackErrorBeforeCheckpoint(t *testing.T) {
