@@ -77,7 +77,7 @@ func (r *run) clusterConfig() cluster.Config {
 	r.blockChecksums = true
 	if rng.IntN(6) == 0 { // like ext4, but so tight that ordinary metadata is affected
 		cfg.Disk.XattrLimit = 150 + rng.IntN(300)
-		r.blockChecksums, r.smallXattrs = false, true
+		r.blockChecksums = false
 	}
 	return r.task.configure(cfg)
 }

@@ -63,7 +63,6 @@ type run struct {
 	listingLimit  int // 0 for the default
 	// blockChecksums reports that object servers store block checksums and have room for them.
 	blockChecksums bool
-	smallXattrs    bool
 	variations     map[string]string // by stream; see VaryOption
 	model          reference.Config
 	policies       []layout.Policy

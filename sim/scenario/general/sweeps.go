@@ -59,7 +59,7 @@ func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
 		for _, i := range rng.Perm(len(kinds))[:len(kinds)/2+1] {
 			s := sweep{turn: beforeRepair, kind: kinds[i], first: rng.IntN(len(r.cluster.Nodes())), atOnce: rng.IntN(2) == 0}
 			if rng.IntN(3) == 0 || slices.Contains(r.objectRepairers(), s.kind) && rng.IntN(2) == 0 { // noise does not reach into SSYNC
-				s.disks = r.drawDiskErrors(rng)
+				s.disks = drawDiskErrors(rng)
 			} else {
 				s.noise = drawFailures(rng, s.kind)
 			}
@@ -82,14 +82,10 @@ func drawFailures(rng *rand.Rand, kind daemon.Kind) *message.Noise {
 }
 
 // drawDiskErrors draws errors that say nothing about the stored data, and so justify no quarantine.
-func (r *run) drawDiskErrors(rng *rand.Rand) *disk.Rule {
+func drawDiskErrors(rng *rand.Rand) *disk.Rule {
 	const daemons = "*/* once"
-	needSpace := disk.OpLink | disk.OpRename
-	if !r.smallXattrs { // a deletion on a full device truncates the metadata that has overflowed, and needs the space that this frees
-		needSpace |= disk.OpSetXattr
-	}
 	return pick(rng,
-		&disk.Rule{Ops: needSpace, Prob: 0.3, Err: host.ErrNoSpace},
+		&disk.Rule{Ops: disk.OpLink | disk.OpRename | disk.OpSetXattr, Prob: 0.3, Err: host.ErrNoSpace},
 		&disk.Rule{Ops: disk.OpOpen | disk.OpReadDir, Prob: pick(rng, 0.02, 0.1), Err: syscall.EMFILE, Process: pick(rng, "", daemons)},
 		&disk.Rule{Ops: disk.OpOpen, Path: pick(rng, "**.data", "**.meta", "**.ts", "**.db"), Prob: 0.5, Err: syscall.EMFILE, Process: pick(rng, "", daemons)},
 		&disk.Rule{Ops: disk.OpOpen | disk.OpReadDir | disk.OpPersistent, Skip: rng.IntN(300), Err: syscall.ENOMEM, Process: daemons}, // like a crash
