@@ -117,13 +117,9 @@ func (h *handlers) dispatch() (*web.Response, error) {
 	default:
 		c.client.Proof = sig.Proof()
 	}
-	c.sig = sig
+	c.accept(sig)
 	c.restoreHoistedHeaders()
-	c.client.Meta.StrictContainers = true
-	c.client.Meta.RelativeLocation, c.client.Meta.S3Versioning = true, true
-	if c.client.Meta.UserID == "" {
-		c.client.Meta.UserID = sig.AccessKey
-	}
+	c.client.Meta.RelativeLocation = true
 	var err error
 	if c.bucket, c.key, err = c.target(c.client, inHost); err != nil {
 		return nil, err
@@ -163,6 +159,15 @@ func (h *handlers) dispatch() (*web.Response, error) {
 		}
 	}
 	return op.run(h)
+}
+
+// accept makes the call an S3 request with the given signature, for the filters behind s3api too.
+func (c *call) accept(sig *signature.Signature) {
+	c.sig = sig
+	c.client.Meta.StrictContainers, c.client.Meta.S3Versioning = true, true
+	if c.client.Meta.UserID == "" {
+		c.client.Meta.UserID = sig.AccessKey
+	}
 }
 
 // checkBody validates the headers that describe the body, before it is read.

@@ -83,7 +83,7 @@ func (h *formHandler) postObject(inHost string) (*web.Response, error) {
 		}
 		file, c.client.Proof = policy.File(file), sig.Proof()
 	}
-	c.sig = sig
+	c.accept(sig)
 	return h.storeForm(f, file)
 }
 
