@@ -42,6 +42,16 @@ func ConvertOverflow(hfs host.FS, f host.File, tmpDir string) (err error) {
 	if err != nil || s.tail.length == 0 {
 		return err
 	}
+	size := s.tail.offset
+	if n, ok := ParseName(path.Base(f.Name())); ok && n.Ext == ExtTombstone { // see convertToTombstone
+		md, err := DecodeMetadata(raw)
+		if err == nil {
+			raw, err = EncodeMetadata(Metadata{KeyName: md[KeyName], KeyTimestamp: n.Timestamp.Internal()})
+		}
+		if size = 0; err != nil {
+			return err
+		}
+	}
 	name := path.Join(tmpDir, "tmp"+strconv.FormatUint(rand.Uint64(), 36)+".tmp")
 	tmp, err := hfs.OpenFile(name, host.ReadWrite|host.Create|host.Exclusive, filePerm)
 	if err != nil {
@@ -52,7 +62,7 @@ func ConvertOverflow(hfs host.FS, f host.File, tmpDir string) (err error) {
 			_ = hfs.Remove(name) // absent if it has been renamed
 		}
 	}()
-	if err := errors.Join(copyConverted(tmp, f, raw, s.tail.offset), tmp.Close()); err != nil {
+	if err := errors.Join(copyConverted(tmp, f, raw, size), tmp.Close()); err != nil {
 		return err
 	}
 	current, err := f.Is(f.Name())
@@ -73,12 +83,15 @@ func copyConverted(to, from host.File, metadata []byte, size int64) error {
 	if err := writeChunks(to, metadata); err != nil {
 		return err
 	}
+	if err := to.SetXattr(checksumXattr, []byte(md5Hex(metadata))); err != nil {
+		return err
+	}
 	names, err := from.ListXattr()
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if name == overflowXattr || name == blockSumsXattr {
+		if name == overflowXattr || name == blockSumsXattr || name == checksumXattr {
 			continue
 		}
 		value, err := from.GetXattr(name)

@@ -126,3 +126,14 @@ func TestConvertWhenEachOperationFails(t *testing.T) {
 		require.True(t, done || fired)
 	}
 }
+
+// A deletion on a full device renames the object's file, which keeps its body and metadata.
+func TestConvertTombstoneThatWasAnObject(t *testing.T) {
+	hfs, name := machine(disk.Config{}).Process("tool"), "/srv/node"+hashDir+"1800000000.00000.ts"
+	store(t, hfs, name, "body", 500)
+	code, out := run(t, hfs, "--convert", "/srv/node")
+	require.Equal(t, 0, code, out)
+	raw, err := diskfile.EncodeMetadata(diskfile.Metadata{"name": "/a/c/o", "X-Timestamp": "1800000000.00000"})
+	require.NoError(t, err)
+	require.True(t, converted(t, hfs, name, "", raw))
+}
