@@ -31,11 +31,22 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 	if bucket.Sysmeta[lockKey] != "" {
 		return s3err.NotImplemented.WithMessage("The ACL of an object cannot be changed in a bucket with object lock.")
 	}
+	var replaced http.Header // of the object or link that a copy would overwrite for good
+	if bucket.VersionsContainer() != "" && !config.Truth(bucket.Sysmeta["versions-enabled"]) {
+		if link, err := c.headVersion(c.key, url.Values{"symlink": {"get"}}); err == nil {
+			replaced = link.Header
+		} else if !hasErrorCode(err, s3err.NoSuchKey) {
+			return err
+		}
+	}
 	head, err := c.headVersion(c.key, version)
 	if err != nil {
 		return err
 	}
 	header := head.Header
+	if bucket.VersionsContainer() == "" || replaced == nil && !config.Truth(bucket.Sysmeta["versions-enabled"]) {
+		replaced = header
+	}
 	if err := c.checkAuthorized(c.object(), header); err != nil {
 		return err
 	}
@@ -47,6 +58,9 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 	} else {
 		if err := h.checkSelfCopy(header, noID == nil || config.Truth(bucket.Sysmeta["versions-enabled"]), old, list); err != nil {
 			return err
+		}
+		if replaced != nil { // lose to an upload that is in progress, or was acknowledged since the HEAD
+			r.Header.Set("X-Timestamp", justAfterData(replaced))
 		}
 		err = h.copyCurrent(r, header, bucket.VersionsContainer() != "")
 	}
@@ -129,9 +143,6 @@ func (h *aclHandler) copyCurrent(r *web.Request, header http.Header, versions bo
 		o.inheritChecksum(r, o.checksumAlgorithm(), o.size)
 	} else if etag := cmp.Or(o.header.Get(etagSysmeta), o.header.Get(oldEtagSysmeta)); etag != "" {
 		r.Header.Set(listingOverride, "; s3_etag="+etag)
-	}
-	if !versions { // lose to an overwrite that was acknowledged since the HEAD
-		r.Header.Set("X-Timestamp", justAfterData(header))
 	}
 	return c.doDiscard(copy.Put(r, src))
 }

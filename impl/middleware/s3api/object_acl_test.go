@@ -1,12 +1,15 @@
 package s3api
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 	"time"
 
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/s3api/lock"
+	"apus/impl/swift"
+	"apus/impl/web"
 )
 
 func newS3ACLWorld(t *testing.T) *world {
@@ -65,4 +68,35 @@ func TestBypassGovernancePermission(t *testing.T) {
 	w.wantStatus(204, "tester", "DELETE", path, "", bypassHeader, "true")
 	w.putPolicy(rule("Allow", "BypassGovernanceRetention"))
 	w.wantStatus(204, "guest", "DELETE", locked("tester"), "", bypassHeader, "true")
+}
+
+func TestPutObjectAclLosesToUploadInProgress(t *testing.T) {
+	for _, state := range []string{"off", "suspended", "link"} {
+		t.Run(state, func(t *testing.T) {
+			w := newS3ACLWorld(t)
+			w.ok("PUT", "/bucket", "")
+			w.ok("PUT", "/bucket/o", "old")
+			if state != "off" {
+				w.ok("PUT", "/bucket?versioning", enabled)
+				if w.clock.Advance(time.Second); state == "link" { // the null version is archived, and becomes current again
+					id := w.ok("PUT", "/bucket/o", "version").Header.Get("X-Amz-Version-Id")
+					w.clock.Advance(time.Second)
+					w.ok("DELETE", "/bucket/o?versionId="+id, "")
+				}
+				w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
+			}
+			w.clock.Advance(time.Second)
+			w.before = func(r *web.Request) {
+				if r.Method == "PUT" {
+					w.before = nil
+					r.Header.Set("X-Timestamp", cmp.Or(r.Header.Get("X-Timestamp"), swift.TimestampOf(w.clock.Now()).Internal()))
+					w.clock.Advance(time.Second)
+					w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
+					w.wantStatus(200, "guest", "GET", "/bucket/o", "")
+				}
+			}
+			w.ok("PUT", "/bucket/o", "new")
+			w.wantObject("/bucket/o", "new")
+		})
+	}
 }
