@@ -87,7 +87,7 @@ func (c *call) request(method, container, object string) *web.Request {
 	if bucket, role := objectlock.BucketOf(container); role == objectlock.Parts && bucket == c.bucket {
 		objectlock.AllowPartWrite(r.Header)
 	}
-	if origin := c.header.Get("Origin"); origin != "" {
+	if origin := c.client.Header.Get("Origin"); origin != "" {
 		r.Header.Set("Origin", origin)
 	}
 	return r

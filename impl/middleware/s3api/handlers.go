@@ -83,7 +83,7 @@ func newHandlers(c *call) *handlers {
 		tags: &h.taggingHandler, lifecycle: &h.lifecycleHandler, writer: &h.writer, copier: &h.copier,
 	}
 	h.deleteHandler = deleteHandler{call: c, auth: &h.auth, versions: &h.versioningHandler, remover: &h.remover}
-	h.formHandler = formHandler{call: c, config: &h.config, acls: &h.acls, auth: &h.auth, sums: &h.sums, writer: &h.writer}
+	h.formHandler = formHandler{call: c, config: &h.config, acls: &h.acls, auth: &h.auth, sums: &h.sums, writer: &h.writer, lifecycle: &h.lifecycleHandler}
 	h.listingHandler = listingHandler{call: c, auth: &h.auth}
 	h.bucketHandler = bucketHandler{
 		call: c, acls: &h.acls, locks: &h.lockHandler,

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/web"
 )
 
 // withShortKeys returns a world in which "guest" is another access key of "test:guest".
@@ -160,6 +161,30 @@ func TestFormFieldsThatAreNotStoredSatisfyNoPolicy(t *testing.T) {
 	w := newSwiftACLWorld(t)
 	w.putPolicy(rule("Allow", "PutObject*", condition(`"StringEquals":{"s3:RequestObjectTag/a":"b"}`)))
 	w.wantStatus(403, "", "POST", "/bucket", formBody("key", "n", "x-amz-tagging", "a=b"), "Content-Type", formType)
+	for field, value := range map[string]string{"x-amz-copy-source": "approved/x", "x-amz-metadata-directive": "COPY", "x-amz-content-sha256": "UNSIGNED-PAYLOAD"} {
+		w.putPolicy(rule("Allow", "PutObject*", condition(`"StringEquals":{"s3:`+field+`":"`+value+`"}`)))
+		w.wantStatus(403, "", "POST", "/bucket", formBody("key", "n", field, value), "Content-Type", formType)
+	}
+}
+
+func TestFormIsStoredLikePutObject(t *testing.T) {
+	w := newWorldWithAuth(t, users+"lifecycle = yes", anySignature)
+	w.ok("PUT", "/bucket", "")
+	w.putPolicy(rule("Allow", "PutObject*"))
+	w.ok("PUT", "/bucket?lifecycle", "<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>")
+	var put *web.Request
+	w.before = func(r *web.Request) {
+		if r.Method == "PUT" {
+			put = r
+		}
+	}
+	got := w.as("", "POST", "/bucket", formBody("key", "n"), "Content-Type", formType, "Origin", "http://page")
+	if got.Status != 204 || got.Header.Get("X-Amz-Expiration") == "" {
+		t.Fatalf("%d %v", got.Status, got.Header)
+	}
+	if !put.Meta.StrictContainers || !put.Meta.S3Versioning || put.Header.Get("Origin") != "http://page" {
+		t.Errorf("the PUT has %+v and %v", put.Meta, put.Header)
+	}
 }
 
 func TestResponseOverridesNeedASignature(t *testing.T) {

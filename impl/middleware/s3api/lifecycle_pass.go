@@ -40,11 +40,11 @@ type lifecyclePass struct {
 // the header that triggers it.
 func (f *filter) serveLifecyclePass(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	h := newHandlers(&call{
-		filter: f, ctx: ctx, client: req, header: http.Header{}, query: url.Values{}, sig: &signature.Signature{},
+		filter: f, ctx: ctx, client: req, header: http.Header{}, query: url.Values{},
 		unsignedAccount: path.Account, bucket: path.Container, trusted: true, background: true,
 	})
 	p := &lifecyclePass{call: h.call, uploads: &h.uploads, remover: &h.remover, now: f.clock.Now()}
-	req.Meta.S3Versioning = true
+	h.call.accept(&signature.Signature{})
 	err := p.run()
 	if errors.Is(err, errNoRules) {
 		p.result.NoRules, err = true, nil

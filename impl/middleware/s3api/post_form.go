@@ -38,12 +38,13 @@ var formFields = map[string]string{
 
 // formHandler serves browser-based POST uploads, whose signature and headers are fields of a form.
 type formHandler struct {
-	call   *call
-	config *bucketConfig
-	acls   *aclStore
-	auth   *authorizer
-	sums   *checksummer
-	writer *objectWriter
+	call      *call
+	config    *bucketConfig
+	acls      *aclStore
+	auth      *authorizer
+	sums      *checksummer
+	writer    *objectWriter
+	lifecycle *lifecycleHandler
 }
 
 // postObject stores the file of a form as an object.
@@ -110,7 +111,9 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 			c.header.Set(name, value)
 		}
 	}
-	c.header.Del(tagHeader) // only the field "tagging" is stored, so only it may satisfy a policy
+	for _, name := range [...]string{tagHeader, copySource, metaDirective, "X-Amz-Content-Sha256"} {
+		c.header.Del(name) // it has no effect on a form, so it must not satisfy a bucket policy
+	}
 	c.client.Sent = nil
 	if err := c.checkHeader(); err != nil {
 		return nil, err
@@ -162,7 +165,9 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 	if err != nil {
 		return nil, err
 	}
-	return h.formResponse(f, h.writer.storedResponse(resp))
+	resp = h.writer.storedResponse(resp)
+	h.lifecycle.addExpirationHeader(resp, r.Header, c.body.Size())
+	return h.formResponse(f, resp)
 }
 
 // errorRecorder records an S3 error from reading the file of a form.

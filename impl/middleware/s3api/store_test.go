@@ -185,6 +185,9 @@ func (w *world) cluster(ctx context.Context, req *web.Request) *web.Response {
 		return w.post(req, have.Header)
 	}
 	resp := w.Store.Serve(ctx, req)
+	if req.Method == http.MethodPut && resp.OK() {
+		resp.Header.Set("Last-Modified", web.FormatDate(w.clock.Now()))
+	}
 	if req.Method == http.MethodPut && strings.Contains(p.Container, uploadsSuffix) {
 		w.clock.Advance(time.Second) // as the store does after a write without a timestamp
 	}
