@@ -9,6 +9,7 @@ import (
 	"apus/impl/lib/atrest"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
@@ -26,6 +27,8 @@ type completion struct {
 	want     multipart.Result
 	// hasCondition is set if the manifest write has If-Match or If-None-Match.
 	hasCondition bool
+	// unused is the timestamp that this request has chosen, which no earlier attempt has had.
+	unused string
 }
 
 // lease is how long the request may take to validate the parts and write the manifest.
@@ -62,6 +65,9 @@ func (m *completion) commit() (*multipart.Record, error) {
 	writer := *m.call
 	writer.ctx = ctx
 	m.manifest.Header.Set("X-Timestamp", record.Timestamp)
+	if record.Timestamp == m.unused {
+		m.manifest.Header.Set(versioning.FirstAttemptHeader, "true")
+	}
 	if m.call.isStrong() {
 		m.manifest.Header.Set(quorum.OrderedHeader, "true")
 	}
@@ -123,6 +129,7 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.unused = at.Internal()
 	claimed := r.With(multipart.Completing)
 	claimed.Result, claimed.Deadline = m.want, now.Add(m.lease())
 	claimed.Timestamp, claimed.Strong = at.Internal(), r.Strong || m.call.isStrong()

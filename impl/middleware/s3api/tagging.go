@@ -7,13 +7,14 @@ import (
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/tags"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
 const (
 	tagHeader     = "X-Amz-Tagging"
 	tagDirective  = "X-Amz-Tagging-Directive"
-	objectTags    = mutableMeta + "Tagging"
+	objectTags    = objectlock.TagsPrefix
 	containerTags = "X-Container-Sysmeta-S3api-Tagging"
 
 	// maxTagging limits the size of a tagging document, in which every character may be

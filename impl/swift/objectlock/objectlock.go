@@ -26,6 +26,7 @@ import (
 const (
 	// MetadataPrefix is the prefix of all metadata that the S3 API can change without rewriting the object.
 	MetadataPrefix  = "X-Object-Transient-Sysmeta-S3api-"
+	TagsPrefix      = MetadataPrefix + "Tagging" // long tags take several headers
 	RetentionHeader = MetadataPrefix + "Retention"
 	HoldHeader      = MetadataPrefix + "Legal-Hold" // "ON", "OFF" or absent
 	// MarkHeader is the deletion mark: the Unix time at which a proxy decided to delete the version.

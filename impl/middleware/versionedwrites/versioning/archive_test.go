@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"apus/impl/client/info"
+	"apus/impl/client/metaupdate"
 	"apus/impl/lib/quorum"
 	"apus/impl/policy"
 	"apus/impl/swift"
@@ -106,6 +107,39 @@ func TestNullVersionIsArchivedOverTombstoneFromFastClock(t *testing.T) {
 		w.do(204, "DELETE", copied, "", "X-Timestamp", ahead, swift.BackendAllowReservedNames, "true")
 		if w.play("b"); w.history() != "b a" {
 			w.t.Errorf("versions %q", w.history())
+		}
+	})
+}
+
+func TestLockedCopyGetsLaterTags(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, copied string) {
+		plain, _ := w.Object("c/o")
+		plain.Header.Set(objectlock.TagsPrefix, "a=b")
+		var tags string
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			if w.replacesCopy(req, copied) {
+				return lockRefusal()
+			} else if req.Method == http.MethodPost && strings.HasSuffix(req.Path, copied) && metaupdate.Requested(req.Header) {
+				tags = req.Header.Get(objectlock.TagsPrefix)
+			}
+			return serve()
+		}
+		if w.play("b"); tags != "a=b" || w.history() != "b a" {
+			w.t.Errorf("tags %q, versions %q", tags, w.history())
+		}
+	})
+}
+
+// A proxy whose clock is ahead has written the earlier copy, and the tags have changed since.
+func TestNullVersionIsArchivedOverCopyFromFastClock(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, copied string) {
+		ahead := swift.TimestampOf(w.clock.Now().Add(quorum.MaxLead / 2)).Internal()
+		w.do(201, "PUT", copied, "a", "X-Timestamp", ahead, swift.BackendAllowReservedNames, "true")
+		plain, _ := w.Object("c/o")
+		plain.Header.Set(objectlock.TagsPrefix, "a=b")
+		w.play("b")
+		if got, _ := w.Object(copied); got.Header.Get(objectlock.TagsPrefix) != "a=b" {
+			w.t.Errorf("the copy has %v", got.Header)
 		}
 	})
 }

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
+	"apus/impl/client/metaupdate"
 	"apus/impl/config"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/archive"
@@ -92,15 +95,19 @@ func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (c
 	if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
 		return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
 	}
-	stamp := o.mover.Now()
+	now := o.mover.Now()
+	stamp := now
 	if o.strong {
 		newest, _ := swift.ParseTimestamp(head.Header.Get(quorum.NewestHeader)) // missing if the container is gone
 		var ok bool
-		if stamp, ok = quorum.Stamp(newest, stamp); !ok {
+		if stamp, ok = quorum.Stamp(newest, now); !ok {
 			return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
 		}
-	} else if isTombstone(head) { // losing to it would lose the null version
-		stamp, _ = quorum.After(o.parseCurrent(head).modified, stamp)
+		if stamp.Ticks() > now.Ticks() { // a concurrent deletion gets the same ticks, and must win
+			stamp = swift.NewTimestamp(stamp.Ticks()-1, stamp.Offset())
+		}
+	} else if head.OK() || isTombstone(head) { // losing to it would lose the null version, or its last changes
+		stamp, _ = quorum.After(o.parseCurrent(head).modified, now)
 	}
 	cur, _, errResp := o.archive(ctx, stamp)
 	return cur, errResp
@@ -145,19 +152,37 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur
 	stored := o.mover.Store(ctx, o.req, o.version, o.versionPath(cur.id), current, stamp)
 	if o.s3() && errors.Is(objectlock.Refusal(stored.Header), objectlock.ErrLocked) {
 		stored.Discard()
-		return cur, false, o.checkLockedCopy(ctx, cur.id, current.Header)
+		return cur, false, o.updateLockedCopy(ctx, cur.id, current.Header)
 	}
 	return cur, o.s3() && stored.Status == http.StatusAccepted, o.checkVersionWrite(stored)
 }
 
-// checkLockedCopy returns 503 unless the locked version id, which cannot be replaced, has the data of the object
-// with header h. The proxy adds the object's lock to that version before it replaces the object.
-func (o *objectRequest) checkLockedCopy(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
+// updateLockedCopy gives the locked version id, which cannot be replaced, the tags of the object with header h.
+// It returns 503 unless both have the same data. The proxy adds the object's lock to that version before it
+// replaces the object.
+func (o *objectRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
 	head := o.head(ctx, id)
 	if head.Discard(); !head.OK() || web.BareETag(head.Header.Get("Etag")) != web.BareETag(h.Get("Etag")) {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
+	tags := tagHeaders(h)
+	if maps.EqualFunc(tags, tagHeaders(head.Header), slices.Equal) {
+		return nil
+	}
+	post := o.mover.Request(o.req, http.MethodPost, o.version, o.versionPath(id))
+	maps.Copy(post.Header, tags)
+	metaupdate.Replace(post.Header, objectlock.TagsPrefix)
+	resp := o.next.Serve(ctx, post)
+	if resp.Discard(); !resp.OK() {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
 	return nil
+}
+
+func tagHeaders(h http.Header) http.Header {
+	h = maps.Clone(h)
+	maps.DeleteFunc(h, func(name string, _ []string) bool { return !strings.HasPrefix(name, objectlock.TagsPrefix) })
+	return h
 }
 
 // checkVersionWrite consumes the response to a version write. It returns the error response
@@ -256,6 +281,8 @@ func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSe
 		case head.Status == http.StatusNotFound && head.Header.Get(swift.BackendTimestamp) == "" &&
 			config.Truth(put.Header.Get(swift.BackendRequireQuorum)): // no tombstone: handoff nodes have the version
 			return t, web.NewResponse(http.StatusServiceUnavailable)
+		case head.Status == http.StatusNotFound && config.Truth(put.Header.Get(FirstAttemptHeader)):
+			return t, superseded()
 		case head.Status == http.StatusNotFound: // deleted since, so there is nothing to link
 			return t, t.addHeaders(web.NewResponse(http.StatusAccepted))
 		case !head.OK():

@@ -67,3 +67,14 @@ func TestTimestampedDeleteKeepsVersionWithItsID(t *testing.T) {
 		t.Errorf("status %d, object %q, versions %q", got.Status, w.read(), w.Data(hidden))
 	}
 }
+
+func TestFirstAttemptWhoseIDIsDeleted(t *testing.T) {
+	for first, want := range map[string]int{"false": http.StatusAccepted, "true": http.StatusServiceUnavailable} {
+		w := newS3Fixture(t)
+		id := w.play("a")[0]
+		w.s3("DELETE", "c/o?version-id="+id, "")
+		if got := w.s3("PUT", "c/o", "b", "X-Timestamp", id, swift.BackendRequireQuorum, "true", versioning.FirstAttemptHeader, first); got.Status != want {
+			t.Errorf("first attempt %s: status %d", first, got.Status)
+		}
+	}
+}

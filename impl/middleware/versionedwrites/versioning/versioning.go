@@ -55,6 +55,9 @@ const (
 	StoredHeader = "X-Backend-Stored-Version-Id"
 	// SupersededHeader marks the 503 for a PUT that can only succeed with a later timestamp.
 	SupersededHeader = "X-Backend-Write-Superseded"
+	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
+	// version ID then belongs to another write.
+	FirstAttemptHeader = "X-Backend-First-Attempt"
 	// ExpiringHeader is the time at which a lifecycle rule was about to delete a version. The rule sets it and
 	// then reads the link; restore writes the link and then reads it. So at least one of them sees the other.
 	ExpiringHeader = "X-Object-Transient-Sysmeta-Versions-Expiring"
