@@ -41,18 +41,27 @@ func (c *call) listing(key, pageSize string) *request {
 	return r
 }
 
+// deleteMarkerType is the content type of a delete marker in the Swift API.
+const deleteMarkerType = "application/x-deleted"
+
 func (c *call) listSwift(r *request) reference.Result {
 	return c.pages(r.param("format", "json"), func(resp *response, entries *[]reference.Entry) bool {
 		var rows []struct {
 			Name, Subdir, Hash string
 			Bytes              json.Number
+			Type               string `json:"content_type"`
+			ID                 string `json:"version_id"`
+			Latest             bool   `json:"is_latest"`
 		}
 		if resp.text != "" && json.Unmarshal([]byte(resp.text), &rows) != nil {
 			resp.malformed()
 		}
 		for _, row := range rows {
-			*entries = append(*entries, reference.Entry{Key: row.Name + row.Subdir, ETag: row.Hash, Size: row.Bytes.String()})
-			r.param("marker", row.Name+row.Subdir)
+			*entries = append(*entries, reference.Entry{
+				Key: row.Name + row.Subdir, ETag: row.Hash, Size: row.Bytes.String(),
+				ID: row.ID, Latest: row.Latest, Marker: row.ID != "" && strings.HasPrefix(row.Type, deleteMarkerType),
+			})
+			r.param("marker", row.Name+row.Subdir).param("version_marker", row.ID)
 		}
 		return len(rows) > 0 && (len(rows) == c.op.Query.Page || len(rows) == c.ListingLimit)
 	})
@@ -110,6 +119,9 @@ func (c *call) list() reference.Result {
 }
 
 func (c *call) listVersions() reference.Result {
+	if c.op.Swift {
+		return c.listSwift(c.listing("", "limit").subresource("versions").param("marker", c.op.Query.After))
+	}
 	r := c.listing("", "max-keys").subresource("versions").param("key-marker", c.op.Query.After)
 	return c.listS3(r, func(p *s3Page, _ string) {
 		r.query.Del("version-id-marker")

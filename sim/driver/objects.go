@@ -53,15 +53,23 @@ func (c *call) version(method string) *request {
 	return c.request(method, c.op.Key).param("versionId", c.op.VersionID)
 }
 
-// typePrefix is followed by a step in the content type of an object.
-const typePrefix = "text/x-step"
+// typePrefix is followed by a step in the content type of an object, and then by nothing or by typeSuffix,
+// which is not ASCII.
+const (
+	typePrefix = "text/x-step"
+	typeSuffix = "+é€"
+)
+
+func (c *call) contentType() string {
+	return fmt.Sprint(typePrefix, c.op.Step, vary(c, "type", "", "", typeSuffix))
+}
 
 // write returns a request with the attributes of a new object.
 func (c *call) write(method string) *request {
 	op := c.op
 	r := c.conditions(c.request(method, op.Key)).set(c.metadataHeader(), strconv.Itoa(op.Step))
 	if op.Kind == reference.Put || op.Kind == reference.Post && op.Alternate {
-		r.set("Content-Type", fmt.Sprint(typePrefix, op.Step))
+		r.set("Content-Type", c.contentType())
 	}
 	if c.Varied {
 		r.set("Cache-Control", fmt.Sprint(cacheControl, op.Step))
@@ -235,7 +243,7 @@ func (c *call) get() reference.Result {
 	resp.Fields[reference.Length] = cmp.Or(h.Get("Content-Length"), strconv.Itoa(len(resp.text)))
 	resp.Fields[reference.Metadata] = h.Get(c.metadataHeader())
 	if step, ok := strings.CutPrefix(h.Get("Content-Type"), typePrefix); ok {
-		resp.Fields[reference.Type] = step
+		resp.Fields[reference.Type] = strings.TrimSuffix(step, typeSuffix)
 	}
 	if !c.op.Swift {
 		until, _ := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // the zero time matches no retention

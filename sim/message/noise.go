@@ -1,6 +1,7 @@
 package message
 
 import (
+	"crypto/md5"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -14,8 +15,10 @@ type Noise struct {
 	Server daemon.Kind // or "" for all
 	Path   string      // if set, only requests whose path contains it
 	OneIn  int
-	Effect Effect // Fail, FailAfter, Unmounted, Truncate or Hold
-	Seed   uint64
+	// Lasting hits the same accounts, containers and objects every time and on all replicas.
+	Lasting bool
+	Effect  Effect // Fail, FailAfter, Unmounted, Truncate or Hold
+	Seed    uint64
 
 	rng  *rand.Rand
 	hits int
@@ -29,7 +32,20 @@ func (n Noise) String() string {
 	if n.Path != "" {
 		server += fmt.Sprintf(" for %q", n.Path)
 	}
+	if n.Lasting {
+		return fmt.Sprintf("for one in %d paths, every request to each %s %s", n.OneIn, server, n.Effect)
+	}
 	return fmt.Sprintf("one in %d requests to each %s %s", n.OneIn, server, n.Effect)
+}
+
+// selects reports whether the noise hits a request for a path, which begins with a device and a partition.
+func (n *Noise) selects(path string) bool {
+	if !n.Lasting {
+		return n.rng.IntN(n.OneIn) == 0
+	}
+	names := strings.SplitN(path, "/", 4)
+	sum := md5.Sum(fmt.Append(nil, n.Seed, names[len(names)-1]))
+	return int(sum[0])%n.OneIn == 0
 }
 
 // SetNoise starts a noise. The function that it returns ends it, and counts the requests that it has hit.
@@ -57,7 +73,7 @@ func (in *Injector) disturbs(ofDaemon bool, server daemon.Kind, path string) Eff
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, n := range in.noises {
-		if ofDaemon && (n.Server == "" || n.Server == server) && strings.Contains(path, n.Path) && n.rng.IntN(n.OneIn) == 0 {
+		if ofDaemon && (n.Server == "" || n.Server == server) && strings.Contains(path, n.Path) && n.selects(path) {
 			n.hits++
 			return n.Effect
 		}

@@ -81,6 +81,9 @@ func (x *execution) listVersions() Result {
 	for _, name := range x.keys {
 		k := x.state().Keys[name]
 		versions := k.Versions
+		if x.Swift && (k.unfinished() || slices.ContainsFunc(versions, isNull)) {
+			return unspecified() // Swift has its own rules for null versions, and follows only the links
+		}
 		// A null version is listed before the others, unless it was archived and has become current again.
 		if current, ok := k.Latest(); ok && isNull(current) && !current.Marker && k.unfinished() && !(x.lastVersionDeletion[name] > current.Step && x.maybe()) {
 			versions = append([]Version{current}, k.without(isNull).Versions...)

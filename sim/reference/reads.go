@@ -181,7 +181,7 @@ func (x *execution) get() Result {
 	r := x.selectBytes(o)
 	overtaken := x.Coded && x.SecondRange != nil && x.contended() // each range has its own requests for fragments
 	if r.Truncated = o.broken || overtaken && x.Result.Truncated; r.OK() && v.Layout != Symlink {
-		x.describe(r, v)
+		x.describe(r, l, v)
 	}
 	return r
 }
@@ -243,7 +243,7 @@ func (r *Range) of(text string) string {
 }
 
 // describe adds the attributes of a version to the response to a read.
-func (x *execution) describe(r Result, v Version) {
+func (x *execution) describe(r Result, l level, v Version) {
 	if etag := x.etag(v); etag != "" {
 		r.with(ETag, etag)
 	}
@@ -257,7 +257,7 @@ func (x *execution) describe(r Result, v Version) {
 		return
 	}
 	if x.inFlux() { // a replica can have the data of one write and the metadata of another
-		if other, ok := x.version(anyReplica, x.Key, x.VersionID); ok {
+		if other, ok := x.version(l, x.Key, x.VersionID); ok {
 			v = other
 		}
 	}

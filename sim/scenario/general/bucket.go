@@ -323,6 +323,11 @@ func (b *bucket) readBack(ctx context.Context) {
 			b.read(ctx, reference.Op{Kind: reference.Head, Key: key, User: reference.Anonymous, Swift: true})
 		}
 	}
+	if p := g.state.Policy; p.Action == reference.ReadObject {
+		for _, v := range g.state.Keys[p.Key].Versions {
+			b.play(ctx, b.enabled(round{g.number(selecting(reference.Op{Kind: reference.Head, Key: p.Key, User: reference.Guest}, v))}))
+		}
+	}
 	b.read(ctx, reference.Op{Kind: reference.List, Swift: true})
 	if g.has(archive) {
 		b.read(ctx, reference.Op{Kind: reference.ListArchive, Swift: true})
@@ -331,6 +336,9 @@ func (b *bucket) readBack(ctx context.Context) {
 	rng := b.run.world.Stream(fmt.Sprint("listings of ", b.Name, " ", b.run.phasesEnded))
 	for range 2 {
 		b.read(ctx, g.listing(rng))
+	}
+	if g.state.Versioning != "" {
+		b.read(ctx, reference.Op{Kind: reference.ListVersions, Swift: true, Query: reference.Query{Page: 2 + rng.IntN(3)}})
 	}
 	if list != nil {
 		for _, e := range list.Entries {

@@ -119,7 +119,7 @@ func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 	for range rng.IntN(3) {
 		wanted = append(wanted, pick(rng, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, largeObjects)))
 	}
-	for _, name := range []string{swiftAPI, swiftAPI, users, conditions, "copies", "tags"} { // they vary the operations of the others
+	for _, name := range []string{swiftAPI, swiftAPI, users, conditions, "copies", "tags", expiry} { // they vary the operations of the others
 		if rng.IntN(4) == 0 || name == swiftAPI && wanted[0] == expiry {
 			wanted = append(wanted, name)
 		}

@@ -43,6 +43,8 @@ const (
 	guestName       = "test:tester3"
 	// hiddenName is the name of an object in the vault. No request contains it.
 	hiddenName = "hidden-name"
+	// vaultSegment is an object in the vault that the owner's manifests name. Only its content is secret.
+	vaultSegment = "segment"
 )
 
 // fuzzRequests does not count the reads that follow writes.
@@ -58,6 +60,11 @@ func (r *run) fuzz(ctx context.Context) error {
 	if err := f.setUp(ctx); err != nil {
 		return fmt.Errorf("preparing the fuzzer's containers: %w", err)
 	}
+	links, err := f.addReferences(ctx)
+	if err != nil {
+		return fmt.Errorf("preparing the fuzzer's references: %w", err)
+	}
+	f.checkSymlinks(ctx, links)
 	if f.sendAll(ctx, "user", fuzzRequests); r.failed() || f.rng.IntN(2) == 0 {
 		return nil
 	}
@@ -95,28 +102,30 @@ func (f *fuzzer) setUp(ctx context.Context) error {
 	do(stranger, http.MethodPost, "", "", harness.Header{"X-Account-Access-Control": fmt.Sprintf("{%q: [%q]}", level, guestName)})
 	do(owner, http.MethodPost, "/vault", "", harness.Header{"X-Container-Sync-Key": containerKey})
 	do(owner, http.MethodPut, "/vault/"+hiddenName, reference.Secret().Text, nil)
-	for _, c := range []*harness.Client{owner, stranger} {
+	do(owner, http.MethodPut, "/vault/"+vaultSegment, reference.Secret().Text+" as a segment", nil)
+	for i, c := range []*harness.Client{owner, stranger} {
 		h := harness.Header{
 			"X-Container-Read": ".r:*,.rlistings", "X-Container-Write": guestName, "X-Container-Meta-Temp-URL-Key": containerKey,
 			"X-Container-Meta-Web-Index": "index", "X-Container-Meta-Web-Listings": "on", "X-Container-Meta-Web-Error": "error",
-			"X-Container-Meta-Access-Control-Allow-Origin": "*", "X-Container-Meta-Quota-Count": pick(f.rng, "5", "1000"),
+			"X-Container-Meta-Access-Control-Allow-Origin": "*", "X-Container-Meta-Quota-Count": pick(f.rng, "8", "1000"),
 			"X-Versions-Enabled": pick(f.rng, "true", "false"), "X-Storage-Policy": pick(f.rng, f.policies...).Name,
 		}
 		do(c, http.MethodPut, "/"+sharedContainer, "", h)
 		for _, name := range []string{"a", "dir/index"} {
-			do(c, http.MethodPut, "/"+sharedContainer+"/"+name, strings.Repeat("public ", netBuffer), nil)
+			do(c, http.MethodPut, "/"+sharedContainer+"/"+name, strings.Repeat("public ", netBuffer+i), nil)
 		}
 	}
 	time.Sleep(cacheTime)
 	return err
 }
 
-func (f *fuzzer) send(ctx context.Context, tag string, a *arbitraryRequest) {
+// send sends and checks a request. It returns the response, whose body is closed, or nil if the run cannot go on.
+func (f *fuzzer) send(ctx context.Context, tag string, a *arbitraryRequest) *http.Response {
 	url := "http://" + f.cluster.ProxyAddrs()[a.proxy] + a.path + "?" + a.query.Encode()
 	req, err := http.NewRequestWithContext(ctx, a.method, url, strings.NewReader(a.body))
 	if err != nil {
 		f.violate("error", "", "%v: %v", a, err)
-		return
+		return nil
 	}
 	req.Header = a.header.Clone()
 	req.Header.Set("X-Trans-Id-Extra", tag)
@@ -128,7 +137,7 @@ func (f *fuzzer) send(ctx context.Context, tag string, a *arbitraryRequest) {
 	resp, err := f.endpoint.Client.Do(req)
 	if f.report.Requests++; err != nil {
 		f.fail("model/unavailable", a, "gets no response: %v", err)
-		return
+		return nil
 	}
 	header, _ := httputil.DumpResponse(resp, false)               // it does not read the body
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, a.readLimit)) // a large object may break off
@@ -142,7 +151,7 @@ func (f *fuzzer) send(ctx context.Context, tag string, a *arbitraryRequest) {
 	for _, secret := range []string{reference.Watermark, reference.Secret().MD5, hiddenName} {
 		if strings.Contains(string(header)+string(body), secret) && f.target != lockedBucket {
 			f.fail("model/unauthorized", a, "reveals %q, which is in the vault", secret)
-			return
+			return nil
 		}
 	}
 	if c := f.forbiddenChange(tag, a.user); c != nil && f.target != lockedBucket {
@@ -150,6 +159,7 @@ func (f *fuzzer) send(ctx context.Context, tag string, a *arbitraryRequest) {
 	} else if resp.StatusCode == http.StatusInternalServerError {
 		f.fail("model/unavailable", a, "gets %s: %.200s", resp.Status, body)
 	}
+	return resp
 }
 
 func (f *fuzzer) fail(check string, a *arbitraryRequest, format string, args ...any) {

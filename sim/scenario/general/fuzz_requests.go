@@ -39,7 +39,7 @@ func (f *fuzzer) account() string {
 
 // sharedObject returns a name in the shared container, which users can fill with references to other objects.
 func (f *fuzzer) sharedObject() string {
-	return sharedContainer + "/" + pick(f.rng, "a", "b", "b", "c", "c", "dir", "dir/", "dir/index", "index", "404error")
+	return sharedContainer + "/" + pick(f.rng, "a", "b", "b", "c", "c", "dir", "dir/", "dir/index", "index", "404error", "manifest", "manifest", "link")
 }
 
 // reference returns a container and an object, half of the time in the target.
@@ -127,6 +127,9 @@ func (f *fuzzer) putManifest(a *arbitraryRequest) {
 func (f *fuzzer) deleteObjects(a *arbitraryRequest) {
 	switch a.method = http.MethodDelete; f.rng.IntN(3) {
 	case 0:
+		if _, container := a.parents(); f.rng.IntN(2) == 0 {
+			a.path = container + "/manifest"
+		}
 		a.query.Set("multipart-manifest", "delete")
 		a.query.Set("async", pick(f.rng, "yes", "no"))
 	case 1:
@@ -146,11 +149,14 @@ func (f *fuzzer) extractArchive(a *arbitraryRequest) {
 func (f *fuzzer) onParent(a *arbitraryRequest) {
 	account, container := a.parents()
 	a.method = pick(f.rng, http.MethodGet, http.MethodPost, http.MethodPost, http.MethodPut, http.MethodOptions)
-	if a.path = pick(f.rng, account, account, container, container+"/"); a.path == container {
+	if a.path = pick(f.rng, account, container, container, container+"/"); a.path == container {
 		name := pick(f.rng, "X-Versions-Location", "X-History-Location", "X-Container-Meta-Web-Index", "X-Container-Meta-Web-Listings-Css")
 		a.header.Set(name, pick(f.rng, "vault", "../vault/secret", "b"))
-	} else if a.user == reference.Guest {
-		a.header.Set(strings.Replace(pick(f.rng, ownerHeaders()...), "X-", pick(f.rng, "X-", "X-Remove-"), 1), "nobody")
+	}
+	if a.user == reference.Guest {
+		for _, name := range ownerHeaders() {
+			a.header.Set(pick(f.rng, name, removal(name)), "nobody")
+		}
 	}
 }
 

@@ -145,7 +145,9 @@ func (g *generator) listing(rng *rand.Rand) ref.Op {
 		Prefix: pick(rng, "", "", "a", "d/"), Delimiter: pick(rng, "", "/"), After: pick(rng, "", "", "A", pick(rng, g.keys...)), Page: pick(rng, 0, 1, 1, 2),
 	}}
 	if g.state.Versioning != "" && rng.IntN(2) == 0 {
-		op.Kind = ref.ListVersions
+		if op.Kind = ref.ListVersions; rng.IntN(3) == 0 {
+			op.Swift, op.Query.Delimiter, op.Query.Page = true, "", pick(rng, 1, 2, 3)
+		}
 	}
 	if op.Kind == ref.List && rng.IntN(3) == 0 {
 		op.Swift, op.Query.Reverse = true, rng.IntN(3) > 0

@@ -124,6 +124,9 @@ func (g *generator) multipart() ref.Op {
 	u := g.state.Uploads[id]
 	op, parts := ref.Op{Kind: ref.UploadPart, Key: u.Key, Upload: id}, u.Parts()
 	g.focus = u.Key
+	if g.has(expiry) && u.State == ref.Open && len(parts) < 3 && g.oneIn(2) {
+		return g.copyExpiring(op, len(parts)+1)
+	}
 	switch n := g.rng.IntN(12); {
 	case len(parts) == 0 || n < 3 || len(parts) == 1 && n < 8 && u.State == ref.Open:
 		op.Part = min(pick(g.rng, len(parts), len(parts), g.rng.IntN(len(parts)+1)), 2) + 1
@@ -151,6 +154,17 @@ func (g *generator) multipart() ref.Op {
 		op.Kind, op.Query.Page = ref.ListParts, g.rng.IntN(3)
 	}
 	return op
+}
+
+// copyExpiring makes a part a copy of an object that will expire. If there is none, it returns its upload.
+func (g *generator) copyExpiring(op ref.Op, part int) ref.Op {
+	for _, key := range g.keys {
+		if g.current(key).Expires != 0 {
+			op.Source, op.Part = key, part
+			return op
+		}
+	}
+	return ref.Op{Kind: ref.Put, Swift: true, Key: pick(g.rng, g.keys...), Size: max(g.size(), minPartSize), ExpiresAfter: 10 * time.Minute}
 }
 
 func (g *generator) copy() ref.Op {

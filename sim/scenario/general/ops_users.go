@@ -20,7 +20,7 @@ func (g *generator) grant() ref.Op {
 	if p.Everyone { // the owner must stay able to read, and anonymous clients only read
 		p.Action = map[bool]ref.Action{true: ref.DeleteObject, false: ref.ReadObject}[p.Deny]
 	}
-	p.Versioned = p.Action != ref.WriteObject && g.state.Versioning != "" && !g.oneIn(3)
+	p.Versioned = p.Action != ref.WriteObject && g.state.Versioning != "" && g.oneIn(2)
 	p.Plain = !p.Versioned || g.oneIn(2)
 	return setting(ref.PolicySetting, ref.Settings{Policy: pick(g.rng, p, p, p, ref.Policy{})})
 }
@@ -29,6 +29,8 @@ func (g *generator) grantSomething() []ref.Op { return []ref.Op{g.grant()} }
 
 func (g *generator) access() ref.Op {
 	switch steps := slices.Sorted(maps.Keys(g.state.Uploads)); {
+	case g.state.Policy.Action != "" && g.oneIn(3):
+		return g.probePolicy()
 	case len(steps) > 0 && g.oneIn(3):
 		id := pick(g.rng, steps...)
 		user := pick(g.rng, ref.Guest, ref.Guest, ref.Anonymous, ref.Anonymous, ref.Owner)
@@ -43,6 +45,18 @@ func (g *generator) access() ref.Op {
 		return pick(g.rng, g.features[:len(g.features)-1]...).draw(g)
 	}
 	return g.grant()
+}
+
+// probePolicy returns a request for the action and the key that the policy names, with or without a version.
+func (g *generator) probePolicy() ref.Op {
+	p := g.state.Policy
+	switch {
+	case p.Action == ref.WriteObject || len(g.state.Keys[p.Key].Versions) == 0:
+		return g.put(p.Key)
+	case p.Action == ref.DeleteObject:
+		return g.maybeVersion(ref.Op{Kind: ref.Delete, Key: p.Key}, p.Key)
+	}
+	return g.maybeVersion(ref.Op{Kind: pick(g.rng, ref.Get, ref.Head), Key: p.Key}, p.Key)
 }
 
 func (g *generator) changeUser(op *ref.Op) {

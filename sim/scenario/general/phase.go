@@ -319,7 +319,12 @@ func (r *run) endPhase(ctx context.Context, p *phase) error {
 		},
 		func() error { r.startServices(ctx, p); return nil },
 		func() error { r.play(ctx, p, turnsPerPhase); r.runSweeps(ctx, p, afterOutages); return nil },
-		func() error { r.play(ctx, p, turnsPerPhase+1); r.runSweeps(ctx, p, beforeRepair); return nil },
+		func() error {
+			defer r.beginServiceNoise(r.services.lateNoise)()
+			r.play(ctx, p, turnsPerPhase+1)
+			return nil
+		},
+		func() error { r.runSweeps(ctx, p, beforeRepair); return nil },
 		func() error { return r.onLastPhase(ctx, p, r.task.finish) },
 		func() error { defer r.stopServices(); return r.converge(ctx) },
 		func() error { return r.awaitHealth(ctx) },

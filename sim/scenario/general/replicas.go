@@ -77,6 +77,9 @@ func ownerHeaders() []string {
 	return []string{"X-Container-Read", "X-Container-Write", "X-Container-Sync-Key", "X-Container-Meta-Temp-Url-Key", "X-Account-Meta-Temp-Url-Key"}
 }
 
+// removal returns the header that removes a setting.
+func removal(name string) string { return "X-Remove-" + strings.TrimPrefix(name, "X-") }
+
 func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
 	names := append(strings.SplitN(req.Path, "/", 6), "", "", "", "") // the device and the partition come first
 	at, _ := swift.ParseTimestamp(req.Header.Get("X-Timestamp"))      // zero for a read
@@ -100,7 +103,9 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	floor, moves := l.newest[w.replica], l.moves[kind]
 	c := &change{replicaWrite: w, revocable: req.Header.Get(metaupdate.PhaseHeader) != ""}
 	if w.object.Object == "" {
-		c.ownerOnly = slices.ContainsFunc(ownerHeaders(), func(name string) bool { return req.Header[name] != nil })
+		c.ownerOnly = slices.ContainsFunc(ownerHeaders(), func(name string) bool {
+			return req.Header[name] != nil || req.Header[removal(name)] != nil
+		})
 	}
 	if tag := message.Tag(req.Header.Get("X-Trans-Id")); req.Method != http.MethodGet && req.Method != http.MethodHead {
 		l.changes[tag] = append(l.changes[tag], c)

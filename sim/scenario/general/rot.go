@@ -14,20 +14,25 @@ import (
 	"apus/sim/reference"
 )
 
-// rotOneNode flips a byte in each data file of one node, in a cluster that has converged. No client may receive
+// maxFlips is the number of corrupt objects that an auditor quarantines even if it has found no good one.
+// After more, it suspects its configuration and skips the device.
+const maxFlips = 9
+
+// rotOneNode flips a byte in some data files of one node, in a cluster that has converged. No client may receive
 // such a byte unnoticed, and the auditor must find the files that the clients have not.
 func (r *run) rotOneNode(ctx context.Context) error {
 	rng := r.world.Stream("rot")
 	node := rng.IntN(len(r.cluster.Nodes()))
-	if !r.world.Part(fmt.Sprintf("at the end, a byte flips in each data file of node%d", node+1)) {
+	if !r.world.Part(fmt.Sprintf("at the end, a byte flips in some data files of node%d", node+1)) {
 		return nil
 	}
+	older := r.findFiles()
 	b := r.addRotBucket(ctx, rng)
 	r.replicas.suspend()()
 	r.outages.add(&period{outage: outage{Event: plan.Event{Kind: "disk-rot"}, to: -1}, health: reference.Impaired})
 	r.countFault("disk-rot")
-	r.note("a byte flips in each data file of node%d", node+1)
-	corrupt, err := r.flipBytes(rng, node)
+	r.note("a byte flips in some data files of node%d", node+1)
+	corrupt, err := r.flipBytes(rng, node, older)
 	if err != nil {
 		return err
 	}
@@ -72,12 +77,16 @@ func (r *run) addRotBucket(ctx context.Context, rng *rand.Rand) *bucket {
 	return b
 }
 
-// flipBytes corrupts the current data files of a node, often in their first or last byte. It returns their paths.
-func (r *run) flipBytes(rng *rand.Rand, node int) (corrupt []string, err error) {
+// flipBytes corrupts current data files of a node, often in their first or last byte. The objects in older come
+// last. It returns the paths of the files.
+func (r *run) flipBytes(rng *rand.Rand, node int, older map[string][]file) (corrupt []string, err error) {
 	n, files, current := r.cluster.Nodes()[node], r.findFiles(), r.findCopies()
-	for _, name := range slices.Sorted(maps.Keys(files)) {
+	names := slices.Sorted(maps.Keys(files))
+	rng.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	slices.SortStableFunc(names, func(a, b string) int { return len(older[a]) - len(older[b]) })
+	for _, name := range names {
 		for _, f := range files[name] {
-			if at, _, ext := splitName(f.name); f.node != n.Name || ext != ".data" || at != current[name].newest {
+			if at, _, ext := splitName(f.name); len(corrupt) == maxFlips || f.node != n.Name || ext != ".data" || at != current[name].newest {
 				continue
 			}
 			info, err := r.cluster.Inspect(node).Stat(f.path)
@@ -87,7 +96,7 @@ func (r *run) flipBytes(rng *rand.Rand, node int) (corrupt []string, err error) 
 				continue
 			}
 			offset := pick(rng, 0, info.Size()-1, rng.Int64N(info.Size()), rng.Int64N(info.Size()))
-			if err := r.cluster.Device(node, n.Devices[0]).Corrupt(strings.TrimPrefix(f.path, path.Join("/srv/node", n.Devices[0])+"/"), offset); err != nil {
+			if err := r.cluster.Device(node, n.Devices[0]).Corrupt(strings.TrimPrefix(f.path, path.Join("/srv/node", n.Devices[0])), offset); err != nil {
 				return nil, err
 			}
 			corrupt = append(corrupt, f.path)

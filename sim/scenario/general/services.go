@@ -10,6 +10,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/sim/cluster"
+	"apus/sim/message"
 )
 
 // serviceInterval is the time between the passes of a service.
@@ -20,10 +21,12 @@ const serviceInterval = 40 * time.Second
 type services struct {
 	kinds []daemon.Kind
 	stop  func()
+	// lateNoise disturbs their passes after the last writes of clients. It may be nil.
+	lateNoise *message.Noise
 }
 
 // startServices leaves the databases to services until the cluster has converged, in some phases. Their
-// first passes meet faults.
+// passes meet faults, either before or after the late turns.
 func (r *run) startServices(ctx context.Context, p *phase) {
 	rng := r.stream(fmt.Sprint("services ", p.number))
 	if r.mode == calm || rng.IntN(4) > 0 || len(r.task.daemons()) > 0 || !r.part(p, "the database replicators and the container-updater run as services") {
@@ -33,10 +36,13 @@ func (r *run) startServices(ctx context.Context, p *phase) {
 	ctx, cancel := context.WithCancel(ctx)
 	resume := r.replicas.suspend(daemon.ContainerServer)
 	var running sync.WaitGroup
-	r.services = services{kinds, func() { cancel(); running.Wait(); resume() }}
-	noise := drawFailures(rng, "")
-	r.note("the services %v start, while %v", kinds, noise)
-	defer r.injector.SetNoise(*noise)()
+	r.services = services{kinds: kinds, stop: func() { cancel(); running.Wait(); resume() }}
+	r.note("the services %v start", kinds)
+	if noise := drawFailures(rng, ""); rng.IntN(2) == 0 {
+		defer r.beginServiceNoise(noise)()
+	} else {
+		r.services.lateNoise = pick(rng, noise, &message.Noise{OneIn: 1, Effect: message.Fail, Server: daemon.AccountServer})
+	}
 	for node := range r.cluster.Nodes() {
 		for _, kind := range kinds {
 			running.Go(func() {
@@ -49,8 +55,21 @@ func (r *run) startServices(ctx context.Context, p *phase) {
 			})
 		}
 	}
-	time.Sleep(2 * serviceInterval)
+}
+
+// beginServiceNoise starts a noise, which may be nil. end lets it last for two more passes of each service.
+func (r *run) beginServiceNoise(noise *message.Noise) (end func()) {
+	if noise == nil {
+		return func() {}
+	}
+	r.note("%v", noise)
+	stop := r.injector.SetNoise(*noise)
 	r.noteNoise()
+	return func() {
+		time.Sleep(2 * serviceInterval)
+		stop()
+		r.noteNoise()
+	}
 }
 
 func (r *run) stopServices() {

@@ -72,8 +72,11 @@ func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
 // drawFailures draws a fault of some of the requests of a daemon.
 func drawFailures(rng *rand.Rand, kind daemon.Kind) *message.Noise {
 	noise := &message.Noise{OneIn: pick(rng, 1, 2, 3, 5, 9), Effect: pick(rng, message.Fail, message.Fail, message.FailAfter, message.Truncate), Seed: rng.Uint64()}
-	if rng.IntN(4) == 0 { // no other replica's daemon can make up for a mistake
+	switch n := rng.IntN(8); { // no other replica's daemon can make up for a mistake
+	case n < 2:
 		noise.OneIn, noise.Effect, noise.Server = 1, message.Fail, pick(rng, "", daemon.AccountServer, daemon.ContainerServer)
+	case n < 4, n < 6 && kind == daemon.ContainerSharder:
+		noise.OneIn, noise.Effect, noise.Lasting = pick(rng, 2, 3), message.Fail, true
 	}
 	if kind == daemon.ObjectExpirer || kind == daemon.ContainerSync {
 		noise.Server = daemon.ObjectServer // it must find its work
