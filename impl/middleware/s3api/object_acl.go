@@ -31,22 +31,11 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 	if bucket.Sysmeta[lockKey] != "" {
 		return s3err.NotImplemented.WithMessage("The ACL of an object cannot be changed in a bucket with object lock.")
 	}
-	var replaced http.Header // of the object or link that a copy would overwrite for good
-	if bucket.VersionsContainer() != "" && !config.Truth(bucket.Sysmeta["versions-enabled"]) {
-		if link, err := c.headVersion(c.key, url.Values{"symlink": {"get"}}); err == nil {
-			replaced = link.Header
-		} else if !hasErrorCode(err, s3err.NoSuchKey) {
-			return err
-		}
-	}
 	head, err := c.headVersion(c.key, version)
 	if err != nil {
 		return err
 	}
 	header := head.Header
-	if bucket.VersionsContainer() == "" || replaced == nil && !config.Truth(bucket.Sysmeta["versions-enabled"]) {
-		replaced = header
-	}
 	if err := c.checkAuthorized(c.object(), header); err != nil {
 		return err
 	}
@@ -56,11 +45,13 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 	if noID == nil && !config.Truth(header.Get(largeObject)) && header.Get("X-Object-Manifest") == "" {
 		err = h.copyVersion(r, bucket.VersionsContainer(), id, header)
 	} else {
-		if err := h.checkSelfCopy(header, noID == nil || config.Truth(bucket.Sysmeta["versions-enabled"]), old, list); err != nil {
+		enabled := config.Truth(bucket.Sysmeta["versions-enabled"])
+		if err := h.checkSelfCopy(header, noID == nil || enabled, old, list); err != nil {
 			return err
 		}
-		if replaced != nil { // lose to an upload that is in progress, or was acknowledged since the HEAD
-			r.Header.Set("X-Timestamp", justAfterData(replaced))
+		if bucket.VersionsContainer() == "" || !enabled && header.Get("Content-Location") == "" { // the copy replaces its source
+			r.Header.Set("X-Timestamp", justAfterData(header))
+			r.Header.Set(versioning.SelfCopyHeader, "true")
 		}
 		err = h.copyCurrent(r, header, bucket.VersionsContainer() != "")
 	}

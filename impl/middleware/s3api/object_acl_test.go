@@ -100,3 +100,20 @@ func TestPutObjectAclLosesToUploadInProgress(t *testing.T) {
 		})
 	}
 }
+
+func TestPutObjectAclKeepsNullVersionThatIsArchivedMeanwhile(t *testing.T) {
+	w := newS3ACLWorld(t)
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
+	w.ok("PUT", "/bucket/o", "null")
+	w.clock.Advance(time.Second)
+	w.before = func(r *web.Request) {
+		if r.Method == "PUT" {
+			w.before = nil
+			w.ok("PUT", "/bucket?versioning", enabled)
+			w.ok("PUT", "/bucket/o", "version")
+		}
+	}
+	w.fails("ServiceUnavailable", "PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
+	w.wantObject("/bucket/o?versionId=null", "null")
+}

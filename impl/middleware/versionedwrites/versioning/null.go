@@ -273,6 +273,8 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	} else if errResp == nil && cur.linked && cur.id.After(at) && !repeatable {
 		// Versioning has been enabled meanwhile, and a newer write may not have archived this one.
 		errResp = web.NewResponse(http.StatusServiceUnavailable)
+	} else if errResp == nil && !cur.plain && o.req.Header.Get(SelfCopyHeader) != "" {
+		errResp = web.NewResponse(http.StatusServiceUnavailable)
 	}
 	if errResp != nil {
 		resp.Discard()
