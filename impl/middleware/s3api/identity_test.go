@@ -179,7 +179,7 @@ func TestFormIsStoredLikePutObject(t *testing.T) {
 		}
 	}
 	got := w.as("", "POST", "/bucket", formBody("key", "n"), "Content-Type", formType, "Origin", "http://page")
-	if got.Status != 204 || got.Header.Get("X-Amz-Expiration") == "" {
+	if got.Status != 204 || got.Header["x-amz-expiration"] == nil {
 		t.Fatalf("%d %v", got.Status, got.Header)
 	}
 	if !put.Meta.StrictContainers || !put.Meta.S3Versioning || put.Header.Get("Origin") != "http://page" {

@@ -98,13 +98,14 @@ func isSignatureField(name string) bool {
 	return false
 }
 
-func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, error) {
+// setHeader replaces the call's header by that of the equivalent PutObject.
+func (h *formHandler) setHeader(f *form.Form) error {
 	c := h.call
 	c.header = http.Header{}
 	for name, value := range f.Fields {
 		if to := formFields[name]; to != "" {
 			if hasControl(value) {
-				return nil, s3err.Argument(name, swift.Quote(value, ""), "The field cannot contain control characters.")
+				return s3err.Argument(name, swift.Quote(value, ""), "The field cannot contain control characters.")
 			}
 			c.header.Set(to, value)
 		} else if strings.HasPrefix(name, "x-amz-") && !isSignatureField(name) {
@@ -115,7 +116,12 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 		c.header.Del(name) // it has no effect on a form, so it must not satisfy a bucket policy
 	}
 	c.client.Sent = nil
-	if err := c.checkHeader(); err != nil {
+	return c.checkHeader()
+}
+
+func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, error) {
+	c := h.call
+	if err := h.setHeader(f); err != nil {
 		return nil, err
 	}
 	if err := c.checkLengths(); err != nil {

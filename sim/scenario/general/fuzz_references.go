@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"apus/sim/cluster"
 	"apus/sim/reference"
@@ -21,7 +22,7 @@ func (f *fuzzer) addReferences(ctx context.Context) (links map[string]string, er
 		}
 	}
 	put(reference.Owner, "manifest?multipart-manifest=put", fmt.Sprintf(`[{"path": "vault/%s"}]`, vaultSegment), nil)
-	put(reference.Owner, "c", "", pick(f.rng, harness.Header{"X-Object-Manifest": "vault/"}, harness.Header{"X-Symlink-Target": "vault/secret"}))
+	put(reference.Owner, "c", "", pick(f.rng, harness.Header{"X-Object-Manifest": "vault/s"}, harness.Header{"X-Symlink-Target": "vault/secret"}))
 	links = map[string]string{}
 	for _, user := range []reference.User{reference.Owner, reference.Stranger} {
 		account, target := pick(f.rng, cluster.Account, strangerAccount), sharedContainer+"/"+pick(f.rng, "a", "b", "b")
@@ -42,7 +43,9 @@ func (f *fuzzer) checkSymlinks(ctx context.Context, links map[string]string) {
 		return ""
 	}
 	for _, link := range slices.Sorted(maps.Keys(links)) {
-		if got, want := head(link), head(links[link]); got != want && !f.failed() {
+		got, want := head(link), head(links[link])
+		tooLong := strings.HasSuffix(links[link], "/b") && strings.HasPrefix(got, "409") // with the link to a version
+		if got != want && !tooLong && !f.failed() {
 			f.violate("model/content", link, "the symlink %s returns %s, but its target %s returns %s", link, got, links[link], want)
 		}
 	}

@@ -117,7 +117,7 @@ func (a *arbitraryRequest) parents() (account, container string) {
 func (f *fuzzer) putManifest(a *arbitraryRequest) {
 	if f.rng.IntN(2) == 0 {
 		a.method = pick(f.rng, http.MethodPut, http.MethodPost)
-		a.header.Set("X-Object-Manifest", pick(f.rng, "vault/", sharedContainer+"/", sharedContainer+"/a"))
+		a.header.Set("X-Object-Manifest", pick(f.rng, "vault/s", "vault/h", "vault/", sharedContainer+"/d", sharedContainer+"/a"))
 		return
 	}
 	a.method, a.body = http.MethodPut, fmt.Sprintf(`[{"path": %q}, {"path": %q}]`, f.reference(), sharedContainer+"/a")
