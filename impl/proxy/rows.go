@@ -86,7 +86,8 @@ func (c *call) updateShards(body []byte) *web.Response {
 	return web.NewResponse(http.StatusAccepted)
 }
 
-// sendRows sends an UPDATE to all replicas of a container.
+// sendRows sends an UPDATE to all replicas of a container. If majority reads must see the rows, handoff
+// nodes do not count.
 func (c *call) sendRows(container swift.Path, body []byte) *web.Response {
 	containers, errResp := c.ring(fanout.ServerContainer)
 	if errResp != nil {
@@ -99,5 +100,10 @@ func (c *call) sendRows(container swift.Path, body []byte) *web.Response {
 		Method: updateVerb, Entity: container.String(), Headers: repeat(header, nodes.Replicas()), Body: body,
 		Nodes: nodes, TxnID: c.req.Meta.TxnID,
 	})
+	for i, r := range responses {
+		if r.Node != nil && r.Node.Handoff && info.RequiresMajority(c.req) {
+			responses[i] = fanout.Result{Node: r.Node, Status: http.StatusServiceUnavailable}
+		}
+	}
 	return clientResponse(fanout.Best(responses, swift.WriteQuorum(len(responses)), nil))
 }

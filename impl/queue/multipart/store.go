@@ -286,18 +286,23 @@ func (s *Store) EnsureListed(ctx context.Context, put *web.Request, stored http.
 	if err != nil {
 		return err
 	}
-	if err = s.mergeRows(ctx, p.Parent(), policyIndex, string(text)); err != nil && s.createMissingReplicas(ctx, p.Parent(), policyIndex) {
-		err = s.mergeRows(ctx, p.Parent(), policyIndex, string(text))
+	if err = s.mergeRows(ctx, p.Parent(), policyIndex, string(text)); err == nil {
+		return nil
+	}
+	switch _, exists, headErr := s.Head(ctx, p.Parent()); {
+	case headErr == nil && !exists: // it has been deleted with its bucket, and nothing lists it
+		return nil
+	case exists && s.createMissingReplicas(ctx, p.Parent(), policyIndex): // not without a majority: only handoff nodes would get it
+		return s.mergeRows(ctx, p.Parent(), policyIndex, string(text))
 	}
 	return err
 }
 
 // createMissingReplicas repeats the PUT of a container and reports whether that succeeded. A primary
-// that was down when the container was created refuses rows until it has a replica. If a majority of
-// the primaries is unreachable nothing is written, because handoff nodes would then form the quorum.
+// that was down when the container was created refuses rows until it has a replica.
 func (s *Store) createMissingReplicas(ctx context.Context, container swift.Path, policyIndex int) bool {
 	p := s.Policies.ByIndex(policyIndex)
-	if _, exists, _ := s.Head(ctx, container); !exists || p == nil {
+	if p == nil {
 		return false
 	}
 	r := s.request(http.MethodPut, container)
@@ -307,16 +312,17 @@ func (s *Store) createMissingReplicas(ctx context.Context, container swift.Path,
 	return resp.OK()
 }
 
-// mergeRows sends a JSON list of rows to a quorum of a container's replicas.
+// mergeRows sends a JSON list of rows to a quorum of a container's primary nodes.
 func (s *Store) mergeRows(ctx context.Context, container swift.Path, policyIndex int, rows string) error {
 	r := s.request("UPDATE", container)
 	r.Body, r.ContentLength = web.Bytes(rows), int64(len(rows))
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(policyIndex))
 	r.Header.Set(swift.BackendAllowPrivateMethods, "true")
+	info.RequireMajority(r)
 	resp := s.Proxy.Serve(ctx, r)
 	resp.Discard()
-	if resp.Status >= http.StatusInternalServerError {
+	if resp.Status >= http.StatusInternalServerError || resp.Status == http.StatusNotFound {
 		return &StatusError{r.Method, container, resp.Status}
 	}
 	return nil

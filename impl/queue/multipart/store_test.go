@@ -3,11 +3,14 @@ package multipart
 import (
 	"context"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/info"
+	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -49,5 +52,36 @@ func TestTombstonesOfHintsAndRecords(t *testing.T) {
 		require.True(t, at.After(written))
 		require.Equal(t, swift.TimestampOf(now), at.DeletedAt())
 		require.True(t, at.Before(next(written)), "the tombstone would replace the next change")
+	}
+}
+
+func TestEnsureListedCreatesMissingReplicas(t *testing.T) {
+	for name, tc := range map[string]struct {
+		update, head int
+		want         string
+		fails        bool
+	}{
+		"listed":                  {202, 204, "UPDATE", false},
+		"a majority lacks it":     {404, 204, "UPDATE HEAD PUT UPDATE", false},
+		"one lacks it, one fails": {503, 204, "UPDATE HEAD PUT UPDATE", false},
+		"deleted":                 {404, 404, "UPDATE HEAD", false},
+		"unreachable":             {503, 503, "UPDATE HEAD", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var sent []string
+			statuses := map[string]int{"UPDATE": tc.update, "HEAD": tc.head, "PUT": http.StatusCreated}
+			s := &Store{Policies: policy.Default(), NewRequest: func(method string, p swift.Path) *web.Request { return web.NewRequest(method, "/v1"+p.String()) }}
+			s.Proxy = web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+				if sent = append(sent, req.Method); req.Method == http.MethodPut {
+					statuses["UPDATE"] = http.StatusAccepted
+				} else {
+					require.True(t, info.RequiresMajority(req))
+				}
+				return web.NewResponse(statuses[req.Method])
+			})
+			err := s.EnsureListed(t.Context(), web.NewRequest(http.MethodPut, "/v1/a/c/part"), http.Header{}, 1)
+			require.Equal(t, tc.fails, err != nil, err)
+			require.Equal(t, tc.want, strings.Join(sent, " "))
+		})
 	}
 }
