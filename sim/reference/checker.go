@@ -325,11 +325,11 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
 	}
-	if (c.Strong || c.recreated) && c.partial && r.Health == Impaired && !r.Kind.Reads() {
+	hasNull := func(b *Bucket) bool { _, ok := b.Keys[r.Key].Select(Null); return ok && b.Versioning != "" }
+	if (c.Strong || c.recreated || slices.ContainsFunc(c.states, hasNull)) && c.partial && r.Health == Impaired && !r.Kind.Reads() {
 		return false // only one replica can take the row
 	}
 	rival := func(o *Record) bool { return o != r && o.Key == r.Key && !o.Kind.Reads() }
-	hasNull := func(b *Bucket) bool { _, ok := b.Keys[r.Key].Select(Null); return ok && b.Versioning != "" }
 	if c.Coded && !r.Kind.Reads() && slices.ContainsFunc(round, rival) && slices.ContainsFunc(c.states, hasNull) {
 		return false // two requests cannot archive the null version at once
 	}

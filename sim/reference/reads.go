@@ -256,6 +256,9 @@ func (x *execution) describe(r Result, l level, v Version) {
 	if x.User == TempURL || !r.matches(x.Record) { // no choice below would help
 		return
 	}
+	if x.Coded { // a POST can succeed on half of the fragments, and a read can use the others
+		l = anyReplica
+	}
 	if x.inFlux() { // a replica can have the data of one write and the metadata of another
 		if other, ok := x.version(l, x.Key, x.VersionID); ok {
 			v = other

@@ -44,6 +44,7 @@ func (x *execution) put() Result {
 	case PutSymlink:
 		v.Layout, v.Source, v.SourceETag = Symlink, x.Source, x.SourceIfMatch
 		if refusal, ok := x.checkTarget(s); !ok {
+			x.failsAfterArchiving(s)
 			return x.refusedEarly(refusal)
 		}
 	case PutDLO:
@@ -64,6 +65,7 @@ func (x *execution) put() Result {
 	}
 	if x.Corrupt && (!x.conditional() || x.maybe()) {
 		if x.Swift {
+			x.failsAfterArchiving(s)
 			return status(http.StatusUnprocessableEntity)
 		}
 		return badRequest()
@@ -291,6 +293,15 @@ func (x *execution) write(s Settings, v Version) Result {
 	return r
 }
 
+const secondNullVersion = Undefined("a failed write through the Swift API may leave a second copy of the null version")
+
+// failsAfterArchiving is part of the rule of a Swift PUT that is refused for its body or its target.
+func (x *execution) failsAfterArchiving(s Settings) {
+	if v, ok := x.state().Keys[x.Key].Object(); ok && isNull(v) && s.Versioning == Enabled {
+		x.undefined = secondNullVersion
+	}
+}
+
 // archiveNull gives the null version an ID, as the Swift API does if it sees it as the current one.
 func (x *execution) archiveNull() {
 	null, ok := x.state().Keys[x.Key].Select(Null)
@@ -299,7 +310,7 @@ func (x *execution) archiveNull() {
 	}
 	if seen, _ := x.object(anyReplica, x.Key); seen.Step == null.Step && !((x.inFlux() || x.wasNoncurrent(null)) && x.maybe()) {
 		if x.indefinite {
-			x.undefined = "a failed write through the Swift API may leave a second copy of the null version"
+			x.undefined = secondNullVersion
 		}
 		x.commit(func(b *Bucket) { b.updateVersion(x.Key, null.Step, func(v *Version) { v.ID = "" }) })
 	}
