@@ -46,7 +46,10 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 		err = h.copyVersion(r, bucket.VersionsContainer(), id, header)
 	} else {
 		enabled := config.Truth(bucket.Sysmeta["versions-enabled"])
-		if err := h.checkSelfCopy(header, noID == nil || enabled, old, list); err != nil {
+		if noID == nil && !enabled { // the copy would replace the null version
+			return s3err.NotImplemented.WithMessage("The ACL of a version that is a multipart object cannot be changed while versioning is suspended.")
+		}
+		if err := h.checkSelfCopy(header, enabled, old, list); err != nil {
 			return err
 		}
 		if bucket.VersionsContainer() == "" || !enabled && header.Get("Content-Location") == "" { // the copy replaces its source

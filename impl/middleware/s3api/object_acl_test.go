@@ -117,3 +117,31 @@ func TestPutObjectAclKeepsNullVersionThatIsArchivedMeanwhile(t *testing.T) {
 	w.fails("ServiceUnavailable", "PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
 	w.wantObject("/bucket/o?versionId=null", "null")
 }
+
+func TestPutObjectAclKeepsNullVersionThatAnUploadHasArchived(t *testing.T) {
+	w := newS3ACLWorld(t)
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket/o", "null")
+	w.ok("PUT", "/bucket?versioning", enabled)
+	w.clock.Advance(time.Second)
+	w.before = func(r *web.Request) {
+		if _, p, _ := r.Swift(); r.Method == "PUT" && p.Container == "bucket" { // the link
+			w.before = nil
+			w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
+			w.fails("ServiceUnavailable", "PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
+		}
+	}
+	w.ok("PUT", "/bucket/o", "version")
+	w.wantObject("/bucket/o?versionId=null", "null")
+}
+
+func TestPutObjectAclOfMultipartVersionKeepsNullVersion(t *testing.T) {
+	w := newS3ACLWorld(t)
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket/o", "null")
+	w.ok("PUT", "/bucket?versioning", enabled)
+	w.uploadOnePart("tester", "/bucket/o")
+	w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
+	w.fails("NotImplemented", "PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
+	w.wantObject("/bucket/o?versionId=null", "null")
+}

@@ -273,14 +273,27 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	} else if errResp == nil && cur.linked && cur.id.After(at) && !repeatable {
 		// Versioning has been enabled meanwhile, and a newer write may not have archived this one.
 		errResp = web.NewResponse(http.StatusServiceUnavailable)
-	} else if errResp == nil && !cur.plain && o.req.Header.Get(SelfCopyHeader) != "" {
-		errResp = web.NewResponse(http.StatusServiceUnavailable)
+	} else if errResp == nil && o.req.Header.Get(SelfCopyHeader) != "" {
+		if errResp = o.checkNotArchived(ctx, cur, at); errResp == nil {
+			return resp
+		}
 	}
 	if errResp != nil {
 		resp.Discard()
 		return errResp
 	}
 	return o.dropNullsBefore(ctx, versionOf(at), resp)
+}
+
+// checkNotArchived returns 503 if another write has archived the source of a self-copy with the timestamp at.
+// That write replaces the plain object, so the archived one must stay.
+func (o *objectRequest) checkNotArchived(ctx context.Context, cur currentState, at swift.Timestamp) *web.Response {
+	stored, errResp := o.listNulls(ctx)
+	isSource := func(id swift.Timestamp) bool { return id.Ticks() == at.Ticks()-1 }
+	if errResp == nil && (!cur.plain || slices.ContainsFunc(stored, isSource)) {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return errResp
 }
 
 // dropNullsBefore removes the null versions that the write with the given response has replaced.

@@ -58,8 +58,7 @@ const (
 	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
 	// version ID then belongs to another write.
 	FirstAttemptHeader = "X-Backend-First-Attempt"
-	// SelfCopyHeader marks a PUT that copies a plain object onto itself. It must not replace the object
-	// once another write has archived it.
+	// SelfCopyHeader marks a PUT that copies a plain object onto itself, dated one tick after it.
 	SelfCopyHeader = "X-Backend-Self-Copy"
 	// ExpiringHeader is the time at which a lifecycle rule was about to delete a version. The rule sets it and
 	// then reads the link; restore writes the link and then reads it. So at least one of them sees the other.
