@@ -78,6 +78,10 @@ func (c *call) updateShards(body []byte) *web.Response {
 			return web.FromError(err)
 		}
 		resp := c.sendRows(target, batch)
+		if resp.Status == http.StatusNotFound && target != c.path && info.RequiresMajority(c.req) { // majority listings include the root's rows
+			resp.Discard()
+			resp = c.sendRows(c.path, batch)
+		}
 		if !resp.OK() {
 			return resp
 		}
@@ -87,23 +91,21 @@ func (c *call) updateShards(body []byte) *web.Response {
 }
 
 // sendRows sends an UPDATE to all replicas of a container. If majority reads must see the rows, handoff
-// nodes do not count.
+// nodes get none.
 func (c *call) sendRows(container swift.Path, body []byte) *web.Response {
 	containers, errResp := c.ring(fanout.ServerContainer)
 	if errResp != nil {
 		return errResp
 	}
 	nodes := c.nodes(containers, container)
+	if info.RequiresMajority(c.req) {
+		nodes = nodes.Primaries()
+	}
 	header := c.backendHeader()
 	header.Set("Content-Type", c.req.Header.Get("Content-Type"))
 	responses := c.fan.Each(c.ctx, fanout.EachRequest{
 		Method: updateVerb, Entity: container.String(), Headers: repeat(header, nodes.Replicas()), Body: body,
 		Nodes: nodes, TxnID: c.req.Meta.TxnID,
 	})
-	for i, r := range responses {
-		if r.Node != nil && r.Node.Handoff && info.RequiresMajority(c.req) {
-			responses[i] = fanout.Result{Node: r.Node, Status: http.StatusServiceUnavailable}
-		}
-	}
 	return clientResponse(fanout.Best(responses, swift.WriteQuorum(len(responses)), nil))
 }
