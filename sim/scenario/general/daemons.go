@@ -194,6 +194,11 @@ func (r *run) collectGarbage(ctx context.Context) error {
 	if err := r.advance(ctx, 50*time.Hour); err != nil {
 		return err
 	}
+	for _, b := range r.buckets {
+		if b.generator.has(lifecycle) { // an old version has then only just become noncurrent
+			b.writeOnceMore(ctx)
+		}
+	}
 	r.applyLifecycle(ctx, true)
 	collect := func() {
 		for range 2 { // the collector looks twice, a grace period apart

@@ -11,7 +11,7 @@ import (
 )
 
 // scriptsPerRun is the number of scripts in mode exhaustive.
-const scriptsPerRun = 3
+const scriptsPerRun = 6
 
 func (r *run) enumerate(ctx context.Context) error {
 	for n := 0; n < scriptsPerRun && !r.failed(); n++ {
@@ -27,8 +27,8 @@ func (r *run) enumerateScript(ctx context.Context, n int) {
 	probe := r.addBucket(stream)
 	g := probe.generator
 	g.rng = r.stream(scriptStream(n, 1))
-	script := g.rounds(3+g.rng.IntN(4), pick(g.rng, nil, []message.Fault{{Effect: message.Fail, Replicas: 1}}))
-	size := min(pick(g.rng, 1, 2, 2), g.maxRound())
+	size := min(pick(g.rng, 1, 1, 1, 2), g.maxRound())
+	script := g.rounds(len(g.queue)+pick(g.rng, 0, 0, 3*size), pick(g.rng, nil, []message.Fault{{Effect: message.Fail, Replicas: 1}}))
 	script = append(append(script, g.beginEpisode(nil)...), g.round(size, true))
 	for len(script) == 0 || script[len(script)-1][0].Kind.Reads() || len(script[len(script)-1]) < size ||
 		script[len(script)-1][0].fault != nil {
@@ -77,6 +77,9 @@ func faultPoints(rng *rand.Rand, t *message.Trap, overlapping bool) (points []me
 		return nil
 	}
 	f := pick(rng, messageFaults(beyond)...)
+	if rng.IntN(3) > 0 { // the error paths that retries do not reach, because they stop at the first write
+		f = message.Fault{Effect: message.Fail, Replicas: pick(rng, 0, 0, message.All)}
+	}
 	if overlapping {
 		f = message.Fault{Effect: message.Hold, Replicas: pick(rng, 0, 0, message.All, f.Replicas)}
 	}

@@ -66,7 +66,7 @@ func allFeatures() []*feature {
 		{name: "tags", prepare: (*generator).prepareObject, draw: (*generator).tags, modify: (*generator).addTags, excludes: []string{symlinks, largeObjects}},
 		{name: listings, draw: (*generator).list},
 		{name: bucketOperations, weight: 3, prepare: (*generator).prepareEmpty, draw: (*generator).onBucket, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
-		{name: lifecycle, draw: (*generator).setLifecycle, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
+		{name: lifecycle, setUp: (*generator).enableLifecycle, draw: (*generator).setLifecycle, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
 		{name: largeObjects, weight: 3, prepare: (*generator).prepareSegments, draw: (*generator).largeObject, modify: (*generator).keepSegments},
 		{name: symlinks, weight: 2, draw: (*generator).symlink},
 		{name: expiry, weight: 2, prepare: (*generator).prepareObject, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
@@ -116,6 +116,9 @@ func featureNames(features []*feature) string {
 func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 	all := allFeatures()
 	wanted := []string{pick(rng, append(favoured, pick(rng, all...).name)...)}
+	if wanted[0] == lifecycle { // most rules are about versions and uploads
+		wanted = append(wanted, pick(rng, versioning, versioning, suspension, multipart))
+	}
 	for range rng.IntN(3) {
 		wanted = append(wanted, pick(rng, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, largeObjects)))
 	}

@@ -211,6 +211,11 @@ func (g *generator) onBucket() ref.Op {
 	return ref.Op{Kind: ref.DeleteBucket}
 }
 
+func (g *generator) enableLifecycle() []ref.Op {
+	rule := ref.Lifecycle{Current: g.oneIn(2), Noncurrent: true, Aborts: g.oneIn(2)}
+	return pick(g.rng, nil, []ref.Op{setting(ref.LifecycleSetting, ref.Settings{Lifecycle: rule})})
+}
+
 func (g *generator) setLifecycle() ref.Op {
 	rule := ref.Lifecycle{Prefix: pick(g.rng, "", "", "a", "d/"), Current: g.oneIn(2), Noncurrent: g.oneIn(2), Aborts: g.oneIn(2)}
 	switch {
@@ -221,5 +226,3 @@ func (g *generator) setLifecycle() ref.Op {
 	}
 	return setting(ref.LifecycleSetting, ref.Settings{Lifecycle: rule})
 }
-
-// otherKey returns a key that is not the first, which is the one for manifests and symlinks.

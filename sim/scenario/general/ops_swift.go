@@ -8,6 +8,7 @@ import (
 	ref "apus/sim/reference"
 )
 
+// otherKey returns a key that is not the first, which is the one for manifests and symlinks.
 func (g *generator) otherKey() string { return pick(g.rng, g.keys[1:]...) }
 
 func (g *generator) largeObject() ref.Op {

@@ -28,7 +28,7 @@ const (
 
 func (r *run) readOptions() error {
 	rng := r.world.Stream("mode")
-	r.mode = pick(rng, calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive)
+	r.mode = pick(rng, calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive, exhaustive)
 	name := pick(rng, "none", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "none", "rotation", "relink", "account", "keystone", "keystone")
 	_, named := r.world.Options[OperatorOption]
 	if named && r.mode == exhaustive {
