@@ -265,8 +265,8 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 		return resp
 	}
 	ctx = context.WithoutCancel(ctx)
-	// A link that is moved when no tombstone remains gets the current time, and would replace
-	// this write with an older version. The client's retry has a later timestamp.
+	// If this write has taken longer than restoredLinkAge, a link that was moved meanwhile would replace
+	// it with an older version. The client's retry has a later timestamp.
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp == nil && cur.linked && cur.written.Offset() > clientOffset && cur.written.After(at) && cur.id.Before(at) {
 		errResp = superseded()

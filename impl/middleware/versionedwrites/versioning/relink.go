@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
@@ -32,6 +33,9 @@ const (
 	// movedOffsets is the number of random offsets for moved links. If two proxies wrote
 	// different links with the same timestamp, the replicas would disagree permanently.
 	movedOffsets = 1 << 32
+	// restoredLinkAge is how far a link is backdated where a tombstone has been reclaimed. The link must be
+	// newer than that tombstone, whose age exceeds reclaim_age, and older than any write in progress.
+	restoredLinkAge = time.Hour
 )
 
 // storedVersion is a version or delete marker that exists.
@@ -165,7 +169,7 @@ func (o *objectRequest) moveLink(ctx context.Context, cur currentState, to *stor
 	}
 	ticks := cur.modified.Ticks() + 1
 	if cur.modified.IsZero() { // the tombstone was reclaimed, but its row in the container may not be
-		ticks = o.mover.Now().Ticks()
+		ticks = max(swift.TimestampOf(o.mover.Clock.Now().Add(-restoredLinkAge)).Ticks(), to.id.Ticks()+1)
 	}
 	t := targetOf(to, req.Header)
 	o.setLinkHeaders(req.Header, t, swift.NewTimestamp(ticks, clientOffset+1+rand.Uint64N(movedOffsets)))
