@@ -53,15 +53,15 @@ func (c *call) version(method string) *request {
 	return c.request(method, c.op.Key).param("versionId", c.op.VersionID)
 }
 
-// typePrefix is followed by a step in the content type of an object, and then by nothing or by typeSuffix,
-// which is not ASCII.
+// typePrefix is followed by a step in the content type of an object, and sometimes by typeSuffix,
+// which is Latin-1, and a character that is not.
 const (
 	typePrefix = "text/x-step"
-	typeSuffix = "+é€"
+	typeSuffix = "+é"
 )
 
 func (c *call) contentType() string {
-	return fmt.Sprint(typePrefix, c.op.Step, vary(c, "type", "", "", typeSuffix))
+	return fmt.Sprint(typePrefix, c.op.Step, vary(c, "type", "", "", typeSuffix, typeSuffix+"€"))
 }
 
 // write returns a request with the attributes of a new object.
@@ -243,7 +243,7 @@ func (c *call) get() reference.Result {
 	resp.Fields[reference.Length] = cmp.Or(h.Get("Content-Length"), strconv.Itoa(len(resp.text)))
 	resp.Fields[reference.Metadata] = h.Get(c.metadataHeader())
 	if step, ok := strings.CutPrefix(h.Get("Content-Type"), typePrefix); ok {
-		resp.Fields[reference.Type] = strings.TrimSuffix(step, typeSuffix)
+		resp.Fields[reference.Type] = strings.TrimSuffix(strings.TrimSuffix(step, "€"), typeSuffix)
 	}
 	if !c.op.Swift {
 		until, _ := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // the zero time matches no retention

@@ -29,8 +29,9 @@ type Effect string
 const (
 	Fail      Effect = "fails"                     // it gets 503 and has no effect
 	FailAll   Effect = "fails, as do all after it" // the same for every later sub-request
-	FailAfter Effect = "takes effect and fails"    // its response is replaced by 503
-	Lose      Effect = "gets no response"          // it takes effect, and the sender times out
+	FailAgain Effect = "fails, as do its repetitions"
+	FailAfter Effect = "takes effect and fails" // its response is replaced by 503
+	Lose      Effect = "gets no response"       // it takes effect, and the sender times out
 	Truncate  Effect = "gets half of its body"
 	Stall     Effect = "is held up after half of its body, and breaks off"
 	Miss      Effect = "fails, as do all later ones on that node"
@@ -184,7 +185,7 @@ func (t *Trap) Counts() (filters, servers int) {
 
 // hitLocked reports whether the fault applies to the sub-request with an index.
 func (t *Trap) hitLocked(index int, target string) bool {
-	hit := index == t.fault.Index || index > t.fault.Index && (t.fault.Effect == FailAll || t.fault.Effect == Observe)
+	hit := index == t.fault.Index || index > t.fault.Index && (t.fault.Effect == FailAll || t.fault.Effect == Observe || t.fault.Effect == FailAgain && target == t.target)
 	if hit && t.target == "" {
 		if t.target = target; !t.fault.AtCommit {
 			t.fire()

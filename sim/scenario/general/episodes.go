@@ -27,8 +27,8 @@ func (g *generator) beginEpisode(faults []message.Fault) []round {
 }
 
 // lastingEpisode draws an episode on a key that no later one writes, unless it leaves an upload open. Until the repair the model must
-// permit stale reads, so an overwrite would hide a wrong outcome. Only single replicas fail, which
-// leaves no doubt about the right one.
+// permit stale reads, so an overwrite would hide a wrong outcome. Only single replicas fail, or the
+// sub-requests up to the first write, which leaves little doubt about the right one.
 func (g *generator) lastingEpisode(faults []message.Fault) []round {
 	faults = slices.DeleteFunc(slices.Clone(faults), func(f message.Fault) bool { return f.Replicas != 1 })
 	g.episodeFeature, g.focus = g.drawEpisodeFeature(), singleUseKey(len(g.singleUse))
@@ -41,6 +41,8 @@ func (g *generator) lastingEpisode(faults []message.Fault) []round {
 	r := g.round(pick(g.rng, 1, 1, 2), true)
 	if len(r) > 1 {
 		g.holdUp(&r[0], faults)
+	} else if len(faults) > 0 && g.oneIn(4) {
+		r[0].fault, r[0].retried = &message.Fault{Effect: pick(g.rng, message.Fail, message.FailAgain), Index: 1}, true
 	} else if len(faults) > 0 && g.oneIn(2) {
 		r[0].fault = g.aim(message.Fault{Effect: pick(g.rng, message.Fail, message.FailAfter, message.Miss), Replicas: 1}, r[0].Kind)
 	}

@@ -78,7 +78,7 @@ func faultPoints(rng *rand.Rand, t *message.Trap, overlapping bool) (points []me
 	}
 	f := pick(rng, messageFaults(beyond)...)
 	if rng.IntN(3) > 0 { // the error paths that retries do not reach, because they stop at the first write
-		f = message.Fault{Effect: message.Fail, Replicas: pick(rng, 0, 0, message.All)}
+		f = message.Fault{Effect: pick(rng, message.Fail, message.FailAgain, message.FailAgain), Replicas: pick(rng, 0, 0, message.All)}
 	}
 	if overlapping {
 		f = message.Fault{Effect: message.Hold, Replicas: pick(rng, 0, 0, message.All, f.Replicas)}

@@ -116,6 +116,9 @@ func featureNames(features []*feature) string {
 func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 	all := allFeatures()
 	wanted := []string{pick(rng, append(favoured, pick(rng, all...).name)...)}
+	if wanted[0] == expiry && rng.IntN(3) == 0 { // copies and parts must not expire with their source
+		wanted = append(wanted, multipart)
+	}
 	if wanted[0] == lifecycle { // most rules are about versions and uploads
 		wanted = append(wanted, pick(rng, versioning, versioning, suspension, multipart))
 	}

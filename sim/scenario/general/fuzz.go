@@ -50,6 +50,9 @@ const (
 // fuzzRequests does not count the reads that follow writes.
 const fuzzRequests = 200
 
+// referenceLifetime is the number of requests after which the owner restores its references to the vault.
+const referenceLifetime = 20
+
 // fuzz runs the fuzzer on a cluster that has converged.
 func (r *run) fuzz(ctx context.Context) error {
 	f := &fuzzer{run: r, rng: r.world.Stream("fuzzer"), archives: map[string]bool{}, target: "vault"}
@@ -65,7 +68,8 @@ func (r *run) fuzz(ctx context.Context) error {
 		return fmt.Errorf("preparing the fuzzer's references: %w", err)
 	}
 	f.checkSymlinks(ctx, links)
-	if f.sendAll(ctx, "user", fuzzRequests); r.failed() || f.rng.IntN(2) == 0 {
+	f.sendAll(ctx, "user", fuzzRequests)
+	if f.checkVault(ctx); r.failed() || f.rng.IntN(2) == 0 {
 		return nil
 	}
 	return f.attackLock(ctx)
@@ -73,6 +77,9 @@ func (r *run) fuzz(ctx context.Context) error {
 
 func (f *fuzzer) sendAll(ctx context.Context, name string, count int) {
 	for n := 0; n < count && !f.failed(); n++ {
+		if n%referenceLifetime == referenceLifetime-1 && f.target != lockedBucket {
+			_ = f.addVaultReferences(ctx) // a quota or a setting of the users may refuse them by now
+		}
 		for i, req := range f.draw() {
 			if f.world.Part(fmt.Sprintf("arbitrary request %s %d.%d: %s %s as=%s", name, n, i, req.method, req.path, req.user)) && !f.failed() {
 				f.send(ctx, fmt.Sprintf("%s_%d_%d", name, n, i), req)

@@ -22,7 +22,7 @@ func messageFaults(mode string) (faults []message.Fault) {
 	if mode == calm {
 		return nil
 	}
-	for _, e := range []message.Effect{message.Fail, message.FailAll, message.FailAfter, message.Hold, message.Kill} {
+	for _, e := range []message.Effect{message.Fail, message.FailAll, message.FailAgain, message.FailAfter, message.Hold, message.Kill} {
 		faults = append(faults, message.Fault{Effect: e})
 	}
 	for _, e := range []message.Effect{message.Fail, message.FailAfter, message.FailLate, message.Lose, message.Truncate} {
@@ -78,6 +78,8 @@ func (r *run) drawPhase(number int) *phase {
 	case number == phases && r.taskTurn() > 0:
 	case number == phases && r.task.usesBudget():
 		p.messages = slices.DeleteFunc(p.messages, func(f message.Fault) bool { return f.Replicas > 0 })
+	case r.mode == calm && rng.IntN(2) == 0: // the replicas agree, so each read shows what an error path has done
+		p.messages = []message.Fault{{Effect: message.Fail}, {Effect: message.FailAgain}}
 	case r.mode == calm:
 	default:
 		draw := map[string]func(*rand.Rand, *phase){ofNodes: r.drawOutages, blackouts: r.drawBlackouts, ofSpace: r.drawFullDisks}

@@ -15,7 +15,7 @@ const maxAttempts = 24
 // retry makes the client send a step again and again, with a fault at the next sub-request each time. So one
 // step meets every error path up to its first write, and a read or a refused request meets them all.
 func (g *generator) retry(s *step, faults []message.Fault) {
-	f := message.Fault{Effect: pick(g.rng, message.Fail, message.Fail, message.FailAll), Index: 1} // the first is the request itself
+	f := message.Fault{Effect: pick(g.rng, message.Fail, message.FailAgain, message.FailAll), Index: 1} // the first is the request itself
 	// The proxy itself also sends several sub-requests for one request.
 	if g.oneIn(3) {
 		f.Effect, f.Index = message.Fail, 0

@@ -73,7 +73,8 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 	}
 	t.threshold, t.began, t.kept = smallThreshold, swift.TimestampOf(t.endpoint.Now()), check.KeptRows{}
 	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
-	for n := range t.world.Stream("sharding").IntN(4) {
+	passes := pick(t.world.Stream("sharding"), 0, 1, 2, 3, 6, 6)
+	for n := range passes {
 		t.overlap(ctx, p, -2*(n+1))
 	}
 	return nil
