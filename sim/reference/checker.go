@@ -157,6 +157,9 @@ func (c *Checker) Check(round ...*Record) error {
 		if r.Kind == DeleteBucket && r.Result.OK() && slices.ContainsFunc(c.states, c.hasOnlyQueuedRows) {
 			return Undefined("a bucket is deleted while the rows of all its objects may be in async_pending")
 		}
+		if r.Kind == Delete && r.VersionID != "" && (r.Result.OK() || r.Result.Indefinite()) && c.followsQueuedRow(r) {
+			return Undefined("a version is deleted while the row of its predecessor may be in async_pending")
+		}
 		c.note(r, round)
 	}
 	s := &search{checker: c, round: round, seen: map[uint64]bool{}}
@@ -240,6 +243,14 @@ func hasKeys(b *Bucket) bool        { return !isEmpty(b) }
 // isUnfinished reports whether a read may change the state, by finishing a write.
 func isUnfinished(b *Bucket) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(b.Keys)), Key.unfinished)
+}
+
+// followsQueuedRow reports whether the deletion of a version can make one current that no listing has.
+func (c *Checker) followsQueuedRow(r *Record) bool {
+	return slices.ContainsFunc(c.states, func(b *Bucket) bool {
+		v := b.Keys[r.Key].Versions
+		return len(v) > 1 && v[0].ID == r.VersionID && slices.Contains(c.queuedRows, v[1].Step)
+	})
 }
 
 // hasOnlyQueuedRows reports whether a bucket has objects, none of which a container server must know. As in

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -161,7 +162,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 	for _, rec := range e.records {
 		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
 		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.tag())
-		rec.RowQueued = e.trap.Target() != "" && failsAllRows(e.fault)
+		rec.RowQueued = e.trap.Target() != "" && failsAllRows(e.fault) || e.rowsTimedOut(rec)
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Effect, rec.Stamp = e.effect(rec, since), e.stamp(rec)
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
@@ -176,6 +177,14 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		effect := [...]string{"", "  [no server has stored it]", "  [a server has stored it]"}[rec.Effect]
 		e.bucket.record(rec, e.begun+rec.Start.Sub(e.records[0].Start), e.proxy+1, remark+effect)
 	}
+}
+
+// rowsTimedOut reports whether the container updates of a request were held up for so long that the object
+// servers have responded without them.
+func (e *exchange) rowsTimedOut(rec *reference.Record) bool {
+	const containerUpdateTimeout = time.Second
+	return strings.HasPrefix(e.trap.Target(), "container-server PUT") && e.fault.Effect == message.Hold && e.fault.Replicas == message.All &&
+		rec.End.Sub(rec.Start) > containerUpdateTimeout
 }
 
 // failsAllRows reports whether no container server receives the updates of a request with the fault.

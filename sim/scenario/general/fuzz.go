@@ -30,7 +30,7 @@ type fuzzer struct {
 	clients  map[reference.User]*harness.Client
 	// guestWrites reports that the ACL of the stranger's account lets the guest write, and not only read.
 	guestWrites bool
-	// archives holds the containers that the stranger has chosen for old versions.
+	// archives holds the containers that the writers of the stranger's account have chosen for old versions.
 	archives map[string]bool
 	history  []string
 }
@@ -150,7 +150,7 @@ func (f *fuzzer) send(ctx context.Context, tag string, a *arbitraryRequest) *htt
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, a.readLimit)) // a large object may break off
 	_ = resp.Body.Close()
 	f.history = append(f.history, fmt.Sprintf("%v → %s", a, resp.Status))
-	if resp.StatusCode/100 == 2 && a.user == reference.Stranger {
+	if resp.StatusCode/100 == 2 && (a.user == reference.Stranger || a.user == reference.Guest && f.guestWrites) {
 		f.archives[a.header.Get("X-Versions-Location")+a.header.Get("X-History-Location")] = true
 	}
 	time.Sleep(settleTime)
