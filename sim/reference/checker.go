@@ -56,6 +56,8 @@ type Checker struct {
 	unlistedVersion bool
 	// queuedRows holds the steps since the replicas last agreed whose rows may be only in async_pending.
 	queuedRows []int
+	// failedOnMost holds the steps since then that have failed on most nodes. Only a handoff node may have one.
+	failedOnMost []int
 	// lastVersionDeletion holds, by key, the last step that has deleted a version.
 	lastVersionDeletion map[string]int
 	// halfDeleted reports that some replicas may have taken a DeleteBucket that has failed. It wins whenever the bucket is empty.
@@ -104,7 +106,7 @@ var ErrSkipped = errors.New("reads with too many explanations")
 func (c *Checker) Converged() {
 	c.everDiverged = c.everDiverged || c.diverged
 	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
-	c.pendingUpload, c.unlistedVersion, c.queuedRows, c.cache = false, false, nil, map[pastFrom]*pastCache{}
+	c.pendingUpload, c.unlistedVersion, c.queuedRows, c.failedOnMost, c.cache = false, false, nil, nil, map[pastFrom]*pastCache{}
 	c.diverged, c.interrupted, c.partial, c.recreated, c.wrote, c.posts = false, false, false, false, false, map[string][]int{}
 }
 
@@ -154,7 +156,7 @@ func (c *Checker) Check(round ...*Record) error {
 		if r.Kind == DeleteBucket && r.Result.OK() && c.unlistedVersion {
 			return Undefined("a bucket is deleted while the row of a failed write may be pending")
 		}
-		if r.Kind == DeleteBucket && r.Result.OK() && slices.ContainsFunc(c.states, c.hasOnlyQueuedRows) {
+		if r.Kind == DeleteBucket && r.Result.OK() && (slices.ContainsFunc(c.states, c.hasOnlyQueuedRows) || c.queuesRow(round)) {
 			return Undefined("a bucket is deleted while the rows of all its objects may be in async_pending")
 		}
 		if r.Kind == Delete && r.VersionID != "" && (r.Result.OK() || r.Result.Indefinite()) && c.followsQueuedRow(r) {
@@ -193,6 +195,9 @@ func (c *Checker) note(r *Record, round []*Record) {
 	}
 	if r.RowQueued && r.Result.OK() && !c.Strong {
 		c.queuedRows = append(c.queuedRows, r.Step)
+	}
+	if r.Result.Indefinite() && r.Health == Degraded && !r.Kind.Reads() {
+		c.failedOnMost = append(c.failedOnMost, r.Step)
 	}
 	if r.Kind == Post {
 		c.posts[r.Key] = append(c.posts[r.Key], r.Step)
@@ -243,6 +248,11 @@ func hasKeys(b *Bucket) bool        { return !isEmpty(b) }
 // isUnfinished reports whether a read may change the state, by finishing a write.
 func isUnfinished(b *Bucket) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(b.Keys)), Key.unfinished)
+}
+
+// queuesRow reports whether a round adds an object to an empty bucket without a container server's knowledge.
+func (c *Checker) queuesRow(round []*Record) bool {
+	return !c.Strong && slices.ContainsFunc(c.states, isEmpty) && slices.ContainsFunc(round, func(r *Record) bool { return r.RowQueued && r.Result.OK() })
 }
 
 // followsQueuedRow reports whether the deletion of a version can make one current that no listing has.

@@ -242,7 +242,7 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 		return failed, false // the deletion has made the version of this write current for a moment
 	case x.Kind != Delete:
 		return notFound(), false
-	case (v.Marker || (k.unfinished() || s.Versioning != "" && x.contended()) && x.maybe()) && x.IfMatch != "*":
+	case (v.Marker || (k.unfinished() || s.Versioning != "" && (x.contended() || x.stale && !x.Strong || x.Health == Degraded)) && x.maybe()) && x.IfMatch != "*": // the listing may show a marker that is gone
 		return failed, false
 	}
 	return success(), s.Versioning != "" && x.maybe()
@@ -503,6 +503,8 @@ func (x *execution) post() Result {
 	target, _ := x.state().Keys[x.Key].Object()
 	if ok && !isNull(seen) {
 		target = seen
+	} else if ok && seen.Step != target.Step && slices.Contains(x.failedOnMost, target.Step) && x.maybe() {
+		return r // an atomic update is dated just after the object that it has read, and so before the failed write
 	}
 	x.commit(func(b *Bucket) {
 		b.updateVersion(x.Key, target.Step, func(v *Version) {
