@@ -128,11 +128,15 @@ func TestPutObjectAclKeepsNullVersionThatAnUploadHasArchived(t *testing.T) {
 		if _, p, _ := r.Swift(); r.Method == "PUT" && p.Container == "bucket" { // the link
 			w.before = nil
 			w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
-			w.fails("ServiceUnavailable", "PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
+			w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
 		}
 	}
 	w.ok("PUT", "/bucket/o", "version")
 	w.wantObject("/bucket/o?versionId=null", "null")
+	w.wantStatus(200, "guest", "GET", "/bucket/o?versionId=null", "")
+	if n := strings.Count(w.ok("GET", "/bucket?versions", "").Body, "<VersionId>"); n != 2 {
+		t.Errorf("%d versions, want 2", n)
+	}
 }
 
 func TestPutObjectAclOfMultipartVersionKeepsNullVersion(t *testing.T) {

@@ -274,7 +274,9 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 		// Versioning has been enabled meanwhile, and a newer write may not have archived this one.
 		errResp = web.NewResponse(http.StatusServiceUnavailable)
 	} else if errResp == nil && o.req.Header.Get(SelfCopyHeader) != "" {
-		if errResp = o.checkNotArchived(ctx, cur, at); errResp == nil {
+		if !cur.plain { // the source has been archived without the change
+			errResp = web.NewResponse(http.StatusServiceUnavailable)
+		} else if errResp = o.archiveSelfCopy(ctx); errResp == nil {
 			return resp
 		}
 	}
@@ -285,15 +287,27 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	return o.dropNullsBefore(ctx, versionOf(at), resp)
 }
 
-// checkNotArchived returns 503 if another write has archived the source of a self-copy with the timestamp at.
-// That write replaces the plain object, so the archived one must stay.
-func (o *objectRequest) checkNotArchived(ctx context.Context, cur currentState, at swift.Timestamp) *web.Response {
+// archiveSelfCopy archives the result of a self-copy if its source has been archived. The write that has done
+// that may be about to replace the plain object, so the source can be removed only afterwards.
+func (o *objectRequest) archiveSelfCopy(ctx context.Context) *web.Response {
 	stored, errResp := o.listNulls(ctx)
-	isSource := func(id swift.Timestamp) bool { return id.Ticks() == at.Ticks()-1 }
-	if errResp == nil && (!cur.plain || slices.ContainsFunc(stored, isSource)) {
+	if errResp != nil || len(stored) == 0 {
+		return errResp
+	}
+	current := o.mover.Open(ctx, o.req, o.version, o.path)
+	cur := o.parseCurrent(current)
+	if !cur.plain || current.Header.Get(versionsSymlinkHeader) == "true" {
+		current.Abandon()
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	return errResp
+	markNull(current.Header, cur.id)
+	if errResp := o.checkVersionWrite(o.mover.Store(ctx, o.req, o.version, o.versionPath(cur.id), current, cur.written)); errResp != nil {
+		return errResp
+	}
+	if errResp := o.confirmNullRow(ctx, cur.id); errResp != nil {
+		return errResp
+	}
+	return o.deleteVersions(ctx, slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return !t.Before(cur.id) }), http.Header{})
 }
 
 // dropNullsBefore removes the null versions that the write with the given response has replaced.

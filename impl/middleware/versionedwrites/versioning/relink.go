@@ -34,7 +34,7 @@ const (
 	// different links with the same timestamp, the replicas would disagree permanently.
 	movedOffsets = 1 << 32
 	// restoredLinkAge is how far a link is backdated where a tombstone has been reclaimed. The link must be
-	// newer than that tombstone, whose age exceeds reclaim_age, and older than any write in progress.
+	// newer than that tombstone, whose age exceeds reclaim_age, and should be older than the writes in progress.
 	restoredLinkAge = time.Hour
 )
 
@@ -169,7 +169,9 @@ func (o *objectRequest) moveLink(ctx context.Context, cur currentState, to *stor
 	}
 	ticks := cur.modified.Ticks() + 1
 	if cur.modified.IsZero() { // the tombstone was reclaimed, but its row in the container may not be
-		ticks = max(swift.TimestampOf(o.mover.Clock.Now().Add(-restoredLinkAge)).Ticks(), to.id.Ticks()+1)
+		if ticks = o.mover.Now().Ticks(); o.mayBeSuspended { // a plain object that the link replaced would be lost
+			ticks = max(swift.TimestampOf(o.mover.Clock.Now().Add(-restoredLinkAge)).Ticks(), to.id.Ticks()+1)
+		}
 	}
 	t := targetOf(to, req.Header)
 	o.setLinkHeaders(req.Header, t, swift.NewTimestamp(ticks, clientOffset+1+rand.Uint64N(movedOffsets)))

@@ -493,7 +493,9 @@ func TestMovedLinkLosesToSuspendedPutThatHasFinished(t *testing.T) {
 	w := newS3Fixture(t)
 	ids := w.play("a - off")
 	delete(w.stamps, "/a/c/o") // the tombstone is reclaimed
-	w.before(func(req *web.Request) bool { return req.Method == http.MethodHead && strings.Contains(req.Path, hidden) }, func() { w.play("new") })
+	w.before(func(req *web.Request) bool {
+		return req.Method == http.MethodHead && strings.Contains(req.Path, hidden)
+	}, func() { w.play("new") })
 	if w.s3("DELETE", s3Path(ids, "1"), ""); w.history() != "new a" {
 		t.Errorf("versions %q, want new a", w.history())
 	}

@@ -58,7 +58,7 @@ const (
 	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
 	// version ID then belongs to another write.
 	FirstAttemptHeader = "X-Backend-First-Attempt"
-	// SelfCopyHeader marks a PUT that copies a plain object onto itself, dated one tick after it.
+	// SelfCopyHeader marks a PUT that copies a plain object onto itself.
 	SelfCopyHeader = "X-Backend-Self-Copy"
 	// ExpiringHeader is the time at which a lifecycle rule was about to delete a version. The rule sets it and
 	// then reads the link; restore writes the link and then reads it. So at least one of them sees the other.
@@ -143,7 +143,8 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 	}
 	req := *client
 	req.Header = client.Header.Clone()
-	o := &objectRequest{filter: f, req: &req, version: version, path: path, hidden: hidden}
+	enabled := config.Truth(containerInfo.Sysmeta["versions-enabled"])
+	o := &objectRequest{filter: f, req: &req, version: version, path: path, hidden: hidden, mayBeSuspended: !enabled || containerInfo.Unconfirmed}
 	if o.strong = info.Strong(client, containerInfo) && (req.Method == http.MethodPut || req.Method == http.MethodDelete && id == ""); o.strong {
 		if errResp := o.readFloor(ctx); errResp != nil {
 			return errResp
@@ -152,7 +153,6 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 	if id != "" {
 		return o.serveVersionID(ctx, id)
 	}
-	enabled := config.Truth(containerInfo.Sysmeta["versions-enabled"])
 	switch {
 	case req.Method == http.MethodPut && enabled:
 		return o.put(ctx)
@@ -180,6 +180,8 @@ type objectRequest struct {
 	version string // of the API
 	path    swift.Path
 	hidden  string // the versions container; empty if there never was one
+	// mayBeSuspended reports that a concurrent PUT may store a plain object.
+	mayBeSuspended bool
 	// strong is set for a write in a strongly consistent policy, and floor is then the timestamp that it must exceed.
 	strong bool
 	floor  swift.Timestamp
