@@ -31,7 +31,7 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 	if bucket.Sysmeta[lockKey] != "" {
 		return s3err.NotImplemented.WithMessage("The ACL of an object cannot be changed in a bucket with object lock.")
 	}
-	head, err := c.headVersion(c.key, version)
+	head, err := c.headNewest(c.key, version, true)
 	if err != nil {
 		return err
 	}
@@ -52,9 +52,11 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 		if err := h.checkSelfCopy(header, enabled, old, list); err != nil {
 			return err
 		}
-		if bucket.VersionsContainer() == "" || !enabled && header.Get("Content-Location") == "" { // the copy replaces its source
+		switch { // lose to an upload that is in progress, or was acknowledged since the HEAD
+		case bucket.VersionsContainer() == "":
 			r.Header.Set("X-Timestamp", justAfterData(header))
-			r.Header.Set(versioning.SelfCopyHeader, "true")
+		case !enabled && header.Get("Content-Location") == "":
+			r.Header.Set(versioning.SelfCopyHeader, justAfterData(header))
 		}
 		err = h.copyCurrent(r, header, bucket.VersionsContainer() != "")
 	}

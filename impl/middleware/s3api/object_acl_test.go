@@ -118,24 +118,18 @@ func TestPutObjectAclKeepsNullVersionThatIsArchivedMeanwhile(t *testing.T) {
 	w.wantObject("/bucket/o?versionId=null", "null")
 }
 
-func TestPutObjectAclKeepsNullVersionThatAnUploadHasArchived(t *testing.T) {
+func TestPutObjectAclRemovesCopyThatFailedUploadHasArchived(t *testing.T) {
 	w := newS3ACLWorld(t)
 	w.ok("PUT", "/bucket", "")
-	w.ok("PUT", "/bucket/o", "null")
+	w.ok("PUT", "/bucket/o", "null", "X-Amz-Acl", "public-read")
 	w.ok("PUT", "/bucket?versioning", enabled)
+	w.fails("BadDigest", "PUT", "/bucket/o", "version", "Content-Md5", "1B2M2Y8AsgTpgAmY7PhCfg==")
+	w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
 	w.clock.Advance(time.Second)
-	w.before = func(r *web.Request) {
-		if _, p, _ := r.Swift(); r.Method == "PUT" && p.Container == "bucket" { // the link
-			w.before = nil
-			w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
-			w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
-		}
-	}
-	w.ok("PUT", "/bucket/o", "version")
-	w.wantObject("/bucket/o?versionId=null", "null")
-	w.wantStatus(200, "guest", "GET", "/bucket/o?versionId=null", "")
-	if n := strings.Count(w.ok("GET", "/bucket?versions", "").Body, "<VersionId>"); n != 2 {
-		t.Errorf("%d versions, want 2", n)
+	before := len(w.Names("\x00versions\x00bucket"))
+	w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "private")
+	if after := len(w.Names("\x00versions\x00bucket")); before != 1 || after != 0 {
+		t.Errorf("%d archived copies before, %d after", before, after)
 	}
 }
 

@@ -273,12 +273,6 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	} else if errResp == nil && cur.linked && cur.id.After(at) && !repeatable {
 		// Versioning has been enabled meanwhile, and a newer write may not have archived this one.
 		errResp = web.NewResponse(http.StatusServiceUnavailable)
-	} else if errResp == nil && o.req.Header.Get(SelfCopyHeader) != "" {
-		if !cur.plain { // the source has been archived without the change
-			errResp = web.NewResponse(http.StatusServiceUnavailable)
-		} else if errResp = o.archiveSelfCopy(ctx); errResp == nil {
-			return resp
-		}
 	}
 	if errResp != nil {
 		resp.Discard()
@@ -287,27 +281,32 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	return o.dropNullsBefore(ctx, versionOf(at), resp)
 }
 
-// archiveSelfCopy archives the result of a self-copy if its source has been archived. The write that has done
-// that may be about to replace the plain object, so the source can be removed only afterwards.
-func (o *objectRequest) archiveSelfCopy(ctx context.Context) *web.Response {
+// putSelfCopy is putSuspended for a copy of a plain object onto itself. With the timestamp at, the copy loses
+// to an upload in progress. It must then not remove a null version, which such an upload may have archived.
+// So if one is stored already, the copy is an ordinary write.
+func (o *objectRequest) putSelfCopy(ctx context.Context, at string) *web.Response {
 	stored, errResp := o.listNulls(ctx)
-	if errResp != nil || len(stored) == 0 {
+	if errResp != nil {
+		return errResp
+	} else if len(stored) > 0 {
+		return o.putSuspended(ctx)
+	}
+	o.req.Header.Set("X-Timestamp", at)
+	resp := o.next.Serve(ctx, o.req)
+	if !resp.OK() {
+		return resp
+	}
+	cur, errResp := o.loadCurrent(ctx)
+	if errResp == nil {
+		stored, errResp = o.listNulls(ctx)
+	}
+	if errResp == nil && cur.plain && len(stored) == 0 {
+		return resp
+	}
+	if resp.Discard(); errResp != nil {
 		return errResp
 	}
-	current := o.mover.Open(ctx, o.req, o.version, o.path)
-	cur := o.parseCurrent(current)
-	if !cur.plain || current.Header.Get(versionsSymlinkHeader) == "true" {
-		current.Abandon()
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	markNull(current.Header, cur.id)
-	if errResp := o.checkVersionWrite(o.mover.Store(ctx, o.req, o.version, o.versionPath(cur.id), current, cur.written)); errResp != nil {
-		return errResp
-	}
-	if errResp := o.confirmNullRow(ctx, cur.id); errResp != nil {
-		return errResp
-	}
-	return o.deleteVersions(ctx, slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return !t.Before(cur.id) }), http.Header{})
+	return web.NewResponse(http.StatusServiceUnavailable) // the source may have been archived without the change
 }
 
 // dropNullsBefore removes the null versions that the write with the given response has replaced.

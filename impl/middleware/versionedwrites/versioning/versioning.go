@@ -58,7 +58,8 @@ const (
 	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
 	// version ID then belongs to another write.
 	FirstAttemptHeader = "X-Backend-First-Attempt"
-	// SelfCopyHeader marks a PUT that copies a plain object onto itself.
+	// SelfCopyHeader marks a PUT that copies a plain object onto itself while versioning is suspended. Its value
+	// is a timestamp just after that object's.
 	SelfCopyHeader = "X-Backend-Self-Copy"
 	// ExpiringHeader is the time at which a lifecycle rule was about to delete a version. The rule sets it and
 	// then reads the link; restore writes the link and then reads it. So at least one of them sees the other.
@@ -158,6 +159,8 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 		return o.put(ctx)
 	case req.Method == http.MethodPut && o.s3() && containerInfo.Unconfirmed: // it would replace an archived null version
 		return web.NewResponse(http.StatusServiceUnavailable)
+	case req.Method == http.MethodPut && o.s3() && req.Header.Get(SelfCopyHeader) != "":
+		return o.putSelfCopy(ctx, req.Header.Get(SelfCopyHeader))
 	case req.Method == http.MethodPut && o.s3():
 		return o.putSuspended(ctx)
 	case req.Method == http.MethodDelete && (enabled || o.s3()):
