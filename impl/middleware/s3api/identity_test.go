@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -179,7 +180,7 @@ func TestFormIsStoredLikePutObject(t *testing.T) {
 		}
 	}
 	got := w.as("", "POST", "/bucket", formBody("key", "n"), "Content-Type", formType, "Origin", "http://page")
-	if got.Status != 204 || got.Header["x-amz-expiration"] == nil {
+	if got.Status != 204 || !strings.Contains(fmt.Sprint(got.Header), "x-amz-expiration:") {
 		t.Fatalf("%d %v", got.Status, got.Header)
 	}
 	if !put.Meta.StrictContainers || !put.Meta.S3Versioning || put.Header.Get("Origin") != "http://page" {
