@@ -33,10 +33,17 @@ func (r *run) startServices(ctx context.Context, p *phase) {
 		return
 	}
 	kinds := []daemon.Kind{daemon.ContainerReplicator, daemon.AccountReplicator, daemon.ContainerUpdater}
-	ctx, cancel := context.WithCancel(ctx)
+	// Each has its own context. A context cancels its children in an order that depends on their addresses.
+	var cancels []context.CancelFunc
 	resume := r.replicas.suspend(daemon.ContainerServer)
 	var running sync.WaitGroup
-	r.services = services{kinds: kinds, stop: func() { cancel(); running.Wait(); resume() }}
+	r.services = services{kinds: kinds, stop: func() {
+		for _, cancel := range cancels {
+			cancel()
+		}
+		running.Wait()
+		resume()
+	}}
 	r.note("the services %v start", kinds)
 	if noise := drawFailures(rng, ""); rng.IntN(2) == 0 {
 		defer r.beginServiceNoise(noise)()
@@ -45,6 +52,8 @@ func (r *run) startServices(ctx context.Context, p *phase) {
 	}
 	for node := range r.cluster.Nodes() {
 		for _, kind := range kinds {
+			ctx, cancel := context.WithCancel(ctx)
+			cancels = append(cancels, cancel)
 			running.Go(func() {
 				err := r.cluster.RunDaemon(ctx, node, kind, map[string]string{"interval": fmt.Sprint(serviceInterval.Seconds())}, nil)
 				if errors.Is(err, cluster.ErrOpen) {
