@@ -27,8 +27,8 @@ type completion struct {
 	want     multipart.Result
 	// hasCondition is set if the manifest write has If-Match or If-None-Match.
 	hasCondition bool
-	// unused is the timestamp that this request has chosen, which no earlier attempt has had.
-	unused string
+	// newTimestamp is the timestamp that this request has chosen, which no earlier attempt has had.
+	newTimestamp string
 }
 
 // lease is how long the request may take to validate the parts and write the manifest.
@@ -65,7 +65,7 @@ func (m *completion) commit() (*multipart.Record, error) {
 	writer := *m.call
 	writer.ctx = ctx
 	m.manifest.Header.Set("X-Timestamp", record.Timestamp)
-	if record.Timestamp == m.unused {
+	if record.Timestamp == m.newTimestamp {
 		m.manifest.Header.Set(versioning.FirstAttemptHeader, "true")
 	}
 	if m.call.isStrong() {
@@ -129,7 +129,7 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.unused = at.Internal()
+	m.newTimestamp = at.Internal()
 	claimed := r.With(multipart.Completing)
 	claimed.Result, claimed.Deadline = m.want, now.Add(m.lease())
 	claimed.Timestamp, claimed.Strong = at.Internal(), r.Strong || m.call.isStrong()

@@ -55,7 +55,8 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 		switch { // lose to an upload that is in progress, or was acknowledged since the HEAD
 		case bucket.VersionsContainer() == "":
 			r.Header.Set("X-Timestamp", justAfterData(header))
-		case !enabled && header.Get("Content-Location") == "" && header.Get(info.Incomplete) == "": // a silent replica may have a failed change, which must lose
+		case header.Get(info.Incomplete) != "": // an unavailable replica may have a failed ACL change with that timestamp
+		case !enabled && header.Get("Content-Location") == "": // a plain object, not a link
 			r.Header.Set(versioning.SelfCopyHeader, justAfterData(header))
 		}
 		err = h.copyCurrent(r, header, bucket.VersionsContainer() != "")

@@ -48,9 +48,10 @@ func ConvertOverflow(hfs host.FS, f host.File, tmpDir string) (err error) {
 		if err == nil {
 			raw, err = EncodeMetadata(Metadata{KeyName: md[KeyName], KeyTimestamp: n.Timestamp.Internal()})
 		}
-		if size = 0; err != nil {
+		if err != nil {
 			return err
 		}
+		size = 0
 	}
 	name := path.Join(tmpDir, "tmp"+strconv.FormatUint(rand.Uint64(), 36)+".tmp")
 	tmp, err := hfs.OpenFile(name, host.ReadWrite|host.Create|host.Exclusive, filePerm)
