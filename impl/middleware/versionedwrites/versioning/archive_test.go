@@ -143,3 +143,18 @@ func TestNullVersionIsArchivedOverCopyFromFastClock(t *testing.T) {
 		}
 	})
 }
+
+// A concurrent deletion that has seen the same earlier copy is dated quorum.Margin after it, with a random offset.
+func TestSecondCopyIsOlderThanConcurrentDeletion(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, copied string) {
+		if !w.strong { // there the clocks order the two
+			return
+		}
+		ahead := swift.TimestampOf(w.clock.Now().Add(quorum.MaxLead / 2))
+		w.do(201, "PUT", copied, "a", "X-Timestamp", ahead.Internal(), swift.BackendAllowReservedNames, "true")
+		w.play("b")
+		if after := w.stamps["/a/"+copied].Ticks() - ahead.Ticks(); after <= 0 || after >= quorum.Margin {
+			w.t.Errorf("the second copy is %d ticks after the first", after)
+		}
+	})
+}
