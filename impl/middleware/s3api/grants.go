@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/s3api/grants"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -45,29 +48,50 @@ type aclStore struct {
 }
 
 func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List, error) {
-	c := s.call
+	c, target := s.call, resourceRef{bucket, key, query.Get("version-id")}
+	if err := c.checkVersionID(target); err != nil {
+		return nil, err
+	}
 	r := c.request(http.MethodHead, bucket, key)
 	r.SetQuery(query)
 	if key == "" || !isRead(c.client.Method) { // the read of an object may be stale, grants included
 		info.RequireMajority(r)
 	}
-	resp, err := c.readAuthorized(resourceRef{bucket, key, query.Get("version-id")}, r)
+	resp, err := c.readAuthorized(target, r)
 	if err != nil {
 		return nil, err
 	}
 	resp.Discard()
 	h := resp.Header
-	if key != "" {
-		ownership, err := s.config.ownership(bucket)
+	if key == "" {
+		return c.requester().storedGrants(h.Get(containerGrants), h.Get(oldGrants))
+	}
+	// A symlink has the grants of its target, which the settings of either bucket can disable.
+	home := bucket
+	if at, ok := contentLocation(h); ok && at.Account == c.account() {
+		home = bucketOf(at.Container)
+	}
+	for _, name := range slices.Compact([]string{bucket, home}) {
+		ownership, err := s.config.ownership(name)
 		if err != nil {
 			return nil, err
 		}
 		if ownership == bucketOwnerEnforced {
-			return s.grantsOf(bucket, "", nil)
+			return s.grantsOf(name, "", nil)
 		}
-		return c.requester().storedGrants(h.Get(objectGrants), h.Get(oldSysmeta+"Acl"))
 	}
-	return c.requester().storedGrants(h.Get(containerGrants), h.Get(oldGrants))
+	list, err := c.requester().storedGrants(h.Get(objectGrants), h.Get(oldSysmeta+"Acl"))
+	if err != nil || home == bucket {
+		return list, err
+	}
+	return s.effectiveGrants(home, list)
+}
+
+// contentLocation returns the object to which a symlink, or the link to a version, has led a read.
+func contentLocation(h http.Header) (swift.Path, bool) {
+	location, _, _ := strings.Cut(h.Get("Content-Location"), "?")
+	_, path, ok := (&web.Request{Path: swift.Unquote(location)}).Swift()
+	return path, ok && path.IsObject()
 }
 
 // newBucketGrants returns the initial ACL of a bucket.

@@ -41,6 +41,9 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, old, list *grants.L
 	}
 	id, noID := swift.ParseTimestamp(versionOf(header))
 	r := c.request(http.MethodPut, c.bucket, c.key)
+	if at, ok := contentLocation(header); ok && at != swiftPath(r) {
+		return s3err.NotImplemented.WithMessage("The object is a symlink, which has the ACL of its target. Change that ACL instead.")
+	}
 	r.Header.Set(objectGrants, list.Encode())
 	if noID == nil && !config.Truth(header.Get(largeObject)) && header.Get("X-Object-Manifest") == "" {
 		err = h.copyVersion(r, bucket.VersionsContainer(), id, header)
@@ -141,5 +144,9 @@ func (h *aclHandler) copyCurrent(r *web.Request, header http.Header, versions bo
 	} else if etag := cmp.Or(o.header.Get(etagSysmeta), o.header.Get(oldEtagSysmeta)); etag != "" {
 		r.Header.Set(listingOverride, "; s3_etag="+etag)
 	}
-	return c.doDiscard(copy.Put(r, src))
+	err = c.doDiscard(copy.Put(r, src))
+	if o.header.Get(largeObject) != "" && !joinsParts && hasErrorCode(err, s3err.InvalidRequest) { // the slo filter could not read a part
+		return s3err.ServiceUnavailable.New()
+	}
+	return err
 }

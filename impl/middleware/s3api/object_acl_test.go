@@ -42,6 +42,37 @@ func TestGrantsOfVersions(t *testing.T) {
 	w.wantStatus(200, "guest", "GET", "/bucket/large", "")
 }
 
+func TestGrantsOfVersionInUnversionedBucket(t *testing.T) {
+	const target = "/bucket/o?versionId=1767225705.41232"
+	w := newS3ACLWorld(t)
+	w.fails("NoSuchBucket", "GET", target, "")
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket/o", "data")
+	w.fails("NoSuchVersion", "GET", target, "")
+	w.wantStatus(403, "guest", "GET", target, "")
+}
+
+// A symlink in another bucket does not revive grants that the target's bucket has disabled.
+func TestGrantsOfSymlinkTarget(t *testing.T) {
+	for setting, document := range map[string]string{
+		"publicAccessBlock": "<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>",
+		"ownershipControls": "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>",
+	} {
+		t.Run(setting, func(t *testing.T) {
+			w := newS3ACLWorld(t)
+			w.ok("PUT", "/bucket", "")
+			w.ok("PUT", "/other", "")
+			w.ok("PUT", "/other/o", "data", "X-Amz-Acl", "public-read")
+			w.Serve(t.Context(), filtertest.Request("PUT", "/v1/a/bucket/link", "X-Object-Sysmeta-Symlink-Target", "other/o")).Discard()
+			w.wantStatus(200, "guest", "GET", "/bucket/link", "")
+			w.fails("NotImplemented", "PUT", "/bucket/link?acl", "", "X-Amz-Acl", "private")
+			w.ok("PUT", "/other?"+setting, document)
+			w.wantStatus(403, "guest", "GET", "/bucket/link", "")
+			w.wantStatus(200, "tester", "GET", "/bucket/link", "")
+		})
+	}
+}
+
 // Owning a bucket grants no access to the targets of its symlinks in other accounts.
 func TestGrantsEndWithTheAccount(t *testing.T) {
 	w := newS3ACLWorld(t)

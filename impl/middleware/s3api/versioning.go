@@ -95,18 +95,23 @@ func (h *versioningHandler) addVersionID(query url.Values) error {
 		return nil
 	}
 	query.Set("version-id", id[0])
-	if id[0] == "null" {
+	return c.checkVersionID(c.object())
+}
+
+// checkVersionID returns an error if the object names a version that its bucket cannot have. Swift would respond with 400.
+func (c *call) checkVersionID(object resourceRef) error {
+	if object.version == "" || object.version == "null" {
 		return nil
 	}
 	if !c.supportsVersioning() {
 		return s3err.NotImplemented.WithMessage("Object versioning is not enabled on this server.")
 	}
-	have, err := c.container(c.bucket)
+	have, err := c.container(object.bucket)
 	if err != nil {
 		return err
 	}
 	if have.VersionsContainer() == "" {
-		return s3err.NoSuchVersion.New("Key", c.key, "VersionId", id[0])
+		return s3err.NoSuchVersion.New("Key", object.key, "VersionId", object.version)
 	}
 	return nil
 }
