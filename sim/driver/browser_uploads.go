@@ -22,7 +22,7 @@ import (
 // usesBrowserUpload reports whether a PutObject is sent as the equivalent PostObject.
 func (c *call) usesBrowserUpload(r *request) bool {
 	op := c.op
-	suits := op.Kind == reference.Put && !op.Swift && op.IfMatch+op.IfNoneMatch+r.trailer+r.header.Get(payloadHash) == ""
+	suits := op.Kind == reference.Put && !op.Swift && op.ACL != reference.GuestRead && op.IfMatch+op.IfNoneMatch+r.trailer+r.header.Get(payloadHash) == ""
 	return suits && vary(c, "browser", false, false, false, false, true, op.User == reference.Forger)
 }
 

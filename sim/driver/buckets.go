@@ -54,6 +54,8 @@ func (c *call) putSetting() reference.Result {
 			r.set(fmt.Sprintf("X-Remove-Container-Meta-%d-%d", c.op.Step, i), "x")
 		}
 		return c.send(r).Result
+	case setting == reference.ACLSetting && !c.op.Swift:
+		return c.send(c.bucketGrantsRequest(to.ACL)).Result
 	case setting == reference.ACLSetting:
 		return c.send(c.aclRequest(to.ACL)).Result
 	case setting == reference.ArchiveSetting:
@@ -188,6 +190,8 @@ func (c *call) getSetting() reference.Result {
 	switch {
 	case c.op.Setting == reference.TagsSetting:
 		return resp.withTags()
+	case c.op.Setting == reference.ACLSetting:
+		return resp.withBucketGrants()
 	case c.op.Setting != reference.PolicySetting:
 		resp.decode(&doc)
 	case resp.OK() && json.Unmarshal([]byte(resp.text), &doc) != nil:

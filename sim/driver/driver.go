@@ -42,6 +42,8 @@ type Endpoint struct {
 	Now     func() time.Time // the time on the proxies' clocks
 	// Limited reports that the cluster has the users test:limited and test:excluded, who are limited to some buckets.
 	Limited bool
+	// S3ACL reports that the cluster has the option s3_acl.
+	S3ACL bool
 	// Varied sends each operation in one of several equivalent forms, some of which Python Swift lacks.
 	Varied bool
 	// ListingLimit is the cluster's container_listing_limit, if a listing can reach it.
@@ -66,14 +68,11 @@ func (e *Endpoint) Prepare(ctx context.Context) error {
 		return err
 	}
 	c := e.ownerCall(ctx)
-	for _, r := range []*request{
-		newRequest(http.MethodPost, account).set("X-Account-Meta-Temp-URL-Key", tempURLKey),
-		c.request(http.MethodPut, ""),
-		c.request(http.MethodPut, vaultKey).withBody(reference.Secret().Text),
-	} {
-		if resp := c.send(r); !resp.OK() {
-			return fmt.Errorf("%s %s: %v", r.method, r.path, resp.Result)
-		}
+	if resp := c.send(newRequest(http.MethodPost, account).set("X-Account-Meta-Temp-URL-Key", tempURLKey)); !resp.OK() {
+		return fmt.Errorf("setting the TempURL key: %v", resp.Result)
+	}
+	if err := c.createVault(); err != nil {
+		return err
 	}
 	if e.Limited {
 		return c.protectVault()
@@ -335,7 +334,7 @@ var senders = map[reference.Kind]func(*call) reference.Result{
 	reference.Post: (*call).post, reference.List: (*call).list, reference.ListVersions: (*call).listVersions,
 	reference.DeleteSLO: (*call).deleteSLO, reference.ListArchive: (*call).listArchive,
 
-	reference.PutTags: (*call).putTags, reference.GetTags: (*call).getTags,
+	reference.PutTags: (*call).putTags, reference.GetTags: (*call).getTags, reference.PutACL: (*call).putACL, reference.GetACL: (*call).getACL,
 	reference.PutRetention: (*call).putRetention, reference.PutHold: (*call).putHold,
 
 	reference.CreateUpload: (*call).createUpload, reference.UploadPart: (*call).uploadPart, reference.Complete: (*call).complete,

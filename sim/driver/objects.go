@@ -67,15 +67,12 @@ func (c *call) contentType() string {
 // write returns a request with the attributes of a new object.
 func (c *call) write(method string) *request {
 	op := c.op
-	r := c.conditions(c.request(method, op.Key)).set(c.metadataHeader(), strconv.Itoa(op.Step))
+	r := c.conditions(c.request(method, op.Key)).withACL(op.ACL).set(c.metadataHeader(), strconv.Itoa(op.Step))
 	if op.Kind == reference.Put || op.Kind == reference.Post && op.Alternate {
 		r.set("Content-Type", c.contentType())
 	}
 	if c.Varied {
 		r.set("Cache-Control", fmt.Sprint(cacheControl, op.Step))
-	}
-	if op.Private {
-		r.set("X-Amz-Acl", "private")
 	}
 	if op.Tagged {
 		r.set("X-Amz-Tagging", fmt.Sprint("step=", op.Step)).set("X-Amz-Tagging-Directive", "REPLACE")

@@ -24,9 +24,35 @@ const (
 	denyGuest    = `{"Effect": "Deny", "Principal": {"AWS": "test:tester3"}, "Action": "s3:*", "Resource": ["arn:aws:s3:::vault", "arn:aws:s3:::vault/*"]}`
 )
 
+// VaultGrants returns the S3 grants of [reference.Vault].
+func (e *Endpoint) VaultGrants() reference.Grants {
+	switch {
+	case !e.S3ACL:
+		return reference.Grants{}
+	case e.Limited && e.Vault == DenyPolicy:
+		return reference.Grants{ACL: reference.GuestRead}
+	case e.Limited && e.Vault == PublicBlock:
+		return reference.Grants{ACL: reference.PublicRead}
+	}
+	return reference.Grants{ACL: reference.Private}
+}
+
+// createVault stores [reference.Vault].
+func (c *call) createVault() error {
+	c.op.Swift = !c.S3ACL // or it would have no owner
+	secret := c.request(http.MethodPut, vaultKey).withBody(reference.Secret().Text)
+	secret.withACL(c.VaultGrants().ACL)
+	for _, r := range []*request{c.request(http.MethodPut, ""), secret} {
+		if resp := c.send(r); !resp.OK() {
+			return fmt.Errorf("%s %s: %v", r.method, r.path, resp.Result)
+		}
+	}
+	return nil
+}
+
 // protectVault applies Endpoint.Vault.
 func (c *call) protectVault() error {
-	if c.Vault != NoGrant {
+	if c.op.Swift = true; c.Vault != NoGrant {
 		if resp := c.send(c.aclRequest(reference.ACL{GuestReads: c.Vault == DenyPolicy, Public: c.Vault == PublicBlock})); !resp.OK() {
 			return fmt.Errorf("setting the ACL of %s: %v", vaultBucket, resp.Result)
 		}

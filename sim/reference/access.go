@@ -54,6 +54,9 @@ func (x *execution) may(s Settings, a Action, key string) bool {
 	if applies, allows := s.decision(x.User, a, key, byID); applies && !x.Swift {
 		return allows
 	}
+	if x.usesGrants() {
+		return x.bucketGrantsAllow(s, a)
+	}
 	return s.aclAllows(x.User, a)
 }
 
@@ -65,7 +68,7 @@ func (x *execution) admit(a Action) (Settings, Result, bool) {
 	switch {
 	case !s.Exists && (x.User == Owner || x.maybe()):
 		return s, notFound(), false
-	case !s.Exists, !x.may(s, a, x.Key), x.Swift && writes && s.Lock:
+	case !s.Exists, !x.may(s, a, x.Key), x.Swift && writes && s.Lock, writes && s.Block && x.ACL.public():
 		return s, forbidden(), false
 	case x.User != Owner && !x.elementary() && x.maybe():
 		return s, forbidden(), false
@@ -77,7 +80,7 @@ func (x *execution) admit(a Action) (Settings, Result, bool) {
 func (x *execution) elementary() bool {
 	switch x.Kind {
 	case Put, Get, Head, Delete, List:
-		return x.VersionID == "" && !x.Bulk && !x.Tagged && !x.Private && !x.Hold && x.Mode == "" && !x.Bypass && (x.Kind.Reads() || !x.conditional())
+		return x.VersionID == "" && !x.Bulk && !x.Tagged && x.ACL == "" && !x.Hold && x.Mode == "" && !x.Bypass && (x.Kind.Reads() || !x.conditional())
 	}
 	return false
 }

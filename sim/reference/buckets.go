@@ -121,7 +121,7 @@ func (x *execution) putSetting() Result {
 	rival := func(o *Record) bool {
 		return o.Setting != x.Setting && (o.Setting == ACLSetting || o.Setting == BlockSetting)
 	}
-	if public := s.ACL.Public || x.state().ACL.Public; public && (x.Setting == ACLSetting || x.Setting == BlockSetting) && (x.overlaps(rival) || x.inDoubt(scope{})) {
+	if public := s.ACL.Public || x.state().ACL.Public; public && !x.S3ACL && (x.Setting == ACLSetting || x.Setting == BlockSetting) && (x.overlaps(rival) || x.inDoubt(scope{})) {
 		x.undefined = "a public ACL and the public access block are changed at once"
 	}
 	return success()
@@ -130,13 +130,13 @@ func (x *execution) putSetting() Result {
 func (x *execution) getSetting() Result {
 	s := x.view(anyReplica, scope{}).Settings
 	switch {
-	case x.User != Owner && (s.Exists || x.maybe()):
+	case x.User != Owner && (s.Exists || x.maybe()) && !(x.S3ACL && x.may(s, administer, "")):
 		return forbidden()
 	case !s.Exists:
 		return notFound()
 	}
 	value := x.view(anyReplica, scope{}).Value(x.Setting) // replicas merge each setting on its own
-	if value == "" && x.Setting != VersioningSetting {
+	if value == "" && x.Setting != VersioningSetting && x.Setting != ACLSetting {
 		return notFound()
 	}
 	return success().with(Value, value)

@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"net/http"
@@ -14,6 +15,10 @@ type Config struct {
 	ImmutableParts bool
 	// DefaultChecksum is the algorithm for S3 uploads that name none, if there is one.
 	DefaultChecksum string
+	// S3ACL reports that the option s3_acl is on, so that grants decide about S3 requests.
+	S3ACL bool
+	// VaultGrants are the grants of [Vault].
+	VaultGrants Grants
 	// Coded reports that the bucket is erasure-coded.
 	Coded bool
 	// Strong reports that the bucket's policy is strongly consistent. Replicas that differ then show only
@@ -357,6 +362,9 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if c.Strong && (c.promised[r.Key] && r.Health == Impaired || slices.ContainsFunc(round, func(o *Record) bool { return rival(o) && o.conditional() })) {
 		return false // a promise to the conditional write leaves the replicas in doubt
 	}
+	if c.S3ACL && !r.Swift && (r.Kind.Reads() || r.Source != "") && c.stale && c.grantsDiffer(cmp.Or(r.Source, r.Key)) {
+		return false // one replica has authorized the request, and another has the object
+	}
 	if r.Kind == DeleteSLO || c.states[0].Archive != "" && c.stale {
 		return false // one error stands for all segments, and for the copy to the archive
 	}
@@ -547,7 +555,8 @@ var rules = map[Kind]func(*execution) Result{
 	DeleteSLO: (*execution).deleteSLO, ListArchive: (*execution).listArchive,
 	List: (*execution).list, ListVersions: (*execution).listVersions,
 
-	PutTags: (*execution).putTags, GetTags: (*execution).getTags, PutRetention: (*execution).putLock, PutHold: (*execution).putLock,
+	PutTags: (*execution).putTags, GetTags: (*execution).getTags, PutACL: (*execution).putACL, GetACL: (*execution).getACL,
+	PutRetention: (*execution).putLock, PutHold: (*execution).putLock,
 
 	CreateUpload: (*execution).createUpload, UploadPart: (*execution).uploadPart, Complete: (*execution).complete,
 	Abort: (*execution).abort, ListParts: (*execution).listParts, ListUploads: (*execution).listUploads,

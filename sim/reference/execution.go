@@ -217,7 +217,13 @@ func (x *execution) view(l level, s scope) *Bucket {
 }
 
 // settings returns the settings that a request acts on. It reads them before it takes effect.
-func (x *execution) settings() Settings { return x.view(newest, scope{}).Settings }
+func (x *execution) settings() Settings {
+	s := x.view(newest, scope{}).Settings
+	if x.S3ACL && x.Swift { // the Swift API ignores S3 grants
+		s.ACL = ACL{}
+	}
+	return s
+}
 
 func (x *execution) key(l level, name string) Key { return x.view(l, scope{key: name}).Keys[name] }
 
@@ -225,7 +231,7 @@ func (x *execution) key(l level, name string) Key { return x.view(l, scope{key: 
 // only in other versions are one alternative, which keeps the search small.
 func (x *execution) version(l level, name, id string) (Version, bool) {
 	if name == Vault {
-		return Version{Step: -1, ID: Null, Data: Secret(), ETag: Secret().MD5}, true
+		return Version{Step: -1, ID: Null, Data: Secret(), ETag: Secret().MD5, Grants: x.VaultGrants}, true
 	}
 	found := x.sightings(l, projection{scope{key: name}, true, id})
 	return found[x.choose(len(found))].Keys[name].Select(id)

@@ -11,8 +11,8 @@ func (x *execution) retained(v Version) bool {
 func (x *execution) protected(v Version) bool { return v.Hold || x.retained(v) }
 
 // target returns the version whose attributes a request changes, or false and the response.
-func (x *execution) target() (Version, Result, bool) {
-	v, refusal, ok := x.lookUp(majority, x.Key, x.VersionID)
+func (x *execution) target(s Settings, p permission) (Version, Result, bool) {
+	v, refusal, ok := x.lookUpGranted(s, majority, x.Key, x.VersionID, p)
 	if !ok && v.Marker && x.maybe() {
 		refusal = status(http.StatusMethodNotAllowed)
 	}
@@ -23,10 +23,11 @@ func (x *execution) target() (Version, Result, bool) {
 }
 
 func (x *execution) putTags() Result {
-	if _, refusal, ok := x.admit(administer); !ok {
+	s, refusal, ok := x.admit(administer)
+	if !ok {
 		return refusal
 	}
-	v, refusal, ok := x.target()
+	v, refusal, ok := x.target(s, toOwn)
 	if !ok {
 		return refusal
 	}
@@ -52,10 +53,12 @@ func (x *execution) putLock() Result {
 	if !ok {
 		return x.refusedEarly(refusal)
 	}
-	if !s.Lock {
+	if !s.Lock && x.S3ACL { // the grants of the version come first
+		return x.refusedEarly(badRequest())
+	} else if !s.Lock {
 		return badRequest()
 	}
-	v, refusal, ok := x.target()
+	v, refusal, ok := x.target(s, toOwn)
 	if !ok {
 		return refusal
 	}

@@ -34,6 +34,8 @@ const (
 
 	PutTags      Kind = "PutObjectTagging"
 	GetTags      Kind = "GetObjectTagging"
+	PutACL       Kind = "PutObjectAcl"
+	GetACL       Kind = "GetObjectAcl"
 	PutRetention Kind = "PutObjectRetention"
 	PutHold      Kind = "PutObjectLegalHold"
 
@@ -116,8 +118,7 @@ type Op struct {
 
 	// Checksum is the algorithm of the checksum that an S3 PUT sends, or that a copy or a multipart upload requests.
 	Checksum string
-	// Private sends the canned ACL of that name.
-	Private bool
+	ACL      ObjectACL
 
 	Tagged bool
 	// DropTags and KeepMetadata are the directives of a copy in the S3 API.
@@ -214,7 +215,7 @@ func (o Op) String() string {
 	for _, p := range o.Parts {
 		add(true, "part%d=%.6s", p.Number, p.ETag)
 	}
-	add(o.Private, "acl=private")
+	add(o.ACL != "", "acl=%s", o.ACL)
 	add(o.Tagged, "tagged")
 	add(o.DropTags, "drop-tags")
 	add(o.KeepMetadata, "keep-metadata")

@@ -64,7 +64,7 @@ type object struct {
 func (x *execution) resolve(s Settings, l level, v Version) (object, Result, bool) {
 	denied := v.Layout > Multipart && s.Policy.Deny && x.User != Owner && !x.maybe() // any Deny closes the Swift API, through which links lead
 	reaches := func(key string) bool {
-		return key != Vault && s.aclAllows(x.User, ReadObject) && !denied || x.User == Owner
+		return key != Vault && x.followsLink(s, v) && !denied || x.User == Owner
 	}
 	if v.Layout > Multipart && x.User == TempURL {
 		return object{}, unspecified(), false
@@ -155,7 +155,7 @@ func (x *execution) get() Result {
 	if x.Newest {
 		l = newest
 	}
-	v, refusal, ok := x.lookUp(l, x.Key, x.versionToRead(l))
+	v, refusal, ok := x.lookUpGranted(s, l, x.Key, x.versionToRead(l), toRead)
 	if !ok {
 		if !s.aclAllows(x.User, listBucket) && x.maybe() {
 			return forbidden()
@@ -290,10 +290,11 @@ func FormatRetention(mode string, until time.Time) string {
 }
 
 func (x *execution) getTags() Result {
-	if _, refusal, ok := x.admit(administer); !ok {
+	s, refusal, ok := x.admit(administer)
+	if !ok {
 		return refusal
 	}
-	v, refusal, ok := x.lookUp(anyReplica, x.Key, x.VersionID)
+	v, refusal, ok := x.lookUpGranted(s, anyReplica, x.Key, x.VersionID, toRead)
 	switch {
 	case !ok && v.Marker && x.maybe():
 		return status(http.StatusMethodNotAllowed)

@@ -46,7 +46,7 @@ const (
 	Compliance = "COMPLIANCE"
 )
 
-// ACL is the Swift ACL of a bucket.
+// ACL is the Swift ACL of a bucket, or its S3 grants if [Config.S3ACL] is set.
 type ACL struct{ Public, GuestReads, GuestWrites bool }
 
 // Policy is a bucket policy with one statement. The zero value is no policy.
@@ -166,6 +166,7 @@ type Version struct {
 	// SourceETag is the ETag that a static symlink requires of its target.
 	SourceETag string
 
+	Grants         Grants
 	Metadata, Tags int
 	Type           int // the step that set the content type; 0 if that is unspecified
 	Mode           string
@@ -205,6 +206,7 @@ type Upload struct {
 	Known           bool // a response has named its ID
 	State           UploadState
 	Attempts        []Attempt // oldest first
+	Grants          Grants
 	Metadata, Tags  int
 	Mode            string
 	Until           Instant
@@ -325,6 +327,7 @@ func (v *Version) appendTo(text []byte) []byte {
 		text = binary.AppendVarint(text, int64(n))
 	}
 	text = append(append(append(text, v.ID...), v.Data.MD5...), v.Mode...)
+	text = append(append(text, v.Grants.Owner...), v.Grants.ACL...)
 	return strconv.AppendBool(strconv.AppendBool(text, v.Hold), v.Tentative)
 }
 
@@ -428,7 +431,7 @@ func (v Version) describe(current bool) string {
 	for _, n := range []struct {
 		set  bool
 		text string
-	}{{current, "current"}, {v.Marker, "marker"}, {isNull(v), Null}, {v.Hold, "hold"}, {v.Mode != "", v.Mode}} {
+	}{{current, "current"}, {v.Marker, "marker"}, {isNull(v), Null}, {v.Hold, "hold"}, {v.Mode != "", v.Mode}, {v.Grants.ACL != "", v.Grants.String()}} {
 		if n.set {
 			notes = append(notes, n.text)
 		}

@@ -27,7 +27,7 @@ func (x *execution) createUpload() Result {
 	x.commit(func(b *Bucket) {
 		if b.Exists {
 			b.setUpload(x.Step, Upload{
-				Key: x.Key, Known: !x.indefinite, Metadata: v.Metadata, Tags: v.Tags, Mode: v.Mode, Until: v.Until, Hold: v.Hold,
+				Key: x.Key, Known: !x.indefinite, Grants: v.Grants, Metadata: v.Metadata, Tags: v.Tags, Mode: v.Mode, Until: v.Until, Hold: v.Hold,
 				Created: v.Written, BeforeLock: !s.Lock,
 			})
 		}
@@ -100,7 +100,7 @@ func (x *execution) join(s Settings, u Upload) (Version, bool) {
 		v.Mode, v.Until = u.Mode, u.Until
 		v.Approximate = byDefault
 	}
-	v.Hold = u.Hold
+	v.Hold, v.Grants = u.Hold, u.Grants
 	usable := u.Parts()
 	if u.Unfinished && x.maybe() { // a retry may name the parts of the first attempt
 		usable = u.Attempts

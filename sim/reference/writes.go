@@ -8,7 +8,7 @@ import (
 
 // newVersion returns a version with the attributes that the request gives it.
 func (x *execution) newVersion(s Settings) Version {
-	v := Version{Step: x.Step, Metadata: x.Step, Written: instant(x.Start), Hold: x.Hold}
+	v := Version{Step: x.Step, Metadata: x.Step, Written: instant(x.Start), Hold: x.Hold, Grants: x.grantsOfWrite()}
 	if x.Tagged {
 		v.Tags = x.Step
 	}
@@ -26,12 +26,12 @@ func (x *execution) newVersion(s Settings) Version {
 // put is the rule of all uploads that consist of one request.
 func (x *execution) put() Result {
 	s, refusal, ok := x.admit(WriteObject)
-	if !ok && (x.Kind != Put || x.Corrupt || x.Hold || x.Mode != "" || x.Private) {
+	if !ok && (x.Kind != Put || x.Corrupt || x.Hold || x.Mode != "" || x.ACL != "") {
 		return x.refusedEarly(refusal)
 	} else if !ok {
 		return refusal
 	}
-	if x.Private && s.ACL.Public && !s.Block { // objects have the ACL of their bucket
+	if x.ACL == Private && !x.S3ACL && s.ACL.Public && !s.Block { // objects have the ACL of their bucket
 		return x.refusedEarly(badRequest())
 	}
 	if x.User == Limited && x.Source == Vault { // others would follow the reference with their own rights
@@ -118,7 +118,7 @@ func (x *execution) source(s Settings) (object, Result, bool) {
 	if !x.may(s, ReadObject, x.Source) {
 		return object{}, forbidden(), false
 	}
-	v, refusal, ok := x.lookUp(newest, x.Source, x.VersionID)
+	v, refusal, ok := x.lookUpGranted(s, newest, x.Source, x.VersionID, toRead)
 	if !ok {
 		if refusal.Status == http.StatusMethodNotAllowed {
 			refusal = badRequest()
@@ -163,6 +163,9 @@ func (x *execution) copy() Result {
 	v.Checksum = x.algorithm(from.Checksum)
 	if v.Data, v.ETag = from.Data, from.Data.MD5; from.Layout == Opaque {
 		v.Layout, v.ETag = Opaque, ""
+	}
+	if x.Swift { // it copies all sysmeta
+		v.Grants = from.Grants
 	}
 	if x.KeepMetadata {
 		v.Metadata = from.Metadata

@@ -50,12 +50,16 @@ func (r *run) addBucketWith(stream string, features []*feature) *bucket {
 	}
 	cfg.Coded, cfg.Strong = policy.EC != nil, policy.Strong
 	lossy := (r.mode == budget || r.mode == beyond) && rng.IntN(2) == 0
+	drawn := features == nil
 	if favoured := r.task.favours(); features == nil && lossy {
 		features = drawFeatures(rng, append(favoured, swiftAPI, expiry, expiry, expiry, mirror, objectLock, versioning, bucketOperations)...)
 	} else if features == nil && (r.mode == calm || r.mode == exhaustive) && rng.IntN(2) == 0 { // their operations have many steps
 		features = drawFeatures(rng, append(favoured, multipart, multipart, multipart, versioning, objectLock)...)
 	} else if features == nil {
 		features = drawFeatures(rng, favoured...)
+	}
+	if drawn && cfg.S3ACL {
+		features = withGrants(rng, features)
 	}
 	b := &bucket{
 		Bucket: r.endpoint.Bucket(fmt.Sprint("bucket", len(r.buckets)+1), policy.Name), run: r,
@@ -76,12 +80,12 @@ func (r *run) addBucketWith(stream string, features []*feature) *bucket {
 		b.generator.maxSingleUse = phases * (turnsPerPhase + lateTurns)
 	}
 	b.generator.limited, b.generator.checksums = []reference.User{reference.Excluded}, true
-	if r.mode != exhaustive && slices.Contains(limitedBuckets(), b.Name) { // that mode repeats a script on further buckets
+	if r.mode != exhaustive && !cfg.S3ACL && slices.Contains(limitedBuckets(), b.Name) { // that mode repeats a script on further buckets
 		b.generator.limited = append(b.generator.limited, reference.Limited)
 	}
 	r.task.adapt(b.generator)
 	b.registers = newRegisters(b.generator)
-	b.note("storage policy %s, strong consistency = %t, immutable_parts = %t", policy.Name, cfg.Strong, cfg.ImmutableParts)
+	b.note("storage policy %s, strong consistency = %t, immutable_parts = %t, s3_acl = %t", policy.Name, cfg.Strong, cfg.ImmutableParts, cfg.S3ACL)
 	r.buckets = append(r.buckets, b)
 	return b
 }
@@ -318,7 +322,11 @@ func (b *bucket) readBack(ctx context.Context) {
 		if b.isMirrored() {
 			b.readFrom(ctx, b.Mirror(), reference.Op{Kind: reference.Get, Swift: true, Key: key})
 		}
-		if g.has(users) {
+		if g.cfg.S3ACL { // the grants may not let the bucket's owner read it
+			b.read(ctx, reference.Op{Kind: reference.Get, Swift: true, Key: key})
+			b.read(ctx, reference.Op{Kind: reference.GetACL, Key: key})
+		}
+		if g.has(users) || g.has(grants) {
 			b.read(ctx, reference.Op{Kind: reference.Head, Key: key, User: reference.Guest})
 			b.read(ctx, reference.Op{Kind: reference.Head, Key: key, User: reference.Anonymous, Swift: true})
 		}
@@ -344,6 +352,9 @@ func (b *bucket) readBack(ctx context.Context) {
 		for _, e := range list.Entries {
 			if !e.Marker && !e.Latest {
 				b.read(ctx, reference.Op{Kind: reference.Get, Key: e.Key, VersionID: e.ID})
+			}
+			if !e.Marker && !e.Latest && g.has(grants) {
+				b.read(ctx, reference.Op{Kind: reference.GetACL, Key: e.Key, VersionID: e.ID})
 			}
 			if !e.Marker && g.has("tags") {
 				b.read(ctx, reference.Op{Kind: reference.GetTags, Key: e.Key, VersionID: e.ID})

@@ -28,7 +28,7 @@ const syncRealm = "realm"
 // clusterConfig draws the topology, the storage policies and the options of the run.
 func (r *run) clusterConfig() cluster.Config {
 	w, rng := r.world, r.world.Stream("cluster")
-	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(4) > 0}
+	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(4) > 0, S3ACL: r.s3ACL}
 	r.model.DefaultChecksum = pick(w.Stream("checksum"), "", reference.CRC64NVME)
 	r.policies = []layout.Policy{{Name: "gold", Replicas: replicas, Strong: r.consistency != eventual}}
 	if r.consistency == skewed {
@@ -112,7 +112,8 @@ func (r *run) tune(l *layout.Cluster) {
 	l.Policies, l.AccessKeyAccount = r.policies, "test"
 	l.Filters = map[string][]string{"s3api": {
 		fmt.Sprint("min_segment_size = ", minPartSize), fmt.Sprint("immutable_parts = ", r.model.ImmutableParts),
-		"anonymous_account = " + cluster.Account, "lifecycle = true", fmt.Sprint("default_checksum = ", r.model.DefaultChecksum != ""),
+		"anonymous_account = " + cluster.Account, "lifecycle = true", fmt.Sprint("s3_acl = ", r.s3ACL),
+		fmt.Sprint("default_checksum = ", r.model.DefaultChecksum != ""),
 	}}
 	limited := layout.User{Account: "test", Name: "limited", Key: "limited"}
 	for _, name := range limitedBuckets() {

@@ -71,7 +71,9 @@ func (g *generator) prepare(faults []message.Fault, missOneIn int) (rounds []rou
 // validPut returns an upload by the owner that no condition or wrong digest stops.
 func (g *generator) validPut(key string) ref.Op {
 	op := g.modified(g.put(key))
-	op.User, op.Corrupt, op.Private, op.IfMatch, op.IfNoneMatch = ref.Owner, false, false, "", ""
+	if op.User, op.Corrupt, op.IfMatch, op.IfNoneMatch = ref.Owner, false, "", ""; !g.cfg.S3ACL || g.state.Block {
+		op.ACL = ""
+	}
 	return op
 }
 

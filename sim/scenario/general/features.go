@@ -43,6 +43,7 @@ const (
 	mirror       = "mirror"
 	users        = "users"
 	conditions   = "conditions"
+	grants       = "grants"
 
 	bucketOperations = "buckets"
 )
@@ -77,6 +78,7 @@ func allFeatures() []*feature {
 			versioning, suspension, objectLock, multipart, bucketOperations, lifecycle, largeObjects, symlinks, expiry, users, archive,
 		}},
 		{name: swiftAPI, prepare: (*generator).prepareObject, draw: (*generator).onlyInSwift, modify: (*generator).useSwift},
+		{name: grants, weight: 4, prepare: (*generator).prepareObject, draw: (*generator).onGrants, modify: (*generator).addGrants},
 		{name: conditions, prepare: (*generator).prepareObject, draw: (*generator).basic, modify: (*generator).addCondition},
 		{name: users, weight: 2, setUp: (*generator).grantSomething, prepare: (*generator).prepareGrant, draw: (*generator).access, modify: (*generator).changeUser},
 	}
@@ -114,7 +116,7 @@ func featureNames(features []*feature) string {
 // drawFeatures returns a few features besides the first. Those that have many interactions are more
 // likely, and so are the favoured ones.
 func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
-	all := allFeatures()
+	all := slices.DeleteFunc(allFeatures(), func(f *feature) bool { return f.name == grants }) // see withGrants
 	wanted := []string{pick(rng, append(favoured, pick(rng, all...).name)...)}
 	if wanted[0] == expiry && rng.IntN(3) == 0 { // copies and parts must not expire with their source
 		wanted = append(wanted, multipart)
@@ -138,4 +140,14 @@ func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 		}
 	}
 	return chosen
+}
+
+// withGrants adds the features that suit a cluster with the option s3_acl.
+func withGrants(rng *rand.Rand, features []*feature) []*feature {
+	for _, name := range []string{grants, pick(rng, grants, users)} {
+		if more, err := parseFeatures(featureNames(features) + "," + name); err == nil {
+			features = more
+		}
+	}
+	return features
 }

@@ -59,6 +59,7 @@ type run struct {
 	watchesHealth bool
 	fuzzes        bool
 	onlyCoded     bool
+	s3ACL         bool
 	codedData     int // the data fragments of an erasure-coded object
 	listingLimit  int // 0 for the default
 	// blockChecksums reports that object servers store block checksums and have room for them.
@@ -158,8 +159,10 @@ func (r *run) start(ctx context.Context) error {
 			DisableKeepAlives: true, DisableCompression: true,
 		},
 	}}
+	r.endpoint.S3ACL = r.s3ACL
 	r.endpoint.SyncRealm = pick(r.world.Stream("sync realm"), "", "//"+syncRealm+"/here")
 	r.endpoint.Vault = pick(r.world.Stream("vault"), driver.NoGrant, driver.DenyPolicy, driver.DenyPolicy, driver.PublicBlock)
+	r.model.VaultGrants = r.endpoint.VaultGrants()
 	if r.consistency != eventual && r.mode != calm { // otherwise the proxies create the voters
 		r.updateVoters(ctx, 1)
 	}

@@ -84,8 +84,14 @@ func (g *generator) changeUser(op *ref.Op) {
 			op.User = ref.Guest // the owner could delete the vault's object together with the manifest
 		}
 		op.Override = op.Kind == ref.Get && !op.Swift && g.oneIn(3)
-		op.Private = op.Kind == ref.Put && !op.Swift && g.oneIn(4)
+		if op.Kind == ref.Put && !op.Swift && g.oneIn(4) {
+			op.ACL = ref.Private
+		}
 		op.Alternate = op.Alternate || op.User == ref.Guest && g.oneIn(2)
+	case ref.PutACL, ref.GetACL, ref.PutTags, ref.GetTags, ref.Abort, ref.ListParts:
+		if g.cfg.S3ACL && g.oneIn(3) {
+			op.User = pick(g.rng, ref.Owner, ref.Guest)
+		}
 	case ref.PutSetting, ref.DeleteBucket, ref.PutHold, ref.PutRetention:
 		if g.oneIn(10) {
 			op.User, op.Corrupt = ref.Guest, !op.Swift && op.Kind != ref.DeleteBucket && g.oneIn(2)

@@ -22,6 +22,7 @@ const (
 	PolicyOption      = "policy"  // "coded" puts every bucket in the erasure-coded policy
 	HealthOption      = "health"  // whether the operator queries "apus health"
 	FuzzOption        = "fuzz"    // whether users send arbitrary requests at the end
+	S3ACLOption       = "s3_acl"  // whether S3 grants control access
 	// VaryOption is a list of numbers, each of which redraws one script or the faults of one phase.
 	VaryOption = "vary"
 )
@@ -55,6 +56,7 @@ func (r *run) readOptions() error {
 	if list, given := r.world.Options[FeaturesOption]; given && err == nil {
 		r.features, err = parseFeatures(list)
 	}
+	err = errors.Join(err, r.readS3ACL(name))
 	impossible := r.mode == exhaustive && name != "none" || name == "rotation" && r.world.Options[harness.EncryptionOption] == "off" ||
 		name == "policy" && r.consistency != eventual
 	switch {
@@ -78,6 +80,20 @@ func (r *run) readOptions() error {
 	r.fuzzes = fuzzing == "on" || fuzzing == "" && !r.watchesHealth && r.world.Stream("fuzzing").IntN(3) == 0
 	r.world.Mark("operator: " + name)
 	return nil
+}
+
+// readS3ACL decides whether the cluster has the option s3_acl, given the features and the operator's task.
+func (r *run) readS3ACL(task string) error {
+	needed := slices.ContainsFunc(r.features, func(f *feature) bool { return f.name == grants })
+	value := "off"
+	if needed || task != "keystone" && r.world.Stream("s3_acl").IntN(5) == 0 {
+		value = "on"
+	}
+	err := r.choice(S3ACLOption, &value, "on", "off")
+	if r.s3ACL = value == "on"; needed && value == "off" {
+		return fmt.Errorf("the option %s is off, but the feature %s needs it; remove one", S3ACLOption, grants)
+	}
+	return err
 }
 
 // choice replaces a value by that of an option, if it is given.

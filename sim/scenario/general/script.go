@@ -167,6 +167,9 @@ func (g *generator) number(op reference.Op) step {
 	} else if g.checksums && op.Kind == reference.CreateUpload && g.oneIn(2) {
 		op.Checksum = reference.CRC64NVME // with the others, the completion would have to list checksums
 	}
+	if g.cfg.S3ACL && op.Setting == reference.ACLSetting {
+		op.Swift, op.Corrupt = false, false
+	}
 	g.steps++
 	op.Step, op.Batch = g.steps, slices.Clone(op.Batch)
 	for i := range op.Batch {
