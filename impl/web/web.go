@@ -32,6 +32,10 @@ import (
 	"apus/impl/swift"
 )
 
+// MethodRewrite is the method of a sub-request that has the versioned_writes filter store an object again
+// with other sysmeta. The filters before that one must treat it as a write.
+const MethodRewrite = "REWRITE"
+
 // Handler responds to a request. Neither the response nor its Body is ever nil. ctx is
 // canceled when the client disconnects or the response has been sent; it outlives the call,
 // until the body is closed.

@@ -149,7 +149,7 @@ func (f *filter) limits(ctx context.Context, req *web.Request, path swift.Path, 
 
 func isWrite(method string) bool {
 	switch method {
-	case http.MethodPut, http.MethodDelete, http.MethodPost, "COPY":
+	case http.MethodPut, http.MethodDelete, http.MethodPost, "COPY", web.MethodRewrite:
 		return true
 	}
 	return false

@@ -78,6 +78,7 @@ func TestRates(t *testing.T) {
 		{"object in an empty container", "container_ratelimit_0 = 5", "", "PUT", "/v1/a/empty/o", false},
 		{"object in between", "container_ratelimit_0 = 9\ncontainer_ratelimit_20 = 1", "", "POST", "/v1/a/c/o", true},
 		{"COPY", "container_ratelimit_1 = 5", "", "COPY", "/v1/a/c/o", true},
+		{"REWRITE", "container_ratelimit_1 = 5", "", "REWRITE", "/v1/a/c/o", true},
 		{"GET of an object", "container_ratelimit_1 = 5", "", "GET", "/v1/a/c/o", false},
 		{"listing", "container_listing_ratelimit_1 = 5", "", "GET", "/v1/a/c", true},
 		{"HEAD", "container_listing_ratelimit_1 = 5", "", "HEAD", "/v1/a/c/o", false},

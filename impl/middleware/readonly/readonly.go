@@ -53,7 +53,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 
 func (f *filter) isWrite(method string) bool {
 	switch method {
-	case http.MethodPut, http.MethodPost, "COPY":
+	case http.MethodPut, http.MethodPost, "COPY", web.MethodRewrite:
 		return true
 	case http.MethodDelete:
 		return !f.allowDeletes

@@ -39,6 +39,7 @@ func TestReadOnly(t *testing.T) {
 		{"allow_deletes = true", "DELETE", "/v1/true/c/o", "", 299},
 		{"allow_deletes = true", "PUT", "/v1/true/c/o", "", 405},
 		{"", "COPY", "/v1/true/c/o", "", 405},
+		{"", "REWRITE", "/v1/true/c/o", "", 405},
 		{"", "COPY", "/v1/true/c/o", "none", 299},
 		{"", "COPY", "/v1/none/c/o", "true", 405},
 		{"", "COPY", "/v1/none/c/o", "a/b", 412},

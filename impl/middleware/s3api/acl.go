@@ -228,7 +228,7 @@ func (h *aclHandler) putGrants() (*web.Response, error) {
 		return nil, err
 	}
 	if c.key != "" {
-		err = h.replaceObjectGrants(version, have, list)
+		err = h.replaceObjectGrants(version, list)
 	} else {
 		r := c.request(http.MethodPost, c.bucket, "")
 		r.Header.Set(containerGrants, list.Encode())

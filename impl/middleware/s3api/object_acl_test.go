@@ -2,6 +2,8 @@ package s3api
 
 import (
 	"cmp"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +20,7 @@ func newS3ACLWorld(t *testing.T) *world {
 	return newWorldWithAuth(t, users+"s3_acl = yes", anySignature)
 }
 
-// A revoked grant is removed from the version, or the request fails.
+// The ACL of every kind of version changes in place.
 func TestGrantsOfVersions(t *testing.T) {
 	w := newS3ACLWorld(t)
 	w.ok("PUT", "/bucket", "")
@@ -36,10 +38,18 @@ func TestGrantsOfVersions(t *testing.T) {
 	if got := w.ok("GET", "/bucket?versions&prefix=o", "").Body; strings.Count(got, "<VersionId>") != 2 || w.ok("GET", "/bucket/o", "").Body != "data" {
 		t.Errorf("the versions are %s", got)
 	}
-	w.fails("NotImplemented", "PUT", "/bucket/early?acl", "", "X-Amz-Acl", "private")
+	w.ok("PUT", "/bucket/early?acl", "", "X-Amz-Acl", "private")
+	w.wantStatus(403, "guest", "GET", "/bucket/early?versionId=null", "")
 	w.uploadOnePart("tester", "/bucket/large")
+	before := w.ok("GET", "/bucket?versions", "").Body
 	w.ok("PUT", "/bucket/large?acl", "", "X-Amz-Acl", "public-read")
 	w.wantStatus(200, "guest", "GET", "/bucket/large", "")
+	w.ok("PUT", "/bucket/large?acl", "", "X-Amz-Acl", "private")
+	w.wantStatus(403, "guest", "GET", "/bucket/large", "")
+	identity := regexp.MustCompile("<(VersionId|ETag|Size)>[^<]*")
+	if after := w.ok("GET", "/bucket?versions", "").Body; !slices.Equal(identity.FindAllString(after, -1), identity.FindAllString(before, -1)) {
+		t.Errorf("the versions were %s, and are %s", before, after)
+	}
 }
 
 func TestGrantsOfVersionInUnversionedBucket(t *testing.T) {
@@ -71,6 +81,15 @@ func TestGrantsOfSymlinkTarget(t *testing.T) {
 			w.wantStatus(200, "tester", "GET", "/bucket/link", "")
 		})
 	}
+}
+
+func TestACLOfSymlinkToVersion(t *testing.T) {
+	w := newS3ACLWorld(t)
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket?versioning", enabled)
+	w.ok("PUT", "/bucket/target", "data")
+	w.Serve(t.Context(), filtertest.Request("PUT", "/v1/a/bucket/link", "X-Object-Sysmeta-Symlink-Target", "bucket/target")).Discard()
+	w.fails("NotImplemented", "PUT", "/bucket/link?acl", "", "X-Amz-Acl", "public-read")
 }
 
 // Owning a bucket grants no access to the targets of its symlinks in other accounts.
@@ -132,35 +151,74 @@ func TestPutObjectAclLosesToUploadInProgress(t *testing.T) {
 	}
 }
 
-func TestPutObjectAclKeepsNullVersionThatIsArchivedMeanwhile(t *testing.T) {
-	w := newS3ACLWorld(t)
-	w.ok("PUT", "/bucket", "")
-	w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
-	w.ok("PUT", "/bucket/o", "null")
-	w.clock.Advance(time.Second)
-	w.before = func(r *web.Request) {
-		if r.Method == "PUT" {
-			w.before = nil
+// Whichever of the two requests overtakes the other, the archived null version has the new ACL.
+func TestPutObjectAclWhileNullVersionIsArchived(t *testing.T) {
+	for _, overtaken := range []string{"ACL change", "upload"} {
+		t.Run(overtaken, func(t *testing.T) {
+			w := newS3ACLWorld(t)
+			w.ok("PUT", "/bucket", "")
+			w.ok("PUT", "/bucket/o", "null", "X-Amz-Acl", "public-read")
 			w.ok("PUT", "/bucket?versioning", enabled)
-			w.ok("PUT", "/bucket/o", "version")
-		}
+			w.clock.Advance(time.Second)
+			requests := []func(){
+				func() { w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "private") },
+				func() { w.ok("PUT", "/bucket/o", "version") },
+			}
+			if overtaken == "upload" {
+				slices.Reverse(requests)
+			}
+			w.before = func(r *web.Request) {
+				if r.Method == "PUT" {
+					w.before = nil
+					requests[1]()
+				}
+			}
+			requests[0]()
+			w.wantObject("/bucket/o", "version")
+			w.wantObject("/bucket/o?versionId=null", "null")
+			w.wantStatus(403, "guest", "GET", "/bucket/o?versionId=null", "")
+		})
 	}
-	w.fails("ServiceUnavailable", "PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
-	w.wantObject("/bucket/o?versionId=null", "null")
 }
 
-func TestPutObjectAclRemovesCopyThatFailedUploadHasArchived(t *testing.T) {
+func TestPutObjectAclWinsOverSecondCopyOfNullVersion(t *testing.T) {
+	w := newS3ACLWorld(t)
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket/o", "null", "X-Amz-Acl", "public-read")
+	w.ok("PUT", "/bucket?versioning", enabled)
+	w.fails("BadDigest", "PUT", "/bucket/o", "version", "Content-Md5", "1B2M2Y8AsgTpgAmY7PhCfg==") // it leaves the first copy
+	w.clock.Advance(time.Second)
+	copies := 0
+	w.before = func(r *web.Request) {
+		if r.Method != "PUT" {
+			return
+		}
+		if copies++; copies == 2 {
+			w.before = nil
+			w.ok("PUT", "/bucket/o", "other version")
+			w.clock.Advance(time.Second)
+			w.ok("PUT", "/bucket/o?acl&versionId=null", "", "X-Amz-Acl", "private")
+		}
+	}
+	w.ok("PUT", "/bucket/o", "version")
+	w.wantStatus(403, "guest", "GET", "/bucket/o?versionId=null", "")
+}
+
+func TestPutObjectAclChangesCopyThatFailedUploadHasArchived(t *testing.T) {
 	w := newS3ACLWorld(t)
 	w.ok("PUT", "/bucket", "")
 	w.ok("PUT", "/bucket/o", "null", "X-Amz-Acl", "public-read")
 	w.ok("PUT", "/bucket?versioning", enabled)
 	w.fails("BadDigest", "PUT", "/bucket/o", "version", "Content-Md5", "1B2M2Y8AsgTpgAmY7PhCfg==")
-	w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
 	w.clock.Advance(time.Second)
-	before := len(w.Names("\x00versions\x00bucket"))
 	w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "private")
-	if after := len(w.Names("\x00versions\x00bucket")); before != 1 || after != 0 {
-		t.Errorf("%d archived copies before, %d after", before, after)
+	const versions = "\x00versions\x00bucket"
+	names := w.Names(versions)
+	if len(names) != 1 {
+		t.Fatalf("the archived copies are %q", names)
+	}
+	if stored, _ := w.Object(versions + "/" + names[0]); strings.Contains(stored.Header.Get(objectGrants), "AllUsers") {
+		t.Errorf("the archived copy has the grants %s", stored.Header.Get(objectGrants))
 	}
 }
 
@@ -171,6 +229,6 @@ func TestPutObjectAclOfMultipartVersionKeepsNullVersion(t *testing.T) {
 	w.ok("PUT", "/bucket?versioning", enabled)
 	w.uploadOnePart("tester", "/bucket/o")
 	w.ok("PUT", "/bucket?versioning", strings.Replace(enabled, "Enabled", "Suspended", 1))
-	w.fails("NotImplemented", "PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
+	w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
 	w.wantObject("/bucket/o?versionId=null", "null")
 }

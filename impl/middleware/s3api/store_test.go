@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -30,6 +31,7 @@ import (
 // world is the s3api filter in front of the filters that it depends on and an in-memory
 // cluster, with one client that owns the account a.
 type world struct {
+	withoutVersioning bool // applies to the next start
 	*archivetest.Store
 	t      *testing.T
 	clock  *filtertest.Clock
@@ -86,7 +88,7 @@ func (w *world) start(conf string, authFilter middleware.Constructor, inner ...n
 		Host: &host.Host{Clock: clock}, Swift: &config.Swift{Limits: swift.DefaultLimits(), Policies: policy.Default()},
 		Info: middleware.NewCapabilities(),
 	}
-	file, err := config.Parse(conf+"\n[filter:versioned_writes]\nallow_object_versioning = true\n", "test.conf")
+	file, err := config.Parse(conf+"\n[filter:versioned_writes]\nallow_object_versioning = "+strconv.FormatBool(!w.withoutVersioning), "test.conf")
 	if err != nil {
 		t.Fatal(err)
 	}

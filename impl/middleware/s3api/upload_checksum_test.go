@@ -2,7 +2,6 @@ package s3api
 
 import (
 	"fmt"
-	"io"
 	"regexp"
 	"strings"
 	"testing"
@@ -130,37 +129,30 @@ func TestAbortRacesWithComplete(t *testing.T) {
 	}
 }
 
-// PutObjectAcl preserves a multipart object, and no two versions share parts.
+// PutObjectAcl preserves a multipart object.
 func TestACLOfUpload(t *testing.T) {
-	w := newWorld(t, "min_segment_size = 1\ns3_acl = yes")
-	w.ok("PUT", "/bucket", "")
-	w.upload("/bucket/o", nil, "hello ", "world")
-	etag := strings.Trim(w.ok("HEAD", "/bucket/o", "").Header.Get("ETag"), `"`)
-	acl := func() {
-		w.clock.Advance(1e9)
-		w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
-		if o := w.ok("GET", "/bucket/o?acl", "").Body; !strings.Contains(o, "AllUsers") {
-			t.Error(o)
-		}
-	}
-	acl()
-	if list := w.ok("GET", "/bucket", "").Body; !strings.Contains(list, etag) {
-		t.Errorf("%s is listed as %s", etag, list)
-	}
-	w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
-	w.before = func(r *web.Request) { // the store cannot serve parts while it stores their concatenation
-		text, err := io.ReadAll(r.Body)
-		if err != nil {
-			t.Error(err)
-		}
-		r.Body = strings.NewReader(string(text))
-	}
-	acl()
-	for _, name := range w.Names("bucket" + uploadsSuffix) {
-		filtertest.Do(w.Store, filtertest.Request("DELETE", "/v1/a/bucket"+uploadsSuffix+"/"+name)) // as when the previous version is deleted
-	}
-	if got := w.ok("GET", "/bucket/o", "").Body; got != "hello world" {
-		t.Errorf("%q is left", got)
+	const conf = "min_segment_size = 1\ns3_acl = yes"
+	for _, versioning := range []string{"unsupported", "off", "enabled"} {
+		t.Run(versioning, func(t *testing.T) {
+			filtertest.TrackBodies(t)
+			w := newWorldWithAuth(t, users+conf, anySignature)
+			if versioning == "unsupported" {
+				w.withoutVersioning = true
+				w.start(users+conf, anySignature)
+			}
+			w.ok("PUT", "/bucket", "")
+			w.upload("/bucket/o", nil, "hello ", "world")
+			etag := strings.Trim(w.ok("HEAD", "/bucket/o", "").Header.Get("ETag"), `"`)
+			if w.clock.Advance(1e9); versioning == "enabled" {
+				w.ok("PUT", "/bucket?versioning", enabled)
+			}
+			w.ok("PUT", "/bucket/o?acl", "", "X-Amz-Acl", "public-read")
+			w.wantStatus(200, "guest", "GET", "/bucket/o", "")
+			w.wantObject("/bucket/o", "hello world")
+			if list := w.ok("GET", "/bucket", "").Body; !strings.Contains(list, etag) {
+				t.Errorf("%s is listed as %s", etag, list)
+			}
+		})
 	}
 }
 

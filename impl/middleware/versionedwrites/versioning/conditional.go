@@ -69,8 +69,8 @@ func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
 		last = swift.NewTimestamp(max(last.Ticks(), o.floor.Ticks())+quorum.Margin, 0)
 	}
 	if !id.After(last) {
-		// Concurrent writes must not share an id: the one that loses deletes its version.
-		id = o.idsAhead.Next(swift.NewTimestamp(last.Ticks()+1+rand.Int64N(idJitter), 0).Time())
+		// Concurrent writes must not share an id: the one that loses deletes its version. The next tick is that of a rewrite.
+		id = o.idsAhead.Next(swift.NewTimestamp(last.Ticks()+2+rand.Int64N(idJitter), 0).Time())
 	}
 	o.req.Header.Set("X-Timestamp", id.Internal())
 	o.req.Header.Set(swift.BackendVersionID, id.Internal())

@@ -62,5 +62,10 @@ func splitVersionName(name string) (object string, id swift.Timestamp, ok bool) 
 }
 
 // versionOf returns the version id for a timestamp. It drops the offset, which distinguishes
-// the link from its target.
-func versionOf(t swift.Timestamp) swift.Timestamp { return t.WithOffset(0) }
+// the link from its target. A rewrite keeps the id of its upload.
+func versionOf(t swift.Timestamp) swift.Timestamp {
+	if isRewrite(t) {
+		return swift.NewTimestamp(t.Ticks()-1, 0)
+	}
+	return t.WithOffset(0)
+}

@@ -281,34 +281,6 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	return o.dropNullsBefore(ctx, versionOf(at), resp)
 }
 
-// putSelfCopy is putSuspended for a copy of a plain object onto itself. With the timestamp at, the copy loses
-// to an upload in progress. It must then not remove a null version, which such an upload may have archived.
-// So if one is stored already, the copy is an ordinary write.
-func (o *objectRequest) putSelfCopy(ctx context.Context, at string) *web.Response {
-	stored, errResp := o.listNulls(ctx)
-	if errResp != nil {
-		return errResp
-	} else if len(stored) > 0 {
-		return o.putSuspended(ctx)
-	}
-	o.req.Header.Set("X-Timestamp", at)
-	resp := o.next.Serve(ctx, o.req)
-	if !resp.OK() {
-		return resp
-	}
-	cur, errResp := o.loadCurrent(ctx)
-	if errResp == nil {
-		stored, errResp = o.listNulls(ctx)
-	}
-	if errResp == nil && cur.plain && len(stored) == 0 {
-		return resp
-	}
-	if resp.Discard(); errResp != nil {
-		return errResp
-	}
-	return web.NewResponse(http.StatusServiceUnavailable) // the source may have been archived without the change
-}
-
 // dropNullsBefore removes the null versions that the write with the given response has replaced.
 // If it cannot, the client gets an error, and its retry removes them.
 func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {

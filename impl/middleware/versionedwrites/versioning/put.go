@@ -78,6 +78,21 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
 		return currentState{}, denial
 	}
+	for range maxRepairs {
+		cur, errResp := o.archiveOnce(ctx)
+		if errResp != nil || !cur.plain || !o.s3() {
+			return cur, errResp
+		}
+		// A rewrite that has not found the copy has changed only the object.
+		now, errResp := o.loadCurrent(ctx)
+		if errResp != nil || !now.plain || now.id != cur.id || now.written == cur.written {
+			return cur, errResp
+		}
+	}
+	return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
+}
+
+func (o *objectRequest) archiveOnce(ctx context.Context) (currentState, *web.Response) {
 	cur, superseded, errResp := o.archive(ctx, swift.Timestamp{})
 	if superseded { // by an earlier copy or a tombstone, and the object may still be current
 		cur, errResp = o.archiveAgain(ctx, cur.id)
@@ -106,15 +121,19 @@ func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (c
 		if stamp.Ticks() > now.Ticks() { // a concurrent deletion gets the same ticks, and must win
 			stamp = swift.NewTimestamp(stamp.Ticks()-1, stamp.Offset())
 		}
-	} else if head.OK() || isTombstone(head) { // losing to it would lose the null version, or its last changes
-		stamp, _ = quorum.After(o.parseCurrent(head).modified, now)
+	} else if stored := o.parseCurrent(head).modified; isTombstone(head) { // losing to it would lose the null version
+		stamp, _ = quorum.After(stored, now)
+	} else if head.OK() { // the other copy may become a version meanwhile, and changes of that must win
+		if stamp = swift.NewTimestamp(stored.Ticks()+1, 0); isRewrite(stored) {
+			stamp = stored.WithOffset(stored.Offset() + 1)
+		}
 	}
 	cur, _, errResp := o.archive(ctx, stamp)
 	return cur, errResp
 }
 
-// archive copies a plain current object to the versions container. For S3 a zero stamp means the object's own
-// timestamp, which preserves Last-Modified, and superseded reports that the copy has lost to another write.
+// archive copies a plain current object to the versions container. For S3 a zero stamp means that of the object's
+// last change, which preserves Last-Modified, and superseded reports that the copy has lost to another write.
 func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur currentState, superseded bool, errResp *web.Response) {
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
 	if current.Status == http.StatusNotFound {
@@ -139,7 +158,7 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
 	if o.s3() && stamp.IsZero() {
-		stamp = cur.written
+		stamp = cur.modified.WithOffset(max(cur.modified.Offset(), cur.written.Offset())) // two copies with one timestamp must be equal
 	}
 	if o.s3() {
 		if _, _, errResp := o.dropHiddenNulls(ctx, cur, false); errResp != nil {
@@ -438,9 +457,9 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	}
 	if o.conditional() && !hasTimestamp {
 		o.orderAfter(ctx, cur)
-	} else if o.s3() && !hasTimestamp && !o.strong && cur.modified.Ticks() >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
-		// The clock of the proxy that wrote the object is ahead.
-		o.req.Header.Set("X-Timestamp", swift.NewTimestamp(max(cur.modified.Ticks()+1, o.mover.Now().Ticks()), 0).Internal())
+	} else if o.s3() && !hasTimestamp && !o.strong && cur.modified.Ticks()+1 >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
+		// The clock of the proxy that wrote the object is ahead. The offset beats a concurrent rewrite.
+		o.req.Header.Set("X-Timestamp", swift.NewTimestamp(max(cur.modified.Ticks()+1, o.mover.Now().Ticks()), firstMovedOffset).Internal())
 	}
 	at, errResp := o.ensureTimestamp()
 	if errResp != nil {

@@ -33,6 +33,8 @@ const (
 	// movedOffsets is the number of random offsets for moved links. If two proxies wrote
 	// different links with the same timestamp, the replicas would disagree permanently.
 	movedOffsets = 1 << 32
+	// firstMovedOffset exceeds the offset of a rewrite, over which a link that deletes the object must win.
+	firstMovedOffset = (rewriteTag + 1) << 56
 	// restoredLinkAge is how far a link is backdated where a tombstone has been reclaimed. The link must be
 	// newer than that tombstone, whose age exceeds reclaim_age, and should be older than the writes in progress.
 	restoredLinkAge = time.Hour
@@ -174,7 +176,7 @@ func (o *objectRequest) moveLink(ctx context.Context, cur currentState, to *stor
 		}
 	}
 	t := targetOf(to, req.Header)
-	o.setLinkHeaders(req.Header, t, swift.NewTimestamp(ticks, clientOffset+1+rand.Uint64N(movedOffsets)))
+	o.setLinkHeaders(req.Header, t, swift.NewTimestamp(ticks, firstMovedOffset+rand.Uint64N(movedOffsets)))
 	return o.next.Serve(ctx, req)
 }
 

@@ -17,7 +17,7 @@ import (
 // versioning is off or another check shows that no version can be lost.
 func (f *filter) settings(ctx context.Context, req *web.Request, path swift.Path) *info.ContainerInfo {
 	containerInfo := info.Container(ctx, f.next, req, path.Account, path.Container)
-	writes := req.Method == http.MethodPut || req.Method == http.MethodDelete
+	writes := req.Method == http.MethodPut || req.Method == http.MethodDelete || rewrites(req)
 	if !writes || !containerInfo.Unconfirmed || !containerInfo.OK() || config.Truth(containerInfo.Sysmeta["versions-enabled"]) {
 		return containerInfo
 	}

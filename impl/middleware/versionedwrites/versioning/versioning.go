@@ -58,9 +58,6 @@ const (
 	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
 	// version ID then belongs to another write.
 	FirstAttemptHeader = "X-Backend-First-Attempt"
-	// SelfCopyHeader marks a PUT that copies a plain object onto itself while versioning is suspended. Its value
-	// is a timestamp just after that object's.
-	SelfCopyHeader = "X-Backend-Self-Copy"
 	// ExpiringHeader is the time at which a lifecycle rule was about to delete a version. The rule sets it and
 	// then reads the link; restore writes the link and then reads it. So at least one of them sees the other.
 	ExpiringHeader = "X-Object-Transient-Sysmeta-Versions-Expiring"
@@ -134,12 +131,12 @@ func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
 // serveObject dispatches an object request according to the container's settings.
 func (f *filter) serveObject(ctx context.Context, client *web.Request, version string, path swift.Path) *web.Response {
 	containerInfo, id := f.settings(ctx, client, path), client.Query().Get("version-id")
-	if containerInfo.Status >= 500 && (client.Method == http.MethodPut || client.Method == http.MethodDelete || id != "" && id != nullVersion) {
+	if containerInfo.Status >= 500 && (client.Method == http.MethodPut || client.Method == http.MethodDelete || rewrites(client) || id != "" && id != nullVersion) {
 		// It is unknown whether the container is versioned.
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	hidden := containerInfo.VersionsContainer()
-	if id == "" && hidden == "" {
+	if id == "" && hidden == "" && !rewrites(client) {
 		return f.serveUnversioned(ctx, client, version, path)
 	}
 	req := *client
@@ -151,7 +148,9 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 			return errResp
 		}
 	}
-	if id != "" {
+	if rewrites(client) {
+		return o.rewrite(ctx, id)
+	} else if id != "" {
 		return o.serveVersionID(ctx, id)
 	}
 	switch {
@@ -159,8 +158,6 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 		return o.put(ctx)
 	case req.Method == http.MethodPut && o.s3() && containerInfo.Unconfirmed: // it would replace an archived null version
 		return web.NewResponse(http.StatusServiceUnavailable)
-	case req.Method == http.MethodPut && o.s3() && req.Header.Get(SelfCopyHeader) != "":
-		return o.putSelfCopy(ctx, req.Header.Get(SelfCopyHeader))
 	case req.Method == http.MethodPut && o.s3():
 		return o.putSuspended(ctx)
 	case req.Method == http.MethodDelete && (enabled || o.s3()):
