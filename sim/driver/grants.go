@@ -39,9 +39,7 @@ func (r *request) withACL(acl reference.ObjectACL) *request {
 }
 
 func (c *call) putACL() reference.Result {
-	resp := c.send(c.version(http.MethodPut).subresource("acl").withACL(c.op.ACL))
-	delete(resp.Fields, reference.VersionID) // the response does not name a copy that it has made
-	return resp.Result
+	return c.send(c.version(http.MethodPut).subresource("acl").withACL(c.op.ACL)).Result
 }
 
 func (c *call) getACL() reference.Result {

@@ -63,6 +63,8 @@ type Checker struct {
 	queuedRows []int
 	// failedOnMost holds the steps since then that have failed on most nodes. Only a handoff node may have one.
 	failedOnMost []int
+	// refusedWrites holds the keys of writes that have not succeeded, and may have archived the null version.
+	refusedWrites map[string]bool
 	// lastVersionDeletion holds, by key, the last step that has deleted a version.
 	lastVersionDeletion map[string]int
 	// halfDeleted reports that some replicas may have taken a DeleteBucket that has failed. It wins whenever the bucket is empty.
@@ -79,7 +81,7 @@ type Checker struct {
 
 // NewChecker returns a checker for an empty history.
 func NewChecker(cfg Config) *Checker {
-	c := &Checker{Config: cfg, states: []*Bucket{{}}, promised: map[string]bool{}, lastVersionDeletion: map[string]int{}}
+	c := &Checker{Config: cfg, states: []*Bucket{{}}, promised: map[string]bool{}, refusedWrites: map[string]bool{}, lastVersionDeletion: map[string]int{}}
 	c.Converged()
 	return c
 }
@@ -222,6 +224,9 @@ func (c *Checker) note(r *Record, round []*Record) {
 	}
 	if r.Kind == Delete && r.VersionID != "" {
 		c.lastVersionDeletion[r.Key] = r.Step
+	}
+	if !r.Kind.Reads() && !r.Result.OK() {
+		c.refusedWrites[r.Key] = true
 	}
 	c.wrote = c.wrote || !r.Kind.Reads()
 	c.noteDoubts(r)
@@ -417,6 +422,7 @@ type search struct {
 	left     int
 	culprit  *Record
 	expected []Result
+	closest  []string
 }
 
 // extend tries each of the remaining requests as the next one to take effect.
@@ -502,16 +508,24 @@ func (s *search) outcomes(trail []*Bucket, r *Record, left int) (trails [][]*Buc
 // more likely the cause of a violation than one that was refused at the same time.
 func (s *search) mismatch(r *Record, want Result, left int) {
 	if s.culprit == nil || left < s.left || left == s.left && r.Result.OK() && !s.culprit.Result.OK() {
-		s.culprit, s.left, s.expected = r, left, nil
+		s.culprit, s.left, s.expected, s.closest = r, left, nil, nil
 	}
 	const maxExpected = 20
-	if s.culprit == r && len(s.expected) < maxExpected {
+	if s.culprit != r {
+		return
+	}
+	if len(s.expected) < maxExpected {
 		s.expected = append(s.expected, want)
+	}
+	if want.Listing != nil && r.Result.Listing != nil {
+		if d := want.Listing.difference(r.Result.Listing); s.closest == nil || len(d) < len(s.closest) {
+			s.closest = d
+		}
 	}
 }
 
 func (s *search) violation() *Violation {
-	v := &Violation{Record: s.culprit, Expected: s.expected, States: s.checker.states}
+	v := &Violation{Record: s.culprit, Expected: s.expected, Difference: s.closest, States: s.checker.states}
 	if v.Record == nil {
 		v.Record = s.round[len(s.round)-1]
 	}

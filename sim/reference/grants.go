@@ -100,6 +100,9 @@ func (x *execution) lookUpGranted(s Settings, l level, name, id string, p permis
 		target, _, found := x.lookUp(l, v.Source, "")
 		_, reachable := s.decision(x.User, ReadObject, v.Source, false)
 		byPolicy = byPolicy && reachable
+		if v.Source == Vault && x.Kind == GetACL { // its own bucket may disable them
+			return Version{}, unspecified(), false
+		}
 		if v.Grants = target.Grants; (!found || v.SourceETag != "") && !x.Result.OK() || target.Layout > Multipart {
 			return Version{}, unspecified(), false
 		}
@@ -132,7 +135,6 @@ func (x *execution) getACL() Result {
 	return success().with(Value, v.Grants)
 }
 
-// putACL changes the grants of a version in place, or in a copy if the version cannot be rewritten.
 func (x *execution) putACL() Result {
 	s, refusal, ok := x.admit(administer)
 	if !ok {
@@ -146,20 +148,11 @@ func (x *execution) putACL() Result {
 		return forbidden()
 	case s.Lock, v.Layout == Symlink:
 		return status(http.StatusNotImplemented)
+	case isNull(v) && s.Versioning != "" && x.overlaps(func(o *Record) bool { return o.Swift && o.Key == x.Key && !o.Kind.Reads() }) && x.maybe():
+		return success() // the Swift API has archived the object without the change
 	}
-	grants := newGrants(v.Grants.Owner, x.ACL)
-	if s.Versioning == "" || !isNull(v) && v.Layout == Plain {
-		x.commit(func(b *Bucket) { b.updateVersion(x.Key, v.Step, func(v *Version) { v.Grants = grants }) })
-		return success()
-	}
-	current, _ := x.object(majority, x.Key)
-	revokes := v.Grants.ACL != Private && v.Grants != grants
-	if current.Step != v.Step || s.Versioning == Enabled && revokes || s.Versioning == Suspended && !isNull(v) {
-		return status(http.StatusNotImplemented)
-	}
-	x.write(s, Version{
-		Step: x.Step, Data: v.Data, ETag: v.Data.MD5, Checksum: v.Checksum, Grants: grants,
-		Metadata: v.Metadata, Tags: v.Tags, Type: v.Type, Written: instant(x.Start), Expires: v.Expires, ExpiresBy: v.ExpiresBy,
+	x.commit(func(b *Bucket) {
+		b.updateVersion(x.Key, v.Step, func(v *Version) { v.Grants = newGrants(v.Grants.Owner, x.ACL) })
 	})
 	return success()
 }

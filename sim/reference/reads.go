@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -101,7 +102,9 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 		v.Data = data
 		return object{Version: v}, unspecified(), known
 	}
-	return object{Version: v}, unspecified(), v.Layout != Opaque
+	// A replica that has missed the deletion of a multipart object has a manifest without parts. The S3 API then asks a majority.
+	_, exists := x.state().Keys[cmp.Or(x.Source, x.Key)].find(func(o Version) bool { return o.Step == v.Step })
+	return object{Version: v, broken: v.Layout == Multipart && x.Swift && x.stale && !exists}, unspecified(), v.Layout != Opaque
 }
 
 // concatenate returns the content of a dynamic large object, if the model knows it.

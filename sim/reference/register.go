@@ -75,7 +75,7 @@ func (g *Registers) Add(r *Record) {
 		} else if got.OK() && !r.Swift && r.Part == 0 {
 			g.add(register{key: r.Key}, access{value: got.Fields[ETag], record: r})
 		}
-	case r.Kind == Put, r.Kind == Copy, r.Kind == Complete, r.Kind == Delete, r.Kind == PutACL && !g.unversioned:
+	case r.Kind == Put, r.Kind == Copy, r.Kind == Complete, r.Kind == Delete:
 		g.addWrite(r)
 	case r.Kind == Post && (got.OK() || got.Indefinite() || got.Status == http.StatusConflict):
 		g.add(register{r.Key, inMetadata}, access{true, stepText(r.Step), r})

@@ -14,7 +14,9 @@ type Violation struct {
 	Kind     string
 	Record   *Record
 	Expected []Result
-	States   []*Bucket // before the round
+	// Difference says how a listing differs from the most similar one that the model permits.
+	Difference []string
+	States     []*Bucket // before the round
 }
 
 // maxShown limits the alternatives in a message.
@@ -30,10 +32,37 @@ func (v *Violation) Error() string {
 	switch {
 	case v.Kind == "unavailable":
 		return fmt.Sprintf("%v, although no fault explains the failure", v.Record)
+	case len(v.Difference) > 0:
+		return fmt.Sprintf("the listing %s: %v", strings.Join(v.Difference, ", and "), v.Record)
 	case want == nil:
 		return fmt.Sprintf("%v, which contradicts an acknowledged write", v.Record)
 	}
 	return fmt.Sprintf("%v; expected %s", v.Record, strings.Join(want, ", or "))
+}
+
+// difference describes the entries that are not in the longest common subsequence of two listings.
+func (l *Listing) difference(got *Listing) (edits []string) {
+	a, b := l.Entries, got.Entries
+	common := make([][]int, len(a)+1) // of a[i:] and b[j:]
+	for i := len(a); i >= 0; i-- {
+		common[i] = make([]int, len(b)+1)
+		for j := len(b) - 1; j >= 0 && i < len(a); j-- {
+			if common[i][j] = max(common[i+1][j], common[i][j+1]); a[i].matches(b[j]) {
+				common[i][j] = max(common[i][j], common[i+1][j+1]+1)
+			}
+		}
+	}
+	for i, j := 0, 0; i < len(a) || j < len(b); {
+		switch {
+		case i < len(a) && common[i][j] == common[i+1][j]:
+			edits, i = append(edits, fmt.Sprint("lacks ", a[i])), i+1
+		case i == len(a) || common[i][j] == common[i][j+1]:
+			edits, j = append(edits, fmt.Sprint("has the unexpected entry ", b[j])), j+1
+		default:
+			i, j = i+1, j+1
+		}
+	}
+	return edits
 }
 
 func (v *Violation) classify() string {

@@ -472,7 +472,7 @@ func (x *execution) removeVersion(name string, step int) {
 				rest.Current = 0
 			}
 		}
-		if v, _ := k.Latest(); !isNull(v) && x.indefinite {
+		if v, _ := k.Latest(); x.indefinite && (!isNull(v) || x.refusedWrites[name]) { // a null version can have a second copy
 			x.commit(func(b *Bucket) { b.setKey(name, Key{Versions: k.Versions, Current: rest.Current}) })
 		}
 	}
