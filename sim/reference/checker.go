@@ -353,6 +353,9 @@ func (c *Checker) noteRollback(r *Record, round []*Record) {
 
 // unavailable reports whether a request failed although nothing excuses it.
 func (c *Checker) unavailable(r *Record, round []*Record) bool {
+	if r.Result.Indefinite() && !c.diverged && !c.interrupted && decidesUpload(round) {
+		return true
+	}
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
 	}

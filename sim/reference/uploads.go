@@ -118,6 +118,16 @@ func (x *execution) join(s Settings, u Upload) (Version, bool) {
 	return v, true
 }
 
+// decidesUpload reports whether a round consists of a completion and an abort of one upload, which are at
+// most held up. One must succeed and the other be refused.
+func decidesUpload(round []*Record) bool {
+	undisturbed := func(r *Record) bool {
+		return r.Health == Healthy && !r.Interrupted && !r.RowQueued && r.Upload == round[0].Upload
+	}
+	return len(round) == 2 && undisturbed(round[0]) && undisturbed(round[1]) &&
+		(round[0].Kind == Complete && round[1].Kind == Abort || round[0].Kind == Abort && round[1].Kind == Complete)
+}
+
 // checkDecision notes the documented limit of deciding an upload without conditional writes.
 func (x *execution) checkDecision() {
 	rival := func(o *Record) bool { return o.Upload == x.Upload && (o.Kind == Complete || o.Kind == Abort) }

@@ -154,7 +154,8 @@ func (x *execution) copy() Result {
 		return x.refusedEarly(refusal)
 	}
 	from, refusal, ok := x.source(s)
-	if !ok && (x.User != Owner || x.conditional()) {
+	revealsETag := refusal.Status == http.StatusForbidden && x.Result.Status == http.StatusPreconditionFailed && !x.conditional()
+	if !ok && (x.User != Owner || x.conditional()) && !revealsETag {
 		return x.refusedEarly(refusal)
 	} else if !ok {
 		return refusal

@@ -147,7 +147,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		switch f := e.fault; {
 		case f.Effect == message.Hold, f.Effect == message.Observe, delayed && e.disconnected:
 			delayed = true
-		case f.Replicas == 0:
+		case f.Replicas == 0, f.Replicas == message.All && f.Effect == message.FailAgain && e.Kind.Reads():
 			interrupted = true
 		case f.Replicas == 1 && machines == reference.Healthy && f.Effect != message.FailAll && !f.Unlisted:
 			health = reference.Impaired

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httputil"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,8 +58,9 @@ const referenceLifetime = 20
 func (r *run) fuzz(ctx context.Context) error {
 	f := &fuzzer{run: r, rng: r.world.Stream("fuzzer"), archives: map[string]bool{}, target: "vault"}
 	f.users = []reference.User{reference.Guest, reference.Guest, reference.Guest, reference.Stranger, reference.Anonymous, reference.TempURL}
-	for range 6 { // a few features meet more often than all
-		f.features = append(f.features, pick(f.rng, fuzzFeatures()...))
+	f.features = fuzzFeatures()
+	for range 3 { // a few features meet more often than all
+		f.features = append(f.features, slices.Repeat([]fuzzFeature{pick(f.rng, fuzzFeatures()...)}, 3)...)
 	}
 	if err := f.setUp(ctx); err != nil {
 		return fmt.Errorf("preparing the fuzzer's containers: %w", err)

@@ -127,8 +127,8 @@ func (f *fuzzer) putManifest(a *arbitraryRequest) {
 func (f *fuzzer) deleteObjects(a *arbitraryRequest) {
 	switch a.method = http.MethodDelete; f.rng.IntN(3) {
 	case 0:
-		if _, container := a.parents(); f.rng.IntN(2) == 0 {
-			a.path = container + "/manifest"
+		if f.rng.IntN(4) > 0 {
+			a.path = "/v1/" + cluster.Account + "/" + sharedContainer + "/manifest"
 		}
 		a.query.Set("multipart-manifest", "delete")
 		a.query.Set("async", pick(f.rng, "yes", "no"))

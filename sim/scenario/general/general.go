@@ -184,6 +184,12 @@ func (r *run) sample(ctx context.Context) error {
 	for _, b := range r.buckets {
 		b.writeOnceMore(ctx)
 	}
+	for _, b := range r.buckets {
+		if _, sharded := r.task.(*sharding); sharded || b.generator.oneIn(4) {
+			b.readWithoutEachItem(ctx)
+		}
+	}
+	time.Sleep(2 * suppressionTime)
 	return nil
 }
 

@@ -47,6 +47,25 @@ func (g *generator) access() ref.Op {
 	return g.grant()
 }
 
+// probeRights draws requests of the guest for the action and the key that the policy names, in each form that
+// the policy distinguishes. The copies have a condition that fails, so they reveal the ETag and change nothing.
+func (g *generator) probeRights() (rounds []round) {
+	p := g.state.Policy
+	if p.Action != ref.ReadObject {
+		return nil
+	}
+	for _, op := range []ref.Op{
+		{Kind: ref.Head, Key: p.Key, User: ref.Guest},
+		{Kind: ref.Copy, Key: p.Key, Source: p.Key, SourceIfMatch: ref.NewContent("other").MD5, User: ref.Guest},
+	} {
+		rounds = append(rounds, round{g.number(op)})
+		if byID := g.selectVersion(op, p.Key); byID.Kind != "" && g.state.Versioning != "" {
+			rounds = append(rounds, round{g.number(byID)})
+		}
+	}
+	return rounds
+}
+
 // probePolicy returns a request for the action and the key that the policy names, with or without a version.
 func (g *generator) probePolicy() ref.Op {
 	p := g.state.Policy
@@ -55,6 +74,8 @@ func (g *generator) probePolicy() ref.Op {
 		return g.put(p.Key)
 	case p.Action == ref.DeleteObject:
 		return g.maybeVersion(ref.Op{Kind: ref.Delete, Key: p.Key}, p.Key)
+	case g.state.ACL.GuestWrites && g.oneIn(2):
+		return g.maybeVersion(ref.Op{Kind: ref.Copy, Key: pick(g.rng, g.keys...), Source: p.Key}, p.Key)
 	}
 	return g.maybeVersion(ref.Op{Kind: pick(g.rng, ref.Get, ref.Head), Key: p.Key}, p.Key)
 }

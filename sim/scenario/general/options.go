@@ -30,7 +30,7 @@ const (
 func (r *run) readOptions() error {
 	rng := r.world.Stream("mode")
 	r.mode = pick(rng, calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive, exhaustive)
-	name := pick(rng, "none", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "none", "rotation", "relink", "account", "keystone", "keystone")
+	name := pick(rng, "none", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "relink", "account", "keystone", "keystone")
 	_, named := r.world.Options[OperatorOption]
 	if named && r.mode == exhaustive {
 		r.mode = budget
@@ -39,6 +39,9 @@ func (r *run) readOptions() error {
 		r.mode = beyond
 	}
 	r.consistency = pick(r.world.Stream("consistency"), strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual)
+	if name == "sharding" && r.world.Stream("strong shards").IntN(3) == 0 { // a listing then has a quorum for each shard
+		r.consistency = strong
+	}
 	if named && r.world.Options[OperatorOption] == "policy" {
 		r.consistency = eventual
 	}

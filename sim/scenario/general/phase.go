@@ -37,11 +37,19 @@ func messageFaults(mode string) (faults []message.Fault) {
 	return faults
 }
 
+// filterFaults returns the faults after which the replicas still agree.
+func filterFaults() []message.Fault {
+	return []message.Fault{{Effect: message.Fail}, {Effect: message.FailAgain}}
+}
+
 // phase holds everything that happens beside the clients' requests during some turns.
 type phase struct {
 	number   int
 	victim   string // the node that may fail within the budget
 	messages []message.Fault
+	// agreeing is the number of turns in which only sub-requests between filters fail. The replicas then
+	// agree, so each read shows what an error path has done.
+	agreeing int
 	// age passes before the first turn, and idle after the last one, while its outages go on.
 	age, idle time.Duration
 	outages   []outage
@@ -78,10 +86,11 @@ func (r *run) drawPhase(number int) *phase {
 	case number == phases && r.taskTurn() > 0:
 	case number == phases && r.task.usesBudget():
 		p.messages = slices.DeleteFunc(p.messages, func(f message.Fault) bool { return f.Replicas > 0 })
-	case r.mode == calm && rng.IntN(2) == 0: // the replicas agree, so each read shows what an error path has done
-		p.messages = []message.Fault{{Effect: message.Fail}, {Effect: message.FailAgain}}
+	case r.mode == calm && rng.IntN(2) == 0:
+		p.messages = filterFaults()
 	case r.mode == calm:
 	default:
+		p.agreeing = pick(rng, 0, 1, 2, 2)
 		draw := map[string]func(*rand.Rand, *phase){ofNodes: r.drawOutages, blackouts: r.drawBlackouts, ofSpace: r.drawFullDisks}
 		draw[r.drawOutageKind(rng, number)](rng, p)
 	}
@@ -110,7 +119,7 @@ func (r *run) drawOutageKind(rng *rand.Rand, phase int) string {
 
 // drawFullDisks lets all nodes run out of space.
 func (r *run) drawFullDisks(rng *rand.Rand, p *phase) {
-	kind, from := pick(rng, "disk-full", lowSpace, lowSpace), 1+rng.IntN(turnsPerPhase/2)
+	kind, from := pick(rng, "disk-full", lowSpace, lowSpace), max(p.agreeing, 1+rng.IntN(turnsPerPhase/2))
 	for _, n := range r.cluster.Nodes() {
 		p.outages = append(p.outages, outage{plan.Event{Kind: kind, Target: n.Name + "/" + n.Devices[0]}, from, afterOutages, reference.Degraded})
 	}
@@ -119,7 +128,7 @@ func (r *run) drawFullDisks(rng *rand.Rand, p *phase) {
 // drawBlackouts lets all nodes lose power in many turns. In one of the others, a disk may lose unsynced data.
 func (r *run) drawBlackouts(rng *rand.Rand, p *phase) {
 	for turn := range turnsPerPhase + 1 {
-		if rng.IntN(2) == 0 {
+		if rng.IntN(2) == 0 && turn >= p.agreeing {
 			p.blackouts[turn] = pick(rng, -1, time.Duration(rng.IntN(4000))*time.Microsecond, time.Duration(rng.IntN(20_000))*time.Microsecond)
 		}
 	}
@@ -132,18 +141,19 @@ func (r *run) drawBlackouts(rng *rand.Rand, p *phase) {
 
 // drawOutages draws faults of one node at a time. Beyond the budget, a second node joins some of them.
 func (r *run) drawOutages(rng *rand.Rand, p *phase) {
-	for from := rng.IntN(3); from < turnsPerPhase; {
+	for from := max(p.agreeing, rng.IntN(3)); from < turnsPerPhase; {
 		to, victim := from+1+rng.IntN(4), pick(rng, p.victim, pick(rng, r.cluster.Nodes()...).Name)
 		e := r.drawEvent(rng, victim, pick(rng,
 			pick(rng, "kill", "kill", "power-cut", "net-refuse", "disk-unmount"), pick(rng, "power-cut", "power-cut", "disk-full", "disk-eio", "disk-dropout", "disk-writeback"),
 			pick(rng, "net-blackhole", "net-latency", "net-reset", "pause", "restart", "disk-slow", "disk-readonly"),
 		))
-		if n := len(p.outages); n > 0 && p.outages[n-1].Args["path"] != "" && rng.IntN(2) == 0 { // it shows what was not durable
+		if n := len(p.outages); n > 0 && p.outages[n-1].Args["path"] != "" && rng.IntN(4) > 0 { // it shows what was not durable
 			victim, _ = catalog.Split(p.outages[n-1].Target)
 			e = r.drawEvent(rng, victim, "power-cut")
 		} else if rng.IntN(6) == 0 {
 			e = r.drawEvent(rng, victim, "disk-eio")
-			e.Args = map[string]string{"op": pick(rng, "fsync", "fsync", "write"), "p": "0.3", "path": pick(rng, "/objects**", "/objects**", "/redo_log**", "/containers**", "**hashes.*")}
+			e.Args = map[string]string{"op": pick(rng, "fsync", "fsync", "write"), "p": "0.3", "path": pick(rng, "/objects**", "/objects**", "/redo_log**", "/redo_log**", "/containers**", "**hashes.*")}
+			to = min(to, from+2)
 		}
 		if to >= turnsPerPhase-1 {
 			to = afterOutages
@@ -237,7 +247,7 @@ func (g *generator) phaseScript(p *phase, aged bool) [][]round {
 	if !g.racing && g.oneIn(3) {
 		turns = turnsPerPhase
 	}
-	script := g.script(turns, p.messages)
+	script := g.script(turns, p.agreeing, p.messages)
 	script[0] = append(first, script[0]...)
 	return script
 }

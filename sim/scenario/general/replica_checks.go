@@ -97,7 +97,7 @@ func (r *run) checkAcknowledged(ctx context.Context) {
 	}
 }
 
-// checkRows reports a container or a row that a container server has acknowledged and no longer has.
+// checkRows reports a container or a row that a server has acknowledged and no longer has, or an object that is torn.
 func (r *run) checkRows(ctx context.Context) error {
 	r.replicas.mu.Lock()
 	kept := r.replicas.kept
@@ -121,6 +121,14 @@ func (r *run) checkRows(ctx context.Context) error {
 	}
 	for _, row := range seen.Rows {
 		add(row.Device.Node, swift.Path{Account: row.Account, Container: row.Container, Object: row.Name}, row.Timestamp)
+	}
+	for _, rec := range seen.Records {
+		acknowledged := func(w replicaWrite) bool {
+			return w.server == daemon.ObjectServer && w.node == rec.Device.Node && w.at == rec.Timestamp && r.cluster.Hasher().Hash(w.object) == rec.Hash
+		}
+		if rec.Damage != "" && !r.outages.hasHad("disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout") && slices.ContainsFunc(kept, acknowledged) && !r.failed() {
+			r.violate("copies/lost", rec.Dir, "%s has acknowledged the write in %s, but a crash has damaged it: %s", rec.Device, rec.Dir, rec.Damage)
+		}
 	}
 	for _, w := range kept {
 		if w.server == daemon.ContainerServer && has[replica{node: w.node, object: w.object}].Before(w.at) && !r.failed() {

@@ -22,7 +22,36 @@ func (g *generator) retry(s *step, faults []message.Fault) {
 		f.Replicas = slices.MaxFunc(faults, func(a, b message.Fault) int { return a.Replicas - b.Replicas }).Replicas
 		f.Replicas = pick(g.rng, f.Replicas, min(f.Replicas, 2))
 	}
+	if s.Kind.Reads() && g.oneIn(4) {
+		f = unavailableItem()
+	}
 	s.fault, s.retried = &f, true
+}
+
+// unavailableItem returns the fault by which no server responds for an account, a container, a shard or an object.
+func unavailableItem() message.Fault {
+	return message.Fault{Effect: message.FailAgain, Replicas: message.All}
+}
+
+// readWithoutEachItem repeats some reads of a bucket whose replicas agree. Each attempt finds another of
+// the items that it needs unavailable, and must fail or return the right result.
+func (b *bucket) readWithoutEachItem(ctx context.Context) {
+	if b.unchecked || len(b.traps) == 0 {
+		return
+	}
+	g := b.generator
+	ops := []reference.Op{{Kind: reference.List, Swift: g.oneIn(2)}}
+	if g.state.Versioning != "" {
+		ops = append(ops, reference.Op{Kind: reference.ListVersions})
+	}
+	if g.current(g.keys[0]).Layout != reference.Plain {
+		ops = append(ops, reference.Op{Kind: reference.Get, Swift: g.oneIn(2), Key: g.keys[0]})
+	}
+	for _, op := range ops {
+		s, f := g.number(op), unavailableItem()
+		s.fault, s.retried = &f, true
+		b.playRetries(ctx, b.enabled(round{s}))
+	}
 }
 
 // refusedWrite draws a write that the bucket's state makes pointless or forbids, such as the deletion of

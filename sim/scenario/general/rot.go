@@ -11,6 +11,8 @@ import (
 
 	"apus/faults/plan"
 	"apus/impl/daemon"
+	"apus/impl/host"
+	"apus/sim/disk"
 	"apus/sim/reference"
 )
 
@@ -54,7 +56,7 @@ func (r *run) rotOneNode(ctx context.Context) error {
 	r.report.Checks++
 	for _, name := range corrupt {
 		if _, err := r.cluster.Inspect(node).Stat(name); err == nil && !r.failed() {
-			r.violate("healed objects/damaged", name, "the object-auditor on node%d has not quarantined %s, in which a byte has flipped", node+1, name)
+			r.violate("healed objects/damaged", name, "the object-auditor on node%d has not quarantined %s, which is corrupt or unreadable", node+1, name)
 		}
 	}
 	return nil
@@ -77,7 +79,7 @@ func (r *run) addRotBucket(ctx context.Context, rng *rand.Rand) *bucket {
 	return b
 }
 
-// flipBytes corrupts current data files of a node, often in their first or last byte. The objects in older come
+// flipBytes corrupts current data files of a node, often in their first or last byte, or makes them unreadable. The objects in older come
 // last. It returns the paths of the files.
 func (r *run) flipBytes(rng *rand.Rand, node int, older map[string][]file) (corrupt []string, err error) {
 	n, files, current := r.cluster.Nodes()[node], r.findFiles(), r.findCopies()
@@ -93,6 +95,12 @@ func (r *run) flipBytes(rng *rand.Rand, node int, older map[string][]file) (corr
 			if err != nil {
 				return nil, err
 			} else if info.Size() == 0 {
+				continue
+			}
+			if rng.IntN(4) == 0 {
+				within := strings.TrimPrefix(f.path, path.Join("/srv/node", n.Devices[0]))
+				r.cluster.Device(node, n.Devices[0]).SetRule("bad sector in "+within, disk.Rule{Ops: disk.OpRead, Path: within, Err: host.ErrIO})
+				corrupt = append(corrupt, f.path)
 				continue
 			}
 			offset := pick(rng, 0, info.Size()-1, rng.Int64N(info.Size()), rng.Int64N(info.Size()))

@@ -80,6 +80,8 @@ type generator struct {
 	episodes int
 	// racing makes most rounds overlap.
 	racing bool
+	// probing retries most requests with a fault at each sub-request.
+	probing bool
 	// lossy adds a burst of writes that replicas miss to each turn.
 	lossy bool
 	// queue holds operations that must come next.
@@ -262,19 +264,26 @@ func planned(op reference.Op) reference.Record {
 	return reference.Record{Op: op, Start: engine.Epoch, End: engine.Epoch}
 }
 
-// script draws n turns, at least one.
-func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
-	for range n {
+// script draws n turns, at least one. In the first ones, as many as agreeing, the replicas do not diverge.
+func (g *generator) script(n, agreeing int, all []message.Fault) (turns [][]round) {
+	for i := range n {
 		var turn []round
-		for range g.episodes {
-			if len(g.singleUse) < g.maxSingleUse && g.state.Exists && len(g.queue) == 0 && g.oneIn(3) {
+		faults, episodes := all, g.episodes
+		if g.probing = i < agreeing; g.probing {
+			faults, episodes = filterFaults(), 2
+		}
+		for range episodes {
+			if !g.probing && len(g.singleUse) < g.maxSingleUse && g.state.Exists && len(g.queue) == 0 && g.oneIn(3) {
 				turn = append(turn, g.lastingEpisode(faults)...)
 			} else {
 				turn = append(turn, g.episode(faults)...)
 			}
 		}
-		if g.lossy {
+		if g.lossy && !g.probing {
 			turn = append(turn, g.diverge(faults)...)
+		}
+		if g.state.Exists && len(g.queue) == 0 && g.oneIn(2) {
+			turn = append(turn, g.probeRights()...)
 		}
 		if g.oneIn(2) {
 			turn = append(turn, g.unauthorized(faults)...)
@@ -290,7 +299,7 @@ func (g *generator) script(n int, faults []message.Fault) (turns [][]round) {
 // episode draws a round, the rounds that only prepare for it, and reads of its effect.
 func (g *generator) episode(faults []message.Fault) []round {
 	const maxRounds = 4
-	if g.cfg.Strong && g.state.Exists && len(g.queue) == 0 && slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(6) {
+	if g.cfg.Strong && g.state.Exists && len(g.queue) == 0 && slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(5) {
 		return g.minorityWrite()
 	}
 	rounds := append(g.beginEpisode(faults), g.rounds(1, faults)...)
@@ -344,17 +353,17 @@ func (g *generator) rounds(n int, faults []message.Fault) (rounds []round) {
 			size = pick(g.rng, 1, 1, 2, 2, 2, 3)
 		}
 		misses := slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) && g.missed == nil && g.oneIn(4)
-		if misses {
+		if misses || g.probing {
 			size = 1
 		}
-		r := g.round(size, misses || size > 1 || g.oneIn(2))
+		r := g.round(size, misses || size > 1 || g.probing || g.oneIn(2))
 		switch first := &r[0]; {
 		case len(r) > 1 && (g.racing && !g.oneIn(3) || !g.oneIn(3)):
 			g.holdUp(first, faults)
 			g.interleave(r)
 		case misses && first.Kind != reference.CreateBucket && first.Kind != reference.DeleteBucket && !first.Kind.Reads():
 			first.fault, g.missed = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}, &first.Op
-		case len(faults) > 0 && len(r) == 1 && g.oneIn(3) && (first.Kind != reference.CreateBucket || g.has(bucketOperations)):
+		case len(faults) > 0 && len(r) == 1 && (g.oneIn(3) || g.probing && !first.Kind.Reads()) && (first.Kind != reference.CreateBucket || g.has(bucketOperations)):
 			if g.retry(first, faults); len(g.queue) > 0 {
 				g.queue = slices.Insert(g.queue, 0, first.Op)
 			}

@@ -82,10 +82,15 @@ func (g *generator) minorityWrite() []round {
 	}
 	write := g.number(g.modified(pick(g.rng, ops...)))
 	write.fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true}
+	if write.Kind != reference.Post && g.oneIn(3) { // only its row
+		write.fault.Server = daemon.ContainerServer
+	}
 	g.predict(write.Op)
 	rounds, op := []round{{write}}, pick(g.rng, reference.Op{Kind: reference.Get, Key: g.focus}, reference.Op{Kind: reference.List})
 	if write.Kind == reference.Post {
 		op = reference.Op{Kind: reference.Get, Key: g.focus}
+	} else if write.fault.Server != "" {
+		op = reference.Op{Kind: reference.List}
 	}
 	for range reads {
 		read := g.number(op)

@@ -75,6 +75,8 @@ func drawFailures(rng *rand.Rand, kind daemon.Kind) *message.Noise {
 	switch n := rng.IntN(8); { // no other replica's daemon can make up for a mistake
 	case n < 2:
 		noise.OneIn, noise.Effect, noise.Server = 1, message.Fail, pick(rng, "", daemon.AccountServer, daemon.ContainerServer)
+	case n > 5 && kind == daemon.ContainerSharder:
+		noise.OneIn, noise.Effect, noise.Path = 1, message.Fail, "/.shards_"
 	case n < 4, n < 6 && kind == daemon.ContainerSharder:
 		noise.OneIn, noise.Effect, noise.Lasting = pick(rng, 2, 3), message.Fail, true
 	}
