@@ -49,6 +49,9 @@ const (
 // MaxHold limits how long a sub-request is held up. It is shorter than the proxy's timeouts.
 const MaxHold = 2 * time.Second
 
+// LongHold is the limit for Fault.Long. It exceeds the time for which a request waits for a rival.
+const LongHold = 7 * time.Second
+
 // All is the number of replicas that means all of them, and their handoffs.
 const All = 99
 
@@ -65,6 +68,8 @@ type Fault struct {
 	Unlisted bool
 	// AtCommit counts only erasure-coded writes, and makes Hold act between their two phases.
 	AtCommit bool
+	// Long lets Hold last up to LongHold. It suits faults between filters, where no timeout applies.
+	Long bool
 	// Server, if set, counts only the sub-requests to that kind of storage server.
 	Server daemon.Kind
 }
@@ -100,7 +105,8 @@ func (f Fault) String() string {
 	} else if f.Server != "" {
 		what = string(f.Server) + " " + what
 	}
-	return fmt.Sprintf("%s %d %s %s", what, f.Index, where, f.Effect) + map[bool]string{true: ", and so do all container updates"}[f.Unlisted]
+	return fmt.Sprintf("%s %d %s %s", what, f.Index, where, f.Effect) + map[bool]string{true: " for long"}[f.Long] +
+		map[bool]string{true: ", and so do all container updates"}[f.Unlisted]
 }
 
 // Injector applies faults to the daemons that it is installed in. The zero value has no traps.
@@ -361,9 +367,13 @@ func (c heldCommit) Next(h http.Header) (web.Reader, error) {
 }
 
 func (t *Trap) wait() {
+	limit := MaxHold
+	if t.fault.Long {
+		limit = LongHold
+	}
 	select {
 	case <-t.released:
-	case <-time.After(MaxHold):
+	case <-time.After(limit):
 	}
 }
 

@@ -97,6 +97,16 @@ func (g *generator) prepareVersions(depth int) ref.Op {
 	return g.validPut(g.focus)
 }
 
+// prepareArchive overwrites the key until legacy versioning has put versions aside.
+func (g *generator) prepareArchive(depth int) ref.Op {
+	if g.state.Archive == "" || len(g.state.Keys[g.focus].Archive) >= min(depth, 2) {
+		return ref.Op{}
+	}
+	op := g.validPut(g.focus)
+	op.Swift = true
+	return op
+}
+
 // prepareLock enables Object Lock, and gives the key a version that can still be both locked and deleted.
 func (g *generator) prepareLock(depth int) ref.Op {
 	unlocked := func(v ref.Version) bool { return !v.Marker && !v.Hold && v.Mode == "" }

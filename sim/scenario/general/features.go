@@ -71,7 +71,7 @@ func allFeatures() []*feature {
 		{name: largeObjects, weight: 3, prepare: (*generator).prepareSegments, draw: (*generator).largeObject, modify: (*generator).keepSegments},
 		{name: symlinks, weight: 2, draw: (*generator).symlink},
 		{name: expiry, weight: 2, prepare: (*generator).prepareObject, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
-		{name: archive, setUp: (*generator).enableArchive, draw: (*generator).basic, modify: (*generator).useSwift, excludes: []string{
+		{name: archive, weight: 4, setUp: (*generator).enableArchive, prepare: (*generator).prepareArchive, draw: (*generator).basic, modify: (*generator).useSwift, excludes: []string{
 			versioning, suspension, objectLock, multipart, "tags", bucketOperations, lifecycle, largeObjects, symlinks, expiry, conditions, users,
 		}},
 		{name: mirror, setUp: (*generator).enableMirror, draw: (*generator).onlyInSwift, excludes: []string{
@@ -118,6 +118,9 @@ func featureNames(features []*feature) string {
 func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 	all := slices.DeleteFunc(allFeatures(), func(f *feature) bool { return f.name == grants }) // see withGrants
 	wanted := []string{pick(rng, append(favoured, pick(rng, all...).name)...)}
+	if rng.IntN(16) == 0 { // it excludes most others, and so is seldom added to them
+		wanted[0] = archive
+	}
 	if wanted[0] == expiry && rng.IntN(3) == 0 { // copies and parts must not expire with their source
 		wanted = append(wanted, multipart)
 	}

@@ -52,7 +52,7 @@ const (
 const fuzzRequests = 200
 
 // referenceLifetime is the number of requests after which the owner restores its references to the vault.
-const referenceLifetime = 20
+const referenceLifetime = 8
 
 // fuzz runs the fuzzer on a cluster that has converged.
 func (r *run) fuzz(ctx context.Context) error {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"apus/impl/daemon"
 	"apus/sim/driver"
 	"apus/sim/reference"
 )
@@ -41,7 +40,7 @@ func (f *fuzzer) attackLock(ctx context.Context) error {
 	if err := f.advance(ctx, 2*day); err != nil {
 		return err
 	}
-	f.sweep(ctx, sweep{kind: daemon.ObjectExpirer})
+	f.runExpirer(ctx)
 	got := do(reference.Op{Kind: reference.Get, Key: lockedKey, VersionID: reference.Null})
 	if f.report.Checks++; (got.Body == nil || *got.Body != content.Text) && !f.failed() {
 		f.fail("model/missing", f.newRequest(reference.Owner, http.MethodGet, "/"+lockedBucket+"/"+lockedKey), "gets %v, although the version is locked", got)

@@ -64,9 +64,15 @@ func (f *fuzzer) checkSymlinks(ctx context.Context, links map[string]string) {
 	}
 }
 
+// runExpirer runs the expirer, which finds a new container of its queue only after that has reported to its account.
+func (f *fuzzer) runExpirer(ctx context.Context) {
+	f.sweep(ctx, sweep{kind: daemon.ContainerUpdater})
+	f.sweep(ctx, sweep{kind: daemon.ObjectExpirer})
+}
+
 // checkVault checks that no request has left the expirer a deletion in the vault.
 func (f *fuzzer) checkVault(ctx context.Context) {
-	f.sweep(ctx, sweep{kind: daemon.ObjectExpirer})
+	f.runExpirer(ctx)
 	for _, name := range []string{"secret", hiddenName, vaultSegment} {
 		status, _, err := f.clients[reference.Owner].Do(ctx, http.MethodHead, "/vault/"+name, "", nil)
 		if f.report.Checks++; status != http.StatusOK && !f.failed() {

@@ -184,8 +184,11 @@ func (r *run) sample(ctx context.Context) error {
 	for _, b := range r.buckets {
 		b.writeOnceMore(ctx)
 	}
+	if t, ok := r.task.(*sharding); ok {
+		return t.probe(ctx)
+	}
 	for _, b := range r.buckets {
-		if _, sharded := r.task.(*sharding); sharded || b.generator.oneIn(4) {
+		if b.generator.oneIn(4) {
 			b.readWithoutEachItem(ctx)
 		}
 	}

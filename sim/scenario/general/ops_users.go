@@ -47,12 +47,14 @@ func (g *generator) access() ref.Op {
 	return g.grant()
 }
 
-// probeRights draws requests of the guest for the action and the key that the policy names, in each form that
-// the policy distinguishes. The copies have a condition that fails, so they reveal the ETag and change nothing.
+// probeRights changes a right. If the policy is then about reading, it draws requests of the guest in each form
+// that the policy distinguishes. The copies have a condition that fails, so they reveal the ETag and change nothing.
 func (g *generator) probeRights() (rounds []round) {
+	change := g.number(g.grant())
+	g.predict(change.Op)
 	p := g.state.Policy
-	if p.Action != ref.ReadObject {
-		return nil
+	if rounds = []round{{change}}; p.Action != ref.ReadObject {
+		return rounds
 	}
 	for _, op := range []ref.Op{
 		{Kind: ref.Head, Key: p.Key, User: ref.Guest},

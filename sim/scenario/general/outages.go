@@ -52,7 +52,9 @@ func (r *run) blackout(ctx context.Context, mode string) error {
 		err = errors.Join(err, start(ctx))
 	}
 	err = errors.Join(err, r.cluster.AwaitReady(ctx, time.Minute))
-	cut.to = r.world.Now()
+	if cut.to = r.world.Now(); err == nil && r.outages.hasHad("disk-eio") { // before a client has the file quarantined
+		err = r.checkTorn(ctx)
+	}
 	time.Sleep(2 * suppressionTime)
 	return err
 }

@@ -125,7 +125,7 @@ func (r *run) drawFullDisks(rng *rand.Rand, p *phase) {
 	}
 }
 
-// drawBlackouts lets all nodes lose power in many turns. In one of the others, a disk may lose unsynced data.
+// drawBlackouts lets all nodes lose power in many turns. In one of the others, a disk may lose unsynced data or refuse writes to its log.
 func (r *run) drawBlackouts(rng *rand.Rand, p *phase) {
 	for turn := range turnsPerPhase + 1 {
 		if rng.IntN(2) == 0 && turn >= p.agreeing {
@@ -135,6 +135,11 @@ func (r *run) drawBlackouts(rng *rand.Rand, p *phase) {
 	if turn := rng.IntN(turnsPerPhase - 1); rng.IntN(2) == 0 {
 		e := r.drawEvent(rng, p.victim, pick(rng, "disk-writeback", "disk-writeback", "disk-dropout"))
 		p.outages, p.blackouts[turn+1] = []outage{{e, turn, turn + 1, reference.Impaired}}, -1
+		delete(p.blackouts, turn)
+	} else if turn >= p.agreeing { // the power fails just after writes that have taken an error path
+		e := r.drawEvent(rng, p.victim, "disk-eio")
+		e.Args = map[string]string{"op": pick(rng, "write", "write", "fsync"), "p": pick(rng, "0.5", "1"), "path": "/redo_log**"}
+		p.outages, p.blackouts[turn+1] = []outage{{e, turn, turn + 2, reference.Impaired}}, time.Duration(20+rng.IntN(1500))*time.Millisecond
 		delete(p.blackouts, turn)
 	}
 }

@@ -97,7 +97,7 @@ func (r *run) checkAcknowledged(ctx context.Context) {
 	}
 }
 
-// checkRows reports a container or a row that a server has acknowledged and no longer has, or an object that is torn.
+// checkRows reports a container or a row that a container server has acknowledged and no longer has.
 func (r *run) checkRows(ctx context.Context) error {
 	r.replicas.mu.Lock()
 	kept := r.replicas.kept
@@ -122,17 +122,33 @@ func (r *run) checkRows(ctx context.Context) error {
 	for _, row := range seen.Rows {
 		add(row.Device.Node, swift.Path{Account: row.Account, Container: row.Container, Object: row.Name}, row.Timestamp)
 	}
+	for _, w := range kept {
+		if w.server == daemon.ContainerServer && has[replica{node: w.node, object: w.object}].Before(w.at) && !r.failed() {
+			r.violate("copies/lost", w.object.String(), "the container server on %s has acknowledged %s %q with the timestamp %s, but no longer has it", w.node, w.method, w.object, w.at.Internal())
+		}
+	}
+	return nil
+}
+
+// checkTorn reports an object that a server has acknowledged, and whose content a power cut has damaged.
+func (r *run) checkTorn(ctx context.Context) error {
+	if r.outages.hasHad("disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout") {
+		return nil
+	}
+	r.replicas.mu.Lock()
+	kept := r.replicas.kept
+	r.replicas.mu.Unlock()
+	seen, err := harness.ScanDisks(ctx, r.world, r.cluster, r.cluster.Snapshot())
+	if err != nil {
+		return err
+	}
+	r.report.Checks++
 	for _, rec := range seen.Records {
 		acknowledged := func(w replicaWrite) bool {
 			return w.server == daemon.ObjectServer && w.node == rec.Device.Node && w.at == rec.Timestamp && r.cluster.Hasher().Hash(w.object) == rec.Hash
 		}
-		if rec.Damage != "" && !r.outages.hasHad("disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout") && slices.ContainsFunc(kept, acknowledged) && !r.failed() {
-			r.violate("copies/lost", rec.Dir, "%s has acknowledged the write in %s, but a crash has damaged it: %s", rec.Device, rec.Dir, rec.Damage)
-		}
-	}
-	for _, w := range kept {
-		if w.server == daemon.ContainerServer && has[replica{node: w.node, object: w.object}].Before(w.at) && !r.failed() {
-			r.violate("copies/lost", w.object.String(), "the container server on %s has acknowledged %s %q with the timestamp %s, but no longer has it", w.node, w.method, w.object, w.at.Internal())
+		if rec.Damage != "" && slices.ContainsFunc(kept, acknowledged) && !r.failed() {
+			r.violate("copies/lost", rec.Dir, "%s has acknowledged the write in %s, but a power cut has damaged it: %s", rec.Device, rec.Dir, rec.Damage)
 		}
 	}
 	return nil

@@ -67,6 +67,9 @@ func (g *generator) anyKind() reference.Op {
 // same key or on the whole bucket. Those whose order changes the outcome are the most likely.
 func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.Op {
 	draw := func() reference.Op {
+		if of.Upload != 0 && g.oneIn(16) {
+			return reference.Op{Kind: reference.Abort, Key: of.Key, Upload: of.Upload}
+		}
 		if g.focus = cmp.Or(of.Key, g.focus); g.episodeFeature != nil && g.oneIn(2) {
 			return g.ofEpisode()
 		}
@@ -81,6 +84,9 @@ func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.O
 			kind += " conflicts"
 			if op.Kind == reference.Put && of.Key != "" || op.Kind == reference.Copy || op.Kind == reference.PutSetting { // as they do with most writes
 				return repeat(kind, 3)
+			}
+			if op.Upload != 0 && op.Upload == of.Upload || op.Version != 0 && op.Version == of.Version { // one of them must lose
+				return repeat(kind+" directly", 20)
 			}
 			return repeat(kind, 8)
 		case op.Key != of.Key && op.Source != of.Key && op.Key != "" && of.Key != "", op.Kind.Reads() && of.Kind.Reads():

@@ -282,7 +282,7 @@ func (g *generator) script(n, agreeing int, all []message.Fault) (turns [][]roun
 		if g.lossy && !g.probing {
 			turn = append(turn, g.diverge(faults)...)
 		}
-		if g.state.Exists && len(g.queue) == 0 && g.oneIn(2) {
+		if g.has(users) && g.state.Exists && len(g.queue) == 0 && g.oneIn(2) {
 			turn = append(turn, g.probeRights()...)
 		}
 		if g.oneIn(2) {
@@ -300,7 +300,7 @@ func (g *generator) script(n, agreeing int, all []message.Fault) (turns [][]roun
 func (g *generator) episode(faults []message.Fault) []round {
 	const maxRounds = 4
 	if g.cfg.Strong && g.state.Exists && len(g.queue) == 0 && slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(5) {
-		return g.minorityWrite()
+		return g.minorityWrite(g.oneIn(3))
 	}
 	rounds := append(g.beginEpisode(faults), g.rounds(1, faults)...)
 	defer func() { g.episodeFeature = nil }()
@@ -363,20 +363,24 @@ func (g *generator) rounds(n int, faults []message.Fault) (rounds []round) {
 			g.interleave(r)
 		case misses && first.Kind != reference.CreateBucket && first.Kind != reference.DeleteBucket && !first.Kind.Reads():
 			first.fault, g.missed = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}, &first.Op
-		case len(faults) > 0 && len(r) == 1 && (g.oneIn(3) || g.probing && !first.Kind.Reads()) && (first.Kind != reference.CreateBucket || g.has(bucketOperations)):
-			if g.retry(first, faults); len(g.queue) > 0 {
+		case len(faults) > 0 && len(r) == 1 && (g.oneIn(3) || g.probing && !first.Kind.Reads() && !r.prepares()) && (first.Kind != reference.CreateBucket || g.has(bucketOperations)):
+			if g.retry(first, faults); len(g.queue) > 0 && first.Kind == reference.CreateBucket {
 				g.queue = slices.Insert(g.queue, 0, first.Op)
 			}
 		case len(faults) > 0 && g.oneIn(3) && (first.Kind != reference.CreateBucket || g.has(bucketOperations)):
 			g.disturb(first, faults)
-			if !first.Kind.Reads() && (len(g.queue) > 0 || g.oneIn(2)) {
+			if first.Kind == reference.CreateBucket && len(g.queue) > 0 || !first.Kind.Reads() && !r.prepares() && g.oneIn(2) {
 				g.queue = slices.Insert(g.queue, 0, first.Op)
 			}
 		case len(r) == 1 && g.maxRound() > 1 && g.hasSteps(first.Op) && g.oneIn(3):
 			first.fault = &message.Fault{Effect: message.Observe, Writes: true}
 			r = append(r, g.number(g.observe(first.Op)))
 		}
-		rounds = append(rounds, r)
+		if rounds = append(rounds, r); r.prepares() && r[0].Kind != reference.CreateBucket && r[0].mayFail() { // later steps rely on it
+			again := g.number(r[0].Op)
+			g.predict(again.Op)
+			rounds = append(rounds, round{again})
+		}
 	}
 	return rounds
 }
@@ -411,8 +415,9 @@ func (g *generator) holdUp(s *step, faults []message.Fault) {
 	}
 	f := message.Fault{Replicas: pick(g.rng, 0, 0, 1, 2), Effect: message.Hold}
 	if !s.Kind.Reads() && !g.oneIn(3) { // between a check and the write that relies on it
-		f.Replicas, f.Writes = message.All, true
+		f.Replicas, f.Writes = pick(g.rng, 0, message.All, message.All), true
 	}
+	f.Long = f.Replicas == 0 && s.Key != "" // a bucket's reservation would expire
 	s.fault = g.aim(f, s.Kind)
 }
 

@@ -73,8 +73,9 @@ func (b *bucket) checkRegisters() {
 	}
 }
 
-// minorityWrite draws a write that only one replica receives, and reads for which different nodes fail.
-func (g *generator) minorityWrite() []round {
+// minorityWrite draws a write that only one replica receives, or with onlyRow only one replica of its
+// container, and reads for which different nodes fail.
+func (g *generator) minorityWrite(onlyRow bool) []round {
 	const reads = 6
 	ops := []reference.Op{g.put(g.focus), g.put(g.focus), {Kind: reference.Delete, Key: g.focus}}
 	if g.current(g.focus).Step != 0 && !g.has(multipart) {
@@ -82,8 +83,8 @@ func (g *generator) minorityWrite() []round {
 	}
 	write := g.number(g.modified(pick(g.rng, ops...)))
 	write.fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true}
-	if write.Kind != reference.Post && g.oneIn(3) { // only its row
-		write.fault.Server = daemon.ContainerServer
+	if write.Kind != reference.Post && onlyRow {
+		write.fault = &message.Fault{Effect: message.Miss, Replicas: replicas - 1, Writes: true, Server: daemon.ContainerServer}
 	}
 	g.predict(write.Op)
 	rounds, op := []round{{write}}, pick(g.rng, reference.Op{Kind: reference.Get, Key: g.focus}, reference.Op{Kind: reference.List})
@@ -95,7 +96,7 @@ func (g *generator) minorityWrite() []round {
 	for range reads {
 		read := g.number(op)
 		if g.oneIn(2) {
-			read.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Index: g.rng.IntN(4)}
+			read.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Index: g.rng.IntN(4), Server: write.fault.Server}
 		}
 		rounds = append(rounds, round{read})
 	}
