@@ -222,6 +222,11 @@ func autoCreate(req *web.Request, account string) bool {
 	if v := req.Header.Get(swift.BackendAutoCreate); v != "" {
 		return config.Truth(v)
 	}
+	return IsAutoCreated(account)
+}
+
+// IsAutoCreated reports whether the containers of an account are created by their first row.
+func IsAutoCreated(account string) bool {
 	return strings.HasPrefix(account, ".") && !strings.HasPrefix(account, ".shards_")
 }
 

@@ -265,6 +265,14 @@ func (s *pass) container(ctx context.Context, file string) error {
 	if info.PutTimestamp.IsZero() || s.isSuppressed(info.Account) {
 		return nil
 	}
+	// The row of a queue revives its deleted container. The account must learn that from the timestamps: a stale
+	// replica of the account could restore the count 0, which would hide the container from the queue's daemon.
+	if container.IsAutoCreated(info.Account) && info.ObjectCount > 0 && info.DeleteTimestamp.After(info.PutTimestamp) {
+		info.PutTimestamp = swift.NewTimestamp(info.DeleteTimestamp.Ticks()+1, 0)
+		if err := c.Update(ctx, func(x *broker.ContainerTx) error { return x.SetPutTimestamp(info.PutTimestamp) }); err != nil {
+			return err
+		}
+	}
 	if !info.Unreported() {
 		s.count(&s.unchanged, "no_changes")
 		if known {

@@ -255,6 +255,22 @@ func TestDeletionIsReported(t *testing.T) {
 	require.Empty(t, w.take())
 }
 
+func TestRevivedQueueContainerGetsPutTimestamp(t *testing.T) {
+	w := newWorld(t, "")
+	for account, want := range map[string]int64{".expiring_objects": 10, "AUTH_t": 5} {
+		c := w.pool.Container("sda", "7", account, "c")
+		require.NoError(t, c.Create(bg, broker.ContainerInit{PutTimestamp: swift.NewTimestamp(5, 0), Limits: w.sw.Limits}))
+		require.NoError(t, c.Update(bg, func(x *broker.ContainerTx) error { return x.MarkDeleted(swift.NewTimestamp(9, 0)) }))
+		w.object(t, c, "task", 0)
+		require.NoError(t, w.u.Once(bg))
+		require.NoError(t, c.View(bg, func(x *broker.ContainerTx) error {
+			info, err := x.Info()
+			require.Equal(t, []int64{want, want}, []int64{info.PutTimestamp.Ticks(), info.ReportedPutTimestamp.Ticks()}, account)
+			return err
+		}))
+	}
+}
+
 func TestRunEnds(t *testing.T) {
 	w := newWorld(t, "interval = 0.05")
 	for i := range 5 {
