@@ -304,7 +304,7 @@ func deleteContainer(c *call) *web.Response {
 		resp.Discard()
 		return c.confirmDeletion()
 	}
-	if resp.Status == http.StatusConflict && c.req.Meta.StrictContainers && !c.stillExists() { // a stale replica has refused
+	if resp.Status == http.StatusConflict && c.req.Meta.StrictContainers && !c.survivesDelete() { // a stale replica has refused
 		if resp.Discard(); merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Absent {
 			return web.NewResponse(http.StatusNotFound)
 		}

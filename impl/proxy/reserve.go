@@ -198,15 +198,23 @@ func (c *call) confirmDeletion() *web.Response {
 	return web.NewResponse(http.StatusNoContent)
 }
 
-// stillExists reports whether a majority confirms that the container exists.
-func (c *call) stillExists() bool {
+// survivesDelete reports whether a majority confirms that the container exists after a refused DELETE, and
+// will do so after replication. A replica that has accepted the DELETE is overruled only by an object.
+func (c *call) survivesDelete() bool {
 	m, errResp := c.headPrimaries(c.path, nil)
 	if errResp != nil {
 		errResp.Discard()
 		return false
 	}
 	base := m.base()
-	return base != nil && m.exists(base)
+	if base == nil || !m.exists(base) {
+		return false
+	}
+	if _, deleted := merge.Timestamps(heads(m.responses)); deleted.Before(c.stamp) {
+		return true
+	}
+	entries, err := m.entries(merge.Query{Limit: 1}, base)
+	return err == nil && len(entries) > 0
 }
 
 // existsOnAnyReplica reports whether the container exists, even if most of its primaries lack it, as

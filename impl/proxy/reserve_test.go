@@ -148,6 +148,23 @@ func TestDeleteThatAccountServersAnswerWith404(t *testing.T) {
 	require.Equal(t, 404, a.do(t, "DELETE", "/c", nil, strict...).status)
 }
 
+// The replica that accepts the DELETE of an empty container passes it on, so the client must not get 409.
+func TestDeleteThatOneReplicaAcceptsIsNotRefused(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c", owner, "alice")
+	rs[0].write(t, "PUT", "/o", 2) // it has missed the deletion
+	rs[1].write(t, "DELETE", "/o", 3)
+	rs[2].write(t, "DELETE", "/o", 3)
+	f := func(server string, req *web.Request) *web.Response {
+		if server == rs[1].server && req.Method == "DELETE" {
+			return web.NewResponse(409)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	require.Equal(t, 503, a.do(t, "DELETE", "/c", nil, strict...).status)
+}
+
 func TestPostThatOneReplicaAcceptsIsNotRefused(t *testing.T) {
 	a := start(t)
 	rs := a.container(t, "/c")
