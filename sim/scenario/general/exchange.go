@@ -162,7 +162,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 	for _, rec := range e.records {
 		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
 		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.tag())
-		rec.RowQueued = e.trap.Target() != "" && failsAllRows(e.fault) || e.rowsTimedOut(rec)
+		rec.RowQueued = e.failsAllRows() || e.rowsTimedOut(rec)
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Effect, rec.Stamp = e.effect(rec, since), e.stamp(rec)
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
@@ -187,9 +187,14 @@ func (e *exchange) rowsTimedOut(rec *reference.Record) bool {
 		rec.End.Sub(rec.Start) > containerUpdateTimeout
 }
 
-// failsAllRows reports whether no container server receives the updates of a request with the fault.
-func failsAllRows(f *message.Fault) bool {
-	return f.Unlisted || f.Server == daemon.ContainerServer && f.Effect == message.FailAll && f.Replicas == message.All
+// failsAllRows reports whether the fault has kept an update of the request from all container servers.
+func (e *exchange) failsAllRows() bool {
+	target, f := e.trap.Target(), e.fault
+	if target == "" {
+		return false
+	}
+	fails := f.Effect == message.Fail || f.Effect == message.FailAll
+	return f.Unlisted || fails && f.Replicas >= replicas && (f.Server == daemon.ContainerServer || strings.HasPrefix(target, "container-server PUT"))
 }
 
 // faultNames holds the names under which the summary counts faults of sub-requests.

@@ -181,19 +181,38 @@ func (r *run) sample(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.probe(ctx); err != nil {
+		return err
+	}
 	for _, b := range r.buckets {
 		b.writeOnceMore(ctx)
 	}
-	if t, ok := r.task.(*sharding); ok {
-		return t.probe(ctx)
-	}
+	return nil
+}
+
+// probe lets clients meet faults on a cluster that has converged, when the model knows the exact state.
+func (r *run) probe(ctx context.Context) error {
+	const writes = 3
+	_, sharded := r.task.(*sharding)
+	diverged := false
 	for _, b := range r.buckets {
-		if b.generator.oneIn(4) {
+		g := b.generator
+		if sharded || g.oneIn(4) {
 			b.readWithoutEachItem(ctx)
 		}
+		for n := 0; n < writes && sharded && g.cfg.Strong && g.state.Exists && !b.unchecked; n++ { // each shard has its own quorum
+			g.focus, diverged = pick(g.rng, g.keys...), true
+			for _, rd := range g.minorityWrite(true) {
+				b.play(ctx, b.enabled(rd))
+			}
+		}
 	}
-	time.Sleep(2 * suppressionTime)
-	return nil
+	if time.Sleep(2 * suppressionTime); !diverged {
+		return nil
+	}
+	err := r.converge(ctx)
+	r.readBack(ctx)
+	return err
 }
 
 func (r *run) failed() bool {

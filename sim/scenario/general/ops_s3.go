@@ -151,7 +151,9 @@ func (g *generator) multipart() ref.Op {
 	case n < 11:
 		op.Kind = ref.Abort
 	default:
-		op.Kind, op.Query.Page = ref.ListParts, g.rng.IntN(3)
+		if op.Kind, op.Query.Page = ref.ListParts, g.rng.IntN(3); g.oneIn(2) {
+			op = ref.Op{Kind: ref.ListUploads, Query: op.Query}
+		}
 	}
 	return op
 }

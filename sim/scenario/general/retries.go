@@ -3,6 +3,7 @@ package general
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"apus/sim/message"
@@ -43,6 +44,12 @@ func (b *bucket) readWithoutEachItem(ctx context.Context) {
 	ops := []reference.Op{{Kind: reference.List, Swift: g.oneIn(2)}}
 	if g.state.Versioning != "" {
 		ops = append(ops, reference.Op{Kind: reference.ListVersions})
+	}
+	if g.has(multipart) {
+		ops = append(ops, reference.Op{Kind: reference.ListUploads})
+	}
+	for _, s := range slices.Sorted(maps.Keys(g.changed)) {
+		ops = append(ops, reference.Op{Kind: reference.GetSetting, Setting: s})
 	}
 	if g.current(g.keys[0]).Layout != reference.Plain {
 		ops = append(ops, reference.Op{Kind: reference.Get, Swift: g.oneIn(2), Key: g.keys[0]})

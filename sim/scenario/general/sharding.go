@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"apus/impl/daemon"
 	"apus/impl/swift"
@@ -104,26 +103,6 @@ func (t *sharding) finish(ctx context.Context) error {
 
 // verify repeats the repair, because the sharders clean up only after some time.
 func (t *sharding) verify(ctx context.Context) error { return t.converge(ctx) }
-
-// probe lets clients meet faults once the shards have settled, when the model knows the exact state.
-func (t *sharding) probe(ctx context.Context) error {
-	const writes = 3
-	for _, b := range t.run.buckets {
-		b.readWithoutEachItem(ctx)
-		for g, n := b.generator, 0; n < writes && g.cfg.Strong && g.state.Exists && !b.unchecked; n++ {
-			g.focus = pick(g.rng, g.keys...)
-			for _, rd := range g.minorityWrite(true) {
-				b.play(ctx, b.enabled(rd))
-			}
-		}
-	}
-	if time.Sleep(2 * suppressionTime); t.consistency == eventual {
-		return nil
-	}
-	err := t.converge(ctx)
-	t.readBack(ctx)
-	return err
-}
 
 // checkShards checks what must hold for the shards at any time.
 func (t *sharding) checkShards(ctx context.Context) {
