@@ -210,7 +210,7 @@ func (c *call) survivesDelete() bool {
 	if base == nil || !m.exists(base) {
 		return false
 	}
-	if _, deleted := merge.Timestamps(heads(m.responses)); deleted.Before(c.stamp) {
+	if _, deleted := merge.Timestamps(heads(m.responses)); deleted.Before(c.stamp) && len(withDatabase(m.responses)) == m.get.Nodes.Replicas() {
 		return true
 	}
 	entries, err := m.entries(merge.Query{Limit: 1}, base)

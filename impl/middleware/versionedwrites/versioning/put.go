@@ -121,19 +121,20 @@ func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (c
 		if stamp.Ticks() > now.Ticks() { // a concurrent deletion gets the same ticks, and must win
 			stamp = swift.NewTimestamp(stamp.Ticks()-1, stamp.Offset())
 		}
-	} else if stored := o.parseCurrent(head).modified; isTombstone(head) { // losing to it would lose the null version
+	} else if stored := o.parseCurrent(head).modified; isTombstone(head) || head.OK() && o.lockedBucket {
+		// Losing to it would lose the null version. With Object Lock, the copy must also supersede the mark that replacing it sets.
 		stamp, _ = quorum.After(stored, now)
 	} else if head.OK() { // the other copy may become a version meanwhile, and changes of that must win
 		if stamp = swift.NewTimestamp(stored.Ticks()+1, 0); isRewrite(stored) {
-			stamp = stored.WithOffset(stored.Offset() + 1)
+			stamp = stored.WithOffset(stored.Offset() + offsetStep)
 		}
 	}
 	cur, _, errResp := o.archive(ctx, stamp)
 	return cur, errResp
 }
 
-// archive copies a plain current object to the versions container. For S3 a zero stamp means that of the object's
-// last change, which preserves Last-Modified, and superseded reports that the copy has lost to another write.
+// archive copies a plain current object to the versions container. For S3 a zero stamp means the object's own
+// timestamp, which preserves Last-Modified, and superseded reports that the copy has lost to another write.
 func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur currentState, superseded bool, errResp *web.Response) {
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
 	if current.Status == http.StatusNotFound {
@@ -158,7 +159,7 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
 	if o.s3() && stamp.IsZero() {
-		stamp = cur.modified.WithOffset(max(cur.modified.Offset(), cur.written.Offset())) // two copies with one timestamp must be equal
+		stamp = o.copyTimestamp(cur)
 	}
 	if o.s3() {
 		if _, _, errResp := o.dropHiddenNulls(ctx, cur, false); errResp != nil {
@@ -174,6 +175,16 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur
 		return cur, false, o.updateLockedCopy(ctx, cur.id, current.Header)
 	}
 	return cur, o.s3() && stored.Status == http.StatusAccepted, o.checkVersionWrite(stored)
+}
+
+// copyTimestamp returns the timestamp for the archived copy of a plain object. Two copies with different metadata
+// get different offsets, or the replicas could disagree for good. An erasure-coded object without an offset gets
+// none, because Python Swift before 2.37.1 can rebuild a corrupt fragment of one that has.
+func (o *objectRequest) copyTimestamp(cur currentState) swift.Timestamp {
+	if o.coded && cur.written.Offset() == 0 {
+		return cur.written
+	}
+	return cur.written.WithOffset(cur.written.Offset() + offsetStep*uint64(max(0, cur.modified.Ticks()-cur.written.Ticks())))
 }
 
 // updateLockedCopy gives the locked version id, which cannot be replaced, the tags of the object with header h.

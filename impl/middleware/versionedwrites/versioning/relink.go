@@ -34,7 +34,10 @@ const (
 	// different links with the same timestamp, the replicas would disagree permanently.
 	movedOffsets = 1 << 32
 	// firstMovedOffset exceeds the offset of a rewrite, over which a link that deletes the object must win.
-	firstMovedOffset = (rewriteTag + 1) << 56
+	firstMovedOffset = (rewriteTag + 2) << 56
+	// offsetStep divides the offsets of moved links, rewrites and deletions. The container-reconciler
+	// recognizes its own tombstones by another remainder.
+	offsetStep = 3
 	// restoredLinkAge is how far a link is backdated where a tombstone has been reclaimed. The link must be
 	// newer than that tombstone, whose age exceeds reclaim_age, and should be older than the writes in progress.
 	restoredLinkAge = time.Hour
@@ -176,7 +179,7 @@ func (o *objectRequest) moveLink(ctx context.Context, cur currentState, to *stor
 		}
 	}
 	t := targetOf(to, req.Header)
-	o.setLinkHeaders(req.Header, t, swift.NewTimestamp(ticks, firstMovedOffset+rand.Uint64N(movedOffsets)))
+	o.setLinkHeaders(req.Header, t, swift.NewTimestamp(ticks, firstMovedOffset+offsetStep*rand.Uint64N(movedOffsets)))
 	return o.next.Serve(ctx, req)
 }
 

@@ -33,7 +33,8 @@ func RewriteTimestamp(data swift.Timestamp, now time.Time) swift.Timestamp {
 	if isRewrite(data) {
 		ticks, order = data.Ticks(), max(order, data.Offset()>>8+1)
 	}
-	return swift.NewTimestamp(ticks, order<<8|rand.Uint64N(1<<8))
+	offset := order<<8 | (offsetStep + rand.Uint64N(1<<8-offsetStep))
+	return swift.NewTimestamp(ticks, offset-offset%offsetStep)
 }
 
 func isRewrite(t swift.Timestamp) bool { return t.Offset()>>56 == rewriteTag }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"apus/impl/db/misplaced"
 	"apus/impl/swift"
 )
 
@@ -23,4 +24,30 @@ func TestRewriteTimestamp(t *testing.T) {
 		t.Errorf("%v loses to the earlier rewrite %v", next, failed)
 	}
 	after(failed, -time.Hour) // on a slow clock
+}
+
+// The reconciler must tell the tombstone that it leaves from a client's deletion.
+func TestOffsetsSuitTheReconciler(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	stamps := []swift.Timestamp{swift.NewTimestamp(1, firstMovedOffset)}
+	for range 20 {
+		stamps = append(stamps, RewriteTimestamp(swift.TimestampOf(now), now))
+	}
+	for _, at := range stamps {
+		left := misplaced.Entry{At: misplaced.Entry{At: at}.Tombstone(), Deleted: true}
+		if (misplaced.Entry{At: at, Deleted: true}).IsReconcilerTombstone() || !left.IsReconcilerTombstone() {
+			t.Errorf("the reconciler misjudges %v", at)
+		}
+	}
+}
+
+// A copy with later metadata wins, but not over a rewrite of the other copy.
+func TestCopyTimestamp(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	upload, o := swift.TimestampOf(now), &objectRequest{}
+	first := o.copyTimestamp(currentState{written: upload, modified: upload})
+	second := o.copyTimestamp(currentState{written: upload, modified: swift.TimestampOf(now.Add(time.Hour))})
+	if first != upload || !second.After(first) || !RewriteTimestamp(first, now).After(second) {
+		t.Errorf("the copies have %v and %v", first, second)
+	}
 }

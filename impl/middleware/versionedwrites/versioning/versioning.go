@@ -41,6 +41,7 @@ import (
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/policy"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -143,6 +144,10 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 	req.Header = client.Header.Clone()
 	enabled := config.Truth(containerInfo.Sysmeta["versions-enabled"])
 	o := &objectRequest{filter: f, req: &req, version: version, path: path, hidden: hidden, mayBeSuspended: !enabled || containerInfo.Unconfirmed}
+	if p := f.policies.ByIndex(containerInfo.PolicyIndex); p != nil {
+		o.coded = p.EC != nil
+	}
+	o.lockedBucket = containerInfo.Sysmeta[objectlock.BucketKey] != ""
 	if o.strong = info.Strong(client, containerInfo) && (req.Method == http.MethodPut || req.Method == http.MethodDelete && id == ""); o.strong {
 		if errResp := o.readFloor(ctx); errResp != nil {
 			return errResp
@@ -182,6 +187,8 @@ type objectRequest struct {
 	hidden  string // the versions container; empty if there never was one
 	// mayBeSuspended reports that a concurrent PUT may store a plain object.
 	mayBeSuspended bool
+	// coded and lockedBucket report that the container is erasure-coded, and that it has Object Lock.
+	coded, lockedBucket bool
 	// strong is set for a write in a strongly consistent policy, and floor is then the timestamp that it must exceed.
 	strong bool
 	floor  swift.Timestamp
