@@ -147,7 +147,8 @@ func (r *run) checkTorn(ctx context.Context) error {
 		acknowledged := func(w replicaWrite) bool {
 			return w.server == daemon.ObjectServer && w.node == rec.Device.Node && w.at == rec.Timestamp && r.cluster.Hasher().Hash(w.object) == rec.Hash
 		}
-		if rec.Damage != "" && slices.ContainsFunc(kept, acknowledged) && !r.failed() {
+		torn := rec.Damage != "" && !strings.HasPrefix(rec.Damage, "too few fragments") // a failed write can have too few
+		if torn && slices.ContainsFunc(kept, acknowledged) && !r.failed() {
 			r.violate("copies/lost", rec.Dir, "%s has acknowledged the write in %s, but a power cut has damaged it: %s", rec.Device, rec.Dir, rec.Damage)
 		}
 	}
