@@ -49,8 +49,12 @@ func (c *call) checkAuthorized(object resourceRef, h http.Header) error {
 	if object.key == "" {
 		return nil
 	}
+	stored := cmp.Or(h.Get(objectGrants), h.Get(oldSysmeta+"Acl"))
+	if at, ok := contentLocation(h); ok && bucketOf(at.Container) != object.bucket {
+		stored += " in " + bucketOf(at.Container) // whose settings can disable the same grants
+	}
 	return cmp.Or(
-		c.authorizedBy.compare(objectField{object, objectGrants}, cmp.Or(h.Get(objectGrants), h.Get(oldSysmeta+"Acl")), c.s3ACL),
+		c.authorizedBy.compare(objectField{object, objectGrants}, stored, c.s3ACL),
 		c.authorizedBy.compare(objectField{object, objectTags}, joinHeaderChunks(h, objectTags), false),
 	)
 }

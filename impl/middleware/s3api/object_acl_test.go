@@ -83,6 +83,23 @@ func TestGrantsOfSymlinkTarget(t *testing.T) {
 	}
 }
 
+func TestEqualGrantsInAnotherBucketGiveNoAccess(t *testing.T) {
+	w := newS3ACLWorld(t)
+	for _, bucket := range []string{"/bucket", "/other"} {
+		w.ok("PUT", bucket, "")
+		w.ok("PUT", bucket+"/o", bucket, "X-Amz-Acl", "public-read")
+	}
+	w.ok("PUT", "/other?publicAccessBlock", "<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>")
+	w.before = func(r *web.Request) {
+		if r.Method == "GET" { // the grants have been checked
+			w.before = nil
+			w.clock.Advance(time.Second)
+			w.Serve(t.Context(), filtertest.Request("PUT", "/v1/a/bucket/o", "X-Object-Sysmeta-Symlink-Target", "other/o")).Discard()
+		}
+	}
+	w.wantStatus(503, "guest", "GET", "/bucket/o", "")
+}
+
 func TestACLOfSymlinkToVersion(t *testing.T) {
 	w := newS3ACLWorld(t)
 	w.ok("PUT", "/bucket", "")
