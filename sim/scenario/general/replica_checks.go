@@ -99,9 +99,7 @@ func (r *run) checkAcknowledged(ctx context.Context) {
 
 // checkRows reports a container or a row that a container server has acknowledged and no longer has.
 func (r *run) checkRows(ctx context.Context) error {
-	r.replicas.mu.Lock()
-	kept := r.replicas.kept
-	r.replicas.mu.Unlock()
+	kept := r.replicas.keptWrites()
 	seen, err := harness.ScanDisks(ctx, r.world, r.cluster, r.cluster.Snapshot())
 	if err != nil {
 		return err
@@ -135,9 +133,7 @@ func (r *run) checkTorn(ctx context.Context) error {
 	if r.outages.hasHad("disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout") {
 		return nil
 	}
-	r.replicas.mu.Lock()
-	kept := r.replicas.kept
-	r.replicas.mu.Unlock()
+	kept := r.replicas.keptWrites()
 	seen, err := harness.ScanDisks(ctx, r.world, r.cluster, r.cluster.Snapshot())
 	if err != nil {
 		return err
@@ -157,9 +153,7 @@ func (r *run) checkTorn(ctx context.Context) error {
 
 // findLost returns a write that a node without a fault lacks, and the files of its object.
 func (r *run) findLost() (*replicaWrite, []file) {
-	r.replicas.mu.Lock()
-	kept := r.replicas.kept
-	r.replicas.mu.Unlock()
+	kept := r.replicas.keptWrites()
 	files := r.findFiles()
 	for _, w := range kept {
 		if w.server != daemon.ObjectServer {

@@ -51,6 +51,12 @@ func newReplicaLog(r *run) *replicaLog {
 	}
 }
 
+func (l *replicaLog) keptWrites() []replicaWrite {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.kept
+}
+
 // replica is an object, a row or a container on one server.
 type replica struct {
 	node, policy, partition string
