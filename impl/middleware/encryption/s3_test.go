@@ -27,7 +27,7 @@ func (c cluster) s3(method, target, body string, header ...string) trial.Respons
 	sum := md5.Sum([]byte(body))
 	digest, date := base64.StdEncoding.EncodeToString(sum[:]), c.Proxy.Clock.Now().UTC().Format(http.TimeFormat)
 	mac := hmac.New(sha1.New, []byte("key"))
-	resource := strings.TrimSuffix(target, "?legal-hold") // which version 2 does not sign
+	resource := regexp.MustCompile(`.legal-hold$`).ReplaceAllString(target, "") // which version 2 does not sign
 	amz := ""
 	if len(header) > 0 && strings.HasPrefix(header[0], "x-amz-") {
 		amz = header[0] + ":" + header[1] + "\n"
@@ -121,6 +121,22 @@ func TestLockedObjectIsArchived(t *testing.T) {
 		c.mustS3("PUT", "/bucket/o", "new")
 		require.Equal(t, 403, c.s3("DELETE", "/bucket/o?versionId=null", "").Status)
 		require.Equal(t, "locked", c.mustS3("GET", "/bucket/o?versionId=null", "").Body)
+	})
+}
+
+// Object Lock marks the copy that a refused upload has archived before the next upload replaces it.
+func TestArchivedObjectKeepsLaterTags(t *testing.T) {
+	run(t, func(t *testing.T, c cluster) {
+		c.restartS3("keymaster encryption")
+		c.mustS3("PUT", "/bucket", "")
+		c.mustS3("PUT", "/bucket/o", "null")
+		c.mustS3("PUT", "/bucket?versioning", versioningEnabled)
+		c.mustS3("PUT", "/bucket?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
+		require.Equal(t, 400, c.s3("PUT", "/bucket/o", "refused", "x-amz-checksum-crc32", "AAAAAA==").Status)
+		c.mustS3("PUT", "/bucket/o?tagging", "<Tagging><TagSet><Tag><Key>colour</Key><Value>blue</Value></Tag></TagSet></Tagging>")
+		c.mustS3("PUT", "/bucket/o", "new")
+		require.Contains(t, c.mustS3("GET", "/bucket/o?tagging&versionId=null", "").Body, "blue")
+		c.mustS3("PUT", "/bucket/o?versionId=null&legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/lib/quorum"
+	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -140,6 +141,38 @@ func TestNullVersionIsArchivedOverCopyFromFastClock(t *testing.T) {
 		w.play("b")
 		if got, _ := w.Object(copied); got.Header.Get(objectlock.TagsPrefix) != "a=b" {
 			w.t.Errorf("the copy has %v", got.Header)
+		}
+	})
+}
+
+// A replica that was not read has a failed copy with the timestamp of the second one.
+func TestRefusedSecondCopyIsRepeated(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, copied string) {
+		plain, _ := w.Object("c/o")
+		plain.Header.Set(objectlock.TagsPrefix, "a=b")
+		copies := 0
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			if !w.replacesCopy(req, copied) {
+				return serve()
+			} else if copies++; copies <= 2 {
+				return web.NewResponse(http.StatusAccepted)
+			}
+			return serve()
+		}
+		w.play("b")
+		if got, _ := w.Object(copied); got.Header.Get(objectlock.TagsPrefix) != "a=b" {
+			w.t.Errorf("after %d attempts the copy has %v", copies, got.Header)
+		}
+	})
+}
+
+// The first copy can become a version while the second is stored, and a change of its ACL must then win.
+func TestSecondCopyLosesToRewriteOfFirst(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, copied string) {
+		first := w.stamps["/a/"+copied]
+		w.play("b")
+		if second := w.stamps["/a/"+copied]; !second.After(first) || !versioning.RewriteTimestamp(first, w.clock.Now()).After(second) {
+			w.t.Errorf("the copies have %v and %v", first, second)
 		}
 	})
 }

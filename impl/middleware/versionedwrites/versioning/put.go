@@ -94,8 +94,17 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 
 func (o *objectRequest) archiveOnce(ctx context.Context) (currentState, *web.Response) {
 	cur, superseded, errResp := o.archive(ctx, swift.Timestamp{})
-	if superseded { // by an earlier copy or a tombstone, and the object may still be current
-		cur, errResp = o.archiveAgain(ctx, cur.id)
+	if errResp == nil && !superseded && cur.plain && o.s3() && cur.modified != cur.written {
+		// The metadata of an earlier copy, such as the mark that Object Lock sets on replacing it, outlasts older data.
+		head := o.head(ctx, cur.id)
+		head.Discard()
+		superseded = !head.OK() || o.parseCurrent(head).modified.Ticks() > cur.written.Ticks()
+	}
+	for n := 0; superseded; n++ { // by an earlier copy or a tombstone, and the object may still be current
+		if n == maxRepairs {
+			return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
+		}
+		cur, superseded, errResp = o.archiveAgain(ctx, cur.id)
 	}
 	if errResp == nil && cur.plain && o.s3() {
 		errResp = o.confirmNullRow(ctx, cur.id)
@@ -105,37 +114,38 @@ func (o *objectRequest) archiveOnce(ctx context.Context) (currentState, *web.Res
 
 // archiveAgain replaces the copy or tombstone that is stored under id. It chooses the timestamp before it reads
 // the object: a deletion of the null version that the read misses is then later, however slow the copy is.
-func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (currentState, *web.Response) {
+func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (cur currentState, superseded bool, errResp *web.Response) {
 	head := o.head(ctx, id)
 	if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
-		return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
+		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
-	now := o.mover.Now()
+	now, stored := o.mover.Now(), o.parseCurrent(head).modified
+	newest, _ := swift.ParseTimestamp(head.Header.Get(quorum.NewestHeader)) // only in a strong policy, and missing if the container is gone
 	stamp := now
-	if o.strong {
-		newest, _ := swift.ParseTimestamp(head.Header.Get(quorum.NewestHeader)) // missing if the container is gone
+	switch {
+	case head.OK() && !o.lockedBucket && !newest.After(stored): // the other copy may become a version meanwhile, and changes of that must win
+		if stamp = swift.NewTimestamp(stored.Ticks()+1, 0); isRewrite(stored) {
+			stamp = stored.WithOffset(stored.Offset() + offsetStep)
+		}
+	case o.strong:
 		var ok bool
 		if stamp, ok = quorum.Stamp(newest, now); !ok {
-			return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
+			return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 		}
 		if stamp.Ticks() > now.Ticks() { // a concurrent deletion gets the same ticks, and must win
 			stamp = swift.NewTimestamp(stamp.Ticks()-1, stamp.Offset())
 		}
-	} else if stored := o.parseCurrent(head).modified; isTombstone(head) || head.OK() && o.lockedBucket {
+	case isTombstone(head) || head.OK():
 		// Losing to it would lose the null version. With Object Lock, the copy must also supersede the mark that replacing it sets.
 		stamp, _ = quorum.After(stored, now)
-	} else if head.OK() { // the other copy may become a version meanwhile, and changes of that must win
-		if stamp = swift.NewTimestamp(stored.Ticks()+1, 0); isRewrite(stored) {
-			stamp = stored.WithOffset(stored.Offset() + offsetStep)
-		}
 	}
-	cur, _, errResp := o.archive(ctx, stamp)
-	return cur, errResp
+	return o.archive(ctx, stamp)
 }
 
 // archive copies a plain current object to the versions container. For S3 a zero stamp means the object's own
 // timestamp, which preserves Last-Modified, and superseded reports that the copy has lost to another write.
 func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur currentState, superseded bool, errResp *web.Response) {
+	opened := o.mover.Now()
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
 	if current.Status == http.StatusNotFound {
 		current.Discard()
@@ -159,7 +169,7 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
 	if o.s3() && stamp.IsZero() {
-		stamp = o.copyTimestamp(cur)
+		stamp = o.copyTimestamp(cur, opened)
 	}
 	if o.s3() {
 		if _, _, errResp := o.dropHiddenNulls(ctx, cur, false); errResp != nil {
@@ -180,11 +190,16 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur
 // copyTimestamp returns the timestamp for the archived copy of a plain object. Two copies with different metadata
 // get different offsets, or the replicas could disagree for good. An erasure-coded object without an offset gets
 // none, because Python Swift before 2.37.1 can rebuild a corrupt fragment of one that has.
-func (o *objectRequest) copyTimestamp(cur currentState) swift.Timestamp {
+func (o *objectRequest) copyTimestamp(cur currentState, opened swift.Timestamp) swift.Timestamp {
 	if o.coded && cur.written.Offset() == 0 {
 		return cur.written
 	}
-	return cur.written.WithOffset(cur.written.Offset() + offsetStep*uint64(max(0, cur.modified.Ticks()-cur.written.Ticks())))
+	offset := cur.written.Offset() + offsetStep*uint64(max(0, cur.modified.Ticks()-cur.written.Ticks()))
+	if isRewrite(cur.written) { // the offset holds a time, and a rewrite after the object was opened must win
+		limit := rewriteOrder(opened) << 8
+		offset = min(offset, max(limit-limit%offsetStep, cur.written.Offset()))
+	}
+	return cur.written.WithOffset(offset)
 }
 
 // updateLockedCopy gives the locked version id, which cannot be replaced, the tags of the object with header h.

@@ -29,13 +29,16 @@ const (
 // a concurrent write, deletion or metadata update wins. All rewrites of an upload have that tick. The offset
 // lets the latest one win, even over one that has failed and is only on a replica that was not read.
 func RewriteTimestamp(data swift.Timestamp, now time.Time) swift.Timestamp {
-	ticks, order := data.Ticks()+1, rewriteTag<<48|uint64(swift.TimestampOf(now).Ticks())
+	ticks, order := data.Ticks()+1, rewriteOrder(swift.TimestampOf(now))
 	if isRewrite(data) {
 		ticks, order = data.Ticks(), max(order, data.Offset()>>8+1)
 	}
 	offset := order<<8 | (offsetStep + rand.Uint64N(1<<8-offsetStep))
 	return swift.NewTimestamp(ticks, offset-offset%offsetStep)
 }
+
+// rewriteOrder returns the offset of a rewrite at a time, without its last byte.
+func rewriteOrder(now swift.Timestamp) uint64 { return rewriteTag<<48 | uint64(now.Ticks()) }
 
 func isRewrite(t swift.Timestamp) bool { return t.Offset()>>56 == rewriteTag }
 

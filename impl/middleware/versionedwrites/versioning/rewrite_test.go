@@ -43,11 +43,14 @@ func TestOffsetsSuitTheReconciler(t *testing.T) {
 
 // A copy with later metadata wins, but not over a rewrite of the other copy.
 func TestCopyTimestamp(t *testing.T) {
-	now := time.Unix(1_800_000_000, 0)
-	upload, o := swift.TimestampOf(now), &objectRequest{}
-	first := o.copyTimestamp(currentState{written: upload, modified: upload})
-	second := o.copyTimestamp(currentState{written: upload, modified: swift.TimestampOf(now.Add(time.Hour))})
-	if first != upload || !second.After(first) || !RewriteTimestamp(first, now).After(second) {
-		t.Errorf("the copies have %v and %v", first, second)
+	uploaded := time.Unix(1_800_000_000, 0)
+	now, o := uploaded.Add(365*24*time.Hour), &objectRequest{}
+	opened := swift.TimestampOf(now)
+	for _, data := range []swift.Timestamp{swift.TimestampOf(uploaded), RewriteTimestamp(swift.TimestampOf(uploaded), now.Add(-time.Minute))} {
+		first := o.copyTimestamp(currentState{written: data, modified: data}, opened)
+		second := o.copyTimestamp(currentState{written: data, modified: swift.TimestampOf(now.Add(-time.Second))}, opened)
+		if first != data || !second.After(first) || !RewriteTimestamp(first, now.Add(time.Millisecond)).After(second) {
+			t.Errorf("the copies of %v have %v and %v", data, first, second)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,14 +88,14 @@ func isMarkerType(contentType string) bool { return contentType == archive.Delet
 func (o *objectRequest) readNull(ctx context.Context) *web.Response {
 	req := *o.req
 	resp := o.next.Serve(ctx, &req)
-	if !resp.OK() {
-		return resp
-	}
-	if strings.Contains(swift.Unquote(resp.Header.Get("Content-Location")), hiddenPrefix) {
+	found := resp.OK() || slices.Contains([]int{http.StatusNotModified, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable}, resp.Status)
+	if found && strings.Contains(swift.Unquote(resp.Header.Get("Content-Location")), hiddenPrefix) {
 		resp.Abandon() // the current object is a version
 		return web.NewResponse(http.StatusNotFound)
 	}
-	resp.Header.Set(versionHeader, nullVersion)
+	if resp.OK() {
+		resp.Header.Set(versionHeader, nullVersion)
+	}
 	return resp
 }
 
