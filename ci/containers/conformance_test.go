@@ -31,12 +31,10 @@ func testConformance(t *testing.T, d *deployment) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var table strings.Builder
-	if err := report.Table(&table, results); err != nil {
-		t.Fatal(err)
+	for _, r := range results {
+		if r.Verdict == suite.Failed { // on one line, which the summary of a CI run repeats
+			t.Errorf("%s: %s", r.ID, strings.Join(strings.Fields(r.Message), " "))
+		}
 	}
-	t.Log(table.String())
-	if report.Count(results).Failed > 0 {
-		t.Error("conformance cases failed")
-	}
+	t.Log(report.Count(results))
 }

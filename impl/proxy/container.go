@@ -31,7 +31,8 @@ func isTrue(v string) bool { return config.Truth(v) }
 
 func (c *call) account() *info.AccountInfo {
 	a := info.Account(c.ctx, c.Server, c.req, c.path.Account)
-	if a.Status < 500 && !a.Exists && c.swift.Policies.HasStrong() { // another proxy may have just created it, and a container
+	// Another request may have just created the account, and a container. A slow lookup can cache its 404 even after that.
+	if a.Status < 500 && !a.Exists && (c.opts.accountAutocreate || c.swift.Policies.HasStrong()) {
 		a = info.RefreshAccount(c.ctx, c.Server, c.req, c.path.Account)
 	}
 	return a
@@ -214,10 +215,7 @@ func putContainer(c *call) *web.Response {
 		if !c.createAccount() {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
-		if a = c.account(); !a.Exists { // a concurrent lookup has cached its 404 since
-			info.Clear(c.ctx, c.req, swift.Path{Account: c.path.Account})
-			a = c.account()
-		}
+		a = c.account()
 	}
 	if errResp := missingAccount(a); errResp != nil {
 		return errResp
@@ -230,9 +228,27 @@ func putContainer(c *call) *web.Response {
 		transferHeaders(c.req.Header, h, "Container", containerSettings...)
 	}
 	if c.req.Header.Get(merge.CreateOnly) != "" {
-		return c.createContainer(fill)
+		return c.repeatIfAccountIsIncomplete(c.createContainer(fill), fill)
 	}
-	return c.writeContainer(fill, true)
+	return c.repeatIfAccountIsIncomplete(c.writeContainer(fill, true), fill)
+}
+
+// repeatIfAccountIsIncomplete returns resp, the response to a container PUT, unless that is a 404 for an account that
+// only a minority has, such as one that another request is auto-creating. It then creates the account and repeats the PUT.
+func (c *call) repeatIfAccountIsIncomplete(resp *web.Response, fill func(http.Header)) *web.Response {
+	if resp.Status != http.StatusNotFound || !c.opts.accountAutocreate {
+		return resp
+	}
+	a := info.RefreshAccount(c.ctx, c.Server, c.req, c.path.Account)
+	if !a.Exists || a.Unconfirmed || !c.createAccount() { // a PUT could revive a deleted account on a replica that has missed that
+		return resp
+	}
+	resp.Discard()
+	if resp = c.writeContainer(fill, true); resp.Status == http.StatusAccepted { // the first PUT has created the databases
+		resp.Discard()
+		return clientResponse(fanout.Result{Status: http.StatusCreated, Header: resp.Header})
+	}
+	return resp
 }
 
 // checkContainerCount applies max_containers_per_account to new containers.

@@ -24,18 +24,12 @@ func (t *accountDeletion) daemons() []daemon.Kind {
 	return []daemon.Kind{daemon.AccountReaper}
 }
 
-func (t *accountDeletion) begin(ctx context.Context, _ *phase) (err error) {
-	if t.admin, err = harness.Dial(ctx, t.cluster, 0); err == nil {
-		t.admin, err = t.admin.AsUser(ctx, "admin:admin", "admin")
-	}
-	if err == nil {
-		other := *t.admin
-		other.BaseURL = "http://" + t.cluster.ProxyAddrs()[1]
-		t.late, err = other.AsUser(ctx, "admin:admin", "admin")
-	}
+func (t *accountDeletion) begin(ctx context.Context, _ *phase) error {
+	admins, err := t.dialAdmins(ctx)
 	if err != nil {
 		return err
 	}
+	t.admin, t.late = &admins[0], &admins[1]
 	t.admin.Account, t.late.Account = "/v1/"+harness.DeletedAccount, "/v1/"+harness.DeletedAccount
 	for i, name := range []string{"/plain", "/versioned"} {
 		_, err = t.admin.Expect(ctx, http.StatusCreated, http.MethodPut, name, "", harness.Header{"X-Versions-Enabled": strconv.FormatBool(i > 0)})

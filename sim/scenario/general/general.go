@@ -167,6 +167,9 @@ func (r *run) start(ctx context.Context) error {
 		r.updateVoters(ctx, 1)
 	}
 	err := r.endpoint.Prepare(ctx)
+	if err == nil && r.world.Stream("new accounts").IntN(3) == 0 {
+		err = r.createAccounts(ctx)
+	}
 	time.Sleep(cacheTime)
 	return err
 }
