@@ -481,7 +481,7 @@ func finishLinks(trail []*Bucket, r *Record) [][]*Bucket {
 func (s *search) outcomes(trail []*Bucket, r *Record, left int) (trails [][]*Bucket) {
 	seen := map[uint64]bool{}
 	for c, more := new(choices), true; more && s.undefined == ""; more = c.next() {
-		if s.executions++; s.executions > maxExecutions {
+		if s.executions++; s.executions > maxExecutions || len(trails) > 2*maxStates { // a lifecycle pass has many long trails
 			s.undefined = tooComplex
 		}
 		x := &execution{Record: r, choices: c, Checker: s.checker, round: s.round, trail: trail}
