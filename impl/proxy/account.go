@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/db/merge"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/swift/acl"
@@ -244,6 +246,24 @@ func deleteAccount(c *call) *web.Response {
 		return web.NewResponse(http.StatusBadRequest)
 	}
 	return c.writeAccount(c.backendHeader())
+}
+
+// accountIsIncomplete reports whether a primary lacks the request's account, as it does while another request is creating
+// that. The container server that reports to it would respond with 404. It returns false if the account may have been
+// deleted, because a PUT would revive it on a replica that has missed that.
+func (c *call) accountIsIncomplete() bool {
+	r, errResp := c.ring(fanout.ServerAccount)
+	if errResp != nil {
+		return false
+	}
+	p, h := swift.Path{Account: c.path.Account}, http.Header{}
+	c.identify(h)
+	poll := c.fan.Poll(fanout.GetRequest{
+		Method: http.MethodHead, Entity: p.String(), Header: h, Nodes: c.nodes(r, p), Server: fanout.ServerAccount, TxnID: c.req.Meta.TxnID,
+	})
+	lacks := func(a fanout.Result) bool { return a.Status == http.StatusNotFound }
+	responses := poll.Primaries(c.ctx, func(first []fanout.Result) bool { return !slices.ContainsFunc(first, lacks) })
+	return poll.HasMajority(responses) && slices.ContainsFunc(responses, lacks) && !slices.ContainsFunc(heads(responses), merge.Head.Deleted)
 }
 
 // createAccount auto-creates the request's account and reports whether it succeeded.

@@ -216,6 +216,8 @@ func putContainer(c *call) *web.Response {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
 		a = c.account()
+	} else if a.Exists && a.ContainerCount == 0 && c.opts.accountAutocreate && c.accountIsIncomplete() {
+		c.createAccount() // if it fails, so may the container's PUT
 	}
 	if errResp := missingAccount(a); errResp != nil {
 		return errResp
@@ -228,27 +230,9 @@ func putContainer(c *call) *web.Response {
 		transferHeaders(c.req.Header, h, "Container", containerSettings...)
 	}
 	if c.req.Header.Get(merge.CreateOnly) != "" {
-		return c.repeatIfAccountIsIncomplete(c.createContainer(fill), fill)
+		return c.createContainer(fill)
 	}
-	return c.repeatIfAccountIsIncomplete(c.writeContainer(fill, true), fill)
-}
-
-// repeatIfAccountIsIncomplete returns resp, the response to a container PUT, unless that is a 404 for an account that
-// only a minority has, such as one that another request is auto-creating. It then creates the account and repeats the PUT.
-func (c *call) repeatIfAccountIsIncomplete(resp *web.Response, fill func(http.Header)) *web.Response {
-	if resp.Status != http.StatusNotFound || !c.opts.accountAutocreate {
-		return resp
-	}
-	a := info.RefreshAccount(c.ctx, c.Server, c.req, c.path.Account)
-	if !a.Exists || a.Unconfirmed || !c.createAccount() { // a PUT could revive a deleted account on a replica that has missed that
-		return resp
-	}
-	resp.Discard()
-	if resp = c.writeContainer(fill, true); resp.Status == http.StatusAccepted { // the first PUT has created the databases
-		resp.Discard()
-		return clientResponse(fanout.Result{Status: http.StatusCreated, Header: resp.Header})
-	}
-	return resp
+	return c.writeContainer(fill, true)
 }
 
 // checkContainerCount applies max_containers_per_account to new containers.

@@ -1,0 +1,41 @@
+package proxy
+
+import (
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/client/info"
+)
+
+// The cache shows an empty account, which two of its replicas respond to with 404.
+func TestFirstContainerCompletesItsAccount(t *testing.T) {
+	for status, creations := range map[string]int{"": 3, "Deleted": 0} {
+		run(t, "account_autocreate = yes\n", func(t *testing.T, c *cluster) {
+			c.on("account HEAD", 204, "X-Account-Container-Count", "0")
+			c.on("account PUT", 201)
+			c.on("container PUT", 201)
+			c.do(t, "HEAD", "/v1/a", "")
+			var heads atomic.Int32
+			c.scripts["account HEAD"] = func(w http.ResponseWriter, _ *http.Request) {
+				if heads.Add(1) > 1 {
+					w.Header().Set("X-Account-Status", status)
+					w.WriteHeader(404)
+				}
+			}
+			c.do(t, "PUT", "/v1/a/c", "")
+			require.Len(t, c.requestsTo("account", "PUT"), creations, "X-Account-Status: %q", status)
+		})
+	}
+}
+
+// A slow lookup has cached its 404 after another request created the account and a container.
+func TestCachedAbsenceOfAutoCreatedAccountIsChecked(t *testing.T) {
+	run(t, "account_autocreate = yes\n", func(t *testing.T, c *cluster) {
+		c.scriptExisting()
+		info.SetAccount(t.Context(), c.request("HEAD", "/v1/a", ""), "a", 204, http.Header{info.FakeListing: {"yes"}}, nil)
+		require.Equal(t, 204, c.do(t, "HEAD", "/v1/a/c", "").status)
+	})
+}
