@@ -93,7 +93,7 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 }
 
 func (o *objectRequest) archiveOnce(ctx context.Context) (currentState, *web.Response) {
-	cur, superseded, errResp := o.archive(ctx, swift.Timestamp{})
+	cur, superseded, errResp := o.archive(ctx, swift.Timestamp{}, true)
 	if errResp == nil && !superseded && cur.plain && o.s3() && cur.modified != cur.written {
 		// The metadata of an earlier copy, such as the mark that Object Lock sets on replacing it, outlasts older data.
 		head := o.head(ctx, cur.id)
@@ -121,9 +121,9 @@ func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (c
 	}
 	now, stored := o.mover.Now(), o.parseCurrent(head).modified
 	newest, _ := swift.ParseTimestamp(head.Header.Get(quorum.NewestHeader)) // only in a strong policy, and missing if the container is gone
-	stamp := now
+	stamp, backdated := now, head.OK() && !o.lockedBucket && !newest.After(stored)
 	switch {
-	case head.OK() && !o.lockedBucket && !newest.After(stored): // the other copy may become a version meanwhile, and changes of that must win
+	case backdated: // the other copy may become a version meanwhile, and changes of that must win
 		if stamp = swift.NewTimestamp(stored.Ticks()+1, 0); isRewrite(stored) {
 			stamp = stored.WithOffset(stored.Offset() + offsetStep)
 		}
@@ -139,12 +139,18 @@ func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (c
 		// Losing to it would lose the null version. With Object Lock, the copy must also supersede the mark that replacing it sets.
 		stamp, _ = quorum.After(stored, now)
 	}
-	return o.archive(ctx, stamp)
+	if cur, superseded, errResp = o.archive(ctx, stamp, backdated); superseded { // a rival's copy will do, unless only a minority has it
+		head = o.head(ctx, id)
+		head.Discard()
+		superseded = !head.OK() || stamp.After(o.parseCurrent(head).written)
+	}
+	return cur, superseded, errResp
 }
 
 // archive copies a plain current object to the versions container. For S3 a zero stamp means the object's own
-// timestamp, which preserves Last-Modified, and superseded reports that the copy has lost to another write.
-func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur currentState, superseded bool, errResp *web.Response) {
+// timestamp, which preserves Last-Modified, and superseded reports that the copy has lost to another write. If the stamp
+// is backdated, another request may choose it too, so its offset must tell the object's metadata.
+func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp, backdated bool) (cur currentState, superseded bool, errResp *web.Response) {
 	opened := o.mover.Now()
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
 	if current.Status == http.StatusNotFound {
@@ -168,8 +174,10 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp) (cur
 		current.Abandon()
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
-	if o.s3() && stamp.IsZero() {
-		stamp = o.copyTimestamp(cur, opened)
+	if first := o.copyTimestamp(cur, opened); o.s3() && stamp.IsZero() {
+		stamp = first
+	} else if o.s3() && backdated && stamp.Offset() == 0 {
+		stamp = stamp.WithOffset(first.Offset() - cur.written.Offset())
 	}
 	if o.s3() {
 		if _, _, errResp := o.dropHiddenNulls(ctx, cur, false); errResp != nil {
