@@ -37,9 +37,11 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 			req.Header.Set(ignoredSysmeta, "") // or removing the public access block would restore the replaced ACL
 		}
 	}
-	if ok && path.IsObject() && req.Method == http.MethodPost &&
-		info.Container(ctx, f.next, req, path.Account, path.Container).Sysmeta[mutableMetaKey] != "" {
-		metaupdate.Keep(req.Header, mutableMeta)
+	if ok && path.IsObject() && req.Method == http.MethodPost {
+		// After a failed lookup, that of the proxy app may succeed.
+		if have := info.Container(ctx, f.next, req, path.Account, path.Container); have.Sysmeta[mutableMetaKey] != "" || have.Status >= http.StatusInternalServerError {
+			metaupdate.Keep(req.Header, mutableMeta)
+		}
 	}
 	return f.next.Serve(ctx, req)
 }
@@ -54,7 +56,9 @@ func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Respons
 	if req.Method != http.MethodPut || !path.IsObject() || !hasMutableMeta(req.Header) {
 		return nil
 	}
-	if have := info.Container(ctx, f.next, req, path.Account, path.Container); !have.OK() || have.Sysmeta[mutableMetaKey] != "" {
+	if have := info.Container(ctx, f.next, req, path.Account, path.Container); have.Status >= http.StatusInternalServerError {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	} else if !have.OK() || have.Sysmeta[mutableMetaKey] != "" {
 		return nil
 	}
 	resp := f.next.Serve(ctx, mutableMetaRequest(req, path.Parent()))

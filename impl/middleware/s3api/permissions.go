@@ -135,6 +135,9 @@ func (a *authorizer) checkExpectedOwner() error {
 		owner, shown := c.requester().owner(), c.requester().displayName()
 		if c.s3ACL && e.bucket != "" {
 			have := info.Container(c.ctx, c.next, c.client, c.account(), e.bucket)
+			if have.Status >= http.StatusInternalServerError {
+				return s3err.ServiceUnavailable.New()
+			}
 			list, err := c.requester().storedGrants(have.Sysmeta["s3api-acl"], have.Sysmeta["swift3-acl"])
 			if err != nil {
 				return err

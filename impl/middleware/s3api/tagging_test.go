@@ -181,6 +181,31 @@ func TestNativePostKeepsTagsOfMultipartUpload(t *testing.T) {
 	w.wantTags("/bucket/o", "a=1")
 }
 
+// One lookup of the bucket fails, and later ones succeed.
+func TestNativeWritesKeepTagsIfLookupFails(t *testing.T) {
+	filtertest.TrackBodies(t)
+	for failing, lookups := 1, 1; failing <= lookups; failing++ {
+		w := newWorldUntracked(t, "", "bucket", "other")
+		w.ok("PUT", "/bucket/o", "x", "X-Amz-Tagging", "a=1")
+		lookups = 0
+		w.Fail = func(r *web.Request) int {
+			if r.Method != "HEAD" || r.Path != "/v1/a/other" {
+				return 0
+			} else if lookups++; lookups != failing {
+				return 0
+			}
+			return 503
+		}
+		copied := filtertest.Do(w.h, filtertest.Request("COPY", "/v1/a/bucket/o", "Destination", "other/o")).Status == 201
+		filtertest.Do(w.h, filtertest.Request("POST", "/v1/a/other/o", "X-Object-Meta-N", "new"))
+		if w.Fail = nil; copied {
+			w.wantTags("/other/o", "a=1")
+		} else {
+			lookups++ // the POST is yet to meet the fault
+		}
+	}
+}
+
 func TestNativePostKeepsTagsOfNativeCopy(t *testing.T) {
 	for _, versioned := range []bool{false, true} {
 		t.Run(fmt.Sprint("versioned=", versioned), func(t *testing.T) {

@@ -69,6 +69,8 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 	}
 	containerInfo := info.Container(ctx, f.next, req, path.Account, path.Container)
 	switch {
+	case containerInfo.Status >= http.StatusInternalServerError:
+		return web.NewResponse(http.StatusServiceUnavailable)
 	case containerInfo.Sysmeta["versions-location"] != "" || containerInfo.Versions != "":
 		return web.HTML(http.StatusBadRequest, "Cannot enable object versioning on a container "+
 			"that is already using the legacy versioned writes feature.")
