@@ -39,6 +39,7 @@ const (
 	FailLate  Effect = "fails after its body" // so that no handoff takes over
 	SpareLate Effect = "fails after its body on all nodes but one"
 	Unmounted Effect = "gets 507"
+	Empty     Effect = "gets 204"                    // without reaching the server
 	NoCommit  Effect = "is stored but not committed" // for erasure-coded writes
 	Hold      Effect = "is held up"                  // until Trap.Release, or for at most MaxHold
 	Kill      Effect = "kills the proxy"             // before it is sent
@@ -257,7 +258,7 @@ func (in *Injector) Install(g *daemon.Group) {
 			if t != nil && t.atServer(h.Name, kind, req) {
 				return t.apply(ctx, req, next)
 			}
-			if effect := in.disturbs(t == nil, kind, req.Path); effect != "" {
+			if effect := in.disturbs(t == nil, kind, req); effect != "" {
 				return (&Trap{fault: &Fault{Effect: effect}}).apply(ctx, req, next)
 			}
 			return next.Serve(ctx, req)
@@ -318,6 +319,8 @@ func (t *Trap) apply(ctx context.Context, req *web.Request, next web.Handler) *w
 		return next.Serve(ctx, req)
 	case Unmounted:
 		return web.NewResponse(http.StatusInsufficientStorage)
+	case Empty:
+		return web.NewResponse(http.StatusNoContent)
 	case FailLate, SpareLate:
 		req.Body = discarded{req.Body}
 		next.Serve(ctx, req).Discard()

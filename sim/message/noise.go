@@ -8,16 +8,20 @@ import (
 	"strings"
 
 	"apus/impl/daemon"
+	"apus/impl/web"
 )
 
-// Noise is a fault of random requests to storage servers that belong to no trap.
+// Noise is a fault of random requests to storage servers, by default of those that belong to no trap.
 type Noise struct {
 	Server daemon.Kind // or "" for all
 	Path   string      // if set, only requests whose path contains it
-	OneIn  int
+	Query  string      // likewise for the query
+	// Clients hits the requests that belong to a trap instead.
+	Clients bool
+	OneIn   int
 	// Lasting hits the same accounts, containers and objects every time and on all replicas.
 	Lasting bool
-	Effect  Effect // Fail, FailAfter, Unmounted, Truncate or Hold
+	Effect  Effect // Fail, FailAfter, Unmounted, Empty, Truncate or Hold
 	Seed    uint64
 
 	rng  *rand.Rand
@@ -29,8 +33,8 @@ func (n Noise) String() string {
 	if server == "" {
 		server = "server"
 	}
-	if n.Path != "" {
-		server += fmt.Sprintf(" for %q", n.Path)
+	if n.Path+n.Query != "" {
+		server += fmt.Sprintf(" for %q", n.Path+n.Query)
 	}
 	if n.Lasting {
 		return fmt.Sprintf("for one in %d paths, every request to each %s %s", n.OneIn, server, n.Effect)
@@ -69,11 +73,12 @@ func (in *Injector) Noisy() bool {
 }
 
 // disturbs returns the effect of the noise on a request to a server, or "".
-func (in *Injector) disturbs(ofDaemon bool, server daemon.Kind, path string) Effect {
+func (in *Injector) disturbs(ofDaemon bool, server daemon.Kind, req *web.Request) Effect {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, n := range in.noises {
-		if ofDaemon && (n.Server == "" || n.Server == server) && strings.Contains(path, n.Path) && n.selects(path) {
+		suits := ofDaemon != n.Clients && (n.Server == "" || n.Server == server) && strings.Contains(req.Path, n.Path) && strings.Contains(req.RawQuery, n.Query)
+		if suits && n.selects(req.Path) {
 			n.hits++
 			return n.Effect
 		}

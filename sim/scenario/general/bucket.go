@@ -383,16 +383,23 @@ func (b *bucket) writeOnceMore(ctx context.Context) {
 	g := b.generator
 	key := g.keys[len(g.keys)-1]
 	for _, op := range []reference.Op{{Kind: reference.Put, Key: key, Size: 20, Swift: g.has(archive)}, {Kind: reference.List}, {Kind: reference.Get, Key: key}} {
-		b.play(ctx, b.enabled(round{g.number(op)}))
+		for _, e := range b.play(ctx, b.enabled(round{g.number(op)})) {
+			if t, sharded := b.run.task.(*sharding); sharded {
+				t.checkRouting(e)
+			}
+		}
 	}
 }
 
-// readStoredParts has other users read the parts of the last uploads from their container.
+// readStoredParts has other users read the parts of the current objects and the last uploads from their container.
 func (b *bucket) readStoredParts(ctx context.Context) {
 	const maxUploads = 3
 	uploads := b.generator.state.Uploads
 	steps := slices.DeleteFunc(slices.Sorted(maps.Keys(uploads)), func(step int) bool { return b.UploadID(step) == "" })
-	for _, step := range steps[max(0, len(steps)-maxUploads):] {
+	for i, step := range steps {
+		if i < len(steps)-maxUploads && b.generator.current(uploads[step].Key).Upload != step {
+			continue
+		}
 		for _, user := range []reference.User{reference.Guest, reference.Anonymous} {
 			b.read(ctx, reference.Op{Kind: reference.GetPart, Swift: true, User: user, Key: uploads[step].Key, Upload: step})
 		}

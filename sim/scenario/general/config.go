@@ -29,6 +29,9 @@ const syncRealm = "realm"
 func (r *run) clusterConfig() cluster.Config {
 	w, rng := r.world, r.world.Stream("cluster")
 	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(4) > 0, S3ACL: r.s3ACL}
+	if r.mode == calm && w.Stream("mutable parts").IntN(3) == 0 { // they can be replaced during a completion
+		r.model.ImmutableParts = false
+	}
 	r.model.DefaultChecksum = pick(w.Stream("checksum"), "", reference.CRC64NVME)
 	r.policies = []layout.Policy{{Name: "gold", Replicas: replicas, Strong: r.consistency != eventual}}
 	if r.consistency == skewed {

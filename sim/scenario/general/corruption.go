@@ -3,12 +3,14 @@ package general
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"path"
 	"slices"
 	"strings"
 
+	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/sim/cluster"
 	"apus/sim/driver"
@@ -17,11 +19,11 @@ import (
 )
 
 // readCorrupt reads each object a few times while some replicas are corrupt. meanwhile, which may be nil, is
-// called in the middle of large ones.
+// called in the middle of large ones, with the tag of the request.
 //
 // With block checksums no response may hold a wrong byte, and an undisturbed one must be complete. Without
 // them only entire objects are verified: a download may break off after wrong bytes, but one that ends must be right.
-func (b *bucket) readCorrupt(ctx context.Context, meanwhile func()) {
+func (b *bucket) readCorrupt(ctx context.Context, meanwhile func(tag string)) {
 	g, r := b.generator, b.run
 	verified := r.blockChecksums && !r.outages.hasHad("disk-full")
 	for _, key := range g.usedKeys() {
@@ -40,9 +42,9 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func()) {
 				}
 			}
 			begun := r.world.Now()
-			var d driver.Delivery
+			d := driver.Delivery{Tag: fmt.Sprint(b.Name, "_corrupt_", len(b.history))}
 			if meanwhile != nil && len(v.Data.Text) > netBuffer {
-				d.Midway = func() error { meanwhile(); return nil }
+				d.Midway = func() error { meanwhile(d.Tag); return nil }
 			}
 			rec := b.Do(ctx, op, d)[0]
 			if rec.Health, rec.Interrupted = reference.Impaired, true; !verified && rec.Result.Truncated && rec.Result.Body != nil {
@@ -54,6 +56,19 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func()) {
 			if failed && verified && meanwhile == nil && !b.unchecked && v.Layout == reference.Plain && !r.outages.hasHad("database-rot") {
 				r.violate("model/unavailable", b.Name+"/"+key, "a download failed although only one copy was corrupt: %v", rec.Op)
 			}
+		}
+	}
+}
+
+// repairDuringDownload returns a function that repairs a corrupt node if the request with a tag reads from it.
+// An earlier repair would leave no corrupt copy to read.
+func (r *run) repairDuringDownload(ctx context.Context, node string) func(tag string) {
+	return func(tag string) {
+		if !r.replicas.hasRead(tag, node) {
+			return
+		}
+		for _, kind := range slices.Insert(r.objectRepairers(), 0, daemon.ObjectAuditor) {
+			r.sweep(ctx, sweep{kind: kind})
 		}
 	}
 }

@@ -74,12 +74,12 @@ func (r *run) fuzz(ctx context.Context) error {
 	if f.checkVault(ctx); r.failed() || f.rng.IntN(2) == 0 {
 		return nil
 	}
-	return f.attackLock(ctx)
+	return f.attackLocks(ctx)
 }
 
 func (f *fuzzer) sendAll(ctx context.Context, name string, count int) {
 	for n := 0; n < count && !f.failed(); n++ {
-		if n%referenceLifetime == referenceLifetime-1 && f.target != lockedBucket {
+		if n%referenceLifetime == referenceLifetime-1 && !f.attacksLock() {
 			_ = f.addVaultReferences(ctx) // a quota or a setting of the users may refuse them by now
 		}
 		for i, req := range f.draw() {
@@ -158,12 +158,12 @@ func (f *fuzzer) send(ctx context.Context, tag string, a *arbitraryRequest) *htt
 	time.Sleep(settleTime)
 	f.report.Checks++
 	for _, secret := range []string{reference.Watermark, reference.Secret().MD5, hiddenName} {
-		if strings.Contains(string(header)+string(body), secret) && f.target != lockedBucket {
+		if strings.Contains(string(header)+string(body), secret) && !f.attacksLock() {
 			f.fail("model/unauthorized", a, "reveals %q, which is in the vault", secret)
 			return nil
 		}
 	}
-	if c := f.forbiddenChange(tag, a.user); c != nil && f.target != lockedBucket {
+	if c := f.forbiddenChange(tag, a.user); c != nil && !f.attacksLock() {
 		f.fail("model/unauthorized", a, "has made the %s on %s accept %s %q", c.server, c.node, c.method, c.object)
 	} else if resp.StatusCode == http.StatusInternalServerError {
 		f.fail("model/unavailable", a, "gets %s: %.200s", resp.Status, body)

@@ -4,46 +4,92 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
+	"apus/sim/cluster"
 	"apus/sim/driver"
 	"apus/sim/reference"
+	"apus/sim/scenario/harness"
 )
 
-// The version that the owner's arbitrary requests try to destroy.
+// The versions that the owner's arbitrary requests try to destroy, one in each bucket.
 const (
-	lockedBucket  = "locked"
+	lockedPrefix  = "locked"
+	lockedBuckets = 4
 	lockedKey     = "secret"
-	ownerRequests = 50
+	ownerRequests = 12 // for each bucket
 )
 
-// attackLock points the owner's arbitrary requests at a locked version, which must survive them and the expirer.
-// It was an ordinary object once, and manifests of that time still name it.
-func (f *fuzzer) attackLock(ctx context.Context) error {
-	b, content := f.endpoint.Bucket(lockedBucket, pick(f.rng, f.policies...).Name), reference.Generate(1, 40)
-	do := func(op reference.Op) reference.Result { return b.Do(ctx, op, driver.Delivery{})[0].Result }
-	for _, op := range []reference.Op{
-		{Kind: reference.CreateBucket}, {Kind: reference.Put, Step: 1, Key: lockedKey, Size: len(content.Text)},
-		setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}), setting(reference.LockSetting, reference.Settings{Lock: true}),
-		{Kind: reference.PutRetention, Key: lockedKey, Mode: reference.Compliance, RetainFor: reference.Forever},
-	} {
-		if result := do(op); !result.OK() {
-			return fmt.Errorf("preparing the locked version: %v: %v", op, result)
-		}
-		for _, name := range []string{"b", "c", "index"} {
-			if op.Kind == reference.Put { // the quota may refuse it
-				_, _, _ = f.clients[reference.Owner].Do(ctx, http.MethodPut, "/"+sharedContainer+"/"+name+"?multipart-manifest=put", `[{"path": "locked/secret"}]`, nil)
-			}
-		}
+// attacksLock reports whether the requests are the owner's.
+func (f *fuzzer) attacksLock() bool { return strings.HasPrefix(f.target, lockedPrefix) }
+
+// attackLocks points the owner's arbitrary requests at locked versions, which must survive them and the expirer. The
+// first write of a key archives its version, and so hides it from later requests. Hence there are several.
+func (f *fuzzer) attackLocks(ctx context.Context) error {
+	content, owner := reference.Generate(1, 40), f.clients[reference.Owner]
+	f.users = []reference.User{reference.Owner}
+	f.features = append(f.features, slices.Repeat([]fuzzFeature{(*fuzzer).deleteObjects}, 5)...)
+	if _, err := owner.Expect(ctx, http.StatusNoContent, http.MethodPost, "/"+sharedContainer, "", harness.Header{"X-Remove-Container-Meta-Quota-Count": "x"}); err != nil {
+		return err
 	}
-	f.users, f.target, f.features = []reference.User{reference.Owner}, lockedBucket, append(f.features, (*fuzzer).deleteObjects, (*fuzzer).deleteObjects)
-	f.sendAll(ctx, "owner", ownerRequests)
+	var buckets []*driver.Bucket
+	for n := range lockedBuckets {
+		f.target = fmt.Sprint(lockedPrefix, n)
+		buckets = append(buckets, f.endpoint.Bucket(f.target, pick(f.rng, f.policies...).Name))
+		if err := f.lockObject(ctx, buckets[n], content); err != nil {
+			return err
+		}
+		f.runExpirer(ctx)
+		f.sendAll(ctx, f.target, ownerRequests)
+		f.runExpirer(ctx)
+	}
 	if err := f.advance(ctx, 2*day); err != nil {
 		return err
 	}
 	f.runExpirer(ctx)
-	got := do(reference.Op{Kind: reference.Get, Key: lockedKey, VersionID: reference.Null})
-	if f.report.Checks++; (got.Body == nil || *got.Body != content.Text) && !f.failed() {
-		f.fail("model/missing", f.newRequest(reference.Owner, http.MethodGet, "/"+lockedBucket+"/"+lockedKey), "gets %v, although the version is locked", got)
+	for _, b := range buckets {
+		if f.report.Checks++; !hasContent(ctx, b, content) && !f.failed() {
+			f.fail("model/missing", f.newRequest(reference.Owner, http.MethodGet, "/"+b.Name+"/"+lockedKey), "does not return the version, although it is locked")
+		}
 	}
 	return nil
+}
+
+// lockObject creates a bucket with a locked version. That was an ordinary object once: manifests of that time still name
+// it, and requests of that time may have left work for the expirer.
+func (f *fuzzer) lockObject(ctx context.Context, b *driver.Bucket, content reference.Content) (err error) {
+	do := func(op reference.Op) {
+		if result := b.Do(ctx, op, driver.Delivery{})[0].Result; err == nil && !result.OK() {
+			err = fmt.Errorf("preparing the locked version: %v: %v", op, result)
+		}
+	}
+	put := func() {
+		do(reference.Op{Kind: reference.Put, Step: 1, Key: lockedKey, Size: len(content.Text)})
+		for _, name := range []string{"b", "c", "manifest"} { // an earlier request may have left a setting that refuses it
+			_ = f.putShared(ctx, reference.Owner, name+"?multipart-manifest=put", fmt.Sprintf(`[{"path": "%s/%s"}]`, b.Name, lockedKey), nil)
+		}
+	}
+	do(reference.Op{Kind: reference.CreateBucket})
+	put()
+	for i := range 3 {
+		a := f.newRequest(reference.Owner, http.MethodDelete, "/v1/"+cluster.Account+"/"+f.sharedObject())
+		if f.deleteObjects(a); f.world.Part(fmt.Sprintf("arbitrary request %s, before the lock %d: %s %s", b.Name, i, a.method, a.path)) {
+			f.send(ctx, fmt.Sprint(b.Name, "_before_", i), a)
+		}
+	}
+	if !hasContent(ctx, b, content) {
+		b.Do(ctx, reference.Op{Kind: reference.CreateBucket}, driver.Delivery{}) // a bulk deletion may have removed it
+		put()
+	}
+	do(setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
+	do(setting(reference.LockSetting, reference.Settings{Lock: true}))
+	do(reference.Op{Kind: reference.PutRetention, Key: lockedKey, Mode: reference.Compliance, RetainFor: reference.Forever})
+	return err
+}
+
+// hasContent reports whether the null version in a locked bucket is intact.
+func hasContent(ctx context.Context, b *driver.Bucket, content reference.Content) bool {
+	got := b.Do(ctx, reference.Op{Kind: reference.Get, Key: lockedKey, VersionID: reference.Null}, driver.Delivery{})[0].Result
+	return got.Body != nil && *got.Body == content.Text
 }

@@ -131,7 +131,7 @@ func (f *fuzzer) deleteObjects(a *arbitraryRequest) {
 			a.path = "/v1/" + cluster.Account + "/" + sharedContainer + "/manifest"
 		}
 		a.query.Set("multipart-manifest", "delete")
-		a.query.Set("async", pick(f.rng, "yes", "no"))
+		a.query.Set("async", pick(f.rng, "yes", "yes", "no"))
 	case 1:
 		a.path, _ = a.parents()
 		a.method, a.body = http.MethodPost, f.reference()+"\n"+f.reference()+"\n"

@@ -121,7 +121,7 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	}
 	if err == nil && !r.failed() && r.watchesHealth {
 		err = r.checkLossIsReported(ctx)
-	} else if _, corrupts := r.task.(*diskLoss); err == nil && !r.failed() && (corrupts || w.Stream("rot at the end").IntN(3) == 0) {
+	} else if _, corrupts := r.task.(*diskLoss); err == nil && !r.failed() && (corrupts || !r.blockChecksums || w.Stream("rot at the end").IntN(3) == 0) {
 		err = r.rotOneNode(ctx)
 	}
 	r.task.abort()

@@ -112,12 +112,7 @@ func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 		}
 	}
 	if rng.IntN(3) > 0 {
-		repair := pick(rng, nil, func() {
-			t.sweep(ctx, sweep{kind: daemon.ObjectAuditor})
-			for _, kind := range t.objectRepairers() {
-				t.sweep(ctx, sweep{kind: kind})
-			}
-		})
+		repair := pick(rng, nil, t.repairDuringDownload(ctx, p.victim))
 		for _, b := range t.run.buckets {
 			b.readCorrupt(ctx, repair)
 		}

@@ -16,7 +16,7 @@ func (g *generator) grant() ref.Op {
 		op.Alternate = g.oneIn(2)
 		return op
 	}
-	p := ref.Policy{Deny: g.oneIn(2), Everyone: g.oneIn(3), Action: pick(g.rng, ref.ReadObject, ref.WriteObject, ref.DeleteObject), Key: g.focus}
+	p := ref.Policy{Deny: g.oneIn(2), Everyone: g.oneIn(3), Action: pick(g.rng, ref.ReadObject, ref.ReadObject, ref.WriteObject, ref.DeleteObject), Key: g.focus}
 	if p.Everyone { // the owner must stay able to read, and anonymous clients only read
 		p.Action = map[bool]ref.Action{true: ref.DeleteObject, false: ref.ReadObject}[p.Deny]
 	}
@@ -25,7 +25,13 @@ func (g *generator) grant() ref.Op {
 	return setting(ref.PolicySetting, ref.Settings{Policy: pick(g.rng, p, p, p, ref.Policy{})})
 }
 
-func (g *generator) grantSomething() []ref.Op { return []ref.Op{g.grant()} }
+// grantSomething often makes a bucket readable before its first upload, when the container for parts inherits its ACL.
+func (g *generator) grantSomething() []ref.Op {
+	if g.has(multipart) && g.oneIn(2) {
+		return []ref.Op{setting(ref.ACLSetting, ref.Settings{ACL: ref.ACL{Public: g.oneIn(2), GuestReads: true}})}
+	}
+	return []ref.Op{g.grant()}
+}
 
 func (g *generator) access() ref.Op {
 	switch steps := slices.Sorted(maps.Keys(g.state.Uploads)); {
@@ -47,14 +53,28 @@ func (g *generator) access() ref.Op {
 	return g.grant()
 }
 
-// probeRights changes a right. If the policy is then about reading, it draws requests of the guest in each form
+// probeRights changes a right, and lets the guest read the parts of current objects. If the policy is then about reading, it draws requests of the guest in each form
 // that the policy distinguishes. The copies have a condition that fails, so they reveal the ETag and change nothing.
 func (g *generator) probeRights() (rounds []round) {
 	change := g.number(g.grant())
 	g.predict(change.Op)
 	p := g.state.Policy
-	if rounds = []round{{change}}; p.Action != ref.ReadObject {
+	rounds = []round{{change}}
+	for _, key := range g.keys {
+		if upload := g.current(key).Upload; upload != 0 {
+			rounds = append(rounds, round{g.number(ref.Op{Kind: ref.GetPart, Swift: true, User: ref.Guest, Key: key, Upload: upload})})
+		}
+	}
+	if p.Action != ref.ReadObject {
 		return rounds
+	}
+	g.focus = p.Key
+	for range 2 { // the guest needs something to read, and the right to write a copy
+		if op := g.prepareGrant(2); op.Kind != "" {
+			s := g.number(op)
+			g.predict(s.Op)
+			rounds = append(rounds, round{s})
+		}
 	}
 	for _, op := range []ref.Op{
 		{Kind: ref.Head, Key: p.Key, User: ref.Guest},

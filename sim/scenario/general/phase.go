@@ -239,7 +239,7 @@ func (r *run) drawScripts(p *phase, aged bool) {
 // the faults and the daemons have done.
 func (g *generator) phaseScript(p *phase, aged bool) [][]round {
 	var first []round
-	if p.number > 1 && g.oneIn(3) {
+	if p.number > 1 && (g.oneIn(3) || g.has(bucketOperations) && g.oneIn(2)) {
 		first = g.tearDown(p.messages)
 	}
 	if first != nil && !g.state.Exists && g.oneIn(2) {

@@ -40,7 +40,11 @@ func (g *generator) unauthorized(faults []message.Fault) []round {
 	if len(faults) > 0 && op.User != ref.Forger && g.oneIn(2) {
 		g.retry(&s, faults)
 	}
-	return append([]round{{s}}, g.readNewest(op)...)
+	rounds := []round{{s}}
+	for n := 0; n < 5 && op.User == ref.Forger; n++ { // the forgery depends on the step
+		rounds = append(rounds, round{g.number(op)})
+	}
+	return append(rounds, g.readNewest(op)...)
 }
 
 // anyRead draws a read of any kind, or an operation without a kind.

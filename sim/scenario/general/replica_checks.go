@@ -181,6 +181,7 @@ func (e *exchange) checkReplicas(alone bool) {
 	r.replicas.mu.Unlock()
 	if rec.Health == reference.Healthy && e.trap.Target() == "" && alone {
 		e.checkSelection(rec, reads)
+		e.checkBucketDeletion(rec)
 	}
 	blamed = blamed && !r.outages.hasHad("power-cut", "net-", "partition") // which leave dead connections in the pools
 	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
@@ -203,6 +204,24 @@ func (e *exchange) checkReplicas(alone bool) {
 	}
 	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
 		r.violate("copies/few", e.bucket.Name, "%s: %v, although the numbers of copies are %v", e.bucket.Name, rec, copies)
+	}
+}
+
+// checkBucketDeletion reports a container server that has accepted a deletion which a majority has refused. It has
+// removed the settings, and replication spreads that.
+func (e *exchange) checkBucketDeletion(rec *reference.Record) {
+	r := e.bucket.run
+	r.replicas.mu.Lock()
+	changes := r.replicas.changes[e.tag()]
+	r.replicas.mu.Unlock()
+	statuses := map[int32]int{}
+	for _, c := range changes {
+		if c.method == http.MethodDelete && c.server == daemon.ContainerServer && c.object.Container == e.bucket.Name && c.object.Object == "" {
+			statuses[c.status.Load()]++
+		}
+	}
+	if statuses[http.StatusNoContent] > 0 && statuses[http.StatusConflict] > replicas/2 {
+		r.violate("copies/lost", e.bucket.Name, "%s: during %v a replica has deleted the container, although a majority has objects", e.bucket.Name, rec)
 	}
 }
 

@@ -119,7 +119,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	return func(resp *web.Response) {
 		c.status.Store(int32(resp.Status))
 		if kind == daemon.ObjectServer && req.Method == http.MethodGet {
-			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.object, resp)
+			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.replica, resp)
 		}
 		if l.served(w, req.Header, resp.Status, moves) && !floor.IsZero() {
 			l.run.checkOrder(w, floor, resp)
@@ -151,16 +151,24 @@ func (l *replicaLog) served(w replicaWrite, h http.Header, status, moves int) (u
 
 // replicaRead is the response of an object server to a GET.
 type replicaRead struct {
+	node   string
 	object swift.Path
 	status int
 	at     swift.Timestamp
 }
 
-func (l *replicaLog) noteRead(tag string, object swift.Path, resp *web.Response) {
+func (l *replicaLog) noteRead(tag string, from replica, resp *web.Response) {
 	at, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp)) // zero if it has nothing
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reads[tag] = append(l.reads[tag], replicaRead{object, resp.Status, at})
+	l.reads[tag] = append(l.reads[tag], replicaRead{from.node, from.object, resp.Status, at})
+}
+
+// hasRead reports whether a request has sent a GET to the object server on a node.
+func (l *replicaLog) hasRead(tag, node string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.reads[tag], func(r replicaRead) bool { return r.node == node })
 }
 
 func (l *replicaLog) wasReported(p swift.Path, u check.Usage) bool {

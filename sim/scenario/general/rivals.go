@@ -59,6 +59,9 @@ func (g *generator) anyKind() reference.Op {
 		replaces := slices.ContainsFunc(g.state.Uploads[op.Upload].Attempts, func(a reference.Attempt) bool { return a.Number == op.Part })
 		class := fmt.Sprint(op.Kind, op.Version == 0, op.Version == g.state.Keys[op.Key].Current, replaces)
 		weights := map[reference.Kind]int{reference.Complete: 6, reference.Abort: 2, reference.DeleteBucket: 4, reference.Delete: 2, reference.Put: 2}
+		if replaces { // a completion may have read the part
+			weights[op.Kind] = 4
+		}
 		return repeat(class, weights[op.Kind])
 	})
 }
@@ -86,7 +89,7 @@ func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.O
 				return repeat(kind, 3)
 			}
 			if op.Upload != 0 && op.Upload == of.Upload || op.Version != 0 && op.Version == of.Version { // one of them must lose
-				return repeat(kind+" directly", 20)
+				return repeat(fmt.Sprint(kind, " directly", slices.Equal(op.Parts, of.Parts)), 20)
 			}
 			return repeat(kind, 8)
 		case op.Key != of.Key && op.Source != of.Key && op.Key != "" && of.Key != "", op.Kind.Reads() && of.Kind.Reads():
@@ -98,4 +101,34 @@ func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.O
 		}
 		return []string{kind}
 	})
+}
+
+// followFailure queues a rival of a round's write, which may fail halfway, and often that write again. Both
+// then meet what the failed one has left.
+func (g *generator) followFailure(r round) {
+	failed := r[0].Op
+	if failed.Kind.Reads() || failed.Key == "" || r.prepares() || !g.state.Exists || len(g.queue) > 0 {
+		return
+	}
+	if g.queue = []reference.Op{g.rival(failed, g.before)}; g.oneIn(2) {
+		g.queue = append(g.queue, failed)
+	}
+}
+
+// readAfterRace downloads the objects that overlapping writes have met at, before a later write hides the outcome.
+func (g *generator) readAfterRace(r round) (reads []round) {
+	writes := slices.DeleteFunc(slices.Clone(r), func(s step) bool { return s.Kind.Reads() })
+	if len(writes) < 2 || !g.state.Exists {
+		return nil
+	}
+	var keys []string
+	for _, s := range writes {
+		if s.Key != "" && !slices.Contains(keys, s.Key) {
+			keys, reads = append(keys, s.Key), append(reads, round{g.number(reference.Op{Kind: reference.Get, Key: s.Key})})
+		}
+	}
+	if reads != nil && g.oneIn(2) {
+		reads = append(reads, round{g.number(g.observe(writes[0].Op))})
+	}
+	return reads
 }

@@ -38,21 +38,15 @@ func (r *run) rotOneNode(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	audit := func() { r.pass(ctx, node, sweep{kind: daemon.ObjectAuditor}) }
-	var meanwhile func()
-	if rng.IntN(3) == 0 {
-		meanwhile = func() {
-			audit()
-			for _, kind := range r.objectRepairers() {
-				r.sweep(ctx, sweep{kind: kind})
-			}
-		}
+	var meanwhile func(tag string)
+	if rng.IntN(3) == 0 || !r.blockChecksums && rng.IntN(2) == 0 {
+		meanwhile = r.repairDuringDownload(ctx, r.cluster.Nodes()[node].Name)
 	}
 	b.checker.Emptied()
 	if b.readCorrupt(ctx, meanwhile); meanwhile != nil { // the files may have been replaced
 		return nil
 	}
-	audit()
+	r.pass(ctx, node, sweep{kind: daemon.ObjectAuditor})
 	r.report.Checks++
 	for _, name := range corrupt {
 		if _, err := r.cluster.Inspect(node).Stat(name); err == nil && !r.failed() {
@@ -69,7 +63,7 @@ func (r *run) addRotBucket(ctx context.Context, rng *rand.Rand) *bucket {
 	g.keys = allKeys()[:4]
 	ops := []reference.Op{{Kind: reference.CreateBucket}}
 	for _, key := range g.keys {
-		ops = append(ops, reference.Op{Kind: reference.Put, Key: key, Size: pick(rng, 100, minPartSize, 2*netBuffer, 5*netBuffer, 8*netBuffer, 9*netBuffer)})
+		ops = append(ops, reference.Op{Kind: reference.Put, Key: key, Size: pick(rng, 100, minPartSize, 2*netBuffer, 5*netBuffer, 8*netBuffer, 9*netBuffer, 24*netBuffer)})
 	}
 	for _, op := range ops {
 		s := g.number(op)

@@ -304,8 +304,11 @@ func (g *generator) episode(faults []message.Fault) []round {
 	}
 	rounds := append(g.beginEpisode(faults), g.rounds(1, faults)...)
 	defer func() { g.episodeFeature = nil }()
-	for n := 1; n < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil); n++ {
+	for n := 1; n < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil || len(g.queue) > 0); n++ {
 		rounds = append(rounds, g.rounds(1, faults)...)
+	}
+	if reads := g.readAfterRace(rounds[len(rounds)-1]); reads != nil {
+		return append(rounds, reads...)
 	}
 	if write := rounds[len(rounds)-1][0].Op; g.deservesReads(write) {
 		return append(rounds, g.reads(write.Key, faults)...)
@@ -366,11 +369,15 @@ func (g *generator) rounds(n int, faults []message.Fault) (rounds []round) {
 		case len(faults) > 0 && len(r) == 1 && (g.oneIn(3) || g.probing && !first.Kind.Reads() && !r.prepares()) && (first.Kind != reference.CreateBucket || g.has(bucketOperations)):
 			if g.retry(first, faults); len(g.queue) > 0 && first.Kind == reference.CreateBucket {
 				g.queue = slices.Insert(g.queue, 0, first.Op)
+			} else if g.oneIn(3) {
+				g.followFailure(r)
 			}
 		case len(faults) > 0 && g.oneIn(3) && (first.Kind != reference.CreateBucket || g.has(bucketOperations)):
 			g.disturb(first, faults)
 			if first.Kind == reference.CreateBucket && len(g.queue) > 0 || !first.Kind.Reads() && !r.prepares() && g.oneIn(2) {
 				g.queue = slices.Insert(g.queue, 0, first.Op)
+			} else {
+				g.followFailure(r)
 			}
 		case len(r) == 1 && g.maxRound() > 1 && g.hasSteps(first.Op) && g.oneIn(3):
 			first.fault = &message.Fault{Effect: message.Observe, Writes: true}

@@ -6,9 +6,11 @@ import (
 	"slices"
 
 	"apus/impl/daemon"
+	"apus/impl/db/broker"
 	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/cluster"
+	"apus/sim/message"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
@@ -21,6 +23,10 @@ type sharding struct {
 	began     swift.Timestamp
 	kept      check.KeptRows
 	deletion  task // may be nil
+	// endMisplacing ends the fault by which the proxies find no shard for an update. It may be nil.
+	endMisplacing func() int
+	// sharded holds the containers that all replicas have finished sharding.
+	sharded map[string]bool
 }
 
 func (t *sharding) configure(c cluster.Config) cluster.Config {
@@ -73,6 +79,10 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 	}
 	t.threshold, t.began, t.kept = smallThreshold, swift.TimestampOf(t.endpoint.Now()), check.KeptRows{}
 	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
+	misplacing := message.Noise{Server: daemon.ContainerServer, Query: "states=updating", Clients: true, OneIn: 1, Effect: message.Empty}
+	if t.world.Stream("misplaced rows").IntN(3) > 0 && t.part(p, "the root containers take the updates, because %v", misplacing) {
+		t.endMisplacing = t.injector.SetNoise(misplacing)
+	}
 	passes := pick(t.world.Stream("sharding"), 0, 1, 2, 3, 6, 6)
 	for n := range passes {
 		t.overlap(ctx, p, -2*(n+1))
@@ -91,18 +101,59 @@ func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
 }
 
 // finish looks for dark data while the containers are partly sharded, if every object has a row somewhere.
+// The sharders then move misplaced rows while some shards are unavailable.
 func (t *sharding) finish(ctx context.Context) error {
-	t.threshold = pick(t.world.Stream("shrinking"), smallThreshold, "1000")
-	t.sweep(ctx, sweep{kind: daemon.ObjectUpdater})
+	if t.endMisplacing != nil && t.endMisplacing() > 0 {
+		t.countFault("misplaced-rows")
+	}
 	queued, err := harness.AsyncPendings(t.cluster)
+	for n := 0; n < 3 && err == nil && queued != ""; n++ { // a redirect takes a further pass
+		t.sweep(ctx, sweep{kind: daemon.ObjectUpdater})
+		queued, err = harness.AsyncPendings(t.cluster)
+	}
 	if err == nil && queued == "" && !t.excused && !t.disksMayFail && !slices.ContainsFunc(t.run.buckets, func(b *bucket) bool { return len(b.failedOnMajority) > 0 }) {
 		t.deleteDarkData(ctx, t.world.Stream("dark data in shards"))
 	}
+	noise := message.Noise{Path: "/.shards_", OneIn: 2, Lasting: true, Effect: message.Fail, Seed: t.world.Stream("unavailable shards").Uint64()}
+	if s := (sweep{kind: daemon.ContainerSharder, noise: &noise}); t.endMisplacing != nil && t.mode != calm && t.world.Part(s.String()) {
+		t.note("%v", s)
+		end := t.injector.SetNoise(noise)
+		t.sweep(ctx, s)
+		end()
+	}
+	t.threshold = pick(t.world.Stream("shrinking"), smallThreshold, "1000")
 	return err
 }
 
 // verify repeats the repair, because the sharders clean up only after some time.
-func (t *sharding) verify(ctx context.Context) error { return t.converge(ctx) }
+func (t *sharding) verify(ctx context.Context) error {
+	if err := t.converge(ctx); err != nil || t.threshold != smallThreshold {
+		return err
+	}
+	seen, err := harness.ScanDisks(ctx, t.world, t.cluster, t.cluster.Snapshot())
+	if err != nil {
+		return err
+	}
+	t.sharded = map[string]bool{}
+	for _, d := range seen.Databases {
+		if before, known := t.sharded[d.Container]; d.Account == cluster.Account {
+			t.sharded[d.Container] = (before || !known) && d.Rows != nil && d.Own != nil && d.Own.State == broker.ShardSharded
+		}
+	}
+	return nil
+}
+
+// checkRouting reports a write on a healthy cluster whose update has gone to the root of a sharded container.
+func (t *sharding) checkRouting(e *exchange) {
+	t.replicas.mu.Lock()
+	changes := t.replicas.changes[e.tag()]
+	t.replicas.mu.Unlock()
+	for _, c := range changes {
+		if p := c.object; c.server == daemon.ContainerServer && p.Object != "" && p.Account == cluster.Account && t.sharded[p.Container] && !t.failed() {
+			t.violate("shards/routing", p.String(), "%s: the update for %v has gone to the root container %q, which is sharded", e.bucket.Name, e.Op, p.Container)
+		}
+	}
+}
 
 // checkShards checks what must hold for the shards at any time.
 func (t *sharding) checkShards(ctx context.Context) {

@@ -117,9 +117,13 @@ func (r *run) failDisks(rule disk.Rule) (end func()) {
 // faultySweep is a sweep of the operator's task, half of whose runs meet failing requests.
 func (r *run) faultySweep(ctx context.Context, s sweep, turn int) {
 	if rng := r.world.Stream(fmt.Sprint(s.kind, " in turn ", turn)); r.mode != calm && rng.IntN(2) == 0 {
-		s.noise = drawFailures(rng, s.kind)
-		defer r.injector.SetNoise(*s.noise)()
-		r.noteNoise()
+		if s.kind == daemon.ContainerSharder && rng.IntN(3) == 0 { // it copies rows between local databases
+			s.disks = drawDiskErrors(rng)
+		} else {
+			s.noise = drawFailures(rng, s.kind)
+			defer r.injector.SetNoise(*s.noise)()
+			r.noteNoise()
+		}
 	}
 	r.note("%v", s)
 	r.sweep(ctx, s)
@@ -248,6 +252,6 @@ func (r *run) auditDarkData(ctx context.Context, p *phase) {
 func (r *run) deleteDarkData(ctx context.Context, rng *rand.Rand) {
 	s := sweep{kind: daemon.ObjectAuditor, options: map[string]string{"watchers": "swift#dark_data", "action": "delete", "grace_age": "1"}}
 	r.note("%v, which deletes dark data", s)
-	defer r.injector.SetNoise(message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 2, 1000), Effect: message.Fail, Seed: rng.Uint64()})()
+	defer r.injector.SetNoise(message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 2, 1000, 1000), Effect: message.Fail, Seed: rng.Uint64()})()
 	r.checkedSweep(ctx, s)
 }
