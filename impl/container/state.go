@@ -71,7 +71,7 @@ func (s *Server) listState(x *broker.ContainerTx, info *broker.ContainerInfo, re
 		return nil, err
 	}
 	meta, err := x.Metadata()
-	if err == nil && !info.Deleted() {
+	if err == nil && (!info.Deleted() || req.Query().Get(merge.RevivedParam) == info.DeleteTimestamp.Internal()) {
 		meta, err = x.EffectiveMetadata(info)
 	}
 	if err != nil {

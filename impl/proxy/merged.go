@@ -239,7 +239,11 @@ func (m *mergedRead) mergeHeader(h http.Header) {
 	if merge.SameMetadata(heads(m.responses)) {
 		return
 	}
-	reports, err := m.reports(url.Values{"limit": {"0"}}, "")
+	q := url.Values{"limit": {"0"}}
+	if put, deleted := merge.Timestamps(heads(m.responses)); deleted.After(put) { // or else it would have no owner, policy or lock
+		q.Set(merge.RevivedParam, deleted.Internal())
+	}
+	reports, err := m.reports(q, "")
 	var merged map[string]string
 	if err == nil {
 		merged, err = merge.Metadata(reports, m.poll.Majority())

@@ -41,6 +41,21 @@ func owners(t testing.TB, rs []replica) (out []string) {
 	return out
 }
 
+// One replica has deleted the container, one has an object, and the third has never had the container.
+func TestContainerThatRowsKeepAliveHasItsSettings(t *testing.T) {
+	a := start(t)
+	require.Equal(t, 201, a.do(t, "PUT", "/other", nil).status) // it creates the account
+	rs := a.replicas(t, "/c")
+	for _, r := range rs[:2] {
+		r.write(t, "PUT", "", 1, owner, "alice")
+	}
+	rs[0].write(t, "DELETE", "", 2)
+	rs[1].write(t, "PUT", "/o", 3)
+	got := a.do(t, "HEAD", "/c", nil, strict...)
+	assert.Equal(t, 204, got.status)
+	assert.Equal(t, "alice", got.header.Get(owner))
+}
+
 func TestRefusedDeleteChangesNothing(t *testing.T) {
 	a := start(t)
 	for i, c := range []struct {

@@ -27,6 +27,9 @@ import "errors"
 const (
 	// StateHeader requests a State, and marks a response that holds one.
 	StateHeader = "X-Backend-Replica-State"
+	// RevivedParam, in a request for a State, is the timestamp of a deletion that rows on other replicas have undone. A
+	// replica that has this deletion reports the metadata that it has saved.
+	RevivedParam = "revived"
 	// SubdirDigestHeader is a digest of the first object of each subdirectory in a listing.
 	// Two replicas may list one subdirectory for different objects, each of which the other
 	// has deleted.
