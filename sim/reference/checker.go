@@ -69,6 +69,8 @@ type Checker struct {
 	lastVersionDeletion map[string]int
 	// halfDeleted reports that some replicas may have taken a DeleteBucket that has failed. It wins whenever the bucket is empty.
 	halfDeleted bool
+	// versionsDeleted reports that a failed DeleteBucket may have deleted only the versions container.
+	versionsDeleted bool
 	// sharded reports that the bucket may have shards. It counts their objects only as the sharders report them.
 	sharded bool
 	// everDiverged reports that diverged was set before the replicas last agreed.
@@ -210,7 +212,10 @@ func (c *Checker) note(r *Record, round []*Record) {
 		c.posts[r.Key] = append(c.posts[r.Key], r.Step)
 	}
 	c.partial = c.partial || (r.Kind == CreateBucket || r.Setting == VersioningSetting || r.Setting == ArchiveSetting || r.Kind == CreateUpload) && r.Health != Healthy
-	c.halfDeleted = c.halfDeleted && (r.Kind != CreateBucket || !r.Result.OK()) || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Health == Degraded && (c.diverged || slices.ContainsFunc(c.states, isEmpty))
+	split := r.Health == Degraded || c.diverged && len(round) > 1 && r.Effect != Discarded // a rival's row can keep the bucket on a stale replica
+	c.halfDeleted = c.halfDeleted && (r.Kind != CreateBucket || !r.Result.OK()) || r.Kind == DeleteBucket && r.Result.Indefinite() && split && (c.diverged || slices.ContainsFunc(c.states, isEmpty))
+	restored := r.Result.OK() && (r.Kind == DeleteBucket || r.Kind == PutSetting && r.Setting == VersioningSetting)
+	c.versionsDeleted = c.versionsDeleted && !restored || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Effect != Discarded && c.states[0].Versioning != ""
 	c.recreated = c.recreated || r.Kind == DeleteBucket && r.Result.OK()
 	if r.Kind == UploadPart && r.Result.Indefinite() && r.Health == Degraded {
 		c.unlisted = append(c.unlisted, r.Upload)
@@ -358,6 +363,9 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	}
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
+	}
+	if c.versionsDeleted && r.Key != "" && !r.Kind.Reads() {
+		return false // see docs/s3.md
 	}
 	hasNull := func(b *Bucket) bool { _, ok := b.Keys[r.Key].Select(Null); return ok && b.Versioning != "" }
 	if (c.Strong || c.recreated || slices.ContainsFunc(c.states, hasNull)) && c.partial && r.Health == Impaired && !r.Kind.Reads() {

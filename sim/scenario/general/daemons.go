@@ -238,6 +238,9 @@ func (r *run) checkHashes(ctx context.Context, aged bool) error {
 	if aged {
 		return harness.CheckReclaimed(ctx, r.world, r.cluster, r.report)
 	}
+	if t, ok := r.task.(*relink); ok && t.increase != nil { // a relinker may change files between the request and the scan
+		return nil
+	}
 	if r.skipped >= harness.HealReclaimAge { // a hash omits tombstones that are due to be reclaimed
 		return nil
 	}

@@ -201,9 +201,12 @@ func (t *relink) begin(ctx context.Context, p *phase) error {
 	return nil
 }
 
-func (t *relink) finish(context.Context) error {
+func (t *relink) finish(ctx context.Context) error {
 	t.done, t.increase = t.increase, nil
-	return t.done.Await(t.report)
+	if err := t.done.Await(t.report); err != nil {
+		return err
+	}
+	return t.checkHashes(ctx, false)
 }
 
 func (t *relink) verify(context.Context) error { return t.done.CheckLeftovers(t.report) }
