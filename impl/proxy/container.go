@@ -292,6 +292,9 @@ func deleteContainer(c *call) *web.Response {
 		return errResp
 	}
 	existed := c.req.Meta.StrictContainers && merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Present
+	if existed && !r.isStrong(r.responses) { // writeContainer does it for a strong policy
+		r.spreadSettings()
+	}
 	resp := c.writeContainer(func(h http.Header) {
 		h.Set(merge.Release, r.token)
 		if c.req.Meta.StrictContainers { // servers then save the metadata

@@ -136,6 +136,24 @@ func (c *call) createContainer(fill func(http.Header)) *web.Response {
 	return resp
 }
 
+// spreadSettings lets the live replicas exchange their settings if those differ. A replica saves its settings when it is
+// deleted, and they win if rows bring the container back. Stale ones could restore a grant.
+func (r *reservation) spreadSettings() {
+	live := slices.DeleteFunc(slices.Clone(r.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
+	if merge.SameMetadata(heads(live)) {
+		return
+	}
+	for _, from := range live {
+		var to []*fanout.Node
+		for _, a := range live {
+			if a.Node != from.Node {
+				to = append(to, a.Node)
+			}
+		}
+		r.poll.WriteBack(r.ctx, from.Node, to, nil) // Python servers refuse it, but save nothing either
+	}
+}
+
 // deleteErrorStatus returns the error status for the DELETE, or 0 if enough replicas will
 // accept it. A replica that accepts a DELETE removes the metadata, and replication spreads
 // that, so no replica may receive a DELETE that the others reject.

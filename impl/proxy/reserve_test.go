@@ -56,6 +56,22 @@ func TestContainerThatRowsKeepAliveHasItsSettings(t *testing.T) {
 	assert.Equal(t, "alice", got.header.Get(owner))
 }
 
+func TestStaleReplicaSavesCurrentSettingsWhenDeleted(t *testing.T) {
+	a := start(t)
+	require.Equal(t, 201, a.do(t, "PUT", "/other", nil).status) // it creates the account
+	rs := a.replicas(t, "/c")
+	for i, r := range rs[:3] {
+		if r.write(t, "PUT", "", 1, owner, "former"); i > 0 {
+			r.write(t, "POST", "", 2, owner, "current")
+		}
+	}
+	require.Equal(t, 204, a.do(t, "DELETE", "/c", nil, strict...).status)
+	for _, r := range rs[:3] {
+		r.write(t, "PUT", "/o", 3) // a late row brings the container back
+	}
+	assert.Equal(t, []string{"current", "current", "current"}, owners(t, rs))
+}
+
 func TestRefusedDeleteChangesNothing(t *testing.T) {
 	a := start(t)
 	for i, c := range []struct {
