@@ -76,7 +76,8 @@ func (m *Mover) Open(ctx context.Context, req *web.Request, version string, p sw
 	return resp
 }
 
-// Store writes the response from Open to another name and closes it. A zero stamp means now.
+// Store writes the response from Open to another name and closes it. A zero stamp means now. The caller may
+// add swift.BackendRequireQuorum to the response's header.
 func (m *Mover) Store(
 	ctx context.Context, req *web.Request, version string, p swift.Path, from *web.Response, stamp swift.Timestamp,
 ) *web.Response {
@@ -86,7 +87,7 @@ func (m *Mover) Store(
 		sub.Header.Set("X-Timestamp", stamp.Internal())
 	}
 	for name, values := range from.Header {
-		if isObjectHeader(name) {
+		if isObjectHeader(name) || name == swift.BackendRequireQuorum {
 			sub.Header[name] = values
 		}
 	}

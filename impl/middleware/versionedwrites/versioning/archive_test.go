@@ -156,6 +156,8 @@ func TestRefusedSecondCopyIsRepeated(t *testing.T) {
 				return serve()
 			} else if copies++; copies <= 2 {
 				return web.NewResponse(http.StatusAccepted)
+			} else if req.Header.Get(swift.BackendRequireQuorum) == "" {
+				w.t.Error("a copy on a single node would count as stored")
 			}
 			return serve()
 		}

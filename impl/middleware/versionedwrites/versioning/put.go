@@ -139,7 +139,7 @@ func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (c
 		// Losing to it would lose the null version. With Object Lock, the copy must also supersede the mark that replacing it sets.
 		stamp, _ = quorum.After(stored, now)
 	}
-	if cur, superseded, errResp = o.archive(ctx, stamp, backdated); superseded { // a rival's copy will do, unless only a minority has it
+	if cur, superseded, errResp = o.archive(ctx, stamp, backdated); superseded { // a rival's copy will do
 		head = o.head(ctx, id)
 		head.Discard()
 		superseded = !head.OK() || stamp.After(o.parseCurrent(head).written)
@@ -176,8 +176,9 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp, back
 	}
 	if first := o.copyTimestamp(cur, opened); o.s3() && stamp.IsZero() {
 		stamp = first
-	} else if o.s3() && backdated && stamp.Offset() == 0 {
-		stamp = stamp.WithOffset(first.Offset() - cur.written.Offset())
+	} else if o.s3() && backdated {
+		stamp = secondCopyTimestamp(stamp, first, cur.written)
+		current.Header.Set(swift.BackendRequireQuorum, "true") // a rival's copy with that timestamp may be on a single node
 	}
 	if o.s3() {
 		if _, _, errResp := o.dropHiddenNulls(ctx, cur, false); errResp != nil {
@@ -208,6 +209,17 @@ func (o *objectRequest) copyTimestamp(cur currentState, opened swift.Timestamp) 
 		offset = min(offset, max(limit-limit%offsetStep, cur.written.Offset()))
 	}
 	return cur.written.WithOffset(offset)
+}
+
+// secondCopyTimestamp adds to stamp what copyTimestamp has added to written, the object's timestamp, to get first.
+func secondCopyTimestamp(stamp, first, written swift.Timestamp) swift.Timestamp {
+	switch {
+	case !isRewrite(stamp):
+		return stamp.WithOffset(first.Offset() - written.Offset())
+	case isRewrite(first) && first.After(stamp): // a sum would hold a time in the future
+		return first
+	}
+	return stamp
 }
 
 // updateLockedCopy gives the locked version id, which cannot be replaced, the tags of the object with header h.

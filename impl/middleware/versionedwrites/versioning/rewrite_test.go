@@ -54,3 +54,19 @@ func TestCopyTimestamp(t *testing.T) {
 		}
 	}
 }
+
+// Two requests choose one timestamp for a second copy, and the tags change between their reads of the object.
+func TestSecondCopyWithLaterMetadataWins(t *testing.T) {
+	now, o := time.Unix(1_800_000_000, 0), &objectRequest{}
+	upload, opened := swift.TimestampOf(now), swift.TimestampOf(now.Add(time.Minute))
+	rewrite := RewriteTimestamp(upload, now)
+	for data, chosen := range map[swift.Timestamp]swift.Timestamp{upload: swift.NewTimestamp(upload.Ticks()+1, 0), rewrite: rewrite.WithOffset(rewrite.Offset() + offsetStep)} {
+		stamp := func(modified swift.Timestamp) swift.Timestamp {
+			return secondCopyTimestamp(chosen, o.copyTimestamp(currentState{written: data, modified: modified}, opened), data)
+		}
+		before, after := stamp(data), stamp(swift.NewTimestamp(data.Ticks()+2, 0))
+		if before != chosen || !after.After(before) || !RewriteTimestamp(data, now.Add(2*time.Minute)).After(after) {
+			t.Errorf("the second copies of %v have %v and %v", data, before, after)
+		}
+	}
+}
