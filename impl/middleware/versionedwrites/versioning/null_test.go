@@ -282,3 +282,22 @@ func TestNullVersionThatIsDeletedWhileArchivedAgainStaysDeleted(t *testing.T) {
 		t.Errorf("versions %q", w.history())
 	}
 }
+
+// The current object is a version, which fails the request's condition or range.
+func TestNullVersionDoesNotGetStatusOfAnotherVersion(t *testing.T) {
+	for _, status := range []int{304, 412, 416} {
+		w := newS3Fixture(t)
+		w.play("a")
+		reads := 0
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			if req.Method != "GET" || !strings.Contains(req.Path, hidden+"/") {
+				return serve()
+			}
+			reads++
+			return web.NewResponse(status)
+		}
+		if w.do(404, "GET", "c/o?version-id=null", ""); reads == 0 {
+			t.Errorf("%d: the version was not read", status)
+		}
+	}
+}

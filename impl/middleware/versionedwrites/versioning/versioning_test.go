@@ -246,8 +246,6 @@ func TestNullVersions(t *testing.T) {
 	w := newFixture(t)
 	v1 := w.write("PUT", "c/o", "one")
 	w.do(404, "GET", "c/o?version-id=null", "")
-	w.do(404, "GET", "c/o?version-id=null", "", "Range", "bytes=9-")
-	w.do(404, "GET", "c/o?version-id=null", "", "If-None-Match", "*")
 	w.do(201, "POST", "c", "", "X-Versions-Enabled", "false")
 	w.do(201, "PUT", "c/o", "plain", "Content-Type", "t/p")
 	got := w.do(200, "GET", "c/o?version-id=null", "")
