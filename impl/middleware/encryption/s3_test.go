@@ -43,6 +43,15 @@ func (c cluster) mustS3(method, target, body string) trial.Response {
 	return got
 }
 
+// putBeforeObjectLock stores /bucket/o as the null version, and then enables Object Lock.
+func (c cluster) putBeforeObjectLock(body string) {
+	c.restartS3("keymaster encryption")
+	c.mustS3("PUT", "/bucket", "")
+	c.mustS3("PUT", "/bucket/o", body)
+	c.mustS3("PUT", "/bucket?versioning", versioningEnabled)
+	c.mustS3("PUT", "/bucket?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
+}
+
 // upload stores a multipart object of one part.
 func (c cluster) upload(key, body string) trial.Response {
 	id := regexp.MustCompile("<UploadId>(.*)</UploadId>").FindStringSubmatch(c.mustS3("POST", key+"?uploads", "").Body)[1]
@@ -111,11 +120,7 @@ func TestConditionalWrites(t *testing.T) {
 // different ciphertexts.
 func TestLockedObjectIsArchived(t *testing.T) {
 	run(t, func(t *testing.T, c cluster) {
-		c.restartS3("keymaster encryption")
-		c.mustS3("PUT", "/bucket", "")
-		c.mustS3("PUT", "/bucket/o", "locked")
-		c.mustS3("PUT", "/bucket?versioning", versioningEnabled)
-		c.mustS3("PUT", "/bucket?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
+		c.putBeforeObjectLock("locked")
 		c.mustS3("PUT", "/bucket/o?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
 		require.Equal(t, 412, c.s3("PUT", "/bucket/o", "refused", "If-Match", etag("other")).Status)
 		c.mustS3("PUT", "/bucket/o", "new")
@@ -127,11 +132,7 @@ func TestLockedObjectIsArchived(t *testing.T) {
 // Object Lock marks the copy that a refused upload has archived before the next upload replaces it.
 func TestArchivedObjectKeepsLaterTags(t *testing.T) {
 	run(t, func(t *testing.T, c cluster) {
-		c.restartS3("keymaster encryption")
-		c.mustS3("PUT", "/bucket", "")
-		c.mustS3("PUT", "/bucket/o", "null")
-		c.mustS3("PUT", "/bucket?versioning", versioningEnabled)
-		c.mustS3("PUT", "/bucket?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
+		c.putBeforeObjectLock("null")
 		require.Equal(t, 400, c.s3("PUT", "/bucket/o", "refused", "x-amz-checksum-crc32", "AAAAAA==").Status)
 		c.mustS3("PUT", "/bucket/o?tagging", "<Tagging><TagSet><Tag><Key>colour</Key><Value>blue</Value></Tag></TagSet></Tagging>")
 		c.mustS3("PUT", "/bucket/o", "new")
