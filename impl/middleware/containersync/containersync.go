@@ -102,8 +102,8 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if !ok || path.IsAccount() {
 		return f.next.Serve(ctx, req)
 	}
-	if problem := f.checkSyncTo(ctx, req, path); problem != "" {
-		return web.HTML(http.StatusBadRequest, problem)
+	if errResp := f.checkSyncTo(ctx, req, path); errResp != nil {
+		return errResp
 	}
 	words := strings.Fields(req.Header.Get(authHeader))
 	if len(words) == 0 {
@@ -141,21 +141,25 @@ func isSyncRequest(req *web.Request, path swift.Path) bool {
 	return false
 }
 
-// checkSyncTo returns the error message for an unacceptable X-Container-Sync-To, or "".
-func (f *filter) checkSyncTo(ctx context.Context, req *web.Request, path swift.Path) string {
+// checkSyncTo returns an error response unless the request's X-Container-Sync-To is acceptable.
+func (f *filter) checkSyncTo(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	to := req.Header.Get(syncToHeader)
 	if to == "" {
-		return ""
+		return nil
 	}
-	if path.IsContainer() && (req.Method == http.MethodPut || req.Method == http.MethodPost) &&
-		info.Container(ctx, f.next, req, path.Account, path.Container).Sysmeta["versions-container"] != "" {
-		return "Cannot configure container sync on a container with object versioning configured."
+	if path.IsContainer() && (req.Method == http.MethodPut || req.Method == http.MethodPost) {
+		switch c := info.Container(ctx, f.next, req, path.Account, path.Container); {
+		case c.Status >= 500:
+			return web.NewResponse(http.StatusServiceUnavailable)
+		case c.Sysmeta["versions-container"] != "":
+			return web.HTML(http.StatusBadRequest, "Cannot configure container sync on a container with object versioning configured.")
+		}
 	}
 	if !f.fullURLs && !strings.HasPrefix(to, "//") {
-		return "Full URLs are not allowed for X-Container-Sync-To values. " +
-			"Only realm values of the format //realm/cluster/account/container are allowed.\n"
+		return web.HTML(http.StatusBadRequest, "Full URLs are not allowed for X-Container-Sync-To values. "+
+			"Only realm values of the format //realm/cluster/account/container are allowed.\n")
 	}
-	return ""
+	return nil
 }
 
 // Results of a signature check, as they appear in the log.

@@ -37,6 +37,8 @@ func fakeProxy(seen *[]*web.Request) web.Handler {
 			switch req.Path {
 			case "/v1/a/c":
 				return filtertest.Response(204, "", "X-Container-Sync-Key", "userkey")
+			case "/v1/a/unavailable":
+				return filtertest.Response(503, "")
 			case "/v1/a/versions":
 				return filtertest.Response(204, "", "X-Container-Sysmeta-Versions-Container", "v")
 			}
@@ -142,6 +144,14 @@ func TestSyncTo(t *testing.T) {
 		if got.Body != tt.want || (got.Status == 400) != (tt.want != "went on") {
 			t.Errorf("%+v: %d %q", tt, got.Status, got.Body)
 		}
+	}
+}
+
+func TestUnavailableContainerMayBeVersioned(t *testing.T) {
+	filtertest.TrackBodies(t)
+	f, _, _ := build(t, "")
+	if got := filtertest.Do(f(fakeProxy(nil)), filtertest.Request("POST", "/v1/a/unavailable", "X-Container-Sync-To", "//us/dfw1/a/c")); got.Status != 503 {
+		t.Error(got.Status)
 	}
 }
 

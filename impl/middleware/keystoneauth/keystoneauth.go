@@ -47,7 +47,9 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	u := f.userOf(req)
 	if u != nil && req.Proof != nil && req.Proof.User == "" { // write only once: sub-requests share the Proof
-		f.nameS3User(ctx, req, u)
+		if !f.nameS3User(ctx, req, u) {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
 	}
 	if req.AuthorizeOverride && (f.allowOverrides || isPreAuthorized(req)) {
 		if u != nil { // s3api may be about to create the account

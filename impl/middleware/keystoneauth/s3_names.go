@@ -16,19 +16,25 @@ import (
 // anyDomain in the option s3_name_domains makes every name identify its user, as in Swift.
 const anyDomain = "*"
 
-// nameS3User sets the names under which s3api knows u.
-func (f *filter) nameS3User(ctx context.Context, req *web.Request, u *user) {
+// nameS3User sets the names under which s3api knows u. It reports false if the account is unavailable:
+// without one of the names, a policy that denies it would not apply.
+func (f *filter) nameS3User(ctx context.Context, req *web.Request, u *user) bool {
 	p := req.Proof
 	own, accountDomain := f.prefixOf(p.Account, u.project) != nil, u.projectDomain
 	if !own {
 		// An account without this sysmeta is not assumed to be in the default domain: Swift's s3api
 		// creates such accounts in any domain.
-		accountDomain = info.Account(ctx, f.next, req, p.Account).Sysmeta[projectDomainKey]
+		a := info.Account(ctx, f.next, req, p.Account)
+		if a.Status >= 500 {
+			return false
+		}
+		accountDomain = a.Sysmeta[projectDomainKey]
 	}
 	p.User, p.DisplayName = u.project+":"+u.id, u.projectName+":"+u.name
 	if f.isS3NameUnique(u, own, accountDomain) {
 		p.Aliases = []string{p.DisplayName}
 	}
+	return true
 }
 
 // isS3NameUnique reports whether "project name:user name" identifies u in an account whose

@@ -69,12 +69,12 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	name, headers := "account", map[string]string{}
 	switch {
 	case path.IsObject():
-		index := info.Container(ctx, f.next, req, path.Account, path.Container).PolicyIndex
-		p := f.swift.Policies.ByIndex(index)
-		if p == nil {
+		c := info.Container(ctx, f.next, req, path.Account, path.Container)
+		p := f.swift.Policies.ByIndex(c.PolicyIndex)
+		if p == nil || c.Status >= 500 {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
-		name, headers[swift.BackendStoragePolicyIndex] = p.RingName(), strconv.Itoa(index)
+		name, headers[swift.BackendStoragePolicyIndex] = p.RingName(), strconv.Itoa(p.Index)
 	case path.IsContainer():
 		name = "container"
 	}

@@ -184,3 +184,12 @@ func TestPathAndMissingRing(t *testing.T) {
 		}
 	}
 }
+
+func TestUnavailableContainerHasNoKnownPolicy(t *testing.T) {
+	filtertest.TrackBodies(t)
+	w := build(t, "")
+	w.next.Script(filtertest.Respond(204, ""), filtertest.Respond(503, ""))
+	if got := filtertest.Do(w.h, filtertest.Request("GET", "/endpoints/a/c/o")); got.Status != 503 {
+		t.Error(got.Status)
+	}
+}

@@ -45,7 +45,11 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 			return web.HTML(http.StatusPreconditionFailed, "Account name cannot contain slashes")
 		}
 	}
-	if f.readOnly(ctx, req, account) {
+	a := info.Account(ctx, f.next, req, account)
+	if a.Status >= 500 { // the proxy needs no account server to write an object
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	if f.readOnly(a) {
 		return web.HTML(http.StatusMethodNotAllowed, "Writes are disabled for this account.")
 	}
 	return f.next.Serve(ctx, req)
@@ -61,8 +65,8 @@ func (f *filter) isWrite(method string) bool {
 	return false
 }
 
-func (f *filter) readOnly(ctx context.Context, req *web.Request, account string) bool {
-	if v := info.Account(ctx, f.next, req, account).Sysmeta["read-only"]; v != "" {
+func (f *filter) readOnly(a *info.AccountInfo) bool {
+	if v := a.Sysmeta["read-only"]; v != "" {
 		return config.Truth(v)
 	}
 	return f.clusterReadOnly

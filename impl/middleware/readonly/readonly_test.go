@@ -71,3 +71,12 @@ func TestClusterSettingAppliesWithoutAccountFlag(t *testing.T) {
 		t.Error(got.Status)
 	}
 }
+
+func TestUnavailableAccountMayBeReadOnly(t *testing.T) {
+	filtertest.TrackBodies(t)
+	f, _ := filtertest.Filter(t, readonly.New, nil, "", nil)
+	next := filtertest.NewNext(filtertest.Respond(503, ""), filtertest.Respond(201, ""))
+	if got := filtertest.Do(f(next), filtertest.Request("PUT", "/v1/a/c/o")); got.Status != 503 {
+		t.Error(got.Status)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"apus/impl/client/info"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/web"
 )
@@ -74,6 +75,18 @@ func TestGrantsUseAuthenticatedUser(t *testing.T) {
 	w.ok("PUT", "/bucket?acl", "", "X-Amz-Acl", "public-read")
 	w.withKey(200, "guest", "GET", "/bucket", "X-Amz-Expected-Bucket-Owner", "test:tester")
 	w.withKey(403, "guest", "GET", "/bucket", "X-Amz-Expected-Bucket-Owner", "test:guest")
+}
+
+func TestOwnerIsUnknownIfTheLookupOfTheBucketFails(t *testing.T) {
+	w := withShortKeys(t, "s3_acl = yes")
+	w.Fail = func(req *web.Request) int {
+		if swiftPath(req).IsContainer() && info.IsLookup(req) {
+			return 503
+		}
+		return 0
+	}
+	w.withKey(503, "tester", "PUT", "/bucket")
+	w.withKey(503, "tester", "GET", "/bucket", "X-Amz-Expected-Bucket-Owner", "test:guest")
 }
 
 func TestConditionsUseNormalisedValues(t *testing.T) {

@@ -145,6 +145,9 @@ func (c *call) notFoundError(r *web.Request, path swift.Path) *s3err.Error {
 // its owner.
 func (c *call) bucketExistsError(bucket string) error {
 	have := info.Container(c.ctx, c.next, c.client, c.account(), bucket)
+	if have.Status >= 500 {
+		return s3err.ServiceUnavailable.New()
+	}
 	list, err := c.requester().storedGrants(have.Sysmeta["s3api-acl"], have.Sysmeta["swift3-acl"])
 	if err == nil && list.Owner != "" && list.Owner != c.requester().owner() {
 		return s3err.BucketAlreadyExists.New("BucketName", bucket)

@@ -1,6 +1,7 @@
 package versioning_test
 
 import (
+	"apus/impl/client/info"
 	"apus/impl/web"
 	"net/http"
 	"strings"
@@ -23,6 +24,19 @@ func TestReadWhileContainerIsUnavailable(t *testing.T) {
 			t.Errorf("GET %s: version id %q at %q, want %q", path, got, location, want)
 		}
 	}
+}
+
+func TestWritesFailIfOnlyTheLookupOfTheContainerDoes(t *testing.T) {
+	w := newFixture(t)
+	w.write("PUT", "c/o", "one")
+	w.Fail = func(req *web.Request) int {
+		if _, p, _ := req.Swift(); p.IsContainer() && info.IsLookup(req) {
+			return 503
+		}
+		return 0
+	}
+	w.do(503, "POST", "c/o", "", "X-Object-Meta-Color", "red")
+	w.do(503, "POST", "other", "", "X-Versions-Enabled", "true")
 }
 
 // The container is on a minority of nodes, which accepts the setting although the POST gets 404.
