@@ -291,9 +291,11 @@ func deleteContainer(c *call) *web.Response {
 		r.release()
 		return errResp
 	}
-	existed := c.req.Meta.StrictContainers && merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Present
-	if existed && !r.isStrong(r.responses) { // writeContainer does it for a strong policy
-		r.spreadSettings()
+	existed := merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Present
+	// writeContainer spreads the settings of a strong policy. The Swift API stays available if they cannot be spread.
+	if existed && !r.isStrong(r.responses) && !r.spreadSettings() && c.req.Meta.StrictContainers {
+		r.release()
+		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	resp := c.writeContainer(func(h http.Header) {
 		h.Set(merge.Release, r.token)
@@ -303,7 +305,7 @@ func deleteContainer(c *call) *web.Response {
 		h.Set(swift.BackendStoragePolicyDefault, strconv.Itoa(c.swift.Policies.Default().Index))
 		transferHeaders(c.req.Header, h, "Container", containerSettings...)
 	}, true)
-	if resp.Status == http.StatusNotFound && existed {
+	if resp.Status == http.StatusNotFound && existed && c.req.Meta.StrictContainers {
 		resp.Discard()
 		return c.confirmDeletion()
 	}

@@ -136,22 +136,16 @@ func (c *call) createContainer(fill func(http.Header)) *web.Response {
 	return resp
 }
 
-// spreadSettings lets the live replicas exchange their settings if those differ. A replica saves its settings when it is
-// deleted, and they win if rows bring the container back. Stale ones could restore a grant.
-func (r *reservation) spreadSettings() {
-	live := slices.DeleteFunc(slices.Clone(r.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
-	if merge.SameMetadata(heads(live)) {
-		return
-	}
-	for _, from := range live {
-		var to []*fanout.Node
-		for _, a := range live {
-			if a.Node != from.Node {
-				to = append(to, a.Node)
-			}
-		}
-		r.poll.WriteBack(r.ctx, from.Node, to, nil) // Python servers refuse it, but save nothing either
-	}
+// spreadSettings lets the live replicas exchange their settings if those differ, and reports whether they have. A replica
+// saves its settings when it is deleted, and they win if rows bring the container back. Stale ones could restore a grant.
+func (r *reservation) spreadSettings() bool {
+	dead := func(a fanout.Result) bool { return !headOf(a).Live() }
+	live := slices.DeleteFunc(slices.Clone(r.responses), dead)
+	saving := slices.DeleteFunc(r.without(""), dead) // Python servers know no reservations, and save nothing
+	return merge.SameMetadata(heads(live)) || !slices.ContainsFunc(live, func(from fanout.Result) bool {
+		to := otherNodes(saving, from)
+		return len(r.poll.WriteBack(r.ctx, from.Node, to, nil)) < len(to)
+	})
 }
 
 // deleteErrorStatus returns the error status for the DELETE, or 0 if enough replicas will

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/db/merge"
+	"apus/impl/lib/quorum"
 	"apus/impl/web"
 )
 
@@ -56,20 +57,71 @@ func TestContainerThatRowsKeepAliveHasItsSettings(t *testing.T) {
 	assert.Equal(t, "alice", got.header.Get(owner))
 }
 
+// staleContainer returns the replicas of a container whose first replica has missed a change of the owner,
+// and the removal of a grant.
+func (a *aio) staleContainer(t testing.TB) []replica {
+	rs := a.container(t, "/c", owner, "former", "X-Container-Read", "guest")
+	for _, r := range rs[1:3] {
+		r.write(t, "POST", "", 2, owner, "current", "X-Container-Read", "")
+	}
+	return rs
+}
+
 func TestStaleReplicaSavesCurrentSettingsWhenDeleted(t *testing.T) {
-	a := start(t)
-	require.Equal(t, 201, a.do(t, "PUT", "/other", nil).status) // it creates the account
-	rs := a.replicas(t, "/c")
-	for i, r := range rs[:3] {
-		if r.write(t, "PUT", "", 1, owner, "former"); i > 0 {
-			r.write(t, "POST", "", 2, owner, "current")
+	for _, header := range [][]string{strict, nil} {
+		a := start(t)
+		rs := a.staleContainer(t)
+		require.Equal(t, 204, a.do(t, "DELETE", "/c", nil, header...).status)
+		for _, r := range rs[:3] {
+			r.write(t, "PUT", "/o", 3) // a late row brings the container back
 		}
+		assert.Equal(t, []string{"current", "current", "current"}, owners(t, rs))
 	}
-	require.Equal(t, 204, a.do(t, "DELETE", "/c", nil, strict...).status)
+}
+
+func TestBucketStaysIfItsSettingsCannotBeSpread(t *testing.T) {
+	a := start(t)
+	rs := a.staleContainer(t)
+	refuse := func(_ string, req *web.Request) *web.Response {
+		if req.Method == quorum.MethodImport {
+			return web.NewResponse(507)
+		}
+		return nil
+	}
+	a.intercept.Store(&refuse)
+	assert.Equal(t, 503, a.do(t, "DELETE", "/c", nil, strict...).status)
+	assert.Equal(t, []string{"former", "current", "current"}, owners(t, rs))
+	assert.Equal(t, 204, a.do(t, "DELETE", "/c", nil).status)
+}
+
+func TestPythonReplicasNeedNoSettingsWhenDeleted(t *testing.T) {
+	a := start(t)
+	a.staleContainer(t)
+	a.emulatePython(true)
+	python := *a.intercept.Load()
+	refuse := func(server string, req *web.Request) *web.Response {
+		if req.Method == quorum.MethodImport || req.Method == quorum.MethodExport {
+			return web.NewResponse(405)
+		}
+		return python(server, req)
+	}
+	a.intercept.Store(&refuse)
+	assert.Equal(t, 204, a.do(t, "DELETE", "/c", nil, strict...).status)
+}
+
+// The stale replica responds too late to be sent the settings, but gets the DELETE.
+func TestCurrentSavedSettingsWinAgainstStaleOnes(t *testing.T) {
+	a := start(t)
+	rs := a.staleContainer(t)
 	for _, r := range rs[:3] {
-		r.write(t, "PUT", "/o", 3) // a late row brings the container back
+		r.write(t, "DELETE", "", 3)
+		r.write(t, "PUT", "/o", 4)
 	}
-	assert.Equal(t, []string{"current", "current", "current"}, owners(t, rs))
+	a.setDown(rs[2])
+	got := a.do(t, "HEAD", "/c", nil, strict...)
+	assert.Equal(t, 204, got.status)
+	assert.Equal(t, "current", got.header.Get(owner))
+	assert.Empty(t, got.header.Get("X-Container-Read"))
 }
 
 func TestRefusedDeleteChangesNothing(t *testing.T) {

@@ -96,18 +96,22 @@ func (m *mergedRead) stabilize() bool {
 	}
 	defer time.Sleep(info.LeaseExpiry) // the settings may be those of a change that was never acknowledged
 	return !slices.ContainsFunc(sources, func(from fanout.Result) bool {
-		var to []*fanout.Node
-		for _, a := range primaries {
-			if a.Node != from.Node {
-				to = append(to, a.Node)
-			}
-		}
-		if m.poll.HasMajority(append(m.poll.WriteBack(m.ctx, from.Node, to, nil), from)) {
+		if m.poll.HasMajority(append(m.poll.WriteBack(m.ctx, from.Node, otherNodes(primaries, from), nil), from)) {
 			return false
 		}
 		m.failedSource = from.Node
 		return true
 	})
+}
+
+// otherNodes returns the nodes of the responses, except that of one.
+func otherNodes(responses []fanout.Result, except fanout.Result) (nodes []*fanout.Node) {
+	for _, a := range responses {
+		if a.Node != except.Node {
+			nodes = append(nodes, a.Node)
+		}
+	}
+	return nodes
 }
 
 // dropFailedSource forgets the response of a node from which stabilize could not write back, as if

@@ -14,6 +14,10 @@ import (
 // the container in existence.
 const savedMetadataKey = "X-Backend-Saved-Metadata"
 
+func isSetting(name string) bool {
+	return name != savedMetadataKey && !shardMetadata[strings.ToLower(name)]
+}
+
 // MarkDeletedSaving is MarkDeleted, but saves the metadata if always is set or there is system metadata.
 func (x *ContainerTx) MarkDeletedSaving(info *ContainerInfo, at swift.Timestamp, always bool) error {
 	meta, err := x.EffectiveMetadata(info)
@@ -22,10 +26,10 @@ func (x *ContainerTx) MarkDeletedSaving(info *ContainerInfo, at swift.Timestamp,
 	}
 	saved, save, newest := map[string]string{}, always, int64(1)
 	for name, v := range meta {
-		lower := strings.ToLower(name)
-		if name == savedMetadataKey || shardMetadata[lower] {
+		if !isSetting(name) {
 			continue
 		}
+		lower := strings.ToLower(name)
 		newest = max(newest, timestampOrZero(v.Timestamp).Ticks())
 		if v.Value != "" {
 			saved[name] = v.Value
@@ -53,9 +57,16 @@ func (x *ContainerTx) EffectiveMetadata(info *ContainerInfo) (Metadata, error) {
 	if json.Unmarshal([]byte(meta[savedMetadataKey].Value), &saved) != nil {
 		return meta, nil // nothing was saved
 	}
-	restored, after := Metadata{}, info.DeleteTimestamp.WithOffset(info.DeleteTimestamp.Offset()+1)
+	// With the timestamp of the saved copy, the settings and removals of a current replica win against those of a stale one.
+	at := max(meta[savedMetadataKey].Timestamp, info.DeleteTimestamp.WithOffset(info.DeleteTimestamp.Offset()+1).Internal())
+	restored := Metadata{}
+	for name, v := range meta {
+		if isSetting(name) && v.Value == "" {
+			restored[name] = MetaValue{"", at}
+		}
+	}
 	for name, value := range saved {
-		restored.Set(name, value, after)
+		restored[name] = MetaValue{value, at}
 	}
 	meta.merge(restored)
 	return meta, nil
