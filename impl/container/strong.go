@@ -198,10 +198,13 @@ func (s *Server) importState(ctx context.Context, req *web.Request) *web.Respons
 	t, errResp := server.Split(req, 4, 4)
 	var in exported
 	if errResp == nil {
-		errResp = s.CheckSpace(t.Device)
+		errResp = s.CheckDevice(t.Device)
 	}
 	if errResp == nil {
 		errResp = s.readJSON(req, &in)
+	}
+	if errResp == nil && len(in.Rows) > 0 { // settings may use the reserve, because a DELETE needs them
+		errResp = s.CheckSpace(t.Device)
 	}
 	if errResp != nil {
 		return errResp

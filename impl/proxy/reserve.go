@@ -136,16 +136,19 @@ func (c *call) createContainer(fill func(http.Header)) *web.Response {
 	return resp
 }
 
-// spreadSettings lets the live replicas exchange their settings if those differ, and reports whether they have. A replica
-// saves its settings when it is deleted, and they win if rows bring the container back. Stale ones could restore a grant.
+// spreadSettings lets the live replicas exchange their settings if those differ. It reports whether all have got those of
+// a majority. A replica saves its settings when it is deleted, and they win if rows bring the container back.
 func (r *reservation) spreadSettings() bool {
 	dead := func(a fanout.Result) bool { return !headOf(a).Live() }
-	live := slices.DeleteFunc(slices.Clone(r.responses), dead)
+	if merge.SameMetadata(heads(slices.DeleteFunc(slices.Clone(r.responses), dead))) {
+		return true
+	}
 	saving := slices.DeleteFunc(r.without(""), dead) // Python servers know no reservations, and save nothing
-	return merge.SameMetadata(heads(live)) || !slices.ContainsFunc(live, func(from fanout.Result) bool {
+	spread := slices.DeleteFunc(slices.Clone(r.responses), func(from fanout.Result) bool {
 		to := otherNodes(saving, from)
-		return len(r.poll.WriteBack(r.ctx, from.Node, to, nil)) < len(to)
+		return !dead(from) && len(r.poll.WriteBack(r.ctx, from.Node, to, nil)) < len(to)
 	})
+	return r.poll.HasMajority(spread)
 }
 
 // deleteErrorStatus returns the error status for the DELETE, or 0 if enough replicas will

@@ -9,12 +9,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/db/merge"
 	"apus/impl/lib/quorum"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -114,13 +116,29 @@ func TestCurrentSavedSettingsWinAgainstStaleOnes(t *testing.T) {
 	a := start(t)
 	rs := a.staleContainer(t)
 	for _, r := range rs[:3] {
-		r.write(t, "DELETE", "", 3)
-		r.write(t, "PUT", "/o", 4)
+		r.write(t, "POST", "", 3, "X-Container-Meta-Later", "on all replicas")
+		r.write(t, "DELETE", "", 4)
+		r.write(t, "PUT", "/o", 5)
 	}
 	a.setDown(rs[2])
-	got := a.do(t, "HEAD", "/c", nil, strict...)
-	assert.Equal(t, 204, got.status)
-	assert.Equal(t, "current", got.header.Get(owner))
+	for range 10 { // the order of the responses varies
+		got := a.do(t, "HEAD", "/c", nil, strict...)
+		assert.Equal(t, 204, got.status)
+		assert.Equal(t, "current", got.header.Get(owner))
+		assert.Empty(t, got.header.Get("X-Container-Read"))
+	}
+}
+
+func TestReclaimingRestoresNoSavedSetting(t *testing.T) {
+	a := start(t)
+	r := a.container(t, "/c", owner, "alice", "X-Container-Read", "guest")[0]
+	r.write(t, "DELETE", "", 2)
+	r.write(t, "PUT", "/o", 3)
+	r.write(t, "POST", "", 4, "X-Container-Read", "", "X-Backend-No-Timestamp-Update", "true")
+	_, err := r.db().Reclaim(t.Context(), swift.TimestampOf(time.Now()), swift.TimestampOf(time.Now()))
+	require.NoError(t, err)
+	got := r.send(t, "HEAD", "", "")
+	assert.Equal(t, "alice", got.header.Get(owner))
 	assert.Empty(t, got.header.Get("X-Container-Read"))
 }
 

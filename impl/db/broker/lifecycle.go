@@ -141,7 +141,7 @@ func (t *Tx) reclaimSyncs(age swift.Timestamp) error {
 
 func (t *Tx) reclaimMetadata(age swift.Timestamp) error {
 	m, err := t.metadata()
-	if err != nil {
+	if err != nil || m[savedMetadataKey].Value != "" { // a removal must go on hiding the saved value
 		return err
 	}
 	before := len(m)

@@ -9,32 +9,27 @@ import (
 )
 
 // A row that arrives late brings a deleted container back, but the DELETE has removed its metadata. For
-// an S3 bucket that would be its owner, policy and object lock. So a DELETE can save the metadata, as a
-// JSON object under a key that Swift replicates but never shows, and it applies again while rows keep
+// an S3 bucket that would be its owner, policy and object lock. So a DELETE can save the metadata, with its
+// timestamps and removals, under a key that Swift replicates but never shows. It applies again while rows keep
 // the container in existence.
 const savedMetadataKey = "X-Backend-Saved-Metadata"
 
-func isSetting(name string) bool {
-	return name != savedMetadataKey && !shardMetadata[strings.ToLower(name)]
-}
-
-// MarkDeletedSaving is MarkDeleted, but saves the metadata if always is set or there is system metadata.
+// MarkDeletedSaving is MarkDeleted, but saves the metadata if always is set or there has been system metadata.
 func (x *ContainerTx) MarkDeletedSaving(info *ContainerInfo, at swift.Timestamp, always bool) error {
 	meta, err := x.EffectiveMetadata(info)
 	if err != nil {
 		return err
 	}
-	saved, save, newest := map[string]string{}, always, int64(1)
+	saved, save, newest := Metadata{}, always, swift.Timestamp{}
 	for name, v := range meta {
-		if !isSetting(name) {
+		lower := strings.ToLower(name)
+		if name == savedMetadataKey || shardMetadata[lower] {
 			continue
 		}
-		lower := strings.ToLower(name)
-		newest = max(newest, timestampOrZero(v.Timestamp).Ticks())
-		if v.Value != "" {
-			saved[name] = v.Value
-			save = save || strings.HasPrefix(lower, "x-container-sysmeta-") && !strings.HasPrefix(lower, "x-container-sysmeta-shard")
+		if saved[name] = v; timestampOrZero(v.Timestamp).After(newest) {
+			newest = timestampOrZero(v.Timestamp)
 		}
+		save = save || strings.HasPrefix(lower, "x-container-sysmeta-") && !strings.HasPrefix(lower, "x-container-sysmeta-shard")
 	}
 	if err := x.MarkDeleted(at); err != nil || !save || len(saved) == 0 {
 		return err
@@ -43,8 +38,14 @@ func (x *ContainerTx) MarkDeletedSaving(info *ContainerInfo, at swift.Timestamp,
 	if err != nil {
 		return err
 	}
-	// The offset makes replication prefer the copy of the replica with the most recent metadata.
-	return x.t.MergeMetadata(Metadata{savedMetadataKey: {string(text), at.WithOffset(at.Offset() + uint64(newest)).Internal()}}, nil)
+	copied := Metadata{}
+	copied.Set(savedMetadataKey, string(text), afterDeletion(at, newest)) // replication prefers the copy with the most recent change
+	return x.t.MergeMetadata(copied, nil)
+}
+
+// afterDeletion returns a timestamp between a deletion and the next tick, which keeps the order of changes.
+func afterDeletion(deletion, change swift.Timestamp) swift.Timestamp {
+	return deletion.WithOffset(deletion.Offset() + uint64(max(1, change.Ticks())))
 }
 
 // EffectiveMetadata is Metadata, plus what the last DELETE saved unless a PUT or POST has followed.
@@ -53,22 +54,14 @@ func (x *ContainerTx) EffectiveMetadata(info *ContainerInfo) (Metadata, error) {
 	if err != nil || !info.DeleteTimestamp.After(info.PutTimestamp) {
 		return meta, err
 	}
-	var saved map[string]string
+	var saved Metadata
 	if json.Unmarshal([]byte(meta[savedMetadataKey].Value), &saved) != nil {
 		return meta, nil // nothing was saved
 	}
-	// With the timestamp of the saved copy, the settings and removals of a current replica win against those of a stale one.
-	at := max(meta[savedMetadataKey].Timestamp, info.DeleteTimestamp.WithOffset(info.DeleteTimestamp.Offset()+1).Internal())
-	restored := Metadata{}
-	for name, v := range meta {
-		if isSetting(name) && v.Value == "" {
-			restored[name] = MetaValue{"", at}
-		}
+	for name, v := range saved {
+		saved.Set(name, v.Value, afterDeletion(info.DeleteTimestamp, timestampOrZero(v.Timestamp)))
 	}
-	for name, value := range saved {
-		restored[name] = MetaValue{value, at}
-	}
-	meta.merge(restored)
+	meta.merge(saved)
 	return meta, nil
 }
 
