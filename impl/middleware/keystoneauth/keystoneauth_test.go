@@ -71,6 +71,15 @@ func request(method, path, roles string, header ...string) *web.Request {
 	return req
 }
 
+func TestVisitorGetsNoS3NameWhileTheAccountIsUnavailable(t *testing.T) {
+	h, a := newFilter(t, "")
+	a.accountStatus = 503
+	req := request("GET", "/v1/AUTH_p2/c/o", "admin")
+	req.Proof = &web.Proof{Account: "AUTH_p2", Project: "p1"}
+	require.Equal(t, 503, filtertest.Do(h, req).Status)
+	require.Empty(t, req.Proof.User)
+}
+
 func TestStatuses(t *testing.T) {
 	h, a := newFilter(t, "")
 	for name, c := range map[string]struct {

@@ -123,26 +123,6 @@ func TestKeystoneOwnersAreStoredByNameAndID(t *testing.T) {
 	})
 }
 
-func TestKeystoneNameSurvivesFailedLookupOfTheAccount(t *testing.T) {
-	withKeystone(t, "admin", "s3_acl = yes", "", func(t *testing.T, c *cloud) {
-		bob := c.add(keystone.User{Name: "bob", Project: "other"})
-		c.bucketACL(`{"Owner":"acme:alice","Grant":[{"Permission":"READ","Grantee":"other:bob"}]}`)
-		c.signer.Key, c.signer.Secret = bob.key, bob.secret
-		for failing := 1; failing <= 4; failing++ {
-			lookups := 0
-			c.Fail = func(req *web.Request) int {
-				if swiftPath(req).IsAccount() {
-					if lookups++; lookups <= failing {
-						return 503
-					}
-				}
-				return 0
-			}
-			require.Contains(t, []int{200, 503}, c.s3("GET", "/bucket", "").Status, "the first %d lookups fail", failing)
-		}
-	})
-}
-
 func TestKeystoneNamesakesHaveNoRights(t *testing.T) {
 	const ofPython = `{"Owner":"acme:alice","Grant":[{"Permission":"FULL_CONTROL","Grantee":"acme:alice"}]}`
 	withKeystone(t, "admin", "s3_acl = yes", "", func(t *testing.T, c *cloud) {
