@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"apus/impl/client/info"
-	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
 	"apus/impl/middleware/s3api/lifecycle"
@@ -28,12 +27,11 @@ type lifecyclePass struct {
 	uploads *uploadManager
 	remover *objectRemover
 
-	rules             *lifecycle.Rules
-	rulesAge          host.Stopwatch // time since the rules were read
-	now               time.Time
-	versioningEnabled bool
-	versioned         bool // the bucket may have versions
-	result            registry.PassResult
+	rules     *lifecycle.Rules
+	rulesAge  host.Stopwatch // time since the rules were read
+	now       time.Time
+	versioned bool // the bucket may have versions
+	result    registry.PassResult
 }
 
 // serveLifecyclePass runs a pass for an object-expirer. No other client's request can carry
@@ -102,7 +100,7 @@ func (p *lifecyclePass) readRules() error {
 	if text == "" {
 		return errNoRules
 	}
-	p.versioningEnabled, p.versioned = config.Truth(h.Get("X-Container-Sysmeta-Versions-Enabled")), h.Get("X-Container-Sysmeta-Versions-Container") != ""
+	p.versioned = h.Get("X-Container-Sysmeta-Versions-Container") != ""
 	p.uploads.partsSuffix, p.rules = h.Get(partsSysmeta), &lifecycle.Rules{}
 	return decodeSetting(text, p.rules)
 }
@@ -170,8 +168,7 @@ func (p *lifecyclePass) tagsOf(key string, query url.Values) (tags.List, error) 
 }
 
 // expire rereads an object and deletes it if the rules still apply. The deletion's timestamp
-// never supersedes a concurrent write. With versioning enabled it is the time of the read,
-// from which noncurrent days are counted; otherwise it is older than any write in progress.
+// is older than any write in progress, and so supersedes none.
 func (p *lifecyclePass) expire(key string) (gone bool, err error) {
 	begun := p.call.now()
 	head, err := p.call.headVersion(key, nil)
@@ -188,9 +185,6 @@ func (p *lifecyclePass) expire(key string) (gone bool, err error) {
 	}})
 	if err != nil || at.IsZero() || at.After(p.now) {
 		return false, err
-	}
-	if p.versioningEnabled {
-		return p.remover.deleteWithTimestamp(key, begun)
 	}
 	return p.remover.deleteWithTimestamp(key, timestampBeforeWrites(backendTimestamp(h), begun))
 }

@@ -4,9 +4,12 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
 	"apus/impl/queue/registry"
@@ -190,4 +193,77 @@ func TestLifecycleParts(t *testing.T) {
 	if got := w.Names("bucket" + uploadsSuffix); len(got) != 0 {
 		t.Errorf("parts are left: %q", got)
 	}
+}
+
+const noncurrentDays = "<Filter/><NoncurrentVersionExpiration><NoncurrentDays>5</NoncurrentDays></NoncurrentVersionExpiration>"
+
+// oldObject returns a world whose versioned bucket has a lifecycle rule, and an object that is ten days old.
+func oldObject(t *testing.T, rule string, null bool) *world {
+	w := newWorld(t, "lifecycle = yes", "bucket")
+	if null {
+		w.ok("PUT", "/bucket/o", "old")
+	}
+	w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	if !null {
+		w.ok("PUT", "/bucket/o", "old")
+	}
+	w.ok("PUT", "/bucket?lifecycle", lifecycleDocument(rule))
+	w.clock.Advance(10 * day)
+	return w
+}
+
+// asOwner sends a request through the Swift API.
+func (w *world) asOwner(method, path, body string) int {
+	req := filtertest.Request(method, "/v1/a/bucket/"+path, "Content-Length", strconv.Itoa(len(body)))
+	req.AuthorizeOverride, req.Owner = true, true
+	req.Body, req.ContentLength = strings.NewReader(body), int64(len(body))
+	return filtertest.Do(w.h, req).Status
+}
+
+// passDuringUpload runs a pass before the cluster gets the next object of three bytes other than skip such ones.
+func (w *world) passDuringUpload(skip int) {
+	w.before = func(req *web.Request) {
+		if req.Method != http.MethodPut || req.ContentLength != 3 {
+			return
+		}
+		if skip--; skip < 0 {
+			w.before = nil
+			w.clock.Advance(time.Minute)
+			w.lifecyclePass()
+		}
+	}
+}
+
+func TestLifecycleKeepsVersionThatIsBeingUploaded(t *testing.T) {
+	w := oldObject(t, "<Filter/>"+afterADay, false)
+	w.passDuringUpload(0)
+	w.ok("PUT", "/bucket/o", "new")
+	require.Nil(t, w.before)
+	require.Equal(t, "new", w.ok("GET", "/bucket/o", "").Body)
+	require.Regexp(t, "</Version>.*</DeleteMarker>.*</Version>", w.ok("GET", "/bucket?versions", "").Body)
+}
+
+func TestLifecycleKeepsObjectThatIsBeingArchived(t *testing.T) {
+	w := oldObject(t, noncurrentDays, true)
+	w.passDuringUpload(1)
+	require.Equal(t, 201, w.asOwner("PUT", "o", "new"))
+	require.Nil(t, w.before)
+	require.Equal(t, 2, strings.Count(w.ok("GET", "/bucket?versions", "").Body, "</Version>"))
+}
+
+func TestNoncurrentDaysOfRestoredVersion(t *testing.T) {
+	w := oldObject(t, noncurrentDays, false)
+	old := w.ok("HEAD", "/bucket/o", "").Header.Get("X-Amz-Version-Id")
+	w.ok("PUT", "/bucket/o", "second")
+	w.clock.Advance(day)
+	require.Equal(t, 201, w.asOwner("PUT", "o?version-id="+old, ""))
+	w.clock.Advance(10 * day)
+	require.Equal(t, registry.PassResult{}, w.lifecyclePass())
+	w.ok("PUT", "/bucket/o", "third")
+	w.clock.Advance(day)
+	w.lifecyclePass()
+	w.ok("GET", "/bucket/o?versionId="+old, "")
+	w.clock.Advance(6 * day)
+	w.lifecyclePass()
+	w.fails("NoSuchKey", "GET", "/bucket/o?versionId="+old, "")
 }

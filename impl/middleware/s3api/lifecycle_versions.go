@@ -31,6 +31,8 @@ type keyHistory struct {
 	last       time.Time // creation time of the previous row
 	unverified []string  // IDs of retained newer versions not yet checked, as many as the rules need
 	stale      bool      // one of them is gone: skip the key until the next pass
+	// plain is the timestamp of the current object if that is outside the versions container, once it is known.
+	plain swift.Timestamp
 }
 
 // expireVersions deletes expired noncurrent versions and expired object delete markers.
@@ -55,27 +57,38 @@ func (p *lifecyclePass) expireVersions() error {
 	return p.expireDeleteMarker(&h)
 }
 
+// lastCurrentHeader is the last time at which a pass has seen a version current although a newer one exists. A
+// restore through the Swift API has that effect, and so has a write that fails before it updates the link.
+const lastCurrentHeader = "X-Object-Transient-Sysmeta-Versions-Last-Current"
+
 // expireVersion deletes a noncurrent version if it has expired.
 func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {
 	id := versionID(row.StoredID) // "null" could name a newer write by now
 	query := url.Values{"version-id": {id}}
-	var gone bool
-	var err error
-	if h.rows > 0 && !row.IsLatest && !h.stale {
-		gone, err = p.rules.NoncurrentExpired(lifecycle.Object{Key: row.Name, Size: row.Bytes, Tags: func() (tags.List, error) {
+	expiredSince := func(since time.Time) (bool, error) {
+		return p.rules.NoncurrentExpired(lifecycle.Object{Key: row.Name, Size: row.Bytes, Tags: func() (tags.List, error) {
 			if row.ContentType == archive.DeleteMarker {
 				return nil, nil
 			}
 			return p.tagsOf(row.Name, query)
-		}}, h.last, p.now, h.rows-1)
+		}}, since, p.now, h.rows-1)
+	}
+	var gone bool
+	var err error
+	switch {
+	case h.rows == 0 || h.stale:
+	case !row.IsLatest:
+		gone, err = expiredSince(h.last)
+	case row.ContentType != archive.DeleteMarker:
+		err = p.markVersion(row.Name, id, lastCurrentHeader)
 	}
 	if gone && err == nil {
-		gone, err = p.stillNoncurrent(h, id)
+		gone, err = p.stillNoncurrent(h, id, expiredSince)
 	}
 	if !gone && h.rows <= p.rules.MaxNewerVersions() {
 		h.unverified = append(h.unverified, id)
 	}
-	if err == nil && !gone {
+	if p.ignoreMissing(err) == nil && !gone {
 		return nil
 	}
 	if err == nil {
@@ -91,17 +104,24 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {
 	return p.count(&p.result.Versions, p.ignoreMissing(err))
 }
 
-// stillNoncurrent reports whether the newer versions still exist and version id is not the
-// current one.
-func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string) (bool, error) {
+// stillNoncurrent reports whether the newer versions still exist, and version id is not the
+// current one and has not been for long enough.
+func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expiredSince func(time.Time) (bool, error)) (bool, error) {
 	for ; len(h.unverified) > 0; h.unverified = h.unverified[1:] {
-		_, err := p.call.headVersion(h.key, url.Values{"version-id": {h.unverified[0]}})
+		newer, err := p.call.headVersion(h.key, url.Values{"version-id": {h.unverified[0]}})
 		if err != nil && !isDeleteMarkerError(err) {
 			h.stale = true
 			return false, p.ignoreMissing(err)
 		}
+		if err == nil && h.newest.StoredID == "" && h.plain.IsZero() {
+			h.plain = metaupdate.DataTimestamp(newer.Header)
+		}
 	}
-	if err := p.markExpiring(h.key, id); err != nil {
+	// An overwrite through the Swift API first copies the current object. A rewrite has added a tick to its timestamp.
+	if at, _ := swift.ParseTimestamp(id); !h.plain.IsZero() && at.Ticks() >= h.plain.Ticks()-1 {
+		return false, nil
+	}
+	if expired, err := p.markExpiring(h.key, id, expiredSince); !expired || err != nil {
 		return false, err
 	}
 	current, err := p.call.headVersion(h.key, nil)
@@ -112,26 +132,37 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string) (bool, error) 
 	return !h.stale, err
 }
 
-// markExpiring keeps the Swift API from making a version current while the pass deletes it.
-func (p *lifecyclePass) markExpiring(key, id string) error {
+// markExpiring keeps the Swift API from making a version current while the pass deletes it. It reports false
+// instead if the version was current too recently.
+func (p *lifecyclePass) markExpiring(key, id string, expiredSince func(time.Time) (bool, error)) (bool, error) {
+	head, err := p.call.headVersion(key, url.Values{"version-id": {id}, "symlink": {"get"}})
+	switch {
+	case isDeleteMarkerError(err): // a delete marker cannot be restored
+		return true, nil
+	case err != nil:
+		return true, p.ignoreMissing(err)
+	case objectlock.Of(head.Header).Protects(false, p.call.clock.Now()):
+		return false, s3err.AccessDenied.New()
+	}
+	if current, err := swift.ParseTimestamp(head.Header.Get(lastCurrentHeader)); err == nil {
+		if expired, err := expiredSince(current.Time()); !expired || err != nil {
+			return false, err
+		}
+	}
+	return true, p.markVersion(key, id, versioning.ExpiringHeader)
+}
+
+// markVersion sets a header of a version to the current time.
+func (p *lifecyclePass) markVersion(key, id, header string) error {
 	at, err := swift.ParseTimestamp(id)
 	if err != nil {
 		return nil // it is not in the versions container
 	}
-	head, err := p.call.headVersion(key, url.Values{"version-id": {id}, "symlink": {"get"}})
-	switch {
-	case isDeleteMarkerError(err): // a delete marker cannot be restored
-		return nil
-	case err != nil:
-		return p.ignoreMissing(err)
-	case objectlock.Of(head.Header).Protects(false, p.call.clock.Now()):
-		return s3err.AccessDenied.New()
-	}
 	post := p.call.request(http.MethodPost, p.call.bucket, key)
 	post.SetSwift("v1", versioning.Stored(swiftPath(post), multipart.VersionsContainer(p.call.bucket), at))
 	post.Header.Set(swift.BackendAllowReservedNames, "true")
-	post.Header.Set(versioning.ExpiringHeader, p.call.now().Internal())
-	metaupdate.Replace(post.Header, versioning.ExpiringHeader)
+	post.Header.Set(header, p.call.now().Internal())
+	metaupdate.Replace(post.Header, header)
 	resp := p.call.next.Serve(p.call.ctx, post)
 	if !resp.OK() && resp.Status != http.StatusTemporaryRedirect { // 307: a symlink, which has been marked
 		return p.ignoreMissing(p.call.translateError(post, swift.Path{Account: p.call.account(), Container: p.call.bucket, Object: key}, resp))

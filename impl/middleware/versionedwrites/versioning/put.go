@@ -458,7 +458,7 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 	}
 	ctx = context.WithoutCancel(ctx) // otherwise the marker could be the newest version of an object that still exists
 	if null {
-		if errResp := o.confirmNullRow(ctx, id); errResp != nil && o.ownsMarker(null, hasTimestamp) {
+		if errResp := o.confirmNullRow(ctx, id); errResp != nil && o.ownsMarker(hasTimestamp) {
 			return o.removeUnlinked(ctx, id, errResp)
 		} else if errResp != nil {
 			return errResp
@@ -467,7 +467,7 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 	resp := o.next.Serve(ctx, o.req)
 	lost := resp.Status == http.StatusConflict
 	switch {
-	case o.conditional() && !resp.OK(), lost && null && hasTimestamp:
+	case o.conditional() && !resp.OK(), lost && o.s3() && hasTimestamp:
 		return o.rollBackVersion(ctx, id, resp)
 	case resp.Status == http.StatusNotFound && o.bucketDeleted(ctx, o.req, o.path): // the marker would outlive it
 		return o.rollBackVersion(ctx, id, resp)
@@ -511,12 +511,20 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	if errResp != nil {
 		return id, errResp
 	}
-	if null && hasTimestamp { // a lifecycle rule backdates its DELETE, but a version is noncurrent only from now on
-		at = o.mover.Now()
+	// A lifecycle rule backdates its DELETE, but a version is noncurrent only from now on. The ID of the marker
+	// stays older than those of the uploads in progress, unless they would replace it anyway.
+	backdated := o.s3() && hasTimestamp
+	if id = versionOf(at); backdated {
+		if at = o.mover.Now(); null {
+			id = versionOf(at)
+		}
 	}
-	id = versionOf(at)
-	marker := o.mover.PutMarker(context.WithoutCancel(ctx), o.req, o.version, o.versionPath(id), at, o.markerHeader(id, null))
-	if marker.Status == http.StatusAccepted && (o.ownsMarker(null, hasTimestamp) || !hasTimestamp && !o.canShareMarker(ctx, id)) {
+	h := o.markerHeader(id, null)
+	if backdated && !null {
+		h.Set("If-None-Match", "*") // its timestamp would beat a version with that ID
+	}
+	marker := o.mover.PutMarker(context.WithoutCancel(ctx), o.req, o.version, o.versionPath(id), at, h)
+	if marker.Status == http.StatusAccepted && (o.ownsMarker(hasTimestamp) || !hasTimestamp && !o.canShareMarker(ctx, id)) {
 		marker.Discard()
 		return id, web.NewResponse(http.StatusServiceUnavailable)
 	}
@@ -532,8 +540,8 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 
 // ownsMarker reports whether the DELETE removes its marker if it is rejected. It must then not use a
 // marker that another request has stored. Other DELETEs keep theirs, which a concurrent one may share.
-func (o *objectRequest) ownsMarker(null, hasTimestamp bool) bool {
-	return o.conditional() || null && hasTimestamp
+func (o *objectRequest) ownsMarker(hasTimestamp bool) bool {
+	return o.conditional() || o.s3() && hasTimestamp
 }
 
 // canShareMarker reports whether the version that another request has stored under id can serve as

@@ -275,7 +275,10 @@ func (l *s3Listing) listLink(k *keyListing) {
 }
 
 func (l *s3Listing) add(row entry, id swift.Timestamp, latest bool) {
-	row["name"], row["is_latest"], row["last_modified"] = l.path.Object, latest, id.ISO()
+	if !isMarkerType(row.text("content_type")) { // the ID of a lifecycle rule's marker is backdated
+		row["last_modified"] = id.ISO()
+	}
+	row["name"], row["is_latest"] = l.path.Object, latest
 	row["version_id"], row["stored_id"] = id.Internal(), id.Internal()
 	l.out = append(l.out, row)
 }
