@@ -226,12 +226,10 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 
 // ensureRow lets the response to a write pass once a quorum of container replicas has its row, or a newer one.
 func (c *call) ensureRow(t target, resp *web.Response) *web.Response {
-	written := resp.OK() || resp.Status == http.StatusNotFound && c.req.Method == http.MethodDelete && c.req.Header["X-If-Delete-At"] == nil
-	if !t.policy.Strong || !written {
-		return resp
-	}
 	rows := resp.Header[quorum.RowsHeader]
-	if delete(resp.Header, quorum.RowsHeader); quorum.RowIsStable(rows) {
+	delete(resp.Header, quorum.RowsHeader)
+	written := resp.OK() || resp.Status == http.StatusNotFound && c.req.Method == http.MethodDelete && c.req.Header["X-If-Delete-At"] == nil
+	if !t.policy.Strong || !written || quorum.RowIsStable(rows) {
 		return resp
 	}
 	containers, errResp := c.ring(fanout.ServerContainer)
