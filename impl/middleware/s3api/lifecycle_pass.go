@@ -63,11 +63,11 @@ func (p *lifecyclePass) run() error {
 	}
 	objects, versions, uploads := p.rules.Needs()
 	var err error
-	if objects {
-		err = p.walk(p.call.bucket, nil, p.expireIfDue)
-	}
-	if err == nil && versions && p.versioned {
+	if versions && p.versioned { // it must see which versions are current before they expire; see lastCurrentHeader
 		err = p.expireVersions()
+	}
+	if err == nil && objects {
+		err = p.walk(p.call.bucket, nil, p.expireIfDue)
 	}
 	if err == nil && uploads {
 		err = p.abortUploads()

@@ -267,3 +267,15 @@ func TestNoncurrentDaysOfRestoredVersion(t *testing.T) {
 	w.lifecyclePass()
 	w.fails("NoSuchKey", "GET", "/bucket/o?versionId="+old, "")
 }
+
+func TestRestoredVersionHasNoncurrentDaysAfterItExpires(t *testing.T) {
+	w := oldObject(t, "<Filter/>"+afterADay+strings.TrimPrefix(noncurrentDays, "<Filter/>"), false)
+	old := w.ok("HEAD", "/bucket/o", "").Header.Get("X-Amz-Version-Id")
+	w.ok("PUT", "/bucket/o", "second")
+	w.clock.Advance(day)
+	require.Equal(t, 201, w.asOwner("PUT", "o?version-id="+old, ""))
+	w.clock.Advance(10 * day)
+	require.Equal(t, registry.PassResult{Objects: 1}, w.lifecyclePass())
+	w.lifecyclePass()
+	w.ok("GET", "/bucket/o?versionId="+old, "")
+}

@@ -108,7 +108,7 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {
 // current one and has not been for long enough.
 func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expiredSince func(time.Time) (bool, error)) (bool, error) {
 	for ; len(h.unverified) > 0; h.unverified = h.unverified[1:] {
-		newer, err := p.call.headVersion(h.key, url.Values{"version-id": {h.unverified[0]}})
+		newer, err := p.call.headVersion(h.key, url.Values{"version-id": {h.unverified[0]}, "symlink": {"get"}})
 		if err != nil && !isDeleteMarkerError(err) {
 			h.stale = true
 			return false, p.ignoreMissing(err)
