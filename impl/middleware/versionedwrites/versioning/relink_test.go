@@ -527,3 +527,22 @@ func TestDeletionOfCurrentMarkerAfterFailedPutRestoresObject(t *testing.T) {
 		t.Errorf("the object is %q, versions %q", w.read(), w.history())
 	}
 }
+
+func TestDeletingCurrentMarkerBelowFailedPut(t *testing.T) {
+	w := newS3Fixture(t)
+	ids := w.play("a - b")
+	w.s3("DELETE", s3Path(ids, "2"), "") // the tombstone that replaces the link names no marker
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if req.Method == http.MethodPut && req.Path == "/v1/a/c/o" {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		return serve()
+	}
+	if got := w.s3("PUT", "c/o", "new").Status; got != http.StatusServiceUnavailable {
+		t.Fatal("the PUT gets", got)
+	}
+	w.intercept = nil
+	if w.s3("DELETE", s3Path(ids, "1"), ""); w.read() != "new" {
+		t.Errorf("without a delete marker the object is %q", w.read())
+	}
+}
