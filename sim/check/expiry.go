@@ -79,13 +79,22 @@ func (c *integrity) expiry(o *model.Op, id model.ValueID) {
 // object that will expire ("unqueued"). It considers the newest state of an object, if all
 // devices with that state agree on its metadata. Obsolete rows may remain, because the expirer
 // checks the object itself.
-func Queued(h *model.History, records []Record, rows []Row, hasher swift.Hasher) (found []Violation) {
+func Queued(h *model.History, records []Record, rows []Row, hasher swift.Hasher) []Violation {
+	paths, _ := h.ByObject()
+	found := Unqueued(paths, records, rows, hasher)
+	for i := range found {
+		found[i].At = h.Facts.Healed
+	}
+	return found
+}
+
+// Unqueued is like [Queued] for the objects with the given paths.
+func Unqueued(paths []swift.Path, records []Record, rows []Row, hasher swift.Hasher) (found []Violation) {
 	queue := map[string]bool{}
 	for p, r := range mergeRows(rows) {
 		queue[p.Object] = queue[p.Object] || p.Account == QueueAccount && !r.Deleted
 	}
 	byHash := recordsByHash(records)
-	paths, _ := h.ByObject()
 	for _, p := range paths {
 		have := byHash[hasher.Hash(p)]
 		r := newestOf(have)
@@ -94,7 +103,7 @@ func Queued(h *model.History, records []Record, rows []Row, hasher swift.Hasher)
 			continue
 		}
 		if entry := fmt.Sprintf("%010d-%s", at, p.String()[1:]); !queue[entry] {
-			found = append(found, Violation{Property: "listings", Kind: "unqueued", Path: p.String(), At: h.Facts.Healed,
+			found = append(found, Violation{Property: "listings", Kind: "unqueued", Path: p.String(),
 				Text: fmt.Sprintf("the object expires at %d but has no row in the expirer queue; %s", at, describe(have))})
 		}
 	}

@@ -46,7 +46,7 @@ type Healing struct {
 //   - "databases": the same for containers and accounts, except for the counts, which
 //     Usages checks;
 //   - "rows": each container replica lists exactly the live objects in its policy and, for a
-//     shard, in its range;
+//     shard, in its range; the replicas of an unsharded container have the same rows and tombstones;
 //   - "shards": sharding and shrinking have finished ("retiring", "unfinished", "misplaced",
 //     "large", "contexts", "unreported"), the ranges of each root replica have no gap or overlap ("cover"), agree with the
 //     shards ("missing", "differs") and count the live objects ("usage");

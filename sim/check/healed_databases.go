@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -43,6 +44,7 @@ func (j *healedChecker) checkDatabases() {
 	}
 	for p, replicas := range all {
 		j.compareDatabases(p, replicas)
+		j.compareRows(p, replicas, rows[p])
 		for _, d := range replicas {
 			switch {
 			case d.Handoff:
@@ -107,6 +109,28 @@ func (j *healedChecker) compareDatabases(p swift.Path, replicas []*Database) {
 	}
 }
 
+// compareRows compares the rows and tombstones of the replicas of a container that clients list. A replica without a
+// tombstone would accept an older row.
+func (j *healedChecker) compareRows(p swift.Path, replicas []*Database, rows map[model.Device]map[string]*Row) {
+	exempt := func(d *Database) bool { return d.Handoff || d.Own != nil || !d.alive() }
+	if strings.HasPrefix(p.Account, ".") || slices.ContainsFunc(replicas, exempt) {
+		return
+	}
+	for _, d := range replicas {
+		for name, row := range rows[d.Device] {
+			for _, peer := range replicas {
+				other := cmp.Or(rows[peer.Device][name], &Row{Deleted: true})
+				switch {
+				case row.Deleted && other.Deleted && other.Timestamp.Before(row.Timestamp) && !j.reclaimable(row.Timestamp):
+					j.fail("rows", "tombstone", p.String()+"/"+name, "%s has a tombstone from %s, which %s lacks", d.Device, row.Timestamp.Internal(), peer.Device)
+				case other.Timestamp == row.Timestamp && !row.Deleted && !other.Deleted && (other.ETag != row.ETag || other.Type != row.Type):
+					j.fail("rows", "differs", p.String()+"/"+name, "%s has %s, %s; %s has %s, %s", d.Device, row.ETag, row.Type, peer.Device, other.ETag, other.Type)
+				}
+			}
+		}
+	}
+}
+
 // changed returns the timestamp of the database's last creation or deletion.
 func (d *Database) changed() swift.Timestamp {
 	if d.Delete.After(d.Put) {
@@ -143,6 +167,8 @@ func (j *healedChecker) checkRows(d *Database, rows map[string]*Row) {
 			j.fail("rows", kind, p.String()+"/"+name, "%s: %s; %s", d.Device, text, describe([]*Record{r}))
 		} else if row.Policy != d.Policy {
 			j.fail("rows", "policy", p.String()+"/"+name, "%s lists it in storage policy %d, the container has %d", d.Device, row.Policy, d.Policy)
+		} else if row.Timestamp.Ticks() != r.Timestamp.Ticks() {
+			j.fail("rows", "stale", p.String()+"/"+name, "%s lists it with the timestamp %s; %s", d.Device, row.Timestamp.Internal(), describe([]*Record{r}))
 		}
 	}
 	var listed Usage

@@ -76,6 +76,9 @@ func TestHealed(t *testing.T) {
 		{"one replica lists nothing", func(s *stored) { s.rows = s.rows[1:] }, "missing usage"},
 		{"one lists another size", func(s *stored) { s.rows[0].Size = 3 }, "usage wrong"},
 		{"one lists too much", func(s *stored) { s.row(2, 1, 3).Name = "other" }, "ghost usage"},
+		{"one lists another write", func(s *stored) { s.rows[0].Timestamp = s.tick(2) }, "stale"},
+		{"one lists other parameters", func(s *stored) { s.rows[0].ETag += "; s3_etag=x" }, "differs"},
+		{"only one has a tombstone", func(s *stored) { r := s.row(2, 1, 3); r.Name, r.Deleted = "other", true }, "tombstone"},
 		{"a replica is missing", func(s *stored) { s.databases = s.databases[2:] }, "missing"},
 		{"one is a handoff", func(s *stored) {
 			*s.replica(4) = Database{Device: s.device(4), Account: "AUTH_test", Container: "c", Handoff: true, Put: s.tick(1)}

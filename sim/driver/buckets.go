@@ -96,7 +96,10 @@ func (c *call) attach(suffix string, r *request) reference.Result {
 func (c *call) aclRequest(acl reference.ACL) *request {
 	var read, write []string
 	if acl.Public {
-		read = []string{map[bool]string{false: ".r:*", true: ".referrer:*"}[c.op.Alternate], ".rlistings"}
+		read = []string{map[bool]string{false: ".r:*", true: ".referrer:*"}[c.op.Alternate]}
+	}
+	if acl.Public && !acl.Unlisted {
+		read = append(read, ".rlistings")
 	}
 	if acl.GuestReads {
 		read = append(read, users[reference.Guest].Name)

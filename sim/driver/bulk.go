@@ -34,7 +34,7 @@ func fromStatusLine(line string) reference.Result {
 	code, _, _ := strings.Cut(line, " ")
 	status, err := strconv.Atoi(code)
 	if err != nil {
-		status = http.StatusTeapot
+		status = reference.Malformed
 	}
 	return reference.Result{Status: status, Fields: map[reference.Field]string{}}
 }
@@ -70,7 +70,7 @@ func (c *call) deleteSLO() reference.Result {
 		r := fromStatusLine(e[1])
 		if e[1] == "Not an SLO manifest" {
 			r.Status = http.StatusBadRequest
-		} else if r.Status == http.StatusTeapot { // the other messages are about manifests that cannot be read
+		} else if r.Status == reference.Malformed { // the other messages are about manifests that cannot be read
 			r.Status = http.StatusServiceUnavailable
 		}
 		if r.Status > worst.Status {

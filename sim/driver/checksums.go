@@ -2,7 +2,6 @@ package driver
 
 import (
 	"cmp"
-	"net/http"
 	"strings"
 
 	"apus/sim/reference"
@@ -20,7 +19,7 @@ func (r *response) readChecksum() {
 		}
 		r.Fields[reference.Checksum] += algorithm
 		if r.Body != nil && !r.Truncated && sum != reference.Sum(algorithm, r.text) {
-			r.Status, r.Code = http.StatusTeapot, "ChecksumMismatch"
+			r.Status, r.Code = reference.Malformed, "ChecksumMismatch"
 		}
 	}
 }

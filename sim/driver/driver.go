@@ -186,7 +186,10 @@ func newRequest(method, path string) *request {
 
 // request returns a request for a key, or for the bucket if the key is empty.
 func (c *call) request(method, key string) *request {
-	r := newRequest(method, strings.TrimSuffix("/"+c.Name+"/"+key, "/"))
+	r := newRequest(method, "/"+c.Name+"/"+key)
+	if key == "" && (!c.op.Kind.Reads() || vary(c, "slash", true, false)) {
+		r.path = "/" + c.Name
+	}
 	if c.op.Swift {
 		r.path = account + r.path
 	}
@@ -321,7 +324,7 @@ func (r *response) decode(into any) bool {
 	return r.OK()
 }
 
-func (r *response) malformed() { r.Status, r.Code = http.StatusTeapot, "MalformedResponse" }
+func (r *response) malformed() { r.Status, r.Code = reference.Malformed, "MalformedResponse" }
 
 func unquote(etag string) string { return strings.Trim(etag, `"`) }
 

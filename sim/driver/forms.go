@@ -51,6 +51,9 @@ func (c *call) checkHeaders(resp *response) {
 	if step := h.Get(c.metadataHeader()); c.Varied && step != "" && h.Get("Cache-Control") != cacheControl+step {
 		resp.Fields[reference.Metadata] += " with Cache-Control: " + h.Get("Cache-Control")
 	}
+	if _, total, ok := strings.Cut(h.Get("Content-Range"), "/"); ok {
+		resp.Fields[reference.Total] = total
+	}
 	if resp.Status != http.StatusPartialContent || c.op.Range == nil || c.op.SecondRange != nil || c.op.Part > 0 {
 		return
 	}

@@ -29,7 +29,7 @@ func (c *call) pages(r *request, next func(*response, *[]reference.Entry) (more 
 			return resp.Result
 		}
 	}
-	return reference.Result{Status: http.StatusTeapot, Code: "EndlessListing"}
+	return reference.Result{Status: reference.Malformed, Code: "EndlessListing"}
 }
 
 func (c *call) listing(key, pageSize string) *request {

@@ -68,7 +68,7 @@ func (c *call) contentType() string {
 func (c *call) write(method string) *request {
 	op := c.op
 	r := c.conditions(c.request(method, op.Key)).withACL(op.ACL).set(c.metadataHeader(), strconv.Itoa(op.Step))
-	if op.Kind == reference.Put || op.Kind == reference.Post && op.Alternate {
+	if op.SendsType() {
 		r.set("Content-Type", c.contentType())
 	}
 	if c.Varied {
@@ -299,7 +299,7 @@ func (c *call) deleteMany() []reference.Result {
 			continue
 		}
 		same := func(e entry) bool { return e.Key == d.Key && e.VersionId == d.VersionID }
-		r := reference.Result{Status: http.StatusTeapot, Code: "NotReported"}
+		r := reference.Result{Status: reference.Malformed, Code: "NotReported"}
 		if i := slices.IndexFunc(doc.Error, same); i >= 0 {
 			r = reference.Result{Status: statusOf(doc.Error[i].Code), Code: doc.Error[i].Code}
 		} else if i := slices.IndexFunc(doc.Deleted, same); i >= 0 {

@@ -9,6 +9,10 @@ func generalBugs() []Mutant {
 	return []Mutant{
 		one("s3-superseded-put-fails", "an S3 PUT that loses to a newer write while it sends its body gets 503", "model/unavailable", "objects",
 			Edit{"impl/proxy/fanout/quorum.go", "cmp.Or(superseded, e)", "cmp.Or(superseded)"}),
+		one("lifecycle-hides-upload", "an expiration hides a version that is being uploaded", "model/missing", "lifecycle,versioning",
+			Edit{"impl/middleware/s3api/lifecycle_pass.go", "timestampBeforeWrites(backendTimestamp(h), begun)", "begun"}),
+		one("lifecycle-deletes-archived-copy", "a lifecycle pass deletes the copy that a Swift overwrite in progress has made", "model/listing", "lifecycle,versioning",
+			Edit{"impl/middleware/s3api/lifecycle_versions.go", "at.Ticks() >= h.plain.Ticks()-1", "at.Ticks() < 0"}),
 		one("s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage", "multipart,symlinks",
 			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",

@@ -25,7 +25,7 @@ func strongBugs() []Mutant {
 		one("strong-no-restamping", "a write through a proxy whose clock is behind is acknowledged and dropped", "model/content", map[string]string{"consistency": "skewed", "mode": "calm"},
 			Edit{"impl/lib/quorum/quorum.go", "max(now.Ticks(), newest.Ticks()+Margin)", "now.Ticks()"}),
 		one("strong-row-unconfirmed", "a write is acknowledged although only one container replica has its row", "model/listing", nil,
-			Edit{"impl/proxy/strong_object.go", "; quorum.RowIsStable(rows) {\n		return resp", "; len(rows) >= 0 {\n		return resp"}),
+			Edit{"impl/proxy/strong_object.go", "!written || quorum.RowIsStable(rows) {", "!written || len(rows) >= 0 {"}),
 		one("strong-rows-not-written-back", "a listing shows a row that only a minority has, and a later one does not", "strong/linearizable", nil,
 			Edit{"impl/proxy/strong_container.go", "l.voted, l.differ = nil, false; !differ {", "l.voted, l.differ = nil, false; !differ || len(voted) > 0 {"}),
 		one("coded-commit-skips-promise", "a node checks its promise when it stores a fragment, but not when it makes it durable", "model/accepted", coded("conditions", "calm"),

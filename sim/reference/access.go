@@ -33,7 +33,7 @@ func (s Settings) aclAllows(u User, a Action) bool {
 	case u == Limited, u == Excluded:
 		return u == Limited
 	case a == ReadObject || a == listBucket:
-		return s.ACL.Public && !s.Block || u == Guest && s.ACL.GuestReads
+		return s.ACL.Public && !s.Block && (a == ReadObject || !s.ACL.Unlisted) || u == Guest && s.ACL.GuestReads
 	case a == WriteObject || a == DeleteObject:
 		return u == Guest && s.ACL.GuestWrites
 	}
@@ -78,6 +78,9 @@ func (x *execution) admit(a Action) (Settings, Result, bool) {
 
 // elementary reports whether one right is documented to suffice for the request.
 func (x *execution) elementary() bool {
+	if x.User == Limited && x.Key != "" && !x.Swift && x.ACL == "" && x.Kind != PutACL && x.Kind != GetACL {
+		return true
+	}
 	switch x.Kind {
 	case Put, Get, Head, Delete, List:
 		return x.VersionID == "" && !x.Bulk && !x.Tagged && x.ACL == "" && !x.Hold && x.Mode == "" && !x.Bypass && (x.Kind.Reads() || !x.conditional())

@@ -17,6 +17,8 @@ type Config struct {
 	DefaultChecksum string
 	// S3ACL reports that the option s3_acl is on, so that grants decide about S3 requests.
 	S3ACL bool
+	// Keystone reports that Keystone gets the signatures that tempauth does not accept.
+	Keystone bool
 	// VaultGrants are the grants of [Vault].
 	VaultGrants Grants
 	// Coded reports that the bucket is erasure-coded.
@@ -32,15 +34,17 @@ type Config struct {
 type Checker struct {
 	Config
 	states []*Bucket
-	// past holds all states since the replicas last agreed.
-	past []*Bucket
+	// past holds all states since the cluster last converged. Those from the index agreed on may be on a replica.
+	past   []*Bucket
+	agreed int
 	// doubts holds, for each scope with a write that a majority may lack, where it began in past.
 	doubts map[scope]int
 	// weak holds the scopes in doubt of which a majority may lack an acknowledged write or row.
-	weak  map[scope]bool
-	posts map[string][]int        // by key, the steps that have sent metadata since the replicas last agreed
-	cache map[pastFrom]*pastCache // of past
-	keys  []string                // of all states so far, sorted
+	weak    map[scope]bool
+	posts   map[string][]int        // by key, the steps that have sent metadata since the replicas last agreed
+	updated map[string]bool         // the keys of which a request has changed the metadata or the lock since then
+	cache   map[pastFrom]*pastCache // of past
+	keys    []string                // of all states so far, sorted
 	// diverged reports that a replica may have missed a write, and stale that requests may then see that.
 	diverged, stale bool
 	// interrupted reports that a write has failed, and may have left work for later requests or daemons.
@@ -114,9 +118,10 @@ var ErrSkipped = errors.New("reads with too many explanations")
 // Converged records that all replicas agree, and that no request or cached setting is outstanding.
 func (c *Checker) Converged() {
 	c.everDiverged = c.everDiverged || c.diverged
-	c.past, c.doubts, c.weak, c.stale = slices.Clone(c.states), map[scope]int{}, map[scope]bool{}, false
+	c.past, c.agreed, c.doubts, c.weak, c.stale = slices.Clone(c.states), 0, map[scope]int{}, map[scope]bool{}, false
 	c.pendingUpload, c.unlistedVersion, c.queuedRows, c.failedOnMost, c.cache = false, false, nil, nil, map[pastFrom]*pastCache{}
 	c.diverged, c.interrupted, c.partial, c.recreated, c.wrote, c.posts = false, false, false, false, false, map[string][]int{}
+	c.updated = map[string]bool{}
 }
 
 // Disturbed records that the replicas may differ, although no request has met a fault.
@@ -157,6 +162,9 @@ func (c *Checker) Check(round ...*Record) error {
 		return Undefined("an upload is created while two requests enable Object Lock")
 	}
 	for _, r := range round {
+		if r.Result.Status == Malformed {
+			return &Violation{Kind: "malformed", Record: r, States: c.states}
+		}
 		if c.unavailable(r, round) {
 			return &Violation{Kind: "unavailable", Record: r, States: c.states}
 		}
@@ -194,6 +202,9 @@ func (c *Checker) Check(round ...*Record) error {
 		s.extend([]*Bucket{{}}, nil)
 	}
 	c.states, c.past = s.states, append(c.past, distinct(s.visited, c.past)...)
+	if !c.diverged && slices.ContainsFunc(round, func(r *Record) bool { return !r.Kind.Reads() }) {
+		c.agreed, c.past = len(c.past), append(c.past, c.states...)
+	}
 	return nil
 }
 
@@ -207,6 +218,9 @@ func (c *Checker) note(r *Record, round []*Record) {
 	}
 	if r.Result.Indefinite() && r.Health == Degraded && !r.Kind.Reads() {
 		c.failedOnMost = append(c.failedOnMost, r.Step)
+	}
+	if slices.Contains([]Kind{Post, PutTags, PutACL, PutRetention, PutHold}, r.Kind) {
+		c.updated[r.Key] = true
 	}
 	if r.Kind == Post {
 		c.posts[r.Key] = append(c.posts[r.Key], r.Step)
@@ -400,7 +414,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 		}
 	}
 	onlyPuts := !c.Coded && !c.Strong && c.states[0].Versioning == "" && !slices.ContainsFunc(round, func(o *Record) bool { return o.Kind != Put || o.conditional() })
-	return basic && r.Health == Impaired && (len(round) == 1 || onlyPuts) || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
+	return basic && (len(round) == 1 || onlyPuts) || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
 }
 
 // distinct returns the states that are neither repeated nor among the known ones.
@@ -553,6 +567,9 @@ func (x *execution) run() Result {
 	}
 	if x.User == TempURL && got.Status == http.StatusUnauthorized && (x.Interrupted || x.Health == Degraded) {
 		return forbidden() // the account's keys could not be read
+	}
+	if x.User == Forger && x.Keystone && x.Kind == Put && got.Status == http.StatusNotImplemented {
+		return status(got.Status) // a form cannot be verified if Keystone withholds the secrets
 	}
 	busy := got.Code == "OperationAborted" || got.Code == "ConditionalRequestConflict" ||
 		x.Strong && x.Swift && x.conditional() && !x.Kind.Reads() && got.Status == http.StatusConflict

@@ -157,7 +157,7 @@ func (x *execution) sightings(l level, p projection) []*Bucket {
 	}
 	var past []sighting
 	if x.stale && !x.Strong && (l == anyReplica || l == newest && x.Health == Degraded) {
-		past = x.distinctPast(p, 0)
+		past = x.distinctPast(p, x.agreed)
 	} else if doubtful {
 		past = x.distinctPast(p, since)
 	}

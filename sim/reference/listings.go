@@ -68,7 +68,7 @@ func (x *execution) list() Result {
 
 func (x *execution) listVersions() Result {
 	if x.inFlux() && x.User == Owner {
-		return unspecified() // the current versions and the others are in separate listings
+		return x.listChangingVersions()
 	}
 	if _, refusal, ok := x.admit(administer); !ok {
 		if x.state().aclAllows(x.User, listBucket) || x.inFlux() {
@@ -107,6 +107,36 @@ func (x *execution) listVersions() Result {
 		x.learnIDs(all, steps)
 	}
 	return want
+}
+
+// listChangingVersions checks a listing of versions that may combine several states, because the current versions
+// and the others are in separate containers. It has each version that is in all states, and none twice.
+func (x *execution) listChangingVersions() Result {
+	got := x.Result.Listing
+	if got == nil || x.Swift {
+		return unspecified()
+	}
+	var want []Entry
+	for _, e := range got.Entries {
+		if e.ID == Null || !slices.ContainsFunc(want, func(o Entry) bool { return o.Key == e.Key && o.ID == e.ID }) {
+			want = append(want, e)
+		}
+	}
+	for _, name := range x.keys {
+		if shown := x.Query.page([]Entry{{Key: name}}); len(shown) == 0 || shown[0].Key != name {
+			continue
+		}
+		views := x.views(anyReplica, scope{key: name})
+		for _, v := range x.state().Keys[name].Versions {
+			lacks := func(b *Bucket) bool { _, ok := b.Keys[name].Select(v.ID); return !ok }
+			listed := func(e Entry) bool { return e.Key == name && e.ID == v.ID }
+			if v.ID != "" && !isNull(v) && v.Expires == 0 && !slices.ContainsFunc(views, lacks) && !slices.ContainsFunc(want, listed) {
+				want = append(want, Entry{Key: name, ID: v.ID, Marker: v.Marker})
+			}
+		}
+	}
+	slices.SortStableFunc(want, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
+	return listing(want)
 }
 
 // learnIDs takes the IDs that no response has named yet from a complete listing of versions.

@@ -167,6 +167,17 @@ type Query struct {
 	Reverse                  bool
 }
 
+// SendsType reports whether a write names a content type.
+func (o *Op) SendsType() bool {
+	switch o.Kind {
+	case Put, PutSLO, PutDLO, CreateUpload:
+		return true
+	case Copy:
+		return !o.Swift && !o.KeepMetadata
+	}
+	return o.Kind == Post && o.Alternate
+}
+
 // Forever is a retention period that ends at the last instant that the API can express.
 const Forever = time.Duration(1<<63 - 1)
 

@@ -185,6 +185,8 @@ func (x *execution) get() Result {
 	overtaken := x.Coded && x.SecondRange != nil && x.contended() // each range has its own requests for fragments
 	if r.Truncated = o.broken || overtaken && x.Result.Truncated; r.OK() && v.Layout != Symlink {
 		x.describe(r, l, v)
+	} else if r.OK() && o.Layout == Plain {
+		r.with(ETag, o.ETag)
 	}
 	return r
 }
@@ -225,6 +227,9 @@ func (x *execution) selectBytes(o object) Result {
 		case want.of(text) == "" && x.SecondRange.of(text) == "":
 			return status(http.StatusRequestedRangeNotSatisfiable)
 		}
+		if x.SecondRange == nil {
+			r.with(Total, len(text))
+		}
 		r.Status, text = http.StatusPartialContent, want.of(text)
 		if x.SecondRange != nil && o.Layout == Dynamic {
 			return unspecified() // Swift ignores several ranges of a DLO
@@ -262,7 +267,8 @@ func (x *execution) describe(r Result, l level, v Version) {
 	if x.Coded { // a POST can succeed on half of the fragments, and a read can use the others
 		l = anyReplica
 	}
-	if x.inFlux() { // a replica can have the data of one write and the metadata of another
+	mixed := x.inFlux() && x.updated[x.Key] // a replica can have the data of one write and the metadata of another
+	if mixed {
 		if other, ok := x.version(l, x.Key, x.VersionID); ok {
 			v = other
 		}
@@ -272,10 +278,10 @@ func (x *execution) describe(r Result, l level, v Version) {
 		x.require(v.Metadata > v.Step && x.state().Keys[x.Key].Current != v.Step)
 	}
 	r.with(Metadata, stepText(v.Metadata))
-	if v.Type != 0 && x.SecondRange == nil && !x.inFlux() && !(x.Synced && x.everDiverged) {
+	if v.Type != 0 && x.SecondRange == nil && !mixed && !(x.Synced && x.everDiverged) {
 		r.with(Type, v.Type)
 	}
-	if x.Swift || x.User != Owner || x.inFlux() {
+	if x.Swift || x.User != Owner || mixed {
 		return
 	}
 	r.with(LegalHold, v.Hold)

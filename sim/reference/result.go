@@ -17,6 +17,7 @@ const (
 	ETag      Field = "etag"
 	VersionID Field = "version"
 	Length    Field = "length"
+	Total     Field = "total" // the length of the whole object, in Content-Range
 	Metadata  Field = "metadata"
 	Type      Field = "type"
 	Retention Field = "retention"
@@ -109,6 +110,9 @@ const (
 func (r *Record) splitsReplicas() bool {
 	return r.Health != Healthy || !r.Kind.Reads() && !r.Clean && (r.Interrupted || r.Result.Indefinite())
 }
+
+// Malformed is the status of a response that the client cannot use. Its code names the reason.
+const Malformed = http.StatusTeapot
 
 // anyStatus is the expectation of a response that is not specified.
 const anyStatus = -1

@@ -47,7 +47,11 @@ const (
 )
 
 // ACL is the Swift ACL of a bucket, or its S3 grants if [Config.S3ACL] is set.
-type ACL struct{ Public, GuestReads, GuestWrites bool }
+type ACL struct {
+	Public, GuestReads, GuestWrites bool
+	// Unlisted limits Public to objects, which only a Swift ACL can.
+	Unlisted bool
+}
 
 // Policy is a bucket policy with one statement. The zero value is no policy.
 type Policy struct {

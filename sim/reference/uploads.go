@@ -100,7 +100,7 @@ func (x *execution) join(s Settings, u Upload) (Version, bool) {
 		v.Mode, v.Until = u.Mode, u.Until
 		v.Approximate = byDefault
 	}
-	v.Hold, v.Grants = u.Hold, u.Grants
+	v.Hold, v.Grants, v.Type = u.Hold, u.Grants, x.Upload
 	usable := u.Parts()
 	if u.Unfinished && x.maybe() { // a retry may name the parts of the first attempt
 		usable = u.Attempts

@@ -9,7 +9,7 @@ import (
 
 // Violation is a response that no state of the model explains.
 type Violation struct {
-	// Kind says how the response differs: unavailable, unauthorized, refused, missing, resurrected,
+	// Kind says how the response differs: malformed, unavailable, unauthorized, refused, missing, resurrected,
 	// accepted, status, content, listing, garbage or attribute.
 	Kind     string
 	Record   *Record
@@ -30,6 +30,8 @@ func (v *Violation) Error() string {
 		}
 	}
 	switch {
+	case v.Kind == "malformed":
+		return fmt.Sprintf("%v: the response is not valid in any state", v.Record)
 	case v.Kind == "unavailable":
 		return fmt.Sprintf("%v, although no fault explains the failure", v.Record)
 	case len(v.Difference) > 0:

@@ -9,6 +9,9 @@ import (
 // newVersion returns a version with the attributes that the request gives it.
 func (x *execution) newVersion(s Settings) Version {
 	v := Version{Step: x.Step, Metadata: x.Step, Written: instant(x.Start), Hold: x.Hold, Grants: x.grantsOfWrite()}
+	if x.SendsType() {
+		v.Type = x.Step
+	}
 	if x.Tagged {
 		v.Tags = x.Step
 	}
@@ -55,7 +58,7 @@ func (x *execution) put() Result {
 		}
 	default:
 		v.Data = Generate(x.Step, x.Size)
-		v.ETag, v.Type, v.Checksum = v.Data.MD5, x.Step, x.algorithm(x.DefaultChecksum)
+		v.ETag, v.Checksum = v.Data.MD5, x.algorithm(x.DefaultChecksum)
 	}
 	if x.Kind != Put && x.User == TempURL {
 		return badRequest()
@@ -167,6 +170,9 @@ func (x *execution) copy() Result {
 	}
 	if x.Swift { // it copies all sysmeta
 		v.Grants = from.Grants
+	}
+	if !x.SendsType() && !(x.inFlux() && x.updated[x.Source]) {
+		v.Type = from.Type
 	}
 	if x.KeepMetadata {
 		v.Metadata = from.Metadata
@@ -484,9 +490,6 @@ func (x *execution) removeVersion(name string, step int) {
 func (x *execution) post() Result {
 	if _, refusal, ok := x.admit(WriteObject); !ok {
 		return refusal
-	}
-	if x.Result.Status == http.StatusTemporaryRedirect && x.Interrupted && x.state().Versioning != "" && x.maybe() {
-		return unspecified() // without the container's settings, the link to the version is an ordinary symlink
 	}
 	seen, refusal, ok := x.lookUp(anyReplica, x.Key, "")
 	if !ok && !x.inFlux() {

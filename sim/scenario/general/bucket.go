@@ -175,9 +175,7 @@ func (b *bucket) play(ctx context.Context, rd round) (exchanges []*exchange) {
 		if reason := b.skipReason(s, exchanges); reason != "" {
 			b.run.world.Mark("not sent: " + reason.Error())
 		} else {
-			e := &exchange{bucket: b, step: s, held: make(chan struct{}), resume: make(chan struct{})}
-			e.trap = b.run.injector.Set(e.tag(), s.fault)
-			b.traps[s.Step], exchanges = e.trap, append(exchanges, e)
+			exchanges = append(exchanges, b.newExchange(s))
 		}
 	}
 	if len(exchanges) == 0 {

@@ -32,6 +32,7 @@ func (r *run) clusterConfig() cluster.Config {
 	if r.mode == calm && w.Stream("mutable parts").IntN(3) == 0 { // they can be replaced during a completion
 		r.model.ImmutableParts = false
 	}
+	_, r.model.Keystone = r.task.(revocation)
 	r.model.DefaultChecksum = pick(w.Stream("checksum"), "", reference.CRC64NVME)
 	r.policies = []layout.Policy{{Name: "gold", Replicas: replicas, Strong: r.consistency != eventual}}
 	if r.consistency == skewed {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/message"
@@ -36,26 +36,6 @@ func (r *run) uses(feature string) bool {
 	return slices.ContainsFunc(r.buckets, func(b *bucket) bool { return b.generator.has(feature) })
 }
 
-// applyLifecycle runs a pass of the expirer that applies the lifecycle rules. Unless the cluster
-// has converged, the pass may miss any of its deletions.
-func (r *run) applyLifecycle(ctx context.Context, converged bool) {
-	start := r.endpoint.Now()
-	done := r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, options: map[string]string{"s3_lifecycle_interval": "1"}})
-	for _, b := range r.buckets {
-		if b.generator.has(lifecycle) && r.skipped > 0 {
-			b.generator.steps++
-			rec := &reference.Record{Op: reference.Op{Kind: reference.ApplyLifecycle, Step: b.generator.steps}, Start: start, End: r.endpoint.Now()}
-			if done && converged {
-				rec.Result.Status = http.StatusOK
-			} else {
-				rec.Interrupted, rec.Health = true, r.outages.health(r.world.Now())
-			}
-			b.record(rec, r.world.Now(), 0, "")
-			b.check(rec)
-		}
-	}
-}
-
 const (
 	// maxRepairs limits the passes of each daemon in which the replicas must come to agree. The count
 	// begins again whenever a shard is created, cleaved or deleted, up to maxShardingPasses in all.
@@ -80,7 +60,27 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 		Seen: seen, Place: harness.Placement(c), Hasher: c.Hasher(), Now: r.endpoint.Now(), ReclaimAge: harness.HealReclaimAge, Late: cacheTime,
 		Reported: r.replicas.wasReported, Threshold: math.MaxInt64,
 	})
-	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems, r.strayFragments()), nil
+	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems, r.strayFragments(), r.unqueued(seen)), nil
+}
+
+// unqueued reports the objects that have an expiry time, but no row in the expirer's queue.
+func (r *run) unqueued(seen *check.Seen) []check.Violation {
+	paths := slices.DeleteFunc(r.replicas.uploaded(), func(p swift.Path) bool {
+		return slices.ContainsFunc(r.buckets, func(b *bucket) bool { return b.owns(p.Container) && len(b.unqueued)+len(b.failedOnMajority) > 0 })
+	})
+	return check.Unqueued(paths, seen.Records, seen.Rows, r.cluster.Hasher())
+}
+
+// undelivered reports the files in the listing of async_pending whose container has existed all the time.
+func (r *run) undelivered(seen *check.Seen, queued string) (found []check.Violation) {
+	for _, p := range r.replicas.uploaded() {
+		databases := slices.DeleteFunc(slices.Clone(seen.Databases), func(d check.Database) bool { return d.Account != p.Account || d.Container != p.Container })
+		deleted := slices.ContainsFunc(databases, func(d check.Database) bool { return !d.Delete.IsZero() })
+		if len(databases) > 0 && !deleted && r.skipped < harness.HealReclaimAge && strings.Contains(queued, r.cluster.Hasher().Hash(p).String()) {
+			found = append(found, check.Violation{Property: "healed queues", Kind: "undelivered", Path: p.String(), Text: "an update of its container is still in async_pending"})
+		}
+	}
+	return found
 }
 
 // excuses reports whether a difference from a repaired cluster is a row that a failed write has left
@@ -142,11 +142,12 @@ func (r *run) converge(ctx context.Context) error {
 		if progress.Advance(seen) {
 			last = min(pass+maxRepairs, maxShardingPasses)
 		}
-		if pass == last {
+		queued, _ := harness.AsyncPendings(r.cluster)
+		if problems = append(problems, r.undelivered(seen, queued)...); pass == last {
 			problems = slices.DeleteFunc(problems, r.excuses)
 		}
 		const maxDeliveries = 3 // the updates of a container that is gone stay
-		if queued, _ := harness.AsyncPendings(r.cluster); len(problems) == 0 && (queued == "" || pass >= maxDeliveries) {
+		if len(problems) == 0 && (queued == "" || pass >= maxDeliveries) {
 			if r.consistency != eventual && r.lostVoter.Load() {
 				r.updateVoters(ctx, 2)
 			}
@@ -194,12 +195,7 @@ func (r *run) collectGarbage(ctx context.Context) error {
 	if err := r.advance(ctx, 50*time.Hour); err != nil {
 		return err
 	}
-	for _, b := range r.buckets {
-		if b.generator.has(lifecycle) { // an old version has then only just become noncurrent
-			b.writeOnceMore(ctx)
-		}
-	}
-	r.applyLifecycle(ctx, true)
+	r.expireAll(ctx)
 	collect := func() {
 		for range 2 { // the collector looks twice, a grace period apart
 			r.sweep(ctx, sweep{kind: daemon.ObjectExpirer})

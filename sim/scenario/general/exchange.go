@@ -29,6 +29,14 @@ type exchange struct {
 	records      []*reference.Record
 }
 
+// newExchange sets the trap of a step.
+func (b *bucket) newExchange(s step) *exchange {
+	e := &exchange{bucket: b, step: s, held: make(chan struct{}), resume: make(chan struct{})}
+	e.trap = b.run.injector.Set(e.tag(), s.fault)
+	b.traps[s.Step] = e.trap
+	return e
+}
+
 // tag ends the transaction IDs of the sub-requests.
 func (e *exchange) tag() string { return fmt.Sprintf("%s_%d_%d", e.bucket.Name, e.Step, e.attempt) }
 
@@ -166,7 +174,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Effect, rec.Stamp = e.effect(rec, since), e.stamp(rec)
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
-		if !rec.Kind.Reads() && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
+		if !rec.Kind.Reads() && rec.Setting == "" && rec.Kind != reference.CreateBucket && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
 		}
 		if rec.ExpiresAfter > 0 && rec.Kind != reference.Post && rec.Result.Indefinite() && e.bucket.generator.cfg.Coded {

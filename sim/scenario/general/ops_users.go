@@ -1,6 +1,7 @@
 package general
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -13,7 +14,7 @@ func (g *generator) grant() ref.Op {
 		return setting(ref.BlockSetting, ref.Settings{Block: !g.state.Block})
 	case 1, 2:
 		op := setting(ref.ACLSetting, ref.Settings{ACL: ref.ACL{Public: g.oneIn(3), GuestReads: g.oneIn(2), GuestWrites: g.oneIn(2)}})
-		op.Alternate = g.oneIn(2)
+		op.Alternate, op.To.ACL.Unlisted = g.oneIn(2), op.To.ACL.Public && !g.cfg.S3ACL && g.oneIn(2)
 		return op
 	}
 	p := ref.Policy{Deny: g.oneIn(2), Everyone: g.oneIn(3), Action: pick(g.rng, ref.ReadObject, ref.ReadObject, ref.WriteObject, ref.DeleteObject), Key: g.focus}
@@ -65,7 +66,7 @@ func (g *generator) probeRights() (rounds []round) {
 			rounds = append(rounds, round{g.number(ref.Op{Kind: ref.GetPart, Swift: true, User: ref.Guest, Key: key, Upload: upload})})
 		}
 	}
-	if p.Action != ref.ReadObject {
+	if rounds = append(rounds, g.probeRefusals()...); p.Action != ref.ReadObject {
 		return rounds
 	}
 	g.focus = p.Key
@@ -83,6 +84,34 @@ func (g *generator) probeRights() (rounds []round) {
 		rounds = append(rounds, round{g.number(op)})
 		if byID := g.selectVersion(op, p.Key); byID.Kind != "" && g.state.Versioning != "" {
 			rounds = append(rounds, round{g.number(byID)})
+		}
+	}
+	return rounds
+}
+
+// probeRefusals draws requests at the limits of the current rights: the model refuses each, but would accept a similar one
+// from the same user. They change nothing.
+func (g *generator) probeRefusals() (rounds []round) {
+	key := cmp.Or(g.state.Policy.Key, g.focus)
+	reads := []ref.Op{{Kind: ref.Head, Key: key}, {Kind: ref.List}, {Kind: ref.List, Swift: true}, {Kind: ref.HeadBucket, Swift: true}}
+	deletions := []ref.Op{{Kind: ref.Delete, Key: key}}
+	if byID := g.selectVersion(deletions[0], key); byID.Kind != "" && g.state.Versioning != "" {
+		deletions = append(deletions, byID)
+	}
+	for _, user := range []ref.User{ref.Owner, ref.Guest, ref.Anonymous} {
+		refused := func(op ref.Op) bool { op.User = user; return ref.Refuses(g.cfg, g.state, planned(op)) }
+		for _, similar := range [][]ref.Op{reads, deletions} {
+			if !slices.ContainsFunc(similar, func(op ref.Op) bool { return !refused(op) }) {
+				continue
+			}
+			for _, op := range similar {
+				if op.User = user; refused(op) && !g.has(largeObjects) {
+					rounds = append(rounds, round{g.number(op)})
+					if op.Kind == ref.Delete && user != ref.Anonymous {
+						rounds = append(rounds, round{g.number(ref.Op{Kind: ref.DeleteMany, User: user, Batch: []ref.Op{op}})})
+					}
+				}
+			}
 		}
 	}
 	return rounds

@@ -63,7 +63,7 @@ func (r *run) blackout(ctx context.Context, mode string) error {
 // acknowledged, and must survive.
 func (r *run) idleBlackout(ctx context.Context, mode string) error {
 	before, _ := harness.AsyncPendings(r.cluster) // a device that has failed holds none
-	if err := r.blackout(ctx, mode); err != nil || r.outages.hasHad("disk-") {
+	if err := r.blackout(ctx, mode); err != nil || r.outages.mayHaveLostData() {
 		return err
 	}
 	after, err := harness.AsyncPendings(r.cluster)
@@ -195,6 +195,11 @@ func (o *outages) hasHad(prefixes ...string) bool {
 	return slices.ContainsFunc(o.since(0), func(p *period) bool {
 		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Kind, prefix) })
 	})
+}
+
+// mayHaveLostData reports whether there has been a fault that can remove or damage what a disk has stored.
+func (o *outages) mayHaveLostData() bool {
+	return o.hasHad("disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
 }
 
 // failsReads reports whether a disk returns errors, for which a daemon quarantines a file.

@@ -15,6 +15,7 @@ import (
 	"apus/faults/plan"
 	"apus/sim/message"
 	"apus/sim/reference"
+	"apus/sim/scenario/harness"
 )
 
 // messageFaults returns the faults of sub-requests in a mode, without their index.
@@ -321,6 +322,7 @@ func (r *run) endPhase(ctx context.Context, p *phase) error {
 	r.noteChange()
 	steps := []func() error{
 		func() error { return r.cutPower(ctx, p, turnsPerPhase, true) },
+		func() error { r.checkAcknowledged(ctx); return nil },
 		func() error {
 			if p.idle == 0 || !r.part(p, "after the last turn: %v pass", p.idle) {
 				return nil
@@ -370,8 +372,9 @@ func (r *run) onLastPhase(ctx context.Context, p *phase, do func(context.Context
 // advance lets time pass in which nothing runs. Tokens expire meanwhile.
 func (r *run) advance(ctx context.Context, by time.Duration) error {
 	r.cluster.AdvanceClocks(by)
-	r.skipped += by
-	r.replicas.suspend()() // tombstones may be reclaimed
+	if r.skipped += by; r.skipped >= harness.HealReclaimAge {
+		r.replicas.suspend()() // tombstones may be reclaimed
+	}
 	r.note("%v pass", by)
 	return r.endpoint.LogIn(ctx)
 }

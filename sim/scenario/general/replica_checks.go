@@ -25,7 +25,7 @@ import (
 // checkOrder reports a response of an object server that ignores a write which it had acknowledged before.
 // A fragment is exempt: the next one may never be committed.
 func (r *run) checkOrder(w replicaWrite, floor swift.Timestamp, resp *web.Response) {
-	if w.policy != "0" || r.outages.hasHad("disk-") || r.reclaimable(copies{newest: floor.Internal(), tombstone: true}) {
+	if w.policy != "0" || r.outages.mayHaveLostData() || r.reclaimable(copies{newest: floor.Internal(), tombstone: true}) {
 		return
 	}
 	has, _ := swift.ParseTimestamp(cmp.Or(resp.Header.Get(swift.BackendDataTimestamp), resp.Header.Get(swift.BackendTimestamp))) // zero if it has nothing
@@ -52,7 +52,7 @@ func (l *replicaLog) invented(seen *check.Seen) (found []check.Violation) {
 				"%s has data with the timestamp %s, which no upload has had", rec.Device, rec.Timestamp.Internal())})
 		}
 	}
-	for _, p := range slices.SortedFunc(maps.Keys(l.deletions), func(a, b swift.Path) int { return cmp.Compare(a.String(), b.String()) }) {
+	for _, p := range slices.SortedFunc(maps.Keys(l.deletions), comparePaths) {
 		source, mirrored := p, false
 		source.Container, mirrored = strings.CutSuffix(p.Container, "-mirror")
 		if i := slices.IndexFunc(l.deletions[p], func(at swift.Timestamp) bool { return !slices.Contains(l.deletions[source], at) }); mirrored && i >= 0 {
@@ -112,7 +112,7 @@ func (r *run) checkRows(ctx context.Context) error {
 		}
 	}
 	for _, d := range seen.Databases {
-		if d.Damage != "" && !r.outages.hasHad("disk-", "database-") {
+		if d.Damage != "" && !r.outages.mayHaveLostData() {
 			r.violate("copies/lost", d.Device.String(), "a crash has corrupted a database: %s", d.Damage)
 		}
 		add(d.Device.Node, swift.Path{Account: d.Account, Container: d.Container}, d.Put)
@@ -248,7 +248,7 @@ func (r *run) checkFragments(b *bucket, w replicaWrite) {
 func (r *run) checkQuarantine(node string, e event.Quarantine) {
 	r.replicas.suspend()()
 	r.lostVoter.Store(true)
-	if !r.outages.hasHad("disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "database-rot", "power-cut") {
+	if !r.outages.mayHaveLostData() && !r.outages.hasHad("power-cut") {
 		r.violate("copies/quarantined", node, "%s has quarantined %+v, although no disk has failed", node, e)
 	}
 }

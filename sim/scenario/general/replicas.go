@@ -57,6 +57,15 @@ func (l *replicaLog) keptWrites() []replicaWrite {
 	return l.kept
 }
 
+// uploaded returns the objects that an object server has been sent, in order.
+func (l *replicaLog) uploaded() []swift.Path {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(l.stamps), comparePaths)
+}
+
+func comparePaths(a, b swift.Path) int { return strings.Compare(a.String(), b.String()) }
+
 // replica is an object, a row or a container on one server.
 type replica struct {
 	node, policy, partition string

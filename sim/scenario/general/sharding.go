@@ -163,7 +163,7 @@ func (t *sharding) checkShards(ctx context.Context) {
 		return
 	}
 	found := slices.Concat(check.CompetingRanges(seen), check.ShardReplicas(seen))
-	if quorum := swift.WriteQuorum(replicas); !t.outages.hasHad("disk-") && t.skipped < harness.HealReclaimAge {
+	if quorum := swift.WriteQuorum(replicas); !t.outages.mayHaveLostData() && t.skipped < harness.HealReclaimAge {
 		found = slices.Concat(found, check.CleavedRanges(seen, t.began, quorum), t.kept.Check(seen, t.began, quorum))
 	}
 	t.addProblems(found)

@@ -173,7 +173,7 @@ func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
 		case turn < turnsPerPhase:
 			r.sweep(ctx, s)
 		case s.kind == daemon.ObjectExpirer && s.disks == nil:
-			r.applyLifecycle(ctx, false)
+			r.applyLifecycle(ctx, false, nil)
 		default:
 			r.checkedSweep(ctx, s)
 		}
