@@ -192,10 +192,9 @@ func (r *run) collectGarbage(ctx context.Context) error {
 	if !r.uses(multipart) && !r.uses(lifecycle) {
 		return nil
 	}
-	if err := r.advance(ctx, 50*time.Hour); err != nil {
+	if err := r.expireAll(ctx); err != nil {
 		return err
 	}
-	r.expireAll(ctx)
 	collect := func() {
 		for range 2 { // the collector looks twice, a grace period apart
 			r.sweep(ctx, sweep{kind: daemon.ObjectExpirer})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"apus/impl/daemon"
@@ -47,36 +48,53 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool, uploads map[*b
 	}
 }
 
-// expireAll applies the lifecycle rules in a cluster that has converged. Each bucket gets an upload just before the pass,
-// so that an old version has only just become noncurrent, or during it.
-func (r *run) expireAll(ctx context.Context) {
+// expireAll lets two days pass in a cluster that has converged, and applies the lifecycle rules. Each bucket gets an upload
+// just before the pass, so that an old version has only just become noncurrent, or during it.
+func (r *run) expireAll(ctx context.Context) error {
+	keys := map[*bucket]string{}
+	for _, b := range r.buckets {
+		if b.generator.has(lifecycle) && !b.unchecked && !b.generator.oneIn(3) {
+			keys[b] = b.prepareOverwrite(ctx)
+		}
+	}
+	if err := r.advance(ctx, 50*time.Hour); err != nil {
+		return err
+	}
 	uploads := map[*bucket]*exchange{}
 	for _, b := range r.buckets {
-		if g := b.generator; !g.has(lifecycle) || b.unchecked {
-			continue
-		} else if g.oneIn(3) {
+		if g := b.generator; keys[b] != "" {
+			swiftAPI := !g.has(suspension) && !g.has(objectLock) && g.oneIn(2)
+			s := g.number(reference.Op{Kind: reference.Put, Key: keys[b], Size: 20, Swift: swiftAPI})
+			s.client = pausesMidway
+			for _, s := range b.enabled(round{s}) {
+				uploads[b] = b.newExchange(s)
+			}
+		} else if g.has(lifecycle) {
 			b.writeOnceMore(ctx)
-		} else if rd := b.enabled(round{b.slowOverwrite()}); len(rd) > 0 {
-			uploads[b] = b.newExchange(rd[0])
 		}
 	}
 	r.applyLifecycle(ctx, true, uploads)
+	return nil
 }
 
-// slowOverwrite draws an upload whose client pauses. It prefers keys with an object, and above all with a null version.
-func (b *bucket) slowOverwrite() step {
+// prepareOverwrite returns a key that has an object, if possible one to which the rule applies. In a bucket
+// without versioning, it may become a null version.
+func (b *bucket) prepareOverwrite(ctx context.Context) string {
 	g, state := b.generator, b.checker.States()[0]
-	keys := slices.Clone(g.keys[:1])
-	for _, key := range g.usedKeys() {
-		if v, ok := state.Keys[key].Object(); ok && v.ID == reference.Null && state.Versioning != "" {
-			keys = append(keys, key, key, key, key)
-		} else if ok {
-			keys = append(keys, key)
-		}
+	key := g.keys[max(0, slices.IndexFunc(g.keys, func(key string) bool { return strings.HasPrefix(key, state.Lifecycle.Prefix) }))]
+	var ops []reference.Op
+	if _, exists := state.Keys[key].Object(); !exists {
+		ops = append(ops, reference.Op{Kind: reference.Put, Key: key, Size: 20})
 	}
-	s := g.number(reference.Op{Kind: reference.Put, Key: pick(g.rng, keys...), Size: 20, Swift: !g.has(suspension) && !state.Lock && g.oneIn(2)})
-	s.client = pausesMidway
-	return s
+	if state.Versioning == "" && g.oneIn(2) {
+		ops = append(ops, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
+	}
+	for _, op := range ops {
+		s := g.number(op)
+		g.predict(s.Op)
+		b.play(ctx, b.enabled(round{s}))
+	}
+	return key
 }
 
 // sendHalf sends a step until its client pauses. resume lets it finish.
