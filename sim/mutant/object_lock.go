@@ -8,15 +8,12 @@ func objectLockBugs() []Mutant {
 		options := map[string]string{"match": match, "rounds": "25"}
 		return Mutant{Name: name, Bug: bug, Scenario: "races", Options: options, Property: "conformance", Edits: edits}
 	}
-	meeting := func(name, bug string, edits ...Edit) Mutant {
-		return Mutant{Name: name, Bug: bug, Scenario: "meetings", Property: "meetings", Edits: edits}
-	}
 	return []Mutant{
-		meeting("lock-dates-as-text", "a retention until the end of the year 9999 can be shortened",
+		meeting("lock-dates-as-text", "a retention until the end of the year 9999 can be shortened", "model/attribute",
 			Edit{rules, "min(seconds, lastSecond)", "seconds"},
 			Edit{rules, "until = time.Unix(lastSecond, 0)", "until = time.Unix(lastSecond+1, 0)"},
 			Edit{rules, "!next.Until.Before(r.Until)", "next.Date() >= r.Date()"}),
-		meeting("lock-skipped-by-expirer", "the expirer deletes a locked object that a static large object named as a segment",
+		meeting("lock-skipped-by-expirer", "the expirer deletes a locked object that a static large object named as a segment", "model/missing",
 			Edit{"impl/proxy/object_lock.go", `case !c.hasObjectLock(t, bucket) && (!deletes || t.container.VersionsContainer() == ""):`, "case c.stamped || !deletes:\n\t\tobjectlock.SetChecked(h)"}),
 		race("lock-of-one-replica", "a locked version is deleted because one node missed the lock", "stale-lock-delete",
 			Edit{"impl/client/metaupdate/view.go", "newest == nil || supersedes(r.Header, newest)", "newest == nil || !supersedes(r.Header, newest)"},

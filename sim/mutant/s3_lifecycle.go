@@ -27,26 +27,28 @@ func s3LifecycleBugs() []Mutant {
 	}
 }
 
+// meeting returns a bug that needs overlapping S3 requests.
+func meeting(name, bug, property string, edits ...Edit) Mutant {
+	return Mutant{Name: name, Bug: bug, Scenario: "meetings", Property: property, Edits: edits}
+}
+
 // s3ConcurrencyBugs returns bugs that need two S3 clients using the same key.
 func s3ConcurrencyBugs() []Mutant {
 	const dir = "impl/middleware/s3api/"
-	one := func(name, bug string, edits ...Edit) Mutant {
-		return Mutant{Name: name, Bug: bug, Scenario: "meetings", Property: "meetings", Edits: edits}
-	}
+	oldMetadata := meeting("s3-tags-bring-old-metadata", "setting tags gives an object the metadata of the object that it has just replaced", "model/attribute",
+		Edit{"impl/client/metaupdate/update.go", "swift.NewTimestamp(at.Ticks()+1, 0)", "swift.NewTimestamp(at.Ticks()+swift.TicksPerSecond, 0)"})
+	oldMetadata.Options = map[string]string{"features": "tags"} // a version is never replaced
 	return []Mutant{
-		onlyCase("an upload is completed and given up", one("s3-abort-unseen", "an S3 multipart upload that is concurrently completed and aborted is acknowledged, but loses its parts",
+		meeting("s3-abort-unseen", "an S3 multipart upload that is concurrently completed and aborted is acknowledged, but loses its parts", "model/accepted",
 			ignoreCompleteLease, ignoreManifestInFlight, Edit{dir + "commit.go", "if err == nil && !exists {", "if err != nil && !exists {"},
 			Edit{dir + "commit.go", "	case !open:\n", "	case !open && record.Closed():\n"},
-			ignoreManifestOnAbort)),
-		// Once an earlier case has run the expirer, the proxy leaves parts to the collector, whose
-		// grace period outlasts the scenario.
-		onlyCase("an upload is completed twice", one("s3-twins-lose-parts", "deleting one of two versions created from the same upload deletes the parts of the other",
-			ignoreCompleteLease, newTimestampOnRetry, ignoreReferences)),
-		one("s3-hold-lost-to-tags", "a legal hold is lost when another client sets tags concurrently",
+			ignoreManifestOnAbort),
+		meeting("s3-twins-lose-parts", "deleting one of two versions created from the same upload deletes the parts of the other", "model/attribute",
+			ignoreCompleteLease, newTimestampOnRetry, ignoreReferences),
+		meeting("s3-hold-lost-to-tags", "a legal hold is lost when another client sets tags concurrently", "model/attribute",
 			Edit{"impl/client/metaupdate/merge.go", "		if !fromRequest(name) {", "		if !fromRequest(name) && !strings.HasSuffix(name, \"Hold\") {"}),
-		one("s3-tags-bring-old-metadata", "setting tags gives an object the metadata of the object that it has just replaced",
-			Edit{"impl/client/metaupdate/update.go", "swift.NewTimestamp(at.Ticks()+1, 0)", "swift.NewTimestamp(at.Ticks()+swift.TicksPerSecond, 0)"}),
-		one("version-without-link", "a client that disconnects after uploading an object leaves a version that is not the current one",
+		oldMetadata,
+		meeting("version-without-link", "a client that disconnects after uploading an object leaves a version that is not the current one", "model/listing",
 			Edit{"impl/middleware/versionedwrites/versioning/put.go", "	ctx = context.WithoutCancel(ctx)\n	resp := o.link(", "	resp := o.link("}),
 	}
 }

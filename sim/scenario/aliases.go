@@ -150,9 +150,9 @@ func Lifecycle(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return s3.Lifecycle(ctx, w)
 }
 
-// Meetings calls [s3.OverlappingRequests].
+// Meetings runs the scenario of that name, which is a preset of [General].
 func Meetings(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return s3.OverlappingRequests(ctx, w)
+	return Registry()["meetings"].Run(ctx, w)
 }
 
 // Minority calls [daemons.Minority].

@@ -21,7 +21,7 @@ var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
 	"s3", "coded", "missed", "random", "missed", "coded", "obeyed", "figures", "races", "sharded",
 	"between", "contended", "minority", "updates", "lifecycle", "handover", "node", "cached", "beside", "updates",
-	"planned", "contended", "founding", "random", "meetings", "register", "idle", "costs", "boundary", "random",
+	"planned", "contended", "founding", "random", "races", "register", "idle", "costs", "boundary", "random",
 	"heal", "random", "boundary", "random", "sync", "random", "minority", "random", "features", "node",
 	"settled", "random", "handover", "sharded", "random", "obeyed", "figures", "random", "between", "lifecycle",
 	"random", "cached", "beside", "random",

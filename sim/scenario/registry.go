@@ -92,7 +92,7 @@ func Registry() map[string]*Entry {
 
 		"lifecycle": {Doc: "S3 lifecycle rules delete exactly what they select, despite stale replicas and concurrent changes. Takes seconds.", Run: s3.Lifecycle, Options: parts},
 
-		"meetings": {Doc: "Acknowledged S3 operations hold when two requests for one key overlap. Takes seconds.", Run: s3.OverlappingRequests, Options: parts},
+		"meetings": preset("Acknowledged S3 operations hold when two requests for one key overlap.", "mode=calm operator=none fuzz=on features=multipart,versioning,lock,tags"),
 
 		"races": {Doc: "S3 operations are atomic when requests overlap at two proxies, reach a stale replica or meet failing backend requests. Takes seconds.", Run: s3.Races, Options: append(parts, "match", "rounds", "coded")},
 

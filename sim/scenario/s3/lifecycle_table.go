@@ -15,6 +15,8 @@ const (
 	oldVersions = allKeys + "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>%s</NoncurrentVersionExpiration>"
 	oldUploads  = allKeys + "<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>"
 	loneMarkers = allKeys + "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"
+	withLock    = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
+	holdOn      = "<LegalHold><Status>ON</Status></LegalHold>"
 )
 
 func (b *lifecycleBucket) rules(rules ...string) {
