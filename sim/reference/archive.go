@@ -49,6 +49,18 @@ func (x *execution) restoreArchived(s Settings) bool {
 	return true
 }
 
+// deleteArchivedIf is the rule of a conditional DELETE with legacy versioning, as far as it is refused.
+func (x *execution) deleteArchivedIf(s Settings) Result {
+	if s.Archive == History {
+		x.archiveCurrent(s)
+	}
+	refusal, holds := x.checkCondition(s)
+	if holds || refusal.OK() {
+		x.undefined = "a conditional deletion succeeds with legacy versioning"
+	}
+	return refusal
+}
+
 // listArchive expects the archived versions by key, oldest first.
 func (x *execution) listArchive() Result {
 	if x.inFlux() || x.state().Archive == "" {

@@ -362,6 +362,8 @@ func (x *execution) delete() Result {
 		return unspecified()
 	case x.VersionID != "":
 		return x.deleteVersion()
+	case s.Archive != "" && x.conditional():
+		return x.deleteArchivedIf(s)
 	case s.Archive == Stack && x.restoreArchived(s):
 		if x.stale && x.maybe() { // the status is that of deleting the archived version
 			return notFound()

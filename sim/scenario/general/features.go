@@ -71,7 +71,7 @@ func allFeatures() []*feature {
 		{name: largeObjects, weight: 3, prepare: (*generator).prepareSegments, draw: (*generator).largeObject, modify: (*generator).keepSegments},
 		{name: symlinks, weight: 2, draw: (*generator).symlink},
 		{name: expiry, weight: 2, prepare: (*generator).prepareObject, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
-		{name: archive, weight: 4, setUp: (*generator).enableArchive, prepare: (*generator).prepareArchive, draw: (*generator).basic, modify: (*generator).useSwift, excludes: []string{
+		{name: archive, weight: 4, setUp: (*generator).enableArchive, prepare: (*generator).prepareArchive, draw: (*generator).onArchive, modify: (*generator).useSwift, excludes: []string{
 			versioning, suspension, objectLock, multipart, "tags", bucketOperations, lifecycle, largeObjects, symlinks, expiry, conditions, users,
 		}},
 		{name: mirror, setUp: (*generator).enableMirror, draw: (*generator).onlyInSwift, excludes: []string{

@@ -110,8 +110,16 @@ func (g *generator) useSwift(op *ref.Op) {
 	shared := slices.Contains([]ref.Kind{ref.Put, ref.Get, ref.Head, ref.Delete, ref.Copy, ref.List}, op.Kind)
 	byID := op.Version != 0 || op.VersionID != ""
 	s3Only := byID && !op.Kind.Reads() && (op.Kind != ref.Delete || op.Version == 0 || g.has(objectLock)) || op.Part > 0 && !op.Kind.Reads() || op.Tagged || op.Hold || op.Mode != "" || op.SourceIfMatch != "" || op.Bypass ||
-		op.DropTags || op.KeepMetadata
+		op.DropTags || op.KeepMetadata || op.Kind == ref.Delete && op.IfMatch != ""
 	if shared && !s3Only && (!g.oneIn(3) || g.has(archive)) {
 		op.Swift, op.Query.Reverse = true, op.Kind == ref.List && g.oneIn(3)
 	}
+}
+
+// onArchive draws an operation for legacy versioning, or an S3 deletion that must restore nothing.
+func (g *generator) onArchive() ref.Op {
+	if g.current(g.focus).Step == 0 || !g.oneIn(6) {
+		return g.basic()
+	}
+	return pick(g.rng, ref.Op{Kind: ref.Delete, Key: g.focus, IfMatch: ref.Secret().MD5}, ref.Op{Kind: ref.Delete, Key: g.focus, VersionID: "1700000000.00000"})
 }

@@ -10,6 +10,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"apus/impl/client/info"
@@ -108,6 +109,16 @@ func (m *Mover) Store(
 
 // IsStaticSymlink reports whether a PUT with this header creates a static symlink.
 func IsStaticSymlink(h http.Header) bool { return h.Get("X-Symlink-Target-Etag") != "" }
+
+// Conditions returns the names of the write conditions that other filters set. They refer to the current object.
+func Conditions() []string {
+	return []string{swift.BackendIfMatch, swift.BackendIfNoneMatch, swift.BackendIfSize, swift.BackendIfLastModified}
+}
+
+// Conditional reports whether a write with this header has one of the [Conditions].
+func Conditional(h http.Header) bool {
+	return slices.ContainsFunc(Conditions(), func(name string) bool { return h.Get(name) != "" })
+}
 
 // isObjectHeader reports whether a header belongs to the object rather than to the response.
 func isObjectHeader(name string) bool {

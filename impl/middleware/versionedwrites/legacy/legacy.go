@@ -93,7 +93,7 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	archiveName, history := f.archiveOf(settings)
-	if archiveName == "" {
+	if archiveName == "" || bypassesArchive(req) {
 		return f.next.Serve(ctx, req)
 	}
 	if within := req.Meta.WithinLimit; within != nil && !within(path.Account, archiveName) {
@@ -110,6 +110,13 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 		return w.deleteToHistory(ctx)
 	}
 	return w.deleteFromStack(ctx)
+}
+
+// bypassesArchive reports whether an S3 DELETE is of a version, which a container with an archive cannot have,
+// or comes from a lifecycle rule. Like the expirer's, that one restores nothing.
+func bypassesArchive(req *web.Request) bool {
+	id := req.Query().Get("version-id")
+	return req.Meta.S3Versioning && req.Method == http.MethodDelete && (id != "" && id != "null" || req.Header.Get("X-Timestamp") != "")
 }
 
 // archiveOf returns the archive of a container, or "" if it is not versioned.

@@ -15,6 +15,7 @@ import (
 	"apus/impl/middleware/versionedwrites"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/middleware/versionedwrites/archivetest"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -437,6 +438,48 @@ func TestSettings(t *testing.T) {
 			if shown.Get(stack) != wantStack || shown.Get(history) != wantHistory {
 				t.Errorf("response has stack location %q, history location %q", shown.Get(stack), shown.Get(history))
 			}
+		})
+	}
+}
+
+// s3Delete sends a DELETE as the S3 API does, to a cluster on which only the condition "right" holds.
+func (w *fixture) s3Delete(path string, header ...string) {
+	w.Fail = func(req *web.Request) int {
+		if v := req.Header.Get(swift.BackendIfMatch); v != "" && v != "right" {
+			return http.StatusPreconditionFailed
+		}
+		if req.Query().Has("version-id") { // as the filter for object versioning does
+			return http.StatusNotFound
+		}
+		return 0
+	}
+	req := filtertest.Request("DELETE", "/v1/a/"+path, header...)
+	req.Meta.S3Versioning = true
+	filtertest.Do(w.h, req)
+}
+
+func TestS3Deletions(t *testing.T) {
+	filtertest.TrackBodies(t)
+	for _, tt := range []struct {
+		name, mode, path string
+		header           []string
+		current, archive []string
+	}{
+		{"an unknown version", "stack", "c/o?version-id=1700000000.00000", nil, []string{"two"}, []string{"one"}},
+		{"an unknown version", "history", "c/o?version-id=1700000000.00000", nil, []string{"two"}, []string{"one"}},
+		{"a false condition", "stack", "c/o", []string{swift.BackendIfMatch, "wrong"}, []string{"two"}, []string{"one"}},
+		{"a false condition", "history", "c/o", []string{swift.BackendIfMatch, "wrong"}, []string{"two"}, []string{"one", "two"}},
+		{"a true condition", "stack", "c/o", []string{swift.BackendIfMatch, "right"}, []string{"one"}, nil},
+		{"a true condition", "history", "c/o", []string{swift.BackendIfMatch, "right"}, nil, []string{"one", "two", ""}},
+		{"a lifecycle rule", "stack", "c/o", []string{"X-Timestamp", "1500000000.00000"}, nil, []string{"one"}},
+	} {
+		t.Run(tt.name+" in "+tt.mode, func(t *testing.T) {
+			w := newUntrackedFixture(t, tt.mode)
+			w.do(201, "PUT", "c/o", "one")
+			w.do(201, "PUT", "c/o", "two")
+			w.s3Delete(tt.path, tt.header...)
+			w.want("c", tt.current...)
+			w.want("arch", tt.archive...)
 		})
 	}
 }

@@ -83,6 +83,9 @@ func (w *write) deleteToHistory(ctx context.Context) *web.Response {
 	if errResp := w.archiveCurrent(ctx); errResp != nil {
 		return errResp
 	}
+	if errResp := w.deleteIfConditional(ctx); errResp != nil {
+		return errResp
+	}
 	at := w.mover.Now()
 	if !at.After(w.newest) { // the marker must follow a version that a faster clock has dated
 		at = swift.NewTimestamp(w.newest.Ticks()+1, 0)
@@ -93,14 +96,32 @@ func (w *write) deleteToHistory(ctx context.Context) *web.Response {
 		return errResp
 	}
 	marker.Discard()
+	if archive.Conditional(w.req.Header) {
+		return web.NewResponse(http.StatusNoContent)
+	}
 	return w.next.Serve(ctx, w.req)
+}
+
+// deleteIfConditional sends a conditional DELETE ahead of the writes that depend on it, and returns its refusal.
+func (w *write) deleteIfConditional(ctx context.Context) *web.Response {
+	if !archive.Conditional(w.req.Header) {
+		return nil
+	}
+	req := *w.req
+	req.Header = w.req.Header.Clone()
+	resp := w.next.Serve(ctx, &req)
+	if !resp.OK() && resp.Status != http.StatusNotFound {
+		return resp
+	}
+	resp.Discard()
+	return nil
 }
 
 // deleteFromStack restores the newest archived version. If there is none, it is a plain
 // DELETE.
 func (w *write) deleteFromStack(ctx context.Context) *web.Response {
 	versions := &versionIterator{write: w}
-	for {
+	for first := true; ; first = false {
 		v, errResp := versions.next(ctx)
 		if errResp != nil {
 			return errResp
@@ -113,6 +134,11 @@ func (w *write) deleteFromStack(ctx context.Context) *web.Response {
 		}
 		if v.ContentType == archive.DeleteMarker {
 			return w.undelete(ctx, versions, v.Name)
+		}
+		if first {
+			if errResp := w.deleteIfConditional(ctx); errResp != nil {
+				return errResp
+			}
 		}
 		restored, errResp := w.restore(ctx, v.Name)
 		switch {

@@ -4,20 +4,15 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"time"
 
 	"apus/impl/host"
 	"apus/impl/lib/quorum"
+	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
-
-// conditions are the write conditions that other filters set. They refer to the current
-// object, so they apply to the link and not to the version, which is written first and must be
-// removed if the link is rejected.
-var conditions = [...]string{swift.BackendIfMatch, swift.BackendIfNoneMatch, swift.BackendIfSize, swift.BackendIfLastModified}
 
 // tentativeHeader marks versions that were written before their condition was evaluated, and
 // their links if those were written with swift.BackendVersionID.
@@ -32,15 +27,15 @@ func (o *objectRequest) markTentative(h http.Header) {
 }
 
 func removeConditions(h http.Header) {
-	for _, name := range conditions {
+	for _, name := range archive.Conditions() {
 		h.Del(name)
 	}
 	h.Del(swift.BackendVersionID)
 }
 
-func (o *objectRequest) conditional() bool {
-	return slices.ContainsFunc(conditions[:], func(name string) bool { return o.req.Header.Get(name) != "" })
-}
+// conditional reports whether the write has conditions. They apply to the link and not to the version,
+// which is written first and must be removed if the link is rejected.
+func (o *objectRequest) conditional() bool { return archive.Conditional(o.req.Header) }
 
 const (
 	// maxClockWait is how long a conditional write waits for this proxy's clock to pass the
