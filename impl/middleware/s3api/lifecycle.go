@@ -120,7 +120,7 @@ func (h *lifecycleHandler) addExpirationHeader(resp *web.Response, object http.H
 	if rules == nil {
 		return
 	}
-	at, id, err := rules.Expires(lifecycle.Object{Key: c.key, Size: size, Created: created, Tags: func() (tags.List, error) {
+	at, id, err := rules.Expires(lifecycle.Object{Key: c.key, Size: ruleSize(object, size), Created: created, Tags: func() (tags.List, error) {
 		return tags.Decode(joinHeaderChunks(object, objectTags)), nil
 	}})
 	if err == nil && !at.IsZero() {

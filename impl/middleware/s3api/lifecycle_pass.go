@@ -180,13 +180,22 @@ func (p *lifecyclePass) expire(key string) (gone bool, err error) {
 	}
 	h := head.Header
 	created, _ := web.ParseDate(h.Get("Last-Modified"))
-	at, _, err := p.rules.Expires(lifecycle.Object{Key: key, Size: head.ContentLength, Created: created, Tags: func() (tags.List, error) {
+	at, _, err := p.rules.Expires(lifecycle.Object{Key: key, Size: ruleSize(h, head.ContentLength), Created: created, Tags: func() (tags.List, error) {
 		return tags.Decode(joinHeaderChunks(h, objectTags)), nil
 	}})
 	if err != nil || at.IsZero() || at.After(p.now) {
 		return false, err
 	}
 	return p.remover.deleteWithTimestamp(key, timestampBeforeWrites(backendTimestamp(h), begun))
+}
+
+// ruleSize returns the size for lifecycle rules of the object with header h. A pass sees only the manifest of a
+// dynamic large object.
+func ruleSize(h http.Header, size int64) int64 {
+	if h.Get("X-Object-Manifest") != "" {
+		return -1
+	}
+	return size
 }
 
 func (p *lifecyclePass) ignoreMissing(err error) error {

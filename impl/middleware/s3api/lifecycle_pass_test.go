@@ -213,8 +213,8 @@ func oldObject(t *testing.T, rule string, null bool) *world {
 }
 
 // asOwner sends a request through the Swift API.
-func (w *world) asOwner(method, path, body string) int {
-	req := filtertest.Request(method, "/v1/a/bucket/"+path, "Content-Length", strconv.Itoa(len(body)))
+func (w *world) asOwner(method, path, body string, header ...string) int {
+	req := filtertest.Request(method, "/v1/a/bucket/"+path, append(header, "Content-Length", strconv.Itoa(len(body)))...)
 	req.AuthorizeOverride, req.Owner = true, true
 	req.Body, req.ContentLength = strings.NewReader(body), int64(len(body))
 	return filtertest.Do(w.h, req).Status
@@ -278,4 +278,15 @@ func TestRestoredVersionHasNoncurrentDaysAfterItExpires(t *testing.T) {
 	require.Equal(t, registry.PassResult{Objects: 1}, w.lifecyclePass())
 	w.lifecyclePass()
 	w.ok("GET", "/bucket/o?versionId="+old, "")
+}
+
+func TestSizeOfDynamicLargeObjectMeetsNoCondition(t *testing.T) {
+	const small = "<Filter><ObjectSizeLessThan>100</ObjectSizeLessThan></Filter>"
+	w := oldObject(t, small+afterADay+strings.TrimPrefix(noncurrentDays, "<Filter/>"), false)
+	for range 2 {
+		require.Equal(t, 201, w.asOwner("PUT", "large", "", "X-Object-Manifest", "bucket/segments/"))
+	}
+	w.clock.Advance(10 * day)
+	require.Equal(t, registry.PassResult{Objects: 1}, w.lifecyclePass())
+	w.fails("NoSuchKey", "GET", "/bucket/o", "")
 }

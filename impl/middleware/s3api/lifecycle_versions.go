@@ -65,8 +65,12 @@ const lastCurrentHeader = "X-Object-Transient-Sysmeta-Versions-Last-Current"
 func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {
 	id := versionID(row.StoredID) // "null" could name a newer write by now
 	query := url.Values{"version-id": {id}}
-	expiredSince := func(since time.Time) (bool, error) {
-		return p.rules.NoncurrentExpired(lifecycle.Object{Key: row.Name, Size: row.Bytes, Tags: func() (tags.List, error) {
+	expired := func(version http.Header) (bool, error) {
+		since := h.last
+		if current, err := swift.ParseTimestamp(version.Get(lastCurrentHeader)); err == nil && current.Time().After(since) {
+			since = current.Time()
+		}
+		return p.rules.NoncurrentExpired(lifecycle.Object{Key: row.Name, Size: ruleSize(version, row.Bytes), Tags: func() (tags.List, error) {
 			if row.ContentType == archive.DeleteMarker {
 				return nil, nil
 			}
@@ -78,12 +82,12 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {
 	switch {
 	case h.rows == 0 || h.stale:
 	case !row.IsLatest:
-		gone, err = expiredSince(h.last)
+		gone, err = expired(nil) // as far as the listing tells
 	case row.ContentType != archive.DeleteMarker:
 		err = p.markVersion(row.Name, id, lastCurrentHeader)
 	}
 	if gone && err == nil {
-		gone, err = p.stillNoncurrent(h, id, expiredSince)
+		gone, err = p.stillNoncurrent(h, id, expired)
 	}
 	if !gone && h.rows <= p.rules.MaxNewerVersions() {
 		h.unverified = append(h.unverified, id)
@@ -106,7 +110,7 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {
 
 // stillNoncurrent reports whether the newer versions still exist, and version id is not the
 // current one and has not been for long enough.
-func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expiredSince func(time.Time) (bool, error)) (bool, error) {
+func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired func(http.Header) (bool, error)) (bool, error) {
 	for ; len(h.unverified) > 0; h.unverified = h.unverified[1:] {
 		newer, err := p.call.headVersion(h.key, url.Values{"version-id": {h.unverified[0]}, "symlink": {"get"}})
 		if err != nil && !isDeleteMarkerError(err) {
@@ -121,7 +125,7 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expiredSince f
 	if at, _ := swift.ParseTimestamp(id); !h.plain.IsZero() && at.Ticks() >= h.plain.Ticks()-1 {
 		return false, nil
 	}
-	if expired, err := p.markExpiring(h.key, id, expiredSince); !expired || err != nil {
+	if marked, err := p.markExpiring(h.key, id, expired); !marked || err != nil {
 		return false, err
 	}
 	current, err := p.call.headVersion(h.key, nil)
@@ -133,8 +137,8 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expiredSince f
 }
 
 // markExpiring keeps the Swift API from making a version current while the pass deletes it. It reports false
-// instead if the version was current too recently.
-func (p *lifecyclePass) markExpiring(key, id string, expiredSince func(time.Time) (bool, error)) (bool, error) {
+// instead if the version's header shows that it has not expired.
+func (p *lifecyclePass) markExpiring(key, id string, expired func(http.Header) (bool, error)) (bool, error) {
 	head, err := p.call.headVersion(key, url.Values{"version-id": {id}, "symlink": {"get"}})
 	switch {
 	case isDeleteMarkerError(err): // a delete marker cannot be restored
@@ -144,10 +148,8 @@ func (p *lifecyclePass) markExpiring(key, id string, expiredSince func(time.Time
 	case objectlock.Of(head.Header).Protects(false, p.call.clock.Now()):
 		return false, s3err.AccessDenied.New()
 	}
-	if current, err := swift.ParseTimestamp(head.Header.Get(lastCurrentHeader)); err == nil {
-		if expired, err := expiredSince(current.Time()); !expired || err != nil {
-			return false, err
-		}
+	if still, err := expired(head.Header); !still || err != nil {
+		return false, err
 	}
 	return true, p.markVersion(key, id, versioning.ExpiringHeader)
 }

@@ -68,7 +68,7 @@ const (
 // Object holds the attributes that rules are evaluated against.
 type Object struct {
 	Key     string
-	Size    int64
+	Size    int64 // if negative, it meets no condition
 	Created time.Time
 	// Tags is called only if a rule needs them.
 	Tags func() (tags.List, error)
@@ -207,7 +207,7 @@ func (rule *Rule) prefix() string {
 
 func (rule *Rule) matches(o Object) (bool, error) {
 	f := rule.conditions()
-	if !strings.HasPrefix(o.Key, rule.prefix()) || f.Larger != nil && o.Size <= *f.Larger || f.Smaller != nil && o.Size >= *f.Smaller {
+	if !strings.HasPrefix(o.Key, rule.prefix()) || f.Larger != nil && o.Size <= *f.Larger || f.Smaller != nil && (o.Size < 0 || o.Size >= *f.Smaller) {
 		return false, nil
 	}
 	if len(f.Tags) == 0 {

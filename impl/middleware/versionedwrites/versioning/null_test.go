@@ -301,3 +301,18 @@ func TestNullVersionDoesNotGetStatusOfAnotherVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestLinkIsNoNullVersion(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on")
+	heads := 0
+	w.before(func(req *web.Request) bool {
+		if req.Method == "HEAD" && req.Path == "/v1/a/c/o" {
+			heads++
+		}
+		return heads == 2
+	}, func() { w.act("swift", nil) })
+	if got := w.s3("HEAD", "c/o?version-id=null&symlink=get", ""); got.Status != 404 || heads != 2 {
+		t.Errorf("after an overwrite through the Swift API: %d, with %d reads of the object", got.Status, heads)
+	}
+}

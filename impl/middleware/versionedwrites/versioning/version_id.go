@@ -89,7 +89,8 @@ func (o *objectRequest) readNull(ctx context.Context) *web.Response {
 	req := *o.req
 	resp := o.next.Serve(ctx, &req)
 	found := resp.OK() || slices.Contains([]int{http.StatusNotModified, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable}, resp.Status)
-	if found && strings.Contains(swift.Unquote(resp.Header.Get("Content-Location")), hiddenPrefix) {
+	isLink := o.s3() && resp.Header.Get(versionsSymlinkHeader) == "true" // the request has symlink=get
+	if found && (isLink || strings.Contains(swift.Unquote(resp.Header.Get("Content-Location")), hiddenPrefix)) {
 		resp.Abandon() // the current object is a version
 		return web.NewResponse(http.StatusNotFound)
 	}
