@@ -14,7 +14,7 @@ func generalBugs() []Mutant {
 		one("lifecycle-deletes-archived-copy", "a lifecycle pass deletes the copy that a Swift overwrite in progress has made", "model/listing", "lifecycle",
 			Edit{"impl/middleware/s3api/lifecycle_versions.go", "at.Ticks() >= h.plain.Ticks()-1", "at.Ticks() < 0"}),
 		one("archive-ignores-condition", "with legacy versioning, a deletion whose condition is false restores an old version", "model/accepted", "archive",
-			Edit{"impl/middleware/versionedwrites/legacy/write.go", "		if first {", "		if first && v.Name == \"\" {"}),
+			Edit{"impl/middleware/versionedwrites/legacy/write.go", "conditional && values != nil {", "!conditional && values != nil {"}),
 		one("s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage", "multipart,symlinks",
 			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",

@@ -78,7 +78,7 @@ func (m *Mover) Open(ctx context.Context, req *web.Request, version string, p sw
 }
 
 // Store writes the response from Open to another name and closes it. A zero stamp means now. The caller may
-// add swift.BackendRequireQuorum to the response's header.
+// add swift.BackendRequireQuorum, swift.BackendEtagIsAt and the [Conditions] to the response's header.
 func (m *Mover) Store(
 	ctx context.Context, req *web.Request, version string, p swift.Path, from *web.Response, stamp swift.Timestamp,
 ) *web.Response {
@@ -88,7 +88,7 @@ func (m *Mover) Store(
 		sub.Header.Set("X-Timestamp", stamp.Internal())
 	}
 	for name, values := range from.Header {
-		if isObjectHeader(name) || name == swift.BackendRequireQuorum {
+		if isObjectHeader(name) || name == swift.BackendRequireQuorum || name == swift.BackendEtagIsAt || slices.Contains(Conditions(), name) {
 			sub.Header[name] = values
 		}
 	}

@@ -77,15 +77,30 @@ func (w *write) dropQuery() {
 	w.req = &req
 }
 
-// deleteToHistory archives the current version and a delete marker, then
-// deletes.
+// deleteToHistory archives the current version and a delete marker, then deletes. A conditional
+// DELETE comes before the marker, because it may be refused.
 func (w *write) deleteToHistory(ctx context.Context) *web.Response {
 	if errResp := w.archiveCurrent(ctx); errResp != nil {
 		return errResp
 	}
-	if errResp := w.deleteIfConditional(ctx); errResp != nil {
-		return errResp
+	if !archive.Conditional(w.req.Header) {
+		if errResp := w.putMarker(ctx); errResp != nil {
+			return errResp
+		}
+		return w.next.Serve(ctx, w.req)
 	}
+	resp := w.next.Serve(ctx, w.req)
+	if resp.OK() {
+		if errResp := w.putMarker(ctx); errResp != nil {
+			errResp.Discard()
+			resp.Discard()
+			return web.NewResponse(http.StatusServiceUnavailable) // 412 would say that nothing was deleted
+		}
+	}
+	return resp
+}
+
+func (w *write) putMarker(ctx context.Context) *web.Response {
 	at := w.mover.Now()
 	if !at.After(w.newest) { // the marker must follow a version that a faster clock has dated
 		at = swift.NewTimestamp(w.newest.Ticks()+1, 0)
@@ -96,24 +111,6 @@ func (w *write) deleteToHistory(ctx context.Context) *web.Response {
 		return errResp
 	}
 	marker.Discard()
-	if archive.Conditional(w.req.Header) {
-		return web.NewResponse(http.StatusNoContent)
-	}
-	return w.next.Serve(ctx, w.req)
-}
-
-// deleteIfConditional sends a conditional DELETE ahead of the writes that depend on it, and returns its refusal.
-func (w *write) deleteIfConditional(ctx context.Context) *web.Response {
-	if !archive.Conditional(w.req.Header) {
-		return nil
-	}
-	req := *w.req
-	req.Header = w.req.Header.Clone()
-	resp := w.next.Serve(ctx, &req)
-	if !resp.OK() && resp.Status != http.StatusNotFound {
-		return resp
-	}
-	resp.Discard()
 	return nil
 }
 
@@ -121,7 +118,7 @@ func (w *write) deleteIfConditional(ctx context.Context) *web.Response {
 // DELETE.
 func (w *write) deleteFromStack(ctx context.Context) *web.Response {
 	versions := &versionIterator{write: w}
-	for first := true; ; first = false {
+	for {
 		v, errResp := versions.next(ctx)
 		if errResp != nil {
 			return errResp
@@ -134,11 +131,6 @@ func (w *write) deleteFromStack(ctx context.Context) *web.Response {
 		}
 		if v.ContentType == archive.DeleteMarker {
 			return w.undelete(ctx, versions, v.Name)
-		}
-		if first {
-			if errResp := w.deleteIfConditional(ctx); errResp != nil {
-				return errResp
-			}
 		}
 		restored, errResp := w.restore(ctx, v.Name)
 		switch {
@@ -193,7 +185,8 @@ func (w *write) undelete(ctx context.Context, versions *versionIterator, marker 
 	return w.deleteArchived(ctx, marker)
 }
 
-// restore copies an archived version back. It returns false if the version no longer exists.
+// restore copies an archived version back. It returns false if the version no longer exists. The conditions
+// of the client's DELETE apply to that write.
 func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) {
 	old := w.mover.Open(ctx, w.req, w.version, w.archivePath(name))
 	if old.Status == http.StatusNotFound {
@@ -203,7 +196,16 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 	if errResp := translateError(old); errResp != nil {
 		return false, errResp
 	}
+	conditional := archive.Conditional(w.req.Header)
+	for _, name := range append(archive.Conditions(), swift.BackendEtagIsAt) {
+		if values := w.req.Header[name]; conditional && values != nil {
+			old.Header[name] = values
+		}
+	}
 	put := w.mover.Store(ctx, w.req, w.version, w.path, old, swift.Timestamp{})
+	if conditional && !put.OK() {
+		return false, put
+	}
 	if errResp := translateError(put); errResp != nil {
 		return false, errResp
 	}
