@@ -128,7 +128,7 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired func(h
 	if marked, err := p.markExpiring(h.key, id, expired); !marked || err != nil {
 		return false, err
 	}
-	current, err := p.call.headVersion(h.key, nil)
+	current, err := p.call.headVersion(h.key, url.Values{"symlink": {"get"}})
 	if hasErrorCode(err, s3err.NoSuchKey) {
 		return true, nil
 	}
