@@ -316,3 +316,17 @@ func TestLinkIsNoNullVersion(t *testing.T) {
 		t.Errorf("after an overwrite through the Swift API: %d, with %d reads of the object", got.Status, heads)
 	}
 }
+
+func TestNullVersionIsNotMissingWhileTheContainerIsUnavailable(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on b")
+	w.Fail = func(req *web.Request) int {
+		if req.Path == "/v1/a/c" {
+			return 503
+		}
+		return 0
+	}
+	if got := w.s3("GET", "c/o?version-id=null", "").Status; got != 503 {
+		t.Error(got)
+	}
+}

@@ -132,7 +132,9 @@ func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
 // serveObject dispatches an object request according to the container's settings.
 func (f *filter) serveObject(ctx context.Context, client *web.Request, version string, path swift.Path) *web.Response {
 	containerInfo, id := f.settings(ctx, client, path), client.Query().Get("version-id")
-	if containerInfo.Status >= 500 && (client.Method == http.MethodPut || client.Method == http.MethodDelete || client.Method == http.MethodPost || rewrites(client) || id != "" && id != nullVersion) {
+	writes := client.Method == http.MethodPut || client.Method == http.MethodDelete || client.Method == http.MethodPost || rewrites(client)
+	mayBeArchived := id != "" && (id != nullVersion || client.Meta.S3Versioning) // only S3 has noncurrent null versions
+	if containerInfo.Status >= 500 && (writes || mayBeArchived) {
 		// It is unknown whether the container is versioned.
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
