@@ -38,7 +38,7 @@ func (j *healedChecker) checkDatabases() {
 		if rows[p][r.Device] == nil {
 			rows[p][r.Device] = map[string]*Row{}
 		}
-		if old := rows[p][r.Device][r.Name]; old == nil || old.Deleted {
+		if old := rows[p][r.Device][r.Name]; old == nil || old.Deleted && (!r.Deleted || r.Timestamp.After(old.Timestamp)) { // each policy can have a row
 			rows[p][r.Device][r.Name] = r
 		}
 	}
