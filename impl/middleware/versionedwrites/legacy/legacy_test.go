@@ -483,3 +483,12 @@ func TestS3Deletions(t *testing.T) {
 		})
 	}
 }
+
+func TestConditionalDeletionOfMissingObject(t *testing.T) {
+	w := newFixture(t, "history")
+	w.s3Delete("c/o", swift.BackendIfMatch, "right") // it may be the retry of one that has written no marker
+	w.want("arch", "")
+	w.Set("c", "X-Container-Sysmeta-Versions-Mode", "stack")
+	w.s3Delete("c/o", swift.BackendIfMatch, "right")
+	w.want("arch", "")
+}

@@ -90,7 +90,7 @@ func (w *write) deleteToHistory(ctx context.Context) *web.Response {
 		return w.next.Serve(ctx, w.req)
 	}
 	resp := w.next.Serve(ctx, w.req)
-	if resp.OK() {
+	if resp.OK() || resp.Status == http.StatusNotFound { // it may be a retry
 		if errResp := w.putMarker(ctx); errResp != nil {
 			errResp.Discard()
 			resp.Discard()
@@ -157,7 +157,9 @@ func (w *write) undelete(ctx context.Context, versions *versionIterator, marker 
 		current.Discard()
 		return w.filter.next.Serve(ctx, w.req)
 	}
-	current.Discard()
+	if current.Discard(); archive.Conditional(w.req.Header) { // no condition holds
+		return web.NewResponse(http.StatusNotFound)
+	}
 	for {
 		v, errResp := versions.next(ctx)
 		if errResp != nil {

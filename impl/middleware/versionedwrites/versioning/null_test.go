@@ -320,13 +320,21 @@ func TestLinkIsNoNullVersion(t *testing.T) {
 func TestNullVersionIsNotMissingWhileTheContainerIsUnavailable(t *testing.T) {
 	w := newS3Fixture(t)
 	w.play("off a on b")
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if _, p, _ := req.Swift(); p.IsObject() && p.Container != "c" { // the link dangles
+			return web.NewResponse(404)
+		}
+		return serve()
+	}
 	w.Fail = func(req *web.Request) int {
 		if req.Path == "/v1/a/c" {
 			return 503
 		}
 		return 0
 	}
-	if got := w.s3("GET", "c/o?version-id=null", "").Status; got != 503 {
-		t.Error(got)
+	for _, path := range []string{"c/o?version-id=null", "c/o"} {
+		if got := w.s3("GET", path, "").Status; got != 503 {
+			t.Error(path, got)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package versioning
 
 import (
 	"context"
+	"net/http"
 	"strings"
 
 	"apus/impl/swift"
@@ -18,10 +19,14 @@ func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version
 	}
 	o := &objectRequest{filter: f, req: req, version: version, path: path}
 	o.hidden, _ = hiddenContainer(path.Container)
-	if _, ok := o.versionAt(location); ok {
-		return o.addVersionHeaders(resp)
+	if _, ok := o.versionAt(location); !ok {
+		return resp
 	}
-	return resp
+	if resp.Status == http.StatusNotFound && o.s3() { // an older version may take its place; see readCurrent
+		resp.Discard()
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return o.addVersionHeaders(resp)
 }
 
 // addVersionHeaders sets the version id on a response and replaces reserved names in its
