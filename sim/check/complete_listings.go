@@ -114,7 +114,9 @@ func (c *completeness) contradiction(listing *model.Op, ops []*model.Op, listed 
 			opposite := listed && o.Kind.PutsObject() || !listed && (o.Kind.DeletesObject() || expiring)
 			return opposite && o.Outcome != model.Failed && o.Start <= listing.End && o.Until() >= w.Start-2*c.facts.Skew
 		}
-		if !slices.ContainsFunc(ops, undoes) && (listed || !c.deletedWithManifest(w, listing)) {
+		// A manifest names its segments, so its deletion also removes what has replaced one.
+		inManifest := func(o *model.Op) bool { return o.Kind.PutsObject() && c.deletedWithManifest(o, listing) }
+		if !slices.ContainsFunc(ops, undoes) && (listed || !slices.ContainsFunc(ops, inManifest)) {
 			return w
 		}
 	}
