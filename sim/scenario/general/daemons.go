@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"apus/impl/daemon"
-	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/message"
@@ -61,26 +60,6 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 		Reported: r.replicas.wasReported, Threshold: math.MaxInt64,
 	})
 	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems, r.strayFragments(), r.unqueued(seen)), nil
-}
-
-// unqueued reports the objects that have an expiry time, but no row in the expirer's queue.
-func (r *run) unqueued(seen *check.Seen) []check.Violation {
-	paths := slices.DeleteFunc(r.replicas.uploaded(), func(p swift.Path) bool {
-		return slices.ContainsFunc(r.buckets, func(b *bucket) bool { return b.owns(p.Container) && len(b.unqueued)+len(b.failedOnMajority) > 0 })
-	})
-	return check.Unqueued(paths, seen.Records, seen.Rows, r.cluster.Hasher())
-}
-
-// undelivered reports the files in the listing of async_pending whose container has existed all the time.
-func (r *run) undelivered(seen *check.Seen, queued string) (found []check.Violation) {
-	for _, p := range r.replicas.uploaded() {
-		databases := slices.DeleteFunc(slices.Clone(seen.Databases), func(d check.Database) bool { return d.Account != p.Account || d.Container != p.Container })
-		deleted := slices.ContainsFunc(databases, func(d check.Database) bool { return !d.Delete.IsZero() })
-		if len(databases) > 0 && !deleted && r.skipped < harness.HealReclaimAge && strings.Contains(queued, r.cluster.Hasher().Hash(p).String()) {
-			found = append(found, check.Violation{Property: "healed queues", Kind: "undelivered", Path: p.String(), Text: "an update of its container is still in async_pending"})
-		}
-	}
-	return found
 }
 
 // excuses reports whether a difference from a repaired cluster is a row that a failed write has left
