@@ -99,8 +99,8 @@ func (x *execution) lookUpGranted(s Settings, l level, name, id string, p permis
 	if ok && v.Layout == Symlink { // the grants are the target's
 		target, _, found := x.lookUp(l, v.Source, "")
 		_, reachable := s.decision(x.User, ReadObject, v.Source, false)
-		byPolicy = byPolicy && reachable
-		if v.Source == Vault && x.Kind == GetACL { // its own bucket may disable them
+		byPolicy = byPolicy && (reachable || x.User == Owner) // Swift's ACLs decide about the target
+		if v.Source == Vault && x.Kind == GetACL {            // its own bucket may disable them
 			return Version{}, unspecified(), false
 		}
 		if v.Grants = target.Grants; (!found || v.SourceETag != "") && !x.Result.OK() || target.Layout > Multipart {
