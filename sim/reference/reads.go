@@ -95,7 +95,7 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 		}
 		return o, Result{}, true
 	case Dynamic:
-		if !reaches("") {
+		if !reaches("") || !s.aclAllows(x.User, listBucket) {
 			return object{}, forbidden(), false
 		}
 		data, known := x.concatenate(v.Source)
