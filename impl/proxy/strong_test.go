@@ -376,3 +376,15 @@ func TestReplicaThatKnowsShardsHasNoDigest(t *testing.T) {
 	require.Empty(t, ask())
 	require.Equal(t, 412, r.send(t, "GET", "", "", quorum.DigestHeader, digest).status)
 }
+
+// Filters expect every header to have a value.
+func TestRefusedWriteHasNoRowVotes(t *testing.T) {
+	a := scheme{2, 2, 1, "strong"}.start(t)
+	a.codedObject(t, "body")
+	req := web.NewRequest("DELETE", "/v1/AUTH_test/c/o")
+	req.Header.Set("X-Timestamp", stamp(1))
+	resp := a.proxy.Serve(t.Context(), req)
+	resp.Discard()
+	require.Equal(t, 409, resp.Status)
+	require.NotContains(t, resp.Header, quorum.RowsHeader)
+}

@@ -77,6 +77,13 @@ func TestHistories(t *testing.T) {
 	retain := func(d time.Duration, status int) event {
 		return event{op: Op{Kind: PutRetention, Key: "k", Mode: Compliance, RetainFor: d}, status: status}
 	}
+	listed := func(ids ...string) event {
+		e := event{op: Op{Kind: ListVersions}, status: 200, listing: &Listing{}}
+		for _, id := range ids {
+			e.listing.Entries = append(e.listing.Entries, Entry{Key: "k", ID: id})
+		}
+		return e
+	}
 	remove := func(id string, status int) event {
 		return event{op: Op{Kind: Delete, Key: "k", VersionID: id}, status: status}
 	}
@@ -87,6 +94,12 @@ func TestHistories(t *testing.T) {
 		{"a read of the last write", "", []event{create, put, put, read(3)}},
 		{"a stale read without faults", "content", []event{create, put, put, read(2)}},
 		{"a stale read after a fault", "", []event{create, put, impaired, read(2)}},
+		{"a read of what all replicas had overwritten before a fault", "content", []event{create, put, put, impaired, read(2)}},
+		{"an error without a fault, after one", "unavailable", []event{create, impaired, {op: get, status: 500}}},
+		{"a malformed listing after a fault", "malformed", []event{create, versions, impaired, {op: Op{Kind: ListVersions}, status: Malformed}}},
+		{"a listing without the version that a replica has missed", "", []event{create, versions, put, impaired, listed("v3")}},
+		{"a listing without a version that all replicas have", "listing", []event{create, versions, put, impaired, listed("v4")}},
+		{"a listing that repeats a version", "listing", []event{create, versions, put, impaired, listed("v3", "v3")}},
 		{"a stale read after repair", "content", []event{create, put, impaired, agreed(read(2))}},
 		{"404 after a fault", "missing", []event{create, impaired, {op: get, status: 404}}},
 		{"a failed write that comes and goes", "", []event{create, put, failed, read(3), read(2), agreed(read(3))}},

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -289,4 +290,17 @@ func TestSizeOfDynamicLargeObjectMeetsNoCondition(t *testing.T) {
 	w.clock.Advance(10 * day)
 	require.Equal(t, registry.PassResult{Objects: 1}, w.lifecyclePass())
 	w.fails("NoSuchKey", "GET", "/bucket/o", "")
+}
+
+// The marker is backdated, but written now, so it would replace a version that has its ID.
+func TestLifecycleMarkerReplacesNoVersion(t *testing.T) {
+	w := oldObject(t, "<Filter/>"+afterADay, false)
+	var conditions []string
+	w.before = func(req *web.Request) {
+		if req.Method == http.MethodPut && req.Header.Get("Content-Type") == archive.DeleteMarker {
+			conditions = append(conditions, req.Header.Get("If-None-Match"))
+		}
+	}
+	w.lifecyclePass()
+	require.Equal(t, []string{"*"}, conditions)
 }
