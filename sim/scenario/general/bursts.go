@@ -44,7 +44,7 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 			g.predict(rounds[len(rounds)-1][0].Op)
 		}
 	}
-	if g.cfg.Strong && g.state.Exists { // the proxy merges the pages of replicas that differ, and must show the truth
+	if g.cfg.Strong && g.state.Exists { // a listing must be current although the replicas differ
 		whole := reference.Op{Kind: reference.List, Swift: true, Query: reference.Query{Page: 1 + g.rng.IntN(3), Reverse: g.oneIn(2)}}
 		rounds = append(rounds, round{g.number(whole)}, round{g.number(g.listing(g.rng))})
 	}

@@ -514,10 +514,12 @@ func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) 
 	// A lifecycle rule backdates its DELETE, but a version is noncurrent only from now on. The ID of the marker
 	// stays older than those of the uploads in progress, unless they would replace it anyway.
 	backdated := o.s3() && hasTimestamp
-	if id = versionOf(at); backdated {
-		if at = o.mover.Now(); null {
-			id = versionOf(at)
-		}
+	id = versionOf(at)
+	if backdated {
+		at = o.mover.Now()
+	}
+	if null {
+		id = versionOf(at)
 	}
 	h := o.markerHeader(id, null)
 	if backdated && !null {

@@ -194,8 +194,8 @@ func (o *objectRequest) deleteChangesCurrent(ctx context.Context, cur currentSta
 		return next, errResp == nil, errResp
 	}
 	// The marker whose DELETE has removed the link is current, even if a failed PUT has left a newer version.
-	// A tombstone that has replaced a moved link names no marker, so then any may be. Lifecycle rules follow
-	// the listing, in which the marker is noncurrent.
+	// If the tombstone has replaced a moved link, it does not identify that marker, so the deletion of any version
+	// repairs the link. Lifecycle rules follow the listing, in which the marker is noncurrent.
 	unlinked := next != nil && !cur.modified.IsZero() && next.id.After(cur.modified)
 	removedLink := (cur.id == id || unlinked) && o.req.Header.Get(NoncurrentHeader) == ""
 	if next == nil || next.id.After(id) && !removedLink || cur.id.After(id) && !o.deleted(ctx, cur.id) {
