@@ -65,6 +65,23 @@ func (e *exchange) stamp(rec *reference.Record) int64 {
 	return 0
 }
 
+// storedWithoutRow reports whether the request has stored an object whose row no container server has accepted.
+func (e *exchange) storedWithoutRow() bool {
+	l := e.bucket.run.replicas
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	changes := l.changes[e.tag()]
+	stored := func(c *change, server daemon.Kind) bool {
+		return c.server == server && c.method == http.MethodPut && c.acknowledged()
+	}
+	return slices.ContainsFunc(changes, func(c *change) bool {
+		isRow := func(row *change) bool {
+			return stored(row, daemon.ContainerServer) && row.object.Object == c.object.Object
+		}
+		return stored(c, daemon.ObjectServer) && !slices.ContainsFunc(changes, isRow)
+	})
+}
+
 func (c *change) acknowledged() bool {
 	status := c.status.Load()
 	return status/100 == 2 || c.method == http.MethodDelete && status == http.StatusNotFound

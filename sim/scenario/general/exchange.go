@@ -170,7 +170,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 	for _, rec := range e.records {
 		rec.Health, rec.Interrupted, rec.Delayed = health, interrupted, delayed
 		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.tag())
-		rec.RowQueued = e.failsAllRows() || e.rowsTimedOut(rec)
+		rec.RowQueued = e.failsAllRows() || e.rowsTimedOut(rec) || health == reference.Degraded && e.storedWithoutRow()
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Effect, rec.Stamp = e.effect(rec, since), e.stamp(rec)
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
