@@ -21,12 +21,28 @@ func (c *Cluster) Once(ctx context.Context, node int, kind daemon.Kind, tamper f
 
 // OnceWith is like Once, with options that override the daemon's configuration file.
 func (c *Cluster) OnceWith(ctx context.Context, node int, kind daemon.Kind, options map[string]string, tamper func(*host.Host)) error {
-	return c.runUnmanaged(node, kind, options, nil, tamper, func(d *daemon.Daemon) error { return d.Once(ctx) })
+	return c.runUnmanaged(node, kind, options, nil, hostOnly(tamper), func(d *daemon.Daemon) error { return d.Once(ctx) })
+}
+
+// OnceKillable is like OnceWith, and also passes to tamper a function that kills the daemon as SIGKILL does.
+func (c *Cluster) OnceKillable(ctx context.Context, node int, kind daemon.Kind, options map[string]string, tamper func(h *host.Host, kill func())) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	withCancel := func(h *host.Host, fence func()) { tamper(h, func() { fence(); cancel() }) }
+	return c.runUnmanaged(node, kind, options, nil, withCancel, func(d *daemon.Daemon) error { return d.Once(ctx) })
+}
+
+func hostOnly(tamper func(*host.Host)) func(*host.Host, func()) {
+	return func(h *host.Host, _ func()) {
+		if tamper != nil {
+			tamper(h)
+		}
+	}
 }
 
 // RunDaemon is like OnceWith, but the daemon runs pass after pass until ctx is done.
 func (c *Cluster) RunDaemon(ctx context.Context, node int, kind daemon.Kind, options map[string]string, tamper func(*host.Host)) error {
-	return c.runUnmanaged(node, kind, options, nil, tamper, func(d *daemon.Daemon) error { return d.Run(ctx) })
+	return c.runUnmanaged(node, kind, options, nil, hostOnly(tamper), func(d *daemon.Daemon) error { return d.Run(ctx) })
 }
 
 // ErrOpen indicates that a daemon left a file open.
@@ -34,16 +50,17 @@ var ErrOpen = errors.New("still open after the pass")
 
 // runUnmanaged runs a daemon that process faults and Stop do not affect, and checks that it
 // leaves no file open. events, if not nil, receives its events.
-func (c *Cluster) runUnmanaged(node int, kind daemon.Kind, options map[string]string, events *event.Sink, tamper func(*host.Host), work func(*daemon.Daemon) error) error {
+func (c *Cluster) runUnmanaged(node int, kind daemon.Kind, options map[string]string, events *event.Sink, tamper func(h *host.Host, fence func()), work func(*daemon.Daemon) error) error {
 	m := c.nodes[node]
 	name := fmt.Sprintf("%s/%s once", m.name, kind)
 	files, net := m.disks.Process(name), c.net.Process(name, m.ip)
-	defer files.Fence()
-	defer net.Fence(simnet.Killed)
-	h := m.host(name, kind, files, net)
-	if tamper != nil {
-		tamper(h)
+	fence := func() {
+		net.Fence(simnet.Killed)
+		files.Fence()
 	}
+	defer fence()
+	h := m.host(name, kind, files, net)
+	tamper(h, fence)
 	g := &daemon.Group{Options: options}
 	d, err := g.New(h, kind, swiftDir+"/"+confOf(kind), event.Tee(m.sink(), events))
 	if err == nil {

@@ -39,7 +39,7 @@ type Line struct {
 func (c *Cluster) Pass(ctx context.Context, node int, kind daemon.Kind, forever time.Duration, options map[string]string) (*PassReport, error) {
 	clock, e := c.nodes[node].clock, &passRecorder{onPassEnd: func() {}}
 	listen := func(h *host.Host) { h.Log = slog.New(&recordingHandler{h.Log.Handler(), e}) }
-	err := c.runUnmanaged(node, kind, options, e.sink(), listen, func(d *daemon.Daemon) error {
+	err := c.runUnmanaged(node, kind, options, e.sink(), hostOnly(listen), func(d *daemon.Daemon) error {
 		e.report, e.begun = PassReport{Begun: clock.Now()}, time.Now() // earlier output is about the options
 		if forever == 0 {
 			return d.Once(ctx)

@@ -174,9 +174,9 @@ func (r *run) collectGarbage(ctx context.Context) error {
 	if err := r.expireAll(ctx); err != nil {
 		return err
 	}
-	collect := func() {
+	collect := func(k *kill) {
 		for range 2 { // the collector looks twice, a grace period apart
-			r.sweep(ctx, sweep{kind: daemon.ObjectExpirer})
+			r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, kill: k})
 			r.cluster.AdvanceClocks(partsGrace + time.Minute)
 		}
 	}
@@ -186,11 +186,14 @@ func (r *run) collectGarbage(ctx context.Context) error {
 	}
 	if r.mode != calm && r.uses(multipart) && r.world.Part(fmt.Sprint("the part collector runs while ", noise)) {
 		end := r.injector.SetNoise(noise)
-		collect()
+		collect(nil)
 		end()
 		r.noteNoise()
 	}
-	collect()
+	if k := drawKill(rng); r.mode != calm && r.uses(multipart) && rng.IntN(3) == 0 && r.world.Part(fmt.Sprint("the part collector runs while ", k)) {
+		collect(k)
+	}
+	collect(nil)
 	r.checkAcknowledged(ctx)
 	if err := r.converge(ctx); err != nil {
 		return err

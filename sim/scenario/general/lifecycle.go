@@ -2,6 +2,7 @@ package general
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,7 +14,7 @@ import (
 
 // applyLifecycle runs a pass of the expirer that applies the lifecycle rules. Unless the cluster
 // has converged, the pass may miss any of its deletions. It overlaps the uploads.
-func (r *run) applyLifecycle(ctx context.Context, converged bool, uploads map[*bucket]*exchange) {
+func (r *run) applyLifecycle(ctx context.Context, converged bool, k *kill, uploads map[*bucket]*exchange) {
 	begun := r.world.Now()
 	var resumes []func()
 	for _, b := range r.buckets {
@@ -22,7 +23,7 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool, uploads map[*b
 		}
 	}
 	start := r.endpoint.Now()
-	done := r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, options: map[string]string{"s3_lifecycle_interval": "1"}})
+	done := r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, kill: k, options: map[string]string{"s3_lifecycle_interval": "1"}})
 	end := r.endpoint.Now()
 	for _, resume := range resumes {
 		resume()
@@ -60,6 +61,14 @@ func (r *run) expireAll(ctx context.Context) error {
 	if err := r.advance(ctx, 50*time.Hour); err != nil {
 		return err
 	}
+	if rng := r.world.Stream("killed lifecycle pass"); r.mode != calm && r.uses(lifecycle) && rng.IntN(3) == 0 {
+		if k := drawKill(rng); r.world.Part(fmt.Sprint("a lifecycle pass, while ", k)) {
+			r.applyLifecycle(ctx, false, k, nil)
+			if err := r.converge(ctx); err != nil {
+				return err
+			}
+		}
+	}
 	uploads := map[*bucket]*exchange{}
 	for _, b := range r.buckets {
 		if g := b.generator; keys[b] != "" {
@@ -73,7 +82,7 @@ func (r *run) expireAll(ctx context.Context) error {
 			b.writeOnceMore(ctx)
 		}
 	}
-	r.applyLifecycle(ctx, true, uploads)
+	r.applyLifecycle(ctx, true, nil, uploads)
 	return nil
 }
 

@@ -26,8 +26,9 @@ type sweep struct {
 	options map[string]string
 	noise   *message.Noise
 	disks   *disk.Rule // a fault of all disks
-	first   int        // node
-	atOnce  bool       // otherwise one node after another
+	kill    *kill
+	first   int  // node
+	atOnce  bool // otherwise one node after another
 	// thenBlackout cuts the power of all nodes after the passes of a replicator.
 	thenBlackout bool
 }
@@ -58,9 +59,12 @@ func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
 		kinds = r.daemons()
 		for _, i := range rng.Perm(len(kinds))[:len(kinds)/2+1] {
 			s := sweep{turn: beforeRepair, kind: kinds[i], first: rng.IntN(len(r.cluster.Nodes())), atOnce: rng.IntN(2) == 0}
-			if rng.IntN(3) == 0 || slices.Contains(r.objectRepairers(), s.kind) && rng.IntN(2) == 0 { // noise does not reach into SSYNC
+			switch {
+			case rng.IntN(4) == 0:
+				s.kill = drawKill(rng)
+			case rng.IntN(3) == 0 || slices.Contains(r.objectRepairers(), s.kind) && rng.IntN(2) == 0: // noise does not reach into SSYNC
 				s.disks = drawDiskErrors(rng)
-			} else {
+			default:
 				s.noise = drawFailures(rng, s.kind)
 			}
 			sweeps = append(sweeps, s)
@@ -93,7 +97,7 @@ func drawDiskErrors(rng *rand.Rand) *disk.Rule {
 		&disk.Rule{Ops: disk.OpLink | disk.OpRename | disk.OpSetXattr, Prob: 0.3, Err: host.ErrNoSpace},
 		&disk.Rule{Ops: disk.OpOpen | disk.OpReadDir, Prob: pick(rng, 0.02, 0.1), Err: syscall.EMFILE, Process: pick(rng, "", daemons)},
 		&disk.Rule{Ops: disk.OpOpen, Path: pick(rng, "**.data", "**.meta", "**.ts", "**.db"), Prob: 0.5, Err: syscall.EMFILE, Process: pick(rng, "", daemons)},
-		&disk.Rule{Ops: disk.OpOpen | disk.OpReadDir | disk.OpPersistent, Skip: rng.IntN(300), Err: syscall.ENOMEM, Process: daemons}, // like a crash
+		&disk.Rule{Ops: disk.OpOpen | disk.OpReadDir | disk.OpPersistent, Skip: rng.IntN(300), Err: syscall.ENOMEM, Process: daemons},
 	)
 }
 
@@ -114,12 +118,15 @@ func (r *run) failDisks(rule disk.Rule) (end func()) {
 	}
 }
 
-// faultySweep is a sweep of the operator's task, half of whose runs meet failing requests.
+// faultySweep is a sweep of the operator's task, half of whose runs meet a fault.
 func (r *run) faultySweep(ctx context.Context, s sweep, turn int) {
 	if rng := r.world.Stream(fmt.Sprint(s.kind, " in turn ", turn)); r.mode != calm && rng.IntN(2) == 0 {
-		if s.kind == daemon.ContainerSharder && rng.IntN(3) == 0 { // it copies rows between local databases
+		switch {
+		case rng.IntN(3) == 0:
+			s.kill = drawKill(rng)
+		case s.kind == daemon.ContainerSharder && rng.IntN(3) == 0: // it copies rows between local databases
 			s.disks = drawDiskErrors(rng)
-		} else {
+		default:
 			s.noise = drawFailures(rng, s.kind)
 			defer r.injector.SetNoise(*s.noise)()
 			r.noteNoise()
@@ -139,6 +146,8 @@ func (r *run) drawSweep(rng *rand.Rand, turn int, kind daemon.Kind) sweep {
 		s.thenBlackout = true
 	case rng.IntN(3) == 0:
 		s.noise = drawFailures(rng, kind)
+	case rng.IntN(4) == 0:
+		s.kill = drawKill(rng)
 	}
 	return s
 }
@@ -150,6 +159,9 @@ func (s sweep) String() string {
 	}
 	if s.noise != nil {
 		text += fmt.Sprint(", while ", s.noise)
+	}
+	if s.kill != nil {
+		text += fmt.Sprint(", while ", s.kill)
 	}
 	if d := s.disks; d != nil {
 		text += fmt.Sprintf(", while the disks fail with %q (%v on %q by %q, p=%v, after %d)", d.Err, d.Ops, d.Path, d.Process, d.Prob, d.Skip)
@@ -173,7 +185,7 @@ func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
 		case turn < turnsPerPhase:
 			r.sweep(ctx, s)
 		case s.kind == daemon.ObjectExpirer && s.disks == nil:
-			r.applyLifecycle(ctx, false, nil)
+			r.applyLifecycle(ctx, false, s.kill, nil)
 		default:
 			r.checkedSweep(ctx, s)
 		}
@@ -231,7 +243,7 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 	if r.outages.stopped(name) {
 		return false
 	}
-	err := r.cluster.OnceWith(ctx, node, s.kind, r.task.options(s.kind, s.options), nil)
+	err := r.cluster.OnceKillable(ctx, node, s.kind, r.task.options(s.kind, s.options), r.armKill(s.kill, node))
 	if err != nil {
 		r.note("the %s on %s fails: %.200v", s.kind, name, err)
 	}
