@@ -57,11 +57,14 @@ type Finder struct {
 	// ManifestETag, if set, limits the search among listed versions to manifests with this ETag.
 	ManifestETag string
 
-	// owners caches the upload id of each version of one key, which never changes. That makes
-	// searches for many uploads to one key linear.
+	// owners caches the upload id of each version of one key, or noUpload, which never changes. That
+	// makes searches for many uploads to one key linear.
 	key    swift.Path
 	owners map[string]string
 }
+
+// noUpload is the owner of a version that is not a manifest. No upload id has a slash.
+const noUpload = "/"
 
 // maxClockSkew is how much older a version may appear than the upload that created it.
 const maxClockSkew = time.Hour
@@ -196,7 +199,7 @@ func (s *search) current(ctx context.Context) error {
 }
 
 // versions reads the version that the record names, which a listing may not show yet, and the
-// listed ones.
+// listed ones. A row does not show whether its version is a manifest: container sync writes no slo_etag.
 func (s *search) versions(ctx context.Context) error {
 	own, id, ok := s.record.ownVersion()
 	if ok {
@@ -219,7 +222,7 @@ func (s *search) versions(ctx context.Context) error {
 		if at.Time().Before(s.record.Created.Add(-maxClockSkew)) {
 			break // newest first
 		}
-		if owner := s.owners[row.Name]; row.Name == own.Object || !row.MayBeManifest() ||
+		if owner := s.owners[row.Name]; row.Name == own.Object ||
 			owner != "" && owner != s.record.ID || s.ManifestETag != "" && !row.mayHaveETag(s.ManifestETag) {
 			continue
 		}
@@ -238,6 +241,9 @@ func (s *search) readVersion(ctx context.Context, name string, at swift.Timestam
 		s.note(h, at.Internal(), current)
 	}
 	s.owners[name] = h.Get(IDSysmeta)
+	if exists := h.Get("Etag") != ""; exists && !isManifest(h) {
+		s.owners[name] = noUpload
+	}
 	return h, err
 }
 

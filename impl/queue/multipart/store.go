@@ -224,7 +224,7 @@ type Row struct {
 }
 
 // MayBeManifest reports whether the row lists a static large object, or has a hash that cannot be
-// decrypted and so may.
+// decrypted and so may. It misses manifests that container sync has written.
 func (r Row) MayBeManifest() bool {
 	return r.SLOEtag != "" || strings.Contains(r.Hash, "slo_etag=") || atrest.Unreadable(r.Hash)
 }
