@@ -143,3 +143,15 @@ func TestPlainVersionIsReadOnceForAllUploads(t *testing.T) {
 	}
 	require.NotContains(t, w.Log, older)
 }
+
+// The source has replaced a manifest by one with more parts, and a client has deleted that version here.
+func TestPartsOfVersionWithAnotherETagAreKept(t *testing.T) {
+	w := newWorld(t, "key/id/1", "key/id/2")
+	w.enableVersioning()
+	w.syncManifest("key/id/1")
+	w.sync(upload.Object(), "newer")
+	finder := &multipart.Finder{Store: w.store, ManifestETag: "of the deleted version"}
+	_, err := CollectNow(t.Context(), finder, w.record(multipart.Completed))
+	require.NoError(t, err)
+	require.Equal(t, []string{"key/id/1"}, w.Names(upload.Container))
+}

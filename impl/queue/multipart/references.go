@@ -54,7 +54,7 @@ func (r *References) Has(part string) bool { return r.Parts[part] || r.Opaque }
 // It is not safe for concurrent use.
 type Finder struct {
 	*Store
-	// ManifestETag, if set, limits the search among listed versions to manifests with this ETag.
+	// ManifestETag is ignored: manifests with different ETags can refer to the same parts.
 	ManifestETag string
 
 	// owners caches the upload id of each version of one key, or noUpload, which never changes. That
@@ -222,8 +222,7 @@ func (s *search) versions(ctx context.Context) error {
 		if at.Time().Before(s.record.Created.Add(-maxClockSkew)) {
 			break // newest first
 		}
-		if owner := s.owners[row.Name]; row.Name == own.Object ||
-			owner != "" && owner != s.record.ID || s.ManifestETag != "" && !row.mayHaveETag(s.ManifestETag) {
+		if owner := s.owners[row.Name]; row.Name == own.Object || owner != "" && owner != s.record.ID {
 			continue
 		}
 		if _, err := s.readVersion(ctx, row.Name, at, false); err != nil {
