@@ -104,6 +104,12 @@ func (f *findings) remove(ctx context.Context, s *multipart.Store) (Freed, error
 	if shared, err := s.Shared(ctx, u); shared || err != nil {
 		return Freed{}, err
 	}
+	// Container sync would forward the deletions to a destination that may still have the manifest.
+	if f.record.State != multipart.Aborted || f.record.InDoubt {
+		if h, _, err := s.Head(ctx, u.Path("")); err != nil || h.Get("X-Container-Sync-To") != "" {
+			return Freed{}, err
+		}
+	}
 	return deleteParts(ctx, s, u, parts)
 }
 

@@ -25,7 +25,10 @@ import (
 	"apus/impl/web"
 )
 
-const largeObject = "X-Static-Large-Object"
+const (
+	largeObject = "X-Static-Large-Object"
+	syncTo      = "X-Container-Sync-To"
+)
 
 var upload = multipart.Upload{Account: "a", Bucket: "bucket", Key: "key", ID: "id", Container: "bucket+segments"}
 
@@ -62,7 +65,7 @@ func newWorld(t *testing.T, parts ...string) *world {
 	return w
 }
 
-// cluster adds the header of large objects to what the in-memory store keeps.
+// cluster stores the header of large objects, which the in-memory store drops.
 func (w *world) cluster(ctx context.Context, req *web.Request) *web.Response {
 	resp := w.Serve(ctx, req)
 	if req.Method == http.MethodPut && resp.OK() && req.Header.Get(largeObject) != "" {
@@ -154,4 +157,39 @@ func TestPartsOfVersionWithAnotherETagAreKept(t *testing.T) {
 	_, err := CollectNow(t.Context(), finder, w.record(multipart.Completed))
 	require.NoError(t, err)
 	require.Equal(t, []string{"key/id/1"}, w.Names(upload.Container))
+}
+
+// syncDeletions deletes the parts that the source no longer has, as container sync does.
+func (w *world) syncDeletions(source *world) {
+	for _, name := range w.Names(upload.Container) {
+		if _, exists := source.Object(upload.Container + "/" + name); !exists {
+			req := filtertest.Request("DELETE", "/v1"+upload.Path(name).String())
+			req.Verbatim = true
+			w.ok(req)
+		}
+	}
+}
+
+func TestDestinationOfSyncKeepsPartsOfNoncurrentVersion(t *testing.T) {
+	source, destination := newWorld(t, "key/id/1"), newWorld(t, "key/id/1")
+	source.Set(upload.Container, syncTo, "//realm/cluster/a/bucket+segments")
+	destination.enableVersioning()
+	for _, w := range []*world{source, destination} {
+		w.syncManifest("key/id/1")
+		w.sync(upload.Object(), "newer")
+	}
+	source.record(multipart.Completed)
+	source.collect()
+	destination.syncDeletions(source)
+	require.Equal(t, []string{"key/id/1"}, destination.Names(upload.Container))
+}
+
+func TestPartsThatNoDestinationCanUseAreDeleted(t *testing.T) {
+	for state, to := range map[multipart.State]string{multipart.Aborted: "//realm/cluster/a/bucket+segments", multipart.Completed: ""} {
+		w := newWorld(t, "key/id/1")
+		w.Set(upload.Container, syncTo, to)
+		w.record(state)
+		w.collect()
+		require.Empty(t, w.Names(upload.Container), state)
+	}
 }
