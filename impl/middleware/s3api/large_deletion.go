@@ -135,9 +135,8 @@ func (d *largeDeletion) release() error {
 	if !gone {
 		return err
 	}
-	etag := d.manifestETag()
 	if len(d.foreign) > 0 && !large { // a newer manifest may have the same segments
-		if err := d.deleteForeign(etag); err != nil {
+		if err := d.deleteForeign(d.manifestETag()); err != nil {
 			return err
 		}
 	}
@@ -166,8 +165,7 @@ func (d *largeDeletion) release() error {
 	if running, err := store.HasCollector(d.call.ctx); running || err != nil {
 		return err
 	}
-	finder := &multipart.Finder{Store: store, ManifestETag: etag}
-	_, err = collector.CollectNow(d.call.ctx, finder, record)
+	_, err = collector.CollectNow(d.call.ctx, &multipart.Finder{Store: store}, record)
 	return err
 }
 

@@ -153,7 +153,7 @@ func TestPartsOfVersionWithAnotherETagAreKept(t *testing.T) {
 	w.enableVersioning()
 	w.syncManifest("key/id/1")
 	w.sync(upload.Object(), "newer")
-	finder := &multipart.Finder{Store: w.store, ManifestETag: "of the deleted version"}
+	finder := &multipart.Finder{Store: w.store}
 	_, err := CollectNow(t.Context(), finder, w.record(multipart.Completed))
 	require.NoError(t, err)
 	require.Equal(t, []string{"key/id/1"}, w.Names(upload.Container))

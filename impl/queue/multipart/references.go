@@ -54,8 +54,6 @@ func (r *References) Has(part string) bool { return r.Parts[part] || r.Opaque }
 // It is not safe for concurrent use.
 type Finder struct {
 	*Store
-	// ManifestETag is ignored: manifests with different ETags can refer to the same parts.
-	ManifestETag string
 
 	// owners caches the upload id of each version of one key, or noUpload, which never changes. That
 	// makes searches for many uploads to one key linear.
