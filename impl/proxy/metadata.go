@@ -129,7 +129,7 @@ func (c *call) derive(method string, path swift.Path, h http.Header) *call {
 }
 
 // updateMetadata serves a POST that must keep some of the stored metadata, because a filter requires it or
-// because the object may have a lock. It returns nil for an ordinary POST.
+// because the object may have a lock or a lifecycle mark. It returns nil for an ordinary POST.
 func (c *call) updateMetadata(t target) *web.Response {
 	bucket, role := objectlock.BucketOf(c.path.Container)
 	if role == objectlock.Parts {
@@ -151,7 +151,7 @@ func (c *call) updateMetadata(t target) *web.Response {
 	switch {
 	case err != nil:
 		return updateErrorResponse(err)
-	case !atomic && objectlock.Of(v.Metadata) == objectlock.Lock{}:
+	case !atomic && !metaupdate.HasLifecycleMark(v.Metadata) && objectlock.Of(v.Metadata) == objectlock.Lock{}:
 		return nil
 	}
 	request := c.forwardedHeader()

@@ -187,3 +187,20 @@ func TestNewLockOfANullVersionHoldsWithStaleSettings(t *testing.T) {
 	require.Equal(t, 202, a.patch(t, "/b/key", objectlock.HoldHeader, "OFF"))
 	require.Equal(t, 204, a.do(t, "DELETE", "/b/key", nil).status)
 }
+
+func TestPostKeepsLifecycleMarks(t *testing.T) {
+	for _, header := range [][]string{nil, {objectlock.BucketHeader, "{}"}} {
+		a := startBucket(t, header...)
+		for _, mark := range []string{"X-Object-Transient-Sysmeta-Versions-Last-Current", "X-Object-Transient-Sysmeta-Versions-Expiring"} {
+			for _, with := range []func(http.Header){nil, func(h http.Header) { metaupdate.Keep(h, objectlock.MetadataPrefix) }} {
+				path := a.putVersion(t, "X-Object-Meta-Old", "1")
+				for _, value := range []string{"1", "2"} {
+					require.Equal(t, 202, a.patch(t, path, mark, value))
+				}
+				require.Equal(t, 202, a.internal(t, "POST", path, with, "X-Object-Meta-New", "1").status)
+				h := a.internal(t, "HEAD", path, nil).header
+				require.Equal(t, []string{"2", "", "1"}, []string{h.Get(mark), h.Get("X-Object-Meta-Old"), h.Get("X-Object-Meta-New")})
+			}
+		}
+	}
+}

@@ -15,8 +15,21 @@ const (
 	ifDataHeader  = "X-Backend-If-Data-Timestamp"
 )
 
-// Keep makes an object POST keep the stored headers that begin with one of the prefixes. It replaces all
-// others, as a POST does.
+// LifecyclePrefix begins the headers that a lifecycle pass sets on a version. Only Replace changes them.
+const LifecyclePrefix = "X-Object-Transient-Sysmeta-Versions-"
+
+// HasLifecycleMark reports whether metadata has a header that begins with LifecyclePrefix.
+func HasLifecycleMark(metadata http.Header) bool {
+	for name := range metadata {
+		if strings.HasPrefix(name, LifecyclePrefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// Keep makes an object POST keep the stored headers that begin with one of the prefixes or with LifecyclePrefix.
+// It replaces all others, as a POST does.
 func Keep(h http.Header, prefixes ...string) { h[keepHeader] = prefixes }
 
 // Replace makes an object POST replace only the headers that begin with one of the prefixes.
@@ -42,7 +55,7 @@ func Merge(request, stored http.Header) http.Header {
 		if prefixes := request[replaceHeader]; len(prefixes) > 0 {
 			return slices.ContainsFunc(prefixes, matches)
 		}
-		return !slices.ContainsFunc(request[keepHeader], matches)
+		return !matches(LifecyclePrefix) && !slices.ContainsFunc(request[keepHeader], matches)
 	}
 	merged := http.Header{}
 	for name, values := range stored {

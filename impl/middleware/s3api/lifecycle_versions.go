@@ -59,7 +59,7 @@ func (p *lifecyclePass) expireVersions() error {
 
 // lastCurrentHeader is the last time at which a pass has seen a version current although a newer one exists. A
 // restore through the Swift API has that effect, and so has a write that fails before it updates the link.
-const lastCurrentHeader = "X-Object-Transient-Sysmeta-Versions-Last-Current"
+const lastCurrentHeader = metaupdate.LifecyclePrefix + "Last-Current"
 
 // expireVersion deletes a noncurrent version if it has expired.
 func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {

@@ -35,6 +35,7 @@ import (
 	"net/http"
 
 	"apus/impl/client/info"
+	"apus/impl/client/metaupdate"
 	"apus/impl/config"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware"
@@ -61,7 +62,7 @@ const (
 	FirstAttemptHeader = "X-Backend-First-Attempt"
 	// ExpiringHeader is the time at which a lifecycle rule was about to delete a version. The rule sets it and
 	// then reads the link; restore writes the link and then reads it. So at least one of them sees the other.
-	ExpiringHeader = "X-Object-Transient-Sysmeta-Versions-Expiring"
+	ExpiringHeader = metaupdate.LifecyclePrefix + "Expiring"
 	// NoncurrentHeader makes an S3 DELETE of a version or delete marker fail with 412 if that is the current one.
 	NoncurrentHeader = "X-Backend-Only-Noncurrent"
 
