@@ -94,6 +94,12 @@ func contentLocation(h http.Header) (swift.Path, bool) {
 	return path, ok && path.IsObject()
 }
 
+// followedSymlink reports whether a read of the request's key has returned the header of another object.
+func (c *call) followedSymlink(h http.Header) bool {
+	at, ok := contentLocation(h)
+	return ok && at != swift.Path{Account: c.account(), Container: c.bucket, Object: c.key}
+}
+
 // newBucketGrants returns the initial ACL of a bucket.
 func (s *aclStore) newBucketGrants() (*grants.List, error) {
 	c := s.call

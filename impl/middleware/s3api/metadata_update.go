@@ -68,6 +68,9 @@ func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(
 	}
 	resp.Discard()
 	object := resp.Header
+	if c.followedSymlink(object) {
+		return "", s3err.NotImplemented.WithMessage("This operation is not supported on a symbolic link.")
+	}
 	post := c.request(http.MethodPost, c.bucket, c.key)
 	// Swift has no POST for a version. Clients who may only write to the bucket reach the current one through its link.
 	if id, err := swift.ParseTimestamp(versionOf(object)); err == nil && (query.Has("version-id") || c.swiftOwner || c.trusted) {
@@ -95,14 +98,10 @@ func (m *metadataUpdater) patch(post *web.Request, prefix string, object http.He
 	metaupdate.Replace(post.Header, prefix)
 	metaupdate.RequireData(post.Header, metaupdate.DataTimestamp(object))
 	resp := c.next.Serve(c.ctx, post)
-	symlink := resp.Status == http.StatusTemporaryRedirect
-	if !resp.OK() && !symlink {
+	if !resp.OK() {
 		return c.translateError(post, swift.Path{Account: c.account(), Container: c.bucket, Object: c.key}, resp)
 	}
 	resp.Discard()
-	if symlink {
-		return s3err.NotImplemented.WithMessage("This operation is not supported on a symbolic link.")
-	}
 	return nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"apus/impl/middleware/s3api/grants"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
-	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -35,8 +34,8 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, list *grants.List) 
 	if err := c.checkAuthorized(c.object(), head.Header); err != nil {
 		return err
 	}
-	if at, ok := contentLocation(head.Header); ok && at != (swift.Path{Account: c.account(), Container: c.bucket, Object: c.key}) {
-		return symlinkACLError()
+	if c.followedSymlink(head.Header) {
+		return s3err.NotImplemented.WithMessage("The object is a symlink, which has the ACL of its target. Change that ACL instead.")
 	}
 	if c.supportsVersioning() {
 		err = h.rewrite(head.Header, list)
@@ -48,18 +47,10 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, list *grants.List) 
 	}
 	// The version has been deleted. If another has taken its place, the client must
 	// retry: it was authorized by the grants of the deleted one.
-	again, err := c.headNewest(c.key, version, true)
-	if err != nil {
+	if _, err := c.headNewest(c.key, version, true); err != nil {
 		return err
 	}
-	if id := head.Header.Get(versioning.StoredHeader); id != "" && id == again.Header.Get(versioning.StoredHeader) {
-		return symlinkACLError() // the version exists, but under the key of the target
-	}
 	return s3err.ServiceUnavailable.WithReason("overwritten")
-}
-
-func symlinkACLError() error {
-	return s3err.NotImplemented.WithMessage("The object is a symlink, which has the ACL of its target. Change that ACL instead.")
 }
 
 // rewrite has the versioning filter store the version with the given header again.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"apus/impl/middleware/filtertest"
 	"apus/impl/web"
 )
@@ -230,5 +232,30 @@ func TestNativePostKeepsTagsOfNativeCopy(t *testing.T) {
 			native(202, "POST", "other/o", "X-Object-Meta-N", "new")
 			w.wantTags("/other/o", "a=1")
 		})
+	}
+}
+
+func TestTaggingSymlink(t *testing.T) {
+	filtertest.TrackBodies(t)
+	for _, versioned := range []bool{false, true} {
+		for _, target := range []string{"bucket/target", "other/target"} {
+			w := newWorldUntracked(t, "", "bucket", "other")
+			if versioned {
+				w.ok("PUT", "/bucket?versioning", enabled)
+			}
+			w.ok("PUT", "/"+target, "x", tagHeader, "a=1")
+			require.Equal(t, 201, w.asOwner("PUT", "link", "", "X-Symlink-Target", target))
+			paths := []string{"/bucket/link?tagging"}
+			if versioned {
+				_, id, _ := strings.Cut(w.ok("GET", "/bucket?versions&prefix=link", "").Body, "<VersionId>")
+				id, _, _ = strings.Cut(id, "<")
+				paths = append(paths, "/bucket/link?tagging&versionId="+id)
+			}
+			for _, path := range paths {
+				w.fails("NotImplemented", "PUT", path, tagDocument("k", "v"))
+				w.fails("NotImplemented", "DELETE", path, "")
+			}
+			w.wantTags("/"+target, "a=1")
+		}
 	}
 }

@@ -37,6 +37,10 @@ func (o *objectRequest) addVersionHeaders(resp *web.Response) *web.Response {
 	if id, ok := o.versionAt(h.Get("Content-Location")); ok {
 		o.setVersionIDs(h, id)
 		p := swift.Path{Account: o.path.Account, Container: o.path.Container, Object: o.path.Object}
+		if o.s3() { // a symlink may have led to a version of another key
+			_, name, _ := strings.Cut(swift.Unquote(h.Get("Content-Location")), o.hidden+"/")
+			p.Object, _, _ = splitVersionName(name)
+		}
 		h.Set("Content-Location", swift.QuotePath("/"+o.version+p.String())+"?version-id="+id)
 	}
 	if id, ok := o.versionOfTarget(h.Get(targetHeader)); ok {
