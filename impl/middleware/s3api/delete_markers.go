@@ -66,8 +66,11 @@ func (h *versioningHandler) annotateDeleteMarker(f *s3err.Error) *s3err.Error {
 	if c.client.Method != http.MethodGet && c.client.Method != http.MethodHead {
 		return f
 	}
-	if marker, is, err := h.findDeleteMarker(c.key, false); err == nil && is {
+	var refusal *s3err.Error // the client may lack the right to list versions
+	if marker, is, err := h.findDeleteMarker(c.key, false); is {
 		f.Header = markerHeader(marker)
+	} else if err != nil && (!errors.As(err, &refusal) || refusal.Status >= http.StatusInternalServerError) {
+		return s3err.ServiceUnavailable.WithReason("delete_marker")
 	}
 	return f
 }

@@ -3,6 +3,8 @@ package s3api
 import (
 	"strings"
 	"testing"
+
+	"apus/impl/web"
 )
 
 // An object behind a delete marker satisfies no condition on its attributes, and is not
@@ -66,6 +68,27 @@ func TestReadsReportDeleteMarkers(t *testing.T) {
 		reported := got.Header.Get("X-Amz-Delete-Marker") == "true"
 		if got.Status != want.status || reported != (want.marker != "") || reported && got.Header.Get("X-Amz-Version-Id") != want.marker {
 			t.Errorf("GET %s: %d %v, want %d and the marker %q", path, got.Status, got.Header, want.status, want.marker)
+		}
+	}
+}
+
+// A client that may not list the versions gets no marker. A failed listing must not look like that.
+func TestReadWhenVersionListingFails(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket?versioning", keepVersions)
+	w.ok("PUT", "/bucket/o", "text")
+	w.ok("DELETE", "/bucket/o", "")
+	for listing, want := range map[int]int{503: 503, 500: 503, 403: 404} {
+		w.Fail = func(req *web.Request) int {
+			if req.Method == "GET" && swiftPath(req).IsContainer() {
+				return listing
+			}
+			return 0
+		}
+		for _, method := range []string{"GET", "HEAD"} {
+			if got := w.s3(method, "/bucket/o", ""); got.Status != want {
+				t.Errorf("%s after a listing with %d: %d, want %d", method, listing, got.Status, want)
+			}
 		}
 	}
 }
