@@ -98,12 +98,12 @@ func (h *corsHandler) cachedRules() (*cors.Rules, error) {
 
 // rulesFor returns the bucket's rules or else the default ones for a response to origin. It
 // returns nil if neither apply.
-func (h *corsHandler) rulesFor(origin string, response http.Header) *cors.Rules {
+func (h *corsHandler) rulesFor(origin string, response http.Header) (*cors.Rules, error) {
 	rules, err := h.cachedRules()
 	if rules != nil || err != nil { // unreadable rules may be stricter than the default
-		return rules
+		return rules, err
 	}
-	return h.call.defaultOrigins.Rules(origin, response)
+	return h.call.defaultOrigins.Rules(origin, response), nil
 }
 
 // addCORSHeaders replaces the response's CORS headers according to the rules.
@@ -112,8 +112,8 @@ func (h *corsHandler) addCORSHeaders(resp *web.Response) {
 	if origin == "" {
 		return
 	}
-	rules := h.rulesFor(origin, resp.Header)
-	if rules == nil {
+	rules, err := h.rulesFor(origin, resp.Header)
+	if err != nil || rules == nil {
 		return
 	}
 	for name := range resp.Header {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/web"
 )
 
 func corsDocument(origin string) string {
@@ -95,6 +96,33 @@ func TestDefaultCORSForUnknownAccount(t *testing.T) {
 			"Origin", "http://a", "Access-Control-Request-Method", tt.method, "Access-Control-Request-Headers", tt.headers))
 		if got.Header.Get("Access-Control-Allow-Origin") != tt.want {
 			t.Errorf("%+v: %d %v", tt, got.Status, got.Header)
+		}
+	}
+}
+
+// The bucket becomes unavailable at each of the lookups in turn.
+func TestPreflightWhenLookupFails(t *testing.T) {
+	filtertest.TrackBodies(t)
+	for _, options := range []string{"cors_preflight_allow_origin = *", "default_cors_origins = *"} {
+		for failing, lookups := 1, 1; failing <= lookups; failing++ {
+			w := newWorldUntracked(t, options, "bucket")
+			lookups = 0
+			w.Fail = func(req *web.Request) int {
+				if !swiftPath(req).IsContainer() {
+					return 0
+				} else if lookups++; lookups < failing {
+					return 0
+				}
+				return 503
+			}
+			got := filtertest.Do(w.h, filtertest.Request("OPTIONS", "/bucket/o?AWSAccessKeyId=test:tester&Signature=x&Expires=2000000000",
+				"Origin", "http://a", "Access-Control-Request-Method", "PUT"))
+			if lookups < failing {
+				break
+			} else if got.Status != 503 {
+				t.Errorf("%s, from lookup %d: %d, want 503", options, failing, got.Status)
+			}
+			lookups++
 		}
 	}
 }

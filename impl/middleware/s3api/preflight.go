@@ -48,13 +48,21 @@ func (f *filter) rulesPreflight(ctx context.Context, req *web.Request) *web.Resp
 	if !known && !mayBeForm && !isS3Preflight(req) {
 		return nil
 	}
-	if rules := h.corsHandler.rulesFor(announced.Origin, nil); rules != nil {
+	rules, err := h.corsHandler.rulesFor(announced.Origin, nil)
+	if err != nil {
+		return h.responder.errorResponse(err)
+	}
+	if rules != nil {
 		if allowed := (http.Header{}); rules.Allow(allowed, announced) {
 			resp := web.Empty(http.StatusOK)
 			maps.Copy(resp.Header, allowed)
 			return resp
 		}
-	} else if !known || !isS3Preflight(req) || !f.allowsPreflight(announced.Origin) || h.corsHandler.swiftAllows(announced.Origin) {
+	} else if !known || !isS3Preflight(req) || !f.allowsPreflight(announced.Origin) {
+		return nil
+	} else if allowed, err := h.corsHandler.swiftAllows(announced.Origin); err != nil {
+		return h.responder.errorResponse(err)
+	} else if allowed {
 		return nil
 	}
 	return h.responder.errorResponse(s3err.AccessForbidden.New("Method", announced.Method, "ResourceType", "OBJECT"))
@@ -62,14 +70,17 @@ func (f *filter) rulesPreflight(ctx context.Context, req *web.Request) *web.Resp
 
 // swiftAllows reports whether the CORS settings of the proxy and the container let origin read
 // responses. If not, a request would take effect although the script sees a failure.
-func (h *corsHandler) swiftAllows(origin string) bool {
+func (h *corsHandler) swiftAllows(origin string) (bool, error) {
 	c := h.call
 	r := c.client.PreAuthorized(http.MethodHead, "", source)
 	r.SetSwift("v1", swift.Path{Account: c.account(), Container: c.bucket})
 	r.Header.Set("Origin", origin)
 	resp := c.next.Serve(c.ctx, r)
 	resp.Discard()
-	return resp.Header.Get("Access-Control-Allow-Origin") != ""
+	if resp.Status >= http.StatusInternalServerError {
+		return false, s3err.ServiceUnavailable.New()
+	}
+	return resp.Header.Get("Access-Control-Allow-Origin") != "", nil
 }
 
 // allowsPreflight reports whether cors_preflight_allow_origin includes origin.
