@@ -77,10 +77,11 @@ func (h *corsHandler) swiftAllows(origin string) (bool, error) {
 	r.Header.Set("Origin", origin)
 	resp := c.next.Serve(c.ctx, r)
 	resp.Discard()
-	if resp.Status >= http.StatusInternalServerError {
+	allowed := resp.Header.Get("Access-Control-Allow-Origin") != "" // the proxy may know that from its cache
+	if !allowed && resp.Status >= http.StatusInternalServerError {
 		return false, s3err.ServiceUnavailable.New()
 	}
-	return resp.Header.Get("Access-Control-Allow-Origin") != "", nil
+	return allowed, nil
 }
 
 // allowsPreflight reports whether cors_preflight_allow_origin includes origin.

@@ -134,11 +134,14 @@ func (c *call) notFoundError(r *web.Request, path swift.Path) *s3err.Error {
 	case path.IsContainer(), r.Method == http.MethodPut && r.Header.Get(swift.BackendIfMatch) == "":
 		return noBucket
 	}
-	if strings.HasSuffix(path.Container, uploadsSuffix) ||
-		info.Container(c.ctx, c.next, c.client, c.account(), path.Container).OK() {
-		return s3err.NoSuchKey.New("Key", path.Object)
+	if !strings.HasSuffix(path.Container, uploadsSuffix) {
+		if bucket := info.Container(c.ctx, c.next, c.client, c.account(), path.Container); bucket.Status >= http.StatusInternalServerError {
+			return s3err.ServiceUnavailable.New()
+		} else if !bucket.OK() {
+			return noBucket
+		}
 	}
-	return noBucket
+	return s3err.NoSuchKey.New("Key", path.Object)
 }
 
 // bucketExistsError returns the CreateBucket error for an existing bucket, which depends on

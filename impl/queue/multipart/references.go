@@ -56,7 +56,7 @@ type Finder struct {
 	*Store
 
 	// owners caches the upload id of each version of one key, or noUpload, which never changes. That
-	// makes searches for many uploads to one key linear.
+	// makes searches for many uploads to one key linear. Manifests that container sync has written have no id.
 	key    swift.Path
 	owners map[string]string
 }
@@ -197,7 +197,7 @@ func (s *search) current(ctx context.Context) error {
 }
 
 // versions reads the version that the record names, which a listing may not show yet, and the
-// listed ones. A row does not show whether its version is a manifest: container sync writes no slo_etag.
+// listed ones.
 func (s *search) versions(ctx context.Context) error {
 	own, id, ok := s.record.ownVersion()
 	if ok {
@@ -220,7 +220,7 @@ func (s *search) versions(ctx context.Context) error {
 		if at.Time().Before(s.record.Created.Add(-maxClockSkew)) {
 			break // newest first
 		}
-		if owner := s.owners[row.Name]; row.Name == own.Object || owner != "" && owner != s.record.ID {
+		if owner := s.owners[row.Name]; row.Name == own.Object || !s.record.mayHaveManifestAt(row) || owner != "" && owner != s.record.ID {
 			continue
 		}
 		if _, err := s.readVersion(ctx, row.Name, at, false); err != nil {
@@ -228,6 +228,12 @@ func (s *search) versions(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// mayHaveManifestAt reports whether a listed version may be a manifest of the upload. Container sync writes
+// rows without slo_etag, but only for uploads of another cluster, whose time of creation is unknown here.
+func (r *Record) mayHaveManifestAt(row Row) bool {
+	return row.MayBeManifest() || r.Created.IsZero() && row.Bytes > 0
 }
 
 func (s *search) readVersion(ctx context.Context, name string, at swift.Timestamp, current bool) (http.Header, error) {
