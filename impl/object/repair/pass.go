@@ -30,7 +30,7 @@ type Pass struct {
 	Errors    ErrorSummary
 
 	daemon  *Daemon
-	backoff nodeBackoff
+	backoff peerBackoff
 	mu      struct {
 		sync.Mutex
 		retry   []*Job       // jobs whose receivers were busy

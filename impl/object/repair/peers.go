@@ -18,6 +18,7 @@ import (
 	"apus/impl/object/ssync"
 	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
+	"apus/impl/storage/health"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -29,39 +30,58 @@ var (
 	ErrInSync       = errors.New("hashes are identical")
 )
 
-// nodeBackoff tracks unresponsive nodes. Each is skipped for ten times as long as its failed
-// request took, so that a node that is down does not delay other nodes' partitions.
-type nodeBackoff struct {
-	mu    sync.Mutex
-	until map[string]time.Duration // by address, relative to the start of the pass
+// peerBackoff tracks failed devices. Each is skipped for ten times as long as its failed request
+// took, so that it does not delay other devices' partitions. One device that does not respond may
+// have a hung disk, so its whole node is skipped only if a second one follows with no response
+// from the node in between.
+type peerBackoff struct {
+	mu     sync.Mutex
+	until  map[peer]time.Duration // relative to the start of the pass
+	silent map[string]string      // by address, the device of the last request if it got no response
 }
+
+// peer identifies a device or, if device is empty, a whole node.
+type peer struct{ addr, device string }
 
 const (
 	backoffFactor = 10
 	maxBackoff    = time.Minute
 )
 
-func (s *nodeBackoff) add(addr string, now, took time.Duration) {
+// record notes the outcome of a request to a device.
+func (s *peerBackoff) record(d *ring.Device, err error, now, took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.until == nil {
-		s.until = map[string]time.Duration{}
+		s.until, s.silent = map[peer]time.Duration{}, map[string]string{}
 	}
-	s.until[addr] = now + min(backoffFactor*took, maxBackoff)
+	addr, until := d.ReplicationAddr(), now+min(backoffFactor*took, maxBackoff)
+	if err != nil {
+		s.until[peer{addr, d.Device}] = until
+	}
+	if err == nil || remoteCause(err) != health.CauseUnreachable {
+		delete(s.silent, addr)
+		return
+	}
+	if last, ok := s.silent[addr]; ok && last != d.Device {
+		s.until[peer{addr: addr}] = until
+	}
+	s.silent[addr] = d.Device
 }
 
-func (s *nodeBackoff) active(addr string, now time.Duration) bool {
+func (s *peerBackoff) active(d *ring.Device, now time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return now < s.until[addr]
+	addr := d.ReplicationAddr()
+	return now < max(s.until[peer{addr, d.Device}], s.until[peer{addr: addr}])
 }
 
-// Unresponsive reports whether a node recently failed to respond.
+// Unresponsive reports whether a device or its node recently failed to respond.
 func (p *Pass) Unresponsive(d *ring.Device) bool {
-	return p.backoff.active(d.ReplicationAddr(), p.Watch.Elapsed())
+	return p.backoff.active(d, p.Watch.Elapsed())
 }
 
-// Request sends a request about a partition to a device, unless its node is unresponsive.
+// Request sends a request about a partition to a device, unless it is unresponsive.
 func (p *Pass) Request(ctx context.Context, d *ring.Device, req *backend.Request, policy int) (*web.Response, error) {
 	if p.Unresponsive(d) {
 		return nil, ErrUnresponsive
@@ -75,9 +95,7 @@ func (p *Pass) Request(ctx context.Context, d *ring.Device, req *backend.Request
 	req.Header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(policy))
 	watch := host.StartStopwatch()
 	resp, err := p.Client.Do(ctx, req)
-	if err != nil {
-		p.backoff.add(req.Addr, p.Watch.Elapsed(), watch.Elapsed())
-	}
+	p.backoff.record(d, err, p.Watch.Elapsed(), watch.Elapsed())
 	return resp, err
 }
 
@@ -177,7 +195,9 @@ func (p *Pass) Send(ctx context.Context, j *Job, to *ring.Device, s ssync.Job) (
 		res, err = p.sendAndProve(ctx, j, s)
 	}
 	if err != nil && !errors.Is(err, ssync.ErrBusy) && !errors.Is(err, ssync.ErrUnread) && res.Missing+res.Outdated == 0 {
-		p.backoff.add(to.ReplicationAddr(), p.Watch.Elapsed(), watch.Elapsed())
+		p.backoff.record(to, err, p.Watch.Elapsed(), watch.Elapsed())
+	} else if res.Objects+res.Tombstones > 0 { // with nothing to offer, no request is sent
+		p.backoff.record(to, nil, p.Watch.Elapsed(), watch.Elapsed())
 	}
 	if foundLinks && s.NextPartPower == 0 {
 		p.moveOtherLinks(ctx, j)
