@@ -13,6 +13,7 @@ import (
 	"apus/impl/rare"
 	"apus/impl/swift"
 	"apus/sim/disk"
+	simnet "apus/sim/net"
 )
 
 // dataPath returns the path of a fragment's file on the node's disk.
@@ -240,6 +241,31 @@ func TestSolitaryFragment(t *testing.T) {
 			t.Errorf("in quarantine are %v, %v", entries, err)
 		}
 	})
+}
+
+// A fragment is not solitary if the transfer of another one fails, or if its node has a second one.
+func TestNotSolitary(t *testing.T) {
+	for desc, addSecond := range map[string]func(c *cluster, name string, body []byte){
+		"failed source": func(c *cluster, name string, body []byte) {
+			c.write(name, 1, body, 1)
+			c.net.SetRule("reset", simnet.Rule{Kind: simnet.Reset, From: c.nodes[1].ip, AfterBytes: 3000})
+		},
+		"two local fragments": func(c *cluster, name string, body []byte) {
+			c.nodes[0].put(name, 1, body, 1, "X-Backend-Ssync-Frag-Index", "1")
+		},
+	} {
+		t.Run(desc, func(t *testing.T) {
+			bubble(t, 2, func(t *testing.T, c *cluster) {
+				name, n := c.objectNames(1)[0], c.nodes[0]
+				c.write(name, 1, text(name, segment), 0)
+				addSecond(c, name, text(name, segment))
+				n.pass("quarantine_threshold = 1", "quarantine_age = 600")
+				if n.files(name) != "1#0#d.data" || n.hasLogged("Solitary") {
+					t.Errorf("left %q, %q", n.files(name), n.logged)
+				}
+			})
+		})
+	}
 }
 
 // If two nodes' rings each assign a fragment to the other node, they do not both remove it.

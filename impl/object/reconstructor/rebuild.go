@@ -116,10 +116,16 @@ func (r *rebuilder) excludeFailed(a *archive) (excluded bool) {
 }
 
 // quarantineIfSolitary quarantines the local fragment if too few others remain to combine it
-// with.
+// with. The search counts neither avoided sources nor further local fragments, so it proves
+// nothing if there are any.
 func (r *rebuilder) quarantineIfSolitary(f *diskfile.File, h *sourceSearch, err error) error {
+	for at := range r.avoid {
+		if at.object == h.version.name {
+			return err
+		}
+	}
 	age := r.Host.Clock.Now().Sub(f.DataTimestamp.Time())
-	if len(f.Fragments) != 1 || !r.quarantine.solitary(h.responseCounts, r.Policy.EC.Data, age) {
+	if len(f.Fragments) != 1 || len(f.Fragments[0].Names) != 1 || !r.quarantine.solitary(h.responseCounts, r.Policy.EC.Data, age) {
 		return err
 	}
 	rare.FragmentSolitary.Hit()
