@@ -128,6 +128,21 @@ func TestMisplacedOnPrimary(t *testing.T) {
 	})
 }
 
+// A write stays durable when the only fragment that is durable by name is reverted.
+func TestRevertKeepsWriteDurable(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		name, n := c.objectNames(1)[0], c.nodes[1]
+		c.write(name, 1, text(name, 100), allExcept(0, 1)...)
+		n.put(name, 1, text(name, 100), 1, "X-Backend-No-Commit", "True")
+		n.put(name, 1, text(name, 100), 0, "X-Backend-Ssync-Frag-Index", "0")
+		if got := n.files(name); got != "1#0#d.data 1#1.data" {
+			t.Fatal(got)
+		}
+		n.pass()
+		c.checkHealthy(name, 1, text(name, 100))
+	})
+}
+
 // With max_objects_per_revert, a handoff empties over several passes. With handoffs_only,
 // primaries are not synced.
 func TestHandoffsOnly(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"apus/impl/policy"
+	"apus/impl/swift"
 )
 
 // PurgeFragments is Purge for one fragment index of erasure-coded objects whose primary device
@@ -23,13 +24,8 @@ func (d *Device) PurgeFragments(ctx context.Context, p *policy.Policy, partition
 // fragment until the device has its own fragment of that write, so that its vote does not change.
 func (d *Device) PurgeSpareFragments(ctx context.Context, p *policy.Policy, partition uint32, fragment, own int, objects []RemoteState) (purged int64, err error) {
 	return d.purgeAll(ctx, p, partition, objects, func(o *Object, e *RemoteState) (bool, error) {
-		switch set, err := o.durableSet(); {
-		case err != nil || set != nil && !set.Has(own):
+		if set, err := o.durableSet(); err != nil || set != nil && !set.Has(own) {
 			return false, err
-		case set != nil && !slices.ContainsFunc(set.Names, func(n Name) bool { return n.Durable && n.Fragment == own }):
-			if err := o.Confirm(set.Timestamp, own); err != nil { // only the spare fragment makes it durable
-				return false, err
-			}
 		}
 		return o.purgeFragment(e, fragment)
 	})
@@ -56,7 +52,24 @@ func (o *Object) durableSet() (*FragmentSet, error) {
 	return confirmedSet(o.classify(files).Fragments), err
 }
 
+// keepDurable confirms another fragment of the write at ts if only the given one makes it durable.
+// The remaining fragments would otherwise become non-durable with its removal, and be reclaimed.
+func (o *Object) keepDurable(ts swift.Timestamp, fragment int) error {
+	set, err := o.durableSet()
+	if err != nil || set == nil || set.Timestamp != ts || !set.Has(fragment) {
+		return err
+	}
+	rest := slices.DeleteFunc(set.Names, func(n Name) bool { return n.Fragment == fragment })
+	if len(rest) == 0 || slices.ContainsFunc(rest, func(n Name) bool { return n.Durable }) {
+		return nil
+	}
+	return o.Confirm(ts, rest[0].Fragment)
+}
+
 func (o *Object) purgeFragment(e *RemoteState, fragment int) (gone bool, err error) {
+	if err := o.keepDurable(e.Data, fragment); err != nil {
+		return false, err
+	}
 	defer o.lock()()
 	if len(o.dev.log.PendingFiles(o.Dir)) > 0 {
 		return false, nil
