@@ -77,6 +77,19 @@ func TestNonDurableOnHandoff(t *testing.T) {
 	})
 }
 
+// A newer non-durable write of another index does not hide a misplaced fragment.
+func TestRevertBehindNonDurable(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		name, n := c.objectNames(1)[0], c.nodes[2]
+		n.put(name, 1, text("one", 100), 0)
+		n.put(name, 2, text("two", 100), 2, "X-Backend-No-Commit", "True")
+		n.pass()
+		if n.files(name) != "2#2.data" || c.nodes[0].files(name) != "1#0#d.data" {
+			t.Errorf("left %q, the primary has %q", n.files(name), c.nodes[0].files(name))
+		}
+	})
+}
+
 // A tombstone on a handoff is removed once enough nodes have it that the rest cannot restore
 // the object.
 func TestTombstonesOnHandoff(t *testing.T) {

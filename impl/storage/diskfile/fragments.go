@@ -36,8 +36,8 @@ type FragmentPrefs struct {
 	// Only restricts the selection to the index in Fragment.
 	Only     bool
 	Fragment int
-	// Unconfirmed selects the newest write even if it is unconfirmed. The writes in Prefer
-	// take precedence.
+	// Unconfirmed selects the newest write even if it is unconfirmed; with Only, the newest
+	// that has the index. The writes in Prefer take precedence.
 	Unconfirmed bool
 	Prefer      []Preference
 }
@@ -72,7 +72,6 @@ func (c *FragmentPrefs) pick(sets []FragmentSet) (n *Name, at int) {
 				return &n, at
 			}
 		}
-		break
 	}
 	return nil, -1
 }
