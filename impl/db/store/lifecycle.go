@@ -107,6 +107,9 @@ func (d *db) lockAndRemove(ctx context.Context) error {
 // alone would become the current one. The caller holds d.files and .lock, and has merged the
 // pending file.
 func (d *db) removeLocked(ctx context.Context) error {
+	if err := d.checkNoneHidden(); err != nil {
+		return err
+	}
 	if err := d.sql.lock(ctx); err != nil {
 		return err
 	}

@@ -86,6 +86,16 @@ func (d *db) hiddenFile() (string, error) {
 	return "", nil
 }
 
+// checkNoneHidden returns a Conflict error if there is a hidden file, which a removal would
+// overwrite or delete. It may be the only copy of its rows until Unhide has merged it.
+func (d *db) checkNoneHidden() error {
+	hidden, err := d.hiddenFile()
+	if err != nil || hidden == "" {
+		return err
+	}
+	return swift.E("broker.remove", hidden, swift.Conflict, errors.New("an earlier removal is unfinished"))
+}
+
 func (d *db) removeIf(ctx context.Context, confirm func(*broker.ReplicationInfo) bool) (bool, error) {
 	return d.removeTwoPhase(ctx, func(*broker.Tx) (bool, error) { return true, nil }, confirm)
 }
@@ -112,6 +122,9 @@ func (d *db) hide(ctx context.Context, precheck func(*broker.Tx) (bool, error)) 
 	}
 	defer d.unlockExclusive()
 	err = d.withDirLock(ctx, func() error {
+		if err := d.checkNoneHidden(); err != nil {
+			return err
+		}
 		if err := d.mergeLocked(ctx, nil, nil); err != nil {
 			return err
 		}

@@ -101,6 +101,34 @@ func TestRemoveIfWithConcurrentServer(t *testing.T) {
 	require.Empty(t, names(t, other, broker.ListOptions{}), "the new one stays")
 }
 
+// A replicator was killed while the database was hidden, and a server has created another.
+func TestRemovalKeepsHiddenDatabase(t *testing.T) {
+	for name, remove := range map[string]func(*Container) error{
+		"Remove": func(c *Container) error { return c.Remove(bg) },
+		"RemoveIf": func(c *Container) error {
+			_, err := c.RemoveIf(bg, func(*broker.ReplicationInfo) bool { return true })
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPool(t, nil)
+			c := newContainer(t, p, "c")
+			require.NoError(t, c.PutObject(bg, object("a", 1)))
+			err := c.with("hide", func(d *db) error {
+				_, _, err := d.hide(bg, func(*broker.Tx) (bool, error) { return true, nil })
+				return err
+			})
+			require.NoError(t, err)
+			require.NoError(t, newContainer(t, p, "c").PutObject(bg, object("b", 2)))
+			err = remove(c)
+			require.True(t, swift.Is(err, swift.Conflict), "%v", err)
+			require.NoError(t, c.Unhide(bg))
+			require.Equal(t, []string{"a", "b"}, names(t, c, broker.ListOptions{}))
+			require.NoError(t, remove(c))
+		})
+	}
+}
+
 // An object whose row comes late, as from an object-updater, brings a deleted container back.
 func TestRemoveIfReclaimedWithConcurrentServer(t *testing.T) {
 	p := newPool(t, nil)
