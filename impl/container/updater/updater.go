@@ -285,6 +285,13 @@ func (s *pass) container(ctx context.Context, file string) error {
 
 // updateAccount reports a changed container to its account and handles the result.
 func (s *pass) updateAccount(ctx context.Context, c *store.Container, info *broker.ContainerInfo) error {
+	// The count decides whether the account lists a deleted container. If only the counts make the report due, it
+	// must stay due even if the updater is killed and the old ones return.
+	if info.DeleteTimestamp.After(info.PutTimestamp) && !info.DeleteTimestamp.After(info.ReportedDelTimestamp) {
+		if err := c.Update(ctx, clearReported); err != nil {
+			return err
+		}
+	}
 	statuses, err := s.report(ctx, info)
 	if err != nil {
 		return err
@@ -318,8 +325,11 @@ func (s *pass) updateAccount(ctx context.Context, c *store.Container, info *brok
 		return nil
 	}
 	// A minority may have the new counts, so a report stays due even if the old ones return.
-	return c.Update(ctx, func(x *broker.ContainerTx) error { return x.SetReported(&broker.ContainerInfo{}) })
+	return c.Update(ctx, clearReported)
 }
+
+// clearReported makes a report due, whatever the counts are.
+func clearReported(x *broker.ContainerTx) error { return x.SetReported(&broker.ContainerInfo{}) }
 
 // report sends the update to all of the account's servers. A status is 0 if there was no
 // response.

@@ -37,6 +37,7 @@ type accounts struct {
 	mu     sync.Mutex
 	status map[string]int // by device
 	seen   []string
+	before func() // if set, is called for each request
 }
 
 func (a *accounts) Serve(_ context.Context, req *web.Request) *web.Response {
@@ -44,6 +45,9 @@ func (a *accounts) Serve(_ context.Context, req *web.Request) *web.Response {
 	defer a.mu.Unlock()
 	a.seen = append(a.seen, fmt.Sprint(req.Method, " ", req.Path, " ", req.Header.Get("X-Object-Count"), " ",
 		req.Header.Get("X-Bytes-Used"), " ", req.Header.Get("X-Account-Override-Deleted")))
+	if a.before != nil {
+		a.before()
+	}
 	for device, status := range a.status {
 		if len(req.Path) > len(device)+1 && req.Path[1:len(device)+1] == device {
 			return web.NewResponse(status)
@@ -177,6 +181,48 @@ func TestCountsOfMinorityAreCorrected(t *testing.T) {
 	clear(w.status)
 	require.NoError(t, w.u.Once(bg))
 	require.Len(t, w.take(), 3, "the counts are those last reported to a majority")
+}
+
+// The count decides whether the account lists a deleted container.
+func TestInterruptedReportOfDeletedContainerIsCorrected(t *testing.T) {
+	for _, recorded := range []int{0, 1} {
+		t.Run(fmt.Sprint("recorded count ", recorded), func(t *testing.T) {
+			w := newWorld(t, "account_suppression_time = 0")
+			c := w.container(t, "c", 5)
+			w.change(t, c, func(x *broker.ContainerTx) error { return x.MarkDeleted(swift.NewTimestamp(9, 0)) })
+			setCount := func(n int, at int64) {
+				require.NoError(t, c.PutObject(bg, broker.Object{Name: "o", CreatedAt: swift.NewTimestamp(at, 0).Internal(), Deleted: n == 0}))
+			}
+			setCount(recorded, 6)
+			require.NoError(t, w.u.Once(bg))
+			w.take()
+			setCount(1-recorded, 7)
+			w.sweepUntilReport(t, c)
+			setCount(recorded, 8)
+			require.NoError(t, w.u.Once(bg))
+			require.Contains(t, w.take(), fmt.Sprintf("PUT /sd0/0/AUTH_t/c %d 0 yes", recorded))
+		})
+	}
+}
+
+// sweepUntilReport leaves c as an updater does that is killed while it reports c.
+func (w *world) sweepUntilReport(t *testing.T, c *store.Container) {
+	var info *broker.ContainerInfo
+	var err error
+	w.mu.Lock()
+	w.before = sync.OnceFunc(func() {
+		err = c.View(bg, func(x *broker.ContainerTx) (err error) { info, err = x.Info(); return err })
+	})
+	w.mu.Unlock()
+	require.NoError(t, w.u.Once(bg))
+	require.Len(t, w.take(), 3)
+	require.NoError(t, err)
+	w.change(t, c, func(x *broker.ContainerTx) error {
+		return x.SetReported(&broker.ContainerInfo{
+			PutTimestamp: info.ReportedPutTimestamp, DeleteTimestamp: info.ReportedDelTimestamp,
+			ObjectCount: info.ReportedObjectCount, BytesUsed: info.ReportedBytesUsed,
+		})
+	})
 }
 
 func TestUnknownAccount(t *testing.T) {
