@@ -29,9 +29,9 @@ func (l layout) decisionTime(now swift.Timestamp) swift.Timestamp {
 }
 
 // planSplit plans the splitting of the container itself. A root begins at the threshold, and a
-// shard when its root has decided so.
+// shard when its root has decided so. A container that is deleted meanwhile finishes its search.
 func (v *visit) planSplit(l layout) (p plan) {
-	if v.info.DBState == broker.DBSharded || v.info.Deleted() {
+	if v.info.DBState == broker.DBSharded {
 		return p // the replica has no rows to search
 	}
 	if v.isRoot && v.info.DBState != broker.DBSharding && l.own.State == broker.ShardActive &&

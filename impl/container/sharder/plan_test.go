@@ -96,6 +96,21 @@ func TestPlanSplit(t *testing.T) {
 	}
 }
 
+func TestDeletedRootFinishesSearch(t *testing.T) {
+	v, own := newVisit(broker.DBSharding, 0), rootRange(broker.ShardSharding)
+	v.info.PutTimestamp, v.info.DeleteTimestamp = at(1), at(30)
+	first := child(own, 20, "", "m", broker.ShardCleaved, 0)
+	p := v.planSplit(layoutOf(own, first))
+	require.NotNil(t, p.search)
+	found, err := v.limits.Find(*p.search, func(string, int64) (string, error) { return "", nil })
+	require.NoError(t, err)
+	require.Equal(t, []shardranges.Found{{Index: 1, Lower: "m"}}, found)
+	require.True(t, v.planSplit(layoutOf(own, first, child(own, 40, "m", "", broker.ShardFound, 0))).isEmpty())
+
+	v.info.DBState = broker.DBUnsharded
+	require.True(t, v.planSplit(layoutOf(rootRange(broker.ShardActive))).isEmpty(), "no split begins")
+}
+
 func TestPlanShards(t *testing.T) {
 	own := rootRange(broker.ShardSharded)
 	active := func(lower, upper string, objects int64) broker.ShardRange {
