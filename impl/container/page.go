@@ -40,12 +40,30 @@ func (s *Server) getPage(ctx context.Context, req *web.Request, q server.ReadReq
 			return nil, err
 		}
 		h := http.Header{merge.PageHeader: {"true"}, "Content-Type": {"application/octet-stream"}}
+		if partial, err := lacksRetiringRows(x, ranges); err != nil {
+			return nil, err
+		} else if partial {
+			h.Set(merge.PartialPageHeader, "true")
+		}
 		return server.BufferResponse(http.StatusOK, h, w.Bytes()), nil
 	})
 	if err != nil {
 		return s.Fail(req, err)
 	}
 	return resp
+}
+
+// lacksRetiringRows reports whether the rows of the ranges are still in the retiring files of other replicas, and
+// this one has none. A node that becomes a primary during sharding receives only the fresh file.
+func lacksRetiringRows(x *broker.ContainerTx, ranges []broker.ShardRange) (bool, error) {
+	if state, err := x.DBState(); err != nil || state != broker.DBSharded {
+		return false, err
+	}
+	own, err := x.OwnShardRange(false)
+	if err != nil {
+		return false, err
+	}
+	return own.IsCleaving() && !merge.HasHandedOver(own.Name, pageRanges(append(ranges, *own))), nil
 }
 
 func pageRanges(ranges []broker.ShardRange) (out []merge.Range) {

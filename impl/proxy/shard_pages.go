@@ -39,7 +39,7 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 		return nil, fmt.Errorf("%s: %w", p, errNoMajority)
 	}
 	failed := func(a fanout.Result) bool { return a.Status != http.StatusOK }
-	if results = slices.DeleteFunc(results, failed); required && len(results) < poll.Majority() {
+	if results = slices.DeleteFunc(results, failed); required && len(results)-countPartial(results) < poll.Majority() {
 		results = append(results, slices.DeleteFunc(poll.Handoffs(l.ctx), failed)...)
 	}
 	if required && len(results) == 0 {
@@ -47,7 +47,7 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 	}
 	stable := info.RequiresStableRows(l.req)
 	pages, plain, err := parsePages(results, stable)
-	if err == nil && len(plain) > 0 && len(pages) < poll.Majority() {
+	if err == nil && len(plain) > 0 && len(pages)-countPartial(results) < poll.Majority() {
 		var more []merge.Page
 		more, err = l.plainPages(poll, name, plain, want)
 		pages = append(pages, more...)
@@ -61,6 +61,16 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 		return nil, fmt.Errorf("%s: %w", p, err)
 	}
 	return pages, nil
+}
+
+// countPartial counts the pages that lack the rows of a retiring file, which a former primary may still have.
+func countPartial(results []fanout.Result) (n int) {
+	for _, a := range results {
+		if a.Header.Get(merge.PartialPageHeader) != "" {
+			n++
+		}
+	}
+	return n
 }
 
 // isPlain reports whether a server has responded to a request for a page with an ordinary listing.

@@ -189,6 +189,29 @@ func TestListingAtEachStageOfSharding(t *testing.T) {
 	}
 }
 
+// The row is on a primary that is down, and on a former primary. The new primary has only the fresh file.
+func TestListingAfterRingChangeDuringSharding(t *testing.T) {
+	for state, want := range map[int]string{broker.ShardCreated: "a", broker.ShardCleaved: ""} {
+		s, all := startStages(t), []broker.ShardRange{rangeOf("/root", "", "", broker.ShardSharding), rangeOf("/left", "", "", state)}
+		former := replicaSet(s.replicas(t, "/root")[3:])
+		former[0].write(t, "PUT", "", 1)
+		replicaSet{s.root[2], former[0]}.write(t, "PUT", 2, "a")
+		former.learn(t, all...).begin(t)
+		s.root.learn(t, all...).begin(t)[:1].finish(t)
+		s.setDown(s.root[2])
+		require.Equal(t, want, listedNames(t, s.do(t, "GET", "/root", nil)), "handoffs are read only until the range is cleaved")
+		require.Equal(t, want, listedNames(t, s.do(t, "GET", "/root", nil, majority...)))
+		f := func(server string, req *web.Request) *web.Response {
+			if strings.HasSuffix(req.Path, "/root") && (server == s.root[2].server || server == former[0].server) {
+				return web.NewResponse(http.StatusServiceUnavailable)
+			}
+			return nil
+		}
+		s.intercept.Store(&f)
+		require.Empty(t, listedNames(t, s.do(t, "GET", "/root", nil, majority...)), "the listing does not depend on the handoff")
+	}
+}
+
 func TestShardedListingWithoutMajority(t *testing.T) {
 	s := startStages(t)
 	s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharded), rangeOf("/left", "", "m", broker.ShardActive), rangeOf("/gone", "m", "", broker.ShardActive))

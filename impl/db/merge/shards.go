@@ -17,6 +17,8 @@ const (
 	AcceptPagesHeader = "X-Backend-Accept-Pages"
 	// PageHeader requests a [Page], and marks a response that holds one.
 	PageHeader = "X-Backend-Page"
+	// PartialPageHeader marks the page of a replica that has no retiring file, although the span is not cleaved yet.
+	PartialPageHeader = "X-Backend-Partial-Page"
 )
 
 // Headers on which the proxies of releases without pages depend.
