@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -303,4 +304,17 @@ func TestLifecycleMarkerReplacesNoVersion(t *testing.T) {
 	}
 	w.lifecyclePass()
 	require.Equal(t, []string{"*"}, conditions)
+}
+
+// The size of the object selects the rule, not that of the range.
+func TestRangeHasExpirationHeader(t *testing.T) {
+	w := newWorld(t, "lifecycle = yes\nmin_segment_size = 1", "bucket")
+	w.ok("PUT", "/bucket?lifecycle", lifecycleDocument("<ID>large</ID><Filter><ObjectSizeGreaterThan>8</ObjectSizeGreaterThan></Filter>"+afterADay))
+	w.upload("/bucket/o", nil, "first,", "second")
+	stored, _ := w.Object("bucket/o")
+	stored.Header.Set("Last-Modified", "Mon, 01 Jan 2001 00:00:00 GMT") // which the in-memory store omits
+	got := w.ok("GET", "/bucket/o", "", "Range", "bytes=0-5")
+	if got.Status != 206 || !strings.Contains(fmt.Sprint(got.Header), `rule-id="large"`) {
+		t.Errorf("%d %v", got.Status, got.Header)
+	}
 }

@@ -45,8 +45,8 @@ func (h *objectHandler) getObject() (*web.Response, error) {
 		return nil, err
 	}
 	reportEncryption(resp, c.isEncrypted(resp))
-	if resp.Status == http.StatusOK {
-		h.lifecycle.addExpirationHeader(resp, resp.Header, resp.ContentLength)
+	if resp.Status == http.StatusOK || resp.Header.Get("Content-Range") != "" {
+		h.lifecycle.addExpirationHeader(resp, resp.Header, objectSize(resp))
 	}
 	if err := h.adjustResponse(resp); err != nil {
 		resp.Abandon()
