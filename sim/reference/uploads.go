@@ -98,8 +98,8 @@ func MultipartETag(parts []Part) string {
 func (x *execution) join(s Settings, u Upload) (Version, bool) {
 	v := x.newVersion(s)
 	v.Layout, v.Upload, v.ETag, v.Metadata, v.Tags, v.Unlockable = Multipart, x.Upload, MultipartETag(x.Parts), u.Metadata, u.Tags, u.BeforeLock
-	// A default retention may be that of the creation or that of the completion.
-	if byDefault := u.Mode == "" || u.Until == u.Created+Instant(day/time.Second); !byDefault || u.Mode != v.Mode && x.maybe() {
+	// A default retention is that of the completion, or else that of the creation.
+	if byDefault := u.Mode == "" || u.Until == u.Created+Instant(day/time.Second); !byDefault || v.Mode == "" || u.BeforeLock {
 		v.Mode, v.Until = u.Mode, u.Until
 		v.Approximate = byDefault
 	}

@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/lib/atrest"
 	"apus/impl/lib/quorum"
+	"apus/impl/middleware/s3api/lock"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/object/collector"
@@ -25,6 +26,8 @@ type completion struct {
 	manifest *web.Request
 	parts    []manifestPart
 	want     multipart.Result
+	// defaultRetention, if it has a mode, replaces the retention of the upload.
+	defaultRetention lock.Rule
 	// hasCondition is set if the manifest write has If-Match or If-None-Match.
 	hasCondition bool
 	// newTimestamp is the timestamp that this request has chosen, which no earlier attempt has had.
@@ -65,6 +68,9 @@ func (m *completion) commit() (*multipart.Record, error) {
 	writer := *m.call
 	writer.ctx = ctx
 	m.manifest.Header.Set("X-Timestamp", record.Timestamp)
+	if at, err := swift.ParseTimestamp(record.Timestamp); err == nil && m.defaultRetention.Mode != "" { // a repeated write must get the same date
+		m.manifest.Header.Set(retentionMeta, m.defaultRetention.Retention(at.Time()).Encode())
+	}
 	if record.Timestamp == m.newTimestamp {
 		m.manifest.Header.Set(versioning.FirstAttemptHeader, "true")
 	}

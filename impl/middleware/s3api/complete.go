@@ -15,6 +15,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/middleware/s3api/document"
+	"apus/impl/middleware/s3api/lock"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
@@ -142,10 +143,22 @@ func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, et
 	if h.call.encrypts {
 		fmt.Fprintf(digest, " encrypted with %q", h.call.activeSecretID())
 	}
+	rule, err := h.defaultRetention(u)
 	return &completion{
 		call: h.call, upload: u, records: h.call.uploadStore(), manifest: r, parts: pieces, hasCondition: conditions != [len(conditions)]string{},
-		want: multipart.Result{Request: hex.EncodeToString(digest.Sum(nil)), ETag: etag, Checksum: sum},
-	}, nil
+		want: multipart.Result{Request: hex.EncodeToString(digest.Sum(nil)), ETag: etag, Checksum: sum}, defaultRetention: rule,
+	}, err
+}
+
+// defaultRetention returns the bucket's rule, unless the upload has asked for a retention or has parts that
+// no lock protects. The version is created by the completion, however long ago the upload began.
+func (h *completeHandler) defaultRetention(u *upload) (lock.Rule, error) {
+	requested := u.header.Get(retentionMeta) != "" && u.header.Get(defaultRetentionSysmeta) == ""
+	if requested || u.Container == h.call.bucket+uploadsSuffix {
+		return lock.Rule{}, nil
+	}
+	rule, _, err := h.config.lockRule()
+	return rule, err
 }
 
 // locateParts points each part to the stored attempt with the requested ETag. A part that is

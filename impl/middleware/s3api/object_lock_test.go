@@ -50,6 +50,30 @@ func TestObjectLockBucket(t *testing.T) {
 	w.ok("DELETE", "/bucket/o?versionId="+id, "")
 }
 
+func TestDefaultRetentionBeginsAtCompletion(t *testing.T) {
+	const rule = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>" +
+		"<Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>"
+	w := lockedBucket(t)
+	var completions []func()
+	begin := func(key string, deletion int, header ...string) {
+		list, id := w.uploadParts("/bucket/"+key, header, "part")
+		completions = append(completions, func() {
+			version := w.ok("POST", "/bucket/"+key+"?uploadId="+id, list).Header.Get("x-amz-version-id")
+			if got := w.s3("DELETE", "/bucket/"+key+"?versionId="+version, ""); got.Status != deletion {
+				t.Errorf("deleting %s: %d, want %d", key, got.Status, deletion)
+			}
+		})
+	}
+	begin("before-the-rule", 403)
+	w.ok("PUT", "/bucket?object-lock", rule)
+	begin("slow", 403)
+	begin("requested", 204, lockModeHeader, lock.Compliance, lockUntilHeader, w.clock.Now().Add(time.Hour).UTC().Format(time.RFC3339))
+	w.clock.Advance(25 * time.Hour)
+	for _, complete := range completions {
+		complete()
+	}
+}
+
 func TestObjectLockVersions(t *testing.T) {
 	w := lockedBucket(t)
 	id := w.ok("PUT", "/bucket/o", "x").Header.Get("x-amz-version-id")

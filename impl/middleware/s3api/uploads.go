@@ -19,6 +19,8 @@ const (
 	// Sysmeta of an upload marker.
 	hasTypeSysmeta = objectSysmeta + "Has-Content-Type"
 	typeSysmeta    = objectSysmeta + "Content-Type"
+	// defaultRetentionSysmeta is set if the marker's retention is the bucket's default.
+	defaultRetentionSysmeta = objectSysmeta + "Default-Retention"
 	// Sysmeta of the completed object.
 	uploadIDSysmeta = multipart.IDSysmeta
 )
@@ -81,6 +83,9 @@ func (h *multipartHandler) createMultipartUpload() (*web.Response, error) {
 	}
 	if err := h.locks.setObjectLock(r); err != nil {
 		return nil, err
+	}
+	if r.Header.Get(retentionMeta) != "" && c.header.Get(lockModeHeader) == "" {
+		r.Header.Set(defaultRetentionSysmeta, "yes")
 	}
 	if err := h.acls.setUploadGrants(r); err != nil {
 		return nil, err
