@@ -19,8 +19,8 @@ const Stride = 5
 // the most in the least time come first. Those that take ten times as long as the others appear once.
 var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
-	"s3", "coded", "missed", "random", "missed", "coded", "obeyed", "figures", "races", "sharded",
-	"between", "contended", "minority", "updates", "lifecycle", "handover", "node", "cached", "beside", "updates",
+	"s3", "coded", "missed", "random", "minority", "lifecycle", "obeyed", "updates", "races", "sharded",
+	"between", "contended", "missed", "figures", "coded", "handover", "node", "cached", "beside", "updates",
 	"planned", "contended", "founding", "random", "races", "register", "idle", "costs", "boundary", "random",
 	"heal", "random", "boundary", "random", "sync", "random", "minority", "random", "features", "node",
 	"settled", "random", "handover", "sharded", "random", "obeyed", "figures", "random", "between", "lifecycle",
