@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/sim/check"
 	"apus/sim/driver"
 	"apus/sim/engine"
 	"apus/sim/message"
@@ -335,6 +336,7 @@ func (b *bucket) readBack(ctx context.Context) {
 		}
 	}
 	b.read(ctx, reference.Op{Kind: reference.List, Swift: true})
+	b.compareViews(ctx)
 	if g.has(archive) {
 		b.read(ctx, reference.Op{Kind: reference.ListArchive, Swift: true})
 	}
@@ -370,6 +372,25 @@ func (b *bucket) readBack(ctx context.Context) {
 		if u := uploads[step]; u.Known && u.State == reference.Open {
 			b.read(ctx, reference.Op{Kind: reference.ListParts, Key: u.Key, Upload: step})
 		}
+	}
+}
+
+// compareViews reads an object in ways for which the model has no rules.
+func (b *bucket) compareViews(ctx context.Context) {
+	if b.unchecked || b.run.failed() {
+		return
+	}
+	rng, state := b.run.world.Stream(fmt.Sprint("views of ", b.Name, " ", b.run.phasesEnded)), b.checker.States()[0]
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(state.Keys)), func(key string) bool {
+		_, exists := state.Keys[key].Object()
+		return !exists
+	})
+	if len(keys) == 0 {
+		return
+	}
+	b.run.report.Checks++
+	if err := b.CompareViews(ctx, pick(rng, keys...), rng.IntN(2) == 0); err != nil {
+		b.run.addProblems([]check.Violation{{Property: "model", Kind: "inconsistent", Path: b.Name, Text: err.Error()}})
 	}
 }
 

@@ -104,6 +104,7 @@ func (r *run) tune(l *layout.Cluster) {
 			variant(l)
 		}
 	}
+	r.twoRegions = l.Nodes[len(l.Nodes)-1].Region != l.Nodes[0].Region
 	if rng.IntN(3) > 0 { // or else the faults of sub-requests soon make the proxies skip nodes
 		l.Proxy[slices.Index(l.Proxy, "error_suppression_limit = 10")] = "error_suppression_limit = 1000"
 	}

@@ -70,6 +70,9 @@ func (r *run) excuses(v check.Violation) bool {
 		if v.Property == "healed objects" && v.Kind == "expired" {
 			return slices.ContainsFunc(b.unqueued, names)
 		}
+		if v.Property == "healed shards" && v.Kind == "usage" { // it follows from a missing row, which is reported first
+			return r.excused && b.owns(v.Path) && len(b.failedOnMajority) > 0
+		}
 		return v.Property == "healed rows" && v.Kind != "policy" && v.Kind != "orphan" &&
 			slices.ContainsFunc(b.failedOnMajority, func(key string) bool { return names(key) || strings.HasPrefix(v.Path, "/.s3_") })
 	})
@@ -127,6 +130,7 @@ func (r *run) converge(ctx context.Context) error {
 		}
 		const maxDeliveries = 3 // the updates of a container that is gone stay
 		if len(problems) == 0 && (queued == "" || pass >= maxDeliveries) {
+			r.addProblems(r.droppedUpdates(seen, queued))
 			if r.consistency != eventual && r.lostVoter.Load() {
 				r.updateVoters(ctx, 2)
 			}
@@ -143,8 +147,8 @@ func (r *run) converge(ctx context.Context) error {
 // addProblems reports what a check of the disks has found, with the history of its bucket.
 func (r *run) addProblems(problems []check.Violation) {
 	for _, p := range problems {
+		p.At = r.world.Now()
 		v := harness.AsViolation(p)
-		v.At = r.world.Now()
 		if i := slices.IndexFunc(r.buckets, func(b *bucket) bool { return b.owns(p.Path) }); i >= 0 {
 			v.Detail += "\n\n" + r.buckets[i].story()
 		}

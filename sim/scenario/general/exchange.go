@@ -190,7 +190,6 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 // rowsTimedOut reports whether the container updates of a request were held up for so long that the object
 // servers have responded without them.
 func (e *exchange) rowsTimedOut(rec *reference.Record) bool {
-	const containerUpdateTimeout = time.Second
 	return strings.HasPrefix(e.trap.Target(), "container-server PUT") && e.fault.Effect == message.Hold && e.fault.Replicas == message.All &&
 		rec.End.Sub(rec.Start) > containerUpdateTimeout
 }

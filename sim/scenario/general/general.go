@@ -59,6 +59,7 @@ type run struct {
 	watchesHealth bool
 	fuzzes        bool
 	onlyCoded     bool
+	twoRegions    bool
 	s3ACL         bool
 	codedData     int // the data fragments of an erasure-coded object
 	listingLimit  int // 0 for the default

@@ -3,15 +3,19 @@ package general
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"apus/faults/catalog"
 	"apus/faults/plan"
 	"apus/impl/event"
 	"apus/sim/cluster"
+	"apus/sim/disk"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
@@ -229,12 +233,33 @@ const (
 	reserve  = 1 << 30
 )
 
+// shortage is the kind of outage in which the processes of a node run out of file descriptors or memory. Unlike
+// an I/O error, that excuses no loss, no quarantine and no response that ignores a stored file.
+const shortage = "resource-shortage"
+
+func drawShortage(rng *rand.Rand, node string) plan.Event {
+	path := pick(rng, "**.meta", "**.data", "**.ts", "**.db*", "/objects**", "/objects**", "/async_pending**", "**")
+	return plan.Event{Kind: shortage, Target: node + "/d1", Args: map[string]string{"files": path, "p": pick(rng, "0.1", "0.3", "1")}}
+}
+
+func shortageRule(e plan.Event) disk.Rule {
+	probability, _ := strconv.ParseFloat(e.Args["p"], 64) // drawShortage has set it
+	return disk.Rule{
+		Ops: disk.OpOpen | disk.OpReadDir | disk.OpStat | disk.OpGetXattr | disk.OpRename, Path: e.Args["files"], Prob: probability,
+		Err: syscall.ENOMEM, Process: "*/*", // which spares the checks
+	}
+}
+
 func (o *outages) begin(ctx context.Context, e plan.Event) (undo func(context.Context) error, err error) {
-	if e.Kind != lowSpace {
+	if e.Kind != lowSpace && e.Kind != shortage {
 		return o.run.cluster.Apply(ctx, e)
 	}
 	name, device := catalog.Split(e.Target)
 	d := o.run.cluster.Device(slices.IndexFunc(o.run.cluster.Nodes(), func(n cluster.Node) bool { return n.Name == name }), device)
+	if e.Kind == shortage {
+		d.SetRule(shortage, shortageRule(e))
+		return func(context.Context) error { d.ClearRule(shortage); return nil }, nil
+	}
 	d.SetSize(reserve)
 	return func(context.Context) error { d.SetSize(0); return nil }, nil
 }

@@ -34,6 +34,7 @@ func messageFaults(mode string) (faults []message.Fault) {
 	}
 	if mode == beyond {
 		faults = append(faults, message.Fault{Effect: message.Fail, Replicas: replicas}, message.Fault{Effect: message.SpareLate, Replicas: message.All})
+		faults = append(faults, message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true})
 	}
 	return faults
 }
@@ -160,6 +161,8 @@ func (r *run) drawOutages(rng *rand.Rand, p *phase) {
 			e = r.drawEvent(rng, victim, "disk-eio")
 			e.Args = map[string]string{"op": pick(rng, "fsync", "fsync", "write"), "p": "0.3", "path": pick(rng, "/objects**", "/objects**", "/redo_log**", "/redo_log**", "/containers**", "**hashes.*")}
 			to = min(to, from+2)
+		} else if rng.IntN(5) == 0 {
+			e = drawShortage(rng, victim)
 		}
 		if to >= turnsPerPhase-1 {
 			to = afterOutages
@@ -344,6 +347,7 @@ func (r *run) endPhase(ctx context.Context, p *phase) error {
 			return nil
 		},
 		func() error { r.runSweeps(ctx, p, beforeRepair); return nil },
+		func() error { return r.checkSinglePass(ctx, p) },
 		func() error { return r.onLastPhase(ctx, p, r.task.finish) },
 		func() error { defer r.stopServices(); return r.converge(ctx) },
 		func() error { return r.awaitHealth(ctx) },

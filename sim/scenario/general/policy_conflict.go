@@ -3,9 +3,12 @@ package general
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 
 	"apus/impl/daemon"
 	"apus/impl/swift"
@@ -19,8 +22,15 @@ import (
 type policyConflict struct {
 	idle
 	client *harness.Client
-	stored map[string]string // by name, the content or "" after a deletion; no entry if a write has failed
+	stored map[string]storedObject // by name; no entry if a write has failed
 	writes int
+}
+
+// storedObject is what a GET must return that follows no symlink and no manifest.
+type storedObject struct {
+	deleted bool
+	content string
+	header  harness.Header // without those that a POST may or may not have changed
 }
 
 const conflictContainer = "conflict"
@@ -37,7 +47,7 @@ func (t *policyConflict) begin(ctx context.Context, p *phase) (err error) {
 	if _, err := t.client.Expect(ctx, http.StatusCreated, http.MethodPut, "/"+conflictContainer, "", harness.Header{"X-Storage-Policy": t.policies[1-winner].Name}); err != nil {
 		return err
 	}
-	t.stored = map[string]string{}
+	t.stored = map[string]storedObject{}
 	for range 3 {
 		t.write(ctx)
 	}
@@ -58,17 +68,44 @@ func (t *policyConflict) write(ctx context.Context) {
 	t.writes++
 	rng := t.world.Stream(fmt.Sprint("policy conflict, write ", t.writes))
 	name := fmt.Sprintf("/%s/object%d", conflictContainer, pick(rng, t.writes, 1+rng.IntN(t.writes)))
-	method, content := http.MethodPut, fmt.Sprint("content ", t.writes)
-	if t.stored[name] != "" && rng.IntN(2) == 0 {
-		method, content = http.MethodDelete, ""
+	method, object := http.MethodPut, t.drawObject(rng)
+	if old, known := t.stored[name]; known && !old.deleted && rng.IntN(2) == 0 {
+		method, object = http.MethodDelete, storedObject{deleted: true}
 	}
-	status, _, err := t.client.Do(ctx, method, name, content, nil)
-	if t.stored[name] = content; err != nil || status/100 != 2 && (status != http.StatusNotFound || content != "") {
+	status, _, err := t.client.Do(ctx, method, name, object.content, object.header)
+	if t.stored[name] = object; err != nil || status/100 != 2 && (status != http.StatusNotFound || !object.deleted) {
 		delete(t.stored, name)
 	}
-	if rng.IntN(2) == 0 {
-		_, _, _ = t.client.Do(ctx, http.MethodPost, name, "", harness.Header{"X-Object-Meta-Changed": "yes"}) // the replicas must agree either way
+	if rng.IntN(2) > 0 || object.deleted {
+		return
 	}
+	changes := t.attributes("posted")
+	status, _, _ = t.client.Do(ctx, http.MethodPost, name, "", changes) // the replicas must agree either way
+	delete(object.header, "X-Delete-At")
+	delete(object.header, "X-Object-Manifest")
+	for header, value := range changes {
+		if object.header[header] = value; status != http.StatusAccepted {
+			delete(object.header, header)
+		}
+	}
+}
+
+func (t *policyConflict) attributes(how string) harness.Header {
+	return harness.Header{"Content-Type": fmt.Sprint("text/", how, t.writes), "X-Object-Meta-Write": fmt.Sprint(how, t.writes)}
+}
+
+// drawObject draws an object that the reconciler must move as it is, and neither follow nor change.
+func (t *policyConflict) drawObject(rng *rand.Rand) storedObject {
+	o := storedObject{content: strings.Repeat(fmt.Sprint("content ", t.writes), pick(rng, 1, 1, ecSegmentSize/4)), header: t.attributes("put")}
+	switch rng.IntN(6) {
+	case 0:
+		o.content, o.header["X-Symlink-Target"] = "", conflictContainer+"/object1"
+	case 1:
+		o.header["X-Object-Manifest"] = conflictContainer + "/object"
+	case 2:
+		o.header["X-Delete-At"] = fmt.Sprint(t.endpoint.Now().Add(365 * day).Unix())
+	}
+	return o
 }
 
 func (t *policyConflict) overlap(ctx context.Context, p *phase, turn int) {
@@ -95,13 +132,28 @@ func (t *policyConflict) verify(ctx context.Context) (err error) {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.stored)) {
-		status, body, err := t.client.Do(ctx, http.MethodGet, name, "", nil)
-		switch t.report.Checks++; {
-		case t.stored[name] == "" && status != http.StatusNotFound:
-			t.violate("model/resurrected", name, "%s was deleted, but after the reconciler's passes a GET returns %d %.40q (%v)", name, status, body, err)
-		case t.stored[name] != "" && string(body) != t.stored[name]:
-			t.violate("model/missing", name, "%s has got %q, but after the reconciler's passes a GET returns %d %.40q (%v)", name, t.stored[name], status, body, err)
+		if err := t.verifyObject(ctx, name, t.stored[name]); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (t *policyConflict) verifyObject(ctx context.Context, name string, want storedObject) error {
+	resp, err := t.client.Send(ctx, http.MethodGet, t.client.Account+name+"?symlink=get&multipart-manifest=get", "", nil)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	differs := func(header string) bool { return resp.Header.Get(header) != want.header[header] }
+	switch t.report.Checks++; {
+	case want.deleted && resp.StatusCode != http.StatusNotFound:
+		t.violate("model/resurrected", name, "%s was deleted, but after the reconciler's passes a GET returns %s %.40q (%v)", name, resp.Status, body, err)
+	case !want.deleted && (resp.StatusCode != http.StatusOK || string(body) != want.content):
+		t.violate("model/missing", name, "%s has got %.40q, but after the reconciler's passes a GET returns %s %.40q (%v)", name, want.content, resp.Status, body, err)
+	case slices.ContainsFunc(slices.Collect(maps.Keys(want.header)), differs):
+		t.violate("model/attribute", name, "%s has got %v, but after the reconciler's passes a GET returns %v", name, want.header, resp.Header)
 	}
 	return nil
 }

@@ -34,11 +34,16 @@ func (r *run) undelivered(seen *check.Seen, queued string) (found []check.Violat
 		return nil
 	}
 	for _, p := range r.replicas.uploaded() {
-		holds := func(d check.Database) bool { return d.Account == p.Account && d.Container == p.Container }
-		deleted := func(d check.Database) bool { return holds(d) && !d.Delete.IsZero() }
-		if strings.Contains(queued, r.cluster.Hasher().Hash(p).String()) && slices.ContainsFunc(seen.Databases, holds) && !slices.ContainsFunc(seen.Databases, deleted) {
+		if strings.Contains(queued, r.cluster.Hasher().Hash(p).String()) && neverDeleted(seen, p) {
 			found = append(found, check.Violation{Property: "healed queues", Kind: "undelivered", Path: p.String(), Text: "an update of its container is still in async_pending"})
 		}
 	}
 	return found
+}
+
+// neverDeleted reports whether the container of an object exists, and has no record of a deletion.
+func neverDeleted(seen *check.Seen, object swift.Path) bool {
+	holds := func(d check.Database) bool { return d.Account == object.Account && d.Container == object.Container }
+	deleted := func(d check.Database) bool { return holds(d) && !d.Delete.IsZero() }
+	return slices.ContainsFunc(seen.Databases, holds) && !slices.ContainsFunc(seen.Databases, deleted)
 }

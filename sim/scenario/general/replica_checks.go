@@ -24,14 +24,18 @@ import (
 
 // checkOrder reports a response of an object server that ignores a write which it had acknowledged before.
 // A fragment is exempt: the next one may never be committed.
-func (r *run) checkOrder(w replicaWrite, floor swift.Timestamp, resp *web.Response) {
+func (r *run) checkOrder(w replicaWrite, last lastWrites, resp *web.Response) {
+	floor := last.data
 	if w.policy != "0" || r.outages.mayHaveLostData() || r.reclaimable(copies{newest: floor.Internal(), tombstone: true}) {
 		return
 	}
 	has, _ := swift.ParseTimestamp(cmp.Or(resp.Header.Get(swift.BackendDataTimestamp), resp.Header.Get(swift.BackendTimestamp))) // zero if it has nothing
+	changed, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp))
 	reads := w.method == http.MethodGet || w.method == http.MethodHead
 	switch {
 	case reads && (resp.Status == http.StatusOK || resp.Status == http.StatusNotFound) && has.Before(floor):
+	case reads && resp.Status == http.StatusOK && changed.Before(last.post):
+		floor, has = last.post, changed
 	case w.method == http.MethodPut && resp.Status == http.StatusCreated && w.at.Before(floor):
 		has = w.at
 	default:
@@ -187,7 +191,11 @@ func (e *exchange) checkReplicas(alone bool) {
 	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
 		r.violate("nodes/blamed", e.bucket.Name, "%s: during %v the proxy counted an error against %s, although no node had a fault: %s", e.bucket.Name, rec, blame.Node, blame.Reason)
 	}
-	if rec.Kind != reference.Put && rec.Kind != reference.UploadPart || !rec.Result.OK() || !alone || rec.IfMatch+rec.IfNoneMatch != "" {
+	if !rec.Result.OK() || !alone || rec.IfMatch+rec.IfNoneMatch != "" {
+		return
+	}
+	if rec.Kind != reference.Put && rec.Kind != reference.UploadPart {
+		e.checkQuorum(rec)
 		return
 	}
 	copies, quorum := map[swift.Path]int{}, swift.WriteQuorum(replicas)
@@ -204,6 +212,37 @@ func (e *exchange) checkReplicas(alone bool) {
 	}
 	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
 		r.violate("copies/few", e.bucket.Name, "%s: %v, although the numbers of copies are %v", e.bucket.Name, rec, copies)
+	}
+}
+
+// checkQuorum reports a successful write that no quorum of servers has accepted for any of its objects, or for its bucket.
+func (e *exchange) checkQuorum(rec *reference.Record) {
+	r, cfg := e.bucket.run, e.bucket.generator.cfg
+	server, quorum := daemon.ObjectServer, swift.WriteQuorum(replicas)
+	switch rec.Kind {
+	case reference.CreateBucket, reference.DeleteBucket, reference.PutSetting:
+		server = daemon.ContainerServer
+	case reference.Copy, reference.PutSLO, reference.PutDLO, reference.PutSymlink, reference.Delete, reference.Post,
+		reference.PutTags, reference.PutACL, reference.PutRetention, reference.PutHold:
+		if cfg.Coded {
+			quorum = swift.WriteQuorum(r.policies[1].Replicas)
+		}
+	default: // a repeated completion or abort only cleans up, as far as it can
+		return
+	}
+	r.replicas.mu.Lock()
+	changes := r.replicas.changes[e.tag()]
+	r.replicas.mu.Unlock()
+	nodes, most := map[swift.Path][]string{}, 0
+	for _, c := range changes {
+		accepted := c.acknowledged() || c.status.Load() == http.StatusConflict
+		if c.server == server && e.bucket.owns(c.object.Container) && accepted && !slices.Contains(nodes[c.object], c.node) {
+			nodes[c.object] = append(nodes[c.object], c.node)
+			most = max(most, len(nodes[c.object]))
+		}
+	}
+	if most > 0 && most < quorum && rec.VersionID == "" {
+		r.violate("copies/few", e.bucket.Name, "%s: %v, although only these nodes have accepted it: %v", e.bucket.Name, rec, nodes)
 	}
 }
 

@@ -27,7 +27,7 @@ type replicaLog struct {
 	mu sync.Mutex
 	// kept holds the writes that nothing has had a reason to remove, and newest their last timestamps.
 	kept   []replicaWrite
-	newest map[replica]swift.Timestamp
+	newest map[replica]lastWrites
 	// moving counts the passes in progress that may move or remove copies, and moves all so far.
 	moving, moves map[daemon.Kind]int
 	movedAt       time.Duration // the last start or end of a move of objects
@@ -39,15 +39,18 @@ type replicaLog struct {
 	errors    map[string]event.NodeError // likewise
 	changes   map[string][]*change       // likewise
 	reports   map[string]bool            // the counts of containers that account servers have accepted
-	syncs     int                        // SSYNC requests
+	// owed holds the newest update that a container server must receive, and delivered the newest that it has.
+	owed, delivered map[rowOnNode]swift.Timestamp
+	syncs           int // SSYNC requests
 }
 
 func newReplicaLog(r *run) *replicaLog {
 	return &replicaLog{
 		run: r, moving: map[daemon.Kind]int{}, moves: map[daemon.Kind]int{},
-		newest: map[replica]swift.Timestamp{}, stamps: map[swift.Path][]swift.Timestamp{},
+		newest: map[replica]lastWrites{}, stamps: map[swift.Path][]swift.Timestamp{},
 		deletions: map[swift.Path][]swift.Timestamp{}, reads: map[string][]replicaRead{},
 		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, changes: map[string][]*change{}, reports: map[string]bool{},
+		owed: map[rowOnNode]swift.Timestamp{}, delivered: map[rowOnNode]swift.Timestamp{},
 	}
 }
 
@@ -72,6 +75,9 @@ type replica struct {
 	server                  daemon.Kind
 	object                  swift.Path
 }
+
+// lastWrites holds the timestamps of the last PUT or DELETE of a replica, and of its last POST.
+type lastWrites struct{ data, post swift.Timestamp }
 
 // replicaWrite is a write that one server has acknowledged.
 type replicaWrite struct {
@@ -125,12 +131,14 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	if tag := message.Tag(req.Header.Get("X-Trans-Id")); req.Method != http.MethodGet && req.Method != http.MethodHead {
 		l.changes[tag] = append(l.changes[tag], c)
 	}
+	begun := l.run.world.Now()
 	return func(resp *web.Response) {
 		c.status.Store(int32(resp.Status))
+		l.noteUpdate(c, req.Header, l.run.world.Now()-begun)
 		if kind == daemon.ObjectServer && req.Method == http.MethodGet {
 			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.replica, resp)
 		}
-		if l.served(w, req.Header, resp.Status, moves) && !floor.IsZero() {
+		if l.served(w, req.Header, resp.Status, moves) && floor != (lastWrites{}) {
 			l.run.checkOrder(w, floor, resp)
 		}
 	}
@@ -147,8 +155,9 @@ func (l *replicaLog) served(w replicaWrite, h http.Header, status, moves int) (u
 		l.reports[strings.Join([]string{w.object.Account, w.object.Container, h.Get("X-Object-Count"), h.Get("X-Bytes-Used")}, "/")] = true
 	case w.server == daemon.AccountServer, w.at.IsZero(), w.object.Object == "" && w.method != http.MethodPut:
 	case status == stored[w.method] && undisturbed:
-		if l.kept = append(l.kept, w); w.method != http.MethodPost && w.server == daemon.ObjectServer && w.at.After(l.newest[w.replica]) {
-			l.newest[w.replica] = w.at
+		l.kept = append(l.kept, w)
+		if w.server == daemon.ObjectServer {
+			l.newest[w.replica] = l.newest[w.replica].with(w, h)
 		}
 	}
 	if w.server == daemon.ObjectServer && w.method == http.MethodPut && (status == http.StatusCreated || status == http.StatusConflict) {
@@ -156,6 +165,16 @@ func (l *replicaLog) served(w replicaWrite, h http.Header, status, moves int) (u
 		l.puts[tag] = append(l.puts[tag], w)
 	}
 	return undisturbed
+}
+
+func (last lastWrites) with(w replicaWrite, h http.Header) lastWrites {
+	switch {
+	case w.method != http.MethodPost && w.at.After(last.data):
+		last.data = w.at
+	case w.method == http.MethodPost && w.at.After(last.post) && h.Get(metaupdate.PhaseHeader) == "":
+		last.post = w.at
+	}
+	return last
 }
 
 // replicaRead is the response of an object server to a GET.
@@ -201,7 +220,7 @@ func (l *replicaLog) suspend(servers ...daemon.Kind) (end func()) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.kept = slices.DeleteFunc(slices.Clone(l.kept), func(w replicaWrite) bool { return slices.Contains(servers, w.server) })
-		maps.DeleteFunc(l.newest, func(r replica, _ swift.Timestamp) bool { return slices.Contains(servers, r.server) })
+		maps.DeleteFunc(l.newest, func(r replica, _ lastWrites) bool { return slices.Contains(servers, r.server) })
 		for _, s := range servers {
 			l.moving[s] += n
 			l.moves[s]++
