@@ -3,6 +3,7 @@ package reconciler_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"apus/impl/daemon"
 	"apus/impl/db/misplaced"
@@ -96,5 +97,29 @@ func TestOwnTombstone(t *testing.T) {
 			deleted := r.Direct(m, "object", "HEAD", object).Header.Get("X-Backend-Timestamp")
 			r.expect("tombstone on "+m.Name, m != has && deleted != "", false)
 		})
+	})
+}
+
+// A row that was queued again is newer than later writes of its object, whose own rows then never appear in the queue.
+func TestRequeuedRowCoversLaterWrite(t *testing.T) {
+	withCluster(t, func(r *fixture) {
+		r.Must("PUT", container, "")
+		object := swift.Path{Account: "AUTH_a", Container: "c", Object: "o"}
+		first := swift.TimestampOf(r.Proxy.Clock.Now())
+		time.Sleep(time.Second)
+		r.misplace(object, "text/later")
+		time.Sleep(time.Second)
+		queue := swift.Path{Account: misplaced.Account, Container: misplaced.Container(first), Object: "1:" + object.String()}
+		r.eachPrimary("container", queue, func(m *trial.Machine) {
+			r.expect("PUT", r.Direct(m, "container", "PUT", queue.Parent(), "X-Timestamp", first.Normal()).Status/100, 2)
+			r.expect("PUT", r.Direct(m, "container", "PUT", queue, "X-Timestamp", swift.TimestampOf(r.Proxy.Clock.Now()).Normal(),
+				"X-Size", "0", "X-Etag", first.Normal(), "X-Content-Type", "application/x-put").Status/100, 2)
+		})
+		r.eachPrimary("object", object, func(m *trial.Machine) { // the first write has been moved already
+			r.expect("PUT", r.Direct(m, "object", "PUT", object, "X-Timestamp", first.WithOffset(3).Internal(), "Content-Type", "text/first").Status, 201)
+		})
+		r.reconcile(r.t.Context(), nil)
+		r.expect("type", r.Must("HEAD", container+"/o", "").Header.Get("Content-Type"), "text/later")
+		r.expect("misplaced copies", len(r.copies("o", 1)), 0)
 	})
 }

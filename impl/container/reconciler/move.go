@@ -40,6 +40,11 @@ func (p *pass) reconcile(ctx context.Context, e misplaced.Entry, log *slog.Logge
 			return false
 		}
 	}
+	e, err := p.newestEntry(ctx, e)
+	if err != nil {
+		p.stats.count(ctx, log, slog.LevelWarn, "unavailable_source", "the source object is unavailable", "error", err.Error())
+		return false
+	}
 	if e.IsReconcilerTombstone() {
 		return p.clean(ctx, e, log)
 	}
@@ -67,6 +72,21 @@ func (p *pass) reconcile(ctx context.Context, e misplaced.Entry, log *slog.Logge
 		return true
 	}
 	return false
+}
+
+// newestEntry returns the entry for the source's last write, if the queue row of e may hide that. A row that was
+// queued again has a later timestamp than its object, and its removal also covers the rows of all writes in between.
+func (p *pass) newestEntry(ctx context.Context, e misplaced.Entry) (misplaced.Entry, error) {
+	if e.Recorded.Ticks() <= e.At.Ticks() {
+		return e, nil
+	}
+	head := request(http.MethodHead, e.Object, e.Policy)
+	info.RequireMajority(head)
+	h, err := p.client.Send(ctx, head, isConclusive)
+	if at := dataTimestamp(h); err == nil && at.After(e.At) && at.Ticks() <= e.Recorded.Ticks() {
+		e.At, e.Deleted = at, h.Get(swift.BackendDataTimestamp) == ""
+	}
+	return e, err
 }
 
 // outcome is the result of an attempt to move an object.
