@@ -58,6 +58,13 @@ func (c *call) put(_ context.Context) *web.Response {
 		return c.errorResponse(err)
 	}
 	defer w.Close()
+	begun := c.s.host.Clock.Now()
+	w.CheckMeta = func(md diskfile.Metadata) error { // the object may be locked while the body arrives
+		if c.isGuarded(md, begun) {
+			return objectlock.ErrLocked
+		}
+		return nil
+	}
 	md, footers, resp := c.store(w, size)
 	if resp != nil {
 		return resp
@@ -199,8 +206,12 @@ var guardKey = swift.Title(objectlock.GuardHeader)
 
 // hasUncheckedLock reports whether the write would replace an object with a new lock that the proxy has not checked.
 func (c *call) hasUncheckedLock(old priorState) bool {
-	return old.file != nil && old.file.Metadata[guardKey] != "" && !c.boolHeader(swift.BackendReplication) &&
-		objectlock.Guards(old.file.Metadata[guardKey], c.Header, c.s.host.Clock.Now())
+	return old.file != nil && c.isGuarded(old.file.Metadata, c.s.host.Clock.Now())
+}
+
+// isGuarded reports whether an object's metadata refuses the request, which began at the given time.
+func (c *call) isGuarded(md diskfile.Metadata, begun time.Time) bool {
+	return md[guardKey] != "" && !c.boolHeader(swift.BackendReplication) && objectlock.Guards(md[guardKey], c.Header, begun)
 }
 
 // receive writes the body, which must be size bytes long unless size is -1. It returns an

@@ -36,6 +36,7 @@ import (
 	"apus/impl/storage/devices"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/telemetry/accesslog"
 	"apus/impl/web"
 )
@@ -369,6 +370,9 @@ func (c *call) commitErrorResponse(err error) *web.Response {
 	var stale *diskfile.StaleError
 	if errors.As(err, &stale) {
 		return conflict(stale.Timestamp)
+	}
+	if errors.Is(err, objectlock.ErrLocked) {
+		return web.NewResponse(http.StatusForbidden)
 	}
 	if errors.Is(err, diskfile.ErrOtherWrite) { // proxies and ssync count 409 as success, and 5xx against the node
 		return web.Plain(http.StatusLocked, "%v", diskfile.ErrOtherWrite)

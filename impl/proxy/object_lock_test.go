@@ -2,6 +2,7 @@ package proxy_test
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -186,6 +187,22 @@ func TestNewLockOfANullVersionHoldsWithStaleSettings(t *testing.T) {
 	require.Equal(t, "4", a.do(t, "HEAD", "/b/key", nil, "X-Newest", "true").header.Get("Content-Length"))
 	require.Equal(t, 202, a.patch(t, "/b/key", objectlock.HoldHeader, "OFF"))
 	require.Equal(t, 204, a.do(t, "DELETE", "/b/key", nil).status)
+}
+
+func TestNewLockHoldsAgainstAPutInProgress(t *testing.T) {
+	a := startWithContainers(t)
+	for _, key := range []string{"/c/key", "/ec/key"} {
+		require.Equal(t, 201, a.internal(t, "PUT", key, nil).status)
+		body, client := io.Pipe()
+		status := make(chan int)
+		go func() { status <- a.do(t, "PUT", key, body).status }()
+		_, err := client.Write(make([]byte, 16<<20)) // more than the buffers hold: the PUT has begun
+		require.NoError(t, err)
+		require.Equal(t, 202, a.patch(t, key, objectlock.HoldHeader, "ON"))
+		require.NoError(t, client.Close())
+		require.Contains(t, []int{403, 503}, <-status, key) // an erasure-coded write only counts its nodes
+		require.Equal(t, "4", a.do(t, "HEAD", key, nil, "X-Newest", "true").header.Get("Content-Length"), key)
+	}
 }
 
 func TestPostKeepsLifecycleMarks(t *testing.T) {

@@ -143,6 +143,9 @@ func (w *Writer) install(name Name) ([]string, error) {
 			return nil, wrapError(op, o.Dir, syncErr) // the outcome depends on a write that is not durable yet
 		}
 	}
+	if err := w.checkMeta(visible); err != nil {
+		return nil, wrapError(op, o.Dir, err)
+	}
 	if w.Promise != nil {
 		done, err := o.holdPromise(w.Promise, visible, syncErr)
 		if err != nil {
@@ -244,13 +247,35 @@ func (w *Writer) checkConflict(files []string, name Name) (same bool, err error)
 
 // equals reports whether the file on disk has the same metadata as this write.
 func (w *Writer) equals(file string) bool {
+	have, err := w.metadataOf(file)
+	return err == nil && maps.Equal(have, w.metadata)
+}
+
+func (w *Writer) checkMeta(files []string) error {
+	if w.CheckMeta == nil || len(files) < 2 {
+		return nil
+	}
+	meta := w.obj.classify(files).Meta
+	if meta == nil {
+		return nil
+	}
+	md, err := w.metadataOf(meta.File)
+	if notExist(err) { // another process has replaced it, or it awaits the replay of the log
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return w.CheckMeta(md)
+}
+
+func (w *Writer) metadataOf(file string) (Metadata, error) {
 	f, err := w.obj.dev.fs.OpenFile(path.Join(w.obj.Dir, file), host.ReadOnly, 0)
 	if err != nil {
-		return false
+		return nil, err
 	}
 	defer f.Close()
-	have, err := readStoredMetadata(f)
-	return err == nil && maps.Equal(have.metadata, w.metadata)
+	stored, err := readStoredMetadata(f)
+	return stored.metadata, err
 }
 
 // appendToLog makes a small write durable in the write-ahead log. A nil Entry means that the
