@@ -3,6 +3,7 @@ package versioning
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/versionedwrites/archive"
@@ -78,6 +79,17 @@ func (o *objectRequest) deleted(ctx context.Context, id swift.Timestamp) bool {
 	resp := o.head(ctx, id)
 	resp.Discard()
 	return resp.Status == http.StatusNotFound
+}
+
+// maxHandoffTime is how long a new version may be only on handoff nodes that reads do not reach.
+const maxHandoffTime = 24 * time.Hour
+
+// isGone is like deleted for the current version. A recent one with a link has existed, and so needs a tombstone.
+func (o *objectRequest) isGone(ctx context.Context, cur currentState) bool {
+	resp := o.head(ctx, cur.id)
+	resp.Discard()
+	recent := cur.linked && o.mover.Now().Time().Sub(cur.id.Time()) < maxHandoffTime
+	return isTombstone(resp) || resp.Status == http.StatusNotFound && !recent
 }
 
 // unlink removes a link with the client's permissions. If the client sent a condition or a

@@ -89,7 +89,7 @@ func (o *objectRequest) repairLink(ctx context.Context) *web.Response {
 			return errResp
 		}
 		want, errResp := o.newest(ctx, cur, swift.Timestamp{})
-		if errResp != nil || cur.matches(want) || cur.mayPrecede(want) && !o.deleted(ctx, cur.id) {
+		if errResp != nil || cur.matches(want) || cur.mayPrecede(want) && !o.isGone(ctx, cur) {
 			return errResp
 		}
 		if errResp := o.relink(ctx, cur, want); errResp != nil {

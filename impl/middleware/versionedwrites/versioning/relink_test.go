@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -544,5 +545,22 @@ func TestDeletingCurrentMarkerBelowFailedPut(t *testing.T) {
 	w.intercept = nil
 	if w.s3("DELETE", s3Path(ids, "1"), ""); w.read() != "new" {
 		t.Errorf("without a delete marker the object is %q", w.read())
+	}
+}
+
+// Until replication, a version may be only on handoff nodes that reads do not reach.
+func TestUnreadableNewVersionStaysCurrent(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("old")
+	old := maps.Clone(w.stamps)
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		_, p, _ := req.Swift()
+		if _, known := old[p.String()]; !known && req.Method == http.MethodHead {
+			return web.NewResponse(http.StatusNotFound)
+		}
+		return serve()
+	}
+	if w.play("new"); w.read() != "new" {
+		t.Errorf("the object is %q", w.read())
 	}
 }
