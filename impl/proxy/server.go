@@ -27,6 +27,7 @@ import (
 	"apus/impl/proxy/fanout"
 	"apus/impl/ring"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -265,7 +266,8 @@ func (c *call) nodes(r *ring.Ring, p swift.Path) *fanout.Nodes {
 // objectNodes returns the node iterator for the request's object.
 func (c *call) objectNodes(t target, purpose fanout.Purpose) *fanout.Nodes {
 	prefs := c.opts.preferences.forPolicy(t.policy.Index)
-	if t.policy.Strong && prefs != nil && len(prefs.WriteAffinity) > 0 { // handoffs do not count
+	bucket, _ := objectlock.BucketOf(c.path.Container)
+	if prefs != nil && len(prefs.WriteAffinity) > 0 && (t.policy.Strong || purpose == fanout.Writing && c.hasObjectLock(t, bucket)) { // handoffs do not count
 		plain := *prefs
 		plain.WriteAffinity, prefs = nil, &plain
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"apus/impl/ring"
+	"apus/impl/swift"
 )
 
 // Node is a device in its role for one partition.
@@ -82,9 +83,10 @@ func (f *Fanout) Nodes(r *ring.Ring, part uint32) *Nodes { return f.NodesFor(r, 
 func (f *Fanout) NodesFor(r *ring.Ring, part uint32, opts NodeOptions) *Nodes {
 	devs := r.Primaries(part)
 	n := &Nodes{f: f, ring: r, part: part, replicas: len(devs), opts: opts}
-	n.mu.left = f.cfg.RequestNodes(len(devs))
+	n.mu.left = max(f.cfg.RequestNodes(len(devs)), swift.Majority(len(devs)))
 	p := opts.Preferences
-	if opts.Purpose == Reading || p == nil || len(p.WriteAffinity) == 0 {
+	// Deletions, locks and the expirer consult the primaries, so one of them must get every write.
+	if opts.Purpose == Reading || p == nil || len(p.WriteAffinity) == 0 || opts.Purpose == Writing && !slices.ContainsFunc(devs, p.WriteAffinity.contains) {
 		n.mu.first = make([]*Node, len(devs))
 		nodes := make([]Node, len(devs))
 		for i, d := range devs {

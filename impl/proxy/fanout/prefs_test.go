@@ -74,6 +74,8 @@ func TestAffinityOrder(t *testing.T) {
 	require.NoError(t, err)
 	far, err := ParseAffinity("r2=1, r1=2")
 	require.NoError(t, err)
+	noPrimary, err := ParseLocality("r1z3")
+	require.NoError(t, err)
 	nodes := func(n int) func(int) int { return func(int) int { return n } }
 	for _, c := range []struct {
 		name    string
@@ -83,6 +85,7 @@ func TestAffinityOrder(t *testing.T) {
 	}{
 		{"reads sort primaries by affinity", &Preferences{Sorting: ByAffinity, ReadAffinity: far}, Reading, []string{"BBA"}},
 		{"writes try local nodes first", &Preferences{WriteAffinity: near}, Writing, []string{"Aaa", "aAa", "aaA"}},
+		{"writes need a local primary", &Preferences{WriteAffinity: noPrimary}, Writing, []string{"ABB", "BAB", "BBA"}},
 		{"WriteNodes limits the local nodes", &Preferences{WriteAffinity: near, WriteNodes: nodes(2)}, Writing, []string{"AaB", "ABa", "aAB", "aBA", "BAa", "BaA"}},
 		{"sorted by affinity among the first", &Preferences{WriteAffinity: near, WriteNodes: nodes(2), Sorting: ByAffinity, ReadAffinity: far}, Writing, []string{"BAa", "BaA"}},
 		{"reads ignore write affinity", &Preferences{WriteAffinity: near, Sorting: ByAffinity, ReadAffinity: far}, Reading, []string{"BBA"}},
@@ -99,6 +102,10 @@ func TestAffinityOrder(t *testing.T) {
 	del.HandoffDeletes = 1
 	require.Equal(t, 1, del.deleteHandoffs(regions().Primaries(0)))
 	require.Zero(t, (&Preferences{HandoffDeletes: -1}).deleteHandoffs(regions().Primaries(0)))
+}
+
+func TestRequestNodeCountAllowsAMajority(t *testing.T) {
+	require.Len(t, nodeOrder(New(nil, Config{RequestNodes: func(int) int { return 1 }}, nil), nil, Reading), 2)
 }
 
 func TestTimingOrder(t *testing.T) {
