@@ -13,7 +13,7 @@ import (
 
 // The reaper deletes directly on the object servers, so it enforces object lock itself. Locked
 // versions are kept until their retention ends. A bucket with object lock is deleted after its
-// versions container, and its parts containers after the bucket, so that no version loses its
+// versions container, and its parts containers after both, so that no version loses its
 // link or its parts.
 
 // awaitsLocks reports whether the container must be left for a later pass. Otherwise it sets c.checkLocks.
@@ -24,10 +24,14 @@ func (c *containerJob) awaitsLocks(ctx context.Context, containers *ring.Ring) b
 		return false
 	}
 	locked, conclusive := c.anyReplica(ctx, containers, bucket, func(h http.Header) bool { return h.Get(objectlock.BucketHeader) != "" })
-	c.checkLocks = locked || !conclusive
-	if role == objectlock.Parts || !locked {
-		return role == objectlock.Parts && c.checkLocks
+	c.checkLocks = locked
+	if !conclusive || locked && role == objectlock.Parts {
+		return true
 	}
+	if !locked && role != objectlock.Parts {
+		return false
+	}
+	// Parts wait for the versions even if no bucket has object lock, since the bucket may be deleted.
 	versions, conclusive := c.anyReplica(ctx, containers, objectlock.VersionsOf(bucket), func(http.Header) bool { return true })
 	return versions || !conclusive
 }

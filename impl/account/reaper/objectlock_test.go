@@ -1,38 +1,22 @@
 package reaper_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/sim/trial"
 )
 
 // A proxy without the s3api filter lets the account be deleted. A locked version and the parts
 // of its bucket are kept until the retention ends.
 func TestLockedVersionsOutlastTheAccount(t *testing.T) {
 	withCluster(t, func(r *fixture) {
-		bucket := swift.Path{Account: "AUTH_gone", Container: "b"}
-		version := swift.Path{Account: "AUTH_gone", Container: objectlock.VersionsOf("b"), Object: "\x00o\x001"}
-		part := swift.Path{Account: "AUTH_gone", Container: "b+segments", Object: "o/id/1"}
-		for _, p := range []swift.Path{bucket, version.Parent(), version, part.Parent(), part} {
-			r.Must("PUT", "/v1"+p.String(), "", "X-Allow-Reserved-Names", "true")
-		}
-		// primaries returns how many primary nodes of p respond to a request with 2xx.
-		primaries := func(server, method string, p swift.Path, header ...string) (n int) {
-			ring := r.Rings[server]
-			for _, d := range ring.Primaries(ring.Partition(r.Swift.Hasher.Hash(p))) {
-				if r.Direct(r.Nodes[d.Zone-1], server, method, p, append(header, "X-Backend-Allow-Reserved-Names", "true")...).Status/100 == 2 {
-					n++
-				}
-			}
-			return n
-		}
-		time.Sleep(time.Second)
-		now := r.Proxy.Clock.Now()
-		retention := objectlock.NewRetention(objectlock.Compliance, now.Add(time.Hour)).Encode()
-		primaries("container", "POST", bucket, "X-Timestamp", swift.TimestampOf(now).Normal(), objectlock.BucketHeader, "{}")
-		primaries("object", "POST", version, "X-Timestamp", swift.TimestampOf(now).Normal(), objectlock.RetentionHeader, retention)
+		link, version, part := r.versionedBucket()
+		r.lock(link.Parent(), version)
 		r.update()
 		r.Must("DELETE", "/v1/AUTH_gone", "")
 		for _, want := range []int{3, 0} {
@@ -41,10 +25,112 @@ func TestLockedVersionsOutlastTheAccount(t *testing.T) {
 				r.update()
 			}
 			r.expect("other containers", "AUTH_gone", 0, 0)
-			if v, p := primaries("object", "HEAD", version), primaries("object", "HEAD", part); v != want || p != want {
+			if v, p := r.onPrimaries("object", "HEAD", version), r.onPrimaries("object", "HEAD", part); v != want || p != want {
 				t.Errorf("%d copies of the version and %d of the part, want %d", v, p, want)
 			}
 			time.Sleep(time.Hour)
+		}
+	})
+}
+
+// versionedBucket creates a bucket with a link, a version and a part in AUTH_gone.
+func (r *fixture) versionedBucket() (link, version, part swift.Path) {
+	link = swift.Path{Account: "AUTH_gone", Container: "b", Object: "o"}
+	version = swift.Path{Account: "AUTH_gone", Container: objectlock.VersionsOf("b"), Object: "\x00o\x001"}
+	part = swift.Path{Account: "AUTH_gone", Container: "b+segments", Object: "o/id/1"}
+	for _, p := range []swift.Path{link.Parent(), link, version.Parent(), version, part.Parent(), part} {
+		r.Must("PUT", "/v1"+p.String(), "", "X-Allow-Reserved-Names", "true")
+	}
+	time.Sleep(time.Second)
+	return link, version, part
+}
+
+// lock enables object lock for the bucket and retains the version for an hour.
+func (r *fixture) lock(bucket, version swift.Path) {
+	now := r.Proxy.Clock.Now()
+	retention := objectlock.NewRetention(objectlock.Compliance, now.Add(time.Hour)).Encode()
+	r.onPrimaries("container", "POST", bucket, "X-Timestamp", swift.TimestampOf(now).Normal(), objectlock.BucketHeader, "{}")
+	r.onPrimaries("object", "POST", version, "X-Timestamp", swift.TimestampOf(now).Normal(), objectlock.RetentionHeader, retention)
+}
+
+// onPrimaries returns how many primary nodes of p respond to a request with 2xx.
+func (r *fixture) onPrimaries(server, method string, p swift.Path, header ...string) (n int) {
+	ring := r.Rings[server]
+	for _, d := range ring.Primaries(ring.Partition(r.Swift.Hasher.Hash(p))) {
+		if r.Direct(r.Nodes[d.Zone-1], server, method, p, append(header, "X-Backend-Allow-Reserved-Names", "true")...).Status/100 == 2 {
+			n++
+		}
+	}
+	return n
+}
+
+func TestInconclusiveLookupKeepsLink(t *testing.T) {
+	trial.Run(t, 3, nil, func(t *testing.T, c *trial.Cluster) {
+		r := &fixture{c, t}
+		link, version, _ := r.versionedBucket()
+		r.lock(link.Parent(), version)
+		r.update()
+		r.Must("DELETE", "/v1/AUTH_gone", "")
+		// The only server that responds has missed the POST that enabled object lock.
+		now := swift.TimestampOf(r.Proxy.Clock.Now().Add(time.Second)).Normal()
+		r.Direct(r.Nodes[0], "container", "POST", link.Parent(), "X-Timestamp", now, objectlock.BucketHeader, "")
+		r.Nodes[1].Stop(daemon.ContainerServer)
+		r.Nodes[2].Stop(daemon.ContainerServer)
+		r.reap("log_level = CRITICAL")
+		if n := r.onPrimaries("object", "HEAD", link); n != 3 {
+			t.Errorf("%d copies of the link, want 3", n)
+		}
+	})
+}
+
+func TestLockedVersionKeepsPartsWithoutBucket(t *testing.T) {
+	trial.Run(t, 3, nil, func(t *testing.T, c *trial.Cluster) {
+		r := &fixture{c, t}
+		link, version, part := r.versionedBucket()
+		r.lock(link.Parent(), version)
+		r.Must("DELETE", "/v1"+link.String(), "")
+		time.Sleep(time.Second)
+		if n := r.onPrimaries("container", "DELETE", link.Parent(), "X-Timestamp", swift.TimestampOf(r.Proxy.Clock.Now()).Normal()); n != 3 {
+			t.Fatalf("%d replicas of the bucket were deleted", n)
+		}
+		r.update()
+		r.Must("DELETE", "/v1/AUTH_gone", "")
+		for _, want := range []int{3, 0} {
+			for range 2 {
+				r.reap("")
+				r.update()
+			}
+			if n := r.onPrimaries("object", "HEAD", part); n != want {
+				t.Errorf("%d copies of the part, want %d", n, want)
+			}
+			time.Sleep(time.Hour)
+		}
+	})
+}
+
+func TestBucketWithoutLockIsReapedWhileNodeIsDown(t *testing.T) {
+	trial.Run(t, 3, nil, func(t *testing.T, c *trial.Cluster) {
+		r := &fixture{c, t}
+		link, version, part := r.versionedBucket()
+		r.update()
+		r.Must("DELETE", "/v1/AUTH_gone", "")
+		servers := []daemon.Kind{daemon.AccountServer, daemon.ContainerServer, daemon.ObjectServer}
+		for _, kind := range servers {
+			r.Nodes[2].Stop(kind)
+		}
+		for range 4 {
+			for _, m := range r.Nodes[:2] {
+				r.reapOn(t.Context(), m, "log_level = CRITICAL")
+				m.Once(t.Context(), daemon.ContainerReplicator, "[container-replicator]\nlog_level = CRITICAL\nbind_ip = "+fmt.Sprint(m.IP), nil)
+			}
+		}
+		for _, kind := range servers {
+			r.Nodes[2].Start(kind)
+		}
+		for _, p := range []swift.Path{link, version, part} {
+			if o, c := r.onPrimaries("object", "HEAD", p), r.onPrimaries("container", "HEAD", p.Parent()); o != 1 || c != 1 {
+				t.Errorf("%q: %d copies of the object and %d of its container, want those of the stopped node", p, o, c)
+			}
 		}
 	})
 }
