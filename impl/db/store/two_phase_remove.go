@@ -11,7 +11,10 @@ import (
 	"path"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"apus/impl/db/broker"
+	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
@@ -32,7 +35,8 @@ func (b *Database) RemoveIf(ctx context.Context, confirm func(now *broker.Replic
 }
 
 // Unhide restores a database that an interrupted RemoveIf left hidden, if there is one. A
-// database created in the meantime is merged with it.
+// database created in the meantime is merged with it, unless the hidden file is corrupt: then
+// that file is quarantined.
 func (b *Database) Unhide(ctx context.Context) error {
 	return b.with("Unhide", func(d *db) error { return d.unhide(ctx) })
 }
@@ -230,10 +234,40 @@ func (d *db) unhide(ctx context.Context) error {
 		return err
 	}
 	rare.MadeWhileLeaving.Hit()
-	if err = d.mergeWithHidden(ctx, hidden); errors.Is(err, fs.ErrNotExist) { // another process was faster
+	x := d.newFile(hidden)
+	_, err = checkFile(ctx, func(fn func(*broker.Tx) error) error { return x.Transact(ctx, false, fn) })
+	x.Close()
+	if broker.IsCorrupt(err) {
+		err = d.quarantineHidden(hidden, err)
+	} else {
+		err = d.mergeWithHidden(ctx, hidden)
+	}
+	if errors.Is(err, fs.ErrNotExist) { // another process was faster
 		return nil
 	}
 	return err
+}
+
+// quarantineHidden quarantines the hidden file and leaves the database beside it in place.
+func (d *db) quarantineHidden(hidden string, reason error) error {
+	if d.pool.cfg.KeepDamaged {
+		return reason
+	}
+	fsys, device := d.pool.host.FS, broker.DeviceOf(d.file)
+	target := path.Join(device, "quarantined", d.kind.Datadir, path.Base(d.dir)+"-"+uuid.NewString())
+	if err := discardVoter(fsys, device, d.kind.Datadir, d.dir); err != nil {
+		return err
+	}
+	if err := fsys.MkdirAll(target, 0o755); err != nil {
+		return err
+	}
+	if err := fsys.Rename(hidden, path.Join(target, path.Base(hidden))); err != nil {
+		_ = fsys.Remove(target) // the first error matters
+		return err
+	}
+	d.pool.host.Log.Error("Quarantined database", "from", hidden, "to", target, "reason", reason.Error())
+	d.pool.events.EmitQuarantine(event.Quarantine{Path: hidden, Reason: reason.Error()})
+	return nil
 }
 
 // mergeWithHidden merges the hidden file with the database that was created meanwhile. The

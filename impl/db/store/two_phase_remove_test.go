@@ -1,9 +1,12 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -125,6 +128,36 @@ func TestRemovalKeepsHiddenDatabase(t *testing.T) {
 			require.NoError(t, c.Unhide(bg))
 			require.Equal(t, []string{"a", "b"}, names(t, c, broker.ListOptions{}))
 			require.NoError(t, remove(c))
+		})
+	}
+}
+
+func TestCorruptHiddenFileIsQuarantinedAlone(t *testing.T) {
+	for name, damage := range map[string]func([]byte) []byte{
+		"empty":     func([]byte) []byte { return nil },
+		"truncated": func(b []byte) []byte { return b[:len(b)/2] },
+		"header":    func(b []byte) []byte { clear(b[:100]); return b },
+		"rows":      func(b []byte) []byte { clear(b[bytes.Index(b, []byte("hidden row"))&^4095:][:4096]); return b },
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPool(t, nil)
+			c := newContainer(t, p, "c")
+			require.NoError(t, c.PutObject(bg, object("hidden row", 1)))
+			require.NoError(t, c.with("hide", func(d *db) error {
+				_, _, err := d.hide(bg, func(*broker.Tx) (bool, error) { return true, nil })
+				return err
+			}))
+			content, err := os.ReadFile(c.File() + hiddenSuffix)
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(c.File()+hiddenSuffix, damage(content), 0o600))
+			require.NoError(t, newContainer(t, p, "c").PutObject(bg, object("b", 2)))
+			require.NoError(t, c.Unhide(bg))
+			require.Equal(t, []string{"b"}, names(t, c, broker.ListOptions{}))
+			quarantined, err := filepath.Glob(p.cfg.Devices + "/sda/quarantined/containers/*/*")
+			require.NoError(t, err)
+			require.Len(t, quarantined, 1)
+			require.True(t, IsHidden(quarantined[0]))
+			require.NoError(t, c.Remove(bg))
 		})
 	}
 }
