@@ -2,9 +2,11 @@ package diskfile
 
 import (
 	"context"
+	"errors"
 	"path"
 	"slices"
 
+	"apus/impl/host"
 	"apus/impl/policy"
 	"apus/impl/swift"
 )
@@ -68,6 +70,9 @@ func (o *Object) keepDurable(ts swift.Timestamp, fragment int) error {
 
 func (o *Object) purgeFragment(e *RemoteState, fragment int) (gone bool, err error) {
 	if err := o.keepDurable(e.Data, fragment); err != nil {
+		if errors.Is(err, host.ErrNoSpace) || errors.Is(err, errReplayPending) {
+			return false, nil // a later pass tries again; the rest of the revert frees space
+		}
 		return false, err
 	}
 	defer o.lock()()

@@ -4,6 +4,7 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"apus/impl/host"
 	"apus/impl/storage/diskfile"
@@ -82,5 +83,37 @@ func TestInterruptedPurgeLeavesNoLoneMeta(t *testing.T) {
 		if files := objectFiles(t, w, o); files != "" && (over || !strings.Contains(files, ".data")) {
 			t.Errorf("operation %d: left %q, error %v", n, files, err)
 		}
+	}
+}
+
+// An error would abort the revert of the partition, which is what frees space.
+func TestPurgeFragmentsSkipsObjectOnFullDevice(t *testing.T) {
+	for name, prepare := range map[string]func(*testing.T, *world){
+		"the other fragment cannot be confirmed": func(t *testing.T, w *world) {
+			o := w.object(t)
+			must(t, put(o, stamp(1), "body"))
+			durable := path.Join(o.Dir, objectFiles(t, w, o))
+			must(t, w.host.FS.Rename(durable, path.Join(o.Dir, diskfile.FormatFragment(stamp(1), 2, false))))
+			touch(t, w.host.FS, path.Join(o.Dir, diskfile.FormatFragment(stamp(1), 1, true)))
+		},
+		"replay is pending": func(t *testing.T, w *world) {
+			o := w.object(t)
+			must(t, put(o, stamp(1), "body"))
+			w.boot(t, w.machine.PowerCut(disk.DropUnsynced))
+			must(t, w.host.FS.MkdirAll(o.Dir, 0o755))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := simWorld(t, disk.Config{}, 1)
+				w.isEC = true
+				prepare(t, w)
+				w.disk().SetRule("full", disk.Rule{Ops: noSpace.Ops | disk.OpRename | disk.OpLink, Err: host.ErrNoSpace})
+				remote := diskfile.RemoteState{Hash: w.hasher.Hash(object), Data: stamp(1), Meta: stamp(1), ContentType: stamp(1)}
+				if n, err := w.device(t).PurgeFragments(t.Context(), ecPolicy, part, 1, []diskfile.RemoteState{remote}); n != 0 || err != nil {
+					t.Errorf("purged %d objects, error %v", n, err)
+				}
+			})
+		})
 	}
 }
