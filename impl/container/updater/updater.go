@@ -288,8 +288,8 @@ func (s *pass) updateAccount(ctx context.Context, c *store.Container, info *brok
 	// The count decides whether the account lists a deleted container. If only the counts make the report due, it
 	// must stay due even if the updater is killed and the old ones return.
 	if info.DeleteTimestamp.After(info.PutTimestamp) && !info.DeleteTimestamp.After(info.ReportedDelTimestamp) {
-		if err := c.Update(ctx, clearReported); err != nil {
-			return err
+		if err := c.Update(ctx, clearReported); err != nil { // a full disk must not prevent the report
+			s.host.Log.Error("Cannot mark the report as due; sending it anyway", "file", c.File(), "error", err.Error())
 		}
 	}
 	statuses, err := s.report(ctx, info)

@@ -205,6 +205,29 @@ func TestInterruptedReportOfDeletedContainerIsCorrected(t *testing.T) {
 	}
 }
 
+// fullDisk cannot create the journal that a write to a database needs.
+type fullDisk struct{ host.FS }
+
+func (f fullDisk) OpenFile(name string, flag int, perm fs.FileMode) (host.File, error) {
+	if strings.HasSuffix(name, "-journal") && flag&host.Create != 0 {
+		return nil, host.ErrNoSpace
+	}
+	return f.FS.OpenFile(name, flag, perm)
+}
+
+func TestDeletedContainerIsReportedFromFullDisk(t *testing.T) {
+	w := newWorld(t, "")
+	c := w.container(t, "c", 5)
+	w.change(t, c, func(x *broker.ContainerTx) error { return x.MarkDeleted(swift.NewTimestamp(9, 0)) })
+	require.NoError(t, w.u.Once(bg))
+	w.take()
+	w.object(t, c, "o", 10)
+	w.change(t, c, func(*broker.ContainerTx) error { return nil }) // merges the row
+	w.opened.FS = fullDisk{w.opened.FS}
+	require.NoError(t, w.u.Once(bg))
+	require.Contains(t, w.take(), "PUT /sd0/0/AUTH_t/c 1 10 yes")
+}
+
 // sweepUntilReport leaves c as an updater does that is killed while it reports c.
 func (w *world) sweepUntilReport(t *testing.T, c *store.Container) {
 	var info *broker.ContainerInfo
