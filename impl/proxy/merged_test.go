@@ -386,3 +386,32 @@ func TestStableListingAtEachStageOfSharding(t *testing.T) {
 		})
 	}
 }
+
+// The primaries respond with a complete page, a partial page and the listing of a Python server.
+func TestStableListingWithPartialPageAndPythonServer(t *testing.T) {
+	for _, rangesFail := range []bool{false, true} {
+		t.Run(fmt.Sprint("shard ranges fail: ", rangesFail), func(t *testing.T) {
+			a := start(t)
+			rs := a.container(t, "/c")
+			rs[0].write(t, "PUT", "/o", 2)
+			f := func(server string, req *web.Request) *web.Response {
+				switch {
+				case server == rs[1].server && req.Header.Get(merge.PageHeader) != "":
+					resp := a.servers[server].Serve(t.Context(), req)
+					resp.Header.Set(merge.PartialPageHeader, "true")
+					return resp
+				case server == rs[2].server && rangesFail && req.Header.Get(swift.BackendRecordType) == "shard":
+					return web.NewResponse(http.StatusServiceUnavailable)
+				case server == rs[2].server:
+					req.Header.Del(merge.PageHeader)
+					req.Header.Del(merge.AcceptPagesHeader)
+				}
+				return nil
+			}
+			a.intercept.Store(&f)
+			got := a.do(t, "GET", "/c?format=json", nil, append([]string{info.StableRowsHeader, "true"}, majority...)...)
+			require.Equal(t, "o", listedNames(t, got))
+			require.Contains(t, rs[1].send(t, "GET", "?format=json", "").body, `"o"`, "the row is written back")
+		})
+	}
+}

@@ -47,18 +47,22 @@ func (l *shardedListing) readPages(name string, want merge.PageRequest, required
 	}
 	stable := info.RequiresStableRows(l.req)
 	pages, plain, err := parsePages(results, stable)
-	if err == nil && len(plain) > 0 && len(pages)-countPartial(results) < poll.Majority() {
-		var more []merge.Page
-		more, err = l.plainPages(poll, name, plain, want)
-		pages = append(pages, more...)
-	} else if err == nil && stable {
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", p, err)
+	}
+	sufficient := len(plain) == 0 || len(pages) >= poll.Majority()
+	if sufficient && stable {
 		results = slices.DeleteFunc(results, isPlain)
 		l.mu.Lock()
 		l.voted, l.differ = append(l.voted, votedPages{poll, results, slices.Clone(pages)}), true
 		l.mu.Unlock()
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", p, err)
+	if len(plain) > 0 && len(pages)-countPartial(results) < poll.Majority() {
+		more, err := l.plainPages(poll, name, plain, want)
+		if err != nil && !sufficient {
+			return nil, fmt.Errorf("%s: %w", p, err)
+		}
+		pages = append(pages, more...)
 	}
 	return pages, nil
 }
