@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/config"
@@ -191,5 +192,38 @@ func TestPartsThatNoDestinationCanUseAreDeleted(t *testing.T) {
 		w.record(state)
 		w.collect()
 		require.Empty(t, w.Names(upload.Container), state)
+	}
+}
+
+// Two-way sync can write back the manifest of a local upload. A Python proxy completes an upload
+// without changing its record.
+func TestPartsOfLocalUploadAreKeptAfterTwoWaySync(t *testing.T) {
+	for _, r := range []multipart.Record{{State: multipart.Completed}, {State: multipart.Aborted, InDoubt: true}, {State: multipart.Open}} {
+		w := newWorld(t, "key/id/1", "key/id/2")
+		r.Upload, r.Created = upload, w.clock.Now()
+		w.syncManifest("key/id/1")
+		w.enableVersioning()
+		w.sync(upload.Object(), "newer")
+		w.clock.Advance(2 * swiftReclaimAge)
+		record, err := w.store.Save(t.Context(), &r)
+		require.NoError(t, err)
+		_, err = CollectNow(t.Context(), &multipart.Finder{Store: w.store}, record)
+		require.NoError(t, err)
+		assert.Equal(t, []string{"key/id/1"}, w.Names(upload.Container), r.State)
+	}
+}
+
+func TestAbortOfOpenUploadReadsNoPlainVersion(t *testing.T) {
+	for state, names := range map[multipart.State][]string{multipart.Open: {"key/id"}, multipart.Aborted: nil} {
+		w := newWorld(t, names...)
+		record := &multipart.Record{Upload: upload, State: state, Created: w.clock.Now()}
+		w.enableVersioning()
+		w.sync(upload.Object(), "older")
+		older := "HEAD /a/^versions^bucket/" + strings.ReplaceAll(w.Names(multipart.VersionsContainer(upload.Bucket))[0], "\x00", "^")
+		w.sync(upload.Object(), "newer")
+		w.Log = nil
+		_, err := (&multipart.Finder{Store: w.store}).Find(t.Context(), record)
+		require.NoError(t, err)
+		require.NotContains(t, w.Log, older, state)
 	}
 }

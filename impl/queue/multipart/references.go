@@ -207,6 +207,10 @@ func (s *search) versions(ctx context.Context) error {
 		}
 		s.refs.Deleted = s.refs.Deleted || !isManifest(h) && !Timestamp(h).IsZero()
 	}
+	synced, err := s.mayHaveSyncedManifest(ctx)
+	if err != nil {
+		return err
+	}
 	all := s.record.version("")
 	for row, err := range s.List(ctx, all.Parent(), all.Object) {
 		if err != nil {
@@ -220,7 +224,8 @@ func (s *search) versions(ctx context.Context) error {
 		if at.Time().Before(s.record.Created.Add(-maxClockSkew)) {
 			break // newest first
 		}
-		if owner := s.owners[row.Name]; row.Name == own.Object || !s.record.mayHaveManifestAt(row) || owner != "" && owner != s.record.ID {
+		candidate := row.MayBeManifest() || synced && row.Bytes > 0
+		if owner := s.owners[row.Name]; row.Name == own.Object || !candidate || owner != "" && owner != s.record.ID {
 			continue
 		}
 		if _, err := s.readVersion(ctx, row.Name, at, false); err != nil {
@@ -230,10 +235,17 @@ func (s *search) versions(ctx context.Context) error {
 	return nil
 }
 
-// mayHaveManifestAt reports whether a listed version may be a manifest of the upload. Container sync writes
-// rows without slo_etag, but only for uploads of another cluster, whose time of creation is unknown here.
-func (r *Record) mayHaveManifestAt(row Row) bool {
-	return row.MayBeManifest() || r.Created.IsZero() && row.Bytes > 0
+// mayHaveSyncedManifest reports whether container sync may have written a manifest of the upload, whose
+// row has no slo_etag. It does so for an upload of another cluster, whose time of creation is unknown
+// here, and two-way sync can write back the manifest of a local upload.
+func (s *search) mayHaveSyncedManifest(ctx context.Context) (bool, error) {
+	r := s.record
+	if may := r.Created.IsZero() || r.MayHaveManifest(); may || r.Closed() {
+		return may, nil
+	}
+	// A Python proxy that completes an upload deletes the marker, but leaves the record open.
+	_, open, err := s.Head(ctx, r.Marker())
+	return !open, err
 }
 
 func (s *search) readVersion(ctx context.Context, name string, at swift.Timestamp, current bool) (http.Header, error) {
