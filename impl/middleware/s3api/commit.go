@@ -68,8 +68,8 @@ func (m *completion) commit() (*multipart.Record, error) {
 	writer := *m.call
 	writer.ctx = ctx
 	m.manifest.Header.Set("X-Timestamp", record.Timestamp)
-	if at, err := swift.ParseTimestamp(record.Timestamp); err == nil && m.defaultRetention.Mode != "" { // a repeated write must get the same date
-		m.manifest.Header.Set(retentionMeta, m.defaultRetention.Retention(at.Time()).Encode())
+	if record.Retention != "" {
+		m.manifest.Header.Set(retentionMeta, record.Retention)
 	}
 	if record.Timestamp == m.newTimestamp {
 		m.manifest.Header.Set(versioning.FirstAttemptHeader, "true")
@@ -136,9 +136,10 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 		return nil, err
 	}
 	m.newTimestamp = at.Internal()
+	fresh := m.want
+	fresh.Timestamp, fresh.Retention = at.Internal(), m.defaultRetention.Retention(at.Time()).Encode()
 	claimed := r.With(multipart.Completing)
-	claimed.Result, claimed.Deadline = m.want, now.Add(m.lease())
-	claimed.Timestamp, claimed.Strong = at.Internal(), r.Strong || m.call.isStrong()
+	claimed.Result, claimed.Deadline, claimed.Strong = fresh, now.Add(m.lease()), r.Strong || m.call.isStrong()
 	claimed.Conditional = m.hasCondition || claimed.InDoubt && r.Conditional
 	if !claimed.InDoubt {
 		return claimed, nil
@@ -148,8 +149,8 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	first, err := swift.ParseTimestamp(r.Timestamp)
 	repeat := err == nil && r.Request == m.want.Request && now.Sub(first.Time()) < maxRetryAge &&
 		(!m.hasCondition || r.Released)
-	if repeat {
-		claimed.Timestamp = r.Timestamp
+	if repeat { // replicas must not store different retentions under one timestamp
+		claimed.Timestamp, claimed.Retention = r.Timestamp, r.Retention
 	}
 	if repeat && !m.hasCondition {
 		return claimed, nil
@@ -167,7 +168,7 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	// A read cannot show that a conditional write has won, so the condition is evaluated again. It
 	// fails if the earlier manifest is current, which protects later changes to that object.
 	if refs.Deleted { // the condition is evaluated against a newer state, which the write must supersede
-		claimed.Timestamp = at.Internal()
+		claimed.Result = fresh
 	}
 	return claimed, nil
 }

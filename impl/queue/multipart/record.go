@@ -67,6 +67,9 @@ type Result struct {
 	ETag      string `json:"etag,omitempty"` // as S3 clients see it
 	Checksum  string `json:"checksum,omitempty"`
 	Version   string `json:"version,omitempty"` // known once the upload is Completed
+	// Retention is the encoded default retention that was chosen with Timestamp. If it is empty, the
+	// manifest has the retention of the upload's marker.
+	Retention string `json:"retention,omitempty"`
 	// Encrypted is set once the upload is Completed, if all its data is known to be encrypted at rest.
 	Encrypted bool `json:"encrypted,omitempty"`
 }
