@@ -197,3 +197,13 @@ func TestRetentionUntilTheEndOfTime(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestPartCannotExpireAtProxyWithSettingsFromBeforeObjectLock(t *testing.T) {
+	w := lockedBucket(t)
+	_, id := w.uploadParts("/bucket/key", nil, "part")
+	w.Container("bucket").Del(partsSysmeta)
+	w.Container("bucket").Del("X-Container-Sysmeta-" + lockKey)
+	for _, name := range []string{"X-Delete-After", "X-Delete-At"} {
+		w.fails("NotImplemented", "PUT", "/bucket/key?partNumber=2&uploadId="+id, "part", name, "2000000000")
+	}
+}

@@ -133,7 +133,9 @@ func (h *multipartHandler) uploadPart() (*web.Response, error) {
 	if u.record.Closed() {
 		return nil, u.noSuchUpload()
 	}
-	if h.uploads.partsSuffix != "" && c.header.Get("X-Delete-At")+c.header.Get("X-Delete-After") != "" {
+	// The cached bucket settings may be older than the upload.
+	locked := h.uploads.partsSuffix != "" || u.Container != c.bucket+uploadsSuffix
+	if locked && c.header.Get("X-Delete-At")+c.header.Get("X-Delete-After") != "" {
 		return nil, s3err.NotImplemented.WithMessage("Parts cannot expire in a bucket with object lock.")
 	}
 	if algorithm := u.header.Get(uploadEncryptionSysmeta); algorithm != "" { // this proxy may differ from the one that created the upload
