@@ -117,6 +117,9 @@ func (h *completeHandler) repeatCompleted(u *upload, etag string) (*web.Response
 
 // prepareCompletion checks what can be checked before the upload is claimed.
 func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, etag string) (*completion, error) {
+	if err := h.call.checkUploadEncryption(u); err != nil {
+		return nil, err
+	}
 	if err := h.locateParts(u, pieces); err != nil {
 		return nil, err
 	}

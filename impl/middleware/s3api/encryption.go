@@ -49,6 +49,15 @@ func (c *call) requireEncryption(algorithm string) error {
 	return nil
 }
 
+// checkUploadEncryption refuses a write to an upload that has asked for encryption, unless this proxy
+// encrypts. Another proxy may have created the upload.
+func (c *call) checkUploadEncryption(u *upload) error {
+	if algorithm := u.header.Get(uploadEncryptionSysmeta); algorithm != "" {
+		return c.requireEncryption(algorithm)
+	}
+	return nil
+}
+
 // reportEncryption adds sseHeader to a response about data that is encrypted.
 func reportEncryption(resp *web.Response, encrypted bool) {
 	if encrypted {

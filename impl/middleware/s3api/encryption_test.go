@@ -270,3 +270,16 @@ func TestRetriedCompleteSharesTimestampOnlyWithSameCiphertext(t *testing.T) {
 		})
 	}
 }
+
+func TestUploadThatAskedForEncryptionGetsNoPlaintextManifest(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.setEncryption(true)
+	list, id := w.uploadParts("/bucket/o", []string{sseHeader, sseS3, "X-Amz-Meta-Color", "secret"}, "a")
+	w.setEncryption(false)
+	w.fails("NotImplemented", "POST", "/bucket/o?uploadId="+id, list)
+	require.Empty(t, w.Names("bucket"))
+	w.setEncryption(true)
+	w.ok("POST", "/bucket/o?uploadId="+id, list)
+	w.setEncryption(false)
+	w.ok("POST", "/bucket/o?uploadId="+id, list) // a repetition writes nothing
+}

@@ -138,10 +138,8 @@ func (h *multipartHandler) uploadPart() (*web.Response, error) {
 	if locked && c.header.Get("X-Delete-At")+c.header.Get("X-Delete-After") != "" {
 		return nil, s3err.NotImplemented.WithMessage("Parts cannot expire in a bucket with object lock.")
 	}
-	if algorithm := u.header.Get(uploadEncryptionSysmeta); algorithm != "" { // this proxy may differ from the one that created the upload
-		if err := c.requireEncryption(algorithm); err != nil {
-			return nil, err
-		}
+	if err := c.checkUploadEncryption(u); err != nil {
+		return nil, err
 	}
 	guard := h.guardPart(u, part)
 	return guard.finish(guard.write())
