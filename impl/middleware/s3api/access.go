@@ -438,13 +438,13 @@ func (a *authorizer) policyAllowsRead(path swift.Path) bool {
 	return err == nil && d == policy.Allow
 }
 
-// hasSwiftWriters reports whether a Swift ACL may let other users write to a bucket.
+// hasSwiftWriters reports whether a Swift ACL may have let other users write to a bucket.
 func (a *authorizer) hasSwiftWriters(bucket string) bool {
 	if bucket == "" {
 		return false
 	}
 	have, err := a.call.container(bucket)
-	return err != nil || have.WriteACL != "" && have.WriteACL != privateACL
+	return err != nil || grantsWrites(have.WriteACL) || have.Sysmeta[writersKey] != ""
 }
 
 // denyOutOfScope is the Veto hook of an S3 request. It applies deniedByPolicy to

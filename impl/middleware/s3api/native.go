@@ -7,6 +7,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/queue/registry"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -15,6 +16,12 @@ import (
 const (
 	mutableMetaSysmeta = "X-Container-Sysmeta-S3api-Keeps"
 	mutableMetaKey     = "s3api-keeps"
+)
+
+// writersSysmeta marks a bucket that has had a Swift write ACL. The links that its writers have made outlast that.
+const (
+	writersSysmeta = "X-Container-Sysmeta-S3api-Swift-Writers"
+	writersKey     = "s3api-swift-writers"
 )
 
 // serveNative passes on a Swift API request.
@@ -36,6 +43,7 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 		if req.Header["X-Container-Read"] != nil || req.Header["X-Remove-Container-Read"] != nil {
 			req.Header.Set(ignoredSysmeta, "") // or removing the public access block would restore the replaced ACL
 		}
+		f.noteSwiftWriters(ctx, req, path)
 	}
 	if ok && path.IsObject() && req.Method == http.MethodPost {
 		// After a failed lookup, that of the proxy app may succeed.
@@ -45,6 +53,19 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 	}
 	return f.next.Serve(ctx, req)
 }
+
+// noteSwiftWriters adds writersSysmeta to a request that sets or replaces a write ACL.
+func (f *filter) noteSwiftWriters(ctx context.Context, req *web.Request, path swift.Path) {
+	if !f.s3ACL || req.Header["X-Container-Write"] == nil && req.Header["X-Remove-Container-Write"] == nil {
+		return
+	}
+	have := info.Container(ctx, f.next, req, path.Account, path.Container)
+	if grantsWrites(req.Header.Get("X-Container-Write")) || grantsWrites(have.WriteACL) || have.Status >= http.StatusInternalServerError {
+		req.Header.Set(writersSysmeta, "true")
+	}
+}
+
+func grantsWrites(acl string) bool { return acl != "" && acl != privateACL }
 
 // admitNative is the Bar hook of a Swift API request. It marks the bucket into which a copy brings tags: only
 // the PUT that the copy filter sends shows them, and the hook runs when that PUT has been authorized.

@@ -175,4 +175,9 @@ func TestGrantsDoNotCoverLinksBySwiftWriters(t *testing.T) {
 	}
 	w.Set("bucket", "X-Container-Write", "test:guest")
 	w.wantStatus(403, "guest", "GET", "/bucket/link", "")
+	if got := w.native("tester", "POST", "/v1/a/bucket", "X-Remove-Container-Write", "x"); got/100 != 2 {
+		t.Fatal(got)
+	}
+	w.Set("bucket", "X-Container-Write", "")
+	w.wantStatus(403, "guest", "GET", "/bucket/link", "") // a former writer may have made it
 }
