@@ -58,13 +58,7 @@ func (c *call) put(_ context.Context) *web.Response {
 		return c.errorResponse(err)
 	}
 	defer w.Close()
-	begun := c.s.host.Clock.Now()
-	w.CheckMeta = func(md diskfile.Metadata) error { // the object may be locked while the body arrives
-		if c.isGuarded(md, begun) {
-			return objectlock.ErrLocked
-		}
-		return nil
-	}
+	w.CheckMeta = c.lateLockCheck()
 	md, footers, resp := c.store(w, size)
 	if resp != nil {
 		return resp
@@ -206,12 +200,26 @@ var guardKey = swift.Title(objectlock.GuardHeader)
 
 // hasUncheckedLock reports whether the write would replace an object with a new lock that the proxy has not checked.
 func (c *call) hasUncheckedLock(old priorState) bool {
-	return old.file != nil && c.isGuarded(old.file.Metadata, c.s.host.Clock.Now())
+	return old.file != nil && old.file.Metadata[guardKey] != "" && !c.boolHeader(swift.BackendReplication) &&
+		objectlock.Guards(old.file.Metadata[guardKey], c.Header, c.s.host.Clock.Now())
 }
 
-// isGuarded reports whether an object's metadata refuses the request, which began at the given time.
-func (c *call) isGuarded(md diskfile.Metadata, begun time.Time) bool {
-	return md[guardKey] != "" && !c.boolHeader(swift.BackendReplication) && objectlock.Guards(md[guardKey], c.Header, begun)
+// lateLockCheck returns the check for a lock that was placed during the client's upload, or nil if none is needed.
+// The proxy has chosen the timestamp before the upload, of which this request may be only the last step.
+func (c *call) lateLockCheck() func(diskfile.Metadata) error {
+	if c.boolHeader(swift.BackendReplication) {
+		return nil
+	}
+	begun := c.time.Time()
+	if now := c.s.host.Clock.Now(); now.Before(begun) {
+		begun = now
+	}
+	return func(md diskfile.Metadata) error {
+		if objectlock.Guards(md[guardKey], c.Header, begun) {
+			return objectlock.ErrLocked
+		}
+		return nil
+	}
 }
 
 // receive writes the body, which must be size bytes long unless size is -1. It returns an

@@ -3,11 +3,14 @@ package object_test
 import (
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 )
 
 // TestDeletesRace lets a newer DELETE overtake an older one at every step of its write. In
@@ -62,4 +65,17 @@ func TestPostsRace(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A proxy sends a small body, or the link of a version, only after the client's upload. The guard may have ended by then.
+func TestGuardRefusesWriteThatBeganBeforeItsEnd(t *testing.T) {
+	bubble(t, "", func(t *testing.T, n *node) {
+		checkStatus(t, n.put(1, "locked"), http.StatusCreated)
+		end, _, _ := strings.Cut(stamp(3), ".")
+		checkStatus(t, n.do("POST", target, "", "X-Timestamp", stamp(2), objectlock.GuardHeader, end), http.StatusAccepted)
+		at, _ := swift.ParseTimestamp(stamp(100))
+		time.Sleep(at.Time().Sub(n.host.Clock.Now()))
+		checkStatus(t, n.put(3, "slow"), http.StatusForbidden)
+		checkStatus(t, n.put(4, "from a proxy that knows of the lock"), http.StatusCreated)
+	})
 }

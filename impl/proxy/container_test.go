@@ -28,7 +28,7 @@ func TestOnlyOwnerRemovesOwnerHeaders(t *testing.T) {
 			run(t, "", func(t *testing.T, c *cluster) {
 				c.scriptExisting()
 				c.on("container "+method, 202)
-				req := c.request(method, "/v1/a/c", "", "X-Remove-Container-Meta-Color", "x", acl.IgnoredReadHeader, "")
+				req := c.request(method, "/v1/a/c", "", "X-Remove-Container-Meta-Color", "x", acl.IgnoredReadHeader, "", acl.HadWritersHeader, "true")
 				for _, name := range settings {
 					req.Header.Set("X-Remove-Container-"+name, "x")
 				}
@@ -39,6 +39,7 @@ func TestOnlyOwnerRemovesOwnerHeaders(t *testing.T) {
 					require.Equal(t, owner, sent["X-Container-"+name] != nil, name)
 				}
 				require.Equal(t, owner, sent[acl.IgnoredReadHeader] != nil)
+				require.Equal(t, owner, sent[acl.HadWritersHeader] != nil)
 				require.Contains(t, sent, "X-Container-Meta-Color")
 			})
 		}

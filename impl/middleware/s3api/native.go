@@ -8,6 +8,7 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
+	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -18,11 +19,8 @@ const (
 	mutableMetaKey     = "s3api-keeps"
 )
 
-// writersSysmeta marks a bucket that has had a Swift write ACL. The links that its writers have made outlast that.
-const (
-	writersSysmeta = "X-Container-Sysmeta-S3api-Swift-Writers"
-	writersKey     = "s3api-swift-writers"
-)
+// writersKey is acl.HadWritersHeader in the container's sysmeta.
+const writersKey = "s3api-swift-writers"
 
 // serveNative passes on a Swift API request.
 func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
@@ -54,14 +52,14 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 	return f.next.Serve(ctx, req)
 }
 
-// noteSwiftWriters adds writersSysmeta to a request that sets or replaces a write ACL.
+// noteSwiftWriters adds acl.HadWritersHeader to a request that sets or replaces a write ACL.
 func (f *filter) noteSwiftWriters(ctx context.Context, req *web.Request, path swift.Path) {
 	if !f.s3ACL || req.Header["X-Container-Write"] == nil && req.Header["X-Remove-Container-Write"] == nil {
 		return
 	}
 	have := info.Container(ctx, f.next, req, path.Account, path.Container)
 	if grantsWrites(req.Header.Get("X-Container-Write")) || grantsWrites(have.WriteACL) || have.Status >= http.StatusInternalServerError {
-		req.Header.Set(writersSysmeta, "true")
+		req.Header.Set(acl.HadWritersHeader, "true")
 	}
 }
 

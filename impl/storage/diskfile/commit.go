@@ -256,11 +256,11 @@ func (w *Writer) checkMeta(files []string) error {
 		return nil
 	}
 	meta := w.obj.classify(files).Meta
-	if meta == nil {
+	if meta == nil || slices.Contains(w.obj.dev.log.PendingFiles(w.obj.Dir), meta.File) { // only a replay makes it readable
 		return nil
 	}
 	md, err := w.metadataOf(meta.File)
-	if notExist(err) { // another process has replaced it, or it awaits the replay of the log
+	if notExist(err) { // another process has replaced it
 		return nil
 	} else if err != nil {
 		return err

@@ -22,6 +22,9 @@ const ReferrerListings = ".rlistings"
 // IgnoredReadHeader holds the elements of X-Container-Read that an S3 public access block has removed.
 const IgnoredReadHeader = "X-Container-Sysmeta-S3api-Ignored-Read"
 
+// HadWritersHeader marks a container that has had a write ACL. The links that its writers have made outlast that.
+const HadWritersHeader = "X-Container-Sysmeta-S3api-Swift-Writers"
+
 // Clean validates the container ACL that a client sets in header and returns it in the form to
 // store. The error text is sent to the client.
 func Clean(header, list string) (string, error) {

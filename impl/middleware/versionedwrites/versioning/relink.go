@@ -103,8 +103,14 @@ func (o *objectRequest) repairLink(ctx context.Context) *web.Response {
 // That write may have lost to a request that had not seen the new version, or the version may
 // have been deleted before it became current.
 func (o *objectRequest) checkLink(ctx context.Context, id swift.Timestamp, lost bool) *web.Response {
-	if !o.s3() || !lost && !o.deleted(ctx, id) {
+	if !o.s3() {
 		return nil
+	}
+	if !lost {
+		head := o.head(ctx, id)
+		if head.Discard(); !isTombstone(head) { // any other 404 means that reads do not reach its nodes yet
+			return nil
+		}
 	}
 	return o.repairLink(ctx)
 }

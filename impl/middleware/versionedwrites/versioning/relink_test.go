@@ -563,4 +563,7 @@ func TestUnreadableNewVersionStaysCurrent(t *testing.T) {
 	if w.play("new"); w.read() != "new" {
 		t.Errorf("the object is %q", w.read())
 	}
+	if w.play("-"); w.read() != "-" {
+		t.Errorf("the deleted object is %q", w.read())
+	}
 }
