@@ -53,15 +53,16 @@ func (c *call) version(method string) *request {
 	return c.request(method, c.op.Key).param("versionId", c.op.VersionID)
 }
 
-// typePrefix is followed by a step in the content type of an object, and sometimes by typeSuffix,
-// which is Latin-1, and a character that is not.
+// typePrefix is followed by a step in the content type of an object, and sometimes by typeParameter, or by
+// typeSuffix, which is Latin-1, and a character that is not.
 const (
-	typePrefix = "text/x-step"
-	typeSuffix = "+é"
+	typePrefix    = "text/x-step"
+	typeParameter = ";charset=utf-8"
+	typeSuffix    = "+é"
 )
 
 func (c *call) contentType() string {
-	return fmt.Sprint(typePrefix, c.op.Step, vary(c, "type", "", "", typeSuffix, typeSuffix+"€"))
+	return fmt.Sprint(typePrefix, c.op.Step, vary(c, "type", "", typeParameter, typeSuffix, typeSuffix+"€"))
 }
 
 // write returns a request with the attributes of a new object.
@@ -240,7 +241,10 @@ func (c *call) get() reference.Result {
 	resp.Fields[reference.Length] = cmp.Or(h.Get("Content-Length"), strconv.Itoa(len(resp.text)))
 	resp.Fields[reference.Metadata] = h.Get(c.metadataHeader())
 	if step, ok := strings.CutPrefix(h.Get("Content-Type"), typePrefix); ok {
-		resp.Fields[reference.Type] = strings.TrimSuffix(strings.TrimSuffix(step, "€"), typeSuffix)
+		for _, suffix := range []string{"€", typeSuffix, typeParameter} {
+			step = strings.TrimSuffix(step, suffix)
+		}
+		resp.Fields[reference.Type] = step
 	}
 	if !c.op.Swift {
 		until, _ := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // the zero time matches no retention

@@ -46,6 +46,22 @@ func (b *Bucket) CompareViews(ctx context.Context, key string, swiftAPI bool) er
 	return c.compareAttributes(plain)
 }
 
+// CompareListings returns an error if the header of a page of the bucket's listing contradicts that of a HEAD.
+// Nothing may change the bucket meanwhile.
+func (b *Bucket) CompareListings(ctx context.Context) error {
+	c := &call{Bucket: b, ctx: ctx, op: &reference.Op{Kind: reference.List, Swift: true}}
+	head := c.send(c.request(http.MethodHead, ""))
+	for _, query := range [][2]string{{"limit", "1"}, {"prefix", "d"}, {"marker", "d"}} {
+		page := c.send(c.request(http.MethodGet, "").param(query[0], query[1]))
+		for _, name := range []string{"X-Container-Object-Count", "X-Container-Bytes-Used", "X-Container-Meta-Step", "X-Storage-Policy", "X-Versions-Enabled"} {
+			if is, was := page.header.Get(name), head.header.Get(name); head.OK() && is != was {
+				return fmt.Errorf("a listing with %s=%s has %s: %q, but a HEAD has %q", query[0], query[1], name, is, was)
+			}
+		}
+	}
+	return nil
+}
+
 func viewsOf(plain *response, modified time.Time, swiftAPI bool) []view {
 	type header = map[string]string
 	const get, head = http.MethodGet, http.MethodHead

@@ -16,6 +16,7 @@ type Noise struct {
 	Server daemon.Kind // or "" for all
 	Path   string      // if set, only requests whose path contains it
 	Query  string      // likewise for the query
+	Method string      // if set, only requests with it
 	// Clients hits the requests that belong to a trap instead.
 	Clients bool
 	OneIn   int
@@ -36,10 +37,11 @@ func (n Noise) String() string {
 	if n.Path+n.Query != "" {
 		server += fmt.Sprintf(" for %q", n.Path+n.Query)
 	}
+	request := strings.TrimSpace(n.Method + " request")
 	if n.Lasting {
-		return fmt.Sprintf("for one in %d paths, every request to each %s %s", n.OneIn, server, n.Effect)
+		return fmt.Sprintf("for one in %d paths, every %s to each %s %s", n.OneIn, request, server, n.Effect)
 	}
-	return fmt.Sprintf("one in %d requests to each %s %s", n.OneIn, server, n.Effect)
+	return fmt.Sprintf("one in %d %ss to each %s %s", n.OneIn, request, server, n.Effect)
 }
 
 // selects reports whether the noise hits a request for a path, which begins with a device and a partition.
@@ -78,7 +80,7 @@ func (in *Injector) disturbs(ofDaemon bool, server daemon.Kind, req *web.Request
 	defer in.mu.Unlock()
 	for _, n := range in.noises {
 		suits := ofDaemon != n.Clients && (n.Server == "" || n.Server == server) && strings.Contains(req.Path, n.Path) && strings.Contains(req.RawQuery, n.Query)
-		if suits && n.selects(req.Path) {
+		if suits && (n.Method == "" || n.Method == req.Method) && n.selects(req.Path) {
 			n.hits++
 			return n.Effect
 		}

@@ -1,6 +1,7 @@
 package general
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ type bucket struct {
 	created   bool                 // a request to create it has succeeded
 	unchecked bool                 // the model can say no more, but the requests go on
 	disturbed bool                 // the replicas may differ, and the checker does not know yet
+	// staleListing reports that the last lifecycle pass has met a row that is outdated on all replicas.
+	staleListing bool
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
 	// such a write may have lost power before it updated the container, or was assigned no update.
 	failedOnMajority []string
@@ -375,7 +378,7 @@ func (b *bucket) readBack(ctx context.Context) {
 	}
 }
 
-// compareViews reads an object in ways for which the model has no rules.
+// compareViews reads an object and the listing in ways for which the model has no rules.
 func (b *bucket) compareViews(ctx context.Context) {
 	if b.unchecked || b.run.failed() {
 		return
@@ -389,7 +392,7 @@ func (b *bucket) compareViews(ctx context.Context) {
 		return
 	}
 	b.run.report.Checks++
-	if err := b.CompareViews(ctx, pick(rng, keys...), rng.IntN(2) == 0); err != nil {
+	if err := cmp.Or(b.CompareViews(ctx, pick(rng, keys...), rng.IntN(2) == 0), b.CompareListings(ctx)); err != nil {
 		b.run.addProblems([]check.Violation{{Property: "model", Kind: "inconsistent", Path: b.Name, Text: err.Error()}})
 	}
 }

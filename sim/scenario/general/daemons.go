@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -187,6 +188,9 @@ func (r *run) collectGarbage(ctx context.Context) error {
 	rng := r.world.Stream("collector")
 	noise := message.Noise{
 		Server: pick(rng, daemon.ObjectServer, daemon.ContainerServer), Path: pick(rng, "\x00versions\x00", "/"+cluster.Account+"/bucket"), OneIn: 1, Effect: message.Fail,
+	}
+	if rng.IntN(2) == 0 {
+		noise.Server, noise.Path, noise.Method = daemon.ObjectServer, "/"+cluster.Account+"/bucket", http.MethodDelete
 	}
 	if r.mode != calm && r.uses(multipart) && r.world.Part(fmt.Sprint("the part collector runs while ", noise)) {
 		end := r.injector.SetNoise(noise)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/sim/message"
 	"apus/sim/reference"
 )
 
@@ -34,7 +35,7 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool, k *kill, uploa
 		}
 		b.generator.steps++
 		rec := &reference.Record{Op: reference.Op{Kind: reference.ApplyLifecycle, Step: b.generator.steps}, Start: start, End: end}
-		if done && converged {
+		if done && converged && !b.staleListing {
 			rec.Result.Status = http.StatusOK
 		} else {
 			rec.Interrupted, rec.Health = true, r.outages.health(r.world.Now())
@@ -50,7 +51,8 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool, k *kill, uploa
 }
 
 // expireAll lets two days pass in a cluster that has converged, and applies the lifecycle rules. Each bucket gets an upload
-// just before the pass, so that an old version has only just become noncurrent, or during it.
+// just before the pass, so that an old version has only just become noncurrent, or during it. The row of one before
+// the pass may still be in async_pending.
 func (r *run) expireAll(ctx context.Context) error {
 	keys := map[*bucket]string{}
 	for _, b := range r.buckets {
@@ -74,6 +76,12 @@ func (r *run) expireAll(ctx context.Context) error {
 		if g := b.generator; keys[b] != "" {
 			swiftAPI := !g.has(suspension) && !g.has(objectLock) && g.oneIn(2)
 			s := g.number(reference.Op{Kind: reference.Put, Key: keys[b], Size: 20, Swift: swiftAPI})
+			if r.mode == beyond && !g.cfg.Strong && g.oneIn(2) {
+				s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Unlisted: true}
+				b.play(ctx, b.enabled(round{s}))
+				b.staleListing = true
+				continue
+			}
 			s.client = pausesMidway
 			for _, s := range b.enabled(round{s}) {
 				uploads[b] = b.newExchange(s)

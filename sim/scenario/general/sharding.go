@@ -103,6 +103,12 @@ func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
 // finish looks for dark data while the containers are partly sharded, if every object has a row somewhere.
 // The sharders then move misplaced rows while some shards are unavailable.
 func (t *sharding) finish(ctx context.Context) error {
+	for _, b := range t.run.buckets { // rows for several shards, which no sharder has moved yet
+		for n := 0; n < 3 && t.endMisplacing != nil && t.mode != calm && !b.unchecked && len(b.traps) > 0; n++ {
+			g := b.generator
+			b.play(ctx, b.enabled(round{g.number(reference.Op{Kind: reference.Put, Key: pick(g.rng, g.keys...), Size: 20, Swift: g.has(archive)})}))
+		}
+	}
 	if t.endMisplacing != nil && t.endMisplacing() > 0 {
 		t.countFault("misplaced-rows")
 	}

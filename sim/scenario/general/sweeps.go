@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -44,6 +45,12 @@ func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
 	if r.mode != calm && rng.IntN(2) == 0 { // the daemons that remove data, while they cannot reach all replicas
 		for _, kind := range append(r.objectRepairers(), daemon.ContainerReplicator, daemon.ObjectUpdater) {
 			sweeps = append(sweeps, r.drawSweep(rng, duringOutages, kind))
+		}
+	}
+	if r.mode != calm && rng.IntN(3) == 0 { // the handoffs still have their copies, and the primaries cannot store some
+		for _, kind := range r.objectRepairers() {
+			full := &disk.Rule{Ops: disk.OpLink | disk.OpSetXattr, Prob: pick(rng, 0.3, 1), Err: host.ErrNoSpace}
+			sweeps = slices.Insert(sweeps, 0, sweep{turn: afterOutages, kind: kind, disks: full})
 		}
 	}
 	if r.mode != calm { // an account replica that is down then misses a report for good
@@ -86,6 +93,9 @@ func drawFailures(rng *rand.Rand, kind daemon.Kind) *message.Noise {
 	}
 	if kind == daemon.ObjectExpirer || kind == daemon.ContainerSync {
 		noise.Server = daemon.ObjectServer // it must find its work
+	}
+	if slices.Contains([]daemon.Kind{daemon.ObjectExpirer, daemon.ContainerSync, daemon.ContainerReconciler, daemon.AccountReaper}, kind) {
+		noise.Method = pick(rng, "", "", http.MethodDelete, http.MethodPut) // it must get as far as its writes
 	}
 	return noise
 }
