@@ -203,8 +203,7 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 		}
 	}
 	if _, role := objectlock.BucketOf(p.c.path.Container); role == objectlock.Current {
-		const margin = time.Minute // for clock skew and requests in flight
-		objectlock.UpdateGuard(v.Metadata, next, now, time.Duration(p.c.opts.recheckContainer)*time.Second+margin)
+		objectlock.UpdateGuard(v.Metadata, next, now, time.Duration(p.c.opts.recheckContainer)*time.Second+guardMargin)
 	}
 	return next, objectlock.CheckChange(v.Metadata, next, objectlock.BypassesGovernance(request), now)
 }

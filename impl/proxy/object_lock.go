@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
@@ -53,10 +54,18 @@ func (c *call) enforceLock(t target) *web.Response {
 	return nil
 }
 
+// guardMargin is how much longer the guard of a new lock lasts than cached settings, for clock skew and requests in flight.
+const guardMargin = time.Minute
+
 // hasObjectLock reports whether the cached settings of the target's bucket include object lock.
 func (c *call) hasObjectLock(t target, bucket string) bool {
-	settings := t.container
-	if bucket != c.path.Container {
+	settings, start := t.container, c.req.Meta.Start
+	// A bulk request or a slow upload would keep its settings beyond the guard of a new lock.
+	outdated := !start.IsZero() && c.host.Clock.Now().Sub(start) > guardMargin/2
+	if outdated {
+		info.Renew(c.req, c.path.Account, bucket)
+	}
+	if outdated || bucket != c.path.Container {
 		settings = info.Container(c.ctx, c.Server, c.req, c.path.Account, bucket)
 	}
 	if settings.Unconfirmed && settings.VersionsContainer() != "" {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"path"
 	"strings"
 	"sync"
 	"testing"
@@ -13,8 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/client/metaupdate"
+	"apus/impl/middleware/filtertest"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/web"
 )
 
 const (
@@ -203,6 +206,18 @@ func TestNewLockHoldsAgainstAPutInProgress(t *testing.T) {
 		require.Contains(t, []int{403, 503}, <-status, key) // an erasure-coded write only counts its nodes
 		require.Equal(t, "4", a.do(t, "HEAD", key, nil, "X-Newest", "true").header.Get("Content-Length"), key)
 	}
+}
+
+// The sub-requests of a bulk request share the settings that the first has looked up.
+func TestLongRequestSeesNewObjectLock(t *testing.T) {
+	a := start(t)
+	require.Equal(t, 201, a.do(t, "PUT", "/b", nil).status)
+	bulk := web.NewRequest("DELETE", a.url[strings.Index(a.url, "/v1/"):]+"/b/first")
+	bulk.Meta.Start = time.Now().Add(-time.Hour)
+	require.Equal(t, 404, filtertest.Do(a.proxy, bulk).Status)
+	require.Equal(t, 204, a.internal(t, "POST", "/b", nil, objectlock.BucketHeader, "{}").status)
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil, objectlock.HoldHeader, "ON").status) // as if its guard had ended
+	require.Equal(t, 403, filtertest.Do(a.proxy, bulk.Sub("DELETE", path.Dir(bulk.Path)+"/key", "BD")).Status)
 }
 
 func TestPostKeepsLifecycleMarks(t *testing.T) {

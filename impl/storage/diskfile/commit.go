@@ -256,16 +256,17 @@ func (w *Writer) checkMeta(files []string) error {
 		return nil
 	}
 	meta := w.obj.classify(files).Meta
-	if meta == nil || slices.Contains(w.obj.dev.log.PendingFiles(w.obj.Dir), meta.File) { // only a replay makes it readable
+	if meta == nil {
 		return nil
 	}
-	md, err := w.metadataOf(meta.File)
-	if notExist(err) { // another process has replaced it
-		return nil
-	} else if err != nil {
+	switch md, err := w.metadataOf(meta.File); {
+	case err == nil:
+		return w.CheckMeta(md)
+	case notExist(err), slices.Contains(w.obj.dev.log.PendingFiles(w.obj.Dir), meta.File):
+		return nil // another process has replaced it, or only a replay can restore it
+	default:
 		return err
 	}
-	return w.CheckMeta(md)
 }
 
 func (w *Writer) metadataOf(file string) (Metadata, error) {

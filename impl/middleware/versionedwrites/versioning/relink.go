@@ -106,11 +106,11 @@ func (o *objectRequest) checkLink(ctx context.Context, id swift.Timestamp, lost 
 	if !o.s3() {
 		return nil
 	}
-	if !lost {
-		head := o.head(ctx, id)
-		if head.Discard(); !isTombstone(head) { // any other 404 means that reads do not reach its nodes yet
-			return nil
-		}
+	head := o.head(ctx, id)
+	head.Discard()
+	// A 404 without a tombstone means that reads do not reach its nodes yet, and a repair would pass it over.
+	if !isTombstone(head) && (!lost || head.Status == http.StatusNotFound) {
+		return nil
 	}
 	return o.repairLink(ctx)
 }
