@@ -29,6 +29,7 @@ type bucket struct {
 	created   bool                 // a request to create it has succeeded
 	unchecked bool                 // the model can say no more, but the requests go on
 	disturbed bool                 // the replicas may differ, and the checker does not know yet
+	excused   bool                 // an object may lack its row
 	// staleListing reports that the last lifecycle pass has met a row that is outdated on all replicas.
 	staleListing bool
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored

@@ -72,7 +72,7 @@ func (r *run) excuses(v check.Violation) bool {
 			return slices.ContainsFunc(b.unqueued, names)
 		}
 		if v.Property == "healed shards" && v.Kind == "usage" { // it follows from a missing row, which is reported first
-			return r.excused && b.owns(v.Path) && len(b.failedOnMajority) > 0
+			return b.excused && b.owns(v.Path)
 		}
 		return v.Property == "healed rows" && v.Kind != "policy" && v.Kind != "orphan" &&
 			slices.ContainsFunc(b.failedOnMajority, func(key string) bool { return names(key) || strings.HasPrefix(v.Path, "/.s3_") })
@@ -83,7 +83,7 @@ func (r *run) excuses(v check.Violation) bool {
 	if !r.buckets[i].unchecked {
 		r.world.Mark("not checked further: a failed write has reached no container")
 	}
-	r.buckets[i].unchecked, r.excused = true, true
+	r.buckets[i].unchecked, r.buckets[i].excused, r.excused = true, true, true
 	return true
 }
 

@@ -91,6 +91,17 @@ func (r *run) expireAll(ctx context.Context) error {
 		}
 	}
 	r.applyLifecycle(ctx, true, nil, uploads)
+	if !slices.ContainsFunc(r.buckets, func(b *bucket) bool { return b.staleListing }) {
+		return nil
+	}
+	for _, b := range r.buckets {
+		b.staleListing = false
+	}
+	if err := r.converge(ctx); err != nil {
+		return err
+	}
+	r.readBack(ctx)
+	r.applyLifecycle(ctx, true, nil, nil)
 	return nil
 }
 

@@ -241,7 +241,9 @@ func (e *exchange) checkQuorum(rec *reference.Record) {
 			most = max(most, len(nodes[c.object]))
 		}
 	}
-	if most > 0 && most < quorum && rec.VersionID == "" {
+	// Other requests may find that there is nothing to change.
+	stores := slices.Contains([]reference.Kind{reference.Copy, reference.PutSLO, reference.PutDLO, reference.PutSymlink}, rec.Kind)
+	if (most > 0 || stores) && most < quorum {
 		r.violate("copies/few", e.bucket.Name, "%s: %v, although only these nodes have accepted it: %v", e.bucket.Name, rec, nodes)
 	}
 }
