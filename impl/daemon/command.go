@@ -9,16 +9,17 @@ import (
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/middleware"
+	"apus/impl/policy"
 	"apus/impl/telemetry/metrics"
 )
 
-// CommandClient returns an internal client for the command called name. Its pipeline comes
-// from the file conf; "" selects the default of daemons that have no such file. The caller
-// must call end when it is done.
-func CommandClient(ctx context.Context, h *host.Host, conf, name string, tries int) (_ *internalclient.Client, end func(context.Context), _ error) {
+// CommandClient returns an internal client for the command called name, and the cluster's storage
+// policies. The pipeline comes from the file conf; "" selects the default of daemons that have no
+// such file. The caller must call end when it is done.
+func CommandClient(ctx context.Context, h *host.Host, conf, name string, tries int) (_ *internalclient.Client, _ *policy.Set, end func(context.Context), _ error) {
 	command, err := config.Parse("["+name+"]\n", "the command line")
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	own := command.Section(name)
 	own.Set("request_tries", strconv.Itoa(tries))
@@ -28,26 +29,26 @@ func CommandClient(ctx context.Context, h *host.Host, conf, name string, tries i
 	p := &buildEnv{host: h, filterHost: h, conf: command, own: own, log: h.Log, filters: new(middleware.Lifecycle)}
 	file, err := p.internalConf()
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	_, last, err := file.Pipeline()
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	dir := last.Options.SwiftDir()
 	swiftFile, err := config.Load(h.FS, path.Join(dir, "swift.conf"))
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	if p.swift, err = config.ReadSwift(swiftFile); err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	p.openRings(dir)
 	p.metrics = metrics.New(name, h.Net, p.swift.Policies, nil, nil)
 	client, a, err := p.newInternalClient(file, name)
 	if err = command.Join(err); err != nil {
 		p.metrics.Close()
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	for _, line := range p.advice {
 		h.Log.Warn(line)
@@ -59,7 +60,7 @@ func CommandClient(ctx context.Context, h *host.Host, conf, name string, tries i
 	}
 	if err := p.filters.Start(ctx); err != nil {
 		end(ctx)
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
-	return client, end, nil
+	return client, p.swift.Policies, end, nil
 }

@@ -107,6 +107,9 @@ func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) ([]multipa
 	if err != nil || open && !refs.BucketDeleted || refs.Incomplete && !refs.Any() {
 		return nil, err
 	}
+	if misplaced, err := a.MayBeMisplaced(ctx, record, refs); misplaced || err != nil {
+		return nil, err
+	}
 	parts, _, err := a.Parts(ctx, u)
 	return slices.DeleteFunc(parts, func(p multipart.Part) bool { return refs.Has(p.Name) }), err
 }

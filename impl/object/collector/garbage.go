@@ -74,6 +74,13 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 	default:
 		found.closed = !open && (!multipart.Timestamp(marker).IsZero() || reclaimed(r.Created))
 	}
+	if found.closed {
+		misplaced, err := f.MayBeMisplaced(ctx, r, refs)
+		if err != nil {
+			return nil, err
+		}
+		found.closed = !misplaced
+	}
 	return found, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"apus/impl/lib/atrest"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/web"
 )
 
 // References describes the manifests that refer to the parts of an upload.
@@ -130,16 +132,48 @@ func (f *Finder) Find(ctx context.Context, r *Record) (*References, error) {
 // Live reports whether the upload's object exists at the location in its record. It is a cheap
 // test that may miss the object.
 func (s *Store) Live(ctx context.Context, r *Record) (bool, error) {
-	paths := []swift.Path{r.Object()}
-	if own, _, ok := r.ownVersion(); ok {
-		paths = append(paths, own)
-	}
-	for _, p := range paths {
+	for _, p := range r.locations() {
 		if h, exists, err := s.Head(ctx, p); err != nil || exists && isManifest(h) && h.Get(IDSysmeta) == r.ID {
 			return err == nil, err
 		}
 	}
 	return false, nil
+}
+
+// MayBeMisplaced reports whether a manifest of which Find saw neither a copy nor a tombstone may be in
+// another storage policy, where it awaits the container-reconciler.
+func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References) (bool, error) {
+	if refs.Any() || refs.Deleted || refs.BucketDeleted || r.State == Aborted && !r.InDoubt || len(s.Policies.All()) == 1 {
+		return false, nil
+	}
+	var stores []*Store
+	for _, pol := range s.Policies.All() {
+		in := *s
+		in.NewRequest = func(method string, p swift.Path) *web.Request {
+			req := s.NewRequest(method, p)
+			req.Header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(pol.Index))
+			return req
+		}
+		stores = append(stores, &in)
+	}
+	// The container's own policy is read again last: the reconciler may move the manifest meanwhile.
+	for _, in := range append(stores, s) {
+		other := &search{Finder: &Finder{Store: in}, record: r, refs: References{Parts: map[string]bool{}}}
+		for _, p := range r.locations() {
+			if _, refers, err := other.read(ctx, p); err != nil || refers || other.refs.Incomplete {
+				return true, err
+			}
+		}
+	}
+	return false, nil
+}
+
+// locations returns the paths at which the record expects its manifest.
+func (r *Record) locations() []swift.Path {
+	if own, _, ok := r.ownVersion(); ok {
+		return []swift.Path{r.Object(), own}
+	}
+	return []swift.Path{r.Object()}
 }
 
 // ownVersion returns the path of the record's manifest if it is, or has become, a stored

@@ -79,7 +79,7 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	if _, err := h.FS.Stat(file); errors.Is(err, fs.ErrNotExist) && !f.Changed("config") {
 		file = ""
 	}
-	client, closeClient, err := daemon.CommandClient(ctx, h, file, name, *tries)
+	client, _, closeClient, err := daemon.CommandClient(ctx, h, file, name, *tries)
 	if err == nil {
 		defer closeClient(ctx)
 		err = d.run(ctx, client, std.Out)

@@ -119,7 +119,7 @@ func startLoad(t *testing.T, c *trial.Cluster) (stop func()) {
 const loadObjects = 10
 
 func requireConditionalWrites(t *testing.T, c *trial.Cluster) {
-	client, end, err := daemon.CommandClient(t.Context(), c.Proxy.Host("client"), "/etc/swift/proxy-server.conf", "test", 1)
+	client, _, end, err := daemon.CommandClient(t.Context(), c.Proxy.Host("client"), "/etc/swift/proxy-server.conf", "test", 1)
 	require.NoError(t, err)
 	defer end(t.Context())
 	for i := range loadObjects {

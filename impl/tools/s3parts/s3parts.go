@@ -16,7 +16,6 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/object/collector"
-	"apus/impl/policy"
 	"apus/impl/queue/multipart"
 	"apus/impl/tools"
 )
@@ -67,11 +66,10 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	if _, err := h.FS.Stat(file); errors.Is(err, fs.ErrNotExist) && !f.Changed("config") {
 		file = ""
 	}
-	client, closeClient, err := daemon.CommandClient(ctx, h, file, name, 1)
+	client, policies, closeClient, err := daemon.CommandClient(ctx, h, file, name, 1)
 	if err == nil {
 		defer closeClient(ctx)
-		// The policies only matter for creating containers, which an audit never does.
-		err = c.run(ctx, collector.NewStore(client, h.Clock, policy.Default()), std.Out)
+		err = c.run(ctx, collector.NewStore(client, h.Clock, policies), std.Out)
 	}
 	if err != nil {
 		fmt.Fprintf(std.Err, "apus s3-parts: %v\n", err)

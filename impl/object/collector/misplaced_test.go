@@ -1,0 +1,96 @@
+package collector
+
+import (
+	"context"
+	"encoding/base64"
+	"net/http"
+	"testing"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/policy"
+	"apus/impl/queue/multipart"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// addPolicy adds storage policy 1, which no container uses. other serves the requests for it.
+func (w *world) addPolicy(other web.HandlerFunc) {
+	first, second := *policy.Default().Default(), policy.Policy{Index: 1, Name: "other", Type: policy.Replication}
+	policies, err := policy.NewSet([]policy.Policy{first, second})
+	require.NoError(w.t, err)
+	w.store.Policies = policies
+	w.store.Proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		if req.Header.Get(swift.BackendStoragePolicyIndex) == "1" {
+			return other(ctx, req)
+		}
+		return w.cluster(ctx, req)
+	})
+}
+
+func TestPartsOfMisplacedManifestAreKept(t *testing.T) {
+	for name, want := range map[string]int{"object": 1, "version": 1, "moved": 1, "unavailable": 1, "absent": 0} {
+		for _, state := range []multipart.State{multipart.Completed, multipart.Open} {
+			w, other := newWorld(t, "key/id/1"), newWorld(t)
+			if name == "version" {
+				w.enableVersioning()
+				other.enableVersioning()
+			}
+			if name == "object" || name == "version" {
+				other.syncManifest("key/id/1")
+			}
+			written := swift.TimestampOf(other.clock.Now()).Internal()
+			if name == "version" {
+				other.sync(upload.Object(), "newer")
+			}
+			w.addPolicy(func(ctx context.Context, req *web.Request) *web.Response {
+				switch name {
+				case "unavailable":
+					return web.NewResponse(http.StatusServiceUnavailable)
+				case "moved":
+					w.syncManifest("key/id/1")
+				}
+				return other.cluster(ctx, req)
+			})
+			w.clock.Advance(2 * swiftReclaimAge)
+			r, err := w.store.Save(t.Context(), &multipart.Record{Upload: upload, State: state, Result: multipart.Result{Timestamp: written}})
+			require.NoError(t, err)
+			_, err = CollectNow(t.Context(), &multipart.Finder{Store: w.store}, r)
+			assert.Equal(t, name == "unavailable", err != nil, "%s, %s: %v", name, state, err)
+			w.collect()
+			assert.Len(t, w.Names(upload.Container), want, "%s, %s", name, state)
+		}
+	}
+}
+
+func TestAuditSkipsPartsOfMisplacedManifest(t *testing.T) {
+	part := "key/" + base64.URLEncoding.EncodeToString([]byte(uuid.Nil.String())) + "/1"
+	w, other := newWorld(t, part), newWorld(t)
+	w.addPolicy(other.cluster)
+	for _, want := range []int{1, 0} {
+		a := &audit{Store: w.store, finder: &multipart.Finder{Store: w.store}, referenced: map[swift.Path]bool{}}
+		require.NoError(t, a.findCandidates(t.Context(), upload.Path("")))
+		require.Len(t, a.found, want)
+		other.syncManifest(part)
+	}
+}
+
+func TestOrdinaryCollectionReadsNoOtherPolicy(t *testing.T) {
+	for _, state := range []multipart.State{multipart.Completed, multipart.Aborted} {
+		w := newWorld(t, "key/id/1")
+		w.addPolicy(func(context.Context, *web.Request) *web.Response {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		})
+		r := &multipart.Record{Upload: upload, State: state}
+		if state == multipart.Completed {
+			r.Timestamp = swift.TimestampOf(w.clock.Now()).Internal()
+			w.sync(upload.Object(), "newer")
+		}
+		_, err := w.store.Save(t.Context(), r)
+		require.NoError(t, err)
+		w.collect()
+		require.Empty(t, w.Names(upload.Container), state)
+	}
+}
