@@ -15,6 +15,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/db/broker"
 	"apus/impl/db/replicator"
+	"apus/impl/lib/atrest"
 	"apus/impl/policy"
 	"apus/impl/swift"
 )
@@ -32,8 +33,9 @@ type decisionLog struct {
 	Sequence  int64      `json:"sequence"`  // the number of writes, which makes each ETag unique
 	Decisions []decision `json:"decisions"`
 
-	object swift.Path
-	etag   string // empty if the object does not exist
+	object    swift.Path
+	etag      string // empty if the object does not exist
+	encrypted bool
 }
 
 // decision holds shard ranges that must be merged together.
@@ -91,11 +93,17 @@ func (s *decisionLogs) read(ctx context.Context, container swift.Path) (*decisio
 		return nil, fmt.Errorf("%s: %w", log.object, err)
 	}
 	log.etag = strings.Trim(resp.Header.Get("Etag"), `"`)
+	log.encrypted = resp.Header.Get(atrest.CipherHeader) != ""
 	return log, nil
 }
 
 // write replaces the log if it is still the one that was read.
 func (s *decisionLogs) write(ctx context.Context, log *decisionLog) error {
+	// A log has only names, times and counts that container databases hold in plaintext. An encrypted
+	// one stays encrypted, because only the encryption filter can make the condition match its ETag.
+	if !log.encrypted {
+		ctx = atrest.WithOverride(ctx)
+	}
 	log.Sequence++
 	body, err := json.Marshal(log)
 	if err != nil {
