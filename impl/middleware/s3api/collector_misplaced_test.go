@@ -1,15 +1,17 @@
-package collector
+package s3api_test
 
 import (
 	"context"
 	"encoding/base64"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/object/collector"
 	"apus/impl/policy"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
@@ -54,10 +56,10 @@ func TestPartsOfMisplacedManifestAreKept(t *testing.T) {
 				}
 				return other.cluster(ctx, req)
 			})
-			w.clock.Advance(2 * swiftReclaimAge)
+			w.clock.Advance(2 * reclaimAge)
 			r, err := w.store.Save(t.Context(), &multipart.Record{Upload: upload, State: state, Result: multipart.Result{Timestamp: written}})
 			require.NoError(t, err)
-			_, err = CollectNow(t.Context(), &multipart.Finder{Store: w.store}, r)
+			_, err = collector.CollectNow(t.Context(), &multipart.Finder{Store: w.store}, r)
 			assert.Equal(t, name == "unavailable", err != nil, "%s, %s: %v", name, state, err)
 			w.collect()
 			assert.Len(t, w.Names(upload.Container), want, "%s, %s", name, state)
@@ -69,10 +71,20 @@ func TestAuditSkipsPartsOfMisplacedManifest(t *testing.T) {
 	part := "key/" + base64.URLEncoding.EncodeToString([]byte(uuid.Nil.String())) + "/1"
 	w, other := newWorld(t, part), newWorld(t)
 	w.addPolicy(other.cluster)
+	containers := w.store.Proxy
+	w.store.Proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		switch _, p, _ := req.Swift(); {
+		case !p.IsAccount():
+			return containers.Serve(ctx, req)
+		case strings.Contains(req.RawQuery, "marker=bucket"):
+			return web.Plain(http.StatusOK, "[]")
+		}
+		return web.Plain(http.StatusOK, `[{"name": %q}]`, upload.Container)
+	})
 	for _, want := range []int{1, 0} {
-		a := &audit{Store: w.store, finder: &multipart.Finder{Store: w.store}, referenced: map[swift.Path]bool{}}
-		require.NoError(t, a.findCandidates(t.Context(), upload.Path("")))
-		require.Len(t, a.found, want)
+		found, err := collector.Audit(t.Context(), w.store, upload.Account, "")
+		require.NoError(t, err)
+		require.Len(t, found, want)
 		other.syncManifest(part)
 	}
 }

@@ -1,4 +1,4 @@
-package collector
+package s3api_test
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 	"apus/impl/middleware/symlink"
 	"apus/impl/middleware/versionedwrites"
 	"apus/impl/middleware/versionedwrites/archivetest"
+	"apus/impl/object/collector"
 	"apus/impl/policy"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
@@ -29,6 +30,7 @@ import (
 const (
 	largeObject = "X-Static-Large-Object"
 	syncTo      = "X-Container-Sync-To"
+	reclaimAge  = 7 * 24 * time.Hour
 )
 
 var upload = multipart.Upload{Account: "a", Bucket: "bucket", Key: "key", ID: "id", Container: "bucket+segments"}
@@ -117,7 +119,7 @@ func (w *world) record(state multipart.State) *multipart.Record {
 
 // collect makes a pass without a grace period.
 func (w *world) collect() {
-	require.NoError(w.t, New(w.host, w.store, Config{}).Once(w.t.Context()))
+	require.NoError(w.t, collector.New(w.host, w.store, collector.Config{}).Once(w.t.Context()))
 }
 
 // The listing row of a synced manifest has no slo_etag.
@@ -155,7 +157,7 @@ func TestPartsOfVersionWithAnotherETagAreKept(t *testing.T) {
 	w.syncManifest("key/id/1")
 	w.sync(upload.Object(), "newer")
 	finder := &multipart.Finder{Store: w.store}
-	_, err := CollectNow(t.Context(), finder, w.record(multipart.Completed))
+	_, err := collector.CollectNow(t.Context(), finder, w.record(multipart.Completed))
 	require.NoError(t, err)
 	require.Equal(t, []string{"key/id/1"}, w.Names(upload.Container))
 }
@@ -204,10 +206,10 @@ func TestPartsOfLocalUploadAreKeptAfterTwoWaySync(t *testing.T) {
 		w.syncManifest("key/id/1")
 		w.enableVersioning()
 		w.sync(upload.Object(), "newer")
-		w.clock.Advance(2 * swiftReclaimAge)
+		w.clock.Advance(2 * reclaimAge)
 		record, err := w.store.Save(t.Context(), &r)
 		require.NoError(t, err)
-		_, err = CollectNow(t.Context(), &multipart.Finder{Store: w.store}, record)
+		_, err = collector.CollectNow(t.Context(), &multipart.Finder{Store: w.store}, record)
 		require.NoError(t, err)
 		assert.Equal(t, []string{"key/id/1"}, w.Names(upload.Container), r.State)
 	}
