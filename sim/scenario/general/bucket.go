@@ -321,18 +321,7 @@ func (b *bucket) readBack(ctx context.Context) {
 		b.read(ctx, reference.Op{Kind: reference.GetSetting, Setting: s})
 	}
 	for _, key := range g.usedKeys() {
-		b.read(ctx, reference.Op{Kind: reference.Get, Key: key})
-		if b.isMirrored() {
-			b.readFrom(ctx, b.Mirror(), reference.Op{Kind: reference.Get, Swift: true, Key: key})
-		}
-		if g.cfg.S3ACL { // the grants may not let the bucket's owner read it
-			b.read(ctx, reference.Op{Kind: reference.Get, Swift: true, Key: key})
-			b.read(ctx, reference.Op{Kind: reference.GetACL, Key: key})
-		}
-		if g.has(users) || g.has(grants) {
-			b.read(ctx, reference.Op{Kind: reference.Head, Key: key, User: reference.Guest})
-			b.read(ctx, reference.Op{Kind: reference.Head, Key: key, User: reference.Anonymous, Swift: true})
-		}
+		b.readKey(ctx, key)
 	}
 	if p := g.state.Policy; p.Action == reference.ReadObject {
 		for _, v := range g.state.Keys[p.Key].Versions {
@@ -376,6 +365,23 @@ func (b *bucket) readBack(ctx context.Context) {
 		if u := uploads[step]; u.Known && u.State == reference.Open {
 			b.read(ctx, reference.Op{Kind: reference.ListParts, Key: u.Key, Upload: step})
 		}
+	}
+}
+
+// readKey reads the current object of a key, as each user whose rights may differ.
+func (b *bucket) readKey(ctx context.Context, key string) {
+	g := b.generator
+	b.read(ctx, reference.Op{Kind: reference.Get, Key: key})
+	if b.isMirrored() {
+		b.readFrom(ctx, b.Mirror(), reference.Op{Kind: reference.Get, Swift: true, Key: key})
+	}
+	if g.cfg.S3ACL { // the grants may not let the bucket's owner read it
+		b.read(ctx, reference.Op{Kind: reference.Get, Swift: true, Key: key})
+		b.read(ctx, reference.Op{Kind: reference.GetACL, Key: key})
+	}
+	if g.has(users) || g.has(grants) {
+		b.read(ctx, reference.Op{Kind: reference.Head, Key: key, User: reference.Guest})
+		b.read(ctx, reference.Op{Kind: reference.Head, Key: key, User: reference.Anonymous, Swift: true})
 	}
 }
 
