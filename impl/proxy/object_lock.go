@@ -59,15 +59,21 @@ const guardMargin = time.Minute
 
 // hasObjectLock reports whether the cached settings of the target's bucket include object lock.
 func (c *call) hasObjectLock(t target, bucket string) bool {
-	settings, start := t.container, c.req.Meta.Start
-	// A bulk request or a slow upload would keep its settings beyond the guard of a new lock.
-	outdated := !start.IsZero() && c.host.Clock.Now().Sub(start) > guardMargin/2
-	if outdated {
-		info.Renew(c.req, c.path.Account, bucket)
-	}
-	if outdated || bucket != c.path.Container {
+	settings := t.container
+	if bucket != c.path.Container {
 		settings = info.Container(c.ctx, c.Server, c.req, c.path.Account, bucket)
 	}
+	if mayHaveObjectLock(settings) {
+		return true
+	}
+	// A bulk request or a slow upload would keep its settings beyond the guard of a new lock.
+	const maxAge = guardMargin / 2
+	start, now := c.req.Meta.Start, c.host.Clock.Now()
+	return !start.IsZero() && now.Sub(start) > maxAge &&
+		mayHaveObjectLock(info.Renewed(c.ctx, c.Server, c.req, swift.Path{Account: c.path.Account, Container: bucket}, now, maxAge))
+}
+
+func mayHaveObjectLock(settings *info.ContainerInfo) bool {
 	if settings.Unconfirmed && settings.VersionsContainer() != "" {
 		return true // the replica may have missed that object lock was enabled
 	}

@@ -213,8 +213,8 @@ func TestLongRequestSeesNewObjectLock(t *testing.T) {
 	a := start(t)
 	require.Equal(t, 201, a.do(t, "PUT", "/b", nil).status)
 	bulk := web.NewRequest("DELETE", a.url[strings.Index(a.url, "/v1/"):]+"/b/first")
-	bulk.Meta.Start = time.Now().Add(-time.Hour)
 	require.Equal(t, 404, filtertest.Do(a.proxy, bulk).Status)
+	bulk.Meta.Start = time.Now().Add(-time.Hour)
 	require.Equal(t, 204, a.internal(t, "POST", "/b", nil, objectlock.BucketHeader, "{}").status)
 	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil, objectlock.HoldHeader, "ON").status) // as if its guard had ended
 	require.Equal(t, 403, filtertest.Do(a.proxy, bulk.Sub("DELETE", path.Dir(bulk.Path)+"/key", "BD")).Status)

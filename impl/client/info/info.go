@@ -263,11 +263,6 @@ func lifetime(status int, recheck string) (time.Duration, bool) {
 	return 0, false
 }
 
-// Renew makes the request look a container up again, in the shared cache if it is there.
-func Renew(req *web.Request, account, container string) {
-	cacheOf(req).containers.drop(containerKey(account, container))
-}
-
 // Clear removes an account or container from the caches.
 func Clear(ctx context.Context, req *web.Request, p swift.Path) {
 	k, key := cacheOf(req), accountKey(p.Account)

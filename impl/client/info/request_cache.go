@@ -1,8 +1,11 @@
 package info
 
 import (
+	"context"
 	"sync"
+	"time"
 
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -16,6 +19,26 @@ type requestCache struct {
 	// prefetched holds account entries fetched from the shared cache together with container
 	// entries. A nil value records a miss.
 	prefetched memo[[]byte]
+	renewed    memo[renewal]
+}
+
+type renewal struct {
+	info *ContainerInfo
+	at   time.Time
+}
+
+// Renewed is like Container, but looks the container up as a new request would, at most once in maxAge. Other
+// lookups of the request keep their results, which a failure or a stale replica would make worse.
+func Renewed(ctx context.Context, next web.Handler, req *web.Request, p swift.Path, now time.Time, maxAge time.Duration) *ContainerInfo {
+	k, key := cacheOf(req), containerKey(p.Account, p.Container)
+	if last, ok := k.renewed.get(key); ok && now.Sub(last.at) < maxAge {
+		return last.info
+	}
+	m, own := req.Meta, *req
+	own.Meta = &web.Meta{TxnID: m.TxnID, Log: m.Log, Start: now, Events: m.Events, Cache: m.Cache, Info: &requestCache{common: k.common}}
+	have := Container(ctx, next, &own, p.Account, p.Container)
+	k.renewed.set(key, renewal{have, now})
+	return have
 }
 
 // cacheOf returns the request's cache, creating it if necessary.

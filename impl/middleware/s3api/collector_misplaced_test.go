@@ -60,7 +60,7 @@ func TestPartsOfMisplacedManifestAreKept(t *testing.T) {
 			r, err := w.store.Save(t.Context(), &multipart.Record{Upload: upload, State: state, Result: multipart.Result{Timestamp: written}})
 			require.NoError(t, err)
 			_, err = collector.CollectNow(t.Context(), &multipart.Finder{Store: w.store}, r)
-			assert.Equal(t, name == "unavailable", err != nil, "%s, %s: %v", name, state, err)
+			assert.NoError(t, err, "%s, %s", name, state)
 			w.collect()
 			assert.Len(t, w.Names(upload.Container), want, "%s, %s", name, state)
 		}

@@ -74,13 +74,7 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 	default:
 		found.closed = !open && (!multipart.Timestamp(marker).IsZero() || reclaimed(r.Created))
 	}
-	if found.closed {
-		misplaced, err := f.MayBeMisplaced(ctx, r, refs)
-		if err != nil {
-			return nil, err
-		}
-		found.closed = !misplaced
-	}
+	found.closed = found.closed && !f.MayBeMisplaced(ctx, r, refs)
 	return found, nil
 }
 

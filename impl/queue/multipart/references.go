@@ -141,10 +141,10 @@ func (s *Store) Live(ctx context.Context, r *Record) (bool, error) {
 }
 
 // MayBeMisplaced reports whether a manifest of which Find saw neither a copy nor a tombstone may be in
-// another storage policy, where it awaits the container-reconciler.
-func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References) (bool, error) {
+// another storage policy, where it awaits the container-reconciler. It may be in a policy that cannot be read.
+func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References) bool {
 	if refs.Any() || refs.Deleted || refs.BucketDeleted || r.State == Aborted && !r.InDoubt || len(s.Policies.All()) == 1 {
-		return false, nil
+		return false
 	}
 	var stores []*Store
 	for _, pol := range s.Policies.All() {
@@ -161,11 +161,11 @@ func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References)
 		other := &search{Finder: &Finder{Store: in}, record: r, refs: References{Parts: map[string]bool{}}}
 		for _, p := range r.locations() {
 			if _, refers, err := other.read(ctx, p); err != nil || refers || other.refs.Incomplete {
-				return true, err
+				return true
 			}
 		}
 	}
-	return false, nil
+	return false
 }
 
 // locations returns the paths at which the record expects its manifest.
