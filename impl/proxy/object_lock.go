@@ -69,8 +69,11 @@ func (c *call) hasObjectLock(t target, bucket string) bool {
 	// A bulk request or a slow upload would keep its settings beyond the guard of a new lock.
 	const maxAge = guardMargin / 2
 	start, now := c.req.Meta.Start, c.host.Clock.Now()
-	return !start.IsZero() && now.Sub(start) > maxAge &&
-		mayHaveObjectLock(info.Renewed(c.ctx, c.Server, c.req, swift.Path{Account: c.path.Account, Container: bucket}, now, maxAge))
+	if start.IsZero() || now.Sub(start) <= maxAge {
+		return false
+	}
+	settings = info.Renewed(c.ctx, c.Server, c.req, swift.Path{Account: c.path.Account, Container: bucket}, now, maxAge)
+	return !settings.OK() || mayHaveObjectLock(settings) // a replica without the database proves nothing
 }
 
 func mayHaveObjectLock(settings *info.ContainerInfo) bool {

@@ -34,8 +34,11 @@ func Renewed(ctx context.Context, next web.Handler, req *web.Request, p swift.Pa
 	if last, ok := k.renewed.get(key); ok && now.Sub(last.at) < maxAge {
 		return last.info
 	}
-	m, own := req.Meta, *req
-	own.Meta = &web.Meta{TxnID: m.TxnID, Log: m.Log, Start: now, Events: m.Events, Cache: m.Cache, Info: &requestCache{common: k.common}}
+	m, own, fresh := req.Meta, *req, &requestCache{common: k.common}
+	if account, ok := k.accounts.get(accountKey(p.Account)); ok {
+		fresh.accounts.set(accountKey(p.Account), account)
+	}
+	own.Meta = &web.Meta{TxnID: m.TxnID, Log: m.Log, Start: now, Events: m.Events, Cache: m.Cache, Info: fresh}
 	have := Container(ctx, next, &own, p.Account, p.Container)
 	k.renewed.set(key, renewal{have, now})
 	return have
