@@ -63,7 +63,7 @@ func reconcilerPassCases() []passCase {
 			"3 × asks DELETE object /AUTH_test/c0/o",
 			"4 × asks GET object /AUTH_test/c0/o",
 			"3 × asks HEAD container /AUTH_test/c0",
-			"4 × asks HEAD object /AUTH_test/c0/o",
+			"8 × asks HEAD object /AUTH_test/c0/o",
 			"3 × asks PUT object /AUTH_test/c0/o",
 			"counts cleanup_attempt",
 			"counts cleanup_success",
