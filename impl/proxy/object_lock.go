@@ -57,7 +57,7 @@ func (c *call) enforceLock(t target) *web.Response {
 // guardMargin is how much longer the guard of a new lock lasts than cached settings, for clock skew and requests in flight.
 const guardMargin = time.Minute
 
-// hasObjectLock reports whether the cached settings of the target's bucket include object lock.
+// hasObjectLock reports whether the target's bucket may have object lock, according to its cached settings.
 func (c *call) hasObjectLock(t target, bucket string) bool {
 	settings := t.container
 	if bucket != c.path.Container {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/swift"
@@ -218,6 +219,37 @@ func TestLongRequestSeesNewObjectLock(t *testing.T) {
 	require.Equal(t, 204, a.internal(t, "POST", "/b", nil, objectlock.BucketHeader, "{}").status)
 	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil, objectlock.HoldHeader, "ON").status) // as if its guard had ended
 	require.Equal(t, 403, filtertest.Do(a.proxy, bulk.Sub("DELETE", path.Dir(bulk.Path)+"/key", "BD")).Status)
+}
+
+func TestLongRequestChecksLockIfItsSecondLookupFindsNoBucket(t *testing.T) {
+	a := start(t)
+	require.Equal(t, 201, a.do(t, "PUT", "/b", nil).status)
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil, objectlock.HoldHeader, "ON").status)
+	bulk := web.NewRequest("DELETE", a.url[strings.Index(a.url, "/v1/"):]+"/b/first")
+	require.Equal(t, 404, filtertest.Do(a.proxy, bulk).Status)
+	bulk.Meta.Start = time.Now().Add(-time.Hour)
+	other := web.NewRequest("HEAD", bulk.Path)
+	other.Meta.Cache = bulk.Meta.Cache
+	info.Clear(t.Context(), other, swift.Path{Account: "AUTH_test", Container: "b"})
+	noDatabase := func(server string, req *web.Request) *web.Response {
+		if strings.HasPrefix(server, "container") && req.Method == http.MethodHead {
+			return web.NewResponse(http.StatusNotFound)
+		}
+		return nil
+	}
+	a.intercept.Store(&noDatabase)
+	require.Equal(t, 403, filtertest.Do(a.proxy, bulk.Sub("DELETE", path.Dir(bulk.Path)+"/key", "BD")).Status)
+}
+
+func TestObjectLockOverridesWriteAffinity(t *testing.T) {
+	a := start(t, "write_affinity = r1z0, r1z1")
+	require.Equal(t, 201, a.internal(t, "PUT", "/b", nil, objectlock.BucketHeader, "{}").status)
+	for i := range 20 { // for some of them a local handoff would replace a primary
+		key := fmt.Sprint("/b/key", i)
+		require.Equal(t, 201, a.internal(t, "PUT", key, nil).status)
+		handoff := a.replicas(t, key)[3]
+		require.Equal(t, 404, filtertest.Do(a.servers[handoff.server], web.NewRequest("HEAD", handoff.path)).Status, key)
+	}
 }
 
 func TestPostKeepsLifecycleMarks(t *testing.T) {

@@ -266,12 +266,17 @@ func (c *call) nodes(r *ring.Ring, p swift.Path) *fanout.Nodes {
 // objectNodes returns the node iterator for the request's object.
 func (c *call) objectNodes(t target, purpose fanout.Purpose) *fanout.Nodes {
 	prefs := c.opts.preferences.forPolicy(t.policy.Index)
-	bucket, _ := objectlock.BucketOf(c.path.Container)
-	if prefs != nil && len(prefs.WriteAffinity) > 0 && (t.policy.Strong || purpose == fanout.Writing && c.hasObjectLock(t, bucket)) { // handoffs do not count
+	if prefs != nil && len(prefs.WriteAffinity) > 0 && c.needsPrimaries(t, purpose) {
 		plain := *prefs
 		plain.WriteAffinity, prefs = nil, &plain
 	}
 	return c.nodesFor(t.ring, c.path, prefs, purpose)
+}
+
+// needsPrimaries reports whether a request must ignore write affinity, because strong policies and object lock count only primaries.
+func (c *call) needsPrimaries(t target, purpose fanout.Purpose) bool {
+	bucket, _ := objectlock.BucketOf(c.path.Container)
+	return t.policy.Strong || purpose == fanout.Writing && c.hasObjectLock(t, bucket)
 }
 
 func (c *call) nodesFor(r *ring.Ring, p swift.Path, prefs *fanout.Preferences, purpose fanout.Purpose) *fanout.Nodes {

@@ -27,8 +27,8 @@ type renewal struct {
 	at   time.Time
 }
 
-// Renewed is like Container, but looks the container up as a new request would, at most once in maxAge. Other
-// lookups of the request keep their results, which a failure or a stale replica would make worse.
+// Renewed is like Container, but looks the container up as a new request would, at most once in maxAge. It does
+// not change what Container returns for the request, because the new lookup may fail or reach a stale replica.
 func Renewed(ctx context.Context, next web.Handler, req *web.Request, p swift.Path, now time.Time, maxAge time.Duration) *ContainerInfo {
 	k, key := cacheOf(req), containerKey(p.Account, p.Container)
 	if last, ok := k.renewed.get(key); ok && now.Sub(last.at) < maxAge {
