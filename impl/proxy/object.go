@@ -333,6 +333,9 @@ func deleteObject(c *call) *web.Response {
 			return errResp
 		}
 	}
+	if errResp := c.checkDeleteAt(t); errResp != nil {
+		return errResp
+	}
 	if errResp := c.enforceLock(t); errResp != nil {
 		return errResp
 	}

@@ -152,6 +152,24 @@ func hadExpired(a fanout.Result) bool {
 	return a.Status == http.StatusNotFound && a.Header.Get(swift.BackendContentType) != ""
 }
 
+// checkDeleteAt evaluates X-If-Delete-At on the newest state in a strong policy. A stale replica would
+// otherwise write a tombstone although the others refuse.
+func (c *call) checkDeleteAt(t target) *web.Response {
+	want, err := swift.ParseTimestamp(c.req.Header.Get("X-If-Delete-At"))
+	if !t.policy.Strong || err != nil {
+		return nil
+	}
+	object := c.settle(t, http.Header{swift.BackendOpenExpired: {"true"}})
+	at, _ := swift.ParseTimestamp(object.Header.Get("X-Delete-At")) // zero if there is none
+	switch {
+	case object.OK() && at != want:
+		return web.HTML(http.StatusPreconditionFailed, "X-If-Delete-At and X-Delete-At do not match")
+	case !object.OK() && object.Status != http.StatusNotFound:
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return nil
+}
+
 // deleteStrong writes a tombstone.
 func (c *call) deleteStrong(t target, headers []http.Header) *web.Response {
 	resp, stable := c.writeStrong(t, headers, c.stored(t))

@@ -160,6 +160,19 @@ func TestStrongPostReturnsCurrentSysmeta(t *testing.T) {
 	}
 }
 
+func TestStaleReplicaDoesNotDecideIfDeleteAt(t *testing.T) {
+	const at = "9000000000"
+	a := scheme{2, 1, 1, "strong"}.start(t)
+	require.Equal(t, 201, a.do(t, "PUT", "/c", nil).status)
+	require.Equal(t, 201, a.do(t, "PUT", "/c/o", strings.NewReader("old"), "X-Delete-At", at).status)
+	a.setDown(a.replicas(t, "/c/o")[0])
+	require.Equal(t, 201, a.do(t, "PUT", "/c/o", strings.NewReader("new")).status)
+	a.setDown()
+	require.Equal(t, 412, a.do(t, "DELETE", "/c/o", nil, "X-If-Delete-At", at).status)
+	a.setDown(a.replicas(t, "/c/o")[1])
+	require.Equal(t, 200, a.do(t, "GET", "/c/o", nil).status)
+}
+
 // heldBody delays the part of a request body that contains mark.
 type heldBody struct {
 	io.Reader

@@ -9,14 +9,13 @@
 // # When an object is deleted
 //
 // A row is only a hint: the object may have been overwritten, deleted or given a new
-// expiration time without a queue update, and some nodes may have missed that change. The
-// tombstone's timestamp is the expiration time, which is later than all earlier writes. It
-// would therefore win on a node that missed one of them, and replication would spread it
+// expiration time without a queue update, and some nodes may have missed that change. Such a
+// node would accept the tombstone, and replication could spread it
 // everywhere. To prevent this, the expirer first queries the object's nodes (see decide).
 // Their newest state must still expire at that time, and the time must have passed by the
 // clocks of a majority of them, not just the local clock. The DELETE repeats the time in
-// X-If-Delete-At, so servers that store a different one reject it. Writes after the expiration
-// time always survive.
+// X-If-Delete-At, so servers that store a different one reject it. The tombstone is dated just
+// after the state that they reported (see tombstone), so an upload in progress survives.
 //
 // A row is removed when its object has been deleted, or when a newer write supersedes it. If
 // no node has the object, or the nodes have only a version older than the row, the row is kept
@@ -232,7 +231,7 @@ func (p *pass) processTask(ctx context.Context, t task) {
 	case err == nil:
 		p.objects.Add(1)
 		p.events.Tick("", "objects")
-	case errors.Is(err, errEarly):
+	case errors.Is(err, errEarly), errors.Is(err, errChanged):
 		p.events.Tick("", "tasks.delayed")
 	default:
 		p.events.Tick("", "errors")

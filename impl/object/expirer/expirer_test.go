@@ -285,6 +285,23 @@ func TestRowOfFailedPost(t *testing.T) {
 	})
 }
 
+// An upload that began before the expiration time and commits after the expirer's pass survives, within a limit
+// that leaves Python Swift's nodes most of reclaim_age to replicate the tombstone.
+func TestUploadInProgressSurvives(t *testing.T) {
+	for lead, want := range map[int64]int{10: 201, 99: 201, 101: 409} {
+		withCluster(t, func(r *fixture) {
+			at := r.now() + 200
+			r.put("o", at)
+			time.Sleep(201 * time.Second)
+			r.pass(map[string]string{"reclaim_age": "700"})
+			r.expect("copies", r.copies("o"), 0)
+			p := swift.Path{Account: "AUTH_a", Container: "c", Object: "o"}
+			a := r.Direct(r.primaries("object", p)[0], "object", "PUT", p, "X-Timestamp", fmt.Sprint(at-lead), "Content-Type", "text/plain")
+			r.expect(fmt.Sprint("an upload that began ", lead, " s earlier"), a.Status, want)
+		})
+	}
+}
+
 // A fast clock does not cause early deletion.
 func TestClocks(t *testing.T) {
 	withCluster(t, func(r *fixture) {

@@ -11,9 +11,10 @@ import (
 )
 
 var (
-	// errEarly defers a row to a later pass and is not counted as an error.
-	errEarly  = errors.New("object is not yet due by the clocks of its nodes")
-	errUnseen = errors.New("no node has the write that set the expiration time")
+	// errEarly and errChanged defer a row to a later pass and are not counted as errors.
+	errEarly   = errors.New("object is not yet due by the clocks of its nodes")
+	errChanged = errors.New("object has changed since its nodes were queried")
+	errUnseen  = errors.New("no node has the write that set the expiration time")
 )
 
 // remove performs the deletion that a row requests. After an error the row remains for a later
@@ -21,7 +22,7 @@ var (
 func (p *pass) remove(ctx context.Context, t task) error {
 	if t.async {
 		// 403 is for an object that object lock protects. It stays, and the task is dropped.
-		if err := p.delete(ctx, t, http.Header{}, internalclient.OK(403, 404, 409)); err != nil {
+		if err := p.delete(ctx, t, t.at, http.Header{}, internalclient.OK(403, 404, 409)); err != nil {
 			return err
 		}
 		return p.pop(ctx, t, p.now())
@@ -31,9 +32,15 @@ func (p *pass) remove(ctx context.Context, t task) error {
 		verdict, modified := decide(t, states)
 		switch verdict {
 		case remove:
-			err = p.delete(ctx, t, http.Header{
+			stamp := p.tombstone(t, modified)
+			err = p.delete(ctx, t, stamp, http.Header{
 				"X-If-Delete-At": {t.at.Normal()}, swift.BackendCleanExpiringObjectQueue: {"no"},
-			}, internalclient.OK(409))
+			}, nil)
+			if err == nil { // a newer row belongs to an upload that has survived the tombstone
+				return p.pop(ctx, t, stamp)
+			} else if internalclient.Status(err) == http.StatusConflict {
+				return errChanged
+			}
 		case drop:
 			rare.ExpiredOverwritten.Hit()
 			// Delete the row with the timestamp of the newest known write, because a newer row
@@ -52,15 +59,21 @@ func (p *pass) remove(ctx context.Context, t task) error {
 			err = errUnseen
 		}
 	}
-	if status := internalclient.Status(err); errors.Is(err, errUnseen) || status == 404 || status == 412 {
-		if p.reclaimable(t) {
-			err = nil
-		}
+	if status := internalclient.Status(err); (errors.Is(err, errUnseen) || status == 404 || status == 412) && p.reclaimable(t) {
+		return p.pop(ctx, t, p.now())
 	}
-	if err != nil {
-		return err
+	return err
+}
+
+// tombstone returns the timestamp for the deletion of an expired object that was last written at modified.
+// It precedes the expiration time, because an overwrite that began before then may still be in progress. It precedes
+// it by at most a seventh of reclaim_age, because Python Swift reclaims a tombstone by its timestamp.
+func (p *pass) tombstone(t task, modified swift.Timestamp) swift.Timestamp {
+	earliest := swift.NewTimestamp(t.at.Ticks()-int64(p.reclaimAge.Seconds()/7*swift.TicksPerSecond), 0)
+	if modified.Before(earliest) {
+		modified = earliest
 	}
-	return p.pop(ctx, t, p.now())
+	return swift.TombstoneAfter(modified, p.host.Clock.Now())
 }
 
 // reclaimable reports whether a row has been due for longer than reclaim_age.
@@ -70,11 +83,11 @@ func (p *pass) reclaimable(t task) bool {
 
 func (p *pass) now() swift.Timestamp { return swift.TimestampOf(p.host.Clock.Now()) }
 
-// delete writes a tombstone at the row's expiration time, so all newer writes survive.
-func (p *pass) delete(ctx context.Context, t task, header http.Header, acceptable func(int) bool) error {
+// delete writes a tombstone with the given timestamp, so all newer writes survive.
+func (p *pass) delete(ctx context.Context, t task, stamp swift.Timestamp, header http.Header, acceptable func(int) bool) error {
 	req := internalclient.Request(http.MethodDelete, t.object)
 	req.Header = header
-	req.Header.Set("X-Timestamp", t.at.Normal())
+	req.Header.Set("X-Timestamp", stamp.Internal())
 	_, err := p.client.Send(ctx, req, acceptable)
 	return err
 }
