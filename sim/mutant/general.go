@@ -13,6 +13,8 @@ func generalBugs() []Mutant {
 			Edit{"impl/middleware/s3api/lifecycle_pass.go", "timestampBeforeWrites(backendTimestamp(h), begun)", "begun"}),
 		one("lifecycle-deletes-archived-copy", "a lifecycle pass deletes the copy that a Swift overwrite in progress has made", "model/listing", "lifecycle",
 			Edit{"impl/middleware/s3api/lifecycle_versions.go", "at.Ticks() >= h.plain.Ticks()-1", "at.Ticks() < 0"}),
+		one("expirer-discards-upload", "the expirer's tombstone supersedes an overwrite that is in progress", "model/missing", "expiry",
+			Edit{"impl/object/expirer/remove.go", "stamp := p.tombstone(t, modified)", "stamp := p.tombstone(t, t.at)"}),
 		one("archive-ignores-condition", "with legacy versioning, a deletion whose condition is false restores an old version", "model/accepted", "archive",
 			Edit{"impl/middleware/versionedwrites/legacy/write.go", "conditional && values != nil {", "!conditional && values != nil {"}),
 		one("s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage", "multipart,symlinks",

@@ -173,7 +173,7 @@ func (r *run) readBack(ctx context.Context) {
 // collectGarbage lets days pass, in which lifecycle rules apply and unused parts are collected.
 // Nothing else may disappear, and nothing that is due may remain.
 func (r *run) collectGarbage(ctx context.Context) error {
-	if !r.uses(multipart) && !r.uses(lifecycle) {
+	if !r.uses(multipart) && !r.uses(lifecycle) && !r.uses(expiry) {
 		return nil
 	}
 	if err := r.expireAll(ctx); err != nil {
@@ -207,7 +207,7 @@ func (r *run) collectGarbage(ctx context.Context) error {
 		return err
 	}
 	for _, b := range r.buckets {
-		if b.generator.has(multipart) || b.generator.has(lifecycle) {
+		if slices.ContainsFunc([]string{multipart, lifecycle, expiry}, b.generator.has) {
 			b.readBack(ctx)
 		}
 		if b.generator.has(multipart) && len(b.traps) > 0 {

@@ -23,6 +23,9 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool, k *kill, uploa
 			resumes = append(resumes, e.sendHalf(ctx))
 		}
 	}
+	if r.uses(expiry) {
+		time.Sleep(shortExpiry + 2*time.Second)
+	}
 	start := r.endpoint.Now()
 	done := r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, kill: k, options: map[string]string{"s3_lifecycle_interval": "1"}})
 	end := r.endpoint.Now()
@@ -30,23 +33,25 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool, k *kill, uploa
 		resume()
 	}
 	for _, b := range r.buckets {
-		if !b.generator.has(lifecycle) || r.skipped == 0 {
-			continue
+		var records []*reference.Record
+		if b.generator.has(lifecycle) && r.skipped > 0 {
+			b.generator.steps++
+			rec := &reference.Record{Op: reference.Op{Kind: reference.ApplyLifecycle, Step: b.generator.steps}, Start: start, End: end}
+			if done && converged && !b.staleListing {
+				rec.Result.Status = http.StatusOK
+			} else {
+				rec.Interrupted, rec.Health = true, r.outages.health(r.world.Now())
+			}
+			records = append(records, rec)
+			b.record(rec, r.world.Now(), 0, "")
 		}
-		b.generator.steps++
-		rec := &reference.Record{Op: reference.Op{Kind: reference.ApplyLifecycle, Step: b.generator.steps}, Start: start, End: end}
-		if done && converged && !b.staleListing {
-			rec.Result.Status = http.StatusOK
-		} else {
-			rec.Interrupted, rec.Health = true, r.outages.health(r.world.Now())
-		}
-		records := []*reference.Record{rec}
 		if e := uploads[b]; e != nil {
 			e.classify(r.outages.health(begun), begun)
 			records = append(records, e.records...)
 		}
-		b.record(rec, r.world.Now(), 0, "")
-		b.check(records...)
+		if len(records) > 0 {
+			b.check(records...)
+		}
 	}
 }
 
@@ -90,6 +95,11 @@ func (r *run) expireAll(ctx context.Context) error {
 			b.writeOnceMore(ctx)
 		}
 	}
+	for _, b := range r.buckets {
+		if b.generator.has(expiry) {
+			uploads[b] = b.overwriteExpiring(ctx)
+		}
+	}
 	r.applyLifecycle(ctx, true, nil, uploads)
 	if !slices.ContainsFunc(r.buckets, func(b *bucket) bool { return b.staleListing }) {
 		return nil
@@ -123,6 +133,23 @@ func (b *bucket) prepareOverwrite(ctx context.Context) string {
 		b.play(ctx, b.enabled(round{s}))
 	}
 	return key
+}
+
+// shortExpiry is the shortest life of an object with X-Delete-After.
+const shortExpiry = 4 * time.Second
+
+// overwriteExpiring uploads an object that is about to expire, and returns a slow upload to the same key, or nil.
+func (b *bucket) overwriteExpiring(ctx context.Context) *exchange {
+	g := b.generator
+	op := reference.Op{Kind: reference.Put, Swift: true, Key: pick(g.rng, g.keys...), Size: 20, ExpiresAfter: shortExpiry}
+	b.play(ctx, b.enabled(round{g.number(op)}))
+	op.ExpiresAfter = pick(g.rng, 0, 0, shortExpiry)
+	s := g.number(op)
+	s.client = pausesMidway
+	if b.run.failed() || len(b.enabled(round{s})) == 0 || b.skipReason(s, nil) != "" {
+		return nil
+	}
+	return b.newExchange(s)
 }
 
 // sendHalf sends a step until its client pauses. resume lets it finish.

@@ -84,7 +84,7 @@ func (g *generator) enableMirror() []ref.Op {
 
 func (g *generator) expiring() ref.Op {
 	op := pick(g.rng, g.put(g.focus), ref.Op{Kind: ref.Post, Key: g.focus, Alternate: g.oneIn(2)})
-	op.Swift, op.ExpiresAfter = true, pick(g.rng, 0, 0, 4*time.Second, time.Minute, 10*time.Minute, 100*time.Hour)
+	op.Swift, op.ExpiresAfter = true, pick(g.rng, 0, 0, shortExpiry, time.Minute, 10*time.Minute, 100*time.Hour)
 	return op
 }
 
