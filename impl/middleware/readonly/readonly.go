@@ -11,6 +11,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/middleware"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -38,7 +39,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	}
 	account := path.Account
 	if to, ok := req.Header["Destination-Account"]; ok && req.Method == "COPY" {
-		switch account = to[0]; {
+		switch account = swift.Unquote(strings.Join(to, ",")); { // as the copy filter reads it
 		case account == "":
 			return web.HTML(http.StatusPreconditionFailed, "Account name cannot be empty")
 		case strings.Contains(account, "/"):

@@ -42,7 +42,9 @@ func TestReadOnly(t *testing.T) {
 		{"", "REWRITE", "/v1/true/c/o", "", 405},
 		{"", "COPY", "/v1/true/c/o", "none", 299},
 		{"", "COPY", "/v1/none/c/o", "true", 405},
+		{"", "COPY", "/v1/none/c/o", "%74rue", 405},
 		{"", "COPY", "/v1/none/c/o", "a/b", 412},
+		{"", "COPY", "/v1/none/c/o", "a%2Fb", 412},
 		{"", "PUT", "/v1/none/c/o", "true", 299},
 	} {
 		f, env := filtertest.Filter(t, readonly.New, nil, tt.options, nil)
