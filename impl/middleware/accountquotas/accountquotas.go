@@ -88,11 +88,11 @@ func (f *filter) serveAccount(ctx context.Context, req *web.Request) *web.Respon
 // translate converts the quota headers of a request to sysmeta. It returns an error status if
 // the request must be rejected, or zero.
 func (f *filter) translate(h http.Header, reseller bool) int {
-	for _, verb := range [...]string{"X-", "X-Remove-"} {
-		old, now := verb+"Account-Meta-Quota-Bytes", verb+"Account-Quota-Bytes"
-		if v, ok := h[http.CanonicalHeaderKey(old)]; ok && h.Get(now) == "" {
-			h[http.CanonicalHeaderKey(now)] = v
-		}
+	if v, ok := h["X-Account-Meta-Quota-Bytes"]; ok && h.Get("X-Account-Quota-Bytes") == "" {
+		h["X-Account-Quota-Bytes"] = v
+	}
+	if _, ok := h["X-Remove-Account-Meta-Quota-Bytes"]; ok { // the proxy removes metadata even if the value is empty
+		h.Set("X-Remove-Account-Quota-Bytes", "true")
 	}
 	for _, s := range f.quotaHeaders() {
 		values, present := h[http.CanonicalHeaderKey("X-"+s.public)]

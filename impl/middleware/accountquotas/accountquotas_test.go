@@ -148,6 +148,7 @@ func TestSettingQuotas(t *testing.T) {
 		{"removed", []string{"X-Remove-Account-Quota-Bytes", "x"}, http.Header{sys + "Quota-Bytes": {""}}},
 		{"removal wins", []string{"X-Remove-Account-Quota-Bytes", "x", "X-Account-Quota-Bytes", "7"}, http.Header{sys + "Quota-Bytes": {""}}},
 		{"old form removed", []string{"X-Remove-Account-Meta-Quota-Bytes", "x"}, http.Header{sys + "Quota-Bytes": {""}}},
+		{"old form removed by an empty header", []string{"X-Remove-Account-Meta-Quota-Bytes", ""}, http.Header{sys + "Quota-Bytes": {""}}},
 		{"policy removed", []string{"X-Remove-Account-Quota-Bytes-Policy-gold", "x"}, http.Header{sys + "Quota-Bytes-Policy-0": {""}}},
 		{"unknown policy", []string{"X-Account-Quota-Bytes-Policy-other", "10"}, http.Header{}},
 	} {
