@@ -107,6 +107,15 @@ const DefaultRecheck = 60 * time.Second
 // AutoCreatePrefix is the name prefix of internal accounts, which need not exist.
 const AutoCreatePrefix = "."
 
+// IsInternal reports whether req is a filter's own, pre-authorized sub-request to an internal account.
+func IsInternal(req *web.Request) bool {
+	if req.Source == "" || !req.AuthorizeOverride || req.Authorize != nil {
+		return false
+	}
+	_, path, _ := req.Swift()
+	return strings.HasPrefix(path.Account, AutoCreatePrefix)
+}
+
 func accountKey(account string) string { return "account/" + account }
 
 func containerKey(account, container string) string { return "container/" + account + "/" + container }

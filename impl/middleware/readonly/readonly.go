@@ -1,6 +1,7 @@
 // Package readonly is the read_only filter. It rejects writes to all accounts if read_only is
 // set, and to accounts whose X-Account-Sysmeta-Read-Only is true. Setting that header to false
 // makes an account writable in a read-only cluster. allow_deletes permits DELETE.
+// The writes of other filters to internal accounts are exempt.
 package readonly
 
 import (
@@ -34,7 +35,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 // Serve rejects writes to read-only accounts and passes all other requests on.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	path, ok := req.API()
-	if !ok || !f.isWrite(req.Method) {
+	if !ok || !f.isWrite(req.Method) || info.IsInternal(req) {
 		return f.next.Serve(ctx, req)
 	}
 	account := path.Account

@@ -82,3 +82,20 @@ func TestUnavailableAccountMayBeReadOnly(t *testing.T) {
 		t.Error(got.Status)
 	}
 }
+
+func TestOnlyInternalWritesToHiddenAccountsAreExempt(t *testing.T) {
+	filtertest.TrackBodies(t)
+	f, _ := filtertest.Filter(t, readonly.New, nil, "read_only = yes", nil)
+	h := f(web.HandlerFunc(func(filtertest.Context, *web.Request) *web.Response { return filtertest.Response(204, "") }))
+	client := filtertest.Request("PUT", "/v1/.hidden/c/o")
+	for req, want := range map[*web.Request]int{
+		client:                               405,
+		client.Sub("PUT", client.Path, "S3"): 405,
+		client.PreAuthorized("PUT", "/v1/a/c/o", "S3"): 405,
+		client.PreAuthorized("PUT", client.Path, "S3"): 204,
+	} {
+		if got := filtertest.Do(h, req); got.Status != want {
+			t.Errorf("%s from %q, pre-authorized %v: %d", req.Path, req.Source, req.AuthorizeOverride, got.Status)
+		}
+	}
+}
