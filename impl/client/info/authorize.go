@@ -8,6 +8,15 @@ import (
 	"apus/impl/web"
 )
 
+const (
+	// ProbeMethodHeader on a TEST request has the read_only filter refuse it if it would refuse
+	// the method that the header names.
+	ProbeMethodHeader = "X-Backend-Probe-Method"
+	// ReadOnlyHeader marks the read_only filter's refusal of a write: a 405, or a 503 if the
+	// account's setting is unknown.
+	ReadOnlyHeader = "X-Backend-Read-Only"
+)
+
 // AuthorizeWrite authorizes a write as the proxy would, so that a filter after the auth filter
 // can deny it before reading the body. It returns the denial, or nil. The container's ACL is
 // looked up only for an object, and only if the client is denied without it.

@@ -35,7 +35,11 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 // Serve rejects writes to read-only accounts and passes all other requests on.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	path, ok := req.API()
-	if !ok || !f.isWrite(req.Method) || info.IsInternal(req) {
+	method := req.Method
+	if method == "TEST" {
+		method = req.Header.Get(info.ProbeMethodHeader)
+	}
+	if !ok || !f.isWrite(method) || info.IsInternal(req) {
 		return f.next.Serve(ctx, req)
 	}
 	account := path.Account
@@ -49,12 +53,17 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	}
 	a := info.Account(ctx, f.next, req, account)
 	if a.Status >= 500 { // the proxy needs no account server to write an object
-		return web.NewResponse(http.StatusServiceUnavailable)
+		return refusal(web.NewResponse(http.StatusServiceUnavailable))
 	}
 	if f.readOnly(a) {
-		return web.HTML(http.StatusMethodNotAllowed, "Writes are disabled for this account.")
+		return refusal(web.HTML(http.StatusMethodNotAllowed, "Writes are disabled for this account."))
 	}
 	return f.next.Serve(ctx, req)
+}
+
+func refusal(resp *web.Response) *web.Response {
+	resp.Header.Set(info.ReadOnlyHeader, "true")
+	return resp
 }
 
 func (f *filter) isWrite(method string) bool {

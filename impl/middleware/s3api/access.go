@@ -77,7 +77,10 @@ func (a *authorizer) authorize(op operation) error {
 	if err := a.authorizeWrite(op); err != nil {
 		return err
 	}
-	return a.checkExpectedOwner()
+	if err := a.checkExpectedOwner(); err != nil || !op.writesInternal {
+		return err
+	}
+	return a.call.checkWritable()
 }
 
 // authorizeExisting applies the policy and the grants of the bucket, and those of the

@@ -22,6 +22,9 @@ type operation struct {
 	// managesPolicy is set for the bucket policy operations, which the owner may always
 	// perform.
 	managesPolicy bool
+	// writesInternal is set if the operation may write to an internal account before it writes
+	// to the client's.
+	writesInternal bool
 	// action is the operation's name in bucket policies.
 	action string
 }
@@ -59,13 +62,13 @@ var subresources = []resource{
 	}},
 	{"uploadId", "UPLOAD", map[string]operation{
 		"GET":    {run: (*handlers).listParts, scope: objectScope, permission: permRead},
-		"PUT":    {run: (*handlers).uploadPart, scope: objectScope, permission: permWrite},
-		"POST":   {run: (*handlers).completeMultipartUpload, scope: objectScope, permission: permWrite},
-		"DELETE": {run: (*handlers).abortMultipartUpload, scope: objectScope, permission: permWrite},
+		"PUT":    {run: (*handlers).uploadPart, scope: objectScope, permission: permWrite, writesInternal: true},
+		"POST":   {run: (*handlers).completeMultipartUpload, scope: objectScope, permission: permWrite, writesInternal: true},
+		"DELETE": {run: (*handlers).abortMultipartUpload, scope: objectScope, permission: permWrite, writesInternal: true},
 	}},
 	{"uploads", "UPLOADS", map[string]operation{
 		"GET":  {run: (*handlers).listMultipartUploads, scope: anyScope, permission: permRead},
-		"POST": {run: (*handlers).createMultipartUpload, scope: objectScope, permission: permWrite},
+		"POST": {run: (*handlers).createMultipartUpload, scope: objectScope, permission: permWrite, writesInternal: true},
 	}},
 	{"versioning", "VERSIONING", map[string]operation{
 		"GET": {run: (*handlers).getBucketVersioning, permission: permRead},
@@ -102,7 +105,7 @@ var subresources = []resource{
 	}},
 	{"lifecycle", "LIFECYCLE", map[string]operation{
 		"GET":    {run: (*handlers).getBucketLifecycle, permission: permOwner},
-		"PUT":    {run: (*handlers).putBucketLifecycle, permission: permOwner},
+		"PUT":    {run: (*handlers).putBucketLifecycle, permission: permOwner, writesInternal: true},
 		"DELETE": {run: (*handlers).deleteBucketLifecycle, permission: permOwner},
 	}},
 	{"policy", "POLICY", map[string]operation{

@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -26,4 +27,25 @@ func TestAbortInReadOnlyClusterThatAllowsDeletes(t *testing.T) {
 	w.addReadOnly("read_only = true\nallow_deletes = true")
 	w.ok("DELETE", "/bucket/key?uploadId="+id, "")
 	assert.Empty(t, w.Names("bucket+segments"))
+}
+
+func TestWriteToReadOnlyAccountChangesNothing(t *testing.T) {
+	const rules = "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket/o", "data")
+	list, id := w.uploadParts("/bucket/key", nil, "part")
+	upload := "/bucket/key?uploadId=" + id
+	w.addReadOnly("read_only = true")
+	for _, tt := range [][3]string{
+		{"PUT", "/bucket/o", "new"}, {"DELETE", "/bucket/o"}, {"PUT", "/other"}, {"DELETE", "/bucket"}, {"PUT", "/bucket?lifecycle", rules},
+		{"POST", "/bucket/new?uploads"}, {"PUT", upload + "&partNumber=1"}, {"POST", upload, list}, {"DELETE", upload},
+	} {
+		w.before = func(r *web.Request) {
+			assert.Contains(t, []string{http.MethodGet, http.MethodHead}, r.Method, "%s %s writes %s", tt[0], tt[1], r.Path)
+		}
+		w.fails("AccessDenied", tt[0], tt[1], tt[2])
+	}
+	w.before = nil
+	w.addReadOnly("")
+	w.ok("POST", upload, list)
 }

@@ -22,6 +22,23 @@ func (c *call) checkBucket() error {
 	return c.doDiscard(c.request(http.MethodHead, c.bucket, ""))
 }
 
+// checkWritable returns an error if a later filter would refuse the client's write because of the
+// state of its account. Its sub-request does not reach storage.
+func (c *call) checkWritable() error {
+	if err := c.identify(); err != nil {
+		return err
+	}
+	r := c.request("TEST", "", "")
+	r.Logged = true
+	r.Header.Set(info.ProbeMethodHeader, c.client.Method)
+	resp := c.next.Serve(c.ctx, r)
+	if resp.Header.Get(info.ReadOnlyHeader) != "" {
+		return c.translateError(r, swiftPath(r), resp)
+	}
+	resp.Discard()
+	return nil
+}
+
 // maxManifest limits how much of a manifest is read.
 const maxManifest = 16 << 20
 

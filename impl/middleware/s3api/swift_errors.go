@@ -84,6 +84,8 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 // translateOtherError handles the statuses whose meaning depends on the request.
 func (c *call) translateOtherError(r *web.Request, path swift.Path, resp *web.Response) error {
 	switch {
+	case resp.Header.Get(info.ReadOnlyHeader) != "":
+		return s3err.AccessDenied.WithMessage("Writes are disabled for this account.")
 	case path.IsContainer() && r.Method == http.MethodPut && resp.Status == http.StatusAccepted:
 		return c.bucketExistsError(path.Container)
 	case path.IsContainer() && resp.Status == http.StatusConflict:
