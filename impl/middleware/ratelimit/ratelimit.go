@@ -6,7 +6,8 @@
 // container_listing_ratelimit_SIZE its listings; between two sizes the rate is interpolated
 // linearly. The account sysmeta Global-Write-Ratelimit limits all writes to the account
 // together, or is WHITELIST (no limits) or BLACKLIST (497 after one second). The options
-// account_whitelist and account_blacklist have the same effect.
+// account_whitelist and account_blacklist have the same effect. The requests of other filters to
+// internal accounts, which all tenants share, are not limited.
 //
 // # The shared state
 //
@@ -93,7 +94,7 @@ type handledKey struct{}
 // Serve delays or rejects requests that exceed a limit.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	path, ok := req.API()
-	if !ok || ctx.Value(handledKey{}) != nil {
+	if !ok || ctx.Value(handledKey{}) != nil || info.IsInternal(req) {
 		return f.next.Serve(ctx, req)
 	}
 	if req.Meta.Cache == nil {

@@ -234,3 +234,20 @@ func TestInfo(t *testing.T) {
 		}
 	}
 }
+
+func TestInternalRequestsAreNotLimited(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := build(t, "account_ratelimit = 1", "")
+		client := filtertest.Request("PUT", "/bucket/key")
+		client.Meta.Cache = w.cache
+		for path, limited := range map[string]bool{"/v1/.hidden/c": false, "/v1/a/c": true} {
+			start := time.Now()
+			for range 3 {
+				filtertest.Do(w.h, client.PreAuthorized("PUT", path, "S3"))
+			}
+			if took := time.Since(start); took > 0 != limited {
+				t.Errorf("%s: took %v", path, took)
+			}
+		}
+	})
+}
