@@ -322,6 +322,7 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 	for _, f := range filters {
 		uses = append(uses, f.Use)
 	}
+	p.advice = append(p.advice, pipelineAdvice(p.conf.Path, uses)...)
 	handler := inner
 	for i := len(filters) - 1; i >= 0; i-- {
 		f := filters[i]

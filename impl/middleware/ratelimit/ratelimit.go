@@ -88,13 +88,15 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 }
 
 // handledKey marks the context of a request that has waited, in case the
-// pipeline has the filter twice.
-type handledKey struct{}
+// pipeline has the filter twice. A mark from before s3api does not count for an S3
+// request, whose key may have looked like a Swift path there.
+type handledKey struct{ s3 bool }
 
 // Serve delays or rejects requests that exceed a limit.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	path, ok := req.API()
-	if !ok || ctx.Value(handledKey{}) != nil || info.IsInternal(req) {
+	handled := handledKey{s3: req.Meta.S3Versioning}
+	if !ok || ctx.Value(handled) != nil || info.IsInternal(req) || info.IsLookup(req) {
 		return f.next.Serve(ctx, req)
 	}
 	if req.Meta.Cache == nil {
@@ -115,7 +117,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 			}
 		}
 	}
-	return f.next.Serve(context.WithValue(ctx, handledKey{}, true), req)
+	return f.next.Serve(context.WithValue(ctx, handled, true), req)
 }
 
 // limit is a rate limit that applies to a request.

@@ -251,3 +251,34 @@ func TestInternalRequestsAreNotLimited(t *testing.T) {
 		}
 	})
 }
+
+// The pipeline has the filter before s3api and again after the auth filter.
+func TestTwoFiltersCountOnce(t *testing.T) {
+	for name, path := range map[string]string{"Swift": "/v1/a/c", "S3": "/bucket", "S3 key like a Swift path": "/v1/a/c/o"} {
+		bubble(t, func(t *testing.T) {
+			f, _ := filtertest.Filter(t, ratelimit.New, &host.Host{Clock: clock{}}, "account_ratelimit = 1", nil)
+			lookups := 0
+			inner := f(web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+				if req.Method == "HEAD" {
+					lookups++
+				}
+				return filtertest.Response(204, "")
+			}))
+			w := &fixture{cache: memcache.NewLocal(1<<20, clock{})}
+			w.h = f(web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+				if name != "Swift" && req.Source == "" {
+					req.Meta.S3Versioning = true
+					req = req.Sub("PUT", "/v1/a/c", "S3")
+				}
+				return inner.Serve(ctx, req)
+			}))
+			w.do("PUT", path)
+			if lookups != 1 {
+				t.Errorf("%s: %d account lookups", name, lookups)
+			}
+			if _, took := w.do("PUT", path); took != time.Second {
+				t.Errorf("%s: the second request took %v", name, took)
+			}
+		})
+	}
+}

@@ -49,3 +49,14 @@ func TestWriteToReadOnlyAccountChangesNothing(t *testing.T) {
 	w.addReadOnly("")
 	w.ok("POST", upload, list)
 }
+
+func TestBlacklistedAccountIsDenied(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.Fail = func(r *web.Request) int {
+		if swiftPath(r).IsObject() {
+			return 497
+		}
+		return 0
+	}
+	w.fails("AccessDenied", "GET", "/bucket/o", "")
+}

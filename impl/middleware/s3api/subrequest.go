@@ -32,7 +32,7 @@ func (c *call) checkWritable() error {
 	r.Logged = true
 	r.Header.Set(info.ProbeMethodHeader, c.client.Method)
 	resp := c.next.Serve(c.ctx, r)
-	if resp.Header.Get(info.ReadOnlyHeader) != "" {
+	if resp.Header.Get(info.ReadOnlyHeader) != "" || resp.Status == statusBlacklisted {
 		return c.translateError(r, swiftPath(r), resp)
 	}
 	resp.Discard()

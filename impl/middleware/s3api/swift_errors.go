@@ -23,6 +23,9 @@ func succeeded(method string, path swift.Path, status int) bool {
 	return status/100 == 2
 }
 
+// statusBlacklisted is the response of the ratelimit filter for a blacklisted account.
+const statusBlacklisted = 497
+
 // maxErrorBody limits how much of a Swift error body is read.
 const maxErrorBody = 64 << 10
 
@@ -47,7 +50,7 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 		return f
 	case http.StatusUnauthorized:
 		return c.unauthenticatedError()
-	case http.StatusForbidden:
+	case http.StatusForbidden, statusBlacklisted:
 		return s3err.AccessDenied.WithReason("forbidden")
 	case http.StatusServiceUnavailable:
 		if resp.Header.Get(versioning.SupersededHeader) != "" {

@@ -279,8 +279,10 @@ func proxyFilters() []filter {
 		f("etag-quoter", "enable_by_default = false"),
 		f("cname_lookup", "storage_domain ="), f("domain_remap", "storage_domain = "+StorageDomain),
 		f("listing_formats"), f("name_check", "forbidden_chars =", "maximum_length = 4096", "forbidden_regexp ="),
-		f("bulk"), f("list_endpoints"), f("tempurl"), f("formpost"), f("ratelimit"), f("crossdomain"), f("read_only"),
-		f("container_sync"), f("s3api"), f("tempauth"), f("staticweb"), f("copy"), f("container-quotas"), f("account-quotas"),
+		f("bulk"), f("list_endpoints"), f("tempurl"), f("formpost"), f("ratelimit"), f("crossdomain"),
+		f("container_sync"), f("s3api"), f("tempauth"),
+		f("ratelimit"), f("read_only"), // the account of an S3 request is known only from here on
+		f("staticweb"), f("copy"), f("container-quotas"), f("account-quotas"),
 		f("slo"), f("dlo"), f("versioned_writes", "allow_versioned_writes = true", "allow_object_versioning = true"),
 		f("symlink"), f("proxy-logging"),
 	}
