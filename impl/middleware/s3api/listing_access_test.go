@@ -43,6 +43,19 @@ func TestWebSiteObeysBucketPolicy(t *testing.T) {
 	}
 }
 
+func TestUnsignedRequestIsNotRedirectedByWebSite(t *testing.T) {
+	filtertest.TrackBodies(t)
+	w := newWorldWithAuth(t, users, behindAuth(staticweb.New))
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket/d/index", "data")
+	w.Set("bucket", "X-Container-Meta-Web-Index", "index")
+	w.putPolicy(`{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":["arn:aws:s3:::bucket","arn:aws:s3:::bucket/*"]}`)
+	w.Set("bucket", "X-Container-Read", ".r:*,.rlistings")
+	w.wantStatus(200, "", "GET", "/bucket", "")
+	w.wantStatus(200, "", "HEAD", "/bucket", "")
+	w.wantStatus(404, "", "GET", "/bucket/d", "")
+}
+
 func TestDynamicLargeObjectListsNoOtherKeys(t *testing.T) {
 	filtertest.TrackBodies(t)
 	w := newWorldWithAuth(t, users, behindAuth(dlo.New))

@@ -33,6 +33,8 @@ import (
 
 const (
 	source = "SW" // identifies sub-requests in logs
+	// s3Source identifies the sub-requests of the s3api filter.
+	s3Source = "S3"
 	// tempURLUser is the user of a request that a TempURL authorized.
 	tempURLUser = ".wsgi.tempurl"
 )
@@ -77,6 +79,9 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return f.next.Serve(ctx, req)
 	}
 	v := &siteRequest{filter: f, req: req, path: path}
+	if req.Source == s3Source && !v.isDir() { // S3 has no redirect to a directory
+		return f.next.Serve(ctx, req)
+	}
 	if path.IsContainer() {
 		return v.serveContainer(ctx)
 	}
