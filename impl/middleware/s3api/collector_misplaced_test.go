@@ -3,6 +3,7 @@ package s3api_test
 import (
 	"context"
 	"encoding/base64"
+	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
@@ -61,8 +62,16 @@ func TestPartsOfMisplacedManifestAreKept(t *testing.T) {
 			require.NoError(t, err)
 			_, err = collector.CollectNow(t.Context(), &multipart.Finder{Store: w.store}, r)
 			assert.NoError(t, err, "%s, %s", name, state)
+			var log strings.Builder
+			w.host.Log = slog.New(slog.NewTextHandler(&log, nil))
 			w.collect()
 			assert.Len(t, w.Names(upload.Container), want, "%s, %s", name, state)
+			if name == "unavailable" {
+				assert.Contains(t, log.String(), "status 503", state)
+				hint, err := w.store.ReadHint(t.Context(), upload.Name())
+				assert.NoError(t, err)
+				assert.NotNil(t, hint, state)
+			}
 		}
 	}
 }

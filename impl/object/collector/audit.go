@@ -104,7 +104,10 @@ func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) ([]multipa
 		return nil, err
 	}
 	refs, err := a.finder.Find(ctx, record)
-	if err != nil || open && !refs.BucketDeleted || refs.Incomplete && !refs.Any() || a.MayBeMisplaced(ctx, record, refs) {
+	if err != nil || open && !refs.BucketDeleted || refs.Incomplete && !refs.Any() {
+		return nil, err
+	}
+	if misplaced, err := a.MayBeMisplaced(ctx, record, refs); misplaced {
 		return nil, err
 	}
 	parts, _, err := a.Parts(ctx, u)

@@ -198,6 +198,9 @@ func (c *Collector) examine(ctx context.Context, finder *multipart.Finder, name 
 			return Freed{}, c.store.DropHint(ctx, hint)
 		}
 		found, err := check(ctx, finder, record, c.cfg.ReclaimAge)
+		if err == nil {
+			err = found.policyErr
+		}
 		if err != nil {
 			return Freed{}, err
 		}

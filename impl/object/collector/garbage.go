@@ -27,6 +27,8 @@ type findings struct {
 	refs   *multipart.References
 	// closed is set if no manifest can be written any more and refs is conclusive.
 	closed bool
+	// policyErr is the failure to search the other storage policies, which leaves closed unset.
+	policyErr error
 }
 
 // check finds out whether an upload is closed and which of its parts are referenced. It also
@@ -74,7 +76,10 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 	default:
 		found.closed = !open && (!multipart.Timestamp(marker).IsZero() || reclaimed(r.Created))
 	}
-	found.closed = found.closed && !f.MayBeMisplaced(ctx, r, refs)
+	if found.closed {
+		misplaced, err := f.MayBeMisplaced(ctx, r, refs)
+		found.closed, found.policyErr = !misplaced, err
+	}
 	return found, nil
 }
 

@@ -141,10 +141,11 @@ func (s *Store) Live(ctx context.Context, r *Record) (bool, error) {
 }
 
 // MayBeMisplaced reports whether a manifest of which Find saw neither a copy nor a tombstone may be in
-// another storage policy, where it awaits the container-reconciler. It may be in a policy that cannot be read.
-func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References) bool {
+// another storage policy, where it awaits the container-reconciler. If a policy cannot be read, it
+// returns true and the error.
+func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References) (bool, error) {
 	if refs.Any() || refs.Deleted || refs.BucketDeleted || r.State == Aborted && !r.InDoubt || len(s.Policies.All()) == 1 {
-		return false
+		return false, nil
 	}
 	var stores []*Store
 	for _, pol := range s.Policies.All() {
@@ -161,11 +162,11 @@ func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References)
 		other := &search{Finder: &Finder{Store: in}, record: r, refs: References{Parts: map[string]bool{}}}
 		for _, p := range r.locations() {
 			if _, refers, err := other.read(ctx, p); err != nil || refers || other.refs.Incomplete {
-				return true
+				return true, err
 			}
 		}
 	}
-	return false
+	return false, nil
 }
 
 // locations returns the paths at which the record expects its manifest.
