@@ -65,8 +65,12 @@ const (
 	lenientWarning  = "unset, as in Swift, because it is not an integer"
 )
 
+// MissesS3Warning is the advice about a filter whose place in the pipeline keeps it from S3 requests.
+const MissesS3Warning = "does not apply to S3 requests; list it in the pipeline after s3api and the auth filter"
+
 // IgnoredBySwift reports whether a line of [File.Advice] is about an option that has no effect in
 // Swift either.
 func IgnoredBySwift(advice string) bool {
-	return strings.Contains(advice, obsoleteWarning) || strings.Contains(advice, shadowedWarning) || strings.Contains(advice, lenientWarning)
+	return strings.Contains(advice, obsoleteWarning) || strings.Contains(advice, shadowedWarning) || strings.Contains(advice, lenientWarning) ||
+		strings.Contains(advice, MissesS3Warning)
 }

@@ -3,6 +3,8 @@ package daemon
 import (
 	"fmt"
 	"slices"
+
+	"apus/impl/config"
 )
 
 // pipelineAdvice warns about filters that restrict accounts, but run only before the account of
@@ -19,7 +21,7 @@ func pipelineAdvice(file string, uses []string) (out []string) {
 	}
 	for _, name := range [...]string{"ratelimit", "read_only"} {
 		if slices.Contains(uses[:last], name) && !slices.Contains(uses[last:], name) {
-			out = append(out, fmt.Sprintf("%s: %s does not apply to S3 requests; list it in the pipeline after s3api and the auth filter", file, name))
+			out = append(out, fmt.Sprintf("%s: %s %s", file, name, config.MissesS3Warning))
 		}
 	}
 	return out

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"apus/impl/config"
 )
 
 func TestPipelineAdvice(t *testing.T) {
@@ -17,6 +19,10 @@ func TestPipelineAdvice(t *testing.T) {
 		"ratelimit s3api tempauth read_only":           1,
 		"s3api read_only tempauth":                     1,
 	} {
-		assert.Len(t, pipelineAdvice("proxy-server.conf", strings.Fields(pipeline)), want, pipeline)
+		advice := pipelineAdvice("proxy-server.conf", strings.Fields(pipeline))
+		assert.Len(t, advice, want, pipeline)
+		for _, line := range advice {
+			assert.True(t, config.IgnoredBySwift(line), line)
+		}
 	}
 }
