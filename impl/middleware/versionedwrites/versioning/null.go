@@ -299,11 +299,7 @@ func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp,
 // which multipart upload has lost its object.
 func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
 	for _, id := range ids {
-		req := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
-		if objectlock.BypassesGovernance(o.req.Header) {
-			objectlock.BypassGovernance(req.Header)
-		}
-		resp := o.next.Serve(ctx, req)
+		resp := o.next.Serve(ctx, o.versionDeletion(id))
 		resp.Discard()
 		if !resp.OK() && resp.Status != http.StatusNotFound {
 			return web.NewResponse(http.StatusServiceUnavailable)
@@ -313,6 +309,15 @@ func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestam
 		}
 	}
 	return nil
+}
+
+// versionDeletion returns a pre-authorized, unconditional DELETE of a version.
+func (o *objectRequest) versionDeletion(id swift.Timestamp) *web.Request {
+	req := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
+	if objectlock.BypassesGovernance(o.req.Header) {
+		objectlock.BypassGovernance(req.Header)
+	}
+	return req
 }
 
 // dropHiddenNulls removes all null versions except the key's visible one, whose id it returns.
@@ -393,8 +398,11 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 	if !resp.OK() && resp.Status != http.StatusNotFound {
 		return resp
 	}
-	// A PUT may have archived it, or be about to.
-	errResp = o.deleteVersions(ctx, []swift.Timestamp{cur.id}, resp.Header)
+	if o.conditional() && !resp.OK() { // the condition has not been evaluated
+		resp.Discard()
+		return o.deleteAndRelink(ctx, cur.id)
+	}
+	errResp = o.deleteArchived(ctx, cur.id, resp.Header)
 	if errResp == nil && o.conditional() && resp.OK() {
 		errResp = o.dropTentativeNulls(ctx, began)
 	}
@@ -406,6 +414,35 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 		return errResp
 	}
 	return resp
+}
+
+// deleteArchived deletes the archived copy of a plain object after a DELETE of the key, whose response
+// has the header h. A condition may have held on the link of a concurrent PUT instead of the object, so
+// it must also hold on the copy.
+func (o *objectRequest) deleteArchived(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
+	if !o.conditional() || o.deleted(ctx, id) {
+		return o.deleteVersions(ctx, []swift.Timestamp{id}, h) // a PUT may be about to archive it
+	}
+	req := o.versionDeletion(id)
+	for _, name := range append(archive.Conditions(), swift.BackendEtagIsAt) {
+		if v, ok := o.req.Header[name]; ok {
+			req.Header[name] = v
+		}
+	}
+	resp := o.next.Serve(ctx, req)
+	if resp.Discard(); resp.OK() || resp.Status == http.StatusNotFound {
+		if v, ok := resp.Header[swift.BackendReplacedUploadID]; ok {
+			h[swift.BackendReplacedUploadID] = v
+		}
+		return nil
+	}
+	if errResp := o.repairLink(ctx); errResp != nil {
+		return errResp
+	}
+	if resp.Status == http.StatusPreconditionFailed {
+		return web.NewResponse(resp.Status)
+	}
+	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
 // dropTentativeNulls removes the null markers of earlier conditional DELETEs, after another conditional

@@ -338,3 +338,46 @@ func TestNullVersionIsNotMissingWhileTheContainerIsUnavailable(t *testing.T) {
 		}
 	}
 }
+
+// The condition applies to the null version, even if a concurrent write archives it first.
+func TestConditionalDeletionOfNullVersionThatIsBeingArchived(t *testing.T) {
+	for _, test := range []struct {
+		write, match string
+		status       int
+		after        string
+	}{
+		{"-", "b", http.StatusPreconditionFailed, "- a"},
+		{"-", "a", http.StatusNoContent, "-"},
+		{"b", "b", http.StatusPreconditionFailed, "b a"},
+		{"a", "a", http.StatusNoContent, "a"},
+	} {
+		w := newS3Fixture(t)
+		w.play("off a on")
+		written := false
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			match := req.Header.Get(swift.BackendIfMatch)
+			if match == "" || req.Method != http.MethodDelete {
+				return serve()
+			}
+			if !written {
+				written = true
+				w.play(test.write)
+			}
+			content := "a"
+			if isLinkWrite(req) {
+				content = w.read()
+			}
+			switch content {
+			case "-":
+				return web.NewResponse(http.StatusNotFound)
+			case match:
+				return serve()
+			}
+			return web.NewResponse(http.StatusPreconditionFailed)
+		}
+		got := w.s3("DELETE", "c/o?version-id=null", "", swift.BackendIfMatch, test.match).Status
+		if got != test.status || w.history() != test.after {
+			t.Errorf("%v: status %d, versions %q", test, got, w.history())
+		}
+	}
+}
