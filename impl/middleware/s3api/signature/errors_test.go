@@ -303,3 +303,23 @@ func TestConcurrentChecks(t *testing.T) {
 	}
 	all.Wait()
 }
+
+// The server joins the values of names that differ only in underscores, so an unsigned one would
+// change a signed header.
+func TestUnsignedVariantOfSignedHeader(t *testing.T) {
+	const v4 = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-" + credential + "&X-Amz-Date=20130524T000000Z&X-Amz-Expires=60&X-Amz-Signature=x&X-Amz-SignedHeaders=host%3B"
+	const v2 = "AWSAccessKeyId=test&Signature=x&Expires=1369353660"
+	for _, c := range []struct{ params, headers, want string }{
+		{v4 + "if-match", "If-Match: a\r\nIf_Match: b", notSigned},
+		{v4 + "if_match", "If-Match: a\r\nIf_Match: b", notSigned},
+		{v4 + "if-match%3Bif_match", "If-Match: a\r\nIf_Match: b", ""},
+		{v4 + "if-match", "If-Match: a\r\nX_Other: b", ""},
+		{v2, "Content-MD5: a\r\nContent_MD5: b", notSigned},
+		{v2, "x_amz_storage_class: b", notSigned},
+		{v2, "x-amz-meta-a_b: c\r\nX_Other: b", ""},
+		{v2, "Content-Type: a\r\nContent_Type: b", ""}, // the server drops it
+	} {
+		signtest.Receive(t, "PUT /b/o?"+c.params+" HTTP/1.1\r\nHost: h\r\n"+c.headers+"\r\n\r\n",
+			func(req *web.Request) { checkRead(t, req, settings, c.want) })
+	}
+}

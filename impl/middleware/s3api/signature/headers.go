@@ -16,15 +16,15 @@ var sensitive = [...]string{
 	"x-amz-copy", "x-amz-acl", "x-amz-grant", "x-amz-meta", "x-amz-bypass", "x-amz-object-", "x-amz-bucket-", "x-amz-tagging",
 }
 
-// checkUnsigned rejects a request with a sensitive header that is not signed. Names are in
-// lower case.
-func (r *request) checkUnsigned(isSigned func(name string) bool) *s3err.Error {
+// checkUnsigned rejects a request with an unsigned header that is sensitive, or that the server
+// merges with a signed one. Names are in lower case; those passed to hasSignedForm are folded.
+func (r *request) checkUnsigned(isSigned, hasSignedForm func(name string) bool) *s3err.Error {
 	first := ""
 	for key := range r.sent {
 		name := strings.ToLower(key)
 		// A signature covers only the header that lookUp finds. Others can have the same lower case:
 		// that of the Kelvin sign is "k".
-		if !isSensitive(name) || isSigned(name) && http1.CanonicalName(name) == key {
+		if !isSensitive(name) && (r.Sent == nil || !hasSignedForm(fold(name))) || isSigned(name) && http1.CanonicalName(name) == key {
 			continue
 		}
 		if first == "" || name < first {
@@ -37,11 +37,14 @@ func (r *request) checkUnsigned(isSigned func(name string) bool) *s3err.Error {
 	return s3err.AccessDenied.New("HeadersNotSigned", first).WithMessage("There were headers present in the request which were not signed")
 }
 
+// fold returns the name under which the server passes a header on.
+func fold(name string) string { return strings.ReplaceAll(name, "_", "-") }
+
 func isSensitive(name string) bool {
 	if len(name) < len("x-amz-acl") || name[0] != 'x' {
 		return false
 	}
-	name = strings.ReplaceAll(name, "_", "-")
+	name = fold(name)
 	for _, prefix := range sensitive {
 		if strings.HasPrefix(name, prefix) {
 			return true

@@ -68,7 +68,9 @@ func (r *request) checkExpiryV2(expires string) *s3err.Error {
 }
 
 func (r *request) finishV2(s *Signature, date, signature string) (*Signature, *s3err.Error) {
-	if f := r.checkUnsigned(func(name string) bool { return strings.HasPrefix(name, amzPrefix) }); f != nil {
+	// Content-Type is signed too, but the server never takes it from another spelling.
+	isSigned := func(name string) bool { return strings.HasPrefix(name, amzPrefix) || name == "content-md5" }
+	if f := r.checkUnsigned(isSigned, isSigned); f != nil {
 		return nil, f
 	}
 	var f *s3err.Error

@@ -114,7 +114,11 @@ func (r *request) finishV4(s *Signature, c credential, signedHeaders, signature 
 	names := strings.Split(signedHeaders, ";")
 	slices.Sort(names)
 	names = slices.Compact(names)
-	if f := r.checkUnsigned(func(name string) bool { return slices.Contains(names, name) }); f != nil {
+	isSigned := func(name string) bool { return slices.Contains(names, name) }
+	hasSignedForm := func(folded string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return fold(name) == folded })
+	}
+	if f := r.checkUnsigned(isSigned, hasSignedForm); f != nil {
 		return nil, f
 	}
 	var ok bool
