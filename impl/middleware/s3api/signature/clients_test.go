@@ -12,6 +12,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"pgregory.net/rapid"
 
+	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/s3api/signature"
 	"apus/impl/middleware/s3api/signature/signtest"
 	"apus/impl/swift"
@@ -105,3 +106,24 @@ func TestRecorded(t *testing.T) {
 
 // sendable reports whether Go's client sends a path with this key unchanged.
 func sendable(key string) bool { return path.Clean("/"+key) == "/"+key }
+
+// The server removes Transfer-Encoding, which botocore 1.36 signs. A reverse proxy may have
+// replaced it by Content-Length.
+func TestSignedTransferEncoding(t *testing.T) {
+	client := signtest.Example()
+	req := filtertest.Request("PUT", "/b/o", "Transfer-Encoding", "chunked")
+	req.Host = "h"
+	client.Sign(req)
+	req.Header.Del("Transfer-Encoding")
+	for _, rest := range []string{"Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n", "Content-Length: 0\r\n\r\n"} {
+		text := bytes.NewBufferString("PUT /b/o HTTP/1.1\r\nHost: h\r\n")
+		if err := req.Header.Write(text); err != nil {
+			t.Fatal(err)
+		}
+		signtest.Receive(t, text.String()+rest, func(got *web.Request) {
+			if s, f := signature.Read(got, "", settings, client.Now); f != nil || !s.Proof().Check(client.Secret) {
+				t.Errorf("%q: refused: %v", rest, f)
+			}
+		})
+	}
+}

@@ -61,6 +61,9 @@ func (r *request) lookUp(name string) ([]string, bool) {
 		}
 		return []string{r.Host}, true
 	}
+	if name == "transfer-encoding" { // the server removes it, and accepts no other value
+		return []string{"chunked"}, true
+	}
 	values, ok := r.sent[http1.CanonicalName(name)]
 	return values, ok && name == strings.ToLower(name)
 }
