@@ -177,6 +177,8 @@ func TestURLV4(t *testing.T) {
 	for _, c := range []struct{ name, old, new, want string }{
 		{"valid", "", "", ""},
 		{"expired", "T000000Z", "T000100Z", ""},
+		{"ahead by the allowed skew", "T000000Z", "T001500Z", ""},
+		{"in the future", "T000000Z", "T001501Z", "AccessDenied: Request is not yet valid"},
 		{"a second too old", "20130524T000000Z", "20130523T235859Z", "AccessDenied: Request has expired"},
 		{"no expiry", "X-Amz-Expires", "x", denied},
 		{"non-numeric expiry", "=60", "=soon", query + "X-Amz-Expires should be a number"},

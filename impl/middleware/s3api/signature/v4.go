@@ -64,7 +64,7 @@ func (r *request) urlV4() (*Signature, *s3err.Error) {
 // week is the maximum lifetime of a presigned URL, in seconds.
 const week = 7 * 24 * 60 * 60
 
-// checkExpiryV4 rejects an expired URL, and returns its signing time.
+// checkExpiryV4 rejects a URL that has expired or is not yet valid, and returns its signing time.
 func (r *request) checkExpiryV4() (time.Time, *s3err.Error) {
 	text, ok := r.Query()["X-Amz-Expires"]
 	if !ok {
@@ -86,6 +86,9 @@ func (r *request) checkExpiryV4() (time.Time, *s3err.Error) {
 	t, f := r.urlSignedAt()
 	if f == nil && r.now.After(t.Add(time.Duration(seconds)*time.Second)) {
 		f = s3err.AccessDenied.WithReason("expired").WithMessage("Request has expired")
+	}
+	if f == nil && t.After(r.now.Add(r.Skew)) {
+		f = s3err.AccessDenied.WithReason("invalid_date").WithMessage("Request is not yet valid")
 	}
 	return t, f
 }
