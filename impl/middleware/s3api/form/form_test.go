@@ -156,3 +156,15 @@ func TestEverySizeRangeMustHold(t *testing.T) {
 		t.Errorf("%+v %v", p, err)
 	}
 }
+
+func TestSizeRangeInStrings(t *testing.T) {
+	const doc = `{"expiration":"2027-01-15T08:00:01Z","conditions":[["content-length-range",`
+	if p, err := policy(t, doc+`"2","4"]]}`); err != nil || p.MinSize != 2 || p.MaxSize != 4 {
+		t.Errorf("%+v, %v", p, err)
+	}
+	for _, bounds := range []string{`"0","NaN"`, `"-1","4"`, `"","4"`, `"4","2"`, `0,null`} {
+		if _, err := policy(t, doc+bounds+`]]}`); code(err) != "InvalidPolicyDocument" {
+			t.Errorf("%s: %v", bounds, err)
+		}
+	}
+}

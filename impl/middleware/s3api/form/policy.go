@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -96,8 +97,8 @@ func (p *Policy) add(text json.RawMessage) error {
 	operator, _ := list[0].(string)
 	switch operator = strings.ToLower(operator); operator {
 	case "content-length-range":
-		least, ok := list[1].(float64)
-		most, ok2 := list[2].(float64)
+		least, ok := parseSize(list[1])
+		most, ok2 := parseSize(list[2])
 		if !ok || !ok2 || least < 0 || most < least {
 			return invalid("%s is not a valid size range", text)
 		}
@@ -116,6 +117,16 @@ func (p *Policy) add(text json.RawMessage) error {
 		}
 	}
 	return invalid("%s is not a valid condition", text)
+}
+
+// parseSize parses a bound of content-length-range: a JSON number, or an integer in a string.
+func parseSize(v any) (float64, bool) {
+	if text, ok := v.(string); ok {
+		n, err := strconv.ParseInt(text, 10, 64)
+		return float64(n), err == nil
+	}
+	n, ok := v.(float64)
+	return n, ok
 }
 
 // exempt reports whether a field needs no condition in the policy.
