@@ -60,7 +60,9 @@ func Read(contentType string, body io.Reader) (*Form, error) {
 		}
 		if name == "file" {
 			f.File, head.inFile = part, true
-			f.Fields["key"] = strings.ReplaceAll(f.Fields["key"], "${filename}", part.FileName())
+			if !f.expandFilename(part.FileName(), left) {
+				break
+			}
 			return f, nil
 		}
 		value, err := io.ReadAll(io.LimitReader(part, left+1))
@@ -73,6 +75,20 @@ func Read(contentType string, body io.Reader) (*Form, error) {
 		f.Fields[name] = string(value)
 	}
 	return nil, s3err.MaxPostPreDataLengthExceeded.New()
+}
+
+// expandFilename replaces ${filename} in all fields by the last element of path. It returns false
+// if the fields would grow by more than left bytes.
+func (f *Form) expandFilename(path string, left int64) bool {
+	const variable = "${filename}"
+	filename := path[strings.LastIndexAny(path, `/\`)+1:]
+	for name, value := range f.Fields {
+		if left -= int64(strings.Count(value, variable)) * int64(len(filename)-len(variable)); left < 0 {
+			return false
+		}
+		f.Fields[name] = strings.ReplaceAll(value, variable, filename)
+	}
+	return true
 }
 
 // preambleLimiter limits the bytes read before the file, but not the file itself.

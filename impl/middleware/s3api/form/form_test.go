@@ -168,3 +168,19 @@ func TestSizeRangeInStrings(t *testing.T) {
 		}
 	}
 }
+
+func TestFilenameVariable(t *testing.T) {
+	read := func(filename string, fields ...string) (*form.Form, error) {
+		return form.Read(kind, strings.NewReader(strings.Replace(encode("", fields...), "a b", filename, 1)))
+	}
+	for filename, want := range map[string]string{"f.txt": "f.txt", "dir/f.txt": "f.txt", `C:\My Files\f.txt`: "f.txt", "": ""} {
+		f, err := read(filename, "key", "up/${filename}", "x-amz-meta-name", "${filename}")
+		if err != nil || f.Fields["key"] != "up/"+want || f.Fields["x-amz-meta-name"] != want {
+			t.Errorf("%s: %v, %v", filename, f, err)
+		}
+	}
+	_, err := read(strings.Repeat("f", 1<<10), "key", strings.Repeat("${filename}", 1<<10))
+	if code(err) != "MaxPostPreDataLengthExceededError" {
+		t.Errorf("expansion beyond the limit: %v", err)
+	}
+}
