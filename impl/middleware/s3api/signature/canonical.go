@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"apus/impl/swift"
 	"apus/impl/web"
 )
 
 // canonical returns the canonical request of version 4. names lists the signed headers in
-// order. It returns false if one of them is missing.
-func (r *request) canonical(names []string, s *Signature) (string, bool) {
+// order, and isSpace selects what is collapsed in their values. It returns false if one is missing.
+func (r *request) canonical(names []string, s *Signature, isSpace func(rune) bool) (string, bool) {
 	var b strings.Builder
 	b.WriteString(r.Method + "\n" + swift.QuotePath(r.Path) + "\n")
 	r.writeQuery(&b, s.Presigned)
@@ -20,10 +21,18 @@ func (r *request) canonical(names []string, s *Signature) (string, bool) {
 		if _, ok := r.lookUp(name); !ok {
 			return "", false
 		}
-		b.WriteString(name + ":" + strings.Join(strings.Fields(r.value(name)), " ") + "\n")
+		b.WriteString(name + ":" + strings.Join(strings.FieldsFunc(r.value(name), isSpace), " ") + "\n")
 	}
 	b.WriteString("\n" + strings.Join(names, ";") + "\n" + cmp.Or(s.Content.Sum, Unsigned))
 	return b.String(), true
+}
+
+func isBlank(c rune) bool { return c == ' ' }
+
+// hasOtherSpace reports whether a header has white space other than U+0020. botocore and minio-go
+// collapse it, and the SDK for Go does not.
+func (r *request) hasOtherSpace(name string) bool {
+	return strings.ContainsFunc(r.value(name), func(c rune) bool { return !isBlank(c) && unicode.IsSpace(c) })
 }
 
 // writeQuery writes all parameters except the signature, sorted by name and value.

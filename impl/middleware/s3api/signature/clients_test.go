@@ -127,3 +127,17 @@ func TestSignedTransferEncoding(t *testing.T) {
 		})
 	}
 }
+
+// botocore and minio-go collapse Unicode spaces in header values, and the SDK for Go does not.
+func TestUnicodeSpaces(t *testing.T) {
+	client := signtest.Example()
+	for signed, want := range map[string]bool{"a b c d": true, "a\u3000b\u202fc d": true, "a\u3000b c d": false} {
+		req := filtertest.Request("PUT", "/b/o", "X-Amz-Meta-Name", signed)
+		client.Sign(req)
+		req.Header.Set("X-Amz-Meta-Name", "a\u3000b\u202fc  d")
+		s, f := signature.Read(req, "", settings, client.Now)
+		if f != nil || s.Proof().Check(client.Secret) != want || s.Verified() != want || s.Proof().AltStringToSign == nil {
+			t.Errorf("%q: %v, want %v", signed, f, want)
+		}
+	}
+}

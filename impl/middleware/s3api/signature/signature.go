@@ -47,7 +47,7 @@ type Signature struct {
 
 	scope     string // version 4: date/region/s3/aws4_request
 	canonical string // version 4: the canonical request
-	slashed   string // version 2: the string to sign with a slash after the bucket, as some clients use
+	altText   string // another string to sign that some clients use, or ""
 	head      link   // the request's own signature
 	last      link   // the most recently checked, which may be that of a chunk
 	keys      *KeyCache
@@ -103,8 +103,8 @@ func None(req *web.Request) (*Signature, *s3err.Error) {
 // Proof returns the signature in the form that auth filters verify.
 func (s *Signature) Proof() *web.Proof {
 	p := &web.Proof{AccessKey: s.AccessKey, Signature: s.head.signature, StringToSign: []byte(s.head.text), Check: s.check}
-	if s.slashed != "" {
-		p.AltStringToSign = []byte(s.slashed)
+	if s.altText != "" {
+		p.AltStringToSign = []byte(s.altText)
 	}
 	return p
 }
@@ -115,9 +115,12 @@ func (s *Signature) check(secret string) bool {
 	s.checked.Store(true)
 	if s.Version == 2 {
 		return equal(signV2(secret, s.head.text), s.head.signature) ||
-			s.slashed != "" && equal(signV2(secret, s.slashed), s.head.signature)
+			s.altText != "" && equal(signV2(secret, s.altText), s.head.signature)
 	}
 	key := s.keys.verify(keyInputs{secret, s.scope}, s.head)
+	if key == nil && s.altText != "" {
+		key = s.keys.verify(keyInputs{secret, s.scope}, link{s.altText, s.head.signature})
+	}
 	if key == nil {
 		return false
 	}

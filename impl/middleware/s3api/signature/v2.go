@@ -80,7 +80,7 @@ func (r *request) finishV2(s *Signature, date, signature string) (*Signature, *s
 	s.begin(r.stringToSignV2(date, ""), signature)
 	if r.bucket == "" && strings.Count(r.RawPath, "/") == 1 && r.RawPath != "/" {
 		// boto3 requests "/bucket" but signs "/bucket/".
-		s.slashed = r.stringToSignV2(date, "/")
+		s.altText = r.stringToSignV2(date, "/")
 	}
 	return s, nil
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"apus/impl/middleware/s3api/s3err"
 )
@@ -125,10 +126,14 @@ func (r *request) finishV4(s *Signature, c credential, signedHeaders, signature 
 		return nil, f
 	}
 	var ok bool
-	if s.canonical, ok = r.canonical(names, s); !ok {
+	if s.canonical, ok = r.canonical(names, s, unicode.IsSpace); !ok {
 		return nil, s3err.SignatureDoesNotMatch.New()
 	}
 	s.begin(s.stringToSignV4(algorithm, hexSum(s.canonical)), signature)
+	if slices.ContainsFunc(names, r.hasOtherSpace) {
+		text, _ := r.canonical(names, s, isBlank)
+		s.altText = s.stringToSignV4(algorithm, hexSum(text))
+	}
 	return s, nil
 }
 
