@@ -15,6 +15,9 @@ import (
 // a symlink.
 const linkEtag = "X-Object-Sysmeta-Symlink-Target-Etag"
 
+// sloEtag holds the ETag of a static large object, as opposed to that of its manifest.
+const sloEtag = "X-Object-Sysmeta-Slo-Etag"
+
 // Additional conditions of DeleteObject.
 const (
 	ifSize     = "X-Amz-If-Match-Size"
@@ -59,7 +62,7 @@ func (c *call) translateWriteConditions(r *web.Request, client http.Header) erro
 		}
 	}
 	if hasETagCondition {
-		for _, name := range [...]string{etagSysmeta, oldEtagSysmeta, linkEtag} {
+		for _, name := range [...]string{etagSysmeta, oldEtagSysmeta, linkEtag, sloEtag} {
 			web.AddEtagIsAt(r, name)
 		}
 	}

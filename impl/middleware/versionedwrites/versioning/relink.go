@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"apus/impl/client/info"
@@ -170,11 +169,6 @@ func (o *objectRequest) relink(ctx context.Context, cur currentState, want *stor
 // moveLink writes a link to a version with a pre-authorized request.
 func (o *objectRequest) moveLink(ctx context.Context, cur currentState, to *storedVersion) *web.Response {
 	req := o.mover.Request(o.req, http.MethodPut, o.version, o.path)
-	for name, v := range to.header {
-		if strings.HasPrefix(name, "X-Object-Sysmeta-S3api-") || strings.HasPrefix(name, "X-Object-Sysmeta-Swift3-") {
-			req.Header[name] = v // conditions on writes are evaluated against the link
-		}
-	}
 	if objectlock.BypassesGovernance(o.req.Header) {
 		objectlock.BypassGovernance(req.Header) // the link may replace a plain object
 	}

@@ -229,9 +229,14 @@ func (o *objectRequest) expiring(h http.Header) bool {
 	return err == nil && o.mover.Clock.Now().Sub(at.Time()) < maxExpiryDelay
 }
 
-// targetOf returns the link target for an existing version, and sets the ETag for container
-// listings in the link's header.
+// targetOf returns the link target for an existing version, and sets the S3 metadata and the ETag
+// for container listings in the link's header.
 func targetOf(v *storedVersion, link http.Header) target {
+	for name, values := range v.header {
+		if strings.HasPrefix(name, "X-Object-Sysmeta-S3api-") || strings.HasPrefix(name, "X-Object-Sysmeta-Swift3-") {
+			link[name] = values // conditions on writes are evaluated against the link
+		}
+	}
 	if _, params, ok := strings.Cut(v.header.Get(listingEtag), ";"); ok {
 		link.Set(listingEtag, swift.EmptyMD5+";"+params) // such as the ETag that S3 shows
 	} else if etag := v.header.Get(sloEtag); etag != "" {
