@@ -1,7 +1,9 @@
 package general
 
 import (
+	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +22,7 @@ import (
 // partsGrace is the time for which the part collector keeps unused parts.
 const partsGrace = time.Hour
 
-const maxNodes = 6
+const maxNodes = 7
 
 // syncRealm is the realm of container sync, whose only cluster is the simulated one.
 const syncRealm = "realm"
@@ -39,14 +41,10 @@ func (r *run) clusterConfig() cluster.Config {
 		r.model.Skew = skew
 	}
 	nodes := replicas + 1
-	if _, conflict := r.task.(*policyConflict); rng.IntN(2) == 0 || r.consistency == mixed || conflict || r.onlyCoded {
-		const parity = 2
-		if r.codedData = 2; r.consistency == eventual && rng.IntN(3) == 0 { // otherwise all its quorums are equal
-			r.codedData = 3
-		}
-		code := &layout.EC{Type: "isa_l_rs_vand", Data: r.codedData, Parity: parity, Segment: ecSegmentSize}
-		r.policies = append(r.policies, layout.Policy{Name: "coded", Replicas: r.codedData + parity, Strong: r.onlyStrong(), EC: code})
-		nodes = r.codedData + parity + 1
+	if _, conflict := r.task.(*policyConflict); rng.IntN(2) == 0 || r.consistency == mixed || conflict || r.onlyCoded || r.codeName != "" {
+		coded := layout.Policy{Name: "coded", Strong: r.onlyStrong(), EC: r.drawCode(rng)}
+		coded.Replicas = (r.code.Data + r.code.Parity) * r.code.Duplication
+		r.policies, nodes = append(r.policies, coded), coded.Replicas+1
 	}
 	if w.Stream("listing limit").IntN(4) == 0 {
 		r.listingLimit = 4
@@ -84,6 +82,24 @@ func (r *run) clusterConfig() cluster.Config {
 		r.blockChecksums = false
 	}
 	return r.task.configure(cfg)
+}
+
+// drawCode draws the erasure code, unless an option names it.
+func (r *run) drawCode(rng *rand.Rand) *layout.EC {
+	if r.codeName == "" && r.consistency == eventual && rng.IntN(2) == 0 { // all quorums of 2+2 are equal
+		r.codeName = pick(r.world.Stream("code"), "3+2", "3+2", "2+4", "2x2+1")
+	}
+	r.code = codes[cmp.Or(r.codeName, "2+2")]
+	r.code.Type, r.code.Segment = "isa_l_rs_vand", ecSegmentSize
+	return &r.code
+}
+
+// codes holds the erasure codes by the value of CodeOption. With 2+4, two write quorums need not overlap.
+var codes = map[string]layout.EC{
+	"2+2":   {Data: 2, Parity: 2, Duplication: 1},
+	"3+2":   {Data: 3, Parity: 2, Duplication: 1},
+	"2+4":   {Data: 2, Parity: 4, Duplication: 1},
+	"2x2+1": {Data: 2, Parity: 1, Duplication: 2},
 }
 
 func (r *run) tune(l *layout.Cluster) {

@@ -37,7 +37,7 @@ func (e *exchange) effect(rec *reference.Record, since time.Duration) reference.
 	changes = slices.DeleteFunc(changes, func(c *change) bool {
 		return c.server != daemon.ObjectServer || c.object != object || !c.acknowledged() || c.revocable
 	})
-	if len(changes) > 0 && (!g.cfg.Coded || len(changes) >= r.codedData) {
+	if len(changes) > 0 && (!g.cfg.Coded || len(changes) > (r.code.Data-1)*r.code.Duplication) {
 		return reference.Stored
 	}
 	return reference.Unknown

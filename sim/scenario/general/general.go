@@ -61,7 +61,8 @@ type run struct {
 	onlyCoded     bool
 	twoRegions    bool
 	s3ACL         bool
-	codedData     int // the data fragments of an erasure-coded object
+	codeName      string // empty if the seed draws the code
+	code          layout.EC
 	listingLimit  int // 0 for the default
 	// blockChecksums reports that object servers store block checksums and have room for them.
 	blockChecksums bool

@@ -20,6 +20,7 @@ const (
 	ConsistencyOption = "consistency"
 	OutagesOption     = "outages" // how the storage nodes fail
 	PolicyOption      = "policy"  // "coded" puts every bucket in the erasure-coded policy
+	CodeOption        = "code"    // the erasure code
 	HealthOption      = "health"  // whether the operator queries "apus health"
 	FuzzOption        = "fuzz"    // whether users send arbitrary requests at the end
 	S3ACLOption       = "s3_acl"  // whether S3 grants control access
@@ -49,6 +50,7 @@ func (r *run) readOptions() error {
 	err := errors.Join(
 		r.choice(OutagesOption, &r.outageKind, ofNodes, blackouts, ofSpace),
 		r.choice(PolicyOption, &policy, "any", "coded"),
+		r.choice(CodeOption, &r.codeName, slices.Sorted(maps.Keys(codes))...),
 		r.choice(FuzzOption, &fuzzing, "on", "off"),
 		r.choice(HealthOption, &health, "on", "off"),
 		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),

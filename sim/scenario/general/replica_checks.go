@@ -200,7 +200,7 @@ func (e *exchange) checkReplicas(alone bool) {
 	}
 	copies, quorum := map[swift.Path]int{}, swift.WriteQuorum(replicas)
 	if e.bucket.generator.cfg.Coded {
-		quorum = r.codedData + 1
+		quorum = (r.code.Data + 1) * r.code.Duplication
 	}
 	for _, w := range puts {
 		if e.bucket.owns(w.object.Container) && w.at.Ticks() == puts[len(puts)-1].at.Ticks() { // the object, or the version and its link
@@ -266,22 +266,24 @@ func (e *exchange) checkBucketDeletion(rec *reference.Record) {
 	}
 }
 
-// checkFragments reports an upload that has given one fragment to several nodes. Proxies with different
+// checkFragments reports an upload that has given one fragment to too many nodes. Proxies with different
 // rings may do that, and so may a repetition with the same timestamp.
 func (r *run) checkFragments(b *bucket, w replicaWrite) {
 	if w.policy == "0" || r.outages.hasHad("ring-change") {
 		return
 	}
-	holders := map[string]string{}
+	holders := map[string][]string{}
 	for _, f := range r.findFiles()[path.Join("objects-"+w.policy, r.cluster.Hasher().Hash(w.object).String())] {
 		at, index, ext := splitName(f.name)
 		if at != w.at.Internal() || ext != ".data" {
 			continue
 		}
-		if other := holders[index]; other != "" && other != f.node {
-			r.violate("copies/few", b.Name, "%s: both %s and %s have got fragment %s of %q", b.Name, other, f.node, index, w.object)
+		if !slices.Contains(holders[index], f.node) {
+			holders[index] = append(holders[index], f.node)
 		}
-		holders[index] = f.node
+		if len(holders[index]) > r.code.Duplication {
+			r.violate("copies/few", b.Name, "%s: %v have all got fragment %s of %q", b.Name, holders[index], index, w.object)
+		}
 	}
 }
 
