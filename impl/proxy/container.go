@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -338,11 +339,11 @@ func (c *call) writeContainer(fill func(http.Header), updateAccount bool) *web.R
 	}
 	var strong bool
 	var lease time.Duration
+	write := http.Header{}
+	fill(write)
 	if c.swift.Policies.HasStrong() {
-		h := http.Header{}
-		fill(h)
-		if strong, lease, errResp = c.orderContainer(h); errResp != nil {
-			if token := h[merge.Release]; token != nil {
+		if strong, lease, errResp = c.orderContainer(write); errResp != nil {
+			if token := write[merge.Release]; token != nil {
 				_, _ = c.headPrimaries(c.path, http.Header{merge.Release: token}) // otherwise the lease ends the reservation
 			}
 			return errResp
@@ -352,7 +353,7 @@ func (c *call) writeContainer(fill func(http.Header), updateAccount bool) *web.R
 	headers := make([]http.Header, nodes.Replicas())
 	for i := range headers {
 		headers[i] = c.backendHeader()
-		fill(headers[i])
+		maps.Copy(headers[i], write)
 	}
 	if updateAccount {
 		part := accounts.Partition(c.swift.Hasher.Hash(swift.Path{Account: c.path.Account}))

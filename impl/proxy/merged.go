@@ -188,6 +188,7 @@ func (m *mergedRead) base() *fanout.Result {
 	for i := range m.responses {
 		a := &m.responses[i]
 		if headOf(*a).Live() && (best == nil || cmp.Or(
+			m.comparePolicies(a.Header, best.Header),
 			cmp.Compare(shardingProgress(a.Header), shardingProgress(best.Header)),
 			headOf(*a).PutTimestamp().Compare(headOf(*best).PutTimestamp())) > 0) {
 			best = a
@@ -221,7 +222,8 @@ func (m *mergedRead) exists(base *fanout.Result) bool {
 // resurrect it. This behavior is preserved unless the container would return without its
 // former settings.
 func (m *mergedRead) acceptsObjects(stale *fanout.Result) bool {
-	return !m.get.Majority && !m.strong() && !m.req.Meta.StrictContainers && m.req.Source == info.ContainerSource && len(headOf(*stale).Metadata()) == 0
+	return !m.get.Majority && !m.strong() && !m.wasStrong(m.responses) && !m.req.Meta.StrictContainers &&
+		m.req.Source == info.ContainerSource && len(headOf(*stale).Metadata()) == 0
 }
 
 // notFound responds for a database that only stale replicas show.

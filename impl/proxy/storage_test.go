@@ -71,7 +71,7 @@ func section(t testing.TB, text string) *config.Section {
 // scheme describes the erasure-coded policy "coded". The cluster has one node more than it needs.
 type scheme struct {
 	data, parity, duplication int
-	consistency               string
+	consistency               string // of both policies, or of each, separated by a comma
 }
 
 var defaultScheme = scheme{2, 1, 1, "eventual"}
@@ -79,6 +79,7 @@ var defaultScheme = scheme{2, 1, 1, "eventual"}
 func (s scheme) fragments() int { return (s.data + s.parity) * s.duplication }
 
 func (s scheme) swiftConf(t testing.TB) *config.Swift {
+	consistency := strings.Split(s.consistency, ",")
 	f, err := config.Parse(fmt.Sprintf(`[swift-hash]
 swift_hash_path_suffix = x
 [storage-policy:0]
@@ -92,8 +93,8 @@ ec_type = liberasurecode_rs_vand
 ec_num_data_fragments = %[1]d
 ec_num_parity_fragments = %[2]d
 ec_duplication_factor = %[3]d
-consistency = %[4]s
-`, s.data, s.parity, s.duplication, s.consistency), "swift.conf")
+consistency = %[5]s
+`, s.data, s.parity, s.duplication, consistency[0], consistency[len(consistency)-1]), "swift.conf")
 	require.NoError(t, err)
 	sw, err := config.ReadSwift(f)
 	require.NoError(t, err)

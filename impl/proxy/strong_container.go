@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"apus/impl/client/info"
+	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/lib/quorum"
 	"apus/impl/proxy/fanout"
@@ -35,6 +36,30 @@ func (c *call) isStrong(results []fanout.Result) bool {
 func (c *call) namesStrongPolicy(index string) bool {
 	n, err := strconv.Atoi(index)
 	return err == nil && c.swift.Policies.IsStrong(n)
+}
+
+// wasStrong reports whether any replica has the container in a strong policy, deleted or not.
+func (c *call) wasStrong(results []fanout.Result) bool {
+	return slices.ContainsFunc(withDatabase(results), func(a fanout.Result) bool {
+		return c.namesStrongPolicy(a.Header.Get(swift.BackendStoragePolicyIndex))
+	})
+}
+
+// comparePolicies returns a positive number if replication will give b the storage policy of a, a negative one in
+// the opposite case, and 0 if their policies are equal or neither is strong.
+func (c *call) comparePolicies(a, b http.Header) int {
+	i, j := a.Get(swift.BackendStoragePolicyIndex), b.Get(swift.BackendStoragePolicyIndex)
+	if i == j || !c.namesStrongPolicy(i) && !c.namesStrongPolicy(j) {
+		return 0
+	}
+	state := func(h http.Header) broker.PolicyState {
+		count, _ := strconv.ParseInt(h.Get("X-Container-Object-Count"), 10, 64) // zero if absent
+		return broker.PolicyState{
+			PutTimestamp: h.Get(swift.BackendPutTimestamp), DeleteTimestamp: h.Get(swift.BackendDeleteTimestamp),
+			StatusChangedAt: h.Get(swift.BackendStatusChangedAt), Count: count,
+		}
+	}
+	return broker.ComparePolicy(state(b), state(a))
 }
 
 // newMergedRead prepares a read of an account or container. If the cluster has a strong policy, a HEAD of
@@ -130,8 +155,8 @@ func (m *mergedRead) confirm() bool {
 	return merge.Exists(heads(agreeing.responses), m.poll.Majority()) == exists && agreeing.stabilize() || m.stabilize()
 }
 
-// orderContainer is the first phase of a container write with the given header. It reports whether the
-// container is or will be in a strong policy, and how long other proxies may use its old settings.
+// orderContainer is the first phase of a container write with the given header, which it may amend. It reports
+// whether the container is or will be in a strong policy, and how long other proxies may use its old settings.
 func (c *call) orderContainer(write http.Header) (strong bool, lease time.Duration, errResp *web.Response) {
 	m, errResp := c.headPrimaries(c.path, nil)
 	if errResp != nil {
@@ -151,12 +176,26 @@ func (c *call) orderContainer(write http.Header) (strong bool, lease time.Durati
 	if m.preferQuorum(); !m.stabilize() && !(m.dropFailedSource() && m.stabilize()) {
 		return true, 0, c.noQuorum("container")
 	}
-	unchanged := c.req.Method == http.MethodPut && merge.Exists(heads(m.responses), m.poll.Majority()) == merge.Present &&
-		!slices.ContainsFunc(slices.Collect(maps.Keys(write)), merge.IsMetadata)
+	repeated := c.req.Method == http.MethodPut && merge.Exists(heads(m.responses), m.poll.Majority()) == merge.Present
+	if repeated && c.req.Header.Get(merge.CreateOnly) == "" && !m.keepPolicy(write) {
+		return true, 0, web.NewResponse(http.StatusConflict)
+	}
+	unchanged := repeated && !slices.ContainsFunc(slices.Collect(maps.Keys(write)), merge.IsMetadata)
 	if !unchanged && len(withDatabase(m.responses)) > 0 {
 		lease = info.LeaseExpiry
 	}
 	return true, lease, c.stampAfter(newest)
+}
+
+// keepPolicy makes the PUT of an existing container name its strong policy, since a replica that lacks the
+// container would create it in another. It reports false if the client has requested another policy.
+func (m *mergedRead) keepPolicy(write http.Header) bool {
+	index, requested := m.base().Header.Get(swift.BackendStoragePolicyIndex), write.Get(swift.BackendStoragePolicyIndex)
+	if !m.namesStrongPolicy(index) {
+		return true
+	}
+	write.Set(swift.BackendStoragePolicyIndex, index)
+	return requested == "" || requested == index
 }
 
 // writeStrongContainer is the second phase.
