@@ -230,7 +230,7 @@ func putObject(c *call) *web.Response {
 	if errResp := c.enforceLock(t); errResp != nil {
 		return errResp
 	}
-	if req.Meta.StrictContainers {
+	if req.Meta.StrictContainers || t.policy.Strong {
 		req.Header.Set(merge.RequireContainer, "true")
 	}
 	nodes := c.objectNodes(t, fanout.Writing)

@@ -277,7 +277,11 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	refused := resp.Header.Get(merge.ContainerDeleted) != ""
 	pending := resp.Header.Get(merge.RowPending) != ""
 	unseen := isSharded(t.container.ShardingState) || pending || resp.Status == http.StatusAccepted
-	if delete(resp.Header, merge.RowPending); !refused && !(unseen && resp.OK() && c.req.Meta.StrictContainers) {
+	strict := c.req.Meta.StrictContainers
+	if !strict && t.policy.Strong { // ensureRow waits for pending rows
+		strict, unseen = true, c.rootMayBeDeleted(t)
+	}
+	if delete(resp.Header, merge.RowPending); !refused && !(unseen && resp.OK() && strict) {
 		return resp
 	}
 	delete(resp.Header, merge.ContainerDeleted)
@@ -291,7 +295,7 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
 	_, lastDeletion := merge.Timestamps(heads(m.responses))
 	mayLackRow := refused || pending && lastDeletion.After(t.container.DeleteTimestamp)
-	if m.poll.HasMajority(live) && mayLackRow && resp.OK() && c.req.Meta.StrictContainers && !m.lists(c.path.Object) {
+	if m.poll.HasMajority(live) && mayLackRow && resp.OK() && strict && !m.lists(c.path.Object) {
 		resp.Discard() // the container has been created again since, and the next DELETE would not see the object
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
@@ -307,6 +311,12 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	return web.NewResponse(http.StatusNotFound)
+}
+
+// rootMayBeDeleted reports whether a sharded container is likely enough to have been deleted during a PUT to
+// justify a HEAD. One that counts objects refuses a DELETE until the sharders have reported that its shards are empty.
+func (c *call) rootMayBeDeleted(t target) bool {
+	return isSharded(t.container.ShardingState) && (t.container.ObjectCount == 0 || c.host.Clock.Now().Sub(c.req.Meta.Start) > time.Second)
 }
 
 // lists reports whether the merged listing has an object. It does not examine shards.

@@ -2,12 +2,18 @@ package proxy_test
 
 import (
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/info"
+	"apus/impl/db/broker"
 	"apus/impl/swift"
+	"apus/impl/web"
 )
 
 // mixed has an eventually consistent default policy, and the strong policy "coded".
@@ -59,4 +65,62 @@ func TestHandoffInOtherPolicyDoesNotReviveStrongContainer(t *testing.T) {
 	rs[3].write(t, "PUT", "", 2)
 	require.Equal(t, 204, a.do(t, "DELETE", "/c", nil).status)
 	require.Equal(t, 404, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status)
+}
+
+// before calls f ahead of the first request with the method to a type of server. Requests that f causes pass,
+// and the others with the method wait for it.
+func (a *aio) before(server, method string, f func()) {
+	var once sync.Once
+	var txn atomic.Value
+	intercept := func(name string, req *web.Request) *web.Response {
+		if strings.HasPrefix(name, server) && req.Method == method {
+			id := req.Header.Get("X-Timestamp")
+			if txn.CompareAndSwap(nil, id); txn.Load() == id {
+				once.Do(f)
+			}
+		}
+		return nil
+	}
+	a.intercept.Store(&intercept)
+}
+
+// shardInto shards the container /c into the single shard /shard.
+func (a *aio) shardInto(t testing.TB, root replicaSet, objects ...string) {
+	replicaSet(a.container(t, "/shard")[:3]).write(t, "PUT", 2, strings.Join(objects, " "))
+	own, shard := rangeOf("/c", "", "", broker.ShardSharding), rangeOf("/shard", "", "", broker.ShardActive)
+	shard.ObjectCount = int64(len(objects))
+	root.learn(t, own, shard).begin(t).finish(t)
+	time.Sleep(info.LeaseExpiry)
+}
+
+func TestSwiftPutThatOutlastsStrongContainerFails(t *testing.T) {
+	for _, sharded := range []bool{false, true} {
+		a, primaries := strongContainer(t)
+		if sharded {
+			a.shardInto(t, primaries)
+		}
+		a.before("object", "PUT", func() { assert.Equal(t, 204, a.do(t, "DELETE", "/c", nil).status) })
+		assert.Equal(t, 404, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status, "sharded: %t", sharded)
+		assert.Equal(t, 404, a.do(t, "HEAD", "/c", nil).status, "sharded: %t", sharded)
+	}
+}
+
+func TestOrdinarySwiftPutDoesNotCheckStrongContainer(t *testing.T) {
+	for _, sharded := range []bool{false, true} {
+		a, primaries := strongContainer(t)
+		if sharded {
+			a.shardInto(t, primaries, "first")
+		}
+		var checks atomic.Int32
+		f := func(server string, req *web.Request) *web.Response {
+			if req.Method == "HEAD" && strings.HasPrefix(server, "container") && info.RequiresMajority(req) {
+				checks.Add(1)
+			}
+			return nil
+		}
+		a.intercept.Store(&f)
+		began := time.Now()
+		require.Equal(t, 201, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status)
+		require.True(t, checks.Load() == 0 || time.Since(began) > time.Second, "sharded: %t", sharded)
+	}
 }
