@@ -75,6 +75,9 @@ func (m *mergedRead) read() *web.Response {
 		return c.noQuorum("container")
 	case m.strong() && resp.OK():
 		m.countsOfQuorum(resp.Header)
+		if changed := quorum.Newest(fanout.Votes(m.responses)); !changed.IsZero() { // a POST leaves the put timestamp alone
+			resp.Header.Set("Last-Modified", lastModified(changed))
+		}
 	case m.unconfirmed == nil || resp.Status/100 == 4 && resp.Status != http.StatusNotFound:
 	case get.Majority:
 		resp.Discard()

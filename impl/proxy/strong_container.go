@@ -162,6 +162,9 @@ func (c *call) orderContainer(write http.Header) (strong bool, lease time.Durati
 	if errResp != nil {
 		return false, 0, errResp
 	}
+	if c.req.Method == http.MethodPost && m.strong() { // otherwise the POST could supersede a concurrent DELETE
+		write.Set(swift.BackendNoTimestampUpdate, "true")
+	}
 	creates := c.req.Method == http.MethodPut &&
 		(c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyIndex)) || c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyDefault)))
 	// Whatever a minority shows, the container may exist in a strong policy.

@@ -124,3 +124,25 @@ func TestOrdinarySwiftPutDoesNotCheckStrongContainer(t *testing.T) {
 		require.True(t, checks.Load() == 0 || time.Since(began) > time.Second, "sharded: %t", sharded)
 	}
 }
+
+func TestRefusedPostLeavesStrongContainerDeleted(t *testing.T) {
+	a := mixed.start(t)
+	rs := a.container(t, "/c", swift.BackendStoragePolicyIndex, "1")
+	a.before("container", "POST", func() {
+		rs[0].write(t, "DELETE", "", 2)
+		rs[1].write(t, "DELETE", "", 2)
+	})
+	require.Equal(t, 404, a.do(t, "POST", "/c", nil, "X-Container-Meta-A", "b").status)
+	a.setDown(rs[0])
+	require.Equal(t, 404, a.do(t, "HEAD", "/c", nil).status)
+}
+
+func TestPostChangesLastModifiedOfStrongContainer(t *testing.T) {
+	a := mixed.start(t)
+	a.container(t, "/c", swift.BackendStoragePolicyIndex, "1")
+	old := a.do(t, "HEAD", "/c", nil).header.Get("Last-Modified")
+	require.Equal(t, 204, a.do(t, "POST", "/c", nil, "X-Container-Meta-A", "b").status)
+	modified := a.do(t, "HEAD", "/c", nil).header.Get("Last-Modified")
+	require.NotEqual(t, old, modified)
+	require.Equal(t, modified, a.do(t, "GET", "/c", nil).header.Get("Last-Modified"))
+}
