@@ -87,14 +87,9 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 	if !ok {
 		return web.HTML(http.StatusBadRequest, "Invalid reserved-namespace container")
 	}
-	create := f.createRequest(req, version, swift.Path{Account: path.Account, Container: hidden})
-	if errResp := f.choosePolicy(req, containerInfo, create.Header); errResp != nil {
+	created, errResp := f.createVersionsContainer(ctx, req, containerInfo, version, swift.Path{Account: path.Account, Container: hidden})
+	if errResp != nil {
 		return errResp
-	}
-	created := f.next.Serve(ctx, create)
-	created.Discard()
-	if !created.OK() && created.Status != http.StatusConflict {
-		return web.HTML(http.StatusInternalServerError, "Error enabling object versioning")
 	}
 	if containerInfo.VersionsContainer() == "" && f.halfMayLack(ctx, req, swift.Path{Account: path.Account, Container: hidden}) {
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -103,11 +98,48 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 	resp := f.applySetting(ctx, req)
 	// After a 5xx, or a 404 for a container that only a minority has, some replica may refer to the new versions container.
 	refused := resp.Status/100 == 4 && (resp.Status != http.StatusNotFound || !containerInfo.OK())
-	if refused && created.Status == http.StatusCreated && containerInfo.VersionsContainer() == "" {
+	if refused && created && containerInfo.VersionsContainer() == "" {
 		undo := f.mover.Request(req, http.MethodDelete, version, swift.Path{Account: path.Account, Container: hidden})
 		f.next.Serve(ctx, undo).Discard()
 	}
 	return resp
+}
+
+// createVersionsContainer creates the versions container unless it exists, and reports whether it did. A strongly
+// consistent container does not adopt an eventually consistent one that an earlier container of its name has left behind.
+func (f *filter) createVersionsContainer(
+	ctx context.Context, req *web.Request, containerInfo *info.ContainerInfo, version string, hidden swift.Path,
+) (created bool, errResp *web.Response) {
+	for replaced := false; ; replaced = true {
+		create := f.createRequest(req, version, hidden)
+		if errResp := f.choosePolicy(req, containerInfo, create.Header); errResp != nil {
+			return false, errResp
+		}
+		wanted := f.policies.Default()
+		if name := create.Header.Get("X-Storage-Policy"); name != "" {
+			wanted = f.policies.ByName(name)
+		}
+		resp := f.next.Serve(ctx, create)
+		resp.Discard()
+		if !resp.OK() && resp.Status != http.StatusConflict {
+			return false, web.HTML(http.StatusInternalServerError, "Error enabling object versioning")
+		}
+		adopts := resp.Status != http.StatusCreated && containerInfo.VersionsContainer() == "" && (containerInfo.OK() || req.Method == http.MethodPut)
+		if !adopts || wanted == nil || !wanted.Strong {
+			return resp.Status == http.StatusCreated, nil
+		}
+		switch have := info.CurrentContainer(ctx, f.next, req, hidden.Account, hidden.Container); {
+		case have.OK() && f.policies.IsStrong(have.PolicyIndex):
+			return false, nil
+		case !have.OK() || replaced:
+			return false, web.NewResponse(http.StatusServiceUnavailable)
+		}
+		const conflict = "Versions of an earlier container of this name remain in another storage policy."
+		if errResp := f.requireEmpty(ctx, req, hidden, conflict); errResp != nil {
+			return false, errResp
+		}
+		f.next.Serve(ctx, f.mover.Request(req, http.MethodDelete, version, hidden)).Discard() // the next round detects a failure
+	}
 }
 
 // authorizeContainerWrite returns a denial unless the client may modify the container. It runs

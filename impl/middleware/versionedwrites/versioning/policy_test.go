@@ -1,0 +1,59 @@
+package versioning_test
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/middleware/filtertest"
+	"apus/impl/policy"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// withPolicies makes the store treat storage policies as a proxy does.
+func (w *fixture) withPolicies(ctx context.Context, req *web.Request) *web.Response {
+	_, p, _ := req.Swift()
+	have, requested := w.Container(p.Container), req.Header.Get("X-Storage-Policy")
+	if req.Method == "PUT" && p.IsContainer() && have != nil && requested != "" && requested != have.Get("X-Storage-Policy") {
+		return web.NewResponse(http.StatusConflict)
+	}
+	resp := w.Store.Serve(ctx, req)
+	if resp.Header.Get("X-Storage-Policy") == "strong" {
+		resp.Header.Set(swift.BackendStoragePolicyIndex, "1")
+	}
+	return resp
+}
+
+func TestLeftoverVersionsContainerInOtherPolicy(t *testing.T) {
+	const leftover = "\x00versions\x00new"
+	filtertest.TrackBodies(t)
+	for _, c := range []struct {
+		method, policy string
+		occupied       bool
+		status         int
+		want           string
+	}{
+		{"POST", "strong", false, 201, "strong"},
+		{"PUT", "strong", false, 201, "strong"},
+		{"POST", "strong", true, 409, "gold"},
+		{"POST", "silver", false, 201, "gold"},
+	} {
+		w := newUntrackedFixture(t)
+		var err error
+		w.policies, err = policy.NewSet([]policy.Policy{{Name: "gold", Default: true}, {Index: 1, Name: "strong", Strong: true}, {Index: 2, Name: "silver"}})
+		require.NoError(t, err)
+		w.build(filtertest.NewClock(1_000_001_000), web.HandlerFunc(w.withPolicies))
+		filtertest.Do(w.Store, request("PUT", leftover, "", swift.BackendAllowReservedNames, "true", "X-Storage-Policy", "gold"))
+		if c.occupied {
+			filtertest.Do(w.Store, request("PUT", leftover+"/\x00o\x001", "x", swift.BackendAllowReservedNames, "true"))
+		}
+		if c.method == "POST" {
+			w.do(201, "PUT", "new", "", "X-Storage-Policy", c.policy)
+		}
+		w.do(c.status, c.method, "new", "", "X-Versions-Enabled", "true", "X-Storage-Policy", c.policy)
+		require.Equal(t, c.want, w.Container(leftover).Get("X-Storage-Policy"), c)
+	}
+}
