@@ -179,7 +179,11 @@ func Container(ctx context.Context, next web.Handler, req *web.Request, account,
 		}
 	}
 	if !strings.HasPrefix(account, AutoCreatePrefix) {
-		switch a := Account(ctx, next, req, account); {
+		a := Account(ctx, next, req, account)
+		if common != nil && a.Status < 500 && !a.OK() { // it may have been created since, with a strong container
+			a = RefreshAccount(ctx, next, req, account)
+		}
+		switch {
 		case a.Status >= 500:
 			return &ContainerInfo{Status: a.Status}
 		case !a.OK():
