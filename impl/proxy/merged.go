@@ -205,10 +205,11 @@ func (m *mergedRead) exists(base *fanout.Result) bool {
 	case merge.Absent:
 		return false
 	case merge.DependsOnRows:
-		if m.inShards() {
-			if !m.isStrict() {
-				return true
-			}
+		if m.inShards() && !m.isStrict() {
+			return true
+		}
+		// In a strong policy, unionListing writes back the rows that decide.
+		if m.inShards() || m.namesStrongPolicy(base.Header.Get(swift.BackendStoragePolicyIndex)) {
 			listing, err := m.unionListing(merge.Query{Limit: 1}, base.Header, true)
 			m.unconfirmed = cmp.Or(m.unconfirmed, err)
 			return err != nil || listing.Entries > 0

@@ -146,3 +146,15 @@ func TestPostChangesLastModifiedOfStrongContainer(t *testing.T) {
 	require.NotEqual(t, old, modified)
 	require.Equal(t, modified, a.do(t, "GET", "/c", nil).header.Get("Last-Modified"))
 }
+
+func TestRowThatKeepsStrongContainerAliveIsWrittenBack(t *testing.T) {
+	a := scheme{2, 1, 1, "strong"}.start(t)
+	rs := a.container(t, "/c")
+	require.Equal(t, 204, a.do(t, "HEAD", "/c", nil).status)
+	rs[0].write(t, "DELETE", "", 2)
+	rs[1].write(t, "PUT", "/o", 3)
+	for _, down := range []int{2, 1, 0} {
+		a.setDown(rs[down])
+		require.Equal(t, 204, a.do(t, "HEAD", "/c", nil).status, "without replica %d", down)
+	}
+}
