@@ -228,7 +228,10 @@ func (s *Server) adopt(ctx context.Context, b *store.Container, other replicatio
 		return err
 	}
 	put, _ := swift.ParseTimestamp(other.PutTimestamp) // zero if rows have created the database
-	err = b.Create(ctx, broker.ContainerInit{PutTimestamp: put, Policy: other.Policy.Index, Metadata: other.Metadata, Limits: s.Swift.Limits})
+	deleted, _ := swift.ParseTimestamp(other.DeleteTimestamp)
+	err = b.Create(ctx, broker.ContainerInit{
+		PutTimestamp: put, DeleteTimestamp: deleted, Policy: other.Policy.Index, Metadata: other.Metadata, Limits: s.Swift.Limits,
+	})
 	if err != nil && !swift.Is(err, swift.Conflict) {
 		return err
 	}

@@ -1,6 +1,7 @@
 package proxy_test
 
 import (
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/db/broker"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -156,5 +158,26 @@ func TestRowThatKeepsStrongContainerAliveIsWrittenBack(t *testing.T) {
 	for _, down := range []int{2, 1, 0} {
 		a.setDown(rs[down])
 		require.Equal(t, 204, a.do(t, "HEAD", "/c", nil).status, "without replica %d", down)
+	}
+}
+
+func TestImportOfDeletionNeverShowsContainer(t *testing.T) {
+	a := mixed.start(t)
+	for i := range 10 {
+		rs := a.replicas(t, fmt.Sprint("/c", i))
+		rs[0].write(t, "PUT", "", 1)
+		rs[0].write(t, "DELETE", "", 2)
+		state := rs[0].send(t, quorum.MethodExport, "", "null").body
+		var done atomic.Bool
+		go func() {
+			defer done.Store(true)
+			assert.Equal(t, 200, rs[1].send(t, quorum.MethodImport, "", state).status)
+		}()
+		shown := false
+		for !done.Load() {
+			shown = rs[1].send(t, "HEAD", "", "").status == 204 || shown
+		}
+		require.False(t, shown)
+		require.Equal(t, stamp(2), rs[1].send(t, "HEAD", "", "").header.Get(swift.BackendDeleteTimestamp))
 	}
 }

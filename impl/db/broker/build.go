@@ -10,6 +10,9 @@ type ContainerInit struct {
 	Policy       int
 	Metadata     Metadata
 	Limits       swift.Limits
+
+	// DeleteTimestamp is zero except in a copy of a container that has been deleted before.
+	DeleteTimestamp swift.Timestamp
 }
 
 // BuildContainer durably creates the database of a new container in f, which must not yet be
@@ -25,6 +28,11 @@ func (f *File) BuildContainer(account, container string, init ContainerInit) err
 			VALUES (?, ?, ?, ?, ?, ?, ?)`, account, container, now, f.newID(),
 			init.PutTimestamp, init.PutTimestamp, init.Policy); err != nil {
 			return err
+		}
+		if !init.DeleteTimestamp.IsZero() {
+			if err := t.MergeTimestamps(now, init.PutTimestamp, init.DeleteTimestamp); err != nil {
+				return err
+			}
 		}
 		return t.updateMetadata(init.Metadata, init.Limits)
 	})
