@@ -337,12 +337,11 @@ func (c *call) writeContainer(fill func(http.Header), updateAccount bool) *web.R
 	if errResp != nil {
 		return errResp
 	}
-	var strong bool
-	var lease time.Duration
+	var order containerOrder
 	write := http.Header{}
 	fill(write)
 	if c.swift.Policies.HasStrong() {
-		if strong, lease, errResp = c.orderContainer(write); errResp != nil {
+		if order, errResp = c.orderContainer(write); errResp != nil {
 			if token := write[merge.Release]; token != nil {
 				_, _ = c.headPrimaries(c.path, http.Header{merge.Release: token}) // otherwise the lease ends the reservation
 			}
@@ -363,13 +362,19 @@ func (c *call) writeContainer(fill func(http.Header), updateAccount bool) *web.R
 	defer info.Changed(c.ctx, c.req, c.path)
 	// Reads of these settings ask only primaries. A handoff may have a deleted container, and
 	// would pass a refused change on to the next one of that name.
-	if c.req.Method == http.MethodPost && (strong || c.req.Meta.StrictContainers) {
+	if c.req.Method == http.MethodPost && (order.strong || c.req.Meta.StrictContainers) {
 		nodes = nodes.Primaries()
 	}
-	if strong {
-		return c.writeStrongContainer(nodes, headers, containers, lease)
+	var resp *web.Response
+	if order.strong {
+		resp = c.writeStrongContainer(nodes, headers, containers, order.lease)
+	} else {
+		resp = c.sendToAll(nodes, c.path, c.req.Method, headers, nil)
 	}
-	return c.sendToAll(nodes, c.path, c.req.Method, headers, nil)
+	if order.leaseIfExists > 0 && resp.OK() && resp.Status != http.StatusCreated {
+		time.Sleep(order.leaseIfExists)
+	}
+	return resp
 }
 
 // assignAccountUpdates distributes the account servers over the requests.

@@ -155,21 +155,32 @@ func (m *mergedRead) confirm() bool {
 	return merge.Exists(heads(agreeing.responses), m.poll.Majority()) == exists && agreeing.stabilize() || m.stabilize()
 }
 
-// orderContainer is the first phase of a container write with the given header, which it may amend. It reports
-// whether the container is or will be in a strong policy, and how long other proxies may use its old settings.
-func (c *call) orderContainer(write http.Header) (strong bool, lease time.Duration, errResp *web.Response) {
+// containerOrder is the result of the first phase of a container write.
+type containerOrder struct {
+	strong bool          // the container is or will be in a strong policy
+	lease  time.Duration // how long other proxies may use its old settings
+	// leaseIfExists takes the place of lease if the second phase finds a container that the first did not.
+	leaseIfExists time.Duration
+}
+
+// orderContainer is the first phase of a container write with the given header, which it may amend.
+func (c *call) orderContainer(write http.Header) (o containerOrder, errResp *web.Response) {
 	m, errResp := c.headPrimaries(c.path, nil)
 	if errResp != nil {
-		return false, 0, errResp
+		return o, errResp
 	}
 	if c.req.Method == http.MethodPost && m.strong() { // otherwise the POST could supersede a concurrent DELETE
 		write.Set(swift.BackendNoTimestampUpdate, "true")
+	}
+	changes := c.req.Method != http.MethodPut || slices.ContainsFunc(slices.Collect(maps.Keys(write)), merge.IsMetadata)
+	if changes && m.strong() {
+		o.leaseIfExists = info.LeaseExpiry
 	}
 	creates := c.req.Method == http.MethodPut &&
 		(c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyIndex)) || c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyDefault)))
 	// Whatever a minority shows, the container may exist in a strong policy.
 	if !c.isStrong(m.responses) && !(m.strong() && creates) && m.poll.HasMajority(m.responses) {
-		return false, 0, nil
+		return o, nil
 	}
 	newest := quorum.Newest(fanout.Votes(m.responses))
 	c.voters = nil
@@ -177,17 +188,17 @@ func (c *call) orderContainer(write http.Header) (strong bool, lease time.Durati
 		c.voters = append(c.voters, a.Node.ID)
 	}
 	if m.preferQuorum(); !m.stabilize() && !(m.dropFailedSource() && m.stabilize()) {
-		return true, 0, c.noQuorum("container")
+		return o, c.noQuorum("container")
 	}
 	repeated := c.req.Method == http.MethodPut && merge.Exists(heads(m.responses), m.poll.Majority()) == merge.Present
 	if repeated && c.req.Header.Get(merge.CreateOnly) == "" && !m.keepPolicy(write) {
-		return true, 0, web.NewResponse(http.StatusConflict)
+		return o, web.NewResponse(http.StatusConflict)
 	}
-	unchanged := repeated && !slices.ContainsFunc(slices.Collect(maps.Keys(write)), merge.IsMetadata)
-	if !unchanged && len(withDatabase(m.responses)) > 0 {
-		lease = info.LeaseExpiry
+	if (changes || !repeated) && len(withDatabase(m.responses)) > 0 {
+		o.lease, o.leaseIfExists = info.LeaseExpiry, 0
 	}
-	return true, lease, c.stampAfter(newest)
+	o.strong = true
+	return o, c.stampAfter(newest)
 }
 
 // keepPolicy makes the PUT of an existing container name its strong policy, since a replica that lacks the

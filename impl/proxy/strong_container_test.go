@@ -181,3 +181,20 @@ func TestImportOfDeletionNeverShowsContainer(t *testing.T) {
 		require.Equal(t, stamp(2), rs[1].send(t, "HEAD", "", "").header.Get(swift.BackendDeleteTimestamp))
 	}
 }
+
+func TestChangeThatOverlapsCreationWaitsForLeases(t *testing.T) {
+	for _, c := range []struct{ method, policy string }{{"PUT", "coded"}, {"PUT", ""}, {"POST", ""}} {
+		a := mixed.start(t)
+		require.Equal(t, 201, a.do(t, "PUT", "/other", nil).status)
+		var created atomic.Pointer[time.Time]
+		a.before("container", c.method, func() {
+			for _, r := range a.replicas(t, "/c")[:3] {
+				r.write(t, "PUT", "", 1, swift.BackendStoragePolicyIndex, "1")
+			}
+			now := time.Now()
+			created.Store(&now)
+		})
+		require.Contains(t, []int{202, 204}, a.do(t, c.method, "/c", nil, "X-Storage-Policy", c.policy, "X-Container-Read", "guest").status, c)
+		assert.GreaterOrEqual(t, time.Since(*created.Load()), info.LeaseExpiry, c)
+	}
+}
