@@ -103,7 +103,7 @@ func TestJoin(t *testing.T) {
 	} {
 		resp, err := w.Vote("7", &c.req)
 		require.NoError(t, err, "%s changes nothing, and so writes nothing", c.req.Op)
-		require.Equal(t, caspaxos.Response{Done: c.done, Incarnation: "a", Config: &config, Joined: true}, resp, c.req.Op)
+		require.Equal(t, caspaxos.Response{Done: c.done, Incarnation: "a", Config: &config, Joined: true, Generation: 2}, resp, c.req.Op)
 	}
 }
 

@@ -77,7 +77,8 @@
 //     passes on the ballots that it has promised. Every write accepted or promised by the
 //     device's previous incarnation is known to one of them.
 //   - A device records the timestamp of an object that it discarded as corrupt. Until it
-//     has that version again, or a newer one, its vote does not count for that name.
+//     has that version again, or a newer one, its vote does not count for that name. A catch-up
+//     passes these records on, since the member cannot send what it has discarded.
 //
 // If more than one member was replaced at once, or a majority was wiped, no write can be
 // decided until the replicators have migrated the membership, which they cannot do if no

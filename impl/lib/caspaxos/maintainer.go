@@ -100,8 +100,9 @@ func (m *Maintainer) CatchUp(to Lagging, sync func() error) (joined bool, err er
 	if err := sync(); err != nil {
 		return false, err
 	}
-	// If local data was quarantined meanwhile, the device has not received it.
-	if now, ok := m.Send(m.Self, &Request{Op: OpQuery}); !ok || now.Incarnation != own.Incarnation {
+	// If local data was discarded meanwhile, the device may have neither that data nor a record of its loss.
+	// Reading the records again would miss a loss that has been repaired since.
+	if now, ok := m.Send(m.Self, &Request{Op: OpQuery}); !ok || now.Incarnation != own.Incarnation || now.Generation != own.Generation {
 		return false, nil
 	}
 	a, ok := m.Send(to.ID, &Request{

@@ -148,6 +148,7 @@ func TestInterruptedCatchUpDoesNotCount(t *testing.T) {
 		"the sync fails":         {func(*partition) {}, errSync},
 		"the sender loses data":  {func(p *partition) { p.wipe(1) }, nil},
 		"the sender starts over": {func(p *partition) { reset(p, 1) }, nil},
+		"the sender quarantines": {func(p *partition) { p.states[1].MarkLost("n", at(5)) }, nil},
 		"the sender is down":     {func(p *partition) { p.down[1] = true }, nil},
 		"the receiver is wiped":  {func(p *partition) { reset(p, 2) }, nil},
 		"the receiver is down":   {func(p *partition) { p.down[2] = true }, nil},
@@ -200,5 +201,24 @@ func TestMaintainerReportsLostQuorum(t *testing.T) {
 		require.Equal(t, c.want, err, name)
 		require.Empty(t, lagging, name)
 		require.Equal(t, before, p.epochs(), name)
+	}
+}
+
+func TestCatchUpPassesOnLosses(t *testing.T) {
+	p := bootstrapped(t)
+	for self, lost := range []int64{5, 3} {
+		p.states[self].MarkLost("n", at(lost))
+		p.states[self].MarkLostMetadata("n", at(lost+1))
+	}
+	p.wipe(2)
+	for self := range 2 {
+		_, err := p.catchUp(t, self, 2, func() error { return nil })
+		require.NoError(t, err)
+	}
+	require.Equal(t, at(6), p.states[2].Promise("n").LostMetadata)
+	for has, want := range map[int64]bool{0: true, 4: true, 5: false} {
+		a := p.states[2].Handle(&Request{Op: OpQuery}, "n", State{Time: at(has)}, at(has))
+		require.True(t, a.Joined)
+		require.Equal(t, want, a.Lost, "with version %d", has)
 	}
 }

@@ -3,6 +3,7 @@ package caspaxos
 import (
 	"flag"
 	"fmt"
+	"io"
 	"iter"
 	"maps"
 	"math/rand/v2"
@@ -58,6 +59,10 @@ type model struct {
 	down    int   // an unreachable device, or -1
 	trap    []int // indexes of primaries: one misses writes, one loses them, one is then down; may be nil
 	since   int   // value of done when trap was set
+
+	newest   swift.Timestamp // of the acknowledged writes
+	stalled  bool            // replication pauses until the new device is a voter
+	problems []string
 }
 
 func (m *model) logf(format string, args ...any) { m.log = append(m.log, fmt.Sprintf(format, args...)) }
@@ -126,6 +131,19 @@ func (m *model) split(d *device, power int) {
 		}
 		d.membership, d.promise = half.Membership, half.Promise(modelName)
 	}
+}
+
+// update applies a change to the state of a device, as a VoterState.
+func (d *device) update(change func(*VoterState)) {
+	d.promise.Name = modelName
+	state := &VoterState{Membership: d.membership, promises: map[string]Promise{modelName: d.promise}}
+	change(state)
+	d.membership, d.promise = state.Membership, state.Promise(modelName)
+}
+
+func (d *device) handle(req *Request) (a Response) {
+	d.update(func(s *VoterState) { a = s.Handle(req, "", State{}, swift.Timestamp{}) })
+	return a
 }
 
 func (m *model) response(d *device, done bool) Response {
@@ -262,7 +280,9 @@ func (m *model) accept(yield func(struct{}) bool, name string, v *Votes, cfg *Co
 	switch {
 	case counted >= swift.Majority(m.n):
 		m.writes[number].outcome = "written"
-		m.done++
+		if m.done++; w.at.After(m.newest) {
+			m.newest = w.at
+		}
 	case !unknown:
 		m.writes[number].outcome = "conflict"
 	}
@@ -274,16 +294,21 @@ func (m *model) number(s State) int {
 }
 
 // healthy reports whether all devices of the newest ring are voters in one configuration, so
-// that the cluster can tolerate a loss.
+// that the ring may change.
 func (m *model) healthy() bool {
 	ids := m.rings[len(m.rings)-1]
 	for _, id := range ids {
 		s := m.devices[id].membership
-		if !s.Joined || !s.Config.Equal(m.devices[ids[0]].membership.Config) || m.writes[m.devices[id].have].at.Before(m.devices[id].promise.Lost) {
+		if !s.Joined || !s.Config.Equal(m.devices[ids[0]].membership.Config) {
 			return false
 		}
 	}
 	return true
+}
+
+// repaired reports whether every loss is repaired, so that a healthy cluster can tolerate another.
+func (m *model) repaired(ids []int) bool {
+	return !slices.ContainsFunc(ids, func(id int) bool { return m.response(m.devices[id], true).Lost })
 }
 
 // catchUp makes a random voter send its state to a device that is not a voter.
@@ -297,29 +322,47 @@ func (m *model) catchUp(yield func(struct{}) bool) {
 	if !ok || !d.membership.Joined || !d.membership.Config.Equal(cfg) || from == to || a.Joined && a.Config.Epoch >= cfg.Epoch {
 		return
 	}
-	if d.membership.Power > power { // a request without a name is refused after a split
-		return
-	}
-	d.membership = d.membership.Fence()
-	membership, promise, have := d.membership, d.membership.withFloor(d.promise), d.have
-	if _, ok = m.call(yield, to, 0, func(d *device) Response { m.store(d, have); return Response{} }); !ok {
-		return
-	}
-	m.call(yield, to, power, func(d *device) Response {
-		done := false
-		if d.membership.Power > power {
-			return Response{}
+	maintainer := &Maintainer{Self: from, Send: func(id int, req *Request) (Response, bool) {
+		handle := func(d *device) Response {
+			if req.Device = id; d.membership.Power > power { // a request without a name is refused after a split
+				return Response{}
+			}
+			a := d.handle(req)
+			m.logf("%d sends %s to %d: %v", from, req.Op, id, a.Done)
+			return a
 		}
-		if d.membership, done = d.membership.CatchUp(to, from, a.Incarnation, *cfg, membership.Floor); done {
-			d.promise = d.promise.Merge(promise)
+		if id == from {
+			return handle(m.devices[id]), true
 		}
-		m.logf("%d catches up %d: %v", from, to, done)
-		return Response{}
+		return m.call(yield, id, power, handle)
+	}}
+	_, _ = maintainer.CatchUp(Lagging{to, a.Incarnation, *cfg}, func() error {
+		yield(struct{}{})
+		have := m.devices[from].have
+		if _, ok := m.call(yield, to, 0, func(d *device) Response { m.store(d, have); return Response{} }); !ok {
+			return io.ErrUnexpectedEOF
+		}
+		return nil
 	})
 }
 
+// checkQuorums records a problem if a quorum could vote without knowing an acknowledged write.
+func (m *model) checkQuorums() {
+	var stale []*Config
+	for _, d := range m.devices {
+		if !d.membership.Joined || !m.writes[d.have].at.Before(m.newest) || m.response(d, true).Lost {
+			continue
+		}
+		stale = append(stale, d.membership.Config)
+		others := slices.DeleteFunc(slices.Clone(stale), func(r *Config) bool { return !r.Equal(d.membership.Config) })
+		if len(others) >= swift.Majority(m.n) && m.problems == nil {
+			m.problems = []string{fmt.Sprintf("a quorum of %v lacks the write at %d", *d.membership.Config, m.newest.Ticks())}
+		}
+	}
+}
+
 // triggerTrap makes one device lose a write that a second one has missed, while a third is
-// down.
+// down or its replica moves.
 func (m *model) triggerTrap(ids []int) {
 	id := ids[m.trap[1]]
 	if d := m.devices[id]; m.rng.IntN(2) == 0 {
@@ -327,16 +370,32 @@ func (m *model) triggerTrap(ids []int) {
 		m.devices[id] = &device{incarnations: d.incarnations}
 	} else {
 		m.logf("%d loses %d", id, d.have)
-		d.promise.Lost, d.have = m.writes[d.have].at, 0
+		d.update(func(s *VoterState) { s.MarkLost(modelName, m.writes[d.have].at) })
+		if d.have = 0; m.rng.IntN(2) == 0 {
+			m.moveReplica(ids, m.trap[2])
+			m.stalled = true
+		}
 	}
 	m.lost++
 	m.down, m.trap = ids[m.trap[2]], nil
+}
+
+// moveReplica assigns a replica to a random device, unless that has one.
+func (m *model) moveReplica(ids []int, out int) {
+	if in := m.rng.IntN(modelDevices); !slices.Contains(ids, in) {
+		next := slices.Clone(ids)
+		next[out] = in
+		slices.Sort(next)
+		m.rings, m.powers = append(m.rings, next), append(m.powers, m.powers[len(m.powers)-1])
+		m.logf("ring %d: %v", len(m.rings), next)
+	}
 }
 
 func (m *model) step() {
 	ids := m.rings[len(m.rings)-1]
 	if m.trap != nil && m.done > m.since {
 		m.triggerTrap(ids)
+		return
 	}
 	switch m.rng.IntN(40) {
 	case 0, 1, 2, 3, 4:
@@ -347,7 +406,9 @@ func (m *model) step() {
 		m.start(m.catchUp)
 	case 9, 10: // replication, from former members too
 		from, to := m.rng.IntN(modelDevices), ids[m.rng.IntN(m.n)]
-		m.store(m.devices[to], m.devices[from].have)
+		if m.stalled = m.stalled && !m.healthy(); !m.stalled {
+			m.store(m.devices[to], m.devices[from].have)
+		}
 	case 11:
 		if len(m.late) > 0 {
 			at := m.rng.IntN(len(m.late))
@@ -356,7 +417,7 @@ func (m *model) step() {
 			do()
 		}
 	case 12, 13:
-		if m.healthy() && m.trap == nil {
+		if m.healthy() && m.repaired(ids) && m.trap == nil {
 			m.trap, m.since = m.rng.Perm(m.n), m.done
 			m.down = ids[m.trap[0]]
 		}
@@ -366,14 +427,7 @@ func (m *model) step() {
 		}
 	case 14, 15:
 		if m.healthy() && m.trap == nil {
-			next := slices.Clone(ids)
-			out, in := m.rng.IntN(m.n), m.rng.IntN(modelDevices)
-			if !slices.Contains(ids, in) {
-				next[out] = in
-				slices.Sort(next)
-				m.rings, m.powers = append(m.rings, next), append(m.powers, m.powers[len(m.powers)-1])
-				m.logf("ring %d: %v", len(m.rings), next)
-			}
+			m.moveReplica(ids, m.rng.IntN(m.n))
 		}
 	case 16:
 		if power := m.powers[len(m.powers)-1]; power < 32 && m.rng.IntN(4) == 0 {
@@ -403,6 +457,7 @@ func (m *model) start(task iter.Seq[struct{}]) {
 
 // check converges all replicas and verifies the outcomes that clients were given.
 func (m *model) check() (problems []string) {
+	problems = m.problems
 	for _, do := range m.late {
 		do()
 	}
@@ -438,6 +493,7 @@ func TestModel(t *testing.T) {
 		m := newModel(seed)
 		for range 1500 {
 			m.step()
+			m.checkQuorums()
 		}
 		for len(m.tasks) > 0 {
 			if _, more := m.tasks[0](); !more {

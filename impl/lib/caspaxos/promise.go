@@ -40,8 +40,8 @@ type Promise struct {
 	// Acceptors lists the devices that may accept any of the promised ballots above the state at the last
 	// promise. If it is empty, every device may.
 	Acceptors []int `json:"acceptors,omitempty"`
-	// Lost is the timestamp of the newest version that the device had to discard. Until it has
-	// that version or a newer one, its vote does not count for this name.
+	// Lost is the timestamp of the newest version that the device, or one that caught it up, had to
+	// discard. Until it has that version or a newer one, its vote does not count for this name.
 	Lost swift.Timestamp `json:"lost"`
 	// LostMetadata, if not zero, is the timestamp of metadata that was discarded with it. Only strongly
 	// consistent reads depend on it.
@@ -115,6 +115,8 @@ type Response struct {
 	Acceptors   []int           `json:"acceptors,omitempty"` // the devices that may have such a write; empty for all
 	Lost        bool            `json:"lost,omitempty"`      // the device discarded its newest version
 	Seen        swift.Timestamp `json:"seen"`                // highest known timestamp; a ballot must exceed it
+	// Generation is that of the Membership.
+	Generation int64 `json:"turn,omitempty"`
 	// Floor and Promises are returned for OpFence, to be passed on with OpCatchUp.
 	Floor    swift.Timestamp `json:"floor"`
 	Promises []Promise       `json:"vows,omitempty"`
@@ -125,7 +127,7 @@ type Response struct {
 func (s Membership) Response(v Promise, now State, seen swift.Timestamp) Response {
 	v = s.withFloor(v)
 	a := Response{
-		Incarnation: s.Incarnation, Config: s.Config, Joined: s.Joined, State: now,
+		Incarnation: s.Incarnation, Config: s.Config, Joined: s.Joined, Generation: s.Generation, State: now,
 		Doubt: !v.doubt(now.Time).IsZero(), Lost: now.Time.Before(v.Lost), Seen: v.Ballot,
 	}
 	if a.Doubt && !s.Floor.After(now.Time) {
@@ -141,7 +143,16 @@ func (s Membership) Response(v Promise, now State, seen swift.Timestamp) Respons
 
 // Merge returns the promise v after a catch-up by a device whose promise for the same name is
 // o. The higher ballot binds both devices. The device's previous incarnation may have accepted o's ballot, or a lower one.
+//
+// Losses bind both too. The sender may be the only member of the catch-up's quorum that had an acknowledged
+// write. If it has lost that write, the new voter must not vote without it either.
 func (v Promise) Merge(o Promise) Promise {
+	if o.Lost.After(v.Lost) {
+		v.Lost = o.Lost
+	}
+	if o.LostMetadata.After(v.LostMetadata) {
+		v.LostMetadata = o.LostMetadata
+	}
 	if !o.Ballot.After(v.Ballot) {
 		if v.Acceptors = nil; o.Ballot.After(v.Doubt) {
 			v.Doubt = o.Ballot

@@ -102,17 +102,18 @@ func (s *Membership) changed(old *Membership) bool {
 // mergePromises binds the device to the promises of another device.
 func (m *VoterState) mergePromises(promises []Promise) {
 	for _, o := range promises {
-		if v := m.Promise(o.Name); o.Ballot.After(v.Doubt) || v.Acceptors != nil {
+		if v := m.Promise(o.Name); o.Ballot.After(v.Doubt) || v.Acceptors != nil || o.Lost.After(v.Lost) || o.LostMetadata.After(v.LostMetadata) {
 			m.setPromise(v.Merge(o))
 		}
 	}
 }
 
-// promisedBallots returns the promises to pass on in a catch-up, sorted by name.
+// promisedBallots returns the promises and losses to pass on in a catch-up, sorted by name.
 func (m *VoterState) promisedBallots() []Promise {
 	var out []Promise
 	for _, name := range slices.SortedFunc(maps.Keys(m.promises), strings.Compare) {
-		out = append(out, Promise{Name: name, Ballot: m.promises[name].Ballot})
+		v := m.promises[name]
+		out = append(out, Promise{Name: name, Ballot: v.Ballot, Lost: v.Lost, LostMetadata: v.LostMetadata})
 	}
 	return out
 }

@@ -207,12 +207,14 @@ func (m *VoterState) Marshal() []byte {
 	return append(line{Membership: &m.Membership}.append(nil), lines...)
 }
 
-// MarkLost records that the version of name with timestamp at was discarded.
+// MarkLost records that the version of name with timestamp at was discarded. A new record also
+// fences the device, which voids a catch-up that has read the records without it.
 func (m *VoterState) MarkLost(name string, at swift.Timestamp) {
 	v := m.Promise(name)
 	if v.Lost.Before(at) {
 		v.Lost = at
 		m.setPromise(v)
+		m.setMembership(m.Membership.Fence())
 	}
 }
 
@@ -221,5 +223,6 @@ func (m *VoterState) MarkLostMetadata(name string, at swift.Timestamp) {
 	if v := m.Promise(name); v.LostMetadata.Before(at) {
 		v.LostMetadata = at
 		m.setPromise(v)
+		m.setMembership(m.Membership.Fence())
 	}
 }
