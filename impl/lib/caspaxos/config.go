@@ -26,6 +26,11 @@ func (r *Config) Equal(o *Config) bool {
 	return r != nil && o != nil && r.Epoch == o.Epoch && slices.Equal(r.Members, o.Members)
 }
 
+// sameDevices reports whether r and o have the same members, ignoring their incarnations.
+func (r *Config) sameDevices(o *Config) bool {
+	return slices.EqualFunc(r.Members, o.Members, func(a, b Member) bool { return a.ID == b.ID })
+}
+
 // incarnation returns the incarnation of a member, or "" if it has none or id is not a member.
 func (r *Config) incarnation(id int) string {
 	if at := r.find(id); at >= 0 {

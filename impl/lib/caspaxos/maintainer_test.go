@@ -222,3 +222,20 @@ func TestCatchUpPassesOnLosses(t *testing.T) {
 		require.Equal(t, want, a.Lost, "with version %d", has)
 	}
 }
+
+func TestBootstrapResumesAfterDiskReplacement(t *testing.T) {
+	p := newPartition()
+	m := p.maintainer(0)
+	send := m.Send
+	m.Send = func(id int, req *Request) (Response, bool) {
+		p.down[2] = p.down[2] || req.Op == OpOffer
+		return send(id, req)
+	}
+	_, err := m.Advance()
+	require.NoError(t, err)
+	require.NotNil(t, p.states[0].Membership.Config)
+	p.wipe(2)
+	p.down[2] = false
+	require.Empty(t, p.advance(t, 0))
+	require.Equal(t, [5]int64{1, 1, 1}, p.epochs())
+}

@@ -31,13 +31,18 @@ type Membership struct {
 
 // Offer is the first step of bootstrapping: a device that is not yet a voter records the
 // proposed configuration. Of two offers it keeps the one from the newer ring.
+//
+// Of two offers with the same ring and devices it keeps the later one, since a disk may have been
+// replaced. At most one gets a quorum: two quorums would share a device, and an incarnation joins only one.
+// Nor can that device serve both by being wiped in between. The new incarnation's configuration is joined
+// only after all devices have recorded it, so no other had joined anything while the old incarnation existed.
 func (s Membership) Offer(me int, r Config) (Membership, bool) {
 	switch {
 	case s.Joined || s.Incarnation == "" || r.incarnation(me) != s.Incarnation:
 		return s, false
 	case s.Config.Equal(&r):
 		return s, true
-	case s.Config != nil && r.Ring <= s.Config.Ring:
+	case s.Config != nil && (r.Ring < s.Config.Ring || r.Ring == s.Config.Ring && !r.sameDevices(s.Config)):
 		return s, false
 	}
 	s.Config = &r

@@ -28,6 +28,8 @@ func TestBootstrap(t *testing.T) {
 	require.True(t, ok)
 	_, ok = s.Offer(0, old)
 	require.False(t, ok, "an older ring does not win over a newer one")
+	_, ok = s.Offer(0, Config{Epoch: 1, Ring: 2, Members: []Member{{0, "a"}, {1, "b"}, {3, "d"}}})
+	require.False(t, ok, "nor does one with the same version and other devices")
 	_, ok = s.Join(0, old)
 	require.False(t, ok, "it has been offered another one since")
 	s, ok = s.Join(0, newer)

@@ -306,6 +306,21 @@ func (m *model) healthy() bool {
 	return true
 }
 
+// bootstrapping reports whether a device has been offered the first configuration, and none has joined one.
+func (m *model) bootstrapping() bool {
+	return slices.ContainsFunc(m.devices[:], func(d *device) bool { return d.membership.Config != nil }) &&
+		!slices.ContainsFunc(m.devices[:], func(d *device) bool { return d.membership.Joined })
+}
+
+// advance runs a Maintainer without faults.
+func (m *model) advance() {
+	ids := m.rings[len(m.rings)-1]
+	_, _ = (&Maintainer{IDs: ids, Ring: int64(len(m.rings)), Self: ids[0], Bootstrap: true, Send: func(id int, req *Request) (Response, bool) {
+		req.Device = id
+		return m.devices[id].handle(req), true
+	}}).Advance()
+}
+
 // repaired reports whether every loss is repaired, so that a healthy cluster can tolerate another.
 func (m *model) repaired(ids []int) bool {
 	return !slices.ContainsFunc(ids, func(id int) bool { return m.response(m.devices[id], true).Lost })
@@ -434,6 +449,11 @@ func (m *model) step() {
 			m.rings, m.powers = append(m.rings, ids), append(m.powers, power+1)
 			m.logf("ring %d: power %d", len(m.rings), power+1)
 		}
+	case 19:
+		if at := ids[m.rng.IntN(m.n)]; m.lost == 0 && m.bootstrapping() {
+			m.logf("%d is wiped during the bootstrap", at)
+			m.devices[at], m.lost = &device{incarnations: m.devices[at].incarnations}, 1
+		}
 	default:
 		if n := len(m.tasks); n > 0 {
 			at := max(m.rng.IntN(n), m.rng.IntN(n)) // biased, so that some tasks stall for long
@@ -460,6 +480,9 @@ func (m *model) check() (problems []string) {
 	problems = m.problems
 	for _, do := range m.late {
 		do()
+	}
+	if m.advance(); m.bootstrapping() {
+		problems = append(problems, "the bootstrap cannot be finished")
 	}
 	last := 0
 	for _, d := range m.devices {
