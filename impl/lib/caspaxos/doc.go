@@ -71,7 +71,8 @@
 //     configuration per epoch and never goes back, so at most one configuration of an epoch
 //     gets a quorum, and no quorum is left in the previous one. Any quorum of the old
 //     configuration and any quorum of the new one, among the members of both, share a
-//     device.
+//     device. If a majority is divided among configurations of one epoch that differ only in
+//     incarnations, it joins a common successor.
 //   - A device that is not a voter joins when a quorum has caught it up: each member first
 //     fences its outstanding promises, then sends the device all of its objects, then
 //     passes on the ballots that it has promised. Every write accepted or promised by the

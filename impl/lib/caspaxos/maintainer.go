@@ -62,7 +62,9 @@ func (m *Maintainer) take(op Op, step Step) {
 		if op == OpInit {
 			req.By = rand.Text()
 		}
-		m.Send(id, req)
+		if a, ok := m.Send(id, req); ok && !a.Done && step.Op == OpJoin {
+			return
+		}
 	}
 }
 

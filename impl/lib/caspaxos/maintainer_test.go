@@ -9,8 +9,8 @@ import (
 
 // partition holds the devices of one partition. The ring starts with devices 0, 1 and 2.
 type partition struct {
-	states [5]*VoterState
-	down   [5]bool
+	states [6]*VoterState
+	down   [6]bool
 	ids    []int
 	ring   int64
 }
@@ -58,7 +58,7 @@ func (p *partition) catchUp(t *testing.T, self, to int, sync func() error) (bool
 }
 
 // epochs returns the epoch that each device has joined, or 0.
-func (p *partition) epochs() (epochs [5]int64) {
+func (p *partition) epochs() (epochs [6]int64) {
 	for id, s := range p.states {
 		if s.Membership.Joined {
 			epochs[id] = s.Membership.Config.Epoch
@@ -97,7 +97,7 @@ func TestMaintainerBootstraps(t *testing.T) {
 
 	p.down[2] = false
 	require.Empty(t, p.advance(t, 0))
-	require.Equal(t, [5]int64{1, 1, 1}, p.epochs())
+	require.Equal(t, [6]int64{1, 1, 1}, p.epochs())
 	before := p.states[0].Membership
 	require.Empty(t, p.advance(t, 1))
 	require.Equal(t, before, p.states[0].Membership, "a further pass changes nothing")
@@ -107,10 +107,10 @@ func TestMaintainerCatchesUpNewDevice(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*partition)
 		device int
-		want   [5]int64
+		want   [6]int64
 	}{
-		"wiped":    {func(p *partition) { p.wipe(2) }, 2, [5]int64{2, 2, 2}},
-		"replaced": {func(p *partition) { p.ids, p.ring = []int{0, 1, 3}, 2 }, 3, [5]int64{3, 3, 1, 3}},
+		"wiped":    {func(p *partition) { p.wipe(2) }, 2, [6]int64{2, 2, 2}},
+		"replaced": {func(p *partition) { p.ids, p.ring = []int{0, 1, 3}, 2 }, 3, [6]int64{3, 3, 1, 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, syncs := bootstrapped(t), 0
@@ -237,5 +237,57 @@ func TestBootstrapResumesAfterDiskReplacement(t *testing.T) {
 	p.wipe(2)
 	p.down[2] = false
 	require.Empty(t, p.advance(t, 0))
-	require.Equal(t, [5]int64{1, 1, 1}, p.epochs())
+	require.Equal(t, [6]int64{1, 1, 1}, p.epochs())
+}
+
+// Two disks of six are replaced. One maintainer has seen one of them caught up, and another has seen the other.
+func TestCompetingConfigurations(t *testing.T) {
+	start := func() (p *partition, steps [2]Step) {
+		p = newPartition()
+		p.ids = []int{0, 1, 2, 3, 4, 5}
+		p.advance(t, 2)
+		for id := range 2 {
+			p.states[id].Membership.Incarnation += "new"
+		}
+		for id := range 2 {
+			p.down[1-id] = true
+			steps[id] = p.maintainer(2).query().NextStep()
+			p.down[1-id] = false
+		}
+		return p, steps
+	}
+	converges := func(p *partition) {
+		for _, self := range []int{2, 3, 4, 5, 2} {
+			for _, lagging := range p.advance(t, self) { // the winner may not list a new incarnation
+				_, err := p.maintainer(self).CatchUp(lagging, func() error { return nil })
+				require.NoError(t, err)
+			}
+		}
+		next := p.maintainer(2).query().NextStep()
+		require.Equal(t, Ready, next.Op)
+		require.Len(t, p.maintainer(2).query().joined(&next.Config), 6)
+	}
+	for overtaken := range 5 {
+		p, steps := start()
+		m, sent := p.maintainer(2), 0
+		send := m.Send
+		m.Send = func(id int, req *Request) (Response, bool) {
+			if sent++; sent == overtaken+1 {
+				p.maintainer(3).take(OpJoin, steps[1])
+			}
+			return send(id, req)
+		}
+		m.take(OpJoin, steps[0])
+		votes := p.maintainer(2).query()
+		require.Zero(t, min(len(votes.joined(&steps[0].Config)), len(votes.joined(&steps[1].Config))), "overtaken after %d requests", overtaken)
+		converges(p)
+	}
+	for _, first := range [][]int{{0, 2, 3}, {0}} { // lost requests can still split the epoch
+		p, steps := start()
+		p.maintainer(2).take(OpJoin, Step{OpJoin, steps[0].Config, first})
+		for _, id := range steps[1].To {
+			p.maintainer(2).take(OpJoin, Step{OpJoin, steps[1].Config, []int{id}})
+		}
+		converges(p)
+	}
 }

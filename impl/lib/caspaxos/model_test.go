@@ -306,21 +306,6 @@ func (m *model) healthy() bool {
 	return true
 }
 
-// bootstrapping reports whether a device has been offered the first configuration, and none has joined one.
-func (m *model) bootstrapping() bool {
-	return slices.ContainsFunc(m.devices[:], func(d *device) bool { return d.membership.Config != nil }) &&
-		!slices.ContainsFunc(m.devices[:], func(d *device) bool { return d.membership.Joined })
-}
-
-// advance runs a Maintainer without faults.
-func (m *model) advance() {
-	ids := m.rings[len(m.rings)-1]
-	_, _ = (&Maintainer{IDs: ids, Ring: int64(len(m.rings)), Self: ids[0], Bootstrap: true, Send: func(id int, req *Request) (Response, bool) {
-		req.Device = id
-		return m.devices[id].handle(req), true
-	}}).Advance()
-}
-
 // repaired reports whether every loss is repaired, so that a healthy cluster can tolerate another.
 func (m *model) repaired(ids []int) bool {
 	return !slices.ContainsFunc(ids, func(id int) bool { return m.response(m.devices[id], true).Lost })
@@ -454,6 +439,10 @@ func (m *model) step() {
 			m.logf("%d is wiped during the bootstrap", at)
 			m.devices[at], m.lost = &device{incarnations: m.devices[at].incarnations}, 1
 		}
+	case 20:
+		if m.n == 5 && m.healthy() && m.repaired(ids) && m.rng.IntN(8) == 0 {
+			m.replaceTwo(ids)
+		}
 	default:
 		if n := len(m.tasks); n > 0 {
 			at := max(m.rng.IntN(n), m.rng.IntN(n)) // biased, so that some tasks stall for long
@@ -481,8 +470,8 @@ func (m *model) check() (problems []string) {
 	for _, do := range m.late {
 		do()
 	}
-	if m.advance(); m.bootstrapping() {
-		problems = append(problems, "the bootstrap cannot be finished")
+	if m.advance(); m.bootstrapping() || m.divided() {
+		problems = append(problems, "the primaries cannot agree on a configuration")
 	}
 	last := 0
 	for _, d := range m.devices {
@@ -511,12 +500,16 @@ func (m *model) check() (problems []string) {
 }
 
 func TestModel(t *testing.T) {
-	written, fails, lost, rings, splits := 0, 0, 0, 0, 0
+	written, fails, lost, rings, splits, divided := 0, 0, 0, 0, 0, 0
 	for seed := range uint64(*runs) {
-		m := newModel(seed)
+		m, wasDivided := newModel(seed), false
 		for range 1500 {
 			m.step()
+			wasDivided = wasDivided || m.divided()
 			m.checkQuorums()
+		}
+		if wasDivided {
+			divided++
 		}
 		for len(m.tasks) > 0 {
 			if _, more := m.tasks[0](); !more {
@@ -533,8 +526,8 @@ func TestModel(t *testing.T) {
 		}
 		fails, lost, rings, splits = fails+len(m.fails), lost+m.lost, rings+len(m.rings)-m.powers[len(m.powers)-1], splits+m.splits
 	}
-	t.Logf("%d written, %d conditions failed, %d data losses, %d ring changes, %d splits", written, fails, lost, rings, splits)
-	if written == 0 || fails == 0 || lost == 0 || rings == 0 || splits == 0 {
+	t.Logf("%d written, %d conditions failed, %d data losses, %d ring changes, %d splits, %d divided epochs", written, fails, lost, rings, splits, divided)
+	if written == 0 || fails == 0 || lost == 0 || rings == 0 || splits == 0 || divided == 0 {
 		t.Error("the model did not cover every kind of event")
 	}
 }

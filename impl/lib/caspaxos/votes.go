@@ -21,6 +21,9 @@ const (
 
 // Step is the next membership request needed before a write can be decided: its operation,
 // configuration and recipients. With Ready, To lists lagging members that may join.
+//
+// OpJoin must be sent to one recipient after another, and to none after a refusal. The first one then
+// decides between competing configurations, which could otherwise each get a minority.
 type Step struct {
 	Op     Op
 	Config Config
@@ -35,6 +38,9 @@ func (v *Votes) NextStep() Step {
 	}
 	joined, lagging := v.joined(latest), v.lagging(latest)
 	q := swift.Majority(len(latest.Members))
+	if next, to := v.reunion(latest); len(to) >= q && len(to) > len(joined) {
+		return Step{OpJoin, next, to}
+	}
 	if len(joined) < q {
 		if len(joined)+len(lagging) < q {
 			return Step{Op: Wait}
@@ -47,7 +53,10 @@ func (v *Votes) NextStep() Step {
 	case len(v.IDs) != len(latest.Members) || nonMembers > 1 || nonMembers == 1 && v.Ring <= latest.Ring:
 		return Step{Op: Wait}
 	case !slices.Equal(next.Members, latest.Members):
-		return Step{OpJoin, next, joined}
+		// Competitors may not have seen the devices that were caught up, so those come last.
+		caughtUp := func(id int) bool { return latest.incarnation(id) != next.incarnation(id) }
+		listed := slices.DeleteFunc(slices.Clone(joined), caughtUp)
+		return Step{OpJoin, next, append(listed, slices.DeleteFunc(joined, func(id int) bool { return !caughtUp(id) })...)}
 	}
 	return Step{Ready, *latest, lagging}
 }
@@ -140,6 +149,24 @@ func (v *Votes) successor(r *Config) Config {
 		next.Members = append(next.Members, Member{id, incarnation})
 	}
 	return next
+}
+
+// reunion returns the devices that have joined r or a competing configuration with the same epoch and devices,
+// and a successor for all of them. It returns no devices unless r has the ring's primaries.
+//
+// The step is safe if they are a majority. Each was a voter when it joined, and has kept its state. No quorum
+// is left in the previous epoch, or for a configuration of this epoch with other devices. If one of the
+// competitors has a quorum, that shares a device with every quorum of the successor.
+func (v *Votes) reunion(r *Config) (next Config, ids []int) {
+	if next = v.successor(r); !next.sameDevices(r) {
+		return next, nil
+	}
+	for i, id := range v.IDs {
+		if a, ok := v.Responses[id]; ok && a.Joined && a.Config.Epoch == r.Epoch && a.Config.sameDevices(r) {
+			next.Members[i].Incarnation, ids = a.Incarnation, append(ids, id)
+		}
+	}
+	return next, ids
 }
 
 // Verdict is the result of evaluating a condition.

@@ -37,6 +37,10 @@ func TestLaggingMembersAreSentJoin(t *testing.T) {
 			if c.wantJoin {
 				with.To, without = []int{2}, Step{OpJoin, c.cfg, []int{2}}
 			}
+			if c.membership.Joined && c.membership.Config.Equal(&rival) { // both configurations give way to a new one
+				next := newConfig(2, 1, "a", "b", "c")
+				with, without = Step{OpJoin, next, []int{0, 1, 2}}, Step{OpJoin, next, []int{0, 2}}
+			}
 			require.Equal(t, with, v.NextStep(), "with a quorum of other members")
 			delete(v.Responses, 1)
 			require.Equal(t, without, v.NextStep(), "where the quorum depends on it")

@@ -53,9 +53,12 @@ func (c *conditional) establishConfig() (*caspaxos.Votes, *caspaxos.Config) {
 				c.collectVotes(caspaxos.OpJoin, next.To, func(a *caspaxos.Request) { a.Config = &next.Config })
 			}
 			return v, &next.Config
-		case caspaxos.OpJoin: // sequentially, so that two proxies with different rings do not split the nodes between them
+		case caspaxos.OpJoin: // sequentially, and only until a node refuses; see caspaxos.Step
 			for _, id := range next.To {
-				c.collectVotes(caspaxos.OpJoin, []int{id}, func(a *caspaxos.Request) { a.Config = &next.Config })
+				got := c.collectVotes(caspaxos.OpJoin, []int{id}, func(a *caspaxos.Request) { a.Config = &next.Config })
+				if got == nil || dropRejections(got) {
+					break
+				}
 			}
 		default:
 			c.collectVotes(next.Op, next.To, func(a *caspaxos.Request) { a.Config, a.By = &next.Config, rand.Text() })
