@@ -196,7 +196,7 @@ func (m *VoterState) Marshal() []byte {
 	var lines []byte
 	for _, v := range promises {
 		next := line{Promise: &v}.append(lines)
-		if len(next) > MaxFileSize/2 && v.Lost.IsZero() && v.LostMetadata.IsZero() {
+		if len(next) > MaxFileSize/2 && !v.hasLoss() {
 			if v.Ballot.After(m.Membership.Floor) {
 				m.Membership.Floor = v.Ballot
 			}
@@ -224,5 +224,26 @@ func (m *VoterState) MarkLostMetadata(name string, at swift.Timestamp) {
 		v.LostMetadata = at
 		m.setPromise(v)
 		m.setMembership(m.Membership.Fence())
+	}
+}
+
+// Losses returns the names that have a record of a loss, in order.
+func (m *VoterState) Losses() (names []string) {
+	for name, v := range m.promises {
+		if v.hasLoss() {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// MarkRepaired drops the records of the losses of name that its state makes up for. now and seen are as in
+// Handle, and must be durable. Such records affect no vote, and a new loss makes a new record. They would
+// take effect again once the object has been deleted and its tombstone reclaimed.
+func (m *VoterState) MarkRepaired(name string, now, seen swift.Timestamp) {
+	v := m.Promise(name)
+	if p := v.withoutRepaired(now, seen); p.Lost != v.Lost || p.LostMetadata != v.LostMetadata {
+		m.setPromise(p)
 	}
 }

@@ -6,20 +6,28 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"path"
 	"testing"
+	"time"
 
 	"apus/impl/client/backend"
+	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 )
 
 // vote sends the node a VOTE request for a partition.
 func (n *node) vote(part uint32, req caspaxos.Request) (a caspaxos.Response) {
 	n.c.t.Helper()
+	return n.voteOn(fmt.Sprint("/d1/", part), req)
+}
+
+func (n *node) voteOn(target string, req caspaxos.Request) (a caspaxos.Response) {
+	n.c.t.Helper()
 	req.Device, req.Power = n.i, power
 	body, err := json.Marshal(req)
 	must(n.c.t, err)
 	resp, err := n.c.client.Do(context.Background(), &backend.Request{
-		Method: caspaxos.MethodVote, Addr: n.ip + ":6200", Path: fmt.Sprint("/d1/", part), Header: http.Header{},
+		Method: caspaxos.MethodVote, Addr: n.ip + ":6200", Path: target, Header: http.Header{"X-Timestamp": {stamp(1000).Internal()}},
 		Body: bytes.NewReader(body), ContentLength: int64(len(body)),
 	})
 	must(n.c.t, err)
@@ -82,4 +90,42 @@ func TestWipedVoterRejoinsAfterCatchUp(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A record of a repaired loss would stop the device from voting once the object's tombstone is reclaimed.
+func TestRecordOfLossEndsWithRepair(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+		defer c.close()
+		name, part := c.path("o")
+		c.makeVoters(part)
+		for _, n := range c.nodes {
+			n.put("o", 1, "body")
+		}
+		n := c.nodes[0]
+		isLost := func() bool {
+			return n.voteOn(fmt.Sprintf("/d1/%d%s", part, name), caspaxos.Request{Op: caspaxos.OpQuery}).Lost
+		}
+		for file := range n.files() {
+			f, err := n.proc.OpenFile(path.Join("/srv/node/d1/objects", fmt.Sprint(part), path.Dir(file)[29:], file), host.ReadWrite, 0)
+			must(t, err)
+			must(t, f.Truncate(2))
+			must(t, f.Close())
+		}
+		n.do("GET", "o", 1, "")
+		if n.pass(); !isLost() {
+			t.Fatal("the record was dropped before the repair")
+		}
+		c.nodes[1].pass("sync_method = ssync")
+		n.pass()
+		for _, n := range c.nodes {
+			n.do("DELETE", "o", 2, "")
+		}
+		n.stop() // checkpoints the log, which would keep the tombstone
+		n.serve()
+		c.clock.Advance(30 * 24 * time.Hour)
+		if n.pass(); len(n.files()) > 0 || isLost() {
+			t.Errorf("the device has %v, and reports a loss: %v", n.files(), isLost())
+		}
+	})
 }

@@ -223,33 +223,6 @@ func (o *Object) checkPromise(p *Promise) error {
 	return swift.E("diskfile.Commit", o.Dir, swift.Conflict, ErrPromiseBroken)
 }
 
-// recordLoss records in the ballots file that the object is about to be discarded, so that the
-// device does not vote as if it had never existed. files are the object's known files.
-func (o *Object) recordLoss(files []string) error {
-	if have := o.classify(files); have.newest() == nil && len(have.Fragments) > 0 {
-		return nil // no vote has reported a fragment that is not durable
-	}
-	key := o.ballotsKey()
-	b, err := o.dev.lockState(key)
-	if err != nil || b == nil {
-		return err
-	}
-	defer b.unlock()
-	return o.dev.updateBallots(b, func(m *caspaxos.VoterState) {
-		at := o.lastWrite(files)
-		if have := o.classify(files); o.Policy.Strong && have.Data != nil && have.Meta != nil && have.Meta.Timestamp.After(at) {
-			m.MarkLostMetadata(key.name, have.Meta.Timestamp)
-		}
-		if at.IsZero() {
-			at = swift.TimestampOf(o.dev.m.host.Clock.Now())
-			if v := m.Promise(key.name); v.Ballot.After(at) {
-				at = v.Ballot
-			}
-		}
-		m.MarkLost(key.name, at)
-	})
-}
-
 // recordUnknownLoss ends the device's voter membership before it discards an unknown set of objects
 // from a partition directory. They may be of the ring's partition power or an adjacent one.
 func (d *Device) recordUnknownLoss(p *policy.Policy, partition uint32) error {

@@ -63,19 +63,24 @@ func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 	if errors.Is(reason, host.ErrNotDir) && o.dev.isFile(o.suffixDir()) {
 		return o.dev.quarantineSuffixFile(o.Policy, o.suffixDir())
 	}
-	if err := errors.Join(o.invalidate(), o.recordLoss(corrupt)); err != nil {
+	invalidateErr := o.invalidate()
+	unlock, err := o.recordLoss(corrupt)
+	defer unlock()
+	if err := errors.Join(invalidateErr, err); err != nil {
 		return err
 	}
-	return o.moveAside(reason, corrupt)
+	return o.moveAside(reason, corrupt, unlock)
 }
 
 // moveAside is the part of moveToQuarantine that moves the files. The caller has invalidated the suffix.
-func (o *Object) moveAside(reason error, corrupt []string) error {
+// renamed is called after the attempt to rename the hash directory.
+func (o *Object) moveAside(reason error, corrupt []string, renamed func()) error {
 	if err := o.unlinkElsewhere(corrupt); err != nil {
 		return err
 	}
 	d, dir, moved := o.dev, path.Join(o.dev.Path, quarantineDir, o.Policy.DataDir()), o.Dir
 	to, err := d.renameInto(moved, dir)
+	renamed()
 	if err != nil && errors.Is(reason, errUnlistable) && !errors.Is(reason, host.ErrNotDir) {
 		moved = o.suffixDir()
 		if err = d.recordUnknownLoss(o.Policy, o.partition()); err == nil {
