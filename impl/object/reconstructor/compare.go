@@ -106,6 +106,11 @@ func (w *partitionSync) syncTo(ctx context.Context, to *ring.Device, theirs map[
 		w.stats.Hashmatch.Add(1)
 		return none, nil
 	}
+	return w.sendSuffixes(ctx, to, suffixes, index)
+}
+
+// sendSuffixes offers a device the objects of the suffixes, and sends those that it lacks.
+func (w *partitionSync) sendSuffixes(ctx context.Context, to *ring.Device, suffixes []string, index int) (none ssync.Result, err error) {
 	done, ok := w.AcquireTransfer(ctx)
 	if !ok {
 		return none, ctx.Err()

@@ -29,12 +29,9 @@ func (w *partitionSync) syncFully(ctx context.Context, to *ring.Device) error {
 	others := slices.Concat(slices.Collect(maps.Values(misplaced(w.hashes, []int{w.localIndex})))...)
 	slices.Sort(others)
 	if lacks, err := w.Device.LacksFragment(w.Policy, w.Part, slices.Compact(others), w.localIndex); err != nil || lacks {
-		return cmp.Or(err, errMisplaced) // such an object counts in votes, but syncTo ignores it
+		return cmp.Or(err, errMisplaced) // such an object counts in votes, but sendSuffixes ignores it
 	}
-	theirs, err := w.Hashes(ctx, w.Job, to, "")
-	if err != nil {
-		return err
-	}
-	_, err = w.syncTo(ctx, to, theirs, w.Policy.EC.Index(positionOf(w.nodes, to)))
+	// Equal hashes prove nothing, because they omit the backdated tombstones that votes report.
+	_, err = w.sendSuffixes(ctx, to, slices.Sorted(maps.Keys(w.hashes)), w.Policy.EC.Index(positionOf(w.nodes, to)))
 	return err
 }

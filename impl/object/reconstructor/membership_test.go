@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"time"
 
 	"apus/impl/client/backend"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/swift"
 )
 
 // voters returns the primaries that vote in an object's partition.
@@ -82,6 +84,22 @@ func TestDeviceDoesNotVoteWithoutItsFragments(t *testing.T) {
 		c.passes(4)
 		if got := c.voters(name); !slices.Equal(got, allExcept(5)) {
 			t.Errorf("the voters are %v", got)
+		}
+	})
+}
+
+// Suffix hashes omit a tombstone that is dated before reclaim_age, although it is kept.
+func TestCatchUpSendsBackdatedTombstone(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		c.policy.Strong = true
+		name := c.objectNames(1)[0]
+		c.passes(2)
+		c.clock.Advance(30 * 24 * time.Hour)
+		c.nodes[0].do("DELETE", name, nil, "X-Timestamp", swift.TombstoneAfter(stamp(1), c.clock.Now()).Internal())
+		c.nodes[5].wipe()
+		c.nodes[0].pass()
+		if got, want := c.nodes[5].files(name), c.nodes[0].files(name); got != want || want == "" {
+			t.Errorf("the device has %q, want %q", got, want)
 		}
 	})
 }

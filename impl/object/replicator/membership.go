@@ -3,6 +3,7 @@ package replicator
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"apus/impl/object/ssync"
 	"apus/impl/ring"
@@ -22,15 +23,13 @@ func (u *update) syncFully(ctx context.Context, to *ring.Device) error {
 	if err := u.hash(ctx, suffixes); err != nil {
 		return err
 	}
-	peer := u.queryPeer(ctx, u.Job, to, "")
-	if peer.err != nil {
+	suffixes = slices.DeleteFunc(suffixes, func(s string) bool { _, remains := u.hashes[s]; return !remains })
+	// The query shows that the device is mounted, which rsync does not check.
+	if peer := u.queryPeer(ctx, u.Job, to, ""); peer.err != nil || len(suffixes) == 0 {
 		return peer.err
 	}
-	lacking := differingSuffixes(u.hashes, peer.hashes)
-	if len(lacking) == 0 {
-		return nil
-	}
-	res, err := u.push(ctx, u.Job, to, ssync.Job{Suffixes: lacking})
+	// Equal hashes prove nothing, because they omit the backdated tombstones that votes report.
+	res, err := u.push(ctx, u.Job, to, ssync.Job{Suffixes: suffixes})
 	if err == nil && res.Lacking() > 0 {
 		err = fmt.Errorf("the device still lacks %d objects", res.Lacking())
 	}

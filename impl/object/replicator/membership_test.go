@@ -13,6 +13,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/swift"
 )
 
 // vote sends the node a VOTE request for a partition.
@@ -128,4 +129,25 @@ func TestRecordOfLossEndsWithRepair(t *testing.T) {
 			t.Errorf("the device has %v, and reports a loss: %v", n.files(), isLost())
 		}
 	})
+}
+
+// Suffix hashes omit a tombstone that is dated before reclaim_age, although it is kept.
+func TestCatchUpSendsBackdatedTombstone(t *testing.T) {
+	for _, method := range []string{"ssync", "rsync"} {
+		bubble(t, func(t *testing.T) {
+			c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+			defer c.close()
+			_, part := c.path("o")
+			c.makeVoters(part)
+			c.clock.Advance(30 * 24 * time.Hour)
+			c.nodes[0].do("DELETE", "o", 0, "", "X-Timestamp", swift.TombstoneAfter(stamp(1), c.clock.Now()).Internal())
+			n := c.nodes[2]
+			n.stop()
+			n.emptyDisk(2)
+			n.serve()
+			if c.nodes[0].pass("sync_method = " + method); len(n.files()) != 1 {
+				t.Errorf("with %s, the device has %v", method, n.files())
+			}
+		})
+	}
 }
