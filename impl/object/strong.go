@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -56,6 +57,9 @@ func (c *call) voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise)
 	}
 	if !s.Data.Before(p.Lost) && (s.Deleted || !s.Meta.Before(p.LostMetadata)) {
 		v.Config = quorum.ConfigOf(m)
+	} else if c.Method == http.MethodHead && c.boolHeader(quorum.OverwriteHeader) {
+		v.LostIn = quorum.ConfigOf(m)
+		v.Promised = slices.MaxFunc([]swift.Timestamp{v.Promised, p.Lost, p.LostMetadata}, swift.Timestamp.Compare)
 	}
 	return v
 }

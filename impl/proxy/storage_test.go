@@ -37,6 +37,7 @@ import (
 // aio is a proxy with real storage servers on loopback.
 type aio struct {
 	url   string
+	root  string // of the nodes' devices directories
 	proxy web.Handler
 	rings *rings
 	stops map[string]func() // "object0" stops a server
@@ -125,11 +126,11 @@ func (s scheme) start(t testing.TB, proxyOptions ...string) *aio {
 		"container": func(s *config.Section) (server, error) { return container.New(h, sw, s, nil) },
 		"object":    func(s *config.Section) (server, error) { return object.New(h, sw, s, nil) },
 	}
-	root := t.TempDir()
+	a.root = t.TempDir()
 	for name, construct := range constructors {
 		var devs []*ring.Device
 		for i := range s.fragments() + 1 {
-			dir := filepath.Join(root, fmt.Sprint(i))
+			dir := filepath.Join(a.root, fmt.Sprint(i))
 			require.NoError(t, os.MkdirAll(filepath.Join(dir, "sda"), 0o755))
 			srv, err := construct(section(t, "devices = "+dir+"\nmount_check = no\n"))
 			require.NoError(t, err)

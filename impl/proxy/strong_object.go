@@ -47,8 +47,12 @@ func (c *call) settle(t target, h http.Header) *web.Response {
 // order is the first phase of a write. Unless a filter has chosen the timestamp, it takes one after those of
 // a quorum.
 func (c *call) order(t target) *web.Response {
+	h := c.objectHeader(t)
+	if c.req.Method != http.MethodPost && c.req.Header["X-If-Delete-At"] == nil { // the write does not depend on the object
+		h.Set(quorum.OverwriteHeader, "true")
+	}
 	c.firstPhase, c.voters = c.fan.Query(c.ctx, fanout.GetRequest{
-		Entity: c.path.String(), Header: c.objectHeader(t), Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
+		Entity: c.path.String(), Header: h, Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
 	})
 	if len(c.firstPhase) == 0 {
 		return c.noQuorum("object")

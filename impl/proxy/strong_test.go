@@ -8,6 +8,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -117,6 +119,27 @@ func TestWriteBackRebuildsFragment(t *testing.T) {
 		a.intercept.Store(&only)
 		got := a.do(t, "GET", "/c/o", nil)
 		require.Equal(t, []any{200, md5Of(body), "b"}, []any{got.status, md5Of(got.body), got.header.Get("X-Object-Meta-A")})
+	}
+}
+
+// Three of 4+2 fragments are quarantined, so no quorum of devices can vote on the object.
+func TestUnrecoverableObjectCanBeReplaced(t *testing.T) {
+	for method, want := range map[string][2]int{"PUT": {201, 200}, "DELETE": {204, 404}} {
+		a := scheme{4, 2, 1, "strong"}.start(t)
+		servers := a.codedObject(t, "old")
+		for _, server := range servers[:3] {
+			files, _ := filepath.Glob(filepath.Join(a.root, strings.TrimPrefix(server, "object"), "sda/objects-1/*/*/*/*#d.data"))
+			require.Len(t, files, 1)
+			require.NoError(t, os.Truncate(files[0], 1))
+		}
+		require.Equal(t, 503, a.do(t, "GET", "/c/o", nil).status)
+		require.Equal(t, 503, a.do(t, "POST", "/c/o", nil).status)
+		require.Equal(t, 503, a.do(t, "PUT", "/c/o", strings.NewReader("new"), "If-None-Match", "*").status)
+		a.failServers(servers[5])
+		require.Equal(t, 503, a.do(t, method, "/c/o", strings.NewReader("new")).status, "a primary may have a newer version")
+		a.failServers()
+		require.Equal(t, want[0], a.do(t, method, "/c/o", strings.NewReader("new")).status)
+		require.Equal(t, want[1], a.do(t, "GET", "/c/o", nil).status)
 	}
 }
 

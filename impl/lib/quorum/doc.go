@@ -14,6 +14,9 @@
 // A write is never repeated with another timestamp, because it could then take effect twice. The exception
 // is a POST that has met another with its timestamp, since the replicas would otherwise never agree.
 //
+// A device that has quarantined the object has no vote on it. If that leaves no quorum, its vote counts in
+// the first phase of an unconditional PUT or DELETE, which needs only timestamps, provided that all primaries respond.
+//
 // A read returns the state of one replica if that is [Fresh] and [Stable]. If no state is, the proxy
 // copies the newest one to the other replicas, and reads again. This is the write-back.
 //

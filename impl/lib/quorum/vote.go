@@ -17,6 +17,9 @@ const (
 	Header = "X-Backend-Vote"
 	// OnlyHeader makes an object server respond to a HEAD with nothing but its vote.
 	OnlyHeader = "X-Backend-Vote-Only"
+	// OverwriteHeader accompanies OnlyHeader in the first phase of an unconditional PUT or DELETE. It asks a
+	// voter that has lost the object for Vote.LostIn.
+	OverwriteHeader = "X-Backend-Vote-Overwrite"
 	// RowsHeader lists the container replicas that have stored the row of an object write; see RowVote.
 	RowsHeader = "X-Backend-Row-Votes"
 	// OrderedHeader marks a write whose timestamp a filter has chosen after NewestHeader. Other writes
@@ -103,6 +106,9 @@ type Vote struct {
 	Acceptors string
 	// Reclaimable reports a tombstone that is older than reclaim_age.
 	Reclaimable bool
+	// LostIn takes the place of Config for a voter that has lost the object; see OverwriteHeader. Promised is
+	// then at least the lost timestamps.
+	LostIn Config
 	// Device is the ID of the device. The proxy sets it.
 	Device int
 }
@@ -129,7 +135,7 @@ func splitIDs(text string) (ids []int) {
 // String returns the value of Header.
 func (v Vote) String() string {
 	flags := ""
-	for i, set := range [...]bool{v.Deleted, v.Commit, v.Doubt, v.Reclaimable} {
+	for i, set := range [...]bool{v.Deleted, v.Commit, v.Doubt, v.Reclaimable, v.LostIn != ""} {
 		if set {
 			flags += flagLetters[i : i+1]
 		}
@@ -142,11 +148,11 @@ func (v Vote) String() string {
 	}
 	var zero swift.Timestamp
 	return strings.Join([]string{
-		string(v.Config), flags + v.Acceptors, text(v.Data, zero), text(v.Meta, v.Data), text(v.Type, v.Data), text(v.Promised, zero), v.Digest,
+		string(v.Config + v.LostIn), flags + v.Acceptors, text(v.Data, zero), text(v.Meta, v.Data), text(v.Type, v.Data), text(v.Promised, zero), v.Digest,
 	}, ",")
 }
 
-const flagLetters = "dcur"
+const flagLetters = "dcurl"
 
 // Parse returns the vote in a response's header, or false if it has no valid one.
 func Parse(h http.Header) (v Vote, ok bool) {
@@ -169,10 +175,13 @@ func Parse(h http.Header) (v Vote, ok bool) {
 		ok = ok && err == nil
 		return t
 	}
-	for i, flag := range [...]*bool{&v.Deleted, &v.Commit, &v.Doubt, &v.Reclaimable} {
+	lost := false
+	for i, flag := range [...]*bool{&v.Deleted, &v.Commit, &v.Doubt, &v.Reclaimable, &lost} {
 		*flag = strings.Contains(fields[1], flagLetters[i:i+1])
 	}
-	v.Config, v.Digest = Config(fields[0]), fields[6]
+	if v.Config, v.Digest = Config(fields[0]), fields[6]; lost {
+		v.Config, v.LostIn = "", v.Config
+	}
 	if i := strings.IndexByte(fields[1], '.'); i >= 0 {
 		v.Acceptors = JoinIDs(splitIDs(fields[1][i:]))
 	}

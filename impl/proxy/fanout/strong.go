@@ -242,6 +242,7 @@ func (s *strongRead) poll(source *Node, enough func([]reply) bool) []reply {
 			}
 		}
 		forgetReclaimable(replies)
+		s.countLost(replies)
 		return replies
 	}
 	var replies []reply
@@ -285,12 +286,32 @@ func forgetReclaimable(replies []reply) {
 	}
 }
 
+// countLost counts the votes of the devices that have lost the object, if there is no quorum without them. They cast
+// these only in the first phase of an overwrite, which must exceed the timestamp of every acknowledged write. A
+// voter that had such a write reports that timestamp, whether it has lost the write or not. After a directory that
+// could not be listed it reports only the time of the loss, so every primary must respond with what it still has.
+func (s *strongRead) countLost(replies []reply) {
+	if len(replies) < s.r.Nodes.Replicas() || quorum.Exists(s.votes(replies)) {
+		return
+	}
+	for i := range replies {
+		if v := &replies[i].Vote; v.LostIn != "" {
+			v.Config, v.Deleted = v.LostIn, false // what was lost may have been an object
+			if v.Promised.After(v.Data) {
+				v.Data = v.Promised
+			}
+		}
+	}
+}
+
 // request returns a response that has a vote, or nil. Only that of the source has a body.
 func (s *strongRead) request(ctx context.Context, node *Node, isSource bool) *web.Response {
 	r, h := s.r, s.r.Header
 	if !isSource {
 		r.Method, r.RawQuery, h = http.MethodHead, "", transferHeader(h)
-		h[quorum.OnlyHeader] = []string{"true"}
+		if h[quorum.OnlyHeader] = []string{"true"}; r.Header[quorum.OverwriteHeader] != nil {
+			h[quorum.OverwriteHeader] = r.Header[quorum.OverwriteHeader]
+		}
 	}
 	resp := s.f.RequestNode(ctx, &r, node, h)
 	if resp == nil {
