@@ -276,12 +276,15 @@ func (d *Device) parseBallots(text []byte, name string) *caspaxos.VoterState {
 	return m
 }
 
+// maxBallotsRead leaves room for the records of losses, which compaction keeps: some 400,000 in a partition.
+const maxBallotsRead = 1024 * caspaxos.MaxFileSize
+
 func readAll(f host.File) ([]byte, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
-	text := make([]byte, min(info.Size(), 4*caspaxos.MaxFileSize))
+	text := make([]byte, min(info.Size(), maxBallotsRead))
 	n, err := f.ReadAt(text, 0)
 	if errors.Is(err, io.EOF) {
 		err = nil

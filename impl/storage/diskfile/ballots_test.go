@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -137,5 +138,23 @@ func TestAcceptOfReplicatedWrite(t *testing.T) {
 		if err := putPromised(o, 2, "x", "body"); errors.Is(err, diskfile.ErrPromiseBroken) != promisedAgain || !promisedAgain && err != nil {
 			t.Errorf("with a later promise = %t, the write returned %v", promisedAgain, err)
 		}
+	}
+}
+
+// Records of losses are exempt from compaction, so a file can have many times its usual size.
+func TestManyLossesAreRemembered(t *testing.T) {
+	w := simWorld(t, disk.Config{}, 1)
+	o, m := w.object(t), caspaxos.NonVoter(0)
+	for i := range 3000 {
+		m.MarkLost(fmt.Sprintf("%032x", i), stamp(1))
+	}
+	m.MarkLost(w.hasher.Hash(object).String(), stamp(1))
+	must(t, promise(o, 1, "x"))
+	f, err := w.host.FS.OpenFile(w.device(t).Path+"/ballots/objects/0", host.ReadWrite, 0)
+	must(t, err)
+	_, err = f.WriteAt(m.Marshal(), 0)
+	must(t, errors.Join(err, f.Close()))
+	if a, err := vote(o, caspaxos.Request{Op: caspaxos.OpQuery}); err != nil || !a.Lost {
+		t.Errorf("the device votes %+v, %v", a, err)
 	}
 }
