@@ -154,6 +154,9 @@ func (d *device) MakeLogDir() error {
 	return err
 }
 
+// Key implements redolog.Keyer.
+func (d *device) Key(record []byte) string { return d.databaseOf(record) }
+
 // FinishWrites implements redolog.Device.
 func (d *device) FinishWrites() { d.writeLogged() }
 

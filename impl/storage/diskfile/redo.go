@@ -42,6 +42,9 @@ func (l *logDevice) MakeLogDir() error {
 	return d.fs.SyncDir(d.Path)
 }
 
+// Key implements redolog.Keyer.
+func (l *logDevice) Key(record []byte) string { return hashDirOf(record) }
+
 // BeginCheckpoint implements redolog.Device. Directories that exist now are durable after the
 // checkpoint.
 func (l *logDevice) BeginCheckpoint() (done func()) {

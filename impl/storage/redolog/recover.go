@@ -48,7 +48,7 @@ func (l *Log) replayAll() replayResult {
 		defer held.Close() // nothing was written to it
 	}
 	for attempt := 1; ; attempt++ {
-		done, retry := l.replayOnce()
+		done, retry := l.replayOnce(held != nil)
 		if retry && attempt < syncAttempts {
 			continue
 		}
@@ -66,7 +66,8 @@ func (l *Log) replayAll() replayResult {
 var errVanished = errors.New("the device disappeared while its write-ahead log was being read")
 
 // replayOnce makes one attempt at a replay. retry reports whether another attempt may succeed.
-func (l *Log) replayOnce() (done replayResult, retry bool) {
+// locked means that the caller holds the recovery lock.
+func (l *Log) replayOnce(locked bool) (done replayResult, retry bool) {
 	left, err := openAbandoned(l.fs, l.dir)
 	defer func() {
 		for _, f := range left {
@@ -81,6 +82,7 @@ func (l *Log) replayOnce() (done replayResult, retry bool) {
 	durably := errors.Is(left[0].SyncAll(), host.ErrUnsupported)
 	var all, failed replayResult // every file, and those that could not be written
 	complete := len(left)        // number of leading segments that were fully replayed
+	keys, failedKeys := make([][]string, len(left)), map[string]bool{}
 	for i, f := range left {
 		device, _ := parseName(path.Base(f.Name()))
 		err := each(f, device, func(record []byte) error {
@@ -89,7 +91,10 @@ func (l *Log) replayOnce() (done replayResult, retry bool) {
 				return err
 			}
 			all.addPending(path.Dir(l.dir), file)
+			key := l.key(record)
+			keys[i] = append(keys[i], key)
 			if err != nil {
+				failedKeys[key] = true
 				failed.err, complete = err, min(complete, i)
 				failed.addPending(path.Dir(l.dir), file)
 			}
@@ -108,6 +113,8 @@ func (l *Log) replayOnce() (done replayResult, retry bool) {
 	}
 	if err := l.remove(left[:complete]); err != nil {
 		failed.err = errors.Join(failed.err, err)
+	} else if locked {
+		failed.err = errors.Join(failed.err, l.compact(left[complete:], keys[complete:], failedKeys))
 	}
 	return failed, false
 }

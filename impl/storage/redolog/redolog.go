@@ -14,6 +14,9 @@
 // any error on the file system, the records are replayed. On systems that do not report such
 // errors (see host.File.SyncAll), a host.Committer shares no Writer and the log is disabled.
 //
+// A record that cannot be replayed stays in the log, together with the other records that have
+// its key (see [Keyer]). The rest are removed by rewriting their segments, if the device has space.
+//
 // A device that dropped out and was remounted has lost its unsynced data. The path of an open
 // segment then refers to another file or to none, and the log is replayed before the device is
 // used. A segment is removed only through a path that still refers to it. If its file system
