@@ -54,6 +54,7 @@ type device struct {
 	flushMu      ctxMutex           // held during writeLogged
 	logDirSynced atomic.Bool        // the log directory exists durably
 	contended    sync.Map           // the directories whose last failed replay waited for another process's lock
+	timedOut     sync.Map           // the error of each directory whose lock the replay has not obtained since
 	logged       struct {
 		sync.Mutex
 		dbs map[*db]bool // databases with logged rows; they are pinned
@@ -192,13 +193,23 @@ func (d *device) Replay(record []byte, durably bool) (name string, err error) {
 		return "", fmt.Errorf("%w: %q is not a database path", redolog.ErrRecord, name)
 	}
 	x := newDB(d.pool, broker.Containers, file)
-	err = x.withDirLock(context.Background(), func() error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	timeout, timedOut := d.timedOut.LoadAndDelete(x.dir)
+	if timedOut { // try the lock only once, because a replay blocks the entire device
+		cancel()
+	}
+	err = x.withDirLock(ctx, func() error {
 		if err := x.appendText(text); err != nil || !durably {
 			return err
 		}
 		return x.syncPending()
 	})
 	if swift.Is(err, swift.Unavailable) {
+		if timedOut {
+			err = timeout.(error)
+		}
+		d.timedOut.Store(x.dir, err)
 		d.contended.Store(path.Dir(file), nil)
 	} else if err != nil { // after a success the directory stays pending until the whole log is replayed
 		d.contended.Delete(path.Dir(file))

@@ -225,7 +225,9 @@ func TestReplayWaitsForLock(t *testing.T) {
 		p, next := bubblePool(t, server), bubblePool(t, m.Process("next server"))
 		defer next.Close()
 		c := newContainer(t, p, "c")
-		require.NoError(t, c.PutObject(bg, object("a", 1)))
+		for range 5 {
+			require.NoError(t, c.PutObject(bg, object("a", 1)))
+		}
 		server.Fence()
 		_ = p.Close() // its process is gone
 		lock, err := m.Process("other").OpenFile(path.Join(path.Dir(c.File()), ".lock"), host.ReadWrite|host.Create, lockPerm)
@@ -233,7 +235,9 @@ func TestReplayWaitsForLock(t *testing.T) {
 		require.NoError(t, lock.TryLock(host.Exclusively))
 
 		c = next.ContainerFile(c.File())
+		start := time.Now()
 		err = c.PutObject(bg, object("b", 1))
+		require.Less(t, time.Since(start), 2*next.cfg.LockTimeout, "only one record waits for the lock")
 		require.ErrorIs(t, err, errReplayPending)
 		require.True(t, swift.Is(err, swift.Unavailable), "%v", err)
 
