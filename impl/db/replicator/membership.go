@@ -14,11 +14,11 @@ import (
 
 	"apus/impl/client/backend"
 	"apus/impl/db/broker"
-	"apus/impl/db/store"
 	"apus/impl/db/voters"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
+	"apus/impl/swift"
 )
 
 func (p *pass) voters(d *ring.Device) voters.Device {
@@ -47,10 +47,8 @@ func (p *pass) updateMemberships(ctx context.Context) {
 			work[0]()
 		}
 	}
-	// The rows that the previous configurations have acknowledged must be visible to this process.
-	if run(steps); len(catchUps) > 0 && host.Sleep(ctx, store.VisibilityDelay) == nil {
-		run(catchUps)
-	}
+	run(steps)
+	run(catchUps)
 }
 
 // advance moves the voters of a partition to its primaries, and returns the catch-ups that remain.
@@ -113,6 +111,10 @@ func (p *pass) syncFully(ctx context.Context, self *ring.Device, number uint32, 
 			break
 		}
 		s := &dbTask{job: j, pass: p, db: p.open(j.file)}
+		// Rows that the previous configurations have acknowledged may be only in the server's log.
+		if err := s.db.container.MergeLogged(ctx); err != nil && !swift.Is(err, swift.NotFound) {
+			return err
+		}
 		var done bool
 		if _, done, err = s.prepare(ctx); done || err != nil || s.wrongPart {
 			continue

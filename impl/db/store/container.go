@@ -54,6 +54,27 @@ func (c *Container) PutObject(ctx context.Context, o broker.Object) error {
 	})
 }
 
+// MergeLogged merges the rows that are in the write-ahead log of any process. Later reads include
+// every row that any process acknowledged before the call.
+func (c *Container) MergeLogged(ctx context.Context) error {
+	return c.with("MergeLogged", func(d *db) error {
+		var rows []broker.Row
+		err := d.device.index.Find(d.file, func(_ string, record []byte) {
+			_, text, _ := cutRecord(record) // every indexed record is well-formed
+			some, _ := d.parsePending(text) // replay skips the same entries
+			rows = append(rows, some...)
+		})
+		if err != nil || len(rows) == 0 { // rows that have left the log are pending or merged
+			return err
+		}
+		if err := d.lockExclusive(ctx); err != nil {
+			return err
+		}
+		defer d.unlockExclusive()
+		return d.withDirLock(ctx, func() error { return d.mergeLocked(ctx, rows, nil) })
+	})
+}
+
 // View runs fn on a consistent snapshot that includes all previously acknowledged row updates.
 // fn is called again if the sharder removes the retiring file meanwhile.
 func (c *Container) View(ctx context.Context, fn func(*broker.ContainerTx) error) error {

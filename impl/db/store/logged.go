@@ -34,7 +34,8 @@ const (
 )
 
 // VisibilityDelay is how long acknowledged rows may be visible only to the server that logged
-// them. Another process that needs to see all of them must wait this long first.
+// them, unless it is waiting for the lock of a database on the device. Another process that needs
+// a guarantee calls [Container.MergeLogged].
 const VisibilityDelay = 1100 * time.Millisecond
 
 // loggedRow is a row that is only in the log and in memory.
