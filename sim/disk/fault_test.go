@@ -281,7 +281,7 @@ func TestCapacity(t *testing.T) {
 	ok(err)
 	equal(t, "free", st.Free, 0)
 	wantErr(t, w.Mkdir("/no-room", 0o755), host.ErrNoSpace)
-	wantErr(t, f.SetXattr("user.more", make([]byte, 300)), host.ErrNoSpace)
+	wantErr(t, f.SetXattr("user.more", make([]byte, 300)), host.ErrXattrSize)
 	ok(w.Remove("/x"))
 	st, _ = w.StatFS("/")
 	equal(t, "free while the removed file is open", st.Free, 0)

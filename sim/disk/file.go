@@ -412,7 +412,7 @@ func (f *File) SetXattr(name string, value []byte) error {
 		return c.fail(host.ErrXattrSize)
 	}
 	if next.size() > max(inlineXattrSize, f.ino.xvol.size()) && f.mt.d.full() {
-		return c.fail(host.ErrNoSpace)
+		return c.fail(host.ErrXattrSize) // Linux does not distinguish a full device from a full inode
 	}
 	f.setXattrs(next)
 	f.showWritten(value)

@@ -51,7 +51,7 @@ func wrapError(op, name string, err error) error {
 	kind := swift.Other
 	switch {
 	case errors.Is(err, host.ErrXattrSize):
-		err = fmt.Errorf("the file system's extended attributes are too small even for the location of the metadata (use XFS): %w", err)
+		err = fmt.Errorf("the device is full, or its extended attributes are too small even for the location of the metadata (use XFS): %w", err)
 		kind = swift.NoDevice
 	case errors.Is(err, host.ErrNoSpace), errors.Is(err, host.ErrReadOnly), errors.Is(err, host.ErrUnsupported), errors.Is(err, errDeviceGone):
 		kind = swift.NoDevice

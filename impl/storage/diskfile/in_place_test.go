@@ -75,6 +75,15 @@ func TestDeleteInPlaceKeepsTombstoneWhicheverOperationFails(t *testing.T) {
 	})
 }
 
+// A nearly full XFS accepts an empty file and a small write, but no attributes.
+func TestDeleteWithoutSpaceForAttributes(t *testing.T) {
+	w := deviceWorld(t, device{noLog: true}, 1)
+	must(t, put(w.object(t), stamp(1), "body"))
+	w.disk().SetRule("fault", disk.Rule{Ops: disk.OpSetXattr, Count: 2, Err: host.ErrXattrSize})
+	must(t, w.object(t).Delete(stamp(2)))
+	wantIntact(t, w, "")
+}
+
 func TestReplaceMetadataKeepsFileWhicheverOperationFails(t *testing.T) {
 	for _, name := range []string{stamp(1).Internal() + ".data", stamp(2).Internal() + ".meta"} {
 		t.Run(path.Ext(name), func(t *testing.T) {

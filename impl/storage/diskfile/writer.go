@@ -83,7 +83,7 @@ func (o *Object) Delete(ts swift.Timestamp) error {
 		defer w.Close()
 		err = w.Commit(ts, Metadata{})
 	}
-	if errors.Is(err, host.ErrNoSpace) && o.deleteInPlace(ts) {
+	if noRoom(err) && o.deleteInPlace(ts) {
 		return nil
 	}
 	return wrapError("diskfile.Delete", o.Dir, err)
