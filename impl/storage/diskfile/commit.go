@@ -156,7 +156,10 @@ func (w *Writer) install(name Name) ([]string, error) {
 		}
 		defer done()
 	}
-	if name.EC && !name.Durable && slices.Contains(files, name.File) && o.removeFile(name.File) { // see checkConflict
+	if name.EC && !name.Durable && slices.Contains(files, name.File) { // see checkConflict
+		if err := w.prepareReplace(name.File, visible); err != nil {
+			return nil, wrapError(op, o.Dir, err)
+		}
 		files = slices.DeleteFunc(files, func(f string) bool { return f == name.File })
 	}
 	target := path.Join(o.Dir, name.File)
@@ -185,6 +188,27 @@ func (w *Writer) install(name Name) ([]string, error) {
 	}
 	o.relink(name.File)
 	return append(files, name.File), wrapError(op, target, err)
+}
+
+// prepareReplace gives the file a temporary name, so that link renames it over an existing
+// unconfirmed fragment, and a crash leaves one of the two.
+func (w *Writer) prepareReplace(file string, visible []string) error {
+	o := w.obj
+	if !slices.Contains(visible, file) { // its write failed
+		o.removeFile(file)
+	}
+	if w.tmp != "" {
+		return nil
+	}
+	tmp := tempName(path.Join(o.dev.Path, o.Policy.TmpDir()))
+	if _, err := o.dev.makeDir(path.Dir(tmp)); err != nil {
+		return err
+	}
+	if err := w.file.LinkTo(tmp); err != nil {
+		return err
+	}
+	w.tmp = tmp
+	return nil
 }
 
 // listOrCreateDir lists the hash directory. If Open did not find the directory, it tries to

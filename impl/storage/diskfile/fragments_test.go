@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"apus/impl/host"
 	"apus/impl/lib/ec"
 	"apus/impl/lib/pickle"
 	"apus/impl/policy"
@@ -113,6 +114,46 @@ func TestFragmentConfirmedTooLate(t *testing.T) {
 			t.Errorf("after its deletion: %v", err)
 		}
 	})
+}
+
+// Whichever operation fails or meets a power cut while an unconfirmed fragment is replaced, the
+// old or the new fragment remains.
+func TestFragmentIsReplacedAtomically(t *testing.T) {
+	for _, noLog := range []bool{false, true} {
+		for _, tt := range []struct {
+			crash bool
+			cut   disk.CutMode
+		}{{false, disk.KeepAll}, {true, disk.KeepAll}, {true, disk.RandomSubset}} {
+			for n, more := int64(1), true; more; n++ {
+				w := deviceWorld(t, device{noLog: noLog}, uint64(n))
+				w.isEC = true
+				must(t, putFragment(w.object(t), stamp(1), "old", false))
+				o, d := w.object(t), w.disk()
+				at := d.Ops() + n
+				if tt.crash {
+					d.SetCrashAt(at)
+				} else {
+					d.FailAt(at, host.ErrIO)
+				}
+				err := putFragment(o, stamp(1), "new", false)
+				more = d.Crashed() || d.Ops() >= at
+				d.FailAt(0, nil)
+				w.boot(t, w.machine.PowerCut(tt.cut))
+				o = w.object(t)
+				f, ferr := w.host.FS.OpenFile(path.Join(o.Dir, diskfile.FormatFragment(stamp(1), 1, false)), host.ReadOnly, 0)
+				if ferr != nil {
+					t.Fatalf("no log %v, crash %v, operation %d: %v", noLog, tt.crash, n, ferr)
+				}
+				body, ferr := io.ReadAll(io.NewSectionReader(f, 0, 1<<10))
+				must(t, errors.Join(ferr, f.Close()))
+				// Until it is confirmed, a replay may restore the old fragment over a new one that bypassed the log.
+				mayBeOld := err != nil || more && !noLog
+				if !strings.Contains(string(body), "new") && (!mayBeOld || !strings.Contains(string(body), "old")) {
+					t.Errorf("no log %v, crash %v, operation %d: found %q after %v", noLog, tt.crash, n, body, err)
+				}
+			}
+		}
+	}
 }
 
 // An aborted write may be repeated with the same timestamp and a different archive, as

@@ -135,9 +135,14 @@ func (o *Object) create(ext string) (*Writer, error) {
 	return w, nil
 }
 
+// tempName returns a random name for a temporary file in dir.
+func tempName(dir string) string {
+	return path.Join(dir, "tmp"+strconv.FormatUint(rand.Uint64(), 36)+".tmp")
+}
+
 // createTemp makes a file with a temporary name in dir.
 func (d *Device) createTemp(dir string) (host.File, string, error) {
-	name := path.Join(dir, "tmp"+strconv.FormatUint(rand.Uint64(), 36)+".tmp")
+	name := tempName(dir)
 	const flags = host.ReadWrite | host.Create | host.Exclusive
 	f, err := d.fs.OpenFile(name, flags, filePerm)
 	if notExist(err) {
