@@ -158,7 +158,7 @@ func toolCommand(t tool) *cobra.Command {
 			defer out.Close()
 			h := real.New("localhost", out.Logger(t.name))
 			text := &errorTrackingWriter{Writer: safeOutput(os.Stdout)}
-			std := tools.Std{Dir: dir, In: os.Stdin, Out: text, Err: safeOutput(os.Stderr)}
+			std := tools.Std{Dir: dir, In: os.Stdin, Out: text, Err: safeOutput(os.Stderr), SwitchUser: becomeDatabaseOwner}
 			if code := t.run(cmd.Context(), h, args, std); code != 0 {
 				return silentExit(code)
 			}

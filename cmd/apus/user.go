@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -138,6 +139,42 @@ func becomeDataOwner(roots []string) error {
 		return fmt.Errorf("the devices belong to UID %d; run this command with that UID: %w", uid, err)
 	}
 	return service.DropPrivileges(u.Username)
+}
+
+// becomeDatabaseOwner implements tools.Std.BecomeOwner.
+func becomeDatabaseOwner(file string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	uid, gid := databaseOwner(file)
+	if uid == 0 {
+		return nil
+	}
+	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+		return service.DropPrivileges(u.Username)
+	}
+	// In a container, the UID often has no name.
+	if err := errors.Join(syscall.Setgroups(nil), syscall.Setgid(gid), syscall.Setuid(uid)); err != nil {
+		return fmt.Errorf("%s belongs to UID %d; run this command with that UID: %w", file, uid, err)
+	}
+	return nil
+}
+
+// databaseOwner returns the owner of a database's directory. It returns root for a copy that no
+// server uses: the file has another owner, or is below another user's private directory.
+func databaseOwner(file string) (uid, gid int) {
+	dir := filepath.Dir(file)
+	var owner, st syscall.Stat_t
+	if syscall.Stat(dir, &owner) != nil || syscall.Stat(file, &st) == nil && st.Uid != owner.Uid {
+		return 0, 0
+	}
+	const searchableByOthers = 0o011
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if syscall.Stat(dir, &st) == nil && st.Uid != owner.Uid && st.Mode&searchableByOthers == 0 {
+			return 0, 0
+		}
+	}
+	return int(owner.Uid), int(owner.Gid)
 }
 
 // becomeUserOrDataOwner switches a tool to the given user or, if there is none, to the owner of the data.

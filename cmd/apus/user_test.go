@@ -2,10 +2,18 @@ package main
 
 import (
 	"bytes"
+	"compress/gzip"
+	"errors"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"apus/cmd/internal/group"
 	"apus/impl/host/real"
@@ -87,5 +95,55 @@ func TestDataOwner(t *testing.T) {
 		if uid != c.want {
 			t.Errorf("%s: got %d, %v; want %d", name, uid, err, c.want)
 		}
+	}
+}
+
+// A database tool that root starts leaves no file that the database's owner cannot use, and can
+// read root's own files.
+func TestDatabaseToolsBecomeOwner(t *testing.T) {
+	if args := os.Getenv("APUS_TEST_TOOL"); args != "" {
+		root := rootCommand()
+		root.SetArgs(strings.Fields(args))
+		if root.Execute() != nil {
+			os.Exit(exitError)
+		}
+		return
+	}
+	if os.Geteuid() != 0 {
+		t.Skip("requires root")
+	}
+	const owner = 54321
+	for _, tt := range []struct {
+		args, fixture string
+		parent        os.FileMode
+		want          uint32
+	}{
+		{"account-info -d . DB", "account", 0o755, owner},
+		{"container-info -d . DB", "container", 0o755, owner},
+		{"container-info -d . DB", "container", 0o700, 0}, // a private copy
+		{"manage-shard-ranges DB replace --force ranges.json", "container", 0o755, owner},
+	} {
+		top, home := t.TempDir(), t.TempDir()
+		dir := filepath.Join(top, "sda/containers/0/abc/hash")
+		db := filepath.Join(dir, "hash.db")
+		packed, err := os.ReadFile("../../impl/tools/dbinfo/testdata/" + tt.fixture + ".db.gz")
+		require.NoError(t, err)
+		rd, err := gzip.NewReader(bytes.NewReader(packed))
+		require.NoError(t, err)
+		content, err := io.ReadAll(rd)
+		require.NoError(t, errors.Join(err, os.MkdirAll(dir, 0o755), os.Chmod(filepath.Dir(top), 0o755), os.Chmod(top, tt.parent),
+			os.WriteFile(db, content, 0o644), os.WriteFile(db+".pending", []byte(":"), 0o644),
+			os.Chown(dir, owner, owner), os.Chown(db, owner, owner), os.Chown(db+".pending", owner, owner),
+			os.WriteFile(filepath.Join(home, "swift.conf"), []byte("[swift-hash]\nswift_hash_path_suffix = x\n"), 0o600),
+			os.WriteFile(filepath.Join(home, "ranges.json"), []byte(`[{"index": 0, "lower": "", "upper": "", "object_count": 1}]`), 0o600)))
+		self, err := os.Executable()
+		require.NoError(t, err)
+		cmd := exec.Command(self, "-test.run=^TestDatabaseToolsBecomeOwner$")
+		cmd.Dir, cmd.Env = home, append(os.Environ(), "APUS_TEST_TOOL="+strings.Replace(tt.args, "DB", db, 1))
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s: %s", tt.args, out)
+		var lock syscall.Stat_t
+		require.NoError(t, syscall.Stat(filepath.Join(dir, ".lock"), &lock))
+		require.Equal(t, tt.want, lock.Uid, tt.args)
 	}
 }

@@ -15,6 +15,18 @@ type Std struct {
 	Dir      string // working directory, absolute
 	In       io.Reader
 	Out, Err io.Writer
+	// SwitchUser, if not nil, implements BecomeOwner.
+	SwitchUser func(database string) error
+}
+
+// BecomeOwner switches a tool that runs as root to the owner of a database, because the servers
+// could not use the lock, pending and journal files that root would leave. The tool must read
+// its other files first.
+func (s Std) BecomeOwner(database string) error {
+	if s.SwitchUser == nil {
+		return nil
+	}
+	return s.SwitchUser(s.Abs(database))
 }
 
 // Abs returns the absolute form of a file name given on the command line.

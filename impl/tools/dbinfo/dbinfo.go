@@ -57,14 +57,18 @@ func Run(ctx context.Context, h *host.Host, kind Kind, args []string, std tools.
 	if err != nil {
 		return locations.ExitCode(err, name, std)
 	}
+	r, ringErr := ring.Load(h.FS, path.Join(std.Abs(*dir), string(kind)+".ring.gz"))
+	if err := std.BecomeOwner(file); err != nil {
+		return locations.ExitCode(err, name, std)
+	}
 	cfg := store.DefaultConfig()
 	cfg.KeepDamaged = true // inspecting a file must not quarantine it
-	cfg.LogSize = 0        // nor touch the write-ahead log
+	cfg.LogSize = 0        // nor append to the write-ahead log
 	pool := store.NewPool(h, sw.Hasher, cfg, nil)
 	t := &tool{kind: kind, swift: sw, out: std.Out, dropPrefixes: *drop, verbose: *verbose, sync: *sync}
 	err = t.show(ctx, pool, file, abs)
-	if err = errors.Join(err, pool.Close()); err == nil {
-		err = t.printLocations(h.FS, std.Abs(*dir))
+	if err = errors.Join(err, pool.Close()); err == nil && ringErr == nil { // as in Swift, an unusable ring is not an error
+		err = locations.Print(t.out, sw.Hasher, r, locations.Target{DataDir: string(kind) + "s", Path: t.path()})
 	}
 	if err != nil && !errors.Is(err, locations.ErrReported) {
 		fmt.Fprintf(std.Out, "%s info failed: %v\n", kind.title(), err)
@@ -215,13 +219,4 @@ func isoDate(stored string) string {
 		return "?"
 	}
 	return ts.ISO()
-}
-
-// printLocations prints the database's ring locations, if there is a ring.
-func (t *tool) printLocations(fsys host.FS, dir string) error {
-	r, err := ring.Load(fsys, path.Join(dir, string(t.kind)+".ring.gz"))
-	if err != nil {
-		return nil // as in Swift, an unusable ring is not an error
-	}
-	return locations.Print(t.out, t.swift.Hasher, r, locations.Target{DataDir: string(t.kind) + "s", Path: t.path()})
 }

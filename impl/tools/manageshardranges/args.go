@@ -16,6 +16,9 @@ import (
 
 const name = "swift-manage-shard-ranges"
 
+// inputOperand is the operand of the verbs that read shard ranges from a file.
+const inputOperand = "input_file"
+
 // verb is a sub-command.
 type verb struct {
 	name    string
@@ -29,7 +32,7 @@ func verbs() []verb {
 	type list = []func(*pflag.FlagSet, *options)
 	return []verb{
 		{"find", "[rows_per_shard]", "print the ranges into which the container would be split", list{findOptions}, (*tool).find},
-		{"replace", "input_file", "replace the shard ranges with the output of find",
+		{"replace", inputOperand, "replace the shard ranges with the output of find",
 			list{forceOption, writeOptions, enableOptions}, (*tool).replaceFromFile},
 		{"find_and_replace", "[rows_per_shard]", "find, then replace",
 			list{findOptions, forceOption, writeOptions, enableOptions}, (*tool).findAndReplace},
@@ -37,7 +40,7 @@ func verbs() []verb {
 		{"show", "", "print the shard ranges", list{showOptions}, (*tool).show},
 		{"info", "", "print the sharding state of the database", nil, (*tool).info},
 		{"delete", "", "delete all shard ranges", list{forceOption}, (*tool).delete},
-		{"merge", "input_file", "merge edited output of show into the database (for experts)", list{writeOptions, promptOptions}, (*tool).merge},
+		{"merge", inputOperand, "merge edited output of show into the database (for experts)", list{writeOptions, promptOptions}, (*tool).merge},
 		{"compact", "", "shrink the small shards of a root container into their neighbors",
 			list{promptOptions, compactOptions, expandingOption}, (*tool).compact},
 		{"repair", "", "remove overlaps, or with --gaps fill gaps, in a root container",

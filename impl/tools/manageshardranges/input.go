@@ -35,7 +35,7 @@ func (t *tool) load(file string, keys []string, decode func(*record) broker.Shar
 	if file == "-" {
 		text, err = io.ReadAll(t.in)
 	} else {
-		text, err = host.ReadFile(t.host.FS, t.std.Abs(file), maxInputSize)
+		text, err = t.readInput(file)
 	}
 	if err != nil {
 		t.statusf("Failed to open file %s: %v", file, err)
@@ -47,6 +47,15 @@ func (t *tool) load(file string, keys []string, decode func(*record) broker.Shar
 		return nil, errInvalid
 	}
 	return ranges, nil
+}
+
+// readInput returns the content of the command's one input file, which only the first call reads.
+func (t *tool) readInput(file string) ([]byte, error) {
+	if t.input == nil {
+		text, err := host.ReadFile(t.host.FS, t.std.Abs(file), maxInputSize)
+		t.input = func() ([]byte, error) { return text, err }
+	}
+	return t.input()
 }
 
 func parseRanges(text []byte, keys []string, decode func(*record) broker.ShardRange) (ranges []broker.ShardRange, err error) {

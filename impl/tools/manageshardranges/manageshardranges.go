@@ -43,6 +43,7 @@ type tool struct {
 	in    *bufio.Reader
 	sizes shardranges.Limits
 	db    *store.Container
+	input func() ([]byte, error) // see readInput
 	snapshot
 }
 
@@ -70,6 +71,12 @@ func (t *tool) run() (err error) {
 	}
 	if t.verb.name == "analyze" {
 		return t.verb.run(t)
+	}
+	if t.verb.operand == inputOperand && t.operand != "-" {
+		_, _ = t.readInput(t.operand) // with the user's privileges; load reports the error
+	}
+	if err := t.std.BecomeOwner(t.file); err != nil {
+		return err
 	}
 	cfg := store.DefaultConfig()
 	cfg.KeepDamaged = true // the user may have named any file
