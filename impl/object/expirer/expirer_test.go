@@ -302,6 +302,22 @@ func TestUploadInProgressSurvives(t *testing.T) {
 	}
 }
 
+// In a versioned container, the proxy marks the deletion with POSTs that add the row again.
+func TestRowOfMarkedDeletion(t *testing.T) {
+	withCluster(t, func(r *fixture) {
+		r.put("o", r.now()+100)
+		c := swift.Path{Account: "AUTH_a", Container: "c"}
+		for _, m := range r.primaries("container", c) {
+			a := r.Direct(m, "container", "POST", c, "X-Timestamp", fmt.Sprint(r.now()+1), "X-Container-Sysmeta-Versions-Container", "%00versions%00c")
+			r.expect("status", a.Status, 204)
+		}
+		time.Sleep(101 * time.Second)
+		r.pass(nil)
+		r.expect("copies", r.copies("o"), 0)
+		r.expect("queue", r.queue(), []string{})
+	})
+}
+
 // A fast clock does not cause early deletion.
 func TestClocks(t *testing.T) {
 	withCluster(t, func(r *fixture) {

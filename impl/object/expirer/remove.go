@@ -69,12 +69,14 @@ func (p *pass) remove(ctx context.Context, t task) error {
 // It precedes the expiration time, because an overwrite that began before then may still be in progress. It precedes
 // it by at most a seventh of reclaim_age, because Python Swift reclaims a tombstone by its timestamp.
 func (p *pass) tombstone(t task, modified swift.Timestamp) swift.Timestamp {
-	earliest := swift.NewTimestamp(t.at.Ticks()-int64(p.reclaimAge.Seconds()/7*swift.TicksPerSecond), 0)
-	if modified.Before(earliest) {
-		modified = earliest
-	}
-	return swift.TombstoneAfter(modified, p.host.Clock.Now())
+	earliest := t.at.Ticks() - int64(p.reclaimAge.Seconds()/7*swift.TicksPerSecond)
+	seen := max(earliest, modified.Ticks(), min(modified.Ticks()+markTicks, t.at.Ticks()-1))
+	return swift.TombstoneAfter(swift.NewTimestamp(seen, 0), p.host.Clock.Now())
 }
+
+// markTicks leaves room below a tombstone for the metadata updates with which a proxy marks a deletion in a
+// versioned container. They add the queue's row again, and their container updates must not outrank the deletion's.
+const markTicks = 1000
 
 // reclaimable reports whether a row has been due for longer than reclaim_age.
 func (p *pass) reclaimable(t task) bool {
