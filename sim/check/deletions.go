@@ -12,7 +12,7 @@ import (
 //   - "resurrected": a live object is older than an acknowledged DELETE of it;
 //   - "undeserved": a tombstone matches neither a client's DELETE nor an expiry time that a
 //     client set;
-//   - "early": a tombstone's timestamp is in the future;
+//   - "early": the expiry time of a tombstone is in the future;
 //   - "anew": the tombstone of an expiry hides an acknowledged write that came after the
 //     write that set the expiry and finished before the expiry time.
 //
@@ -52,15 +52,17 @@ func resurrected(order *order, r *Record, ops []*model.Op) []Violation {
 // checkTombstone checks a tombstone that is the newest state of an object.
 func checkTombstone(order *order, p swift.Path, r *Record, ops []*model.Op, now swift.Timestamp) []Violation {
 	var expirySetter *model.Op // the write that set the expiry time of the tombstone
+	var due int64              // the earliest that this time can be
 	for _, o := range ops {
 		b := order.bounds(o)
 		if (o.Kind.DeletesObject() || o.Path() != p) && o.Outcome != model.Failed && !r.Timestamp.Before(b.Low) && !r.Timestamp.After(b.High) {
 			return nil
 		}
 		low, high, ok := expires(o, order.facts)
-		at := r.Timestamp.Time().Unix()
-		if ok && o.Outcome != model.Failed && low <= at && at <= high && r.Timestamp.Ticks()%swift.TicksPerSecond == 0 && (expirySetter == nil || b.Low.After(order.bounds(expirySetter).Low)) {
-			expirySetter = o
+		// The expirer dates a tombstone between the write and its expiry time, and records when it did so.
+		spans := b.Low.Before(r.Timestamp) && r.Timestamp.Time().Unix() <= high && low <= r.Timestamp.DeletedAt().Time().Unix()
+		if ok && o.Outcome != model.Failed && spans && (expirySetter == nil || b.Low.After(order.bounds(expirySetter).Low)) {
+			expirySetter, due = o, low
 		}
 	}
 	fail := func(kind, text string, ops ...*model.Op) []Violation {
@@ -73,7 +75,7 @@ func checkTombstone(order *order, p swift.Path, r *Record, ops []*model.Op, now 
 	if expirySetter == nil {
 		return fail("undeserved", "no client deleted the object or set it to expire at "+strconv.FormatInt(r.Timestamp.Time().Unix(), 10))
 	}
-	if r.Timestamp.After(now) {
+	if due > now.Time().Unix() {
 		return fail("early", "the object was deleted before its expiry time", expirySetter)
 	}
 	for _, o := range ops {

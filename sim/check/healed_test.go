@@ -133,6 +133,7 @@ func TestDeletions(t *testing.T) {
 		{"it came back", func(s *stored) { s.put(2, 4, 1, 201); s.del(6, 8, 204); s.data(1, 1, 3) }, "resurrected"},
 		{"tombstone without a DELETE", func(s *stored) { s.put(2, 4, 1, 201); tomb(s, 7) }, "undeserved"},
 		{"it has expired", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); tomb(s, 50) }, ""},
+		{"deleted before the write's expiry time", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); tomb(s, 7) }, "undeserved"},
 		{"it will expire", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 900); tomb(s, 900) }, "early"},
 		{"overwritten without expiry", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); s.put(6, 8, 2, 201); tomb(s, 50) }, "anew"},
 	}, func(s *stored) []Violation { return Deletions(s.History, s.records, hasher(t), s.tick(500)) })

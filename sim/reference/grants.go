@@ -141,6 +141,9 @@ func (x *execution) putACL() Result {
 		return refusal
 	}
 	v, refusal, ok := x.target(s, toControl)
+	if refusal.Status == http.StatusForbidden && x.overlaps(func(o *Record) bool { return o.Kind == PutACL && o.Key == x.Key }) {
+		v, refusal, ok = x.lookUpGranted(s, anyReplica, x.Key, x.VersionID, toControl) // it was authorized before the other took effect
+	}
 	switch {
 	case !ok:
 		return refusal

@@ -77,6 +77,8 @@ type run struct {
 	outages        outages
 	replicas       *replicaLog
 	services       services
+	// unfinishedAudits holds the nodes whose object-auditor may have been killed in its last pass.
+	unfinishedAudits sync.Map
 
 	phasesEnded   int
 	convergedAt   time.Duration

@@ -253,6 +253,13 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 	if r.outages.stopped(name) {
 		return false
 	}
+	if s.kind == daemon.ObjectAuditor && s.kill != nil {
+		r.unfinishedAudits.Store(node, true)
+	} else if s.kind == daemon.ObjectAuditor {
+		if _, resumes := r.unfinishedAudits.LoadAndDelete(node); resumes { // this pass covers only the partitions that were left
+			r.pass(ctx, node, s)
+		}
+	}
 	err := r.cluster.OnceKillable(ctx, node, s.kind, r.task.options(s.kind, s.options), r.armKill(s.kill, node))
 	if err != nil {
 		r.note("the %s on %s fails: %.200v", s.kind, name, err)
