@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"apus/cmd/internal/group"
+	"apus/impl/db/broker"
 	"apus/impl/host/real/service"
 )
 
@@ -161,20 +162,47 @@ func becomeDatabaseOwner(file string) error {
 }
 
 // databaseOwner returns the owner of a database's directory. It returns root for a copy that no
-// server uses: the file has another owner, or is below another user's private directory.
+// server uses: the file has another owner, or is below a directory that the owner cannot search.
+// It also returns root if the container servers run as root.
 func databaseOwner(file string) (uid, gid int) {
 	dir := filepath.Dir(file)
 	var owner, st syscall.Stat_t
-	if syscall.Stat(dir, &owner) != nil || syscall.Stat(file, &st) == nil && st.Uid != owner.Uid {
+	if syscall.Stat(dir, &owner) != nil || syscall.Stat(file, &st) == nil && st.Uid != owner.Uid || rootOwnsLog(file) {
 		return 0, 0
 	}
-	const searchableByOthers = 0o011
+	groups := []string{fmt.Sprint(owner.Gid)}
+	if u, err := user.LookupId(fmt.Sprint(owner.Uid)); err == nil {
+		groups, _ = u.GroupIds() // on error, only the primary group counts
+		groups = append(groups, u.Gid)
+	}
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if syscall.Stat(dir, &st) == nil && st.Uid != owner.Uid && st.Mode&searchableByOthers == 0 {
+		if syscall.Stat(dir, &st) != nil || st.Uid == owner.Uid {
+			continue
+		}
+		search := uint32(syscall.S_IXOTH)
+		if slices.Contains(groups, fmt.Sprint(st.Gid)) {
+			search = syscall.S_IXGRP
+		}
+		if st.Mode&search == 0 {
 			return 0, 0
 		}
 	}
 	return int(owner.Uid), int(owner.Gid)
+}
+
+// rootOwnsLog reports whether file is a container database on a device whose write-ahead log only
+// root can open.
+func rootOwnsLog(file string) bool {
+	device := broker.DeviceOf(file)
+	if !strings.HasPrefix(file, filepath.Join(device, "containers")+"/") {
+		return false
+	}
+	dir := filepath.Join(device, "redo_log_containers")
+	files, _ := filepath.Glob(filepath.Join(escapeGlob(dir), "*")) // the pattern is valid
+	return slices.ContainsFunc(append(files, dir), func(name string) bool {
+		var st syscall.Stat_t
+		return syscall.Stat(name, &st) == nil && st.Uid == 0
+	})
 }
 
 // becomeUserOrDataOwner switches a tool to the given user or, if there is none, to the owner of the data.

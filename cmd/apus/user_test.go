@@ -116,15 +116,22 @@ func TestDatabaseToolsBecomeOwner(t *testing.T) {
 	for _, tt := range []struct {
 		args, fixture string
 		parent        os.FileMode
+		group         int   // of the parent
+		log           []int // the owners of the log directory and its lock file
 		want          uint32
 	}{
-		{"account-info -d . DB", "account", 0o755, owner},
-		{"container-info -d . DB", "container", 0o755, owner},
-		{"container-info -d . DB", "container", 0o700, 0}, // a private copy
-		{"manage-shard-ranges DB replace --force ranges.json", "container", 0o755, owner},
+		{"account-info -d . DB", "account", 0o755, 0, nil, owner},
+		{"account-info -d . DB", "account", 0o755, 0, []int{0, 0}, owner},
+		{"container-info -d . DB", "container", 0o755, 0, []int{owner, owner}, owner},
+		{"container-info -d . DB", "container", 0o755, 0, []int{0, 0}, 0}, // the servers run as root
+		{"container-info -d . DB", "container", 0o755, 0, []int{owner, 0}, 0},
+		{"container-info -d . DB", "container", 0o700, 0, nil, 0}, // a private copy
+		{"container-info -d . DB", "container", 0o750, 0, nil, 0},
+		{"container-info -d . DB", "container", 0o750, owner, nil, owner},
+		{"manage-shard-ranges DB replace --force ranges.json", "container", 0o755, 0, nil, owner},
 	} {
 		top, home := t.TempDir(), t.TempDir()
-		dir := filepath.Join(top, "sda/containers/0/abc/hash")
+		dir := filepath.Join(top, "sda", tt.fixture+"s", "0/abc/hash")
 		db := filepath.Join(dir, "hash.db")
 		packed, err := os.ReadFile("../../impl/tools/dbinfo/testdata/" + tt.fixture + ".db.gz")
 		require.NoError(t, err)
@@ -136,6 +143,11 @@ func TestDatabaseToolsBecomeOwner(t *testing.T) {
 			os.Chown(dir, owner, owner), os.Chown(db, owner, owner), os.Chown(db+".pending", owner, owner),
 			os.WriteFile(filepath.Join(home, "swift.conf"), []byte("[swift-hash]\nswift_hash_path_suffix = x\n"), 0o600),
 			os.WriteFile(filepath.Join(home, "ranges.json"), []byte(`[{"index": 0, "lower": "", "upper": "", "object_count": 1}]`), 0o600)))
+		require.NoError(t, os.Chown(top, 0, tt.group))
+		if log := filepath.Join(top, "sda/redo_log_containers"); tt.log != nil {
+			require.NoError(t, errors.Join(os.Mkdir(log, 0o755), os.WriteFile(log+"/.lock", nil, 0o600),
+				os.Chown(log, tt.log[0], 0), os.Chown(log+"/.lock", tt.log[1], 0)))
+		}
 		self, err := os.Executable()
 		require.NoError(t, err)
 		cmd := exec.Command(self, "-test.run=^TestDatabaseToolsBecomeOwner$")
