@@ -157,7 +157,7 @@ func (w *Writer) install(name Name) ([]string, error) {
 		defer done()
 	}
 	if name.EC && !name.Durable && slices.Contains(files, name.File) { // see checkConflict
-		if err := w.prepareReplace(name.File, visible); err != nil {
+		if err := w.prepareReplace(); err != nil {
 			return nil, wrapError(op, o.Dir, err)
 		}
 		files = slices.DeleteFunc(files, func(f string) bool { return f == name.File })
@@ -192,11 +192,8 @@ func (w *Writer) install(name Name) ([]string, error) {
 
 // prepareReplace gives the file a temporary name, so that link renames it over an existing
 // unconfirmed fragment, and a crash leaves one of the two.
-func (w *Writer) prepareReplace(file string, visible []string) error {
+func (w *Writer) prepareReplace() error {
 	o := w.obj
-	if !slices.Contains(visible, file) { // its write failed
-		o.removeFile(file)
-	}
 	if w.tmp != "" {
 		return nil
 	}
@@ -326,6 +323,9 @@ func (w *Writer) linkLogged(entry *redolog.Entry, target string, dirMissing bool
 		return errors.Join(err, entry.Void())
 	}
 	o := w.obj
+	if w.isEC { // it may have replaced the hidden fragment of a failed write
+		o.dev.names.show(o.Dir, path.Base(target))
+	}
 	o.dev.invalidations.add(o.partitionDir(), queuedInvalidation{path.Base(o.suffixDir()), entry})
 	return nil
 }

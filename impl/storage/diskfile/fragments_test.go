@@ -156,6 +156,22 @@ func TestFragmentIsReplacedAtomically(t *testing.T) {
 	}
 }
 
+// The fragment of a failed write stays until it is replaced, and does not hide its replacement.
+func TestHiddenFragmentIsReplacedAtomically(t *testing.T) {
+	for _, size := range []int{10, 1 << 20} { // only the small one is logged
+		w := deviceWorld(t, device{isEC: true}, 1)
+		o := w.object(t)
+		w.disk().SetRule("fault", disk.Rule{Ops: disk.OpSyncDir, Path: "**/" + path.Base(o.Dir), Err: host.ErrIO})
+		if putFragment(o, stamp(1), strings.Repeat("o", 1<<20), false) == nil {
+			t.Fatal("the first write succeeded")
+		}
+		err := putFragment(o, stamp(1), strings.Repeat("n", size), true)
+		if files, _ := w.host.FS.ReadDir(o.Dir); len(files) == 0 || (err == nil) != (size == 10) {
+			t.Errorf("size %d: found %v after %v", size, files, err)
+		}
+	}
+}
+
 // An aborted write may be repeated with the same timestamp and a different archive, as
 // container sync does. The first writer must not be able to confirm the second write.
 func TestFragmentWrittenAgain(t *testing.T) {
