@@ -59,7 +59,11 @@ func (w *Writer) storeMetadata(ts swift.Timestamp, md Metadata) (Name, error) {
 	}
 	w.metadata = md
 	var err error
-	w.pickle, err = writeMetadata(w.file, md, w.size)
+	if w.ext == ExtTombstone {
+		w.pickle, err = w.writeTombstoneMetadata(md)
+	} else {
+		w.pickle, err = writeMetadata(w.file, md, w.size)
+	}
 	if err == nil && w.blocks != nil && w.size > maxUnsummed {
 		err = w.blocks.storeIfRoom(w.file, w.ETag(), len(w.pickle)+metadataOverhead)
 	}

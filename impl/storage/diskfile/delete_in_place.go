@@ -10,6 +10,28 @@ import (
 	"apus/impl/swift"
 )
 
+// nearlyFull is the free space below which a file system may refuse even small attributes. On a
+// small device the limit is 1% of its size.
+const nearlyFull = 16 << 20
+
+// writeTombstoneMetadata is like writeMetadata, but returns host.ErrNoSpace instead of overflowing
+// on a nearly full device, so that Delete deletes in place. setxattr reports a full device and
+// oversized attributes with the same error.
+func (w *Writer) writeTombstoneMetadata(md Metadata) ([]byte, error) {
+	raw, err := EncodeMetadata(md)
+	if err != nil {
+		return nil, err
+	}
+	if err := writeAttributes(w.file, raw); !errors.Is(err, host.ErrXattrSize) {
+		return raw, err
+	}
+	d := w.obj.dev
+	if st, err := d.fs.StatFS(d.Path); err == nil && st.Avail < min(nearlyFull, st.Total/100) {
+		return nil, host.ErrNoSpace
+	}
+	return raw, writeOverflowAndChecksum(w.file, raw, 0)
+}
+
 // deleteInPlace deletes the object when the device has no space for a tombstone, not even for
 // an empty file with metadata. It renames the .data file to the tombstone's name, which
 // commits the deletion, and then truncates it, which frees space. Concurrent readers see a

@@ -77,11 +77,23 @@ func TestDeleteInPlaceKeepsTombstoneWhicheverOperationFails(t *testing.T) {
 
 // A nearly full XFS accepts an empty file and a small write, but no attributes.
 func TestDeleteWithoutSpaceForAttributes(t *testing.T) {
-	w := deviceWorld(t, device{noLog: true}, 1)
-	must(t, put(w.object(t), stamp(1), "body"))
-	w.disk().SetRule("fault", disk.Rule{Ops: disk.OpSetXattr, Count: 2, Err: host.ErrXattrSize})
-	must(t, w.object(t).Delete(stamp(2)))
-	wantIntact(t, w, "")
+	for _, count := range []int{1, 2} {
+		w := deviceWorld(t, device{noLog: true}, 1)
+		o := w.object(t)
+		must(t, put(o, stamp(1), strings.Repeat("body", 1<<20)))
+		st, err := w.host.FS.StatFS(o.Dir)
+		must(t, err)
+		w.disk().SetSize(int64(st.Total-st.Free) + 32<<10)
+		w.disk().SetRule("fault", disk.Rule{Ops: disk.OpSetXattr, Count: count, Err: host.ErrXattrSize})
+		must(t, o.Delete(stamp(2)))
+		wantIntact(t, w, "")
+		f, err := w.host.FS.OpenFile(path.Join(o.Dir, stamp(2).Internal()+".ts"), host.ReadOnly, 0)
+		must(t, err)
+		if overflowed, err := diskfile.Overflowed(f); overflowed || err != nil {
+			t.Errorf("%d failures: overflowed %v, error %v", count, overflowed, err)
+		}
+		must(t, f.Close())
+	}
 }
 
 func TestReplaceMetadataKeepsFileWhicheverOperationFails(t *testing.T) {

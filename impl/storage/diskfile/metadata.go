@@ -256,18 +256,25 @@ func writeMetadata(f host.File, m Metadata, size int64) (raw []byte, err error) 
 }
 
 func writePickle(f host.File, raw []byte, size int64) error {
-	sum := []byte(md5Hex(raw))
-	err := writeChunks(f, raw)
-	if err == nil {
-		err = f.SetXattr(checksumXattr, sum)
-	}
-	if !errors.Is(err, host.ErrXattrSize) {
+	if err := writeAttributes(f, raw); !errors.Is(err, host.ErrXattrSize) {
 		return err
 	}
+	return writeOverflowAndChecksum(f, raw, size)
+}
+
+func writeOverflowAndChecksum(f host.File, raw []byte, size int64) error {
 	if err := writeOverflow(f, raw, size); err != nil {
 		return err
 	}
-	return f.SetXattr(checksumXattr, sum)
+	return f.SetXattr(checksumXattr, []byte(md5Hex(raw)))
+}
+
+// writeAttributes is like writePickle, but never overflows.
+func writeAttributes(f host.File, raw []byte) error {
+	if err := writeChunks(f, raw); err != nil {
+		return err
+	}
+	return f.SetXattr(checksumXattr, []byte(md5Hex(raw)))
 }
 
 func writeChunks(f host.File, raw []byte) error {
