@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -48,16 +47,13 @@ func (l *Log) compact(left []host.File, keys [][]string, failed map[string]bool)
 // keep. Other devices that share the segment keep the original. The copy is built outside the log's
 // directory, so that a failure does not change the directory and trigger another replay.
 func (l *Log) rewrite(from host.File, count int, keep map[string]bool) error {
-	temporary := l.dir + ".tmp"
-	if err := l.fs.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
+	temporary := l.dir + copySuffix
 	to, err := l.fs.OpenFile(temporary, host.ReadWrite|host.Create|host.Exclusive, filePerm)
 	if err != nil {
 		return err
 	}
 	defer to.Close()             // it is synced
-	defer l.fs.Remove(temporary) //nolint:errcheck // the next call removes it too
+	defer l.fs.Remove(temporary) //nolint:errcheck // the next replay removes it too
 	if owned, ok := to.(host.Owned); ok {
 		if err := owned.CopyOwner(from); err != nil {
 			return err

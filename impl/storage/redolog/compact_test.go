@@ -91,7 +91,6 @@ func TestCompactionFailsAnywhere(t *testing.T) {
 					m.Disk("/").ClearRule("fault")
 					must(t, errors.Join(m.a.Ready(), m.b.Ready()))
 					a, b := m.a.files(t), m.b.files(t)
-					a = slices.DeleteFunc(a, func(f string) bool { return f == "log.tmp" })
 					if !slices.Equal(a, []string{"k1", "k2", "k3", "k4", "x1", "x2", "y1", "z1"}) || !slices.Equal(b, []string{"x1", "y1", "z1"}) {
 						t.Errorf("operation %d: found %q and %q", n, a, b)
 					}

@@ -46,6 +46,8 @@ func (l *Log) replayAll() replayResult {
 	}
 	if held != nil {
 		defer held.Close() // nothing was written to it
+		// A crash during compaction leaves the copy. If it cannot be removed, the replay still works.
+		_ = l.fs.Remove(l.dir + copySuffix)
 	}
 	for attempt := 1; ; attempt++ {
 		done, retry := l.replayOnce(held != nil)

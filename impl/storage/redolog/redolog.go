@@ -70,6 +70,7 @@ const (
 	checksumStart = 8 // offset in a frame at which the checksummed bytes start
 	suffix        = ".log"
 	tempSuffix    = ".new" // appended to the name until the segment is locked
+	copySuffix    = ".tmp" // appended to the directory's name for a segment that is being compacted
 	lockName      = ".lock"
 
 	kindRecord = 1
