@@ -159,6 +159,9 @@ func (d *device) MakeLogDir() error {
 // Key implements redolog.Keyer.
 func (d *device) Key(record []byte) string { return d.databaseOf(record) }
 
+// ReplayComplete implements redolog.ReplayObserver.
+func (d *device) ReplayComplete() { d.timedOut.Clear() }
+
 // FinishWrites implements redolog.Device.
 func (d *device) FinishWrites() { d.writeLogged() }
 

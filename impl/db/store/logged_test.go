@@ -242,7 +242,12 @@ func TestReplayWaitsForLock(t *testing.T) {
 		require.True(t, swift.Is(err, swift.Unavailable), "%v", err)
 
 		require.NoError(t, lock.Close())
+		daemon := bubblePool(t, m.Process("daemon"))
+		defer daemon.Close()
+		require.Equal(t, []string{"a"}, names(t, daemon.ContainerFile(c.File()), broker.ListOptions{}))
 		time.Sleep(time.Minute)
+		_, timedOut := next.deviceOf(broker.Containers, c.File()).timedOut.Load(path.Dir(c.File()))
+		require.False(t, timedOut, "after another process has replayed the log, the next replay waits again")
 		require.NoError(t, c.PutObject(bg, object("b", 1)))
 		require.Equal(t, []string{"a", "b"}, names(t, c, broker.ListOptions{}))
 	})

@@ -23,6 +23,12 @@ const (
 // changes.
 const rescanInterval = 10 * time.Second
 
+// ReplayObserver is implemented by a Device that keeps state about records whose replay has failed.
+type ReplayObserver interface {
+	// ReplayComplete is called when a scan leaves no records to replay, whichever process replayed them.
+	ReplayComplete()
+}
+
 // recovery tracks the records that a Log must replay.
 type recovery struct {
 	replayLock chan struct{} // held during a replay
@@ -150,6 +156,9 @@ func (l *Log) recover() error {
 	r.mu.Unlock()
 	if first {
 		l.device.CheckpointFailed(why)
+	}
+	if o, ok := l.device.(ReplayObserver); ok && why == nil {
+		o.ReplayComplete()
 	}
 	return done.fatal
 }
