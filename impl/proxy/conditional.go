@@ -20,11 +20,12 @@ func (c *call) condition() func(caspaxos.State) bool {
 	if !must && !mustNot && size == "" && date == "" {
 		return nil
 	}
+	written := fanout.TimestampOf(c.req.Header, swift.BackendIfWritten)
 	matches := func(s caspaxos.State, lists []string) bool {
 		return s.Exists && web.MatchesAny(strings.Join(lists, ","), []string{s.ETag})
 	}
 	return func(s caspaxos.State) bool {
-		return (!must || matches(s, match)) && (!mustNot || !matches(s, none)) &&
+		return (!must || matches(s, match)) && (!mustNot || !matches(s, none)) && (written.IsZero() || s.Time == written) &&
 			(size == "" || s.Exists && size == strconv.FormatInt(s.Size, 10)) &&
 			(date == "" || s.Exists && date == strconv.FormatInt(s.Time.CeilSeconds(), 10))
 	}
@@ -41,6 +42,7 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		delete(h, swift.BackendIfNoneMatch)
 		delete(h, swift.BackendIfSize)
 		delete(h, swift.BackendIfLastModified)
+		delete(h, swift.BackendIfWritten)
 		delete(h, swift.BackendVersionID)
 	}
 	var margin int64

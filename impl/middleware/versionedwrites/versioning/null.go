@@ -390,20 +390,24 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 	}
 	var resp *web.Response
 	began := o.mover.Now()
-	if next == nil || isMarker(next.header) || o.conditional() {
+	switch {
+	case o.conditional():
+		req := *o.req
+		req.Header = o.req.Header.Clone()
+		req.Header.Set(swift.BackendIfWritten, cur.written.Internal()) // not the link of a concurrent PUT
+		if resp = o.next.Serve(ctx, &req); resp.Status == http.StatusNotFound || resp.Status == http.StatusPreconditionFailed {
+			return o.deleteReplacedPlain(ctx, cur, resp)
+		}
+	case next == nil || isMarker(next.header):
 		resp = o.next.Serve(ctx, o.req)
-	} else {
+	default:
 		resp = o.replacePlain(ctx, next)
 	}
 	if !resp.OK() && resp.Status != http.StatusNotFound {
 		return resp
 	}
-	if o.conditional() && !resp.OK() { // the condition has not been evaluated
-		resp.Discard()
-		return o.deleteAndRelink(ctx, cur.id)
-	}
-	errResp = o.deleteArchived(ctx, cur.id, resp.Header)
-	if errResp == nil && o.conditional() && resp.OK() {
+	errResp = o.deleteVersions(ctx, []swift.Timestamp{cur.id}, resp.Header) // a PUT may be about to archive it
+	if errResp == nil && o.conditional() {
 		errResp = o.dropTentativeNulls(ctx, began)
 	}
 	if errResp == nil {
@@ -416,33 +420,22 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 	return resp
 }
 
-// deleteArchived deletes the archived copy of a plain object after a DELETE of the key, whose response
-// has the header h. A condition may have held on the link of a concurrent PUT instead of the object, so
-// it must also hold on the copy.
-func (o *objectRequest) deleteArchived(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
-	if !o.conditional() || o.deleted(ctx, id) {
-		return o.deleteVersions(ctx, []swift.Timestamp{id}, h) // a PUT may be about to archive it
+// deleteReplacedPlain continues a conditional DELETE that got resp, a 404 or 412, for the plain object cur.
+// A concurrent write may have archived the object, and the condition then applies to the copy.
+func (o *objectRequest) deleteReplacedPlain(ctx context.Context, cur currentState, resp *web.Response) *web.Response {
+	now, errResp := o.loadCurrent(ctx)
+	if errResp == nil && now.plain && now.written == cur.written && resp.Status == http.StatusPreconditionFailed {
+		return resp
 	}
-	req := o.versionDeletion(id)
-	for _, name := range append(archive.Conditions(), swift.BackendEtagIsAt) {
-		if v, ok := o.req.Header[name]; ok {
-			req.Header[name] = v
-		}
-	}
-	resp := o.next.Serve(ctx, req)
-	if resp.Discard(); resp.OK() || resp.Status == http.StatusNotFound {
-		if v, ok := resp.Header[swift.BackendReplacedUploadID]; ok {
-			h[swift.BackendReplacedUploadID] = v
-		}
-		return nil
-	}
-	if errResp := o.repairLink(ctx); errResp != nil {
+	switch resp.Discard(); {
+	case errResp != nil:
 		return errResp
+	case now.plain && now.written != cur.written: // the condition has not been evaluated on the new null version
+		conflict := web.NewResponse(http.StatusConflict)
+		conflict.Header.Set(swift.BackendCondition, "conflict")
+		return conflict
 	}
-	if resp.Status == http.StatusPreconditionFailed {
-		return web.NewResponse(resp.Status)
-	}
-	return web.NewResponse(http.StatusServiceUnavailable)
+	return o.deleteAndRelink(ctx, cur.id)
 }
 
 // dropTentativeNulls removes the null markers of earlier conditional DELETEs, after another conditional

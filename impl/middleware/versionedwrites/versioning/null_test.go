@@ -350,6 +350,8 @@ func TestConditionalDeletionOfNullVersionThatIsBeingArchived(t *testing.T) {
 		{"-", "a", http.StatusNoContent, "-"},
 		{"b", "b", http.StatusPreconditionFailed, "b a"},
 		{"a", "a", http.StatusNoContent, "a"},
+		{"b", "a", http.StatusNoContent, "b"},
+		{"off b", "a", http.StatusConflict, "b"},
 	} {
 		w := newS3Fixture(t)
 		w.play("off a on")
@@ -367,10 +369,13 @@ func TestConditionalDeletionOfNullVersionThatIsBeingArchived(t *testing.T) {
 			if isLinkWrite(req) {
 				content = w.read()
 			}
-			switch content {
-			case "-":
+			switch {
+			case content == "-":
 				return web.NewResponse(http.StatusNotFound)
-			case match:
+			case content == match && req.Header.Get(swift.BackendIfWritten) == "": // the key has been written since
+				if isLinkWrite(req) {
+					t.Errorf("%v: the link of the concurrent PUT is deleted", test)
+				}
 				return serve()
 			}
 			return web.NewResponse(http.StatusPreconditionFailed)
