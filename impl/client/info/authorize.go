@@ -54,7 +54,7 @@ func ProbeWrite(ctx context.Context, next web.Handler, req *web.Request) *web.Re
 	}
 	resp := next.Serve(ctx, probe)
 	if probe.Authorize == nil && resp.Status >= http.StatusBadRequest && resp.Status != http.StatusMethodNotAllowed {
-		return resp // a filter such as authtoken or ratelimit has refused the probe before an authorizer was set
+		return resp // a filter such as authtoken has refused the probe before an authorizer was set
 	}
 	resp.Discard()
 	check := *req

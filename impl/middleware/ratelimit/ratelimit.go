@@ -96,7 +96,8 @@ type handledKey struct{ s3 bool }
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	path, ok := req.API()
 	handled := handledKey{s3: req.Meta.S3Versioning}
-	if !ok || ctx.Value(handled) != nil || info.IsInternal(req) || info.IsLookup(req) {
+	authenticates := req.Method == "TEST" && req.Source != "" && req.Header.Get(info.ProbeMethodHeader) == "" // reaches no storage node
+	if !ok || authenticates || ctx.Value(handled) != nil || info.IsInternal(req) || info.IsLookup(req) {
 		return f.next.Serve(ctx, req)
 	}
 	if req.Meta.Cache == nil {

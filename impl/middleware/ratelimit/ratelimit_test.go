@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"apus/impl/client/info"
 	"apus/impl/client/memcache"
 	"apus/impl/host"
 	"apus/impl/middleware/filtertest"
@@ -281,4 +282,18 @@ func TestTwoFiltersCountOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOnlyWriteProbesAreChecked(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := build(t, "", "BLACKLIST")
+		for method, want := range map[string]int{"": 299, "PUT": 497} {
+			req := filtertest.Request("GET", "/bucket/key").Sub("TEST", "/v1/a", "S3")
+			req.Meta.Cache = w.cache
+			req.Header.Set(info.ProbeMethodHeader, method)
+			if got := filtertest.Do(w.h, req).Status; got != want {
+				t.Errorf("probe for %q: status %d", method, got)
+			}
+		}
+	})
 }
