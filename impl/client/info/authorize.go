@@ -12,6 +12,9 @@ const (
 	// ProbeMethodHeader on a TEST request has the read_only filter refuse it if it would refuse
 	// the method that the header names.
 	ProbeMethodHeader = "X-Backend-Probe-Method"
+	// IncidentalListingHeader marks a listing that a filter needs to serve an object request. The ratelimit
+	// filter does not count it.
+	IncidentalListingHeader = "X-Backend-Incidental-Listing"
 	// ReadOnlyHeader marks the read_only filter's refusal of a write: a 405, or a 503 if the
 	// account's setting is unknown.
 	ReadOnlyHeader = "X-Backend-Read-Only"

@@ -142,7 +142,7 @@ func (f *filter) limits(ctx context.Context, req *web.Request, path swift.Path, 
 		add("ratelimit/"+path.Account, f.account)
 	case path.IsObject() && writes && len(f.containers) > 0:
 		add("ratelimit/"+path.Account+"/"+path.Container, f.containers.rate(size()))
-	case path.IsContainer() && req.Method == http.MethodGet && len(f.listings) > 0:
+	case path.IsContainer() && req.Method == http.MethodGet && len(f.listings) > 0 && req.Header.Get(info.IncidentalListingHeader) == "":
 		add("ratelimit_listing/"+path.Account+"/"+path.Container, f.listings.rate(size()))
 	}
 	if rate, err := strconv.ParseFloat(strings.TrimSpace(flag), 64); err == nil && writes && !math.IsInf(rate, 0) {

@@ -284,6 +284,20 @@ func TestTwoFiltersCountOnce(t *testing.T) {
 	}
 }
 
+func TestIncidentalListingsAreNotLimited(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w, start := build(t, "container_listing_ratelimit_1 = 1", ""), time.Now()
+		for range 3 {
+			req := filtertest.Request("GET", "/v1/a/c", info.IncidentalListingHeader, "true")
+			req.Meta.Cache = w.cache
+			filtertest.Do(w.h, req)
+		}
+		if took := time.Since(start); took > 0 {
+			t.Errorf("took %v", took)
+		}
+	})
+}
+
 func TestOnlyWriteProbesAreChecked(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := build(t, "", "BLACKLIST")

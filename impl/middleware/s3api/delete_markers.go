@@ -34,6 +34,7 @@ func (h *versioningHandler) findDeleteMarker(key string, majority bool) (marker 
 		return "", false, err
 	}
 	r := c.request(http.MethodGet, c.bucket, "")
+	r.Header.Set(info.IncidentalListingHeader, "true")
 	if majority {
 		info.RequireMajority(r)
 	}

@@ -2,16 +2,33 @@ package s3api
 
 import (
 	"context"
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
+	"apus/impl/client/info"
 	"apus/impl/client/memcache"
 	"apus/impl/config"
 	"apus/impl/middleware"
 	"apus/impl/middleware/ratelimit"
 	"apus/impl/web"
 )
+
+func TestListingLimitSparesObjectRequests(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	list, id := w.uploadParts("/bucket/key", nil, "part")
+	w.Fail = func(r *web.Request) int {
+		if p := swiftPath(r); r.Method == http.MethodGet && p.IsContainer() && !info.IsInternal(r) && r.Header.Get(info.IncidentalListingHeader) == "" && r.Source == source {
+			return 498
+		}
+		return 0
+	}
+	w.fails("NoSuchKey", "GET", "/bucket/missing", "")
+	w.fails("SlowDown", "GET", "/bucket", "")
+	w.ok("POST", "/bucket/key?uploadId="+id, list)
+}
 
 type countingCache struct {
 	web.Cache

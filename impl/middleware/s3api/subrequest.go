@@ -9,12 +9,22 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
 // uploadStore returns the store of upload records, whose sub-requests need no rights of the client.
 func (c *call) uploadStore() *multipart.Store {
-	return multipart.NewStore(c.next, c.client, source, c.clock, c.policies)
+	store := multipart.NewStore(c.next, c.client, source, c.clock, c.policies)
+	newRequest := store.NewRequest
+	store.NewRequest = func(method string, p swift.Path) *web.Request {
+		r := newRequest(method, p)
+		if method == http.MethodGet && p.IsContainer() {
+			r.Header.Set(info.IncidentalListingHeader, "true")
+		}
+		return r
+	}
+	return store
 }
 
 // checkBucket returns an error unless the bucket exists and the client may read its metadata.
