@@ -30,6 +30,18 @@ func TestListingLimitSparesObjectRequests(t *testing.T) {
 	w.ok("POST", "/bucket/key?uploadId="+id, list)
 }
 
+func TestRateLimitedUploadStateIsSlowDown(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	_, id := w.uploadParts("/bucket/key", nil, "part")
+	w.Fail = func(r *web.Request) int {
+		if swiftPath(r).IsObject() && r.Method == http.MethodGet {
+			return 498
+		}
+		return 0
+	}
+	w.fails("SlowDown", "DELETE", "/bucket/key?uploadId="+id, "")
+}
+
 type countingCache struct {
 	web.Cache
 	reads int

@@ -31,7 +31,9 @@ func (rs *responder) errorResponse(err error) *web.Response {
 	c := rs.call
 	var f *s3err.Error
 	var unavailable *multipart.StatusError
-	if errors.As(err, &unavailable) || errors.Is(err, multipart.ErrConflict) || errors.Is(err, context.Canceled) {
+	if errors.As(err, &unavailable) && unavailable.Status == statusRateLimited {
+		f = s3err.SlowDown.New()
+	} else if unavailable != nil || errors.Is(err, multipart.ErrConflict) || errors.Is(err, context.Canceled) {
 		f = s3err.ServiceUnavailable.WithReason("upload_state")
 	} else if !errors.As(err, &f) {
 		c.client.Meta.Log.Error("an S3 request failed", "method", c.client.Method, "path", c.client.Path, "err", err)

@@ -23,8 +23,11 @@ func succeeded(method string, path swift.Path, status int) bool {
 	return status/100 == 2
 }
 
-// statusBlacklisted is the response of the ratelimit filter for a blacklisted account.
-const statusBlacklisted = 497
+// The responses of the ratelimit filter.
+const (
+	statusBlacklisted = 497
+	statusRateLimited = 498
+)
 
 // maxErrorBody limits how much of a Swift error body is read.
 const maxErrorBody = 64 << 10
@@ -57,7 +60,7 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 			return s3err.ServiceUnavailable.WithReason(supersededReason)
 		}
 		return s3err.ServiceUnavailable.New()
-	case http.StatusTooManyRequests, 498:
+	case http.StatusTooManyRequests, statusRateLimited:
 		return s3err.SlowDown.New()
 	case http.StatusNotImplemented:
 		return s3err.NotImplemented.New()
