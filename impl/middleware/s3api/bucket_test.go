@@ -93,3 +93,14 @@ func TestAnyRegion(t *testing.T) {
 		lenient.ok("PUT", "/bucket"+region, doc)
 	}
 }
+
+func TestVersioningConflictIsInvalidBucketState(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.Fail = func(r *web.Request) int {
+		if r.Method == http.MethodPost {
+			return http.StatusConflict
+		}
+		return 0
+	}
+	w.fails("InvalidBucketState", "PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+}

@@ -94,8 +94,10 @@ func (c *call) translateOtherError(r *web.Request, path swift.Path, resp *web.Re
 		return s3err.AccessDenied.WithMessage("Writes are disabled for this account.")
 	case path.IsContainer() && r.Method == http.MethodPut && resp.Status == http.StatusAccepted:
 		return c.bucketExistsError(path.Container)
-	case path.IsContainer() && resp.Status == http.StatusConflict:
+	case path.IsContainer() && r.Method == http.MethodDelete && resp.Status == http.StatusConflict:
 		return s3err.BucketNotEmpty.New()
+	case path.IsContainer() && resp.Status == http.StatusConflict:
+		return s3err.InvalidBucketState.New()
 	case resp.Status == http.StatusConflict && resp.Header.Get(swift.BackendCondition) == "conflict":
 		return s3err.ConditionalRequestConflict.New()
 	case resp.Status == http.StatusConflict && c.client.Method == http.MethodGet:
