@@ -12,6 +12,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/host"
+	"apus/impl/lib/quorum"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -278,8 +279,8 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	pending := resp.Header.Get(merge.RowPending) != ""
 	unseen := isSharded(t.container.ShardingState) || pending || resp.Status == http.StatusAccepted
 	strict := c.req.Meta.StrictContainers
-	if !strict && t.policy.Strong { // ensureRow waits for pending rows
-		strict, unseen = true, c.rootMayBeDeleted(t)
+	if !strict && t.policy.Strong {
+		strict, unseen = true, c.rootMayBeDeleted(t) || pending && !quorum.RowIsStable(resp.Header[quorum.RowsHeader])
 	}
 	if delete(resp.Header, merge.RowPending); !refused && !(unseen && resp.OK() && strict) {
 		return resp

@@ -13,6 +13,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/db/broker"
+	"apus/impl/db/merge"
 	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -197,4 +198,26 @@ func TestChangeThatOverlapsCreationWaitsForLeases(t *testing.T) {
 		require.Contains(t, []int{202, 204}, a.do(t, c.method, "/c", nil, "X-Storage-Policy", c.policy, "X-Container-Read", "guest").status, c)
 		assert.GreaterOrEqual(t, time.Since(*created.Load()), info.LeaseExpiry, c)
 	}
+}
+
+func TestSwiftPutWithPendingRowsFailsIfContainerIsDeleted(t *testing.T) {
+	a, primaries := strongContainer(t)
+	a.before("object", "PUT", func() {
+		for _, r := range primaries {
+			assert.Equal(t, merge.Granted, r.send(t, "HEAD", "", "", merge.ReserveToDelete, "token").header.Get(merge.Reservation))
+		}
+		var once sync.Once
+		deleteAfterPut := func(_ string, req *web.Request) *web.Response {
+			if req.Method == quorum.MethodSendRow || req.Method == "HEAD" && info.RequiresMajority(req) {
+				once.Do(func() {
+					for _, r := range primaries {
+						r.write(t, "DELETE", "", 7200, merge.Release, "token")
+					}
+				})
+			}
+			return nil
+		}
+		a.intercept.Store(&deleteAfterPut)
+	})
+	require.Equal(t, 404, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status)
 }
