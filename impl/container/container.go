@@ -113,6 +113,8 @@ type writeRequest struct {
 	at swift.Timestamp
 	// policy is the requested policy index, or -1 if there is none.
 	policy int
+	// deletedAt and staleUntil are the values of merge.DeletedAt and merge.StaleUntil, or zero.
+	deletedAt, staleUntil swift.Timestamp
 }
 
 func (s *Server) parseWrite(req *web.Request, maxSegments int, check func(device string) *web.Response) (c writeRequest, errResp *web.Response) {
@@ -258,6 +260,8 @@ func (s *Server) putContainer(ctx context.Context, req *web.Request, c writeRequ
 		}
 	}
 	b, meta := s.container(c.Target), server.Collect(req, "container", s.savedHeaders, c.at)
+	c.deletedAt, _ = swift.ParseTimestamp(req.Header.Get(merge.DeletedAt)) // zero if the header is missing
+	c.staleUntil, _ = swift.ParseTimestamp(req.Header.Get(merge.StaleUntil))
 	var result outcome
 	if err := s.resetSync(ctx, req, b); err != nil {
 		return s.Fail(req, err)
@@ -333,6 +337,9 @@ func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, 
 		err = x.ClearMetadata(c.at, meta)
 	} else {
 		err = x.ResolveSavedMetadata(info, c.at)
+	}
+	if err == nil && !c.deletedAt.IsZero() && !info.PutTimestamp.After(c.deletedAt) {
+		err = x.RemoveStaleMetadata(c.staleUntil)
 	}
 	if err == nil {
 		err = x.SetPutTimestamp(c.at)

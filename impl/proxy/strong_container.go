@@ -178,6 +178,9 @@ func (c *call) orderContainer(write http.Header) (o containerOrder, errResp *web
 	}
 	creates := c.req.Method == http.MethodPut &&
 		(c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyIndex)) || c.namesStrongPolicy(write.Get(swift.BackendStoragePolicyDefault)))
+	if c.req.Method == http.MethodPut && (creates || c.wasStrong(m.responses)) {
+		m.markStaleMetadata(write)
+	}
 	// Whatever a minority shows, the container may exist in a strong policy.
 	if !c.isStrong(m.responses) && !(m.strong() && creates) && m.poll.HasMajority(m.responses) {
 		return o, nil
@@ -199,6 +202,16 @@ func (c *call) orderContainer(write http.Header) (o containerOrder, errResp *web
 	}
 	o.strong = true
 	return o, c.stampAfter(newest)
+}
+
+// markStaleMetadata makes the PUT of a deleted container remove the metadata that has outlived the DELETE,
+// such as that of an overlapping POST.
+func (m *mergedRead) markStaleMetadata(write http.Header) {
+	all := heads(m.responses)
+	if _, deleted := merge.Timestamps(all); !deleted.IsZero() && m.poll.HasMajority(m.responses) && merge.Exists(all, m.poll.Majority()) == merge.Absent {
+		write.Set(merge.DeletedAt, deleted.Internal())
+		write.Set(merge.StaleUntil, quorum.Newest(fanout.Votes(m.responses)).Internal())
+	}
 }
 
 // keepPolicy makes the PUT of an existing container name its strong policy, since a replica that lacks the

@@ -221,3 +221,27 @@ func TestSwiftPutWithPendingRowsFailsIfContainerIsDeleted(t *testing.T) {
 	})
 	require.Equal(t, 404, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status)
 }
+
+func TestRecreatedStrongContainerLacksMetadataOfRefusedPost(t *testing.T) {
+	for _, concurrent := range []bool{false, true} {
+		a := mixed.start(t)
+		rs := replicaSet(a.container(t, "/c", swift.BackendStoragePolicyIndex, "1")[:3])
+		for _, r := range rs { // as after replication
+			r.write(t, "POST", "", 4, "X-Container-Read", ".r:*", swift.BackendNoTimestampUpdate, "true")
+			r.write(t, "DELETE", "", 2)
+		}
+		want := ""
+		if concurrent { // another PUT creates the container between the two phases
+			want = "kept"
+			a.before("container", "PUT", func() {
+				for _, r := range rs {
+					r.write(t, "PUT", "", 3, "X-Container-Meta-A", want, swift.BackendStoragePolicyIndex, "1")
+				}
+			})
+		}
+		require.Less(t, a.do(t, "PUT", "/c", nil, "X-Storage-Policy", "coded").status, 300)
+		got := a.do(t, "HEAD", "/c", nil).header
+		require.Equal(t, want, got.Get("X-Container-Meta-A"))
+		require.True(t, concurrent || got.Get("X-Container-Read") == "")
+	}
+}

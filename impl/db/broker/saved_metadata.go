@@ -98,3 +98,19 @@ func (x *ContainerTx) ClearMetadata(at swift.Timestamp, keep Metadata) error {
 	}
 	return x.t.MergeMetadata(meta, nil)
 }
+
+// RemoveStaleMetadata removes the metadata that is no newer than until, except that of sharding. Each removal
+// directly follows the value that it removes, so that it supersedes no other write.
+func (x *ContainerTx) RemoveStaleMetadata(until swift.Timestamp) error {
+	meta, err := x.Metadata()
+	if err != nil {
+		return err
+	}
+	removals := Metadata{}
+	for name, v := range meta {
+		if at := timestampOrZero(v.Timestamp); v.Value != "" && !at.After(until) && !shardMetadata[strings.ToLower(name)] {
+			removals.Set(name, "", at.WithOffset(at.Offset()+1))
+		}
+	}
+	return x.t.MergeMetadata(removals, nil)
+}

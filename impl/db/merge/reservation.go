@@ -23,6 +23,11 @@ const (
 	// has a live container and no longer holds the reservation responds with 412 instead, as does one
 	// that holds the reservation of another request.
 	CreateOnly = "X-Backend-Create-Only"
+	// DeletedAt and StaleUntil accompany the PUT of a strong container that a quorum has shown to be deleted. They
+	// hold the timestamp of the deletion and the newest one that any replica had. Unless a server has created the
+	// container again since, it removes the metadata that is no newer than StaleUntil.
+	DeletedAt  = "X-Backend-Deleted-At"
+	StaleUntil = "X-Backend-Stale-Until"
 
 	// RequireContainer marks an object PUT, and its row, that must not bring back a deleted container.
 	RequireContainer = "X-Backend-Require-Container"
