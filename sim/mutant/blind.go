@@ -5,8 +5,8 @@ package mutant
 func blindBugs() []Mutant {
 	return []Mutant{
 		foundBy("between", "damage-found-by-client-unmarked", "a copy that a client read finds corrupt is quarantined, but replicators do not notice that it is missing", "between/healed",
-			Edit{"impl/storage/diskfile/quarantine.go", "\tinvalidateErr := o.invalidate()\n",
-				"\tvar invalidateErr error // putBack marks the suffix\n"}),
+			Edit{"impl/storage/diskfile/quarantine.go", "\tif err := errors.Join(o.invalidate(), o.recordLoss(corrupt)); err != nil {\n",
+				"\tif err := o.recordLoss(corrupt); err != nil { // putBack marks the suffix\n"}),
 		foundBy("between", "container-loses-rows-while-handed-over", "rows that arrive while a handoff reverts a container are deleted with its database", "between/lost",
 			Edit{"impl/db/replicator/peer.go", "return a != nil && (a.Hash == now.Hash || a.Point >= now.LastRow)",
 				"return a != nil && (a.Hash == now.Hash || a.Point >= x.info.LastRow)"}),

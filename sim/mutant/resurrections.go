@@ -11,7 +11,7 @@ func resurrectionBugs() []Mutant {
 			Edit{"impl/db/broker/lifecycle.go", "swift.DeletionOffsets(age)", "swift.DeletionOffsets(swift.NewTimestamp(swift.MaxTicks, 0))"}),
 		foundBy("settled", "tombstone-gone-before-log", "a tombstone is reclaimed while another worker's write-ahead log holds the object, and replay restores it",
 			"settled/an old object in the log of a killed worker",
-			Edit{"impl/storage/diskfile/files.go", " && !o.guardsLog(have.Tombstone) {", " && !d.log.ReplayPending() {"}),
+			Edit{"impl/storage/diskfile/files.go", " && !o.guardsLog(have.Tombstone)", " && !d.log.ReplayPending()"}),
 		foundBy("settled", "repaired-copy-hides-corruption", "a download with corrupt bytes completes because the quarantined copy has been replaced meanwhile",
 			"settled/a corrupt copy that is repaired during a download",
 			Edit{"impl/proxy/fanout/corrupt.go", "corrupt = resp.Header.Get(swift.CopyIDHeader) != c.id", "corrupt = resp.Status == http.StatusNotFound"}),

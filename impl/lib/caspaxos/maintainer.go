@@ -103,7 +103,6 @@ func (m *Maintainer) CatchUp(to Lagging, sync func() error) (joined bool, err er
 		return false, err
 	}
 	// If local data was discarded meanwhile, the device may have neither that data nor a record of its loss.
-	// Reading the records again would miss a loss that has been repaired since.
 	if now, ok := m.Send(m.Self, &Request{Op: OpQuery}); !ok || now.Incarnation != own.Incarnation || now.Generation != own.Generation {
 		return false, nil
 	}

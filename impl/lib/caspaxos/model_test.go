@@ -443,9 +443,6 @@ func (m *model) step() {
 		if m.n == 5 && m.healthy() && m.repaired(ids) && m.rng.IntN(8) == 0 {
 			m.replaceTwo(ids)
 		}
-	case 21:
-		d := m.devices[ids[m.rng.IntN(m.n)]]
-		d.update(func(s *VoterState) { s.MarkRepaired(modelName, m.writes[d.have].at, m.writes[d.have].at) })
 	default:
 		if n := len(m.tasks); n > 0 {
 			at := max(m.rng.IntN(n), m.rng.IntN(n)) // biased, so that some tasks stall for long

@@ -83,21 +83,11 @@ func (s Membership) PromiseBallot(v Promise, now State, seen, ballot swift.Times
 	}
 	p := Promise{Name: v.Name, Ballot: ballot, By: by, Generation: s.Generation, Reported: now.Time, Doubt: v.doubt(now.Time), Acceptors: acceptors}
 	p.Lost, p.LostMetadata = v.Lost, v.LostMetadata
-	return p.withoutRepaired(now.Time, seen), true
+	return p, true
 }
 
-// withoutRepaired returns v without the losses that the object's current timestamps make up for.
-func (v Promise) withoutRepaired(now, seen swift.Timestamp) Promise {
-	if !now.Before(v.Lost) {
-		v.Lost = swift.Timestamp{}
-	}
-	if !seen.Before(v.LostMetadata) {
-		v.LostMetadata = swift.Timestamp{}
-	}
-	return v
-}
-
-func (v Promise) hasLoss() bool { return !v.Lost.IsZero() || !v.LostMetadata.IsZero() }
+// HasLoss reports whether v records a loss, which may have been repaired.
+func (v Promise) HasLoss() bool { return !v.Lost.IsZero() || !v.LostMetadata.IsZero() }
 
 // CanAccept reports whether a promised write may still be applied. now is the timestamp of the
 // current state.

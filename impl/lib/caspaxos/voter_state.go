@@ -196,7 +196,7 @@ func (m *VoterState) Marshal() []byte {
 	var lines []byte
 	for _, v := range promises {
 		next := line{Promise: &v}.append(lines)
-		if len(next) > MaxFileSize/2 && !v.hasLoss() {
+		if len(next) > MaxFileSize/2 && !v.HasLoss() {
 			if v.Ballot.After(m.Membership.Floor) {
 				m.Membership.Floor = v.Ballot
 			}
@@ -227,23 +227,17 @@ func (m *VoterState) MarkLostMetadata(name string, at swift.Timestamp) {
 	}
 }
 
-// Losses returns the names that have a record of a loss, in order.
-func (m *VoterState) Losses() (names []string) {
-	for name, v := range m.promises {
-		if v.hasLoss() {
-			names = append(names, name)
+// MarkReclaimed drops the record of a loss of name if a tombstone that is about to be reclaimed supersedes
+// the lost version. The record would otherwise take effect again.
+//
+// No earlier moment is safe. A vote reads the object and then the record, so it may have missed a repair, or
+// have ignored one that was not durable yet. Missing this tombstone is harmless: all devices have had
+// reclaim_age to receive it, and will vote without it from now on.
+func (m *VoterState) MarkReclaimed(name string, tombstone swift.Timestamp) {
+	if v := m.Promise(name); v.HasLoss() && !tombstone.Before(v.Lost) {
+		if v.Lost = (swift.Timestamp{}); !tombstone.Before(v.LostMetadata) {
+			v.LostMetadata = swift.Timestamp{}
 		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// MarkRepaired drops the records of the losses of name that its state makes up for. now and seen are as in
-// Handle, and must be durable. Such records affect no vote, and a new loss makes a new record. They would
-// take effect again once the object has been deleted and its tombstone reclaimed.
-func (m *VoterState) MarkRepaired(name string, now, seen swift.Timestamp) {
-	v := m.Promise(name)
-	if p := v.withoutRepaired(now, seen); p.Lost != v.Lost || p.LostMetadata != v.LostMetadata {
-		m.setPromise(p)
+		m.setPromise(v)
 	}
 }

@@ -20,10 +20,6 @@ import (
 // consistency (see package caspaxos). syncFully must give a device the state of every local object,
 // or a newer one.
 func (p *Pass) UpdateMembership(ctx context.Context, j *Job, syncFully func(context.Context, *ring.Device) error) {
-	// First, so that a catch-up passes on only the losses that remain.
-	if err := j.Device.DropRepairedLosses(j.Policy, j.Part, j.Ring.PartPower()); err != nil {
-		p.daemon.Log(ctx, slog.LevelWarn, "cannot drop the records of repaired objects", append(j.LogAttrs(), slog.Any("error", err))...)
-	}
 	devs := j.Ring.Primaries(j.Part)
 	m := &caspaxos.Maintainer{
 		Ring: j.Ring.Info().Version, Self: j.Self.ID, Bootstrap: j.Policy.Strong,

@@ -94,7 +94,7 @@ func TestWipedVoterRejoinsAfterCatchUp(t *testing.T) {
 }
 
 // A record of a repaired loss would stop the device from voting once the object's tombstone is reclaimed.
-func TestRecordOfLossEndsWithRepair(t *testing.T) {
+func TestRecordOfLossEndsWithTombstone(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, ringOf(3, 0, 1, 2))
 		defer c.close()
@@ -119,6 +119,9 @@ func TestRecordOfLossEndsWithRepair(t *testing.T) {
 		}
 		c.nodes[1].pass("sync_method = ssync")
 		n.pass()
+		if records := n.vote(part, caspaxos.Request{Op: caspaxos.OpFence}).Promises; isLost() || len(records) != 1 || records[0].Lost.IsZero() {
+			t.Fatal("after the repair the device must vote, and keep the record for votes that have not seen the repair")
+		}
 		for _, n := range c.nodes {
 			n.do("DELETE", "o", 2, "")
 		}

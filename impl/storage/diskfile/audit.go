@@ -261,7 +261,7 @@ func (o *Object) Discard(audited AuditResult, reason error, permanently bool) er
 		return wrapError(op, o.Dir, err)
 	}
 	if !permanently {
-		return wrapError(op, o.Dir, o.moveAside(reason, files, func() {}))
+		return wrapError(op, o.Dir, o.moveAside(reason, files))
 	}
 	return wrapError(op, o.Dir, o.remove(files))
 }

@@ -158,3 +158,22 @@ func TestManyLossesAreRemembered(t *testing.T) {
 		t.Errorf("the device votes %+v, %v", a, err)
 	}
 }
+
+// A query reads the object and then the record of its loss. A repair in between must not hide both.
+func TestQueryRacesWithRepair(t *testing.T) {
+	w := simWorld(t, disk.Config{}, 1)
+	o := w.object(t)
+	must(t, promise(o, 1, "x"))
+	must(t, put(o, stamp(2), "body"))
+	f, err := o.Open(diskfile.OpenOptions{})
+	must(t, err)
+	must(t, f.Quarantine(errors.New("corrupt")))
+	f.Close()
+	a, err := o.Vote(&caspaxos.Request{Op: caspaxos.OpQuery}, func() (diskfile.LocalState, error) {
+		state, err := readLocalState(o)()
+		return state, errors.Join(err, put(o, stamp(2), "body"), promise(o, 3, "y"))
+	})
+	if err != nil || !a.Lost {
+		t.Errorf("the device votes %+v, %v", a, err)
+	}
+}

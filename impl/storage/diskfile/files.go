@@ -52,7 +52,7 @@ func (o *Object) cleanup(files []string) OnDisk {
 			have.dropFragment(n)
 		}
 	}
-	if have.Tombstone != nil && d.expired(have.Tombstone.Timestamp) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) {
+	if have.Tombstone != nil && d.expired(have.Tombstone.Timestamp) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) && o.dropLoss(have.Tombstone) {
 		rare.TombstoneReclaimed.Hit()
 		gone = append(gone, *have.Tombstone)
 		have.Tombstone = nil

@@ -63,24 +63,19 @@ func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 	if errors.Is(reason, host.ErrNotDir) && o.dev.isFile(o.suffixDir()) {
 		return o.dev.quarantineSuffixFile(o.Policy, o.suffixDir())
 	}
-	invalidateErr := o.invalidate()
-	unlock, err := o.recordLoss(corrupt)
-	defer unlock()
-	if err := errors.Join(invalidateErr, err); err != nil {
+	if err := errors.Join(o.invalidate(), o.recordLoss(corrupt)); err != nil {
 		return err
 	}
-	return o.moveAside(reason, corrupt, unlock)
+	return o.moveAside(reason, corrupt)
 }
 
 // moveAside is the part of moveToQuarantine that moves the files. The caller has invalidated the suffix.
-// renamed is called after the attempt to rename the hash directory.
-func (o *Object) moveAside(reason error, corrupt []string, renamed func()) error {
+func (o *Object) moveAside(reason error, corrupt []string) error {
 	if err := o.unlinkElsewhere(corrupt); err != nil {
 		return err
 	}
 	d, dir, moved := o.dev, path.Join(o.dev.Path, quarantineDir, o.Policy.DataDir()), o.Dir
 	to, err := d.renameInto(moved, dir)
-	renamed()
 	if err != nil && errors.Is(reason, errUnlistable) && !errors.Is(reason, host.ErrNotDir) {
 		moved = o.suffixDir()
 		if err = d.recordUnknownLoss(o.Policy, o.partition()); err == nil {
