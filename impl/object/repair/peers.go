@@ -109,9 +109,17 @@ func (p *Pass) Hashes(ctx context.Context, j *Job, d *ring.Device, sum string) (
 	return decodeHashes(body)
 }
 
+// maxSuffixes limits the suffixes in one URL. They take half of the 8 KiB that servers accept in a request line.
+const maxSuffixes = 1024
+
 // Replicate sends a REPLICATE request, which fetches the hashes or, if suffixes are given,
-// invalidates those suffixes.
+// invalidates those suffixes. More than maxSuffixes take several requests.
 func (p *Pass) Replicate(ctx context.Context, j *Job, d *ring.Device, suffixes []string, sum string) (string, error) {
+	for ; len(suffixes) > maxSuffixes; suffixes = suffixes[maxSuffixes:] {
+		if _, err := p.Replicate(ctx, j, d, suffixes[:maxSuffixes], sum); err != nil {
+			return "", err
+		}
+	}
 	req := &backend.Request{Method: "REPLICATE", Path: strconv.FormatUint(uint64(j.Part), 10), Header: http.Header{}}
 	if len(suffixes) > 0 {
 		req.Path += "/" + strings.Join(suffixes, "-")
