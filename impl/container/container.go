@@ -338,7 +338,8 @@ func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, 
 	} else {
 		err = x.ResolveSavedMetadata(info, c.at)
 	}
-	if err == nil && !c.deletedAt.IsZero() && !info.PutTimestamp.After(c.deletedAt) {
+	// A write-back or a replicator may have delivered the timestamp of this PUT already.
+	if err == nil && !c.deletedAt.IsZero() && (!info.PutTimestamp.After(c.deletedAt) || info.PutTimestamp == c.at) {
 		err = x.RemoveStaleMetadata(c.staleUntil)
 	}
 	if err == nil {

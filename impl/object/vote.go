@@ -18,8 +18,8 @@ import (
 )
 
 // maxVoteBody limits the JSON body of a VOTE request. A request that catches up a new voter
-// carries all the promises that a voter remembers.
-const maxVoteBody = 2 * caspaxos.MaxFileSize
+// carries all the promises that a voter remembers, and up to some 6,000 records of losses.
+const maxVoteBody = 16 * caspaxos.MaxFileSize
 
 func (c *call) vote(_ context.Context) *web.Response {
 	text, err := io.ReadAll(io.LimitReader(c.Body, maxVoteBody+1))

@@ -25,7 +25,7 @@ func (c *call) condition() func(caspaxos.State) bool {
 		return s.Exists && web.MatchesAny(strings.Join(lists, ","), []string{s.ETag})
 	}
 	return func(s caspaxos.State) bool {
-		return (!must || matches(s, match)) && (!mustNot || !matches(s, none)) && (written.IsZero() || s.Time == written) &&
+		return (!must || matches(s, match)) && (!mustNot || !matches(s, none)) && (written.IsZero() || !s.Time.After(written)) &&
 			(size == "" || s.Exists && size == strconv.FormatInt(s.Size, 10)) &&
 			(date == "" || s.Exists && date == strconv.FormatInt(s.Time.CeilSeconds(), 10))
 	}

@@ -34,5 +34,5 @@ func TestConditionIsNarrowedToOneWrite(t *testing.T) {
 	require.Equal(t, 201, a.do(t, "PUT", "/c/o", strings.NewReader("x"), "X-Timestamp", stamp(5)).status)
 	require.Equal(t, 202, a.do(t, "POST", "/c/o", nil).status)
 	require.Equal(t, 412, a.do(t, "DELETE", "/c/o", nil, swift.BackendIfMatch, "*", swift.BackendIfWritten, stamp(4)).status)
-	require.Equal(t, 204, a.do(t, "DELETE", "/c/o", nil, swift.BackendIfMatch, "*", swift.BackendIfWritten, stamp(5)).status)
+	require.Equal(t, 204, a.do(t, "DELETE", "/c/o", nil, swift.BackendIfMatch, "*", swift.BackendIfWritten, stamp(6)).status)
 }

@@ -61,7 +61,7 @@ const (
 	BackendIfNoneMatch    = "X-Backend-If-None-Match"    // likewise
 	BackendIfSize         = "X-Backend-If-Size"          // in bytes
 	BackendIfLastModified = "X-Backend-If-Last-Modified" // in Unix seconds
-	// BackendIfWritten narrows the conditions above to the object whose PUT had this timestamp.
+	// BackendIfWritten narrows the conditions above to an object whose PUT had this timestamp or an earlier one.
 	BackendIfWritten = "X-Backend-If-Written"
 	// BackendVersionID is the ID of the version that a conditional write makes current. The write takes it as its
 	// timestamp if it can, and gets 409 if the object is newer.

@@ -28,7 +28,8 @@ type VoterState struct {
 	pending    []byte // lines to be written
 }
 
-// MaxFileSize is the size in bytes beyond which the file is rewritten.
+// MaxFileSize is the size in bytes beyond which the file is rewritten. One that records of losses keep larger
+// is rewritten each time that it passes a multiple.
 const MaxFileSize = 64 << 10
 
 // ErrCorrupt means that the voter state cannot be trusted. The device must start over, as if
@@ -180,7 +181,7 @@ func (m *VoterState) setPromise(v Promise) {
 // Changes returns the lines to append to a file of the given size. If rewrite is true, the
 // file must instead be replaced with the result of Marshal.
 func (m *VoterState) Changes(size int) (lines []byte, rewrite bool) {
-	return m.pending, len(m.pending) > 0 && (m.torn && size > 0 || size+len(m.pending) > MaxFileSize)
+	return m.pending, len(m.pending) > 0 && (m.torn && size > 0 || (size+len(m.pending)-1)/MaxFileSize > (size-1)/MaxFileSize)
 }
 
 // Marshal encodes the entire state, which Parse must have loaded without a name. If the result
@@ -239,5 +240,6 @@ func (m *VoterState) MarkReclaimed(name string, tombstone swift.Timestamp) {
 			v.LostMetadata = swift.Timestamp{}
 		}
 		m.setPromise(v)
+		m.setMembership(m.Membership.Fence()) // a catch-up in progress would pass on the record without the tombstone
 	}
 }

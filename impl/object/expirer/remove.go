@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"apus/impl/client/internalclient"
+	"apus/impl/lib/quorum"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -76,7 +77,8 @@ func (p *pass) tombstone(t task, modified swift.Timestamp) swift.Timestamp {
 
 // markTicks leaves room below a tombstone for the metadata updates with which a proxy marks a deletion in a
 // versioned container. They add the queue's row again, and their container updates must not outrank the deletion's.
-const markTicks = 1000
+// In a strong policy, the tombstone still precedes every later overwrite.
+const markTicks = quorum.Margin - 2
 
 // reclaimable reports whether a row has been due for longer than reclaim_age.
 func (p *pass) reclaimable(t task) bool {
