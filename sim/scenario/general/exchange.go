@@ -23,6 +23,7 @@ type exchange struct {
 	trap   *message.Trap
 	// The client closes held when it pauses, and continues when resume is closed.
 	held, resume chan struct{}
+	maxPause     time.Duration
 
 	begun        time.Duration
 	disconnected bool
@@ -31,7 +32,7 @@ type exchange struct {
 
 // newExchange sets the trap of a step.
 func (b *bucket) newExchange(s step) *exchange {
-	e := &exchange{bucket: b, step: s, held: make(chan struct{}), resume: make(chan struct{})}
+	e := &exchange{bucket: b, step: s, held: make(chan struct{}), resume: make(chan struct{}), maxPause: message.MaxHold}
 	e.trap = b.run.injector.Set(e.tag(), s.fault)
 	b.traps[s.Step] = e.trap
 	return e
@@ -127,7 +128,7 @@ func (e *exchange) send(ctx context.Context) {
 			close(e.held)
 			select {
 			case <-e.resume:
-			case <-time.After(message.MaxHold):
+			case <-time.After(e.maxPause):
 			}
 			return nil
 		}

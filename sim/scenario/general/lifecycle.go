@@ -23,8 +23,9 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool, k *kill, uploa
 			resumes = append(resumes, e.sendHalf(ctx))
 		}
 	}
-	if r.uses(expiry) {
-		time.Sleep(shortExpiry + 2*time.Second)
+	if r.uses(expiry) && len(uploads) > 0 {
+		r.sweep(ctx, sweep{kind: daemon.ContainerUpdater}) // it lists today's container of the expirer's queue
+		time.Sleep(shortExpiry + time.Second)
 	}
 	start := r.endpoint.Now()
 	done := r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, kill: k, options: map[string]string{"s3_lifecycle_interval": "1"}})
@@ -154,6 +155,7 @@ func (b *bucket) overwriteExpiring(ctx context.Context) *exchange {
 
 // sendHalf sends a step until its client pauses. resume lets it finish.
 func (e *exchange) sendHalf(ctx context.Context) (resume func()) {
+	e.maxPause = 10 * time.Second // less than client_timeout
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -150,6 +150,13 @@ func (o *outages) interrupted(since time.Duration) bool {
 	return slices.ContainsFunc(o.since(since), func(p *period) bool { return p.interrupts })
 }
 
+// deliverResponses reports whether every response of a storage server has reached its proxy since a time.
+func (o *outages) deliverResponses(since time.Duration) bool {
+	return !slices.ContainsFunc(o.since(since), func(p *period) bool {
+		return p.interrupts || !slices.Contains([]string{"", "disk-unmount", "disk-full", "disk-wipe", lowSpace}, p.Kind)
+	})
+}
+
 func (o *outages) apply(ctx context.Context, out outage) error {
 	undo, err := o.begin(ctx, out.Event)
 	o.add(&period{outage: out, health: out.health, undo: undo})

@@ -67,19 +67,6 @@ func (l *replicaLog) invented(seen *check.Seen) (found []check.Violation) {
 	return found
 }
 
-// checkSelection reports a download that is older than a tombstone which the proxy had seen before it.
-func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
-	served, err := swift.ParseTimestamp(rec.Result.Timestamp)
-	first := slices.IndexFunc(reads, func(r replicaRead) bool { return r.status/100 == 2 })
-	// In a strong policy a quorum outvotes the tombstone of a failed DELETE.
-	if cfg := e.bucket.generator.cfg; err != nil || first < 1 || cfg.Coded || cfg.Strong || slices.ContainsFunc(reads, func(r replicaRead) bool { return r.object != reads[0].object }) {
-		return
-	}
-	if reads[0].status == http.StatusNotFound && reads[0].at.Ticks() > served.Ticks() {
-		e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v has the timestamp %s, although the first replica has a tombstone from %s", e.bucket.Name, rec, served.Internal(), reads[0].at.Internal())
-	}
-}
-
 // checkAcknowledged reports a write that an object server has acknowledged and no longer has.
 func (r *run) checkAcknowledged(ctx context.Context) {
 	if r.crashed && r.outages.health(r.world.Now()) == reference.Healthy {
@@ -183,18 +170,27 @@ func (e *exchange) checkReplicas(alone bool) {
 	puts, reads := r.replicas.puts[tag], r.replicas.reads[tag]
 	blame, blamed := r.replicas.errors[tag]
 	r.replicas.mu.Unlock()
-	if rec.Health == reference.Healthy && e.trap.Target() == "" && alone {
+	if alone && r.outages.deliverResponses(e.begun) {
 		e.checkSelection(rec, reads)
+	}
+	if rec.Health == reference.Healthy && e.trap.Target() == "" && alone {
 		e.checkBucketDeletion(rec)
 	}
 	blamed = blamed && !r.outages.hasHad("power-cut", "net-", "partition") // which leave dead connections in the pools
 	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
 		r.violate("nodes/blamed", e.bucket.Name, "%s: during %v the proxy counted an error against %s, although no node had a fault: %s", e.bucket.Name, rec, blame.Node, blame.Reason)
 	}
-	if !rec.Result.OK() || !alone || rec.IfMatch+rec.IfNoneMatch != "" {
+	if !alone || rec.IfMatch+rec.IfNoneMatch != "" {
 		return
 	}
-	if rec.Kind != reference.Put && rec.Kind != reference.UploadPart {
+	uploads := rec.Kind == reference.Put || rec.Kind == reference.UploadPart
+	if uploads && e.bucket.generator.cfg.Coded && e.trap.Target() != "" && len(puts) > 0 && !r.replicas.movedSince(e.begun) {
+		r.checkFragments(e.bucket, puts[len(puts)-1], r.outages.health(e.begun) == reference.Healthy)
+	}
+	if !rec.Result.OK() {
+		return
+	}
+	if !uploads {
 		e.checkQuorum(rec)
 		return
 	}
@@ -206,9 +202,6 @@ func (e *exchange) checkReplicas(alone bool) {
 		if e.bucket.owns(w.object.Container) && w.at.Ticks() == puts[len(puts)-1].at.Ticks() { // the object, or the version and its link
 			copies[w.object]++
 		}
-	}
-	if e.bucket.generator.cfg.Coded && e.trap.Target() != "" && len(puts) > 0 && !r.replicas.movedSince(e.begun) {
-		r.checkFragments(e.bucket, puts[len(puts)-1])
 	}
 	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
 		r.violate("copies/few", e.bucket.Name, "%s: %v, although the numbers of copies are %v", e.bucket.Name, rec, copies)
@@ -267,23 +260,27 @@ func (e *exchange) checkBucketDeletion(rec *reference.Record) {
 }
 
 // checkFragments reports an upload that has given one fragment to too many nodes. Proxies with different
-// rings may do that, and so may a repetition with the same timestamp.
-func (r *run) checkFragments(b *bucket, w replicaWrite) {
+// rings may do that, and so may a repetition with the same timestamp. If all nodes are healthy, it also reports
+// one that was committed with too few fragments, whatever its response: that destroys the previous object.
+func (r *run) checkFragments(b *bucket, w replicaWrite, healthy bool) {
 	if w.policy == "0" || r.outages.hasHad("ring-change") {
 		return
 	}
-	holders := map[string][]string{}
+	holders, committed := map[string][]string{}, false
 	for _, f := range r.findFiles()[path.Join("objects-"+w.policy, r.cluster.Hasher().Hash(w.object).String())] {
 		at, index, ext := splitName(f.name)
 		if at != w.at.Internal() || ext != ".data" {
 			continue
 		}
-		if !slices.Contains(holders[index], f.node) {
+		if committed = committed || strings.HasSuffix(f.name, "#d.data"); !slices.Contains(holders[index], f.node) {
 			holders[index] = append(holders[index], f.node)
 		}
 		if len(holders[index]) > r.code.Duplication {
 			r.violate("copies/few", b.Name, "%s: %v have all got fragment %s of %q", b.Name, holders[index], index, w.object)
 		}
+	}
+	if healthy && committed && len(holders) < r.code.Data {
+		r.violate("copies/few", b.Name, "%s: an upload of %q was committed although its only fragments are %v", b.Name, w.object, holders)
 	}
 }
 

@@ -179,17 +179,21 @@ func (last lastWrites) with(w replicaWrite, h http.Header) lastWrites {
 
 // replicaRead is the response of an object server to a GET.
 type replicaRead struct {
-	node   string
-	object swift.Path
-	status int
-	at     swift.Timestamp
+	node    string
+	object  swift.Path
+	status  int
+	at      swift.Timestamp // of the last write, which may be a POST
+	data    swift.Timestamp
+	durable bool
 }
 
 func (l *replicaLog) noteRead(tag string, from replica, resp *web.Response) {
 	at, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp)) // zero if it has nothing
+	data, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp))
+	durable := from.policy == "0" || resp.Header.Get(swift.BackendDurableTimestamp) == resp.Header.Get(swift.BackendDataTimestamp)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reads[tag] = append(l.reads[tag], replicaRead{from.node, from.object, resp.Status, at})
+	l.reads[tag] = append(l.reads[tag], replicaRead{from.node, from.object, resp.Status, at, data, durable})
 }
 
 // hasRead reports whether a request has sent a GET to the object server on a node.

@@ -12,6 +12,7 @@ import (
 	"apus/faults/plan"
 	"apus/impl/daemon"
 	"apus/impl/host"
+	"apus/sim/cluster"
 	"apus/sim/disk"
 	"apus/sim/reference"
 )
@@ -34,9 +35,12 @@ func (r *run) rotOneNode(ctx context.Context) error {
 	r.outages.add(&period{outage: outage{Event: plan.Event{Kind: "disk-rot"}, to: -1}, health: reference.Impaired})
 	r.countFault("disk-rot")
 	r.note("a byte flips in some data files of node%d", node+1)
-	corrupt, err := r.flipBytes(rng, node, older)
+	spreads := !r.fuzzes && r.world.Stream("rot spreads").IntN(3) == 0 && r.world.Part("another node then loses those objects, and the replicators precede the auditors")
+	corrupt, err := r.flipBytes(rng, node, older, !spreads)
 	if err != nil {
 		return err
+	} else if spreads {
+		return r.repairFromRot(ctx, b, node, corrupt)
 	}
 	var meanwhile func(tag string)
 	if rng.IntN(3) == 0 || !r.blockChecksums && rng.IntN(2) == 0 {
@@ -53,6 +57,37 @@ func (r *run) rotOneNode(ctx context.Context) error {
 			r.violate("healed objects/damaged", name, "the object-auditor on node%d has not quarantined %s, which is corrupt or unreadable", node+1, name)
 		}
 	}
+	return nil
+}
+
+// repairFromRot has another node lose the objects of the corrupt files, and repairs them before the auditors have
+// run. The corruption must not spread.
+func (r *run) repairFromRot(ctx context.Context, b *bucket, node int, corrupt []string) error {
+	files, nodes, audits := r.findFiles(), r.cluster.Nodes(), map[int]bool{}
+	for _, name := range corrupt {
+		at := strings.Split(name, "/") // /srv/node/device/objects/partition/suffix/hash/file
+		others := slices.DeleteFunc(files[at[4]+"/"+at[7]], func(f file) bool { return f.node == nodes[node].Name || path.Ext(f.name) != ".data" })
+		if len(others) == 0 {
+			continue
+		}
+		// Its auditor quarantines the copy, which tells the replicators and the voters.
+		other := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.Name == others[0].node })
+		device := nodes[other].Devices[0]
+		if err := r.cluster.Device(other, device).Corrupt(strings.TrimPrefix(others[0].path, path.Join("/srv/node", device)), 0); err != nil {
+			return err
+		}
+		audits[other] = true
+	}
+	for _, other := range slices.Sorted(maps.Keys(audits)) {
+		r.pass(ctx, other, sweep{kind: daemon.ObjectAuditor})
+	}
+	for _, kind := range append(r.objectRepairers(), daemon.ObjectAuditor) {
+		r.sweep(ctx, sweep{kind: kind})
+	}
+	if err := r.converge(ctx); err != nil || r.failed() {
+		return err
+	}
+	b.readBack(ctx)
 	return nil
 }
 
@@ -75,7 +110,7 @@ func (r *run) addRotBucket(ctx context.Context, rng *rand.Rand) *bucket {
 
 // flipBytes corrupts current data files of a node, often in their first or last byte, or makes them unreadable. The objects in older come
 // last. It returns the paths of the files.
-func (r *run) flipBytes(rng *rand.Rand, node int, older map[string][]file) (corrupt []string, err error) {
+func (r *run) flipBytes(rng *rand.Rand, node int, older map[string][]file, badSectors bool) (corrupt []string, err error) {
 	n, files, current := r.cluster.Nodes()[node], r.findFiles(), r.findCopies()
 	names := slices.Sorted(maps.Keys(files))
 	rng.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
@@ -91,7 +126,7 @@ func (r *run) flipBytes(rng *rand.Rand, node int, older map[string][]file) (corr
 			} else if info.Size() == 0 {
 				continue
 			}
-			if rng.IntN(4) == 0 {
+			if rng.IntN(4) == 0 && badSectors {
 				within := strings.TrimPrefix(f.path, path.Join("/srv/node", n.Devices[0]))
 				r.cluster.Device(node, n.Devices[0]).SetRule("bad sector in "+within, disk.Rule{Ops: disk.OpRead, Path: within, Err: host.ErrIO})
 				corrupt = append(corrupt, f.path)
