@@ -117,6 +117,9 @@ type Injector struct {
 	// Serving, if set, is called with each request that reaches a storage server. The function that
 	// it returns is called with the response, before a fault changes that.
 	Serving func(machine string, kind daemon.Kind, req *web.Request) func(*web.Response)
+	// IsReadFirst, if set, selects the replica that misses a write when a fault lets one miss it. Otherwise
+	// it is the first that the write reaches.
+	IsReadFirst func(machine string, kind daemon.Kind, req *web.Request) bool
 
 	mu     sync.Mutex
 	traps  map[string]*Trap // by tag
@@ -217,7 +220,7 @@ func (t *Trap) betweenFilters(req *web.Request) (hit bool) {
 }
 
 // atServer counts a request. The n-th time that each machine gets a request is one fan-out.
-func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit bool) {
+func (t *Trap) atServer(in *Injector, machine string, kind daemon.Kind, req *web.Request) (hit bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.fault.counts(req) || t.fault != nil && t.fault.Server != "" && t.fault.Server != kind {
@@ -239,7 +242,11 @@ func (t *Trap) atServer(machine string, kind daemon.Kind, req *web.Request) (hit
 	if t.fault != nil && (t.fault.Effect == Spare || t.fault.Effect == SpareLate) && t.arrivals[fanOut] == 1 {
 		return false
 	}
-	hit = t.fault != nil && t.arrivals[fanOut] <= t.fault.Replicas && t.hitLocked(slices.Index(t.fanOuts, fanOut), target)
+	selected := t.fault != nil && t.arrivals[fanOut] <= t.fault.Replicas
+	if in.IsReadFirst != nil && t.fault != nil && t.fault.Replicas == 1 && (t.fault.Effect == Miss || t.fault.Effect == FailLate) {
+		selected = in.IsReadFirst(machine, kind, req)
+	}
+	hit = selected && t.hitLocked(slices.Index(t.fanOuts, fanOut), target)
 	if hit && t.fault.Effect == Miss {
 		t.missing = append(t.missing, machine)
 	}
@@ -255,7 +262,7 @@ func (in *Injector) Install(g *daemon.Group) {
 		next = in.observe(h.Name, kind, next)
 		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 			t := in.trap(req.Header.Get("X-Trans-Id"))
-			if t != nil && t.atServer(h.Name, kind, req) {
+			if t != nil && t.atServer(in, h.Name, kind, req) {
 				return t.apply(ctx, req, next)
 			}
 			if effect := in.disturbs(t == nil, kind, req); effect != "" {

@@ -121,6 +121,9 @@ func (r *run) tune(l *layout.Cluster) {
 		}
 	}
 	r.twoRegions = l.Nodes[len(l.Nodes)-1].Region != l.Nodes[0].Region
+	if !r.twoRegions && r.world.Stream("ordered reads").IntN(3) > 0 {
+		r.orderReads(l)
+	}
 	if rng.IntN(3) > 0 { // or else the faults of sub-requests soon make the proxies skip nodes
 		l.Proxy[slices.Index(l.Proxy, "error_suppression_limit = 10")] = "error_suppression_limit = 1000"
 	}

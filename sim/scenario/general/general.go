@@ -60,6 +60,7 @@ type run struct {
 	fuzzes        bool
 	onlyCoded     bool
 	twoRegions    bool
+	readOrder     []string // of the nodes; nil if reads choose at random
 	s3ACL         bool
 	codeName      string // empty if the seed draws the code
 	code          layout.EC

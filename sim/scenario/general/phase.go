@@ -80,6 +80,9 @@ func (r *run) drawPhase(number int) *phase {
 		number: number, victim: pick(rng, r.cluster.Nodes()...).Name, messages: messageFaults(r.mode), blackouts: map[int]time.Duration{},
 		idle: pick(rng, 0, 0, 15*time.Minute, 50*time.Hour, 5*day), cutMode: pick(rng, "drop", "drop", "random"),
 	}
+	if r.readOrder != nil && rng.IntN(3) > 0 {
+		p.victim = r.readOrder[0]
+	}
 	if number > 1 && rng.IntN(4) == 0 {
 		p.age = 8 * day // more than reclaim_age
 	}

@@ -14,6 +14,7 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/event"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/object/expirer"
 	"apus/impl/swift"
 	"apus/impl/web"
 	"apus/sim/check"
@@ -41,7 +42,8 @@ type replicaLog struct {
 	reports   map[string]bool            // the counts of containers that account servers have accepted
 	// owed holds the newest update that a container server must receive, and delivered the newest that it has.
 	owed, delivered map[rowOnNode]swift.Timestamp
-	syncs           int // SSYNC requests
+	probed          map[swift.Path]map[string]time.Duration // when each node has last told the expirer about an object
+	syncs           int                                     // SSYNC requests
 }
 
 func newReplicaLog(r *run) *replicaLog {
@@ -50,7 +52,7 @@ func newReplicaLog(r *run) *replicaLog {
 		newest: map[replica]lastWrites{}, stamps: map[swift.Path][]swift.Timestamp{},
 		deletions: map[swift.Path][]swift.Timestamp{}, reads: map[string][]replicaRead{},
 		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, changes: map[string][]*change{}, reports: map[string]bool{},
-		owed: map[rowOnNode]swift.Timestamp{}, delivered: map[rowOnNode]swift.Timestamp{},
+		owed: map[rowOnNode]swift.Timestamp{}, delivered: map[rowOnNode]swift.Timestamp{}, probed: map[swift.Path]map[string]time.Duration{},
 	}
 }
 
@@ -134,6 +136,9 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	begun := l.run.world.Now()
 	return func(resp *web.Response) {
 		c.status.Store(int32(resp.Status))
+		if kind == daemon.ObjectServer && req.Header.Get("User-Agent") == expirer.Agent {
+			l.checkExpiry(w, req.Header, resp.Status)
+		}
 		l.noteUpdate(c, req.Header, l.run.world.Now()-begun)
 		if kind == daemon.ObjectServer && req.Method == http.MethodGet {
 			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.replica, resp)
