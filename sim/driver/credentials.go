@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"crypto/sha1"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
@@ -76,11 +77,12 @@ func (c *call) forgeS3(req *http.Request, r *request) (body string) {
 	return signer.Sign(req, r.body)
 }
 
-// forgeSwift sends a token that is no longer valid, or a TempURL that has expired or is for another request.
+// forgeSwift sends a token that is no longer valid, a TempURL that has expired or is for another request, or
+// the wrong credentials of container sync.
 func (c *call) forgeSwift(req *http.Request) {
 	forgery := "token"
 	if slices.Contains([]reference.Kind{reference.Put, reference.Get, reference.Delete, reference.Post}, c.op.Kind) {
-		forgery = vary(c, "forgery", "token", "time", "method", "path", "prefix")
+		forgery = vary(c, "forgery", "token", "time", "method", "path", "prefix", "sync key", "sync signature")
 	}
 	switch forgery {
 	case "token":
@@ -98,6 +100,12 @@ func (c *call) forgeSwift(req *http.Request) {
 	case "prefix":
 		c.signURL(req, req.Method, "prefix:"+account+"/"+c.Name+"/other", time.Hour)
 		req.URL.RawQuery += "&temp_url_prefix=other"
+	case "sync key":
+		req.Header.Set("X-Timestamp", fmt.Sprint(c.Now().Unix()))
+		req.Header.Set("X-Container-Sync-Key", vary(c, "sync key", "", syncKey[1:]))
+	case "sync signature":
+		req.Header.Set("X-Timestamp", fmt.Sprint(c.Now().Unix()))
+		req.Header.Set("X-Container-Sync-Auth", fmt.Sprintf("realm nonce %x", mac(sha1.New, []byte(syncKey), req.URL.Path)))
 	}
 }
 
