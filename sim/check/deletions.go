@@ -81,7 +81,7 @@ func checkTombstone(order *order, p swift.Path, r *Record, ops []*model.Op, now 
 	for _, o := range ops {
 		_, _, ends := expires(o, order.facts)
 		if o.Kind.PutsObject() && o.Outcome == model.OK && o.Resp.Status == 201 && !ends &&
-			order.bounds(o).Low.After(order.bounds(expirySetter).High) && order.bounds(o).High.Before(r.Timestamp) {
+			order.bounds(o).Low.After(order.bounds(expirySetter).High) && order.bounds(o).High.Time().Unix() < due {
 			return fail("anew", "the object was overwritten without an expiry time, but was still expired", expirySetter, o)
 		}
 	}

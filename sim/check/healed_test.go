@@ -122,6 +122,10 @@ func TestHealed(t *testing.T) {
 
 func TestDeletions(t *testing.T) {
 	tomb := func(s *stored, at int) { r := s.data(1, 1, at); r.Tombstone, r.Metadata = true, nil }
+	backdated := func(s *stored, after, at int) {
+		tomb(s, after)
+		s.records[len(s.records)-1].Timestamp = swift.TombstoneAfter(s.tick(after), s.tick(at).Time())
+	}
 	setExpiry := func(o *model.Op, s *stored, at int) { o.Req.Header.Set("X-Delete-At", s.tick(at).Normal()[:10]) }
 	runStored(t, []struct {
 		name  string
@@ -136,5 +140,7 @@ func TestDeletions(t *testing.T) {
 		{"deleted before the write's expiry time", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); tomb(s, 7) }, "undeserved"},
 		{"it will expire", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 900); tomb(s, 900) }, "early"},
 		{"overwritten without expiry", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); s.put(6, 8, 2, 201); tomb(s, 50) }, "anew"},
+		{"expired, with a backdated tombstone", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); backdated(s, 3, 50) }, ""},
+		{"an overwrite has a backdated tombstone", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); s.put(6, 8, 2, 201); backdated(s, 7, 50) }, "anew"},
 	}, func(s *stored) []Violation { return Deletions(s.History, s.records, hasher(t), s.tick(500)) })
 }

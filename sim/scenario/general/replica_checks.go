@@ -266,10 +266,10 @@ func (r *run) checkFragments(b *bucket, w replicaWrite, healthy bool) {
 	if w.policy == "0" || r.outages.hasHad("ring-change") {
 		return
 	}
-	holders, committed := map[string][]string{}, false
+	holders, committed, undone := map[string][]string{}, false, false
 	for _, f := range r.findFiles()[path.Join("objects-"+w.policy, r.cluster.Hasher().Hash(w.object).String())] {
 		at, index, ext := splitName(f.name)
-		if at != w.at.Internal() || ext != ".data" {
+		if undone = undone || at > w.at.Internal() && ext == ".ts"; at != w.at.Internal() || ext != ".data" {
 			continue
 		}
 		if committed = committed || strings.HasSuffix(f.name, "#d.data"); !slices.Contains(holders[index], f.node) {
@@ -279,7 +279,7 @@ func (r *run) checkFragments(b *bucket, w replicaWrite, healthy bool) {
 			r.violate("copies/few", b.Name, "%s: %v have all got fragment %s of %q", b.Name, holders[index], index, w.object)
 		}
 	}
-	if healthy && committed && len(holders) < r.code.Data {
+	if healthy && committed && !undone && len(holders) < r.code.Data {
 		r.violate("copies/few", b.Name, "%s: an upload of %q was committed although its only fragments are %v", b.Name, w.object, holders)
 	}
 }
