@@ -125,3 +125,30 @@ func TestInvalidOp(t *testing.T) {
 		require.Equal(t, before, m.Marshal(), "%q", op)
 	}
 }
+
+// Dropping the record of a loss voids a catch-up that has read it.
+func TestMarkReclaimedFences(t *testing.T) {
+	m := stateWith(0)
+	m.MarkLost("o", at(5))
+	before := m.Membership
+	m.MarkReclaimed("o", at(4))
+	require.Equal(t, before, m.Membership, "an older tombstone changes nothing")
+	m.MarkReclaimed("o", at(5))
+	text, _ := m.Changes(0)
+	got, err := Parse(text, "")
+	require.NoError(t, err)
+	require.Zero(t, got.Promise("o").Lost)
+	require.Equal(t, before.Fence(), got.Membership)
+}
+
+func TestRewriteAtMultiplesOfMaxFileSize(t *testing.T) {
+	m := NonVoter(4)
+	m.setPromise(Promise{Name: "o", Ballot: at(1)})
+	n := len(m.pending)
+	for _, limit := range []int{MaxFileSize, 2 * MaxFileSize} {
+		for size, want := range map[int]bool{limit - n: false, limit - n + 1: true, limit: true, limit + 1: false} {
+			_, rewrite := m.Changes(size)
+			require.Equal(t, want, rewrite, "appending %d bytes to %d", n, size)
+		}
+	}
+}
