@@ -18,6 +18,7 @@ import (
 
 	"apus/impl/account"
 	"apus/impl/config"
+	"apus/impl/db/merge"
 	"apus/impl/host/real"
 	"apus/impl/policy"
 	"apus/impl/swift"
@@ -238,4 +239,27 @@ func TestAccountsAreUpdated(t *testing.T) {
 
 	require.Equal(t, 400, put(5, "X-Account-Device: sdx"))
 	require.Equal(t, 202, put(6, "X-Account-Host: 127.0.0.1:1", "X-Account-Device: sdx"), "the updater delivers it later")
+}
+
+// The replica has missed a deletion at time 2, and gets the PUT that recreates the container at time 4.
+func TestRecreationRemovesStaleMetadata(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		put  int64 // the replica's put timestamp
+		want string
+	}{
+		{"before the deletion", 1, ""},
+		{"of this PUT, from a write-back", 4, ""},
+		{"of another recreation", 3, "red"},
+	} {
+		s := newServer(t)
+		do(t, s, "PUT /sda/0/a/c", ts(1), "X-Container-Meta-Color: red")
+		do(t, s, "PUT /sda/0/a/c", ts(c.put))
+		status, _, _ := do(t, s, "PUT /sda/0/a/c", ts(4), "X-Container-Meta-Size: big",
+			merge.DeletedAt+": 1700000002.00000", merge.StaleUntil+": 1700000002.00000")
+		require.Equal(t, http.StatusAccepted, status, c.name)
+		_, h, _ := do(t, s, "HEAD /sda/0/a/c")
+		require.Equal(t, c.want, h.Get("X-Container-Meta-Color"), c.name)
+		require.Equal(t, "big", h.Get("X-Container-Meta-Size"), c.name)
+	}
 }
