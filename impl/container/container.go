@@ -338,9 +338,14 @@ func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, 
 	} else {
 		err = x.ResolveSavedMetadata(info, c.at)
 	}
-	// A write-back or a replicator may have delivered the timestamp of this PUT already.
-	if err == nil && !c.deletedAt.IsZero() && (!info.PutTimestamp.After(c.deletedAt) || info.PutTimestamp == c.at) {
-		err = x.RemoveStaleMetadata(c.staleUntil)
+	switch {
+	case err != nil || c.deletedAt.IsZero():
+	case !info.PutTimestamp.After(c.deletedAt):
+		err = x.RemoveStaleMetadata(swift.Timestamp{}, c.staleUntil)
+	case info.PutTimestamp == c.at:
+		// A write-back or a replicator has delivered this PUT's timestamp, which may hide that of another
+		// creation. Only the values that have exactly the timestamp that the proxy read are surely stale.
+		err = x.RemoveStaleMetadata(c.staleUntil, c.staleUntil)
 	}
 	if err == nil {
 		err = x.SetPutTimestamp(c.at)

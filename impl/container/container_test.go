@@ -244,19 +244,21 @@ func TestAccountsAreUpdated(t *testing.T) {
 // The replica has missed a deletion at time 2, and gets the PUT that recreates the container at time 4.
 func TestRecreationRemovesStaleMetadata(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		put  int64 // the replica's put timestamp
-		want string
+		name   string
+		put    int64  // the replica's put timestamp
+		newest string // the timestamp that the proxy has read
+		want   string
 	}{
-		{"before the deletion", 1, ""},
-		{"of this PUT, from a write-back", 4, ""},
-		{"of another recreation", 3, "red"},
+		{"before the deletion", 1, "1700000002.00000", ""},
+		{"of this PUT, from a write-back", 4, "1700000001.00000", ""},
+		{"of this PUT, with a value that the proxy has not seen", 4, "1700000002.00000", "red"},
+		{"of another recreation", 3, "1700000002.00000", "red"},
 	} {
 		s := newServer(t)
 		do(t, s, "PUT /sda/0/a/c", ts(1), "X-Container-Meta-Color: red")
 		do(t, s, "PUT /sda/0/a/c", ts(c.put))
 		status, _, _ := do(t, s, "PUT /sda/0/a/c", ts(4), "X-Container-Meta-Size: big",
-			merge.DeletedAt+": 1700000002.00000", merge.StaleUntil+": 1700000002.00000")
+			merge.DeletedAt+": 1700000002.00000", merge.StaleUntil+": "+c.newest)
 		require.Equal(t, http.StatusAccepted, status, c.name)
 		_, h, _ := do(t, s, "HEAD /sda/0/a/c")
 		require.Equal(t, c.want, h.Get("X-Container-Meta-Color"), c.name)

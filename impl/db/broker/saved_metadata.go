@@ -99,16 +99,16 @@ func (x *ContainerTx) ClearMetadata(at swift.Timestamp, keep Metadata) error {
 	return x.t.MergeMetadata(meta, nil)
 }
 
-// RemoveStaleMetadata removes the metadata that is no newer than until, except that of sharding. Each removal
+// RemoveStaleMetadata removes the metadata with timestamps between first and last, except that of sharding. Each removal
 // directly follows the value that it removes, so that it supersedes no other write.
-func (x *ContainerTx) RemoveStaleMetadata(until swift.Timestamp) error {
+func (x *ContainerTx) RemoveStaleMetadata(first, last swift.Timestamp) error {
 	meta, err := x.Metadata()
 	if err != nil {
 		return err
 	}
 	removals := Metadata{}
 	for name, v := range meta {
-		if at := timestampOrZero(v.Timestamp); v.Value != "" && !at.After(until) && !shardMetadata[strings.ToLower(name)] {
+		if at := timestampOrZero(v.Timestamp); v.Value != "" && !at.Before(first) && !at.After(last) && !shardMetadata[strings.ToLower(name)] {
 			removals.Set(name, "", at.WithOffset(at.Offset()+1))
 		}
 	}
