@@ -123,7 +123,7 @@ func (j *healedChecker) compareRows(p swift.Path, replicas []*Database, rows map
 				switch {
 				case row.Deleted && other.Deleted && other.Timestamp.Before(row.Timestamp) && !j.reclaimable(row.Timestamp):
 					j.fail("rows", "tombstone", p.String()+"/"+name, "%s has a tombstone from %s, which %s lacks", d.Device, row.Timestamp.Internal(), peer.Device)
-				case other.Timestamp == row.Timestamp && !row.Deleted && !other.Deleted && (other.ETag != row.ETag || other.Type != row.Type):
+				case other.Timestamp == row.Timestamp && !row.Deleted && !other.Deleted && (other.ETag != row.ETag || listedType(other) != listedType(row)):
 					j.fail("rows", "differs", p.String()+"/"+name, "%s has %s, %s; %s has %s, %s", d.Device, row.ETag, row.Type, peer.Device, other.ETag, other.Type)
 				}
 			}
@@ -138,6 +138,9 @@ func (d *Database) changed() swift.Timestamp {
 	}
 	return d.Put
 }
+
+// listedType ignores a space before swift_bytes. As in Swift, a merge with an older row removes it, and listings omit the parameter.
+func listedType(r *Row) string { return strings.Replace(r.Type, "; swift_bytes=", ";swift_bytes=", 1) }
 
 // stateOf formats the state on which all replicas must agree. The order of the metadata is
 // ignored.
