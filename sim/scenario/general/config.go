@@ -22,7 +22,7 @@ import (
 // partsGrace is the time for which the part collector keeps unused parts.
 const partsGrace = time.Hour
 
-const maxNodes = 7
+const maxNodes = 9
 
 // syncRealm is the realm of container sync, whose only cluster is the simulated one.
 const syncRealm = "realm"
@@ -87,7 +87,7 @@ func (r *run) clusterConfig() cluster.Config {
 // drawCode draws the erasure code, unless an option names it.
 func (r *run) drawCode(rng *rand.Rand) *layout.EC {
 	if r.codeName == "" && r.consistency == eventual && rng.IntN(2) == 0 { // all quorums of 2+2 are equal
-		r.codeName = pick(r.world.Stream("code"), "3+2", "3+2", "2+4", "2x2+1")
+		r.codeName = pick(r.world.Stream("code"), "3+2", "3+2", "2+4", "2x2+2")
 	}
 	r.code = codes[cmp.Or(r.codeName, "2+2")]
 	r.code.Type, r.code.Segment = "isa_l_rs_vand", ecSegmentSize
@@ -99,7 +99,7 @@ var codes = map[string]layout.EC{
 	"2+2":   {Data: 2, Parity: 2, Duplication: 1},
 	"3+2":   {Data: 3, Parity: 2, Duplication: 1},
 	"2+4":   {Data: 2, Parity: 4, Duplication: 1},
-	"2x2+1": {Data: 2, Parity: 1, Duplication: 2},
+	"2x2+2": {Data: 2, Parity: 2, Duplication: 2},
 }
 
 func (r *run) tune(l *layout.Cluster) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 
 	"apus/sim/message"
@@ -105,5 +106,6 @@ func mayHaveWritten(rec *reference.Record) bool {
 	case rec.Result.Indefinite():
 		return rec.Effect != reference.Discarded
 	}
-	return rec.Swift && rec.User == reference.Owner || rec.Result.Status/100 != 4 // Swift writes a tombstone and returns 404
+	deletes := rec.Kind == reference.Delete && rec.Result.Status == http.StatusNotFound // Swift writes a tombstone all the same
+	return rec.Swift && (rec.User == reference.Owner || deletes) || rec.Result.Status/100 != 4
 }
