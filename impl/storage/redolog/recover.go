@@ -46,8 +46,6 @@ func (l *Log) replayAll() replayResult {
 	}
 	if held != nil {
 		defer held.Close() // nothing was written to it
-		// A crash during compaction leaves the copy. If it cannot be removed, the replay still works.
-		_ = l.fs.Remove(l.dir + copySuffix)
 	}
 	for attempt := 1; ; attempt++ {
 		done, retry := l.replayOnce(held != nil)
@@ -78,6 +76,9 @@ func (l *Log) replayOnce(locked bool) (done replayResult, retry bool) {
 	}()
 	if err != nil || len(left) == 0 {
 		return replayResult{fatal: err, unreadable: err != nil}, false
+	}
+	if locked { // a crash during compaction leaves the copy beside its segment
+		_ = l.fs.Remove(l.dir + copySuffix) // if it cannot be removed, the replay still works
 	}
 	// This sync consumes earlier writeback errors on the descriptor, so that the sync after
 	// the replay reports only new ones.
