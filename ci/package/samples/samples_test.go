@@ -69,6 +69,8 @@ func uncommented(t *testing.T, name string) string {
 		case !ok || l.Option != "":
 		case filter == "domain_remap" || filter == "formpost": // optional filters that belong before auth
 			filters = slices.Insert(filters, slices.Index(filters, "tempurl"), filter)
+		case filter == "copy": // ratelimit applies to S3 requests only after the auth filters
+			filters = append(filters, "ratelimit", filter)
 		default:
 			filters = append(filters, filter)
 		}
