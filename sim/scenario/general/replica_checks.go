@@ -194,6 +194,8 @@ func (e *exchange) checkReplicas(alone bool) {
 		e.checkQuorum(rec)
 		return
 	}
+	// A slow replica can store the copy in the archive, which has another storage policy, after the object.
+	puts = slices.DeleteFunc(slices.Clone(puts), func(w replicaWrite) bool { return strings.HasSuffix(w.object.Container, "-archive") })
 	copies, quorum := map[swift.Path]int{}, swift.WriteQuorum(replicas)
 	if e.bucket.generator.cfg.Coded {
 		quorum = (r.code.Data + 1) * r.code.Duplication
