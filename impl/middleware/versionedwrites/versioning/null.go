@@ -299,7 +299,11 @@ func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp,
 // which multipart upload has lost its object.
 func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
 	for _, id := range ids {
-		resp := o.next.Serve(ctx, o.versionDeletion(id))
+		req := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
+		if objectlock.BypassesGovernance(o.req.Header) {
+			objectlock.BypassGovernance(req.Header)
+		}
+		resp := o.next.Serve(ctx, req)
 		resp.Discard()
 		if !resp.OK() && resp.Status != http.StatusNotFound {
 			return web.NewResponse(http.StatusServiceUnavailable)
@@ -309,15 +313,6 @@ func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestam
 		}
 	}
 	return nil
-}
-
-// versionDeletion returns a pre-authorized, unconditional DELETE of a version.
-func (o *objectRequest) versionDeletion(id swift.Timestamp) *web.Request {
-	req := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
-	if objectlock.BypassesGovernance(o.req.Header) {
-		objectlock.BypassGovernance(req.Header)
-	}
-	return req
 }
 
 // dropHiddenNulls removes all null versions except the key's visible one, whose id it returns.
