@@ -15,11 +15,11 @@ func number(s string) int64 {
 }
 
 // metadata returns the headers that start with prefix, keyed by the lower-cased rest of the
-// name.
+// name. It omits empty values: a key that consisted of control characters must not become the empty key.
 func metadata(h http.Header, prefix string) map[string]string {
 	out := map[string]string{}
 	for name, values := range h {
-		if len(name) > len(prefix) && strings.EqualFold(name[:len(prefix)], prefix) && len(values) > 0 {
+		if len(name) > len(prefix) && strings.EqualFold(name[:len(prefix)], prefix) && len(values) > 0 && values[0] != "" {
 			out[strings.Map(lowerASCII, name[len(prefix):])] = values[0]
 		}
 	}

@@ -18,3 +18,10 @@ func TestNonASCIINameIsNotATempURLKey(t *testing.T) {
 	require.Equal(t, want, accountOf(http.StatusNoContent, h).Meta)
 	require.Equal(t, want, containerOf(http.StatusNoContent, h).Meta)
 }
+
+// The backend client returns a value that consists of control characters as an empty one.
+func TestEmptyValueIsNotATempURLKey(t *testing.T) {
+	h := http.Header{"X-Account-Meta-Temp-Url-Key": {""}, "X-Container-Meta-Temp-Url-Key": {""}}
+	require.Empty(t, accountOf(http.StatusNoContent, h).Meta)
+	require.Empty(t, containerOf(http.StatusNoContent, h).Meta)
+}

@@ -18,6 +18,11 @@
 // size and number of field lines. A request target may contain any byte except space and
 // control characters.
 //
+// The fields of a response are read more leniently, because Python Swift's servers return metadata
+// as a client has sent it. Folded lines are joined and count as one line, control characters in a
+// value become spaces, and a field with an invalid name is dropped. This does not apply to
+// Content-Length and Transfer-Encoding.
+//
 // # Framing (sections 6 and 7)
 //
 //   - Repeated Content-Length fields must have identical digits; a list in one field is

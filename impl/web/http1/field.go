@@ -81,8 +81,9 @@ func CanonicalName(name string) string {
 	return string(key)
 }
 
-// parseFields parses field lines up to the empty line.
-func parseFields(text string, l *Limits) (http.Header, error) {
+// parseFields parses field lines up to the empty line. If lenient is set, it applies repairField
+// to fields that are malformed or folded.
+func parseFields(text string, l *Limits, lenient bool) (http.Header, error) {
 	n := strings.Count(text, "\n")
 	values := make([]string, 0, n) // shared backing array for all fields
 	h := make(http.Header, n)
@@ -92,16 +93,23 @@ func parseFields(text string, l *Limits) (http.Header, error) {
 		if line == "" {
 			break
 		}
+		folded := lenient && isContinuation(rest)
+		if folded {
+			line, rest, size = cutFolded(text)
+		}
 		if size >= l.Line {
 			return nil, ErrLineTooLong
 		}
 		name, value, err := parseField(line)
+		if folded || lenient && err != nil {
+			name, value, err = repairField(line)
+		}
 		if err != nil {
 			return nil, err
 		}
 		if old := h[name]; old != nil {
 			h[name] = append(old, value)
-		} else {
+		} else if name != "" {
 			values = append(values, value)
 			h[name] = values[len(values)-1 : len(values) : len(values)]
 		}
@@ -130,6 +138,44 @@ func parseField(line string) (name, value string, err error) {
 		return "", "", malformed("header line", line)
 	}
 	return CanonicalName(name), value, nil
+}
+
+// isContinuation reports whether text begins with a line that continues a field.
+func isContinuation(text string) bool { return text != "" && (text[0] == ' ' || text[0] == '\t') }
+
+// cutFolded is like cutLine, but appends each continuation line after a single space.
+func cutFolded(text string) (line, rest string, size int) {
+	line, rest, _ = cutLine(text)
+	joined := []byte(strings.TrimRight(line, " \t"))
+	for isContinuation(rest) {
+		line, rest, _ = cutLine(rest)
+		joined = append(append(joined, ' '), trim(line)...)
+	}
+	return string(joined), rest, len(text) - len(rest)
+}
+
+// repairField is like parseField, but control characters of the value become spaces, and an
+// invalid name is returned as "". It never repairs a field that delimits the body.
+func repairField(line string) (name, value string, err error) {
+	name, value, ok := strings.Cut(line, ":")
+	switch bare := CanonicalName(blankControls(name)); {
+	case !ok, isContinuation(line), bare == "Content-Length", bare == "Transfer-Encoding":
+		return "", "", malformed("header line", line)
+	case !ValidName(name):
+		return "", "", nil
+	}
+	return CanonicalName(name), blankControls(value), nil
+}
+
+// blankControls replaces the control characters of s with spaces, and trims the result.
+func blankControls(s string) string {
+	b := []byte(s)
+	for i, c := range b {
+		if class[c] == control {
+			b[i] = ' '
+		}
+	}
+	return trim(string(b))
 }
 
 // trim removes the optional space around a value.

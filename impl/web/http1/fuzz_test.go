@@ -70,6 +70,14 @@ func FuzzResponse(f *testing.F) {
 		if got.Length != length {
 			t.Errorf("length %d, net/http %d", got.Length, length)
 		}
+		for name, values := range want.Header {
+			for i, v := range values {
+				values[i] = trim(v) // net/http leaves a space for an empty continuation line
+			}
+			if !ValidName(name) { // net/http allows spaces
+				delete(want.Header, name)
+			}
+		}
 		sameHeader(t, got.Header, want.Header)
 	})
 }

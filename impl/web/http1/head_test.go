@@ -240,6 +240,27 @@ func TestReadResponse(t *testing.T) {
 	}
 }
 
+// Python Swift's servers return metadata as a client has sent it.
+func TestRepairedResponseFields(t *testing.T) {
+	for fields, want := range map[string]http.Header{
+		"X-A: a\x01b\x1bc\x7fd\x00e\rf\x01\r\n": {"X-A": {"a b c d e f"}},
+		"X-A: a \r\n\t b\n c\r\nX-A: d\r\n":     {"X-A": {"a b c", "d"}},
+		"X-A:\r\n Content-Length: 9\r\n":        {"X-A": {"Content-Length: 9"}},
+		"X-A: a\r\nX-\x01: b\r\n c\r\n":         {"X-A": {"a"}},
+		"X A: a\r\n: b\r\n":                     {},
+	} {
+		br := bufio.NewReader(strings.NewReader("HTTP/1.1 200 OK\r\n" + fields + "Content-Length: 3\r\n\r\nabc"))
+		want.Set("Content-Length", "3")
+		got, err := ReadResponse(br, defaultLimits, "GET")
+		if err != nil || !reflect.DeepEqual(got.Header, want) || got.Length != 3 || br.Buffered() != 3 {
+			t.Errorf("%q: %+v, %v", fields, got, err)
+		}
+		if _, err := request("GET / HTTP/1.1\r\n" + fields + "\r\n"); !errors.Is(err, ErrMalformed) {
+			t.Errorf("%q in a request: %v", fields, err)
+		}
+	}
+}
+
 func TestRefusedResponses(t *testing.T) {
 	for _, tt := range []struct {
 		name, text string
@@ -255,6 +276,14 @@ func TestRefusedResponses(t *testing.T) {
 		{"control in the reason", "HTTP/1.1 200 O\x01K\r\n\r\n", ErrMalformed},
 		{"lengths that differ", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n", ErrMalformed},
 		{"codings", "HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n", ErrCoding},
+		{"folded length", "HTTP/1.1 200 OK\r\nContent-Length:\r\n 1\r\n\r\n", ErrMalformed},
+		{"control in the length", "HTTP/1.1 200 OK\r\nContent-Length: 1\x01\r\n\r\n", ErrMalformed},
+		{"space after the name of the length", "HTTP/1.1 200 OK\r\ncontent-length : 1\r\n\r\n", ErrMalformed},
+		{"folded coding", "HTTP/1.1 200 OK\r\nTransfer-Encoding:\r\n chunked\r\n\r\n", ErrMalformed},
+		{"control in the name of the coding", "HTTP/1.1 200 OK\r\nTransfer-Encoding\x0b: chunked\r\n\r\n", ErrMalformed},
+		{"continuation of no field", "HTTP/1.1 200 OK\r\n X-A: b\r\n\r\n", ErrMalformed},
+		{"no colon", "HTTP/1.1 200 OK\r\nX-A\r\n\r\n", ErrMalformed},
+		{"long folded field", "HTTP/1.1 200 OK\r\nX-A: b\r\n " + strings.Repeat("b", defaultLimits.Line) + "\r\n\r\n", ErrLineTooLong},
 		{"empty line first", "\r\nHTTP/1.1 200 OK\r\n\r\n", ErrMalformed},
 		{"nothing", "", io.EOF},
 		{"cut short", "HTTP/1.1 200 OK\r\n", io.ErrUnexpectedEOF},

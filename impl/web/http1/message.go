@@ -57,7 +57,7 @@ func ReadRequest(br *bufio.Reader, l Limits) (*Request, error) {
 		return r, headErr
 	}
 	var err error
-	if r.Header, err = parseFields(rest, &l); err != nil {
+	if r.Header, err = parseFields(rest, &l, false); err != nil {
 		return r, err
 	}
 	return r, r.parseFraming()
@@ -126,7 +126,7 @@ func ReadResponse(br *bufio.Reader, l Limits, method string) (*Response, error) 
 	if err := r.parseStartLine(line); err != nil {
 		return nil, err
 	}
-	if r.Header, err = parseFields(rest, &l); err != nil {
+	if r.Header, err = parseFields(rest, &l, true); err != nil {
 		return nil, err
 	}
 	f, err := bodyFraming(r.Proto, r.Header)
