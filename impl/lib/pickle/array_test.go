@@ -97,6 +97,7 @@ func TestHostilePickles(t *testing.T) {
 		"wide":              {strings.Repeat("N", 51), "more than 50 objects"},
 		"memo":              {"N" + memos(51), "more than 50 objects"},
 		"deep":              {strings.Repeat("]", 45) + strings.Repeat("a", 44) + "q\x00]h\x00ah\x00" + strings.Repeat("\x85", 60) + ".", "deeper than 64"},
+		"repeated calls":    {"c_codecs\nencode\nq\x00V" + strings.Repeat("x", 500) + "\nU\x06latin1\x86q\x01" + strings.Repeat("h\x00h\x01R", 20) + ".", "too many calls"},
 		"exponential":       {"Nq\x00" + strings.Repeat("h\x00\x86q\x00", 20) + ".", "parts"},
 	} {
 		if _, err := DecodeWith([]byte(c.in), small); !swift.Is(err, swift.Corrupt) || !strings.Contains(err.Error(), c.want) {

@@ -74,6 +74,8 @@ type decoder struct {
 	stack []any
 	memo  map[int]any
 	opt   Options
+	// copied counts the bytes and items in the arguments of calls. The memo can repeat an argument many times.
+	copied int
 }
 
 var (

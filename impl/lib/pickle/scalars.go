@@ -189,6 +189,9 @@ func (d *decoder) reduce(op byte) error {
 		}
 		return d.push(&dictObj{header: true})
 	}
+	if d.copied += argumentSize(t); d.copied > maxCopies*len(d.in) {
+		return errors.New("the pickle passes the same data to too many calls")
+	}
 	switch g {
 	case global{"_codecs", "encode"}:
 		return d.codecsEncode(t)
@@ -210,6 +213,26 @@ func (d *decoder) reduce(op byte) error {
 		return d.push(a)
 	}
 	return fmt.Errorf("this call of %s.%s is not accepted", g.module, g.name)
+}
+
+// maxCopies bounds the arguments of all calls as a multiple of the pickle's length. An array's bytes pass through two calls.
+const maxCopies = 4
+
+// argumentSize returns the number of bytes and items that a call copies or examines.
+func argumentSize(t Tuple) (n int) {
+	for _, arg := range t {
+		switch v := arg.(type) {
+		case string:
+			n += len(v)
+		case Bytes:
+			n += len(v)
+		case *dictObj:
+			n += len(v.items)
+		case *listObj:
+			n += len(v.ints)
+		}
+	}
+	return n
 }
 
 // codecsEncode evaluates _codecs.encode, with which Python 3 writes bytes under protocols
