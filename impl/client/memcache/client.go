@@ -261,9 +261,13 @@ func (c *Client) Incr(ctx context.Context, key string, delta int64, ttl time.Dur
 }
 
 // expiry returns memcached's expiry value: seconds from now, or a Unix time for a long TTL.
+// Seconds are rounded up, because 0 means that the entry never expires.
 func (c *Client) expiry(ttl time.Duration) int64 {
 	if ttl > maxRelative {
 		return c.clock.Now().Add(ttl).Unix()
+	}
+	if ttl > 0 {
+		ttl += time.Second - 1
 	}
 	return int64(ttl / time.Second)
 }

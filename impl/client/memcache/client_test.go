@@ -132,6 +132,19 @@ func bubble(t *testing.T, s servers, cfg ClientConfig, fn func(t *testing.T, c *
 	})
 }
 
+// To memcached, an expiry of 0 means never.
+func TestTTLIsRoundedUp(t *testing.T) {
+	srv := &server{}
+	bubble(t, servers{"m:11211": srv}, ClientConfig{Servers: []string{"m"}}, func(t *testing.T, c *Client) {
+		for ttl, want := range map[time.Duration]string{0: "2 0 1", 1: "2 1 1", time.Second: "2 1 1", 1500 * time.Millisecond: "2 2 1"} {
+			c.Set(ctx, "key", []byte("1"), ttl)
+			if got := srv.values["3c6e0b8a9c15224a8228b9a98ca1531d"]; got != want {
+				t.Errorf("%v: stored %q, want %q", ttl, got, want)
+			}
+		}
+	})
+}
+
 func TestClient(t *testing.T) {
 	srv := &server{}
 	bubble(t, servers{"m:11211": srv}, ClientConfig{Servers: []string{"m"}}, func(t *testing.T, c *Client) {
