@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"context"
 	"path"
 	"sync"
 	"sync/atomic"
@@ -10,8 +11,16 @@ import (
 	"apus/impl/swift"
 )
 
-// reloadAfter is the interval between checks of a ring file for changes.
-const reloadAfter = 15 * time.Second
+const (
+	// reloadAfter is the interval between checks of a ring file for changes.
+	reloadAfter = 15 * time.Second
+	// staleAfter is the time since the last check after which callers wait for a check in
+	// progress. A ring that has been idle may have missed any number of changes.
+	staleAfter = 2 * reloadAfter
+	// maxReloadWait limits that wait, from the start of the check, so that a hung disk delays
+	// the other callers only once.
+	maxReloadWait = 5 * time.Second
+)
 
 // Store caches the rings of one directory, and checks at most every 15 seconds whether a file
 // has been replaced. If a replacement cannot be read, the previous ring stays in use.
@@ -36,7 +45,14 @@ type Store struct {
 // slot is the cache entry for one ring file.
 type slot struct {
 	current atomic.Pointer[loaded]
-	busy    chan struct{} // capacity 1; held while checking the file
+	busy    chan struct{}           // capacity 1; held while checking the file
+	recheck atomic.Pointer[recheck] // nil unless one is in progress
+}
+
+// recheck is a check of the file of a ring that is already cached.
+type recheck struct {
+	since host.Stopwatch
+	wait  func(limit time.Duration) // returns when the check has ended, or after limit
 }
 
 // loaded is a ring together with the state of its file at the last check.
@@ -55,24 +71,37 @@ func NewStore(fs host.FS, dir string) *Store {
 }
 
 // Ring returns the named ring: "account", "container", "object", "object-1", …. It returns an
-// error only if the ring has never been read successfully.
+// error only if the ring has never been read successfully. While another caller checks the file,
+// it returns the cached ring, but first waits up to 5 seconds for the result if the previous
+// check was more than 30 seconds ago.
 func (s *Store) Ring(name string) (*Ring, error) {
 	sl := s.slot(name)
 	cached := sl.current.Load()
-	switch {
-	case cached == nil:
-		sl.busy <- struct{}{}
-	case cached.since.Elapsed() < reloadAfter:
-		return cached.ring, nil
-	default:
-		select {
-		case sl.busy <- struct{}{}:
-		default:
-			return cached.ring, nil // another goroutine is already checking
-		}
+	if cached == nil {
+		return s.refresh(name, sl)
 	}
+	if cached.since.Elapsed() < reloadAfter {
+		return cached.ring, nil
+	}
+	ctx, end := context.WithCancel(context.Background())
+	defer end()
+	own := &recheck{host.StartStopwatch(), func(limit time.Duration) { _ = host.Sleep(ctx, limit) }}
+	if sl.recheck.CompareAndSwap(nil, own) {
+		defer sl.recheck.Store(nil)
+		return s.refresh(name, sl)
+	}
+	if other := sl.recheck.Load(); other != nil && cached.since.Elapsed() > staleAfter {
+		other.wait(maxReloadWait - other.since.Elapsed())
+	}
+	return sl.current.Load().ring, nil
+}
+
+// refresh checks the file and updates the slot, unless another caller has just done so.
+func (s *Store) refresh(name string, sl *slot) (*Ring, error) {
+	sl.busy <- struct{}{}
 	defer func() { <-sl.busy }()
-	if cached = sl.current.Load(); cached != nil && cached.since.Elapsed() < reloadAfter {
+	cached := sl.current.Load()
+	if cached != nil && cached.since.Elapsed() < reloadAfter {
 		return cached.ring, nil
 	}
 	fresh, err := s.reload(name, cached)

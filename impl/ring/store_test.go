@@ -234,7 +234,7 @@ func TestStoreReloads(t *testing.T) {
 	})
 }
 
-// TestStoreSlowDisk runs many callers while the disk stalls. Once a ring is cached they use it
+// TestStoreSlowDisk runs many callers while the disk stalls. They use a recently checked ring
 // without waiting, and the file is read only once.
 func TestStoreSlowDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -264,7 +264,7 @@ func TestStoreSlowDisk(t *testing.T) {
 		if n := call(time.Minute); n != 20 {
 			t.Errorf("%d callers waited for the first load, want all", n)
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(reloadAfter)
 		if n := call(time.Second); n != 1 {
 			t.Errorf("%d callers waited for the check of a cached ring, want 1", n)
 		}
@@ -272,6 +272,45 @@ func TestStoreSlowDisk(t *testing.T) {
 			t.Errorf("the file was read %d times", s.count("open"))
 		}
 	})
+}
+
+// TestStoreAfterIdleTime replaces a ring while nothing uses it. Callers that arrive during the
+// reload wait for the new ring, but only until maxReloadWait after the reload has begun.
+func TestStoreAfterIdleTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		slow, arrival, wait time.Duration
+		partitions          int
+	}{
+		"slow disk":              {3 * time.Second, time.Second, 2 * time.Second, 256},
+		"hung disk":              {time.Hour, time.Second, maxReloadWait - time.Second, 64},
+		"hung disk, late caller": {time.Hour, time.Minute, 0, 64},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newFakeFS()
+			s.put("/r/object.ring.gz", encode(t, readGolden(t, "one-zone")), time.Unix(1, 0))
+			store := NewStore(s, "/r")
+			if _, err := store.Ring("object"); err != nil {
+				t.Fatal(err)
+			}
+			s.put("/r/object.ring.gz", encode(t, readGolden(t, "three-zones")), time.Unix(2, 0))
+			s.slow = c.slow
+			time.Sleep(time.Hour)
+			var wg sync.WaitGroup
+			wg.Go(func() { _, _ = store.Ring("object") })
+			time.Sleep(c.arrival)
+			for range 3 {
+				wg.Go(func() {
+					watch := host.StartStopwatch()
+					if r, err := store.Ring("object"); err != nil {
+						t.Errorf("%s: %v", name, err)
+					} else if r.Partitions() != c.partitions || watch.Elapsed() != c.wait {
+						t.Errorf("%s: %d partitions after %v, want %d after %v", name, r.Partitions(), watch.Elapsed(), c.partitions, c.wait)
+					}
+				})
+			}
+			wg.Wait()
+		})
+	}
 }
 
 // TestStoreChecks replaces a ring with one that fails Check. The failure is reported at every

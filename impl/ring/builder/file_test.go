@@ -296,6 +296,24 @@ func TestInvalidFilesAreRejected(t *testing.T) {
 	}
 }
 
+// Swift appends a device to _remove_devs each time that it is removed.
+func TestDeviceRemovedTwice(t *testing.T) {
+	d := values(t, golden(t, "small")).(pickle.Dict)
+	dev := pickle.Dict{{Key: "id", Value: int64(0)}}
+	d.Set("_remove_devs", pickle.List{dev, dev})
+	raw, err := pickle.Encode(d, pickle.Protocol2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := decode(clock, raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !b.Removed(0) || !slices.Equal(b.removed, []int{0}) {
+		t.Errorf("marked for removal: %v", b.removed)
+	}
+}
+
 // FuzzLoadBuilder checks that any file that loads can be used, and survives a round trip
 // unchanged.
 func FuzzLoadBuilder(f *testing.F) {

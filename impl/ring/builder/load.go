@@ -155,8 +155,11 @@ func (b *Builder) setRemoved(d pickle.Dict) error {
 		dict, _ := v.(pickle.Dict)
 		f := fields{dict: dict}
 		id := f.integer("id", required, 0, math.MaxInt32)
-		if _, ok := b.Device(id); f.err != nil || !ok || b.Removed(id) {
-			return fmt.Errorf("_remove_devs: no device %d, or listed twice", id)
+		if _, ok := b.Device(id); f.err != nil || !ok {
+			return fmt.Errorf("_remove_devs: no device %d", id)
+		}
+		if b.Removed(id) {
+			continue // Swift lists a device once for each time that it was removed
 		}
 		b.devs[id].markedForRemoval = true
 		b.removed = append(b.removed, id)

@@ -169,10 +169,10 @@ func (s *session) remove() int {
 		return exitError
 	}
 	for _, d := range devs {
-		if err := s.b.RemoveDevice(d.ID); err != nil {
-			s.linef("%s\nDevice %d cannot be removed; a ring needs at least one device.\nThe on-disk ring builder is unchanged.\nOriginal exception message: %s\n%s",
-				line79, d.ID, errorText(err), line79)
-			return exitError
+		if !s.b.Removed(d.ID) { // as in Swift, repeating a removal succeeds
+			if err := s.b.RemoveDevice(d.ID); err != nil {
+				return s.failUnchanged(err)
+			}
 		}
 		d.Weight = 0
 		s.linef("%s marked for removal and will be removed next rebalance.", deviceText(&d.Device))

@@ -69,6 +69,29 @@ func versions(t testing.TB, m *disk.Machine, clock *fakeClock) (ofBuilder, ofRin
 	return b.Version(), r.Info().Version
 }
 
+func TestRepeatedRemove(t *testing.T) {
+	l := newSimEnv(t)
+	l.prepare()
+	for _, step := range []struct{ line, want string }{
+		{"add r1z1-10.0.0.1:6200/b 1", "got id 3"},
+		{"remove d0", "marked for removal"},
+		{"remove d0", "marked for removal"},
+		{"remove z1 --yes", "marked for removal"}, // d0 and d3
+		{"rebalance --seed 1", "Reassigned"},
+	} {
+		if code, out := l.call(Run, "object.builder "+step.line); code == exitError || !strings.Contains(out, step.want) {
+			t.Fatalf("%s: exit code %d: %s", step.line, code, out)
+		}
+	}
+	r, err := ring.Load(l.machine.Process("reader"), "/etc/swift/object.ring.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := len(r.Devices()); n != 2 {
+		t.Errorf("the ring has %d devices, want 2", n)
+	}
+}
+
 const rebalanceCommand = "object.builder rebalance --seed 2 --force"
 
 // TestFailAnywhere fails each disk operation of a rebalance in turn. Both files must stay
