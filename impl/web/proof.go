@@ -15,11 +15,16 @@ type Proof struct {
 	StringToSign []byte
 	// AltStringToSign, unless nil, is another form of the string, which some clients sign instead.
 	AltStringToSign []byte
+	// FormV4 is set for a POST upload with signature version 4, whose StringToSign is its policy.
+	FormV4 bool
 	// Check reports whether the signature was made with secret.
 	Check func(secret string) bool
 	// Account is the account that the request addresses. The auth filter sets it if the signature
-	// is valid, and substitutes it where the request path has the access key in place of the account.
+	// is valid, and then calls [Request.ResolveAccount].
 	Account string
+	// MarksPlaceholders declares that the access key stands for Account only in requests that have
+	// AccountPlaceholder set. In all others, an account with that name is a real account.
+	MarksPlaceholders bool
 	// HomeAccount is the user's own account if the access key selects another one as Account,
 	// and otherwise empty.
 	HomeAccount string
@@ -42,6 +47,20 @@ type Proof struct {
 	// further sub-requests.
 	Once  sync.Once
 	State any
+}
+
+// ResolveAccount substitutes Proof.Account if the path has the access key as a placeholder for it.
+// Auth filters call it instead of comparing the names, because users may choose their access keys:
+// a key can be the name of another user's account, or of an internal one.
+func (r *Request) ResolveAccount() {
+	p := r.Proof
+	if p == nil || p.Account == "" || p.MarksPlaceholders && !r.AccountPlaceholder {
+		return
+	}
+	if version, path, ok := r.Swift(); ok && path.Account == p.AccessKey {
+		path.Account = p.Account
+		r.SetSwift(version, path)
+	}
 }
 
 // SignedForS3 reports whether the request claims to have an S3 signature. Its path

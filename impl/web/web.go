@@ -97,6 +97,9 @@ type Request struct {
 	// Unmetered marks a sub-request that has no Source because it must be validated like a
 	// client's own, such as the PUT of a server-side copy.
 	Unmetered bool
+	// AccountPlaceholder marks a request whose path has Proof.AccessKey in place of an account that
+	// is not known yet. Sub-requests do not inherit it.
+	AccountPlaceholder bool
 	Grant
 
 	query url.Values
@@ -124,16 +127,20 @@ type Meta struct {
 	// log then shows LogPath.
 	LogPath string
 	// BackendPath is the path in the Swift API that the client's request addresses, if a filter
-	// has derived it from an S3 request or from the host name.
+	// has derived it from an S3 request or from the host name. It is "/v1" for an S3 request whose
+	// account is unknown.
 	BackendPath string
-	// Mu guards Subject and Info, as sub-requests may run at the same time.
+	// Mu guards Subject, Info and LogInfo, as sub-requests may run at the same time. A filter that
+	// sets another field while it may be serving a sub-request also holds Mu, and does not
+	// rewrite an unchanged value that later filters read without the lock.
 	Mu sync.Mutex
 	// Subject is the resource that the client's request addresses, as far as filters have
 	// determined it.
 	Subject event.Subject
 	// Info is the per-request state of package info. No other package accesses it.
 	Info any
-	// LogInfo holds entries that filters add to the request's access log line.
+	// LogInfo holds entries that filters add to the request's access log line. The line of a
+	// sub-request shows those added while it ran. A line shows only the latest 16.
 	LogInfo []string
 	// StrictContainers gives containers the semantics of S3 buckets: a DELETE needs a majority of the
 	// primaries, and neither an object PUT nor a container POST brings a deleted container back.
@@ -150,10 +157,17 @@ type Meta struct {
 	// Events receives the request's events; nil discards them. Set by catch_errors.
 	Events *event.Sink
 	// ManifestReplaced, if set, is called by the proxy app after a write has replaced the manifest
-	// of an S3 multipart upload.
+	// of an S3 multipart upload. Sub-requests may call it concurrently.
 	ManifestReplaced func(ctx context.Context, object swift.Path, uploadID string)
 	// Cache is set by the cache filter; nil without one.
 	Cache Cache
+}
+
+// AddLogInfo appends an entry to LogInfo. It is safe for concurrent use.
+func (m *Meta) AddLogInfo(entry string) {
+	m.Mu.Lock()
+	defer m.Mu.Unlock()
+	m.LogInfo = append(m.LogInfo, entry)
 }
 
 // NewRequest returns a standalone request, for internal clients and tests. Header and Meta are

@@ -222,6 +222,11 @@ func countLookup(req *web.Request, server, source string) {
 func subrequest(req *web.Request, p swift.Path, source string, majority bool) *web.Request {
 	sub := req.PreAuthorized(http.MethodHead, "", source)
 	sub.SetSwift("v1", p)
+	// The result is cached under p. An auth filter that takes every occurrence of the access key for
+	// a placeholder would redirect the lookup to the signer's account.
+	if proof := sub.Proof; proof != nil && proof.AccessKey == p.Account && proof.Account != p.Account {
+		sub.Proof = nil
+	}
 	sub.Header.Set(swift.BackendAllowReservedNames, "true")
 	if majority {
 		RequireMajority(sub)

@@ -314,3 +314,22 @@ func TestDecodeCacheIsBounded(t *testing.T) {
 	require.LessOrEqual(t, len(r.newer)+len(r.older), 2*maxDecodedEntries)
 	require.Nil(t, r.find("1", []byte("1")), "an unused entry is evicted")
 }
+
+// An auth filter may replace every account name that equals the access key.
+func TestLookupIsNotRedirectedToSignersAccount(t *testing.T) {
+	b := &backend{status: map[string]int{"/v1/other": 204, "/v1/other/c": 204}}
+	auth := web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		if version, path, _ := req.Swift(); req.Proof != nil && path.Account == req.Proof.AccessKey {
+			path.Account = "own"
+			req.SetSwift(version, path)
+		}
+		return b.Serve(ctx, req)
+	})
+	for _, account := range []string{"", "own"} { // before and after authentication
+		b.requested = nil
+		req := client(newCache())
+		req.Proof = &web.Proof{AccessKey: "other", Account: account}
+		Container(t.Context(), auth, req, "other", "c")
+		require.Equal(t, []string{"/v1/other", "/v1/other/c"}, b.requested)
+	}
+}

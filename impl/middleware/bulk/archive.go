@@ -168,21 +168,31 @@ func (a *archive) next() (*file, error) {
 	return nil, nil
 }
 
-// maxPadding limits how much trailing data is read to verify the gzip checksum. By default tar
+// maxPadding limits how much trailing data is read to verify the last checksum. By default tar
 // pads to 10 KiB.
 const maxPadding = 1 << 20
 
-// finish returns io.EOF, unless the archive is truncated within a block or its gzip checksum
-// is wrong. Any other trailing data is ignored.
+// finish returns io.EOF, unless the archive is truncated within a block or its compressed data
+// is damaged. Any other trailing data is ignored.
 func (a *archive) finish() error {
 	if a.plain.n%blockSize != 0 {
 		return io.ErrUnexpectedEOF
 	}
 	_, err := io.CopyN(io.Discard, a.plain, maxPadding)
-	if errors.Is(err, gzip.ErrChecksum) {
+	if isDamaged(err) && !errors.Is(err, errAfterBzip2) {
 		return err
 	}
 	return io.EOF
+}
+
+// errAfterBzip2 is the error of package bzip2 for other data after a complete, verified stream.
+const errAfterBzip2 = bzip2.StructuralError("bad magic value in continuation file")
+
+// isDamaged reports whether a decompressor has found invalid data or a wrong checksum.
+func isDamaged(err error) bool {
+	var bad bzip2.StructuralError
+	var corrupt flate.CorruptInputError
+	return errors.Is(err, gzip.ErrChecksum) || errors.As(err, &bad) || errors.As(err, &corrupt)
 }
 
 // maxGlobal limits the total size of global pax records. More could not be sent as headers
@@ -259,8 +269,6 @@ var errEmpty = errors.New("empty file")
 
 // errorMessage describes an archive error in the wording that clients know from Swift.
 func (a *archive) errorMessage(err error) string {
-	var bad bzip2.StructuralError
-	var corrupt flate.CorruptInputError
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF) && a.plain.n < blockSize:
 		return "truncated header"
@@ -268,7 +276,7 @@ func (a *archive) errorMessage(err error) string {
 		return "unexpected end of data"
 	case errors.Is(err, gzip.ErrHeader):
 		return "not a gzip file"
-	case errors.Is(err, gzip.ErrChecksum) || errors.As(err, &bad) || errors.As(err, &corrupt):
+	case isDamaged(err):
 		return "invalid compressed data"
 	case errors.Is(err, tar.ErrHeader):
 		return "invalid header"

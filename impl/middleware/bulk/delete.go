@@ -116,6 +116,9 @@ func (d *deletion) authorizeAny(names []string) (err error) {
 	return err
 }
 
+// asciiSpace is trimmed from each line. Unicode spaces are part of the name.
+const asciiSpace = " \t\n\v\f\r"
+
 // readNames reads a list of percent-encoded names, in lines of at most maxLine bytes. It
 // reads more than the first maxUnauthorized names only if authorize accepts those.
 func readNames(body io.Reader, maxNames int64, maxLine int, authorize func([]string) error) ([]string, error) {
@@ -130,7 +133,7 @@ func readNames(body io.Reader, maxNames int64, maxLine int, authorize func([]str
 		if err != nil && err != io.EOF {
 			return nil, err
 		}
-		name := swift.Unquote(strings.TrimSpace(string(line)))
+		name := swift.Unquote(strings.Trim(string(line), asciiSpace))
 		if count > maxNames && (err == nil || name != "") {
 			return nil, swift.E(op, "", swift.TooLarge, fmt.Errorf("Maximum Bulk Deletes: %d per request", maxNames))
 		}

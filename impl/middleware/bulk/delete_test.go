@@ -156,3 +156,12 @@ func TestOptions(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestDeleteKeepsUnicodeSpaces(t *testing.T) {
+	filtertest.TrackBodies(t)
+	p := newProxy()
+	filtertest.Do(p.filter(t, "delete_concurrency = 1"), deleteRequest("POST", "c/report\u00a0\n\t\u3000c/o\u0085 \r\n"))
+	if want := []string{"DELETE /v1/a/c/report\u00a0", "DELETE /v1/a/\u3000c/o\u0085"}; !slices.Equal(p.log, want) {
+		t.Errorf("%q", p.log)
+	}
+}

@@ -403,3 +403,32 @@ func TestHeartbeat(t *testing.T) {
 		}
 	})
 }
+
+func TestDamageAfterTheLastFile(t *testing.T) {
+	filtertest.TrackBodies(t)
+	bzipped, _ := base64.StdEncoding.DecodeString(bz2)
+	flipped := func(i int) []byte {
+		b := slices.Clone(bzipped)
+		b[i] ^= 1
+		return b
+	}
+	var zipped bytes.Buffer
+	w := gzip.NewWriter(&zipped)
+	_, _ = w.Write(archiveOf(t, entry{name: "c/o", content: "hello"}))
+	_ = w.Flush()
+	damaged := extractReport("400 Bad Request", 1, "Invalid Tar File: invalid compressed data")
+	for name, c := range map[string]struct {
+		kind string
+		body []byte
+		want string
+	}{
+		"block checksum":  {"tar.bz2", flipped(10), damaged},
+		"stream checksum": {"tar.bz2", flipped(len(bzipped) - 3), damaged},
+		"trailing data":   {"tar.bz2", slices.Concat(bzipped, make([]byte, 100)), extractReport("201 Created", 1, "")},
+		"deflate block":   {"tar.gz", append(zipped.Bytes(), 0xff), damaged},
+	} {
+		if got := filtertest.Do(newProxy().filter(t, ""), upload("/v1/a", c.kind, c.body)); got.Body != c.want {
+			t.Errorf("%s: %s", name, got.Body)
+		}
+	}
+}

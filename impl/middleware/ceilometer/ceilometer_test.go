@@ -213,6 +213,9 @@ func TestPositionInPipeline(t *testing.T) {
 		f.start("")
 		storage := web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
 			_, _ = io.Copy(io.Discard, req.Body)
+			if req.Proof != nil { // as an auth filter does
+				req.Proof.Account = "AUTH_p"
+			}
 			return filtertest.Response(200, "content")
 		})
 		for _, c := range []struct {
@@ -224,7 +227,7 @@ func TestPositionInPipeline(t *testing.T) {
 		}{
 			{copy.New, "COPY", "/v1/AUTH_p/c/from", []string{"Destination", "c/to"}, "put v1/AUTH_p/c/to", 0},
 			{domainremap.New, "GET", "/o", nil, "get v1/AUTH_p/c/o", 1},
-			{s3api.New, "GET", "/bucket/o", []string{"Authorization", "AWS key:c2ln", "Date", "Sat, 01 Jan 2000 00:00:00 GMT"}, "get v1/key/bucket/o", 0},
+			{s3api.New, "GET", "/bucket/o", []string{"Authorization", "AWS key:c2ln", "Date", "Sat, 01 Jan 2000 00:00:00 GMT"}, "get v1/AUTH_p/bucket/o", 0},
 		} {
 			other, _ := filtertest.Filter(t, c.other, f.Host, "", nil)
 			request := func() *web.Request {

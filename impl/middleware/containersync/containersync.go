@@ -112,7 +112,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	out := *req
 	out.Header = req.Header.Clone()
 	verdict := f.verifySignature(ctx, &out, path, words)
-	req.Meta.LogInfo = append(req.Meta.LogInfo, "cs:"+verdict)
+	req.Meta.AddLogInfo("cs:" + verdict)
 	if verdict != valid {
 		return unauthorized(path.Account)
 	}

@@ -58,15 +58,7 @@ func (o *object) respond(resp *web.Response) *web.Response {
 	body := segments.NewBody(fetcher, length, func(start, end int64) segments.Source {
 		return o.cursor(first, start, end)
 	})
-	resp.Body = body
-	resp = web.Conditional(o.req, resp, conditions)
-	if resp.Status == http.StatusOK {
-		if err := body.Open(); err != nil {
-			resp.Abandon()
-			return web.FromError(err)
-		}
-	}
-	return resp
+	return body.Serve(o.req, resp, conditions)
 }
 
 // dropStaleRange removes the Range header if If-Range does not match. etag is the combined

@@ -70,13 +70,23 @@ func BareType(format string) string {
 }
 
 // Each calls do concurrently for all items and returns the results in the order of the items.
-// The caller must limit the number of items.
+// The caller must limit the number of items. If a call panics, Each waits for the others and
+// then panics in the caller's goroutine, where the server recovers.
 func Each[T, R any](items []T, do func(T) R) []R {
 	results := make([]R, len(items))
+	panics := make([]any, len(items))
 	var workers sync.WaitGroup
 	for i, item := range items {
-		workers.Go(func() { results[i] = do(item) })
+		workers.Go(func() {
+			defer func() { panics[i] = WithStack(recover()) }()
+			results[i] = do(item)
+		})
 	}
 	workers.Wait()
+	for _, p := range panics {
+		if p != nil {
+			panic(p)
+		}
+	}
 	return results
 }

@@ -9,7 +9,10 @@ package heartbeat
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"net/http"
+	"runtime/debug"
 	"time"
 )
 
@@ -76,7 +79,7 @@ func (b *Body) Read(p []byte) (int, error) {
 func (b *Body) run() {
 	var r result
 	defer func() {
-		r.panicked = recover()
+		r.panicked = WithStack(recover())
 		b.done <- r
 	}()
 	r.report = b.work(b.ctx)
@@ -90,4 +93,13 @@ func (b *Body) Close() error {
 	}
 	b.ended, b.rest = true, nil
 	return nil
+}
+
+// WithStack adds the current stack to the result of recover, for a panic that another goroutine
+// will raise again. It returns nil and http.ErrAbortHandler unchanged.
+func WithStack(recovered any) any {
+	if recovered == nil || recovered == http.ErrAbortHandler {
+		return recovered
+	}
+	return fmt.Sprintf("%v\n\n%s", recovered, debug.Stack())
 }

@@ -3,7 +3,10 @@ package heartbeat
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -68,12 +71,17 @@ func TestCloseStopsTheWork(t *testing.T) {
 	})
 }
 
+// hasStack reports whether a recovered value starts with text and names a function.
+func hasStack(p any, text, function string) bool {
+	return strings.HasPrefix(fmt.Sprint(p), text) && strings.Contains(fmt.Sprint(p), function)
+}
+
 func TestPanicReachesTheReader(t *testing.T) {
 	b := NewBody(t.Context(), 0, func(context.Context) []byte { panic(errors.New("boom")) })
 	_, _ = read(b)
 	defer func() {
-		if p := recover(); p == nil {
-			t.Error("the panic is lost")
+		if p := recover(); !hasStack(p, "boom", "(*Body).run") {
+			t.Errorf("recovered %v", p)
 		}
 		_ = b.Close()
 	}()
@@ -91,4 +99,32 @@ func TestReports(t *testing.T) {
 			t.Errorf("%s: %q", format, got)
 		}
 	}
+}
+
+func TestEachForwardsPanics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		finished := false
+		defer func() {
+			if p := recover(); !hasStack(p, "bug", "TestEachForwardsPanics") || !finished {
+				t.Errorf("recovered %v; the other call has finished: %v", p, finished)
+			}
+		}()
+		Each([]bool{true, false}, func(fails bool) int {
+			if fails {
+				panic("bug")
+			}
+			time.Sleep(time.Second)
+			finished = true
+			return 0
+		})
+	})
+}
+
+func TestEachForwardsErrAbortHandlerUnchanged(t *testing.T) {
+	defer func() {
+		if p := recover(); p != http.ErrAbortHandler {
+			t.Errorf("recovered %v", p)
+		}
+	}()
+	Each([]int{0}, func(int) int { panic(http.ErrAbortHandler) })
 }

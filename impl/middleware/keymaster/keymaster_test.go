@@ -3,6 +3,7 @@ package keymaster_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -94,6 +95,25 @@ func TestLoad(t *testing.T) {
 
 	_, err = load(t, "/proxy.conf", strings.Replace(pipeline, "= km", "=", 1))
 	require.ErrorContains(t, err, "configures no keymaster")
+}
+
+func TestLoadWarnsIfOrderIsUnknown(t *testing.T) {
+	other := keymaster.Configured()
+	other.Name = "other"
+	const first, second = "encryption_root_secret = $S\n", "encryption_root_secret_2 = $S\nactive_root_secret_id = 2\n"
+	for text, warns := range map[string]bool{
+		"[keymaster]\n" + first + "[other]\n" + second: true,
+		"[other]\n" + second:                           false,
+		strings.Replace(pipeline, "= km", "= old km", 1) + second + "[filter:old]\nuse = egg:swift#other\n" + first: false,
+	} {
+		var log strings.Builder
+		h := &host.Host{FS: memory.New(1<<20, filtertest.NewClock(0)), Log: slog.New(slog.NewTextHandler(&log, nil))}
+		require.NoError(t, host.ReplaceFile(h.FS, "/k.conf", []byte(strings.ReplaceAll(text, "$S", secret))))
+		s, err := keymaster.Load(t.Context(), h, "/k.conf", []keymaster.Kind{keymaster.Configured(), other})
+		require.NoError(t, err)
+		require.Equal(t, "2", s.Active())
+		require.Equal(t, warns, strings.Contains(log.String(), "section=other active_root_secret_id=2"), text)
+	}
 }
 
 func TestFilterPassesSecrets(t *testing.T) {

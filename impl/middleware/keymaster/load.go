@@ -9,9 +9,12 @@ import (
 	"apus/impl/lib/atrest"
 )
 
+const mainPipeline = "pipeline:main"
+
 // Load returns the root secrets that a file configures, without building a pipeline. The file
 // either has a pipeline with keymasters, as a proxy's or an internal client's does, or is one
-// that keymaster_config_path names. kinds is all.Keymasters().
+// that keymaster_config_path names. kinds is all.Keymasters(). The last keymaster has the active
+// secret. Without a pipeline that is the last section, and Load logs a warning if there are several.
 func Load(ctx context.Context, h *host.Host, name string, kinds []Kind) (*atrest.Secrets, error) {
 	file, err := config.Load(h.FS, name)
 	if err != nil {
@@ -23,6 +26,10 @@ func Load(ctx context.Context, h *host.Host, name string, kinds []Kind) (*atrest
 	}
 	if len(loaders) == 0 {
 		return nil, fmt.Errorf("%s configures no keymaster; name a proxy's configuration file or the one at its %s", name, pathOption)
+	}
+	if last := loaders[len(loaders)-1]; len(loaders) > 1 && !file.Has(mainPipeline) {
+		h.Log.Warn("the file has several keymasters and no pipeline, so the last section's secret is taken as active; "+
+			"check that this keymaster is also the last in the proxies' pipeline", "file", name, "section", last.name, activeOption, last.active)
 	}
 	var secrets *atrest.Secrets
 	for _, l := range loaders {
@@ -39,7 +46,7 @@ func Load(ctx context.Context, h *host.Host, name string, kinds []Kind) (*atrest
 func findLoaders(h *host.Host, file *config.File, kinds []Kind) (loaders []loader, err error) {
 	var parts []config.Part
 	read := Kind.fromSection
-	if file.Has("pipeline:main") {
+	if file.Has(mainPipeline) {
 		if parts, _, err = file.Pipeline(); err != nil {
 			return nil, err
 		}

@@ -101,17 +101,25 @@ func (f *filter) setUser(req *web.Request, u *user) {
 	req.Reseller = u.roles.has(f.resellerAdminRole)
 }
 
+// currentUser returns Meta.User and Meta.UserID, which a concurrent sub-request may be setting.
+func currentUser(req *web.Request) (name, id string) {
+	req.Meta.Mu.Lock()
+	defer req.Meta.Mu.Unlock()
+	return req.Meta.User, req.Meta.UserID
+}
+
 // authorizesAnonymous reports whether this filter decides about a request without a Keystone
 // user. An earlier auth filter keeps its own users and the accounts with other prefixes.
 func (f *filter) authorizesAnonymous(req *web.Request) bool {
 	if req.Authorize == nil || req.AuthorizeOverride {
 		return true
 	}
+	name, _ := currentUser(req)
 	// A sub-request has inherited the user's authorizer, but authtoken has found no valid token in it.
-	if req.Meta.User == User && req.Header[identity.Status] != nil {
+	if name == User && req.Header[identity.Status] != nil {
 		return true
 	}
-	return req.Proof == nil && req.Meta.User == "" && f.manages(targetOf(req.Path).account)
+	return req.Proof == nil && name == "" && f.manages(targetOf(req.Path).account)
 }
 
 // caller is the sender of a request. Its sub-requests are authorized for the same caller.
@@ -152,9 +160,10 @@ func (c *caller) authorize(ctx context.Context, req *web.Request) *web.Response 
 
 // denial returns 403 for an authenticated user, 503 for one who may be, and 401 otherwise.
 func (c *caller) denial(req *web.Request) *web.Response {
-	req.Meta.Log.Debug("denied", "user", req.Meta.UserID, "method", req.Method, "path", req.Path)
+	name, id := currentUser(req)
+	req.Meta.Log.Debug("denied", "user", id, "method", req.Method, "path", req.Path)
 	switch {
-	case c.user != nil, req.Meta.User != "" && req.Meta.User != User: // User may be left from an earlier sub-request
+	case c.user != nil, name != "" && name != User: // User may be left from an earlier sub-request
 		return web.NewResponse(http.StatusForbidden)
 	case c.unverified:
 		return web.NewResponse(http.StatusServiceUnavailable)

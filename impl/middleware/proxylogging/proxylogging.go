@@ -73,7 +73,11 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	}
 	req.Logged = true
 	x := f.begin(req, subject)
-	x.fromClient = fromClient
+	if x.fromClient = fromClient; !fromClient {
+		req.Meta.Mu.Lock()
+		x.earlierInfo = len(req.Meta.LogInfo)
+		req.Meta.Mu.Unlock()
+	}
 	done := false
 	defer func() {
 		if !done { // panicking; an outer filter sends the response
@@ -119,6 +123,8 @@ type entry struct {
 	source     string
 	ownSubject event.Subject
 	fromClient bool // not a filter's sub-request
+	// earlierInfo counts the entries of Meta.LogInfo that were added before a sub-request began.
+	earlierInfo int
 }
 
 func (f *filter) begin(req *web.Request, subject event.Subject) *entry {
@@ -166,8 +172,10 @@ func (x *entry) finish() {
 	}
 	r := &x.rec
 	r.end, r.elapsed = x.f.clock.Now(), x.watch.Elapsed()
-	r.status, r.received, r.txn, r.user = x.status, x.received.n, x.meta.TxnID, x.meta.UserID
-	r.info = strings.Join(x.meta.LogInfo, ",")
+	r.status, r.received, r.txn = x.status, x.received.n, x.meta.TxnID
+	x.meta.Mu.Lock()
+	r.user, r.info = x.meta.UserID, x.logInfoLocked()
+	x.meta.Mu.Unlock()
 	if x.fromClient {
 		r.path = cmp.Or(x.meta.LogPath, r.path)
 	}
@@ -182,6 +190,16 @@ func (x *entry) finish() {
 		Status: x.status, WireStatus: r.wireStatus, BytesIn: r.received, BytesOut: r.sent,
 		Duration: r.elapsed, FirstByte: r.firstByte(), Policy: r.policy, Subject: x.subject(),
 	})
+}
+
+// maxLogInfo limits the entries in one line. Each of any number of sub-requests may add some.
+const maxLogInfo = 16
+
+// logInfoLocked returns the latest entries that the request and its sub-requests have added.
+func (x *entry) logInfoLocked() string {
+	all := x.meta.LogInfo
+	first := max(min(x.earlierInfo, len(all)), len(all)-maxLogInfo)
+	return strings.Join(all[first:], ",")
 }
 
 // subject returns the resource that the request addresses, including what inner requests have

@@ -495,3 +495,29 @@ func TestTransfers(t *testing.T) {
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+func TestLogInfoOfSubrequests(t *testing.T) {
+	const files = 100
+	f := build(t, "log_msg_template = {log_info}")
+	inner := f.Filter(web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+		req.Meta.LogInfo = append(req.Meta.LogInfo, "n:"+req.Header.Get("N"))
+		return filtertest.Response(201, "")
+	}))
+	req := filtertest.Request("PUT", "/v1/a/c?extract-archive=tar")
+	filtertest.Do(f.Filter(web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+		for i := range files {
+			sub := req.Sub("PUT", "/v1/a/c/o", "EA")
+			sub.Header.Set("N", fmt.Sprint(i))
+			filtertest.Do(inner, sub)
+		}
+		return filtertest.Response(200, "")
+	})), req)
+	for i, line := range f.lines[:files] {
+		if line != fmt.Sprint("n:", i) {
+			t.Fatalf("line %d: %s", i, line)
+		}
+	}
+	if line := f.lines[files]; strings.Count(line, "n:") != 16 || !strings.HasSuffix(line, "n:99") {
+		t.Errorf("the client's line: %s", line)
+	}
+}

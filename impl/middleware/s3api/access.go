@@ -64,6 +64,9 @@ type resourceRef struct{ bucket, key, version string }
 // authorize returns an error if the client may not perform op. It runs before the body is
 // read.
 func (a *authorizer) authorize(op operation) error {
+	if err := a.call.identify(); err != nil {
+		return err
+	}
 	if err := a.call.checkBucketLimit(a.call.bucket); err != nil {
 		return err
 	}
@@ -242,9 +245,16 @@ func (a *authorizer) decide(rules *policy.Policy, target resourceRef, action str
 	c := a.call
 	q := &conditionContext{call: c, formTags: a.formTags, target: target, action: action}
 	q.remembersTags = c.client.Method != http.MethodPost && (target.key == c.key || target == a.copySource)
-	d, err := rules.Decide(&policy.Request{
+	request := &policy.Request{
 		Action: action, Bucket: target.bucket, Key: target.key, Principal: c.requester().principal(), Value: q.value, Steps: a.steps,
-	})
+	}
+	d, err := rules.Decide(request)
+	if err == nil && d != policy.Deny && q.forgetAnonymous() { // stored policies may exclude unsigned requests by the absence of these keys
+		var without policy.Decision
+		if without, err = rules.Decide(request); without != policy.Allow {
+			d = without
+		}
+	}
 	if err != nil {
 		return d, err
 	}
@@ -346,15 +356,15 @@ func (a *authorizer) checkAuthFilter(ctx context.Context, req *web.Request) *web
 }
 
 // inScope reports whether a sub-request concerns a resource that the policy was evaluated for.
-// A part is in scope only if the operation or a manifest reads it: a symlink or DLO can name
-// the parts of any version.
+// A part is in scope only if the operation itself addresses it or a manifest reads it: a symlink,
+// a DLO or a nested manifest that is being deleted can name the parts of any version.
 func (a *authorizer) inScope(req *web.Request) bool {
 	c := a.call
 	_, path, _ := req.Swift()
 	if path.Account != c.account() || path.IsAccount() {
 		return false
 	}
-	if isPart(path) && isRead(req.Method) && req.Source != source && req.Source != sloSource {
+	if isPart(path) && req.Source != source && (req.Source != sloSource || !isRead(req.Method)) {
 		return false
 	}
 	target := resourceRef{bucket: c.bucket, key: c.key}

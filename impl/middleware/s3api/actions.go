@@ -93,6 +93,9 @@ func (a *authorizer) requiredActions(name string) []requiredAction {
 		add(tagHeader, "PutObjectTagging")
 		add(lockModeHeader, "PutObjectRetention")
 		add(lockHoldHeader, "PutObjectLegalHold")
+		if a.call.requestsExpiry() {
+			list = append(list, requiredAction{"DeleteObject", true})
+		}
 		for header := range a.call.header {
 			if header == "X-Amz-Acl" || strings.HasPrefix(header, "X-Amz-Grant-") {
 				list = append(list, requiredAction{"PutObjectAcl", true})

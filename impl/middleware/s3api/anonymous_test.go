@@ -46,3 +46,18 @@ func TestUnsignedRequestAfterAuthFilter(t *testing.T) {
 		assert.Equal(t, tt.want, filtertest.Do(w.h, req).Status, tt.path)
 	}
 }
+
+func TestConditionKeysOfUnsignedRequest(t *testing.T) {
+	w := newSwiftACLWorld(t)
+	for _, key := range []string{"aws:PrincipalAccount", "aws:userid"} {
+		for _, rules := range [][]string{
+			{rule("Allow", "GetObject"), rule("Deny", "GetObject", condition(`"StringEquals":{"`+key+`":"anonymous"}`))},
+			{rule("Allow", "GetObject"), rule("Deny", "GetObject", condition(`"Null":{"`+key+`":"true"}`))},
+			{rule("Allow", "GetObject", condition(`"Null":{"`+key+`":"false"}`))},
+		} {
+			w.putPolicy(rules...)
+			w.wantStatus(403, "", "GET", "/bucket/o", "")
+			w.wantStatus(200, "guest", "GET", "/bucket/o", "")
+		}
+	}
+}

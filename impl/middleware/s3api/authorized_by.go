@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -59,10 +60,11 @@ func (c *call) checkAuthorized(object resourceRef, h http.Header) error {
 	)
 }
 
-// checkResponse applies checkAuthorized to a response that describes the object, as a 304, 412 or 416 can.
+// checkResponse applies checkAuthorized to a response that describes the object, as a 304, 409, 412 or 416 can.
 // It finishes the response if it returns an error.
 func (c *call) checkResponse(object resourceRef, resp *web.Response) error {
-	if !resp.OK() && (resp.Status == http.StatusNotFound || resp.Header.Get("X-Timestamp") == "") {
+	broken := resp.Status == http.StatusConflict && resp.Header.Get(swift.BackendTimestamp) != ""
+	if !resp.OK() && !broken && (resp.Status == http.StatusNotFound || resp.Header.Get("X-Timestamp") == "") {
 		return nil
 	}
 	err := c.checkAuthorized(object, resp.Header)

@@ -66,8 +66,8 @@ func (c *call) detached() *call {
 // uploadsSuffix is the suffix of the containers that hold multipart upload parts.
 const uploadsSuffix = multipart.ContainerSuffix
 
-// account returns the client's account, or the access key as a placeholder until an auth
-// filter has resolved it.
+// account returns the client's account. Until identify has succeeded, it returns the access key
+// as a placeholder, which no other sub-request or lookup may use.
 func (c *call) account() string {
 	if c.unsignedAccount != "" {
 		return c.unsignedAccount
@@ -119,18 +119,25 @@ func swiftPath(r *web.Request) swift.Path {
 	return p
 }
 
-// identify authenticates the client and resolves its account, for lookups that bypass the auth
-// filter. Its sub-request does not reach storage.
+// identify authenticates the client and resolves its account. It must precede all other
+// sub-requests and lookups. Its own sub-request does not reach storage.
 func (c *call) identify() error {
 	if c.unsignedAccount != "" || c.client.Proof.Account != "" {
 		return nil
 	}
 	r := c.request("TEST", "", "")
-	r.Logged = true
-	c.next.Serve(c.ctx, r).Discard()
-	if c.client.Proof.Account == "" {
+	r.Logged, r.AccountPlaceholder = true, true
+	resp := c.next.Serve(c.ctx, r)
+	resp.Discard()
+	switch p := c.client.Proof; {
+	case p.Account == "":
 		return c.unauthenticatedError()
+	case p.Project != "" && p.User == "": // keystoneauth has failed, and the access key must not serve as the user's name
+		c.client.Meta.Log.Error("keystoneauth has not identified the user of an S3 request; it failed, or a filter did not pass on the TEST sub-request",
+			"path", c.client.Path, "status", resp.Status)
+		return s3err.ServiceUnavailable.New()
 	}
+	r.ResolveAccount() // ownership must not be decided for the placeholder
 	if r.Authorize != nil {
 		if denial := r.Authorize(c.ctx, r); denial != nil {
 			denial.Discard()

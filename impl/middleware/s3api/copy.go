@@ -197,6 +197,10 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 		c.setObjectHeaders(r)
 		r.Header.Set("X-Fresh-Metadata", "true")
 		setDefaultContentType(r)
+	} else if a := h.copier.auth; a.policy != nil && o.header.Get("X-Delete-At") != "" { // the copy inherits it
+		if _, err := a.decide(a.policy, c.object(), "DeleteObject"); err != nil {
+			return nil, err
+		}
 	}
 	if err := h.tags.setCopyTags(r, o); err != nil {
 		return nil, err

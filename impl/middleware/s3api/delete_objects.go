@@ -129,7 +129,7 @@ func (h *deleteHandler) parseDeleteRequest(slot *ticket) (list []deleteEntry, qu
 	}
 	for _, o := range objects {
 		key, ok := o.Value("Key")
-		if !ok || !o.Only("Key", "VersionId", "ETag", "LastModifiedTime", "Size") || !fitsHeaders(o) {
+		if !ok || !o.Only("Key", "VersionId", "ETag", "LastModifiedTime", "Size") || !o.Flat() || len(o.Attr) > 0 || !fitsHeaders(o) {
 			return nil, false, s3err.MalformedXML.New()
 		}
 		if key == "" {

@@ -119,7 +119,9 @@ func (h *handlers) dispatch() (*web.Response, error) {
 	}
 	c.accept(sig)
 	c.restoreHoistedHeaders()
+	c.client.Meta.Mu.Lock()
 	c.client.Meta.RelativeLocation = true
+	c.client.Meta.Mu.Unlock()
 	var err error
 	if c.bucket, c.key, err = c.target(c.client, inHost); err != nil {
 		return nil, err
@@ -164,9 +166,15 @@ func (h *handlers) dispatch() (*web.Response, error) {
 // accept makes the call an S3 request with the given signature, for the filters behind s3api too.
 func (c *call) accept(sig *signature.Signature) {
 	c.sig = sig
-	c.client.Meta.StrictContainers, c.client.Meta.S3Versioning = true, true
-	if c.client.Meta.UserID == "" {
-		c.client.Meta.UserID = sig.AccessKey
+	c.watchManifests(c.client)
+	m := c.client.Meta
+	m.Mu.Lock()
+	defer m.Mu.Unlock()
+	if !m.StrictContainers || !m.S3Versioning { // concurrent sub-requests read them without the lock
+		m.StrictContainers, m.S3Versioning = true, true
+	}
+	if m.UserID == "" && sig.AccessKey != "" {
+		m.UserID = sig.AccessKey
 	}
 }
 

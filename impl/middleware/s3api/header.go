@@ -3,6 +3,7 @@ package s3api
 import (
 	"mime"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -70,6 +71,14 @@ func (c *call) checkHeader() error {
 // contentHeaders are the headers that an object has in both APIs.
 var contentHeaders = []string{
 	"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires", "X-Robots-Tag",
+}
+
+// expiryHeaders are the Swift headers that schedule the deletion of an object.
+var expiryHeaders = []string{"X-Delete-At", "X-Delete-After"}
+
+// requestsExpiry reports whether the client has sent one of the expiryHeaders.
+func (c *call) requestsExpiry() bool {
+	return slices.ContainsFunc(expiryHeaders, func(name string) bool { return c.header[name] != nil })
 }
 
 // setObjectHeaders copies the client's object metadata to the write r. Only S3's headers and

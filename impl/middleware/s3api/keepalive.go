@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/middleware/heartbeat"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/web"
 )
@@ -81,7 +82,7 @@ func (w *keepAliveBody) stop() {
 func (w *keepAliveBody) run(c *call, work func(*call) (*web.Response, error)) {
 	var e workResult
 	defer func() {
-		e.panicked = recover()
+		e.panicked = heartbeat.WithStack(recover())
 		w.result <- e
 	}()
 	e.resp, e.err = work(c)

@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -26,6 +27,8 @@ type cloud struct {
 	*world
 	keystone *keystonetest.World
 	alice    member // an operator of acme, who has created the bucket
+
+	failAccountOnce bool // the next request to the account gets 503
 }
 
 // member is a Keystone user with an access key for the account of acme.
@@ -61,6 +64,10 @@ func withKeystone(t *testing.T, serviceRole, s3apiOptions, s3tokenOptions string
 // withDomain adds the sysmeta that the in-memory cluster does not store.
 func (c *cloud) withDomain(next web.Handler) web.Handler {
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		if c.failAccountOnce && swiftPath(req).IsAccount() {
+			c.failAccountOnce = false
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
 		resp := next.Serve(ctx, req)
 		if swiftPath(req).IsAccount() {
 			resp.Header.Set("X-Account-Sysmeta-Project-Domain-Id", "default")
@@ -268,4 +275,14 @@ func TestKeystoneSignedChunks(t *testing.T) {
 
 func TestAnonymousClientsCannotListBuckets(t *testing.T) {
 	withBothACLModes(t, func(t *testing.T, w *world) { w.wantStatus(403, "", "GET", "/", "") })
+}
+
+// A preflight is not authenticated, so it must not make the proxy read a secret.
+func TestKeystonePreflightIsNotTakenForForm(t *testing.T) {
+	withKeystone(t, "admin", "", "", func(t *testing.T, c *cloud) {
+		bob, before := c.add(keystone.User{Name: "bob"}), c.keystone.Counts().EC2Secrets
+		url := fmt.Sprintf("/bucket/o?AWSAccessKeyId=%s&Expires=%d&Signature=%s", bob.key, c.clock.Now().Unix()+60, strings.Repeat("0", 64))
+		filtertest.Do(c.h, filtertest.Request("OPTIONS", url, "Origin", "https://example.com", "Access-Control-Request-Method", "GET"))
+		require.Equal(t, before, c.keystone.Counts().EC2Secrets)
+	})
 }

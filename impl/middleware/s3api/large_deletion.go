@@ -15,12 +15,24 @@ import (
 	"apus/impl/web"
 )
 
-// manifestReplaced queues a hint for the collector when a request of either API, or a sub-request
-// of it, has overwritten or deleted the manifest of an upload.
-func (m *uploadManager) manifestReplaced(ctx context.Context, object swift.Path, uploadID string) {
-	c := m.call
-	if err := c.uploadStore().Queue(context.WithoutCancel(ctx), multipart.UploadOf(object, uploadID), false); err != nil {
-		c.client.Meta.Log.Warn("the parts of a replaced object are left for the collector's sweep", "path", c.client.Path, "err", err)
+// watchManifests sets web.Meta.ManifestReplaced, which queues a hint for the collector when a request
+// of either API, or a sub-request of it, has overwritten or deleted the manifest of an upload.
+// Concurrent sub-requests share the hook, so it is set once and has its own copy of the request.
+// The Proof of a signed request must be set by then, or the authtoken filter may refuse the hint.
+func (f *filter) watchManifests(req *web.Request) {
+	m := req.Meta
+	m.Mu.Lock()
+	defer m.Mu.Unlock()
+	if m.ManifestReplaced != nil {
+		return
+	}
+	client := req.Sub(req.Method, req.Path, req.Source)
+	client.Logged = req.Logged
+	m.ManifestReplaced = func(ctx context.Context, object swift.Path, uploadID string) {
+		store := (&call{filter: f, client: client}).uploadStore()
+		if err := store.Queue(context.WithoutCancel(ctx), multipart.UploadOf(object, uploadID), false); err != nil {
+			m.Log.Warn("the parts of a replaced object are left for the collector's sweep", "path", object.String(), "err", err)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"apus/impl/client/info"
@@ -23,6 +24,10 @@ import (
 
 // lifecyclePass applies the lifecycle rules of a bucket once.
 type lifecyclePass struct {
+	// unmarked holds, in order, the keys whose current version did not get lastCurrentHeader. If one expired,
+	// its version would count as noncurrent since the creation of the next.
+	unmarked []string
+
 	call    *call
 	uploads *uploadManager
 	remover *objectRemover
@@ -146,7 +151,7 @@ func (p *lifecyclePass) expireIfDue(row listingRow) error {
 		return p.tagsOf(row.Name, nil)
 	}}
 	at, _, err := p.rules.Expires(object)
-	if err == nil && (at.IsZero() || at.After(p.now)) {
+	if _, unmarked := slices.BinarySearch(p.unmarked, row.Name); unmarked || err == nil && (at.IsZero() || at.After(p.now)) {
 		return nil
 	}
 	gone := false
@@ -186,7 +191,18 @@ func (p *lifecyclePass) expire(key string) (gone bool, err error) {
 	if err != nil || at.IsZero() || at.After(p.now) {
 		return false, err
 	}
+	if postedRecently(h, p.now) {
+		return false, nil
+	}
 	return p.remover.deleteWithTimestamp(key, timestampBeforeWrites(backendTimestamp(h), begun))
+}
+
+// postedRecently reports whether an upload that began before the object's last Swift POST may still be in progress.
+// A deletion after that POST would supersede it. Changes of tags and locks are dated just after the data.
+func postedRecently(h http.Header, now time.Time) bool {
+	data, err := swift.ParseTimestamp(h.Get(swift.BackendDataTimestamp))
+	posted := backendTimestamp(h).Time()
+	return err == nil && posted.Sub(data.Time()) > time.Second && now.Sub(posted) < maxWriteDuration
 }
 
 // ruleSize returns the size for lifecycle rules of the object with header h. A pass sees only the manifest of a

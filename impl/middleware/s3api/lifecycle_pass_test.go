@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/config"
+	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/queue/registry"
@@ -282,6 +285,51 @@ func TestRestoredVersionHasNoncurrentDaysAfterItExpires(t *testing.T) {
 	w.ok("GET", "/bucket/o?versionId="+old, "")
 }
 
+// failOnce returns a filter that responds with 503 to the first request that matches.
+func failOnce(matches func(*web.Request) bool) namedFilter {
+	failed := false
+	return namedFilter{"fail", func(*middleware.Env, *config.Section) (web.Filter, error) {
+		return func(next web.Handler) web.Handler {
+			return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+				if failed || !matches(req) {
+					return next.Serve(ctx, req)
+				}
+				failed = true
+				return web.NewResponse(http.StatusServiceUnavailable)
+			})
+		}, nil
+	}}
+}
+
+// Without the mark, the next pass would count the version's noncurrent days from the creation of its successor.
+func TestRestoredVersionDoesNotExpireWithoutItsMark(t *testing.T) {
+	for name, fails := range map[string]func(*web.Request) bool{
+		"the mark fails": func(req *web.Request) bool { return req.Header.Get(lastCurrentHeader) != "" },
+		"the check of a newer version fails": func(req *web.Request) bool {
+			return req.Method == http.MethodHead && strings.Contains(req.Path, "\x00o\x00")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := oldObject(t, "<Filter/>"+afterADay+strings.TrimPrefix(noncurrentDays, "<Filter/>"), false)
+			old := w.ok("HEAD", "/bucket/o", "").Header.Get("X-Amz-Version-Id")
+			w.ok("PUT", "/bucket/o", "second")
+			w.clock.Advance(time.Hour)
+			w.ok("PUT", "/bucket/o", "third")
+			w.ok("PUT", "/bucket/p", "other")
+			w.clock.Advance(day)
+			require.Equal(t, 201, w.asOwner("PUT", "o?version-id="+old, ""))
+			w.clock.Advance(10 * day)
+			w.start("[filter:s3api]\nlifecycle = yes", ownerAuthFilter, failOnce(fails))
+			require.Equal(t, 1, w.lifecyclePass().Errors)
+			w.fails("NoSuchKey", "GET", "/bucket/p", "")
+			w.lifecyclePass()
+			w.fails("NoSuchKey", "GET", "/bucket/o", "")
+			w.lifecyclePass()
+			w.ok("GET", "/bucket/o?versionId="+old, "")
+		})
+	}
+}
+
 func TestSizeOfDynamicLargeObjectMeetsNoCondition(t *testing.T) {
 	const small = "<Filter><ObjectSizeLessThan>100</ObjectSizeLessThan></Filter>"
 	w := oldObject(t, small+afterADay+strings.TrimPrefix(noncurrentDays, "<Filter/>"), false)
@@ -316,5 +364,67 @@ func TestRangeHasExpirationHeader(t *testing.T) {
 	got := w.ok("GET", "/bucket/o", "", "Range", "bytes=0-5")
 	if got.Status != 206 || !strings.Contains(fmt.Sprint(got.Header), `rule-id="large"`) {
 		t.Errorf("%d %v", got.Status, got.Header)
+	}
+}
+
+// A stale listing shows a delete marker whose removal has made the old version current for ten more days.
+func TestNoncurrentDaysIgnoreDeletedSuccessor(t *testing.T) {
+	const small = "<Filter><ObjectSizeLessThan>1</ObjectSizeLessThan></Filter>"
+	for _, markerDays := range []string{"5", "1"} { // after one day, the pass itself deletes the marker
+		t.Run(markerDays, func(t *testing.T) {
+			w := oldObject(t, noncurrentDays, false)
+			w.ok("PUT", "/bucket?lifecycle", lifecycleDocument(noncurrentDays, strings.NewReplacer("<Filter/>", small, "5", markerDays).Replace(noncurrentDays)))
+			old := w.ok("HEAD", "/bucket/o", "").Header.Get("X-Amz-Version-Id")
+			marker := w.ok("DELETE", "/bucket/o", "").Header.Get("X-Amz-Version-Id")
+			w.clock.Advance(10 * day)
+			w.ok("PUT", "/bucket/o", "new")
+			w.clock.Advance(3 * day)
+			w.before = func(req *web.Request) {
+				if _, p, _ := req.Swift(); p.IsObject() && req.Method == http.MethodHead && strings.HasPrefix(p.Container, "\x00") {
+					w.before = nil
+					w.ok("DELETE", "/bucket/o?versionId="+marker, "")
+				}
+			}
+			w.lifecyclePass()
+			require.Nil(t, w.before)
+			w.ok("GET", "/bucket/o?versionId="+old, "")
+		})
+	}
+}
+
+func TestOnePassExpiresSuccessiveVersions(t *testing.T) {
+	w := oldObject(t, noncurrentDays, false)
+	for range 3 {
+		w.ok("PUT", "/bucket/o", "new")
+	}
+	w.clock.Advance(10 * day)
+	w.ok("PUT", "/bucket/o", "newest")
+	require.Equal(t, registry.PassResult{Versions: 3}, w.lifecyclePass())
+}
+
+// A stale listing shows a delete marker, which must not take the place of the one version that a rule keeps.
+func TestRemovedRowIsNoNewerVersion(t *testing.T) {
+	w := oldObject(t, noncurrentDays, false)
+	markers := strings.Replace(noncurrentDays, "<Filter/>", "<Filter><ObjectSizeLessThan>1</ObjectSizeLessThan></Filter>", 1)
+	keepOne := strings.Replace(noncurrentDays, "</NoncurrentDays>", "</NoncurrentDays><NewerNoncurrentVersions>1</NewerNoncurrentVersions>", 1)
+	w.ok("PUT", "/bucket?lifecycle", lifecycleDocument(markers, keepOne))
+	old := w.ok("HEAD", "/bucket/o", "").Header.Get("X-Amz-Version-Id")
+	w.ok("DELETE", "/bucket/o", "")
+	w.ok("PUT", "/bucket/o", "new")
+	w.clock.Advance(10 * day)
+	require.Equal(t, registry.PassResult{Versions: 1}, w.lifecyclePass())
+	w.ok("GET", "/bucket/o?versionId="+old, "")
+}
+
+func TestPostedRecently(t *testing.T) {
+	data := time.Unix(1_700_000_000, 0)
+	for _, c := range []struct {
+		posted, now time.Duration
+		want        bool
+	}{{0, time.Minute, false}, {time.Millisecond, time.Minute, false}, {9 * day, 10 * day, true}, {8 * day, 10 * day, false}} {
+		h := http.Header{}
+		h.Set(swift.BackendDataTimestamp, swift.TimestampOf(data).Internal())
+		h.Set(swift.BackendTimestamp, swift.TimestampOf(data.Add(c.posted)).Internal())
+		require.Equal(t, c.want, postedRecently(h, data.Add(c.now)), "%+v", c)
 	}
 }

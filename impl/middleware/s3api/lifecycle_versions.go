@@ -27,12 +27,25 @@ import (
 type keyHistory struct {
 	key        string
 	rows       int
+	retained   int // rows that the pass has not removed
 	newest     listingRow
-	last       time.Time // creation time of the previous row
+	last       time.Time // when the next row became noncurrent
+	lastID     string    // ID of the retained version that last relies on, until it is checked
 	unverified []string  // IDs of retained newer versions not yet checked, as many as the rules need
-	stale      bool      // one of them is gone: skip the key until the next pass
+	stale      bool      // one of them is gone: expire no more versions of the key in this pass
 	// plain is the timestamp of the current object if that is outside the versions container, once it is known.
 	plain swift.Timestamp
+}
+
+// advance moves past a row. A row that the pass has removed can no longer be checked, and may have been
+// stale, so it neither makes the next one noncurrent for longer nor counts as a newer version.
+func (h *keyHistory) advance(id string, created time.Time, removed bool) {
+	h.rows++
+	if !removed {
+		h.last, h.lastID, h.retained = created, id, h.retained+1
+	} else if created.After(h.last) {
+		h.last = created
+	}
 }
 
 // expireVersions deletes expired noncurrent versions and expired object delete markers.
@@ -45,11 +58,9 @@ func (p *lifecyclePass) expireVersions() error {
 			}
 			h = keyHistory{key: row.Name, newest: row}
 		}
-		if err := p.expireVersion(&h, row); err != nil {
-			return err
-		}
-		h.rows, h.last = h.rows+1, rowTime(&row, p.now)
-		return nil
+		removed, err := p.expireVersion(&h, row)
+		h.advance(versionID(row.StoredID), rowTime(&row, p.now), removed)
+		return err
 	})
 	if err != nil {
 		return err
@@ -62,7 +73,7 @@ func (p *lifecyclePass) expireVersions() error {
 const lastCurrentHeader = metaupdate.LifecyclePrefix + "Last-Current"
 
 // expireVersion deletes a noncurrent version if it has expired.
-func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {
+func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bool, err error) {
 	id := versionID(row.StoredID) // "null" could name a newer write by now
 	query := url.Values{"version-id": {id}}
 	expired := func(version http.Header) (bool, error) {
@@ -75,25 +86,26 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {
 				return nil, nil
 			}
 			return p.tagsOf(row.Name, query)
-		}}, since, p.now, h.rows-1)
+		}}, since, p.now, h.retained-1)
 	}
 	var gone bool
-	var err error
 	switch {
-	case h.rows == 0 || h.stale:
+	case h.rows == 0 || h.stale && !row.IsLatest:
 	case !row.IsLatest:
 		gone, err = expired(nil) // as far as the listing tells
 	case row.ContentType != archive.DeleteMarker:
-		err = p.markVersion(row.Name, id, lastCurrentHeader)
+		if err = p.markVersion(row.Name, id, lastCurrentHeader); err != nil {
+			p.unmarked = append(p.unmarked, row.Name)
+		}
 	}
 	if gone && err == nil {
 		gone, err = p.stillNoncurrent(h, id, expired)
 	}
-	if !gone && h.rows <= p.rules.MaxNewerVersions() {
+	if !gone && h.retained <= p.rules.MaxNewerVersions() {
 		h.unverified = append(h.unverified, id)
 	}
 	if p.ignoreMissing(err) == nil && !gone {
-		return nil
+		return false, nil
 	}
 	if err == nil {
 		_, err = p.remover.remove(row.Name, query, func(r *web.Request) error {
@@ -103,14 +115,19 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) error {
 	}
 	if hasErrorCode(err, s3err.PreconditionFailed) { // a client has deleted the newer versions
 		h.stale = true
-		return nil
+		return false, nil
 	}
-	return p.count(&p.result.Versions, p.ignoreMissing(err))
+	err = p.ignoreMissing(err)
+	return err == nil, p.count(&p.result.Versions, err)
 }
 
 // stillNoncurrent reports whether the newer versions still exist, and version id is not the
 // current one and has not been for long enough.
 func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired func(http.Header) (bool, error)) (bool, error) {
+	if h.lastID != "" && !slices.Contains(h.unverified, h.lastID) {
+		h.unverified = append(h.unverified, h.lastID)
+	}
+	h.lastID = ""
 	for ; len(h.unverified) > 0; h.unverified = h.unverified[1:] {
 		newer, err := p.call.headVersion(h.key, url.Values{"version-id": {h.unverified[0]}, "symlink": {"get"}})
 		if err != nil && !isDeleteMarkerError(err) {

@@ -25,6 +25,7 @@ const writersKey = "s3api-swift-writers"
 // serveNative passes on a Swift API request.
 func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
 	f.guardPolicies(req)
+	f.watchManifests(req)
 	if req.Verbatim { // container sync has verified a signature, and no auth filter runs Bar
 		if denial := f.protectLocked(ctx, req); denial != nil {
 			return denial

@@ -122,10 +122,15 @@ func (f *filter) reviewAccess(ctx context.Context, req *web.Request, authorize w
 		return f.requireCurrent(ctx, req, bucket, path)
 	}
 	// The write ACL of a bucket does not include destroying versions.
-	if use == direct && isPart(path) && !isRead(req.Method) && have.VersionsContainer()+have.Sysmeta["versions-location"] != "" {
+	if use == direct && isPart(path) && !isRead(req.Method) && keepsVersions(have) {
 		return web.NewResponse(http.StatusForbidden)
 	}
 	return nil
+}
+
+// keepsVersions reports whether a bucket has object versioning, enabled or suspended, or legacy versioning.
+func keepsVersions(bucket *info.ContainerInfo) bool {
+	return bucket.VersionsContainer() != "" || bucket.Sysmeta["versions-location"] != "" || bucket.Versions != ""
 }
 
 // aclForParts returns the ACL of a bucket that governs a request to its parts container.

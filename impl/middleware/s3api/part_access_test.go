@@ -1,8 +1,12 @@
 package s3api
 
 import (
+	"crypto/md5"
+	"encoding/base64"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
 	"apus/impl/web"
@@ -180,4 +184,100 @@ func TestGrantsDoNotCoverLinksBySwiftWriters(t *testing.T) {
 	}
 	w.Set("bucket", "X-Container-Write", "")
 	w.wantStatus(403, "guest", "GET", "/bucket/link", "") // a former writer may have made it
+}
+
+func TestWriterOfABucketCannotQueuePartsOfVersionsForDeletion(t *testing.T) {
+	w := newSwiftACLWorld(t)
+	w.ok("PUT", "/bucket?versioning", enabled)
+	w.Set("bucket", "X-Container-Read", "test:guest", "X-Container-Write", "test:guest")
+	w.uploadOnePart("tester", "/bucket/large")
+	queued := 0
+	w.before = func(req *web.Request) {
+		if req.Method == "UPDATE" {
+			queued++
+		}
+	}
+	const path = "bucket/large?multipart-manifest=delete&async=true"
+	if w.expectNative(403, "guest", "DELETE", path); queued != 0 {
+		t.Fatal("the parts were queued for the expirer")
+	}
+	if w.native("tester", "DELETE", "/v1/a/"+path); queued != 1 {
+		t.Errorf("the owner's request made %d queue updates", queued)
+	}
+}
+
+func TestWriterOfABucketCannotDeletePartsOfVersionsThroughNestedManifest(t *testing.T) {
+	const list = "<Delete><Object><Key>large</Key></Object></Delete>"
+	sum := md5.Sum([]byte(list))
+	operations := map[string]func(w *world){
+		"DeleteObject": func(w *world) { w.wantStatus(204, "guest", "DELETE", "/bucket/large", "") },
+		"DeleteObjects": func(w *world) {
+			w.wantStatus(200, "guest", "POST", "/bucket?delete", list, "Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
+		},
+	}
+	for operation, remove := range operations {
+		for _, mode := range []string{"suspended", "history", "policy"} {
+			t.Run(operation+"/"+mode, func(t *testing.T) {
+				w := newSwiftACLWorld(t)
+				w.Set("bucket", "X-Container-Read", "test:guest", "X-Container-Write", "test:guest")
+				if mode == "history" {
+					w.ok("PUT", "/archive", "")
+					w.Set("bucket", "X-Container-Sysmeta-Versions-Location", "archive", "X-Container-Sysmeta-Versions-Mode", "history")
+					w.uploadOnePart("tester", "/bucket/large")
+				} else {
+					w.ok("PUT", "/bucket?versioning", enabled)
+					w.uploadOnePart("tester", "/bucket/large")
+					w.ok("PUT", "/bucket?versioning", suspended)
+				}
+				if mode == "policy" {
+					w.putPolicy(rule("Allow", "DeleteObject"))
+				}
+				part := w.partOf("large")
+				require.Equal(t, 201, w.nativePut("guest", "bucket/inner?multipart-manifest=put", `[{"path":"/`+part+`"}]`))
+				require.Equal(t, 201, w.nativePut("guest", "bucket/large?multipart-manifest=put", `[{"path":"/bucket/inner"}]`))
+				w.before = func(req *web.Request) {
+					if req.Method == "HEAD" && req.Path == "/v1/a/bucket" {
+						req.Authorize = nil // the test store applies the read ACL only to objects
+					}
+				}
+				remove(w)
+				w.expectNative(404, "tester", "HEAD", "bucket/inner")
+				w.expectNative(200, "tester", "HEAD", part)
+			})
+		}
+	}
+}
+
+func TestWriterOfABucketCanDeleteUnusedParts(t *testing.T) {
+	for name, remove := range map[string]func(w *world){
+		"abort": func(w *world) {
+			_, id := w.uploadParts("/bucket/large", nil, "part")
+			w.wantStatus(204, "guest", "DELETE", "/bucket/large?uploadId="+id, "")
+		},
+		"overwrite": func(w *world) {
+			w.uploadOnePart("guest", "/bucket/large")
+			w.wantStatus(200, "guest", "PUT", "/bucket/large", "plain")
+		},
+		"delete": func(w *world) {
+			w.uploadOnePart("guest", "/bucket/large")
+			w.wantStatus(204, "guest", "DELETE", "/bucket/large", "")
+		},
+		"delete a manifest without an upload id or record": func(w *world) {
+			part := "bucket+segments/large/" + strings.Repeat("A", 48) + "/1"
+			w.native("tester", "PUT", "/v1/a/bucket+segments")
+			require.Equal(w.t, 201, w.nativePut("tester", part, "part"))
+			require.Equal(w.t, 201, w.nativePut("tester", "bucket/large?multipart-manifest=put", `[{"path":"/`+part+`"}]`))
+			w.wantStatus(204, "guest", "DELETE", "/bucket/large", "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newSwiftACLWorld(t)
+			w.ok("PUT", "/bucket?versioning", enabled)
+			w.ok("PUT", "/bucket?versioning", suspended)
+			w.Set("bucket", "X-Container-Read", "test:guest", "X-Container-Write", "test:guest")
+			remove(w)
+			w.collect()
+			w.wantParts()
+		})
+	}
 }

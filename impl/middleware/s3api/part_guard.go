@@ -158,6 +158,9 @@ func (g *partGuard) write() (resp *web.Response, err error) {
 		return nil, err
 	}
 	g.call.setObjectHeaders(r)
+	if err := g.dropExpiryIfVersioned(r); err != nil {
+		return nil, err
+	}
 	if resp, err = g.writer.store(r, g.sums.partAlgorithm(g.upload, "")); err != nil {
 		return nil, err
 	}
@@ -165,6 +168,21 @@ func (g *partGuard) write() (resp *web.Response, err error) {
 		return nil, err
 	}
 	return g.writer.storedResponse(resp), nil
+}
+
+// dropExpiryIfVersioned removes the expiry headers from the write of a part if the bucket keeps
+// versions, which need their parts after the object has expired.
+func (g *partGuard) dropExpiryIfVersioned(r *web.Request) error {
+	if !g.call.requestsExpiry() {
+		return nil
+	}
+	bucket, err := g.call.container(g.call.bucket)
+	if err == nil && keepsVersions(bucket) {
+		for _, name := range expiryHeaders {
+			r.Header.Del(name)
+		}
+	}
+	return err
 }
 
 func (g *partGuard) copyPart(r *web.Request) (*web.Response, error) {

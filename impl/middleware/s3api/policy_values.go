@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,6 +28,7 @@ type conditionContext struct {
 	tags     map[string]string // the object's existing tags; nil until loaded
 	// remembersTags is set if the operation may read the target: not for segments, or the keys of DeleteObjects.
 	remembersTags bool
+	unnamed       bool // aws:userid and aws:PrincipalAccount are absent; see forgetAnonymous
 	// A policy can have hundreds of conditions on one body, which is parsed only once.
 	known map[string][]string // values by condition key
 	sent  *tags.List
@@ -46,6 +48,17 @@ func (q *conditionContext) value(key string) ([]string, error) {
 	}
 	q.known[key] = values
 	return values, nil
+}
+
+// forgetAnonymous makes the keys that name an anonymous client absent. It reports whether a policy has used one.
+func (q *conditionContext) forgetAnonymous() (used bool) {
+	for key := range q.known {
+		if policy.NamesAnonymous(key) && q.call.requester().principal().Key == "" {
+			q.known[key], used = nil, true
+		}
+	}
+	q.unnamed = used
+	return used
 }
 
 // lookUp returns the values of a condition key in the form in which the operation uses them.
@@ -73,6 +86,8 @@ func (q *conditionContext) lookUp(key string) ([]string, error) {
 		if q.action == "PutObject" && q.call.query.Has("uploadId") && q.call.encrypts {
 			return []string{sseS3}, nil
 		}
+	case "s3:if-match", "s3:if-none-match":
+		return q.preconditionValue(strings.TrimPrefix(key, "s3:")), nil
 	case "s3:x-amz-copy-source":
 		path, _, _ := strings.Cut(q.call.header.Get(copySource), "?")
 		return nonEmpty(strings.TrimPrefix(swift.Unquote(path), "/")), nil
@@ -80,7 +95,7 @@ func (q *conditionContext) lookUp(key string) ([]string, error) {
 	if name, ok := strings.CutPrefix(key, "s3:object-lock-"); ok {
 		return q.lockValue(name)
 	}
-	if strings.HasPrefix(key, "s3:x-amz-") || strings.HasPrefix(key, "s3:if-") {
+	if strings.HasPrefix(key, "s3:x-amz-") {
 		return firstValue(q.call.header, strings.TrimPrefix(key, "s3:")), nil
 	}
 	return q.clientValue(key), nil
@@ -95,6 +110,20 @@ func (q *conditionContext) listingValue(name string) []string {
 		return []string{strconv.FormatInt(n, 10)}
 	}
 	return q.call.query[name] // one at most
+}
+
+// preconditionValue returns If-Match or If-None-Match, unless it would not protect the object from a write.
+func (q *conditionContext) preconditionValue(name string) []string {
+	value, method := q.call.header.Get(name), q.call.client.Method
+	switch {
+	case method == http.MethodGet || method == http.MethodHead:
+	case name == "if-none-match" && value != "*":
+		return nil
+	case method == http.MethodPost && strings.HasPrefix(q.action, "DeleteObject"), // these operations ignore the headers
+		slices.ContainsFunc([]string{"tagging", "acl", "retention", "legal-hold"}, q.call.query.Has):
+		return nil
+	}
+	return nonEmpty(value)
 }
 
 // firstValue returns the first value of a header, which is the one that takes effect.
@@ -123,6 +152,9 @@ func valuesOf(list tags.List, of func(tags.Tag) (string, bool)) (out []string) {
 // clientValue returns the values of keys that describe the client and its connection.
 func (q *conditionContext) clientValue(key string) []string {
 	principal, now := q.call.requester().principal(), q.call.clock.Now()
+	if principal.Key == "" && policy.NamesAnonymous(key) && !q.unnamed {
+		return []string{policy.Anonymous}
+	}
 	switch key {
 	case "aws:currenttime":
 		return []string{now.UTC().Format(time.RFC3339)}

@@ -140,7 +140,7 @@ func (h *corsHandler) resolvePreflightTarget(preflight cors.Request) bool {
 	case sig == nil:
 		c.unsignedAccount = c.anonymousAccount
 	default:
-		c.sig, c.client.Proof = sig, &web.Proof{AccessKey: sig.AccessKey}
+		c.sig, c.client.Proof = sig, &web.Proof{AccessKey: sig.AccessKey, MarksPlaceholders: true}
 		if sigErr == nil {
 			c.client.Proof = sig.Proof()
 		}

@@ -84,7 +84,7 @@ func (h *publicAccessHandler) putPublicAccessBlock() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !doc.Only(publicAccessFlags()...) {
+	if !doc.Only(publicAccessFlags()...) || !doc.Flat() {
 		return nil, s3err.MalformedXML.New()
 	}
 	var on []string

@@ -22,7 +22,7 @@ type responder struct {
 func (rs *responder) logError(f *s3err.Error) {
 	c := rs.call
 	c.events.Tick("s3api", strconv.Itoa(f.Status)+"."+f.Summary())
-	c.client.Meta.LogInfo = append(c.client.Meta.LogInfo, "s3:err:"+f.Summary())
+	c.client.Meta.AddLogInfo("s3:err:" + f.Summary())
 }
 
 // errorResponse returns the response for an error. An error that is not an S3 error is

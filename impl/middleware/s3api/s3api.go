@@ -106,15 +106,13 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	c := &call{filter: f, ctx: ctx, client: req, header: req.Header}
 	h := newHandlers(c)
 	req.Veto, req.Review = h.auth.denyOutOfScope, h.auth.review
-	req.Meta.ManifestReplaced = h.uploads.manifestReplaced
 	resp, err := h.dispatch()
 	if errors.Is(err, errNotS3) {
 		return f.serveNative(ctx, req)
 	}
-	req.Meta.AlwaysContinue = true
-	if req.Proof != nil || c.unsignedAccount != "" {
-		req.Meta.BackendPath = "/v1" + swift.Path{Account: c.account(), Container: c.bucket, Object: c.key}.String()
-	}
+	req.Meta.Mu.Lock() // the sub-requests of a bulk delete can be anonymous S3 requests
+	req.Meta.AlwaysContinue, req.Meta.BackendPath = true, c.backendPath()
+	req.Meta.Mu.Unlock()
 	if err != nil {
 		resp = h.responder.errorResponse(h.auth.maskNotFound(err))
 	}
@@ -123,6 +121,15 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	c.dates.toClient(resp.Header)
 	h.corsHandler.addCORSHeaders(resp)
 	return resp
+}
+
+// backendPath returns the web.Meta.BackendPath of the call. It has no account unless the client
+// was authenticated or is anonymous, because anyone can send any access key.
+func (c *call) backendPath() string {
+	if p := c.client.Proof; c.unsignedAccount == "" && (p == nil || p.Account == "") {
+		return "/v1"
+	}
+	return "/v1" + swift.Path{Account: c.account(), Container: c.bucket, Object: c.key}.String()
 }
 
 // errNotS3 indicates a request without an S3 signature.

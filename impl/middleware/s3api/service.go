@@ -32,7 +32,7 @@ type bucketRow struct {
 // fail without one.
 const defaultCreationDate = "2009-02-03T16:45:09.000Z"
 
-// maxBuckets is the page size of an account listing.
+// maxBuckets is the largest page of ListBuckets.
 const maxBuckets = 10000
 
 // listBuckets lists the containers whose names are valid bucket names.
@@ -50,32 +50,28 @@ func (h *listingHandler) listBuckets() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, err := c.list("", map[string]string{"prefix": prefix, "marker": marker})
-	if err != nil {
-		return nil, err
-	}
 	doc := listAllMyBuckets{Owner: c.requester().xmlUser(), Prefix: optionalElement(prefix, given)}
 	region, matches := h.listedRegion()
-	if !matches {
-		return xmlResponse(doc)
-	}
-	for _, row := range rows {
+	err = c.eachRow("", map[string]string{"prefix": prefix, "marker": marker}, func(row listingRow) error {
+		if !matches { // the listing has only authorized the request
+			return errPageFull
+		}
 		if !validBucket(row.Name, c.compliantNames) {
-			continue
+			return nil
 		}
 		if int64(len(doc.Buckets)) == limit {
 			if limit > 0 {
 				doc.Token = base64.StdEncoding.EncodeToString([]byte(doc.Buckets[limit-1].Name))
 			}
-			break
+			return errPageFull
 		}
 		if c.s3ACL && c.checkOwner {
 			err := h.auth.requireBucketOwner(row.Name)
 			if hasErrorCode(err, s3err.AccessDenied) || hasErrorCode(err, s3err.NoSuchBucket) {
-				continue
+				return nil
 			}
 			if err != nil {
-				return nil, err
+				return err
 			}
 		}
 		created := defaultCreationDate
@@ -83,6 +79,10 @@ func (h *listingHandler) listBuckets() (*web.Response, error) {
 			created = c.dates.xmlTime(row.LastModified)
 		}
 		doc.Buckets = append(doc.Buckets, bucketRow{row.Name, created, region})
+		return nil
+	})
+	if err != nil && err != errPageFull {
+		return nil, err
 	}
 	return xmlResponse(doc)
 }

@@ -15,8 +15,22 @@ import (
 // The proxy app orders the writes of a strongly consistent bucket after earlier ones, whatever the clocks
 // say. Multipart uploads choose their own timestamps, and so must do that themselves.
 
+// checkStrong reports whether the bucket is strongly consistent, and fails if that is unknown.
+func (c *call) checkStrong() (bool, error) {
+	if !c.policies.HasStrong() {
+		return false, nil
+	}
+	bucket := info.Container(c.ctx, c.next, c.client, c.account(), c.bucket)
+	if bucket.Status >= http.StatusInternalServerError {
+		return false, s3err.ServiceUnavailable.New()
+	}
+	return info.Strong(c.client, bucket), nil
+}
+
+// isStrong reports whether the bucket is known to be strongly consistent.
 func (c *call) isStrong() bool {
-	return c.policies.HasStrong() && info.Strong(c.client, info.Container(c.ctx, c.next, c.client, c.account(), c.bucket))
+	strong, _ := c.checkStrong()
+	return strong
 }
 
 // timestampAfter returns the current time, or a random timestamp shortly after newest.
@@ -42,8 +56,8 @@ func (c *call) newestTimestamp(p swift.Path) (swift.Timestamp, error) {
 
 // objectTimestamp returns the timestamp for a new write of the request's key.
 func (c *call) objectTimestamp() (swift.Timestamp, error) {
-	if !c.isStrong() {
-		return swift.TimestampOf(c.clock.Now()), nil
+	if strong, err := c.checkStrong(); !strong {
+		return swift.TimestampOf(c.clock.Now()), err
 	}
 	newest, err := c.newestTimestamp(swift.Path{Account: c.account(), Container: c.bucket, Object: c.key})
 	if err != nil {
@@ -58,8 +72,8 @@ func (c *call) objectTimestamp() (swift.Timestamp, error) {
 
 // partTimestamp returns the timestamp for a new attempt at a part.
 func (c *call) partTimestamp(u *upload, number int64) (swift.Timestamp, error) {
-	if !c.isStrong() {
-		return swift.TimestampOf(c.clock.Now()), nil
+	if strong, err := c.checkStrong(); !strong {
+		return swift.TimestampOf(c.clock.Now()), err
 	}
 	newest, err := c.newestTimestamp(u.Path(u.PartName(number)))
 	if err != nil {

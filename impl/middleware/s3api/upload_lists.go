@@ -282,11 +282,11 @@ func (h *multipartHandler) listMultipartUploads() (*web.Response, error) {
 	last := multipart.Row{}
 	err = h.uploads.eachUploadRow(prefix, after, func(row multipart.Row) error {
 		key, id, ok := splitUpload(row.Name)
-		if !ok {
+		if !ok || !strings.HasPrefix(key, prefix) { // the prefix may have matched the "/ID" after the key
 			return nil
 		}
 		common := ""
-		if i := strings.Index(key[min(len(prefix), len(key)):], delimiter); delimiter != "" && i >= 0 {
+		if i := strings.Index(key[len(prefix):], delimiter); delimiter != "" && i >= 0 {
 			common = key[:len(prefix)+i+len(delimiter)]
 		}
 		if !seen[common] && int64(len(doc.Uploads)+len(doc.CommonPrefixes)) >= limit {

@@ -36,3 +36,12 @@ func TestListPartsWithZeroMaxParts(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestUploadPrefixMatchesOnlyTheKey(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("POST", "/bucket/dir?uploads", "")
+	w.ok("POST", "/bucket/dir/o?uploads", "")
+	if got := w.ok("GET", "/bucket?uploads&prefix=dir/", "").Body; strings.Count(got, "<Key>") != 1 || !strings.Contains(got, "<Key>dir/o<") {
+		t.Error(got)
+	}
+}

@@ -17,7 +17,7 @@ type flight struct {
 
 // answers reports whether the flight's result holds for another request too.
 func (f *flight) answers(p *web.Proof) bool {
-	same := hmac.Equal([]byte(p.Signature), []byte(f.proof.Signature)) &&
+	same := hmac.Equal([]byte(p.Signature), []byte(f.proof.Signature)) && p.FormV4 == f.proof.FormV4 &&
 		bytes.Equal(p.StringToSign, f.proof.StringToSign) && bytes.Equal(p.AltStringToSign, f.proof.AltStringToSign)
 	return same && f.result.err != nil // otherwise the request needs the secret for its body
 }

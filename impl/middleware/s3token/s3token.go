@@ -106,10 +106,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	switch user, ok := p.State.(*user); {
 	case ok:
 		user.headers.Apply(req.Header)
-		if version, path, ok := req.Swift(); ok && path.Account == p.AccessKey {
-			path.Account = p.Account
-			req.SetSwift(version, path)
-		}
+		req.ResolveAccount()
 	case p.Err == nil || f.delayDecision:
 	case swift.Is(p.Err, swift.Unavailable):
 		return web.NewResponse(http.StatusServiceUnavailable)

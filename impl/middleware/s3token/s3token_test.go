@@ -63,7 +63,7 @@ func signed(key, secret, text string) *web.Request {
 	}
 	req := filtertest.Request("GET", "/v1/"+key+"/bucket/"+key)
 	req.Proof = &web.Proof{
-		AccessKey: key, StringToSign: []byte(text), Signature: sign(secret),
+		AccessKey: key, StringToSign: []byte(text), Signature: sign(secret), FormV4: strings.HasPrefix(text, "policy"),
 		Check: func(other string) bool { return sign(other) == sign(secret) },
 	}
 	return req

@@ -1,11 +1,9 @@
 package s3token
 
 import (
-	"bytes"
 	"context"
 	"crypto/hmac"
 	"crypto/sha1"
-	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"log/slog"
@@ -110,7 +108,7 @@ func (v *verifier) ask(ctx context.Context, accessKey string, p *web.Proof) resu
 	var token *keystone.Token
 	var err error
 	switch {
-	case !isFormV4(p):
+	case !p.FormV4:
 		token, err = v.keystone.CheckS3Signature(ctx, accessKey, p.StringToSign, p.Signature)
 		if errors.Is(err, keystone.ErrInvalid) && p.AltStringToSign != nil {
 			token, err = v.keystone.CheckS3Signature(ctx, accessKey, p.AltStringToSign, p.Signature)
@@ -163,14 +161,9 @@ func (v *verifier) cacheSecret(ctx context.Context, accessKey, userID string, e 
 	return errUnavailable
 }
 
-// isFormV4 reports whether p is that of a POST upload with signature version 4. Keystone cannot
-// verify it, because it derives the signing key from a string to sign that only requests have.
-func isFormV4(p *web.Proof) bool {
-	return len(p.Signature) == 2*sha256.Size && !bytes.HasPrefix(p.StringToSign, []byte("AWS4-HMAC-SHA256\n"))
-}
-
-// checkWithSecret verifies a signature itself. It then sends Keystone a signature of its own, to
-// learn whether the key's user is enabled and which roles that user has.
+// checkWithSecret verifies the signature of a form with version 4. Keystone cannot, because it derives
+// the signing key from a string to sign that only requests have. It then sends Keystone a signature
+// of its own, to learn whether the key's user is enabled and which roles that user has.
 func (v *verifier) checkWithSecret(ctx context.Context, accessKey, secret string, p *web.Proof) (*keystone.Token, error) {
 	if !p.Check(secret) {
 		return nil, keystone.ErrInvalid

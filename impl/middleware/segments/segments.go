@@ -105,22 +105,30 @@ func Sub(req *web.Request, method, path, source, agent string) *web.Request {
 // Get requests an object in its stored form. name is relative to the account, and header holds
 // name, value pairs. A non-2xx response is returned as an error.
 func (f *Fetcher) Get(name string, header ...string) (*web.Response, error) {
+	resp := f.send(name, header)
+	if !resp.OK() {
+		return nil, statusError(name, resp)
+	}
+	return resp, nil
+}
+
+func (f *Fetcher) send(name string, header []string) *web.Response {
 	version, path, _ := f.req.Swift()
 	req := Sub(f.req, http.MethodGet, "/"+version+"/"+path.Account+name, f.source, "MultipartGET")
 	req.RawQuery = "multipart-manifest=get"
 	for i := 0; i+1 < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
-	resp := f.next.Serve(f.ctx, req)
-	switch {
-	case resp.OK():
-		return resp, nil
-	case resp.Status >= 500:
-		resp.Discard()
-		return nil, swift.E("segments.Get", name, swift.Unavailable, fmt.Errorf("segment GET returned status %d", resp.Status))
-	}
+	return f.next.Serve(f.ctx, req)
+}
+
+// statusError discards a response that is not 2xx, and returns its error.
+func statusError(name string, resp *web.Response) error {
 	resp.Discard()
-	return nil, Conflict(name, "segment GET returned status %d", resp.Status)
+	if resp.Status >= 500 {
+		return swift.E("segments.Get", name, swift.Unavailable, fmt.Errorf("segment GET returned status %d", resp.Status))
+	}
+	return Conflict(name, "segment GET returned status %d", resp.Status)
 }
 
 // Conflict returns an error for a segment that does not match its manifest. It becomes a 409

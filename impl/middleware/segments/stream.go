@@ -208,9 +208,17 @@ func (f *Fetcher) fetch(p *Piece) (*web.Response, error) {
 		}
 		header = []string{"Range", "bytes=" + strconv.FormatInt(p.From, 10) + "-" + last}
 	}
-	resp, err := f.Get(p.Name, header...)
-	if err != nil {
-		return nil, err
+	resp, differs, err := f.open(p, header)
+	if differs && p.Hash != "" { // this replica may have missed an overwrite
+		resp, _, err = f.open(p, append(header, "X-Newest", "true"))
+	}
+	return resp, err
+}
+
+// open requests a piece once. differs reports that the object exists, but has other content.
+func (f *Fetcher) open(p *Piece, header []string) (resp *web.Response, differs bool, err error) {
+	if resp = f.send(p.Name, header); !resp.OK() {
+		return nil, resp.Status == http.StatusRequestedRangeNotSatisfiable, statusError(p.Name, resp)
 	}
 	if p.Hash == "" {
 		err = checkUnpinned(p, resp)
@@ -219,9 +227,9 @@ func (f *Fetcher) fetch(p *Piece) (*web.Response, error) {
 	}
 	if err != nil {
 		resp.Abandon()
-		return nil, err
+		return nil, true, err
 	}
-	return resp, nil
+	return resp, false, nil
 }
 
 // checkPinned verifies the response for a piece whose ETag is known.

@@ -36,7 +36,7 @@ func (f *filter) deleteAsync(ctx context.Context, req *web.Request) *web.Respons
 	if len(objects) == 0 {
 		return f.next.Serve(ctx, req)
 	}
-	if denial := f.authorizeDelete(ctx, req, path, container); denial != nil {
+	if denial := f.authorizeDelete(ctx, req, path, container, objects); denial != nil {
 		return denial
 	}
 	if hasWriteCondition(req) {
@@ -81,25 +81,29 @@ func asyncDeleteTargets(list []segment) (container string, objects []string, pro
 	return container, objects, ""
 }
 
-// authorizeDelete returns a denial unless the client may write to both the manifest's
-// container and the segments' container.
-func (f *filter) authorizeDelete(ctx context.Context, req *web.Request, path swift.Path, segments string) *web.Response {
+// authorizeDelete returns a denial unless the client may delete the manifest and every segment.
+// The expirer does not authorize its deletions, and the decision can depend on an object's name.
+func (f *filter) authorizeDelete(ctx context.Context, req *web.Request, manifest swift.Path, container string, objects []string) *web.Response {
 	if req.Authorize == nil {
 		return nil
 	}
 	version, _, _ := req.Swift()
-	for _, container := range []string{path.Container, segments} {
-		authReq := *req
-		authReq.SetSwift(version, swift.Path{Account: path.Account, Container: container, Object: path.Object})
-		authReq.ACL = info.Container(ctx, f.next, req, path.Account, container).WriteACL
-		if denial := req.Authorize(ctx, &authReq); denial != nil {
-			return denial
+	authorize := func(container string, objects ...string) *web.Response {
+		acl := info.Container(ctx, f.next, req, manifest.Account, container).WriteACL
+		for _, object := range objects {
+			authReq := *req
+			authReq.SetSwift(version, swift.Path{Account: manifest.Account, Container: container, Object: object})
+			authReq.ACL = acl
+			if denial := req.Authorize(ctx, &authReq); denial != nil {
+				return denial
+			}
 		}
-		if segments == path.Container {
-			break
-		}
+		return nil
 	}
-	return nil
+	if denial := authorize(manifest.Container, manifest.Object); denial != nil {
+		return denial
+	}
+	return authorize(container, objects...)
 }
 
 // enqueue writes the objects into the expirer's queue.

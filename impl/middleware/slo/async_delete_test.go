@@ -231,3 +231,20 @@ func TestPutHeartbeatIsAlive(t *testing.T) {
 		}
 	})
 }
+
+func TestDeleteAsyncAuthorizesEverySegment(t *testing.T) {
+	q, h := newQueueStore(t)
+	q.put("/c/a", "aa")
+	q.put("/c/b", "bb")
+	putLarge(t, h, "/c/o", `[{"path":"/c/a"},{"path":"/c/b"}]`)
+	req := filtertest.Request("DELETE", "/v1/a/c/o"+asyncDeleteQuery)
+	req.Authorize = func(_ context.Context, r *web.Request) *web.Response {
+		if r.Path == "/v1/a/c/b" {
+			return filtertest.Response(403, "no")
+		}
+		return nil
+	}
+	if got := filtertest.Do(h, req); got.Status != 403 || len(q.updates) != 0 || q.objects["/v1/a/c/o"] == nil {
+		t.Errorf("%d, updates %q", got.Status, q.updates)
+	}
+}

@@ -191,15 +191,7 @@ func (f *filter) respond(ctx context.Context, req *web.Request, resp *web.Respon
 		return web.Conditional(req, resp, web.ConditionalOptions{})
 	}
 	body := (&reader{Fetcher: segments.NewFetcher(ctx, f.next, req, source, f.limits), filter: f, req: req}).newBody(manifest)
-	resp.Body = body
-	resp = web.Conditional(req, resp, web.ConditionalOptions{})
-	if resp.Status == http.StatusOK {
-		if err := body.Open(); err != nil {
-			resp.Abandon()
-			return web.FromError(err)
-		}
-	}
-	return resp
+	return body.Serve(req, resp, web.ConditionalOptions{})
 }
 
 const badPart = "The requested part number is not satisfiable"

@@ -51,6 +51,22 @@ func (s *segment) fingerprint() string {
 
 func (s *segment) rangeText() string { return fmt.Sprintf("%d-%d", s.from, s.to-1) }
 
+// maxTotalSize is the size of the largest object whose manifest can be read.
+const maxTotalSize int64 = math.MaxInt64 - 1
+
+// overflows reports whether the segments add up to more than maxTotalSize, as nested large
+// objects can.
+func overflows(segments []segment) bool {
+	var total int64
+	for i := range segments {
+		if segments[i].length() > maxTotalSize-total {
+			return true
+		}
+		total += segments[i].length()
+	}
+	return false
+}
+
 // sizeAndETag returns the size and the ETag of a large object.
 func sizeAndETag(segments []segment) (size int64, etag string) {
 	sum := md5.New()
@@ -106,7 +122,6 @@ func decodeManifest(text []byte) ([]segment, error) {
 		return nil, fmt.Errorf("%w: %w", errManifest, err)
 	}
 	segments := make([]segment, len(items))
-	var total int64
 	for i := range items {
 		s := &segments[i]
 		if items[i].Data != nil {
@@ -115,10 +130,9 @@ func decodeManifest(text []byte) ([]segment, error) {
 		} else if err := s.fromStored(&items[i].storedSegment); err != nil {
 			return nil, fmt.Errorf("%w: segment %d: %w", errManifest, i, err)
 		}
-		if s.length() > math.MaxInt64-1-total {
-			return nil, fmt.Errorf("%w: total size overflows", errManifest)
-		}
-		total += s.length()
+	}
+	if overflows(segments) {
+		return nil, fmt.Errorf("%w: total size overflows", errManifest)
 	}
 	return segments, nil
 }

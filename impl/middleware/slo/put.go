@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 
 	"apus/impl/client/info"
 	"apus/impl/config"
@@ -86,6 +85,9 @@ func (u *upload) run(ctx context.Context) (resp *web.Response, failures []heartb
 	m.build(u.headAll(ctx, u.req, u.base, m.objects()))
 	if m.problems != nil {
 		return web.Empty(http.StatusBadRequest), m.problems
+	}
+	if overflows(m.segments) {
+		return web.HTML(http.StatusBadRequest, fmt.Sprintf("Total size of segments must be <= %d bytes", maxTotalSize)), nil
 	}
 	size, etag := sizeAndETag(m.segments)
 	if given := web.BareETag(strings.TrimSpace(u.req.Header.Get("Etag"))); given != "" && given != etag {
@@ -183,20 +185,18 @@ type headResult struct {
 // large objects report their own size and ETag.
 func (f *filter) headAll(ctx context.Context, req *web.Request, base string, objects []string) map[string]headResult {
 	results := make([]headResult, len(objects))
-	next := make(chan int)
-	var workers sync.WaitGroup
-	for range min(int(f.concurrency), len(objects)) {
-		workers.Go(func() {
-			for i := range next {
-				results[i] = f.head(ctx, req, base, objects[i])
-			}
-		})
-	}
+	next := make(chan int, len(objects))
 	for i := range objects {
 		next <- i
 	}
 	close(next)
-	workers.Wait()
+	workers := make([]struct{}, min(int(f.concurrency), len(objects)))
+	heartbeat.Each(workers, func(worker struct{}) struct{} {
+		for i := range next {
+			results[i] = f.head(ctx, req, base, objects[i])
+		}
+		return worker
+	})
 	out := make(map[string]headResult, len(objects))
 	for i, o := range objects {
 		out[o] = results[i]

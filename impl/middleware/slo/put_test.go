@@ -2,6 +2,7 @@ package slo
 
 import (
 	"apus/impl/middleware/heartbeat"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -324,5 +325,39 @@ func TestSyncedManifestIsNotChecked(t *testing.T) {
 	req.Body, req.ContentLength, req.Verbatim = web.Bytes("[]"), 2, true
 	if got := filtertest.Do(h, req); got.Status != 201 || s.objects["/v1/a/c/o"].data != "[]" {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestPutForwardsPanicsOfSegmentHEADs(t *testing.T) {
+	f, _ := filtertest.Filter(t, New, nil, "concurrency = 2", nil)
+	h := f(web.HandlerFunc(func(context.Context, *web.Request) *web.Response { panic("bug") }))
+	defer func() {
+		if p := recover(); !strings.HasPrefix(fmt.Sprint(p), "bug") {
+			t.Errorf("recovered %v", p)
+		}
+	}()
+	tryPutLarge(h, "/c/o", `[{"path":"/seg/a"},{"path":"/seg/b"},{"path":"/seg/c"}]`)
+}
+
+func TestPutRejectsOverflowingSize(t *testing.T) {
+	s := newStore()
+	h := s.filter(t, "")
+	s.put("/c/0", "x")
+	nest := func(level, copies int) filtertest.Result {
+		entries := strings.Repeat(fmt.Sprintf(`,{"path":"/c/%d"}`, level-1), copies)
+		return tryPutLarge(h, fmt.Sprint("/c/", level), "["+entries[1:]+"]")
+	}
+	for level := 1; level <= 6; level++ { // up to 10^18 bytes
+		if got := nest(level, 1000); got.Status != http.StatusCreated {
+			t.Fatalf("level %d: %d %s", level, got.Status, got.Body)
+		}
+	}
+	for _, copies := range []int{10, 19} { // the sum wraps to a negative and to a positive number
+		if got := nest(7, copies); got.Status != http.StatusBadRequest || s.objects["/v1/a/c/7"] != nil {
+			t.Errorf("%d copies: %d %s", copies, got.Status, got.Body)
+		}
+	}
+	if got := nest(7, 9); got.Status != http.StatusCreated {
+		t.Errorf("9 copies: %d %s", got.Status, got.Body)
 	}
 }

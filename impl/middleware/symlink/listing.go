@@ -12,8 +12,9 @@ import (
 	"apus/impl/web"
 )
 
-// maxListing is the size of the largest listing that is rewritten.
-const maxListing = 2 * 10000 * 1024
+// maxListing limits the size of a listing in memory, as in the versioning filter. A larger one fails,
+// because it would show each versioned object as an empty link.
+const maxListing = 64 << 20
 
 // Parameters of the ETag in a listing.
 const (
@@ -43,12 +44,12 @@ func encodeListing(h http.Header) string {
 // listing adds the symlink fields to a container's JSON listing.
 func (f *filter) listing(ctx context.Context, req *web.Request) *web.Response {
 	resp := f.next.Serve(ctx, req)
-	if !resp.OK() || !strings.HasPrefix(resp.Header.Get("Content-Type"), "application/json") || resp.ContentLength > maxListing {
+	if !resp.OK() || !strings.HasPrefix(resp.Header.Get("Content-Type"), "application/json") {
 		return resp
 	}
 	text, err := resp.ReadAll(maxListing)
 	if err != nil {
-		return web.FromError(err)
+		return web.FromError(swift.E("symlink.listing", req.Path, swift.Unavailable, err))
 	}
 	if swift.HasMarker(text, targetParam+"=", len(targetParam)) {
 		version, path, _ := req.Swift()

@@ -38,8 +38,8 @@ func (f *filter) authorize(ctx context.Context, req *web.Request) *web.Response 
 		req.Header.Del(accountACLHeader)
 	}
 	var groups []string
-	if req.Meta.User != "" {
-		groups = strings.Split(req.Meta.User, ",")
+	if list, _ := currentUser(req); list != "" {
+		groups = strings.Split(list, ",")
 	}
 	if l := limit(bucketsOf(groups)); l != nil {
 		if l.allows(req) && f.hasRequiredGroup(groups, prefix) {

@@ -138,20 +138,29 @@ func (f *filter) setUser(req *web.Request, groups string) {
 	if len(list) > 1 {
 		name = list[1]
 	}
+	req.Meta.Mu.Lock() // the sub-requests of an earlier filter may be concurrent
 	if req.Meta.User != groups || req.Meta.UserID != name {
 		req.Meta.User, req.Meta.UserID = groups, name
 		if l := limit(bucketsOf(list)); l != nil {
 			req.Meta.WithinLimit = l.covers
 		}
 	}
-	req.Meta.Log.Debug("authenticated", "user", req.Meta.UserID)
+	req.Meta.Mu.Unlock()
+	req.Meta.Log.Debug("authenticated", "user", name)
 	req.Decide(f.authorize)
 	req.CleanACL = acl.Clean
 	req.Reseller = contains(list, ".reseller_admin")
 }
 
+// currentUser returns Meta.User and Meta.UserID, which a concurrent sub-request may be setting.
+func currentUser(req *web.Request) (groups, id string) {
+	req.Meta.Mu.Lock()
+	defer req.Meta.Mu.Unlock()
+	return req.Meta.User, req.Meta.UserID
+}
+
 // serveSigned authenticates req if a configured user signed it. If the account in the path
-// is the access key, it is replaced by the user's account.
+// is a placeholder, it is replaced by the user's account.
 func (f *filter) serveSigned(ctx context.Context, req *web.Request) *web.Response {
 	p := req.Proof
 	u := f.userByAccessKey(p.AccessKey)
@@ -165,10 +174,7 @@ func (f *filter) serveSigned(ctx context.Context, req *web.Request) *web.Respons
 			p.Aliases = []string{u.name}
 		}
 	}
-	if version, path, ok := req.Swift(); ok && path.Account == p.AccessKey {
-		path.Account = p.Account
-		req.SetSwift(version, path)
-	}
+	req.ResolveAccount()
 	f.setUser(req, f.userGroups(u))
 	return f.serveUser(ctx, req)
 }
@@ -203,8 +209,9 @@ func (f *filter) denyUnlessDecided(req *web.Request) {
 
 // denied returns 403 for an authenticated user and 401 otherwise.
 func (s *settings) denied(req *web.Request) *web.Response {
-	req.Meta.Log.Debug("denied", "user", req.Meta.UserID, "method", req.Method, "path", req.Path)
-	if req.Meta.User != "" {
+	groups, id := currentUser(req)
+	req.Meta.Log.Debug("denied", "user", id, "method", req.Method, "path", req.Path)
+	if groups != "" {
 		s.count("forbidden")
 		return web.NewResponse(http.StatusForbidden)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -357,5 +358,33 @@ func TestRealm(t *testing.T) {
 		if v := got.Header.Get("Www-Authenticate"); got.Status != 401 || v != `Swift realm="`+want+`"` {
 			t.Errorf("%s: %d %s", path, got.Status, v)
 		}
+	}
+}
+
+// The sub-requests of a bulk delete share one Meta. This test needs the race detector.
+func TestConcurrentSubrequests(t *testing.T) {
+	f := build(t, "", true)
+	token := f.token("test2:tester2", "testing2")
+	filter, _ := filtertest.Filter(t, tempauth.New, &host.Host{Clock: f.clock}, users, nil)
+	h := filter(web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		if denial := req.Authorize(ctx, req); denial != nil {
+			return denial
+		}
+		return web.Empty(204)
+	}))
+	for range 50 {
+		client := filtertest.Request("POST", "/v1/AUTH_test2?bulk-delete")
+		client.Meta.Cache = f.cache
+		var workers sync.WaitGroup
+		for range 4 {
+			sub := client.Sub("DELETE", "/v1/AUTH_test2/c/o", "BD")
+			sub.Header.Set("X-Auth-Token", token)
+			workers.Go(func() {
+				if got := filtertest.Do(h, sub); got.Status != 204 {
+					t.Errorf("status %d", got.Status)
+				}
+			})
+		}
+		workers.Wait()
 	}
 }

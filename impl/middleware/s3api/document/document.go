@@ -58,7 +58,10 @@ func ParseList(text []byte, root string, maxItems int) (*Element, error) {
 		switch t := token.(type) {
 		case xml.Directive:
 			ok = b.top == nil && dec.Entity == nil
-			dec.Entity = declaredEntities(t)
+			// Swift accepts entities as empty text. In other documents that could widen a deletion or a rule.
+			if dec.Entity = (map[string]string{}); root == "AccessControlPolicy" || root == "CompleteMultipartUpload" {
+				dec.Entity = declaredEntities(t)
+			}
 		case xml.StartElement:
 			tokensLeft -= len(t.Attr)
 			ok = b.start(t)
@@ -204,6 +207,11 @@ func newElement(t xml.StartElement) *Element {
 		e.Attr[a.Name.Local] = a.Value
 	}
 	return e
+}
+
+// Flat reports whether no child has children or attributes, which a caller that reads their text would ignore.
+func (e *Element) Flat() bool {
+	return !slices.ContainsFunc(e.Children, func(c *Element) bool { return len(c.Children)+len(c.Attr) > 0 })
 }
 
 // Only reports whether all children have one of these names.

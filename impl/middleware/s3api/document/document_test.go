@@ -30,7 +30,7 @@ func TestParse(t *testing.T) {
 
 // Declared entities are never resolved or expanded.
 func TestEntities(t *testing.T) {
-	e, err := document.Parse([]byte(`<!DOCTYPE x [<!ENTITY a "aaaa"><!ENTITY e SYSTEM "file:///etc/passwd">]><Delete>b&a;&e;</Delete>`), "Delete")
+	e, err := document.Parse([]byte(`<!DOCTYPE x [<!ENTITY a "aaaa"><!ENTITY e SYSTEM "file:///etc/passwd">]><AccessControlPolicy>b&a;&e;</AccessControlPolicy>`), "AccessControlPolicy")
 	if err != nil || e.Text != "b" {
 		t.Errorf("%+v %v", e, err)
 	}
@@ -68,7 +68,7 @@ func TestLimits(t *testing.T) {
 func TestRefused(t *testing.T) {
 	for _, text := range []string{
 		"", "text", "<Other/>", "<Delete>", "<Delete/><Delete/>", "<Delete></Other>", "<Delete/>text<",
-		`<!DOCTYPE x [<!ENTITY e SYSTEM "file:///etc/passwd">]><Delete>&f;</Delete>`,
+		`<!DOCTYPE x [<!ENTITY e SYSTEM "file:///etc/passwd">]><Delete>&e;</Delete>`,
 		`<!DOCTYPE x><Delete>&x;</Delete>`, "<Delete>&e;</Delete>", "<Delete>\x01</Delete>",
 		strings.Repeat("<Delete>", 17) + strings.Repeat("</Delete>", 17),
 	} {

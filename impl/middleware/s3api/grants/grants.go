@@ -170,9 +170,18 @@ func splitGrantees(text string) (out []string) {
 
 func isQuote(c byte) bool { return c == '"' || c == '\'' }
 
+// asciiSpace is trimmed from user IDs. Unicode spaces are part of the ID.
+const asciiSpace = " \t\n\v\f\r"
+
+// idOf returns the ID of an Owner or Grantee element.
+func idOf(e *document.Element) string {
+	id, _ := e.Value("ID")
+	return strings.Trim(id, asciiSpace)
+}
+
 // parseGrantee parses `id="…"` or `uri="…"`. The quotes are optional.
 func parseGrantee(text string) (string, error) {
-	kind, value, ok := strings.Cut(strings.TrimSpace(text), "=")
+	kind, value, ok := strings.Cut(strings.Trim(text, asciiSpace), "=")
 	if n := len(value); n >= 2 && isQuote(value[0]) && value[n-1] == value[0] {
 		value = value[1 : n-1]
 	}
@@ -208,10 +217,10 @@ func Parse(text []byte) (*List, error) {
 		return nil, s3err.MalformedACL.New()
 	}
 	owner, all := doc.Child("Owner"), doc.Child("AccessControlList")
-	if owner == nil || all == nil || owner.TrimmedValue("ID") == "" || !all.Only("Grant") {
+	if owner == nil || all == nil || idOf(owner) == "" || !all.Only("Grant") {
 		return nil, s3err.MalformedACL.New()
 	}
-	l := &List{Owner: owner.TrimmedValue("ID")}
+	l := &List{Owner: idOf(owner)}
 	for _, e := range all.Children {
 		g, err := parseGrant(e)
 		if err != nil {
@@ -230,7 +239,7 @@ func parseGrant(e *document.Element) (g Grant, err error) {
 	}
 	switch grantee.Attr["type"] {
 	case "CanonicalUser":
-		g.Grantee = grantee.TrimmedValue("ID")
+		g.Grantee = idOf(grantee)
 	case "Group":
 		g.Grantee, err = groupByURI(grantee.TrimmedValue("URI"))
 	case "AmazonCustomerByEmail":

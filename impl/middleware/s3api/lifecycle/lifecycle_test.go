@@ -154,3 +154,19 @@ func TestMarkerExpired(t *testing.T) {
 		}
 	}
 }
+
+// Ignoring the misplaced content would make each filter select more objects.
+func TestMisplacedContent(t *testing.T) {
+	const day = "<Expiration><Days>1</Days></Expiration>"
+	for _, filter := range []string{
+		"<Filter>logs/</Filter>", "<Prefix><Value>logs/</Value></Prefix>", "<Filter><Prefix><Value>logs/</Value></Prefix></Filter>", "<Filter/>logs/",
+		"<Filter><And>logs/<Prefix/><ObjectSizeLessThan>9</ObjectSizeLessThan></And></Filter>",
+		"<Filter><Tag><Key>a</Key><Value><Value>1</Value></Value></Tag></Filter>", `<Filter Prefix="logs/"/>`, "<Prefix>&p;</Prefix>",
+	} {
+		_, err := Parse([]byte(`<!DOCTYPE x [<!ENTITY p "logs/">]><LifecycleConfiguration>` + rule(filter+day) + "</LifecycleConfiguration>"))
+		if err == nil || !strings.Contains(err.Error(), "MalformedXML") {
+			t.Errorf("%s: %v", filter, err)
+		}
+	}
+	parse(t, rule("\n<Filter>\n</Filter>\n"+day))
+}

@@ -1,7 +1,9 @@
 package lifecycle
 
 import (
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -22,7 +24,7 @@ func Parse(text []byte) (*Rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := len(doc.Children); n == 0 || n > maxRules || !doc.Only("Rule") {
+	if n := len(doc.Children); n == 0 || n > maxRules || !doc.Only("Rule") || hasMisplacedContent(doc) {
 		return nil, s3err.MalformedXML.New()
 	}
 	rules := &Rules{}
@@ -39,6 +41,20 @@ func Parse(text []byte) (*Rules, error) {
 		rules.List = append(rules.List, rule)
 	}
 	return rules, nil
+}
+
+// hasMisplacedContent reports whether the tree has attributes below the root, text in a container element or children
+// in a leaf. Ignoring them could make a filter match everything.
+func hasMisplacedContent(e *document.Element) bool {
+	if len(e.Attr) > 0 && e.Name != "LifecycleConfiguration" {
+		return true
+	}
+	switch e.Name {
+	case "LifecycleConfiguration", "Rule", "Filter", "And", "Tag", "Expiration", "NoncurrentVersionExpiration",
+		"AbortIncompleteMultipartUpload", "Transition", "NoncurrentVersionTransition":
+		return strings.TrimSpace(e.Text) != "" || slices.ContainsFunc(e.Children, hasMisplacedContent)
+	}
+	return len(e.Children) > 0
 }
 
 func parseRule(e *document.Element) (rule Rule, err error) {

@@ -61,3 +61,9 @@ func readKey(text string) (string, error) {
 	}
 	return "", malformed("Policy has an invalid condition key: %s", text)
 }
+
+// Anonymous is the value of aws:userid and aws:PrincipalAccount in an unsigned request.
+const Anonymous = "anonymous"
+
+// NamesAnonymous reports whether a key has the value Anonymous in an unsigned request.
+func NamesAnonymous(key string) bool { return key == "aws:userid" || key == "aws:principalaccount" }

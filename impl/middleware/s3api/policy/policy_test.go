@@ -272,15 +272,17 @@ func TestPublic(t *testing.T) {
 	for text, want := range map[string]bool{
 		allowAll + reading: true,
 		one + reading:      false,
-		`"Effect":"Deny","Principal":"*",` + reading:                         false,
-		condition(`"IpAddress":{"aws:SourceIp":"10.0.0.0/32"}`):              false,
-		condition(`"IpAddress":{"aws:SourceIp":["10.0.0.0/8","0.0.0.0/1"]}`): true,
-		condition(`"IpAddress":{"aws:SourceIp":"2001:db8::/31"}`):            true,
-		condition(`"NotIpAddress":{"aws:SourceIp":"10.0.0.0/8"}`):            true,
-		condition(`"IpAddressIfExists":{"aws:SourceIp":"10.0.0.0/8"}`):       true,
-		condition(`"StringLike":{"aws:Referer":"http://x/*"}`):               true,
-		condition(`"StringEquals":{"aws:username":"joe"}`):                   false,
-		condition(`"StringLike":{"aws:username":"j*"}`):                      true,
+		`"Effect":"Deny","Principal":"*",` + reading:                           false,
+		condition(`"IpAddress":{"aws:SourceIp":"10.0.0.0/32"}`):                false,
+		condition(`"IpAddress":{"aws:SourceIp":["10.0.0.0/8","0.0.0.0/1"]}`):   true,
+		condition(`"IpAddress":{"aws:SourceIp":"2001:db8::/31"}`):              true,
+		condition(`"NotIpAddress":{"aws:SourceIp":"10.0.0.0/8"}`):              true,
+		condition(`"IpAddressIfExists":{"aws:SourceIp":"10.0.0.0/8"}`):         true,
+		condition(`"StringLike":{"aws:Referer":"http://x/*"}`):                 true,
+		condition(`"StringEquals":{"aws:username":"joe"}`):                     false,
+		condition(`"StringLike":{"aws:username":"j*"}`):                        true,
+		condition(`"StringEquals":{"aws:PrincipalAccount":["a","anonymous"]}`): true,
+		condition(`"StringEqualsIgnoreCase":{"aws:userid":"Anonymous"}`):       true,
 	} {
 		if got := parse(t, statementOf(text)).Public(); got != want {
 			t.Errorf("%s: %v", text, got)

@@ -34,7 +34,10 @@ func (c *condition) restrictsCallers() bool {
 			return n.Addr().Is4() && n.Bits() >= minPrefix4 || n.Addr().Is6() && n.Bits() >= minPrefix6
 		}
 	case (strings.HasPrefix(c.operator, "String") || strings.HasPrefix(c.operator, "Arn")) && isIdentity(c.key):
-		fixed = func(text string) bool { return !strings.ContainsAny(text, "*?$") }
+		fixed = func(text string) bool {
+			anyone := NamesAnonymous(c.key) && strings.EqualFold(text, Anonymous)
+			return !anyone && !strings.ContainsAny(text, "*?$")
+		}
 	}
 	return fixed != nil && !slices.ContainsFunc(c.values, func(v value) bool { return !fixed(v.text) })
 }

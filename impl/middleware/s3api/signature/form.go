@@ -41,7 +41,7 @@ func FromForm(fields map[string]string, set Settings) (*Signature, *s3err.Error)
 	if err != nil {
 		return nil, badDate()
 	}
-	s := &Signature{Version: 4, AccessKey: c.key, Time: at}
+	s := &Signature{Version: 4, AccessKey: c.key, Time: at, formV4: true}
 	region, f := c.check(s, set)
 	if f != nil {
 		return nil, f

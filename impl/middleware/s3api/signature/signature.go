@@ -48,6 +48,7 @@ type Signature struct {
 	scope     string // version 4: date/region/s3/aws4_request
 	canonical string // version 4: the canonical request
 	altText   string // another string to sign that some clients use, or ""
+	formV4    bool   // the signature is that of a POST upload with version 4
 	head      link   // the request's own signature
 	last      link   // the most recently checked, which may be that of a chunk
 	keys      *KeyCache
@@ -102,7 +103,10 @@ func None(req *web.Request) (*Signature, *s3err.Error) {
 
 // Proof returns the signature in the form that auth filters verify.
 func (s *Signature) Proof() *web.Proof {
-	p := &web.Proof{AccessKey: s.AccessKey, Signature: s.head.signature, StringToSign: []byte(s.head.text), Check: s.check}
+	p := &web.Proof{
+		AccessKey: s.AccessKey, Signature: s.head.signature, StringToSign: []byte(s.head.text), Check: s.check,
+		FormV4: s.formV4, MarksPlaceholders: true,
+	}
 	if s.altText != "" {
 		p.AltStringToSign = []byte(s.altText)
 	}

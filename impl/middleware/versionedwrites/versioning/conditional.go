@@ -101,14 +101,14 @@ func (o *objectRequest) removeUnlinked(ctx context.Context, id swift.Timestamp, 
 	if !o.s3() {
 		return resp
 	}
-	// A concurrent delete may have made this version current. The client gets the rejection
-	// even if the repair fails; the next read retries it.
+	// A concurrent delete may have made this version current.
 	cur, errResp := o.loadCurrent(ctx)
-	if errResp == nil && cur.modified.After(id) && (cur.absent() || cur.linksTo(id)) {
+	if errResp == nil && (cur.linksTo(id) || cur.absent() && cur.modified.After(id)) {
 		errResp = o.repairLink(ctx)
 	}
-	if errResp != nil {
-		errResp.Discard()
+	if errResp != nil { // a rejection would promise that nothing has changed
+		resp.Discard()
+		return errResp
 	}
 	return resp
 }

@@ -85,3 +85,20 @@ func TestRefusedVersionAheadOfClockIsRemoved(t *testing.T) {
 		}
 	}
 }
+
+// The deletion of the current version makes a new one current, whose condition then fails.
+func TestRefusalIsNotReportedIfLinkCannotBeRepaired(t *testing.T) {
+	for failing, want := range map[string]int{"": 412, "HEAD": 503, "GET": 503, "PUT": 503} {
+		w := newS3Fixture(t)
+		current := w.play("a b")[1]
+		w.before(isLinkWrite, func() {
+			w.do(201, "PUT", "c/o?version-id="+current, "") // dates the link after the new version
+			w.s3("DELETE", "c/o?version-id="+current, "")
+			w.Fail = func(req *web.Request) int { return map[string]int{failing: 503}[req.Method] }
+		})
+		got := w.s3("PUT", "c/o", "c", swift.BackendIfNoneMatch, "*")
+		if w.Fail = nil; got.Status != want || failing == "" && w.read() != "a" {
+			t.Errorf("if %q fails the status is %d, want %d; the object is %q", failing, got.Status, want, w.read())
+		}
+	}
+}

@@ -84,12 +84,15 @@ func (o *objectRequest) deleted(ctx context.Context, id swift.Timestamp) bool {
 // maxHandoffTime is how long a new version may be only on handoff nodes that reads do not reach.
 const maxHandoffTime = 24 * time.Hour
 
-// isGone is like deleted for the current version. A recent one with a link has existed, and so needs a tombstone.
-func (o *objectRequest) isGone(ctx context.Context, cur currentState) bool {
+// isGone reports whether the version or delete marker that cur names does not exist. A recent one with a link
+// has existed, and so needs a tombstone.
+func (o *objectRequest) isGone(ctx context.Context, cur currentState) (bool, *web.Response) {
 	resp := o.head(ctx, cur.id)
-	resp.Discard()
+	if resp.Discard(); !resp.OK() && resp.Status != http.StatusNotFound {
+		return false, web.NewResponse(http.StatusServiceUnavailable)
+	}
 	recent := cur.linked && o.mover.Now().Time().Sub(cur.id.Time()) < maxHandoffTime
-	return isTombstone(resp) || resp.Status == http.StatusNotFound && !recent
+	return isTombstone(resp) || resp.Status == http.StatusNotFound && !recent, nil
 }
 
 // unlink removes a link with the client's permissions. If the client sent a condition or a

@@ -270,6 +270,10 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp == nil && cur.linked && cur.written.Offset() > clientOffset && cur.written.After(at) && cur.id.Before(at) {
 		errResp = superseded()
+	} else if errResp == nil && cur.absent() && cur.modified.After(at) && cur.modified.DeletedAt() != cur.modified && !repeatable {
+		errResp = superseded() // by the deletion of an older version, which is dated after a POST to its link
+	} else if errResp == nil && cur.plain && cur.written.Ticks() == at.Ticks() && cur.modified.Ticks() > at.Ticks() && !repeatable {
+		errResp = superseded() // by a POST, after which such a deletion may still arrive
 	} else if errResp == nil && cur.linked && cur.id.After(at) && !repeatable {
 		// Versioning has been enabled meanwhile, and a newer write may not have archived this one.
 		errResp = web.NewResponse(http.StatusServiceUnavailable)

@@ -386,3 +386,64 @@ func TestConditionalDeletionOfNullVersionThatIsBeingArchived(t *testing.T) {
 		}
 	}
 }
+
+func TestSuspendedPutIsNotLostToDeletionOfPostedVersion(t *testing.T) {
+	w := newS3Fixture(t)
+	ids := w.play("a off")
+	w.before(func(req *web.Request) bool { return req.Method == http.MethodPut }, func() {
+		w.clock.Advance(time.Second)
+		w.stamps["/a/c/o"] = swift.TimestampOf(w.clock.Now()) // as after a POST
+		w.clock.Advance(time.Second)
+		w.s3("DELETE", "c/o?version-id="+ids[0], "")
+	})
+	if got := w.s3("PUT", "c/o", "new"); got.Status < 500 {
+		t.Errorf("status %d, but the object is %q", got.Status, w.read())
+	}
+}
+
+// The deletion of a version that has read the link before the upload ended would remove the upload.
+func TestSuspendedPutThatBeganBeforePostIsNotAcknowledged(t *testing.T) {
+	for lead, want := range map[time.Duration]int{0: 201, time.Second: 503} {
+		w := newS3Fixture(t)
+		w.play("a off")
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			resp := serve()
+			if written := w.stamps["/a/c/o"]; req.Method == http.MethodHead && strings.HasSuffix(req.Path, "/c/o") {
+				resp.Header.Set(swift.BackendDataTimestamp, written.Internal())
+				resp.Header.Set(swift.BackendTimestamp, swift.TimestampOf(written.Time().Add(lead)).Internal())
+			}
+			return resp
+		}
+		if got := w.s3("PUT", "c/o", "new").Status; got != want {
+			t.Errorf("with metadata that is %v newer than the upload the status is %d, want %d", lead, got, want)
+		}
+	}
+}
+
+func TestRestoreOfDeletedVersionKeepsCurrent(t *testing.T) {
+	for overlapping, want := range map[string]string{"": "b", "c": "c", "-": "-"} {
+		w := newS3Fixture(t)
+		ids := w.play("a b")
+		w.before(isLinkWrite, func() {
+			w.play(overlapping)
+			w.do(204, "DELETE", "c/o?version-id="+ids[0], "")
+		})
+		w.do(404, "PUT", "c/o?version-id="+ids[0], "", "X-Timestamp", swift.TimestampOf(w.clock.Now().Add(time.Minute)).Internal())
+		if got := w.read(); got != want {
+			t.Errorf("with %q the object is %q, want %q", overlapping, got, want)
+		}
+	}
+}
+
+func TestFailedRestoreLeavesLongDeletedObject(t *testing.T) {
+	w := newS3Fixture(t)
+	ids := w.play("a b off")
+	w.do(204, "DELETE", "c/o", "")
+	w.clock.Advance(200 * time.Hour)
+	delete(w.stamps, "/a/c/o") // the tombstone is reclaimed
+	w.before(isLinkWrite, func() { w.do(204, "DELETE", "c/o?version-id="+ids[0], "") })
+	w.do(404, "PUT", "c/o?version-id="+ids[0], "")
+	if got := w.read(); got != "-" {
+		t.Errorf("the object is %q, want none", got)
+	}
+}

@@ -2,6 +2,7 @@ package versioning_test
 
 import (
 	"crypto/md5"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -76,5 +77,45 @@ func TestFirstAttemptWhoseIDIsDeleted(t *testing.T) {
 		if got := w.s3("PUT", "c/o", "b", "X-Timestamp", id, swift.BackendRequireQuorum, "true", versioning.FirstAttemptHeader, first); got.Status != want {
 			t.Errorf("first attempt %s: status %d", first, got.Status)
 		}
+	}
+}
+
+func TestRestoreArchivesPlainObject(t *testing.T) {
+	w := newFixture(t)
+	v1 := w.write("PUT", "c/o", "one")
+	w.do(201, "POST", "c", "", "X-Versions-Enabled", "false")
+	w.do(201, "PUT", "c/o", "plain")
+	w.do(201, "POST", "c", "", "X-Versions-Enabled", "true")
+	w.do(404, "PUT", "c/o?version-id=1", "")
+	w.want(hidden, "one")
+	w.do(201, "PUT", "c/o?version-id="+v1, "")
+	w.want(hidden, "plain", "one")
+	if got := w.do(200, "GET", "c/o", "").Body; got != "one" {
+		t.Errorf("restored %q", got)
+	}
+}
+
+// A version is deleted before its link is written, and the HEAD that would show it fails.
+func TestLinkIsRepairedIfNewVersionCannotBeChecked(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("a")
+	w.before(isLinkWrite, func() {
+		var rows []struct {
+			ID string `json:"version_id"`
+		}
+		if err := json.Unmarshal([]byte(w.s3("GET", "c?versions", "").Body), &rows); err != nil {
+			t.Fatal(err)
+		}
+		w.s3("DELETE", "c/o?version-id="+rows[0].ID, "")
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			if req.Method != http.MethodHead {
+				return serve()
+			}
+			w.intercept = nil
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+	})
+	if got := w.s3("PUT", "c/o", "b"); got.Status != http.StatusCreated || w.read() != "a" {
+		t.Errorf("status %d, and the object is %q", got.Status, w.read())
 	}
 }

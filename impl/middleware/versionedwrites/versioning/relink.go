@@ -88,8 +88,13 @@ func (o *objectRequest) repairLink(ctx context.Context) *web.Response {
 			return errResp
 		}
 		want, errResp := o.newest(ctx, cur, swift.Timestamp{})
-		if errResp != nil || cur.matches(want) || cur.mayPrecede(want) && !o.isGone(ctx, cur) {
+		if errResp != nil || cur.matches(want) {
 			return errResp
+		}
+		if cur.mayPrecede(want) {
+			if gone, errResp := o.isGone(ctx, cur); !gone {
+				return errResp
+			}
 		}
 		if errResp := o.relink(ctx, cur, want); errResp != nil {
 			return errResp
@@ -106,7 +111,10 @@ func (o *objectRequest) checkLink(ctx context.Context, id swift.Timestamp, lost 
 		return nil
 	}
 	head := o.head(ctx, id)
-	head.Discard()
+	if head.Discard(); head.Status >= http.StatusInternalServerError { // the write is complete, so a second failure is not reported
+		head = o.head(ctx, id)
+		head.Discard()
+	}
 	// A 404 without a tombstone means that reads do not reach its nodes yet, and a repair would pass it over.
 	if !isTombstone(head) && (!lost || head.Status == http.StatusNotFound) {
 		return nil
@@ -125,10 +133,38 @@ func (o *objectRequest) linkIfNewest(ctx context.Context, id swift.Timestamp) *w
 	if errResp != nil || want == nil || want.id != id || cur.linked && cur.written.Offset() <= clientOffset {
 		return errResp
 	}
-	if errResp := o.relink(ctx, cur, want); errResp != nil || !o.deleted(ctx, id) {
+	if errResp := o.relink(ctx, cur, want); errResp != nil {
 		return errResp
 	}
-	return o.repairLink(ctx)
+	return o.repairIfDeleted(ctx, id)
+}
+
+// repairIfDeleted repairs the link if the version that it has just been moved to was deleted meanwhile.
+func (o *objectRequest) repairIfDeleted(ctx context.Context, id swift.Timestamp) *web.Response {
+	head := o.head(ctx, id)
+	switch head.Discard(); {
+	case head.OK():
+		return nil
+	case head.Status == http.StatusNotFound:
+		return o.repairLink(ctx)
+	}
+	return web.NewResponse(http.StatusServiceUnavailable)
+}
+
+// linkOutranked runs after the Swift API has removed a link. If a POST had changed that link, the tombstone
+// also outranks the link of a PUT that began before the POST and has finished meanwhile.
+func (o *objectRequest) linkOutranked(ctx context.Context, removed currentState) *web.Response {
+	since := removed.written
+	if since.Offset() > clientOffset { // a moved link may have taken over the time of a POST
+		since = removed.id
+	} else if removed.modified == since {
+		return nil
+	}
+	want, errResp := o.newest(ctx, removed, removed.id)
+	if want == nil || !want.id.After(since) || want.id.After(removed.modified) {
+		return errResp
+	}
+	return o.linkIfNewest(ctx, want.id)
 }
 
 // matches reports whether readers get want, which may be a delete marker or nil.
@@ -198,8 +234,13 @@ func (o *objectRequest) deleteChangesCurrent(ctx context.Context, cur currentSta
 	// repairs the link. Lifecycle rules follow the listing, in which the marker is noncurrent.
 	unlinked := next != nil && !cur.modified.IsZero() && next.id.After(cur.modified)
 	removedLink := (cur.id == id || unlinked) && o.req.Header.Get(NoncurrentHeader) == ""
-	if next == nil || next.id.After(id) && !removedLink || cur.id.After(id) && !o.deleted(ctx, cur.id) {
+	if next == nil || next.id.After(id) && !removedLink {
 		return nil, false, nil
+	}
+	if cur.id.After(id) { // a newer delete marker may be current
+		if gone, errResp := o.isGone(ctx, cur); !gone {
+			return nil, false, errResp
+		}
 	}
 	// Deleting an id that never existed must not restore an object that the Swift API has
 	// unlinked.

@@ -567,3 +567,29 @@ func TestUnreadableNewVersionStaysCurrent(t *testing.T) {
 		t.Errorf("the deleted object is %q", w.read())
 	}
 }
+
+// A PUT begins before a POST, and finishes while the previous version is being deleted.
+func TestSwiftDeletionOfPostedVersionKeepsConcurrentPut(t *testing.T) {
+	w := newS3Fixture(t)
+	ids := w.play("a")
+	written, began := w.stamps["/a/c/o"], swift.TimestampOf(w.clock.Now().Add(time.Second))
+	w.clock.Advance(time.Minute)
+	posted, pending := swift.TimestampOf(w.clock.Now()), true
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		isLink := strings.HasSuffix(req.Path, "/c/o")
+		if isLink && pending && req.Method == http.MethodDelete {
+			pending = false
+			w.do(201, "PUT", "c/o", "new", "X-Timestamp", began.Internal())
+		}
+		resp := serve()
+		if isLink && pending && req.Method == http.MethodHead {
+			resp.Header.Set(swift.BackendDataTimestamp, written.Internal())
+			resp.Header.Set(swift.BackendTimestamp, posted.Internal())
+		}
+		return resp
+	}
+	w.do(204, "DELETE", "c/o?version-id="+ids[0], "")
+	if got := w.read(); got != "new" {
+		t.Errorf("the object is %q, want new", got)
+	}
+}

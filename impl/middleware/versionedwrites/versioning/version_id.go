@@ -17,7 +17,7 @@ import (
 
 // serveVersionID serves requests with a version-id. The container must have been versioned at
 // some time, but versioning need not be enabled now.
-func (o *objectRequest) serveVersionID(ctx context.Context, id string) *web.Response {
+func (o *objectRequest) serveVersionID(ctx context.Context, id string, enabled bool) *web.Response {
 	if o.req.Method == http.MethodPost {
 		return web.HTML(http.StatusBadRequest, "POST to a specific version is not allowed")
 	}
@@ -44,7 +44,7 @@ func (o *objectRequest) serveVersionID(ctx context.Context, id string) *web.Resp
 	case o.req.Method == http.MethodDelete:
 		return o.deleteVersion(ctx, at, id)
 	case o.req.Method == http.MethodPut:
-		return o.restore(ctx, at)
+		return o.restore(ctx, at, enabled)
 	case id == nullVersion && o.s3() && o.hidden != "":
 		return o.readArchivedNull(ctx)
 	case id == nullVersion:
@@ -145,7 +145,11 @@ func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, i
 		if errResp := o.prepareDelete(ctx, del); errResp != nil {
 			return errResp
 		}
-		if errResp = o.unlink(ctx, link); errResp != nil {
+		ctx = context.WithoutCancel(ctx)
+		if errResp = o.unlink(ctx, link); errResp == nil {
+			errResp = o.linkOutranked(ctx, link)
+		}
+		if errResp != nil {
 			return errResp
 		}
 	}
@@ -155,7 +159,9 @@ func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, i
 	}
 	// A concurrent request may have made the version current without seeing its deletion.
 	if link, errResp = o.loadCurrent(ctx); errResp == nil && link.linksTo(at) {
-		errResp = o.unlinkPreAuthorized(ctx, link)
+		if errResp = o.unlinkPreAuthorized(ctx, link); errResp == nil {
+			errResp = o.linkOutranked(ctx, link)
+		}
 		link = currentState{}
 	}
 	if errResp != nil {
@@ -170,8 +176,8 @@ func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, i
 	return resp
 }
 
-// restore makes an old version the current one.
-func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp) *web.Response {
+// restore makes an old version the current one. Like any PUT, it archives a plain object if versioning is enabled.
+func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled bool) *web.Response {
 	if errResp := requireEmptyBody(o.req); errResp != nil {
 		return errResp
 	}
@@ -199,7 +205,15 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp) *web.Re
 	if o.expiring(head.Header) {
 		return web.Plain(http.StatusConflict, "A lifecycle rule is deleting the specified version")
 	}
+	previous, errResp := o.loadCurrent(ctx)
+	if errResp == nil && enabled && previous.plain {
+		_, errResp = o.archiveCurrent(ctx)
+	}
+	if errResp != nil {
+		return errResp
+	}
 	t.existed = true
+	ctx = context.WithoutCancel(ctx)
 	resp := o.link(ctx, t)
 	if !resp.OK() {
 		return resp
@@ -212,12 +226,42 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp) *web.Re
 	if head.Status != http.StatusNotFound { // a lifecycle rule may have missed the link
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	// The version was deleted concurrently, by a request that may not have seen the link.
-	linkTime, _ := swift.ParseTimestamp(o.req.Header.Get("X-Timestamp"))
-	if errResp := o.unlinkPreAuthorized(ctx, currentState{modified: linkTime}); errResp != nil {
+	if errResp := o.undoRestore(ctx, at, previous); errResp != nil {
 		return errResp
 	}
 	return versionNotFound()
+}
+
+// undoRestore makes the previous version current again, because the restored one has been deleted concurrently,
+// by a request that may not have seen the link.
+func (o *objectRequest) undoRestore(ctx context.Context, restored swift.Timestamp, previous currentState) *web.Response {
+	cur, errResp := o.loadCurrent(ctx)
+	if errResp != nil || !cur.linksTo(restored) && (!cur.absent() || cur.modified.DeletedAt() == cur.modified) { // a newer write has won
+		return errResp
+	}
+	cur.modified = swift.NewTimestamp(cur.modified.Ticks()+1, 0) // the deletion may still write a tombstone one tick after the link
+	var want *storedVersion
+	if !previous.absent() {
+		head := o.head(ctx, previous.id)
+		if head.Discard(); head.OK() {
+			want = &storedVersion{previous.id, head.Header, head.ContentLength}
+		} else if head.Status != http.StatusNotFound {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+	}
+	if errResp := o.relink(ctx, cur, want); errResp != nil {
+		return errResp
+	}
+	newest, errResp := o.newest(ctx, cur, restored)
+	switch {
+	case errResp != nil:
+		return errResp
+	case o.mayHaveLost(newest, previous):
+		return o.repairLink(ctx)
+	case want != nil:
+		return o.repairIfDeleted(ctx, want.id)
+	}
+	return nil
 }
 
 // maxExpiryDelay is how long after marking a version a lifecycle rule may still delete it.
@@ -276,4 +320,14 @@ func requireEmptyBody(req *web.Request) *web.Response {
 // explicitly empty body.
 func lacksLength(req *web.Request) bool {
 	return req.ContentLength == 0 && req.Header.Get("Content-Length") == "" && req.Source == ""
+}
+
+// mayHaveLost reports whether v, which may be nil, belongs to a PUT or DELETE whose effect the restore's link has superseded.
+// A version can also be noncurrent because its tombstone was reclaimed or its condition failed, so such a one counts only if it is recent.
+func (o *objectRequest) mayHaveLost(v *storedVersion, previous currentState) bool {
+	if v == nil || !v.id.After(previous.written) {
+		return false
+	}
+	explained := previous.written.IsZero() || v.header.Get(tentativeHeader) != ""
+	return !explained || o.mover.Clock.Now().Sub(v.id.Time()) < restoredLinkAge
 }

@@ -159,7 +159,7 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 	if rewrites(client) {
 		return o.rewrite(ctx, id)
 	} else if id != "" {
-		return o.serveVersionID(ctx, id)
+		return o.serveVersionID(ctx, id, enabled)
 	}
 	switch {
 	case req.Method == http.MethodPut && enabled:

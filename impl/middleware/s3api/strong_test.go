@@ -1,0 +1,43 @@
+package s3api
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/middleware/filtertest"
+	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/policy"
+	"apus/impl/web"
+)
+
+// In a strongly consistent bucket, a timestamp from the clock alone could lose to an earlier write.
+func TestNoTimestampWhileConsistencyIsUnknown(t *testing.T) {
+	for _, tc := range []struct {
+		hasStrong bool
+		status    int // of the bucket's HEAD
+		refused   bool
+	}{{true, 503, true}, {true, 204, false}, {true, 404, false}, {false, 503, false}} {
+		policies, err := policy.NewSet([]policy.Policy{{Name: "gold", Default: true}, {Index: 1, Name: "silver", Strong: tc.hasStrong}})
+		require.NoError(t, err)
+		next := web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+			if _, p, _ := req.Swift(); p.IsAccount() {
+				return web.NewResponse(http.StatusNoContent)
+			}
+			return web.NewResponse(tc.status)
+		})
+		c := &call{
+			filter: &filter{next: next, clock: filtertest.NewClock(1_500_000_000), policies: policies},
+			ctx:    t.Context(), client: web.NewRequest("PUT", "/bucket/o"), unsignedAccount: "a", bucket: "bucket", key: "o",
+		}
+		_, objectErr := c.objectTimestamp()
+		_, partErr := c.partTimestamp(&upload{}, 1)
+		for _, err := range []error{objectErr, partErr} {
+			if tc.refused && !hasErrorCode(err, s3err.ServiceUnavailable) || !tc.refused && err != nil {
+				t.Errorf("%+v: error %v", tc, err)
+			}
+		}
+	}
+}
