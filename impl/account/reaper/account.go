@@ -29,9 +29,9 @@ func (p *pass) reapAccount(ctx context.Context, db *store.Account, info *broker.
 		return
 	case tooEarly(early, len(states)):
 		return // this node's clock is fast
-	case !safeToReap(states):
+	case !safeToReap(states, info.PutTimestamp.After(info.DeleteTimestamp)):
 		rare.AccountAlone.Hit()
-		p.host.Log.Warn("Not reaping account " + info.Account + ": it is deleted on this node, but other nodes have recreated it or a majority did not respond")
+		p.host.Log.Warn("Not reaping account " + info.Account + ": it is deleted on this node, but other nodes have recreated it or too few responded")
 		return
 	}
 	p.host.Log.Info("Beginning pass on account " + info.Account)
@@ -151,17 +151,20 @@ func tooEarly(early, nodes int) bool { return early >= swift.WriteQuorum(nodes) 
 
 // safeToReap reports whether an account may be reaped. A node that was down for a long time
 // may hold the database of an account that was deleted, reclaimed by the other nodes and
-// recreated. If any node reports it as recreated, a majority must therefore have the deletion.
-// Otherwise it is enough that the unavailable nodes are not a majority.
-func safeToReap(states []replicaState) bool {
+// recreated. So no node may report it as recreated, and a majority must respond.
+//
+// putIsNewer means that the local database has a put timestamp after its deletion. Replication
+// merges timestamps but not the status, so any one replica may then be the live account, and all
+// primaries must report the deletion.
+func safeToReap(states []replicaState, putIsNewer bool) bool {
 	count := map[replicaState]int{}
 	for _, v := range states {
 		count[v]++
 	}
-	if count[recreated] > 0 {
-		return count[deleted] >= swift.Majority(len(states))
+	if putIsNewer {
+		return count[deleted] == len(states)
 	}
-	return count[unavailable] < swift.Majority(len(states))
+	return count[recreated] == 0 && len(states)-count[unavailable] >= swift.Majority(len(states))
 }
 
 // assignSlices returns, for each primary, whether this node reaps its containers. A node reaps

@@ -54,7 +54,7 @@ func (a *accountJob) container(ctx context.Context, name string) {
 	if ctx.Err() != nil {
 		return
 	}
-	if root.sharded && !complete {
+	if !complete && (root.sharded || !root.listed) { // without a listing, it may have shards
 		a.count("containers_remaining")
 		return
 	}
@@ -128,6 +128,7 @@ func (c *containerJob) objects(ctx context.Context, db *database, dev *ring.Devi
 		}
 		c.count(returnCodes(resp.Status / 100))
 		db.sharded = db.sharded || broker.DBState(resp.Header.Get(swift.BackendShardingState)).HasShards()
+		db.listed = db.listed || resp.OK()
 		if !resp.OK() && resp.Status != http.StatusNotFound {
 			c.failures.Add(1)
 		}

@@ -17,6 +17,7 @@ type database struct {
 	part    uint32
 	nodes   []*ring.Device
 	sharded bool // a replica reported that it has shards
+	listed  bool // a replica responded to a listing with 2xx
 }
 
 func (a *accountJob) locate(containers *ring.Ring, p swift.Path) *database {

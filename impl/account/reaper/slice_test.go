@@ -2,6 +2,7 @@ package reaper
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 )
 
@@ -48,17 +49,21 @@ func TestSafeToReap(t *testing.T) {
 		{true, []replicaState{deleted}},
 		{true, []replicaState{deleted, deleted, deleted}},
 		{true, []replicaState{deleted, missedDeletion, missedDeletion}},
-		{true, []replicaState{deleted, deleted, recreated}},
+		{false, []replicaState{deleted, deleted, recreated}},
 		{true, []replicaState{deleted, missedDeletion, unavailable}},
-		{true, []replicaState{deleted, unavailable}},
+		{false, []replicaState{deleted, unavailable}},
 		{false, []replicaState{deleted, unavailable, unavailable}},
 		{false, []replicaState{deleted, recreated, unavailable}},
 		{false, []replicaState{deleted, recreated, missedDeletion}},
 		{false, []replicaState{deleted, recreated, recreated}},
 		{false, []replicaState{deleted, recreated}},
 	} {
-		if got := safeToReap(c.states); got != c.want {
+		if got := safeToReap(c.states, false); got != c.want {
 			t.Errorf("%v: %v", c.states, got)
+		}
+		unanimous := !slices.ContainsFunc(c.states, func(s replicaState) bool { return s != deleted })
+		if got := safeToReap(c.states, true); got != unanimous {
+			t.Errorf("%v with a newer put timestamp: %v", c.states, got)
 		}
 	}
 }

@@ -19,7 +19,11 @@ func (v *visit) audit(ctx context.Context) (ok bool, err error) {
 		}
 		return true, nil
 	}
-	if err := v.removeOldContexts(ctx); err != nil {
+	inUse, err := v.refreshContext(ctx)
+	if err == nil {
+		err = v.removeOldContexts(ctx, inUse)
+	}
+	if err != nil {
 		return false, err
 	}
 	if v.isRoot {

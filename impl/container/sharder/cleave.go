@@ -19,17 +19,10 @@ const quotedRootHeader = "X-Container-Sysmeta-Shard-Quoted-Root"
 // createShards creates the containers of the ranges that are in the state found. It stops at the
 // first failure, because cleaving could not go past that range.
 func (v *visit) createShards(ctx context.Context) (bool, error) {
-	h := http.Header{
-		swift.BackendStoragePolicyIndex: {strconv.Itoa(v.info.Policy)}, swift.BackendAutoCreate: {"true"},
-		quotedRootHeader: {swift.QuotePath(v.rootName())}, shardingHeader: {"True"},
-	}
 	var created []broker.ShardRange
 	for _, r := range v.shards(broker.ShardFound) {
-		v.tally.count("created", "attempted", 1)
 		r.Advance(broker.ShardCreated)
-		err := v.putRanges(ctx, r.Path(), h, r)
-		if v.tally.outcome("created", err == nil); err != nil {
-			v.log.Warn("Failed to create shard container", "error", err.Error())
+		if !v.createShard(ctx, r) {
 			break
 		}
 		created = append(created, r)
@@ -42,6 +35,20 @@ func (v *visit) createShards(ctx context.Context) (bool, error) {
 	}
 	v.log.Info("Created shard containers", "count", len(created))
 	return true, nil
+}
+
+// createShard creates the container of a range, and reports whether a quorum of its primaries has it.
+func (v *visit) createShard(ctx context.Context, r broker.ShardRange) bool {
+	h := http.Header{
+		swift.BackendStoragePolicyIndex: {strconv.Itoa(v.info.Policy)}, swift.BackendAutoCreate: {"true"},
+		quotedRootHeader: {swift.QuotePath(v.rootName())}, shardingHeader: {"True"},
+	}
+	v.tally.count("created", "attempted", 1)
+	err := v.putRanges(ctx, r.Path(), h, r)
+	if v.tally.outcome("created", err == nil); err != nil {
+		v.log.Warn("Failed to create shard container", "error", err.Error())
+	}
+	return err == nil
 }
 
 // cleave copies the next cleave_batch_size ranges of the retiring file to their shards, and

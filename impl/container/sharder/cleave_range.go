@@ -66,24 +66,34 @@ func (c *cleaving) run(ctx context.Context) error {
 	return nil
 }
 
-// openLocal sets c.local if there is a local replica of the shard, or if create is set.
-func (c *cleaving) openLocal(ctx context.Context, create bool) (err error) {
+// localDB returns the local replica of the shard, which need not exist.
+func (c *cleaving) localDB() (db *store.Container, err error) {
 	p := c.shard.Path()
 	if c.localReplica.Device == nil {
 		c.localReplica.Partition, _ = c.nodesOf(p)
 		if c.localReplica.Device, err = c.session.LocalDevice(c.localReplica.Partition); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	db := c.pool.Container(c.localReplica.Device.Device, fmt.Sprint(c.localReplica.Partition), p.Account, p.Container)
+	return c.pool.Container(c.localReplica.Device.Device, fmt.Sprint(c.localReplica.Partition), p.Account, p.Container), nil
+}
+
+// openLocal sets c.local if there is a local replica of the shard, or if create is set.
+func (c *cleaving) openLocal(ctx context.Context, create bool) error {
+	db, err := c.localDB()
+	if err != nil {
+		return err
+	}
 	exists, err := db.Exists(ctx)
 	if err != nil || !exists && !create {
 		return err
 	}
-	if exists {
+	if !exists {
+		if err := c.createLocal(ctx, db); err != nil && !swift.Is(err, swift.Conflict) {
+			return err
+		}
+	} else if c.local == nil {
 		c.tally.emit("cleaved", "db_exists", 1)
-	} else if err := c.createLocal(ctx, db); err != nil && !swift.Is(err, swift.Conflict) {
-		return err
 	}
 	err = db.Update(ctx, func(x *broker.ContainerTx) (err error) {
 		if c.localID, err = x.Tx().ID(); err != nil {
@@ -192,13 +202,21 @@ func (c *cleaving) suitsBulkLoad(ctx context.Context, rows broker.RowRange) (boo
 // a partial file, after which the rest would have to follow row by row.
 func (c *cleaving) bulkLoad(ctx context.Context, copyTo func(add func([]broker.Item) error) error) error {
 	init, err := c.initialState()
-	if err == nil && c.local == nil {
-		err = c.openLocal(ctx, true)
-	}
 	if err != nil {
 		return err
 	}
-	if c.localID, err = c.local.Load(ctx, init, copyTo); err == nil {
+	db, err := c.localDB()
+	if err != nil {
+		return err
+	}
+	c.localID, err = db.Load(ctx, init, func(add func([]broker.Item) error) error {
+		if err := copyTo(add); err != nil {
+			return err
+		}
+		// The replica is opened last, because the replicator may remove a handoff during the copy.
+		return c.openLocal(ctx, true)
+	})
+	if err == nil {
 		c.local.RequireID(c.localID)
 	}
 	return err

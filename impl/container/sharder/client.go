@@ -39,6 +39,8 @@ type request struct {
 	body   []byte
 	// oneReplica sends it only to a random primary.
 	oneReplica bool
+	// handoffs also sends it to as many handoffs as there are primaries.
+	handoffs bool
 }
 
 // responses holds the bodies of the successful responses to a request, and the errors of the others.
@@ -46,7 +48,13 @@ type responses struct {
 	bodies    [][]byte
 	primaries int
 	err       error
+	absent    bool // every node responded with 404
 }
+
+// statusError is the status of a response that is not 2xx.
+type statusError int
+
+func (e statusError) Error() string { return "status " + strconv.Itoa(int(e)) }
 
 // quorum returns nil if a quorum of the primaries succeeded.
 func (r responses) quorum() error {
@@ -61,6 +69,14 @@ func (p *pass) send(ctx context.Context, r request) responses {
 	partition, nodes := p.nodesOf(r.to)
 	if r.oneReplica {
 		nodes = []*ring.Device{nodes[rand.IntN(len(nodes))]}
+	}
+	primaries := len(nodes)
+	if r.handoffs {
+		for node := range p.session.Ring().Handoffs(partition) {
+			if nodes = append(slices.Clip(nodes), node); len(nodes) == 2*primaries {
+				break
+			}
+		}
 	}
 	h := http.Header{
 		"User-Agent": {"container-sharder"}, "Content-Type": {"application/json"}, "X-Timestamp": {p.now().Internal()},
@@ -84,7 +100,8 @@ func (p *pass) send(ctx context.Context, r request) responses {
 		})
 	}
 	wg.Wait()
-	result := responses{primaries: len(nodes), err: errors.Join(errs...)}
+	result := responses{primaries: primaries, err: errors.Join(errs...)}
+	result.absent = !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, statusError(http.StatusNotFound)) })
 	for i, body := range bodies {
 		if errs[i] == nil {
 			result.bodies = append(result.bodies, body)
@@ -100,7 +117,7 @@ func (p *pass) do(ctx context.Context, req *backend.Request) ([]byte, error) {
 	}
 	body, err := resp.ReadAll(maxResponseSize)
 	if err == nil && !resp.OK() {
-		err = fmt.Errorf("status %d", resp.Status)
+		err = statusError(resp.Status)
 	}
 	return body, err
 }

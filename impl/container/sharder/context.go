@@ -86,13 +86,13 @@ func (v *visit) saveContext(ctx context.Context, c *cleavingContext, ranges ...b
 	})
 }
 
-// storedContext is the context of any replica, and the time of its last change.
+// storedContext is the context of any replica, and the time when it was last written.
 type storedContext struct {
 	cleavingContext
 	key, timestamp string
 }
 
-// contexts returns the valid contexts of all replicas, the most recently changed last.
+// contexts returns the valid contexts of all replicas, the most recently written last.
 func (s state) contexts() (all []storedContext) {
 	for _, name := range slices.Sorted(maps.Keys(s.metadata)) {
 		ref, ok := strings.CutPrefix(name, contextHeader)
@@ -105,11 +105,32 @@ func (s state) contexts() (all []storedContext) {
 	return all
 }
 
+// refreshContext renews the timestamp of the retiring file's context long before any replica takes it
+// for abandoned. Without the context, finished ranges would be cleaved again, and the shards may have
+// reclaimed the tombstones that outrank those rows. It returns the context's key, or "" if the
+// container is not being cleaved.
+func (v *visit) refreshContext(ctx context.Context) (key string, err error) {
+	if v.info.DBState != broker.DBSharding {
+		return "", nil
+	}
+	from, err := v.readSource(ctx)
+	if err != nil {
+		return "", err
+	}
+	header := contextHeader + from.info.ID
+	if stored := v.metadata[header]; stored.Value != "" && v.isOlder(stored.Timestamp, v.reclaimAge/10) {
+		renewed := broker.Metadata{}
+		renewed.Set(header, stored.Value, v.now())
+		err = v.update(ctx, func(x *broker.ContainerTx) error { return x.Tx().MergeMetadata(renewed, nil) })
+	}
+	return contextKey + from.info.ID, err
+}
+
 // removeOldContexts removes finished and abandoned contexts. Each is a response header of the
-// container, and clients accept only so many.
-func (v *visit) removeOldContexts(ctx context.Context) error {
+// container, and clients accept only so many. The context with the key inUse is kept.
+func (v *visit) removeOldContexts(ctx context.Context, inUse string) error {
 	old := slices.DeleteFunc(v.contexts(), func(c storedContext) bool {
-		return !v.isOlder(c.timestamp, v.reclaimAge) && !(c.done() && v.isOlder(c.timestamp, v.shardedTimeout))
+		return c.key == inUse || !v.isOlder(c.timestamp, v.reclaimAge) && !(c.done() && v.isOlder(c.timestamp, v.shardedTimeout))
 	})
 	if len(old) == 0 {
 		return nil

@@ -136,6 +136,9 @@ func (v *visit) process(ctx context.Context) error {
 		return err
 	}
 	v.timing("move_misplaced", watch)
+	if v.isRoot {
+		v.createMissingDonors(ctx)
+	}
 	undecided := v.decide(ctx, v.planSplit)
 	if err := v.shard(ctx); err != nil {
 		return errors.Join(undecided, err)

@@ -48,7 +48,9 @@ type job struct {
 	checked bool // whether the target was checked against a majority
 	stale   bool // the result of that check
 
-	point1, point2 int64 // the sync points as last saved
+	point1, point2 int64         // the sync points as last saved
+	stoppedAt      int64         // the row at which the last pass stopped resending, or 0
+	firstFailure   time.Duration // spent on the first row of each database file that could not be resent
 }
 
 // settings is what container sync needs to know about the container of the objects.
@@ -141,10 +143,7 @@ func (j *job) targetIsStale(ctx context.Context) bool {
 func (j *job) run(ctx context.Context) error {
 	start := j.host.Clock.Now()
 	j.point1, j.point2 = j.info.SyncPoint1, j.info.SyncPoint2
-	err := j.resendSeen(ctx)
-	if err == nil {
-		err = j.sendNew(ctx)
-	}
+	err := j.sendRows(ctx)
 	switch {
 	case err == nil:
 		j.add("syncs", func(c *counts) { c.syncs++ })
@@ -158,51 +157,91 @@ func (j *job) run(ctx context.Context) error {
 	return err
 }
 
-func (j *job) outOfTime() bool { return j.watch.Elapsed() >= j.budget }
+// sendRows resends seen rows and sends new ones. Half of container_time is reserved for the new
+// rows, even if a seen row overruns, so that rows which keep failing cannot starve them. The seen
+// rows get what is left of it.
+func (j *job) sendRows(ctx context.Context) error {
+	end := j.point1
+	cycle, resumes := j.resent[j.info.ID]
+	if !resumes || cycle.end > end { // the sync points may have been reset
+		cycle = resendCycle{end: end}
+	}
+	j.stoppedAt = cycle.at
+	delete(j.resent, j.info.ID)
+	at, err := j.resendSeen(ctx, j.point2, end, j.budget/2)
+	if err == nil {
+		err = j.sendNew(ctx, max(j.budget, j.elapsed()+j.budget/2))
+	}
+	if err == nil {
+		at, err = j.resendSeen(ctx, at, end, j.budget)
+	}
+	if cycle.at = max(at, cycle.at); err == nil && cycle.at < cycle.end && cycle.at > j.point2 {
+		j.resent[j.info.ID] = cycle
+	}
+	return err
+}
 
-// resendSeen sends the rows that this node saw in an earlier pass, in case other nodes failed
-// to send them. It continues after a failed row, but does not advance the sync point past it.
-func (j *job) resendSeen(ctx context.Context) error {
-	at, good := j.point2, true // the last row processed, and whether all have succeeded
-	for at < j.point1 && !j.outOfTime() {
+// resendCycle is the progress of resending that takes several passes. Its end is fixed, so that a
+// busy container also returns to the rows that have failed.
+type resendCycle struct{ at, end int64 }
+
+// elapsed leaves out the first row that could not be resent, which could take all the time in every pass.
+func (j *job) elapsed() time.Duration { return j.watch.Elapsed() - j.firstFailure }
+
+// outOfTime reports whether the job has run for limit.
+func (j *job) outOfTime(limit time.Duration) bool { return j.elapsed() >= limit }
+
+// resendSeen sends the rows after at and up to end, which this node saw in an earlier pass, in case
+// other nodes failed to send them. It continues after a failed row, but does not advance the sync
+// point past it, and skips to where the last pass ran out of time. It returns the last row processed.
+func (j *job) resendSeen(ctx context.Context, at, end int64, limit time.Duration) (int64, error) {
+	good := at == j.point2 // whether all rows so far have succeeded
+	for at < end && !j.outOfTime(limit) {
 		items, err := j.rowsAfter(ctx, at)
 		if err != nil {
-			return err
+			return at, err
 		}
 		if j.targetIsStale(ctx) {
-			return errChanged
+			return at, errChanged
 		}
 		keep := j.point2
-		if len(items) == 0 || items[0].RowID > j.point1 { // the remaining rows were replaced by newer ones
-			items, at = nil, j.point1
+		if len(items) == 0 || items[0].RowID > end { // the remaining rows were replaced by newer ones
+			items, at = nil, end
 		}
 		for _, item := range items {
-			if item.RowID > j.point1 || j.outOfTime() {
+			if item.RowID > end || j.outOfTime(limit) {
 				break
 			}
 			rare.SyncRepeated.HitIf(!good)
+			begun, allGood := j.watch.Elapsed(), good
 			good = j.syncRow(ctx, item.Object()) && good
+			if allGood && !good {
+				j.firstFailure += j.watch.Elapsed() - begun
+			}
 			if ctx.Err() != nil {
-				return ctx.Err()
+				return at, ctx.Err()
 			}
 			if at = item.RowID; good {
 				keep = at
+			} else if at < j.stoppedAt {
+				at = j.stoppedAt
+				break
 			}
 		}
 		if good {
 			keep = at
 		}
 		if err := j.save(ctx, j.point1, keep); err != nil {
-			return err
+			return at, err
 		}
 	}
-	return nil
+	return at, nil
 }
 
 // sendNew sends this node's share of the new rows. Failures do not matter, because the next
 // pass resends all of them.
-func (j *job) sendNew(ctx context.Context) error {
-	for !j.outOfTime() {
+func (j *job) sendNew(ctx context.Context, limit time.Duration) error {
+	for !j.outOfTime(limit) {
 		items, err := j.rowsAfter(ctx, j.point1)
 		if err != nil || len(items) == 0 {
 			return err
@@ -214,7 +253,7 @@ func (j *job) sendNew(ctx context.Context) error {
 		var g errgroup.Group
 		g.SetLimit(j.concurrency)
 		for _, item := range items {
-			if j.outOfTime() || ctx.Err() != nil {
+			if j.outOfTime(limit) || ctx.Err() != nil {
 				break
 			}
 			if o := item.Object(); j.isAssigned(o.Name) {

@@ -30,10 +30,11 @@ const (
 // gateway sits in front of the remote cluster. It forwards all requests, and injects a fault
 // into one.
 type gateway struct {
-	client *backend.Client
-	slow   time.Duration // delay added to each request
-	empty  bool          // respond 404 to every HEAD
-	mu     struct {
+	client  *backend.Client
+	slow    time.Duration          // delay added to each request
+	empty   bool                   // respond 404 to every HEAD
+	rejects func(path string) bool // selects requests that get 413; may be nil
+	mu      struct {
 		sync.Mutex
 		seen  []string
 		at    int // number of the request that gets the fault, from 1
@@ -78,6 +79,8 @@ func (g *gateway) Serve(ctx context.Context, req *web.Request) *web.Response {
 	switch {
 	case g.empty && req.Method == http.MethodHead:
 		return web.NewResponse(http.StatusNotFound)
+	case g.rejects != nil && g.rejects(req.Path):
+		return web.NewResponse(http.StatusRequestEntityTooLarge)
 	case hit && kind == refused:
 		return web.NewResponse(http.StatusServiceUnavailable)
 	case hit && kind == denied:

@@ -98,7 +98,7 @@ func (r *remote) do(ctx context.Context, method string, to target, object string
 			req.Header.Set("Expect", "100-continue")
 		}
 	}
-	resp, err := r.transport.RoundTrip(req)
+	resp, err := r.roundTrip(req)
 	if err != nil {
 		return nil, errors.Join(err, context.Cause(ctx))
 	}

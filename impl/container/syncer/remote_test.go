@@ -1,6 +1,8 @@
 package syncer
 
 import (
+	"crypto/tls"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -85,4 +87,15 @@ func TestBodyIsReleased(t *testing.T) {
 	_, err = io.ReadAll(there.body)
 	require.Error(t, err)
 	require.Equal(t, 3, body.Len())
+}
+
+func TestRetryGivesUpOnInvalidCertificate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := 0
+		require.Error(t, retry(t.Context(), func() error {
+			calls++
+			return errors.Join(&tls.CertificateVerificationError{Err: errors.New("expired")})
+		}))
+		require.Equal(t, 1, calls)
+	})
 }

@@ -2,6 +2,7 @@ package syncer
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -68,7 +69,7 @@ func retry(ctx context.Context, do func() error) error {
 	pause := firstPause
 	for try := 1; ; try++ {
 		err := do()
-		if code := status(err); err == nil || try == tries || code != 0 && code/100 != 5 || errors.Is(err, errSource) {
+		if code := status(err); err == nil || try == tries || code != 0 && code/100 != 5 || isPermanent(err) {
 			return err
 		}
 		rare.SyncRetried.Hit()
@@ -77,6 +78,11 @@ func retry(ctx context.Context, do func() error) error {
 		}
 		pause = min(2*pause, longestPause)
 	}
+}
+
+// isPermanent reports whether an error other than a response will last for the rest of the pass.
+func isPermanent(err error) bool {
+	return errors.Is(err, errSource) || errors.As(err, new(*tls.CertificateVerificationError))
 }
 
 // delete sends a deletion. It also succeeds if the remote object is missing or newer.

@@ -29,7 +29,7 @@ func (j *job) enrollShards(ctx context.Context) error {
 	var g errgroup.Group
 	g.SetLimit(j.concurrency)
 	for _, i := range rand.Perm(len(j.shards)) { // so that passes that run out of time reach all shards
-		if j.outOfTime() {
+		if j.outOfTime(j.budget) {
 			break
 		}
 		if r := j.shards[i]; r.State != broker.ShardFound { // which has no container yet
@@ -121,7 +121,7 @@ func (j *job) withdraw(ctx context.Context) error {
 
 // runRetiring sends the rows of the retiring file, so that they need not wait until they are cleaved.
 func (j *job) runRetiring(ctx context.Context) (err error) {
-	if j.info.DBState != broker.DBSharding || j.outOfTime() {
+	if j.info.DBState != broker.DBSharding || j.outOfTime(j.budget) {
 		return nil
 	}
 	if j.file, err = j.db.RetiringFile(); err == nil {

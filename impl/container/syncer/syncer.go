@@ -85,6 +85,10 @@ type Syncer struct {
 	connTimeout time.Duration
 	proxies     []*url.URL
 
+	// resent holds, by database ID, the row at which the last pass ran out of time for resending. A row that
+	// keeps failing holds back the sync point, so the rows far behind it would otherwise never be resent.
+	resent map[string]resendCycle
+
 	mu struct {
 		sync.Mutex
 		total  counts
@@ -100,7 +104,7 @@ type counts struct{ syncs, deletes, puts, skips, failures int }
 // conn_timeout, allowed_sync_hosts, sync_proxy, swift_dir, bind_ip, bind_port and ring_ip.
 func New(h *host.Host, sw *config.Swift, opts *config.Section, rings internalclient.Rings, client *internalclient.Client, ev *event.Sink) (*Syncer, error) {
 	s := &Syncer{
-		host: h, swift: sw, rings: rings, client: client, events: ev,
+		host: h, swift: sw, rings: rings, client: client, events: ev, resent: map[string]resendCycle{},
 		broker: store.ReadDaemonConfig(h.FS, opts, 1), devices: devices.ReadConfig(opts),
 		machine:     devices.ReadMachine(opts, 0),
 		port:        int(opts.Int("bind_port", defaultPort, 0, 65535)),

@@ -165,7 +165,8 @@ func (a *Auditor) auditDevice(ctx context.Context, pool *store.Pool, pace *sweep
 		if ctx.Err() != nil || a.devices.Check(a.host.FS, device) != nil {
 			return
 		}
-		if complete && a.Observer != nil {
+		r.Partial = !complete
+		if (complete || r.Damaged > 0) && a.Observer != nil {
 			a.Observer.Audited(r)
 		}
 	}

@@ -310,11 +310,12 @@ func (f *File) ViewTimeout(ctx context.Context, wait time.Duration, fn func(*Tx)
 }
 
 // ViewCommitted runs fn on the last committed state, even while another process has the
-// database locked, and waits for the lock only as a last resort. fn may be called again after
-// a failed read. Each attempt holds a slot of the semaphore sem, because it needs its own
-// connection, whose memory the kernel maps and unmaps serially.
+// database locked. While that process keeps writing, it waits for the lock between attempts, up to
+// the busy timeout. fn may be called again after a failed read. Each attempt holds a slot of the semaphore sem,
+// because it needs its own connection, whose memory the kernel maps and unmaps serially.
 func (f *File) ViewCommitted(ctx context.Context, sem chan struct{}, fn func(*Tx) error) error {
-	for range committedTries {
+	const pause = 100 * time.Millisecond
+	for try, waited := 1, host.StartStopwatch(); ; try++ {
 		select {
 		case sem <- struct{}{}:
 		case <-ctx.Done():
@@ -322,11 +323,14 @@ func (f *File) ViewCommitted(ctx context.Context, sem chan struct{}, fn func(*Tx
 		}
 		err := f.tryView(ctx, fn)
 		<-sem
-		if !IsBusy(err) || ctx.Err() != nil {
+		if IsBusy(err) && try >= committedTries { // wait only briefly: if the writer has stalled, the next tryView succeeds
+			err = f.ViewTimeout(ctx, pause, fn)
+			f.Close()
+		}
+		if !IsBusy(err) || ctx.Err() != nil || try >= committedTries && waited.Elapsed() >= f.Files.busyTimeout {
 			return err
 		}
 	}
-	return f.Transact(ctx, false, fn)
 }
 
 // tryView reads without waiting for another process.

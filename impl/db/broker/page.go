@@ -60,7 +60,10 @@ func (x *ContainerTx) ViewRows(ranges []ShardRange, stalled time.Time, fn func(*
 	if cleaving && timestampOrZero(own.StateTimestamp).Time().Before(stalled) {
 		abandoned = own.State == ShardShrunk
 		for _, r := range ranges {
-			abandoned = abandoned || own.IsSharding() && r.State >= ShardCleaved && r.Deleted == 0
+			// A repair also makes donors of ranges that have never been cleaved, so a donor counts only
+			// after some replica has cleaved all names.
+			cleaved := r.State >= ShardCleaved && (r.State != ShardShrinking || own.State == ShardSharded)
+			abandoned = abandoned || own.IsSharding() && cleaved && r.Deleted == 0
 		}
 	}
 	if len(x.t.f.Present) < 2 {

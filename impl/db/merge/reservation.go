@@ -29,7 +29,7 @@ const (
 	DeletedAt  = "X-Backend-Deleted-At"
 	StaleUntil = "X-Backend-Stale-Until"
 
-	// RequireContainer marks an object PUT, and its row, that must not bring back a deleted container.
+	// RequireContainer marks an object PUT or POST, and its row, that must not bring back a deleted container.
 	RequireContainer = "X-Backend-Require-Container"
 	// ContainerDeleted marks the refusal of such a row, and the object server's response to the PUT.
 	ContainerDeleted = "X-Backend-Container-Deleted"

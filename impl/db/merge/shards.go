@@ -48,6 +48,7 @@ type Range struct {
 const (
 	stateCleaved   = 30
 	stateShrinking = 50
+	stateSharded   = 70
 	stateShrunk    = 80
 )
 
@@ -56,8 +57,14 @@ func (r Range) Supersedes(old Range) bool {
 	return cmp.Or(strings.Compare(r.Timestamp, old.Timestamp), strings.Compare(r.StateTimestamp, old.StateTimestamp), r.State-old.State) > 0
 }
 
-// Cleaved reports whether the shard has received the rows of its parent.
+// Cleaved reports whether the shard is in the state cleaved or a later one.
 func (r Range) Cleaved() bool { return r.State >= stateCleaved }
+
+// ReplacesParent reports whether the shard is known to hold the rows of its parent. A shrinking one is not,
+// because a repair also makes donors of ranges that have never been cleaved.
+func (r Range) ReplacesParent() bool {
+	return r.Cleaved() && r.State != stateShrinking && r.Deleted == 0
+}
 
 // RetiredBefore reports whether the range was deleted before t, because other shards had replaced it.
 func (r Range) RetiredBefore(t time.Time) bool {
@@ -79,15 +86,16 @@ func (r Range) Stage() int {
 // HasHandedOver reports whether the ranges of the container name, its own included, show that other shards
 // have the rows that it had for their common names.
 func HasHandedOver(name string, ranges []Range) bool {
-	state, cleaved := 0, false
+	state, cleaved, replaced := 0, false, false
 	for _, r := range ranges {
 		if r.Name == name {
 			state = r.State
 		} else if r.Cleaved() && r.Deleted == 0 {
-			cleaved = true
+			cleaved, replaced = true, replaced || r.ReplacesParent()
 		}
 	}
-	return state == stateShrunk || state > stateShrinking && cleaved
+	// In the state sharded all names have been cleaved, even if only a donor is known for them.
+	return state == stateShrunk || state == stateSharded && cleaved || state > stateShrinking && replaced
 }
 
 // Span returns the names of the range.

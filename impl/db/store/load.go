@@ -11,7 +11,8 @@ import (
 // Load adds the object rows that fill passes to add: all of them, or none. It writes them to a
 // private file, and then replaces the database as [Database.MergeFrom] does, with the same errors. If
 // they far outnumber the container's rows, that is faster than [Database.MergeItems], and blocks other
-// writers only at the end. The file is created with init. Load returns the database's new ID.
+// writers only at the end. The file is created with init. The database need not exist until fill
+// returns. Load returns its new ID.
 func (c *Container) Load(ctx context.Context, init broker.ContainerInit, fill func(add func([]broker.Item) error) error) (id string, err error) {
 	err = c.with("Load", func(d *db) (err error) {
 		dir := path.Join(broker.DeviceOf(d.file), "tmp")

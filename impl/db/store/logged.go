@@ -54,7 +54,8 @@ type device struct {
 	flusher      *redolog.Debouncer // schedules writeLogged
 	flushMu      ctxMutex           // held during writeLogged
 	logDirSynced atomic.Bool        // the log directory exists durably
-	contended    sync.Map           // the directories whose last failed replay waited for another process's lock
+	contended    sync.Map           // the directories whose last failed replay waited for another process's lock; true after an early retry, else nil
+	earlyRetry   atomic.Bool        // retryIfUnlocked has replayed the log within earlyRetryPause
 	timedOut     sync.Map           // the error of each directory whose lock the replay has not obtained since
 	logged       struct {
 		sync.Mutex
@@ -98,6 +99,30 @@ func (d *device) ready(file string) error {
 		err = errReplayPending
 	}
 	return err
+}
+
+// earlyRetryPause separates early replays, which sync the file system, if another process keeps taking a lock.
+const earlyRetryPause = time.Second
+
+// retryIfUnlocked replays the log ahead of its retry timer if another process has released the lock that made the last
+// replay fail for a database. It does so once for each such failure, and reports whether it has.
+func (d *device) retryIfUnlocked(file string) bool {
+	dir := path.Dir(file)
+	if retried, contended := d.contended.Load(dir); !contended || retried != nil {
+		return false
+	}
+	f, err := d.pool.host.FS.OpenFile(path.Join(dir, ".lock"), host.ReadWrite, 0)
+	if err != nil {
+		return false
+	}
+	err = f.TryLock(host.Exclusively)
+	if _ = f.Close(); err != nil || d.earlyRetry.Swap(true) {
+		return false
+	}
+	d.contended.CompareAndSwap(dir, nil, true)
+	_ = d.log.Recover() // ready reports the outcome
+	time.AfterFunc(earlyRetryPause, func() { d.earlyRetry.Store(false) })
+	return true
 }
 
 // errTooManyRows means that there are more rows than are merged for one reader.

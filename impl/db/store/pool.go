@@ -82,7 +82,11 @@ func (p *Pool) acquire(k *broker.Kind, file string) (*db, error) {
 	if d == nil {
 		return nil, swift.E("broker.acquire", file, swift.Unavailable, context.Canceled)
 	}
-	if err := d.device.ready(file); err != nil {
+	err := d.device.ready(file)
+	if errors.Is(err, errReplayPending) && d.device.retryIfUnlocked(file) {
+		err = d.device.ready(file)
+	}
+	if err != nil {
 		kind := swift.NoDevice
 		if _, contended := d.device.contended.Load(path.Dir(file)); contended && errors.Is(err, errReplayPending) {
 			kind = swift.Unavailable // proxies stop using a device after a 507
