@@ -18,7 +18,7 @@ func (c *call) post(_ context.Context) *web.Response {
 	if err := c.checkDeleteAt(); err != nil {
 		return web.Plain(http.StatusBadRequest, "%v", err)
 	}
-	if err := c.s.swift.Limits.CheckMetadata("object", c.Header); err != nil {
+	if err := c.checkMetadata(); err != nil {
 		return web.Plain(http.StatusBadRequest, "%v", err)
 	}
 	typeTime, err := c.contentTypeTime()

@@ -282,7 +282,8 @@ func fill(r io.Reader, p []byte) (n int, err error) {
 func (c *call) metadata() diskfile.Metadata {
 	md := diskfile.Metadata{}
 	extra := map[string]bool{}
-	for _, h := range strings.Fields(c.Header.Get(swift.BackendReplicationHeaders)) {
+	isSpace := func(r rune) bool { return r == ' ' || r == '\t' } // a name may contain other Unicode spaces
+	for _, h := range strings.FieldsFunc(c.Header.Get(swift.BackendReplicationHeaders), isSpace) {
 		extra[strings.ToLower(h)] = true
 	}
 	for k, v := range c.joinedHeaders() {
@@ -329,10 +330,21 @@ func (c *call) checkCreation() *web.Response {
 	if err := c.checkDeleteAt(); err != nil {
 		return web.Plain(http.StatusBadRequest, "%v", err)
 	}
-	if err := limits.CheckMetadata("object", c.Header); err != nil {
+	if err := c.checkMetadata(); err != nil {
 		return web.Plain(http.StatusBadRequest, "%v", err)
 	}
 	return nil
+}
+
+// checkMetadata checks the request's headers against the limits. X-Backend-Replication-Headers is
+// exempt, because the ssync receiver generates it from the names of all other headers.
+func (c *call) checkMetadata() error {
+	h := c.Header
+	if h[swift.BackendReplicationHeaders] != nil {
+		h = maps.Clone(h)
+		delete(h, swift.BackendReplicationHeaders)
+	}
+	return c.s.swift.Limits.CheckMetadata("object", h)
 }
 
 // lengthMissing reports whether a network request has neither a Content-Length nor chunked

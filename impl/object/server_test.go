@@ -17,6 +17,7 @@ import (
 
 	"apus/impl/client/backend/backendtest"
 	"apus/impl/config"
+	"apus/impl/db/merge"
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/middleware/filtertest"
@@ -130,6 +131,9 @@ func (n *node) container(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusCreated
 	if respond != nil {
 		status = respond(r)
+	}
+	if status == http.StatusNotFound && r.Header.Get(merge.RequireContainer) != "" {
+		w.Header().Set(merge.ContainerDeleted, "true")
 	}
 	w.WriteHeader(status)
 }

@@ -120,6 +120,9 @@ type update struct {
 	// containerDeleted, if not nil, makes the row conditional on its container not being deleted, and is
 	// set if the container server refuses it for that reason.
 	containerDeleted *atomic.Bool
+	// refusalIsFinal means that a row which a deleted container refuses is not saved in async_pending. The row of
+	// a PUT is saved, because the proxy may still acknowledge the PUT.
+	refusalIsFinal bool
 	// unanswered, if not nil, is decremented when the container server has responded.
 	unanswered *atomic.Int32
 	// votes, if not nil, receives the vote of the container server that stores the row.
@@ -176,6 +179,7 @@ func (c *call) containerUpdates(op string, row map[string]string) []update {
 	proto.header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(c.policy.Index))
 	if c.Header.Get(merge.RequireContainer) != "" {
 		proto.containerDeleted, proto.unanswered = &c.containerDeleted, &c.unansweredRows
+		proto.refusalIsFinal = c.Method != http.MethodPut
 		c.unansweredRows.Store(int32(len(hosts)))
 	}
 	if _, ok := c.votePower(); ok {
@@ -299,7 +303,7 @@ func (u *update) deliver(ctx context.Context) error {
 	return nil
 }
 
-// trySend sends the row to the container server and reports whether it was accepted.
+// trySend sends the row to the container server and reports whether it needs no retry.
 func (u *update) trySend(ctx context.Context) bool {
 	target := u.path
 	if target == "" {
@@ -331,7 +335,9 @@ func (u *update) trySend(ctx context.Context) bool {
 		return true
 	}
 	if u.containerDeleted != nil && resp.Header.Get(merge.ContainerDeleted) != "" {
-		u.containerDeleted.Store(true)
+		if u.containerDeleted.Store(true); u.refusalIsFinal { // a retry would bring the container back
+			return true
+		}
 	}
 	if resp.Status == http.StatusMovedPermanently {
 		if p, _, ok := Redirect(resp.Header); ok {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"apus/impl/db/merge"
 	"apus/impl/host"
 	"apus/impl/storage/diskfile"
 	"apus/sim/disk"
@@ -280,4 +281,15 @@ func TestFailAnywhereWithQueue(t *testing.T) {
 			done = d.Ops() < first+at
 		})
 	}
+}
+
+func TestPostToDeletedContainerQueuesNoRow(t *testing.T) {
+	bubble(t, "", func(t *testing.T, n *node) {
+		checkStatus(t, n.put(1, "hello"), 201)
+		n.respond = func(*http.Request) int { return 404 }
+		checkStatus(t, n.do("POST", target, "", append([]string{"X-Timestamp", stamp(2), merge.RequireContainer, "true"}, updateHeaders...)...), 202)
+		if files := n.pending("async_pending"); len(files) > 0 || len(n.rows) == 0 {
+			t.Errorf("pending %v after %d updates", files, len(n.rows))
+		}
+	})
 }

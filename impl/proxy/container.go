@@ -284,7 +284,8 @@ func deleteContainer(c *call) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	if c.req.Meta.StrictContainers || r.isStrong(r.responses) {
+	strict := c.req.Meta.StrictContainers || r.isStrong(r.responses)
+	if strict {
 		r.restamp()
 	}
 	if status := r.deleteErrorStatus(); status != 0 {
@@ -309,15 +310,15 @@ func deleteContainer(c *call) *web.Response {
 		h.Set(swift.BackendStoragePolicyDefault, strconv.Itoa(c.swift.Policies.Default().Index))
 		transferHeaders(c.req.Header, h, "Container", containerSettings...)
 	}, true)
-	if resp.Status == http.StatusNotFound && existed && c.req.Meta.StrictContainers {
+	if resp.Status == http.StatusNotFound && existed && strict {
 		resp.Discard()
 		return c.confirmDeletion()
 	}
-	if resp.Status == http.StatusConflict && c.req.Meta.StrictContainers && !c.survivesDelete() { // a stale replica has refused
+	if resp.Status == http.StatusConflict && strict && !c.survivesDelete() { // a stale replica has refused
 		if resp.Discard(); merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Absent {
 			return web.NewResponse(http.StatusNotFound)
 		}
-		return web.NewResponse(http.StatusServiceUnavailable)
+		return c.confirmDeletion()
 	}
 	if resp.Status == http.StatusAccepted { // no server had the container
 		resp.Discard()

@@ -25,7 +25,7 @@ func TestDeleteThatTookEffectIsNoConflict(t *testing.T) {
 		return web.NewResponse(409)
 	}
 	a.intercept.Store(&f)
-	require.Equal(t, 503, a.do(t, "DELETE", "/c", nil, strict...).status)
+	require.Equal(t, 204, a.do(t, "DELETE", "/c", nil, strict...).status)
 }
 
 func TestBucketSettingsNeverReachHandoff(t *testing.T) {

@@ -415,3 +415,30 @@ func TestStableListingWithPartialPageAndPythonServer(t *testing.T) {
 		})
 	}
 }
+
+// The expirer and the part collector drop their task after a 404.
+func TestObjectDeleteNeedsMajorityForMissingContainer(t *testing.T) {
+	for down, want := range []int{404, 404, 503} {
+		a := start(t, "recheck_container_existence = 3600")
+		rs := a.container(t, "/c")[:3]
+		for _, r := range rs {
+			r.write(t, "DELETE", "", 2)
+		}
+		for _, r := range rs[:down] { // they may have created the container again
+			a.stops[r.server]()
+		}
+		require.Equal(t, want, a.do(t, "DELETE", "/c/o", nil).status, "%d primaries are down", down)
+		require.Equal(t, 404, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status)
+		require.Equal(t, 404, a.do(t, "POST", "/c/o", nil).status)
+		unexpected := func(server string, req *web.Request) *web.Response {
+			t.Errorf("%s gets %s %s although the container info is cached", server, req.Method, req.Path)
+			return nil
+		}
+		a.intercept.Store(&unexpected)
+		require.Equal(t, want, a.do(t, "DELETE", "/c/o", nil).status, "%d primaries are down, and the info is cached", down)
+	}
+}
+
+func TestObjectDeleteInMissingAccount(t *testing.T) {
+	require.Equal(t, 404, start(t).do(t, "DELETE", "/c/o", nil).status)
+}

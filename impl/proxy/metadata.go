@@ -47,6 +47,7 @@ func (p replicas) Post(ctx context.Context, at swift.Timestamp, metadata http.He
 	c := p.c.derive(http.MethodPost, p.c.path, metadata)
 	c.stamp = at
 	c.req.Header.Set(metaupdate.ExclusiveHeader, "true")
+	c.requireContainer(p.t)
 	nodes := c.objectNodes(p.t, fanout.Reading)
 	var headers []http.Header
 	x, errResp := c.queueEntry()

@@ -38,7 +38,7 @@ func (c *call) expiry() (queueEntry, *web.Response) {
 	}
 	if at := c.req.Header.Get("X-Delete-At"); at != "" {
 		seconds, _ := expiry.ParseSeconds(at) // checked above
-		c.req.Meta.LogInfo = append(c.req.Meta.LogInfo, "x-delete-at:"+strconv.FormatInt(seconds, 10))
+		c.req.Meta.AddLogInfo("x-delete-at:" + strconv.FormatInt(seconds, 10))
 	}
 	return c.queueEntry()
 }

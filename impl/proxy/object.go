@@ -195,6 +195,9 @@ func (c *call) writeTarget() (t target, errResp *web.Response) {
 	if denial := c.authorize(t.container.WriteACL); denial != nil {
 		return t, denial
 	}
+	if c.req.Method == http.MethodDelete && t.container.Status == http.StatusNotFound && t.container.Degraded {
+		return t, web.NewResponse(http.StatusServiceUnavailable) // the client would take a 404 to mean that the object is gone
+	}
 	if !t.container.OK() {
 		return t, web.NewResponse(http.StatusNotFound)
 	}
@@ -230,9 +233,7 @@ func putObject(c *call) *web.Response {
 	if errResp := c.enforceLock(t); errResp != nil {
 		return errResp
 	}
-	if req.Meta.StrictContainers || t.policy.Strong {
-		req.Header.Set(merge.RequireContainer, "true")
-	}
+	c.requireContainer(t)
 	nodes := c.objectNodes(t, fanout.Writing)
 	headers, errResp := c.objectWriteHeaders(t, nodes.Replicas(), x)
 	if errResp != nil {
@@ -256,6 +257,13 @@ func putObject(c *call) *web.Response {
 		resp.Header.Set("Last-Modified", lastModified(c.stamp))
 	}
 	return c.ensureRow(t, c.checkContainer(t, resp))
+}
+
+// requireContainer keeps the rows of a write from bringing back a deleted container, in S3 and in strong policies.
+func (c *call) requireContainer(t target) {
+	if c.req.Meta.StrictContainers || t.policy.Strong {
+		c.req.Header.Set(merge.RequireContainer, "true")
+	}
 }
 
 // abortedWrite returns the response to a write that failed because of the client's body or its footers.
@@ -307,6 +315,7 @@ func postObject(c *call) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
+	c.requireContainer(t) // the object may be that of a PUT whose rows have not arrived yet
 	if resp := c.updateMetadata(t); resp != nil {
 		return resp
 	}

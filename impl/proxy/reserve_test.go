@@ -4,6 +4,7 @@ import (
 	"crypto/md5"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/metaupdate"
 	"apus/impl/db/merge"
 	"apus/impl/lib/quorum"
 	"apus/impl/swift"
@@ -516,4 +518,29 @@ func TestLateRowRestoresSettings(t *testing.T) {
 	// A new container with the same name inherits nothing.
 	require.Equal(t, 201, rs[2].send(t, "PUT", "", "", "X-Timestamp", stamp(7200)).status)
 	require.Equal(t, "", owners(t, rs)[2])
+}
+
+// The container is deleted during a POST, before any row of the object has arrived.
+func TestPostDoesNotReviveDeletedContainer(t *testing.T) {
+	for _, atomically := range []bool{false, true} {
+		a := start(t)
+		rs := a.container(t, "/c")[:3]
+		for _, r := range a.replicas(t, "/c/o")[:3] {
+			r.write(t, "PUT", "", 2, "Content-Type", "a/b")
+		}
+		a.before("object", "POST", func() {
+			for _, r := range rs {
+				r.write(t, "DELETE", "", 3)
+			}
+		})
+		h, header := http.Header{}, slices.Clone(strict)
+		if atomically {
+			metaupdate.Keep(h, "X-Object-Meta-")
+		}
+		for name := range h {
+			header = append(header, name, h.Get(name))
+		}
+		require.Equal(t, 202, a.do(t, "POST", "/c/o", nil, header...).status)
+		assert.Equal(t, []string{"404", "404", "404"}, owners(t, rs), "atomically: %t", atomically)
+	}
 }

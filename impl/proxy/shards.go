@@ -144,7 +144,7 @@ func (l *shardedListing) collect(round *merge.Round) error {
 				return errs[i]
 			}
 			for _, page := range pages[i] {
-				if !l.strict && name == root && slices.ContainsFunc(page.Ranges, l.mayHoldRows) {
+				if !l.strict && name == root && slices.ContainsFunc(page.Ranges, merge.Range.ReplacesParent) {
 					page.Runs = nil // Swift ignores the root's own rows as soon as it lists a shard
 				}
 				for _, r := range round.Add(page) {

@@ -348,6 +348,28 @@ func TestFrozenRowsOfCleavedRange(t *testing.T) {
 	require.Equal(t, "a b z", listedNames(t, s.do(t, "GET", "/root", nil, majority...)))
 }
 
+// A repair makes donors of ranges that have never been cleaved.
+func TestShrinkingRangeBesideRetiringFile(t *testing.T) {
+	prepare := func(ownState int, options []string, ranges ...broker.ShardRange) stages {
+		s, own := startStages(t, options...), rangeOf("/root", "", "", ownState)
+		own.StateTimestamp = stamp(-2 * 24 * 60 * 60)
+		s.root.write(t, "PUT", 2, "a b").learn(t, append(ranges, own, rangeOf("/left", "", "", broker.ShardShrinking))...).begin(t)
+		s.left.write(t, "PUT", 4, "c")
+		return s
+	}
+	check := func(s stages, want, when string) {
+		assert.Equal(t, want, listedNames(t, s.do(t, "GET", "/root", nil)), when)
+		s.emulatePython(true)
+		assert.Equal(t, want, listedNames(t, s.do(t, "GET", "/root", nil)), "%s, with Python servers", when)
+	}
+	created, cleaved := rangeOf("/right", "", "", broker.ShardCreated), rangeOf("/right", "", "", broker.ShardCleaved)
+	check(prepare(broker.ShardSharding, nil, created), "a b c", "the acceptor is not cleaved")
+	check(prepare(broker.ShardSharding, []string{"strict_sharding = false"}, created), "a b c", "without strict_sharding")
+	// In these the shards have reclaimed the tombstones of a and b.
+	check(prepare(broker.ShardSharding, nil, cleaved), "c", "the acceptor is cleaved")
+	check(prepare(broker.ShardSharded, nil), "c", "another replica has finished, and the acceptor is not known")
+}
+
 // A page costs requests to the root and the shards that it lists, however many others, tombstones or objects
 // in subdirectories there are.
 func TestRequestsOfShardedPage(t *testing.T) {

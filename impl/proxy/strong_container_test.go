@@ -245,3 +245,29 @@ func TestRecreatedStrongContainerLacksMetadataOfRefusedPost(t *testing.T) {
 		require.True(t, concurrent || got.Get("X-Container-Read") == "")
 	}
 }
+
+// A container server responds with 404 to a DELETE that it has applied if its account server has no database.
+func TestStaleRowAndMissingAccountDoNotChangeStatusOfStrongDelete(t *testing.T) {
+	for _, staleRow := range []bool{false, true} {
+		for _, accountIsMissing := range []bool{false, true} {
+			a, primaries := strongContainer(t)
+			if staleRow {
+				primaries[2].write(t, "PUT", "/o", 1)
+				primaries[0].write(t, "DELETE", "/o", 2)
+				primaries[1].write(t, "DELETE", "/o", 2)
+			}
+			f := func(server string, req *web.Request) *web.Response {
+				if accountIsMissing && strings.HasPrefix(server, "account") && req.Method == "PUT" {
+					return web.NewResponse(404)
+				}
+				return nil
+			}
+			a.intercept.Store(&f)
+			var got []int
+			for _, method := range []string{"DELETE", "HEAD", "DELETE"} {
+				got = append(got, a.do(t, method, "/c", nil).status)
+			}
+			assert.Equal(t, []int{204, 404, 404}, got, "stale row: %t, missing account: %t", staleRow, accountIsMissing)
+		}
+	}
+}

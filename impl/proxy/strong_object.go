@@ -276,7 +276,7 @@ func (c *call) sendRow(t target, containers *ring.Ring, to swift.Path) bool {
 	if to != c.path.Parent() {
 		h.Set(swift.BackendQuotedContainerPath, swift.QuotePath(to.Account+"/"+to.Container))
 	}
-	if c.req.Method == http.MethodPut {
+	if c.req.Method != http.MethodDelete {
 		h.Set(merge.RequireContainer, "true")
 	}
 	part := containers.Partition(c.swift.Hasher.Hash(to))

@@ -125,7 +125,7 @@ func TestWriteBackRebuildsFragment(t *testing.T) {
 // Three of 4+2 fragments are quarantined, so no quorum of devices can vote on the object.
 func TestUnrecoverableObjectCanBeReplaced(t *testing.T) {
 	for method, want := range map[string][2]int{"PUT": {201, 200}, "DELETE": {204, 404}} {
-		a := scheme{4, 2, 1, "strong"}.start(t)
+		a := scheme{4, 2, 1, "strong"}.start(t, "post_quorum_timeout = 60") // all fragments are durable
 		servers := a.codedObject(t, "old")
 		for _, server := range servers[:3] {
 			files, _ := filepath.Glob(filepath.Join(a.root, strings.TrimPrefix(server, "object"), "sda/objects-1/*/*/*/*#d.data"))

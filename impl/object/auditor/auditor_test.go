@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -333,8 +334,25 @@ func TestFailingDevice(t *testing.T) {
 		n.machine.Disk("/srv/node/d1").SetRule("sick", disk.Rule{Ops: disk.OpOpen, Path: "**.data", Err: host.ErrIO})
 		require.NoError(t, n.auditor("zero_byte_files_per_second = 0").Once(t.Context()))
 		require.Empty(t, n.quarantined)
-		require.Len(t, n.reads, 1)
+		require.Len(t, n.reads, 2)
+		// The auditor visits the devices in a random order.
+		slices.SortFunc(n.reads, func(a, b health.AuditResult) int { return strings.Compare(a.Device, b.Device) })
+		require.True(t, n.reads[0].Partial)
+		require.EqualValues(t, maxErrors, n.reads[0].Damaged)
+		require.False(t, n.reads[1].Partial)
 		require.Equal(t, 1, strings.Count(n.log.String(), "skipping device until"))
+	})
+}
+
+// A corrupt object that cannot be quarantined is reported as damaged.
+func TestQuarantineFails(t *testing.T) {
+	bubble(t, func(t *testing.T, n *node) {
+		n.corrupt("d1", n.put("d1", 1, "bad", "body"))
+		n.machine.Disk("/srv/node/d1").SetRule("stuck", disk.Rule{Ops: disk.OpMkdir, Path: "/quarantined**", Err: host.ErrIO})
+		require.NoError(t, n.auditor("zero_byte_files_per_second = 0").Once(t.Context()))
+		require.Empty(t, n.quarantined)
+		require.Len(t, n.reads, 1)
+		require.EqualValues(t, 1, n.reads[0].Damaged)
 	})
 }
 

@@ -139,7 +139,9 @@ func (s *scan) auditPolicy(d *diskfile.Device, p *policy.Policy) bool {
 func (s *scan) auditPartition(d *diskfile.Device, p *policy.Policy, n uint32) bool {
 	r := health.AuditResult{
 		Location: health.Location{Kind: health.Objects, Policy: p.Index, Device: d.Name, Partition: n}, At: s.host.Clock.Now(),
+		Partial: true,
 	}
+	defer func() { s.reportHealth(r) }()
 	certain := true
 	for o, err := range d.AuditPartition(p, n) {
 		if s.guard.tripped(d.Name) {
@@ -169,14 +171,16 @@ func (s *scan) auditPartition(d *diskfile.Device, p *policy.Policy, n uint32) bo
 			s.log(slog.LevelError, fmt.Sprintf("ERROR Object %s failed audit and was quarantined: %v", auditPath(d, o), err))
 			if s.lastGood != nil && s.lastGood.HasIOError() {
 				s.log(slog.LevelError, "skipping device until the next pass: an object that just passed the audit is now unreadable", slog.String("device", d.Name))
+				r.Damaged++
 				return false
 			}
 			continue
 		}
 		if swift.Is(err, swift.Unavailable) {
 			certain = false // the object is being rewritten continuously
+		} else {
+			r.Damaged++
 		}
-		r.Damaged++
 		s.recordError(fmt.Errorf("ERROR Trying to audit %s: %w", auditPath(d, o), err))
 		if s.failures++; s.failures >= maxErrors {
 			s.log(slog.LevelError, "skipping device until the next pass: too many consecutive errors", slog.String("device", d.Name))
@@ -191,11 +195,22 @@ func (s *scan) auditPartition(d *diskfile.Device, p *policy.Policy, n uint32) bo
 	if s.kind == all {
 		var known bool
 		r.Gone, known = s.verifyHashes(d, p, n)
-		if known && certain && s.Observer != nil {
-			s.Observer.Audited(r)
-		}
+		r.Partial = !known || !certain
 	}
 	return s.ctx.Err() == nil
+}
+
+// reportHealth passes a result to the observer. A partial one matters only if it has damage.
+func (s *scan) reportHealth(r health.AuditResult) {
+	if s.kind != all || s.Observer == nil || r.Partial && r.Damaged == 0 {
+		return
+	}
+	if r.Partial {
+		if _, err := s.disks.Device(r.Device); err != nil {
+			return // the errors may be due to the unmount
+		}
+	}
+	s.Observer.Audited(r)
 }
 
 // verifyHashes checks the partition's cached suffix hashes, to detect objects that vanished

@@ -12,6 +12,8 @@ import (
 
 var errMisplaced = errors.New("the local device has an object only as a fragment of another index, and must receive its own first")
 
+var errUnhashed = errors.New("a suffix cannot be hashed, and so cannot be checked for fragments of other indexes")
+
 // syncFully rehashes all suffixes from disk, ignoring cached hashes, and rebuilds the fragments that
 // the device lacks. After an error the device may still lack some.
 func (w *partitionSync) syncFully(ctx context.Context, to *ring.Device) error {
@@ -26,9 +28,12 @@ func (w *partitionSync) syncFully(ctx context.Context, to *ring.Device) error {
 	if err := w.hash(ctx, suffixes); err != nil {
 		return err
 	}
+	if slices.Contains(slices.Collect(maps.Values(w.hashes)), "") {
+		return errUnhashed
+	}
 	others := slices.Concat(slices.Collect(maps.Values(misplaced(w.hashes, []int{w.localIndex})))...)
 	slices.Sort(others)
-	if lacks, err := w.Device.LacksFragment(w.Policy, w.Part, slices.Compact(others), w.localIndex); err != nil || lacks {
+	if lacks, err := w.Device.LacksFragment(w.Policy, w.Part, w.Ring.PartPower(), slices.Compact(others), w.localIndex); err != nil || lacks {
 		return cmp.Or(err, errMisplaced) // such an object counts in votes, but sendSuffixes ignores it
 	}
 	// Equal hashes prove nothing, because they omit the backdated tombstones that votes report.

@@ -10,8 +10,11 @@ import (
 	"time"
 
 	"apus/impl/client/backend"
+	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/ring"
 	"apus/impl/swift"
+	"apus/sim/disk"
 )
 
 // voters returns the primaries that vote in an object's partition.
@@ -102,4 +105,63 @@ func TestCatchUpSendsBackdatedTombstone(t *testing.T) {
 			t.Errorf("the device has %q, want %q", got, want)
 		}
 	})
+}
+
+// During a partition power increase, a partition directory also has links to the fragments of
+// another partition, in which the device has another index.
+func TestCatchUpIgnoresLinksOfOtherPower(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		c.policy.Strong = true
+		rows := make([][]uint16, primaries)
+		for i := range rows {
+			for part := range 1 << power {
+				rows[i] = append(rows[i], uint16((i+part)%primaries))
+			}
+		}
+		c.ring = ring.New(c.ring.Devices(), power, rows)
+		var own, linked string // both are in directory 2: one under this power and one under the next
+		for _, name := range c.objectNames(100) {
+			switch p, part := c.path(name); {
+			case part == 2:
+				own = name
+			case c.sw.Hasher.Hash(p)[0]>>(8-power-1) == 2:
+				linked = name
+			}
+		}
+		c.passes(2)
+		c.ring = c.ring.WithInfo(ring.Info{NextPartPower: power + 1})
+		for _, name := range []string{own, linked} {
+			_, part := c.path(name)
+			for i := range primaries {
+				c.nodes[rows[i][part]].put(name, 1, text(name, 100), i, swift.BackendNextPartPower, fmt.Sprint(power+1))
+			}
+		}
+		c.nodes[5].wipe()
+		c.passes(4)
+		if got := c.voters(own); !slices.Equal(got, allExcept()) {
+			t.Errorf("the voters are %v", got)
+		}
+	})
+}
+
+// The hash of a suffix is what reveals a misplaced fragment in it.
+func TestNoCatchUpFromSuffixThatCannotBeHashed(t *testing.T) {
+	for skip, reached := 0, true; reached; skip++ {
+		bubble(t, 1, func(t *testing.T, c *cluster) {
+			c.policy.Strong = true
+			name := c.objectNames(1)[0]
+			c.passes(2)
+			c.write(name, 1, text("a", 100), 1, 2, 3, 4)
+			c.nodes[0].put(name, 1, text("a", 100), 3, "X-Backend-Ssync-Frag-Index", "3")
+			c.nodes[5].wipe()
+			p, _ := c.path(name)
+			d := c.nodes[0].machine.Disk(mount)
+			d.SetRule("sick", disk.Rule{Ops: disk.OpReadDir, Path: "**/" + c.sw.Hasher.Hash(p).Suffix(), Err: host.ErrIO, Skip: skip, Count: 1})
+			c.nodes[0].pass()
+			reached = d.Fired()["sick"] > 0
+			if !c.nodes[0].hasLogged("cannot yet catch up a new voter") {
+				t.Errorf("if listing %d of the suffix fails, the catch-up succeeds; the device has %q", skip, c.nodes[5].files(name))
+			}
+		})
+	}
 }

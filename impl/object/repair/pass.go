@@ -33,8 +33,9 @@ type Pass struct {
 	backoff peerBackoff
 	mu      struct {
 		sync.Mutex
-		retry   []*Job       // jobs whose receivers were busy
-		changed map[int]bool // policies whose ring changed after their jobs were listed
+		retry   []*Job                   // jobs whose receivers were busy
+		turns   map[string]chan struct{} // see awaitTurn
+		changed map[int]bool             // policies whose ring changed after their jobs were listed
 	}
 }
 
@@ -324,6 +325,28 @@ func (p *Pass) RetryLater(j *Job) bool {
 	defer p.mu.Unlock()
 	p.mu.retry = append(p.mu.retry, j)
 	return true
+}
+
+// awaitTurn lets one deferred job at a time send to a device, which by default accepts one transfer. They would
+// otherwise keep it busy for each other, and a handoff that needs several devices could fail in every pass.
+func (p *Pass) awaitTurn(ctx context.Context, to *ring.Device) (done func(), err error) {
+	name := to.ReplicationAddr() + "/" + to.Device
+	p.mu.Lock()
+	if p.mu.turns == nil {
+		p.mu.turns = map[string]chan struct{}{}
+	}
+	turn := p.mu.turns[name]
+	if turn == nil {
+		turn = make(chan struct{}, 1)
+		p.mu.turns[name] = turn
+	}
+	p.mu.Unlock()
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 func (p *Pass) takeDeferred() []*Job {

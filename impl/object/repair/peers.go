@@ -184,6 +184,13 @@ func decodeHashes(body string) (map[string]string, error) {
 // Send sends objects of the job's partition to a device. s selects the objects, and may have a
 // callback for those that the device confirms.
 func (p *Pass) Send(ctx context.Context, j *Job, to *ring.Device, s ssync.Job) (ssync.Result, error) {
+	if j.Deferred {
+		done, err := p.awaitTurn(ctx, to)
+		if err != nil {
+			return ssync.Result{}, err
+		}
+		defer done()
+	}
 	if p.Unresponsive(to) {
 		return ssync.Result{}, ErrUnresponsive
 	}

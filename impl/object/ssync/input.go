@@ -57,8 +57,12 @@ func (in *input) readLine() ([]byte, error) {
 	if in.err = err; err != nil {
 		return nil, err
 	}
-	return bytes.TrimSpace(line), nil
+	return trimSpace(line), nil
 }
+
+// trimSpace removes leading and trailing ASCII whitespace. Other Unicode spaces are part of a
+// metadata name or value.
+func trimSpace(b []byte) []byte { return bytes.Trim(b, " \t\n\v\f\r") }
 
 // buffered returns the next line if it is completely buffered, and otherwise nil.
 func (in *input) buffered() ([]byte, error) {

@@ -84,11 +84,11 @@ func ReadRequest(first []byte, next func() ([]byte, error)) (*Request, error) {
 // parseField parses "name: value". If a name is repeated, the last value wins.
 func (r *Request) parseField(line []byte) error {
 	name, value, ok := bytes.Cut(line, []byte(":"))
-	name = bytes.TrimSpace(name)
+	name = trimSpace(name)
 	if !ok || len(name) == 0 {
 		return badLine(line)
 	}
-	key, text := http1.CanonicalName(string(name)), string(bytes.TrimSpace(value))
+	key, text := http1.CanonicalName(string(name)), string(trimSpace(value))
 	if r.Header[key] == nil {
 		r.Fields = append(r.Fields, strings.ToLower(key))
 	}

@@ -123,14 +123,16 @@ func (u *Updater) Once(ctx context.Context) error {
 	}
 	sum := p.stats(p.watch.Elapsed(), u.maxReported)
 	u.events.EmitTiming(event.Timing{Name: "timing", Duration: sum.Elapsed})
-	if ctx.Err() == nil {
-		u.events.EmitWaiting(sum.waiting())
+	if ctx.Err() != nil { // a report would claim that no other updates are left
+		u.host.Log.LogAttrs(ctx, slog.LevelInfo, "object update pass interrupted", sum.attrs()...)
+		return ctx.Err()
 	}
+	u.events.EmitWaiting(sum.waiting())
 	u.host.Log.LogAttrs(ctx, slog.LevelInfo, "object update pass completed", sum.attrs()...)
 	if u.Report != nil {
 		u.Report(sum)
 	}
-	return ctx.Err()
+	return nil
 }
 
 // pass is one run over all local devices.
@@ -242,7 +244,7 @@ func (p *pass) jobs(ctx context.Context, d *diskfile.Device, pol *policy.Policy)
 				continue
 			case pending.Hash == last:
 				p.count(&p.outdated, "outdated_unlinks")
-				if err := d.RemoveUpdate(pending.Path); err != nil {
+				if err := p.remove(d, pending); err != nil {
 					p.log(ctx, slog.LevelError, "cannot remove an outdated update", slog.Any("error", err))
 				}
 				continue
@@ -292,7 +294,7 @@ func (p *pass) update(ctx context.Context, d *diskfile.Device, pol *policy.Polic
 	case out.done:
 		p.sent.Add(1)
 		p.unlinks.Add(1)
-		err = d.RemoveUpdate(j.Path)
+		err = p.remove(d, j.Pending)
 		p.events.EmitAsyncUpdate(event.AsyncUpdate{Path: "/" + u.Account + "/" + u.Container + "/" + u.Object, Sent: true})
 	default:
 		p.count(&p.failed, "failures")
@@ -304,6 +306,17 @@ func (p *pass) update(ctx context.Context, d *diskfile.Device, pol *policy.Polic
 	if err != nil {
 		p.log(ctx, slog.LevelError, "cannot rewrite or remove a pending update", slog.Any("error", err))
 	}
+}
+
+// syncedAge is the age from which the removal of an update is synced. If a power cut brought the update back, it
+// could be sent after reclaim_age, when no tombstone hides its row any more.
+const syncedAge = 24 * time.Hour
+
+func (p *pass) remove(d *diskfile.Device, pending diskfile.Pending) error {
+	if err := d.RemoveUpdate(pending.Path); err != nil || p.host.Clock.Now().Sub(pending.Timestamp.Time()) < syncedAge {
+		return err
+	}
+	return d.SyncUpdateRemoval(pending.Path)
 }
 
 // outcome is the result of one delivery attempt. done is set if every primary has the row, and

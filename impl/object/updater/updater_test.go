@@ -407,6 +407,7 @@ func TestCancelled(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
+		n.updater.Report = func(updater.Stats) { t.Error("an interrupted pass is reported as complete") }
 		if err := n.updater.Once(ctx); err == nil {
 			t.Error("no error")
 		}
@@ -523,6 +524,23 @@ func TestSlowdown(t *testing.T) {
 		n.pass()
 		if took := time.Since(start); took < 2*time.Second || took > 4*time.Second {
 			t.Errorf("the pass took %v", took)
+		}
+	})
+}
+
+func TestOldUpdateStaysRemovedAfterPowerCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, "", rings{})
+		n.save("o", -200_000)
+		n.save("o", -100_000)
+		equal(t, len(n.pass()), 3)
+		rebooted := n.machine.PowerCut(disk.DropUnsynced).Process("test")
+		entries, err := rebooted.ReadDir("/srv/node/d1/async_pending")
+		must(t, err)
+		for _, e := range entries {
+			files, err := rebooted.ReadDir(fmt.Sprint("/srv/node/d1/async_pending/", e.Name()))
+			must(t, err)
+			equal(t, len(files), 0)
 		}
 	})
 }

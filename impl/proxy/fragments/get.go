@@ -24,14 +24,14 @@ func (e *Engine) Get(ctx context.Context, r fanout.GetRequest) *web.Response {
 	if r.Strong {
 		return e.getStrong(ctx, r)
 	}
-	if r.Majority {
-		return e.getMajority(ctx, r)
+	if r.Majority || r.Newest { // stale nodes may have enough fragments of an older write
+		return e.getNewest(ctx, r)
 	}
 	return e.get(ctx, r, nil)
 }
 
-// getMajority finds the newest write with a majority HEAD, and serves that write or a later one.
-func (e *Engine) getMajority(ctx context.Context, r fanout.GetRequest) *web.Response {
+// getNewest finds the newest write with a HEAD of a majority or of all nodes, and serves that write or a later one.
+func (e *Engine) getNewest(ctx context.Context, r fanout.GetRequest) *web.Response {
 	head := r
 	head.Method, head.Header, head.Nodes = http.MethodHead, archiveHeader(r.Header), r.Nodes.Restart()
 	head.WriteQuorum = e.policy.Quorum()
@@ -103,7 +103,7 @@ type getter struct {
 }
 
 func (e *Engine) newGetter(ctx context.Context, r fanout.GetRequest) *getter {
-	r.Nodes.Method, r.Newest = r.Method, false // an EC read always compares writes across nodes
+	r.Nodes.Method, r.Newest = r.Method, false // the search itself compares writes across nodes
 	return &getter{
 		Engine: e, r: r, ctx: ctx,
 		scheme: scheme{data: e.policy.Data, parity: e.policy.Parity, nodes: r.Nodes.Replicas(), decodes: e.decodes},

@@ -84,6 +84,17 @@ func TestConcurrentGet(t *testing.T) {
 	}
 }
 
+func TestGetResumesOnNodesOfCanceledRequests(t *testing.T) {
+	run(t, 4, 2, 1, func(w *cluster) {
+		body := content(100*segment, 1)
+		require.Equal(t, 201, w.put(body))
+		w.prefs = fanout.Preferences{Concurrent: true, ConcurrencyTimeout: time.Second, ExtraFragments: 2}
+		w.fail([]int{4, 5}, reading, dawdles)
+		w.fail([]int{0}, sending, dies)
+		w.requireObject(body)
+	})
+}
+
 // One node responds only after a write that the others had not seen when they responded.
 func TestGetOvertakenByAWrite(t *testing.T) {
 	run(t, 4, 2, 1, func(w *cluster) {

@@ -10,16 +10,16 @@ import (
 	"apus/impl/proxy/fanout"
 )
 
-func (w *cluster) getMajority(method string) (status int, etag string) {
+func (w *cluster) getNewest(method string, majority bool) (status int, etag string) {
 	resp := w.engine.Get(w.Context(), fanout.GetRequest{
-		Method: method, Entity: "/a/c/o", Header: http.Header{}, Nodes: w.nodeIter(fanout.Reading), Server: fanout.ServerObject, Newest: true, Majority: true,
+		Method: method, Entity: "/a/c/o", Header: http.Header{}, Nodes: w.nodeIter(fanout.Reading), Server: fanout.ServerObject, Newest: true, Majority: majority,
 	})
 	resp.Discard()
 	return resp.Status, resp.Header.Get("Etag")
 }
 
 // With 2+4, three nodes acknowledge a write while the other three can still decode the previous one.
-func TestMajorityReadIgnoresDecodableOldWrite(t *testing.T) {
+func TestMajorityAndNewestReadsIgnoreDecodableOldWrite(t *testing.T) {
 	run(t, 2, 4, 1, func(w *cluster) {
 		require.Equal(t, 201, w.put(content(100, 1)))
 		stale := w.nodes[:3]
@@ -34,8 +34,8 @@ func TestMajorityReadIgnoresDecodableOldWrite(t *testing.T) {
 			restore()
 		}
 		for _, method := range []string{"GET", "HEAD"} {
-			for range 10 {
-				status, etag := w.getMajority(method)
+			for i := range 40 {
+				status, etag := w.getNewest(method, i%2 == 0)
 				require.Equal(t, 200, status)
 				require.Equal(t, etagOf(body), etag)
 			}
@@ -44,7 +44,7 @@ func TestMajorityReadIgnoresDecodableOldWrite(t *testing.T) {
 			n.stop()
 		}
 		for _, method := range []string{"GET", "HEAD"} {
-			status, _ := w.getMajority(method)
+			status, _ := w.getNewest(method, true)
 			require.Equal(t, 503, status)
 		}
 	})

@@ -142,13 +142,14 @@ func (s *search) take(a arrival) {
 	a.cancel()
 }
 
-// end cancels the requests in flight and waits for them.
+// end cancels the requests in flight and waits for them. Their nodes can still replace a source that fails.
 func (s *search) end() {
 	for r := range s.open {
 		r.cancel()
 	}
 	for range len(s.open) {
-		if a := <-s.arrivals; a.resp != nil {
+		a := <-s.arrivals
+		if s.g.deferred = append(s.g.deferred, a.node); a.resp != nil {
 			a.resp.Abandon()
 		}
 	}

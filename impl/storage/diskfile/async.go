@@ -321,6 +321,15 @@ func (d *Device) RemoveUpdate(name string) error {
 	return wrapError("diskfile.RemoveUpdate", name, err)
 }
 
+// SyncUpdateRemoval makes an earlier RemoveUpdate durable.
+func (d *Device) SyncUpdateRemoval(name string) error {
+	err := d.fs.SyncDir(path.Dir(name))
+	if notExist(err) {
+		err = d.fs.SyncDir(path.Dir(path.Dir(name)))
+	}
+	return wrapError("diskfile.SyncUpdateRemoval", name, err)
+}
+
 // QuarantineUpdate moves an unreadable Update to quarantined/objects.
 func (d *Device) QuarantineUpdate(name string) error {
 	return wrapError("diskfile.Quarantine", name, d.moveTo(name, path.Join(d.Path, quarantineDir, "objects")))

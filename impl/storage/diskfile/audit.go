@@ -57,8 +57,9 @@ func Quarantined(err error) bool {
 }
 
 // Audit reads the object from disk and quarantines it if it is corrupt, in which case the
-// error satisfies [Quarantined]. Any other error means only that the object could not be read
-// now; a device that disappears during the audit causes no quarantine.
+// error satisfies [Quarantined]. Kind swift.Unavailable means that concurrent writes prevented
+// the audit. Any other error means that the object could not be read or quarantined now; a device
+// that disappears during the audit causes no quarantine.
 //
 // The body is dropped from the page cache before and after reading, because cached pages would
 // hide corruption on disk.
@@ -88,7 +89,7 @@ func (o *Object) Audit(a AuditOptions) (out AuditResult, err error) {
 			return out, swift.E(op, o.Dir, swift.NotFound, fmt.Errorf("%w: %w", &Missing{Quarantined: true}, bad))
 		}
 		if !errors.Is(err, errChanged) {
-			break
+			return out, wrapError(op, o.Dir, fmt.Errorf("cannot quarantine a corrupt object: %w", err))
 		}
 	}
 	return out, swift.E(op, o.Dir, swift.Unavailable, err)

@@ -1,6 +1,10 @@
 package diskfile
 
 import (
+	"context"
+	"log/slog"
+	"time"
+
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 )
@@ -35,23 +39,46 @@ func (o *Object) recordLoss(files []string) error {
 // dropLoss drops the record of a loss that an expired tombstone supersedes, and reports whether the
 // tombstone may be reclaimed. The caller holds the object's lock, but not that of a ballots file.
 func (o *Object) dropLoss(tombstone *Name) bool {
+	err := o.markReclaimed(tombstone.Timestamp)
+	if err != nil {
+		o.logReclaimError(err)
+	}
+	return err == nil
+}
+
+// logReclaimError logs at most one error a minute per device, because one file can affect many tombstones.
+func (o *Object) logReclaimError(err error) {
+	d := o.dev
+	minute := d.m.host.Clock.Now().Truncate(time.Minute).Unix()
+	if d.reclaimErrorAt.Swap(minute) != minute {
+		d.m.host.Log.LogAttrs(context.Background(), slog.LevelError, "cannot reclaim a tombstone, because a ballots file cannot be read or updated",
+			slog.String("path", o.Dir), slog.Any("error", err))
+	}
+}
+
+// markReclaimed tells the ballots file, if it records a loss of the object, that the tombstone
+// with timestamp at is reclaimed.
+func (o *Object) markReclaimed(at swift.Timestamp) error {
 	key := o.ballotsKey()
 	// Few objects have a record, so look without a lock. After a partition power increase the file may not be split yet.
 	for _, partition := range []uint32{key.partition, key.partition / 2} {
 		m, err := o.dev.readBallots(o.dev.ballotsFile(o.Policy, partition), key.name)
 		if err != nil {
-			return false
+			return err
 		}
 		if !m.Promise(key.name).HasLoss() {
+			if covers(m, partition, key.hash) { // no other file does
+				return nil
+			}
 			continue
 		}
 		b, err := o.dev.lockState(key)
 		if err != nil || b == nil {
-			return err == nil
+			return err
 		}
-		err = o.dev.updateBallots(b, func(m *caspaxos.VoterState) { m.MarkReclaimed(key.name, tombstone.Timestamp) })
+		err = o.dev.updateBallots(b, func(m *caspaxos.VoterState) { m.MarkReclaimed(key.name, at) })
 		b.unlock()
-		return err == nil
+		return err
 	}
-	return true
+	return nil
 }

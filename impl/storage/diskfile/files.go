@@ -70,13 +70,16 @@ func (o *Object) cleanup(files []string) OnDisk {
 }
 
 // inCommitWindow reports whether n is an unconfirmed fragment that was written so recently
-// that it may still be confirmed, regardless of its timestamp.
+// that it may still be confirmed, regardless of its timestamp. One whose age is unknown counts as recent.
 func (o *Object) inCommitWindow(n Name) bool {
 	if !n.EC || n.Durable {
 		return false
 	}
 	info, err := o.dev.fs.Stat(path.Join(o.Dir, n.File))
-	return err == nil && info.ModTime().After(o.dev.m.host.Clock.Now().Add(-o.dev.m.cfg.CommitWindow))
+	if err != nil {
+		return !notExist(err)
+	}
+	return info.ModTime().After(o.dev.m.host.Clock.Now().Add(-o.dev.m.cfg.CommitWindow))
 }
 
 // removeFile removes an obsolete file and reports whether it is gone. A failure is harmless;

@@ -320,3 +320,23 @@ func TestFragmentOfLongerSegments(t *testing.T) {
 		t.Errorf("in quarantine: %v", w.quar)
 	}
 }
+
+// A fragment whose age is unknown may be about to be confirmed, however old its timestamp is.
+func TestFragmentIsNotReclaimedIfStatFails(t *testing.T) {
+	w := deviceWorld(t, device{noLog: true, isEC: true}, 1)
+	o := w.object(t)
+	must(t, putFragment(o, stamp(1), "one", false))
+	w.clock.now = stamp(0).Time().Add(8 * 24 * time.Hour)
+	remains := func() bool {
+		_, err := w.device(t).Hashes(t.Context(), ecPolicy, part, []string{path.Base(path.Dir(o.Dir))})
+		must(t, err)
+		return objectFiles(t, w, o) != ""
+	}
+	w.disk().SetRule("sick", disk.Rule{Ops: disk.OpStat, Path: "**.data", Err: host.ErrIO})
+	if !remains() {
+		t.Error("the fragment was reclaimed although its age is unknown")
+	}
+	if w.disk().ClearRule("sick"); remains() {
+		t.Error("the fragment was not reclaimed after the commit window")
+	}
+}

@@ -89,7 +89,7 @@ func (o *Offers) listNextSuffix() error {
 // offerFor returns the offer for a hash directory, if it has one.
 func (o *Offers) offerFor(dir string) (offer Offer, ok bool, err error) {
 	obj := o.dev.objectAt(o.policy, dir)
-	if obj == nil {
+	if obj == nil || !obj.isCanonical() { // a stray copy would offer the hash twice
 		return offer, false, nil
 	}
 	files, err := obj.list()

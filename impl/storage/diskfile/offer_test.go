@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -127,4 +129,24 @@ func TestReplicationLocks(t *testing.T) {
 		}
 		w.wantClosed(t, "")
 	})
+}
+
+// A second offer of a hash would count as the confirmation of a second device.
+func TestOffersOmitStrayCopies(t *testing.T) {
+	w := simWorld(t, disk.Config{}, 1)
+	o, hash := w.object(t), w.hasher.Hash(object)
+	must(t, put(o, stamp(1), "body"))
+	suffix := path.Dir(o.Dir)
+	for _, stray := range []string{path.Join(suffix, "../000", hash.String()), path.Join(suffix, strings.ToUpper(hash.String()))} {
+		must(t, w.host.FS.MkdirAll(stray, 0o755))
+		touch(t, w.host.FS, path.Join(stray, objectFiles(t, w, o)))
+	}
+	list, n := w.device(t).Offers(pol, part, []string{"000", hash.Suffix()}), 0
+	for _, ok, err := list.Next(); ok; _, ok, err = list.Next() {
+		must(t, err)
+		n++
+	}
+	if n != 1 {
+		t.Errorf("the object is offered %d times", n)
+	}
 }

@@ -34,11 +34,15 @@ func (d *Device) PurgeSpareFragments(ctx context.Context, p *policy.Policy, part
 }
 
 // LacksFragment reports whether an object in the suffixes is durable only in fragments of other indexes.
-func (d *Device) LacksFragment(p *policy.Policy, partition uint32, suffixes []string, fragment int) (bool, error) {
+// It ignores links that belong to the partition only under another power than the given one.
+func (d *Device) LacksFragment(p *policy.Policy, partition uint32, power int, suffixes []string, fragment int) (bool, error) {
 	for _, suffix := range suffixes {
 		for o, err := range d.inSuffix(p, partition, suffix) {
 			if err != nil {
 				return false, err
+			}
+			if IsOtherLink(o.hash, partition, power) {
+				continue
 			}
 			if set, err := o.durableSet(); err != nil || set != nil && !set.Has(fragment) {
 				return err == nil, err

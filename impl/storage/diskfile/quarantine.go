@@ -77,7 +77,7 @@ func (o *Object) moveAside(reason error, corrupt []string) error {
 	d, dir, moved := o.dev, path.Join(o.dev.Path, quarantineDir, o.Policy.DataDir()), o.Dir
 	to, err := d.renameInto(moved, dir)
 	if err != nil && errors.Is(reason, errUnlistable) && !errors.Is(reason, host.ErrNotDir) {
-		moved = o.suffixDir()
+		moved, corrupt = o.suffixDir(), nil // putBack applies only to a hash directory
 		if err = d.recordUnknownLoss(o.Policy, o.partition()); err == nil {
 			to, err = d.renameInto(moved, dir)
 		}
@@ -96,14 +96,18 @@ func (o *Object) moveAside(reason error, corrupt []string) error {
 }
 
 // putBack moves the files in from that are not listed in discarded back to the object's
-// directory. It does nothing if discarded is empty.
+// directory. It does nothing if discarded is empty or from is corrupt. If the listing fails for
+// another reason, it moves the entire directory back and returns the error.
 func (o *Object) putBack(from string, discarded []string) error {
 	if len(discarded) == 0 {
 		return nil
 	}
 	entries, err := o.dev.fs.ReadDir(from)
+	if unlistable(err) {
+		return nil
+	}
 	if err != nil {
-		return nil // the directory really is corrupt
+		return errors.Join(err, o.restoreDir(from))
 	}
 	back := slices.DeleteFunc(fileNames(entries), func(name string) bool {
 		_, ok := ParseName(name)
@@ -122,6 +126,17 @@ func (o *Object) putBack(from string, discarded []string) error {
 		}
 	}
 	return errors.Join(o.dev.syncDirs(o.Dir), o.invalidate())
+}
+
+// restoreDir durably renames from to the object's directory. It fails if a writer has created files there.
+func (o *Object) restoreDir(from string) error {
+	if _, err := o.dev.makeDir(o.suffixDir()); err != nil { // a rehash may have removed it
+		return err
+	}
+	if err := o.dev.fs.Rename(from, o.Dir); err != nil {
+		return err
+	}
+	return errors.Join(o.dev.syncDirs(o.suffixDir()), o.invalidate())
 }
 
 // moveTo durably renames a file or directory into dir, under another name if its own is taken.

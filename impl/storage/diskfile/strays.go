@@ -86,7 +86,7 @@ func (s *straySweep) suffix(dir string) {
 	for _, e := range s.list(dir) {
 		name := path.Join(dir, e.Name())
 		o := s.dev.objectAt(s.policy, name)
-		if o != nil && e.IsDir() && name == path.Join(path.Dir(dir), o.hash.Suffix(), o.hash.String()) {
+		if o != nil && e.IsDir() && o.isCanonical() {
 			s.object(o)
 			continue
 		}
@@ -96,6 +96,11 @@ func (s *straySweep) suffix(dir string) {
 		}
 		s.record(name, err)
 	}
+}
+
+// isCanonical reports whether the object's directory has the suffix and the spelling of its hash.
+func (o *Object) isCanonical() bool {
+	return path.Base(o.Dir) == o.hash.String() && path.Base(path.Dir(o.Dir)) == o.hash.Suffix()
 }
 
 func (s *straySweep) object(o *Object) {

@@ -59,7 +59,11 @@ func partitionOf(r *ring.Ring, name string) (p uint32, ok bool) {
 
 // Cutoffs holds the earliest acceptable times of the last comparison and the last audit. 0
 // accepts any time.
-type Cutoffs struct{ Compared, Audited UnixTime }
+type Cutoffs struct {
+	Compared, Audited UnixTime
+	// Queued is the earliest acceptable timestamp of an async pending.
+	Queued UnixTime
+}
 
 // skew is the tolerance, in seconds, that remains after correcting for a node's clock offset.
 const skew = 2
@@ -110,6 +114,7 @@ type DeviceReport struct {
 	Node   string `json:"node"`
 	Device string `json:"device"`
 	Counts
+	AsyncPendings AsyncPendings `json:"async_pendings,omitzero"`
 }
 
 // Report is the health of one ring. Its counts are of items, not replicas.
@@ -172,6 +177,7 @@ func Evaluate(r Ring, since Cutoffs) Report {
 		if why := j.unavailableReason(d); why != "" && j.problems[problemKey{d.ID, why}] == nil {
 			j.addProblem(d, why, 0, 0)
 		}
+		j.checkAsyncPendings(d)
 	}
 	for _, id := range slices.Sorted(maps.Keys(j.devices)) {
 		j.out.Devices = append(j.out.Devices, *j.devices[id])
@@ -284,6 +290,7 @@ func (j *evaluator) replica(d *ring.Device, p uint32) *replica {
 		c.disk = j.Disks[d.ID]
 		c.entry, c.present = c.disk.Compared.Entries[p]
 		c.audit = c.disk.Audited.Entries[p]
+		c.Damaged = c.audit.Damaged
 		c.lost = j.lost[d.ID][p]
 	}
 	return c
@@ -412,8 +419,7 @@ func (c *replica) checkPeerView(o *replica) string {
 // its primaries.
 const newPartitionGrace = 120
 
-// checkAudit returns why the device's replica lacks a valid audit, or "" if it has one. It
-// counts the damaged items.
+// checkAudit returns why the device's replica lacks a valid audit, or "" if it has one.
 func (j *evaluator) checkAudit(c *replica, p uint32) string {
 	switch at := c.disk.Audited.checkedAt(p); {
 	case at == 0:
@@ -423,7 +429,6 @@ func (j *evaluator) checkAudit(c *replica, p uint32) string {
 	default:
 		j.out.Audited = older(j.out.Audited, at)
 	}
-	c.Damaged = c.audit.Damaged
 	return ""
 }
 

@@ -26,6 +26,9 @@ const (
 	CauseRejected    Cause = "rejected"
 	CauseSharding    Cause = "sharding"
 	CauseOther       Cause = "other"
+
+	// CauseAsyncPending concerns a device, not a partition.
+	CauseAsyncPending Cause = "async_pending"
 )
 
 // describe returns a description of the problem and a remedy for the operator.
@@ -53,6 +56,9 @@ func (c Cause) describe() (reason, remedy string) {
 	case CauseSharding:
 		return "a container has not finished sharding within container_sharding_timeout",
 			"Its rows are not replicated meanwhile. Check that the container-sharder runs on this node, and search its log for the path."
+	case CauseAsyncPending:
+		return "container updates are queued", "Keep the node running until its object-updater has delivered them. " +
+			"Updates for containers that no longer exist are never delivered: /recon/updater/object names them. Delete those files from async_pending."
 	}
 	return "replication failed", "Read the logs of the replicator and of the server of this device."
 }

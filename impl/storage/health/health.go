@@ -17,7 +17,8 @@
 //     after it received the partition, and after its auditor last found an item missing;
 //   - everything that the device has quarantined has been restored or superseded;
 //
-// and if no handoff device holds data of the partition that has not been reverted.
+// and if no handoff device holds data of the partition that has not been reverted, and no
+// drained device holds async pendings.
 //
 // Writes after T are not covered; their writers counted the replicas. A device that was seen
 // without a partition needs no check of it, but lacks everything that other devices hold in
@@ -85,7 +86,7 @@ type Comparison struct {
 	Gone bool
 }
 
-// AuditResult is the result of an auditor's complete scan of a partition.
+// AuditResult is the result of an auditor's scan of a partition.
 type AuditResult struct {
 	Location
 	At time.Time // when the scan began
@@ -94,6 +95,9 @@ type AuditResult struct {
 	Items, Damaged int64
 	// Gone means that an item has disappeared without a server removing it.
 	Gone bool
+	// Partial means that some items were not checked. Only Damaged is recorded then, and the
+	// partition does not count as audited.
+	Partial bool
 }
 
 // Observer receives the findings of daemons. Its methods never block on disk I/O.

@@ -54,6 +54,16 @@ type Entry struct {
 	Failures []Failure
 	// Fingerprint identifies the set of devices that were compared; see fingerprint.
 	Fingerprint uint32
+
+	partial bool // from a partial audit, and not yet merged into a record
+}
+
+// withDamage returns e with the damage that a partial audit found, unless e is more recent.
+func (e Entry) withDamage(partial Entry) Entry {
+	if e.At <= partial.At {
+		e.Damaged = max(e.Damaged, partial.Damaged)
+	}
+	return e
 }
 
 // Record holds one daemon's findings about a device. It is stored on that device, so a new

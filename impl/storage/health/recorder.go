@@ -69,7 +69,7 @@ func (l *Recorder) Compared(c Comparison) {
 
 // Audited implements Observer.
 func (l *Recorder) Audited(r AuditResult) {
-	e := Entry{At: UnixTimeOf(r.At), Items: r.Items, Damaged: r.Damaged}
+	e := Entry{At: UnixTimeOf(r.At), Items: r.Items, Damaged: r.Damaged, partial: r.Partial}
 	if r.Gone {
 		e.Gone = UnixTimeOf(l.host.Clock.Now())
 	}
@@ -79,6 +79,9 @@ func (l *Recorder) Audited(r AuditResult) {
 func (l *Recorder) add(p Location, e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if old, ok := l.mu.pending[p]; ok && e.partial {
+		e = old.withDamage(e)
+	}
 	e.Gone = max(e.Gone, l.mu.pending[p].Gone)
 	l.mu.pending[p] = e
 }
@@ -156,7 +159,9 @@ func (l *Recorder) flushDevice(device string, policy int, pending map[uint32]Ent
 	for p, e := range pending {
 		if !replaced || e.At >= s.Since { // otherwise the finding is about the previous disk
 			old := s.Entries[p]
-			if old.At > e.At && old.At <= now { // written by another process, such as a run with --once
+			if e.partial {
+				e = old.withDamage(e)
+			} else if old.At > e.At && old.At <= now { // written by another process, such as a run with --once
 				e, old = old, e
 			}
 			e.Gone = max(e.Gone, old.Gone)

@@ -224,6 +224,33 @@ func TestGone(t *testing.T) {
 	})
 }
 
+// A partial scan adds its damage to the last complete audit, and does not renew that audit.
+func TestPartialAudit(t *testing.T) {
+	bubble(t, func(t *testing.T, n *node) {
+		n.partition(0)
+		l := n.recorder(Audit)
+		audit := func(items, damaged int64, partial bool) UnixTime {
+			time.Sleep(time.Minute)
+			l.Audited(AuditResult{Location: Location{Kind: Objects, Device: "sda"}, At: time.Now(), Items: items, Damaged: damaged, Partial: partial})
+			return UnixTimeOf(time.Now())
+		}
+		saved := func() Entry {
+			l.Save()
+			return n.status().Audited.Entries[0]
+		}
+		audit(1, 2, true)
+		require.Equal(t, Entry{Damaged: 2}, saved())
+		at := audit(5, 0, false)
+		require.Equal(t, Entry{At: at, Items: 5}, saved())
+		audit(1, 3, true)
+		audit(1, 1, true)
+		require.Equal(t, Entry{At: at, Items: 5, Damaged: 3}, saved())
+		at = audit(6, 0, false)
+		audit(1, 1, true)
+		require.Equal(t, Entry{At: at, Items: 6, Damaged: 1}, saved())
+	})
+}
+
 // Shift corrects the clock offset and discards times in the future.
 func TestShift(t *testing.T) {
 	a := NodeStatus{Now: 1000, Devices: map[string]DeviceStatus{"sda": {

@@ -29,11 +29,13 @@ type DeviceStatus struct {
 	Full bool   `json:"full,omitempty"`
 	// Failure classifies Unusable for a device that is mounted.
 	Failure *Failure `json:"failure,omitempty"`
+	// AsyncPendings is reported only for objects, and not by earlier releases.
+	AsyncPendings AsyncPendings `json:"async_pendings,omitzero"`
 }
 
 // ReadStatus reads the records that a node's daemons have written to its devices.
 func ReadStatus(h *host.Host, d devices.Config, kind Kind, policy int) (NodeStatus, error) {
-	a := NodeStatus{Now: float64(h.Clock.Now().UnixMicro()) / 1e6, Devices: map[string]DeviceStatus{}}
+	a, query := NodeStatus{Devices: map[string]DeviceStatus{}}, host.StartStopwatch()
 	entries, err := h.FS.ReadDir(d.Root)
 	if err != nil {
 		return a, err
@@ -45,12 +47,16 @@ func ReadStatus(h *host.Host, d devices.Config, kind Kind, policy int) (NodeStat
 			a.Devices[e.Name()] = DeviceStatus{Unusable: err.Error()}
 		default:
 			disk := readDeviceStatus(h, path.Join(d.Root, e.Name()), kind, policy)
+			if kind == Objects {
+				disk.AsyncPendings = readAsyncPendings(h.FS, path.Join(d.Root, e.Name(), indexed("async_pending", policy)), query)
+			}
 			if st, err := h.FS.StatFS(disk.Path); err == nil {
 				disk.Full = st.Avail == 0 || !d.Reserve.Left(st, 1) || st.Files > 0 && st.FilesFree == 0
 			}
 			a.Devices[e.Name()] = disk
 		}
 	}
+	a.Now = float64(h.Clock.Now().UnixMicro()) / 1e6 // last, or Shift would add the duration of the scan to all times
 	return a, nil
 }
 

@@ -38,6 +38,9 @@ Options:
                         replication and 30 days for auditing
   -w DURATION, --wait=DURATION
                         check every 10 seconds until the cluster is healthy, for at most DURATION
+  --fresh               with --wait: accept only replica comparisons that began after this
+                        command started, and no async pending from before then. Use it after
+                        an outage. Earlier audits still count
   -v, --verbose         show all zones and devices
   -j, --json            print JSON
 `
@@ -55,11 +58,29 @@ const (
 	defaultAuditAge       = 30 * day
 )
 
+// freshMargin covers the rounding of recorded times and of the nodes' clock offsets.
+const freshMargin = 3 * time.Second
+
+// criteria says how recent the checks of a healthy cluster must be.
+type criteria struct {
+	replicationAge, auditAge time.Duration
+	freshAfter               health.UnixTime // 0 without --fresh
+}
+
+func (c criteria) cutoffs(now time.Time) health.Cutoffs {
+	return health.Cutoffs{
+		Compared: max(health.UnixTimeOf(now.Add(-c.replicationAge)), c.freshAfter),
+		Audited:  health.UnixTimeOf(now.Add(-c.auditAge)),
+		Queued:   c.freshAfter,
+	}
+}
+
 // Run runs "apus health".
 func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	f := pflag.NewFlagSet("whole", pflag.ContinueOnError)
 	since := f.StringP("since", "s", "", "")
 	wait := f.StringP("wait", "w", "", "")
+	fresh := f.Bool("fresh", false, "")
 	verbose := f.BoolP("verbose", "v", false, "")
 	asJSON := f.BoolP("json", "j", false, "")
 	fail := func(err error) int {
@@ -71,10 +92,16 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 		fmt.Fprint(std.Out, help)
 		return exitHealthy
 	}
-	replicationAge, auditAge := defaultReplicationAge, defaultAuditAge
+	want := criteria{replicationAge: defaultReplicationAge, auditAge: defaultAuditAge}
 	if err == nil && *since != "" {
-		replicationAge, err = parseDuration("--since", *since)
-		auditAge = replicationAge
+		want.replicationAge, err = parseDuration("--since", *since)
+		want.auditAge = want.replicationAge
+	}
+	if err == nil && *fresh {
+		want.freshAfter = health.UnixTimeOf(h.Clock.Now().Add(freshMargin))
+		if *wait == "" {
+			err = errors.New("--fresh requires --wait")
+		}
 	}
 	var timeout time.Duration
 	if err == nil && *wait != "" {
@@ -90,7 +117,7 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	for i := range dirs {
 		dirs[i] = std.Abs(dirs[i])
 	}
-	results, healthy, err := waitHealthy(ctx, timeout, func() ([]*result, bool, error) { return checkClusters(ctx, h, dirs, replicationAge, auditAge) })
+	results, healthy, err := waitHealthy(ctx, timeout, func() ([]*result, bool, error) { return checkClusters(ctx, h, dirs, want) })
 	if err != nil {
 		return fail(err)
 	}
@@ -131,10 +158,10 @@ func waitHealthy(ctx context.Context, timeout time.Duration, check func() ([]*re
 }
 
 // checkClusters checks the cluster of each directory.
-func checkClusters(ctx context.Context, h *host.Host, dirs []string, replicationAge, auditAge time.Duration) (results []*result, healthy bool, err error) {
+func checkClusters(ctx context.Context, h *host.Host, dirs []string, want criteria) (results []*result, healthy bool, err error) {
 	healthy = true
 	for _, dir := range dirs {
-		r, err := checkCluster(ctx, h, dir, replicationAge, auditAge)
+		r, err := checkCluster(ctx, h, dir, want)
 		if err != nil {
 			return nil, false, err
 		}
@@ -169,14 +196,14 @@ type result struct {
 	Rings []health.Report `json:"rings"`
 }
 
-func checkCluster(ctx context.Context, h *host.Host, dir string, replicationAge, auditAge time.Duration) (*result, error) {
+func checkCluster(ctx context.Context, h *host.Host, dir string, want criteria) (*result, error) {
 	c, err := load(h, dir)
 	if err != nil {
 		return nil, err
 	}
 	now := h.Clock.Now()
 	r := &result{Dir: dir, Now: health.UnixTimeOf(now), Healthy: true}
-	limits := health.Cutoffs{Compared: health.UnixTimeOf(now.Add(-replicationAge)), Audited: health.UnixTimeOf(now.Add(-auditAge))}
+	limits := want.cutoffs(now)
 	for _, one := range c.rings {
 		QueryRing(ctx, h, &one)
 		report := health.Evaluate(one, limits)

@@ -68,7 +68,7 @@ func (o *options) flags() *pflag.FlagSet {
 	f.IntVar(&o.minPartHours, "min-part-hours", 1, "hours between two changes")
 	f.DurationVar(&o.propagation, "propagation", 5*time.Minute, "time within which all pods load a changed ring")
 	f.BoolVar(&o.create, "create", false, "build new rings if the ConfigMap does not exist")
-	f.BoolVar(&o.ignoreHealth, "ignore-health", false, "rebalance even if the cluster is not healthy")
+	f.BoolVar(&o.ignoreHealth, "ignore-health", false, "rebalance even if the cluster is not healthy, and remove pods that have async pendings")
 	f.DurationVar(&o.wait, "wait", 0, "how long to retry a change that must wait")
 	return f
 }

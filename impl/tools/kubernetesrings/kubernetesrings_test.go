@@ -83,7 +83,7 @@ func (f *fixture) expectChange(args, message string) {
 func (f *fixture) startPod(n int) {
 	f.Resolve(fmt.Sprintf("pod-%d.storage", n), f.Nodes[n].IP)
 	f.Nodes[n].Start(daemon.AccountReplicator, daemon.ContainerReplicator, daemon.ObjectReplicator,
-		daemon.AccountAuditor, daemon.ContainerAuditor, daemon.ObjectAuditor)
+		daemon.AccountAuditor, daemon.ContainerAuditor, daemon.ObjectAuditor, daemon.ObjectUpdater)
 }
 
 const objects = 12
@@ -136,6 +136,33 @@ func TestScaleUpAndDown(t *testing.T) {
 		f.expectChange("--pods 4 --nodes 3 --wait 10m", "now need 3 pods")
 		require.Equal(t, [4]int{objects, objects, objects, 0}, f.replicasOn())
 		f.expectUnchanged("--pods 3", exitOK, "up to date and need 3 pods")
+	})
+}
+
+func TestPodWithAsyncPendingsStays(t *testing.T) {
+	const shrink = "--pods 4 --nodes 3 --wait 10m"
+	// drain leaves the last pod without partitions, but with updates for a missing container.
+	drain := func(f *fixture) {
+		f.install(4)
+		f.Nodes[3].Stop(daemon.ObjectUpdater)
+		for i := range objects {
+			f.Direct(f.Nodes[3], "object", "DELETE", swift.Path{Account: "a", Container: "late", Object: fmt.Sprint(i)},
+				"X-Timestamp", swift.TimestampOf(time.Now()).Internal(),
+				"X-Container-Host", f.Nodes[0].IP+":6201", "X-Container-Device", deviceName, "X-Container-Partition", "0")
+		}
+		f.expectChange(shrink, "now need 4 pods")
+		f.expectUnchanged(shrink, exitOK, "pod-3.storage may have async pendings: its object-updater has not made a pass")
+		f.Nodes[3].Start(daemon.ObjectUpdater)
+		f.expectUnchanged(shrink, exitOK, "pod-3.storage still has async pendings")
+	}
+	withCluster(t, func(f *fixture) {
+		drain(f)
+		f.Must("PUT", "/v1/a/late", "")
+		f.expectChange(shrink, "now need 3 pods")
+	})
+	withCluster(t, func(f *fixture) {
+		drain(f)
+		f.expectChange(shrink+" --ignore-health", "now need 3 pods")
 	})
 }
 

@@ -104,6 +104,7 @@ func (u *updater) query(ctx context.Context, kind health.Kind, r *ring.Ring) hea
 }
 
 // checkUnused refuses new rings for pods that are running, which they cannot do without rings.
+// It cannot tell an unreachable pod with data from a new one, so only --create protects those.
 func (u *updater) checkUnused(ctx context.Context, r *ringUpdate) error {
 	status := u.query(ctx, r.kind, r.next)
 	for _, d := range r.added {
@@ -141,6 +142,10 @@ func (u *updater) checkReady(ctx context.Context, r *ringUpdate, stored *configM
 		return nil
 	}
 	status := u.query(ctx, r.kind, r.current)
+	for id, disk := range status.Disks { // checkAsyncPendings covers them, subject to --ignore-health
+		disk.AsyncPendings = health.AsyncPendings{}
+		status.Disks[id] = disk
+	}
 	since := max(health.UnixTimeOf(changed), health.UnixTimeOf(now.Add(-maxReplicationAge)))
 	if report := health.Evaluate(status, health.Cutoffs{Compared: since}); !report.Healthy {
 		p := report.Problems[0]
@@ -149,6 +154,11 @@ func (u *updater) checkReady(ctx context.Context, r *ringUpdate, stored *configM
 	for _, d := range r.removed {
 		if n := len(status.Disks[d.ID].Compared.Entries); n > 0 { // every device of a healthy ring has a record
 			return postponed(fmt.Sprintf("%s still holds %d %s partitions", d.IP, n, r.kind))
+		}
+		if r.kind == health.Objects && !u.ignoreHealth {
+			if err := u.checkAsyncPendings(ctx, &d, changed.Add(u.propagation)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
