@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/daemon"
 	"apus/impl/swift/daemons"
 )
 
@@ -63,6 +64,7 @@ User=swift
 Group=swift
 ExecStart=%s
 `, strings.ReplaceAll(daemon, "-", " "), daemon, target, condition, execStart(bin, daemon, conf))
+	b.WriteString(execCondition(daemon, conf))
 	if strings.HasSuffix(daemon, "-server") {
 		fmt.Fprintf(&b, "# load a new binary and configuration without refusing or dropping connections\nExecReload=%s/swift-reload $MAINPID\n", bin)
 	}
@@ -111,6 +113,22 @@ WantedBy=multi-user.target
 
 // legacyExpirerConf is the expirer's configuration file in older versions of Swift.
 const legacyExpirerConf = "/etc/swift/object-expirer.conf"
+
+// hasSection returns a shell command that succeeds if conf has a section of that name. It has no
+// backslashes, which systemd would interpret.
+func hasSection(name, conf string) string {
+	return fmt.Sprintf(`grep -qs "^[[:space:]]*[[]%s]" %s`, name, conf)
+}
+
+// execCondition returns the lines that skip an optional daemon whose section is missing from its server's
+// file. An unreadable file is left to the daemon, which reports the error.
+func execCondition(name, conf string) string {
+	if !daemon.Kind(name).Optional() {
+		return ""
+	}
+	test := fmt.Sprintf("test ! -r %s || %s", conf, hasSection(name, conf))
+	return "# without its section, the daemon is switched off\nExecCondition=/bin/sh -c '" + test + "'\n"
+}
 
 // execStart returns the ExecStart command of a daemon.
 func execStart(bin, daemon, conf string) string {

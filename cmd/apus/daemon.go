@@ -79,8 +79,7 @@ func runDaemon(ctx context.Context, kind daemon.Kind, conf string, o daemonOptio
 	}
 	build := func(g *group.Group) error {
 		g.Shared.Options = o.scope.options(o.once)
-		_, err := g.Add(g.Host(hostName(), ""), kind, conf)
-		return err
+		return addDaemon(g, kind, conf)
 	}
 	switch {
 	case o.testConfig:
@@ -91,6 +90,15 @@ func runDaemon(ctx context.Context, kind daemon.Kind, conf string, o daemonOptio
 		return serve(ctx, o.verbose, build)
 	}
 	return run(ctx, nil, o.verbose, build)
+}
+
+// addDaemon adds a daemon that was invoked directly. It runs even without a section.
+func addDaemon(g *group.Group, kind daemon.Kind, conf string) error {
+	d, err := g.Add(g.Host(hostName(), ""), kind, conf)
+	if err == nil && d.LacksSection() {
+		d.Log().Warn("the configuration has no section ["+string(kind)+"]; the daemon runs anyway, whereas Swift's would exit", "conf", conf)
+	}
+	return err
 }
 
 // hostName returns the machine's host name, for logs and headers.

@@ -42,11 +42,14 @@ func dropPrivileges(ctx context.Context, g *group.Group) error {
 		if chosen {
 			return err
 		}
+		warnOfRoot(g)
 		return nil
 	}
 	if why := reasonToStayRoot(chosen, uid, deviceDirs(g)); why != "" {
 		if chosen {
 			g.Log.Warn("user has no effect yet: "+why, "user", user)
+		} else {
+			warnOfRoot(g)
 		}
 		return nil
 	}
@@ -56,6 +59,15 @@ func dropPrivileges(ctx context.Context, g *group.Group) error {
 		}
 	}
 	return service.DropPrivileges(user)
+}
+
+// warnOfRoot logs that the process remains root for lack of the option user. It uses a daemon's
+// logger, because the group's ignores log_address.
+func warnOfRoot(g *group.Group) {
+	if len(g.Daemons) > 0 {
+		g.Daemons[0].Log().Warn("running as root because the option user is not set, whereas Swift would switch to the user " + defaultUser +
+			"; set it to the owner of the devices, or to root")
+	}
 }
 
 // configuredUser returns the user that the daemons configure. They must agree, because a process has

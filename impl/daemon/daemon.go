@@ -72,6 +72,7 @@ type Daemon struct {
 	worker        worker
 	user          string
 	devices       string
+	lacksSection  bool
 	ready         chan struct{}
 	finishing     chan struct{}
 	finishOnce    sync.Once
@@ -98,6 +99,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	if g.dryRun != nil {
 		g.dryRun.prune(file)
 	}
+	lacksSection := kind.DisabledBy(file)
 	own := ownSection(file, kind)
 	for name, value := range g.Options {
 		own.Set(name, value)
@@ -128,7 +130,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	}
 	d := &Daemon{
 		kind: kind, log: h.Log, worker: o, ready: make(chan struct{}), finishing: make(chan struct{}),
-		user: strings.TrimSpace(own.String("user", "")),
+		user: strings.TrimSpace(own.String("user", "")), lacksSection: lacksSection,
 	}
 	if kind.hasDevices() {
 		d.devices = devices.ReadRoot(own)
@@ -263,6 +265,12 @@ func (p *buildEnv) requireRings() error {
 
 // User returns the user that the daemon should run as, or "" if none is configured.
 func (d *Daemon) User() string { return d.user }
+
+// LacksSection reports whether the daemon's file has no section for it; see [Kind.DisabledBy].
+func (d *Daemon) LacksSection() bool { return d.lacksSection }
+
+// Log returns the daemon's logger.
+func (d *Daemon) Log() *slog.Logger { return d.log }
 
 // Devices returns the directory of the devices that the daemon writes to, or "" if it writes
 // to none.

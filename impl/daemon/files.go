@@ -150,6 +150,13 @@ func OwnFiles() []Kind { return []Kind{ObjectExpirer, ContainerReconciler} }
 // Updaters run on every node, because listings depend on them.
 func (k Kind) NeedsSection() bool { return !strings.HasSuffix(string(k), "-updater") }
 
+// Optional reports whether swift-init and the systemd units also require the daemon's section. Operators omit
+// these sections on purpose, and what the daemons do cannot be undone.
+func (k Kind) Optional() bool { return k == AccountReaper || k == ContainerSharder }
+
+// DisabledBy reports whether file switches an optional daemon off by having no section for it.
+func (k Kind) DisabledBy(file *config.File) bool { return k.Optional() && !file.Has(string(k)) }
+
 // ThirdParty returns the sections of a configuration that are named like those of daemons, such as
 // object-indexer, but belong to none of Swift's.
 func ThirdParty(file *config.File) (names []string) {

@@ -25,9 +25,13 @@ rings:
   # When to continue a rebalance that takes several steps.
   schedule: "*/10 * * * *"
   # Rebalance although the cluster is not healthy, for example because its volumes are full.
+  # Also remove a drained pod that still has async pendings.
   ignoreHealth: false
   # Build new rings although volumes exist. Only for volumes that have never held data.
   create: false
+  # Never build new rings. With Argo CD or "helm template", set this after the first installation:
+  # the chart cannot see existing volumes there, and would replace lost rings with new ones.
+  forbidCreate: false
   resources: {}
 
 storage:

@@ -42,10 +42,11 @@ func (l *checker) checkPort(kind daemon.Kind, own *config.Section, conf string) 
 // maxPasswdSize limits the bytes read from /etc/passwd.
 const maxPasswdSize = 16 << 20
 
-// checkUser reports a configured user that does not exist. The daemons consult only
+// checkUser reports a user that is not configured or does not exist. The daemons consult only
 // /etc/passwd.
 func (l *checker) checkUser(name, conf string) {
 	if name == "" {
+		l.report.add(noUser, conf)
 		return
 	}
 	text, err := host.ReadFile(l.host.FS, "/etc/passwd", maxPasswdSize)
@@ -58,7 +59,7 @@ func (l *checker) checkUser(name, conf string) {
 	}
 }
 
-// checkExpirers reports an object-expirer.conf that is ignored because the object server's
+// checkExpirers reports an object-expirer.conf that only the systemd unit reads, because the object server's
 // file has the section.
 func (l *checker) checkExpirers(expirerConfs []string, serverConfs []string) {
 	for _, conf := range serverConfs {

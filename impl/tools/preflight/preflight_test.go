@@ -100,6 +100,19 @@ func TestNodeMustFindItselfInTheRings(t *testing.T) {
 	}
 }
 
+// A file without the option user is noted, which does not change the exit code.
+func TestMissingUser(t *testing.T) {
+	code, got := run(t, machine(t, map[string]string{"object-server.conf": strings.Replace(fmt.Sprintf(storage, "object"), "\n", "\nuser = swift\n", 1)}))
+	require.Zero(t, code, got.titles())
+	var found []string
+	for _, f := range got.Findings {
+		if strings.Contains(f.Title, "remain root") {
+			found = f.Found
+		}
+	}
+	require.Equal(t, []string{"/etc/swift/account-server.conf", "/etc/swift/container-server.conf", "/etc/swift/proxy-server.conf"}, found)
+}
+
 // jsonReport is the output of --json.
 type jsonReport struct {
 	Ready    bool
@@ -196,7 +209,7 @@ func TestMachine(t *testing.T) {
 	require.Contains(t, got.titles(), `differs: Servers that listen on the same port
   /etc/swift/account-server.conf and /etc/swift/object-server.conf: port 6000
   /etc/swift/container-server.conf and /etc/swift/object-server.conf: port 6000
-differs: An object-expirer configuration file that is ignored
+differs: An object-expirer configuration file that swift-init and apus node ignore, but the systemd unit prefers
   /etc/swift/object-expirer.conf: /etc/swift/object-server.conf has a section [object-expirer]
 `)
 	processestest.Write(t, h.FS.(*disk.Process), "/etc/passwd", "root:x:0:0::/:/bin/sh\nswiftly:x:1:1::/:/bin/sh\n")

@@ -133,6 +133,8 @@ func (l *checker) checkFile(kind daemon.Kind, conf string) {
 	own := file.Section("DEFAULT")
 	if _, app, err := file.Pipeline(); err == nil && kind.IsServer() {
 		own = app.Options
+	} else if !kind.IsServer() {
+		own = file.Section(string(kind))
 	}
 	l.checkUser(own.String("user", ""), conf)
 	if kind.IsServer() {

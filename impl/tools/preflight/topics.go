@@ -50,7 +50,7 @@ var (
 		"Give each server its own bind_port, matching the rings. Otherwise the second one does not start."}
 	unknownUser = &topic{differs, "Users that do not exist on this machine",
 		"Create the user, which must own the devices, or correct the option. Otherwise daemons started as root fail to start."}
-	twoExpirers = &topic{differs, "An object-expirer configuration file that is ignored",
+	twoExpirers = &topic{differs, "An object-expirer configuration file that swift-init and apus node ignore, but the systemd unit prefers",
 		"Move the options that you need to the [object-expirer] section of the object server's file, and remove this file."}
 	clientWithoutKeys = &topic{differs, "Objects are encrypted, but an internal client cannot decrypt them",
 		"Add the proxy's keymaster and encryption filters to that pipeline, before proxy-server. " +
@@ -71,6 +71,9 @@ var (
 
 	absentDevice = &topic{note, "Devices that are missing or not mounted",
 		"Mount them and run this again, if they belong to this machine."}
+	noUser = &topic{note, "Without the option user, daemons started as root may remain root, whereas Swift's switch to the user swift",
+		"Set \"user = swift\" in [DEFAULT], unless the daemons are started as that user, as the systemd units do. " +
+			"Otherwise a proxy remains root, and so does a storage daemon unless swift owns all devices."}
 	sharding = &topic{note, "Containers are being sharded now",
 		"Run the container-sharder of apus instead of Swift's on this machine. It continues where Swift's stopped."}
 	thirdPartyDaemon = &topic{note, "Daemons that apus does not implement",
@@ -89,7 +92,7 @@ var (
 var topics = []*topic{
 	hashMismatch, securityFilter, auditFilter, unknownFilter, invalidConfig, noRing, notInRing,
 	unreadable, noDevices, samePort, unknownUser, twoExpirers, clientWithoutKeys, options, autoSharding, partPowerIncrease, damaged, misplaced, unknownPolicy,
-	absentDevice, sharding, thirdPartyDaemon, ignoredBySwift, bySSYNC, rsyncd, underUWSGI,
+	absentDevice, noUser, sharding, thirdPartyDaemon, ignoredBySwift, bySSYNC, rsyncd, underUWSGI,
 }
 
 // unsupportedTopic returns the topic for a filter or feature that package daemon reports as

@@ -7,6 +7,7 @@ import (
 	"path"
 	"sync"
 
+	"apus/impl/config"
 	"apus/impl/daemon"
 	"apus/impl/middleware/all"
 	"apus/impl/middleware/keymaster"
@@ -21,7 +22,7 @@ func (c *command) scan(ctx context.Context, args []string, rewrap bool) (int, er
 	if err != nil {
 		return exitError, err
 	}
-	node, err := c.loadNode()
+	node, err := c.loadNode(rewrap)
 	if err == nil && c.switchUser != nil {
 		err = c.switchUser(node.DeviceRoots())
 	}
@@ -93,7 +94,7 @@ func (c *command) scanOptions(ctx context.Context, args []string, rewrap bool) (
 	return o, err
 }
 
-func (c *command) loadNode() (*scan.Node, error) {
+func (c *command) loadNode(rewrap bool) (*scan.Node, error) {
 	dirs := c.flags.Args()
 	if len(dirs) == 0 {
 		dirs = []string{defaultDir}
@@ -108,7 +109,24 @@ func (c *command) loadNode() (*scan.Node, error) {
 			files = append(files, found...)
 		}
 	}
+	if rewrap {
+		c.warnAboutRsync(files)
+	}
 	return scan.Load(c.host, files)
+}
+
+// warnAboutRsync warns about each object-replicator that uses rsync. rsync reads a file's extended
+// attributes by name and at different times, so it can mix those from before and after a rewrap.
+func (c *command) warnAboutRsync(files []string) {
+	const section = string(daemon.ObjectReplicator)
+	for _, name := range files {
+		file, err := config.Load(c.host.FS, name) // scan.Load reports the error
+		if err == nil && file.Has(section) && file.Section(section).String("sync_method", "") == "rsync" {
+			fmt.Fprintf(c.std.Err, "apus root-secret: warning: %s has sync_method = rsync. A file that is rewrapped while rsync sends it "+
+				"can arrive with a wrong metadata checksum, and that copy is then quarantined. "+
+				"Keep this node's object-replicator stopped during the rewrap, or restart it with sync_method = ssync.\n", name)
+		}
+	}
 }
 
 func (c *command) fingerprint(ctx context.Context, args []string) error {

@@ -241,6 +241,29 @@ func TestRetireSecret(t *testing.T) {
 	})
 }
 
+func TestRewrapWarnsAboutRsync(t *testing.T) {
+	trial.Run(t, 1, nil, func(t *testing.T, c *trial.Cluster) {
+		const rewrap, warning = "rewrap --secret old --keymaster /run/keymaster.conf", "object-server-2.conf has sync_method = rsync"
+		m := c.Nodes[0]
+		m.Write("/run/keymaster.conf", keymasterConf("new", "old", "new"))
+		for _, test := range []struct {
+			conf, args string
+			warns      bool
+		}{
+			{"[object-replicator]\nsync_method = rsync\n", rewrap, true},
+			{"[DEFAULT]\nsync_method = rsync\n[object-replicator]\n", rewrap, true},
+			{"[object-replicator]\nsync_method = rsync\n", "scan", false},
+			{"[object-replicator]\n", rewrap, false},
+			{"[DEFAULT]\nsync_method = rsync\n[object-auditor]\n", rewrap, false},
+		} {
+			m.Write("/etc/swift/object-server-2.conf", test.conf)
+			code, out := run(t, m, test.args)
+			require.Zero(t, code, out)
+			require.Equal(t, test.warns, strings.Contains(out, warning), "%v: %s", test, out)
+		}
+	})
+}
+
 func TestUsageErrors(t *testing.T) {
 	trial.Run(t, 1, nil, func(t *testing.T, c *trial.Cluster) {
 		for args, want := range map[string]string{

@@ -3,6 +3,7 @@ package swiftinit
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path"
 	"slices"
@@ -21,13 +22,13 @@ type started struct {
 }
 
 // start starts daemons. In strict mode, each must have a configuration and must not be running
-// already.
+// already. A failure to start one is an error in either mode.
 func (q request) start(ctx context.Context, daemons []configurations.Daemon) bool {
 	ok := true
 	var all []started
 	for _, d := range daemons {
-		some := q.launch(d)
-		ok = ok && (len(some) > 0 || !q.strict)
+		some, launched := q.launch(d)
+		ok = ok && launched && (len(some) > 0 || !q.strict)
 		all = append(all, some...)
 	}
 	if q.noDaemon {
@@ -51,25 +52,32 @@ func (q request) configurations(d configurations.Daemon) (chosen []string, ok bo
 }
 
 // launch starts a daemon once for each of its configurations, unless it is already running.
-func (q request) launch(d configurations.Daemon) (all []started) {
+// ok is false after an error.
+func (q request) launch(d configurations.Daemon) (all []started, ok bool) {
 	confs, ok := q.configurations(d)
 	if !ok || len(confs) == 0 || q.isRunning(d, confs) {
-		return nil
+		return nil, ok
 	}
 	format := "Starting %s...(%s)"
 	if q.once = q.once && !isServer(d); q.once {
 		format = "Running %s once...(%s)"
 	}
 	for _, conf := range confs {
+		if q.disabled(d, conf) {
+			q.reportDisabled(d, conf)
+			continue
+		}
 		q.linef(format, d.Name, conf)
 		child, err := q.spawn(d, conf)
 		if err != nil {
 			q.errorf("%s: %v", d.Name, err)
-			continue
+			ok = false
 		}
-		all = append(all, started{child, d.Name, q.once})
+		if child != nil {
+			all = append(all, started{child, d.Name, q.once})
+		}
 	}
-	return all
+	return all, ok
 }
 
 // isRunning reports whether the daemon is running, with one of these configurations or with
@@ -94,7 +102,8 @@ func (q request) isRunning(d configurations.Daemon, confs []string) bool {
 }
 
 // spawn starts one process and writes its PID file. If the file cannot be created, it starts
-// nothing, because the process could not be found again.
+// nothing, because the process could not be found again. If it cannot be written, spawn
+// returns both the process and an error.
 func (q request) spawn(d configurations.Daemon, conf string) (host.Child, error) {
 	name := pidFile(d, q.confDir, q.runDir, conf)
 	if err := q.host.FS.MkdirAll(path.Dir(name), 0o755); err != nil {
@@ -124,7 +133,7 @@ func (q request) spawn(d configurations.Daemon, conf string) (host.Child, error)
 		err = q.host.FS.Rename(temporary, name)
 	}
 	if err != nil {
-		q.errorf("%s is running, but its PID, %d, cannot be written to %s: %v", d.Name, child.PID(), name, err)
+		return child, fmt.Errorf("it is running, but its PID, %d, cannot be written to %s: %w", child.PID(), name, err)
 	}
 	return child, nil
 }
@@ -172,11 +181,15 @@ func (q request) runInForeground(ctx context.Context, all []started, daemons []c
 // reload stops and starts one daemon at a time. Servers finish their active requests.
 func (q request) reload(ctx context.Context, daemons []configurations.Daemon) bool {
 	q.graceful = true
+	named := q.strict
 	q.strict = q.strict || !q.strictGiven
 	daemons, ok := q.restartable(ctx, daemons)
 	for _, d := range daemons {
 		one := []configurations.Daemon{d}
 		stopped := q.stop(ctx, one)
+		if !named {
+			one = q.withoutDisabled(one)
+		}
 		ok = q.start(ctx, one) && stopped && ok
 	}
 	return ok

@@ -17,6 +17,8 @@
 //     could not be started again;
 //   - files of other programs in a server's directory, such as internal-client.conf, are not
 //     taken for servers, and the container-reconciler is found in container-server/;
+//   - the reaper and the sharder are skipped if they have no section, and other background daemons
+//     run without one, whereas Swift's exit with an error;
 //   - reload looks for daemons in the directory given by --run-dir;
 //   - a daemon that fails without any output causes exit code 1.
 package swiftinit
@@ -182,7 +184,13 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	if restarts := name == "restart" || strings.HasSuffix(name, "reload"); restarts && !f.Changed("kill-wait") {
 		q.killWait = restartWait
 	}
-	if len(selected.daemons) == 0 || !c.do(q, ctx, selected.daemons) {
+	if len(selected.daemons) == 0 {
+		return tools.ExitError
+	}
+	if !q.strict {
+		selected.daemons = q.withoutDisabled(selected.daemons)
+	}
+	if !c.do(q, ctx, selected.daemons) {
 		return tools.ExitError
 	}
 	return tools.ExitOK

@@ -33,13 +33,16 @@ type machine struct {
 	log            []string
 }
 
+// sections is the content of each configuration file.
+const sections = "[object-replicator]\n[container-sharder]\n"
+
 func newMachine(t *testing.T, files string) *machine {
 	m := disk.NewMachine(real.Clock{})
 	m.Mount("/", disk.New("root", rand.New(rand.NewPCG(1, 1)), disk.Config{}))
 	p := &machine{Process: m.Process("tool"), t: t, next: 100}
 	processestest.Start(t, p.Process, "7 1 50 sleep 60\n8 1 50 swift-object-server /etc/swift/object-server/1.conf\n9 1 50 /usr/bin/python3 /usr/bin/swift-object-server c\n")
 	for _, name := range strings.Fields(files) {
-		processestest.Write(t, p.Process, "/etc/swift/"+name, "")
+		processestest.Write(t, p.Process, "/etc/swift/"+name, sections)
 	}
 	return p
 }
@@ -320,8 +323,35 @@ func TestInvalidArguments(t *testing.T) {
 func TestUnwritableRunDir(t *testing.T) {
 	m := newMachine(t, "object-server.conf")
 	processestest.Write(t, m.Process, "/run/file", "")
-	code, _, errOut := m.call("object start -r /run/file")
-	require.Equal(t, 1, code)
-	require.Contains(t, errOut, "/run/file")
-	require.Empty(t, m.log)
+	for _, daemons := range []string{"object", "main", "object --non-strict"} {
+		code, _, errOut := m.call(daemons + " start -r /run/file")
+		require.Equal(t, 1, code, daemons)
+		require.Contains(t, errOut, "/run/file")
+		require.Empty(t, m.log)
+	}
+}
+
+// An optional daemon without a section is not started. That is an error only if it is named.
+func TestMissingSection(t *testing.T) {
+	const conf = "/etc/swift/account-server.conf"
+	m := newMachine(t, "")
+	processestest.Write(t, m.Process, conf, "[DEFAULT]\n")
+	code, _, errOut := m.call("account* start")
+	require.Zero(t, code, errOut)
+	require.Equal(t, []string{"101=account-server " + conf + " 0", "102=account-auditor " + conf + " 0", "103=account-replicator " + conf + " 0"}, m.log)
+	require.Contains(t, errOut, "skipping account-reaper: "+conf+" has no section [account-reaper]")
+	for _, command := range []string{"status", "reload", "reload-seamless", "restart"} {
+		code, out, _ := m.call("account* " + command)
+		require.Zero(t, code, out)
+		require.NotContains(t, out, "reaper")
+	}
+	m.steps([]step{{"account-reaper start", 1, "", ""}})
+
+	processestest.Write(t, m.Process, conf, "[account-reaper]\n")
+	m.call("account-reaper start")
+	processestest.Write(t, m.Process, conf, "[DEFAULT]\n")
+	code, out, _ := m.call("account* reload")
+	require.Zero(t, code, out)
+	require.Contains(t, out, "Signal account-reaper")
+	require.NotContains(t, out, "Starting account-reaper")
 }

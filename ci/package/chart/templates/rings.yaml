@@ -10,6 +10,11 @@
 {{- if and (not $rings) (include "apus.hasVolumes" .) (not .Values.rings.create) }}
 {{- fail (printf "storage volumes exist, but the ConfigMap %s-rings does not; restore it from a backup, or set rings.create if the volumes have never held data" $name) }}
 {{- end }}
+{{- if and .Values.rings.create .Values.rings.forbidCreate }}
+{{- fail "rings.create and rings.forbidCreate must not both be set" }}
+{{- end }}
+{{- /* Under "helm template", lookup finds nothing, so every rendering looks like the first installation. */}}
+{{- $create := not (or $rings .Values.rings.forbidCreate) }}
 {{- $needed := int (dig "data" "pods" "0" $rings) }}
 {{- if lt $pods $needed }}
 {{- fail (printf "%d storage pods hold data; keep storage.replicas at %d, set rings.nodes to %d, and wait until the key pods of the ConfigMap %s-rings is %d" $needed $needed $pods $name $pods) }}
@@ -65,8 +70,8 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ $name }}-rings]
     verbs: [get, patch]
-  {{- if not $rings }}
-  # Kubernetes cannot restrict this verb to a name. The first upgrade revokes it.
+  {{- if $create }}
+  # Kubernetes cannot restrict this verb to a name. The first upgrade, or rings.forbidCreate, revokes it.
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]
@@ -85,7 +90,7 @@ subjects:
     name: {{ $name }}-rings
     namespace: {{ .Release.Namespace | quote }}
 ---
-{{- $job := include "apus.ringsJob" (list . "--wait=5m" (printf "--create=%t" (not $rings))) }}
+{{- $job := include "apus.ringsJob" (list . "--wait=5m" (printf "--create=%t" $create)) }}
 # A Job cannot be changed, so each revision has its own.
 apiVersion: batch/v1
 kind: Job
