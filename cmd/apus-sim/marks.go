@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -13,17 +14,23 @@ import (
 
 func marksCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "marks",
+		Use:     "marks [DIR...]",
 		Aliases: []string{"places"},
-		Short:   "List the coverage marks",
+		Short:   "List the coverage marks, or check that runs have hit them",
 		Long: `List the coverage marks: named, rarely executed branches that the simulation should
 reach. A run says nothing about bugs in a branch that it did not execute.
 
-No seed is known to hit the marks labelled "open", so run --reach-all does not
-require them.`,
-		Example: "  apus-sim marks\n  apus-sim run --seeds 500 --reach-all",
-		Args:    noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+With the --out directories of runs, which may be of different scenarios, print the
+marks that none of them hit, and exit with 1 if there are any.
+
+No seed is known to hit the marks labelled "open", so neither this check nor
+run --reach-all requires them.`,
+		Example: "  apus-sim marks\n  apus-sim marks out/sim out/general",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, dirs []string) error {
+			if len(dirs) > 0 {
+				return checkMarks(cmd, dirs)
+			}
 			for _, p := range scenario.Places() {
 				state := ""
 				if p.Open {
@@ -34,6 +41,31 @@ require them.`,
 			return nil
 		},
 	}
+}
+
+// checkMarks fails unless the runs in the directories have together hit all expected marks.
+func checkMarks(cmd *cobra.Command, dirs []string) error {
+	total := newCoverage()
+	for _, dir := range dirs {
+		run, err := loadManifest(dir)
+		if err != nil {
+			return err
+		}
+		m := newMerger() // one for each run, because different scenarios use the same seeds
+		m.sum.begin()
+		m.sum.coverage = total
+		if err := m.readResults(cmd.Context(), run); err != nil {
+			return err
+		}
+		if len(m.problems) > 0 {
+			return errors.New(m.problems[0])
+		}
+	}
+	if total.print(cmd.OutOrStdout()); len(total.missed()) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), marksMissed)
+		return errFound
+	}
+	return nil
 }
 
 // coverage records which coverage marks the runs have hit.

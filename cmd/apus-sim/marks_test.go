@@ -2,9 +2,12 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/sim/engine"
 )
 
 func TestCoverage(t *testing.T) {
@@ -26,4 +29,40 @@ func TestCoverage(t *testing.T) {
 	out.Reset()
 	new(coverage).print(&out)
 	require.Empty(t, out.String(), "an unset coverage prints nothing")
+}
+
+func TestMarksCombinesRuns(t *testing.T) {
+	// hitting returns a run of seed 1 whose result has the marks.
+	hitting := func(flags string, marks []string) string {
+		dir := runShard(t, "--seeds 1 "+flags)
+		rewrite(t, dir, resultsName, func(line []byte) []byte {
+			var result engine.Result
+			require.NoError(t, json.Unmarshal(line, &result))
+			result.Report.Marks = map[string]int{}
+			for _, name := range marks {
+				result.Report.Marks[name] = 1
+			}
+			line, err := json.Marshal(result)
+			require.NoError(t, err)
+			return append(line, '\n')
+		})
+		return dir
+	}
+	all := newCoverage().expected
+	most, rest := hitting("", all[1:]), hitting("--scenario violates", all[:1])
+
+	out, err := simulate(t, "marks", most)
+	require.ErrorIs(t, err, errFound)
+	require.Contains(t, out, "; missed: "+all[0]+"\n")
+
+	out, err = simulate(t, "marks", most, rest)
+	require.NoError(t, err)
+	require.NotContains(t, out, "missed")
+
+	_, err = simulate(t, "marks", most, t.TempDir())
+	require.ErrorContains(t, err, "give the --out directories of apus-sim run")
+
+	rewrite(t, rest, resultsName, func([]byte) []byte { return nil })
+	_, err = simulate(t, "marks", most, rest)
+	require.ErrorContains(t, err, "has 0 results, but the run wrote 1")
 }

@@ -21,7 +21,7 @@ import (
 )
 
 func mergeCommand() *cobra.Command {
-	m := &merger{done: seedSet{}, failed: seedSet{}, causes: causes{}, problems: []string{}, notes: []string{}}
+	m := newMerger()
 	cmd := &cobra.Command{
 		Use:   "merge DIR...",
 		Short: "Combine the shards of a campaign into one report",
@@ -58,6 +58,10 @@ type merger struct {
 	notes    []string
 }
 
+func newMerger() *merger {
+	return &merger{done: seedSet{}, failed: seedSet{}, causes: causes{}, problems: []string{}, notes: []string{}}
+}
+
 func (m *merger) run(cmd *cobra.Command, dirs []string) error {
 	runs, err := loadCampaign(dirs)
 	if err != nil {
@@ -65,7 +69,7 @@ func (m *merger) run(cmd *cobra.Command, dirs []string) error {
 	}
 	m.campaign = runs[0]
 	if m.reachAll && m.campaign.Scenario != scenario.Mix && m.campaign.Scenario != scenario.Targeted {
-		return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Targeted, m.campaign.Scenario)
+		return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Mix, m.campaign.Scenario)
 	}
 	if err := m.read(cmd.Context(), runs); err != nil {
 		return err

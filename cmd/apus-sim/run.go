@@ -17,7 +17,7 @@ import (
 // defaultSeeds is the number of seeds to run when neither --seeds nor --stop-after is given.
 const defaultSeeds = 200
 
-// marksMissed is printed when --reach-all fails.
+// marksMissed is printed when a required coverage mark was not hit.
 const marksMissed = "apus-sim: some coverage marks were never hit; run more seeds, or extend the workload or the faults"
 
 func runCommand(s *settings) *cobra.Command {
@@ -57,7 +57,7 @@ shard the same flags and its own --out, then combine them with apus-sim merge.`,
 			case r.sharded() && r.seeds > math.MaxUint64-r.first:
 				return fmt.Errorf("--first %d with --seeds %d exceeds the range of seeds; lower one of them", r.first, r.seeds)
 			case r.sharded() && r.reachAll:
-				return fmt.Errorf("--reach-all cannot be combined with --shard %s; use apus-sim merge --reach-all on shards of --scenario targeted", r.shard)
+				return fmt.Errorf("--reach-all cannot be combined with --shard %s; use apus-sim merge --reach-all on shards of --scenario mix", r.shard)
 			}
 			if r.reachAll && s.scenario == scenario.Mix {
 				s.scenario = scenario.Targeted // it hits the rarest marks in fewer seeds
@@ -74,7 +74,7 @@ shard the same flags and its own --out, then combine them with apus-sim merge.`,
 	f.Var(&r.shard, "shard", "run only the K-th of N parts of the seeds, counted from 1; see apus-sim merge")
 	f.DurationVar(&r.stopAfter, "stop-after", 0, "stop after this wall-clock time, for example 2m")
 	f.BoolVar(&r.failFast, "fail-fast", false, "start no new seeds after a failure")
-	f.BoolVar(&r.reachAll, "reach-all", false, "run scenario targeted, and fail if a coverage mark is never hit; see apus-sim marks")
+	f.BoolVar(&r.reachAll, "reach-all", false, "run scenario targeted, and fail if a coverage mark is never hit; two marks need general, see apus-sim marks")
 	f.BoolVar(&r.json, "json", false, "print each result as a line of JSON instead of the summary")
 	return cmd
 }

@@ -21,8 +21,8 @@ func Kinds() []Kind {
 // unsynced returns the "mode" argument of every kind that cuts the power of a disk.
 func unsynced() Arg {
 	return Arg{
-		Name: "mode", Type: Choice, Default: "random", Choices: []string{"drop", "keep", "random"},
-		Doc: "what happens to unsynced writes: all are lost, all survive, or a random part survives, torn at sector boundaries",
+		Name: "mode", Type: Choice, Default: "random", Choices: []string{"drop", "keep", "random", "metadata"},
+		Doc: "what happens to unsynced writes: all are lost, all survive, a random part survives, torn at sector boundaries, or only names, sizes and attributes survive",
 	}
 }
 

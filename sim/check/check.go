@@ -210,6 +210,7 @@ type Row struct {
 	Policy    int
 	// StoredETag is ETag before any decryption.
 	StoredETag string
+	ID         int64 // ROWID
 }
 
 // Usage is the object and byte count that a database reports.
@@ -236,6 +237,10 @@ type Database struct {
 	// while a server was down and has not been reverted.
 	Handoff bool
 	Sharding
+	// LastRow is the highest ROWID that the database has assigned. SyncPoints holds, by the ID of another
+	// replica, the ROWID up to which this one claims to have its rows.
+	LastRow    int64
+	SyncPoints map[string]int64
 	// Listed are the container rows of an account.
 	Listed []ContainerRow
 	// Damage describes why the database is unreadable. Account and Container are then unknown.

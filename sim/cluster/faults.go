@@ -178,6 +178,8 @@ func cutMode(e plan.Event) disk.CutMode {
 		return disk.DropUnsynced
 	case "keep":
 		return disk.KeepAll
+	case "metadata":
+		return disk.KeepMetadata
 	}
 	return disk.RandomSubset
 }

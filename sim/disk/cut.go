@@ -153,6 +153,10 @@ func (c *cut) fill(from, ino *inode) {
 	case c.mode == KeepAll:
 		ino.dur = c.intact(from)
 		ino.xdur = from.xvol
+	case c.mode == KeepMetadata:
+		ino.dur, ino.xdur = from.dur.share(), from.xvol
+		ino.dur.truncate(from.vol.size)
+		ino.dur = ino.dur.share()
 	default:
 		c.fillRandomly(from, ino)
 	}

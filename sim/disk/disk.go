@@ -68,6 +68,8 @@ const (
 	KeepAll
 	// RandomSubset keeps a random legal part and tears content.
 	RandomSubset
+	// KeepMetadata keeps all names, sizes and extended attributes, but no content, which then reads as its old bytes or zeros.
+	KeepMetadata
 )
 
 // Stats counts the activity of a disk since its creation.

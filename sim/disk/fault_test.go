@@ -504,3 +504,11 @@ func TestTear(t *testing.T) {
 		}
 	}
 }
+
+func TestKeepMetadata(t *testing.T) {
+	w := newWorld(9, disk.Config{})
+	w.durable("/x", "old")
+	_, err := w.file("/x").WriteAt([]byte("newer"), 1)
+	ok(err)
+	equal(t, "content", readFile(afterPowerCut(w.d, disk.KeepMetadata), "/x"), "old\x00\x00\x00")
+}

@@ -26,7 +26,7 @@ func (c *call) deleteBucket() reference.Result {
 func (c *call) headBucket() reference.Result {
 	resp := c.send(c.request(http.MethodHead, ""))
 	if resp.OK() {
-		resp.Fields[reference.Metadata] = resp.header.Get("X-Container-Meta-Step")
+		resp.Fields[reference.Metadata] = resp.header.Get("X-Container-Meta-Step") + resp.header.Get("X-Container-Meta-0") // of a refused request
 		resp.Fields[reference.Count] = resp.header.Get("X-Container-Object-Count")
 		resp.Fields[reference.Bytes] = resp.header.Get("X-Container-Bytes-Used")
 	}
@@ -44,12 +44,20 @@ func (c *call) listBuckets() reference.Result {
 	return resp.Result
 }
 
+// maxMetaCount is Swift's default for max_meta_count.
+const maxMetaCount = 90
+
 func (c *call) putSetting() reference.Result {
 	to, setting := c.op.To, c.op.Setting
 	switch {
 	case setting == reference.MetadataSetting:
 		r := c.request(http.MethodPost, "")
-		r.header.Set("X-Container-Meta-Step", to.Value(setting))
+		if !c.op.Corrupt {
+			r.header.Set("X-Container-Meta-Step", to.Value(setting))
+		}
+		for i := 0; c.op.Corrupt && i < maxMetaCount; i++ { // with the stored item, it is one too many
+			r.set(fmt.Sprint("X-Container-Meta-", i), "x")
+		}
 		for i := 0; c.op.Alternate && i < 50; i++ { // more than half of max_meta_count
 			r.set(fmt.Sprintf("X-Remove-Container-Meta-%d-%d", c.op.Step, i), "x")
 		}
@@ -134,19 +142,39 @@ func (c *call) document(setting reference.Setting, to reference.Settings) string
 		return nest(inner, "PublicAccessBlockConfiguration")
 	case reference.LifecycleSetting:
 		rule := to.Lifecycle
-		inner = element("ID", to.Value(setting)) + nest(element("Prefix", rule.Prefix), "Filter") + element("Status", reference.Enabled)
+		inner = element("ID", to.Value(setting)) + lifecycleFilter(rule) + element("Status", reference.Enabled)
 		if rule.Current {
 			inner += nest(oneDay, "Expiration", "Days")
 		}
 		if rule.Noncurrent {
-			inner += nest(oneDay, "NoncurrentVersionExpiration", "NoncurrentDays")
+			inner += nest(element("NoncurrentDays", oneDay)+number("NewerNoncurrentVersions", rule.Keep), "NoncurrentVersionExpiration")
 		}
 		if rule.Aborts {
 			inner += nest(oneDay, "AbortIncompleteMultipartUpload", "DaysAfterInitiation")
 		}
-		return nest(vary(c, "rules", "", nonMatchingRules())+nest(inner, "Rule"), "LifecycleConfiguration") // getSetting reads the last ID
+		rules := nest(inner, "Rule")
+		return nest(vary(c, "rules", rules, nonMatchingRules()+rules, rules+nonMatchingRules()), "LifecycleConfiguration")
 	}
 	return c.policyDocument(to)
+}
+
+func lifecycleFilter(rule reference.Lifecycle) string {
+	filter := number("ObjectSizeGreaterThan", rule.Above)
+	if rule.Tag != 0 {
+		filter += nest(element("Key", "step")+number("Value", rule.Tag), "Tag")
+	}
+	if filter == "" {
+		return nest(element("Prefix", rule.Prefix), "Filter")
+	}
+	return nest(nest(rule.Prefix, "Prefix")+filter, "Filter", "And")
+}
+
+// number returns an XML element with a number, or nothing if that is 0.
+func number(name string, n int) string {
+	if n == 0 {
+		return ""
+	}
+	return element(name, strconv.Itoa(n))
 }
 
 func (c *call) policyDocument(to reference.Settings) string {
@@ -187,8 +215,9 @@ func (c *call) getSetting() reference.Result {
 	resp := c.send(c.request(http.MethodGet, "").subresource(string(c.op.Setting)))
 	var doc struct {
 		Status, ObjectLockEnabled, BlockPublicAcls string
-		Mode                                       string `xml:"Rule>DefaultRetention>Mode"`
-		ID                                         string `xml:"Rule>ID" json:"Id"`
+		Mode                                       string   `xml:"Rule>DefaultRetention>Mode"`
+		RuleIDs                                    []string `xml:"Rule>ID"`
+		ID                                         string   `json:"Id"`
 	}
 	switch {
 	case c.op.Setting == reference.TagsSetting:
@@ -199,6 +228,11 @@ func (c *call) getSetting() reference.Result {
 		resp.decode(&doc)
 	case resp.OK() && json.Unmarshal([]byte(resp.text), &doc) != nil:
 		resp.malformed()
+	}
+	for _, id := range doc.RuleIDs {
+		if !strings.HasPrefix(id, nonMatchingID) {
+			doc.ID += id
+		}
 	}
 	if resp.OK() {
 		resp.Fields[reference.Value] = doc.Status + doc.ObjectLockEnabled + doc.Mode + doc.BlockPublicAcls + doc.ID

@@ -65,6 +65,11 @@ func (c *call) bulkDelete() (results []reference.Result) {
 
 // deleteSLO returns the worst status of the deletions.
 func (c *call) deleteSLO() reference.Result {
+	if !c.op.Swift {
+		return c.delete()
+	} else if c.op.Async {
+		return c.send(c.request(http.MethodDelete, c.op.Key).param("multipart-manifest", "delete").param("async", "yes")).Result
+	}
 	report, worst := c.sendBulk(c.request(http.MethodDelete, c.op.Key).param("multipart-manifest", "delete"))
 	for _, e := range report.Errors {
 		r := fromStatusLine(e[1])

@@ -335,7 +335,7 @@ var senders = map[reference.Kind]func(*call) reference.Result{
 	reference.Put: (*call).put, reference.Copy: (*call).copy, reference.PutSLO: (*call).putSLO, reference.PutDLO: (*call).putDLO,
 	reference.PutSymlink: (*call).putSymlink, reference.Get: (*call).get, reference.Head: (*call).get, reference.Delete: (*call).delete,
 	reference.Post: (*call).post, reference.List: (*call).list, reference.ListVersions: (*call).listVersions,
-	reference.DeleteSLO: (*call).deleteSLO, reference.ListArchive: (*call).listArchive,
+	reference.Restore: (*call).restore, reference.DeleteSLO: (*call).deleteSLO, reference.ListArchive: (*call).listArchive,
 
 	reference.PutTags: (*call).putTags, reference.GetTags: (*call).getTags, reference.PutACL: (*call).putACL, reference.GetACL: (*call).getACL,
 	reference.PutRetention: (*call).putRetention, reference.PutHold: (*call).putHold,

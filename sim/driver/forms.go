@@ -29,7 +29,9 @@ const (
 func (c *call) varyConditions(r *request) {
 	const other = `"0123456789abcdef0123456789abcdef"`
 	match, noneMatch := r.header.Get("If-Match"), r.header.Get("If-None-Match")
-	switch form := vary(c, "conditions", "none", "none", "list", "both", "date"); {
+	switch form := vary(c, "conditions", "none", "none", "list", "both", "date", "range"); {
+	case form == "range" && c.op.Range == nil && c.op.Part == 0: // as from a client that resumes the download of an older object
+		r.set("If-Range", other).set("Range", vary(c, "resumed", "bytes=1-", "bytes=1000000000-"))
 	case form == "list" && match != "":
 		r.set("If-Match", other+", "+match)
 	case form == "list" && noneMatch != "":
@@ -119,6 +121,9 @@ func (c *call) nonMatchingStatements() (statements []any) {
 	return statements
 }
 
+// nonMatchingID begins the IDs of nonMatchingRules.
+const nonMatchingID = "idle"
+
 // nonMatchingRules returns lifecycle rules that never apply.
 func nonMatchingRules() string {
 	soon, everything := nest("1", "Expiration", "Days"), nest("", "Filter")
@@ -132,7 +137,7 @@ func nonMatchingRules() string {
 		{"Enabled", everything, nest("100", "Expiration", "Days") + nest("100", "AbortIncompleteMultipartUpload", "DaysAfterInitiation")},
 		{"Enabled", everything, nest(element("NoncurrentDays", "1")+element("NewerNoncurrentVersions", "100"), "NoncurrentVersionExpiration")},
 	} {
-		rules.WriteString(nest(element("ID", fmt.Sprint("idle", i))+rule[1]+element("Status", rule[0])+rule[2], "Rule"))
+		rules.WriteString(nest(element("ID", fmt.Sprint(nonMatchingID, i))+rule[1]+element("Status", rule[0])+rule[2], "Rule"))
 	}
 	return rules.String()
 }

@@ -141,7 +141,9 @@ func (c *call) listUploads() reference.Result {
 	})
 	if result.Listing != nil {
 		for i, e := range result.Listing.Entries {
-			result.Listing.Entries[i] = reference.UploadEntry(e.Key, c.uploadStep(e.ID))
+			if e.ID != "" { // a common prefix has none
+				result.Listing.Entries[i] = reference.UploadEntry(e.Key, c.uploadStep(e.ID))
+			}
 		}
 		reference.SortUploads(result.Listing.Entries)
 	}

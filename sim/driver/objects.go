@@ -123,7 +123,7 @@ func (c *call) upload(r *request, body string) *response {
 	switch sum := md5.Sum([]byte(digested("MD5"))); {
 	case !op.Swift:
 		r.set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
-	case op.Corrupt || op.Step%2 == 0:
+	case op.Corrupt || op.Step%2 == 0 && !op.Alternate: // the sender of a stream does not know its digest
 		r.set("Etag", fmt.Sprintf("%x", sum))
 	}
 	if wrong == "SHA-256" {
@@ -152,7 +152,10 @@ func (c *call) locate(key string) string {
 
 func (c *call) copy() reference.Result {
 	r := c.write(http.MethodPut)
-	if c.op.Swift {
+	if c.op.Swift && c.op.User != reference.TempURL && vary(c, "verb", false, true) {
+		r.method, r.path = "COPY", account+"/"+c.locate(c.op.Source)
+		return c.send(r.set("Destination", escape(c.locate(c.op.Key)))).Result
+	} else if c.op.Swift {
 		return c.send(r.set("X-Copy-From", escape(c.locate(c.op.Source)))).Result
 	}
 	if c.op.DropTags {
@@ -211,6 +214,8 @@ func (c *call) putDLO() reference.Result {
 func (c *call) putSymlink() reference.Result {
 	return c.send(c.write(http.MethodPut).set("X-Symlink-Target", escape(c.locate(c.op.Source))).set("X-Symlink-Target-Etag", c.op.SourceIfMatch)).Result
 }
+
+func (c *call) restore() reference.Result { return c.send(c.version(http.MethodPut)).Result }
 
 func (c *call) post() reference.Result { return c.send(c.write(http.MethodPost)).Result }
 
@@ -291,7 +296,7 @@ func (c *call) deleteMany() []reference.Result {
 	quiet := vary(c, "quiet", "", "", "true")
 	body := "<Delete>" + element("Quiet", quiet)
 	for _, d := range c.op.Batch {
-		body += "<Object>" + element("Key", d.Key) + element("VersionId", d.VersionID) + "</Object>"
+		body += "<Object>" + element("Key", d.Key) + element("VersionId", d.VersionID) + element("ETag", quoted(d.IfMatch)) + "</Object>"
 	}
 	resp := c.upload(c.bypass(c.request(http.MethodPost, "").subresource("delete")), body+"</Delete>")
 	type entry struct{ Key, VersionId, DeleteMarkerVersionId, Code string }
@@ -358,7 +363,10 @@ func (r *response) withTags() reference.Result {
 }
 
 func (c *call) putRetention() reference.Result {
-	body := nest(element("Mode", c.op.Mode)+element("RetainUntilDate", c.retainUntil()), "Retention")
+	body := nest("", "Retention")
+	if c.op.Mode != "" {
+		body = nest(element("Mode", c.op.Mode)+element("RetainUntilDate", c.retainUntil()), "Retention")
+	}
 	return c.upload(c.bypass(c.version(http.MethodPut).subresource("retention")), body).Result
 }
 

@@ -6,6 +6,7 @@
 package message
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,13 +37,17 @@ const (
 	Stall     Effect = "is held up after half of its body, and breaks off"
 	Miss      Effect = "fails, as do all later ones on that node"
 	Spare     Effect = "fails on all nodes but one"
-	FailLate  Effect = "fails after its body" // so that no handoff takes over
-	SpareLate Effect = "fails after its body on all nodes but one"
-	Unmounted Effect = "gets 507"
-	Empty     Effect = "gets 204"                    // without reaching the server
-	NoCommit  Effect = "is stored but not committed" // for erasure-coded writes
-	Hold      Effect = "is held up"                  // until Trap.Release, or for at most MaxHold
-	Kill      Effect = "kills the proxy"             // before it is sent
+	// SpareFound leaves the responses of the nodes that lack the item, which may then outvote the one that has it.
+	// It also hits repetitions.
+	SpareFound Effect = "fails on all nodes but one of those that have the item"
+	NotFound   Effect = "gets 404"             // without reaching the server
+	FailLate   Effect = "fails after its body" // so that no handoff takes over
+	SpareLate  Effect = "fails after its body on all nodes but one"
+	Unmounted  Effect = "gets 507"
+	Empty      Effect = "gets 204"                    // without reaching the server
+	NoCommit   Effect = "is stored but not committed" // for erasure-coded writes
+	Hold       Effect = "is held up"                  // until Trap.Release, or for at most MaxHold
+	Kill       Effect = "kills the proxy"             // before it is sent
 	// Observe calls Trap.Observer after each sub-request from the selected one on.
 	Observe Effect = "is followed by a read, as are all after it"
 )
@@ -139,6 +144,7 @@ type Trap struct {
 	mu       sync.Mutex
 	target   string   // the sub-request that the fault has hit
 	missing  []string // the machines that the effect Miss has hit
+	spared   string   // the machine that the effect SpareFound has not
 	seen     []*web.Request
 	fanOuts  []string       // in order of their first arrival
 	arrivals map[string]int // by fan-out, and by machine and request
@@ -195,7 +201,8 @@ func (t *Trap) Counts() (filters, servers int) {
 
 // hitLocked reports whether the fault applies to the sub-request with an index.
 func (t *Trap) hitLocked(index int, target string) bool {
-	hit := index == t.fault.Index || index > t.fault.Index && (t.fault.Effect == FailAll || t.fault.Effect == Observe || t.fault.Effect == FailAgain && target == t.target)
+	repeats := (t.fault.Effect == FailAgain || t.fault.Effect == SpareFound) && target == t.target
+	hit := index == t.fault.Index || index > t.fault.Index && (t.fault.Effect == FailAll || t.fault.Effect == Observe || repeats)
 	if hit && t.target == "" {
 		if t.target = target; !t.fault.AtCommit {
 			t.fire()
@@ -263,10 +270,10 @@ func (in *Injector) Install(g *daemon.Group) {
 		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 			t := in.trap(req.Header.Get("X-Trans-Id"))
 			if t != nil && t.atServer(in, h.Name, kind, req) {
-				return t.apply(ctx, req, next)
+				return t.apply(ctx, h.Name, req, next)
 			}
-			if effect := in.disturbs(t == nil, kind, req); effect != "" {
-				return (&Trap{fault: &Fault{Effect: effect}}).apply(ctx, req, next)
+			if effect := in.disturbs(t == nil, h.Name, kind, req); effect != "" {
+				return (&Trap{fault: &Fault{Effect: effect}}).apply(ctx, h.Name, req, next)
 			}
 			return next.Serve(ctx, req)
 		})
@@ -283,7 +290,7 @@ func (in *Injector) Install(g *daemon.Group) {
 			if t.fault.Effect == Kill {
 				in.Kill(h.Name)
 			}
-			return t.apply(ctx, req, next)
+			return t.apply(ctx, h.Name, req, next)
 		})
 	}
 }
@@ -303,7 +310,7 @@ func (in *Injector) observe(machine string, kind daemon.Kind, next web.Handler) 
 // maxSilence exceeds the time for which a sender waits for a response.
 const maxSilence = 8 * time.Second
 
-func (t *Trap) apply(ctx context.Context, req *web.Request, next web.Handler) *web.Response {
+func (t *Trap) apply(ctx context.Context, machine string, req *web.Request, next web.Handler) *web.Response {
 	switch t.fault.Effect {
 	case Hold:
 		if t.fault.AtCommit {
@@ -326,6 +333,14 @@ func (t *Trap) apply(ctx context.Context, req *web.Request, next web.Handler) *w
 		return next.Serve(ctx, req)
 	case Unmounted:
 		return web.NewResponse(http.StatusInsufficientStorage)
+	case NotFound:
+		return web.NewResponse(http.StatusNotFound)
+	case SpareFound:
+		resp := next.Serve(ctx, req)
+		if !resp.OK() || t.spares(machine) {
+			return resp
+		}
+		resp.Discard()
 	case Empty:
 		return web.NewResponse(http.StatusNoContent)
 	case FailLate, SpareLate:
@@ -338,6 +353,14 @@ func (t *Trap) apply(ctx context.Context, req *web.Request, next web.Handler) *w
 		_ = host.Sleep(ctx, maxSilence) // it ends early when the sender gives up
 	}
 	return web.NewResponse(http.StatusServiceUnavailable)
+}
+
+// spares reports whether a machine is the first for which it is called.
+func (t *Trap) spares(machine string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.spared = cmp.Or(t.spared, machine)
+	return t.spared == machine
 }
 
 var errTruncated = errors.New("the body was truncated by an injected fault")

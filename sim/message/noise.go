@@ -17,12 +17,13 @@ type Noise struct {
 	Path   string      // if set, only requests whose path contains it
 	Query  string      // likewise for the query
 	Method string      // if set, only requests with it
+	Spared string      // a machine whose servers it does not hit
 	// Clients hits the requests that belong to a trap instead.
 	Clients bool
 	OneIn   int
 	// Lasting hits the same accounts, containers and objects every time and on all replicas.
 	Lasting bool
-	Effect  Effect // Fail, FailAfter, Unmounted, Empty, Truncate or Hold
+	Effect  Effect // Fail, FailAfter, Unmounted, NotFound, Empty, Truncate or Hold
 	Seed    uint64
 
 	rng  *rand.Rand
@@ -36,6 +37,9 @@ func (n Noise) String() string {
 	}
 	if n.Path+n.Query != "" {
 		server += fmt.Sprintf(" for %q", n.Path+n.Query)
+	}
+	if n.Spared != "" {
+		server += " except on " + n.Spared
 	}
 	request := strings.TrimSpace(n.Method + " request")
 	if n.Lasting {
@@ -75,12 +79,12 @@ func (in *Injector) Noisy() bool {
 }
 
 // disturbs returns the effect of the noise on a request to a server, or "".
-func (in *Injector) disturbs(ofDaemon bool, server daemon.Kind, req *web.Request) Effect {
+func (in *Injector) disturbs(ofDaemon bool, machine string, server daemon.Kind, req *web.Request) Effect {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, n := range in.noises {
 		suits := ofDaemon != n.Clients && (n.Server == "" || n.Server == server) && strings.Contains(req.Path, n.Path) && strings.Contains(req.RawQuery, n.Query)
-		if suits && (n.Method == "" || n.Method == req.Method) && n.selects(req.Path) {
+		if suits && (n.Spared == "" || machine != n.Spared) && (n.Method == "" || n.Method == req.Method) && n.selects(req.Path) {
 			n.hits++
 			return n.Effect
 		}

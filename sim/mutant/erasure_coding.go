@@ -16,9 +16,9 @@ func ecBugs() []Mutant {
 // ecFragmentBugs returns bugs that confuse fragments with each other, or with the object.
 func ecFragmentBugs() []Mutant {
 	return []Mutant{
-		foundByCoded("handoffs-get-one-fragment", "all handoffs of a PUT get the same fragment, and each counts towards the quorum", "coded/fragments",
+		foundWith("general", codedClients, "handoffs-get-one-fragment", "all handoffs of a PUT get the same fragment, and each counts towards the quorum", "copies/few",
 			Edit{"impl/proxy/fragments/placement.go", "			out[i] = scarcest(have)\n			have[out[i]]++\n", "			out[i] = scarcest(have)\n"}),
-		foundByCoded("post-lists-the-fragment", "a container that learns of an object through a POST lists the size and ETag of a fragment", "coded/listed",
+		foundWith("general", codedClients, "post-lists-the-fragment", "a container that learns of an object through a POST lists the size and ETag of a fragment", "healed rows/wrong",
 			Edit{"impl/object/post.go", "if v, ok := f.Metadata[key]; ok {", "if v, ok := md[key]; ok {"}),
 		foundByCoded("fragments-judge-conditions", "nodes that are contacted in the middle of a GET evaluate the client's If-Match against their fragment", "coded/ranges",
 			Edit{"impl/proxy/fragments/object.go", "h := archiveHeader(o.g.r.Header)", "h := o.g.r.Header.Clone()"}),
@@ -31,14 +31,14 @@ func ecWriteBugs() []Mutant {
 	return []Mutant{
 		foundByCoded("confirmed-by-one", "a PUT is committed once one node has its fragment, and replaces a readable object with an unreadable one (#1491748)", "coded/few",
 			Edit{file, "return ready() >= p.policy.Quorum() ||", "return ready() >= 1 ||"}),
-		foundByCoded("broken-upload-counts", "a partial upload whose client disconnected replaces the previous object (#1496205)", "coded/cut",
+		foundWith("general", codedClients, "all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)", "model/unavailable",
+			Edit{file, "	quorum := p.policy.Quorum()\n", "	quorum := len(p.r.Headers)\n"}),
+		foundWith("general", codedClients, "broken-upload-counts", "a partial upload whose client disconnected replaces the previous object (#1496205)", "model/content",
 			Edit{file, "e.fan.Uploads(ctx, ", "e.fan.Uploads(context.WithoutCancel(ctx), "},
 			Edit{file, "		default:\n			return length, err\n", "		default:\n			return length, nil\n"}),
-		foundByCoded("all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)", "coded/refused",
-			Edit{file, "	quorum := p.policy.Quorum()\n", "	quorum := len(p.r.Headers)\n"}),
 		foundByCoded("fragments-without-updates", "an object is not listed if it is stored only on nodes that were assigned no container update (#1460920)", "coded/unlisted",
 			Edit{"impl/proxy/notify.go", "range max(n, senders*len(containers)) {", "range senders * len(containers) {"}),
-		foundByCoded("handoff-gets-first-fragment", "a handoff gets a fragment that another node has, and the missing node's fragment is not stored anywhere", "coded/fragments",
+		foundWith("general", codedClients, "handoff-gets-first-fragment", "a handoff gets a fragment that another node has, and the missing node's fragment is not stored anywhere", "copies/few",
 			Edit{"impl/proxy/fragments/placement.go", "		if n < have[least] {\n", "		if n < 0 {\n"}),
 	}
 }
@@ -51,12 +51,12 @@ func ecReadBugs() []Mutant {
 				"\t\ta.vote(w, etag, nodeFragment{node, index})\n\t}\n",
 				"\tw := a.writeAt(at)\n\tfor _, other := range a.writes {\n\t\tif len(other.sources) > 0 {\n\t\t\tw = other\n" +
 					"\t\t}\n\t}\n"}),
-		foundByCoded("post-parts-fragments", "an object is unreadable after a node misses a POST, because only fragments with the same metadata are combined (#1912014)", "coded/read",
+		foundWith("general", codedClients, "post-parts-fragments", "an object is unreadable after a node misses a POST, because only fragments with the same metadata are combined (#1912014)", "copies/order",
 			Edit{"impl/proxy/fragments/responses.go", "	if w.sources[index] != nil {\n		w.others", "\tif w.header != nil && metaTimestamp(resp.Header) != metaTimestamp(w.header) {\n\t\treturn nil\n\t}\n" +
 				"\tif w.sources[index] != nil {\n\t\tw.others"}),
 		foundByCoded("failed-write-hides-object", "an object disappears once another PUT has failed after storing its fragments", "coded/read",
 			Edit{"impl/proxy/fragments/responses.go", "			first(x.durable, y.durable), first(", "			first("}),
-		foundByCoded("unreadable-called-absent", "a GET returns 404 for an object of which too few fragments are temporarily available", "coded/absent",
+		foundWith("general", codedClients+" code=2+2", "unreadable-called-absent", "a GET returns 404 for an object of which too few fragments are temporarily available", "copies/order",
 			Edit{"impl/proxy/fragments/responses.go", "		if w != nil && w.durable && !at.After(w.at) {\n", "		if w != nil && w.durable && at.Before(w.at) && !at.IsZero() {\n"}),
 	}
 }
@@ -77,7 +77,7 @@ func ecRepairBugs() []Mutant {
 			Edit{"impl/object/reconstructor/revert.go", "Fragment: index, Unconfirmed: true}", "Fragment: index}"}),
 		foundByCoded("place-taken-for-number", "a node's ring position is used as its fragment index when there are more positions than fragments (#1811268)", "coded/place",
 			Edit{compare, "\t\tindex := w.Policy.EC.Index(at)\n", "\t\tindex := at\n"}),
-		foundByCoded("unmounted-without-stand-in", "while a node's disk is unmounted, no handoff gets its fragments (#1510342)", "coded/fragments",
+		foundWith("missed", "policy=coded operator=none", "unmounted-without-stand-in", "while a node's disk is unmounted, no handoff gets its fragments (#1510342)", "copies/skipped",
 			Edit{compare, "	if !errors.Is(err, repair.ErrUnmounted) {\n", "\tif !errors.Is(err, repair.ErrUnmounted) || w.rebuildHandoffs >= 0 {\n"}),
 		foundByCoded("made-of-rotten-fragments", "a fragment is rebuilt from corrupt fragments, and the corruption becomes undetectable", "coded/place",
 			Edit{"impl/object/reconstructor/archive.go", "last && sum != s.etag {", "last && sum == \"\" {"}),
@@ -94,3 +94,6 @@ func ecDiskBugs() []Mutant {
 			Edit{"impl/storage/diskfile/purge_fragment.go", " || s.Durable && e.Unconfirmed ||", " ||"}),
 	}
 }
+
+// codedClients holds the options with which clients of erasure-coded buckets meet the most faults.
+const codedClients = "policy=coded mode=beyond features=swift,conditions operator=none consistency=eventual"

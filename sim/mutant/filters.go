@@ -18,7 +18,7 @@ func filterLeakBugs() []Mutant {
 		leak("slo-delete-left-open", "slo faults: ", "deleting an ordinary object with multipart-manifest=delete leaves it open (#1980954)",
 			Edit{"impl/middleware/slo/delete.go", "\t\tresp.Abandon() // the body may be large\n", ""}),
 		leak("wrong-segment-left-open", "slo faults: ", "a segment that does not match the manifest is left open",
-			Edit{"impl/middleware/segments/stream.go", "	if err != nil {\n		resp.Abandon()\n		return nil, err\n	}\n", "	if err != nil {\n		return nil, err\n	}\n"}),
+			Edit{"impl/middleware/segments/stream.go", "	if err != nil {\n		resp.Abandon()\n		return nil, true, err\n	}\n", "	if err != nil {\n		return nil, true, err\n	}\n"}),
 		leak("static-link-left-open", "symlink: ", "a 409 for a static link whose target has changed leaves the target open",
 			Edit{"impl/middleware/symlink/get.go", "\t\tresp.Abandon() // the body may be large\n", ""}),
 		leak("directory-index-left-open", "staticweb: ", "a redirect to a directory leaves the directory's index open",
@@ -57,7 +57,7 @@ func filterResponseBugs() []Mutant {
 		}, {
 			Name: "missing-first-segment", Bug: "a GET of a large object whose first segment is missing gets 200, not 409 (#1386568)",
 			Scenario: "features", Property: "features", Options: map[string]string{"match": "slo faults: "},
-			Edits: []Edit{{"impl/middleware/slo/get.go", "		if err := body.Open(); err != nil {\n", "		if err := body.Open(); err != nil && req.Method == \"\" {\n"}},
+			Edits: []Edit{{"impl/middleware/segments/serve.go", "		if err := b.Open(); err != nil {\n", "		if err := b.Open(); err != nil && req.Method == \"\" {\n"}},
 		}, {
 			Name: "copy-judged-as-manifest", Bug: "conditional requests for a copy of a large object are evaluated against the ETag of the manifest's segments",
 			Scenario: "features", Property: "features", Options: map[string]string{"match": "copy: a copy of"},

@@ -1,8 +1,21 @@
 package mutant
 
+import "strings"
+
 // foundBy returns a bug that the given scenario must find.
 func foundBy(scenario, name, bug, property string, edits ...Edit) Mutant {
 	return Mutant{Name: name, Bug: bug, Scenario: scenario, Property: property, Edits: edits}
+}
+
+// foundWith is like foundBy with options, given as name=value pairs, that make the bug likely to show.
+func foundWith(scenario, options, name, bug, property string, edits ...Edit) Mutant {
+	m := foundBy(scenario, name, bug, property, edits...)
+	m.Options = map[string]string{}
+	for pair := range strings.FieldsSeq(options) {
+		option, value, _ := strings.Cut(pair, "=")
+		m.Options[option] = value
+	}
+	return m
 }
 
 // foundByAbsence returns a bug for the scenario in which nodes are down for days.
@@ -10,7 +23,7 @@ func foundByAbsence(name, bug, property string, edits ...Edit) Mutant {
 	return foundBy("absence", name, bug, property, edits...)
 }
 
-// foundByMissed returns a bug for the scenario in which a node misses one change of each kind.
+// foundByMissed returns a bug for the scenario in which a node misses all changes of a phase.
 func foundByMissed(name, bug, property string, edits ...Edit) Mutant {
 	return foundBy("missed", name, bug, property, edits...)
 }
@@ -23,54 +36,54 @@ func foundByHandover(name, bug, property string, edits ...Edit) Mutant {
 // repairBugs returns bugs in the repair daemons.
 func repairBugs() []Mutant {
 	return []Mutant{
-		foundByMissed("deletion-not-replicated", "a tombstone is not replicated to a replica that missed the deletion, which keeps the object", "healed objects/stale",
+		foundByMissed("deletion-not-replicated", "a tombstone is not replicated to a replica that missed the deletion, which keeps the object", "healed objects/handoff",
 			Edit{"impl/object/ssync/send.go", "		w.sendTombstone(c, it, o, m)\n", "\t\tw.logUnsent(it, m)\n"}),
-		foundByMissed("data-get-time-of-post", "a replica that missed an object gets its data with the timestamp of a later POST (#1501528)", "missed/invented",
+		foundByMissed("data-get-time-of-post", "a replica that missed an object gets its data with the timestamp of a later POST (#1501528)", "copies/invented",
 			Edit{"impl/object/ssync/fragment.go", "return &Content{f.DataMetadata, f.Size, b}, nil", "return &Content{f.Metadata, f.Size, b}, nil"}),
 		foundByMissed("differing-suffix-left", "a replicator syncs suffixes that the other device lacks, but not those that are out of date there", "healed objects/stale",
 			Edit{"impl/object/replicator/decide.go", "\t\tif hash == \"\" || remote[suffix] != hash {\n", "\t\tif hash == \"\" || remote[suffix] == \"\" {\n"}),
-		foundByMissed("handoff-released-early", "a handoff's copy for a node that is down is deleted as soon as one other device has the object", "missed/released",
+		foundByMissed("handoff-released-early", "a handoff's copy for a node that is down is deleted as soon as one other device has the object", "copies/removed",
 			Edit{"impl/object/repair/tally.go", "n > 0 && c.devices >= n", "n > 0 && c.devices > 0"}),
-		foundByMissed("database-released-early", "a handoff's database for a node that is down is deleted as soon as one other device has the container", "missed/released",
+		foundByMissed("database-released-early", "a handoff's database for a node that is down is deleted as soon as one other device has the container", "copies/removed",
 			Edit{"impl/db/replicator/database.go", "	need := len(results)\n", "	need := min(1, len(results))\n"}),
-		foundByMissed("refused-rows-counted-as-sent", "container rows that a replica rejected because its disk was full are not sent again", "healed rows/ghost",
+		foundWith("missed", "operator=none features=swift", "refused-rows-counted-as-sent", "container rows that a replica rejected because its disk was full are not sent again", "copies/skipped",
 			Edit{"impl/db/replicator/peer.go", "		if !x.send(ctx, 0, \"merge_items\", items, x.info.ID) {\n			return false\n		}\n",
 				"		_ = x.send(ctx, 0, \"merge_items\", items, x.info.ID)\n"}),
 		// Each side sends its metadata to the other, so both directions must be broken.
-		foundByMissed("database-metadata-not-merged", "container metadata that a replica missed is never replicated to it (#1570118)", "healed databases/differs",
+		foundByMissed("database-metadata-not-merged", "container metadata that a replica missed is never replicated to it (#1570118)", "copies/skipped",
 			Edit{"impl/db/replication/sync.go", "	if len(call.Metadata) > 0 {\n", "	if len(call.Metadata) > 1<<20 {\n"},
 			Edit{"impl/db/replicator/peer.go", "	if len(a.metadata) == 0 || ", "	if len(a.metadata) < 1<<20 || "}),
-		foundByMissed("remade-container-stays-deleted", "a replica that missed the deletion and recreation of a container merges only the deletion (#1292784)", "healed databases/differs",
+		foundByMissed("remade-container-stays-deleted", "a replica that missed the deletion and recreation of a container merges only the deletion (#1292784)", "copies/skipped",
 			Edit{"impl/db/broker/identity.go", "put_timestamp = MAX(?, put_timestamp)", "put_timestamp = MAX(MIN(?, ''), put_timestamp)"}),
-		foundByMissed("deleted-container-listed-again", "an account replica that missed the emptying and deletion of a container causes it to be listed again permanently", "healed totals/container",
+		foundWith("missed", "features=objects operator=none mode=budget", "deleted-container-listed-again", "an account replica that missed the emptying and deletion of a container causes it to be listed again permanently", "healed totals/container",
 			Edit{"impl/db/broker/container_merge.go", "\treturn mergeContainers(t, items, containerEntry.applyReplicaTo)\n", "\treturn mergeContainers(t, items, containerEntry.applyTo)\n"}),
-		foundByMissed("reaper-waits-for-all", "a deleted account is not reaped while one of its nodes is down or has missed the deletion (#1304755)", "missed/unreaped",
+		foundWith("missed", "operator=account", "reaper-waits-for-all", "a deleted account is not reaped while one of its nodes is down or has missed the deletion (#1304755)", "healed objects/unreaped",
 			Edit{"impl/account/reaper/account.go", "own == first && v != deleted", "own < 0 && v != deleted"}),
-		foundByMissed("queue-row-outlives-removal", "the reconciler deletes a queue row with the row's own timestamp, and finds it again in every pass (#2028175)", "healed queues/misplaced",
+		foundWith("missed", "operator=policy", "queue-row-outlives-removal", "the reconciler deletes a queue row with the row's own timestamp, and finds it again in every pass (#2028175)", "healed queues/misplaced",
 			Edit{"impl/db/misplaced/misplaced.go", "\tpoppedOffset    = 2\n", "\tpoppedOffset    = 0\n"}),
-		foundByMissed("end-taken-back-not-replicated", "a replica that missed an object and a POST that removed its expiry gets only the object, once the original expiry has passed (#1683689)", "healed objects/stale",
+		foundByMissed("end-taken-back-not-replicated", "a replica that missed an object and a POST that removed its expiry gets only the object, once the original expiry has passed (#1683689)", "copies/skipped",
 			Edit{"impl/object/server.go", "c.boolHeader(swift.BackendOpenExpired) || c.boolHeader(swift.BackendReplication)}", "c.boolHeader(swift.BackendOpenExpired)}"}),
 		foundByNode("orphan-metadata-hashed", "a .meta file orphaned by a deletion is included in the suffix hash, which then never matches the other replicas (#1534276)", "suffix hashes/stale",
 			Edit{"impl/storage/diskfile/ondisk.go", "			o.Tombstone = &ts[0]\n		}\n",
 				"\t\t\to.Tombstone = &ts[0]\n\t\t}\n\t\tif selectMetas := byExt[ExtMeta]; len(selectMetas) > 0 {\n" +
 					"\t\t\to.Meta = &selectMetas[0]\n\t\t}\n"}),
-		foundByMissed("content-type-not-in-hash", "a replica that missed a POST that changed the content type, but got the next POST, has the same suffix hash as the others", "healed objects/differs",
+		foundByMissed("content-type-not-in-hash", "a replica that missed a POST that changed the content type, but got the next POST, has the same suffix hash as the others", "suffix hashes/stale",
 			Edit{"impl/storage/diskfile/suffix_sum.go", "	if o.ContentType != nil {\n", "	if o.ContentType != nil && o.ContentType != o.Meta {\n"}),
 		foundByMissed("rot-not-found", "the auditor checks only metadata, so corrupt content stays", "healed objects/damaged",
 			Edit{"impl/object/auditor/scan.go", "\t\tReadBody: s.kind == all, ChunkSize", "\t\tReadBody: false, ChunkSize"}),
-		foundByMissed("database-rot-not-found", "the auditor reads only the header of a database, and reports a corrupt one as healthy", "healed databases/damaged",
+		foundWith("missed", "operator=disk", "database-rot-not-found", "the auditor reads only the header of a database, and reports a corrupt one as healthy", "healed databases/damaged",
 			Edit{"impl/db/broker/check.go", "\tif complete = size <= MaxFullCheck; complete {\n", "\tif complete = true; size < 0 {\n"}),
-		foundByMissed("expirer-deletes-anew", "the expirer deletes an object that has been overwritten without an expiry (#1546067)", "absence/lost",
+		foundByMissed("expirer-deletes-anew", "the expirer deletes an object that has been overwritten without an expiry (#1546067)", "model/missing",
 			Edit{"impl/object/expirer/prober.go", "	case newest.found && newest.expires*swift.TicksPerSecond == t.at.Ticks():\n", "	case newest.found:\n"},
 			Edit{"impl/object/expirer/remove.go", "				\"X-If-Delete-At\": {t.at.Normal()}, ", "				"}),
-		foundByMissed("strangers-vouch-for-expiry", "the expirer counts nodes that never had an object towards its majority, and deletes the object based on one stale replica", "absence/lost",
+		foundByMissed("strangers-vouch-for-expiry", "the expirer counts nodes that never had an object towards its majority, and deletes the object based on one stale replica", "copies/removed",
 			Edit{"impl/object/expirer/prober.go", "\tif len(states) < swift.Majority(len(primaries)) {\n\t\trare.ExpiredAway.Hit()\n" +
 				"\t\treturn nil, errNoMajority\n\t}\n", ""},
 			Edit{"impl/object/expirer/prober.go", "\treturn states, ctx.Err()\n", "\tif len(states) < swift.Majority(len(primaries)) {\n\t\trare.ExpiredAway.Hit()\n" +
 				"\t\treturn nil, errNoMajority\n\t}\n\treturn states, ctx.Err()\n"}),
-		foundByMissed("unmounted-counts-as-answer", "the expirer treats a node with an unmounted disk as one that does not have the object", "absence/lost",
+		foundByMissed("unmounted-counts-as-answer", "the expirer treats a node with an unmounted disk as one that does not have the object", "copies/removed",
 			Edit{"impl/object/expirer/prober.go", "	if !resp.OK() && resp.Status != http.StatusNotFound {\n", "	if !resp.OK() && resp.Status != http.StatusNotFound && resp.Status != http.StatusInsufficientStorage {\n"}),
-		foundByMissed("sync-misses-posts", "container-sync does not send metadata that was later POSTed to an object (#1540884)", "missed/copy",
+		foundWith("missed", "features=mirror,swift operator=none", "sync-misses-posts", "container-sync does not send metadata that was later POSTed to an object (#1540884)", "model/attribute",
 			Edit{"impl/container/syncer/row.go", "err = j.put(ctx, o, changed)", "_, err = changed, j.put(ctx, o, data)"}),
 		foundByAbsence("tombstone-forgotten-early", "tombstones are reclaimed after half of reclaim_age, and a node that was down brings the objects back", "copies/removed",
 			Edit{"impl/storage/diskfile/reclaim.go", "Add(-d.m.cfg.ReclaimAge))", "Add(-d.m.cfg.ReclaimAge / 2))"}),
@@ -86,18 +99,18 @@ func repairBugs() []Mutant {
 			Edit{"impl/object/ssync/updates.go", "		return content.skip()\n", "		return nil\n"}),
 		foundByHandover("old-metadata-misread", "metadata written by a Python 2 server is decoded as if Python 3 had written it (#2012531)", "handover/changed",
 			Edit{"impl/storage/diskfile/metadata.go", "	py3 := strings.Contains(string(b[:min(len(b), 32)]), \"_codecs\\nencode\")\n", "	const py3 = true\n"}),
-		foundBy("minority", "handoffs-deny-containers", "responses from handoffs that never had a container are counted, and it is reported as missing while two of its nodes are down", "minority/denied",
+		foundBy("minority", "handoffs-deny-containers", "responses from handoffs that never had a container are counted, and it is reported as missing while two of its nodes are down", "model/missing",
 			Edit{"impl/proxy/fanout/each.go", "\t\tif a != nil && conclusive(a.Node.Handoff, a.Status, a.Header) {", "		if a != nil {"}),
-		foundBy("minority", "failed-report-forgotten", "the container-updater does not retry a failed account update until the container changes", "minority/counts",
+		foundBy("minority", "failed-report-forgotten", "the container-updater does not retry a failed account update until the container changes", "healed totals/container",
 			Edit{"impl/container/updater/updater.go", "	if !info.Unreported() {\n", "\tif known {\n\t\ts.markUpToDate(version)\n\t}\n\tif !info.Unreported() {\n"}),
 		foundBy("founding", "search-begun-anew", "a download whose node fails resumes from an object that has replaced the original", "founding",
 			ignoreChangedCopy,
 			Edit{"impl/proxy/fanout/resume.go", "	h.Set(\"Range\", web.RangeHeader(r.ranges))\n", "\th.Set(\"Range\", web.RangeHeader(r.ranges))\n\tr.g.selector = newSelector(r.g.r.Server, false, 1, 0)\n"}),
-		foundBy("minority", "empty-container-unreported", "a container that was created while the account servers were down is not reported as long as it is empty", "minority/counts",
+		foundBy("minority", "empty-container-unreported", "a container that was created while the account servers were down is not reported as long as it is empty", "healed totals/container",
 			Edit{"impl/db/broker/container.go", "	return i.PutTimestamp.After(i.ReportedPutTimestamp) || ", "	return i.DeleteTimestamp.After(i.PutTimestamp) != i.ReportedDelTimestamp.After(i.ReportedPutTimestamp) || "}),
-		foundBy("minority", "newest-by-metadata", "a replica that missed an overwrite but received a later POST is treated as the newest", "minority/newest",
+		foundWith("minority", "features=swift", "newest-by-metadata", "a replica that missed an overwrite but received a later POST is treated as the newest", "model/content",
 			Edit{"impl/proxy/fanout/selector.go", "return TimestampOf(h, swift.BackendDataTimestamp, swift.BackendTimestamp, \"X-Put-Timestamp\", \"X-Timestamp\")", "return TimestampOf(h, swift.BackendTimestamp, swift.BackendDataTimestamp, \"X-Put-Timestamp\", \"X-Timestamp\")"}),
-		foundByMissed("metadata-of-the-dead", "a replica that missed a container's deletion passes its old metadata to the recreated container", "absence/changed",
+		foundWith("missed", "features=buckets operator=none mode=beyond", "metadata-of-the-dead", "a replica that missed a container's deletion passes its old metadata to the recreated container", "model/resurrected",
 			Edit{"impl/db/broker/metadata.go", "\tcleared := maps.Clone(m)\n\tmaps.DeleteFunc(cleared, func(k string, _ MetaValue) bool { return keep[strings.ToLower(k)] })\n\tfor k := range cleared {\n\t\tcleared.Set(k, \"\", at)\n\t}\n\tif m.merge(cleared) {\n",
 				"\tbefore := len(m)\n\tmaps.DeleteFunc(m, func(k string, v MetaValue) bool { return !keep[strings.ToLower(k)] && v.Timestamp < at.Internal() })\n\tif len(m) < before {\n"},
 		),

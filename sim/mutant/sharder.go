@@ -42,6 +42,8 @@ func sharderBugs() []Mutant {
 			Edit{dir + "cleave.go", "		r.Advance(broker.ShardCreated)\n", "		r.Advance(broker.ShardActive)\n"}),
 		foundWithPlan(missedShards, "sharder-leaves-tombstones", "tombstones are neither cleaved nor moved (#1928459)", "shards/lost",
 			Edit{dir + "rows.go", "[]bool{false, true}", "[]bool{false}"}),
+		foundWith("general", "operator=sharding mode=beyond", "sharder-drops-unmoved-rows", "misplaced rows are removed although their shard has not stored them", "copies/removed",
+			Edit{dir + "misplaced.go", "			m.unplaced += int64(len(batches[name]))\n			continue\n", "			m.unplaced += int64(len(batches[name]))\n"}),
 		foundBySharding("sharder-keeps-contexts", "finished cleaving contexts accumulate in the headers of a container (#1843313)", "healed shards/contexts",
 			Edit{dir + "context.go", "	if len(old) == 0 {\n", "	if len(old) >= 0 {\n"}),
 		foundBySharding("sharder-reports-every-pass", "every shard sends its unchanged usage to the root in every pass (#1781291)", "healed shards/unreported",

@@ -109,7 +109,7 @@ func responseSelectionBugs() []Mutant {
 		}, {
 			Name:     "post-asks-no-handoffs",
 			Bug:      "a POST gets 404 when two primaries missed the object, although a third and a handoff have it (#2119675)",
-			Scenario: "minority", Property: "minority/denied",
+			Scenario: "minority", Property: "copies/order",
 			Edits: []Edit{
 				{"impl/proxy/fanout/post.go", "	if found > 0 && found < quorum {\n", "	if found < 0 {\n"},
 				{"impl/proxy/fanout/post.go", "	if a.Status == http.StatusNotFound && found > 0 {\n", "	if a.Status == http.StatusNotFound && found < 0 {\n"},

@@ -105,6 +105,8 @@ func (x *execution) putSetting() Result {
 	}
 	public := x.Setting == ACLSetting && x.To.ACL.Public || x.Setting == PolicySetting && x.To.Policy.Everyone && !x.To.Policy.Deny
 	switch {
+	case x.Setting == MetadataSetting && x.Corrupt:
+		return badRequest()
 	case s.Block && public:
 		return forbidden()
 	case x.Setting == VersioningSetting && s.Lock && x.To.Versioning != Enabled, x.Setting == LockSetting && s.Versioning != Enabled:

@@ -226,7 +226,7 @@ func (c *Checker) note(r *Record, round []*Record) {
 		c.posts[r.Key] = append(c.posts[r.Key], r.Step)
 	}
 	c.partial = c.partial || (r.Kind == CreateBucket || r.Setting == VersioningSetting || r.Setting == ArchiveSetting || r.Kind == CreateUpload) && r.Health != Healthy
-	split := r.Health == Degraded || c.diverged && len(round) > 1 && r.Effect != Discarded // a rival's row can keep the bucket on a stale replica
+	split := r.Health == Degraded || c.diverged && (len(round) > 1 || r.Health == Impaired) && r.Effect != Discarded // a stale replica can refuse it
 	c.halfDeleted = c.halfDeleted && (r.Kind != CreateBucket || !r.Result.OK()) || r.Kind == DeleteBucket && r.Result.Indefinite() && split && (c.diverged || slices.ContainsFunc(c.states, isEmpty))
 	restored := r.Result.OK() && (r.Kind == DeleteBucket || r.Kind == PutSetting && r.Setting == VersioningSetting)
 	c.versionsDeleted = c.versionsDeleted && !restored || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Effect != Discarded && c.states[0].Versioning != ""
@@ -333,7 +333,8 @@ func competes(r *Record, round []*Record) bool {
 func (c *Checker) noteDoubts(r *Record) {
 	applied := r.Result.OK() || r.Swift && r.Result.Status == http.StatusNotFound
 	weak := !c.Strong && r.Health == Degraded && applied && (r.Key != "" || r.Swift || r.Kind == CreateBucket) && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
-	if r.Kind.Reads() || !r.splitsReplicas() || !weak && !r.Result.Indefinite() {
+	hidesFailures := r.Kind == DeleteSLO && !r.Swift && r.Health == Degraded
+	if r.Kind.Reads() || !r.splitsReplicas() || !weak && !hidesFailures && !r.Result.Indefinite() {
 		return
 	}
 	scopes := []scope{{key: r.Key}}
@@ -389,10 +390,16 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if c.Coded && !r.Kind.Reads() && slices.ContainsFunc(round, rival) && slices.ContainsFunc(c.states, hasNull) {
 		return false // two requests cannot archive the null version at once
 	}
+	updates := func(o *Record) bool {
+		return rival(o) && (o.Kind == Post || o.Kind == PutTags || o.Kind == Delete && o.VersionID == Null)
+	}
+	if r.Kind == Put && slices.ContainsFunc(round, updates) && slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning == Suspended }) {
+		return false // the deletion of a version could remove an upload that is older than its metadata
+	}
 	if c.Strong && (c.promised[r.Key] && r.Health == Impaired || slices.ContainsFunc(round, func(o *Record) bool { return rival(o) && o.conditional() })) {
 		return false // a promise to the conditional write leaves the replicas in doubt
 	}
-	if c.S3ACL && !r.Swift && (r.Kind.Reads() || r.Source != "") && (c.stale || slices.ContainsFunc(round, rival)) && c.grantsDiffer(cmp.Or(r.Source, r.Key)) {
+	if c.S3ACL && !r.Swift && (r.Kind.Reads() || r.Source != "") && (c.stale || slices.ContainsFunc(round, rival)) && c.grantsDiffer(cmp.Or(r.Source, r.Key), round) {
 		return false // one version has authorized the request, and another is read
 	}
 	if r.Kind == DeleteSLO || c.states[0].Archive != "" && c.stale {
@@ -457,7 +464,7 @@ func (x *execution) run() Result {
 		x.indefinite = x.indefinite || got.Status == http.StatusConflict && x.contended() || keepsVersion
 	}
 	want := rules[x.Kind](x)
-	if (x.Bulk && x.Swift || x.Kind == DeleteSLO) && want.Status == http.StatusNotFound {
+	if (x.Bulk || x.Kind == DeleteSLO && !x.Async) && x.Swift && want.Status == http.StatusNotFound {
 		return success()
 	}
 	return want
@@ -469,7 +476,7 @@ var rules = map[Kind]func(*execution) Result{
 
 	Put: (*execution).put, Copy: (*execution).copy, PutSLO: (*execution).put, PutDLO: (*execution).put, PutSymlink: (*execution).put,
 	Get: (*execution).get, Head: (*execution).get, Delete: (*execution).delete, Post: (*execution).post,
-	DeleteSLO: (*execution).deleteSLO, ListArchive: (*execution).listArchive,
+	Restore: (*execution).restore, DeleteSLO: (*execution).deleteSLO, ListArchive: (*execution).listArchive,
 	List: (*execution).list, ListVersions: (*execution).listVersions,
 
 	PutTags: (*execution).putTags, GetTags: (*execution).getTags, PutACL: (*execution).putACL, GetACL: (*execution).getACL,

@@ -3,6 +3,7 @@ package reference
 import (
 	"fmt"
 	"net/http"
+	"slices"
 )
 
 // ObjectACL is the ACL that an S3 request gives an object. All but GuestRead are canned ACLs.
@@ -160,10 +161,15 @@ func (x *execution) putACL() Result {
 	return success()
 }
 
-// grantsDiffer reports whether a key has had different grants since the replicas last agreed.
-func (c *Checker) grantsDiffer(key string) bool {
-	seen := map[Grants]bool{}
-	for _, b := range c.past {
+// grantsDiffer reports whether a key has had different grants since the replicas last agreed, or gets others in the round.
+func (c *Checker) grantsDiffer(key string, round []*Record) bool {
+	seen, states := map[Grants]bool{}, slices.Clone(c.past)
+	for _, r := range round {
+		if r.Key == key && !r.Kind.Reads() && (r.Result.OK() || r.Result.Indefinite()) {
+			states = append(states, predict(c.Config, c.states[0], *r, success()))
+		}
+	}
+	for _, b := range states {
 		for _, v := range b.Keys[key].Versions {
 			seen[v.Grants] = true
 		}

@@ -33,6 +33,14 @@ func (x *execution) due(since Instant) bool {
 	return x.passed(instant(midnight)) && !(x.indefinite && x.maybe())
 }
 
+// selects reports whether a version matches the filter of a rule, apart from its prefix.
+func (x *execution) selects(rule Lifecycle, v Version) bool {
+	if v.Layout == Opaque && rule.Above > 0 {
+		return x.maybe()
+	}
+	return (rule.Tag == 0 || v.Tags == rule.Tag) && (rule.Above == 0 || len(v.Data.Text) > rule.Above)
+}
+
 func (x *execution) expireKey(s Settings, name string) {
 	rule, before := s.Lifecycle, x.state().Keys[name]
 	if rule == (Lifecycle{}) {
@@ -45,7 +53,9 @@ func (x *execution) expireKey(s Settings, name string) {
 		if i == 1 && rule.Current && s.Versioning == Suspended && isNull(before.Versions[0]) && x.maybe() {
 			continue // a new null marker is its successor, and restarts its period
 		}
-		if i > 0 && rule.Noncurrent && !x.protected(v) && x.due(before.Versions[i-1].Written) {
+		// The pass may already count the version that it has just made noncurrent.
+		kept := i <= rule.Keep && !(i == rule.Keep && rule.Current && !before.Versions[0].Marker && x.maybe())
+		if i > 0 && rule.Noncurrent && !kept && x.selects(rule, v) && !x.protected(v) && x.due(before.Versions[i-1].Written) {
 			x.update(func(b *Bucket) {
 				b.setKey(name, b.Keys[name].without(func(o Version) bool { return o.Step == v.Step }))
 			})
@@ -58,7 +68,7 @@ func (x *execution) expireKey(s Settings, name string) {
 		if len(x.state().Keys[name].Versions) == 1 && x.maybe() {
 			x.update(func(b *Bucket) { b.setKey(name, Key{}) })
 		}
-	case !x.due(v.Written):
+	case !x.selects(rule, v), !x.due(v.Written):
 	case s.Versioning == "":
 		x.update(func(b *Bucket) { b.setKey(name, Key{}) })
 	default:

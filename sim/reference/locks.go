@@ -65,7 +65,14 @@ func (x *execution) putLock() Result {
 	if v.Unlockable && x.Result.Status == http.StatusNotImplemented {
 		return unspecified()
 	}
+	neverArchived := len(x.state().Keys[x.Key].Versions) == 1 && !x.wasNoncurrent(v) && !x.refusedWrites[x.Key] && !x.inFlux()
+	if v.Expires != 0 && isNull(v) && neverArchived && (x.Hold || x.Mode != "") { // it would expire despite the lock
+		return status(http.StatusNotImplemented)
+	}
 	until := instant(x.RetainUntil(x.Start))
+	if x.Mode == "" {
+		until = 0
+	}
 	weakens := func(v Version) bool {
 		return x.Kind == PutRetention && x.retained(v) && (until < v.Until || x.Mode != v.Mode)
 	}
@@ -73,7 +80,7 @@ func (x *execution) putLock() Result {
 		return forbidden()
 	}
 	now, exists := x.state().Keys[x.Key].find(func(o Version) bool { return o.Step == v.Step })
-	x.require(exists || x.indefinite || x.Kind == PutHold && !x.Hold)
+	x.require(exists || x.indefinite || !x.Hold && x.Mode == "")
 	x.require(!weakens(now))
 	x.commit(func(b *Bucket) {
 		b.updateVersion(x.Key, v.Step, func(v *Version) {

@@ -45,6 +45,8 @@ const (
 	Abort        Kind = "AbortMultipartUpload"
 	ListParts    Kind = "ListParts"
 	ListUploads  Kind = "ListMultipartUploads"
+	// Restore makes a version the current one through the Swift API.
+	Restore Kind = "RestoreVersion"
 	// DeleteSLO deletes a static large object and its segments.
 	DeleteSLO Kind = "DeleteSLO"
 	// ListArchive lists the container in which legacy versioning keeps old versions.
@@ -132,9 +134,11 @@ type Op struct {
 	To      Settings // the new value of Setting, or the settings of a new bucket
 	Query   Query
 
+	// Async leaves the segments of DeleteSLO to the expirer.
+	Async bool
 	// Bulk marks a deletion of a batch, which does not report missing objects.
 	Bulk bool
-	// Corrupt sends a digest that does not match the body.
+	// Corrupt sends a digest that does not match the body, or more metadata than the bucket has room for.
 	Corrupt bool
 	// Alternate selects an equivalent form of the request: a chunked body, a content
 	// type, a short access key, another spelling of an ACL, the removal of unused metadata, or the first version of ListObjects.
@@ -240,7 +244,9 @@ func (o Op) String() string {
 	add(o.Kind == CreateBucket && o.To.Lock, "object-lock")
 	add(o.Query != Query{}, "%+v", o.Query)
 	add(o.Bulk, "bulk")
-	add(o.Corrupt, "wrong-digest")
+	add(o.Corrupt && o.Setting != MetadataSetting, "wrong-digest")
+	add(o.Corrupt && o.Setting == MetadataSetting, "too-many-items")
+	add(o.Async, "async")
 	add(o.Alternate, "alternate-form")
 	return strings.Join(words, " ")
 }

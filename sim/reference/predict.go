@@ -48,6 +48,11 @@ func execute(cfg Config, b *Bucket, r Record, result Result) (*Bucket, Result) {
 // PredictUndefined returns why the checker is likely to stop after the last request of a round, given a guess of
 // its result, or "". The others are the requests that overlap it.
 func (c *Checker) PredictUndefined(round ...*Record) Undefined {
+	overfull := func(r *Record) bool { return r.Setting == MetadataSetting && r.Corrupt }
+	hasRoom := func(b *Bucket) bool { return b.Metadata == 0 }
+	if slices.ContainsFunc(round, overfull) && (len(round) > 1 || c.diverged || slices.ContainsFunc(c.states, hasRoom)) {
+		return "a replica may accept too much metadata"
+	}
 	const maxPaths = 30
 	r := round[len(round)-1]
 	for _, b := range slices.Compact([]*Bucket{c.states[0], c.states[len(c.states)-1]}) {

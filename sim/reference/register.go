@@ -75,7 +75,7 @@ func (g *Registers) Add(r *Record) {
 		} else if got.OK() && !r.Swift && r.Part == 0 {
 			g.add(register{key: r.Key}, access{value: got.Fields[ETag], record: r})
 		}
-	case r.Kind == Put, r.Kind == Copy, r.Kind == Complete, r.Kind == Delete:
+	case r.Kind == Put, r.Kind == Copy, r.Kind == Complete, r.Kind == Delete, r.Kind == Restore:
 		g.addWrite(r)
 	case r.Kind == Post && (got.OK() || got.Indefinite() || got.Status == http.StatusConflict):
 		g.add(register{r.Key, inMetadata}, access{true, stepText(r.Step), r})
@@ -87,8 +87,8 @@ func (g *Registers) addWrite(r *Record) {
 	switch applied := got.OK() || r.Swift && r.Kind == Delete && got.Status == http.StatusNotFound; {
 	case !applied && !got.Indefinite() && !(r.Swift && got.Status == http.StatusConflict), r.Corrupt:
 		return
-	case r.VersionID != "" && r.Kind == Delete:
-		values = append(values, unknown) // a failed deletion moves the link back
+	case r.VersionID != "" && r.Kind == Delete, r.Kind == Restore:
+		values = append(values, unknown) // a request that fails moves the link back
 	case r.Kind == Delete && (got.OK() || !r.conditional()):
 		values[0] = absent
 	case r.Kind == Put:

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,6 +69,9 @@ type Policy struct {
 type Lifecycle struct {
 	Prefix                      string
 	Current, Noncurrent, Aborts bool
+	// Keep is the number of noncurrent versions that stay. Tag and Above, unless zero, limit the rule to the
+	// versions with the tags of that step, and with more than that many bytes.
+	Keep, Tag, Above int
 }
 
 // Setting names a part of Settings that one request changes.
@@ -184,6 +188,9 @@ type Version struct {
 	// The version expires between Expires and ExpiresBy, or never if Expires is 0.
 	Expires, ExpiresBy Instant
 }
+
+// queued is the ExpiresBy of a segment that is in the expirer's queue for an asynchronous deletion.
+const queued = Instant(math.MaxInt64)
 
 // Layout is how the data of a version is stored.
 type Layout int

@@ -234,13 +234,19 @@ func (x *execution) abort() Result {
 		return success()
 	case !exists || u.State != Open:
 		return notFound()
-	case u.Written && !x.maybe():
+	case u.Written && (x.hasManifest(u) || !x.maybe()):
 		x.closeUpload(Completed, "")
 		return notFound()
 	}
 	x.require(x.state().Uploads[x.Upload].State != Completed || x.indefinite)
 	x.closeUpload(Aborted, "")
 	return success()
+}
+
+// hasManifest reports whether a majority has a version that the upload was completed to, and that needs no condition to hold.
+func (x *execution) hasManifest(u Upload) bool {
+	v, ok := x.state().Keys[u.Key].find(func(v Version) bool { return v.Upload == x.Upload })
+	return ok && !v.Tentative && !x.inDoubt(scope{key: u.Key})
 }
 
 func (x *execution) listParts() Result {
@@ -289,10 +295,11 @@ func (x *execution) listUploads() Result {
 	}
 	var entries []Entry
 	for _, step := range slices.Sorted(maps.Keys(x.state().Uploads)) {
-		if u := x.state().Uploads[step]; x.isOpen(u, true) && strings.HasPrefix(u.Key, x.Query.Prefix) {
+		if u := x.state().Uploads[step]; x.isOpen(u, true) {
 			entries = append(entries, u.entry(step))
 		}
 	}
+	entries = x.Query.page(entries)
 	// Uploads of an earlier bucket may be listed too, but no open upload may be missing.
 	if got := x.Result.Listing; x.survivingUploads && got != nil && !slices.ContainsFunc(entries, func(e Entry) bool { return !slices.Contains(got.Entries, e) }) {
 		return unspecified()

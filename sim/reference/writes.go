@@ -197,7 +197,7 @@ func (x *execution) copy() Result {
 			v.Tags = tags[x.choose(len(tags))]
 		}
 	}
-	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && !x.maybe() { // Swift copies X-Delete-At
+	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && from.ExpiresBy != queued && !x.maybe() { // Swift copies X-Delete-At
 		v.Expires, v.ExpiresBy = from.Expires, from.ExpiresBy
 		if x.Result.Status == http.StatusBadRequest && x.expired(v) { // since it was read
 			return badRequest()
@@ -408,37 +408,6 @@ func (b *Bucket) removeNull(name string) {
 	b.setKey(name, k)
 }
 
-// deleteSLO deletes the segments of a static large object in any order, and then its manifest.
-func (x *execution) deleteSLO() Result {
-	s, refusal, ok := x.admit(DeleteObject)
-	if !ok {
-		return refusal
-	}
-	v, _, ok := x.lookUp(anyReplica, x.Key, "")
-	switch {
-	case s.Versioning != "" || ok && v.Layout > Static:
-		x.undefined = "the deletion of segments behind a link is not modelled"
-	case !ok:
-		return success()
-	case v.Layout != Static:
-		return badRequest()
-	}
-	for _, seg := range v.Segments {
-		if x.indefinite && x.maybe() {
-			x.stopped = x.stopped || x.Abandoned || !x.maybe()
-			continue
-		}
-		x.update(func(b *Bucket) { b.removeNull(seg.Key) })
-	}
-	x.commit(func(b *Bucket) { b.removeNull(x.Key) })
-	return success()
-}
-
-func (x *execution) deletesSegments(b *Bucket) bool {
-	v, _ := b.Keys[x.Key].Select(x.VersionID)
-	return len(v.Segments) > 0 && (b.Versioning == "" || x.VersionID != "")
-}
-
 func (x *execution) deleteVersion() Result {
 	if v, ok := x.version(majority, x.Key, x.VersionID); ok && x.protected(v) {
 		return forbidden()
@@ -516,24 +485,34 @@ func (x *execution) post() Result {
 		return r // an atomic update is dated just after the object that it has read, and so before the failed write
 	}
 	x.commit(func(b *Bucket) {
-		b.updateVersion(x.Key, target.Step, func(v *Version) {
-			if v.Metadata, v.Expires = x.Step, 0; x.ExpiresAfter > 0 {
-				x.setExpiry(v)
-			}
-			if x.Alternate && !(x.indefinite && x.maybe()) { // the content type can be a second write
-				v.Type = x.Step
-			}
-			if v.Tags != seen.Tags && x.maybe() { // it carries over the tags that it has read
-				v.Tags = seen.Tags
-			} else if x.overlaps(func(o *Record) bool { return o.Step == v.Tags }) && x.maybe() { // and none before the bucket has had any
-				v.Tags = 0
-			}
-			if v.Layout == Dynamic { // the request has no X-Object-Manifest
-				v.Layout, v.Data, v.ETag = Plain, NewContent(""), NewContent("").MD5
-			}
-		})
+		b.updateVersion(x.Key, target.Step, func(v *Version) { x.applyPost(v, seen) })
+		// As in Swift, the POST to a stale link also reaches the replicas that have a newer plain object.
+		if now, ok := b.Keys[x.Key].Object(); ok && isNull(now) && now.Step != target.Step && x.inFlux() && x.maybe() {
+			b.updateVersion(x.Key, now.Step, func(v *Version) { x.applyPost(v, now) })
+		}
 	})
 	return r
+}
+
+// applyPost changes a version as a POST does that has read the version seen.
+func (x *execution) applyPost(v *Version, seen Version) {
+	if v.Metadata = x.Step; v.ExpiresBy != queued {
+		v.Expires = 0
+	}
+	if x.ExpiresAfter > 0 {
+		x.setExpiry(v)
+	}
+	if x.Alternate && !(x.indefinite && x.maybe()) { // the content type can be a second write
+		v.Type = x.Step
+	}
+	if v.Tags != seen.Tags && x.maybe() { // it carries over the tags that it has read
+		v.Tags = seen.Tags
+	} else if x.overlaps(func(o *Record) bool { return o.Step == v.Tags }) && x.maybe() { // and none before the bucket has had any
+		v.Tags = 0
+	}
+	if v.Layout == Dynamic { // the request has no X-Object-Manifest
+		v.Layout, v.Data, v.ETag = Plain, NewContent(""), NewContent("").MD5
+	}
 }
 
 // losesUpdate reports whether a change of metadata goes to an object that another request has

@@ -155,14 +155,14 @@ func Meetings(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return Registry()["meetings"].Run(ctx, w)
 }
 
-// Minority calls [daemons.Minority].
+// Minority runs the scenario of that name, which is a preset of [General].
 func Minority(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return daemons.Minority(ctx, w)
+	return Registry()["minority"].Run(ctx, w)
 }
 
-// Missed calls [repair.MissedWrites].
+// Missed runs the scenario of that name, which is a preset of [General].
 func Missed(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return repair.MissedWrites(ctx, w)
+	return Registry()["missed"].Run(ctx, w)
 }
 
 // Moves runs the scenario of that name, which is a preset of [General].
@@ -235,9 +235,9 @@ func Sync(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return repair.Sync(ctx, w)
 }
 
-// Updates calls [node.Updates].
+// Updates runs the scenario of that name, which is a preset of [General].
 func Updates(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return node.Updates(ctx, w)
+	return Registry()["updates"].Run(ctx, w)
 }
 
 // Uploads runs the scenario of that name, which is a preset of [General].

@@ -37,8 +37,8 @@ func Places() []Place {
 	return list
 }
 
-// unreached lists the coverage marks that few or no seeds of [Targeted] reach. Remove a mark once a
-// workload or fault reaches it. From then on, a nightly run that misses it fails.
+// unreached lists the coverage marks that few or no seeds of [Targeted] and [General] reach. Remove a mark
+// once a workload or fault reaches it. From then on, a nightly run that misses it fails.
 func unreached() []string {
 	return []string{
 		"fragment-broken",

@@ -15,12 +15,12 @@ const Round = 64
 // Stride is the distance between the seeds of [Mix] that run [Targeted]. The others run [General].
 const Stride = 5
 
-// targeted is the order in which [Targeted] runs the scenarios other than [General]. Those that check
-// the most in the least time come first. Those that take ten times as long as the others appear once.
+// targeted is the order in which [Targeted] runs the scenarios other than [General], and the two presets that hit coverage
+// marks of their own. Those that check the most in the least time come first. Those that take ten times as long as the others appear once.
 var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
-	"s3", "coded", "missed", "random", "minority", "lifecycle", "obeyed", "updates", "races", "sharded",
-	"between", "contended", "missed", "figures", "coded", "handover", "node", "cached", "beside", "updates",
+	"s3", "coded", "node", "random", "servers", "lifecycle", "obeyed", "planned", "races", "sharded",
+	"between", "contended", "missed", "figures", "coded", "handover", "node", "cached", "beside", "servers",
 	"planned", "contended", "founding", "random", "races", "register", "idle", "costs", "boundary", "random",
 	"heal", "random", "boundary", "random", "sync", "random", "minority", "random", "features", "node",
 	"settled", "random", "handover", "sharded", "random", "obeyed", "figures", "random", "between", "lifecycle",

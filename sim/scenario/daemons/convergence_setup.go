@@ -152,7 +152,9 @@ func (s *passRun) relativeTime(text string) string {
 		return text
 	}
 	when := fmt.Sprintf("%+g", float64(t.Ticks()-s.base.Ticks())/swift.TicksPerSecond)
-	if t.Offset() > 0 {
+	if t.DeletedAt() != t { // the second of the deletion varies with the duration of the pass
+		when += fmt.Sprint(" (backdated ", t.Counter(), ")")
+	} else if t.Offset() > 0 {
 		when += fmt.Sprint(" (", t.Offset(), ")")
 	}
 	return when

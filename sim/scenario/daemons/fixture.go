@@ -18,21 +18,20 @@ import (
 
 // fixture prepares one case with requests to storage nodes.
 type fixture struct {
-	world       *engine.World
-	c           *cluster.Cluster
-	base        swift.Timestamp // when the case is prepared, a whole second
-	ctx         context.Context
-	rng         *rand.Rand // used by this case only
-	name        string
-	home, other int        // the policy of the container, and a different one
-	object      swift.Path // the object of this case
-	err         error      // the first failure; later steps are skipped
+	world  *engine.World
+	c      *cluster.Cluster
+	base   swift.Timestamp // when the case is prepared, a whole second
+	ctx    context.Context
+	rng    *rand.Rand // used by this case only
+	name   string
+	object swift.Path // the object of this case
+	err    error      // the first failure; later steps are skipped
 }
 
 // newFixture returns the fixture for one case.
 func newFixture(ctx context.Context, w *engine.World, c *cluster.Cluster, name string) *fixture {
 	return &fixture{
-		world: w, c: c, ctx: ctx, rng: w.Stream("moves " + name), name: name, other: 1,
+		world: w, c: c, ctx: ctx, rng: w.Stream("moves " + name), name: name,
 		base:   swift.NewTimestamp(c.Host(0).Clock.Now().Unix()*swift.TicksPerSecond, 0),
 		object: swift.Path{Account: cluster.Account, Container: "c0", Object: strings.ReplaceAll(name, " ", "-")},
 	}
@@ -126,10 +125,4 @@ func (s *fixture) enqueueMisplaced(policy int, at, recorded swift.Timestamp, kin
 // addOffset returns t with its offset increased.
 func addOffset(t swift.Timestamp, offset uint64) swift.Timestamp {
 	return t.WithOffset(t.Offset() + offset)
-}
-
-// putExpired stores an object that expired a number of seconds ago, and its row in the queue.
-func (s *fixture) putExpired(seconds int) {
-	s.putObject(s.home, s.ago(200), expires(s.ago(seconds)))
-	s.enqueueExpiry(s.ago(seconds), s.ago(200))
 }

@@ -174,7 +174,7 @@ func (b *interleaveRun) addRow(c interleaveCase) {
 
 // liveRowPattern matches the row of an object that is not deleted: its timestamp, a deleted
 // flag of 0, and the rest.
-var liveRowPattern = regexp.MustCompile(`^\S+( \(\d+\))? 0 `)
+var liveRowPattern = regexp.MustCompile(`^\S+( \([^)]+\))? 0 `)
 
 // checkRows checks that no repeated change was lost and that the account has the right object
 // count.

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/swift"
+	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
 
@@ -15,6 +18,10 @@ type accountDeletion struct {
 	idle
 	admin *harness.Client
 	late  *harness.Client // at the other proxy
+	// objects holds those from before the faults.
+	objects []swift.Path
+	// deleted reports that a majority of the account's primaries have had the deletion.
+	deleted bool
 }
 
 func (t *accountDeletion) daemons() []daemon.Kind {
@@ -39,6 +46,7 @@ func (t *accountDeletion) begin(ctx context.Context, _ *phase) error {
 		if err != nil {
 			return err
 		}
+		t.objects = append(t.objects, swift.Path{Account: harness.DeletedAccount, Container: name[1:], Object: "object1"})
 	}
 	return nil
 }
@@ -52,9 +60,30 @@ func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
 		if status >= 500 && !noisy && t.outages.only(lowSpace, begun) {
 			t.violate("model/unavailable", harness.DeletedAccount, "the deletion of an account gets %d, although the disks are only short of space", status)
 		}
+		t.deleted = t.deleted || status == http.StatusNoContent && !noisy && t.oneNodeKilled(begun)
 		_, _, _ = t.late.Do(ctx, http.MethodPut, fmt.Sprint("/plain/late", turn), "content", nil) // a proxy may still accept it
 		if turn%3 == 0 {
-			t.faultySweep(ctx, sweep{kind: daemon.AccountReaper}, turn)
+			t.reap(ctx, turn)
+		}
+	}
+}
+
+// oneNodeKilled reports whether the only fault since a time was a node that is down.
+func (t *accountDeletion) oneNodeKilled(since time.Duration) bool {
+	return t.outages.only("kill", since) && t.outages.health(since) == reference.Impaired
+}
+
+// reap runs the reapers. While one node is down, the others must take over its share.
+func (t *accountDeletion) reap(ctx context.Context, turn int) {
+	begun, noisy := t.world.Now(), t.injector.Noisy()
+	if faulty := t.faultySweep(ctx, sweep{kind: daemon.AccountReaper}, turn); faulty || noisy || !t.deleted || !t.oneNodeKilled(begun) {
+		return
+	}
+	t.replicas.mu.Lock()
+	defer t.replicas.mu.Unlock()
+	for _, p := range t.objects {
+		if len(t.replicas.deletions[p]) == 0 && !t.failed() {
+			t.violate("healed objects/unreaped", p.String(), "a pass of each account-reaper has left %q, although only one node is down", p)
 		}
 	}
 }

@@ -357,9 +357,10 @@ func (b *bucket) readBack(ctx context.Context) {
 	if g.has(multipart) && g.has(users) {
 		b.readStoredParts(ctx)
 	}
-	if !g.has(multipart) || b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Page: 2}}).Listing == nil || b.unchecked {
+	if !g.has(multipart) && !g.has(lifecycle) || b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Page: 2}}).Listing == nil || b.unchecked {
 		return
 	}
+	b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Delimiter: "/", Page: 1}})
 	uploads := b.checker.States()[0].Uploads
 	for _, step := range slices.Sorted(maps.Keys(uploads)) {
 		if u := uploads[step]; u.Known && u.State == reference.Open {

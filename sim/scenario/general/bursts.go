@@ -19,6 +19,9 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 		g.focus, writes = singleUseKey(len(g.singleUse)), writes+1
 		g.singleUse = append(g.singleUse, g.focus)
 		defer func() { g.focus = g.keys[0] }()
+		if slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(5) {
+			rounds, writes = g.onMinority(g.focus), writes-2
+		}
 	}
 	key := g.focus
 	changes := func(op reference.Op) []string {
@@ -51,7 +54,27 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 	return rounds
 }
 
-func singleUseKey(n int) string { return fmt.Sprint("s/", n) }
+// onMinority draws the upload of a new object that two primaries miss, and requests that their 404s must not decide.
+func (g *generator) onMinority(key string) (rounds []round) {
+	add := func(op reference.Op, f *message.Fault) {
+		s := g.number(op)
+		s.fault = f
+		g.predict(s.Op)
+		rounds = append(rounds, round{s})
+	}
+	add(g.validPut(key), &message.Fault{Effect: message.Miss, Replicas: 2, Writes: true, Server: daemon.ObjectServer})
+	add(reference.Op{Kind: reference.Get, Swift: true, Key: key}, &message.Fault{Effect: message.SpareFound, Replicas: message.All, Server: daemon.ObjectServer})
+	if g.has(conditions) && g.has(swiftAPI) {
+		add(reference.Op{Kind: reference.Put, Swift: true, Key: key, Size: 20, IfNoneMatch: "*"}, nil)
+	}
+	if (g.has(swiftAPI) || g.has(expiry)) && g.isDirect() {
+		add(reference.Op{Kind: reference.Post, Swift: true, Key: key}, nil)
+	}
+	return rounds
+}
+
+// singleUseKey returns the n-th key for single use. Every third needs escaping.
+func singleUseKey(n int) string { return fmt.Sprint("s/", n, []string{"", " ü+%2F", ""}[n%3]) }
 
 // loss returns a fault by which some replicas miss a write, as far as the faults of the phase permit, or nil.
 func (g *generator) loss(op reference.Op, faults []message.Fault) *message.Fault {
@@ -73,6 +96,9 @@ func (g *generator) loss(op reference.Op, faults []message.Fault) *message.Fault
 		parent := map[bool]daemon.Kind{false: daemon.ContainerServer, true: daemon.AccountServer}[op.Key == ""]
 		for i := range losses {
 			losses[i].Replicas = 2
+		}
+		if op.Size > 0 && g.cfg.Coded { // the daemons must leave its fragments uncommitted
+			losses = append(losses, message.Fault{Effect: message.NoCommit, Replicas: message.All})
 		}
 		unlisted := miss
 		unlisted.Unlisted = true

@@ -109,8 +109,12 @@ func (r *run) tune(l *layout.Cluster) {
 	// The model assumes that a write to a healthy cluster is listed when it is acknowledged.
 	l.Object = slices.DeleteFunc(l.Object, func(line string) bool { return strings.HasPrefix(line, "container_update_timeout") })
 	_, corrupts := r.task.(*diskLoss)
-	if n := r.world.Stream("block checksums").IntN(5); (n == 0 || n == 1 && corrupts) && !slices.Contains(l.Object, harness.NoBlockChecksums) { // as on a node that Swift has filled
+	n := r.world.Stream("block checksums").IntN(5)
+	if (n == 0 || n == 1 && (corrupts || r.rotSpreads)) && !slices.Contains(l.Object, harness.NoBlockChecksums) { // as on a node that Swift has filled
 		l.Object = append(l.Object, harness.NoBlockChecksums)
+	}
+	if n <= 1 && r.rotSpreads && !corrupts { // a daemon that reads a corrupt copy must notice that itself
+		l.Object = append(l.Object, "etag_validate_pct = 0")
 	}
 	r.blockChecksums = r.blockChecksums && !slices.Contains(l.Object, harness.NoBlockChecksums)
 	l.Default = append(l.Default, "shunt_inbound_x_timestamp = no") // for container sync without realms

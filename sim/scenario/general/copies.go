@@ -14,6 +14,7 @@ import (
 	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/model"
+	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
 
@@ -25,6 +26,8 @@ type copies struct {
 	// places holds the nodes, or the indexes of fragments, of which a second one adds no safety.
 	places map[string]bool
 	coded  bool
+	// uncommitted holds the timestamps of newer fragments, which are durable nowhere.
+	uncommitted []string
 }
 
 // checkedSweep is a sweep while no client is active. A replicator may remove a copy only if
@@ -44,6 +47,9 @@ func (r *run) checkedSweep(ctx context.Context, s sweep) {
 	after := r.findCopies()
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		was, is := before[name], after[name]
+		if slices.Contains(was.uncommitted, is.newest) && is.coded && !r.failed() {
+			r.violate("copies/invented", name, "a pass of each %s has committed the fragments %s of %s, which no proxy had committed", s.kind, is.newest, name)
+		}
 		if r.report.Checks++; is.newest > was.newest || r.reclaimable(was) || r.neverCreated(name) {
 			continue
 		}
@@ -113,6 +119,8 @@ func (r *run) findCopies() map[string]copies {
 			switch at, index, ext := splitName(f.name); {
 			case c.coded && at == c.newest && ext == ".data":
 				c.places["fragment "+index] = true
+			case index != "" && at > c.newest:
+				c.uncommitted = append(c.uncommitted, at)
 			case ext == ".meta" && !c.coded && !c.tombstone && slices.Contains(list, file{f.node, c.newest + ".data", path.Join(path.Dir(f.path), c.newest+".data")}):
 				c.metadata = max(c.metadata, at[:min(len(at), len(swift.Timestamp{}.Normal()))])
 			case f.name == ".lock": // it outlasts a database that is lost
@@ -131,6 +139,41 @@ func splitName(name string) (at, index, ext string) {
 	at, rest, _ := strings.Cut(strings.TrimSuffix(name, ext), "#")
 	index, _, _ = strings.Cut(rest, "#")
 	return at, index, ext
+}
+
+// expectRebuildsOnHandoffs precedes a pass of each reconstructor, and verify follows it. If the only fault is an
+// unmounted disk, a handoff must take over its fragment of every object that is complete on the other primaries.
+func (r *run) expectRebuildsOnHandoffs() (verify func()) {
+	if now := r.world.Now(); !r.outages.only("disk-unmount", now) || r.outages.health(now) != reference.Impaired || r.outages.mayHaveLostData() {
+		return func() {}
+	}
+	expected, current, ring := map[string]int{}, r.findCopies(), r.cluster.Ring("object-1")
+	for name, files := range r.findFiles() {
+		var hash swift.Hash
+		if _, err := hex.Decode(hash[:], []byte(strings.TrimPrefix(name, "objects-1/"))); err != nil || !current[name].coded {
+			continue
+		}
+		primaries := harness.Placement(r.cluster)("object-1", hash)
+		var lacking []int
+		for i, d := range primaries {
+			own := fmt.Sprintf("%s#%d#d.data", current[name].newest, i%(r.code.Data+r.code.Parity))
+			if !slices.ContainsFunc(files, func(f file) bool { return f.node == d.Node && f.name == own }) {
+				lacking = append(lacking, i)
+			}
+		}
+		// The n-th handoff takes only the n-th fragment.
+		if len(lacking) == 1 && r.outages.affects(primaries[lacking[0]].Node) && lacking[0] < len(slices.Collect(ring.Handoffs(ring.Partition(hash)))) {
+			expected[name] = lacking[0]
+		}
+	}
+	return func() {
+		after := r.findCopies()
+		for _, name := range slices.Sorted(maps.Keys(expected)) {
+			if r.report.Checks++; !after[name].places[fmt.Sprint("fragment ", expected[name])] && !r.failed() {
+				r.violate("copies/skipped", name, "the disk for fragment %d of %s is unmounted, but a pass of each reconstructor has not rebuilt it on a handoff", expected[name], name)
+			}
+		}
+	}
 }
 
 // strayFragments reports fragments on handoffs that were never committed, which the scan of the disks omits.

@@ -14,6 +14,7 @@ import (
 	"apus/impl/host"
 	"apus/sim/cluster"
 	"apus/sim/driver"
+	"apus/sim/message"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
@@ -28,7 +29,7 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func(tag string)) {
 	verified := r.blockChecksums && !r.outages.hasHad("disk-full")
 	for _, key := range g.usedKeys() {
 		whole := pick(g.rng, nil, &reference.Range{Last: 1 << 20})
-		for range 2 * replicas {
+		for n := range 2 * replicas {
 			v := g.current(key)
 			if v.Step == 0 || v.Layout != reference.Plain && !(verified && len(v.Parts) > 0) {
 				continue
@@ -46,14 +47,19 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func(tag string)) {
 			if meanwhile != nil && len(v.Data.Text) > netBuffer {
 				d.Midway = func() error { meanwhile(d.Tag); return nil }
 			}
+			resumes := n == 0 && !verified || g.oneIn(6) // the copy that continues may be corrupt, until a read has it quarantined
+			if resumes {
+				r.injector.Set(d.Tag, &message.Fault{Effect: message.Truncate, Replicas: 1, Server: daemon.ObjectServer})
+			}
 			rec := b.Do(ctx, op, d)[0]
+			r.injector.Clear(d.Tag)
 			if rec.Health, rec.Interrupted = reference.Impaired, true; !verified && rec.Result.Truncated && rec.Result.Body != nil {
 				*rec.Result.Body = ""
 			}
 			b.record(rec, begun, 0, "  [corrupt replicas]")
 			b.check(rec)
 			failed := rec.Result.Truncated || rec.Result.Status >= http.StatusInternalServerError
-			if failed && verified && meanwhile == nil && !b.unchecked && v.Layout == reference.Plain && !r.outages.hasHad("database-rot") {
+			if failed && verified && !resumes && meanwhile == nil && !b.unchecked && v.Layout == reference.Plain && !r.outages.hasHad("database-rot") {
 				r.violate("model/unavailable", b.Name+"/"+key, "a download failed although only one copy was corrupt: %v", rec.Op)
 			}
 		}
@@ -71,6 +77,25 @@ func (r *run) repairDuringDownload(ctx context.Context, node string) func(tag st
 			r.sweep(ctx, sweep{kind: kind})
 		}
 	}
+}
+
+// checkDatabasesAudited reports a corrupt database that its auditor has left in place. Other daemons would
+// come across most of them later.
+func (r *run) checkDatabasesAudited(ctx context.Context) error {
+	if !r.outages.hasHad("database-rot") {
+		return nil
+	}
+	seen, err := harness.ScanDisks(ctx, r.world, r.cluster, r.cluster.Snapshot())
+	if err != nil {
+		return err
+	}
+	r.report.Checks++
+	for _, d := range seen.Databases {
+		if d.Damage != "" && !r.failed() {
+			r.violate("healed databases/damaged", d.Device.String(), "after a pass of each auditor, %s still has a corrupt database: %s", d.Device, d.Damage)
+		}
+	}
+	return nil
 }
 
 // damageFiles truncates some of a node's data files and suffix hashes, and corrupts the metadata of others.

@@ -38,7 +38,8 @@ func (r *run) uses(feature string) bool {
 
 const (
 	// maxRepairs limits the passes of each daemon in which the replicas must come to agree. The count
-	// begins again whenever a shard is created, cleaved or deleted, up to maxShardingPasses in all.
+	// begins again whenever a shard is created, cleaved or deleted, up to maxShardingPasses in all. It is also extended
+	// while each pass moves further rows from a handoff.
 	maxRepairs        = 12
 	maxShardingPasses = 80
 	// fullRepairInterval is the number of passes after which all daemons run, whatever the disks show.
@@ -56,6 +57,7 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 		return nil, nil, err
 	}
 	r.report.Checks += int64(len(seen.Records) + len(seen.Databases))
+	r.checkSyncPoints(seen)
 	problems := check.Healed(&check.Healing{
 		Seen: seen, Place: harness.Placement(c), Hasher: c.Hasher(), Now: r.endpoint.Now(), ReclaimAge: harness.HealReclaimAge, Late: cacheTime,
 		Reported: r.replicas.wasReported, Threshold: math.MaxInt64,
@@ -107,7 +109,7 @@ func helps(kind daemon.Kind, problems []check.Violation) bool {
 func (r *run) converge(ctx context.Context) error {
 	var problems []check.Violation
 	fragile := r.mode != calm && r.world.Stream(fmt.Sprint("repair ", r.phasesEnded)).IntN(4) == 0
-	last, progress := maxRepairs, check.ShardProgress{}
+	last, progress, sent := maxRepairs, check.ShardProgress{}, int64(0)
 	for pass := 0; pass <= last && !r.failed(); pass++ {
 		kinds := r.daemons()
 		if pass == 0 && r.outages.health(r.convergedAt) == reference.Healthy && len(r.task.daemons()) == 0 { // replication is costly and may be needless
@@ -125,13 +127,19 @@ func (r *run) converge(ctx context.Context) error {
 		if progress.Advance(seen) {
 			last = min(pass+maxRepairs, maxShardingPasses)
 		}
+		previous := sent
+		if sent = sentByHandoffs(seen); pass == last && sent > previous { // with max_diffs, a pass sends only a few rows
+			last = min(last+1, maxShardingPasses)
+		}
 		queued, _ := harness.AsyncPendings(r.cluster)
 		if problems = append(problems, r.undelivered(seen, queued)...); pass == last {
 			problems = slices.DeleteFunc(problems, r.excuses)
 		}
 		const maxDeliveries = 3 // the updates of a container that is gone stay
 		if len(problems) == 0 && (queued == "" || pass >= maxDeliveries) {
-			r.addProblems(r.droppedUpdates(seen, queued))
+			if r.addProblems(r.droppedUpdates(seen, queued)); queued == "" {
+				r.addProblems(r.obsoleteRows(seen))
+			}
 			if r.consistency != eventual && r.lostVoter.Load() {
 				r.updateVoters(ctx, 2)
 			}

@@ -136,12 +136,15 @@ func (g *generator) prepareUpload(depth int) ref.Op {
 	return ref.Op{Kind: ref.UploadPart, Key: u.Key, Upload: last, Part: len(u.Parts()) + 1, Size: max(g.size(), minPartSize)}
 }
 
-// prepareSegments stores the objects that a manifest can name.
-func (g *generator) prepareSegments(int) ref.Op {
+// prepareSegments stores the objects that a manifest can name, and at a greater depth a manifest.
+func (g *generator) prepareSegments(depth int) ref.Op {
 	for _, key := range g.keys[1:] {
 		if v := g.current(key); len(v.Data.Text) == 0 && g.current(g.keys[0]).Layout == ref.Plain {
 			return g.validPut(key)
 		}
+	}
+	if depth > 1 && g.current(g.keys[0]).Layout == ref.Plain {
+		return g.manifest()
 	}
 	return ref.Op{}
 }

@@ -210,7 +210,7 @@ var faultNames = map[message.Effect]string{
 	message.Fail: "request-fail", message.FailAll: "request-fail", message.FailAgain: "request-fail",
 	message.FailAfter: "response-fail", message.Lose: "response-lost",
 	message.Miss: "request-fail", message.Spare: "request-fail", message.NoCommit: "request-fail", message.Stall: "response-truncated",
-	message.FailLate: "request-fail", message.SpareLate: "request-fail",
+	message.SpareFound: "response-fail", message.FailLate: "request-fail", message.SpareLate: "request-fail",
 	message.Truncate: "response-truncated", message.Hold: "request-held", message.Observe: "request-held", message.Kill: "proxy-kill",
 }
 

@@ -112,6 +112,9 @@ func (f *fuzzer) setUp(ctx context.Context) error {
 	do(owner, http.MethodPost, "/vault", "", harness.Header{"X-Container-Sync-Key": containerKey})
 	do(owner, http.MethodPut, "/vault/"+hiddenName, reference.Secret().Text, nil)
 	do(owner, http.MethodPut, "/vault/"+vaultSegment, reference.Secret().Text+" as a segment", nil)
+	// The stranger's container of the same name has a TempURL key, which must not open the owner's.
+	do(stranger, http.MethodPut, "/vault", "", harness.Header{"X-Container-Meta-Temp-URL-Key": containerKey})
+	do(stranger, http.MethodPut, "/vault/secret", "", harness.Header{"X-Symlink-Target": "vault/secret", "X-Symlink-Target-Account": cluster.Account})
 	for i, c := range []*harness.Client{owner, stranger} {
 		h := harness.Header{
 			"X-Container-Read": ".r:*,.rlistings", "X-Container-Write": guestName, "X-Container-Meta-Temp-URL-Key": containerKey,
@@ -194,6 +197,7 @@ func (f *fuzzer) forbiddenChange(tag string, user reference.User) *change {
 func (f *fuzzer) mayChange(user reference.User, c *change) bool {
 	p := c.object
 	inShared := p.Object != "" && strings.TrimPrefix(p.Container, "\x00versions\x00") == sharedContainer
+	signed := user == reference.TempURL && p.Account == strangerAccount && p.Container == "vault" && p.Object != ""
 	switch {
 	case strings.HasPrefix(p.Account, "."): // a queue of work for a daemon
 		return !strings.Contains(p.Object, cluster.Account+"/vault")
@@ -205,5 +209,5 @@ func (f *fuzzer) mayChange(user reference.User, c *change) bool {
 		return true
 	}
 	archived := p.Account == strangerAccount && p.Object != "" && f.archives[p.Container]
-	return (inShared || archived) && (user == reference.Guest || user == reference.TempURL)
+	return signed || (inShared || archived) && (user == reference.Guest || user == reference.TempURL)
 }

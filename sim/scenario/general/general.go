@@ -58,6 +58,7 @@ type run struct {
 	task          task
 	watchesHealth bool
 	fuzzes        bool
+	rotSpreads    bool // the replicators precede the auditors when data is corrupted at the end
 	onlyCoded     bool
 	twoRegions    bool
 	readOrder     []string // of the nodes; nil if reads choose at random

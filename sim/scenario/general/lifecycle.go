@@ -117,7 +117,7 @@ func (r *run) expireAll(ctx context.Context) error {
 }
 
 // prepareOverwrite returns a key that has an object, if possible one to which the rule applies. In a bucket
-// without versioning, it may become a null version.
+// without versioning, it may become a null version. A rule for uploads gets one to abort.
 func (b *bucket) prepareOverwrite(ctx context.Context) string {
 	g, state := b.generator, b.checker.States()[0]
 	key := g.keys[max(0, slices.IndexFunc(g.keys, func(key string) bool { return strings.HasPrefix(key, state.Lifecycle.Prefix) }))]
@@ -127,6 +127,9 @@ func (b *bucket) prepareOverwrite(ctx context.Context) string {
 	}
 	if state.Versioning == "" && g.oneIn(2) {
 		ops = append(ops, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
+	}
+	if state.Lifecycle.Aborts {
+		ops = append(ops, reference.Op{Kind: reference.CreateUpload, Key: key})
 	}
 	for _, op := range ops {
 		s := g.number(op)

@@ -120,7 +120,7 @@ func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 	for _, kind := range auditors { // ranges without block checksums are not verified, so clients must wait for the auditors
 		t.sweep(ctx, sweep{kind: kind})
 	}
-	return nil
+	return t.checkDatabasesAudited(ctx)
 }
 
 // rebalance changes the weight of a device. Half of the machines get the new rings only after the last turn.

@@ -129,6 +129,10 @@ func (g *generator) addCondition(op *ref.Op) {
 		if !op.Swift {
 			op.IfMatch = g.someETag(op.Key)
 		}
+	case ref.DeleteMany:
+		for i := 0; i < len(op.Batch) && !op.Swift; i++ {
+			g.addCondition(&op.Batch[i])
+		}
 	}
 }
 

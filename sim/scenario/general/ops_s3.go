@@ -70,6 +70,9 @@ func (g *generator) onVersion() ref.Op {
 }
 
 func (g *generator) switchVersioning() ref.Op {
+	if g.current(g.focus).Step != 0 && g.oneIn(5) { // the only write of the Swift API whose effect does not depend on the status
+		return ref.Op{Kind: ref.Post, Swift: true, Key: g.focus, Alternate: g.oneIn(2)}
+	}
 	if !g.oneIn(3) {
 		return g.onVersion()
 	}
@@ -81,7 +84,12 @@ func (g *generator) enableLock() []ref.Op {
 	if g.oneIn(4) {
 		return nil
 	}
-	return []ref.Op{setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Enabled}), setting(ref.LockSetting, ref.Settings{Lock: true})}
+	ops := []ref.Op{setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Enabled}), setting(ref.LockSetting, ref.Settings{Lock: true})}
+	if g.oneIn(3) { // a null version that expires, although not during the run
+		put := ref.Op{Kind: ref.Put, Swift: true, Key: g.focus, Size: 20, ExpiresAfter: 10_000 * time.Hour}
+		ops = slices.Concat([]ref.Op{put}, ops, []ref.Op{pick(g.rng, ref.Op{Kind: ref.PutHold, Key: g.focus, Hold: true}, ref.Op{Kind: ref.PutRetention, Key: g.focus, Mode: ref.Governance, RetainFor: time.Hour})})
+	}
+	return ops
 }
 
 func (g *generator) retention(op *ref.Op) {
@@ -96,8 +104,9 @@ func (g *generator) lock() ref.Op {
 	case !g.state.Lock || n < 5:
 		return g.onVersion()
 	case n < 8:
-		op.Kind, op.Hold = ref.PutRetention, false
-		g.retention(&op)
+		if op.Kind, op.Hold = ref.PutRetention, false; !g.oneIn(4) { // otherwise it removes the retention
+			g.retention(&op)
+		}
 	}
 	return g.maybeVersion(op, g.focus)
 }
@@ -191,8 +200,11 @@ func (g *generator) tags() ref.Op {
 }
 
 func (g *generator) addTags(op *ref.Op) {
+	if op.Swift {
+		return
+	}
 	if op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.CreateUpload {
-		op.Tagged = !op.Swift && g.oneIn(2)
+		op.Tagged = g.oneIn(2)
 		op.DropTags = op.Kind == ref.Copy && !op.Tagged && g.oneIn(2)
 	}
 }
@@ -214,7 +226,7 @@ func (g *generator) onBucket() ref.Op {
 }
 
 func (g *generator) enableLifecycle() []ref.Op {
-	rule := ref.Lifecycle{Current: g.oneIn(2), Noncurrent: true, Aborts: g.oneIn(2)}
+	rule := ref.Lifecycle{Current: g.oneIn(2), Noncurrent: true, Aborts: g.oneIn(2), Keep: pick(g.rng, 0, 0, 1, 2)}
 	return pick(g.rng, nil, []ref.Op{setting(ref.LifecycleSetting, ref.Settings{Lifecycle: rule})})
 }
 
@@ -225,6 +237,12 @@ func (g *generator) setLifecycle() ref.Op {
 		return g.put(pick(g.rng, g.keys...))
 	case !rule.Current && !rule.Noncurrent && !rule.Aborts:
 		rule = ref.Lifecycle{}
+	case !rule.Aborts && g.oneIn(2): // uploads have neither tags nor a size
+		v := g.current(g.focus)
+		rule.Tag, rule.Above = pick(g.rng, 0, v.Tags), max(0, len(v.Data.Text)-g.rng.IntN(2))
+	}
+	if rule.Noncurrent {
+		rule.Keep = pick(g.rng, 0, 0, 1, 2)
 	}
 	return setting(ref.LifecycleSetting, ref.Settings{Lifecycle: rule})
 }

@@ -14,12 +14,15 @@ func (g *generator) otherKey() string { return pick(g.rng, g.keys[1:]...) }
 func (g *generator) largeObject() ref.Op {
 	op := ref.Op{Kind: ref.PutSLO, Swift: true, Key: g.keys[0]}
 	switch layout := g.current(op.Key).Layout; {
-	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && g.oneIn(8):
-		return ref.Op{Kind: ref.DeleteSLO, Swift: true, Key: op.Key}
+	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && !g.has(users) && g.oneIn(6): // it must spare the vault
+		return g.deleteLarge(op.Key)
 	case layout == ref.Static && g.oneIn(4):
 		key := pick(g.rng, g.current(op.Key).Segments...).Key
 		if key == ref.Vault {
 			return ref.Op{}
+		}
+		for range 2 { // a read of a range must notice the change too
+			g.queue = append(g.queue, ref.Op{Kind: ref.Get, Swift: g.oneIn(2), Key: op.Key, Range: g.someRange(g.current(op.Key))})
 		}
 		return pick(g.rng, g.replace(key), g.replace(key), ref.Op{Kind: ref.Delete, Key: key})
 	case layout == ref.Static && g.oneIn(6):
@@ -33,6 +36,23 @@ func (g *generator) largeObject() ref.Op {
 		op.Kind, op.Source = ref.PutDLO, "d/"
 		return op
 	}
+	return g.manifest()
+}
+
+// deleteLarge returns the deletion of a static large object with its segments. One that is left to the expirer
+// is often followed by a new upload of a segment, which must survive.
+func (g *generator) deleteLarge(key string) ref.Op {
+	op := ref.Op{Kind: ref.DeleteSLO, Swift: g.cfg.S3ACL || !g.oneIn(3), Key: key}
+	op.Async = op.Swift && !g.has(expiry) && g.cfg.Skew == 0 && g.oneIn(2)
+	if segments := g.current(key).Segments; op.Async && len(segments) > 0 && !g.oneIn(4) {
+		g.queue = append(g.queue, g.replace(pick(g.rng, segments...).Key))
+	}
+	return op
+}
+
+// manifest returns the upload of a static large object, or of a segment that it needs.
+func (g *generator) manifest() ref.Op {
+	op := ref.Op{Kind: ref.PutSLO, Swift: true, Key: g.keys[0]}
 	for range 1 + g.rng.IntN(3) {
 		seg := ref.Segment{Key: g.otherKey()}
 		v := g.current(seg.Key)
@@ -78,6 +98,14 @@ func (g *generator) enableArchive() []ref.Op {
 	return []ref.Op{setting(ref.ArchiveSetting, ref.Settings{Archive: pick(g.rng, ref.Stack, ref.Stack, ref.History)})}
 }
 
+// fillMetadata sometimes exceeds the limit on a container's metadata, which only the storage servers can notice.
+func (g *generator) fillMetadata() []ref.Op {
+	first := setting(ref.MetadataSetting, ref.Settings{Metadata: g.steps + 1})
+	excess := first
+	excess.Corrupt = true
+	return pick(g.rng, nil, []ref.Op{first, excess, {Kind: ref.HeadBucket, Swift: true}})
+}
+
 func (g *generator) enableMirror() []ref.Op {
 	return []ref.Op{setting(ref.MirrorSetting, ref.Settings{Mirrored: true})}
 }
@@ -93,11 +121,16 @@ func (g *generator) onlyInSwift() ref.Op {
 	case n == 8 && len(g.keys) > 1:
 		remove := func(key string) ref.Op { return ref.Op{Kind: ref.Delete, Swift: true, Key: key} }
 		return ref.Op{Kind: ref.DeleteMany, Swift: true, Batch: []ref.Op{remove(g.keys[0]), remove(g.otherKey())}}
+	case n > 5 && g.state.Versioning != "" && !g.has(largeObjects) && !g.has(symlinks) && !g.has(lifecycle):
+		if op := g.selectVersion(ref.Op{Kind: ref.Restore, Swift: true, Key: g.focus}, g.focus); op.Version != 0 {
+			return op
+		}
 	case n < 3:
 		return ref.Op{Kind: ref.Post, Swift: true, Key: g.focus, Alternate: g.oneIn(2)}
 	case n < 4:
 		op := setting(ref.MetadataSetting, ref.Settings{Metadata: pick(g.rng, 0, g.steps, g.steps)})
 		op.Alternate = g.oneIn(3)
+		op.Corrupt = !op.Alternate && g.state.Metadata != 0 && g.oneIn(2)
 		return op
 	case n < 6:
 		return ref.Op{Kind: ref.Get, Swift: true, Key: g.focus, Newest: true}

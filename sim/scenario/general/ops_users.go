@@ -134,7 +134,7 @@ func (g *generator) probePolicy() ref.Op {
 func (g *generator) changeUser(op *ref.Op) {
 	switch op.Kind {
 	case ref.Get, ref.Head, ref.List, ref.Put, ref.Copy, ref.Delete, ref.DeleteMany, ref.Post, ref.PutSymlink, ref.PutSLO, ref.PutDLO,
-		ref.CreateUpload, ref.UploadPart, ref.Complete:
+		ref.CreateUpload, ref.UploadPart, ref.Complete, ref.Restore:
 		senders := []ref.User{ref.Owner, ref.Owner, ref.Owner, ref.Guest, ref.Guest}
 		if g.episodeFeature != nil && g.episodeFeature.name == users {
 			senders = []ref.User{ref.Owner, ref.Guest, ref.Guest, ref.Guest, ref.Guest}

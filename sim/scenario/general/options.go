@@ -48,7 +48,7 @@ func (r *run) readOptions() error {
 	}
 	var health, fuzzing, policy string
 	err := errors.Join(
-		r.choice(OutagesOption, &r.outageKind, ofNodes, blackouts, ofSpace),
+		r.choice(OutagesOption, &r.outageKind, ofNodes, absence, blackouts, ofSpace),
 		r.choice(PolicyOption, &policy, "any", "coded"),
 		r.choice(CodeOption, &r.codeName, slices.Sorted(maps.Keys(codes))...),
 		r.choice(FuzzOption, &fuzzing, "on", "off"),
@@ -83,6 +83,7 @@ func (r *run) readOptions() error {
 	r.watchesHealth = r.mode != exhaustive && (rng.IntN(10) == 0 || name == "disk" && rng.IntN(2) == 0)
 	r.watchesHealth = health == "on" || health == "" && fuzzing != "on" && r.watchesHealth
 	r.fuzzes = fuzzing == "on" || fuzzing == "" && !r.watchesHealth && r.world.Stream("fuzzing").IntN(3) == 0
+	r.rotSpreads = !r.fuzzes && r.world.Stream("rot spreads").IntN(3) == 0
 	r.world.Mark("operator: " + name)
 	return nil
 }

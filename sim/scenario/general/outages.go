@@ -210,7 +210,20 @@ func (o *outages) hasHad(prefixes ...string) bool {
 
 // mayHaveLostData reports whether there has been a fault that can remove or damage what a disk has stored.
 func (o *outages) mayHaveLostData() bool {
-	return o.hasHad("disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
+	return slices.ContainsFunc(o.since(0), (*period).mayLoseData)
+}
+
+// mayHaveLostDataOn is like mayHaveLostData for one node. A fault without a target counts for all nodes.
+func (o *outages) mayHaveLostDataOn(node string) bool {
+	return slices.ContainsFunc(o.since(0), func(p *period) bool {
+		machine, _ := catalog.Split(p.Target)
+		return p.mayLoseData() && (machine == node || machine == "")
+	})
+}
+
+func (p *period) mayLoseData() bool {
+	prefixes := []string{"disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "disk-wipe", "database-"}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Kind, prefix) })
 }
 
 // failsReads reports whether a disk returns errors, for which a daemon quarantines a file.

@@ -13,6 +13,8 @@ import (
 	"apus/faults/catalog"
 	"apus/faults/nemesis"
 	"apus/faults/plan"
+	"apus/impl/daemon"
+	"apus/sim/cluster"
 	"apus/sim/message"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
@@ -55,6 +57,7 @@ type phase struct {
 	// age passes before the first turn, and idle after the last one, while its outages go on.
 	age, idle time.Duration
 	outages   []outage
+	absence   bool // the only outage lasts beyond the last turn
 	// blackouts holds by turn when all nodes lose power. A negative time means before the turn.
 	blackouts map[int]time.Duration
 	cutMode   string
@@ -78,7 +81,7 @@ func (r *run) drawPhase(number int) *phase {
 	rng := r.stream(faultsStream(number))
 	p := &phase{
 		number: number, victim: pick(rng, r.cluster.Nodes()...).Name, messages: messageFaults(r.mode), blackouts: map[int]time.Duration{},
-		idle: pick(rng, 0, 0, 15*time.Minute, 50*time.Hour, 5*day), cutMode: pick(rng, "drop", "drop", "random"),
+		idle: pick(rng, 0, 0, 15*time.Minute, 50*time.Hour, 5*day), cutMode: pick(rng, "drop", "drop", "random", "metadata"),
 	}
 	if r.readOrder != nil && rng.IntN(3) > 0 {
 		p.victim = r.readOrder[0]
@@ -96,7 +99,7 @@ func (r *run) drawPhase(number int) *phase {
 	case r.mode == calm:
 	default:
 		p.agreeing = pick(rng, 0, 1, 2, 2)
-		draw := map[string]func(*rand.Rand, *phase){ofNodes: r.drawOutages, blackouts: r.drawBlackouts, ofSpace: r.drawFullDisks}
+		draw := map[string]func(*rand.Rand, *phase){ofNodes: r.drawOutages, absence: r.drawAbsence, blackouts: r.drawBlackouts, ofSpace: r.drawFullDisks}
 		draw[r.drawOutageKind(rng, number)](rng, p)
 	}
 	return p
@@ -105,6 +108,7 @@ func (r *run) drawPhase(number int) *phase {
 // The kinds of outages in a phase.
 const (
 	ofNodes   = "nodes"
+	absence   = "absence"
 	blackouts = "blackouts"
 	ofSpace   = "space"
 )
@@ -118,8 +122,28 @@ func (r *run) drawOutageKind(rng *rand.Rand, phase int) string {
 		return blackouts
 	case r.mode == beyond && (rng.IntN(6) == 0 || deletesAccount && phase == phases):
 		return ofSpace
+	case rng.IntN(6) == 0:
+		return absence
 	}
 	return ofNodes
+}
+
+// drawAbsence keeps one node or its disk down until after the last turn, so that it misses every kind of change.
+func (r *run) drawAbsence(rng *rand.Rand, p *phase) {
+	e := plan.Event{Kind: "kill", Target: p.victim, For: time.Second} // the phase ends the fault, whatever its duration
+	if rng.IntN(3) == 0 {
+		e = r.drawEvent(rng, p.victim, "disk-unmount")
+		for _, kind := range r.objectRepairers() { // they restore its copies on handoffs
+			p.sweeps = append(p.sweeps, sweep{turn: duringOutages, kind: kind})
+		}
+	}
+	p.outages, p.absence = []outage{{e, max(p.agreeing, rng.IntN(4)), afterOutages, reference.Impaired}}, true
+	first := slices.IndexFunc(r.cluster.Nodes(), func(n cluster.Node) bool { return n.Name == p.victim })
+	for _, kind := range []daemon.Kind{daemon.ContainerReplicator, daemon.AccountReplicator} {
+		if rng.IntN(3) > 0 { // it spreads its old rows before it learns of newer ones
+			p.sweeps = slices.Insert(p.sweeps, 0, sweep{turn: afterOutages, kind: kind, first: first})
+		}
+	}
 }
 
 // drawFullDisks lets all nodes run out of space.
@@ -246,6 +270,11 @@ func (r *run) drawScripts(p *phase, aged bool) {
 // the faults and the daemons have done.
 func (g *generator) phaseScript(p *phase, aged bool) [][]round {
 	var first []round
+	if p.number > 1 && p.absence && g.oneIn(3) { // only the absent node misses it, so no other replica reports again
+		if first = g.tearDown(nil); first != nil {
+			return append(make([][]round, turnsPerPhase-1), first)
+		}
+	}
 	if p.number > 1 && (g.oneIn(3) || g.has(bucketOperations) && g.oneIn(2)) {
 		first = g.tearDown(p.messages)
 	}
@@ -283,6 +312,7 @@ func (r *run) runTurn(ctx context.Context, p *phase, n int) error {
 	running.Go(func() { errs[len(p.outages)] = r.cutPower(ctx, p, n, false) })
 	if _, cut := p.blackouts[n]; !cut && !slices.ContainsFunc(p.outages, func(o outage) bool { return o.from == n }) {
 		running.Go(func() { r.runSweeps(ctx, p, n) })
+		running.Go(func() { r.deliverDuringSlowSaves(ctx, p, n) })
 		if p.number == phases {
 			running.Go(func() { r.task.overlap(ctx, p, n) })
 		}

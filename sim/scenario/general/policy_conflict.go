@@ -123,6 +123,22 @@ func (t *policyConflict) overlap(ctx context.Context, p *phase, turn int) {
 	}
 }
 
+// finish fills the reconciler's queue, and lets it work while some of the container's replicas do not respond.
+func (t *policyConflict) finish(ctx context.Context) error {
+	rng := t.world.Stream("unavailable policy")
+	noise := message.Noise{Server: daemon.ContainerServer, Method: http.MethodHead, Path: "/" + conflictContainer, OneIn: 2, Effect: message.Fail, Seed: rng.Uint64()}
+	if t.client == nil || t.mode == calm || rng.IntN(3) == 0 || !t.world.Part(fmt.Sprint("the reconciler runs while ", noise)) {
+		return nil
+	}
+	for _, kind := range []daemon.Kind{daemon.ContainerReplicator, daemon.ContainerReplicator, daemon.ContainerUpdater} {
+		t.sweep(ctx, sweep{kind: kind})
+	}
+	defer t.injector.SetNoise(noise)()
+	t.noteNoise()
+	t.sweep(ctx, sweep{kind: daemon.ContainerReconciler})
+	return nil
+}
+
 // verify reads the objects back. Tokens may have expired meanwhile.
 func (t *policyConflict) verify(ctx context.Context) (err error) {
 	if t.client == nil {

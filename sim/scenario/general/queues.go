@@ -1,9 +1,14 @@
 package general
 
 import (
+	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
+	"apus/impl/client/metaupdate"
+	"apus/impl/config"
+	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/scenario/harness"
@@ -26,6 +31,59 @@ func (r *run) unqueued(seen *check.Seen) []check.Violation {
 		return nil
 	}
 	return check.Unqueued(paths, seen.Records, seen.Rows, r.cluster.Hasher())
+}
+
+// queueRow is a row of the expirer's queue.
+type queueRow struct {
+	name string
+	at   swift.Timestamp
+}
+
+// noteExpiry follows the expiry time of a replica through the writes that it has certainly stored. before is its row
+// when the request began. A write need not remove the row of one that overlaps it.
+func (l *replicaLog) noteExpiry(w replicaWrite, h http.Header, status int, before queueRow) {
+	if w.server != daemon.ObjectServer || w.method == http.MethodGet || w.method == http.MethodHead {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old, known := l.expiring[w.replica]
+	delete(l.expiring, w.replica)
+	newest := w.at.After(l.lastWrite[w.replica]) // the metadata of a newer POST hides the expiry time of a slow PUT
+	if newest {
+		l.lastWrite[w.replica] = w.at
+	}
+	stored := status/100 == 2 && newest && old == before && l.moving[w.server] == 0
+	deleteAt := h.Get("X-Delete-At")
+	plain := w.method == http.MethodPut || w.method == http.MethodDelete || w.method == http.MethodPost && deleteAt != ""
+	if !stored || !plain || w.policy != "0" || l.run.consistency != eventual || h.Get(metaupdate.PhaseHeader) != "" {
+		return
+	}
+	row := queueRow{deleteAt + "-" + w.object.String()[1:], w.at}
+	if deleteAt != "" {
+		l.expiring[w.replica] = row
+	}
+	if clean := h.Get(swift.BackendCleanExpiringObjectQueue); known && row.name != old.name && (clean == "" || config.Truth(clean)) {
+		l.dequeued[old.name] = w.at
+	}
+}
+
+// obsoleteRows reports the rows of the expirer's queue that an object server had to remove. All updates must have been delivered.
+func (r *run) obsoleteRows(seen *check.Seen) []check.Violation {
+	l := r.replicas
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	defer clear(l.dequeued)
+	if r.outages.mayHaveLostData() || r.outages.hasHad("disk-full", lowSpace, shortage) || r.skipped >= harness.HealReclaimAge {
+		return nil
+	}
+	for _, row := range seen.Rows {
+		if at := l.dequeued[row.Name]; row.Account == check.QueueAccount && !row.Deleted && row.Timestamp.Before(at) {
+			return []check.Violation{{Property: "healed queues", Kind: "obsolete", Path: row.Name, Text: fmt.Sprintf(
+				"the write with the timestamp %s has changed the expiry time, but %s still has the old one in the expirer's queue", at.Internal(), row.Device)}}
+		}
+	}
+	return nil
 }
 
 // undelivered reports the files in the listing of async_pending whose container has existed all the time.

@@ -167,11 +167,12 @@ func (r *run) findLost() (*replicaWrite, []file) {
 func (e *exchange) checkReplicas(alone bool) {
 	r, rec, tag := e.bucket.run, e.records[0], e.tag()
 	r.replicas.mu.Lock()
-	puts, reads := r.replicas.puts[tag], r.replicas.reads[tag]
+	puts, reads, changes := r.replicas.puts[tag], r.replicas.reads[tag], r.replicas.changes[tag]
 	blame, blamed := r.replicas.errors[tag]
 	r.replicas.mu.Unlock()
 	if alone && r.outages.deliverResponses(e.begun) {
 		e.checkSelection(rec, reads)
+		e.checkRefusal(rec, changes)
 	}
 	if rec.Health == reference.Healthy && e.trap.Target() == "" && alone {
 		e.checkBucketDeletion(rec)
@@ -217,7 +218,7 @@ func (e *exchange) checkQuorum(rec *reference.Record) {
 	switch rec.Kind {
 	case reference.CreateBucket, reference.DeleteBucket, reference.PutSetting:
 		server = daemon.ContainerServer
-	case reference.Copy, reference.PutSLO, reference.PutDLO, reference.PutSymlink, reference.Delete, reference.Post,
+	case reference.Copy, reference.PutSLO, reference.PutDLO, reference.PutSymlink, reference.Delete, reference.Post, reference.Restore,
 		reference.PutTags, reference.PutACL, reference.PutRetention, reference.PutHold:
 		if cfg.Coded {
 			quorum = swift.WriteQuorum(r.policies[1].Replicas)

@@ -14,7 +14,6 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/event"
 	"apus/impl/lib/caspaxos"
-	"apus/impl/object/expirer"
 	"apus/impl/swift"
 	"apus/impl/web"
 	"apus/sim/check"
@@ -42,8 +41,14 @@ type replicaLog struct {
 	reports   map[string]bool            // the counts of containers that account servers have accepted
 	// owed holds the newest update that a container server must receive, and delivered the newest that it has.
 	owed, delivered map[rowOnNode]swift.Timestamp
-	probed          map[swift.Path]map[string]time.Duration // when each node has last told the expirer about an object
-	syncs           int                                     // SSYNC requests
+	probed          map[probe]bool // those that were answered
+	deciding        int            // passes in progress that send probes
+	// expiring holds the row in the expirer's queue that each replica has last been given, and dequeued
+	// the timestamps of the writes that have made rows obsolete.
+	expiring  map[replica]queueRow
+	dequeued  map[string]swift.Timestamp
+	lastWrite map[replica]swift.Timestamp // the newest that a request has brought
+	syncs     int                         // SSYNC requests
 }
 
 func newReplicaLog(r *run) *replicaLog {
@@ -52,7 +57,8 @@ func newReplicaLog(r *run) *replicaLog {
 		newest: map[replica]lastWrites{}, stamps: map[swift.Path][]swift.Timestamp{},
 		deletions: map[swift.Path][]swift.Timestamp{}, reads: map[string][]replicaRead{},
 		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, changes: map[string][]*change{}, reports: map[string]bool{},
-		owed: map[rowOnNode]swift.Timestamp{}, delivered: map[rowOnNode]swift.Timestamp{}, probed: map[swift.Path]map[string]time.Duration{},
+		owed: map[rowOnNode]swift.Timestamp{}, delivered: map[rowOnNode]swift.Timestamp{}, probed: map[probe]bool{},
+		expiring: map[replica]queueRow{}, lastWrite: map[replica]swift.Timestamp{}, dequeued: map[string]swift.Timestamp{},
 	}
 }
 
@@ -123,7 +129,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 		l.deletions[w.object] = append(l.deletions[w.object], at)
 		l.stamps[w.object] = append(l.stamps[w.object], swift.Timestamp{})
 	}
-	floor, moves := l.newest[w.replica], l.moves[kind]
+	floor, moves, queued := l.newest[w.replica], l.moves[kind], l.expiring[w.replica]
 	c := &change{replicaWrite: w, revocable: req.Header.Get(metaupdate.PhaseHeader) != ""}
 	if w.object.Object == "" {
 		c.ownerOnly = slices.ContainsFunc(ownerHeaders(), func(name string) bool {
@@ -136,9 +142,8 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	begun := l.run.world.Now()
 	return func(resp *web.Response) {
 		c.status.Store(int32(resp.Status))
-		if kind == daemon.ObjectServer && req.Header.Get("User-Agent") == expirer.Agent {
-			l.checkExpiry(w, req.Header, resp.Status)
-		}
+		l.noteExpiry(w, req.Header, resp.Status, queued)
+		l.checkMajority(w, req.Header, resp.Status)
 		l.noteUpdate(c, req.Header, l.run.world.Now()-begun)
 		if kind == daemon.ObjectServer && req.Method == http.MethodGet {
 			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.replica, resp)
@@ -184,12 +189,13 @@ func (last lastWrites) with(w replicaWrite, h http.Header) lastWrites {
 
 // replicaRead is the response of an object server to a GET.
 type replicaRead struct {
-	node    string
-	object  swift.Path
-	status  int
-	at      swift.Timestamp // of the last write, which may be a POST
-	data    swift.Timestamp
-	durable bool
+	node     string
+	object   swift.Path
+	status   int
+	at       swift.Timestamp // of the last write, which may be a POST
+	data     swift.Timestamp
+	durable  bool
+	fragment string // its index
 }
 
 func (l *replicaLog) noteRead(tag string, from replica, resp *web.Response) {
@@ -198,7 +204,7 @@ func (l *replicaLog) noteRead(tag string, from replica, resp *web.Response) {
 	durable := from.policy == "0" || resp.Header.Get(swift.BackendDurableTimestamp) == resp.Header.Get(swift.BackendDataTimestamp)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reads[tag] = append(l.reads[tag], replicaRead{from.node, from.object, resp.Status, at, data, durable})
+	l.reads[tag] = append(l.reads[tag], replicaRead{from.node, from.object, resp.Status, at, data, durable, resp.Header.Get("X-Object-Sysmeta-Ec-Frag-Index")})
 }
 
 // hasRead reports whether a request has sent a GET to the object server on a node.
@@ -230,6 +236,7 @@ func (l *replicaLog) suspend(servers ...daemon.Kind) (end func()) {
 		defer l.mu.Unlock()
 		l.kept = slices.DeleteFunc(slices.Clone(l.kept), func(w replicaWrite) bool { return slices.Contains(servers, w.server) })
 		maps.DeleteFunc(l.newest, func(r replica, _ lastWrites) bool { return slices.Contains(servers, r.server) })
+		clear(l.expiring)
 		for _, s := range servers {
 			l.moving[s] += n
 			l.moves[s]++

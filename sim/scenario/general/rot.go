@@ -35,7 +35,7 @@ func (r *run) rotOneNode(ctx context.Context) error {
 	r.outages.add(&period{outage: outage{Event: plan.Event{Kind: "disk-rot"}, to: -1}, health: reference.Impaired})
 	r.countFault("disk-rot")
 	r.note("a byte flips in some data files of node%d", node+1)
-	spreads := !r.fuzzes && r.world.Stream("rot spreads").IntN(3) == 0 && r.world.Part("another node then loses those objects, and the replicators precede the auditors")
+	spreads := r.rotSpreads && r.world.Part("another node then loses those objects, and the replicators precede the auditors")
 	corrupt, err := r.flipBytes(rng, node, older, !spreads)
 	if err != nil {
 		return err

@@ -172,6 +172,9 @@ func (g *generator) number(op reference.Op) step {
 	if g.cfg.S3ACL && op.Setting == reference.ACLSetting {
 		op.Swift, op.Corrupt = false, false
 	}
+	if op.Kind == reference.DeleteBucket && g.cfg.Strong && !g.has(multipart) && !g.has(objectLock) && op.User == reference.Owner { // it would leave uploads, and is refused with locks
+		op.Swift = g.oneIn(2)
+	}
 	g.steps++
 	op.Step, op.Batch = g.steps, slices.Clone(op.Batch)
 	for i := range op.Batch {
@@ -446,6 +449,10 @@ func (g *generator) disturb(s *step, faults []message.Fault) {
 	truncations := slices.DeleteFunc(slices.Clone(faults), func(f message.Fault) bool { return f.Effect != message.Truncate })
 	if len(truncations) > 0 && s.Kind == reference.Get && g.oneIn(2) {
 		f = pick(g.rng, truncations...)
+		if size := len(g.current(s.Key).Data.Text); size > 10 && s.Version == 0 && s.VersionID == "" && s.User == reference.Owner && g.oneIn(2) {
+			s.Swift, s.Part, s.Override = true, 0, false // it must resume within one of several ranges
+			s.Range, s.SecondRange = &reference.Range{Last: size / 4}, &reference.Range{First: size / 3, Last: size - 2}
+		}
 	}
 	if (f.Effect == message.FailLate || f.Effect == message.SpareLate) && s.Kind.Reads() {
 		f.Effect = message.Fail
@@ -458,6 +465,7 @@ func (g *generator) disturb(s *step, faults []message.Fault) {
 		s.fault, s.client = g.aim(message.Fault{Replicas: 1, Effect: message.Stall}, s.Kind), disconnects
 	case (s.Size > 1 || s.Kind == reference.Get) && g.oneIn(4):
 		s.client = disconnectsMidway
+		s.Alternate = s.Alternate || s.Swift && s.Kind == reference.Put // no length shows that a chunked body is cut short
 	case f.Effect == message.Hold:
 		s.fault, s.client = g.aim(f, s.Kind), disconnects
 	default:

@@ -3,21 +3,18 @@ package general
 import (
 	"net/http"
 	"slices"
-	"strings"
-	"time"
 
+	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/sim/message"
-	"apus/sim/model"
 	"apus/sim/reference"
-	"apus/sim/scenario/harness"
 )
 
 // checkSelection compares the response to a GET with those that the proxy has received for it. The model permits stale
 // reads, and so cannot see that the proxy has chosen wrongly among them.
 func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	g := e.bucket.generator
-	heardAll := e.trap.Target() == "" || e.fault.Effect == message.Fail || e.fault.Effect == message.FailAgain
+	heardAll := e.trap.Target() == "" || slices.Contains([]message.Effect{message.Fail, message.FailAgain, message.SpareFound}, e.fault.Effect)
 	// In a strong policy a quorum outvotes the tombstone of a failed DELETE.
 	if len(reads) == 0 || !heardAll || g.cfg.Strong || slices.ContainsFunc(reads, func(r replicaRead) bool { return r.object != reads[0].object }) {
 		return
@@ -37,17 +34,22 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	}
 	if len(found) == 0 {
 		return
+	} else if e.trap.Target() != "" && e.fault.Effect == message.SpareFound {
+		found = found[:1]
 	}
 	fail := func(format string, args ...any) {
 		e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v, although "+format, append([]any{e.bucket.Name, rec}, args...)...)
 	}
 	newest := slices.MaxFunc(found, func(a, b replicaRead) int { return a.at.Compare(b.at) })
 	live := slices.IndexFunc(found, func(r replicaRead) bool { return r.durable && r.data.After(tombstone) })
-	direct := rec.Kind == reference.Get && !slices.ContainsFunc([]string{versioning, suspension, objectLock, symlinks, largeObjects}, g.has)
+	direct := rec.Kind == reference.Get && g.isDirect()
 	oneWrite := !slices.ContainsFunc(found, func(r replicaRead) bool { return r.data != newest.data })
 	switch served, err := swift.ParseTimestamp(rec.Result.Timestamp); {
 	case rec.Result.Status == http.StatusNotFound && direct && live >= 0:
 		fail("%s has responded with data from %s, and no node with a newer tombstone", found[live].node, found[live].data.Internal())
+	case rec.Result.Status == http.StatusServiceUnavailable && g.cfg.Coded && direct && rec.Swift && !rec.Interrupted && live >= 0 && oneWrite &&
+		distinctFragments(found) >= e.bucket.run.code.Data && !g.has(multipart):
+		fail("%d nodes have responded with enough fragments of the write from %s", len(found), newest.data.Internal())
 	case err != nil:
 	case !g.cfg.Coded && reads[0].status == http.StatusNotFound && reads[0].at.Ticks() > served.Ticks():
 		fail("its timestamp is %s and the first replica has a tombstone from %s", served.Internal(), reads[0].at.Internal())
@@ -56,27 +58,32 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	}
 }
 
-// checkExpiry reports the deletion of an expired object about which the expirer has not just heard from a majority of
-// its primaries. A minority may have missed the write that has removed the expiry time.
-func (l *replicaLog) checkExpiry(w replicaWrite, h http.Header, status int) {
-	r := l.run
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if w.method == http.MethodHead && (status == http.StatusOK || status == http.StatusNotFound) {
-		if l.probed[w.object] == nil {
-			l.probed[w.object] = map[string]time.Duration{}
-		}
-		l.probed[w.object][w.node] = r.world.Now()
+// isDirect reports whether a request for a key concerns only the object with that name.
+func (g *generator) isDirect() bool {
+	return !slices.ContainsFunc([]string{versioning, suspension, objectLock, symlinks, largeObjects}, g.has)
+}
+
+func distinctFragments(reads []replicaRead) int {
+	indexes := map[string]bool{}
+	for _, r := range reads {
+		indexes[r.fragment] = true
 	}
-	if w.method != http.MethodDelete || h.Get("X-If-Delete-At") == "" || r.outages.hasHad("ring-change") {
+	return len(indexes)
+}
+
+// checkRefusal reports a POST that gets 404, or an upload that gets 412, although a node has stored it. Replication
+// spreads that write.
+func (e *exchange) checkRefusal(rec *reference.Record, changes []*change) {
+	g := e.bucket.generator
+	refusal, ok := map[reference.Kind]int{reference.Post: http.StatusNotFound, reference.Put: http.StatusPreconditionFailed}[rec.Kind]
+	if !ok || rec.Result.Status != refusal || e.trap.Target() != "" || !g.isDirect() || g.cfg.Strong {
 		return
 	}
-	primaries := harness.Placement(r.cluster)(strings.TrimSuffix("object-"+w.policy, "-0"), r.cluster.Hasher().Hash(w.object))
-	heard := slices.DeleteFunc(slices.Clone(primaries), func(d model.Device) bool {
-		at, ok := l.probed[w.object][d.Node]
-		return !ok || r.world.Now()-at > requestTimeout
-	})
-	if len(heard) < swift.Majority(len(primaries)) && !r.failed() {
-		r.violate("copies/removed", w.object.String(), "the object-expirer deletes %q although of its primaries %v only %v have responded", w.object, primaries, heard)
+	for _, c := range changes {
+		writes := c.method == http.MethodPut || c.method == http.MethodPost
+		if c.server == daemon.ObjectServer && writes && c.acknowledged() && !c.revocable && c.object.Container == e.bucket.Name {
+			e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v, although %s has stored it", e.bucket.Name, rec, c.node)
+			return
+		}
 	}
 }

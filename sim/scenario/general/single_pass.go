@@ -11,12 +11,13 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/sim/check"
+	"apus/sim/message"
 	"apus/sim/model"
 	"apus/sim/scenario/harness"
 )
 
-// checkSinglePass runs the replicators of one node once, without faults. Its peers must then have all that it had.
-// In the repair that follows, the daemons of other nodes would make up for what one has skipped.
+// checkSinglePass runs the replicators of one node once, without faults. Its peers must then have all that it had,
+// also if an earlier pass has failed. In the repair that follows, the daemons of other nodes would make up for what one has skipped.
 func (r *run) checkSinglePass(ctx context.Context, p *phase) error {
 	rng := r.stream(fmt.Sprint("single pass ", p.number))
 	node := rng.IntN(len(r.cluster.Nodes()))
@@ -32,6 +33,14 @@ func (r *run) checkSinglePass(ctx context.Context, p *phase) error {
 	r.note("the replicators of %s make a pass", name)
 	resume := r.replicas.suspend()
 	options := map[string]string{"max_diffs": "1000", "handoffs_first": "false", "concurrency": "1"}
+	noise := message.Noise{OneIn: pick(rng, 2, 3), Effect: message.Fail, Seed: rng.Uint64()}
+	if rng.IntN(2) == 0 && r.part(p, "before that, its database replicators make a pass while %v", noise) {
+		r.noteNoise()
+		end := r.injector.SetNoise(noise)
+		r.pass(ctx, node, sweep{kind: daemon.ContainerReplicator})
+		r.pass(ctx, node, sweep{kind: daemon.AccountReplicator})
+		end()
+	}
 	for _, kind := range []daemon.Kind{daemon.ObjectReplicator, daemon.ContainerReplicator, daemon.AccountReplicator} {
 		r.pass(ctx, node, sweep{kind: kind, options: options})
 	}
@@ -41,6 +50,7 @@ func (r *run) checkSinglePass(ctx context.Context, p *phase) error {
 	if err != nil {
 		return err
 	}
+	r.checkSyncPoints(seen)
 	had, has := r.timestampsByItem(before), r.timestampsByItem(seen)
 	r.report.Checks += int64(len(had))
 	for _, it := range slices.SortedFunc(maps.Keys(had), compareItems) {

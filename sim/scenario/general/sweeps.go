@@ -18,6 +18,7 @@ import (
 	"apus/sim/disk"
 	"apus/sim/message"
 	"apus/sim/reference"
+	"apus/sim/scenario/harness"
 )
 
 // sweep is a pass of a daemon on every node that runs.
@@ -28,11 +29,19 @@ type sweep struct {
 	noise   *message.Noise
 	disks   *disk.Rule // a fault of all disks
 	kill    *kill
-	first   int  // node
-	atOnce  bool // otherwise one node after another
+	lead    time.Duration // of the daemon's clock
+	first   int           // node
+	atOnce  bool          // otherwise one node after another
 	// thenBlackout cuts the power of all nodes after the passes of a replicator.
 	thenBlackout bool
 }
+
+type fastClock struct {
+	host.Clock
+	lead time.Duration
+}
+
+func (c fastClock) Now() time.Time { return c.Clock.Now().Add(c.lead) }
 
 // drawSweeps draws a few sweeps that overlap clients' requests, and more around the end of the outages.
 func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
@@ -62,8 +71,36 @@ func (r *run) drawSweeps(rng *rand.Rand) (sweeps []sweep) {
 			sweeps = slices.Insert(sweeps, 0, s)
 		}
 	}
-	if r.mode != calm && rng.IntN(2) == 0 { // no client writes after these, and so none hides what they do wrong
-		kinds = r.daemons()
+	return append(sweeps, r.drawLastSweeps(rng)...)
+}
+
+// drawLastSweeps draws sweeps with faults after which no client writes, and so none hides what they do wrong.
+func (r *run) drawLastSweeps(rng *rand.Rand) (sweeps []sweep) {
+	if r.mode == calm {
+		return nil
+	}
+	if rng.IntN(3) == 0 { // as if the replicators had not created the databases yet
+		noise := &message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 2), Effect: message.NotFound, Seed: rng.Uint64()}
+		sweeps = append(sweeps, sweep{turn: beforeRepair, kind: daemon.ObjectUpdater, noise: noise})
+	}
+	if rng.IntN(2) == 0 { // as if the databases were too large for one pass
+		sweeps = append(sweeps, sweep{turn: beforeRepair, kind: daemon.ContainerReplicator, options: map[string]string{"per_diff": "1", "max_diffs": "2"}})
+	}
+	if r.uses(expiry) && !r.uses(lifecycle) && rng.IntN(2) == 0 { // the object servers' clocks decide, unlike for lifecycle rules
+		sweeps = append(sweeps, sweep{turn: beforeRepair, kind: daemon.ContainerUpdater}, sweep{turn: beforeRepair, kind: daemon.ObjectExpirer, lead: 11 * time.Minute})
+	}
+	if r.uses(mirror) && rng.IntN(2) == 0 { // the only copy that it can read may be older than the row
+		for _, n := range r.cluster.Nodes() {
+			noise := &message.Noise{Server: daemon.ObjectServer, Method: http.MethodGet, Spared: n.Name, OneIn: 1, Effect: message.Fail}
+			sweeps = append(sweeps, sweep{turn: beforeRepair, kind: daemon.ContainerSync, noise: noise})
+		}
+	}
+	if r.uses(mirror) && rng.IntN(2) == 0 { // the second pass sends again what the first has failed to
+		noise := &message.Noise{Server: daemon.ObjectServer, Path: "-mirror/", OneIn: 3, Lasting: true, Effect: message.Fail, Seed: rng.Uint64()}
+		sweeps = append(sweeps, slices.Repeat([]sweep{{turn: beforeRepair, kind: daemon.ContainerSync, noise: noise}}, 2)...)
+	}
+	if rng.IntN(2) == 0 {
+		kinds := r.daemons()
 		for _, i := range rng.Perm(len(kinds))[:len(kinds)/2+1] {
 			s := sweep{turn: beforeRepair, kind: kinds[i], first: rng.IntN(len(r.cluster.Nodes())), atOnce: rng.IntN(2) == 0}
 			switch {
@@ -90,6 +127,9 @@ func drawFailures(rng *rand.Rand, kind daemon.Kind) *message.Noise {
 		noise.OneIn, noise.Effect, noise.Path = 1, message.Fail, "/.shards_"
 	case n < 4, n < 6 && kind == daemon.ContainerSharder:
 		noise.OneIn, noise.Effect, noise.Lasting = pick(rng, 2, 3), message.Fail, true
+	}
+	if kind == daemon.AccountReaper && noise.Lasting { // some shards are unavailable, but it reaches their roots
+		noise.Path = pick(rng, "", "/.shards_")
 	}
 	if kind == daemon.ObjectExpirer || kind == daemon.ContainerSync {
 		noise.Server = daemon.ObjectServer // it must find its work
@@ -128,9 +168,10 @@ func (r *run) failDisks(rule disk.Rule) (end func()) {
 	}
 }
 
-// faultySweep is a sweep of the operator's task, half of whose runs meet a fault.
-func (r *run) faultySweep(ctx context.Context, s sweep, turn int) {
-	if rng := r.world.Stream(fmt.Sprint(s.kind, " in turn ", turn)); r.mode != calm && rng.IntN(2) == 0 {
+// faultySweep is a sweep of the operator's task, half of whose runs meet a fault. It reports whether this one does.
+func (r *run) faultySweep(ctx context.Context, s sweep, turn int) (faulty bool) {
+	rng := r.world.Stream(fmt.Sprint(s.kind, " in turn ", turn))
+	if faulty = r.mode != calm && rng.IntN(2) == 0; faulty {
 		switch {
 		case rng.IntN(3) == 0:
 			s.kill = drawKill(rng)
@@ -144,6 +185,7 @@ func (r *run) faultySweep(ctx context.Context, s sweep, turn int) {
 	}
 	r.note("%v", s)
 	r.sweep(ctx, s)
+	return faulty
 }
 
 func (r *run) drawSweep(rng *rand.Rand, turn int, kind daemon.Kind) sweep {
@@ -164,6 +206,9 @@ func (r *run) drawSweep(rng *rand.Rand, turn int, kind daemon.Kind) sweep {
 
 func (s sweep) String() string {
 	text := fmt.Sprint("a pass of each ", s.kind)
+	if len(s.options) > 0 {
+		text += fmt.Sprint(" with the options ", s.options)
+	}
 	if s.atOnce {
 		text += ", all at once"
 	}
@@ -172,6 +217,9 @@ func (s sweep) String() string {
 	}
 	if s.kill != nil {
 		text += fmt.Sprint(", while ", s.kill)
+	}
+	if s.lead > 0 {
+		text += fmt.Sprintf(", whose clock is %v ahead", s.lead)
 	}
 	if d := s.disks; d != nil {
 		text += fmt.Sprintf(", while the disks fail with %q (%v on %q by %q, p=%v, after %d)", d.Err, d.Ops, d.Path, d.Process, d.Prob, d.Skip)
@@ -194,8 +242,17 @@ func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
 		switch {
 		case turn < turnsPerPhase:
 			r.sweep(ctx, s)
-		case s.kind == daemon.ObjectExpirer && s.disks == nil:
+		case s.kind == daemon.ObjectExpirer && s.disks == nil && s.lead == 0:
 			r.applyLifecycle(ctx, false, s.kill, nil)
+		case s.kind == daemon.ObjectReconstructor && turn == duringOutages && s.noise == nil && s.kill == nil:
+			verify := r.expectRebuildsOnHandoffs()
+			r.checkedSweep(ctx, s)
+			verify()
+		case s.options["max_diffs"] != "":
+			r.checkedSweep(ctx, s)
+			if seen, err := harness.ScanDatabases(ctx, r.world, r.cluster, r.cluster.Snapshot()); err == nil { // the repair reports an unreadable disk
+				r.checkSyncPoints(seen)
+			}
 		default:
 			r.checkedSweep(ctx, s)
 		}
@@ -216,12 +273,16 @@ func (r *run) sweep(ctx context.Context, s sweep) bool {
 		r.noteChange()
 		return true
 	}
+	if s.kind == daemon.ContainerSharder {
+		defer r.expectRowsKept(ctx)()
+	}
 	if s.disks != nil {
 		defer r.failDisks(*s.disks)()
 	}
 	nodes := r.cluster.Nodes()
 	if s.kind == daemon.ContainerReconciler || s.kind == daemon.ObjectExpirer {
 		nodes = nodes[:1]
+		defer r.replicas.beginDecisions(s.kill != nil)()
 	}
 	if slices.Contains(r.objectRepairers(), s.kind) {
 		defer r.replicas.suspend(daemon.ObjectServer)()
@@ -260,7 +321,13 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 			r.pass(ctx, node, s)
 		}
 	}
-	err := r.cluster.OnceKillable(ctx, node, s.kind, r.task.options(s.kind, s.options), r.armKill(s.kill, node))
+	arm := r.armKill(s.kill, node)
+	err := r.cluster.OnceKillable(ctx, node, s.kind, r.task.options(s.kind, s.options), func(h *host.Host, kill func()) {
+		if arm(h, kill); s.lead > 0 {
+			h.Clock = fastClock{h.Clock, s.lead}
+			r.countFault("daemon-clock")
+		}
+	})
 	if err != nil {
 		r.note("the %s on %s fails: %.200v", s.kind, name, err)
 	}

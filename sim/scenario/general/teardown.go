@@ -55,7 +55,9 @@ func (g *generator) tearDown(faults []message.Fault) (rounds []round) {
 		}
 		send(reference.Op{Kind: reference.Delete, Key: g.focus})
 	}
-	g.queue = []reference.Op{{Kind: reference.DeleteBucket}}
-	send(g.operation(false))
+	for range 2 { // a stale replica must not refuse the repetition
+		g.queue = []reference.Op{{Kind: reference.DeleteBucket}}
+		send(g.operation(false))
+	}
 	return rounds
 }

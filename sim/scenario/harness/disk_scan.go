@@ -83,6 +83,17 @@ func ScanDisks(ctx context.Context, w *engine.World, c *cluster.Cluster, disks [
 	return seen, nil
 }
 
+// ScanDatabases is like [ScanDisks], but reads no objects and decrypts nothing.
+func ScanDatabases(ctx context.Context, w *engine.World, c *cluster.Cluster, disks []host.FS) (*check.Seen, error) {
+	seen := &check.Seen{}
+	for i, n := range c.Nodes() {
+		if err := scanDatabases(ctx, w, c, n, disks[i], seen); err != nil {
+			return nil, err
+		}
+	}
+	return seen, nil
+}
+
 // ScanNode adds the objects and databases on the disks of a node to seen.
 func ScanNode(ctx context.Context, w *engine.World, c *cluster.Cluster, n cluster.Node, disks host.FS, seen *check.Seen) error {
 	records, err := check.Scan(disks, "/srv/node", n.Name, n.Zone, n.Devices, diskfile.ReadMetadata)
@@ -163,7 +174,9 @@ func Databases(ctx context.Context, h *host.Host, hasher swift.Hasher, device mo
 			_, d.FileEpoch, _ = broker.SplitName(name)
 			err := mergePending(ctx, kind.open(name))
 			if err == nil {
-				err = ReadDB(vfs, name, func(conn *sqlitevfs.Conn) error { return kind.read(conn, &d, seen) })
+				err = ReadDB(vfs, name, func(conn *sqlitevfs.Conn) error {
+					return errors.Join(kind.read(conn, &d, seen), readSyncPoints(conn, &d))
+				})
 			}
 			if err != nil {
 				d = check.Database{Device: device, Damage: fmt.Sprintf("%s: %v", name, err)}
@@ -227,6 +240,19 @@ func scanTimestamps(s *sqlite3.Stmt, column int, into ...*swift.Timestamp) error
 	return nil
 }
 
+func readSyncPoints(conn *sqlitevfs.Conn, d *check.Database) error {
+	d.SyncPoints = map[string]int64{}
+	return forEachRow(conn, `SELECT remote_id, sync_point FROM incoming_sync UNION ALL SELECT NULL, seq FROM sqlite_sequence WHERE name IN ('object', 'container')`,
+		func(s *sqlite3.Stmt) error {
+			if s.ColumnType(0) == sqlite3.NULL {
+				d.LastRow = s.ColumnInt64(1)
+			} else {
+				d.SyncPoints[s.ColumnText(0)] = s.ColumnInt64(1)
+			}
+			return nil
+		})
+}
+
 func readContainer(conn *sqlitevfs.Conn, d *check.Database, seen *check.Seen) error {
 	var reported check.Usage
 	err := forEachRow(conn, `SELECT account, container, storage_policy_index, object_count, bytes_used, created_at, put_timestamp, delete_timestamp, metadata, id,
@@ -245,13 +271,13 @@ func readContainer(conn *sqlitevfs.Conn, d *check.Database, seen *check.Seen) er
 		return err
 	}
 	d.Untold = d.Untold || reported != d.AccountUsage()
-	return forEachRow(conn, `SELECT name, deleted, size, etag, content_type, storage_policy_index, created_at FROM object ORDER BY name`,
+	return forEachRow(conn, `SELECT name, deleted, size, etag, content_type, storage_policy_index, created_at, ROWID FROM object ORDER BY name`,
 		func(s *sqlite3.Stmt) error {
 			r := check.Row{
 				Device: d.Device, Account: d.Account, Container: d.Container, Root: d.Root, Name: s.ColumnText(0),
 				Deleted: s.ColumnBool(1), Size: s.ColumnInt64(2), ETag: s.ColumnText(3), Type: s.ColumnText(4), Policy: s.ColumnInt(5),
 			}
-			r.StoredETag = r.ETag
+			r.StoredETag, r.ID = r.ETag, s.ColumnInt64(7)
 			err := scanTimestamps(s, 6, &r.Timestamp)
 			seen.Rows = append(seen.Rows, r)
 			return err

@@ -34,7 +34,6 @@ const (
 	policyWide   = iota // little parity
 	policySparse        // so much parity that an object can be written on few nodes
 	policyDouble        // each fragment on two nodes
-	policyNarrow        // so few fragments that there are several handoffs; written only through the proxy
 )
 
 func ecPolicies() []layout.Policy {
@@ -43,7 +42,7 @@ func ecPolicies() []layout.Policy {
 			Type: "isa_l_rs_vand", Data: data, Parity: parity, Segment: ecSegmentSize, Duplication: copies,
 		}}
 	}
-	return []layout.Policy{of("wide", 4, 2, 1), of("sparse", 2, 4, 1), of("double", 2, 1, 2), of("narrow", 2, 2, 1)}
+	return []layout.Policy{of("wide", 4, 2, 1), of("sparse", 2, 4, 1), of("double", 2, 1, 2)}
 }
 
 // ErasureCoding lets single nodes miss single writes to erasure-coded objects, and then wipes and
@@ -74,7 +73,7 @@ func ErasureCoding(ctx context.Context, w *engine.World) (*engine.Report, error)
 		err = s.c.StopRepair()
 	}
 	for _, step := range []func(context.Context) error{
-		s.prepare, s.testMissedWrites, s.testLostDisk, s.testCorruption, s.testAbortedPut, s.testMissedPost, s.testFailedOverwrite, s.testUnavailable, s.testContainerUpdates, s.testUnmounted, s.testHandoffs, s.testPostBeforePut,
+		s.prepare, s.testMissedWrites, s.testLostDisk, s.testCorruption, s.testFailedOverwrite, s.testContainerUpdates,
 	} {
 		if err == nil && len(s.report.Violations) == 0 {
 			err = step(ctx)
@@ -114,10 +113,9 @@ func (s *ecRun) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// testMissedWrites applies every history to objects in the first three policies, and reads
-// them.
+// testMissedWrites applies every history to objects in each policy, and reads them.
 func (s *ecRun) testMissedWrites(ctx context.Context) error {
-	for policy := range policyNarrow {
+	for policy := range ecPolicies() {
 		for i, steps := range ecHistories() {
 			o := s.newObject(policy, fmt.Sprint("o", i))
 			s.objects = append(s.objects, o)

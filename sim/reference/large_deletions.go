@@ -1,0 +1,75 @@
+package reference
+
+import "slices"
+
+// deleteSLO deletes a static large object. The Swift API deletes the segments in any order, and then the manifest.
+func (x *execution) deleteSLO() Result {
+	s, refusal, ok := x.admit(DeleteObject)
+	if !ok {
+		return refusal
+	}
+	v, _, ok := x.lookUp(anyReplica, x.Key, "")
+	switch {
+	case s.Versioning != "" || ok && v.Layout > Static:
+		x.undefined = "the deletion of segments behind a link is not modelled"
+	case !x.Swift:
+		return x.deleteManifestFirst(v, ok)
+	case !ok:
+		return notFound()
+	case v.Layout != Static:
+		return badRequest()
+	case x.Async:
+		return x.deleteAsync(v)
+	}
+	for _, seg := range v.Segments {
+		if x.indefinite && x.maybe() {
+			x.stopped = x.stopped || x.Abandoned || !x.maybe()
+			continue
+		}
+		x.update(func(b *Bucket) { b.removeNull(seg.Key) })
+	}
+	x.commit(func(b *Bucket) { b.removeNull(x.Key) })
+	return success()
+}
+
+// deleteManifestFirst is deleteSLO in the S3 API, which succeeds even if it cannot delete the segments.
+func (x *execution) deleteManifestFirst(seen Version, exists bool) Result {
+	for _, seg := range seen.Segments {
+		if x.overlaps(func(o *Record) bool { return o.Key == seg.Key && !o.Kind.Reads() }) {
+			x.undefined = "a segment is written while the S3 API deletes it"
+		}
+	}
+	x.commit(func(b *Bucket) { b.removeNull(x.Key) })
+	if !exists || x.stopped && !x.inFlux() { // otherwise another write may have replaced the manifest
+		return success()
+	}
+	for _, seg := range seen.Segments {
+		if certain := !x.indefinite && !x.Interrupted && x.Health == Healthy && !x.inFlux(); certain || !x.maybe() {
+			x.update(func(b *Bucket) { b.removeNull(seg.Key) })
+		}
+	}
+	return success()
+}
+
+func (x *execution) deletesSegments(b *Bucket) bool {
+	v, _ := b.Keys[x.Key].Select(x.VersionID)
+	return len(v.Segments) > 0 && (b.Versioning == "" || x.VersionID != "")
+}
+
+// deleteAsync deletes a manifest. The expirer deletes its present segments at any later time, but no newer ones.
+func (x *execution) deleteAsync(manifest Version) Result {
+	if slices.ContainsFunc(x.round, func(o *Record) bool { return o.Step != x.Step && !o.Kind.Reads() }) {
+		x.undefined = "an asynchronous deletion overlaps a write"
+	}
+	x.update(func(b *Bucket) {
+		for _, seg := range manifest.Segments {
+			v, _ := b.Keys[seg.Key].Object()
+			b.updateVersion(seg.Key, v.Step, func(v *Version) { v.Expires, v.ExpiresBy = instant(x.Start), queued })
+		}
+	})
+	x.commit(func(b *Bucket) { b.removeNull(x.Key) })
+	if x.stale && x.maybe() { // most replicas had no manifest
+		return notFound()
+	}
+	return success()
+}
