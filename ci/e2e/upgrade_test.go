@@ -61,7 +61,7 @@ func TestRollingUpgrade(t *testing.T) {
 }
 
 // TestRollingRestart restarts an entire cluster under load as docs/repair.md describes: one
-// node at a time, each after "apus whole --wait" succeeds.
+// node at a time, each after "apus whole --wait --fresh" succeeds.
 func TestRollingRestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for many replicator and auditor passes")
@@ -71,7 +71,7 @@ func TestRollingRestart(t *testing.T) {
 	stopClients := u.startClients(3)
 	for n := range len(u.nodes) {
 		begun := time.Now()
-		if out, err := exec.Command(program, "whole", "--wait", healTimeout.String(), u.path("proxy")).CombinedOutput(); err != nil {
+		if out, err := exec.Command(program, "whole", "--wait", healTimeout.String(), "--fresh", u.path("proxy")).CombinedOutput(); err != nil {
 			t.Fatalf("before node %d: apus whole --wait: %v\n%s", n+1, err, out)
 		}
 		t.Logf("node %d can be stopped after %v", n+1, time.Since(begun).Round(time.Second))

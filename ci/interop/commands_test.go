@@ -15,7 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"apus/ci/interop/peer"
+	"apus/impl/tools/layout"
 )
 
 // commandCase is a command line that is run with both implementations. DIR stands for the
@@ -63,7 +66,7 @@ var commandCases = []commandCase{
 	{line: "oldies -a 100000"},
 	{line: "orphans -a 0 -r DIR/run", normalize: processLines, why: "other daemons on the machine start and stop"},
 	{line: "orphans -a 100000 -r DIR/run"},
-	{line: "recon-cron DIR/etc/node1/object-server.conf", outputFile: "recon/node1/object.recon"},
+	{line: "recon-cron DIR/etc/node1/object-server.conf", outputFile: "etc/node1/recon/object.recon"},
 	{line: "recon-cron DIR/none.conf", normalize: ignoreOutput, why: "error messages differ by design"},
 	{line: "recon --swiftdir DIR/etc --md5 --quarantined --unmounted --async --replication --updater --auditor --expirer --driveaudit --validate-servers", normalize: normalizeRecon, why: "each check begins with the time, and nodes respond in any order"},
 	{line: "recon container --swiftdir DIR/etc --replication --auditor --updater --sharding", normalize: normalizeRecon, why: "as above"},
@@ -143,8 +146,7 @@ func TestCommands(t *testing.T) {
 					out = tt.normalize(out)
 				}
 				if tt.outputFile != "" {
-					text, err := os.ReadFile(filepath.Join(dir, tt.outputFile))
-					out += fmt.Sprint(without(`\d{9,}(\.\d+)?`)(string(text)), err)
+					out += takeJSON(t, filepath.Join(dir, tt.outputFile), "async_pending")
 				}
 				results[i] = fmt.Sprintf("exit code %d\n%s", code, out)
 				t.Logf("standard error of %s: %s", m, clip(errOut))
@@ -154,6 +156,17 @@ func TestCommands(t *testing.T) {
 			}
 		})
 	}
+}
+
+// takeJSON returns a member of the JSON object in a file. It removes the file, so that the next tool must write it.
+func takeJSON(t *testing.T, file, member string) string {
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(file))
+	var members map[string]json.RawMessage
+	require.NoError(t, json.Unmarshal(text, &members))
+	require.Contains(t, members, member)
+	return string(members[member])
 }
 
 // runTool runs a tool of either implementation, without input, on the cluster in dir.
@@ -200,6 +213,10 @@ func commandCluster(t *testing.T, b *peer.Binaries, dir string) *peer.Cluster {
 	t.Helper()
 	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.Apus}, Proxies: []peer.Implementation{peer.Apus}, Replicas: 2, OneProcess: true,
+		Tune: func(l *layout.Cluster) {
+			l.Updater = []string{"interval = 100000000"} // a pass between two commands would change their output
+			peer.WaitForAllReplicas(l)
+		},
 	})
 	if err != nil {
 		t.Fatal(err)

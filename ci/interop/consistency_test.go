@@ -140,13 +140,18 @@ func TestSwitchConsistency(t *testing.T) {
 		ok := t.Run(name, func(t *testing.T) {
 			c := startCluster(t, b, peer.Plan{
 				Dir: dir, Storage: []peer.Implementation{m, m, m}, Proxies: []peer.Implementation{m}, Replicas: 3, OneProcess: true,
-				Tune: func(c *layout.Cluster) { c.Policies = []layout.Policy{{Name: "gold", Replicas: 3, Strong: strong}} },
+				Tune: func(c *layout.Cluster) {
+					c.Policies = []layout.Policy{{Name: "gold", Replicas: 3, Strong: strong}}
+					peer.WaitForAllReplicas(c)
+				},
 			})
 			client := newECClient(t, c.Auth[0])
 			old.ecClient, added.ecClient = client, client
 			_, info := (&ecClient{t: t, url: strings.TrimSuffix(c.Auth[0], "/auth/v1.0")}).want(200, "GET", "/info", nil)
 			require.Equal(t, strong, strings.Contains(string(info), "strongly_consistent"))
-			steps()
+			if steps(); m == peer.Apus {
+				require.NoError(t, c.Stop())
+			}
 		})
 		if !ok {
 			t.FailNow()
@@ -159,6 +164,7 @@ func TestSwitchConsistency(t *testing.T) {
 		old.check()
 		added.create()
 		added.check()
+		added.put("last", "written just before the stop")
 	})
 	phase("Python Swift", peer.PythonSwift, false, func() {
 		old.check()

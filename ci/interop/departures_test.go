@@ -56,6 +56,9 @@ var departures = []departure{
 		writes := op.Kind == ref.Put || op.Kind == ref.Copy || op.Kind == ref.Delete && op.VersionID == ""
 		return !op.Swift && writes && b.Versioning == ref.Enabled && current(op, b).ID == ref.Null
 	}},
+	{"restoring a version overwrites the null version (object_versioning.py: handle_put_version)", func(op ref.Op, b *ref.Bucket) bool {
+		return op.Kind == ref.Restore && current(op, b).ID == ref.Null
+	}},
 	{"no delete marker while versioning is suspended (object_versioning.py: handle_delete)", func(op ref.Op, b *ref.Bucket) bool {
 		return op.Kind == ref.Delete && op.VersionID == "" && b.Versioning == ref.Suspended
 	}},

@@ -58,6 +58,7 @@ func startEncrypting(t *testing.T, b *peer.Binaries, dir string, storage peer.Im
 	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{storage}, Proxies: implementations[:], Replicas: 1,
 		Tune: func(c *layout.Cluster) {
+			peer.WaitForAllReplicas(c)
 			c.Keymaster, c.Nodes[0].Devices = keymaster, []string{"a", "b", "c"}
 			c.Policies = []layout.Policy{
 				{Name: "replicated", Replicas: 1},

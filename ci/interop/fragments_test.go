@@ -35,7 +35,11 @@ func TestErasureCodedClusters(t *testing.T) {
 	b, dir := requireInterop(t)
 	theirs := peer.PythonSwift
 	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
-		Dir: dir, Storage: []peer.Implementation{theirs, theirs, theirs, theirs}, Proxies: []peer.Implementation{peer.Apus, theirs}, Replicas: 3, Tune: useErasureCoding,
+		Dir: dir, Storage: []peer.Implementation{theirs, theirs, theirs, theirs}, Proxies: []peer.Implementation{peer.Apus, theirs}, Replicas: 3,
+		Tune: func(l *layout.Cluster) {
+			useErasureCoding(l)
+			peer.WaitForAllReplicas(l)
+		},
 	})
 	if err != nil {
 		t.Fatal(err)

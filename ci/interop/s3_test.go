@@ -90,6 +90,7 @@ func TestS3(t *testing.T) {
 		Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.PythonSwift}, Proxies: proxies, Replicas: 2,
 		Tune: func(l *layout.Cluster) {
 			l.Filters = map[string][]string{"s3api": {"s3_acl = true", "min_segment_size = 1"}}
+			peer.WaitForAllReplicas(l)
 		},
 	})
 	if err != nil {

@@ -174,7 +174,8 @@ func (x *takeoverCluster) setUpClients() {
 	}
 	for i := range x.Auth {
 		at := &tenants.Endpoint{Outages: x.watch, LogLines: x.LogLines} // this proxy is never stopped
-		at.Older.Store(implementations[i] == peer.PythonSwift)          // Swift 2.30 compares only data timestamps for X-Newest
+		at.Python = implementations[i] == peer.PythonSwift
+		at.Older.Store(implementations[i] == peer.PythonSwift) // Swift 2.30 compares only data timestamps for X-Newest
 		own := x.session(i, "test:tester", "testing")
 		for n := range 2 {
 			x.users = append(x.users, tenants.New(x.clientTB, at, fmt.Sprintf("%d-%d-", i, n), func() *tenants.Session { return own }))

@@ -6,6 +6,7 @@ package tenants
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -83,7 +84,7 @@ func (w *Tenant) Run(rng *rand.Rand, stop <-chan struct{}) {
 		case n < 8 && container == "/c/": // on a versioned object, the metadata would be set on the symlink
 			w.post(name, fmt.Sprint("meta", i))
 		case n < 11:
-			w.read(name)
+			w.read(name, true)
 		default:
 			w.request("GET", container[:2]+"?prefix="+w.prefix, "", "", 200, 204)
 		}
@@ -182,14 +183,15 @@ func (w *Tenant) recordVersion(name string, header http.Header, body string) {
 
 // read reads an object with X-Newest, checks its state and returns it. Older versions return
 // the newest data, but not always the newest metadata.
-func (w *Tenant) read(name string) string {
+func (w *Tenant) read(name string, nodesRestart bool) string {
 	status, header, body := w.request("GET", name, "X-Newest: true", "", 200, 404)
 	got := deleted
 	if status == 200 {
 		got = state(body, header.Get("X-Object-Meta-A"))
 	}
 	matches := func(may string) bool {
-		return got == may || w.endpoint.Older.Load() && got != deleted && strings.HasPrefix(may, body+"\n")
+		discarded := nodesRestart && w.endpoint.Python && may == deleted && w.isDiscardedResponse(name, body)
+		return got == may || discarded || w.endpoint.Older.Load() && got != deleted && strings.HasPrefix(may, body+"\n")
 	}
 	if may := w.possibleStates(name); status != 0 && !slices.ContainsFunc(may, matches) {
 		w.t.Errorf("%s is %s, should be %s%s", name, brief(got), brief(may...), w.evidence(newExchange("GET", name, status, header)))
@@ -197,11 +199,20 @@ func (w *Tenant) read(name string) string {
 	return got
 }
 
+// isDiscardedResponse reports whether a body is the one that [Endpoint.Python] describes: none for a
+// plain object, and that of an earlier version for a versioned one.
+func (w *Tenant) isDiscardedResponse(name, body string) bool {
+	if !strings.HasPrefix(name, "/v/") {
+		return body == ""
+	}
+	return body != "" && slices.Contains(slices.Collect(maps.Values(w.versions[name])), body)
+}
+
 // verify checks every object and each of its replicas, and returns the names of the live
 // objects in the unversioned and the versioned container.
 func (w *Tenant) verify(replicaURLs func(*Session, string) []string) (objects, versioned []string) {
 	for name := range w.states {
-		got := w.read(name)
+		got := w.read(name, false)
 		container, object := name[:3], name[3:]
 		if got != deleted && container == "/c/" {
 			objects = append(objects, object)

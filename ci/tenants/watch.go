@@ -40,6 +40,10 @@ type Endpoint struct {
 	Outages *OutageTracker // shared by the cluster
 	// Older is set if the proxy returns the newest data, but not always the newest metadata.
 	Older atomic.Bool
+	// Python is set for the proxy of Swift 2.30. For X-Newest it discards a response that is older than a
+	// later tombstone, but still counts its status. If the third node is down, it responds with those
+	// headers and no body, and follows them if they are a symlink's.
+	Python bool
 	// LogLines, if set, returns the log lines of all nodes and proxies that contain a transaction ID.
 	LogLines func(transID string) string
 	// changes counts stops and restarts. The proxy is down while it is odd.

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"apus/impl/host"
 	"apus/impl/host/real"
@@ -345,6 +346,28 @@ func (c *Cluster) Down() {
 	for i := len(c.daemons) - 1; i >= 0; i-- {
 		c.daemons[i].Kill()
 	}
+}
+
+// Stop stops all daemons as an operator would. Unlike Down, it lets apus apply its write-ahead logs,
+// which Python Swift does not read.
+func (c *Cluster) Stop() error {
+	const timeout = 90 * time.Second // apus may wait a minute for its connections
+	var errs []error
+	for _, d := range slices.Backward(c.daemons) {
+		if d.stop(timeout); !d.cmd.ProcessState.Success() {
+			errs = append(errs, fmt.Errorf("%s has not exited cleanly within %v of SIGTERM: %v", d.Name, timeout, d.cmd.ProcessState))
+		}
+	}
+	c.stopped, c.daemons = append(c.stopped, c.daemons...), nil
+	return errors.Join(errs...)
+}
+
+// WaitForAllReplicas makes a write complete on all replicas and in all listings before it is
+// acknowledged, even on a busy machine. It is for tests that read at once from any replica.
+func WaitForAllReplicas(l *layout.Cluster) {
+	timeouts := []string{"conn_timeout = 30", "node_timeout = 30"}
+	l.Proxy = slices.Concat(l.Proxy, timeouts, []string{"post_quorum_timeout = 30"})
+	l.Object = slices.Concat(l.Object, timeouts, []string{"container_update_timeout = 30"})
 }
 
 // Pause suspends all daemons until Resume.

@@ -90,11 +90,13 @@ func (d *Daemon) PIDs() []int { return append(descendants(d.PID()), d.PID()) }
 const StopTimeout = 10 * time.Second
 
 // Stop stops a daemon and its children, with SIGTERM first and then SIGKILL.
-func (d *Daemon) Stop() {
+func (d *Daemon) Stop() { d.stop(StopTimeout) }
+
+func (d *Daemon) stop(timeout time.Duration) {
 	_ = d.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-d.exited:
-	case <-time.After(StopTimeout):
+	case <-time.After(timeout):
 	}
 	d.Kill()
 }
