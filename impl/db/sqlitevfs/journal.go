@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 
 	"apus/impl/host"
 )
@@ -167,9 +168,19 @@ func (j *journal) readPages(count, nonce uint32) (complete bool, err error) {
 			}
 			return false, err
 		}
-		number, content, sum := binary.BigEndian.Uint32(page), page[4:4+j.pageSize], binary.BigEndian.Uint32(page[4+j.pageSize:])
-		if number == 0 || sum != checksum(nonce, content) {
+		if binary.BigEndian.Uint32(page[4+j.pageSize:]) != checksum(nonce, page[4:4+j.pageSize]) {
 			return false, nil // the end of a torn or unsynced journal
+		}
+		// Without a count, the record may have been written over an old one during the read. The
+		// checksum is written last but does not cover the page number, so that is read again.
+		if count == math.MaxUint32 {
+			if _, err := j.f.ReadAt(page[:4], at); err != nil && !errors.Is(err, io.EOF) { // alive detects a truncation
+				return false, err
+			}
+		}
+		number := binary.BigEndian.Uint32(page)
+		if number == 0 {
+			return false, nil
 		}
 		if _, known := j.pages[number]; !known {
 			j.pages[number] = at + 4

@@ -1,8 +1,11 @@
 package sqlitevfs
 
 import (
+	"bytes"
 	"encoding/binary"
+	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/ncruces/go-sqlite3"
@@ -46,5 +49,42 @@ func TestCommittedWithSuperJournal(t *testing.T) {
 			return
 		}
 		require.ErrorIs(t, err, host.ErrIO)
+	}
+}
+
+// overtakenFile is overwritten with next while the byte at offset at is being read.
+type overtakenFile struct {
+	host.File
+	content, next []byte
+	at            int64
+}
+
+func (f *overtakenFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := bytes.NewReader(f.content).ReadAt(p, off)
+	if off <= f.at && f.at < off+int64(n) {
+		f.content = f.next
+		copy(p[f.at-off:], f.next[f.at:])
+	}
+	return n, err
+}
+
+// A writer without syncs overwrites the records of a persistent journal under a valid header.
+// Wherever it overtakes the reader, no record gets the page number of the one that it replaced.
+func TestJournalOverwrittenDuringRead(t *testing.T) {
+	const size = 512
+	record := func(number, nonce uint32) []byte {
+		content := make([]byte, size)
+		r := append(binary.BigEndian.AppendUint32(nil, number), content...)
+		return binary.BigEndian.AppendUint32(r, checksum(nonce, content))
+	}
+	head := make([]byte, size)
+	copy(head, journalMagic)
+	binary.BigEndian.PutUint32(head[countFrom:], math.MaxUint32)
+	binary.BigEndian.PutUint32(head[countTo:], 2)
+	before, after := slices.Concat(head, record(7, 1)), slices.Concat(head, record(9, 2))
+	for at := size; at < len(after); at++ {
+		j := &journal{f: &overtakenFile{content: before, next: after, at: int64(at)}, pageSize: size, sector: size, pages: map[uint32]int64{}}
+		require.NoError(t, j.readNewPages())
+		require.Equal(t, map[uint32]int64{9: size + 4}, j.pages, "overtaken at byte %d", at)
 	}
 }
