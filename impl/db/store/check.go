@@ -38,9 +38,13 @@ func checkFile(ctx context.Context, view func(func(*broker.Tx) error) error) (de
 	err = view(func(t *broker.Tx) (err error) { deleted, complete, err = t.Check(); return err })
 	at, rows := broker.CheckCursor{}, maxCheckRows
 	for err == nil && !complete && !deleted && !at.Finished {
-		watch := host.StartStopwatch()
-		err = view(func(t *broker.Tx) error { return t.CheckRows(&at, rows) })
-		took := watch.Elapsed()
+		// The time excludes view's merge of new rows, or a busy database would outgrow ever smaller batches.
+		var took time.Duration
+		err = view(func(t *broker.Tx) error {
+			watch := host.StartStopwatch()
+			defer func() { took = watch.Elapsed() }()
+			return t.CheckRows(&at, rows)
+		})
 		if took > maxCheckTime {
 			rows = max(rows/2, 1)
 		} else {

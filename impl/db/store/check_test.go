@@ -85,7 +85,7 @@ func TestCheckAcceptsOddities(t *testing.T) {
 	}
 }
 
-// Check terminates even if rows arrive faster than it reads them.
+// Check terminates although rows keep arriving.
 func TestCheckOfABusyContainer(t *testing.T) {
 	p := newPool(t, nil)
 	c := newContainer(t, p, "c")
@@ -111,4 +111,19 @@ func TestCheckOfABusyContainer(t *testing.T) {
 	require.NoError(t, err)
 	close(stop)
 	require.NoError(t, <-ended)
+}
+
+// The time that a busy container spends on merging new rows does not shrink the batches.
+func TestCheckBatchesIgnoreMerges(t *testing.T) {
+	c := newContainer(t, newPool(t, nil), "c")
+	mergeRows(t, c, 0, 3000, 800)
+	batches := 0
+	_, err := checkFile(bg, func(fn func(*broker.Tx) error) error {
+		batches++
+		require.Less(t, batches, 30)
+		time.Sleep(maxCheckTime)
+		return c.view(bg, "Check", fn)
+	})
+	require.NoError(t, err)
+	require.Greater(t, batches, 6)
 }
