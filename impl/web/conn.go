@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"runtime/debug"
@@ -231,7 +230,7 @@ func (x *exchange) linger() {
 	}
 	for watch := host.StartStopwatch(); watch.Elapsed() < maxLinger; {
 		c.in.setTimeout(lingerTimeout)
-		if _, err := io.CopyN(io.Discard, c.br, maxDrain); err != nil {
+		if _, err := c.br.Discard(max(c.br.Buffered(), 1)); err != nil {
 			return
 		}
 	}
