@@ -58,7 +58,23 @@ func (operator) Start(to host.Output, daemon string, args ...string) (host.Child
 		_ = c.cmd.Wait() // the result is in ProcessState
 		close(c.ended)
 	}()
+	c.awaitCommandLine()
 	return c, nil
+}
+
+// awaitCommandLine waits until execve has set the child's arguments, or the child has ended. Before that,
+// another command would not recognize the daemon, and would remove its PID file.
+func (c *child) awaitCommandLine() {
+	for {
+		if text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", c.PID())); err != nil || len(text) > 0 {
+			return
+		}
+		select {
+		case <-c.ended:
+			return
+		case <-time.After(time.Millisecond):
+		}
+	}
 }
 
 // invocation returns the leading arguments for starting a daemon of this program, which was
@@ -123,8 +139,19 @@ func (c *child) Begun(ctx context.Context) (output string, works bool) {
 	text, err := io.ReadAll(c.out)
 	if err == nil { // the output is closed; a ready daemon has already reported that
 		stop()
+	} else {
+		text = append(text, c.unreadOutput()...)
 	}
 	return string(text), <-result
+}
+
+// unreadOutput returns what is in the pipe, which Read ignores once its deadline has passed.
+func (c *child) unreadOutput() []byte {
+	text, n := make([]byte, 64<<10), 0 // the default capacity of a pipe
+	if raw, err := c.out.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { n, _ = unix.Read(int(fd), text) }) // does not block
+	}
+	return text[:max(n, 0)]
 }
 
 // Wait implements host.Child.
