@@ -249,7 +249,7 @@ func TestPutFinalInsteadOfContinue(t *testing.T) {
 
 func TestPutFinalInMidBody(t *testing.T) {
 	withNode(t, func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.ReadFull(r.Body, make([]byte, 5))
+		_, _ = io.ReadFull(r.Body, make([]byte, 10))
 		w.WriteHeader(507)
 	}, func(t *testing.T, n *backendtest.Net, c *backend.Client) {
 		p, _, err := start(t, c, 1<<20)

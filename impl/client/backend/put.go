@@ -99,8 +99,10 @@ func (c *Client) StartPut(ctx context.Context, req *Request) (*Put, *web.Respons
 	p := c.BeginPut(ctx, req, make(chan *Put, 3))
 	select {
 	case <-p.continued:
-		return p, nil, nil
 	case <-p.done:
+	}
+	if p.Continued() {
+		return p, nil, nil
 	}
 	p.Abort()
 	if p.err != nil {
