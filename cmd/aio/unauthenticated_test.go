@@ -43,6 +43,28 @@ func measureUsage(t *testing.T) resourceUsage {
 	return resourceUsage{bytes.Count(maps, []byte("\n")), len(files), runtime.NumGoroutine(), int(m.HeapAlloc)}
 }
 
+// expectNoGrowth waits until the proxy at addr has released the resources of 1,000 requests. The wait is
+// shorter than the timeouts that would end a leaked connection.
+func expectNoGrowth(t *testing.T, addr string, before resourceUsage) {
+	t.Helper()
+	c, err := net.Dial("tcp", addr) // once this is served, all earlier connections have been accepted
+	require.NoError(t, err)
+	defer c.Close()
+	_, err = io.WriteString(c, "GET /healthcheck HTTP/1.0\r\n\r\n")
+	require.NoError(t, err)
+	_, err = io.Copy(io.Discard, c)
+	require.NoError(t, err)
+	const each = 8 << 10 // missing resources are remembered for a while, in a bounded cache
+	for begun := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+		after := measureUsage(t)
+		if after.maps <= before.maps+20 && after.descriptors <= before.descriptors+20 &&
+			after.goroutines <= before.goroutines+40 && after.bytes <= before.bytes+1000*each {
+			return
+		}
+		require.Less(t, time.Since(begun), 5*time.Second, "%+v became %+v", before, after)
+	}
+}
+
 // Unauthenticated requests for missing resources, failed logins and aborted requests leak no
 // resources in the proxy or the storage servers.
 func TestUnauthenticatedRequestsDoNotLeak(t *testing.T) {
@@ -117,15 +139,7 @@ func TestUnauthenticatedRequestsDoNotLeak(t *testing.T) {
 			time.Sleep(100 * time.Millisecond) // let aborted requests finish
 			before := measureUsage(t)
 			send(1000)
-			time.Sleep(100 * time.Millisecond)
-			after := measureUsage(t)
-			// Missing resources are remembered for a while, in a bounded cache.
-			const each = 8 << 10
-			if after.maps > before.maps+20 || after.descriptors > before.descriptors+20 ||
-				after.goroutines > before.goroutines+40 || after.bytes > before.bytes+1000*each {
-				t.Errorf("%+v became %+v", before, after)
-			}
-			t.Logf("%+v became %+v", before, after)
+			expectNoGrowth(t, at, before)
 			if c != nil {
 				_ = c.Close()
 			}

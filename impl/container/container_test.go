@@ -214,7 +214,7 @@ func serve(t testing.TB, ln net.Listener, h web.Handler, after func()) {
 
 func TestAccountsAreUpdated(t *testing.T) {
 	addr, accounts := startAccount(t)
-	s := newServer(t)
+	s := newServerWith(t, "conn_timeout = 60\nnode_timeout = 60\n")
 	accountHeaders := []string{"X-Account-Host: " + addr + ", " + addr, "X-Account-Device: sdx, sdy", "X-Account-Partition: 3"}
 	put := func(n int64, more ...string) int {
 		status, _, _ := do(t, s, "PUT /sda/0/AUTH_t/c", append(append(accountHeaders[:3:3], ts(n)), more...)...)

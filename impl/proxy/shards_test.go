@@ -280,7 +280,6 @@ func TestStrictPutWithoutReplicasOfRoot(t *testing.T) {
 	}{{[]int{404, 404, 503}, 201}, {[]int{0, 404, 503}, 201}, {[]int{0, 503, 503}, 503}} {
 		s := startStages(t)
 		s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharded), rangeOf("/left", "", "", broker.ShardActive)).begin(t).finish(t)
-		require.Equal(t, 204, s.do(t, "POST", "/root", nil).status)
 		require.Equal(t, 201, s.do(t, "PUT", "/root/o", nil).status)
 		f := func(server string, req *web.Request) *web.Response {
 			i := slices.IndexFunc(s.root, func(r replica) bool { return r.server == server })

@@ -147,6 +147,11 @@ func (s scheme) start(t testing.TB, proxyOptions ...string) *aio {
 	if !strings.Contains(options, "error_suppression_limit") {
 		options += "\nerror_suppression_limit = 100000"
 	}
+	for _, name := range []string{"conn_timeout", "post_quorum_timeout"} { // a busy machine must not leave a replica behind
+		if !strings.Contains(options, name) {
+			options += "\n" + name + " = 60"
+		}
+	}
 	p, err := proxy.New(h, sw, a.rings, section(t, options), middleware.NewCapabilities(), nil)
 	require.NoError(t, err)
 	cache := memcache.NewLocal(1<<20, h.Clock)

@@ -125,7 +125,7 @@ func TestWriteBackRebuildsFragment(t *testing.T) {
 // Three of 4+2 fragments are quarantined, so no quorum of devices can vote on the object.
 func TestUnrecoverableObjectCanBeReplaced(t *testing.T) {
 	for method, want := range map[string][2]int{"PUT": {201, 200}, "DELETE": {204, 404}} {
-		a := scheme{4, 2, 1, "strong"}.start(t, "post_quorum_timeout = 60") // all fragments are durable
+		a := scheme{4, 2, 1, "strong"}.start(t)
 		servers := a.codedObject(t, "old")
 		for _, server := range servers[:3] {
 			files, _ := filepath.Glob(filepath.Join(a.root, strings.TrimPrefix(server, "object"), "sda/objects-1/*/*/*/*#d.data"))
@@ -225,11 +225,12 @@ func (p heldCommit) Next(h http.Header) (web.Reader, error) {
 func TestWriteBackConfirmsStoredFragments(t *testing.T) {
 	a := scheme{2, 2, 1, "strong"}.start(t)
 	servers := a.codedObject(t, "old")
-	held, release, status := make(chan struct{}), make(chan struct{}), make(chan int)
+	held, status := make(chan struct{}), make(chan int)
+	release := [2]chan struct{}{make(chan struct{}), make(chan struct{})} // each for two servers
 	var downloads atomic.Int32
 	f := func(server string, req *web.Request) *web.Response {
-		if req.Method == "PUT" && slices.Contains(servers[2:], server) {
-			req.Phases = heldCommit{req.Phases, func() { held <- struct{}{}; <-release }}
+		if i := slices.Index(servers[:4], server); req.Method == "PUT" && i >= 0 {
+			req.Phases = heldCommit{req.Phases, func() { held <- struct{}{}; <-release[i/2] }}
 		} else if req.Method == "GET" && slices.Contains(servers, server) {
 			downloads.Add(1)
 		}
@@ -237,10 +238,12 @@ func TestWriteBackConfirmsStoredFragments(t *testing.T) {
 	}
 	a.intercept.Store(&f)
 	go func() { status <- a.do(t, "PUT", "/c/o", strings.NewReader("new")).status }()
-	<-held
-	<-held
+	for range 4 {
+		<-held
+	}
+	close(release[0])
 	assert.Eventually(t, func() bool { return strings.Contains(a.do(t, "HEAD", "/c/o", nil).header.Get("Etag"), md5Of("new")) }, time.Minute, time.Millisecond)
-	close(release)
+	close(release[1])
 	require.Equal(t, 201, <-status)
 	require.Zero(t, downloads.Load())
 }
@@ -295,7 +298,7 @@ func TestErrorLimitedPrimaryIsTheLastResort(t *testing.T) {
 
 // strongContainer creates the strong container /c with some empty objects, and returns its primaries.
 func strongContainer(t testing.TB, names ...string) (*aio, replicaSet) {
-	a := scheme{2, 1, 1, "strong"}.start(t, "post_quorum_timeout = 60") // a slow machine must not cause further requests
+	a := scheme{2, 1, 1, "strong"}.start(t)
 	require.Equal(t, 201, a.do(t, "PUT", "/c", nil).status)
 	for _, name := range names {
 		require.Equal(t, 201, a.do(t, "PUT", "/c/"+name, strings.NewReader("")).status)

@@ -154,14 +154,14 @@ func TestOnce(t *testing.T) {
 }
 
 func TestMinorityIsNotEnough(t *testing.T) {
-	w := newWorld(t, "account_suppression_time = 0.3")
+	w := newWorld(t, "account_suppression_time = 3600")
 	w.container(t, "c", 5)
 	w.status["sd0"], w.status["sd1"] = 503, 507
 	require.NoError(t, w.u.Once(bg))
 	require.Len(t, w.take(), 3)
 	require.NoError(t, w.u.Once(bg))
 	require.Empty(t, w.take(), "the account is suppressed")
-	time.Sleep(300 * time.Millisecond)
+	w.u.suppression = time.Nanosecond
 	w.status["sd1"] = 201
 	require.NoError(t, w.u.Once(bg))
 	require.Len(t, w.take(), 3)
@@ -345,8 +345,14 @@ func TestRunEnds(t *testing.T) {
 	for i := range 5 {
 		w.container(t, fmt.Sprint("c", i), 5)
 	}
-	ctx, cancel := context.WithTimeout(bg, 600*time.Millisecond)
+	ctx, cancel := context.WithCancel(bg)
 	defer cancel()
+	sweeps := 0
+	w.u.Swept = func(time.Duration) {
+		if sweeps++; sweeps == 2 {
+			cancel()
+		}
+	}
 	require.NoError(t, w.u.Run(ctx))
 	require.Len(t, w.take(), 15)
 }

@@ -173,6 +173,7 @@ func readState(v *FS, name string) (state int, journal bool, err error) {
 		return 0, false, err
 	}
 	if result != "ok" { // integrity_check hides read errors
+		clear(c.main.File.(*committedFile).chunks)
 		if _, err := c.main.ReadAt(make([]byte, HeaderSize), 0); err != nil {
 			return 0, false, sqlite3.BUSY
 		}

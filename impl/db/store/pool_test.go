@@ -159,7 +159,7 @@ func TestLockTimeout(t *testing.T) {
 
 func TestMaxIdle(t *testing.T) {
 	p := newPool(t, nil)
-	p.cfg.MaxIdle = 3
+	p.cfg.MaxIdle, p.cfg.IdleTimeout = 3, time.Hour
 	for i := range 8 {
 		info(t, newContainer(t, p, fmt.Sprint("c", i)))
 	}
@@ -217,6 +217,7 @@ func TestPendingOfPython(t *testing.T) {
 	}
 	c := newContainer(t, newPool(t, nil), "c")
 	require.NoError(t, c.PutObject(bg, broker.Object{Name: "ü\x00", CreatedAt: at(1).Internal(), Size: 1 << 40, ContentType: "a/b", ETag: "e", CtypeTimestamp: at(2).Internal()}))
+	c.pool.deviceOf(broker.Containers, c.File()).writeLogged()
 	const program = `
 import base64, pickle, sys
 for e in open(sys.argv[1], 'rb').read().split(b':'):
@@ -269,6 +270,7 @@ func TestCloseWaits(t *testing.T) {
 // is requested.
 func TestAbsentLeavesNothing(t *testing.T) {
 	p := newPool(t, nil)
+	p.cfg.IdleTimeout = time.Hour
 	c := newContainer(t, p, "c")
 	info(t, c)
 	require.Equal(t, 1, p.NumOpen())

@@ -33,7 +33,7 @@ func OwnMounts(t *testing.T) bool {
 	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
 		t.Skip("making a file system needs e2fsprogs: ", err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // only ends a hang
 	defer cancel()
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 	child.Env = append(os.Environ(), inMounts+"=1")

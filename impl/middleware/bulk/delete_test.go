@@ -111,10 +111,10 @@ func TestContainersWaitForObjects(t *testing.T) {
 				}
 				return filtertest.Response(204, "")
 			}
-			if n := inFlight.Add(1); n > maxInFlight.Load() {
-				maxInFlight.Store(n)
-			}
-			time.Sleep(time.Second)
+			inFlight.Add(1)
+			time.Sleep(time.Second / 2) // the others have started by then, and none has finished
+			maxInFlight.Store(max(maxInFlight.Load(), inFlight.Load()))
+			time.Sleep(time.Second / 2)
 			inFlight.Add(-1)
 			return filtertest.Response(204, "")
 		})

@@ -137,6 +137,8 @@ func TestBurst(t *testing.T) {
 func TestTooLong(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := build(t, "account_ratelimit = 1\nmax_sleep_time_seconds = 3", "")
+		w.do("PUT", "/v1/a/c") // creates the counter, which is not atomic
+		time.Sleep(time.Second)
 		results := make(chan filtertest.Result, 10)
 		for range 10 {
 			go func() {

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -117,11 +118,20 @@ func (w *world) measure(key, secret, method, path, body string, header ...string
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	begun := time.Now()
+	begun := cpuTime()
 	status := filtertest.Do(w.h, req).Status
-	took := time.Since(begun)
+	took := cpuTime() - begun
 	runtime.ReadMemStats(&after)
 	return cost{status, len(body) - int(in.N), after.TotalAlloc - before.TotalAlloc, took}
+}
+
+// cpuTime returns the CPU time of this process, which does not depend on the machine's load.
+func cpuTime() time.Duration {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		panic(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // checkingAuth is tempauth that accepts every signature unless the client's User-Agent is

@@ -117,6 +117,7 @@ func TestRebuildsWithOldSegmentSize(t *testing.T) {
 func TestDamagedSource(t *testing.T) {
 	for _, size := range []int{300, 100 * segment} {
 		bubble(t, 1, func(t *testing.T, c *cluster) {
+			c.ring.Devices()[0].Region = 2 // the last choice as a source, so node 1 is always among the first
 			names, before := c.objectNames(6), rare.FragmentBroken.Hits()
 			for _, name := range names {
 				c.write(name, 1, text(name, size), allExcept()...)

@@ -178,25 +178,27 @@ func TestLines(t *testing.T) {
 }
 
 func TestLevels(t *testing.T) {
-	m := &fakeSockets{sockets: []string{"/dev/log"}}
-	var console bytes.Buffer
-	outputs := &Outputs{Sockets: m, Console: &console, Verbose: true}
-	log := outputs.Logger("s")
-	for _, l := range []slog.Level{slog.LevelDebug, slog.LevelInfo, LevelNotice, slog.LevelWarn, slog.LevelError, LevelCritical} {
-		log.Log(context.Background(), l, "m")
-	}
-	outputs.Close()
-	if got, want := fmt.Sprintf("%q", m.sent["/dev/log"]), `["<135>s: m\x00" "<134>s: m\x00" "<133>s: m\x00" "<132>s: m\x00" "<131>s: m\x00" "<130>s: m\x00"]`; got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
-	for _, name := range []string{"DEBUG", "INFO", "NOTICE", "WARNING", "ERROR", "CRITICAL"} {
-		if !strings.Contains(console.String(), "Z "+name+" s: m\n") {
-			t.Errorf("no line of level %s on the console:\n%s", name, console.String())
+	synctest.Test(t, func(t *testing.T) {
+		m := &fakeSockets{sockets: []string{"/dev/log"}}
+		var console bytes.Buffer
+		outputs := &Outputs{Sockets: m, Console: &console, Verbose: true}
+		log := outputs.Logger("s")
+		for _, l := range []slog.Level{slog.LevelDebug, slog.LevelInfo, LevelNotice, slog.LevelWarn, slog.LevelError, LevelCritical} {
+			log.Log(context.Background(), l, "m")
 		}
-	}
-	if outputs.Quiet() {
-		t.Error("Quiet is true for a verbose process")
-	}
+		outputs.Close()
+		if got, want := fmt.Sprintf("%q", m.sent["/dev/log"]), `["<135>s: m\x00" "<134>s: m\x00" "<133>s: m\x00" "<132>s: m\x00" "<131>s: m\x00" "<130>s: m\x00"]`; got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+		for _, name := range []string{"DEBUG", "INFO", "NOTICE", "WARNING", "ERROR", "CRITICAL"} {
+			if !strings.Contains(console.String(), "Z "+name+" s: m\n") {
+				t.Errorf("no line of level %s on the console:\n%s", name, console.String())
+			}
+		}
+		if outputs.Quiet() {
+			t.Error("Quiet is true for a verbose process")
+		}
+	})
 }
 
 // A stalled syslog does not block logging, and its buffer is bounded. Dropped lines are
@@ -211,6 +213,7 @@ func TestSlowSyslog(t *testing.T) {
 		begun := time.Now()
 		for range count {
 			log.Info(long)
+			synctest.Wait()
 		}
 		if took := time.Since(begun); took > 0 {
 			t.Errorf("logging took %v", took)

@@ -149,20 +149,22 @@ func TestLockHeld(t *testing.T) {
 
 // No concurrent update is lost.
 func TestConcurrent(t *testing.T) {
-	fs, dir := real.FS{}, t.TempDir()
-	errs := make(chan error)
-	const writers = 8
-	for i := range writers {
-		go func() {
-			errs <- recon.New(fs, dir).Update(context.Background(), recon.ObjectFile, map[string]any{fmt.Sprint(i): i})
-		}()
-	}
-	for range writers {
-		require.NoError(t, <-errs)
-	}
-	got, err := recon.New(fs, dir).Read(recon.ObjectFile)
-	require.NoError(t, err)
-	require.Len(t, got, writers)
+	synctest.Test(t, func(t *testing.T) {
+		fs, dir := real.FS{}, t.TempDir()
+		errs := make(chan error)
+		const writers = 8
+		for i := range writers {
+			go func() {
+				errs <- recon.New(fs, dir).Update(context.Background(), recon.ObjectFile, map[string]any{fmt.Sprint(i): i})
+			}()
+		}
+		for range writers {
+			require.NoError(t, <-errs)
+		}
+		got, err := recon.New(fs, dir).Read(recon.ObjectFile)
+		require.NoError(t, err)
+		require.Len(t, got, writers)
+	})
 }
 
 func TestEncode(t *testing.T) {

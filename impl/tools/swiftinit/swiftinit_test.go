@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -244,13 +245,15 @@ func TestRestartReplacesPythonDaemon(t *testing.T) {
 // A server may take a long time to finish its requests. It is started again once it has
 // exited.
 func TestRestartWaits(t *testing.T) {
-	m := newMachine(t, "object-server.conf")
-	m.call("object start")
-	m.ignoresSignals = true
-	time.AfterFunc(300*time.Millisecond, func() { _ = m.RemoveAll("/proc/101") })
-	code, out, _ := m.call("object restart")
-	require.Zero(t, code, out)
-	require.Equal(t, "101<15, 102=object-server /etc/swift/object-server.conf 0", strings.Join(m.log, ", "))
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t, "object-server.conf")
+		m.call("object start")
+		m.ignoresSignals = true
+		time.AfterFunc(300*time.Millisecond, func() { _ = m.RemoveAll("/proc/101") })
+		code, out, _ := m.call("object restart")
+		require.Zero(t, code, out)
+		require.Equal(t, "101<15, 102=object-server /etc/swift/object-server.conf 0", strings.Join(m.log, ", "))
+	})
 }
 
 // A daemon that could not start again is not stopped.
