@@ -141,7 +141,8 @@ func readState(v *FS, name string) (state int, journal bool, err error) {
 		return 0, false, err
 	}
 	defer c.Close()
-	journal = c.main.File.(*committedFile).journal != nil
+	file := c.main.File.(*committedFile)
+	journal = file.journal != nil
 	if err := c.Exec("BEGIN"); err != nil {
 		return 0, false, err
 	}
@@ -163,6 +164,14 @@ func readState(v *FS, name string) (state int, journal bool, err error) {
 			return 0, false, fmt.Errorf("rows of different states: %v", row)
 		}
 	}
+	// integrity_check would report a failed read as corruption, so the whole file is cached first.
+	for off := int64(0); off < file.size; off += chunkSize {
+		if _, err := file.chunk(off); errors.Is(err, errIndeterminate) {
+			return 0, false, sqlite3.BUSY
+		} else if err != nil {
+			return 0, false, err
+		}
+	}
 	s, err := c.Statement("PRAGMA integrity_check")
 	if err != nil {
 		return 0, false, err
@@ -172,11 +181,7 @@ func readState(v *FS, name string) (state int, journal bool, err error) {
 	if err := s.Reset(); err != nil {
 		return 0, false, err
 	}
-	if result != "ok" { // integrity_check hides read errors
-		clear(c.main.File.(*committedFile).chunks)
-		if _, err := c.main.ReadAt(make([]byte, HeaderSize), 0); err != nil {
-			return 0, false, sqlite3.BUSY
-		}
+	if result != "ok" {
 		return 0, false, errors.New(result)
 	}
 	return state, journal, nil

@@ -85,7 +85,7 @@ func TestCheckAcceptsOddities(t *testing.T) {
 	}
 }
 
-// Check terminates although rows keep arriving.
+// Check reads rows faster than a writer adds them, and so terminates.
 func TestCheckOfABusyContainer(t *testing.T) {
 	p := newPool(t, nil)
 	c := newContainer(t, p, "c")
