@@ -31,7 +31,7 @@ func ecWriteBugs() []Mutant {
 	return []Mutant{
 		foundByCoded("confirmed-by-one", "a PUT is committed once one node has its fragment, and replaces a readable object with an unreadable one (#1491748)", "coded/few",
 			Edit{file, "return ready() >= p.policy.Quorum() ||", "return ready() >= 1 ||"}),
-		foundWith("general", codedClients, "all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)", "model/unavailable",
+		foundWith("general", "policy=coded mode=budget features=objects operator=none consistency=eventual", "all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)", "model/unavailable",
 			Edit{file, "	quorum := p.policy.Quorum()\n", "	quorum := len(p.r.Headers)\n"}),
 		foundWith("general", codedClients, "broken-upload-counts", "a partial upload whose client disconnected replaces the previous object (#1496205)", "model/content",
 			Edit{file, "e.fan.Uploads(ctx, ", "e.fan.Uploads(context.WithoutCancel(ctx), "},
