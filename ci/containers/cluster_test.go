@@ -28,9 +28,17 @@ func TestContainers(t *testing.T) {
 	pool := requireDocker(t)
 	image := buildImage(t, pool, "", t.TempDir(), "FROM scratch\nCOPY apus /apus\nENTRYPOINT [\"/apus\"]\n")
 	t.Run("Store", func(t *testing.T) { testStore(t, pool) })
-	t.Run("Conformance", func(t *testing.T) { testConformance(t, deploy(t, pool, image, nil)) })
+	t.Run("Conformance", func(t *testing.T) { testConformance(t, deploy(t, pool, image, waitForAllReplicas)) })
 	t.Run("Faults", func(t *testing.T) { testFaults(t, deploy(t, pool, image, fastUpdates)) })
 	t.Run("Consistency", func(t *testing.T) { testConsistency(t, deploy(t, pool, image, twoConsistencies)) })
+}
+
+// waitForAllReplicas makes a write complete on all replicas and in all listings before it is acknowledged,
+// even on a busy machine. It suits only clusters without faults.
+func waitForAllReplicas(c *layout.Cluster) {
+	c.Container = []string{"conn_timeout = 30", "node_timeout = 30"}
+	c.Proxy = slices.Concat(c.Container, []string{"post_quorum_timeout = 30"})
+	c.Object = slices.Concat(c.Container, []string{"container_update_timeout = 30"})
 }
 
 // fastUpdates makes the updaters deliver updates delayed by a fault while the test waits. It

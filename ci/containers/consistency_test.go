@@ -108,10 +108,17 @@ func testConsistency(t *testing.T, d *deployment) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
+	allStarted := make(chan struct{}) // no client runs until then, because a setup fails on a single 503
 	for _, c := range checkers {
 		started := make(chan struct{})
 		o := d.checkerOptions(c)
-		o.Started = func(string) { close(started) }
+		o.Started = func(string) {
+			close(started)
+			select {
+			case <-allStarted:
+			case <-ctx.Done():
+			}
+		}
 		failed := make(chan struct{})
 		running.Go(func() {
 			if c.report, c.err = consistency.Run(ctx, o); c.err != nil {
@@ -124,6 +131,7 @@ func testConsistency(t *testing.T, d *deployment) {
 			t.Fatalf("%s: %v", c, c.err)
 		}
 	}
+	close(allStarted)
 	runPhase(t, "no fault", checkers)
 	for _, o := range outages {
 		name := o.kind + " " + o.node

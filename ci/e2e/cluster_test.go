@@ -51,6 +51,9 @@ user_test_tester = testing .admin
 [app:proxy-server]
 use = egg:swift#proxy
 account_autocreate = true
+# A busy machine must not leave a replica behind. Stopped nodes refuse connections at once.
+conn_timeout = 60
+post_quorum_timeout = 60
 `
 
 const storageConf = `[DEFAULT]

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -36,15 +37,19 @@ func TestAbortedRequestsLeakNothing(t *testing.T) {
 	net := real.New("client", slog.New(slog.DiscardHandler)).Net
 	seen := 0
 	err := scenario.EarlyEnds(ctx, net, a.base(t), func(name string) error {
-		deadline := time.Now().Add(leakTimeout)
-		for {
+		for begun := time.Now(); ; {
 			held := append(sockets(t, a.PID, ports), files(t, a.PID, dir)...)
 			seen += len(held)
 			if len(held) == 0 {
 				return nil
 			}
-			if time.Now().After(deadline) {
-				return fmt.Errorf("%v after %q the daemons still hold:\n%s", leakTimeout, name, strings.Join(held, "\n"))
+			// The write-ahead log belongs to no request. It closes its file after a sync of the whole file system.
+			limit := startTimeout
+			if slices.ContainsFunc(held, func(h string) bool { return !strings.Contains(h, "/redo_log") }) {
+				limit = leakTimeout
+			}
+			if time.Since(begun) > limit {
+				return fmt.Errorf("%v after %q the daemons still hold:\n%s", limit, name, strings.Join(held, "\n"))
 			}
 			time.Sleep(100 * time.Millisecond)
 		}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"apus/sim/child"
 )
 
 // startMemory runs apus aio --memory in an empty directory.
@@ -28,7 +30,7 @@ func TestMemory(t *testing.T) {
 	start := time.Now()
 	a := startMemory(t, "--user", "AKIA_x:se/cr+et", "--user", "other:me:secret", "--bucket", "one", "--bucket", "two", "--memory-limit", "64MiB")
 	s := login(t, a)
-	took := time.Since(start)
+	took := child.ActiveTime(time.Since(start), a.PID)
 	t.Logf("the first response came after %v", took)
 	if took > maxStartupTime {
 		t.Errorf("the first response came after %v", took)

@@ -82,6 +82,7 @@ func (m *machine) configure() {
 		Replicas: 3, PartPower: 4, HashSuffix: "x", Users: layout.TestUsers(), Cache: true,
 		FernetKey: base64.URLEncoding.EncodeToString([]byte(strings.Repeat("k", 32))),
 		Default:   []string{"log_address = " + m.path("log"), "log_level = NOTICE"},
+		Proxy:     []string{"conn_timeout = 60", awaitAllNodes},
 	}
 	n := layout.Node{
 		Name: "node", IP: "127.0.0.1", Region: 1, Zone: 1, Devices: []string{"d1", "d2", "d3"},

@@ -50,7 +50,7 @@ func TestReload(t *testing.T) {
 // A reload with an invalid configuration leaves the server running unchanged.
 func TestFailedReload(t *testing.T) {
 	s := newServer(t, anyPort(t))
-	s.start()
+	s.startNotifying()
 	worker := s.workers()
 	s.configure("backlog = many")
 	if out, err := exec.Command(bin(t, "apus"), "object-server", filepath.Join(s.dir, "object-server.conf"), "--test-config").CombinedOutput(); err == nil || !strings.Contains(string(out), "backlog") {

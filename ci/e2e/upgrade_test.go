@@ -35,6 +35,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts nodes repeatedly")
 	}
+	t.Parallel() // it mostly waits for the health records
 	latest, before := bin(t, "apus"), *upgradeFrom
 	if before == "" {
 		before = latest
@@ -66,14 +67,13 @@ func TestRollingRestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for many replicator and auditor passes")
 	}
+	t.Parallel() // it mostly waits for the health records
 	program := bin(t, "apus")
 	u := startUpgrade(t, program)
 	stopClients := u.startClients(3)
 	for n := range len(u.nodes) {
 		begun := time.Now()
-		if out, err := exec.Command(program, "whole", "--wait", healTimeout.String(), "--fresh", u.path("proxy")).CombinedOutput(); err != nil {
-			t.Fatalf("before node %d: apus whole --wait: %v\n%s", n+1, err, out)
-		}
+		u.awaitFreshHealth()
 		t.Logf("node %d can be stopped after %v", n+1, time.Since(begun).Round(time.Second))
 		u.restart(n+1, program, syscall.SIGTERM)
 	}
@@ -114,7 +114,8 @@ func startUpgrade(t *testing.T, program string) *upgrade {
 	u := &upgrade{&cluster{t: t, dir: t.TempDir(), log: &output{}, nodes: map[int]*storageNode{}}, map[int]*endpoint{}, nil}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the nodes' log is in out/upgrade.log: %v", errors.Join(os.MkdirAll("../../out", 0o755), os.WriteFile("../../out/upgrade.log", []byte(u.log.String()), 0o644)))
+			name := "out/" + t.Name() + ".log"
+			t.Logf("the nodes' log is in %s: %v", name, errors.Join(os.MkdirAll("../../out", 0o755), os.WriteFile("../../"+name, []byte(u.log.String()), 0o644)))
 		}
 	})
 	for _, kind := range kinds {
@@ -196,11 +197,19 @@ func (u *upgrade) restart(n int, program string, end syscall.Signal) {
 	u.t.Logf("node %d is back after %v, with an earlier version: %t", n, end, e.Older.Load())
 }
 
+// awaitFreshHealth waits until comparisons that begin after the call find the cluster healthy.
+func (u *upgrade) awaitFreshHealth() {
+	u.t.Helper()
+	if out, err := exec.Command(bin(u.t, "apus"), "whole", "--wait", healTimeout.String(), "--fresh", u.path("proxy")).CombinedOutput(); err != nil {
+		u.t.Fatalf("apus whole --wait --fresh: %v\n%s", err, out)
+	}
+}
+
 // verify waits until the cluster is healthy, then compares every replica with the state that
 // the clients expect.
 func (u *upgrade) verify() {
 	u.t.Helper()
-	u.awaitHealthy(u.login(1), nil)
+	u.awaitFreshHealth()
 	rings := map[bool]*ring.Ring{false: u.loadRing("container"), true: u.loadRing("object")}
 	tenants.Verify(u.t, u.clients, func(s *tenants.Session, name string) []string {
 		return tenants.ReplicaURLs(rings[strings.Count(name, "/") > 1], u.hasher(), s, name)

@@ -98,8 +98,16 @@ func normalizeJSON(out string) string {
 func ignoreOutput(string) string { return "" }
 
 func without(pattern string) func(string) string {
-	return func(out string) string { return regexp.MustCompile(pattern).ReplaceAllString(out, "#") }
+	return func(out string) string {
+		return regexp.MustCompile(pattern).ReplaceAllString(progressLine.ReplaceAllString(out, ""), "#")
+	}
 }
+
+// progressLine is what the dispersion commands print if a phase is slow.
+var progressLine = regexp.MustCompile(`\r\x1b\[K(Creating|Querying) [^\r\n]* left, \d+ retries`)
+
+// patientProxy is peer.WaitForAllReplicas for an internal client.
+const patientProxy = "conn_timeout = 30\nnode_timeout = 30\npost_quorum_timeout = 30\n"
 
 // signatureLines returns the lines before the sample form, which is meant for human readers,
 // with times and signatures masked.
@@ -232,7 +240,7 @@ func commandCluster(t *testing.T, b *peer.Binaries, dir string) *peer.Cluster {
 		"dispersion.conf": fmt.Sprintf("[dispersion]\nauth_url = %s\nauth_user = test:tester\nauth_key = testing\nswift_dir = %s\ndispersion_coverage = 10\n", c.Auth[0], etc),
 		"scenario.json":   scenario,
 		"inner.conf": "[DEFAULT]\nswift_dir = " + etc + "\n[pipeline:main]\npipeline = catch_errors proxy-server\n" +
-			"[app:proxy-server]\nuse = egg:swift#proxy\naccount_autocreate = true\n[filter:catch_errors]\nuse = egg:swift#catch_errors\n",
+			"[app:proxy-server]\nuse = egg:swift#proxy\naccount_autocreate = true\n" + patientProxy + "[filter:catch_errors]\nuse = egg:swift#catch_errors\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -33,7 +33,7 @@ func TestContainerSync(t *testing.T) {
 	}
 	write(realms, "[DEFAULT]\nmtime_check_interval = 1\n") // reloaded once the ports are known
 	proxies := implementations[:]
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.PythonSwift}, Proxies: proxies, Replicas: 2})
+	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.PythonSwift}, Proxies: proxies, Replicas: 2, Tune: peer.WaitForAllReplicas})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestContainerSync(t *testing.T) {
 	write(realms, text)
 	inner := filepath.Join(dir, "etc", "inner.conf")
 	write(inner, "[DEFAULT]\nswift_dir = "+filepath.Join(dir, "etc")+"\n[pipeline:main]\npipeline = catch_errors symlink proxy-server\n"+
-		"[filter:catch_errors]\nuse = egg:swift#catch_errors\n[filter:symlink]\nuse = egg:swift#symlink\n[app:proxy-server]\nuse = egg:swift#proxy\n")
+		"[filter:catch_errors]\nuse = egg:swift#catch_errors\n[filter:symlink]\nuse = egg:swift#symlink\n[app:proxy-server]\nuse = egg:swift#proxy\n"+patientProxy)
 	time.Sleep(2 * time.Second)
 	for _, sender := range implementations {
 		for i, receiver := range proxies {

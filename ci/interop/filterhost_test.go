@@ -57,6 +57,7 @@ func startFilterHost(t *testing.T) *hostedFilters {
 		OneProcess: true, SeparateProxy: true,
 		Tune: func(l *layout.Cluster) {
 			l.Proxy = []string{"require_proxy_protocol = true"}
+			peer.WaitForAllReplicas(l)
 			l.Filters = map[string][]string{"bulk": {"yield_frequency = 0.000001"}}
 		},
 	})

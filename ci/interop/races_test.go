@@ -31,6 +31,7 @@ func TestRaces(t *testing.T) {
 		Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.Apus, peer.Apus}, Proxies: []peer.Implementation{peer.Apus, peer.Apus}, Replicas: 3,
 		Tune: func(l *layout.Cluster) {
 			l.PartPower = 3
+			peer.WaitForAllReplicas(l)
 			// A node that was down stays stale until the suite requests a repair, and the
 			// proxies still use it meanwhile.
 			l.Updater = []string{"interval = 100000"}

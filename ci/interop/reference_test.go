@@ -80,7 +80,7 @@ func startPythonEndpoint(t *testing.T, model reference.Config) *driver.Endpoint 
 		Dir: dir, Storage: python, Proxies: python, Replicas: 1,
 		Tune: func(l *layout.Cluster) {
 			l.Filters = map[string][]string{"s3api": {fmt.Sprint("min_segment_size = ", model.MinPartSize)}, "slo": {"allow_async_delete = true"}}
-			l.Object = append(l.Object, "container_update_timeout = 30") // a slow machine must not delay listings
+			peer.WaitForAllReplicas(l)
 		},
 	})
 	if err != nil {

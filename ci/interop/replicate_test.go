@@ -125,7 +125,7 @@ var replicatedContainers = []struct {
 }{
 	{"new", [2]int{0, 5}, [2]int{}, 5},
 	{"few", [2]int{0, 8}, [2]int{6, 12}, 12},
-	{"many", [2]int{0, 4000}, [2]int{3990, 4003}, 4003}, // upstream waits a second for 2000 rows to be merged
+	{"many", [2]int{0, 9900}, [2]int{9890, 9903}, 9903}, // upstream allows the merge a second for every 2000 rows
 	{"same", [2]int{0, 3}, [2]int{0, 3}, 3},
 	{"less", [2]int{0, 1}, [2]int{0, 40}, 40},
 }

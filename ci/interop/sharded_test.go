@@ -87,7 +87,7 @@ func TestShardedBySwift(t *testing.T) {
 
 func newShardedCluster(t *testing.T, storage []peer.Implementation, sharder ...string) *shardedCluster {
 	b, dir := requireInterop(t)
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{Dir: dir, Storage: storage, Proxies: implementations[:], Replicas: len(storage)})
+	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{Dir: dir, Storage: storage, Proxies: implementations[:], Replicas: len(storage), Tune: peer.WaitForAllReplicas})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if c.Down(); t.Failed() {

@@ -138,6 +138,7 @@ func takeover(t *testing.T, w takeoverPlan) {
 func configureRepair(l *layout.Cluster, interval int) {
 	l.FernetKey = ""
 	l.Proxy = append(l.Proxy, "error_suppression_interval = 1")
+	peer.WaitForAllReplicas(l)
 	often := []string{fmt.Sprint("interval = ", interval)}
 	l.Updater = often
 	l.Daemons = map[string][]string{

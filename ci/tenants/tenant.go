@@ -5,7 +5,9 @@ package tenants
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -94,7 +96,7 @@ func (w *Tenant) Run(rng *rand.Rand, stop <-chan struct{}) {
 // request sends a request. The response must have one of the statuses in want, unless the node
 // is down.
 func (w *Tenant) request(method, path, headers, body string, want ...int) (int, http.Header, string) {
-	before := w.endpoint.changes.Load()
+	before, outages := w.endpoint.changes.Load(), w.endpoint.Outages.count()
 	if w.session == nil && before%2 == 0 {
 		w.session = w.login() // the proxy keeps tokens only in memory
 	}
@@ -107,7 +109,10 @@ func (w *Tenant) request(method, path, headers, body string, want ...int) (int, 
 	if err == nil && slices.Contains(want, status) {
 		return status, header, text
 	}
-	if w.endpoint.changes.Load() == before && before%2 == 0 {
+	// Python Swift does not resume an X-Newest download whose object server stops.
+	cutOff := w.endpoint.Python && strings.Contains(headers, "X-Newest") && errors.Is(err, io.ErrUnexpectedEOF) &&
+		(outages%2 == 1 || outages != w.endpoint.Outages.count())
+	if w.endpoint.changes.Load() == before && before%2 == 0 && !cutOff {
 		w.t.Errorf("%s %s returned %d, want %d: %v %.200s%s", method, path, status, want, err, text, w.evidence(x))
 	}
 	w.unserved++

@@ -24,6 +24,13 @@ func (w *OutageTracker) Toggle() {
 	w.changes, w.last = w.changes+1, time.Now()
 }
 
+// count returns the number of calls of Toggle, which is odd during an outage.
+func (w *OutageTracker) count() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.changes
+}
+
 // stablePeriod returns a number that identifies the current period in which all nodes are up
 // and none is error-limited, or -1 outside such a period.
 func (w *OutageTracker) stablePeriod() int {

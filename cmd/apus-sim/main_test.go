@@ -254,21 +254,27 @@ func TestShrinkRemovesParts(t *testing.T) {
 	require.Equal(t, "--scenario parts -o 'parts=@"+filepath.Join(dir, "seed-2/small/parts.txt")+"'", line)
 }
 
+// untilFileExists is a context that is canceled when Err is called and the file exists.
+type untilFileExists struct {
+	context.Context
+	cancel func()
+	file   string
+}
+
+func (c untilFileExists) Err() error {
+	if _, err := os.Stat(c.file); err == nil {
+		c.cancel()
+	}
+	return c.Context.Err()
+}
+
 // The smallest case so far is saved however the search ends.
 func TestInterruptedShrinkKeepsTheSmallest(t *testing.T) {
 	dir := t.TempDir()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	small := filepath.Join(dir, "seed-2", "small", engine.PartsArtifact)
-	go func() {
-		for ctx.Err() == nil {
-			if _, err := os.Stat(small); err == nil {
-				interrupt()
-			}
-			time.Sleep(time.Millisecond)
-		}
-	}()
-	out, err := simulateUntil(ctx, "shrink", "2", "--scenario", "parts", "--out", dir)
+	out, err := simulateUntil(untilFileExists{ctx, interrupt, small}, "shrink", "2", "--scenario", "parts", "--out", dir)
 	require.ErrorContains(t, err, "interrupted")
 	require.Contains(t, out, "no lie: it lied")
 	require.Contains(t, out, "; interrupted\n")

@@ -31,7 +31,7 @@ func Watch(ctx context.Context, process *os.Process, limit time.Duration, exited
 	begun := time.Now()
 	poll := time.NewTicker(min(pollInterval, max(limit, time.Millisecond)))
 	defer poll.Stop()
-	for limit <= 0 || activeTime(time.Since(begun), process.Pid) < limit {
+	for limit <= 0 || ActiveTime(time.Since(begun), process.Pid) < limit {
 		select {
 		case <-exited:
 			return false
@@ -56,11 +56,11 @@ func Kill(process *os.Process) {
 	_ = syscall.Kill(-process.Pid, syscall.SIGKILL) // fails only if all have exited
 }
 
-// activeTime returns the elapsed time since a process started, minus the time it waited for a
+// ActiveTime returns the elapsed time since a process started, minus the time it waited for a
 // CPU. Several threads may wait at once, so the result is never less than their total run
 // time. Both values come from schedstat (Documentation/scheduler/sched-stats.rst), in
 // nanoseconds. If the kernel does not provide them, all of the elapsed time counts.
-func activeTime(since time.Duration, pid int) time.Duration {
+func ActiveTime(since time.Duration, pid int) time.Duration {
 	stats, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
 	var ran, waited time.Duration
 	for _, name := range stats {

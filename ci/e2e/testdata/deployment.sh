@@ -33,7 +33,7 @@ localize() {
   for file in "$root"/run/*-server.conf "$root"/run/*-reconciler.conf; do
     [ ! -e "$file" ] || sed -i -e "s/= 127.0.0.1$/= 127.0.0.1${MACHINE#store}/" -e "/^\[DEFAULT\]/a\\
 swift_dir = $root/etc/swift\ndevices = $root/srv/node\nmount_check = false\nrecon_cache_path = $root/run\\
-log_address = $TOP/log\ninterval = 1" "$file"
+log_address = $TOP/log\ninterval = 1\nconn_timeout = 60\npost_quorum_timeout = 60" "$file"
   done
 }
 

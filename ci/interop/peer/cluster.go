@@ -368,6 +368,7 @@ func WaitForAllReplicas(l *layout.Cluster) {
 	timeouts := []string{"conn_timeout = 30", "node_timeout = 30"}
 	l.Proxy = slices.Concat(l.Proxy, timeouts, []string{"post_quorum_timeout = 30"})
 	l.Object = slices.Concat(l.Object, timeouts, []string{"container_update_timeout = 30"})
+	l.Container = slices.Concat(l.Container, timeouts)
 }
 
 // Pause suspends all daemons until Resume.
