@@ -53,6 +53,8 @@ type update struct {
 	// claimed is the timestamp of the claim that was seen last, and waited how long it has been waited for.
 	claimed swift.Timestamp
 	waited  time.Duration
+	// undecided means that a node may have stored a commit of the change, which another proxy can adopt.
+	undecided bool
 }
 
 // Update applies a change to the metadata of an object, starting from a view that the caller has just read.
@@ -100,7 +102,11 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 		return nil, nil
 	}
 	next, changeErr := u.change(v)
-	if changeErr != nil || next == nil {
+	if changeErr != nil && u.undecided {
+		return nil, ErrContended // the change may have taken effect before the state that refuses it
+	}
+	changes := changeErr == nil && next != nil
+	if !changes {
 		if v.converged() && (changeErr != nil || v.agreeing >= v.majority()) {
 			return outcome(&Result{v.at, v.Metadata, v.Object}, changeErr)
 		}
@@ -121,6 +127,7 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 		return nil, ErrInvalid
 	}
 	if !won || slices.ContainsFunc(responses, func(r Response) bool { return isRival(r, at) }) {
+		u.undecided = u.undecided || changes && slices.ContainsFunc(responses, func(r Response) bool { return r.Status != http.StatusConflict })
 		return nil, nil
 	}
 	if count(responses, accepted) < len(responses) {

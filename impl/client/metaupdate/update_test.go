@@ -181,6 +181,36 @@ func TestCommitSupersedesUnseenAbort(t *testing.T) {
 	})
 }
 
+// overtaken lets a commit reach only the first node, and then runs a rival.
+type overtaken struct {
+	*cluster
+	rival func()
+}
+
+func (o overtaken) Post(ctx context.Context, at swift.Timestamp, metadata http.Header, urgent bool) []Response {
+	if phaseOf(metadata.Get(PhaseHeader)) != commit {
+		return o.cluster.Post(ctx, at, metadata, urgent)
+	}
+	first := &cluster{rng: o.rng, nodes: o.nodes[:1], down: -1}
+	responses := first.Post(ctx, at, metadata, urgent)
+	o.rival()
+	return append(responses, o.cluster.Post(ctx, at, metadata, urgent)[1:]...)
+}
+
+// An update that a rival has adopted is not reported as refused.
+func TestAdoptedUpdateIsNotRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(1, 3)
+		v, err := Inspect(c.Head(t.Context()))
+		if err == nil {
+			_, err = Update(t.Context(), overtaken{c, func() { c.race(set("B", "-")) }}, v, set("A", "B"))
+		}
+		if final := c.newest()[0]; !errors.Is(err, ErrContended) || final.Get("A") == "" || final.Get("B") == "" {
+			t.Errorf("the result is %v, and the metadata %v", err, final)
+		}
+	})
+}
+
 func TestInspect(t *testing.T) {
 	object := func(data, meta int, write string) Response {
 		at := swift.NewTimestamp(int64(meta), 0).Internal()
