@@ -135,6 +135,7 @@ func (j *job) targetIsStale(ctx context.Context) bool {
 	if !j.checked {
 		h, err := j.headSource(ctx, true)
 		// Without a majority, syncing continues, because it is how data leaves a failing cluster.
+		// Only objects with a POST wait; see confirmBody.
 		j.checked, j.stale = true, err == nil && h.Get(syncstore.ToHeader) != j.destination
 	}
 	return j.stale

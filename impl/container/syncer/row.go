@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/client/info"
 	"apus/impl/client/internalclient"
 	"apus/impl/db/broker"
 	"apus/impl/event"
@@ -149,11 +150,7 @@ var errSource = errors.New("cannot read the local object")
 // send copies the newest version of an object. sent is its size, or -1 if the object is not
 // synced.
 func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestamp) (sent int64, err error) {
-	req := internalclient.Request(http.MethodGet, swift.Path{Account: j.source.Account, Container: j.source.Container, Object: o.Name})
-	req.Header.Set("X-Newest", "true")
-	req.Header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(o.Policy))
-	req.SetQuery(url.Values{"symlink": {"get"}})
-	resp, err := j.client.Do(ctx, req, nil)
+	resp, err := j.client.Do(ctx, j.sourceRequest(http.MethodGet, o), nil)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errSource, err)
 	}
@@ -167,8 +164,41 @@ func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestam
 		rare.SyncBehind.Hit()
 		return 0, fmt.Errorf("%w: the nodes have timestamp %s, but the row has %s", errSource, have.Internal(), changed.Internal())
 	}
+	if err := j.confirmBody(ctx, o, resp); err != nil {
+		return 0, err
+	}
 	_, err = j.remote.do(ctx, http.MethodPut, j.to, o.Name, outgoing(resp.Header, have), resp.Body, resp.ContentLength)
 	return max(resp.ContentLength, 0), err
+}
+
+// sourceRequest returns a request for the newest version of a row's object.
+func (j *job) sourceRequest(method string, o *broker.Object) *web.Request {
+	req := internalclient.Request(method, swift.Path{Account: j.source.Account, Container: j.source.Container, Object: o.Name})
+	req.Header.Set("X-Newest", "true")
+	req.Header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(o.Policy))
+	req.SetQuery(url.Values{"symlink": {"get"}})
+	return req
+}
+
+// confirmBody fails if resp has a POST, unless a majority of the replicas confirms its body. A replica that has
+// missed a deletion or an overwrite can accept a later POST. The remote would store the old body with the
+// POST's timestamp, and then reject the write that had replaced it.
+func (j *job) confirmBody(ctx context.Context, o *broker.Object, resp *web.Response) error {
+	body, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp))
+	if err != nil || !objectTimestamp(resp).After(body) {
+		return nil
+	}
+	req := j.sourceRequest(http.MethodHead, o)
+	info.RequireMajority(req)
+	head, err := j.client.Do(ctx, req, nil)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errSource, err)
+	}
+	defer head.Abandon()
+	if newest, err := swift.ParseTimestamp(head.Header.Get(swift.BackendDataTimestamp)); err == nil && newest.After(body) {
+		return fmt.Errorf("%w: the body from %s was replaced at %s", errSource, body.Internal(), newest.Internal())
+	}
+	return nil
 }
 
 // isOlder reports whether the body is older than the row's. A node that missed the row's PUT

@@ -204,6 +204,33 @@ func TestMissedBody(t *testing.T) {
 	})
 }
 
+// The only node that responds has missed a DELETE and accepted a later POST. Its body is not
+// sent, because it would outrank the deletion on the remote.
+func TestPostToDeletedObject(t *testing.T) {
+	withCluster(t, byRealm, func(r *fixture) {
+		r.Must("PUT", from+"/o", "old")
+		outdated := r.Nodes[2]
+		outdated.Stop(daemon.ObjectServer)
+		outdated.Stop(daemon.ContainerServer)
+		r.Must("DELETE", from+"/o", "")
+		outdated.Start(daemon.ObjectServer)
+		outdated.Start(daemon.ContainerServer)
+		time.Sleep(time.Minute)
+		for _, m := range r.Nodes[:2] {
+			m.Stop(daemon.ObjectServer)
+		}
+		r.Do("POST", from+"/o", "", "X-Auth-Token", r.token, "X-Object-Meta-Color", "red")
+		r.withGateway(gatewayAddr, func(g *gateway) {
+			g.empty = true
+			r.pass(nil)
+			r.pass(nil)
+			if seen := strings.Join(g.mu.seen, "\n"); !strings.Contains(seen, "HEAD ") || strings.Contains(seen, "PUT ") {
+				t.Errorf("the remote received\n%s", seen)
+			}
+		})
+	})
+}
+
 // A manifest is sent as it is, whether or not its segments exist on the remote.
 func TestLargeObject(t *testing.T) {
 	withCluster(t, "//us/here/AUTH_test/to%20%C3%A9", func(r *fixture) {
