@@ -10,7 +10,7 @@ import (
 
 // Post is like Each for an object POST. If only some primaries have the object, it tries
 // handoffs in place of the others, because the object was written there while they were down.
-// The result is never 404 if any node has the object.
+// The result is never 404 if any node has accepted the POST.
 func (f *Fanout) Post(ctx context.Context, r EachRequest) Result {
 	results := f.Each(ctx, r)
 	quorum := swift.WriteQuorum(len(results))
