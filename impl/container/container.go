@@ -180,7 +180,7 @@ func (s *Server) putObject(ctx context.Context, req *web.Request, c writeRequest
 		return s.Fail(req, err)
 	}
 	defer leave()
-	if refusal := s.refuseIfDeleted(ctx, req, c.Target); refusal != nil {
+	if refusal := s.refuseIfDeleted(ctx, req, c); refusal != nil {
 		return refusal
 	}
 	return s.putRow(ctx, req, c, row, http.StatusCreated)

@@ -3,6 +3,7 @@ package container
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -259,25 +260,41 @@ func (s *Server) reserve(ctx context.Context, req *web.Request, t server.Target)
 }
 
 // refuseIfDeleted returns a 404 for a row that must not revive its deleted container, and
-// otherwise nil.
-func (s *Server) refuseIfDeleted(ctx context.Context, req *web.Request, t server.Target) *web.Response {
-	if req.Header.Get(merge.RequireContainer) == "" || !s.reservations.wasDeleted(t) {
+// otherwise nil. A queued row can arrive after a restart, and so is always checked against the database.
+func (s *Server) refuseIfDeleted(ctx context.Context, req *web.Request, c writeRequest) *web.Response {
+	t, required := c.Target, req.Header.Get(merge.RequireContainer)
+	queued := required == merge.Queued
+	if required == "" || !queued && !s.reservations.wasDeleted(t) {
 		return nil
 	}
-	deleted := false
+	deleted, superseded := false, false
 	err := s.container(t).View(ctx, func(x *broker.ContainerTx) error {
 		info, err := x.Info()
-		deleted = err == nil && info.Deleted()
+		if deleted = err == nil && info.Deleted(); deleted && queued {
+			superseded, err = hasTombstone(x, c)
+		}
 		return err
 	})
-	if err != nil {
+	switch {
+	case queued && swift.Is(err, swift.NotFound), err == nil && superseded:
+		return nil
+	case err != nil:
 		return s.Fail(req, err)
-	}
-	if !deleted {
+	case !deleted:
 		s.reservations.setDeleted(t, false)
 		return nil
 	}
 	resp := web.NewResponse(http.StatusNotFound)
 	resp.Header.Set(merge.ContainerDeleted, "true")
 	return resp
+}
+
+// hasTombstone reports whether a newer deletion hides the request's row.
+func hasTombstone(x *broker.ContainerTx, c writeRequest) (bool, error) {
+	rows, err := x.RowsNamed([]string{c.Object})
+	return slices.ContainsFunc(rows, func(item broker.Item) bool {
+		row := item.Object()
+		at, err := swift.ParseTimestamp(row.CreatedAt)
+		return err == nil && row.Deleted && row.Policy == max(c.policy, 0) && at.After(c.at)
+	}), err
 }

@@ -157,7 +157,7 @@ func (c *call) finishPut(old priorState, md, footers diskfile.Metadata) *web.Res
 	if c.unansweredRows.Load() > 0 {
 		resp.Header.Set(merge.RowPending, "true")
 	}
-	if c.containerDeleted.Load() {
+	if c.refusal.respond() {
 		resp.Header.Set(merge.ContainerDeleted, "true")
 	}
 	reportReplacedUpload(resp, old)

@@ -148,8 +148,8 @@ type call struct {
 	promised *diskfile.Promise // the Paxos promise that a conditional write requires; nil for other writes
 	// nextPower is the next partition power of the sender's ring during an increase, and 0 otherwise.
 	nextPower int
-	// containerDeleted is set by a container update, which may outlive the call.
-	containerDeleted atomic.Bool
+	// refusal is set by a container update, which may outlive the call.
+	refusal refusal
 	// unansweredRows counts the conditional rows to which no container server has responded.
 	unansweredRows atomic.Int32
 	rowVotes       rowVotes

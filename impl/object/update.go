@@ -117,9 +117,11 @@ type update struct {
 	// mustWait makes the request wait for the update with no timeout, because the expirer's
 	// queue has no other record of the object.
 	mustWait bool
-	// containerDeleted, if not nil, makes the row conditional on its container not being deleted, and is
-	// set if the container server refuses it for that reason.
-	containerDeleted *atomic.Bool
+	// refusal, if not nil, makes the row conditional on its container not being deleted.
+	refusal *refusal
+	// staysConditional keeps that condition in async_pending. Without it a queued row restores a deleted container, as
+	// in Swift, which is right if a client has been told that the object exists.
+	staysConditional bool
 	// refusalIsFinal means that a row which a deleted container refuses is not saved in async_pending. The row of
 	// a PUT is saved, because the proxy may still acknowledge the PUT.
 	refusalIsFinal bool
@@ -129,11 +131,35 @@ type update struct {
 	votes *rowVotes
 }
 
+// refusal records that a deleted container has refused a row of a request.
+type refusal struct {
+	mu                 sync.Mutex
+	refused, responded bool
+}
+
+// record notes a refusal, and reports whether the response to the request will mention it.
+func (r *refusal) record() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refused = true
+	return !r.responded
+}
+
+// respond reports whether the response must mention a refusal.
+func (r *refusal) respond() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.responded = true
+	return r.refused
+}
+
 // updateContainers sends the updates for the expirer's queue and for the object's listing row.
 // It returns an error response if an update was neither delivered nor saved in async_pending.
 func (c *call) updateContainers(queue []update, op string, row map[string]string) *web.Response {
 	if err := c.s.send(append(queue, c.containerUpdates(op, row)...)); err != nil {
-		return c.errorResponse(err)
+		resp := c.errorResponse(err)
+		resp.Header.Set(swift.BackendStored, "true")
+		return resp
 	}
 	return nil
 }
@@ -178,7 +204,8 @@ func (c *call) containerUpdates(op string, row map[string]string) []update {
 	}
 	proto.header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(c.policy.Index))
 	if c.Header.Get(merge.RequireContainer) != "" {
-		proto.containerDeleted, proto.unanswered = &c.containerDeleted, &c.unansweredRows
+		proto.refusal, proto.unanswered = &c.refusal, &c.unansweredRows
+		proto.staysConditional = c.policy.Strong // the write is acknowledged only if a quorum has its row
 		proto.refusalIsFinal = c.Method != http.MethodPut
 		c.unansweredRows.Store(int32(len(hosts)))
 	}
@@ -282,6 +309,9 @@ func (u *update) deliver(ctx context.Context) error {
 	for k, v := range headerValues(u.header) {
 		headers[swift.Title(k)] = v
 	}
+	if u.staysConditional && u.op == http.MethodPut {
+		headers[merge.RequireContainer] = merge.Queued
+	}
 	pending := &diskfile.Update{
 		Op: u.op, Account: u.object.Account, Container: u.object.Container, Object: u.object.Object,
 		Headers: headers, DBState: u.dbState, ContainerPath: u.path,
@@ -310,7 +340,7 @@ func (u *update) trySend(ctx context.Context) bool {
 		target = u.object.Account + "/" + u.object.Container
 	}
 	h := u.header.Clone()
-	if u.containerDeleted != nil { // not saved in async_pending: by the time of a retry, the client has seen success
+	if u.refusal != nil {
 		h.Set(merge.RequireContainer, "true")
 	}
 	if u.votes != nil {
@@ -334,8 +364,10 @@ func (u *update) trySend(ctx context.Context) bool {
 	if resp.OK() {
 		return true
 	}
-	if u.containerDeleted != nil && resp.Header.Get(merge.ContainerDeleted) != "" {
-		if u.containerDeleted.Store(true); u.refusalIsFinal { // a retry would bring the container back
+	if u.refusal != nil && resp.Header.Get(merge.ContainerDeleted) != "" {
+		// A proxy that learns of the refusal acknowledges the PUT only if the container lists the object.
+		u.staysConditional = u.refusal.record() || u.staysConditional
+		if u.refusalIsFinal {
 			return true
 		}
 	}

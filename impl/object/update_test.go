@@ -14,6 +14,7 @@ import (
 	"apus/impl/db/merge"
 	"apus/impl/host"
 	"apus/impl/storage/diskfile"
+	"apus/impl/swift"
 	"apus/sim/disk"
 )
 
@@ -174,6 +175,10 @@ func TestUpdateCannotBeSaved(t *testing.T) {
 		n.respond = func(*http.Request) int { return 503 }
 		n.machine.Disk(devices+"/d1").SetRule("tmp", disk.Rule{Ops: disk.OpCreate, Path: "/tmp/*", Err: host.ErrIO})
 		checkStatus(t, n.put(1, "hello", updateHeaders...), 500)
+		got := n.do("POST", target, "", append([]string{"X-Timestamp", stamp(2)}, updateHeaders...)...)
+		if checkStatus(t, got, 500); got.Header.Get(swift.BackendStored) == "" {
+			t.Errorf("the response does not say that the POST is stored: %v", got.Header)
+		}
 	})
 }
 
@@ -292,4 +297,35 @@ func TestPostToDeletedContainerQueuesNoRow(t *testing.T) {
 			t.Errorf("pending %v after %d updates", files, len(n.rows))
 		}
 	})
+}
+
+// A queued row may restore a deleted container only if the client may have been told that the object exists.
+func TestQueuedRowStaysConditional(t *testing.T) {
+	for name, tc := range map[string]struct {
+		status int
+		delay  time.Duration
+		want   string
+	}{
+		"refused before the response": {404, 0, merge.Queued},
+		"refused after the response":  {404, 400 * time.Millisecond, ""},
+		"not delivered":               {503, 0, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, "container_update_timeout = 0.2", func(t *testing.T, n *node) {
+				n.respond = func(*http.Request) int {
+					time.Sleep(tc.delay)
+					return tc.status
+				}
+				checkStatus(t, n.put(1, "hello", append([]string{merge.RequireContainer, "true"}, updateHeaders...)...), 201)
+				time.Sleep(time.Second)
+				files := n.pending("async_pending")
+				if len(files) != 1 {
+					t.Fatalf("pending %v", files)
+				}
+				if got := n.load(files[0]).Headers[merge.RequireContainer]; got != tc.want {
+					t.Errorf("%s is %q, want %q", merge.RequireContainer, got, tc.want)
+				}
+			})
+		})
+	}
 }

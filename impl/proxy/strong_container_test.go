@@ -271,3 +271,21 @@ func TestStaleRowAndMissingAccountDoNotChangeStatusOfStrongDelete(t *testing.T) 
 		}
 	}
 }
+
+func TestQueuedRowLeavesContainerDeleted(t *testing.T) {
+	a := mixed.start(t)
+	r := a.replicas(t, "/c")[0]
+	queued := func(name string, at int) int {
+		return r.send(t, "PUT", "/"+name, "", "X-Timestamp", stamp(at), "X-Size", "1", "X-Etag", "e", "X-Content-Type", "a/b", merge.RequireContainer, merge.Queued).status
+	}
+	require.Equal(t, 404, queued("o", 3), "no database")
+	r.write(t, "PUT", "", 1)
+	r.write(t, "DELETE", "/undone", 4)
+	r.write(t, "DELETE", "", 2)
+	require.Equal(t, 404, queued("o", 3))
+	require.Equal(t, 404, queued("undone", 5))
+	require.Equal(t, 201, queued("undone", 3), "the updater could never remove a row that a tombstone hides")
+	require.Equal(t, 404, r.send(t, "HEAD", "", "").status)
+	r.write(t, "PUT", "", 6)
+	require.Equal(t, 201, queued("o", 3), "the object is on disk, so the new container must list it")
+}

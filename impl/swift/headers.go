@@ -82,6 +82,8 @@ const (
 	// BackendReplacedUploadID, in the response to an object PUT or DELETE, is the multipart upload ID of
 	// the manifest that the request replaced.
 	BackendReplacedUploadID = "X-Backend-Replaced-Upload-Id"
+	// BackendStored marks the error response of an object server that has stored the write, but has lost its container update.
+	BackendStored = "X-Backend-Stored"
 )
 
 // Object PUTs whose body is a sequence of MIME documents.

@@ -30,7 +30,9 @@ const (
 	StaleUntil = "X-Backend-Stale-Until"
 
 	// RequireContainer marks an object PUT or POST, and its row, that must not bring back a deleted container.
+	// Its value is "true", or Queued on a row from async_pending.
 	RequireContainer = "X-Backend-Require-Container"
+	Queued           = "queued"
 	// ContainerDeleted marks the refusal of such a row, and the object server's response to the PUT.
 	ContainerDeleted = "X-Backend-Container-Deleted"
 	// RowPending marks the response to such a PUT if a container server has not answered in time. It

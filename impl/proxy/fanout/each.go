@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/client/backend"
@@ -27,6 +28,8 @@ type EachRequest struct {
 	// Stable, if not nil, replaces the quorum after which the remaining requests get PostQuorumTimeout.
 	Stable func([]Result) bool
 	TxnID  string
+	// stored, if not nil, is set when a node responds with an error although it has stored the write.
+	stored *atomic.Bool
 }
 
 // maxResultBody limits how much is read of a response that should be small.
@@ -109,6 +112,9 @@ func (f *Fanout) tryNodes(ctx context.Context, r *EachRequest, h http.Header) *R
 			continue
 		}
 		f.recordTiming(node, sw)
+		if r.stored != nil && resp.Header.Get(swift.BackendStored) != "" {
+			r.stored.Store(true)
+		}
 		if f.recordResponse(node, r.Method, r.Entity, r.TxnID, sw, resp) {
 			return &Result{Status: resp.Status, Header: resp.Header, Body: body, Node: node}
 		}

@@ -484,6 +484,7 @@ func TestEachStraggler(t *testing.T) {
 }
 
 func TestPost(t *testing.T) {
+	const storedWithoutRow = 500
 	for _, c := range []struct {
 		name     string
 		statuses [6]int
@@ -494,11 +495,18 @@ func TestPost(t *testing.T) {
 		{"none has it", [6]int{404, 404, 404, 404, 404, 404}, 404},
 		{"one primary and one handoff", [6]int{202, 404, 404, 202, 202, 202}, 202},
 		{"one has it: 404 cannot be right", [6]int{202, 404, 404, 404, 404, 404}, 503},
+		{"one fails", [6]int{503, 404, 404, 404, 404, 404}, 404},
+		{"one stores it and loses the row", [6]int{storedWithoutRow, 404, 404, 404, 404, 404}, 503},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			run(t, func(t *testing.T, w *cluster) {
 				for i, s := range c.statuses {
-					w.nodes[i].script = status(s)
+					w.nodes[i].script = func(_ *storage, rw http.ResponseWriter, _ *http.Request) {
+						if s == storedWithoutRow {
+							rw.Header().Set(swift.BackendStored, "true")
+						}
+						rw.WriteHeader(s)
+					}
 				}
 				headers := []http.Header{{}, {}, {}}
 				a := w.f.Post(t.Context(), EachRequest{Method: "POST", Entity: "/a/c/o", Headers: headers, Nodes: w.f.Nodes(w.ring, 0)})

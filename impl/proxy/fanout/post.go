@@ -3,6 +3,7 @@ package fanout
 import (
 	"context"
 	"net/http"
+	"sync/atomic"
 
 	"apus/impl/rare"
 	"apus/impl/swift"
@@ -10,8 +11,9 @@ import (
 
 // Post is like Each for an object POST. If only some primaries have the object, it tries
 // handoffs in place of the others, because the object was written there while they were down.
-// The result is never 404 if any node has accepted the POST.
+// The result is never 404 if any node reports that it has stored the POST.
 func (f *Fanout) Post(ctx context.Context, r EachRequest) Result {
+	r.stored = new(atomic.Bool)
 	results := f.Each(ctx, r)
 	quorum := swift.WriteQuorum(len(results))
 	found := countStatus(results, http.StatusAccepted)
@@ -25,7 +27,7 @@ func (f *Fanout) Post(ctx context.Context, r EachRequest) Result {
 		results = append(results, f.Each(ctx, extra)...)
 	}
 	a := Best(results, quorum, nil)
-	if a.Status == http.StatusNotFound && found > 0 {
+	if a.Status == http.StatusNotFound && (found > 0 || r.stored.Load()) {
 		rare.PostUnsure.Hit()
 		return Result{Status: http.StatusServiceUnavailable}
 	}
