@@ -396,6 +396,12 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if r.Kind == Put && slices.ContainsFunc(round, updates) && slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning == Suspended }) {
 		return false // the deletion of a version could remove an upload that is older than its metadata
 	}
+	supersedes := func(o *Record) bool {
+		return rival(o) && slices.Contains([]Kind{Put, Copy, Complete}, o.Kind) && (o.Result.OK() || o.Result.Indefinite())
+	}
+	if r.Kind == Delete && !r.Swift && !c.Strong && slices.ContainsFunc(round, supersedes) {
+		return false // the object servers refuse a deletion that is older than the object
+	}
 	if c.Strong && (c.promised[r.Key] && r.Health == Impaired || slices.ContainsFunc(round, func(o *Record) bool { return rival(o) && o.conditional() })) {
 		return false // a promise to the conditional write leaves the replicas in doubt
 	}

@@ -33,6 +33,15 @@ func (x *execution) due(since Instant) bool {
 	return x.passed(instant(midnight)) && !(x.indefinite && x.maybe())
 }
 
+// noncurrentSince returns the time from which a pass counts the noncurrent days of a version. While the row of a null
+// successor is queued, the listing can have an earlier null version in its place.
+func (x *execution) noncurrentSince(v, successor Version) Instant {
+	if isNull(successor) && slices.Contains(x.queuedRows, successor.Step) && x.maybe() {
+		return v.Written
+	}
+	return successor.Written
+}
+
 // selects reports whether a version matches the filter of a rule, apart from its prefix.
 func (x *execution) selects(rule Lifecycle, v Version) bool {
 	if v.Layout == Opaque && rule.Above > 0 {
@@ -55,7 +64,7 @@ func (x *execution) expireKey(s Settings, name string) {
 		}
 		// The pass may already count the version that it has just made noncurrent.
 		kept := i <= rule.Keep && !(i == rule.Keep && rule.Current && !before.Versions[0].Marker && x.maybe())
-		if i > 0 && rule.Noncurrent && !kept && x.selects(rule, v) && !x.protected(v) && x.due(before.Versions[i-1].Written) {
+		if i > 0 && rule.Noncurrent && !kept && x.selects(rule, v) && !x.protected(v) && x.due(x.noncurrentSince(v, before.Versions[i-1])) {
 			x.update(func(b *Bucket) {
 				b.setKey(name, b.Keys[name].without(func(o Version) bool { return o.Step == v.Step }))
 			})

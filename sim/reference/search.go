@@ -63,9 +63,11 @@ func finishLinks(trail []*Bucket, r *Record) [][]*Bucket {
 			continue
 		}
 		for _, t := range trails {
-			next := t[len(t)-1].clone()
-			next.setKey(name, keys[name].relinked())
-			trails = append(trails, append(slices.Clip(t), next))
+			for _, k := range keys[name].finished() {
+				next := t[len(t)-1].clone()
+				next.setKey(name, k)
+				trails = append(trails, append(slices.Clip(t), next))
+			}
 		}
 	}
 	return trails

@@ -321,6 +321,16 @@ func (k Key) relinked() Key {
 	return k
 }
 
+// finished returns what an unfinished key can become. A request that finishes a write passes over tentative versions.
+func (k Key) finished() []Key {
+	keys := []Key{k.relinked()}
+	if v, ok := k.find(func(v Version) bool { return !v.Tentative || v.Step == k.Current }); ok && v.Step != k.Current && v.Step != keys[0].Current {
+		k.Current = v.Step
+		keys = append(keys, k)
+	}
+	return keys
+}
+
 // appendTo appends what distinguishes two states of a key. The rest follows from the steps.
 func (k Key) appendTo(text []byte) []byte {
 	text = binary.AppendVarint(text, int64(k.Current))

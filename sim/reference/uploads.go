@@ -146,6 +146,14 @@ func (x *execution) complete() Result {
 	}
 	x.checkDecision()
 	u, exists := x.upload(majority)
+	slowTwin := func(o *Record) bool {
+		return o.Kind == Complete && o.Upload == x.Upload && (o.Delayed || o.Health != Healthy)
+	}
+	if u.State == Completed && x.conditional() && x.overlaps(slowTwin) && x.maybe() { // it has stopped waiting for the other
+		if refusal, ok := x.checkCondition(s); !ok {
+			return refusal
+		}
+	}
 	if !exists || u.State != Open {
 		return x.completeAgain(u)
 	}
@@ -159,7 +167,7 @@ func (x *execution) complete() Result {
 		return badRequest()
 	}
 	now := x.state().Uploads[x.Upload]
-	_, stored := x.state().Keys[x.Key].find(func(o Version) bool { return o.Upload == x.Upload })
+	_, stored := x.state().Keys[x.Key].find(func(o Version) bool { return o.Upload == x.Upload && !o.Tentative })
 	x.require(now.State == Open && (!stored || x.conditional() || u.Unfinished && x.Coded) || x.indefinite)
 	if x.indefinite {
 		x.update(func(b *Bucket) { b.updateUpload(x.Upload, func(u *Upload) { u.Unfinished = true }) })

@@ -82,6 +82,14 @@ func (e *exchange) storedWithoutRow() bool {
 	})
 }
 
+// lostRow reports whether an object server has stored the request's write and lost its row.
+func (e *exchange) lostRow() bool {
+	l := e.bucket.run.replicas
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.changes[e.tag()], func(c *change) bool { return c.lostRow.Load() })
+}
+
 func (c *change) acknowledged() bool {
 	status := c.status.Load()
 	return status/100 == 2 || c.method == http.MethodDelete && status == http.StatusNotFound

@@ -175,7 +175,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Effect, rec.Stamp = e.effect(rec, since), e.stamp(rec)
 		rec.Abandoned = e.disconnected && !killed && health == reference.Healthy
-		if !rec.Kind.Reads() && rec.Setting == "" && rec.Kind != reference.CreateBucket && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded) || r.taskTurn() > 0) {
+		if !rec.Kind.Reads() && rec.Setting == "" && rec.Kind != reference.CreateBucket && rec.Result.Indefinite() && (health == reference.Degraded && (killed || e.bucket.generator.cfg.Coded || e.lostRow()) || r.taskTurn() > 0) {
 			e.bucket.failedOnMajority = append(e.bucket.failedOnMajority, rec.Key)
 		}
 		if rec.ExpiresAfter > 0 && rec.Kind != reference.Post && rec.Result.Indefinite() && e.bucket.generator.cfg.Coded {

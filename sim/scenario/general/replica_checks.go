@@ -298,6 +298,9 @@ func (r *run) checkQuarantine(node string, e event.Quarantine) {
 
 // checkNoResync reports object replicators that send data in a cluster that has converged.
 func (r *run) checkNoResync(ctx context.Context) {
+	if r.lostVoter.Load() { // conditional writes have voters in every policy, and SSYNC catches one up
+		r.updateVoters(ctx, 2)
+	}
 	count := func() int {
 		r.replicas.mu.Lock()
 		defer r.replicas.mu.Unlock()

@@ -100,6 +100,7 @@ type change struct {
 	revocable bool         // it is a step of a metadata update, which the proxy may abort
 	ownerOnly bool         // it changes a setting that only the owner of the account may
 	status    atomic.Int32 // 0 until the server responds
+	lostRow   atomic.Bool  // the server has stored the write, but could neither send nor save its row
 }
 
 func ownerHeaders() []string {
@@ -142,6 +143,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	begun := l.run.world.Now()
 	return func(resp *web.Response) {
 		c.status.Store(int32(resp.Status))
+		c.lostRow.Store(resp.Header.Get(swift.BackendStored) != "")
 		l.noteExpiry(w, req.Header, resp.Status, queued)
 		l.checkMajority(w, req.Header, resp.Status)
 		l.noteUpdate(c, req.Header, l.run.world.Now()-begun)

@@ -48,7 +48,7 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	case rec.Result.Status == http.StatusNotFound && direct && live >= 0:
 		fail("%s has responded with data from %s, and no node with a newer tombstone", found[live].node, found[live].data.Internal())
 	case rec.Result.Status == http.StatusServiceUnavailable && g.cfg.Coded && direct && rec.Swift && !rec.Interrupted && live >= 0 && oneWrite &&
-		distinctFragments(found) >= e.bucket.run.code.Data && !g.has(multipart):
+		distinctFragments(found, rec.Range != nil) >= e.bucket.run.code.Data && !g.has(multipart):
 		fail("%d nodes have responded with enough fragments of the write from %s", len(found), newest.data.Internal())
 	case err != nil:
 	case !g.cfg.Coded && reads[0].status == http.StatusNotFound && reads[0].at.Ticks() > served.Ticks():
@@ -63,10 +63,14 @@ func (g *generator) isDirect() bool {
 	return !slices.ContainsFunc([]string{versioning, suspension, objectLock, symlinks, largeObjects}, g.has)
 }
 
-func distinctFragments(reads []replicaRead) int {
+// distinctFragments counts the fragments of a proxy's first search. Without a range in the client's request, a
+// partial response belongs to a later search that resumes the download.
+func distinctFragments(reads []replicaRead, ranged bool) int {
 	indexes := map[string]bool{}
 	for _, r := range reads {
-		indexes[r.fragment] = true
+		if ranged || r.status != http.StatusPartialContent {
+			indexes[r.fragment] = true
+		}
 	}
 	return len(indexes)
 }

@@ -26,6 +26,7 @@ func (r *run) checkSinglePass(ctx context.Context, p *phase) error {
 		!r.part(p, "the replicators of %s make a pass", name) {
 		return nil
 	}
+	r.consumeWritebackErrors()
 	before := &check.Seen{} // in the pass it gets metadata from one peer that it cannot give to those before
 	if err := harness.ScanNode(ctx, r.world, r.cluster, r.cluster.Nodes()[node], r.cluster.Snapshot()[node], before); err != nil {
 		return err
@@ -64,6 +65,16 @@ func (r *run) checkSinglePass(ctx context.Context, p *phase) error {
 		}
 	}
 	return nil
+}
+
+// consumeWritebackErrors syncs the disks that have failed during earlier passes. As on Linux, the next
+// sync of a file system reports an earlier writeback error, which would be a fault of the next pass.
+func (r *run) consumeWritebackErrors() {
+	for i, n := range r.cluster.Nodes() {
+		if r.cluster.Device(i, n.Devices[0]).Fired()[sweepRule] > 0 {
+			_ = r.cluster.Inspect(i).SyncAll("/srv/node/" + n.Devices[0])
+		}
+	}
 }
 
 // movesData reports whether the operator's task changes where objects or rows belong.

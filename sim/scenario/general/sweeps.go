@@ -151,19 +151,21 @@ func drawDiskErrors(rng *rand.Rand) *disk.Rule {
 	)
 }
 
+// sweepRule names the disk rule of failDisks.
+const sweepRule = "during a sweep"
+
 // failDisks applies a rule to all disks until end is called.
 func (r *run) failDisks(rule disk.Rule) (end func()) {
-	const id = "during a sweep"
 	var disks []*disk.Disk
 	for i, n := range r.cluster.Nodes() {
 		disks = append(disks, r.cluster.Device(i, n.Devices[0]))
-		disks[i].SetRule(id, rule)
+		disks[i].SetRule(sweepRule, rule)
 	}
 	r.countFault("daemon-disk-error")
 	r.noteNoise()
 	return func() {
 		for _, d := range disks {
-			d.ClearRule(id)
+			d.ClearRule(sweepRule)
 		}
 	}
 }
