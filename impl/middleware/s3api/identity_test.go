@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -105,6 +106,36 @@ func TestConditionsUseNormalisedValues(t *testing.T) {
 	}
 	w.wantStatus(200, "guest", "GET", "/bucket?prefix=open/", "")
 	w.wantStatus(403, "guest", "GET", "/bucket?policy&prefix=open/", "")
+}
+
+func TestConditionCoversBothIDsOfANullVersion(t *testing.T) {
+	for _, marker := range []bool{false, true} {
+		t.Run(fmt.Sprint("marker=", marker), func(t *testing.T) {
+			w := newSwiftACLWorld(t)
+			if w.ok("PUT", "/bucket/o", "null"); marker {
+				w.ok("PUT", "/bucket?versioning", enabled)
+				w.ok("PUT", "/bucket?versioning", suspended)
+				w.ok("DELETE", "/bucket/o", "")
+			}
+			w.ok("PUT", "/bucket?versioning", enabled)
+			newer := w.ok("PUT", "/bucket/o", "new").Header.Get("X-Amz-Version-Id")
+			list := filtertest.Request("GET", "/v1/a/bucket?versions&format=json")
+			list.Proof = &web.Proof{AccessKey: "test:tester"}
+			ids := regexp.MustCompile(`"version_id": ?"([0-9.]+)"`).FindAllStringSubmatch(filtertest.Do(w.h, list).Body, -1)
+			if len(ids) != 2 {
+				t.Fatalf("the Swift API lists the versions %v", ids)
+			}
+			stored := ids[1][1]
+			for _, denied := range []string{"null", stored} {
+				w.putPolicy(rule("Deny", "*", condition(`"StringEquals":{"s3:VersionId":"`+denied+`"}`)))
+				for _, id := range []string{"null", stored} {
+					w.wantStatus(403, "tester", "GET", "/bucket/o?versionId="+id, "")
+					w.wantStatus(403, "tester", "DELETE", "/bucket/o?versionId="+id, "")
+				}
+				w.wantStatus(200, "tester", "GET", "/bucket/o?versionId="+newer, "")
+			}
+		})
+	}
 }
 
 func TestPublicAccessBlockCoversEverySpelling(t *testing.T) {

@@ -72,6 +72,7 @@ func (o *objectRequest) readVersion(ctx context.Context, at swift.Timestamp, id 
 		notFound := web.NewResponse(http.StatusNotFound)
 		notFound.Header.Set("Content-Type", archive.DeleteMarker)
 		notFound.Header.Set(versionHeader, resp.Header.Get(versionHeader))
+		notFound.Header.Set(StoredHeader, id)
 		return notFound
 	}
 	if resp.OK() {
