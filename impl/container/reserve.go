@@ -259,7 +259,7 @@ func (s *Server) reserve(ctx context.Context, req *web.Request, t server.Target)
 	return merge.NotEmpty, err
 }
 
-// refuseIfDeleted returns a 404 for a row that must not revive its deleted container, and
+// refuseIfDeleted returns a 404 or a redirect for a row that must not revive its deleted container, and
 // otherwise nil. A queued row can arrive after a restart, and so is always checked against the database.
 func (s *Server) refuseIfDeleted(ctx context.Context, req *web.Request, c writeRequest) *web.Response {
 	t, required := c.Target, req.Header.Get(merge.RequireContainer)
@@ -284,6 +284,9 @@ func (s *Server) refuseIfDeleted(ctx context.Context, req *web.Request, c writeR
 		s.reservations.setDeleted(t, false)
 		return nil
 	}
+	if redirect, _ := s.redirect(ctx, req, s.container(t), t.Object); redirect != nil { // a shard may have the tombstone
+		return redirect
+	}
 	resp := web.NewResponse(http.StatusNotFound)
 	resp.Header.Set(merge.ContainerDeleted, "true")
 	return resp
@@ -294,7 +297,7 @@ func hasTombstone(x *broker.ContainerTx, c writeRequest) (bool, error) {
 	rows, err := x.RowsNamed([]string{c.Object})
 	return slices.ContainsFunc(rows, func(item broker.Item) bool {
 		row := item.Object()
-		at, err := swift.ParseTimestamp(row.CreatedAt)
+		at, _, _, err := row.Times()
 		return err == nil && row.Deleted && row.Policy == max(c.policy, 0) && at.After(c.at)
 	}), err
 }

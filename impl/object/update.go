@@ -205,12 +205,12 @@ func (c *call) containerUpdates(op string, row map[string]string) []update {
 	proto.header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(c.policy.Index))
 	if c.Header.Get(merge.RequireContainer) != "" {
 		proto.refusal, proto.unanswered = &c.refusal, &c.unansweredRows
-		proto.staysConditional = c.policy.Strong // the write is acknowledged only if a quorum has its row
 		proto.refusalIsFinal = c.Method != http.MethodPut
 		c.unansweredRows.Store(int32(len(hosts)))
 	}
 	if _, ok := c.votePower(); ok {
 		proto.votes = &c.rowVotes
+		proto.staysConditional = proto.refusal != nil // the proxy acknowledges the write only if a quorum has its row
 	}
 	list := make([]update, len(hosts))
 	for i := range hosts {

@@ -281,6 +281,7 @@ func TestQueuedRowLeavesContainerDeleted(t *testing.T) {
 	require.Equal(t, 404, queued("o", 3), "no database")
 	r.write(t, "PUT", "", 1)
 	r.write(t, "DELETE", "/undone", 4)
+	r.write(t, "PUT", "/undone", 3, "X-Meta-Timestamp", stamp(5)) // a POST has overlapped the DELETE
 	r.write(t, "DELETE", "", 2)
 	require.Equal(t, 404, queued("o", 3))
 	require.Equal(t, 404, queued("undone", 5))
