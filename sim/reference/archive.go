@@ -25,7 +25,18 @@ func (x *execution) archive(v Version) {
 }
 
 // modified returns the step of the last change, including a POST.
-func (v Version) modified() int { return max(v.Step, v.Metadata) }
+func (v Version) modified() int { return max(v.Step, v.Metadata, v.Amended) }
+
+// amend changes the grants or the tags of a version. Like a POST, that gives it a new timestamp.
+func (x *execution) amend(s Settings, step int, change func(*Version)) {
+	x.commit(func(b *Bucket) {
+		b.updateVersion(x.Key, step, func(v *Version) {
+			if change(v); s.Archive != "" {
+				v.Amended = x.Step
+			}
+		})
+	})
+}
 
 // restoreArchived is a DELETE in stack mode: the newest archived version replaces the object and
 // leaves the archive. It reports false if there is none.

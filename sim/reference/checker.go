@@ -399,7 +399,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	supersedes := func(o *Record) bool {
 		return rival(o) && slices.Contains([]Kind{Put, Copy, Complete}, o.Kind) && (o.Result.OK() || o.Result.Indefinite())
 	}
-	if r.Kind == Delete && !r.Swift && !c.Strong && slices.ContainsFunc(round, supersedes) {
+	if r.Kind == Delete && !r.Swift && !c.Strong && r.Result.Status == http.StatusServiceUnavailable && slices.ContainsFunc(round, supersedes) {
 		return false // the object servers refuse a deletion that is older than the object
 	}
 	if c.Strong && (c.promised[r.Key] && r.Health == Impaired || slices.ContainsFunc(round, func(o *Record) bool { return rival(o) && o.conditional() })) {

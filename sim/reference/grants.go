@@ -155,9 +155,7 @@ func (x *execution) putACL() Result {
 	case isNull(v) && s.Versioning != "" && x.overlaps(func(o *Record) bool { return o.Swift && o.Key == x.Key && !o.Kind.Reads() }) && x.maybe():
 		return success() // the Swift API has archived the object without the change
 	}
-	x.commit(func(b *Bucket) {
-		b.updateVersion(x.Key, v.Step, func(v *Version) { v.Grants = newGrants(v.Grants.Owner, x.ACL) })
-	})
+	x.amend(s, v.Step, func(v *Version) { v.Grants = newGrants(v.Grants.Owner, x.ACL) })
 	return success()
 }
 

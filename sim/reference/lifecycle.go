@@ -35,9 +35,14 @@ func (x *execution) due(since Instant) bool {
 
 // noncurrentSince returns the time from which a pass counts the noncurrent days of a version. While the row of a null
 // successor is queued, the listing can have an earlier null version in its place.
-func (x *execution) noncurrentSince(v, successor Version) Instant {
-	if isNull(successor) && slices.Contains(x.queuedRows, successor.Step) && x.maybe() {
-		return v.Written
+func (x *execution) noncurrentSince(name string, v, successor Version) Instant {
+	if !isNull(successor) || !slices.Contains(x.queuedRows, successor.Step) {
+		return successor.Written
+	}
+	for _, b := range x.past {
+		if old, ok := b.Keys[name].Select(Null); ok && old.Written >= v.Written && old.Written < successor.Written {
+			return []Instant{successor.Written, old.Written}[x.choose(2)]
+		}
 	}
 	return successor.Written
 }
@@ -64,7 +69,7 @@ func (x *execution) expireKey(s Settings, name string) {
 		}
 		// The pass may already count the version that it has just made noncurrent.
 		kept := i <= rule.Keep && !(i == rule.Keep && rule.Current && !before.Versions[0].Marker && x.maybe())
-		if i > 0 && rule.Noncurrent && !kept && x.selects(rule, v) && !x.protected(v) && x.due(x.noncurrentSince(v, before.Versions[i-1])) {
+		if i > 0 && rule.Noncurrent && !kept && x.selects(rule, v) && !x.protected(v) && x.due(x.noncurrentSince(name, v, before.Versions[i-1])) {
 			x.update(func(b *Bucket) {
 				b.setKey(name, b.Keys[name].without(func(o Version) bool { return o.Step == v.Step }))
 			})

@@ -37,12 +37,10 @@ func (x *execution) putTags() Result {
 	if v.Layout == Symlink {
 		x.undefined = "tags on a symlink"
 	}
-	x.commit(func(b *Bucket) {
-		b.updateVersion(x.Key, v.Step, func(v *Version) {
-			if v.Tags = 0; x.Tagged {
-				v.Tags = x.Step
-			}
-		})
+	x.amend(s, v.Step, func(v *Version) {
+		if v.Tags = 0; x.Tagged {
+			v.Tags = x.Step
+		}
 	})
 	return success()
 }

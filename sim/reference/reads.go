@@ -140,7 +140,7 @@ func (x *execution) etagMatches(v Version, value string) bool {
 func (x *execution) get() Result {
 	s, refusal, ok := x.admit(ReadObject)
 	if !ok && refusal.Status == http.StatusNotFound && x.stale && x.maybe() {
-		ok = x.User == Owner // the owner's reads of objects do not need their container
+		ok = x.User == Owner || x.User == Limited // the owner's reads of objects do not need their container
 	}
 	if x.Part > 0 && x.Range != nil && (!x.Swift || x.Result.Status == http.StatusBadRequest) {
 		return x.refusedEarly(badRequest())

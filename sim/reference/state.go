@@ -162,10 +162,12 @@ type Version struct {
 	Marker bool
 	// Tentative reports that its condition was never evaluated, so that it need not become current.
 	Tentative bool
-	Data      Content
-	ETag      string // in the S3 API; empty if unspecified
-	Checksum  string // the algorithm; empty if unspecified
-	Layout    Layout
+	// Amended is the step of the last change of grants or tags with legacy versioning, which archives the version again after it.
+	Amended  int
+	Data     Content
+	ETag     string // in the S3 API; empty if unspecified
+	Checksum string // the algorithm; empty if unspecified
+	Layout   Layout
 
 	Upload   int
 	Parts    []int // the sizes of the parts
@@ -344,7 +346,7 @@ func (k Key) appendTo(text []byte) []byte {
 }
 
 func (v *Version) appendTo(text []byte) []byte {
-	for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Tags, v.Type, slices.Index(Algorithms(), v.Checksum), int(v.Until), int(v.Expires)} {
+	for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Amended, v.Tags, v.Type, slices.Index(Algorithms(), v.Checksum), int(v.Until), int(v.Expires)} {
 		text = binary.AppendVarint(text, int64(n))
 	}
 	text = append(append(append(text, v.ID...), v.Data.MD5...), v.Mode...)
