@@ -127,7 +127,7 @@ func TestConditionCoversBothIDsOfANullVersion(t *testing.T) {
 			}
 			stored := ids[1][1]
 			for _, denied := range []string{"null", stored} {
-				w.putPolicy(rule("Deny", "*", condition(`"StringEquals":{"s3:VersionId":"`+denied+`"}`)))
+				w.putPolicy(rule("Deny", "*", condition(`"ForAllValues:StringEquals":{"s3:VersionId":"`+denied+`"},"Null":{"s3:VersionId":"false"}`)))
 				for _, id := range []string{"null", stored} {
 					w.wantStatus(403, "tester", "GET", "/bucket/o?versionId="+id, "")
 					w.wantStatus(403, "tester", "DELETE", "/bucket/o?versionId="+id, "")
@@ -136,6 +136,18 @@ func TestConditionCoversBothIDsOfANullVersion(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestConditionCoversTheFutureIDOfANullVersion(t *testing.T) {
+	w := newSwiftACLWorld(t)
+	w.ok("PUT", "/bucket/o", "null")
+	w.ok("PUT", "/bucket?versioning", enabled)
+	head := filtertest.Request("HEAD", "/v1/a/bucket/o")
+	head.Proof = &web.Proof{AccessKey: "test:tester"}
+	future := filtertest.Do(w.h, head).Header.Get("X-Timestamp")
+	w.putPolicy(rule("Deny", "*", condition(`"StringEquals":{"s3:VersionId":"null"}`)))
+	w.wantStatus(403, "tester", "DELETE", "/bucket/o?versionId="+future, "")
+	w.wantStatus(204, "tester", "DELETE", "/bucket/o?versionId=1000000000.00000", "")
 }
 
 func TestPublicAccessBlockCoversEverySpelling(t *testing.T) {

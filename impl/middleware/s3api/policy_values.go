@@ -11,13 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/client/info"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/lock"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/tags"
-	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
 )
 
@@ -233,32 +231,6 @@ func (q *conditionContext) existingTag(name string) ([]string, error) {
 		return []string{value}, nil
 	}
 	return nil, nil
-}
-
-// versionIDs returns the IDs of the version that the request names. An archived null version has two, null and
-// the timestamp under which it is stored, and a condition must not depend on which one the client has used.
-func (q *conditionContext) versionIDs() ([]string, error) {
-	id := q.target.version
-	if at, err := swift.ParseTimestamp(id); err == nil {
-		id = at.Internal()
-	} else if id != "null" {
-		return nonEmpty(id), nil
-	}
-	own := *q.call
-	own.trusted, own.bucket, own.key = true, q.target.bucket, q.target.key
-	r := own.request(http.MethodHead, q.target.bucket, q.target.key)
-	r.SetQuery(url.Values{"version-id": {id}, "symlink": {"get"}})
-	r.Header.Set("X-Newest", "true")
-	info.RequireMajority(r)
-	head := own.next.Serve(own.ctx, r)
-	head.Discard()
-	if head.Status >= http.StatusInternalServerError {
-		return nil, s3err.ServiceUnavailable.WithReason("version")
-	}
-	if stored := head.Header.Get(versioning.StoredHeader); stored != "" && head.Header.Get("X-Object-Version-Id") == "null" {
-		return []string{"null", stored}, nil
-	}
-	return []string{id}, nil
 }
 
 // requestTags returns the tags that the request would set.

@@ -131,7 +131,7 @@ func (e *evaluation) holds(c *condition) bool {
 		return matches(strconv.FormatBool(len(got) == 0))
 	case len(got) == 0:
 		return c.optional || c.set == forAll || c.set == single && c.negated
-	case isIdentity(c.key):
+	case hasSpellings(c.key):
 	case c.set == forAll:
 		return !slices.ContainsFunc(got, func(text string) bool { return matches(text) == c.negated })
 	case c.set == forAny:

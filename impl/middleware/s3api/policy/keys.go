@@ -18,8 +18,11 @@ var keys = set(
 		"s3:x-amz-server-side-encryption-customer-algorithm s3:x-amz-storage-class s3:RequestObjectTagKeys",
 )
 
-// isIdentity reports whether a key names the principal. Its values are spellings of one
-// name: a condition matches any of them, and a variable expands to the first.
+// hasSpellings reports whether the values of a key are spellings of one name: a condition matches
+// any of them, and a variable expands to the first.
+func hasSpellings(key string) bool { return isIdentity(key) || key == "s3:versionid" }
+
+// isIdentity reports whether a key names the principal.
 func isIdentity(key string) bool {
 	return key == "aws:userid" || key == "aws:username" || key == "aws:principalarn" || key == "aws:principalaccount"
 }

@@ -147,7 +147,7 @@ func (e *evaluation) values(key string) []string {
 // variable returns the expansion of ${key}, which must have a single value.
 func (e *evaluation) variable(key string) (string, bool) {
 	values := e.values(key)
-	if len(values) == 0 || len(values) > 1 && !isIdentity(key) {
+	if len(values) == 0 || len(values) > 1 && !hasSpellings(key) {
 		return "", false
 	}
 	if e.expanded += len(values[0]); e.expanded > maxExpanded {
