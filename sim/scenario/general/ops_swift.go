@@ -63,7 +63,7 @@ func (g *generator) manifest() ref.Op {
 			seg.Range = r
 		}
 		if seg.ETag = v.ETag; g.has(users) && g.oneIn(6) {
-			seg = ref.Segment{Key: ref.Vault, ETag: ref.Secret().MD5}
+			seg, op.User = ref.Segment{Key: ref.Vault, ETag: ref.Secret().MD5}, ref.Guest // not every draw passes through changeUser
 		}
 		op.Segments = append(op.Segments, seg)
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"apus/impl/daemon"
 	"apus/impl/swift"
@@ -26,6 +27,7 @@ func (r *run) checkSinglePass(ctx context.Context, p *phase) error {
 		!r.part(p, "the replicators of %s make a pass", name) {
 		return nil
 	}
+	time.Sleep(time.Second) // object servers write hashes.invalid in batches
 	r.consumeWritebackErrors()
 	before := &check.Seen{} // in the pass it gets metadata from one peer that it cannot give to those before
 	if err := harness.ScanNode(ctx, r.world, r.cluster, r.cluster.Nodes()[node], r.cluster.Snapshot()[node], before); err != nil {
