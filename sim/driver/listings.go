@@ -158,6 +158,9 @@ func (c *call) storedParts(prefix string) reference.Result {
 
 // listStoredParts counts the stored parts of each upload whose ID is known.
 func (c *call) listStoredParts() reference.Result {
+	if c.op.User != reference.Owner { // only the status matters
+		return c.send(newRequest(http.MethodGet, account+"/"+c.Name+partsSuffix)).Result
+	}
 	result := c.storedParts("")
 	if result.Listing == nil {
 		return result

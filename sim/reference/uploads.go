@@ -331,6 +331,12 @@ func (x *execution) getPart() Result {
 // listStoredParts checks that every stored part belongs to an open upload or to a version. The
 // response has an entry for each upload with parts, whose size is the number of parts.
 func (x *execution) listStoredParts() Result {
+	if x.User != Owner { // parts are never more visible than their bucket
+		if s := x.settings(); x.Result.OK() && s.Exists && !x.may(s, listBucket, "") {
+			return forbidden()
+		}
+		return unspecified()
+	}
 	if x.Result.Listing == nil {
 		return notFound()
 	} else if x.survivingUploads {

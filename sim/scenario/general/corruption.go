@@ -28,7 +28,7 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func(tag string)) {
 	g, r := b.generator, b.run
 	verified := r.blockChecksums && !r.outages.hasHad("disk-full")
 	for _, key := range g.usedKeys() {
-		whole := pick(g.rng, nil, &reference.Range{Last: 1 << 20})
+		whole := pick(g.rng, nil, &reference.Range{Last: reference.ToEnd})
 		for n := range 2 * replicas {
 			v := g.current(key)
 			if v.Step == 0 || v.Layout != reference.Plain && !(verified && len(v.Parts) > 0) {
@@ -47,7 +47,8 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func(tag string)) {
 			if meanwhile != nil && len(v.Data.Text) > netBuffer {
 				d.Midway = func() error { meanwhile(d.Tag); return nil }
 			}
-			resumes := n == 0 && !verified || g.oneIn(6) // the copy that continues may be corrupt, until a read has it quarantined
+			// The copy that continues may be corrupt, until a read has it quarantined. A larger corrupt file breaks off by itself.
+			resumes := len(v.Data.Text) <= sendWindow && (n == 0 && !verified || g.oneIn(6))
 			if resumes {
 				r.injector.Set(d.Tag, &message.Fault{Effect: message.Truncate, Replicas: 1, Server: daemon.ObjectServer})
 			}
@@ -69,10 +70,12 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func(tag string)) {
 // repairDuringDownload returns a function that repairs a corrupt node if the request with a tag reads from it.
 // An earlier repair would leave no corrupt copy to read.
 func (r *run) repairDuringDownload(ctx context.Context, node string) func(tag string) {
+	repaired := false
 	return func(tag string) {
-		if !r.replicas.hasRead(tag, node) {
+		if repaired || !r.replicas.hasRead(tag, node) {
 			return
 		}
+		repaired = true
 		for _, kind := range slices.Insert(r.objectRepairers(), 0, daemon.ObjectAuditor) {
 			r.sweep(ctx, sweep{kind: kind})
 		}

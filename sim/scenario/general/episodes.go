@@ -34,9 +34,13 @@ func (g *generator) lastingEpisode(faults []message.Fault) []round {
 	g.episodeFeature, g.focus = g.drawEpisodeFeature(), singleUseKey(len(g.singleUse))
 	g.singleUse = append(g.singleUse, g.focus)
 	defer func() { g.episodeFeature, g.focus, g.missed = nil, g.keys[0], nil }()
-	rounds := g.prepare(faults, 2)
+	missOneIn := pick(g.rng, 1, 2, 2)
+	rounds := g.prepare(faults, missOneIn)
 	if !g.state.Exists || len(g.queue) > 0 {
 		return rounds
+	}
+	if missOneIn == 1 && len(faults) > 0 && len(rounds) > 0 { // a rival or a fault would hide a decision from a stale listing
+		return append(rounds, g.round(1, true))
 	}
 	r := g.round(pick(g.rng, 1, 1, 2), true)
 	if len(r) > 1 {
@@ -50,11 +54,11 @@ func (g *generator) lastingEpisode(faults []message.Fault) []round {
 }
 
 // prepare draws the rounds that lead to a state in which the operations of the episode's feature have something to
-// work on. A random walk seldom gets there. One replica misses one in so many of them.
+// work on. A random walk seldom gets there. One replica misses one in so many of them, and a read follows.
 func (g *generator) prepare(faults []message.Fault, missOneIn int) (rounds []round) {
 	const maxRounds = 6
 	depth := pick(g.rng, 1, 2, 2, 3)
-	for len(rounds) < maxRounds && g.episodeFeature.prepare != nil && g.state.Exists && len(g.queue) == 0 {
+	for n := 0; n < maxRounds && g.episodeFeature.prepare != nil && g.state.Exists && len(g.queue) == 0; n++ {
 		op := g.episodeFeature.prepare(g, depth)
 		if op.Kind == "" {
 			break
@@ -62,8 +66,14 @@ func (g *generator) prepare(faults []message.Fault, missOneIn int) (rounds []rou
 		s := g.number(op)
 		if g.predict(s.Op); slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) && g.oneIn(missOneIn) {
 			s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: pick(g.rng, "", "", daemon.ContainerServer)}
+			if missOneIn == 1 {
+				s.fault.Server = daemon.ContainerServer
+			}
 		}
-		rounds = append(rounds, round{s})
+		if rounds = append(rounds, round{s}); s.fault != nil && s.Key != "" {
+			focus := g.focus
+			rounds, g.focus = append(rounds, round{g.number(g.observe(s.Op))}), focus
+		}
 	}
 	return rounds
 }

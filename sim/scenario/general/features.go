@@ -127,6 +127,9 @@ func drawFeatures(rng *rand.Rand, favoured ...string) []*feature {
 	if wanted[0] == lifecycle { // most rules are about versions and uploads
 		wanted = append(wanted, pick(rng, versioning, versioning, suspension, multipart))
 	}
+	if wanted[0] == users && rng.IntN(2) == 0 { // parts have a container with an ACL of its own
+		wanted = append(wanted, multipart)
+	}
 	for range rng.IntN(3) {
 		wanted = append(wanted, pick(rng, pick(rng, all...).name, pick(rng, versioning, multipart, objectLock, largeObjects)))
 	}

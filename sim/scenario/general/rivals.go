@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"apus/impl/daemon"
+	"apus/sim/message"
 	"apus/sim/reference"
 )
 
@@ -101,6 +103,53 @@ func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.O
 		}
 		return []string{kind}
 	})
+}
+
+// exclusivePairs draws pairs of writes of one key, each of which prevents the other. It returns at most one
+// pair for each combination of kinds.
+func (g *generator) exclusivePairs() (pairs [][2]reference.Op) {
+	const candidates = 24
+	var ops []reference.Op
+	var states []*reference.Bucket
+	seen := map[[2]reference.Kind]bool{}
+	for n := range candidates {
+		op := g.ofEpisode()
+		op.Step = g.steps + 1 + n
+		state := g.after(g.state, op)
+		if op.Key == "" || len(op.Batch) > 0 || state.Equal(g.state) {
+			continue
+		}
+		for i, other := range ops {
+			kinds := [2]reference.Kind{min(op.Kind, other.Kind), max(op.Kind, other.Kind)}
+			if !seen[kinds] && op.Key == other.Key && !state.Equal(states[i]) && g.after(state, other).Equal(state) && g.after(states[i], op).Equal(states[i]) {
+				seen[kinds], pairs = true, append(pairs, [2]reference.Op{op, other})
+			}
+		}
+		ops, states = append(ops, op), append(states, state)
+	}
+	return pairs
+}
+
+// exclusiveRace sometimes draws a write that is held up at the object servers, after its checks, while
+// another one invalidates them. Otherwise it returns nil.
+func (g *generator) exclusiveRace() round {
+	if g.probing || !g.state.Exists || len(g.queue) > 0 || g.missed != nil || g.maxRound() < 2 || !g.oneIn(4) {
+		return nil
+	}
+	pairs := g.exclusivePairs()
+	if len(pairs) == 0 {
+		return nil
+	}
+	pair, first := pick(g.rng, pairs...), g.rng.IntN(2)
+	r := round{g.number(pair[first]), g.number(pair[1-first])}
+	r[0].fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ObjectServer}
+	if g.hasSteps(r[0].Op) {
+		r[0].fault.Index = g.rng.IntN(2)
+	}
+	g.focus, g.before = r[0].Key, g.state
+	g.predict(r[1].Op) // it usually wins
+	g.predict(r[0].Op)
+	return r
 }
 
 // followFailure queues a rival of a round's write, which may fail halfway, and often that write again. Both

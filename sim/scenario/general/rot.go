@@ -2,7 +2,6 @@ package general
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"path"
@@ -14,6 +13,7 @@ import (
 	"apus/impl/host"
 	"apus/sim/cluster"
 	"apus/sim/disk"
+	"apus/sim/driver"
 	"apus/sim/reference"
 )
 
@@ -26,11 +26,14 @@ const maxFlips = 9
 func (r *run) rotOneNode(ctx context.Context) error {
 	rng := r.world.Stream("rot")
 	node := rng.IntN(len(r.cluster.Nodes()))
-	if !r.world.Part(fmt.Sprintf("at the end, a byte flips in some data files of node%d", node+1)) {
+	if !r.world.Part("at the end, a byte flips in some data files of one node") {
 		return nil
 	}
-	older := r.findFiles()
-	b := r.addRotBucket(ctx, rng)
+	older, large := r.findFiles(), !r.blockChecksums && !r.rotSpreads
+	b := r.addRotBucket(ctx, rng, large)
+	if large {
+		node = b.findSource(ctx, rng)
+	}
 	r.replicas.suspend()()
 	r.outages.add(&period{outage: outage{Event: plan.Event{Kind: "disk-rot"}, to: -1}, health: reference.Impaired})
 	r.countFault("disk-rot")
@@ -91,14 +94,30 @@ func (r *run) repairFromRot(ctx context.Context, b *bucket, node int, corrupt []
 	return nil
 }
 
-// addRotBucket adds a bucket with objects of one block and of several.
-func (r *run) addRotBucket(ctx context.Context, rng *rand.Rand) *bucket {
+// sendWindow is the size above which an object server sends bytes before it has checked the ETag.
+const sendWindow = 1 << 20
+
+// findSource returns a node from which a proxy reads the first key.
+func (b *bucket) findSource(ctx context.Context, rng *rand.Rand) int {
+	tag, nodes := b.Name+"_source", b.run.cluster.Nodes()
+	b.Do(ctx, reference.Op{Kind: reference.Get, Swift: true, Key: b.generator.keys[0], Range: &reference.Range{}}, driver.Delivery{Tag: tag})
+	order := rng.Perm(len(nodes))
+	return order[max(0, slices.IndexFunc(order, func(i int) bool { return b.run.replicas.hasRead(tag, nodes[i].Name) }))]
+}
+
+// addRotBucket adds a bucket with objects of one block and of several. With large, the files of the first exceed sendWindow.
+func (r *run) addRotBucket(ctx context.Context, rng *rand.Rand, large bool) *bucket {
 	b := r.addBucketWith("script for rot", allFeatures()[:1])
 	g := b.generator
 	g.keys = allKeys()[:4]
 	ops := []reference.Op{{Kind: reference.CreateBucket}}
 	for _, key := range g.keys {
 		ops = append(ops, reference.Op{Kind: reference.Put, Key: key, Size: pick(rng, 100, minPartSize, 2*netBuffer, 5*netBuffer, 8*netBuffer, 9*netBuffer, 24*netBuffer)})
+	}
+	if large && g.cfg.Coded {
+		ops[1].Size = (sendWindow + netBuffer) * r.code.Data
+	} else if large {
+		ops[1].Size = sendWindow + netBuffer
 	}
 	for _, op := range ops {
 		s := g.number(op)

@@ -305,7 +305,12 @@ func (g *generator) episode(faults []message.Fault) []round {
 	if g.cfg.Strong && g.state.Exists && len(g.queue) == 0 && slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(5) {
 		return g.minorityWrite(g.oneIn(3))
 	}
-	rounds := append(g.beginEpisode(faults), g.rounds(1, faults)...)
+	rounds := g.beginEpisode(faults)
+	if r := g.exclusiveRace(); r != nil {
+		rounds = append(rounds, r)
+	} else {
+		rounds = append(rounds, g.rounds(1, faults)...)
+	}
 	defer func() { g.episodeFeature = nil }()
 	for n := 1; n < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil || len(g.queue) > 0); n++ {
 		rounds = append(rounds, g.rounds(1, faults)...)
