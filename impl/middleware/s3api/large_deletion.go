@@ -72,6 +72,12 @@ func (d *largeDeletion) head(majority bool) (http.Header, error) {
 	query := url.Values{"symlink": {"get"}}
 	maps.Copy(query, d.version)
 	resp, err := d.reader().headNewest(d.key, query, majority || d.call.background)
+	if hasErrorCode(err, s3err.AccessDenied) { // the client may not list the segments of a dynamic large object
+		query.Set("multipart-manifest", "get")
+		if raw, rawErr := d.reader().headNewest(d.key, query, majority || d.call.background); rawErr != nil || !config.Truth(raw.Header.Get(largeObject)) {
+			resp, err = raw, rawErr
+		}
+	}
 	if hasErrorCode(err, s3err.NoSuchKey) || hasErrorCode(err, s3err.NoSuchBucket) || err == nil && !config.Truth(resp.Header.Get(largeObject)) {
 		return nil, nil
 	}

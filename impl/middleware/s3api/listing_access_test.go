@@ -148,3 +148,15 @@ func TestTagLookupDoesNotEvaluatePolicy(t *testing.T) {
 		t.Errorf("GET: %d after %d storage requests", got.Status, requests)
 	}
 }
+
+func TestDeletingADynamicLargeObjectNeedsNoListing(t *testing.T) {
+	filtertest.TrackBodies(t)
+	w := newWorldWithAuth(t, users, behindAuth(dlo.New))
+	w.ok("PUT", "/bucket", "")
+	if got := w.nativePut("tester", "bucket/large", "", "X-Object-Manifest", "bucket/d/"); got != 201 {
+		t.Fatalf("the upload of the manifest got %d", got)
+	}
+	w.putPolicy(rule("Allow", "DeleteObject"), rule("Deny", "ListBucket"))
+	w.wantStatus(204, "guest", "DELETE", "/bucket/large", "")
+	w.expectNative(404, "tester", "HEAD", "bucket/large")
+}
