@@ -28,13 +28,12 @@ func (g *generator) beginEpisode(faults []message.Fault) []round {
 
 // lastingEpisode draws an episode on a key that no later one writes, unless it leaves an upload open. Until the repair the model must
 // permit stale reads, so an overwrite would hide a wrong outcome. Only single replicas fail, or the
-// sub-requests up to the first write, which leaves little doubt about the right one.
-func (g *generator) lastingEpisode(faults []message.Fault) []round {
+// sub-requests up to the first write, which leaves little doubt about the right one. missOneIn is as for prepare.
+func (g *generator) lastingEpisode(faults []message.Fault, missOneIn int) []round {
 	faults = slices.DeleteFunc(slices.Clone(faults), func(f message.Fault) bool { return f.Replicas != 1 })
 	g.episodeFeature, g.focus = g.drawEpisodeFeature(), singleUseKey(len(g.singleUse))
 	g.singleUse = append(g.singleUse, g.focus)
 	defer func() { g.episodeFeature, g.focus, g.missed = nil, g.keys[0], nil }()
-	missOneIn := pick(g.rng, 1, 2, 2)
 	rounds := g.prepare(faults, missOneIn)
 	if !g.state.Exists || len(g.queue) > 0 {
 		return rounds

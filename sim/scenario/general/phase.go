@@ -264,15 +264,7 @@ func (r *run) drawScripts(p *phase, aged bool) {
 		g.rng = r.stream(scriptStream(i, p.number))
 		p.scripts[b] = g.phaseScript(p, aged)
 	}
-	lossy := slices.Contains(p.messages, message.Fault{Effect: message.Fail, Replicas: 1})
-	if p.number < phases || !lossy || r.features != nil || r.task.usesBudget() {
-		return
-	}
-	features, _ := parseFeatures(bucketOperations) // the name is valid
-	for i := range 2 {
-		b := r.addBucketWith(fmt.Sprint("short script ", i), features)
-		p.scripts[b] = append(make([][]round, turnsPerPhase), b.generator.shortLife()) // when the outages have ended
-	}
+	r.addShortScripts(p)
 }
 
 // phaseScript draws the turns of a phase. Some scripts end early, because later writes would hide what

@@ -130,7 +130,7 @@ func (g *generator) exclusivePairs() (pairs [][2]reference.Op) {
 	return pairs
 }
 
-// exclusiveRace sometimes draws a write that is held up at the object servers, after its checks, while
+// exclusiveRace sometimes draws a write that is held up in its body or at the object servers, after its checks, while
 // another one invalidates them. Otherwise it returns nil.
 func (g *generator) exclusiveRace() round {
 	if g.probing || !g.state.Exists || len(g.queue) > 0 || g.missed != nil || g.maxRound() < 2 || !g.oneIn(4) {
@@ -143,7 +143,9 @@ func (g *generator) exclusiveRace() round {
 	pair, first := pick(g.rng, pairs...), g.rng.IntN(2)
 	r := round{g.number(pair[first]), g.number(pair[1-first])}
 	r[0].fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ObjectServer}
-	if g.hasSteps(r[0].Op) {
+	if r[0].Size > 1 && !g.oneIn(3) { // a proxy may read a small body before it contacts them
+		r[0].fault, r[0].client = nil, pausesMidway
+	} else if g.hasSteps(r[0].Op) {
 		r[0].fault.Index = g.rng.IntN(2)
 	}
 	g.focus, g.before = r[0].Key, g.state

@@ -277,7 +277,7 @@ func (g *generator) script(n, agreeing int, all []message.Fault) (turns [][]roun
 		}
 		for range episodes {
 			if !g.probing && len(g.singleUse) < g.maxSingleUse && g.state.Exists && len(g.queue) == 0 && g.oneIn(3) {
-				turn = append(turn, g.lastingEpisode(faults)...)
+				turn = append(turn, g.lastingEpisode(faults, pick(g.rng, 1, 2, 2))...)
 			} else {
 				turn = append(turn, g.episode(faults)...)
 			}

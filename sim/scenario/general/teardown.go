@@ -61,26 +61,3 @@ func (g *generator) tearDown(faults []message.Fault) (rounds []round) {
 	}
 	return rounds
 }
-
-// shortLife draws random writes to a new bucket. One container replica misses most of those that
-// change the state. The bucket is not created again, which would hide a wrong outcome.
-func (g *generator) shortLife() (rounds []round) {
-	const writes = 12
-	send := func(op reference.Op, missed bool) {
-		s, before := g.number(op), g.state
-		if g.predict(s.Op); missed && !g.state.Equal(before) {
-			s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ContainerServer}
-		}
-		rounds = append(rounds, round{s})
-	}
-	for _, op := range g.queue {
-		send(op, false)
-	}
-	g.queue = nil
-	for range writes {
-		put, remove := g.validPut(g.focus), reference.Op{Kind: reference.DeleteBucket}
-		tag := setting(reference.TagsSetting, reference.Settings{Tags: g.steps})
-		send(pick(g.rng, put, put, remove, remove, tag, reference.Op{Kind: reference.Delete, Key: g.focus}), !g.oneIn(3))
-	}
-	return rounds
-}

@@ -1,0 +1,66 @@
+package general
+
+import (
+	"fmt"
+	"slices"
+
+	"apus/impl/daemon"
+	"apus/sim/message"
+	"apus/sim/reference"
+)
+
+// addShortScripts adds buckets that live only from the end of the last outage. In a long script, earlier faults
+// leave so many possible states that the model would permit a wrong decision from one stale replica.
+func (r *run) addShortScripts(p *phase) {
+	lossy := slices.Contains(p.messages, message.Fault{Effect: message.Fail, Replicas: 1})
+	if p.number < phases || !lossy || r.features != nil || r.task.usesBudget() {
+		return
+	}
+	add := func(names string, script func(*generator) []round) {
+		features, _ := parseFeatures(names) // the names are valid
+		b := r.addBucketWith(fmt.Sprint("short script ", len(r.buckets)), features)
+		p.scripts[b] = append(make([][]round, turnsPerPhase), append(b.generator.drainQueue(), script(b.generator)...))
+	}
+	add(bucketOperations, (*generator).shortLife)
+	add(bucketOperations, (*generator).shortLife)
+	if r.readOrder != nil {
+		add(versioning+","+multipart, (*generator).staleEpisodes)
+	}
+}
+
+// drainQueue returns a round without faults for each operation in the queue.
+func (g *generator) drainQueue() (rounds []round) {
+	for _, op := range g.queue {
+		s := g.number(op)
+		g.predict(s.Op)
+		rounds = append(rounds, round{s})
+	}
+	g.queue = nil
+	return rounds
+}
+
+// shortLife draws random writes to a bucket. One container replica misses most of those that change the
+// state. The bucket is not created again, which would hide a wrong outcome.
+func (g *generator) shortLife() (rounds []round) {
+	const writes = 12
+	for range writes {
+		put, remove := g.validPut(g.focus), reference.Op{Kind: reference.DeleteBucket}
+		tag := setting(reference.TagsSetting, reference.Settings{Tags: g.steps})
+		s, before := g.number(pick(g.rng, put, put, remove, remove, tag, reference.Op{Kind: reference.Delete, Key: g.focus})), g.state
+		if g.predict(s.Op); !g.state.Equal(before) && !g.oneIn(3) {
+			s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ContainerServer}
+		}
+		rounds = append(rounds, round{s})
+	}
+	return rounds
+}
+
+// staleEpisodes draws a few lasting episodes, whose preparation one container replica misses.
+func (g *generator) staleEpisodes() (rounds []round) {
+	const episodes = 6
+	for len(g.singleUse) < min(episodes, g.maxSingleUse) {
+		rounds = append(rounds, g.lastingEpisode([]message.Fault{{Effect: message.Fail, Replicas: 1}}, 1)...)
+		rounds = append(rounds, g.drainQueue()...)
+	}
+	return rounds
+}
