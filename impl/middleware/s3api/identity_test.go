@@ -148,6 +148,17 @@ func TestConditionCoversTheFutureIDOfANullVersion(t *testing.T) {
 	w.putPolicy(rule("Deny", "*", condition(`"StringEquals":{"s3:VersionId":"null"}`)))
 	w.wantStatus(403, "tester", "DELETE", "/bucket/o?versionId="+future, "")
 	w.wantStatus(204, "tester", "DELETE", "/bucket/o?versionId=1000000000.00000", "")
+
+	w.before = func(r *web.Request) { // it is archived between the two reads
+		if r.Method == "HEAD" && strings.HasSuffix(r.Path, "/bucket/o") {
+			w.before = nil
+			w.ok("PUT", "/bucket/o", "new")
+		}
+	}
+	w.wantStatus(403, "tester", "DELETE", "/bucket/o?versionId="+future, "")
+	if w.before != nil {
+		t.Error("the upload has not overlapped the deletion")
+	}
 }
 
 func TestPublicAccessBlockCoversEverySpelling(t *testing.T) {

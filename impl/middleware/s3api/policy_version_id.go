@@ -3,7 +3,6 @@ package s3api
 import (
 	"net/http"
 	"net/url"
-	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/s3api/s3err"
@@ -15,8 +14,7 @@ import (
 // under which it is stored, and a condition must not depend on which one the client has used.
 func (q *conditionContext) versionIDs() ([]string, error) {
 	id := q.target.version
-	at, err := swift.ParseTimestamp(id)
-	if err == nil {
+	if at, err := swift.ParseTimestamp(id); err == nil {
 		id = at.Internal()
 	} else if id != "null" {
 		return nonEmpty(id), nil
@@ -32,17 +30,10 @@ func (q *conditionContext) versionIDs() ([]string, error) {
 		return []string{id}, nil
 	}
 	// The version does not exist, but another request may archive the null version under this ID before this one acts.
-	if h, err = q.versionHeader("null"); err == nil && mayBeArchivedAs(h, at) {
+	if h, err = q.versionHeader("null"); err == nil && versioning.ArchiveID(h) == id {
 		return []string{"null", id}, nil
 	}
 	return []string{id}, err
-}
-
-// mayBeArchivedAs reports whether h describes a plain object whose timestamp is id, or can be after changes
-// of its tags, each of which is dated just after the one before.
-func mayBeArchivedAs(h http.Header, id swift.Timestamp) bool {
-	at, err := swift.ParseTimestamp(h.Get("X-Timestamp"))
-	return err == nil && h.Get(versioning.StoredHeader) == "" && id.Ticks() >= at.Ticks() && id.Time().Sub(at.Time()) < time.Second
 }
 
 // versionHeader returns the header of the response to a HEAD of a version of the target, which need not exist.

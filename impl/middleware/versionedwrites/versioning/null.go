@@ -85,6 +85,16 @@ func isNull(h http.Header, id string) bool {
 	return nullObject || nullMarker
 }
 
+// ArchiveID returns the id under which the null version with the response header h is stored, or will be once
+// it is archived. It returns "" if h describes no version.
+func ArchiveID(h http.Header) string {
+	if id := h.Get(StoredHeader); id != "" || h.Get(versionHeader) != nullVersion {
+		return id
+	}
+	written, _ := archive.WriteTime(h, swift.BackendDataTimestamp, swift.BackendTimestamp, "X-Timestamp")
+	return versionOf(written).Internal()
+}
+
 // setVersionIDs sets the id headers of a stored version and removes the filter's internal
 // markers from h.
 func (o *objectRequest) setVersionIDs(h http.Header, id string) {
