@@ -112,7 +112,7 @@ func responseSelectionBugs() []Mutant {
 			Scenario: "minority", Property: "copies/order",
 			Edits: []Edit{
 				{"impl/proxy/fanout/post.go", "	if found > 0 && found < quorum {\n", "	if found < 0 {\n"},
-				{"impl/proxy/fanout/post.go", "	if a.Status == http.StatusNotFound && found > 0 {\n", "	if a.Status == http.StatusNotFound && found < 0 {\n"},
+				{"impl/proxy/fanout/post.go", "(found > 0 || r.stored.Load())", "r.stored.Load()"},
 			},
 		}, {
 			Name:     "full-disks-not-read",

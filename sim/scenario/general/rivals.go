@@ -109,6 +109,7 @@ func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.O
 // pair for each combination of kinds.
 func (g *generator) exclusivePairs() (pairs [][2]reference.Op) {
 	const candidates = 24
+	defer func() { g.queue = nil }() // some draws queue further operations
 	var ops []reference.Op
 	var states []*reference.Bucket
 	seen := map[[2]reference.Kind]bool{}
