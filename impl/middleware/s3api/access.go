@@ -197,7 +197,7 @@ func (a *authorizer) authorizeByPolicy(op operation) error {
 			return err // a policy must not lock out the owner
 		}
 	}
-	all, err := a.policyAllowsAll(c.object(), a.requiredActions(op.action))
+	all, err := a.policyAllowsAll(c.policyTarget(op.action), a.requiredActions(op.action))
 	if err != nil {
 		return err
 	}

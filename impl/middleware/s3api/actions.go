@@ -67,6 +67,16 @@ func (c *call) action(r resource) string {
 	return actionName(names[1], c.query.Has("versionId"))
 }
 
+// policyTarget returns the resource on which a policy decides the request's action. Other operations than
+// those on versions ignore versionId, so it must not affect their conditions.
+func (c *call) policyTarget(action string) resourceRef {
+	target := c.object()
+	if !strings.Contains(action, "ObjectVersion") && !strings.HasSuffix(action, "ObjectRetention") && !strings.HasSuffix(action, "ObjectLegalHold") {
+		target.version = ""
+	}
+	return target
+}
+
 // requiredAction is a policy action that a request needs.
 type requiredAction struct {
 	action string

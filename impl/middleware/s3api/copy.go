@@ -198,7 +198,7 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 		r.Header.Set("X-Fresh-Metadata", "true")
 		setDefaultContentType(r)
 	} else if a := h.copier.auth; a.policy != nil && o.header.Get("X-Delete-At") != "" { // the copy inherits it
-		if _, err := a.decide(a.policy, c.object(), "DeleteObject"); err != nil {
+		if _, err := a.decide(a.policy, c.policyTarget("PutObject"), "DeleteObject"); err != nil {
 			return nil, err
 		}
 	}

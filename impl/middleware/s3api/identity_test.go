@@ -145,6 +145,8 @@ func TestConditionCoversTheFutureIDOfANullVersion(t *testing.T) {
 	head := filtertest.Request("HEAD", "/v1/a/bucket/o")
 	head.Proof = &web.Proof{AccessKey: "test:tester"}
 	future := filtertest.Do(w.h, head).Header.Get("X-Timestamp")
+	w.putPolicy(rule("Deny", "*", condition(`"StringEquals":{"s3:VersionId":"`+future+`"}`)))
+	w.wantStatus(403, "tester", "DELETE", "/bucket/o?versionId=null", "")
 	w.putPolicy(rule("Deny", "*", condition(`"StringEquals":{"s3:VersionId":"null"}`)))
 	w.wantStatus(403, "tester", "DELETE", "/bucket/o?versionId="+future, "")
 	w.wantStatus(204, "tester", "DELETE", "/bucket/o?versionId=1000000000.00000", "")
@@ -159,6 +161,18 @@ func TestConditionCoversTheFutureIDOfANullVersion(t *testing.T) {
 	if w.before != nil {
 		t.Error("the upload has not overlapped the deletion")
 	}
+}
+
+func TestIgnoredVersionIDGrantsNothing(t *testing.T) {
+	w := newSwiftACLWorld(t)
+	w.ok("PUT", "/bucket?versioning", enabled)
+	id := w.ok("PUT", "/bucket/o", "new").Header.Get("X-Amz-Version-Id")
+	w.putPolicy(rule("Allow", "*", condition(`"StringEquals":{"s3:VersionId":"`+id+`"}`)))
+	w.wantStatus(200, "guest", "GET", "/bucket/o?versionId="+id, "")
+	w.wantStatus(403, "guest", "PUT", "/bucket/other?versionId="+id, "data")
+	w.wantStatus(403, "guest", "POST", "/bucket/other?uploads&versionId="+id, "")
+	w.wantStatus(403, "guest", "GET", "/bucket?versionId="+id, "")
+	w.wantStatus(403, "guest", "DELETE", "/bucket?policy&versionId="+id, "")
 }
 
 func TestPublicAccessBlockCoversEverySpelling(t *testing.T) {

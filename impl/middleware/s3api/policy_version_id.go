@@ -10,8 +10,8 @@ import (
 	"apus/impl/swift"
 )
 
-// versionIDs returns the values of s3:VersionId. An archived null version has two IDs, null and the timestamp
-// under which it is stored, and a condition must not depend on which one the client has used.
+// versionIDs returns the values of s3:VersionId. A null version has two IDs, null and the timestamp
+// under which it is or will be archived, and a condition must not depend on which one the client has used.
 func (q *conditionContext) versionIDs() ([]string, error) {
 	id := q.target.version
 	if at, err := swift.ParseTimestamp(id); err == nil {
@@ -20,7 +20,7 @@ func (q *conditionContext) versionIDs() ([]string, error) {
 		return nonEmpty(id), nil
 	}
 	h, err := q.versionHeader(id)
-	stored := h.Get(versioning.StoredHeader)
+	stored := versioning.ArchiveID(h)
 	switch {
 	case err != nil:
 		return nil, err
