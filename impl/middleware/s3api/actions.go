@@ -67,8 +67,8 @@ func (c *call) action(r resource) string {
 	return actionName(names[1], c.query.Has("versionId"))
 }
 
-// policyTarget returns the resource on which a policy decides the request's action. Other operations than
-// those on versions ignore versionId, so it must not affect their conditions.
+// policyTarget returns the resource on which a policy decides the request's action. Only operations on
+// versions use versionId, so it must not affect the conditions of any other.
 func (c *call) policyTarget(action string) resourceRef {
 	target := c.object()
 	if !strings.Contains(action, "ObjectVersion") && !strings.HasSuffix(action, "ObjectRetention") && !strings.HasSuffix(action, "ObjectLegalHold") {

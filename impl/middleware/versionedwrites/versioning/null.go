@@ -85,8 +85,8 @@ func isNull(h http.Header, id string) bool {
 	return nullObject || nullMarker
 }
 
-// ArchiveID returns the id under which the null version with the response header h is stored, or will be once
-// it is archived. It returns "" if h describes no version.
+// ArchiveID returns the id under which the version with the response header h is stored, or under which a
+// plain object will be archived. It returns "" if h describes no version.
 func ArchiveID(h http.Header) string {
 	if id := h.Get(StoredHeader); id != "" || h.Get(versionHeader) != nullVersion {
 		return id
