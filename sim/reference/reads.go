@@ -102,9 +102,11 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 		v.Data = data
 		return object{Version: v}, unspecified(), known
 	}
-	// A replica that has missed the deletion of a multipart object has a manifest without parts. The S3 API then asks a majority.
+	// A replica that has missed the deletion of a multipart object has a manifest without parts. The S3 API then asks
+	// a majority, unless it has begun to respond because a replica still has the first part.
+	begun := x.Result.OK() && x.Result.Truncated && x.Result.Body != nil && *x.Result.Body != ""
 	_, exists := x.state().Keys[cmp.Or(x.Source, x.Key)].find(func(o Version) bool { return o.Step == v.Step })
-	return object{Version: v, broken: v.Layout == Multipart && x.Swift && x.stale && !exists}, unspecified(), v.Layout != Opaque
+	return object{Version: v, broken: v.Layout == Multipart && (x.Swift || begun) && x.stale && !exists}, unspecified(), v.Layout != Opaque
 }
 
 // concatenate returns the content of a dynamic large object, if the model knows it.
