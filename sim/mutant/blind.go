@@ -36,3 +36,9 @@ func blindBugs() []Mutant {
 				""}),
 	}
 }
+
+// onlyCase restricts the scenario of m to one of its cases.
+func onlyCase(name string, m Mutant) Mutant {
+	m.Options = map[string]string{"parts": name}
+	return m
+}

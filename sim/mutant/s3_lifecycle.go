@@ -1,29 +1,20 @@
 package mutant
 
-// onlyCase restricts the scenario of m to one of its cases.
-func onlyCase(name string, m Mutant) Mutant {
-	m.Options = map[string]string{"parts": name}
-	return m
-}
-
 // s3LifecycleBugs returns bugs by which lifecycle rules delete too much or too little.
 func s3LifecycleBugs() []Mutant {
 	const dir = "impl/middleware/s3api/"
-	one := func(name, bug string, edits ...Edit) Mutant {
-		return Mutant{Name: name, Bug: bug, Scenario: "lifecycle", Property: "lifecycle", Edits: edits}
-	}
 	return []Mutant{
-		one("s3-rules-of-one-replica", "a lifecycle rule that was removed while a node was down deletes objects",
+		foundBy("lifecycle", "s3-rules-of-one-replica", "a lifecycle rule that was removed while a node was down deletes objects", "model/listing",
 			oneReplicaIsAMajority()),
-		one("s3-rules-read-once", "a long pass keeps applying a lifecycle rule that was removed",
+		foundBy("lifecycle", "s3-rules-read-once", "a long pass keeps applying a lifecycle rule that was removed", "model/listing",
 			Edit{dir + "lifecycle_pass.go", "p.rulesAge.Elapsed() >= maxRulesAge", "p.rulesAge.Elapsed() < 0"}),
-		one("s3-late-listing-believed", "a lifecycle rule deletes a version that is current again, because a node still lists a newer one",
+		foundBy("lifecycle", "s3-late-listing-believed", "a lifecycle rule deletes a version that is current again, because a node still lists a newer one", "model/listing",
 			Edit{dir + "lifecycle_versions.go", "	if gone && err == nil {\n", "	if gone && err != nil {\n"}),
-		onlyCase("versions written after a removed marker", one("s3-late-marker-believed", "an object stays hidden after its delete marker is deleted, because a node still lists the marker",
+		foundBy("lifecycle", "s3-late-marker-believed", "an object stays hidden after its delete marker is deleted, because a node still lists the marker", "model/missing",
 			listOneReplica(),
 			Edit{versioningDir + "relink.go", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n" +
 				"		case isMarkerType(list.peek(ctx).text(\"content_type\")):\n			return nil, nil\n"},
-			Edit{versioningDir + "relink.go", "	return want == nil || want.id.Before(c.id) ||\n", "	return want != nil &&\n"})),
+			Edit{versioningDir + "relink.go", "	return want == nil || want.id.Before(c.id) ||\n", "	return want != nil &&\n"}),
 	}
 }
 

@@ -35,7 +35,7 @@ func s3VersioningBugs() []Mutant {
 			Edit{null, "	for _, id := range ids {\n", "	for _, id := range ids[:0] {\n"}),
 		in("s3", pages, "s3-common-prefix-repeats", "ListObjectVersions repeats the common prefix that ended the previous page",
 			Edit{versioningDir + "s3_listing.go", "	case key > l.marker:", "	case key >= l.marker:"}),
-		foundBy("lifecycle", "s3-suspended-delete-without-marker", "a DELETE with versioning suspended writes no marker, and a lifecycle rule brings the object back", "lifecycle",
+		foundWith("lifecycle", "features=lifecycle,suspension", "s3-suspended-delete-without-marker", "a DELETE with versioning suspended writes no marker, and a lifecycle rule brings the object back", "model/listing",
 			Edit{versioningDir + "versioning.go", "(enabled || o.s3())", "enabled"}),
 		foundBy("settled", "link-tombstone-reclaimed", "the tombstone of an old link is reclaimed at once, and a node that was down brings the link back",
 			"settled/an old version that is deleted while a node is down",

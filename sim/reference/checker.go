@@ -69,8 +69,8 @@ type Checker struct {
 	failedOnMost []int
 	// refusedWrites holds the keys of writes that have not succeeded, and may have archived the null version.
 	refusedWrites map[string]bool
-	// lastVersionDeletion holds, by key, the last step that has deleted a version.
-	lastVersionDeletion map[string]int
+	// lastVersionDeletion holds, by key, the last request that has deleted a version.
+	lastVersionDeletion map[string]versionDeletion
 	// halfDeleted reports that some replicas may have taken a DeleteBucket that has failed. It wins whenever the bucket is empty.
 	halfDeleted bool
 	// versionsDeleted reports that a failed DeleteBucket may have deleted only the versions container.
@@ -85,9 +85,14 @@ type Checker struct {
 	leases time.Time
 }
 
+type versionDeletion struct {
+	step int
+	end  time.Time
+}
+
 // NewChecker returns a checker for an empty history.
 func NewChecker(cfg Config) *Checker {
-	c := &Checker{Config: cfg, states: []*Bucket{{}}, promised: map[string]bool{}, refusedWrites: map[string]bool{}, lastVersionDeletion: map[string]int{}}
+	c := &Checker{Config: cfg, states: []*Bucket{{}}, promised: map[string]bool{}, refusedWrites: map[string]bool{}, lastVersionDeletion: map[string]versionDeletion{}}
 	c.Converged()
 	return c
 }
@@ -242,7 +247,7 @@ func (c *Checker) note(r *Record, round []*Record) {
 		c.promised[r.Key] = r.conditional() && (!r.Result.OK() || r.Kind == Delete) && (c.promised[r.Key] || r.Health != Healthy)
 	}
 	if r.Kind == Delete && r.VersionID != "" {
-		c.lastVersionDeletion[r.Key] = r.Step
+		c.lastVersionDeletion[r.Key] = versionDeletion{r.Step, r.End}
 	}
 	if !r.Kind.Reads() && !r.Result.OK() {
 		c.refusedWrites[r.Key] = true

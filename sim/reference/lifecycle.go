@@ -85,9 +85,18 @@ func (x *execution) expireKey(s Settings, name string) {
 	case !x.selects(rule, v), !x.due(v.Written):
 	case s.Versioning == "":
 		x.update(func(b *Bucket) { b.setKey(name, Key{}) })
+	case x.recentlyCurrentAgain(name, v) && x.maybe():
 	default:
 		x.expireCurrent(s, name, v)
 	}
+}
+
+// recentlyCurrentAgain reports whether a version may have become current again after the time
+// that the delete marker of an expiration would have. It then expires only in a later pass.
+func (x *execution) recentlyCurrentAgain(name string, v Version) bool {
+	const markerAge = 25 * time.Hour
+	d := x.lastVersionDeletion[name]
+	return d.step > v.Step && x.Start.Sub(d.end) < markerAge
 }
 
 // expireCurrent hides a current version behind a delete marker.

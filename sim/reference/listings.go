@@ -85,7 +85,7 @@ func (x *execution) listVersions() Result {
 			return unspecified() // Swift has its own rules for null versions, and follows only the links
 		}
 		// A null version is listed before the others, unless it was archived and has become current again.
-		if current, ok := k.Latest(); ok && isNull(current) && !current.Marker && k.unfinished() && !(x.lastVersionDeletion[name] > current.Step && x.maybe()) {
+		if current, ok := k.Latest(); ok && isNull(current) && !current.Marker && k.unfinished() && !(x.lastVersionDeletion[name].step > current.Step && x.maybe()) {
 			versions = append([]Version{current}, k.without(isNull).Versions...)
 		}
 		for _, v := range versions {

@@ -327,7 +327,7 @@ func (x *execution) archiveNull() {
 }
 
 // wasNoncurrent reports whether a version may have been archived before, and become current again.
-func (x *execution) wasNoncurrent(v Version) bool { return x.lastVersionDeletion[x.Key] > v.Step }
+func (x *execution) wasNoncurrent(v Version) bool { return x.lastVersionDeletion[x.Key].step > v.Step }
 
 func (x *execution) nullIsCurrent() bool {
 	v, _ := x.state().Keys[x.Key].Latest()

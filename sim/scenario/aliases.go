@@ -145,9 +145,9 @@ func Large(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return repair.LargeCluster(ctx, w)
 }
 
-// Lifecycle calls [s3.Lifecycle].
+// Lifecycle runs the scenario of that name, which is a preset of [General].
 func Lifecycle(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return s3.Lifecycle(ctx, w)
+	return Registry()["lifecycle"].Run(ctx, w)
 }
 
 // Meetings runs the scenario of that name, which is a preset of [General].

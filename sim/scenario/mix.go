@@ -19,11 +19,11 @@ const Stride = 5
 // marks of their own. Those that check the most in the least time come first. Those that take ten times as long as the others appear once.
 var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
-	"s3", "coded", "node", "random", "servers", "lifecycle", "obeyed", "planned", "races", "sharded",
+	"s3", "coded", "node", "random", "servers", "random", "obeyed", "planned", "races", "sharded",
 	"between", "contended", "missed", "figures", "coded", "handover", "node", "cached", "beside", "servers",
 	"planned", "contended", "founding", "random", "races", "register", "idle", "costs", "boundary", "random",
 	"heal", "random", "boundary", "random", "sync", "random", "minority", "random", "features", "node",
-	"settled", "random", "handover", "sharded", "random", "obeyed", "figures", "random", "between", "lifecycle",
+	"settled", "random", "handover", "sharded", "random", "obeyed", "figures", "random", "between", "node",
 	"random", "cached", "beside", "random",
 }
 

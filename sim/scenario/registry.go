@@ -90,7 +90,7 @@ func Registry() map[string]*Entry {
 		"minority": preset("With a majority of replicas down, existing data is not reported as missing, and daemons do not act on a single replica.", "mode=beyond operator=policy features=swift,expiry"),
 		"uploads":  preset("Under faults, the object of an S3 multipart upload is either complete or absent.", "mode=budget features=multipart,versioning"),
 
-		"lifecycle": {Doc: "S3 lifecycle rules delete exactly what they select, despite stale replicas and concurrent changes. Takes seconds.", Run: s3.Lifecycle, Options: parts},
+		"lifecycle": preset("S3 lifecycle rules delete exactly what they select, despite stale replicas and concurrent changes.", "mode=beyond operator=none features=lifecycle,versioning"),
 
 		"meetings": preset("Acknowledged S3 operations hold when two requests for one key overlap.", "mode=calm operator=none fuzz=on features=multipart,versioning,lock,tags"),
 

@@ -30,7 +30,7 @@ type bucket struct {
 	unchecked bool                 // the model can say no more, but the requests go on
 	disturbed bool                 // the replicas may differ, and the checker does not know yet
 	excused   bool                 // an object may lack its row
-	// staleListing reports that the last lifecycle pass has met a row that is outdated on all replicas.
+	// staleListing reports that the last lifecycle pass may have met an outdated row.
 	staleListing bool
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
 	// such a write may have lost power before it updated the container, or was assigned no update.

@@ -13,10 +13,16 @@ import (
 	"apus/sim/reference"
 )
 
-// applyLifecycle runs a pass of the expirer that applies the lifecycle rules. Unless the cluster
-// has converged, the pass may miss any of its deletions. It overlaps the uploads.
-func (r *run) applyLifecycle(ctx context.Context, converged bool, k *kill, uploads map[*bucket]*exchange) {
-	begun := r.world.Now()
+// lifecyclePass is a pass of the expirer that applies the lifecycle rules.
+type lifecyclePass struct {
+	converged     bool // otherwise the pass may miss any of its deletions
+	kill          *kill
+	uploads       map[*bucket]*exchange // they begin before the pass and end after it
+	interruptions map[*bucket]*interruption
+}
+
+func (r *run) applyLifecycle(ctx context.Context, p lifecyclePass) {
+	begun, uploads := r.world.Now(), p.uploads
 	var resumes []func()
 	for _, b := range r.buckets {
 		if e := uploads[b]; e != nil {
@@ -28,27 +34,37 @@ func (r *run) applyLifecycle(ctx context.Context, converged bool, k *kill, uploa
 		time.Sleep(shortExpiry + time.Second)
 	}
 	start := r.endpoint.Now()
-	done := r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, kill: k, options: map[string]string{"s3_lifecycle_interval": "1"}})
+	s := sweep{kind: daemon.ObjectExpirer, kill: p.kill, options: map[string]string{"s3_lifecycle_interval": "1"}}
+	if len(p.interruptions) > 0 {
+		s.beforeRequest = interrupter(ctx, p.interruptions)
+	}
+	done := r.sweep(ctx, s)
 	end := r.endpoint.Now()
 	for _, resume := range resumes {
 		resume()
 	}
 	for _, b := range r.buckets {
 		var records []*reference.Record
+		if e := uploads[b]; e != nil {
+			e.classify(r.outages.health(begun), begun)
+			records = e.records
+		} else if w := p.interruptions[b]; w != nil && w.done != nil {
+			w.classify(r.outages.health(begun), begun)
+			if records = w.records; w.after == 0 { // the pass had not listed anything, and so follows it
+				b.check(records...)
+				records = nil
+			}
+		}
 		if b.generator.has(lifecycle) && r.skipped > 0 {
 			b.generator.steps++
 			rec := &reference.Record{Op: reference.Op{Kind: reference.ApplyLifecycle, Step: b.generator.steps}, Start: start, End: end}
-			if done && converged && !b.staleListing {
+			if done && p.converged && !b.staleListing {
 				rec.Result.Status = http.StatusOK
 			} else {
 				rec.Interrupted, rec.Health = true, r.outages.health(r.world.Now())
 			}
 			records = append(records, rec)
 			b.record(rec, r.world.Now(), 0, "")
-		}
-		if e := uploads[b]; e != nil {
-			e.classify(r.outages.health(begun), begun)
-			records = append(records, e.records...)
 		}
 		if len(records) > 0 {
 			b.check(records...)
@@ -66,12 +82,13 @@ func (r *run) expireAll(ctx context.Context) error {
 			keys[b] = b.prepareOverwrite(ctx)
 		}
 	}
+	changing := r.addLifecycleBuckets(ctx)
 	if err := r.advance(ctx, 50*time.Hour); err != nil {
 		return err
 	}
 	if rng := r.world.Stream("killed lifecycle pass"); r.mode != calm && r.uses(lifecycle) && rng.IntN(3) == 0 {
 		if k := drawKill(rng); r.world.Part(fmt.Sprint("a lifecycle pass, while ", k)) {
-			r.applyLifecycle(ctx, false, k, nil)
+			r.applyLifecycle(ctx, lifecyclePass{kill: k})
 			if err := r.converge(ctx); err != nil {
 				return err
 			}
@@ -92,7 +109,7 @@ func (r *run) expireAll(ctx context.Context) error {
 			for _, s := range b.enabled(round{s}) {
 				uploads[b] = b.newExchange(s)
 			}
-		} else if g.has(lifecycle) {
+		} else if g.has(lifecycle) && !slices.Contains(changing, b) {
 			b.writeOnceMore(ctx)
 		}
 	}
@@ -101,18 +118,25 @@ func (r *run) expireAll(ctx context.Context) error {
 			uploads[b] = b.overwriteExpiring(ctx)
 		}
 	}
-	r.applyLifecycle(ctx, true, nil, uploads)
-	if !slices.ContainsFunc(r.buckets, func(b *bucket) bool { return b.staleListing }) {
+	r.applyLifecycle(ctx, lifecyclePass{converged: true, uploads: uploads})
+	r.changeWhatIsDue(ctx, changing)
+	return r.repeatLifecycle(ctx)
+}
+
+// repeatLifecycle repairs the listings that were outdated during the last pass, if any, and runs another.
+func (r *run) repeatLifecycle(ctx context.Context) error {
+	stale := slices.DeleteFunc(slices.Clone(r.buckets), func(b *bucket) bool { return !b.staleListing })
+	if len(stale) == 0 {
 		return nil
-	}
-	for _, b := range r.buckets {
-		b.staleListing = false
 	}
 	if err := r.converge(ctx); err != nil {
 		return err
 	}
-	r.readBack(ctx)
-	r.applyLifecycle(ctx, true, nil, nil)
+	for _, b := range stale {
+		b.staleListing = false
+		b.readBack(ctx)
+	}
+	r.applyLifecycle(ctx, lifecyclePass{converged: true})
 	return nil
 }
 
@@ -132,9 +156,7 @@ func (b *bucket) prepareOverwrite(ctx context.Context) string {
 		ops = append(ops, reference.Op{Kind: reference.CreateUpload, Key: key})
 	}
 	for _, op := range ops {
-		s := g.number(op)
-		g.predict(s.Op)
-		b.play(ctx, b.enabled(round{s}))
+		b.send(ctx, op)
 	}
 	return key
 }

@@ -34,6 +34,8 @@ type sweep struct {
 	atOnce  bool          // otherwise one node after another
 	// thenBlackout cuts the power of all nodes after the passes of a replicator.
 	thenBlackout bool
+	// beforeRequest, if set, is called before each request of a daemon, which waits for it.
+	beforeRequest func(harness.TappedRequest)
 }
 
 type fastClock struct {
@@ -245,7 +247,7 @@ func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
 		case turn < turnsPerPhase:
 			r.sweep(ctx, s)
 		case s.kind == daemon.ObjectExpirer && s.disks == nil && s.lead == 0:
-			r.applyLifecycle(ctx, false, s.kill, nil)
+			r.applyLifecycle(ctx, lifecyclePass{kill: s.kill})
 		case s.kind == daemon.ObjectReconstructor && turn == duringOutages && s.noise == nil && s.kill == nil:
 			verify := r.expectRebuildsOnHandoffs()
 			r.checkedSweep(ctx, s)
@@ -304,7 +306,9 @@ func (r *run) sweep(ctx context.Context, s sweep) bool {
 			running.Wait()
 		}
 	}
-	running.Wait()
+	if running.Wait(); s.kill != nil {
+		time.Sleep(settleTime) // the servers finish the requests of a daemon that was killed
+	}
 	if !slices.Contains(r.inspectors(), s.kind) {
 		r.noteChange()
 	}
@@ -328,6 +332,9 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 		if arm(h, kill); s.lead > 0 {
 			h.Clock = fastClock{h.Clock, s.lead}
 			r.countFault("daemon-clock")
+		}
+		if s.beforeRequest != nil {
+			h.Net = &harness.TapNet{Net: h.Net, Tap: &harness.Tap{Now: r.world.Now, Before: s.beforeRequest}, Kind: string(s.kind)}
 		}
 	})
 	if err != nil {

@@ -39,18 +39,10 @@ type RequestFault struct {
 
 // Effects of a fault on a request.
 const (
-	ConnectionRefused = "is refused"             // it never arrives
-	responseLost      = "loses its answer"       // it takes effect, but no response arrives
-	responseTruncated = "has half of its answer" // it takes effect, and the response is truncated
+	ConnectionRefused = "is refused" // it never arrives
 	Delayed           = "arrives late"
 	Respond503        = "is answered 503"
-	respond500        = "is answered 500"
 )
-
-// FaultEffects returns all effects that a fault can have on a request.
-func FaultEffects() []string {
-	return []string{ConnectionRefused, responseLost, responseTruncated, Delayed, Respond503, respond500}
-}
 
 // RequestDelay is the delay of a [Delayed] request. It is shorter than the daemons' timeouts
 // and longer than most other requests take.
@@ -185,11 +177,8 @@ func (c *tapConn) Write(p []byte) (int, error) {
 	if begins {
 		r.Kind, r.Process, r.Addr = c.net.Kind, c.net.Process, c.addr
 		c.mu.effect = c.net.Tap.record(r)
-		switch c.mu.effect {
-		case Respond503:
+		if c.mu.effect == Respond503 {
 			c.mu.response = []byte("HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
-		case respond500:
-			c.mu.response = []byte("HTTP/1.1 500 Internal Error\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
 		}
 	}
 	how := c.mu.effect
@@ -197,7 +186,7 @@ func (c *tapConn) Write(p []byte) (int, error) {
 	switch how {
 	case ConnectionRefused:
 		return 0, errors.Join(errTapped, c.Close())
-	case Respond503, respond500:
+	case Respond503:
 		return len(p), nil
 	case Delayed:
 		if begins {
@@ -210,8 +199,7 @@ func (c *tapConn) Write(p []byte) (int, error) {
 // Read implements net.Conn.
 func (c *tapConn) Read(p []byte) (int, error) {
 	c.mu.Lock()
-	how := c.mu.effect
-	if how == Respond503 || how == respond500 {
+	if c.mu.effect == Respond503 {
 		defer c.mu.Unlock()
 		n := copy(p, c.mu.response)
 		if c.mu.response = c.mu.response[n:]; n == 0 {
@@ -220,15 +208,7 @@ func (c *tapConn) Read(p []byte) (int, error) {
 		return n, nil
 	}
 	c.mu.Unlock()
-	n, err := c.Conn.Read(p)
-	if err != nil || how != responseLost && how != responseTruncated {
-		return n, err
-	}
-	_ = c.Close() // later reads fail
-	if how == responseLost {
-		return 0, errTapped
-	}
-	return n / 2, nil
+	return c.Conn.Read(p)
 }
 
 // parseHead parses the request line and headers at the start of p.

@@ -35,7 +35,7 @@ func TestTap(t *testing.T) {
 	if n := (pipeNet{}); tp.WrapNet("node1/object-server#1", n) != host.Net(n) {
 		t.Error("a server is tapped")
 	}
-	for how, want := range map[string]string{"": "yes!", responseLost: "", responseTruncated: "ye", Respond503: "HTTP/1.1 503", respond500: "HTTP/1.1 500", ConnectionRefused: ""} {
+	for how, want := range map[string]string{"": "yes!", Respond503: "HTTP/1.1 503", ConnectionRefused: ""} {
 		tp.SetFaults([]RequestFault{{Kind: "object-expirer", First: 1, Count: 1, Effect: how}})
 		for i, want := range []string{"yes!", want} {
 			c, err := tp.WrapNet("node1/object-expirer#1", pipeNet{}).Dial(t.Context(), "node2:1")
@@ -57,7 +57,7 @@ func TestTap(t *testing.T) {
 		}
 	}
 	all := tp.Requests(7)
-	if r := all[0]; len(all) != 12 || r.Object() != "/a/c/o" || r.Timestamp != "5" || r.Policy != "1" || !r.IsWrite() || r.Addr != "node2:1" {
+	if r := all[0]; len(all) != 6 || r.Object() != "/a/c/o" || r.Timestamp != "5" || r.Policy != "1" || !r.IsWrite() || r.Addr != "node2:1" {
 		t.Errorf("%d requests, the first %+v", len(all), r)
 	}
 }

@@ -1,3 +1,2 @@
-// Package s3 holds the scenarios that test the S3 API: conformance,
-// lifecycle rules, races and conditional writes.
+// Package s3 holds the scenarios that test the S3 API: conformance, races and conditional writes.
 package s3

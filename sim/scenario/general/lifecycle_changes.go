@@ -1,0 +1,165 @@
+package general
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/sim/message"
+	"apus/sim/reference"
+	"apus/sim/scenario/harness"
+)
+
+// This file lets clients change what a lifecycle pass is about to delete. It uses small buckets of its own,
+// because a pass that may leave out deletions doubles the possible states with each item that is due.
+
+// rulesMaxAge exceeds the time for which a pass may use rules that it has read.
+const rulesMaxAge = 11 * time.Second
+
+// addLifecycleBuckets adds buckets with a few versions and uploads, and without rules.
+func (r *run) addLifecycleBuckets(ctx context.Context) (added []*bucket) {
+	const count = 6
+	for i := 0; i < count && r.uses(lifecycle); i++ {
+		stream := fmt.Sprint("lifecycle script ", i)
+		features, _ := parseFeatures(lifecycle + "," + pick(r.world.Stream(stream+", features"), "tags", multipart, "versioning,tags", "versioning,multipart", "versioning,lock", suspension))
+		b := r.addBucketWith(stream, features)
+		g := b.generator
+		g.queue, g.keys = nil, g.keys[:min(2, len(g.keys))]
+		b.send(ctx, reference.Op{Kind: reference.CreateBucket})
+		for _, g.focus = range g.keys {
+			for range pick(g.rng, 1, 2, 4, 5) {
+				if b.send(ctx, g.validPut(g.focus)); g.state.Versioning == "" && (g.has(versioning) || g.has(suspension)) {
+					b.send(ctx, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
+				} else if g.oneIn(4) {
+					b.send(ctx, reference.Op{Kind: reference.Delete, Key: g.focus})
+				}
+			}
+		}
+		for n := 0; n < 2 && g.has(multipart); n++ {
+			b.send(ctx, g.prepareUpload(1))
+		}
+		if g.has(objectLock) {
+			b.send(ctx, setting(reference.LockSetting, reference.Settings{Lock: true}))
+		} else if g.has(suspension) {
+			b.send(ctx, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Suspended}))
+		}
+		added = append(added, b)
+	}
+	return added
+}
+
+// send plays an operation without faults, and advances the predicted state.
+func (b *bucket) send(ctx context.Context, op reference.Op) {
+	s := b.generator.number(op)
+	b.generator.predict(s.Op)
+	b.play(ctx, b.enabled(round{s}))
+}
+
+// changeWhatIsDue gives rules to buckets whose content is days old. Clients then change that content while one replica
+// misses their writes, and in the middle of a pass, some of whose requests may fail.
+func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
+	if len(buckets) == 0 {
+		return
+	}
+	writes := map[*bucket]*interruption{}
+	for _, b := range buckets {
+		g := b.generator
+		rule := reference.Lifecycle{Current: g.state.Versioning == "" || g.oneIn(3), Noncurrent: true, Keep: g.rng.IntN(3), Aborts: g.has(multipart)}
+		if g.has("tags") && g.oneIn(2) {
+			rule.Tag = g.current(g.focus).Tags
+		}
+		b.send(ctx, setting(reference.LifecycleSetting, reference.Settings{Lifecycle: rule}))
+		for range pick(g.rng, 0, 1, 2, 2) {
+			s := g.number(g.saveFromRules(true))
+			if g.predict(s.Op); r.mode != calm {
+				s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Unlisted: r.mode == beyond && !g.cfg.Strong && s.Key != "" && g.oneIn(2)}
+			}
+			b.play(ctx, b.enabled(round{s}))
+		}
+		b.staleListing = true
+		for _, s := range b.enabled(round{g.number(g.saveFromRules(false))}) {
+			after := pick(g.rng, 0, g.rng.IntN(12), g.rng.IntN(40))
+			if s.Setting == reference.LifecycleSetting && g.oneIn(2) { // the model orders only this before all deletions
+				after = 0
+			}
+			if b.resolve(&s.Op) && b.skipReason(s, nil) == "" {
+				writes[b] = &interruption{exchange: b.newExchange(s), after: after}
+			}
+		}
+	}
+	pass, rng := lifecyclePass{converged: true, interruptions: writes}, r.world.Stream("lifecycle faults")
+	noise := message.Noise{OneIn: pick(rng, 3, 9, 20), Effect: pick(rng, message.Fail, message.FailAfter, message.Truncate), Seed: rng.Uint64()}
+	if r.mode != calm && rng.IntN(3) == 0 && r.world.Part(fmt.Sprint("during a lifecycle pass, ", noise)) {
+		r.note("during the next pass, %v", noise)
+		defer r.injector.SetNoise(noise)()
+		r.noteNoise()
+		pass.converged = false
+	}
+	r.applyLifecycle(ctx, pass)
+}
+
+// saveFromRules draws a write after which a rule may no longer select something. A change of tags
+// need not stop a pass that has read them.
+func (g *generator) saveFromRules(beforePass bool) reference.Op {
+	g.focus = pick(g.rng, g.keys...)
+	ops := []reference.Op{g.validPut(g.focus)}
+	if g.state.Lifecycle != (reference.Lifecycle{}) && (!beforePass || g.oneIn(2)) {
+		ops = append(ops, setting(reference.LifecycleSetting, reference.Settings{}))
+	}
+	if g.state.Versioning != "" && len(g.state.Keys[g.focus].Versions) > 0 {
+		ops = append(ops, slices.Repeat([]reference.Op{g.selectVersion(reference.Op{Kind: reference.Delete, Key: g.focus}, g.focus)}, 3)...)
+	}
+	if g.state.Lock && len(g.state.Keys[g.focus].Versions) > 0 {
+		ops = append(ops, slices.Repeat([]reference.Op{g.selectVersion(reference.Op{Kind: reference.PutHold, Key: g.focus, Hold: true}, g.focus)}, 3)...)
+	}
+	if g.state.Lifecycle.Tag != 0 && beforePass {
+		ops = append(ops, slices.Repeat([]reference.Op{{Kind: reference.PutTags, Key: g.focus}}, 2)...)
+	}
+	for _, step := range slices.Sorted(maps.Keys(g.state.Uploads)) {
+		if u := g.state.Uploads[step]; u.State == reference.Open && len(u.Parts()) > 0 {
+			complete := reference.Op{Kind: reference.Complete, Key: u.Key, Upload: step, Parts: []reference.Part{{Number: 1, ETag: u.Parts()[0].Data.MD5}}}
+			ops = append(ops, complete, complete)
+		}
+	}
+	return pick(g.rng, ops...)
+}
+
+// interruption is a write for which a lifecycle pass waits.
+type interruption struct {
+	*exchange
+	after int // so many requests of the pass, counted from its first listing of the bucket
+
+	requests int           // since then
+	done     chan struct{} // nil until the write begins
+}
+
+// interrupter returns a function that is called before each request of a pass, and sends the writes when they are due.
+func interrupter(ctx context.Context, writes map[*bucket]*interruption) func(harness.TappedRequest) {
+	return func(req harness.TappedRequest) {
+		listing := req.Method == http.MethodGet && strings.Count(req.Object(), "/") == 2
+		for b, w := range writes {
+			if !b.owns(req.Object()) || w.requests == 0 && !listing {
+				continue
+			}
+			if w.requests++; w.done != nil {
+				<-w.done
+			} else if w.requests > w.after {
+				w.done = make(chan struct{})
+				w.sendAndWait(ctx)
+				close(w.done)
+			}
+		}
+	}
+}
+
+func (w *interruption) sendAndWait(ctx context.Context) {
+	if w.send(ctx); w.Setting == reference.LifecycleSetting {
+		time.Sleep(rulesMaxAge)
+	}
+	time.Sleep(settleTime)
+	w.bucket.run.injector.Clear(w.tag())
+}
