@@ -200,8 +200,15 @@ func (c *call) policyDocument(to reference.Settings) string {
 	if c.Varied {
 		statements = append(c.nonMatchingStatements(), statement)
 	}
+	var conditions []condition
 	if c.Varied && (p.Deny || !p.Everyone) { // some conditions would keep the policy from being public
-		statement["Condition"] = conditionBlock(vary(c, "condition", policyConditions()...)[0])
+		conditions = append(conditions, vary(c, "condition", policyConditions()...)[0])
+	}
+	if p.NullID != "" {
+		conditions = append(conditions, condition{"StringEquals", "s3:VersionId", p.NullID})
+	}
+	if conditions != nil {
+		statement["Condition"] = conditionBlock(conditions...)
 	}
 	return policyText(to.Value(reference.PolicySetting), statements)
 }

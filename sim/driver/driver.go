@@ -235,6 +235,7 @@ type response struct {
 }
 
 func (c *call) send(r *request) *response {
+	c.addStrayVersion(r)
 	u := "http://" + c.Proxies[c.Proxy%len(c.Proxies)] + escape(r.path)
 	if len(r.query) > 0 {
 		u += "?" + strings.ReplaceAll(r.query.Encode(), "+", "%20")

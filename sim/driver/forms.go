@@ -47,6 +47,17 @@ func (c *call) varyConditions(r *request) {
 	}
 }
 
+// strayVersion is the ID of no version.
+const strayVersion = "1000000000.00000"
+
+// addStrayVersion may add versionId to a request of the guest for an operation that ignores it.
+func (c *call) addStrayVersion(r *request) {
+	ignores := c.op.Kind == reference.Put || c.op.Kind == reference.List || c.op.Kind == reference.CreateUpload
+	if ignores && !c.op.Swift && c.op.User == reference.Guest && !c.usesBrowserUpload(r) {
+		r.param("versionId", vary(c, "stray version", "", strayVersion))
+	}
+}
+
 // checkHeaders reports a successful read whose headers contradict each other or the request.
 func (c *call) checkHeaders(resp *response) {
 	h := resp.header
@@ -109,6 +120,9 @@ func (c *call) nonMatchingStatements() (statements []any) {
 	}
 	for _, pair := range policyConditions() {
 		allow(c.Name+"/*", condition{"ArnNotLike", "aws:PrincipalArn", "arn:aws:iam::other:*"}, pair[1])
+	}
+	for _, resource := range []string{c.Name, c.Name + "/*"} {
+		allow(resource, condition{"StringEquals", "s3:VersionId", strayVersion})
 	}
 	guest, bucket := map[string]string{"AWS": users[reference.Guest].Name}, "arn:aws:s3:::"+c.Name
 	statements = append(statements,

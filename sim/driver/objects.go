@@ -50,7 +50,7 @@ func (c *call) version(method string) *request {
 	if c.op.Swift {
 		return c.request(method, c.op.Key).param("version-id", c.op.VersionID)
 	}
-	return c.request(method, c.op.Key).param("versionId", c.op.VersionID)
+	return c.request(method, c.op.Key).param("versionId", cmp.Or(c.op.SentID, c.op.VersionID))
 }
 
 // typePrefix is followed by a step in the content type of an object, and sometimes by typeParameter, or by
@@ -170,7 +170,7 @@ func (c *call) copy() reference.Result {
 func (c *call) copyS3(r *request) reference.Result {
 	source := "/" + escape(c.locate(c.op.Source))
 	if c.op.VersionID != "" {
-		source += "?versionId=" + c.op.VersionID
+		source += "?versionId=" + cmp.Or(c.op.SentID, c.op.VersionID)
 	}
 	resp := c.send(r.set("X-Amz-Copy-Source", source).set("X-Amz-Copy-Source-If-Match", quoted(c.op.SourceIfMatch)))
 	return resp.withSum().withETagElement()
@@ -296,7 +296,7 @@ func (c *call) deleteMany() []reference.Result {
 	quiet := vary(c, "quiet", "", "", "true")
 	body := "<Delete>" + element("Quiet", quiet)
 	for _, d := range c.op.Batch {
-		body += "<Object>" + element("Key", d.Key) + element("VersionId", d.VersionID) + element("ETag", quoted(d.IfMatch)) + "</Object>"
+		body += "<Object>" + element("Key", d.Key) + element("VersionId", cmp.Or(d.SentID, d.VersionID)) + element("ETag", quoted(d.IfMatch)) + "</Object>"
 	}
 	resp := c.upload(c.bypass(c.request(http.MethodPost, "").subresource("delete")), body+"</Delete>")
 	type entry struct{ Key, VersionId, DeleteMarkerVersionId, Code string }
@@ -307,7 +307,7 @@ func (c *call) deleteMany() []reference.Result {
 			results = append(results, resp.Result)
 			continue
 		}
-		same := func(e entry) bool { return e.Key == d.Key && e.VersionId == d.VersionID }
+		same := func(e entry) bool { return e.Key == d.Key && e.VersionId == cmp.Or(d.SentID, d.VersionID) }
 		r := reference.Result{Status: reference.Malformed, Code: "NotReported"}
 		if i := slices.IndexFunc(doc.Error, same); i >= 0 {
 			r = reference.Result{Status: statusOf(doc.Error[i].Code), Code: doc.Error[i].Code}

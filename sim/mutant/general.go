@@ -19,6 +19,10 @@ func generalBugs() []Mutant {
 			Edit{"impl/middleware/versionedwrites/legacy/write.go", "conditional && values != nil {", "!conditional && values != nil {"}),
 		one("s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage", "multipart,symlinks",
 			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
+		one("s3-null-version-has-one-id", "a Deny of a null version does not apply to requests that use its other ID", "model/unauthorized", "suspension",
+			Edit{"impl/middleware/s3api/policy_version_id.go", `return []string{"null", stored}, nil`, "return []string{id}, nil"}),
+		one("s3-stray-version-authorizes", "an Allow for one version authorizes uploads and listings that carry its ID", "model/unauthorized", "users",
+			Edit{"impl/middleware/s3api/actions.go", "\t\ttarget.version = \"\"\n", ""}),
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",
 			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
 	}

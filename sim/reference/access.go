@@ -13,10 +13,10 @@ const (
 	administer Action = "administer"
 )
 
-// decision returns what the policy says about a request: whether it applies, and whether it allows.
-func (s Settings) decision(u User, a Action, key string, byID bool) (applies, allows bool) {
-	p := s.Policy
-	if p.Action != a || p.Key != key || byID && !p.Versioned || !byID && !p.Plain || !p.Everyone && u != Guest {
+// decision returns what the policy says about a request, whose version ID may be empty: whether it applies, and whether it allows.
+func (s Settings) decision(u User, a Action, key, id string) (applies, allows bool) {
+	p, byID := s.Policy, id != "" && a != WriteObject
+	if p.Action != a || p.Key != key || byID && !p.Versioned || !byID && !p.Plain || !p.Everyone && u != Guest || p.NullID != "" && id != Null {
 		return false, false
 	}
 	if !p.Deny && s.Block && u == Anonymous {
@@ -50,8 +50,7 @@ func (x *execution) may(s Settings, a Action, key string) bool {
 	case x.User == TempURL:
 		return key == x.Key
 	}
-	byID := x.VersionID != "" && a != WriteObject
-	if applies, allows := s.decision(x.User, a, key, byID); applies && !x.Swift {
+	if applies, allows := s.decision(x.User, a, key, x.VersionID); applies && !x.Swift {
 		return allows
 	}
 	if x.usesGrants() {

@@ -92,14 +92,14 @@ func (x *execution) lookUpGranted(s Settings, l level, name, id string, p permis
 	if !x.usesGrants() {
 		return v, refusal, ok
 	}
-	_, byPolicy := s.decision(x.User, ReadObject, name, id != "")
+	_, byPolicy := s.decision(x.User, ReadObject, name, id)
 	byPolicy = byPolicy && p == toRead && x.Kind != GetTags
 	if x.User != Owner && x.contended() { // each check reads the settings anew
 		s = x.settings()
 	}
 	if ok && v.Layout == Symlink { // the grants are the target's
 		target, _, found := x.lookUp(l, v.Source, "")
-		_, reachable := s.decision(x.User, ReadObject, v.Source, false)
+		_, reachable := s.decision(x.User, ReadObject, v.Source, "")
 		byPolicy = byPolicy && (reachable || x.User == Owner) // Swift's ACLs decide about the target
 		if v.Source == Vault && x.Kind == GetACL {            // its own bucket may disable them
 			return Version{}, unspecified(), false

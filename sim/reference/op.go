@@ -102,9 +102,11 @@ type Op struct {
 	// Null, and must be set before the operation is sent.
 	Version   int
 	VersionID string
-	Source    string // of a copy or a symlink, or the prefix of a DLO
-	Segments  []Segment
-	Batch     []Op // the deletions of DeleteMany
+	// SentID, if set, is sent in place of a VersionID that is Null: the timestamp that is the other ID of that version.
+	SentID   string
+	Source   string // of a copy or a symlink, or the prefix of a DLO
+	Segments []Segment
+	Batch    []Op // the deletions of DeleteMany
 
 	IfMatch, IfNoneMatch string // an ETag or "*"
 	SourceIfMatch        string // on a symlink, it makes the link static
@@ -213,6 +215,7 @@ func (o Op) String() string {
 	add(o.Source != "", "source=%q", o.Source)
 	add(o.Version != 0, "version=#%d", o.Version)
 	add(o.VersionID != "", "id=%s", o.VersionID)
+	add(o.SentID != "", "sent-as=%s", o.SentID)
 	for _, s := range o.Segments {
 		add(true, "segment=%q:%.6s%v", s.Key, s.ETag, s.Range)
 	}

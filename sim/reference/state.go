@@ -63,6 +63,9 @@ type Policy struct {
 	// different actions.
 	Plain, Versioned bool
 	Key              string
+	// NullID, if set, limits it to requests for the null version with a condition on s3:VersionId. It is
+	// [Null], or the timestamp that is the other ID of that version.
+	NullID string
 }
 
 // Lifecycle is a lifecycle rule, all of whose periods are one day. The zero value is no rule.

@@ -421,48 +421,6 @@ func (b *bucket) writeOnceMore(ctx context.Context) {
 	}
 }
 
-// probeWithoutRights revokes the ACL, and checks that no direct or indirect request still reaches the data.
-func (b *bucket) probeWithoutRights(ctx context.Context) {
-	if b.unchecked || len(b.traps) == 0 {
-		return
-	}
-	g := b.generator
-	send := func(op reference.Op) { b.play(ctx, b.enabled(round{g.number(op)})) }
-	if g.has(users) {
-		send(setting(reference.ACLSetting, reference.Settings{}))
-	}
-	key := g.keys[len(g.keys)-1] // writeOnceMore has written it
-	for _, user := range []reference.User{reference.Guest, reference.Stranger, reference.TempURL} {
-		for _, op := range []reference.Op{{Kind: reference.Get}, {Kind: reference.Copy, Source: key}} {
-			if op.Key, op.User, op.Swift = key, user, true; !b.unchecked && reference.Refuses(g.cfg, b.checker.States()[0], planned(op)) {
-				send(op)
-			}
-		}
-	}
-	if g.has(multipart) {
-		b.readStoredParts(ctx)
-	}
-}
-
-// readStoredParts has other users list the container for parts, and read those of the current objects and the last
-// uploads. The owner tries to copy them through the S3 API.
-func (b *bucket) readStoredParts(ctx context.Context) {
-	const maxUploads = 3
-	uploads := b.generator.state.Uploads
-	steps := slices.DeleteFunc(slices.Sorted(maps.Keys(uploads)), func(step int) bool { return b.UploadID(step) == "" })
-	for i, step := range steps {
-		if i < len(steps)-maxUploads && b.generator.current(uploads[step].Key).Upload != step {
-			continue
-		}
-		for _, user := range []reference.User{reference.Guest, reference.Anonymous, reference.Owner} {
-			b.read(ctx, reference.Op{Kind: reference.GetPart, Swift: user != reference.Owner, User: user, Key: uploads[step].Key, Upload: step})
-		}
-	}
-	for _, user := range []reference.User{reference.Guest, reference.Anonymous} {
-		b.read(ctx, reference.Op{Kind: reference.ListStoredParts, Swift: true, User: user})
-	}
-}
-
 // isMirrored reports whether container sync is certainly set up.
 func (b *bucket) isMirrored() bool {
 	return !slices.ContainsFunc(b.checker.States(), func(s *reference.Bucket) bool { return !s.Mirrored })

@@ -196,6 +196,7 @@ func (r *run) sample(ctx context.Context) error {
 	for _, b := range r.buckets {
 		b.writeOnceMore(ctx)
 		b.probeWithoutRights(ctx)
+		b.probeNullVersion(ctx)
 	}
 	return nil
 }

@@ -22,7 +22,9 @@ func (g *generator) grant() ref.Op {
 		p.Action = map[bool]ref.Action{true: ref.DeleteObject, false: ref.ReadObject}[p.Deny]
 	}
 	p.Versioned = p.Action != ref.WriteObject && g.state.Versioning != "" && g.oneIn(2)
-	p.Plain = !p.Versioned || g.oneIn(2)
+	if p.Plain = !p.Versioned || g.oneIn(2); !p.Plain && g.oneIn(3) {
+		p.NullID = ref.Null
+	}
 	return setting(ref.PolicySetting, ref.Settings{Policy: pick(g.rng, p, p, p, ref.Policy{})})
 }
 
