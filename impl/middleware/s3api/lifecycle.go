@@ -67,7 +67,7 @@ func (h *lifecycleHandler) putBucketLifecycle() (*web.Response, error) {
 	if _, err := h.call.container(h.call.bucket); err != nil {
 		return nil, err
 	}
-	// Rules must not become visible without their entry. An expirer that sees no rules yet may drop it again.
+	// Rules must not become visible without their entry. An expirer of an earlier release that sees no rules yet drops it again.
 	if err := h.register(); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"time"
 
 	"apus/impl/client/internalclient"
 	"apus/impl/queue/registry"
@@ -42,21 +43,19 @@ func (x *Expirer) lifecycle(ctx context.Context) error {
 		if shard(o.Name, x.processes) != x.process {
 			continue
 		}
-		if err := x.applyLifecycle(ctx, o.Name); err != nil && ctx.Err() == nil {
+		if err := x.applyLifecycle(ctx, o); err != nil && ctx.Err() == nil {
 			x.host.Log.Error("cannot apply the lifecycle rules of "+o.Name+"; retrying in the next pass", "error", err)
 		}
 	}
 	return ctx.Err()
 }
 
-// applyLifecycle applies the rules of one bucket. A bucket without rules is removed from the
-// registry, unless it has been given new rules in the meantime.
-func (x *Expirer) applyLifecycle(ctx context.Context, name string) error {
-	path, ok := registry.Bucket(name)
+// applyLifecycle applies the rules of the bucket that an entry of the registry names.
+func (x *Expirer) applyLifecycle(ctx context.Context, entry internalclient.Object) error {
+	path, ok := registry.Bucket(entry.Name)
 	if !ok {
-		return fmt.Errorf("%q is not a valid bucket entry", name)
+		return fmt.Errorf("%q is not a valid bucket entry", entry.Name)
 	}
-	begun := swift.TimestampOf(x.host.Clock.Now())
 	req := internalclient.Request(http.MethodPost, path)
 	req.Header.Set(registry.Header, "yes")
 	resp, err := x.lifecycles.Do(ctx, req, nil)
@@ -72,12 +71,23 @@ func (x *Expirer) applyLifecycle(ctx context.Context, name string) error {
 		return err
 	}
 	if done.NoRules {
-		gone := internalclient.Request(http.MethodDelete, registry.EntryPath(path))
-		gone.Header.Set("X-Timestamp", begun.Internal())
-		_, err := x.lifecycles.Send(ctx, gone, internalclient.OK(http.StatusNotFound, http.StatusConflict))
-		return err
+		return x.unregister(ctx, path, entry)
 	}
 	x.host.Log.Info(fmt.Sprintf("Lifecycle rules of %s removed %d objects, %d versions and %d uploads; %d errors",
-		name, done.Objects, done.Versions, done.Uploads, done.Errors))
+		entry.Name, done.Objects, done.Versions, done.Uploads, done.Errors))
 	return nil
+}
+
+// unregister removes the entry of a bucket without rules once it is older than reclaim_age. Until then,
+// replication may spread the rules of a request that has failed. The tombstone loses to any later entry.
+func (x *Expirer) unregister(ctx context.Context, bucket swift.Path, entry internalclient.Object) error {
+	written, err := time.Parse(listingTimeLayout, entry.LastModified)
+	now := x.host.Clock.Now()
+	if err != nil || now.Sub(written) < x.reclaimAge {
+		return err
+	}
+	req := internalclient.Request(http.MethodDelete, registry.EntryPath(bucket))
+	req.Header.Set("X-Timestamp", swift.TombstoneAfter(swift.TimestampOf(written), now).Internal())
+	_, err = x.lifecycles.Send(ctx, req, internalclient.OK(http.StatusNotFound, http.StatusConflict))
+	return err
 }

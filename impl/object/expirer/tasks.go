@@ -99,10 +99,13 @@ func (p *pass) container(ctx context.Context, name string, yield func(task) bool
 	return ctx.Err() == nil
 }
 
+// listingTimeLayout parses last_modified in a listing, including its fraction of a second.
+const listingTimeLayout = "2006-01-02T15:04:05"
+
 // parseTask parses a row of the queue.
 func parseTask(container string, o internalclient.Object) (task, error) {
 	t := task{container: container, row: o.Name, async: mediaType(o.ContentType) == expiry.AsyncDeleteType}
-	written, err := time.Parse("2006-01-02T15:04:05", o.LastModified)
+	written, err := time.Parse(listingTimeLayout, o.LastModified)
 	if err != nil {
 		return t, err
 	}
