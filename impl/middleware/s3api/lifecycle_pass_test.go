@@ -392,6 +392,31 @@ func TestNoncurrentDaysIgnoreDeletedSuccessor(t *testing.T) {
 	}
 }
 
+// The listing of the bucket shows an old object that a null marker and a version have replaced since.
+func TestNoncurrentDaysIgnoreReplacedObject(t *testing.T) {
+	const status = "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>"
+	w, version := oldObject(t, noncurrentDays, true), ""
+	overwrite := func(req *web.Request) {
+		if _, p, _ := req.Swift(); p.IsObject() {
+			w.before = nil
+			w.ok("PUT", "/bucket/o", "newest")
+		}
+	}
+	w.before = func(req *web.Request) {
+		if _, p, _ := req.Swift(); p.IsContainer() && req.Method == http.MethodGet && strings.HasPrefix(p.Container, "\x00") {
+			w.before = nil
+			w.ok("PUT", "/bucket?versioning", fmt.Sprintf(status, "Suspended"))
+			w.ok("DELETE", "/bucket/o", "")
+			w.ok("PUT", "/bucket?versioning", fmt.Sprintf(status, "Enabled"))
+			version = w.ok("PUT", "/bucket/o", "new").Header.Get("X-Amz-Version-Id")
+			w.before = overwrite
+		}
+	}
+	w.lifecyclePass()
+	require.Nil(t, w.before)
+	w.wantObject("/bucket/o?versionId="+version, "new")
+}
+
 func TestOnePassExpiresSuccessiveVersions(t *testing.T) {
 	w := oldObject(t, noncurrentDays, false)
 	for range 3 {

@@ -134,6 +134,10 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired func(h
 			h.stale = true
 			return false, p.ignoreMissing(err)
 		}
+		if err != nil && h.unverified[0] == "null" { // the row is that of an object, which a null marker has replaced
+			h.stale = true
+			return false, nil
+		}
 		if err == nil && h.newest.StoredID == "" && h.plain.IsZero() {
 			h.plain = metaupdate.DataTimestamp(newer.Header)
 		}
