@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -245,4 +246,37 @@ func TestLifecycleKeepsRestoredNullVersion(t *testing.T) {
 	}
 	w.lifecyclePass()
 	w.wantObject("/bucket/key", "first")
+}
+
+// An upload can survive its bucket. A client creates the bucket again and completes the upload after each request of the collector in turn.
+func TestPartsAreKeptIfUploadIsCompletedInNewBucket(t *testing.T) {
+	filtertest.TrackBodies(t)
+	for at, reached := 0, true; reached; at++ {
+		w := newWorldUntracked(t, "min_segment_size = 1", "bucket")
+		list, id := w.uploadParts("/bucket/key", nil, "part")
+		w.Fail = func(r *web.Request) int {
+			if r.Method == http.MethodPut && r.Path == "/v1/a/bucket/key" {
+				return http.StatusServiceUnavailable
+			}
+			return 0
+		}
+		w.fails("ServiceUnavailable", "POST", "/bucket/key?uploadId="+id, list) // it leaves a hint for the collector
+		w.Fail = nil
+		filtertest.Do(w.Store, filtertest.Request("DELETE", "/v1/a/bucket"))
+		w.clock.Advance(time.Hour)
+		var requests atomic.Int64
+		var completed filtertest.Result
+		w.collectThrough(func(_ *web.Request, resp *web.Response) *web.Response {
+			if requests.Add(1) == int64(at+1) {
+				w.ok("PUT", "/bucket", "")
+				completed = w.s3("POST", "/bucket/key?uploadId="+id, list)
+			}
+			return resp
+		})
+		if reached = completed.Status != 0; !reached {
+			w.wantParts()
+		} else if completed.Status == http.StatusOK && !strings.Contains(completed.Body, "<Error>") {
+			w.wantObject("/bucket/key", "part")
+		}
+	}
 }

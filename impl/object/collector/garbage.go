@@ -116,6 +116,13 @@ func (f *findings) remove(ctx context.Context, s *multipart.Store) (Freed, error
 			return Freed{}, err
 		}
 	}
+	if f.refs.BucketDeleted && !f.record.Closed() { // a client could create the bucket again and complete the upload
+		aborted, err := s.Swap(ctx, f.record, f.record.With(multipart.Aborted))
+		if err != nil {
+			return Freed{}, err
+		}
+		f.record = aborted
+	}
 	return deleteParts(ctx, s, u, parts)
 }
 
