@@ -58,7 +58,11 @@ func readContainer(c *call) *web.Response {
 		}
 	}
 	if !strings.HasPrefix(c.path.Account, info.AutoCreatePrefix) {
-		if errResp := missingAccount(c.account()); errResp != nil {
+		a := c.account()
+		if !a.Exists && a.Unconfirmed && info.RequiresMajority(c.req) {
+			a = info.ConfirmedAccount(c.ctx, c.Server, c.req, c.path.Account)
+		}
+		if errResp := missingAccount(a); errResp != nil {
 			if denial := c.authorizeRead("", errResp.Status); denial != nil {
 				errResp.Discard()
 				return denial

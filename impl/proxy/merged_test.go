@@ -241,6 +241,26 @@ func TestHeadMergesMetadata(t *testing.T) {
 	}
 }
 
+func TestMajorityReadNeedsMajorityForMissingAccount(t *testing.T) {
+	a := start(t, "rebalance_missing_suppression_count = 0")
+	a.container(t, "/c")
+	accounts, err := a.rings.Ring("account")
+	require.NoError(t, err)
+	a.rings.set("account", rotatedRing(accounts.Devices()[:4], 4))
+	halfResponds := func(server string, _ *web.Request) *web.Response {
+		switch {
+		case server == "account0", server == "account1":
+			return web.NewResponse(404)
+		case strings.HasPrefix(server, "account"):
+			return web.NewResponse(503)
+		}
+		return nil
+	}
+	a.intercept.Store(&halfResponds)
+	require.Equal(t, 404, a.do(t, "HEAD", "/c", nil).status)
+	require.Equal(t, 503, a.do(t, "HEAD", "/c", nil, majority...).status)
+}
+
 func TestDeletionDuringHeadRemovesNoSettings(t *testing.T) {
 	a := start(t)
 	rs := a.container(t, "/c")
