@@ -130,22 +130,24 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 		u.undecided = u.undecided || changes && slices.ContainsFunc(responses, func(r Response) bool { return r.Status != http.StatusConflict })
 		return nil, nil
 	}
-	if count(responses, accepted) < len(responses) {
-		u.repeat(context.WithoutCancel(ctx), at, next)
+	if count(responses, accepted) < len(responses) && !u.repeat(context.WithoutCancel(ctx), at, next) {
+		return nil, ErrNoMajority
 	}
 	return outcome(&Result{at, next, v.Object}, changeErr)
 }
 
 // repeat writes a successful commit again with a newer timestamp. A node that has missed the
-// commit may have an abort with its timestamp, which replication would never replace. A failure
-// is ignored, because the update has taken effect.
-func (u *update) repeat(ctx context.Context, committed swift.Timestamp, metadata http.Header) {
+// commit may have an abort with its timestamp, which replication would never replace. It
+// reports false if no node is known to have a newer timestamp, although one is possible.
+func (u *update) repeat(ctx context.Context, committed swift.Timestamp, metadata http.Header) bool {
 	if committed.Ticks() > swift.MaxTicks-2 {
-		return
+		return true
 	}
-	if won, _ := u.write(ctx, after(committed), claim, metadata); won {
+	won, responses := u.write(ctx, after(committed), claim, metadata)
+	if won {
 		u.write(ctx, after(after(committed)), commit, metadata)
 	}
+	return slices.ContainsFunc(responses, decided)
 }
 
 func outcome(result *Result, changeErr error) (*Result, error) {

@@ -181,6 +181,35 @@ func TestCommitSupersedesUnseenAbort(t *testing.T) {
 	})
 }
 
+// cutOff loses all POSTs after a commit.
+type cutOff struct {
+	*cluster
+	committed bool
+}
+
+func (c *cutOff) Post(ctx context.Context, at swift.Timestamp, metadata http.Header, urgent bool) []Response {
+	if c.committed {
+		return make([]Response, len(c.nodes))
+	}
+	c.committed = phaseOf(metadata.Get(PhaseHeader)) == commit
+	return c.cluster.Post(ctx, at, metadata, urgent)
+}
+
+// The node that has missed the commit may have an abort with its timestamp.
+func TestCommitThatCannotBeRepeatedIsNotAcknowledged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(1, 3)
+		c.down = 0
+		v, err := Inspect(c.Head(t.Context()))
+		if err == nil {
+			_, err = Update(t.Context(), &cutOff{cluster: c}, v, set("Hold", "-"))
+		}
+		if !errors.Is(err, ErrNoMajority) {
+			t.Errorf("the result is %v", err)
+		}
+	})
+}
+
 // overtaken lets a commit reach only the first node, and then runs a rival.
 type overtaken struct {
 	*cluster
