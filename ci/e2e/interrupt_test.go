@@ -24,25 +24,33 @@ func TestInterruptAtPrompt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	interrupt(t, "(y/N)", 1, "ring-builder", name, "remove", "--region", "1")
+	prompts := func(output string) bool { return strings.Contains(output, "(y/N)") }
+	interrupt(t, prompts, false, "ring-builder", name, "remove", "--region", "1")
 	if after, err := os.ReadFile(name); err != nil || !bytes.Equal(before, after) {
 		t.Errorf("the builder file has changed, %v", err)
 	}
 }
 
 // A command that is blocked reading a file, and so cannot handle the first signal, exits on
-// the second.
+// a later one.
 func TestInterruptTwice(t *testing.T) {
 	dir := t.TempDir()
-	if err := syscall.Mkfifo(filepath.Join(dir, "object-server.pid"), 0o600); err != nil {
+	name := filepath.Join(dir, "object-server.pid")
+	if err := syscall.Mkfifo(name, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	interrupt(t, "", 2, "init", "object", "status", "--run-dir", dir, "--swift-dir", dir)
+	reads := func(string) bool {
+		fifo, err := os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK, 0) // fails without a reader
+		if err == nil {
+			t.Cleanup(func() { _ = fifo.Close() })
+		}
+		return err == nil
+	}
+	interrupt(t, reads, true, "init", "object", "status", "--run-dir", dir, "--swift-dir", dir)
 }
 
-// interrupt runs a command that blocks after printing prompt, sends it the given number of
-// SIGINTs, and checks that it exits.
-func interrupt(t *testing.T, prompt string, signals int, args ...string) {
+// interrupt runs a command until it is blocked, sends it SIGINT once or repeatedly, and checks that it exits.
+func interrupt(t *testing.T, blocked func(output string) bool, repeatedly bool, args ...string) {
 	t.Helper()
 	cmd := exec.Command(bin(t, "apus"), args...)
 	out := &output{}
@@ -59,14 +67,19 @@ func interrupt(t *testing.T, prompt string, signals int, args ...string) {
 		_, _ = cmd.Process.Wait()
 	}()
 	defer func() { _ = cmd.Process.Kill() }() // fails if it has already exited
-	eventually(t, "the command is waiting", func() bool { return strings.Contains(out.String(), prompt) })
-	for range signals {
-		time.Sleep(500 * time.Millisecond) // lets the previous signal be handled, or a command without a prompt start
-		_ = cmd.Process.Signal(syscall.SIGINT)
+	eventually(t, "the command is waiting", func() bool { return blocked(out.String()) })
+	var again <-chan time.Time
+	if repeatedly { // a signal is dropped if it arrives before the first has been handled
+		again = time.Tick(100 * time.Millisecond)
 	}
-	select {
-	case <-ended:
-	case <-time.After(startTimeout):
-		t.Errorf("%q is still running after %d signals", args, signals)
+	for deadline := time.After(startTimeout); ; {
+		_ = cmd.Process.Signal(syscall.SIGINT)
+		select {
+		case <-again:
+		case <-ended:
+			return
+		case <-deadline:
+			t.Fatalf("%q is still running after SIGINT", args)
+		}
 	}
 }

@@ -66,8 +66,8 @@ func checkS3Archive(t *testing.T, archive string) {
 	a.mustS3(t, "PUT", "/bucket?versioning", "", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	for key, want := range map[string]string{"plain": "", "checked": olderCRC32, "completed": olderCRC32, "open": olderCRC32} {
 		check(key, want)
-		a.mustS3(t, "PUT", "/bucket/copy", "X-Amz-Copy-Source: bucket/"+key, "")
-		check("copy", want) // an existing cluster computes no default checksum
+		a.mustS3(t, "PUT", "/bucket/copy-"+key, "X-Amz-Copy-Source: bucket/"+key, "")
+		check("copy-"+key, want) // an existing cluster computes no default checksum
 		a.mustS3(t, "PUT", "/bucket/"+key, "", "archives the null version")
 		check(key+"?versionId=null", want)
 	}
