@@ -392,29 +392,36 @@ func TestNoncurrentDaysIgnoreDeletedSuccessor(t *testing.T) {
 	}
 }
 
-// The listing of the bucket shows an old object that a null marker and a version have replaced since.
+// The listing of the bucket shows an old object that a null marker or another object has replaced since.
 func TestNoncurrentDaysIgnoreReplacedObject(t *testing.T) {
-	const status = "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>"
-	w, version := oldObject(t, noncurrentDays, true), ""
-	overwrite := func(req *web.Request) {
-		if _, p, _ := req.Swift(); p.IsObject() {
-			w.before = nil
-			w.ok("PUT", "/bucket/o", "newest")
-		}
+	for _, replacement := range []string{"marker", "object"} {
+		t.Run(replacement, func(t *testing.T) {
+			w, version := oldObject(t, noncurrentDays, true), ""
+			write := func(status, method, body string) string {
+				w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>"+status+"</Status></VersioningConfiguration>")
+				w.clock.Advance(time.Second)
+				return w.ok(method, "/bucket/o", body).Header.Get("X-Amz-Version-Id")
+			}
+			overwrite := func(req *web.Request) {
+				if _, p, _ := req.Swift(); p.IsObject() {
+					w.before = nil
+					write(map[string]string{"marker": "Enabled", "object": "Suspended"}[replacement], "PUT", "newest")
+				}
+			}
+			w.before = func(req *web.Request) {
+				if _, p, _ := req.Swift(); p.IsContainer() && req.Method == http.MethodGet && strings.HasPrefix(p.Container, "\x00") {
+					if w.before = nil; replacement == "marker" {
+						write("Suspended", "DELETE", "")
+					}
+					version = write("Enabled", "PUT", "new")
+					w.before = overwrite
+				}
+			}
+			w.lifecyclePass()
+			require.Nil(t, w.before)
+			w.wantObject("/bucket/o?versionId="+version, "new")
+		})
 	}
-	w.before = func(req *web.Request) {
-		if _, p, _ := req.Swift(); p.IsContainer() && req.Method == http.MethodGet && strings.HasPrefix(p.Container, "\x00") {
-			w.before = nil
-			w.ok("PUT", "/bucket?versioning", fmt.Sprintf(status, "Suspended"))
-			w.ok("DELETE", "/bucket/o", "")
-			w.ok("PUT", "/bucket?versioning", fmt.Sprintf(status, "Enabled"))
-			version = w.ok("PUT", "/bucket/o", "new").Header.Get("X-Amz-Version-Id")
-			w.before = overwrite
-		}
-	}
-	w.lifecyclePass()
-	require.Nil(t, w.before)
-	w.wantObject("/bucket/o?versionId="+version, "new")
 }
 
 func TestOnePassExpiresSuccessiveVersions(t *testing.T) {

@@ -134,12 +134,13 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired func(h
 			h.stale = true
 			return false, p.ignoreMissing(err)
 		}
-		if err != nil && h.unverified[0] == "null" { // the row is that of an object, which a null marker has replaced
-			h.stale = true
-			return false, nil
-		}
 		if err == nil && h.newest.StoredID == "" && h.plain.IsZero() {
 			h.plain = metaupdate.DataTimestamp(newer.Header)
+		}
+		// A null marker or a newer object may have replaced the listed object, and has the same ID.
+		if h.unverified[0] == "null" && (err != nil || h.plain.Time().After(rowTime(&h.newest, p.now))) {
+			h.stale = true
+			return false, nil
 		}
 	}
 	// An overwrite through the Swift API first copies the current object. A rewrite has added a tick to its timestamp.
