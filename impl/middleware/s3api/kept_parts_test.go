@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"apus/impl/client/info"
 	"apus/impl/host"
@@ -278,5 +281,27 @@ func TestPartsAreKeptIfUploadIsCompletedInNewBucket(t *testing.T) {
 		} else if completed.Status == http.StatusOK && !strings.Contains(completed.Body, "<Error>") {
 			w.wantObject("/bucket/key", "part")
 		}
+	}
+}
+
+func TestOrphansAreKeptIfUploadIsCompletedInNewBucket(t *testing.T) {
+	for _, completes := range []bool{false, true} {
+		t.Run(fmt.Sprint("completes=", completes), func(t *testing.T) {
+			w := newWorld(t, "min_segment_size = 1", "bucket")
+			list, id := w.uploadParts("/bucket/key", nil, "part")
+			filtertest.Do(w.Store, filtertest.Request("DELETE", "/v1/a/bucket"))
+			found, err := collector.Audit(t.Context(), w.daemonStore(), "a", "")
+			require.NoError(t, err)
+			require.Len(t, found, 1)
+			if completes {
+				w.ok("PUT", "/bucket", "")
+				w.ok("POST", "/bucket/key?uploadId="+id, list)
+			}
+			freed, err := collector.RemoveOrphans(t.Context(), w.daemonStore(), found, found)
+			require.NoError(t, err)
+			if require.Equal(t, completes, freed.Parts == 0); completes {
+				w.wantObject("/bucket/key", "part")
+			}
+		})
 	}
 }

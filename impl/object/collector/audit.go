@@ -3,6 +3,7 @@ package collector
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"slices"
 	"strings"
 
@@ -17,6 +18,8 @@ import (
 type Orphans struct {
 	multipart.Upload
 	Parts []multipart.Part
+
+	open *multipart.Record // set if the upload has survived its bucket
 }
 
 // Audit finds the orphaned parts in an account, or in one of its buckets, whether or not their
@@ -73,15 +76,15 @@ func (a *audit) findCandidates(ctx context.Context, container swift.Path) error 
 			continue
 		}
 		seen[u] = true
-		parts, err := a.unreferenced(ctx, u)
+		o, err := a.unreferenced(ctx, u)
 		if err != nil {
 			return err
 		}
-		for _, p := range parts {
+		for _, p := range o.Parts {
 			a.referenced[u.Path(p.Name)] = false
 		}
-		if len(parts) > 0 {
-			a.found = append(a.found, Orphans{u, parts})
+		if len(o.Parts) > 0 {
+			a.found = append(a.found, o)
 		}
 	}
 	return nil
@@ -94,24 +97,29 @@ func isUploadID(id string) bool {
 	return err == nil && uuid.Validate(string(text)) == nil
 }
 
-func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) ([]multipart.Part, error) {
+func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) (Orphans, error) {
+	o := Orphans{Upload: u}
 	_, open, err := a.Head(ctx, u.Marker())
 	if err != nil {
-		return nil, err
+		return o, err
 	}
 	record, err := a.Load(ctx, u)
 	if err != nil || record.Held(a.Clock.Now()) {
-		return nil, err
+		return o, err
 	}
 	refs, err := a.finder.Find(ctx, record)
 	if err != nil || open && !refs.BucketDeleted || refs.Incomplete && !refs.Any() {
-		return nil, err
+		return o, err
 	}
 	if misplaced, err := a.MayBeMisplaced(ctx, record, refs); misplaced {
-		return nil, err
+		return o, err
+	}
+	if open && !record.Closed() {
+		o.open = record
 	}
 	parts, _, err := a.Parts(ctx, u)
-	return slices.DeleteFunc(parts, func(p multipart.Part) bool { return refs.Has(p.Name) }), err
+	o.Parts = slices.DeleteFunc(parts, func(p multipart.Part) bool { return refs.Has(p.Name) })
+	return o, err
 }
 
 // readManifests notes the candidates that the manifests in a container refer to.
@@ -167,6 +175,13 @@ func RemoveOrphans(ctx context.Context, s *multipart.Store, first, second []Orph
 		}
 	}
 	for _, o := range filter(second, func(p swift.Path) bool { return earlier[p] }) {
+		if o.open != nil { // a client could create the bucket again and complete the upload
+			if _, err := s.Swap(ctx, o.open, o.open.With(multipart.Aborted)); errors.Is(err, multipart.ErrConflict) {
+				continue
+			} else if err != nil {
+				return total, err
+			}
+		}
 		freed, err := deleteParts(ctx, s, o.Upload, o.Parts)
 		if err != nil {
 			return total, err
