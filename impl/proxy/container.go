@@ -63,6 +63,9 @@ func readContainer(c *call) *web.Response {
 			a = info.ConfirmedAccount(c.ctx, c.Server, c.req, c.path.Account)
 		}
 		if errResp := missingAccount(a); errResp != nil {
+			if a.Unconfirmed && errResp.Status == http.StatusNotFound {
+				errResp.Header.Set(info.Unconfirmed, "true")
+			}
 			if denial := c.authorizeRead("", errResp.Status); denial != nil {
 				errResp.Discard()
 				return denial

@@ -241,7 +241,7 @@ func TestHeadMergesMetadata(t *testing.T) {
 	}
 }
 
-func TestMajorityReadNeedsMajorityForMissingAccount(t *testing.T) {
+func TestMajorityReadsConfirmMissingAccount(t *testing.T) {
 	a := start(t, "rebalance_missing_suppression_count = 0")
 	a.container(t, "/c")
 	accounts, err := a.rings.Ring("account")
@@ -257,8 +257,11 @@ func TestMajorityReadNeedsMajorityForMissingAccount(t *testing.T) {
 		return nil
 	}
 	a.intercept.Store(&halfResponds)
-	require.Equal(t, 404, a.do(t, "HEAD", "/c", nil).status)
+	got := a.do(t, "HEAD", "/c", nil)
+	require.Equal(t, 404, got.status)
+	require.NotEmpty(t, got.header.Get(info.Unconfirmed))
 	require.Equal(t, 503, a.do(t, "HEAD", "/c", nil, majority...).status)
+	require.Equal(t, 503, a.do(t, "HEAD", "/c/o", nil, majority...).status, "its storage policy is unknown")
 }
 
 func TestDeletionDuringHeadRemovesNoSettings(t *testing.T) {

@@ -76,6 +76,11 @@ func (t *target) quorum(nodes int) int {
 // target finds the container of the object, and its policy.
 func (c *call) target() (t target, errResp *web.Response) {
 	t.container = info.Container(c.ctx, c.Server, c.req, c.path.Account, c.path.Container)
+	// A majority of the wrong policy's nodes would report the object as missing.
+	unknownPolicy := t.container.Unconfirmed && !t.container.OK() && c.req.Header.Get(swift.BackendStoragePolicyIndex) == ""
+	if unknownPolicy && info.RequiresMajority(c.req) && len(c.swift.Policies.All()) > 1 {
+		t.container = info.ConfirmedContainer(c.ctx, c.Server, c.req, c.path.Account, c.path.Container)
+	}
 	if t.container.Status >= 500 {
 		return t, web.NewResponse(http.StatusServiceUnavailable)
 	}
