@@ -130,7 +130,7 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 		u.undecided = u.undecided || changes && slices.ContainsFunc(responses, func(r Response) bool { return r.Status != http.StatusConflict })
 		return nil, nil
 	}
-	if count(responses, accepted) < len(responses) && !u.repeat(context.WithoutCancel(ctx), at, next) {
+	if count(responses, accepted) < len(responses) && !u.repeat(context.WithoutCancel(ctx), at, next) && changes {
 		return nil, ErrNoMajority
 	}
 	return outcome(&Result{at, next, v.Object}, changeErr)
