@@ -79,7 +79,8 @@ func (x *execution) expireKey(s Settings, name string) {
 	switch {
 	case !ok || !rule.Current:
 	case v.Marker:
-		if len(x.state().Keys[name].Versions) == 1 && x.maybe() {
+		expired := len(before.Versions) == 1 && rule.Tag == 0 && rule.Above == 0 && x.due(v.Written)
+		if len(x.state().Keys[name].Versions) == 1 && (expired || x.maybe()) {
 			x.update(func(b *Bucket) { b.setKey(name, Key{}) })
 		}
 	case !x.selects(rule, v), !x.due(v.Written):

@@ -48,7 +48,7 @@ func (r *run) applyLifecycle(ctx context.Context, p lifecyclePass) {
 		if e := uploads[b]; e != nil {
 			e.classify(r.outages.health(begun), begun)
 			records = e.records
-		} else if w := p.interruptions[b]; w != nil && w.done != nil {
+		} else if w := p.interruptions[b]; w != nil && w.await() {
 			w.classify(r.outages.health(begun), begun)
 			if records = w.records; w.after == 0 { // the pass had not listed anything, and so follows it
 				b.check(records...)
@@ -119,6 +119,9 @@ func (r *run) expireAll(ctx context.Context) error {
 		}
 	}
 	r.applyLifecycle(ctx, lifecyclePass{converged: true, uploads: uploads})
+	if err := r.repeatLifecycle(ctx); err != nil {
+		return err
+	}
 	r.changeWhatIsDue(ctx, changing)
 	return r.repeatLifecycle(ctx)
 }

@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"apus/impl/daemon"
 	"apus/sim/message"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
@@ -39,8 +41,12 @@ func (r *run) addLifecycleBuckets(ctx context.Context) (added []*bucket) {
 				}
 			}
 		}
-		for n := 0; n < 2 && g.has(multipart); n++ {
+		for n := 0; n < 2 && g.has(multipart); n++ { // the second upload stays open
 			b.send(ctx, g.prepareUpload(1))
+			b.send(ctx, g.prepareUpload(1))
+			if n == 0 {
+				b.send(ctx, g.completions()[0])
+			}
 		}
 		if g.has(objectLock) {
 			b.send(ctx, setting(reference.LockSetting, reference.Settings{Lock: true}))
@@ -68,11 +74,7 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 	writes := map[*bucket]*interruption{}
 	for _, b := range buckets {
 		g := b.generator
-		rule := reference.Lifecycle{Current: g.state.Versioning == "" || g.oneIn(3), Noncurrent: true, Keep: g.rng.IntN(3), Aborts: g.has(multipart)}
-		if g.has("tags") && g.oneIn(2) {
-			rule.Tag = g.current(g.focus).Tags
-		}
-		b.send(ctx, setting(reference.LifecycleSetting, reference.Settings{Lifecycle: rule}))
+		b.setRule(ctx)
 		for range pick(g.rng, 0, 1, 2, 2) {
 			s := g.number(g.saveFromRules(true))
 			if g.predict(s.Op); r.mode != calm {
@@ -82,12 +84,8 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 		}
 		b.staleListing = true
 		for _, s := range b.enabled(round{g.number(g.saveFromRules(false))}) {
-			after := pick(g.rng, 0, g.rng.IntN(12), g.rng.IntN(40))
-			if s.Setting == reference.LifecycleSetting && g.oneIn(2) { // the model orders only this before all deletions
-				after = 0
-			}
 			if b.resolve(&s.Op) && b.skipReason(s, nil) == "" {
-				writes[b] = &interruption{exchange: b.newExchange(s), after: after}
+				writes[b] = &interruption{exchange: b.newExchange(s), after: b.drawMoment(s.Op), done: make(chan struct{})}
 			}
 		}
 	}
@@ -100,6 +98,34 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 		pass.converged = false
 	}
 	r.applyLifecycle(ctx, pass)
+}
+
+// drawMoment draws after how many requests of a pass a write is sent. Only at 0 must it precede all deletions.
+func (b *bucket) drawMoment(op reference.Op) int {
+	g := b.generator
+	// A pass is not atomic. Neither order of the two explains the outcome if it expires what such a deletion removes or uncovers.
+	splitsPass := func(state *reference.Bucket) bool {
+		v, _ := state.Keys[op.Key].Latest()
+		return op.Kind == reference.Delete && state.Lifecycle.Current && (v.Marker || v.ID == reference.Null)
+	}
+	if op.Setting == reference.LifecycleSetting && g.oneIn(2) || slices.ContainsFunc(b.checker.States(), splitsPass) {
+		return 0
+	}
+	return pick(g.rng, 0, g.rng.IntN(12), g.rng.IntN(40))
+}
+
+// setRule gives a bucket a rule that selects some of its content. Beyond the budget, the request may fail on a majority.
+func (b *bucket) setRule(ctx context.Context) {
+	g := b.generator
+	rule := reference.Lifecycle{Current: g.state.Versioning == "" || g.oneIn(3), Noncurrent: true, Keep: g.rng.IntN(3), Aborts: g.has(multipart)}
+	if g.has("tags") && g.oneIn(2) {
+		rule.Tag = g.current(g.focus).Tags
+	}
+	s := g.number(setting(reference.LifecycleSetting, reference.Settings{Lifecycle: rule}))
+	if g.predict(s.Op); b.run.mode == beyond && g.oneIn(3) {
+		s.fault = &message.Fault{Effect: message.Fail, Replicas: 2, Writes: true, Server: daemon.ContainerServer, Index: 1 + g.rng.IntN(2)}
+	}
+	b.play(ctx, b.enabled(round{s}))
 }
 
 // saveFromRules draws a write after which a rule may no longer select something. A change of tags
@@ -119,13 +145,20 @@ func (g *generator) saveFromRules(beforePass bool) reference.Op {
 	if g.state.Lifecycle.Tag != 0 && beforePass {
 		ops = append(ops, slices.Repeat([]reference.Op{{Kind: reference.PutTags, Key: g.focus}}, 2)...)
 	}
+	if g.state.Versioning == "" && beforePass {
+		ops = append(ops, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
+	}
+	return pick(g.rng, slices.Concat(ops, g.completions(), g.completions())...)
+}
+
+// completions returns a completion for each open upload that has a part.
+func (g *generator) completions() (ops []reference.Op) {
 	for _, step := range slices.Sorted(maps.Keys(g.state.Uploads)) {
 		if u := g.state.Uploads[step]; u.State == reference.Open && len(u.Parts()) > 0 {
-			complete := reference.Op{Kind: reference.Complete, Key: u.Key, Upload: step, Parts: []reference.Part{{Number: 1, ETag: u.Parts()[0].Data.MD5}}}
-			ops = append(ops, complete, complete)
+			ops = append(ops, reference.Op{Kind: reference.Complete, Key: u.Key, Upload: step, Parts: []reference.Part{{Number: 1, ETag: u.Parts()[0].Data.MD5}}})
 		}
 	}
-	return pick(g.rng, ops...)
+	return ops
 }
 
 // interruption is a write for which a lifecycle pass waits.
@@ -133,8 +166,8 @@ type interruption struct {
 	*exchange
 	after int // so many requests of the pass, counted from its first listing of the bucket
 
-	requests int           // since then
-	done     chan struct{} // nil until the write begins
+	requests atomic.Int64 // since then
+	done     chan struct{}
 }
 
 // interrupter returns a function that is called before each request of a pass, and sends the writes when they are due.
@@ -142,18 +175,24 @@ func interrupter(ctx context.Context, writes map[*bucket]*interruption) func(har
 	return func(req harness.TappedRequest) {
 		listing := req.Method == http.MethodGet && strings.Count(req.Object(), "/") == 2
 		for b, w := range writes {
-			if !b.owns(req.Object()) || w.requests == 0 && !listing {
+			if !b.owns(req.Object()) || w.requests.Load() == 0 && !listing {
 				continue
 			}
-			if w.requests++; w.done != nil {
-				<-w.done
-			} else if w.requests > w.after {
-				w.done = make(chan struct{})
+			if int(w.requests.Add(1)) == w.after+1 {
 				w.sendAndWait(ctx)
 				close(w.done)
 			}
+			w.await()
 		}
 	}
+}
+
+// await waits for the end of the write if it has begun, and reports whether it has.
+func (w *interruption) await() (sent bool) {
+	if sent = int(w.requests.Load()) > w.after; sent {
+		<-w.done
+	}
+	return sent
 }
 
 func (w *interruption) sendAndWait(ctx context.Context) {

@@ -82,10 +82,13 @@ func (b *bucket) findNullVersion(ctx context.Context) (key, timestamp string) {
 	}
 	for _, e := range list.Entries {
 		k := b.checker.States()[0].Keys[e.Key]
-		_, hasNull := k.Select(reference.Null)
-		unknownID := slices.ContainsFunc(k.Versions, func(v reference.Version) bool { return v.ID == "" })
-		if _, known := k.Select(e.ID); hasNull && !known && !unknownID {
-			return e.Key, e.ID
+		// The model knows no other version by another ID, but a failed write can leave a second null version that S3 hides.
+		candidates := slices.DeleteFunc(slices.Clone(list.Entries), func(o reference.Entry) bool {
+			_, known := k.Select(o.ID)
+			return o.Key != e.Key || known && o.ID != reference.Null
+		})
+		if _, hasNull := k.Select(reference.Null); hasNull && len(candidates) == 1 && candidates[0].ID != reference.Null {
+			return e.Key, candidates[0].ID
 		}
 	}
 	return "", ""
