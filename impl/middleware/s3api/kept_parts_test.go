@@ -2,9 +2,9 @@ package s3api
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -284,24 +284,41 @@ func TestPartsAreKeptIfUploadIsCompletedInNewBucket(t *testing.T) {
 	}
 }
 
-func TestOrphansAreKeptIfUploadIsCompletedInNewBucket(t *testing.T) {
-	for _, completes := range []bool{false, true} {
-		t.Run(fmt.Sprint("completes=", completes), func(t *testing.T) {
-			w := newWorld(t, "min_segment_size = 1", "bucket")
-			list, id := w.uploadParts("/bucket/key", nil, "part")
+// An open upload of two parts has survived its bucket. Each case changes something after the audit, and names the parts that must remain.
+func TestOrphansOfDeletedBucket(t *testing.T) {
+	for name, want := range map[string][]string{"unchanged": nil, "completed": {"one", "two"}, "bucket created": {"one", "two"}, "one part is shared": {"one"}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "min_segment_size = 1", "bucket", "other")
+			list, id := w.uploadParts("/bucket/key", nil, "one", "two")
+			if name == "one part is shared" { // as through a Python proxy
+				manifest := `[{"name": "/bucket+segments/` + w.Names("bucket+segments")[1] + `", "bytes": 3}]`
+				put := filtertest.Request("PUT", "/v1/a/other/copy", largeObject, "true")
+				put.Body, put.ContentLength = strings.NewReader(manifest), int64(len(manifest))
+				filtertest.Do(web.HandlerFunc(w.cluster), put)
+				w.forgetUploads()
+			}
 			filtertest.Do(w.Store, filtertest.Request("DELETE", "/v1/a/bucket"))
 			found, err := collector.Audit(t.Context(), w.daemonStore(), "a", "")
 			require.NoError(t, err)
 			require.Len(t, found, 1)
-			if completes {
+			store := w.daemonStore()
+			proxy, completed := store.Proxy, false
+			store.Proxy = web.HandlerFunc(func(ctx context.Context, r *web.Request) *web.Response {
+				resp := proxy.Serve(ctx, r)
+				if name == "completed" && !completed { // after the first check of RemoveOrphans
+					completed = true
+					w.ok("PUT", "/bucket", "")
+					w.ok("POST", "/bucket/key?uploadId="+id, list)
+				}
+				return resp
+			})
+			if name == "bucket created" {
 				w.ok("PUT", "/bucket", "")
-				w.ok("POST", "/bucket/key?uploadId="+id, list)
 			}
-			freed, err := collector.RemoveOrphans(t.Context(), w.daemonStore(), found, found)
+			_, err = collector.RemoveOrphans(t.Context(), store, found, found)
 			require.NoError(t, err)
-			if require.Equal(t, completes, freed.Parts == 0); completes {
-				w.wantObject("/bucket/key", "part")
-			}
+			w.collect()
+			require.ElementsMatch(t, want, slices.DeleteFunc(w.Data("bucket+segments"), func(data string) bool { return data == "" }))
 		})
 	}
 }

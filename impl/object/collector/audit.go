@@ -19,7 +19,8 @@ type Orphans struct {
 	multipart.Upload
 	Parts []multipart.Part
 
-	open *multipart.Record // set if the upload has survived its bucket
+	open   *multipart.Record // set if the upload has survived its bucket
+	shared bool              // a manifest under another key refers to one of its parts
 }
 
 // Audit finds the orphaned parts in an account, or in one of its buckets, whether or not their
@@ -52,6 +53,9 @@ func Audit(ctx context.Context, s *multipart.Store, account, bucket string) ([]O
 				return nil, err
 			}
 		}
+	}
+	for i, o := range a.found {
+		a.found[i].shared = slices.ContainsFunc(o.Parts, func(p multipart.Part) bool { return a.referenced[o.Path(p.Name)] })
 	}
 	return filter(a.found, func(p swift.Path) bool { return !a.referenced[p] }), nil
 }
@@ -175,12 +179,10 @@ func RemoveOrphans(ctx context.Context, s *multipart.Store, first, second []Orph
 		}
 	}
 	for _, o := range filter(second, func(p swift.Path) bool { return earlier[p] }) {
-		if o.open != nil { // a client could create the bucket again and complete the upload
-			if _, err := s.Swap(ctx, o.open, o.open.With(multipart.Aborted)); errors.Is(err, multipart.ErrConflict) {
-				continue
-			} else if err != nil {
-				return total, err
-			}
+		if closed, err := o.close(ctx, s); err != nil {
+			return total, err
+		} else if !closed {
+			continue
 		}
 		freed, err := deleteParts(ctx, s, o.Upload, o.Parts)
 		if err != nil {
@@ -189,4 +191,25 @@ func RemoveOrphans(ctx context.Context, s *multipart.Store, first, second []Orph
 		total.Parts, total.Bytes = total.Parts+freed.Parts, total.Bytes+freed.Bytes
 	}
 	return total, nil
+}
+
+// close aborts an upload that has survived its bucket, and reports whether its parts may be deleted. A client
+// may have created the bucket again, and can then complete the upload.
+func (o Orphans) close(ctx context.Context, s *multipart.Store) (bool, error) {
+	if o.open == nil {
+		return true, nil
+	}
+	if _, exists, err := s.Head(ctx, o.Object().Parent()); exists || err != nil { // a Python proxy would not change the record
+		return false, err
+	}
+	if o.shared { // once there is a record, the collector would delete the other parts too
+		if err := s.MarkShared(ctx, o.Upload); err != nil {
+			return false, err
+		}
+	}
+	_, err := s.Swap(ctx, o.open, o.open.With(multipart.Aborted))
+	if errors.Is(err, multipart.ErrConflict) {
+		return false, nil
+	}
+	return err == nil, err
 }
