@@ -424,6 +424,28 @@ func TestNoncurrentDaysIgnoreReplacedObject(t *testing.T) {
 	}
 }
 
+// A failed write leaves a version that is newer than the current object, and precedes it once that is archived.
+func TestNoncurrentDaysOfNullVersionAfterFailedWrite(t *testing.T) {
+	w := oldObject(t, noncurrentDays, true)
+	w.Fail = func(r *web.Request) int {
+		if r.Method == http.MethodPut && r.Path == "/v1/a/bucket/o" {
+			return http.StatusServiceUnavailable
+		}
+		return 0
+	}
+	w.fails("ServiceUnavailable", "PUT", "/bucket/o", "failed")
+	w.Fail = nil
+	w.clock.Advance(10 * day)
+	w.lifecyclePass()
+	w.wantObject("/bucket/o", "old")
+	w.ok("PUT", "/bucket/o", "new")
+	w.lifecyclePass()
+	w.wantObject("/bucket/o?versionId=null", "old")
+	w.clock.Advance(10 * day)
+	w.lifecyclePass()
+	require.Equal(t, http.StatusNotFound, w.s3("GET", "/bucket/o?versionId=null", "").Status)
+}
+
 func TestOnePassExpiresSuccessiveVersions(t *testing.T) {
 	w := oldObject(t, noncurrentDays, false)
 	for range 3 {

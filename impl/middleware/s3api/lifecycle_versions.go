@@ -88,6 +88,9 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bo
 			return p.tagsOf(row.Name, query)
 		}}, since, p.now, h.retained-1)
 	}
+	if err := p.markPlainObject(h, id); err != nil {
+		return false, err
+	}
 	var gone bool
 	switch {
 	case h.rows == 0 || h.stale && !row.IsLatest:
@@ -119,6 +122,20 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bo
 	}
 	err = p.ignoreMissing(err)
 	return err == nil, p.count(&p.result.Versions, err)
+}
+
+// markPlainObject sets lastCurrentHeader on a current object outside the versions container if the version
+// that is listed next is newer. That version will precede the object once it is archived.
+func (p *lifecyclePass) markPlainObject(h *keyHistory, next string) error {
+	at, err := swift.ParseTimestamp(next)
+	if err != nil || h.rows != 1 || h.newest.StoredID != "" || !at.Time().After(rowTime(&h.newest, p.now)) {
+		return nil
+	}
+	if err := p.markVersion(h.key, "null", lastCurrentHeader); err != nil {
+		p.unmarked = append(p.unmarked, h.key)
+		return p.count(&p.result.Versions, err)
+	}
+	return nil
 }
 
 // stillNoncurrent reports whether the newer versions still exist, and version id is not the
@@ -178,13 +195,11 @@ func (p *lifecyclePass) markExpiring(key, id string, expired func(http.Header) (
 
 // markVersion sets a header of a version to the current time.
 func (p *lifecyclePass) markVersion(key, id, header string) error {
-	at, err := swift.ParseTimestamp(id)
-	if err != nil {
-		return nil // it is not in the versions container
-	}
 	post := p.call.request(http.MethodPost, p.call.bucket, key)
-	post.SetSwift("v1", versioning.Stored(swiftPath(post), multipart.VersionsContainer(p.call.bucket), at))
-	post.Header.Set(swift.BackendAllowReservedNames, "true")
+	if at, err := swift.ParseTimestamp(id); err == nil { // otherwise it is not in the versions container
+		post.SetSwift("v1", versioning.Stored(swiftPath(post), multipart.VersionsContainer(p.call.bucket), at))
+		post.Header.Set(swift.BackendAllowReservedNames, "true")
+	}
 	post.Header.Set(header, p.call.now().Internal())
 	metaupdate.Replace(post.Header, header)
 	resp := p.call.next.Serve(p.call.ctx, post)
