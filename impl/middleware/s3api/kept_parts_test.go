@@ -286,11 +286,11 @@ func TestPartsAreKeptIfUploadIsCompletedInNewBucket(t *testing.T) {
 
 // An open upload of two parts has survived its bucket. Each case changes something after the audit, and names the parts that must remain.
 func TestOrphansOfDeletedBucket(t *testing.T) {
-	for name, want := range map[string][]string{"unchanged": nil, "completed": {"one", "two"}, "bucket created": {"one", "two"}, "one part is shared": {"one"}} {
+	for name, want := range map[string][]string{"unchanged": nil, "completed": {"one", "two"}, "bucket created": {"one", "two"}, "shared": {"one"}, "shared, then moved": {"one"}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, "min_segment_size = 1", "bucket", "other")
 			list, id := w.uploadParts("/bucket/key", nil, "one", "two")
-			if name == "one part is shared" { // as through a Python proxy
+			if strings.HasPrefix(name, "shared") { // as through a Python proxy
 				manifest := `[{"name": "/bucket+segments/` + w.Names("bucket+segments")[1] + `", "bytes": 3}]`
 				put := filtertest.Request("PUT", "/v1/a/other/copy", largeObject, "true")
 				put.Body, put.ContentLength = strings.NewReader(manifest), int64(len(manifest))
@@ -301,6 +301,12 @@ func TestOrphansOfDeletedBucket(t *testing.T) {
 			found, err := collector.Audit(t.Context(), w.daemonStore(), "a", "")
 			require.NoError(t, err)
 			require.Len(t, found, 1)
+			second := found
+			if name == "shared, then moved" { // the second audit misses the manifest
+				filtertest.Do(w.Store, filtertest.Request("DELETE", "/v1/a/other/copy"))
+				second, err = collector.Audit(t.Context(), w.daemonStore(), "a", "")
+				require.NoError(t, err)
+			}
 			store := w.daemonStore()
 			proxy, completed := store.Proxy, false
 			store.Proxy = web.HandlerFunc(func(ctx context.Context, r *web.Request) *web.Response {
@@ -315,7 +321,7 @@ func TestOrphansOfDeletedBucket(t *testing.T) {
 			if name == "bucket created" {
 				w.ok("PUT", "/bucket", "")
 			}
-			_, err = collector.RemoveOrphans(t.Context(), store, found, found)
+			_, err = collector.RemoveOrphans(t.Context(), store, found, second)
 			require.NoError(t, err)
 			w.collect()
 			require.ElementsMatch(t, want, slices.DeleteFunc(w.Data("bucket+segments"), func(data string) bool { return data == "" }))

@@ -172,13 +172,15 @@ func filter(all []Orphans, keep func(swift.Path) bool) (out []Orphans) {
 
 // RemoveOrphans deletes the parts that two audits, a grace period apart, have both found.
 func RemoveOrphans(ctx context.Context, s *multipart.Store, first, second []Orphans) (total Freed, err error) {
-	earlier := map[swift.Path]bool{}
+	earlier, shared := map[swift.Path]bool{}, map[multipart.Upload]bool{}
 	for _, o := range first {
+		shared[o.Upload] = o.shared
 		for _, p := range o.Parts {
 			earlier[o.Path(p.Name)] = true
 		}
 	}
 	for _, o := range filter(second, func(p swift.Path) bool { return earlier[p] }) {
+		o.shared = o.shared || shared[o.Upload]
 		if closed, err := o.close(ctx, s); err != nil {
 			return total, err
 		} else if !closed {
