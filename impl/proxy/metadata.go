@@ -11,6 +11,7 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/proxy/fanout"
 	"apus/impl/queue/expiry"
+	"apus/impl/queue/registry"
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -138,7 +139,8 @@ func (c *call) updateMetadata(t target) *web.Response {
 	}
 	lockedBucket := c.hasObjectLock(t, bucket)
 	atomic := metaupdate.Requested(c.req.Header) || lockedBucket
-	if !atomic && role != objectlock.Versions {
+	marksNullVersions := t.container.VersionsContainer() != "" && t.container.Sysmeta[registry.RulesKey] != ""
+	if !atomic && role != objectlock.Versions && !marksNullVersions {
 		return nil
 	}
 	defer c.updates.Acquire(c.ctx, c.path.String())()

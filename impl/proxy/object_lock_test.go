@@ -16,6 +16,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/queue/registry"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -267,4 +268,14 @@ func TestPostKeepsLifecycleMarks(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestPostKeepsLifecycleMarkOfNullVersion(t *testing.T) {
+	const mark = metaupdate.LifecyclePrefix + "Last-Current"
+	a := startBucket(t, "X-Container-Sysmeta-"+registry.RulesKey, "rules", "X-Container-Sysmeta-Versions-Container", "%00versions%00b")
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil).status)
+	require.Equal(t, 202, a.patch(t, "/b/key", mark, "1"))
+	require.Equal(t, 202, a.internal(t, "POST", "/b/key", nil, "X-Object-Meta-New", "2").status)
+	h := a.internal(t, "HEAD", "/b/key", nil).header
+	require.Equal(t, []string{"1", "2"}, []string{h.Get(mark), h.Get("X-Object-Meta-New")})
 }

@@ -19,7 +19,6 @@ import (
 // (see lifecycle_pass.go).
 const (
 	lifecycleSysmeta = "X-Container-Sysmeta-S3api-Lifecycle"
-	lifecycleKey     = "s3api-lifecycle"
 
 	maxLifecycle = 1 << 20
 )
@@ -111,7 +110,7 @@ func (h *lifecycleHandler) addExpirationHeader(resp *web.Response, object http.H
 	if err != nil {
 		return
 	}
-	text := joinSysmetaChunks(have.Sysmeta, lifecycleKey)
+	text := joinSysmetaChunks(have.Sysmeta, registry.RulesKey)
 	created, ok := web.ParseDate(resp.Header.Get("Last-Modified"))
 	if text == "" || !ok || resp.Header.Get("X-Delete-At") != "" {
 		return

@@ -17,6 +17,9 @@ const (
 	// Header, on a POST to a bucket, requests a lifecycle pass. The gatekeeper strips it from
 	// client requests.
 	Header = "X-Backend-S3-Lifecycle"
+
+	// RulesKey is the key of a bucket's sysmeta that holds its rules, or their beginning.
+	RulesKey = "s3api-lifecycle"
 )
 
 // EntryPath returns the path of a bucket's entry in the list.

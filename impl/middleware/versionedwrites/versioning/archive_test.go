@@ -112,23 +112,25 @@ func TestNullVersionIsArchivedOverTombstoneFromFastClock(t *testing.T) {
 	})
 }
 
-func TestLockedCopyGetsLaterTags(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, copied string) {
-		plain, _ := w.Object("c/o")
-		plain.Header.Set(objectlock.TagsPrefix, "a=b")
-		var tags string
-		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
-			if w.replacesCopy(req, copied) {
-				return lockRefusal()
-			} else if req.Method == http.MethodPost && strings.HasSuffix(req.Path, copied) && metaupdate.Requested(req.Header) {
-				tags = req.Header.Get(objectlock.TagsPrefix)
+func TestLockedCopyGetsLaterTagsAndLifecycleMarks(t *testing.T) {
+	for _, name := range []string{objectlock.TagsPrefix, metaupdate.LifecyclePrefix + "Last-Current"} {
+		inBothModels(t, func(w *s3Fixture, copied string) {
+			plain, _ := w.Object("c/o")
+			plain.Header.Set(name, "a=b")
+			var value string
+			w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+				if w.replacesCopy(req, copied) {
+					return lockRefusal()
+				} else if req.Method == http.MethodPost && strings.HasSuffix(req.Path, copied) && metaupdate.Requested(req.Header) {
+					value = metaupdate.Merge(req.Header, nil).Get(name)
+				}
+				return serve()
 			}
-			return serve()
-		}
-		if w.play("b"); tags != "a=b" || w.history() != "b a" {
-			w.t.Errorf("tags %q, versions %q", tags, w.history())
-		}
-	})
+			if w.play("b"); value != "a=b" || w.history() != "b a" {
+				w.t.Errorf("%s is %q, versions %q", name, value, w.history())
+			}
+		})
+	}
 }
 
 // A proxy whose clock is ahead has written the earlier copy, and the tags have changed since.

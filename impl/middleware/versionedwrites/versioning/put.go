@@ -222,21 +222,21 @@ func secondCopyTimestamp(stamp, first, written swift.Timestamp) swift.Timestamp 
 	return stamp
 }
 
-// updateLockedCopy gives the locked version id, which cannot be replaced, the tags of the object with header h.
-// It returns 503 unless both have the same data. The proxy adds the object's lock to that version before it
+// updateLockedCopy gives the locked version id, which cannot be replaced, the tags and lifecycle marks of the object with
+// header h. It returns 503 unless both have the same data. The proxy adds the object's lock to that version before it
 // replaces the object.
 func (o *objectRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
 	head := o.head(ctx, id)
 	if head.Discard(); !head.OK() || web.BareETag(head.Header.Get("Etag")) != web.BareETag(h.Get("Etag")) {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	tags := tagHeaders(h)
-	if maps.EqualFunc(tags, tagHeaders(head.Header), slices.Equal) {
+	changed := tagsAndMarks(h)
+	if maps.EqualFunc(changed, tagsAndMarks(head.Header), slices.Equal) {
 		return nil
 	}
 	post := o.mover.Request(o.req, http.MethodPost, o.version, o.versionPath(id))
-	maps.Copy(post.Header, tags)
-	metaupdate.Replace(post.Header, objectlock.TagsPrefix)
+	maps.Copy(post.Header, changed)
+	metaupdate.Replace(post.Header, objectlock.TagsPrefix, metaupdate.LifecyclePrefix)
 	resp := o.next.Serve(ctx, post)
 	if resp.Discard(); !resp.OK() {
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -244,9 +244,11 @@ func (o *objectRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp
 	return nil
 }
 
-func tagHeaders(h http.Header) http.Header {
+func tagsAndMarks(h http.Header) http.Header {
 	h = maps.Clone(h)
-	maps.DeleteFunc(h, func(name string, _ []string) bool { return !strings.HasPrefix(name, objectlock.TagsPrefix) })
+	maps.DeleteFunc(h, func(name string, _ []string) bool {
+		return !strings.HasPrefix(name, objectlock.TagsPrefix) && !strings.HasPrefix(name, metaupdate.LifecyclePrefix)
+	})
 	return h
 }
 
