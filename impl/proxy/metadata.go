@@ -146,6 +146,9 @@ func (c *call) updateMetadata(t target) *web.Response {
 	defer c.updates.Acquire(c.ctx, c.path.String())()
 	p := c.replicas(t)
 	v, err := p.inspect()
+	if err == nil && v.Object == nil && !atomic && role != objectlock.Versions { // a marked object is on a majority
+		return nil
+	}
 	// Only a majority of the primaries can determine whether there is a lock.
 	if err != nil && !lockedBucket || err == nil && (!v.OnMajority() || !objectlock.IsLink(v.Object) && !metaupdate.Applies(c.req.Header, v.Object)) {
 		p = p.withHandoffs()

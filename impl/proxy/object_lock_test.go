@@ -278,4 +278,14 @@ func TestPostKeepsLifecycleMarkOfNullVersion(t *testing.T) {
 	require.Equal(t, 202, a.internal(t, "POST", "/b/key", nil, "X-Object-Meta-New", "2").status)
 	h := a.internal(t, "HEAD", "/b/key", nil).header
 	require.Equal(t, []string{"1", "2"}, []string{h.Get(mark), h.Get("X-Object-Meta-New")})
+
+	handoff := a.replicas(t, "/b/missing")[3]
+	watch := func(server string, req *web.Request) *web.Response {
+		if server == handoff.server && req.Method == http.MethodHead {
+			t.Error("the POST of a missing key waits for a HEAD on a handoff")
+		}
+		return nil
+	}
+	a.intercept.Store(&watch)
+	require.Equal(t, 404, a.internal(t, "POST", "/b/missing", nil).status)
 }
