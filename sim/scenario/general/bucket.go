@@ -215,6 +215,13 @@ func (b *bucket) play(ctx context.Context, rd round) (exchanges []*exchange) {
 	return exchanges
 }
 
+// send plays an operation without faults, and advances the predicted state.
+func (b *bucket) send(ctx context.Context, op reference.Op) {
+	s := b.generator.number(op)
+	b.generator.predict(s.Op)
+	b.play(ctx, b.enabled(round{s}))
+}
+
 // check passes a round to the checker, and reports its verdict.
 func (b *bucket) check(records ...*reference.Record) {
 	if b.registers != nil {

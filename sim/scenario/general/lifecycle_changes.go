@@ -27,42 +27,42 @@ func (r *run) addLifecycleBuckets(ctx context.Context) (added []*bucket) {
 	const count = 6
 	for i := 0; i < count && r.uses(lifecycle); i++ {
 		stream := fmt.Sprint("lifecycle script ", i)
-		features, _ := parseFeatures(lifecycle + "," + pick(r.world.Stream(stream+", features"), "tags", multipart, "versioning,tags", "versioning,multipart", "versioning,lock", suspension))
-		b := r.addBucketWith(stream, features)
-		g := b.generator
-		g.queue, g.keys = nil, g.keys[:min(2, len(g.keys))]
-		b.send(ctx, reference.Op{Kind: reference.CreateBucket})
-		for _, g.focus = range g.keys {
-			for range pick(g.rng, 1, 2, 4, 5) {
-				if b.send(ctx, g.validPut(g.focus)); g.state.Versioning == "" && (g.has(versioning) || g.has(suspension)) {
-					b.send(ctx, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
-				} else if g.oneIn(4) {
-					b.send(ctx, reference.Op{Kind: reference.Delete, Key: g.focus})
-				}
-			}
-		}
-		for n := 0; n < 2 && g.has(multipart); n++ { // the second upload stays open
-			b.send(ctx, g.prepareUpload(1))
-			b.send(ctx, g.prepareUpload(1))
-			if n == 0 {
-				b.send(ctx, g.completions()[0])
-			}
-		}
-		if g.has(objectLock) {
-			b.send(ctx, setting(reference.LockSetting, reference.Settings{Lock: true}))
-		} else if g.has(suspension) {
-			b.send(ctx, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Suspended}))
-		}
-		added = append(added, b)
+		others := pick(r.world.Stream(stream+", features"), "tags", multipart, "versioning,tags", "versioning,multipart", "versioning,lock", suspension)
+		features, _ := parseFeatures(lifecycle + "," + others) // the names are valid
+		added = append(added, r.addBucketWith(stream, features))
+		added[i].fill(ctx)
 	}
 	return added
 }
 
-// send plays an operation without faults, and advances the predicted state.
-func (b *bucket) send(ctx context.Context, op reference.Op) {
-	s := b.generator.number(op)
-	b.generator.predict(s.Op)
-	b.play(ctx, b.enabled(round{s}))
+// fill creates the bucket and writes up to two keys. With versioning, the first write becomes a null version.
+func (b *bucket) fill(ctx context.Context) {
+	g := b.generator
+	g.queue, g.keys = nil, g.keys[:min(2, len(g.keys))]
+	b.send(ctx, reference.Op{Kind: reference.CreateBucket})
+	for _, g.focus = range g.keys {
+		for range pick(g.rng, 1, 2, 4, 5) {
+			if b.send(ctx, g.validPut(g.focus)); g.state.Versioning == "" && (g.has(versioning) || g.has(suspension)) {
+				b.send(ctx, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
+			} else if g.oneIn(4) {
+				b.send(ctx, reference.Op{Kind: reference.Delete, Key: g.focus})
+			}
+		}
+	}
+	if g.has(multipart) {
+		beginUpload := func() {
+			b.send(ctx, g.prepareUpload(1)) // its creation
+			b.send(ctx, g.prepareUpload(1)) // its part
+		}
+		beginUpload()
+		b.send(ctx, g.completions()[0])
+		beginUpload()
+	}
+	if g.has(objectLock) {
+		b.send(ctx, setting(reference.LockSetting, reference.Settings{Lock: true}))
+	} else if g.has(suspension) {
+		b.send(ctx, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Suspended}))
+	}
 }
 
 // changeWhatIsDue gives rules to buckets whose content is days old. Clients then change that content while one replica
