@@ -3,12 +3,15 @@ package reference
 // restore makes a version current without changing the order of the versions.
 func (x *execution) restore() Result {
 	s, refusal, ok := x.admit(WriteObject)
+	if x.VersionID == Null && (ok || x.maybe()) { // the ID is checked before the rights
+		return badRequest()
+	}
 	if !ok {
 		return refusal
 	}
 	v, ok := x.version(majority, x.Key, x.VersionID)
 	switch {
-	case s.Versioning == "", x.VersionID == Null, ok && v.Marker:
+	case s.Versioning == "", ok && v.Marker:
 		return badRequest()
 	case !ok:
 		return notFound()
