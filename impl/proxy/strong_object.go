@@ -217,7 +217,9 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 	var gone, tied bool
 	stored := func(results []fanout.Result) bool {
 		votes := fanout.Votes(results)
-		gone = quorum.Has(votes, func(v quorum.Vote) bool { return v.Deleted })
+		// A replica that has stored the POST keeps it through an older deletion, and can apply it to a later object.
+		kept := slices.ContainsFunc(results, func(a fanout.Result) bool { return a.Status/100 == 2 })
+		gone = quorum.Has(votes, func(v quorum.Vote) bool { return v.Deleted && (!kept || !v.Data.Before(c.stamp)) })
 		tied = slices.ContainsFunc(results, func(a fanout.Result) bool {
 			return a.Status == http.StatusConflict && fanout.TimestampOf(a.Header, swift.BackendTimestamp) == c.stamp
 		})

@@ -183,6 +183,20 @@ func TestStrongPostReturnsCurrentSysmeta(t *testing.T) {
 	}
 }
 
+// A DELETE reaches two replicas before the POST. Unless it is newer, the metadata on the third outlasts it and can apply to a later object.
+func TestStrongPostThatOutlastsDeletionGetsNo404(t *testing.T) {
+	for lead, want := range map[time.Duration]int{0: 503, time.Minute: 404} {
+		a, _ := strongContainer(t, "o")
+		deleted := swift.TimestampOf(time.Now().Add(lead)).Internal()
+		a.before("object", "POST", func() {
+			for _, r := range a.replicas(t, "/c/o")[:2] {
+				assert.Equal(t, 204, r.send(t, "DELETE", "", "", "X-Timestamp", deleted).status)
+			}
+		})
+		require.Equal(t, want, a.do(t, "POST", "/c/o", nil, "X-Object-Meta-A", "b").status, "the deletion is %v ahead", lead)
+	}
+}
+
 func TestStaleReplicaDoesNotDecideIfDeleteAt(t *testing.T) {
 	const at = "9000000000"
 	a := scheme{2, 1, 1, "strong"}.start(t)
