@@ -217,9 +217,10 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 	var gone, tied bool
 	stored := func(results []fanout.Result) bool {
 		votes := fanout.Votes(results)
-		// A replica that has stored the POST keeps it through an older deletion, and can apply it to a later object.
-		kept := slices.ContainsFunc(results, func(a fanout.Result) bool { return a.Status/100 == 2 })
-		gone = quorum.Has(votes, func(v quorum.Vote) bool { return v.Deleted && (!kept || !v.Data.Before(c.stamp)) })
+		// A replica that may have stored the POST keeps it through an older deletion, and can apply it to a later object.
+		refusals := slices.DeleteFunc(onlyVoters(slices.Clone(results)), func(a fanout.Result) bool { return a.Status != http.StatusNotFound })
+		storedNowhere := len(refusals) >= t.ring.Replicas()
+		gone = quorum.Has(votes, func(v quorum.Vote) bool { return v.Deleted && (storedNowhere || !v.Data.Before(c.stamp)) })
 		tied = slices.ContainsFunc(results, func(a fanout.Result) bool {
 			return a.Status == http.StatusConflict && fanout.TimestampOf(a.Header, swift.BackendTimestamp) == c.stamp
 		})

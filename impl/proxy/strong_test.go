@@ -183,17 +183,37 @@ func TestStrongPostReturnsCurrentSysmeta(t *testing.T) {
 	}
 }
 
-// A DELETE reaches two replicas before the POST. Unless it is newer, the metadata on the third outlasts it and can apply to a later object.
+// A DELETE reaches some replicas before the POST. Unless it is newer, the metadata on another outlasts it and can apply to a later object.
 func TestStrongPostThatOutlastsDeletionGetsNo404(t *testing.T) {
-	for lead, want := range map[time.Duration]int{0: 503, time.Minute: 404} {
+	for name, c := range map[string]struct {
+		lead     time.Duration // of the deletion
+		deleted  int           // replicas
+		lastFail bool          // the response of the last replica says nothing
+		want     int
+	}{
+		"stored on one":       {deleted: 2, want: 503},
+		"unknown on one":      {deleted: 2, lastFail: true, want: 503},
+		"refused by all":      {deleted: 3, want: 404},
+		"older than deletion": {lead: time.Minute, deleted: 2, want: 404},
+	} {
 		a, _ := strongContainer(t, "o")
-		deleted := swift.TimestampOf(time.Now().Add(lead)).Internal()
-		a.before("object", "POST", func() {
-			for _, r := range a.replicas(t, "/c/o")[:2] {
-				assert.Equal(t, 204, r.send(t, "DELETE", "", "", "X-Timestamp", deleted).status)
+		rs, at := a.replicas(t, "/c/o"), swift.TimestampOf(time.Now().Add(c.lead)).Internal()
+		deleteFirst := sync.OnceFunc(func() {
+			for _, r := range rs[:c.deleted] {
+				assert.Equal(t, 204, r.send(t, "DELETE", "", "", "X-Timestamp", at).status)
 			}
 		})
-		require.Equal(t, want, a.do(t, "POST", "/c/o", nil, "X-Object-Meta-A", "b").status, "the deletion is %v ahead", lead)
+		intercept := func(server string, req *web.Request) *web.Response {
+			if req.Method != http.MethodPost {
+				return nil
+			}
+			if deleteFirst(); c.lastFail && server == rs[2].server {
+				return web.NewResponse(http.StatusServiceUnavailable)
+			}
+			return nil
+		}
+		a.intercept.Store(&intercept)
+		assert.Equal(t, c.want, a.do(t, "POST", "/c/o", nil, "X-Object-Meta-A", "b").status, name)
 	}
 }
 
