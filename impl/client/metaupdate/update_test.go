@@ -210,6 +210,30 @@ func TestCommitThatCannotBeRepeatedIsNotAcknowledged(t *testing.T) {
 	})
 }
 
+// A refusal commits only the state that the nodes already have, and callers must learn its reason.
+func TestRefusalNeedsNoRepetition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(1, 5)
+		c.down = 0
+		at := after(after(timestamp(c.nodes[0])))
+		locked, aborted := newWrite(commit, at), newWrite(abort, at)
+		for i, write := range []string{locked, locked, locked, aborted} {
+			c.nodes[i+1].Set(swift.BackendTimestamp, at.Internal())
+			if c.nodes[i+1].Set(PhaseHeader, write); write == locked {
+				c.nodes[i+1].Set("Hold", "1")
+			}
+		}
+		replicas := &cutOff{cluster: c}
+		v, err := Inspect(c.Head(t.Context()))
+		if err == nil {
+			_, err = Update(t.Context(), replicas, v, set("Delete", "Hold"))
+		}
+		if !errors.Is(err, errExcluded) || !replicas.committed {
+			t.Errorf("the result is %v; committed: %t", err, replicas.committed)
+		}
+	})
+}
+
 // overtaken lets a commit reach only the first node, and then runs a rival.
 type overtaken struct {
 	*cluster
