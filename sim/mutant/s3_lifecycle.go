@@ -8,6 +8,8 @@ func s3LifecycleBugs() []Mutant {
 			Edit{dir + "lifecycle_pass.go", "http.MethodHead, p.call.bucket, \"\")\n\tinfo.RequireMajority(r)\n", "http.MethodGet, p.call.bucket, \"\")\n\t_ = info.RequireMajority\n"}),
 		foundBy("lifecycle", "s3-rules-unregistered-early", "the rules of a request that has failed spread by replication, but no pass applies them", "model/listing",
 			Edit{"impl/object/expirer/lifecycle.go", "now.Sub(written) < x.reclaimAge", "now.Before(written)"}),
+		foundBy("lifecycle", "s3-lone-marker-stays", "a delete marker without older versions is never removed", "model/listing",
+			Edit{dir + "lifecycle_versions.go", "	if h.rows != 1 || h.newest.ContentType", "	if h.rows >= 0 || h.newest.ContentType"}),
 		foundBy("lifecycle", "s3-rules-read-once", "a long pass keeps applying a lifecycle rule that was removed", "model/listing",
 			Edit{dir + "lifecycle_pass.go", "p.rulesAge.Elapsed() >= maxRulesAge", "p.rulesAge.Elapsed() < 0"}),
 		foundBy("lifecycle", "s3-late-listing-believed", "a lifecycle rule deletes a version that is current again, because a node still lists a newer one", "model/listing",

@@ -24,7 +24,10 @@ const rulesMaxAge = 11 * time.Second
 
 // addLifecycleBuckets adds buckets with a few versions and uploads, and without rules.
 func (r *run) addLifecycleBuckets(ctx context.Context) (added []*bucket) {
-	const count = 6
+	count := 6
+	if r.features != nil { // the run is about these features
+		count = 24
+	}
 	for i := 0; i < count && r.uses(lifecycle); i++ {
 		stream := fmt.Sprint("lifecycle script ", i)
 		others := pick(r.world.Stream(stream+", features"), "tags", multipart, "versioning,tags", "versioning,multipart", "versioning,lock", suspension)

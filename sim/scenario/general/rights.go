@@ -16,15 +16,14 @@ func (b *bucket) probeWithoutRights(ctx context.Context) {
 		return
 	}
 	g := b.generator
-	send := func(op reference.Op) { b.play(ctx, b.enabled(round{g.number(op)})) }
 	if g.has(users) {
-		send(setting(reference.ACLSetting, reference.Settings{}))
+		b.send(ctx, setting(reference.ACLSetting, reference.Settings{}))
 	}
 	key := g.keys[len(g.keys)-1] // writeOnceMore has written it
 	for _, user := range []reference.User{reference.Guest, reference.Stranger, reference.TempURL} {
 		for _, op := range []reference.Op{{Kind: reference.Get}, {Kind: reference.Copy, Source: key}} {
 			if op.Key, op.User, op.Swift = key, user, true; !b.unchecked && reference.Refuses(g.cfg, b.checker.States()[0], planned(op)) {
-				send(op)
+				b.send(ctx, op)
 			}
 		}
 	}
