@@ -136,7 +136,7 @@ func (r *removal) check() error {
 	}
 	result, err := metaupdate.Update(r.c.ctx, r.replicas, v, r.mark)
 	switch {
-	case errors.Is(err, metaupdate.ErrNotFound):
+	case errors.Is(err, metaupdate.ErrNotFound), errors.Is(err, metaupdate.ErrDeleted):
 		return nil
 	case errors.Is(err, metaupdate.ErrNoMajority) && !r.lockedBucket:
 		return nil // no lock can be placed without a majority either

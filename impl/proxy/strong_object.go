@@ -199,14 +199,7 @@ func withStatus(resp *web.Response, status int) *web.Response {
 
 // postStrong serves a POST, for which a quorum must first have the object's data.
 func (c *call) postStrong(t target, x queueEntry) *web.Response {
-	object := c.settle(t, http.Header{swift.BackendOpenExpired: {c.req.Header.Get(swift.BackendOpenExpired)}})
-	switch {
-	case object.Status == http.StatusNotFound:
-		return web.NewResponse(object.Status)
-	case !object.OK():
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	errResp := c.order(t)
+	object, errResp := c.orderPost(t)
 	var headers []http.Header
 	if errResp == nil {
 		headers, errResp = c.objectWriteHeaders(t, t.ring.Replicas(), x)
@@ -214,13 +207,13 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	var gone, tied bool
+	var refused, deleted, superseded, tied bool
 	stored := func(results []fanout.Result) bool {
 		votes := fanout.Votes(results)
-		// A replica that may have stored the POST keeps it through an older deletion, and can apply it to a later object.
 		refusals := slices.DeleteFunc(onlyVoters(slices.Clone(results)), func(a fanout.Result) bool { return a.Status != http.StatusNotFound })
-		storedNowhere := len(refusals) >= t.ring.Replicas()
-		gone = quorum.Has(votes, func(v quorum.Vote) bool { return v.Deleted && (storedNowhere || !v.Data.Before(c.stamp)) })
+		refused = len(refusals) >= t.ring.Replicas()
+		deleted = quorum.Has(votes, func(v quorum.Vote) bool { return v.Deleted })
+		superseded = quorum.Has(votes, func(v quorum.Vote) bool { return v.Deleted && !v.Data.Before(c.stamp) })
 		tied = slices.ContainsFunc(results, func(a fanout.Result) bool {
 			return a.Status == http.StatusConflict && fanout.TimestampOf(a.Header, swift.BackendTimestamp) == c.stamp
 		})
@@ -235,18 +228,45 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 			headers[i].Set("X-Timestamp", c.stamp.Internal())
 		}
 		resp, stable = c.writeStrong(t, headers, stored)
+		refused = false // a replica may have stored the first attempt
 	}
+	// A replica that has stored the POST keeps it through an older deletion, and can apply it to a later object.
+	// Before a newer deletion, a client may have read it.
 	switch {
 	case stable && resp.Status == http.StatusConflict && !c.stamped: // a concurrent write has superseded it
-		copySysmeta(resp.Header, object.Header)
+		copySysmeta(resp.Header, object)
 		return withStatus(resp, http.StatusAccepted)
 	case stable && resp.Status != http.StatusNotFound, resp.Status == http.StatusBadRequest:
 		return resp
-	case gone:
+	case deleted && refused, superseded && c.stamped:
 		return withStatus(resp, http.StatusNotFound)
+	case superseded:
+		copySysmeta(resp.Header, object)
+		return withStatus(resp, http.StatusAccepted)
 	}
 	resp.Discard()
 	return c.noQuorum("object")
+}
+
+// orderPost is the first phase of a POST. It returns the header of the object.
+func (c *call) orderPost(t target) (object http.Header, errResp *web.Response) {
+	settle := func() *web.Response {
+		head := c.settle(t, http.Header{swift.BackendOpenExpired: {c.req.Header.Get(swift.BackendOpenExpired)}})
+		switch object = head.Header; {
+		case head.Status == http.StatusNotFound:
+			return web.NewResponse(head.Status)
+		case !head.OK():
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		return nil
+	}
+	if errResp = settle(); errResp == nil {
+		errResp = c.order(t)
+	}
+	if errResp == nil && quorum.Has(c.firstPhase, func(v quorum.Vote) bool { return v.Deleted }) { // just now, so the POST can still be refused
+		errResp = settle()
+	}
+	return object, errResp
 }
 
 // ensureRow lets the response to a write pass once a quorum of container replicas has its row, or a newer one.

@@ -194,7 +194,8 @@ func TestStrongPostThatOutlastsDeletionGetsNo404(t *testing.T) {
 		"stored on one":       {deleted: 2, want: 503},
 		"unknown on one":      {deleted: 2, lastFail: true, want: 503},
 		"refused by all":      {deleted: 3, want: 404},
-		"older than deletion": {lead: time.Minute, deleted: 2, want: 404},
+		"older than deletion": {lead: time.Minute, deleted: 2, want: 202},
+		"older and refused":   {lead: time.Minute, deleted: 3, want: 404},
 	} {
 		a, _ := strongContainer(t, "o")
 		rs, at := a.replicas(t, "/c/o"), swift.TimestampOf(time.Now().Add(c.lead)).Internal()

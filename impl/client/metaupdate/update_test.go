@@ -264,6 +264,46 @@ func TestAdoptedUpdateIsNotRefused(t *testing.T) {
 	})
 }
 
+// deletedAtCommit is a cluster whose last two nodes get a tombstone before the commit.
+type deletedAtCommit struct {
+	*cluster
+	tombstone string
+	deleted   bool
+}
+
+func (d *deletedAtCommit) hide(responses []Response) []Response {
+	for i := 1; d.deleted && i < len(responses); i++ {
+		responses[i] = Response{http.StatusNotFound, http.Header{swift.BackendTimestamp: {d.tombstone}}}
+	}
+	return responses
+}
+
+func (d *deletedAtCommit) Head(ctx context.Context) []Response { return d.hide(d.cluster.Head(ctx)) }
+
+func (d *deletedAtCommit) Post(ctx context.Context, at swift.Timestamp, metadata http.Header, urgent bool) []Response {
+	d.deleted = d.deleted || phaseOf(metadata.Get(PhaseHeader)) == commit
+	return d.hide(d.cluster.Post(ctx, at, metadata, urgent))
+}
+
+// A commit that is newer than the tombstone stays on the first node, and can apply to the next object.
+func TestCommitThatOutlastsDeletionIsNotRefused(t *testing.T) {
+	for tombstone, want := range map[string]error{"1000000001.00000": ErrDeleted, "1000000003.00000": ErrNotFound} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(1, 3)
+			for _, h := range c.nodes {
+				h.Set(swift.BackendTimestamp, "1000000002.00000") // of a POST
+			}
+			v, err := Inspect(c.Head(t.Context()))
+			if err == nil {
+				_, err = Update(t.Context(), &deletedAtCommit{cluster: c, tombstone: tombstone}, v, set("A", "-"))
+			}
+			if !errors.Is(err, want) {
+				t.Errorf("tombstone at %s: the result is %v, want %v", tombstone, err, want)
+			}
+		})
+	}
+}
+
 func TestInspect(t *testing.T) {
 	object := func(data, meta int, write string) Response {
 		at := swift.NewTimestamp(int64(meta), 0).Internal()
