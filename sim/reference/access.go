@@ -69,10 +69,22 @@ func (x *execution) admit(a Action) (Settings, Result, bool) {
 		return s, notFound(), false
 	case !s.Exists, !x.may(s, a, x.Key), x.Swift && writes && s.Lock, writes && s.Block && x.ACL.public():
 		return s, forbidden(), false
+	case writes && x.comparesDeniedETag(s, a):
+		return s, forbidden(), false
 	case x.User != Owner && !x.elementary() && x.maybe():
 		return s, forbidden(), false
 	}
 	return s, Result{}, true
+}
+
+// comparesDeniedETag reports whether a write depends on the ETag of an object that the policy forbids the user to read.
+func (x *execution) comparesDeniedETag(s Settings, write Action) bool {
+	id := x.VersionID
+	if write == WriteObject {
+		id = ""
+	}
+	applies, allows := s.decision(x.User, ReadObject, x.Key, id)
+	return applies && !allows && !x.Swift && x.IfMatch != "" && x.IfMatch != "*"
 }
 
 // elementary reports whether one right is documented to suffice for the request.

@@ -35,6 +35,7 @@ type authorizer struct {
 	copySource    resourceRef    // the copy source that has been authorized
 	sourcePolicy  *policy.Policy // of the copy source's bucket; nil if there is none
 	sourceAllowed bool           // the source bucket's policy allows the read
+	readsSource   bool           // only the copy source is in scope
 	formTags      tags.List      // tags of a POST upload
 	steps         *atomic.Int64  // of policy evaluation, shared by the keys of DeleteObjects
 	checkWrite    func() error   // checks write permission against the bucket's grants or ACLs
@@ -197,7 +198,7 @@ func (a *authorizer) authorizeByPolicy(op operation) error {
 			return err // a policy must not lock out the owner
 		}
 	}
-	all, err := a.policyAllowsAll(c.policyTarget(op.action), a.requiredActions(op.action))
+	all, err := a.policyAllowsAll(c.policyTarget(op.action), a.requiredActions(op.action, c.header))
 	if err != nil {
 		return err
 	}
@@ -368,6 +369,9 @@ func (a *authorizer) inScope(req *web.Request) bool {
 		return false
 	}
 	target := resourceRef{bucket: c.bucket, key: c.key}
+	if a.readsSource {
+		target = a.copySource
+	}
 	if path.IsContainer() && req.Method == http.MethodGet && (req.Source == dloSource || req.Source == staticwebSource) {
 		prefix := req.Query().Get("prefix") // permission to read an object does not include listing other keys
 		return target.hasSegments(path.Container, prefix) || a.copySource.hasSegments(path.Container, prefix)
@@ -414,9 +418,14 @@ func bucketOf(container string) string {
 // turned into links. A policy extends only to the objects that it lets the client read.
 func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) *web.Response {
 	c := a.call
-	switch _, path, _ := req.Swift(); {
-	case a.inScope(req):
+	if a.inScope(req) {
 		return nil
+	}
+	_, path, _ := req.Swift()
+	if c.s3ACL && !c.swiftOwner && path.IsObject() && (path.Account != c.account() || a.hasSwiftWriters(bucketOf(path.Container))) {
+		c.authorizedBy.foreignLink.Store(true)
+	}
+	switch {
 	case !c.s3ACL || path.Account != c.account() || isPart(path) || c.requester().limited():
 		return a.checkAuthFilter(ctx, req)
 	case c.swiftOwner || path.IsAccount():
@@ -425,9 +434,9 @@ func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) 
 		return a.checkAuthFilter(ctx, req)
 	case a.checkRead != nil && !c.readsTags && (path.IsObject() || req.Method == http.MethodGet) && !a.policyAllowsRead(path) && a.checkRead() != nil:
 		return a.checkAuthFilter(ctx, req)
-	case !isRead(req.Method) || a.hasSwiftWriters(c.bucket) || a.hasSwiftWriters(a.copySource.bucket):
+	case !isRead(req.Method) || a.hasSwiftWriters(c.bucket) || a.hasSwiftWriters(a.copySource.bucket) || c.authorizedBy.foreignLink.Load():
 		return a.checkAuthFilter(ctx, req)
-	case path.IsObject():
+	case path.IsObject() || req.Method == http.MethodGet:
 		return c.deniedByPolicy(ctx, req)
 	}
 	return nil
@@ -478,15 +487,24 @@ func (a *authorizer) authorizeDelete(d *deleteEntry) (*authorizer, error) {
 		return a, nil
 	}
 	target := resourceRef{c.bucket, d.key, d.version}
-	all, err := a.policyAllowsAll(target, a.requiredActions(actionName("DeleteObject", d.version != "")))
+	all, err := a.policyAllowsAll(target, a.requiredActions(actionName("DeleteObject", d.version != ""), d.conditions))
 	if err == nil && !all {
 		err = a.checkWrite()
 	}
-	own, client := *c, *c.client
-	own.key, own.trusted, own.client = d.key, all || c.s3ACL, &client
-	auth := a.withCall(&own)
-	client.Veto = auth.denyOutOfScope // the policy was evaluated for this key only
+	auth := a.narrowed() // the policy was evaluated for this key only
+	auth.call.key, auth.call.trusted = d.key, all || c.s3ACL
 	return auth, err
+}
+
+// narrowed returns an authorizer for a copy of the call, whose scope the caller can then reduce.
+func (a *authorizer) narrowed() *authorizer {
+	own, client := *a.call, *a.call.client
+	auth := a.withCall(&own)
+	own.client, own.subrequests, client.Veto = &client, auth, auth.denyOutOfScope
+	if own.unsignedAccount != "" {
+		own.setAnonymous()
+	}
+	return auth
 }
 
 // maskNotFound applies maskMissingKey to the error of a GET or HEAD. With s3_acl,

@@ -80,14 +80,17 @@ func (c *call) policyTarget(action string) resourceRef {
 // requiredAction is a policy action that a request needs.
 type requiredAction struct {
 	action string
-	// implied marks an action that any client may perform on an object that it creates, unless
-	// the policy denies it.
+	// implied marks an action that needs no Allow of its own, but that the policy must not deny.
 	implied bool
 }
 
-// requiredActions returns the named action and any others that the request's headers require.
-func (a *authorizer) requiredActions(name string) []requiredAction {
+// requiredActions returns the named action and any others that the request's headers and conditions require.
+func (a *authorizer) requiredActions(name string, conditions http.Header) []requiredAction {
 	list := []requiredAction{{action: name}}
+	comparesETag := strings.Trim(strings.Join(conditions.Values("If-Match"), ""), "* \t") != "" // which confirms a guess of the content
+	if comparesETag && (name == "PutObject" || name == "DeleteObject" || name == "DeleteObjectVersion") {
+		list = append(list, requiredAction{actionName("GetObject", name == "DeleteObjectVersion"), true})
+	}
 	add := func(header, name string) {
 		if a.call.header.Get(header) != "" {
 			list = append(list, requiredAction{action: name})

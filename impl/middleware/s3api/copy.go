@@ -60,7 +60,7 @@ func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
 	if err := cp.auth.checkSourceGrants(o); err != nil {
 		return nil, sourceError(err)
 	}
-	r := c.request(http.MethodGet, o.bucket, o.key)
+	r := cp.auth.sourceRequest(o)
 	r.SetQuery(o.query)
 	r.Header.Set("X-Newest", "true")
 	if o.bucket == c.bucket && o.key == c.key { // a stale source would replace the current object
@@ -84,6 +84,14 @@ func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
 	}
 	o.resp, o.header, o.size, o.large = resp, resp.Header, objectSize(resp), config.Truth(resp.Header.Get(largeObject))
 	return o, nil
+}
+
+// sourceRequest returns the GET of a copy source. The right to write the destination does not apply
+// to it, because the source may be a symlink or a large object that leads there.
+func (a *authorizer) sourceRequest(o *sourceObject) *web.Request {
+	auth := a.narrowed()
+	auth.readsSource = true
+	return auth.call.request(http.MethodGet, o.bucket, o.key)
 }
 
 // sourceError returns the error of a copy whose source cannot be read because of err.

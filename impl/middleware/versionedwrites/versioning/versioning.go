@@ -27,7 +27,7 @@
 // # Authorization
 //
 // Current objects are subject to the ACLs of c as usual. The versions container has no ACL, so
-// only the account's owner may make requests that name a version.
+// only the account's owner may read or delete a version by its ID. As in Swift, restoring one needs only the write ACL of c.
 package versioning
 
 import (

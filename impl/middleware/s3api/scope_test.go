@@ -1,0 +1,115 @@
+package s3api
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"apus/impl/config"
+	"apus/impl/middleware"
+	"apus/impl/middleware/dlo"
+	"apus/impl/middleware/filtertest"
+	"apus/impl/web"
+)
+
+// keyRule is like rule for one key.
+func keyRule(effect, action, key string) string {
+	return fmt.Sprintf(`{"Effect":%q,"Principal":"*","Action":"s3:%s","Resource":"arn:aws:s3:::bucket/%s"}`, effect, action, key)
+}
+
+// The guest may read the source and write the destination, but the source is a link to the destination.
+func TestCopyDoesNotReadItsDestinationThroughALink(t *testing.T) {
+	narrow := keyRule("Allow", "GetObject", "link") + "," + keyRule("Allow", "PutObject", "secret")
+	for _, c := range []struct {
+		name, options, policy string
+		acl                   []string
+		want                  int
+	}{
+		{"policy", "", narrow, nil, 403},
+		{"policy with s3_acl", "s3_acl = yes", narrow, nil, 403},
+		{"Deny beside Swift's ACLs", "", keyRule("Deny", "GetObject", "secret"), []string{"X-Container-Read", "test:guest", "X-Container-Write", "test:guest"}, 403},
+		{"both keys are readable", "s3_acl = yes", narrow + "," + keyRule("Allow", "GetObject", "secret"), nil, 200},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newWorldWithAuth(t, users, anySignature)
+			w.start(users+c.options, anySignature)
+			w.ok("PUT", "/bucket", "")
+			w.ok("PUT", "/bucket/secret", "secret")
+			w.putPolicy(c.policy)
+			w.Serve(t.Context(), filtertest.Request("POST", "/v1/a/bucket", c.acl...)).Discard()
+			w.Serve(t.Context(), filtertest.Request("PUT", "/v1/a/bucket/link", "X-Object-Sysmeta-Symlink-Target", "bucket/secret")).Discard()
+			id := uploadIDElement.FindStringSubmatch(w.as("guest", "POST", "/bucket/secret?uploads", "").Body)[1]
+			w.wantStatus(c.want, "guest", "PUT", "/bucket/secret?partNumber=1&uploadId="+id, "", copySource, "/bucket/link")
+			w.wantStatus(c.want, "guest", "PUT", "/bucket/secret", "", copySource, "/bucket/link")
+		})
+	}
+}
+
+func TestUnsignedCopyAfterAuthFilterDoesNotReadItsDestination(t *testing.T) {
+	w := newSwiftACLWorld(t)
+	for _, key := range []string{"secret", "public"} {
+		w.ok("PUT", "/bucket/"+key, key)
+		w.Serve(t.Context(), filtertest.Request("PUT", "/v1/a/bucket/to-"+key, "X-Object-Sysmeta-Symlink-Target", "bucket/"+key)).Discard()
+	}
+	w.putPolicy(keyRule("Deny", "GetObject", "secret"))
+	w.start(users, func(*middleware.Env, *config.Section) (web.Filter, error) {
+		return func(next web.Handler) web.Handler { return next }, nil
+	})
+	for source, want := range map[string]int{"/bucket/to-secret": 403, "/bucket/public": 200} {
+		req := filtertest.Request("PUT", "/bucket/secret", copySource, source)
+		req.Decide(func(context.Context, *web.Request) *web.Response { return nil })
+		assert.Equal(t, want, filtertest.Do(w.h, req).Status, source)
+	}
+}
+
+// The owner's link leads to an object that a Swift writer has turned into a manifest.
+func TestGrantsDoNotExtendThroughBucketWithSwiftWriters(t *testing.T) {
+	for _, c := range []struct {
+		method string
+		header []string // of the bucket in between
+		policy string   // of the bucket with the segments
+		want   int
+	}{
+		{"GET", nil, "", 200},
+		{"GET", []string{"X-Container-Write", "test:guest"}, "", 403},
+		{"GET", []string{"X-Container-Write", "test:guest", "X-Container-Read", "test:guest"}, "", 403},
+		{"HEAD", nil, rule("Deny", "GetObject"), 403},
+	} {
+		t.Run(fmt.Sprint(c.method, c.header), func(t *testing.T) {
+			w := newWorldWithAuth(t, users+"s3_acl = yes", behindAuth(dlo.New))
+			for _, bucket := range []string{"/links", "/between", "/bucket"} {
+				w.ok("PUT", bucket, "")
+			}
+			w.ok("PUT", "/bucket/secret", "secret")
+			w.ok("PUT", "/between/o", "", "X-Amz-Acl", "public-read")
+			o, _ := w.Object("between/o")
+			o.Header.Set("X-Object-Manifest", "bucket/secret")
+			if c.policy != "" {
+				w.putPolicy(c.policy)
+			}
+			w.Serve(t.Context(), filtertest.Request("POST", "/v1/a/between", c.header...)).Discard()
+			w.Serve(t.Context(), filtertest.Request("PUT", "/v1/a/links/link", "X-Object-Sysmeta-Symlink-Target", "between/o")).Discard()
+			assert.Equal(t, c.want, w.as("guest", c.method, "/links/link", "").Status)
+		})
+	}
+}
+
+func TestDenyOfReadsAppliesToWritesThatCompareAnETag(t *testing.T) {
+	withBothACLModes(t, func(t *testing.T, w *world) {
+		w.ok("PUT", "/bucket/o", "secret")
+		w.putPolicy(rule("Deny", "GetObject"))
+		guess := `"` + md5Hex("guess") + `"`
+		for _, method := range []string{"PUT", "DELETE"} {
+			w.wantStatus(http.StatusForbidden, "tester", method, "/bucket/o", "", "If-Match", guess)
+		}
+		body := "<Delete><Object><Key>o</Key><ETag>" + guess + "</ETag></Object></Delete>"
+		sum := md5.Sum([]byte(body))
+		assert.Contains(t, w.as("tester", "POST", "/bucket?delete", body, "Content-Md5", base64.StdEncoding.EncodeToString(sum[:])).Body, "AccessDenied")
+		w.wantStatus(http.StatusNoContent, "tester", "DELETE", "/bucket/o", "", "If-Match", "*")
+	})
+}
