@@ -296,7 +296,7 @@ func (s *Server) putContainer(ctx context.Context, req *web.Request, c writeRequ
 	if len(meta) > 0 {
 		s.updateSyncStore(ctx, b, req)
 	}
-	if errResp := s.updateAccounts(ctx, req, c.Target, result.info); errResp != nil {
+	if errResp := s.updateAccounts(ctx, req, c.Target, result); errResp != nil {
 		return errResp
 	}
 	return resp
@@ -413,7 +413,7 @@ func (s *Server) deleteContainer(ctx context.Context, req *web.Request, c writeR
 	s.reservations.setDeleted(c.Target, true)
 	release() // rows need not wait for the account servers
 	s.updateSyncStore(ctx, b, req)
-	if errResp := s.updateAccounts(ctx, req, c.Target, result.info); errResp != nil {
+	if errResp := s.updateAccounts(ctx, req, c.Target, result); errResp != nil {
 		return errResp
 	}
 	return web.NewResponse(result.status)
@@ -450,6 +450,9 @@ func (s *Server) post(ctx context.Context, req *web.Request) *web.Response {
 		return s.Fail(req, err)
 	}
 	defer leave()
+	if req.Header.Get(merge.CancelDeletion) != "" {
+		return s.cancelDeletion(ctx, req, c)
+	}
 	status := http.StatusNoContent
 	b, meta := s.container(c.Target), server.Collect(req, "container", s.savedHeaders, c.at)
 	if err := s.resetSync(ctx, req, b); err != nil && !swift.Is(err, swift.NotFound) {
@@ -472,6 +475,7 @@ func (s *Server) post(ctx context.Context, req *web.Request) *web.Response {
 				return err
 			}
 		}
+		meta.FollowCancellation(info)
 		return x.UpdateMetadata(meta, s.Swift.Limits)
 	})
 	if err != nil {

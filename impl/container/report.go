@@ -10,7 +10,9 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/config"
 	"apus/impl/db/broker"
+	"apus/impl/db/merge"
 	"apus/impl/db/server"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -30,7 +32,7 @@ func Report(info *broker.ContainerInfo, agent string) http.Header {
 // updateAccounts sends an update to the account servers that the request names. It returns an
 // error response if the headers that name them are inconsistent or none of them has the
 // account, and otherwise nil.
-func (s *Server) updateAccounts(ctx context.Context, req *web.Request, t server.Target, info *broker.ContainerInfo) *web.Response {
+func (s *Server) updateAccounts(ctx context.Context, req *web.Request, t server.Target, result outcome) *web.Response {
 	partition := req.Header.Get("X-Account-Partition")
 	hosts := config.SplitList(req.Header.Get("X-Account-Host"))
 	devices := config.SplitList(req.Header.Get("X-Account-Device"))
@@ -41,7 +43,7 @@ func (s *Server) updateAccounts(ctx context.Context, req *web.Request, t server.
 	if partition == "" || len(hosts) == 0 {
 		return nil
 	}
-	h := Report(info, "container-server")
+	h := Report(result.info, "container-server")
 	h.Set("X-Trans-Id", orDash(req.Header.Get("X-Trans-Id")))
 	h.Set("Referer", req.Method+" "+swift.QuotePath(req.Path))
 	if strings.EqualFold(req.Header.Get("X-Account-Override-Deleted"), "yes") {
@@ -63,7 +65,11 @@ func (s *Server) updateAccounts(ctx context.Context, req *web.Request, t server.
 			return nil
 		}
 	}
-	return web.NewResponse(http.StatusNotFound)
+	resp := web.NewResponse(http.StatusNotFound)
+	if req.Header[quorum.Header] != nil {
+		resp.Header.Set(merge.AppliedStatus, strconv.Itoa(result.status))
+	}
+	return resp
 }
 
 // updateAccount sends one account update and returns the response status, or 0 if there was no

@@ -301,3 +301,30 @@ func hasTombstone(x *broker.ContainerTx, c writeRequest) (bool, error) {
 		return err == nil && row.Deleted && row.Policy == max(c.policy, 0) && at.After(c.at)
 	}), err
 }
+
+// cancelDeletion serves a POST with merge.CancelDeletion.
+func (s *Server) cancelDeletion(ctx context.Context, req *web.Request, c writeRequest) *web.Response {
+	status := http.StatusNoContent
+	err := s.container(c.Target).Update(ctx, func(x *broker.ContainerTx) error {
+		info, err := x.Info()
+		switch {
+		case err != nil:
+			return err
+		case info.Deleted():
+			status = http.StatusNotFound
+		case info.PutTimestamp.Ticks() > c.at.Ticks() || info.DeleteTimestamp.After(c.at):
+			status = http.StatusConflict
+		default:
+			return x.CancelDeletion(info, c.at)
+		}
+		return nil
+	})
+	if err != nil {
+		return s.Fail(req, err)
+	}
+	resp := web.NewResponse(status)
+	if resp.OK() {
+		resp.Header.Set(merge.CancelDeletion, "true")
+	}
+	return resp
+}

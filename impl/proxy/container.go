@@ -265,6 +265,9 @@ func postContainer(c *call) *web.Response {
 	if errResp := missingAccount(c.account()); errResp != nil {
 		return errResp
 	}
+	if c.req.Header.Get(merge.CancelDeletion) != "" {
+		return c.cancelPendingDeletion()
+	}
 	if !c.req.Meta.StrictContainers {
 		if errResp := c.refuseIfDeleted(); errResp != nil {
 			return errResp
@@ -317,15 +320,24 @@ func deleteContainer(c *call) *web.Response {
 		h.Set(swift.BackendStoragePolicyDefault, strconv.Itoa(c.swift.Policies.Default().Index))
 		transferHeaders(c.req.Header, h, "Container", containerSettings...)
 	}, true)
-	if resp.Status == http.StatusNotFound && existed && strict {
-		resp.Discard()
-		return c.confirmDeletion()
+	if resp = r.deleteResponse(resp, strict); strict && !resp.OK() && resp.Status != http.StatusNotFound {
+		return r.cancelFailedDeletion(resp)
 	}
-	if resp.Status == http.StatusConflict && strict && !c.survivesDelete() { // a stale replica has refused
-		if resp.Discard(); merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Absent {
+	return resp
+}
+
+// deleteResponse returns the client's response to a DELETE, given the one that a quorum of the replicas agrees on.
+func (r *reservation) deleteResponse(resp *web.Response, strict bool) *web.Response {
+	before := merge.Exists(heads(r.responses), r.poll.Majority())
+	if resp.Status == http.StatusNotFound && before == merge.Present && strict {
+		resp.Discard()
+		return r.confirmDeletion()
+	}
+	if resp.Status == http.StatusConflict && strict && !r.survivesDelete() { // a stale replica has refused
+		if resp.Discard(); before == merge.Absent {
 			return web.NewResponse(http.StatusNotFound)
 		}
-		return c.confirmDeletion()
+		return r.confirmDeletion()
 	}
 	if resp.Status == http.StatusAccepted { // no server had the container
 		resp.Discard()

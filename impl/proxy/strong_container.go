@@ -140,10 +140,17 @@ func otherNodes(responses []fanout.Result, except fanout.Result) (nodes []*fanou
 }
 
 // dropFailedSource forgets the response of a node from which stabilize could not write back, as if
-// that node had failed earlier. It reports whether a quorum remains.
+// that node had failed earlier, and asks the remaining primaries if necessary. It reports whether it has a quorum.
 func (m *mergedRead) dropFailedSource() bool {
-	m.responses = slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return a.Node == m.failedSource })
-	return m.failedSource != nil && m.poll.HasMajority(m.responses)
+	if m.failedSource == nil {
+		return false
+	}
+	before := m.responses
+	m.responses = slices.DeleteFunc(slices.Clone(before), func(a fanout.Result) bool { return a.Node == m.failedSource })
+	if !m.poll.HasMajority(m.responses) {
+		m.responses = append(m.responses, m.poll.OtherPrimaries(m.ctx, before)...)
+	}
+	return m.poll.HasMajority(m.responses)
 }
 
 // confirm is like stabilize for a decision that has used all responses. A replica that cannot take part in
@@ -235,15 +242,30 @@ func (c *call) writeStrongContainer(nodes *fanout.Nodes, headers []http.Header, 
 	}
 	results := c.fan.Each(c.ctx, fanout.EachRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Nodes: nodes, TxnID: c.req.Meta.TxnID,
-		Stable: func(results []fanout.Result) bool { return inClass(results, 2) || inClass(results, 4) },
+		Stable: func(results []fanout.Result) bool { return inClass(applied(results), 2) || inClass(applied(results), 4) },
 	})
 	time.Sleep(lease) // whatever the outcome, since a failed write may have taken effect
+	results = applied(results)
 	best := fanout.Best(results, swift.WriteQuorum(len(results)), nil)
 	if !inClass(results, best.Status/100) {
 		return c.noQuorum("container")
 	}
 	delete(best.Header, quorum.Header)
 	return clientResponse(best)
+}
+
+// applied restores the statuses of servers that have applied a write but have not found the account, if another has.
+func applied(results []fanout.Result) []fanout.Result {
+	if !slices.ContainsFunc(results, func(a fanout.Result) bool { return a.Status/100 == 2 }) {
+		return results
+	}
+	results = slices.Clone(results)
+	for i, a := range results {
+		if status, err := strconv.Atoi(a.Header.Get(merge.AppliedStatus)); err == nil {
+			results[i].Status, results[i].Body = status, nil
+		}
+	}
+	return results
 }
 
 // beginStrongListing returns the status and header for a listing of a strong container, or of one that turns

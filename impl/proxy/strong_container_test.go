@@ -290,3 +290,49 @@ func TestQueuedRowLeavesContainerDeleted(t *testing.T) {
 	r.write(t, "PUT", "", 6)
 	require.Equal(t, 201, queued("o", 3), "the object is on disk, so the new container must list it")
 }
+
+// One container server fails, so the write needs the one whose account server has lost the account.
+func TestMissingAccountReplicaDoesNotFailStrongContainerWrite(t *testing.T) {
+	a, _ := strongContainer(t)
+	rs := a.replicas(t, "/c")
+	for _, c := range []struct {
+		method string
+		want   int
+	}{{"PUT", 202}, {"DELETE", 204}, {"PUT", 201}} {
+		var updates atomic.Int32
+		f := func(server string, req *web.Request) *web.Response {
+			switch {
+			case server == rs[0].server && req.Method == c.method:
+				return web.NewResponse(503)
+			case strings.HasPrefix(server, "account") && req.Method == "PUT" && updates.Add(1) == 1:
+				return web.NewResponse(404)
+			}
+			return nil
+		}
+		a.intercept.Store(&f)
+		assert.Equal(t, c.want, a.do(t, c.method, "/c", nil).status, c.method)
+	}
+}
+
+// The first two responses differ, one of those replicas fails the write-back, and the third has been slow.
+func TestSlowReplicaReplacesOneThatFailsWriteBack(t *testing.T) {
+	a, rs := strongContainer(t)
+	now := swift.TimestampOf(time.Now()).Internal()
+	for _, r := range rs[1:3] {
+		require.Equal(t, 204, r.send(t, "POST", "", "", "X-Timestamp", now, "X-Container-Meta-A", "b").status)
+	}
+	var heads atomic.Int32
+	f := func(server string, req *web.Request) *web.Response {
+		switch {
+		case server == rs[0].server && (req.Method == quorum.MethodExport || req.Method == quorum.MethodImport):
+			return web.NewResponse(503)
+		case server == rs[2].server && req.Method == "HEAD" && heads.Add(1) == 1:
+			time.Sleep(time.Second)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	got := a.do(t, "HEAD", "/c", nil)
+	assert.Equal(t, 204, got.status)
+	assert.Equal(t, "b", got.header.Get("X-Container-Meta-A"))
+}

@@ -83,6 +83,50 @@ func (x *ContainerTx) ResolveSavedMetadata(info *ContainerInfo, at swift.Timesta
 	return x.t.MergeMetadata(meta, nil)
 }
 
+// CancelDeletion makes the container and its metadata outrank a DELETE that other replicas may have accepted. The
+// new timestamps directly follow that of the DELETE, so that they supersede no later write.
+func (x *ContainerTx) CancelDeletion(info *ContainerInfo, deletion swift.Timestamp) error {
+	meta, err := x.Metadata()
+	if err != nil {
+		return err
+	}
+	state := *info
+	if timestampOrZero(meta[savedMetadataKey].Timestamp).Ticks() == deletion.Ticks() { // replication merges the metadata first
+		state.DeleteTimestamp = deletion
+	}
+	if meta, err = x.EffectiveMetadata(&state); err != nil {
+		return err
+	}
+	meta.moveAfter(deletion)
+	meta.Set(savedMetadataKey, "", afterDeletion(deletion, swift.NewTimestamp(swift.MaxTicks, 0)))
+	if err := x.t.MergeMetadata(meta, nil); err != nil {
+		return err
+	}
+	return x.SetPutTimestamp(afterDeletion(deletion, swift.Timestamp{}))
+}
+
+// FollowCancellation gives a write that has been overtaken by CancelDeletion the timestamps that it would have had
+// before. It would otherwise lose to the values that it replaces.
+func (m Metadata) FollowCancellation(info *ContainerInfo) {
+	m.moveAfter(CanceledDeletion(info.PutTimestamp))
+}
+
+// CanceledDeletion returns the timestamp of the DELETE whose cancellation has set a put timestamp, or zero.
+func CanceledDeletion(put swift.Timestamp) swift.Timestamp {
+	if put.Offset() == 0 {
+		return swift.Timestamp{}
+	}
+	return put.WithOffset(put.Offset() - 1)
+}
+
+func (m Metadata) moveAfter(deletion swift.Timestamp) {
+	for name, v := range m {
+		if at := timestampOrZero(v.Timestamp); at.Before(deletion) && !shardMetadata[strings.ToLower(name)] {
+			m.Set(name, v.Value, afterDeletion(deletion, at))
+		}
+	}
+}
+
 // ClearMetadata removes the metadata that is older than at, except the keys of keep and those of sharding.
 func (x *ContainerTx) ClearMetadata(at swift.Timestamp, keep Metadata) error {
 	meta, err := x.Metadata()

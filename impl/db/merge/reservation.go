@@ -29,6 +29,17 @@ const (
 	DeletedAt  = "X-Backend-Deleted-At"
 	StaleUntil = "X-Backend-Stale-Until"
 
+	// CancelDeletion marks a container POST that keeps a failed DELETE from taking effect later. A server takes X-Timestamp
+	// for that of the DELETE, and echoes the header if it has canceled it. A proxy cancels the DELETE that its primaries show, or
+	// responds with 404 if that has taken effect. With the value AskAllPrimaries, it responds with 503 if one of them may hide a DELETE.
+	CancelDeletion  = "X-Backend-Cancel-Deletion"
+	AskAllPrimaries = "all"
+	// DeletionPending marks the proxy's response to a failed DELETE that it has not canceled.
+	DeletionPending = "X-Backend-Deletion-Pending"
+
+	// AppliedStatus is the status that a container PUT or DELETE with a vote would have had if its account server had the account.
+	AppliedStatus = "X-Backend-Applied-Status"
+
 	// RequireContainer marks an object PUT or POST, and its row, that must not bring back a deleted container.
 	// Its value is "true", or Queued on a row from async_pending.
 	RequireContainer = "X-Backend-Require-Container"

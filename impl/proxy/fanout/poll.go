@@ -88,7 +88,8 @@ func gather[T any](ctx context.Context, grace time.Duration, nodes []*Node, firs
 type Poll struct {
 	f       *Fanout
 	r       GetRequest
-	handoff *Node // the first handoff, if the iterator returned it while collecting primaries
+	handoff *Node   // the first handoff, if the iterator returned it while collecting primaries
+	asked   []*Node // the nodes of the last read of the primaries
 	// Strong, if set, reports from the results of the primaries whether only voters count. The request must
 	// ask for votes; see package quorum.
 	Strong func([]Result) bool
@@ -174,18 +175,26 @@ func (p *Poll) AllPrimaries(ctx context.Context) []Result {
 // depends on its argument, which may then be a part of the results.
 func (p *Poll) readPrimaries(ctx context.Context, nodes []*Node, first int, evaluate func([]Result) progress) []Result {
 	results := p.read(ctx, &p.r, nodes, first, evaluate)
-	if p.Strong == nil {
+	if p.asked = nodes; p.Strong == nil {
 		return results
 	}
 	for n := 0; n < maxWidenings && p.Strong(results) && !p.HasMajority(results); n++ {
 		if nodes = p.f.widen(ctx, &p.r, nodes, countPrimaries(results)); nodes == nil {
 			break
 		}
-		results = p.read(ctx, &p.r, nodes, len(nodes), evaluate)
+		p.asked, results = nodes, p.read(ctx, &p.r, nodes, len(nodes), evaluate)
 	}
 	strong := p.Strong(results)
 	p.Strong = func([]Result) bool { return strong }
 	return results
+}
+
+// OtherPrimaries queries the primaries that have none of the results, such as those that were too slow.
+func (p *Poll) OtherPrimaries(ctx context.Context, results []Result) []Result {
+	nodes := slices.DeleteFunc(slices.Clone(p.asked), func(n *Node) bool {
+		return slices.ContainsFunc(results, func(a Result) bool { return a.Node == n })
+	})
+	return p.read(ctx, &p.r, nodes, len(nodes), func([]Result) progress { return waitForAll })
 }
 
 // WriteBack merges the rows with the given names, or else the settings, from one replica of a container

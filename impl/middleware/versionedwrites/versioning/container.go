@@ -87,6 +87,11 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 	if !ok {
 		return web.HTML(http.StatusBadRequest, "Invalid reserved-namespace container")
 	}
+	if req.Method == http.MethodPost {
+		if errResp := f.cancelPendingDeletion(ctx, req, containerInfo, path); errResp != nil {
+			return errResp
+		}
+	}
 	created, errResp := f.createVersionsContainer(ctx, req, containerInfo, version, swift.Path{Account: path.Account, Container: hidden})
 	if errResp != nil {
 		return errResp
@@ -103,6 +108,24 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 		f.next.Serve(ctx, undo).Discard()
 	}
 	return resp
+}
+
+// cancelPendingDeletion must precede the creation of a versions container for an existing S3 bucket or strongly consistent
+// container. A failed DELETE would otherwise take effect when that has no current objects, and hide its versions.
+func (f *filter) cancelPendingDeletion(ctx context.Context, req *web.Request, containerInfo *info.ContainerInfo, path swift.Path) *web.Response {
+	if !req.Meta.StrictContainers && !(containerInfo.OK() && f.policies.IsStrong(containerInfo.PolicyIndex)) {
+		return nil
+	}
+	cancel := f.mover.Request(req, http.MethodPost, "v1", path)
+	cancel.Header.Set(merge.CancelDeletion, "true")
+	if hidden := containerInfo.VersionsContainer(); hidden != "" && !info.CurrentContainer(ctx, f.next, req, path.Account, hidden).OK() {
+		cancel.Header.Set(merge.CancelDeletion, merge.AskAllPrimaries) // a DELETE has got that far
+	}
+	resp := f.next.Serve(ctx, cancel)
+	if resp.Discard(); resp.OK() {
+		return nil
+	}
+	return web.NewResponse(resp.Status)
 }
 
 // createVersionsContainer creates the versions container unless it exists, and reports whether it did. A strongly
@@ -219,13 +242,21 @@ func (f *filter) deleteContainer(ctx context.Context, req *web.Request, path swi
 		resp = web.NewResponse(http.StatusServiceUnavailable)
 	}
 	gone := resp.OK() || resp.Status == http.StatusNotFound || resp.Status >= 500 && f.bucketDeleted(ctx, req, path)
-	if !gone { // the container may remain, so recreate its versions container
-		recreate := f.createRequest(req, "v1", hidden)
-		if errResp := f.choosePolicy(req, containerInfo, recreate.Header); errResp != nil {
-			errResp.Discard()
-		}
-		f.next.Serve(ctx, recreate).Discard()
+	if gone || resp.Header.Get(merge.DeletionPending) != "" { // new versions must not follow a deletion that can still take effect
+		return resp
 	}
+	if !deleted.OK() { // nor that of an earlier request
+		if errResp := f.cancelPendingDeletion(ctx, req, containerInfo, path); errResp != nil {
+			errResp.Discard()
+			resp.Discard()
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+	}
+	recreate := f.createRequest(req, "v1", hidden)
+	if errResp := f.choosePolicy(req, containerInfo, recreate.Header); errResp != nil {
+		errResp.Discard()
+	}
+	f.next.Serve(ctx, recreate).Discard()
 	return resp
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"apus/impl/client/info"
+	"apus/impl/db/merge"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/web"
 )
@@ -101,6 +102,40 @@ func TestDeleteObjectWhileBucketIsDeleted(t *testing.T) {
 func withCachedSettings(req *web.Request, h http.Header) *web.Request {
 	info.SetContainer(context.Background(), req, "a", "c", http.StatusNoContent, h)
 	return req
+}
+
+// The deletion would take effect with the last current object, and hide the versions.
+func TestBucketGetsNoVersionsWhileItsDeletionIsPending(t *testing.T) {
+	w := newFixture(t)
+	cancellation, pending := http.StatusServiceUnavailable, "true"
+	w.build(filtertest.NewClock(1_000_001_000), web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		switch {
+		case req.Method == "DELETE" && req.Path == "/v1/a/c":
+			resp := web.NewResponse(http.StatusServiceUnavailable)
+			resp.Header.Set(merge.DeletionPending, pending)
+			pending = "" // a retry fails before it reaches a replica
+			return resp
+		case req.Header.Get(merge.CancelDeletion) == merge.AskAllPrimaries:
+			return web.NewResponse(cancellation)
+		}
+		return w.Store.Serve(ctx, req)
+	}))
+	enable := func() *web.Request {
+		req := s3Request("POST", "c", "")
+		req.Header.Set("X-Versions-Enabled", "true")
+		return req
+	}
+	for _, req := range []*web.Request{s3Request("DELETE", "c", ""), s3Request("DELETE", "c", ""), enable(), s3Request("PUT", "c/o", "a")} {
+		if got := filtertest.Do(w.h, req); got.Status != 503 || w.Container(hidden) != nil {
+			t.Fatalf("%s got %d, and the versions container is %v; want 503 and none", req.Method, got.Status, w.Container(hidden))
+		}
+	}
+	cancellation = http.StatusNoContent
+	for _, req := range []*web.Request{enable(), s3Request("PUT", "c/o", "a")} {
+		if got := filtertest.Do(w.h, req); got.Status/100 != 2 {
+			t.Errorf("%s got %d after the cancellation", req.Method, got.Status)
+		}
+	}
 }
 
 // A proxy that has cached the old settings must not write versions for a new bucket of the same name.
