@@ -23,6 +23,14 @@ func generalBugs() []Mutant {
 			Edit{"impl/middleware/s3api/policy_version_id.go", `return []string{"null", stored}, nil`, "return []string{id}, nil"}),
 		one("s3-stray-version-authorizes", "an Allow for one version authorizes uploads and listings that carry its ID", "model/unauthorized", "users",
 			Edit{"impl/middleware/s3api/actions.go", "\t\ttarget.version = \"\"\n", ""}),
+		{
+			Name: "s3-failed-deletion-hides-versions", Bug: "a DeleteBucket that got 503 takes effect when the bucket has only noncurrent versions",
+			Scenario: "general", Options: map[string]string{"mode": "beyond", "consistency": "eventual", "operator": "none"}, Property: "model/missing",
+			Edits: []Edit{
+				{"impl/proxy/container.go", "strict && !resp.OK() && resp.Status != http.StatusNotFound {", "strict && resp.Status < 0 {"},
+				{versioningDir + "container.go", "!req.Meta.StrictContainers && !(containerInfo.OK()", "req.Method != \"\" || !(containerInfo.OK()"},
+			},
+		},
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",
 			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
 	}

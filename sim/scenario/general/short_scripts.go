@@ -23,6 +23,10 @@ func (r *run) addShortScripts(p *phase) {
 	}
 	add(bucketOperations, (*generator).shortLife)
 	add(bucketOperations, (*generator).shortLife)
+	if r.mode == beyond {
+		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
+		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
+	}
 	if r.readOrder != nil {
 		add(versioning+","+multipart, (*generator).staleEpisodes)
 	}
@@ -51,6 +55,30 @@ func (g *generator) shortLife() (rounds []round) {
 			s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ContainerServer}
 		}
 		rounds = append(rounds, round{s})
+	}
+	return rounds
+}
+
+// survivedDeletion draws random writes after a DeleteBucket that fails halfway. Clients take the bucket for alive.
+func (g *generator) survivedDeletion() (rounds []round) {
+	const writes = 6
+	send := func(op reference.Op, fault *message.Fault) {
+		s := g.number(op)
+		if s.fault = fault; op.Kind != reference.DeleteBucket {
+			g.predict(s.Op)
+		}
+		rounds = append(rounds, round{s})
+	}
+	if g.oneIn(2) { // one replica keeps a row, and so refuses the deletion
+		send(g.validPut(g.focus), nil)
+		send(g.prepareEmpty(2), &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ContainerServer})
+	}
+	send(reference.Op{Kind: reference.DeleteBucket}, &message.Fault{
+		Effect: message.Spare, Replicas: message.All, Writes: true, Server: daemon.ContainerServer, Index: min(g.rng.IntN(4), 1),
+	})
+	enable := setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled})
+	for range writes {
+		send(pick(g.rng, enable, g.validPut(g.focus), reference.Op{Kind: reference.Delete, Key: g.focus}), nil)
 	}
 	return rounds
 }
