@@ -180,7 +180,7 @@ func (c *call) prepareWrite() *web.Response {
 	if requested && !changesReadACL(h) {
 		delete(h, acl.IgnoredReadHeader) // it is part of the ACL, which this client may not change
 	}
-	if h["X-Container-Write"] == nil && h["X-Remove-Container-Write"] == nil {
+	if !c.req.Owner && h["X-Container-Write"] == nil && h["X-Remove-Container-Write"] == nil && h["X-Container-Sysmeta-Versions-Location"] == nil {
 		delete(h, acl.HadWritersHeader) // likewise
 	}
 	if v := h.Get("X-Container-Sharding"); c.req.Reseller && v != "" {

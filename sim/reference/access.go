@@ -1,5 +1,7 @@
 package reference
 
+import "strings"
+
 // Action is what a request needs the right to do.
 type Action string
 
@@ -84,7 +86,7 @@ func (x *execution) comparesDeniedETag(s Settings, write Action) bool {
 		id = ""
 	}
 	applies, allows := s.decision(x.User, ReadObject, x.Key, id)
-	return applies && !allows && !x.Swift && x.IfMatch != "" && x.IfMatch != "*"
+	return applies && !allows && !x.Swift && strings.Trim(x.IfMatch+x.IfNoneMatch, "*") != ""
 }
 
 // elementary reports whether one right is documented to suffice for the request.

@@ -373,8 +373,11 @@ func (a *authorizer) inScope(req *web.Request) bool {
 		target = a.copySource
 	}
 	if path.IsContainer() && req.Method == http.MethodGet && (req.Source == dloSource || req.Source == staticwebSource) {
-		prefix := req.Query().Get("prefix") // permission to read an object does not include listing other keys
-		return target.hasSegments(path.Container, prefix) || a.copySource.hasSegments(path.Container, prefix)
+		// Permission to read an object does not include listing other keys. The prefix "key/" also matches
+		// the parts of some of those, so it must not be one that another user has chosen.
+		prefix := req.Query().Get("prefix")
+		return (target.hasSegments(path.Container, prefix) || a.copySource.hasSegments(path.Container, prefix)) &&
+			!a.hasSwiftWriters(bucketOf(path.Container))
 	}
 	return target.contains(path) || a.copySource.contains(path)
 }
@@ -460,13 +463,13 @@ func (a *authorizer) policyAllowsRead(path swift.Path) bool {
 	return err == nil && d == policy.Allow
 }
 
-// hasSwiftWriters reports whether a Swift ACL may have let other users write to a bucket.
+// hasSwiftWriters reports whether other users than the account's owner may have stored links in a bucket.
 func (a *authorizer) hasSwiftWriters(bucket string) bool {
 	if bucket == "" {
 		return false
 	}
 	have, err := a.call.container(bucket)
-	return err != nil || grantsWrites(have.WriteACL) || have.Sysmeta[writersKey] != ""
+	return err != nil || admitsWriters(have) || have.Sysmeta[writersKey] != ""
 }
 
 // denyOutOfScope is the Veto hook of an S3 request. It applies deniedByPolicy to
@@ -500,7 +503,8 @@ func (a *authorizer) authorizeDelete(d *deleteEntry) (*authorizer, error) {
 func (a *authorizer) narrowed() *authorizer {
 	own, client := *a.call, *a.call.client
 	auth := a.withCall(&own)
-	own.client, own.subrequests, client.Veto = &client, auth, auth.denyOutOfScope
+	own.client, own.subrequests = &client, auth
+	client.Veto, client.Review = auth.denyOutOfScope, auth.review
 	if own.unsignedAccount != "" {
 		own.setAnonymous()
 	}

@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -87,7 +88,8 @@ type requiredAction struct {
 // requiredActions returns the named action and any others that the request's headers and conditions require.
 func (a *authorizer) requiredActions(name string, conditions http.Header) []requiredAction {
 	list := []requiredAction{{action: name}}
-	comparesETag := strings.Trim(strings.Join(conditions.Values("If-Match"), ""), "* \t") != "" // which confirms a guess of the content
+	etags := slices.Concat(conditions.Values("If-Match"), conditions.Values("If-None-Match"))
+	comparesETag := strings.Trim(strings.Join(etags, ""), "* \t") != "" // which confirms a guess of the content
 	if comparesETag && (name == "PutObject" || name == "DeleteObject" || name == "DeleteObjectVersion") {
 		list = append(list, requiredAction{actionName("GetObject", name == "DeleteObjectVersion"), true})
 	}

@@ -53,7 +53,9 @@ func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List,
 		return nil, err
 	}
 	r := c.request(http.MethodHead, bucket, key)
-	r.SetQuery(query)
+	if key != "" {
+		r.SetQuery(withoutSegments(query))
+	}
 	if key == "" || !isRead(c.client.Method) { // the read of an object may be stale, grants included
 		info.RequireMajority(r)
 	}

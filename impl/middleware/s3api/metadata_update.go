@@ -60,7 +60,7 @@ func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(
 		return "", err
 	}
 	head := c.request(http.MethodHead, c.bucket, c.key)
-	head.SetQuery(query)
+	head.SetQuery(withoutSegments(query))
 	info.RequireMajority(head)
 	resp, err := c.readAuthorized(c.object(), head)
 	if err != nil {

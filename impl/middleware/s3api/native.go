@@ -53,15 +53,25 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 	return f.next.Serve(ctx, req)
 }
 
-// noteSwiftWriters adds acl.HadWritersHeader to a request that sets or replaces a write ACL.
+// noteSwiftWriters adds acl.HadWritersHeader to a request that sets or replaces a setting that admits writers.
 func (f *filter) noteSwiftWriters(ctx context.Context, req *web.Request, path swift.Path) {
-	if !f.s3ACL || req.Header["X-Container-Write"] == nil && req.Header["X-Remove-Container-Write"] == nil {
+	changes, admits := false, false
+	for _, name := range [...]string{"Container-Write", "Container-Sync-Key", "Versions-Location", "History-Location"} {
+		changes = changes || req.Header["X-"+name] != nil || req.Header["X-Remove-"+name] != nil
+		admits = admits || grantsWrites(req.Header.Get("X-"+name))
+	}
+	if !f.s3ACL || !changes {
 		return
 	}
-	have := info.Container(ctx, f.next, req, path.Account, path.Container)
-	if grantsWrites(req.Header.Get("X-Container-Write")) || grantsWrites(have.WriteACL) || have.Status >= http.StatusInternalServerError {
+	if have := info.Container(ctx, f.next, req, path.Account, path.Container); admits || admitsWriters(have) || have.Status >= http.StatusInternalServerError {
 		req.Header.Set(acl.HadWritersHeader, "true")
 	}
+}
+
+// admitsWriters reports whether other users can store objects in a container: by its write ACL, or through
+// another container from which container sync or legacy versioning copies them.
+func admitsWriters(have *info.ContainerInfo) bool {
+	return grantsWrites(have.WriteACL) || have.SyncKey != "" || hasArchive(have)
 }
 
 func grantsWrites(acl string) bool { return acl != "" && acl != privateACL }

@@ -27,7 +27,7 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, list *grants.List) 
 	if bucket.Sysmeta[lockKey] != "" {
 		return s3err.NotImplemented.WithMessage("The ACL of an object cannot be changed in a bucket with object lock.")
 	}
-	head, err := c.headNewest(c.key, version, true)
+	head, err := c.headNewest(c.key, withoutSegments(version), true)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, list *grants.List) 
 	}
 	// The version has been deleted. If another has taken its place, the client must
 	// retry: it was authorized by the grants of the deleted one.
-	if _, err := c.headNewest(c.key, version, true); err != nil {
+	if _, err := c.headNewest(c.key, withoutSegments(version), true); err != nil {
 		return err
 	}
 	return s3err.ServiceUnavailable.WithReason("overwritten")

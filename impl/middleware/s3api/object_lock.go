@@ -173,7 +173,7 @@ func (h *lockHandler) lockState() (http.Header, error) {
 		return nil, err
 	}
 	r := c.request(http.MethodHead, c.bucket, c.key)
-	r.SetQuery(query)
+	r.SetQuery(withoutSegments(query))
 	info.RequireMajority(r)
 	resp, err := c.readAuthorized(c.object(), r)
 	if err != nil {

@@ -75,7 +75,7 @@ func (a *authorizer) review(ctx context.Context, req *web.Request, authorize web
 	use := direct
 	if _, path, _ := req.Swift(); a.inScope(req) {
 		use = s3Reading
-		if own := (resourceRef{bucket: c.bucket, key: c.key}); !isRead(c.client.Method) && own.contains(path) {
+		if own := (resourceRef{bucket: c.bucket, key: c.key}); !isRead(c.client.Method) && !a.readsSource && own.contains(path) {
 			use = s3Writing
 		}
 	}
@@ -130,7 +130,12 @@ func (f *filter) reviewAccess(ctx context.Context, req *web.Request, authorize w
 
 // keepsVersions reports whether a bucket has object versioning, enabled or suspended, or legacy versioning.
 func keepsVersions(bucket *info.ContainerInfo) bool {
-	return bucket.VersionsContainer() != "" || bucket.Sysmeta["versions-location"] != "" || bucket.Versions != ""
+	return bucket.VersionsContainer() != "" || hasArchive(bucket)
+}
+
+// hasArchive reports whether a bucket has legacy versioning.
+func hasArchive(bucket *info.ContainerInfo) bool {
+	return bucket.Sysmeta["versions-location"] != "" || bucket.Versions != ""
 }
 
 // aclForParts returns the ACL of a bucket that governs a request to its parts container.

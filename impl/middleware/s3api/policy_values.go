@@ -214,7 +214,7 @@ func (q *conditionContext) existingTag(name string) ([]string, error) {
 			query.Set("version-id", q.target.version)
 		}
 		stored := ""
-		if head, err := own.headVersion(q.target.key, query); err == nil {
+		if head, err := own.headVersion(q.target.key, withoutSegments(query)); err == nil {
 			stored = joinHeaderChunks(head.Header, objectTags)
 		} else if !hasErrorCode(err, s3err.NoSuchKey) {
 			return nil, err

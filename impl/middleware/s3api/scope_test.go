@@ -22,6 +22,12 @@ func keyRule(effect, action, key string) string {
 	return fmt.Sprintf(`{"Effect":%q,"Principal":"*","Action":"s3:%s","Resource":"arn:aws:s3:::bucket/%s"}`, effect, action, key)
 }
 
+// makeManifest turns a stored object into a dynamic large object.
+func (w *world) makeManifest(path, segments string) {
+	o, _ := w.Object(path)
+	o.Header.Set("X-Object-Manifest", segments)
+}
+
 // The guest may read the source and write the destination, but the source is a link to the destination.
 func TestCopyDoesNotReadItsDestinationThroughALink(t *testing.T) {
 	narrow := keyRule("Allow", "GetObject", "link") + "," + keyRule("Allow", "PutObject", "secret")
@@ -87,8 +93,7 @@ func TestGrantsDoNotExtendThroughBucketWithSwiftWriters(t *testing.T) {
 			}
 			w.ok("PUT", "/bucket/secret", "secret")
 			w.ok("PUT", "/between/o", "", "X-Amz-Acl", "public-read")
-			o, _ := w.Object("between/o")
-			o.Header.Set("X-Object-Manifest", "bucket/secret")
+			w.makeManifest("between/o", "bucket/secret")
 			if c.policy != "" {
 				w.putPolicy(c.policy)
 			}
@@ -106,10 +111,67 @@ func TestDenyOfReadsAppliesToWritesThatCompareAnETag(t *testing.T) {
 		guess := `"` + md5Hex("guess") + `"`
 		for _, method := range []string{"PUT", "DELETE"} {
 			w.wantStatus(http.StatusForbidden, "tester", method, "/bucket/o", "", "If-Match", guess)
+			w.wantStatus(http.StatusForbidden, "tester", method, "/bucket/o", "", "If-None-Match", guess)
 		}
 		body := "<Delete><Object><Key>o</Key><ETag>" + guess + "</ETag></Object></Delete>"
 		sum := md5.Sum([]byte(body))
 		assert.Contains(t, w.as("tester", "POST", "/bucket?delete", body, "Content-Md5", base64.StdEncoding.EncodeToString(sum[:])).Body, "AccessDenied")
 		w.wantStatus(http.StatusNoContent, "tester", "DELETE", "/bucket/o", "", "If-Match", "*")
 	})
+}
+
+// The guest has turned the key docs into a manifest that names the parts of docs/secret.
+func TestManifestOfSwiftWriterListsNoPartsOfOtherKeys(t *testing.T) {
+	w := newWorldWithAuth(t, users+"s3_acl = yes", behindAuth(dlo.New))
+	w.ok("PUT", "/bucket", "")
+	w.uploadOnePart("tester", "/bucket/docs/secret")
+	w.ok("PUT", "/bucket/docs", "", "X-Amz-Acl", "public-read")
+	w.makeManifest("bucket/docs", "bucket+segments/docs/s")
+	w.wantStatus(http.StatusOK, "guest", "HEAD", "/bucket/docs", "")
+	w.Set("bucket", "X-Container-Write", "test:guest")
+	w.wantStatus(http.StatusForbidden, "guest", "HEAD", "/bucket/docs", "")
+	w.wantStatus(http.StatusOK, "tester", "HEAD", "/bucket/docs", "")
+}
+
+// The error for a range beyond the source would tell the size of the parts that the source names.
+func TestCopySourceListsNoPartsByTheWriteACLOfTheDestination(t *testing.T) {
+	w := newWorldWithAuth(t, users, behindAuth(dlo.New))
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/mine", "")
+	w.ok("PUT", "/mine/d", "")
+	w.uploadOnePart("tester", "/bucket/docs/secret")
+	w.Set("bucket", "X-Container-Write", "test:guest")
+	w.Set("mine", "X-Container-Read", "test:guest")
+	w.makeManifest("mine/d", "bucket+segments/docs/s")
+	id := uploadIDElement.FindStringSubmatch(w.as("guest", "POST", "/bucket/docs?uploads", "").Body)[1]
+	w.wantStatus(http.StatusForbidden, "guest", "PUT", "/bucket/docs?partNumber=1&uploadId="+id, "", copySource, "/mine/d", copySource+"-Range", "bytes=99-99")
+}
+
+// The writers of another container can have made the link.
+func TestGrantsDoNotExtendThroughLinksThatAreCopiedIntoTheBucket(t *testing.T) {
+	for _, name := range []string{"X-Container-Sync-Key", "X-Container-Sysmeta-Versions-Location"} {
+		w := newWorldWithAuth(t, users+"s3_acl = yes", anySignature)
+		w.ok("PUT", "/private", "")
+		w.ok("PUT", "/private/o", "secret", "X-Amz-Acl", "public-read")
+		w.ok("PUT", "/bucket", "")
+		w.nativePut("tester", "bucket/link", "", "X-Symlink-Target", "private/o")
+		w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/link", "")
+		w.Set("bucket", name, "other")
+		w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link", "")
+		assert.Less(t, w.native("tester", "POST", "/v1/a/bucket", "X-Container-Sync-Key", "", "X-Remove-Versions-Location", "x"), 300)
+		w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link", "")
+	}
+}
+
+func TestMetadataOfManifestNeedsNoRightToItsSegments(t *testing.T) {
+	w := newWorldWithAuth(t, users+"s3_acl = yes", behindAuth(dlo.New))
+	w.ok("PUT", "/bucket", "", "X-Amz-Acl", "public-read-write")
+	w.ok("PUT", "/bucket/segment", "data")
+	w.wantStatus(http.StatusOK, "guest", "PUT", "/bucket/o", "")
+	w.makeManifest("bucket/o", "bucket/segment")
+	w.putPolicy(rule("Deny", "DeleteObject", condition(`"StringEquals":{"s3:ExistingObjectTag/keep":"true"}`)))
+	w.wantStatus(http.StatusForbidden, "guest", "HEAD", "/bucket/o", "")
+	w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/o?acl", "")
+	w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/o?tagging", "")
+	w.wantStatus(http.StatusNoContent, "guest", "DELETE", "/bucket/o", "")
 }

@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
 
@@ -162,6 +163,14 @@ func (c *call) eachRow(container string, query map[string]string, do func(listin
 
 func (c *call) headVersion(key string, query url.Values) (*web.Response, error) {
 	return c.headNewest(key, query, c.background)
+}
+
+// withoutSegments returns the query for a HEAD that needs only an object's own metadata. The filters then do not
+// list the segments of a large object, which the client may lack the right to read.
+func withoutSegments(query url.Values) url.Values {
+	own := url.Values{"multipart-manifest": {"get"}}
+	maps.Copy(own, query)
+	return own
 }
 
 // headNewest reads the newest replica of an object or version, optionally as a majority read.

@@ -42,7 +42,7 @@ func (h *taggingHandler) getTagging() (*web.Response, error) {
 		if err := h.versions.addVersionID(query); err != nil {
 			return nil, err
 		}
-		r.SetQuery(query)
+		r.SetQuery(withoutSegments(query))
 		name = objectTags
 	}
 	resp, err := c.readAuthorized(c.object(), r)

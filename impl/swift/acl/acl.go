@@ -22,7 +22,8 @@ const ReferrerListings = ".rlistings"
 // IgnoredReadHeader holds the elements of X-Container-Read that an S3 public access block has removed.
 const IgnoredReadHeader = "X-Container-Sysmeta-S3api-Ignored-Read"
 
-// HadWritersHeader marks a container that has had a write ACL. The links that its writers have made outlast that.
+// HadWritersHeader marks a container that has had a write ACL, a sync key or legacy versioning. The links that
+// other users have stored by these means outlast them.
 const HadWritersHeader = "X-Container-Sysmeta-S3api-Swift-Writers"
 
 // Clean validates the container ACL that a client sets in header and returns it in the form to
