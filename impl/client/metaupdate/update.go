@@ -53,8 +53,8 @@ type update struct {
 	// claimed is the timestamp of the claim that was seen last, and waited how long it has been waited for.
 	claimed swift.Timestamp
 	waited  time.Duration
-	// undecided is the timestamp of the last commit of the change that a node may have stored, and that another proxy can adopt.
-	undecided swift.Timestamp
+	// undecided means that a node may have stored a commit of the change, which a client can read and another proxy can adopt.
+	undecided bool
 }
 
 // Update applies a change to the metadata of an object, starting from a view that the caller has just read.
@@ -64,7 +64,7 @@ func Update(ctx context.Context, replicas Replicas, v *View, change Change) (*Re
 	u := &update{replicas: replicas, change: change, timeout: claimTimeout}
 	for range maxSteps {
 		switch {
-		case v.Object == nil && u.undecided.After(v.Deleted):
+		case v.Object == nil && u.undecided:
 			return nil, ErrDeleted
 		case v.Object == nil:
 			return nil, ErrNotFound
@@ -104,7 +104,7 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 		return nil, nil
 	}
 	next, changeErr := u.change(v)
-	if changeErr != nil && !u.undecided.IsZero() {
+	if changeErr != nil && u.undecided {
 		return nil, ErrContended // the change may have taken effect before the state that refuses it
 	}
 	changes := changeErr == nil && next != nil
@@ -129,9 +129,9 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 		return nil, ErrInvalid
 	}
 	if !won || slices.ContainsFunc(responses, func(r Response) bool { return isRival(r, at) }) {
-		if changes && slices.ContainsFunc(responses, func(r Response) bool { return r.Status != http.StatusConflict }) {
-			u.undecided = at
-		}
+		u.undecided = u.undecided || changes && slices.ContainsFunc(responses, func(r Response) bool {
+			return r.Status != http.StatusConflict && r.Status != http.StatusNotFound
+		})
 		return nil, nil
 	}
 	if count(responses, accepted) < len(responses) && !u.repeat(context.WithoutCancel(ctx), at, next) && changes {

@@ -264,15 +264,16 @@ func TestAdoptedUpdateIsNotRefused(t *testing.T) {
 	})
 }
 
-// deletedAtCommit is a cluster whose last two nodes get a tombstone before the commit.
+// deletedAtCommit is a cluster whose nodes, except for the first few, get a tombstone before the commit.
 type deletedAtCommit struct {
 	*cluster
 	tombstone string
+	spared    int
 	deleted   bool
 }
 
 func (d *deletedAtCommit) hide(responses []Response) []Response {
-	for i := 1; d.deleted && i < len(responses); i++ {
+	for i := d.spared; d.deleted && i < len(responses); i++ {
 		responses[i] = Response{http.StatusNotFound, http.Header{swift.BackendTimestamp: {d.tombstone}}}
 	}
 	return responses
@@ -285,9 +286,13 @@ func (d *deletedAtCommit) Post(ctx context.Context, at swift.Timestamp, metadata
 	return d.hide(d.cluster.Post(ctx, at, metadata, urgent))
 }
 
-// A commit that is newer than the tombstone stays on the first node, and can apply to the next object.
+// A client can read a commit that one node has stored. If it is newer than the tombstone, it can also apply to the next object.
 func TestCommitThatOutlastsDeletionIsNotRefused(t *testing.T) {
-	for tombstone, want := range map[string]error{"1000000001.00000": ErrDeleted, "1000000003.00000": ErrNotFound} {
+	for _, tc := range []struct {
+		tombstone string
+		spared    int
+		want      error
+	}{{"1000000001.00000", 1, ErrDeleted}, {"1000000003.00000", 1, ErrDeleted}, {"1000000003.00000", 0, ErrNotFound}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(1, 3)
 			for _, h := range c.nodes {
@@ -295,10 +300,10 @@ func TestCommitThatOutlastsDeletionIsNotRefused(t *testing.T) {
 			}
 			v, err := Inspect(c.Head(t.Context()))
 			if err == nil {
-				_, err = Update(t.Context(), &deletedAtCommit{cluster: c, tombstone: tombstone}, v, set("A", "-"))
+				_, err = Update(t.Context(), &deletedAtCommit{cluster: c, tombstone: tc.tombstone, spared: tc.spared}, v, set("A", "-"))
 			}
-			if !errors.Is(err, want) {
-				t.Errorf("tombstone at %s: the result is %v, want %v", tombstone, err, want)
+			if !errors.Is(err, tc.want) {
+				t.Errorf("%+v: the result is %v", tc, err)
 			}
 		})
 	}

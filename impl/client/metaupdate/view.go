@@ -13,7 +13,7 @@ var (
 	ErrNotFound   = errors.New("the object does not exist")
 	ErrNoMajority = errors.New("no majority of the primary nodes is available for the object")
 	ErrInvalid    = errors.New("the object servers reject the metadata")
-	ErrDeleted    = errors.New("the object was deleted during the update, which a replica may apply to the next one")
+	ErrDeleted    = errors.New("the object was deleted during the update, which a replica may have stored")
 	ErrContended  = errors.New("other updates of the object's metadata keep interfering")
 )
 
