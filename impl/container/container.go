@@ -356,10 +356,10 @@ func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, 
 	if info, err = x.Info(); err != nil {
 		return outcome{}, err
 	}
-	if removed {
-		if err := x.SetStatusChangedAt(c.at); err != nil {
-			return outcome{}, err
-		}
+	if !removed {
+		meta.FollowCancellation(info)
+	} else if err := x.SetStatusChangedAt(c.at); err != nil {
+		return outcome{}, err
 	}
 	if err := x.UpdateMetadata(meta, s.Swift.Limits); err != nil {
 		return outcome{}, err
@@ -441,7 +441,11 @@ func empty(x *broker.ContainerTx, info *broker.ContainerInfo) (bool, error) {
 }
 
 func (s *Server) post(ctx context.Context, req *web.Request) *web.Response {
-	c, errResp := s.parseWrite(req, 4, s.CheckSpace)
+	check, cancels := s.CheckSpace, req.Header.Get(merge.CancelDeletion) != ""
+	if cancels {
+		check = s.CheckDevice // as for the DELETE
+	}
+	c, errResp := s.parseWrite(req, 4, check)
 	if errResp != nil {
 		return errResp
 	}
@@ -450,7 +454,7 @@ func (s *Server) post(ctx context.Context, req *web.Request) *web.Response {
 		return s.Fail(req, err)
 	}
 	defer leave()
-	if req.Header.Get(merge.CancelDeletion) != "" {
+	if cancels {
 		return s.cancelDeletion(ctx, req, c)
 	}
 	status := http.StatusNoContent

@@ -312,7 +312,7 @@ func (s *Server) cancelDeletion(ctx context.Context, req *web.Request, c writeRe
 			return err
 		case info.Deleted():
 			status = http.StatusNotFound
-		case info.PutTimestamp.Ticks() > c.at.Ticks() || info.DeleteTimestamp.After(c.at):
+		case merge.CreatedAfter(info.PutTimestamp, info.StatusChangedAt, c.at) || info.DeleteTimestamp.After(c.at):
 			status = http.StatusConflict
 		default:
 			return x.CancelDeletion(info, c.at)

@@ -36,16 +36,19 @@ func (r *reservation) cancelFailedDeletion(resp *web.Response) *web.Response {
 // cancelPendingDeletion serves a POST with merge.CancelDeletion.
 func (c *call) cancelPendingDeletion() *web.Response {
 	switch at, complete := c.pendingDeletion(); {
-	case !at.IsZero():
-		return web.NewResponse(c.cancelDeletion(at))
 	case !complete && c.req.Header.Get(merge.CancelDeletion) == merge.AskAllPrimaries:
 		return web.NewResponse(http.StatusServiceUnavailable)
+	case !at.IsZero():
+		if status := c.cancelDeletion(at); status != http.StatusNotImplemented { // or the client could never proceed
+			return web.NewResponse(status)
+		}
 	}
 	return web.NewResponse(http.StatusNoContent)
 }
 
-// pendingDeletion returns the timestamp of a deletion that is newer than the container on the primaries, or that
-// no majority has canceled, or else zero. complete reports that all of them have responded.
+// pendingDeletion returns the timestamp of a deletion that is the call's own, that is newer than the container on the
+// primaries, or that no majority has canceled, or else zero.
+// complete reports that all of them have responded.
 func (c *call) pendingDeletion() (at swift.Timestamp, complete bool) {
 	m, errResp := c.headPrimaries(c.path, nil)
 	if errResp != nil {
@@ -55,7 +58,7 @@ func (c *call) pendingDeletion() (at swift.Timestamp, complete bool) {
 	responded := slices.DeleteFunc(heads(m.responses), func(h merge.Head) bool { return h.Status >= 500 })
 	put, deleted := merge.Timestamps(responded)
 	agreeing := slices.DeleteFunc(slices.Clone(responded), func(h merge.Head) bool { return h.PutTimestamp() != put })
-	if deleted.After(put) {
+	if deleted.After(put) || deleted == c.stamp && !deleted.IsZero() {
 		at = deleted
 	} else if len(agreeing) < m.poll.Majority() {
 		at = broker.CanceledDeletion(put)
@@ -64,7 +67,7 @@ func (c *call) pendingDeletion() (at swift.Timestamp, complete bool) {
 }
 
 // cancelDeletion cancels the container's deletion with the timestamp at. It returns 204 if that deletion can
-// no longer take effect, 404 if it has, and 503 otherwise.
+// no longer take effect, 404 if it has, 501 if too many container servers run Python Swift, and 503 otherwise.
 func (c *call) cancelDeletion(at swift.Timestamp) int {
 	r, errResp := c.reserve(merge.ReserveToCreate)
 	if errResp != nil {
@@ -82,16 +85,19 @@ func (c *call) cancelDeletion(at swift.Timestamp) int {
 		return http.StatusNotFound
 	case deleted.After(at) && deleted.After(put): // the deletion of another request
 		return http.StatusServiceUnavailable
-	case put.Ticks() > at.Ticks(): // the container has been created again
+	case slices.ContainsFunc(heads(r.responses), func(h merge.Head) bool { return h.CreatedAfter(at) }):
 		return http.StatusNoContent
+	case len(withDatabase(r.with(""))) > r.get.Nodes.Replicas()-r.poll.Majority():
+		return http.StatusNotImplemented
 	case !r.spreadSavedSettings() || !r.spreadSettings() || !r.sendCancellation(at):
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusNoContent
 }
 
+// live returns the replicas that show the container. It omits Python servers, which know no reservations.
 func (r *reservation) live() []fanout.Result {
-	return slices.DeleteFunc(slices.Clone(r.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
+	return slices.DeleteFunc(r.without(""), func(a fanout.Result) bool { return !headOf(a).Live() })
 }
 
 // spreadSavedSettings gives the live replicas the settings that the deleted ones have saved, unless

@@ -1,6 +1,7 @@
 package proxy_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -136,4 +137,67 @@ func TestCancellationKeepsTheOrderOfSettings(t *testing.T) {
 		r.write(t, "POST", "", c.at, owner, c.sent, swift.BackendNoTimestampUpdate, "true")
 		assert.Equal(t, c.want, r.send(t, "HEAD", "", "").header.Get(owner))
 	}
+}
+
+func TestDelayedPutFollowsCancellation(t *testing.T) {
+	a := start(t)
+	r := a.container(t, "/c", owner, "first")[0]
+	r.write(t, "POST", "", 5, merge.CancelDeletion, "true")
+	r.write(t, "PUT", "", 3, owner, "second")
+	assert.Equal(t, "second", r.send(t, "HEAD", "", "").header.Get(owner))
+}
+
+// The timestamps of a strongly consistent container have an offset, as that of a cancellation does.
+func TestDelayedPostLosesToPutWithNonce(t *testing.T) {
+	a := start(t)
+	r := a.container(t, "/c", owner, "first")[0]
+	r.write(t, "PUT", "", 3, owner, "third", "X-Timestamp", stamp(3)+"_5c00000000010000")
+	r.write(t, "POST", "", 2, owner, "second")
+	assert.Equal(t, "third", r.send(t, "HEAD", "", "").header.Get(owner))
+}
+
+// Between the failed DELETE and its cancellation, a request gives the container a newer put timestamp.
+func TestCancellationAfterNewerPutTimestamp(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		between []string
+		want    string
+	}{{"POST", []string{"POST"}, "alice"}, {"creation", []string{"DELETE", "PUT"}, ""}} {
+		a := start(t)
+		rs := a.container(t, "/c", owner, "alice")
+		f := func(server string, req *web.Request) *web.Response {
+			if req.Method != "DELETE" || server == rs[0].server {
+				return nil
+			}
+			if n := slices.IndexFunc(rs[:3], func(r replica) bool { return r.server == server }); n > 0 {
+				rs[n].send(t, "HEAD", "", "", merge.Release, req.Header.Get(merge.Release))
+				for i, method := range c.between {
+					rs[n].write(t, method, "", 7200+i)
+				}
+			}
+			return web.NewResponse(500)
+		}
+		a.intercept.Store(&f)
+		require.Equal(t, 503, a.do(t, "DELETE", "/c", nil, strict...).status, c.name)
+		a.setDown()
+		assert.Equal(t, c.want, a.do(t, "HEAD", "/c", nil, strict...).header.Get(owner), c.name)
+	}
+}
+
+// The third replica has missed the cancellation of an older deletion.
+func TestOlderCancellationDoesNotStandInForUnavailableReplica(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c", owner, "alice")
+	rs[1].write(t, "POST", "", 2, merge.CancelDeletion, "true")
+	a.setDown(rs[0])
+	assert.Equal(t, 503, a.do(t, "POST", "/c", nil, strictHeader, "true", merge.CancelDeletion, merge.AskAllPrimaries).status)
+}
+
+func TestPythonServersDoNotBlockCancellation(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c", owner, "alice")
+	rs[0].write(t, "DELETE", "", 2)
+	rs[1].write(t, "PUT", "/o", 3)
+	a.emulatePython(true)
+	assert.Equal(t, 204, a.do(t, "POST", "/c", nil, strictHeader, "true", merge.CancelDeletion, "true").status)
 }

@@ -81,7 +81,7 @@ func (a *aio) emulatePython(python bool, down ...replica) {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
 		if python {
-			for _, name := range []string{merge.StateHeader, merge.PageHeader, merge.AcceptPagesHeader, info.MajorityHeader, merge.ReserveToCreate, merge.ReserveToDelete} {
+			for _, name := range []string{merge.StateHeader, merge.PageHeader, merge.AcceptPagesHeader, info.MajorityHeader, merge.ReserveToCreate, merge.ReserveToDelete, merge.CancelDeletion} {
 				req.Header.Del(name)
 			}
 		}

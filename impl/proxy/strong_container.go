@@ -242,7 +242,9 @@ func (c *call) writeStrongContainer(nodes *fanout.Nodes, headers []http.Header, 
 	}
 	results := c.fan.Each(c.ctx, fanout.EachRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Nodes: nodes, TxnID: c.req.Meta.TxnID,
-		Stable: func(results []fanout.Result) bool { return inClass(applied(results), 2) || inClass(applied(results), 4) },
+		Stable: func(results []fanout.Result) bool {
+			return inClass(applied(results), 2) || inClass(applied(results), 4)
+		},
 	})
 	time.Sleep(lease) // whatever the outcome, since a failed write may have taken effect
 	results = applied(results)

@@ -92,7 +92,7 @@ func (x *ContainerTx) CancelDeletion(info *ContainerInfo, deletion swift.Timesta
 	}
 	state := *info
 	if timestampOrZero(meta[savedMetadataKey].Timestamp).Ticks() == deletion.Ticks() { // replication merges the metadata first
-		state.DeleteTimestamp = deletion
+		state.PutTimestamp, state.DeleteTimestamp = swift.Timestamp{}, deletion
 	}
 	if meta, err = x.EffectiveMetadata(&state); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (m Metadata) FollowCancellation(info *ContainerInfo) {
 
 // CanceledDeletion returns the timestamp of the DELETE whose cancellation has set a put timestamp, or zero.
 func CanceledDeletion(put swift.Timestamp) swift.Timestamp {
-	if put.Offset() == 0 {
+	if put.Counter() == 0 { // the PUT of a strongly consistent container has an offset too
 		return swift.Timestamp{}
 	}
 	return put.WithOffset(put.Offset() - 1)

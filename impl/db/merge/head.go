@@ -130,6 +130,17 @@ func Timestamps(heads []Head) (put, deleted swift.Timestamp) {
 	return put, deleted
 }
 
+// CreatedAfter reports whether a replica's put timestamp and status_changed_at show a container that was created
+// after a deletion. A POST advances only the put timestamp.
+func CreatedAfter(put, statusChanged, deletion swift.Timestamp) bool {
+	return put.Ticks() > deletion.Ticks() && statusChanged.Ticks() > deletion.Ticks()
+}
+
+// CreatedAfter applies the function of that name to the replica.
+func (h Head) CreatedAfter(deletion swift.Timestamp) bool {
+	return CreatedAfter(h.PutTimestamp(), h.timestamp(swift.BackendStatusChangedAt), deletion)
+}
+
 // SameMetadata reports whether all replicas that have the database, deleted or not, show the same
 // metadata.
 func SameMetadata(heads []Head) bool {
