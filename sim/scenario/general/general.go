@@ -79,7 +79,7 @@ type run struct {
 	outages        outages
 	replicas       *replicaLog
 	services       services
-	// unfinishedAudits holds the nodes whose object-auditor may have been killed in its last pass.
+	// unfinishedAudits holds the nodes whose object-auditor may have been killed in its last pass, or stopped by a fault.
 	unfinishedAudits sync.Map
 
 	phasesEnded   int

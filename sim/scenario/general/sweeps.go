@@ -320,7 +320,7 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 	if r.outages.stopped(name) {
 		return false
 	}
-	if s.kind == daemon.ObjectAuditor && s.kill != nil {
+	if s.kind == daemon.ObjectAuditor && (s.kill != nil || r.outages.affects(name)) {
 		r.unfinishedAudits.Store(node, true)
 	} else if s.kind == daemon.ObjectAuditor {
 		if _, resumes := r.unfinishedAudits.LoadAndDelete(node); resumes { // this pass covers only the partitions that were left
