@@ -373,6 +373,10 @@ func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, 
 func (s *Server) deleteContainer(ctx context.Context, req *web.Request, c writeRequest) *web.Response {
 	release := func() { s.reservations.release(c.Target, req.Header.Get(merge.Release)) }
 	defer release()
+	strict := majorityRead(req) || req.Header[quorum.Header] != nil
+	if strict && !s.reservations.mayDelete(c.Target, req.Header.Get(merge.Release)) {
+		return web.NewResponse(http.StatusPreconditionFailed)
+	}
 	var result outcome
 	b := s.container(c.Target)
 	err := b.Update(ctx, func(x *broker.ContainerTx) error {

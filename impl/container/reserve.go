@@ -24,6 +24,8 @@ type reservations struct {
 	writers map[server.Target]*writers
 	// released holds the last released token, so that a late HEAD does not reserve again.
 	released recent[string]
+	// forfeited holds the token of the last reservation that expired after it had held back a request.
+	forfeited recent[string]
 	// created holds the token of the last creation. A timestamp does not identify its request.
 	created recent[string]
 	// deleted holds recently deleted containers, so that rows for other containers need no
@@ -35,6 +37,7 @@ type reservation struct {
 	token    string
 	toDelete bool
 	granted  atomic.Bool // no earlier write is in progress
+	awaited  bool        // it has held back a request
 	expiry   *time.Timer
 	done     chan struct{}
 }
@@ -88,8 +91,26 @@ func (r *reservations) reserve(ctx context.Context, t server.Target, token strin
 // addLocked adds a reservation that is not granted yet.
 func (r *reservations) addLocked(t server.Target, token string, toDelete bool) *reservation {
 	v := &reservation{token: token, toDelete: toDelete, done: make(chan struct{})}
-	r.held[t], v.expiry = v, time.AfterFunc(merge.Lease, func() { r.release(t, token) })
+	r.held[t], v.expiry = v, time.AfterFunc(merge.Lease, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if v.awaited {
+			r.forfeited.set(t, token)
+		}
+		r.releaseLocked(t, token)
+	})
 	return v
+}
+
+// mayDelete reports whether the DELETE with the token may proceed, and then keeps its reservation from expiring. A row that
+// an expired reservation has held back may be in async_pending, and its proxy may have been told since that the container exists.
+func (r *reservations) mayDelete(t server.Target, token string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if v := r.held[t]; v != nil && v.token == token {
+		return v.expiry.Stop() || !v.awaited
+	}
+	return token == "" || r.forfeited.get(t) != token
 }
 
 func (r *reservations) release(t server.Target, token string) {
@@ -98,6 +119,10 @@ func (r *reservations) release(t server.Target, token string) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.releaseLocked(t, token)
+}
+
+func (r *reservations) releaseLocked(t server.Target, token string) {
 	r.released.set(t, token)
 	if v := r.held[t]; v != nil && v.token == token {
 		v.expiry.Stop()
@@ -159,6 +184,7 @@ func (r *reservations) beginWrite(ctx context.Context, t server.Target) (done fu
 	t = containerOf(t)
 	r.mu.Lock()
 	for v := r.held[t]; v != nil && v.toDelete; v = r.held[t] {
+		v.awaited = true
 		r.mu.Unlock()
 		select {
 		case <-v.done:

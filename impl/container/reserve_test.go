@@ -1,6 +1,7 @@
 package container
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +24,29 @@ func TestReservationLastsUntilSlowCreationEnds(t *testing.T) {
 			}
 			if r.release(target, "first"); !r.reserve(t.Context(), target, "second", false) {
 				t.Errorf("reserved before the PUT: %t; the reservation has outlasted the PUT", reserved)
+			}
+		})
+	}
+}
+
+func TestDeletionNeedsReservationThatHasHeldBackARequest(t *testing.T) {
+	for _, c := range []struct {
+		delay         time.Duration
+		awaited, want bool
+	}{{merge.Lease / 2, true, true}, {2 * merge.Lease, false, true}, {2 * merge.Lease, true, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			r, target := newReservations(), server.Target{}
+			r.reserve(t.Context(), target, "token", true)
+			if c.awaited {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if _, err := r.beginWrite(ctx, target); err == nil {
+					t.Fatal("the reservation has not held back the row")
+				}
+			}
+			time.Sleep(c.delay)
+			if got := r.mayDelete(target, "token"); got != c.want {
+				t.Errorf("%+v: mayDelete = %t", c, got)
 			}
 		})
 	}

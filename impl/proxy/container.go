@@ -339,6 +339,10 @@ func (r *reservation) deleteResponse(resp *web.Response, strict bool) *web.Respo
 		}
 		return r.confirmDeletion()
 	}
+	if resp.Status == http.StatusPreconditionFailed { // the reservation has expired
+		resp.Discard()
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
 	if resp.Status == http.StatusAccepted { // no server had the container
 		resp.Discard()
 		return web.NewResponse(http.StatusNotFound)

@@ -7,7 +7,8 @@ import "time"
 // PUT or DELETE, or releases the reservation. Python servers ignore these headers.
 const (
 	// ReserveToCreate and ReserveToDelete carry a token on a HEAD. A server grants one reservation at a
-	// time. One to delete also holds back new rows and POSTs, so that the container stays empty.
+	// time. One to delete also holds back new rows and POSTs, so that the container stays empty. If it has
+	// done so and then expired, the DELETE of an S3 bucket or a strongly consistent container gets 412.
 	ReserveToCreate = "X-Backend-Reserve-To-Create"
 	ReserveToDelete = "X-Backend-Reserve-To-Delete"
 	// Release carries the token on the PUT, DELETE or HEAD that ends a reservation.
