@@ -76,7 +76,7 @@ func distinctFragments(reads []replicaRead, ranged bool) int {
 }
 
 // checkRefusal reports a POST that gets 404, or an upload that gets 412, although a node has stored it. Replication
-// spreads that write.
+// spreads that write. As in Swift, a proxy does not wait long for the last response to a POST.
 func (e *exchange) checkRefusal(rec *reference.Record, changes []*change) {
 	g := e.bucket.generator
 	refusal, ok := map[reference.Kind]int{reference.Post: http.StatusNotFound, reference.Put: http.StatusPreconditionFailed}[rec.Kind]
@@ -85,7 +85,8 @@ func (e *exchange) checkRefusal(rec *reference.Record, changes []*change) {
 	}
 	for _, c := range changes {
 		writes := c.method == http.MethodPut || c.method == http.MethodPost
-		if c.server == daemon.ObjectServer && writes && c.acknowledged() && !c.revocable && c.object.Container == e.bucket.Name {
+		if c.server == daemon.ObjectServer && writes && c.acknowledged() && !c.revocable && c.object.Container == e.bucket.Name &&
+			!(c.method == http.MethodPost && c.slow.Load()) {
 			e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v, although %s has stored it", e.bucket.Name, rec, c.node)
 			return
 		}
