@@ -180,13 +180,20 @@ func (c *call) prepareWrite() *web.Response {
 	if requested && !changesReadACL(h) {
 		delete(h, acl.IgnoredReadHeader) // it is part of the ACL, which this client may not change
 	}
-	if !c.req.Owner && h["X-Container-Write"] == nil && h["X-Remove-Container-Write"] == nil && h["X-Container-Sysmeta-Versions-Location"] == nil {
+	if !c.req.Owner && !changesWriters(h) {
 		delete(h, acl.HadWritersHeader) // likewise
 	}
 	if v := h.Get("X-Container-Sharding"); c.req.Reseller && v != "" {
 		h.Set("X-Container-Sysmeta-Sharding", pythonBool(isTrue(v)))
 	}
 	return nil
+}
+
+// changesWriters reports whether a request changes the write ACL or the archive of legacy versioning.
+func changesWriters(h http.Header) bool {
+	return slices.ContainsFunc([]string{"Container-Write", "Versions-Location", "Container-Sysmeta-Versions-Location"}, func(name string) bool {
+		return h["X-"+name] != nil || h["X-Remove-"+name] != nil
+	})
 }
 
 func changesReadACL(h http.Header) bool {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -376,8 +377,7 @@ func (a *authorizer) inScope(req *web.Request) bool {
 		// Permission to read an object does not include listing other keys. The prefix "key/" also matches
 		// the parts of some of those, so it must not be one that another user has chosen.
 		prefix := req.Query().Get("prefix")
-		return (target.hasSegments(path.Container, prefix) || a.copySource.hasSegments(path.Container, prefix)) &&
-			!a.hasSwiftWriters(bucketOf(path.Container))
+		return (target.hasSegments(path.Container, prefix) || a.copySource.hasSegments(path.Container, prefix)) && !a.mayFollowForeignLink()
 	}
 	return target.contains(path) || a.copySource.contains(path)
 }
@@ -425,7 +425,7 @@ func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) 
 		return nil
 	}
 	_, path, _ := req.Swift()
-	if c.s3ACL && !c.swiftOwner && path.IsObject() && (path.Account != c.account() || a.hasSwiftWriters(bucketOf(path.Container))) {
+	if !c.swiftOwner && path.IsObject() && (path.Account != c.account() || a.mayBeForeign(bucketOf(path.Container), path.Object)) {
 		c.authorizedBy.foreignLink.Store(true)
 	}
 	switch {
@@ -437,7 +437,7 @@ func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) 
 		return a.checkAuthFilter(ctx, req)
 	case a.checkRead != nil && !c.readsTags && (path.IsObject() || req.Method == http.MethodGet) && !a.policyAllowsRead(path) && a.checkRead() != nil:
 		return a.checkAuthFilter(ctx, req)
-	case !isRead(req.Method) || a.hasSwiftWriters(c.bucket) || a.hasSwiftWriters(a.copySource.bucket) || c.authorizedBy.foreignLink.Load():
+	case !isRead(req.Method) || a.mayFollowForeignLink():
 		return a.checkAuthFilter(ctx, req)
 	case path.IsObject() || req.Method == http.MethodGet:
 		return c.deniedByPolicy(ctx, req)
@@ -463,13 +463,23 @@ func (a *authorizer) policyAllowsRead(path swift.Path) bool {
 	return err == nil && d == policy.Allow
 }
 
-// hasSwiftWriters reports whether other users than the account's owner may have stored links in a bucket.
-func (a *authorizer) hasSwiftWriters(bucket string) bool {
+// mayFollowForeignLink reports whether the request has reached an object for which mayBeForeign holds.
+func (a *authorizer) mayFollowForeignLink() bool {
+	c := a.call
+	return c.authorizedBy.foreignLink.Load() || !a.readsSource && a.mayBeForeign(c.bucket, c.key) || a.mayBeForeign(a.copySource.bucket, a.copySource.key)
+}
+
+// archivedName matches the names that legacy versioning gives to the objects that it copies to an archive.
+var archivedName = regexp.MustCompile(`(?s)^[0-9a-f]{3}.+/[0-9]{10}\.[0-9]{5}(_[0-9a-f]+)?$`)
+
+// mayBeForeign reports whether other users than the account's owner may have made an object a link. No setting
+// marks an archive, which gets the links of another container's writers with their grants.
+func (a *authorizer) mayBeForeign(bucket, key string) bool {
 	if bucket == "" {
 		return false
 	}
 	have, err := a.call.container(bucket)
-	return err != nil || admitsWriters(have) || have.Sysmeta[writersKey] != ""
+	return err != nil || admitsWriters(have) || have.Sysmeta[writersKey] != "" || archivedName.MatchString(key)
 }
 
 // denyOutOfScope is the Veto hook of an S3 request. It applies deniedByPolicy to

@@ -65,7 +65,11 @@ func (h *aclHandler) getACL() (*web.Response, error) {
 	if c.s3ACL {
 		return h.getGrants()
 	}
-	resp, err := c.do(c.request(http.MethodHead, c.bucket, c.key))
+	r := c.request(http.MethodHead, c.bucket, c.key)
+	if c.key != "" {
+		r.SetQuery(withoutSegments(nil))
+	}
+	resp, err := c.do(r)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +145,7 @@ func (h *aclHandler) confirmObjectACL(canned string, public bool) (*web.Response
 	if err := h.versions.addVersionID(version); err != nil {
 		return nil, err
 	}
-	if _, err := c.headVersion(c.key, version); err != nil {
+	if _, err := c.headVersion(c.key, withoutSegments(version)); err != nil {
 		return nil, err
 	}
 	have, err := c.container(c.bucket)

@@ -175,3 +175,31 @@ func TestMetadataOfManifestNeedsNoRightToItsSegments(t *testing.T) {
 	w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/o?tagging", "")
 	w.wantStatus(http.StatusNoContent, "guest", "DELETE", "/bucket/o", "")
 }
+
+// Legacy versioning has copied a Swift writer's manifest, with its grants, to a bucket without writers.
+func TestGrantsDoNotExtendThroughArchivedManifest(t *testing.T) {
+	w := newWorldWithAuth(t, users+"s3_acl = yes", behindAuth(dlo.New))
+	w.ok("PUT", "/private", "")
+	w.ok("PUT", "/private/secret", "secret")
+	w.ok("PUT", "/archive", "")
+	for key, want := range map[string]int{"archive/001o/1700000000.00000": 403, "archive/001o/1700000000.00000_0000000000000001": 403, "archive/001o/1": 200} {
+		w.ok("PUT", "/"+key, "", "X-Amz-Acl", "public-read")
+		w.makeManifest(key, "private/secret")
+		w.wantStatus(want, "guest", "GET", "/"+key, "")
+		w.wantStatus(http.StatusOK, "tester", "GET", "/"+key, "")
+	}
+}
+
+// The owner's link docs leads to a manifest of a Swift writer, which names the parts of docs/secret.
+func TestManifestBehindLinkListsNoPartsOfOtherKeys(t *testing.T) {
+	w := newWorldWithAuth(t, users+"s3_acl = yes", behindAuth(dlo.New))
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/between", "")
+	w.uploadOnePart("tester", "/bucket/docs/secret")
+	w.ok("PUT", "/between/o", "", "X-Amz-Acl", "public-read")
+	w.makeManifest("between/o", "bucket+segments/docs/s")
+	w.nativePut("tester", "bucket/docs", "", "X-Symlink-Target", "between/o")
+	w.wantStatus(http.StatusOK, "guest", "HEAD", "/bucket/docs", "")
+	w.Set("between", "X-Container-Write", "test:guest", "X-Container-Read", "test:guest")
+	w.wantStatus(http.StatusForbidden, "guest", "HEAD", "/bucket/docs", "")
+}
