@@ -59,7 +59,7 @@ func (f *File) Build(schema string, fill func(*Tx) error) (err error) {
 	}
 	err = f.conn.Exec("BEGIN; " + schema)
 	if err == nil {
-		err = fill(&Tx{f})
+		err = fill(&Tx{f: f})
 	}
 	if err == nil {
 		err = f.conn.Exec("COMMIT")

@@ -228,12 +228,13 @@ func (f *File) replaced() bool {
 // writeTx runs fn in a write transaction and commits it. The first write to a database of an
 // older Swift migrates its schema.
 func (f *File) writeTx(ctx context.Context, fn func(*Tx) error) error {
-	t := &Tx{f}
+	t := &Tx{f: f}
 	err := t.exec("BEGIN IMMEDIATE")
 	f.blocked.Store(false)
 	if err != nil {
 		return err
 	}
+	before := f.pagesWritten()
 	err = t.migrate()
 	if err == nil {
 		err = fn(t)
@@ -243,13 +244,22 @@ func (f *File) writeTx(ctx context.Context, fn func(*Tx) error) error {
 		f.rollback(ctx, &err)
 		return err
 	}
-	return t.exec("COMMIT")
+	if err := t.exec("COMMIT"); err != nil || !t.durable || f.pagesWritten() != before {
+		return err
+	}
+	return f.host.FS.SyncDir(path.Dir(f.name))
+}
+
+// pagesWritten returns the number of pages that the connection has written to database files.
+func (f *File) pagesWritten() int64 {
+	n, _, _ := f.conn.Status(sqlite3.DBSTATUS_CACHE_WRITE, false) // only an unknown counter is an error
+	return n
 }
 
 // readTx runs fn in a read-only transaction. It migrates an old schema and merges f.Unmerged
 // in memory only.
 func (f *File) readTx(ctx context.Context, fn func(*Tx) error) error {
-	t := &Tx{f}
+	t := &Tx{f: f}
 	if err := t.exec("BEGIN"); err != nil {
 		return err
 	}
@@ -274,7 +284,7 @@ func (f *File) inMemoryTx(ctx context.Context, fn func(*Tx) error) error {
 	if err != nil {
 		return err
 	}
-	t := &Tx{f}
+	t := &Tx{f: f}
 	err = t.migrate()
 	if err == nil && len(f.Unmerged) > 0 {
 		err = f.kind.Merge(t, f.Unmerged)
@@ -290,7 +300,7 @@ func (f *File) inMemoryTx(ctx context.Context, fn func(*Tx) error) error {
 // already an SQLite error.
 func (f *File) rollback(ctx context.Context, err *error) {
 	f.conn.SetInterrupt(context.WithoutCancel(ctx))
-	if rerr := (&Tx{f}).exec("ROLLBACK"); *err == nil || rerr != nil && !isSQLite(*err) {
+	if rerr := (&Tx{f: f}).exec("ROLLBACK"); *err == nil || rerr != nil && !isSQLite(*err) {
 		*err = rerr
 	}
 }

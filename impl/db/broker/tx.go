@@ -8,7 +8,14 @@ import (
 )
 
 // Tx is a transaction that is open on the connection of f.
-type Tx struct{ f *File }
+type Tx struct {
+	f       *File
+	durable bool // see RequireDurable
+}
+
+// RequireDurable makes the commit sync the directory even if the transaction changes nothing. An earlier commit
+// may have made the same changes and then failed to sync the removal of its journal, which a power cut would restore.
+func (t *Tx) RequireDurable() { t.durable = true }
 
 // Container returns t as a transaction on a container database.
 func (t *Tx) Container() *ContainerTx { return &ContainerTx{t} }

@@ -208,6 +208,9 @@ func (d *db) mergeRest(ctx context.Context, done int64, more []broker.Row, fn fu
 	}
 	items = append(items, more...)
 	err = d.transact(ctx, true, func(t *broker.Tx) error {
+		if len(items) > 0 || size > 0 { // their only other copy is about to be removed
+			t.RequireDurable()
+		}
 		if len(items) > 0 {
 			if err := d.kind.Merge(t, items); err != nil {
 				return err

@@ -136,6 +136,32 @@ func TestKillThenPowerCut(t *testing.T) {
 	}
 }
 
+// Each operation fails in turn and ends the process. The next one only reads, which merges the pending rows once
+// more, and then the power fails.
+func TestFailedCommitThenPowerCut(t *testing.T) {
+	for i, hit := 1, true; hit; i++ {
+		m, d := simDisk(t, 7)
+		proc := m.Process("failed")
+		f := &failFS{FS: proc, left: i, err: host.ErrIO, dead: true}
+		p := simPoolOf(t, f, 0)
+		s := &script{rows: map[string]int64{}}
+		s.run(p)
+		require.NoError(t, p.Close())
+		proc.Fence()
+		proc = m.Process("next")
+		p = simPoolOf(t, proc, 0)
+		err := p.Container("sda", "7", "AUTH_test", "c").View(bg, func(*broker.ContainerTx) error { return nil })
+		require.True(t, err == nil || swift.Is(err, swift.NotFound), "%v", err)
+		proc.Fence()
+		require.NoError(t, p.Close())
+		after := disk.NewMachine(real.Clock{})
+		after.Mount("/", d.PowerCut(disk.DropUnsynced))
+		p = simPool(t, after.Process("after"))
+		hit = t.Run(fmt.Sprintf("operation %d", i), func(t *testing.T) { s.check(t, p) }) && f.hit
+		require.NoError(t, p.Close())
+	}
+}
+
 // The counts of an account have no timestamps, so a merged update must not be merged again
 // after a newer one.
 func TestAccountCountsNeverGoBack(t *testing.T) {
