@@ -11,6 +11,7 @@ import (
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/db/server"
+	"apus/impl/host"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -24,8 +25,10 @@ type reservations struct {
 	writers map[server.Target]*writers
 	// released holds the last released token, so that a late HEAD does not reserve again.
 	released recent[string]
-	// forfeited holds the token of the last reservation that expired after it had held back a request.
-	forfeited recent[string]
+	// expired holds the last reservation whose lease has ended.
+	expired recent[*reservation]
+	// dropped measures the time since a request that a reservation held back was last canceled.
+	dropped recent[*host.Stopwatch]
 	// created holds the token of the last creation. A timestamp does not identify its request.
 	created recent[string]
 	// deleted holds recently deleted containers, so that rows for other containers need no
@@ -37,7 +40,7 @@ type reservation struct {
 	token    string
 	toDelete bool
 	granted  atomic.Bool // no earlier write is in progress
-	awaited  bool        // it has held back a request
+	awaited  bool        // it has held back a request, or would have if it had not expired
 	expiry   *time.Timer
 	done     chan struct{}
 }
@@ -94,23 +97,30 @@ func (r *reservations) addLocked(t server.Target, token string, toDelete bool) *
 	r.held[t], v.expiry = v, time.AfterFunc(merge.Lease, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if v.awaited {
-			r.forfeited.set(t, token)
-		}
+		r.expired.set(t, v)
 		r.releaseLocked(t, token)
 	})
 	return v
 }
 
-// mayDelete reports whether the DELETE with the token may proceed, and then keeps its reservation from expiring. A row that
-// an expired reservation has held back may be in async_pending, and its proxy may have been told since that the container exists.
+// mayDelete reports whether the DELETE with the token may proceed, and then keeps its reservation from expiring. Once that has
+// expired, a proxy may be told that the container exists and acknowledge an upload whose row is in a shard or in async_pending.
 func (r *reservations) mayDelete(t server.Target, token string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if v := r.held[t]; v != nil && v.token == token {
 		return v.expiry.Stop() || !v.awaited
 	}
-	return token == "" || r.forfeited.get(t) != token
+	v := r.expired.get(t)
+	return v == nil || v.token != token || !v.awaited
+}
+
+// droppedRecently reports whether an upload that is still in progress may have lost its row to a reservation.
+func (r *reservations) droppedRecently(t server.Target) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	since := r.dropped.get(t)
+	return since != nil && since.Elapsed() < time.Minute
 }
 
 func (r *reservations) release(t server.Target, token string) {
@@ -189,11 +199,18 @@ func (r *reservations) beginWrite(ctx context.Context, t server.Target) (done fu
 		select {
 		case <-v.done:
 		case <-ctx.Done():
+			since := host.StartStopwatch()
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.dropped.set(t, &since)
 			return nil, ctx.Err()
 		}
 		r.mu.Lock()
 	}
 	defer r.mu.Unlock()
+	if v := r.expired.get(t); v != nil {
+		v.awaited = true
+	}
 	w := r.writers[t]
 	if w == nil {
 		w = &writers{}
@@ -257,10 +274,13 @@ func (s *Server) reserve(ctx context.Context, req *web.Request, t server.Target)
 			return "", nil
 		}
 		leave, err := s.reservations.beginWrite(ctx, t)
-		if err == nil {
-			leave()
+		if err != nil {
+			return "", err
 		}
-		return "", err
+		if leave(); s.reservations.droppedRecently(t) {
+			return merge.DroppedRows, nil
+		}
+		return "", nil
 	}
 	outcome := merge.Busy
 	if s.reservations.reserve(ctx, t, create+remove, remove != "") {

@@ -31,9 +31,12 @@ func TestReservationLastsUntilSlowCreationEnds(t *testing.T) {
 
 func TestDeletionNeedsReservationThatHasHeldBackARequest(t *testing.T) {
 	for _, c := range []struct {
-		delay         time.Duration
-		awaited, want bool
-	}{{merge.Lease / 2, true, true}, {2 * merge.Lease, false, true}, {2 * merge.Lease, true, false}} {
+		delay               time.Duration
+		awaited, read, want bool // a row times out during the lease; a majority read follows the delay
+	}{
+		{merge.Lease / 2, true, false, true}, {2 * merge.Lease, false, false, true},
+		{2 * merge.Lease, true, false, false}, {2 * merge.Lease, false, true, false},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			r, target := newReservations(), server.Target{}
 			r.reserve(t.Context(), target, "token", true)
@@ -45,6 +48,13 @@ func TestDeletionNeedsReservationThatHasHeldBackARequest(t *testing.T) {
 				}
 			}
 			time.Sleep(c.delay)
+			if c.read {
+				leave, _ := r.beginWrite(t.Context(), target)
+				leave()
+			}
+			if got := r.droppedRecently(target); got != c.awaited {
+				t.Errorf("%+v: droppedRecently = %t", c, got)
+			}
 			if got := r.mayDelete(target, "token"); got != c.want {
 				t.Errorf("%+v: mayDelete = %t", c, got)
 			}

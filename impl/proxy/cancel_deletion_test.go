@@ -1,7 +1,11 @@
 package proxy_test
 
 import (
+	"context"
+	"net/http"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -200,4 +204,34 @@ func TestPythonServersDoNotBlockCancellation(t *testing.T) {
 	rs[1].write(t, "PUT", "/o", 3)
 	a.emulatePython(true)
 	assert.Equal(t, 204, a.do(t, "POST", "/c", nil, strictHeader, "true", merge.CancelDeletion, "true").status)
+}
+
+// A DELETE reserves the container, and fails after the rows have timed out. Its repetition would find no object.
+func TestPutWhoseRowsAFailedDeleteHeldBackFails(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c")[:3]
+	require.Equal(t, 204, a.do(t, "HEAD", "/c", nil, strict...).status)
+	responded := make(chan struct{})
+	defer close(responded)
+	failedDelete := sync.OnceFunc(func() {
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		for _, r := range rs {
+			r.send(t, "HEAD", "", "", merge.ReserveToDelete, "token")
+			row := web.NewRequest("PUT", r.path+"/o")
+			row.Header = http.Header{"X-Timestamp": {stamp(2)}, "X-Size": {"1"}, "X-Etag": {"e"}, "X-Content-Type": {"a/b"}}
+			a.servers[r.server].Serve(canceled, row).Discard()
+			r.send(t, "HEAD", "", "", merge.Release, "token")
+		}
+	})
+	f := func(server string, req *web.Request) *web.Response {
+		if req.Method != "PUT" || req.Header.Get(merge.RequireContainer) == "" || !strings.HasPrefix(server, "container") {
+			return nil
+		}
+		failedDelete()
+		<-responded
+		return web.NewResponse(500)
+	}
+	a.intercept.Store(&f)
+	assert.Equal(t, 503, a.do(t, "PUT", "/c/o", strings.NewReader("x"), strict...).status)
 }

@@ -273,7 +273,7 @@ func (c *call) refuseIfDeleted() *web.Response {
 // majority confirms that the container is deleted, the object is removed again and the response is 404.
 // A shard does not know that its root is deleted, a superseded PUT sends no row, and a pending row may
 // yet be refused, so a strict PUT is always checked in these cases. If the container has been deleted
-// and created again meanwhile, a strict PUT succeeds only if the new container lists the object.
+// and created again meanwhile, or a failed DELETE has held back the row, a strict PUT succeeds only if the container lists the object.
 func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	refused := resp.Header.Get(merge.ContainerDeleted) != ""
 	pending := resp.Header.Get(merge.RowPending) != ""
@@ -295,9 +295,10 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	deleted := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Deleted() })
 	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
 	_, lastDeletion := merge.Timestamps(heads(m.responses))
-	mayLackRow := refused || pending && lastDeletion.After(t.container.DeleteTimestamp)
+	dropped := slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return a.Header.Get(merge.Reservation) == merge.DroppedRows })
+	mayLackRow := refused || pending && (dropped || lastDeletion.After(t.container.DeleteTimestamp))
 	if m.poll.HasMajority(live) && mayLackRow && resp.OK() && strict && !m.lists(c.path.Object) {
-		resp.Discard() // the container has been created again since, and the next DELETE would not see the object
+		resp.Discard() // the next DELETE would not see the object
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	if m.poll.HasMajority(live) || !refused && len(deleted) == 0 && m.poll.HasMajority(m.responses) {

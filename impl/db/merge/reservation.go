@@ -8,16 +8,18 @@ import "time"
 const (
 	// ReserveToCreate and ReserveToDelete carry a token on a HEAD. A server grants one reservation at a
 	// time. One to delete also holds back new rows and POSTs, so that the container stays empty. If it has
-	// done so and then expired, the DELETE of an S3 bucket or a strongly consistent container gets 412.
+	// expired and any such request or a majority read has arrived, the DELETE of an S3 bucket or a strongly consistent container gets 412.
 	ReserveToCreate = "X-Backend-Reserve-To-Create"
 	ReserveToDelete = "X-Backend-Reserve-To-Delete"
 	// Release carries the token on the PUT, DELETE or HEAD that ends a reservation.
 	Release = "X-Backend-Release-Reservation"
-	// Reservation is the server's response: Granted, Busy or NotEmpty.
+	// Reservation is the server's response: Granted, Busy or NotEmpty. A majority read gets DroppedRows if a
+	// row may have timed out recently while a reservation held it back.
 	Reservation = "X-Backend-Reservation"
 	Granted     = "granted"
 	Busy        = "busy"
 	NotEmpty    = "not-empty"
+	DroppedRows = "dropped-rows"
 
 	// CreateOnly marks a container PUT that must not change an existing container. The proxy responds
 	// with 202 if there is one. Otherwise servers discard any metadata of an earlier container. A server that
