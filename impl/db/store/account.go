@@ -46,7 +46,7 @@ func (a *Account) View(ctx context.Context, fn func(*broker.AccountTx) error) er
 // Update is like View, in a write transaction. If fn returns nil, all its changes are durable;
 // otherwise none is applied.
 func (a *Account) Update(ctx context.Context, fn func(*broker.AccountTx) error) error {
-	return a.update(ctx, "Update", func(t *broker.Tx) error { return fn(t.Account()) })
+	return a.updateDurably(ctx, "Update", func(t *broker.Tx) error { return fn(t.Account()) })
 }
 
 // Deleted reports whether the account is treated as nonexistent, before a row update. It

@@ -91,5 +91,5 @@ func (c *Container) ViewMerged(ctx context.Context, fn func(*broker.ContainerTx)
 // Update is like View, in a write transaction. If fn returns nil, all its changes are durable;
 // otherwise none is applied.
 func (c *Container) Update(ctx context.Context, fn func(*broker.ContainerTx) error) error {
-	return c.update(ctx, "Update", func(t *broker.Tx) error { return fn(t.Container()) })
+	return c.updateDurably(ctx, "Update", func(t *broker.Tx) error { return fn(t.Container()) })
 }

@@ -47,6 +47,14 @@ func (b *Database) update(ctx context.Context, op string, fn func(*broker.Tx) er
 	return b.with(op, func(d *db) error { return d.update(ctx, b.withIDCheck(fn)) })
 }
 
+// updateDurably is like update, but the changes are durable even if an earlier, failed attempt has already made them.
+func (b *Database) updateDurably(ctx context.Context, op string, fn func(*broker.Tx) error) error {
+	return b.update(ctx, op, func(t *broker.Tx) error {
+		t.RequireDurable()
+		return fn(t)
+	})
+}
+
 // RequireID makes later reads and writes through b fail with kind Conflict unless the database
 // has this ID. It is for callers that track their progress by ROWID, which becomes meaningless
 // if another replica's file replaces the database. b must not be shared while an ID is

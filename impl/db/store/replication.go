@@ -26,7 +26,7 @@ func (b *Database) ItemsSince(ctx context.Context, start int64, count int) ([]br
 // MergeItems merges rows of another replica in one transaction. If source is not empty, its
 // sync point advances to the largest ROWID of items.
 func (b *Database) MergeItems(ctx context.Context, items []broker.Item, source string) error {
-	return b.update(ctx, "MergeItems", func(t *broker.Tx) error { return t.MergeItems(items, source) })
+	return b.updateDurably(ctx, "MergeItems", func(t *broker.Tx) error { return t.MergeItems(items, source) })
 }
 
 // Reclaimed is the result of Reclaim.

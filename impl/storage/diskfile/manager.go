@@ -126,6 +126,7 @@ type Device struct {
 	ballotsTables  lockTable   // a single lock, held while ballots files are created, split or removed
 	renames        lockTable   // a single lock, held while a ballots file is replaced
 	renameUnsynced atomic.Bool // the name of a replaced ballots file may not be durable
+	logDirUnsynced atomic.Bool // nor may that of the write-ahead log's directory
 
 	reclaimErrorAt atomic.Int64 // the minute in which logReclaimError last logged, in Unix seconds
 }

@@ -36,10 +36,13 @@ var _ redolog.Device = (*logDevice)(nil)
 // MakeLogDir implements redolog.Device.
 func (l *logDevice) MakeLogDir() error {
 	d := (*Device)(l)
-	if made, err := d.makeDir(d.logDir()); err != nil || !made {
+	made, err := d.makeDir(d.logDir())
+	if err != nil || !made && !d.logDirUnsynced.Load() {
 		return err
 	}
-	return d.fs.SyncDir(d.Path)
+	err = d.fs.SyncDir(d.Path)
+	d.logDirUnsynced.Store(err != nil)
+	return err
 }
 
 // Key implements redolog.Keyer.
