@@ -25,7 +25,7 @@ type reservations struct {
 	writers map[server.Target]*writers
 	// released holds the last released token, so that a late HEAD does not reserve again.
 	released recent[string]
-	// expired holds the last reservation whose lease has ended.
+	// expired holds the last reservation to delete whose lease has ended.
 	expired recent[*reservation]
 	// dropped measures the time since a request that a reservation held back was last canceled.
 	dropped recent[*host.Stopwatch]
@@ -97,22 +97,29 @@ func (r *reservations) addLocked(t server.Target, token string, toDelete bool) *
 	r.held[t], v.expiry = v, time.AfterFunc(merge.Lease, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.expired.set(t, v)
+		if toDelete {
+			r.expired.set(t, v)
+		}
 		r.releaseLocked(t, token)
 	})
 	return v
 }
 
-// mayDelete reports whether the DELETE with the token may proceed, and then keeps its reservation from expiring. Once that has
+// mayDelete reports whether the DELETE with the token may proceed, and then holds its reservation until it is released. Once that has
 // expired, a proxy may be told that the container exists and acknowledge an upload whose row is in a shard or in async_pending.
 func (r *reservations) mayDelete(t server.Target, token string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if v := r.held[t]; v != nil && v.token == token {
-		return v.expiry.Stop() || !v.awaited
+	switch held, expired := r.held[t], r.expired.get(t); {
+	case held != nil && held.token == token:
+		return held.expiry.Stop()
+	case token == "" || expired == nil:
+		return true
+	case held != nil || expired.token != token || expired.awaited:
+		return false
 	}
-	v := r.expired.get(t)
-	return v == nil || v.token != token || !v.awaited
+	r.addLocked(t, token, true).expiry.Stop()
+	return true
 }
 
 // droppedRecently reports whether an upload that is still in progress may have lost its row to a reservation.
