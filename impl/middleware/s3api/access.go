@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -379,6 +378,9 @@ func (a *authorizer) inScope(req *web.Request) bool {
 		prefix := req.Query().Get("prefix")
 		return (target.hasSegments(path.Container, prefix) || a.copySource.hasSegments(path.Container, prefix)) && !a.mayFollowForeignLink()
 	}
+	if _, inParts := partsBucket(path.Container); inParts && path.IsObject() && !isPart(path) && req.Source != source && a.mayFollowForeignLink() {
+		return false // the segments of Swift clients have no upload ID, which would tell their key
+	}
 	return target.contains(path) || a.copySource.contains(path)
 }
 
@@ -425,9 +427,7 @@ func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) 
 		return nil
 	}
 	_, path, _ := req.Swift()
-	if !c.swiftOwner && path.IsObject() && (path.Account != c.account() || a.mayBeForeign(bucketOf(path.Container), path.Object)) {
-		c.authorizedBy.foreignLink.Store(true)
-	}
+	a.noteTarget(path)
 	switch {
 	case !c.s3ACL || path.Account != c.account() || isPart(path) || c.requester().limited():
 		return a.checkAuthFilter(ctx, req)
@@ -461,25 +461,6 @@ func (a *authorizer) policyAllowsRead(path swift.Path) bool {
 	}
 	d, err := a.decide(rules, resourceRef{bucket: bucket, key: path.Object}, "GetObject")
 	return err == nil && d == policy.Allow
-}
-
-// mayFollowForeignLink reports whether the request has reached an object for which mayBeForeign holds.
-func (a *authorizer) mayFollowForeignLink() bool {
-	c := a.call
-	return c.authorizedBy.foreignLink.Load() || !a.readsSource && a.mayBeForeign(c.bucket, c.key) || a.mayBeForeign(a.copySource.bucket, a.copySource.key)
-}
-
-// archivedName matches the names that legacy versioning gives to the objects that it copies to an archive.
-var archivedName = regexp.MustCompile(`(?s)^[0-9a-f]{3}.+/[0-9]{10}\.[0-9]{5}(_[0-9a-f]+)?$`)
-
-// mayBeForeign reports whether other users than the account's owner may have made an object a link. No setting
-// marks an archive, which gets the links of another container's writers with their grants.
-func (a *authorizer) mayBeForeign(bucket, key string) bool {
-	if bucket == "" {
-		return false
-	}
-	have, err := a.call.container(bucket)
-	return err != nil || admitsWriters(have) || have.Sysmeta[writersKey] != "" || archivedName.MatchString(key)
 }
 
 // denyOutOfScope is the Veto hook of an S3 request. It applies deniedByPolicy to

@@ -128,13 +128,13 @@ func (b *bucketConfig) markMutableMeta() error {
 	if err != nil || have.Sysmeta[mutableMetaKey] != "" {
 		return err
 	}
-	return c.doDiscard(mutableMetaRequest(c.client, swift.Path{Account: c.account(), Container: c.bucket}))
+	return c.doDiscard(markRequest(c.client, swift.Path{Account: c.account(), Container: c.bucket}, mutableMetaSysmeta))
 }
 
-// mutableMetaRequest returns the sub-request of client that sets mutableMetaSysmeta.
-func mutableMetaRequest(client *web.Request, bucket swift.Path) *web.Request {
+// markRequest returns a sub-request of client that sets a sysmeta header of a bucket.
+func markRequest(client *web.Request, bucket swift.Path, header string) *web.Request {
 	r := client.PreAuthorized(http.MethodPost, "", source)
 	r.SetSwift("v1", bucket)
-	r.Header.Set(mutableMetaSysmeta, "yes")
+	r.Header.Set(header, "yes")
 	return r
 }

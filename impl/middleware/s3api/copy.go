@@ -57,10 +57,11 @@ func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cp.auth.checkSourceGrants(o); err != nil {
+	reader := cp.auth.forSource()
+	if err := reader.checkSourceGrants(o); err != nil {
 		return nil, sourceError(err)
 	}
-	r := cp.auth.sourceRequest(o)
+	r := reader.call.request(http.MethodGet, o.bucket, o.key)
 	r.SetQuery(o.query)
 	r.Header.Set("X-Newest", "true")
 	if o.bucket == c.bucket && o.key == c.key { // a stale source would replace the current object
@@ -86,12 +87,12 @@ func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
 	return o, nil
 }
 
-// sourceRequest returns the GET of a copy source. The right to write the destination does not apply
-// to it, because the source may be a symlink or a large object that leads there.
-func (a *authorizer) sourceRequest(o *sourceObject) *web.Request {
+// forSource returns the authorizer for reads of a copy source. The right to write the destination does not apply
+// to them, because the source may be a symlink or a large object that leads there.
+func (a *authorizer) forSource() *authorizer {
 	auth := a.narrowed()
 	auth.readsSource = true
-	return auth.call.request(http.MethodGet, o.bucket, o.key)
+	return auth
 }
 
 // sourceError returns the error of a copy whose source cannot be read because of err.

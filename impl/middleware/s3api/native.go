@@ -19,9 +19,6 @@ const (
 	mutableMetaKey     = "s3api-keeps"
 )
 
-// writersKey is acl.HadWritersHeader in the container's sysmeta.
-const writersKey = "s3api-swift-writers"
-
 // serveNative passes on a Swift API request.
 func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
 	f.guardPolicies(req)
@@ -53,45 +50,36 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 	return f.next.Serve(ctx, req)
 }
 
-// noteSwiftWriters adds acl.HadWritersHeader to a request that sets or replaces a setting that admits writers.
-func (f *filter) noteSwiftWriters(ctx context.Context, req *web.Request, path swift.Path) {
-	changes, admits := false, false
-	for _, name := range [...]string{"Container-Write", "Container-Sync-Key", "Versions-Location", "History-Location"} {
-		changes = changes || req.Header["X-"+name] != nil || req.Header["X-Remove-"+name] != nil
-		admits = admits || grantsWrites(req.Header.Get("X-"+name))
-	}
-	if !f.s3ACL || !changes {
-		return
-	}
-	if have := info.Container(ctx, f.next, req, path.Account, path.Container); admits || admitsWriters(have) || have.Status >= http.StatusInternalServerError {
-		req.Header.Set(acl.HadWritersHeader, "true")
-	}
-}
-
-// admitsWriters reports whether other users can store objects in a container: by its write ACL, or through
-// another container from which container sync or legacy versioning copies them.
-func admitsWriters(have *info.ContainerInfo) bool {
-	return grantsWrites(have.WriteACL) || have.SyncKey != "" || hasArchive(have)
-}
-
-func grantsWrites(acl string) bool { return acl != "" && acl != privateACL }
-
-// admitNative is the Bar hook of a Swift API request. It marks the bucket into which a copy brings tags: only
-// the PUT that the copy filter sends shows them, and the hook runs when that PUT has been authorized.
+// admitNative is the Bar hook of a Swift API request. It marks the bucket into which a copy brings tags, or another
+// user than the account's owner a link. Only the PUT that the copy filter sends shows them, and the hook runs when
+// that PUT has been authorized.
 func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Response {
 	if denial := f.protectLocked(ctx, req); denial != nil {
 		return denial
 	}
 	_, path, _ := req.Swift()
-	if req.Method != http.MethodPut || !path.IsObject() || !hasMutableMeta(req.Header) {
+	if !path.IsObject() {
 		return nil
 	}
-	if have := info.Container(ctx, f.next, req, path.Account, path.Container); have.Status >= http.StatusInternalServerError {
+	if f.s3ACL && !req.Owner && storesLink(req) {
+		if errResp := f.markBucket(ctx, req, path.Parent(), acl.HadWritersHeader, writersKey); errResp != nil {
+			return errResp
+		}
+	}
+	if req.Method != http.MethodPut || !hasMutableMeta(req.Header) {
+		return nil
+	}
+	return f.markBucket(ctx, req, path.Parent(), mutableMetaSysmeta, mutableMetaKey)
+}
+
+// markBucket sets a header on an existing container, unless its sysmeta already has the key.
+func (f *filter) markBucket(ctx context.Context, req *web.Request, bucket swift.Path, header, key string) *web.Response {
+	if have := info.Container(ctx, f.next, req, bucket.Account, bucket.Container); have.Status >= http.StatusInternalServerError {
 		return web.NewResponse(http.StatusServiceUnavailable)
-	} else if !have.OK() || have.Sysmeta[mutableMetaKey] != "" {
+	} else if !have.OK() || have.Sysmeta[key] != "" {
 		return nil
 	}
-	resp := f.next.Serve(ctx, mutableMetaRequest(req, path.Parent()))
+	resp := f.next.Serve(ctx, markRequest(req, bucket, header))
 	if resp.Discard(); !resp.OK() {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}

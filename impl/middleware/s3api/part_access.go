@@ -78,6 +78,8 @@ func (a *authorizer) review(ctx context.Context, req *web.Request, authorize web
 		if own := (resourceRef{bucket: c.bucket, key: c.key}); !isRead(c.client.Method) && !a.readsSource && own.contains(path) {
 			use = s3Writing
 		}
+	} else {
+		a.noteTarget(path)
 	}
 	return c.reviewAccess(ctx, req, authorize, use)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -182,7 +183,7 @@ func TestGrantsDoNotExtendThroughArchivedManifest(t *testing.T) {
 	w.ok("PUT", "/private", "")
 	w.ok("PUT", "/private/secret", "secret")
 	w.ok("PUT", "/archive", "")
-	for key, want := range map[string]int{"archive/001o/1700000000.00000": 403, "archive/001o/1700000000.00000_0000000000000001": 403, "archive/001o/1": 200} {
+	for key, want := range map[string]int{"archive/001o/1700000000.00000": 403, "archive/001o/1700000000.00000_0000000000000001": 403, "archive/001o/1": 200, "archive/2024-logs/1700000000.00000": 200} {
 		w.ok("PUT", "/"+key, "", "X-Amz-Acl", "public-read")
 		w.makeManifest(key, "private/secret")
 		w.wantStatus(want, "guest", "GET", "/"+key, "")
@@ -202,4 +203,45 @@ func TestManifestBehindLinkListsNoPartsOfOtherKeys(t *testing.T) {
 	w.wantStatus(http.StatusOK, "guest", "HEAD", "/bucket/docs", "")
 	w.Set("between", "X-Container-Write", "test:guest", "X-Container-Read", "test:guest")
 	w.wantStatus(http.StatusForbidden, "guest", "HEAD", "/bucket/docs", "")
+}
+
+func TestGrantsDoNotExtendThroughLinksOfLimitedUser(t *testing.T) {
+	for user, want := range map[string]int{"tester": http.StatusOK, "limited": http.StatusForbidden} {
+		w := newWorldWithAuth(t, strings.Replace(users, "[filter:s3api]", "user_test_limited = testing .bucket=bucket http://localhost/v1/a\n[filter:s3api]", 1)+"s3_acl = yes", anySignature)
+		w.ok("PUT", "/bucket", "")
+		w.ok("PUT", "/bucket/target", "secret", "X-Amz-Acl", "public-read")
+		assert.Equal(t, http.StatusCreated, w.nativePut(user, "bucket/link", "", "X-Symlink-Target", "bucket/target"))
+		w.wantStatus(want, "guest", "GET", "/bucket/link", "")
+	}
+}
+
+// The guest's rights come from Swift's ACLs, and the policy denies the object whose parts or segments the link names.
+func TestDenyAppliesBehindLinkToBucketWithSwiftWriters(t *testing.T) {
+	for _, target := range []string{"between/manifest", "between/link"} {
+		w := newWorldWithAuth(t, users, behindAuth(dlo.New))
+		w.ok("PUT", "/bucket", "")
+		w.ok("PUT", "/between", "")
+		w.uploadOnePart("tester", "/bucket/docs/secret")
+		w.nativePut("tester", "bucket+segments/docs/secret/00001", "")
+		w.nativePut("tester", "between/manifest", "", "X-Object-Manifest", "bucket+segments/docs/s")
+		w.nativePut("tester", "between/link", "", "X-Symlink-Target", "bucket+segments/docs/secret/00001")
+		w.nativePut("tester", "bucket/docs", "", "X-Symlink-Target", target)
+		w.putPolicy(keyRule("Deny", "GetObject", "docs/secret"))
+		for _, container := range []string{"bucket", "bucket+segments", "between"} {
+			w.Set(container, "X-Container-Read", "test:guest")
+		}
+		w.wantStatus(http.StatusOK, "guest", "HEAD", "/bucket/docs", "")
+		w.Set("between", "X-Container-Write", "test:guest")
+		w.wantStatus(http.StatusForbidden, "guest", "HEAD", "/bucket/docs", "")
+	}
+}
+
+func TestOwnersLinkCanBeCopiedToBucketWithSwiftWriters(t *testing.T) {
+	w := newWorldWithAuth(t, users+"s3_acl = yes", anySignature)
+	w.ok("PUT", "/source", "")
+	w.ok("PUT", "/source/target", "data", "X-Amz-Acl", "public-read")
+	w.nativePut("tester", "source/link", "", "X-Symlink-Target", "source/target")
+	w.ok("PUT", "/bucket", "", "X-Amz-Acl", "public-read-write")
+	w.Set("bucket", "X-Container-Sync-Key", "key")
+	w.wantStatus(http.StatusOK, "guest", "PUT", "/bucket/copy", "", copySource, "/source/link")
 }
