@@ -214,6 +214,7 @@ func (s *Server) importState(ctx context.Context, req *web.Request) *web.Respons
 		err = b.MergeItems(ctx, in.Rows, "")
 	} else if err = s.adopt(ctx, b, *in.Settings); err == nil {
 		s.updateSyncStore(ctx, b, req)
+		err = b.Update(ctx, func(*broker.ContainerTx) error { return nil }) // makes the commit of a failed attempt durable
 	}
 	if err != nil {
 		return s.Fail(req, err)

@@ -30,7 +30,8 @@ func (c *Container) MergeShardRanges(ctx context.Context, ranges []broker.ShardR
 // MergeRemoteShardRanges is like MergeShardRanges, for ranges from another replica. It ignores
 // a remote own shard range that would clear the epoch of the local one.
 func (c *Container) MergeRemoteShardRanges(ctx context.Context, ranges []broker.ShardRange, source string) error {
-	return c.Update(ctx, func(x *broker.ContainerTx) error { return x.MergeRemoteShardRanges(ranges, source) })
+	// Every replication pass repeats this, so it must not sync the directory if nothing changes.
+	return c.update(ctx, "Update", func(t *broker.Tx) error { return t.Container().MergeRemoteShardRanges(ranges, source) })
 }
 
 // OwnShardRange returns the container's own shard range. If none is stored, it returns nil if
