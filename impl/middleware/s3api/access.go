@@ -219,6 +219,7 @@ func (a *authorizer) deferReadGrant(object resourceRef) func() error {
 		own := *a.call
 		auth := a.withCall(&own)
 		auth.checkRead, own.subrequests = nil, auth // reading the grants follows the same links
+		auth.readsSource = object == a.copySource
 		query := url.Values{}
 		if object.version != "" {
 			query.Set("version-id", object.version)

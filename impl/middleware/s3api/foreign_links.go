@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -62,8 +63,24 @@ func isArchivedName(name string) bool {
 // storesLink reports whether a request makes an object a symlink or a dynamic large object. The segments of a
 // static one are checked when it is written, and cannot change.
 func storesLink(req *web.Request) bool {
-	return (req.Method == http.MethodPut || req.Method == http.MethodPost) &&
+	return (req.Method == http.MethodPut || req.Method == http.MethodPost) && req.Source != versioningSource &&
 		req.Header.Get("X-Object-Manifest")+req.Header.Get("X-Symlink-Target")+req.Header.Get("X-Object-Sysmeta-Symlink-Target") != ""
+}
+
+// versioningSource is the Source of the versioning filter's sub-requests, which link every key to its current version.
+const versioningSource = "OV"
+
+// markWriters marks the container in which a request stores a link, and its bucket, unless a policy refuses the request.
+func (f *filter) markWriters(ctx context.Context, req *web.Request, object swift.Path) *web.Response {
+	if denial := f.deniedByPolicy(ctx, req); denial != nil {
+		return denial
+	}
+	for _, name := range slices.Compact([]string{object.Container, bucketOf(object.Container)}) {
+		if errResp := f.markBucket(ctx, req, swift.Path{Account: object.Account, Container: name}, acl.HadWritersHeader, writersKey); errResp != nil {
+			return errResp
+		}
+	}
+	return nil
 }
 
 // noteSwiftWriters adds acl.HadWritersHeader to a request that sets or replaces a setting that admits writers.

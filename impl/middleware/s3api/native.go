@@ -8,7 +8,6 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
-	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -62,7 +61,7 @@ func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Respons
 		return nil
 	}
 	if f.s3ACL && !req.Owner && storesLink(req) {
-		if errResp := f.markBucket(ctx, req, path.Parent(), acl.HadWritersHeader, writersKey); errResp != nil {
+		if errResp := f.markWriters(ctx, req, path); errResp != nil {
 			return errResp
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/dlo"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -205,9 +206,11 @@ func TestManifestBehindLinkListsNoPartsOfOtherKeys(t *testing.T) {
 	w.wantStatus(http.StatusForbidden, "guest", "HEAD", "/bucket/docs", "")
 }
 
+var usersWithLimit = strings.Replace(users, "[filter:s3api]", "user_test_limited = testing .bucket=bucket http://localhost/v1/a\n[filter:s3api]", 1)
+
 func TestGrantsDoNotExtendThroughLinksOfLimitedUser(t *testing.T) {
 	for user, want := range map[string]int{"tester": http.StatusOK, "limited": http.StatusForbidden} {
-		w := newWorldWithAuth(t, strings.Replace(users, "[filter:s3api]", "user_test_limited = testing .bucket=bucket http://localhost/v1/a\n[filter:s3api]", 1)+"s3_acl = yes", anySignature)
+		w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
 		w.ok("PUT", "/bucket", "")
 		w.ok("PUT", "/bucket/target", "secret", "X-Amz-Acl", "public-read")
 		assert.Equal(t, http.StatusCreated, w.nativePut(user, "bucket/link", "", "X-Symlink-Target", "bucket/target"))
@@ -244,4 +247,17 @@ func TestOwnersLinkCanBeCopiedToBucketWithSwiftWriters(t *testing.T) {
 	w.ok("PUT", "/bucket", "", "X-Amz-Acl", "public-read-write")
 	w.Set("bucket", "X-Container-Sync-Key", "key")
 	w.wantStatus(http.StatusOK, "guest", "PUT", "/bucket/copy", "", copySource, "/source/link")
+}
+
+func TestOnlyStoredLinksMarkTheBucket(t *testing.T) {
+	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	w.putPolicy(keyRule("Deny", "GetObject", "secret"))
+	assert.Equal(t, http.StatusForbidden, w.nativePut("limited", "bucket/link", "", "X-Symlink-Target", "bucket/o"))
+	w.ok("DELETE", "/bucket?policy", "")
+	assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/o", ""))
+	assert.Empty(t, w.Container("bucket").Get(acl.HadWritersHeader))
+	assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/link", "", "X-Symlink-Target", "bucket/o"))
+	assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
 }
