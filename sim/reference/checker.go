@@ -65,7 +65,7 @@ type Checker struct {
 	unlistedVersion bool
 	// queuedRows holds the steps since the replicas last agreed whose rows may be only in async_pending.
 	queuedRows []int
-	// failedOnMost holds the steps since then that have failed on most nodes. Only a handoff node may have one.
+	// failedOnMost holds the steps since then that have failed on most nodes, or on all primaries. Only a handoff node may have one.
 	failedOnMost []int
 	// refusedWrites holds the keys of writes that have not succeeded, and may have archived the null version.
 	refusedWrites map[string]bool
@@ -221,7 +221,7 @@ func (c *Checker) note(r *Record, round []*Record) {
 	if r.RowQueued && r.Result.OK() && !c.Strong {
 		c.queuedRows = append(c.queuedRows, r.Step)
 	}
-	if r.Result.Indefinite() && r.Health == Degraded && !r.Kind.Reads() {
+	if (r.Result.Indefinite() && r.Health == Degraded || r.Handoffs) && !r.Kind.Reads() {
 		c.failedOnMost = append(c.failedOnMost, r.Step)
 	}
 	if slices.Contains([]Kind{Post, PutTags, PutACL, PutRetention, PutHold}, r.Kind) {

@@ -482,7 +482,7 @@ func (x *execution) post() Result {
 	if ok && !isNull(seen) {
 		target = seen
 	} else if ok && seen.Step != target.Step && slices.Contains(x.failedOnMost, target.Step) && x.maybe() {
-		return r // an atomic update is dated just after the object that it has read, and so before the failed write
+		return r // an atomic update is dated just after the object that it has read, and so before the write on the handoffs
 	}
 	x.commit(func(b *Bucket) {
 		b.updateVersion(x.Key, target.Step, func(v *Version) { x.applyPost(v, seen) })
