@@ -366,6 +366,10 @@ func (w *Writer) checkLinked(target string) error {
 		return nil
 	}
 	if err != nil && !notExist(err) {
+		// The name suffices. A write that fails here takes effect without a container update.
+		if files, _ := w.obj.list(); slices.Contains(files, path.Base(target)) {
+			return nil
+		}
 		return err
 	}
 	return w.obj.checkSuperseded(path.Base(target))
