@@ -109,7 +109,7 @@ func helps(kind daemon.Kind, problems []check.Violation) bool {
 func (r *run) converge(ctx context.Context) error {
 	var problems []check.Violation
 	fragile := r.mode != calm && r.world.Stream(fmt.Sprint("repair ", r.phasesEnded)).IntN(4) == 0
-	last, progress, sent := maxRepairs, check.ShardProgress{}, int64(0)
+	last, progress, sent, backlog := maxRepairs, check.ShardProgress{}, int64(0), 0
 	for pass := 0; pass <= last && !r.failed(); pass++ {
 		kinds := r.daemons()
 		if pass == 0 && r.outages.health(r.convergedAt) == reference.Healthy && len(r.task.daemons()) == 0 { // replication is costly and may be needless
@@ -135,8 +135,9 @@ func (r *run) converge(ctx context.Context) error {
 		if problems = append(problems, r.undelivered(seen, queued)...); pass == last {
 			problems = slices.DeleteFunc(problems, r.excuses)
 		}
-		const maxDeliveries = 3 // the updates of a container that is gone stay
-		if len(problems) == 0 && (queued == "" || pass >= maxDeliveries) {
+		const maxDeliveries = 3                          // the updates of a container that is gone stay
+		draining := len(queued) < backlog && pass < last // an updater with a rate limit needs several passes
+		if backlog = len(queued); len(problems) == 0 && (queued == "" || pass >= maxDeliveries && !draining) {
 			if r.addProblems(r.droppedUpdates(seen, queued)); queued == "" {
 				r.addProblems(r.obsoleteRows(seen))
 			}
