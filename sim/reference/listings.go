@@ -94,7 +94,8 @@ func (x *execution) listVersions() Result {
 			}
 			e := x.entry(name, v)
 			e.ID, e.Marker, e.Latest = v.ID, v.Marker, v.Step == k.Current
-			if k.unfinished() && k.Current == 0 && v.Step == k.Versions[0].Step && v.Marker {
+			current, _ := k.Latest()
+			if k.unfinished() && v.Step == k.Versions[0].Step && v.Marker && (k.Current == 0 || current.Marker && v.Tentative) {
 				e.Latest = true // a current delete marker has no link
 			} else if e.Latest && v.Marker && k.unfinished() && x.maybe() {
 				e.Latest = false
