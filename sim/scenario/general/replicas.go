@@ -35,6 +35,7 @@ type replicaLog struct {
 	stamps    map[swift.Path][]swift.Timestamp
 	deletions map[swift.Path][]swift.Timestamp
 	reads     map[string][]replicaRead   // by the tag of the client's request
+	asked     map[string][]replica       // likewise, including HEADs
 	puts      map[string][]replicaWrite  // likewise
 	errors    map[string]event.NodeError // likewise
 	changes   map[string][]*change       // likewise
@@ -55,7 +56,7 @@ func newReplicaLog(r *run) *replicaLog {
 	return &replicaLog{
 		run: r, moving: map[daemon.Kind]int{}, moves: map[daemon.Kind]int{},
 		newest: map[replica]lastWrites{}, stamps: map[swift.Path][]swift.Timestamp{},
-		deletions: map[swift.Path][]swift.Timestamp{}, reads: map[string][]replicaRead{},
+		deletions: map[swift.Path][]swift.Timestamp{}, reads: map[string][]replicaRead{}, asked: map[string][]replica{},
 		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, changes: map[string][]*change{}, reports: map[string]bool{},
 		owed: map[rowOnNode]swift.Timestamp{}, delivered: map[rowOnNode]swift.Timestamp{}, probed: map[probe]bool{},
 		expiring: map[replica]queueRow{}, lastWrite: map[replica]swift.Timestamp{}, dequeued: map[string]swift.Timestamp{},
@@ -152,6 +153,9 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 		if kind == daemon.ObjectServer && req.Method == http.MethodGet {
 			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.replica, resp)
 		}
+		if kind == daemon.ObjectServer && (req.Method == http.MethodGet || req.Method == http.MethodHead) {
+			l.noteAsked(message.Tag(req.Header.Get("X-Trans-Id")), w.replica)
+		}
 		if l.served(w, req.Header, resp.Status, moves) && floor != (lastWrites{}) {
 			l.run.checkOrder(w, floor, resp)
 		}
@@ -209,6 +213,21 @@ func (l *replicaLog) noteRead(tag string, from replica, resp *web.Response) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.reads[tag] = append(l.reads[tag], replicaRead{from.node, from.object, resp.Status, at, data, durable, resp.Header.Get("X-Object-Sysmeta-Ec-Frag-Index")})
+}
+
+func (l *replicaLog) noteAsked(tag string, from replica) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if tag != "" && !slices.Contains(l.asked[tag], from) {
+		l.asked[tag] = append(l.asked[tag], from)
+	}
+}
+
+// countAsked returns the number of object servers to which a request has sent a GET or HEAD of an object.
+func (l *replicaLog) countAsked(tag string, object swift.Path) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(slices.DeleteFunc(slices.Clone(l.asked[tag]), func(r replica) bool { return r.object != object }))
 }
 
 // hasRead reports whether a request has sent a GET to the object server on a node.

@@ -20,8 +20,14 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 		return
 	}
 	everywhere := rec.Swift && (rec.Kind == reference.Copy || rec.Kind == reference.Get && rec.Newest) && rec.Result.OK()
-	if everywhere && !g.cfg.Coded && rec.Health == reference.Healthy && len(reads) < replicas {
-		e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v must read the newest replica, but has asked only %d", e.bucket.Name, rec, len(reads))
+	asked, primaries := len(reads), replicas
+	if g.cfg.Coded && rec.Source == reference.Vault { // it is in another storage policy
+		everywhere = false
+	} else if g.cfg.Coded { // the proxy asks with a HEAD
+		asked, primaries = e.bucket.run.replicas.countAsked(e.tag(), reads[0].object), e.bucket.run.code.Data+e.bucket.run.code.Parity
+	}
+	if everywhere && rec.Health == reference.Healthy && asked < primaries {
+		e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v must read the newest replica, but has asked only %d", e.bucket.Name, rec, asked)
 	}
 	var tombstone swift.Timestamp
 	var found []replicaRead

@@ -23,6 +23,9 @@ func (r *run) addShortScripts(p *phase) {
 	}
 	add(bucketOperations, (*generator).shortLife)
 	add(bucketOperations, (*generator).shortLife)
+	for _, names := range []string{users, versioning + "," + objectLock, multipart + "," + conditions} {
+		add(names, (*generator).revocations)
+	}
 	if r.mode == beyond {
 		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
 		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
