@@ -2,6 +2,7 @@ package proxy_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -314,20 +315,26 @@ func TestMissingAccountReplicaDoesNotFailStrongContainerWrite(t *testing.T) {
 	}
 }
 
-// The first two responses differ, one of those replicas fails the write-back, and the third has been slow.
+// The first two responses differ, one of those replicas fails as the source of the write-back, and the third has been slow.
 func TestSlowReplicaReplacesOneThatFailsWriteBack(t *testing.T) {
-	a, rs := strongContainer(t)
+	a := scheme{2, 1, 1, "strong"}.start(t, "post_quorum_timeout = 0.5")
+	rs := a.replicas(t, "/c")
+	require.Eventually(t, func() bool { // with that timeout, a PUT can leave a replica behind
+		return a.do(t, "PUT", "/c", nil).status < 300 && !slices.ContainsFunc(rs[:3], func(r replica) bool { return r.send(t, "HEAD", "", "").status != 204 })
+	}, time.Minute, time.Millisecond)
 	now := swift.TimestampOf(time.Now()).Internal()
 	for _, r := range rs[1:3] {
 		require.Equal(t, 204, r.send(t, "POST", "", "", "X-Timestamp", now, "X-Container-Meta-A", "b").status)
 	}
 	var heads atomic.Int32
+	responded := make(chan struct{})
+	defer close(responded)
 	f := func(server string, req *web.Request) *web.Response {
 		switch {
-		case server == rs[0].server && (req.Method == quorum.MethodExport || req.Method == quorum.MethodImport):
+		case server == rs[0].server && req.Method == quorum.MethodExport:
 			return web.NewResponse(503)
 		case server == rs[2].server && req.Method == "HEAD" && heads.Add(1) == 1:
-			time.Sleep(time.Second)
+			<-responded
 		}
 		return nil
 	}
