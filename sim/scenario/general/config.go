@@ -70,6 +70,7 @@ func (r *run) clusterConfig() cluster.Config {
 			options[kind] = append(options[kind], "per_diff = 5")
 		}
 	}
+	r.shortPostQuorum = slices.Contains(options["proxy"], harness.ShortPostQuorumTimeout)
 	if r.handoffCopies = replicas; slices.Contains(options[daemon.ObjectReplicator], "handoff_delete = 2") {
 		r.handoffCopies = 2
 	}

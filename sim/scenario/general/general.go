@@ -82,6 +82,8 @@ type run struct {
 	// unfinishedAudits holds the nodes whose object-auditor may have been killed in its last pass, or stopped by a fault.
 	unfinishedAudits sync.Map
 
+	shortPostQuorum bool // the proxies have harness.ShortPostQuorumTimeout
+
 	phasesEnded   int
 	convergedAt   time.Duration
 	changedAt     time.Time     // of the last write by a client or a daemon, on the cluster's clocks

@@ -101,7 +101,7 @@ type change struct {
 	revocable bool         // it is a step of a metadata update, which the proxy may abort
 	ownerOnly bool         // it changes a setting that only the owner of the account may
 	status    atomic.Int32 // 0 until the server responds
-	slow      atomic.Bool  // the response may have missed the shortest post_quorum_timeout of any run
+	slow      atomic.Bool  // the response may have missed post_quorum_timeout
 	lostRow   atomic.Bool  // the server has stored the write, but could neither send nor save its row
 }
 
@@ -145,7 +145,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	begun := l.run.world.Now()
 	return func(resp *web.Response) {
 		c.status.Store(int32(resp.Status))
-		c.slow.Store(l.run.world.Now()-begun > 15*time.Millisecond)
+		c.slow.Store(l.run.shortPostQuorum && l.run.world.Now()-begun > 15*time.Millisecond)
 		c.lostRow.Store(resp.Header.Get(swift.BackendStored) != "")
 		l.noteExpiry(w, req.Header, resp.Status, queued)
 		l.checkMajority(w, req.Header, resp.Status)

@@ -16,6 +16,9 @@ type optionVariant struct {
 // NoBlockChecksums makes object servers write files as Swift does. Auditors still add block checksums.
 const NoBlockChecksums = "block_checksums = false"
 
+// ShortPostQuorumTimeout lets a proxy respond before a node that is slow without any fault.
+const ShortPostQuorumTimeout = "post_quorum_timeout = 0.02"
+
 // optionVariants returns the variants from which each run selects some.
 func optionVariants() []optionVariant {
 	return []optionVariant{
@@ -25,7 +28,7 @@ func optionVariants() []optionVariant {
 		{"proxy", "recheck_account_existence = 2"},
 		{"proxy", "container_existence_skip_cache_pct = 50"},
 		{"proxy", "account_existence_skip_cache_pct = 50"},
-		{"proxy", "post_quorum_timeout = 0.02"},
+		{"proxy", ShortPostQuorumTimeout},
 		{"proxy", "client_chunk_size = 1000"},
 		{"object", "disk_chunk_size = 1000"},
 		{"object", "network_chunk_size = 1000"},
