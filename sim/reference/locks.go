@@ -85,7 +85,7 @@ func (x *execution) putLock() Result {
 			if x.Kind == PutHold {
 				v.Hold = x.Hold
 			} else {
-				v.Mode, v.Until, v.Approximate = x.Mode, until, false
+				v.Mode, v.Until, v.Approximate, v.NotBefore = x.Mode, until, false, 0
 			}
 		})
 	})

@@ -287,8 +287,10 @@ func (x *execution) describe(r Result, l level, v Version) {
 		return
 	}
 	r.with(LegalHold, v.Hold)
-	if v.Mode == "" || !v.Approximate {
-		r.with(Retention, FormatRetention(v.Mode, time.Unix(int64(v.Until), 0)))
+	retention := func(until Instant) string { return FormatRetention(v.Mode, time.Unix(int64(until), 0)) }
+	const maxRequestTime = 600
+	if got := x.Result.Fields[Retention]; !v.Approximate || got < retention(v.NotBefore) || got > retention(v.Until+maxRequestTime) {
+		r.with(Retention, retention(v.Until))
 	}
 }
 

@@ -186,7 +186,9 @@ type Version struct {
 	Until          Instant
 	Hold           bool
 	// Approximate reports that Until comes from a default retention, and is not exact to the second.
+	// The retention then ends at NotBefore or later.
 	Approximate bool
+	NotBefore   Instant
 	// Unlockable reports that Object Lock may refuse the version.
 	Unlockable bool
 	Written    Instant
@@ -349,7 +351,7 @@ func (k Key) appendTo(text []byte) []byte {
 }
 
 func (v *Version) appendTo(text []byte) []byte {
-	for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Amended, v.Tags, v.Type, slices.Index(Algorithms(), v.Checksum), int(v.Until), int(v.Expires)} {
+	for _, n := range [...]int{v.Step, int(v.Layout), v.Metadata, v.Amended, v.Tags, v.Type, slices.Index(Algorithms(), v.Checksum), int(v.Until), int(v.NotBefore), int(v.Expires)} {
 		text = binary.AppendVarint(text, int64(n))
 	}
 	text = append(append(append(text, v.ID...), v.Data.MD5...), v.Mode...)

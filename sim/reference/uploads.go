@@ -101,7 +101,9 @@ func (x *execution) join(s Settings, u Upload) (Version, bool) {
 	// A default retention is that of the completion, or else that of the creation.
 	if byDefault := u.Mode == "" || u.Until == u.Created+Instant(day/time.Second); !byDefault || v.Mode == "" || u.BeforeLock {
 		v.Mode, v.Until = u.Mode, u.Until
-		v.Approximate = byDefault
+		v.Approximate, v.NotBefore = byDefault, u.Until
+	} else if u.Unfinished || x.overlaps(func(o *Record) bool { return o.Kind == Complete }) { // it may keep that of an earlier attempt
+		v.NotBefore = u.Created + Instant(day/time.Second)
 	}
 	v.Hold, v.Grants, v.Type = u.Hold, u.Grants, x.Upload
 	usable := u.Parts()

@@ -22,6 +22,7 @@ func (x *execution) newVersion(s Settings) Version {
 		v.Mode, v.Until = x.Mode, instant(x.RetainUntil(x.Start))
 	} else if s.DefaultMode != "" {
 		v.Mode, v.Until, v.Approximate = s.DefaultMode, v.Written+Instant(day/time.Second), true
+		v.NotBefore = v.Until
 	}
 	return v
 }
