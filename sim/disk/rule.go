@@ -35,6 +35,9 @@ type Rule struct {
 	// stored data stays intact and reads correctly once the rule is cleared; see Corrupt for
 	// lasting damage.
 	Rot bool
+
+	// Notify, if set, gets a value whenever the rule fires and the channel has room.
+	Notify chan<- struct{}
 }
 
 // OpSet is a set of kinds of operation.
@@ -228,6 +231,10 @@ func (s *faultSet) evaluate(c *call) (v verdict) {
 func (s *faultSet) count(r *rule) {
 	r.fired++
 	s.fired[r.id]++
+	select {
+	case r.Notify <- struct{}{}:
+	default:
+	}
 }
 
 func (r *rule) matches(c *call) bool {

@@ -58,6 +58,9 @@ const MaxHold = 2 * time.Second
 // LongHold is the limit for Fault.Long. It exceeds the time for which a request waits for a rival.
 const LongHold = 7 * time.Second
 
+// DiskHold is the limit for Fault.AtDisk. The server may hold a lock, and the container updates that wait for it must not time out.
+const DiskHold = 300 * time.Millisecond
+
 // All is the number of replicas that means all of them, and their handoffs.
 const All = 99
 
@@ -74,6 +77,9 @@ type Fault struct {
 	Unlisted bool
 	// AtCommit counts only erasure-coded writes, and makes Hold act between their two phases.
 	AtCommit bool
+	// AtDisk, unless it is 0, makes Hold act inside the storage server: before that disk operation on the item's
+	// files, counted from 1. It needs Injector.StallDisk.
+	AtDisk int
 	// Long lets Hold last up to LongHold. It suits faults between filters, where no timeout applies.
 	Long bool
 	// Server, if set, counts only the sub-requests to that kind of storage server.
@@ -111,6 +117,9 @@ func (f Fault) String() string {
 	} else if f.Server != "" {
 		what = string(f.Server) + " " + what
 	}
+	if f.AtDisk > 0 {
+		where += fmt.Sprintf(", at its disk operation %d,", f.AtDisk)
+	}
 	return fmt.Sprintf("%s %d %s %s", what, f.Index, where, f.Effect) + map[bool]string{true: " for long"}[f.Long] +
 		map[bool]string{true: ", and so do all container updates"}[f.Unlisted]
 }
@@ -125,6 +134,8 @@ type Injector struct {
 	// IsReadFirst, if set, selects the replica that misses a write when a fault lets one miss it. Otherwise
 	// it is the first that the write reaches.
 	IsReadFirst func(machine string, kind daemon.Kind, req *web.Request) bool
+	// StallDisk stalls the n-th disk operation of a server on the item of a request until resume is called.
+	StallDisk func(machine string, kind daemon.Kind, req *web.Request, n int) (stalled <-chan struct{}, resume func())
 
 	mu     sync.Mutex
 	traps  map[string]*Trap // by tag
@@ -204,7 +215,7 @@ func (t *Trap) hitLocked(index int, target string) bool {
 	repeats := (t.fault.Effect == FailAgain || t.fault.Effect == SpareFound) && target == t.target
 	hit := index == t.fault.Index || index > t.fault.Index && (t.fault.Effect == FailAll || t.fault.Effect == Observe || repeats)
 	if hit && t.target == "" {
-		if t.target = target; !t.fault.AtCommit {
+		if t.target = target; !t.fault.AtCommit && t.fault.AtDisk == 0 {
 			t.fire()
 		}
 	}
@@ -270,6 +281,10 @@ func (in *Injector) Install(g *daemon.Group) {
 		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 			t := in.trap(req.Header.Get("X-Trans-Id"))
 			if t != nil && t.atServer(in, h.Name, kind, req) {
+				if t.fault.AtDisk > 0 {
+					defer t.holdAtDisk(in.StallDisk(h.Name, kind, req, t.fault.AtDisk))()
+					return next.Serve(ctx, req)
+				}
 				return t.apply(ctx, h.Name, req, next)
 			}
 			if effect := in.disturbs(t == nil, h.Name, kind, req); effect != "" {
@@ -399,10 +414,27 @@ func (c heldCommit) Next(h http.Header) (web.Reader, error) {
 	return body, err
 }
 
+// holdAtDisk resumes a stalled disk operation when the trap is released. The server must call served when it responds.
+func (t *Trap) holdAtDisk(stalled <-chan struct{}, resume func()) (served func()) {
+	done := make(chan struct{})
+	go func() {
+		defer resume()
+		select {
+		case <-stalled:
+			t.fire()
+			t.wait()
+		case <-done:
+		}
+	}()
+	return func() { close(done) }
+}
+
 func (t *Trap) wait() {
 	limit := MaxHold
 	if t.fault.Long {
 		limit = LongHold
+	} else if t.fault.AtDisk > 0 {
+		limit = DiskHold
 	}
 	select {
 	case <-t.released:

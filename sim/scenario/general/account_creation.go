@@ -40,32 +40,62 @@ func (r *run) createAccounts(ctx context.Context) error {
 }
 
 // useNewAccount sends the requests of the n-th client of an account. The last client creates a container.
+// Each write sets a metadata item, which checkNewAccounts expects.
 func (r *run) useNewAccount(ctx context.Context, rng *rand.Rand, admins [proxies]harness.Client, account string, n int) {
-	type request struct {
-		method, path string
-		status       int
-	}
-	container := fmt.Sprint("/c", n)
-	script := []request{{http.MethodPut, container, http.StatusCreated}, {http.MethodGet, container, http.StatusNoContent}}
+	type request struct{ method, path string }
+	container := pick(rng, "/shared", fmt.Sprint("/c", n))
+	script := []request{{http.MethodPut, container}, {http.MethodGet, container}}
 	if n < 2 {
-		script = pick(rng, script, []request{{http.MethodPost, "", http.StatusNoContent}}, []request{{http.MethodHead, "", http.StatusNoContent}})
+		script = pick(rng, script, []request{{http.MethodPost, ""}}, []request{{http.MethodPut, ""}}, []request{{http.MethodHead, ""}})
 	}
 	tag := fmt.Sprint(account, "_", n)
 	fault := message.Fault{Effect: message.Hold, Server: daemon.AccountServer, Replicas: pick(rng, 1, 2, message.All), Writes: rng.IntN(2) == 0}
 	if !fault.Writes {
 		fault.Index = rng.IntN(3)
+	} else if rng.IntN(3) > 0 {
+		fault.Server, fault.AtDisk = pick(rng, "", "", daemon.ContainerServer), drawDiskOperation(rng)
 	}
 	defer time.AfterFunc(time.Duration(rng.IntN(100))*time.Millisecond, r.injector.Set(tag, &fault).Release).Stop()
 	defer r.injector.Clear(tag)
 	time.Sleep(time.Duration(n*rng.IntN(20_000)) * time.Microsecond)
 	for _, req := range script {
-		admin := pick(rng, admins[:]...)
-		admin.Account = "/v1/" + account
-		if _, err := admin.Expect(ctx, req.status, req.method, req.path, "", harness.Header{"X-Trans-Id-Extra": tag}); err != nil {
-			r.violate("model/refused", account, "while the account %s is auto-created and %v: %v", account, fault, err)
+		admin, item := pick(rng, admins[:]...), metadataItem{account, req.path, fmt.Sprint("X-Container-Meta-Client", n)}
+		if admin.Account = "/v1/" + account; req.path == "" {
+			item.header = fmt.Sprint("X-Account-Meta-Client", n)
+		}
+		if status, _, err := admin.Do(ctx, req.method, req.path, "", harness.Header{"X-Trans-Id-Extra": tag, item.header: "set"}); err != nil || status/100 != 2 {
+			r.violate("model/refused", account, "%s %s%s gets status %d (%v) while the account is created and %v", req.method, account, req.path, status, err, fault)
 			return
 		}
+		if req.method == http.MethodPut || req.method == http.MethodPost {
+			r.mu.Lock()
+			r.newMetadata = append(r.newMetadata, item)
+			r.mu.Unlock()
+		}
 	}
+}
+
+// metadataItem is a header of an account, or of the container with a path in it.
+type metadataItem struct{ account, path, header string }
+
+// checkNewAccounts reads the metadata that the first requests of the accounts have set. The cluster must have converged.
+func (r *run) checkNewAccounts(ctx context.Context) error {
+	if len(r.newMetadata) == 0 {
+		return nil
+	}
+	admins, err := r.dialAdmins(ctx)
+	if err != nil {
+		return err
+	}
+	for _, item := range r.newMetadata {
+		admins[0].Account = "/v1/" + item.account
+		if h, err := admins[0].ExpectHeader(ctx, http.StatusNoContent, http.MethodHead, item.path, "", nil); err != nil || h.Get(item.header) == "" {
+			r.violate("model/missing", item.account, "%s%s lacks %s, which was set while the account was created (%v)", item.account, item.path, item.header, err)
+			break
+		}
+	}
+	r.newMetadata = nil
+	return nil
 }
 
 // dialAdmins returns a reseller admin's client for each proxy.

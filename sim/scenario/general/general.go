@@ -73,6 +73,7 @@ type run struct {
 	policies       []layout.Policy
 	endpoint       *driver.Endpoint
 	injector       message.Injector
+	stalls         atomic.Int64 // numbers the rules of stallDisk
 	bodies         *web.BodyTracker
 	baseline       harness.GoroutineSnapshot
 	buckets        []*bucket
@@ -96,13 +97,15 @@ type run struct {
 	mu       sync.Mutex // guards the following
 	report   *engine.Report
 	requests []trace.Request
+	// newMetadata holds what the first requests of new accounts have set.
+	newMetadata []metadataItem
 }
 
 // Run runs the scenario.
 func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	r := &run{world: w, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
 	r.outages.run, r.replicas = r, newReplicaLog(r)
-	r.injector.Serving = r.replicas.serving
+	r.injector.Serving, r.injector.StallDisk = r.replicas.serving, r.stallDisk
 	if err := r.readOptions(); err != nil {
 		return nil, err
 	}

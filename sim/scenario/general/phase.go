@@ -386,6 +386,7 @@ func (r *run) endPhase(ctx context.Context, p *phase) error {
 		func() error { defer r.stopServices(); return r.converge(ctx) },
 		func() error { return r.awaitHealth(ctx) },
 		func() error { return r.onLastPhase(ctx, p, r.task.verify) },
+		func() error { return r.checkNewAccounts(ctx) },
 		func() error { r.phasesEnded++; r.auditDarkData(ctx, p); r.readBack(ctx); return nil },
 	}
 	defer r.stopServices()

@@ -149,6 +149,9 @@ func (g *generator) exclusiveRace() round {
 	} else if g.hasSteps(r[0].Op) {
 		r[0].fault.Index = g.rng.IntN(2)
 	}
+	if r[0].fault != nil && g.oneIn(2) {
+		r[0].fault.AtDisk = drawDiskOperation(g.rng)
+	}
 	g.focus, g.before = r[0].Key, g.state
 	g.predict(r[1].Op) // it usually wins
 	g.predict(r[0].Op)

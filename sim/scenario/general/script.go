@@ -433,6 +433,9 @@ func (g *generator) holdUp(s *step, faults []message.Fault) {
 		f.Replicas, f.Writes = pick(g.rng, 0, message.All, message.All), true
 	}
 	f.Long = f.Replicas == 0 && s.Key != "" // a bucket's reservation would expire
+	if f.Replicas > 0 && g.oneIn(2) {
+		f.AtDisk = drawDiskOperation(g.rng)
+	}
 	s.fault = g.aim(f, s.Kind)
 }
 

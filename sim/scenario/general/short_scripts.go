@@ -12,14 +12,21 @@ import (
 // addShortScripts adds buckets that live only from the end of the last outage. In a long script, earlier faults
 // leave so many possible states that the model would permit a wrong decision from one stale replica.
 func (r *run) addShortScripts(p *phase) {
-	lossy := slices.Contains(p.messages, message.Fault{Effect: message.Fail, Replicas: 1})
-	if p.number < phases || !lossy || r.features != nil || r.task.usesBudget() {
+	if p.number < phases || r.features != nil || r.task.usesBudget() {
 		return
 	}
 	add := func(names string, script func(*generator) []round) {
 		features, _ := parseFeatures(names) // the names are valid
 		b := r.addBucketWith(fmt.Sprint("short script ", len(r.buckets)), features)
 		p.scripts[b] = append(make([][]round, turnsPerPhase), append(b.generator.drainQueue(), script(b.generator)...))
+	}
+	covered, rng := pairSet{}, r.world.Stream("many features")
+	for range 3 {
+		add(featureNames(drawManyFeatures(rng, r.s3ACL)), func(g *generator) []round { return g.combinations(covered) })
+	}
+	add(bucketOperations, (*generator).contestedDeletions)
+	if !slices.Contains(p.messages, message.Fault{Effect: message.Fail, Replicas: 1}) {
+		return
 	}
 	add(bucketOperations, (*generator).shortLife)
 	add(bucketOperations, (*generator).shortLife)
@@ -58,6 +65,24 @@ func (g *generator) shortLife() (rounds []round) {
 			s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ContainerServer}
 		}
 		rounds = append(rounds, round{s})
+	}
+	return rounds
+}
+
+// contestedDeletions draws races between the deletion of an empty bucket and a write to it. One of them is held up inside the container servers.
+func (g *generator) contestedDeletions() (rounds []round) {
+	const races = 6
+	for range races {
+		g.queue = []reference.Op{{Kind: reference.CreateBucket}, {Kind: reference.Delete, Key: g.focus}}
+		rounds = append(rounds, g.drainQueue()...)
+		r := round{g.number(g.validPut(g.focus)), g.number(reference.Op{Kind: reference.DeleteBucket})}
+		if g.oneIn(3) {
+			slices.Reverse(r)
+		}
+		r[0].fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ContainerServer, AtDisk: drawDiskOperation(g.rng)}
+		g.predict(r[0].Op)
+		g.predict(r[1].Op)
+		rounds = append(rounds, r, round{g.number(reference.Op{Kind: reference.Get, Key: g.focus})}, round{g.number(reference.Op{Kind: reference.List})})
 	}
 	return rounds
 }

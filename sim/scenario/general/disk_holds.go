@@ -1,0 +1,35 @@
+package general
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"apus/impl/daemon"
+	"apus/impl/swift"
+	"apus/impl/web"
+	"apus/sim/cluster"
+	"apus/sim/disk"
+)
+
+// stallDisk stalls the n-th operation of a storage server on the directory of a request's account, container or object.
+// It implements message.Injector.StallDisk.
+func (r *run) stallDisk(machine string, kind daemon.Kind, req *web.Request, n int) (stalled <-chan struct{}, resume func()) {
+	names := append(strings.SplitN(req.Path, "/", 6)[3:], "", "") // after the device and the partition
+	item := map[daemon.Kind]swift.Path{
+		daemon.AccountServer:   {Account: names[0]},
+		daemon.ContainerServer: {Account: names[0], Container: names[1]},
+		daemon.ObjectServer:    {Account: names[0], Container: names[1], Object: names[2]},
+	}[kind]
+	node := slices.IndexFunc(r.cluster.Nodes(), func(n cluster.Node) bool { return n.Name == machine })
+	d, id := r.cluster.Device(node, r.cluster.Nodes()[node].Devices[0]), fmt.Sprint("stall ", r.stalls.Add(1))
+	fired := make(chan struct{}, 1)
+	d.SetRule(id, disk.Rule{
+		Path: "**/" + r.cluster.Hasher().Hash(item).String() + "**", Process: "*/" + string(kind) + "*", Skip: n - 1, Count: 1, Stall: true, Notify: fired,
+	})
+	return fired, func() { d.ClearRule(id) }
+}
+
+// drawDiskOperation draws a value of message.Fault.AtDisk. A row takes a few operations, and a transaction some dozens.
+func drawDiskOperation(rng *rand.Rand) int { return 1 + rng.IntN(pick(rng, 4, 12, 36)) }
