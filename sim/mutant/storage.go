@@ -113,7 +113,7 @@ func crashPointBugs() []Mutant {
 	}
 	return []Mutant{
 		mutant("database-not-durable", "a new database is renamed into place without an fsync of its directory", "database-node/order",
-			Edit{"impl/db/store/create.go", "\tif err := fsys.SyncDir(d.dir); err != nil {\n\t\treturn err\n\t}", "	// Where the device"}),
+			Edit{"impl/db/store/create.go", "d.renameDurably(tmp, name)", "fsys.Rename(tmp, name)"}),
 		mutant("pending-update-not-durable", "a DELETE or PUT whose row cannot be sent is acknowledged before the pending update is durable", "boundary/update",
 			Edit{"impl/storage/diskfile/async.go", "\tif err = d.syncDirs(path.Dir(name)); err != nil && !notExist(err) {\n", "	if err != nil && !notExist(err) {\n"}),
 		{

@@ -173,3 +173,46 @@ func (n *node) check(when string, existed, success bool, want string) {
 	require.False(n.t, swift.Is(err, swift.Corrupt), when)
 	require.NoError(n.t, err, when)
 }
+
+// Each disk operation of a call in turn fails once. The caller relies on the response to its next
+// "sync", or to the repeated call, so a power failure must not undo the state behind that response.
+func TestResponseAfterFailureIsDurable(t *testing.T) {
+	file := receivedFile(t)
+	sync := body("sync", 5, "other", "remote-sdb", "9999999999.00000", at(1).Internal(), "0", "") // changes nothing
+	ranges := golden(t, "container-merge_shard_ranges.json")
+	for name, calls := range map[string][2]string{
+		"merge_items":        {body("merge_items", []any{item("merged")}, "remote-sdb"), sync},
+		"complete_rsync":     {body("complete_rsync", "remote-sdb"), sync},
+		"rsync_then_merge":   {body("rsync_then_merge", "remote-sdb"), sync},
+		"merge_shard_ranges": {ranges, ranges},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for i, fired := 0, true; fired; i++ {
+				n, d, setup := simNode(t)
+				write(t, setup, "/sda/tmp/remote-sdb", file)
+				if name != "complete_rsync" {
+					n.create(1, 0)
+					n.call(sync)
+				}
+				d.SetRule("one", disk.Rule{Skip: i, Count: 1, Err: host.ErrIO})
+				n.statusOf(calls[0])
+				fired = d.Fired()["one"] > 0
+				d.ClearRule("one")
+				if status := n.statusOf(calls[1]); status == 404 {
+					require.NoError(t, n.pool.Close())
+					continue
+				}
+				syncs := d.Stats().Syncs
+				require.Less(t, n.statusOf(calls[1]), 300, "operation %d", i)
+				require.Equal(t, syncs, d.Stats().Syncs, "operation %d: an idle call syncs", i)
+				want := n.info()
+				after := disk.NewMachine(real.Clock{})
+				after.Mount("/", d.PowerCut(disk.DropUnsynced))
+				_ = n.pool.Close() // its disk is gone
+				again := nodeOn(t, after.Process("after"))
+				require.Equal(t, want, again.info(), "operation %d", i)
+				require.NoError(t, again.pool.Close())
+			}
+		})
+	}
+}

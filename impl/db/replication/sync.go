@@ -34,7 +34,7 @@ func (s *Server) sync(ctx context.Context, d Database, c *store.Container, call 
 			return nil, err
 		}
 	}
-	point, err := d.Sync(ctx, call.ID, true)
+	point, err := d.Sync(ctx, call.ID, true) // also makes info durable
 	if err != nil {
 		return nil, err
 	}

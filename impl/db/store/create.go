@@ -67,10 +67,7 @@ func (d *db) install(tmp, name string) error {
 	} else if !notExist(err) {
 		return err
 	}
-	if err := fsys.Rename(tmp, name); err != nil {
-		return err
-	}
-	if err := fsys.SyncDir(d.dir); err != nil {
+	if err := d.renameDurably(tmp, name); err != nil {
 		return err
 	}
 	// If the device was remounted meanwhile, SyncDir synced the newly mounted file system.

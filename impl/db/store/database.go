@@ -39,12 +39,23 @@ func (b *Database) with(op string, fn func(d *db) error) error {
 	return wrap(op, b.file, fn(d))
 }
 
+// withDurable is like with, for an operation whose result the caller relies on. That result may
+// reflect an earlier write that failed to sync.
+func (b *Database) withDurable(ctx context.Context, op string, fn func(d *db) error) error {
+	return b.with(op, func(d *db) error {
+		if err := fn(d); err != nil {
+			return err
+		}
+		return d.syncFailedWrites(ctx)
+	})
+}
+
 func (b *Database) view(ctx context.Context, op string, fn func(*broker.Tx) error) error {
 	return b.with(op, func(d *db) error { return d.view(ctx, b.withIDCheck(fn)) })
 }
 
 func (b *Database) update(ctx context.Context, op string, fn func(*broker.Tx) error) error {
-	return b.with(op, func(d *db) error { return d.update(ctx, b.withIDCheck(fn)) })
+	return b.withDurable(ctx, op, func(d *db) error { return d.update(ctx, b.withIDCheck(fn)) })
 }
 
 // updateDurably is like update, but the changes are durable even if an earlier, failed attempt has already made them.
@@ -88,10 +99,12 @@ func (b *Database) Exists(context.Context) (bool, error) {
 	return exists, err
 }
 
-// Sync returns the sync point for a replica, or -1 if there is none.
+// Sync returns the sync point for a replica, or -1 if there is none. It also syncs what failed
+// writes of this process have left visible, so that the replica can rely on everything read so far.
 func (b *Database) Sync(ctx context.Context, remoteID string, incoming bool) (int64, error) {
 	point := int64(-1)
-	err := b.view(ctx, "Sync", func(t *broker.Tx) (err error) { point, err = t.Sync(remoteID, incoming); return err })
+	read := b.withIDCheck(func(t *broker.Tx) (err error) { point, err = t.Sync(remoteID, incoming); return err })
+	err := b.withDurable(ctx, "Sync", func(d *db) error { return d.view(ctx, read) })
 	return point, err
 }
 

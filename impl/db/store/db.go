@@ -94,7 +94,49 @@ func (d *db) transactHeld(ctx context.Context, write bool, fn func(*broker.Tx) e
 	if err := d.selectFile(); err != nil {
 		return err
 	}
-	return d.current.Transact(ctx, true, fn)
+	committing := false
+	err := d.current.Transact(ctx, true, func(t *broker.Tx) error {
+		err := fn(t)
+		committing = err == nil
+		return err
+	})
+	if err != nil && committing {
+		d.pool.unsynced.Store(d.dir, true)
+	}
+	return err
+}
+
+// syncFailedWrites makes durable what a failed commit or rename of this process has left visible.
+func (d *db) syncFailedWrites(ctx context.Context) error {
+	if _, ok := d.pool.unsynced.Load(d.dir); !ok {
+		return nil
+	}
+	if err := d.lockExclusive(ctx); err != nil {
+		return err
+	}
+	defer d.unlockExclusive()
+	if _, ok := d.pool.unsynced.Load(d.dir); !ok { // the write was still in progress, and has succeeded
+		return nil
+	}
+	return d.syncDir()
+}
+
+// syncDir makes the entries of d.dir durable. The caller holds d.merging.
+func (d *db) syncDir() error {
+	err := d.pool.host.FS.SyncDir(d.dir)
+	if err == nil {
+		d.pool.unsynced.Delete(d.dir)
+	}
+	return err
+}
+
+// renameDurably moves a synced file into d.dir. The caller holds d.merging.
+func (d *db) renameDurably(tmp, name string) error {
+	d.pool.unsynced.Store(d.dir, true) // first, because readers see the file at once
+	if err := d.pool.host.FS.Rename(tmp, name); err != nil {
+		return err
+	}
+	return d.syncDir()
 }
 
 // withCurrent points d.current at the newest file and runs fn, which reads it. The caller holds d.sql.

@@ -16,16 +16,18 @@ import (
 
 // Pool holds the open databases of one server. It is safe for concurrent use.
 type Pool struct {
-	host    *host.Host
-	hasher  swift.Hasher
-	cfg     Config
-	events  *event.Sink
-	sqlite  *broker.Files
-	caps    pendingCaps
-	stop    chan struct{}
-	wg      sync.WaitGroup // the janitor
-	active  sync.WaitGroup // databases in use
-	devices struct {
+	host   *host.Host
+	hasher swift.Hasher
+	cfg    Config
+	events *event.Sink
+	sqlite *broker.Files
+	caps   pendingCaps
+	stop   chan struct{}
+	wg     sync.WaitGroup // the janitor
+	active sync.WaitGroup // databases in use
+	// unsynced has the directories in which a write may be visible but not durable. It outlives their open databases.
+	unsynced sync.Map
+	devices  struct {
 		sync.Mutex
 		known map[string]*device // by path
 	}

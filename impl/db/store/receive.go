@@ -229,12 +229,8 @@ func (d *db) finishMerge(ctx context.Context, r *broker.File, at mergeProgress, 
 		}
 		r.Close()
 		// There is no hot journal: any was rolled back when this transaction began.
-		fsys := d.pool.host.FS
 		name, _ := t.File()
-		if err := fsys.Rename(tmp, name); err != nil {
-			return err
-		}
-		return fsys.SyncDir(d.dir)
+		return d.renameDurably(tmp, name)
 	})
 	if lerr := d.sql.lock(context.WithoutCancel(ctx)); lerr == nil {
 		d.closeFile() // the open file was replaced
