@@ -1,6 +1,7 @@
 package object
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -30,10 +31,8 @@ func (c *call) replicate(ctx context.Context) *web.Response {
 	if c.suffixes != "" {
 		suffixes := strings.Split(c.suffixes, "-")
 		err := c.dev.InvalidateSuffixes(c.policy, c.part, suffixes)
-		if err == nil {
-			err = c.dev.SyncSuffixes(ctx, c.policy, c.part, suffixes)
-		}
-		return c.pickleResponse(nil, err)
+		// The files are synced even after an error, because SSYNC would confirm them.
+		return c.pickleResponse(nil, cmp.Or(err, c.dev.SyncSuffixes(ctx, c.policy, c.part, suffixes)))
 	}
 	var sum diskfile.HashSum
 	var err error

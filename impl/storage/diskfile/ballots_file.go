@@ -44,7 +44,7 @@ func (d *Device) awaitLock(file string) (host.File, error) {
 	}
 }
 
-// syncRenames makes the names of rewritten ballots files durable if an earlier attempt failed.
+// syncRenames makes the renames and removals of ballots files durable if an earlier attempt failed.
 func (d *Device) syncRenames() error {
 	if !d.renameUnsynced.Load() {
 		return nil
@@ -63,22 +63,23 @@ func (d *Device) syncRenames() error {
 func (d *Device) updateBallots(b *lockedBallots, update func(*caspaxos.VoterState)) error {
 	update(b.state)
 	lines, rewrite := b.state.Changes(len(b.text))
-	switch {
-	case len(lines) == 0:
-		return nil
-	case rewrite:
+	// Another sync would not help after a failed append, because the kernel has marked its pages clean.
+	if _, failed := d.failedAppends.Load(b.path); rewrite || failed {
 		all := d.parseBallots(b.text, "")
 		update(all)
 		return d.rewriteBallots(b.path, all.Marshal())
+	}
+	if len(lines) == 0 {
+		return nil
 	}
 	_, err := b.WriteAt(lines, int64(len(b.text)))
 	if err == nil {
 		err = d.commit(b.Sync, b.Settled)
 	}
-	if err != nil { // the new lines were never acknowledged
-		return errors.Join(err, b.Truncate(int64(len(b.text))))
+	if err != nil && b.Truncate(int64(len(b.text))) != nil { // the new lines were never acknowledged
+		d.failedAppends.Store(b.path, true)
 	}
-	return nil
+	return err
 }
 
 // rewriteBallots replaces a ballots file. The caller holds the file's lock.
@@ -103,6 +104,7 @@ func (d *Device) rewriteBallots(file string, text []byte) error {
 		_ = d.fs.Remove(tmp)
 		return err
 	}
+	d.failedAppends.Delete(file)
 	if err = d.syncDirs(dir); err == nil {
 		d.renameUnsynced.Store(wasUnsynced)
 	}

@@ -44,7 +44,10 @@ func (d *Device) withBallotsTable(p *policy.Policy, create bool, do func(*ballot
 	if err != nil {
 		return err
 	}
-	defer lock.Close() // nothing was written to it
+	defer lock.Close()                      // nothing was written to it
+	if err := d.syncRenames(); err != nil { // do may rely on the absence of a file
+		return err
+	}
 	entries, err := d.fs.ReadDir(dir)
 	if err != nil {
 		return err
@@ -247,6 +250,7 @@ func (t *ballotsTable) remove(file string) error {
 	}
 	err := t.dev.fs.SyncDir(path.Dir(file))
 	if err != nil {
+		defer t.dev.renames.lock(0)()    // a concurrent rewrite would reset the flag
 		t.dev.renameUnsynced.Store(true) // the old state must not return after another vote
 	}
 	return err

@@ -51,7 +51,11 @@ func (o *Object) deleteInPlace(ts swift.Timestamp) bool {
 	invalidateErr := l.ensure() // may fit into the journal's last block; otherwise retried below
 	name := FormatName(ts, ExtTombstone, swift.Timestamp{})
 	target := path.Join(o.Dir, name)
-	if o.dev.fs.Rename(path.Join(o.Dir, have.Data.File), target) != nil || o.dev.syncDirs(o.Dir) != nil {
+	if o.dev.fs.Rename(path.Join(o.Dir, have.Data.File), target) != nil {
+		return false
+	}
+	if o.dev.syncDirs(o.Dir) != nil {
+		o.dev.requireSync() // a repeated request would find the tombstone
 		return false
 	}
 	err = o.convertToTombstone(target, ts)

@@ -20,3 +20,6 @@ func (d *Device) FailedWrites() (n int) {
 	}
 	return n
 }
+
+// MakeLogDir creates the directory of the write-ahead log, as the log does.
+func (d *Device) MakeLogDir() error { return (*logDevice)(d).MakeLogDir() }

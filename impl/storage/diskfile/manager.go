@@ -114,7 +114,7 @@ type Device struct {
 	group    groupcommit.Group // used if fs is not a host.Committer
 	names    nameState
 	initLock chan struct{} // held during the initial sync of the device
-	synced   atomic.Bool   // the initial sync is done
+	synced   atomic.Bool   // the initial sync is done; see also requireSync
 	log      *redolog.Log  // of small writes
 	// logIndex finds the records of all processes by hash directory.
 	logIndex      *redolog.Index
@@ -127,6 +127,9 @@ type Device struct {
 	renames        lockTable   // a single lock, held while a ballots file is replaced
 	renameUnsynced atomic.Bool // the name of a replaced ballots file may not be durable
 	logDirUnsynced atomic.Bool // nor may that of the write-ahead log's directory
+
+	failedAppends sync.Map // ballots files that may end in lines that are readable but not on disk
+	failedBodies  sync.Map // hash directories with a file from rsync whose writeback has failed
 
 	reclaimErrorAt atomic.Int64 // the minute in which logReclaimError last logged, in Unix seconds
 }
@@ -211,6 +214,14 @@ func (d *Device) prepare() error {
 	}
 	d.synced.Store(true)
 	return nil
+}
+
+// requireSync makes the next call to Manager.Device sync the device again. It is for a change
+// that has failed to sync and cannot be hidden from readers.
+func (d *Device) requireSync() {
+	d.initLock <- struct{}{} // a sync in progress may have started before the change
+	d.synced.Store(false)
+	<-d.initLock
 }
 
 // Close checkpoints the write-ahead logs. The next Manager replays any log for which that

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -346,11 +347,15 @@ const syncBatchSize = 512
 // SyncSuffixes makes durable the files that another program, such as rsync, has written into
 // the given suffixes without syncing them. The sending peer may remove its own copy
 // afterwards.
-func (d *Device) SyncSuffixes(ctx context.Context, p *policy.Policy, partition uint32, suffixes []string) error {
+func (d *Device) SyncSuffixes(ctx context.Context, p *policy.Policy, partition uint32, suffixes []string) (err error) {
 	const op = "diskfile.SyncSuffixes"
 	part := d.partitionDir(p, partition)
 	s := syncBatch{dev: d}
-	defer s.close()
+	defer func() {
+		if s.close(); err != nil {
+			d.requireSync() // SSYNC would confirm the files
+		}
+	}()
 	for _, suffix := range suffixes {
 		if !validSuffix(suffix) {
 			continue
@@ -372,11 +377,15 @@ func (d *Device) SyncSuffixes(ctx context.Context, p *policy.Policy, partition u
 
 // syncBatch is a set of open files to be made durable.
 type syncBatch struct {
-	dev  *Device
-	open []host.File
+	dev     *Device
+	open    []host.File
+	objects []*Object // of each open file
 }
 
 func (s *syncBatch) add(o *Object) error {
+	if err := o.auditFailedBody(); err != nil {
+		return err
+	}
 	files, err := o.list()
 	if err != nil {
 		return err
@@ -392,7 +401,7 @@ func (s *syncBatch) add(o *Object) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		s.open = append(s.open, f)
+		s.open, s.objects = append(s.open, f), append(s.objects, o)
 	}
 	if len(s.open) >= syncBatchSize {
 		return s.sync()
@@ -407,17 +416,40 @@ func (s *syncBatch) sync() error {
 	}
 	defer s.close()
 	check := func() (err error) {
-		for _, f := range s.open {
-			err = errors.Join(err, f.Settled())
+		for i, f := range s.open {
+			if ferr := f.Settled(); ferr != nil {
+				s.dev.failedBodies.Store(s.objects[i].Dir, true)
+				err = errors.Join(err, ferr)
+			}
 		}
 		return err
 	}
-	return s.dev.commit(func() error { return errors.Join(s.dev.syncAll(), check()) }, check)
+	err := s.dev.commit(func() error { return errors.Join(s.dev.syncAll(), check()) }, check)
+	if err != nil {
+		_ = check() // a failed shared sync skips it
+		for _, o := range s.objects {
+			_ = o.auditFailedBody() // the next call retries
+		}
+	}
+	return err
+}
+
+// auditFailedBody audits the object if the writeback of one of its files has failed. The kernel
+// reports that only once, so the next sync would succeed although the body is not on disk.
+func (o *Object) auditFailedBody() error {
+	if _, failed := o.dev.failedBodies.Load(o.Dir); !failed {
+		return nil
+	}
+	_, err := o.Audit(AuditOptions{ReadBody: true, ChunkSize: int(o.dev.m.cfg.DiskChunk), RsyncTempAge: math.MaxInt64})
+	if err == nil || Quarantined(err) {
+		o.dev.failedBodies.Delete(o.Dir)
+	}
+	return err
 }
 
 func (s *syncBatch) close() {
 	for _, f := range s.open {
 		_ = f.Close() // only read from
 	}
-	s.open = nil
+	s.open, s.objects = nil, nil
 }

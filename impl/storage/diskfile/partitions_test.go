@@ -306,13 +306,13 @@ func TestSyncSuffixesReportsWritebackErrors(t *testing.T) {
 					w.disk().ClearRule("sick")
 				}
 				suffix := []string{path.Base(path.Dir(o.Dir))}
-				if err := d.SyncSuffixes(t.Context(), pol, part, suffix); err == nil {
-					t.Error("SyncSuffixes succeeded despite a writeback error")
-				}
 				ctx, cancel := context.WithCancel(t.Context())
 				cancel()
 				if err := d.SyncSuffixes(ctx, pol, part, suffix); err == nil {
 					t.Error("SyncSuffixes succeeded with a canceled context")
+				}
+				if err := d.SyncSuffixes(t.Context(), pol, part, suffix); err == nil {
+					t.Error("SyncSuffixes succeeded despite a writeback error")
 				}
 			})
 		})
