@@ -14,6 +14,8 @@ import (
 	"apus/impl/config/realms"
 	"apus/impl/host"
 	"apus/impl/host/real"
+	"apus/impl/lib/quorum"
+	"apus/impl/web"
 	"apus/sim/disk"
 )
 
@@ -106,12 +108,19 @@ func failAnywhere(t *testing.T, name string, st step, options string) (failures 
 			failures++
 			require.Contains(t, []int{500, 503, 507}, status, when)
 		}
+		vote := func() string {
+			_, h, _ := send(t, web.HandlerFunc(s.voting(s.head)), "HEAD /sda/0/a/c", "", quorum.Header+": 0")
+			require.NotEmpty(t, h.Get(quorum.Header), when)
+			return h.Get(quorum.Header)
+		}
+		voted := vote()
 		require.NoError(t, s.Close(context.Background()))
 
 		after := disk.NewMachine(real.Clock{})
 		after.Mount("/", d.PowerCut(disk.DropUnsynced))
 		s = simServer(t, after.Process("after"), options)
 		require.True(t, !success || st.holds(t, s), when+", after a power cut")
+		require.Equal(t, voted, vote(), when+", after a power cut")
 		code, _, _ := do(t, s, "HEAD /sda/0/a/c")
 		require.Equal(t, 204, code, when)
 		if name != "row deleted" {

@@ -87,6 +87,12 @@ func (s *Server) voting(method server.Method) server.Method {
 		}
 		var resp *web.Response
 		membership := d.Throughout(partition, func() { resp = method(ctx, req) })
+		if t, invalid := server.Split(req, 4, 5); invalid == nil && resp.Status < http.StatusInternalServerError {
+			if err := s.container(t).SyncFailedWrites(ctx); err != nil { // a power cut must not change the vote
+				resp.Discard()
+				return s.Fail(req, err)
+			}
+		}
 		v, _ := quorum.Parse(resp.Header) // a HEAD has set the state
 		v.Config = quorum.ConfigOf(membership)
 		resp.Header.Set(quorum.Header, v.String())

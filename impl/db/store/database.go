@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"path"
 	"io/fs"
 	"time"
 
@@ -48,6 +49,14 @@ func (b *Database) withDurable(ctx context.Context, op string, fn func(d *db) er
 		}
 		return d.syncFailedWrites(ctx)
 	})
+}
+
+// SyncFailedWrites makes durable what failed writes of this process have left visible. It usually has nothing to do.
+func (b *Database) SyncFailedWrites(ctx context.Context) error {
+	if _, failed := b.pool.unsynced.Load(path.Dir(b.file)); !failed {
+		return nil
+	}
+	return b.with("SyncFailedWrites", func(d *db) error { return d.syncFailedWrites(ctx) })
 }
 
 func (b *Database) view(ctx context.Context, op string, fn func(*broker.Tx) error) error {
