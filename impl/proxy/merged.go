@@ -61,10 +61,12 @@ func (m *mergedRead) read() *web.Response {
 	}
 	resp := m.respond()
 	unstable := m.strong() && (m.unconfirmed != nil || !m.stabilize())
-	if unstable && m.unconfirmed == nil && m.dropFailedSource() {
-		resp.Discard()
-		resp = m.respond()
-		unstable = m.unconfirmed != nil || !m.stabilize()
+	if unstable && m.unconfirmed == nil {
+		unstable = !m.retryWithoutOne(func() bool {
+			resp.Discard()
+			resp = m.respond()
+			return m.unconfirmed == nil && m.stabilize()
+		})
 	}
 	if lacking {
 		resp.Header.Set(info.HalfMayLack, "true")

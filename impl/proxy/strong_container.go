@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"apus/impl/client/info"
@@ -139,18 +140,25 @@ func otherNodes(responses []fanout.Result, except fanout.Result) (nodes []*fanou
 	return nodes
 }
 
-// dropFailedSource forgets the response of a node from which stabilize could not write back, as if
-// that node had failed earlier, and asks the remaining primaries if necessary. It reports whether it has a quorum.
-func (m *mergedRead) dropFailedSource() bool {
+// retryWithoutOne follows a write-back that has failed at its source or at its target. It forgets the response of
+// each in turn, as if that node had failed earlier, and asks the remaining primaries if necessary. It reports
+// whether try has succeeded with such a quorum.
+func (m *mergedRead) retryWithoutOne(try func() bool) bool {
 	if m.failedSource == nil {
 		return false
 	}
-	before := m.responses
-	m.responses = slices.DeleteFunc(slices.Clone(before), func(a fanout.Result) bool { return a.Node == m.failedSource })
-	if !m.poll.HasMajority(m.responses) {
-		m.responses = append(m.responses, m.poll.OtherPrimaries(m.ctx, before)...)
+	before, suspects := m.responses, []*fanout.Node{m.failedSource}
+	if targets := otherNodes(before, fanout.Result{Node: m.failedSource}); len(targets) == 1 { // several are unlikely to fail together
+		suspects = append(suspects, targets[0])
 	}
-	return m.poll.HasMajority(m.responses)
+	others := sync.OnceValue(func() []fanout.Result { return m.poll.OtherPrimaries(m.ctx, before) })
+	return slices.ContainsFunc(suspects, func(suspect *fanout.Node) bool {
+		m.responses = slices.DeleteFunc(slices.Clone(before), func(a fanout.Result) bool { return a.Node == suspect })
+		if !m.poll.HasMajority(m.responses) {
+			m.responses = append(m.responses, others()...)
+		}
+		return m.poll.HasMajority(m.responses) && try()
+	})
 }
 
 // confirm is like stabilize for a decision that has used all responses. A replica that cannot take part in
@@ -197,7 +205,7 @@ func (c *call) orderContainer(write http.Header) (o containerOrder, errResp *web
 	for _, a := range m.responses {
 		c.voters = append(c.voters, a.Node.ID)
 	}
-	if m.preferQuorum(); !m.stabilize() && !(m.dropFailedSource() && m.stabilize()) {
+	if m.preferQuorum(); !m.stabilize() && !m.retryWithoutOne(m.stabilize) {
 		return o, c.noQuorum("container")
 	}
 	repeated := c.req.Method == http.MethodPut && merge.Exists(heads(m.responses), m.poll.Majority()) == merge.Present

@@ -315,8 +315,13 @@ func TestMissingAccountReplicaDoesNotFailStrongContainerWrite(t *testing.T) {
 	}
 }
 
-// The first two responses differ, one of those replicas fails as the source of the write-back, and the third has been slow.
+// The first two responses differ, one of those replicas fails in the write-back, and the third has been slow.
 func TestSlowReplicaReplacesOneThatFailsWriteBack(t *testing.T) {
+	t.Run("as the source", func(t *testing.T) { testFailedWriteBack(t, quorum.MethodExport) })
+	t.Run("as the target", func(t *testing.T) { testFailedWriteBack(t, quorum.MethodImport) })
+}
+
+func testFailedWriteBack(t *testing.T, failing string) {
 	a := scheme{2, 1, 1, "strong"}.start(t, "post_quorum_timeout = 0.5")
 	rs := a.replicas(t, "/c")
 	require.Eventually(t, func() bool { // with that timeout, a PUT can leave a replica behind
@@ -331,7 +336,7 @@ func TestSlowReplicaReplacesOneThatFailsWriteBack(t *testing.T) {
 	defer close(responded)
 	f := func(server string, req *web.Request) *web.Response {
 		switch {
-		case server == rs[0].server && req.Method == quorum.MethodExport:
+		case server == rs[0].server && req.Method == failing:
 			return web.NewResponse(503)
 		case server == rs[2].server && req.Method == "HEAD" && heads.Add(1) == 1:
 			<-responded
