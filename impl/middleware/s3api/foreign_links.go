@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
@@ -60,10 +61,10 @@ func isArchivedName(name string) bool {
 	return int(length) == len(m[2]) || len(m[2]) > 0xfff // whose length has more digits
 }
 
-// storesLink reports whether a request makes an object a symlink or a dynamic large object. The segments of a
-// static one are checked when it is written, and cannot change.
-func storesLink(req *web.Request) bool {
-	return (req.Method == http.MethodPut || req.Method == http.MethodPost) && req.Source != versioningSource &&
+// storesForeignLink reports whether another user than the owner makes an object a symlink or a dynamic large object. The
+// segments of a static one are checked when it is written, and cannot change. A sync key has marked the bucket for container sync.
+func storesForeignLink(req *web.Request) bool {
+	return (req.Method == http.MethodPut || req.Method == http.MethodPost) && !req.Owner && !req.Verbatim && req.Source != versioningSource &&
 		req.Header.Get("X-Object-Manifest")+req.Header.Get("X-Symlink-Target")+req.Header.Get("X-Object-Sysmeta-Symlink-Target") != ""
 }
 
@@ -81,6 +82,35 @@ func (f *filter) markWriters(ctx context.Context, req *web.Request, object swift
 		}
 	}
 	return nil
+}
+
+// serveMarkingLinks passes on a write, and repeats the marks of markWriters afterwards. The bucket can be deleted and
+// created again, without a mark, while the body of a link is in transit.
+func (f *filter) serveMarkingLinks(ctx context.Context, req *web.Request) *web.Response {
+	var link atomic.Pointer[swift.Path]
+	req.Bar = func(ctx context.Context, sub *web.Request) *web.Response {
+		denial := f.admitNative(ctx, sub)
+		if _, path, _ := sub.Swift(); denial == nil && path.IsObject() && storesForeignLink(sub) {
+			link.Store(&path)
+		}
+		return denial
+	}
+	client := req.Sub(req.Method, req.Path, req.Source) // inner filters change req
+	resp := f.passNative(ctx, req)
+	object := link.Load()
+	if object == nil {
+		return resp
+	}
+	ctx = context.WithoutCancel(ctx)
+	for _, name := range slices.Compact([]string{object.Container, bucketOf(object.Container)}) {
+		have := info.CurrentContainer(ctx, f.next, client, object.Account, name) // markBucket finds it in the cache
+		bucket := swift.Path{Account: object.Account, Container: name}
+		if have.Status >= http.StatusInternalServerError || f.markBucket(ctx, client, bucket, acl.HadWritersHeader, writersKey) != nil {
+			resp.Discard()
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+	}
+	return resp
 }
 
 // noteSwiftWriters adds acl.HadWritersHeader to a request that sets or replaces a setting that admits writers.

@@ -21,6 +21,14 @@ const (
 // serveNative passes on a Swift API request.
 func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
 	f.guardPolicies(req)
+	if f.s3ACL && !isRead(req.Method) {
+		return f.serveMarkingLinks(ctx, req)
+	}
+	return f.passNative(ctx, req)
+}
+
+// passNative is serveNative once the hooks are set.
+func (f *filter) passNative(ctx context.Context, req *web.Request) *web.Response {
 	f.watchManifests(req)
 	if req.Verbatim { // container sync has verified a signature, and no auth filter runs Bar
 		if denial := f.protectLocked(ctx, req); denial != nil {
@@ -60,7 +68,7 @@ func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Respons
 	if !path.IsObject() {
 		return nil
 	}
-	if f.s3ACL && !req.Owner && storesLink(req) {
+	if f.s3ACL && storesForeignLink(req) {
 		if errResp := f.markWriters(ctx, req, path); errResp != nil {
 			return errResp
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"apus/impl/config"
 	"apus/impl/middleware"
@@ -259,5 +260,23 @@ func TestOnlyStoredLinksMarkTheBucket(t *testing.T) {
 	assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/o", ""))
 	assert.Empty(t, w.Container("bucket").Get(acl.HadWritersHeader))
 	assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/link", "", "X-Symlink-Target", "bucket/o"))
+	assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
+}
+
+func TestLinkMarksBucketThatIsCreatedAgainDuringItsUpload(t *testing.T) {
+	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
+	w.ok("PUT", "/bucket", "")
+	w.before = func(r *web.Request) {
+		if r.Method == http.MethodPut && strings.HasSuffix(r.Path, "/link") {
+			r.Body = &lateBody{r.Body, func() {
+				w.before = nil
+				w.ok("DELETE", "/bucket", "")
+				w.ok("PUT", "/bucket", "")
+				require.Empty(t, w.Container("bucket").Get(acl.HadWritersHeader))
+			}}
+		}
+	}
+	assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/link", "body", "X-Object-Manifest", "bucket/o"))
+	assert.Nil(t, w.before)
 	assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
 }
