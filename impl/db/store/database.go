@@ -3,8 +3,8 @@ package store
 import (
 	"context"
 	"errors"
-	"path"
 	"io/fs"
+	"path"
 	"time"
 
 	"apus/impl/db/broker"
