@@ -500,7 +500,7 @@ func (x *execution) applyPost(v *Version, seen Version) {
 	if v.Metadata = x.Step; v.ExpiresBy != queued {
 		v.Expires = 0
 	}
-	if x.ExpiresAfter > 0 {
+	if x.ExpiresAfter > 0 && v.ExpiresBy != queued {
 		x.setExpiry(v)
 	}
 	if x.Alternate && !(x.indefinite && x.maybe()) { // the content type can be a second write

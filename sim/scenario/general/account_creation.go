@@ -53,9 +53,9 @@ func (r *run) useNewAccount(ctx context.Context, rng *rand.Rand, admins [proxies
 	if !fault.Writes {
 		fault.Index = rng.IntN(3)
 	} else if rng.IntN(3) > 0 {
-		fault.Server, fault.AtDisk = pick(rng, "", "", daemon.ContainerServer), drawDiskOperation(rng)
+		fault.Server, fault.Replicas, fault.AtDisk = pick(rng, "", "", daemon.ContainerServer), message.All, drawDiskOperation(rng)
 	}
-	defer time.AfterFunc(time.Duration(rng.IntN(100))*time.Millisecond, r.injector.Set(tag, &fault).Release).Stop()
+	defer time.AfterFunc(time.Duration(rng.IntN(150))*time.Millisecond, r.injector.Set(tag, &fault).Release).Stop()
 	defer r.injector.Clear(tag)
 	time.Sleep(time.Duration(n*rng.IntN(20_000)) * time.Microsecond)
 	for _, req := range script {

@@ -412,6 +412,28 @@ func (b *bucket) compareViews(ctx context.Context) {
 	}
 }
 
+// copyElsewhere copies some objects to another bucket and deletes the copies. Later reads show whether the daemons spare the originals.
+func (b *bucket) copyElsewhere(ctx context.Context) {
+	const maxCopies = 3
+	if b.unchecked || len(b.traps) == 0 || b.run.failed() {
+		return
+	}
+	rng, copies := b.run.world.Stream("copies of "+b.Name), 0
+	for _, key := range b.generator.usedKeys() {
+		form := pick(rng, driver.S3Copy, driver.SwiftCopy, driver.FreshCopy, driver.RawCopy)
+		if v, exists := b.checker.States()[0].Keys[key].Object(); !exists || v.Expires != 0 || copies == maxCopies ||
+			!b.run.world.Part(fmt.Sprintf("%s of %q to another bucket in %s", form, key, b.Name)) {
+			continue
+		}
+		copies++
+		b.run.report.Checks++
+		if err := b.CompareCopy(ctx, key, form); err != nil {
+			b.run.addProblems([]check.Violation{{Property: "model", Kind: "inconsistent", Path: b.Name, Text: err.Error()}})
+			return
+		}
+	}
+}
+
 // writeOnceMore checks that a bucket works as a healthy one does after the operator's task and the repair.
 func (b *bucket) writeOnceMore(ctx context.Context) {
 	if b.unchecked || len(b.traps) == 0 {

@@ -17,12 +17,12 @@ import (
 // pairSet holds pairs of traits that have met in one kind of request.
 type pairSet map[uint64]bool
 
-// drawManyFeatures returns a random set of features to which the model permits no further one.
+// drawManyFeatures returns three quarters of a random set of features to which the model permits no further one.
 func drawManyFeatures(rng *rand.Rand, s3ACL bool) (chosen []*feature) {
 	all := allFeatures()
 	rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	for _, f := range all {
-		if more, err := parseFeatures(featureNames(append(chosen, f))); err == nil && (f.name != grants || s3ACL) {
+		if more, err := parseFeatures(featureNames(append(chosen, f))); err == nil && (f.name != grants && rng.IntN(4) > 0 || f.name == grants && s3ACL) {
 			chosen = more
 		}
 	}
@@ -31,19 +31,24 @@ func drawManyFeatures(rng *rand.Rand, s3ACL bool) (chosen []*feature) {
 
 // combinations draws requests without faults, which add the most pairs to a set. Reads follow each write.
 func (g *generator) combinations(covered pairSet) (rounds []round) {
-	const requests = 60
+	const requests = 130
 	send := func(op ref.Op) {
 		s := g.number(op)
 		g.predict(s.Op)
 		rounds = append(rounds, round{s})
 	}
-	g.bulky = false
-	for range requests {
+	g.bulky, g.exact = false, true
+	for len(rounds) < requests {
 		if !g.state.Exists {
 			g.queue = g.setUp()
 			rounds = append(rounds, g.drainQueue()...)
 		}
-		op, before := g.mostNovel(covered), g.state
+		features := g.features
+		if g.episodeFeature = g.drawEpisodeFeature(); g.oneIn(2) { // some operations need several steps of preparation
+			g.focus, features = pick(g.rng, g.keys...), []*feature{g.episodeFeature}
+			rounds = append(rounds, g.prepare(nil, 1)...)
+		}
+		op, before := g.mostNovel(features, covered), g.state
 		if op.Kind == "" {
 			continue
 		}
@@ -61,28 +66,32 @@ func (g *generator) combinations(covered pairSet) (rounds []round) {
 			send(g.observe(op))
 		}
 	}
+	g.episodeFeature, g.exact = nil, false
 	return rounds
 }
 
-// mostNovel draws operations, and returns the one with the most new pairs, which it adds to the set. The
-// operations that must follow it are in the queue.
-func (g *generator) mostNovel(covered pairSet) (best ref.Op) {
+// mostNovel draws operations of some features, and returns the one with the greatest share of new pairs, which it
+// adds to the set. The operations that must follow it are in the queue.
+func (g *generator) mostNovel(features []*feature, covered pairSet) (best ref.Op) {
 	const candidates = 24
 	var bestPairs []uint64
 	var bestQueue []ref.Op
-	bestScore := -1
+	bestScore := -1.0
 	for range candidates {
-		op := g.candidate()
+		if len(features) > 1 {
+			g.focus = pick(g.rng, g.keys...)
+		}
+		op := g.candidate(pick(g.rng, features...))
 		queue := g.queue
 		if g.queue = nil; op.Kind == "" {
 			continue
 		}
 		op.Step = g.steps + 1
 		changes := !g.after(g.state, op).Equal(g.state)
-		pairs, score := g.pairs(op, changes), 0
+		pairs, score := g.pairs(op, changes), 0.0
 		for _, pair := range pairs {
 			if !covered[pair] {
-				score++
+				score += 1 / float64(len(pairs))
 			}
 		}
 		if changes { // reads and refused requests have many forms, but lead to no new state
@@ -99,14 +108,9 @@ func (g *generator) mostNovel(covered pairSet) (best ref.Op) {
 	return best
 }
 
-// candidate draws an operation of any feature, or one that prepares for it.
-func (g *generator) candidate() ref.Op {
-	f := g.drawEpisodeFeature()
-	g.focus = pick(g.rng, g.keys...)
-	if f.prepare != nil && g.oneIn(4) {
-		return f.prepare(g, 2)
-	}
-	op := pick(g.rng, f, pick(g.rng, g.features...)).draw(g)
+// candidate draws an operation of a feature, or one without a kind.
+func (g *generator) candidate(of *feature) ref.Op {
+	op := of.draw(g)
 	if op.Kind == "" {
 		return op
 	}

@@ -199,6 +199,7 @@ func (r *run) sample(ctx context.Context) error {
 		return err
 	}
 	for _, b := range r.buckets {
+		b.copyElsewhere(ctx)
 		b.writeOnceMore(ctx)
 		b.probeWithoutRights(ctx)
 		b.probeNullVersion(ctx)

@@ -14,7 +14,8 @@ func (g *generator) otherKey() string { return pick(g.rng, g.keys[1:]...) }
 func (g *generator) largeObject() ref.Op {
 	op := ref.Op{Kind: ref.PutSLO, Swift: true, Key: g.keys[0]}
 	switch layout := g.current(op.Key).Layout; {
-	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && !g.has(users) && g.oneIn(6): // it must spare the vault
+	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && !g.has(users) && g.oneIn(6), // it must spare the vault
+		g.exact && layout == ref.Static && g.state.Versioning == "" && !slices.ContainsFunc(g.current(op.Key).Segments, g.isNotPlain) && g.oneIn(2):
 		return g.deleteLarge(op.Key)
 	case layout == ref.Static && g.oneIn(4):
 		key := pick(g.rng, g.current(op.Key).Segments...).Key
@@ -39,11 +40,13 @@ func (g *generator) largeObject() ref.Op {
 	return g.manifest()
 }
 
+func (g *generator) isNotPlain(s ref.Segment) bool { return g.current(s.Key).Layout != ref.Plain }
+
 // deleteLarge returns the deletion of a static large object with its segments. One that is left to the expirer
 // is often followed by a new upload of a segment, which must survive.
 func (g *generator) deleteLarge(key string) ref.Op {
 	op := ref.Op{Kind: ref.DeleteSLO, Swift: g.cfg.S3ACL || !g.oneIn(3), Key: key}
-	op.Async = op.Swift && !g.has(expiry) && g.cfg.Skew == 0 && g.oneIn(2)
+	op.Async = op.Swift && (!g.has(expiry) || g.exact) && g.cfg.Skew == 0 && g.oneIn(2)
 	if segments := g.current(key).Segments; op.Async && len(segments) > 0 && !g.oneIn(4) {
 		g.queue = append(g.queue, g.replace(pick(g.rng, segments...).Key))
 	}

@@ -84,6 +84,8 @@ type generator struct {
 	probing bool
 	// lossy adds a burst of writes that replicas miss to each turn.
 	lossy bool
+	// exact reports that the script has no faults and no races, so that the predicted state is the real one.
+	exact bool
 	// queue holds operations that must come next.
 	queue []reference.Op
 	// written holds every version that a key has had.
