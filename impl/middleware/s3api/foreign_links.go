@@ -2,11 +2,14 @@ package s3api
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"apus/impl/client/info"
@@ -62,9 +65,9 @@ func isArchivedName(name string) bool {
 }
 
 // storesForeignLink reports whether another user than the owner makes an object a symlink or a dynamic large object. The
-// segments of a static one are checked when it is written, and cannot change. A sync key has marked the bucket for container sync.
+// segments of a static one are checked when it is written, and cannot change.
 func storesForeignLink(req *web.Request) bool {
-	return (req.Method == http.MethodPut || req.Method == http.MethodPost) && !req.Owner && !req.Verbatim && req.Source != versioningSource &&
+	return (req.Method == http.MethodPut || req.Method == http.MethodPost) && !req.Owner && req.Source != versioningSource &&
 		req.Header.Get("X-Object-Manifest")+req.Header.Get("X-Symlink-Target")+req.Header.Get("X-Object-Sysmeta-Symlink-Target") != ""
 }
 
@@ -73,8 +76,10 @@ const versioningSource = "OV"
 
 // markWriters marks the container in which a request stores a link, and its bucket, unless a policy refuses the request.
 func (f *filter) markWriters(ctx context.Context, req *web.Request, object swift.Path) *web.Response {
-	if denial := f.deniedByPolicy(ctx, req); denial != nil {
-		return denial
+	if !req.Verbatim { // container sync ignores policies
+		if denial := f.deniedByPolicy(ctx, req); denial != nil {
+			return denial
+		}
 	}
 	for _, name := range slices.Compact([]string{object.Container, bucketOf(object.Container)}) {
 		if errResp := f.markBucket(ctx, req, swift.Path{Account: object.Account, Container: name}, acl.HadWritersHeader, writersKey); errResp != nil {
@@ -84,8 +89,8 @@ func (f *filter) markWriters(ctx context.Context, req *web.Request, object swift
 	return nil
 }
 
-// serveMarkingLinks passes on a write, and repeats the marks of markWriters afterwards. The bucket can be deleted and
-// created again, without a mark, while the body of a link is in transit.
+// serveMarkingLinks passes on a write, and repeats the marks of markWriters, because the bucket can be deleted and created
+// again meanwhile. It does so before the end of a body, which the client can delay, and once the link keeps the bucket from being deleted.
 func (f *filter) serveMarkingLinks(ctx context.Context, req *web.Request) *web.Response {
 	var link atomic.Pointer[swift.Path]
 	req.Bar = func(ctx context.Context, sub *web.Request) *web.Response {
@@ -96,21 +101,50 @@ func (f *filter) serveMarkingLinks(ctx context.Context, req *web.Request) *web.R
 		return denial
 	}
 	client := req.Sub(req.Method, req.Path, req.Source) // inner filters change req
-	resp := f.passNative(ctx, req)
-	object := link.Load()
-	if object == nil {
-		return resp
+	markAgain := func() error { return f.markAgain(context.WithoutCancel(ctx), client, link.Load()) }
+	if req.ContentLength != 0 && req.Header.Get("X-Object-Manifest") != "" {
+		req.Body = &checkedBody{Reader: req.Body, left: req.ContentLength, check: sync.OnceValue(markAgain)}
 	}
-	ctx = context.WithoutCancel(ctx)
-	for _, name := range slices.Compact([]string{object.Container, bucketOf(object.Container)}) {
-		have := info.CurrentContainer(ctx, f.next, client, object.Account, name) // markBucket finds it in the cache
-		bucket := swift.Path{Account: object.Account, Container: name}
-		if have.Status >= http.StatusInternalServerError || f.markBucket(ctx, client, bucket, acl.HadWritersHeader, writersKey) != nil {
-			resp.Discard()
-			return web.NewResponse(http.StatusServiceUnavailable)
-		}
+	resp := f.passNative(ctx, req)
+	if markAgain() != nil && resp.OK() { // a failed write can have stored the link too
+		resp.Discard()
+		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	return resp
+}
+
+var errUnmarked = errors.New("the bucket of a link cannot be marked")
+
+// markAgain is like markWriters, but reads the present marks from a majority. link may be nil.
+func (f *filter) markAgain(ctx context.Context, client *web.Request, link *swift.Path) error {
+	if link == nil {
+		return nil
+	}
+	for _, name := range slices.Compact([]string{link.Container, bucketOf(link.Container)}) {
+		have := info.CurrentContainer(ctx, f.next, client, link.Account, name) // markBucket finds it in the cache
+		bucket := swift.Path{Account: link.Account, Container: name}
+		if have.Status >= http.StatusInternalServerError || f.markBucket(ctx, client, bucket, acl.HadWritersHeader, writersKey) != nil {
+			return errUnmarked
+		}
+	}
+	return nil
+}
+
+// checkedBody returns the end of a body only if a check succeeds then.
+type checkedBody struct {
+	io.Reader
+	left  int64 // negative if the length is unknown
+	check func() error
+}
+
+func (b *checkedBody) Read(p []byte) (int, error) {
+	n, err := b.Reader.Read(p)
+	if b.left -= int64(n); b.left == 0 || err == io.EOF {
+		if err := b.check(); err != nil {
+			return 0, err
+		}
+	}
+	return n, err
 }
 
 // noteSwiftWriters adds acl.HadWritersHeader to a request that sets or replaces a setting that admits writers.

@@ -5,6 +5,7 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -264,19 +265,26 @@ func TestOnlyStoredLinksMarkTheBucket(t *testing.T) {
 }
 
 func TestLinkMarksBucketThatIsCreatedAgainDuringItsUpload(t *testing.T) {
-	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
-	w.ok("PUT", "/bucket", "")
-	w.before = func(r *web.Request) {
-		if r.Method == http.MethodPut && strings.HasSuffix(r.Path, "/link") {
-			r.Body = &lateBody{r.Body, func() {
-				w.before = nil
+	for _, body := range []string{"", "body"} {
+		w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
+		w.ok("PUT", "/bucket", "")
+		w.before = func(r *web.Request) {
+			if r.Method != http.MethodPut || !strings.HasSuffix(r.Path, "/link") {
+				return
+			}
+			w.before = nil
+			sent := r.Body
+			r.Body = &lateBody{strings.NewReader(body), func() {
 				w.ok("DELETE", "/bucket", "")
 				w.ok("PUT", "/bucket", "")
 				require.Empty(t, w.Container("bucket").Get(acl.HadWritersHeader))
+				_, err := io.ReadFull(sent, make([]byte, len(body)))
+				require.NoError(t, err)
+				assert.Equal(t, body != "", w.Container("bucket").Get(acl.HadWritersHeader) != "", "the mark precedes the end of a body")
 			}}
 		}
+		assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/link", body, "X-Object-Manifest", "bucket/o"))
+		assert.Nil(t, w.before)
+		assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
 	}
-	assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/link", "body", "X-Object-Manifest", "bucket/o"))
-	assert.Nil(t, w.before)
-	assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
 }
