@@ -64,6 +64,7 @@ func (m *mergedRead) read() *web.Response {
 	if unstable && m.unconfirmed == nil {
 		unstable = !m.retryWithoutOne(func() bool {
 			resp.Discard()
+			m.unconfirmed = nil // from the attempt with another quorum
 			resp = m.respond()
 			return m.unconfirmed == nil && m.stabilize()
 		})

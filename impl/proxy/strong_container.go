@@ -115,8 +115,7 @@ func (m *mergedRead) stabilize() bool {
 	if !m.poll.HasMajority(m.responses) {
 		return false
 	}
-	primaries := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return a.Node.Handoff || a.Status >= 500 })
-	sources := withDatabase(m.responses)
+	primaries, sources := workingPrimaries(m.responses), withDatabase(m.responses)
 	if sameState(slices.Concat(primaries, sources)) {
 		return true
 	}
@@ -128,6 +127,10 @@ func (m *mergedRead) stabilize() bool {
 		m.failedSource = from.Node
 		return true
 	})
+}
+
+func workingPrimaries(responses []fanout.Result) []fanout.Result {
+	return slices.DeleteFunc(slices.Clone(responses), func(a fanout.Result) bool { return a.Node.Handoff || a.Status >= 500 })
 }
 
 // otherNodes returns the nodes of the responses, except that of one.
@@ -148,7 +151,7 @@ func (m *mergedRead) retryWithoutOne(try func() bool) bool {
 		return false
 	}
 	before, suspects := m.responses, []*fanout.Node{m.failedSource}
-	if targets := otherNodes(before, fanout.Result{Node: m.failedSource}); len(targets) == 1 { // several are unlikely to fail together
+	if targets := otherNodes(workingPrimaries(before), fanout.Result{Node: m.failedSource}); len(targets) == 1 { // several are unlikely to fail together
 		suspects = append(suspects, targets[0])
 	}
 	others := sync.OnceValue(func() []fanout.Result { return m.poll.OtherPrimaries(m.ctx, before) })

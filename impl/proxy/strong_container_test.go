@@ -317,11 +317,15 @@ func TestMissingAccountReplicaDoesNotFailStrongContainerWrite(t *testing.T) {
 
 // The first two responses differ, one of those replicas fails in the write-back, and the third has been slow.
 func TestSlowReplicaReplacesOneThatFailsWriteBack(t *testing.T) {
-	t.Run("as the source", func(t *testing.T) { testFailedWriteBack(t, quorum.MethodExport) })
-	t.Run("as the target", func(t *testing.T) { testFailedWriteBack(t, quorum.MethodImport) })
+	for _, missed := range []string{"POST", "DELETE"} {
+		for _, failing := range []string{quorum.MethodExport, quorum.MethodImport} {
+			t.Run(missed+", "+failing, func(t *testing.T) { testFailedWriteBack(t, missed, failing) })
+		}
+	}
 }
 
-func testFailedWriteBack(t *testing.T, failing string) {
+// The first replica misses a write, and fails all requests from the first one with the given method.
+func testFailedWriteBack(t *testing.T, missed, failing string) {
 	a := scheme{2, 1, 1, "strong"}.start(t, "post_quorum_timeout = 0.5")
 	rs := a.replicas(t, "/c")
 	require.Eventually(t, func() bool { // with that timeout, a PUT can leave a replica behind
@@ -329,14 +333,16 @@ func testFailedWriteBack(t *testing.T, failing string) {
 	}, time.Minute, time.Millisecond)
 	now := swift.TimestampOf(time.Now()).Internal()
 	for _, r := range rs[1:3] {
-		require.Equal(t, 204, r.send(t, "POST", "", "", "X-Timestamp", now, "X-Container-Meta-A", "b").status)
+		require.Equal(t, 204, r.send(t, missed, "", "", "X-Timestamp", now, "X-Container-Meta-A", "b").status)
 	}
 	var heads atomic.Int32
+	var down atomic.Bool
 	responded := make(chan struct{})
 	defer close(responded)
 	f := func(server string, req *web.Request) *web.Response {
 		switch {
-		case server == rs[0].server && req.Method == failing:
+		case server == rs[0].server && (req.Method == failing || down.Load()):
+			down.Store(true)
 			return web.NewResponse(503)
 		case server == rs[2].server && req.Method == "HEAD" && heads.Add(1) == 1:
 			<-responded
@@ -345,6 +351,10 @@ func testFailedWriteBack(t *testing.T, failing string) {
 	}
 	a.intercept.Store(&f)
 	got := a.do(t, "HEAD", "/c", nil)
+	if missed == "DELETE" {
+		assert.Equal(t, 404, got.status)
+		return
+	}
 	assert.Equal(t, 204, got.status)
 	assert.Equal(t, "b", got.header.Get("X-Container-Meta-A"))
 }
