@@ -118,7 +118,12 @@ func (d *db) syncFailedWrites(ctx context.Context) error {
 	if _, ok := d.pool.unsynced.Load(d.dir); !ok { // the write was still in progress, and has succeeded
 		return nil
 	}
-	return d.syncDir()
+	err := d.syncDir()
+	if notExist(err) { // the database has been removed or quarantined since
+		d.pool.unsynced.Delete(d.dir)
+		return nil
+	}
+	return err
 }
 
 // syncDir makes the entries of d.dir durable. The caller holds d.merging.
