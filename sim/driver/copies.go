@@ -16,8 +16,10 @@ const (
 	S3Copy    CopyForm = "CopyObject"
 	SwiftCopy CopyForm = "COPY"
 	FreshCopy CopyForm = "COPY with X-Fresh-Metadata"
-	// RawCopy copies a manifest or a symlink as such.
-	RawCopy CopyForm = "COPY with multipart-manifest=get and symlink=get"
+	// ManifestCopy copies a manifest as such. The parts of a multipart upload are then never collected.
+	ManifestCopy CopyForm = "COPY with multipart-manifest=get"
+	// SymlinkCopy copies a symlink as such. As in Swift, it fails for the link to a current version.
+	SymlinkCopy CopyForm = "COPY with symlink=get"
 )
 
 // CompareCopy copies an object to another bucket, and returns an error unless the copy has the same content, has
@@ -59,8 +61,10 @@ func (c *call) copyRequest(source string, form CopyForm) *request {
 		return r.set("X-Amz-Copy-Source", "/"+escape(source))
 	case FreshCopy:
 		r.set("X-Fresh-Metadata", "true")
-	case RawCopy:
-		r.param("multipart-manifest", "get").param("symlink", "get")
+	case ManifestCopy:
+		r.param("multipart-manifest", "get")
+	case SymlinkCopy:
+		r.param("symlink", "get")
 	}
 	return r.set("X-Copy-From", escape(source))
 }

@@ -30,6 +30,8 @@ type bucket struct {
 	unchecked bool                 // the model can say no more, but the requests go on
 	disturbed bool                 // the replicas may differ, and the checker does not know yet
 	excused   bool                 // an object may lack its row
+	// sharesParts reports that a manifest may have been copied, after which the collector keeps all parts of its upload.
+	sharesParts bool
 	// staleListing reports that the last lifecycle pass may have met an outdated row.
 	staleListing bool
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
@@ -420,11 +422,16 @@ func (b *bucket) copyElsewhere(ctx context.Context) {
 	}
 	rng, copies := b.run.world.Stream("copies of "+b.Name), 0
 	for _, key := range b.generator.usedKeys() {
-		form := pick(rng, driver.S3Copy, driver.SwiftCopy, driver.FreshCopy, driver.RawCopy)
-		if v, exists := b.checker.States()[0].Keys[key].Object(); !exists || v.Expires != 0 || copies == maxCopies ||
-			!b.run.world.Part(fmt.Sprintf("%s of %q to another bucket in %s", form, key, b.Name)) {
+		state, form := b.checker.States()[0], pick(rng, driver.S3Copy, driver.SwiftCopy, driver.SwiftCopy, driver.FreshCopy, driver.ManifestCopy)
+		v, exists := state.Keys[key].Object()
+		if v.Layout == reference.Symlink && state.Versioning == "" && rng.IntN(2) == 0 {
+			form = driver.SymlinkCopy
+		}
+		if !exists || v.Expires != 0 || copies == maxCopies || !b.run.world.Part(fmt.Sprintf("%s of %q to another bucket in %s", form, key, b.Name)) {
 			continue
 		}
+		b.note("%s of %q to another bucket, and the deletion of the copy", form, key)
+		b.sharesParts = b.sharesParts || form == driver.ManifestCopy && v.Layout != reference.Plain
 		copies++
 		b.run.report.Checks++
 		if err := b.CompareCopy(ctx, key, form); err != nil {

@@ -21,8 +21,10 @@ type sharding struct {
 	idle
 	threshold string // empty until the task begins
 	began     swift.Timestamp
-	kept      check.KeptRows
-	deletion  task // may be nil
+	// oldRows holds the names of the rows from before the task. A null version that is archived later keeps its older timestamp.
+	oldRows  map[string]bool
+	kept     check.KeptRows
+	deletion task // may be nil
 	// endMisplacing ends the fault by which the proxies find no shard for an update. It may be nil.
 	endMisplacing func() int
 	// sharded holds the containers that all replicas have finished sharding.
@@ -76,6 +78,14 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 		if err := t.deletion.begin(ctx, p); err != nil {
 			return err
 		}
+	}
+	seen, err := harness.ScanDatabases(ctx, t.world, t.cluster, t.cluster.Snapshot())
+	if err != nil {
+		return err
+	}
+	t.oldRows = map[string]bool{}
+	for _, row := range seen.Rows {
+		t.oldRows[row.Name] = true
 	}
 	t.threshold, t.began, t.kept = smallThreshold, swift.TimestampOf(t.endpoint.Now()), check.KeptRows{}
 	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
@@ -170,6 +180,7 @@ func (t *sharding) checkShards(ctx context.Context) {
 	}
 	found := slices.Concat(check.CompetingRanges(seen), check.ShardReplicas(seen))
 	if quorum := swift.WriteQuorum(replicas); !t.outages.mayHaveLostData() && t.skipped < harness.HealReclaimAge {
+		seen.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(row check.Row) bool { return !t.oldRows[row.Name] })
 		found = slices.Concat(found, check.CleavedRanges(seen, t.began, quorum), t.kept.Check(seen, t.began, quorum))
 	}
 	t.addProblems(found)
