@@ -41,7 +41,7 @@ type Grant struct {
 	Proof *Proof
 	// Verbatim is set for requests from another cluster's container-sync. A large object
 	// manifest or a symlink arrives in its stored form, possibly before its target, and is
-	// stored unchanged.
+	// stored unchanged. Object versioning also sets it to archive a static symlink.
 	Verbatim bool
 }
 

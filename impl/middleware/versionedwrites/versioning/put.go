@@ -188,7 +188,7 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp, back
 		markNull(current.Header, cur.id)
 	}
 	objectlock.SetArchivedAs(o.req.Header, o.versionPath(cur.id))
-	stored := o.mover.Store(ctx, o.req, o.version, o.versionPath(cur.id), current, stamp)
+	stored := o.storeCopy(ctx, o.versionPath(cur.id), current, stamp)
 	if o.s3() && errors.Is(objectlock.Refusal(stored.Header), objectlock.ErrLocked) {
 		stored.Discard()
 		return cur, false, o.updateLockedCopy(ctx, cur.id, current.Header)

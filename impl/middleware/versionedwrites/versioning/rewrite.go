@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
+	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -94,5 +95,13 @@ func (o *objectRequest) storeAgain(ctx context.Context, path swift.Path, expecte
 			found.Header[name] = values
 		}
 	}
-	return o.mover.Store(ctx, o.req, o.version, path, found, RewriteTimestamp(metaupdate.DataTimestamp(found.Header), o.mover.Clock.Now()))
+	return o.storeCopy(ctx, path, found, RewriteTimestamp(metaupdate.DataTimestamp(found.Header), o.mover.Clock.Now()))
+}
+
+// storeCopy writes a stored object to a path. The target of a static symlink is not verified again, or a
+// link whose target has changed could be neither overwritten nor deleted.
+func (o *objectRequest) storeCopy(ctx context.Context, to swift.Path, from *web.Response, stamp swift.Timestamp) *web.Response {
+	req := *o.req
+	req.Verbatim = req.Verbatim || archive.IsStaticSymlink(from.Header)
+	return o.mover.Store(ctx, &req, o.version, to, from, stamp)
 }

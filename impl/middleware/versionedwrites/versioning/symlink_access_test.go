@@ -39,11 +39,31 @@ func TestStaticSymlinkHidesUnreadableTarget(t *testing.T) {
 		{"wrong ETag", put("new", "X-Symlink-Target", "other/private", "X-Symlink-Target-Etag", "e"), 403},
 		{"right ETag", put("new", "X-Symlink-Target", "other/private", "X-Symlink-Target-Etag", etag("secret")), 403},
 		{"readable target", put("new", "X-Symlink-Target", "other/public", "X-Symlink-Target-Etag", etag("public")), 201},
-		{"archiving an outdated link", put("old"), 409},
+		{"archiving an outdated link", put("old"), 201},
 	} {
 		if tt.got.Status != tt.status || strings.Contains(tt.got.Body, etag("secret")) {
 			t.Errorf("%s: %d %q, want %d", tt.name, tt.got.Status, tt.got.Body, tt.status)
 		}
+	}
+}
+
+func TestOutdatedStaticSymlinkIsArchivedUnchanged(t *testing.T) {
+	for _, method := range []string{"PUT", "DELETE"} {
+		t.Run(method, func(t *testing.T) {
+			w := newFixture(t)
+			w.do(201, "PUT", "other/target", "content")
+			w.do(201, "POST", "c", "", "X-Versions-Enabled", "false")
+			w.do(201, "PUT", "c/o", "", "X-Symlink-Target", "other/target", "X-Symlink-Target-Etag", fmt.Sprintf("%x", md5.Sum([]byte("content"))))
+			id := w.do(200, "HEAD", "c/o?symlink=get", "").Header.Get("X-Timestamp")
+			w.do(201, "PUT", "other/target", "changed")
+			w.do(201, "POST", "c", "", "X-Versions-Enabled", "true")
+			w.write(method, "c/o", "")
+			w.do(409, "GET", "c/o?version-id="+id, "")
+			w.do(201, "PUT", "other/target", "content")
+			if got := w.do(200, "GET", "c/o?version-id="+id, ""); got.Body != "content" {
+				t.Errorf("got %q", got.Body)
+			}
+		})
 	}
 }
 
