@@ -166,10 +166,15 @@ func (r *run) addProblems(problems []check.Violation) {
 	}
 }
 
+// syncMirrors runs container sync twice. In its first pass a node sends its share of the rows, in the second all others.
+func (r *run) syncMirrors(ctx context.Context) {
+	r.sweep(ctx, sweep{kind: daemon.ContainerSync})
+	r.sweep(ctx, sweep{kind: daemon.ContainerSync})
+}
+
 func (r *run) readBack(ctx context.Context) {
-	if r.uses(mirror) { // in its first pass a node sends its share of the rows, in the second all others
-		r.sweep(ctx, sweep{kind: daemon.ContainerSync})
-		r.sweep(ctx, sweep{kind: daemon.ContainerSync})
+	if r.uses(mirror) {
+		r.syncMirrors(ctx)
 	}
 	for _, b := range r.buckets {
 		if !r.failed() {

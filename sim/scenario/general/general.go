@@ -127,6 +127,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err == nil && !r.failed() && r.skipped < harness.HealReclaimAge && w.Stream("at rest").IntN(2) == 0 {
 		r.checkNoResync(ctx)
 	}
+	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil {
+		r.playFinalScripts(ctx)
+	}
 	if err == nil && !r.failed() && r.fuzzes {
 		err = r.fuzz(ctx)
 	}

@@ -86,6 +86,8 @@ type generator struct {
 	lossy bool
 	// exact reports that the script has no faults and no races, so that the predicted state is the real one.
 	exact bool
+	// deletesAsync reports that the script leaves segments to the expirer.
+	deletesAsync bool
 	// queue holds operations that must come next.
 	queue []reference.Op
 	// written holds every version that a key has had.
@@ -243,7 +245,7 @@ func (g *generator) predict(op reference.Op) {
 	if op.Kind == reference.PutSetting && !op.Swift {
 		g.changed[op.Setting] = true
 	}
-	g.state = g.after(g.state, op)
+	g.state, g.deletesAsync = g.after(g.state, op), g.deletesAsync || op.Async
 	if v, ok := g.state.Keys[op.Key].Latest(); ok && v.Step == op.Step {
 		g.written[op.Key] = append(g.written[op.Key], v)
 	}

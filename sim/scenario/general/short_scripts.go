@@ -1,6 +1,7 @@
 package general
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -12,21 +13,14 @@ import (
 // addShortScripts adds buckets that live only from the end of the last outage. In a long script, earlier faults
 // leave so many possible states that the model would permit a wrong decision from one stale replica.
 func (r *run) addShortScripts(p *phase) {
-	if p.number < phases || r.features != nil || r.task.usesBudget() {
+	lossy := slices.Contains(p.messages, message.Fault{Effect: message.Fail, Replicas: 1})
+	if p.number < phases || !lossy || r.features != nil || r.task.usesBudget() {
 		return
 	}
 	add := func(names string, script func(*generator) []round) {
 		features, _ := parseFeatures(names) // the names are valid
 		b := r.addBucketWith(fmt.Sprint("short script ", len(r.buckets)), features)
 		p.scripts[b] = append(make([][]round, turnsPerPhase), append(b.generator.drainQueue(), script(b.generator)...))
-	}
-	covered, rng := pairSet{}, r.world.Stream("many features")
-	for range 3 {
-		add(featureNames(drawManyFeatures(rng, r.s3ACL)), func(g *generator) []round { return g.combinations(covered) })
-	}
-	add(bucketOperations, (*generator).contestedDeletions)
-	if !slices.Contains(p.messages, message.Fault{Effect: message.Fail, Replicas: 1}) {
-		return
 	}
 	add(bucketOperations, (*generator).shortLife)
 	add(bucketOperations, (*generator).shortLife)
@@ -39,6 +33,31 @@ func (r *run) addShortScripts(p *phase) {
 	}
 	if r.readOrder != nil {
 		add(versioning+","+multipart, (*generator).staleEpisodes)
+	}
+}
+
+// playFinalScripts plays scripts in which nothing fails. They come last, because each bucket makes every later repair more costly.
+func (r *run) playFinalScripts(ctx context.Context) {
+	play := func(features []*feature, script func(*generator) []round) *bucket {
+		b := r.addBucketWith(fmt.Sprint("final script ", len(r.buckets)), features)
+		for _, rd := range append(b.generator.drainQueue(), script(b.generator)...) {
+			b.play(ctx, b.enabled(rd))
+		}
+		return b
+	}
+	features, _ := parseFeatures(bucketOperations) // the name is valid
+	play(features, (*generator).contestedDeletions)
+	covered, rng := pairSet{}, r.world.Stream("many features")
+	for range 3 {
+		b := play(drawManyFeatures(rng, r.s3ACL), func(g *generator) []round { return g.combinations(covered) })
+		if b.copyElsewhere(ctx); b.generator.deletesAsync {
+			r.sweep(ctx, sweep{kind: daemon.ContainerUpdater}) // it lists the container of the expirer's queue
+			r.applyLifecycle(ctx, lifecyclePass{})
+		}
+		if b.generator.has(mirror) {
+			r.syncMirrors(ctx)
+		}
+		b.readBack(ctx)
 	}
 }
 
