@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"apus/impl/daemon"
 	"apus/impl/host"
@@ -68,4 +70,55 @@ func TestNoiseSparesClientsAndOtherServers(t *testing.T) {
 	require.True(t, succeeds(daemon.ObjectServer, "tx1-2"))
 	require.Equal(t, 1, end())
 	require.True(t, succeeds(daemon.AccountServer, "tx1-2"))
+}
+
+// The server stands for one whose request takes two disk operations.
+func TestHoldAtDisk(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		at      int
+		release bool
+		held    time.Duration
+	}{
+		{"until the release", 2, true, time.Millisecond},
+		{"until the limit", 1, false, DiskHold},
+		{"at an operation that never comes", 3, false, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			stalled, resumed := make(chan struct{}, 1), make(chan struct{})
+			in := Injector{StallDisk: func(_ string, _ daemon.Kind, _ *web.Request, n int) (<-chan struct{}, func()) {
+				require.Equal(t, c.at, n)
+				return stalled, func() { close(resumed) }
+			}}
+			var g daemon.Group
+			in.Install(&g)
+			trap := in.Set("tag", &Fault{Effect: Hold, Replicas: 1, AtDisk: c.at})
+			server := web.HandlerFunc(func(context.Context, *web.Request) *web.Response {
+				require.False(t, isClosed(trap.Fired()), "the rivals must wait for the disk operation")
+				if c.at <= 2 {
+					stalled <- struct{}{}
+					<-resumed
+				}
+				return web.Empty(http.StatusOK)
+			})
+			if c.release {
+				time.AfterFunc(time.Millisecond, trap.Release)
+			}
+			req, begun := web.NewRequest(http.MethodPut, "/d1/0/a/c"), time.Now()
+			req.Header.Set("X-Trans-Id", "tx1-2-tag")
+			g.Front(&host.Host{}, daemon.ContainerServer, server).Serve(t.Context(), req).Discard()
+			<-resumed // the rule is cleared in every case
+			require.Equal(t, c.held, time.Since(begun), c.name)
+			require.Equal(t, c.held > 0, isClosed(trap.Fired()), c.name)
+		})
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }
