@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -79,11 +80,32 @@ type s3Page struct {
 	} `xml:",any"`
 }
 
+// unescape decodes the keys of a page that was requested with encoding-type=url.
+func (p *s3Page) unescape() (err error) {
+	keys := []*string{&p.NextMarker, &p.NextKeyMarker}
+	for i := range p.Rows {
+		keys = append(keys, &p.Rows[i].Key, &p.Rows[i].Prefix)
+	}
+	for _, key := range keys {
+		if *key, err = url.QueryUnescape(*key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // listS3 collects the pages of an S3 listing. advance moves the markers of the request.
 func (c *call) listS3(r *request, advance func(p *s3Page, lastKey string)) reference.Result {
+	if c.op.Kind != reference.ListParts { // the SDKs ask for it by default
+		r.param("encoding-type", vary(c, "encoding", "", "url"))
+	}
 	return c.pages(r, func(resp *response, entries *[]reference.Entry) bool {
 		var p s3Page
 		if !resp.decode(&p) {
+			return false
+		}
+		if r.query.Has("encoding-type") && p.unescape() != nil {
+			resp.malformed()
 			return false
 		}
 		first, lastKey := len(*entries), ""

@@ -90,7 +90,7 @@ type run struct {
 	changedAt     time.Time     // of the last write by a client or a daemon, on the cluster's clocks
 	skipped       time.Duration // by advancing the clocks
 	disksMayFail  bool          // a disk has failed, or will before the next repair
-	crashed       bool          // a node may have lost unsynced data since the last check of its databases
+	faulted       bool          // a node has crashed or its disk has had a fault since the last check of the databases
 	excused       bool          // an object may lack its row, or a row its object
 	handoffCopies int           // the copies that must exist before a handoff deletes its own
 

@@ -40,7 +40,7 @@ func (r *run) blackout(ctx context.Context, mode string) error {
 	for _, b := range r.buckets {
 		b.disturbed = true
 	}
-	r.crashed = true
+	r.faulted = true
 	r.countFault("blackout")
 	r.note("all nodes lose power, and start again")
 	var starts []func(context.Context) error
@@ -176,7 +176,7 @@ func (o *outages) end(ctx context.Context, selected func(outage) bool) error {
 		if p.undo != nil {
 			err = errors.Join(err, p.undo(ctx))
 		}
-		if o.run.crashed = o.run.crashed || slices.Contains([]string{"power-cut", "disk-dropout", "kill"}, p.Kind); p.Kind != "" {
+		if o.run.faulted = o.run.faulted || p.Kind == "power-cut" || p.Kind == "kill" || strings.Contains(p.Target, "/"); p.Kind != "" {
 			o.run.note("fault ends: %v", p.Event)
 		}
 	}

@@ -69,8 +69,8 @@ func (l *replicaLog) invented(seen *check.Seen) (found []check.Violation) {
 
 // checkAcknowledged reports a write that an object server has acknowledged and no longer has.
 func (r *run) checkAcknowledged(ctx context.Context) {
-	if r.crashed && r.outages.health(r.world.Now()) == reference.Healthy {
-		r.crashed = false
+	if r.faulted && r.outages.health(r.world.Now()) == reference.Healthy {
+		r.faulted = false
 		if err := errors.Join(r.checkRows(ctx), r.checkHashes(ctx, false)); err != nil {
 			r.violate("error", "", "reading the disks: %v", err)
 		}

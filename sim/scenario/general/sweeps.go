@@ -91,6 +91,12 @@ func (r *run) drawLastSweeps(rng *rand.Rand) (sweeps []sweep) {
 	if r.uses(expiry) && !r.uses(lifecycle) && rng.IntN(2) == 0 { // the object servers' clocks decide, unlike for lifecycle rules
 		sweeps = append(sweeps, sweep{turn: beforeRepair, kind: daemon.ContainerUpdater}, sweep{turn: beforeRepair, kind: daemon.ObjectExpirer, lead: 11 * time.Minute})
 	}
+	for _, b := range r.buckets {
+		if g := b.generator; g.has(expiry) && !g.has(multipart) && rng.IntN(2) == 0 { // as if only handoffs had the objects
+			noise := &message.Noise{Server: daemon.ObjectServer, Method: http.MethodHead, Path: "/" + b.Name + "/", OneIn: 1, Effect: message.NotFound}
+			sweeps = append(sweeps, sweep{turn: duringOutages, kind: daemon.ContainerUpdater}, sweep{turn: duringOutages, kind: daemon.ObjectExpirer, noise: noise})
+		}
+	}
 	if r.uses(mirror) && rng.IntN(2) == 0 { // the only copy that it can read may be older than the row
 		for _, n := range r.cluster.Nodes() {
 			noise := &message.Noise{Server: daemon.ObjectServer, Method: http.MethodGet, Spared: n.Name, OneIn: 1, Effect: message.Fail}
