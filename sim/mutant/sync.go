@@ -1,6 +1,6 @@
 package mutant
 
-// foundBySync returns a bug for the scenario with two clusters whose containers are synced.
+// foundBySync returns a bug for the preset in which every bucket is synced to another container.
 func foundBySync(name, bug, property string, edits ...Edit) Mutant {
 	return Mutant{Name: name, Bug: bug, Scenario: "sync", Property: property, Edits: edits}
 }
@@ -8,12 +8,12 @@ func foundBySync(name, bug, property string, edits ...Edit) Mutant {
 // containerSyncBugs returns bugs in container-sync.
 func containerSyncBugs() []Mutant {
 	return []Mutant{
-		foundBySync("deletion-synced-late", "a deletion is sent with the time of the sync, and deletes a newer object in the other cluster", "sync/lost",
+		foundBySync("deletion-synced-late", "a deletion is sent with the time of the sync, and deletes a newer object in the other cluster", "copies/invented",
 			Edit{"impl/container/syncer/row.go", "http.Header{\"X-Timestamp\": {at.Internal()}}, nil, 0)\n		return err\n",
 				"http.Header{\"X-Timestamp\": {swift.TimestampOf(j.host.Clock.Now()).Internal()}}, nil, 0)\n		return err\n"}),
-		foundBySync("unsent-row-skipped", "a row that container-sync failed to send twice is never sent again", "sync/differs",
+		foundBySync("unsent-row-skipped", "a row that container-sync failed to send twice is never sent again", "model/missing",
 			Edit{"impl/container/syncer/container.go", "good = j.syncRow(ctx, item.Object()) && good\n", "good = j.syncRow(ctx, item.Object()) || good\n"}),
-		foundBySync("any-signature-taken", "another cluster can write without the realm and container keys", "sync/let in",
+		foundBySync("any-signature-taken", "another cluster can write without the realm and container keys", "model/unauthorized",
 			Edit{"impl/middleware/containersync/containersync.go", "[]byte(want)) == 1 {\n", "[]byte(want)) >= 0 {\n"}),
 	}
 }

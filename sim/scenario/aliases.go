@@ -230,9 +230,9 @@ func Sharded(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return api.Sharded(ctx, w)
 }
 
-// Sync calls [repair.Sync].
+// Sync runs the scenario of that name, which is a preset of [General].
 func Sync(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return repair.Sync(ctx, w)
+	return Registry()["sync"].Run(ctx, w)
 }
 
 // Updates runs the scenario of that name, which is a preset of [General].

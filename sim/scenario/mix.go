@@ -15,7 +15,7 @@ const Round = 64
 // Stride is the distance between the seeds of [Mix] that run [Targeted]. The others run [General].
 const Stride = 5
 
-// targeted is the order in which [Targeted] runs the scenarios other than [General], and the two presets that hit coverage
+// targeted is the order in which [Targeted] runs the scenarios other than [General], and the presets that hit coverage
 // marks of their own. Those that check the most in the least time come first. Those that take ten times as long as the others appear once.
 var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",

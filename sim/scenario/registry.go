@@ -57,7 +57,6 @@ func Registry() map[string]*Entry {
 		"boundary":  {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
 		"contended": {Doc: "Under faults, at most one of several competing conditional writes succeeds, and every precondition failure is justified. Takes seconds.", Run: s3.ConditionalWrites, Options: append(parts, harness.RelinkOption)},
 		"handover":  {Doc: "Two nodes with conflicting rings move objects to each other without losing any. Takes seconds.", Run: repair.ConflictingRings, Options: parts},
-		"sync":      {Doc: "Containers synced between two clusters converge despite node and network faults. Takes minutes.", Run: repair.Sync, Options: parts},
 		"large":     {Doc: "A large cluster restores a lost disk and transfers little more than the data that was on it. Takes minutes.", Run: repair.LargeCluster, Options: append(parts, "nodes", "disks", "objects")},
 		"coded":     {Doc: "Every device regains its erasure-coded fragments after missed writes and lost disks. Takes seconds.", Run: repair.ErasureCoding, Options: parts},
 		"costs":     {Doc: "Requests and daemon passes stay within their budgets of connections, requests, bytes, disk operations and log lines. Takes seconds.", Run: daemons.Costs, Options: parts},
@@ -88,6 +87,7 @@ func Registry() map[string]*Entry {
 		"updates":  preset("Listings and the expirer's queue catch up with the objects although their updates fail.", "mode=beyond operator=none features=swift,expiry"),
 		"missed":   preset("A node catches up with every kind of change that it missed while it was down.", "outages=absence consistency=eventual"),
 		"minority": preset("With a majority of replicas down, existing data is not reported as missing, and daemons do not act on a single replica.", "mode=beyond operator=policy features=swift,expiry"),
+		"sync":     preset("A synced container converges despite node and network faults, and accepts nothing without its key.", "mode=budget operator=none features=mirror,swift"),
 		"uploads":  preset("Under faults, the object of an S3 multipart upload is either complete or absent.", "mode=budget features=multipart,versioning"),
 
 		"lifecycle": preset("S3 lifecycle rules delete exactly what they select, despite stale replicas and concurrent changes.", "mode=beyond operator=none features=lifecycle,versioning"),

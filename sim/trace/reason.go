@@ -228,7 +228,6 @@ var checkDescriptions = map[string]string{
 	"object-node/order":    "The object server's responses are not linearizable, even allowing for power cuts.",
 	"replicas":             "A replica of a container database has a missing or wrong row.",
 	"suffix hashes":        "The suffix hashes that a node reports do not match its disk.",
-	"sync":                 "Synced containers differ, or accepted an unauthorized write.",
 	"updates":              "A container listing did not catch up with the objects.",
 	"usage":                "Object counts or byte totals do not match the stored data.",
 }

@@ -1,4 +1,3 @@
 // Package repair holds the scenarios that test how a cluster restores its data:
-// replication, erasure-code reconstruction, container sync and ring
-// rebalancing.
+// replication, erasure-code reconstruction and ring rebalancing.
 package repair
