@@ -16,7 +16,7 @@ import (
 // stallDisk stalls the n-th operation of a storage server on the directory of a request's account, container or object.
 // It implements message.Injector.StallDisk.
 func (r *run) stallDisk(machine string, kind daemon.Kind, req *web.Request, n int) (stalled <-chan struct{}, resume func()) {
-	names := append(strings.SplitN(req.Path, "/", 6)[3:], "", "") // after the device and the partition
+	names := append(strings.SplitN(req.Path, "/", 6)[3:], "", "", "") // after the device and the partition; a VOTE has none
 	item := map[daemon.Kind]swift.Path{
 		daemon.AccountServer:   {Account: names[0]},
 		daemon.ContainerServer: {Account: names[0], Container: names[1]},
