@@ -352,8 +352,8 @@ func (d *Device) SyncSuffixes(ctx context.Context, p *policy.Policy, partition u
 	part := d.partitionDir(p, partition)
 	s := syncBatch{dev: d}
 	defer func() {
-		if s.close(); err != nil {
-			d.requireSync() // SSYNC would confirm the files
+		if s.close(); err != nil && d.syncAll() != nil { // SSYNC would confirm the files
+			d.requireSync()
 		}
 	}()
 	for _, suffix := range suffixes {
