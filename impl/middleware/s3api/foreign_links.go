@@ -93,15 +93,19 @@ func (f *filter) markWriters(ctx context.Context, req *web.Request, object swift
 // again meanwhile. It does so before the end of a body, which the client can delay, and once the link keeps the bucket from being deleted.
 func (f *filter) serveMarkingLinks(ctx context.Context, req *web.Request) *web.Response {
 	var link atomic.Pointer[swift.Path]
+	client, chunked := req.Sub(req.Method, req.Path, req.Source), req.ContentLength < 0 // inner filters change req
+	markAgain := func() error { return f.markAgain(context.WithoutCancel(ctx), client, link.Load()) }
 	req.Bar = func(ctx context.Context, sub *web.Request) *web.Response {
 		denial := f.admitNative(ctx, sub)
 		if _, path, _ := sub.Swift(); denial == nil && path.IsObject() && storesForeignLink(sub) {
-			link.Store(&path)
+			if link.Store(&path); chunked { // the symlink filter has waited for the end of the body
+				if err := markAgain(); err != nil {
+					return web.FromError(err)
+				}
+			}
 		}
 		return denial
 	}
-	client := req.Sub(req.Method, req.Path, req.Source) // inner filters change req
-	markAgain := func() error { return f.markAgain(context.WithoutCancel(ctx), client, link.Load()) }
 	if req.ContentLength != 0 && req.Header.Get("X-Object-Manifest") != "" {
 		req.Body = &checkedBody{Reader: req.Body, left: req.ContentLength, check: sync.OnceValue(markAgain)}
 	}
@@ -123,8 +127,11 @@ func (f *filter) markAgain(ctx context.Context, client *web.Request, link *swift
 	for _, name := range slices.Compact([]string{link.Container, bucketOf(link.Container)}) {
 		have := info.CurrentContainer(ctx, f.next, client, link.Account, name) // markBucket finds it in the cache
 		bucket := swift.Path{Account: link.Account, Container: name}
-		if have.Status >= http.StatusInternalServerError || f.markBucket(ctx, client, bucket, acl.HadWritersHeader, writersKey) != nil {
-			return errUnmarked
+		switch {
+		case have.Status == http.StatusNotFound && name == link.Container: // its successor would have the link and no mark
+			return swift.E("s3api.markAgain", bucket.String(), swift.NotFound, errUnmarked)
+		case have.Status >= http.StatusInternalServerError || f.markBucket(ctx, client, bucket, acl.HadWritersHeader, writersKey) != nil:
+			return swift.E("s3api.markAgain", bucket.String(), swift.Unavailable, errUnmarked)
 		}
 	}
 	return nil

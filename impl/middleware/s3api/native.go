@@ -31,7 +31,7 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 func (f *filter) passNative(ctx context.Context, req *web.Request) *web.Response {
 	f.watchManifests(req)
 	if req.Verbatim { // container sync has verified a signature, and no auth filter runs Bar
-		if denial := f.protectLocked(ctx, req); denial != nil {
+		if denial := req.Bar(ctx, req); denial != nil {
 			return denial
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/dlo"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/swift"
 	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
@@ -287,4 +288,32 @@ func TestLinkMarksBucketThatIsCreatedAgainDuringItsUpload(t *testing.T) {
 		assert.Nil(t, w.before)
 		assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
 	}
+}
+
+func TestLinkIsNotStoredInBucketThatIsDeletedDuringItsUpload(t *testing.T) {
+	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
+	w.ok("PUT", "/bucket", "")
+	var err error
+	w.before = func(r *web.Request) {
+		if r.Method == http.MethodPut && strings.HasSuffix(r.Path, "/link") {
+			w.before = nil
+			sent := r.Body
+			r.Body = &lateBody{strings.NewReader(""), func() {
+				w.ok("DELETE", "/bucket", "")
+				_, err = io.ReadAll(sent)
+			}}
+		}
+	}
+	assert.NotEqual(t, http.StatusCreated, w.nativePut("limited", "bucket/link", "body", "X-Object-Manifest", "bucket/o"))
+	assert.Equal(t, swift.NotFound, swift.KindOf(err), "the object servers must not get the end of the body")
+}
+
+func TestSyncedLinkMarksTheBucket(t *testing.T) {
+	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
+	w.ok("PUT", "/bucket", "")
+	w.putPolicy(keyRule("Deny", "GetObject", "secret"))
+	req := filtertest.Request("PUT", "/v1/a/bucket/link", "X-Object-Manifest", "bucket/o", "Content-Length", "0")
+	req.AuthorizeOverride, req.Verbatim = true, true
+	assert.Equal(t, http.StatusCreated, filtertest.Do(w.h, req).Status)
+	assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
 }
