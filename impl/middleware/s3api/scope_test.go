@@ -317,3 +317,37 @@ func TestSyncedLinkMarksTheBucket(t *testing.T) {
 	assert.Equal(t, http.StatusCreated, filtertest.Do(w.h, req).Status)
 	assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
 }
+
+func TestCopiedLinkMarksBucketThatIsCreatedAgainDuringTheCopy(t *testing.T) {
+	for _, query := range []string{"", "?heartbeat=on"} {
+		w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
+		w.ok("PUT", "/source", "")
+		w.ok("PUT", "/source/o", "body")
+		w.ok("PUT", "/bucket", "")
+		w.Set("source", "X-Container-Read", "test:guest")
+		w.Set("bucket", "X-Container-Write", "test:guest")
+		recreate := func() {
+			w.ok("DELETE", "/bucket", "")
+			w.ok("PUT", "/bucket", "")
+			require.Empty(t, w.Container("bucket").Get(acl.HadWritersHeader))
+		}
+		w.before = func(r *web.Request) {
+			if r.Method != http.MethodPut || !strings.HasSuffix(r.Path, "/link") {
+				return
+			}
+			w.before = nil
+			footers := r.Footers
+			r.Body = &lateBody{r.Body, recreate}
+			r.Footers = func(h http.Header) error {
+				err := footers(h)
+				assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader), "the mark precedes the commit")
+				recreate()
+				return err
+			}
+		}
+		assert.Less(t, w.nativePut("guest", "bucket/link"+query, "", "X-Copy-From", "source/o", "X-Object-Manifest", "source/secret"), 300)
+		_, stored := w.Object("bucket/link")
+		assert.True(t, stored)
+		assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader), query)
+	}
+}
