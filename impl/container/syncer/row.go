@@ -1,6 +1,7 @@
 package syncer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -160,15 +161,29 @@ func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestam
 		return -1, nil
 	}
 	have := objectTimestamp(resp)
+	var behind error
 	if have.Before(changed) || isOlder(resp, o) {
 		rare.SyncBehind.Hit()
-		return 0, fmt.Errorf("%w: the nodes have timestamp %s, but the row has %s", errSource, have.Internal(), changed.Internal())
+		behind = fmt.Errorf("%w: the nodes have timestamp %s, but the row has %s", errSource, have.Internal(), changed.Internal())
+		if !lacksOnlyPost(resp, o, changed) {
+			return 0, behind
+		}
+		// The POST may have been lost with its only replica, so the remote gets the body meanwhile.
+		if upToDate, err := j.remoteHas(ctx, o.Name, have); upToDate || err != nil {
+			return 0, cmp.Or(err, behind)
+		}
 	}
 	if err := j.confirmBody(ctx, o, resp); err != nil {
 		return 0, err
 	}
 	_, err = j.remote.do(ctx, http.MethodPut, j.to, o.Name, outgoing(resp.Header, have), resp.Body, resp.ContentLength)
-	return max(resp.ContentLength, 0), err
+	return max(resp.ContentLength, 0), cmp.Or(err, behind)
+}
+
+// lacksOnlyPost reports whether resp has the body of a row, and a timestamp that the remote can tell from changed.
+func lacksOnlyPost(resp *web.Response, o *broker.Object, changed swift.Timestamp) bool {
+	data, _, _, err := o.Times()
+	return err == nil && resp.OK() && !isOlder(resp, o) && !objectTimestamp(resp).Before(data) && objectTimestamp(resp).Ticks() < changed.Ticks()
 }
 
 // sourceRequest returns a request for the newest version of a row's object.

@@ -204,6 +204,32 @@ func TestMissedBody(t *testing.T) {
 	})
 }
 
+// The row has the timestamp of a POST that no node has. The body is sent all the same, and the POST if it appears.
+func TestLostPost(t *testing.T) {
+	withCluster(t, byRealm, func(r *fixture) {
+		r.Must("PUT", from+"/o", "body")
+		object := swift.Path{Account: "AUTH_test", Container: "from", Object: "o"}
+		written := r.Must("HEAD", from+"/o", "").Header.Get("X-Timestamp")
+		at, _ := swift.ParseTimestamp(written)
+		posted := swift.TimestampOf(at.Time().Add(time.Second))
+		for _, m := range r.Nodes {
+			r.Direct(m, "container", "PUT", object, "X-Timestamp", written, "X-Meta-Timestamp", posted.Internal(), "X-Size", "4", "X-Etag", "e", "X-Content-Type", "t")
+		}
+		time.Sleep(2 * time.Second)
+		r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
+		if got := r.Must("GET", to+"/o", ""); got.Body != "body" || got.Header.Get("X-Timestamp") != written {
+			t.Errorf("the other container has %+v", got)
+		}
+		for _, m := range r.Nodes {
+			r.Direct(m, "object", "POST", object, "X-Timestamp", posted.Internal(), "X-Object-Meta-Color", "red")
+		}
+		r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil) })
+		if got := r.Must("GET", to+"/o", ""); got.Header.Get("X-Object-Meta-Color") != "red" {
+			t.Errorf("after the POST has appeared, the other container has %+v", got)
+		}
+	})
+}
+
 // The only node that responds has missed a DELETE and accepted a later POST. Its body is not
 // sent, because it would outrank the deletion on the remote.
 func TestPostToDeletedObject(t *testing.T) {
