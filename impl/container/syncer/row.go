@@ -173,7 +173,7 @@ func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestam
 			return 0, cmp.Or(err, behind)
 		}
 	}
-	if err := j.confirmBody(ctx, o, resp); err != nil {
+	if err := j.confirm(ctx, o, resp, behind != nil); err != nil {
 		return 0, err
 	}
 	_, err = j.remote.do(ctx, http.MethodPut, j.to, o.Name, outgoing(resp.Header, have), resp.Body, resp.ContentLength)
@@ -195,12 +195,14 @@ func (j *job) sourceRequest(method string, o *broker.Object) *web.Request {
 	return req
 }
 
-// confirmBody fails if resp has a POST, unless a majority of the replicas confirms its body. A replica that has
+// confirm fails if resp has a POST, unless a majority of the replicas confirms its body. A replica that has
 // missed a deletion or an overwrite can accept a later POST. The remote would store the old body with the
 // POST's timestamp, and then reject the write that had replaced it.
-func (j *job) confirmBody(ctx context.Context, o *broker.Object, resp *web.Response) error {
+//
+// If resp lacks a POST of the row, the majority must lack it too. It may have removed an expiry time.
+func (j *job) confirm(ctx context.Context, o *broker.Object, resp *web.Response, lacksPost bool) error {
 	body, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp))
-	if err != nil || !objectTimestamp(resp).After(body) {
+	if !lacksPost && (err != nil || !objectTimestamp(resp).After(body)) {
 		return nil
 	}
 	req := j.sourceRequest(http.MethodHead, o)
@@ -210,6 +212,9 @@ func (j *job) confirmBody(ctx context.Context, o *broker.Object, resp *web.Respo
 		return fmt.Errorf("%w: %w", errSource, err)
 	}
 	defer head.Abandon()
+	if newest := objectTimestamp(head); lacksPost && newest.After(objectTimestamp(resp)) {
+		return fmt.Errorf("%w: it has changed at %s", errSource, newest.Internal())
+	}
 	if newest, err := swift.ParseTimestamp(head.Header.Get(swift.BackendDataTimestamp)); err == nil && newest.After(body) {
 		return fmt.Errorf("%w: the body from %s was replaced at %s", errSource, body.Internal(), newest.Internal())
 	}

@@ -230,6 +230,33 @@ func TestLostPost(t *testing.T) {
 	})
 }
 
+// The only node that responds has missed a POST that removed the expiry time. The remote must not get the object that expires.
+func TestMissedPost(t *testing.T) {
+	withCluster(t, byRealm, func(r *fixture) {
+		r.Must("PUT", from+"/o", "body", "X-Delete-After", "100000")
+		outdated := r.Nodes[2]
+		outdated.Stop(daemon.ObjectServer)
+		r.Must("POST", from+"/o", "")
+		outdated.Start(daemon.ObjectServer)
+		for range 2 { // replicate the POST's row to all replicas of the container
+			time.Sleep(time.Minute)
+			for _, m := range r.Nodes {
+				m.Once(r.t.Context(), daemon.ContainerReplicator, "[container-replicator]\nbind_ip = "+m.IP+"\n", nil)
+			}
+		}
+		for _, m := range r.Nodes[:2] {
+			m.Stop(daemon.ObjectServer)
+		}
+		r.withGateway(gatewayAddr, func(g *gateway) {
+			g.empty = true
+			r.pass(nil)
+			if seen := strings.Join(g.mu.seen, "\n"); !strings.Contains(seen, "HEAD ") || strings.Contains(seen, "PUT ") {
+				t.Errorf("the remote received\n%s", seen)
+			}
+		})
+	})
+}
+
 // The only node that responds has missed a DELETE and accepted a later POST. Its body is not
 // sent, because it would outrank the deletion on the remote.
 func TestPostToDeletedObject(t *testing.T) {
