@@ -42,11 +42,15 @@ func (f *filter) serveMarkingLinks(ctx context.Context, req *web.Request) *web.R
 			return outer(h)
 		}
 	} else if namesLink && req.ContentLength != 0 {
-		req.Body = &checkedBody{Reader: req.Body, left: req.ContentLength, check: sync.OnceValue(markAgain)}
+		req.Body = web.CheckAtEnd(req.Body, req.ContentLength, markAgain)
 	}
 	resp := f.passNative(ctx, req)
 	if copiesLink && resp.Status == http.StatusAccepted && resp.ContentLength < 0 { // heartbeat=on
-		resp.Body = markingBody{resp.Body, sync.OnceValue(markAgain)}
+		resp.Body = markingBody{resp.Body, sync.OnceFunc(func() {
+			if err := markAgain(); err != nil { // the client has had its response
+				client.Meta.Log.Error("the bucket of a copied link may lack its mark", "err", err)
+			}
+		})}
 	} else if markAgain() != nil && resp.OK() { // a failed write can have stored the link too
 		resp.Discard()
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -74,27 +78,13 @@ func (f *filter) markAgain(ctx context.Context, client *web.Request, link *swift
 	return nil
 }
 
-// checkedBody returns the end of a body only if a check succeeds then.
-type checkedBody struct {
-	io.Reader
-	left  int64 // negative if the length is unknown
-	check func() error
-}
-
-func (b *checkedBody) Read(p []byte) (int, error) {
-	n, err := b.Reader.Read(p)
-	if b.left -= int64(n); b.left == 0 || err == io.EOF {
-		if err := b.check(); err != nil {
-			return 0, err
-		}
-	}
-	return n, err
-}
-
 // markingBody repeats the marks after a copy that runs while its response is read.
 type markingBody struct {
 	io.ReadCloser
-	mark func() error
+	mark func()
 }
 
-func (b markingBody) Close() error { return errors.Join(b.ReadCloser.Close(), b.mark()) }
+func (b markingBody) Close() error {
+	defer b.mark()
+	return b.ReadCloser.Close()
+}

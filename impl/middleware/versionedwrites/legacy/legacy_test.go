@@ -321,6 +321,23 @@ func TestTruncatedSourceIsNotArchived(t *testing.T) {
 	w.want("arch")
 }
 
+func TestManifestIsRestoredOnlyWhileTheContainerHasItsArchive(t *testing.T) {
+	for location, status := range map[string]int{"arch": 204, "": 503} {
+		w := newUntrackedFixture(t, "stack")
+		w.do(201, "PUT", "c/o", "manifest", "X-Object-Manifest", "secret/x")
+		w.do(201, "PUT", "c/o", "plain")
+		f, _ := filtertest.Filter(t, versionedwrites.New, nil, "allow_versioned_writes = true", nil)
+		w.h = f(web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			if req.Method == "PUT" {
+				w.Set("c", "X-Container-Sysmeta-Versions-Location", location)
+			}
+			return w.Store.Serve(ctx, req)
+		}))
+		w.do(status, "DELETE", "c/o", "")
+		w.want("c", map[int]string{204: "manifest", 503: "plain"}[status])
+	}
+}
+
 func TestTooLargeToBeStoredAgain(t *testing.T) {
 	w := newFixture(t, "stack")
 	huge := web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {

@@ -2,6 +2,7 @@ package legacy
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"apus/impl/client/info"
@@ -204,6 +205,9 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 			old.Header[name] = values
 		}
 	}
+	if old.Header.Get("X-Object-Manifest") != "" && old.ContentLength > 0 {
+		old.Body = web.WrapBody(web.CheckAtEnd(old.Body, old.ContentLength, func() error { return w.confirmArchive(ctx) }), old.Body)
+	}
 	put := w.mover.Store(ctx, w.req, w.version, w.path, old, swift.Timestamp{})
 	if conditional && !put.OK() {
 		return false, put
@@ -213,6 +217,15 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 	}
 	put.Discard()
 	return true, nil
+}
+
+// confirmArchive fails unless the container still has its archive. If it has been deleted and created again during a
+// long restore, it would get another user's manifest, and nothing would keep S3 grants from extending through that.
+func (w *write) confirmArchive(ctx context.Context) error {
+	if name, _ := w.archiveOf(info.CurrentContainer(ctx, w.next, w.req, w.path.Account, w.path.Container)); name != w.archive {
+		return swift.E("legacy.restore", w.path.String(), swift.Unavailable, errors.New("the container's archive cannot be confirmed"))
+	}
+	return nil
 }
 
 func (w *write) deleteArchived(ctx context.Context, name string) *web.Response {
