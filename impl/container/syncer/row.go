@@ -176,7 +176,11 @@ func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestam
 	if err := j.confirm(ctx, o, resp, behind != nil); err != nil {
 		return 0, err
 	}
-	_, err = j.remote.do(ctx, http.MethodPut, j.to, o.Name, outgoing(resp.Header, have), resp.Body, resp.ContentLength)
+	header := outgoing(resp.Header, have)
+	if behind != nil { // handoffs may have the POST, and it may have removed the expiry time
+		header.Del("X-Delete-At")
+	}
+	_, err = j.remote.do(ctx, http.MethodPut, j.to, o.Name, header, resp.Body, resp.ContentLength)
 	return max(resp.ContentLength, 0), cmp.Or(err, behind)
 }
 
@@ -199,7 +203,7 @@ func (j *job) sourceRequest(method string, o *broker.Object) *web.Request {
 // missed a deletion or an overwrite can accept a later POST. The remote would store the old body with the
 // POST's timestamp, and then reject the write that had replaced it.
 //
-// If resp lacks a POST of the row, the majority must lack it too. It may have removed an expiry time.
+// If resp lacks a POST of the row, the majority must lack it too.
 func (j *job) confirm(ctx context.Context, o *broker.Object, resp *web.Response, lacksPost bool) error {
 	body, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp))
 	if !lacksPost && (err != nil || !objectTimestamp(resp).After(body)) {

@@ -207,7 +207,7 @@ func TestMissedBody(t *testing.T) {
 // The row has the timestamp of a POST that no node has. The body is sent all the same, and the POST if it appears.
 func TestLostPost(t *testing.T) {
 	withCluster(t, byRealm, func(r *fixture) {
-		r.Must("PUT", from+"/o", "body")
+		r.Must("PUT", from+"/o", "body", "X-Delete-After", "100000")
 		object := swift.Path{Account: "AUTH_test", Container: "from", Object: "o"}
 		written := r.Must("HEAD", from+"/o", "").Header.Get("X-Timestamp")
 		at, _ := swift.ParseTimestamp(written)
@@ -217,7 +217,7 @@ func TestLostPost(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
-		if got := r.Must("GET", to+"/o", ""); got.Body != "body" || got.Header.Get("X-Timestamp") != written {
+		if got := r.Must("GET", to+"/o", ""); got.Body != "body" || got.Header.Get("X-Timestamp") != written || got.Header.Get("X-Delete-At") != "" {
 			t.Errorf("the other container has %+v", got)
 		}
 		for _, m := range r.Nodes {
