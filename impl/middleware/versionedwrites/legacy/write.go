@@ -205,8 +205,13 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 			old.Header[name] = values
 		}
 	}
-	if old.Header.Get("X-Object-Manifest") != "" && old.ContentLength > 0 {
+	switch {
+	case old.Header.Get("X-Object-Manifest")+old.Header.Get("X-Symlink-Target") == "":
+	case old.ContentLength > 0:
 		old.Body = web.WrapBody(web.CheckAtEnd(old.Body, old.ContentLength, func() error { return w.confirmArchive(ctx) }), old.Body)
+	case w.confirmArchive(ctx) != nil:
+		old.Discard()
+		return false, web.NewResponse(http.StatusServiceUnavailable)
 	}
 	put := w.mover.Store(ctx, w.req, w.version, w.path, old, swift.Timestamp{})
 	if conditional && !put.OK() {
@@ -219,8 +224,8 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 	return true, nil
 }
 
-// confirmArchive fails unless the container still has its archive. If it has been deleted and created again during a
-// long restore, it would get another user's manifest, and nothing would keep S3 grants from extending through that.
+// confirmArchive fails unless the container still has its archive. If it has been deleted and created again since the
+// request was authorized, it would get another user's manifest or symlink, and nothing would keep S3 grants from extending through that.
 func (w *write) confirmArchive(ctx context.Context) error {
 	if name, _ := w.archiveOf(info.CurrentContainer(ctx, w.next, w.req, w.path.Account, w.path.Container)); name != w.archive {
 		return swift.E("legacy.restore", w.path.String(), swift.Unavailable, errors.New("the container's archive cannot be confirmed"))
