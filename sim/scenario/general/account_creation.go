@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,11 +43,15 @@ func (r *run) createAccounts(ctx context.Context) error {
 // useNewAccount sends the requests of the n-th client of an account. The last client creates a container.
 // Each write sets a metadata item, which checkNewAccounts expects.
 func (r *run) useNewAccount(ctx context.Context, rng *rand.Rand, admins [proxies]harness.Client, account string, n int) {
-	type request struct{ method, path string }
-	container := pick(rng, "/shared", fmt.Sprint("/c", n))
-	script := []request{{http.MethodPut, container}, {http.MethodGet, container}}
+	type request struct {
+		method, path string
+		statuses     []int
+	}
+	noContent, createdOrFound := []int{http.StatusNoContent}, []int{http.StatusCreated, http.StatusAccepted}
+	create := pick(rng, request{http.MethodPut, "/shared", createdOrFound}, request{http.MethodPut, fmt.Sprint("/c", n), []int{http.StatusCreated}})
+	script := []request{create, {http.MethodGet, create.path, noContent}}
 	if n < 2 {
-		script = pick(rng, script, []request{{http.MethodPost, ""}}, []request{{http.MethodPut, ""}}, []request{{http.MethodHead, ""}})
+		script = pick(rng, script, []request{{http.MethodPost, "", noContent}}, []request{{http.MethodPut, "", createdOrFound}}, []request{{http.MethodHead, "", noContent}})
 	}
 	tag := fmt.Sprint(account, "_", n)
 	fault := message.Fault{Effect: message.Hold, Server: daemon.AccountServer, Replicas: pick(rng, 1, 2, message.All), Writes: rng.IntN(2) == 0}
@@ -63,7 +68,7 @@ func (r *run) useNewAccount(ctx context.Context, rng *rand.Rand, admins [proxies
 		if admin.Account = "/v1/" + account; req.path == "" {
 			item.header = fmt.Sprint("X-Account-Meta-Client", n)
 		}
-		if status, _, err := admin.Do(ctx, req.method, req.path, "", harness.Header{"X-Trans-Id-Extra": tag, item.header: "set"}); err != nil || status/100 != 2 {
+		if status, _, err := admin.Do(ctx, req.method, req.path, "", harness.Header{"X-Trans-Id-Extra": tag, item.header: "set"}); err != nil || !slices.Contains(req.statuses, status) {
 			r.violate("model/refused", account, "%s %s%s gets status %d (%v) while the account is created and %v", req.method, account, req.path, status, err, fault)
 			return
 		}

@@ -30,8 +30,6 @@ type bucket struct {
 	unchecked bool                 // the model can say no more, but the requests go on
 	disturbed bool                 // the replicas may differ, and the checker does not know yet
 	excused   bool                 // an object may lack its row
-	// sharesParts reports that a manifest may have been copied, after which the collector keeps all parts of its upload.
-	sharesParts bool
 	// staleListing reports that the last lifecycle pass may have met an outdated row.
 	staleListing bool
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
@@ -415,7 +413,8 @@ func (b *bucket) compareViews(ctx context.Context) {
 }
 
 // copyElsewhere copies some objects to another bucket and deletes the copies. Later reads show whether the daemons spare the originals.
-func (b *bucket) copyElsewhere(ctx context.Context) {
+// The collector keeps all parts of a manifest that was copied, so shareParts must be false if a check for garbage follows.
+func (b *bucket) copyElsewhere(ctx context.Context, shareParts bool) {
 	const maxCopies = 3
 	if b.unchecked || len(b.traps) == 0 || b.run.failed() {
 		return
@@ -426,12 +425,13 @@ func (b *bucket) copyElsewhere(ctx context.Context) {
 		v, exists := state.Keys[key].Object()
 		if v.Layout == reference.Symlink && state.Versioning == "" && rng.IntN(2) == 0 {
 			form = driver.SymlinkCopy
+		} else if form == driver.ManifestCopy && b.generator.has(multipart) && !shareParts {
+			form = driver.SwiftCopy
 		}
 		if !exists || v.Expires != 0 || copies == maxCopies || !b.run.world.Part(fmt.Sprintf("%s of %q to another bucket in %s", form, key, b.Name)) {
 			continue
 		}
 		b.note("%s of %q to another bucket, and the deletion of the copy", form, key)
-		b.sharesParts = b.sharesParts || form == driver.ManifestCopy && v.Layout != reference.Plain
 		copies++
 		b.run.report.Checks++
 		if err := b.CompareCopy(ctx, key, form); err != nil {

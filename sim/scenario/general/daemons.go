@@ -224,7 +224,7 @@ func (r *run) collectGarbage(ctx context.Context) error {
 		if slices.ContainsFunc([]string{multipart, lifecycle, expiry}, b.generator.has) {
 			b.readBack(ctx)
 		}
-		if b.generator.has(multipart) && len(b.traps) > 0 && !b.sharesParts {
+		if b.generator.has(multipart) && len(b.traps) > 0 {
 			b.read(ctx, reference.Op{Kind: reference.ListStoredParts})
 		}
 	}

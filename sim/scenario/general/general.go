@@ -202,7 +202,7 @@ func (r *run) sample(ctx context.Context) error {
 		return err
 	}
 	for _, b := range r.buckets {
-		b.copyElsewhere(ctx)
+		b.copyElsewhere(ctx, false)
 		b.writeOnceMore(ctx)
 		b.probeWithoutRights(ctx)
 		b.probeNullVersion(ctx)

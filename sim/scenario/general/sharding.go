@@ -180,8 +180,9 @@ func (t *sharding) checkShards(ctx context.Context) {
 	}
 	found := slices.Concat(check.CompetingRanges(seen), check.ShardReplicas(seen))
 	if quorum := swift.WriteQuorum(replicas); !t.outages.mayHaveLostData() && t.skipped < harness.HealReclaimAge {
-		seen.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(row check.Row) bool { return !t.oldRows[row.Name] })
-		found = slices.Concat(found, check.CleavedRanges(seen, t.began, quorum), t.kept.Check(seen, t.began, quorum))
+		old := *seen
+		old.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(row check.Row) bool { return !t.oldRows[row.Name] })
+		found = slices.Concat(found, check.CleavedRanges(&old, t.began, quorum), t.kept.Check(seen, t.began, quorum))
 	}
 	t.addProblems(found)
 }

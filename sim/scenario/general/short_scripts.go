@@ -36,7 +36,7 @@ func (r *run) addShortScripts(p *phase) {
 	}
 }
 
-// playFinalScripts plays scripts in which nothing fails. They come last, because each bucket makes every later repair more costly.
+// playFinalScripts plays scripts in which nothing fails. They follow the phases, because each bucket makes every later repair more costly.
 func (r *run) playFinalScripts(ctx context.Context) {
 	play := func(features []*feature, script func(*generator) []round) *bucket {
 		b := r.addBucketWith(fmt.Sprint("final script ", len(r.buckets)), features)
@@ -50,7 +50,7 @@ func (r *run) playFinalScripts(ctx context.Context) {
 	covered, rng := pairSet{}, r.world.Stream("many features")
 	for range 3 {
 		b := play(drawManyFeatures(rng, r.s3ACL), func(g *generator) []round { return g.combinations(covered) })
-		if b.copyElsewhere(ctx); b.generator.deletesAsync {
+		if b.copyElsewhere(ctx, true); b.generator.deletesAsync {
 			r.sweep(ctx, sweep{kind: daemon.ContainerUpdater}) // it lists the container of the expirer's queue
 			r.applyLifecycle(ctx, lifecyclePass{})
 		}
