@@ -167,6 +167,27 @@ func TestSync(t *testing.T) {
 	})
 }
 
+// wantNothingSentFromLastNode replicates the rows, stops the other nodes' object servers, and expects a pass to upload nothing.
+func (r *fixture) wantNothingSentFromLastNode() {
+	r.t.Helper()
+	for range 2 {
+		time.Sleep(2 * time.Second)
+		for _, m := range r.Nodes {
+			m.Once(r.t.Context(), daemon.ContainerReplicator, "[container-replicator]\nbind_ip = "+m.IP+"\n", nil)
+		}
+	}
+	for _, m := range r.Nodes[:2] {
+		m.Stop(daemon.ObjectServer)
+	}
+	r.withGateway(gatewayAddr, func(g *gateway) {
+		g.empty = true
+		r.pass(nil)
+		if seen := strings.Join(g.mu.seen, "\n"); !strings.Contains(seen, "HEAD ") || strings.Contains(seen, "PUT ") {
+			r.t.Errorf("the remote received\n%s", seen)
+		}
+	})
+}
+
 // The only node that responds has missed a PUT but not the later POST. Its old body is not
 // sent as the newest version.
 func TestMissedBody(t *testing.T) {
@@ -178,22 +199,7 @@ func TestMissedBody(t *testing.T) {
 		outdated.Start(daemon.ObjectServer)
 		time.Sleep(time.Minute)
 		r.Must("POST", from+"/o", "", "X-Object-Meta-Color", "red")
-		for range 2 { // replicate both rows to all replicas of the container
-			time.Sleep(2 * time.Second)
-			for _, m := range r.Nodes {
-				m.Once(r.t.Context(), daemon.ContainerReplicator, "[container-replicator]\nbind_ip = "+m.IP+"\n", nil)
-			}
-		}
-		for _, m := range r.Nodes[:2] {
-			m.Stop(daemon.ObjectServer)
-		}
-		r.withGateway(gatewayAddr, func(g *gateway) {
-			g.empty = true
-			r.pass(nil)
-			if seen := strings.Join(g.mu.seen, "\n"); !strings.Contains(seen, "HEAD ") || strings.Contains(seen, "PUT ") {
-				t.Errorf("the remote received\n%s", seen)
-			}
-		})
+		r.wantNothingSentFromLastNode()
 		for _, m := range r.Nodes[:2] {
 			m.Start(daemon.ObjectServer)
 		}
@@ -238,22 +244,8 @@ func TestMissedPost(t *testing.T) {
 		outdated.Stop(daemon.ObjectServer)
 		r.Must("POST", from+"/o", "")
 		outdated.Start(daemon.ObjectServer)
-		for range 2 { // replicate the POST's row to all replicas of the container
-			time.Sleep(time.Minute)
-			for _, m := range r.Nodes {
-				m.Once(r.t.Context(), daemon.ContainerReplicator, "[container-replicator]\nbind_ip = "+m.IP+"\n", nil)
-			}
-		}
-		for _, m := range r.Nodes[:2] {
-			m.Stop(daemon.ObjectServer)
-		}
-		r.withGateway(gatewayAddr, func(g *gateway) {
-			g.empty = true
-			r.pass(nil)
-			if seen := strings.Join(g.mu.seen, "\n"); !strings.Contains(seen, "HEAD ") || strings.Contains(seen, "PUT ") {
-				t.Errorf("the remote received\n%s", seen)
-			}
-		})
+		time.Sleep(time.Minute)
+		r.wantNothingSentFromLastNode()
 	})
 }
 

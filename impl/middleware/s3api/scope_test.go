@@ -351,3 +351,26 @@ func TestCopiedLinkMarksBucketThatIsCreatedAgainDuringTheCopy(t *testing.T) {
 		assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader), query)
 	}
 }
+
+func TestChunkedSymlinkMarksBucketBeforeItsCommit(t *testing.T) {
+	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
+	w.ok("PUT", "/bucket", "")
+	w.Set("bucket", acl.HadWritersHeader, "yes")
+	req := filtertest.Request("PUT", "/v1/a/bucket/link", "X-Symlink-Target", "bucket/o")
+	req.Proof, req.ContentLength = &web.Proof{AccessKey: "test:limited"}, -1
+	markedAtCommit := false
+	req.Body = &lateBody{strings.NewReader(""), func() {
+		w.ok("DELETE", "/bucket", "")
+		w.ok("PUT", "/bucket", "")
+		w.before = func(r *web.Request) {
+			if decide := r.Authorize; r.Method == http.MethodPut {
+				r.Authorize = func(ctx context.Context, r *web.Request) *web.Response {
+					defer func() { markedAtCommit = w.Container("bucket").Get(acl.HadWritersHeader) != "" }()
+					return decide(ctx, r)
+				}
+			}
+		}
+	}}
+	assert.Equal(t, http.StatusCreated, filtertest.Do(w.h, req).Status)
+	assert.True(t, markedAtCommit)
+}
