@@ -200,6 +200,7 @@ func (c *call) writeTarget() (t target, errResp *web.Response) {
 	if denial := c.authorize(t.container.WriteACL); denial != nil {
 		return t, denial
 	}
+	c.req.MarkForeignLink()
 	if c.req.Method == http.MethodDelete && t.container.Status == http.StatusNotFound && t.container.Degraded {
 		return t, web.NewResponse(http.StatusServiceUnavailable) // the client would take a 404 to mean that the object is gone
 	}

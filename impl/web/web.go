@@ -26,6 +26,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/event"
@@ -152,6 +153,8 @@ type Meta struct {
 	AlwaysContinue bool
 	// S3Versioning makes the versioned_writes filter behave as Amazon S3 does. Set by s3api.
 	S3Versioning bool
+	// ForeignLink is set once the request stores or has reached what may be a foreign link; see [Request.MarkForeignLink].
+	ForeignLink atomic.Bool
 	// APIVersions lists the API versions that are served; nil means the defaults.
 	APIVersions []string
 	// Events receives the request's events; nil discards them. Set by catch_errors.

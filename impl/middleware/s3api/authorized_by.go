@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"sync"
-	"sync/atomic"
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
@@ -18,8 +17,6 @@ import (
 type authorizedBy struct {
 	mu     sync.Mutex // segments are authorized while the response is sent
 	values map[objectField]string
-	// foreignLink is set once the request has reached an object that others than the account's owner may have made a link.
-	foreignLink atomic.Bool
 }
 
 // objectField identifies the grants or the tags of an object or version.

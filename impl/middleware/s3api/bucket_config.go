@@ -128,13 +128,13 @@ func (b *bucketConfig) markMutableMeta() error {
 	if err != nil || have.Sysmeta[mutableMetaKey] != "" {
 		return err
 	}
-	return c.doDiscard(markRequest(c.client, swift.Path{Account: c.account(), Container: c.bucket}, mutableMetaSysmeta))
+	return c.doDiscard(markRequest(c.client, swift.Path{Account: c.account(), Container: c.bucket}))
 }
 
-// markRequest returns a sub-request of client that sets a sysmeta header of a bucket.
-func markRequest(client *web.Request, bucket swift.Path, header string) *web.Request {
+// markRequest returns a sub-request of client that sets mutableMetaSysmeta on a bucket.
+func markRequest(client *web.Request, bucket swift.Path) *web.Request {
 	r := client.PreAuthorized(http.MethodPost, "", source)
 	r.SetSwift("v1", bucket)
-	r.Header.Set(header, "yes")
+	r.Header.Set(mutableMetaSysmeta, "yes")
 	return r
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -15,7 +14,8 @@ import (
 )
 
 // A grant on a symlink or large object extends to its target or segments only if the account's owner has made the
-// link. Objects do not record who has, so every object counts as foreign in a bucket where others can have stored links.
+// link. Other users' links have a mark ([web.Request.MarkForeignLink]), unless Python Swift or an earlier release has
+// stored them. So every object counts as foreign in a bucket whose settings have let others store links.
 
 // writersKey is acl.HadWritersHeader in the container's sysmeta.
 const writersKey = "s3api-swift-writers"
@@ -28,14 +28,14 @@ func (a *authorizer) noteTarget(path swift.Path) {
 	}
 	ownSettings := strings.Contains(path.Container, uploadsSuffix) && !isPart(path)
 	if path.Account != c.account() || a.mayBeForeign(bucketOf(path.Container), path.Object) || ownSettings && a.mayBeForeign(path.Container, "") {
-		c.authorizedBy.foreignLink.Store(true)
+		c.client.Meta.ForeignLink.Store(true)
 	}
 }
 
-// mayFollowForeignLink reports whether the request has reached an object for which mayBeForeign holds.
+// mayFollowForeignLink reports whether the request has followed a marked link, or reached an object for which mayBeForeign holds.
 func (a *authorizer) mayFollowForeignLink() bool {
 	c := a.call
-	return c.authorizedBy.foreignLink.Load() || !a.readsSource && a.mayBeForeign(c.bucket, c.key) || a.mayBeForeign(a.copySource.bucket, a.copySource.key)
+	return c.client.Meta.ForeignLink.Load() || !a.readsSource && a.mayBeForeign(c.bucket, c.key) || a.mayBeForeign(a.copySource.bucket, a.copySource.key)
 }
 
 // mayBeForeign reports whether other users than the account's owner may have made an object a link. No setting
@@ -60,30 +60,17 @@ func isArchivedName(name string) bool {
 	return int(length) == len(m[2]) || len(m[2]) > 0xfff // whose length has more digits
 }
 
-// storesForeignLink reports whether another user than the owner makes an object a symlink or a dynamic large object. The
-// segments of a static one are checked when it is written, and cannot change.
-func storesForeignLink(req *web.Request) bool {
-	return (req.Method == http.MethodPut || req.Method == http.MethodPost) && !req.Owner && req.Source != versioningSource &&
-		req.Header.Get("X-Object-Manifest")+req.Header.Get("X-Symlink-Target")+req.Header.Get("X-Object-Sysmeta-Symlink-Target") != ""
+// storesForeignLink reports whether another user than the owner makes an object a symlink or a dynamic large object, or
+// may restore one from an archive. The segments of a static large object are checked when it is written, and cannot change.
+func (f *filter) storesForeignLink(ctx context.Context, req *web.Request, object swift.Path) bool {
+	if req.Owner || req.Source == versioningSource {
+		return false
+	}
+	return req.StoresLink() || req.Method == http.MethodDelete && hasArchive(info.Container(ctx, f.next, req, object.Account, object.Container))
 }
 
 // versioningSource is the Source of the versioning filter's sub-requests, which link every key to its current version.
 const versioningSource = "OV"
-
-// markWriters marks the container in which a request stores a link, and its bucket, unless a policy refuses the request.
-func (f *filter) markWriters(ctx context.Context, req *web.Request, object swift.Path) *web.Response {
-	if !req.Verbatim { // container sync ignores policies
-		if denial := f.deniedByPolicy(ctx, req); denial != nil {
-			return denial
-		}
-	}
-	for _, name := range slices.Compact([]string{object.Container, bucketOf(object.Container)}) {
-		if errResp := f.markBucket(ctx, req, swift.Path{Account: object.Account, Container: name}, acl.HadWritersHeader, writersKey); errResp != nil {
-			return errResp
-		}
-	}
-	return nil
-}
 
 // noteSwiftWriters adds acl.HadWritersHeader to a request that sets or replaces a setting that admits writers.
 func (f *filter) noteSwiftWriters(ctx context.Context, req *web.Request, path swift.Path) {

@@ -21,14 +21,6 @@ const (
 // serveNative passes on a Swift API request.
 func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
 	f.guardPolicies(req)
-	if f.s3ACL && !isRead(req.Method) {
-		return f.serveMarkingLinks(ctx, req)
-	}
-	return f.passNative(ctx, req)
-}
-
-// passNative is serveNative once the hooks are set.
-func (f *filter) passNative(ctx context.Context, req *web.Request) *web.Response {
 	f.watchManifests(req)
 	if req.Verbatim { // container sync has verified a signature, and no auth filter runs Bar
 		if denial := req.Bar(ctx, req); denial != nil {
@@ -57,8 +49,8 @@ func (f *filter) passNative(ctx context.Context, req *web.Request) *web.Response
 	return f.next.Serve(ctx, req)
 }
 
-// admitNative is the Bar hook of a Swift API request. It marks the bucket into which a copy brings tags, or another
-// user than the account's owner a link. Only the PUT that the copy filter sends shows them, and the hook runs when
+// admitNative is the Bar hook of a Swift API request. It notes a foreign link, and marks the bucket into
+// which a copy brings tags. Only the PUT that the copy filter sends shows them, and the hook runs when
 // that PUT has been authorized.
 func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Response {
 	if denial := f.protectLocked(ctx, req); denial != nil {
@@ -68,25 +60,23 @@ func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Respons
 	if !path.IsObject() {
 		return nil
 	}
-	if f.s3ACL && storesForeignLink(req) {
-		if errResp := f.markWriters(ctx, req, path); errResp != nil {
-			return errResp
-		}
+	if f.s3ACL && f.storesForeignLink(ctx, req, path) {
+		req.Meta.ForeignLink.Store(true)
 	}
 	if req.Method != http.MethodPut || !hasMutableMeta(req.Header) {
 		return nil
 	}
-	return f.markBucket(ctx, req, path.Parent(), mutableMetaSysmeta, mutableMetaKey)
+	return f.markBucket(ctx, req, path.Parent())
 }
 
-// markBucket sets a header on an existing container, unless its sysmeta already has the key.
-func (f *filter) markBucket(ctx context.Context, req *web.Request, bucket swift.Path, header, key string) *web.Response {
+// markBucket sets mutableMetaSysmeta on an existing container that lacks it.
+func (f *filter) markBucket(ctx context.Context, req *web.Request, bucket swift.Path) *web.Response {
 	if have := info.Container(ctx, f.next, req, bucket.Account, bucket.Container); have.Status >= http.StatusInternalServerError {
 		return web.NewResponse(http.StatusServiceUnavailable)
-	} else if !have.OK() || have.Sysmeta[key] != "" {
+	} else if !have.OK() || have.Sysmeta[mutableMetaKey] != "" {
 		return nil
 	}
-	resp := f.next.Serve(ctx, markRequest(req, bucket, header))
+	resp := f.next.Serve(ctx, markRequest(req, bucket))
 	if resp.Discard(); !resp.OK() {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}

@@ -106,3 +106,12 @@ func TestSwiftWritersOfVersion8(t *testing.T) {
 		})
 	}
 }
+
+// Version 9 marked the bucket of a limited user's link, and not the link.
+func TestForeignLinkOfVersion9(t *testing.T) {
+	w := newLinkWorld(t, false)
+	w.makeManifest("bucket/link", "bucket/target")
+	w.wantStatus(200, "guest", "GET", "/bucket/link", "")
+	w.Set("bucket", "X-Container-Sysmeta-S3api-Swift-Writers", "true")
+	w.wantStatus(403, "guest", "GET", "/bucket/link", "")
+}

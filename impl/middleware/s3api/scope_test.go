@@ -5,20 +5,15 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"apus/impl/config"
 	"apus/impl/middleware"
 	"apus/impl/middleware/dlo"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/swift"
-	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -209,18 +204,6 @@ func TestManifestBehindLinkListsNoPartsOfOtherKeys(t *testing.T) {
 	w.wantStatus(http.StatusForbidden, "guest", "HEAD", "/bucket/docs", "")
 }
 
-var usersWithLimit = strings.Replace(users, "[filter:s3api]", "user_test_limited = testing .bucket=bucket http://localhost/v1/a\n[filter:s3api]", 1)
-
-func TestGrantsDoNotExtendThroughLinksOfLimitedUser(t *testing.T) {
-	for user, want := range map[string]int{"tester": http.StatusOK, "limited": http.StatusForbidden} {
-		w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
-		w.ok("PUT", "/bucket", "")
-		w.ok("PUT", "/bucket/target", "secret", "X-Amz-Acl", "public-read")
-		assert.Equal(t, http.StatusCreated, w.nativePut(user, "bucket/link", "", "X-Symlink-Target", "bucket/target"))
-		w.wantStatus(want, "guest", "GET", "/bucket/link", "")
-	}
-}
-
 // The guest's rights come from Swift's ACLs, and the policy denies the object whose parts or segments the link names.
 func TestDenyAppliesBehindLinkToBucketWithSwiftWriters(t *testing.T) {
 	for _, target := range []string{"between/manifest", "between/link"} {
@@ -250,127 +233,4 @@ func TestOwnersLinkCanBeCopiedToBucketWithSwiftWriters(t *testing.T) {
 	w.ok("PUT", "/bucket", "", "X-Amz-Acl", "public-read-write")
 	w.Set("bucket", "X-Container-Sync-Key", "key")
 	w.wantStatus(http.StatusOK, "guest", "PUT", "/bucket/copy", "", copySource, "/source/link")
-}
-
-func TestOnlyStoredLinksMarkTheBucket(t *testing.T) {
-	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
-	w.ok("PUT", "/bucket", "")
-	w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
-	w.putPolicy(keyRule("Deny", "GetObject", "secret"))
-	assert.Equal(t, http.StatusForbidden, w.nativePut("limited", "bucket/link", "", "X-Symlink-Target", "bucket/o"))
-	w.ok("DELETE", "/bucket?policy", "")
-	assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/o", ""))
-	assert.Empty(t, w.Container("bucket").Get(acl.HadWritersHeader))
-	assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/link", "", "X-Symlink-Target", "bucket/o"))
-	assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
-}
-
-func TestLinkMarksBucketThatIsCreatedAgainDuringItsUpload(t *testing.T) {
-	for _, body := range []string{"", "body"} {
-		w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
-		w.ok("PUT", "/bucket", "")
-		w.before = func(r *web.Request) {
-			if r.Method != http.MethodPut || !strings.HasSuffix(r.Path, "/link") {
-				return
-			}
-			w.before = nil
-			sent := r.Body
-			r.Body = &lateBody{strings.NewReader(body), func() {
-				w.ok("DELETE", "/bucket", "")
-				w.ok("PUT", "/bucket", "")
-				require.Empty(t, w.Container("bucket").Get(acl.HadWritersHeader))
-				_, err := io.ReadFull(sent, make([]byte, len(body)))
-				require.NoError(t, err)
-				assert.Equal(t, body != "", w.Container("bucket").Get(acl.HadWritersHeader) != "", "the mark precedes the end of a body")
-			}}
-		}
-		assert.Equal(t, http.StatusCreated, w.nativePut("limited", "bucket/link", body, "X-Object-Manifest", "bucket/o"))
-		assert.Nil(t, w.before)
-		assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
-	}
-}
-
-func TestLinkIsNotStoredInBucketThatIsDeletedDuringItsUpload(t *testing.T) {
-	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
-	w.ok("PUT", "/bucket", "")
-	var err error
-	w.before = func(r *web.Request) {
-		if r.Method == http.MethodPut && strings.HasSuffix(r.Path, "/link") {
-			w.before = nil
-			sent := r.Body
-			r.Body = &lateBody{strings.NewReader(""), func() {
-				w.ok("DELETE", "/bucket", "")
-				_, err = io.ReadAll(sent)
-			}}
-		}
-	}
-	assert.NotEqual(t, http.StatusCreated, w.nativePut("limited", "bucket/link", "body", "X-Object-Manifest", "bucket/o"))
-	assert.Equal(t, swift.NotFound, swift.KindOf(err), "the object servers must not get the end of the body")
-}
-
-func TestSyncedLinkMarksTheBucket(t *testing.T) {
-	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
-	w.ok("PUT", "/bucket", "")
-	w.putPolicy(keyRule("Deny", "GetObject", "secret"))
-	req := filtertest.Request("PUT", "/v1/a/bucket/link", "X-Object-Manifest", "bucket/o", "Content-Length", "0")
-	req.AuthorizeOverride, req.Verbatim = true, true
-	assert.Equal(t, http.StatusCreated, filtertest.Do(w.h, req).Status)
-	assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader))
-}
-
-func TestCopiedLinkMarksBucketThatIsCreatedAgainDuringTheCopy(t *testing.T) {
-	for _, query := range []string{"", "?heartbeat=on"} {
-		w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
-		w.ok("PUT", "/source", "")
-		w.ok("PUT", "/source/o", "body")
-		w.ok("PUT", "/bucket", "")
-		w.Set("source", "X-Container-Read", "test:guest")
-		w.Set("bucket", "X-Container-Write", "test:guest")
-		recreate := func() {
-			w.ok("DELETE", "/bucket", "")
-			w.ok("PUT", "/bucket", "")
-			require.Empty(t, w.Container("bucket").Get(acl.HadWritersHeader))
-		}
-		w.before = func(r *web.Request) {
-			if r.Method != http.MethodPut || !strings.HasSuffix(r.Path, "/link") {
-				return
-			}
-			w.before = nil
-			footers := r.Footers
-			r.Body = &lateBody{r.Body, recreate}
-			r.Footers = func(h http.Header) error {
-				err := footers(h)
-				assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader), "the mark precedes the commit")
-				recreate()
-				return err
-			}
-		}
-		assert.Less(t, w.nativePut("guest", "bucket/link"+query, "", "X-Copy-From", "source/o", "X-Object-Manifest", "source/secret"), 300)
-		_, stored := w.Object("bucket/link")
-		assert.True(t, stored)
-		assert.NotEmpty(t, w.Container("bucket").Get(acl.HadWritersHeader), query)
-	}
-}
-
-func TestChunkedSymlinkMarksBucketBeforeItsCommit(t *testing.T) {
-	w := newWorldWithAuth(t, usersWithLimit+"s3_acl = yes", anySignature)
-	w.ok("PUT", "/bucket", "")
-	w.Set("bucket", acl.HadWritersHeader, "yes")
-	req := filtertest.Request("PUT", "/v1/a/bucket/link", "X-Symlink-Target", "bucket/o")
-	req.Proof, req.ContentLength = &web.Proof{AccessKey: "test:limited"}, -1
-	markedAtCommit := false
-	req.Body = &lateBody{strings.NewReader(""), func() {
-		w.ok("DELETE", "/bucket", "")
-		w.ok("PUT", "/bucket", "")
-		w.before = func(r *web.Request) {
-			if decide := r.Authorize; r.Method == http.MethodPut {
-				r.Authorize = func(ctx context.Context, r *web.Request) *web.Response {
-					defer func() { markedAtCommit = w.Container("bucket").Get(acl.HadWritersHeader) != "" }()
-					return decide(ctx, r)
-				}
-			}
-		}
-	}}
-	assert.Equal(t, http.StatusCreated, filtertest.Do(w.h, req).Status)
-	assert.True(t, markedAtCommit)
 }

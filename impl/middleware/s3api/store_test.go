@@ -184,6 +184,7 @@ func (w *world) cluster(ctx context.Context, req *web.Request) *web.Response {
 				return denial
 			}
 		}
+		req.MarkForeignLink()
 		return w.post(req, have.Header)
 	}
 	resp := w.Store.Serve(ctx, req)

@@ -119,6 +119,7 @@ func (s *Store) Serve(ctx context.Context, req *web.Request) *web.Response {
 	case p.IsContainer():
 		return s.container(ctx, req, p)
 	}
+	req.MarkForeignLink()
 	return s.object(req, p)
 }
 

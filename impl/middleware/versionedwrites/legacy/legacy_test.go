@@ -321,37 +321,6 @@ func TestTruncatedSourceIsNotArchived(t *testing.T) {
 	w.want("arch")
 }
 
-func TestLinkIsRestoredOnlyWhileTheContainerHasItsArchive(t *testing.T) {
-	for _, c := range []struct {
-		link, body, location string
-		status               int
-		want                 string
-	}{
-		{"X-Object-Manifest", "manifest", "arch", 204, "manifest"},
-		{"X-Object-Manifest", "manifest", "", 503, "plain"},
-		{"X-Object-Manifest", "", "arch", 204, ""},
-		{"X-Object-Manifest", "", "", 503, "plain"},
-		{"X-Symlink-Target", "", "", 503, "plain"},
-	} {
-		w := newUntrackedFixture(t, "stack")
-		w.do(201, "PUT", "c/o", c.body, c.link, "secret/x")
-		w.do(201, "PUT", "c/o", "plain")
-		f, _ := filtertest.Filter(t, versionedwrites.New, nil, "allow_versioned_writes = true", nil)
-		w.h = f(web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-			if req.Method == "PUT" || c.body == "" && req.Method == "GET" {
-				w.Set("c", "X-Container-Sysmeta-Versions-Location", c.location)
-			}
-			resp := w.Store.Serve(ctx, req)
-			if req.RawQuery == "symlink=get" { // the store has no symlink filter
-				resp.Header.Set(c.link, "secret/x")
-			}
-			return resp
-		}))
-		w.do(c.status, "DELETE", "c/o", "")
-		w.want("c", c.want)
-	}
-}
-
 func TestTooLargeToBeStoredAgain(t *testing.T) {
 	w := newFixture(t, "stack")
 	huge := web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {

@@ -2,7 +2,6 @@ package legacy
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"apus/impl/client/info"
@@ -205,14 +204,6 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 			old.Header[name] = values
 		}
 	}
-	switch {
-	case old.Header.Get("X-Object-Manifest")+old.Header.Get("X-Symlink-Target") == "":
-	case old.ContentLength > 0:
-		old.Body = web.WrapBody(web.CheckAtEnd(old.Body, old.ContentLength, func() error { return w.confirmArchive(ctx) }), old.Body)
-	case w.confirmArchive(ctx) != nil:
-		old.Discard()
-		return false, web.NewResponse(http.StatusServiceUnavailable)
-	}
 	put := w.mover.Store(ctx, w.req, w.version, w.path, old, swift.Timestamp{})
 	if conditional && !put.OK() {
 		return false, put
@@ -222,15 +213,6 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 	}
 	put.Discard()
 	return true, nil
-}
-
-// confirmArchive fails unless the container still has its archive. If it has been deleted and created again since the
-// request was authorized, it would get another user's manifest or symlink, and nothing would keep S3 grants from extending through that.
-func (w *write) confirmArchive(ctx context.Context) error {
-	if name, _ := w.archiveOf(info.CurrentContainer(ctx, w.next, w.req, w.path.Account, w.path.Container)); name != w.archive {
-		return swift.E("legacy.restore", w.path.String(), swift.Unavailable, errors.New("the container's archive cannot be confirmed"))
-	}
-	return nil
 }
 
 func (w *write) deleteArchived(ctx context.Context, name string) *web.Response {
