@@ -36,9 +36,9 @@ func (r *Request) MarkForeignLink() {
 	}
 }
 
-// FollowsLink sets Meta.ForeignLink if the link with the given metadata has the mark. A filter calls it
-// before it sends sub-requests for the link's target or segments.
-func (r *Request) FollowsLink(link http.Header) {
+// InheritLink sets Meta.ForeignLink if the link with the given metadata has the mark. A filter calls it
+// before it follows the link or stores it again.
+func (r *Request) InheritLink(link http.Header) {
 	if link[foreignSymlinkHeader] != nil || link[foreignManifestHeader] != nil {
 		r.Meta.ForeignLink.Store(true)
 	}

@@ -121,6 +121,7 @@ func (t *task) put(src *web.Response) *web.Request {
 	if asStored && dynamic {
 		query.Del("multipart-manifest")
 		p.Header["X-Object-Manifest"] = src.Header["X-Object-Manifest"]
+		p.InheritLink(src.Header)
 	}
 	query.Del("version-id")
 	p.SetQuery(query)

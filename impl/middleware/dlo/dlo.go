@@ -120,7 +120,7 @@ func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
 	if !ok || container == "" {
 		return web.NewResponse(http.StatusConflict) // set by a POST, which is not validated
 	}
-	req.FollowsLink(resp.Header)
+	req.InheritLink(resp.Header)
 	d := &object{filter: f, ctx: ctx, req: &req, container: container, prefix: prefix}
 	return d.respond(resp)
 }

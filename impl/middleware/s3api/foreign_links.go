@@ -3,6 +3,7 @@ package s3api
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
@@ -60,13 +61,30 @@ func isArchivedName(name string) bool {
 	return int(length) == len(m[2]) || len(m[2]) > 0xfff // whose length has more digits
 }
 
-// storesForeignLink reports whether another user than the owner makes an object a symlink or a dynamic large object, or
-// may restore one from an archive. The segments of a static large object are checked when it is written, and cannot change.
-func (f *filter) storesForeignLink(ctx context.Context, req *web.Request, object swift.Path) bool {
-	if req.Owner || req.Source == versioningSource {
-		return false
+// noteAuthor sets Meta.ForeignLink if another user than the owner stores a link, or the owner repeats the manifest of one, as
+// a POST must to keep a dynamic large object. The segments of a static one are checked when it is written, and cannot change.
+func (f *filter) noteAuthor(ctx context.Context, req *web.Request) *web.Response {
+	switch {
+	case !req.StoresLink() || req.Source == versioningSource:
+	case !req.Owner:
+		req.Meta.ForeignLink.Store(true)
+	case req.Method == http.MethodPost:
+		head := req.PreAuthorized(http.MethodHead, req.Path, source)
+		query := url.Values{"multipart-manifest": {"get"}}
+		if id := req.Query().Get("version-id"); id != "" {
+			query.Set("version-id", id)
+		}
+		head.SetQuery(query)
+		info.RequireMajority(head)
+		stored := f.next.Serve(ctx, head)
+		if stored.Discard(); stored.Status >= http.StatusInternalServerError {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		if stored.Header.Get("X-Object-Manifest") == req.Header.Get("X-Object-Manifest") {
+			req.InheritLink(stored.Header)
+		}
 	}
-	return req.StoresLink() || req.Method == http.MethodDelete && hasArchive(info.Container(ctx, f.next, req, object.Account, object.Container))
+	return nil
 }
 
 // versioningSource is the Source of the versioning filter's sub-requests, which link every key to its current version.

@@ -11,6 +11,7 @@ import (
 	"apus/impl/middleware/dlo"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/swift/acl"
+	"apus/impl/web"
 )
 
 const enableVersioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
@@ -59,6 +60,8 @@ func TestGrantsExtendOnlyThroughLinksOfTheOwner(t *testing.T) {
 					if strings.HasPrefix(name, "manifest") { // a symlink has neither tags nor grants
 						w.ok("PUT", "/bucket/link?tagging", "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>")
 						w.ok("PUT", "/bucket/link?acl", "", "X-Amz-Acl", "public-read")
+						require.Equal(t, 202, linkWrites["manifest by POST"](w, "tester"))
+						require.Equal(t, 201, w.nativePut("tester", "bucket/link?multipart-manifest=get", "", "X-Copy-From", "bucket/link", "X-Fresh-Metadata", "true"))
 						w.wantStatus(want, "guest", "GET", "/bucket/link", "")
 					}
 					w.ok("PUT", "/bucket?versioning", enableVersioning)
@@ -96,17 +99,30 @@ func TestGrantsDoNotExtendThroughSyncedLink(t *testing.T) {
 	w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link", "")
 }
 
+func TestOwnerReplacesManifestOfAnotherUser(t *testing.T) {
+	w := newLinkWorld(t, false)
+	require.Equal(t, 202, w.native("limited", "POST", "/v1/a/bucket/link", "X-Object-Manifest", "bucket/t"))
+	w.Fail = func(r *web.Request) int {
+		if r.Method == http.MethodHead && strings.HasSuffix(r.Path, "/link") {
+			return http.StatusServiceUnavailable
+		}
+		return 0
+	}
+	require.Equal(t, 503, linkWrites["manifest by POST"](w, "tester"))
+	w.Fail = nil
+	require.Equal(t, 202, linkWrites["manifest by POST"](w, "tester"))
+	w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/link", "")
+}
+
 // Python Swift has stored the archived link, which therefore has no mark.
 func TestGrantsDoNotExtendThroughRestoredLink(t *testing.T) {
-	for user, want := range map[string]int{"tester": http.StatusOK, "guest": http.StatusForbidden} {
-		w := newLinkWorld(t, false)
-		w.ok("PUT", "/archive", "")
-		archived := filtertest.Request("PUT", "/v1/a/archive/004link/1700000000.00000", "X-Object-Sysmeta-Symlink-Target", "bucket/target")
-		require.Equal(t, http.StatusCreated, filtertest.Do(w.Store, archived).Status)
-		w.Set("archive", "X-Container-Read", "test:guest")
-		w.Set("bucket", "X-Container-Write", "test:guest", "X-Versions-Location", "archive")
-		require.Equal(t, http.StatusNoContent, w.native(user, "DELETE", "/v1/a/bucket/link"))
-		w.Set("bucket", "X-Container-Write", "", "X-Versions-Location", "")
-		w.wantStatus(want, "guest", "GET", "/bucket/link", "")
-	}
+	w := newLinkWorld(t, false)
+	w.ok("PUT", "/archive", "")
+	archived := filtertest.Request("PUT", "/v1/a/archive/004link/1700000000.00000", "X-Object-Sysmeta-Symlink-Target", "bucket/target")
+	require.Equal(t, http.StatusCreated, filtertest.Do(w.Store, archived).Status)
+	w.Set("bucket", "X-Versions-Location", "archive")
+	require.Equal(t, http.StatusNoContent, w.native("tester", "DELETE", "/v1/a/bucket/link"))
+	w.Set("bucket", "X-Versions-Location", "")
+	w.wantStatus(http.StatusOK, "tester", "GET", "/bucket/link", "")
+	w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link", "")
 }

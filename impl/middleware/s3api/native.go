@@ -60,8 +60,10 @@ func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Respons
 	if !path.IsObject() {
 		return nil
 	}
-	if f.s3ACL && f.storesForeignLink(ctx, req, path) {
-		req.Meta.ForeignLink.Store(true)
+	if f.s3ACL {
+		if errResp := f.noteAuthor(ctx, req); errResp != nil {
+			return errResp
+		}
 	}
 	if req.Method != http.MethodPut || !hasMutableMeta(req.Header) {
 		return nil

@@ -72,7 +72,7 @@ func (w *walk) follow(ctx context.Context, req *web.Request, etag string, follow
 		if !link.extends {
 			w.hops++
 		}
-		req.FollowsLink(resp.Header)
+		req.InheritLink(resp.Header)
 		w.location, w.followed = link.path(req), true
 		link.reserved = link.reserved && mayLeadTo(req.Path, swift.Unquote(w.location))
 		req, etag, followDynamic = w.request(link), link.etag, true

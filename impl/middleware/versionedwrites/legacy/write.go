@@ -204,6 +204,7 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 			old.Header[name] = values
 		}
 	}
+	w.req.Meta.ForeignLink.Store(true) // the writers of any container can have filled the archive, also through Python Swift
 	put := w.mover.Store(ctx, w.req, w.version, w.path, old, swift.Timestamp{})
 	if conditional && !put.OK() {
 		return false, put
