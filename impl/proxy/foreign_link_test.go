@@ -10,12 +10,13 @@ import (
 )
 
 func TestForeignLinksAreMarked(t *testing.T) {
-	const symlink, manifest = "X-Object-Sysmeta-Foreign-Symlink", "X-Object-Transient-Sysmeta-Foreign-Manifest"
+	const symlink, manifest = "X-Object-Sysmeta-Foreign-Link", "X-Object-Transient-Sysmeta-Foreign-Manifest"
 	for _, write := range []struct {
 		method, header, mark string
 		status               int
 	}{
 		{"PUT", "X-Object-Sysmeta-Symlink-Target", symlink, 201},
+		{"PUT", "X-Static-Large-Object", symlink, 201},
 		{"PUT", "X-Object-Manifest", manifest, 201},
 		{"POST", "X-Object-Manifest", manifest, 202},
 		{"PUT", "X-Object-Meta-Color", "", 201},

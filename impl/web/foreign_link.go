@@ -2,23 +2,22 @@ package web
 
 import "net/http"
 
-// A foreign link is a symlink or dynamic large object that another user than the account's owner has made.
-// S3 grants do not extend through it. Its mark is written together with the header that makes it a link, and lasts as long.
+// A foreign link is a symlink or large object that another user than the account's owner has made. S3 grants
+// do not extend through it. Its mark is written together with the header that makes it a link, and lasts as long.
 const (
-	foreignSymlinkHeader  = "X-Object-Sysmeta-Foreign-Symlink"
-	foreignManifestHeader = "X-Object-Transient-Sysmeta-Foreign-Manifest"
+	foreignLinkHeader     = "X-Object-Sysmeta-Foreign-Link"               // of a symlink or static large object
+	foreignManifestHeader = "X-Object-Transient-Sysmeta-Foreign-Manifest" // of a dynamic large object, which a POST can make
 )
 
-// StoresLink reports whether the request makes an object a symlink or a dynamic large object.
-func (r *Request) StoresLink() bool {
-	return r.storesSymlink() || r.storesManifest()
+// StoresLink reports whether the request makes an object a symlink or a large object.
+func (r *Request) StoresLink() bool { return r.storesFixedLink() || r.storesDynamicManifest() }
+
+func (r *Request) storesFixedLink() bool {
+	h := r.Header
+	return r.Method == http.MethodPut && h.Get("X-Symlink-Target")+h.Get("X-Object-Sysmeta-Symlink-Target")+h.Get("X-Static-Large-Object") != ""
 }
 
-func (r *Request) storesSymlink() bool {
-	return r.Method == http.MethodPut && r.Header.Get("X-Symlink-Target")+r.Header.Get("X-Object-Sysmeta-Symlink-Target") != ""
-}
-
-func (r *Request) storesManifest() bool {
+func (r *Request) storesDynamicManifest() bool {
 	return (r.Method == http.MethodPut || r.Method == http.MethodPost) && r.Header.Get("X-Object-Manifest") != ""
 }
 
@@ -28,10 +27,10 @@ func (r *Request) MarkForeignLink() {
 	if !r.Meta.ForeignLink.Load() {
 		return
 	}
-	if r.storesSymlink() {
-		r.Header.Set(foreignSymlinkHeader, "true")
+	if r.storesFixedLink() {
+		r.Header.Set(foreignLinkHeader, "true")
 	}
-	if r.storesManifest() {
+	if r.storesDynamicManifest() {
 		r.Header.Set(foreignManifestHeader, "true")
 	}
 }
@@ -39,7 +38,7 @@ func (r *Request) MarkForeignLink() {
 // InheritLink sets Meta.ForeignLink if the link with the given metadata has the mark. A filter calls it
 // before it follows the link or stores it again.
 func (r *Request) InheritLink(link http.Header) {
-	if link[foreignSymlinkHeader] != nil || link[foreignManifestHeader] != nil {
+	if link[foreignLinkHeader] != nil || link[foreignManifestHeader] != nil {
 		r.Meta.ForeignLink.Store(true)
 	}
 }

@@ -62,7 +62,7 @@ func isArchivedName(name string) bool {
 }
 
 // noteAuthor sets Meta.ForeignLink if another user than the owner stores a link, or the owner repeats the manifest of one, as
-// a POST must to keep a dynamic large object. The segments of a static one are checked when it is written, and cannot change.
+// a POST must to keep a dynamic large object. Static large objects count because the segments of nested ones are not authorized.
 func (f *filter) noteAuthor(ctx context.Context, req *web.Request) *web.Response {
 	switch {
 	case !req.StoresLink() || req.Source == versioningSource:
@@ -75,6 +75,7 @@ func (f *filter) noteAuthor(ctx context.Context, req *web.Request) *web.Response
 			query.Set("version-id", id)
 		}
 		head.SetQuery(query)
+		head.Header.Set("X-Open-Expired", "true")
 		info.RequireMajority(head)
 		stored := f.next.Serve(ctx, head)
 		if stored.Discard(); stored.Status >= http.StatusInternalServerError {

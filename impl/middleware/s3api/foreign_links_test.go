@@ -30,6 +30,12 @@ func newLinkWorld(t *testing.T, versioned bool) *world {
 	return w
 }
 
+// putPublicManifest stores a static large object with the grants that a ranged copy of a public object gives it.
+func (w *world) putPublicManifest(user, key, segment string) int {
+	public, _ := w.Object("bucket/target")
+	return w.nativePut(user, "bucket/"+key+"?multipart-manifest=put", `[{"path":"bucket/`+segment+`"}]`, objectGrants, public.Header.Get(objectGrants))
+}
+
 // linkWrites are the requests by which a user makes bucket/link lead to bucket/target. They return their status.
 var linkWrites = map[string]func(w *world, user string) int{
 	"symlink": func(w *world, user string) int {
@@ -38,6 +44,7 @@ var linkWrites = map[string]func(w *world, user string) int{
 	"copy of a symlink": func(w *world, user string) int {
 		return w.nativePut(user, "bucket/link?symlink=get", "", "X-Copy-From", "bucket/source")
 	},
+	"static large object": func(w *world, user string) int { return w.putPublicManifest(user, "link", "target") },
 	"manifest by POST": func(w *world, user string) int {
 		return w.native(user, "POST", "/v1/a/bucket/link", "X-Object-Manifest", "bucket/target")
 	},
@@ -46,9 +53,17 @@ var linkWrites = map[string]func(w *world, user string) int{
 	},
 }
 
+// refusalOf returns the status of a read that may not follow one of the linkWrites.
+func refusalOf(name string) int {
+	if name == "static large object" {
+		return http.StatusConflict // as for any segment that cannot be read
+	}
+	return http.StatusForbidden
+}
+
 func TestGrantsExtendOnlyThroughLinksOfTheOwner(t *testing.T) {
 	for name, write := range linkWrites {
-		for user, want := range map[string]int{"tester": http.StatusOK, "limited": http.StatusForbidden} {
+		for user, want := range map[string]int{"tester": http.StatusOK, "limited": refusalOf(name)} {
 			for _, versioned := range []bool{false, true} {
 				t.Run(fmt.Sprint(name, "/", user, "/", versioned), func(t *testing.T) {
 					w := newLinkWorld(t, versioned)
@@ -86,7 +101,7 @@ func TestLinkOutlastsTheSettingsOfItsBucket(t *testing.T) {
 			w.Set("bucket", "X-Container-Read", "test:guest", "X-Container-Write", "test:guest")
 			require.Less(t, write(w, "guest"), 300)
 			w.Set("bucket", "X-Container-Read", "", "X-Container-Write", "", acl.HadWritersHeader, "")
-			w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link", "")
+			w.wantStatus(refusalOf(name), "guest", "GET", "/bucket/link", "")
 		})
 	}
 }
@@ -100,18 +115,29 @@ func TestGrantsDoNotExtendThroughSyncedLink(t *testing.T) {
 }
 
 func TestOwnerReplacesManifestOfAnotherUser(t *testing.T) {
-	w := newLinkWorld(t, false)
-	require.Equal(t, 202, w.native("limited", "POST", "/v1/a/bucket/link", "X-Object-Manifest", "bucket/t"))
-	w.Fail = func(r *web.Request) int {
-		if r.Method == http.MethodHead && strings.HasSuffix(r.Path, "/link") {
-			return http.StatusServiceUnavailable
+	for _, versioned := range []bool{false, true} {
+		w := newLinkWorld(t, versioned)
+		require.Equal(t, 202, w.native("limited", "POST", "/v1/a/bucket/link", "X-Object-Manifest", "bucket/t"))
+		w.Fail = func(r *web.Request) int {
+			if r.Method == http.MethodHead && strings.HasSuffix(r.Path, "/link") {
+				return http.StatusServiceUnavailable
+			}
+			return 0
 		}
-		return 0
+		require.Equal(t, 503, linkWrites["manifest by POST"](w, "tester"))
+		w.Fail = nil
+		require.Equal(t, 202, linkWrites["manifest by POST"](w, "tester"))
+		w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/link", "")
 	}
-	require.Equal(t, 503, linkWrites["manifest by POST"](w, "tester"))
-	w.Fail = nil
-	require.Equal(t, 202, linkWrites["manifest by POST"](w, "tester"))
-	w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/link", "")
+}
+
+func TestGrantsDoNotExtendThroughNestedManifestOfAnotherUser(t *testing.T) {
+	for user, readable := range map[string]bool{"tester": true, "limited": false} {
+		w := newLinkWorld(t, false)
+		require.Equal(t, 201, w.putPublicManifest(user, "nested", "target"))
+		require.Equal(t, 201, w.putPublicManifest("tester", "link", "nested"))
+		require.Equal(t, readable, w.as("guest", "GET", "/bucket/link", "").Body == "secret", user)
+	}
 }
 
 // Python Swift has stored the archived link, which therefore has no mark.

@@ -91,6 +91,7 @@ func (r *reader) subManifest(p piece) (*index, error) {
 		resp.Discard()
 		return nil, segments.Conflict(p.name, "segment is no longer a large object")
 	}
+	r.req.InheritLink(resp.Header)
 	version, path, _ := r.req.Swift()
 	inner, err := r.filter.cache.load(cacheKey{path: "/" + version + "/" + path.Account + p.name}, resp, readsPart(r.req))
 	switch {

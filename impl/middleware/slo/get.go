@@ -190,6 +190,7 @@ func (f *filter) respond(ctx context.Context, req *web.Request, resp *web.Respon
 	if req.Method == http.MethodHead {
 		return web.Conditional(req, resp, web.ConditionalOptions{})
 	}
+	req.InheritLink(resp.Header)
 	body := (&reader{Fetcher: segments.NewFetcher(ctx, f.next, req, source, f.limits), filter: f, req: req}).newBody(manifest)
 	return body.Serve(req, resp, web.ConditionalOptions{})
 }

@@ -72,9 +72,11 @@ func (w *walk) follow(ctx context.Context, req *web.Request, etag string, follow
 		if !link.extends {
 			w.hops++
 		}
-		req.InheritLink(resp.Header)
 		w.location, w.followed = link.path(req), true
 		link.reserved = link.reserved && mayLeadTo(req.Path, swift.Unquote(w.location))
+		if !link.reserved { // a version has a mark of its own
+			req.InheritLink(resp.Header)
+		}
 		req, etag, followDynamic = w.request(link), link.etag, true
 	}
 }
