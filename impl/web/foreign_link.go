@@ -5,8 +5,8 @@ import "net/http"
 // A foreign link is a symlink or large object that another user than the account's owner has made. S3 grants
 // do not extend through it. Its mark is written together with the header that makes it a link, and lasts as long.
 const (
-	foreignLinkHeader     = "X-Object-Sysmeta-Foreign-Link"               // of a symlink or static large object
-	foreignManifestHeader = "X-Object-Transient-Sysmeta-Foreign-Manifest" // of a dynamic large object, which a POST can make
+	ForeignLinkHeader     = "X-Object-Sysmeta-Foreign-Link"               // of a symlink or static large object
+	ForeignManifestHeader = "X-Object-Transient-Sysmeta-Foreign-Manifest" // of a dynamic large object, which a POST can make
 )
 
 // StoresLink reports whether the request makes an object a symlink or a large object.
@@ -28,17 +28,17 @@ func (r *Request) MarkForeignLink() {
 		return
 	}
 	if r.storesFixedLink() {
-		r.Header.Set(foreignLinkHeader, "true")
+		r.Header.Set(ForeignLinkHeader, "true")
 	}
 	if r.storesDynamicManifest() {
-		r.Header.Set(foreignManifestHeader, "true")
+		r.Header.Set(ForeignManifestHeader, "true")
 	}
 }
 
 // InheritLink sets Meta.ForeignLink if the link with the given metadata has the mark. A filter calls it
 // before it follows the link or stores it again.
 func (r *Request) InheritLink(link http.Header) {
-	if link[foreignLinkHeader] != nil || link[foreignManifestHeader] != nil {
+	if link[ForeignLinkHeader] != nil || link[ForeignManifestHeader] != nil {
 		r.Meta.ForeignLink.Store(true)
 	}
 }

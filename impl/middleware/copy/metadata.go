@@ -6,6 +6,7 @@ import (
 
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/web"
 )
 
 // mergeHeaders returns the headers of the copy: the source's object metadata, overridden by
@@ -78,6 +79,7 @@ func dropOverrides(h, client http.Header) {
 func dropManifest(h http.Header) {
 	delete(h, "X-Object-Sysmeta-Slo-Etag")
 	delete(h, "X-Object-Sysmeta-Slo-Size")
+	delete(h, web.ForeignLinkHeader)
 	// S3 conditions would be evaluated against the ETag of the multipart upload.
 	delete(h, sysmetaPrefix+"S3api-Etag")
 	delete(h, sysmetaPrefix+"Swift3-Etag")

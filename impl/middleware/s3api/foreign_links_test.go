@@ -140,6 +140,27 @@ func TestGrantsDoNotExtendThroughNestedManifestOfAnotherUser(t *testing.T) {
 	}
 }
 
+func TestPolicyExtendsThroughLinksOfAnotherUser(t *testing.T) {
+	for name, write := range linkWrites {
+		w := newLinkWorld(t, false)
+		require.Less(t, write(w, "limited"), 300)
+		w.putPolicy(keyRule("Allow", "GetObject", "link"))
+		w.wantStatus(refusalOf(name), "guest", "GET", "/bucket/link", "")
+		if !strings.HasPrefix(name, "manifest") { // the policy does not let the guest list its segments
+			w.putPolicy(rule("Allow", "GetObject"))
+			w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/link", "")
+		}
+	}
+}
+
+func TestCopyOfForeignLargeObjectIsNoLink(t *testing.T) {
+	w := newLinkWorld(t, false)
+	require.Equal(t, 201, w.putPublicManifest("limited", "large", "target"))
+	require.Equal(t, 201, w.nativePut("tester", "bucket/link", "", "X-Copy-From", "bucket/large"))
+	require.Equal(t, 202, linkWrites["manifest by POST"](w, "tester"))
+	w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/link", "")
+}
+
 // Python Swift has stored the archived link, which therefore has no mark.
 func TestGrantsDoNotExtendThroughRestoredLink(t *testing.T) {
 	w := newLinkWorld(t, false)
