@@ -134,6 +134,9 @@ func (g *generator) pairs(op ref.Op, changes bool) (pairs []uint64) {
 			traits = append(traits, traitsOf(role.name, v)...)
 		}
 	}
+	if op.Kind == ref.Put || op.Kind == ref.UploadPart { // servers treat empty, small and streamed bodies differently
+		traits = append(traits, hashOf(fmt.Sprint("size", op.Size == 0, op.Size > ecSegmentSize, op.Size > netBuffer)))
+	}
 	if u, ok := g.state.Uploads[op.Upload]; ok {
 		traits = append(traits, traitsOf("upload", u)...)
 	}

@@ -106,6 +106,23 @@ func (g *generator) prepareVersions(depth int) ref.Op {
 	return g.validPut(g.focus)
 }
 
+// prepareSuspension is like prepareVersions. At the greatest depth it suspends versioning while the null version is noncurrent.
+func (g *generator) prepareSuspension(depth int) ref.Op {
+	null := slices.IndexFunc(g.state.Keys[g.focus].Versions, func(v ref.Version) bool { return v.ID == ref.Null })
+	enabled := g.state.Versioning == ref.Enabled
+	switch {
+	case depth < 3:
+		return g.prepareVersions(depth + g.rng.IntN(2))
+	case null == 0 && !enabled:
+		return setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Enabled})
+	case null != 0 && enabled:
+		return setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Suspended})
+	case null <= 0:
+		return g.validPut(g.focus)
+	}
+	return ref.Op{}
+}
+
 // prepareArchive overwrites the key until legacy versioning has put versions aside.
 func (g *generator) prepareArchive(depth int) ref.Op {
 	if g.state.Archive == "" || len(g.state.Keys[g.focus].Archive) >= min(depth, 2) {

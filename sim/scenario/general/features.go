@@ -55,7 +55,7 @@ func allFeatures() []*feature {
 		{name: "objects", prepare: (*generator).prepareObject, draw: (*generator).basic},
 		{name: versioning, weight: 4, setUp: (*generator).enableVersioning, prepare: (*generator).prepareVersions, draw: (*generator).onVersion},
 		{
-			name: suspension, weight: 4, setUp: (*generator).enableVersioning, prepare: (*generator).prepareVersions, draw: (*generator).switchVersioning,
+			name: suspension, weight: 4, setUp: (*generator).enableVersioning, prepare: (*generator).prepareSuspension, draw: (*generator).switchVersioning,
 			excludes: []string{swiftAPI, largeObjects, symlinks},
 		},
 		{

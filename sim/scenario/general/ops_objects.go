@@ -67,7 +67,7 @@ func (g *generator) read() ref.Op {
 	}
 	switch {
 	case len(v.Parts) > 0 && g.oneIn(3) || g.oneIn(20):
-		op.Part = 1 + g.rng.IntN(len(v.Parts)+1)
+		op.Part = 1 + g.rng.IntN(max(1, len(v.Parts))+1) // a plain object counts as one part
 	case op.Kind == ref.Get && g.oneIn(2):
 		if op.Range = g.someRange(v); g.oneIn(6) {
 			op.Range.Last = ref.ToEnd

@@ -100,6 +100,11 @@ func (g *generator) probeRefusals() (rounds []round) {
 	if byID := g.selectVersion(deletions[0], key); byID.Kind != "" && g.state.Versioning != "" {
 		deletions = append(deletions, byID)
 	}
+	for _, op := range deletions {
+		if op.Swift = true; op.VersionID == "" && !slices.ContainsFunc([]string{suspension, objectLock, bucketOperations}, g.has) {
+			deletions = append(deletions, op)
+		}
+	}
 	for _, user := range []ref.User{ref.Owner, ref.Guest, ref.Anonymous} {
 		refused := func(op ref.Op) bool { op.User = user; return ref.Refuses(g.cfg, g.state, planned(op)) }
 		for _, similar := range [][]ref.Op{reads, deletions} {
@@ -109,7 +114,9 @@ func (g *generator) probeRefusals() (rounds []round) {
 			for _, op := range similar {
 				if op.User = user; refused(op) && !g.has(largeObjects) {
 					rounds = append(rounds, round{g.number(op)})
-					if op.Kind == ref.Delete && user != ref.Anonymous {
+					if op.Kind == ref.Delete && op.Swift {
+						rounds = append(rounds, g.readNewest(op)...)
+					} else if op.Kind == ref.Delete && user != ref.Anonymous {
 						rounds = append(rounds, round{g.number(ref.Op{Kind: ref.DeleteMany, User: user, Batch: []ref.Op{op}})})
 					}
 				}

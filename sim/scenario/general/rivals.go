@@ -131,10 +131,10 @@ func (g *generator) exclusivePairs() (pairs [][2]reference.Op) {
 	return pairs
 }
 
-// exclusiveRace sometimes draws a write that is held up in its body or at the object servers, after its checks, while
-// another one invalidates them. Otherwise it returns nil.
-func (g *generator) exclusiveRace() round {
-	if g.probing || !g.state.Exists || len(g.queue) > 0 || g.missed != nil || g.maxRound() < 2 || !g.oneIn(4) {
+// exclusiveRace draws, once in so many calls, a write that is held up in its body or at the object servers, after its
+// checks, while another one invalidates them. Otherwise it returns nil.
+func (g *generator) exclusiveRace(oneIn int) round {
+	if g.probing || !g.state.Exists || len(g.queue) > 0 || g.missed != nil || g.maxRound() < 2 || !g.oneIn(oneIn) {
 		return nil
 	}
 	pairs := g.exclusivePairs()

@@ -310,7 +310,7 @@ func (g *generator) episode(faults []message.Fault) []round {
 		return g.minorityWrite(g.oneIn(3))
 	}
 	rounds := g.beginEpisode(faults)
-	if r := g.exclusiveRace(); r != nil {
+	if r := g.exclusiveRace(4); r != nil {
 		rounds = append(rounds, r)
 	} else {
 		rounds = append(rounds, g.rounds(1, faults)...)

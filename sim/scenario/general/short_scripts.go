@@ -31,6 +31,12 @@ func (r *run) addShortScripts(p *phase) {
 		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
 		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
 	}
+	if r.mode == beyond && r.consistency != eventual {
+		add(listings, (*generator).minorityWrites)
+	}
+	if r.mode == beyond && len(r.policies) > 1 {
+		add(swiftAPI, (*generator).brokenUploads)
+	}
 	if r.readOrder != nil {
 		add(versioning+","+multipart, (*generator).staleEpisodes)
 	}
@@ -47,6 +53,10 @@ func (r *run) playFinalScripts(ctx context.Context) {
 	}
 	features, _ := parseFeatures(bucketOperations) // the name is valid
 	play(features, (*generator).contestedDeletions)
+	for _, names := range []string{multipart, pick(r.world.Stream("races"), conditions, versioning+","+objectLock, versioning+","+multipart)} {
+		features, _ = parseFeatures(names)
+		play(features, (*generator).exclusiveRaces).readBack(ctx)
+	}
 	covered, rng := pairSet{}, r.world.Stream("many features")
 	for range 3 {
 		b := play(drawManyFeatures(rng, r.s3ACL), func(g *generator) []round { return g.combinations(covered) })
@@ -102,6 +112,45 @@ func (g *generator) contestedDeletions() (rounds []round) {
 		g.predict(r[0].Op)
 		g.predict(r[1].Op)
 		rounds = append(rounds, r, round{g.number(reference.Op{Kind: reference.Get, Key: g.focus})}, round{g.number(reference.Op{Kind: reference.List})})
+	}
+	return rounds
+}
+
+// exclusiveRaces draws episodes whose main round is an exclusiveRace.
+func (g *generator) exclusiveRaces() (rounds []round) {
+	const races = 8
+	defer func() { g.episodeFeature = nil }()
+	for range races {
+		g.episodeFeature = g.features[len(g.features)-1]
+		rounds = append(rounds, g.prepare(nil, 1)...)
+		if r := g.exclusiveRace(1); r != nil {
+			rounds = slices.Concat(rounds, []round{r}, g.readAfterRace(r))
+		}
+	}
+	return rounds
+}
+
+// minorityWrites draws a few of minorityWrite, each for another key.
+func (g *generator) minorityWrites() (rounds []round) {
+	for i := 0; i < len(g.keys) && g.cfg.Strong; i++ {
+		g.focus = g.keys[i]
+		rounds = append(rounds, g.minorityWrite(i > 0)...)
+	}
+	return rounds
+}
+
+// brokenUploads draws overwrites that fail on some nodes after these have accepted them, when no handoff can take over.
+func (g *generator) brokenUploads() (rounds []round) {
+	const uploads = 4
+	for n := 0; n < uploads && g.cfg.Coded; n++ {
+		s := g.number(g.validPut(g.focus))
+		if g.predict(s.Op); n > 0 {
+			s.fault = &message.Fault{Effect: message.SpareLate, Replicas: message.All, Server: daemon.ObjectServer}
+		}
+		if n > 0 && !g.oneIn(3) {
+			s.fault.Effect, s.fault.Replicas = pick(g.rng, message.FailLate, message.NoCommit), 2+g.rng.IntN(3)
+		}
+		rounds = append(append(rounds, round{s}), g.readNewest(s.Op)...)
 	}
 	return rounds
 }
