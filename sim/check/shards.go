@@ -115,7 +115,7 @@ func knownRanges(s *Seen) map[swift.Path][]broker.ShardRange {
 
 // CleavedRanges checks, at any time before a disk has failed, that a shard which any replica knows
 // as cleaved or active is on a quorum of devices ("unreplicated"). It considers the names that had
-// reached all replicas by the time given, except those that a donor has yet to hand over.
+// reached a majority of the replicas by the time given, except those that a donor has yet to hand over.
 func CleavedRanges(s *Seen, spread swift.Timestamp, quorum int) []Violation {
 	known, copies := knownRanges(s), map[swift.Path]map[model.Device]bool{}
 	for _, r := range s.Rows {

@@ -457,6 +457,13 @@ func (b *bucket) writeOnceMore(ctx context.Context) {
 	}
 }
 
+// sendWrongDigest sends an empty, a small or a streamed upload with a wrong digest. No fault can then excuse a 5xx.
+func (b *bucket) sendWrongDigest(ctx context.Context) {
+	if g := b.generator; !b.unchecked && len(b.traps) > 0 {
+		b.send(ctx, reference.Op{Kind: reference.Put, Key: g.keys[len(g.keys)-1], Size: pick(g.rng, 0, 0, 1, 5*netBuffer), Swift: g.permitsSwift(), Corrupt: true})
+	}
+}
+
 // isMirrored reports whether container sync is certainly set up.
 func (b *bucket) isMirrored() bool {
 	return !slices.ContainsFunc(b.checker.States(), func(s *reference.Bucket) bool { return !s.Mirrored })

@@ -203,6 +203,7 @@ func (r *run) sample(ctx context.Context) error {
 	}
 	for _, b := range r.buckets {
 		b.copyElsewhere(ctx, false)
+		b.sendWrongDigest(ctx)
 		b.writeOnceMore(ctx)
 		b.probeWithoutRights(ctx)
 		b.probeNullVersion(ctx)

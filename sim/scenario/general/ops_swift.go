@@ -152,6 +152,11 @@ func (g *generator) useSwift(op *ref.Op) {
 	}
 }
 
+// permitsSwift reports whether the model has rules for writes through the Swift API in the bucket.
+func (g *generator) permitsSwift() bool {
+	return !slices.ContainsFunc([]string{suspension, objectLock, bucketOperations}, g.has)
+}
+
 // onArchive draws an operation for legacy versioning, or an S3 deletion that must restore nothing.
 func (g *generator) onArchive() ref.Op {
 	if g.current(g.focus).Step == 0 || !g.oneIn(6) {

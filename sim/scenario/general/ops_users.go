@@ -101,9 +101,13 @@ func (g *generator) probeRefusals() (rounds []round) {
 		deletions = append(deletions, byID)
 	}
 	for _, op := range deletions {
-		if op.Swift = true; op.VersionID == "" && !slices.ContainsFunc([]string{suspension, objectLock, bucketOperations}, g.has) {
+		if op.Swift = true; op.VersionID == "" && g.permitsSwift() {
 			deletions = append(deletions, op)
 		}
+	}
+	if byID := deletions[len(deletions)-1]; byID.Swift && byID.Version != 0 && g.state.ACL.GuestWrites { // the ACL covers the link, but not the version
+		byID.User = ref.Guest
+		rounds = append([]round{{g.number(byID)}}, g.readNewest(byID)...)
 	}
 	for _, user := range []ref.User{ref.Owner, ref.Guest, ref.Anonymous} {
 		refused := func(op ref.Op) bool { op.User = user; return ref.Refuses(g.cfg, g.state, planned(op)) }

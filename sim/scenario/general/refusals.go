@@ -17,24 +17,27 @@ func (g *generator) unauthorized(faults []message.Fault) []round {
 	op := g.anyKind()
 	if g.oneIn(3) {
 		op = g.anyRead()
+	} else if g.oneIn(8) {
+		op = ref.Op{Kind: ref.DeleteMany, Batch: []ref.Op{{Kind: ref.Delete, Key: g.focus}}}
 	}
 	op.User, op.Corrupt, op.Alternate = ref.Guest, false, false
 	if op.Kind == ref.Delete && op.VersionID == "" && !op.Bypass && op.IfMatch == "" {
 		op.Swift = op.Swift || g.oneIn(2) // a refused request suits every bucket
 	}
+	if op.Kind == ref.PutSetting || op.Kind == ref.PutTags || op.Kind == ref.DeleteMany { // the right is checked before the body
+		op.Corrupt = !op.Swift
+	}
 	switch {
 	case op.Kind == "" || op.Kind == ref.CreateBucket || g.has(users):
 		return nil
 	case g.limited != nil && (!op.Swift || op.Kind != ref.DeleteMany) && g.oneIn(3):
-		op.User = ref.Forger
+		op.User, op.Corrupt = ref.Forger, false
 	case g.limited != nil && g.oneIn(4):
 		op.User = ref.Excluded
 	case op.Swift && op.Kind != ref.DeleteMany && g.oneIn(2):
 		op.User = ref.Stranger
 	case slices.Contains([]ref.Kind{ref.Put, ref.Delete}, op.Kind) && g.oneIn(2):
 		op.User = ref.Anonymous
-	case op.Kind == ref.PutSetting || op.Kind == ref.PutTags: // the right is checked before the body
-		op.Corrupt = !op.Swift
 	}
 	s := g.number(op)
 	if len(faults) > 0 && op.User != ref.Forger && g.oneIn(2) {

@@ -21,8 +21,8 @@ type sharding struct {
 	idle
 	threshold string // empty until the task begins
 	began     swift.Timestamp
-	// oldRows holds the names of the rows from before the task. A null version that is archived later keeps its older timestamp.
-	oldRows  map[string]bool
+	// oldRows counts the replicas that had each row before the task. A null version that is archived later keeps its older timestamp.
+	oldRows  map[swift.Path]int
 	kept     check.KeptRows
 	deletion task // may be nil
 	// endMisplacing ends the fault by which the proxies find no shard for an update. It may be nil.
@@ -79,13 +79,16 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 			return err
 		}
 	}
+	for _, b := range t.run.buckets {
+		b.addMissedRows(ctx)
+	}
 	seen, err := harness.ScanDatabases(ctx, t.world, t.cluster, t.cluster.Snapshot())
 	if err != nil {
 		return err
 	}
-	t.oldRows = map[string]bool{}
+	t.oldRows = map[swift.Path]int{}
 	for _, row := range seen.Rows {
-		t.oldRows[row.Name] = true
+		t.oldRows[objectOf(row)]++
 	}
 	t.threshold, t.began, t.kept = smallThreshold, swift.TimestampOf(t.endpoint.Now()), check.KeptRows{}
 	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
@@ -98,6 +101,19 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 		t.overlap(ctx, p, -2*(n+1))
 	}
 	return nil
+}
+
+// addMissedRows uploads new keys, each of which one container replica misses. It may be the one that cleaves first.
+func (b *bucket) addMissedRows(ctx context.Context) {
+	g := b.generator
+	for n := 0; n < 2 && g.maxSingleUse > 0 && !g.cfg.Strong && !b.unchecked && len(b.traps) > 0; n++ {
+		key := singleUseKey(len(g.singleUse))
+		g.singleUse = append(g.singleUse, key)
+		s := g.number(g.validPut(key))
+		s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ContainerServer}
+		g.predict(s.Op)
+		b.play(ctx, b.enabled(round{s}))
+	}
 }
 
 func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
@@ -181,7 +197,7 @@ func (t *sharding) checkShards(ctx context.Context) {
 	found := slices.Concat(check.CompetingRanges(seen), check.ShardReplicas(seen))
 	if quorum := swift.WriteQuorum(replicas); !t.outages.mayHaveLostData() && t.skipped < harness.HealReclaimAge {
 		old := *seen
-		old.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(row check.Row) bool { return !t.oldRows[row.Name] })
+		old.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(row check.Row) bool { return t.oldRows[objectOf(row)] < quorum })
 		found = slices.Concat(found, check.CleavedRanges(&old, t.began, quorum), t.kept.Check(seen, t.began, quorum))
 	}
 	t.addProblems(found)
