@@ -438,7 +438,7 @@ func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) 
 		return a.checkAuthFilter(ctx, req)
 	case a.checkRead != nil && !c.readsTags && (path.IsObject() || req.Method == http.MethodGet) && !a.policyAllowsRead(path) && a.checkRead() != nil:
 		return a.checkAuthFilter(ctx, req)
-	case !isRead(req.Method) || a.mayFollowForeignLink() && !a.policyAllowsRead(path):
+	case !isRead(req.Method) || a.mayFollowForeignLink() && !a.downloadsAllowedSegment(req, path):
 		return a.checkAuthFilter(ctx, req)
 	case path.IsObject() || req.Method == http.MethodGet:
 		return c.deniedByPolicy(ctx, req)

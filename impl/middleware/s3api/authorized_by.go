@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
@@ -17,6 +18,8 @@ import (
 type authorizedBy struct {
 	mu     sync.Mutex // segments are authorized while the response is sent
 	values map[objectField]string
+	// usedTags is set once a policy has asked for the tags of any object.
+	usedTags atomic.Bool
 }
 
 // objectField identifies the grants or the tags of an object or version.

@@ -39,6 +39,12 @@ func (a *authorizer) mayFollowForeignLink() bool {
 	return c.client.Meta.ForeignLink.Load() || !a.readsSource && a.mayBeForeign(c.bucket, c.key) || a.mayBeForeign(a.copySource.bucket, a.copySource.key)
 }
 
+// downloadsAllowedSegment reports whether a sub-request gets the data of a segment that the client could download directly.
+// A symlink would also pass on the target's grants and tags. Tags must not decide, because another replica may have another object.
+func (a *authorizer) downloadsAllowedSegment(req *web.Request, path swift.Path) bool {
+	return req.Source == sloSource && req.Method == http.MethodGet && a.policyAllowsRead(path) && !a.call.authorizedBy.usedTags.Load()
+}
+
 // mayBeForeign reports whether other users than the account's owner may have made an object a link. No setting
 // marks an archive, which gets the links of another container's writers with their grants.
 func (a *authorizer) mayBeForeign(container, key string) bool {

@@ -140,15 +140,21 @@ func TestGrantsDoNotExtendThroughNestedManifestOfAnotherUser(t *testing.T) {
 	}
 }
 
-func TestPolicyExtendsThroughLinksOfAnotherUser(t *testing.T) {
+func TestPolicyExtendsOnlyToTheSegmentsOfAnotherUsersLink(t *testing.T) {
+	byTag := keyRule("Allow", "GetObject", "link") + "," + rule("Allow", "GetObject", condition(`"Null":{"s3:ExistingObjectTag/secret":"true"}`))
 	for name, write := range linkWrites {
 		w := newLinkWorld(t, false)
 		require.Less(t, write(w, "limited"), 300)
-		w.putPolicy(keyRule("Allow", "GetObject", "link"))
-		w.wantStatus(refusalOf(name), "guest", "GET", "/bucket/link", "")
-		if !strings.HasPrefix(name, "manifest") { // the policy does not let the guest list its segments
-			w.putPolicy(rule("Allow", "GetObject"))
+		for _, policy := range []string{keyRule("Allow", "GetObject", "link"), byTag} {
+			w.putPolicy(policy)
+			w.wantStatus(refusalOf(name), "guest", "GET", "/bucket/link", "")
+		}
+		w.putPolicy(rule("Allow", "GetObject") + "," + keyRule("Allow", "*", "link"))
+		if name == "static large object" {
 			w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/link", "")
+		} else if name == "symlink" {
+			w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link?acl", "")
+			w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link?tagging", "")
 		}
 	}
 }

@@ -206,7 +206,7 @@ func (q *conditionContext) existingTag(name string) ([]string, error) {
 	if q.target.key == "" {
 		return nil, nil
 	}
-	if q.tags == nil {
+	if q.call.authorizedBy.usedTags.Store(true); q.tags == nil {
 		own := *q.call
 		own.trusted, own.readsTags, own.bucket, own.key = true, true, q.target.bucket, q.target.key
 		query := url.Values{}
