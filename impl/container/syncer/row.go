@@ -165,7 +165,7 @@ func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestam
 	if have.Before(changed) || isOlder(resp, o) {
 		rare.SyncBehind.Hit()
 		behind = fmt.Errorf("%w: the nodes have timestamp %s, but the row has %s", errSource, have.Internal(), changed.Internal())
-		if !lacksOnlyPost(resp, o, changed) {
+		if !lacksOnlyPost(resp, o, changed) || postHasExpiry(resp) {
 			return 0, behind
 		}
 		// The POST may have been lost with its only replica, so the remote gets the body meanwhile.
@@ -188,6 +188,13 @@ func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestam
 func lacksOnlyPost(resp *web.Response, o *broker.Object, changed swift.Timestamp) bool {
 	data, _, _, err := o.Times()
 	return err == nil && resp.OK() && !isOlder(resp, o) && !objectTimestamp(resp).Before(data) && objectTimestamp(resp).Ticks() < changed.Ticks()
+}
+
+// postHasExpiry reports whether a POST has given an object its expiry time. A remote that got the object without it, and
+// syncs in the other direction, would overwrite the source, whose body is older than that POST.
+func postHasExpiry(resp *web.Response) bool {
+	body, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp))
+	return resp.Header.Get("X-Delete-At") != "" && (err != nil || objectTimestamp(resp).After(body))
 }
 
 // sourceRequest returns a request for the newest version of a row's object.

@@ -236,6 +236,26 @@ func TestLostPost(t *testing.T) {
 	})
 }
 
+// An earlier POST has set the expiry time. The remote would send back a copy without it, and with the timestamp of that POST.
+func TestLostPostAfterExpiryWasSet(t *testing.T) {
+	withCluster(t, byRealm, func(r *fixture) {
+		r.Must("PUT", from+"/o", "body")
+		written := r.Must("HEAD", from+"/o", "").Header.Get("X-Timestamp")
+		time.Sleep(time.Second)
+		r.Must("POST", from+"/o", "", "X-Delete-After", "100000")
+		at, _ := swift.ParseTimestamp(r.Must("HEAD", from+"/o", "").Header.Get("X-Timestamp"))
+		for _, m := range r.Nodes {
+			r.Direct(m, "container", "PUT", swift.Path{Account: "AUTH_test", Container: "from", Object: "o"}, "X-Timestamp", written,
+				"X-Meta-Timestamp", swift.TimestampOf(at.Time().Add(time.Second)).Internal(), "X-Size", "4", "X-Etag", "e", "X-Content-Type", "t")
+		}
+		time.Sleep(2 * time.Second)
+		r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
+		if got := r.Must("GET", to, ""); got.Body != "" {
+			t.Errorf("the other container lists %q", got.Body)
+		}
+	})
+}
+
 // The only node that responds has missed a POST that removed the expiry time. The remote must not get the object that expires.
 func TestMissedPost(t *testing.T) {
 	withCluster(t, byRealm, func(r *fixture) {
