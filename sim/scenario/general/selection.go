@@ -1,6 +1,7 @@
 package general
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 
@@ -47,6 +48,7 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 		e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v, although "+format, append([]any{e.bucket.Name, rec}, args...)...)
 	}
 	newest := slices.MaxFunc(found, func(a, b replicaRead) int { return a.at.Compare(b.at) })
+	current := slices.MaxFunc(found, func(a, b replicaRead) int { return cmp.Or(a.data.Compare(b.data), a.at.Compare(b.at)) })
 	live := slices.IndexFunc(found, func(r replicaRead) bool { return r.durable && r.data.After(tombstone) })
 	direct := rec.Kind == reference.Get && g.isDirect()
 	oneWrite := !slices.ContainsFunc(found, func(r replicaRead) bool { return r.data != newest.data })
@@ -57,6 +59,8 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 		distinctFragments(found, rec.Range != nil) >= e.bucket.run.code.Data && !g.has(multipart):
 		fail("%d nodes have responded with enough fragments of the write from %s", len(found), newest.data.Internal())
 	case err != nil:
+	case !g.cfg.Coded && direct && everywhere && len(reads) == e.bucket.run.replicas.countAsked(e.tag(), reads[0].object) && current.at.Ticks() != served.Ticks():
+		fail("its timestamp is %s and %s has responded with the newest data, and metadata from %s", served.Internal(), current.node, current.at.Internal())
 	case !g.cfg.Coded && reads[0].status == http.StatusNotFound && reads[0].at.Ticks() > served.Ticks():
 		fail("its timestamp is %s and the first replica has a tombstone from %s", served.Internal(), reads[0].at.Internal())
 	case g.cfg.Coded && direct && oneWrite && len(found) == e.bucket.run.code.Data && newest.at.Ticks() > served.Ticks():

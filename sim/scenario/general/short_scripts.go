@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"apus/impl/daemon"
 	"apus/sim/message"
@@ -30,12 +31,10 @@ func (r *run) addShortScripts(p *phase) {
 	if r.mode == beyond {
 		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
 		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
+		add(swiftAPI, func(g *generator) []round { return append(g.splitUpdates(), g.brokenUploads()...) })
 	}
 	if r.mode == beyond && r.consistency != eventual {
 		add(listings, (*generator).minorityWrites)
-	}
-	if r.mode == beyond && len(r.policies) > 1 {
-		add(swiftAPI, (*generator).brokenUploads)
 	}
 	if r.readOrder != nil {
 		add(versioning+","+multipart, (*generator).staleEpisodes)
@@ -57,6 +56,8 @@ func (r *run) playFinalScripts(ctx context.Context) {
 		features, _ = parseFeatures(names)
 		play(features, (*generator).exclusiveRaces).readBack(ctx)
 	}
+	features, _ = parseFeatures(conditions)
+	play(features, (*generator).overtakenRivals).readBack(ctx)
 	covered, rng := pairSet{}, r.world.Stream("many features")
 	for range 3 {
 		b := play(drawManyFeatures(rng, r.s3ACL), func(g *generator) []round { return g.combinations(covered) })
@@ -130,11 +131,43 @@ func (g *generator) exclusiveRaces() (rounds []round) {
 	return rounds
 }
 
-// minorityWrites draws a few of minorityWrite, each for another key.
+// overtakenRivals draws slow uploads that end while a rival, which has begun later, is held up between two of its writing sub-requests.
+func (g *generator) overtakenRivals() (rounds []round) {
+	const races = 6
+	for range races {
+		slow := g.number(reference.Op{Kind: reference.Put, Key: g.focus, Size: 20})
+		slow.client = pausesMidway
+		rival := g.number(g.rival(slow.Op, g.state))
+		rival.delay = time.Millisecond
+		rival.fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ObjectServer, Index: pick(g.rng, 0, 1, 1, 2)}
+		g.predict(rival.Op)
+		g.predict(slow.Op)
+		rounds = append(append(rounds, round{slow, rival}), g.readAfterRace(round{slow, rival})...)
+	}
+	return rounds
+}
+
+// minorityWrites draws a few of minorityWrite, each to an existing object.
 func (g *generator) minorityWrites() (rounds []round) {
-	for i := 0; i < len(g.keys) && g.cfg.Strong; i++ {
-		g.focus = g.keys[i]
-		rounds = append(rounds, g.minorityWrite(i > 0)...)
+	const writes = 6
+	for n := 0; n < writes && g.cfg.Strong; n++ {
+		g.focus = g.keys[n%len(g.keys)]
+		g.queue = []reference.Op{g.validPut(g.focus)}
+		rounds = slices.Concat(rounds, g.drainQueue(), g.minorityWrite(n%3 == 2))
+	}
+	return rounds
+}
+
+// splitUpdates draws overwrites that one replica misses, each followed by a POST that only one receives, and by
+// reads of the newest replica. The newest data and the newest metadata can then be on different nodes.
+func (g *generator) splitUpdates() (rounds []round) {
+	const overwrites = 3
+	for n := 0; n < overwrites && !g.cfg.Strong && !g.cfg.Coded; n++ {
+		g.queue = []reference.Op{g.validPut(g.focus), g.validPut(g.focus), {Kind: reference.Post, Swift: true, Key: g.focus}}
+		writes := g.drainQueue()
+		writes[1][0].fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ObjectServer}
+		writes[2][0].fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true, Server: daemon.ObjectServer}
+		rounds = slices.Concat(rounds, writes, g.readNewest(writes[2][0].Op), g.readNewest(writes[2][0].Op))
 	}
 	return rounds
 }

@@ -77,7 +77,7 @@ func (b *bucket) checkRegisters() {
 // container, and reads for which different nodes fail.
 func (g *generator) minorityWrite(onlyRow bool) []round {
 	const reads = 6
-	ops := []reference.Op{g.put(g.focus), g.put(g.focus), {Kind: reference.Delete, Key: g.focus}}
+	ops := []reference.Op{g.put(g.focus), {Kind: reference.Delete, Key: g.focus}}
 	if g.current(g.focus).Step != 0 && !g.has(multipart) {
 		ops = append(ops, reference.Op{Kind: reference.Post, Swift: true, Key: g.focus})
 	}
