@@ -61,7 +61,9 @@ func (c *call) postObject(req *http.Request, r *request, user *target.User) (bod
 	} else if c.op.Corrupt && c.op.Checksum == "" && vary(c, "size", false, true) { // the size is wrong instead of the digest
 		delete(u.fields, "content-md5")
 		delete(u.conditions, "content-md5")
-		u.conditions["size"] = vary(c, "bound", []any{"content-length-range", size + 1, size + 2}, []any{"content-length-range", 1, max(1, size-1)})
+		if u.conditions["size"] = []any{"content-length-range", size + 1, size + 2}; size > 0 && vary(c, "bound", false, true) {
+			u.conditions["size"] = []any{"content-length-range", 0, size - 1}
+		}
 	}
 	u.sign(v4)
 	req.Method, req.URL.Path, req.URL.RawPath = http.MethodPost, "/"+c.Name, ""
