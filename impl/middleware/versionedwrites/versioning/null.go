@@ -262,6 +262,10 @@ func (o *objectRequest) searchNull(ctx context.Context) (*web.Response, swift.Ti
 
 // putSuspended stores a plain object, which replaces the null version wherever that is stored.
 func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
+	replaced, errResp := o.loadCurrent(ctx)
+	if errResp != nil {
+		return errResp
+	}
 	repeatable := o.req.Header.Get("X-Timestamp") != ""
 	at, errResp := o.ensureTimestamp()
 	if errResp != nil {
@@ -292,13 +296,21 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 		resp.Discard()
 		return errResp
 	}
-	return o.dropNullsBefore(ctx, versionOf(at), resp)
+	return o.dropNullsBefore(ctx, versionOf(at), replaced, resp)
 }
 
 // dropNullsBefore removes the null versions that the write with the given response has replaced.
-// If it cannot, the client gets an error, and its retry removes them.
-func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
+// If it cannot, the client gets an error, and its retry removes them. replaced is the state before the write.
+func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, replaced currentState, resp *web.Response) *web.Response {
 	stored, errResp := o.listNulls(ctx)
+	if errResp == nil && replaced.plain && !slices.Contains(stored, replaced.id) { // a failed write may have left a copy without a row
+		head := o.head(ctx, replaced.id)
+		if head.Discard(); head.OK() && isNull(head.Header, replaced.id.Internal()) {
+			stored = append(stored, replaced.id)
+		} else if !head.OK() && head.Status != http.StatusNotFound {
+			errResp = web.NewResponse(http.StatusServiceUnavailable)
+		}
+	}
 	if errResp == nil {
 		errResp = o.deleteVersions(ctx, slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return !t.Before(id) }), resp.Header)
 	}

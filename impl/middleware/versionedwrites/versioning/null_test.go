@@ -2,6 +2,7 @@ package versioning_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -70,6 +71,32 @@ func testDeletedNullVersionWithPendingRowStaysDeleted(t *testing.T) {
 			t.Errorf("%s: versions %q remain", method, got)
 		}
 	}
+}
+
+// The copy that a failed write has made would take the place of the new null version, if that were deleted before the row arrives.
+func TestReplacedNullVersionLeavesNoCopyWithPendingRow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, method := range []string{"PUT", "DELETE"} {
+			w := newS3Fixture(t)
+			w.play("off a on")
+			w.hideRows()
+			w.s3("PUT", "c/o", "b")
+			hasCopy := func() bool { return slices.Contains(w.Data("\x00versions\x00c"), "a") }
+			if !hasCopy() {
+				t.Fatal("the failed write has left no copy")
+			}
+			w.play("off")
+			w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+				if req.Query().Has("prefix") && !info.RequiresStableRows(req) { // which confirms the row of a marker
+					return filtertest.Response(http.StatusOK, "[]")
+				}
+				return serve()
+			}
+			if status := w.s3(method, "c/o", "c").Status; status >= 300 || hasCopy() {
+				t.Errorf("%s: status %d, the copy remains: %t", method, status, hasCopy())
+			}
+		}
+	})
 }
 
 func TestWriteSucceedsOnceNullRowIsListed(t *testing.T) {

@@ -454,7 +454,11 @@ func (t *target) addHeaders(resp *web.Response) *web.Response {
 // delete writes a delete marker, then deletes the link. A null marker replaces the null version.
 func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 	hasTimestamp := o.req.Header.Get("X-Timestamp") != ""
-	id, errResp := o.putMarker(ctx, null, hasTimestamp)
+	cur, errResp := o.prepareMarker(ctx, null)
+	if errResp != nil {
+		return errResp
+	}
+	id, errResp := o.putMarker(ctx, cur, null, hasTimestamp)
 	if errResp != nil {
 		return errResp
 	}
@@ -489,20 +493,22 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 		return resp
 	}
 	resp.Header.Set(versionHeader, nullVersion)
-	return o.dropNullsBefore(ctx, id, resp)
+	return o.dropNullsBefore(ctx, id, cur, resp)
 }
 
-// putMarker writes the delete marker, after archiving a plain object that it does not replace.
-func (o *objectRequest) putMarker(ctx context.Context, null, hasTimestamp bool) (id swift.Timestamp, errResp *web.Response) {
-	var cur currentState
+// prepareMarker returns the current state, after archiving a plain object that the delete marker does not replace.
+func (o *objectRequest) prepareMarker(ctx context.Context, null bool) (currentState, *web.Response) {
 	if !null {
-		cur, errResp = o.archiveCurrent(ctx)
-	} else if errResp = o.mover.AuthorizeWrite(ctx, o.req); errResp == nil {
-		cur, errResp = o.loadCurrent(ctx)
+		return o.archiveCurrent(ctx)
 	}
-	if errResp != nil {
-		return id, errResp
+	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
+		return currentState{}, denial
 	}
+	return o.loadCurrent(ctx)
+}
+
+// putMarker writes the delete marker.
+func (o *objectRequest) putMarker(ctx context.Context, cur currentState, null, hasTimestamp bool) (id swift.Timestamp, errResp *web.Response) {
 	if o.conditional() && !hasTimestamp {
 		o.orderAfter(ctx, cur)
 	} else if o.s3() && !hasTimestamp && !o.strong && cur.modified.Ticks()+1 >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
