@@ -263,8 +263,8 @@ func (o *objectRequest) searchNull(ctx context.Context) (*web.Response, swift.Ti
 // putSuspended stores a plain object, which replaces the null version wherever that is stored.
 func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	replaced, errResp := o.loadCurrent(ctx)
-	if errResp != nil {
-		return errResp
+	if errResp != nil { // an object that cannot be read, such as without its root secret, can still be overwritten
+		errResp.Discard()
 	}
 	repeatable := o.req.Header.Get("X-Timestamp") != ""
 	at, errResp := o.ensureTimestamp()
@@ -284,6 +284,8 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp == nil && cur.linked && cur.written.Offset() > clientOffset && cur.written.After(at) && cur.id.Before(at) {
 		errResp = superseded()
+	} else if errResp == nil && replaced.plain && cur.linksTo(replaced.id) {
+		errResp = superseded() // by a restore of the version that would be removed next
 	} else if errResp == nil && cur.absent() && cur.modified.After(at) && cur.modified.DeletedAt() != cur.modified && !repeatable {
 		errResp = superseded() // by the deletion of an older version, which is dated after a POST to its link
 	} else if errResp == nil && cur.plain && cur.written.Ticks() == at.Ticks() && cur.modified.Ticks() > at.Ticks() && !repeatable {
@@ -303,7 +305,7 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 // If it cannot, the client gets an error, and its retry removes them. replaced is the state before the write.
 func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, replaced currentState, resp *web.Response) *web.Response {
 	stored, errResp := o.listNulls(ctx)
-	if errResp == nil && replaced.plain && !slices.Contains(stored, replaced.id) { // a failed write may have left a copy without a row
+	if errResp == nil && replaced.plain && replaced.id.Before(id) && !slices.Contains(stored, replaced.id) { // a failed write may have left a copy without a row
 		head := o.head(ctx, replaced.id)
 		if head.Discard(); head.OK() && isNull(head.Header, replaced.id.Internal()) {
 			stored = append(stored, replaced.id)

@@ -99,6 +99,39 @@ func TestReplacedNullVersionLeavesNoCopyWithPendingRow(t *testing.T) {
 	})
 }
 
+func TestSuspendedPutReplacesUnreadableObject(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a")
+	written := false
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if written = written || req.Method == http.MethodPut; !written && strings.HasSuffix(req.Path, "/c/o") {
+			return filtertest.Response(http.StatusInternalServerError, "")
+		}
+		return serve()
+	}
+	if status := w.s3("PUT", "c/o", "b").Status; status != http.StatusCreated || w.read() != "b" {
+		t.Errorf("status %d, the object is %q", status, w.read())
+	}
+}
+
+func TestSuspendedPutKeepsCopyThatIsRestoredMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newS3Fixture(t)
+		w.play("off a on")
+		id := w.s3("HEAD", "c/o", "").Header.Get("X-Timestamp")
+		w.hideRows()
+		w.s3("PUT", "c/o", "b") // it archives the object and fails
+		w.play("off")
+		w.before(func(req *web.Request) bool { return req.Method == http.MethodPut }, func() {
+			w.clock.Advance(time.Second)
+			w.do(http.StatusCreated, "PUT", "c/o?version-id="+id, "")
+		})
+		if status := w.s3("PUT", "c/o", "c").Status; status != http.StatusServiceUnavailable || w.read() != "a" {
+			t.Errorf("status %d, the object is %q", status, w.read())
+		}
+	})
+}
+
 func TestWriteSucceedsOnceNullRowIsListed(t *testing.T) {
 	synctest.Test(t, testWriteSucceedsOnceNullRowIsListed)
 }
