@@ -165,7 +165,7 @@ func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestam
 	if have.Before(changed) || isOlder(resp, o) {
 		rare.SyncBehind.Hit()
 		behind = fmt.Errorf("%w: the nodes have timestamp %s, but the row has %s", errSource, have.Internal(), changed.Internal())
-		if !lacksOnlyPost(resp, o, changed) || postHasExpiry(resp) {
+		if !lacksOnlyPost(resp, o, changed) {
 			return 0, behind
 		}
 		// The POST may have been lost with its only replica, so the remote gets the body meanwhile.
@@ -177,7 +177,7 @@ func (j *job) send(ctx context.Context, o *broker.Object, changed swift.Timestam
 		return 0, err
 	}
 	header := outgoing(resp.Header, have)
-	if behind != nil { // handoffs may have the POST, and it may have removed the expiry time
+	if behind != nil && !hasPost(resp) { // handoffs may have the POST, and it may have removed the expiry time
 		header.Del("X-Delete-At")
 	}
 	_, err = j.remote.do(ctx, http.MethodPut, j.to, o.Name, header, resp.Body, resp.ContentLength)
@@ -190,11 +190,11 @@ func lacksOnlyPost(resp *web.Response, o *broker.Object, changed swift.Timestamp
 	return err == nil && resp.OK() && !isOlder(resp, o) && !objectTimestamp(resp).Before(data) && objectTimestamp(resp).Ticks() < changed.Ticks()
 }
 
-// postHasExpiry reports whether a POST has given an object its expiry time. A remote that got the object without it, and
-// syncs in the other direction, would overwrite the source, whose body is older than that POST.
-func postHasExpiry(resp *web.Response) bool {
+// hasPost reports whether an object's metadata is newer than its body. A remote that syncs in the other direction can then
+// overwrite the object, and so must get all of that metadata.
+func hasPost(resp *web.Response) bool {
 	body, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp))
-	return resp.Header.Get("X-Delete-At") != "" && (err != nil || objectTimestamp(resp).After(body))
+	return err == nil && objectTimestamp(resp).After(body)
 }
 
 // sourceRequest returns a request for the newest version of a row's object.
@@ -212,10 +212,10 @@ func (j *job) sourceRequest(method string, o *broker.Object) *web.Request {
 //
 // If resp lacks a POST of the row, the majority must lack it too.
 func (j *job) confirm(ctx context.Context, o *broker.Object, resp *web.Response, lacksPost bool) error {
-	body, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp))
-	if !lacksPost && (err != nil || !objectTimestamp(resp).After(body)) {
+	if !lacksPost && !hasPost(resp) {
 		return nil
 	}
+	body, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp)) // zero if it is unknown
 	req := j.sourceRequest(http.MethodHead, o)
 	info.RequireMajority(req)
 	head, err := j.client.Do(ctx, req, nil)

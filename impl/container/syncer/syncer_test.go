@@ -236,7 +236,7 @@ func TestLostPost(t *testing.T) {
 	})
 }
 
-// An earlier POST has set the expiry time. The remote would send back a copy without it, and with the timestamp of that POST.
+// An earlier POST has set the expiry time. A copy without it could come back with the timestamp of that POST, and replace the source.
 func TestLostPostAfterExpiryWasSet(t *testing.T) {
 	withCluster(t, byRealm, func(r *fixture) {
 		r.Must("PUT", from+"/o", "body")
@@ -250,8 +250,8 @@ func TestLostPostAfterExpiryWasSet(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
-		if got := r.Must("GET", to, ""); got.Body != "" {
-			t.Errorf("the other container lists %q", got.Body)
+		if got := r.Must("GET", to+"/o", ""); got.Body != "body" || got.Header.Get("X-Delete-At") == "" {
+			t.Errorf("the other container has %+v", got)
 		}
 	})
 }
