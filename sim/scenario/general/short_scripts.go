@@ -137,12 +137,18 @@ func (g *generator) overtakenRivals() (rounds []round) {
 	for range races {
 		slow := g.number(reference.Op{Kind: reference.Put, Key: g.focus, Size: 20})
 		slow.client = pausesMidway
-		rival := g.number(g.rival(slow.Op, g.state))
+		holds := reference.Op{Kind: reference.Put, Key: g.focus, Size: 20, IfMatch: g.current(g.focus).ETag}
+		if holds.IfMatch == "" {
+			holds.IfNoneMatch = "*"
+		}
+		rival := g.number(pick(g.rng, holds, holds, g.rival(slow.Op, g.state)))
 		rival.delay = time.Millisecond
 		rival.fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ObjectServer, Index: pick(g.rng, 0, 1, 1, 2)}
 		g.predict(rival.Op)
 		g.predict(slow.Op)
 		rounds = append(append(rounds, round{slow, rival}), g.readAfterRace(round{slow, rival})...)
+		g.queue = []reference.Op{pick(g.rng, g.validPut(g.focus), reference.Op{Kind: reference.Delete, Key: g.focus})} // either may have won
+		rounds = append(rounds, g.drainQueue()...)
 	}
 	return rounds
 }
@@ -161,13 +167,14 @@ func (g *generator) minorityWrites() (rounds []round) {
 // splitUpdates draws overwrites that one replica misses, each followed by a POST that only one receives, and by
 // reads of the newest replica. The newest data and the newest metadata can then be on different nodes.
 func (g *generator) splitUpdates() (rounds []round) {
-	const overwrites = 3
+	const overwrites = 5
 	for n := 0; n < overwrites && !g.cfg.Strong && !g.cfg.Coded; n++ {
-		g.queue = []reference.Op{g.validPut(g.focus), g.validPut(g.focus), {Kind: reference.Post, Swift: true, Key: g.focus}}
+		put := reference.Op{Kind: reference.Put, Key: g.focus, Size: 20}
+		g.queue = []reference.Op{put, put, {Kind: reference.Post, Swift: true, Key: g.focus}}
 		writes := g.drainQueue()
-		writes[1][0].fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ObjectServer}
+		writes[1][0].fault = &message.Fault{Effect: message.FailLate, Replicas: 1, Server: daemon.ObjectServer} // a handoff would outvote it
 		writes[2][0].fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true, Server: daemon.ObjectServer}
-		rounds = slices.Concat(rounds, writes, g.readNewest(writes[2][0].Op), g.readNewest(writes[2][0].Op))
+		rounds = slices.Concat(rounds, writes, g.readNewest(put), g.readNewest(put), g.readNewest(put))
 	}
 	return rounds
 }

@@ -88,7 +88,7 @@ func (g *generator) minorityWrite(onlyRow bool) []round {
 	}
 	g.predict(write.Op)
 	rounds, op := []round{{write}}, pick(g.rng, reference.Op{Kind: reference.Get, Key: g.focus}, reference.Op{Kind: reference.List})
-	if write.Kind == reference.Post {
+	if write.Kind == reference.Post || !onlyRow && g.oneIn(2) {
 		op = reference.Op{Kind: reference.Get, Key: g.focus}
 	} else if write.fault.Server != "" {
 		op = reference.Op{Kind: reference.List}
