@@ -40,6 +40,8 @@ type access struct {
 	write  bool
 	value  string
 	record *Record
+	// replaces is the state that a successful conditional write requires, or unknown.
+	replaces string
 }
 
 const (
@@ -78,7 +80,7 @@ func (g *Registers) Add(r *Record) {
 	case r.Kind == Put, r.Kind == Copy, r.Kind == Complete, r.Kind == Delete, r.Kind == Restore:
 		g.addWrite(r)
 	case r.Kind == Post && (got.OK() || got.Indefinite() || got.Status == http.StatusConflict):
-		g.add(register{r.Key, inMetadata}, access{true, stepText(r.Step), r})
+		g.add(register{r.Key, inMetadata}, access{write: true, value: stepText(r.Step), record: r})
 	}
 }
 
@@ -96,14 +98,25 @@ func (g *Registers) addWrite(r *Record) {
 	}
 	switch r.Kind {
 	case Put:
-		g.add(register{r.Key, inMetadata}, access{true, stepText(r.Step), r})
+		g.add(register{r.Key, inMetadata}, access{write: true, value: stepText(r.Step), record: r})
 	case Copy, Complete:
-		g.add(register{r.Key, inMetadata}, access{true, unknown, r})
+		g.add(register{r.Key, inMetadata}, access{write: true, value: unknown, record: r})
 	}
 	for _, value := range values {
-		g.add(register{r.Key, inObjects}, access{true, value, r})
-		g.add(register{r.Key, inListings}, access{true, value, r})
+		g.add(register{r.Key, inObjects}, access{write: true, value: value, record: r, replaces: required(r)})
+		g.add(register{r.Key, inListings}, access{write: true, value: value, record: r})
 	}
+}
+
+// required returns the state that a write has certainly replaced, or unknown. A repeated completion succeeds whatever its condition.
+func required(r *Record) string {
+	switch {
+	case !r.Result.OK() || r.Kind != Put && r.Kind != Copy || r.IfMatch == "*":
+		return unknown
+	case r.IfNoneMatch == "*":
+		return absent
+	}
+	return r.IfMatch
 }
 
 func (g *Registers) add(to register, a access) {
@@ -121,7 +134,10 @@ var registerModel = porcupine.Model{
 	Init: func() any { return absent },
 	Step: func(state, input, _ any) (bool, any) {
 		a := input.(access)
-		return a.write || state == unknown || state == a.value, a.value
+		if a.write {
+			return a.replaces == unknown || state == unknown || state == a.replaces, a.value
+		}
+		return state == unknown || state == a.value, a.value
 	},
 }
 
@@ -136,23 +152,35 @@ func (g *Registers) Check() (err error) {
 		if len(slices.DeleteFunc(slices.Clone(ops), func(op porcupine.Operation) bool { return op.Return != math.MaxInt64 })) > maxPending {
 			err = Undefined("too many failed writes to check linearizability")
 		} else if !porcupine.CheckOperations(registerModel, ops) {
-			return fmt.Errorf("%q is not linearizable: %v returns a state that is no longer current", name.key, firstAnomaly(ops))
+			return fmt.Errorf("%q is not linearizable: %v has seen a state that was not current", name.key, firstAnomaly(ops))
 		}
 	}
 	return err
 }
 
-// firstAnomaly returns the earliest read that makes a history illegal.
+// firstAnomaly returns the earliest read or conditional write that makes a history illegal.
 func firstAnomaly(ops []porcupine.Operation) *Record {
 	var end time.Time
 	for _, op := range ops {
-		if r := op.Input.(access).record; !op.Input.(access).write && r.End.After(end) {
-			end = r.End
-			prefix := slices.DeleteFunc(slices.Clone(ops), func(o porcupine.Operation) bool { return !o.Input.(access).write && o.Return > op.Return })
-			if !porcupine.CheckOperations(registerModel, prefix) {
-				return r
+		if a := op.Input.(access); (!a.write || a.replaces != unknown) && a.record.End.After(end) {
+			if end = a.record.End; !porcupine.CheckOperations(registerModel, observedUntil(ops, op.Return)) {
+				return a.record
 			}
 		}
 	}
 	return ops[len(ops)-1].Input.(access).record
+}
+
+// observedUntil returns a history without the reads and the conditions of the requests that end after a time.
+func observedUntil(ops []porcupine.Operation, end int64) (kept []porcupine.Operation) {
+	for _, op := range ops {
+		a := op.Input.(access)
+		if op.Return > end {
+			a.replaces = unknown
+		}
+		if op.Input = a; a.write || op.Return <= end {
+			kept = append(kept, op)
+		}
+	}
+	return kept
 }

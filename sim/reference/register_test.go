@@ -43,7 +43,9 @@ func TestRegisters(t *testing.T) {
 		slow            = request{op: put.op, status: 200, lasts: 3}
 		remove, missing = answered(Op{Kind: Delete}, 204), answered(Op{Kind: Get}, 404)
 		copied          = answered(Op{Kind: Copy}, 200)
+		create          = answered(Op{Kind: Put, IfNoneMatch: "*"}, 200)
 	)
+	replace := func(step int) request { return answered(Op{Kind: Put, IfMatch: Generate(step, size).MD5}, 200) }
 	for _, c := range []struct {
 		name    string
 		anomaly string // the step of the read that is reported, or ""
@@ -72,6 +74,11 @@ func TestRegisters(t *testing.T) {
 		{"a Swift DELETE with 404 deletes", "#3 ", []request{put, answered(Op{Kind: Delete, Swift: true}, 404), read(1)}},
 		{"a copy has any content", "", []request{put, copied, read(9), read(9)}},
 		{"a copy has two contents", "#3 ", []request{copied, read(8), read(9)}},
+		{"conditions that hold", "", []request{create, replace(1), read(2), remove, create}},
+		{"a condition on an overwritten object", "#3 ", []request{put, put, replace(1)}},
+		{"two creations", "#2 ", []request{create, create}},
+		{"a slow upload after a conditional write", "", []request{put, {op: put.op, status: 200, lasts: 1}, replace(1), read(2)}},
+		{"a slow upload that a conditional write has hidden", "#4 ", []request{put, {op: put.op, status: 200, lasts: 1}, replace(1), read(3)}},
 		{"a failed read", "", []request{put, answered(Op{Kind: Get}, 503)}},
 		{"a read of an old version", "", []request{put, put, {op: Op{Kind: Get, VersionID: "v1"}, status: 200, value: 1}}},
 		{"a stale listing", "#3 ", []request{put, put, list(1)}},
