@@ -284,8 +284,6 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp == nil && cur.linked && cur.written.Offset() > clientOffset && cur.written.After(at) && cur.id.Before(at) {
 		errResp = superseded()
-	} else if errResp == nil && replaced.plain && cur.linksTo(replaced.id) {
-		errResp = superseded() // by a restore of the version that would be removed next
 	} else if errResp == nil && cur.absent() && cur.modified.After(at) && cur.modified.DeletedAt() != cur.modified && !repeatable {
 		errResp = superseded() // by the deletion of an older version, which is dated after a POST to its link
 	} else if errResp == nil && cur.plain && cur.written.Ticks() == at.Ticks() && cur.modified.Ticks() > at.Ticks() && !repeatable {
@@ -305,13 +303,8 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 // If it cannot, the client gets an error, and its retry removes them. replaced is the state before the write.
 func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, replaced currentState, resp *web.Response) *web.Response {
 	stored, errResp := o.listNulls(ctx)
-	if errResp == nil && replaced.plain && replaced.id.Before(id) && !slices.Contains(stored, replaced.id) { // a failed write may have left a copy without a row
-		head := o.head(ctx, replaced.id)
-		if head.Discard(); head.OK() && isNull(head.Header, replaced.id.Internal()) {
-			stored = append(stored, replaced.id)
-		} else if !head.OK() && head.Status != http.StatusNotFound {
-			errResp = web.NewResponse(http.StatusServiceUnavailable)
-		}
+	if errResp == nil && replaced.plain && replaced.id.Before(id) {
+		stored, errResp = o.addCopy(ctx, stored, replaced.id)
 	}
 	if errResp == nil {
 		errResp = o.deleteVersions(ctx, slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return !t.Before(id) }), resp.Header)
@@ -321,6 +314,25 @@ func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp,
 		return errResp
 	}
 	return resp
+}
+
+// addCopy adds the id of a replaced plain object to the listed null versions if a failed write has archived
+// it, because the row of that copy may still be queued. It fails if the Swift API has restored the copy.
+func (o *objectRequest) addCopy(ctx context.Context, listed []swift.Timestamp, id swift.Timestamp) ([]swift.Timestamp, *web.Response) {
+	if !slices.Contains(listed, id) {
+		head := o.head(ctx, id)
+		if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
+			return nil, web.NewResponse(http.StatusServiceUnavailable)
+		} else if !head.OK() || !isNull(head.Header, id.Internal()) {
+			return listed, nil
+		}
+		listed = append(listed, id)
+	}
+	cur, errResp := o.loadCurrent(ctx)
+	if errResp == nil && cur.linksTo(id) {
+		errResp = superseded()
+	}
+	return listed, errResp
 }
 
 // deleteVersions deletes noncurrent versions with pre-authorized requests. It reports in h

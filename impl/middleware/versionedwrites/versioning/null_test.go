@@ -114,20 +114,22 @@ func TestSuspendedPutReplacesUnreadableObject(t *testing.T) {
 	}
 }
 
-func TestSuspendedPutKeepsCopyThatIsRestoredMeanwhile(t *testing.T) {
+func TestSuspendedWriteKeepsCopyThatIsRestoredMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newS3Fixture(t)
-		w.play("off a on")
-		id := w.s3("HEAD", "c/o", "").Header.Get("X-Timestamp")
-		w.hideRows()
-		w.s3("PUT", "c/o", "b") // it archives the object and fails
-		w.play("off")
-		w.before(func(req *web.Request) bool { return req.Method == http.MethodPut }, func() {
-			w.clock.Advance(time.Second)
-			w.do(http.StatusCreated, "PUT", "c/o?version-id="+id, "")
-		})
-		if status := w.s3("PUT", "c/o", "c").Status; status != http.StatusServiceUnavailable || w.read() != "a" {
-			t.Errorf("status %d, the object is %q", status, w.read())
+		for _, method := range []string{"PUT", "DELETE"} {
+			w := newS3Fixture(t)
+			w.play("off a on")
+			id := w.s3("HEAD", "c/o", "").Header.Get("X-Timestamp")
+			w.hideRows()
+			w.s3("PUT", "c/o", "b") // it archives the object and fails
+			w.play("off")
+			w.before(func(req *web.Request) bool { return req.Method == method && strings.HasSuffix(req.Path, "/c/o") }, func() {
+				w.clock.Advance(time.Second)
+				w.do(http.StatusCreated, "PUT", "c/o?version-id="+id, "")
+			})
+			if status := w.s3(method, "c/o", "c").Status; status != http.StatusServiceUnavailable || w.read() != "a" {
+				t.Errorf("%s: status %d, the object is %q", method, status, w.read())
+			}
 		}
 	})
 }
