@@ -31,6 +31,11 @@ func generalBugs() []Mutant {
 				{versioningDir + "container.go", "!req.Meta.StrictContainers && !(containerInfo.OK()", "req.Method != \"\" || !(containerInfo.OK()"},
 			},
 		},
+		{
+			Name: "strong-versioned-creation-twice", Bug: "in a versioned container, two Swift PUTs with If-None-Match both succeed",
+			Scenario: "general", Options: map[string]string{"mode": "calm", "consistency": "skewed", "features": "conditions,versioning,swift"}, Property: "strong/linearizable",
+			Edits: []Edit{{versioningDir + "put.go", "if o.strong && !mayRepeat {", "if o.strong && mayRepeat {"}},
+		},
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",
 			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
 	}

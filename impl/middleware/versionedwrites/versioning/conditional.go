@@ -37,6 +37,15 @@ func removeConditions(h http.Header) {
 // which is written first and must be removed if the link is rejected.
 func (o *objectRequest) conditional() bool { return archive.Conditional(o.req.Header) }
 
+// adoptIfNoneMatch turns Swift's "If-None-Match: *" into an atomic condition. In a strongly consistent policy the proxy
+// app does that for other writes, but not for one that has a timestamp, as a link has.
+func (o *objectRequest) adoptIfNoneMatch() {
+	if h := o.req.Header; web.MatchesAny(h.Get("If-None-Match"), []string{"*"}) {
+		h.Del("If-None-Match")
+		h.Set(swift.BackendIfNoneMatch, "*")
+	}
+}
+
 const (
 	// maxClockWait is how long a conditional write waits for this proxy's clock to pass the
 	// timestamp of the object.
@@ -98,12 +107,12 @@ func (o *objectRequest) removeUnlinked(ctx context.Context, id swift.Timestamp, 
 		resp.Discard()
 		resp = web.NewResponse(http.StatusServiceUnavailable)
 	}
-	if !o.s3() {
+	if !o.s3() && !o.conditional() {
 		return resp
 	}
-	// A concurrent delete may have made this version current.
+	// A concurrent S3 delete may have made this version current.
 	cur, errResp := o.loadCurrent(ctx)
-	if errResp == nil && (cur.linksTo(id) || cur.absent() && cur.modified.After(id)) {
+	if errResp == nil && (cur.linksTo(id) || o.s3() && cur.absent() && cur.modified.After(id)) {
 		errResp = o.repairLink(ctx)
 	}
 	if errResp != nil { // a rejection would promise that nothing has changed

@@ -32,6 +32,9 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 		return errResp
 	}
 	mayRepeat := o.req.Header.Get("X-Timestamp") != ""
+	if o.strong && !mayRepeat {
+		o.adoptIfNoneMatch()
+	}
 	if o.conditional() {
 		o.orderAfter(ctx, cur)
 	}
