@@ -33,7 +33,7 @@ func generalBugs() []Mutant {
 		},
 		{
 			Name: "strong-versioned-creation-twice", Bug: "in a versioned container, two Swift PUTs with If-None-Match both succeed",
-			Scenario: "general", Options: map[string]string{"mode": "calm", "consistency": "skewed", "features": "conditions,versioning,swift"}, Property: "strong/linearizable",
+			Scenario: "general", Options: map[string]string{"consistency": "skewed", "features": "conditions,versioning,swift,copies"}, Property: "strong/linearizable",
 			Edits: []Edit{{versioningDir + "put.go", "if o.strong && !mayRepeat {", "if o.strong && mayRepeat {"}},
 		},
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",
