@@ -102,3 +102,22 @@ func TestRefusalIsNotReportedIfLinkCannotBeRepaired(t *testing.T) {
 		}
 	}
 }
+
+// Another upload overtakes a Swift creation, and an S3 deletion of that upload makes the version of the creation current.
+func TestOvertakenSwiftCreationLeavesNoDanglingLink(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, _ string) {
+		status, object, versions := http.StatusPreconditionFailed, "-", ""
+		if !w.strong { // the condition is not atomic, and the upload is only superseded
+			status, object, versions = http.StatusAccepted, "created", "created"
+		}
+		w.s3("DELETE", "c/o?version-id=null", "")
+		w.before(isLinkWrite, func() {
+			w.clock.Advance(time.Second)
+			w.s3("DELETE", "c/o?version-id="+w.play("overtaking")[0], "")
+		})
+		w.do(status, "PUT", "c/o", "created", "If-None-Match", "*")
+		if got := w.read(); got != object || w.history() != versions {
+			w.t.Errorf("the object is %q and its versions are %q", got, w.history())
+		}
+	})
+}
