@@ -6,7 +6,7 @@ import "net/http"
 // do not extend through it. Its mark is written together with the header that makes it a link, and lasts as long.
 const (
 	ForeignLinkHeader     = "X-Object-Sysmeta-Foreign-Link"               // of a symlink or static large object
-	ForeignManifestHeader = "X-Object-Transient-Sysmeta-Foreign-Manifest" // of a dynamic large object, which a POST can make
+	foreignManifestHeader = "X-Object-Transient-Sysmeta-Foreign-Manifest" // of a dynamic large object, which a POST can make
 )
 
 // StoresLink reports whether the request makes an object a symlink or a large object.
@@ -31,14 +31,14 @@ func (r *Request) MarkForeignLink() {
 		r.Header.Set(ForeignLinkHeader, "true")
 	}
 	if r.storesDynamicManifest() {
-		r.Header.Set(ForeignManifestHeader, "true")
+		r.Header.Set(foreignManifestHeader, "true")
 	}
 }
 
 // InheritLink sets Meta.ForeignLink if the link with the given metadata has the mark. A filter calls it
 // before it follows the link or stores it again.
 func (r *Request) InheritLink(link http.Header) {
-	if link[ForeignLinkHeader] != nil || link[ForeignManifestHeader] != nil {
+	if link[ForeignLinkHeader] != nil || link[foreignManifestHeader] != nil {
 		r.Meta.ForeignLink.Store(true)
 	}
 }

@@ -76,11 +76,7 @@ func (f *filter) noteAuthor(ctx context.Context, req *web.Request) *web.Response
 		req.Meta.ForeignLink.Store(true)
 	case req.Method == http.MethodPost:
 		head := req.PreAuthorized(http.MethodHead, req.Path, source)
-		query := url.Values{"multipart-manifest": {"get"}}
-		if id := req.Query().Get("version-id"); id != "" {
-			query.Set("version-id", id)
-		}
-		head.SetQuery(query)
+		head.SetQuery(url.Values{"multipart-manifest": {"get"}})
 		head.Header.Set("X-Open-Expired", "true")
 		info.RequireMajority(head)
 		stored := f.next.Serve(ctx, head)
