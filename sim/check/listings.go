@@ -54,7 +54,7 @@ func mergeRows(rows []Row) map[swift.Path]*Row {
 	merged := map[swift.Path]*Row{}
 	for i := range rows {
 		r := &rows[i]
-		p := r.object()
+		p := r.ObjectPath()
 		old := merged[p]
 		if old == nil || r.Timestamp.After(old.Timestamp) || r.Timestamp == old.Timestamp && r.Deleted {
 			merged[p] = r

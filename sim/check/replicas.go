@@ -41,7 +41,7 @@ func Replicas(h *model.History, s *Seen, hasher swift.Hasher) []Violation {
 	}
 	for i := range s.Rows {
 		row := &s.Rows[i]
-		p := row.object()
+		p := row.ObjectPath()
 		if r.rows[p] == nil {
 			r.rows[p] = map[replicaID]*Row{}
 		}

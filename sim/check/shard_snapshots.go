@@ -63,7 +63,7 @@ func (k KeptRows) Check(s *Seen, settled swift.Timestamp, quorum int) []Violatio
 	}
 	lost, copies := maps.Clone(k), map[version]map[model.Device]bool{}
 	for _, r := range s.Rows {
-		v := version{r.object(), r.Timestamp}
+		v := version{r.ObjectPath(), r.Timestamp}
 		if !v.at.Before(lost[v.object]) {
 			delete(lost, v.object)
 		}

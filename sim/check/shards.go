@@ -66,8 +66,8 @@ func (d *Database) holds(name string) bool {
 	return d.Own != nil && d.Own.Deleted == 0 && name > d.Own.Lower && (d.Own.Upper == "" || name <= d.Own.Upper)
 }
 
-// object returns the path of the object that the row lists.
-func (r *Row) object() swift.Path {
+// ObjectPath returns the path of the object that the row lists.
+func (r *Row) ObjectPath() swift.Path {
 	p := cmp.Or(r.Root, swift.Path{Account: r.Account, Container: r.Container})
 	p.Object = r.Name
 	return p
@@ -126,8 +126,8 @@ func CleavedRanges(s *Seen, spread swift.Timestamp, quorum int) []Violation {
 		copies[p][r.Device] = true
 	}
 	for _, row := range s.Rows {
-		ranges := slices.DeleteFunc(slices.Clone(known[row.object().Parent()]), func(r broker.ShardRange) bool {
-			return r.Path() == row.object().Parent() || row.Name <= r.Lower || !r.Reaches(row.Name)
+		ranges := slices.DeleteFunc(slices.Clone(known[row.ObjectPath().Parent()]), func(r broker.ShardRange) bool {
+			return r.Path() == row.ObjectPath().Parent() || row.Name <= r.Lower || !r.Reaches(row.Name)
 		})
 		if !row.Timestamp.Before(spread) || slices.ContainsFunc(ranges, broker.ShardRange.IsShrinking) {
 			continue
@@ -136,7 +136,7 @@ func CleavedRanges(s *Seen, spread swift.Timestamp, quorum int) []Violation {
 			p := r.Path()
 			if p.Object = row.Name; (r.State == broker.ShardCleaved || r.State == broker.ShardActive) && len(copies[p]) < quorum {
 				text := fmt.Sprintf("%d devices have the row in the shard %s", len(copies[p]), describeRanges(r))
-				return []Violation{{Property: "shards", Kind: "unreplicated", Path: row.object().String(), Text: text}}
+				return []Violation{{Property: "shards", Kind: "unreplicated", Path: row.ObjectPath().String(), Text: text}}
 			}
 		}
 	}

@@ -26,13 +26,6 @@ func databaseOf(row check.Row) database {
 // rootOf returns the container in which clients list a row.
 func rootOf(row check.Row) swift.Path { return cmp.Or(row.Root, databaseOf(row).path) }
 
-// objectOf returns the object that clients see in a row.
-func objectOf(row check.Row) swift.Path {
-	p := rootOf(row)
-	p.Object = row.Name
-	return p
-}
-
 func rowsByName(seen *check.Seen) map[string][]check.Row {
 	rows := map[string][]check.Row{}
 	for _, row := range seen.Rows {
@@ -99,7 +92,7 @@ func (r *run) expectRowsKept(ctx context.Context) (verify func()) {
 		r.report.Checks += int64(len(before.Rows))
 		for _, row := range removedRows(before, after, r.outages.mayHaveLostDataOn) {
 			if from := databaseOf(row); !r.mayBeReclaimed(row) && !r.failed() {
-				r.violate("copies/removed", objectOf(row).String(), "a pass of each sharder has removed the row %q with the timestamp %s from %s on %s, but no other container has it",
+				r.violate("copies/removed", row.ObjectPath().String(), "a pass of each sharder has removed the row %q with the timestamp %s from %s on %s, but no other container has it",
 					row.Name, row.Timestamp.Internal(), from.path, from.device)
 			}
 		}

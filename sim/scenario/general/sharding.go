@@ -88,7 +88,7 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 	}
 	t.oldRows = map[swift.Path]int{}
 	for _, row := range seen.Rows {
-		t.oldRows[objectOf(row)]++
+		t.oldRows[row.ObjectPath()]++
 	}
 	t.threshold, t.began, t.kept = smallThreshold, swift.TimestampOf(t.endpoint.Now()), check.KeptRows{}
 	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
@@ -197,7 +197,7 @@ func (t *sharding) checkShards(ctx context.Context) {
 	found := slices.Concat(check.CompetingRanges(seen), check.ShardReplicas(seen))
 	if quorum := swift.WriteQuorum(replicas); !t.outages.mayHaveLostData() && t.skipped < harness.HealReclaimAge {
 		old := *seen
-		old.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(row check.Row) bool { return t.oldRows[objectOf(row)] < quorum })
+		old.Rows = slices.DeleteFunc(slices.Clone(seen.Rows), func(row check.Row) bool { return t.oldRows[row.ObjectPath()] < quorum })
 		found = slices.Concat(found, check.CleavedRanges(&old, t.began, quorum), t.kept.Check(seen, t.began, quorum))
 	}
 	t.addProblems(found)
