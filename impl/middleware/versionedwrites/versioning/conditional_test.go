@@ -121,3 +121,33 @@ func TestOvertakenSwiftCreationLeavesNoDanglingLink(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusedPutDoesNotUndoSwiftDeletion(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("a")
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if !isLinkWrite(req) {
+			return serve()
+		}
+		w.intercept = nil
+		w.do(http.StatusNoContent, "DELETE", "c/o?version-id=null", "")
+		return web.NewResponse(http.StatusNotFound)
+	}
+	if got := w.s3("PUT", "c/o", "b", swift.BackendIfMatch, "*").Status; got != http.StatusNotFound || w.read() != "-" {
+		t.Errorf("status %d, the object is %q", got, w.read())
+	}
+}
+
+func TestRestoreIfNoneMatchIsAtomicInStrongPolicy(t *testing.T) {
+	inBothModels(t, func(w *s3Fixture, _ string) {
+		id := w.play("b -")[0]
+		var atomic bool
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			atomic = atomic || isLinkWrite(req) && req.Header.Get(swift.BackendIfNoneMatch) == "*"
+			return serve()
+		}
+		if w.do(http.StatusCreated, "PUT", "c/o?version-id="+id, "", "If-None-Match", "*"); atomic != w.strong || w.read() != "b" {
+			w.t.Errorf("atomic: %t, the object is %q", atomic, w.read())
+		}
+	})
+}

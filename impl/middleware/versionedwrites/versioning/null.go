@@ -307,7 +307,7 @@ func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp,
 		stored, errResp = o.addCopy(ctx, stored, replaced.id)
 	}
 	if errResp == nil {
-		errResp = o.deleteVersions(ctx, slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return !t.Before(id) }), resp.Header)
+		errResp = o.deleteUnlessRestored(ctx, slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return !t.Before(id) }), resp.Header)
 	}
 	if errResp != nil {
 		resp.Discard()
@@ -316,23 +316,43 @@ func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp,
 	return resp
 }
 
-// addCopy adds the id of a replaced plain object to the listed null versions if a failed write has archived
-// it, because the row of that copy may still be queued. It fails if the Swift API has restored the copy.
-func (o *objectRequest) addCopy(ctx context.Context, listed []swift.Timestamp, id swift.Timestamp) ([]swift.Timestamp, *web.Response) {
-	if !slices.Contains(listed, id) {
-		head := o.head(ctx, id)
-		if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
-			return nil, web.NewResponse(http.StatusServiceUnavailable)
-		} else if !head.OK() || !isNull(head.Header, id.Internal()) {
-			return listed, nil
+// deleteUnlessRestored deletes replaced null versions. It fails if the Swift API has made one of them current,
+// and so has superseded the write. A restore reads the version after it has written the link, and this function
+// reads the link after it has deleted the version, so they cannot both succeed.
+func (o *objectRequest) deleteUnlessRestored(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
+	if len(ids) == 0 {
+		return nil
+	}
+	checkNotRestored := func() *web.Response {
+		cur, errResp := o.loadCurrent(ctx)
+		if errResp == nil && slices.ContainsFunc(ids, cur.linksTo) {
+			return superseded()
 		}
+		return errResp
+	}
+	if errResp := checkNotRestored(); errResp != nil {
+		return errResp
+	}
+	if errResp := o.deleteVersions(ctx, ids, h); errResp != nil {
+		return errResp
+	}
+	return checkNotRestored()
+}
+
+// addCopy adds the id of a replaced plain object to the listed null versions if a failed write has archived
+// it, because the row of that copy may still be queued.
+func (o *objectRequest) addCopy(ctx context.Context, listed []swift.Timestamp, id swift.Timestamp) ([]swift.Timestamp, *web.Response) {
+	if slices.Contains(listed, id) {
+		return listed, nil
+	}
+	head := o.head(ctx, id)
+	switch head.Discard(); {
+	case !head.OK() && head.Status != http.StatusNotFound:
+		return nil, web.NewResponse(http.StatusServiceUnavailable)
+	case head.OK() && isNull(head.Header, id.Internal()):
 		listed = append(listed, id)
 	}
-	cur, errResp := o.loadCurrent(ctx)
-	if errResp == nil && cur.linksTo(id) {
-		errResp = superseded()
-	}
-	return listed, errResp
+	return listed, nil
 }
 
 // deleteVersions deletes noncurrent versions with pre-authorized requests. It reports in h

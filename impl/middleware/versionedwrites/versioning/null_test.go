@@ -10,6 +10,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -132,6 +133,46 @@ func TestSuspendedWriteKeepsCopyThatIsRestoredMeanwhile(t *testing.T) {
 			}
 		}
 	})
+}
+
+// One request runs before each sub-request of the other. If the write succeeds, the key has its outcome or that of the restore.
+func TestRestoreOfNullVersionRacesWithSuspendedWrite(t *testing.T) {
+	for method, written := range map[string]string{"PUT": "c", "DELETE": "-"} {
+		for outer := range 2 {
+			for n, overlapped := 0, true; overlapped; n++ {
+				w := newS3Fixture(t)
+				w.play("off a on b off")
+				id := w.s3("HEAD", "c/o?version-id=null", "").Header.Get(versioning.StoredHeader)
+				var write, restore, seen int
+				requests := []func(){
+					func() { write = w.s3(method, "c/o", "c").Status },
+					func() { restore = filtertest.Do(w.h, request("PUT", "c/o?version-id="+id, "")).Status },
+				}
+				w.before(func(req *web.Request) bool {
+					seen++
+					return seen > n && (outer == 0 || !isLinkWrite(req)) // docs/s3.md states that limit
+				}, requests[1-outer])
+				requests[outer]()
+				overlapped, w.intercept = w.intercept == nil, nil
+				if got := w.read(); overlapped && write < 300 && got != written && (restore >= 300 || got != "a") {
+					t.Fatalf("%s: statuses %d and %d, the object is %q, after\n%s", method, write, restore, got, strings.Join(w.Log, "\n"))
+				}
+			}
+		}
+	}
+}
+
+func TestSuspendedRestoreReplacesPlainObjectOnlyIfItSucceeds(t *testing.T) {
+	for status, want := range map[int]string{http.StatusCreated: "a", http.StatusNotFound: "b"} {
+		w := newS3Fixture(t)
+		id := w.play("a off b")[0]
+		if status == http.StatusNotFound {
+			w.before(isLinkWrite, func() { w.do(http.StatusNoContent, "DELETE", "c/o?version-id="+id, "") })
+		}
+		if w.do(status, "PUT", "c/o?version-id="+id, ""); w.history() != want {
+			t.Errorf("after status %d the versions are %q", status, w.history())
+		}
+	}
 }
 
 func TestWriteSucceedsOnceNullRowIsListed(t *testing.T) {

@@ -83,12 +83,17 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 	}
 	for range maxRepairs {
 		cur, errResp := o.archiveOnce(ctx)
-		if errResp != nil || !cur.plain || !o.s3() {
+		if errResp != nil || !cur.plain {
 			return cur, errResp
 		}
-		// A rewrite that has not found the copy has changed only the object.
+		// The copy can take minutes. Meanwhile a write with versioning suspended may have replaced the
+		// object, or a rewrite that has not found the copy may have changed it.
 		now, errResp := o.loadCurrent(ctx)
-		if errResp != nil || !now.plain || now.id != cur.id || now.written == cur.written {
+		if errResp != nil && !o.s3() { // the Swift API needs no majority
+			errResp.Discard()
+			return cur, nil
+		}
+		if errResp != nil || !now.plain || now.written == cur.written || !o.s3() && !now.id.After(cur.id) {
 			return cur, errResp
 		}
 	}

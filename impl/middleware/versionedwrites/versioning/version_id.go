@@ -178,6 +178,7 @@ func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, i
 }
 
 // restore makes an old version the current one. Like any PUT, it archives a plain object if versioning is enabled.
+// While it is suspended, the copy is kept only until the restore has succeeded.
 func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled bool) *web.Response {
 	if errResp := requireEmptyBody(o.req); errResp != nil {
 		return errResp
@@ -207,11 +208,17 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 		return web.Plain(http.StatusConflict, "A lifecycle rule is deleting the specified version")
 	}
 	previous, errResp := o.loadCurrent(ctx)
-	if errResp == nil && enabled && previous.plain {
-		_, errResp = o.archiveCurrent(ctx)
+	if errResp == nil && previous.plain && (enabled || previous.id != at) {
+		var archived currentState
+		if archived, errResp = o.archiveCurrent(ctx); archived.plain {
+			previous = archived
+		}
 	}
 	if errResp != nil {
 		return errResp
+	}
+	if o.strong && o.req.Header.Get("X-Timestamp") == "" {
+		o.adoptIfNoneMatch()
 	}
 	t.existed = true
 	ctx = context.WithoutCancel(ctx)
@@ -221,6 +228,12 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 	}
 	head = o.head(ctx, at)
 	if head.Discard(); head.OK() && !o.expiring(head.Header) {
+		if !enabled && previous.plain && previous.id != at {
+			if errResp := o.deleteVersions(ctx, []swift.Timestamp{previous.id}, resp.Header); errResp != nil {
+				resp.Discard()
+				return errResp
+			}
+		}
 		return resp
 	}
 	resp.Discard()
