@@ -132,6 +132,7 @@ func (s *dbTask) afterContainer(ctx context.Context, results []*peer) {
 	}
 	if s.SyncStore != nil {
 		if err := s.SyncStore.Update(ctx, s.db.container); err != nil {
+			s.fingerprint = nil
 			s.logError(ctx, "Failed to update sync_store", "db", s.file, "error", err.Error())
 		}
 	}
@@ -140,6 +141,7 @@ func (s *dbTask) afterContainer(ctx context.Context, results []*peer) {
 		s.logError(ctx, "Cannot compare the storage policy of a shard with that of its root", "db", s.file, "error", err.Error())
 	}
 	if err := s.queueMisplaced(ctx, results); err != nil {
+		s.fingerprint = nil
 		s.logError(ctx, "UNHANDLED EXCEPTION: in post replicate hook", "db", s.file, "error", err.Error())
 	}
 }

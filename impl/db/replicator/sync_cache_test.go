@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/db/store"
+	"apus/impl/host"
 	"apus/sim/disk"
 )
 
@@ -50,4 +53,24 @@ func TestSyncCacheNoticesPeerChange(t *testing.T) {
 			})
 		})
 	}
+}
+
+type failingSyncStore struct{ counter }
+
+func (s failingSyncStore) Update(context.Context, *store.Container) error {
+	s.n.Add(1)
+	return host.ErrNoSpace
+}
+
+func TestSyncCacheDoesNotSkipFailedSteps(t *testing.T) {
+	sim(t, 3, 3, func(t *testing.T, c *cluster) {
+		c.nodes[0].put("c", 1, "o")
+		var attempts atomic.Int64
+		r := c.nodes[0].replicator()
+		r.interval, r.SyncStore = time.Minute, failingSyncStore{counter{&attempts}}
+		ctx, stop := context.WithTimeout(bg, 10*time.Minute)
+		defer stop()
+		_ = r.Run(ctx)
+		require.GreaterOrEqual(t, attempts.Load(), int64(9))
+	})
 }

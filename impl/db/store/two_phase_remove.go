@@ -278,11 +278,18 @@ func (d *db) mergeWithHidden(ctx context.Context, hidden string) error {
 	if err := d.view(ctx, func(t *broker.Tx) error { sharding = t.CheckUnsharded(); return nil }); err != nil {
 		return err
 	}
-	merge := d.mergeIntoHiddenCopy
-	if swift.Is(sharding, swift.Conflict) {
-		merge = d.mergeHiddenRows
+	var info *broker.ReplicationInfo
+	x := d.newFile(hidden)
+	err := x.Transact(ctx, false, func(t *broker.Tx) (err error) { info, err = t.ReplicationInfo(); return err })
+	x.Close()
+	switch {
+	case err != nil:
+	case swift.Is(sharding, swift.Conflict), info.DeleteTimestamp > info.PutTimestamp:
+		err = d.mergeHiddenRows(ctx, hidden)
+	default:
+		err = d.mergeIntoHiddenCopy(ctx, hidden, info.ID)
 	}
-	if err := merge(ctx, hidden); err != nil {
+	if err != nil {
 		return err
 	}
 	fsys := d.pool.host.FS
@@ -293,7 +300,8 @@ func (d *db) mergeWithHidden(ctx context.Context, hidden string) error {
 }
 
 // mergeHiddenRows merges the hidden file into the database, row by row. The opposite direction
-// is faster, but a container that is being sharded would lose its sharding progress.
+// is faster, but a container that is being sharded would lose its sharding progress, and one that
+// has been created again its storage policy.
 func (d *db) mergeHiddenRows(ctx context.Context, hidden string) error {
 	x, point := d.newFile(hidden), int64(-1)
 	defer x.Close()
@@ -320,17 +328,10 @@ func (d *db) mergeHiddenRows(ctx context.Context, hidden string) error {
 
 // mergeIntoHiddenCopy merges the database into a copy of the hidden file, which then replaces
 // it.
-func (d *db) mergeIntoHiddenCopy(ctx context.Context, hidden string) error {
-	var info *broker.ReplicationInfo
-	x := d.newFile(hidden)
-	err := x.Transact(ctx, false, func(t *broker.Tx) (err error) { info, err = t.ReplicationInfo(); return err })
-	x.Close()
-	if err != nil {
-		return err
-	}
+func (d *db) mergeIntoHiddenCopy(ctx context.Context, hidden, hiddenID string) (err error) {
 	fsys, tmp := d.pool.host.FS, path.Join(d.dir, rand.Text()+".tmp")
 	if err = d.copyFile(hidden, tmp); err == nil {
-		_, err = d.mergeFrom(ctx, tmp, info.ID)
+		_, err = d.mergeFrom(ctx, tmp, hiddenID)
 	}
 	if err != nil {
 		_ = fsys.Remove(tmp) // the first error matters
