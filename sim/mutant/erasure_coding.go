@@ -66,7 +66,7 @@ func ecRepairBugs() []Mutant {
 	const compare = "impl/object/reconstructor/compare.go"
 	return []Mutant{
 		foundByCoded("rebuilt-with-old-etag", "a rebuilt fragment carries the ETag of the local fragment, and is rejected (#1446800)", "coded/place",
-			Edit{"impl/object/reconstructor/rebuild.go", "\t\t\tdelete(md, diskfile.KeyETag) // the receiver computes it\n", ""}),
+			Edit{"impl/storage/diskfile/metadata.go", "\tdelete(m, KeyETag)\n", ""}),
 		foundByCoded("offset-lost-in-rebuild", "fragments of an object are combined with those from before the reconciler moved it, whose timestamp differs only in the offset (#2143206)", "coded/place",
 			Edit{"impl/object/reconstructor/source_search.go", "{{h.version.at.Internal(), exclude}}", "{{h.version.at.Normal(), exclude}}"},
 			Edit{"impl/object/reconstructor/source_search.go", "	case at != w.at:\n", "	case at.Normal() != w.at.Normal():\n"},

@@ -244,6 +244,18 @@ func TestSolitaryFragment(t *testing.T) {
 	})
 }
 
+func TestRebuildFromFragmentsWithBothSpellingsOfETag(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		name := c.objectNames(1)[0]
+		body := text(name, 300)
+		for _, i := range allExcept(0) {
+			c.nodes[i].put(name, 1, body, i, "Etag", sum(c.archive(body, i)), "X-Backend-Replication-Headers", "etag")
+		}
+		c.passes(1)
+		c.checkHealthy(name, 1, body)
+	})
+}
+
 // A fragment is not solitary if the transfer of another one fails, or if its node has a second one.
 func TestNotSolitary(t *testing.T) {
 	for desc, addSecond := range map[string]func(c *cluster, name string, body []byte){

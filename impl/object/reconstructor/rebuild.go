@@ -61,10 +61,7 @@ func (r *rebuilder) rebuild(ctx context.Context, f *diskfile.File) (*ssync.Conte
 			return nil, err
 		}
 		if err = a.begin(); err == nil {
-			md := f.DataMetadata.Clone()
-			delete(md, diskfile.KeyETag) // the receiver computes it
-			md[keyFragIndex] = strconv.Itoa(r.index)
-			return &ssync.Content{Metadata: md, Size: f.Size, Body: a}, nil
+			return &ssync.Content{Metadata: f.DataMetadata.ForFragment(strconv.Itoa(r.index)), Size: f.Size, Body: a}, nil
 		}
 		excluded := r.excludeFailed(a)
 		_ = a.Close() // read-only, so the error does not matter

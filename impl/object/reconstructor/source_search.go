@@ -57,6 +57,7 @@ func (h *sourceSearch) run(ctx context.Context) ([]*source, error) {
 			return enough, nil
 		}
 		if len(todo) == 0 || ctx.Err() != nil {
+			h.others += len(todo) // they may have fragments
 			h.closeAll()
 			return nil, errors.Join(h.notEnoughError(), ctx.Err())
 		}

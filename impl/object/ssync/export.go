@@ -50,9 +50,7 @@ func Export(o *diskfile.Object, has swift.Timestamp, fragment string) (*Exported
 	}
 	if fragment != "" && f.DataMetadata[diskfile.KeyFragIndex] != fragment {
 		f.Close()
-		md := f.DataMetadata.Clone()
-		delete(md, diskfile.KeyETag) // the receiver computes it
-		md[diskfile.KeyFragIndex] = fragment
+		md := f.DataMetadata.ForFragment(fragment)
 		head = AppendRequest(nil, http.MethodPut, o.Path, md, f.Size)
 		x := exportedBytes(append(head, tail...))
 		x.Omitted, x.Offset = md, len(head)

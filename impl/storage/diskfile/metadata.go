@@ -67,6 +67,16 @@ func (m Metadata) DeleteAt() int64 {
 	return n
 }
 
+// ForFragment returns the metadata with which another fragment of the same write is sent. It has no ETag,
+// because the receiver computes that.
+func (m Metadata) ForFragment(index string) Metadata {
+	m = m.Clone()
+	delete(m, KeyETag)
+	delete(m, "Etag") // SSYNC receivers of old Swift releases stored both spellings
+	m[KeyFragIndex] = index
+	return m
+}
+
 // rank orders keys as Swift's object server writes them: the required keys, then the client's
 // headers, then the name.
 func rank(key string) int {
