@@ -36,6 +36,8 @@ func generalBugs() []Mutant {
 			Scenario: "general", Options: map[string]string{"consistency": "skewed", "features": "conditions,versioning,swift,copies"}, Property: "strong/linearizable",
 			Edits: []Edit{{versioningDir + "put.go", "if o.strong && !mayRepeat {", "if o.strong && mayRepeat {"}},
 		},
+		foundWith("general", "mode=calm operator=none features=listings", "read-only-disk-resurrects", "a disk that has been read-only for longer than reclaim_age sends deleted objects", "deletions/resurrected",
+			Edit{"impl/storage/diskfile/probe.go", "age >= d.m.cfg.ReclaimAge/2", "age >= d.m.cfg.ReclaimAge*100"}),
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",
 			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
 	}

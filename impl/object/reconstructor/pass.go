@@ -21,13 +21,14 @@ import (
 type pass struct {
 	*Reconstructor
 	*repair.Pass
+	cycle      int          // a copy, because a job on a hung device outlasts its pass
 	unreverted atomic.Int64 // partitions that still hold misplaced data
 }
 
 // run makes a pass and reports whether it processed all jobs.
 func (r *Reconstructor) run(ctx context.Context, all *repair.Pass) (complete bool) {
 	r.cycle = (r.cycle + 1) % surveyEvery
-	p := &pass{Reconstructor: r, Pass: all}
+	p := &pass{Reconstructor: r, Pass: all, cycle: r.cycle}
 	jobs := slices.DeleteFunc(p.Collect(ctx, policy.ErasureCoding), func(j *repair.Job) bool {
 		return p.handoffsOnly && !j.Handoff
 	})

@@ -72,7 +72,7 @@ const lookAhead = 4
 func (j *Job) AcquireTransfer(ctx context.Context) (done func(), ok bool) {
 	select {
 	case j.transfers <- struct{}{}:
-		return func() { <-j.transfers }, true
+		return releaseOnce(ctx, j.transfers), true
 	case <-ctx.Done():
 		return nil, false
 	}
@@ -132,8 +132,14 @@ func (p *Pass) Collect(ctx context.Context, policyType policy.Type) (jobs []*Job
 			if !slices.Contains(choice.Devices, self.Device) {
 				choice.Devices = append(choice.Devices, self.Device)
 			}
-			if p.Overrides.Device(self.Device) {
-				jobs = append(jobs, p.partitions(ctx, pol, r, self, local)...)
+			if !p.Overrides.Device(self.Device) {
+				continue
+			}
+			var found []*Job
+			if d.unlessLockedUp(ctx, self.Device, pol, func(ctx context.Context) { found = p.partitions(ctx, pol, r, self, local) }) {
+				jobs = append(jobs, found...)
+			} else {
+				p.skipDevice(ctx, r, self, errLockedUp)
 			}
 		}
 	}
@@ -152,6 +158,9 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 	d, err := p.daemon.Disks.Device(self.Device)
 	var parts, withBallots []uint32
 	if err == nil {
+		err = d.CheckReadOnlyAge(pol)
+	}
+	if err == nil {
 		d.RemoveOldTemporary(pol)
 		parts, err = d.Partitions(pol)
 	}
@@ -161,12 +170,11 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 	if err == nil && pol.Strong { // a partition needs its voters before a node fails
 		withBallots = slices.Compact(slices.Sorted(slices.Values(append(withBallots, r.PartitionsOf(self)...))))
 	}
-	stats := p.Stats.ForDevice(self.Device)
 	if err != nil {
-		p.daemon.Log(ctx, slog.LevelWarn, "skipping device", slog.String("device", self.Device), slog.Any("error", err))
-		stats.Failed(Others(r.Devices(), self)...)
+		p.skipDevice(ctx, r, self, err)
 		return nil
 	}
+	stats := p.Stats.ForDevice(self.Device)
 	for _, part := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(parts, withBallots)))) {
 		if !p.Overrides.Partition(part) {
 			continue
@@ -198,6 +206,13 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 		jobs = append(jobs, &Job{Device: d, Self: self, Ring: r, Policy: pol, Part: part, Positions: positions, Handoff: !primary, HasBallots: votes, BallotsOnly: !exists})
 	}
 	return jobs
+}
+
+var errLockedUp = errors.New("the device does not respond")
+
+func (p *Pass) skipDevice(ctx context.Context, r *ring.Ring, self *ring.Device, why error) {
+	p.daemon.Log(ctx, slog.LevelWarn, "skipping device", slog.String("device", self.Device), slog.Any("error", why))
+	p.Stats.ForDevice(self.Device).Failed(Others(r.Devices(), self)...)
 }
 
 // removeEmpty removes a partition that has no objects and is not being replicated to. A mere
@@ -233,7 +248,12 @@ func (p *Pass) work(ctx context.Context, jobs []*Job, do func(context.Context, *
 					continue
 				}
 				j.transfers = moving
-				at.Go(func() error { do(ctx, j); return nil })
+				at.Go(func() error {
+					if !p.daemon.unlessLockedUp(ctx, j.Self.Device, j.Policy, func(ctx context.Context) { do(ctx, j) }) {
+						p.Stats.ForDevice(j.Self.Device).Failed(Others(j.Ring.Primaries(j.Part), j.Self)...)
+					}
+					return nil
+				})
 			}
 			return at.Wait()
 		})
@@ -343,7 +363,7 @@ func (p *Pass) awaitTurn(ctx context.Context, to *ring.Device) (done func(), err
 	p.mu.Unlock()
 	select {
 	case turn <- struct{}{}:
-		return func() { <-turn }, nil
+		return releaseOnce(ctx, turn), nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

@@ -3,7 +3,7 @@
 //
 // A [Daemon] runs one [Pass] after another. Each daemon lists its partitions ([Pass.Collect])
 // and supplies the function that processes them ([Pass.Work]). This package handles
-// concurrency, ring changes, unmounted devices, unresponsive nodes, logging and recon stats.
+// concurrency, ring changes, unmounted and hung devices, unresponsive nodes, logging and recon stats.
 package repair
 
 import (
@@ -57,6 +57,7 @@ type Daemon struct {
 	Observer health.Observer
 
 	counts    objectCounts
+	lockups   lockups
 	overrides sweep.Overrides
 	runPass   func(context.Context, *Pass) (complete bool)
 }
@@ -87,6 +88,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.pass(ctx, sweep.Overrides{}, d.Messages.PassComplete)
 		_ = host.Sleep(ctx, d.Interval)
 	}
+	d.lockups.goroutines.Wait()
 	return d.Disks.Close()
 }
 
@@ -94,6 +96,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 func (d *Daemon) Once(ctx context.Context) error {
 	d.Log(ctx, slog.LevelInfo, d.Messages.ScriptMode)
 	d.pass(ctx, d.overrides, d.Messages.OnceComplete)
+	d.lockups.goroutines.Wait()
 	return ctx.Err()
 }
 
@@ -132,6 +135,7 @@ type Config struct {
 	RingCheck     time.Duration
 	ConnTimeout   time.Duration
 	HTTPTimeout   time.Duration
+	LockupTimeout time.Duration
 	AnyPort       bool // a ring device with a local address is local, whatever its port
 
 	// Messages are the daemon's own log lines.
@@ -157,12 +161,10 @@ func ReadConfig(s *config.Section, h *host.Host, workersOption string, messages 
 		RingCheck:     s.Seconds("ring_check_interval", 15*time.Second),
 		ConnTimeout:   s.Seconds("conn_timeout", 500*time.Millisecond),
 		HTTPTimeout:   s.Seconds("http_timeout", time.Minute),
+		LockupTimeout: s.Seconds("lockup_timeout", 30*time.Minute),
 		AnyPort:       s.Int("servers_per_port", 0, 0, MaxCount) > 0,
 		Messages:      messages,
 	}
-	// lockup_timeout is accepted but unused: every wait has its own timeout, so no lockup
-	// detector is needed.
-	_ = s.Seconds("lockup_timeout", 30*time.Minute)
 	if _, old := s.Lookup("run_pause"); old {
 		if _, both := s.Lookup("interval"); both {
 			h.Log.Warn(messages.RunPauseIgnored)

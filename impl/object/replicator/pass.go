@@ -21,6 +21,7 @@ const maxAborted = 3
 type pass struct {
 	*Replicator
 	*repair.Pass
+	cycle int // a copy, because a job on a hung device outlasts its pass
 	// draining counts the handoff partitions that made progress in this pass and are still here.
 	draining atomic.Int64
 }
@@ -28,7 +29,7 @@ type pass struct {
 // run makes a pass and reports whether it processed all jobs.
 func (r *Replicator) run(ctx context.Context, all *repair.Pass) (complete bool) {
 	r.cycle = (r.cycle + 1) % listEvery
-	p := &pass{Replicator: r, Pass: all}
+	p := &pass{Replicator: r, Pass: all, cycle: r.cycle}
 	jobs := p.Collect(ctx, policy.Replication)
 	defer p.StartProgress(ctx, len(jobs))()
 	if !p.handoffsFirst {

@@ -137,6 +137,8 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		err = r.checkLossIsReported(ctx)
 	} else if _, corrupts := r.task.(*diskLoss); err == nil && !r.failed() && (corrupts || !r.blockChecksums || w.Stream("rot at the end").IntN(3) == 0) {
 		err = r.rotOneNode(ctx)
+	} else if err == nil && !r.failed() && w.Stream("read-only disk").IntN(2) == 0 {
+		err = r.outlastTombstones(ctx)
 	}
 	r.task.abort()
 	if err != nil {
