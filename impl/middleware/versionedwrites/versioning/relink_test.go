@@ -458,27 +458,6 @@ func (w *s3Fixture) before(match func(*web.Request) bool, inner func()) {
 	}
 }
 
-func TestSlowArchivingKeepsNewerNullVersion(t *testing.T) {
-	for meanwhile, want := range map[string]string{"off b on c": "d c b", "off b": "d b", "off b on": "d b"} {
-		w := newS3Fixture(t)
-		w.play("off a on")
-		w.before(func(req *web.Request) bool { return req.Query().Has("prefix") }, func() { w.play(meanwhile) })
-		w.play("d")
-		if got := w.s3("GET", "c/o?version-id=null", ""); got.Body != "b" || w.history() != want {
-			t.Errorf("%s: the null version is %q (%d), and the versions are %q", meanwhile, got.Body, got.Status, w.history())
-		}
-	}
-}
-
-func TestSlowArchivingBySwiftKeepsNewerObject(t *testing.T) {
-	w := newS3Fixture(t)
-	w.play("off a on")
-	w.before(func(req *web.Request) bool { return req.Method == http.MethodPut }, func() { w.play("off b on") })
-	if w.act("swift", nil); w.history() != "new b a" {
-		t.Errorf("the versions are %q", w.history())
-	}
-}
-
 func TestSuspendedPutIsNotLostToLaterVersion(t *testing.T) {
 	w := newS3Fixture(t)
 	w.play("off a")

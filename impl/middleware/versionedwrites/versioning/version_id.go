@@ -178,7 +178,6 @@ func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, i
 }
 
 // restore makes an old version the current one. Like any PUT, it archives a plain object if versioning is enabled.
-// While it is suspended, the copy is kept only until the restore has succeeded.
 func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled bool) *web.Response {
 	if errResp := requireEmptyBody(o.req); errResp != nil {
 		return errResp
@@ -208,14 +207,15 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 		return web.Plain(http.StatusConflict, "A lifecycle rule is deleting the specified version")
 	}
 	previous, errResp := o.loadCurrent(ctx)
-	if errResp == nil && previous.plain && (enabled || previous.id != at) {
-		var archived currentState
-		if archived, errResp = o.archiveCurrent(ctx); archived.plain {
-			previous = archived
-		}
+	if errResp == nil && enabled && previous.plain {
+		_, errResp = o.archiveCurrent(ctx)
 	}
 	if errResp != nil {
 		return errResp
+	}
+	replaces := !enabled && previous.plain && previous.id != at
+	if replaces && isNull(head.Header, at.Internal()) { // the write of the plain object may be about to delete it
+		return web.Plain(http.StatusConflict, "The specified version is a null version that the current object has replaced")
 	}
 	if o.strong && o.req.Header.Get("X-Timestamp") == "" {
 		o.adoptIfNoneMatch()
@@ -228,12 +228,6 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 	}
 	head = o.head(ctx, at)
 	if head.Discard(); head.OK() && !o.expiring(head.Header) {
-		if !enabled && previous.plain && previous.id != at {
-			if errResp := o.deleteVersions(ctx, []swift.Timestamp{previous.id}, resp.Header); errResp != nil {
-				resp.Discard()
-				return errResp
-			}
-		}
 		return resp
 	}
 	resp.Discard()
@@ -242,6 +236,8 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 	}
 	if errResp := o.undoRestore(ctx, at, previous); errResp != nil {
 		return errResp
+	} else if replaces { // the plain object is gone, so the request has not been refused
+		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	return versionNotFound()
 }
