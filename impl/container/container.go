@@ -25,6 +25,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/quorum"
+	"apus/impl/storage/devices"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -40,6 +41,7 @@ type Server struct {
 	savedHeaders map[string]bool
 	reservations *reservations
 	votersParser caspaxos.Parser
+	readOnly     devices.ReadOnlyCheck
 }
 
 var _ web.Handler = (*Server)(nil)
@@ -67,6 +69,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 		savedHeaders: readSavedHeaders(opts),
 		reservations: newReservations(),
 	}
+	s.readOnly = devices.ReadOnlyCheck{Host: h, ReclaimAge: opts.Seconds("reclaim_age", 7*24*time.Hour)}
 	s.syncStore = syncstore.New(h.FS, s.Devices())
 	s.replication = replication.New(h, s.Pool, s.Devices(), broker.ContainersDir)
 	methods := map[string]server.Method{

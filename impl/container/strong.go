@@ -34,7 +34,16 @@ func (s *Server) votersOf(req *web.Request) (d voters.Device, partition string, 
 	if _, err := strconv.ParseUint(partition, 10, 32); err != nil {
 		return d, "", web.Plain(http.StatusBadRequest, "Invalid path: %s", swift.QuotePath(req.Path))
 	}
-	return voters.Device{FS: s.Host.FS, Path: path.Join(s.Devices(), device), Parser: &s.votersParser}, partition, s.CheckDevice(device)
+	return voters.Device{FS: s.Host.FS, Path: path.Join(s.Devices(), device), Parser: &s.votersParser}, partition, s.checkSource(device)
+}
+
+// checkSource is like CheckDevice, for a request whose response a proxy may write back to the other replicas.
+func (s *Server) checkSource(device string) *web.Response {
+	errResp := s.CheckDevice(device)
+	if errResp == nil && s.readOnly.Check(path.Join(s.Devices(), device)) != nil {
+		return web.NoStorage(device)
+	}
+	return errResp
 }
 
 // vote handles a membership request for a partition.
@@ -157,7 +166,7 @@ func (s *Server) export(ctx context.Context, req *web.Request) *web.Response {
 	t, errResp := server.Split(req, 4, 4)
 	var names []string
 	if errResp == nil {
-		errResp = s.CheckDevice(t.Device)
+		errResp = s.checkSource(t.Device)
 	}
 	if errResp == nil {
 		errResp = s.readJSON(req, &names)

@@ -55,6 +55,9 @@ type Server struct {
 	ssyncSlots deviceSlots   // limits concurrent SSYNC requests per device
 	joined     sync.Map      // the last voter membership that was read for each partition
 	handler    web.Handler   // handle, wrapped in the access log
+
+	admission devices.Admission
+	readOnly  devices.ReadOnlyCheck
 }
 
 var (
@@ -111,7 +114,10 @@ func readSettings(s *config.Section) settings {
 // or open connections.
 func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (*Server, error) {
 	s := &Server{host: h, swift: sw, log: h.Log, events: ev, cfg: readSettings(opts)}
-	s.disks = diskfile.New(h, sw.Hasher, diskfile.ReadConfig(opts), ev)
+	storage := diskfile.ReadConfig(opts)
+	s.disks = diskfile.New(h, sw.Hasher, storage, ev)
+	s.admission = devices.Admission{Config: storage.Devices, FS: h.FS}
+	s.readOnly = devices.ReadOnlyCheck{Host: h, ReclaimAge: storage.ReclaimAge}
 	s.handler = accesslog.Wrap(h, opts, "object-server", ev, web.HandlerFunc(s.handle))
 	if err := opts.Err(); err != nil {
 		return nil, err
@@ -225,6 +231,11 @@ func (s *Server) handle(ctx context.Context, req *web.Request) *web.Response {
 		resp.Header.Set("Allow", s.allow())
 		return resp
 	}
+	device, _, _ := strings.Cut(strings.TrimPrefix(req.Path, "/"), "/")
+	if !s.admission.Enter(device) {
+		return web.NoStorage(device)
+	}
+	defer s.admission.Leave(device)
 	c := &call{Request: req, s: s}
 	if resp := c.resolve(m); resp != nil {
 		return resp
@@ -232,8 +243,12 @@ func (s *Server) handle(ctx context.Context, req *web.Request) *web.Response {
 	if m.strong && !c.policy.Strong {
 		return web.Plain(http.StatusMethodNotAllowed, "%s needs consistency = strong in this server's storage policy %s", req.Method, c.policy.Name)
 	}
+	power, votes := c.votePower()
+	if (votes || m.strong) && s.readOnly.Check(c.dev.Path) != nil { // a read would write its data back to the other devices
+		return web.NoStorage(device)
+	}
 	resp := m.run(c, ctx)
-	if power, ok := c.votePower(); ok && m.write {
+	if votes && m.write {
 		c.addVote(power, resp)
 	}
 	return resp

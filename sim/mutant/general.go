@@ -37,7 +37,9 @@ func generalBugs() []Mutant {
 			Edits: []Edit{{versioningDir + "put.go", "if o.strong && !mayRepeat {", "if o.strong && mayRepeat {"}},
 		},
 		foundWith("general", "mode=calm operator=none features=listings", "read-only-disk-resurrects", "a disk that has been read-only for longer than reclaim_age sends deleted objects", "deletions/resurrected",
-			Edit{"impl/storage/diskfile/probe.go", "age >= d.m.cfg.ReclaimAge/2", "age >= d.m.cfg.ReclaimAge*100"}),
+			Edit{"impl/storage/devices/read_only.go", ">= c.ReclaimAge/2", ">= c.ReclaimAge*100"}),
+		foundWith("general", "mode=calm operator=none features=listings consistency=strong", "read-only-disk-votes", "a strong read copies a deleted object from a disk that has been read-only for longer than reclaim_age", "deletions/resurrected",
+			Edit{"impl/object/server.go", "s.readOnly.Check(c.dev.Path) != nil", "s.readOnly.Check(c.dev.Path) != nil && device == \"\""}),
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",
 			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
 	}

@@ -33,8 +33,9 @@ type Base struct {
 	Swift *config.Swift
 	Pool  *store.Pool
 
-	name    string // "container-server"
-	devices devices.Config
+	name      string // "container-server"
+	devices   devices.Config
+	admission devices.Admission
 	// replication is false if another server handles the requests of replicators.
 	replication bool
 	methods     map[string]Method
@@ -54,6 +55,7 @@ func New(name string, h *host.Host, sw *config.Swift, opts *config.Section, ev *
 		Host: h, Swift: sw, Pool: store.NewPool(h, sw.Hasher, cfg, ev), name: name, devices: devices.ReadConfig(opts),
 		replication: opts.Bool("replication_server", true), bodies: replication.NewBodyLimiter(),
 	}
+	b.admission = devices.Admission{Config: b.devices, FS: h.FS}
 	b.logged = accesslog.Wrap(h, opts, name, ev, web.HandlerFunc(b.dispatch))
 	return b
 }
@@ -106,6 +108,11 @@ func (b *Base) dispatch(ctx context.Context, req *web.Request) *web.Response {
 	if method == nil {
 		return web.NewResponse(http.StatusMethodNotAllowed)
 	}
+	device, _, _ := strings.Cut(strings.TrimPrefix(req.Path, "/"), "/")
+	if !b.admission.Enter(device) {
+		return web.NoStorage(device)
+	}
+	defer b.admission.Leave(device)
 	return method(ctx, req)
 }
 
@@ -184,11 +191,9 @@ func (b *Base) checkSpaceFor(device string, size int64) *web.Response {
 // Recover replays the write-ahead logs of all devices. It must run before any request is
 // served, because other daemons, including Python Swift's, read only the database files.
 func (b *Base) Recover(ctx context.Context) {
-	names, err := b.devices.Usable(b.Host.FS)
-	if err != nil {
+	if err := b.devices.Recover(ctx, b.Host.FS, func(name string) { b.Pool.Recover(ctx, []string{name}) }); err != nil {
 		b.Host.Log.Error("Cannot list devices", "dir", b.devices.Root, "error", err.Error())
 	}
-	b.Pool.Recover(ctx, names)
 }
 
 // Timestamp parses the X-Timestamp of a request.

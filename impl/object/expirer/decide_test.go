@@ -11,6 +11,7 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/event"
+	"apus/impl/host"
 	"apus/impl/swift"
 )
 
@@ -164,6 +165,17 @@ func TestDelayElapsed(t *testing.T) {
 		tt.task.at = second(100)
 		if got := p.delayElapsed(tt.task, swift.NewTimestamp(second(100).Ticks()+tt.ticks, 0)); got != tt.want {
 			t.Errorf("%s: %v", tt.name, got)
+		}
+	}
+}
+
+func TestNodeIsDownOnlyIfTwoDevicesAre(t *testing.T) {
+	e := &prober{}
+	e.mu.down = map[string]host.Stopwatch{}
+	for i, failure := range [][2]string{{"n:1", "sda"}, {"n:1", "sda"}, {"n:10", "sdb"}, {"n:1", "sdb"}} {
+		e.markDown(failure[0], failure[1])
+		if !e.isDown(failure[0]+"/"+failure[1]) || e.isDown("n:1") != (i == 3) {
+			t.Errorf("after failure %d: %v", i, e.mu.down)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -70,7 +71,7 @@ type prober struct {
 	mu     struct {
 		sync.Mutex
 		policies map[swift.Path]*policy.Policy // cached policy of each container
-		down     map[string]host.Stopwatch     // time since each unresponsive node failed
+		down     map[string]host.Stopwatch     // time since each unresponsive node or node/device failed
 	}
 }
 
@@ -138,7 +139,7 @@ func (e *prober) probe(ctx context.Context, object swift.Path) ([]replicaState, 
 // head returns the object's state on one node, or nil if the node does not report it.
 func (e *prober) head(ctx context.Context, pol *policy.Policy, r *ring.Ring, dev *ring.Device, object swift.Path) *replicaState {
 	addr, part := dev.ReplicationAddr(), r.Partition(e.swift.Hasher.Hash(object))
-	if e.isDown(addr) {
+	if e.isDown(addr) || e.isDown(addr+"/"+dev.Device) {
 		return nil
 	}
 	resp, err := e.client.Do(ctx, &backend.Request{
@@ -150,9 +151,7 @@ func (e *prober) head(ctx context.Context, pol *policy.Policy, r *ring.Ring, dev
 		}, r.Info().NextPartPower),
 	})
 	if err != nil {
-		e.mu.Lock()
-		e.mu.down[addr] = host.StartStopwatch()
-		e.mu.Unlock()
+		e.markDown(addr, dev.Device)
 		return nil
 	}
 	defer resp.Discard()
@@ -166,6 +165,19 @@ func (e *prober) head(ctx context.Context, pol *policy.Policy, r *ring.Ring, dev
 		s.expires = at
 	}
 	return s
+}
+
+// markDown skips a device that has not responded, and its whole node if a second device has not either.
+func (e *prober) markDown(addr, device string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for other, since := range e.mu.down {
+		if strings.HasPrefix(other, addr+"/") && other != addr+"/"+device && since.Elapsed() < downBackoff {
+			e.mu.down[addr] = host.StartStopwatch()
+			break
+		}
+	}
+	e.mu.down[addr+"/"+device] = host.StartStopwatch()
 }
 
 func (e *prober) isDown(addr string) bool {

@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"sync"
 	"time"
-
-	"apus/impl/policy"
 )
 
 // lockups tracks the devices on which system calls do not return. Such a call cannot be interrupted, so the
@@ -41,8 +39,9 @@ func (l *lockups) start(do func()) <-chan struct{} {
 // unlessLockedUp runs do, which accesses a device, and reports whether it has returned. If the device has locked up,
 // do is not started, or its context is canceled and it may still be running.
 //
-// A job may take hours on a good device, so only a probe that does not return is evidence of a lockup.
-func (d *Daemon) unlessLockedUp(ctx context.Context, device string, pol *policy.Policy, do func(context.Context)) bool {
+// A job may take hours on a good device, so it is left to run for as long as probes succeed. One that
+// fails proves nothing, because a read-only file system refuses it without accessing the disk.
+func (d *Daemon) unlessLockedUp(ctx context.Context, device string, do func(context.Context)) bool {
 	if d.lockups.add(device, 0) > 0 {
 		return false
 	}
@@ -50,12 +49,13 @@ func (d *Daemon) unlessLockedUp(ctx context.Context, device string, pol *policy.
 	defer cancel()
 	done := d.lockups.start(func() { do(jobCtx) })
 	for !d.awaitEither(done, nil) {
+		responded := make(chan struct{})
 		probed := d.lockups.start(func() {
-			if dev, err := d.Disks.Device(device); err == nil {
-				_ = dev.Probe(pol) // an error is a response too
+			if d.devices.Probe(d.Host.FS, device) == nil {
+				close(responded)
 			}
 		})
-		if d.awaitEither(done, probed) {
+		if d.awaitEither(done, responded) {
 			continue
 		}
 		if d.lockups.add(device, 1) == 1 {

@@ -136,7 +136,7 @@ func (p *Pass) Collect(ctx context.Context, policyType policy.Type) (jobs []*Job
 				continue
 			}
 			var found []*Job
-			if d.unlessLockedUp(ctx, self.Device, pol, func(ctx context.Context) { found = p.partitions(ctx, pol, r, self, local) }) {
+			if d.unlessLockedUp(ctx, self.Device, func(ctx context.Context) { found = p.partitions(ctx, pol, r, self, local) }) {
 				jobs = append(jobs, found...)
 			} else {
 				p.skipDevice(ctx, r, self, errLockedUp)
@@ -158,7 +158,7 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 	d, err := p.daemon.Disks.Device(self.Device)
 	var parts, withBallots []uint32
 	if err == nil {
-		err = d.CheckReadOnlyAge(pol)
+		err = p.daemon.readOnly.Check(d.Path)
 	}
 	if err == nil {
 		d.RemoveOldTemporary(pol)
@@ -249,7 +249,7 @@ func (p *Pass) work(ctx context.Context, jobs []*Job, do func(context.Context, *
 				}
 				j.transfers = moving
 				at.Go(func() error {
-					if !p.daemon.unlessLockedUp(ctx, j.Self.Device, j.Policy, func(ctx context.Context) { do(ctx, j) }) {
+					if !p.daemon.unlessLockedUp(ctx, j.Self.Device, func(ctx context.Context) { do(ctx, j) }) {
 						p.Stats.ForDevice(j.Self.Device).Failed(Others(j.Ring.Primaries(j.Part), j.Self)...)
 					}
 					return nil

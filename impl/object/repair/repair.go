@@ -57,6 +57,8 @@ type Daemon struct {
 	Observer health.Observer
 
 	counts    objectCounts
+	devices   devices.Config
+	readOnly  devices.ReadOnlyCheck
 	lockups   lockups
 	overrides sweep.Overrides
 	runPass   func(context.Context, *Pass) (complete bool)
@@ -69,12 +71,14 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *
 	if cfg.AnyPort {
 		port = 0
 	}
+	storage := diskfile.ReadConfig(opts)
 	return &Daemon{
 		Host: h, Swift: sw, Rings: rings, Events: ev, Config: cfg,
-		Disks:     diskfile.New(h, sw.Hasher, diskfile.ReadConfig(opts), ev),
+		Disks:     diskfile.New(h, sw.Hasher, storage, ev),
 		Machine:   devices.ReadMachine(opts, port),
 		Sender:    ssync.NewSender(h, ssync.ReadConfig(opts)),
 		overrides: sweep.ReadOverrides(opts), runPass: runPass,
+		devices: storage.Devices, readOnly: devices.ReadOnlyCheck{Host: h, ReclaimAge: storage.ReclaimAge},
 	}
 }
 

@@ -41,7 +41,7 @@ func TestReadOnlyDeviceStopsSending(t *testing.T) {
 				c.clock.Advance(readOnly)
 				n.pass("reclaim_age = 604800") // as a new process
 				require.Equal(t, sends, len(c.nodes[1].files()) == 1, "node %d, read-only for %v", sender, readOnly)
-				require.Equal(t, !sends, n.hasWarned("has not been writable since"))
+				require.Equal(t, !sends, n.hasWarned("must be replaced"))
 			})
 		}
 	}
@@ -104,6 +104,24 @@ func TestHungDiskDoesNotStopTheOthers(t *testing.T) {
 func (n *node) partitionsOn(device string) int {
 	entries, _ := n.machine.Inspector("judge").ReadDir("/srv/node/" + device + "/objects")
 	return len(entries)
+}
+
+// A read-only file system refuses a probe at once, even if reads hang.
+func TestHungReadOnlyDiskIsALockup(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+		defer c.close()
+		n, second := c.nodes[0], c.addSecondDisk()
+		n.put("o", 1, "body")
+		second.SetRule("ro", disk.Rule{Ops: disk.OpPersistent, Err: host.ErrReadOnly})
+		second.SetRule("hung", disk.Rule{Ops: disk.OpReadDir, Path: "/objects**", Stall: true})
+		time.AfterFunc(time.Hour, func() {
+			c.checkSameFiles(0, 1, 2)
+			second.ClearRule("hung")
+		})
+		n.pass()
+		require.True(t, n.hasWarned("Lockup detected"))
+	})
 }
 
 // A job that outlasts lockup_timeout on a disk that responds is left to finish.

@@ -77,9 +77,12 @@ func (l *limiter) recordErrorFor(key limitKey, e event.NodeError, sw host.Stopwa
 }
 
 // noStorage error-limits the node immediately after it responded 507 to method. A full or
-// read-only device can still read, and a full one can usually delete, so only a 507 to a read
-// limits all methods.
+// read-only device can still read, so only a 507 to a read limits all methods. A 507 to a DELETE
+// limits nothing: a full device can delete the objects that it has, and would otherwise keep them.
 func (l *limiter) noStorage(n *Node, method string) {
+	if method == http.MethodDelete {
+		return
+	}
 	why := event.ErrorLimit{Node: n.key, Reason: method + ": 507 Insufficient Storage", Forced: true}
 	if method == http.MethodGet || method == http.MethodHead {
 		method = ""

@@ -35,3 +35,12 @@ func TestBodyErrorsDoNotLimitWrites(t *testing.T) {
 	require.True(t, f.limiter.limited(n, "GET"))
 	require.False(t, f.limiter.limited(n, "PUT"))
 }
+
+// A full device refuses the deletion of an object that it lacks, and can delete the next one.
+func TestFullDeviceKeepsGettingDeletions(t *testing.T) {
+	l, n := newLimiter(10, time.Minute, nil), &Node{key: "n"}
+	l.noStorage(n, "DELETE")
+	l.noStorage(n, "PUT")
+	require.False(t, l.limited(n, "DELETE"))
+	require.True(t, l.limited(n, "PUT"))
+}

@@ -14,8 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
@@ -247,42 +245,16 @@ func (m *Manager) Devices() ([]string, error) {
 	return names, nil
 }
 
-const (
-	// recoverConcurrency is the number of devices that are recovered in parallel.
-	recoverConcurrency = 64
-	// recoverTimeout bounds the wait for recovery, so that a hung device does not block the
-	// others.
-	recoverTimeout = 5 * time.Minute
-)
-
 // Recover replays the write-ahead logs of all usable devices, so that no request has to wait
 // for a replay. Failures are logged, and retried when the device is next used.
 func (m *Manager) Recover(ctx context.Context) {
-	names, err := m.Devices()
+	err := m.cfg.Devices.Recover(ctx, m.host.FS, func(name string) {
+		if _, err := m.Device(name); err != nil {
+			m.host.Log.LogAttrs(ctx, slog.LevelError, "cannot recover a device", slog.Any("error", err))
+		}
+	})
 	if err != nil {
 		m.host.Log.LogAttrs(ctx, slog.LevelWarn, "cannot list the devices to recover", slog.Any("error", err))
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
-	defer cancel()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		var g errgroup.Group
-		g.SetLimit(recoverConcurrency)
-		for _, name := range names {
-			g.Go(func() error {
-				if _, err := m.Device(name); err != nil {
-					m.host.Log.LogAttrs(ctx, slog.LevelError, "cannot recover a device", slog.Any("error", err))
-				}
-				return nil
-			})
-		}
-		_ = g.Wait() // the functions return no errors
-	}()
-	select {
-	case <-done:
-	case <-ctx.Done():
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"apus/faults/plan"
+	"apus/sim/driver"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
@@ -36,6 +37,9 @@ func (r *run) outlastTombstones(ctx context.Context) error {
 		for _, kind := range r.objectRepairers() {
 			r.sweep(ctx, sweep{kind: kind})
 		}
+	}
+	for _, key := range b.generator.keys { // it reads a majority, to which a strong policy writes back what it finds
+		b.Do(ctx, reference.Op{Kind: reference.DeleteSLO, Swift: true, Key: key}, driver.Delivery{})
 	}
 	r.report.Checks++
 	files := r.findFiles()
