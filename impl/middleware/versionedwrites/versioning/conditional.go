@@ -110,10 +110,9 @@ func (o *objectRequest) removeUnlinked(ctx context.Context, id swift.Timestamp, 
 	if !o.s3() && !o.conditional() {
 		return resp
 	}
-	// A concurrent S3 delete may have made this version current, which for a marker means removing the link.
+	// A concurrent S3 delete may have made this version current.
 	cur, errResp := o.loadCurrent(ctx)
-	marker := o.req.Method == http.MethodDelete
-	if errResp == nil && (cur.linksTo(id) || marker && o.s3() && cur.absent() && cur.modified.After(id)) {
+	if errResp == nil && (cur.linksTo(id) || o.s3() && cur.absent() && cur.modified.After(id)) {
 		errResp = o.repairLink(ctx)
 	}
 	if errResp != nil { // a rejection would promise that nothing has changed

@@ -122,19 +122,23 @@ func TestOvertakenSwiftCreationLeavesNoDanglingLink(t *testing.T) {
 	})
 }
 
-func TestRefusedPutDoesNotUndoSwiftDeletion(t *testing.T) {
+// The deletion of a marker leaves the link to a newer version, whose condition then fails.
+func TestRefusedPutRestoresLinkThatItsVersionHasHeldBack(t *testing.T) {
 	w := newS3Fixture(t)
-	w.play("a")
-	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
-		if !isLinkWrite(req) {
-			return serve()
+	marker := w.play("a -")[1]
+	w.before(func(req *web.Request) bool { return req.Method == http.MethodPut }, func() {
+		w.s3("DELETE", "c/o?version-id="+w.play("-")[0], "")
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			if !isLinkWrite(req) {
+				return serve()
+			}
+			w.intercept = nil
+			w.s3("DELETE", "c/o?version-id="+marker, "")
+			return web.NewResponse(http.StatusConflict)
 		}
-		w.intercept = nil
-		w.do(http.StatusNoContent, "DELETE", "c/o?version-id=null", "")
-		return web.NewResponse(http.StatusNotFound)
-	}
-	if got := w.s3("PUT", "c/o", "b", swift.BackendIfMatch, "*").Status; got != http.StatusNotFound || w.read() != "-" {
-		t.Errorf("status %d, the object is %q", got, w.read())
+	})
+	if got := w.s3("PUT", "c/o", "b", swift.BackendIfNoneMatch, "*").Status; got != http.StatusConflict || w.history() != "a" {
+		t.Errorf("status %d, versions %q", got, w.history())
 	}
 }
 
