@@ -1,6 +1,7 @@
 package s3api_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"log/slog"
@@ -72,6 +73,36 @@ func TestPartsOfMisplacedManifestAreKept(t *testing.T) {
 				assert.NoError(t, err)
 				assert.NotNil(t, hint, state)
 			}
+		}
+	}
+}
+
+// After a ring change, reads may reach none of the devices that have an old item.
+func TestPartsAreKeptWhileListedItemIsOutOfReach(t *testing.T) {
+	for name, item := range map[string]swift.Path{"manifest": upload.Object(), "marker": upload.Marker(), "bucket": upload.Object().Parent()} {
+		for listed, want := range map[bool]int{true: 1, false: 0} {
+			w := newWorld(t, "key/id/1")
+			r := &multipart.Record{Upload: upload, State: multipart.Completed, Created: w.clock.Now()}
+			if r.Timestamp = swift.TimestampOf(w.clock.Now()).Internal(); name == "marker" {
+				r.State, r.Timestamp = multipart.Open, ""
+			}
+			w.store.Proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+				row := cmp.Or(item.Object, item.Container)
+				switch _, p, _ := req.Swift(); {
+				case p == item:
+					return web.NewResponse(http.StatusNotFound)
+				case p == item.Parent() && req.Query().Get("prefix") == row && req.Query().Get("marker") == "" && listed:
+					return web.Plain(http.StatusOK, `[{"name": %q}]`, row)
+				case p.IsAccount() && p.Account == item.Account:
+					return web.Plain(http.StatusOK, "[]")
+				}
+				return w.cluster(ctx, req)
+			})
+			w.clock.Advance(2 * reclaimAge)
+			_, err := w.store.Save(t.Context(), r)
+			require.NoError(t, err)
+			w.collect()
+			assert.Len(t, w.Names(upload.Container), want, "%s, listed: %t", name, listed)
 		}
 	}
 }

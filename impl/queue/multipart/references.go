@@ -37,7 +37,8 @@ type References struct {
 	// Deleted is set if the manifest that the record describes has a tombstone or was overwritten.
 	// Without that, a manifest that the primaries lack may still be on handoff nodes.
 	Deleted bool
-	// Incomplete is set if a primary node that may have a manifest has not responded.
+	// Incomplete is set if a primary node that may have a manifest has not responded, or if the nodes
+	// know nothing of a listed version.
 	Incomplete bool
 	// Archived is set if a manifest is in the container named by X-Versions-Location or
 	// X-History-Location, which the bucket's owner can change at any time.
@@ -140,11 +141,25 @@ func (s *Store) Live(ctx context.Context, r *Record) (bool, error) {
 	return false, nil
 }
 
-// MayBeMisplaced reports whether a manifest of which Find saw neither a copy nor a tombstone may be in
-// another storage policy, where it awaits the container-reconciler. If a policy cannot be read, it
-// returns true and the error.
+// MayBeMisplaced reports whether a manifest of which Find saw neither a copy nor a tombstone may be on devices
+// that an earlier ring assigned it to, or in another storage policy, where it awaits the container-reconciler.
+// If that cannot be read, it returns true and the error.
 func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References) (bool, error) {
-	if refs.Any() || refs.Deleted || refs.BucketDeleted || r.State == Aborted && !r.InDoubt || len(s.Policies.All()) == 1 {
+	if refs.Any() || refs.Deleted || r.State == Aborted && !r.InDoubt {
+		return false, nil
+	} else if refs.BucketDeleted {
+		return s.isOnlyListed(ctx, r.Object().Parent())
+	}
+	paths := r.locations()
+	if !r.Closed() {
+		paths = append(paths, r.Marker())
+	}
+	for _, p := range paths {
+		if listed, err := s.isOnlyListed(ctx, p); listed {
+			return true, err
+		}
+	}
+	if len(s.Policies.All()) == 1 {
 		return false, nil
 	}
 	var stores []*Store
@@ -165,6 +180,20 @@ func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References)
 				return true, err
 			}
 		}
+	}
+	return false, nil
+}
+
+// isOnlyListed reports whether an object or container is listed, although its nodes have neither it nor
+// a tombstone. It returns true with any error.
+func (s *Store) isOnlyListed(ctx context.Context, p swift.Path) (bool, error) {
+	h, exists, err := s.head(ctx, p, "symlink")
+	if deleted, _ := swift.ParseTimestamp(h.Get(swift.BackendDeleteTimestamp)); err != nil || exists || !deleted.IsZero() || !Timestamp(h).IsZero() {
+		return err != nil, err
+	}
+	name := cmp.Or(p.Object, p.Container)
+	for row, err := range s.List(ctx, p.Parent(), name) {
+		return err != nil || row.Name == name, err
 	}
 	return false, nil
 }
@@ -263,9 +292,11 @@ func (s *search) versions(ctx context.Context) error {
 		if owner := s.owners[row.Name]; row.Name == own.Object || !candidate || owner != "" && owner != s.record.ID {
 			continue
 		}
-		if _, err := s.readVersion(ctx, row.Name, at, false); err != nil {
+		h, err := s.readVersion(ctx, row.Name, at, false)
+		if err != nil {
 			return err
 		}
+		s.refs.Incomplete = s.refs.Incomplete || !isManifest(h) && Timestamp(h).IsZero()
 	}
 	return nil
 }
