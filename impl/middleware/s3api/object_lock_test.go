@@ -207,3 +207,14 @@ func TestPartCannotExpireAtProxyWithSettingsFromBeforeObjectLock(t *testing.T) {
 		w.fails("NotImplemented", "PUT", "/bucket/key?partNumber=2&uploadId="+id, "part", name, "2000000000")
 	}
 }
+
+// Object Lock needs a new container for parts, which a deprecated policy would refuse for good.
+func TestObjectLockIsRefusedInDeprecatedPolicy(t *testing.T) {
+	const enable = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	w.policies.Default().Deprecated = true
+	w.fails("InvalidBucketState", "PUT", "/bucket?object-lock", enable)
+	w.policies.Default().Deprecated = false
+	w.ok("PUT", "/bucket?object-lock", enable)
+}

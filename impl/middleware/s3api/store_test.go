@@ -47,6 +47,7 @@ type world struct {
 	noSwaps bool
 	// deletingPart serializes the collector's concurrent requests.
 	deletingPart sync.Mutex
+	policies     *policy.Set
 }
 
 func newWorld(t *testing.T, options string, containers ...string) *world {
@@ -88,6 +89,7 @@ func (w *world) start(conf string, authFilter middleware.Constructor, inner ...n
 		Host: &host.Host{Clock: clock}, Swift: &config.Swift{Limits: swift.DefaultLimits(), Policies: policy.Default()},
 		Info: middleware.NewCapabilities(),
 	}
+	w.policies = env.Swift.Policies
 	file, err := config.Parse(conf+"\n[filter:versioned_writes]\nallow_object_versioning = "+strconv.FormatBool(!w.withoutVersioning), "test.conf")
 	if err != nil {
 		t.Fatal(err)
