@@ -69,6 +69,7 @@ type Expirer struct {
 
 	lifecycleInterval time.Duration
 	lifecycles        *internalclient.Client // nil if lifecycle rules are not applied
+	checkClock        func(context.Context) error
 
 	// Report, if set before the first pass, receives the stats of each pass.
 	Report func(Stats)
@@ -111,7 +112,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings internalcli
 	if x.processes > 0 && x.process >= x.processes {
 		opts.Fail("process", "must be less than processes")
 	}
-	x.processes = max(x.processes, 1)
+	x.processes, x.checkClock = max(x.processes, 1), x.compareClocks
 	return x, nil
 }
 

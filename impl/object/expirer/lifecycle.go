@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"apus/impl/client/internalclient"
+	"apus/impl/host"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
 )
@@ -26,13 +27,15 @@ func (x *Expirer) EnableLifecycles(client *internalclient.Client) { x.lifecycles
 func (x *Expirer) tryLifecycle(ctx context.Context) error {
 	err := x.lifecycle(ctx)
 	if err != nil && ctx.Err() == nil {
-		x.host.Log.Error("cannot list the buckets with lifecycle rules", "error", err)
+		x.host.Log.Error("cannot apply lifecycle rules", "error", err)
 	}
 	return err
 }
 
 // lifecycle makes a pass over the buckets.
 func (x *Expirer) lifecycle(ctx context.Context) error {
+	var checked time.Time // when the clock was last found to be right
+	sinceCheck := host.StartStopwatch()
 	for o, err := range x.lifecycles.Objects(ctx, registry.Account, registry.Container, internalclient.Listing{}) {
 		if internalclient.Status(err) == http.StatusNotFound {
 			return nil // no bucket has rules
@@ -42,6 +45,12 @@ func (x *Expirer) lifecycle(ctx context.Context) error {
 		}
 		if shard(o.Name, x.processes) != x.process {
 			continue
+		}
+		if now := x.host.Clock.Now(); now.After(checked.Add(sinceCheck.Elapsed() + time.Minute)) { // at first, and after it has jumped
+			checked, sinceCheck = now, host.StartStopwatch()
+			if err := x.checkClock(ctx); err != nil {
+				return err
+			}
 		}
 		if err := x.applyLifecycle(ctx, o); err != nil && ctx.Err() == nil {
 			x.host.Log.Error("cannot apply the lifecycle rules of "+o.Name+"; retrying in the next pass", "error", err)

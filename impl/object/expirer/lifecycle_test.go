@@ -2,6 +2,7 @@ package expirer
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -48,6 +49,7 @@ func TestLifecyclePass(t *testing.T) {
 		clock := filtertest.NewClock(1_790_000_000)
 		x := &Expirer{host: &host.Host{Clock: clock, Log: slog.New(slog.DiscardHandler)}, processes: 1, lifecycleInterval: time.Hour, reclaimAge: 24 * time.Hour}
 		b := &buckets{}
+		x.checkClock = func(context.Context) error { return nil }
 		x.EnableLifecycles(internalclient.New(b, internalclient.Config{Clock: clock}))
 		list := "GET /v1/" + registry.Account + "/" + registry.Container
 		once := []string{
@@ -55,6 +57,24 @@ func TestLifecyclePass(t *testing.T) {
 			"POST /v1/a/none-yet pass", "POST /v1/a/some pass", list,
 		}
 		if err := x.lifecycle(t.Context()); err != nil || !slices.Equal(b.seen, once) {
+			t.Errorf("%v, %q", err, b.seen)
+		}
+	})
+}
+
+func TestLifecyclePassEndsWhenClockJumpsAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock, b, wrong := filtertest.NewClock(1_790_000_000), &buckets{}, errors.New("wrong clock")
+		x := &Expirer{host: &host.Host{Clock: clock, Log: slog.New(slog.DiscardHandler)}, processes: 1, reclaimAge: 24 * time.Hour}
+		results := []error{nil, wrong}
+		x.checkClock = func(context.Context) (err error) { err, results = results[0], results[1:]; return err }
+		x.EnableLifecycles(internalclient.New(web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			if req.Path == "/v1/a/none-yet" {
+				clock.Advance(time.Hour)
+			}
+			return b.Serve(ctx, req)
+		}), internalclient.Config{Clock: clock}))
+		if err := x.lifecycle(t.Context()); !errors.Is(err, wrong) || b.seen[len(b.seen)-1] != "POST /v1/a/none-yet pass" {
 			t.Errorf("%v, %q", err, b.seen)
 		}
 	})
