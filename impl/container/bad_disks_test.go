@@ -50,8 +50,8 @@ func TestDeviceThatHasLongBeenReadOnlyExportsNothing(t *testing.T) {
 		clock.Advance(48 * time.Hour)
 		status, _, _ := send(t, s, quorum.MethodExport+" /sda/0/a/c", "[]")
 		require.Equal(t, outdated, status == 507, "status %d", status)
-		_, _, refusal := s.votersOf(web.NewRequest("HEAD", "/sda/0/a/c"))
-		require.Equal(t, outdated, refusal != nil)
+		status, _, _ = do(t, web.HandlerFunc(s.voting(s.head)), "HEAD /sda/0/a/c", quorum.Header+": 0")
+		require.Equal(t, outdated, status == 507, "status %d", status)
 		requireStatus(t, 204, s, "HEAD /sda/0/a/c")
 	}
 }

@@ -69,7 +69,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 		savedHeaders: readSavedHeaders(opts),
 		reservations: newReservations(),
 	}
-	s.readOnly = devices.ReadOnlyCheck{Host: h, ReclaimAge: opts.Seconds("reclaim_age", 7*24*time.Hour)}
+	s.readOnly = devices.ReadOnlyCheck{Host: h, ReclaimAge: opts.Sibling("container-replicator").Seconds("reclaim_age", 7*24*time.Hour)}
 	s.syncStore = syncstore.New(h.FS, s.Devices())
 	s.replication = replication.New(h, s.Pool, s.Devices(), broker.ContainersDir)
 	methods := map[string]server.Method{

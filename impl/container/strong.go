@@ -34,16 +34,12 @@ func (s *Server) votersOf(req *web.Request) (d voters.Device, partition string, 
 	if _, err := strconv.ParseUint(partition, 10, 32); err != nil {
 		return d, "", web.Plain(http.StatusBadRequest, "Invalid path: %s", swift.QuotePath(req.Path))
 	}
-	return voters.Device{FS: s.Host.FS, Path: path.Join(s.Devices(), device), Parser: &s.votersParser}, partition, s.checkSource(device)
+	return voters.Device{FS: s.Host.FS, Path: path.Join(s.Devices(), device), Parser: &s.votersParser}, partition, s.CheckDevice(device)
 }
 
-// checkSource is like CheckDevice, for a request whose response a proxy may write back to the other replicas.
-func (s *Server) checkSource(device string) *web.Response {
-	errResp := s.CheckDevice(device)
-	if errResp == nil && s.readOnly.Check(path.Join(s.Devices(), device)) != nil {
-		return web.NoStorage(device)
-	}
-	return errResp
+// isOutdated reports whether a proxy must not write the state of a mounted device back to the other replicas.
+func (s *Server) isOutdated(device string) bool {
+	return s.readOnly.Check(path.Join(s.Devices(), device)) != nil
 }
 
 // vote handles a membership request for a partition.
@@ -93,6 +89,9 @@ func (s *Server) voting(method server.Method) server.Method {
 		d, partition, errResp := s.votersOf(req)
 		if errResp != nil {
 			return errResp
+		}
+		if s.isOutdated(path.Base(d.Path)) {
+			return web.NoStorage(path.Base(d.Path))
 		}
 		var resp *web.Response
 		membership := d.Throughout(partition, func() { resp = method(ctx, req) })
@@ -166,7 +165,10 @@ func (s *Server) export(ctx context.Context, req *web.Request) *web.Response {
 	t, errResp := server.Split(req, 4, 4)
 	var names []string
 	if errResp == nil {
-		errResp = s.checkSource(t.Device)
+		errResp = s.CheckDevice(t.Device)
+	}
+	if errResp == nil && s.isOutdated(t.Device) {
+		errResp = web.NoStorage(t.Device)
 	}
 	if errResp == nil {
 		errResp = s.readJSON(req, &names)

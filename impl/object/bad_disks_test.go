@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"apus/impl/host"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/filtertest"
@@ -20,9 +22,10 @@ func TestDeviceThatHasLongBeenReadOnlyDoesNotVote(t *testing.T) {
 		defer d.ClearRule("ro")
 		for _, want := range []int{200, 507} {
 			n.host.Clock.(*filtertest.Clock).Advance(48 * time.Hour)
-			checkStatus(t, n.view(), want)
+			read := n.view()
+			checkStatus(t, read, 200)
+			require.Equal(t, want == 200, read.Header.Get(quorum.Header) != "")
 			checkStatus(t, n.do(quorum.MethodExport, target, ""), want)
-			checkStatus(t, n.do("GET", target, ""), 200)
 		}
 	})
 }

@@ -117,7 +117,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 	storage := diskfile.ReadConfig(opts)
 	s.disks = diskfile.New(h, sw.Hasher, storage, ev)
 	s.admission = devices.Admission{Config: storage.Devices, FS: h.FS}
-	s.readOnly = devices.ReadOnlyCheck{Host: h, ReclaimAge: storage.ReclaimAge}
+	s.readOnly = devices.ReadOnlyCheck{Host: h, ReclaimAge: min(storage.ReclaimAge, opts.Sibling("object-replicator").Seconds("reclaim_age", storage.ReclaimAge))}
 	s.handler = accesslog.Wrap(h, opts, "object-server", ev, web.HandlerFunc(s.handle))
 	if err := opts.Err(); err != nil {
 		return nil, err
@@ -245,7 +245,12 @@ func (s *Server) handle(ctx context.Context, req *web.Request) *web.Response {
 	}
 	power, votes := c.votePower()
 	if (votes || m.strong) && s.readOnly.Check(c.dev.Path) != nil { // a read would write its data back to the other devices
-		return web.NoStorage(device)
+		if m.strong {
+			return web.NoStorage(device)
+		}
+		votes = false // the proxy ignores the response, whereas an error would keep it from using the device in other policies
+		req.Header = req.Header.Clone()
+		delete(req.Header, quorum.Header)
 	}
 	resp := m.run(c, ctx)
 	if votes && m.write {

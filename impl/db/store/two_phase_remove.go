@@ -284,7 +284,7 @@ func (d *db) mergeWithHidden(ctx context.Context, hidden string) error {
 	x.Close()
 	switch {
 	case err != nil:
-	case swift.Is(sharding, swift.Conflict), info.DeleteTimestamp > info.PutTimestamp:
+	case swift.Is(sharding, swift.Conflict), info.DeleteTimestamp > info.PutTimestamp && info.Count == 0:
 		err = d.mergeHiddenRows(ctx, hidden)
 	default:
 		err = d.mergeIntoHiddenCopy(ctx, hidden, info.ID)

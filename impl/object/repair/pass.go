@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -53,6 +54,7 @@ type Job struct {
 	BallotsOnly bool  // the partition has only voting state and no objects
 
 	transfers chan struct{}    // semaphore for the worker's concurrent transfers
+	queued    atomic.Bool      // the job waits for that semaphore or for its turn
 	failures  []health.Failure // at most one for each device
 }
 
@@ -70,6 +72,8 @@ const lookAhead = 4
 // AcquireTransfer waits until the job may transfer objects. It returns false if ctx ends
 // first.
 func (j *Job) AcquireTransfer(ctx context.Context) (done func(), ok bool) {
+	j.queued.Store(true)
+	defer j.queued.Store(false)
 	select {
 	case j.transfers <- struct{}{}:
 		return releaseOnce(ctx, j.transfers), true
@@ -136,7 +140,7 @@ func (p *Pass) Collect(ctx context.Context, policyType policy.Type) (jobs []*Job
 				continue
 			}
 			var found []*Job
-			if d.unlessLockedUp(ctx, self.Device, func(ctx context.Context) { found = p.partitions(ctx, pol, r, self, local) }) {
+			if d.unlessLockedUp(ctx, self.Device, new(atomic.Bool), func(ctx context.Context) { found = p.partitions(ctx, pol, r, self, local) }) {
 				jobs = append(jobs, found...)
 			} else {
 				p.skipDevice(ctx, r, self, errLockedUp)
@@ -249,7 +253,7 @@ func (p *Pass) work(ctx context.Context, jobs []*Job, do func(context.Context, *
 				}
 				j.transfers = moving
 				at.Go(func() error {
-					if !p.daemon.unlessLockedUp(ctx, j.Self.Device, func(ctx context.Context) { do(ctx, j) }) {
+					if !p.daemon.unlessLockedUp(ctx, j.Self.Device, &j.queued, func(ctx context.Context) { do(ctx, j) }) {
 						p.Stats.ForDevice(j.Self.Device).Failed(Others(j.Ring.Primaries(j.Part), j.Self)...)
 					}
 					return nil

@@ -185,8 +185,9 @@ func decodeHashes(body string) (map[string]string, error) {
 // callback for those that the device confirms.
 func (p *Pass) Send(ctx context.Context, j *Job, to *ring.Device, s ssync.Job) (ssync.Result, error) {
 	if j.Deferred {
+		j.queued.Store(true)
 		done, err := p.awaitTurn(ctx, to)
-		if err != nil {
+		if j.queued.Store(false); err != nil {
 			return ssync.Result{}, err
 		}
 		defer done()
