@@ -354,3 +354,21 @@ func sortedKeys(m map[string]bool) []string {
 	sort.Strings(out)
 	return out
 }
+
+func TestKeepsName(t *testing.T) {
+	w := newWorld(1, disk.Config{})
+	for i, step := range []func(){
+		func() { ok(w.Mkdir("/a", 0o755)) },
+		func() { w.durable("/a/f", "text") },
+		func() { ok(w.SyncDir("/")) },
+	} {
+		step()
+		m := disk.NewMachine(clock{})
+		m.Mount("/", w.d.Snapshot(disk.DropUnsynced))
+		for _, name := range []string{"/a", "/a/f", "/a/f/g", "/b"} {
+			if _, err := m.Inspector("judge").Stat(name); w.d.KeepsName(name) != (err == nil) || name == "/a/f" && (err == nil) != (i == 2) {
+				t.Errorf("after step %d, KeepsName(%q) is %t, and after a power cut: %v", i, name, w.d.KeepsName(name), err)
+			}
+		}
+	}
+}

@@ -3,6 +3,7 @@ package disk
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 )
 
 // PowerCut returns the disk in its state after a power cut, with the same name, fault rules
@@ -21,6 +22,25 @@ func (d *Disk) Snapshot(mode CutMode) *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.afterCut(mode, newFaultSet(d.seed))
+}
+
+// KeepsName reports whether a path within the disk would exist after a power cut now that drops everything unsynced.
+func (d *Disk) KeepsName(name string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.dead {
+		d.commitAged()
+	}
+	at := d.root
+	for part := range strings.SplitSeq(strings.Trim(name, "/"), "/") {
+		if at.dir == nil {
+			return false
+		}
+		if at = at.dir.durable.get(part); at == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // afterCut builds the disk that a power cut leaves.

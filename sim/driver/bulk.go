@@ -70,7 +70,7 @@ func (c *call) deleteSLO() reference.Result {
 	} else if c.op.Async {
 		return c.send(c.request(http.MethodDelete, c.op.Key).param("multipart-manifest", "delete").param("async", "yes")).Result
 	}
-	report, worst := c.sendBulk(c.request(http.MethodDelete, c.op.Key).param("multipart-manifest", "delete"))
+	report, worst := c.sendBulk(c.version(http.MethodDelete).param("multipart-manifest", "delete"))
 	for _, e := range report.Errors {
 		r := fromStatusLine(e[1])
 		if e[1] == "Not an SLO manifest" {

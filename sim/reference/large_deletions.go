@@ -8,8 +8,10 @@ func (x *execution) deleteSLO() Result {
 	if !ok {
 		return refusal
 	}
-	v, _, ok := x.lookUp(anyReplica, x.Key, "")
+	v, _, ok := x.lookUp(anyReplica, x.Key, x.VersionID)
 	switch {
+	case s.Versioning == Enabled && ok && v.Layout == Static && x.Swift && !x.Async && !x.indefinite && !x.inFlux():
+		return x.deleteVersionedSLO(v)
 	case s.Versioning != "" || ok && v.Layout > Static:
 		x.undefined = "the deletion of segments behind a link is not modelled"
 	case !x.Swift:
@@ -30,6 +32,21 @@ func (x *execution) deleteSLO() Result {
 	}
 	x.commit(func(b *Bucket) { b.removeNull(x.Key) })
 	return success()
+}
+
+// deleteVersionedSLO is deleteSLO in a versioned container. It is like a Swift DELETE of each segment, which
+// leaves a delete marker, and then one of the manifest or of the version that the request names.
+func (x *execution) deleteVersionedSLO(manifest Version) Result {
+	whole := x.Record
+	defer func() { x.Record = whole }()
+	for _, seg := range manifest.Segments {
+		single := *whole
+		single.Key, single.VersionID = seg.Key, ""
+		x.Record = &single
+		x.delete()
+	}
+	x.Record = whole
+	return x.delete()
 }
 
 // deleteManifestFirst is deleteSLO in the S3 API, which succeeds even if it cannot delete the segments.

@@ -230,6 +230,14 @@ func (r *run) probe(ctx context.Context) error {
 			}
 		}
 	}
+	if r.consistency != eventual && r.features == nil && !r.failed() {
+		features, _ := parseFeatures(listings) // the name is valid
+		b := r.addBucketWith("script for minorities", features)
+		for _, rd := range append(b.generator.drainQueue(), b.generator.minorityWrites()...) {
+			b.play(ctx, b.enabled(rd))
+		}
+		diverged = true
+	}
 	if time.Sleep(2 * suppressionTime); !diverged {
 		return nil
 	}

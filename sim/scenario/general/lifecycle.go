@@ -83,6 +83,14 @@ func (r *run) expireAll(ctx context.Context) error {
 		}
 	}
 	changing := r.addLifecycleBuckets(ctx)
+	if r.uses(lifecycle) && r.world.Part("a lifecycle pass whose clock is two days ahead, and which must delete nothing") {
+		s := sweep{kind: daemon.ObjectExpirer, lead: 50 * time.Hour, options: map[string]string{"s3_lifecycle_interval": "1"}}
+		r.note("%v", s)
+		r.sweep(ctx, s)
+		for _, b := range changing {
+			b.send(ctx, reference.Op{Kind: reference.ListVersions})
+		}
+	}
 	if err := r.advance(ctx, 50*time.Hour); err != nil {
 		return err
 	}

@@ -13,6 +13,9 @@ func (g *generator) otherKey() string { return pick(g.rng, g.keys[1:]...) }
 
 func (g *generator) largeObject() ref.Op {
 	op := ref.Op{Kind: ref.PutSLO, Swift: true, Key: g.keys[0]}
+	if deletion := g.deleteLargeVersion(op.Key); deletion.Kind != "" && g.oneIn(2) {
+		return deletion
+	}
 	switch layout := g.current(op.Key).Layout; {
 	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && !g.has(users) && g.oneIn(6), // it must spare the vault
 		g.exact && layout == ref.Static && g.state.Versioning == "" && !slices.ContainsFunc(g.current(op.Key).Segments, g.isNotPlain) && g.oneIn(2):
@@ -51,6 +54,26 @@ func (g *generator) deleteLarge(key string) ref.Op {
 		g.queue = append(g.queue, g.replace(pick(g.rng, segments...).Key))
 	}
 	return op
+}
+
+// deleteLargeVersion returns the deletion of a version of a static large object with its segments, or an operation without a kind.
+func (g *generator) deleteLargeVersion(key string) ref.Op {
+	versions := slices.DeleteFunc(slices.Clone(g.state.Keys[key].Versions), func(v ref.Version) bool {
+		seen := map[string]bool{ref.Vault: true} // the model has one delete marker for each key and request
+		return v.Layout != ref.Static || v.ID == ref.Null || slices.ContainsFunc(v.Segments, func(s ref.Segment) bool {
+			repeated := seen[s.Key]
+			seen[s.Key] = true
+			return repeated || g.isNotPlain(s)
+		})
+	})
+	if !g.exact || g.state.Versioning != ref.Enabled || len(versions) == 0 {
+		return ref.Op{}
+	}
+	op, v := ref.Op{Kind: ref.DeleteSLO, Swift: true, Key: key}, pick(g.rng, versions...)
+	if v.Step == g.current(key).Step && g.oneIn(2) {
+		return op
+	}
+	return selecting(op, v)
 }
 
 // manifest returns the upload of a static large object, or of a segment that it needs.

@@ -33,9 +33,6 @@ func (r *run) addShortScripts(p *phase) {
 		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
 		add(swiftAPI, func(g *generator) []round { return append(g.splitUpdates(), g.brokenUploads()...) })
 	}
-	if r.mode == beyond && r.consistency != eventual {
-		add(listings, (*generator).minorityWrites)
-	}
 	if r.readOrder != nil {
 		add(versioning+","+multipart, (*generator).staleEpisodes)
 	}
@@ -155,11 +152,11 @@ func (g *generator) overtakenRivals() (rounds []round) {
 
 // minorityWrites draws a few of minorityWrite, each to an existing object.
 func (g *generator) minorityWrites() (rounds []round) {
-	const writes = 6
+	const writes = 10
 	for n := 0; n < writes && g.cfg.Strong; n++ {
 		g.focus = g.keys[n%len(g.keys)]
 		g.queue = []reference.Op{g.validPut(g.focus)}
-		rounds = slices.Concat(rounds, g.drainQueue(), g.minorityWrite(n%3 == 2))
+		rounds = slices.Concat(rounds, g.drainQueue(), g.minorityWrite(n%2 == 1))
 	}
 	return rounds
 }

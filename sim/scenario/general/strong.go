@@ -78,12 +78,12 @@ func (b *bucket) checkRegisters() {
 func (g *generator) minorityWrite(onlyRow bool) []round {
 	const reads = 6
 	ops := []reference.Op{g.put(g.focus), {Kind: reference.Delete, Key: g.focus}}
-	if g.current(g.focus).Step != 0 && !g.has(multipart) {
+	if g.current(g.focus).Step != 0 && !g.has(multipart) && !onlyRow {
 		ops = append(ops, reference.Op{Kind: reference.Post, Swift: true, Key: g.focus})
 	}
 	write := g.number(g.modified(pick(g.rng, ops...)))
 	write.fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true}
-	if write.Kind != reference.Post && onlyRow {
+	if onlyRow {
 		write.fault = &message.Fault{Effect: message.Miss, Replicas: replicas - 1, Writes: true, Server: daemon.ContainerServer}
 	}
 	g.predict(write.Op)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/sim/check"
+	"apus/sim/cluster"
 	"apus/sim/disk"
 	"apus/sim/scenario/harness"
 )
@@ -48,6 +50,25 @@ func (l *replicaLog) noteUpdate(c *change, h http.Header, took time.Duration) {
 				raise(l.owed, n.Name, c.at)
 			}
 		}
+	}
+}
+
+// checkQueuedUpdate checks that a power cut would not remove the update that an object server has saved before its response.
+func (r *run) checkQueuedUpdate(w replicaWrite, took time.Duration) {
+	if w.server != daemon.ObjectServer || w.at.IsZero() || w.object.Object == "" || took >= containerUpdateTimeout {
+		return
+	}
+	dir, hash := "async_pending", r.cluster.Hasher().Hash(w.object)
+	if w.policy != "" && w.policy != "0" {
+		dir += "-" + w.policy
+	}
+	node := slices.IndexFunc(r.cluster.Nodes(), func(n cluster.Node) bool { return n.Name == w.node })
+	device, name := r.cluster.Nodes()[node].Devices[0], path.Join(dir, hash.Suffix(), hash.String()+"-"+w.at.Internal())
+	if _, err := r.cluster.Inspect(node).Stat(path.Join("/srv/node", device, name)); err != nil || r.outages.affects(w.node) {
+		return
+	}
+	if !r.cluster.Device(node, device).KeepsName(name) && !r.failed() {
+		r.violate("copies/lost", w.object.String(), "%s has acknowledged the %s of %s, but a power cut would remove its container update %s", w.node, w.method, w.object, name)
 	}
 }
 
