@@ -98,13 +98,24 @@ func (x *exchange) run() (*http1.Response, error) {
 		return nil, err
 	}
 	head, err := x.attempt(cn)
-	if err == nil || !x.staleConn(err) || x.began && !x.repeatable() {
+	mayHaveActed := x.began && !x.repeatable()
+	if err == nil || !x.staleConn(err) || mayHaveActed && !x.idempotent() {
 		return head, err
 	}
+	stale := err
 	if cn, err = x.c.dial(x.ctx, x.req.Addr); err != nil {
 		return nil, err
 	}
-	return x.attempt(cn)
+	if head, err = x.attempt(cn); err == nil && mayHaveActed && head.Status/100 != 2 { // the first attempt may be the reason
+		x.end(false)
+		return nil, stale
+	}
+	return head, err
+}
+
+// idempotent reports whether the request is a write that has the same effect if it is sent twice.
+func (x *exchange) idempotent() bool {
+	return (x.req.Method == http.MethodDelete || x.req.Method == http.MethodPost) && x.req.Body == nil && x.req.Header.Get("X-Timestamp") != ""
 }
 
 // staleConn reports whether err is the failure of a reused connection on which no response

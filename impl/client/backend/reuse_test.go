@@ -4,7 +4,9 @@ import (
 	"context"
 	"io"
 	"net"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -87,6 +89,32 @@ func TestNodeClosesIdleConnectionUnseen(t *testing.T) {
 				_, _ = p.br.Peek(1)
 			}, serve("HTTP/1.1 200 OK", "Content-Length: 0", "", ""))
 		})
+	}
+}
+
+// After a power cut, every pooled connection to the node is dead without notice. The first attempt
+// may also have been carried out, and then makes the retry fail with a status that would be wrong.
+func TestWriteWithTimestampIsRetried(t *testing.T) {
+	for _, method := range []string{"DELETE", "POST"} {
+		for status, counts := range map[string]bool{"204 No Content": true, "404 Not Found": false, "409 Conflict": false} {
+			runRaw(t, backend.Config{}, func(r *raw) {
+				r.requireOK("GET", "hello")
+				var inFlight atomic.Int64
+				resp, err := r.client.Do(r.Context(), &backend.Request{
+					Method: method, Addr: node, Path: "/d/1/a", Header: http.Header{"X-Timestamp": {"1700000000.00000"}}, InFlight: &inFlight,
+				})
+				if r.requireDials(2); counts {
+					require.NoError(r, err)
+					resp.Discard()
+				} else {
+					r.requireNodeError(err)
+				}
+				require.Zero(r, inFlight.Load())
+			}, func(p *peer) {
+				once(p)
+				p.head()
+			}, serve("HTTP/1.1 "+status, "Content-Length: 0", "", ""))
+		}
 	}
 }
 
