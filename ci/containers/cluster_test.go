@@ -116,7 +116,7 @@ func buildImage(t *testing.T, pool *dockertest.Pool, suffix, contextDir, dockerf
 	t.Helper()
 	name := prefix() + suffix
 	bin := filepath.Join(contextDir, "apus")
-	cmd := exec.Command("go", "build", "-trimpath", "-o", bin, "./cmd/apus")
+	cmd := exec.Command("go", "build", "-o", bin, "./cmd/apus")
 	cmd.Dir = "../.."
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
