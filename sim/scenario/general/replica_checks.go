@@ -209,6 +209,22 @@ func (e *exchange) checkReplicas(alone bool) {
 	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
 		r.violate("copies/few", e.bucket.Name, "%s: %v, although the numbers of copies are %v", e.bucket.Name, rec, copies)
 	}
+	if len(puts) > 0 {
+		e.checkRowSenders(rec, puts[len(puts)-1], changes, quorum)
+	}
+}
+
+// checkRowSenders reports an upload of which some quorum of object servers would send too few container updates.
+func (e *exchange) checkRowSenders(rec *reference.Record, last replicaWrite, changes []*change, quorum int) {
+	var silent []string
+	for _, c := range changes {
+		if c.server == daemon.ObjectServer && c.method == http.MethodPut && c.object == last.object && c.at == last.at && c.acknowledged() && !c.sendsRow {
+			silent = append(silent, c.node)
+		}
+	}
+	if quorum-len(silent) < swift.WriteQuorum(replicas) && e.bucket.owns(last.object.Container) {
+		e.bucket.run.violate("copies/few", e.bucket.Name, "%s: %v needs %d nodes, and %v have stored it without a container update to send", e.bucket.Name, rec, quorum, silent)
+	}
 }
 
 // checkQuorum reports a successful write that no quorum of servers has accepted for any of its objects, or for its bucket.

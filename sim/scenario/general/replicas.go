@@ -100,6 +100,7 @@ type change struct {
 	replicaWrite
 	revocable bool         // it is a step of a metadata update, which the proxy may abort
 	ownerOnly bool         // it changes a setting that only the owner of the account may
+	sendsRow  bool         // it names a container server to update
 	status    atomic.Int32 // 0 until the server responds
 	slow      atomic.Bool  // the response may have missed post_quorum_timeout
 	lostRow   atomic.Bool  // the server has stored the write, but could neither send nor save its row
@@ -133,7 +134,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 		l.stamps[w.object] = append(l.stamps[w.object], swift.Timestamp{})
 	}
 	floor, moves, queued := l.newest[w.replica], l.moves[kind], l.expiring[w.replica]
-	c := &change{replicaWrite: w, revocable: req.Header.Get(metaupdate.PhaseHeader) != ""}
+	c := &change{replicaWrite: w, revocable: req.Header.Get(metaupdate.PhaseHeader) != "", sendsRow: req.Header.Get("X-Container-Host") != ""}
 	if w.object.Object == "" {
 		c.ownerOnly = slices.ContainsFunc(ownerHeaders(), func(name string) bool {
 			return req.Header[name] != nil || req.Header[removal(name)] != nil

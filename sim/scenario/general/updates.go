@@ -55,7 +55,8 @@ func (l *replicaLog) noteUpdate(c *change, h http.Header, took time.Duration) {
 
 // checkQueuedUpdate checks that a power cut would not remove the update that an object server has saved before its response.
 func (r *run) checkQueuedUpdate(w replicaWrite, took time.Duration) {
-	if w.server != daemon.ObjectServer || w.at.IsZero() || w.object.Object == "" || took >= containerUpdateTimeout {
+	writes := w.method == http.MethodPut || w.method == http.MethodPost || w.method == http.MethodDelete // a write-back of the row waits only for a quorum
+	if w.server != daemon.ObjectServer || !writes || w.object.Object == "" || took >= containerUpdateTimeout {
 		return
 	}
 	dir, hash := "async_pending", r.cluster.Hasher().Hash(w.object)
