@@ -46,7 +46,8 @@ func (x *Expirer) lifecycle(ctx context.Context) error {
 		if shard(o.Name, x.processes) != x.process {
 			continue
 		}
-		if now := x.host.Clock.Now(); now.After(checked.Add(sinceCheck.Elapsed() + time.Minute)) { // at first, and after it has jumped
+		now := x.host.Clock.Now().Round(0)                              // without the monotonic reading, which never jumps
+		if now.After(checked.Add(sinceCheck.Elapsed() + time.Minute)) { // at first, and after a jump
 			checked, sinceCheck = now, host.StartStopwatch()
 			if err := x.checkClock(ctx); err != nil {
 				return err
