@@ -83,7 +83,7 @@ func (h *lockHandler) putObjectLockConfiguration() (*web.Response, error) {
 	r := c.request(http.MethodPost, c.bucket, "")
 	if have.Sysmeta[lockKey] == "" {
 		if p := c.policies.ByIndex(have.PolicyIndex); p != nil && p.Deprecated { // the new container of parts could not be created
-			return nil, s3err.InvalidBucketState.WithMessage("The bucket's storage policy " + p.Name + " is deprecated. Enable Object Lock on a bucket in another policy.")
+			return nil, s3err.InvalidBucketState.WithMessage("The bucket's storage policy %s is deprecated. Enable Object Lock on a bucket in another policy.", p.Name)
 		}
 		if err := h.markAccount(); err != nil {
 			return nil, err
