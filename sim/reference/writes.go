@@ -200,6 +200,9 @@ func (x *execution) copy() Result {
 	}
 	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && from.ExpiresBy != queued && !x.maybe() { // Swift copies X-Delete-At
 		v.Expires, v.ExpiresBy = from.Expires, from.ExpiresBy
+		if applies, allows := s.decision(x.User, DeleteObject, x.Key, ""); applies && !allows && !x.Swift { // an expiry time deletes the key
+			return forbidden()
+		}
 		if x.Result.Status == http.StatusBadRequest && x.expired(v) { // since it was read
 			return badRequest()
 		}
