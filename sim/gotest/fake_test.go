@@ -68,7 +68,8 @@ var fakeBehaviors = map[string]func(seed string, log *os.File) int{
 	},
 	"hangs": func(string, *os.File) int {
 		fmt.Print("\x16=== RUN   TestX\n")
-		select {}
+		time.Sleep(time.Hour) // without cgo, the runtime would report an empty select as a deadlock
+		return 0
 	},
 	"exits": func(string, *os.File) int { return 3 },
 	// Every third run of TestX differs. Every run of TestSocket differs, but it waits for a

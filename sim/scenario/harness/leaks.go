@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"bytes"
 	"fmt"
 	"path"
 	"runtime"
@@ -23,7 +24,17 @@ type GoroutineSnapshot struct {
 
 // SnapshotGoroutines records the current goroutines as the baseline for [CheckLeaks].
 func SnapshotGoroutines() GoroutineSnapshot {
-	return GoroutineSnapshot{runtime.NumGoroutine(), goleak.IgnoreCurrent()}
+	return GoroutineSnapshot{countStacks(), goleak.IgnoreCurrent()}
+}
+
+// countStacks counts the goroutines with the world stopped. runtime.NumGoroutine can include one that has exited.
+func countStacks() int {
+	for size := 1 << 20; ; size *= 2 {
+		stacks := make([]byte, size)
+		if n := runtime.Stack(stacks, true); n < size {
+			return bytes.Count(stacks[:n], []byte("\n\ngoroutine ")) + 1
+		}
+	}
 }
 
 // noLeak is the name of the check that all resources are released.
@@ -52,9 +63,8 @@ func leaksAmong(c *cluster.Cluster, conns []simnet.ConnInfo, bodies *web.BodyTra
 		v.Message = late + v.Message
 		out = append(out, v)
 	}
-	if n := runtime.NumGoroutine(); n > baseline.Count {
-		// The count includes exiting goroutines and runtime goroutines that run finalizers.
-		// Only a stack that persists is a leak.
+	if n := runtime.NumGoroutine(); n > baseline.Count && countStacks() > baseline.Count {
+		// The count includes runtime goroutines that run finalizers. Only a stack that persists is a leak.
 		if err := goleak.Find(baseline.known); err != nil {
 			out = append(out, engine.Violation{
 				Check: noLeak, Detail: err.Error(), Message: late + fmt.Sprintf("%d goroutines, %d before", n, baseline.Count),
