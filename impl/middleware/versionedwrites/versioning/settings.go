@@ -8,6 +8,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -20,6 +21,9 @@ func (f *filter) settings(ctx context.Context, req *web.Request, path swift.Path
 	writes := req.Method == http.MethodPut || req.Method == http.MethodDelete || rewrites(req)
 	if !writes || !containerInfo.Unconfirmed || !containerInfo.OK() || config.Truth(containerInfo.Sysmeta["versions-enabled"]) {
 		return containerInfo
+	}
+	if containerInfo.Sysmeta[objectlock.BucketKey] != "" { // it needs versioning, so the replica has missed that setting
+		return info.ConfirmedContainer(ctx, f.next, req, path.Account, path.Container)
 	}
 	if containerInfo.VersionsContainer() == "" && (containerInfo.Degraded && f.createsPlainObject(ctx, req, path) || f.neverVersioned(ctx, req, path)) {
 		return containerInfo

@@ -1,11 +1,14 @@
 package versioning_test
 
 import (
-	"apus/impl/client/info"
-	"apus/impl/web"
+	"context"
 	"net/http"
 	"strings"
 	"testing"
+
+	"apus/impl/client/info"
+	"apus/impl/swift/objectlock"
+	"apus/impl/web"
 )
 
 func TestReadWhileContainerIsUnavailable(t *testing.T) {
@@ -56,5 +59,24 @@ func TestVersionsContainerOutlivesPostToMinority(t *testing.T) {
 	w.do(404, "POST", "missing", "", "X-Versions-Enabled", "true")
 	if deletes != 1 {
 		t.Error("the versions container of a missing container was not deleted")
+	}
+}
+
+// Only one replica responds. It shows no versioning, which is certainly outdated if it shows Object Lock.
+func TestNewObjectInLockedBucketIsNeverUnversioned(t *testing.T) {
+	for lock, want := range map[string]int{"": 201, "{}": 503} {
+		w := newS3Fixture(t)
+		w.build(w.clock, web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			if _, p, _ := req.Swift(); !p.IsContainer() {
+				return w.serve(ctx, req)
+			} else if info.RequiresMajority(req) {
+				return web.NewResponse(503)
+			}
+			stale := web.NewResponse(204)
+			stale.Header.Set(info.Unconfirmed, "true")
+			stale.Header.Set("X-Container-Sysmeta-"+objectlock.BucketKey, lock)
+			return stale
+		}))
+		w.do(want, "PUT", "c/o", "body")
 	}
 }
