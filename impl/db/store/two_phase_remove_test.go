@@ -181,18 +181,23 @@ func TestRemoveIfReclaimedWithConcurrentServer(t *testing.T) {
 	require.Equal(t, []string{"late"}, names(t, other, broker.ListOptions{}))
 }
 
-// A replicator was killed while it reclaimed a container, which has since been created in another policy.
-func TestUnhideKeepsPolicyOfNewContainer(t *testing.T) {
-	c := newContainer(t, newPool(t, nil), "c")
-	require.NoError(t, c.Update(bg, func(x *broker.ContainerTx) error { return x.MarkDeleted(at(10)) }))
-	_, _ = c.RemoveIf(bg, func(*broker.ReplicationInfo) bool {
-		require.NoError(t, c.Create(bg, broker.ContainerInit{PutTimestamp: at(20), Policy: 1, Limits: swift.DefaultLimits()}))
-		return false
-	})
-	require.NoError(t, c.Unhide(bg))
-	info, err := c.ReplicationInfo(bg)
-	require.NoError(t, err)
-	require.Equal(t, []any{1, at(20).Internal(), at(10).Internal()}, []any{info.Policy, info.PutTimestamp, info.DeleteTimestamp})
+// A container in policy 0 was deleted and hidden, and has since been created in policy 1. A late row revives the old one.
+func TestUnhideKeepsPolicyOfLiveContainer(t *testing.T) {
+	for lateRow, policy := range map[bool]int{false: 1, true: 0} {
+		c := newContainer(t, newPool(t, nil), "c")
+		require.NoError(t, c.Update(bg, func(x *broker.ContainerTx) error { return x.MarkDeleted(at(10)) }))
+		if lateRow {
+			require.NoError(t, c.PutObject(bg, object("late", 5)))
+		}
+		_, _ = c.RemoveIf(bg, func(*broker.ReplicationInfo) bool {
+			require.NoError(t, c.Create(bg, broker.ContainerInit{PutTimestamp: at(20), Policy: 1, Limits: swift.DefaultLimits()}))
+			return false
+		})
+		require.NoError(t, c.Unhide(bg))
+		info, err := c.ReplicationInfo(bg)
+		require.NoError(t, err)
+		require.Equal(t, []any{policy, at(20).Internal(), at(10).Internal()}, []any{info.Policy, info.PutTimestamp, info.DeleteTimestamp})
+	}
 }
 
 // A row acknowledged just before its container is hidden is present after Unhide.

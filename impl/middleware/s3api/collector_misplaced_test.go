@@ -107,6 +107,24 @@ func TestPartsAreKeptWhileListedItemIsOutOfReach(t *testing.T) {
 	}
 }
 
+// The record does not name a version that container sync or a Python proxy has written.
+func TestPartsAreKeptWhileListedVersionIsOutOfReach(t *testing.T) {
+	w := newWorld(t, "key/id/1")
+	w.enableVersioning()
+	w.syncManifest("key/id/1")
+	version := w.Names(multipart.VersionsContainer(upload.Bucket))[0]
+	w.sync(upload.Object(), "newer")
+	w.store.Proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		if strings.HasSuffix(req.Path, version) {
+			return web.NewResponse(http.StatusNotFound)
+		}
+		return w.proxy.Serve(ctx, req)
+	})
+	w.record(multipart.Completed)
+	w.collect()
+	require.Len(t, w.Names(upload.Container), 1)
+}
+
 func TestAuditSkipsPartsOfMisplacedManifest(t *testing.T) {
 	part := "key/" + base64.URLEncoding.EncodeToString([]byte(uuid.Nil.String())) + "/1"
 	w, other := newWorld(t, part), newWorld(t)

@@ -40,8 +40,12 @@ func (x *Expirer) compareClocks(ctx context.Context) error {
 			agree++
 		}
 	}
-	if behind > 0 && behind >= agree { // one of the others may be on this machine
+	if isOutvoted(agree, behind) {
 		return fmt.Errorf("this machine's clock is %v ahead of the container servers'; correct the one that is wrong", lead.Round(time.Second))
 	}
 	return nil
 }
+
+// isOutvoted reports whether a clock is wrong, given the numbers of servers that agree with it and that are
+// behind it. A tie counts against it, because a server that agrees may be on the same machine.
+func isOutvoted(agree, behind int) bool { return behind > 0 && behind >= agree }

@@ -216,3 +216,16 @@ func TestSlowArchivingBySwiftKeepsNewerObject(t *testing.T) {
 		t.Errorf("the versions are %q", w.history())
 	}
 }
+
+func TestSwiftWriteNeedsNoMajorityAfterArchiving(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on")
+	copied := false
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if copied = copied || req.Method == http.MethodPut; copied && info.RequiresMajority(req) {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		return serve()
+	}
+	w.do(http.StatusCreated, "PUT", "c/o", "b")
+}
