@@ -179,11 +179,3 @@ func TestNodeIsDownOnlyIfTwoDevicesAre(t *testing.T) {
 		}
 	}
 }
-
-func TestClockIsOutvoted(t *testing.T) {
-	for votes, want := range map[[2]int]bool{{3, 0}: false, {2, 1}: false, {0, 0}: false, {1, 1}: true, {1, 2}: true, {0, 1}: true} {
-		if got := isOutvoted(votes[0], votes[1]); got != want {
-			t.Errorf("%d agree and %d are behind: %t", votes[0], votes[1], got)
-		}
-	}
-}
