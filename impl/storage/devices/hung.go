@@ -55,7 +55,7 @@ func (a *Admission) Enter(name string) bool {
 		l.probed, l.probing, l.lastProbe = true, true, host.StartStopwatch()
 		go func() { // may block forever
 			_ = a.Config.Probe(a.FS, name) // an error is a response too
-			a.update(name, func(l *load) { l.probing = false })
+			a.update(name, func(l load) load { l.probing = false; return l })
 		}()
 	}
 	if l.requests++; a.loads == nil {
@@ -66,13 +66,14 @@ func (a *Admission) Enter(name string) bool {
 }
 
 // Leave ends a request that Enter has admitted.
-func (a *Admission) Leave(name string) { a.update(name, func(l *load) { l.requests-- }) }
+func (a *Admission) Leave(name string) {
+	a.update(name, func(l load) load { l.requests--; return l })
+}
 
-func (a *Admission) update(name string, change func(*load)) {
+func (a *Admission) update(name string, change func(load) load) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	l := a.loads[name]
-	if change(&l); l.requests == 0 && !l.probing {
+	if l := change(a.loads[name]); l.requests == 0 && !l.probing {
 		delete(a.loads, name)
 	} else {
 		a.loads[name] = l
