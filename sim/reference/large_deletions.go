@@ -38,7 +38,6 @@ func (x *execution) deleteSLO() Result {
 // leaves a delete marker, and then one of the manifest or of the version that the request names.
 func (x *execution) deleteVersionedSLO(manifest Version) Result {
 	whole := x.Record
-	defer func() { x.Record = whole }()
 	for _, seg := range manifest.Segments {
 		single := *whole
 		single.Key, single.VersionID = seg.Key, ""

@@ -21,9 +21,9 @@
 // connection if none of it had been written, or if it is a GET or HEAD and no byte of a
 // response had arrived. A [Put] is also retried if a pooled connection fails before any
 // response: without the body the node cannot have acted, and a node that did store an inline
-// body responds to the retry with 409 for the same timestamp. So is a DELETE or POST with
-// an X-Timestamp and no body, but only a successful retry counts. Any other error is reported as a
-// node failure, because the node may or may not have acted.
+// body responds to the retry with 409 for the same timestamp. A DELETE or POST with an
+// X-Timestamp and no body is retried too, but only a 2xx to the retry counts. Any other error is
+// reported as a node failure, because the node may or may not have acted.
 //
 // If a node responds before it has the entire body, its response is returned, the rest is not
 // sent, and the connection is closed afterwards.

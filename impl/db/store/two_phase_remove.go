@@ -301,7 +301,7 @@ func (d *db) mergeWithHidden(ctx context.Context, hidden string) error {
 
 // mergeHiddenRows merges the hidden file into the database, row by row. The opposite direction
 // is faster, but a container that is being sharded would lose its sharding progress, and one that
-// has been created again its storage policy.
+// has been created again would lose its storage policy.
 func (d *db) mergeHiddenRows(ctx context.Context, hidden string) error {
 	x, point := d.newFile(hidden), int64(-1)
 	defer x.Close()

@@ -51,19 +51,19 @@ type sourceSearch struct {
 func (h *sourceSearch) run(ctx context.Context) ([]*source, error) {
 	h.rejected = map[string]int{}
 	h.addLocal()
-	todo := h.candidates()
+	unasked := h.candidates()
 	for {
 		if enough := h.selectSources(); enough != nil {
 			return enough, nil
 		}
-		if len(todo) == 0 || ctx.Err() != nil {
-			h.others += len(todo) // they may have fragments
+		if len(unasked) == 0 || ctx.Err() != nil {
+			h.others += len(unasked) // after a cancellation, these nodes may have fragments
 			h.closeAll()
 			return nil, errors.Join(h.notEnoughError(), ctx.Err())
 		}
-		n := min(max(h.Policy.EC.Data-len(h.have), 1), len(todo))
-		h.fetch(ctx, todo[:n])
-		todo = todo[n:]
+		n := min(max(h.Policy.EC.Data-len(h.have), 1), len(unasked))
+		h.fetch(ctx, unasked[:n])
+		unasked = unasked[n:]
 	}
 }
 
