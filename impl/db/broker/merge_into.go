@@ -31,7 +31,24 @@ func (t *Tx) MergeIntoReceived(r *Tx, point int64, from SyncPoint) error {
 	if err := r.ResetID(from.RemoteID, from.SyncPoint); err != nil {
 		return err
 	}
-	return t.mergeMetadataInto(r)
+	if err := t.mergeMetadataInto(r); err != nil {
+		return err
+	}
+	return t.keepRecreatedAccount(r)
+}
+
+// keepRecreatedAccount removes the status of an earlier deletion from r, a received file, if t is
+// the account that was created since. The account-reaper would otherwise destroy that account.
+func (t *Tx) keepRecreatedAccount(r *Tx) error {
+	if t.f.kind != Accounts {
+		return nil
+	}
+	own, err := t.Account().Info()
+	if err != nil || own.Status == StatusDeleted {
+		return err
+	}
+	return r.exec("UPDATE account_stat SET status = ?, status_changed_at = ? WHERE status = ? AND put_timestamp > delete_timestamp",
+		own.Status, own.StatusChangedAt.Internal(), StatusDeleted)
 }
 
 // MergeInto merges the contents of t, except rows up to point, into r, another replica that
