@@ -59,7 +59,8 @@ type device struct {
 	timedOut     sync.Map           // the error of each directory whose lock the replay has not obtained since
 	logged       struct {
 		sync.Mutex
-		dbs map[*db]bool // databases with logged rows; they are pinned
+		dbs   map[*db]bool // databases with logged rows; they are pinned
+		retry *time.Timer  // schedules writeLogged after a failure
 	}
 }
 
@@ -410,18 +411,36 @@ func (d *device) takeDirty() []*db {
 	return dbs
 }
 
+// flushRetryPause separates attempts to write rows that stay in memory.
+const flushRetryPause = 10 * time.Second
+
 // writeLogged appends the logged rows to the pending files. Rows that cannot be written are
-// left for replay, and stay in memory for readers meanwhile.
+// left for replay, and stay in memory for readers meanwhile. They are dropped if the database's
+// directory is missing at a later attempt, so that they neither keep an unmounted device busy nor
+// reach its replacement.
 func (d *device) writeLogged() {
 	d.flushMu <- struct{}{}
 	defer d.flushMu.unlock()
 	for _, x := range d.takeDirty() {
-		if err := x.writeLogged(); err != nil {
+		if err := x.writeLogged(); err != nil && (!notExist(err) || !x.dropLeftRows()) {
 			d.pool.host.Log.Error("Cannot write rows to the pending file", "file", x.pendingFile(), "error", err.Error())
 			x.leaveForReplay()
 			d.markDirty(x)
+			d.retryFlush()
 		}
 		d.pool.unpin(x)
+	}
+}
+
+// retryFlush schedules writeLogged, unless the pool is closing.
+func (d *device) retryFlush() {
+	d.logged.Lock()
+	defer d.logged.Unlock()
+	if d.logged.retry != nil {
+		d.logged.retry.Stop()
+	}
+	if d.pool.open.Err() == nil {
+		d.logged.retry = time.AfterFunc(flushRetryPause, d.writeLogged)
 	}
 }
 
@@ -446,12 +465,16 @@ func (d *db) appendLogged() error {
 		text = append(text, r.text...)
 	}
 	err := d.appendText(text)
-	if err != nil && !notExist(err) { // rows of a removed database are dropped
+	removed := notExist(err) // rows of a removed database are dropped
+	if removed {
+		_, err = d.pool.host.FS.Stat(d.dir) // without its directory, the device may only be unmounted
+	}
+	if err != nil {
 		d.returnLogged()
 		return err
 	}
 	d.doneLogged()
-	if err == nil {
+	if !removed {
 		d.mergeIfLarge()
 	}
 	return nil
@@ -482,6 +505,14 @@ func (d *db) leaveForReplay() {
 	}
 }
 
+// dropLeftRows forgets the rows that were left for replay, and reports whether no others remain.
+func (d *db) dropLeftRows() bool {
+	d.queue.Lock()
+	defer d.queue.Unlock()
+	d.queue.logged = slices.DeleteFunc(d.queue.logged, func(r loggedRow) bool { return r.entry == nil })
+	return len(d.queue.logged) == 0
+}
+
 // closeLogs closes the write-ahead logs of all devices.
 func (p *Pool) closeLogs() {
 	p.devices.Lock()
@@ -490,6 +521,7 @@ func (p *Pool) closeLogs() {
 	slices.SortFunc(known, func(a, b *device) int { return strings.Compare(a.path, b.path) })
 	for _, d := range known {
 		_ = d.log.Close() // the error was logged, and the next Pool replays the rest
+		d.retryFlush()    // only stops the timer
 		for _, x := range d.takeDirty() {
 			p.unpin(x)
 		}

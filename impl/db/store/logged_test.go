@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -279,4 +280,71 @@ func TestPutDoesNotListDirectory(t *testing.T) {
 		}
 		require.Less(t, l.n.Load(), int64(rows))
 	})
+}
+
+// The rows of an unmounted device stay in its log, and leave the server's memory.
+func TestLoggedRowsOfUnmountedDevice(t *testing.T) {
+	for _, name := range []string{"idle", "during a merge", "after disk errors"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m, _ := slowDisk(t, bubbleClock{})
+				fsys := &lazilyUnmounted{FS: m.Process("server")}
+				p := bubblePool(t, fsys)
+				defer p.Close()
+				c := newContainer(t, p, "c")
+				require.NoError(t, c.PutObject(bg, object("a", 1)))
+				d := p.get(broker.Containers, c.File())
+				d.files <- struct{}{}
+				d.mergeHoldsLock = name == "during a merge"
+				d.files.unlock()
+				p.release(d)
+				if name == "after disk errors" {
+					fsys.fail(host.ErrIO)
+					time.Sleep(time.Minute)
+				}
+				fsys.fail(fs.ErrNotExist)
+				time.Sleep(2 * time.Minute)
+				require.Zero(t, p.NumOpen())
+				fsys.fail(nil)
+				time.Sleep(time.Minute)
+				require.Equal(t, []string{"a"}, names(t, c, broker.ListOptions{}))
+			})
+		})
+	}
+}
+
+// lazilyUnmounted can fail for the paths of databases, while open files keep working.
+type lazilyUnmounted struct {
+	host.FS
+	err atomic.Pointer[error]
+}
+
+func (u *lazilyUnmounted) fail(err error) { u.err.Store(&err) }
+
+func (u *lazilyUnmounted) check(name string) error {
+	if err := u.err.Load(); err != nil && strings.HasPrefix(name, "/sda/") {
+		return *err
+	}
+	return nil
+}
+
+func (u *lazilyUnmounted) OpenFile(name string, flag int, perm fs.FileMode) (host.File, error) {
+	if err := u.check(name); err != nil {
+		return nil, err
+	}
+	return u.FS.OpenFile(name, flag, perm)
+}
+
+func (u *lazilyUnmounted) Stat(name string) (fs.FileInfo, error) {
+	if err := u.check(name); err != nil {
+		return nil, err
+	}
+	return u.FS.Stat(name)
+}
+
+func (u *lazilyUnmounted) ReadDir(name string) ([]fs.DirEntry, error) {
+	if err := u.check(name); err != nil {
+		return nil, err
+	}
+	return u.FS.ReadDir(name)
 }

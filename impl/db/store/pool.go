@@ -23,6 +23,9 @@ type Pool struct {
 	sqlite *broker.Files
 	caps   pendingCaps
 	stop   chan struct{}
+	// open is canceled when Close begins. It bounds work that outlasts its request.
+	open   context.Context
+	cancel context.CancelFunc
 	wg     sync.WaitGroup // the janitor
 	active sync.WaitGroup // databases in use
 	// unsynced has the directories in which a write may be visible but not durable. It outlives their open databases.
@@ -43,6 +46,7 @@ type Pool struct {
 // NewPool returns a Pool that has nothing open yet.
 func NewPool(h *host.Host, hasher swift.Hasher, cfg Config, events *event.Sink) *Pool {
 	p := &Pool{host: h, hasher: hasher, cfg: cfg, events: events, sqlite: broker.NewFiles(h, cfg.BusyTimeout), caps: defaultCaps(), stop: make(chan struct{})}
+	p.open, p.cancel = context.WithCancel(context.Background())
 	p.mu.open = map[string]*db{}
 	p.devices.known = map[string]*device{}
 	return p
@@ -57,6 +61,7 @@ func (p *Pool) Close() error {
 	}
 	p.mu.closed = true
 	p.mu.Unlock()
+	p.cancel()
 	p.active.Wait()
 	p.closeLogs()
 	p.active.Wait() // for merges that closing the logs has started

@@ -108,8 +108,13 @@ func (d *db) adopt(ctx context.Context, file, remoteID string) error {
 }
 
 // mergeFrom merges most rows into the received file while writes continue, and the remainder
-// under the lock.
+// under the lock. One merge at a time outlasts its request: a sender's timeout could otherwise end
+// every attempt to repair a large replica.
 func (d *db) mergeFrom(ctx context.Context, tmp, remoteID string) (id string, err error) {
+	if d.receiving.CompareAndSwap(false, true) {
+		defer d.receiving.Store(false)
+		ctx = d.pool.open
+	}
 	if err := d.statReceived(tmp); err != nil {
 		return "", err
 	}

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"context"
+	"errors"
 	"io/fs"
 	"testing"
 
@@ -119,4 +121,40 @@ func TestNewID(t *testing.T) {
 	a := p.Account("sda", "7", "AUTH_test")
 	require.NoError(t, a.Create(bg, at(0), nil, swift.DefaultLimits()))
 	require.NoError(t, a.NewID(bg, "remote"), "an account has no reported state")
+}
+
+// The sender's timeout ends only a merge that runs beside another.
+func TestMergeFromOutlastsRequest(t *testing.T) {
+	m, _ := simDisk(t, 1)
+	f := &hookFS{FS: m.Process("p")}
+	onDisk(t, f, func(p *Pool) {
+		c := seed(t, p)
+		first, second := receiveAs(t, p, "first", "of first"), receiveAs(t, p, "second", "of second")
+		timedOut, cancel := context.WithCancel(bg)
+		cancel()
+		f.name, f.run = first, func() { require.ErrorIs(t, errOf(c.MergeFrom(timedOut, second, "second")), context.Canceled) }
+		require.NoError(t, errOf(c.MergeFrom(timedOut, first, "first")))
+		require.Nil(t, f.run)
+		require.Equal(t, []string{"a", "b", "of first"}, names(t, c, broker.ListOptions{}))
+	})
+}
+
+// A replica that was offline while its account was reclaimed and created again must not delete the new one.
+func TestMergeFromDeletedAccount(t *testing.T) {
+	for created, deleted := range map[int64]bool{1: true, 3: false} {
+		m, _ := simDisk(t, 1)
+		onDisk(t, m.Process("p"), func(p *Pool) {
+			limits := swift.DefaultLimits()
+			theirs, own := p.Account("sda", "9", "AUTH_test"), p.Account("sda", "1", "AUTH_test")
+			require.NoError(t, errors.Join(theirs.Create(bg, at(1), nil, limits), own.Create(bg, at(created), nil, limits),
+				theirs.Update(bg, func(x *broker.AccountTx) error { return x.MarkDeleted(at(2)) }),
+				p.host.FS.MkdirAll("/sda/tmp", 0o755), p.host.FS.Rename(theirs.File(), "/sda/tmp/id")))
+			require.NoError(t, errOf(own.MergeFrom(bg, "/sda/tmp/id", "id")))
+			require.NoError(t, own.View(bg, func(x *broker.AccountTx) error {
+				info, err := x.Info()
+				require.Equal(t, deleted, info.Status == broker.StatusDeleted, "created at %d", created)
+				return err
+			}))
+		})
+	}
 }
