@@ -382,6 +382,9 @@ func (s *Server) deleteContainer(ctx context.Context, req *web.Request, c writeR
 	}
 	var result outcome
 	b := s.container(c.Target)
+	if err := b.MergeLogged(ctx); err != nil { // two processes serve requests during a reload
+		return s.Fail(req, err)
+	}
 	err := b.Update(ctx, func(x *broker.ContainerTx) error {
 		info, err := x.Info()
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"apus/impl/account"
+	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/db/merge"
 	"apus/impl/host/real"
@@ -135,6 +136,22 @@ func TestStatuses(t *testing.T) {
 		status, _, body := do(t, s, st.line, st.header...)
 		require.Equal(t, st.want, status, "%s %v: %s", st.line, st.header, body)
 	}
+}
+
+// During a reload, a row can be only in the memory and the write-ahead log of the other process.
+func TestRowsOfOtherProcessCount(t *testing.T) {
+	opts := options(t, "sda")
+	old, current := serverOf(t, opts), serverOf(t, opts)
+	for _, name := range []string{"listed", "deleted"} {
+		do(t, old, "PUT /sda/0/a/"+name, ts(1))
+		do(t, current, "HEAD /sda/0/a/"+name)
+	}
+	do(t, old, "PUT /sda/0/a/listed/o", row(2, 1)...)
+	_, h, _ := do(t, current, "HEAD /sda/0/a/listed", info.MajorityHeader+": true")
+	require.Equal(t, "1", h.Get("X-Container-Object-Count"))
+	do(t, old, "PUT /sda/0/a/deleted/o", row(2, 1)...)
+	status, _, _ := do(t, current, "DELETE /sda/0/a/deleted", ts(3))
+	require.Equal(t, 409, status)
 }
 
 func TestHeadersAndListing(t *testing.T) {

@@ -54,10 +54,13 @@ func (c *Container) PutObject(ctx context.Context, o broker.Object) error {
 	})
 }
 
-// MergeLogged merges the rows that are in the write-ahead log of any process. Later reads include
-// every row that any process acknowledged before the call.
+// MergeLogged merges the rows that another process has in its write-ahead log. View and Update then include
+// every row that any process acknowledged before the call. It costs little if no other process has a log.
 func (c *Container) MergeLogged(ctx context.Context) error {
 	return c.with("MergeLogged", func(d *db) error {
+		if other, err := d.device.log.HasOtherWriter(); !other {
+			return err
+		}
 		var rows []broker.Row
 		err := d.device.index.Find(d.file, func(_ string, record []byte) {
 			_, text, _ := cutRecord(record) // every indexed record is well-formed

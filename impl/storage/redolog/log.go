@@ -3,7 +3,9 @@ package redolog
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +47,7 @@ type Log struct {
 	unsupported atomic.Bool // the system does not report writeback errors
 	own         func() *Writer
 	open        atomic.Pointer[link] // the log's latest segment, while it is open
+	names       sync.Map             // the paths of all its open segments
 
 	recovery recovery
 }
@@ -157,6 +160,16 @@ func (l *Log) Checkpoint() error {
 
 // HasRecords reports whether the log may hold records that have not been checkpointed.
 func (l *Log) HasRecords() bool { return l.open.Load() != nil }
+
+// HasOtherWriter reports whether the directory has a segment that this Log is not writing, such as
+// one of the other process during a reload.
+func (l *Log) HasOtherWriter() (bool, error) {
+	names, err := segments(l.fs, l.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return slices.ContainsFunc(names, func(name string) bool { _, own := l.names.Load(name); return !own }), err
+}
 
 // Close checkpoints the log and stops its background work until it is used again. Records that
 // cannot be checkpointed remain for the next process.

@@ -106,6 +106,7 @@ func (s *segment) add(l *Log, create func(name string) error) error {
 	k := &link{l, name, s.file}
 	s.links = append(s.links, k)
 	l.recovery.invalidate()
+	l.names.Store(name, nil)
 	l.open.Store(k)
 	return nil
 }
@@ -120,6 +121,7 @@ func (s *segment) close() {
 func (s *segment) detach() {
 	for _, k := range s.links {
 		k.log.open.CompareAndSwap(k, nil)
+		k.log.names.Delete(k.name)
 	}
 }
 
