@@ -160,16 +160,8 @@ func (x *peer) compare(ctx context.Context, a *syncResponse) bool {
 			return ok
 		}
 	}
-	point := a.Point
-	if x.belongs() { // before a removal only the peer's own sync point is trusted
-		known, err := x.db.Sync(ctx, a.ID, false)
-		if err != nil {
-			return false
-		}
-		point = max(point, known)
-	}
 	switch {
-	case point >= x.info.MaxRow:
+	case a.Point >= x.info.MaxRow: // the outgoing sync point would be too high for a replica that was restored from a backup
 		x.tally.add("no_changes", func(s *Stats) *int64 { return &s.NoChange })
 		x.inSync = true
 		return true
@@ -178,9 +170,9 @@ func (x *peer) compare(ctx context.Context, a *syncResponse) bool {
 		return x.db.MergeSyncs(ctx, []broker.SyncPoint{{RemoteID: a.ID, SyncPoint: a.Point}}, false) == nil
 	case x.farBehind(a):
 		x.tally.add("remote_merges", func(s *Stats) *int64 { return &s.RemoteMerge })
-		return x.sendFile(ctx, "rsync_then_merge", time.Duration(x.info.Count/rowsPerSecond)*time.Second)
+		return x.sendFile(ctx, "rsync_then_merge", time.Duration(max(x.info.Count, a.MaxRow)/rowsPerSecond)*time.Second)
 	}
-	if !x.sendRows(ctx, a, point) {
+	if !x.sendRows(ctx, a, a.Point) {
 		return false
 	}
 	if a.CreatedAt != looseString(x.info.CreatedAt) { // the peer adopts it now that it has the rows
