@@ -129,14 +129,15 @@ func (j *job) headSource(ctx context.Context, majority bool) (http.Header, error
 	return j.client.Send(ctx, head, nil)
 }
 
-// targetIsStale reports whether a majority has another target than this replica, or none. Rows would then
-// overwrite and delete objects in a container that is no longer a mirror. Only the first call checks.
+// targetIsStale reports whether a majority has another target than this replica, no key, or no container. Rows
+// would then overwrite and delete objects in a container that is no longer a mirror. Only the first call checks.
 func (j *job) targetIsStale(ctx context.Context) bool {
 	if !j.checked {
 		h, err := j.headSource(ctx, true)
 		// Without a majority, syncing continues, because it is how data leaves a failing cluster.
 		// Only objects with a POST wait; see confirmBody.
-		j.checked, j.stale = true, err == nil && h.Get(syncstore.ToHeader) != j.destination
+		j.checked, j.stale = true, internalclient.Status(err) == http.StatusNotFound ||
+			err == nil && (h.Get(syncstore.ToHeader) != j.destination || h.Get(syncstore.KeyHeader) == "")
 	}
 	return j.stale
 }

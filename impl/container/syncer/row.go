@@ -16,6 +16,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/client/internalclient"
 	"apus/impl/db/broker"
+	"apus/impl/db/misplaced"
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/rare"
@@ -33,8 +34,8 @@ func (j *job) syncRow(ctx context.Context, o *broker.Object) bool {
 	data, _, changed, err := o.Times()
 	switch {
 	case err != nil:
-	case o.Deleted && o.Policy != j.policy && data.Counter() != 0:
-		// The reconciler has moved the object to another policy, where it still exists.
+	case o.Deleted && o.Policy != j.policy && data.Counter() != 0, misplaced.Entry{At: data, Deleted: o.Deleted}.IsReconcilerTombstone():
+		// The reconciler has moved the object to another policy, where it still exists. This replica may not have adopted that policy yet.
 	case o.Deleted:
 		err = j.delete(ctx, o, data)
 	default:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/db/misplaced"
 	"apus/impl/swift"
 	"apus/impl/tools/layout"
 	"apus/sim/trial"
@@ -352,19 +353,60 @@ func TestVersions(t *testing.T) {
 	})
 }
 
-// A replica that missed the removal of X-Container-Sync-To does not keep deleting objects in
-// the destination.
+// A replica that missed the end of container sync does not keep deleting objects in the destination.
 func TestStaleTarget(t *testing.T) {
+	row := swift.Path{Account: "AUTH_test", Container: "from", Object: "o"}
+	for name, end := range map[string]func(*fixture){
+		"no destination": func(r *fixture) { r.Must("POST", from, "", "X-Container-Sync-To", "") },
+		"no key":         func(r *fixture) { r.Must("POST", from, "", "X-Container-Sync-Key", "") },
+		"no container":   func(r *fixture) { r.Must("DELETE", from+"/o", ""); r.Must("DELETE", from, "") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, byRealm, func(r *fixture) {
+				r.Must("PUT", from+"/o", "data")
+				r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
+				stale := r.Nodes[2]
+				stale.Stop(daemon.ContainerServer)
+				end(r)
+				stale.Start(daemon.ContainerServer)
+				time.Sleep(time.Minute)
+				r.Direct(stale, "container", "DELETE", row, "X-Timestamp", swift.TimestampOf(stale.Clock.Now()).Normal())
+				r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
+				r.Must("GET", to+"/o", "")
+			})
+		})
+	}
+}
+
+// A replica can get the reconciler's tombstone before it adopts the policy to which the object has moved.
+func TestReconcilerTombstoneIsNotSent(t *testing.T) {
 	withCluster(t, byRealm, func(r *fixture) {
 		r.Must("PUT", from+"/o", "data")
 		r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
-		stale := r.Nodes[2]
-		stale.Stop(daemon.ContainerServer)
-		r.Must("POST", from, "", "X-Container-Sync-To", "")
-		stale.Start(daemon.ContainerServer)
-		time.Sleep(time.Minute)
-		r.Must("DELETE", from+"/o", "")
+		at, err := swift.ParseTimestamp(r.Must("HEAD", from+"/o", "").Header.Get("X-Timestamp"))
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		r.Direct(r.Nodes[2], "container", "DELETE", swift.Path{Account: "AUTH_test", Container: "from", Object: "o"},
+			"X-Timestamp", misplaced.Entry{At: at}.Tombstone().Internal())
 		r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
 		r.Must("GET", to+"/o", "")
+	})
+}
+
+// A deletion reaches a destination that was unavailable for longer than reclaim_age.
+func TestUnsentDeletionIsNotReclaimed(t *testing.T) {
+	withCluster(t, byRealm, func(r *fixture) {
+		r.Must("PUT", from+"/o", "data")
+		r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
+		r.Must("DELETE", from+"/o", "")
+		time.Sleep(time.Hour)
+		for _, m := range r.Nodes {
+			m.Once(r.t.Context(), daemon.ContainerReplicator, "[container-replicator]\nreclaim_age = 60\nbind_ip = "+m.IP+"\n", nil)
+		}
+		r.withGateway(gatewayAddr, func(*gateway) { r.pass(nil); r.pass(nil) })
+		if left := r.list(to); left != "" {
+			r.t.Errorf("the destination has %s", left)
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"math"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
@@ -96,9 +97,12 @@ func (t *Tx) ReclaimOther(age, syncAge swift.Timestamp) (tombstones int64, err e
 // ReclaimRows removes old tombstones among the next reclaimBatch from marker
 // on. next is the marker after that, "" at the end.
 func (t *Tx) ReclaimRows(marker string, age swift.Timestamp) (next string, n int64, err error) {
-	k := t.f.kind
+	k, lastRow := t.f.kind, int64(math.MaxInt64)
 	if k == Containers {
 		if keep, err := t.Container().keepsTombstones(); err != nil || keep {
+			return "", 0, err
+		}
+		if lastRow, err = t.Container().lastReclaimableRow(); err != nil {
 			return "", 0, err
 		}
 	}
@@ -106,7 +110,7 @@ func (t *Tx) ReclaimRows(marker string, age swift.Timestamp) (next string, n int
 		[]any{marker, reclaimBatch}, func(s *sqlite3.Stmt) { next = s.ColumnText(0) }); err != nil {
 		return "", 0, err
 	}
-	sql, args := "DELETE FROM "+k.rowTable+" WHERE deleted = 1 AND name >= ? AND "+k.reclaimColumn+" < ?", []any{marker, age.Normal()}
+	sql, args := "DELETE FROM "+k.rowTable+" WHERE deleted = 1 AND name >= ? AND "+k.reclaimColumn+" < ? AND +ROWID <= ?", []any{marker, age.Normal(), lastRow}
 	// A backdated tombstone stays for reclaim_age after the deletion that its offset records.
 	tag, recent := swift.DeletionOffsets(age)
 	offset := "substr(" + k.reclaimColumn + ", 18, 16)"
@@ -116,6 +120,20 @@ func (t *Tx) ReclaimRows(marker string, age swift.Timestamp) (next string, n int
 	}
 	err = t.exec(sql, args...)
 	return next, t.f.conn.Changes(), err
+}
+
+// lastReclaimableRow returns the last ROWID that container sync does not need. A deletion that it has
+// not delivered must stay, or the destination would keep the object.
+func (x *ContainerTx) lastReclaimableRow() (int64, error) {
+	info, err := x.Info()
+	if err != nil || info.SyncPoint1 < 0 { // no daemon has synced this replica
+		return math.MaxInt64, err
+	}
+	m, err := x.Metadata()
+	if m["X-Container-Sync-To"].Value == "" || m["X-Container-Sync-Key"].Value == "" {
+		return math.MaxInt64, err
+	}
+	return info.SyncPoint2, nil
 }
 
 func (t *Tx) reclaimSyncs(age swift.Timestamp) error {
