@@ -3,12 +3,14 @@ package reaper
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 
 	"apus/impl/client/metaupdate"
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/web"
 )
 
 // The reaper deletes directly on the object servers, so it enforces object lock itself. Locked
@@ -49,11 +51,38 @@ func (c *containerJob) anyReplica(ctx context.Context, containers *ring.Ring, na
 	return found, responded >= swift.Majority(len(db.nodes))
 }
 
-// locked reports whether an object has a lock, or a majority of its nodes cannot confirm that
-// it has none.
-func (c *containerJob) locked(ctx context.Context, nodes []*ring.Device, part uint32, target swift.Path, h http.Header) bool {
-	v, err := metaupdate.Inspect(c.headAll(ctx, nodes, part, target, h))
-	return err != nil || v.Object != nil && !objectlock.IsLink(v.Object) && objectlock.Of(v.Metadata).Protects(false, c.host.Clock.Now())
+// locked reports whether an object has a lock, or its nodes cannot confirm that it has none. A majority can,
+// unless it knows nothing of the object, which may then be on the other primaries or on handoffs.
+func (c *containerJob) locked(ctx context.Context, objects *ring.Ring, part uint32, target swift.Path, h http.Header) bool {
+	primaries := c.headAll(ctx, objects.Primaries(part), part, target, h)
+	now := c.host.Clock.Now()
+	for _, r := range primaries { // one fast clock must not end a retention
+		if theirs, ok := web.ParseDate(r.Header.Get("Date")); ok && theirs.Before(now) {
+			now = theirs
+		}
+	}
+	protects := func(object, metadata http.Header) bool {
+		return !objectlock.IsLink(object) && objectlock.Of(metadata).Protects(false, now)
+	}
+	switch v, err := metaupdate.Inspect(primaries); {
+	case err != nil:
+		return true
+	case v.Object != nil:
+		return protects(v.Object, v.Metadata)
+	case !v.Deleted.IsZero():
+		return false
+	case slices.ContainsFunc(primaries, func(r metaupdate.Response) bool { return r.Status != http.StatusNotFound }):
+		return true
+	}
+	var handoffs []*ring.Device
+	for dev := range objects.Handoffs(part) {
+		if handoffs = append(handoffs, dev); len(handoffs) == len(primaries) { // as many as a proxy uses by default
+			break
+		}
+	}
+	return slices.ContainsFunc(c.headAll(ctx, handoffs, part, target, h), func(r metaupdate.Response) bool {
+		return r.Status/100 == 2 && protects(r.Header, r.Header)
+	})
 }
 
 func (c *containerJob) headAll(ctx context.Context, nodes []*ring.Device, part uint32, target swift.Path, h http.Header) []metaupdate.Response {

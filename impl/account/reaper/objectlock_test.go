@@ -28,7 +28,7 @@ func TestLockedVersionsOutlastTheAccount(t *testing.T) {
 			if v, p := r.onPrimaries("object", "HEAD", version), r.onPrimaries("object", "HEAD", part); v != want || p != want {
 				t.Errorf("%d copies of the version and %d of the part, want %d", v, p, want)
 			}
-			time.Sleep(time.Hour)
+			time.Sleep(2 * time.Hour)
 		}
 	})
 }
@@ -62,6 +62,55 @@ func (r *fixture) onPrimaries(server, method string, p swift.Path, header ...str
 		}
 	}
 	return n
+}
+
+// After a ring change or an outage, the primaries may know nothing of a version.
+func TestLockedVersionOnHandoff(t *testing.T) {
+	trial.Run(t, 4, nil, func(t *testing.T, c *trial.Cluster) {
+		r := &fixture{c, t}
+		_, version, _ := r.versionedBucket()
+		version.Object = "\x00o\x002"
+		now, objects := r.Proxy.Clock.Now(), r.Rings["object"]
+		stamp := swift.TimestampOf(now).Normal()
+		for d := range objects.Handoffs(objects.Partition(r.Swift.Hasher.Hash(version))) {
+			r.Direct(r.Nodes[d.Zone-1], "object", "PUT", version, "X-Timestamp", stamp, "Content-Type", "a/b", "Content-Length", "0", "X-Backend-Allow-Reserved-Names", "true",
+				objectlock.RetentionHeader, objectlock.NewRetention(objectlock.Compliance, now.Add(time.Hour)).Encode())
+		}
+		containers := r.Rings["container"]
+		for _, d := range containers.Primaries(containers.Partition(r.Swift.Hasher.Hash(version.Parent()))) {
+			r.Direct(r.Nodes[d.Zone-1], "container", "PUT", version, "X-Timestamp", stamp, "X-Size", "0", "X-Content-Type", "a/b", "X-Etag", "x", "X-Backend-Allow-Reserved-Names", "true")
+		}
+		r.update()
+		r.Must("DELETE", "/v1/AUTH_gone", "")
+		for _, want := range []int{3, 0} {
+			r.reap("")
+			for _, m := range r.Nodes {
+				m.Once(t.Context(), daemon.ObjectReplicator, "[object-replicator]\nbind_ip = "+m.IP+"\n", nil)
+			}
+			if n := r.onPrimaries("object", "HEAD", version); n != want {
+				t.Errorf("%d copies of the version, want %d", n, want)
+			}
+			time.Sleep(2 * time.Hour)
+		}
+	})
+}
+
+func TestFastClockEndsNoRetention(t *testing.T) {
+	trial.Run(t, 3, nil, func(t *testing.T, c *trial.Cluster) {
+		r := &fixture{c, t}
+		link, version, _ := r.versionedBucket()
+		r.lock(link.Parent(), version)
+		r.update()
+		r.Must("DELETE", "/v1/AUTH_gone", "")
+		for _, m := range r.Nodes {
+			m.Clock.Step(2 * time.Hour)
+			r.reapOn(t.Context(), m, "")
+			m.Clock.Step(-2 * time.Hour)
+		}
+		if n := r.onPrimaries("object", "HEAD", version); n != 3 {
+			t.Errorf("%d copies of the version, want 3", n)
+		}
+	})
 }
 
 func TestInconclusiveLookupKeepsLink(t *testing.T) {
@@ -103,7 +152,7 @@ func TestLockedVersionKeepsPartsWithoutBucket(t *testing.T) {
 			if n := r.onPrimaries("object", "HEAD", part); n != want {
 				t.Errorf("%d copies of the part, want %d", n, want)
 			}
-			time.Sleep(time.Hour)
+			time.Sleep(2 * time.Hour)
 		}
 	})
 }
