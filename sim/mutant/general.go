@@ -41,7 +41,7 @@ func generalBugs() []Mutant {
 		foundWith("general", "mode=calm operator=none features=listings consistency=strong", "read-only-disk-votes", "a strong read copies a deleted object from a disk that has been read-only for longer than reclaim_age", "deletions/resurrected",
 			Edit{"impl/object/server.go", "s.readOnly.Check(c.dev.Path) != nil", "s.readOnly.Check(c.dev.Path) != nil && device == \"\""}),
 		foundWith("general", "mode=calm operator=none features=lifecycle", "lifecycle-trusts-fast-clock", "an expirer whose clock is days ahead deletes objects that are not due", "model/listing",
-			Edit{"impl/object/expirer/clock.go", "if agree < swift.Majority(len(servers)) {", "if agree+9 < swift.Majority(len(servers)) {"}),
+			Edit{"impl/object/expirer/clock.go", "if len(agree) < swift.Majority(len(machines)) {", "if len(agree)+9 < swift.Majority(len(machines)) {"}),
 		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",
 			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
 	}

@@ -34,8 +34,9 @@ type lifecyclePass struct {
 
 	rules     *lifecycle.Rules
 	rulesAge  host.Stopwatch // time since the rules were read
-	now       time.Time
-	versioned bool // the bucket may have versions
+	now       time.Time      // when the pass began, by the clock that the expirer has verified
+	elapsed   host.Stopwatch // since now
+	versioned bool           // the bucket may have versions
 	result    registry.PassResult
 }
 
@@ -46,7 +47,7 @@ func (f *filter) serveLifecyclePass(ctx context.Context, req *web.Request, path 
 		filter: f, ctx: ctx, client: req, header: http.Header{}, query: url.Values{},
 		unsignedAccount: path.Account, bucket: path.Container, trusted: true, background: true,
 	})
-	p := &lifecyclePass{call: h.call, uploads: &h.uploads, remover: &h.remover, now: f.clock.Now()}
+	p := &lifecyclePass{call: h.call, uploads: &h.uploads, remover: &h.remover, now: f.clock.Now(), elapsed: host.StartStopwatch()}
 	h.call.accept(&signature.Signature{})
 	err := p.run()
 	if errors.Is(err, errNoRules) {
@@ -114,9 +115,15 @@ func (p *lifecyclePass) readRules() error {
 // rows tell links from objects and mark null versions.
 var errNoKeys = errors.New("the bucket has versions that cannot be decrypted; add the proxies' keymaster and encryption filters to the object-expirer's internal client")
 
+// errClockJumped ends a pass, because the clock decides when locks end and dates the tombstones.
+var errClockJumped = errors.New("the clock has jumped ahead during the pass; the next one verifies it")
+
 // walk is like eachRow, but rereads the rules whenever they are older than maxRulesAge.
 func (p *lifecyclePass) walk(container string, query map[string]string, do func(listingRow) error) error {
 	return p.call.eachRow(container, query, func(row listingRow) error {
+		if p.call.clock.Now().Round(0).Sub(p.now) > p.elapsed.Elapsed()+time.Minute { // Round drops the monotonic reading
+			return errClockJumped
+		}
 		if p.rulesAge.Elapsed() >= maxRulesAge {
 			if err := p.readRules(); err != nil {
 				return err

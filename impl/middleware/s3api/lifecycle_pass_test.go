@@ -77,6 +77,23 @@ func TestLifecycle(t *testing.T) {
 	}
 }
 
+func TestLifecyclePassEndsWhenClockJumps(t *testing.T) {
+	w := newWorld(t, "lifecycle = yes", "bucket")
+	w.ok("PUT", "/bucket?lifecycle", lifecycleDocument("<Filter/>"+afterADay))
+	w.ok("PUT", "/bucket/a", "x")
+	w.ok("PUT", "/bucket/b", "x")
+	w.clock.Advance(3 * day)
+	w.before = func(req *web.Request) {
+		if req.Method == http.MethodDelete {
+			w.clock.Advance(time.Hour)
+		}
+	}
+	req := filtertest.Request("POST", "/v1/a/bucket", registry.Header, "yes")
+	req.AuthorizeOverride, req.Owner = true, true
+	require.Equal(t, 500, filtertest.Do(w.h, req).Status)
+	require.Equal(t, []string{"b"}, w.Names("bucket"))
+}
+
 // The tombstone loses to an upload in progress, yet its reclaim_age begins with the deletion.
 func TestLifecycleTombstoneOfAnOldObject(t *testing.T) {
 	w := newWorld(t, "lifecycle = yes", "bucket")

@@ -184,7 +184,7 @@ func (p *lifecyclePass) markExpiring(key, id string, expired func(http.Header) (
 		return true, nil
 	case err != nil:
 		return true, p.ignoreMissing(err)
-	case objectlock.Of(head.Header).Protects(false, p.call.clock.Now()):
+	case objectlock.Of(head.Header).Protects(false, p.now):
 		return false, s3err.AccessDenied.New()
 	}
 	if still, err := expired(head.Header); !still || err != nil {

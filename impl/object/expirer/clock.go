@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 // maxClockLead is how far the expirer's clock may be ahead of the servers' while it applies lifecycle rules.
 const maxClockLead = 5 * time.Minute
 
-// compareClocks returns an error unless a majority of the servers that have the list of buckets confirm that this
+// compareClocks returns an error unless a majority of the machines that have the list of buckets confirm that this
 // machine's clock is not ahead. Rules would otherwise delete objects early, even locked ones, and with tombstones
 // from the future, which hide the uploads that follow.
 func (x *Expirer) compareClocks(ctx context.Context) error {
@@ -27,8 +28,10 @@ func (x *Expirer) compareClocks(ctx context.Context) error {
 	client := backend.New(x.host.Net, x.nodes)
 	defer client.Close()
 	servers := r.Primaries(r.Partition(x.swift.Hasher.Hash(swift.Path{Account: registry.Account, Container: registry.Container})))
-	agree, failures := 0, []error{}
+	machines, agree, failures := map[string]bool{}, map[string]bool{}, []error{}
 	for _, dev := range servers {
+		machine, _, _ := net.SplitHostPort(dev.ReplicationAddr()) // the ring joins a valid host and port
+		machines[machine] = true
 		now := x.host.Clock.Now()
 		resp, err := client.Do(ctx, &backend.Request{Method: http.MethodOptions, Addr: dev.ReplicationAddr(), Path: "/", Header: http.Header{"User-Agent": {Agent}}})
 		if err != nil {
@@ -37,14 +40,14 @@ func (x *Expirer) compareClocks(ctx context.Context) error {
 		}
 		resp.Discard()
 		if theirs, _ := web.ParseDate(resp.Header.Get("Date")); now.Sub(theirs) <= maxClockLead {
-			agree++
+			agree[machine] = true
 		} else {
 			failures = append(failures, fmt.Errorf("%s has the time %q, and this machine %q; correct the clock that is wrong",
 				dev.ReplicationAddr(), resp.Header.Get("Date"), now.UTC().Format(http.TimeFormat)))
 		}
 	}
-	if agree < swift.Majority(len(servers)) {
-		return fmt.Errorf("only %d of %d container servers confirm this machine's clock: %w", agree, len(servers), errors.Join(failures...))
+	if len(agree) < swift.Majority(len(machines)) {
+		return fmt.Errorf("only %d of %d machines confirm this machine's clock: %w", len(agree), len(machines), errors.Join(failures...))
 	}
 	return nil
 }
