@@ -208,6 +208,10 @@ func (r *Request) PreAuthorized(method, path, source string) *Request {
 	return s
 }
 
+// IsPreAuthorized reports whether a filter makes the request for itself, for example to read the
+// settings of a container. Unlike a TempURL, it gives a client no access.
+func (r *Request) IsPreAuthorized() bool { return r.AuthorizeOverride && r.Authorize == nil && r.Owner }
+
 // Metered reports whether the request counts toward its client's usage. Sub-requests do not.
 func (r *Request) Metered() bool { return r.Source == "" && !r.Unmetered }
 

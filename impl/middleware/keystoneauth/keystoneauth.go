@@ -51,7 +51,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
 	}
-	if req.AuthorizeOverride && (f.allowOverrides || isPreAuthorized(req)) {
+	if f.allowOverrides && req.AuthorizeOverride || req.IsPreAuthorized() {
 		if u != nil { // s3api may be about to create the account
 			if failure := f.recordProjectDomain(ctx, req, u); failure != nil {
 				return failure
@@ -85,10 +85,6 @@ func (f *filter) userOf(req *web.Request) *user {
 	}
 	return readUser(req.Header)
 }
-
-// isPreAuthorized reports whether a filter makes the request for itself, for example to read the
-// settings of a container. Unlike a TempURL, it gives a client no access.
-func isPreAuthorized(req *web.Request) bool { return req.Authorize == nil && req.Owner }
 
 // setUser marks req as authenticated.
 func (f *filter) setUser(req *web.Request, u *user) {

@@ -92,7 +92,7 @@ func readAuthPrefix(p string) string {
 }
 
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
-	if f.allowOverrides && req.AuthorizeOverride {
+	if f.allowOverrides && req.AuthorizeOverride || req.IsPreAuthorized() {
 		return f.next.Serve(ctx, req)
 	}
 	if strings.HasPrefix(req.Path, f.authPrefix) {

@@ -287,6 +287,15 @@ func TestOverride(t *testing.T) {
 	}
 }
 
+// A refused lookup would count as a container without settings.
+func TestLookupsOfFiltersNeedNoOverride(t *testing.T) {
+	f := build(t, "allow_overrides = false", false)
+	filtertest.Do(f.h, filtertest.Request("GET", "/v1/AUTH_test/c/o").PreAuthorized("HEAD", "/v1/AUTH_test/c", "test"))
+	if f.next.Last().Authorize != nil {
+		t.Error("the lookup must be authorized")
+	}
+}
+
 func TestBadOptions(t *testing.T) {
 	for _, options := range []string{
 		"user_only = key", "user_a_b_c = key", "user_a_b =", "user64_a*_b = key", "token_life = long",
