@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"apus/impl/host"
+	"apus/sim/disk"
 )
 
 // Handoffs revert their fragments to the primaries and then remove them.
@@ -208,4 +211,74 @@ func TestDeviceTwiceInTheRing(t *testing.T) {
 			t.Errorf("took %v", took)
 		}
 	})
+}
+
+// The partners of an unmounted primary would send its handoff the tombstones again in every pass.
+func TestHandoffOfUnmountedPrimaryKeepsTombstones(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		n, byPartition := c.nodes[6], map[uint32]string{}
+		var live, deleted string
+		for _, name := range c.objectNames(40) {
+			_, part := c.path(name)
+			if other := byPartition[part]; other != "" {
+				live, deleted = other, name
+			}
+			byPartition[part] = name
+		}
+		n.put(live, 1, text(live, 100), 0)
+		n.do("DELETE", deleted, nil, "X-Timestamp", stamp(2).Internal())
+		c.nodes[0].stop()
+		c.nodes[0].machine.Unmount(mount)
+		c.nodes[0].serve()
+		if n.pass(); n.files(deleted) != "2.ts" {
+			t.Errorf("the handoff has %q", n.files(deleted))
+		}
+		c.nodes[0].wipe()
+		if n.pass(); n.partitions() != 0 {
+			t.Errorf("left %q and %q", n.files(live), n.files(deleted))
+		}
+	})
+}
+
+// A handoff that cannot remove its fragments sends all of them nevertheless.
+func TestRevertFromUnwritableDevice(t *testing.T) {
+	for name, test := range map[string]struct {
+		rule    disk.Rule
+		options string
+	}{
+		"no removal":   {disk.Rule{Path: "/**.data", Ops: disk.OpRemove, Err: host.ErrIO}, ""},
+		"no lock file": {disk.Rule{Path: "/**.lock-replication", Ops: disk.OpCreate, Err: host.ErrNoSpace}, "max_objects_per_revert = 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, c *cluster) {
+				names, n := c.objectNames(40), c.nodes[6]
+				for i, name := range names {
+					n.put(name, 1, text(name, 100), i%2)
+				}
+				time.Sleep(time.Minute)
+				n.machine.Disk(mount).SetRule("unwritable", test.rule)
+				n.pass(test.options)
+				for i, name := range names {
+					if c.nodes[i%2].files(name) == "" {
+						t.Errorf("fragment %d of %s was not sent", i%2, name)
+					}
+				}
+			})
+		})
+	}
+}
+
+// After a ring change, a device can have a second fragment, whose primary is down.
+func TestRebuildFromTwoFragmentsOfOneDevice(t *testing.T) {
+	for _, rebuilder := range []int{1, 3} {
+		bubble(t, 1, func(t *testing.T, c *cluster) {
+			name := c.objectNames(1)[0]
+			c.write(name, 1, text(name, 100), 1, 2, 3)
+			c.nodes[1].put(name, 1, text(name, 100), 0, "X-Backend-Ssync-Frag-Index", "0")
+			c.nodes[0].stop()
+			if c.nodes[rebuilder].pass(); c.nodes[4].files(name) != "1#4#d.data" {
+				t.Errorf("node %d has rebuilt %q", rebuilder, c.nodes[4].files(name))
+			}
+		})
+	}
 }

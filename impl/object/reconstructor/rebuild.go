@@ -73,7 +73,7 @@ func (r *rebuilder) rebuild(ctx context.Context, f *diskfile.File) (*ssync.Conte
 
 // open finds the source fragments and returns the archive that reads from them.
 func (r *rebuilder) open(ctx context.Context, f *diskfile.File, version objectVersion) (*archive, error) {
-	h := &sourceSearch{rebuilder: r, version: version, have: map[int]*source{}}
+	h := r.newSearch(version)
 	sources, err := h.run(ctx)
 	if err != nil && f.DataMetadata[atrest.BodyMetaHeader] != "" {
 		sources = r.targetCopy(ctx, version)
@@ -94,7 +94,7 @@ func (r *rebuilder) targetCopy(ctx context.Context, version objectVersion) []*so
 	if ctx.Err() != nil || r.avoid[location{version.name, r.to.ID}] {
 		return nil
 	}
-	h := &sourceSearch{rebuilder: r, version: version, have: map[int]*source{}, rejected: map[string]int{}}
+	h := r.newSearch(version)
 	defer h.closeAll()
 	h.fetch(ctx, []*ring.Device{r.to})
 	return h.selectSources()

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"apus/impl/host"
 	"apus/impl/object/repair"
 	"apus/impl/object/ssync"
 	"apus/impl/ring"
@@ -29,7 +28,8 @@ const (
 // reverter is the state of one partition's revert.
 type reverter struct {
 	*partitionSync
-	readOnly   bool         // the device is read-only, but its data is still sent
+	readOnly   bool         // the device is read-only or too full for a lock file, but its data is still sent
+	standsIn   bool         // the device has fragments of a primary that is unmounted
 	incomplete bool         // some data could not be reverted
 	tried      map[int]bool // devices, by id
 	failed     map[int]bool // devices that failed, skipped for the rest of the revert
@@ -45,7 +45,7 @@ func (w *partitionSync) revert(ctx context.Context, theirs map[int][]string) (do
 	defer moved()
 	g := &reverter{partitionSync: w, tried: map[int]bool{}, failed: map[int]bool{}}
 	unlock, err := w.Device.LockPartition(ctx, w.Policy, w.Part, revertLockTimeout)
-	g.readOnly = errors.Is(err, host.ErrReadOnly)
+	g.readOnly = repair.Unwritable(err)
 	switch {
 	case errors.Is(err, diskfile.ErrBusy):
 		w.Events.Tick("", "partition.lock-failure.count")
@@ -88,6 +88,9 @@ func (g *reverter) revertAll(ctx context.Context, theirs map[int][]string) error
 			continue
 		}
 		l := objectLimit{maxObjects: g.maxPerRevert, taken: map[swift.Hash]bool{}}
+		if g.readOnly { // nothing is removed, so every pass would send the same objects
+			l.maxObjects = 0
+		}
 		for batch := range slices.Chunk(theirs[index], revertBatchSize) {
 			if err := g.revertBatch(ctx, batch, index, to, len(to), &l); err != nil {
 				return err
@@ -141,18 +144,19 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 			g.LogLocalError(ctx, g.Job, revertErrorMessage, err)
 		case err != nil:
 			g.failed[d.ID], g.incomplete = true, true
+			g.standsIn = g.standsIn || index != diskfile.NoFragment && swift.Is(err, swift.NoDevice)
 			g.partitionSync.recordSyncError(ctx, d, err)
 			continue
 		}
 		succeeded++
 	}
-	if g.readOnly {
+	if g.readOnly || g.standsIn && index == diskfile.NoFragment { // the primary's partners would send the tombstones again
 		return nil
 	}
 	if err := g.CheckRing(g.Job); err != nil {
 		return err
 	}
-	released, err := g.Purge(have.ConfirmedBy(required), func(partition uint32, objects []diskfile.RemoteState) (int64, error) {
+	_, err := g.Purge(have.ConfirmedBy(required), func(partition uint32, objects []diskfile.RemoteState) (int64, error) {
 		if !g.HasBallots || g.Handoff {
 			return g.Device.PurgeFragments(ctx, g.Policy, partition, index, objects)
 		}
@@ -160,7 +164,7 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 		g.incomplete = g.incomplete || partition == g.Part && purged < int64(len(objects))
 		return purged, err
 	})
-	if err != nil && released > 0 && ctx.Err() == nil { // with nothing released, the error concerns the entire device
+	if err != nil && ctx.Err() == nil { // a file that cannot be removed must not hold up the other batches
 		g.incomplete = true
 		g.LogLocalError(ctx, g.Job, revertErrorMessage, err)
 		return nil

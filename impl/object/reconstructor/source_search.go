@@ -43,14 +43,22 @@ type sourceSearch struct {
 	version objectVersion
 	have    map[int]*source // by fragment index
 	responseCounts
-	rejected map[string]int // unusable responses, counted by reason
+	rejected  map[string]int // unusable responses, counted by reason
+	responded map[int]int    // all responses, counted by device ID
+}
+
+func (r *rebuilder) newSearch(version objectVersion) *sourceSearch {
+	return &sourceSearch{rebuilder: r, version: version, have: map[int]*source{}, rejected: map[string]int{}, responded: map[int]int{}}
 }
 
 // run queries nodes until it has enough fragments. A copy of the missing fragment itself is
 // enough on its own.
 func (h *sourceSearch) run(ctx context.Context) ([]*source, error) {
-	h.rejected = map[string]int{}
-	h.addLocal()
+	for _, index := range h.addLocal(h.localIndex) {
+		if index != h.localIndex {
+			h.addLocal(index)
+		}
+	}
 	unasked := h.candidates()
 	for {
 		if enough := h.selectSources(); enough != nil {
@@ -62,8 +70,7 @@ func (h *sourceSearch) run(ctx context.Context) ([]*source, error) {
 			return nil, errors.Join(h.notEnoughError(), ctx.Err())
 		}
 		n := min(max(h.Policy.EC.Data-len(h.have), 1), len(unasked))
-		h.fetch(ctx, unasked[:n])
-		unasked = unasked[n:]
+		unasked = append(unasked[n:], h.fetch(ctx, unasked[:n])...)
 	}
 }
 
@@ -101,27 +108,33 @@ func regionDistance(a, b *ring.Device) int {
 	return 1
 }
 
-// addLocal adds the local fragment as a source.
-func (h *sourceSearch) addLocal() {
+// addLocal adds a local fragment as a source, and returns the indexes that the device has.
+func (h *sourceSearch) addLocal(index int) (all []int) {
 	at := location{h.version.name, h.Self.ID}
 	name, err := swift.ParsePath(h.version.name)
 	if err != nil || h.avoid[at] {
-		return
+		return nil
 	}
 	o := h.Device.ObjectByHash(h.Policy, h.Part, h.Swift.Hasher.Hash(name))
-	f, err := o.Open(diskfile.OpenOptions{Expired: true, Prefs: diskfile.FragmentPrefs{Only: true, Fragment: h.localIndex}})
+	f, err := o.Open(diskfile.OpenOptions{Expired: true, Prefs: diskfile.FragmentPrefs{Only: true, Fragment: index}})
 	if err != nil {
-		return // the fragment has been replaced, which other nodes will have seen
+		return nil // the fragment has been replaced, which other nodes will have seen
 	}
 	if f.DataTimestamp != h.version.at {
 		f.Close()
-		return
+		return nil
+	}
+	for _, set := range f.Fragments {
+		if set.Timestamp == h.version.at {
+			all = set.Indexes()
+		}
 	}
 	etag := f.DataMetadata[diskfile.KeyETag]
 	if b, err := f.Body(diskfile.BodyOptions{}); err == nil {
 		h.found++
-		h.have[h.localIndex] = newSource(at, h.localIndex, etag, b)
+		h.have[index] = newSource(at, index, etag, b)
 	}
+	return all
 }
 
 // selectSources returns the fragments to read and closes the others. It returns nil if there
@@ -155,8 +168,8 @@ func (h *sourceSearch) closeAll() {
 	clear(h.have)
 }
 
-// fetch requests fragments from devices concurrently.
-func (h *sourceSearch) fetch(ctx context.Context, devs []*ring.Device) {
+// fetch requests fragments from devices concurrently. It returns those that have a further one, as after a ring change.
+func (h *sourceSearch) fetch(ctx context.Context, devs []*ring.Device) (again []*ring.Device) {
 	responses, errs := make([]*web.Response, len(devs)), make([]error, len(devs))
 	header := swift.WithNextPartPower(h.header(), h.NextPartPower())
 	var wg sync.WaitGroup
@@ -174,8 +187,16 @@ func (h *sourceSearch) fetch(ctx context.Context, devs []*ring.Device) {
 			h.rejected["unknown"]++
 			continue
 		}
+		h.responded[d.ID]++
 		h.addResponse(location{h.version.name, d.ID}, responses[i])
+		var has map[string][]int
+		_ = json.Unmarshal([]byte(responses[i].Header.Get(swift.BackendFragments)), &has) // without it, the device is queried once
+		indexes := has[h.version.at.Internal()]
+		if h.responded[d.ID] < len(indexes) && slices.ContainsFunc(indexes, func(n int) bool { return h.have[n] == nil }) {
+			again = append(again, d)
+		}
 	}
+	return again
 }
 
 // header returns the headers that request a fragment with exactly this write's timestamp,

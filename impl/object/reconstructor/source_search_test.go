@@ -26,7 +26,8 @@ func TestInterruptedSearchProvesNothing(t *testing.T) {
 	r := &Reconstructor{codes: map[int]*ec.Code{0: code}}
 	r.requestNodes = func(replicas int) int { return replicas }
 	partition := &partitionSync{pass: &pass{Reconstructor: r}, Job: &repair.Job{Self: nodes[0], Ring: ring.New(nodes, 0, rows), Policy: pol}, nodes: nodes}
-	search := &sourceSearch{rebuilder: &rebuilder{partitionSync: partition, to: nodes[1], index: 1}, responseCounts: responseCounts{found: 1, absent: 1}}
+	search := (&rebuilder{partitionSync: partition, to: nodes[1], index: 1}).newSearch(objectVersion{})
+	search.responseCounts = responseCounts{found: 1, absent: 1}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

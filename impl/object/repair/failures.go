@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"apus/impl/client/backend"
+	"apus/impl/host"
 	"apus/impl/object/ssync"
 	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
@@ -76,4 +77,9 @@ func remoteCause(err error) health.Cause {
 		return health.CauseUnreachable
 	}
 	return health.CauseOther
+}
+
+// Unwritable reports whether a local device has refused a write because it is read-only or full.
+func Unwritable(err error) bool {
+	return errors.Is(err, host.ErrReadOnly) || errors.Is(err, host.ErrNoSpace)
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"apus/impl/host"
 	"apus/impl/object/repair"
 	"apus/impl/object/ssync"
 	"apus/impl/ring"
@@ -32,7 +31,7 @@ type reverter struct {
 	failed     map[int]bool  // IDs of the devices that failed during this revert
 	full       map[int]bool  // failed devices that can still report which objects they have
 	lacks      map[int]int64 // objects that each device still lacks afterwards
-	readOnly   bool          // the local device is read-only, but its data is still sent
+	readOnly   bool          // the local device is read-only or too full for a lock file, but its data is still sent
 	localError bool          // some local data could not be read or removed
 	busy       bool          // a receiver was busy
 	moved      bool          // objects were sent or removed
@@ -87,7 +86,7 @@ func (p *pass) revert(ctx context.Context, j *repair.Job) {
 // confirmed.
 func (h *reverter) run(ctx context.Context) (gone bool, err error) {
 	unlock, err := h.Device.LockPartition(ctx, h.Policy, h.Part, revertLockTimeout)
-	switch h.readOnly = errors.Is(err, host.ErrReadOnly); {
+	switch h.readOnly = repair.Unwritable(err); {
 	case h.readOnly:
 		h.recordLocalError(ctx, err)
 	case err != nil:
@@ -166,7 +165,7 @@ func (h *reverter) revertBatch(ctx context.Context, suffixes []string) error {
 		return h.Device.Purge(ctx, h.Policy, partition, objects)
 	})
 	h.moved = h.moved || released > 0
-	if err != nil && released > 0 && ctx.Err() == nil { // with nothing released, the error concerns the entire device
+	if err != nil && ctx.Err() == nil { // a file that cannot be removed must not hold up the other batches
 		h.recordLocalError(ctx, err)
 		return nil
 	}
