@@ -275,10 +275,8 @@ func postContainer(c *call) *web.Response {
 	if c.req.Header.Get(merge.CancelDeletion) != "" {
 		return c.cancelPendingDeletion()
 	}
-	if !c.req.Meta.StrictContainers {
-		if errResp := c.refuseIfDeleted(); errResp != nil {
-			return errResp
-		}
+	if errResp := c.refuseIfDeleted(); errResp != nil {
+		return errResp
 	}
 	resp := c.writeContainer(func(h http.Header) {
 		if c.req.Meta.StrictContainers { // otherwise the POST could supersede a concurrent DELETE

@@ -250,7 +250,8 @@ func (c *call) existsOnAnyReplica() bool {
 
 // refuseIfDeleted returns an error response if the container is or may be deleted although a replica
 // still has it. A POST would give that replica a put timestamp after the DELETE, and replication
-// would resurrect the container without its metadata.
+// would resurrect the container without its metadata. A strict POST changes no timestamp, but a
+// container that is being created would get the settings that were refused.
 func (c *call) refuseIfDeleted() *web.Response {
 	m, errResp := c.headPrimaries(c.path, nil)
 	if errResp != nil {

@@ -520,6 +520,17 @@ func TestLateRowRestoresSettings(t *testing.T) {
 	require.Equal(t, "", owners(t, rs)[2])
 }
 
+// A replica that has missed the deletion would pass the setting on to a container that is being created.
+func TestRefusedSettingIsNotStored(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c")[:3]
+	for _, r := range rs[:2] {
+		r.write(t, "DELETE", "", 3)
+	}
+	a.before("container", "POST", func() { t.Error("a replica gets the POST") })
+	require.Equal(t, 404, a.do(t, "POST", "/c", nil, append(slices.Clone(strict), "X-Container-Meta-A", "1")...).status)
+}
+
 // The container is deleted during a POST, before any row of the object has arrived.
 func TestPostDoesNotReviveDeletedContainer(t *testing.T) {
 	for _, atomically := range []bool{false, true} {
