@@ -81,7 +81,7 @@ func (c *containerJob) locked(ctx context.Context, objects *ring.Ring, part uint
 		}
 	}
 	return slices.ContainsFunc(c.headAll(ctx, handoffs, part, target, h), func(r metaupdate.Response) bool {
-		return r.Status/100 == 2 && protects(r.Header, r.Header)
+		return r.Status != http.StatusNotFound && (r.Status/100 != 2 || protects(r.Header, r.Header))
 	})
 }
 

@@ -2,6 +2,7 @@ package reaper_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -72,16 +73,18 @@ func TestLockedVersionOnHandoff(t *testing.T) {
 		version.Object = "\x00o\x002"
 		now, objects := r.Proxy.Clock.Now(), r.Rings["object"]
 		stamp := swift.TimestampOf(now).Normal()
-		for d := range objects.Handoffs(objects.Partition(r.Swift.Hasher.Hash(version))) {
-			r.Direct(r.Nodes[d.Zone-1], "object", "PUT", version, "X-Timestamp", stamp, "Content-Type", "a/b", "Content-Length", "0", "X-Backend-Allow-Reserved-Names", "true",
-				objectlock.RetentionHeader, objectlock.NewRetention(objectlock.Compliance, now.Add(time.Hour)).Encode())
-		}
+		handoff := r.Nodes[slices.Collect(objects.Handoffs(objects.Partition(r.Swift.Hasher.Hash(version))))[0].Zone-1]
+		r.Direct(handoff, "object", "PUT", version, "X-Timestamp", stamp, "Content-Type", "a/b", "Content-Length", "0", "X-Backend-Allow-Reserved-Names", "true",
+			objectlock.RetentionHeader, objectlock.NewRetention(objectlock.Compliance, now.Add(time.Hour)).Encode())
 		containers := r.Rings["container"]
 		for _, d := range containers.Primaries(containers.Partition(r.Swift.Hasher.Hash(version.Parent()))) {
 			r.Direct(r.Nodes[d.Zone-1], "container", "PUT", version, "X-Timestamp", stamp, "X-Size", "0", "X-Content-Type", "a/b", "X-Etag", "x", "X-Backend-Allow-Reserved-Names", "true")
 		}
 		r.update()
 		r.Must("DELETE", "/v1/AUTH_gone", "")
+		handoff.Stop(daemon.ObjectServer)
+		r.reap("log_level = CRITICAL")
+		handoff.Start(daemon.ObjectServer)
 		for _, want := range []int{3, 0} {
 			r.reap("")
 			for _, m := range r.Nodes {
