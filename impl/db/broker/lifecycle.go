@@ -3,6 +3,7 @@ package broker
 import (
 	"math"
 	"strings"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -110,7 +111,8 @@ func (t *Tx) ReclaimRows(marker string, age swift.Timestamp) (next string, n int
 		[]any{marker, reclaimBatch}, func(s *sqlite3.Stmt) { next = s.ColumnText(0) }); err != nil {
 		return "", 0, err
 	}
-	sql, args := "DELETE FROM "+k.rowTable+" WHERE deleted = 1 AND name >= ? AND "+k.reclaimColumn+" < ? AND +ROWID <= ?", []any{marker, age.Normal(), lastRow}
+	sql, args := "DELETE FROM "+k.rowTable+" WHERE deleted = 1 AND name >= ? AND "+k.reclaimColumn+" < ?", []any{marker, age.Normal()}
+	sql, args = sql+" AND (+ROWID <= ? OR "+k.reclaimColumn+" < ?)", append(args, lastRow, swift.TimestampOf(age.Time().Add(-maxSyncDelay)).Normal())
 	// A backdated tombstone stays for reclaim_age after the deletion that its offset records.
 	tag, recent := swift.DeletionOffsets(age)
 	offset := "substr(" + k.reclaimColumn + ", 18, 16)"
@@ -122,6 +124,10 @@ func (t *Tx) ReclaimRows(marker string, age swift.Timestamp) (next string, n int
 	return next, t.f.conn.Changes(), err
 }
 
+// maxSyncDelay is how long after reclaim_age a tombstone waits for container sync. One row that always
+// fails holds back the sync point for all later ones.
+const maxSyncDelay = 90 * 24 * time.Hour
+
 // lastReclaimableRow returns the last ROWID that container sync does not need. A deletion that it has
 // not delivered must stay, or the destination would keep the object.
 func (x *ContainerTx) lastReclaimableRow() (int64, error) {
@@ -130,7 +136,7 @@ func (x *ContainerTx) lastReclaimableRow() (int64, error) {
 		return math.MaxInt64, err
 	}
 	m, err := x.Metadata()
-	if m["X-Container-Sync-To"].Value == "" || m["X-Container-Sync-Key"].Value == "" {
+	if m["X-Container-Sync-To"].Value == "" { // a shard has no key
 		return math.MaxInt64, err
 	}
 	return info.SyncPoint2, nil

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,25 @@ func TestBackdatedRowIsReclaimedByTimeOfDeletion(t *testing.T) {
 		require.NoError(t, c.PutObject(bg, broker.DeletedObject(name, ts, 0)))
 	}
 	for _, step := range []struct{ age, remaining int64 }{{50, 1}, {100, 1}, {101, 0}} {
+		r, err := c.Reclaim(bg, at(step.age), at(0))
+		require.NoError(t, err)
+		require.Equal(t, step.remaining, r.Remaining, "reclaiming before %d", step.age)
+	}
+}
+
+func TestTombstonesWaitForContainerSync(t *testing.T) {
+	c := newContainer(t, newPool(t, nil), "c")
+	for _, name := range []string{"sent", "unsent"} {
+		require.NoError(t, c.PutObject(bg, broker.DeletedObject(name, at(2), 0)))
+		require.Empty(t, names(t, c, broker.ListOptions{}))
+	}
+	meta := broker.Metadata{}
+	meta.Set("X-Container-Sync-To", "//realm/cluster/a/c", at(1))
+	require.NoError(t, c.Update(bg, func(x *broker.ContainerTx) error {
+		return errors.Join(x.UpdateMetadata(meta, swift.DefaultLimits()), x.SetSyncPoints(2, 1))
+	}))
+	const day = 86400
+	for _, step := range []struct{ age, remaining int64 }{{-at(0).CeilSeconds(), 2}, {50, 1}, {89 * day, 1}, {91 * day, 0}} {
 		r, err := c.Reclaim(bg, at(step.age), at(0))
 		require.NoError(t, err)
 		require.Equal(t, step.remaining, r.Remaining, "reclaiming before %d", step.age)

@@ -101,7 +101,7 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 	}
 	w := &write{filter: f, req: req, version: version, path: path, archive: archiveName}
 	switch {
-	case req.Method == http.MethodPut, !history && fromContainerSync(req):
+	case req.Method == http.MethodPut, !history && req.Verbatim: // container sync repeats deletions, and each would remove a version
 		if errResp := w.archiveCurrent(ctx); errResp != nil {
 			return errResp
 		}
@@ -110,12 +110,6 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 		return w.deleteToHistory(ctx)
 	}
 	return w.deleteFromStack(ctx)
-}
-
-// fromContainerSync reports whether a request comes from container sync. Every replica of the source
-// sends each deletion, so each would remove another version from a stack.
-func fromContainerSync(req *web.Request) bool {
-	return req.Verbatim || req.Header.Get("X-Container-Sync-Key") != ""
 }
 
 // bypassesArchive reports whether an S3 DELETE is of a version, which a container with an archive cannot have,

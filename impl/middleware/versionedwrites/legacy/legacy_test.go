@@ -444,20 +444,16 @@ func TestSettings(t *testing.T) {
 
 // Every replica of a source container sends each deletion.
 func TestSyncedDeletionKeepsTheStack(t *testing.T) {
-	for _, byRealm := range []bool{false, true} {
-		w := newUntrackedFixture(t, "stack")
-		w.do(201, "PUT", "c/o", "one")
-		w.do(201, "PUT", "c/o", "two")
-		for range 3 {
-			req := filtertest.Request("DELETE", "/v1/a/c/o", "X-Timestamp", "1500000000.00000")
-			if req.Verbatim = byRealm; !byRealm {
-				req.Header.Set("X-Container-Sync-Key", "key")
-			}
-			filtertest.Do(w.h, req)
-		}
-		w.want("c")
-		w.want("arch", "one", "two")
+	w := newUntrackedFixture(t, "stack")
+	w.do(201, "PUT", "c/o", "one")
+	w.do(201, "PUT", "c/o", "two")
+	for range 3 {
+		req := filtertest.Request("DELETE", "/v1/a/c/o", "X-Timestamp", "1500000000.00000")
+		req.Verbatim = true
+		filtertest.Do(w.h, req)
 	}
+	w.want("c")
+	w.want("arch", "one", "two")
 }
 
 // s3Delete sends a DELETE as the S3 API does, to a cluster on which only the condition "right" holds.
