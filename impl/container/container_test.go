@@ -146,9 +146,11 @@ func TestRowsOfOtherProcessCount(t *testing.T) {
 		do(t, old, "PUT /sda/0/a/"+name, ts(1))
 		do(t, current, "HEAD /sda/0/a/"+name)
 	}
-	do(t, old, "PUT /sda/0/a/listed/o", row(2, 1)...)
-	_, h, _ := do(t, current, "HEAD /sda/0/a/listed", info.MajorityHeader+": true")
-	require.Equal(t, "1", h.Get("X-Container-Object-Count"))
+	for _, count := range []string{"1", "2", "3"} {
+		do(t, old, "PUT /sda/0/a/listed/"+count, row(2, 1)...)
+		_, h, _ := do(t, current, "HEAD /sda/0/a/listed", info.MajorityHeader+": true")
+		require.Equal(t, count, h.Get("X-Container-Object-Count"))
+	}
 	do(t, old, "PUT /sda/0/a/deleted/o", row(2, 1)...)
 	status, _, _ := do(t, current, "DELETE /sda/0/a/deleted", ts(3))
 	require.Equal(t, 409, status)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"apus/impl/db/broker"
+	"apus/impl/storage/redolog"
 	"apus/impl/swift"
 )
 
@@ -62,7 +63,8 @@ func (c *Container) MergeLogged(ctx context.Context) error {
 			return err
 		}
 		var rows []broker.Row
-		err := d.device.index.Find(d.file, func(_ string, record []byte) {
+		after, _ := d.mergedLog.Load().(redolog.Cursor)
+		next, err := d.device.index.FindAfter(d.file, after, func(_ string, record []byte) {
 			_, text, _ := cutRecord(record) // every indexed record is well-formed
 			some, _ := d.parsePending(text) // replay skips the same entries
 			rows = append(rows, some...)
@@ -74,7 +76,10 @@ func (c *Container) MergeLogged(ctx context.Context) error {
 			return err
 		}
 		defer d.unlockExclusive()
-		return d.withDirLock(ctx, func() error { return d.mergeLocked(ctx, rows, nil) })
+		if err = d.withDirLock(ctx, func() error { return d.mergeLocked(ctx, rows, nil) }); err == nil {
+			d.mergedLog.Store(next)
+		}
+		return err
 	})
 }
 

@@ -40,6 +40,8 @@ type db struct {
 	lastFile      atomic.Pointer[string] // a database file that recently existed
 	// pendingSize is the size of the pending file after logged rows were last appended.
 	pendingSize atomic.Int64
+	// mergedLog holds the redolog.Cursor up to which MergeLogged has merged the rows.
+	mergedLog atomic.Value
 	// receiving is set while a received file is merged regardless of its request.
 	receiving atomic.Bool
 	// writebackFailed is set if the pending file may lack rows because a disk write failed.

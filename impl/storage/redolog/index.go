@@ -40,23 +40,33 @@ func NewIndex(fsys host.FS, dir string, key func(record []byte) string) *Index {
 
 // Find calls do, in log order, for each record that has the key. do must not keep the record.
 func (x *Index) Find(key string, do func(segment string, record []byte)) error {
+	_, err := x.FindAfter(key, nil, do)
+	return err
+}
+
+// Cursor is a position in the log: an offset for each segment, by its salt.
+type Cursor map[string]int64
+
+// FindAfter is like Find, but skips the records before a cursor that it has returned for the same key.
+func (x *Index) FindAfter(key string, after Cursor, do func(segment string, record []byte)) (Cursor, error) {
 	x.lock <- struct{}{}
 	defer func() { <-x.lock }()
 	names, err := segments(x.fs, x.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return nil, err
 	}
+	next := Cursor{}
 	maps.DeleteFunc(x.segments, func(name string, _ *segmentIndex) bool { return !slices.Contains(names, name) })
 	for _, name := range names {
-		err := x.findLocked(name, key, do)
+		err := x.findLocked(name, key, after, next, do)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errEnd) { // otherwise the segment has been checkpointed
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return next, nil
 }
 
-func (x *Index) findLocked(name, key string, do func(segment string, record []byte)) error {
+func (x *Index) findLocked(name, key string, after, next Cursor, do func(segment string, record []byte)) error {
 	f, err := x.fs.OpenFile(name, host.ReadOnly, 0)
 	if err != nil {
 		return err
@@ -75,7 +85,9 @@ func (x *Index) findLocked(name, key string, do func(segment string, record []by
 	if err := s.extend(&r, device, x.key); err != nil {
 		return err
 	}
-	for _, r.at = range s.offsets[keySum(key)] {
+	offsets := s.offsets[keySum(key)]
+	first, _ := slices.BinarySearch(offsets, after[string(s.salt)])
+	for _, r.at = range offsets[first:] {
 		found, err := r.next()
 		if err != nil {
 			return err
@@ -84,6 +96,7 @@ func (x *Index) findLocked(name, key string, do func(segment string, record []by
 			do(name, found.payload)
 		}
 	}
+	next[string(s.salt)] = s.end
 	return nil
 }
 
