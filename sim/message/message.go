@@ -50,6 +50,8 @@ const (
 	Kill       Effect = "kills the proxy"             // before it is sent
 	// Observe calls Trap.Observer after each sub-request from the selected one on.
 	Observe Effect = "is followed by a read, as are all after it"
+	// FailObserved is like FailAfter, but calls Trap.Observer before it replaces the response.
+	FailObserved Effect = "takes effect, is followed by a read, and fails"
 )
 
 // MaxHold limits how long a sub-request is held up. It is shorter than the proxy's timeouts.
@@ -84,6 +86,8 @@ type Fault struct {
 	Long bool
 	// Server, if set, counts only the sub-requests to that kind of storage server.
 	Server daemon.Kind
+	// Machine, if set, is that of the replica. Otherwise the fault hits those that the sub-request reaches first.
+	Machine string
 }
 
 // counts reports whether a sub-request counts towards the index of the fault, which may be nil.
@@ -110,6 +114,9 @@ func (f Fault) String() string {
 	where := map[int]string{0: "between filters", 1: "on one replica", All: "on all replicas"}[f.Replicas]
 	if where == "" {
 		where = fmt.Sprintf("on %d replicas", f.Replicas)
+	}
+	if f.Machine != "" {
+		where = "on " + f.Machine
 	}
 	what := map[bool]string{false: "sub-request", true: "writing sub-request"}[f.Writes]
 	if f.AtCommit {
@@ -144,7 +151,7 @@ type Injector struct {
 
 // Trap counts the sub-requests of one client's request, and applies a fault to one of them.
 type Trap struct {
-	// Observer must be set for the effect Observe, before the request is sent.
+	// Observer must be set for the effects Observe and FailObserved, before the request is sent.
 	Observer func()
 
 	fault    *Fault
@@ -261,7 +268,9 @@ func (t *Trap) atServer(in *Injector, machine string, kind daemon.Kind, req *web
 		return false
 	}
 	selected := t.fault != nil && t.arrivals[fanOut] <= t.fault.Replicas
-	if in.IsReadFirst != nil && t.fault != nil && t.fault.Replicas == 1 && (t.fault.Effect == Miss || t.fault.Effect == FailLate) {
+	if t.fault != nil && t.fault.Machine != "" {
+		selected = machine == t.fault.Machine
+	} else if in.IsReadFirst != nil && t.fault != nil && t.fault.Replicas == 1 && (t.fault.Effect == Miss || t.fault.Effect == FailLate) {
 		selected = in.IsReadFirst(machine, kind, req)
 	}
 	hit = selected && t.hitLocked(slices.Index(t.fanOuts, fanOut), target)
@@ -363,6 +372,9 @@ func (t *Trap) apply(ctx context.Context, machine string, req *web.Request, next
 		next.Serve(ctx, req).Discard()
 	case FailAfter:
 		next.Serve(ctx, req).Discard()
+	case FailObserved:
+		next.Serve(ctx, req).Discard()
+		t.Observer()
 	case Lose:
 		next.Serve(ctx, req).Discard()
 		_ = host.Sleep(ctx, maxSilence) // it ends early when the sender gives up

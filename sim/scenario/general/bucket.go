@@ -38,9 +38,11 @@ type bucket struct {
 	// unqueued holds the keys of failed uploads whose expiry time may be missing from the expirer's queue.
 	// With erasure coding, the nodes that have stored one may not be those that were to update the queue.
 	unqueued []string
-	traps    map[int]*message.Trap
-	history  []string
-	numbers  map[*reference.Record]int // in the timeline
+	// lastWrite is the tag of the last write.
+	lastWrite string
+	traps     map[int]*message.Trap
+	history   []string
+	numbers   map[*reference.Record]int // in the timeline
 }
 
 // addBucket adds a bucket whose features and script come from the named random stream.

@@ -59,6 +59,9 @@ func (g *generator) combinations(covered pairSet) (rounds []round) {
 		if op.Kind != ref.CreateUpload && op.Kind != ref.UploadPart && op.Kind != ref.Abort {
 			send(ref.Op{Kind: ref.Get, Key: op.Key})
 		}
+		if dependent := g.current(g.keys[0]); op.Key != g.keys[0] && dependent.Layout > ref.Multipart { // it may refer to the key
+			send(ref.Op{Kind: ref.Get, Swift: g.oneIn(2), Key: g.keys[0], Range: pick(g.rng, nil, &ref.Range{}, g.someRange(dependent))})
+		}
 		if g.has("tags") && (op.Kind == ref.Copy || op.Kind == ref.Complete || op.Kind == ref.Post) {
 			send(ref.Op{Kind: ref.GetTags, Key: op.Key})
 		}

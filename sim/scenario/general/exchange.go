@@ -32,9 +32,15 @@ type exchange struct {
 
 // newExchange sets the trap of a step.
 func (b *bucket) newExchange(s step) *exchange {
+	if s.hidesWrite && s.fault != nil {
+		f := *s.fault
+		f.Machine, s.fault = b.run.replicas.holder(b.lastWrite, cmp.Or(f.Server, daemon.ObjectServer)), &f
+	}
 	e := &exchange{bucket: b, step: s, held: make(chan struct{}), resume: make(chan struct{}), maxPause: message.MaxHold}
 	e.trap = b.run.injector.Set(e.tag(), s.fault)
-	b.traps[s.Step] = e.trap
+	if b.traps[s.Step] = e.trap; !s.Kind.Reads() {
+		b.lastWrite = e.tag()
+	}
 	return e
 }
 
@@ -44,7 +50,7 @@ func (e *exchange) tag() string { return fmt.Sprintf("%s_%d_%d", e.bucket.Name, 
 // overlap sends the steps of a round. If the first is to be held up, the others begin then. It
 // continues when they have ended, when the second is held up too, or when its holdTimeout has passed.
 func overlap(ctx context.Context, first *exchange, others []*exchange) {
-	if first.fault != nil && first.fault.Effect == message.Observe {
+	if first.fault != nil && (first.fault.Effect == message.Observe || first.fault.Effect == message.FailObserved) {
 		sendObserved(ctx, first, others)
 		return
 	}
@@ -208,7 +214,7 @@ func (e *exchange) failsAllRows() bool {
 // faultNames holds the names under which the summary counts faults of sub-requests.
 var faultNames = map[message.Effect]string{
 	message.Fail: "request-fail", message.FailAll: "request-fail", message.FailAgain: "request-fail",
-	message.FailAfter: "response-fail", message.Lose: "response-lost",
+	message.FailAfter: "response-fail", message.FailObserved: "response-fail", message.Lose: "response-lost",
 	message.Miss: "request-fail", message.Spare: "request-fail", message.NoCommit: "request-fail", message.Stall: "response-truncated",
 	message.SpareFound: "response-fail", message.FailLate: "request-fail", message.SpareLate: "request-fail",
 	message.Truncate: "response-truncated", message.Hold: "request-held", message.Observe: "request-held", message.Kill: "proxy-kill",

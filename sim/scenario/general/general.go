@@ -140,6 +140,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	} else if err == nil && !r.failed() && w.Stream("read-only disk").IntN(2) == 0 {
 		err = r.outlastTombstones(ctx)
 	}
+	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil && r.mode != calm {
+		r.playUnrepairedScripts(ctx)
+	}
 	r.task.abort()
 	if err != nil {
 		return nil, errors.Join(err, r.cluster.Stop())

@@ -201,22 +201,25 @@ func (last lastWrites) with(w replicaWrite, h http.Header) lastWrites {
 
 // replicaRead is the response of an object server to a GET.
 type replicaRead struct {
-	node     string
-	object   swift.Path
-	status   int
-	at       swift.Timestamp // of the last write, which may be a POST
-	data     swift.Timestamp
-	durable  bool
-	fragment string // its index
+	node    string
+	object  swift.Path
+	status  int
+	at      swift.Timestamp // of the last write, which may be a POST
+	data    swift.Timestamp
+	durable bool
+	// committed is the timestamp of the node's newest durable fragment.
+	committed swift.Timestamp
+	fragment  string // its index
 }
 
 func (l *replicaLog) noteRead(tag string, from replica, resp *web.Response) {
 	at, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp)) // zero if it has nothing
 	data, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp))
 	durable := from.policy == "0" || resp.Header.Get(swift.BackendDurableTimestamp) == resp.Header.Get(swift.BackendDataTimestamp)
+	committed, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendDurableTimestamp))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reads[tag] = append(l.reads[tag], replicaRead{from.node, from.object, resp.Status, at, data, durable, resp.Header.Get("X-Object-Sysmeta-Ec-Frag-Index")})
+	l.reads[tag] = append(l.reads[tag], replicaRead{from.node, from.object, resp.Status, at, data, durable, committed, resp.Header.Get("X-Object-Sysmeta-Ec-Frag-Index")})
 }
 
 func (l *replicaLog) noteAsked(tag string, from replica) {
@@ -232,6 +235,18 @@ func (l *replicaLog) countAsked(tag string, object swift.Path) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(slices.DeleteFunc(slices.Clone(l.asked[tag]), func(r replica) bool { return r.object != object }))
+}
+
+// holder returns a node whose server of a kind has accepted a write of a request, or "".
+func (l *replicaLog) holder(tag string, server daemon.Kind) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.changes[tag] {
+		if c.server == server && c.acknowledged() {
+			return c.node
+		}
+	}
+	return ""
 }
 
 // hasRead reports whether a request has sent a GET to the object server on a node.

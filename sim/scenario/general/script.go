@@ -25,6 +25,8 @@ type step struct {
 	// retried repeats the step with its fault at the next sub-request; see generator.retry.
 	retried bool
 	attempt int // from 0
+	// hidesWrite moves the fault to a node that has stored the bucket's last write.
+	hidesWrite bool
 }
 
 // clientFault is how a client disturbs its own request.

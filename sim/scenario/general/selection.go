@@ -59,6 +59,8 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 		distinctFragments(found, rec.Range != nil) >= e.bucket.run.code.Data && !g.has(multipart):
 		fail("%d nodes have responded with enough fragments of the write from %s", len(found), newest.data.Internal())
 	case err != nil:
+	case g.cfg.Coded && direct && !rec.Newest && isUncommitted(reads, served):
+		fail("no node has reported the write from %s as durable", served.Internal())
 	case !g.cfg.Coded && direct && everywhere && len(reads) == e.bucket.run.replicas.countAsked(e.tag(), reads[0].object) && current.at.Ticks() != served.Ticks():
 		fail("its timestamp is %s and %s has responded with the newest data, and metadata from %s", served.Internal(), current.node, current.at.Internal())
 	case !g.cfg.Coded && reads[0].status == http.StatusNotFound && reads[0].at.Ticks() > served.Ticks():
@@ -66,6 +68,12 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	case g.cfg.Coded && direct && oneWrite && len(found) == e.bucket.run.code.Data && newest.at.Ticks() > served.Ticks():
 		fail("its timestamp is %s and the fragment from %s has metadata from %s", served.Internal(), newest.node, newest.at.Internal())
 	}
+}
+
+// isUncommitted reports whether fragments have a timestamp, and no node has committed that write or a later one.
+func isUncommitted(reads []replicaRead, at swift.Timestamp) bool {
+	i := slices.IndexFunc(reads, func(r replicaRead) bool { return r.fragment != "" && r.data.Ticks() == at.Ticks() })
+	return i >= 0 && !slices.ContainsFunc(reads, func(r replicaRead) bool { return !r.committed.Before(reads[i].data) })
 }
 
 // isDirect reports whether a request for a key concerns only the object with that name.

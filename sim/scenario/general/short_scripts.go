@@ -31,21 +31,26 @@ func (r *run) addShortScripts(p *phase) {
 	if r.mode == beyond {
 		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
 		add(bucketOperations+","+versioning, (*generator).survivedDeletion)
-		add(swiftAPI, func(g *generator) []round { return append(g.splitUpdates(), g.brokenUploads()...) })
+		add(swiftAPI, (*generator).partialWrites)
 	}
 	if r.readOrder != nil {
 		add(versioning+","+multipart, (*generator).staleEpisodes)
 	}
 }
 
-// playFinalScripts plays scripts in which nothing fails. They follow the phases, because each bucket makes every later repair more costly.
+// playScript plays a script on a new bucket.
+func (r *run) playScript(ctx context.Context, features []*feature, script func(*generator) []round) *bucket {
+	b := r.addBucketWith(fmt.Sprint("final script ", len(r.buckets)), features)
+	for _, rd := range append(b.generator.drainQueue(), script(b.generator)...) {
+		b.play(ctx, b.enabled(rd))
+	}
+	return b
+}
+
+// playFinalScripts plays scripts in which no server fails. They follow the phases, because each bucket makes every later repair more costly.
 func (r *run) playFinalScripts(ctx context.Context) {
 	play := func(features []*feature, script func(*generator) []round) *bucket {
-		b := r.addBucketWith(fmt.Sprint("final script ", len(r.buckets)), features)
-		for _, rd := range append(b.generator.drainQueue(), script(b.generator)...) {
-			b.play(ctx, b.enabled(rd))
-		}
-		return b
+		return r.playScript(ctx, features, script)
 	}
 	features, _ := parseFeatures(bucketOperations) // the name is valid
 	play(features, (*generator).contestedDeletions)
@@ -67,7 +72,22 @@ func (r *run) playFinalScripts(ctx context.Context) {
 		}
 		b.readBack(ctx)
 	}
+	features, _ = parseFeatures(versioning + "," + multipart + "," + conditions)
+	play(features, (*generator).repeatedWrites).checkRegisters()
+	play(drawFeatures(rng, versioning, suspension, objectLock, multipart, archive, largeObjects), (*generator).repeatedWrites).checkRegisters()
 }
+
+// playUnrepairedScripts ends a run with writes that only a minority receives, and checks what the proxies make
+// of them. No repair follows, which makes that cheap enough for most runs.
+func (r *run) playUnrepairedScripts(ctx context.Context) {
+	features, _ := parseFeatures(swiftAPI) // the name is valid
+	for range r.policies {
+		r.playScript(ctx, features, func(g *generator) []round { return append(g.partialWrites(), g.minorityWrites()...) }).checkRegisters()
+	}
+}
+
+// partialWrites draws the writes that leave different parts on different nodes, as far as they suit the bucket's policy.
+func (g *generator) partialWrites() []round { return append(g.splitUpdates(), g.brokenUploads()...) }
 
 // drainQueue returns a round without faults for each operation in the queue.
 func (g *generator) drainQueue() (rounds []round) {
@@ -185,9 +205,10 @@ func (g *generator) brokenUploads() (rounds []round) {
 			s.fault = &message.Fault{Effect: message.SpareLate, Replicas: message.All, Server: daemon.ObjectServer}
 		}
 		if n > 0 && !g.oneIn(3) {
-			s.fault.Effect, s.fault.Replicas = pick(g.rng, message.FailLate, message.NoCommit), 2+g.rng.IntN(3)
+			s.fault.Effect, s.fault.Replicas = pick(g.rng, message.FailLate, message.NoCommit), pick(g.rng, 2, 3, 4, message.All)
 		}
 		rounds = append(append(rounds, round{s}), g.readNewest(s.Op)...)
+		rounds = append(rounds, round{g.number(reference.Op{Kind: reference.Get, Swift: true, Key: s.Key})})
 	}
 	return rounds
 }

@@ -1,6 +1,7 @@
 package general
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -74,7 +75,7 @@ func (b *bucket) checkRegisters() {
 }
 
 // minorityWrite draws a write that only one replica receives, or with onlyRow only one replica of its
-// container, and reads for which different nodes fail.
+// container, and reads for which different nodes fail, often that one. The client may repeat the write.
 func (g *generator) minorityWrite(onlyRow bool) []round {
 	const reads = 6
 	ops := []reference.Op{g.put(g.focus), {Kind: reference.Delete, Key: g.focus}}
@@ -88,14 +89,22 @@ func (g *generator) minorityWrite(onlyRow bool) []round {
 	}
 	g.predict(write.Op)
 	rounds, op := []round{{write}}, pick(g.rng, reference.Op{Kind: reference.Get, Key: g.focus}, reference.Op{Kind: reference.List})
+	if again := write; g.oneIn(3) { // it may find nothing left to do
+		again.Op = g.number(write.Op).Op
+		g.predict(again.Op)
+		rounds = append(rounds, round{again})
+	}
 	if write.Kind == reference.Post || !onlyRow && g.oneIn(2) {
 		op = reference.Op{Kind: reference.Get, Key: g.focus}
 	} else if write.fault.Server != "" {
 		op = reference.Op{Kind: reference.List}
 	}
-	for range reads {
+	hidden := pick(g.rng, 0, 2, 3) // the first read that sees the write spreads it
+	for n := range reads {
 		read := g.number(op)
-		if g.oneIn(2) {
+		if read.hidesWrite = n < hidden || g.oneIn(4); read.hidesWrite {
+			read.fault = &message.Fault{Effect: pick(g.rng, message.Fail, message.Miss), Replicas: 1, Server: cmp.Or(write.fault.Server, daemon.ObjectServer)}
+		} else if g.oneIn(2) {
 			read.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Index: g.rng.IntN(4), Server: write.fault.Server}
 		}
 		rounds = append(rounds, round{read})

@@ -1,0 +1,47 @@
+package general
+
+import (
+	"apus/sim/message"
+	ref "apus/sim/reference"
+)
+
+// repeatedWrites draws writes of which a sub-request between filters takes effect and fails. The client repeats each
+// through further faults, so that an error path meets what another has left.
+func (g *generator) repeatedWrites() (rounds []round) {
+	const writes, maxFailures = 6, 4
+	defer func() { g.episodeFeature = nil }()
+	for n := 0; n < writes && g.state.Exists; n++ {
+		g.episodeFeature, g.focus = g.drawEpisodeFeature(), g.keys[n%len(g.keys)]
+		rounds = append(rounds, g.prepare(nil, 1)...)
+		op := g.anyKind()
+		if g.queue = nil; op.Key == "" || op.Kind.Reads() { // some draws queue further operations
+			continue
+		}
+		read := ref.Op{Kind: ref.Get, Key: op.Key}
+		first := g.number(op)
+		first.fault = &message.Fault{Effect: message.FailObserved, Writes: true, Index: 1 + g.rng.IntN(g.writingSteps(op))}
+		rounds = append(rounds, round{first, g.number(read)})
+		for range g.rng.IntN(maxFailures) {
+			s := g.number(op)
+			s.fault = &message.Fault{Effect: pick(g.rng, message.Fail, message.Fail, message.FailAfter), Index: 1 + g.rng.IntN(3*g.writingSteps(op))}
+			rounds = append(rounds, round{s})
+			if g.state.Versioning != "" && op.Kind != ref.Complete { // each attempt may have added a version
+				rounds = append(rounds, round{g.number(ref.Op{Kind: ref.ListVersions})})
+			}
+		}
+		g.queue = []ref.Op{op, read, {Kind: ref.ListVersions}}
+		rounds = append(rounds, g.drainQueue()...)
+	}
+	return rounds
+}
+
+// writingSteps estimates the number of an operation's writing sub-requests between filters.
+func (g *generator) writingSteps(op ref.Op) int {
+	switch {
+	case op.Kind == ref.Complete || op.Kind == ref.Abort:
+		return 8
+	case g.hasSteps(op):
+		return 4
+	}
+	return 2
+}
