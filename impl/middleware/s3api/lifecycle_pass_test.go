@@ -188,6 +188,8 @@ func TestLifecycleUploads(t *testing.T) {
 	}
 	begin("a1")
 	begin("b1")
+	segment := filtertest.Request("PUT", "/v1/a/bucket"+uploadsSuffix+"/archive.tar/0123456789abcdef0123456789abcdef")
+	require.Equal(t, 201, filtertest.Do(w.Store, segment).Status)
 	w.clock.Advance(3 * day)
 	begin("a2")
 	if got := w.lifecyclePass(); got.Uploads != 1 || got.Errors != 0 {
@@ -198,8 +200,8 @@ func TestLifecycleUploads(t *testing.T) {
 			t.Errorf("%s is left", name)
 		}
 	}
-	if got := len(w.Names("bucket" + uploadsSuffix)); got != 4 {
-		t.Errorf("%d objects of two uploads", got)
+	if got := len(w.Names("bucket" + uploadsSuffix)); got != 5 {
+		t.Errorf("%d objects of two uploads and a Swift client's segment", got)
 	}
 }
 

@@ -76,7 +76,7 @@ func (a *audit) findCandidates(ctx context.Context, container swift.Path) error 
 			return err
 		}
 		u, number, _ := multipart.Parse(swift.Path{Account: container.Account, Container: container.Container, Object: row.Name})
-		if number == 0 || seen[u] || !isUploadID(u.ID) {
+		if number == 0 || seen[u] || !IsUploadID(u.ID) {
 			continue
 		}
 		seen[u] = true
@@ -94,9 +94,9 @@ func (a *audit) findCandidates(ctx context.Context, container swift.Path) error 
 	return nil
 }
 
-// isUploadID reports whether id has the form that Swift and apus generate. Segments of dynamic large
+// IsUploadID reports whether id has the form that Swift and apus generate. Segments of dynamic large
 // objects can otherwise be named like parts, and no listing shows what refers to them.
-func isUploadID(id string) bool {
+func IsUploadID(id string) bool {
 	text, err := base64.URLEncoding.DecodeString(id)
 	return err == nil && uuid.Validate(string(text)) == nil
 }
@@ -149,7 +149,7 @@ func (a *audit) readManifests(ctx context.Context, container swift.Path) error {
 // releases of Swift or container sync wrote it, so only empty objects and parts are skipped.
 func (a *audit) segmentsOf(ctx context.Context, p swift.Path, row multipart.Row) ([]swift.Path, error) {
 	if !row.MayBeManifest() {
-		if u, number, _ := multipart.Parse(p); row.Bytes == 0 || number > 0 && isUploadID(u.ID) {
+		if u, number, _ := multipart.Parse(p); row.Bytes == 0 || number > 0 && IsUploadID(u.ID) {
 			return nil, nil
 		}
 		if h, exists, err := a.Head(ctx, p); !exists || !config.Truth(h.Get("X-Static-Large-Object")) {
