@@ -328,3 +328,42 @@ func TestOrphansOfDeletedBucket(t *testing.T) {
 		})
 	}
 }
+
+// A bucket can vanish after a failed DeleteBucket, and return with its versions.
+func TestPartsOfVersionsOutlastBucket(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket?versioning", keepVersions)
+	w.upload("/bucket/key", nil, "part")
+	w.ok("DELETE", "/bucket/key", "")
+	w.collectThrough(func(r *web.Request, resp *web.Response) *web.Response {
+		if r.Path != "/v1/a/bucket" {
+			return resp
+		}
+		resp.Discard()
+		return web.NewResponse(http.StatusNotFound)
+	})
+	w.wantParts("part")
+}
+
+// Proxies delete parts without a grace period unless a collector is running.
+func TestCollectorStaysVisibleDuringLongPass(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	for _, key := range []string{"a", "b", "c", "d"} {
+		w.upload("/bucket/"+key, nil, "part")
+	}
+	w.collectOnce()
+	seen := map[string]bool{}
+	w.collectThrough(func(r *web.Request, resp *web.Response) *web.Response {
+		if strings.HasPrefix(r.Path, "/v1/a/bucket+segments/") && !seen[r.Path] {
+			seen[r.Path] = true
+			w.clock.Advance(time.Hour)
+			if running, err := w.daemonStore().HasCollector(t.Context()); !running {
+				t.Errorf("no collector seems to run at %s: %v", r.Path, err)
+			}
+		}
+		return resp
+	})
+	if len(seen) < 4 {
+		t.Errorf("the collector has read only %v", seen)
+	}
+}

@@ -165,10 +165,16 @@ func (c *Collector) collect(ctx context.Context) {
 			c.host.Log.Info("deleted unreferenced parts of multipart uploads", "parts", total.Parts, "bytes", total.Bytes)
 		}
 	}()
+	beat := c.host.Clock.Now()
 	for row, err := range c.store.List(ctx, multipart.HintContainer(), "") {
 		if err != nil || ctx.Err() != nil {
 			c.warn(ctx, "cannot list the queue of multipart uploads", err)
 			return
+		}
+		if now := c.host.Clock.Now(); now.Sub(beat) > multipart.HeartbeatInterval { // proxies would otherwise delete parts without a grace period
+			_, err := c.store.Heartbeat(ctx)
+			c.warn(ctx, "cannot record that the collector is running", err)
+			beat = now
 		}
 		if h := multipart.ParseHint(row.Name, row.ContentType); !c.owns(h.Name) || !h.Checked.IsZero() && !c.due(h) {
 			continue

@@ -92,8 +92,9 @@ func (s *Store) DropHint(ctx context.Context, h *Hint) error {
 
 const (
 	// heartbeatMeta holds, on the queue container, the time when a collector last read it.
-	heartbeatMeta     = "X-Container-Meta-Collector-Heartbeat"
-	heartbeatInterval = 10 * time.Minute
+	heartbeatMeta = "X-Container-Meta-Collector-Heartbeat"
+	// HeartbeatInterval is how often a collector must call Store.Heartbeat.
+	HeartbeatInterval = 10 * time.Minute
 	heartbeatLifetime = 2 * time.Hour
 )
 
@@ -101,7 +102,7 @@ const (
 // the case once any upload has been completed or aborted.
 func (s *Store) Heartbeat(ctx context.Context) (exists bool, err error) {
 	h, exists, err := s.Head(ctx, HintContainer())
-	if !exists || s.heartbeatAge(h) < heartbeatInterval {
+	if !exists || s.heartbeatAge(h) < HeartbeatInterval {
 		return exists, err
 	}
 	r := s.request(http.MethodPost, HintContainer())
