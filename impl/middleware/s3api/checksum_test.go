@@ -182,3 +182,10 @@ func TestDefaultChecksumOfCopiedPart(t *testing.T) {
 		t.Errorf("the object lacks the default checksum: %s", got)
 	}
 }
+
+func TestLongestPartListFits(t *testing.T) {
+	part := "<Part><ChecksumSHA512>" + strings.Repeat("x", 88) + "</ChecksumSHA512><ETag>&quot;" + strings.Repeat("0", 32) + "&quot;</ETag><PartNumber>10000</PartNumber></Part>"
+	if size := 10_000*len(part) + 1<<10; size > maxComplete {
+		t.Errorf("a part list can have %d bytes, but the limit is %d", size, maxComplete)
+	}
+}

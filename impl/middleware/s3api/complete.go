@@ -22,8 +22,8 @@ import (
 	"apus/impl/web"
 )
 
-// maxComplete limits the size of the part list.
-const maxComplete = 2 << 20
+// maxComplete limits the size of the part list. It fits 10,000 parts with SHA512 checksums and escaped quotes.
+const maxComplete = 2400 << 10
 
 // manifestPart is a part in the manifest of a large object.
 type manifestPart struct {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -181,6 +182,10 @@ type headResult struct {
 	encrypted    bool
 }
 
+// partConcurrency lets CompleteMultipartUpload end within its lease even if the majority read of each
+// part waits post_quorum_timeout for a slow node.
+const partConcurrency = 8
+
 // headAll sends concurrent HEADs for objects. They pass through this filter, so that nested
 // large objects report their own size and ETag.
 func (f *filter) headAll(ctx context.Context, req *web.Request, base string, objects []string) map[string]headResult {
@@ -190,7 +195,11 @@ func (f *filter) headAll(ctx context.Context, req *web.Request, base string, obj
 		next <- i
 	}
 	close(next)
-	workers := make([]struct{}, min(int(f.concurrency), len(objects)))
+	concurrency := int(f.concurrency)
+	if slices.ContainsFunc(objects, replaceablePart) {
+		concurrency = max(concurrency, partConcurrency)
+	}
+	workers := make([]struct{}, min(concurrency, len(objects)))
 	heartbeat.Each(workers, func(worker struct{}) struct{} {
 		for i := range next {
 			results[i] = f.head(ctx, req, base, objects[i])

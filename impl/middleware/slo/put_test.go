@@ -1,17 +1,19 @@
 package slo
 
 import (
-	"apus/impl/middleware/heartbeat"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"apus/impl/config"
 	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -326,6 +328,27 @@ func TestSyncedManifestIsNotChecked(t *testing.T) {
 	if got := filtertest.Do(h, req); got.Status != 201 || s.objects["/v1/a/c/o"].data != "[]" {
 		t.Errorf("%+v", got)
 	}
+}
+
+// CompleteMultipartUpload has a lease of 100 ms for each part, and a slow node delays each majority read by 500 ms.
+func TestPartsAreValidatedWithinLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const parts = 80
+		f, _ := filtertest.Filter(t, New, nil, "", nil)
+		h := f(web.HandlerFunc(func(context.Context, *web.Request) *web.Response {
+			time.Sleep(500 * time.Millisecond)
+			return web.NewResponse(http.StatusNotFound)
+		}))
+		var entries []string
+		for n := range parts {
+			entries = append(entries, fmt.Sprintf(`{"path":"/c+segments/o/id/%d"}`, n+1))
+		}
+		begun := time.Now()
+		tryPutLarge(h, "/c/o", "["+strings.Join(entries, ",")+"]")
+		if took := time.Since(begun); took > parts*100*time.Millisecond || took < 500*time.Millisecond {
+			t.Errorf("%d parts took %v", parts, took)
+		}
+	})
 }
 
 func TestPutForwardsPanicsOfSegmentHEADs(t *testing.T) {
