@@ -111,17 +111,23 @@ func (t *Tx) ReclaimRows(marker string, age swift.Timestamp) (next string, n int
 		[]any{marker, reclaimBatch}, func(s *sqlite3.Stmt) { next = s.ColumnText(0) }); err != nil {
 		return "", 0, err
 	}
-	sql, args := "DELETE FROM "+k.rowTable+" WHERE deleted = 1 AND name >= ? AND "+k.reclaimColumn+" < ?", []any{marker, age.Normal()}
-	sql, args = sql+" AND (+ROWID <= ? OR "+k.reclaimColumn+" < ?)", append(args, lastRow, swift.TimestampOf(age.Time().Add(-maxSyncDelay)).Normal())
-	// A backdated tombstone stays for reclaim_age after the deletion that its offset records.
-	tag, recent := swift.DeletionOffsets(age)
-	offset := "substr(" + k.reclaimColumn + ", 18, 16)"
-	sql, args = sql+" AND NOT ("+offset+" GLOB ? AND "+offset+" >= ?)", append(args, tag+strings.Repeat("[0-9a-f]", 14), recent)
+	old, args := k.deletedBefore(age)
+	overdue, more := k.deletedBefore(swift.TimestampOf(age.Time().Add(-maxSyncDelay)))
+	sql := "DELETE FROM " + k.rowTable + " WHERE deleted = 1 AND " + old + " AND (" + overdue + " OR +ROWID <= ?) AND name >= ?"
+	args = append(append(args, more...), lastRow, marker)
 	if next != "" {
 		sql, args = sql+" AND name < ?", append(args, next)
 	}
 	err = t.exec(sql, args...)
 	return next, t.f.conn.Changes(), err
+}
+
+// deletedBefore returns the SQL condition for tombstones of deletions before a time. A backdated
+// tombstone records the time of its deletion in its offset.
+func (k *Kind) deletedBefore(t swift.Timestamp) (condition string, args []any) {
+	tag, recent := swift.DeletionOffsets(t)
+	offset := "substr(" + k.reclaimColumn + ", 18, 16)"
+	return k.reclaimColumn + " < ? AND NOT (" + offset + " GLOB ? AND " + offset + " >= ?)", []any{t.Normal(), tag + strings.Repeat("[0-9a-f]", 14), recent}
 }
 
 // maxSyncDelay is how long after reclaim_age a tombstone waits for container sync. One row that always

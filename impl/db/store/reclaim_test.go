@@ -27,9 +27,10 @@ func TestBackdatedRowIsReclaimedByTimeOfDeletion(t *testing.T) {
 }
 
 func TestTombstonesWaitForContainerSync(t *testing.T) {
+	const day = 86400
 	c := newContainer(t, newPool(t, nil), "c")
 	for _, name := range []string{"sent", "unsent"} {
-		require.NoError(t, c.PutObject(bg, broker.DeletedObject(name, at(2), 0)))
+		require.NoError(t, c.PutObject(bg, broker.DeletedObject(name, swift.TombstoneAfter(at(-100*day), at(2).Time()), 0)))
 		require.Empty(t, names(t, c, broker.ListOptions{}))
 	}
 	meta := broker.Metadata{}
@@ -37,7 +38,6 @@ func TestTombstonesWaitForContainerSync(t *testing.T) {
 	require.NoError(t, c.Update(bg, func(x *broker.ContainerTx) error {
 		return errors.Join(x.UpdateMetadata(meta, swift.DefaultLimits()), x.SetSyncPoints(2, 1))
 	}))
-	const day = 86400
 	for _, step := range []struct{ age, remaining int64 }{{-at(0).CeilSeconds(), 2}, {50, 1}, {89 * day, 1}, {91 * day, 0}} {
 		r, err := c.Reclaim(bg, at(step.age), at(0))
 		require.NoError(t, err)
