@@ -2,6 +2,7 @@ package repair
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -40,13 +41,23 @@ func (j *Job) SuffixesToRevert() ([]string, error) {
 // Purge removes reverted objects by calling purge for their partition. It first removes their links
 // of another partition power, which would otherwise be linked back or stay forever.
 func (j *Job) Purge(objects []diskfile.RemoteState, purge func(partition uint32, objects []diskfile.RemoteState) (int64, error)) (int64, error) {
-	links := j.Device.OtherLinks(j.Policy, j.Part, objects)
-	for _, partition := range slices.Sorted(maps.Keys(links)) {
-		if _, err := purge(partition, links[partition]); err != nil {
-			return 0, err
+	purgeLinks := func() error {
+		links := j.Device.OtherLinks(j.Policy, j.Part, objects)
+		for _, partition := range slices.Sorted(maps.Keys(links)) {
+			if _, err := purge(partition, links[partition]); err != nil {
+				return err
+			}
 		}
+		return nil
 	}
-	return purge(j.Part, objects)
+	if err := purgeLinks(); err != nil {
+		return 0, err
+	}
+	purged, err := purge(j.Part, objects)
+	if j.NextPartPower() != 0 { // the relinker may have linked some meanwhile
+		err = errors.Join(err, purgeLinks())
+	}
+	return purged, err
 }
 
 // moveOtherLinks moves links that are left from a finished increase to their partitions, such as

@@ -195,7 +195,8 @@ func Evaluate(r Ring, since Cutoffs) Report {
 	return j.out
 }
 
-// handoffs returns, by partition, the devices that hold data of it without being primaries.
+// handoffs returns, by partition, the devices that hold data of it without being primaries. It reports
+// partitions that the ring lacks, because the verdict would not cover them.
 func (j *evaluator) handoffs() map[uint32][]*ring.Device {
 	out := map[uint32][]*ring.Device{}
 	for _, d := range j.Ring.Ring.Devices() {
@@ -204,7 +205,9 @@ func (j *evaluator) handoffs() map[uint32][]*ring.Device {
 			continue
 		}
 		for p := range s.Entries {
-			if int64(p) < int64(j.Ring.Ring.Partitions()) && !slices.Contains(j.Ring.Ring.Primaries(p), d) {
+			if int64(p) >= int64(j.Ring.Ring.Partitions()) {
+				j.addProblem(d, "has a ring with a higher partition power; copy the newest ring to this machine", 1, 0)
+			} else if !slices.Contains(j.Ring.Ring.Primaries(p), d) {
 				out[p] = append(out[p], d)
 			}
 		}

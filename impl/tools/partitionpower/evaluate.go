@@ -91,7 +91,7 @@ func (o *options) evaluate(rg *relinker.RingFile, nodes map[string]*node) report
 		}
 	}
 	if step != "" && len(o.proxies) == 0 && !o.proxiesChecked {
-		r.Problems = append(r.Problems, "the proxies' rings are unknown; name each proxy with --proxy, or check them yourself and give --proxies-checked")
+		r.Problems = append(r.Problems, "the proxies' rings are unknown; name each proxy, and each storage node without object devices, with --proxy, or check them yourself and give --proxies-checked")
 	}
 	if len(r.Devices) == 0 {
 		r.Problems = append(r.Problems, "the ring has no devices")
@@ -120,11 +120,14 @@ func unverified(rg *relinker.RingFile, nodes map[string]*node) []string {
 	bySwift := func(d *ring.Device) bool {
 		return nodes[d.Addr()].progress[d.Device].Policies[rg.Policy.Index].RingMD5 == ""
 	}
+	lateRing := "if a node began to clean up before every proxy had this ring, " + remedy
 	switch {
 	case step == relinker.Relink:
 		return []string{"if a node began to relink before every proxy had the prepared ring, " + remedy}
 	case step == relinker.Cleanup && slices.ContainsFunc(rg.Devices(), bySwift):
-		return []string{"if this increase was cancelled, Swift's relinker may have trusted the state of an earlier one; on each node that ran it, " + remedy}
+		return []string{lateRing, "if this increase was cancelled, Swift's relinker may have trusted the state of an earlier one; on each node that ran it, " + remedy}
+	case step == relinker.Cleanup:
+		return []string{lateRing}
 	}
 	return nil
 }

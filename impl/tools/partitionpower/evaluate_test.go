@@ -65,7 +65,7 @@ func TestUnverified(t *testing.T) {
 	}{
 		{2, "relink", "a", "before every proxy had the prepared ring, delete relink.objects.json"},
 		{1, "cleanup", "", "Swift's relinker may have trusted"},
-		{1, "cleanup", "a", ""},
+		{1, "cleanup", "a", "before every proxy had this ring, delete relink.objects.json"},
 		{0, "cleanup", "", ""},
 	} {
 		r := ring.New([]*ring.Device{{IP: "10.0.0.1", Port: 6200, Device: "d1"}}, 1, [][]uint16{{0, 0}}).WithInfo(ring.Info{NextPartPower: tt.next})
