@@ -28,6 +28,8 @@ var binaries = sync.OnceValues(func() (*peer.Binaries, error) {
 // ports are shared by all tests of the process.
 var ports = sync.OnceValue(peer.NewPorts)
 
+var checkPythonSwift = sync.OnceValue(peer.CheckPythonSwift)
+
 // requireInterop skips the test unless these tests are enabled. It returns the apus commands
 // and an empty directory that is removed when the test ends.
 func requireInterop(t *testing.T) (*peer.Binaries, string) {
@@ -36,7 +38,7 @@ func requireInterop(t *testing.T) (*peer.Binaries, string) {
 	if parent == "" {
 		t.Skip("needs Debian's Swift; run by make interop")
 	}
-	if err := peer.CheckPythonSwift(); err != nil {
+	if err := checkPythonSwift(); err != nil {
 		t.Fatal(err)
 	}
 	b, err := binaries()
