@@ -451,6 +451,20 @@ func TestSegmentsOfSwiftLargeObjectAreDeleted(t *testing.T) {
 	w.fails("NoSuchKey", "GET", "/pieces/1", "")
 }
 
+func TestSegmentOfOtherVersionIsNoMarker(t *testing.T) {
+	w := newWorld(t, "", "bucket", "bucket+segments")
+	w.ok("PUT", "/bucket?versioning", keepVersions)
+	segment := filtertest.Request("PUT", "/v1/a/bucket+segments/key/first")
+	segment.Body, segment.ContentLength = strings.NewReader("one"), 3
+	filtertest.Do(w.Store, segment)
+	w.putSwiftManifest("/v1/a/bucket/key", "/bucket+segments/key/first")
+	older := w.ok("HEAD", "/bucket/key", "").Header.Get("X-Amz-Version-Id")
+	w.putSwiftManifest("/v1/a/bucket/key", "/bucket+segments/key/first")
+	w.ok("DELETE", "/bucket/key?versionId="+older, "")
+	w.collect()
+	w.wantObject("/bucket/key", "one")
+}
+
 func TestDeleteRacesWithPut(t *testing.T) {
 	filtertest.TrackBodies(t)
 	for i := 0; ; i++ {

@@ -115,7 +115,8 @@ func (f *Finder) Find(ctx context.Context, r *Record) (*References, error) {
 		return nil, err
 	}
 	s.refs.BucketDeleted = !exists
-	if !exists || bucket.Get("X-Container-Sysmeta-Versions-Container") != "" { // versions can outlast a failed DeleteBucket
+	_, versionErr := swift.ParseTimestamp(r.Version)
+	if !exists || versionErr == nil || bucket.Get("X-Container-Sysmeta-Versions-Container") != "" { // versions can outlast a failed DeleteBucket
 		err = s.versions(ctx)
 	}
 	for _, name := range [...]string{"X-Container-Sysmeta-Versions-Location", "X-Versions-Location"} {
