@@ -196,7 +196,7 @@ func Evaluate(r Ring, since Cutoffs) Report {
 }
 
 // handoffs returns, by partition, the devices that hold data of it without being primaries. It reports
-// partitions that the ring lacks, because the verdict would not cover them.
+// partitions that a replicator has compared and the ring lacks, because the verdict would not cover them.
 func (j *evaluator) handoffs() map[uint32][]*ring.Device {
 	out := map[uint32][]*ring.Device{}
 	for _, d := range j.Ring.Ring.Devices() {
@@ -204,11 +204,12 @@ func (j *evaluator) handoffs() map[uint32][]*ring.Device {
 		if s == nil {
 			continue
 		}
-		for p := range s.Entries {
-			if int64(p) >= int64(j.Ring.Ring.Partitions()) {
-				j.addProblem(d, "has a ring with a higher partition power; copy the newest ring to this machine", 1, 0)
-			} else if !slices.Contains(j.Ring.Ring.Primaries(p), d) {
+		for p, e := range s.Entries {
+			switch inRing := int64(p) < int64(j.Ring.Ring.Partitions()); {
+			case inRing && !slices.Contains(j.Ring.Ring.Primaries(p), d):
 				out[p] = append(out[p], d)
+			case !inRing && e.Fingerprint != 0: // otherwise it holds links of the next power
+				j.addProblem(d, "has a ring with a higher partition power; copy the newest ring to this machine", 1, 0)
 			}
 		}
 	}

@@ -82,8 +82,11 @@ func TestEvaluate(t *testing.T) {
 		"all is well":               {mutate: func(*Ring) {}, want: good},
 		"a device does not respond": {mutate: func(r *Ring) { delete(r.Disks, 1) }, want: none, reason: "did not respond", on: "sd1"},
 		"this machine has the ring from before an increase": {
-			mutate: func(r *Ring) { r.Disks[1].Compared.Entries[1<<20] = Entry{At: now} }, want: good, on: "sd1",
+			mutate: func(r *Ring) { r.Disks[1].Compared.Entries[1<<20] = Entry{At: now, Fingerprint: 1} }, want: good, on: "sd1",
 			reason: "has a ring with a higher partition power; copy the newest ring to this machine",
+		},
+		"a device has links of the next partition power": {
+			mutate: func(r *Ring) { r.Disks[1].Compared.Entries[1<<20] = Entry{At: now, Fresh: true} }, want: good,
 		},
 		"a device is not mounted": {
 			mutate: func(r *Ring) { r.Disks[1] = DeviceStatus{Unusable: "is not mounted"} }, want: none, reason: "is not mounted", on: "sd1",
