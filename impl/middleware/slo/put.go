@@ -16,6 +16,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/lib/atrest"
 	"apus/impl/middleware/heartbeat"
+	"apus/impl/queue/multipart"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -186,6 +187,12 @@ type headResult struct {
 // part waits post_quorum_timeout for a slow node.
 const partConcurrency = 8
 
+// isPart reports whether a segment is named like a part of an S3 multipart upload.
+func isPart(name string) bool {
+	_, number, _ := multipart.Parse(multipart.SegmentPath("", name))
+	return number > 0
+}
+
 // headAll sends concurrent HEADs for objects. They pass through this filter, so that nested
 // large objects report their own size and ETag.
 func (f *filter) headAll(ctx context.Context, req *web.Request, base string, objects []string) map[string]headResult {
@@ -196,7 +203,7 @@ func (f *filter) headAll(ctx context.Context, req *web.Request, base string, obj
 	}
 	close(next)
 	concurrency := int(f.concurrency)
-	if slices.ContainsFunc(objects, replaceablePart) {
+	if slices.ContainsFunc(objects, isPart) {
 		concurrency = max(concurrency, partConcurrency)
 	}
 	workers := make([]struct{}, min(concurrency, len(objects)))
