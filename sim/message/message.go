@@ -88,6 +88,8 @@ type Fault struct {
 	Server daemon.Kind
 	// Machine, if set, is that of the replica. Otherwise the fault hits those that the sub-request reaches first.
 	Machine string
+	// Spared, if set, is a machine that the fault does not hit.
+	Spared string
 }
 
 // counts reports whether a sub-request counts towards the index of the fault, which may be nil.
@@ -117,6 +119,8 @@ func (f Fault) String() string {
 	}
 	if f.Machine != "" {
 		where = "on " + f.Machine
+	} else if f.Spared != "" {
+		where += " other than " + f.Spared
 	}
 	what := map[bool]string{false: "sub-request", true: "writing sub-request"}[f.Writes]
 	if f.AtCommit {
@@ -248,7 +252,7 @@ func (t *Trap) betweenFilters(req *web.Request) (hit bool) {
 func (t *Trap) atServer(in *Injector, machine string, kind daemon.Kind, req *web.Request) (hit bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.fault.counts(req) || t.fault != nil && t.fault.Server != "" && t.fault.Server != kind {
+	if !t.fault.counts(req) || t.fault != nil && (t.fault.Server != "" && t.fault.Server != kind || t.fault.Spared == machine) {
 		return false
 	}
 	names := strings.SplitN(req.Path, "/", 4) // after the device and the partition
@@ -264,7 +268,7 @@ func (t *Trap) atServer(in *Injector, machine string, kind daemon.Kind, req *web
 	if len(t.missing) > 0 && len(t.missing) >= t.fault.Replicas || slices.Contains(t.missing, machine) {
 		return slices.Contains(t.missing, machine)
 	}
-	if t.fault != nil && (t.fault.Effect == Spare || t.fault.Effect == SpareLate) && t.arrivals[fanOut] == 1 {
+	if t.fault != nil && (t.fault.Effect == Spare || t.fault.Effect == SpareLate) && t.fault.Spared == "" && t.arrivals[fanOut] == 1 {
 		return false
 	}
 	selected := t.fault != nil && t.arrivals[fanOut] <= t.fault.Replicas

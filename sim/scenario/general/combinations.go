@@ -17,8 +17,9 @@ import (
 // pairSet holds pairs of traits that have met in one kind of request.
 type pairSet map[uint64]bool
 
-// drawManyFeatures returns three quarters of a random set of features to which the model permits no further one.
-func drawManyFeatures(rng *rand.Rand, s3ACL bool) (chosen []*feature) {
+// drawManyFeatures returns the named features, and three quarters of a random set to which the model permits no further one.
+func drawManyFeatures(rng *rand.Rand, names string, s3ACL bool) []*feature {
+	chosen, _ := parseFeatures(names) // the names are valid
 	all := allFeatures()
 	rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	for _, f := range all {

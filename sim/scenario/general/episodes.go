@@ -175,6 +175,18 @@ func (g *generator) prepareSegments(depth int) ref.Op {
 	return ref.Op{}
 }
 
+// prepareLink stores a target, and at a greater depth a static symlink to it.
+func (g *generator) prepareLink(depth int) ref.Op {
+	link, target := g.current(g.keys[0]), g.current(g.keys[1])
+	switch {
+	case len(target.Data.Text) == 0 && link.Layout != ref.Symlink:
+		return g.validPut(g.keys[1])
+	case depth > 1 && target.Step != 0 && link.SourceETag != target.ETag:
+		return ref.Op{Kind: ref.PutSymlink, Swift: true, Key: g.keys[0], Source: g.keys[1], SourceIfMatch: target.ETag}
+	}
+	return ref.Op{}
+}
+
 // prepareGrant mostly lets the guest write, whose other rights then matter.
 func (g *generator) prepareGrant(depth int) ref.Op {
 	if acl := g.state.ACL; depth > 1 && !acl.GuestWrites && !g.state.Block {

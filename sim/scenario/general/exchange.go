@@ -32,9 +32,14 @@ type exchange struct {
 
 // newExchange sets the trap of a step.
 func (b *bucket) newExchange(s step) *exchange {
-	if s.hidesWrite && s.fault != nil {
+	if s.isolatesWrite && s.fault != nil {
 		f := *s.fault
-		f.Machine, s.fault = b.run.replicas.holder(b.lastWrite, cmp.Or(f.Server, daemon.ObjectServer)), &f
+		if holder := b.run.replicas.holder(b.lastWrite, cmp.Or(f.Server, daemon.ObjectServer)); s.Kind.Reads() {
+			f.Machine = holder
+		} else {
+			f.Spared = holder
+		}
+		s.fault = &f
 	}
 	e := &exchange{bucket: b, step: s, held: make(chan struct{}), resume: make(chan struct{}), maxPause: message.MaxHold}
 	e.trap = b.run.injector.Set(e.tag(), s.fault)

@@ -69,7 +69,7 @@ func allFeatures() []*feature {
 		{name: bucketOperations, weight: 3, prepare: (*generator).prepareEmpty, draw: (*generator).onBucket, excludes: []string{swiftAPI, largeObjects, symlinks, expiry}},
 		{name: lifecycle, setUp: (*generator).enableLifecycle, draw: (*generator).setLifecycle, excludes: []string{largeObjects, symlinks, expiry}},
 		{name: largeObjects, weight: 3, prepare: (*generator).prepareSegments, draw: (*generator).largeObject, modify: (*generator).keepSegments},
-		{name: symlinks, weight: 2, draw: (*generator).symlink},
+		{name: symlinks, weight: 2, prepare: (*generator).prepareLink, draw: (*generator).symlink},
 		{name: expiry, weight: 2, prepare: (*generator).prepareObject, draw: (*generator).expiring, excludes: []string{versioning, suspension, objectLock}},
 		{name: archive, weight: 4, setUp: (*generator).enableArchive, prepare: (*generator).prepareArchive, draw: (*generator).onArchive, modify: (*generator).useSwift, excludes: []string{
 			versioning, suspension, objectLock, multipart, "tags", bucketOperations, lifecycle, largeObjects, symlinks, expiry, conditions, users,

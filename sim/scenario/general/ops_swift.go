@@ -106,6 +106,7 @@ func (g *generator) keepSegments(op *ref.Op) {
 func (g *generator) symlink() ref.Op {
 	if g.focus = g.keys[0]; g.current(g.focus).Layout == ref.Symlink && !g.oneIn(4) {
 		if target := g.current(g.focus).Source; target != ref.Vault && g.oneIn(2) {
+			g.queue = append(g.queue, ref.Op{Kind: ref.Get, Swift: g.oneIn(2), Key: g.focus, Range: &ref.Range{}}) // it must notice the change too
 			return g.put(target)
 		}
 		return g.read()

@@ -8,22 +8,25 @@ import (
 // repeatedWrites draws writes of which a sub-request between filters takes effect and fails. The client repeats each
 // through further faults, so that an error path meets what another has left.
 func (g *generator) repeatedWrites() (rounds []round) {
-	const writes, maxFailures = 6, 4
+	const writes, maxFailures = 5, 4
 	defer func() { g.episodeFeature = nil }()
 	for n := 0; n < writes && g.state.Exists; n++ {
 		g.episodeFeature, g.focus = g.drawEpisodeFeature(), g.keys[n%len(g.keys)]
 		rounds = append(rounds, g.prepare(nil, 1)...)
 		op := g.anyKind()
-		if g.queue = nil; op.Key == "" || op.Kind.Reads() { // some draws queue further operations
+		if g.queue = nil; op.Key == "" || op.Kind.Reads() || op.Corrupt { // some draws queue further operations
 			continue
 		}
-		read := ref.Op{Kind: ref.Get, Key: op.Key}
+		read := ref.Op{Kind: ref.Get, Key: op.Key, Swift: op.Swift}
 		first := g.number(op)
 		first.fault = &message.Fault{Effect: message.FailObserved, Writes: true, Index: 1 + g.rng.IntN(g.writingSteps(op))}
 		rounds = append(rounds, round{first, g.number(read)})
 		for range g.rng.IntN(maxFailures) {
 			s := g.number(op)
 			s.fault = &message.Fault{Effect: pick(g.rng, message.Fail, message.Fail, message.FailAfter), Index: 1 + g.rng.IntN(3*g.writingSteps(op))}
+			if g.oneIn(2) {
+				s.fault, s.retried = &message.Fault{Effect: message.FailAgain, Writes: true, Index: 1}, true // up to its first write
+			}
 			rounds = append(rounds, round{s})
 			if g.state.Versioning != "" && op.Kind != ref.Complete { // each attempt may have added a version
 				rounds = append(rounds, round{g.number(ref.Op{Kind: ref.ListVersions})})

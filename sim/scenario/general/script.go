@@ -25,8 +25,8 @@ type step struct {
 	// retried repeats the step with its fault at the next sub-request; see generator.retry.
 	retried bool
 	attempt int // from 0
-	// hidesWrite moves the fault to a node that has stored the bucket's last write.
-	hidesWrite bool
+	// isolatesWrite aims the fault so that the bucket's last write stays on its node: a read misses that node, and a write the others.
+	isolatesWrite bool
 }
 
 // clientFault is how a client disturbs its own request.

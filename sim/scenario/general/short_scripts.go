@@ -42,7 +42,7 @@ func (r *run) addShortScripts(p *phase) {
 func (r *run) playScript(ctx context.Context, features []*feature, script func(*generator) []round) *bucket {
 	b := r.addBucketWith(fmt.Sprint("final script ", len(r.buckets)), features)
 	for _, rd := range append(b.generator.drainQueue(), script(b.generator)...) {
-		b.play(ctx, b.enabled(rd))
+		b.playRetries(ctx, b.enabled(rd))
 	}
 	return b
 }
@@ -61,8 +61,8 @@ func (r *run) playFinalScripts(ctx context.Context) {
 	features, _ = parseFeatures(conditions)
 	play(features, (*generator).overtakenRivals).readBack(ctx)
 	covered, rng := pairSet{}, r.world.Stream("many features")
-	for range 3 {
-		b := play(drawManyFeatures(rng, r.s3ACL), func(g *generator) []round { return g.combinations(covered) })
+	for _, names := range []string{symlinks + "," + largeObjects, "objects", "objects"} { // most features exclude those two
+		b := play(drawManyFeatures(rng, names, r.s3ACL), func(g *generator) []round { return g.combinations(covered) })
 		if b.copyElsewhere(ctx, true); b.generator.deletesAsync {
 			r.sweep(ctx, sweep{kind: daemon.ContainerUpdater}) // it lists the container of the expirer's queue
 			r.applyLifecycle(ctx, lifecyclePass{})
@@ -72,9 +72,11 @@ func (r *run) playFinalScripts(ctx context.Context) {
 		}
 		b.readBack(ctx)
 	}
-	features, _ = parseFeatures(versioning + "," + multipart + "," + conditions)
-	play(features, (*generator).repeatedWrites).checkRegisters()
-	play(drawFeatures(rng, versioning, suspension, objectLock, multipart, archive, largeObjects), (*generator).repeatedWrites).checkRegisters()
+	for _, names := range []string{multipart, multipart + "," + versioning, versioning + "," + conditions} {
+		features, _ = parseFeatures(names)
+		play(features, (*generator).repeatedWrites).checkRegisters()
+	}
+	play(drawFeatures(rng, suspension, objectLock, archive, largeObjects), (*generator).repeatedWrites).checkRegisters()
 }
 
 // playUnrepairedScripts ends a run with writes that only a minority receives, and checks what the proxies make
@@ -196,16 +198,16 @@ func (g *generator) splitUpdates() (rounds []round) {
 	return rounds
 }
 
-// brokenUploads draws overwrites that fail on some nodes after these have accepted them, when no handoff can take over.
+// brokenUploads draws uploads that fail on some nodes after these have accepted them, when no handoff can take over.
 func (g *generator) brokenUploads() (rounds []round) {
-	const uploads = 4
+	const uploads, whole = 5, 1 // the first one has no older object to fall back on
 	for n := 0; n < uploads && g.cfg.Coded; n++ {
 		s := g.number(g.validPut(g.focus))
-		if g.predict(s.Op); n > 0 {
+		if g.predict(s.Op); n != whole {
 			s.fault = &message.Fault{Effect: message.SpareLate, Replicas: message.All, Server: daemon.ObjectServer}
 		}
-		if n > 0 && !g.oneIn(3) {
-			s.fault.Effect, s.fault.Replicas = pick(g.rng, message.FailLate, message.NoCommit), pick(g.rng, 2, 3, 4, message.All)
+		if n != whole && !g.oneIn(4) {
+			s.fault.Effect, s.fault.Replicas = pick(g.rng, message.FailLate, message.NoCommit), pick(g.rng, 2, 3, 4, message.All, message.All)
 		}
 		rounds = append(append(rounds, round{s}), g.readNewest(s.Op)...)
 		rounds = append(rounds, round{g.number(reference.Op{Kind: reference.Get, Swift: true, Key: s.Key})})

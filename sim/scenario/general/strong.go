@@ -89,8 +89,8 @@ func (g *generator) minorityWrite(onlyRow bool) []round {
 	}
 	g.predict(write.Op)
 	rounds, op := []round{{write}}, pick(g.rng, reference.Op{Kind: reference.Get, Key: g.focus}, reference.Op{Kind: reference.List})
-	if again := write; g.oneIn(3) { // it may find nothing left to do
-		again.Op = g.number(write.Op).Op
+	if again := write; g.oneIn(2) { // it may find nothing left to do
+		again.Op, again.isolatesWrite = g.number(write.Op).Op, true
 		g.predict(again.Op)
 		rounds = append(rounds, round{again})
 	}
@@ -99,10 +99,11 @@ func (g *generator) minorityWrite(onlyRow bool) []round {
 	} else if write.fault.Server != "" {
 		op = reference.Op{Kind: reference.List}
 	}
-	hidden := pick(g.rng, 0, 2, 3) // the first read that sees the write spreads it
+	op.Swift = g.cfg.S3ACL && g.has(swiftAPI) // objects from the Swift API have no grants
+	hidden := pick(g.rng, 0, 2, 3)            // the first read that sees the write spreads it
 	for n := range reads {
 		read := g.number(op)
-		if read.hidesWrite = n < hidden || g.oneIn(4); read.hidesWrite {
+		if read.isolatesWrite = n < hidden || g.oneIn(4); read.isolatesWrite {
 			read.fault = &message.Fault{Effect: pick(g.rng, message.Fail, message.Miss), Replicas: 1, Server: cmp.Or(write.fault.Server, daemon.ObjectServer)}
 		} else if g.oneIn(2) {
 			read.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Index: g.rng.IntN(4), Server: write.fault.Server}
