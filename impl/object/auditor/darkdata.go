@@ -29,7 +29,7 @@ import (
 // changing:
 //
 //   - it was written less than grace_age ago, by the clock of this node or of any container
-//     server;
+//     server, or has arrived on this device since;
 //   - an update of its listing is pending on a device of this node;
 //   - the container is missing, is being sharded, or has another storage policy, in which
 //     case the reconciler moves the object;
@@ -93,6 +93,10 @@ func (w *darkData) observe(ctx context.Context, _ *diskfile.Device, o *diskfile.
 		return nil
 	case indeterminate:
 		w.unknown++
+		return nil
+	}
+	if info, err := w.host.FS.Stat(o.Dir); err != nil || !info.ModTime().Add(w.cfg.grace).Before(w.host.Clock.Now()) {
+		w.unknown++ // container sync and the reconciler write with old timestamps
 		return nil
 	}
 	w.dark++

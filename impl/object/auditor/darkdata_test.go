@@ -3,6 +3,7 @@ package auditor
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -112,6 +113,12 @@ func TestDarkData(t *testing.T) {
 			}
 		}
 	}
+	arrive := func(n *node, _ *containers) { // as if container sync had just written it with its old timestamp
+		d, err := n.disks.Device("d1")
+		require.NoError(n.t, err)
+		dir := d.Object(n.swift.Policies.Default(), 1, swift.Path{Account: "AUTH_a", Container: "c", Object: "o"}).Dir
+		require.NoError(n.t, errors.Join(n.host.FS.Mkdir(dir+"/x", 0o755), n.host.FS.Remove(dir+"/x")))
+	}
 	for name, tc := range map[string]struct {
 		age   time.Duration // defaults to a little over a week
 		setup func(n *node, c *containers)
@@ -119,6 +126,7 @@ func TestDarkData(t *testing.T) {
 	}{
 		"no replica has it":             {want: "unknown 0 ok 0 dark 1"},
 		"too young":                     {age: week - time.Hour, want: "unknown 0 ok 1 dark 0"},
+		"it has just arrived":           {setup: arrive, want: "unknown 1 ok 0 dark 0"},
 		"the last has it":               {setup: func(_ *node, c *containers) { c.replicas[2].rows["AUTH_a/c"] = `[{"name": "o"}]` }, want: "unknown 0 ok 1 dark 0"},
 		"another name has it as prefix": {setup: all(func(r *replica) { r.rows["AUTH_a/c"] = `[{"name": "o2"}]` }), want: "unknown 0 ok 0 dark 1"},
 		"one does not respond":          {setup: func(_ *node, c *containers) { c.replicas[1].status = 503 }, want: "unknown 1 ok 0 dark 0"},

@@ -35,10 +35,11 @@ func (r *optionTest) putDarkData() darkDataObjects {
 	for _, c := range []string{"c", versions} {
 		r.send(http.MethodPut, "container", objectPath(c, ""), harness.MergeHeaders(harness.PolicyHeader(0, r.ago(5000)), allowReservedNames))
 	}
-	at := r.before(darkDataGrace + 2*time.Second) // container servers report their time in whole seconds
+	at := r.before(0)
 	for _, p := range append(append(append([]swift.Path{}, s.dark...), s.listed...), s.lost...) {
 		r.store(p, at, 10)
 	}
+	time.Sleep(darkDataGrace + 2*time.Second) // container servers report their time in whole seconds
 	r.store(s.young[0], r.before(darkDataGrace-5*time.Second), 10)
 	row := harness.MergeHeaders(harness.MergeHeaders(harness.PolicyHeader(0, at), allowReservedNames), harness.Header{"X-Size": "10", "X-Etag": swift.EmptyMD5, "X-Content-Type": "text/plain"})
 	r.send(http.MethodPut, "container", s.listed[0], row)
