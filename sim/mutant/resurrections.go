@@ -8,7 +8,7 @@ func resurrectionBugs() []Mutant {
 		foundBy("settled", "backdated-tombstone-reclaimed", "a backdated tombstone is reclaimed at once, and a node that was down brings the object back", backdated,
 			Edit{"impl/storage/diskfile/reclaim.go", "tombstone.DeletedAt().Before(", "tombstone.Before("}),
 		foundBy("settled", "backdated-row-reclaimed", "a backdated deleted row is reclaimed at once, and a replica that was down lists the object again", backdated,
-			Edit{"impl/db/broker/lifecycle.go", "swift.DeletionOffsets(age)", "swift.DeletionOffsets(swift.NewTimestamp(swift.MaxTicks, 0))"}),
+			Edit{"impl/db/broker/lifecycle.go", "swift.DeletionOffsets(t)", "swift.DeletionOffsets(swift.NewTimestamp(swift.MaxTicks, 0))"}),
 		foundBy("settled", "tombstone-gone-before-log", "a tombstone is reclaimed while another worker's write-ahead log holds the object, and replay restores it",
 			"settled/an old object in the log of a killed worker",
 			Edit{"impl/storage/diskfile/files.go", " && !o.guardsLog(have.Tombstone)", " && !d.log.ReplayPending()"}),

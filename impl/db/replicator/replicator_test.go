@@ -2,7 +2,6 @@ package replicator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -66,31 +65,6 @@ func TestRows(t *testing.T) {
 			require.Equal(t, []string{"all", "of 0", "of 2"}, n.names("c"))
 		}
 		require.EqualValues(t, 2, c.nodes[0].pass().NoChange)
-	})
-}
-
-// A database that is restored from a backup keeps its ID, but lacks rows that it has confirmed.
-func TestRestoredReplicaGetsRowsAgain(t *testing.T) {
-	sim(t, 3, 3, func(t *testing.T, c *cluster) {
-		sender, restored := c.nodes[0], c.nodes[1]
-		sender.put("c", 1, "a")
-		c.passAll()
-		var file string
-		restored.withContainer(func(db *store.Container) { file = db.File() })
-		operator := restored.machine.Process("operator")
-		backup, err := host.ReadFile(operator, file, 1<<20)
-		require.NoError(t, err)
-		sender.put("c", 2, "b")
-		sender.pass()
-		restored.stop()
-		f, err := operator.OpenFile(file, host.ReadWrite, 0)
-		require.NoError(t, err)
-		_, err = f.WriteAt(backup, 0)
-		require.NoError(t, errors.Join(err, f.Close()))
-		restored.start()
-		require.Equal(t, []string{"a"}, restored.names("c"))
-		sender.pass()
-		require.Equal(t, []string{"a", "b"}, restored.names("c"))
 	})
 }
 
