@@ -121,12 +121,12 @@ func TestNullVersionIsReplacedOnlyByItsCopy(t *testing.T) {
 
 func TestPartsAreProtectedByTheirBucket(t *testing.T) {
 	a := startBucket(t)
-	for _, container := range []string{"/b+segments", "/b+segments-1f"} {
+	for _, container := range []string{"/b+segments", "/b+segments-0b9f6f0e-6d3c-4c59-9a53-0d1f4c7b2e11"} {
 		require.Equal(t, 201, a.internal(t, "PUT", container, nil).status)
 		require.Equal(t, 201, a.internal(t, "PUT", container+"/key/id/1", nil).status)
 	}
 	require.Equal(t, 204, a.internal(t, "POST", "/b", nil, objectlock.BucketHeader, "{}").status)
-	for _, part := range []string{"/b+segments/key/id/1", "/b+segments-1f/key/id/1"} {
+	for _, part := range []string{"/b+segments/key/id/1", "/b+segments-0b9f6f0e-6d3c-4c59-9a53-0d1f4c7b2e11/key/id/1"} {
 		for _, method := range []string{"PUT", "POST", "DELETE"} {
 			require.Equal(t, 403, a.internal(t, method, part, nil).status, method)
 		}

@@ -15,6 +15,7 @@ import (
 	"apus/impl/middleware/s3api/tags"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -407,14 +408,14 @@ func (t resourceRef) contains(path swift.Path) bool {
 		return path.Object == t.key
 	}
 	key, id := splitPartName(path.Object)
-	return key == t.key || path.Object == t.key && !isUploadID(id) || strings.HasPrefix(path.Object, "\x00"+t.key+"\x00")
+	return key == t.key || path.Object == t.key && !multipart.IsUploadID(id) || strings.HasPrefix(path.Object, "\x00"+t.key+"\x00")
 }
 
 // bucketOf returns the bucket that a parts or versions container belongs to, or else the
 // container itself.
 func bucketOf(container string) string {
-	bucket, _, _ := strings.Cut(container, uploadsSuffix)
-	return bucket[strings.LastIndexByte(bucket, 0)+1:]
+	bucket, _ := objectlock.BucketOf(container[strings.LastIndexByte(container, 0)+1:])
+	return bucket
 }
 
 // authorizeSubrequest authorizes a sub-request of an operation that a policy or grants have

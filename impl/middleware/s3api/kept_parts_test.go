@@ -367,3 +367,40 @@ func TestCollectorStaysVisibleDuringLongPass(t *testing.T) {
 		t.Errorf("the collector has read only %v", seen)
 	}
 }
+
+func TestAuditKeepsPartsOfManifestThatHasNotArrived(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.upload("/bucket/key", nil, "part")
+	w.ok("PUT", "/bucket/key", "older")
+	w.forgetUploads()
+	for key, orphans := range map[string]int{"": 1, "secret": 0} {
+		w.Set("bucket+segments", "X-Container-Sync-Key", key)
+		found, err := collector.Audit(t.Context(), w.daemonStore(), "a", "")
+		require.NoError(t, err)
+		require.Len(t, found, orphans, "with the sync key %q", key)
+	}
+}
+
+// The copy of a manifest is listed, but it is on nodes that do not respond, or a link to it has become invalid.
+func TestAuditOfUnreadableCopy(t *testing.T) {
+	for status, orphans := range map[int]int{http.StatusNotFound: 0, http.StatusConflict: 1} {
+		w := newWorldUntracked(t, "", "bucket", "other")
+		w.upload("/bucket/key", nil, "part")
+		filtertest.Do(w.h, filtertest.Request("COPY", "/v1/a/bucket/key?multipart-manifest=get", "Destination", "other/copy"))
+		w.ok("PUT", "/bucket/key", "plain")
+		store := w.daemonStore()
+		proxy := store.Proxy
+		store.Proxy = web.HandlerFunc(func(ctx context.Context, r *web.Request) *web.Response {
+			switch {
+			case r.Path != "/v1/a/other/copy":
+				return proxy.Serve(ctx, r)
+			case status == http.StatusConflict && r.Query().Has("symlink"):
+				return web.Empty(http.StatusOK)
+			}
+			return web.Empty(status)
+		})
+		found, err := collector.Audit(t.Context(), store, "a", "")
+		require.NoError(t, err)
+		require.Len(t, found, orphans, "with the status %d", status)
+	}
+}

@@ -130,7 +130,7 @@ func (d *largeDeletion) prepare() (large bool, err error) {
 	for _, p := range pieces {
 		segment := multipart.SegmentPath(d.call.account(), p.Path)
 		u, number, _ := multipart.Parse(segment)
-		switch isPart := number > 0; { // a Swift client's segment can be named like a marker
+		switch isPart := number > 0 && multipart.IsUploadID(u.ID); { // a Swift client's segment can have a similar name
 		case isPart && u.Object() == d.upload.Object(): // from before manifests had the upload id
 			d.upload = u
 		case !isPart && segment.IsObject() && !d.call.background:

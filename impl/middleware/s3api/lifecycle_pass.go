@@ -16,7 +16,6 @@ import (
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/signature"
 	"apus/impl/middleware/s3api/tags"
-	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
@@ -235,7 +234,7 @@ func (p *lifecyclePass) abortUploads() error {
 	for _, container := range p.uploads.partContainers() {
 		err := p.walk(container, nil, func(row listingRow) error {
 			u, number, ok := multipart.Parse(swift.Path{Account: p.call.account(), Container: container, Object: row.Name})
-			if !ok || number > 0 || !collector.IsUploadID(u.ID) || !p.rules.UploadExpired(u.Key, rowTime(&row, p.now), p.now) {
+			if !ok || number > 0 || !multipart.IsUploadID(u.ID) || !p.rules.UploadExpired(u.Key, rowTime(&row, p.now), p.now) {
 				return nil
 			}
 			if aborted, err := p.uploads.abortListed(u); aborted || err != nil {

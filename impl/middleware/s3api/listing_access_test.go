@@ -97,6 +97,20 @@ func TestPolicyDoesNotExtendToOtherKeys(t *testing.T) {
 	}
 }
 
+func TestPolicyDoesNotExtendToContainerWithSimilarName(t *testing.T) {
+	w := newWorldWithAuth(t, users, behindAuth(dlo.New))
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket/o", "")
+	for _, path := range []string{"/v1/a/bucket+segments2", "/v1/a/bucket+segments2/o"} {
+		filtertest.Do(w.Store, filtertest.Request("PUT", path))
+	}
+	o, _ := w.Object("bucket/o")
+	o.Header.Set("X-Object-Sysmeta-Symlink-Target", "bucket%2Bsegments2/o")
+	w.putPolicy(rule("Allow", "GetObject"))
+	w.wantStatus(200, "tester", "GET", "/bucket/o", "")
+	w.wantStatus(403, "guest", "GET", "/bucket/o", "")
+}
+
 func TestPolicyAllowsVersionedSymlinkTarget(t *testing.T) {
 	filtertest.TrackBodies(t)
 	w := newWorldWithAuth(t, users+"s3_acl = yes", anySignature)

@@ -465,6 +465,19 @@ func TestSegmentOfOtherVersionIsNoMarker(t *testing.T) {
 	w.wantObject("/bucket/key", "one")
 }
 
+func TestDeletingSwiftLargeObjectSparesOtherSegments(t *testing.T) {
+	w := newWorld(t, "", "bucket", "bucket+segments")
+	for _, name := range []string{"1", "2"} {
+		segment := filtertest.Request("PUT", "/v1/a/bucket+segments/key/seg/"+name)
+		segment.Body, segment.ContentLength = strings.NewReader(name), 1
+		filtertest.Do(w.Store, segment)
+	}
+	w.putSwiftManifest("/v1/a/bucket/key", "/bucket+segments/key/seg/1")
+	w.ok("DELETE", "/bucket/key", "")
+	w.collect()
+	w.wantParts("2")
+}
+
 func TestDeleteRacesWithPut(t *testing.T) {
 	filtertest.TrackBodies(t)
 	for i := 0; ; i++ {

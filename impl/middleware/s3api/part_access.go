@@ -9,7 +9,9 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -22,8 +24,8 @@ const sloSource = "SLO"
 
 // partsBucket returns the bucket whose parts a container holds.
 func partsBucket(container string) (bucket string, ok bool) {
-	bucket, rest, ok := strings.Cut(container, uploadsSuffix)
-	return bucket, ok && bucket != "" && (rest == "" || rest[0] == '-')
+	bucket, role := objectlock.BucketOf(container)
+	return bucket, role == objectlock.Parts
 }
 
 // splitPartName splits the name of an upload marker or a part: the key, the upload id,
@@ -41,18 +43,12 @@ func splitPartName(name string) (key, uploadID string) {
 	}
 }
 
-// isUploadID reports whether text has the form of an upload id, a UUID in base64url.
-func isUploadID(text string) bool {
-	const shortest = 32
-	return len(text) >= shortest && !strings.ContainsFunc(text, func(r rune) bool { return !alphanumeric(r) && r != '-' && r != '_' && r != '=' })
-}
-
 // isPart reports whether a path is that of a part or an upload marker. Swift clients may
 // keep segments of their own in the same container.
 func isPart(path swift.Path) bool {
 	_, inParts := partsBucket(path.Container)
 	_, id := splitPartName(path.Object)
-	return inParts && isUploadID(id)
+	return inParts && multipart.IsUploadID(id)
 }
 
 // partsUse is how a request comes to touch a parts container.

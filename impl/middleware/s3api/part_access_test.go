@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -119,6 +120,10 @@ func TestSwiftSegmentsKeepTheirOwnACL(t *testing.T) {
 		w.Set(name, "X-Container-Read", ".r:*")
 		w.expectNative(200, "", "GET", name+"/o/slo/1")
 	}
+}
+
+func TestSegmentNamedByDigestIsNoPart(t *testing.T) {
+	require.False(t, isPart(swift.Path{Account: "a", Container: "b+segments", Object: "video/0123456789abcdef0123456789abcdef/0001"}))
 }
 
 func TestPolicyCoversTheParts(t *testing.T) {

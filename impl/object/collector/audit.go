@@ -2,16 +2,14 @@ package collector
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"apus/impl/config"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 )
 
 // Orphans are parts of one closed upload that no manifest in the account refers to.
@@ -38,7 +36,7 @@ func Audit(ctx context.Context, s *multipart.Store, account, bucket string) ([]O
 	}
 	a := &audit{Store: s, finder: &multipart.Finder{Store: s}, referenced: map[swift.Path]bool{}}
 	for _, p := range containers {
-		if name, _, hasParts := strings.Cut(p.Container, multipart.ContainerSuffix); hasParts && (bucket == "" || name == bucket) {
+		if name, role := objectlock.BucketOf(p.Container); role == objectlock.Parts && (bucket == "" || name == bucket) {
 			if err := a.findCandidates(ctx, p); err != nil {
 				return nil, err
 			}
@@ -55,6 +53,13 @@ func Audit(ctx context.Context, s *multipart.Store, account, bucket string) ([]O
 		}
 	}
 	for i, o := range a.found {
+		if a.unreachable { // it may be a copy of the upload's manifest
+			if copied, err := s.Shared(ctx, o.Upload); err != nil {
+				return nil, err
+			} else if copied {
+				a.found[i].Parts = nil
+			}
+		}
 		a.found[i].shared = slices.ContainsFunc(o.Parts, func(p multipart.Part) bool { return a.referenced[o.Path(p.Name)] })
 	}
 	return filter(a.found, func(p swift.Path) bool { return !a.referenced[p] }), nil
@@ -66,6 +71,8 @@ type audit struct {
 	found  []Orphans
 	// referenced has the path of each candidate, and whether a manifest under another key names it.
 	referenced map[swift.Path]bool
+	// unreachable reports that the nodes of a listed object have neither it nor a tombstone.
+	unreachable bool
 }
 
 // findCandidates adds the parts in a container that nothing under their own key refers to.
@@ -76,7 +83,7 @@ func (a *audit) findCandidates(ctx context.Context, container swift.Path) error 
 			return err
 		}
 		u, number, _ := multipart.Parse(swift.Path{Account: container.Account, Container: container.Container, Object: row.Name})
-		if number == 0 || seen[u] || !IsUploadID(u.ID) {
+		if number == 0 || seen[u] || !multipart.IsUploadID(u.ID) {
 			continue
 		}
 		seen[u] = true
@@ -94,13 +101,6 @@ func (a *audit) findCandidates(ctx context.Context, container swift.Path) error 
 	return nil
 }
 
-// IsUploadID reports whether id has the form that Swift and apus generate. Segments of dynamic large
-// objects can otherwise be named like parts, and no listing shows what refers to them.
-func IsUploadID(id string) bool {
-	text, err := base64.URLEncoding.DecodeString(id)
-	return err == nil && uuid.Validate(string(text)) == nil
-}
-
 func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) (Orphans, error) {
 	o := Orphans{Upload: u}
 	_, open, err := a.Head(ctx, u.Marker())
@@ -110,6 +110,11 @@ func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) (Orphans, 
 	record, err := a.Load(ctx, u)
 	if err != nil || record.Held(a.Clock.Now()) {
 		return o, err
+	}
+	if !record.Stored() { // container sync may have brought the parts, and not yet their manifest
+		if h, _, err := a.Head(ctx, u.Path("")); err != nil || h.Get("X-Container-Sync-Key") != "" {
+			return o, err
+		}
 	}
 	refs, err := a.finder.Find(ctx, record)
 	if err != nil || open && !refs.BucketDeleted || refs.Incomplete && !refs.Any() {
@@ -148,13 +153,13 @@ func (a *audit) readManifests(ctx context.Context, container swift.Path) error {
 // segmentsOf returns the segments of a listed object. The row of a manifest has no slo_etag if old
 // releases of Swift or container sync wrote it, so only empty objects and parts are skipped.
 func (a *audit) segmentsOf(ctx context.Context, p swift.Path, row multipart.Row) ([]swift.Path, error) {
-	if !row.MayBeManifest() {
-		if u, number, _ := multipart.Parse(p); row.Bytes == 0 || number > 0 && IsUploadID(u.ID) {
-			return nil, nil
-		}
-		if h, exists, err := a.Head(ctx, p); !exists || !config.Truth(h.Get("X-Static-Large-Object")) {
-			return nil, err
-		}
+	if u, number, _ := multipart.Parse(p); !row.MayBeManifest() && (row.Bytes == 0 || number > 0 && multipart.IsUploadID(u.ID)) {
+		return nil, nil
+	}
+	h, exists, err := a.Head(ctx, p) // for a static symlink whose target has changed, it describes the link
+	if !exists || !config.Truth(h.Get("X-Static-Large-Object")) {
+		a.unreachable = a.unreachable || !exists && multipart.Timestamp(h).IsZero()
+		return nil, err
 	}
 	return a.Segments(ctx, p)
 }

@@ -36,13 +36,17 @@ package multipart
 
 import (
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 )
 
 const (
@@ -99,8 +103,8 @@ func digest(text string) string {
 // Parse returns the upload that an object in a parts container belongs to, and the object's
 // part number, which is 0 for the marker. ok is false for any other object.
 func Parse(p swift.Path) (u Upload, number int64, ok bool) {
-	bucket, _, ok := strings.Cut(p.Container, ContainerSuffix)
-	if !ok {
+	bucket, role := objectlock.BucketOf(p.Container)
+	if role != objectlock.Parts {
 		return Upload{}, 0, false
 	}
 	u = Upload{Account: p.Account, Bucket: bucket, Container: p.Container, Key: p.Object}
@@ -122,4 +126,11 @@ func Parse(p swift.Path) (u Upload, number int64, ok bool) {
 		}
 	}
 	return Upload{}, 0, false
+}
+
+// IsUploadID reports whether id has the form that Swift and apus generate, a UUID in base64url. The
+// segments of Swift clients can otherwise be named like parts.
+func IsUploadID(id string) bool {
+	text, err := base64.URLEncoding.DecodeString(id)
+	return err == nil && uuid.Validate(string(text)) == nil
 }

@@ -13,7 +13,7 @@ func TestParse(t *testing.T) {
 	}{
 		{"b+segments", "k/id", "k", 0},
 		{"b+segments", "k/id/7", "k", 7},
-		{"b+segments-locked", "k/id/7/000000000042", "k", 7},
+		{"b+segments-0b9f6f0e-6d3c-4c59-9a53-0d1f4c7b2e11", "k/id/7/000000000042", "k", 7},
 		{"b+segments", "k/id/7/000000000000", "k", 7},
 		{"b+segments", "1/2/id/3", "1/2", 3},
 		{"b+segments", "dir//id/3", "dir/", 3},

@@ -97,9 +97,14 @@ func TestAddToNeverWeakens(t *testing.T) {
 
 func TestNames(t *testing.T) {
 	for name, want := range map[string]Role{
-		"b": Current, "\x00versions\x00b": Versions, "b+segments": Parts, "b+segments-0f": Parts,
+		"b": Current, "\x00versions\x00b": Versions, "b+segments": Parts, "b+segments-0b9f6f0e-6d3c-4c59-9a53-0d1f4c7b2e11": Parts,
 	} {
 		if bucket, role := BucketOf(name); bucket != "b" || role != want {
+			t.Errorf("%q: %q, %d", name, bucket, role)
+		}
+	}
+	for _, name := range []string{"b+segments2", "b+segments-2019"} {
+		if bucket, role := BucketOf(name); bucket != name || role != Current {
 			t.Errorf("%q: %q, %d", name, bucket, role)
 		}
 	}
