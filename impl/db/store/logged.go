@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"path"
 	"slices"
@@ -418,12 +419,15 @@ const flushRetryPause = 10 * time.Second
 // left for replay, and stay in memory for readers meanwhile. They are dropped if the database's
 // directory is missing at a later attempt, so that they neither keep an unmounted device busy nor
 // reach its replacement.
-func (d *device) writeLogged() {
+func (d *device) writeLogged() { d.flush(slog.LevelError) }
+
+// flush is writeLogged, with the level at which it logs failures.
+func (d *device) flush(level slog.Level) {
 	d.flushMu <- struct{}{}
 	defer d.flushMu.unlock()
 	for _, x := range d.takeDirty() {
 		if err := x.writeLogged(); err != nil && (!notExist(err) || !x.dropLeftRows()) {
-			d.pool.host.Log.Error("Cannot write rows to the pending file", "file", x.pendingFile(), "error", err.Error())
+			d.pool.host.Log.Log(context.Background(), level, "Cannot write rows to the pending file", "file", x.pendingFile(), "error", err.Error())
 			x.leaveForReplay()
 			d.markDirty(x)
 			d.retryFlush()
@@ -440,7 +444,7 @@ func (d *device) retryFlush() {
 		d.logged.retry.Stop()
 	}
 	if d.pool.open.Err() == nil {
-		d.logged.retry = time.AfterFunc(flushRetryPause, d.writeLogged)
+		d.logged.retry = time.AfterFunc(flushRetryPause, func() { d.flush(slog.LevelDebug) }) // the failure has been logged
 	}
 }
 

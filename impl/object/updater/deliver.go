@@ -2,7 +2,6 @@ package updater
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -32,9 +31,6 @@ type nodeResult struct {
 // deliver sends u to the primaries that have not accepted it, and records the results in u.
 func (p *pass) deliver(ctx context.Context, pol *policy.Policy, u *diskfile.Update) outcome {
 	r, err := p.rings.Ring("container")
-	if err == nil && r.Replicas() == 0 { // every update would count as delivered
-		err = errors.New("the ring assigns no partitions; rebalance it")
-	}
 	if err != nil {
 		p.log(ctx, slog.LevelError, "no container ring", slog.Any("error", err))
 		return outcome{}

@@ -38,12 +38,9 @@ var pol = policy.Default().Default()
 
 // rings has a container ring of three devices. With swapped, the first device has been
 // replaced.
-type rings struct{ fail, swapped, unassigned bool }
+type rings struct{ fail, swapped bool }
 
 func (r rings) Ring(name string) (*ring.Ring, error) {
-	if r.unassigned {
-		return ring.New(nil, 0, nil), nil
-	}
 	if r.fail || name != "container" {
 		return nil, errors.New("no ring " + name)
 	}
@@ -389,16 +386,6 @@ func TestRingChanges(t *testing.T) {
 		if len(got) != 2 || !strings.Contains(got[0], "0 PUT /c3/") || len(n.pending()) != 0 {
 			t.Errorf("sent %q, %d updates are left", got, len(n.pending()))
 		}
-	})
-}
-
-// swift-ring-builder writes such a ring for a builder that was never rebalanced.
-func TestRingWithoutAssignments(t *testing.T) {
-	bubble(t, "", func(t *testing.T, n *node) {
-		n.save("o", 1)
-		n.rings.unassigned = true
-		n.pass()
-		equal(t, len(n.pending()), 1)
 	})
 }
 

@@ -316,6 +316,7 @@ func (s *passRun) putReplica(i, rows int) {
 // moveToWrongPartition moves the database on the i-th node to a partition in which it does not
 // belong.
 func (s *passRun) moveToWrongPartition(i int) {
+	time.Sleep(checkpointWait) // until its rows have left the write-ahead log
 	fs, file := s.c.Inspect(s.nodes()[i]), s.dbFile()
 	number, rest, _ := strings.Cut(path.Dir(file), "/")
 	other := "0"
