@@ -10,10 +10,14 @@ import (
 )
 
 // Rings returns a store of the rings in dir that rejects any ring that does not match its
-// policy.
+// policy, and an account or container ring without replicas. Daemons would take an update for delivered
+// to all of its replicas, or a database for absent from all.
 func (s *Set) Rings(fs host.FS, dir string) *ring.Store {
 	store := ring.NewStore(fs, dir)
 	store.Check = func(name string, r *ring.Ring) error {
+		if r.Replicas() == 0 && (name == "account" || name == "container") {
+			return errors.New("ring assigns no partitions; run swift-ring-builder rebalance")
+		}
 		for _, p := range s.All() {
 			if p.RingName() == name {
 				return p.Fits(r)

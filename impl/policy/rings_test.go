@@ -32,3 +32,11 @@ func TestStrongPolicyFits(t *testing.T) {
 		require.NoError(t, new(Policy).Fits(r), tt.name)
 	}
 }
+
+// swift-ring-builder writes such a ring for a builder that was never rebalanced.
+func TestRingWithoutReplicasIsRejected(t *testing.T) {
+	check, unassigned := Default().Rings(nil, "").Check, ring.New([]*ring.Device{{Weight: 1}}, 1, nil)
+	require.ErrorContains(t, check("account", unassigned), "rebalance")
+	require.ErrorContains(t, check("container", unassigned), "rebalance")
+	require.NoError(t, check("object", unassigned), "a policy may have no devices yet")
+}
