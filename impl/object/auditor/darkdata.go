@@ -28,8 +28,8 @@ import (
 // of them respond and none lists it. It is never dark while its listing may be stale or
 // changing:
 //
-//   - it was written less than grace_age ago, by the clock of this node or of any container
-//     server, or has arrived on this device since;
+//   - it was written, or has arrived on this device, less than grace_age ago, by the clock of this
+//     node or of any container server;
 //   - an update of its listing is pending on a device of this node;
 //   - the container is missing, is being sharded, or has another storage policy, in which
 //     case the reconciler moves the object;
@@ -82,7 +82,15 @@ func (w *darkData) end() {
 }
 
 func (w *darkData) observe(ctx context.Context, _ *diskfile.Device, o *diskfile.Object, seen diskfile.AuditResult) error {
+	dir, err := w.host.FS.Stat(o.Dir)
+	if err != nil {
+		w.unknown++
+		return nil
+	}
 	graceEnd := seen.Timestamp.Time().Add(w.cfg.grace)
+	if arrived := dir.ModTime().Add(w.cfg.grace); arrived.After(graceEnd) { // container sync and the reconciler write with old timestamps
+		graceEnd = arrived
+	}
 	if !graceEnd.Before(w.host.Clock.Now()) {
 		w.good++
 		return nil
@@ -93,10 +101,6 @@ func (w *darkData) observe(ctx context.Context, _ *diskfile.Device, o *diskfile.
 		return nil
 	case indeterminate:
 		w.unknown++
-		return nil
-	}
-	if info, err := w.host.FS.Stat(o.Dir); err != nil || !info.ModTime().Add(w.cfg.grace).Before(w.host.Clock.Now()) {
-		w.unknown++ // container sync and the reconciler write with old timestamps
 		return nil
 	}
 	w.dark++

@@ -126,7 +126,7 @@ func TestDarkData(t *testing.T) {
 	}{
 		"no replica has it":             {want: "unknown 0 ok 0 dark 1"},
 		"too young":                     {age: week - time.Hour, want: "unknown 0 ok 1 dark 0"},
-		"it has just arrived":           {setup: arrive, want: "unknown 1 ok 0 dark 0"},
+		"it has just arrived":           {setup: arrive, want: "unknown 0 ok 1 dark 0"},
 		"the last has it":               {setup: func(_ *node, c *containers) { c.replicas[2].rows["AUTH_a/c"] = `[{"name": "o"}]` }, want: "unknown 0 ok 1 dark 0"},
 		"another name has it as prefix": {setup: all(func(r *replica) { r.rows["AUTH_a/c"] = `[{"name": "o2"}]` }), want: "unknown 0 ok 0 dark 1"},
 		"one does not respond":          {setup: func(_ *node, c *containers) { c.replicas[1].status = 503 }, want: "unknown 1 ok 0 dark 0"},
