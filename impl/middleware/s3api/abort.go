@@ -93,7 +93,7 @@ func (m *uploadManager) deleteSegments(before swift.Timestamp) error {
 				return err
 			}
 			u, number, ok := multipart.Parse(swift.Path{Account: p.Account, Container: container, Object: row.Name})
-			if !ok || u == last {
+			if !ok || u == last || !multipart.IsUploadID(u.ID) {
 				continue
 			}
 			if last = u; row.LastModified > before.ISO() {

@@ -373,17 +373,26 @@ func TestAuditKeepsPartsOfManifestThatHasNotArrived(t *testing.T) {
 	w.upload("/bucket/key", nil, "part")
 	w.ok("PUT", "/bucket/key", "older")
 	w.forgetUploads()
-	for key, orphans := range map[string]int{"": 1, "secret": 0} {
-		w.Set("bucket+segments", "X-Container-Sync-Key", key)
+	for sync, orphans := range map[[2]string]int{{"", ""}: 1, {"secret", ""}: 0, {"secret", "//realm/cluster/a/c"}: 1} {
+		w.Set("bucket+segments", "X-Container-Sync-Key", sync[0], "X-Container-Sync-To", sync[1])
 		found, err := collector.Audit(t.Context(), w.daemonStore(), "a", "")
 		require.NoError(t, err)
-		require.Len(t, found, orphans, "with the sync key %q", key)
+		require.Len(t, found, orphans, "with the sync key and destination %q", sync)
 	}
 }
 
-// The copy of a manifest is listed, but it is on nodes that do not respond, or a link to it has become invalid.
+// The copy of a manifest is listed, but it is on nodes that do not respond, or it is a link whose target has changed.
 func TestAuditOfUnreadableCopy(t *testing.T) {
-	for status, orphans := range map[int]int{http.StatusNotFound: 0, http.StatusConflict: 1} {
+	for _, tt := range []struct {
+		status  int
+		listed  string // further fields of its row
+		orphans int
+		fails   bool
+	}{
+		{http.StatusNotFound, "", 0, false},
+		{http.StatusNotFound, `, "slo_etag": "x"`, 0, true},
+		{http.StatusConflict, `, "slo_etag": "x"`, 1, false},
+	} {
 		w := newWorldUntracked(t, "", "bucket", "other")
 		w.upload("/bucket/key", nil, "part")
 		filtertest.Do(w.h, filtertest.Request("COPY", "/v1/a/bucket/key?multipart-manifest=get", "Destination", "other/copy"))
@@ -392,15 +401,25 @@ func TestAuditOfUnreadableCopy(t *testing.T) {
 		proxy := store.Proxy
 		store.Proxy = web.HandlerFunc(func(ctx context.Context, r *web.Request) *web.Response {
 			switch {
+			case r.Path == "/v1/a/other" && r.Method == http.MethodGet && r.Query().Get("marker") == "":
+				return filtertest.Response(http.StatusOK, `[{"name": "copy", "bytes": 4`+tt.listed+`}]`)
 			case r.Path != "/v1/a/other/copy":
 				return proxy.Serve(ctx, r)
-			case status == http.StatusConflict && r.Query().Has("symlink"):
+			case tt.status == http.StatusConflict && r.Query().Has("symlink"):
 				return web.Empty(http.StatusOK)
 			}
-			return web.Empty(status)
+			return web.Empty(tt.status)
 		})
 		found, err := collector.Audit(t.Context(), store, "a", "")
-		require.NoError(t, err)
-		require.Len(t, found, orphans, "with the status %d", status)
+		require.Equal(t, tt.fails, err != nil, "%+v: %v", tt, err)
+		require.Len(t, found, tt.orphans, "%+v", tt)
 	}
+}
+
+func TestDeleteBucketSparesSegmentsOfSwiftClients(t *testing.T) {
+	w := newWorld(t, "", "bucket", "bucket+segments")
+	filtertest.Do(w.Store, filtertest.Request("PUT", "/v1/a/bucket+segments/dir/file"))
+	w.clock.Advance(time.Minute)
+	w.ok("DELETE", "/bucket", "")
+	require.Equal(t, []string{"dir/file"}, w.Names("bucket+segments"))
 }

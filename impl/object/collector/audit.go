@@ -3,6 +3,7 @@ package collector
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -112,7 +113,7 @@ func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) (Orphans, 
 		return o, err
 	}
 	if !record.Stored() { // container sync may have brought the parts, and not yet their manifest
-		if h, _, err := a.Head(ctx, u.Path("")); err != nil || h.Get("X-Container-Sync-Key") != "" {
+		if h, _, err := a.Head(ctx, u.Path("")); err != nil || h.Get("X-Container-Sync-Key") != "" && h.Get("X-Container-Sync-To") == "" {
 			return o, err
 		}
 	}
@@ -157,11 +158,22 @@ func (a *audit) segmentsOf(ctx context.Context, p swift.Path, row multipart.Row)
 		return nil, nil
 	}
 	h, exists, err := a.Head(ctx, p) // for a static symlink whose target has changed, it describes the link
-	if !exists || !config.Truth(h.Get("X-Static-Large-Object")) {
-		a.unreachable = a.unreachable || !exists && multipart.Timestamp(h).IsZero()
+	if err == nil && !exists {
+		return nil, a.checkMissing(ctx, p, row)
+	}
+	if !config.Truth(h.Get("X-Static-Large-Object")) {
 		return nil, err
 	}
 	return a.Segments(ctx, p)
+}
+
+// checkMissing fails if a listed manifest may be on nodes that the ring no longer names or that have not responded.
+func (a *audit) checkMissing(ctx context.Context, p swift.Path, row multipart.Row) error {
+	unreachable, err := a.IsOnlyListed(ctx, p)
+	if a.unreachable = a.unreachable || unreachable; err == nil && unreachable && row.MayBeManifest() {
+		return fmt.Errorf("the large object %q is listed but cannot be found, and may refer to any part; wait for replication, or delete it", p)
+	}
+	return err
 }
 
 // filter returns the orphans with only the parts that keep accepts.

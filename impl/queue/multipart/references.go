@@ -149,14 +149,14 @@ func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References)
 	if refs.Any() || refs.Deleted || r.State == Aborted && !r.InDoubt {
 		return false, nil
 	} else if refs.BucketDeleted {
-		return s.isOnlyListed(ctx, r.Object().Parent())
+		return s.IsOnlyListed(ctx, r.Object().Parent())
 	}
 	paths := r.locations()
 	if !r.Closed() {
 		paths = append(paths, r.Marker())
 	}
 	for _, p := range paths {
-		if listed, err := s.isOnlyListed(ctx, p); listed {
+		if listed, err := s.IsOnlyListed(ctx, p); listed {
 			return true, err
 		}
 	}
@@ -185,9 +185,9 @@ func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References)
 	return false, nil
 }
 
-// isOnlyListed reports whether an object or container is listed, although its nodes have neither it nor
+// IsOnlyListed reports whether an object or container is listed, although its nodes have neither it nor
 // a tombstone. It returns true with any error.
-func (s *Store) isOnlyListed(ctx context.Context, p swift.Path) (bool, error) {
+func (s *Store) IsOnlyListed(ctx context.Context, p swift.Path) (bool, error) {
 	h, exists, err := s.head(ctx, p, "symlink")
 	if deleted, _ := swift.ParseTimestamp(h.Get(swift.BackendDeleteTimestamp)); err != nil || exists || !deleted.IsZero() || !Timestamp(h).IsZero() {
 		return err != nil, err
