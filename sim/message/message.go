@@ -252,7 +252,7 @@ func (t *Trap) betweenFilters(req *web.Request) (hit bool) {
 func (t *Trap) atServer(in *Injector, machine string, kind daemon.Kind, req *web.Request) (hit bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.fault.counts(req) || t.fault != nil && (t.fault.Server != "" && t.fault.Server != kind || t.fault.Spared == machine) {
+	if !t.fault.counts(req) || t.fault != nil && (t.fault.Server != "" && t.fault.Server != kind || t.fault.Spared != "" && t.fault.Spared == machine) {
 		return false
 	}
 	names := strings.SplitN(req.Path, "/", 4) // after the device and the partition

@@ -28,6 +28,10 @@ func TestFaultsAtServers(t *testing.T) {
 		{Fault{Index: 0, Effect: Fail}, "000", "333"},
 		{Fault{Index: 1, Replicas: 2, Effect: Miss}, "022", "311"},
 		{Fault{Replicas: All, Effect: SpareLate}, "020", "333"},
+		{Fault{Replicas: 1, Effect: Miss, Machine: "node3"}, "111", "222"},
+		{Fault{Replicas: 1, Effect: Fail, Machine: "node4"}, "000", "333"},
+		{Fault{Replicas: All, Effect: Miss, Spared: "node2"}, "222", "111"},
+		{Fault{Replicas: All, Effect: Spare, Spared: "node4"}, "300", "033"},
 		{Fault{Replicas: All, Effect: FailAll, Server: daemon.ContainerServer}, "000", "333"},
 	} {
 		var in Injector
