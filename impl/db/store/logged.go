@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"maps"
 	"path"
 	"slices"
@@ -419,16 +418,14 @@ const flushRetryPause = 10 * time.Second
 // left for replay, and stay in memory for readers meanwhile. They are dropped if the database's
 // directory is missing at a later attempt, so that they neither keep an unmounted device busy nor
 // reach its replacement.
-func (d *device) writeLogged() { d.flush(slog.LevelError) }
-
-// flush is writeLogged, with the level at which it logs failures.
-func (d *device) flush(level slog.Level) {
+func (d *device) writeLogged() {
 	d.flushMu <- struct{}{}
 	defer d.flushMu.unlock()
 	for _, x := range d.takeDirty() {
 		if err := x.writeLogged(); err != nil && (!notExist(err) || !x.dropLeftRows()) {
-			d.pool.host.Log.Log(context.Background(), level, "Cannot write rows to the pending file", "file", x.pendingFile(), "error", err.Error())
-			x.leaveForReplay()
+			if x.leaveForReplay() { // otherwise the failure has been logged
+				d.pool.host.Log.Error("Cannot write rows to the pending file", "file", x.pendingFile(), "error", err.Error())
+			}
 			d.markDirty(x)
 			d.retryFlush()
 		}
@@ -444,7 +441,7 @@ func (d *device) retryFlush() {
 		d.logged.retry.Stop()
 	}
 	if d.pool.open.Err() == nil {
-		d.logged.retry = time.AfterFunc(flushRetryPause, func() { d.flush(slog.LevelDebug) }) // the failure has been logged
+		d.logged.retry = time.AfterFunc(flushRetryPause, d.writeLogged)
 	}
 }
 
@@ -497,16 +494,17 @@ func (d *db) mergeIfLarge() {
 	}
 }
 
-// leaveForReplay leaves the logged rows to be replayed from the log.
-func (d *db) leaveForReplay() {
+// leaveForReplay leaves the logged rows to be replayed from the log, and reports whether any of them is new.
+func (d *db) leaveForReplay() (left bool) {
 	d.queue.Lock()
 	defer d.queue.Unlock()
 	for i := range d.queue.logged {
 		if r := &d.queue.logged[i]; r.entry != nil {
 			r.entry.LeaveForReplay()
-			r.entry = nil
+			r.entry, left = nil, true
 		}
 	}
+	return left
 }
 
 // dropLeftRows forgets the rows that were left for replay, and reports whether no others remain.
