@@ -368,16 +368,16 @@ func TestCollectorStaysVisibleDuringLongPass(t *testing.T) {
 	}
 }
 
-func TestAuditKeepsPartsOfManifestThatHasNotArrived(t *testing.T) {
+func TestAuditMarksPartsThatMayHaveBeenSynced(t *testing.T) {
 	w := newWorld(t, "", "bucket")
 	w.upload("/bucket/key", nil, "part")
-	w.ok("PUT", "/bucket/key", "older")
-	w.forgetUploads()
-	for sync, orphans := range map[[2]string]int{{"", ""}: 1, {"secret", ""}: 0, {"secret", "//realm/cluster/a/c"}: 1} {
-		w.Set("bucket+segments", "X-Container-Sync-Key", sync[0], "X-Container-Sync-To", sync[1])
+	w.ok("PUT", "/bucket/key", "plain")
+	for _, key := range []string{"", "secret"} {
+		w.Set("bucket+segments", "X-Container-Sync-Key", key)
 		found, err := collector.Audit(t.Context(), w.daemonStore(), "a", "")
 		require.NoError(t, err)
-		require.Len(t, found, orphans, "with the sync key and destination %q", sync)
+		require.Len(t, found, 1)
+		require.Equal(t, key != "", found[0].Synced)
 	}
 }
 

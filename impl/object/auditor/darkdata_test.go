@@ -124,9 +124,14 @@ func TestDarkData(t *testing.T) {
 		setup func(n *node, c *containers)
 		want  string // totals in the last log line
 	}{
-		"no replica has it":             {want: "unknown 0 ok 0 dark 1"},
-		"too young":                     {age: week - time.Hour, want: "unknown 0 ok 1 dark 0"},
-		"it has just arrived":           {setup: arrive, want: "unknown 0 ok 1 dark 0"},
+		"no replica has it":   {want: "unknown 0 ok 0 dark 1"},
+		"too young":           {age: week - time.Hour, want: "unknown 0 ok 1 dark 0"},
+		"it has just arrived": {setup: arrive, want: "unknown 0 ok 1 dark 0"},
+		"it may have just arrived": {setup: func(n *node, c *containers) {
+			arrive(n, c)
+			time.Sleep(week + time.Hour)
+			c.replicas[0].behind = 2 * time.Hour
+		}, want: "unknown 1 ok 0 dark 0"},
 		"the last has it":               {setup: func(_ *node, c *containers) { c.replicas[2].rows["AUTH_a/c"] = `[{"name": "o"}]` }, want: "unknown 0 ok 1 dark 0"},
 		"another name has it as prefix": {setup: all(func(r *replica) { r.rows["AUTH_a/c"] = `[{"name": "o2"}]` }), want: "unknown 0 ok 0 dark 1"},
 		"one does not respond":          {setup: func(_ *node, c *containers) { c.replicas[1].status = 503 }, want: "unknown 1 ok 0 dark 0"},

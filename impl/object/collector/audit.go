@@ -17,6 +17,8 @@ import (
 type Orphans struct {
 	multipart.Upload
 	Parts []multipart.Part
+	// Synced reports that container sync may have brought the parts, and not yet their manifest.
+	Synced bool
 
 	open   *multipart.Record // set if the upload has survived its bucket
 	shared bool              // a manifest under another key refers to one of its parts
@@ -78,6 +80,10 @@ type audit struct {
 
 // findCandidates adds the parts in a container that nothing under their own key refers to.
 func (a *audit) findCandidates(ctx context.Context, container swift.Path) error {
+	h, _, err := a.Head(ctx, container)
+	if err != nil {
+		return err
+	}
 	seen := map[multipart.Upload]bool{}
 	for row, err := range a.List(ctx, container, "") {
 		if err != nil {
@@ -95,7 +101,7 @@ func (a *audit) findCandidates(ctx context.Context, container swift.Path) error 
 		for _, p := range o.Parts {
 			a.referenced[u.Path(p.Name)] = false
 		}
-		if len(o.Parts) > 0 {
+		if o.Synced = h.Get("X-Container-Sync-Key") != ""; len(o.Parts) > 0 {
 			a.found = append(a.found, o)
 		}
 	}
@@ -111,11 +117,6 @@ func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) (Orphans, 
 	record, err := a.Load(ctx, u)
 	if err != nil || record.Held(a.Clock.Now()) {
 		return o, err
-	}
-	if !record.Stored() { // container sync may have brought the parts, and not yet their manifest
-		if h, _, err := a.Head(ctx, u.Path("")); err != nil || h.Get("X-Container-Sync-Key") != "" && h.Get("X-Container-Sync-To") == "" {
-			return o, err
-		}
 	}
 	refs, err := a.finder.Find(ctx, record)
 	if err != nil || open && !refs.BucketDeleted || refs.Incomplete && !refs.Any() {
@@ -158,13 +159,15 @@ func (a *audit) segmentsOf(ctx context.Context, p swift.Path, row multipart.Row)
 		return nil, nil
 	}
 	h, exists, err := a.Head(ctx, p) // for a static symlink whose target has changed, it describes the link
-	if err == nil && !exists {
-		return nil, a.checkMissing(ctx, p, row)
-	}
-	if !config.Truth(h.Get("X-Static-Large-Object")) {
+	if err != nil || exists && !config.Truth(h.Get("X-Static-Large-Object")) {
 		return nil, err
 	}
-	return a.Segments(ctx, p)
+	if !exists {
+		if err := a.checkMissing(ctx, p, row); err != nil {
+			return nil, err
+		}
+	}
+	return a.Segments(ctx, p) // a missing one may have arrived since
 }
 
 // checkMissing fails if a listed manifest may be on nodes that the ring no longer names or that have not responded.

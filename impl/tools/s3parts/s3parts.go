@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,8 @@ Options:
   --config=FILE     internal client configuration
                     (default /etc/swift/internal-client.conf, if it exists)
   --remove          wait, check again, and delete the parts that both checks found
+  --synced          also delete parts in containers that have a sync key. Make sure
+                    that no manifest is waiting to be synced, and that no destination needs them
   --grace=DURATION  how long --remove waits (default 1m). It should exceed a pass of the
                     replicators and updaters if nodes have been down recently
 `
@@ -44,7 +47,7 @@ const (
 // command holds the parsed command line.
 type command struct {
 	account, bucket string
-	remove          bool
+	remove, synced  bool
 	grace           time.Duration
 }
 
@@ -54,6 +57,7 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	f := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	conf := f.String("config", defaultConf, "")
 	f.BoolVar(&c.remove, "remove", false, "")
+	f.BoolVar(&c.synced, "synced", false, "")
 	f.DurationVar(&c.grace, "grace", time.Minute, "")
 	if code, done := tools.Options(f, args, help, std); done {
 		return code
@@ -93,7 +97,10 @@ func (c *command) run(ctx context.Context, store *multipart.Store, out io.Writer
 		total.Parts, total.Bytes = total.Parts+len(o.Parts), total.Bytes+bytes
 	}
 	fmt.Fprintf(out, "%d orphaned parts of %d uploads, %d bytes\n", total.Parts, len(first), total.Bytes)
-	if !c.remove || len(first) == 0 {
+	if !c.remove {
+		return nil
+	}
+	if first = c.removable(first, out); len(first) == 0 {
 		return nil
 	}
 	fmt.Fprintf(out, "Checking again in %v\n", c.grace)
@@ -107,4 +114,13 @@ func (c *command) run(ctx context.Context, store *multipart.Store, out io.Writer
 	freed, err := collector.RemoveOrphans(ctx, store, first, second)
 	fmt.Fprintf(out, "Deleted %d parts, %d bytes\n", freed.Parts, freed.Bytes)
 	return err
+}
+
+// removable returns the orphans that the options permit to delete, and reports the others.
+func (c *command) removable(all []collector.Orphans, out io.Writer) []collector.Orphans {
+	rest := slices.DeleteFunc(slices.Clone(all), func(o collector.Orphans) bool { return o.Synced && !c.synced })
+	if len(rest) < len(all) {
+		fmt.Fprintf(out, "Keeping the parts of %d uploads in containers with a sync key; --synced deletes them too\n", len(all)-len(rest))
+	}
+	return rest
 }
