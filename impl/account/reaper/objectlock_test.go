@@ -65,16 +65,23 @@ func (r *fixture) onPrimaries(server, method string, p swift.Path, header ...str
 	return n
 }
 
-// After a ring change or an outage, the primaries may know nothing of a version.
-func TestLockedVersionOnHandoff(t *testing.T) {
+// After a ring change or an outage, most primaries may know nothing of a version.
+func TestLockedVersionOnOneNode(t *testing.T) {
+	t.Run("primary", func(t *testing.T) { testLockedVersionOn(t, 0) })
+	t.Run("handoff", func(t *testing.T) { testLockedVersionOn(t, 3) })
+}
+
+// testLockedVersionOn stores the version on the node with an index among the primaries and handoffs, which is down at first.
+func testLockedVersionOn(t *testing.T, index int) {
 	trial.Run(t, 4, nil, func(t *testing.T, c *trial.Cluster) {
 		r := &fixture{c, t}
 		_, version, _ := r.versionedBucket()
 		version.Object = "\x00o\x002"
 		now, objects := r.Proxy.Clock.Now(), r.Rings["object"]
 		stamp := swift.TimestampOf(now).Normal()
-		handoff := r.Nodes[slices.Collect(objects.Handoffs(objects.Partition(r.Swift.Hasher.Hash(version))))[0].Zone-1]
-		r.Direct(handoff, "object", "PUT", version, "X-Timestamp", stamp, "Content-Type", "a/b", "Content-Length", "0", "X-Backend-Allow-Reserved-Names", "true",
+		part := objects.Partition(r.Swift.Hasher.Hash(version))
+		holder := r.Nodes[slices.Concat(objects.Primaries(part), slices.Collect(objects.Handoffs(part)))[index].Zone-1]
+		r.Direct(holder, "object", "PUT", version, "X-Timestamp", stamp, "Content-Type", "a/b", "Content-Length", "0", "X-Backend-Allow-Reserved-Names", "true",
 			objectlock.RetentionHeader, objectlock.NewRetention(objectlock.Compliance, now.Add(time.Hour)).Encode())
 		containers := r.Rings["container"]
 		for _, d := range containers.Primaries(containers.Partition(r.Swift.Hasher.Hash(version.Parent()))) {
@@ -82,9 +89,9 @@ func TestLockedVersionOnHandoff(t *testing.T) {
 		}
 		r.update()
 		r.Must("DELETE", "/v1/AUTH_gone", "")
-		handoff.Stop(daemon.ObjectServer)
+		holder.Stop(daemon.ObjectServer)
 		r.reap("log_level = CRITICAL")
-		handoff.Start(daemon.ObjectServer)
+		holder.Start(daemon.ObjectServer)
 		for _, want := range []int{3, 0} {
 			r.reap("")
 			for _, m := range r.Nodes {

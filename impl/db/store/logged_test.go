@@ -348,3 +348,22 @@ func (u *lazilyUnmounted) ReadDir(name string) ([]fs.DirEntry, error) {
 	}
 	return u.FS.ReadDir(name)
 }
+
+// During a reload every majority read calls MergeLogged, which must not merge the whole log each time.
+func TestLoggedRowsOfOtherProcessAreMergedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, d := simDisk(t, 1)
+		old, current := bubblePool(t, m.Process("old")), bubblePool(t, m.Process("current"))
+		defer old.Close()
+		defer current.Close()
+		c := newContainer(t, old, "c")
+		require.NoError(t, c.PutObject(bg, object("a", 1)))
+		other := current.ContainerFile(c.File())
+		require.NoError(t, other.MergeLogged(bg))
+		d.SetRule("no lock", disk.Rule{Path: "/**/containers/**.lock", Ops: disk.OpOpen, Err: host.ErrIO})
+		require.NoError(t, other.MergeLogged(bg))
+		require.NoError(t, c.PutObject(bg, object("b", 1)))
+		require.ErrorIs(t, other.MergeLogged(bg), host.ErrIO, "a new row needs the lock")
+		d.ClearRule("no lock")
+	})
+}

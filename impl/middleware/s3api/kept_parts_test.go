@@ -329,20 +329,26 @@ func TestOrphansOfDeletedBucket(t *testing.T) {
 	}
 }
 
-// A bucket can vanish after a failed DeleteBucket, and return with its versions.
+// A bucket can vanish after a failed DeleteBucket, and get its versions back when it is created again.
 func TestPartsOfVersionsOutlastBucket(t *testing.T) {
-	w := newWorld(t, "", "bucket")
-	w.ok("PUT", "/bucket?versioning", keepVersions)
-	w.upload("/bucket/key", nil, "part")
-	w.ok("DELETE", "/bucket/key", "")
-	w.collectThrough(func(r *web.Request, resp *web.Response) *web.Response {
-		if r.Path != "/v1/a/bucket" {
-			return resp
+	for status, versioned := range map[int]bool{http.StatusNotFound: false, http.StatusNoContent: true} {
+		w := newWorldUntracked(t, "", "bucket")
+		if versioned { // the record then names the version
+			w.ok("PUT", "/bucket?versioning", keepVersions)
 		}
-		resp.Discard()
-		return web.NewResponse(http.StatusNotFound)
-	})
-	w.wantParts("part")
+		w.upload("/bucket/key", nil, "part")
+		w.ok("PUT", "/bucket?versioning", keepVersions)
+		w.ok("DELETE", "/bucket/key", "")
+		w.clock.Advance(8 * day)
+		w.collectThrough(func(r *web.Request, resp *web.Response) *web.Response {
+			if r.Path != "/v1/a/bucket" {
+				return resp
+			}
+			resp.Discard()
+			return web.Empty(status)
+		})
+		w.wantParts("part")
+	}
 }
 
 // Proxies delete parts without a grace period unless a collector is running.

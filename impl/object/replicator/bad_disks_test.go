@@ -137,3 +137,24 @@ func TestSlowDiskIsNoLockup(t *testing.T) {
 		require.Empty(t, n.takeWarnings())
 	})
 }
+
+// A handoff that cannot remove its objects sends all of them nevertheless, also those of later batches.
+func TestRevertFromUnwritableDevice(t *testing.T) {
+	for objects, rule := range map[int]disk.Rule{
+		1:    {Path: "/**.lock-replication", Ops: disk.OpCreate, Err: host.ErrNoSpace},
+		1300: {Path: "/**.data", Ops: disk.OpRemove, Err: host.ErrIO},
+	} {
+		bubble(t, func(t *testing.T) {
+			c := newCluster(t, 2, ringOf(2, 0))
+			defer c.close()
+			handoff := c.nodes[1]
+			for i := range objects {
+				handoff.put(fmt.Sprint(i), 1, "body")
+			}
+			time.Sleep(time.Minute) // until the write-ahead log has been checkpointed
+			handoff.machine.Disk("/srv/node/d1").SetRule("unwritable", rule)
+			handoff.pass()
+			require.Len(t, c.nodes[0].files(), objects)
+		})
+	}
+}
