@@ -364,10 +364,10 @@ func deleteObject(c *call) *web.Response {
 	}
 	if holds := c.condition(); holds != nil {
 		resp := c.writeIf(holds, t, headers)
-		if resp.OK() {
-			resp = c.ensureRow(t, resp)
+		if resp.Status == http.StatusNotFound && t.policy.Strong {
+			return c.ensureRowOfEarlierDelete(t, resp)
 		}
-		return resp
+		return c.ensureRow(t, resp)
 	}
 	if t.policy.Strong {
 		return c.ensureRow(t, c.deleteStrong(t, headers))

@@ -292,6 +292,21 @@ func (c *call) ensureRow(t target, resp *web.Response) *web.Response {
 	return c.noQuorum("container")
 }
 
+// ensureRowOfEarlierDelete is ensureRow for a conditional DELETE that has found no object. S3 reports that as a
+// success, and it may be the retry of a request that has stored the tombstone but not its row.
+func (c *call) ensureRowOfEarlierDelete(t target, resp *web.Response) *web.Response {
+	head := c.derive(http.MethodHead, c.path, http.Header{})
+	state := head.getObject(t, head.objectHeader(t))
+	if state.Discard(); state.Status >= http.StatusInternalServerError {
+		resp.Discard()
+		return c.noQuorum("object")
+	}
+	if c.stamp = fanout.TimestampOf(state.Header, swift.BackendTimestamp); c.stamp.IsZero() {
+		return resp
+	}
+	return c.ensureRow(t, resp)
+}
+
 // sendRow has an object server with the call's write send its row to all replicas of a container. It reports
 // whether a quorum has stored the row.
 func (c *call) sendRow(t target, containers *ring.Ring, to swift.Path) bool {

@@ -462,3 +462,20 @@ func TestRefusedWriteHasNoRowVotes(t *testing.T) {
 	require.Equal(t, 409, resp.Status)
 	require.NotContains(t, resp.Header, quorum.RowsHeader)
 }
+
+// S3 reports the 404 as a success, after which no listing may have the object.
+func TestRepeatedConditionalDeleteSendsRow(t *testing.T) {
+	a, _ := strongContainer(t, "o")
+	refuseRows := func(server string, req *web.Request) *web.Response {
+		if strings.HasPrefix(server, "container") && req.Method == "DELETE" {
+			return web.NewResponse(503)
+		}
+		return nil
+	}
+	a.intercept.Store(&refuseRows)
+	remove := func(path string) int { return a.do(t, "DELETE", path, nil, swift.BackendIfMatch, "*").status }
+	require.Equal(t, []int{503, 503, 404}, []int{remove("/c/o"), remove("/c/o"), remove("/c/never")})
+	a.intercept.Store(nil)
+	require.Equal(t, 404, remove("/c/o"))
+	require.NotContains(t, a.do(t, "GET", "/c", nil).body, `"o"`)
+}

@@ -82,8 +82,12 @@ func (r *run) playFinalScripts(ctx context.Context) {
 // playUnrepairedScripts ends a run with writes that only a minority receives, and checks what the proxies make
 // of them. No repair follows, which makes that cheap enough for most runs.
 func (r *run) playUnrepairedScripts(ctx context.Context) {
-	features, _ := parseFeatures(swiftAPI) // the name is valid
+	rng := r.world.Stream("unrepaired scripts")
 	for range r.policies {
+		features, _ := parseFeatures(swiftAPI) // the names are valid
+		if r.onlyStrong() {
+			features, _ = parseFeatures(pick(rng, swiftAPI, conditions, conditions+","+versioning))
+		}
 		r.playScript(ctx, features, func(g *generator) []round { return append(g.partialWrites(), g.minorityWrites()...) }).checkRegisters()
 	}
 }
