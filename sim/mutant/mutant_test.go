@@ -121,7 +121,7 @@ func (p listedPackage) parse(t *testing.T, fset *token.FileSet, changed map[stri
 // by directory.
 func load(t *testing.T, module string) map[string]listedPackage {
 	t.Helper()
-	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,GoFiles,Export"}
+	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,GoFiles,Export", "-tags", "apusexact"}
 	for _, m := range mutant.Table() {
 		for _, e := range m.Edits {
 			if dir := "./" + filepath.Dir(e.File); !slices.Contains(args, dir) {

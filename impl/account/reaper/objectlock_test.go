@@ -29,7 +29,7 @@ func TestLockedVersionsOutlastTheAccount(t *testing.T) {
 			if v, p := r.onPrimaries("object", "HEAD", version), r.onPrimaries("object", "HEAD", part); v != want || p != want {
 				t.Errorf("%d copies of the version and %d of the part, want %d", v, p, want)
 			}
-			time.Sleep(2 * time.Hour)
+			time.Sleep(time.Hour)
 		}
 	})
 }
@@ -100,7 +100,7 @@ func testLockedVersionOn(t *testing.T, index int) {
 			if n := r.onPrimaries("object", "HEAD", version); n != want {
 				t.Errorf("%d copies of the version, want %d", n, want)
 			}
-			time.Sleep(2 * time.Hour)
+			time.Sleep(time.Hour + time.Minute) // the retention must also end on the slowest clock
 		}
 	})
 }
@@ -162,7 +162,7 @@ func TestLockedVersionKeepsPartsWithoutBucket(t *testing.T) {
 			if n := r.onPrimaries("object", "HEAD", part); n != want {
 				t.Errorf("%d copies of the part, want %d", n, want)
 			}
-			time.Sleep(2 * time.Hour)
+			time.Sleep(time.Hour)
 		}
 	})
 }
