@@ -189,8 +189,8 @@ const partConcurrency = 8
 
 // isPart reports whether a segment is named like a part of an S3 multipart upload.
 func isPart(name string) bool {
-	_, number, _ := multipart.Parse(multipart.SegmentPath("", name))
-	return number > 0
+	u, number, _ := multipart.Parse(multipart.SegmentPath("", name))
+	return number > 0 && multipart.IsUploadID(u.ID)
 }
 
 // headAll sends concurrent HEADs for objects. They pass through this filter, so that nested

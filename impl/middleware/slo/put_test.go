@@ -2,6 +2,7 @@ package slo
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -339,14 +340,21 @@ func TestPartsAreValidatedWithinLease(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 			return web.NewResponse(http.StatusNotFound)
 		}))
-		var entries []string
-		for n := range parts {
-			entries = append(entries, fmt.Sprintf(`{"path":"/c+segments/o/id/%d"}`, n+1))
+		validate := func(id string) time.Duration {
+			var entries []string
+			for n := range parts {
+				entries = append(entries, fmt.Sprintf(`{"path":"/c+segments/o/%s/%d"}`, id, n+1))
+			}
+			begun := time.Now()
+			tryPutLarge(h, "/c/o", "["+strings.Join(entries, ",")+"]")
+			return time.Since(begun)
 		}
-		begun := time.Now()
-		tryPutLarge(h, "/c/o", "["+strings.Join(entries, ",")+"]")
-		if took := time.Since(begun); took > parts*100*time.Millisecond || took < 500*time.Millisecond {
+		uploadID := base64.URLEncoding.EncodeToString([]byte("123e4567-e89b-42d3-a456-426614174000"))
+		if took := validate(uploadID); took > parts*100*time.Millisecond || took < 500*time.Millisecond {
 			t.Errorf("%d parts took %v", parts, took)
+		}
+		if took := validate("1700000000"); took != parts/2*500*time.Millisecond {
+			t.Errorf("%d segments of a Swift client took %v, want the default concurrency of 2", parts, took)
 		}
 	})
 }
