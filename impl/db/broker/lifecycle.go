@@ -142,7 +142,7 @@ func (x *ContainerTx) lastReclaimableRow() (int64, error) {
 		return math.MaxInt64, err
 	}
 	m, err := x.Metadata()
-	if m["X-Container-Sync-To"].Value == "" { // a shard has no key
+	if m["X-Container-Sync-To"].Value == "" { // the sync key is not checked, because a shard does not store it
 		return math.MaxInt64, err
 	}
 	return info.SyncPoint2, nil

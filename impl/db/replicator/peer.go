@@ -172,7 +172,7 @@ func (x *peer) compare(ctx context.Context, a *syncResponse) bool {
 		x.tally.add("remote_merges", func(s *Stats) *int64 { return &s.RemoteMerge })
 		return x.sendFile(ctx, "rsync_then_merge", time.Duration(max(x.info.Count, a.MaxRow)/rowsPerSecond)*time.Second)
 	}
-	if !x.sendRows(ctx, a, a.Point) {
+	if !x.sendRows(ctx, a) {
 		return false
 	}
 	if a.CreatedAt != looseString(x.info.CreatedAt) { // the peer adopts it now that it has the rows
@@ -217,9 +217,10 @@ func (x *peer) merge(ctx context.Context, a *syncResponse) error {
 	return x.db.UpdateMetadata(ctx, a.metadata, nil)
 }
 
-// sendRows sends the rows after point in at most max_diffs batches, and then the incoming sync
-// points, which show how far they include the rows of other replicas.
-func (x *peer) sendRows(ctx context.Context, a *syncResponse, point int64) bool {
+// sendRows sends the rows after the peer's sync point in at most max_diffs batches, and then the
+// incoming sync points, which show how far they include the rows of other replicas.
+func (x *peer) sendRows(ctx context.Context, a *syncResponse) bool {
+	point := a.Point
 	x.tally.add("diffs", func(s *Stats) *int64 { return &s.Diff })
 	syncs, err := x.db.Syncs(ctx, true)
 	if err != nil {

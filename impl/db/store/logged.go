@@ -433,7 +433,7 @@ func (d *device) writeLogged() {
 	}
 }
 
-// retryFlush schedules writeLogged, unless the pool is closing.
+// retryFlush cancels a scheduled writeLogged and, unless the pool is closing, schedules a new one.
 func (d *device) retryFlush() {
 	d.logged.Lock()
 	defer d.logged.Unlock()
@@ -523,7 +523,7 @@ func (p *Pool) closeLogs() {
 	slices.SortFunc(known, func(a, b *device) int { return strings.Compare(a.path, b.path) })
 	for _, d := range known {
 		_ = d.log.Close() // the error was logged, and the next Pool replays the rest
-		d.retryFlush()    // only stops the timer
+		d.retryFlush()    // the pool is closing, so this cancels the retry
 		for _, x := range d.takeDirty() {
 			p.unpin(x)
 		}

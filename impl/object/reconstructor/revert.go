@@ -28,11 +28,11 @@ const (
 // reverter is the state of one partition's revert.
 type reverter struct {
 	*partitionSync
-	readOnly   bool         // the device is read-only or too full for a lock file, but its data is still sent
-	standsIn   bool         // the device has fragments of a primary that is unmounted
-	incomplete bool         // some data could not be reverted
-	tried      map[int]bool // devices, by id
-	failed     map[int]bool // devices that failed, skipped for the rest of the revert
+	readOnly     bool         // the device is read-only or too full for a lock file, but its data is still sent
+	forUnmounted bool         // the device has fragments of a primary that is unmounted
+	incomplete   bool         // some data could not be reverted
+	tried        map[int]bool // devices, by id
+	failed       map[int]bool // devices that failed, skipped for the rest of the revert
 }
 
 // revert sends misplaced fragments to their primaries and removes them locally. On a handoff
@@ -144,13 +144,13 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 			g.LogLocalError(ctx, g.Job, revertErrorMessage, err)
 		case err != nil:
 			g.failed[d.ID], g.incomplete = true, true
-			g.standsIn = g.standsIn || index != diskfile.NoFragment && swift.Is(err, swift.NoDevice)
+			g.forUnmounted = g.forUnmounted || index != diskfile.NoFragment && swift.Is(err, swift.NoDevice)
 			g.partitionSync.recordSyncError(ctx, d, err)
 			continue
 		}
 		succeeded++
 	}
-	if g.readOnly || g.standsIn && index == diskfile.NoFragment { // the primary's partners would send the tombstones again
+	if g.readOnly || g.forUnmounted && index == diskfile.NoFragment { // the primary's partners would send the tombstones again
 		return nil
 	}
 	if err := g.CheckRing(g.Job); err != nil {
