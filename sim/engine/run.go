@@ -191,7 +191,7 @@ func (w *World) collectIfFull() {
 // the heap is far from memoryLimit.
 func nextCollection(used uint64) uint64 {
 	headroom := (memoryLimit - min(used, memoryLimit)) / 2
-	return used + max(garbageLimit, min(used/2, headroom))
+	return used + max(garbageLimit, min(2*used, headroom))
 }
 
 // Quiesce waits until every other goroutine of the bubble is blocked, and collects garbage if
@@ -215,7 +215,7 @@ func configureRuntime() {
 }
 
 // hugeHeap is how much of the heap is backed by huge pages: more than most runs use.
-const hugeHeap = 512 << 20
+const hugeHeap = 1 << 30
 
 // useHugePages lets the kernel back the heap with huge pages, because most of a run's system
 // time goes to first-touch page faults. The Go runtime does not request huge pages, so the

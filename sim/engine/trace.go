@@ -183,7 +183,7 @@ func (t *tracer) writeArgLocked(arg any) {
 	text := append(t.mu.text, ' ')
 	switch v := arg.(type) {
 	case string:
-		text = strconv.AppendQuote(text, v[:min(len(v), maxText)])
+		text = appendQuote(text, v[:min(len(v), maxText)])
 	case []byte:
 		text = hex.AppendEncode(text, v[:min(len(v), maxText)])
 	case int:
@@ -204,4 +204,20 @@ func (t *tracer) writeArgLocked(arg any) {
 		text = append(text, "nil"...)
 	}
 	t.mu.text = text
+}
+
+// appendQuote is [strconv.AppendQuote], but several times as fast for log lines.
+func appendQuote(text []byte, s string) []byte {
+	quoted, from := append(text, '"'), 0
+	for i := range len(s) {
+		switch c := s[i]; {
+		case c == '"' || c == '\\':
+			quoted, from = append(append(quoted, s[from:i]...), '\\'), i
+		case c == '\n':
+			quoted, from = append(append(quoted, s[from:i]...), `\n`...), i+1
+		case c < ' ' || c > '~':
+			return strconv.AppendQuote(text, s)
+		}
+	}
+	return append(append(quoted, s[from:]...), '"')
 }

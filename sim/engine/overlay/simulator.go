@@ -39,6 +39,11 @@ var simulator = variant{
 			with:   `	startingStackSize = 16 << 10`,
 			why:    "growing the stacks of short-lived goroutines takes 4 % of a run",
 		}, {
+			file:   "runtime/mgcsweep.go",
+			anchor: "	scavenger.wake()\n",
+			with:   "",
+			why:    "the run soon needs the freed memory again, and releasing it splits huge pages",
+		}, {
 			file:   "syscall/syscall_linux.go",
 			anchor: syscall6,
 			with:   syscall6 + "	if trap == SYS_MMAP && a1 == 0 {\n		return apusMmap(a2, a3, a4, a5, a6)\n	}\n",
