@@ -47,9 +47,9 @@ func (s *logStorage) Write(p []byte) (int, error) {
 		if i := bytes.IndexByte(keep, '\n'); i >= 0 {
 			keep = keep[i+1:]
 		}
-		s.mu.text = append([]byte(nil), keep...)
+		s.mu.text = append(s.mu.text[:0], keep...)
 	}
-	s.mu.text = fmt.Appendf(s.mu.text, "%.6f %s", s.world.Now().Seconds(), p)
+	s.mu.text = append(fmt.Appendf(s.mu.text, "%.6f ", s.world.Now().Seconds()), p...)
 	return len(p), nil
 }
 

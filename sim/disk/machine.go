@@ -168,7 +168,7 @@ func (m *Machine) disks() []*Disk {
 
 // resolve finds the file system that holds name, and the path within it.
 func (m *Machine) resolve(name string) (*mount, string, error) {
-	if !path.IsAbs(name) || path.Clean(name) != name {
+	if !isClean(name) {
 		return nil, "", fs.ErrInvalid
 	}
 	m.mu.RLock()
@@ -187,6 +187,12 @@ func (m *Machine) resolve(name string) (*mount, string, error) {
 		}
 	}
 	return nil, "", fs.ErrNotExist
+}
+
+// isClean reports whether name is absolute and clean. Most names need no [path.Clean], which is slow.
+func isClean(name string) bool {
+	suspect := strings.Contains(name, "//") || strings.Contains(name, "/.") || strings.HasSuffix(name, "/")
+	return path.IsAbs(name) && (!suspect || path.Clean(name) == name)
 }
 
 // makeMountPoint durably creates a directory and its parents, without charging for space.
