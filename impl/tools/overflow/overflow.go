@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/impl/host"
+	"apus/impl/storage/devices"
 	"apus/impl/storage/diskfile"
 	"apus/impl/tools"
 )
@@ -24,7 +25,8 @@ Counts the object files whose metadata did not fit into extended attributes (abo
 apus stores such metadata after the body; Python Swift would quarantine these files. DIR contains
 the devices, as the object server's option "devices" does; the default is /srv/node.
 
-The exit code is 0 if no such file remains, 1 if some remain, and 2 if something could not be read.
+The exit code is 0 if no such file remains, 1 if some remain, and 2 if something could not be read,
+such as a device that is not mounted.
 
 Options:
   -h, --help     show this help message and exit
@@ -98,10 +100,9 @@ func (s *scan) fail(err error) {
 // scanRoot checks the objects of all policies on the devices in dir.
 func (s *scan) scanRoot(ctx context.Context, dir string) {
 	found := false
-	for _, device := range s.entries(dir) {
-		if path.Base(device) == "lost+found" {
-			continue
-		}
+	all := slices.DeleteFunc(s.entries(dir), func(device string) bool { return path.Base(device) == "lost+found" })
+	s.checkMounts(all)
+	for _, device := range all {
 		entries := s.entries(device)
 		tmp := path.Join(device, "tmp")
 		if !slices.Contains(entries, tmp) {
@@ -116,6 +117,25 @@ func (s *scan) scanRoot(ctx context.Context, dir string) {
 	}
 	if !found {
 		s.fail(fmt.Errorf("%s contains no device with objects; name the directory that contains the devices", dir))
+	}
+}
+
+// checkMounts reports empty directories that are not mounted although others are. Their devices may have files.
+func (s *scan) checkMounts(all []string) {
+	var unmounted []string
+	anyMounted := false
+	for _, device := range all {
+		if info, err := s.fs.Stat(device); err == nil && !info.IsDir() {
+			continue
+		}
+		if mounted, err := devices.Mounted(s.fs, device); err != nil {
+			s.fail(err)
+		} else if anyMounted = anyMounted || mounted; !mounted && len(s.entries(device)) == 0 {
+			unmounted = append(unmounted, device)
+		}
+	}
+	for i := 0; anyMounted && i < len(unmounted); i++ {
+		s.fail(fmt.Errorf("%s is not mounted; mount it, or remove the directory if the device is gone", unmounted[i]))
 	}
 }
 

@@ -98,6 +98,21 @@ func TestCountAndConvert(t *testing.T) {
 	}
 }
 
+func TestUnmountedDevice(t *testing.T) {
+	m := machine(disk.Config{})
+	hfs := m.Process("tool")
+	require.NoError(t, hfs.MkdirAll("/srv/node/d1/objects", 0o755))
+	require.NoError(t, hfs.MkdirAll("/srv/node/d2", 0o755))
+	code, out := run(t, hfs)
+	require.Equal(t, 0, code, "no device is a mount point: %s", out)
+
+	m.Mount("/srv/node/d3", disk.New("d3", rand.New(rand.NewPCG(1, 2)), disk.Config{}))
+	code, out = run(t, hfs)
+	require.Equal(t, 2, code)
+	require.Contains(t, out, "/srv/node/d2 is not mounted")
+	require.NotContains(t, out, "d1")
+}
+
 func TestMetadataStillDoesNotFit(t *testing.T) {
 	hfs, name := machine(disk.Config{XattrLimit: 4000}).Process("tool"), "/srv/node"+hashDir+"1.data"
 	raw := store(t, hfs, name, "body", 5000)
