@@ -32,7 +32,7 @@ func mutateSeeds() (seeds []uint) {
 
 // Defaults of the mutate command.
 const (
-	// mutateTries seeds take about 20 seconds of CPU time.
+	// mutateTries fast seeds take about 10 seconds of CPU time.
 	mutateTries   = 12
 	mutateMutants = 100
 )
@@ -94,7 +94,7 @@ interrupted run resumes, and a source change reruns only the affected mutants.`,
 	f.Uint64Var(&m.seed, "seed", 1, "seed for choosing the mutants")
 	f.UintSliceVar(&m.seeds, "seeds", mutateSeeds(), "simulator seeds to test the mutants with")
 	f.Lookup("seeds").DefValue = "some of each kind"
-	f.IntVar(&m.tries, "tries", mutateTries, "maximum number of those seeds per mutant; the fastest of each scenario run first")
+	f.IntVar(&m.tries, "tries", mutateTries, "maximum number of fast seeds per mutant; the slow ones run with all survivors at once")
 	f.BoolVar(&m.tests, "tests", true, "run unit tests on mutants that survive the simulator; --tests=false avoids compiling them")
 	f.BoolVar(&m.thorough, "thorough", false, "run unit tests on every mutant, and include known equivalent mutants")
 	f.IntVarP(&m.jobs, "jobs", "j", runtime.NumCPU(), "number of mutants to test in parallel")

@@ -7,21 +7,16 @@ import (
 	"fmt"
 )
 
-// Prefixes of the arguments, which may appear anywhere that the process ignores them.
+// Prefixes of the arguments, which may appear anywhere that the process ignores them. Reached names the file, with one
+// byte per mutant, in which the process records the mutants that it reaches. The values have a fixed width,
+// and file names should too, so that simulator runs differ only in their mutants.
 const (
 	Active  = "mutant="
 	Reached = "reached="
 	Set     = "mutants="
 )
 
-// Of returns the arguments that enable a mutant (0 for none) and name the file, with one byte
-// per mutant, in which the process records the mutants that it reaches. Numbers have a fixed
-// width, and file names should too, so that simulator runs differ only in the mutant.
-func Of(number uint32, file string) []string {
-	return []string{On(number), Reached + file}
-}
-
-// On returns the argument that enables a mutant.
+// On returns the argument that enables a mutant, or with 0 none.
 func On(number uint32) string { return fmt.Sprintf("%s%05d", Active, number) }
 
 // All returns the argument that enables several mutants, none of which exceeds highest. It holds

@@ -36,7 +36,7 @@ func TestConfined(t *testing.T) {
 	if err := os.WriteFile(reached, make([]byte, 10), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	cmd := confined(self, inside, append([]string{"/bin/sh", "-c", script, "sh", precious}, argument.Of(0, reached)...)...)
+	cmd := confined(self, inside, "/bin/sh", "-c", script, "sh", precious, argument.Reached+reached)
 	cmd.Dir = inside
 	output, err := cmd.CombinedOutput()
 	if errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOSYS) {

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +24,8 @@ type detector struct {
 	state  string // hash of its sources
 	// compile builds the binary on first use.
 	compile func(context.Context) error
-	// run runs the binary in its own directory, with additional arguments.
-	run func(ctx context.Context, dir string, arguments []string, limit time.Duration) (result, error)
+	// run runs the binary in its own directory, with additional arguments. It may end without a failure after maxEvents, unless that is 0.
+	run func(ctx context.Context, dir string, arguments []string, limit time.Duration, maxEvents int64) (result, error)
 
 	// extraTime is the time that a run with a mutant may take in addition to a multiple of the
 	// baseline's.
@@ -41,6 +42,7 @@ type result struct {
 	Failed string        `json:"failed,omitempty"` // the reason; empty if the run passed
 	Trace  string        `json:"trace,omitempty"`  // hash that distinguishes runs
 	CPU    time.Duration `json:"cpu"`
+	events int64         // 0 if unknown
 }
 
 // compileOnce returns a function that runs a go command to build a binary the first time that
@@ -77,11 +79,16 @@ func (w *detector) runBaseline(ctx context.Context) error {
 	var ok bool
 	if w.base, ok = w.j.cache.get(w, ""); !ok {
 		w.j.Progress(w.name + " without a bug")
-		r, reached, err := w.execute(ctx, 0, baseLimit)
+		r, reached, err := w.execute(ctx, nil, baseLimit, 0)
 		if err != nil {
 			return err
 		}
-		w.base = record{Detector: w.name, State: w.state, result: r, Reached: reached}
+		w.base = record{Detector: w.name, State: w.state, result: r}
+		for _, m := range w.j.mutants {
+			if reached[m.Number] != 0 {
+				w.base.Reached = append(w.base.Reached, m.ID)
+			}
+		}
 	}
 	if w.base.Failed != "" { // not cached, because the cause may be fixed without a source change
 		w.j.failing.Lock()
@@ -101,32 +108,27 @@ func (w *detector) runBaseline(ctx context.Context) error {
 	return nil
 }
 
-// execute runs the binary, and also returns the IDs of the mutants that it reached.
-func (w *detector) execute(ctx context.Context, bug uint32, limit time.Duration) (result, []string, error) {
+// execute runs the binary with the mutants that have the given numbers. reached has a byte for each number, which is
+// not 0 if the run has reached that mutant. Concurrent calls must not have a mutant in common.
+func (w *detector) execute(ctx context.Context, numbers []uint32, limit time.Duration, maxEvents int64) (r result, reached []byte, err error) {
 	if err := w.compile(ctx); err != nil {
-		return result{}, nil, err
+		return r, nil, err
 	}
-	dir := filepath.Join(w.j.Dir, "run", fmt.Sprintf("%05d-%05d", w.number, bug)) // all names have the same length
+	dir := filepath.Join(w.j.Dir, "run", fmt.Sprintf("%05d-%05d", w.number, cmp.Or(numbers...))) // all names have the same length
 	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
-		return result{}, nil, err
+		return r, nil, err
 	}
 	defer os.RemoveAll(dir)
-	file := filepath.Join(dir, "reached")
-	if err := os.WriteFile(file, make([]byte, len(w.j.mutants)+1), 0o644); err != nil {
-		return result{}, nil, err
+	file, highest := filepath.Join(dir, "reached"), uint32(len(w.j.mutants))
+	if err := os.WriteFile(file, make([]byte, highest+1), 0o644); err != nil {
+		return r, nil, err
 	}
-	r, err := w.run(ctx, dir, argument.Of(bug, file), limit)
+	r, err = w.run(ctx, dir, []string{argument.All(numbers, highest), argument.Reached + file}, limit, maxEvents)
 	if err = errors.Join(err, ctx.Err()); err != nil {
 		return r, nil, err
 	}
-	reached, err := os.ReadFile(file)
-	var ids []string
-	for _, m := range w.j.mutants {
-		if err == nil && reached[m.Number] != 0 {
-			ids = append(ids, m.ID)
-		}
-	}
-	return r, ids, err
+	reached, err = os.ReadFile(file)
+	return r, reached, err
 }
 
 // reaches reports whether the detector executes the code that a mutant changes.
@@ -137,7 +139,7 @@ func (w *detector) try(ctx context.Context, m *mutate.Mutant, rerun bool) (resul
 	if r, ok := w.j.cache.get(w, m.ID); ok && !rerun {
 		return r.result, nil
 	}
-	r, _, err := w.execute(ctx, m.Number, w.limit())
+	r, _, err := w.execute(ctx, []uint32{m.Number}, w.limit(), 0)
 	if err != nil {
 		return r, err
 	}

@@ -4,7 +4,8 @@
 //
 // Every detector first runs without a mutant. That baseline run must pass, and records which
 // mutants it reaches. Only those are tried on it. A mutant is tried until a detector fails:
-// first the cheapest run of each kind, then the second cheapest of each, and so on.
+// first the cheapest run of each kind, then the second cheapest of each, and so on. Fast seeds
+// run with one mutant at a time. The others run with all mutants that have survived those.
 package judge
 
 import (
@@ -36,7 +37,7 @@ type Config struct {
 	Seeds  []uint // of the scenario
 	// Kind returns the kind of run that a seed selects.
 	Kind func(seed uint64) string
-	// Tries is the maximum number of seeds, among those that reach a mutant, on which it is
+	// Tries is the maximum number of fast seeds, among those that reach a mutant, on which it is
 	// tried.
 	Tries int
 	// Tests enables unit tests for mutants that survive the simulator.
@@ -148,7 +149,7 @@ type Finding struct {
 	// Reached lists the runs that executed the mutated code, up to the one that detected it.
 	Reached []string `json:"reached,omitempty"`
 	// Changed is the number of those runs that passed but diverged from their baseline. It is
-	// known only for the simulator.
+	// known only for the simulator's runs with a single mutant.
 	Changed int `json:"changed,omitempty"`
 }
 
@@ -161,52 +162,71 @@ func (j *Judge) Run(ctx context.Context, mutants []*mutate.Mutant, rerun bool, e
 	if err := j.runBaselines(ctx); err != nil {
 		return err
 	}
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(max(1, j.Jobs))
+	fast := slices.DeleteFunc(slices.Clone(j.simulator), (*detector).isSlow)
 	var mu sync.Mutex
-	for _, m := range mutants {
-		group.Go(func() error {
-			v, err := j.verdict(ctx, m, rerun)
-			if err != nil {
-				return err
-			}
+	var survivors []*Verdict
+	finish := func(ctx context.Context, v *Verdict) error {
+		err := j.runTests(ctx, v, rerun)
+		if err == nil {
 			mu.Lock()
 			defer mu.Unlock()
-			each(v)
-			return nil
-		})
+			each(*v)
+		}
+		return err
+	}
+	err := forEach(ctx, j.Jobs, mutants, func(ctx context.Context, m *mutate.Mutant) (err error) {
+		v := &Verdict{Mutant: m, Equal: mutate.Reason(m)}
+		if j.skips(v) {
+			return finish(ctx, v)
+		}
+		if v.Simulator, err = j.detect(ctx, m, fast, j.Tries, rerun); err != nil {
+			return err
+		} else if v.Simulator.Found() {
+			return finish(ctx, v)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		survivors = append(survivors, v)
+		return nil
+	})
+	if err == nil {
+		err = j.detectTogether(ctx, survivors, rerun)
+	}
+	if err == nil {
+		err = forEach(ctx, j.Jobs, survivors, finish)
+	}
+	return err
+}
+
+// forEach calls fn for the items in order, with up to jobs calls at a time, until one fails.
+func forEach[T any](ctx context.Context, jobs int, items []T, fn func(context.Context, T) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(max(1, jobs))
+	for _, item := range items {
+		group.Go(func() error { return fn(ctx, item) })
 	}
 	return group.Wait()
 }
 
-func (j *Judge) verdict(ctx context.Context, m *mutate.Mutant, rerun bool) (v Verdict, err error) {
-	v = Verdict{Mutant: m, Equal: mutate.Reason(m)}
-	if v.Equal != "" && !j.Thorough {
-		return v, nil
+func (j *Judge) skips(v *Verdict) bool { return v.Equal != "" && !j.Thorough }
+
+// runTests adds the result of the unit tests to a verdict, if it needs one.
+func (j *Judge) runTests(ctx context.Context, v *Verdict, rerun bool) error {
+	if j.skips(v) || !j.Tests || v.Simulator.Found() && !j.Thorough {
+		return nil
 	}
-	v.Simulator, err = j.detect(ctx, m, j.simulator, j.Tries, rerun)
-	if err != nil || !j.Tests || v.Simulator.Found() && !j.Thorough {
-		return v, err
-	}
-	near := j.testsFor(m.Package)
-	finding, err := j.detect(ctx, m, near, len(near), rerun)
+	near := j.testsFor(v.Package)
+	finding, err := j.detect(ctx, v.Mutant, near, len(near), rerun)
 	v.Tests = &finding
-	return v, err
+	return err
 }
 
 // runBaselines runs the simulator's seeds without a mutant. Unit tests are compiled and get
 // their baseline run when they are first needed.
 func (j *Judge) runBaselines(ctx context.Context) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(max(1, j.Jobs))
-	for _, w := range j.simulator {
-		group.Go(func() error { return w.prepare(ctx) })
-	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
+	err := forEach(ctx, j.Jobs, j.simulator, func(ctx context.Context, w *detector) error { return w.prepare(ctx) })
 	interleaveByCost(j.simulator)
-	return nil
+	return err
 }
 
 // interleaveByCost sorts detectors by cost, with the cheapest of each kind before the second
@@ -251,14 +271,18 @@ func (j *Judge) detect(ctx context.Context, m *mutate.Mutant, detectors []*detec
 		if err != nil {
 			return f, err
 		}
-		f.Reached = append(f.Reached, w.name)
-		if r.Failed != "" {
-			f.By, f.Why = w.name, r.Failed
-			return f, nil
-		}
-		if r.Trace != w.base.Trace {
-			f.Changed++
+		if f.add(w, r); f.Found() {
+			break
 		}
 	}
 	return f, nil
+}
+
+// add adds the result of a run that has reached the mutant.
+func (f *Finding) add(w *detector, r result) {
+	if f.Reached = append(f.Reached, w.name); r.Failed != "" {
+		f.By, f.Why = w.name, r.Failed
+	} else if r.Trace != "" && r.Trace != w.base.Trace {
+		f.Changed++
+	}
 }

@@ -41,7 +41,7 @@ func (j *Judge) testDetector(path string) (*detector, error) {
 		compile: j.compileOnce("the tests of "+path, func(ctx context.Context) *exec.Cmd {
 			return exec.CommandContext(ctx, "go", "test", "-c", "-overlay", j.overlay, "-o", binary, "./"+path)
 		}),
-		run: func(ctx context.Context, dir string, arguments []string, limit time.Duration) (result, error) {
+		run: func(ctx context.Context, dir string, arguments []string, limit time.Duration, _ int64) (result, error) {
 			return j.test(ctx, binary, path, dir, arguments, limit)
 		},
 	}, nil

@@ -1,0 +1,92 @@
+package judge
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"apus/sim/mutant"
+)
+
+// isSlow reports whether a seed takes too long to run it once for each mutant.
+func (w *detector) isSlow() bool { return w.base.CPU > 1500*time.Millisecond }
+
+// detectTogether adds the results of the slow seeds to some verdicts. Each seed runs with all of their mutants
+// that remain, and [mutant.Pool] bisects a failure.
+func (j *Judge) detectTogether(ctx context.Context, verdicts []*Verdict, rerun bool) error {
+	slow := slices.DeleteFunc(slices.Clone(j.simulator), func(w *detector) bool { return !w.isSlow() })
+	byNumber := map[uint32]*Verdict{}
+	for _, v := range verdicts {
+		if rerun || !j.cachedFinding(v, slow).Found() {
+			byNumber[v.Number] = v
+		}
+	}
+	pool := mutant.NewPool(slices.Collect(maps.Keys(byNumber)))
+	err := forEach(ctx, j.Jobs, slow, func(ctx context.Context, w *detector) error {
+		j.Progress(fmt.Sprintf("%d survivors on %s", len(pool.Remaining()), w.name))
+		t := &groupTrial{w: w, verdicts: byNumber, rerun: rerun}
+		pool.Try(uint64(w.number), func(numbers []uint32, maxEvents int64) mutant.Outcome { return t.run(ctx, numbers, maxEvents) }, t.save)
+		return t.err
+	})
+	for _, v := range verdicts {
+		v.Simulator = *j.cachedFinding(v, slow)
+	}
+	return err
+}
+
+// cachedFinding returns the simulator's finding in a verdict, with the cached results of further seeds.
+func (j *Judge) cachedFinding(v *Verdict, seeds []*detector) *Finding {
+	f := v.Simulator
+	f.Reached = slices.Clone(f.Reached)
+	for _, w := range seeds {
+		if r, ok := j.cache.get(w, v.ID); ok && !f.Found() {
+			f.add(w, r.result)
+		}
+	}
+	return &f
+}
+
+// groupTrial runs one seed with groups of mutants, and caches the results for each mutant.
+type groupTrial struct {
+	w        *detector
+	verdicts map[uint32]*Verdict // by the number of their mutant
+	rerun    bool
+
+	last result
+	err  error // the first error, which ends the runs
+}
+
+// run is a [mutant.Trial]. It leaves out the mutants that the seed does not reach or has already passed with.
+func (t *groupTrial) run(ctx context.Context, numbers []uint32, maxEvents int64) mutant.Outcome {
+	w := t.w
+	numbers = slices.DeleteFunc(slices.Clone(numbers), func(n uint32) bool {
+		_, cached := w.j.cache.get(w, t.verdicts[n].ID)
+		return cached && !t.rerun || !w.reaches(t.verdicts[n].ID)
+	})
+	if len(numbers) == 0 || t.err != nil { // the baseline run has passed
+		return mutant.Outcome{}
+	}
+	var reached []byte
+	if t.last, reached, t.err = w.execute(ctx, numbers, w.limit(), maxEvents); t.err != nil {
+		return mutant.Outcome{}
+	}
+	if len(numbers) > 1 {
+		t.last.Trace = "" // any of them may have changed it
+	}
+	numbers = slices.DeleteFunc(numbers, func(n uint32) bool { return reached[n] == 0 })
+	if t.last.Failed == "" && maxEvents == 0 {
+		for _, n := range numbers {
+			t.save(n)
+		}
+	}
+	return mutant.Outcome{Failed: t.last.Failed != "", Reached: numbers, Events: t.last.events}
+}
+
+// save caches the last result for a mutant.
+func (t *groupTrial) save(number uint32) {
+	if t.err == nil {
+		t.err = t.w.j.cache.put(record{Detector: t.w.name, State: t.w.state, Mutant: t.verdicts[number].ID, result: t.last})
+	}
+}

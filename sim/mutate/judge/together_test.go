@@ -1,0 +1,77 @@
+package judge
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/sim/mutate"
+	"apus/sim/mutate/argument"
+)
+
+// fakeSeed returns a detector that reaches the mutants 1 to reaches, and fails with any of some.
+func fakeSeed(j *Judge, runs *atomic.Int64, cpu time.Duration, reaches int, lethal ...int) *detector {
+	w := &detector{j: j, number: len(j.simulator), name: fmt.Sprint("seed ", len(j.simulator)), compile: func(context.Context) error { return nil }}
+	w.run = func(_ context.Context, _ string, arguments []string, _ time.Duration, _ int64) (result, error) {
+		runs.Add(1)
+		set, err := hex.DecodeString(strings.TrimPrefix(arguments[0], argument.Set))
+		if err != nil {
+			return result{}, err
+		}
+		r := result{CPU: cpu, Trace: "same"}
+		if slices.ContainsFunc(lethal, func(n int) bool { return set[n/8]&(1<<(n%8)) != 0 }) {
+			r.Failed = "a violation"
+		}
+		reached := make([]byte, len(j.mutants)+1)
+		copy(reached[1:], strings.Repeat("\x01", reaches))
+		return r, os.WriteFile(strings.TrimPrefix(arguments[1], argument.Reached), reached, 0o644)
+	}
+	return w
+}
+
+func TestSlowSeedsRunSurvivorsTogether(t *testing.T) {
+	const mutants = 60
+	dir := t.TempDir()
+	run := func() (found map[uint32]string, reached map[uint32][]string, slowRuns int64) {
+		j := &Judge{Config: Config{Dir: dir, Tries: 12, Jobs: 1, Progress: func(string) {}}}
+		var err error
+		j.cache, err = openResultCache(filepath.Join(dir, "runs.jsonl"))
+		require.NoError(t, err)
+		defer j.Close()
+		for n := range uint32(mutants) {
+			j.mutants = append(j.mutants, &mutate.Mutant{ID: fmt.Sprint(n + 1), Number: n + 1})
+		}
+		var fast, slow atomic.Int64
+		j.simulator = append(j.simulator, fakeSeed(j, &fast, time.Second, 10, 3))
+		j.simulator = append(j.simulator, fakeSeed(j, &slow, 20*time.Second, mutants-1, 3, 7, 40))
+		j.simulator = append(j.simulator, fakeSeed(j, &slow, 30*time.Second, 50, 7, 25))
+		found, reached = map[uint32]string{}, map[uint32][]string{}
+		require.NoError(t, j.Run(t.Context(), j.mutants, false, func(v Verdict) {
+			if reached[v.Number] = v.Simulator.Reached; v.Found() {
+				found[v.Number] = v.Simulator.By
+			}
+		}))
+		return found, reached, slow.Load()
+	}
+	found, reached, slowRuns := run()
+	require.Equal(t, map[uint32]string{3: "seed 0", 7: "seed 1", 40: "seed 1", 25: "seed 2"}, found)
+	require.Len(t, reached, mutants)
+	require.Equal(t, []string{"seed 0", "seed 1", "seed 2"}, reached[1])
+	require.Equal(t, []string{"seed 1"}, reached[55])
+	require.Empty(t, reached[mutants])
+	require.Less(t, slowRuns, int64(mutants/2))
+
+	again, reachedAgain, slowRuns := run()
+	require.Equal(t, found, again)
+	require.Equal(t, reached, reachedAgain)
+	require.Zero(t, slowRuns, "the results are cached")
+}
