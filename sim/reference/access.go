@@ -5,11 +5,16 @@ import "strings"
 // Action is what a request needs the right to do.
 type Action string
 
-// The actions. A bucket policy names one of the first three.
+// The actions. A bucket policy names one of the exported ones.
 const (
 	ReadObject   Action = "GetObject"
 	WriteObject  Action = "PutObject"
 	DeleteObject Action = "DeleteObject"
+
+	// An upload that sets these attributes needs their actions too. Policies only deny them.
+	SetTags      Action = "PutObjectTagging"
+	SetRetention Action = "PutObjectRetention"
+	SetLegalHold Action = "PutObjectLegalHold"
 
 	listBucket Action = "ListBucket"
 	administer Action = "administer"
@@ -71,7 +76,7 @@ func (x *execution) admit(a Action) (Settings, Result, bool) {
 		return s, notFound(), false
 	case !s.Exists, !x.may(s, a, x.Key), x.Swift && writes && s.Lock, writes && s.Block && x.ACL.public():
 		return s, forbidden(), false
-	case writes && x.comparesDeniedETag(s, a):
+	case writes && x.comparesDeniedETag(s, a), x.setsDeniedAttribute(s):
 		return s, forbidden(), false
 	case x.User != Owner && !x.elementary() && x.maybe():
 		return s, forbidden(), false
@@ -87,6 +92,21 @@ func (x *execution) comparesDeniedETag(s Settings, write Action) bool {
 	}
 	applies, allows := s.decision(x.User, ReadObject, x.Key, id)
 	return applies && !allows && !x.Swift && strings.Trim(x.IfMatch+x.IfNoneMatch, "*") != ""
+}
+
+// setsDeniedAttribute reports whether a request sets tags, a retention or a legal hold that the policy denies.
+func (x *execution) setsDeniedAttribute(s Settings) bool {
+	uploads, sets := x.Kind == Put || x.Kind == Copy || x.Kind == CreateUpload, false
+	switch s.Policy.Action {
+	case SetTags:
+		sets = x.Tagged && (uploads || x.Kind == PutTags && x.VersionID == "") // tagging a version is another action
+	case SetRetention:
+		sets = uploads && x.Mode != "" || x.Kind == PutRetention
+	case SetLegalHold:
+		sets = uploads && x.Hold || x.Kind == PutHold
+	}
+	applies, allows := s.decision(x.User, s.Policy.Action, x.Key, "")
+	return sets && applies && !allows && !x.Swift
 }
 
 // elementary reports whether one right is documented to suffice for the request.

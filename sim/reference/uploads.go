@@ -170,7 +170,8 @@ func (x *execution) complete() Result {
 	}
 	now := x.state().Uploads[x.Upload]
 	_, stored := x.state().Keys[x.Key].find(func(o Version) bool { return o.Upload == x.Upload && !o.Tentative })
-	x.require(now.State == Open && (!stored || x.conditional() || u.Unfinished && x.Coded) || x.indefinite)
+	x.require(now.State == Open || x.indefinite)
+	x.require(!stored || x.conditional() || u.Unfinished && x.Coded) // not even an attempt that fails adds a second version
 	if x.indefinite {
 		x.update(func(b *Bucket) { b.updateUpload(x.Upload, func(u *Upload) { u.Unfinished = true }) })
 	}

@@ -17,6 +17,13 @@ func (g *generator) grant() ref.Op {
 		op.Alternate, op.To.ACL.Unlisted = g.oneIn(2), op.To.ACL.Public && !g.cfg.S3ACL && g.oneIn(2)
 		return op
 	}
+	if g.oneIn(4) {
+		p := ref.Policy{Deny: true, Everyone: true, Plain: true, Action: ref.SetTags, Key: g.focus}
+		if g.state.Lock {
+			p.Action = pick(g.rng, ref.SetTags, ref.SetRetention, ref.SetLegalHold)
+		}
+		return setting(ref.PolicySetting, ref.Settings{Policy: p})
+	}
 	p := ref.Policy{Deny: g.oneIn(2), Everyone: g.oneIn(3), Action: pick(g.rng, ref.ReadObject, ref.ReadObject, ref.WriteObject, ref.DeleteObject), Key: g.focus}
 	if p.Everyone { // the owner must stay able to read, and anonymous clients only read
 		p.Action = map[bool]ref.Action{true: ref.DeleteObject, false: ref.ReadObject}[p.Deny]
@@ -67,6 +74,11 @@ func (g *generator) probeRights() (rounds []round) {
 		if upload := g.current(key).Upload; upload != 0 {
 			rounds = append(rounds, round{g.number(ref.Op{Kind: ref.GetPart, Swift: true, User: ref.Guest, Key: key, Upload: upload})})
 		}
+	}
+	if op, ok := g.settingAttribute(p); ok {
+		s := g.number(op)
+		g.predict(s.Op)
+		rounds = append(rounds, round{s})
 	}
 	if rounds = append(rounds, g.probeRefusals()...); p.Action != ref.ReadObject {
 		return rounds
@@ -130,9 +142,21 @@ func (g *generator) probeRefusals() (rounds []round) {
 	return rounds
 }
 
+// settingAttribute returns an upload that sets the attribute which a policy names, if it names one.
+func (g *generator) settingAttribute(p ref.Policy) (ref.Op, bool) {
+	op := ref.Op{Kind: ref.Put, Key: p.Key, Size: 20, Tagged: p.Action == ref.SetTags, Hold: p.Action == ref.SetLegalHold}
+	if p.Action == ref.SetRetention {
+		g.retention(&op)
+	}
+	return op, op.Tagged || op.Hold || op.Mode != ""
+}
+
 // probePolicy returns a request for the action and the key that the policy names, with or without a version.
 func (g *generator) probePolicy() ref.Op {
 	p := g.state.Policy
+	if op, ok := g.settingAttribute(p); ok {
+		return op
+	}
 	switch {
 	case p.Action == ref.WriteObject || len(g.state.Keys[p.Key].Versions) == 0:
 		return g.put(p.Key)
