@@ -62,11 +62,18 @@ func NewWorld(seed uint64) *World {
 // Stream returns the named random stream. Streams are independent, so a part of the simulation
 // that consumes more or fewer numbers does not affect the others. Each call restarts the
 // stream, so keep the result.
-func (w *World) Stream(name string) *rand.Rand {
+func (w *World) Stream(name string) *rand.Rand { return stream(w.Seed, name) }
+
+// Stratified returns a random number below n. The seeds 1 to n get each number once, as do the next n, and
+// so on. A few seeds then cover all choices, which independent draws often do not.
+func (w *World) Stratified(name string, n int) int {
+	block, position := (w.Seed-1)/uint64(n), (w.Seed-1)%uint64(n)
+	return stream(block, "stratified "+name).Perm(n)[position]
+}
+
+func stream(seed uint64, name string) *rand.Rand {
 	h := fnv.New128a()
-	var seed [8]byte
-	binary.LittleEndian.PutUint64(seed[:], w.Seed)
-	h.Write(seed[:])
+	h.Write(binary.LittleEndian.AppendUint64(nil, seed))
 	h.Write([]byte(name))
 	sum := h.Sum(nil)
 	return rand.New(rand.NewPCG(mix(binary.BigEndian.Uint64(sum)), mix(binary.BigEndian.Uint64(sum[8:]))))

@@ -127,3 +127,15 @@ func TestParts(t *testing.T) {
 		require.Equal(t, "a\nb\nc\n", string(report.Artifacts[PartsArtifact]))
 	}
 }
+
+func TestStratified(t *testing.T) {
+	const n = 7
+	var orders [2][]int
+	for i := range 2 * n {
+		orders[i/n] = append(orders[i/n], (&World{Seed: uint64(1 + i)}).Stratified("choice", n))
+	}
+	for _, order := range orders {
+		require.ElementsMatch(t, []int{0, 1, 2, 3, 4, 5, 6}, order)
+	}
+	require.NotEqual(t, orders[0], orders[1])
+}

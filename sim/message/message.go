@@ -86,6 +86,8 @@ type Fault struct {
 	Long bool
 	// Server, if set, counts only the sub-requests to that kind of storage server.
 	Server daemon.Kind
+	// Object, if set, counts only the sub-requests for objects with that name.
+	Object string
 	// Machine, if set, is that of the replica. Otherwise the fault hits those that the sub-request reaches first.
 	Machine string
 	// Spared, if set, is a machine that the fault does not hit.
@@ -97,6 +99,8 @@ func (f *Fault) counts(req *web.Request) bool {
 	switch {
 	case f == nil:
 		return true
+	case f.Object != "" && !strings.HasSuffix(req.Path, "/"+f.Object):
+		return false
 	case f.Effect == Truncate || f.Effect == Stall: // no other response has a body
 		return req.Method == http.MethodGet
 	case f.Effect == FailLate || f.Effect == SpareLate:
@@ -127,6 +131,9 @@ func (f Fault) String() string {
 		what = "the commit of erasure-coded write"
 	} else if f.Server != "" {
 		what = string(f.Server) + " " + what
+	}
+	if f.Object != "" {
+		where = fmt.Sprintf("for %q %s", f.Object, where)
 	}
 	if f.AtDisk > 0 {
 		where += fmt.Sprintf(", at its disk operation %d,", f.AtDisk)

@@ -75,6 +75,7 @@ func (t *accountDeletion) oneNodeKilled(since time.Duration) bool {
 
 // reap runs the reapers. While one node is down, the others must take over its share.
 func (t *accountDeletion) reap(ctx context.Context, turn int) {
+	t.runFailingSweeps(ctx, daemon.AccountReaper)
 	begun, noisy := t.world.Now(), t.injector.Noisy()
 	if faulty := t.faultySweep(ctx, sweep{kind: daemon.AccountReaper}, turn); faulty || noisy || !t.deleted || !t.oneNodeKilled(begun) {
 		return

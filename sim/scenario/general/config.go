@@ -41,12 +41,13 @@ func (r *run) clusterConfig() cluster.Config {
 		r.model.Skew = skew
 	}
 	nodes := replicas + 1
-	if _, conflict := r.task.(*policyConflict); rng.IntN(2) == 0 || r.consistency == mixed || conflict || r.onlyCoded || r.codeName != "" {
+	_, shards := r.task.(*sharding)
+	if _, conflict := r.task.(*policyConflict); rng.IntN(2) == 0 || r.consistency == mixed || r.consistency == strong && !shards || conflict || r.onlyCoded || r.codeName != "" {
 		coded := layout.Policy{Name: "coded", Strong: r.onlyStrong(), EC: r.drawCode(rng)}
 		coded.Replicas = (r.code.Data + r.code.Parity) * r.code.Duplication
 		r.policies, nodes = append(r.policies, coded), coded.Replicas+1
 	}
-	if w.Stream("listing limit").IntN(4) == 0 {
+	if w.Stratified("listing limit", 4) == 0 {
 		r.listingLimit = 4
 	}
 	cfg := cluster.Config{
@@ -78,7 +79,7 @@ func (r *run) clusterConfig() cluster.Config {
 		cfg.Disk.Latency = harness.SSDLatency
 	}
 	r.blockChecksums = true
-	if rng.IntN(6) == 0 { // like ext4, but so tight that ordinary metadata is affected
+	if w.Stratified("small attributes", 6) == 0 { // like ext4, but so tight that ordinary metadata is affected
 		cfg.Disk.XattrLimit = 150 + rng.IntN(300)
 		r.blockChecksums = false
 	}
@@ -157,14 +158,13 @@ func (r *run) varySizes(l *layout.Cluster) {
 	if r.listingLimit > 0 {
 		l.Swift = append(l.Swift, "[swift-constraints]", fmt.Sprint("container_listing_limit = ", r.listingLimit))
 	}
-	rng := r.world.Stream("sizes")
-	if rng.IntN(8) == 0 {
+	if r.world.Stratified("open databases", 8) == 0 {
 		l.Container = append(l.Container, "open_databases = 3")
 	}
-	if rng.IntN(6) == 0 {
+	if r.world.Stratified("databases without a log", 6) == 0 {
 		l.Container, l.Account = append(l.Container, "redo_log_mb = 0"), append(l.Account, "redo_log_mb = 0")
 	}
-	if rng.IntN(4) == 0 {
+	if r.world.Stratified("extra fragments", 4) == 0 {
 		l.Proxy = append(l.Proxy, "concurrent_ec_extra_requests = 1")
 	}
 }

@@ -4,15 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"apus/impl/daemon"
 	"apus/sim/check"
-	"apus/sim/cluster"
-	"apus/sim/message"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
@@ -106,7 +103,10 @@ func helps(kind daemon.Kind, problems []check.Violation) bool {
 }
 
 // converge runs all daemons until the disks show a healthy cluster.
-func (r *run) converge(ctx context.Context) error {
+func (r *run) converge(ctx context.Context) error { return r.repair(ctx, false) }
+
+// repair is like converge. With failFirst, the first pass of some daemons follows passes that fail.
+func (r *run) repair(ctx context.Context, failFirst bool) error {
 	var problems []check.Violation
 	fragile := r.mode != calm && r.world.Stream(fmt.Sprint("repair ", r.phasesEnded)).IntN(4) == 0
 	last, progress, sent, backlog := maxRepairs, check.ShardProgress{}, int64(0), 0
@@ -118,6 +118,9 @@ func (r *run) converge(ctx context.Context) error {
 			kinds = slices.DeleteFunc(kinds, func(kind daemon.Kind) bool { return !helps(kind, problems) })
 		}
 		for _, kind := range kinds {
+			if pass == 0 && failFirst {
+				r.runFailingSweeps(ctx, kind)
+			}
 			r.checkedSweep(ctx, sweep{kind: kind, thenBlackout: fragile && pass <= 1 && kind == daemon.ContainerReplicator})
 		}
 		seen, found, err := r.inspect(ctx)
@@ -182,53 +185,6 @@ func (r *run) readBack(ctx context.Context) {
 			b.checkRegisters()
 		}
 	}
-}
-
-// collectGarbage lets days pass, in which lifecycle rules apply and unused parts are collected.
-// Nothing else may disappear, and nothing that is due may remain.
-func (r *run) collectGarbage(ctx context.Context) error {
-	if !r.uses(multipart) && !r.uses(lifecycle) && !r.uses(expiry) {
-		return nil
-	}
-	if err := r.expireAll(ctx); err != nil {
-		return err
-	}
-	collect := func(k *kill) {
-		for range 2 { // the collector looks twice, a grace period apart
-			r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, kill: k})
-			r.cluster.AdvanceClocks(partsGrace + time.Minute)
-		}
-	}
-	rng := r.world.Stream("collector")
-	noise := message.Noise{
-		Server: pick(rng, daemon.ObjectServer, daemon.ContainerServer), Path: pick(rng, "\x00versions\x00", "/"+cluster.Account+"/bucket"), OneIn: 1, Effect: message.Fail,
-	}
-	if rng.IntN(2) == 0 {
-		noise.Server, noise.Path, noise.Method = daemon.ObjectServer, "/"+cluster.Account+"/bucket", http.MethodDelete
-	}
-	if r.mode != calm && r.uses(multipart) && r.world.Part(fmt.Sprint("the part collector runs while ", noise)) {
-		end := r.injector.SetNoise(noise)
-		collect(nil)
-		end()
-		r.noteNoise()
-	}
-	if k := drawKill(rng); r.mode != calm && r.uses(multipart) && rng.IntN(3) == 0 && r.world.Part(fmt.Sprint("the part collector runs while ", k)) {
-		collect(k)
-	}
-	collect(nil)
-	r.checkAcknowledged(ctx)
-	if err := r.converge(ctx); err != nil {
-		return err
-	}
-	for _, b := range r.buckets {
-		if slices.ContainsFunc([]string{multipart, lifecycle, expiry}, b.generator.has) {
-			b.readBack(ctx)
-		}
-		if b.generator.has(multipart) && len(b.traps) > 0 {
-			b.read(ctx, reference.Op{Kind: reference.ListStoredParts})
-		}
-	}
-	return nil
 }
 
 // checkHashes compares some suffix hashes with the disks. If all writes are older than

@@ -32,12 +32,12 @@ type exchange struct {
 
 // newExchange sets the trap of a step.
 func (b *bucket) newExchange(s step) *exchange {
-	if s.isolatesWrite && s.fault != nil {
+	if (s.isolatesWrite || s.sparesStale) && s.fault != nil {
 		f := *s.fault
-		if holder := b.run.replicas.holder(b.lastWrite, cmp.Or(f.Server, daemon.ObjectServer)); s.Kind.Reads() {
-			f.Machine = holder
+		if node := b.run.replicas.findNode(b.lastWrite, cmp.Or(f.Server, daemon.ObjectServer), s.isolatesWrite); s.Kind.Reads() {
+			f.Machine = node
 		} else {
-			f.Spared = holder
+			f.Spared = node
 		}
 		s.fault = &f
 	}

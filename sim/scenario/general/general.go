@@ -128,7 +128,7 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		r.checkNoResync(ctx)
 	}
 	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil {
-		r.playFinalScripts(ctx)
+		err = r.playFinalScripts(ctx)
 	}
 	if err == nil && !r.failed() && r.fuzzes {
 		err = r.fuzz(ctx)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/sim/engine"
 	"apus/sim/scenario/harness"
 )
 
@@ -29,9 +30,8 @@ const (
 )
 
 func (r *run) readOptions() error {
-	rng := r.world.Stream("mode")
-	r.mode = pick(rng, calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive, exhaustive)
-	name := pick(rng, "none", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "relink", "account", "keystone", "keystone")
+	r.mode = stratified(r.world, "mode", calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive, exhaustive)
+	name := stratified(r.world, "operator", "none", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "relink", "account", "keystone", "keystone")
 	_, named := r.world.Options[OperatorOption]
 	if named && r.mode == exhaustive {
 		r.mode = budget
@@ -39,7 +39,7 @@ func (r *run) readOptions() error {
 	if r.world.Options[OutagesOption] != "" {
 		r.mode = beyond
 	}
-	r.consistency = pick(r.world.Stream("consistency"), strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual)
+	r.consistency = stratified(r.world, "consistency", strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual)
 	if name == "sharding" && r.world.Stream("strong shards").IntN(3) == 0 { // a listing then has a quorum for each shard
 		r.consistency = strong
 	}
@@ -80,19 +80,24 @@ func (r *run) readOptions() error {
 		r.consistency = strong
 	}
 	r.task, r.onlyCoded = tasks[name](idle{r}), policy == "coded"
-	r.watchesHealth = r.mode != exhaustive && (rng.IntN(10) == 0 || name == "disk" && rng.IntN(2) == 0)
+	r.watchesHealth = r.mode != exhaustive && (r.world.Stratified("health", 10) == 0 || name == "disk" && r.world.Stream("health").IntN(2) == 0)
 	r.watchesHealth = health == "on" || health == "" && fuzzing != "on" && r.watchesHealth
-	r.fuzzes = fuzzing == "on" || fuzzing == "" && !r.watchesHealth && r.world.Stream("fuzzing").IntN(3) == 0
+	r.fuzzes = fuzzing == "on" || fuzzing == "" && !r.watchesHealth && r.world.Stratified("fuzzing", 3) == 0
 	r.rotSpreads = !r.fuzzes && r.world.Stream("rot spreads").IntN(3) == 0
 	r.world.Mark("operator: " + name)
 	return nil
+}
+
+// stratified is like pick, but consecutive seeds get every value; see [engine.World.Stratified].
+func stratified[T any](w *engine.World, name string, from ...T) T {
+	return from[w.Stratified(name, len(from))]
 }
 
 // readS3ACL decides whether the cluster has the option s3_acl, given the features and the operator's task.
 func (r *run) readS3ACL(task string) error {
 	needed := slices.ContainsFunc(r.features, func(f *feature) bool { return f.name == grants })
 	value := "off"
-	if needed || task != "keystone" && r.world.Stream("s3_acl").IntN(5) == 0 {
+	if needed || task != "keystone" && r.world.Stratified("s3_acl", 5) == 0 {
 		value = "on"
 	}
 	err := r.choice(S3ACLOption, &value, "on", "off")

@@ -383,7 +383,7 @@ func (r *run) endPhase(ctx context.Context, p *phase) error {
 		func() error { r.runSweeps(ctx, p, beforeRepair); return nil },
 		func() error { return r.checkSinglePass(ctx, p) },
 		func() error { return r.onLastPhase(ctx, p, r.task.finish) },
-		func() error { defer r.stopServices(); return r.converge(ctx) },
+		func() error { defer r.stopServices(); return r.repair(ctx, true) },
 		func() error { return r.awaitHealth(ctx) },
 		func() error { return r.onLastPhase(ctx, p, r.task.verify) },
 		func() error { return r.checkNewAccounts(ctx) },

@@ -26,7 +26,7 @@ import (
 // A fragment is exempt: the next one may never be committed.
 func (r *run) checkOrder(w replicaWrite, last lastWrites, resp *web.Response) {
 	floor := last.data
-	if w.policy != "0" || r.outages.mayHaveLostData() || r.reclaimable(copies{newest: floor.Internal(), tombstone: true}) {
+	if w.policy != "0" || r.outages.mayHaveLostDataOn(w.node) || r.reclaimable(copies{newest: floor.Internal(), tombstone: true}) {
 		return
 	}
 	has, _ := swift.ParseTimestamp(cmp.Or(resp.Header.Get(swift.BackendDataTimestamp), resp.Header.Get(swift.BackendTimestamp))) // zero if it has nothing

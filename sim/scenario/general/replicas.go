@@ -22,7 +22,8 @@ import (
 
 // replicaLog records what single storage servers do, because replication hides their errors from clients.
 type replicaLog struct {
-	run *run
+	run    *run
+	merged atomic.Bool // see checkMergedFiles
 
 	mu sync.Mutex
 	// kept holds the writes that nothing has had a reason to remove, and newest their last timestamps.
@@ -125,6 +126,8 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	switch {
 	case req.Method == "SSYNC":
 		l.syncs++
+	case req.Method == "REPLICATE" && kind != daemon.ObjectServer:
+		req.Body = mergeDetector{req.Body, &l.merged}
 	case kind == daemon.ObjectServer && req.Method == http.MethodPut:
 		l.stamps[w.object] = append(l.stamps[w.object], at)
 	case kind == daemon.ObjectServer && req.Method == http.MethodDelete:
@@ -237,12 +240,12 @@ func (l *replicaLog) countAsked(tag string, object swift.Path) int {
 	return len(slices.DeleteFunc(slices.Clone(l.asked[tag]), func(r replica) bool { return r.object != object }))
 }
 
-// holder returns a node whose server of a kind has accepted a write of a request, or "".
-func (l *replicaLog) holder(tag string, server daemon.Kind) string {
+// findNode returns a node whose server of a kind has accepted a write of a request, or one that has not, or "".
+func (l *replicaLog) findNode(tag string, server daemon.Kind, accepted bool) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.changes[tag] {
-		if c.server == server && c.acknowledged() {
+		if c.server == server && c.acknowledged() == accepted {
 			return c.node
 		}
 	}

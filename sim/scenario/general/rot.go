@@ -35,7 +35,10 @@ func (r *run) rotOneNode(ctx context.Context) error {
 		node = b.findSource(ctx, rng)
 	}
 	r.replicas.suspend()()
-	r.outages.add(&period{outage: outage{Event: plan.Event{Kind: "disk-rot"}, to: -1}, health: reference.Impaired})
+	rot := &period{outage: outage{Event: plan.Event{Kind: "disk-rot"}, to: -1}, health: reference.Impaired}
+	r.outages.add(rot)
+	r.outages.add(&period{outage: outage{to: -1}, health: reference.Impaired}) // no repair need follow
+	defer func() { rot.to = r.world.Now() }()                                  // later objects are intact
 	r.countFault("disk-rot")
 	r.note("a byte flips in some data files of node%d", node+1)
 	spreads := r.rotSpreads && r.world.Part("another node then loses those objects, and the replicators precede the auditors")

@@ -1,13 +1,16 @@
 package general
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"apus/impl/swift"
+	"apus/impl/web"
 	"apus/sim/check"
 	"apus/sim/model"
 	"apus/sim/scenario/harness"
@@ -77,6 +80,34 @@ func (r *run) checkSyncPoints(seen *check.Seen) {
 			}
 		}
 	}
+}
+
+func (r *run) scanSyncPoints(ctx context.Context) {
+	if seen, err := harness.ScanDatabases(ctx, r.world, r.cluster, r.cluster.Snapshot()); err == nil { // the repair reports an unreadable disk
+		r.checkSyncPoints(seen)
+	}
+}
+
+// checkMergedFiles checks the sync points if a server has merged a database file since the last call. The next
+// replicator would send the rows that a wrong sync point claims.
+func (r *run) checkMergedFiles(ctx context.Context) {
+	if r.replicas.merged.Swap(false) {
+		r.scanSyncPoints(ctx)
+	}
+}
+
+// mergeDetector is the body of a REPLICATE request. It sets a flag if the request merges a database file.
+type mergeDetector struct {
+	web.Reader
+	merged *atomic.Bool
+}
+
+func (d mergeDetector) Read(p []byte) (int, error) {
+	n, err := d.Reader.Read(p)
+	if bytes.HasPrefix(p[:n], []byte(`["rsync_then_merge"`)) {
+		d.merged.Store(true)
+	}
+	return n, err
 }
 
 // expectRowsKept precedes a pass of the sharders, and verify follows it. The listings show the loss of a row only if

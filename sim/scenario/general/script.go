@@ -27,6 +27,8 @@ type step struct {
 	attempt int // from 0
 	// isolatesWrite aims the fault so that the bucket's last write stays on its node: a read misses that node, and a write the others.
 	isolatesWrite bool
+	// sparesStale aims the fault at all nodes but one that has failed to store the bucket's last write.
+	sparesStale bool
 }
 
 // clientFault is how a client disturbs its own request.

@@ -48,10 +48,11 @@ func (r *run) playScript(ctx context.Context, features []*feature, script func(*
 }
 
 // playFinalScripts plays scripts in which no server fails. They follow the phases, because each bucket makes every later repair more costly.
-func (r *run) playFinalScripts(ctx context.Context) {
+func (r *run) playFinalScripts(ctx context.Context) error {
 	play := func(features []*feature, script func(*generator) []round) *bucket {
 		return r.playScript(ctx, features, script)
 	}
+	first := len(r.buckets)
 	features, _ := parseFeatures(bucketOperations) // the name is valid
 	play(features, (*generator).contestedDeletions)
 	for _, names := range []string{multipart, pick(r.world.Stream("races"), conditions, versioning+","+objectLock, versioning+","+multipart)} {
@@ -77,6 +78,7 @@ func (r *run) playFinalScripts(ctx context.Context) {
 		play(features, (*generator).repeatedWrites).checkRegisters()
 	}
 	play(drawFeatures(rng, suspension, objectLock, archive, largeObjects), (*generator).repeatedWrites).checkRegisters()
+	return r.collectLeftovers(ctx, r.buckets[first:])
 }
 
 // playUnrepairedScripts ends a run with writes that only a minority receives, and checks what the proxies make
@@ -197,6 +199,7 @@ func (g *generator) splitUpdates() (rounds []round) {
 		writes := g.drainQueue()
 		writes[1][0].fault = &message.Fault{Effect: message.FailLate, Replicas: 1, Server: daemon.ObjectServer} // a handoff would outvote it
 		writes[2][0].fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true, Server: daemon.ObjectServer}
+		writes[2][0].sparesStale = n%2 == 0
 		rounds = slices.Concat(rounds, writes, g.readNewest(put), g.readNewest(put), g.readNewest(put))
 	}
 	return rounds

@@ -80,7 +80,8 @@ func (g *generator) minorityWrite(onlyRow bool) []round {
 	const reads = 6
 	ops := []reference.Op{g.put(g.focus), {Kind: reference.Delete, Key: g.focus}}
 	if g.current(g.focus).Step != 0 && !g.has(multipart) && !onlyRow {
-		ops = append(ops, reference.Op{Kind: reference.Post, Swift: true, Key: g.focus})
+		post := reference.Op{Kind: reference.Post, Swift: true, Key: g.focus}
+		ops = append(ops, post, post)
 	}
 	write := g.number(g.modified(pick(g.rng, ops...)))
 	write.fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true}
@@ -104,7 +105,7 @@ func (g *generator) minorityWrite(onlyRow bool) []round {
 	for n := range reads {
 		read := g.number(op)
 		if read.isolatesWrite = n < hidden || g.oneIn(4); read.isolatesWrite {
-			read.fault = &message.Fault{Effect: pick(g.rng, message.Fail, message.Miss), Replicas: 1, Server: cmp.Or(write.fault.Server, daemon.ObjectServer)}
+			read.fault = &message.Fault{Effect: []message.Effect{message.Fail, message.Miss}[n%2], Replicas: 1, Server: cmp.Or(write.fault.Server, daemon.ObjectServer)}
 		} else if g.oneIn(2) {
 			read.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Index: g.rng.IntN(4), Server: write.fault.Server}
 		}

@@ -81,10 +81,6 @@ func (r *run) drawLastSweeps(rng *rand.Rand) (sweeps []sweep) {
 	if r.mode == calm {
 		return nil
 	}
-	if rng.IntN(3) == 0 { // as if the replicators had not created the databases yet
-		noise := &message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 2), Effect: message.NotFound, Seed: rng.Uint64()}
-		sweeps = append(sweeps, sweep{turn: beforeRepair, kind: daemon.ObjectUpdater, noise: noise})
-	}
 	if rng.IntN(2) == 0 { // as if the databases were too large for one pass
 		sweeps = append(sweeps, sweep{turn: beforeRepair, kind: daemon.ContainerReplicator, options: map[string]string{"per_diff": "1", "max_diffs": "2"}})
 	}
@@ -260,9 +256,7 @@ func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
 			verify()
 		case s.options["max_diffs"] != "":
 			r.checkedSweep(ctx, s)
-			if seen, err := harness.ScanDatabases(ctx, r.world, r.cluster, r.cluster.Snapshot()); err == nil { // the repair reports an unreadable disk
-				r.checkSyncPoints(seen)
-			}
+			r.scanSyncPoints(ctx)
 		default:
 			r.checkedSweep(ctx, s)
 		}
@@ -310,6 +304,7 @@ func (r *run) sweep(ctx context.Context, s sweep) bool {
 		})
 		if !s.atOnce {
 			running.Wait()
+			r.checkMergedFiles(ctx)
 		}
 	}
 	if running.Wait(); s.kill != nil {

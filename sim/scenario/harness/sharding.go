@@ -98,7 +98,7 @@ func SharderOptions(w *engine.World) []string {
 	oneOf := func(key string, values ...int) string { return fmt.Sprint(key, " = ", values[rng.IntN(len(values))]) }
 	return []string{
 		"auto_shard = true", "auto_shard_all_containers = true", "recon_sharded_timeout = 30", oneOf("auto_shard_takeover_delay", 0, 0, 0, 5),
-		oneOf("shard_scanner_batch_size", 1, 2, 10), oneOf("cleave_batch_size", 1, 2, 10), oneOf("cleave_row_batch_size", 2, 3, 10000),
+		oneOf("shard_scanner_batch_size", 1, 2, 10), oneOf("cleave_batch_size", 1, 2, 10), oneOf("cleave_row_batch_size", 1, 3, 10000),
 		oneOf("max_shrinking", 1, 2, 10, 10),
 	}
 }
