@@ -25,8 +25,8 @@ Counts the object files whose metadata did not fit into extended attributes (abo
 apus stores such metadata after the body; Python Swift would quarantine these files. DIR contains
 the devices, as the object server's option "devices" does; the default is /srv/node.
 
-The exit code is 0 if no such file remains, 1 if some remain, and 2 if something could not be read,
-such as a device that is not mounted.
+The exit code is 0 if no such file remains, 1 if some remain, and 2 if something could not be read.
+It is also 2 if a directory without objects is not mounted, although another in DIR is.
 
 Options:
   -h, --help     show this help message and exit
@@ -109,7 +109,7 @@ func (s *scan) scanRoot(ctx context.Context, dir string) {
 			tmp = device
 		}
 		for _, entry := range entries {
-			if name := path.Base(entry); name == "objects" || strings.HasPrefix(name, "objects-") {
+			if isObjectsDir(entry) {
 				found = true
 				s.walk(ctx, entry, tmp, 3)
 			}
@@ -120,7 +120,13 @@ func (s *scan) scanRoot(ctx context.Context, dir string) {
 	}
 }
 
-// checkMounts reports empty directories that are not mounted although others are. Their devices may have files.
+func isObjectsDir(dir string) bool {
+	name := path.Base(dir)
+	return name == "objects" || strings.HasPrefix(name, "objects-")
+}
+
+// checkMounts reports directories without objects that are not mounted although others are. An unmounted device may hold files
+// that the scan cannot see.
 func (s *scan) checkMounts(all []string) {
 	var unmounted []string
 	anyMounted := false
@@ -130,7 +136,7 @@ func (s *scan) checkMounts(all []string) {
 		}
 		if mounted, err := devices.Mounted(s.fs, device); err != nil {
 			s.fail(err)
-		} else if anyMounted = anyMounted || mounted; !mounted && len(s.entries(device)) == 0 {
+		} else if anyMounted = anyMounted || mounted; !mounted && !slices.ContainsFunc(s.entries(device), isObjectsDir) {
 			unmounted = append(unmounted, device)
 		}
 	}

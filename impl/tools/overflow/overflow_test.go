@@ -102,7 +102,7 @@ func TestUnmountedDevice(t *testing.T) {
 	m := machine(disk.Config{})
 	hfs := m.Process("tool")
 	require.NoError(t, hfs.MkdirAll("/srv/node/d1/objects", 0o755))
-	require.NoError(t, hfs.MkdirAll("/srv/node/d2", 0o755))
+	require.NoError(t, hfs.MkdirAll("/srv/node/d2/tmp", 0o755))
 	code, out := run(t, hfs)
 	require.Equal(t, 0, code, "no device is a mount point: %s", out)
 
