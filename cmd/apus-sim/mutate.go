@@ -63,8 +63,8 @@ func mutateCommand(known registry) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mutate",
 		Short: "Run mutation testing with the simulator and the unit tests",
-		Long: `Generate small mutations in the packages that store data and choose responses, and
-enable them one at a time. Each mutant runs against simulator seeds and, if it
+		Long: `Generate small mutations in the packages that store data and choose responses.
+Each mutant runs against simulator seeds and, if it
 survives them, against unit tests. The report lists the surviving mutants and the
 detection rate for each package.
 
@@ -128,14 +128,12 @@ func (m *mutation) run(cmd *cobra.Command) error {
 		return err
 	}
 	err = j.Run(cmd.Context(), selected, len(m.only) == 1, m.record)
-	interrupted := cmd.Context().Err() != nil
-	if err != nil && !interrupted {
+	if cmd.Context().Err() != nil { // the survivors are decided last, so any rate would be too high
+		return fmt.Errorf("interrupted after %d of %d mutants; run the same command to resume", len(m.verdicts), len(selected))
+	} else if err != nil {
 		return err
 	}
 	m.progress.suspend(func() { err = m.printReport(j) })
-	if interrupted {
-		return fmt.Errorf("interrupted after %d of %d mutants; run the same command to resume", len(m.verdicts), len(selected))
-	}
 	return err
 }
 

@@ -3,7 +3,7 @@
 // omitted statement or error check, an off-by-one bound, two swapped arguments, or && confused
 // with ||.
 //
-// All mutants are compiled into one binary and enabled one at a time
+// All mutants are compiled into one binary and enabled by its arguments
 // ([apus/sim/mutate/toggle]). The source is rewritten into a separate directory, for go build
 // -overlay. Insertions stay within their line, so that the line numbers in a panic match the
 // original.

@@ -59,6 +59,13 @@ func (k *resultCache) get(w *detector, mutant string) (record, bool) {
 	return r, ok
 }
 
+// forget ignores a result until the cache is opened again.
+func (k *resultCache) forget(w *detector, mutant string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.mu.runs, runKey{w.name, w.state, mutant})
+}
+
 func (k *resultCache) put(r record) error {
 	line, err := json.Marshal(r)
 	if err != nil {

@@ -19,14 +19,20 @@ func (j *Judge) detectTogether(ctx context.Context, verdicts []*Verdict, rerun b
 	slow := slices.DeleteFunc(slices.Clone(j.simulator), func(w *detector) bool { return !w.isSlow() })
 	byNumber := map[uint32]*Verdict{}
 	for _, v := range verdicts {
-		if rerun || !j.cachedFinding(v, slow).Found() {
+		for i := 0; rerun && i < len(slow); i++ {
+			j.cache.forget(slow[i], v.ID)
+		}
+		if !j.cachedFinding(v, slow).Found() {
 			byNumber[v.Number] = v
 		}
 	}
 	pool := mutant.NewPool(slices.Collect(maps.Keys(byNumber)))
+	pool.Conflict = func(a, b uint32) bool { // they can cancel each other
+		return byNumber[a].File == byNumber[b].File && byNumber[a].Function == byNumber[b].Function
+	}
 	err := forEach(ctx, j.Jobs, slow, func(ctx context.Context, w *detector) error {
 		j.Progress(fmt.Sprintf("%d survivors on %s", len(pool.Remaining()), w.name))
-		t := &groupTrial{w: w, verdicts: byNumber, rerun: rerun}
+		t := &groupTrial{w: w, verdicts: byNumber}
 		pool.Try(uint64(w.number), func(numbers []uint32, maxEvents int64) mutant.Outcome { return t.run(ctx, numbers, maxEvents) }, t.save)
 		return t.err
 	})
@@ -52,7 +58,6 @@ func (j *Judge) cachedFinding(v *Verdict, seeds []*detector) *Finding {
 type groupTrial struct {
 	w        *detector
 	verdicts map[uint32]*Verdict // by the number of their mutant
-	rerun    bool
 
 	last result
 	err  error // the first error, which ends the runs
@@ -63,7 +68,7 @@ func (t *groupTrial) run(ctx context.Context, numbers []uint32, maxEvents int64)
 	w := t.w
 	numbers = slices.DeleteFunc(slices.Clone(numbers), func(n uint32) bool {
 		_, cached := w.j.cache.get(w, t.verdicts[n].ID)
-		return cached && !t.rerun || !w.reaches(t.verdicts[n].ID)
+		return cached || !w.reaches(t.verdicts[n].ID)
 	})
 	if len(numbers) == 0 || t.err != nil { // the baseline run has passed
 		return mutant.Outcome{}
@@ -75,12 +80,12 @@ func (t *groupTrial) run(ctx context.Context, numbers []uint32, maxEvents int64)
 	if len(numbers) > 1 {
 		t.last.Trace = "" // any of them may have changed it
 	}
-	numbers = slices.DeleteFunc(numbers, func(n uint32) bool { return reached[n] == 0 })
 	if t.last.Failed == "" && maxEvents == 0 {
-		for _, n := range numbers {
+		for _, n := range numbers { // also those that another has bypassed, so that a repeated command has the same result
 			t.save(n)
 		}
 	}
+	numbers = slices.DeleteFunc(numbers, func(n uint32) bool { return reached[n] == 0 })
 	return mutant.Outcome{Failed: t.last.Failed != "", Reached: numbers, Events: t.last.events}
 }
 

@@ -48,7 +48,7 @@ func TestSlowSeedsRunSurvivorsTogether(t *testing.T) {
 		require.NoError(t, err)
 		defer j.Close()
 		for n := range uint32(mutants) {
-			j.mutants = append(j.mutants, &mutate.Mutant{ID: fmt.Sprint(n + 1), Number: n + 1})
+			j.mutants = append(j.mutants, &mutate.Mutant{ID: fmt.Sprint(n + 1), Number: n + 1, Function: fmt.Sprint(n)})
 		}
 		var fast, slow atomic.Int64
 		j.simulator = append(j.simulator, fakeSeed(j, &fast, time.Second, 10, 3))
