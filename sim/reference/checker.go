@@ -339,7 +339,7 @@ func (c *Checker) noteDoubts(r *Record) {
 	applied := r.Result.OK() || r.Swift && r.Result.Status == http.StatusNotFound
 	weak := !c.Strong && r.Health == Degraded && applied && (r.Key != "" || r.Swift || r.Kind == CreateBucket) && (r.Swift || !r.conditional()) && r.Kind != PutRetention && r.Kind != PutHold
 	hidesFailures := r.Kind == DeleteSLO && !r.Swift && r.Health == Degraded
-	if r.Kind.Reads() || !r.splitsReplicas() || !weak && !hidesFailures && !r.Result.Indefinite() {
+	if r.Kind.Reads() || r.Effect == Discarded || !r.splitsReplicas() || !weak && !hidesFailures && !r.Result.Indefinite() {
 		return
 	}
 	scopes := []scope{{key: r.Key}}

@@ -204,7 +204,11 @@ func (x *execution) confirm(v Version) Result {
 	if x.Result.Status/100 == 4 {
 		return unspecified()
 	}
-	x.require(x.state().Uploads[x.Upload].Written)
+	u, k := x.state().Uploads[x.Upload], x.state().Keys[x.Key]
+	x.require(u.Written)
+	if old, ok := k.find(func(o Version) bool { return o.Upload == x.Upload }); ok && x.Result.OK() { // it has the same parts, and the newest is current
+		x.require(old.ETag == v.ETag && (old.Step == k.Current || old.Step != k.Versions[0].Step || u.Superseded))
+	}
 	return success()
 }
 
@@ -301,7 +305,7 @@ func (x *execution) listUploads() Result {
 	if _, refusal, ok := x.admit(administer); !ok {
 		return refusal
 	}
-	if x.inFlux() {
+	if x.contended() || x.stale && (x.Health == Degraded || len(x.doubts) > 0) {
 		return unspecified()
 	}
 	var entries []Entry
@@ -311,8 +315,8 @@ func (x *execution) listUploads() Result {
 		}
 	}
 	entries = x.Query.page(entries)
-	// Uploads of an earlier bucket may be listed too, but no open upload may be missing.
-	if got := x.Result.Listing; x.survivingUploads && got != nil && !slices.ContainsFunc(entries, func(e Entry) bool { return !slices.Contains(got.Entries, e) }) {
+	// Uploads of an earlier bucket or of a stale replica may be listed too, but no open upload may be missing.
+	if got := x.Result.Listing; (x.survivingUploads || x.stale) && got != nil && !slices.ContainsFunc(entries, func(e Entry) bool { return !slices.Contains(got.Entries, e) }) {
 		return unspecified()
 	}
 	SortUploads(entries)

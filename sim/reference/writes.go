@@ -188,7 +188,7 @@ func (x *execution) copy() Result {
 	}
 	if !x.Tagged && !x.DropTags {
 		v.Tags = from.Tags
-		if x.inFlux() || from.Layout != Plain {
+		if x.inFlux() && x.updated[x.Source] || from.Layout > Multipart {
 			tags := []int{from.Tags, 0}
 			for _, b := range x.views(anyReplica, scope{key: x.Source}) {
 				other, _ := b.Keys[x.Source].Select(x.VersionID)

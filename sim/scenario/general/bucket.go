@@ -30,6 +30,8 @@ type bucket struct {
 	unchecked bool                 // the model can say no more, but the requests go on
 	disturbed bool                 // the replicas may differ, and the checker does not know yet
 	excused   bool                 // an object may lack its row
+	// sharesParts reports that a manifest has been copied. The collector then keeps all parts of its upload.
+	sharesParts bool
 	// staleListing reports that the last lifecycle pass may have met an outdated row.
 	staleListing bool
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
@@ -415,7 +417,7 @@ func (b *bucket) compareViews(ctx context.Context) {
 }
 
 // copyElsewhere copies some objects to another bucket and deletes the copies. Later reads show whether the daemons spare the originals.
-// The collector keeps all parts of a manifest that was copied, so shareParts must be false if a check for garbage follows.
+// With shareParts it may copy the manifest of a multipart upload, after which the bucket is not checked for garbage.
 func (b *bucket) copyElsewhere(ctx context.Context, shareParts bool) {
 	const maxCopies = 3
 	if b.unchecked || len(b.traps) == 0 || b.run.failed() {
@@ -433,6 +435,7 @@ func (b *bucket) copyElsewhere(ctx context.Context, shareParts bool) {
 		if !exists || v.Expires != 0 || copies == maxCopies || !b.run.world.Part(fmt.Sprintf("%s of %q to another bucket in %s", form, key, b.Name)) {
 			continue
 		}
+		b.sharesParts = b.sharesParts || form == driver.ManifestCopy && v.Layout == reference.Multipart
 		b.note("%s of %q to another bucket, and the deletion of the copy", form, key)
 		copies++
 		b.run.report.Checks++

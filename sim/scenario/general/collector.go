@@ -42,9 +42,9 @@ func (r *run) collectGarbage(ctx context.Context) error {
 	return nil
 }
 
-// collectLeftovers collects the parts that the final scripts have left in some buckets. The collector has not seen
-// their uploads yet. It meets failures only in some runs, because it then skips nodes, which takes a costly repair.
-func (r *run) collectLeftovers(ctx context.Context, buckets []*bucket) error {
+// collectFinalParts collects the parts that the final scripts have left in some buckets. The collector's requests fail
+// only in some runs, because error limiting then makes its proxy skip nodes, which requires a costly repair.
+func (r *run) collectFinalParts(ctx context.Context, buckets []*bucket) error {
 	fails := r.mode != calm && r.world.Stratified("failing collector", 3) == 0
 	if fails {
 		r.collectWithFailures(ctx, "after the final scripts")
@@ -55,14 +55,14 @@ func (r *run) collectLeftovers(ctx context.Context, buckets []*bucket) error {
 		}
 	}
 	for _, b := range buckets {
-		if b.generator.has(multipart) && !b.generator.has(mirror) {
+		if b.generator.has(multipart) {
 			b.readBackWithParts(ctx)
 		}
 	}
 	return nil
 }
 
-// collectParts runs the part collector, which may be killed, twice. It looks twice, a grace period apart.
+// collectParts runs two passes of the part collector, which checks each upload twice, a grace period apart. k may be nil.
 func (r *run) collectParts(ctx context.Context, k *kill) {
 	for range 2 {
 		r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, kill: k})
@@ -86,7 +86,7 @@ func (r *run) collectWithFailures(ctx context.Context, when string) {
 }
 
 func (b *bucket) readBackWithParts(ctx context.Context) {
-	if b.readBack(ctx); b.generator.has(multipart) && len(b.traps) > 0 {
+	if b.readBack(ctx); b.generator.has(multipart) && len(b.traps) > 0 && !b.sharesParts {
 		b.read(ctx, reference.Op{Kind: reference.ListStoredParts})
 	}
 }

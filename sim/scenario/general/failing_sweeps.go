@@ -11,8 +11,8 @@ import (
 	"apus/sim/scenario/harness"
 )
 
-// runFailingSweeps runs a daemon once for each kind of request that its work depends on, while these requests fail on
-// all replicas. Each sweep so leaves work for the next. A daemon that takes a failure for a success drops
+// runFailingSweeps runs a daemon once for each of its main kinds of request, while these requests fail on
+// all replicas. Each sweep therefore leaves work for the next. A daemon that takes a failure for a success drops
 // that work, and no other node makes up for it.
 func (r *run) runFailingSweeps(ctx context.Context, kind daemon.Kind) {
 	if r.mode == calm {

@@ -56,7 +56,7 @@ func (r *run) blackout(ctx context.Context, mode string) error {
 		err = errors.Join(err, start(ctx))
 	}
 	err = errors.Join(err, r.cluster.AwaitReady(ctx, time.Minute))
-	if cut.to = r.world.Now(); err == nil && r.outages.hasHad("disk-eio") { // before a client has the file quarantined
+	if cut.to = r.world.Now(); err == nil { // before a client has the file quarantined
 		err = r.checkTorn(ctx)
 	}
 	time.Sleep(2 * suppressionTime)

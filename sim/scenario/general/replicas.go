@@ -175,6 +175,9 @@ func (l *replicaLog) served(w replicaWrite, h http.Header, status, moves int) (u
 	defer l.mu.Unlock()
 	undisturbed = l.moving[w.server] == 0 && l.moves[w.server] == moves
 	stored := map[string]int{http.MethodPut: http.StatusCreated, http.MethodPost: http.StatusAccepted, http.MethodDelete: http.StatusNoContent}
+	if w.server == daemon.ObjectServer && status == http.StatusNotFound && h.Get("X-If-Delete-At") == "" {
+		stored[http.MethodDelete] = status // it stores a tombstone all the same
+	}
 	switch {
 	case w.server == daemon.AccountServer && w.method == http.MethodPut && w.object.Container != "" && status/100 == 2:
 		l.reports[strings.Join([]string{w.object.Account, w.object.Container, h.Get("X-Object-Count"), h.Get("X-Bytes-Used")}, "/")] = true

@@ -37,8 +37,10 @@ func (r *run) rotOneNode(ctx context.Context) error {
 	r.replicas.suspend()()
 	rot := &period{outage: outage{Event: plan.Event{Kind: "disk-rot"}, to: -1}, health: reference.Impaired}
 	r.outages.add(rot)
-	r.outages.add(&period{outage: outage{to: -1}, health: reference.Impaired}) // no repair need follow
-	defer func() { rot.to = r.world.Now() }()                                  // later objects are intact
+	defer func() { rot.to = r.world.Now() }() // later objects are intact
+	if r.consistency != eventual {            // a device that quarantines a file may stop voting, and the run may end without a repair
+		r.outages.add(&period{outage: outage{to: -1}, health: reference.Impaired})
+	}
 	r.countFault("disk-rot")
 	r.note("a byte flips in some data files of node%d", node+1)
 	spreads := r.rotSpreads && r.world.Part("another node then loses those objects, and the replicators precede the auditors")

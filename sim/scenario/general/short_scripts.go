@@ -78,7 +78,7 @@ func (r *run) playFinalScripts(ctx context.Context) error {
 		play(features, (*generator).repeatedWrites).checkRegisters()
 	}
 	play(drawFeatures(rng, suspension, objectLock, archive, largeObjects), (*generator).repeatedWrites).checkRegisters()
-	return r.collectLeftovers(ctx, r.buckets[first:])
+	return r.collectFinalParts(ctx, r.buckets[first:])
 }
 
 // playUnrepairedScripts ends a run with writes that only a minority receives, and checks what the proxies make

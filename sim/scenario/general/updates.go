@@ -17,7 +17,6 @@ import (
 	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/disk"
-	"apus/sim/scenario/harness"
 )
 
 // containerUpdateTimeout is how long an object server waits for its container updates before it responds.
@@ -80,13 +79,14 @@ func (r *run) droppedUpdates(seen *check.Seen, queued string) (found []check.Vio
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer clear(l.owed)
-	if r.outages.mayHaveLostData() || r.skipped >= harness.HealReclaimAge || r.movesData() && (r.phasesEnded > 0 || r.mode == exhaustive) {
+	if r.outages.mayHaveLostData() || r.movesData() && (r.phasesEnded > 0 || r.mode == exhaustive) {
 		return nil
 	}
 	byObject := func(a, b rowOnNode) int { return cmp.Or(comparePaths(a.object, b.object), cmp.Compare(a.node, b.node)) }
 	for _, row := range slices.SortedFunc(maps.Keys(l.owed), byObject) {
-		dropped := l.delivered[row].Ticks() < l.owed[row].Ticks() // a conditional write loses its offset
-		if dropped && !strings.Contains(queued, r.cluster.Hasher().Hash(row.object).String()) && neverDeleted(seen, row.object) {
+		dropped := l.delivered[row].Ticks() < l.owed[row].Ticks()                     // a conditional write loses its offset
+		old := r.reclaimable(copies{newest: l.owed[row].Internal(), tombstone: true}) // a deletion of its container may be gone
+		if dropped && !old && !strings.Contains(queued, r.cluster.Hasher().Hash(row.object).String()) && neverDeleted(seen, row.object) {
 			found = append(found, check.Violation{Property: "healed queues", Kind: "dropped", Path: row.object.String(), Text: fmt.Sprintf(
 				"the container server on %s has not received the update with the timestamp %s, and no async_pending has it", row.node, l.owed[row].Internal())})
 		}
