@@ -203,6 +203,7 @@ type Row struct {
 	Root      swift.Path // if the container is a shard
 	Name      string
 	Timestamp swift.Timestamp // created_at without its deltas
+	CreatedAt string          // as stored
 	Deleted   bool
 	Size      int64
 	ETag      string
@@ -229,7 +230,9 @@ type Database struct {
 	Policy      int             // of a container
 	Metadata    string          // as stored
 	Usage       Usage           // as counted by the database
-	Containers  int64           // container count of an account
+	// Hash is the stored hash of a container's rows, which replicators compare. RowsHash is computed from the rows.
+	Hash, RowsHash string
+	Containers     int64 // container count of an account
 	// Untold is true if this container replica has changes that it has not recorded as
 	// reported to its account.
 	Untold bool

@@ -125,6 +125,8 @@ func (j *healedChecker) compareRows(p swift.Path, replicas []*Database, rows map
 					j.fail("rows", "tombstone", p.String()+"/"+name, "%s has a tombstone from %s, which %s lacks", d.Device, row.Timestamp.Internal(), peer.Device)
 				case other.Timestamp == row.Timestamp && !row.Deleted && !other.Deleted && (other.ETag != row.ETag || listedType(other) != listedType(row)):
 					j.fail("rows", "differs", p.String()+"/"+name, "%s has %s, %s; %s has %s, %s", d.Device, row.ETag, row.Type, peer.Device, other.ETag, other.Type)
+				case other.Timestamp == row.Timestamp && !row.Deleted && !other.Deleted && other.CreatedAt != row.CreatedAt:
+					j.fail("rows", "differs", p.String()+"/"+name, "%s has the timestamps %s; %s has %s", d.Device, row.CreatedAt, peer.Device, other.CreatedAt)
 				}
 			}
 		}
@@ -182,6 +184,9 @@ func (j *healedChecker) checkRows(d *Database, rows map[string]*Row) {
 	}
 	if d.Own == nil && len(d.liveShards()) == 0 && !d.Retiring && listed != d.Usage {
 		j.fail("rows", "usage", p.String(), "%s counts %+v, but its rows add up to %+v", d.Device, d.Usage, listed)
+	}
+	if d.Hash != d.RowsHash {
+		j.fail("rows", "hash", p.String(), "%s has stored the hash %s, but its rows have %s", d.Device, d.Hash, d.RowsHash)
 	}
 	for name, row := range rows {
 		if live[name] == nil && !row.Deleted {

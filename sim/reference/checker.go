@@ -210,7 +210,19 @@ func (c *Checker) Check(round ...*Record) error {
 	if !c.diverged && slices.ContainsFunc(round, func(r *Record) bool { return !r.Kind.Reads() }) {
 		c.agreed, c.past = len(c.past), append(c.past, c.states...)
 	}
+	c.forgetOverwritten(round)
 	return nil
+}
+
+// forgetOverwritten forbids reads of the states that a write in a strong policy has replaced, including those of earlier
+// writes that have failed.
+func (c *Checker) forgetOverwritten(round []*Record) {
+	r, key := round[0], scope{key: round[0].Key}
+	replaces := len(round) == 1 && (r.Kind == Put || r.Kind == Delete) && r.VersionID == "" && !r.conditional() && r.Result.OK()
+	keepsVersions := func(b *Bucket) bool { return b.Versioning != "" || b.Archive != "" }
+	if _, doubtful := c.doubts[key]; doubtful && c.Strong && replaces && !slices.ContainsFunc(c.states, keepsVersions) {
+		c.doubts[key], c.past = len(c.past), append(c.past, c.states...)
+	}
 }
 
 // note records what a request may have left behind, whatever its effect on the state.

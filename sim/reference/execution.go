@@ -83,6 +83,8 @@ type level int
 
 const (
 	majority level = iota
+	// confirmed is a majority, at some time during the round.
+	confirmed
 	newest
 	anyReplica
 )
@@ -152,7 +154,7 @@ func (p projection) distinct(states []*Bucket) (list []sighting) {
 func (x *execution) sightings(l level, p projection) []*Bucket {
 	recent := []*Bucket{x.state()}
 	since, doubtful := x.doubts[p.scope]
-	if l >= newest || doubtful {
+	if l >= confirmed || doubtful {
 		recent = append(recent, x.trail...)
 	}
 	var past []sighting
@@ -218,7 +220,11 @@ func (x *execution) view(l level, s scope) *Bucket {
 
 // settings returns the settings that a request acts on. It reads them before it takes effect.
 func (x *execution) settings() Settings {
-	s := x.view(newest, scope{}).Settings
+	l := newest
+	if !x.Swift && (x.User != Owner || !x.Kind.Reads()) { // without a majority it gets 503
+		l = confirmed
+	}
+	s := x.view(l, scope{}).Settings
 	if x.S3ACL && x.Swift { // the Swift API ignores S3 grants
 		s.ACL = ACL{}
 	}
@@ -262,6 +268,12 @@ func (x *execution) deletes(o *Record) bool { return o.Kind == Delete && o.Key =
 
 // inFlux reports whether the parts of a response may come from different states.
 func (x *execution) inFlux() bool { return x.stale || x.contended() }
+
+// inFluxAt is like inFlux for a request that concerns only one key.
+func (x *execution) inFluxAt(key string) bool {
+	changes := func(o *Record) bool { return !o.Kind.Reads() && (o.Key == key || o.Key == "" || o.Kind == DeleteSLO) }
+	return x.overlaps(changes) || x.stale && (!x.Strong || x.inDoubt(scope{key: key}) || x.inDoubt(scope{}))
+}
 
 // inDoubt reports whether a majority may not know the last write in a scope.
 func (x *execution) inDoubt(s scope) bool {

@@ -70,8 +70,8 @@ func (x *execution) listVersions() Result {
 	if x.inFlux() && x.User == Owner {
 		return x.listChangingVersions()
 	}
-	if _, refusal, ok := x.admit(administer); !ok {
-		if x.state().aclAllows(x.User, listBucket) || x.inFlux() {
+	if s, refusal, ok := x.admit(administer); !ok {
+		if s.aclAllows(x.User, listBucket) || x.inFlux() && !x.Result.OK() {
 			return unspecified()
 		}
 		return refusal

@@ -62,6 +62,8 @@ func (x *execution) putLock() Result {
 	}
 	if v.Unlockable && x.Result.Status == http.StatusNotImplemented {
 		return unspecified()
+	} else if v.Layout == Multipart && x.state().Uploads[v.Upload].BeforeLock && (x.Hold || x.Mode != "") { // nothing protects its parts
+		return status(http.StatusNotImplemented)
 	}
 	neverArchived := len(x.state().Keys[x.Key].Versions) == 1 && !x.wasNoncurrent(v) && !x.refusedWrites[x.Key] && !x.inFlux()
 	if v.Expires != 0 && isNull(v) && neverArchived && (x.Hold || x.Mode != "") { // it would expire despite the lock

@@ -11,16 +11,16 @@ import (
 // lookUp returns the version that a read of a key finds, or false and the response.
 func (x *execution) lookUp(l level, name, id string) (Version, Result, bool) {
 	v, ok := x.version(l, name, id)
-	if (!ok || v.Marker && id == "") && l == anyReplica && !x.followsStaleLinks() {
+	if (!ok || v.Marker && id == "") && l == anyReplica && !x.followsStaleLinks(name) {
 		// The proxy asks every replica before it responds with 404.
 		v, ok = x.version(newest, name, id)
 	}
 	switch {
-	case !ok && id == "" && x.followsStaleLinks(), !ok, v.Marker && (id == "" || x.Swift), x.expired(v) && !x.expiryChanged(name, v):
+	case !ok && id == "" && x.followsStaleLinks(name), !ok, v.Marker && (id == "" || x.Swift), x.expired(v) && !x.expiryChanged(name, v):
 		return v, notFound(), false
 	case v.Marker:
 		return v, status(http.StatusMethodNotAllowed), false
-	case (x.followsStaleLinks() || l != majority && x.expiredOnReplica(name, v)) && x.maybe():
+	case (x.followsStaleLinks(name) || l != majority && x.expiredOnReplica(name, v)) && x.maybe():
 		return v, notFound(), false
 	}
 	return v, Result{}, true
@@ -47,8 +47,8 @@ func (x *execution) expiredOnReplica(name string, v Version) bool {
 
 // followsStaleLinks reports whether a read can follow a link to a version that has been deleted.
 // The S3 API then looks for the next version, but the Swift API returns 404.
-func (x *execution) followsStaleLinks() bool {
-	return x.Swift && x.state().Versioning != "" && x.inFlux()
+func (x *execution) followsStaleLinks(key string) bool {
+	return x.Swift && x.state().Versioning != "" && x.inFluxAt(key)
 }
 
 // object is the data that a read of a version returns.
@@ -58,6 +58,13 @@ type object struct {
 	broken bool
 	// headless reports that the first segment is missing, which the status must show.
 	headless bool
+}
+
+// gotData reports whether the request has received or copied any of the data that it asks for.
+func (x *execution) gotData() bool {
+	r := x.Result
+	whole := x.Kind == Get && x.Range == nil && !r.Truncated
+	return r.OK() && (whole || x.Kind == Copy || x.Kind == UploadPart || r.Body != nil && *r.Body != "")
 }
 
 // resolve follows symlinks and the manifests of large objects. It returns false and the response
@@ -86,7 +93,7 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 	case Static:
 		o := object{Version: v}
 		for i, seg := range v.Segments {
-			if !reaches(seg.Key) && x.Range == nil && x.Kind == Get && x.Result.OK() && !x.Result.Truncated {
+			if !reaches(seg.Key) && x.gotData() {
 				return o, forbidden(), false
 			}
 			now, _, ok := x.lookUp(anyReplica, seg.Key, "")
@@ -207,7 +214,13 @@ func (x *execution) versionToRead(l level) string {
 // selectBytes returns the response with the requested range or part of an object.
 func (x *execution) selectBytes(o object) Result {
 	r, text, want := success(), o.Data.Text, x.Range
-	if x.Part > 0 {
+	if x.Part > 0 && o.Layout == Plain && !x.Swift { // it is its own only part
+		if x.Part > 1 {
+			return status(http.StatusRequestedRangeNotSatisfiable)
+		} else if text != "" {
+			want = &Range{Last: ToEnd}
+		}
+	} else if x.Part > 0 {
 		switch {
 		case o.Layout != Multipart && o.Layout != Static || len(text) == 0:
 			return unspecified()
@@ -224,7 +237,7 @@ func (x *execution) selectBytes(o object) Result {
 	}
 	if want != nil {
 		switch {
-		case len(text) == 0:
+		case len(text) == 0 && o.Layout != Plain:
 			return unspecified()
 		case want.of(text) == "" && x.SecondRange.of(text) == "":
 			return status(http.StatusRequestedRangeNotSatisfiable)
@@ -259,6 +272,8 @@ func (x *execution) describe(r Result, l level, v Version) {
 	}
 	if !x.Swift && v.ID != "" && v.ID != Null {
 		r.with(VersionID, v.ID)
+	} else if !x.Swift && isNull(v) && !x.inFlux() && x.Result.Fields[VersionID] != "" {
+		r.with(VersionID, Null)
 	}
 	if !x.Swift && v.Checksum != "" && x.Range == nil && x.Part == 0 {
 		r.with(Checksum, v.Checksum)
@@ -269,7 +284,7 @@ func (x *execution) describe(r Result, l level, v Version) {
 	if x.Coded { // a POST can succeed on half of the fragments, and a read can use the others
 		l = anyReplica
 	}
-	mixed := x.inFlux() && x.updated[x.Key] // a replica can have the data of one write and the metadata of another
+	mixed := x.inFluxAt(x.Key) && x.updated[x.Key] // a replica can have the data of one write and the metadata of another
 	if mixed {
 		if other, ok := x.version(l, x.Key, x.VersionID); ok {
 			v = other

@@ -198,7 +198,8 @@ func (x *execution) copy() Result {
 			v.Tags = tags[x.choose(len(tags))]
 		}
 	}
-	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && from.ExpiresBy != queued && !x.maybe() { // Swift copies X-Delete-At
+	uncertain := s.Versioning != "" || x.inFlux() || from.Layout != Plain
+	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && from.ExpiresBy != queued && !(uncertain && x.maybe()) { // Swift copies X-Delete-At
 		v.Expires, v.ExpiresBy = from.Expires, from.ExpiresBy
 		if applies, allows := s.decision(x.User, DeleteObject, x.Key, ""); applies && !allows && !x.Swift { // an expiry time deletes the key
 			return forbidden()
@@ -225,6 +226,7 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 	}
 	l := majority
 	switch {
+	case x.Strong && x.Result.OK() && s.Versioning == "" && x.Kind != Complete: // all writes are ordered
 	case x.Swift && !x.Strong && x.Handoffs && x.maybe():
 		return Result{}, true
 	case x.Swift && !x.Strong && x.Result.Status == http.StatusAccepted && x.overlaps(x.deletes) && x.maybe():
@@ -467,7 +469,7 @@ func (x *execution) post() Result {
 		return refusal
 	}
 	seen, refusal, ok := x.lookUp(anyReplica, x.Key, "")
-	if !ok && !x.inFlux() {
+	if !ok && !x.inFluxAt(x.Key) {
 		return refusal
 	}
 	r := success()
@@ -522,6 +524,7 @@ func (x *execution) applyPost(v *Version, seen Version) {
 // losesUpdate reports whether a change of metadata goes to an object that another request has
 // already copied to the versions container, or to a link that it has replaced.
 func (x *execution) losesUpdate() bool {
-	replaces := func(o *Record) bool { return o.Key == x.Key && !o.Kind.Reads() && o.Kind != x.Kind }
+	inPlace := []Kind{x.Kind, Post, PutTags, PutHold, PutRetention, CreateUpload, UploadPart, Abort}
+	replaces := func(o *Record) bool { return o.Key == x.Key && !o.Kind.Reads() && !slices.Contains(inPlace, o.Kind) }
 	return x.state().Versioning != "" && (x.overlaps(replaces) || x.inDoubt(scope{key: x.Key})) && x.maybe()
 }

@@ -73,7 +73,7 @@ func (r *run) excuses(v check.Violation) bool {
 		if v.Property == "healed shards" && v.Kind == "usage" { // it follows from a missing row, which is reported first
 			return b.excused && b.owns(v.Path)
 		}
-		return v.Property == "healed rows" && v.Kind != "policy" && v.Kind != "orphan" &&
+		return v.Property == "healed rows" && !slices.Contains([]string{"policy", "orphan", "tombstone", "usage", "hash"}, v.Kind) &&
 			slices.ContainsFunc(b.failedOnMajority, func(key string) bool { return names(key) || strings.HasPrefix(v.Path, "/.s3_") })
 	})
 	if i < 0 {

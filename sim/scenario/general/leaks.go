@@ -2,10 +2,12 @@ package general
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"testing/synctest"
 	"time"
 
+	"apus/faults/catalog"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
@@ -27,12 +29,12 @@ func (r *run) checkLeaks() {
 	synctest.Wait()
 	r.report.Checks++
 	r.report.Violations = append(r.report.Violations, harness.FindLeaks(r.cluster, r.bodies, r.baseline)...)
-	if r.outages.hasHad("kill", "restart", "power-cut", "disk-", "database-") || r.report.Faults["daemon-disk-error"] > 0 { // these may keep a server from removing them
-		return
-	}
 	for i, n := range r.cluster.Nodes() {
+		if r.outages.mayKeepTempFiles(n.Name) || r.report.Faults["daemon-disk-error"] > 0 {
+			continue
+		}
 		root := path.Join("/srv/node", n.Devices[0])
-		_ = harness.WalkFiles(r.cluster.Inspect(i), root, func(name string) error { // no disk has failed
+		_ = harness.WalkFiles(r.cluster.Inspect(i), root, func(name string) error { // its disk has not failed
 			// A database that was sent but never adopted is named after its device, and stays for reclaim_age.
 			if strings.HasPrefix(name, root+"/tmp") && !strings.HasSuffix(name, "-"+n.Devices[0]) && !r.failed() {
 				r.violate("no leak", n.Name, "%s has kept the temporary file %s", n.Name, name)
@@ -40,4 +42,12 @@ func (r *run) checkLeaks() {
 			return nil
 		})
 	}
+}
+
+// mayKeepTempFiles reports whether a node has had a fault that can keep a server from removing a temporary file.
+func (o *outages) mayKeepTempFiles(node string) bool {
+	return slices.ContainsFunc(o.since(0), func(p *period) bool {
+		machine, _ := catalog.Split(p.Target)
+		return p.hasPrefix("kill", "restart", "power-cut", "disk-", "database-") && (machine == node || machine == "" && p.Kind != "disk-rot")
+	})
 }

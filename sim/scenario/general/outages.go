@@ -67,13 +67,16 @@ func (r *run) blackout(ctx context.Context, mode string) error {
 // acknowledged, and must survive.
 func (r *run) idleBlackout(ctx context.Context, mode string) error {
 	before, _ := harness.AsyncPendings(r.cluster) // a device that has failed holds none
-	if err := r.blackout(ctx, mode); err != nil || r.outages.mayHaveLostData() {
+	if err := r.blackout(ctx, mode); err != nil {
 		return err
 	}
 	after, err := harness.AsyncPendings(r.cluster)
+	if err != nil && r.outages.mayHaveLostData() {
+		return nil
+	}
 	r.report.Checks++
 	for line := range strings.Lines(before) {
-		if !strings.Contains(after, line) {
+		if node, _, _ := strings.Cut(line, " "); !strings.Contains(after, line) && !r.outages.mayHaveLostDataOn(node) {
 			r.violate("copies/lost", "", "a power cut has removed the queued container update %s", strings.TrimSpace(line))
 			break
 		}
@@ -203,9 +206,12 @@ func (o *outages) affects(node string) bool {
 
 // hasHad reports whether there has been a fault whose kind begins with one of the prefixes.
 func (o *outages) hasHad(prefixes ...string) bool {
-	return slices.ContainsFunc(o.since(0), func(p *period) bool {
-		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Kind, prefix) })
-	})
+	return slices.ContainsFunc(o.since(0), func(p *period) bool { return p.hasPrefix(prefixes...) })
+}
+
+// hasPrefix reports whether the kind of the fault begins with one of the prefixes.
+func (p *period) hasPrefix(prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Kind, prefix) })
 }
 
 // mayHaveLostData reports whether there has been a fault that can remove or damage what a disk has stored.
@@ -222,8 +228,7 @@ func (o *outages) mayHaveLostDataOn(node string) bool {
 }
 
 func (p *period) mayLoseData() bool {
-	prefixes := []string{"disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "disk-wipe", "database-"}
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Kind, prefix) })
+	return p.hasPrefix("disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
 }
 
 // failsReads reports whether a disk returns errors, for which a daemon quarantines a file.

@@ -22,7 +22,10 @@ func (r *run) unqueued(seen *check.Seen) []check.Violation {
 			continue
 		}
 		p, err := swift.ParsePath(rec.Metadata["name"])
-		excused := func(b *bucket) bool { return b.owns(p.Container) && len(b.unqueued)+len(b.failedOnMajority) > 0 }
+		hasKey := func(key string) bool { return strings.Contains(p.Object, key) }
+		excused := func(b *bucket) bool {
+			return b.owns(p.Container) && slices.ContainsFunc(slices.Concat(b.unqueued, b.failedOnMajority), hasKey)
+		}
 		if err == nil && !slices.Contains(paths, p) && !slices.ContainsFunc(r.buckets, excused) {
 			paths = append(paths, p)
 		}
@@ -74,11 +77,11 @@ func (r *run) obsoleteRows(seen *check.Seen) []check.Violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer clear(l.dequeued)
-	if r.outages.mayHaveLostData() || r.outages.hasHad("disk-full", lowSpace, shortage) || r.skipped >= harness.HealReclaimAge {
+	if r.outages.mayHaveLostData() || r.outages.hasHad("disk-full", lowSpace, shortage) {
 		return nil
 	}
 	for _, row := range seen.Rows {
-		if at := l.dequeued[row.Name]; row.Account == check.QueueAccount && !row.Deleted && row.Timestamp.Before(at) {
+		if at := l.dequeued[row.Name]; row.Account == check.QueueAccount && !row.Deleted && row.Timestamp.Before(at) && !r.isOlderThanReclaimAge(at) {
 			return []check.Violation{{Property: "healed queues", Kind: "obsolete", Path: row.Name, Text: fmt.Sprintf(
 				"the write with the timestamp %s has changed the expiry time, but %s still has the old one in the expirer's queue", at.Internal(), row.Device)}}
 		}

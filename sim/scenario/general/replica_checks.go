@@ -26,7 +26,7 @@ import (
 // A fragment is exempt: the next one may never be committed.
 func (r *run) checkOrder(w replicaWrite, last lastWrites, resp *web.Response) {
 	floor := last.data
-	if w.policy != "0" || r.outages.mayHaveLostDataOn(w.node) || r.reclaimable(copies{newest: floor.Internal(), tombstone: true}) {
+	if w.policy != "0" || r.outages.mayHaveLostDataOn(w.node) || r.isOlderThanReclaimAge(floor) {
 		return
 	}
 	has, _ := swift.ParseTimestamp(cmp.Or(resp.Header.Get(swift.BackendDataTimestamp), resp.Header.Get(swift.BackendTimestamp))) // zero if it has nothing
@@ -156,7 +156,7 @@ func (r *run) findLost() (*replicaWrite, []file) {
 			return f.node == w.node && at >= w.at.Normal() && (ext != ".meta" || w.method == http.MethodPost)
 		}
 		all := files[path.Join(dir, r.cluster.Hasher().Hash(w.object).String())]
-		if !slices.ContainsFunc(all, covers) && !r.outages.affects(w.node) && !r.reclaimable(copies{newest: w.at.Internal(), tombstone: true}) {
+		if !slices.ContainsFunc(all, covers) && !r.outages.affects(w.node) && !r.isOlderThanReclaimAge(w.at) {
 			return &w, all
 		}
 	}

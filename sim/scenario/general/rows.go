@@ -38,8 +38,11 @@ func rowsByName(seen *check.Seen) map[string][]check.Row {
 }
 
 // mayBeReclaimed reports whether a row is old enough to have been replaced by a tombstone that is gone.
-func (r *run) mayBeReclaimed(row check.Row) bool {
-	return r.reclaimable(copies{newest: row.Timestamp.Internal(), tombstone: true})
+func (r *run) mayBeReclaimed(row check.Row) bool { return r.isOlderThanReclaimAge(row.Timestamp) }
+
+// isOlderThanReclaimAge reports whether a tombstone with a timestamp may be gone.
+func (r *run) isOlderThanReclaimAge(at swift.Timestamp) bool {
+	return r.reclaimable(copies{newest: at.Internal(), tombstone: true})
 }
 
 // checkSyncPoints reports a replica that claims rows of another which it lacks, or which do not exist yet. The

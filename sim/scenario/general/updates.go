@@ -84,8 +84,8 @@ func (r *run) droppedUpdates(seen *check.Seen, queued string) (found []check.Vio
 	}
 	byObject := func(a, b rowOnNode) int { return cmp.Or(comparePaths(a.object, b.object), cmp.Compare(a.node, b.node)) }
 	for _, row := range slices.SortedFunc(maps.Keys(l.owed), byObject) {
-		dropped := l.delivered[row].Ticks() < l.owed[row].Ticks()                     // a conditional write loses its offset
-		old := r.reclaimable(copies{newest: l.owed[row].Internal(), tombstone: true}) // a deletion of its container may be gone
+		dropped := l.delivered[row].Ticks() < l.owed[row].Ticks() // a conditional write loses its offset
+		old := r.isOlderThanReclaimAge(l.owed[row])               // a deletion of its container may be gone
 		if dropped && !old && !strings.Contains(queued, r.cluster.Hasher().Hash(row.object).String()) && neverDeleted(seen, row.object) {
 			found = append(found, check.Violation{Property: "healed queues", Kind: "dropped", Path: row.object.String(), Text: fmt.Sprintf(
 				"the container server on %s has not received the update with the timestamp %s, and no async_pending has it", row.node, l.owed[row].Internal())})

@@ -2,6 +2,9 @@ package harness
 
 import (
 	"context"
+	"crypto/md5"
+	"crypto/subtle"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -256,11 +259,11 @@ func readSyncPoints(conn *sqlitevfs.Conn, d *check.Database) error {
 func readContainer(conn *sqlitevfs.Conn, d *check.Database, seen *check.Seen) error {
 	var reported check.Usage
 	err := forEachRow(conn, `SELECT account, container, storage_policy_index, object_count, bytes_used, created_at, put_timestamp, delete_timestamp, metadata, id,
-		put_timestamp > reported_put_timestamp OR delete_timestamp > reported_delete_timestamp, reported_object_count, reported_bytes_used
+		put_timestamp > reported_put_timestamp OR delete_timestamp > reported_delete_timestamp, reported_object_count, reported_bytes_used, hash
 		FROM container_stat`, func(s *sqlite3.Stmt) error {
 		d.Account, d.Container, d.Policy = s.ColumnText(0), s.ColumnText(1), s.ColumnInt(2)
 		d.Usage = check.Usage{Objects: s.ColumnInt64(3), Bytes: s.ColumnInt64(4)}
-		d.Metadata, d.ID, d.Untold = s.ColumnText(8), s.ColumnText(9), s.ColumnBool(10)
+		d.Metadata, d.ID, d.Untold, d.Hash = s.ColumnText(8), s.ColumnText(9), s.ColumnBool(10), s.ColumnText(13)
 		reported = check.Usage{Objects: s.ColumnInt64(11), Bytes: s.ColumnInt64(12)}
 		return scanTimestamps(s, 5, &d.Created, &d.Put, &d.Delete)
 	})
@@ -271,13 +274,17 @@ func readContainer(conn *sqlitevfs.Conn, d *check.Database, seen *check.Seen) er
 		return err
 	}
 	d.Untold = d.Untold || reported != d.AccountUsage()
+	var sum [md5.Size]byte
+	defer func() { d.RowsHash = hex.EncodeToString(sum[:]) }()
 	return forEachRow(conn, `SELECT name, deleted, size, etag, content_type, storage_policy_index, created_at, ROWID FROM object ORDER BY name`,
 		func(s *sqlite3.Stmt) error {
 			r := check.Row{
 				Device: d.Device, Account: d.Account, Container: d.Container, Root: d.Root, Name: s.ColumnText(0),
 				Deleted: s.ColumnBool(1), Size: s.ColumnInt64(2), ETag: s.ColumnText(3), Type: s.ColumnText(4), Policy: s.ColumnInt(5),
 			}
-			r.StoredETag, r.ID = r.ETag, s.ColumnInt64(7)
+			r.StoredETag, r.CreatedAt, r.ID = r.ETag, s.ColumnText(6), s.ColumnInt64(7)
+			own := md5.Sum([]byte(r.Name + "-" + r.CreatedAt))
+			subtle.XORBytes(sum[:], sum[:], own[:])
 			err := scanTimestamps(s, 6, &r.Timestamp)
 			seen.Rows = append(seen.Rows, r)
 			return err
