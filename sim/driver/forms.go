@@ -129,7 +129,7 @@ func (c *call) nonMatchingStatements() (statements []any) {
 		map[string]any{"Effect": "Allow", "Principal": guest, "NotAction": []string{"s3:Put*", "s3:*"}, "Resource": []string{bucket, bucket + "/*"}},
 		map[string]any{"Effect": "Allow", "Principal": guest, "Action": "s3:*", "NotResource": []string{bucket, bucket + "/*"}},
 	)
-	for _, near := range []string{"secre", "secret?", "d", "a?", "??/1", "*/c"} {
+	for _, near := range []string{"secre", "sec?ret", "d", "a?", "??/1", "*/c"} {
 		allow(c.Name + "/" + near)
 	}
 	return statements
