@@ -89,6 +89,9 @@ func policyConditions() [][2]condition {
 	return [][2]condition{
 		{{"StringNotEquals", "aws:Referer", "absent"}, {"StringEquals", "aws:Referer", "absent"}},
 		{{"StringEqualsIfExists", "aws:Referer", "absent"}, {"StringEqualsIfExists", "aws:UserAgent", "other"}},
+		{{"StringNotEqualsIfExists", "aws:Referer", "absent"}, {"StringNotLikeIfExists", "aws:UserAgent", "Go-*"}},
+		{{"ForAllValues:StringNotEquals", "aws:Referer", "absent"}, {"ForAnyValue:StringNotEquals", "aws:Referer", "absent"}},
+		{{"ForAllValues:StringEquals", "aws:Referer", "absent"}, {"ForAnyValue:StringEquals", "aws:Referer", "absent"}},
 		{{"StringLike", "aws:UserAgent", "Go-*/1.?"}, {"StringNotLike", "aws:UserAgent", "Go-*"}},
 		{{"NotIpAddress", "aws:SourceIp", "192.0.2.0/24"}, {"IpAddress", "aws:SourceIp", "192.0.2.0/24"}},
 		{{"DateLessThan", "aws:CurrentTime", date}, {"DateGreaterThan", "aws:CurrentTime", date}},

@@ -63,6 +63,8 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 		fail("no node has reported the write from %s as durable", served.Internal())
 	case !g.cfg.Coded && direct && everywhere && len(reads) == e.bucket.run.replicas.countAsked(e.tag(), reads[0].object) && current.at.Ticks() != served.Ticks():
 		fail("its timestamp is %s and %s has responded with the newest data, and metadata from %s", served.Internal(), current.node, current.at.Internal())
+	case !g.cfg.Coded && direct && everywhere && tombstone.After(current.data):
+		fail("a replica has a tombstone from %s, which is newer than all data", tombstone.Internal())
 	case !g.cfg.Coded && reads[0].status == http.StatusNotFound && reads[0].at.Ticks() > served.Ticks():
 		fail("its timestamp is %s and the first replica has a tombstone from %s", served.Internal(), reads[0].at.Internal())
 	case g.cfg.Coded && direct && oneWrite && len(found) == e.bucket.run.code.Data && newest.at.Ticks() > served.Ticks():

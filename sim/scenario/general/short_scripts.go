@@ -190,7 +190,8 @@ func (g *generator) minorityWrites() (rounds []round) {
 }
 
 // splitUpdates draws overwrites that one replica misses, each followed by a POST that only one receives, and by
-// reads of the newest replica. The newest data and the newest metadata can then be on different nodes.
+// reads of the newest replica. The newest data and the newest metadata can then be on different nodes. A deletion
+// that one replica misses may follow.
 func (g *generator) splitUpdates() (rounds []round) {
 	const overwrites = 5
 	for n := 0; n < overwrites && !g.cfg.Strong && !g.cfg.Coded; n++ {
@@ -201,6 +202,12 @@ func (g *generator) splitUpdates() (rounds []round) {
 		writes[2][0].fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true, Server: daemon.ObjectServer}
 		writes[2][0].sparesStale = n%2 == 0
 		rounds = slices.Concat(rounds, writes, g.readNewest(put), g.readNewest(put), g.readNewest(put))
+		if g.oneIn(2) {
+			g.queue = []reference.Op{{Kind: reference.Delete, Key: g.focus}}
+			deletion := g.drainQueue()
+			deletion[0][0].fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ObjectServer}
+			rounds = slices.Concat(rounds, deletion, g.readNewest(put), g.readNewest(put))
+		}
 	}
 	return rounds
 }
