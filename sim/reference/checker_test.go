@@ -27,10 +27,12 @@ const size = 20
 func verdict(t *testing.T, events []event) string {
 	c, now := NewChecker(Config{ImmutableParts: true}), time.Unix(1_800_000_000, 0)
 	var round []*Record
+	versioned := false
 	for i, e := range events {
 		if e.converge {
 			c.Converged()
 		}
+		versioned = versioned || e.op.To.Lock || e.op.To.Versioning != ""
 		r := &Record{Op: e.op, Start: now, End: now.Add(time.Second), Health: e.health, Effect: e.effect, Interrupted: e.status == 503}
 		r.Step, r.Size, r.Result = i+1, size, Result{Status: e.status, Listing: e.listing, Fields: map[Field]string{}}
 		r.Result.with(VersionID, fmt.Sprint("v", i+1)).with(ETag, Generate(i+1, size).MD5)
@@ -41,6 +43,9 @@ func verdict(t *testing.T, events []event) string {
 			data := Generate(e.value, size)
 			r.Result.Body = &data.Text
 			r.Result.with(ETag, data.MD5).with(Length, size).with(Metadata, e.value).with(Type, e.value).with(LegalHold, false).with(VersionID, fmt.Sprint("v", e.value))
+		}
+		if !versioned {
+			r.Result.with(VersionID, Null)
 		}
 		if round = append(round, r); i+1 < len(events) && events[i+1].overlaps {
 			continue
@@ -81,6 +86,13 @@ func TestHistories(t *testing.T) {
 		e := event{op: Op{Kind: ListVersions}, status: 200, listing: &Listing{}}
 		for _, id := range ids {
 			e.listing.Entries = append(e.listing.Entries, Entry{Key: "k", ID: id})
+		}
+		return e
+	}
+	completed := func(ids ...string) event {
+		e := agreed(listed(ids...))
+		for i, id := range ids {
+			e.listing.Entries[i] = Entry{Key: "k", ID: id, ETag: MultipartETag(complete.op.Parts), Size: fmt.Sprint(size), Latest: i == 0}
 		}
 		return e
 	}
@@ -127,6 +139,12 @@ func TestHistories(t *testing.T) {
 		{"a retention is shortened after a failure", "unauthorized", []event{locked, put, retain(day, 503), retain(day, 200), retain(time.Hour, 200)}},
 		{"Complete wins against Abort", "", []event{create, upload, part, complete, {op: abort, status: 404, overlaps: true}}},
 		{"Complete and Abort both win", "accepted", []event{create, upload, part, complete, {op: abort, status: 204, overlaps: true}}},
+		{"a failed retry of Complete adds a second version", "listing", []event{
+			create, upload, part, versions, {op: complete.op, status: 503}, {op: complete.op, status: 503}, completed("v6", "v5"),
+		}},
+		{"a retry of Complete has no further version", "", []event{
+			create, upload, part, versions, {op: complete.op, status: 503}, {op: complete.op, status: 503}, completed("v5"),
+		}},
 		{"versioning is enabled again during two writes", "content", []event{
 			create, versions, put, versions, overlapping(put), overlapping(put), overlapping(read(1)),
 		}},
