@@ -26,7 +26,7 @@ apus stores such metadata after the body; Python Swift would quarantine these fi
 the devices, as the object server's option "devices" does; the default is /srv/node.
 
 The exit code is 0 if no such file remains, 1 if some remain, and 2 if something could not be read.
-It is also 2 if a directory without objects is not mounted, although another in DIR is.
+It is also 2 if a directory without data is not mounted, although another in DIR is.
 
 Options:
   -h, --help     show this help message and exit
@@ -125,7 +125,11 @@ func isObjectsDir(dir string) bool {
 	return name == "objects" || strings.HasPrefix(name, "objects-")
 }
 
-// checkMounts reports directories without objects that are not mounted although others are. An unmounted device may hold files
+func isDataDir(dir string) bool {
+	return isObjectsDir(dir) || path.Base(dir) == "accounts" || path.Base(dir) == "containers"
+}
+
+// checkMounts reports directories without data that are not mounted although others are. An unmounted device may hold files
 // that the scan cannot see.
 func (s *scan) checkMounts(all []string) {
 	var unmounted []string
@@ -136,7 +140,7 @@ func (s *scan) checkMounts(all []string) {
 		}
 		if mounted, err := devices.Mounted(s.fs, device); err != nil {
 			s.fail(err)
-		} else if anyMounted = anyMounted || mounted; !mounted && !slices.ContainsFunc(s.entries(device), isObjectsDir) {
+		} else if anyMounted = anyMounted || mounted; !mounted && !slices.ContainsFunc(s.entries(device), isDataDir) {
 			unmounted = append(unmounted, device)
 		}
 	}

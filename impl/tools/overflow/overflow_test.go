@@ -102,6 +102,7 @@ func TestUnmountedDevice(t *testing.T) {
 	m := machine(disk.Config{})
 	hfs := m.Process("tool")
 	require.NoError(t, hfs.MkdirAll("/srv/node/d1/objects", 0o755))
+	require.NoError(t, hfs.MkdirAll("/srv/node/ssd/containers", 0o755))
 	require.NoError(t, hfs.MkdirAll("/srv/node/d2/tmp", 0o755))
 	code, out := run(t, hfs)
 	require.Equal(t, 0, code, "no device is a mount point: %s", out)
@@ -110,7 +111,7 @@ func TestUnmountedDevice(t *testing.T) {
 	code, out = run(t, hfs)
 	require.Equal(t, 2, code)
 	require.Contains(t, out, "/srv/node/d2 is not mounted")
-	require.NotContains(t, out, "d1")
+	require.Equal(t, 1, strings.Count(out, "is not mounted"), out)
 }
 
 func TestMetadataStillDoesNotFit(t *testing.T) {
