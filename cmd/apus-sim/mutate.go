@@ -127,7 +127,7 @@ func (m *mutation) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	err = j.Run(cmd.Context(), selected, len(m.only) == 1, m.record)
+	err = j.Run(cmd.Context(), selected, len(m.only) > 0, m.record)
 	if cmd.Context().Err() != nil { // the survivors are decided last, so any rate would be too high
 		return fmt.Errorf("interrupted after %d of %d mutants; run the same command to resume", len(m.verdicts), len(selected))
 	} else if err != nil {

@@ -14,7 +14,7 @@ import (
 func (w *detector) isSlow() bool { return w.base.CPU > 1500*time.Millisecond }
 
 // detectTogether adds the results of the slow seeds to some verdicts. Each seed runs with all of their mutants
-// that remain, and [mutant.Pool] bisects a failure.
+// that remain, but with only one of each function at a time. [mutant.Pool] bisects a failure.
 func (j *Judge) detectTogether(ctx context.Context, verdicts []*Verdict, rerun bool) error {
 	slow := slices.DeleteFunc(slices.Clone(j.simulator), func(w *detector) bool { return !w.isSlow() })
 	byNumber := map[uint32]*Verdict{}
@@ -80,13 +80,18 @@ func (t *groupTrial) run(ctx context.Context, numbers []uint32, maxEvents int64)
 	if len(numbers) > 1 {
 		t.last.Trace = "" // any of them may have changed it
 	}
-	if t.last.Failed == "" && maxEvents == 0 {
-		for _, n := range numbers { // also those that another has bypassed, so that a repeated command has the same result
-			t.save(n)
-		}
+	out := mutant.Outcome{Failed: t.last.Failed != "", Events: t.last.events}
+	out.Reached = slices.DeleteFunc(slices.Clone(numbers), func(n uint32) bool { return reached[n] == 0 })
+	if out.Failed || maxEvents > 0 || len(out.Reached) == 0 {
+		return out
 	}
-	numbers = slices.DeleteFunc(numbers, func(n uint32) bool { return reached[n] == 0 })
-	return mutant.Outcome{Failed: t.last.Failed != "", Reached: numbers, Events: t.last.events}
+	for _, n := range out.Reached {
+		t.save(n)
+	}
+	if bypassed := t.run(ctx, numbers, 0); bypassed.Failed { // the others may have kept their code from running
+		return bypassed
+	}
+	return out
 }
 
 // save caches the last result for a mutant.

@@ -18,7 +18,7 @@ import (
 	"apus/sim/mutate/argument"
 )
 
-// fakeSeed returns a detector that reaches the mutants 1 to reaches, and fails with any of some.
+// fakeSeed returns a detector that reaches the mutants 1 to reaches, and fails with any of some. Mutant 24 bypasses 25.
 func fakeSeed(j *Judge, runs *atomic.Int64, cpu time.Duration, reaches int, lethal ...int) *detector {
 	w := &detector{j: j, number: len(j.simulator), name: fmt.Sprint("seed ", len(j.simulator)), compile: func(context.Context) error { return nil }}
 	w.run = func(_ context.Context, _ string, arguments []string, _ time.Duration, _ int64) (result, error) {
@@ -28,11 +28,14 @@ func fakeSeed(j *Judge, runs *atomic.Int64, cpu time.Duration, reaches int, leth
 			return result{}, err
 		}
 		r := result{CPU: cpu, Trace: "same"}
-		if slices.ContainsFunc(lethal, func(n int) bool { return set[n/8]&(1<<(n%8)) != 0 }) {
+		on := func(n int) bool { return set[n/8]&(1<<(n%8)) != 0 }
+		reached := make([]byte, len(j.mutants)+1)
+		if copy(reached[1:], strings.Repeat("\x01", reaches)); on(24) {
+			reached[25] = 0
+		}
+		if slices.ContainsFunc(lethal, func(n int) bool { return on(n) && reached[n] != 0 }) {
 			r.Failed = "a violation"
 		}
-		reached := make([]byte, len(j.mutants)+1)
-		copy(reached[1:], strings.Repeat("\x01", reaches))
 		return r, os.WriteFile(strings.TrimPrefix(arguments[1], argument.Reached), reached, 0o644)
 	}
 	return w
