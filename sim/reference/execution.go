@@ -83,7 +83,7 @@ type level int
 
 const (
 	majority level = iota
-	// confirmed is a majority, at some time during the round.
+	// confirmed is a majority read that may precede overlapping writes.
 	confirmed
 	newest
 	anyReplica
@@ -221,7 +221,7 @@ func (x *execution) view(l level, s scope) *Bucket {
 // settings returns the settings that a request acts on. It reads them before it takes effect.
 func (x *execution) settings() Settings {
 	l := newest
-	if !x.Swift && (x.User != Owner || !x.Kind.Reads()) { // without a majority it gets 503
+	if !x.Swift && (x.User != Owner || !x.Kind.Reads()) { // s3api responds with 503 unless a majority has returned the settings
 		l = confirmed
 	}
 	s := x.view(l, scope{}).Settings

@@ -214,7 +214,7 @@ func (x *execution) versionToRead(l level) string {
 // selectBytes returns the response with the requested range or part of an object.
 func (x *execution) selectBytes(o object) Result {
 	r, text, want := success(), o.Data.Text, x.Range
-	if x.Part > 0 && o.Layout == Plain && !x.Swift { // it is its own only part
+	if x.Part > 0 && o.Layout == Plain && !x.Swift { // S3 treats a plain object as one part
 		if x.Part > 1 {
 			return status(http.StatusRequestedRangeNotSatisfiable)
 		} else if text != "" {

@@ -206,7 +206,7 @@ func (x *execution) confirm(v Version) Result {
 	}
 	u, k := x.state().Uploads[x.Upload], x.state().Keys[x.Key]
 	x.require(u.Written)
-	if old, ok := k.find(func(o Version) bool { return o.Upload == x.Upload }); ok && x.Result.OK() { // it has the same parts, and the newest is current
+	if old, ok := k.find(func(o Version) bool { return o.Upload == x.Upload }); ok && x.Result.OK() { // it has the request's parts, and is current if it is the newest
 		x.require(old.ETag == v.ETag && (old.Step == k.Current || old.Step != k.Versions[0].Step || u.Superseded))
 	}
 	return success()

@@ -435,7 +435,7 @@ func (b *bucket) copyElsewhere(ctx context.Context, shareParts bool) {
 		if !exists || v.Expires != 0 || copies == maxCopies || !b.run.world.Part(fmt.Sprintf("%s of %q to another bucket in %s", form, key, b.Name)) {
 			continue
 		}
-		b.sharesParts = b.sharesParts || form == driver.ManifestCopy && v.Layout == reference.Multipart
+		b.sharesParts = b.sharesParts || form == driver.ManifestCopy && (v.Layout == reference.Multipart || v.Layout == reference.Symlink)
 		b.note("%s of %q to another bucket, and the deletion of the copy", form, key)
 		copies++
 		b.run.report.Checks++

@@ -45,6 +45,7 @@ func (r *run) collectGarbage(ctx context.Context) error {
 // collectFinalParts collects the parts that the final scripts have left in some buckets. The collector's requests fail
 // only in some runs, because error limiting then makes its proxy skip nodes, which requires a costly repair.
 func (r *run) collectFinalParts(ctx context.Context, buckets []*bucket) error {
+	r.cluster.AdvanceClocks(11 * time.Minute) // an object that expires between two passes would restart the grace period of its parts
 	fails := r.mode != calm && r.world.Stratified("failing collector", 3) == 0
 	if fails {
 		r.collectWithFailures(ctx, "after the final scripts")

@@ -105,7 +105,7 @@ func helps(kind daemon.Kind, problems []check.Violation) bool {
 // converge runs all daemons until the disks show a healthy cluster.
 func (r *run) converge(ctx context.Context) error { return r.repair(ctx, false) }
 
-// repair is like converge. With failFirst, the first pass of some daemons follows passes that fail.
+// repair is like converge. With failFirst, some daemons first make passes in which their requests fail.
 func (r *run) repair(ctx context.Context, failFirst bool) error {
 	var problems []check.Violation
 	fragile := r.mode != calm && r.world.Stream(fmt.Sprint("repair ", r.phasesEnded)).IntN(4) == 0

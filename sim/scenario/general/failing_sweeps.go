@@ -19,7 +19,7 @@ func (r *run) runFailingSweeps(ctx context.Context, kind daemon.Kind) {
 		return
 	}
 	rng := r.world.Stream(fmt.Sprint("failing sweeps ", kind, r.phasesEnded))
-	for _, noise := range r.essentialRequests(kind) {
+	for _, noise := range r.requestFailures(kind) {
 		noise.Seed = rng.Uint64()
 		s := sweep{kind: kind, noise: &noise}
 		if !r.world.Part(fmt.Sprintf("phase %d, %v", r.phasesEnded+1, s)) {
@@ -35,9 +35,9 @@ func (r *run) runFailingSweeps(ctx context.Context, kind daemon.Kind) {
 	}
 }
 
-// essentialRequests returns the faults for runFailingSweeps, or none if the daemon has no work. Those that let
+// requestFailures returns the faults for runFailingSweeps, or none if the daemon has no work. Those that let
 // a part of the work succeed come last.
-func (r *run) essentialRequests(kind daemon.Kind) []message.Noise {
+func (r *run) requestFailures(kind daemon.Kind) []message.Noise {
 	all := func(server daemon.Kind, method string) message.Noise {
 		return message.Noise{Server: server, Method: method, OneIn: 1, Effect: message.Fail}
 	}

@@ -176,7 +176,7 @@ func (l *replicaLog) served(w replicaWrite, h http.Header, status, moves int) (u
 	undisturbed = l.moving[w.server] == 0 && l.moves[w.server] == moves
 	stored := map[string]int{http.MethodPut: http.StatusCreated, http.MethodPost: http.StatusAccepted, http.MethodDelete: http.StatusNoContent}
 	if w.server == daemon.ObjectServer && status == http.StatusNotFound && h.Get("X-If-Delete-At") == "" {
-		stored[http.MethodDelete] = status // it stores a tombstone all the same
+		stored[http.MethodDelete] = status // the server writes a tombstone even if it responds with 404
 	}
 	switch {
 	case w.server == daemon.AccountServer && w.method == http.MethodPut && w.object.Container != "" && status/100 == 2:
