@@ -64,9 +64,8 @@ func mutateCommand(known registry) *cobra.Command {
 		Use:   "mutate",
 		Short: "Run mutation testing with the simulator and the unit tests",
 		Long: `Generate small mutations in the packages that store data and choose responses.
-Each mutant runs against simulator seeds and, if it
-survives them, against unit tests. The report lists the surviving mutants and the
-detection rate for each package.
+Each mutant runs against simulator seeds and, if it survives them, against unit
+tests. The report lists the surviving mutants and the detection rate for each package.
 
 Run this command in the root of the source tree. Results are cached in --out: an
 interrupted run resumes, and a source change reruns only the affected mutants.`,

@@ -144,8 +144,11 @@ func (s *scan) checkMounts(all []string) {
 			unmounted = append(unmounted, device)
 		}
 	}
-	for i := 0; anyMounted && i < len(unmounted); i++ {
-		s.fail(fmt.Errorf("%s is not mounted; mount it, or remove the directory if the device is gone", unmounted[i]))
+	if !anyMounted {
+		return
+	}
+	for _, device := range unmounted {
+		s.fail(fmt.Errorf("%s is not mounted; mount it, or remove the directory if the device is gone", device))
 	}
 }
 
