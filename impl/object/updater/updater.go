@@ -1,8 +1,8 @@
 // Package updater implements the object-updater, which delivers the container updates that
 // object servers saved in async_pending.
 //
-// A pass visits every device and policy. Only the newest update of an object is sent; older
-// ones are removed. It is sent to each primary of the container that has not accepted it yet.
+// A pass visits every device and policy. An update that a newer one of its object supersedes is
+// removed. Any other is sent to each primary of the container that has not accepted it yet.
 // Once all have accepted it (404 is not acceptance), the file is removed; until then, the file
 // records which ones have. A file that cannot be parsed is quarantined.
 package updater
@@ -228,33 +228,48 @@ func (p *pass) containerHash(u *diskfile.Update) uint32 {
 	return binary.BigEndian.Uint32(h[:4])
 }
 
-// jobs yields the pending updates. It removes all but the newest update of each object, and
-// quarantines files that cannot be parsed.
+// jobs yields the pending updates. It removes those that the newest update of their object
+// supersedes, and quarantines files that cannot be parsed.
 func (p *pass) jobs(ctx context.Context, d *diskfile.Device, pol *policy.Policy) iter.Seq[job] {
 	return func(yield func(job) bool) {
-		last := ""
+		var newest job // of the current object
 		for pending, err := range d.Updates(pol) {
 			if ctx.Err() != nil {
 				return
 			}
-			switch {
-			case err != nil:
+			if err != nil {
 				p.errors.Add(1)
 				p.log(ctx, slog.LevelError, "cannot list pending updates", slog.Any("error", err))
 				continue
-			case pending.Hash == last:
+			}
+			j := job{Pending: pending, update: p.load(ctx, d, pending)}
+			switch {
+			case j.update == nil:
+				continue
+			case j.Hash != newest.Hash:
+				newest = j
+			case supersedes(newest.update, j.update):
 				p.count(&p.outdated, "outdated_unlinks")
 				if err := p.remove(d, pending); err != nil {
 					p.log(ctx, slog.LevelError, "cannot remove an outdated update", slog.Any("error", err))
 				}
 				continue
 			}
-			last = pending.Hash
-			if u := p.load(ctx, d, pending); u != nil && !yield(job{pending, u}) {
+			if !yield(j) {
 				return
 			}
 		}
 	}
+}
+
+// supersedes reports whether an update makes one with older metadata unnecessary. The row of a POST repeats the data
+// that its server had, and so says nothing about a slower PUT or DELETE that the POST has overtaken.
+func supersedes(newer, older *diskfile.Update) bool {
+	at := func(u *diskfile.Update) swift.Timestamp {
+		ts, _ := swift.ParseTimestamp(u.Headers["X-Timestamp"]) // zero if the update is invalid
+		return ts
+	}
+	return !at(older).After(at(newer))
 }
 
 // load reads one file. It returns nil if there is nothing to send.

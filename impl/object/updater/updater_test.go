@@ -544,3 +544,21 @@ func TestOldUpdateStaysRemovedAfterPowerCut(t *testing.T) {
 		}
 	})
 }
+
+// The row of a POST has the data that its server had. A slower PUT or DELETE must still be sent.
+func TestSendsUpdateThatPostHasOvertaken(t *testing.T) {
+	for _, op := range []string{"PUT", "DELETE"} {
+		bubble(t, "", func(t *testing.T, n *node) {
+			n.save("o", 1)
+			for at, u := range map[int64]diskfile.Update{
+				2: {Op: op, Headers: map[string]string{"X-Timestamp": stamp(2).Internal()}},
+				3: {Op: "PUT", Headers: map[string]string{"X-Timestamp": stamp(1).Internal(), "X-Meta-Timestamp": stamp(3).Internal()}},
+			} {
+				u.Account, u.Container, u.Object = "a", "c", "o"
+				must(t, n.device().SaveUpdate(pol, &u, stamp(at)))
+			}
+			equal(t, len(n.pass()), 2*3) // the first PUT is superseded
+			equal(t, len(n.pending()), 0)
+		})
+	}
+}
