@@ -46,13 +46,21 @@ func (o *Object) deleteInPlace(ts swift.Timestamp) bool {
 	if err != nil || have.Data == nil || !have.Data.Timestamp.Before(ts) {
 		return false
 	}
+	if o.syncFile(have.Data.File) != nil { // it may be durable only in the write-ahead log, which would not restore the tombstone
+		return false
+	}
 	l := o.newInvalidation()
 	defer l.close()
-	invalidateErr := l.ensure() // may fit into the journal's last block; otherwise retried below
+	if l.ensureOrDropHashes() != nil { // with a stale suffix hash, no replicator would send the tombstone
+		return false
+	}
 	name := FormatName(ts, ExtTombstone, swift.Timestamp{})
 	target := path.Join(o.Dir, name)
 	if o.dev.fs.Rename(path.Join(o.Dir, have.Data.File), target) != nil {
 		return false
+	}
+	if l.ensureOrDropHashes() != nil { // a rehash may have consumed the line
+		o.dev.invalidations.add(o.partitionDir(), queuedInvalidation{suffix: path.Base(o.suffixDir())})
 	}
 	if o.dev.syncDirs(o.Dir) != nil {
 		o.dev.requireSync() // a repeated request would find the tombstone
@@ -61,9 +69,6 @@ func (o *Object) deleteInPlace(ts swift.Timestamp) bool {
 	err = o.convertToTombstone(target, ts)
 	if notExist(err) { // the device was remounted before the name was durable
 		return false
-	}
-	if invalidateErr != nil {
-		err = errors.Join(err, l.ensure())
 	}
 	if err != nil {
 		o.dev.m.host.Log.LogAttrs(context.Background(), slog.LevelError, "cannot finish writing a tombstone on a full device",

@@ -116,3 +116,31 @@ func TestReplaceMetadataKeepsFileWhicheverOperationFails(t *testing.T) {
 		})
 	}
 }
+
+// The tombstone must be replicated although hashes.invalid has no room for its suffix.
+func TestDeleteInPlaceChangesSuffixHash(t *testing.T) {
+	w := deviceWorld(t, device{noLog: true}, 1)
+	o := w.object(t)
+	must(t, put(o, stamp(1), "body"))
+	suffix := w.hasher.Hash(object).Suffix()
+	before := w.hashesOf(t)[suffix]
+	w.disk().SetRule("full", disk.Rule{Ops: disk.OpCreate | disk.OpMkdir | disk.OpWrite, Err: host.ErrNoSpace})
+	must(t, o.Delete(stamp(2)))
+	w.disk().ClearRule("full")
+	w.boot(t, w.machine.PowerCut(disk.DropUnsynced))
+	if w.hashesOf(t)[suffix] == before {
+		t.Error("the suffix has the hash of the deleted object")
+	}
+}
+
+// The file that becomes the tombstone is durable only in the write-ahead log, and is not rewritten because its metadata has overflowed.
+func TestDeleteInPlaceOfLoggedFile(t *testing.T) {
+	w := deviceWorld(t, device{Config: disk.Config{XattrLimit: 4000}}, 1)
+	o := w.object(t)
+	must(t, put(o, stamp(1), "body", "X-Object-Meta-Big", strings.Repeat("v", 5000)))
+	w.disk().SetRule("fault", disk.Rule{Ops: disk.OpCreate | disk.OpMkdir | disk.OpWrite, Err: host.ErrNoSpace})
+	must(t, o.Delete(stamp(2)))
+	w.disk().ClearRule("fault")
+	w.boot(t, w.machine.PowerCut(disk.DropUnsynced))
+	wantIntact(t, w, "")
+}
