@@ -165,8 +165,8 @@ func durabilityBugs() []Mutant {
 			Scenario: "node", Property: "object-node/order",
 			Edits: []Edit{{
 				"impl/storage/diskfile/dirs.go",
-				"\tfresh, all := d.names.unsyncedDirs(dir, d.Path)\n",
-				"\tif dir != \"\" {\n\t\treturn nil\n\t}\n\tfresh, all := d.names.unsyncedDirs(dir, d.Path)\n",
+				"for at := dir; len(at) >= len(d.Path);",
+				"for at := path.Dir(dir); len(at) >= len(d.Path);",
 			}},
 		}, {
 			Name:     "named-before-written",

@@ -191,9 +191,6 @@ func (d *device) ReplayComplete() { d.timedOut.Clear() }
 // FinishWrites implements redolog.Device.
 func (d *device) FinishWrites() { d.writeLogged() }
 
-// BeginCheckpoint implements redolog.Device.
-func (d *device) BeginCheckpoint() (settled func()) { return func() {} }
-
 // CheckpointFailed implements redolog.Device.
 func (d *device) CheckpointFailed(err error) {
 	d.pool.host.Log.Error("Cannot checkpoint the write-ahead log", "path", path.Join(d.path, logDir), "error", err.Error())

@@ -323,7 +323,14 @@ func (w *Writer) appendToLog(file string) (*redolog.Entry, error) {
 // linkLogged links a file that is in the write-ahead log. It returns fs.ErrExist if the name
 // is taken.
 func (w *Writer) linkLogged(entry *redolog.Entry, target string, dirMissing bool) error {
-	if err := w.link(target, dirMissing); err != nil {
+	var err error
+	if w.tmp != "" { // its name can survive a remount that has lost its content, and that the record has missed
+		err = checkSameFile(w.file, w.tmp)
+	}
+	if err == nil {
+		err = w.link(target, dirMissing)
+	}
+	if err != nil {
 		return errors.Join(err, entry.Void())
 	}
 	o := w.obj

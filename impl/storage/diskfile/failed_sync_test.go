@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strings"
 	"testing"
 
 	"apus/impl/host"
@@ -155,4 +156,15 @@ func TestMakeLogDirRepeatsFailedSync(t *testing.T) {
 		_, err := w.host.FS.Stat(d.Path + "/redo_log")
 		must(t, err)
 	})
+}
+
+// Another process has created the directories for a write that is durable only in its write-ahead log.
+func TestLargeWriteSyncsDirectoriesOfOtherProcess(t *testing.T) {
+	w := deviceWorld(t, device{}, 1)
+	w.device(t) // the first use syncs the device
+	must(t, put(w.otherProcess(t).object(t), stamp(1), "small"))
+	large := strings.Repeat("x", 100<<10)
+	must(t, put(w.object(t), stamp(2), large))
+	w.boot(t, w.machine.PowerCut(disk.DropUnsynced))
+	wantBody(t, w.object(t), large)
 }

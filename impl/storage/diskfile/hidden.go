@@ -3,9 +3,18 @@ package diskfile
 import (
 	"path"
 	"slices"
+	"sync"
 
 	"apus/impl/rare"
 )
+
+// nameState tracks the names of this process that are not durable yet.
+type nameState struct {
+	mu struct {
+		sync.Mutex
+		hidden map[string]hiddenFiles // by directory
+	}
+}
 
 // hiddenFile is a linked file whose name is not durable yet. Readers do not see it unless a
 // file that it replaces is gone, which another process may have removed on seeing the new

@@ -176,7 +176,7 @@ func (m *Manager) device(name, dir string) (*Device, error) {
 		ballots: newLockTable(ballotLocks), ballotsTables: newLockTable(1), renames: newLockTable(1),
 		initLock: make(chan struct{}, 1),
 	}
-	d.names.mu.hidden, d.names.mu.newDirs = map[string]hiddenFiles{}, map[string]dirCreation{}
+	d.names.mu.hidden = map[string]hiddenFiles{}
 	d.invalidations = newInvalidationQueue(d)
 	d.log = redolog.Open(d.fs, d.logDir(), (*logDevice)(d), m.cfg.LogSize)
 	d.logIndex = redolog.NewIndex(d.fs, d.logDir(), hashDirOf)

@@ -48,13 +48,6 @@ func (l *logDevice) MakeLogDir() error {
 // Key implements redolog.Keyer.
 func (l *logDevice) Key(record []byte) string { return hashDirOf(record) }
 
-// BeginCheckpoint implements redolog.Device. Directories that exist now are durable after the
-// checkpoint.
-func (l *logDevice) BeginCheckpoint() (done func()) {
-	fresh := l.names.createdDirs()
-	return func() { l.names.forgetDirs(fresh...) }
-}
-
 // CheckpointFailed implements redolog.Device.
 func (l *logDevice) CheckpointFailed(err error) {
 	l.m.host.Log.LogAttrs(context.Background(), slog.LevelError, "write-ahead log checkpoint failed; its records must be replayed",

@@ -303,7 +303,7 @@ var errCollision = errors.New("hardlink collision")
 
 // sync makes the changes to a batch of objects durable.
 func (r *Relinker) sync(batch []*move, stale staleSuffixes) error {
-	err, durable := stale.ensure(), r.dev.names.createdDirs()
+	err := stale.ensure()
 	if err == nil {
 		err = r.lock.SyncAll()
 	}
@@ -313,7 +313,6 @@ func (r *Relinker) sync(batch []*move, stale staleSuffixes) error {
 	if err != nil {
 		return err
 	}
-	r.dev.names.forgetDirs(durable...)
 	return r.CheckMounted()
 }
 

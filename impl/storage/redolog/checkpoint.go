@@ -133,19 +133,7 @@ func (w *Writer) sealAll() []*segment {
 
 // sync syncs the segment's file system. The segment was open before any of its writes, so the
 // sync reports a writeback error in any of them.
-func (s *segment) sync() error {
-	var callbacks []func()
-	for _, k := range s.links {
-		callbacks = append(callbacks, k.log.device.BeginCheckpoint())
-	}
-	if err := s.file.SyncAll(); err != nil {
-		return err
-	}
-	for _, f := range callbacks {
-		f()
-	}
-	return nil
-}
+func (s *segment) sync() error { return s.file.SyncAll() }
 
 // remove durably removes the segment, so that a power cut never leaves records without their
 // successors. A path that refers to another file, because something else was mounted there, is

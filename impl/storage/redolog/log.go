@@ -26,9 +26,6 @@ type Device interface {
 	// FinishWrites is called before a checkpoint. The device must finish any deferred parts of its
 	// writes, without waiting for the log.
 	FinishWrites()
-	// BeginCheckpoint is called before a sync of the entire file system. The returned function
-	// is called if the sync succeeds.
-	BeginCheckpoint() (done func())
 	// CheckpointFailed reports why records could not be checkpointed or replayed. The records
 	// are kept, and Log.Ready replays them.
 	CheckpointFailed(error)
