@@ -78,7 +78,7 @@ func (w *partitionSync) revert(ctx context.Context, theirs map[int][]string) (do
 
 const revertErrorMessage = "Error syncing handoff partition"
 
-// revertAll reverts the fragments and, on a handoff, the tombstones.
+// revertAll reverts the fragments and, on a handoff, the tombstones and orphaned metadata.
 func (g *reverter) revertAll(ctx context.Context, theirs map[int][]string) error {
 	for _, index := range slices.Sorted(maps.Keys(theirs)) {
 		to := primariesFor(g.Policy.EC, g.nodes, index)
@@ -123,9 +123,9 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 			continue
 		}
 		res, err := g.Send(ctx, g.Job, d, ssync.Job{
-			Suffixes: suffixes, Only: l.admit, Fragment: g.fragment(index, d),
+			Suffixes: suffixes, Only: l.admit, Fragment: g.fragment(index, d), Orphaned: index == diskfile.NoFragment,
 			Proved: func(p ssync.Proof) error {
-				if p.Deleted == (index == diskfile.NoFragment) {
+				if (p.Deleted || p.Data.IsZero()) == (index == diskfile.NoFragment) {
 					have.Add(p)
 				}
 				return nil

@@ -127,7 +127,7 @@ func (h *reverter) revertBatch(ctx context.Context, suffixes []string) error {
 			continue // retrying a failed device costs time, and it can no longer get everything
 		}
 		s := ssync.Job{Suffixes: suffixes, CheckOnly: regions[d.Region] || h.full[d.ID], Proved: func(p ssync.Proof) error { have.Add(p); return nil }}
-		s.SendTombstones = !h.full[d.ID] // the region's replicators do not pass on those that suffix hashes omit
+		s.Orphaned, s.SendTombstones = true, !h.full[d.ID] // the region's replicators do not pass on those that suffix hashes omit
 		res, err := h.push(ctx, h.Job, d, s)
 		h.lacks[d.ID] += res.Lacking()
 		h.moved = h.moved || res.Sent > 0

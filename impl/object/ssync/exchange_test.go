@@ -7,7 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"apus/impl/object/ssync"
+	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 )
 
@@ -256,4 +259,46 @@ func TestBadObject(t *testing.T) {
 			t.Error(got)
 		}
 	})
+}
+
+// A .meta file without data reaches a receiver that has the object, and can then be purged.
+func TestOrphanedMetadata(t *testing.T) {
+	for name, tc := range map[string]struct {
+		receiver    []write
+		sent, purge bool
+	}{
+		"it has the object":  {[]write{{"PUT", 1, "one", red}}, true, true},
+		"it has newer data":  {[]write{{"PUT", 3, "three", red}}, false, true},
+		"it has a tombstone": {[]write{{"DELETE", 3, "", nil}}, false, true},
+		"it has nothing":     {nil, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, "", func(t *testing.T, w *world) {
+				w.from.write("o", []write{{"PUT", 1, "one", red}, {"POST", 2, "", green}})
+				w.to.write("o", tc.receiver)
+				want := w.to.files("o")
+				if tc.sent {
+					want = w.from.files("o")
+				}
+				time.Sleep(time.Minute) // until the log has been checkpointed
+				hash := w.swift.Hasher.Hash(swift.Path{Account: "AUTH_a", Container: "c", Object: "o"})
+				require.NoError(t, w.from.proc.Remove(fmt.Sprintf("%s/objects/%d/%s/%s/%s.data", device, part, hash.Suffix(), hash, stamp(1).Internal())))
+
+				var proved []diskfile.RemoteState
+				_, err := w.send(t.Context(), defaults(t), func(j *ssync.Job) {
+					j.Orphaned, j.Proved = true, func(p ssync.Proof) error {
+						proved = append(proved, diskfile.RemoteState{Hash: p.Hash, Data: p.Data, Meta: p.Meta, ContentType: p.ContentType})
+						return nil
+					}
+				})
+				require.NoError(t, err)
+				require.Equal(t, want, w.to.files("o"))
+				d, done := w.from.disks()
+				defer done()
+				purged, err := d.Purge(t.Context(), w.policy(), part, proved)
+				require.NoError(t, err)
+				require.Equal(t, tc.purge, purged == 1)
+			})
+		})
+	}
 }

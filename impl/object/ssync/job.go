@@ -29,6 +29,9 @@ type Job struct {
 	// CheckOnly runs only the missing check and sends no data. With SendTombstones, it still sends
 	// the tombstones that the receiver wants.
 	CheckOnly, SendTombstones bool
+	// Orphaned also offers the .meta files that have no data, with a zero data timestamp. A receiver that has
+	// the object gets them as POSTs.
+	Orphaned bool
 	// Proved, if not nil, is called for each object and tombstone that the receiver is known
 	// to have, in that version or a newer one. It is called on the goroutine of Send after
 	// each exchange, in suffix and hash order. After a failed exchange it is called only for
@@ -62,7 +65,7 @@ type Content struct {
 // directory are not known to exist elsewhere.
 type Proof struct {
 	Hash swift.Hash
-	// Data is the timestamp of the .data file or the tombstone.
+	// Data is the timestamp of the .data file or the tombstone, or zero for orphaned metadata.
 	Data swift.Timestamp
 	// Deleted is set for a tombstone.
 	Deleted bool

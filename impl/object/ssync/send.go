@@ -16,6 +16,10 @@ import (
 // error.
 func (w *session) send(c *conn, it *item) error {
 	o := w.Device.ObjectByHash(w.Policy, w.Partition, it.Hash)
+	if it.Data.IsZero() {
+		w.sendOrphaned(c, it, o)
+		return nil
+	}
 	f, err := o.Open(diskfile.OpenOptions{Expired: true, Prefs: w.choice()})
 	var m *diskfile.Missing
 	switch {
@@ -41,6 +45,22 @@ func (w *session) send(c *conn, it *item) error {
 		it.Meta, it.ContentType = f.Timestamp(), f.ContentTypeTimestamp()
 	}
 	return nil
+}
+
+// sendOrphaned sends orphaned metadata, unless the receiver has no data for it either.
+func (w *session) sendOrphaned(c *conn, it *item, o *diskfile.Object) {
+	if it.want&WantData != 0 {
+		return
+	}
+	list, err := o.OrphanedMetadata(it.Offer)
+	if err != nil {
+		w.logUnsent(it, err)
+		return
+	}
+	for _, md := range list {
+		_, _ = c.out.Write(AppendRequest(c.out.AvailableBuffer(), http.MethodPost, o.Path, md, -1)) // Flush reports errors
+	}
+	it.proved = true
 }
 
 // sendTombstone sends a DELETE with the tombstone's timestamp.

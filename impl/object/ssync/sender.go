@@ -33,7 +33,7 @@ func NewSender(h *host.Host, cfg Config) *Sender { return &Sender{h, cfg} }
 // receiver still responds to missing checks.
 func (s *Sender) Send(ctx context.Context, j Job) (Result, error) {
 	w := &session{Job: &j, s: s, ctx: ctx, offers: j.Device.Offers(j.Policy, j.Partition, j.Suffixes)}
-	w.offers.Prefs = j.choice()
+	w.offers.Prefs, w.offers.Orphaned = j.choice(), j.Orphaned
 	for {
 		first, ok := w.next()
 		if !ok || ctx.Err() != nil {

@@ -12,7 +12,7 @@ import (
 // it with other replicas.
 type Offer struct {
 	Hash swift.Hash
-	// Data is the timestamp of the .data file or the tombstone.
+	// Data is the timestamp of the .data file or the tombstone, or zero for orphaned metadata.
 	Data swift.Timestamp
 	// Deleted marks a tombstone.
 	Deleted bool
@@ -29,6 +29,8 @@ type Offers struct {
 	// Prefs restricts the iteration to matching fragments. Set it before the first call to
 	// Next.
 	Prefs FragmentPrefs
+	// Orphaned includes the .meta files that have no data. Set it before the first call to Next.
+	Orphaned bool
 
 	dev      *Device
 	policy   *policy.Policy
@@ -97,6 +99,9 @@ func (o *Offers) offerFor(dir string) (offer Offer, ok bool, err error) {
 		return offer, false, wrapError("diskfile.Offers", dir, err)
 	}
 	have := obj.classifyWith(obj.visible(obj.withPendingReplay(files)), o.Prefs)
+	if offer, ok = have.orphanedOffer(obj.hash); ok {
+		return offer, o.Orphaned, nil
+	}
 	newest := have.newest()
 	if newest == nil || have.Data == nil && o.dev.expired(newest.Timestamp) {
 		return offer, false, nil

@@ -212,6 +212,9 @@ func (d *Device) purgeAll(
 			err = wrapError(op, o.Dir, rerr)
 		}
 	}
+	if purged > 0 { // a file that a power cut brought back after the next rehash would be in no hash
+		_ = d.syncAll() // the error may be of any earlier write, and VerifyHashes finds such a file in the end
+	}
 	return purged, errors.Join(err, wrapError(op, part, l.ensureOrDropHashes()))
 }
 
@@ -240,7 +243,7 @@ func (o *Object) purge(e *RemoteState) (gone bool, err error) {
 		return false, err
 	}
 	have := o.classify(files)
-	if !e.covers(&have) {
+	if !e.covers(&have) && !e.coversOrphaned(&have) {
 		return false, nil
 	}
 	if have.Tombstone != nil && o.guardsLog(have.Tombstone) {

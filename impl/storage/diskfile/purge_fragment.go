@@ -14,7 +14,7 @@ import (
 // PurgeFragments is Purge for one fragment index of erasure-coded objects whose primary device
 // now has that fragment. An unconfirmed fragment is kept while it may still be confirmed. The
 // .meta files are removed with the last fragment. Tombstones, which apply to all fragments,
-// are removed if fragment is [NoFragment].
+// and orphaned metadata are removed if fragment is [NoFragment].
 func (d *Device) PurgeFragments(ctx context.Context, p *policy.Policy, partition uint32, fragment int, objects []RemoteState) (purged int64, err error) {
 	if err := d.removeBallots(p, objects); err != nil {
 		return 0, wrapError("diskfile.Release", d.partitionDir(p, partition), err)
@@ -93,11 +93,11 @@ func (o *Object) purgeFragment(e *RemoteState, fragment int) (gone bool, err err
 		return false, nil
 	}
 	names, left := o.purgeable(&have, e, fragment)
-	if len(names) == 0 {
+	if len(names) == 0 && !e.coversOrphaned(&have) {
 		return false, nil
 	}
 	if left == 0 && have.Tombstone == nil {
-		names = append(metas, names...) // replication ignores a .meta file that an interruption leaves behind
+		names = append(metas, names...) // so that an interruption leaves no orphaned metadata
 	}
 	for _, n := range names {
 		if err := o.dev.fs.Remove(path.Join(o.Dir, n.File)); err != nil && !notExist(err) {
