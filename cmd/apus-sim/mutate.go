@@ -17,13 +17,14 @@ import (
 	"apus/sim/mutate"
 	"apus/sim/mutate/judge"
 	"apus/sim/scenario"
+	"apus/sim/scenario/general"
 )
 
 // mutateSeeds returns seeds of the default scenario that include every kind of run.
 func mutateSeeds() (seeds []uint) {
-	const lastGeneral = 20
+	const lastGeneral, lastBackend = 40, 160
 	for seed := uint(1); seed <= scenario.Round*scenario.Stride; seed++ {
-		if seed <= lastGeneral || seed%scenario.Stride == 0 {
+		if seed <= lastGeneral || seed <= lastBackend && general.IsBackendSeed(uint64(seed)) || seed%scenario.Stride == 0 {
 			seeds = append(seeds, seed)
 		}
 	}

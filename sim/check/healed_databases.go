@@ -152,7 +152,11 @@ func stateOf(d *Database) string {
 		return fmt.Sprintf("metadata that is not valid JSON: %q", d.Metadata)
 	}
 	delete(metadata, "X-Backend-Saved-Metadata") // what each replica had when it was deleted
-	return fmt.Sprintf("put %s, deleted %s, policy %d, metadata %v", d.Put.Internal(), d.Delete.Internal(), d.Policy, metadata)
+	state := fmt.Sprintf("put %s, deleted %s, metadata %v", d.Put.Internal(), d.Delete.Internal(), metadata)
+	if !d.alive() { // Swift's rule picks no policy among replicas that were deleted at the same time
+		return state
+	}
+	return fmt.Sprint(state, ", policy ", d.Policy)
 }
 
 // checkRows compares one container replica with the live objects.

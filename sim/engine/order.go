@@ -54,3 +54,10 @@ func (o *Order) Set(name string) error {
 
 // Type implements pflag.Value.
 func (o *Order) Type() string { return "order" }
+
+// Preempt switches the run to the order [Random], unless its job names another than the default.
+func (w *World) Preempt() {
+	if w.order == Shuffled {
+		runtimeSeed(mix(w.Seed+1), Random.number())
+	}
+}

@@ -76,7 +76,7 @@ func runBubble(t *testing.T, job Job, scenario Scenario, log textLog) (report *R
 	synctest.Test(t, func(t *testing.T) {
 		runtimeSeed(mix(job.Seed+1), job.Order.number())
 		w := NewWorld(job.Seed)
-		w.Scenario, w.For = job.Scenario, job.For
+		w.Scenario, w.For, w.order = job.Scenario, job.For, job.Order
 		if job.Options != nil {
 			w.Options = job.Options
 		}

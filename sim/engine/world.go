@@ -40,11 +40,13 @@ type World struct {
 	// Options are scenario settings given by name on the command line.
 	Options map[string]string
 
-	start  time.Time
-	trace  tracer
-	nextGC atomic.Uint64 // heap size at which garbage is collected
-	parts  parts
-	mu     struct {
+	order    Order
+	halvings int // see Halve
+	start    time.Time
+	trace    tracer
+	nextGC   atomic.Uint64 // heap size at which garbage is collected
+	parts    parts
+	mu       struct {
 		sync.Mutex
 		marks map[string]int
 	}
@@ -67,8 +69,17 @@ func (w *World) Stream(name string) *rand.Rand { return stream(w.Seed, name) }
 // Stratified returns a random number below n. The seeds 1 to n get each number once, as do the next n, and
 // so on. A few seeds then cover all choices, which independent draws often do not.
 func (w *World) Stratified(name string, n int) int {
-	block, position := (w.Seed-1)/uint64(n), (w.Seed-1)%uint64(n)
+	index := (w.Seed - 1) >> w.halvings
+	block, position := index/uint64(n), index%uint64(n)
 	return stream(block, "stratified "+name).Perm(n)[position]
+}
+
+// Halve reports true for one of the seeds 1 and 2, one of 3 and 4, and so on. Afterwards [World.Stratified] counts these pairs, so
+// that each half of the seeds covers all choices.
+func (w *World) Halve(name string) bool {
+	first := w.Stratified(name, 2) == 0
+	w.halvings++
+	return first
 }
 
 func stream(seed uint64, name string) *rand.Rand {

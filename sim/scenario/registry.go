@@ -7,6 +7,7 @@ import (
 
 	"apus/sim/engine"
 	"apus/sim/scenario/api"
+	"apus/sim/scenario/backend"
 	"apus/sim/scenario/daemons"
 	"apus/sim/scenario/general"
 	"apus/sim/scenario/harness"
@@ -77,6 +78,8 @@ func Registry() map[string]*Entry {
 
 		"planned": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 
+		"backend": preset("Storage servers and daemons keep writes of which they have the only copy.", "mode=backend"),
+
 		"repairs":  preset("All nodes lose power during requests and after the passes of replicators.", "mode=budget outages=blackouts"),
 		"absence":  preset("A node that was down does not resurrect deleted data.", "mode=budget outages=nodes operator=none"),
 		"verdict":  preset("\"apus health\" never reports a damaged cluster as healthy, and reports it healthy after repair.", "mode=budget health=on"),
@@ -109,10 +112,11 @@ func Registry() map[string]*Entry {
 
 func generalEntry() *Entry {
 	return &Entry{
-		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Takes seconds.",
+		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Half of the seeds send single copies to the storage servers instead. Takes seconds.",
 		Run: general.Run, Options: []string{
 			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.PolicyOption, general.CodeOption,
 			general.OutagesOption, general.HealthOption, general.FuzzOption, general.S3ACLOption, general.VaryOption, harness.EncryptionOption,
+			backend.SubjectOption, backend.RingsOption,
 		},
 	}
 }

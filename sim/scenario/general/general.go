@@ -4,6 +4,8 @@
 // rounds, while sub-requests, nodes and proxies fail, daemons make passes and an operator works on
 // the cluster. After each phase of rounds the faults end, the cluster must converge, and clients
 // read everything back.
+//
+// Half of the seeds run package backend instead.
 package general
 
 import (
@@ -24,16 +26,18 @@ import (
 	"apus/sim/engine"
 	"apus/sim/message"
 	"apus/sim/reference"
+	"apus/sim/scenario/backend"
 	"apus/sim/scenario/harness"
 	"apus/sim/trace"
 )
 
 // The modes.
 const (
-	calm       = "calm"       // no server fails, but requests overlap
-	budget     = "budget"     // one node or one replica fails at a time
-	beyond     = "beyond"     // majorities and proxies are cut off too, but no data is destroyed
-	exhaustive = "exhaustive" // one short script is repeated with a fault at each of its sub-requests
+	calm        = "calm"       // no server fails, but requests overlap
+	budget      = "budget"     // one node or one replica fails at a time
+	beyond      = "beyond"     // majorities and proxies are cut off too, but no data is destroyed
+	exhaustive  = "exhaustive" // one short script is repeated with a fault at each of its sub-requests
+	backendMode = "backend"    // see package backend
 )
 
 // Size of a run.
@@ -103,6 +107,11 @@ type run struct {
 
 // Run runs the scenario.
 func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
+	if chosen, err := choosesBackend(w); err != nil {
+		return nil, err
+	} else if chosen {
+		return backend.Run(ctx, w, w.Options[VaryOption])
+	}
 	r := &run{world: w, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
 	r.outages.run, r.replicas = r, newReplicaLog(r)
 	r.injector.Serving, r.injector.StallDisk = r.replicas.serving, r.stallDisk

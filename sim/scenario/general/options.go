@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"apus/sim/engine"
+	"apus/sim/scenario/backend"
 	"apus/sim/scenario/harness"
 )
 
@@ -28,6 +29,29 @@ const (
 	// VaryOption is a list of numbers, each of which redraws one script or the faults of one phase.
 	VaryOption = "vary"
 )
+
+// choosesBackend reports whether a run has the mode backend. That is left to the seed if no option implies a mode.
+func choosesBackend(w *engine.World) (bool, error) {
+	var forBackend, forClients []string
+	for _, name := range slices.Sorted(maps.Keys(w.Options)) {
+		switch {
+		case name == backend.SubjectOption, name == backend.RingsOption, name == ModeOption && w.Options[name] == backendMode:
+			forBackend = append(forBackend, name+"="+w.Options[name])
+		case name != VaryOption && name != engine.PartsOption:
+			forClients = append(forClients, name+"="+w.Options[name])
+		}
+	}
+	if forBackend == nil && forClients == nil {
+		return w.Halve(backendMode), nil
+	}
+	if forBackend != nil && forClients != nil {
+		return false, fmt.Errorf("the option %s selects the mode %s, which rules out %s; remove one", forBackend[0], backendMode, forClients[0])
+	}
+	return forBackend != nil, nil
+}
+
+// IsBackendSeed reports whether a seed without options has the mode backend.
+func IsBackendSeed(seed uint64) bool { return (&engine.World{Seed: seed}).Halve(backendMode) }
 
 func (r *run) readOptions() error {
 	r.mode = stratified(r.world, "mode", calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive, exhaustive)
@@ -54,7 +78,7 @@ func (r *run) readOptions() error {
 		r.choice(FuzzOption, &fuzzing, "on", "off"),
 		r.choice(HealthOption, &health, "on", "off"),
 		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
-		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive),
+		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive, backendMode),
 		r.choice(OperatorOption, &name, slices.Sorted(maps.Keys(tasks))...),
 		r.readVariations(), harness.CheckEncryptionOptions(r.world),
 	)

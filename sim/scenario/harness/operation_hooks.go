@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
 	"net"
@@ -17,13 +18,15 @@ type OperationHook struct {
 	NetworkOnly bool             // ignore file operations
 	When        func(int64) bool // selects the operations, numbered from 0
 	Do          func()
+	Touch       func(file string) // if set, is told the file of each operation before When, even with NetworkOnly
+	Timeout     time.Duration     // after which the daemon continues although Do has not returned; default 100 ms
 	Operations  atomic.Int64
 	Running     sync.WaitGroup
-	mu          sync.Mutex // serializes calls of Do
+	turn        chan struct{} // serializes calls of Do; waiting for a sync.Mutex would stop simulated time
 }
 
-// step counts an operation. If the operation is selected, it starts Do and waits for it for at
-// most hookTimeout.
+// step counts an operation. If the operation is selected, it starts Do and waits for it, but not
+// for ever: Do may need something that the daemon holds.
 func (i *OperationHook) step() {
 	if !i.When(i.Operations.Add(1) - 1) {
 		return
@@ -31,13 +34,23 @@ func (i *OperationHook) step() {
 	done := make(chan struct{})
 	i.Running.Go(func() {
 		defer close(done)
-		i.mu.Lock()
-		defer i.mu.Unlock()
+		i.turn <- struct{}{}
+		defer func() { <-i.turn }()
 		i.Do()
 	})
 	select {
 	case <-done:
-	case <-time.After(hookTimeout):
+	case <-time.After(cmp.Or(i.Timeout, 100*time.Millisecond)):
+	}
+}
+
+// fileStep is like step for an operation on a file.
+func (i *OperationHook) fileStep(name string) {
+	if i.Touch != nil {
+		i.Touch(name)
+	}
+	if !i.NetworkOnly {
+		i.step()
 	}
 }
 
@@ -48,7 +61,7 @@ type hookFS struct {
 
 // OpenFile implements host.FS.
 func (f *hookFS) OpenFile(name string, flag int, perm fs.FileMode) (host.File, error) {
-	f.hook.step()
+	f.hook.fileStep(name)
 	file, err := f.FS.OpenFile(name, flag, perm)
 	if err != nil {
 		return nil, err
@@ -58,19 +71,19 @@ func (f *hookFS) OpenFile(name string, flag int, perm fs.FileMode) (host.File, e
 
 // Rename implements host.FS.
 func (f *hookFS) Rename(from, to string) error {
-	f.hook.step()
+	f.hook.fileStep(from)
 	return f.FS.Rename(from, to)
 }
 
 // Remove implements host.FS.
 func (f *hookFS) Remove(name string) error {
-	f.hook.step()
+	f.hook.fileStep(name)
 	return f.FS.Remove(name)
 }
 
 // ReadDir implements host.FS.
 func (f *hookFS) ReadDir(name string) ([]fs.DirEntry, error) {
-	f.hook.step()
+	f.hook.fileStep(name)
 	return f.FS.ReadDir(name)
 }
 
@@ -83,7 +96,7 @@ type hookFile struct {
 // lock and again under the next.
 func (f *hookFile) TryLockRange(mode host.LockMode, offset, length int64) error {
 	if mode != host.Unlocked {
-		f.hook.step()
+		f.hook.fileStep(f.Name())
 	}
 	return f.File.TryLockRange(mode, offset, length)
 }
@@ -114,12 +127,10 @@ func (c *hookConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// hookTimeout lets the daemon continue if the hook blocks on something that the daemon holds.
-const hookTimeout = 100 * time.Millisecond
-
 // Install wraps the network and the file system of a daemon's host with the hook.
 func (i *OperationHook) Install(h *host.Host) {
-	if h.Net = (&hookNet{h.Net, i}); !i.NetworkOnly {
+	i.turn = make(chan struct{}, 1)
+	if h.Net = (&hookNet{h.Net, i}); !i.NetworkOnly || i.Touch != nil {
 		h.FS = &hookFS{h.FS, i}
 	}
 }

@@ -1,0 +1,190 @@
+package backend
+
+import (
+	"context"
+	"fmt"
+	"syscall"
+	"time"
+
+	"apus/faults/plan"
+	"apus/impl/host"
+	"apus/sim/disk"
+	"apus/sim/message"
+	"apus/sim/scenario/harness"
+)
+
+// beginFault begins a fault in one of so many rounds. None destroys durable data.
+func (rd *round) beginFault(oneIn int) (end func()) {
+	nodes, kinds := pick(rd.rng, []int{rd.node}, []int{rd.node}, rd.allNodes()[:2], rd.allNodes()), 7
+	if rd.daemon == noDaemon {
+		nodes, kinds = []int{rd.node}, 5
+	}
+	var begin func() func()
+	switch rd.rng.IntN(kinds) {
+	case 0, 1, 2:
+		begin = func() func() { return rd.setRule(nodes, rd.drawDiskErrors()) }
+	case 3: // it changes the order of concurrent requests in the servers
+		begin = func() func() {
+			return rd.setRule(nodes, disk.Rule{Prob: pick(rd.rng, 0.05, 0.3), Tail: pick(rd.rng, 2*time.Millisecond, 30*time.Millisecond)})
+		}
+	case 4:
+		if rd.crashes {
+			begin = func() func() { return rd.crashInServer(nodes[0]) }
+		}
+	case 5:
+		begin = rd.failRequests
+	case 6:
+		begin = func() func() { return rd.disturbNetwork(nodes[0]) }
+	}
+	if begin == nil || !rd.oneIn(oneIn) || !rd.part("a fault") {
+		return func() {}
+	}
+	undo := begin()
+	return func() {
+		undo()
+		rd.note(nil, "the fault ends")
+	}
+}
+
+// drawDiskErrors draws errors that say nothing about the stored data. After a failed sync, unsynced data is lost.
+func (rd *round) drawDiskErrors() disk.Rule {
+	const syncs, lookups = disk.OpSync | disk.OpSyncDir | disk.OpSyncAll, disk.OpOpen | disk.OpReadDir | disk.OpStat
+	rule := pick(rd.rng,
+		disk.Rule{Ops: disk.OpPersistent &^ syncs, Err: host.ErrNoSpace},
+		disk.Rule{Ops: disk.OpPersistent, Err: host.ErrIO},
+		disk.Rule{Ops: syncs, Err: host.ErrIO},
+		disk.Rule{Ops: lookups, Err: syscall.ENOMEM},
+		disk.Rule{Ops: lookups | disk.OpPersistent, Err: syscall.ENOMEM},
+	)
+	rule.Process, rule.Path = "*/*", pick(rd.rng, "", "", "/containers**", "**.db*", "**.pending", "/redo_log**")
+	if rd.hot[0].isObject() {
+		rule.Path = pick(rd.rng, "", "", "/objects**", "/objects**", "/redo_log**", pick(rd.rng, "**hashes*", "/async_pending**"))
+	}
+	if rd.daemon != noDaemon {
+		rule.Process = pick(rd.rng, "*/*", "*/*-server*", "*/* once")
+	}
+	switch rd.rng.IntN(3) {
+	case 0:
+		rule.Prob = pick(rd.rng, 0.02, 0.1, 0.4)
+	case 1:
+		rule.Skip, rule.Count = rd.rng.IntN(pick(rd.rng, 8, 60)), 1
+	default:
+		rule.Skip = rd.rng.IntN(pick(rd.rng, 8, 60))
+	}
+	return rule
+}
+
+const roundRule = "round"
+
+// setRule applies a rule to the disks of some nodes. It outlasts a power cut.
+func (rd *round) setRule(nodes []int, rule disk.Rule) (end func()) {
+	var names []string
+	for _, node := range nodes {
+		rd.cluster.Device(node, "d1").SetRule(roundRule, rule)
+		names = append(names, rd.name(node))
+	}
+	rd.failsDisks = rule.Err != nil
+	effect, kind := fmt.Sprintf("fail with %q", rule.Err), "disk-error"
+	if rule.Err == nil {
+		effect, kind = "are slow", "disk-slow"
+	}
+	rd.note(nil, "the disks of %v %s: %v on %q by %q, p=%v, after %d, at most %d times", names, effect, rule.Ops, rule.Path, rule.Process, rule.Prob, rule.Skip, rule.Count)
+	rd.countFault(kind)
+	return func() {
+		for _, node := range nodes {
+			rd.cluster.Device(node, "d1").ClearRule(roundRule)
+		}
+	}
+}
+
+func (rd *round) failRequests() (end func()) {
+	noise := message.Noise{
+		OneIn: pick(rd.rng, 1, 2, 3, 6), Effect: pick(rd.rng, message.Fail, message.FailAfter, message.Truncate, message.Unmounted, message.Lose),
+		Spared: pick(rd.rng, "", rd.name(rd.drawNode())), Seed: rd.rng.Uint64(),
+	}
+	rd.note(nil, "%v", noise)
+	stop := rd.injector.SetNoise(noise)
+	return func() {
+		if stop() > 0 {
+			rd.countFault("daemon-request-fail")
+		}
+	}
+}
+
+func (rd *round) disturbNetwork(node int) (end func()) {
+	e := pick(rd.rng,
+		plan.Event{Kind: "net-refuse", Target: rd.name((node + 1) % len(rd.cluster.Nodes()))},
+		plan.Event{Kind: "net-reset", Target: rd.name(node), Args: map[string]string{"after": fmt.Sprint(300 + rd.rng.IntN(pick(rd.rng, 1000, 5000)))}},
+	)
+	undo := rd.apply(e)
+	return func() { rd.fail(undo(rd.ctx)) }
+}
+
+// crashInServer crashes a node before a random disk operation of its servers.
+func (rd *round) crashInServer(node int) (end func()) {
+	stalled, ended, done := make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
+	clear := func() { rd.cluster.Device(node, "d1").ClearRule(roundRule) }
+	rd.cluster.Device(node, "d1").SetRule(roundRule, disk.Rule{
+		Ops: disk.OpPersistent, Process: "*/*-server*", Skip: rd.rng.IntN(pick(rd.rng, 10, 40, 100)), Count: 1, Stall: true, Notify: stalled,
+	})
+	go func() {
+		defer close(done)
+		select {
+		case <-stalled:
+			rd.note(nil, "a server of %s waits for a disk operation", rd.name(node))
+			time.Sleep(pick(rd.rng, 0, 20*time.Millisecond)) // other requests may be acknowledged meanwhile
+			rd.crash(node)
+			clear()
+		case <-ended:
+		}
+	}()
+	return func() {
+		close(ended)
+		<-done
+		clear()
+	}
+}
+
+// crash kills the processes of some nodes, cuts their power or remounts their disks, and waits until they run again. It does nothing during another crash.
+func (rd *round) crash(nodes ...int) {
+	if rd.crashing.Swap(true) {
+		return
+	}
+	defer rd.crashing.Store(false)
+	e := plan.Event{Kind: "power-cut", Args: map[string]string{"mode": pick(rd.rng, "drop", "drop", "random", "metadata")}}
+	if rd.failsDisks && rd.subject.hasDatabases() { // SQLite cannot repair a torn page from a journal whose sync has failed
+		e.Args["mode"] = "drop"
+	}
+	if rd.oneIn(3) {
+		e = pick(rd.rng, plan.Event{Kind: "kill"}, plan.Event{Kind: "kill"}, plan.Event{Kind: "disk-dropout", For: time.Second, Args: e.Args})
+	}
+	var starts []func(context.Context) error
+	for _, node := range nodes {
+		if e.Target = rd.name(node); e.Kind == "disk-dropout" {
+			e.Target += "/d1"
+		} else {
+			rd.killDaemons(node)
+		}
+		starts = append(starts, rd.apply(e))
+	}
+	rd.fail(harness.UndoAll(starts)(rd.ctx))
+	rd.fail(rd.cluster.AwaitReady(rd.ctx, harness.BootTimeout))
+}
+
+// apply begins a fault of the catalog, and returns the function that ends it.
+func (rd *round) apply(e plan.Event) (undo func(context.Context) error) {
+	rd.note(nil, "%v", e)
+	rd.countFault(e.Kind)
+	undo, err := rd.cluster.Apply(rd.ctx, e)
+	if rd.fail(err); undo == nil {
+		return func(context.Context) error { return nil }
+	}
+	return undo
+}
+
+// fail records an error of the simulation, which may be nil.
+func (rd *round) fail(err error) {
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	rd.errs = append(rd.errs, err)
+}

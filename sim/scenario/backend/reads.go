@@ -1,0 +1,122 @@
+package backend
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"apus/impl/client/info"
+	"apus/impl/swift"
+	"apus/sim/scenario/harness"
+)
+
+// raiseFloor records that a node has acknowledged a write, if no daemon has a reason to move it.
+func (rd *round) raiseFloor(it *item, w *write, req request) {
+	stays := slices.Contains(rd.primaries(req.ring, it.path), req.node) && rd.rings == sameRings && !rd.subject.shards() && !it.isCoded() && !it.corrupt
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	if stays && w.method != http.MethodPost && w.at.After(it.floor[req.node]) {
+		it.floor[req.node] = w.at
+	}
+}
+
+// maxLoggedSize is the size of the largest body that goes through the write-ahead log.
+const maxLoggedSize = 64 << 10
+
+// checkDurable reports a write that bypasses the write-ahead log, and whose file a power cut would remove after the response.
+func (rd *round) checkDurable(it *item, w *write, node int) {
+	if rd.logsObjects && (len(w.body) <= maxLoggedSize || it.isCoded()) || rd.crashing.Load() {
+		return
+	}
+	dir := rd.objectDir(it)
+	files, _ := rd.cluster.Inspect(node).ReadDir(path.Join(harness.FirstDevicePath, dir)) // a daemon may have removed it
+	if len(files) == 0 || !strings.HasPrefix(files[len(files)-1].Name(), w.at.Internal()) {
+		return
+	}
+	if !slices.ContainsFunc(files, func(f fs.DirEntry) bool {
+		return strings.HasPrefix(f.Name(), w.at.Internal()) && rd.cluster.Device(node, "d1").KeepsName(path.Join(dir, f.Name()))
+	}) {
+		rd.violate("copies/lost", it, "%s has acknowledged the %v, but a power cut would remove its file", rd.name(node), w)
+	}
+}
+
+// objectDir returns the directory of an object within a device.
+func (r *run) objectDir(it *item) string {
+	partition, _ := r.locate(it.ring(), it.path)
+	hash := r.cluster.Hasher().Hash(it.path)
+	return path.Join(strings.Replace(it.ring(), "object", "objects", 1), fmt.Sprint(partition), hash.Suffix(), hash.String())
+}
+
+// read reads an item from a primary that has acknowledged a write. Unless it fails, it must respond with that write or a newer one.
+func (rd *round) read(it *item) {
+	rd.mu.Lock()
+	node, floor := 0, swift.Timestamp{}
+	for n := range rd.cluster.Nodes() {
+		if it.floor[n].After(floor) {
+			node, floor = n, it.floor[n]
+		}
+	}
+	rd.mu.Unlock()
+	if floor.IsZero() {
+		if it.kind == rowItem { // it makes the server merge its pending rows
+			rd.readRow(it, rd.node)
+		}
+		return
+	}
+	resp, matches := rd.readRow, (*write).isListedAs
+	if it.isObject() {
+		resp, matches = rd.readObject, (*write).isServedAs
+	}
+	got := resp(it, node)
+	if got.status == 0 || got.status >= http.StatusInternalServerError {
+		return
+	}
+	rd.mu.Lock()
+	rd.report.Checks++
+	valid := slices.ContainsFunc(it.writes, func(w *write) bool { return w.outcome != noEffect && !w.at.Before(floor) && matches(w, got) })
+	rd.mu.Unlock()
+	if !valid {
+		rd.violate("copies/order", it, "%s has acknowledged the write with the timestamp %s, but responds with %d, the timestamp %q and %.200q",
+			rd.name(node), floor.Internal(), got.status, got.header.Get(swift.BackendTimestamp), got.body)
+	}
+}
+
+func (rd *round) readObject(it *item, node int) response {
+	header := harness.Header{swift.BackendStoragePolicyIndex: strconv.Itoa(it.container.policy)}
+	return rd.do(request{item: it, node: node, ring: it.ring(), method: http.MethodGet, path: it.path, header: header})
+}
+
+// isServedAs reports whether the response to a GET shows a PUT or DELETE.
+func (w *write) isServedAs(resp response) bool {
+	if cmp.Or(resp.header.Get(swift.BackendDataTimestamp), resp.header.Get(swift.BackendTimestamp)) != w.at.Internal() {
+		return false
+	}
+	return w.method == http.MethodDelete && resp.status == http.StatusNotFound || w.method == http.MethodPut && resp.ok() && resp.body == w.body
+}
+
+// readRow lists the item. The end marker excludes names of which it is a prefix.
+func (rd *round) readRow(it *item, node int) response {
+	header := harness.Header{}
+	if rd.failsDisks || rd.secondWorker != nil { // other listings may omit rows that are unreadable, or that another process has only logged
+		header[info.MajorityHeader] = "true"
+	}
+	query := "format=json&prefix=" + it.path.Object + "&end_marker=" + it.path.Object + "0"
+	return rd.do(request{item: it, node: node, ring: "container", method: http.MethodGet, path: it.container.path, query: query, header: header})
+}
+
+// isListedAs reports whether the response of readRow shows a write.
+func (w *write) isListedAs(resp response) bool {
+	var rows []struct {
+		ContentType string `json:"content_type"`
+	}
+	if !resp.ok() || json.Unmarshal([]byte(resp.body), &rows) != nil {
+		return false
+	}
+	return w.method == http.MethodDelete && len(rows) == 0 || len(rows) == 1 && rows[0].ContentType == w.contentType
+}

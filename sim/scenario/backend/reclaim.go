@@ -1,0 +1,57 @@
+package backend
+
+import (
+	"context"
+	"path"
+
+	"apus/impl/daemon"
+	"apus/sim/scenario/harness"
+)
+
+// checkReclamation lets reclaim_age pass. The daemons must then remove all tombstones and everything that was
+// superseded, and nothing else.
+func (r *run) checkReclamation(ctx context.Context) error {
+	if len(r.items) == 0 || !r.world.Part("more than reclaim_age passes") {
+		return nil
+	}
+	r.note(nil, "more than reclaim_age passes")
+	r.cluster.AdvanceClocks(harness.HealReclaimAge * 8 / 7)
+	if r.items[0].isObject() {
+		r.sweep(ctx, daemon.ObjectAuditor) // it invalidates the suffixes with old tombstones
+	}
+	seen, err := r.repair(ctx)
+	if err != nil || r.failed() {
+		return err
+	}
+	for _, it := range r.items {
+		s := it.state()
+		var found []version
+		switch r.report.Checks++; {
+		case it.isObject():
+			r.checkFiles(it, s)
+			fallthrough
+		case it.kind == rowItem:
+			found = rowVersions(it, seen)
+		case it.kind == containerItem: // as in Swift, the replicas restore each other's removed metadata items
+			found = containerVersions(it, seen, false)
+		}
+		if !s.exists() && len(found) > 0 && !r.failed() {
+			r.violate("reclaim/tombstone", it, "more than reclaim_age after the deletion, databases still have %v", found)
+		}
+	}
+	return nil
+}
+
+// checkFiles reports a file of an object that is not needed for its state.
+func (r *run) checkFiles(it *item, s state) {
+	dir := path.Join(harness.FirstDevicePath, r.objectDir(it))
+	for node := range r.cluster.Nodes() {
+		files, _ := r.cluster.Inspect(node).ReadDir(dir) // most nodes do not have it
+		for _, f := range files {
+			const maxFiles = 3 // as in Swift, the last .meta file with a content type stays even if the data is newer than that
+			if (!s.exists() || f.Name() < s.data.at.Internal() || len(files) > maxFiles) && !r.failed() {
+				r.violate("reclaim/file", it, "more than reclaim_age after the last write, %s still has %s", r.name(node), f.Name())
+			}
+		}
+	}
+}

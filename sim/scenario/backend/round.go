@@ -1,0 +1,224 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"apus/impl/daemon"
+)
+
+// round is some writes to a few items of one partition, a pass of a daemon that has work because of them, and what happens meanwhile.
+type round struct {
+	*run
+	ctx     context.Context
+	rng     *rand.Rand
+	title   string
+	crashes bool // may happen
+
+	node      int // runs the daemon, and gets most of the writes
+	daemon    daemon.Kind
+	container *container
+	partition uint32 // of the objects
+	hot       []*item
+
+	failsDisks   bool         // there is a fault of disk operations, or has been
+	passes       atomic.Int32 // in progress
+	crashing     atomic.Bool
+	background   sync.WaitGroup
+	late         []func()           // writes that are sent after newer ones
+	kills        map[int][]func()   // by node; see onCrash
+	secondWorker func(request) bool // selects its requests; nil if there is none
+	errs         []error
+}
+
+func (r *run) newRound(ctx context.Context, title string, crashes bool) *round {
+	rd := &round{run: r, ctx: ctx, rng: r.world.Stream(title), title: title, crashes: crashes, kills: map[int][]func(){}}
+	rd.node, rd.daemon, rd.partition = rd.anyNode(), pick(rd.rng, r.subject.daemons...), rd.rng.Uint32N(1<<partPower)
+	return rd
+}
+
+func (rd *round) oneIn(n int) bool { return rd.rng.IntN(n) == 0 }
+
+func (rd *round) anyNode() int { return rd.rng.IntN(len(rd.cluster.Nodes())) }
+
+func (rd *round) allNodes() []int { return rd.rng.Perm(len(rd.cluster.Nodes())) }
+
+// drawNode returns the round's node or, less often, any.
+func (rd *round) drawNode() int { return pick(rd.rng, rd.node, rd.node, rd.node, rd.anyNode()) }
+
+// part reports whether shrinking has left a part of the round.
+func (rd *round) part(name string) bool { return rd.world.Part(rd.title + ": " + name) }
+
+func (rd *round) play() error {
+	what := "a pass of the " + string(rd.daemon)
+	if rd.daemon == noDaemon {
+		what = "reads"
+	}
+	if !rd.part("writes and " + what + " on " + rd.name(rd.node)) {
+		return nil
+	}
+	rd.drawContainer()
+	for range pick(rd.rng, 1, 2, 4, 6) {
+		if it := rd.drawItem(); !slices.Contains(rd.hot, it) {
+			rd.hot = append(rd.hot, it)
+		}
+	}
+	if rd.oneIn(4) {
+		if it := rd.corruptCopies(); it != nil && !slices.Contains(rd.hot, it) {
+			rd.hot = append(rd.hot, it)
+		}
+	}
+	if rd.hot[0].ring() != "account" && rd.oneIn(6) && rd.part("a second worker") {
+		defer rd.startSecondWorker()()
+	}
+	var endFault func()
+	if rd.daemon == noDaemon {
+		endFault = rd.stressServers()
+	} else {
+		endFault = rd.stressDaemon()
+	}
+	for _, send := range rd.late {
+		send()
+	}
+	rd.background.Wait()
+	endFault()
+	if rd.oneIn(2) {
+		rd.read(pick(rd.rng, rd.hot...))
+	}
+	if rd.oneIn(rd.subject.rounds) && rd.part("two days pass") {
+		rd.advance()
+	}
+	return errors.Join(append(rd.errs, rd.ctx.Err())...)
+}
+
+// stressServers sends bursts of requests during a fault, which may also hit the recovery from a crash.
+func (rd *round) stressServers() (endFault func()) {
+	if rd.oneIn(2) {
+		rd.burst()
+	}
+	endFault = rd.beginFault(1)
+	for range pick(rd.rng, 1, 1, 2, 3) {
+		rd.burst()
+		time.Sleep(pick(rd.rng, 0, 0, time.Second, 3*time.Second))
+		if rd.crashes && !rd.oneIn(3) {
+			rd.crash(rd.node)
+		}
+		rd.hot[rd.rng.IntN(len(rd.hot))] = rd.drawItem()
+	}
+	return endFault
+}
+
+// stressDaemon gives the daemon work, and disturbs its pass.
+func (rd *round) stressDaemon() (endFault func()) {
+	for _, it := range rd.hot {
+		for n := range pick(rd.rng, 1, 2, 2, 3) {
+			rd.write(it, n == 0 && rd.oneIn(2))
+		}
+	}
+	time.Sleep(pick(rd.rng, 0, 0, time.Second, 3*time.Second))
+	endFault = rd.beginFault(2)
+	rd.interleavePass()
+	if rd.crashes && rd.oneIn(3) && rd.part("a crash after the pass") {
+		rd.crash(pick(rd.rng, []int{rd.node}, rd.allNodes(), rd.allNodes())...)
+	}
+	return endFault
+}
+
+// drawContainer chooses the container of the round's rows, or creates one.
+func (rd *round) drawContainer() {
+	const maxContainers = 4
+	if len(rd.containers) == 0 || len(rd.containers) < maxContainers && rd.daemon == daemon.ContainerReplicator && !rd.subject.shards() && rd.oneIn(6) {
+		rd.addContainer()
+	}
+	rd.container = rd.containers[max(rd.rng.IntN(len(rd.containers)), rd.rng.IntN(len(rd.containers)))]
+}
+
+// drawItem returns a new item or, less often, an old one. A further write would hide the loss of the last.
+func (rd *round) drawItem() *item {
+	const maxEmptyContainers = 6 // each makes the repair more costly
+	kind := pick(rd.rng, rd.subject.kinds...)
+	old := slices.DeleteFunc(slices.Clone(rd.items), func(it *item) bool { return it.kind != kind || !rd.suits(it) })
+	if len(old) > 0 && rd.oneIn(4) || kind == containerItem && len(old) >= maxEmptyContainers {
+		return pick(rd.rng, old...)
+	}
+	return rd.newItem(kind)
+}
+
+// suits reports whether an item is in the round's container and partition.
+func (rd *round) suits(it *item) bool {
+	if it.isObject() {
+		partition, _ := rd.locate(it.ring(), it.path)
+		return partition == rd.partition && it.container == rd.container
+	}
+	return it.container == nil || it.container == rd.container
+}
+
+// write sends a new write of an item to one node, or else also to most primaries. Some writes are overtaken by later ones.
+func (rd *round) write(it *item, spread bool) {
+	if it.corrupt && it.isCoded() { // as in Swift, the quarantine of a fragment takes those of newer writes with it
+		return
+	}
+	w, node := rd.newWrite(it, ""), rd.drawNode()
+	if last := rd.stateOf(it).data; last != nil && (it.kind == containerItem || w.method == http.MethodPost) && !rd.oneIn(3) {
+		node = last.node // other nodes may refuse it
+	}
+	if it.kind != containerItem && !spread && rd.oneIn(10) {
+		rd.late = append(rd.late, func() { rd.send(it, w, node) })
+		return
+	}
+	rd.send(it, w, node)
+	if !spread || it.isCoded() && w.method == http.MethodPut {
+		return
+	}
+	missed := pick(rd.rng, node, node, rd.anyNode())
+	for _, other := range rd.primaries(it.ring(), it.path) {
+		if other != node && other != missed {
+			rd.send(it, w, other)
+		}
+	}
+}
+
+// burst writes and reads the round's items, one after another or all at once. In that case a crash may follow the first response.
+func (rd *round) burst() {
+	var steps []func()
+	for _, it := range rd.hot {
+		for range pick(rd.rng, 1, 1, 2, 3) {
+			steps = append(steps, pick(rd.rng, func() { rd.write(it, false) }, func() { rd.write(it, false); rd.read(it) }))
+		}
+	}
+	if rd.oneIn(2) {
+		for _, step := range steps {
+			step()
+		}
+		return
+	}
+	done := make(chan struct{}, len(steps))
+	for _, step := range steps {
+		delay := time.Duration(rd.rng.IntN(pick(rd.rng, 100, 3000))) * time.Microsecond
+		rd.background.Go(func() {
+			time.Sleep(delay)
+			step()
+			done <- struct{}{}
+		})
+	}
+	if rd.crashes && rd.oneIn(3) {
+		<-done
+		rd.crash(rd.node)
+	}
+	rd.background.Wait()
+}
+
+// advance lets two days pass, unless the tombstones since the last repair would then be older than reclaim_age.
+func (rd *round) advance() {
+	const step, limit = 48 * time.Hour, 3
+	if rd.advances++; rd.advances <= limit {
+		rd.note(nil, "%v pass", step)
+		rd.cluster.AdvanceClocks(step)
+	}
+}

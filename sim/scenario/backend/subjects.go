@@ -1,0 +1,92 @@
+package backend
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"apus/impl/daemon"
+)
+
+// Options that override what the seed chooses.
+const (
+	SubjectOption = "subject"
+	RingsOption   = "rings"
+)
+
+// subject is the part of the storage layer on which a run concentrates. Its repair then needs few daemons.
+type subject struct {
+	name   string
+	kinds  []itemKind
+	policy int
+	// daemons make the passes of the rounds. noDaemon stands for a round of requests and crashes.
+	daemons []daemon.Kind
+	// repairers are in an order in which each helps the next.
+	repairers []daemon.Kind
+	rounds    int // in a phase
+}
+
+const noDaemon daemon.Kind = ""
+
+// subjects returns the subjects, each as often as it is to be drawn.
+func subjects() []subject {
+	const (
+		objects, fragments, updater    = daemon.ObjectReplicator, daemon.ObjectReconstructor, daemon.ObjectUpdater
+		containers, accounts, reporter = daemon.ContainerReplicator, daemon.AccountReplicator, daemon.ContainerUpdater
+		sharder                        = daemon.ContainerSharder
+	)
+	type kinds = []daemon.Kind
+	replicas := subject{"objects", []itemKind{objectItem}, replicated, kinds{objects, objects, objects, objects, daemon.ObjectAuditor, noDaemon, noDaemon, noDaemon}, kinds{objects}, 30}
+	rows := subject{"rows", []itemKind{rowItem, rowItem, rowItem, metadataItem}, replicated,
+		kinds{containers, containers, containers, containers, containers, reporter, daemon.ContainerAuditor, noDaemon, noDaemon, noDaemon}, kinds{containers, accounts, reporter}, 24}
+	return []subject{
+		replicas, replicas, rows, rows,
+		{"fragments", []itemKind{objectItem}, coded, kinds{fragments, fragments, fragments, fragments, fragments, daemon.ObjectAuditor, noDaemon, noDaemon}, kinds{fragments}, 20},
+		{"updates", []itemKind{listedItem}, replicated, kinds{updater, updater, updater, objects, containers, noDaemon}, kinds{objects, containers, updater, accounts, reporter}, 20},
+		{"containers", []itemKind{containerItem, containerItem, metadataItem}, replicated, kinds{containers, containers, reporter, reporter, accounts, accounts}, kinds{containers, accounts, reporter}, 20},
+		{"shards", []itemKind{rowItem}, replicated, kinds{sharder, sharder, sharder, sharder, containers}, kinds{containers, sharder, objects, updater, accounts, reporter}, 14},
+	}
+}
+
+// hasDatabases reports whether the run has an account and containers.
+func (s *subject) hasDatabases() bool { return s.kinds[0] != objectItem }
+
+func (s *subject) shards() bool { return slices.Contains(s.repairers, daemon.ContainerSharder) }
+
+// The values of RingsOption.
+const (
+	sameRings        = "same"
+	changedRings     = "changed"     // half of the nodes get a rebalanced ring late
+	conflictingRings = "conflicting" // each of two nodes takes the other for the primary
+)
+
+func (r *run) readOptions() error {
+	all, names := subjects(), []string{}
+	for _, s := range all {
+		names = append(names, s.name)
+	}
+	i, err := r.choose(SubjectOption, names)
+	if err != nil {
+		return err
+	}
+	rings := []string{sameRings, sameRings, sameRings, changedRings, conflictingRings}
+	j, err := r.choose(RingsOption, rings)
+	if err != nil {
+		return err
+	}
+	r.subject, r.rings = &all[i], rings[j]
+	r.world.Mark("backend subject: " + r.subject.name)
+	return nil
+}
+
+// choose returns the index of an option's value, which the seed chooses unless it is given.
+func (r *run) choose(option string, values []string) (int, error) {
+	given, ok := r.world.Options[option]
+	if !ok {
+		return r.world.Stratified(option, len(values)), nil
+	}
+	if i := slices.Index(values, given); i >= 0 {
+		return i, nil
+	}
+	return 0, fmt.Errorf("the option %s is %q; use one of %s", option, given, strings.Join(slices.Compact(slices.Clone(values)), ", "))
+}

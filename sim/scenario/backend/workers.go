@@ -1,0 +1,62 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"apus/impl/daemon"
+	"apus/sim/cluster"
+)
+
+// secondPort is added to the port of a server for its second worker.
+const secondPort = 100
+
+// startSecondWorker runs another server on the disks of the round's node, as during a reload or with a separate
+// replication network. It gets half of the requests until stop is called.
+func (rd *round) startSecondWorker() (stop func()) {
+	kind, ring := daemon.ContainerServer, "container"
+	if rd.hot[0].isObject() {
+		kind, ring = daemon.ObjectServer, rd.hot[0].ring()
+	}
+	_, port := rd.locate(ring, rd.hot[0].path)
+	ctx, cancel := context.WithCancel(rd.ctx)
+	done := make(chan struct{})
+	rd.note(nil, "a second %s starts on %s", kind, rd.name(rd.node))
+	rd.onCrash(rd.node, cancel)
+	go func() {
+		defer close(done)
+		err := rd.cluster.RunDaemon(ctx, rd.node, kind, map[string]string{"bind_port": fmt.Sprint(port + secondPort)}, nil)
+		if errors.Is(err, cluster.ErrOpen) {
+			rd.violate("no leak", nil, "the second %s on %s: %v", kind, rd.name(rd.node), err)
+		}
+	}()
+	time.Sleep(100 * time.Millisecond) // until it listens
+	rd.secondWorker = func(req request) bool {
+		return ctx.Err() == nil && req.node == rd.node && req.ring == ring && rd.oneIn(2)
+	}
+	return func() {
+		cancel()
+		<-done
+		rd.note(nil, "the second %s has stopped", kind)
+	}
+}
+
+// do is like run.do, but may choose the second worker.
+func (rd *round) do(req request) response {
+	if req.second = rd.secondWorker != nil && rd.secondWorker(req); req.second {
+		req.remark += ", second worker"
+	}
+	return rd.run.do(rd.ctx, req)
+}
+
+// onCrash adds a function that ends a process when its node crashes.
+func (rd *round) onCrash(node int, kill func()) { rd.kills[node] = append(rd.kills[node], kill) }
+
+// killDaemons ends the processes of a node that the cluster does not manage.
+func (rd *round) killDaemons(node int) {
+	for _, kill := range rd.kills[node] {
+		kill()
+	}
+}

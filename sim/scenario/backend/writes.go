@@ -1,0 +1,292 @@
+package backend
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"apus/impl/swift"
+	"apus/sim/cluster"
+	"apus/sim/scenario/harness"
+)
+
+// newItem adds an item. Those of objects and rows are in the round's container.
+func (rd *round) newItem(kind itemKind) *item {
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	it := &item{kind: kind, container: rd.container, path: rd.container.path, floor: map[int]swift.Timestamp{}}
+	name := fmt.Sprintf("%c%d", 'a'+rd.rng.IntN(26), len(rd.items)) // spread over the shards
+	switch kind {
+	case objectItem, listedItem, rowItem:
+		for it.path.Object = name; !rd.suits(it); {
+			it.path.Object += "x"
+		}
+	case containerItem:
+		it.container, it.path.Container = nil, name
+	case metadataItem:
+		if it.key = "X-Container-Meta-" + swift.Title(name); rd.rng.IntN(3) == 0 {
+			it.container, it.path, it.key = nil, swift.Path{Account: cluster.Account}, "X-Account-Meta-"+swift.Title(name)
+		}
+	}
+	rd.items = append(rd.items, it)
+	return it
+}
+
+// newWrite adds a write to an item. Without a method it draws one.
+func (rd *round) newWrite(it *item, method string) *write {
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	w := &write{method: method, at: rd.now(), policy: rd.rng.IntN(2), duringPass: rd.passes.Load() > 0}
+	switch exists := it.state().exists(); {
+	case method != "":
+	case it.path.Object != "" && it.takesPost() && rd.rng.IntN(2) == 0:
+		w.method = http.MethodPost
+	case exists && rd.rng.IntN(2) == 0, it.kind != containerItem && rd.rng.IntN(10) == 0:
+		w.method = http.MethodDelete
+	default:
+		w.method = http.MethodPut
+	}
+	if n := len(it.writes); n > 0 && w.method == http.MethodPut && it.path.Object != "" && method == "" && rd.oneIn(6) { // as from the reconciler
+		if last := it.writes[n-1].at; n > it.repaired {
+			w.at = last.WithOffset(last.Offset() + 1)
+		}
+	}
+	id := fmt.Sprint("write", len(it.writes)+1)
+	if w.method != http.MethodDelete {
+		w.value = id
+	}
+	if w.method == http.MethodPut || w.method == http.MethodPost && rd.rng.IntN(2) == 0 {
+		w.contentType = "text/" + id
+	}
+	if w.method == http.MethodPut && it.isObject() {
+		text := fmt.Sprintf("%s\r\nDELETE %s\r\nX-Timestamp: 9999999999\r\n\r\n", id, it.path) // SSYNC must not take it for a sub-request
+		w.body = strings.Repeat(text, pick(rd.rng, 0, 1, 1, 1, 1, 1, 3*segmentSize/len(text), maxLoggedSize/len(text)+1))
+	}
+	it.writes = append(it.writes, w)
+	return w
+}
+
+// send sends a write to one node, and records its outcome.
+func (rd *round) send(it *item, w *write, node int) {
+	rd.mu.Lock()
+	before := w.outcome
+	if w.outcome = max(before, unknown); before == noEffect {
+		w.node = node
+	}
+	rd.mu.Unlock()
+	var result outcome
+	switch {
+	case it.kind == rowItem:
+		result = rd.sendRow(it, w, node)
+	case it.kind == metadataItem:
+		result = rd.sendMetadata(it, w, node)
+	case it.kind == containerItem:
+		result = rd.sendContainer(it, w, node)
+	case it.isCoded() && w.method == http.MethodPut:
+		result = rd.sendFragments(it, w, node)
+	default:
+		result = rd.sendObject(it, w, request{node: node, body: w.body}, true)
+	}
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	w.outcome = max(before, result)
+}
+
+// sendObject sends a write or one of its fragments to an object server. If it is the last request of the write, the row follows.
+func (rd *round) sendObject(it *item, w *write, req request, last bool) outcome {
+	req.item, req.ring, req.method, req.path = it, it.ring(), w.method, it.path
+	req.header = harness.MergeHeaders(req.header, harness.PolicyHeader(it.container.policy, w.at))
+	for name, value := range map[string]string{"Content-Type": w.contentType, objectMetadata: w.value} {
+		if value != "" {
+			req.header[name] = value
+		}
+	}
+	last = last && it.kind == listedItem
+	serverUpdates := last && (w.method == http.MethodPost || rd.rng.IntN(3) > 0)
+	if serverUpdates {
+		partition, port := rd.locate("container", it.path)
+		to := rd.drawNode()
+		host, where := fmt.Sprint(rd.cluster.Nodes()[to].IP, ":", port), rd.name(to)
+		if rd.rng.IntN(3) == 0 {
+			host, where = harness.UnreachableAddr, "async_pending"
+		}
+		req.header["X-Container-Host"], req.header["X-Container-Device"], req.header["X-Container-Partition"] = host, "d1", fmt.Sprint(partition)
+		req.remark += ", which sends the row to " + where
+	}
+	resp := rd.do(req)
+	switch {
+	case resp.status == http.StatusConflict, resp.status == http.StatusNotFound && w.method == http.MethodPost:
+		return noEffect
+	case !resp.ok() && (resp.status != http.StatusNotFound || w.method != http.MethodDelete):
+		return unknown
+	}
+	rd.raiseFloor(it, w, req)
+	rd.checkDurable(it, w, req.node)
+	if last && !serverUpdates && rd.sendRow(it, w, rd.drawNode()) != acknowledged {
+		return unknown
+	}
+	return acknowledged
+}
+
+const objectMetadata = "X-Object-Meta-Write"
+
+// sendFragments stores as few fragments as can be decoded, mostly on their primaries, and then commits one or all of them.
+func (rd *round) sendFragments(it *item, w *write, first int) outcome {
+	code := rd.cluster.Policies().ByIndex(coded).EC
+	archives := make([]string, code.Unique())
+	for segment := range slices.Chunk([]byte(w.body), segmentSize) {
+		fragments, err := code.Code().Encode(nil, segment)
+		if err != nil {
+			panic(err) // any segment can be encoded
+		}
+		for i, f := range fragments {
+			archives[i] += string(f)
+		}
+	}
+	placed := rd.placeFragments(it, first)
+	if spare := placed[0].index; len(placed) > code.Data && w.body != "" && len(it.writes) == 1 && rd.stayApart(it, placed) && rd.oneIn(2) { // only the auditor can tell
+		it.corrupt, archives[spare] = true, string(archives[spare][0]+1)+archives[spare][1:]
+		rd.note(it, "fragment %d has a corrupt header", spare)
+	}
+	for i, f := range placed {
+		last := i == len(placed)-1
+		req := request{node: f.node, body: archives[f.index], remark: fmt.Sprintf(", fragment %d, committed = %t", f.index, last), header: harness.Header{
+			"X-Backend-No-Commit": strconv.FormatBool(!last), "X-Object-Sysmeta-Ec-Frag-Index": strconv.Itoa(f.index),
+			"X-Object-Sysmeta-Ec-Etag": harness.ETagOf(w.body), "X-Object-Sysmeta-Ec-Content-Length": strconv.Itoa(len(w.body)),
+			"X-Object-Sysmeta-Ec-Scheme": code.String(), "X-Object-Sysmeta-Ec-Segment-Size": strconv.Itoa(segmentSize),
+		}}
+		if rd.sendObject(it, w, req, last) != acknowledged {
+			return unknown
+		}
+	}
+	return acknowledged
+}
+
+// fragment is the index of a fragment and its node.
+type fragment struct{ index, node int }
+
+// stayApart reports whether no node will ever have two of the fragments, which it would quarantine together.
+func (rd *round) stayApart(it *item, placed []fragment) bool {
+	code, primaries := rd.cluster.Policies().ByIndex(coded).EC, rd.primaries(it.ring(), it.path)
+	return rd.rings == sameRings && !slices.ContainsFunc(placed, func(f fragment) bool {
+		at := slices.Index(primaries, f.node)
+		return at >= 0 && code.Index(at) != f.index
+	})
+}
+
+// placeFragments draws the fragments of an upload. They have different indexes and different nodes, one of which is given.
+func (rd *round) placeFragments(it *item, first int) (placed []fragment) {
+	code, primaries := rd.cluster.Policies().ByIndex(coded).EC, rd.primaries(it.ring(), it.path)
+	count := code.Data + pick(rd.rng, 0, 0, 1)
+	for node := first; len(placed) < count; node = rd.anyNode() {
+		f := fragment{rd.rng.IntN(code.Unique()), node}
+		if at := slices.Index(primaries, node); at >= 0 && rd.rng.IntN(5) > 0 {
+			f.index = code.Index(at)
+		}
+		if !slices.ContainsFunc(placed, func(other fragment) bool { return other.index == f.index || other.node == f.node }) {
+			placed = append(placed, f)
+		}
+	}
+	rd.rng.Shuffle(count, func(i, j int) { placed[i], placed[j] = placed[j], placed[i] })
+	return placed
+}
+
+// sendRow sends the row of a write to a container server, as an object server would.
+func (rd *round) sendRow(it *item, w *write, node int) outcome {
+	s := rd.stateOf(it)
+	req := request{item: it, node: node, ring: "container", method: http.MethodPut, path: it.path, header: harness.PolicyHeader(it.container.policy, w.at)}
+	switch w.method {
+	case http.MethodDelete:
+		req.method = http.MethodDelete
+	case http.MethodPut:
+		req.header = harness.MergeHeaders(req.header, rowHeader(state{w, w, w}))
+	case http.MethodPost:
+		if !s.exists() || s.metadata.at.After(w.at) { // the object server would refuse it
+			return noEffect
+		}
+		if s.metadata = w; w.contentType != "" {
+			s.contentType = w
+		}
+		req.header, req.remark = harness.MergeHeaders(req.header, rowHeader(s)), ", for "+w.String()
+	}
+	if !rd.doCreating(req).ok() {
+		return unknown
+	}
+	if it.kind == rowItem {
+		rd.raiseFloor(it, w, req)
+	}
+	return acknowledged
+}
+
+func rowHeader(s state) harness.Header {
+	return harness.Header{
+		"X-Timestamp": s.data.at.Internal(), "X-Size": strconv.Itoa(len(s.data.body)), "X-Etag": harness.ETagOf(s.data.body),
+		"X-Content-Type": s.contentType.contentType, "X-Content-Type-Timestamp": s.contentType.at.Internal(), "X-Meta-Timestamp": s.metadata.at.Internal(),
+	}
+}
+
+func (rd *round) sendMetadata(it *item, w *write, node int) outcome {
+	header := harness.Header{"X-Timestamp": w.at.Internal(), it.key: w.value}
+	req := request{item: it, node: node, ring: it.ring(), method: http.MethodPost, path: it.path, header: header, remark: fmt.Sprintf(", value %q", w.value)}
+	if !rd.doCreating(req).ok() {
+		return unknown
+	}
+	return acknowledged
+}
+
+// doCreating sends a request to a database. If the node has none, it creates one and tries again.
+func (rd *round) doCreating(req request) response {
+	resp := rd.do(req)
+	if resp.status != http.StatusNotFound {
+		return resp
+	}
+	create := request{item: req.item, node: req.node, ring: req.ring, method: http.MethodPut, path: req.path}
+	if c := req.item.container; c != nil {
+		create.path, create.header = c.path, harness.PolicyHeader(c.policy, c.created)
+	} else {
+		create.header = harness.Header{"X-Timestamp": req.header["X-Timestamp"]}
+	}
+	rd.do(create)
+	return rd.do(req)
+}
+
+// sendContainer creates or deletes one replica of an empty container.
+func (rd *round) sendContainer(it *item, w *write, node int) outcome {
+	req := request{item: it, node: node, ring: "container", method: w.method, path: it.path, header: harness.PolicyHeader(w.policy, w.at), remark: fmt.Sprint(", policy ", w.policy)}
+	switch resp := rd.do(req); {
+	case resp.ok():
+		return acknowledged
+	case resp.status == http.StatusConflict && w.method == http.MethodPut: // it has another policy, or a newer deletion
+		return noEffect
+	}
+	return unknown
+}
+
+// addContainer creates a container on some nodes. If they fail, its first row creates it. Objects without rows need none.
+func (rd *round) addContainer() {
+	policy := rd.subject.policy
+	c := &container{path: swift.Path{Account: cluster.Account, Container: fmt.Sprint("container", len(rd.containers)+1)}, policy: policy, created: rd.now()}
+	if rd.containers = append(rd.containers, c); !rd.subject.hasDatabases() {
+		return
+	}
+	nodes := rd.primaries("container", c.path)
+	for _, node := range pick(rd.rng, nodes, nodes[1:], []int{rd.node}) {
+		rd.do(request{node: node, ring: "container", method: http.MethodPut, path: c.path, header: harness.PolicyHeader(policy, c.created)})
+	}
+}
+
+// settle overwrites the items that are in doubt, on a cluster without faults. Every row then has its object.
+func (rd *round) settle() error {
+	for _, it := range rd.items {
+		for attempt := 0; it.inDoubt(); attempt++ {
+			if attempt == len(rd.cluster.Nodes())*4 {
+				rd.violate("model/unavailable", it, "all faults have ended, but the servers accept no write")
+				return nil
+			}
+			rd.send(it, rd.newWrite(it, http.MethodPut), rd.anyNode())
+		}
+	}
+	return rd.ctx.Err()
+}
