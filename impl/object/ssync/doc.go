@@ -41,6 +41,9 @@
 // rest of it. Empty lines are keep-alives: a receiver with a slow disk sends one every few
 // seconds so that the sender does not time out.
 //
+// A handoff offers a .meta file without data under the data timestamp 0 ([Job.Orphaned]). A receiver
+// that has the object then requests only the metadata.
+//
 // The sender limits an exchange to 4000 objects and makes as many exchanges as it needs, which
 // bounds the memory on both sides.
 //

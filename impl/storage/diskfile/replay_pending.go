@@ -54,5 +54,5 @@ func (o *Object) recoverFromLog() bool {
 		return false
 	}
 	_ = o.dev.log.Checkpoint() // after an error, the next call replays the records
-	return o.dev.log.Ready() == nil
+	return o.dev.log.Recover() == nil // Ready may not have noticed a remount yet
 }

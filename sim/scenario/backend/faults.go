@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"apus/faults/plan"
+	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/sim/disk"
 	"apus/sim/message"
@@ -20,7 +21,11 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 		nodes, kinds = []int{rd.node}, 5
 	}
 	var begin func() func()
-	switch rd.rng.IntN(kinds) {
+	kind := rd.rng.IntN(kinds)
+	if rd.daemon == daemon.ContainerSharder && rd.oneIn(2) {
+		kind = 5
+	}
+	switch kind {
 	case 0, 1, 2:
 		begin = func() func() { return rd.setRule(nodes, rd.drawDiskErrors()) }
 	case 3: // it changes the order of concurrent requests in the servers
@@ -101,6 +106,9 @@ func (rd *round) failRequests() (end func()) {
 	noise := message.Noise{
 		OneIn: pick(rd.rng, 1, 2, 3, 6), Effect: pick(rd.rng, message.Fail, message.FailAfter, message.Truncate, message.Unmounted, message.Lose),
 		Spared: pick(rd.rng, "", rd.name(rd.drawNode())), Seed: rd.rng.Uint64(),
+	}
+	if rd.subject.shards() && !rd.oneIn(3) { // some shards are unavailable
+		noise.Path, noise.Lasting, noise.OneIn, noise.Effect, noise.Spared = "/.shards_", true, 2, message.Fail, ""
 	}
 	rd.note(nil, "%v", noise)
 	stop := rd.injector.SetNoise(noise)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
@@ -84,6 +85,28 @@ func (rd *round) read(it *item) {
 	if !valid {
 		rd.violate("copies/order", it, "%s has acknowledged the write with the timestamp %s, but responds with %d, the timestamp %q and %.200q",
 			rd.name(node), floor.Internal(), got.status, got.header.Get(swift.BackendTimestamp), got.body)
+	}
+}
+
+// checkRecovery reports a server that cannot read the round's items some time after its disk has recovered. The first
+// attempts may get the errors of earlier writebacks.
+func (rd *round) checkRecovery() {
+	const attempts = 3
+	time.Sleep(harness.DeviceRecoveryTimeout)
+	for _, it := range rd.hot {
+		read := rd.readRow
+		if it.isObject() {
+			read = rd.readObject
+		} else if it.kind != rowItem {
+			continue
+		}
+		for n := 1; read(it, rd.node).status >= http.StatusInternalServerError && !it.corrupt; n++ {
+			if n == attempts {
+				rd.violate("model/unavailable", it, "%s cannot read it, although its disk has worked for %v", rd.name(rd.node), harness.DeviceRecoveryTimeout)
+				return
+			}
+		}
+		rd.read(it)
 	}
 }
 

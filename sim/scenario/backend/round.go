@@ -63,6 +63,10 @@ func (rd *round) play() error {
 	if !rd.part("writes and " + what + " on " + rd.name(rd.node)) {
 		return nil
 	}
+	if rd.subject.shards() && rd.oneIn(4) { // shards are split while others shrink
+		rd.threshold = pick(rd.rng, 16, 24, 100, 1000)
+		rd.note(nil, "shard_container_threshold is %d", rd.threshold)
+	}
 	rd.drawContainer()
 	for range pick(rd.rng, 1, 2, 4, 6) {
 		if it := rd.drawItem(); !slices.Contains(rd.hot, it) {
@@ -88,7 +92,9 @@ func (rd *round) play() error {
 	}
 	rd.background.Wait()
 	endFault()
-	if rd.oneIn(2) {
+	if rd.failsDisks && rd.oneIn(2) {
+		rd.checkRecovery()
+	} else if rd.oneIn(2) {
 		rd.read(pick(rd.rng, rd.hot...))
 	}
 	if rd.oneIn(rd.subject.rounds) && rd.part("two days pass") {
@@ -108,6 +114,7 @@ func (rd *round) stressServers() (endFault func()) {
 		time.Sleep(pick(rd.rng, 0, 0, time.Second, 3*time.Second))
 		if rd.crashes && !rd.oneIn(3) {
 			rd.crash(rd.node)
+			time.Sleep(pick(rd.rng, 0, 0, 5*time.Second)) // a replay that has failed is tried again
 		}
 		rd.hot[rd.rng.IntN(len(rd.hot))] = rd.drawItem()
 	}
@@ -116,6 +123,10 @@ func (rd *round) stressServers() (endFault func()) {
 
 // stressDaemon gives the daemon work, and disturbs its pass.
 func (rd *round) stressDaemon() (endFault func()) {
+	if rd.daemon == daemon.ContainerSharder && rd.oneIn(2) { // each step of sharding needs passes on several nodes
+		rd.note(nil, "a pass of each %s", rd.daemon)
+		rd.sweep(rd.ctx, rd.daemon)
+	}
 	for _, it := range rd.hot {
 		for n := range pick(rd.rng, 1, 2, 2, 3) {
 			rd.write(it, n == 0 && rd.oneIn(2))

@@ -39,12 +39,13 @@ func subjects() []subject {
 	replicas := subject{"objects", []itemKind{objectItem}, replicated, kinds{objects, objects, objects, objects, daemon.ObjectAuditor, noDaemon, noDaemon, noDaemon}, kinds{objects}, 30}
 	rows := subject{"rows", []itemKind{rowItem, rowItem, rowItem, metadataItem}, replicated,
 		kinds{containers, containers, containers, containers, containers, reporter, daemon.ContainerAuditor, noDaemon, noDaemon, noDaemon}, kinds{containers, accounts, reporter}, 24}
+	shards := subject{"shards", []itemKind{rowItem}, replicated,
+		kinds{sharder, sharder, sharder, sharder, containers}, kinds{containers, sharder, objects, updater, accounts, reporter}, 20}
 	return []subject{
-		replicas, replicas, rows, rows,
+		replicas, replicas, rows, rows, shards, shards,
 		{"fragments", []itemKind{objectItem}, coded, kinds{fragments, fragments, fragments, fragments, fragments, daemon.ObjectAuditor, noDaemon, noDaemon}, kinds{fragments}, 20},
 		{"updates", []itemKind{listedItem}, replicated, kinds{updater, updater, updater, objects, containers, noDaemon}, kinds{objects, containers, updater, accounts, reporter}, 20},
 		{"containers", []itemKind{containerItem, containerItem, metadataItem}, replicated, kinds{containers, containers, reporter, reporter, accounts, accounts}, kinds{containers, accounts, reporter}, 20},
-		{"shards", []itemKind{rowItem}, replicated, kinds{sharder, sharder, sharder, sharder, containers}, kinds{containers, sharder, objects, updater, accounts, reporter}, 14},
 	}
 }
 

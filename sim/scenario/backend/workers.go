@@ -2,12 +2,10 @@ package backend
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"apus/impl/daemon"
-	"apus/sim/cluster"
 )
 
 // secondPort is added to the port of a server for its second worker.
@@ -28,9 +26,7 @@ func (rd *round) startSecondWorker() (stop func()) {
 	go func() {
 		defer close(done)
 		err := rd.cluster.RunDaemon(ctx, rd.node, kind, map[string]string{"bind_port": fmt.Sprint(port + secondPort)}, nil)
-		if errors.Is(err, cluster.ErrOpen) {
-			rd.violate("no leak", nil, "the second %s on %s: %v", kind, rd.name(rd.node), err)
-		}
+		rd.note(nil, "the second %s has stopped: %.200v", kind, err) // a fault may have kept it from closing its files
 	}()
 	time.Sleep(100 * time.Millisecond) // until it listens
 	rd.secondWorker = func(req request) bool {
@@ -39,7 +35,6 @@ func (rd *round) startSecondWorker() (stop func()) {
 	return func() {
 		cancel()
 		<-done
-		rd.note(nil, "the second %s has stopped", kind)
 	}
 }
 

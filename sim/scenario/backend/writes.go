@@ -211,7 +211,16 @@ func (rd *round) sendRow(it *item, w *write, node int) outcome {
 		}
 		req.header, req.remark = harness.MergeHeaders(req.header, rowHeader(s)), ", for "+w.String()
 	}
-	if !rd.doCreating(req).ok() {
+	if rd.subject.shards() && rd.oneIn(2) {
+		req.header[swift.BackendAcceptRedirect] = "true"
+	}
+	resp := rd.doCreating(req)
+	if shard, err := swift.ParsePath(swift.Unquote(resp.header.Get("Location"))); err == nil && resp.status == http.StatusMovedPermanently {
+		delete(req.header, swift.BackendAcceptRedirect)
+		req.path, req.node = shard, pick(rd.rng, rd.primaries("container", shard)...)
+		resp = rd.do(req)
+	}
+	if !resp.ok() {
 		return unknown
 	}
 	if it.kind == rowItem {

@@ -86,6 +86,8 @@ type run struct {
 	services       services
 	// unfinishedAudits holds the nodes whose object-auditor may have been killed in its last pass, or stopped by a fault.
 	unfinishedAudits sync.Map
+	// uselessSince holds, by ID, when a connection was first seen with only its dialer's end open.
+	uselessSince sync.Map
 
 	shortPostQuorum bool // the proxies have harness.ShortPostQuorumTimeout
 

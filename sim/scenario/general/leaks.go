@@ -17,9 +17,28 @@ import (
 func (r *run) checkIdleConnections() {
 	synctest.Wait()
 	r.report.Checks++
+	r.checkAbandonedConnections()
 	for _, c := range r.cluster.Conns() {
 		if c.DialerOpen && c.Unread > 0 && r.outages.health(r.world.Now()-abandonedTime) == reference.Healthy && !r.failed() {
 			r.violate("no leak/unread", c.DialerProc, "the idle connection %s → %s has %d unread bytes%s", c.DialerProc, c.Addr, c.Unread, harness.OpenedBy(c.Stack))
+		}
+	}
+}
+
+// checkAbandonedConnections reports a connection that a proxy has neither used nor closed for longer than any of its
+// timeouts. The check at the end of the run misses it if the proxy is killed before.
+func (r *run) checkAbandonedConnections() {
+	const limit = 30 * time.Second
+	for _, c := range r.cluster.Conns() {
+		if !c.DialerOpen || c.ListenerOpen && c.Sent > 0 || !strings.HasPrefix(c.DialerProc, "proxy") || !strings.HasPrefix(c.ListenerProc, "node") {
+			continue
+		}
+		since, _ := r.uselessSince.LoadOrStore(c.ID, time.Now())
+		if c.Sent == 0 {
+			since = c.OpenedAt
+		}
+		if idle := time.Since(since.(time.Time)); idle > limit && !r.failed() {
+			r.violate("no leak", c.DialerProc, "the connection %s → %s is open, but has been useless for %v%s", c.DialerProc, c.Addr, idle, harness.OpenedBy(c.Stack))
 		}
 	}
 }

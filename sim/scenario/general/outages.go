@@ -87,6 +87,7 @@ func (r *run) idleBlackout(ctx context.Context, mode string) error {
 // killProxy kills a proxy, and starts it again at once.
 func (r *run) killProxy(ctx context.Context, machine string) {
 	const bootTime = 2 * time.Second // including the keys from a key server
+	r.checkAbandonedConnections()
 	r.outages.add(&period{to: r.world.Now() + bootTime, interrupts: true})
 	start, err := r.cluster.Apply(ctx, plan.Event{Kind: "kill", Target: machine})
 	if err == nil {

@@ -28,7 +28,8 @@ type sharding struct {
 	// endMisplacing ends the fault by which the proxies find no shard for an update. It may be nil.
 	endMisplacing func() int
 	// sharded holds the containers that all replicas have finished sharding.
-	sharded map[string]bool
+	sharded  map[string]bool
+	verified bool
 }
 
 func (t *sharding) configure(c cluster.Config) cluster.Config {
@@ -63,6 +64,9 @@ func (t *sharding) options(kind daemon.Kind, given map[string]string) map[string
 	options := map[string]string{"shard_container_threshold": t.threshold}
 	if t.threshold == smallThreshold {
 		options["rows_per_shard"], options["minimum_shard_size"] = "2", "1"
+	}
+	if t.verified { // the buckets of the last scripts would add hundreds of shards to each repair
+		options["auto_shard"] = "false"
 	}
 	maps.Copy(options, given)
 	return options
@@ -159,7 +163,8 @@ func (t *sharding) finish(ctx context.Context) error {
 
 // verify repeats the repair, because the sharders clean up only after some time.
 func (t *sharding) verify(ctx context.Context) error {
-	if err := t.converge(ctx); err != nil || t.threshold != smallThreshold {
+	err := t.converge(ctx)
+	if t.verified = true; err != nil || t.threshold != smallThreshold {
 		return err
 	}
 	seen, err := harness.ScanDisks(ctx, t.world, t.cluster, t.cluster.Snapshot())
