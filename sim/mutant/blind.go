@@ -4,10 +4,10 @@ package mutant
 // not find at first.
 func blindBugs() []Mutant {
 	return []Mutant{
-		foundBy("between", "damage-found-by-client-unmarked", "a copy that a client read finds corrupt is quarantined, but replicators do not notice that it is missing", "between/healed",
+		foundWith("backend", "subject=objects", "damage-found-by-client-unmarked", "a copy that a client read finds corrupt is quarantined, but replicators do not notice that it is missing", "suffix hashes/stale",
 			Edit{"impl/storage/diskfile/quarantine.go", "\tif err := errors.Join(o.invalidate(), o.recordLoss(corrupt)); err != nil {\n",
 				"\tif err := o.recordLoss(corrupt); err != nil { // putBack marks the suffix\n"}),
-		foundBy("between", "container-loses-rows-while-handed-over", "rows that arrive while a handoff reverts a container are deleted with its database", "between/lost",
+		foundWith("backend", "subject=rows", "container-loses-rows-while-handed-over", "rows that arrive while a handoff reverts a container are deleted with its database", "copies/lost",
 			Edit{"impl/db/replicator/peer.go", "return a != nil && (a.Hash == now.Hash || a.Point >= now.LastRow)",
 				"return a != nil && (a.Hash == now.Hash || a.Point >= x.info.LastRow)"}),
 		foundBy("moves", "reaper-deletes-as-of-closing", "objects written after an account's deletion are newer than the reaper's tombstones, and are never reaped", "healed objects/unreaped",

@@ -64,9 +64,9 @@ func Beside(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return node.ConcurrentAccess(ctx, w)
 }
 
-// Between calls [daemons.Interleaving].
+// Between runs the scenario of that name, which is a preset of [General].
 func Between(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return daemons.Interleaving(ctx, w)
+	return Registry()["between"].Run(ctx, w)
 }
 
 // Boundary calls [node.Boundary].

@@ -20,10 +20,10 @@ const Stride = 5
 var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
 	"s3", "coded", "node", "random", "servers", "random", "obeyed", "planned", "races", "sharded",
-	"between", "contended", "missed", "figures", "coded", "handover", "node", "cached", "beside", "servers",
+	"backend", "contended", "missed", "figures", "coded", "handover", "node", "cached", "beside", "servers",
 	"planned", "contended", "founding", "random", "races", "register", "idle", "costs", "boundary", "random",
 	"heal", "random", "boundary", "random", "sync", "random", "minority", "random", "features", "node",
-	"settled", "random", "handover", "sharded", "random", "obeyed", "figures", "random", "between", "node",
+	"settled", "random", "handover", "sharded", "random", "obeyed", "figures", "random", "backend", "node",
 	"random", "cached", "beside", "random",
 }
 

@@ -74,11 +74,10 @@ func Registry() map[string]*Entry {
 
 		"conformance": {Doc: "Runs the Swift conformance cases against a simulated cluster, a third of them per seed. Takes seconds.", Run: api.Conformance, Options: append(parts, "match")},
 
-		"between": {Doc: "A change in the middle of a daemon pass has the same result as the same change before or after the pass. Takes seconds.", Run: daemons.Interleaving, Options: parts},
-
 		"planned": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 
 		"backend": preset("Storage servers and daemons keep writes of which they have the only copy.", "mode=backend"),
+		"between": preset("No write is lost when it arrives in the middle of a daemon pass.", "mode=backend"),
 
 		"repairs":  preset("All nodes lose power during requests and after the passes of replicators.", "mode=budget outages=blackouts"),
 		"absence":  preset("A node that was down does not resurrect deleted data.", "mode=budget outages=nodes operator=none"),

@@ -1,6 +1,7 @@
 package daemons
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"path"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/host"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 	"apus/sim/scenario/harness"
@@ -95,8 +97,32 @@ func (s *passRun) corruptCopy() (k *harness.Client, node int) {
 	}
 	time.Sleep(time.Minute) // wait for the slowest node
 	node = s.primaries("object")[0]
-	(&interleaveRun{passRun: s}).corruptObject(node)
+	s.corruptObject(node)
 	return k, node
+}
+
+// corruptObject changes a byte of the object on a node.
+func (s *passRun) corruptObject(node int) {
+	if s.err != nil {
+		return
+	}
+	disks, corrupted := s.c.Inspect(node), 0
+	s.err = harness.WalkFiles(disks, path.Join(harness.FirstDevicePath, "objects"), func(name string) error {
+		if !strings.HasSuffix(name, ".data") {
+			return nil
+		}
+		corrupted++
+		f, err := disks.OpenFile(name, host.ReadWrite, 0)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		_, err = f.WriteAt([]byte("?"), 1)
+		return err
+	})
+	if s.err == nil && corrupted != 1 {
+		s.err = fmt.Errorf("found %d objects to corrupt, want 1", corrupted)
+	}
 }
 
 func (s *passRun) repairedDuringDownload() {

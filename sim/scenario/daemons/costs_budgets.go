@@ -10,7 +10,8 @@ package daemons
 // raise one. Every run saves its own costs in the same format as costs.txt.
 //
 // A HEAD of an account or container, and so each miss of the info cache, reads a majority of
-// the replicas. That of a container also reads the table of shard ranges.
+// the replicas. That of a container also reads the table of shard ranges. A file that bypasses the
+// write-ahead log costs a sync of each directory above it, and a purge one of the device.
 //
 // "min-max" is for work that must not be skipped: each server syncs the writes that it
 // acknowledges, a partition is compared with every other replica, an auditor reads every
@@ -85,7 +86,7 @@ first: the first 3 passes of all daemons
   container-server           220       0          118748    678   2227    387    105     478   5053            4985656   2834303     62
   container-sync               0      59          431936    119    204     48     14      58    509             288370    359246     31
   container-updater            0      77           25477    324    965    225     59     249   1735            1707995   1571611     12
-  object-auditor               0       0               0   1686   1391     78   1172      52   9397    5282894-6462213     25825     44
+  object-auditor               0       0               0   1686   1391     78   1172      64   9397    5282894-6462213     25825     44
   object-expirer               0      18            7473     23     27      5      3       0     15               4767      3499     18
   object-reconstructor        0       0               0     44     65     12     12       0     32              12947      9195     44
   object-replicator            0     113           25326    464    466    117    537     133   2895              69495     43153     76
@@ -124,8 +125,8 @@ new: 2 passes of all daemons after a new object
   object-auditor               0       0               0   1032    854     42    682      18   5820    3712646-4537975     16662     24
   object-expirer               0      14            4982      8     10      4      2       0      8               2031      2031     10
   object-reconstructor        0       0               0     24     32      8      8       0     16               7511      7511     24
-  object-replicator            0      77           16884    112    157     25     33      28    667              27750     14309     48
-  object-server            99-99       3            7959     55     56     27     24      20    499              10175     10230      3
+  object-replicator            0      77           16884    112    157     25     33      40    667              27750     14309     48
+  object-server            99-99       3            7959     55     56     27     24      28    499              10175     10230      3
   object-updater               0       0               0     28     37     10      9       0     99               8349      8349      9
   proxy-server                 4       8            6397      0      0      0      0       0      3                  0         0      4
 away: 60 small objects and a container while a node is down
@@ -161,9 +162,9 @@ back: 3 passes of all daemons, started after the node is back
   object-expirer*              0      17            6005     46     44     10     10       0     30               8240      5695     28
   object-reconstructor        0       0               0     33     52      9      9       0     24              10822      7972     33
   object-reconstructor*       0       0               0     11     18      3      3       0      8               3816      2779     11
-  object-replicator            0     119          119213    507    685    100    594     133   3265             175577     56756     63
+  object-replicator            0     119          119213    507    685    100    594     167   3265             175577     56756     63
   object-replicator*           0      30            6331    125    169     32     90      39    926              30295     18470     19
-  object-server              120       0           27137    417    452     40    183      54   1627              91159     27097      0
+  object-server              120       0           27137    417    452     40    183      80   1627              91159     27097      0
   object-server*          72-123       0           22751    346    181    334    266      90   1421              35029 40000-165968      0
   object-updater               0      30          171108    165    441     11    261       5    239              90258      8769      9
   object-updater*              0       0               0     20     26      5      3       3     43               4820      3352      3
