@@ -93,11 +93,12 @@ func TestTruncatedDatabaseIsQuarantined(t *testing.T) {
 type transientErrorFS struct {
 	host.FS
 	failed, recovered *atomic.Bool
+	unmounted         bool // the directory is missing at that listing
 }
 
 func (b transientErrorFS) ReadDir(name string) ([]fs.DirEntry, error) {
-	if b.failed.Load() {
-		b.recovered.Store(true)
+	if b.failed.Load() && !b.recovered.Swap(true) && b.unmounted {
+		return nil, fs.ErrNotExist
 	}
 	return b.FS.ReadDir(name)
 }
@@ -125,12 +126,14 @@ func (r transientErrorFile) ReadAt(p []byte, off int64) (int, error) {
 
 // A database that was unreadable while its device briefly dropped out is not quarantined.
 func TestTransientReadErrorDoesNotQuarantine(t *testing.T) {
-	m, _ := simDisk(t, 1)
-	onDisk(t, m.Process("before"), func(p *Pool) { seed(t, p) })
-	onDisk(t, transientErrorFS{m.Process("after"), new(atomic.Bool), new(atomic.Bool)}, func(p *Pool) {
-		_, err := container(p).ReplicationInfo(bg)
-		require.True(t, swift.Is(err, swift.Unavailable), "%v", err)
-		_, err = container(p).ReplicationInfo(bg)
-		require.NoError(t, err)
-	})
+	for _, unmounted := range []bool{false, true} {
+		m, _ := simDisk(t, 1)
+		onDisk(t, m.Process("before"), func(p *Pool) { seed(t, p) })
+		onDisk(t, transientErrorFS{m.Process("after"), new(atomic.Bool), new(atomic.Bool), unmounted}, func(p *Pool) {
+			_, err := container(p).ReplicationInfo(bg)
+			require.True(t, swift.Is(err, swift.Unavailable), "%v", err)
+			_, err = container(p).ReplicationInfo(bg)
+			require.NoError(t, err)
+		})
+	}
 }

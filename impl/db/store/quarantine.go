@@ -72,7 +72,7 @@ func (d *db) unreadable() bool {
 	fsys := d.pool.host.FS
 	entries, err := fsys.ReadDir(d.dir)
 	if err != nil {
-		return notExist(err) // otherwise the device is offline, which proves nothing
+		return false // the device may be offline or unmounted, and back before the rename
 	}
 	for _, e := range entries {
 		if e.IsDir() {
