@@ -53,6 +53,21 @@ func TestReadWhileDeviceDropsOut(t *testing.T) {
 	}
 }
 
+// A daemon that has not noticed a remount finds a torn file whose body is in the server's log.
+func TestDaemonReplaysLogBeforeQuarantine(t *testing.T) {
+	w := simWorld(t, disk.Config{}, 1)
+	must(t, put(w.object(t), stamp(1), "body"))
+	daemon := w.otherProcess(t)
+	o := daemon.object(t)
+	wantBody(t, o, "body") // it has scanned the log
+	must(t, put(w.object(t), stamp(2), "newer"))
+	w.machine.DropOut("/srv/node/d1", disk.KeepMetadata)
+	wantBody(t, o, "newer")
+	if len(daemon.quar) > 0 {
+		t.Errorf("quarantined %v", daemon.quar)
+	}
+}
+
 // forEachRemount calls do repeatedly, remounting the device before or after the nth path
 // operation, until do finishes before that operation.
 func forEachRemount(t *testing.T, cfg device, setUp func(*world), do func(t *testing.T, w *world, when string)) {

@@ -50,9 +50,9 @@ func (o *Object) checkPendingReplay(have *OnDisk) (*Missing, error) {
 // or replayed, in which case the caller should read the object again. The caller must not hold
 // the object's lock.
 func (o *Object) recoverFromLog() bool {
-	if !o.dev.log.HasRecords() {
+	if others, _ := o.dev.log.HasOtherWriter(); !others && !o.dev.log.HasRecords() { // a daemon may need the server's records
 		return false
 	}
-	_ = o.dev.log.Checkpoint() // after an error, the next call replays the records
+	_ = o.dev.log.Checkpoint()        // after an error, the next call replays the records
 	return o.dev.log.Recover() == nil // Ready may not have noticed a remount yet
 }
