@@ -59,9 +59,12 @@ func (o *Object) deleteInPlace(ts swift.Timestamp) bool {
 	if o.dev.fs.Rename(path.Join(o.Dir, have.Data.File), target) != nil {
 		return false
 	}
-	if l.ensureOrDropHashes() != nil { // a rehash may have consumed the line
-		o.dev.invalidations.add(o.partitionDir(), queuedInvalidation{suffix: path.Base(o.suffixDir())})
-	}
+	_ = l.ensureOrDropHashes() // a rehash may have consumed the line; an error is handled below
+	defer func() {             // a rehash that is still running would write the dropped hashes again
+		if l.ensure() != nil {
+			o.dev.invalidations.add(o.partitionDir(), queuedInvalidation{suffix: path.Base(o.suffixDir())})
+		}
+	}()
 	if o.dev.syncDirs(o.Dir) != nil {
 		o.dev.requireSync() // a repeated request would find the tombstone
 		return false
