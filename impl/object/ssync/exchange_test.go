@@ -274,7 +274,7 @@ func TestOrphanedMetadata(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, "", func(t *testing.T, w *world) {
-				w.from.write("o", []write{{"PUT", 1, "one", red}, {"POST", 2, "", green}})
+				w.from.write("o", []write{{"PUT", 1, "one", red}, {"POST", 2, "", typed}})
 				w.to.write("o", tc.receiver)
 				want := w.to.files("o")
 				if tc.sent {

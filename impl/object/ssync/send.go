@@ -47,19 +47,18 @@ func (w *session) send(c *conn, it *item) error {
 	return nil
 }
 
-// sendOrphaned sends orphaned metadata, unless the receiver has no data for it either.
+// sendOrphaned sends orphaned metadata, unless the receiver has no data for it either. It makes
+// one POST, because Python Swift counts the 409 of a second one as a failure of the exchange.
 func (w *session) sendOrphaned(c *conn, it *item, o *diskfile.Object) {
 	if it.want&WantData != 0 {
 		return
 	}
-	list, err := o.OrphanedMetadata(it.Offer)
+	md, err := o.OrphanedMetadata(it.Offer)
 	if err != nil {
 		w.logUnsent(it, err)
 		return
 	}
-	for _, md := range list {
-		_, _ = c.out.Write(AppendRequest(c.out.AvailableBuffer(), http.MethodPost, o.Path, md, -1)) // Flush reports errors
-	}
+	_, _ = c.out.Write(AppendRequest(c.out.AvailableBuffer(), http.MethodPost, o.Path, md, -1)) // Flush reports errors
 	it.proved = true
 }
 

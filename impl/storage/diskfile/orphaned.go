@@ -1,10 +1,6 @@
 package diskfile
 
-import (
-	"slices"
-
-	"apus/impl/swift"
-)
+import "apus/impl/swift"
 
 // Orphaned metadata is a .meta file in a directory without data or a tombstone. A handoff gets one if a POST overlaps the
 // removal of its object, if a power cut undoes part of that removal, or if the write-ahead log is replayed afterwards.
@@ -38,9 +34,9 @@ func (e *RemoteState) coversOrphaned(have *OnDisk) bool {
 	return ok && e.Data.IsZero() && !offer.Meta.After(e.Meta) && !offer.ContentType.After(e.ContentType)
 }
 
-// OrphanedMetadata returns the contents of the .meta files of an offer without data, oldest first, and sets Path. The
+// OrphanedMetadata returns the merged contents of the .meta files of an offer without data, and sets Path. The
 // error has the kind swift.Conflict if the directory has changed since the offer.
-func (o *Object) OrphanedMetadata(offered Offer) ([]Metadata, error) {
+func (o *Object) OrphanedMetadata(offered Offer) (Metadata, error) {
 	const op = "diskfile.OrphanedMetadata"
 	files, err := o.list()
 	if err != nil {
@@ -50,8 +46,8 @@ func (o *Object) OrphanedMetadata(offered Offer) ([]Metadata, error) {
 	if now, _ := have.orphanedOffer(o.hash); now != offered {
 		return nil, swift.E(op, o.Dir, swift.Conflict, errChanged)
 	}
-	var list []Metadata
-	for _, n := range slices.Backward(have.orphanedMetas()) {
+	var newest, typed Metadata
+	for _, n := range have.orphanedMetas() {
 		s, err := o.readMetadataByName(n.File, OpenOptions{})
 		if err == nil {
 			err = o.verifyName(s.metadata[KeyName])
@@ -59,8 +55,16 @@ func (o *Object) OrphanedMetadata(offered Offer) ([]Metadata, error) {
 		if err != nil {
 			return nil, wrapError(op, o.Dir, err)
 		}
-		delete(s.metadata, KeyName)
-		list = append(list, s.metadata)
+		if n.Timestamp == offered.Meta {
+			newest = s.metadata
+		}
+		if n.ContentType == offered.ContentType && !n.ContentType.IsZero() {
+			typed = s.metadata
+		}
 	}
-	return list, nil
+	if typed != nil {
+		newest[KeyContentType], newest[KeyContentTime] = typed[KeyContentType], typed[KeyContentTime]
+	}
+	delete(newest, KeyName)
+	return newest, nil
 }
