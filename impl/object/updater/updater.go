@@ -8,6 +8,7 @@
 package updater
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"iter"
@@ -263,13 +264,14 @@ func (p *pass) jobs(ctx context.Context, d *diskfile.Device, pol *policy.Policy)
 }
 
 // supersedes reports whether an update makes one with older metadata unnecessary. The row of a POST repeats the data
-// that its server had, and so says nothing about a slower PUT or DELETE that the POST has overtaken.
+// and the content type that its server had, and so says nothing about a slower request that the POST has overtaken.
 func supersedes(newer, older *diskfile.Update) bool {
-	at := func(u *diskfile.Update) swift.Timestamp {
-		ts, _ := swift.ParseTimestamp(u.Headers["X-Timestamp"]) // zero if the update is invalid
+	const data, contentType = "X-Timestamp", "X-Content-Type-Timestamp"
+	at := func(u *diskfile.Update, header string) swift.Timestamp {
+		ts, _ := swift.ParseTimestamp(cmp.Or(u.Headers[header], u.Headers[data])) // zero if the update is invalid
 		return ts
 	}
-	return !at(older).After(at(newer))
+	return !at(older, data).After(at(newer, data)) && !at(older, contentType).After(at(newer, contentType))
 }
 
 // load reads one file. It returns nil if there is nothing to send.

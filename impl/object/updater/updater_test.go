@@ -545,13 +545,17 @@ func TestOldUpdateStaysRemovedAfterPowerCut(t *testing.T) {
 	})
 }
 
-// The row of a POST has the data that its server had. A slower PUT or DELETE must still be sent.
+// The row of a POST has the data that its server had. A slower request must still be sent.
 func TestSendsUpdateThatPostHasOvertaken(t *testing.T) {
-	for _, op := range []string{"PUT", "DELETE"} {
+	for _, slower := range []diskfile.Update{
+		{Op: "PUT", Headers: map[string]string{"X-Timestamp": stamp(2).Internal()}},
+		{Op: "DELETE", Headers: map[string]string{"X-Timestamp": stamp(2).Internal()}},
+		{Op: "PUT", Headers: map[string]string{"X-Timestamp": stamp(1).Internal(), "X-Content-Type-Timestamp": stamp(2).Internal()}},
+	} {
 		bubble(t, "", func(t *testing.T, n *node) {
 			n.save("o", 1)
 			for at, u := range map[int64]diskfile.Update{
-				2: {Op: op, Headers: map[string]string{"X-Timestamp": stamp(2).Internal()}},
+				2: slower,
 				3: {Op: "PUT", Headers: map[string]string{"X-Timestamp": stamp(1).Internal(), "X-Meta-Timestamp": stamp(3).Internal()}},
 			} {
 				u.Account, u.Container, u.Object = "a", "c", "o"
