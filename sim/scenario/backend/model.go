@@ -81,6 +81,7 @@ type write struct {
 	node        int    // to which it was first sent
 	duringPass  bool
 	outcome     outcome
+	outcomes    map[int]outcome // by node
 }
 
 func (w *write) String() string { return w.method + " " + w.at.Internal() }
@@ -128,8 +129,11 @@ func (it *item) takesPost() bool {
 	return it.state().exists() && !it.corrupt && !slices.ContainsFunc(it.writes, func(w *write) bool { return w.method == http.MethodDelete })
 }
 
+// takesWrites is false for an object with a corrupt fragment. As in Swift, its quarantine would take those of newer writes with it.
+func (it *item) takesWrites() bool { return !it.corrupt || !it.isCoded() }
+
 // policy returns the storage policy in which a container must end up, if the rules name one whatever the order of replication.
-// Without a DELETE that is the policy of the only PUT. Otherwise a replica must have been re-created directly after the last DELETE,
+// Without a DELETE that is the policy of the only PUT. Otherwise each replica that took the last PUT must have taken a DELETE just before,
 // and not during a pass: as in Swift, a replicator compares the policies and merges the timestamps in separate steps.
 func (it *item) policy() (index int, certain bool) {
 	writes := slices.DeleteFunc(slices.Clone(it.writes), func(w *write) bool { return w.outcome == noEffect })
@@ -141,5 +145,10 @@ func (it *item) policy() (index int, certain bool) {
 		return last.policy, true
 	}
 	before := writes[len(writes)-2]
-	return last.policy, before.method == http.MethodDelete && before.outcome == acknowledged && before.node == last.node && !before.duringPass && !last.duringPass
+	for node, put := range last.outcomes {
+		if put != noEffect && before.outcomes[node] != acknowledged {
+			return last.policy, false
+		}
+	}
+	return last.policy, before.method == http.MethodDelete && !before.duringPass && !last.duringPass
 }

@@ -37,11 +37,15 @@ func (rd *round) checkDurable(it *item, w *write, node int) {
 	}
 	dir := rd.objectDir(it)
 	files, _ := rd.cluster.Inspect(node).ReadDir(path.Join(harness.FirstDevicePath, dir)) // a daemon may have removed it
-	if len(files) == 0 || !strings.HasPrefix(files[len(files)-1].Name(), w.at.Internal()) {
+	written := func(f fs.DirEntry) bool {
+		rest, ok := strings.CutPrefix(f.Name(), w.at.Internal())
+		return ok && !strings.HasPrefix(rest, "_") // that is a newer write with an offset
+	}
+	if len(files) == 0 || !written(files[len(files)-1]) {
 		return
 	}
 	if !slices.ContainsFunc(files, func(f fs.DirEntry) bool {
-		return strings.HasPrefix(f.Name(), w.at.Internal()) && rd.cluster.Device(node, "d1").KeepsName(path.Join(dir, f.Name()))
+		return written(f) && rd.cluster.Device(node, "d1").KeepsName(path.Join(dir, f.Name()))
 	}) {
 		rd.violate("copies/lost", it, "%s has acknowledged the %v, but a power cut would remove its file", rd.name(node), w)
 	}

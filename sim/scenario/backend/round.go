@@ -172,7 +172,7 @@ func (rd *round) suits(it *item) bool {
 
 // write sends a new write of an item to one node, or else also to most primaries. Some writes are overtaken by later ones.
 func (rd *round) write(it *item, spread bool) {
-	if it.corrupt && it.isCoded() { // as in Swift, the quarantine of a fragment takes those of newer writes with it
+	if !it.takesWrites() {
 		return
 	}
 	w, node := rd.newWrite(it, ""), rd.drawNode()

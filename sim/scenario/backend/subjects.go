@@ -76,6 +76,9 @@ func (r *run) readOptions() error {
 		return err
 	}
 	r.subject, r.rings = &all[i], rings[j]
+	if r.subject.shards() && r.rings == conflictingRings && r.world.Options[RingsOption] == "" {
+		r.rings = changedRings // sharders decide by conditional writes, which allow one replica to move at a time
+	}
 	r.world.Mark("backend subject: " + r.subject.name)
 	return nil
 }

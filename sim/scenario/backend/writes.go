@@ -38,7 +38,7 @@ func (rd *round) newItem(kind itemKind) *item {
 func (rd *round) newWrite(it *item, method string) *write {
 	rd.mu.Lock()
 	defer rd.mu.Unlock()
-	w := &write{method: method, at: rd.now(), policy: rd.rng.IntN(2), duringPass: rd.passes.Load() > 0}
+	w := &write{method: method, at: rd.now(), policy: rd.rng.IntN(2), duringPass: rd.passes.Load() > 0, outcomes: map[int]outcome{}}
 	switch exists := it.state().exists(); {
 	case method != "":
 	case it.path.Object != "" && it.takesPost() && rd.rng.IntN(2) == 0:
@@ -91,7 +91,7 @@ func (rd *round) send(it *item, w *write, node int) {
 	}
 	rd.mu.Lock()
 	defer rd.mu.Unlock()
-	w.outcome = max(before, result)
+	w.outcome, w.outcomes[node] = max(before, result), max(w.outcomes[node], result)
 }
 
 // sendObject sends a write or one of its fragments to an object server. If it is the last request of the write, the row follows.
@@ -289,7 +289,7 @@ func (rd *round) addContainer() {
 // settle overwrites the items that are in doubt, on a cluster without faults. Every row then has its object.
 func (rd *round) settle() error {
 	for _, it := range rd.items {
-		for attempt := 0; it.inDoubt(); attempt++ {
+		for attempt := 0; it.inDoubt() && it.takesWrites(); attempt++ {
 			if attempt == len(rd.cluster.Nodes())*4 {
 				rd.violate("model/unavailable", it, "all faults have ended, but the servers accept no write")
 				return nil
