@@ -139,3 +139,16 @@ func TestStratified(t *testing.T) {
 	}
 	require.NotEqual(t, orders[0], orders[1])
 }
+
+func TestEachHalfCoversAllChoices(t *testing.T) {
+	const n = 7
+	choices := map[bool][]int{}
+	for i := range 2 * n {
+		w := &World{Seed: uint64(1 + i)}
+		half := w.Halve("half")
+		choices[half] = append(choices[half], w.Stratified("choice", n))
+	}
+	for _, half := range []bool{false, true} {
+		require.ElementsMatch(t, []int{0, 1, 2, 3, 4, 5, 6}, choices[half])
+	}
+}

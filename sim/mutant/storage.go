@@ -77,7 +77,7 @@ func writebackBugs() []Mutant {
 	}
 	return []Mutant{
 		mutant("log-asks-too-late", "the write-ahead log misses a writeback error that was reported to another process first", "disk-writeback",
-			Edit{"impl/storage/redolog/checkpoint.go", "	if err := s.file.SyncAll(); err != nil {\n", "	if err := s.fs.SyncAll(s.links[0].name); err != nil {\n"}),
+			Edit{"impl/storage/redolog/checkpoint.go", "{ return s.file.SyncAll() }", "{ return s.fs.SyncAll(s.links[0].name) }"}),
 		mutant("log-left-alone", "a write-ahead log is not replayed after a failed checkpoint", "disk-writeback",
 			Edit{"impl/storage/redolog/checkpoint.go", "\t\t\tk.log.recovery.invalidate()\n", "			_ = k\n"}),
 		mutant("log-trusts-cache", "replay skips a record whose data can be read, even if only from the page cache", "disk-writeback",

@@ -185,7 +185,7 @@ func durabilityBugs() []Mutant {
 			Name:     "log-dropped-unsettled",
 			Bug:      "the write-ahead log is truncated before the writes that it records are on disk",
 			Scenario: "boundary", Property: "object-node/order",
-			Edits: []Edit{{"impl/storage/redolog/checkpoint.go", "	if err := s.file.SyncAll(); err != nil {\n		return err\n	}\n", ""}},
+			Edits: []Edit{{"impl/storage/redolog/checkpoint.go", "{ return s.file.SyncAll() }", "{ return nil }"}},
 		}, {
 			Name:     "log-not-done-again",
 			Bug:      "the write-ahead log is not replayed after a power cut",
