@@ -271,7 +271,8 @@ func supersedes(newer, older *diskfile.Update) bool {
 		ts, _ := swift.ParseTimestamp(cmp.Or(u.Headers[header], u.Headers[data])) // zero if the update is invalid
 		return ts
 	}
-	return !at(older, data).After(at(newer, data)) && !at(older, contentType).After(at(newer, contentType))
+	newerType := older.Op == "PUT" && at(older, contentType).After(at(newer, contentType))
+	return !at(older, data).After(at(newer, data)) && !newerType
 }
 
 // load reads one file. It returns nil if there is nothing to send.

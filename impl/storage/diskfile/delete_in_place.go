@@ -60,8 +60,10 @@ func (o *Object) deleteInPlace(ts swift.Timestamp) bool {
 		return false
 	}
 	_ = l.ensureOrDropHashes() // a rehash may have consumed the line; an error is handled below
-	defer func() {             // a rehash that is still running would write the dropped hashes again
-		if l.ensure() != nil {
+
+	// With the freed space, a rehash that is still running could write the dropped hashes again.
+	defer func() {
+		if l.ensureOrDropHashes() != nil {
 			o.dev.invalidations.add(o.partitionDir(), queuedInvalidation{suffix: path.Base(o.suffixDir())})
 		}
 	}()

@@ -126,9 +126,10 @@ func TestDeleteInPlaceChangesSuffixHash(t *testing.T) {
 	before := w.hashesOf(t)[suffix]
 	w.disk().SetRule("full", disk.Rule{Ops: disk.OpCreate | disk.OpMkdir | disk.OpWrite, Err: host.ErrNoSpace})
 	must(t, o.Delete(stamp(2)))
+	whileFull := w.hashesOf(t)[suffix]
 	w.disk().ClearRule("full")
 	w.boot(t, w.machine.PowerCut(disk.DropUnsynced))
-	if w.hashesOf(t)[suffix] == before {
+	if whileFull == before || w.hashesOf(t)[suffix] == before {
 		t.Error("the suffix has the hash of the deleted object")
 	}
 }

@@ -170,6 +170,10 @@ func openAbandoned(fsys host.FS, dir string) (left []host.File, err error) {
 			_ = f.Close()
 			continue
 		}
+		if _, err := fsys.Stat(name); errors.Is(err, fs.ErrNotExist) { // its writer has checkpointed it meanwhile, and released the lock
+			_ = f.Close()
+			continue
+		}
 		left = append(left, f)
 		if err != nil {
 			return left, err

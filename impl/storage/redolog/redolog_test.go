@@ -377,6 +377,34 @@ func TestLiveSegmentIsNotRecovered(t *testing.T) {
 	})
 }
 
+// openHookFS calls do after a file is opened for reading.
+type openHookFS struct {
+	host.FS
+	do func()
+}
+
+func (h openHookFS) OpenFile(name string, flag int, perm fs.FileMode) (host.File, error) {
+	f, err := h.FS.OpenFile(name, flag, perm)
+	if err == nil && flag == host.ReadOnly {
+		h.do()
+	}
+	return f, err
+}
+
+// A replay could bring back what has been removed since the checkpoint.
+func TestSegmentCheckpointedDuringScanIsNotRecovered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t, 1)
+		must(t, m.a.write("one"))
+		other := &countingDevice{device: boot(m.Machine, config).a}
+		fsys := openHookFS{other.fs, func() { must(t, m.a.Checkpoint()) }}
+		must(t, redolog.Open(fsys, other.dir+"/log", other, 0).Ready())
+		if other.got != 0 {
+			t.Errorf("%d bytes were replayed", other.got)
+		}
+	})
+}
+
 // The wait for another process's recovery times out, because that process may hang.
 func TestRecoveryLockTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
