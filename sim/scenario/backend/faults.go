@@ -132,16 +132,22 @@ func (rd *round) disturbNetwork(node int) (end func()) {
 func (rd *round) crashInServer(node int) (end func()) {
 	stalled, ended, done := make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
 	clear := func() { rd.cluster.Device(node, "d1").ClearRule(roundRule) }
-	rd.cluster.Device(node, "d1").SetRule(roundRule, disk.Rule{
-		Ops: disk.OpPersistent, Process: "*/*-server*", Skip: rd.rng.IntN(pick(rd.rng, 10, 40, 100)), Count: 1, Stall: true, Notify: stalled,
-	})
+	rule := disk.Rule{Ops: disk.OpPersistent, Process: "*/*-server*", Skip: rd.rng.IntN(pick(rd.rng, 10, 40, 100)), Count: 1, Stall: true, Notify: stalled}
+	modes := anyCutMode()
+	if rd.oneIn(2) { // the most data can be torn just before a sync
+		rule.Ops, rule.Skip, modes = disk.OpSync|disk.OpSyncAll, rd.rng.IntN(4), []string{"random"}
+		if !rd.hot[0].isObject() {
+			rule.Path = pick(rd.rng, "**.db", "**.db", "")
+		}
+	}
+	rd.cluster.Device(node, "d1").SetRule(roundRule, rule)
 	go func() {
 		defer close(done)
 		select {
 		case <-stalled:
 			rd.note(nil, "a server of %s waits for a disk operation", rd.name(node))
 			time.Sleep(pick(rd.rng, 0, 20*time.Millisecond)) // other requests may be acknowledged meanwhile
-			rd.crash(node)
+			rd.crashWith(modes, node)
 			clear()
 		case <-ended:
 		}
@@ -154,12 +160,18 @@ func (rd *round) crashInServer(node int) (end func()) {
 }
 
 // crash kills the processes of some nodes, cuts their power or remounts their disks, and waits until they run again. It does nothing during another crash.
-func (rd *round) crash(nodes ...int) {
+func (rd *round) crash(nodes ...int) { rd.crashWith(anyCutMode(), nodes...) }
+
+// anyCutMode returns the modes of a power cut, each as often as it is to be drawn.
+func anyCutMode() []string { return []string{"drop", "drop", "random", "metadata"} }
+
+// crashWith is like crash, and draws what becomes of unsynced data from modes.
+func (rd *round) crashWith(modes []string, nodes ...int) {
 	if rd.crashing.Swap(true) {
 		return
 	}
 	defer rd.crashing.Store(false)
-	e := plan.Event{Kind: "power-cut", Args: map[string]string{"mode": pick(rd.rng, "drop", "drop", "random", "metadata")}}
+	e := plan.Event{Kind: "power-cut", Args: map[string]string{"mode": pick(rd.rng, modes...)}}
 	if rd.failsDisks && rd.subject.hasDatabases() { // SQLite cannot repair a torn page from a journal whose sync has failed
 		e.Args["mode"] = "drop"
 	}

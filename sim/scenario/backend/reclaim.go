@@ -2,7 +2,9 @@ package backend
 
 import (
 	"context"
+	"net/http"
 	"path"
+	"slices"
 
 	"apus/impl/daemon"
 	"apus/sim/scenario/harness"
@@ -40,6 +42,20 @@ func (r *run) checkReclamation(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// reclaimableSuffixes returns the suffixes in which a rehash can remove a tombstone. If it is interrupted, the stored hash still
+// includes that, as in Swift. This is harmless: a replicator recalculates a hash that differs from a peer's.
+func (r *run) reclaimableSuffixes() (suffixes []string) {
+	now := r.cluster.Host(0).Clock.Now()
+	for _, it := range r.items {
+		if it.isObject() && slices.ContainsFunc(it.writes, func(w *write) bool {
+			return w.method == http.MethodDelete && now.Sub(w.at.Time()) > harness.HealReclaimAge
+		}) {
+			suffixes = append(suffixes, r.cluster.Hasher().Hash(it.path).Suffix())
+		}
+	}
+	return suffixes
 }
 
 // checkFiles reports a file of an object that is not needed for its state.

@@ -28,7 +28,7 @@ const (
 func (r *run) repair(ctx context.Context) (*check.Seen, error) {
 	r.note(nil, "the daemons repair the cluster")
 	r.advances = 0
-	if err := harness.CheckSampledHashes(ctx, r.world, r.cluster, r.report); err != nil {
+	if err := harness.CheckSampledHashes(ctx, r.world, r.cluster, r.report, r.reclaimableSuffixes()...); err != nil {
 		return nil, err
 	}
 	last, progress := maxRepairs, check.ShardProgress{}
@@ -100,7 +100,7 @@ func (r *run) objectsOfRows() (records []check.Record) {
 		}
 		for _, d := range harness.Placement(r.cluster)("object", hash) {
 			records = append(records, check.Record{
-				Device: d, Dir: "objects/partition/suffix/hash", Hash: hash, Timestamp: s.data.at, MD5: harness.ETagOf(""),
+				Device: d, Dir: "objects/partition/suffix/hash", Hash: hash, Timestamp: s.data.at, Size: int64(len(s.data.body)), MD5: harness.ETagOf(s.data.body),
 				Metadata: map[string]string{"name": it.path.String(), "Content-Type": s.contentType.contentType},
 			})
 		}

@@ -64,6 +64,9 @@ func (rd *round) newWrite(it *item, method string) *write {
 		text := fmt.Sprintf("%s\r\nDELETE %s\r\nX-Timestamp: 9999999999\r\n\r\n", id, it.path) // SSYNC must not take it for a sub-request
 		w.body = strings.Repeat(text, pick(rd.rng, 0, 1, 1, 1, 1, 1, 3*segmentSize/len(text), maxLoggedSize/len(text)+1))
 	}
+	if w.method == http.MethodPut && it.kind == rowItem { // only its size and ETag are sent
+		w.body = strings.Repeat("x", 1+len(it.writes))
+	}
 	it.writes = append(it.writes, w)
 	return w
 }

@@ -74,9 +74,9 @@ func CheckSuffixHashes(ctx context.Context, c *cluster.Cluster, h *model.NodeHis
 const hashedPartitions = 12
 
 // CheckSampledHashes compares the suffix hashes of some partitions with the disks. It prefers
-// partitions that hold timestamps with offsets.
-func CheckSampledHashes(ctx context.Context, w *engine.World, c *cluster.Cluster, r *engine.Report) error {
-	return checkSample(ctx, w, c, false, r)
+// partitions that hold timestamps with offsets. It skips the suffixes in except.
+func CheckSampledHashes(ctx context.Context, w *engine.World, c *cluster.Cluster, r *engine.Report, except ...string) error {
+	return checkSample(ctx, w, c, false, r, except...)
 }
 
 // CheckReclaimed is like [CheckSampledHashes] for a cluster whose writes are all older than
@@ -85,7 +85,7 @@ func CheckReclaimed(ctx context.Context, w *engine.World, c *cluster.Cluster, r 
 	return checkSample(ctx, w, c, true, r)
 }
 
-func checkSample(ctx context.Context, w *engine.World, c *cluster.Cluster, aged bool, r *engine.Report) error {
+func checkSample(ctx context.Context, w *engine.World, c *cluster.Cluster, aged bool, r *engine.Report, except ...string) error {
 	var offset, plain []partition
 	err := forEachDevice(c, func(fs host.FS, node int, dir string) error {
 		seen := map[partition]bool{}
@@ -114,7 +114,7 @@ func checkSample(ctx context.Context, w *engine.World, c *cluster.Cluster, aged 
 	}
 	all := append(offset, plain...)
 	for _, p := range all[:min(len(all), hashedPartitions)] {
-		if err := CompareSuffixHashes(ctx, c, p, aged, r); err != nil {
+		if err := CompareSuffixHashes(ctx, c, p, aged, r, except...); err != nil {
 			return err
 		}
 	}
@@ -153,8 +153,8 @@ func partitionsOf(c *cluster.Cluster, h *model.NodeHistory) []uint32 {
 
 // CompareSuffixHashes adds a violation to r if the response to REPLICATE does not match the
 // files of the partition. If aged is set, it first invalidates all suffixes and also requires
-// that no tombstones remain.
-func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, aged bool, r *engine.Report) error {
+// that no tombstones remain. It skips the suffixes in except.
+func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, aged bool, r *engine.Report, except ...string) error {
 	disk := c.Inspect(p.node)
 	if aged {
 		suffixes, err := check.Suffixes(disk, p.dir())
@@ -174,6 +174,10 @@ func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, a
 	want, tombstones, err := check.SuffixHashes(disk, p.dir(), c.Policies().ByIndex(p.policy()).EC != nil)
 	if err != nil {
 		return err
+	}
+	for _, suffix := range except {
+		delete(got, suffix)
+		delete(want, suffix)
 	}
 	r.Checks++
 	if fmt.Sprint(got) != fmt.Sprint(want) { // maps print sorted
