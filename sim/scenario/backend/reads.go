@@ -84,7 +84,10 @@ func (rd *round) read(it *item) {
 	}
 	rd.mu.Lock()
 	rd.report.Checks++
-	valid := slices.ContainsFunc(it.writes, func(w *write) bool { return w.outcome != noEffect && !w.at.Before(floor) && matches(w, got) })
+	valid := slices.ContainsFunc(it.writes, func(w *write) bool {
+		reclaimed := rd.isReclaimable(w) && got.status == http.StatusNotFound && got.header.Get(swift.BackendTimestamp) == ""
+		return w.outcome != noEffect && !w.at.Before(floor) && (matches(w, got) || it.isObject() && reclaimed)
+	})
 	rd.mu.Unlock()
 	if !valid {
 		rd.violate("copies/order", it, "%s has acknowledged the write with the timestamp %s, but responds with %d, the timestamp %q and %.200q",

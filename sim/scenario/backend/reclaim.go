@@ -44,14 +44,16 @@ func (r *run) checkReclamation(ctx context.Context) error {
 	return nil
 }
 
+// isReclaimable reports whether a write is a DELETE that is older than reclaim_age.
+func (r *run) isReclaimable(w *write) bool {
+	return w.method == http.MethodDelete && r.cluster.Host(0).Clock.Now().Sub(w.at.Time()) > harness.HealReclaimAge
+}
+
 // reclaimableSuffixes returns the suffixes in which a rehash can remove a tombstone. If it is interrupted, the stored hash still
 // includes that, as in Swift. This is harmless: a replicator recalculates a hash that differs from a peer's.
 func (r *run) reclaimableSuffixes() (suffixes []string) {
-	now := r.cluster.Host(0).Clock.Now()
 	for _, it := range r.items {
-		if it.isObject() && slices.ContainsFunc(it.writes, func(w *write) bool {
-			return w.method == http.MethodDelete && now.Sub(w.at.Time()) > harness.HealReclaimAge
-		}) {
+		if it.isObject() && slices.ContainsFunc(it.writes, r.isReclaimable) {
 			suffixes = append(suffixes, r.cluster.Hasher().Hash(it.path).Suffix())
 		}
 	}
