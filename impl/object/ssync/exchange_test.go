@@ -281,8 +281,7 @@ func TestOrphanedMetadata(t *testing.T) {
 					want = w.from.files("o")
 				}
 				time.Sleep(time.Minute) // until the log has been checkpointed
-				hash := w.swift.Hasher.Hash(swift.Path{Account: "AUTH_a", Container: "c", Object: "o"})
-				require.NoError(t, w.from.proc.Remove(fmt.Sprintf("%s/objects/%d/%s/%s/%s.data", device, part, hash.Suffix(), hash, stamp(1).Internal())))
+				require.NoError(t, w.from.proc.Remove(w.objectFile(stamp(1).Internal()+".data")))
 
 				var proved []diskfile.RemoteState
 				_, err := w.send(t.Context(), defaults(t), func(j *ssync.Job) {
@@ -301,4 +300,35 @@ func TestOrphanedMetadata(t *testing.T) {
 			})
 		})
 	}
+}
+
+// objectFile returns the path of a file of the object "o".
+func (w *world) objectFile(name string) string {
+	hash := w.swift.Hasher.Hash(swift.Path{Account: "AUTH_a", Container: "c", Object: "o"})
+	return fmt.Sprintf("%s/objects/%d/%s/%s/%s", device, part, hash.Suffix(), hash, name)
+}
+
+// Overlapping POSTs leave the content type and the newest metadata in separate files. The receiver gets both.
+func TestOrphanedMetadataInTwoFiles(t *testing.T) {
+	bubble(t, "", func(t *testing.T, w *world) {
+		put, older, newer := write{"PUT", 1, "one", red}, write{"POST", 2, "", typed}, write{"POST", 3, "", green}
+		w.from.write("o", []write{put, older, newer})
+		want := w.from.files("o")
+		w.to.write("o", []write{put})
+		time.Sleep(time.Minute) // until the log has been checkpointed
+		require.NoError(t, w.from.proc.Remove(w.objectFile(diskfile.FormatName(stamp(3), diskfile.ExtMeta, stamp(2)))))
+
+		typeFile, aside := w.objectFile(diskfile.FormatName(stamp(2), diskfile.ExtMeta, stamp(2))), device+"/aside"
+		w.from.write("o", []write{older})
+		time.Sleep(time.Minute)
+		require.NoError(t, w.from.proc.Rename(typeFile, aside))
+		w.from.write("o", []write{newer})
+		time.Sleep(time.Minute)
+		require.NoError(t, w.from.proc.Rename(aside, typeFile))
+		require.NoError(t, w.from.proc.Remove(w.objectFile(stamp(1).Internal()+".data")))
+
+		_, err := w.send(t.Context(), defaults(t), func(j *ssync.Job) { j.Orphaned = true })
+		require.NoError(t, err)
+		require.Equal(t, want, w.to.files("o"))
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"net/http/httputil"
 	"strings"
 	"testing"
+	"time"
 
 	"apus/impl/object/ssync"
 	"apus/impl/swift"
@@ -50,6 +51,29 @@ func (s *oldSwift) serve(nc net.Conn) {
 	}
 }
 
+// receive runs a job with s as its receiver.
+func (s *oldSwift) receive(t *testing.T, w *world, change func(*ssync.Job)) (ssync.Result, error) {
+	l, err := w.net.Process("swift", to).Listen(to + ":6210")
+	if err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for nc, err := l.Accept(); err == nil; nc, err = l.Accept() {
+			s.serve(nc)
+		}
+	}()
+	defer func() {
+		_ = l.Close()
+		<-done
+	}()
+	return w.send(t.Context(), defaults(t), func(j *ssync.Job) {
+		j.To.Port = 6210
+		change(j)
+	})
+}
+
 // Old Swift is sent exactly the parts that it lacks, whichever timestamps have offsets. It
 // would count the 409 for anything else as a failure.
 func TestOffsetsReachOldSwift(t *testing.T) {
@@ -75,22 +99,7 @@ func TestOffsetsReachOldSwift(t *testing.T) {
 					w.from.must("POST", "o", "", ctype, "Content-Type", "text/new")
 					w.from.must("POST", "o", "", meta, "X-Object-Meta-Color", "blue")
 					peer, proofs := &oldSwift{local: test.local}, 0
-					l, err := w.net.Process("swift", to).Listen(to + ":6210")
-					if err != nil {
-						t.Fatal(err)
-					}
-					done := make(chan struct{})
-					go func() {
-						defer close(done)
-						for nc, err := l.Accept(); err == nil; nc, err = l.Accept() {
-							peer.serve(nc)
-						}
-					}()
-					res, err := w.send(t.Context(), defaults(t), func(j *ssync.Job) {
-						j.To.Port, j.Proved = 6210, func(ssync.Proof) error { proofs++; return nil }
-					})
-					_ = l.Close()
-					<-done
+					res, err := peer.receive(t, w, func(j *ssync.Job) { j.Proved = func(ssync.Proof) error { proofs++; return nil } })
 					if got := strings.Join(peer.updates, " "); err != nil || got != test.want || proofs != 1 || res.Objects != 1 {
 						t.Errorf("sent %q, want %q; %d proofs, %+v, %v", got, test.want, proofs, res, err)
 					}
@@ -98,4 +107,24 @@ func TestOffsetsReachOldSwift(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Old Swift cannot parse any offer of orphaned metadata with an offset. That must not hold up other objects.
+func TestOrphanedMetadataWithOffsetIsSkipped(t *testing.T) {
+	bubble(t, "", func(t *testing.T, w *world) {
+		w.from.must("PUT", "other", "", stamp(1))
+		w.from.must("PUT", "o", "", stamp(1))
+		w.from.must("POST", "o", "", stamp(2).WithOffset(1))
+		time.Sleep(time.Minute) // until the log has been checkpointed
+		if err := w.from.proc.Remove(w.objectFile(stamp(1).Internal() + ".data")); err != nil {
+			t.Fatal(err)
+		}
+		peer, proofs := &oldSwift{}, 0
+		_, err := peer.receive(t, w, func(j *ssync.Job) {
+			j.Orphaned, j.Proved = true, func(ssync.Proof) error { proofs++; return nil }
+		})
+		if got := strings.Join(peer.updates, " "); err != nil || got != "PUT" || proofs != 1 {
+			t.Errorf("sent %q, want one PUT; %d proofs, %v", got, proofs, err)
+		}
+	})
 }
