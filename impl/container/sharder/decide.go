@@ -17,7 +17,10 @@ import (
 
 // decide makes the decision that planner finds necessary, if this replica leads.
 func (v *visit) decide(ctx context.Context, planner func(layout) plan) error {
-	if !v.autoShard || planner(v.layout).isEmpty() || !v.leads(v.replica.File) {
+	if !v.autoShard {
+		return nil
+	}
+	if p := planner(v.layout); p.isEmpty() || !v.leads(v.replica.File) && !v.isSearchOverdue(p) {
 		return nil
 	}
 	err := v.agree(ctx, planner)
@@ -58,11 +61,22 @@ func (v *visit) leads(task string) bool {
 		since = host.StartStopwatch()
 	}
 	v.stillWaiting[task] = since
+	return since.Elapsed() >= v.takeoverTime()
+}
+
+// takeoverTime returns how long this replica leaves a task to the primaries before it.
+func (v *visit) takeoverTime() time.Duration {
 	rank := v.index
 	if rank < 0 {
 		rank = len(v.primaries)
 	}
-	return since.Elapsed() >= time.Duration(rank)*v.takeoverDelay
+	return time.Duration(rank) * v.takeoverDelay
+}
+
+// isSearchOverdue reports whether a plan continues a search that the earlier primaries have left unfinished.
+// They may have no rows to search. Unlike leads, it also works in a process that makes only one pass.
+func (v *visit) isSearchOverdue(p plan) bool {
+	return p.search != nil && len(p.ranges) == 0 && v.isOlder(v.decisionTime(swift.Timestamp{}).Normal(), v.takeoverTime())
 }
 
 // agree plans again with all earlier decisions, appends the plan to the decision log, and only then

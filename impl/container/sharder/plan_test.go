@@ -96,6 +96,27 @@ func TestPlanSplit(t *testing.T) {
 	}
 }
 
+// The clock shows 100 s, and the process has not waited for anything.
+func TestSearchOverdue(t *testing.T) {
+	active, sharding := rootRange(broker.ShardActive), rootRange(broker.ShardSharding)
+	for _, k := range []struct {
+		name   string
+		index  int
+		layout layout
+		want   bool
+	}{
+		{"nothing found for 90 s", 2, layoutOf(sharding), true},
+		{"the second primary, 50 s after a batch", 1, layoutOf(sharding, child(sharding, 50, "", "m", broker.ShardCleaved, 50)), true},
+		{"the third primary, 50 s after a batch", 2, layoutOf(sharding, child(sharding, 50, "", "m", broker.ShardCleaved, 50)), false},
+		{"complete", 1, layoutOf(sharding, child(sharding, 20, "", "", broker.ShardCleaved, 50)), false},
+		{"not begun", 1, layoutOf(active), false},
+	} {
+		v := newVisit(broker.DBUnsharded, 100)
+		v.layout, v.index, v.takeoverDelay = k.layout, k.index, 40*time.Second
+		require.Equal(t, k.want, v.isSearchOverdue(v.planSplit(k.layout)), k.name)
+	}
+}
+
 func TestDeletedRootFinishesSearch(t *testing.T) {
 	v, own := newVisit(broker.DBSharding, 0), rootRange(broker.ShardSharding)
 	v.info.PutTimestamp, v.info.DeleteTimestamp = at(1), at(30)
