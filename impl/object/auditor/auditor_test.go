@@ -198,6 +198,34 @@ func TestOnce(t *testing.T) {
 	})
 }
 
+// A power cut can restore a superseded file after its suffix was hashed.
+func TestObsoleteFile(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		bubble(t, func(t *testing.T, n *node) {
+			o := n.put("d1", 1, "o", "body")
+			if time.Sleep(time.Second); deleted {
+				require.NoError(t, o.Delete(swift.TimestampOf(time.Now())))
+			}
+			files := func() int {
+				d, err := n.disks.Device("d1")
+				require.NoError(t, err)
+				_, err = d.Hashes(t.Context(), n.swift.Policies.Default(), 1, nil)
+				require.NoError(t, err)
+				entries, err := n.host.FS.ReadDir(o.Dir)
+				require.NoError(t, err)
+				return len(entries)
+			}
+			require.Equal(t, 1, files())
+			f, err := n.host.FS.OpenFile(path.Join(o.Dir, "0000000001.00000.data"), host.ReadWrite|host.Create, 0o644)
+			require.NoError(t, err)
+			require.NoError(t, f.Close())
+			require.Equal(t, 2, files())
+			require.NoError(t, n.auditor("").Once(t.Context()))
+			require.Equal(t, 1, files())
+		})
+	}
+}
+
 // Objects that vanish from the disk cause their suffixes to be rehashed, whether or not their
 // directories remain.
 func TestVanished(t *testing.T) {

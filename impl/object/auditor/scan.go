@@ -256,14 +256,14 @@ func (s *scan) auditObject(d *diskfile.Device, o *diskfile.Object) (ok bool, err
 		return false, err
 	}
 	ok = err == nil && out.Metadata != nil
-	switch {
-	case ok:
+	if err == nil && (out.Reclaimable || out.Obsolete) && s.kind == all {
+		err = o.Invalidate() // the next rehash removes the files
+	}
+	if ok {
 		s.stats.recordSize(out.Size)
 		if !out.Expired { // an expired object's row may be deleted already
-			err = s.notifyWatchers(d, o, out)
+			err = errors.Join(err, s.notifyWatchers(d, o, out))
 		}
-	case err == nil && out.Reclaimable && s.kind == all:
-		err = o.Invalidate()
 	}
 	took := watch.Elapsed()
 	s.events.EmitTiming(event.Timing{Name: "timing", Duration: took})
