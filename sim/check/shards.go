@@ -190,6 +190,9 @@ func (j *healedChecker) checkSharding(d *Database, rows map[string]*Row, all map
 	}
 }
 
+// contextPrefix is followed by the ID of the retiring file in the header name of a cleaving context.
+const contextPrefix = "X-Container-Sysmeta-Shard-Context-"
+
 // cleavingContext is the progress of cleaving one replica's retiring file.
 type cleavingContext struct {
 	Cursor  string `json:"cursor"`
@@ -206,7 +209,7 @@ func (d *Database) cleavingContexts() map[string]cleavingContext {
 	for name, item := range metadata {
 		at, err := swift.ParseTimestamp(item[1])
 		c := cleavingContext{changed: at}
-		if err == nil && strings.HasPrefix(name, "X-Container-Sysmeta-Shard-Context-") && json.Unmarshal([]byte(item[0]), &c) == nil {
+		if err == nil && strings.HasPrefix(name, contextPrefix) && json.Unmarshal([]byte(item[0]), &c) == nil {
 			contexts[name] = c
 		}
 	}

@@ -46,7 +46,9 @@ func (r *run) repair(ctx context.Context) (*check.Seen, error) {
 				it.repaired = len(it.writes)
 			}
 			r.compare(seen)
-			r.addProblems(problems)
+			if r.addProblems(problems); len(problems) > 0 && r.subject.shards() {
+				r.report.Artifacts["shards.txt"] = []byte(check.ShardTable(seen) + "\n")
+			}
 			return seen, nil
 		}
 		if slices.ContainsFunc(problems, func(v check.Violation) bool { return v.Property == "healed objects" && v.Kind == "damaged" }) {
