@@ -45,8 +45,7 @@ func suffixHashBugs() []Mutant {
 			Edit{"impl/storage/diskfile/commit.go", "\to.dev.invalidations.add(o.partitionDir(), queuedInvalidation{path.Base(o.suffixDir()), entry})\n",
 				"\tentry.Done()\n\t_ = queuedInvalidation{path.Base(o.suffixDir()), entry}\n"}),
 		foundByNode("tombstone-kept", "old tombstones are never reclaimed (#1301728)", "reclaim/tombstone",
-			Edit{"impl/storage/diskfile/files.go", "	if have.Tombstone != nil && d.expired(have.Tombstone.Timestamp) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) && o.dropLoss(have.Tombstone) {\n",
-				"	if have.Tombstone != nil && old.IsZero() {\n"}),
+			Edit{"impl/storage/diskfile/files.go", "have.Tombstone != nil && d.expired(have.Tombstone.Timestamp) && ", "have.Tombstone != nil && old.IsZero() && "}),
 	}
 }
 

@@ -52,16 +52,20 @@ func (o *Object) cleanup(files []string) OnDisk {
 			have.dropFragment(n)
 		}
 	}
-	if have.Tombstone != nil && d.expired(have.Tombstone.Timestamp) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) && o.dropLoss(have.Tombstone) {
-		rare.TombstoneReclaimed.Hit()
-		gone = append(gone, *have.Tombstone)
-		have.Tombstone = nil
-	}
 	left := len(files)
 	for _, n := range gone {
 		if o.removeFile(n.File) {
 			left--
 		}
+	}
+	// The tombstone hides the superseded files until they are gone, also after a power cut.
+	hidesFiles := func() bool { return len(files)-left < len(gone) || len(gone) > 0 && d.fs.SyncDir(o.Dir) != nil }
+	if have.Tombstone != nil && d.expired(have.Tombstone.Timestamp) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) && !hidesFiles() && o.dropLoss(have.Tombstone) {
+		rare.TombstoneReclaimed.Hit()
+		if o.removeFile(have.Tombstone.File) {
+			left--
+		}
+		have.Tombstone = nil
 	}
 	if left == 0 {
 		d.removeDir(o.Dir)

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"apus/impl/host"
 	"apus/impl/storage/diskfile"
 	"apus/sim/disk"
 )
@@ -73,4 +74,25 @@ func TestTombstoneInSameSegmentIsReclaimed(t *testing.T) {
 			t.Errorf("the deleted object is %q", got)
 		}
 	})
+}
+
+// A tombstone that is reclaimed as soon as it arrives must outlast the data, whichever operation fails or is undone.
+func TestReclaimedTombstoneOutlastsData(t *testing.T) {
+	for seed := range uint64(40) {
+		synctest.Test(t, func(t *testing.T) {
+			w := simWorld(t, disk.Config{}, seed)
+			w.clock.now = w.clock.now.Add(month)
+			must(t, put(w.object(t), stamp(1), "body"))
+			time.Sleep(time.Minute) // the log is checkpointed
+			if seed%2 == 0 {
+				w.disk().SetRule("stuck", disk.Rule{Ops: disk.OpRemove, Path: "**.data", Err: host.ErrIO})
+			}
+			must(t, w.object(t).Delete(stamp(2)))
+			time.Sleep(time.Duration(seed%4/2) * time.Minute)
+			w.boot(t, w.machine.PowerCut(disk.RandomSubset))
+			if got := state(t, w.object(t)); got != "" {
+				t.Errorf("seed %d: the deleted object is %q", seed, got)
+			}
+		})
+	}
 }
