@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"path"
 	"slices"
@@ -180,11 +181,12 @@ func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, a
 		delete(want, suffix)
 	}
 	r.Checks++
-	if fmt.Sprint(got) != fmt.Sprint(want) { // maps print sorted
+	if suffix, ok := firstDifference(got, want); ok {
+		dir := path.Join(p.dir(), suffix)
 		r.Violations = append(r.Violations, engine.Violation{
 			Check:   "suffix hashes/stale",
-			Message: fmt.Sprintf("%s of %s: REPLICATE returned %v, but the files on disk hash to %v", p.dir(), c.Nodes()[p.node].Name, got, want),
-			Detail:  listFiles(disk, p.dir()),
+			Message: fmt.Sprintf("%s of %s: REPLICATE returned %q, but the files on disk hash to %q", dir, c.Nodes()[p.node].Name, got[suffix], want[suffix]),
+			Detail:  listFiles(disk, dir),
 		})
 	}
 	if aged && len(tombstones) > 0 {
@@ -193,6 +195,17 @@ func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, a
 		})
 	}
 	return nil
+}
+
+// firstDifference returns the first suffix that only one map has, or that has different hashes.
+func firstDifference(a, b map[string]string) (suffix string, found bool) {
+	for _, suffix := range slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)))) {
+		x, inA := a[suffix]
+		if y, inB := b[suffix]; inA != inB || x != y {
+			return suffix, true
+		}
+	}
+	return "", false
 }
 
 // fetchHashes requests the suffix hashes of a partition.
