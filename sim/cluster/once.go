@@ -26,10 +26,19 @@ func (c *Cluster) OnceWith(ctx context.Context, node int, kind daemon.Kind, opti
 
 // OnceKillable is like OnceWith, and also passes to tamper a function that kills the daemon as SIGKILL does.
 func (c *Cluster) OnceKillable(ctx context.Context, node int, kind daemon.Kind, options map[string]string, tamper func(h *host.Host, kill func())) error {
+	return c.runKillable(ctx, node, kind, options, tamper, (*daemon.Daemon).Once)
+}
+
+// RunKillable is like OnceKillable, but the daemon runs until ctx is done.
+func (c *Cluster) RunKillable(ctx context.Context, node int, kind daemon.Kind, options map[string]string, tamper func(h *host.Host, kill func())) error {
+	return c.runKillable(ctx, node, kind, options, tamper, (*daemon.Daemon).Run)
+}
+
+func (c *Cluster) runKillable(ctx context.Context, node int, kind daemon.Kind, options map[string]string, tamper func(*host.Host, func()), work func(*daemon.Daemon, context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	withCancel := func(h *host.Host, fence func()) { tamper(h, func() { fence(); cancel() }) }
-	return c.runUnmanaged(node, kind, options, nil, withCancel, func(d *daemon.Daemon) error { return d.Once(ctx) })
+	return c.runUnmanaged(node, kind, options, nil, withCancel, func(d *daemon.Daemon) error { return work(d, ctx) })
 }
 
 func hostOnly(tamper func(*host.Host)) func(*host.Host, func()) {

@@ -33,18 +33,18 @@ const phases = 2
 
 // run is the state of the scenario.
 type run struct {
-	world       *engine.World
-	cluster     *cluster.Cluster
-	http        *http.Client
-	injector    message.Injector
-	subject     *subject
-	rings       string // a value of RingsOption
-	logsObjects bool   // the object servers have a write-ahead log
-	variation   string
-	stamps      swift.Stamps
-	threshold   int              // shard_container_threshold
-	operations  map[passKind]int // about how many a pass has
-	advances    int              // of the clocks, since the last repair
+	settings
+	world      *engine.World
+	cluster    *cluster.Cluster
+	http       *http.Client
+	injector   message.Injector
+	subject    *subject
+	rings      string // a value of RingsOption
+	variation  string
+	stamps     swift.Stamps
+	threshold  int              // shard_container_threshold
+	operations map[passKind]int // about how many a pass has
+	advances   int              // of the clocks, since the last repair
 
 	mu         sync.Mutex // guards the following, and the items
 	report     *engine.Report
@@ -107,15 +107,17 @@ func (r *run) play(ctx context.Context) error {
 	if err := r.createAccount(ctx); err != nil {
 		return err
 	}
+	reclaims := 1 + r.world.Stream("reclamation").IntN(phases)
 	for phase := 1; phase <= phases && !r.failed(); phase++ {
-		if err := r.runPhase(ctx, phase); err != nil {
+		err := r.runPhase(ctx, phase)
+		if err == nil && phase == reclaims && !r.failed() {
+			err = r.checkReclamation(ctx)
+		}
+		if err != nil {
 			return err
 		}
 	}
-	if r.failed() {
-		return nil
-	}
-	return r.checkReclamation(ctx)
+	return nil
 }
 
 func (r *run) runPhase(ctx context.Context, phase int) error {

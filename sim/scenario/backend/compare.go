@@ -45,7 +45,7 @@ func (r *run) compare(seen *check.Seen) {
 
 // expect reports a violation unless one of the versions that were found is the expected one. A deletion may have been reclaimed.
 func (r *run) expect(it *item, where string, s state, want version, found []version) {
-	reclaimed := !s.exists() && len(found) == 0 && r.cluster.Host(0).Clock.Now().Sub(s.data.at.Time()) > harness.HealReclaimAge
+	reclaimed := !s.exists() && len(found) == 0 && r.isReclaimable(s.data)
 	if slices.Contains(found, want) || reclaimed || r.failed() {
 		return
 	}

@@ -29,6 +29,15 @@ const (
 	segmentSize = 3000
 )
 
+// settings are the parts of the cluster's configuration on which the workload depends.
+type settings struct {
+	replicas      int  // of the replicated policy
+	logsObjects   bool // the object servers have a write-ahead log
+	verifiesReads bool // they notice a corrupt body while they send it
+	limitsXattrs  bool
+	ssyncSlots    int // replication_concurrency
+}
+
 func (r *run) clusterConfig() cluster.Config {
 	w, rng := r.world, r.world.Stream("backend cluster")
 	code := pick(rng, layout.EC{Data: 2, Parity: 2, Duplication: 1}, layout.EC{Data: 3, Parity: 1, Duplication: 1}, layout.EC{Data: 2, Parity: 2, Duplication: 1}, layout.EC{Data: 2, Parity: 1, Duplication: 2})
@@ -46,11 +55,16 @@ func (r *run) clusterConfig() cluster.Config {
 			return &event.Sink{Quarantine: func(e event.Quarantine) { r.checkQuarantine(machine, e) }}
 		},
 		Tune: func(l *layout.Cluster) {
-			l.Policies = []layout.Policy{{Name: "gold", Replicas: 3}, {Name: "coded", Replicas: fragments, EC: &code}}
+			if l.Policies = []layout.Policy{{Name: "gold", Replicas: r.replicas}}; len(l.Nodes) > fragments {
+				l.Policies = append(l.Policies, layout.Policy{Name: "coded", Replicas: fragments, EC: &code})
+			}
 			r.tune(l)
 		},
 	}
-	if rng.IntN(5) == 0 {
+	if r.replicas = 3; r.subject.name == "objects" && rng.IntN(map[bool]int{true: 2, false: 6}[r.rings == conflictingRings]) == 0 {
+		r.replicas, cfg.Replicas, cfg.Nodes = 1, 1, 2 // a handoff is then the only other place for a copy
+	}
+	if r.limitsXattrs = rng.IntN(5) == 0; r.limitsXattrs {
 		cfg.Disk.XattrLimit = 150 + rng.IntN(300)
 	}
 	for _, kind := range []daemon.Kind{daemon.AccountReplicator, daemon.ContainerReplicator} {
@@ -70,12 +84,16 @@ func (r *run) tune(l *layout.Cluster) {
 	l.Object = slices.DeleteFunc(l.Object, func(line string) bool {
 		return strings.HasPrefix(line, "container_update_timeout") || strings.HasPrefix(line, "replication_concurrency")
 	})
+	r.ssyncSlots = pick(rng, 1, 2, 4)
 	l.Object = append(l.Object, fmt.Sprint("container_update_timeout = ", 2*requestTimeout.Seconds()),
-		"replication_lock_timeout = 1", fmt.Sprint("replication_concurrency = ", pick(rng, 1, 2, 4)))
+		"replication_lock_timeout = 1", fmt.Sprint("replication_concurrency = ", r.ssyncSlots))
 	if r.logsObjects = rng.IntN(3) > 0; !r.logsObjects {
 		harness.DisableRedoLog(l)
 	}
-	if rng.IntN(3) == 0 { // a daemon that reads a corrupt copy must notice that itself
+	if rng.IntN(2) == 0 && !slices.Contains(l.Object, harness.NoBlockChecksums) {
+		l.Object = append(l.Object, harness.NoBlockChecksums)
+	}
+	if r.verifiesReads = rng.IntN(3) > 0; !r.verifiesReads { // a daemon that reads a corrupt copy must notice that itself
 		l.Object = append(l.Object, "etag_validate_pct = 0")
 	}
 	if rng.IntN(4) == 0 {

@@ -17,10 +17,10 @@ func (rd *round) corruptCopies() *item {
 		return !it.isObject() || !rd.suits(it) || it.corrupt || it.repaired < len(it.writes) || !s.exists() || s.data.body == "" ||
 			it.isCoded() && rd.rings != sameRings // a node would quarantine another fragment with its own
 	})
-	if len(suitable) == 0 || !rd.part("an object is corrupted") {
+	if len(suitable) == 0 || rd.replicas == 1 || !rd.part("an object is corrupted") {
 		return nil
 	}
-	it, spare := pick(rd.rng, suitable...), 2
+	it, spare := pick(rd.rng, suitable...), rd.replicas-1
 	if it.corrupt = true; it.isCoded() {
 		spare = rd.cluster.Policies().ByIndex(coded).EC.Parity
 	}

@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -16,32 +17,30 @@ import (
 
 // beginFault begins a fault in one of so many rounds. None destroys durable data.
 func (rd *round) beginFault(oneIn int) (end func()) {
-	nodes, kinds := pick(rd.rng, []int{rd.node}, []int{rd.node}, rd.allNodes()[:2], rd.allNodes()), 7
-	if rd.daemon == noDaemon {
-		nodes, kinds = []int{rd.node}, 5
+	nodes := []int{rd.node}
+	if rd.daemon != noDaemon {
+		nodes = pick(rd.rng, nodes, nodes, rd.allNodes()[:2], rd.allNodes())
 	}
-	var begin func() func()
-	kind := rd.rng.IntN(kinds)
-	if rd.daemon == daemon.ContainerSharder && rd.oneIn(2) {
-		kind = 5
+	diskErrors := func() func() { return rd.setRule(nodes, rd.drawDiskErrors()) }
+	slowDisks := func() func() { // they change the order of concurrent requests in the servers
+		return rd.setRule(nodes, disk.Rule{Prob: pick(rd.rng, 0.05, 0.3), Tail: pick(rd.rng, 2*time.Millisecond, 30*time.Millisecond)})
 	}
-	switch kind {
-	case 0, 1, 2:
-		begin = func() func() { return rd.setRule(nodes, rd.drawDiskErrors()) }
-	case 3: // it changes the order of concurrent requests in the servers
-		begin = func() func() {
-			return rd.setRule(nodes, disk.Rule{Prob: pick(rd.rng, 0.05, 0.3), Tail: pick(rd.rng, 2*time.Millisecond, 30*time.Millisecond)})
-		}
-	case 4:
-		if rd.crashes {
-			begin = func() func() { return rd.crashInServer(nodes[0]) }
-		}
-	case 5:
-		begin = rd.failRequests
-	case 6:
-		begin = func() func() { return rd.disturbNetwork(nodes[0]) }
+	faults := []func() func(){diskErrors, diskErrors, diskErrors, slowDisks}
+	if rd.crashes {
+		faults = append(faults, func() func() { return rd.crashInServer(nodes[0]) })
 	}
-	if begin == nil || !rd.oneIn(oneIn) || !rd.part("a fault") {
+	switch network := func() func() { return rd.disturbNetwork(nodes[0]) }; {
+	case rd.daemon == noDaemon:
+		faults = append(faults, rd.requestsInServer, rd.requestsInServer, rd.failWriteback)
+	case rd.daemon == daemon.ContainerSharder:
+		faults = append(append(faults, network), slices.Repeat([]func() func(){rd.failRequests}, 6)...)
+	case rd.transfers():
+		faults = append(faults, rd.failRequests, network, network, rd.lockDevices)
+	default:
+		faults = append(faults, rd.failRequests, network)
+	}
+	begin := pick(rd.rng, faults...)
+	if !rd.oneIn(oneIn) || !rd.part("a fault") {
 		return func() {}
 	}
 	undo := begin()
@@ -122,40 +121,79 @@ func (rd *round) failRequests() (end func()) {
 func (rd *round) disturbNetwork(node int) (end func()) {
 	e := pick(rd.rng,
 		plan.Event{Kind: "net-refuse", Target: rd.name((node + 1) % len(rd.cluster.Nodes()))},
+		plan.Event{Kind: "net-bandwidth", Target: rd.name(rd.node), Args: map[string]string{"rate": fmt.Sprint(3000 + rd.rng.IntN(3000))}}, // a chunk takes about client_timeout
 		plan.Event{Kind: "net-reset", Target: rd.name(node), Args: map[string]string{"after": fmt.Sprint(300 + rd.rng.IntN(pick(rd.rng, 1000, 5000)))}},
 	)
 	undo := rd.apply(e)
 	return func() { rd.fail(undo(rd.ctx)) }
 }
 
+// failWriteback makes the disk of the round's node lose the data that the kernel writes back before a sync.
+func (rd *round) failWriteback() (end func()) {
+	rd.failsDisks = true
+	undo := rd.apply(plan.Event{Kind: "disk-writeback", Target: rd.name(rd.node) + "/d1", For: time.Minute})
+	return func() {
+		time.Sleep(pick(rd.rng, 0, 3*time.Second)) // until the next checkpoint
+		rd.fail(undo(rd.ctx))
+	}
+}
+
 // crashInServer crashes a node before a random disk operation of its servers.
 func (rd *round) crashInServer(node int) (end func()) {
-	stalled, ended, done := make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
-	clear := func() { rd.cluster.Device(node, "d1").ClearRule(roundRule) }
-	rule := disk.Rule{Ops: disk.OpPersistent, Process: "*/*-server*", Skip: rd.rng.IntN(pick(rd.rng, 10, 40, 100)), Count: 1, Stall: true, Notify: stalled}
-	modes := anyCutMode()
+	rule, modes := disk.Rule{Ops: disk.OpPersistent, Skip: rd.rng.IntN(pick(rd.rng, 10, 40, 100))}, anyCutMode()
 	if rd.oneIn(2) { // the most data can be torn just before a sync
 		rule.Ops, rule.Skip, modes = disk.OpSync|disk.OpSyncAll, rd.rng.IntN(4), []string{"random"}
 		if !rd.hot[0].isObject() {
 			rule.Path = pick(rd.rng, "**.db", "**.db", "")
 		}
 	}
+	return rd.holdServer(node, rule, 1, func() {
+		time.Sleep(pick(rd.rng, 0, 20*time.Millisecond)) // other requests may be acknowledged meanwhile
+		rd.crashWith(modes, node)
+	})
+}
+
+// requestsInServer reads and writes the round's items while a server waits before some of its operations on their files.
+func (rd *round) requestsInServer() (end func()) {
+	rule := disk.Rule{Ops: pick(rd.rng, disk.OpOpen, disk.OpPersistent, disk.OpAll), Path: pick(rd.rng, "/containers**", "**.pending"), Skip: rd.rng.IntN(pick(rd.rng, 2, 10))}
+	if rd.hot[0].isObject() {
+		rule.Path = pick(rd.rng, "/objects**", "**.data")
+	}
+	return rd.holdServer(rd.node, rule, 1+rd.rng.IntN(6), func() {
+		for _, it := range slices.Clone(rd.hot) {
+			step := pick(rd.rng, rd.read, func(it *item) { rd.write(it, false) })
+			rd.heldUp.Go(func() { step(it) })
+		}
+		time.Sleep(50 * time.Millisecond) // not for longer, since they may be waiting for the server
+	})
+}
+
+// holdServer stalls the operation of a node's servers that a rule selects, until do has returned. It does so up to n times.
+func (rd *round) holdServer(node int, rule disk.Rule, n int, do func()) (end func()) {
+	stalled, ended, done := make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
+	rule.Process, rule.Count, rule.Stall, rule.Notify = "*/*-server*", 1, true, stalled
 	rd.cluster.Device(node, "d1").SetRule(roundRule, rule)
 	go func() {
 		defer close(done)
-		select {
-		case <-stalled:
-			rd.note(nil, "a server of %s waits for a disk operation", rd.name(node))
-			time.Sleep(pick(rd.rng, 0, 20*time.Millisecond)) // other requests may be acknowledged meanwhile
-			rd.crashWith(modes, node)
-			clear()
-		case <-ended:
+		for waiting := true; waiting; {
+			select {
+			case <-stalled:
+				rd.note(nil, "a server of %s waits for a disk operation", rd.name(node))
+				do()
+				n--
+			case <-ended:
+				n = 0
+			}
+			rd.cluster.Device(node, "d1").ClearRule(roundRule)
+			rd.heldUp.Wait()
+			if waiting = n > 0; waiting {
+				rd.cluster.Device(node, "d1").SetRule(roundRule, rule)
+			}
 		}
 	}()
 	return func() {
 		close(ended)
 		<-done
-		clear()
 	}
 }
 

@@ -79,7 +79,9 @@ type write struct {
 	value       string // of the metadata
 	policy      int    // of a container
 	node        int    // to which it was first sent
+	ifAbsent    bool   // a PUT with If-None-Match: *
 	duringPass  bool
+	late        bool // it is sent after newer ones
 	outcome     outcome
 	outcomes    map[int]outcome // by node
 }
@@ -126,7 +128,11 @@ func (it *item) inDoubt() bool {
 // takesPost reports whether a POST has a certain effect. As in Swift, a late tombstone discards newer metadata, also if
 // another replica has newer data, and so does the quarantine of the data.
 func (it *item) takesPost() bool {
-	return it.state().exists() && !it.corrupt && !slices.ContainsFunc(it.writes, func(w *write) bool { return w.method == http.MethodDelete })
+	earlier := it.writes
+	if n := len(earlier) - 1; n >= 0 && earlier[n].late { // a POST overtakes it, and has no effect if it is a DELETE
+		earlier = earlier[:n]
+	}
+	return it.state().exists() && !it.corrupt && !slices.ContainsFunc(earlier, func(w *write) bool { return w.method == http.MethodDelete })
 }
 
 // takesWrites is false for an object with a corrupt fragment. As in Swift, its quarantine would take those of newer writes with it.

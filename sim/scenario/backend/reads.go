@@ -17,16 +17,6 @@ import (
 	"apus/sim/scenario/harness"
 )
 
-// raiseFloor records that a node has acknowledged a write, if no daemon has a reason to move it.
-func (rd *round) raiseFloor(it *item, w *write, req request) {
-	stays := slices.Contains(rd.primaries(req.ring, it.path), req.node) && rd.rings == sameRings && !rd.subject.shards() && !it.isCoded() && !it.corrupt
-	rd.mu.Lock()
-	defer rd.mu.Unlock()
-	if stays && w.method != http.MethodPost && w.at.After(it.floor[req.node]) {
-		it.floor[req.node] = w.at
-	}
-}
-
 // maxLoggedSize is the size of the largest body that goes through the write-ahead log.
 const maxLoggedSize = 64 << 10
 
@@ -61,7 +51,7 @@ func (r *run) objectDir(it *item) string {
 // read reads an item from a primary that has acknowledged a write. Unless it fails, it must respond with that write or a newer one.
 func (rd *round) read(it *item) {
 	rd.mu.Lock()
-	node, floor := 0, swift.Timestamp{}
+	node, floor := rd.node, it.floor[rd.node]
 	for n := range rd.cluster.Nodes() {
 		if it.floor[n].After(floor) {
 			node, floor = n, it.floor[n]
@@ -119,7 +109,17 @@ func (rd *round) checkRecovery() {
 
 func (rd *round) readObject(it *item, node int) response {
 	header := harness.Header{swift.BackendStoragePolicyIndex: strconv.Itoa(it.container.policy)}
-	return rd.do(request{item: it, node: node, ring: it.ring(), method: http.MethodGet, path: it.path, header: header})
+	if rd.oneIn(3) {
+		header["Range"] = "bytes=0-"
+	}
+	resp := rd.do(request{item: it, node: node, ring: it.ring(), method: http.MethodGet, path: it.path, header: header})
+	if resp.status == http.StatusRequestedRangeNotSatisfiable { // the object is empty
+		return response{}
+	}
+	if etag := strings.Trim(resp.header.Get("Etag"), `"`); resp.ok() && rd.verifiesReads && etag != harness.ETagOf(resp.body) {
+		rd.violate("model/content", it, "%s has sent all of a body that contradicts its ETag", rd.name(node))
+	}
+	return resp
 }
 
 // isServedAs reports whether the response to a GET shows a PUT or DELETE.

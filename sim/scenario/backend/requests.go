@@ -93,11 +93,15 @@ func (r *run) roundTrip(ctx context.Context, req request) response {
 		port += secondPort
 	}
 	url := fmt.Sprintf("http://%s:%d/d1/%d%s?%s", r.cluster.Nodes()[req.node].IP, port, partition, swift.QuotePath(req.path.String()), req.query)
-	out, err := http.NewRequestWithContext(ctx, req.method, url, strings.NewReader(req.body))
+	return r.exchange(ctx, req.method, url, req.header, req.body)
+}
+
+func (r *run) exchange(ctx context.Context, method, url string, header harness.Header, content string) response {
+	out, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(content))
 	if err != nil {
 		panic(err) // the workload makes up the URL
 	}
-	for name, value := range req.header {
+	for name, value := range header {
 		out.Header.Set(name, value)
 	}
 	out.Header.Set("X-Trans-Id", "tx-"+clientTag)

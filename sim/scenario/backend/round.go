@@ -31,6 +31,7 @@ type round struct {
 	passes       atomic.Int32 // in progress
 	crashing     atomic.Bool
 	background   sync.WaitGroup
+	heldUp       sync.WaitGroup     // requests that are sent while a server is stalled
 	late         []func()           // writes that are sent after newer ones
 	kills        map[int][]func()   // by node; see onCrash
 	secondWorker func(request) bool // selects its requests; nil if there is none
@@ -78,6 +79,9 @@ func (rd *round) play() error {
 			rd.hot = append(rd.hot, it)
 		}
 	}
+	if rd.oneIn(4) {
+		rd.rewriteAsPython2(pick(rd.rng, rd.hot...))
+	}
 	if rd.hot[0].ring() != "account" && rd.oneIn(6) && rd.part("a second worker") {
 		defer rd.startSecondWorker()()
 	}
@@ -87,20 +91,36 @@ func (rd *round) play() error {
 	} else {
 		endFault = rd.stressDaemon()
 	}
-	for _, send := range rd.late {
-		send()
-	}
+	rd.sendLate()
 	rd.background.Wait()
 	endFault()
+	rd.sendLate()
 	if rd.failsDisks && rd.oneIn(2) {
 		rd.checkRecovery()
 	} else if rd.oneIn(2) {
 		rd.read(pick(rd.rng, rd.hot...))
 	}
+	if rd.forgetMovable(); rd.transfers() && rd.oneIn(4) {
+		rd.checkSsyncSlots()
+	}
 	if rd.oneIn(rd.subject.rounds) && rd.part("two days pass") {
 		rd.advance()
 	}
 	return errors.Join(append(rd.errs, rd.ctx.Err())...)
+}
+
+// sendLate sends the writes that newer ones have overtaken.
+func (rd *round) sendLate() {
+	for len(rd.late) > 0 {
+		send := rd.late[0]
+		rd.late = rd.late[1:]
+		send()
+	}
+}
+
+// transfers reports whether the round's daemon uses SSYNC.
+func (rd *round) transfers() bool {
+	return rd.daemon == daemon.ObjectReplicator || rd.daemon == daemon.ObjectReconstructor
 }
 
 // stressServers sends bursts of requests during a fault, which may also hit the recovery from a crash.
@@ -111,6 +131,13 @@ func (rd *round) stressServers() (endFault func()) {
 	endFault = rd.beginFault(1)
 	for range pick(rd.rng, 1, 1, 2, 3) {
 		rd.burst()
+		if rd.hot[0].kind == objectItem && !rd.hot[0].isCoded() && (rd.secondWorker != nil || rd.oneIn(4)) && rd.part("writes that are older than reclaim_age") {
+			rd.writeAncient()
+		}
+		if rd.secondWorker != nil && rd.oneIn(2) {
+			rd.note(nil, "the second worker is killed")
+			rd.killDaemons(rd.node)
+		}
 		time.Sleep(pick(rd.rng, 0, 0, time.Second, 3*time.Second))
 		if rd.crashes && !rd.oneIn(3) {
 			rd.crash(rd.node)
@@ -155,6 +182,9 @@ func (rd *round) drawItem() *item {
 	const maxEmptyContainers = 6 // each makes the repair more costly
 	kind := pick(rd.rng, rd.subject.kinds...)
 	old := slices.DeleteFunc(slices.Clone(rd.items), func(it *item) bool { return it.kind != kind || !rd.suits(it) })
+	if aged := slices.DeleteFunc(slices.Clone(old), func(it *item) bool { return !rd.isOld(it) }); len(aged) > 0 && rd.oneIn(4) {
+		return pick(rd.rng, aged...)
+	}
 	if len(old) > 0 && rd.oneIn(4) || kind == containerItem && len(old) >= maxEmptyContainers {
 		return pick(rd.rng, old...)
 	}
@@ -175,11 +205,14 @@ func (rd *round) write(it *item, spread bool) {
 	if !it.takesWrites() {
 		return
 	}
+	if it.isObject() && !it.isCoded() && rd.oneIn(10) {
+		rd.sendInvalid(it)
+	}
 	w, node := rd.newWrite(it, ""), rd.drawNode()
 	if last := rd.stateOf(it).data; last != nil && (it.kind == containerItem || w.method == http.MethodPost) && !rd.oneIn(3) {
 		node = last.node // other nodes may refuse it
 	}
-	if it.kind != containerItem && !spread && rd.oneIn(10) {
+	if w.late = it.kind != containerItem && !spread && rd.oneIn(8); w.late {
 		rd.late = append(rd.late, func() { rd.send(it, w, node) })
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/host"
 )
 
 // secondPort is added to the port of a server for its second worker.
@@ -22,10 +23,11 @@ func (rd *round) startSecondWorker() (stop func()) {
 	ctx, cancel := context.WithCancel(rd.ctx)
 	done := make(chan struct{})
 	rd.note(nil, "a second %s starts on %s", kind, rd.name(rd.node))
-	rd.onCrash(rd.node, cancel)
 	go func() {
 		defer close(done)
-		err := rd.cluster.RunDaemon(ctx, rd.node, kind, map[string]string{"bind_port": fmt.Sprint(port + secondPort)}, nil)
+		err := rd.cluster.RunKillable(ctx, rd.node, kind, map[string]string{"bind_port": fmt.Sprint(port + secondPort)}, func(_ *host.Host, kill func()) {
+			rd.onCrash(rd.node, func() { kill(); cancel() })
+		})
 		rd.note(nil, "the second %s has stopped: %.200v", kind, err) // a fault may have kept it from closing its files
 	}()
 	time.Sleep(100 * time.Millisecond) // until it listens

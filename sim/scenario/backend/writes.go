@@ -48,27 +48,31 @@ func (rd *round) newWrite(it *item, method string) *write {
 	default:
 		w.method = http.MethodPut
 	}
-	if n := len(it.writes); n > 0 && w.method == http.MethodPut && it.path.Object != "" && method == "" && rd.oneIn(6) { // as from the reconciler
-		if last := it.writes[n-1].at; n > it.repaired {
-			w.at = last.WithOffset(last.Offset() + 1)
-		}
+	if it.path.Object != "" && method == "" {
+		rd.varyTimestamp(it, w)
 	}
 	id := fmt.Sprint("write", len(it.writes)+1)
 	if w.method != http.MethodDelete {
-		w.value = id
+		w.value = id + "-größe"
 	}
 	if w.method == http.MethodPut || w.method == http.MethodPost && rd.rng.IntN(2) == 0 {
 		w.contentType = "text/" + id
 	}
 	if w.method == http.MethodPut && it.isObject() {
-		text := fmt.Sprintf("%s\r\nDELETE %s\r\nX-Timestamp: 9999999999\r\n\r\n", id, it.path) // SSYNC must not take it for a sub-request
-		w.body = strings.Repeat(text, pick(rd.rng, 0, 1, 1, 1, 1, 1, 3*segmentSize/len(text), maxLoggedSize/len(text)+1))
+		w.body, w.ifAbsent = rd.drawBody(it), method == "" && !it.isCoded() && rd.oneIn(6)
 	}
 	if w.method == http.MethodPut && it.kind == rowItem { // only its size and ETag are sent
 		w.body = strings.Repeat("x", 1+len(it.writes))
 	}
 	it.writes = append(it.writes, w)
 	return w
+}
+
+// drawBody draws the content of an object's next write. Most of its suffixes delete the object if SSYNC takes them for sub-requests.
+func (rd *round) drawBody(it *item) string {
+	const length = 200
+	text := fmt.Sprintf("%*s %s\r\nX-Timestamp: 9999999999\r\nX-Write: %d\r\n\r\n", pick(rd.rng, 0, length, length), http.MethodDelete, it.path, len(it.writes)+1)
+	return strings.Repeat(text, pick(rd.rng, 0, 1, 1, 1, 1, 1, 3*segmentSize/len(text), pick(rd.rng, 1, 2)*maxLoggedSize/len(text)+1))
 }
 
 // send sends a write to one node, and records its outcome.
@@ -118,9 +122,14 @@ func (rd *round) sendObject(it *item, w *write, req request, last bool) outcome 
 		req.header["X-Container-Host"], req.header["X-Container-Device"], req.header["X-Container-Partition"] = host, "d1", fmt.Sprint(partition)
 		req.remark += ", which sends the row to " + where
 	}
+	if w.ifAbsent {
+		req.header["If-None-Match"], req.remark = "*", req.remark+", if absent"
+	}
+	floor := rd.floorOf(it, req.node)
 	resp := rd.do(req)
+	rd.checkStatus(it, w, req, floor, resp.status)
 	switch {
-	case resp.status == http.StatusConflict, resp.status == http.StatusNotFound && w.method == http.MethodPost:
+	case resp.status == http.StatusConflict, resp.status == http.StatusPreconditionFailed, resp.status == http.StatusNotFound && w.method == http.MethodPost:
 		return noEffect
 	case !resp.ok() && (resp.status != http.StatusNotFound || w.method != http.MethodDelete):
 		return unknown
