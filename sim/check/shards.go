@@ -178,6 +178,9 @@ func (j *healedChecker) checkSharding(d *Database, rows map[string]*Row, all map
 	if j.Threshold > 0 && d.alive() && d.Own != nil && d.Own.Reported == 0 {
 		fail("unreported", "the shard has not recorded a report to its root, and so repeats it")
 	}
+	if n := countDeleted(rows); j.Threshold > 0 && d.alive() && d.Own != nil && d.Own.Deleted == 0 && d.Own.Tombstones != n {
+		fail("usage", "the shard has %d deleted rows, which keep it from shrinking, but reports %d", n, d.Own.Tombstones)
+	}
 	for _, root := range all[d.Root] {
 		ranges := root.liveShards()
 		i := slices.IndexFunc(ranges, func(r broker.ShardRange) bool { return r.Path() == d.path() })
@@ -188,6 +191,15 @@ func (j *healedChecker) checkSharding(d *Database, rows map[string]*Row, all map
 			fail("differs", "the own range is %s, deleted %d; the root on %s has %s", describeRanges(*d.Own), d.Own.Deleted, root.Device, describeRanges(ranges...))
 		}
 	}
+}
+
+func countDeleted(rows map[string]*Row) (n int64) {
+	for _, row := range rows {
+		if row.Deleted {
+			n++
+		}
+	}
+	return n
 }
 
 // contextPrefix is followed by the ID of the retiring file in the header name of a cleaving context.

@@ -117,7 +117,10 @@ func (r *run) play(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	if r.failed() || !r.subject.shards() || len(r.items) == 0 {
+		return nil
+	}
+	return r.deleteShardedContainer(ctx)
 }
 
 func (r *run) runPhase(ctx context.Context, phase int) error {

@@ -90,11 +90,11 @@ func (r *run) tune(l *layout.Cluster) {
 	if r.logsObjects = rng.IntN(3) > 0; !r.logsObjects {
 		harness.DisableRedoLog(l)
 	}
-	if rng.IntN(2) == 0 && !slices.Contains(l.Object, harness.NoBlockChecksums) {
-		l.Object = append(l.Object, harness.NoBlockChecksums)
-	}
-	if r.verifiesReads = rng.IntN(3) > 0; !r.verifiesReads { // a daemon that reads a corrupt copy must notice that itself
+	if r.verifiesReads = rng.IntN(5) > 1; !r.verifiesReads { // a daemon that reads a corrupt copy must notice that itself
 		l.Object = append(l.Object, "etag_validate_pct = 0")
+	}
+	if (!r.verifiesReads || rng.IntN(2) == 0) && !slices.Contains(l.Object, harness.NoBlockChecksums) {
+		l.Object = append(l.Object, harness.NoBlockChecksums)
 	}
 	if rng.IntN(4) == 0 {
 		l.Container = append(l.Container, "redo_log_mb = 0")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/daemon"
 	"apus/impl/event"
 	"apus/sim/scenario/harness"
 )
@@ -26,7 +27,7 @@ func (rd *round) corruptCopies() *item {
 	}
 	clear(it.floor)
 	nodes := rd.allNodes()
-	for _, node := range slices.Insert(slices.DeleteFunc(nodes, func(n int) bool { return n == rd.node }), 0, rd.node)[:1+rd.rng.IntN(spare)] {
+	for _, node := range slices.Insert(slices.DeleteFunc(nodes, func(n int) bool { return n == rd.node }), 0, rd.node)[:pick(rd.rng, 1, spare, spare)] {
 		files, _ := rd.cluster.Inspect(node).ReadDir(path.Join(harness.FirstDevicePath, rd.objectDir(it))) // a handoff has none
 		if len(files) == 0 || !strings.HasSuffix(files[0].Name(), ".data") {
 			continue
@@ -34,8 +35,11 @@ func (rd *round) corruptCopies() *item {
 		rd.note(it, "a bit flips in the copy on %s", rd.name(node))
 		rd.countFault("disk-rot")
 		rd.fail(rd.cluster.Device(node, "d1").Corrupt(path.Join("/", rd.objectDir(it), files[0].Name()), rd.rng.Int64N(int64(len(it.state().data.body)+2)/3)))
-		if rd.oneIn(2) {
-			rd.readObject(it, node) // the server may notice
+		switch rd.rng.IntN(3) { // a copy that is quarantined must be restored from the good ones
+		case 0:
+			rd.readObject(it, node)
+		case 1:
+			rd.runPass(node, daemon.ObjectAuditor, nil)
 		}
 	}
 	return it

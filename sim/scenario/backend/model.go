@@ -80,6 +80,7 @@ type write struct {
 	policy      int    // of a container
 	node        int    // to which it was first sent
 	ifAbsent    bool   // a PUT with If-None-Match: *
+	toRoot      bool   // its row is not redirected to a shard
 	duringPass  bool
 	late        bool // it is sent after newer ones
 	outcome     outcome

@@ -16,6 +16,9 @@ func (r *run) checkReclamation(ctx context.Context) error {
 	if len(r.items) == 0 || !r.world.Part("more than reclaim_age passes") {
 		return nil
 	}
+	if rd := r.newRound(ctx, "deletions that no daemon sees before reclaim_age has passed", false); rd.oneIn(2) && r.world.Part(rd.title) {
+		rd.deleteEverywhere(slices.DeleteFunc(slices.Clone(r.items), func(it *item) bool { return it.kind == listedItem || !rd.oneIn(8) }))
+	}
 	r.note(nil, "more than reclaim_age passes")
 	r.cluster.AdvanceClocks(harness.HealReclaimAge * 8 / 7)
 	if r.items[0].isObject() {

@@ -47,7 +47,7 @@ func (r *run) repair(ctx context.Context) (*check.Seen, error) {
 			}
 			r.compare(seen)
 			if r.addProblems(problems); len(problems) > 0 && r.subject.shards() {
-				r.report.Artifacts["shards.txt"] = []byte(check.ShardTable(seen) + "\n")
+				r.saveShards(seen)
 			}
 			return seen, nil
 		}
@@ -57,6 +57,11 @@ func (r *run) repair(ctx context.Context) (*check.Seen, error) {
 		r.cluster.AdvanceClocks(10 * time.Minute) // a fragment that is not committed stays for commit_window
 	}
 	return nil, nil
+}
+
+// saveShards adds the shard ranges of all replicas to the results.
+func (r *run) saveShards(seen *check.Seen) {
+	r.report.Artifacts["shards.txt"] = []byte(check.ShardTable(seen) + "\n")
 }
 
 // sweep runs a pass of some daemons on one node after another.

@@ -27,7 +27,8 @@ type round struct {
 	partition uint32 // of the objects
 	hot       []*item
 
-	failsDisks   bool         // there is a fault of disk operations, or has been
+	failsDisks   bool // there is a fault of disk operations, or has been
+	locksDevices bool
 	passes       atomic.Int32 // in progress
 	crashing     atomic.Bool
 	background   sync.WaitGroup
@@ -100,7 +101,7 @@ func (rd *round) play() error {
 	} else if rd.oneIn(2) {
 		rd.read(pick(rd.rng, rd.hot...))
 	}
-	if rd.forgetMovable(); rd.transfers() && rd.oneIn(4) {
+	if rd.forgetMovable(); rd.transfers() && (rd.locksDevices || rd.oneIn(6)) {
 		rd.checkSsyncSlots()
 	}
 	if rd.oneIn(rd.subject.rounds) && rd.part("two days pass") {

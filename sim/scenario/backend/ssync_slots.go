@@ -2,19 +2,18 @@ package backend
 
 import (
 	"fmt"
-	"net/http"
 	"path"
 	"strings"
 	"sync"
 	"time"
 
 	"apus/impl/host"
-	"apus/impl/swift"
 	"apus/sim/scenario/harness"
 )
 
 // lockDevices takes the replication locks of all other nodes' devices, as a transfer by another process does.
 func (rd *round) lockDevices() (end func()) {
+	rd.locksDevices = true
 	var locks []host.File
 	for _, node := range rd.allNodes() {
 		f, err := rd.cluster.ExternalProcess(node, "rsync").OpenFile(path.Join(harness.FirstDevicePath, ".lock"), host.ReadWrite|host.Create, 0o644)
@@ -26,11 +25,7 @@ func (rd *round) lockDevices() (end func()) {
 			rd.countFault("device-locked")
 		}
 	}
-	for _, node := range rd.allNodes()[:2] { // their requests wait for each other too
-		if node != rd.node {
-			rd.background.Go(func() { rd.runPass(node, rd.daemon, nil) })
-		}
-	}
+	rd.background.Go(func() { rd.sendEmptySsyncs(func(int, response) {}) }) // they also wait for each other
 	return func() {
 		for _, f := range locks {
 			_ = f.Close() // a crash has closed it
@@ -40,18 +35,22 @@ func (rd *round) lockDevices() (end func()) {
 
 // checkSsyncSlots reports an idle object server that accepts fewer SSYNC requests than replication_concurrency. The next restart would hide that.
 func (rd *round) checkSsyncSlots() {
-	const exchange = ":MISSING_CHECK: START\r\n:MISSING_CHECK: END\r\n:UPDATES: START\r\n:UPDATES: END\r\n"
 	time.Sleep(harness.DeviceRecoveryTimeout) // servers give up on the senders that were killed
+	rd.sendEmptySsyncs(func(node int, resp response) {
+		if strings.Contains(resp.body, ":ERROR: 503") && !rd.failed() {
+			rd.violate("no leak", nil, "%s refuses one of %d SSYNC requests, although it has no others: %q", rd.name(node), rd.ssyncSlots, resp.body)
+		}
+	})
+}
+
+// sendEmptySsyncs sends each object server as many SSYNC requests at once as it must accept. They offer nothing.
+func (rd *round) sendEmptySsyncs(done func(node int, resp response)) {
+	const body = ":MISSING_CHECK: START\r\n:MISSING_CHECK: END\r\n:UPDATES: START\r\n:UPDATES: END\r\n"
 	var wg sync.WaitGroup
 	for node, n := range rd.cluster.Nodes() {
 		for partition := range rd.ssyncSlots {
-			wg.Go(func() {
-				url := fmt.Sprintf("http://%s:6200/d1/%d", n.IP, partition)
-				resp := rd.exchange(rd.ctx, "SSYNC", url, harness.Header{swift.BackendStoragePolicyIndex: "0"}, exchange)
-				if resp.status == http.StatusOK && strings.Contains(resp.body, ":ERROR: 503") && !rd.failed() {
-					rd.violate("no leak", nil, "%s refuses one of %d SSYNC requests, although it has no other: %q", rd.name(node), rd.ssyncSlots, resp.body)
-				}
-			})
+			url := fmt.Sprintf("http://%s:6200/d1/%d", n.IP, partition)
+			wg.Go(func() { done(node, rd.exchange(rd.ctx, "SSYNC", url, nil, body)) })
 		}
 	}
 	wg.Wait()

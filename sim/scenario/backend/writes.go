@@ -223,7 +223,7 @@ func (rd *round) sendRow(it *item, w *write, node int) outcome {
 		}
 		req.header, req.remark = harness.MergeHeaders(req.header, rowHeader(s)), ", for "+w.String()
 	}
-	if rd.subject.shards() && rd.oneIn(2) {
+	if rd.subject.shards() && !w.toRoot && rd.oneIn(2) {
 		req.header[swift.BackendAcceptRedirect] = "true"
 	}
 	resp := rd.doCreating(req)
@@ -288,7 +288,7 @@ func (rd *round) sendContainer(it *item, w *write, node int) outcome {
 // addContainer creates a container on some nodes. If they fail, its first row creates it. Objects without rows need none.
 func (rd *round) addContainer() {
 	policy := rd.subject.policy
-	c := &container{path: swift.Path{Account: cluster.Account, Container: fmt.Sprint("container", len(rd.containers)+1)}, policy: policy, created: rd.now()}
+	c := &container{path: swift.Path{Account: cluster.Account, Container: fmt.Sprint(pick(rd.rng, "container", "container", "line\nbreak%41"), len(rd.containers)+1)}, policy: policy, created: rd.now()}
 	if rd.containers = append(rd.containers, c); !rd.subject.hasDatabases() {
 		return
 	}

@@ -28,12 +28,12 @@ func readSharding(conn *sqlitevfs.Conn, d *check.Database) error {
 	}
 	var usage check.Usage
 	sharded := false
-	err := forEachRow(conn, `SELECT name, timestamp, lower, upper, object_count, bytes_used, meta_timestamp, deleted, state, state_timestamp, reported, epoch FROM shard_range`,
+	err := forEachRow(conn, `SELECT name, timestamp, lower, upper, object_count, bytes_used, meta_timestamp, deleted, state, state_timestamp, reported, epoch, tombstones FROM shard_range`,
 		func(s *sqlite3.Stmt) error {
 			r := broker.ShardRange{
 				Name: s.ColumnText(0), Timestamp: s.ColumnText(1), Lower: s.ColumnText(2), Upper: s.ColumnText(3), ObjectCount: s.ColumnInt64(4),
 				BytesUsed: s.ColumnInt64(5), MetaTimestamp: s.ColumnText(6), Deleted: s.ColumnInt(7), State: s.ColumnInt(8), StateTimestamp: s.ColumnText(9),
-				Reported: s.ColumnInt(10),
+				Reported: s.ColumnInt(10), Tombstones: s.ColumnInt64(12),
 			}
 			if epoch := s.ColumnText(11); epoch != "" {
 				r.Epoch = &epoch
