@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -88,6 +89,26 @@ func TestDropsOut(t *testing.T) {
 			t.Errorf("%d segments are left", n)
 		}
 	})
+}
+
+// A lookup that fails does not keep the log from noticing a later remount.
+func TestDropsOutAfterFailedLookup(t *testing.T) {
+	for skip := range 6 {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMachine(t, 1)
+			dev := mounted(t, m)
+			must(t, errors.Join(dev.Ready(), dev.write("one")))
+			m.Disk("/a/mnt").SetRule("sick", disk.Rule{Ops: disk.OpStat, Err: syscall.ENOMEM, Skip: skip, Count: 1})
+			_ = dev.Ready() // it may fail
+			m.Disk("/a/mnt").ClearRule("sick")
+			m.DropOut("/a/mnt", disk.DropUnsynced)
+			must(t, dev.Ready())
+			if got := dev.files(t); !slices.Equal(got, []string{"one"}) {
+				t.Errorf("lookup %d has failed: found %q", skip, got)
+			}
+			_ = dev.Checkpoint() // fails for the first segment
+		})
+	}
 }
 
 // A write after a remount starts a new segment. The previous segment's records must still be

@@ -126,8 +126,8 @@ func (l *Log) recover() error {
 	generation := r.mu.generation
 	r.mu.Unlock()
 	open := l.open.Load()
-	if open != nil {
-		if same, err := open.file.Is(open.name); same && err == nil {
+	if open != nil { // an error proves nothing, and the next remount shows only in the open segment
+		if same, err := open.file.Is(open.name); same || err != nil && !errors.Is(err, fs.ErrNotExist) {
 			open = nil
 		}
 	}
