@@ -4,10 +4,10 @@ package mutant
 // not find at first.
 func blindBugs() []Mutant {
 	return []Mutant{
-		foundWith("backend", "subject=objects", "damage-found-by-client-unmarked", "a copy that a client read finds corrupt is quarantined, but replicators do not notice that it is missing", "suffix hashes/stale",
+		foundByBackend("objects", "damage-found-by-client-unmarked", "a copy that a client read finds corrupt is quarantined, but replicators do not notice that it is missing", "suffix hashes/stale",
 			Edit{"impl/storage/diskfile/quarantine.go", "\tif err := errors.Join(o.invalidate(), o.recordLoss(corrupt)); err != nil {\n",
 				"\tif err := o.recordLoss(corrupt); err != nil { // putBack marks the suffix\n"}),
-		foundWith("backend", "subject=rows", "container-loses-rows-while-handed-over", "rows that arrive while a handoff reverts a container are deleted with its database", "copies/lost",
+		foundByBackend("rows", "container-loses-rows-while-handed-over", "rows that arrive while a handoff reverts a container are deleted with its database", "copies/lost",
 			Edit{"impl/db/replicator/peer.go", "return a != nil && (a.Hash == now.Hash || a.Point >= now.LastRow)",
 				"return a != nil && (a.Hash == now.Hash || a.Point >= x.info.LastRow)"}),
 		foundBy("moves", "reaper-deletes-as-of-closing", "objects written after an account's deletion are newer than the reaper's tombstones, and are never reaped", "healed objects/unreaped",
@@ -25,20 +25,14 @@ func blindBugs() []Mutant {
 		foundBy("filled", "account-deletion-needs-room", "accounts cannot be deleted when disks are full", "model/unavailable",
 			Edit{"impl/account/account.go", "\tif errResp := s.CheckDevice(t.Device); errResp != nil {\n",
 				"\tif errResp := s.CheckSpace(t.Device); errResp != nil {\n"}),
-		onlyCase("a device that was busy for long", foundBy("settled", "waiting-keeps-place", "an SSYNC request that times out waiting for a busy device keeps its slot, until the server accepts no more of them", "settled/a device that was busy for long",
+		foundByBackend("objects", "waiting-keeps-place", "an SSYNC request that times out waiting for a busy device keeps its slot, until the server accepts no more of them", "no leak",
 			Edit{"impl/object/ssync.go", "\treleaseSlot, err := c.s.ssyncSlots.acquire(ctx, c.dev, int(cfg.perDevice), cfg.wait-watch.Elapsed())\n" +
 				"\tif err != nil {\n\t\tunlock()\n\t\tfree()\n\t\treturn nil, err\n",
 				"\treleaseSlot, err := c.s.ssyncSlots.acquire(ctx, c.dev, int(cfg.perDevice), cfg.wait-watch.Elapsed())\n" +
-					"\tif err != nil {\n\t\tunlock()\n\t\treturn nil, err\n"})),
+					"\tif err != nil {\n\t\tunlock()\n\t\treturn nil, err\n"}),
 		foundBy("contended", "vouched-seat-forgotten", "a new disk that has caught up loses its membership when the next disk is replaced, and all conditional writes fail", "contended/stuck",
 			Edit{"impl/lib/caspaxos/votes.go", "\t\tif a, ok := v.Responses[id]; ok && a.Joined && a.Config.Equal(r) {\n" +
 				"\t\t\tincarnation = a.Incarnation // it may have been caught up\n\t\t}\n",
 				""}),
 	}
-}
-
-// onlyCase restricts the scenario of m to one of its cases.
-func onlyCase(name string, m Mutant) Mutant {
-	m.Options = map[string]string{"parts": name}
-	return m
 }

@@ -28,11 +28,6 @@ func foundByMissed(name, bug, property string, edits ...Edit) Mutant {
 	return foundBy("missed", name, bug, property, edits...)
 }
 
-// foundByHandover returns a bug for the scenario in which nodes revert objects to each other.
-func foundByHandover(name, bug, property string, edits ...Edit) Mutant {
-	return foundBy("handover", name, bug, property, edits...)
-}
-
 // repairBugs returns bugs in the repair daemons.
 func repairBugs() []Mutant {
 	return []Mutant{
@@ -63,7 +58,7 @@ func repairBugs() []Mutant {
 			Edit{"impl/db/misplaced/misplaced.go", "\tpoppedOffset    = 2\n", "\tpoppedOffset    = 0\n"}),
 		foundByMissed("end-taken-back-not-replicated", "a replica that missed an object and a POST that removed its expiry gets only the object, once the original expiry has passed (#1683689)", "copies/skipped",
 			Edit{"impl/object/server.go", "c.boolHeader(swift.BackendOpenExpired) || c.boolHeader(swift.BackendReplication)}", "c.boolHeader(swift.BackendOpenExpired)}"}),
-		foundByNode("orphan-metadata-hashed", "a .meta file orphaned by a deletion is included in the suffix hash, which then never matches the other replicas (#1534276)", "suffix hashes/stale",
+		foundByBackend("objects", "orphan-metadata-hashed", "a .meta file orphaned by a deletion is included in the suffix hash, which then never matches the other replicas (#1534276)", "suffix hashes/stale",
 			Edit{"impl/storage/diskfile/ondisk.go", "			o.Tombstone = &ts[0]\n		}\n",
 				"\t\t\to.Tombstone = &ts[0]\n\t\t}\n\t\tif selectMetas := byExt[ExtMeta]; len(selectMetas) > 0 {\n" +
 					"\t\t\to.Meta = &selectMetas[0]\n\t\t}\n"}),
@@ -87,17 +82,17 @@ func repairBugs() []Mutant {
 			Edit{"impl/container/syncer/row.go", "err = j.put(ctx, o, changed)", "_, err = changed, j.put(ctx, o, data)"}),
 		foundByAbsence("tombstone-forgotten-early", "tombstones are reclaimed after half of reclaim_age, and a node that was down brings the objects back", "copies/removed",
 			Edit{"impl/storage/diskfile/reclaim.go", "Add(-d.m.cfg.ReclaimAge))", "Add(-d.m.cfg.ReclaimAge / 2))"}),
-		foundByHandover("handed-over-crosswise", "two nodes with different rings revert a partition to each other, and then both delete it (#1897177)", "handover/lost",
+		foundByBackend("objects rings=conflicting", "handed-over-crosswise", "two nodes with different rings revert a partition to each other, and then both delete it (#1897177)", "copies/lost",
 			Edit{"impl/object/replicator/handoff.go", "\tunlock, err := h.Device.LockPartition(ctx, h.Policy, h.Part, revertLockTimeout)\n", "	unlock, err := func() {}, error(nil)\n"}),
-		foundByHandover("time-of-post-misread", "for an object that the reconciler has moved, the receiver misreads a POST's timestamp as newer and rejects it every time (#2007643)", "handover/place",
+		foundByBackend("objects", "time-of-post-misread", "for an object that the reconciler has moved, the receiver misreads a POST's timestamp as newer and rejects it every time (#2007643)", "healed objects/handoff",
 			Edit{"impl/object/ssync/line.go", "	return swift.NewTimestamp(ticks, n), ", "	return swift.NewTimestamp(ticks, n+base.Offset()), "},
 			Edit{"impl/object/ssync/offsets.go", "	if o.Meta == o.Data || o.Nondurable ||", "	if o.Meta.Offset() == 0 || o.Meta == o.Data || o.Nondurable ||"},
 			Edit{"impl/object/repair/peers.go", "	if s.Proved == nil {\n", "	if s.Proved == nil || !s.CheckOnly {\n"},
 			Edit{"impl/object/ssync/updates.go", "	case http.StatusConflict:\n		return true\n", ""}),
-		foundByHandover("rest-taken-for-requests", "the rest of a body that timed out is parsed as the next request (#2115991)", "handover/lost",
+		foundByBackend("objects", "rest-taken-for-requests", "the rest of a body that timed out is parsed as the next request (#2115991)", "copies/invented",
 			Edit{"impl/object/ssync/input.go", "	in.err = err\n	return n, err\n", "	return n, err\n"},
 			Edit{"impl/object/ssync/updates.go", "		return content.skip()\n", "		return nil\n"}),
-		foundByHandover("old-metadata-misread", "metadata written by a Python 2 server is decoded as if Python 3 had written it (#2012531)", "handover/changed",
+		foundByBackend("objects", "old-metadata-misread", "metadata written by a Python 2 server is decoded as if Python 3 had written it (#2012531)", "copies/lost",
 			Edit{"impl/storage/diskfile/metadata.go", "	py3 := strings.Contains(string(b[:min(len(b), 32)]), \"_codecs\\nencode\")\n", "	const py3 = true\n"}),
 		foundBy("minority", "handoffs-deny-containers", "responses from handoffs that never had a container are counted, and it is reported as missing while two of its nodes are down", "model/missing",
 			Edit{"impl/proxy/fanout/each.go", "\t\tif a != nil && conclusive(a.Node.Handoff, a.Status, a.Header) {", "		if a != nil {"}),

@@ -15,11 +15,11 @@ func shardingBugs() []Mutant {
 			Edit{"impl/proxy/shards.go", "	case string(body) != \"[]\":\n		return web.NewResponse(http.StatusConflict)\n", "	case string(body) != \"[]\":\n"}),
 		foundBy("sharded", "sharded-container-not-reaped", "the objects in the shards of a deleted account are not reaped", "sharded/reaped",
 			Edit{"impl/account/reaper/container.go", "		complete = c.emptyShards(ctx, containers, root) && complete\n", ""}),
-		foundBy("sharded", "sharder-root-reclaimed-first", "a deleted root is reclaimed while it still has shards, which then remain forever", "sharded/orphans",
+		foundByBackend("shards", "sharder-root-reclaimed-first", "a deleted root is reclaimed while it still has shards, which then remain forever", "reclaim/database",
 			Edit{"impl/db/broker/lifecycle.go", "err != nil || len(others) > 0 || state == DBSharding {", "err != nil || len(others) < 0 || state == DBSharding {"}),
-		foundBy("sharded", "sharder-ignores-tombstones", "a shard is shrunk although it has many tombstones", "sharded/compacted",
+		foundByBackend("shards", "sharder-ignores-tombstones", "a shard is shrunk although it has many tombstones", "healed shards/usage",
 			Edit{"impl/container/sharder/notify.go", "v.info.BytesUsed, reclaimed.Remaining, v.now())", "v.info.BytesUsed, 0, v.now())"}),
-		foundBy("sharded", "sharder-unquoted-root", "a container with a line break in its name cannot be sharded (#1856894)", "sharded/stuck",
+		foundByBackend("shards", "sharder-unquoted-root", "a container with a line break in its name cannot be sharded (#1856894)", "healed rows/ghost",
 			Edit{"impl/container/sharder/cleave.go", "{swift.QuotePath(v.rootName())}", "{v.rootName()}"}),
 	}
 }

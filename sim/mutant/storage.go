@@ -8,30 +8,30 @@ func storageBugs() []Mutant {
 	return slices.Concat(objectWriteBugs(), suffixHashBugs(), databaseBugs(), writebackBugs(), updateBugs(), crashPointBugs())
 }
 
-// foundByNode returns a bug for the scenario with one storage node under crashes.
-func foundByNode(name, bug, property string, edits ...Edit) Mutant {
-	return Mutant{Name: name, Bug: bug, Scenario: "node", Property: property, Edits: edits}
+// foundByBackend returns a bug for a subject of the mode backend. Further options may follow the subject.
+func foundByBackend(subject, name, bug, property string, edits ...Edit) Mutant {
+	return foundWith("backend", "subject="+subject, name, bug, property, edits...)
 }
 
 // objectWriteBugs returns bugs that cause wrong responses to object writes.
 func objectWriteBugs() []Mutant {
 	return []Mutant{
-		foundByNode("put-under-tombstone", "a PUT that is older than the object's tombstone gets 201 (#1546865)", "object-node/order",
+		foundByBackend("objects", "put-under-tombstone", "a PUT that is older than the object's tombstone gets 201 (#1546865)", "model/status",
 			Edit{"impl/object/put.go", "	case !old.time.Before(c.time):\n", "	case old.file != nil && !old.time.Before(c.time):\n"},
 			Edit{"impl/storage/diskfile/commit.go", "	if n := have.newest(); n != nil && ",
 				"	if n := have.newest(); n != nil && (w.ext != ExtData || have.Data != nil) && "}),
-		foundByNode("none-match-meets-tombstone", "If-None-Match: * fails for an object that was deleted (#1640448)", "object-node/order",
+		foundByBackend("objects", "none-match-meets-tombstone", "If-None-Match: * fails for an object that was deleted (#1640448)", "model/status",
 			Edit{"impl/object/put.go", "	return inm != \"\" && old.file != nil && ",
 				"	return inm == \"*\" && !old.time.IsZero() || inm != \"\" && old.file != nil && "}),
-		foundByNode("empty-body-any-etag", "an empty body is stored regardless of the PUT's ETag (#1516579)", "object-node/order",
+		foundByBackend("objects", "empty-body-any-etag", "an empty body is stored regardless of the PUT's ETag (#1516579)", "model/accepted",
 			Edit{"impl/object/put.go", "want != \"\" && !strings", "want != \"\" && w.Size() > 0 && !strings"}),
-		foundByNode("false-404-while-changing", "a read that is concurrent with a write gets 404 (#2054791)", "object-node/order",
+		foundByBackend("objects", "false-404-while-changing", "a read that is concurrent with a write gets 404 (#2054791)", "copies/order",
 			Edit{"impl/storage/diskfile/open.go",
 				"		if errors.Is(err, errChanged) {\n			continue\n		}\n		if swift.Is",
 				"		if errors.Is(err, errChanged) {\n			return nil, swift.E(op, o.Dir, swift.NotFound, &Missing{})\n		}\n		if swift.Is"}),
-		foundByNode("recreated-object-expires", "the expirer deletes an object that was overwritten with a later expiry (#1546067)", "object-node/order",
+		foundByBackend("objects", "recreated-object-expires", "the expirer deletes an object that was overwritten with a later expiry (#1546067)", "model/accepted",
 			Edit{"impl/object/post.go", "	case swift.NewTimestamp(md.DeleteAt()*swift.TicksPerSecond, 0) != want:\n", "	case want.IsZero():\n"}),
-		foundByNode("older-metadata-with-newer-type", "a POST of which only the content type is newer also applies its older metadata", "object-node/order",
+		foundByBackend("objects", "older-metadata-with-newer-type", "a POST of which only the content type is newer also applies its older metadata", "copies/lost",
 			Edit{"impl/object/post.go", "md, ts, queue = f.MetaMetadata.Clone(), f.MetaMetadata.Timestamp(), nil", "ts, queue = f.MetaMetadata.Timestamp(), nil"}),
 	}
 }
@@ -39,12 +39,12 @@ func objectWriteBugs() []Mutant {
 // suffixHashBugs returns bugs by which replicas fail to detect that they differ.
 func suffixHashBugs() []Mutant {
 	return []Mutant{
-		foundByNode("suffix-mark-not-synced", "a power cut loses the invalidation of a suffix hash", "suffix hashes/stale",
+		foundByBackend("objects", "suffix-mark-not-synced", "a power cut loses the invalidation of a suffix hash", "suffix hashes/stale",
 			Edit{"impl/storage/diskfile/commit.go", "concurrently(w.invalidation.sync, w.file.Sync)", "w.file.Sync()"}),
-		foundByNode("suffix-mark-put-off-for-ever", "a write through the write-ahead log does not invalidate its suffix hash", "suffix hashes/stale",
+		foundByBackend("objects", "suffix-mark-put-off-for-ever", "a write through the write-ahead log does not invalidate its suffix hash", "suffix hashes/stale",
 			Edit{"impl/storage/diskfile/commit.go", "\to.dev.invalidations.add(o.partitionDir(), queuedInvalidation{path.Base(o.suffixDir()), entry})\n",
 				"\tentry.Done()\n\t_ = queuedInvalidation{path.Base(o.suffixDir()), entry}\n"}),
-		foundByNode("tombstone-kept", "old tombstones are never reclaimed (#1301728)", "reclaim/tombstone",
+		foundByBackend("objects", "tombstone-kept", "old tombstones are never reclaimed (#1301728)", "reclaim/file",
 			Edit{"impl/storage/diskfile/files.go", "have.Tombstone != nil && d.expired(have.Tombstone.Timestamp) && ", "have.Tombstone != nil && old.IsZero() && "}),
 	}
 }
@@ -52,18 +52,18 @@ func suffixHashBugs() []Mutant {
 // databaseBugs returns bugs by which rows and containers are lost or reappear.
 func databaseBugs() []Mutant {
 	return []Mutant{
-		foundByNode("recreated-container-deleted", "a container that is recreated after its deletion stays deleted (#1292784)", "database-node/order",
+		foundByBackend("containers", "recreated-container-deleted", "a container that is recreated after its deletion stays deleted (#1292784)", "copies/lost",
 			Edit{"impl/db/broker/metadata.go", "SET put_timestamp = ?1 WHERE put_timestamp < ?1\"",
 				"SET put_timestamp = ?1 WHERE put_timestamp < ?1 AND delete_timestamp = '0'\""}),
-		foundByNode("row-type-of-newer-data", "a row with newer data overwrites a content type that was set later", "container-node/order",
+		foundByBackend("rows", "row-type-of-newer-data", "a row with newer data overwrites a content type that was set later", "copies/lost",
 			Edit{"impl/db/broker/object.go", "	if !newCtype {\n", "	if !newCtype && !newData {\n"}),
-		foundByNode("pending-emptied-first", "pending rows are removed before they are merged", "container-node/order",
+		foundByBackend("rows", "pending-emptied-first", "pending rows are removed before they are merged", "copies/lost",
 			Edit{"impl/db/store/pending.go", "	items = append(items, more...)\n	err = d.transact(",
 				"	items = append(items, more...)\n	if size > 0 {\n		if err := d.emptyPending(); err != nil {\n" +
 					"			return err\n		}\n	}\n	err = d.transact("}),
-		foundByNode("late-rows-not-done-again", "rows in the containers' write-ahead log are not replayed after a power cut", "container-node/order",
+		foundByBackend("rows", "late-rows-not-done-again", "rows in the containers' write-ahead log are not replayed after a power cut", "copies/lost",
 			Edit{"impl/db/store/logged.go", "		if err := x.appendText(text); err != nil || !durably {\n", "		if _ = text; !durably {\n"}),
-		foundByNode("rows-on-their-way-missed", "a listing omits rows that are being moved from the write-ahead log to the database files", "container-node/order",
+		foundByBackend("rows", "rows-on-their-way-missed", "a listing omits rows that are being moved from the write-ahead log to the database files", "copies/order",
 			Edit{"impl/db/store/logged.go", "\treturn len(d.queue.writing) + len(d.queue.logged)\n", "	return len(d.queue.logged)\n"}),
 	}
 }
@@ -71,17 +71,14 @@ func databaseBugs() []Mutant {
 // writebackBugs returns bugs that lose writes without a crash: writeback failed later, or the
 // disk was remounted.
 func writebackBugs() []Mutant {
-	mutant := func(name, bug, fault string, edits ...Edit) Mutant {
-		return Mutant{Name: name, Bug: bug, Scenario: "node", Property: "object-node/order", Options: map[string]string{"faults": fault}, Edits: edits}
-	}
 	return []Mutant{
-		mutant("log-asks-too-late", "the write-ahead log misses a writeback error that was reported to another process first", "disk-writeback",
+		foundByBackend("objects", "log-asks-too-late", "the write-ahead log misses a writeback error that was reported to another process first", "copies/order",
 			Edit{"impl/storage/redolog/checkpoint.go", "{ return s.file.SyncAll() }", "{ return s.fs.SyncAll(s.links[0].name) }"}),
-		mutant("log-left-alone", "a write-ahead log is not replayed after a failed checkpoint", "disk-writeback",
+		foundByBackend("objects", "log-left-alone", "a write-ahead log is not replayed after a failed checkpoint", "copies/order",
 			Edit{"impl/storage/redolog/checkpoint.go", "\t\t\tk.log.recovery.invalidate()\n", "			_ = k\n"}),
-		mutant("log-trusts-cache", "replay skips a record whose data can be read, even if only from the page cache", "disk-writeback",
+		foundByBackend("objects", "log-trusts-cache", "replay skips a record whose data can be read, even if only from the page cache", "copies/quarantined",
 			Edit{"impl/storage/diskfile/redo.go", "	if unwritable != nil {\n		return true, unwritable\n	}\n	_, err = f.WriteAt(content, 0)\n", "	if unwritable != nil {\n		return true, unwritable\n	}\n"}),
-		mutant("new-mount-not-noticed", "writes that a device lost when it dropped out are not replayed", "disk-dropout",
+		foundByBackend("objects", "new-mount-not-noticed", "writes that a device lost when it dropped out are not replayed", "copies/order",
 			Edit{"impl/storage/redolog/ready.go", "		return same && ierr == nil, err\n", "		return same || !same || ierr != nil, err\n"}),
 	}
 }

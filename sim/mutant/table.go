@@ -14,7 +14,7 @@ func Table() []Mutant {
 		multipartBugs(),
 		objectLockBugs(),
 		leakBugs(), filterBugs(), quorumBugs(), durabilityBugs(), bodyBugs(), lostWriteBugs(), lifetimeBugs(), storageBugs(), clusterBugs(), repairBugs(), repairCostBugs(),
-		containerSyncBugs(), daemonPassBugs(), votingBugs(), invariantBugs(), healthBugs(), s3Bugs(), s3LifecycleBugs(), s3ConcurrencyBugs(), ecBugs(), blindBugs(), shardingBugs(),
+		containerSyncBugs(), daemonPassBugs(), votingBugs(), invariantBugs(), healthBugs(), s3Bugs(), s3LifecycleBugs(), s3ConcurrencyBugs(), ecBugs(), blindBugs(), singleCopyBugs(), shardingBugs(),
 		s3VersioningBugs(), degradedClusterBugs(), partitionPowerBugs(), sharderBugs(), generalBugs(), strongBugs(), blockChecksumBugs(),
 	} {
 		all = append(all, group...)
@@ -157,12 +157,12 @@ func durabilityBugs() []Mutant {
 		{
 			Name:     "file-not-synced",
 			Bug:      "an object's file is renamed into place without an fsync",
-			Scenario: "node", Property: "object-node/order",
+			Scenario: "backend", Options: map[string]string{"subject": "objects"}, Property: "copies/quarantined",
 			Edits: []Edit{{"impl/storage/diskfile/commit.go", "concurrently(w.invalidation.sync, w.file.Sync)", "w.invalidation.sync()"}},
 		}, {
 			Name:     "directory-not-synced",
 			Bug:      "the directory of a new object is not fsynced",
-			Scenario: "node", Property: "object-node/order",
+			Scenario: "backend", Options: map[string]string{"subject": "objects"}, Property: "copies/lost",
 			Edits: []Edit{{
 				"impl/storage/diskfile/dirs.go",
 				"for at := dir; len(at) >= len(d.Path);",
@@ -171,7 +171,7 @@ func durabilityBugs() []Mutant {
 		}, {
 			Name:     "named-before-written",
 			Bug:      "an object's file is renamed into place before its fsync",
-			Scenario: "node", Property: "object-node/order",
+			Scenario: "backend", Options: map[string]string{"subject": "objects"}, Property: "copies/quarantined",
 			Edits: []Edit{
 				{"impl/storage/diskfile/commit.go", "w.useLog(); !w.logged {\n", "w.useLog(); false {\n"},
 				{"impl/storage/diskfile/commit.go", "		w.done = true\n		err = w.file.Close()\n", "		_ = w.syncContent()\n		w.done = true\n		err = w.file.Close()\n"},
@@ -179,7 +179,7 @@ func durabilityBugs() []Mutant {
 		}, {
 			Name:     "log-not-synced",
 			Bug:      "the write-ahead log is written but not fsynced",
-			Scenario: "node", Property: "object-node/order",
+			Scenario: "backend", Options: map[string]string{"subject": "rows"}, Property: "copies/lost",
 			Edits: []Edit{{"impl/storage/redolog/segment.go", "		err = s.file.Sync()\n", "		err = nil\n"}},
 		}, {
 			Name:     "log-dropped-unsettled",
@@ -189,7 +189,7 @@ func durabilityBugs() []Mutant {
 		}, {
 			Name:     "log-not-done-again",
 			Bug:      "the write-ahead log is not replayed after a power cut",
-			Scenario: "node", Property: "object-node/order",
+			Scenario: "backend", Options: map[string]string{"subject": "objects"}, Property: "copies/quarantined",
 			Edits: []Edit{{"impl/storage/diskfile/redo.go", "\tr, err := parseRecord(record)\n", "\tif len(record) > 0 {\n\t\treturn \"\", nil\n\t}\n\tr, err := parseRecord(record)\n"}},
 		},
 	}
@@ -229,7 +229,7 @@ func lostWriteBugs() []Mutant {
 		{
 			Name:     "older-overwrites-newer",
 			Bug:      "a PUT replaces an object that has a newer timestamp",
-			Scenario: "node", Property: "object-node/order",
+			Scenario: "backend", Options: map[string]string{"subject": "objects"}, Property: "model/status",
 			Edits: []Edit{
 				{"impl/object/put.go", "	case !old.time.Before(c.time):\n", "	case false:\n"},
 				{

@@ -9,6 +9,7 @@ import (
 	"apus/sim/engine"
 	"apus/sim/model"
 	"apus/sim/scenario/api"
+	"apus/sim/scenario/backend"
 	"apus/sim/scenario/daemons"
 	"apus/sim/scenario/harness"
 	"apus/sim/scenario/node"
@@ -35,8 +36,8 @@ const (
 	DrawOnly         = harness.DrawOnly
 )
 
-// FaultsOption is [node.FaultsOption].
-const FaultsOption = node.FaultsOption
+// FaultsOption is [backend.FaultsOption].
+const FaultsOption = backend.FaultsOption
 
 // BoundarySlices is [harness.BoundarySlices].
 const BoundarySlices = harness.BoundarySlices
@@ -79,9 +80,9 @@ func Cached(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return api.Memcache(ctx, w)
 }
 
-// Coded calls [repair.ErasureCoding].
+// Coded runs the scenario of that name, which is a preset of [General].
 func Coded(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return repair.ErasureCoding(ctx, w)
+	return Registry()["coded"].Run(ctx, w)
 }
 
 // Conformance calls [api.Conformance].
@@ -125,9 +126,9 @@ func Founding(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return api.AbortedDownloads(ctx, w)
 }
 
-// Handover calls [repair.ConflictingRings].
+// Handover runs the scenario of that name, which is a preset of [General].
 func Handover(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return repair.ConflictingRings(ctx, w)
+	return Registry()["handover"].Run(ctx, w)
 }
 
 // Heal calls [harness.Heal].
@@ -170,9 +171,9 @@ func Moves(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return Registry()["moves"].Run(ctx, w)
 }
 
-// Node calls [node.Node].
+// Node runs the scenario of that name, which is a preset of [General].
 func Node(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return node.Node(ctx, w)
+	return Registry()["node"].Run(ctx, w)
 }
 
 // Obeyed calls [daemons.DaemonOptions].

@@ -52,14 +52,11 @@ func Registry() map[string]*Entry {
 		"random":    {Doc: "Clients run a random workload during random disk, network, power and clock faults; the history and the disks are checked. Takes seconds.", Run: harness.Random, Settle: harness.RandomSpec().Settle, Ground: harness.RandomSpec().Ground, Options: inputs},
 		"register":  {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
 		"heal":      {Doc: "A cluster repairs itself after losing disks, nodes and data in one zone after another. Takes minutes.", Run: harness.Heal, Settle: harness.HealSpec().Settle, Ground: harness.HealSpec().Ground, Options: inputs},
-		"node":      {Doc: "One storage node keeps every acknowledged write across repeated kills and power cuts. Takes about a second.", Run: node.Node, Options: append(parts, node.FaultsOption)},
 		"founding":  {Doc: "Aborted downloads of large objects leak no connections, files or goroutines. Takes seconds.", Run: api.AbortedDownloads, Options: parts},
 		"features":  {Doc: "Aborted and failed requests for each proxy feature return the right response and leak no resources. Takes seconds.", Run: api.Features, Options: append(parts, "match")},
 		"boundary":  {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
 		"contended": {Doc: "Under faults, at most one of several competing conditional writes succeeds, and every precondition failure is justified. Takes seconds.", Run: s3.ConditionalWrites, Options: append(parts, harness.RelinkOption)},
-		"handover":  {Doc: "Two nodes with conflicting rings move objects to each other without losing any. Takes seconds.", Run: repair.ConflictingRings, Options: parts},
 		"large":     {Doc: "A large cluster restores a lost disk and transfers little more than the data that was on it. Takes minutes.", Run: repair.LargeCluster, Options: append(parts, "nodes", "disks", "objects")},
-		"coded":     {Doc: "Every device regains its erasure-coded fragments after missed writes and lost disks. Takes seconds.", Run: repair.ErasureCoding, Options: parts},
 		"costs":     {Doc: "Requests and daemon passes stay within their budgets of connections, requests, bytes, disk operations and log lines. Takes seconds.", Run: daemons.Costs, Options: parts},
 		"cached":    {Doc: "Proxies share account and container information through memcached, and respond correctly while it fails. Takes seconds.", Run: api.Memcache, Options: parts},
 		"beside":    {Doc: "Servers read and write databases correctly while another SQLite process writes to them, stalls or crashes. Takes seconds.", Run: node.ConcurrentAccess, Options: parts},
@@ -76,8 +73,11 @@ func Registry() map[string]*Entry {
 
 		"planned": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 
-		"backend": preset("Storage servers and daemons keep writes of which they have the only copy.", "mode=backend"),
-		"between": preset("No write is lost when it arrives in the middle of a daemon pass.", "mode=backend"),
+		"backend":  preset("Storage servers and daemons keep writes of which they have the only copy.", "mode=backend"),
+		"between":  preset("No write is lost when it arrives in the middle of a daemon pass.", "mode=backend"),
+		"node":     preset("A storage node keeps every acknowledged write across repeated kills and power cuts.", "rings=same"),
+		"handover": preset("Two nodes with conflicting rings move objects to each other without losing any.", "subject=objects rings=conflicting"),
+		"coded":    preset("Every device regains its erasure-coded fragments after missed writes and corruption.", "subject=fragments"),
 
 		"repairs":  preset("All nodes lose power during requests and after the passes of replicators.", "mode=budget outages=blackouts"),
 		"absence":  preset("A node that was down does not resurrect deleted data.", "mode=budget outages=nodes operator=none"),
@@ -115,7 +115,7 @@ func generalEntry() *Entry {
 		Run: general.Run, Options: []string{
 			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.PolicyOption, general.CodeOption,
 			general.OutagesOption, general.HealthOption, general.FuzzOption, general.S3ACLOption, general.VaryOption, harness.EncryptionOption,
-			backend.SubjectOption, backend.RingsOption,
+			backend.SubjectOption, backend.RingsOption, backend.FaultsOption,
 		},
 	}
 }

@@ -28,8 +28,7 @@ const (
 // and in one sharding has stopped halfway. No sharder runs. All three receive the same writes,
 // some of which are left in the roots, and are listed with prefixes, delimiters, markers,
 // limits and in reverse, before and after replication. The listings must be equal. The dark
-// data watcher must keep every object, and then the account reaper must delete them all. Finally,
-// sharders take a container of another account from its first split to its removal.
+// data watcher must keep every object, and then the account reaper must delete them all.
 func Sharded(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	c, err := cluster.New(w, cluster.Config{Nodes: 3, Clients: 1, PartPower: 2, Tune: harness.Tune})
 	if err != nil {
@@ -41,7 +40,7 @@ func Sharded(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		s.client, err = harness.Dial(ctx, c, 0)
 	}
 	for _, step := range []func(context.Context) error{
-		s.fill, s.shard, s.checkDeleteRejected, s.compare, s.write, s.compare, s.audit, s.replicate, s.compare, s.reap, s.reclaim,
+		s.fill, s.shard, s.checkDeleteRejected, s.compare, s.write, s.compare, s.audit, s.replicate, s.compare, s.reap,
 	} {
 		if err == nil && !s.deleted {
 			err = step(ctx)

@@ -34,17 +34,18 @@ const phases = 2
 // run is the state of the scenario.
 type run struct {
 	settings
-	world      *engine.World
-	cluster    *cluster.Cluster
-	http       *http.Client
-	injector   message.Injector
-	subject    *subject
-	rings      string // a value of RingsOption
-	variation  string
-	stamps     swift.Stamps
-	threshold  int              // shard_container_threshold
-	operations map[passKind]int // about how many a pass has
-	advances   int              // of the clocks, since the last repair
+	world       *engine.World
+	cluster     *cluster.Cluster
+	http        *http.Client
+	injector    message.Injector
+	subject     *subject
+	rings       string   // a value of RingsOption
+	extraFaults []string // see FaultsOption
+	variation   string
+	stamps      swift.Stamps
+	threshold   int              // shard_container_threshold
+	operations  map[passKind]int // about how many a pass has
+	advances    int              // of the clocks, since the last repair
 
 	mu         sync.Mutex // guards the following, and the items
 	report     *engine.Report

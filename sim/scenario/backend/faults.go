@@ -3,10 +3,12 @@ package backend
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"syscall"
 	"time"
 
+	"apus/faults/nemesis"
 	"apus/faults/plan"
 	"apus/impl/daemon"
 	"apus/impl/host"
@@ -40,6 +42,9 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 		faults = append(faults, rd.failRequests, network)
 	}
 	begin := pick(rd.rng, faults...)
+	if rd.extraFaults != nil && rd.oneIn(2) {
+		begin = rd.extraFault
+	}
 	if !rd.oneIn(oneIn) || !rd.part("a fault") {
 		return func() {}
 	}
@@ -47,6 +52,19 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 	return func() {
 		undo()
 		rd.note(nil, "the fault ends")
+	}
+}
+
+// extraFault begins a fault of one of the kinds in FaultsOption.
+func (rd *round) extraFault() (end func()) {
+	e := nemesis.Event(rd.rng, rd.cluster.Topology()[rd.node:rd.node+1], pick(rd.rng, rd.extraFaults...))
+	e.For, rd.failsDisks = time.Minute, true
+	rd.crashing.Store(true) // the node may be down, so it must not crash as well
+	undo := rd.apply(e)
+	return func() {
+		rd.fail(undo(rd.ctx))
+		rd.fail(rd.cluster.AwaitReady(rd.ctx, harness.BootTimeout))
+		rd.crashing.Store(false)
 	}
 }
 
@@ -119,6 +137,11 @@ func (rd *round) failRequests() (end func()) {
 }
 
 func (rd *round) disturbNetwork(node int) (end func()) {
+	if it := rd.hot[0]; it.isObject() && it.takesWrites() && rd.oneIn(2) { // a transfer that the fault interrupts
+		w := rd.newWrite(it, http.MethodPut)
+		w.body = repeatedRequest(it, paddedRequest, 3*maxLoggedSize)
+		rd.send(it, w, rd.node)
+	}
 	e := pick(rd.rng,
 		plan.Event{Kind: "net-refuse", Target: rd.name((node + 1) % len(rd.cluster.Nodes()))},
 		plan.Event{Kind: "net-bandwidth", Target: rd.name(rd.node), Args: map[string]string{"rate": fmt.Sprint(3000 + rd.rng.IntN(3000))}}, // a chunk takes about client_timeout

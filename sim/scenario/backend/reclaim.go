@@ -22,7 +22,8 @@ func (r *run) checkReclamation(ctx context.Context) error {
 	r.note(nil, "more than reclaim_age passes")
 	r.cluster.AdvanceClocks(harness.HealReclaimAge * 8 / 7)
 	if r.items[0].isObject() {
-		r.sweep(ctx, daemon.ObjectAuditor) // it invalidates the suffixes with old tombstones
+		// It invalidates the suffixes with old tombstones. Its first pass may only complete one that was interrupted.
+		r.sweep(ctx, daemon.ObjectAuditor, daemon.ObjectAuditor)
 	}
 	seen, err := r.repair(ctx)
 	if err != nil || r.failed() {

@@ -80,9 +80,6 @@ func (rd *round) play() error {
 			rd.hot = append(rd.hot, it)
 		}
 	}
-	if rd.oneIn(4) {
-		rd.rewriteAsPython2(pick(rd.rng, rd.hot...))
-	}
 	if rd.hot[0].ring() != "account" && rd.oneIn(6) && rd.part("a second worker") {
 		defer rd.startSecondWorker()()
 	}
@@ -160,7 +157,10 @@ func (rd *round) stressDaemon() (endFault func()) {
 			rd.write(it, n == 0 && rd.oneIn(2))
 		}
 	}
-	time.Sleep(pick(rd.rng, 0, 0, time.Second, 3*time.Second))
+	pause := pick(rd.rng, 0, 0, time.Second, 3*time.Second)
+	if time.Sleep(pause); pause > time.Second { // the write-ahead log no longer has the files
+		rd.rewriteAsPython2(pick(rd.rng, rd.hot...))
+	}
 	endFault = rd.beginFault(2)
 	rd.interleavePass()
 	if rd.crashes && rd.oneIn(3) && rd.part("a crash after the pass") {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/faults/catalog"
 	"apus/impl/daemon"
 )
 
@@ -12,6 +13,8 @@ import (
 const (
 	SubjectOption = "subject"
 	RingsOption   = "rings"
+	// FaultsOption lists, separated by commas, further kinds of fault. They hit one node, in half of the rounds that have a fault.
+	FaultsOption = "faults"
 )
 
 // subject is the part of the storage layer on which a run concentrates. Its repair then needs few daemons.
@@ -78,6 +81,14 @@ func (r *run) readOptions() error {
 	r.subject, r.rings = &all[i], rings[j]
 	if r.subject.shards() && r.rings == conflictingRings && r.world.Options[RingsOption] == "" {
 		r.rings = changedRings // sharders decide by conditional writes, which allow one replica to move at a time
+	}
+	if list := r.world.Options[FaultsOption]; list != "" {
+		r.extraFaults = strings.Split(list, ",")
+	}
+	for _, kind := range r.extraFaults {
+		if _, ok := catalog.Lookup(kind); !ok {
+			return fmt.Errorf("the option %s has the unknown kind of fault %q; use some of %s", FaultsOption, kind, strings.Join(catalog.Names(), ", "))
+		}
 	}
 	r.world.Mark("backend subject: " + r.subject.name)
 	return nil

@@ -68,11 +68,18 @@ func (rd *round) newWrite(it *item, method string) *write {
 	return w
 }
 
-// drawBody draws the content of an object's next write. Most of its suffixes delete the object if SSYNC takes them for sub-requests.
+// drawBody draws the content of an object's next write.
 func (rd *round) drawBody(it *item) string {
-	const length = 200
-	text := fmt.Sprintf("%*s %s\r\nX-Timestamp: 9999999999\r\nX-Write: %d\r\n\r\n", pick(rd.rng, 0, length, length), http.MethodDelete, it.path, len(it.writes)+1)
-	return strings.Repeat(text, pick(rd.rng, 0, 1, 1, 1, 1, 1, 3*segmentSize/len(text), pick(rd.rng, 1, 2)*maxLoggedSize/len(text)+1))
+	return repeatedRequest(it, pick(rd.rng, 0, paddedRequest), pick(rd.rng, 0, 1, 1, 1, 1, 1, 3*segmentSize, maxLoggedSize+1))
+}
+
+// paddedRequest is a number of spaces that makes most suffixes of a body begin with a request line.
+const paddedRequest = 1000
+
+// repeatedRequest returns at least size bytes that delete an object if SSYNC takes them for sub-requests.
+func repeatedRequest(it *item, padding, size int) string {
+	text := fmt.Sprintf("%*s %s\r\nX-Timestamp: 9999999999\r\nX-Write: %d\r\n\r\n", padding, http.MethodDelete, swift.QuotePath(it.path.String()), len(it.writes)+1)
+	return strings.Repeat(text, (size+len(text)-1)/len(text))
 }
 
 // send sends a write to one node, and records its outcome.

@@ -33,7 +33,7 @@ type passCase struct {
 
 // passCases returns all cases of Convergence.
 func passCases() []passCase {
-	return slices.Concat(syncTargetCases(), syncRowCases(), reconcilerPassCases(), replicatorCases(), malformedRPCCases(), auditorCases(), updaterCases(), remountCases(), busyDeviceCases(), misconfigurationCases(), diskCases(), versioningCases())
+	return slices.Concat(syncTargetCases(), syncRowCases(), reconcilerPassCases(), replicatorCases(), malformedRPCCases(), auditorCases(), updaterCases(), remountCases(), misconfigurationCases(), diskCases())
 }
 
 // Convergence prepares one state after another, each in a small cluster whose daemons are stopped,

@@ -10,29 +10,15 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
-	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 	"apus/sim/scenario/harness"
 )
 
-// diskCases returns the cases that could resurrect a deleted object or serve a corrupt one.
+// diskCases returns the cases that could serve a corrupt object.
 func diskCases() []passCase {
 	return []passCase{
-		{"a backdated deletion that one node misses", (*passRun).backdatedDeletion, []string{
-			"3 × GET responds 404", "node 0 has c", "node 1 has c", "node 2 has c", "the other node has no c",
-		}},
-		{"an old object in the log of a killed worker", (*passRun).killedWorker, []string{"GET responds 404"}},
 		{"a corrupt copy that is repaired during a download", (*passRun).repairedDuringDownload, []string{"the download is cut off"}},
-		{"a range over all of a corrupt copy", (*passRun).corruptRange, []string{"the range is cut off", "the second GET responds 404"}},
 	}
-}
-
-// beyondReclaim is an age in seconds at which an ordinary tombstone is reclaimed at once.
-const beyondReclaim = int(2 * passReclaimAge / time.Second)
-
-func (s *passRun) observeStatus(prefix string, node int) {
-	status, _, _ := s.roundTrip(http.MethodGet, s.backendURL(node, "object", s.object), "", nil)
-	s.observe("%sGET responds %d", prefix, status)
 }
 
 // passQuietly runs one pass of a daemon on each of the nodes without recording observations.
@@ -42,47 +28,6 @@ func (s *passRun) passQuietly(kind daemon.Kind, nodes ...int) {
 			s.err = s.c.Once(s.ctx, node, kind, nil)
 		}
 	}
-}
-
-func (s *passRun) backdatedDeletion() {
-	s.object.Container = "c"
-	written := s.ago(beyondReclaim)
-	s.putContainer(0, s.ago(beyondReclaim+1))
-	s.putObject(0, written, nil)
-	h := harness.MergeHeaders(harness.PolicyHeader(0, swift.TombstoneAfter(written, s.base.Time())), harness.Header{"X-Backend-Replication": "true"})
-	s.send(http.MethodDelete, "object", s.object, h, 0, 1)
-	s.send(http.MethodDelete, "container", s.object, h, 0, 1)
-	time.Sleep(time.Minute) // wait for the checkpoint of the write-ahead logs
-	for range 2 {
-		s.passQuietly(daemon.ObjectReplicator, s.primaries("object")...)
-		s.passQuietly(daemon.ContainerReplicator, s.primaries("container")...)
-	}
-	for _, node := range s.primaries("object") {
-		s.observeStatus("", node)
-	}
-	s.observeListings()
-}
-
-func (s *passRun) killedWorker() {
-	node, written := s.primaries("object")[0], s.ago(beyondReclaim)
-	process, h := s.c.ExternalProcess(node, "worker"), *s.c.Host(0)
-	h.FS = process
-	worker := diskfile.New(&h, s.c.Hasher(), diskfile.DefaultConfig(), nil)
-	defer worker.Close() // fails, because the process has been killed
-	d, err := worker.Device("d1")
-	if s.err = err; err != nil {
-		return
-	}
-	w, err := d.Object(s.c.Policies().Default(), s.c.Ring("object").Partition(s.c.Hasher().Hash(s.object)), s.object).Create(0)
-	if s.err = err; err != nil {
-		return
-	}
-	s.err = w.Commit(written, diskfile.Metadata{diskfile.KeyContentLength: "0", diskfile.KeyETag: harness.ETagOf("")})
-	w.Close()
-	s.sendTo(node, http.MethodDelete, "object", s.object, harness.PolicyHeader(0, s.ago(beyondReclaim-1)))
-	process.Fence()
-	time.Sleep(time.Minute) // the server checkpoints its own log and finds the worker's abandoned one
-	s.observeStatus("", node)
 }
 
 // corruptCopy stores an object of several megabytes and corrupts its second byte on one
@@ -144,16 +89,4 @@ func (s *passRun) repairedDuringDownload() {
 		}
 		_ = resp.Body.Close() // the body was only read
 	}
-}
-
-func (s *passRun) corruptRange() {
-	_, node := s.corruptCopy()
-	if s.err != nil {
-		return
-	}
-	if s.roundTrip(http.MethodGet, s.backendURL(node, "object", s.object), "", harness.Header{"Range": "bytes=0-"}); s.err != nil {
-		s.err = nil
-		s.observe("the range is cut off")
-	}
-	s.observeStatus("the second ", node)
 }

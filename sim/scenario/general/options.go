@@ -35,7 +35,7 @@ func choosesBackend(w *engine.World) (bool, error) {
 	var forBackend, forClients []string
 	for _, name := range slices.Sorted(maps.Keys(w.Options)) {
 		switch {
-		case name == backend.SubjectOption, name == backend.RingsOption, name == ModeOption && w.Options[name] == backendMode:
+		case name == backend.SubjectOption, name == backend.RingsOption, name == backend.FaultsOption, name == ModeOption && w.Options[name] == backendMode:
 			forBackend = append(forBackend, name+"="+w.Options[name])
 		case name != VaryOption && name != engine.PartsOption:
 			forClients = append(forClients, name+"="+w.Options[name])

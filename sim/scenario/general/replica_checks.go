@@ -163,6 +163,18 @@ func (r *run) findLost() (*replicaWrite, []file) {
 	return nil, nil
 }
 
+// checkTombstones reports a deletion whose reclaim_age has begun before the request. A node that misses it could restore the object.
+func (e *exchange) checkTombstones(changes []*change) {
+	const maxSkew = 10 * time.Second
+	r := e.bucket.run
+	begun := r.endpoint.Now().Add(e.begun - r.world.Now())
+	for _, c := range changes {
+		if early := begun.Sub(c.at.DeletedAt().Time()); c.method == http.MethodDelete && c.server == daemon.ObjectServer && early > maxSkew && !r.failed() {
+			r.violate("reclaim/early", c.object.String(), "%s: %v has written the tombstone %s, which will be reclaimed %v early", e.bucket.Name, e.records[0], c.at.Internal(), early)
+		}
+	}
+}
+
 // checkReplicas checks what the object servers did for a request that has been classified.
 func (e *exchange) checkReplicas(alone bool) {
 	r, rec, tag := e.bucket.run, e.records[0], e.tag()
@@ -170,6 +182,7 @@ func (e *exchange) checkReplicas(alone bool) {
 	puts, reads, changes := r.replicas.puts[tag], r.replicas.reads[tag], r.replicas.changes[tag]
 	blame, blamed := r.replicas.errors[tag]
 	r.replicas.mu.Unlock()
+	e.checkTombstones(changes)
 	if alone && r.outages.deliverResponses(e.begun) {
 		e.checkSelection(rec, reads)
 		e.checkRefusal(rec, changes)

@@ -14,12 +14,9 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/pickle"
-	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/engine"
-	"apus/sim/model"
-	"apus/sim/workload"
 )
 
 // ReclaimAge is how long simulated nodes keep tombstones. No workload lasts that long.
@@ -44,31 +41,6 @@ func (p partition) policy() int {
 // FirstPartition returns a partition of policy 0 on the first device of the first node.
 func FirstPartition(c *cluster.Cluster, number uint32) partition {
 	return partition{0, c.Nodes()[0].Devices[0], "objects", strconv.FormatUint(uint64(number), 10)}
-}
-
-// CheckSuffixHashes requests from an idle node the suffix hashes of every partition that the
-// history or writeOutOfOrder used. The response must match the disk, which must hold no
-// obsolete files. It then repeats the check after reclaim_age, when no tombstones may remain.
-func CheckSuffixHashes(ctx context.Context, c *cluster.Cluster, h *model.NodeHistory, r *engine.Report) error {
-	if err := c.AwaitReady(ctx, BootTimeout); err != nil {
-		return err
-	}
-	late, err := writeOutOfOrder(ctx, c)
-	if err != nil {
-		return err
-	}
-	parts := slices.Compact(slices.Sorted(slices.Values(append(partitionsOf(c, h), late...))))
-	for _, aged := range []bool{false, true} {
-		if aged {
-			time.Sleep(ReclaimAge + time.Minute)
-		}
-		for _, part := range parts {
-			if err := CompareSuffixHashes(ctx, c, FirstPartition(c, part), aged, r); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // hashedPartitions is the number of partitions whose hashes a random run checks.
@@ -136,20 +108,6 @@ func listFiles(fs host.FS, dir string) string {
 		fmt.Fprintln(&out, err)
 	}
 	return out.String()
-}
-
-func partitionsOf(c *cluster.Cluster, h *model.NodeHistory) []uint32 {
-	seen := map[uint32]bool{}
-	for _, o := range h.Ops {
-		p := swift.Path{Account: workload.NodeAccount, Container: workload.NodeContainer, Object: string(o.Name)}
-		seen[c.Ring("object").Partition(c.Hasher().Hash(p))] = true
-	}
-	var parts []uint32
-	for p := range seen {
-		parts = append(parts, p)
-	}
-	slices.Sort(parts)
-	return parts
 }
 
 // CompareSuffixHashes adds a violation to r if the response to REPLICATE does not match the

@@ -1,0 +1,20 @@
+package mutant
+
+// singleCopyBugs returns bugs that apus had, and that other replicas hid from clients.
+func singleCopyBugs() []Mutant {
+	const disk = "impl/storage/diskfile/"
+	return []Mutant{
+		foundByBackend("updates", "overtaken-update-dropped", "the object-updater drops the queued update of a PUT that a POST has overtaken", "copies/lost",
+			Edit{"impl/object/updater/updater.go", "\treturn !at(older, data).After(at(newer, data)) && ", "\treturn true || !at(older, data).After(at(newer, data)) && "}),
+		foundByBackend("objects", "parent-directories-not-synced", "a large write does not sync directories that another process has created", "copies/lost",
+			Edit{disk + "dirs.go", "at := dir; len(at) >= len(d.Path); ", "at := dir; len(at) >= max(len(d.Path), len(path.Dir(dir))); "}),
+		foundByBackend("objects", "orphaned-metadata-stays", "a handoff neither sends nor removes a .meta file without data", "healed objects/damaged",
+			Edit{"impl/object/replicator/handoff.go", "s.Orphaned, s.SendTombstones = true, ", "s.Orphaned, s.SendTombstones = false, "}),
+		foundByBackend("objects", "deletion-in-place-not-invalidated", "a deletion on a full disk leaves a stale suffix hash", "suffix hashes/stale",
+			Edit{disk + "delete_in_place.go", "\tl := o.newInvalidation()\n", "\tl := o.dev.Object(o.Policy, 1<<20, o.Path).newInvalidation()\n"}),
+		foundByBackend("objects", "remount-missed-after-failed-lookup", "after a lookup of its segment has failed, the write-ahead log does not notice a remount", "copies/order",
+			Edit{"impl/storage/redolog/ready.go", "same || err != nil && !errors.Is(err, fs.ErrNotExist) {", "same && err == nil {"}),
+		foundByBackend("objects", "tombstone-reclaimed-before-data", "an old tombstone is removed although the data that it hides is still there", "copies/lost",
+			Edit{disk + "files.go", "return len(files)-left < len(gone) || len(gone) > 0 && d.fs.SyncDir(o.Dir) != nil }", "return false }"}),
+	}
+}
