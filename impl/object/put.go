@@ -36,9 +36,11 @@ func (c *call) put(_ context.Context) *web.Response {
 		return resp
 	}
 	old, resp := c.readPriorState()
-	switch {
-	case resp != nil && resp.Status != http.StatusServiceUnavailable:
+	switch conditional := c.Header.Get("If-None-Match") != ""; {
+	case resp != nil && (resp.Status != http.StatusServiceUnavailable || conditional):
 		return resp
+	case old.unreadable && conditional:
+		return web.Plain(http.StatusServiceUnavailable, "If-None-Match cannot be evaluated until the write-ahead log has been replayed.")
 	case resp != nil: // files kept being replaced; Commit decides
 		resp.Discard()
 	case c.failsIfNoneMatch(old):

@@ -492,6 +492,7 @@ func TestObjectAwaitingReplay(t *testing.T) {
 		n.server.Recover(t.Context())
 		checkStatus(t, n.do("GET", target, ""), 507)
 		checkStatus(t, n.do("GET", target+"x", ""), 404)
+		checkStatus(t, n.put(3, "new", "If-None-Match", "*"), 503)
 		checkStatus(t, n.do("DELETE", target, "", "X-Timestamp", stamp(1)), 409)
 		checkStatus(t, n.do("DELETE", target, "", "X-Timestamp", stamp(3)), 204)
 		checkStatus(t, n.do("GET", target, ""), 404)
