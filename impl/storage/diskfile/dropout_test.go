@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"apus/impl/host"
 	"apus/impl/storage/diskfile"
@@ -309,6 +310,24 @@ func TestFailedWriteIsHashed(t *testing.T) {
 		_ = w.hashesOf(t)
 		if wrong, _, err := w.device(t).VerifyHashes(t.Context(), pol, part); wrong != 0 || err != nil {
 			t.Errorf("%d suffixes have a stale hash, %v", wrong, err)
+		}
+	})
+}
+
+// A daemon cannot replay the log of a running server, so it leaves a corrupt file alone until the server's checkpoint.
+func TestDaemonAwaitsCheckpointBeforeQuarantine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := simWorld(t, disk.Config{}, 1)
+		must(t, put(w.object(t), stamp(1), "body"))
+		daemon := w.otherProcess(t)
+		o := daemon.object(t)
+		must(t, w.disk().Corrupt(strings.TrimPrefix(o.Dir, "/srv/node/d1")+"/"+objectFiles(t, w, o), 0))
+		if _, err := o.Audit(fullAudit()); err == nil || len(daemon.quar) > 0 {
+			t.Errorf("before the checkpoint: %v, quarantined %v", err, daemon.quar)
+		}
+		time.Sleep(time.Minute)
+		if _, err := o.Audit(fullAudit()); !diskfile.Quarantined(err) {
+			t.Errorf("after the checkpoint: %v", err)
 		}
 	})
 }

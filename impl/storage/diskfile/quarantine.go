@@ -63,6 +63,9 @@ func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 	if errors.Is(reason, host.ErrNotDir) && o.dev.isFile(o.suffixDir()) {
 		return o.dev.quarantineSuffixFile(o.Policy, o.suffixDir())
 	}
+	if o.isLoggedElsewhere(corrupt) {
+		return errLoggedElsewhere
+	}
 	if err := errors.Join(o.invalidate(), o.recordLoss(corrupt)); err != nil {
 		return err
 	}

@@ -1,7 +1,10 @@
 package diskfile
 
 import (
+	"errors"
+	"path"
 	"slices"
+	"strings"
 
 	"apus/impl/rare"
 	"apus/impl/swift"
@@ -55,4 +58,19 @@ func (o *Object) recoverFromLog() bool {
 	}
 	_ = o.dev.log.Checkpoint()        // after an error, the next call replays the records
 	return o.dev.log.Recover() == nil // Ready may not have noticed a remount yet
+}
+
+var errLoggedElsewhere = errors.New("the write-ahead log of another process may yet restore the file")
+
+// isLoggedElsewhere reports whether another process has logged one of the object's files and not yet checkpointed it.
+// Only that process learns that the writeback has failed, and it then replays its records.
+func (o *Object) isLoggedElsewhere(files []string) (logged bool) {
+	if others, _ := o.dev.log.HasOtherWriter(); !others || len(files) == 0 { // an unreadable log restores nothing
+		return false
+	}
+	_ = o.dev.logIndex.Find(strings.TrimPrefix(o.Dir, o.dev.Path+"/"), func(_ string, record []byte) {
+		r, _ := parseRecord(record) // it has a key
+		logged = logged || slices.Contains(files, path.Base(r.file))
+	})
+	return logged
 }
