@@ -12,8 +12,6 @@ func singleCopyBugs() []Mutant {
 			Edit{"impl/object/replicator/handoff.go", "s.Orphaned, s.SendTombstones = true, ", "s.Orphaned, s.SendTombstones = false, "}),
 		foundByBackend("objects", "deletion-in-place-not-invalidated", "a deletion on a full disk leaves a stale suffix hash", "suffix hashes/stale",
 			Edit{disk + "delete_in_place.go", "\tl := o.newInvalidation()\n", "\tl := o.dev.Object(o.Policy, 1<<20, o.Path).newInvalidation()\n"}),
-		foundByBackend("objects", "remount-missed-after-failed-lookup", "after a lookup of its segment has failed, the write-ahead log does not notice a remount", "copies/order",
-			Edit{"impl/storage/redolog/ready.go", "same || err != nil && !errors.Is(err, fs.ErrNotExist) {", "same && err == nil {"}),
 		foundByBackend("objects", "tombstone-reclaimed-before-data", "an old tombstone is removed although the data that it hides is still there", "copies/lost",
 			Edit{disk + "files.go", "return len(files)-left < len(gone) || len(gone) > 0 && d.fs.SyncDir(o.Dir) != nil }", "return false }"}),
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"path"
 	"slices"
+	"time"
 
 	"apus/impl/daemon"
 	"apus/sim/scenario/harness"
@@ -19,6 +20,7 @@ func (r *run) checkReclamation(ctx context.Context) error {
 	if rd := r.newRound(ctx, "deletions that no daemon sees before reclaim_age has passed", false); rd.oneIn(2) && r.world.Part(rd.title) {
 		rd.deleteEverywhere(slices.DeleteFunc(slices.Clone(r.items), func(it *item) bool { return it.kind == listedItem || !rd.oneIn(8) }))
 	}
+	time.Sleep(time.Minute) // the write-ahead logs are checkpointed, which no step of the clocks brings about
 	r.note(nil, "more than reclaim_age passes")
 	r.cluster.AdvanceClocks(harness.HealReclaimAge * 8 / 7)
 	if r.items[0].isObject() {

@@ -28,6 +28,7 @@ const (
 func (r *run) repair(ctx context.Context) (*check.Seen, error) {
 	r.note(nil, "the daemons repair the cluster")
 	r.advances = 0
+	r.forgetMovable()
 	if err := harness.CheckSampledHashes(ctx, r.world, r.cluster, r.report, r.reclaimableSuffixes()...); err != nil {
 		return nil, err
 	}

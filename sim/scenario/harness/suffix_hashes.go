@@ -134,6 +134,11 @@ func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, a
 	if err != nil {
 		return err
 	}
+	if len(got) < len(want) { // a suffix is omitted if its rehash meets an old write error, which is reported once
+		if got, err = fetchHashes(ctx, c, p); err != nil {
+			return err
+		}
+	}
 	for _, suffix := range except {
 		delete(got, suffix)
 		delete(want, suffix)
