@@ -154,6 +154,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil && r.mode != calm {
 		r.playUnrepairedScripts(ctx)
 	}
+	if err == nil && !r.failed() && !r.watchesHealth && r.mode != calm {
+		err = r.playWithFewServers(ctx)
+	}
 	r.task.abort()
 	if err != nil {
 		return nil, errors.Join(err, r.cluster.Stop())
