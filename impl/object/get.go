@@ -3,6 +3,7 @@ package object
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/http"
 	"strings"
 	"time"
@@ -187,6 +188,8 @@ type priorState struct {
 	missing *diskfile.Missing // why file is nil
 	// unreadable is set if the object exists but is temporarily unreadable.
 	unreadable bool
+	// metadata is that of a live object. If it is unreadable, it has only the values of its last write.
+	metadata diskfile.Metadata
 }
 
 // readPriorState reads the state of the object before a write. It returns an error response if
@@ -202,11 +205,16 @@ func (c *call) readPriorState() (priorState, *web.Response) {
 	switch {
 	case err == nil:
 		f.Close()
-		return priorState{file: f, time: f.DataTimestamp}, nil
+		return priorState{file: f, time: f.DataTimestamp, metadata: f.Metadata}, nil
 	case errors.As(err, &m):
 		return priorState{missing: m, time: m.Timestamp}, nil
 	case errors.As(err, &a):
-		return priorState{missing: &diskfile.Missing{}, time: a.Timestamp, unreadable: true}, nil
+		md, err := c.obj.LoggedMetadata(a.File)
+		if err != nil { // not 503, after which a PUT would proceed
+			c.log(slog.LevelError, "request failed", slog.Any("error", err))
+			return priorState{}, web.NewResponse(http.StatusInsufficientStorage)
+		}
+		return priorState{missing: &diskfile.Missing{}, time: a.Timestamp, unreadable: true, metadata: md}, nil
 	}
 	return priorState{}, c.errorResponse(err)
 }

@@ -152,12 +152,8 @@ func (c *call) delete(ctx context.Context) *web.Response {
 	if c.hasUncheckedLock(old) {
 		return web.NewResponse(http.StatusForbidden)
 	}
-	status := http.StatusNoContent
-	var md diskfile.Metadata
-	switch {
-	case old.file != nil:
-		md = old.file.Metadata
-	case !old.unreadable:
+	status, md := http.StatusNoContent, old.metadata
+	if old.file == nil && !old.unreadable {
 		md = old.missing.Metadata // set if the object has expired
 		status = http.StatusNotFound
 	}

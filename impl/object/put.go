@@ -202,8 +202,8 @@ var guardKey = swift.Title(objectlock.GuardHeader)
 
 // hasUncheckedLock reports whether the write would replace an object with a new lock that the proxy has not checked.
 func (c *call) hasUncheckedLock(old priorState) bool {
-	return old.file != nil && old.file.Metadata[guardKey] != "" && !c.boolHeader(swift.BackendReplication) &&
-		objectlock.Guards(old.file.Metadata[guardKey], c.Header, c.s.host.Clock.Now())
+	return old.metadata[guardKey] != "" && !c.boolHeader(swift.BackendReplication) &&
+		objectlock.Guards(old.metadata[guardKey], c.Header, c.s.host.Clock.Now())
 }
 
 // lateLockCheck returns the check for a lock that was placed during the client's upload, or nil if none is needed.

@@ -121,7 +121,11 @@ func (o *Object) reopenOrQuarantine(opt OpenOptions) (*File, error) {
 		rare.ObjectRecovered.Hit()
 		return f, err
 	}
-	if qerr := o.moveToQuarantine(err, o.visible(files)); qerr != nil {
+	qerr := o.checkNotLogged(files...)
+	if qerr == nil {
+		qerr = o.moveToQuarantine(err, o.visible(files))
+	}
+	if qerr != nil {
 		return nil, wrapError("diskfile.Quarantine", o.Dir, qerr)
 	}
 	return nil, swift.E("diskfile.Open", o.Dir, swift.NotFound, &Missing{Quarantined: true})

@@ -42,6 +42,9 @@ func (f *File) quarantine(reason error) error {
 		if have := o.classify(files); !have.isLive(f.name) {
 			return errChanged
 		}
+		err = o.checkNotLogged(f.name)
+	}
+	if err == nil {
 		err = o.moveToQuarantine(reason, files)
 	}
 	if err != nil {
@@ -62,9 +65,6 @@ var errUnlistable = errors.New("the directory cannot be listed")
 func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 	if errors.Is(reason, host.ErrNotDir) && o.dev.isFile(o.suffixDir()) {
 		return o.dev.quarantineSuffixFile(o.Policy, o.suffixDir())
-	}
-	if o.isLoggedElsewhere(corrupt) {
-		return errLoggedElsewhere
 	}
 	if err := errors.Join(o.invalidate(), o.recordLoss(corrupt)); err != nil {
 		return err

@@ -1,11 +1,13 @@
 package diskfile
 
 import (
+	"cmp"
 	"errors"
 	"path"
 	"slices"
 	"strings"
 
+	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -13,7 +15,10 @@ import (
 // ReplayPendingError is wrapped by Open's errors of kind swift.NoDevice: a write of the object
 // is in the write-ahead log and cannot be replayed yet, because the device is full, read-only
 // or failing. Other objects can be read, and this one can be written.
-type ReplayPendingError struct{ Timestamp swift.Timestamp }
+type ReplayPendingError struct {
+	Timestamp swift.Timestamp // of the data
+	File      string          // the newest file that awaits replay
+}
 
 func (a *ReplayPendingError) Error() string {
 	return "the write at " + a.Timestamp.Internal() + " is in the write-ahead log and cannot be replayed yet"
@@ -36,10 +41,10 @@ func (o *Object) withPendingReplay(files []string) []string {
 // current file is pending.
 func (o *Object) checkPendingReplay(have *OnDisk) (*Missing, error) {
 	waiting := o.dev.log.PendingFiles(o.Dir)
-	for _, n := range []*Name{have.Data, have.Meta, have.ContentType} {
+	for _, n := range []*Name{have.Meta, have.ContentType, have.Data} {
 		if n != nil && slices.Contains(waiting, n.File) {
 			rare.ObjectAwaited.Hit()
-			return nil, swift.E("diskfile.Open", o.Dir, swift.NoDevice, &ReplayPendingError{have.Data.Timestamp})
+			return nil, swift.E("diskfile.Open", o.Dir, swift.NoDevice, &ReplayPendingError{have.Data.Timestamp, n.File})
 		}
 	}
 	if have.Tombstone != nil && slices.Contains(waiting, have.Tombstone.File) {
@@ -60,17 +65,41 @@ func (o *Object) recoverFromLog() bool {
 	return o.dev.log.Recover() == nil // Ready may not have noticed a remount yet
 }
 
+// LoggedMetadata returns the metadata of one of the object's files from the write-ahead log.
+func (o *Object) LoggedMetadata(file string) (md Metadata, err error) {
+	err = errChanged // the record has been replayed meanwhile
+	findErr := o.eachLogged([]string{file}, func(r logRecord) { md, err = DecodeMetadata(r.metadata) })
+	if err = cmp.Or(findErr, err); err != nil {
+		return nil, swift.E("diskfile.LoggedMetadata", o.Dir, swift.Unavailable, err)
+	}
+	return md, nil
+}
+
+// eachLogged calls do for the records of some of the object's files, in the logs of all processes.
+func (o *Object) eachLogged(files []string, do func(logRecord)) error {
+	return o.dev.logIndex.Find(strings.TrimPrefix(o.Dir, o.dev.Path+"/"), func(_ string, record []byte) {
+		r, _ := parseRecord(record) // it has a key
+		if n, _ := ParseName(path.Base(r.file)); slices.Contains(files, currentName(files, n).File) {
+			do(r)
+		}
+	})
+}
+
 var errLoggedElsewhere = errors.New("the write-ahead log of another process may yet restore the file")
 
-// isLoggedElsewhere reports whether another process has logged one of the object's files and not yet checkpointed it.
+// checkNotLogged returns an error if another process may have logged one of the object's files and not yet checkpointed it.
 // Only that process learns that the writeback has failed, and it then replays its records.
-func (o *Object) isLoggedElsewhere(files []string) (logged bool) {
-	if others, _ := o.dev.log.HasOtherWriter(); !others || len(files) == 0 { // an unreadable log restores nothing
-		return false
+func (o *Object) checkNotLogged(files ...string) error {
+	logged := false
+	others, err := o.dev.log.HasOtherWriter()
+	if err == nil && others {
+		err = o.eachLogged(files, func(logRecord) { logged = true })
 	}
-	_ = o.dev.logIndex.Find(strings.TrimPrefix(o.Dir, o.dev.Path+"/"), func(_ string, record []byte) {
-		r, _ := parseRecord(record) // it has a key
-		logged = logged || slices.Contains(files, path.Base(r.file))
-	})
-	return logged
+	switch {
+	case logged:
+		return errLoggedElsewhere
+	case errors.Is(err, host.ErrIO), errors.Is(err, host.ErrCorrupt): // such a log restores nothing
+		return nil
+	}
+	return err
 }
