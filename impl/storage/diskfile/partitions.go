@@ -249,7 +249,18 @@ func (o *Object) purge(e *RemoteState) (gone bool, err error) {
 	if have.Tombstone != nil && o.guardsLog(have.Tombstone) {
 		return false, nil
 	}
-	for _, n := range have.inOrderOfRemoval() {
+	return o.removeInOrder(have.inOrderOfRemoval(), &have)
+}
+
+// removeInOrder removes files of the object, and its directories if they become empty. The last file hides
+// the obsolete ones, so a power cut must not restore them without it.
+func (o *Object) removeInOrder(names []Name, have *OnDisk) (gone bool, err error) {
+	for i, n := range names {
+		if i == len(names)-1 && len(have.Obsolete) > 0 {
+			if err := o.dev.fs.SyncDir(o.Dir); err != nil && !notExist(err) {
+				return false, err
+			}
+		}
 		if err := o.dev.fs.Remove(path.Join(o.Dir, n.File)); err != nil && !notExist(err) {
 			return false, err
 		}

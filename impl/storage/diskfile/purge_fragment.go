@@ -3,7 +3,6 @@ package diskfile
 import (
 	"context"
 	"errors"
-	"path"
 	"slices"
 
 	"apus/impl/host"
@@ -99,15 +98,7 @@ func (o *Object) purgeFragment(e *RemoteState, fragment int) (gone bool, err err
 	if left == 0 && have.Tombstone == nil {
 		names = append(metas, names...) // so that an interruption leaves no orphaned metadata
 	}
-	for _, n := range names {
-		if err := o.dev.fs.Remove(path.Join(o.Dir, n.File)); err != nil && !notExist(err) {
-			return false, err
-		}
-	}
-	if o.dev.removeDir(o.Dir) {
-		o.dev.removeDir(o.suffixDir())
-	}
-	return true, nil
+	return o.removeInOrder(names, &have)
 }
 
 // purgeable returns the files that e covers, preceded by the files that they supersede, and

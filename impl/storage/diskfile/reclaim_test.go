@@ -96,3 +96,29 @@ func TestReclaimedTombstoneOutlastsData(t *testing.T) {
 		})
 	}
 }
+
+// A handoff that reverts a tombstone must not be left with the data that it hides.
+func TestPurgedTombstoneOutlastsData(t *testing.T) {
+	for seed := range uint64(60) {
+		synctest.Test(t, func(t *testing.T) {
+			w := deviceWorld(t, device{noLog: true, isEC: seed%2 == 1}, seed)
+			must(t, put(w.object(t), stamp(1), "body"))
+			w.disk().SetRule("sick", disk.Rule{Ops: disk.OpRemove, Path: "**.data", Err: host.ErrIO})
+			must(t, w.object(t).Delete(stamp(2)))
+			w.disk().SetRule("sick", disk.Rule{Ops: disk.OpSyncAll, Err: host.ErrIO})
+			remote := []diskfile.RemoteState{{Hash: w.hasher.Hash(object), Data: stamp(2), Meta: stamp(2), ContentType: stamp(2)}}
+			var err error
+			if w.isEC {
+				_, err = w.device(t).PurgeFragments(t.Context(), ecPolicy, part, diskfile.NoFragment, remote)
+			} else {
+				_, err = w.device(t).Purge(t.Context(), pol, part, remote)
+			}
+			must(t, err)
+			w.disk().ClearRule("sick")
+			w.boot(t, w.machine.PowerCut(disk.RandomSubset))
+			if got := state(t, w.object(t)); got != "" {
+				t.Errorf("seed %d: the deleted object is %q", seed, got)
+			}
+		})
+	}
+}
