@@ -257,12 +257,15 @@ func (s *scan) auditObject(d *diskfile.Device, o *diskfile.Object) (ok bool, err
 	}
 	ok = err == nil && out.Metadata != nil
 	if err == nil && (out.Reclaimable || out.Obsolete) && s.kind == all {
-		err = o.Invalidate() // the next rehash removes the files
+		// The next rehash removes the files. A full device does not make the object damaged.
+		if invalidateErr := o.Invalidate(); !ok {
+			err = invalidateErr
+		}
 	}
 	if ok {
 		s.stats.recordSize(out.Size)
 		if !out.Expired { // an expired object's row may be deleted already
-			err = errors.Join(err, s.notifyWatchers(d, o, out))
+			err = s.notifyWatchers(d, o, out)
 		}
 	}
 	took := watch.Elapsed()
