@@ -490,9 +490,9 @@ func TestMetadataAwaitingReplay(t *testing.T) {
 		checkStatus(t, n.do("POST", target, "", "X-Timestamp", stamp(2), objectlock.GuardHeader, later, "X-Delete-At", later), 202)
 		n.machine = n.machine.PowerCut(disk.DropUnsynced)
 		n.machine.Disk("/srv/node/d1").SetRule("full", disk.Rule{Ops: disk.OpCreate, Path: "/tmp/*", Err: host.ErrNoSpace})
-		defer n.machine.Disk("/srv/node/d1").ClearRule("full")
 		n.boot(n.host.Clock, "")
 		n.server.Recover(t.Context())
+		n.machine.Disk("/srv/node/d1").ClearRule("full") // the next replay is a second later
 		checkStatus(t, n.do("GET", target, ""), 507)
 		checkStatus(t, n.put(3, "new"), 403)
 		checkStatus(t, n.do("DELETE", target, "", "X-Timestamp", stamp(3)), 403)
