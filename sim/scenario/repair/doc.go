@@ -1,3 +1,2 @@
-// Package repair holds the scenarios that test how a cluster restores its data:
-// replication, erasure-code reconstruction and ring rebalancing.
+// Package repair holds the scenarios that test the repair traffic of a large cluster, and ring rebalancing.
 package repair
