@@ -7,7 +7,6 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/event"
-	"apus/sim/scenario/harness"
 )
 
 // corruptCopies flips a bit in as many copies of a repaired object as it can spare. It returns the object, or nil
@@ -28,7 +27,7 @@ func (rd *round) corruptCopies() *item {
 	clear(it.floor)
 	nodes := rd.allNodes()
 	for _, node := range slices.Insert(slices.DeleteFunc(nodes, func(n int) bool { return n == rd.node }), 0, rd.node)[:pick(rd.rng, 1, spare, spare)] {
-		files, _ := rd.cluster.Inspect(node).ReadDir(path.Join(harness.FirstDevicePath, rd.objectDir(it))) // a handoff has none
+		files := rd.filesOf(it, node)
 		if len(files) == 0 || !strings.HasSuffix(files[0].Name(), ".data") {
 			continue
 		}

@@ -18,8 +18,7 @@ func (rd *round) rewriteAsPython2(it *item) {
 		return
 	}
 	disks, dir := rd.cluster.Inspect(rd.node), path.Join(harness.FirstDevicePath, rd.objectDir(it))
-	files, _ := disks.ReadDir(dir) // the node may have none
-	for _, file := range files {
+	for _, file := range rd.filesOf(it, rd.node) {
 		if f, err := disks.OpenFile(path.Join(dir, file.Name()), host.ReadWrite, 0); err == nil {
 			rd.note(it, "%s on %s is rewritten as by Python 2", file.Name(), rd.name(rd.node))
 			rd.fail(errors.Join(writePython2Metadata(f), f.Close()))

@@ -25,8 +25,7 @@ func (rd *round) checkDurable(it *item, w *write, node int) {
 	if rd.logsObjects && (len(w.body) <= maxLoggedSize || it.isCoded()) || rd.crashing.Load() {
 		return
 	}
-	dir := rd.objectDir(it)
-	files, _ := rd.cluster.Inspect(node).ReadDir(path.Join(harness.FirstDevicePath, dir)) // a daemon may have removed it
+	dir, files := rd.objectDir(it), rd.filesOf(it, node) // a daemon may have removed it
 	written := func(f fs.DirEntry) bool {
 		rest, ok := strings.CutPrefix(f.Name(), w.at.Internal())
 		return ok && !strings.HasPrefix(rest, "_") // that is a newer write with an offset
@@ -46,6 +45,12 @@ func (r *run) objectDir(it *item) string {
 	partition, _ := r.locate(it.ring(), it.path)
 	hash := r.cluster.Hasher().Hash(it.path)
 	return path.Join(strings.Replace(it.ring(), "object", "objects", 1), fmt.Sprint(partition), hash.Suffix(), hash.String())
+}
+
+// filesOf lists the directory of an object on a node. It is empty if the node has none.
+func (r *run) filesOf(it *item, node int) []fs.DirEntry {
+	files, _ := r.cluster.Inspect(node).ReadDir(path.Join(harness.FirstDevicePath, r.objectDir(it)))
+	return files
 }
 
 // read reads an item from a primary that has acknowledged a write. Unless it fails, it must respond with that write or a newer one.

@@ -3,7 +3,6 @@ package backend
 import (
 	"context"
 	"net/http"
-	"path"
 	"slices"
 	"time"
 
@@ -35,6 +34,7 @@ func (r *run) checkReclamation(ctx context.Context) error {
 		s := it.state()
 		var found []version
 		switch r.report.Checks++; {
+		case it.inDoubt(): // its only upload had a corrupt fragment
 		case it.isObject():
 			r.checkFiles(it, s)
 			fallthrough
@@ -72,9 +72,8 @@ func (r *run) reclaimableSuffixes() (suffixes []string) {
 
 // checkFiles reports a file of an object that is not needed for its state.
 func (r *run) checkFiles(it *item, s state) {
-	dir := path.Join(harness.FirstDevicePath, r.objectDir(it))
 	for node := range r.cluster.Nodes() {
-		files, _ := r.cluster.Inspect(node).ReadDir(dir) // most nodes do not have it
+		files := r.filesOf(it, node)
 		for _, f := range files {
 			const maxFiles = 3 // as in Swift, the last .meta file with a content type stays even if the data is newer than that
 			if (!s.exists() || f.Name() < s.data.at.Internal() || len(files) > maxFiles) && !r.failed() {

@@ -92,11 +92,27 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 	if !r.subject.hasDatabases() {
 		problems = slices.DeleteFunc(problems, func(v check.Violation) bool { return v.Kind == "orphan" })
 	}
+	problems = append(problems, r.strayFragments()...)
 	queued, err := harness.AsyncPendings(r.cluster)
 	if first, _, _ := strings.Cut(queued, "\n"); first != "" {
 		problems = append(problems, check.Violation{Property: "healed queues", Kind: "undelivered", Text: "a container update is still queued: " + first})
 	}
 	return seen, problems, err
+}
+
+// strayFragments reports the files on handoffs that check.Healed ignores, because a newer write supersedes them. They would outlast its tombstone.
+func (r *run) strayFragments() (found []check.Violation) {
+	for _, it := range r.items {
+		for node := range r.cluster.Nodes() {
+			if !it.isCoded() || slices.Contains(r.primaries(it.ring(), it.path), node) {
+				continue
+			}
+			for _, f := range r.filesOf(it, node) {
+				found = append(found, check.Violation{Property: "healed objects", Kind: "handoff", Path: it.path.String(), Text: fmt.Sprintf("the handoff %s still has %s", r.name(node), f.Name())})
+			}
+		}
+	}
+	return found
 }
 
 // objectsOfRows makes up the objects that the row items stand for.
