@@ -15,11 +15,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing/synctest"
 	"time"
 
+	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/impl/web"
 	"apus/sim/cluster"
@@ -47,13 +49,14 @@ type run struct {
 	operations  map[passKind]int // about how many a pass has
 	advances    int              // of the clocks, since the last repair
 
-	mu         sync.Mutex // guards the following, and the items
-	report     *engine.Report
-	containers []*container
-	items      []*item
-	reports    map[accountRow][]string // the nodes whose account server has accepted it
-	history    []line
-	requests   []trace.Request
+	mu            sync.Mutex // guards the following, and the items
+	report        *engine.Report
+	containers    []*container
+	items         []*item
+	reports       map[accountRow][]string   // the nodes whose account server has accepted it
+	nodeResponses map[string][]nodeResponse // by the tag of a read through the proxy
+	history       []line
+	requests      []trace.Request
 }
 
 // line is an entry of the history.
@@ -64,14 +67,20 @@ type line struct {
 
 // Run runs the scenario. Each variation gives the last phase other rounds.
 func Run(ctx context.Context, w *engine.World, variation string) (*engine.Report, error) {
-	r := &run{world: w, variation: variation, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}, reports: map[accountRow][]string{}}
+	r := &run{world: w, variation: variation, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
+	r.reports, r.nodeResponses = map[accountRow][]string{}, map[string][]nodeResponse{}
 	if err := r.readOptions(); err != nil {
 		return nil, err
 	}
 	if r.operations = map[passKind]int{}; w.Stratified("preemption", 3) == 0 {
 		w.Preempt()
 	}
-	r.injector.Serving = r.observeReports
+	r.injector.Serving = func(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
+		return func(resp *web.Response) {
+			r.observeReport(node, kind, req, resp)
+			r.observeRead(node, kind, req, resp)
+		}
+	}
 	r.injector.Set(clientTag, nil)
 	bodies, untrack := web.TrackBodies()
 	defer untrack()
@@ -144,11 +153,15 @@ func (r *run) runPhase(ctx context.Context, phase int) error {
 		return err
 	}
 	time.Sleep(harness.DeviceRecoveryTimeout)
-	if err := r.newRound(ctx, fmt.Sprintf("phase %d, last round", phase), false).settle(); err != nil {
+	last := r.newRound(ctx, fmt.Sprintf("phase %d, last round", phase), false)
+	if err := last.settle(); err != nil {
 		return err
 	}
-	_, err = r.repair(ctx)
-	return err
+	if _, err = r.repair(ctx); err != nil || r.failed() {
+		return err
+	}
+	last.readThroughProxy(slices.DeleteFunc(slices.Clone(r.items), func(*item) bool { return !last.oneIn(4) }), true)
+	return errors.Join(last.errs...)
 }
 
 func (r *run) failed() bool {

@@ -31,11 +31,13 @@ const (
 
 // settings are the parts of the cluster's configuration on which the workload depends.
 type settings struct {
-	replicas      int  // of the replicated policy
-	logsObjects   bool // the object servers have a write-ahead log
-	verifiesReads bool // they notice a corrupt body while they send it
-	limitsXattrs  bool
-	ssyncSlots    int // replication_concurrency
+	replicas       int  // of the replicated policy
+	logsObjects    bool // the object servers have a write-ahead log
+	verifiesReads  bool // they notice a corrupt body while they send it
+	concurrentGets bool
+	handoffCopies  int // the primaries that must have an object before a handoff removes it
+	limitsXattrs   bool
+	ssyncSlots     int // replication_concurrency
 }
 
 func (r *run) clusterConfig() cluster.Config {
@@ -64,6 +66,9 @@ func (r *run) clusterConfig() cluster.Config {
 	if r.replicas = 3; r.subject.name == "objects" && rng.IntN(map[bool]int{true: 2, false: 6}[r.rings == conflictingRings]) == 0 {
 		r.replicas, cfg.Replicas, cfg.Nodes = 1, 1, 2 // a handoff is then the only other place for a copy
 	}
+	if r.handoffCopies = r.replicas; slices.Contains(cfg.Repair.Options[daemon.ObjectReplicator], "handoff_delete = 2") {
+		r.handoffCopies = min(r.replicas, 2)
+	}
 	if r.limitsXattrs = rng.IntN(5) == 0; r.limitsXattrs {
 		cfg.Disk.XattrLimit = 150 + rng.IntN(300)
 	}
@@ -80,6 +85,7 @@ func (r *run) tune(l *layout.Cluster) {
 	harness.Tune(l)
 	harness.SetReclaimAge(l, harness.HealReclaimAge)
 	harness.VaryOptions(r.world, l)
+	r.concurrentGets = slices.Contains(l.Proxy, "concurrent_gets = true")
 	// An update that outlasts its request is lost in a crash, as in Swift.
 	l.Object = slices.DeleteFunc(l.Object, func(line string) bool {
 		return strings.HasPrefix(line, "container_update_timeout") || strings.HasPrefix(line, "replication_concurrency")

@@ -58,7 +58,7 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 // extraFault begins a fault of one of the kinds in FaultsOption.
 func (rd *round) extraFault() (end func()) {
 	e := nemesis.Event(rd.rng, rd.cluster.Topology()[rd.node:rd.node+1], pick(rd.rng, rd.extraFaults...))
-	e.For, rd.failsDisks = time.Minute, true
+	e.For, rd.failsDisks, rd.awaitsReplay = time.Minute, true, true
 	rd.crashing.Store(true) // the node may be down, so it must not crash as well
 	undo := rd.apply(e)
 	return func() {
@@ -105,7 +105,7 @@ func (rd *round) setRule(nodes []int, rule disk.Rule) (end func()) {
 		rd.cluster.Device(node, "d1").SetRule(roundRule, rule)
 		names = append(names, rd.name(node))
 	}
-	rd.failsDisks = rule.Err != nil
+	rd.failsDisks, rd.awaitsReplay = rule.Err != nil, rule.Err != nil
 	effect, kind := fmt.Sprintf("fail with %q", rule.Err), "disk-error"
 	if rule.Err == nil {
 		effect, kind = "are slow", "disk-slow"
@@ -184,7 +184,10 @@ func (rd *round) requestsInServer() (end func()) {
 	}
 	return rd.holdServer(rd.node, rule, 1+rd.rng.IntN(6), func() {
 		for _, it := range slices.Clone(rd.hot) {
-			step := pick(rd.rng, rd.read, func(it *item) { rd.write(it, false) })
+			step := pick(rd.rng, rd.read, func(it *item) { rd.write(it, false) }, func(it *item) {
+				rd.rehash(it)
+				rd.write(rd.newItem(it.kind), false)
+			})
 			rd.heldUp.Go(func() { step(it) })
 		}
 		time.Sleep(50 * time.Millisecond) // not for longer, since they may be waiting for the server
@@ -242,7 +245,7 @@ func (rd *round) crashWith(modes []string, nodes ...int) {
 	var starts []func(context.Context) error
 	for _, node := range nodes {
 		if e.Target = rd.name(node); e.Kind == "disk-dropout" {
-			e.Target += "/d1"
+			e.Target, rd.awaitsReplay = e.Target+"/d1", true
 		} else {
 			rd.killDaemons(node)
 		}

@@ -113,7 +113,7 @@ func (rd *round) checkRecovery() {
 }
 
 func (rd *round) readObject(it *item, node int) response {
-	header := harness.Header{swift.BackendStoragePolicyIndex: strconv.Itoa(it.container.policy)}
+	header := rd.policyHeader()
 	if rd.oneIn(3) {
 		header["Range"] = "bytes=0-"
 	}
@@ -125,6 +125,18 @@ func (rd *round) readObject(it *item, node int) response {
 		rd.violate("model/content", it, "%s has sent all of a body that contradicts its ETag", rd.name(node))
 	}
 	return resp
+}
+
+// rehash makes the round's node update the suffix hashes of an object's partition, as a peer's replicator does.
+func (rd *round) rehash(it *item) {
+	if partition, port := rd.locate(it.ring(), it.path); it.isObject() {
+		url := fmt.Sprintf("http://%s:%d/d1/%d", rd.cluster.Nodes()[rd.node].IP, port, partition)
+		rd.exchange(rd.ctx, "REPLICATE", url, rd.policyHeader(), "")
+	}
+}
+
+func (r *run) policyHeader() harness.Header {
+	return harness.Header{swift.BackendStoragePolicyIndex: strconv.Itoa(r.subject.policy)}
 }
 
 // isServedAs reports whether the response to a GET shows a PUT or DELETE.

@@ -55,15 +55,16 @@ func (r *run) isReclaimable(w *write) bool {
 	return w.method == http.MethodDelete && r.age(w.at) > harness.HealReclaimAge
 }
 
+// isUnhashed is like isReclaimable, but goes by the timestamp alone. A backdated tombstone leaves its suffix hash when Swift would remove it.
+func (r *run) isUnhashed(w *write) bool {
+	return w.method == http.MethodDelete && r.age(w.at.WithOffset(0)) > harness.HealReclaimAge
+}
+
 // reclaimableSuffixes returns the suffixes in which a rehash can remove a tombstone. If it is interrupted, the stored hash still
 // includes that, as in Swift. This is harmless: a replicator recalculates a hash that differs from a peer's.
-// A backdated tombstone stays for longer, but leaves the hash when Swift would remove it.
 func (r *run) reclaimableSuffixes() (suffixes []string) {
-	unhashed := func(w *write) bool {
-		return w.method == http.MethodDelete && r.age(w.at.WithOffset(0)) > harness.HealReclaimAge
-	}
 	for _, it := range r.items {
-		if it.isObject() && slices.ContainsFunc(it.writes, unhashed) {
+		if it.isObject() && slices.ContainsFunc(it.writes, r.isUnhashed) {
 			suffixes = append(suffixes, r.cluster.Hasher().Hash(it.path).Suffix())
 		}
 	}

@@ -84,6 +84,9 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 	}
 	r.report.Checks += int64(len(seen.Records) + len(seen.Databases))
 	completed := *seen
+	if !r.subject.hasDatabases() { // they exist only for the proxy, and no daemon repairs them
+		completed.Databases, completed.Rows = nil, nil
+	}
 	completed.Records = append(slices.Clip(seen.Records), r.objectsOfRows()...)
 	problems := append(check.CompetingRanges(seen), check.Healed(&check.Healing{
 		Seen: &completed, Place: harness.Placement(r.cluster), Hasher: r.cluster.Hasher(), Now: r.cluster.Host(0).Clock.Now(),
@@ -148,17 +151,14 @@ func (r *run) addProblems(problems []check.Violation) {
 // accountRow is the counts of a container that its replicas report to the account.
 type accountRow struct{ container, objects, bytes string }
 
-// observeReports implements message.Injector.Serving.
-func (r *run) observeReports(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
+// observeReport records the counts that an account server has accepted.
+func (r *run) observeReport(node string, kind daemon.Kind, req *web.Request, resp *web.Response) {
 	names := strings.SplitN(req.Path, "/", 4) // the device and the partition come first
 	row := accountRow{"/" + names[len(names)-1], req.Header.Get("X-Object-Count"), req.Header.Get("X-Bytes-Used")}
-	reports := kind == daemon.AccountServer && req.Method == http.MethodPut
-	return func(resp *web.Response) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if reports && resp.OK() && !slices.Contains(r.reports[row], node) {
-			r.reports[row] = append(r.reports[row], node)
-		}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if kind == daemon.AccountServer && req.Method == http.MethodPut && resp.OK() && !slices.Contains(r.reports[row], node) {
+		r.reports[row] = append(r.reports[row], node)
 	}
 }
 

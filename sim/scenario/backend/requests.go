@@ -122,8 +122,5 @@ func (r *run) now() swift.Timestamp { return r.stamps.Next(r.cluster.Host(0).Clo
 
 // createAccount creates the account on its primaries.
 func (r *run) createAccount(ctx context.Context) error {
-	if !r.subject.hasDatabases() {
-		return nil
-	}
 	return harness.SendToPrimaries(ctx, r.cluster, http.MethodPut, "account", swift.Path{Account: cluster.Account}, harness.Header{"X-Timestamp": r.now().Internal()})
 }

@@ -27,6 +27,10 @@ type round struct {
 	partition uint32 // of the objects
 	hot       []*item
 
+	// One write in lateOneIn is overtaken, and one container update in queuesOneIn goes to async_pending.
+	lateOneIn, queuesOneIn int
+
+	awaitsReplay bool // the disks may lack acknowledged writes until a log is replayed
 	failsDisks   bool // there is a fault of disk operations, or has been
 	locksDevices bool
 	passes       atomic.Int32 // in progress
@@ -42,6 +46,7 @@ type round struct {
 func (r *run) newRound(ctx context.Context, title string, crashes bool) *round {
 	rd := &round{run: r, ctx: ctx, rng: r.world.Stream(title), title: title, crashes: crashes, kills: map[int][]func(){}}
 	rd.node, rd.daemon, rd.partition = rd.anyNode(), pick(rd.rng, r.subject.daemons...), rd.rng.Uint32N(1<<partPower)
+	rd.lateOneIn, rd.queuesOneIn = pick(rd.rng, 2, 8, 30), pick(rd.rng, 1, 3, 10)
 	return rd
 }
 
@@ -97,6 +102,9 @@ func (rd *round) play() error {
 		rd.checkRecovery()
 	} else if rd.oneIn(2) {
 		rd.read(pick(rd.rng, rd.hot...))
+	}
+	if rd.oneIn(2) {
+		rd.readThroughProxy(slices.Repeat(rd.hot, 2), false)
 	}
 	if rd.forgetMovable(); rd.transfers() && (rd.locksDevices || rd.oneIn(6)) {
 		rd.checkSsyncSlots()
@@ -161,8 +169,10 @@ func (rd *round) stressDaemon() (endFault func()) {
 	if time.Sleep(pause); pause > time.Second { // the write-ahead log no longer has the files
 		rd.rewriteAsPython2(pick(rd.rng, rd.hot...))
 	}
+	checkHandoff := rd.watchHandoff()
 	endFault = rd.beginFault(2)
 	rd.interleavePass()
+	checkHandoff()
 	if rd.crashes && rd.oneIn(3) && rd.part("a crash after the pass") {
 		rd.crash(pick(rd.rng, []int{rd.node}, rd.allNodes(), rd.allNodes())...)
 	}
@@ -213,7 +223,7 @@ func (rd *round) write(it *item, spread bool) {
 	if last := rd.stateOf(it).data; last != nil && (it.kind == containerItem || w.method == http.MethodPost) && !rd.oneIn(3) {
 		node = last.node // other nodes may refuse it
 	}
-	if w.late = it.kind != containerItem && !spread && rd.oneIn(8); w.late {
+	if w.late = it.kind != containerItem && !spread && rd.oneIn(rd.lateOneIn); w.late {
 		rd.late = append(rd.late, func() { rd.send(it, w, node) })
 		return
 	}

@@ -50,7 +50,7 @@ func (rd *round) sendEmptySsyncs(done func(node int, resp response)) {
 	for node, n := range rd.cluster.Nodes() {
 		for partition := range rd.ssyncSlots {
 			url := fmt.Sprintf("http://%s:6200/d1/%d", n.IP, partition)
-			wg.Go(func() { done(node, rd.exchange(rd.ctx, "SSYNC", url, nil, body)) })
+			wg.Go(func() { done(node, rd.exchange(rd.ctx, "SSYNC", url, rd.policyHeader(), body)) })
 		}
 	}
 	wg.Wait()

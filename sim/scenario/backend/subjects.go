@@ -52,7 +52,7 @@ func subjects() []subject {
 	}
 }
 
-// hasDatabases reports whether the run has an account and containers.
+// hasDatabases reports whether the run tests accounts and containers.
 func (s *subject) hasDatabases() bool { return s.kinds[0] != objectItem }
 
 func (s *subject) shards() bool { return slices.Contains(s.repairers, daemon.ContainerSharder) }

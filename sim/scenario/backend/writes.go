@@ -118,12 +118,12 @@ func (rd *round) sendObject(it *item, w *write, req request, last bool) outcome 
 		}
 	}
 	last = last && it.kind == listedItem
-	serverUpdates := last && (w.method == http.MethodPost || rd.rng.IntN(3) > 0)
+	serverUpdates := last && (w.method == http.MethodPost || !rd.oneIn(5))
 	if serverUpdates {
 		partition, port := rd.locate("container", it.path)
 		to := rd.drawNode()
 		host, where := fmt.Sprint(rd.cluster.Nodes()[to].IP, ":", port), rd.name(to)
-		if rd.rng.IntN(3) == 0 {
+		if rd.oneIn(rd.queuesOneIn) {
 			host, where = harness.UnreachableAddr, "async_pending"
 		}
 		req.header["X-Container-Host"], req.header["X-Container-Device"], req.header["X-Container-Partition"] = host, "d1", fmt.Sprint(partition)
@@ -292,15 +292,16 @@ func (rd *round) sendContainer(it *item, w *write, node int) outcome {
 	return unknown
 }
 
-// addContainer creates a container on some nodes. If they fail, its first row creates it. Objects without rows need none.
+// addContainer creates a container on some nodes. If they fail, its first row creates it.
 func (rd *round) addContainer() {
 	policy := rd.subject.policy
 	c := &container{path: swift.Path{Account: cluster.Account, Container: fmt.Sprint(pick(rd.rng, "container", "container", "line\nbreak%41"), len(rd.containers)+1)}, policy: policy, created: rd.now()}
-	if rd.containers = append(rd.containers, c); !rd.subject.hasDatabases() {
-		return
-	}
+	rd.containers = append(rd.containers, c)
 	nodes := rd.primaries("container", c.path)
-	for _, node := range pick(rd.rng, nodes, nodes[1:], []int{rd.node}) {
+	if rd.subject.hasDatabases() {
+		nodes = pick(rd.rng, nodes, nodes[1:], []int{rd.node})
+	}
+	for _, node := range nodes {
 		rd.do(request{node: node, ring: "container", method: http.MethodPut, path: c.path, header: harness.PolicyHeader(policy, c.created)})
 	}
 }
