@@ -44,9 +44,9 @@ func subjects() []subject {
 		kinds{containers, containers, containers, containers, containers, reporter, daemon.ContainerAuditor, noDaemon, noDaemon, noDaemon}, kinds{containers, accounts, reporter}, 24}
 	shards := subject{"shards", []itemKind{rowItem}, replicated,
 		kinds{sharder, sharder, sharder, sharder, containers}, kinds{containers, sharder, objects, updater, accounts, reporter}, 20}
+	archives := subject{"fragments", []itemKind{objectItem}, coded, kinds{fragments, fragments, fragments, fragments, fragments, daemon.ObjectAuditor, noDaemon, noDaemon}, kinds{fragments}, 20}
 	return []subject{
-		replicas, replicas, rows, rows, shards, shards,
-		{"fragments", []itemKind{objectItem}, coded, kinds{fragments, fragments, fragments, fragments, fragments, daemon.ObjectAuditor, noDaemon, noDaemon}, kinds{fragments}, 20},
+		replicas, replicas, archives, archives, rows, rows, shards, shards,
 		{"updates", []itemKind{listedItem}, replicated, kinds{updater, updater, updater, objects, containers, noDaemon}, kinds{objects, containers, updater, accounts, reporter}, 20},
 		{"containers", []itemKind{containerItem, containerItem, metadataItem}, replicated, kinds{containers, containers, reporter, reporter, accounts, accounts}, kinds{containers, accounts, reporter}, 20},
 	}

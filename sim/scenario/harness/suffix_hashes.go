@@ -14,6 +14,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/pickle"
+	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/engine"
@@ -139,10 +140,12 @@ func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, a
 			return err
 		}
 	}
-	for _, suffix := range except {
-		delete(got, suffix)
-		delete(want, suffix)
+	// A suffix without current files may have a hash or none. A replicator sends nothing for either.
+	ignored := func(suffix, hash string) bool {
+		return slices.Contains(except, suffix) || hash == "" || hash == swift.EmptyMD5
 	}
+	maps.DeleteFunc(got, ignored)
+	maps.DeleteFunc(want, ignored)
 	r.Checks++
 	if suffix, ok := firstDifference(got, want); ok {
 		dir := path.Join(p.dir(), suffix)
@@ -160,15 +163,13 @@ func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, a
 	return nil
 }
 
-// firstDifference returns the first suffix that only one map has, or that has different hashes.
+// firstDifference returns the first suffix whose hashes differ.
 func firstDifference(a, b map[string]string) (suffix string, found bool) {
-	for _, suffix := range slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)))) {
-		x, inA := a[suffix]
-		if y, inB := b[suffix]; inA != inB || x != y {
-			return suffix, true
-		}
+	suffixes := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	if suffixes = slices.DeleteFunc(suffixes, func(s string) bool { return a[s] == b[s] }); len(suffixes) == 0 {
+		return "", false
 	}
-	return "", false
+	return slices.Min(suffixes), true
 }
 
 // fetchHashes requests the suffix hashes of a partition.
