@@ -209,7 +209,7 @@ func (c *call) readPriorState() (priorState, *web.Response) {
 	case errors.As(err, &m):
 		return priorState{missing: m, time: m.Timestamp}, nil
 	case errors.As(err, &a):
-		md, err := c.obj.LoggedMetadata(a.File)
+		md, err := c.obj.MetadataOf(a.File)
 		if err != nil { // not 503, after which a PUT would proceed
 			c.log(slog.LevelError, "request failed", slog.Any("error", err))
 			return priorState{}, web.NewResponse(http.StatusInsufficientStorage)

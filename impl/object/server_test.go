@@ -479,25 +479,24 @@ func TestDeviceGone(t *testing.T) {
 
 // If an object's last write cannot be replayed from the write-ahead log because the device is
 // full, the object can be deleted and overwritten but not read. Other objects are unaffected.
-// The lock and the expiry time of a POST hold while it awaits replay.
+// The lock and the expiry time of a POST hold while the POST or its PUT awaits replay.
 func TestMetadataAwaitingReplay(t *testing.T) {
-	bubble(t, "", func(t *testing.T, n *node) {
-		later := fmt.Sprint(n.host.Clock.Now().Unix() + 1e6)
-		checkStatus(t, n.put(1, "settled"), 201)
-		if err := n.server.Close(context.Background()); err != nil {
-			t.Fatal(err)
-		}
-		checkStatus(t, n.do("POST", target, "", "X-Timestamp", stamp(2), objectlock.GuardHeader, later, "X-Delete-At", later), 202)
-		n.machine = n.machine.PowerCut(disk.DropUnsynced)
-		n.machine.Disk("/srv/node/d1").SetRule("full", disk.Rule{Ops: disk.OpCreate, Path: "/tmp/*", Err: host.ErrNoSpace})
-		n.boot(n.host.Clock, "")
-		n.server.Recover(t.Context())
-		n.machine.Disk("/srv/node/d1").ClearRule("full") // the next replay is a second later
-		checkStatus(t, n.do("GET", target, ""), 507)
-		checkStatus(t, n.put(3, "new"), 403)
-		checkStatus(t, n.do("DELETE", target, "", "X-Timestamp", stamp(3)), 403)
-		checkStatus(t, n.do("DELETE", target, "", "X-Timestamp", stamp(3), "X-Backend-Object-Lock-Checked", "true", "X-If-Delete-At", later), 204)
-	})
+	for _, pending := range []string{"**.meta", "**.data"} {
+		bubble(t, "", func(t *testing.T, n *node) {
+			later := fmt.Sprint(n.host.Clock.Now().Unix() + 1e6)
+			checkStatus(t, n.put(1, "hello"), 201)
+			checkStatus(t, n.do("POST", target, "", "X-Timestamp", stamp(2), objectlock.GuardHeader, later, "X-Delete-At", later), 202)
+			n.machine = n.machine.PowerCut(disk.DropUnsynced)
+			n.machine.Disk("/srv/node/d1").SetRule("full", disk.Rule{Ops: disk.OpRename | disk.OpLink, Path: pending, Err: host.ErrNoSpace})
+			n.boot(n.host.Clock, "")
+			n.server.Recover(t.Context())
+			n.machine.Disk("/srv/node/d1").ClearRule("full") // the next replay is a second later
+			checkStatus(t, n.do("GET", target, ""), 507)
+			checkStatus(t, n.put(3, "new"), 403)
+			checkStatus(t, n.do("DELETE", target, "", "X-Timestamp", stamp(3)), 403)
+			checkStatus(t, n.do("DELETE", target, "", "X-Timestamp", stamp(3), "X-Backend-Object-Lock-Checked", "true", "X-If-Delete-At", later), 204)
+		})
+	}
 }
 
 func TestObjectAwaitingReplay(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 
-	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/storage/redolog"
 	"apus/impl/swift"
@@ -272,8 +271,8 @@ func (w *Writer) checkConflict(files []string, name Name) (same bool, err error)
 
 // equals reports whether the file on disk has the same metadata as this write.
 func (w *Writer) equals(file string) bool {
-	have, err := w.metadataOf(file)
-	return err == nil && maps.Equal(have, w.metadata)
+	have, err := w.obj.MetadataOf(file)
+	return err == nil && maps.Equal(have, w.metadata) && !slices.Contains(w.obj.dev.log.PendingFiles(w.obj.Dir), file)
 }
 
 func (w *Writer) checkMeta(files []string) error {
@@ -284,24 +283,14 @@ func (w *Writer) checkMeta(files []string) error {
 	if meta == nil {
 		return nil
 	}
-	switch md, err := w.metadataOf(meta.File); {
+	switch md, err := w.obj.MetadataOf(meta.File); {
 	case err == nil:
 		return w.CheckMeta(md)
-	case notExist(err), slices.Contains(w.obj.dev.log.PendingFiles(w.obj.Dir), meta.File):
-		return nil // another process has replaced it, or only a replay can restore it
+	case notExist(err):
+		return nil // another process has replaced it
 	default:
 		return err
 	}
-}
-
-func (w *Writer) metadataOf(file string) (Metadata, error) {
-	f, err := w.obj.dev.fs.OpenFile(path.Join(w.obj.Dir, file), host.ReadOnly, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	stored, err := readStoredMetadata(f)
-	return stored.metadata, err
 }
 
 // appendToLog makes a small write durable in the write-ahead log. A nil Entry means that the

@@ -253,10 +253,10 @@ func (o *Object) purge(e *RemoteState) (gone bool, err error) {
 }
 
 // removeInOrder removes files of the object, and its directories if they become empty. The last file hides
-// the obsolete ones, so a power cut must not restore them without it.
+// the obsolete ones, and a tombstone also those that its DELETE has just removed. A power cut must not restore them without it.
 func (o *Object) removeInOrder(names []Name, have *OnDisk) (gone bool, err error) {
 	for i, n := range names {
-		if i == len(names)-1 && len(have.Obsolete) > 0 {
+		if i == len(names)-1 && (len(have.Obsolete) > 0 || have.Tombstone != nil) {
 			if err := o.dev.fs.SyncDir(o.Dir); err != nil && !notExist(err) {
 				return false, err
 			}

@@ -103,7 +103,9 @@ func TestPurgedTombstoneOutlastsData(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := deviceWorld(t, device{noLog: true, isEC: seed%2 == 1}, seed)
 			must(t, put(w.object(t), stamp(1), "body"))
-			w.disk().SetRule("sick", disk.Rule{Ops: disk.OpRemove, Path: "**.data", Err: host.ErrIO})
+			if seed%4 < 2 {
+				w.disk().SetRule("sick", disk.Rule{Ops: disk.OpRemove, Path: "**.data", Err: host.ErrIO})
+			}
 			must(t, w.object(t).Delete(stamp(2)))
 			w.disk().SetRule("sick", disk.Rule{Ops: disk.OpSyncAll, Err: host.ErrIO})
 			remote := []diskfile.RemoteState{{Hash: w.hasher.Hash(object), Data: stamp(2), Meta: stamp(2), ContentType: stamp(2)}}

@@ -17,7 +17,7 @@ import (
 // or failing. Other objects can be read, and this one can be written.
 type ReplayPendingError struct {
 	Timestamp swift.Timestamp // of the data
-	File      string          // the newest file that awaits replay
+	File      string          // has the current metadata; it may not be the one that awaits replay
 }
 
 func (a *ReplayPendingError) Error() string {
@@ -41,10 +41,10 @@ func (o *Object) withPendingReplay(files []string) []string {
 // current file is pending.
 func (o *Object) checkPendingReplay(have *OnDisk) (*Missing, error) {
 	waiting := o.dev.log.PendingFiles(o.Dir)
-	for _, n := range []*Name{have.Meta, have.ContentType, have.Data} {
+	for _, n := range []*Name{have.Data, have.Meta, have.ContentType} {
 		if n != nil && slices.Contains(waiting, n.File) {
 			rare.ObjectAwaited.Hit()
-			return nil, swift.E("diskfile.Open", o.Dir, swift.NoDevice, &ReplayPendingError{have.Data.Timestamp, n.File})
+			return nil, swift.E("diskfile.Open", o.Dir, swift.NoDevice, &ReplayPendingError{have.Data.Timestamp, cmp.Or(have.Meta, have.Data).File})
 		}
 	}
 	if have.Tombstone != nil && slices.Contains(waiting, have.Tombstone.File) {
@@ -65,14 +65,21 @@ func (o *Object) recoverFromLog() bool {
 	return o.dev.log.Recover() == nil // Ready may not have noticed a remount yet
 }
 
-// LoggedMetadata returns the metadata of one of the object's files from the write-ahead log.
-func (o *Object) LoggedMetadata(file string) (md Metadata, err error) {
-	err = errChanged // the record has been replayed meanwhile
-	findErr := o.eachLogged([]string{file}, func(r logRecord) { md, err = DecodeMetadata(r.metadata) })
-	if err = cmp.Or(findErr, err); err != nil {
-		return nil, swift.E("diskfile.LoggedMetadata", o.Dir, swift.Unavailable, err)
+// MetadataOf returns the metadata of one of the object's files, from the write-ahead log if that awaits replay.
+func (o *Object) MetadataOf(file string) (md Metadata, err error) {
+	if slices.Contains(o.dev.log.PendingFiles(o.Dir), file) {
+		findErr := o.eachLogged([]string{file}, func(r logRecord) { md, err = DecodeMetadata(r.metadata) })
+		if md != nil || err != nil || findErr != nil { // otherwise another process has replayed it
+			return md, cmp.Or(findErr, err)
+		}
 	}
-	return md, nil
+	f, err := o.dev.fs.OpenFile(path.Join(o.Dir, file), host.ReadOnly, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // only read from
+	stored, err := readStoredMetadata(f)
+	return stored.metadata, err
 }
 
 // eachLogged calls do for the records of some of the object's files, in the logs of all processes.
