@@ -381,6 +381,9 @@ func (t *Trap) apply(ctx context.Context, machine string, req *web.Request, next
 	case FailLate, SpareLate:
 		req.Body = discarded{req.Body}
 		next.Serve(ctx, req).Discard()
+		if time.Now().Unix()%2 == 0 { // the failures of half of the requests come after the other nodes have stored the body
+			_ = host.Sleep(ctx, 100*time.Millisecond)
+		}
 	case FailAfter:
 		next.Serve(ctx, req).Discard()
 	case FailObserved:

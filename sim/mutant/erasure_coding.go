@@ -23,7 +23,7 @@ func ecFragmentBugs() []Mutant {
 func ecWriteBugs() []Mutant {
 	const file = "impl/proxy/fragments/put.go"
 	return []Mutant{
-		foundWith("general", codedClients, "confirmed-by-one", "a PUT is committed once one node has its fragment, and replaces a readable object with an unreadable one (#1491748)", "copies/few",
+		foundWith("general", "policy=coded mode=beyond operator=none consistency=eventual", "confirmed-by-one", "a PUT is committed once one node has its fragment, and replaces a readable object with an unreadable one (#1491748)", "copies/few",
 			Edit{file, "return ready() >= p.policy.Quorum() ||", "return ready() >= 1 ||"}),
 		foundWith("general", "policy=coded mode=budget features=objects operator=none consistency=eventual", "all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)", "model/unavailable",
 			Edit{file, "	quorum := p.policy.Quorum()\n", "	quorum := len(p.r.Headers)\n"}),
@@ -40,7 +40,7 @@ func ecWriteBugs() []Mutant {
 // ecReadBugs returns bugs in choosing among the fragments of several writes.
 func ecReadBugs() []Mutant {
 	return []Mutant{
-		foundWith("general", codedClients, "writes-joined", "a GET decodes fragments of an object together with those of the object it replaced (#1457691)", "nodes/blamed",
+		foundWith("general", codedClients, "writes-joined", "a GET decodes fragments of an object together with those of the object it replaced (#1457691)", "model/unavailable",
 			Edit{"impl/proxy/fragments/responses.go", "\tw := a.writeAt(at)\n\tif w.etag != \"\" && w.etag != etag {\n" +
 				"\t\ta.vote(w, etag, nodeFragment{node, index})\n\t}\n",
 				"\tw := a.writeAt(at)\n\tfor _, other := range a.writes {\n\t\tif len(other.sources) > 0 {\n\t\t\tw = other\n" +
