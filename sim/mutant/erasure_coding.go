@@ -14,7 +14,7 @@ func ecFragmentBugs() []Mutant {
 			Edit{"impl/proxy/fragments/placement.go", "			out[i] = scarcest(have)\n			have[out[i]]++\n", "			out[i] = scarcest(have)\n"}),
 		foundWith("general", codedClients, "post-lists-the-fragment", "a container that learns of an object through a POST lists the size and ETag of a fragment", "healed rows/wrong",
 			Edit{"impl/object/post.go", "if v, ok := f.Metadata[key]; ok {", "if v, ok := md[key]; ok {"}),
-		foundWith("general", codedClients, "fragments-judge-conditions", "nodes that are contacted in the middle of a GET evaluate the client's If-Match against their fragment", "model/content",
+		foundByBackend("fragments", "fragments-judge-conditions", "nodes that are contacted in the middle of a GET evaluate the client's If-Match against their fragment", "copies/order",
 			Edit{"impl/proxy/fragments/object.go", "h := archiveHeader(o.g.r.Header)", "h := o.g.r.Header.Clone()"}),
 	}
 }

@@ -58,7 +58,7 @@ func (rd *round) readThroughProxy(items []*item, repaired bool) {
 		return
 	}
 	for _, it := range items {
-		got := rd.get(rd.ctx, client, it)
+		got := rd.get(rd.ctx, client, it, repaired)
 		rd.report.Checks++
 		problem := rd.explain(it, got)
 		if problem == "" && repaired && !it.inDoubt() {
@@ -70,15 +70,21 @@ func (rd *round) readThroughProxy(items []*item, repaired bool) {
 	}
 }
 
-// get sends a GET, sometimes for a range or with a precondition that holds for any version.
-func (rd *round) get(ctx context.Context, client *harness.Client, it *item) (got proxyRead) {
+// get sends a GET, sometimes for ranges or with a precondition that holds.
+func (rd *round) get(ctx context.Context, client *harness.Client, it *item, repaired bool) (got proxyRead) {
 	rd.report.Requests++
 	tag := fmt.Sprint(proxyTag, rd.report.Requests)
 	header := harness.Header{"X-Trans-Id-Extra": tag}
-	if w := pick(rd.rng, it.writes...); len(w.body) > 1 && rd.oneIn(3) {
+	if w := pick(rd.rng, it.writes...); len(w.body) > 1 && (rd.oneIn(3) || len(w.body) > segmentSize && rd.oneIn(2)) {
 		got.from = rd.rng.IntN(len(w.body) - 1)
 		got.to = got.from + 1 + rd.rng.IntN(len(w.body)-got.from-1)
 		header["Range"] = fmt.Sprintf("bytes=%d-%d", got.from, got.to)
+		if got.from > segmentSize && rd.oneIn(2) { // the proxy asks the nodes once for each range
+			header["Range"] = fmt.Sprintf("bytes=0-0,%d-%d", got.from, got.to)
+		}
+	}
+	if s := it.state(); repaired && s.exists() && !it.inDoubt() && rd.oneIn(2) {
+		header["If-Match"] = harness.ETagOf(s.data.body)
 	}
 	if rd.oneIn(4) {
 		header[pick(rd.rng, "If-None-Match", "X-Newest")] = "true"
@@ -98,12 +104,20 @@ func (rd *round) get(ctx context.Context, client *harness.Client, it *item) (got
 
 // shows reports whether a successful response has the content of a PUT.
 func (got proxyRead) shows(w *write) bool {
-	want := w.body
-	if got.status == http.StatusPartialContent {
-		want = want[min(got.from, len(want)):min(got.to+1, len(want))]
+	if w.method != http.MethodPut || strings.Trim(got.header.Get("Etag"), `"`) != harness.ETagOf(w.body) {
+		return false
 	}
-	return w.method == http.MethodPut && strings.Trim(got.header.Get("Etag"), `"`) == harness.ETagOf(w.body) && got.body == want
+	if got.status != http.StatusPartialContent {
+		return got.body == w.body
+	}
+	part := w.body[min(got.from, len(w.body)):min(got.to+1, len(w.body))]
+	if !strings.HasPrefix(got.header.Get("Content-Type"), multipleRanges) {
+		return got.body == part || part == "" && got.body == w.body[:1] // the second range lies beyond another version
+	}
+	return strings.Contains(got.body, "\r\n\r\n"+w.body[:1]+"\r\n--") && (part == "" || strings.Contains(got.body, "\r\n\r\n"+part+"\r\n--"))
 }
+
+const multipleRanges = "multipart/byteranges"
 
 // explain says why a response contradicts the writes or the responses of the nodes. It returns "" if it does not.
 func (r *run) explain(it *item, got proxyRead) string {
@@ -144,7 +158,7 @@ func (got proxyRead) compare(s state) string {
 		return ""
 	case !got.ok() || !got.shows(s.data):
 		return fmt.Sprint("all primaries have the ", s.data)
-	case got.header.Get("Content-Type") != s.contentType.contentType || got.header.Get(objectMetadata) != s.metadata.value:
+	case !strings.HasPrefix(got.header.Get("Content-Type"), multipleRanges) && got.header.Get("Content-Type") != s.contentType.contentType, got.header.Get(objectMetadata) != s.metadata.value:
 		return fmt.Sprintf("the content type is %q and the metadata %q", s.contentType.contentType, s.metadata.value)
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"apus/faults/plan"
 	"apus/impl/daemon"
@@ -110,6 +111,9 @@ func (b *bucket) findSource(ctx context.Context, rng *rand.Rand) int {
 	return order[max(0, slices.IndexFunc(order, func(i int) bool { return b.run.replicas.hasRead(tag, nodes[i].Name) }))]
 }
 
+// checkpointTime is longer than an idle server keeps the records of its write-ahead log.
+const checkpointTime = 5 * time.Second
+
 // addRotBucket adds a bucket with objects of one block and of several. With large, the files of the first exceed sendWindow.
 func (r *run) addRotBucket(ctx context.Context, rng *rand.Rand, large bool) *bucket {
 	b := r.addBucketWith("script for rot", allFeatures()[:1])
@@ -129,6 +133,7 @@ func (r *run) addRotBucket(ctx context.Context, rng *rand.Rand, large bool) *buc
 		g.predict(s.Op)
 		b.play(ctx, round{s})
 	}
+	time.Sleep(checkpointTime) // until then, auditors leave the new files to the servers' write-ahead logs
 	return b
 }
 
