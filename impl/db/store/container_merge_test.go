@@ -41,6 +41,32 @@ func TestBulkContainerMergeMatchesSingle(t *testing.T) {
 	}
 }
 
+// The reports that a lost database has left pending do not undo a deletion that its replacement knows.
+func TestReplaceDropsStaleReports(t *testing.T) {
+	m, _ := simDisk(t, 1)
+	p := simPool(t, m.Process("before"))
+	lost, peer := p.Account("sda", "7", "a"), p.Account("sda", "8", "a")
+	row := broker.ContainerRow{Name: "c", PutTimestamp: at(1), ObjectCount: 2}
+	for _, a := range []*Account{lost, peer} {
+		require.NoError(t, a.Create(bg, at(0), nil, swift.DefaultLimits()))
+		require.NoError(t, a.PutContainer(bg, row))
+		row.DeleteTimestamp, row.ObjectCount = at(2), 0
+	}
+	_, err := peer.ReplicationInfo(bg) // it merges the pending file
+	require.NoError(t, err)
+	require.NoError(t, p.Close())
+	p = simPool(t, m.Process("after"))
+	require.NoError(t, p.host.FS.Remove(lost.File()))
+	require.NoError(t, p.host.FS.Rename(peer.File(), "/sda/received"))
+	replaced := p.Account("sda", "7", "a")
+	require.NoError(t, replaced.Replace(bg, "/sda/received", "remote-id", ""))
+	items, err := replaced.ItemsSince(bg, -1, 10)
+	require.NoError(t, err)
+	require.Len(t, items, 1)
+	require.Zero(t, items[0].Container().ObjectCount)
+	require.NoError(t, p.Close())
+}
+
 func requireSameAccount(t *testing.T, want, got *Account) {
 	t.Helper()
 	read := func(a *Account) (info broker.AccountInfo, policies []broker.PolicyStat, rows map[string]broker.ContainerRow) {

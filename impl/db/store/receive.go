@@ -72,7 +72,7 @@ func (d *db) replaceInDir(ctx context.Context, tmp, remoteID, target string) err
 		if err != nil {
 			return err
 		}
-		if err = d.adopt(ctx, own, remoteID); err == nil {
+		if err = errors.Join(d.adopt(ctx, own, remoteID), d.dropStaleReports()); err == nil {
 			err = d.install(own, target)
 		}
 		if err != nil {
@@ -85,6 +85,18 @@ func (d *db) replaceInDir(ctx context.Context, tmp, remoteID, target string) err
 		}
 		return nil
 	})
+}
+
+// dropStaleReports empties the pending file of an account whose database was lost. Its counts have no timestamp. They
+// would replace the newer ones of the received database, and list a deleted container forever.
+func (d *db) dropStaleReports() error {
+	if d.kind == broker.Containers {
+		return nil
+	}
+	if err := d.emptyPending(); !notExist(err) {
+		return err
+	}
+	return nil
 }
 
 // adopt durably gives the copy of another replica in file its own ID.
