@@ -36,7 +36,11 @@ func (b *Bucket) CompareViews(ctx context.Context, key string, swiftAPI bool) er
 			r.set(name, value)
 		}
 		c.Proxy = i
-		if err := v.check(c.send(r), plain); err != nil {
+		got := c.send(r)
+		if got.Status == http.StatusNotFound && c.send(c.request(http.MethodGet, key)).Status == http.StatusNotFound {
+			return nil // it has expired, at least by this proxy's clock; the model checks that with its own reads
+		}
+		if err := v.check(got, plain); err != nil {
 			return fmt.Errorf("%s %s with %v: %w", v.method, r.path, v.header, err)
 		}
 	}

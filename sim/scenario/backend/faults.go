@@ -246,6 +246,7 @@ func (rd *round) crashWith(modes []string, nodes ...int) {
 	for _, node := range nodes {
 		if e.Target = rd.name(node); e.Kind == "disk-dropout" {
 			e.Target, rd.awaitsReplay = e.Target+"/d1", true
+			rd.dropouts++
 		} else {
 			rd.killDaemons(node)
 		}

@@ -73,8 +73,10 @@ func (rd *round) read(it *item) {
 	if it.isObject() {
 		resp, matches = rd.readObject, (*write).isServedAs
 	}
+	dropouts := rd.dropouts
 	got := resp(it, node)
-	if got.status == 0 || got.status >= http.StatusInternalServerError {
+	// As in Swift, a server responds with 404 if the mount point becomes empty during a request.
+	if got.status == 0 || got.status >= http.StatusInternalServerError || got.status == http.StatusNotFound && rd.dropouts != dropouts {
 		return
 	}
 	rd.mu.Lock()

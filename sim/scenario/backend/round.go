@@ -30,6 +30,7 @@ type round struct {
 	// One write in lateOneIn is overtaken, and one container update in queuesOneIn goes to async_pending.
 	lateOneIn, queuesOneIn int
 
+	dropouts     int  // of disks
 	awaitsReplay bool // the disks may lack acknowledged writes until a log is replayed
 	failsDisks   bool // there is a fault of disk operations, or has been
 	locksDevices bool

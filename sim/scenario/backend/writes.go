@@ -132,9 +132,11 @@ func (rd *round) sendObject(it *item, w *write, req request, last bool) outcome 
 	if w.ifAbsent {
 		req.header["If-None-Match"], req.remark = "*", req.remark+", if absent"
 	}
-	floor := rd.floorOf(it, req.node)
+	floor, dropouts := rd.floorOf(it, req.node), rd.dropouts
 	resp := rd.do(req)
-	rd.checkStatus(it, w, req, floor, resp.status)
+	if rd.dropouts == dropouts { // otherwise the server may have seen an empty mount point
+		rd.checkStatus(it, w, req, floor, resp.status)
+	}
 	switch {
 	case resp.status == http.StatusConflict, resp.status == http.StatusPreconditionFailed, resp.status == http.StatusNotFound && w.method == http.MethodPost:
 		return noEffect
