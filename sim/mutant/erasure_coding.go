@@ -23,6 +23,8 @@ func ecFragmentBugs() []Mutant {
 func ecWriteBugs() []Mutant {
 	const file = "impl/proxy/fragments/put.go"
 	return []Mutant{
+		foundWith("general", codedClients, "fragments-without-updates", "an object is not listed if it is stored only on nodes that were assigned no container update (#1460920)", "copies/few",
+			Edit{"impl/proxy/notify.go", "range max(n, senders*len(containers)) {", "range senders * len(containers) {"}),
 		foundWith("general", "policy=coded mode=beyond operator=none consistency=eventual", "confirmed-by-one", "a PUT is committed once one node has its fragment, and replaces a readable object with an unreadable one (#1491748)", "copies/few",
 			Edit{file, "return ready() >= p.policy.Quorum() ||", "return ready() >= 1 ||"}),
 		foundWith("general", "policy=coded mode=budget features=objects operator=none consistency=eventual", "all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)", "model/unavailable",
@@ -30,8 +32,6 @@ func ecWriteBugs() []Mutant {
 		foundWith("general", codedClients, "broken-upload-counts", "a partial upload whose client disconnected replaces the previous object (#1496205)", "model/content",
 			Edit{file, "e.fan.Uploads(ctx, ", "e.fan.Uploads(context.WithoutCancel(ctx), "},
 			Edit{file, "		default:\n			return length, err\n", "		default:\n			return length, nil\n"}),
-		foundWith("general", codedClients, "fragments-without-updates", "an object is not listed if it is stored only on nodes that were assigned no container update (#1460920)", "copies/few",
-			Edit{"impl/proxy/notify.go", "range max(n, senders*len(containers)) {", "range senders * len(containers) {"}),
 		foundWith("general", codedClients, "handoff-gets-first-fragment", "a handoff gets a fragment that another node has, and the missing node's fragment is not stored anywhere", "copies/few",
 			Edit{"impl/proxy/fragments/placement.go", "		if n < have[least] {\n", "		if n < 0 {\n"}),
 	}
