@@ -42,7 +42,9 @@ func (f *File) quarantine(reason error) error {
 		if have := o.classify(files); !have.isLive(f.name) {
 			return errChanged
 		}
-		err = o.checkNotLogged(f.name)
+		if errors.Is(reason, errBadBody) {
+			err = o.checkNotLogged(f.name)
+		}
 	}
 	if err == nil {
 		err = o.moveToQuarantine(reason, files)
