@@ -27,7 +27,9 @@ func (rd *round) watchHandoff() (check func()) {
 			has := func(node int) bool {
 				return slices.ContainsFunc(rd.filesOf(it, node), func(f fs.DirEntry) bool { return f.Name() >= at })
 			}
-			if !ok || it.corrupt || rd.awaitsReplay || has(rd.node) || slices.ContainsFunc(it.writes, rd.isUnhashed) {
+			// Newer fragments replace a tombstone, and each goes to only one primary.
+			obsolete := func(w *write) bool { return rd.isUnhashed(w) || it.isCoded() && w.at.Internal() > at }
+			if !ok || it.corrupt || rd.awaitsReplay || has(rd.node) || slices.ContainsFunc(it.writes, obsolete) {
 				continue
 			}
 			needed, holders := rd.handoffCopies, slices.DeleteFunc(rd.primaries(it.ring(), it.path), func(node int) bool { return !has(node) })
