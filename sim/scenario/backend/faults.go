@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"apus/faults/catalog"
 	"apus/faults/nemesis"
 	"apus/faults/plan"
 	"apus/impl/daemon"
@@ -42,7 +43,7 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 		faults = append(faults, rd.failRequests, network)
 	}
 	begin := pick(rd.rng, faults...)
-	if rd.extraFaults != nil && rd.oneIn(2) {
+	if rd.extraFaults != nil && rd.daemon == noDaemon && rd.secondWorker == nil && rd.oneIn(2) { // another process could wait forever for a paused one
 		begin = rd.extraFault
 	}
 	if !rd.oneIn(oneIn) || !rd.part("a fault") {
@@ -58,6 +59,9 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 // extraFault begins a fault of one of the kinds in FaultsOption.
 func (rd *round) extraFault() (end func()) {
 	e := nemesis.Event(rd.rng, rd.cluster.Topology()[rd.node:rd.node+1], pick(rd.rng, rd.extraFaults...))
+	if node, within := catalog.Split(e.Target); within != "d1" { // the daemons run only for single passes
+		e.Target = node
+	}
 	e.For, rd.failsDisks, rd.awaitsReplay = time.Minute, true, true
 	rd.crashing.Store(true) // the node may be down, so it must not crash as well
 	undo := rd.apply(e)

@@ -13,7 +13,7 @@ import (
 const (
 	SubjectOption = "subject"
 	RingsOption   = "rings"
-	// FaultsOption lists, separated by commas, further kinds of fault. They hit one node, in half of the rounds that have a fault.
+	// FaultsOption lists, separated by commas, further kinds of fault. They hit one node, in half of the rounds without daemons.
 	FaultsOption = "faults"
 )
 
