@@ -499,6 +499,23 @@ func TestMetadataAwaitingReplay(t *testing.T) {
 	}
 }
 
+// An upload that began before a guard ended is refused also if the POST that set the guard awaits replay.
+func TestLateLockCheckAwaitingReplay(t *testing.T) {
+	bubble(t, "", func(t *testing.T, n *node) {
+		now := n.host.Clock.Now()
+		at := func(d time.Duration) string { return swift.TimestampOf(now.Add(d)).Internal() }
+		checkStatus(t, n.do("PUT", target, "old", "X-Timestamp", at(-3*time.Minute), "Content-Type", "text/plain"), 201)
+		checkStatus(t, n.do("POST", target, "", "X-Timestamp", at(-time.Minute), objectlock.GuardHeader, fmt.Sprint(now.Unix()-10)), 202)
+		n.machine = n.machine.PowerCut(disk.DropUnsynced)
+		n.machine.Disk("/srv/node/d1").SetRule("full", disk.Rule{Ops: disk.OpRename | disk.OpLink, Path: "**.meta", Err: host.ErrNoSpace})
+		n.boot(n.host.Clock, "")
+		n.server.Recover(t.Context())
+		n.machine.Disk("/srv/node/d1").ClearRule("full") // the next replay is a second later
+		checkStatus(t, n.do("GET", target, ""), 507)
+		checkStatus(t, n.do("PUT", target, "new", "X-Timestamp", at(-2*time.Minute), "Content-Type", "text/plain"), 403)
+	})
+}
+
 func TestObjectAwaitingReplay(t *testing.T) {
 	bubble(t, "", func(t *testing.T, n *node) {
 		checkStatus(t, n.put(1, "settled"), 201)
