@@ -11,6 +11,18 @@ import (
 	"apus/sim/disk"
 )
 
+// purgeTombstone removes the tombstone at stamp(2), as a handoff does that has reverted it.
+func purgeTombstone(t *testing.T, w *world) {
+	remote := []diskfile.RemoteState{{Hash: w.hasher.Hash(object), Data: stamp(2), Meta: stamp(2), ContentType: stamp(2)}}
+	var err error
+	if w.isEC {
+		_, err = w.device(t).PurgeFragments(t.Context(), ecPolicy, part, diskfile.NoFragment, remote)
+	} else {
+		_, err = w.device(t).Purge(t.Context(), pol, part, remote)
+	}
+	must(t, err)
+}
+
 // One worker stores an old object and is killed after another worker has deleted it.
 func TestTombstoneOutlivesLogOfAnotherWorker(t *testing.T) {
 	rehash := func(t *testing.T, w *world) {
@@ -18,23 +30,13 @@ func TestTombstoneOutlivesLogOfAnotherWorker(t *testing.T) {
 		_, err := w.device(t).Hashes(t.Context(), o.Policy, part, []string{path.Base(path.Dir(o.Dir))})
 		must(t, err)
 	}
-	purge := func(t *testing.T, w *world) {
-		remote := []diskfile.RemoteState{{Hash: w.hasher.Hash(object), Data: stamp(2), Meta: stamp(2), ContentType: stamp(2)}}
-		var err error
-		if w.isEC {
-			_, err = w.device(t).PurgeFragments(t.Context(), ecPolicy, part, diskfile.NoFragment, remote)
-		} else {
-			_, err = w.device(t).Purge(t.Context(), pol, part, remote)
-		}
-		must(t, err)
-	}
 	for name, test := range map[string]struct {
 		isEC   bool
 		age    time.Duration
 		remove func(*testing.T, *world)
 	}{
-		"reclaimed": {false, month, rehash}, "reverted": {false, 0, purge},
-		"fragment reclaimed": {true, month, rehash}, "fragment reverted": {true, 0, purge},
+		"reclaimed": {false, month, rehash}, "reverted": {false, 0, purgeTombstone},
+		"fragment reclaimed": {true, month, rehash}, "fragment reverted": {true, 0, purgeTombstone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -108,14 +110,7 @@ func TestPurgedTombstoneOutlastsData(t *testing.T) {
 			}
 			must(t, w.object(t).Delete(stamp(2)))
 			w.disk().SetRule("sick", disk.Rule{Ops: disk.OpSyncAll, Err: host.ErrIO})
-			remote := []diskfile.RemoteState{{Hash: w.hasher.Hash(object), Data: stamp(2), Meta: stamp(2), ContentType: stamp(2)}}
-			var err error
-			if w.isEC {
-				_, err = w.device(t).PurgeFragments(t.Context(), ecPolicy, part, diskfile.NoFragment, remote)
-			} else {
-				_, err = w.device(t).Purge(t.Context(), pol, part, remote)
-			}
-			must(t, err)
+			purgeTombstone(t, w)
 			w.disk().ClearRule("sick")
 			w.boot(t, w.machine.PowerCut(disk.RandomSubset))
 			if got := state(t, w.object(t)); got != "" {
