@@ -14,7 +14,8 @@ import (
 
 // ReplayPendingError is wrapped by Open's errors of kind swift.NoDevice: a write of the object
 // is in the write-ahead log and cannot be replayed yet, because the device is full, read-only
-// or failing. Other objects can be read, and this one can be written.
+// or failing. Other objects can be read, and this one can be written unless the
+// request has If-None-Match.
 type ReplayPendingError struct {
 	Timestamp swift.Timestamp // of the data
 	File      string          // has the current metadata; it may not be the one that awaits replay
