@@ -256,17 +256,14 @@ func (s *scan) auditObject(d *diskfile.Device, o *diskfile.Object) (ok bool, err
 		return false, err
 	}
 	ok = err == nil && out.Metadata != nil
-	if err == nil && (out.Reclaimable || out.Obsolete) && s.kind == all {
-		// The next rehash removes the files. A full device does not make the object damaged.
-		if invalidateErr := o.Invalidate(); !ok {
-			err = invalidateErr
-		}
-	}
-	if ok {
+	switch {
+	case ok:
 		s.stats.recordSize(out.Size)
 		if !out.Expired { // an expired object's row may be deleted already
 			err = s.notifyWatchers(d, o, out)
 		}
+	case err == nil && out.Reclaimable && s.kind == all:
+		err = o.Invalidate()
 	}
 	took := watch.Elapsed()
 	s.events.EmitTiming(event.Timing{Name: "timing", Duration: took})

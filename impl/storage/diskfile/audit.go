@@ -46,9 +46,6 @@ type AuditResult struct {
 	ChecksumsAdded bool
 	// Reclaimable means that only a tombstone older than the reclaim age remains.
 	Reclaimable bool
-	// Obsolete means that the directory has files which newer ones supersede. A power cut can restore
-	// such a file after the suffix was hashed without it.
-	Obsolete bool
 
 	files []string
 }
@@ -69,14 +66,13 @@ func Quarantined(err error) bool {
 func (o *Object) Audit(a AuditOptions) (out AuditResult, err error) {
 	const op = "diskfile.Audit"
 	if files, err := o.list(); err == nil {
-		have := o.classify(files)
-		o.removeRsyncTemps(have.Unexpected, a.RsyncTempAge)
-		out.files, out.Obsolete = o.relistIfUnexpected(files), len(have.Obsolete) > 0
+		o.removeRsyncTemps(o.classify(files).Unexpected, a.RsyncTempAge)
+		out.files = o.relistIfUnexpected(files)
 	}
 	for try := range openAttempts {
 		var f *File
 		if f, err = o.Open(OpenOptions{Expired: true, Modernize: true}); err != nil {
-			return o.auditMissing(err, out.Obsolete)
+			return o.auditMissing(err)
 		}
 		bad := f.audit(a, &out)
 		if bad == nil || !errors.Is(bad, errBadBody) {
@@ -109,12 +105,12 @@ func (o *Object) relistIfUnexpected(files []string) []string {
 }
 
 // auditMissing returns the audit result for an object that Open failed on with err.
-func (o *Object) auditMissing(err error, obsolete bool) (AuditResult, error) {
+func (o *Object) auditMissing(err error) (AuditResult, error) {
 	var m *Missing
 	if !errors.As(err, &m) || m.Quarantined {
 		return AuditResult{}, err
 	}
-	out := AuditResult{Timestamp: m.Timestamp, Obsolete: obsolete}
+	out := AuditResult{Timestamp: m.Timestamp}
 	out.Reclaimable = !m.Timestamp.IsZero() && o.dev.expired(m.Timestamp)
 	return out, nil
 }
