@@ -167,6 +167,7 @@ func (c *call) delete(ctx context.Context) *web.Response {
 		status = http.StatusNoContent
 	}
 	if old.time.Before(c.time) {
+		c.checkLockAtCommit(c.s.host.Clock.Now()) // the timestamp may be backdated
 		if err := c.obj.Delete(c.time); swift.Is(err, swift.Conflict) {
 			// A newer write committed in the meantime. Retry, to respond as if it had been
 			// there from the start; it remains newer, so there is only one retry. For a

@@ -60,7 +60,7 @@ func (c *call) put(_ context.Context) *web.Response {
 		return c.errorResponse(err)
 	}
 	defer w.Close()
-	w.CheckMeta = c.lateLockCheck()
+	c.checkLockAtCommit(c.time.Time()) // the proxy has chosen the timestamp before the upload, of which this request may be only the last step
 	md, footers, resp := c.store(w, size)
 	if resp != nil {
 		return resp
@@ -206,17 +206,15 @@ func (c *call) hasUncheckedLock(old priorState) bool {
 		objectlock.Guards(old.metadata[guardKey], c.Header, c.s.host.Clock.Now())
 }
 
-// lateLockCheck returns the check for a lock that was placed during the client's upload, or nil if none is needed.
-// The proxy has chosen the timestamp before the upload, of which this request may be only the last step.
-func (c *call) lateLockCheck() func(diskfile.Metadata) error {
+// checkLockAtCommit makes the write fail if a lock is placed while it is in progress. The lock's guard must not have ended before begun.
+func (c *call) checkLockAtCommit(begun time.Time) {
 	if c.boolHeader(swift.BackendReplication) {
-		return nil
+		return
 	}
-	begun := c.time.Time()
 	if now := c.s.host.Clock.Now(); now.Before(begun) {
 		begun = now
 	}
-	return func(md diskfile.Metadata) error {
+	c.obj.CheckMeta = func(md diskfile.Metadata) error {
 		if objectlock.Guards(md[guardKey], c.Header, begun) {
 			return objectlock.ErrLocked
 		}

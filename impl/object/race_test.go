@@ -79,3 +79,24 @@ func TestGuardRefusesWriteThatBeganBeforeItsEnd(t *testing.T) {
 		checkStatus(t, n.put(4, "from a proxy that knows of the lock"), http.StatusCreated)
 	})
 }
+
+// A write whose proxy has not checked the lock either precedes the POST that places it, which then fails, or is refused.
+func TestLockRacesUncheckedWrite(t *testing.T) {
+	for behind := time.Duration(0); behind < 3*time.Millisecond; behind += 50 * time.Microsecond {
+		for _, method := range []string{"PUT", "DELETE"} {
+			bubble(t, "", func(t *testing.T, n *node) {
+				checkStatus(t, n.put(1, "content"), http.StatusCreated)
+				end := strconv.FormatInt(n.host.Clock.Now().Unix()+60, 10)
+				var lock, write filtertest.Result
+				var both sync.WaitGroup
+				both.Go(func() { lock = n.do("POST", target, "", "X-Timestamp", stamp(2), objectlock.GuardHeader, end) })
+				time.Sleep(behind)
+				write = n.do(method, target, "", "X-Timestamp", stamp(3), "Content-Type", "text/plain")
+				both.Wait()
+				if locked := lock.Status == http.StatusAccepted; locked != (write.Status == http.StatusForbidden) {
+					t.Errorf("%s delayed by %v: it returned %d, and the POST of the lock %d", method, behind, write.Status, lock.Status)
+				}
+			})
+		}
+	}
+}

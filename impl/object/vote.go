@@ -136,6 +136,7 @@ func (c *call) deletePromised() *web.Response {
 	if c.hasUncheckedLock(old) {
 		return web.NewResponse(http.StatusForbidden)
 	}
+	c.checkLockAtCommit(c.s.host.Clock.Now())
 	if err := c.obj.DeletePromised(c.time, c.promised); err != nil {
 		return c.commitErrorResponse(err)
 	}

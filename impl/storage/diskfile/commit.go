@@ -1,6 +1,7 @@
 package diskfile
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -146,7 +147,7 @@ func (w *Writer) install(name Name) ([]string, error) {
 			return nil, wrapError(op, o.Dir, syncErr) // the outcome depends on a write that is not durable yet
 		}
 	}
-	if err := w.checkMeta(visible); err != nil {
+	if err := o.checkMeta(visible); err != nil {
 		return nil, wrapError(op, o.Dir, err)
 	}
 	if w.Promise != nil {
@@ -275,22 +276,28 @@ func (w *Writer) equals(file string) bool {
 	return err == nil && maps.Equal(have, w.metadata) && !slices.Contains(w.obj.dev.log.PendingFiles(w.obj.Dir), file)
 }
 
-func (w *Writer) checkMeta(files []string) error {
-	if w.CheckMeta == nil || len(files) < 2 {
+// checkMeta calls CheckMeta with the newest .meta file among files.
+func (o *Object) checkMeta(files []string) error {
+	if o.CheckMeta == nil || len(files) < 2 {
 		return nil
 	}
-	meta := w.obj.classify(files).Meta
+	meta := o.classify(files).Meta
 	if meta == nil {
 		return nil
 	}
-	switch md, err := w.obj.MetadataOf(meta.File); {
-	case err == nil:
-		return w.CheckMeta(md)
-	case notExist(err):
-		return nil // another process has replaced it
-	default:
+	md, err := o.MetadataOf(meta.File)
+	if err == nil {
+		return o.CheckMeta(md)
+	}
+	if !notExist(err) {
 		return err
 	}
+	// Another process has replaced the file.
+	files, listErr := o.list()
+	if files = o.visible(o.withPendingReplay(files)); listErr != nil || slices.Contains(files, meta.File) {
+		return cmp.Or(listErr, err)
+	}
+	return o.checkMeta(files)
 }
 
 // appendToLog makes a small write durable in the write-ahead log. A nil Entry means that the

@@ -42,8 +42,9 @@ func (o *Object) deleteInPlace(ts swift.Timestamp) bool {
 	}
 	defer o.lock()()
 	files, err := o.list()
-	have := o.classify(o.withPendingReplay(files))
-	if err != nil || have.Data == nil || !have.Data.Timestamp.Before(ts) {
+	all := o.withPendingReplay(files)
+	have := o.classify(all)
+	if err != nil || have.Data == nil || !have.Data.Timestamp.Before(ts) || o.checkMeta(o.visible(all)) != nil {
 		return false
 	}
 	if o.syncFile(have.Data.File) != nil { // it may be durable only in the write-ahead log, which would not restore the tombstone

@@ -19,6 +19,9 @@ type Object struct {
 	NextPartPower int
 	// Replication marks writes that copy the object from another node.
 	Replication bool
+	// CheckMeta, if set, is called before each write, under the object's lock, with the contents of the
+	// object's .meta file if it has one. An error refuses the write.
+	CheckMeta func(Metadata) error
 
 	dev  *Device
 	isEC bool // the policy is erasure-coded

@@ -35,9 +35,6 @@ type Writer struct {
 
 	// Promise, if set before Commit, must still hold for the write to succeed.
 	Promise *Promise
-	// CheckMeta, if set before Commit, is called under the object's lock with the contents of the object's
-	// .meta file, if it has one. An error refuses the write.
-	CheckMeta func(Metadata) error
 
 	// Set by Commit.
 
