@@ -58,8 +58,8 @@ func (o *Object) cleanup(files []string) OnDisk {
 			left--
 		}
 	}
-	// The tombstone hides the superseded files until they are gone, also after a power cut.
-	hidesFiles := func() bool { return len(files)-left < len(gone) || len(gone) > 0 && d.fs.SyncDir(o.Dir) != nil }
+	// The tombstone hides the superseded files until they are gone, also after a power cut. An earlier call may have removed them.
+	hidesFiles := func() bool { return len(files)-left < len(gone) || d.fs.SyncDir(o.Dir) != nil }
 	if have.Tombstone != nil && d.expired(have.Tombstone.Timestamp) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) && !hidesFiles() && o.dropLoss(have.Tombstone) {
 		rare.TombstoneReclaimed.Hit()
 		if o.removeFile(have.Tombstone.File) {

@@ -119,3 +119,28 @@ func TestPurgedTombstoneOutlastsData(t *testing.T) {
 		})
 	}
 }
+
+// The data's removal need not be durable yet when a later cleanup reclaims the tombstone.
+func TestTombstoneReclaimedLaterOutlastsData(t *testing.T) {
+	for seed := range uint64(40) {
+		synctest.Test(t, func(t *testing.T) {
+			w := simWorld(t, disk.Config{}, seed)
+			o := w.object(t)
+			must(t, put(o, stamp(1), "body"))
+			w.disk().SetRule("stuck", disk.Rule{Ops: disk.OpRemove, Path: "**.data", Err: host.ErrIO})
+			must(t, o.Delete(stamp(2)))
+			time.Sleep(time.Minute) // the log is checkpointed
+			w.disk().ClearRule("stuck")
+			w.disk().SetRule("unsynced", disk.Rule{Ops: disk.OpSync | disk.OpSyncAll, Err: host.ErrIO})
+			for range 2 {
+				_, _ = w.device(t).Hashes(t.Context(), pol, part, []string{path.Base(path.Dir(o.Dir))}) // it cannot save them
+				w.clock.now = w.clock.now.Add(month)
+			}
+			w.disk().ClearRule("unsynced")
+			w.boot(t, w.machine.PowerCut(disk.RandomSubset))
+			if got := state(t, w.object(t)); got != "" {
+				t.Errorf("seed %d: the deleted object is %q", seed, got)
+			}
+		})
+	}
+}
