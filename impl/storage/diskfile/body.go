@@ -212,7 +212,7 @@ func (b *Body) readError(err error) error {
 		err = io.ErrUnexpectedEOF
 	}
 	if unreadable(err) {
-		_ = b.f.quarantine(fmt.Errorf("reading %d bytes: %w", b.f.Size, err))
+		_ = b.f.quarantine(fmt.Errorf("%w: reading %d bytes: %w", errBadBody, b.f.Size, err))
 		return swift.E("diskfile.Read", b.f.obj.Dir, swift.Corrupt, err)
 	}
 	return wrapError("diskfile.Read", b.f.obj.Dir, err)
