@@ -275,16 +275,21 @@ func (d *db) quarantineHidden(hidden string, reason error) error {
 // its rows.
 func (d *db) mergeWithHidden(ctx context.Context, hidden string) error {
 	var sharding error
-	if err := d.view(ctx, func(t *broker.Tx) error { sharding = t.CheckUnsharded(); return nil }); err != nil {
+	var visible, info *broker.ReplicationInfo
+	err := d.view(ctx, func(t *broker.Tx) (err error) {
+		sharding = t.CheckUnsharded()
+		visible, err = t.ReplicationInfo()
+		return err
+	})
+	if err != nil {
 		return err
 	}
-	var info *broker.ReplicationInfo
 	x := d.newFile(hidden)
-	err := x.Transact(ctx, false, func(t *broker.Tx) (err error) { info, err = t.ReplicationInfo(); return err })
+	err = x.Transact(ctx, false, func(t *broker.Tx) (err error) { info, err = t.ReplicationInfo(); return err })
 	x.Close()
 	switch {
 	case err != nil:
-	case swift.Is(sharding, swift.Conflict), info.DeleteTimestamp > info.PutTimestamp && info.Count == 0:
+	case swift.Is(sharding, swift.Conflict), info.DeleteTimestamp > info.PutTimestamp && info.Count == 0, hasBetterPolicy(visible, info):
 		err = d.mergeHiddenRows(ctx, hidden)
 	default:
 		err = d.mergeIntoHiddenCopy(ctx, hidden, info.ID)
@@ -297,6 +302,11 @@ func (d *db) mergeWithHidden(ctx context.Context, hidden string) error {
 		return err
 	}
 	return fsys.SyncDir(d.dir)
+}
+
+// hasBetterPolicy reports whether a is a container whose storage policy would replace that of b in replication.
+func hasBetterPolicy(a, b *broker.ReplicationInfo) bool {
+	return a.ContainerReplication != nil && a.Policy != b.Policy && broker.ComparePolicy(a.PolicyState(), b.PolicyState()) < 0
 }
 
 // mergeHiddenRows merges the hidden file into the database, row by row. The opposite direction

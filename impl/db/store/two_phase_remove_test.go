@@ -200,6 +200,19 @@ func TestUnhideKeepsPolicyOfLiveContainer(t *testing.T) {
 	}
 }
 
+// While a live replica in policy 0 is hidden, the container is deleted and created in policy 1.
+func TestUnhideKeepsPolicyOfRecreatedContainer(t *testing.T) {
+	c := newContainer(t, newPool(t, nil), "c")
+	_, _ = c.RemoveIf(bg, func(*broker.ReplicationInfo) bool {
+		require.NoError(t, c.Create(bg, broker.ContainerInit{PutTimestamp: at(20), Policy: 1, Limits: swift.DefaultLimits()}))
+		require.NoError(t, c.MergeTimestamps(bg, at(20), at(20), at(10)))
+		return false
+	})
+	info, err := c.ReplicationInfo(bg)
+	require.NoError(t, err)
+	require.Equal(t, 1, info.Policy)
+}
+
 // A row acknowledged just before its container is hidden is present after Unhide.
 func TestRowSurvivesHiding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
