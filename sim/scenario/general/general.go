@@ -105,6 +105,8 @@ type run struct {
 	requests []trace.Request
 	// newMetadata holds what the first requests of new accounts have set.
 	newMetadata []metadataItem
+	// tempFilesAtKills holds the temporary files that existed when a daemon was killed, which cannot remove its own.
+	tempFilesAtKills []string
 }
 
 // Run runs the scenario.

@@ -47,6 +47,10 @@ func (r *run) armKill(k *kill, node int) func(*host.Host, func()) {
 		hook := &harness.OperationHook{NetworkOnly: k.networkOnly, When: func(n int64) bool { return n == at }}
 		hook.Do = func() {
 			kill()
+			left := r.tempFiles(node)
+			r.mu.Lock()
+			r.tempFilesAtKills = append(r.tempFilesAtKills, left...)
+			r.mu.Unlock()
 			r.countFault("daemon-kill")
 			r.noteNoise()
 		}

@@ -52,15 +52,25 @@ func (r *run) checkLeaks() {
 		if r.outages.mayKeepTempFiles(n.Name) || r.report.Faults["daemon-disk-error"] > 0 {
 			continue
 		}
-		root := path.Join("/srv/node", n.Devices[0])
-		_ = harness.WalkFiles(r.cluster.Inspect(i), root, func(name string) error { // its disk has not failed
+		for _, name := range r.tempFiles(i) {
 			// A database that was sent but never adopted is named after its device, and stays for reclaim_age.
-			if strings.HasPrefix(name, root+"/tmp") && !strings.HasSuffix(name, "-"+n.Devices[0]) && !r.failed() {
+			if !strings.HasSuffix(name, "-"+n.Devices[0]) && !slices.Contains(r.tempFilesAtKills, name) && !r.failed() {
 				r.violate("no leak", n.Name, "%s has kept the temporary file %s", n.Name, name)
 			}
-			return nil
-		})
+		}
 	}
+}
+
+// tempFiles lists the temporary directories of a node. It returns nothing if the disk has failed.
+func (r *run) tempFiles(node int) (names []string) {
+	disks, root := r.cluster.Inspect(node), path.Join("/srv/node", r.cluster.Nodes()[node].Devices[0])
+	dirs, _ := disks.ReadDir(root)
+	for _, dir := range dirs {
+		if strings.HasPrefix(dir.Name(), "tmp") {
+			_ = harness.WalkFiles(disks, path.Join(root, dir.Name()), func(name string) error { names = append(names, name); return nil })
+		}
+	}
+	return names
 }
 
 // mayKeepTempFiles reports whether a node has had a fault that can keep a server from removing a temporary file.
