@@ -27,7 +27,7 @@ func invariantBugs() []Mutant {
 				"\t\treturn x.RequeueMisplaced()\n", "		return x.AdoptPolicy(policy, since)\n"}),
 		foundBy("servers", "large-object-size-lost-at-second-type-change", "a large object is listed with the size of its manifest after its content type was changed twice", "servers/answer",
 			Edit{"impl/object/post.go", "swift.SplitSwiftBytes(f.DataMetadata[diskfile.KeyContentType])", "swift.SplitSwiftBytes(f.Metadata[diskfile.KeyContentType])"}),
-		foundBy("sharded", "reverse-listing-skips-a-shard", "a reverse listing omits the shard in which its marker lies", "sharded/listing",
+		foundByBackend("shards", "reverse-listing-skips-a-shard", "a reverse listing omits the shard in which its marker lies", "model/listing",
 			Edit{"impl/db/broker/page.go", "nearest, follows = \"max(upper)\", \"upper < ? AND upper <> ''\"", "includes = \"upper < ?1 AND upper <> ''\""}),
 		foundBy("filled", "no-room-for-deletions", "on disks that are full up to the reserve, nothing can be deleted to free space", "model/unavailable",
 			Edit{"impl/storage/diskfile/writer.go", "		defer w.Close()\n		err = w.Commit(ts, Metadata{})\n", "\t\tdefer w.Close()\n\t\tif err := w.reserve(-1); err != nil {\n" +

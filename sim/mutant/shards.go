@@ -1,19 +1,19 @@
 package mutant
 
-// shardingBugs returns bugs in the handling of containers that Swift has sharded.
+// shardingBugs returns bugs in the handling of sharded containers.
 func shardingBugs() []Mutant {
 	return []Mutant{
-		foundBy("sharded", "sharded-updates-go-to-root", "the updates of a sharded container pile up in its root", "sharded/routing",
+		foundWith("general", "operator=sharding mode=calm", "sharded-updates-go-to-root", "the updates of a sharded container pile up in its root", "shards/routing",
 			Edit{"impl/proxy/updating.go", "	if !isSharded(container.ShardingState) {\n", "	if container != nil {\n"}),
-		foundBy("sharded", "sharded-root-rows-not-listed", "writes whose rows are in the root of a sharded container do not show in listings", "sharded/listing",
+		foundByBackend("shards", "sharded-root-rows-not-listed", "writes whose rows are in the root of a sharded container do not show in listings", "model/listing",
 			Edit{"impl/proxy/shards.go", "			for _, page := range pages[i] {\n", "			for _, page := range pages[i] {\n				if name == root && len(page.Runs) == 1 {\n					page.Runs = nil\n				}\n"}),
-		foundBy("sharded", "sharded-root-rows-are-dark-data", "the dark data watcher deletes objects whose rows are in the root", "sharded/dark-data",
+		foundByBackend("shards", "sharded-root-rows-are-dark-data", "the dark data watcher deletes objects whose rows are in the root", "copies/removed",
 			Edit{"impl/object/auditor/darkdata.go", "	if _, v := query(\"object\", \"listing\"); v != unlisted {\n		return nil, v\n	}\n", ""}),
-		foundBy("sharded", "sharded-tombstones-reclaimed", "a deleted object is listed again because its tombstone is reclaimed before it meets the row", "sharded/listing",
+		foundByBackend("shards", "sharded-tombstones-reclaimed", "a deleted object is listed again because its tombstone is reclaimed before it meets the row", "copies/lost",
 			Edit{"impl/db/broker/lifecycle.go", "keepsTombstones(); err != nil || keep {", "keepsTombstones(); err != nil && keep {"}),
-		foundBy("sharded", "sharded-container-deleted-with-objects", "a container is deleted although its shards have objects", "sharded/refused",
+		foundByBackend("shards", "sharded-container-deleted-with-objects", "a container is deleted although its shards have objects", "model/status",
 			Edit{"impl/proxy/shards.go", "	case string(body) != \"[]\":\n		return web.NewResponse(http.StatusConflict)\n", "	case string(body) != \"[]\":\n"}),
-		foundBy("sharded", "sharded-container-not-reaped", "the objects in the shards of a deleted account are not reaped", "sharded/reaped",
+		foundByBackend("shards", "sharded-container-not-reaped", "the objects in the shards of a deleted account are not reaped", "healed objects/unreaped",
 			Edit{"impl/account/reaper/container.go", "		complete = c.emptyShards(ctx, containers, root) && complete\n", ""}),
 		foundByBackend("shards", "sharder-root-reclaimed-first", "a deleted root is reclaimed while it still has shards, which then remain forever", "reclaim/database",
 			Edit{"impl/db/broker/lifecycle.go", "err != nil || len(others) > 0 || state == DBSharding {", "err != nil || len(others) < 0 || state == DBSharding {"}),

@@ -226,9 +226,9 @@ func Settled(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return daemons.Convergence(ctx, w)
 }
 
-// Sharded calls [api.Sharded].
+// Sharded runs the scenario of that name, which is a preset of [General].
 func Sharded(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return api.Sharded(ctx, w)
+	return Registry()["sharded"].Run(ctx, w)
 }
 
 // Sync runs the scenario of that name, which is a preset of [General].

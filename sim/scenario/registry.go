@@ -60,7 +60,6 @@ func Registry() map[string]*Entry {
 		"costs":     {Doc: "Requests and daemon passes stay within their budgets of connections, requests, bytes, disk operations and log lines. Takes seconds.", Run: daemons.Costs, Options: parts},
 		"cached":    {Doc: "Proxies share account and container information through memcached, and respond correctly while it fails. Takes seconds.", Run: api.Memcache, Options: parts},
 		"beside":    {Doc: "Servers read and write databases correctly while another SQLite process writes to them, stalls or crashes. Takes seconds.", Run: node.ConcurrentAccess, Options: parts},
-		"sharded":   {Doc: "A sharded container is listed, updated, audited, reaped and reclaimed correctly. Takes seconds.", Run: api.Sharded, Options: parts},
 		"idle":      {Doc: "The daemons of an idle cluster use almost no resources. Takes seconds.", Run: daemons.Idle, Options: parts},
 		"figures":   {Doc: "The logs, metrics and recon data of each daemon match what it did on disk. Takes seconds.", Run: daemons.Statistics, Options: parts},
 		"obeyed":    {Doc: "Daemons honour their configured rates, ages, delays, modes and timeouts. Takes seconds.", Run: daemons.DaemonOptions, Options: parts},
@@ -77,6 +76,7 @@ func Registry() map[string]*Entry {
 		"between":  preset("No write is lost when it arrives in the middle of a daemon pass.", "mode=backend"),
 		"node":     preset("A storage node keeps every acknowledged write across repeated kills and power cuts.", "rings=same"),
 		"handover": preset("Two nodes with conflicting rings move objects to each other without losing any.", "subject=objects rings=conflicting"),
+		"sharded":  preset("A sharded container is listed, updated, audited, reaped and reclaimed correctly.", "subject=shards"),
 		"coded":    preset("Every device regains its erasure-coded fragments after missed writes and corruption.", "subject=fragments"),
 
 		"repairs":  preset("All nodes lose power during requests and after the passes of replicators.", "mode=budget outages=blackouts"),

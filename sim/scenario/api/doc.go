@@ -1,3 +1,3 @@
 // Package api holds the scenarios that test the Swift API through the proxy:
-// conformance, aborted requests, caching and sharded containers.
+// conformance, aborted requests and caching.
 package api

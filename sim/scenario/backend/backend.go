@@ -130,11 +130,21 @@ func (r *run) play(ctx context.Context) error {
 	if r.failed() || !r.subject.shards() || len(r.items) == 0 {
 		return nil
 	}
-	return r.deleteShardedContainer(ctx)
+	switch r.world.Stream("deletion").IntN(4) {
+	case 0:
+		return r.deleteShardedContainer(ctx)
+	case 1:
+		return r.deleteAccount(ctx)
+	}
+	return nil
 }
 
 func (r *run) runPhase(ctx context.Context, phase int) error {
-	r.setThreshold(phase)
+	if r.setThreshold(phase); r.subject.shards() {
+		if err := r.playReplicatedRounds(ctx, phase); err != nil {
+			return err
+		}
+	}
 	finish, err := r.changeRings(ctx, phase)
 	if err != nil {
 		return err

@@ -2,10 +2,13 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/scenario/harness"
 )
@@ -29,11 +32,22 @@ func (rd *round) deleteEverywhere(items []*item) {
 func (r *run) deleteShardedContainer(ctx context.Context) error {
 	const maxSweeps = 30
 	rd, c := r.newRound(ctx, "the container is deleted", false), r.containers[0]
-	if !rd.oneIn(3) || !r.world.Part(rd.title) {
+	if !r.world.Part(rd.title) {
 		return nil
 	}
-	rd.deleteEverywhere(r.items)
-	if _, err := r.repair(ctx); err != nil || r.failed() {
+	rd.container = c
+	for _, refill := range []bool{true, false} {
+		rd.deleteEverywhere(r.items)
+		if _, err := r.repair(ctx); err != nil || r.failed() {
+			return err
+		}
+		if refill { // the root still counts no objects
+			it := rd.newItem(rowItem)
+			rd.sendToPrimaries(it, rd.newWrite(it, http.MethodPut))
+			rd.checkListings()
+		}
+	}
+	if err := errors.Join(rd.errs...); err != nil {
 		return err
 	}
 	header := harness.PolicyHeader(c.policy, r.now())
@@ -66,4 +80,41 @@ func (r *run) deleteShardedContainer(ctx context.Context) error {
 		r.cluster.AdvanceClocks(harness.HealReclaimAge / 3)
 	}
 	return nil
+}
+
+// deleteAccount deletes the account on one primary, after some writes whose rows no daemon has moved. The reapers must delete every
+// object, and then the container.
+func (r *run) deleteAccount(ctx context.Context) error {
+	const maxSweeps = 10
+	rd, c := r.newRound(ctx, "the account is deleted", false), r.containers[0]
+	if !r.world.Part(rd.title) {
+		return nil
+	}
+	rd.container = c
+	for range 4 {
+		it := rd.newItem(listedItem)
+		rd.sendToPrimaries(it, rd.newWrite(it, http.MethodPut))
+	}
+	account := swift.Path{Account: c.path.Account}
+	node := pick(rd.rng, r.primaries("account", account)...)
+	rd.do(request{node: node, ring: "account", method: http.MethodDelete, path: account, header: harness.Header{"X-Timestamp": r.now().Internal()}})
+	kinds := append([]daemon.Kind{daemon.AccountReaper}, r.subject.repairers...)
+	exists := func(node int) bool {
+		return rd.do(request{node: node, ring: "container", method: http.MethodHead, path: c.path}).status != http.StatusNotFound
+	}
+	for n := 0; slices.ContainsFunc(r.primaries("container", c.path), exists) && !r.failed(); n++ {
+		if n == maxSweeps {
+			r.violate("healed objects/unreaped", nil, "%q remains after %d passes of each account-reaper", c.path, n)
+		}
+		r.cluster.AdvanceClocks(time.Hour)
+		rd.rng.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
+		r.sweep(ctx, kinds...)
+	}
+	for _, it := range r.items {
+		hasData := func(node int) bool { return r.hasData(it, node) }
+		if r.report.Checks++; it.isObject() && slices.ContainsFunc(rd.allNodes(), hasData) && !r.failed() {
+			r.violate("healed objects/unreaped", it, "the account-reapers have deleted its container, but not the object")
+		}
+	}
+	return ctx.Err()
 }

@@ -72,19 +72,20 @@ const (
 
 // write is a PUT, POST or DELETE. The removal of a metadata item counts as a DELETE, and any other change as a PUT.
 type write struct {
-	method      string
-	at          swift.Timestamp
-	body        string
-	contentType string // empty if a POST keeps it
-	value       string // of the metadata
-	policy      int    // of a container
-	node        int    // to which it was first sent
-	ifAbsent    bool   // a PUT with If-None-Match: *
-	toRoot      bool   // its row is not redirected to a shard
-	duringPass  bool
-	late        bool // it is sent after newer ones
-	outcome     outcome
-	outcomes    map[int]outcome // by node
+	method       string
+	at           swift.Timestamp
+	body         string
+	contentType  string // empty if a POST keeps it
+	value        string // of the metadata
+	policy       int    // of a container
+	node         int    // to which it was first sent
+	ifAbsent     bool   // a PUT with If-None-Match: *
+	toRoot       bool   // its row is not redirected to a shard
+	toAllOfShard bool   // its row goes to all primaries of the shard to which it is redirected
+	duringPass   bool
+	late         bool // it is sent after newer ones
+	outcome      outcome
+	outcomes     map[int]outcome // by node
 }
 
 func (w *write) String() string { return w.method + " " + w.at.Internal() }

@@ -42,9 +42,12 @@ func (rd *round) runPass(node int, kind daemon.Kind, hook *harness.OperationHook
 
 // scope returns the options that limit a replicator to the partition of the round's first item.
 func (rd *round) scope(kind daemon.Kind) map[string]string {
+	if rd.subject.shards() {
+		return nil
+	}
 	it := rd.hot[0]
 	ring := map[daemon.Kind]string{daemon.ObjectReplicator: "object", daemon.ObjectReconstructor: "object-1", daemon.ContainerReplicator: "container"}[kind]
-	if ring != it.ring() || rd.subject.shards() {
+	if ring != it.ring() {
 		return nil
 	}
 	partition, _ := rd.locate(ring, it.path)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strconv"
@@ -51,6 +52,11 @@ func (r *run) objectDir(it *item) string {
 func (r *run) filesOf(it *item, node int) []fs.DirEntry {
 	files, _ := r.cluster.Inspect(node).ReadDir(path.Join(harness.FirstDevicePath, r.objectDir(it)))
 	return files
+}
+
+// hasData reports whether a node has a .data file of an object.
+func (r *run) hasData(it *item, node int) bool {
+	return slices.ContainsFunc(r.filesOf(it, node), func(f fs.DirEntry) bool { return path.Ext(f.Name()) == ".data" })
 }
 
 // read reads an item from a primary that has acknowledged a write. Unless it fails, it must respond with that write or a newer one.
@@ -132,8 +138,8 @@ func (rd *round) readObject(it *item, node int) response {
 // rehash makes the round's node update the suffix hashes of an object's partition, as a peer's replicator does.
 func (rd *round) rehash(it *item) {
 	if partition, port := rd.locate(it.ring(), it.path); it.isObject() {
-		url := fmt.Sprintf("http://%s:%d/d1/%d", rd.cluster.Nodes()[rd.node].IP, port, partition)
-		rd.exchange(rd.ctx, "REPLICATE", url, rd.policyHeader(), "")
+		target := fmt.Sprintf("http://%s:%d/d1/%d", rd.cluster.Nodes()[rd.node].IP, port, partition)
+		rd.exchange(rd.ctx, "REPLICATE", target, rd.policyHeader(), "")
 	}
 }
 
@@ -155,7 +161,7 @@ func (rd *round) readRow(it *item, node int) response {
 	if rd.failsDisks || rd.secondWorker != nil { // other listings may omit rows that are unreadable, or that another process has only logged
 		header[info.MajorityHeader] = "true"
 	}
-	query := "format=json&prefix=" + it.path.Object + "&end_marker=" + it.path.Object + "0"
+	query := url.Values{"format": {"json"}, "prefix": {it.path.Object}, "end_marker": {it.path.Object + "0"}}.Encode()
 	return rd.do(request{item: it, node: node, ring: "container", method: http.MethodGet, path: it.container.path, query: query, header: header})
 }
 

@@ -22,7 +22,7 @@ func (r *run) checkReclamation(ctx context.Context) error {
 	time.Sleep(time.Minute) // the write-ahead logs are checkpointed, which no step of the clocks brings about
 	r.note(nil, "more than reclaim_age passes")
 	r.cluster.AdvanceClocks(harness.HealReclaimAge * 8 / 7)
-	if r.items[0].isObject() {
+	if slices.ContainsFunc(r.items, (*item).isObject) {
 		// It invalidates the suffixes with old tombstones. Its first pass may only complete one that was interrupted.
 		r.sweep(ctx, daemon.ObjectAuditor, daemon.ObjectAuditor)
 	}

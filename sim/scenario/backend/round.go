@@ -184,7 +184,7 @@ func (rd *round) stressDaemon() (endFault func()) {
 func (rd *round) drawContainer() {
 	const maxContainers = 4
 	if len(rd.containers) == 0 || len(rd.containers) < maxContainers && rd.daemon == daemon.ContainerReplicator && !rd.subject.shards() && rd.oneIn(6) {
-		rd.addContainer()
+		rd.addContainer(!rd.subject.hasDatabases())
 	}
 	rd.container = rd.containers[max(rd.rng.IntN(len(rd.containers)), rd.rng.IntN(len(rd.containers)))]
 }

@@ -238,8 +238,15 @@ func (rd *round) sendRow(it *item, w *write, node int) outcome {
 	resp := rd.doCreating(req)
 	if shard, err := swift.ParsePath(swift.Unquote(resp.header.Get("Location"))); err == nil && resp.status == http.StatusMovedPermanently {
 		delete(req.header, swift.BackendAcceptRedirect)
-		req.path, req.node = shard, pick(rd.rng, rd.primaries("container", shard)...)
-		resp = rd.do(req)
+		nodes := rd.primaries("container", shard)
+		if req.path = shard; !w.toAllOfShard {
+			nodes = []int{pick(rd.rng, nodes...)}
+		}
+		for _, req.node = range nodes {
+			if resp = rd.do(req); !resp.ok() {
+				break
+			}
+		}
 	}
 	if !resp.ok() {
 		return unknown
@@ -295,12 +302,12 @@ func (rd *round) sendContainer(it *item, w *write, node int) outcome {
 }
 
 // addContainer creates a container on some nodes. If they fail, its first row creates it.
-func (rd *round) addContainer() {
+func (rd *round) addContainer(onAllPrimaries bool) {
 	policy := rd.subject.policy
 	c := &container{path: swift.Path{Account: cluster.Account, Container: fmt.Sprint(pick(rd.rng, "container", "container", "line\nbreak%41"), len(rd.containers)+1)}, policy: policy, created: rd.now()}
 	rd.containers = append(rd.containers, c)
 	nodes := rd.primaries("container", c.path)
-	if rd.subject.hasDatabases() {
+	if !onAllPrimaries {
 		nodes = pick(rd.rng, nodes, nodes[1:], []int{rd.node})
 	}
 	for _, node := range nodes {
