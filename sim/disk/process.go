@@ -60,8 +60,11 @@ func (p *Process) Fence() {
 	p.m.forget(p)
 }
 
-// OpenFiles lists the files that the process holds open, in order of opening.
+// OpenFiles lists the files that the process holds open, in order of opening. A killed process has none.
 func (p *Process) OpenFiles() []OpenFile {
+	if p.fenced.Load() { // Fence may still be closing them
+		return nil
+	}
 	files := p.files()
 	out := make([]OpenFile, 0, len(files))
 	for _, f := range files {
