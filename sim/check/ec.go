@@ -25,7 +25,7 @@ func DecodeFragments(records []Record, policies *policy.Set, place Placement) []
 	newest := map[ringKey]swift.Timestamp{}
 	for i := range records {
 		r := &records[i]
-		at := ringKey{r.ring(), r.Hash}
+		at := ringKey{r.Ring(), r.Hash}
 		if r.Timestamp.After(newest[at]) {
 			newest[at] = r.Timestamp
 		}

@@ -91,7 +91,7 @@ func (j *healedChecker) reclaimable(at swift.Timestamp) bool {
 func (j *healedChecker) checkObjects() {
 	for i := range j.Seen.Records {
 		r := &j.Seen.Records[i]
-		p := ringKey{r.ring(), r.Hash}
+		p := ringKey{r.Ring(), r.Hash}
 		j.objects[p] = append(j.objects[p], r)
 	}
 	for p, records := range j.objects {
@@ -107,8 +107,8 @@ func (j *healedChecker) checkObjects() {
 	}
 }
 
-// ring returns the name of the ring that places the record.
-func (r *Record) ring() string {
+// Ring returns the name of the ring that places the record.
+func (r *Record) Ring() string {
 	dir := path.Base(path.Dir(path.Dir(path.Dir(r.Dir))))
 	return strings.Replace(dir, "objects", "object", 1)
 }

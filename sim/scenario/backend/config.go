@@ -22,6 +22,7 @@ import (
 const (
 	replicated = iota
 	coded
+	otherPolicy = coded // is replicated too where the reconciler runs
 )
 
 const (
@@ -50,6 +51,7 @@ func (r *run) clusterConfig() cluster.Config {
 	fragments := (code.Data + code.Parity) * code.Duplication
 	cfg := cluster.Config{
 		Nodes: fragments + 1 + rng.IntN(2), Clients: 1, PartPower: partPower, UpdaterInterval: harness.Century, Group: r.injector.Install,
+		Files:  map[string]string{"container-sync-realms.conf": realms},
 		Net:    simnet.Config{Buffer: 16 << 10},
 		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, Latency: harness.SSDLatency},
 		Repair: cluster.Repair{Interval: harness.Century, OnDemand: true, Options: harness.DaemonOptionVariants(w)},
@@ -57,7 +59,9 @@ func (r *run) clusterConfig() cluster.Config {
 			return &event.Sink{Quarantine: func(e event.Quarantine) { r.checkQuarantine(machine, e) }}
 		},
 		Tune: func(l *layout.Cluster) {
-			if l.Policies = []layout.Policy{{Name: "gold", Replicas: r.replicas}}; len(l.Nodes) > fragments {
+			if l.Policies = []layout.Policy{{Name: "gold", Replicas: r.replicas}}; r.subject.reconciles() {
+				l.Policies = append(l.Policies, layout.Policy{Name: "silver", Replicas: r.replicas})
+			} else if len(l.Nodes) > fragments {
 				l.Policies = append(l.Policies, layout.Policy{Name: "coded", Replicas: fragments, EC: &code})
 			}
 			r.tune(l)

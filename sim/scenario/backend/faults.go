@@ -35,7 +35,7 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 	switch network := func() func() { return rd.disturbNetwork(nodes[0]) }; {
 	case rd.daemon == noDaemon:
 		faults = append(faults, rd.requestsInServer, rd.requestsInServer, rd.failWriteback)
-	case rd.daemon == daemon.ContainerSharder:
+	case rd.daemon == daemon.ContainerSharder, rd.daemon == daemon.ContainerReconciler, rd.daemon == daemon.ContainerSync:
 		faults = append(append(faults, network), slices.Repeat([]func() func(){rd.failRequests}, 6)...)
 	case rd.transfers():
 		faults = append(faults, rd.failRequests, network, network, rd.lockDevices)

@@ -22,9 +22,10 @@ type itemKind string
 const (
 	objectItem    itemKind = "object" // which has no row
 	listedItem    itemKind = "listed object"
-	rowItem       itemKind = "row"       // which has no object
-	metadataItem  itemKind = "metadata"  // one key of an account or a container
-	containerItem itemKind = "container" // its existence and its storage policy
+	quorumItem    itemKind = "object of a quorum" // which is listed; see sendToQuorum
+	rowItem       itemKind = "row"                // which has no object
+	metadataItem  itemKind = "metadata"           // one key of an account or a container
+	containerItem itemKind = "container"          // its existence and its storage policy
 )
 
 // item is a register whose writes are ordered by their timestamps.
@@ -36,6 +37,8 @@ type item struct {
 	writes    []*write   // by timestamp
 	repaired  int        // the number of writes at the last repair
 	corrupt   bool       // some copies have been damaged
+	// mayHaveMoved reports that a reconciler has begun a pass since the last PUT.
+	mayHaveMoved bool
 	// floor holds the newest PUT or DELETE that each primary has acknowledged.
 	floor map[int]swift.Timestamp
 }
@@ -77,7 +80,7 @@ type write struct {
 	body         string
 	contentType  string // empty if a POST keeps it
 	value        string // of the metadata
-	policy       int    // of a container
+	policy       int    // of a container, or in which a quorum item is written
 	node         int    // to which it was first sent
 	ifAbsent     bool   // a PUT with If-None-Match: *
 	toRoot       bool   // its row is not redirected to a shard

@@ -20,6 +20,11 @@ func (r *run) pass(ctx context.Context, node int, kind daemon.Kind, options map[
 	if kind == daemon.ContainerSharder {
 		options = map[string]string{"shard_container_threshold": strconv.Itoa(r.threshold)}
 	}
+	if kind == daemon.ContainerReconciler {
+		for _, it := range r.items {
+			it.mayHaveMoved = true
+		}
+	}
 	err := r.cluster.OnceKillable(ctx, node, kind, options, tamper)
 	if errors.Is(err, cluster.ErrOpen) {
 		r.violate("no leak", nil, "the %s on %s: %v", kind, r.name(node), err)
@@ -69,7 +74,8 @@ func (rd *round) interleavePass() {
 	kind := passKind{rd.daemon, hook.NetworkOnly, !slices.Contains(rd.primaries(rd.hot[0].ring(), rd.hot[0].path), rd.node)}
 	expected := max(rd.operations[kind], 10)
 	first, gap := rd.rng.IntN(expected), 1+rd.rng.IntN(pick(rd.rng, 1, expected/4, expected))
-	left, count, touched := pick(rd.rng, 1, 1, 2, maxActions), 0, false
+	left, count := pick(rd.rng, 1, 1, 2, maxActions), 0
+	touched := rd.daemon == daemon.ContainerReconciler // it has no files
 	hook.Touch = func(file string) {
 		touched = touched || slices.ContainsFunc(rd.hot, func(it *item) bool { return rd.owns(it, file) })
 	}

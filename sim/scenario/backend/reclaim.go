@@ -13,11 +13,12 @@ import (
 // checkReclamation lets reclaim_age pass. The daemons must then remove all tombstones and everything that was
 // superseded, and nothing else.
 func (r *run) checkReclamation(ctx context.Context) error {
-	if len(r.items) == 0 || !r.world.Part("more than reclaim_age passes") {
+	// Tombstones wait for container-sync, which a row without an object holds back.
+	if len(r.items) == 0 || r.subject.syncs() || !r.world.Part("more than reclaim_age passes") {
 		return nil
 	}
 	if rd := r.newRound(ctx, "deletions that no daemon sees before reclaim_age has passed", false); rd.oneIn(2) && r.world.Part(rd.title) {
-		rd.deleteEverywhere(slices.DeleteFunc(slices.Clone(r.items), func(it *item) bool { return it.kind == listedItem || !rd.oneIn(8) }))
+		rd.deleteEverywhere(slices.DeleteFunc(slices.Clone(r.items), func(it *item) bool { return it.kind == listedItem || r.subject.usesQuorums() || !rd.oneIn(8) }))
 	}
 	time.Sleep(time.Minute) // the write-ahead logs are checkpointed, which no step of the clocks brings about
 	r.note(nil, "more than reclaim_age passes")
@@ -64,8 +65,11 @@ func (r *run) isUnhashed(w *write) bool {
 // includes that, as in Swift. This is harmless: a replicator recalculates a hash that differs from a peer's.
 func (r *run) reclaimableSuffixes() (suffixes []string) {
 	for _, it := range r.items {
-		if it.isObject() && slices.ContainsFunc(it.writes, r.isUnhashed) {
-			suffixes = append(suffixes, r.cluster.Hasher().Hash(it.path).Suffix())
+		if !slices.ContainsFunc(it.writes, r.isUnhashed) {
+			continue
+		}
+		if suffixes = append(suffixes, r.cluster.Hasher().Hash(it.path).Suffix()); r.subject.syncs() {
+			suffixes = append(suffixes, r.cluster.Hasher().Hash(syncTarget(it.path)).Suffix())
 		}
 	}
 	return suffixes

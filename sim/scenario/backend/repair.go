@@ -95,7 +95,7 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 	if !r.subject.hasDatabases() {
 		problems = slices.DeleteFunc(problems, func(v check.Violation) bool { return v.Kind == "orphan" })
 	}
-	problems = append(problems, r.strayFragments()...)
+	problems = slices.Concat(r.unpropagated(seen), problems, r.strayFragments())
 	queued, err := harness.AsyncPendings(r.cluster)
 	if first, _, _ := strings.Cut(queued, "\n"); first != "" {
 		problems = append(problems, check.Violation{Property: "healed queues", Kind: "undelivered", Text: "a container update is still queued: " + first})

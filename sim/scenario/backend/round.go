@@ -47,6 +47,9 @@ type round struct {
 func (r *run) newRound(ctx context.Context, title string, crashes bool) *round {
 	rd := &round{run: r, ctx: ctx, rng: r.world.Stream(title), title: title, crashes: crashes, kills: map[int][]func(){}}
 	rd.node, rd.daemon, rd.partition = rd.anyNode(), pick(rd.rng, r.subject.daemons...), rd.rng.Uint32N(1<<partPower)
+	if rd.daemon == daemon.ContainerSync && len(r.containers) > 0 { // a handoff sends nothing
+		rd.node = pick(rd.rng, r.primaries("container", r.containers[0].path)...)
+	}
 	rd.lateOneIn, rd.queuesOneIn = pick(rd.rng, 2, 8, 30), pick(rd.rng, 1, 3, 10)
 	return rd
 }
@@ -166,6 +169,13 @@ func (rd *round) stressDaemon() (endFault func()) {
 			rd.write(it, n == 0 && rd.oneIn(2))
 		}
 	}
+	if rd.daemon == daemon.ContainerReconciler {
+		rd.note(nil, "the daemons queue the misplaced rows")
+		rd.sweep(rd.ctx, daemon.ObjectUpdater, daemon.ContainerReplicator, daemon.ContainerUpdater)
+		for _, it := range rd.hot[:rd.rng.IntN(len(rd.hot))] { // the queue is then out of date
+			rd.write(it, false)
+		}
+	}
 	pause := pick(rd.rng, 0, 0, time.Second, 3*time.Second)
 	if time.Sleep(pause); pause > time.Second { // the write-ahead log no longer has the files
 		rd.rewriteAsPython2(pick(rd.rng, rd.hot...))
@@ -183,8 +193,8 @@ func (rd *round) stressDaemon() (endFault func()) {
 // drawContainer chooses the container of the round's rows, or creates one.
 func (rd *round) drawContainer() {
 	const maxContainers = 4
-	if len(rd.containers) == 0 || len(rd.containers) < maxContainers && rd.daemon == daemon.ContainerReplicator && !rd.subject.shards() && rd.oneIn(6) {
-		rd.addContainer(!rd.subject.hasDatabases())
+	if len(rd.containers) == 0 || len(rd.containers) < maxContainers && rd.daemon == daemon.ContainerReplicator && !rd.subject.shards() && !rd.subject.usesQuorums() && rd.oneIn(6) {
+		rd.addContainer(!rd.subject.hasDatabases() || rd.subject.usesQuorums())
 	}
 	rd.container = rd.containers[max(rd.rng.IntN(len(rd.containers)), rd.rng.IntN(len(rd.containers)))]
 }
@@ -224,12 +234,12 @@ func (rd *round) write(it *item, spread bool) {
 	if last := rd.stateOf(it).data; last != nil && (it.kind == containerItem || w.method == http.MethodPost) && !rd.oneIn(3) {
 		node = last.node // other nodes may refuse it
 	}
-	if w.late = it.kind != containerItem && !spread && rd.oneIn(rd.lateOneIn); w.late {
+	if w.late = it.kind != containerItem && it.kind != quorumItem && !spread && rd.oneIn(rd.lateOneIn); w.late {
 		rd.late = append(rd.late, func() { rd.send(it, w, node) })
 		return
 	}
 	rd.send(it, w, node)
-	if !spread || it.isCoded() && w.method == http.MethodPut {
+	if !spread || it.kind == quorumItem || it.isCoded() && w.method == http.MethodPut {
 		return
 	}
 	missed := pick(rd.rng, node, node, rd.anyNode())

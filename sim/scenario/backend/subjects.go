@@ -36,7 +36,7 @@ func subjects() []subject {
 	const (
 		objects, fragments, updater    = daemon.ObjectReplicator, daemon.ObjectReconstructor, daemon.ObjectUpdater
 		containers, accounts, reporter = daemon.ContainerReplicator, daemon.AccountReplicator, daemon.ContainerUpdater
-		sharder                        = daemon.ContainerSharder
+		sharder, reconciler, syncer    = daemon.ContainerSharder, daemon.ContainerReconciler, daemon.ContainerSync
 	)
 	type kinds = []daemon.Kind
 	replicas := subject{"objects", []itemKind{objectItem}, replicated, kinds{objects, objects, objects, objects, daemon.ObjectAuditor, noDaemon, noDaemon, noDaemon}, kinds{objects}, 30}
@@ -48,6 +48,8 @@ func subjects() []subject {
 	return []subject{
 		replicas, replicas, archives, archives, rows, rows, shards, shards,
 		{"updates", []itemKind{listedItem}, replicated, kinds{updater, updater, updater, objects, containers, noDaemon}, kinds{objects, containers, updater, accounts, reporter}, 20},
+		{"misplaced", []itemKind{quorumItem}, replicated, kinds{reconciler, reconciler, reconciler, containers, objects}, kinds{objects, updater, containers, reporter, accounts, reconciler}, 10},
+		{"sync", append(slices.Repeat([]itemKind{quorumItem}, 9), rowItem), replicated, kinds{syncer, syncer, syncer, syncer, containers}, kinds{objects, updater, containers, syncer, reporter, accounts}, 10},
 		{"containers", []itemKind{containerItem, containerItem, metadataItem}, replicated, kinds{containers, containers, reporter, reporter, accounts, accounts}, kinds{containers, accounts, reporter}, 20},
 	}
 }
@@ -56,6 +58,13 @@ func subjects() []subject {
 func (s *subject) hasDatabases() bool { return s.kinds[0] != objectItem }
 
 func (s *subject) shards() bool { return slices.Contains(s.repairers, daemon.ContainerSharder) }
+
+func (s *subject) reconciles() bool { return slices.Contains(s.repairers, daemon.ContainerReconciler) }
+
+func (s *subject) syncs() bool { return slices.Contains(s.repairers, daemon.ContainerSync) }
+
+// usesQuorums reports whether the run's daemons rely on majorities.
+func (s *subject) usesQuorums() bool { return s.kinds[0] == quorumItem }
 
 // The values of RingsOption.
 const (
@@ -81,6 +90,9 @@ func (r *run) readOptions() error {
 	r.subject, r.rings = &all[i], rings[j]
 	if r.subject.shards() && r.rings == conflictingRings && r.world.Options[RingsOption] == "" {
 		r.rings = changedRings // sharders decide by conditional writes, which allow one replica to move at a time
+	}
+	if r.subject.usesQuorums() && r.world.Options[RingsOption] == "" {
+		r.rings = sameRings // a majority of one ring need not be one of another
 	}
 	if list := r.world.Options[FaultsOption]; list != "" {
 		r.extraFaults = strings.Split(list, ",")

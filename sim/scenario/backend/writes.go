@@ -19,7 +19,7 @@ func (rd *round) newItem(kind itemKind) *item {
 	it := &item{kind: kind, container: rd.container, path: rd.container.path, floor: map[int]swift.Timestamp{}}
 	name := fmt.Sprintf("%c%d", 'a'+rd.rng.IntN(26), len(rd.items)) // spread over the shards
 	switch kind {
-	case objectItem, listedItem, rowItem:
+	case objectItem, listedItem, quorumItem, rowItem:
 		for it.path.Object = name; !rd.suits(it); {
 			it.path.Object += "x"
 		}
@@ -48,7 +48,10 @@ func (rd *round) newWrite(it *item, method string) *write {
 	default:
 		w.method = http.MethodPut
 	}
-	if it.path.Object != "" && method == "" {
+	if it.kind == quorumItem {
+		rd.drawPolicy(it, w)
+		it.mayHaveMoved = it.mayHaveMoved && w.method != http.MethodPut || w.duringPass
+	} else if it.path.Object != "" && method == "" {
 		rd.varyTimestamp(it, w)
 	}
 	id := fmt.Sprint("write", len(it.writes)+1)
@@ -61,7 +64,7 @@ func (rd *round) newWrite(it *item, method string) *write {
 	if w.method == http.MethodPut && it.isObject() {
 		w.body, w.ifAbsent = rd.drawBody(it), method == "" && !it.isCoded() && rd.oneIn(6)
 	}
-	if w.method == http.MethodPut && it.kind == rowItem { // only its size and ETag are sent
+	if w.method == http.MethodPut && (it.kind == rowItem || it.kind == quorumItem) { // of a row, only the size and the ETag are sent
 		w.body = strings.Repeat("x", 1+len(it.writes))
 	}
 	it.writes = append(it.writes, w)
@@ -94,6 +97,8 @@ func (rd *round) send(it *item, w *write, node int) {
 	switch {
 	case it.kind == rowItem:
 		result = rd.sendRow(it, w, node)
+	case it.kind == quorumItem:
+		result = rd.sendToQuorum(it, w)
 	case it.kind == metadataItem:
 		result = rd.sendMetadata(it, w, node)
 	case it.kind == containerItem:
@@ -111,23 +116,11 @@ func (rd *round) send(it *item, w *write, node int) {
 // sendObject sends a write or one of its fragments to an object server. If it is the last request of the write, the row follows.
 func (rd *round) sendObject(it *item, w *write, req request, last bool) outcome {
 	req.item, req.ring, req.method, req.path = it, it.ring(), w.method, it.path
-	req.header = harness.MergeHeaders(req.header, harness.PolicyHeader(it.container.policy, w.at))
-	for name, value := range map[string]string{"Content-Type": w.contentType, objectMetadata: w.value} {
-		if value != "" {
-			req.header[name] = value
-		}
-	}
+	req.header = harness.MergeHeaders(req.header, objectHeader(w, it.container.policy))
 	last = last && it.kind == listedItem
 	serverUpdates := last && (w.method == http.MethodPost || !rd.oneIn(5))
 	if serverUpdates {
-		partition, port := rd.locate("container", it.path)
-		to := rd.drawNode()
-		host, where := fmt.Sprint(rd.cluster.Nodes()[to].IP, ":", port), rd.name(to)
-		if rd.oneIn(rd.queuesOneIn) {
-			host, where = harness.UnreachableAddr, "async_pending"
-		}
-		req.header["X-Container-Host"], req.header["X-Container-Device"], req.header["X-Container-Partition"] = host, "d1", fmt.Sprint(partition)
-		req.remark += ", which sends the row to " + where
+		rd.addUpdate(&req)
 	}
 	if w.ifAbsent {
 		req.header["If-None-Match"], req.remark = "*", req.remark+", if absent"
@@ -137,11 +130,8 @@ func (rd *round) sendObject(it *item, w *write, req request, last bool) outcome 
 	if rd.dropouts == dropouts { // otherwise the server may have seen an empty mount point
 		rd.checkStatus(it, w, req, floor, resp.status)
 	}
-	switch {
-	case resp.status == http.StatusConflict, resp.status == http.StatusPreconditionFailed, resp.status == http.StatusNotFound && w.method == http.MethodPost:
-		return noEffect
-	case !resp.ok() && (resp.status != http.StatusNotFound || w.method != http.MethodDelete):
-		return unknown
+	if result := outcomeOf(w, resp); result != acknowledged {
+		return result
 	}
 	rd.raiseFloor(it, w, req)
 	rd.checkDurable(it, w, req.node)
@@ -152,6 +142,40 @@ func (rd *round) sendObject(it *item, w *write, req request, last bool) outcome 
 }
 
 const objectMetadata = "X-Object-Meta-Write"
+
+// objectHeader returns the headers of a write to an object server.
+func objectHeader(w *write, policy int) harness.Header {
+	header := harness.PolicyHeader(policy, w.at)
+	for name, value := range map[string]string{"Content-Type": w.contentType, objectMetadata: w.value} {
+		if value != "" {
+			header[name] = value
+		}
+	}
+	return header
+}
+
+// addUpdate makes the object server of a request send the row to some node, or to async_pending.
+func (rd *round) addUpdate(req *request) {
+	partition, port := rd.locate("container", req.path)
+	to := rd.drawNode()
+	host, where := fmt.Sprint(rd.cluster.Nodes()[to].IP, ":", port), rd.name(to)
+	if rd.oneIn(rd.queuesOneIn) {
+		host, where = harness.UnreachableAddr, "async_pending"
+	}
+	req.header["X-Container-Host"], req.header["X-Container-Device"], req.header["X-Container-Partition"] = host, "d1", fmt.Sprint(partition)
+	req.remark += ", which sends the row to " + where
+}
+
+// outcomeOf interprets the response of an object server to a write.
+func outcomeOf(w *write, resp response) outcome {
+	switch {
+	case resp.status == http.StatusConflict, resp.status == http.StatusPreconditionFailed, resp.status == http.StatusNotFound && w.method == http.MethodPost:
+		return noEffect
+	case !resp.ok() && (resp.status != http.StatusNotFound || w.method != http.MethodDelete):
+		return unknown
+	}
+	return acknowledged
+}
 
 // sendFragments stores as few fragments as can be decoded, mostly on their primaries, and then commits one or all of them.
 func (rd *round) sendFragments(it *item, w *write, first int) outcome {
@@ -310,8 +334,12 @@ func (rd *round) addContainer(onAllPrimaries bool) {
 	if !onAllPrimaries {
 		nodes = pick(rd.rng, nodes, nodes[1:], []int{rd.node})
 	}
+	header := harness.PolicyHeader(policy, c.created)
+	if rd.subject.syncs() {
+		header = harness.MergeHeaders(header, rd.addSyncTarget(c))
+	}
 	for _, node := range nodes {
-		rd.do(request{node: node, ring: "container", method: http.MethodPut, path: c.path, header: harness.PolicyHeader(policy, c.created)})
+		rd.do(request{node: node, ring: "container", method: http.MethodPut, path: c.path, header: header})
 	}
 }
 

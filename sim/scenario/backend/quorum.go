@@ -1,0 +1,108 @@
+package backend
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+
+	"apus/impl/swift"
+	"apus/sim/check"
+	"apus/sim/scenario/harness"
+)
+
+// The container-reconciler and container-sync read objects through a proxy, and rely on majorities. The writes of their
+// subjects therefore go to a quorum.
+
+const (
+	realms  = "[realm]\nkey = secret\ncluster_here = http://10.0.1.1:8080/v1/\n"
+	syncKey = "key"
+)
+
+// syncTarget returns the path to which a container or an object is synced.
+func syncTarget(p swift.Path) swift.Path {
+	p.Container += "-target"
+	return p
+}
+
+// addSyncTarget creates the target of a container, and returns the headers that make the container sync to it.
+func (rd *round) addSyncTarget(c *container) harness.Header {
+	target, key := syncTarget(c.path), harness.Header{"X-Container-Sync-Key": syncKey}
+	rd.fail(harness.SendToPrimaries(rd.ctx, rd.cluster, http.MethodPut, "container", target, harness.MergeHeaders(harness.PolicyHeader(replicated, c.created), key)))
+	return harness.MergeHeaders(harness.Header{"X-Container-Sync-To": "//realm/here" + swift.QuotePath(target.String())}, key)
+}
+
+// drawPolicy chooses the storage policy of a new write of a quorum item. It turns a POST into a PUT where
+// Swift would not define its effect. The caller holds the lock.
+func (rd *round) drawPolicy(it *item, w *write) {
+	if !rd.subject.reconciles() {
+		w.policy = replicated
+	}
+	if w.method != http.MethodPost {
+		return
+	}
+	s := it.state()
+	if s.metadata != s.data { // the reconciler does not merge the POSTs of two policies
+		w.policy = s.metadata.policy
+	}
+	// The reconciler copies a misplaced object with the timestamp of its POST, and loses one that arrives meanwhile.
+	if it.inDoubt() || w.policy != replicated && (s.data.policy == replicated || w.duringPass || it.mayHaveMoved) {
+		w.method = http.MethodPut
+	}
+}
+
+// sendToQuorum sends a write to all primaries in its policy but one, or to all. Each sends its row to any node.
+func (rd *round) sendToQuorum(it *item, w *write) outcome {
+	ring := harness.ObjectRing(w.policy)
+	nodes := rd.primaries(ring, it.path)
+	quorum, accepted, result := swift.Majority(len(nodes)), 0, noEffect
+	rd.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	for _, node := range nodes[:pick(rd.rng, quorum, quorum, len(nodes))] {
+		req := request{item: it, node: node, ring: ring, method: w.method, path: it.path, header: objectHeader(w, w.policy), body: w.body, remark: fmt.Sprint(", policy ", w.policy)}
+		rd.addUpdate(&req)
+		got := outcomeOf(w, rd.do(req))
+		if result = max(result, min(got, unknown)); got == acknowledged {
+			accepted++
+		}
+	}
+	if accepted >= quorum {
+		return acknowledged
+	}
+	return result
+}
+
+// contentsOf returns the distinct contents of an object's files in a policy. Daemons that copy it change its timestamps.
+func (r *run) contentsOf(p swift.Path, policy int, seen *check.Seen) (found []string) {
+	for _, rec := range seen.Records {
+		if rec.Hash == r.cluster.Hasher().Hash(p) && rec.Ring() == harness.ObjectRing(policy) && !rec.Tombstone {
+			found = append(found, rec.MD5+" "+rec.Metadata[objectMetadata])
+		}
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
+// unpropagated reports the quorum items whose newest write is not in the policy of their container, or not in its sync target.
+func (r *run) unpropagated(seen *check.Seen) (problems []check.Violation) {
+	for _, it := range r.items {
+		if it.kind != quorumItem {
+			continue
+		}
+		var want []string
+		if s := it.state(); s.exists() {
+			want = []string{harness.ETagOf(s.data.body) + " " + s.metadata.value}
+		}
+		expect := func(kind string, p swift.Path, policy int, want []string) {
+			if got := r.contentsOf(p, policy, seen); !slices.Equal(got, want) {
+				problems = append(problems, check.Violation{
+					Property: "copies", Kind: kind, Path: it.path.String(), Text: fmt.Sprintf("%q in policy %d must have the ETag and metadata %q, but has %q", p, policy, want, got),
+				})
+			}
+		}
+		expect("lost", it.path, replicated, want)
+		expect("misplaced", it.path, otherPolicy, nil)
+		if r.subject.syncs() {
+			expect("unsynced", syncTarget(it.path), replicated, want)
+		}
+	}
+	return problems
+}
