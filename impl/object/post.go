@@ -34,6 +34,12 @@ func (c *call) post(_ context.Context) *web.Response {
 		return c.errorResponse(err)
 	}
 	f.Close()
+	if !c.boolHeader(metaupdate.ExclusiveHeader) { // otherwise the proxy has read the lock, and keeps it in the new metadata
+		if c.hasUncheckedLock(f.Metadata) {
+			return web.NewResponse(http.StatusForbidden)
+		}
+		c.checkLockAtCommit(c.s.host.Clock.Now())
+	}
 	if !f.Timestamp().Before(c.time) && !f.ContentTypeTimestamp().Before(typeTime) {
 		return conflict(f.Timestamp())
 	}
@@ -149,7 +155,7 @@ func (c *call) delete(ctx context.Context) *web.Response {
 	if resp != nil {
 		return resp
 	}
-	if c.hasUncheckedLock(old) {
+	if c.hasUncheckedLock(old.metadata) {
 		return web.NewResponse(http.StatusForbidden)
 	}
 	status, md := http.StatusNoContent, old.metadata

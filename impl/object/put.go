@@ -45,7 +45,7 @@ func (c *call) put(_ context.Context) *web.Response {
 		resp.Discard()
 	case c.failsIfNoneMatch(old):
 		return web.NewResponse(http.StatusPreconditionFailed)
-	case c.hasUncheckedLock(old):
+	case c.hasUncheckedLock(old.metadata):
 		return web.NewResponse(http.StatusForbidden)
 	case c.promised != nil: // the timestamp arrives in the footer
 	case !old.time.Before(c.time):
@@ -201,9 +201,9 @@ func (c *call) failsIfNoneMatch(old priorState) bool {
 var guardKey = swift.Title(objectlock.GuardHeader)
 
 // hasUncheckedLock reports whether the write would replace an object with a new lock that the proxy has not checked.
-func (c *call) hasUncheckedLock(old priorState) bool {
-	return old.metadata[guardKey] != "" && !c.boolHeader(swift.BackendReplication) &&
-		objectlock.Guards(old.metadata[guardKey], c.Header, c.s.host.Clock.Now())
+func (c *call) hasUncheckedLock(md diskfile.Metadata) bool {
+	return md[guardKey] != "" && !c.boolHeader(swift.BackendReplication) &&
+		objectlock.Guards(md[guardKey], c.Header, c.s.host.Clock.Now())
 }
 
 // checkLockAtCommit makes the write fail if a lock is placed while it is in progress. The lock's guard must not have ended before begun.

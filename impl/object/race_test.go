@@ -83,7 +83,7 @@ func TestGuardRefusesWriteThatBeganBeforeItsEnd(t *testing.T) {
 // A write whose proxy has not checked the lock either precedes the POST that places it, which then fails, or is refused.
 func TestLockRacesUncheckedWrite(t *testing.T) {
 	for behind := time.Duration(0); behind < 3*time.Millisecond; behind += 50 * time.Microsecond {
-		for _, method := range []string{"PUT", "DELETE"} {
+		for _, method := range []string{"PUT", "POST", "DELETE"} {
 			bubble(t, "", func(t *testing.T, n *node) {
 				checkStatus(t, n.put(1, "content"), http.StatusCreated)
 				end := strconv.FormatInt(n.host.Clock.Now().Unix()+60, 10)

@@ -133,7 +133,7 @@ func (c *call) deletePromised() *web.Response {
 	if resp != nil {
 		return resp
 	}
-	if c.hasUncheckedLock(old) {
+	if c.hasUncheckedLock(old.metadata) {
 		return web.NewResponse(http.StatusForbidden)
 	}
 	c.checkLockAtCommit(c.s.host.Clock.Now())

@@ -188,6 +188,7 @@ func TestNewLockOfANullVersionHoldsWithStaleSettings(t *testing.T) {
 	for _, size := range []int{1, 1 << 17} {
 		require.Equal(t, 403, a.do(t, "PUT", "/b/key", strings.NewReader(strings.Repeat("x", size))).status)
 	}
+	require.Equal(t, 403, a.do(t, "POST", "/b/key", nil).status)
 	require.Equal(t, 403, a.do(t, "DELETE", "/b/key", nil).status)
 	require.Equal(t, "4", a.do(t, "HEAD", "/b/key", nil, "X-Newest", "true").header.Get("Content-Length"))
 	require.Equal(t, 202, a.patch(t, "/b/key", objectlock.HoldHeader, "OFF"))

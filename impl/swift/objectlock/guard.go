@@ -28,7 +28,7 @@ func UpdateGuard(old, next http.Header, now time.Time, lifetime time.Duration) {
 // SetChecked signals to object servers that a proxy has checked a PUT or DELETE against the object's lock.
 func SetChecked(h http.Header) { h.Set(checkedHeader, "true") }
 
-// Guards reports whether an object with this value of GuardHeader refuses a PUT or DELETE.
+// Guards reports whether an object with this value of GuardHeader refuses a write.
 func Guards(guard string, request http.Header, now time.Time) bool {
 	until, err := strconv.ParseInt(guard, 10, 64)
 	return err == nil && now.Unix() <= until && request.Get(checkedHeader) == ""
