@@ -135,6 +135,18 @@ func TestMergeFromTakesTheNewerOfBoth(t *testing.T) {
 	})
 }
 
+func TestMergeFromKeepsPolicyOfRecreatedContainer(t *testing.T) {
+	m, _ := simDisk(t, 1)
+	onDisk(t, m.Process("p"), func(p *Pool) {
+		c, tmp := container(p), receive(t, p)
+		require.NoError(t, c.Create(bg, broker.ContainerInit{PutTimestamp: at(50), Policy: 1, Limits: swift.DefaultLimits()}))
+		require.NoError(t, c.MergeTimestamps(bg, at(50), at(50), at(40)))
+		_, err := c.MergeFrom(bg, tmp, "remote-id")
+		require.True(t, swift.Is(err, swift.Conflict), err)
+		require.Equal(t, 1, info(t, c).Policy)
+	})
+}
+
 func TestMergeItemsSurvivesEverything(t *testing.T) {
 	items := []broker.Item{broker.ObjectItem(5, broker.DeletedObject("a", at(9), 0))}
 	for i := range int64(20) {

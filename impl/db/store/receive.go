@@ -220,6 +220,17 @@ func (d *db) copyRows(ctx context.Context, r *broker.File, at *mergeProgress) er
 	}
 }
 
+// checkPolicy returns a Conflict error if a received file would replace the storage policy of a container that
+// has been re-created since the replicas were compared. Their next comparison gives the sender that policy.
+func (d *db) checkPolicy(own, received *broker.Tx) error {
+	a, errA := own.ReplicationInfo()
+	b, errB := received.ReplicationInfo()
+	if err := errors.Join(errA, errB); err != nil || !hasBetterPolicy(a, b) {
+		return err
+	}
+	return swift.E("broker.mergeFrom", d.file, swift.Conflict, errors.New("the received file has an outdated storage policy"))
+}
+
 // finishMerge blocks all other writers with .lock and a transaction that writes nothing. A
 // transaction that wrote would leave a journal next to the new file.
 func (d *db) finishMerge(ctx context.Context, r *broker.File, at mergeProgress, tmp string, from broker.SyncPoint) (newID string, err error) {
@@ -234,6 +245,9 @@ func (d *db) finishMerge(ctx context.Context, r *broker.File, at mergeProgress, 
 			return err
 		}
 		if err := r.Transact(ctx, true, func(rt *broker.Tx) (err error) {
+			if err = d.checkPolicy(t, rt); err != nil {
+				return err
+			}
 			if err = t.MergeIntoReceived(rt, at.point, from); err == nil {
 				newID, err = rt.ID()
 			}
