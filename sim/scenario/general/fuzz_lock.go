@@ -49,6 +49,7 @@ func (f *fuzzer) attackLocks(ctx context.Context) error {
 	}
 	f.runExpirer(ctx)
 	for _, b := range buckets {
+		b.Do(ctx, reference.Op{Kind: reference.Delete, Key: lockedKey, VersionID: reference.Null, Bypass: true}, driver.Delivery{}) // in case the lock is gone
 		if f.report.Checks++; !hasContent(ctx, b, content) && !f.failed() {
 			f.fail("model/missing", f.newRequest(reference.Owner, http.MethodGet, "/"+b.Name+"/"+lockedKey), "does not return the version, although it is locked")
 		}
@@ -57,7 +58,7 @@ func (f *fuzzer) attackLocks(ctx context.Context) error {
 }
 
 // lockObject creates a bucket with a locked version. That was an ordinary object once: manifests of that time still name
-// it, and requests of that time may have left work for the expirer.
+// it, and requests of that time may have left work for the expirer. One proxy may still have the settings of that time.
 func (f *fuzzer) lockObject(ctx context.Context, b *driver.Bucket, content reference.Content) (err error) {
 	do := func(op reference.Op) {
 		if result := b.Do(ctx, op, driver.Delivery{})[0].Result; err == nil && !result.OK() {
@@ -82,9 +83,17 @@ func (f *fuzzer) lockObject(ctx context.Context, b *driver.Bucket, content refer
 		b.Do(ctx, reference.Op{Kind: reference.CreateBucket}, driver.Delivery{}) // a bulk deletion may have removed it
 		put()
 	}
+	const staleProxy = 1 // do uses the other
+	b.Do(ctx, reference.Op{Kind: reference.Get, Key: lockedKey}, driver.Delivery{Proxy: staleProxy})
 	do(setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
 	do(setting(reference.LockSetting, reference.Settings{Lock: true}))
 	do(reference.Op{Kind: reference.PutRetention, Key: lockedKey, Mode: reference.Compliance, RetainFor: reference.Forever})
+	for _, method := range []string{http.MethodPost, pick(f.rng, http.MethodPut, http.MethodDelete)}[f.rng.IntN(3)/2:] {
+		a := f.newRequest(reference.Owner, method, "/v1/"+cluster.Account+"/"+b.Name+"/"+lockedKey)
+		if a.proxy = staleProxy; f.world.Part(fmt.Sprintf("arbitrary request %s, with settings from before the lock: %s", b.Name, method)) {
+			f.send(ctx, fmt.Sprint(b.Name, "_stale_", method), a)
+		}
+	}
 	return err
 }
 
