@@ -45,9 +45,10 @@ type run struct {
 	extraFaults []string // see FaultsOption
 	variation   string
 	stamps      swift.Stamps
-	threshold   int              // shard_container_threshold
-	operations  map[passKind]int // about how many a pass has
-	advances    int              // of the clocks, since the last repair
+	threshold   int               // shard_container_threshold
+	operations  map[passKind]int  // about how many a pass has
+	advances    int               // of the clocks, since the last repair
+	increase    *harness.Increase // of the partition power; nil unless it is in progress
 
 	mu            sync.Mutex // guards the following, and the items
 	report        *engine.Report
@@ -98,6 +99,7 @@ func Run(ctx context.Context, w *engine.World, variation string) (*engine.Report
 	if err == nil {
 		err = r.play(ctx)
 	}
+	r.increase.Abort()
 	if err != nil {
 		return nil, errors.Join(err, r.cluster.Stop())
 	}

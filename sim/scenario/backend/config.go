@@ -123,10 +123,19 @@ func (r *run) setThreshold(phase int) {
 
 // changeRings gives some nodes other rings for a phase. After finish all nodes have the same.
 func (r *run) changeRings(ctx context.Context, phase int) (finish func(context.Context) error, err error) {
-	if r.rings == sameRings || r.rings == changedRings && phase < phases || !r.world.Part(fmt.Sprintf("phase %d: the rings are %s", phase, r.rings)) {
+	if r.rings == sameRings || r.rings != conflictingRings && phase < phases || !r.world.Part(fmt.Sprintf("phase %d: the rings are %s", phase, r.rings)) {
 		return func(context.Context) error { return nil }, nil
 	}
 	rng := r.world.Stream(fmt.Sprint("rings in phase ", phase))
+	if r.rings == increasedRings {
+		r.note(nil, "a partition power increase begins")
+		r.increase = harness.NewIncreaseOf(ctx, r.world, r.cluster, r.cluster.Policies().ByIndex(r.subject.policy), time.Minute, rng.IntN(4) == 0)
+		return func(context.Context) error {
+			increase := r.increase
+			r.increase = nil
+			return errors.Join(increase.Await(r.report), increase.CheckLeftovers(r.report))
+		}, nil
+	}
 	nodes := rng.Perm(len(r.cluster.Nodes()))
 	if r.rings == changedRings {
 		e := plan.Event{Kind: "ring-change", Target: r.name(nodes[0]) + "/d1", For: time.Second, Args: map[string]string{"weight": pick(rng, "0", "30", "300")}}

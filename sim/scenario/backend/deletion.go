@@ -82,8 +82,8 @@ func (r *run) deleteShardedContainer(ctx context.Context) error {
 	return nil
 }
 
-// deleteAccount deletes the account on one primary, after some writes whose rows no daemon has moved. The reapers must delete every
-// object, and then the container.
+// deleteAccount deletes the account on one primary, after some writes whose rows no daemon has moved. Its reaper must take over the
+// shares of the others and delete every object. The container must follow.
 func (r *run) deleteAccount(ctx context.Context) error {
 	const maxSweeps = 10
 	rd, c := r.newRound(ctx, "the account is deleted", false), r.containers[0]
@@ -98,6 +98,13 @@ func (r *run) deleteAccount(ctx context.Context) error {
 	account := swift.Path{Account: c.path.Account}
 	node := pick(rd.rng, r.primaries("account", account)...)
 	rd.do(request{node: node, ring: "account", method: http.MethodDelete, path: account, header: harness.Header{"X-Timestamp": r.now().Internal()}})
+	r.sweep(ctx, daemon.AccountReaper)
+	for _, it := range r.items {
+		hasData := func(node int) bool { return r.hasData(it, node) }
+		if r.report.Checks++; it.isObject() && slices.ContainsFunc(rd.allNodes(), hasData) && !r.failed() {
+			r.violate("healed objects/unreaped", it, "%s has the deletion of its account, but a pass of each account-reaper has left it", r.name(node))
+		}
+	}
 	kinds := append([]daemon.Kind{daemon.AccountReaper}, r.subject.repairers...)
 	exists := func(node int) bool {
 		return rd.do(request{node: node, ring: "container", method: http.MethodHead, path: c.path}).status != http.StatusNotFound
@@ -109,12 +116,6 @@ func (r *run) deleteAccount(ctx context.Context) error {
 		r.cluster.AdvanceClocks(time.Hour)
 		rd.rng.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
 		r.sweep(ctx, kinds...)
-	}
-	for _, it := range r.items {
-		hasData := func(node int) bool { return r.hasData(it, node) }
-		if r.report.Checks++; it.isObject() && slices.ContainsFunc(rd.allNodes(), hasData) && !r.failed() {
-			r.violate("healed objects/unreaped", it, "the account-reapers have deleted its container, but not the object")
-		}
 	}
 	return ctx.Err()
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -91,6 +92,9 @@ func (r *run) roundTrip(ctx context.Context, req request) response {
 	partition, port := r.locate(req.ring, req.path)
 	if req.second {
 		port += secondPort
+	}
+	if next := r.cluster.Ring(req.ring).Info().NextPartPower; next != 0 {
+		req.header = harness.MergeHeaders(req.header, harness.Header{swift.BackendNextPartPower: strconv.Itoa(next)})
 	}
 	url := fmt.Sprintf("http://%s:%d/d1/%d%s?%s", r.cluster.Nodes()[req.node].IP, port, partition, swift.QuotePath(req.path.String()), req.query)
 	return r.exchange(ctx, req.method, url, req.header, req.body)

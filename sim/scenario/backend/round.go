@@ -177,7 +177,7 @@ func (rd *round) stressDaemon() (endFault func()) {
 		}
 	}
 	pause := pick(rd.rng, 0, 0, time.Second, 3*time.Second)
-	if time.Sleep(pause); pause > time.Second { // the write-ahead log no longer has the files
+	if time.Sleep(pause); pause > time.Second && rd.increase == nil { // the write-ahead log no longer has the files
 		rd.rewriteAsPython2(pick(rd.rng, rd.hot...))
 	}
 	checkHandoff := rd.watchHandoff()

@@ -71,6 +71,7 @@ const (
 	sameRings        = "same"
 	changedRings     = "changed"     // half of the nodes get a rebalanced ring late
 	conflictingRings = "conflicting" // each of two nodes takes the other for the primary
+	increasedRings   = "increased"   // the partition power of the objects is increased
 )
 
 func (r *run) readOptions() error {
@@ -82,7 +83,7 @@ func (r *run) readOptions() error {
 	if err != nil {
 		return err
 	}
-	rings := []string{sameRings, sameRings, sameRings, changedRings, conflictingRings}
+	rings := []string{sameRings, sameRings, sameRings, changedRings, conflictingRings, increasedRings}
 	j, err := r.choose(RingsOption, rings)
 	if err != nil {
 		return err
@@ -90,6 +91,12 @@ func (r *run) readOptions() error {
 	r.subject, r.rings = &all[i], rings[j]
 	if r.subject.shards() && r.rings == conflictingRings && r.world.Options[RingsOption] == "" {
 		r.rings = changedRings // sharders decide by conditional writes, which allow one replica to move at a time
+	}
+	if r.rings == increasedRings && r.subject.hasDatabases() {
+		if r.world.Options[RingsOption] != "" {
+			return fmt.Errorf("the option %s is %s, which the subject %s rules out; set the option %s to objects or fragments", RingsOption, r.rings, r.subject.name, SubjectOption)
+		}
+		r.rings = sameRings
 	}
 	if r.subject.usesQuorums() && r.world.Options[RingsOption] == "" {
 		r.rings = sameRings // a majority of one ring need not be one of another

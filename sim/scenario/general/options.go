@@ -55,7 +55,7 @@ func IsBackendSeed(seed uint64) bool { return (&engine.World{Seed: seed}).Halve(
 
 func (r *run) readOptions() error {
 	r.mode = stratified(r.world, "mode", calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive, exhaustive)
-	name := stratified(r.world, "operator", "none", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "relink", "account", "keystone", "keystone")
+	name := stratified(r.world, "operator", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "rotation", "relink", "account", "keystone", "keystone")
 	_, named := r.world.Options[OperatorOption]
 	if named && r.mode == exhaustive {
 		r.mode = budget

@@ -98,8 +98,14 @@ func StartIncrease(ctx context.Context, w *engine.World, c *cluster.Cluster, wit
 // NewIncrease is like StartIncrease for a caller that has decided on an increase, and on whether it
 // is canceled.
 func NewIncrease(ctx context.Context, w *engine.World, c *cluster.Cluster, within time.Duration, cancel bool) *Increase {
-	rng, all := w.Stream("increase"), c.Policies().All()
-	x := &Increase{world: w, cluster: c, policy: all[rng.IntN(len(all))], rng: rng, done: make(chan error, 1)}
+	all := c.Policies().All()
+	return NewIncreaseOf(ctx, w, c, all[w.Stream("policy of the increase").IntN(len(all))], within, cancel)
+}
+
+// NewIncreaseOf is like NewIncrease for a given storage policy.
+func NewIncreaseOf(ctx context.Context, w *engine.World, c *cluster.Cluster, p *policy.Policy, within time.Duration, cancel bool) *Increase {
+	rng := w.Stream("increase")
+	x := &Increase{world: w, cluster: c, policy: p, rng: rng, done: make(chan error, 1)}
 	ctx, x.stop = context.WithCancel(ctx)
 	go func() {
 		_ = host.Sleep(ctx, time.Duration(rng.Int64N(int64(within)))) // run returns the error
