@@ -22,7 +22,7 @@ import (
 
 // mutateSeeds returns seeds of the default scenario that include every kind of run.
 func mutateSeeds() (seeds []uint) {
-	const lastGeneral, lastBackend = 40, 160
+	const lastGeneral, lastBackend = 60, 160
 	for seed := uint(1); seed <= scenario.Round*scenario.Stride; seed++ {
 		if seed <= lastGeneral || seed <= lastBackend && general.IsBackendSeed(uint64(seed)) || seed%scenario.Stride == 0 {
 			seeds = append(seeds, seed)

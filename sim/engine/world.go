@@ -41,7 +41,8 @@ type World struct {
 	Options map[string]string
 
 	order    Order
-	halvings int // see Halve
+	// skipped counts the lower seeds that Split has put in the other group.
+	skipped uint64
 	start    time.Time
 	trace    tracer
 	nextGC   atomic.Uint64 // heap size at which garbage is collected
@@ -69,17 +70,25 @@ func (w *World) Stream(name string) *rand.Rand { return stream(w.Seed, name) }
 // Stratified returns a random number below n. The seeds 1 to n get each number once, as do the next n, and
 // so on. A few seeds then cover all choices, which independent draws often do not.
 func (w *World) Stratified(name string, n int) int {
-	index := (w.Seed - 1) >> w.halvings
+	index := w.Seed - 1 - w.skipped
 	block, position := index/uint64(n), index%uint64(n)
 	return stream(block, "stratified "+name).Perm(n)[position]
 }
 
-// Halve reports true for one of the seeds 1 and 2, one of 3 and 4, and so on. Afterwards [World.Stratified] counts these pairs, so
-// that each half of the seeds covers all choices.
-func (w *World) Halve(name string) bool {
-	first := w.Stratified(name, 2) == 0
-	w.halvings++
-	return first
+// Split reports true for one of the seeds 1 to n, one of the next n, and so on. Afterwards [World.Stratified] counts only the
+// seeds with the same result, so that each group covers all choices.
+func (w *World) Split(name string, n int) bool {
+	size, index := uint64(n), w.Seed-1-w.skipped
+	block, position := index/size, index%size
+	chosen := uint64(stream(block, "split "+name).IntN(n))
+	if position == chosen {
+		w.skipped += index - block
+		return true
+	}
+	if w.skipped += block; position > chosen {
+		w.skipped++
+	}
+	return false
 }
 
 func stream(seed uint64, name string) *rand.Rand {

@@ -140,15 +140,14 @@ func TestStratified(t *testing.T) {
 	require.NotEqual(t, orders[0], orders[1])
 }
 
-func TestEachHalfCoversAllChoices(t *testing.T) {
-	const n = 7
+func TestEachGroupCoversAllChoices(t *testing.T) {
+	all := []int{0, 1, 2, 3, 4, 5, 6}
 	choices := map[bool][]int{}
-	for i := range 2 * n {
+	for i := range 3 * len(all) {
 		w := &World{Seed: uint64(1 + i)}
-		half := w.Halve("half")
-		choices[half] = append(choices[half], w.Stratified("choice", n))
+		group := w.Split("group", 3)
+		choices[group] = append(choices[group], w.Stratified("choice", len(all)))
 	}
-	for _, half := range []bool{false, true} {
-		require.ElementsMatch(t, []int{0, 1, 2, 3, 4, 5, 6}, choices[half])
-	}
+	require.ElementsMatch(t, all, choices[true])
+	require.ElementsMatch(t, append(all, all...), choices[false])
 }

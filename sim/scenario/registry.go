@@ -111,7 +111,7 @@ func Registry() map[string]*Entry {
 
 func generalEntry() *Entry {
 	return &Entry{
-		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Half of the seeds send single copies to the storage servers instead. Takes seconds.",
+		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Two thirds of the seeds send single copies to the storage servers instead. Takes seconds.",
 		Run: general.Run, Options: []string{
 			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.PolicyOption, general.CodeOption,
 			general.OutagesOption, general.HealthOption, general.FuzzOption, general.S3ACLOption, general.VaryOption, harness.EncryptionOption,

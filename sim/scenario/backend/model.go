@@ -14,6 +14,7 @@ type container struct {
 	path    swift.Path
 	policy  int
 	created swift.Timestamp
+	targets int // the containers to which it has been synced, of which only the last still is
 }
 
 // itemKind is what the writes of an item change.

@@ -18,17 +18,24 @@ const (
 	syncKey = "key"
 )
 
-// syncTarget returns the path to which a container or an object is synced.
-func syncTarget(p swift.Path) swift.Path {
-	p.Container += "-target"
+// syncTarget returns the path to which the container, or one of its objects, is synced.
+func (c *container) syncTarget(p swift.Path) swift.Path {
+	p.Container += fmt.Sprint("-target", c.targets)
 	return p
 }
 
-// addSyncTarget creates the target of a container, and returns the headers that make the container sync to it.
-func (rd *round) addSyncTarget(c *container) harness.Header {
-	target, key := syncTarget(c.path), harness.Header{"X-Container-Sync-Key": syncKey}
-	rd.fail(harness.SendToPrimaries(rd.ctx, rd.cluster, http.MethodPut, "container", target, harness.MergeHeaders(harness.PolicyHeader(replicated, c.created), key)))
-	return harness.MergeHeaders(harness.Header{"X-Container-Sync-To": "//realm/here" + swift.QuotePath(target.String())}, key)
+// addSyncTarget creates a container and makes the round's container sync to it. Some primaries learn of that only by replication.
+func (rd *round) addSyncTarget() {
+	c := rd.container
+	c.targets++
+	target, header := c.syncTarget(c.path), harness.MergeHeaders(harness.PolicyHeader(replicated, rd.now()), harness.Header{"X-Container-Sync-Key": syncKey})
+	rd.fail(harness.SendToPrimaries(rd.ctx, rd.cluster, http.MethodPut, "container", target, header))
+	header["X-Container-Sync-To"] = "//realm/here" + swift.QuotePath(target.String())
+	for _, node := range rd.primaries("container", c.path)[rd.rng.IntN(3):] {
+		if resp := rd.do(request{node: node, ring: "container", method: http.MethodPost, path: c.path, header: header, remark: fmt.Sprintf(", sync to %q", target)}); !resp.ok() {
+			rd.violate("model/unavailable", nil, "%s responds with %d to a POST of %q, although there is no fault", rd.name(node), resp.status, c.path)
+		}
+	}
 }
 
 // drawPolicy chooses the storage policy of a new write of a quorum item. It turns a POST into a PUT where
@@ -101,7 +108,7 @@ func (r *run) unpropagated(seen *check.Seen) (problems []check.Violation) {
 		expect("lost", it.path, replicated, want)
 		expect("misplaced", it.path, otherPolicy, nil)
 		if r.subject.syncs() {
-			expect("unsynced", syncTarget(it.path), replicated, want)
+			expect("unsynced", it.container.syncTarget(it.path), replicated, want)
 		}
 	}
 	return problems

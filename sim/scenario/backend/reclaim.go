@@ -68,8 +68,9 @@ func (r *run) reclaimableSuffixes() (suffixes []string) {
 		if !slices.ContainsFunc(it.writes, r.isUnhashed) {
 			continue
 		}
-		if suffixes = append(suffixes, r.cluster.Hasher().Hash(it.path).Suffix()); r.subject.syncs() {
-			suffixes = append(suffixes, r.cluster.Hasher().Hash(syncTarget(it.path)).Suffix())
+		suffixes = append(suffixes, r.cluster.Hasher().Hash(it.path).Suffix())
+		for n := 1; r.subject.syncs() && n <= it.container.targets; n++ {
+			suffixes = append(suffixes, r.cluster.Hasher().Hash((&container{targets: n}).syncTarget(it.path)).Suffix())
 		}
 	}
 	return suffixes

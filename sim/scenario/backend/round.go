@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/sim/scenario/harness"
 )
 
 // round is some writes to a few items of one partition, a pass of a daemon that has work because of them, and what happens meanwhile.
@@ -79,6 +80,10 @@ func (rd *round) play() error {
 		rd.note(nil, "shard_container_threshold is %d", rd.threshold)
 	}
 	rd.drawContainer()
+	if rd.subject.syncs() && (rd.container.targets == 0 || rd.oneIn(15) && rd.part("the container gets a new sync target")) {
+		time.Sleep(harness.DeviceRecoveryTimeout) // after the fault of the last round
+		rd.addSyncTarget()
+	}
 	for range pick(rd.rng, 1, 2, 4, 6) {
 		if it := rd.drawItem(); !slices.Contains(rd.hot, it) {
 			rd.hot = append(rd.hot, it)

@@ -334,12 +334,8 @@ func (rd *round) addContainer(onAllPrimaries bool) {
 	if !onAllPrimaries {
 		nodes = pick(rd.rng, nodes, nodes[1:], []int{rd.node})
 	}
-	header := harness.PolicyHeader(policy, c.created)
-	if rd.subject.syncs() {
-		header = harness.MergeHeaders(header, rd.addSyncTarget(c))
-	}
 	for _, node := range nodes {
-		rd.do(request{node: node, ring: "container", method: http.MethodPut, path: c.path, header: header})
+		rd.do(request{node: node, ring: "container", method: http.MethodPut, path: c.path, header: harness.PolicyHeader(policy, c.created)})
 	}
 }
 

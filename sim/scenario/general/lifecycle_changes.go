@@ -24,7 +24,7 @@ const rulesMaxAge = 11 * time.Second
 
 // addLifecycleBuckets adds buckets with a few versions and uploads, and without rules.
 func (r *run) addLifecycleBuckets(ctx context.Context) (added []*bucket) {
-	count := 6
+	count := 10
 	if r.features != nil { // the run is about these features
 		count = 24
 	}

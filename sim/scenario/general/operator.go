@@ -157,7 +157,7 @@ type rotation struct {
 	*harness.Rotation
 }
 
-func (*rotation) favours() []string { return []string{swiftAPI} }
+func (*rotation) favours() []string { return []string{swiftAPI, conditions} }
 
 func (t *rotation) configure(c cluster.Config) cluster.Config { return harness.Encrypt(t.world, c) }
 

@@ -42,7 +42,7 @@ func choosesBackend(w *engine.World) (bool, error) {
 		}
 	}
 	if forBackend == nil && forClients == nil {
-		return w.Halve(backendMode), nil
+		return drawsBackend(w), nil
 	}
 	if forBackend != nil && forClients != nil {
 		return false, fmt.Errorf("the option %s selects the mode %s, which rules out %s; remove one", forBackend[0], backendMode, forClients[0])
@@ -51,7 +51,10 @@ func choosesBackend(w *engine.World) (bool, error) {
 }
 
 // IsBackendSeed reports whether a seed without options has the mode backend.
-func IsBackendSeed(seed uint64) bool { return (&engine.World{Seed: seed}).Halve(backendMode) }
+func IsBackendSeed(seed uint64) bool { return drawsBackend(&engine.World{Seed: seed}) }
+
+// drawsBackend gives two seeds in three to the mode backend, whose runs take a seventh of the time.
+func drawsBackend(w *engine.World) bool { return !w.Split("clients", 3) }
 
 func (r *run) readOptions() error {
 	r.mode = stratified(r.world, "mode", calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive, exhaustive)
