@@ -14,7 +14,7 @@ func daemonPassBugs() []Mutant {
 			Edits: []Edit{{"impl/object/updater/limiter.go", "		b.ready = max(b.ready, now) + l.gap\n", ""}},
 		}, {
 			Name: "sync-stuck-behind-one", Bug: "container-sync stops sending after one object that it cannot send",
-			Scenario: "settled", Property: "settled/synced by one node of three, past what is lost",
+			Scenario: "backend", Options: map[string]string{"subject": "sync"}, Property: "copies/unsynced",
 			Edits: []Edit{{"impl/container/syncer/container.go", "good = j.syncRow(ctx, item.Object()) && good\n", "good = good && j.syncRow(ctx, item.Object())\n"}},
 		}, {
 			Name: "old-settings-remembered", Bug: "a request for a container during a change of its ACL makes proxies cache the old ACL",

@@ -10,7 +10,7 @@ func partitionPowerBugs() []Mutant {
 			Edits: []Edit{{"impl/object/relinker/state.go", "\t\ts.PrevPartPower = &old.PartPower\n", "\t\ts.PrevPartPower, s.Done = &old.PartPower, old.Done\n"}},
 		}, {
 			Name: "relinker-skips-new-directories", Bug: "the relinker links only the objects that the new partition already has, and the cleanup deletes the others",
-			Scenario: "random", Options: on, Property: "durability/lost",
+			Scenario: "backend", Options: map[string]string{"subject": "objects", "rings": "increased"}, Property: "copies/lost",
 			Edits: []Edit{{"impl/storage/diskfile/relinker.go", "\tfor _, file := range m.required() {\n", "\tfor _, file := range m.required() {\n\t\tif len(m.cur) == 0 {\n\t\t\tbreak\n\t\t}\n"}},
 		}, {
 			Name: "links-removed-with-handoff", Bug: "during a partition power increase, reverting a directory also removes the objects that have their other link in it, which were not sent",

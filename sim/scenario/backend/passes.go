@@ -20,6 +20,9 @@ func (r *run) pass(ctx context.Context, node int, kind daemon.Kind, options map[
 	if kind == daemon.ContainerSharder {
 		options = map[string]string{"shard_container_threshold": strconv.Itoa(r.threshold)}
 	}
+	if kind == daemon.ContainerSync && !slices.Contains(r.syncers(), node) {
+		return nil
+	}
 	if kind == daemon.ContainerReconciler {
 		for _, it := range r.items {
 			it.mayHaveMoved = true

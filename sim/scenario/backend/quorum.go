@@ -24,6 +24,14 @@ func (c *container) syncTarget(p swift.Path) swift.Path {
 	return p
 }
 
+// syncers returns the nodes that run container-sync. In most runs that is a single primary, since each sends what the others have skipped.
+func (r *run) syncers() []int {
+	if len(r.containers) == 0 {
+		return nil
+	}
+	return r.primaries("container", r.containers[0].path)[:pick(r.world.Stream("syncers"), 1, 1, 3)]
+}
+
 // addSyncTarget creates a container and makes the round's container sync to it. Some primaries learn of that only by replication.
 func (rd *round) addSyncTarget() {
 	c := rd.container

@@ -48,8 +48,8 @@ type round struct {
 func (r *run) newRound(ctx context.Context, title string, crashes bool) *round {
 	rd := &round{run: r, ctx: ctx, rng: r.world.Stream(title), title: title, crashes: crashes, kills: map[int][]func(){}}
 	rd.node, rd.daemon, rd.partition = rd.anyNode(), pick(rd.rng, r.subject.daemons...), rd.rng.Uint32N(1<<partPower)
-	if rd.daemon == daemon.ContainerSync && len(r.containers) > 0 { // a handoff sends nothing
-		rd.node = pick(rd.rng, r.primaries("container", r.containers[0].path)...)
+	if syncers := r.syncers(); rd.daemon == daemon.ContainerSync && len(syncers) > 0 {
+		rd.node = pick(rd.rng, syncers...)
 	}
 	rd.lateOneIn, rd.queuesOneIn = pick(rd.rng, 2, 8, 30), pick(rd.rng, 1, 3, 10)
 	return rd
