@@ -208,9 +208,7 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 			next.Del(objectlock.MarkHeader)
 		}
 	}
-	if _, role := objectlock.BucketOf(p.c.path.Container); role == objectlock.Current {
-		objectlock.UpdateGuard(v.Metadata, next, now, time.Duration(p.c.opts.recheckContainer)*time.Second+guardMargin)
-	}
+	objectlock.UpdateGuard(v.Metadata, next, now, time.Duration(p.c.opts.recheckContainer)*time.Second+guardMargin)
 	return next, objectlock.CheckChange(v.Metadata, next, objectlock.BypassesGovernance(request), now)
 }
 

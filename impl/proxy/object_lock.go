@@ -33,6 +33,7 @@ func (c *call) enforceLock(t target) *web.Response {
 		return c.protectParts(bucket)
 	case role == objectlock.Versions:
 		if objectlock.RollsBack(h) || !deletes && objectlock.CreatesVersion(c.path.Object, c.stamp) {
+			objectlock.SetChecked(h)
 			return nil
 		}
 	case !c.hasObjectLock(t, bucket) && (!deletes || t.container.VersionsContainer() == ""):
@@ -50,7 +51,9 @@ func (c *call) enforceLock(t target) *web.Response {
 	case err != nil:
 		return updateErrorResponse(err)
 	}
-	objectlock.SetChecked(h)
+	if r.lockedBucket || r.marked { // otherwise a lock may yet be placed, whose guard must refuse the write
+		objectlock.SetChecked(h)
+	}
 	return nil
 }
 
@@ -110,6 +113,7 @@ type removal struct {
 	replicas
 	isVersion    bool // the object is in a versions container, rather than in the bucket
 	lockedBucket bool // the bucket has object lock, or its settings are unknown
+	marked       bool // the deletion mark keeps locks away
 	// copied is the path of the object's surviving copy, if hasCopy is set.
 	copied  swift.Path
 	hasCopy bool
@@ -143,6 +147,7 @@ func (r *removal) check() error {
 	case err != nil:
 		return err
 	}
+	r.marked = true
 	return r.preserve(result.Object, result.Metadata)
 }
 

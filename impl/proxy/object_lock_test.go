@@ -195,6 +195,32 @@ func TestNewLockOfANullVersionHoldsWithStaleSettings(t *testing.T) {
 	require.Equal(t, 204, a.do(t, "DELETE", "/b/key", nil).status)
 }
 
+// The proxy's settings predate Object Lock, so it leaves no deletion mark and sends an ordinary POST.
+func TestNewLockHoldsAgainstAWriteThatWasCheckedBeforeIt(t *testing.T) {
+	for _, method := range []string{"POST", "DELETE"} {
+		a := startBucket(t, "X-Container-Sysmeta-Versions-Container", "%00versions%00b")
+		target := a.putVersion(t)
+		with := func(h http.Header) { h.Set("X-Timestamp", swift.TimestampOf(time.Now().Add(time.Minute)).Internal()) }
+		if method == "DELETE" { // it follows the archiving of a null version
+			copied, err := swift.ParsePath("/" + path.Base(a.url) + swift.Unquote(target))
+			require.NoError(t, err)
+			target, with = "/b/key", func(h http.Header) { objectlock.SetArchivedAs(h, copied) }
+			require.Equal(t, 201, a.internal(t, "PUT", target, nil).status)
+		}
+		lock := sync.OnceValue(func() int { return a.patch(t, target, objectlock.HoldHeader, "ON") })
+		lockFirst := func(server string, req *web.Request) *web.Response {
+			if strings.HasPrefix(server, "object") && req.Method == method && req.Header.Get(metaupdate.ExclusiveHeader) == "" {
+				lock()
+			}
+			return nil
+		}
+		a.intercept.Store(&lockFirst)
+		require.Equal(t, 403, a.internal(t, method, target, with).status, method)
+		require.Equal(t, 202, lock())
+		require.Equal(t, "ON", a.internal(t, "HEAD", target, nil).header.Get(objectlock.HoldHeader), method)
+	}
+}
+
 func TestNewLockHoldsAgainstAPutInProgress(t *testing.T) {
 	a := startWithContainers(t)
 	for _, key := range []string{"/c/key", "/ec/key"} {

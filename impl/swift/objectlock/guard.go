@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// A proxy checks the lock of a null version, which is stored in the bucket itself, only if its cached settings
-// show object lock. For as long as such a cache may be older than a new lock, the object has a guard, and
-// object servers refuse writes that no proxy has checked.
+// Unless its cached settings show object lock, a proxy does not check the lock of a null version, and does not keep
+// a lock from being placed between its check of another version and its write. For as long as such a cache may be older
+// than a new lock, the object has a guard, and object servers refuse writes that no proxy has checked.
 const (
 	// GuardHeader is the Unix time at which the guard ends.
 	GuardHeader   = MetadataPrefix + "Guarded-Until"
