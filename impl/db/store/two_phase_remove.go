@@ -292,7 +292,10 @@ func (d *db) mergeWithHidden(ctx context.Context, hidden string) error {
 	case swift.Is(sharding, swift.Conflict), info.DeleteTimestamp > info.PutTimestamp && info.Count == 0, hasBetterPolicy(visible, info):
 		err = d.mergeHiddenRows(ctx, hidden)
 	default:
-		err = d.mergeIntoHiddenCopy(ctx, hidden, info.ID)
+		// The database's policy may still win once its rows are counted, or it may have begun to shard.
+		if err = d.mergeIntoHiddenCopy(ctx, hidden, info.ID); swift.Is(err, swift.Conflict) {
+			err = d.mergeHiddenRows(ctx, hidden)
+		}
 	}
 	if err != nil {
 		return err

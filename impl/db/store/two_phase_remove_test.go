@@ -213,6 +213,23 @@ func TestUnhideKeepsPolicyOfRecreatedContainer(t *testing.T) {
 	require.Equal(t, 1, info.Policy)
 }
 
+// The hidden replica's policy wins only as long as its late row counts, which the new database has deleted.
+func TestUnhideOfContainerThatTheMergeEmpties(t *testing.T) {
+	c := newContainer(t, newPool(t, nil), "c")
+	require.NoError(t, c.Update(bg, func(x *broker.ContainerTx) error { return x.MarkDeleted(at(10)) }))
+	require.NoError(t, c.PutObject(bg, object("late", 5)))
+	_, err := c.RemoveIf(bg, func(*broker.ReplicationInfo) bool {
+		require.NoError(t, c.Create(bg, broker.ContainerInit{PutTimestamp: at(20), Policy: 1, Limits: swift.DefaultLimits()}))
+		require.NoError(t, c.MergeItems(bg, []broker.Item{broker.ObjectItem(0, broker.DeletedObject("late", at(25), 0))}, ""))
+		require.NoError(t, c.Update(bg, func(x *broker.ContainerTx) error { return x.MarkDeleted(at(30)) }))
+		return false
+	})
+	require.NoError(t, err)
+	hidden, err := c.Hidden(bg)
+	require.NoError(t, err)
+	require.False(t, hidden)
+}
+
 // A row acknowledged just before its container is hidden is present after Unhide.
 func TestRowSurvivesHiding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
