@@ -26,20 +26,21 @@ func (c *container) syncTarget(p swift.Path) swift.Path {
 
 // syncers returns the nodes that run container-sync. In most runs that is a single primary, since each sends what the others have skipped.
 func (r *run) syncers() []int {
-	if len(r.containers) == 0 {
+	if len(r.containers) == 0 || !r.subject.syncs() {
 		return nil
 	}
 	return r.primaries("container", r.containers[0].path)[:pick(r.world.Stream("syncers"), 1, 1, 3)]
 }
 
-// addSyncTarget creates a container and makes the round's container sync to it. Some primaries learn of that only by replication.
+// addSyncTarget creates a container and makes the round's container sync to it. Some primaries learn of that only by replication,
+// which does not reset their sync points, as in Swift. The first must therefore get the request.
 func (rd *round) addSyncTarget() {
 	c := rd.container
 	c.targets++
 	target, header := c.syncTarget(c.path), harness.MergeHeaders(harness.PolicyHeader(replicated, rd.now()), harness.Header{"X-Container-Sync-Key": syncKey})
 	rd.fail(harness.SendToPrimaries(rd.ctx, rd.cluster, http.MethodPut, "container", target, header))
 	header["X-Container-Sync-To"] = "//realm/here" + swift.QuotePath(target.String())
-	for _, node := range rd.primaries("container", c.path)[rd.rng.IntN(3):] {
+	for _, node := range rd.primaries("container", c.path)[:1+rd.rng.IntN(3)] {
 		if resp := rd.do(request{node: node, ring: "container", method: http.MethodPost, path: c.path, header: header, remark: fmt.Sprintf(", sync to %q", target)}); !resp.ok() {
 			rd.violate("model/unavailable", nil, "%s responds with %d to a POST of %q, although there is no fault", rd.name(node), resp.status, c.path)
 		}
