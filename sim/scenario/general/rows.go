@@ -139,7 +139,11 @@ func (r *run) expectRowsKept(ctx context.Context) (verify func()) {
 func removedRows(before, after *check.Seen, mayHaveLostData func(node string) bool) (removed []check.Row) {
 	remaining, byName := map[database]bool{}, rowsByName(after)
 	for _, d := range after.Databases {
-		remaining[database{d.Device, swift.Path{Account: d.Account, Container: d.Container}}] = true
+		// A sharder removes its copy of a shard after cleaving, and creates another for the next source.
+		replaced := d.Handoff && !slices.ContainsFunc(before.Databases, func(old check.Database) bool { return old.ID == d.ID })
+		if !replaced {
+			remaining[database{d.Device, swift.Path{Account: d.Account, Container: d.Container}}] = true
+		}
 	}
 	for _, row := range before.Rows {
 		from := databaseOf(row)
