@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"apus/impl/client/metaupdate"
 	"apus/impl/proxy/fanout"
@@ -208,7 +207,7 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 			next.Del(objectlock.MarkHeader)
 		}
 	}
-	objectlock.UpdateGuard(v.Metadata, next, now, time.Duration(p.c.opts.recheckContainer)*time.Second+guardMargin)
+	objectlock.UpdateGuard(v.Metadata, next, now, p.c.guardLifetime())
 	return next, objectlock.CheckChange(v.Metadata, next, objectlock.BypassesGovernance(request), now)
 }
 

@@ -32,7 +32,10 @@ func (c *call) enforceLock(t target) *web.Response {
 	case role == objectlock.Parts:
 		return c.protectParts(bucket)
 	case role == objectlock.Versions:
-		if objectlock.RollsBack(h) || !deletes && objectlock.CreatesVersion(c.path.Object, c.stamp) {
+		if objectlock.RollsBack(h) { // the lock of its own PUT has no guard, unlike one that another client has placed
+			return nil
+		}
+		if !deletes && objectlock.CreatesVersion(c.path.Object, c.stamp) {
 			objectlock.SetChecked(h)
 			return nil
 		}
@@ -51,14 +54,22 @@ func (c *call) enforceLock(t target) *web.Response {
 	case err != nil:
 		return updateErrorResponse(err)
 	}
-	if r.lockedBucket || r.marked { // otherwise a lock may yet be placed, whose guard must refuse the write
+	switch {
+	case !r.lockedBucket && !r.marked: // a lock may yet be placed, whose guard must refuse the write
+	case r.replacesLink: // a stale replica may still have the guard of the null version that was archived
 		objectlock.SetChecked(h)
+	default:
+		objectlock.SetCheckedAgainst(h, r.metadata)
 	}
 	return nil
 }
 
 // guardMargin is how much longer the guard of a new lock lasts than cached settings, for clock skew and requests in flight.
 const guardMargin = time.Minute
+
+func (c *call) guardLifetime() time.Duration {
+	return time.Duration(c.opts.recheckContainer)*time.Second + guardMargin
+}
 
 // hasObjectLock reports whether the target's bucket may have object lock, according to its cached settings.
 func (c *call) hasObjectLock(t target, bucket string) bool {
@@ -111,9 +122,11 @@ var errDuplicate = errors.New("the version exists already")
 // removal is a PUT or DELETE that may destroy a version.
 type removal struct {
 	replicas
-	isVersion    bool // the object is in a versions container, rather than in the bucket
-	lockedBucket bool // the bucket has object lock, or its settings are unknown
-	marked       bool // the deletion mark keeps locks away
+	isVersion    bool        // the object is in a versions container, rather than in the bucket
+	lockedBucket bool        // the bucket has object lock, or its settings are unknown
+	marked       bool        // the deletion mark keeps locks away
+	metadata     http.Header // against which the write was last checked
+	replacesLink bool
 	// copied is the path of the object's surviving copy, if hasCopy is set.
 	copied  swift.Path
 	hasCopy bool
@@ -126,10 +139,10 @@ func (r *removal) check() error {
 	if err != nil {
 		return err
 	}
-	if v.Object == nil {
+	if r.metadata = v.Metadata; v.Object == nil {
 		return r.checkHandoffs(v)
 	}
-	if !r.destroys(v.Object) {
+	if r.replacesLink = !r.isVersion && objectlock.IsLink(v.Object); !r.destroys(v.Object) {
 		return nil
 	}
 	if err := r.allowed(v.Object, v.Metadata); err != nil {
@@ -174,6 +187,7 @@ func (r *removal) destroys(object http.Header) bool {
 
 func (r *removal) allowed(object, metadata http.Header) error {
 	c := r.c
+	r.metadata = metadata
 	if !r.hasCopy && objectlock.Of(metadata).Protects(objectlock.BypassesGovernance(c.req.Header), c.host.Clock.Now()) {
 		if r.isVersion && c.req.Method == http.MethodPut && !c.stamped && c.declaresETagOf(object) {
 			return errDuplicate
@@ -223,6 +237,7 @@ func (r *removal) preserve(object, metadata http.Header) error {
 		if next == nil {
 			return nil, nil
 		}
+		objectlock.UpdateGuard(v.Metadata, next, now, c.guardLifetime())
 		return next, objectlock.CheckChange(v.Metadata, next, true, now)
 	})
 	if errors.Is(err, metaupdate.ErrNotFound) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/client/info"
@@ -218,6 +219,32 @@ func TestNewLockHoldsAgainstAWriteThatWasCheckedBeforeIt(t *testing.T) {
 		require.Equal(t, 403, a.internal(t, method, target, with).status, method)
 		require.Equal(t, 202, lock())
 		require.Equal(t, "ON", a.internal(t, "HEAD", target, nil).header.Get(objectlock.HoldHeader), method)
+	}
+}
+
+// Another write may replace the deletion mark, and a rollback sets none.
+func TestNewLockHoldsAgainstACheckedDeletionWithoutItsMark(t *testing.T) {
+	for name, with := range map[string]func(http.Header){"mark replaced": nil, "rollback": objectlock.RollBack} {
+		a := startBucket(t, objectlock.BucketHeader, "{}")
+		version := a.putVersion(t)
+		lock := sync.OnceValue(func() int {
+			for _, r := range a.replicas(t, swift.Unquote(version))[:3] {
+				post := web.NewRequest("POST", r.path)
+				post.Header = http.Header{"X-Timestamp": {swift.TimestampOf(time.Now()).Internal()}, swift.BackendAllowReservedNames: {"true"}}
+				assert.Equal(t, 202, filtertest.Do(a.servers[r.server], post).Status)
+			}
+			return a.patch(t, version, objectlock.HoldHeader, "ON")
+		})
+		lockFirst := func(server string, req *web.Request) *web.Response {
+			if strings.HasPrefix(server, "object") && req.Method == http.MethodDelete {
+				lock()
+			}
+			return nil
+		}
+		a.intercept.Store(&lockFirst)
+		require.Equal(t, 403, a.internal(t, "DELETE", version, with, "X-Timestamp", swift.TimestampOf(time.Now().Add(time.Minute)).Internal()).status, name)
+		require.Equal(t, 202, lock(), name)
+		require.Equal(t, "ON", a.internal(t, "HEAD", version, nil).header.Get(objectlock.HoldHeader), name)
 	}
 }
 

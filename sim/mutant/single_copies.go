@@ -13,6 +13,6 @@ func singleCopyBugs() []Mutant {
 		foundByBackend("objects", "deletion-in-place-not-invalidated", "a deletion on a full disk leaves a stale suffix hash", "suffix hashes/stale",
 			Edit{disk + "delete_in_place.go", "\tl := o.newInvalidation()\n", "\tl := o.dev.Object(o.Policy, 1<<20, o.Path).newInvalidation()\n"}),
 		foundByBackend("objects", "tombstone-reclaimed-before-data", "an old tombstone is removed although the data that it hides is still there", "copies/lost",
-			Edit{disk + "files.go", "return len(files)-left < len(gone) || len(gone) > 0 && d.fs.SyncDir(o.Dir) != nil }", "return false }"}),
+			Edit{disk + "files.go", "return len(files)-left < len(gone) || d.fs.SyncDir(o.Dir) != nil }", "return false }"}),
 	}
 }

@@ -1,6 +1,7 @@
 package objectlock
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"time"
@@ -25,11 +26,21 @@ func UpdateGuard(old, next http.Header, now time.Time, lifetime time.Duration) {
 	}
 }
 
-// SetChecked signals to object servers that a proxy has checked a PUT or DELETE against the object's lock.
+// SetChecked signals to object servers that a PUT or DELETE cannot destroy a locked version.
 func SetChecked(h http.Header) { h.Set(checkedHeader, "true") }
+
+// SetCheckedAgainst signals that a proxy has checked a PUT or DELETE against the lock in some metadata, which may be nil.
+// A newer lock still refuses it: another write may have replaced the deletion mark.
+func SetCheckedAgainst(h, metadata http.Header) {
+	h.Set(checkedHeader, cmp.Or(metadata.Get(GuardHeader), "0"))
+}
 
 // Guards reports whether an object with this value of GuardHeader refuses a write.
 func Guards(guard string, request http.Header, now time.Time) bool {
 	until, err := strconv.ParseInt(guard, 10, 64)
-	return err == nil && now.Unix() <= until && request.Get(checkedHeader) == ""
+	if err != nil || now.Unix() > until {
+		return false
+	}
+	checked, err := strconv.ParseInt(cmp.Or(request.Get(checkedHeader), "0"), 10, 64)
+	return err == nil && checked < until
 }
