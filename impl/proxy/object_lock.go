@@ -59,7 +59,7 @@ func (c *call) enforceLock(t target) *web.Response {
 	case r.replacesLink: // a stale replica may still have the guard of the null version that was archived
 		objectlock.SetChecked(h)
 	default:
-		objectlock.SetCheckedAgainst(h, r.metadata)
+		objectlock.SetCheckedAgainst(h, r.guards)
 	}
 	return nil
 }
@@ -122,10 +122,10 @@ var errDuplicate = errors.New("the version exists already")
 // removal is a PUT or DELETE that may destroy a version.
 type removal struct {
 	replicas
-	isVersion    bool        // the object is in a versions container, rather than in the bucket
-	lockedBucket bool        // the bucket has object lock, or its settings are unknown
-	marked       bool        // the deletion mark keeps locks away
-	metadata     http.Header // against which the write was last checked
+	isVersion    bool     // the object is in a versions container, rather than in the bucket
+	lockedBucket bool     // the bucket has object lock, or its settings are unknown
+	marked       bool     // the deletion mark keeps locks away
+	guards       []string // that the check has read, also on stale replicas
 	replacesLink bool
 	// copied is the path of the object's surviving copy, if hasCopy is set.
 	copied  swift.Path
@@ -139,7 +139,7 @@ func (r *removal) check() error {
 	if err != nil {
 		return err
 	}
-	if r.metadata = v.Metadata; v.Object == nil {
+	if r.guards = v.Values(objectlock.GuardHeader); v.Object == nil {
 		return r.checkHandoffs(v)
 	}
 	if r.replacesLink = !r.isVersion && objectlock.IsLink(v.Object); !r.destroys(v.Object) {
@@ -187,7 +187,7 @@ func (r *removal) destroys(object http.Header) bool {
 
 func (r *removal) allowed(object, metadata http.Header) error {
 	c := r.c
-	r.metadata = metadata
+	r.guards = append(r.guards, metadata.Get(objectlock.GuardHeader))
 	if !r.hasCopy && objectlock.Of(metadata).Protects(objectlock.BypassesGovernance(c.req.Header), c.host.Clock.Now()) {
 		if r.isVersion && c.req.Method == http.MethodPut && !c.stamped && c.declaresETagOf(object) {
 			return errDuplicate
@@ -234,6 +234,13 @@ func (r *removal) preserve(object, metadata http.Header) error {
 			return nil, objectlock.ErrLocked
 		}
 		next := lock.AddTo(v.Metadata, now)
+		// A copy that has replaced another may in turn be replaced by a rival's, which was read before the lock was placed.
+		guard := metadata.Get(objectlock.GuardHeader)
+		if next == nil && objectlock.Guards(guard, nil, now) && v.Metadata.Get(objectlock.GuardHeader) == "" &&
+			!objectlock.CreatesVersion(r.copied.Object, metaupdate.DataTimestamp(v.Object)) {
+			next = v.Metadata.Clone()
+			next.Set(objectlock.GuardHeader, guard)
+		}
 		if next == nil {
 			return nil, nil
 		}

@@ -248,6 +248,30 @@ func TestNewLockHoldsAgainstACheckedDeletionWithoutItsMark(t *testing.T) {
 	}
 }
 
+func TestGuardsThatTheCheckHasReadRefuseNothing(t *testing.T) {
+	a := startBucket(t, objectlock.BucketHeader, "{}")
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil).status)
+	require.Equal(t, 202, a.patch(t, "/b/key", objectlock.HoldHeader, "ON"))
+	one := a.replicas(t, "/b/key")[0] // takes the deletion that follows the archiving
+	deletion := web.NewRequest("DELETE", one.path)
+	deletion.Header.Set("X-Timestamp", swift.TimestampOf(time.Now()).Internal())
+	objectlock.SetChecked(deletion.Header)
+	require.Equal(t, 204, filtertest.Do(a.servers[one.server], deletion).Status)
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil).status)
+}
+
+func TestSecondCopyOfNullVersionInheritsTheGuard(t *testing.T) {
+	a := startBucket(t, objectlock.BucketHeader, "{}")
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil).status)
+	copied := a.putVersion(t)
+	require.Equal(t, 202, a.patch(t, "/b/key", objectlock.HoldHeader, "ON"))
+	require.Equal(t, 201, a.internal(t, "PUT", copied, nil, objectlock.HoldHeader, "ON").status)
+	p, err := swift.ParsePath("/a" + swift.Unquote(copied))
+	require.NoError(t, err)
+	require.Equal(t, 204, a.internal(t, "DELETE", "/b/key", func(h http.Header) { objectlock.SetArchivedAs(h, p) }).status)
+	require.NotEmpty(t, a.internal(t, "HEAD", copied, nil).header.Get(objectlock.GuardHeader))
+}
+
 func TestNewLockHoldsAgainstAPutInProgress(t *testing.T) {
 	a := startWithContainers(t)
 	for _, key := range []string{"/c/key", "/ec/key"} {

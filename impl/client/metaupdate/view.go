@@ -107,6 +107,14 @@ func (v *View) count() {
 	}
 }
 
+// Values returns a header of every replica that has data, whether or not that is the newest.
+func (v *View) Values(name string) (values []string) {
+	for _, r := range v.responses {
+		values = append(values, r.Header.Values(name)...)
+	}
+	return values
+}
+
 // OnMajority reports whether the object exists on enough nodes to be updated.
 func (v *View) OnMajority() bool { return v.Object != nil && v.holders >= v.majority() }
 

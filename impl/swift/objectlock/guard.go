@@ -29,10 +29,15 @@ func UpdateGuard(old, next http.Header, now time.Time, lifetime time.Duration) {
 // SetChecked signals to object servers that a PUT or DELETE cannot destroy a locked version.
 func SetChecked(h http.Header) { h.Set(checkedHeader, "true") }
 
-// SetCheckedAgainst signals that a proxy has checked a PUT or DELETE against the lock in some metadata, which may be nil.
+// SetCheckedAgainst signals that a proxy has checked a PUT or DELETE after it has read these values of GuardHeader.
 // A newer lock still refuses it: another write may have replaced the deletion mark.
-func SetCheckedAgainst(h, metadata http.Header) {
-	h.Set(checkedHeader, cmp.Or(metadata.Get(GuardHeader), "0"))
+func SetCheckedAgainst(h http.Header, guards []string) {
+	var latest int64
+	for _, guard := range guards {
+		until, _ := strconv.ParseInt(guard, 10, 64) // zero if it is malformed, and so guards nothing
+		latest = max(latest, until)
+	}
+	h.Set(checkedHeader, strconv.FormatInt(latest, 10))
 }
 
 // Guards reports whether an object with this value of GuardHeader refuses a write.

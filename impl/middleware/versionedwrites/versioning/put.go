@@ -201,6 +201,10 @@ func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp, back
 		stored.Discard()
 		return cur, false, o.updateLockedCopy(ctx, cur.id, current.Header)
 	}
+	if o.lockedBucket && stored.Status == http.StatusForbidden { // the guard of a rival's copy; a retry reads the lock
+		stored.Discard()
+		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
+	}
 	return cur, o.s3() && stored.Status == http.StatusAccepted, o.checkVersionWrite(stored)
 }
 
