@@ -15,7 +15,7 @@ func objectLockBugs() []Mutant {
 			Edit{rules, "!next.Until.Before(r.Until)", "next.Date() >= r.Date()"}),
 		meeting("lock-skipped-by-expirer", "the expirer deletes a locked object that a static large object named as a segment", "model/missing",
 			Edit{"impl/proxy/object_lock.go", `case !c.hasObjectLock(t, bucket) && (!deletes || t.container.VersionsContainer() == ""):`, "case c.stamped || !deletes:\n\t\tobjectlock.SetChecked(h)"}),
-		meeting("lock-dropped-by-stale-post", "a POST through a proxy whose cached settings predate Object Lock removes the lock", "model/missing",
+		foundWith("general", "mode=calm operator=none fuzz=on features=tags", "lock-dropped-by-stale-post", "a POST through a proxy whose cached settings predate Object Lock removes the lock", "model/missing",
 			Edit{"impl/object/post.go", "	if !c.boolHeader(metaupdate.ExclusiveHeader) {", "	if c.boolHeader(swift.BackendReplication) {"}),
 		race("lock-of-one-replica", "a locked version is deleted because one node missed the lock", "stale-lock-delete",
 			Edit{"impl/client/metaupdate/view.go", "newest == nil || supersedes(r.Header, newest)", "newest == nil || !supersedes(r.Header, newest)"},

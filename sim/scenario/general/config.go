@@ -51,7 +51,7 @@ func (r *run) clusterConfig() cluster.Config {
 		r.listingLimit = 4
 	}
 	cfg := cluster.Config{
-		Nodes: min(nodes+rng.IntN(3)/2, maxNodes), Proxies: proxies, Clients: 1, Memcacheds: rng.IntN(2), PartPower: 2, UpdaterInterval: harness.Century,
+		Nodes: min(nodes+rng.IntN(3)/2, maxNodes), Proxies: proxies, Clients: 1, Memcacheds: r.memcacheds(), PartPower: 2, UpdaterInterval: harness.Century,
 		Net: simnet.Config{Buffer: netBuffer}, Group: r.injector.Install, Tune: r.tune, Clocks: r.separateTicks,
 		Repair: cluster.Repair{Interval: harness.Century, OnDemand: true, Options: harness.DaemonOptionVariants(w)},
 		Files:  map[string]string{"container-sync-realms.conf": "[" + syncRealm + "]\nkey = key of the realm\ncluster_here = http://10.0.1.1:8080/v1/\n"},
@@ -195,3 +195,6 @@ type steppedClock struct {
 func (c steppedClock) Now() time.Time {
 	return c.Clock.Now().Add(-c.offset).Truncate(clockStep).Add(c.offset + c.lead)
 }
+
+// memcacheds returns the number of memcached servers. Without one, the proxies cache nothing.
+func (r *run) memcacheds() int { return r.world.Stream("memcached").IntN(2) }

@@ -1,12 +1,16 @@
 package general
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
+	"apus/faults/plan"
 	"apus/sim/cluster"
 	"apus/sim/driver"
 	"apus/sim/reference"
@@ -49,8 +53,14 @@ func (f *fuzzer) attackLocks(ctx context.Context) error {
 	}
 	f.runExpirer(ctx)
 	for _, b := range buckets {
-		b.Do(ctx, reference.Op{Kind: reference.Delete, Key: lockedKey, VersionID: reference.Null, Bypass: true}, driver.Delivery{}) // in case the lock is gone
-		if f.report.Checks++; !hasContent(ctx, b, content) && !f.failed() {
+		// An overwrite through the Swift API, which a proxy with stale settings permits, gives the null version an ID.
+		survives := false
+		listed := b.Do(ctx, reference.Op{Kind: reference.ListVersions}, driver.Delivery{})[0].Result.Listing
+		for _, v := range cmp.Or(listed, &reference.Listing{}).Entries {
+			b.Do(ctx, reference.Op{Kind: reference.Delete, Key: lockedKey, VersionID: v.ID, Bypass: true}, driver.Delivery{}) // in case the lock is gone
+			survives = survives || hasContent(ctx, b, v.ID, content)
+		}
+		if f.report.Checks++; !survives && !f.failed() {
 			f.fail("model/missing", f.newRequest(reference.Owner, http.MethodGet, "/"+b.Name+"/"+lockedKey), "does not return the version, although it is locked")
 		}
 	}
@@ -79,12 +89,22 @@ func (f *fuzzer) lockObject(ctx context.Context, b *driver.Bucket, content refer
 			f.send(ctx, fmt.Sprint(b.Name, "_before_", i), a)
 		}
 	}
-	if !hasContent(ctx, b, content) {
+	if !hasContent(ctx, b, reference.Null, content) {
 		b.Do(ctx, reference.Op{Kind: reference.CreateBucket}, driver.Delivery{}) // a bulk deletion may have removed it
 		put()
 	}
 	const staleProxy = 1 // do uses the other
-	b.Do(ctx, reference.Op{Kind: reference.Get, Key: lockedKey}, driver.Delivery{Proxy: staleProxy})
+	b.Do(ctx, reference.Op{Kind: reference.Get, Key: lockedKey, Swift: true}, driver.Delivery{Proxy: staleProxy})
+	if f.memcacheds() > 0 { // the other proxy cannot invalidate what that request has cached
+		heal, applyErr := f.cluster.Apply(ctx, plan.Event{Kind: "partition", Target: "memcached1", Peer: "proxy1", Way: plan.Both})
+		if applyErr != nil {
+			return applyErr
+		}
+		defer func() {
+			err = errors.Join(err, heal(ctx))
+			time.Sleep(cacheTime)
+		}()
+	}
 	do(setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
 	do(setting(reference.LockSetting, reference.Settings{Lock: true}))
 	do(reference.Op{Kind: reference.PutRetention, Key: lockedKey, Mode: reference.Compliance, RetainFor: reference.Forever})
@@ -97,8 +117,8 @@ func (f *fuzzer) lockObject(ctx context.Context, b *driver.Bucket, content refer
 	return err
 }
 
-// hasContent reports whether the null version in a locked bucket is intact.
-func hasContent(ctx context.Context, b *driver.Bucket, content reference.Content) bool {
-	got := b.Do(ctx, reference.Op{Kind: reference.Get, Key: lockedKey, VersionID: reference.Null}, driver.Delivery{})[0].Result
+// hasContent reports whether a version in a locked bucket is intact.
+func hasContent(ctx context.Context, b *driver.Bucket, id string, content reference.Content) bool {
+	got := b.Do(ctx, reference.Op{Kind: reference.Get, Key: lockedKey, VersionID: id}, driver.Delivery{})[0].Result
 	return got.Body != nil && *got.Body == content.Text
 }
