@@ -40,14 +40,14 @@ type World struct {
 	// Options are scenario settings given by name on the command line.
 	Options map[string]string
 
-	order    Order
+	order Order
 	// skipped counts the lower seeds that Split has put in the other group.
 	skipped uint64
-	start    time.Time
-	trace    tracer
-	nextGC   atomic.Uint64 // heap size at which garbage is collected
-	parts    parts
-	mu       struct {
+	start   time.Time
+	trace   tracer
+	nextGC  atomic.Uint64 // heap size at which garbage is collected
+	parts   parts
+	mu      struct {
 		sync.Mutex
 		marks map[string]int
 	}
