@@ -125,7 +125,7 @@ type removal struct {
 	isVersion    bool     // the object is in a versions container, rather than in the bucket
 	lockedBucket bool     // the bucket has object lock, or its settings are unknown
 	marked       bool     // the deletion mark keeps locks away
-	guards       []string // that the check has read, also on stale replicas
+	guards       []string // that the check has read; on all replicas if a tombstone is newest
 	replacesLink bool
 	// copied is the path of the object's surviving copy, if hasCopy is set.
 	copied  swift.Path
@@ -187,7 +187,7 @@ func (r *removal) destroys(object http.Header) bool {
 
 func (r *removal) allowed(object, metadata http.Header) error {
 	c := r.c
-	r.guards = append(r.guards, metadata.Get(objectlock.GuardHeader))
+	r.guards = metadata.Values(objectlock.GuardHeader) // the deletion mark replaces stale metadata
 	if !r.hasCopy && objectlock.Of(metadata).Protects(objectlock.BypassesGovernance(c.req.Header), c.host.Clock.Now()) {
 		if r.isVersion && c.req.Method == http.MethodPut && !c.stamped && c.declaresETagOf(object) {
 			return errDuplicate
@@ -237,7 +237,7 @@ func (r *removal) preserve(object, metadata http.Header) error {
 		// A copy that has replaced another may in turn be replaced by a rival's, which was read before the lock was placed.
 		guard := metadata.Get(objectlock.GuardHeader)
 		if next == nil && objectlock.Guards(guard, nil, now) && v.Metadata.Get(objectlock.GuardHeader) == "" &&
-			!objectlock.CreatesVersion(r.copied.Object, metaupdate.DataTimestamp(v.Object)) {
+			!objectlock.CreatesVersion(r.copied.Object, metaupdate.DataTimestamp(v.Object).WithOffset(0)) {
 			next = v.Metadata.Clone()
 			next.Set(objectlock.GuardHeader, guard)
 		}
