@@ -272,6 +272,20 @@ func TestSecondCopyOfNullVersionInheritsTheGuard(t *testing.T) {
 	require.NotEmpty(t, a.internal(t, "HEAD", copied, nil).header.Get(objectlock.GuardHeader))
 }
 
+// The timestamp of a first copy has an offset if the object has had a POST. A guard would refuse a rival's identical copy.
+func TestFirstCopyOfNullVersionGetsNoGuard(t *testing.T) {
+	a := startBucket(t, objectlock.BucketHeader, "{}")
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil).status)
+	require.Equal(t, 202, a.patch(t, "/b/key", objectlock.HoldHeader, "ON"))
+	id := swift.TimestampOf(time.Now().Add(-time.Second))
+	copied := versions + "/%00key%00" + url.PathEscape(id.Inverted().Internal())
+	require.Equal(t, 201, a.internal(t, "PUT", copied, nil, objectlock.HoldHeader, "ON", "X-Timestamp", id.WithOffset(256).Internal()).status)
+	p, err := swift.ParsePath("/a" + swift.Unquote(copied))
+	require.NoError(t, err)
+	require.Equal(t, 204, a.internal(t, "DELETE", "/b/key", func(h http.Header) { objectlock.SetArchivedAs(h, p) }).status)
+	require.Empty(t, a.internal(t, "HEAD", copied, nil).header.Get(objectlock.GuardHeader))
+}
+
 func TestNewLockHoldsAgainstAPutInProgress(t *testing.T) {
 	a := startWithContainers(t)
 	for _, key := range []string{"/c/key", "/ec/key"} {
