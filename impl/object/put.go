@@ -206,7 +206,7 @@ func (c *call) hasUncheckedLock(md diskfile.Metadata) bool {
 		objectlock.Guards(md[guardKey], c.Header, c.s.host.Clock.Now())
 }
 
-// checkLockAtCommit makes the write fail if a lock is placed while it is in progress. The lock's guard must not have ended before begun.
+// checkLockAtCommit makes the write fail if a lock is placed while it is in progress. A guard that ended before begun refuses nothing.
 func (c *call) checkLockAtCommit(begun time.Time) {
 	if c.boolHeader(swift.BackendReplication) {
 		return

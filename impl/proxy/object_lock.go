@@ -67,6 +67,7 @@ func (c *call) enforceLock(t target) *web.Response {
 // guardMargin is how much longer the guard of a new lock lasts than cached settings, for clock skew and requests in flight.
 const guardMargin = time.Minute
 
+// guardLifetime is how long object servers refuse unchecked writes after a lock is placed.
 func (c *call) guardLifetime() time.Duration {
 	return time.Duration(c.opts.recheckContainer)*time.Second + guardMargin
 }
@@ -124,7 +125,7 @@ type removal struct {
 	replicas
 	isVersion    bool     // the object is in a versions container, rather than in the bucket
 	lockedBucket bool     // the bucket has object lock, or its settings are unknown
-	marked       bool     // the deletion mark keeps locks away
+	marked       bool     // the deletion mark is set, so no lock can be placed
 	guards       []string // that the check has read; on all replicas if a tombstone is newest
 	replacesLink bool
 	// copied is the path of the object's surviving copy, if hasCopy is set.

@@ -107,7 +107,7 @@ func (v *View) count() {
 	}
 }
 
-// Values returns a header of every replica that has data, whether or not that is the newest.
+// Values returns the values of a header in the responses of all replicas, including stale ones.
 func (v *View) Values(name string) (values []string) {
 	for _, r := range v.responses {
 		values = append(values, r.Header.Values(name)...)

@@ -47,5 +47,5 @@ func Guards(guard string, request http.Header, now time.Time) bool {
 		return false
 	}
 	checked, err := strconv.ParseInt(cmp.Or(request.Get(checkedHeader), "0"), 10, 64)
-	return err == nil && checked < until
+	return err == nil && checked < until // the value of SetChecked is not a number, and passes every guard
 }

@@ -2,7 +2,8 @@
 //
 // A proxy stores every write several times, so a server or a daemon that loses one copy goes unnoticed. This
 // workload uses the backend API instead, and sends each write to a single primary or handoff. An erasure-coded
-// object gets only the fragments that are needed to decode it. No fault destroys durable data.
+// object gets only the fragments that are needed to decode it. Only where daemons or listings rely on other replicas
+// does a write go to a quorum or to all primaries. No fault destroys durable data.
 //
 // A run consists of rounds. In each, a daemon makes a pass, and further writes, other passes and crashes happen
 // between its operations. After some rounds the daemons repair the cluster. The newest acknowledged write of every
