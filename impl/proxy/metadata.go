@@ -207,7 +207,7 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 			next.Del(objectlock.MarkHeader)
 		}
 	}
-	objectlock.UpdateGuard(v.Metadata, next, now, p.c.guardLifetime())
+	objectlock.UpdateGuard(request, v.Metadata, next, now, p.c.guardLifetime())
 	return next, objectlock.CheckChange(v.Metadata, next, objectlock.BypassesGovernance(request), now)
 }
 

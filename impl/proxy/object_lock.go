@@ -245,7 +245,7 @@ func (r *removal) preserve(object, metadata http.Header) error {
 		if next == nil {
 			return nil, nil
 		}
-		objectlock.UpdateGuard(v.Metadata, next, now, c.guardLifetime())
+		objectlock.UpdateGuard(nil, v.Metadata, next, now, c.guardLifetime())
 		return next, objectlock.CheckChange(v.Metadata, next, true, now)
 	})
 	if errors.Is(err, metaupdate.ErrNotFound) {

@@ -248,6 +248,19 @@ func TestNewLockHoldsAgainstACheckedDeletionWithoutItsMark(t *testing.T) {
 	}
 }
 
+func TestRollbackSparesALockThatAnotherClientHasRepeated(t *testing.T) {
+	a := startBucket(t, objectlock.BucketHeader, "{}")
+	retention := retainForAnHour(objectlock.Compliance)
+	for _, c := range []struct {
+		name, value string
+		status      int
+	}{{objectlock.HoldHeader, "ON", 403}, {objectlock.RetentionHeader, retention, 403}, {tagging, "a=b", 204}} {
+		version := a.putVersion(t, objectlock.HoldHeader, "ON", objectlock.RetentionHeader, retention)
+		require.Equal(t, 202, a.patch(t, version, c.name, c.value))
+		require.Equal(t, c.status, a.internal(t, "DELETE", version, objectlock.RollBack).status, c.name)
+	}
+}
+
 func TestGuardsThatTheCheckHasReadRefuseNothing(t *testing.T) {
 	a := startBucket(t, objectlock.BucketHeader, "{}")
 	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil).status)

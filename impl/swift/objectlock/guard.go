@@ -17,11 +17,14 @@ const (
 )
 
 // UpdateGuard sets the guard in next if it changes the lock of old, or removes it if nothing is protected.
-func UpdateGuard(old, next http.Header, now time.Time, lifetime time.Duration) {
+// A request that repeats the lock with which the version was written also sets it, or the PUT could still roll
+// the version back.
+func UpdateGuard(request, old, next http.Header, now time.Time, lifetime time.Duration) {
+	repeats := Of(request).Protects(false, now) && next.Get(GuardHeader) == "" && next.Get(MarkHeader) == ""
 	switch lock := Of(next); {
 	case !lock.Protects(false, now):
 		next.Del(GuardHeader)
-	case lock != Of(old):
+	case lock != Of(old) || repeats:
 		next.Set(GuardHeader, strconv.FormatInt(now.Add(lifetime).Unix(), 10))
 	}
 }

@@ -5,7 +5,7 @@
 // the cluster. After each phase of rounds the faults end, the cluster must converge, and clients
 // read everything back.
 //
-// Half of the seeds run package backend instead.
+// Two thirds of the seeds run package backend instead.
 package general
 
 import (
