@@ -45,11 +45,10 @@ func (c *call) put(_ context.Context) *web.Response {
 		resp.Discard()
 	case c.failsIfNoneMatch(old):
 		return web.NewResponse(http.StatusPreconditionFailed)
+	case c.promised == nil && !old.time.Before(c.time): // the timestamp of a promised write arrives in the footer
+		return conflict(old.time)
 	case c.hasUncheckedLock(old.metadata):
 		return web.NewResponse(http.StatusForbidden)
-	case c.promised != nil: // the timestamp arrives in the footer
-	case !old.time.Before(c.time):
-		return conflict(old.time)
 	}
 	size, err := c.declaredSize()
 	if err != nil {

@@ -208,7 +208,11 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 		}
 	}
 	objectlock.UpdateGuard(request, v.Metadata, next, now, p.c.guardLifetime())
-	return next, objectlock.CheckChange(v.Metadata, next, objectlock.BypassesGovernance(request), now)
+	err := objectlock.CheckChange(v.Metadata, next, objectlock.BypassesGovernance(request), now)
+	if err == nil && next.Get(objectlock.MarkHeader) != "" && objectlock.Of(request).Protects(false, now) {
+		return nil, objectlock.ErrDeleting // also if the lock stays the same: a rollback may have set the mark
+	}
+	return next, err
 }
 
 // updateErrorResponse returns the response for an error of packages metaupdate and objectlock.

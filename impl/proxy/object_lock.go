@@ -32,7 +32,7 @@ func (c *call) enforceLock(t target) *web.Response {
 	case role == objectlock.Parts:
 		return c.protectParts(bucket)
 	case role == objectlock.Versions:
-		if objectlock.RollsBack(h) { // the lock of its own PUT has no guard, unlike one that another client has placed
+		if objectlock.RollsBack(h) && !c.hasObjectLock(t, bucket) {
 			return nil
 		}
 		if !deletes && objectlock.CreatesVersion(c.path.Object, c.stamp) {
@@ -54,11 +54,7 @@ func (c *call) enforceLock(t target) *web.Response {
 	case err != nil:
 		return updateErrorResponse(err)
 	}
-	switch {
-	case !r.lockedBucket && !r.marked: // a lock may yet be placed, whose guard must refuse the write
-	case r.replacesLink: // a stale replica may still have the guard of the null version that was archived
-		objectlock.SetChecked(h)
-	default:
+	if r.lockedBucket || r.marked { // otherwise a lock may yet be placed, whose guard must refuse the write
 		objectlock.SetCheckedAgainst(h, r.guards)
 	}
 	return nil
@@ -126,8 +122,7 @@ type removal struct {
 	isVersion    bool     // the object is in a versions container, rather than in the bucket
 	lockedBucket bool     // the bucket has object lock, or its settings are unknown
 	marked       bool     // the deletion mark is set, so no lock can be placed
-	guards       []string // that the check has read; on all replicas if a tombstone is newest
-	replacesLink bool
+	guards       []string // that the check has read; on all replicas if a tombstone or a link is newest
 	// copied is the path of the object's surviving copy, if hasCopy is set.
 	copied  swift.Path
 	hasCopy bool
@@ -143,7 +138,7 @@ func (r *removal) check() error {
 	if r.guards = v.Values(objectlock.GuardHeader); v.Object == nil {
 		return r.checkHandoffs(v)
 	}
-	if r.replacesLink = !r.isVersion && objectlock.IsLink(v.Object); !r.destroys(v.Object) {
+	if !r.destroys(v.Object) {
 		return nil
 	}
 	if err := r.allowed(v.Object, v.Metadata); err != nil {
@@ -189,7 +184,9 @@ func (r *removal) destroys(object http.Header) bool {
 func (r *removal) allowed(object, metadata http.Header) error {
 	c := r.c
 	r.guards = metadata.Values(objectlock.GuardHeader) // the deletion mark replaces stale metadata
-	if !r.hasCopy && objectlock.Of(metadata).Protects(objectlock.BypassesGovernance(c.req.Header), c.host.Clock.Now()) {
+	// The lock of the PUT that is rolled back has no guard, unlike one that another client has placed.
+	exempt := r.hasCopy || r.isVersion && objectlock.RollsBack(c.req.Header) && len(r.guards) == 0
+	if !exempt && objectlock.Of(metadata).Protects(objectlock.BypassesGovernance(c.req.Header), c.host.Clock.Now()) {
 		if r.isVersion && c.req.Method == http.MethodPut && !c.stamped && c.declaresETagOf(object) {
 			return errDuplicate
 		}
@@ -235,10 +232,8 @@ func (r *removal) preserve(object, metadata http.Header) error {
 			return nil, objectlock.ErrLocked
 		}
 		next := lock.AddTo(v.Metadata, now)
-		// A copy that has replaced another may in turn be replaced by a rival's, which was read before the lock was placed.
-		guard := metadata.Get(objectlock.GuardHeader)
-		if next == nil && objectlock.Guards(guard, nil, now) && v.Metadata.Get(objectlock.GuardHeader) == "" &&
-			!objectlock.CreatesVersion(r.copied.Object, metaupdate.DataTimestamp(v.Object).WithOffset(0)) {
+		// A rival's copy, which was read before the lock was placed, must not replace this one.
+		if guard := metadata.Get(objectlock.GuardHeader); next == nil && guard != "" && v.Metadata.Get(objectlock.GuardHeader) == "" {
 			next = v.Metadata.Clone()
 			next.Set(objectlock.GuardHeader, guard)
 		}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -222,7 +223,7 @@ func TestNewLockHoldsAgainstAWriteThatWasCheckedBeforeIt(t *testing.T) {
 	}
 }
 
-// Another write may replace the deletion mark, and a rollback sets none.
+// Another write may replace the deletion mark.
 func TestNewLockHoldsAgainstACheckedDeletionWithoutItsMark(t *testing.T) {
 	for name, with := range map[string]func(http.Header){"mark replaced": nil, "rollback": objectlock.RollBack} {
 		a := startBucket(t, objectlock.BucketHeader, "{}")
@@ -285,8 +286,8 @@ func TestSecondCopyOfNullVersionInheritsTheGuard(t *testing.T) {
 	require.NotEmpty(t, a.internal(t, "HEAD", copied, nil).header.Get(objectlock.GuardHeader))
 }
 
-// The timestamp of a first copy has an offset if the object has had a POST. A guard would refuse a rival's identical copy.
-func TestFirstCopyOfNullVersionGetsNoGuard(t *testing.T) {
+// The timestamp of a first copy has an offset if the object has had a POST.
+func TestGuardOfFirstCopyRefusesOnlyNewerCopies(t *testing.T) {
 	a := startBucket(t, objectlock.BucketHeader, "{}")
 	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil).status)
 	require.Equal(t, 202, a.patch(t, "/b/key", objectlock.HoldHeader, "ON"))
@@ -296,7 +297,54 @@ func TestFirstCopyOfNullVersionGetsNoGuard(t *testing.T) {
 	p, err := swift.ParsePath("/a" + swift.Unquote(copied))
 	require.NoError(t, err)
 	require.Equal(t, 204, a.internal(t, "DELETE", "/b/key", func(h http.Header) { objectlock.SetArchivedAs(h, p) }).status)
-	require.Empty(t, a.internal(t, "HEAD", copied, nil).header.Get(objectlock.GuardHeader))
+	one := a.replicas(t, swift.Unquote(copied))[0]
+	for at, status := range map[swift.Timestamp]int{id.WithOffset(256): 409, swift.NewTimestamp(id.Ticks()+1, 0): 403} {
+		rival := web.NewRequest("PUT", one.path)
+		rival.Header = http.Header{"X-Timestamp": {at.Internal()}, "Content-Type": {"a/b"}, "Content-Length": {"0"}, swift.BackendAllowReservedNames: {"true"}}
+		require.Equal(t, status, filtertest.Do(a.servers[one.server], rival).Status, at)
+	}
+}
+
+// A tombstone on one node would destroy the version, so a rollback must agree with the lock before it writes any.
+func TestRollbackAndLockExcludeEachOther(t *testing.T) {
+	a := startBucket(t, objectlock.BucketHeader, "{}")
+	version, locked := a.putVersion(t, objectlock.HoldHeader, "ON"), a.putVersion(t)
+	require.Equal(t, 202, a.patch(t, locked, objectlock.HoldHeader, "ON"))
+	lock := sync.OnceValue(func() int { return a.patch(t, version, objectlock.HoldHeader, "ON") })
+	var deletions atomic.Int32
+	lockFirst := func(server string, req *web.Request) *web.Response {
+		if strings.HasPrefix(server, "object") && req.Method == http.MethodDelete {
+			deletions.Add(1)
+			lock()
+		}
+		return nil
+	}
+	a.intercept.Store(&lockFirst)
+	require.Equal(t, 403, a.internal(t, "DELETE", locked, objectlock.RollBack).status)
+	require.Zero(t, deletions.Load())
+	require.Equal(t, 204, a.internal(t, "DELETE", version, objectlock.RollBack).status)
+	require.Equal(t, 409, lock())
+}
+
+// A proxy that still has versioning suspended writes a null version after the check of the link.
+func TestNewLockHoldsAgainstAWriteThatWasCheckedAgainstALink(t *testing.T) {
+	a := startBucket(t, objectlock.BucketHeader, "{}")
+	now := time.Now()
+	at := func(d time.Duration) string { return swift.TimestampOf(now.Add(d)).Internal() }
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil, "X-Timestamp", at(-2*time.Second), "X-Object-Sysmeta-Versions-Symlink", "true").status)
+	lock := sync.OnceValue(func() int {
+		assert.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil, "X-Timestamp", at(-time.Second)).status)
+		return a.patch(t, "/b/key", objectlock.HoldHeader, "ON")
+	})
+	lockFirst := func(server string, req *web.Request) *web.Response {
+		if strings.HasPrefix(server, "object") && req.Method == http.MethodDelete {
+			lock()
+		}
+		return nil
+	}
+	a.intercept.Store(&lockFirst)
+	require.Equal(t, 403, a.internal(t, "DELETE", "/b/key", nil, "X-Timestamp", at(time.Minute)).status)
+	require.Equal(t, 202, lock())
 }
 
 func TestNewLockHoldsAgainstAPutInProgress(t *testing.T) {

@@ -20,7 +20,7 @@ const (
 // A request that repeats the lock with which the version was written also sets it, or the PUT could still roll
 // the version back.
 func UpdateGuard(request, old, next http.Header, now time.Time, lifetime time.Duration) {
-	repeats := Of(request).Protects(false, now) && next.Get(GuardHeader) == "" && next.Get(MarkHeader) == ""
+	repeats := Of(request).Protects(false, now) && next.Get(GuardHeader) == ""
 	switch lock := Of(next); {
 	case !lock.Protects(false, now):
 		next.Del(GuardHeader)

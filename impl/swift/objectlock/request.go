@@ -33,8 +33,8 @@ func Prepare(h http.Header) { h.Set(prepareHeader, "true") }
 // Prepares reports whether Prepare was called.
 func Prepares(h http.Header) bool { return h.Get(prepareHeader) != "" }
 
-// RollBack exempts a DELETE from the lock. It is for a version that the same client request
-// has written and then failed to commit, so that it was never reported to any client.
+// RollBack exempts a DELETE from the lock with which the version was written, but not from one that a client has
+// placed since. It is for a version that the same client request has written and then failed to commit.
 func RollBack(h http.Header) { h.Set(rollBackHeader, "true") }
 
 // RollsBack reports whether RollBack was called.
