@@ -84,7 +84,7 @@ func (c *Cluster) runUnmanaged(node int, kind daemon.Kind, options map[string]st
 // AdvanceClocks steps the wall clocks of all machines forward, as if that much idle time had
 // passed.
 func (c *Cluster) AdvanceClocks(by time.Duration) {
-	for _, m := range slices.Concat(c.nodes, c.proxies, c.clients) {
+	for _, m := range slices.Concat(c.nodes, c.proxies, c.clients, c.caches) {
 		m.clock.Step(by)
 	}
 	for _, s := range c.services {
