@@ -164,6 +164,9 @@ func (c *call) updateMetadata(t target) *web.Response {
 		metaupdate.Keep(request, objectlock.MetadataPrefix)
 	}
 	result, err := metaupdate.Update(c.ctx, p, v, func(v *metaupdate.View) (http.Header, error) { return p.merge(request, v) })
+	if err == nil && objectlock.Of(request).Protects(false, c.host.Clock.Now()) {
+		err = p.confirmLock(result)
+	}
 	if err == nil && request.Get("Content-Type") != "" {
 		err = metaupdate.SetContentType(c.ctx, p, result, request.Get("Content-Type"))
 	}

@@ -151,7 +151,7 @@ func (r *removal) check() error {
 	switch {
 	case errors.Is(err, metaupdate.ErrNotFound), errors.Is(err, metaupdate.ErrDeleted):
 		return nil
-	case errors.Is(err, metaupdate.ErrNoMajority) && !r.lockedBucket:
+	case errors.Is(err, metaupdate.ErrNoMajority) && (!r.lockedBucket || objectlock.RollsBack(r.c.req.Header) && !v.OnMajority()):
 		return nil // no lock can be placed without a majority either
 	case err != nil:
 		return err
@@ -227,13 +227,14 @@ func (r *removal) preserve(object, metadata http.Header) error {
 	if err != nil {
 		return err
 	}
-	_, err = metaupdate.Update(c.ctx, p, v, func(v *metaupdate.View) (http.Header, error) {
+	result, err := metaupdate.Update(c.ctx, p, v, func(v *metaupdate.View) (http.Header, error) {
 		if c.plainETag(v.Object) != r.c.plainETag(object) {
 			return nil, objectlock.ErrLocked
 		}
 		next := lock.AddTo(v.Metadata, now)
 		// A rival's copy, which was read before the lock was placed, must not replace this one.
-		if guard := metadata.Get(objectlock.GuardHeader); next == nil && guard != "" && v.Metadata.Get(objectlock.GuardHeader) == "" {
+		guard := metadata.Get(objectlock.GuardHeader)
+		if next == nil && guard != "" && v.Metadata.Get(objectlock.GuardHeader) == "" && v.Metadata.Get(objectlock.MarkHeader) == "" {
 			next = v.Metadata.Clone()
 			next.Set(objectlock.GuardHeader, guard)
 		}
@@ -245,6 +246,21 @@ func (r *removal) preserve(object, metadata http.Header) error {
 	})
 	if errors.Is(err, metaupdate.ErrNotFound) {
 		return objectlock.ErrLocked
+	} else if err != nil {
+		return err
+	}
+	return p.confirmLock(result)
+}
+
+// confirmLock returns an error if an update has left the object locked, but one node has meanwhile stored a newer write,
+// which replication would spread.
+func (p replicas) confirmLock(result *metaupdate.Result) error {
+	if !result.Partial || result.Metadata.Get(objectlock.GuardHeader) == "" {
+		return nil
+	}
+	v, err := p.inspect()
+	if err == nil && (v.Object == nil || metaupdate.DataTimestamp(v.Object) != metaupdate.DataTimestamp(result.Object)) {
+		return metaupdate.ErrContended
 	}
 	return err
 }

@@ -305,6 +305,30 @@ func TestGuardOfFirstCopyRefusesOnlyNewerCopies(t *testing.T) {
 	}
 }
 
+func TestLockFailsIfOneNodeHasStoredANewerWrite(t *testing.T) {
+	for _, method := range []string{http.MethodPut, http.MethodDelete} {
+		a := startBucket(t, objectlock.BucketHeader, "{}")
+		version := a.putVersion(t)
+		one := a.replicas(t, swift.Unquote(version))[0]
+		write := sync.OnceFunc(func() {
+			req := web.NewRequest(method, one.path)
+			req.Header = http.Header{
+				"X-Timestamp": {swift.TimestampOf(time.Now().Add(time.Minute)).Internal()}, "Content-Type": {"a/b"}, "Content-Length": {"0"},
+				swift.BackendAllowReservedNames: {"true"},
+			}
+			assert.Less(t, filtertest.Do(a.servers[one.server], req).Status, 300)
+		})
+		writeFirst := func(server string, req *web.Request) *web.Response {
+			if strings.HasPrefix(server, "object") && req.Method == http.MethodPost {
+				write()
+			}
+			return nil
+		}
+		a.intercept.Store(&writeFirst)
+		require.Equal(t, 503, a.patch(t, version, objectlock.HoldHeader, "ON"), method)
+	}
+}
+
 // A tombstone on one node would destroy the version, so a rollback must agree with the lock before it writes any.
 func TestRollbackAndLockExcludeEachOther(t *testing.T) {
 	a := startBucket(t, objectlock.BucketHeader, "{}")

@@ -147,7 +147,7 @@ func (w *Writer) install(name Name) ([]string, error) {
 			return nil, wrapError(op, o.Dir, syncErr) // the outcome depends on a write that is not durable yet
 		}
 	}
-	if err := o.checkMeta(visible); err != nil {
+	if err := o.checkMeta(visible); err != nil && w.canReplaceData(visible, name) {
 		return nil, wrapError(op, o.Dir, err)
 	}
 	if w.Promise != nil {
@@ -274,6 +274,12 @@ func (w *Writer) checkConflict(files []string, name Name) (same bool, err error)
 func (w *Writer) equals(file string) bool {
 	have, err := w.obj.MetadataOf(file)
 	return err == nil && maps.Equal(have, w.metadata) && !slices.Contains(w.obj.dev.log.PendingFiles(w.obj.Dir), file)
+}
+
+// canReplaceData reports false for a fragment that is not newer than the durable ones, which checkConflict admits.
+func (w *Writer) canReplaceData(files []string, name Name) bool {
+	durable := confirmedSet(w.obj.classify(files).Fragments)
+	return !name.EC || durable == nil || name.Timestamp.After(durable.Timestamp)
 }
 
 // checkMeta calls CheckMeta with the newest .meta file among files.

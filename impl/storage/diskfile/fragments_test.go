@@ -93,6 +93,21 @@ func TestUnconfirmedFragment(t *testing.T) {
 	})
 }
 
+func TestCheckMetaRefusesOnlyFragmentsThatCanReplaceTheData(t *testing.T) {
+	worlds(t, func(t *testing.T, w *world) {
+		w.isEC = true
+		must(t, putFragment(w.object(t), stamp(1), "one", true))
+		post(t, w, 2)
+		o, refused := w.object(t), errors.New("refused")
+		o.CheckMeta = func(diskfile.Metadata) error { return refused }
+		must(t, putFragment(o, stamp(1), "one", true))
+		if err := putFragment(o, stamp(3), "three", true); !errors.Is(err, refused) {
+			t.Errorf("a newer fragment: %v", err)
+		}
+		wantBody(t, o, "one")
+	})
+}
+
 // The newer write wins, however late an older one is confirmed.
 func TestFragmentConfirmedTooLate(t *testing.T) {
 	worlds(t, func(t *testing.T, w *world) {
