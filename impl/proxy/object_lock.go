@@ -259,7 +259,8 @@ func (p replicas) confirmLock(result *metaupdate.Result) error {
 		return nil
 	}
 	v, err := p.inspect()
-	if err == nil && (v.Object == nil || metaupdate.DataTimestamp(v.Object) != metaupdate.DataTimestamp(result.Object)) {
+	if err == nil && (v.Object == nil || metaupdate.DataTimestamp(v.Object) != metaupdate.DataTimestamp(result.Object) ||
+		objectlock.Of(result.Metadata).AddTo(v.Metadata, p.c.host.Clock.Now()) != nil) {
 		return metaupdate.ErrContended
 	}
 	return err

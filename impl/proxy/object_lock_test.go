@@ -306,7 +306,7 @@ func TestGuardOfFirstCopyRefusesOnlyNewerCopies(t *testing.T) {
 }
 
 func TestLockFailsIfOneNodeHasStoredANewerWrite(t *testing.T) {
-	for _, method := range []string{http.MethodPut, http.MethodDelete} {
+	for _, method := range []string{http.MethodPut, http.MethodPost, http.MethodDelete} {
 		a := startBucket(t, objectlock.BucketHeader, "{}")
 		version := a.putVersion(t)
 		one := a.replicas(t, swift.Unquote(version))[0]

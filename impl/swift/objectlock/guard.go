@@ -3,15 +3,16 @@ package objectlock
 import (
 	"cmp"
 	"net/http"
-	"strconv"
 	"time"
+
+	"apus/impl/swift"
 )
 
 // Unless its cached settings show object lock, a proxy does not check the lock of a null version, and does not keep
 // a lock from being placed between its check of another version and its write. For as long as such a cache may be older
 // than a new lock, the object has a guard, and object servers refuse writes that no proxy has checked.
 const (
-	// GuardHeader is the Unix time at which the guard ends.
+	// GuardHeader is the timestamp at which the guard ends. It also tells two locks apart.
 	GuardHeader   = MetadataPrefix + "Guarded-Until"
 	checkedHeader = "X-Backend-Object-Lock-Checked"
 )
@@ -25,7 +26,7 @@ func UpdateGuard(request, old, next http.Header, now time.Time, lifetime time.Du
 	case !lock.Protects(false, now):
 		next.Del(GuardHeader)
 	case lock != Of(old) || repeats:
-		next.Set(GuardHeader, strconv.FormatInt(now.Add(lifetime).Unix(), 10))
+		next.Set(GuardHeader, swift.TimestampOf(now.Add(lifetime)).Internal())
 	}
 }
 
@@ -35,20 +36,21 @@ func SetChecked(h http.Header) { h.Set(checkedHeader, "true") }
 // SetCheckedAgainst signals that a proxy has checked a PUT or DELETE after it has read these values of GuardHeader.
 // A newer lock still refuses it: another write may have replaced the deletion mark.
 func SetCheckedAgainst(h http.Header, guards []string) {
-	var latest int64
+	var latest swift.Timestamp
 	for _, guard := range guards {
-		until, _ := strconv.ParseInt(guard, 10, 64) // zero if it is malformed, and so guards nothing
-		latest = max(latest, until)
+		if until, err := swift.ParseTimestamp(guard); err == nil && until.After(latest) {
+			latest = until
+		}
 	}
-	h.Set(checkedHeader, strconv.FormatInt(latest, 10))
+	h.Set(checkedHeader, latest.Internal())
 }
 
 // Guards reports whether an object with this value of GuardHeader refuses a write.
 func Guards(guard string, request http.Header, now time.Time) bool {
-	until, err := strconv.ParseInt(guard, 10, 64)
-	if err != nil || now.Unix() > until {
+	until, err := swift.ParseTimestamp(guard)
+	if err != nil || now.After(until.Time()) {
 		return false
 	}
-	checked, err := strconv.ParseInt(cmp.Or(request.Get(checkedHeader), "0"), 10, 64)
-	return err == nil && checked < until // the value of SetChecked is not a number, and passes every guard
+	checked, err := swift.ParseTimestamp(cmp.Or(request.Get(checkedHeader), "0"))
+	return err == nil && checked.Before(until) // the value of SetChecked is not a timestamp, and passes every guard
 }
