@@ -20,10 +20,14 @@ import (
 // TestMixedClusters runs the conformance cases through each proxy of clusters that mix servers
 // of both implementations. The pure Python Swift cluster is the control: a case that fails
 // there is wrong, or must declare the Swift version that it requires. The cluster with storage
-// nodes of both implementations runs every case; the others run one case per feature, resource
-// and verb.
+// nodes of both implementations runs every case, except with -short; the others run one case per
+// feature, resource and verb.
 func TestMixedClusters(t *testing.T) {
 	ours, theirs := peer.Apus, peer.PythonSwift
+	all := ""
+	if testing.Short() {
+		all = sampleCases()
+	}
 	for _, c := range []struct {
 		name             string
 		storage, proxies []peer.Implementation
@@ -32,7 +36,7 @@ func TestMixedClusters(t *testing.T) {
 		{"control", []peer.Implementation{theirs, theirs, theirs, theirs}, []peer.Implementation{theirs}, sampleCases()},
 		{"swift proxy, apus storage", []peer.Implementation{ours, ours, ours, ours}, []peer.Implementation{theirs}, sampleCases()},
 		{"apus proxy, swift storage", []peer.Implementation{theirs, theirs, theirs, theirs}, []peer.Implementation{ours}, sampleCases()},
-		{"mixed storage, both proxies", []peer.Implementation{ours, theirs, ours, theirs}, []peer.Implementation{ours, theirs}, ""},
+		{"mixed storage, both proxies", []peer.Implementation{ours, theirs, ours, theirs}, []peer.Implementation{ours, theirs}, all},
 	} {
 		t.Run(c.name, func(t *testing.T) { testMixedCluster(t, c.storage, c.proxies, c.match) })
 	}
