@@ -194,6 +194,7 @@ func copySysmeta(resp, object http.Header) {
 // merge returns the metadata that a POST gives the object, unless the object's lock forbids it.
 func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, error) {
 	now, next := p.c.host.Clock.Now(), metaupdate.Merge(request, v.Metadata)
+	locks := objectlock.Of(request).Protects(false, now)
 	switch at, expires := expiry.ParseSeconds(v.Metadata.Get("X-Delete-At")); {
 	case expires && at > 0 && at <= now.Unix() && !isTrue(request.Get(swift.BackendOpenExpired)):
 		return nil, metaupdate.ErrNotFound
@@ -201,7 +202,7 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 		return next, nil
 	case !metaupdate.Applies(request, v.Object):
 		return nil, errPrecondition
-	case p.handoffs && objectlock.Of(next) != objectlock.Of(v.Metadata): // a deletion would not see it
+	case p.handoffs && (locks || objectlock.Of(next) != objectlock.Of(v.Metadata)): // a deletion would not see it
 		return nil, metaupdate.ErrNoMajority
 	}
 	// The deletion that left the mark may have written a tombstone to any one node.
@@ -212,7 +213,7 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 	}
 	objectlock.UpdateGuard(request, v.Metadata, next, now, p.c.guardLifetime())
 	err := objectlock.CheckChange(v.Metadata, next, objectlock.BypassesGovernance(request), now)
-	if err == nil && next.Get(objectlock.MarkHeader) != "" && objectlock.Of(request).Protects(false, now) {
+	if err == nil && next.Get(objectlock.MarkHeader) != "" && locks {
 		return nil, objectlock.ErrDeleting // also if the lock stays the same: a rollback may have set the mark
 	}
 	return next, err

@@ -151,7 +151,7 @@ func (r *removal) check() error {
 	switch {
 	case errors.Is(err, metaupdate.ErrNotFound), errors.Is(err, metaupdate.ErrDeleted):
 		return nil
-	case errors.Is(err, metaupdate.ErrNoMajority) && (!r.lockedBucket || objectlock.RollsBack(r.c.req.Header) && !v.OnMajority()):
+	case errors.Is(err, metaupdate.ErrNoMajority) && !r.lockedBucket:
 		return nil // no lock can be placed without a majority either
 	case err != nil:
 		return err

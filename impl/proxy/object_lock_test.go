@@ -181,6 +181,18 @@ func TestTagsOfAnObjectOnHandoffs(t *testing.T) {
 	}
 }
 
+// A deletion reads only the primaries.
+func TestLockIsNotRepeatedOnHandoffs(t *testing.T) {
+	a := start(t)
+	require.Equal(t, 201, a.do(t, "PUT", "/b", nil).status)
+	for _, r := range a.replicas(t, "/b/key")[:2] {
+		a.stops[r.server]()
+	}
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil, objectlock.HoldHeader, "ON").status)
+	require.Equal(t, 202, a.patch(t, "/b/key", tagging, "a=1"))
+	require.Equal(t, 503, a.patch(t, "/b/key", objectlock.HoldHeader, "ON"))
+}
+
 // The bucket's settings show neither versioning nor object lock, as if they were cached before both were enabled.
 func TestNewLockOfANullVersionHoldsWithStaleSettings(t *testing.T) {
 	a := start(t)
