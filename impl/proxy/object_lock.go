@@ -252,18 +252,23 @@ func (r *removal) preserve(object, metadata http.Header) error {
 	return p.confirmLock(result)
 }
 
-// confirmLock returns an error if an update has left the object locked, but one node has meanwhile stored a newer write,
-// which replication would spread.
+// confirmLock reads an object again after an update has left it locked. It returns an error if a node has stored a newer
+// write before it had the lock's guard. Replication would spread that write.
 func (p replicas) confirmLock(result *metaupdate.Result) error {
-	if !result.Partial || result.Metadata.Get(objectlock.GuardHeader) == "" {
+	if result.Metadata.Get(objectlock.GuardHeader) == "" {
 		return nil
 	}
 	v, err := p.inspect()
-	if err == nil && (v.Object == nil || metaupdate.DataTimestamp(v.Object) != metaupdate.DataTimestamp(result.Object) ||
-		objectlock.Of(result.Metadata).AddTo(v.Metadata, p.c.host.Clock.Now()) != nil) {
+	switch {
+	case err != nil:
+		return err
+	case v.Everywhere && objectlock.IsLink(v.Object): // the guard has admitted it, so the object has a locked copy
+		return nil
+	case v.Object == nil, metaupdate.DataTimestamp(v.Object) != metaupdate.DataTimestamp(result.Object),
+		objectlock.Of(result.Metadata).AddTo(v.Metadata, p.c.host.Clock.Now()) != nil:
 		return metaupdate.ErrContended
 	}
-	return err
+	return nil
 }
 
 // storedETag returns the MD5 of the data, given the header of a replica or of a fragment.

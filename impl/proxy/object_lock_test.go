@@ -318,14 +318,19 @@ func TestGuardOfFirstCopyRefusesOnlyNewerCopies(t *testing.T) {
 }
 
 func TestLockFailsIfOneNodeHasStoredANewerWrite(t *testing.T) {
-	for _, method := range []string{http.MethodPut, http.MethodPost, http.MethodDelete} {
-		a := startBucket(t, objectlock.BucketHeader, "{}")
-		version := a.putVersion(t)
+	for _, c := range []struct {
+		method string
+		lead   time.Duration // over the metadata, which is newer than the data
+	}{{"PUT", time.Minute}, {"PUT", -time.Second / 2}, {"POST", time.Minute}, {"DELETE", time.Minute}} {
+		a := startBucket(t)
+		version, method := a.putVersion(t), c.method
+		at := swift.TimestampOf(time.Now().Add(c.lead))
+		require.Equal(t, 202, a.internal(t, "POST", version, nil).status)
 		one := a.replicas(t, swift.Unquote(version))[0]
 		write := sync.OnceFunc(func() {
 			req := web.NewRequest(method, one.path)
 			req.Header = http.Header{
-				"X-Timestamp": {swift.TimestampOf(time.Now().Add(time.Minute)).Internal()}, "Content-Type": {"a/b"}, "Content-Length": {"0"},
+				"X-Timestamp": {at.Internal()}, "Content-Type": {"a/b"}, "Content-Length": {"0"},
 				swift.BackendAllowReservedNames: {"true"},
 			}
 			assert.Less(t, filtertest.Do(a.servers[one.server], req).Status, 300)
@@ -337,7 +342,7 @@ func TestLockFailsIfOneNodeHasStoredANewerWrite(t *testing.T) {
 			return nil
 		}
 		a.intercept.Store(&writeFirst)
-		require.Equal(t, 503, a.patch(t, version, objectlock.HoldHeader, "ON"), method)
+		require.Equal(t, 503, a.patch(t, version, objectlock.HoldHeader, "ON"), c)
 	}
 }
 

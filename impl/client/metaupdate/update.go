@@ -30,8 +30,6 @@ type Result struct {
 	At       swift.Timestamp
 	Metadata http.Header
 	Object   http.Header // as in View
-	// Partial means that a node has not accepted the commit. It may have received newer data since the view was read.
-	Partial bool
 }
 
 const (
@@ -112,7 +110,7 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 	changes := changeErr == nil && next != nil
 	if !changes {
 		if v.converged() && (changeErr != nil || v.agreeing >= v.majority()) {
-			return outcome(&Result{At: v.at, Metadata: v.Metadata, Object: v.Object}, changeErr)
+			return outcome(&Result{v.at, v.Metadata, v.Object}, changeErr)
 		}
 		next = v.Metadata // the state must be committed before a result depends on it
 	}
@@ -136,11 +134,10 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 		})
 		return nil, nil
 	}
-	partial := count(responses, accepted) < len(responses)
-	if partial && !u.repeat(context.WithoutCancel(ctx), at, next) && changes {
+	if count(responses, accepted) < len(responses) && !u.repeat(context.WithoutCancel(ctx), at, next) && changes {
 		return nil, ErrNoMajority
 	}
-	return outcome(&Result{At: at, Metadata: next, Object: v.Object, Partial: partial}, changeErr)
+	return outcome(&Result{at, next, v.Object}, changeErr)
 }
 
 // repeat writes a successful commit again with a newer timestamp. A node that has missed the
