@@ -259,16 +259,11 @@ func (p replicas) confirmLock(result *metaupdate.Result) error {
 		return nil
 	}
 	v, err := p.inspect()
-	switch {
-	case err != nil:
-		return err
-	case v.Everywhere && objectlock.IsLink(v.Object): // the guard has admitted it, so the object has a locked copy
-		return nil
-	case v.Object == nil, metaupdate.DataTimestamp(v.Object) != metaupdate.DataTimestamp(result.Object),
-		objectlock.Of(result.Metadata).AddTo(v.Metadata, p.c.host.Clock.Now()) != nil:
+	if err == nil && (v.Object == nil || metaupdate.DataTimestamp(v.Object) != metaupdate.DataTimestamp(result.Object) ||
+		objectlock.Of(result.Metadata).AddTo(v.Metadata, p.c.host.Clock.Now()) != nil) {
 		return metaupdate.ErrContended
 	}
-	return nil
+	return err
 }
 
 // storedETag returns the MD5 of the data, given the header of a replica or of a fragment.
