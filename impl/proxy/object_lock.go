@@ -232,16 +232,15 @@ func (r *removal) preserve(object, metadata http.Header) error {
 			return nil, objectlock.ErrLocked
 		}
 		next := lock.AddTo(v.Metadata, now)
-		// A rival's copy, which was read before the lock was placed, must not replace this one.
-		guard := metadata.Get(objectlock.GuardHeader)
-		if next == nil && guard != "" && v.Metadata.Get(objectlock.GuardHeader) == "" && v.Metadata.Get(objectlock.MarkHeader) == "" {
+		// A rival's unlocked copy, or a deletion that was checked before this copy existed, may still be on its way.
+		if next == nil && !objectlock.Guards(v.Metadata.Get(objectlock.GuardHeader), nil, now) && v.Metadata.Get(objectlock.MarkHeader) == "" {
 			next = v.Metadata.Clone()
-			next.Set(objectlock.GuardHeader, guard)
+			next.Del(objectlock.GuardHeader) // for a new one
 		}
 		if next == nil {
 			return nil, nil
 		}
-		objectlock.UpdateGuard(nil, v.Metadata, next, now, c.guardLifetime())
+		objectlock.UpdateGuard(metadata, v.Metadata, next, now, c.guardLifetime())
 		return next, objectlock.CheckChange(v.Metadata, next, true, now)
 	})
 	if errors.Is(err, metaupdate.ErrNotFound) {

@@ -286,16 +286,16 @@ func TestGuardsThatTheCheckHasReadRefuseNothing(t *testing.T) {
 	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil).status)
 }
 
-func TestSecondCopyOfNullVersionInheritsTheGuard(t *testing.T) {
+// The null version itself has no guard, like one whose guard has ended.
+func TestCopyOfLockedNullVersionGetsANewGuard(t *testing.T) {
 	a := startBucket(t, objectlock.BucketHeader, "{}")
-	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil).status)
+	require.Equal(t, 201, a.internal(t, "PUT", "/b/key", nil, objectlock.HoldHeader, "ON").status)
 	copied := a.putVersion(t)
-	require.Equal(t, 202, a.patch(t, "/b/key", objectlock.HoldHeader, "ON"))
 	require.Equal(t, 201, a.internal(t, "PUT", copied, nil, objectlock.HoldHeader, "ON").status)
 	p, err := swift.ParsePath("/a" + swift.Unquote(copied))
 	require.NoError(t, err)
 	require.Equal(t, 204, a.internal(t, "DELETE", "/b/key", func(h http.Header) { objectlock.SetArchivedAs(h, p) }).status)
-	require.NotEmpty(t, a.internal(t, "HEAD", copied, nil).header.Get(objectlock.GuardHeader))
+	require.True(t, objectlock.Guards(a.internal(t, "HEAD", copied, nil).header.Get(objectlock.GuardHeader), nil, time.Now()))
 }
 
 // The timestamp of a first copy has an offset if the object has had a POST.
