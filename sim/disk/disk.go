@@ -30,6 +30,8 @@ type Config struct {
 	XattrLimit int
 	// NoUnnamed makes CreateUnnamed fail with host.ErrUnsupported.
 	NoUnnamed bool
+	// NoPreallocate makes Preallocate fail with host.ErrUnsupported.
+	NoPreallocate bool
 	// Latency of every operation. The zero value does not sleep.
 	Latency Latency
 	// Writeback is the age at which unsynced changes reach the medium on their own, as with

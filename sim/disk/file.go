@@ -332,6 +332,9 @@ func (f *File) Preallocate(size int64) error {
 		return err
 	}
 	defer f.mt.d.mu.Unlock()
+	if f.mt.d.cfg.NoPreallocate {
+		return c.fail(host.ErrUnsupported)
+	}
 	return c.fail(f.mt.d.reserve(f.ino, size))
 }
 

@@ -24,6 +24,16 @@ func Reason(m *Mutant) string {
 func Equivalents() []Equivalent {
 	return []Equivalent{
 		{
+			ID:   "38bf403e50",
+			What: "db/replicator: queues.take does not unlock its mutex",
+			Why:  "a pass calls it once, and the jobs that it returns add no queue databases",
+		},
+		{
+			ID:   "3b5373dca8",
+			What: "object/repair: RemoveHandoff does not test the error from SuffixesToRevert before the length of the list",
+			Why:  "the list is empty after every error, so the same branch returns the error",
+		},
+		{
 			ID:   "74df216abb",
 			What: "container/reconciler: the error from parsing a timestamp header is not checked",
 			Why:  "a failed parse yields the zero timestamp, as the error path does",

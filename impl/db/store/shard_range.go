@@ -34,14 +34,6 @@ func (c *Container) MergeRemoteShardRanges(ctx context.Context, ranges []broker.
 	return c.update(ctx, "Update", func(t *broker.Tx) error { return t.Container().MergeRemoteShardRanges(ranges, source) })
 }
 
-// OwnShardRange returns the container's own shard range. If none is stored, it returns nil if
-// noDefault is set, and otherwise an active, unbounded range.
-func (c *Container) OwnShardRange(ctx context.Context, noDefault bool) (*broker.ShardRange, error) {
-	var own *broker.ShardRange
-	err := c.View(ctx, func(x *broker.ContainerTx) (err error) { own, err = x.OwnShardRange(noDefault); return err })
-	return own, err
-}
-
 // ShardingInitiated reports whether the container has begun to be split or
 // shrunk.
 func (c *Container) ShardingInitiated(ctx context.Context) (bool, error) {

@@ -146,16 +146,16 @@ func TestRemoteRangeWithoutEpochIsIgnored(t *testing.T) {
 	remote := shard("AUTH_test/c", "", "", broker.ShardActive)
 	remote.Timestamp, remote.StateTimestamp = at(90).Normal(), at(90).Normal()
 	require.NoError(t, c.MergeRemoteShardRanges(bg, []broker.ShardRange{remote, shard(".shards_a/1", "", "", broker.ShardActive)}, "test"))
-	got, err := c.OwnShardRange(bg, true)
-	require.NoError(t, err)
+	var got *broker.ShardRange
+	readOwn := func(x *broker.ContainerTx) (err error) { got, err = x.OwnShardRange(true); return err }
+	require.NoError(t, c.View(bg, readOwn))
 	require.Equal(t, own, *got)
 	ranges, err := c.ShardRanges(bg, broker.ShardFilter{})
 	require.NoError(t, err)
 	require.Len(t, ranges, 1, "the other ranges are merged")
 	remote = epoch(remote, 80)
 	require.NoError(t, c.MergeRemoteShardRanges(bg, []broker.ShardRange{remote}, "test"))
-	got, err = c.OwnShardRange(bg, true)
-	require.NoError(t, err)
+	require.NoError(t, c.View(bg, readOwn))
 	require.Equal(t, at(80).Normal(), *got.Epoch)
 }
 

@@ -53,7 +53,7 @@ func (r *run) clusterConfig() cluster.Config {
 		Nodes: fragments + 1 + rng.IntN(2), Clients: 1, PartPower: partPower, UpdaterInterval: harness.Century, Group: r.injector.Install,
 		Files:  map[string]string{"container-sync-realms.conf": realms},
 		Net:    simnet.Config{Buffer: 16 << 10},
-		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, Latency: harness.SSDLatency},
+		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, NoPreallocate: rng.IntN(4) == 0, Latency: harness.SSDLatency},
 		Repair: cluster.Repair{Interval: harness.Century, OnDemand: true, Options: harness.DaemonOptionVariants(w)},
 		Events: func(machine string) *event.Sink {
 			return &event.Sink{Quarantine: func(e event.Quarantine) { r.checkQuarantine(machine, e) }}

@@ -181,6 +181,9 @@ func (rd *round) checkDarkData() {
 	node := rd.anyNode()
 	held := slices.DeleteFunc(slices.Clone(rd.items), func(it *item) bool { return !it.isObject() || !rd.hasData(it, node) || !it.state().exists() })
 	rd.note(nil, "the object-auditor on %s deletes dark data", rd.name(node))
+	if rd.oneIn(2) && rd.part("requests of the dark data watcher fail") {
+		defer rd.failRequests()()
+	}
 	rd.fail(rd.pass(rd.ctx, node, daemon.ObjectAuditor, map[string]string{"watchers": "swift#dark_data", "action": "delete", "grace_age": "1"}, func(*host.Host, func()) {}))
 	for _, it := range held {
 		if rd.report.Checks++; !rd.hasData(it, node) && !it.corrupt && !rd.failed() {

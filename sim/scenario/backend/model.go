@@ -86,6 +86,7 @@ type write struct {
 	ifAbsent     bool   // a PUT with If-None-Match: *
 	toRoot       bool   // its row is not redirected to a shard
 	toAllOfShard bool   // its row goes to all primaries of the shard to which it is redirected
+	onHandoffs   bool   // they count towards its quorum
 	duringPass   bool
 	late         bool // it is sent after newer ones
 	outcome      outcome

@@ -37,10 +37,15 @@ func (r *run) pass(ctx context.Context, node int, kind daemon.Kind, options map[
 
 // runPass runs a pass that a crash of its node ends. It may fail because of the round's fault. hook may be nil.
 func (rd *round) runPass(node int, kind daemon.Kind, hook *harness.OperationHook) {
-	rd.note(nil, "the %s on %s begins a pass", kind, rd.name(node))
+	options := rd.scope(kind)
+	if limits := passLimits(kind); len(limits) > 0 && rd.oneIn(3) {
+		name, value, _ := strings.Cut(pick(rd.rng, limits...), "=")
+		options[name] = value
+	}
+	rd.note(nil, "the %s on %s begins a pass with %v", kind, rd.name(node), options)
 	rd.passes.Add(1)
 	defer rd.passes.Add(-1)
-	err := rd.pass(rd.ctx, node, kind, rd.scope(kind), func(h *host.Host, kill func()) {
+	err := rd.pass(rd.ctx, node, kind, options, func(h *host.Host, kill func()) {
 		if rd.onCrash(node, kill); hook != nil {
 			hook.Install(h)
 		}
@@ -48,15 +53,24 @@ func (rd *round) runPass(node int, kind daemon.Kind, hook *harness.OperationHook
 	rd.note(nil, "the %s on %s ends its pass: %.200v", kind, rd.name(node), err)
 }
 
+// passLimits returns options with which a pass leaves work undone. The repair does not use them.
+func passLimits(kind daemon.Kind) []string {
+	return map[daemon.Kind][]string{
+		daemon.ObjectReconstructor: {"max_objects_per_revert=1", "max_objects_per_revert=2", "handoffs_only=true"},
+		daemon.ContainerReplicator: {"max_diffs=1", "max_diffs=2"},
+		daemon.AccountReplicator:   {"max_diffs=1"},
+	}[kind]
+}
+
 // scope returns the options that limit a replicator to the partition of the round's first item.
 func (rd *round) scope(kind daemon.Kind) map[string]string {
 	if rd.subject.shards() {
-		return nil
+		return map[string]string{}
 	}
 	it := rd.hot[0]
 	ring := map[daemon.Kind]string{daemon.ObjectReplicator: "object", daemon.ObjectReconstructor: "object-1", daemon.ContainerReplicator: "container"}[kind]
 	if ring != it.ring() {
-		return nil
+		return map[string]string{}
 	}
 	partition, _ := rd.locate(ring, it.path)
 	return map[string]string{"override_partitions": fmt.Sprint(partition)}

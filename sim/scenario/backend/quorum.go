@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 
+	"apus/faults/plan"
+	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/scenario/harness"
@@ -61,17 +63,42 @@ func (rd *round) drawPolicy(it *item, w *write) {
 		w.policy = s.metadata.policy
 	}
 	// The reconciler copies a misplaced object with the timestamp of its POST, and loses one that arrives meanwhile.
-	if it.inDoubt() || w.policy != replicated && (s.data.policy == replicated || w.duringPass || it.mayHaveMoved) {
+	if it.inDoubt() || s.data.onHandoffs || w.policy != replicated && (s.data.policy == replicated || w.duringPass || it.mayHaveMoved) {
 		w.method = http.MethodPut
 	}
 }
 
-// sendToQuorum sends a write to all primaries in its policy but one, or to all. Each sends its row to any node.
+// queueMisplacedRows runs the daemons that fill the reconciler's queue. One replica of the container may be away, and so
+// keep a wrong policy.
+func (rd *round) queueMisplacedRows() {
+	rd.note(nil, "the daemons queue the misplaced rows")
+	nodes := rd.allNodes()
+	if away := pick(rd.rng, rd.lastReplica(rd.container), rd.lastReplica(rd.container), rd.anyNode()); rd.oneIn(2) && rd.part("a node is away") {
+		undo := rd.apply(plan.Event{Kind: "net-refuse", Target: rd.name(away)})
+		defer func() { rd.fail(undo(rd.ctx)) }()
+		nodes = slices.DeleteFunc(nodes, func(node int) bool { return node == away })
+	}
+	rd.sweepOn(rd.ctx, nodes, daemon.ObjectUpdater, daemon.ContainerReplicator, daemon.ContainerUpdater)
+}
+
+// lastReplica returns the primary on which a container may have been created later, and in the other policy.
+func (r *run) lastReplica(c *container) int {
+	nodes := r.primaries("container", c.path)
+	return nodes[len(nodes)-1]
+}
+
+// sendToQuorum sends a write to all primaries in its policy but one, or to all. In the wrong policy, handoffs may
+// replace some. Each node sends its row to any node.
 func (rd *round) sendToQuorum(it *item, w *write) outcome {
 	ring := harness.ObjectRing(w.policy)
 	nodes := rd.primaries(ring, it.path)
 	quorum, accepted, result := swift.Majority(len(nodes)), 0, noEffect
 	rd.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	if w.policy != replicated && w.method == http.MethodPut && rd.oneIn(3) {
+		handoffs := slices.DeleteFunc(rd.allNodes(), func(node int) bool { return slices.Contains(nodes, node) })
+		copy(nodes[:quorum], handoffs)
+		w.onHandoffs = true
+	}
 	for _, node := range nodes[:pick(rd.rng, quorum, quorum, len(nodes))] {
 		req := request{item: it, node: node, ring: ring, method: w.method, path: it.path, header: objectHeader(w, w.policy), body: w.body, remark: fmt.Sprint(", policy ", w.policy)}
 		rd.addUpdate(&req)

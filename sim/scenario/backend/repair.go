@@ -67,8 +67,16 @@ func (r *run) saveShards(seen *check.Seen) {
 
 // sweep runs a pass of some daemons on one node after another.
 func (r *run) sweep(ctx context.Context, kinds ...daemon.Kind) {
+	var nodes []int
+	for node := range r.cluster.Nodes() {
+		nodes = append(nodes, node)
+	}
+	r.sweepOn(ctx, nodes, kinds...)
+}
+
+func (r *run) sweepOn(ctx context.Context, nodes []int, kinds ...daemon.Kind) {
 	for _, kind := range kinds {
-		for node := range r.cluster.Nodes() {
+		for _, node := range nodes {
 			if err := r.pass(ctx, node, kind, nil, func(*host.Host, func()) {}); err != nil { // the checks of the disks show whether it matters
 				r.note(nil, "the %s on %s fails: %.200v", kind, r.name(node), err)
 			}

@@ -175,8 +175,7 @@ func (rd *round) stressDaemon() (endFault func()) {
 		}
 	}
 	if rd.daemon == daemon.ContainerReconciler {
-		rd.note(nil, "the daemons queue the misplaced rows")
-		rd.sweep(rd.ctx, daemon.ObjectUpdater, daemon.ContainerReplicator, daemon.ContainerUpdater)
+		rd.queueMisplacedRows()
 		for _, it := range rd.hot[:rd.rng.IntN(len(rd.hot))] { // the queue is then out of date
 			rd.write(it, false)
 		}

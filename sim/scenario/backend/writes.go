@@ -335,7 +335,11 @@ func (rd *round) addContainer(onAllPrimaries bool) {
 		nodes = pick(rd.rng, nodes, nodes[1:], []int{rd.node})
 	}
 	for _, node := range nodes {
-		rd.do(request{node: node, ring: "container", method: http.MethodPut, path: c.path, header: harness.PolicyHeader(policy, c.created)})
+		header := harness.PolicyHeader(policy, c.created)
+		if rd.subject.reconciles() && node == rd.lastReplica(c) && !rd.oneIn(4) { // the older replicas decide
+			header = harness.PolicyHeader(otherPolicy, rd.now())
+		}
+		rd.do(request{node: node, ring: "container", method: http.MethodPut, path: c.path, header: header})
 	}
 }
 

@@ -144,8 +144,8 @@ func (r *run) repair(ctx context.Context, failFirst bool) error {
 			if r.addProblems(r.droppedUpdates(seen, queued)); queued == "" {
 				r.addProblems(r.obsoleteRows(seen))
 			}
-			if r.consistency != eventual && r.lostVoter.Load() {
-				r.updateVoters(ctx, 2)
+			if r.consistency != eventual && (r.lostVoter.Load() || r.mode != calm) { // otherwise the proxies create the voters
+				r.checkVoters(ctx)
 			}
 			time.Sleep(cacheTime)
 			r.convergedAt = r.world.Now()

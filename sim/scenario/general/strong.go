@@ -2,7 +2,6 @@ package general
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -33,18 +32,6 @@ func (r *run) taskTurn() int {
 		return turnsPerPhase / 2
 	}
 	return 0
-}
-
-// updateVoters lets the replicators give every partition all its voters. A new one needs a pass of
-// the others, and another pass records it.
-func (r *run) updateVoters(ctx context.Context, passes int) {
-	for range passes {
-		for _, kind := range r.objectRepairers() {
-			r.sweep(ctx, sweep{kind: kind})
-		}
-		r.sweep(ctx, sweep{kind: daemon.ContainerReplicator})
-	}
-	r.lostVoter.Store(false)
 }
 
 // newRegisters returns the linearizability checker for a bucket, or nil if its keys are no registers.

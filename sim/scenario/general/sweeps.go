@@ -358,6 +358,7 @@ func (r *run) auditDarkData(ctx context.Context, p *phase) {
 func (r *run) deleteDarkData(ctx context.Context, rng *rand.Rand) {
 	s := sweep{kind: daemon.ObjectAuditor, options: map[string]string{"watchers": "swift#dark_data", "action": "delete", "grace_age": "1"}}
 	r.note("%v, which deletes dark data", s)
-	defer r.injector.SetNoise(message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 2, 1000, 1000), Effect: message.Fail, Seed: rng.Uint64()})()
+	effect := pick(rng, message.Fail, message.Truncate, message.Unmounted)
+	defer r.injector.SetNoise(message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 1, 2, 1000, 1000), Effect: effect, Seed: rng.Uint64()})()
 	r.checkedSweep(ctx, s)
 }
