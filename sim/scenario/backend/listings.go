@@ -15,6 +15,7 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/swift"
+	"apus/sim/message"
 	"apus/sim/scenario/harness"
 )
 
@@ -181,8 +182,10 @@ func (rd *round) checkDarkData() {
 	node := rd.anyNode()
 	held := slices.DeleteFunc(slices.Clone(rd.items), func(it *item) bool { return !it.isObject() || !rd.hasData(it, node) || !it.state().exists() })
 	rd.note(nil, "the object-auditor on %s deletes dark data", rd.name(node))
+	noise := message.Noise{Server: daemon.ContainerServer, OneIn: pick(rd.rng, 1, 1, 2), Effect: pick(rd.rng, message.Fail, message.Truncate, message.Unmounted), Seed: rd.rng.Uint64()}
 	if rd.oneIn(2) && rd.part("requests of the dark data watcher fail") {
-		defer rd.failRequests()()
+		rd.note(nil, "%v", noise)
+		defer rd.injector.SetNoise(noise)()
 	}
 	rd.fail(rd.pass(rd.ctx, node, daemon.ObjectAuditor, map[string]string{"watchers": "swift#dark_data", "action": "delete", "grace_age": "1"}, func(*host.Host, func()) {}))
 	for _, it := range held {

@@ -108,11 +108,18 @@ func (f *fuzzer) lockObject(ctx context.Context, b *driver.Bucket, content refer
 	do(setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
 	do(setting(reference.LockSetting, reference.Settings{Lock: true}))
 	do(reference.Op{Kind: reference.PutRetention, Key: lockedKey, Mode: reference.Compliance, RetainFor: reference.Forever})
+	archived := f.rng.IntN(3) == 0
+	if archived {
+		do(reference.Op{Kind: reference.Put, Step: 2, Key: lockedKey, Size: 20})
+	}
 	for _, method := range []string{http.MethodPost, pick(f.rng, http.MethodPut, http.MethodDelete)}[f.rng.IntN(3)/2:] {
 		a := f.newRequest(reference.Owner, method, "/v1/"+cluster.Account+"/"+b.Name+"/"+lockedKey)
 		if a.proxy = staleProxy; f.world.Part(fmt.Sprintf("arbitrary request %s, with settings from before the lock: %s", b.Name, method)) {
 			f.send(ctx, fmt.Sprint(b.Name, "_stale_", method), a)
 		}
+	}
+	if archived { // the key must still take writes
+		do(reference.Op{Kind: reference.Put, Step: 3, Key: lockedKey, Size: 20})
 	}
 	return err
 }

@@ -26,7 +26,7 @@ import (
 //
 // A key has one null version. If a failure leaves several, it is the plain object, else the one
 // that the link leads to, else the newest that is not the marker of an unfinished DELETE. The others
-// are hidden until the next write or deletion of the null version removes them.
+// are hidden until the next write or deletion of the null version removes them, unless they have had a lock.
 //
 // Only its row leads to a null version in the versions container, and a row in async_pending is in no
 // listing. A write therefore replaces the plain object or the link only after confirmNullRow.
@@ -397,7 +397,26 @@ func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur currentState, k
 			hidden = slices.DeleteFunc(hidden, func(t swift.Timestamp) bool { return t.After(id) })
 		}
 	}
+	hidden = slices.DeleteFunc(hidden, func(t swift.Timestamp) (keep bool) {
+		if errResp == nil {
+			keep, errResp = o.hasHadLock(ctx, t)
+		}
+		return keep
+	})
+	if errResp != nil {
+		return id, false, errResp
+	}
 	return id, len(hidden) > 0 && hidden[0].After(id), o.deleteVersions(ctx, hidden, http.Header{})
+}
+
+// hasHadLock reports whether a replaced null version has a retention or a legal hold, even one that has ended. A proxy
+// whose settings predate Object Lock has replaced it, and it remains as a version with its timestamp ID.
+func (o *objectRequest) hasHadLock(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
+	head := o.head(ctx, id)
+	if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
+		return false, web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return head.OK() && head.Header.Get(objectlock.RetentionHeader)+head.Header.Get(objectlock.HoldHeader) != "", nil
 }
 
 // deleteNull deletes the null version or null delete marker for S3.

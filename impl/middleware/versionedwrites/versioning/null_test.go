@@ -12,6 +12,7 @@ import (
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -98,6 +99,29 @@ func TestReplacedNullVersionLeavesNoCopyWithPendingRow(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The proxy that has replaced the null version still had versioning suspended, and could not delete it.
+func TestLockedNullVersionThatWasReplacedKeepsItsTimestampID(t *testing.T) {
+	const hidden = "\x00versions\x00c"
+	w := newS3Fixture(t)
+	w.play("off a on b off")
+	locked := hidden + "/" + w.Names(hidden)[1] // the newest is first
+	version, _ := w.Object(locked)
+	version.Header.Set(objectlock.HoldHeader, "ON")
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if req.Method == http.MethodDelete && strings.HasSuffix(req.Path, locked) {
+			return lockRefusal()
+		}
+		return serve()
+	}
+	if status := w.s3("PUT", "c/o", "c").Status; status != http.StatusServiceUnavailable {
+		t.Fatalf("status %d", status)
+	}
+	w.play("on d")
+	if got := w.history(); got != "d c b a" {
+		t.Errorf("versions %q", got)
+	}
 }
 
 func TestSuspendedPutReplacesUnreadableObject(t *testing.T) {

@@ -241,7 +241,10 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry, f
 		}
 	}
 	if null && id != k.null {
-		return nil
+		if keep, errResp := l.hasHadLock(ctx, id); !keep {
+			return errResp
+		}
+		null = false
 	}
 	l.add(row, id, latest)
 	if null {
