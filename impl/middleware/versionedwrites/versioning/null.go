@@ -484,8 +484,11 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 	if errResp == nil && o.conditional() {
 		errResp = o.dropTentativeNulls(ctx, began)
 	}
-	if errResp == nil {
-		errResp = o.repairLink(ctx)
+	// The DELETE may have removed the link of a concurrent PUT, which a retry would not restore.
+	if failed := o.repairLink(ctx); errResp == nil {
+		errResp = failed
+	} else if failed != nil {
+		failed.Discard()
 	}
 	if errResp != nil {
 		resp.Discard()

@@ -124,6 +124,37 @@ func TestLockedNullVersionThatWasReplacedKeepsItsTimestampID(t *testing.T) {
 	}
 }
 
+func TestCopyOfLockedPlainObjectIsNotListed(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on")
+	plain, _ := w.Object("c/o")
+	plain.Header.Set(objectlock.HoldHeader, "ON")
+	w.s3("PUT", "c/o", "failed", "Etag", swift.EmptyMD5)
+	if got := w.history(); got != "a" {
+		t.Errorf("versions %q", got)
+	}
+}
+
+func TestRefusedDeletionOfNullVersionRestoresTheLinkOfAConcurrentPut(t *testing.T) {
+	w := newS3Fixture(t)
+	w.play("off a on")
+	overwritten := false
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		switch {
+		case req.Method != http.MethodDelete:
+		case !strings.HasSuffix(req.Path, "/c/o"):
+			return lockRefusal()
+		case !overwritten:
+			overwritten = true
+			w.play("b")
+		}
+		return serve()
+	}
+	if status := w.s3("DELETE", "c/o?version-id=null", "").Status; status < 400 || w.read() != "b" {
+		t.Errorf("status %d, the object is %q", status, w.read())
+	}
+}
+
 func TestSuspendedPutReplacesUnreadableObject(t *testing.T) {
 	w := newS3Fixture(t)
 	w.play("off a")

@@ -241,7 +241,7 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry, f
 		}
 	}
 	if null && id != k.null {
-		if keep, errResp := l.hasHadLock(ctx, id); !keep {
+		if keep, errResp := l.outlivesReplacement(ctx, id); !keep {
 			return errResp
 		}
 		null = false
@@ -251,6 +251,15 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry, f
 		row["version_id"] = nullVersion
 	}
 	return nil
+}
+
+// outlivesReplacement reports whether a stored null version that is not the key's is listed. The copy of a plain object is not.
+func (l *s3Listing) outlivesReplacement(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
+	if locked, errResp := l.hasHadLock(ctx, id); !locked {
+		return false, errResp
+	}
+	cur, errResp := l.loadCurrent(ctx)
+	return errResp == nil && !(cur.plain && cur.id == id), errResp
 }
 
 // mayHaveOlderNull reports whether the key's remaining rows may include a null version. It reads only
