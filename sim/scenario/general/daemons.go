@@ -108,6 +108,8 @@ func (r *run) converge(ctx context.Context) error { return r.repair(ctx, false) 
 // repair is like converge. With failFirst, some daemons first make passes in which their requests fail.
 func (r *run) repair(ctx context.Context, failFirst bool) error {
 	var problems []check.Violation
+	var history []string
+	var excused bool
 	fragile := r.mode != calm && r.world.Stream(fmt.Sprint("repair ", r.phasesEnded)).IntN(4) == 0
 	last, progress, sent, backlog := maxRepairs, check.ShardProgress{}, int64(0), 0
 	for pass := 0; pass <= last && !r.failed(); pass++ {
@@ -135,8 +137,15 @@ func (r *run) repair(ctx context.Context, failFirst bool) error {
 			last = min(last+1, maxShardingPasses)
 		}
 		queued, _ := harness.AsyncPendings(r.cluster)
-		if problems = append(problems, r.undelivered(seen, queued)...); pass == last {
-			problems = slices.DeleteFunc(problems, r.excuses)
+		if problems = append(problems, r.undelivered(seen, queued)...); pass == last || excused {
+			all := len(problems)
+			if problems = slices.DeleteFunc(problems, r.excuses); len(problems) < all && !excused {
+				excused, last = true, last+maxRepairs // new work may have fallen due during the passes that were in vain
+			}
+		}
+		if len(problems) > 0 {
+			history = append(history, fmt.Sprintf("%10.3fs  pass %d leaves %d problems, the first %s/%s in %q: %.200s",
+				r.world.Now().Seconds(), pass, len(problems), problems[0].Property, problems[0].Kind, problems[0].Path, problems[0].Text))
 		}
 		const maxDeliveries = 3                          // the updates of a container that is gone stay
 		draining := len(queued) < backlog && pass < last // an updater with a rate limit needs several passes
@@ -153,6 +162,7 @@ func (r *run) repair(ctx context.Context, failFirst bool) error {
 		}
 		time.Sleep(2 * suppressionTime)
 	}
+	r.report.Artifacts["repair.txt"] = []byte(strings.Join(history, "\n") + "\n")
 	r.addProblems(problems)
 	return nil
 }
