@@ -13,6 +13,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/middleware/listingformats"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -35,7 +36,7 @@ func (f *filter) listing(ctx context.Context, req *web.Request, resp *web.Respon
 		return replaceBody(resp, text)
 	}
 	if all && req.Meta.S3Versioning {
-		items, errResp := f.listForS3(ctx, req, path, hidden, items)
+		items, errResp := f.listForS3(ctx, req, path, hidden, resp.Header.Get(objectlock.BucketHeader) != "", items)
 		if errResp != nil {
 			return errResp
 		}

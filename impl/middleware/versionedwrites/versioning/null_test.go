@@ -118,7 +118,9 @@ func TestLockedNullVersionThatWasReplacedKeepsItsTimestampID(t *testing.T) {
 	if status := w.s3("PUT", "c/o", "c").Status; status != http.StatusServiceUnavailable {
 		t.Fatalf("status %d", status)
 	}
-	w.play("on d")
+	w.play("on")
+	w.s3("POST", "c", "", objectlock.BucketHeader, "{}")
+	w.play("d")
 	if got := w.history(); got != "d c b a" {
 		t.Errorf("versions %q", got)
 	}
@@ -127,11 +129,16 @@ func TestLockedNullVersionThatWasReplacedKeepsItsTimestampID(t *testing.T) {
 func TestCopyOfLockedPlainObjectIsNotListed(t *testing.T) {
 	w := newS3Fixture(t)
 	w.play("off a on")
+	w.s3("POST", "c", "", objectlock.BucketHeader, "{}")
 	plain, _ := w.Object("c/o")
 	plain.Header.Set(objectlock.HoldHeader, "ON")
 	w.s3("PUT", "c/o", "failed", "Etag", swift.EmptyMD5)
 	if got := w.history(); got != "a" {
 		t.Errorf("versions %q", got)
+	}
+	w.before(func(req *web.Request) bool { return req.Query().Has("prefix") }, func() { w.play("b") })
+	if got := w.s3("GET", "c?versions&format=json", "").Body; strings.Count(got, `"version_id"`) != 2 {
+		t.Errorf("during an overwrite the versions are %s", got)
 	}
 }
 

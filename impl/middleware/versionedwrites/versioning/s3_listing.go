@@ -30,10 +30,10 @@ type s3Listing struct {
 }
 
 // listForS3 returns the rows of a ?versions listing. first is the first page of the client's container.
-func (f *filter) listForS3(ctx context.Context, req *web.Request, path swift.Path, hidden string, first []entry) ([]entry, *web.Response) {
+func (f *filter) listForS3(ctx context.Context, req *web.Request, path swift.Path, hidden string, lockedBucket bool, first []entry) ([]entry, *web.Response) {
 	q := req.Query()
 	l := &s3Listing{
-		objectRequest: objectRequest{filter: f, req: req, version: "v1", path: path, hidden: hidden},
+		objectRequest: objectRequest{filter: f, req: req, version: "v1", path: path, hidden: hidden, lockedBucket: lockedBucket},
 		prefix:        q.Get("prefix"), delimiter: q.Get("delimiter"), marker: q.Get("marker"),
 		limit: parseLimit(q.Get("limit"), f.limits.ContainerListingLimit),
 	}
@@ -253,13 +253,25 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry, f
 	return nil
 }
 
-// outlivesReplacement reports whether a stored null version that is not the key's is listed. The copy of a plain object is not.
+// outlivesReplacement reports whether a stored null version has been replaced, but remains because of its lock.
+// The rows may be older than the object, so it may instead be the copy of one that has been listed as plain.
 func (l *s3Listing) outlivesReplacement(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
+	if !l.lockedBucket {
+		return false, nil
+	}
 	if locked, errResp := l.hasHadLock(ctx, id); !locked {
 		return false, errResp
 	}
 	cur, errResp := l.loadCurrent(ctx)
-	return errResp == nil && !(cur.plain && cur.id == id), errResp
+	if errResp != nil {
+		return false, errResp
+	}
+	stored, errResp := l.listNulls(ctx)
+	if errResp != nil {
+		return false, errResp
+	}
+	null, errResp := l.chooseNull(ctx, cur, stored)
+	return errResp == nil && !null.IsZero() && null != id, errResp
 }
 
 // mayHaveOlderNull reports whether the key's remaining rows may include a null version. It reads only
