@@ -17,7 +17,7 @@ func foundByBackend(subject, name, bug, property string, edits ...Edit) Mutant {
 func objectWriteBugs() []Mutant {
 	return []Mutant{
 		foundByBackend("objects", "put-under-tombstone", "a PUT that is older than the object's tombstone gets 201 (#1546865)", "model/status",
-			Edit{"impl/object/put.go", "	case !old.time.Before(c.time):\n", "	case old.file != nil && !old.time.Before(c.time):\n"},
+			Edit{"impl/object/put.go", "c.promised == nil && !old.time.Before(c.time):", "c.promised == nil && old.file != nil && !old.time.Before(c.time):"},
 			Edit{"impl/storage/diskfile/commit.go", "	if n := have.newest(); n != nil && ",
 				"	if n := have.newest(); n != nil && (w.ext != ExtData || have.Data != nil) && "}),
 		foundByBackend("objects", "none-match-meets-tombstone", "If-None-Match: * fails for an object that was deleted (#1640448)", "model/status",

@@ -231,7 +231,7 @@ func lostWriteBugs() []Mutant {
 			Bug:      "a PUT replaces an object that has a newer timestamp",
 			Scenario: "backend", Options: map[string]string{"subject": "objects"}, Property: "model/status",
 			Edits: []Edit{
-				{"impl/object/put.go", "	case !old.time.Before(c.time):\n", "	case false:\n"},
+				{"impl/object/put.go", "c.promised == nil && !old.time.Before(c.time):", "false:"},
 				{
 					"impl/storage/diskfile/commit.go",
 					"	if n := have.newest(); n != nil && ",
