@@ -20,7 +20,7 @@ type Object struct {
 	// Replication marks writes that copy the object from another node.
 	Replication bool
 	// CheckMeta, if set, is called before each write, under the object's lock, with the contents of the
-	// object's .meta file if it has one. An error refuses the write.
+	// object's .meta file if it has one. An error refuses the write, unless that is a fragment which replaces nothing.
 	CheckMeta func(Metadata) error
 
 	dev  *Device
