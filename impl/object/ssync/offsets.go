@@ -13,25 +13,29 @@ import (
 // portableOffers returns the lines that offer an object so that the receiver requests exactly
 // the parts that it lacks. If one line would be misread, the data, the metadata and the
 // content type are offered separately. The additional lines have a data timestamp just before
-// the real one, which never makes the data wanted, with the offset that an old receiver
-// copies. oldReceiver is set if the receiver is known to copy it.
+// the real one, with the offset that an old receiver copies. They make the data wanted only
+// if the receiver has no durable copy of it. oldReceiver is set if the receiver is known to copy the offset.
 func portableOffers(o Offer, oldReceiver bool) []Offer {
 	const before = 2 // ticks: one for the metadata in the content type's line
-	if o.Meta == o.Data || o.Nondurable || o.Data.Ticks() < before {
+	orphaned := o.Data.IsZero()
+	if o.Meta == o.Data || !orphaned && o.Data.Ticks() < before {
 		return []Offer{o}
 	}
 	if ownOffsets(o) && !oldReceiver || !ownOffsets(o) && o.Data.Offset() == 0 {
 		return []Offer{o}
 	}
-	line := func(offset uint64, meta swift.Timestamp) Offer {
-		base := swift.NewTimestamp(o.Data.Ticks()-before, offset)
-		return Offer{Hash: o.Hash, Data: base, Meta: meta.WithOffset(0), ContentType: base}
+	var lines []Offer
+	add := func(data, meta, contentType swift.Timestamp) {
+		lines = append(lines, Offer{Hash: o.Hash, Data: data, Meta: meta, ContentType: contentType, Nondurable: o.Nondurable})
 	}
-	lines := []Offer{{Hash: o.Hash, Data: o.Data, Meta: o.Data, ContentType: o.Data}, line(o.Meta.Offset(), o.Meta)}
+	if !orphaned {
+		add(o.Data, o.Data, o.Data)
+	}
+	ticks := max(o.Data.Ticks()-before, 0)
+	base := swift.NewTimestamp(ticks, o.Meta.Offset())
+	add(base, o.Meta.WithOffset(0), base)
 	if o.ContentType != o.Data {
-		l := line(o.ContentType.Offset(), swift.NewTimestamp(o.Data.Ticks()-1, 0))
-		l.ContentType = o.ContentType.WithOffset(0)
-		lines = append(lines, l)
+		add(swift.NewTimestamp(ticks, o.ContentType.Offset()), swift.NewTimestamp(ticks+1, 0), o.ContentType.WithOffset(0))
 	}
 	return lines
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"apus/impl/object/ssync"
+	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 )
 
@@ -19,6 +20,7 @@ import (
 type oldSwift struct {
 	local   ssync.Local
 	updates []string // methods
+	commits bool     // an offer would have made its fragment durable
 }
 
 func (s *oldSwift) serve(nc net.Conn) {
@@ -27,7 +29,7 @@ func (s *oldSwift) serve(nc net.Conn) {
 	if err != nil {
 		return
 	}
-	fmt.Fprint(nc, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+	fmt.Fprint(nc, "HTTP/1.1 200 OK\r\nX-Backend-Accept-No-Commit: True\r\nTransfer-Encoding: chunked\r\n\r\n")
 	out, wanted := httputil.NewChunkedWriter(nc), ""
 	for in := bufio.NewScanner(req.Body); in.Scan(); {
 		line := in.Text()
@@ -43,6 +45,7 @@ func (s *oldSwift) serve(nc net.Conn) {
 			_, _ = io.WriteString(out, ":ERROR: 0 \"invalid literal for int() with base 16: '1__1'\"\n")
 			return
 		case err == nil:
+			s.commits = s.commits || !offer.Nondurable
 			offer.Meta, offer.ContentType = offer.Meta.WithOffset(offer.Data.Offset()), offer.ContentType.WithOffset(offer.Data.Offset())
 			if want := ssync.Compare(offer, s.local); want != 0 {
 				wanted += string(ssync.AppendWanted(nil, offer.Hash, want)) + "\r\n"
@@ -109,22 +112,49 @@ func TestOffsetsReachOldSwift(t *testing.T) {
 	}
 }
 
-// Old Swift cannot parse any offer of orphaned metadata with an offset. That must not hold up other objects.
-func TestOrphanedMetadataWithOffsetIsSkipped(t *testing.T) {
-	bubble(t, "", func(t *testing.T, w *world) {
-		w.from.must("PUT", "other", "", stamp(1))
-		w.from.must("PUT", "o", "", stamp(1))
-		w.from.must("POST", "o", "", stamp(2).WithOffset(1))
-		time.Sleep(time.Minute) // until the log has been checkpointed
-		if err := w.from.proc.Remove(w.objectFile(stamp(1).Internal() + ".data")); err != nil {
-			t.Fatal(err)
+// A revert offers non-durable fragments, and a check-only job offers all as such.
+func TestNondurableOffersWithOffsetsReachOldSwift(t *testing.T) {
+	for _, offsets := range [][2]uint64{{1, 0}, {0, 1}, {1, 2}} {
+		for _, checkOnly := range []bool{false, true} {
+			bubble(t, "", func(t *testing.T, w *world) {
+				data, meta := stamp(2).WithOffset(offsets[0]), stamp(3).WithOffset(offsets[1])
+				w.from.putFragment("o", "one", 1, 1, true)
+				w.from.must("PUT", "o", w.archive("two", 1), data,
+					"X-Backend-Storage-Policy-Index", "1", "X-Object-Sysmeta-Ec-Frag-Index", "1", "X-Backend-No-Commit", fmt.Sprint(!checkOnly))
+				w.from.must("POST", "o", "", meta, "X-Backend-Storage-Policy-Index", "1", "X-Object-Meta-Color", "blue")
+				peer := &oldSwift{local: ssync.Local{Data: data, Meta: meta, ContentType: data}}
+				res, err := peer.receive(t, w, func(j *ssync.Job) {
+					j.Policy, j.Suffixes, j.CheckOnly = w.swift.Policies.ByIndex(1), []string{w.suffix("o")}, checkOnly
+					j.Fragment = &ssync.Fragment{Local: diskfile.FragmentPrefs{Only: true, Fragment: 1, Unconfirmed: !checkOnly}, RemoteIndex: 1}
+				})
+				if err != nil || res.Objects != 1 || res.Lacking() != 0 || peer.updates != nil || peer.commits {
+					t.Errorf("offsets %v, check-only %t: %+v, %v, receiver %+v", offsets, checkOnly, res, err, peer)
+				}
+			})
 		}
-		peer, proofs := &oldSwift{}, 0
-		_, err := peer.receive(t, w, func(j *ssync.Job) {
-			j.Orphaned, j.Proved = true, func(ssync.Proof) error { proofs++; return nil }
+	}
+}
+
+func TestOrphanedMetadataWithOffsetReachesOldSwift(t *testing.T) {
+	meta := stamp(2).WithOffset(2)
+	for _, test := range []struct {
+		meta, contentType swift.Timestamp
+		want              string
+	}{{meta, meta, ""}, {meta.WithOffset(1), meta, "POST"}, {meta, meta.WithOffset(1), "POST"}} {
+		bubble(t, "", func(t *testing.T, w *world) {
+			w.from.must("PUT", "o", "", stamp(1))
+			w.from.must("POST", "o", "", meta, "Content-Type", "text/new")
+			time.Sleep(time.Minute) // until the log has been checkpointed
+			if err := w.from.proc.Remove(w.objectFile(stamp(1).Internal() + ".data")); err != nil {
+				t.Fatal(err)
+			}
+			peer, proofs := &oldSwift{local: ssync.Local{Data: stamp(1), Meta: test.meta, ContentType: test.contentType}}, 0
+			_, err := peer.receive(t, w, func(j *ssync.Job) {
+				j.Orphaned, j.Proved = true, func(ssync.Proof) error { proofs++; return nil }
+			})
+			if got := strings.Join(peer.updates, " "); err != nil || got != test.want || proofs != 1 {
+				t.Errorf("%+v: sent %q; %d proofs, %v", test, got, proofs, err)
+			}
 		})
-		if got := strings.Join(peer.updates, " "); err != nil || got != "PUT" || proofs != 1 {
-			t.Errorf("sent %q, want one PUT; %d proofs, %v", got, proofs, err)
-		}
-	})
+	}
 }

@@ -155,10 +155,6 @@ func (w *session) sendOffers(c *conn, o diskfile.Offer) error {
 		if o.Unconfirmed && !c.acceptsNondurable {
 			continue
 		}
-		offer := Offer{Hash: o.Hash, Data: o.Data, Meta: o.Meta, ContentType: o.ContentType}
-		if o.Data.IsZero() && w.oldReceiver && ownOffsets(offer) { // it could parse no line for this orphaned metadata
-			continue
-		}
 		w.batch = append(w.batch, item{Offer: o})
 		if o.Deleted {
 			w.result.Tombstones++
@@ -168,7 +164,7 @@ func (w *session) sendOffers(c *conn, o diskfile.Offer) error {
 		// A receiver that is offered a durable fragment makes its own durable, and a
 		// check-only job must change nothing.
 		checking := w.CheckOnly && w.Fragment != nil && c.acceptsNondurable && !o.Deleted
-		offer.Nondurable = o.Unconfirmed || checking
+		offer := Offer{Hash: o.Hash, Data: o.Data, Meta: o.Meta, ContentType: o.ContentType, Nondurable: o.Unconfirmed || checking}
 		for _, line := range portableOffers(offer, w.oldReceiver) {
 			c.out.Write(AppendOffer(c.out.AvailableBuffer(), line))
 			c.writeLine("")
