@@ -54,7 +54,8 @@ func (a *accountJob) container(ctx context.Context, name string) {
 	if ctx.Err() != nil {
 		return
 	}
-	if !complete && (root.sharded || !root.listed) { // without a listing, it may have shards
+	// Without a listing, it may have shards. A replica that was not emptied may list a locked version, whose parts wait for it.
+	if !complete && (root.sharded || !root.listed || c.checkLocks && c.mayHaveObjectLock(ctx, containers)) {
 		a.count("containers_remaining")
 		return
 	}

@@ -25,7 +25,7 @@ func (c *containerJob) awaitsLocks(ctx context.Context, containers *ring.Ring) b
 		c.checkLocks = true
 		return false
 	}
-	locked, conclusive := c.anyReplica(ctx, containers, bucket, func(h http.Header) bool { return h.Get(objectlock.BucketHeader) != "" })
+	locked, conclusive := c.anyReplica(ctx, containers, bucket, hasObjectLock)
 	c.checkLocks = locked
 	if !conclusive || locked && role == objectlock.Parts {
 		return true
@@ -36,6 +36,15 @@ func (c *containerJob) awaitsLocks(ctx context.Context, containers *ring.Ring) b
 	// Parts wait for the versions even if no bucket has object lock, since the bucket may be deleted.
 	versions, conclusive := c.anyReplica(ctx, containers, objectlock.VersionsOf(bucket), func(http.Header) bool { return true })
 	return versions || !conclusive
+}
+
+func hasObjectLock(bucket http.Header) bool { return bucket.Get(objectlock.BucketHeader) != "" }
+
+// mayHaveObjectLock is false if a majority of the replicas of the container's bucket confirms that it has no object lock.
+func (c *containerJob) mayHaveObjectLock(ctx context.Context, containers *ring.Ring) bool {
+	bucket, _ := objectlock.BucketOf(c.path.Container)
+	locked, conclusive := c.anyReplica(ctx, containers, bucket, hasObjectLock)
+	return locked || !conclusive
 }
 
 // anyReplica reports whether a replica of a container exists and matches, and whether a majority responded.

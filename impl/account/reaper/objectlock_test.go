@@ -167,6 +167,26 @@ func TestLockedVersionKeepsPartsWithoutBucket(t *testing.T) {
 	})
 }
 
+func TestVersionListedOnlyByStoppedNodeKeepsParts(t *testing.T) {
+	trial.Run(t, 3, nil, func(t *testing.T, c *trial.Cluster) {
+		r := &fixture{c, t}
+		link, version, part := r.versionedBucket()
+		r.lock(link.Parent(), version)
+		for _, m := range r.Nodes[:2] { // as if they had missed the row
+			r.Direct(m, "container", "DELETE", version, "X-Timestamp", swift.TimestampOf(r.Proxy.Clock.Now()).Normal(), "X-Backend-Allow-Reserved-Names", "true")
+		}
+		r.update()
+		r.Must("DELETE", "/v1/AUTH_gone", "")
+		r.Nodes[2].Stop(daemon.ContainerServer)
+		for range 4 {
+			r.reap("log_level = CRITICAL")
+		}
+		if n := r.onPrimaries("object", "HEAD", part); n != 3 {
+			t.Errorf("%d copies of the part, want 3", n)
+		}
+	})
+}
+
 func TestBucketWithoutLockIsReapedWhileNodeIsDown(t *testing.T) {
 	trial.Run(t, 3, nil, func(t *testing.T, c *trial.Cluster) {
 		r := &fixture{c, t}
