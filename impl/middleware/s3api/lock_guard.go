@@ -105,6 +105,7 @@ func (g *lockGuard) anyLocked() (bool, error) {
 		r := g.req.PreAuthorized(http.MethodGet, "", source)
 		r.SetSwift("v1", swift.Path{Account: g.path.Account})
 		r.SetQuery(url.Values{"format": {"json"}, "marker": {marker}})
+		info.RequireMajority(r)
 		resp := g.next.Serve(g.ctx, r)
 		text, err := resp.ReadAll(maxListingBytes)
 		if resp.Status == http.StatusNotFound {
