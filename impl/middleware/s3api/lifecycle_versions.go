@@ -72,16 +72,19 @@ func (p *lifecyclePass) expireVersions() error {
 // restore through the Swift API has that effect, and so has a write that fails before it updates the link.
 const lastCurrentHeader = metaupdate.LifecyclePrefix + "Last-Current"
 
+// expiryTest reports whether a noncurrent version with a header and a size has expired.
+type expiryTest func(version http.Header, size int64) (bool, error)
+
 // expireVersion deletes a noncurrent version if it has expired.
 func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bool, err error) {
 	id := versionID(row.StoredID) // "null" could name a newer write by now
 	query := url.Values{"version-id": {id}}
-	expired := func(version http.Header) (bool, error) {
+	expired := func(version http.Header, size int64) (bool, error) {
 		since := h.last
 		if current, err := swift.ParseTimestamp(version.Get(lastCurrentHeader)); err == nil && current.Time().After(since) {
 			since = current.Time()
 		}
-		return p.rules.NoncurrentExpired(lifecycle.Object{Key: row.Name, Size: ruleSize(version, row.Bytes), Tags: func() (tags.List, error) {
+		return p.rules.NoncurrentExpired(lifecycle.Object{Key: row.Name, Size: ruleSize(version, size), Tags: func() (tags.List, error) {
 			if row.ContentType == archive.DeleteMarker {
 				return nil, nil
 			}
@@ -95,7 +98,7 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bo
 	switch {
 	case h.rows == 0 || h.stale && !row.IsLatest:
 	case !row.IsLatest:
-		gone, err = expired(nil) // as far as the listing tells
+		gone, err = expired(nil, row.Bytes) // as far as the listing tells
 	case row.ContentType != archive.DeleteMarker:
 		if err = p.markVersion(row.Name, id, lastCurrentHeader); err != nil {
 			p.unmarked = append(p.unmarked, row.Name)
@@ -140,7 +143,7 @@ func (p *lifecyclePass) markPlainObject(h *keyHistory, next string) error {
 
 // stillNoncurrent reports whether the newer versions still exist, and version id is not the
 // current one and has not been for long enough.
-func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired func(http.Header) (bool, error)) (bool, error) {
+func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired expiryTest) (bool, error) {
 	if h.lastID != "" && !slices.Contains(h.unverified, h.lastID) {
 		h.unverified = append(h.unverified, h.lastID)
 	}
@@ -177,7 +180,7 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired func(h
 
 // markExpiring keeps the Swift API from making a version current while the pass deletes it. It reports false
 // instead if the version's header shows that it has not expired.
-func (p *lifecyclePass) markExpiring(key, id string, expired func(http.Header) (bool, error)) (bool, error) {
+func (p *lifecyclePass) markExpiring(key, id string, expired expiryTest) (bool, error) {
 	head, err := p.call.headVersion(key, url.Values{"version-id": {id}, "symlink": {"get"}})
 	switch {
 	case isDeleteMarkerError(err): // a delete marker cannot be restored
@@ -187,7 +190,8 @@ func (p *lifecyclePass) markExpiring(key, id string, expired func(http.Header) (
 	case objectlock.Of(head.Header).Protects(false, p.now):
 		return false, s3err.AccessDenied.New()
 	}
-	if still, err := expired(head.Header); !still || err != nil {
+	// The row of a manifest that container sync has written has the size of the manifest.
+	if still, err := expired(head.Header, head.ContentLength); !still || err != nil {
 		return false, err
 	}
 	return true, p.markVersion(key, id, versioning.ExpiringHeader)
