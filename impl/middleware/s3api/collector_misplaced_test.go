@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/info"
 	"apus/impl/object/collector"
 	"apus/impl/policy"
 	"apus/impl/queue/multipart"
@@ -123,6 +124,37 @@ func TestPartsAreKeptWhileListedVersionIsOutOfReach(t *testing.T) {
 	w.record(multipart.Completed)
 	w.collect()
 	require.Len(t, w.Names(upload.Container), 1)
+}
+
+// A newer write of the key does not show that a null version is gone.
+func TestPartsAreKeptWhileArchivedNullVersionIsOutOfReach(t *testing.T) {
+	for name, want := range map[string]int{"listed": 1, "a primary is down": 1, "never archived": 0} {
+		w := newWorld(t, "key/id/1")
+		w.syncManifest("key/id/1")
+		stored, _ := w.Object(upload.Bucket + "/" + upload.Key)
+		r := &multipart.Record{Upload: upload, State: multipart.Completed, Created: w.clock.Now()}
+		r.Timestamp = multipart.Timestamp(stored.Header).Internal()
+		if name == "listed" {
+			w.enableVersioning()
+		}
+		w.sync(upload.Object(), "newer")
+		w.enableVersioning()
+		own := multipart.Timestamp(stored.Header).Inverted().Internal()
+		w.store.Proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			if !strings.HasSuffix(req.Path, own) {
+				return w.proxy.Serve(ctx, req)
+			}
+			resp := web.NewResponse(http.StatusNotFound)
+			if name == "a primary is down" {
+				resp.Header.Set(info.Incomplete, "true")
+			}
+			return resp
+		})
+		_, err := w.store.Save(t.Context(), r)
+		require.NoError(t, err)
+		w.collect()
+		assert.Len(t, w.Names(upload.Container), want, name)
+	}
 }
 
 func TestAuditSkipsPartsOfMisplacedManifest(t *testing.T) {

@@ -67,12 +67,12 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 	switch written, _ := swift.ParseTimestamp(r.Timestamp); {
 	case refs.BucketDeleted, r.State == multipart.Aborted && !r.InDoubt:
 		found.closed = true
-	case refs.Incomplete && !refs.Any() && !refs.Deleted:
+	case refs.Incomplete && !refs.Any() && !refs.Gone:
 		// Replication may yet spread a manifest from the node that has not responded.
 	case r.State == multipart.Aborted:
 		found.closed = true
 	case r.State == multipart.Completed:
-		found.closed = refs.Any() || refs.Deleted || reclaimed(written.Time())
+		found.closed = refs.Any() || refs.Gone || reclaimed(written.Time())
 	default:
 		found.closed = !open && (!multipart.Timestamp(marker).IsZero() || reclaimed(r.Created))
 	}

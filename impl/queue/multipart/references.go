@@ -35,8 +35,10 @@ type References struct {
 	// superseded by a newer object.
 	Committed bool
 	// Deleted is set if the manifest that the record describes has a tombstone or was overwritten.
-	// Without that, a manifest that the primaries lack may still be on handoff nodes.
 	Deleted bool
+	// Gone is like Deleted, but is not set if the overwrite may have left a copy that could not be read.
+	// Without it, a manifest that the primaries lack may still be on handoff nodes.
+	Gone bool
 	// Incomplete is set if a primary node that may have a manifest has not responded, or if the nodes
 	// know nothing of a listed version.
 	Incomplete bool
@@ -98,6 +100,10 @@ type search struct {
 	*Finder
 	record *Record
 	refs   References
+	// overwritten is set if the key has a newer write than the manifest, which was not a version then.
+	overwritten bool
+	// mayBeArchived is set if a version or an archived copy that may be the manifest could not be read.
+	mayBeArchived bool
 }
 
 // Find reads the current object, then the versions, then the current object again: a write in
@@ -128,6 +134,9 @@ func (f *Finder) Find(ctx context.Context, r *Record) (*References, error) {
 	if err == nil {
 		err = s.current(ctx)
 	}
+	s.refs.Gone = s.refs.Deleted || s.overwritten && !s.mayBeArchived
+	s.refs.Deleted = s.refs.Deleted || s.overwritten
+	s.refs.Incomplete = s.refs.Incomplete || s.mayBeArchived
 	return &s.refs, err
 }
 
@@ -146,7 +155,7 @@ func (s *Store) Live(ctx context.Context, r *Record) (bool, error) {
 // that an earlier ring assigned it to, or in another storage policy, where it awaits the container-reconciler.
 // If that cannot be read, it returns true and the error.
 func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References) (bool, error) {
-	if refs.Any() || refs.Deleted || r.State == Aborted && !r.InDoubt {
+	if refs.Any() || refs.Gone || r.State == Aborted && !r.InDoubt {
 		return false, nil
 	} else if refs.BucketDeleted {
 		return s.IsOnlyListed(ctx, r.Object().Parent())
@@ -256,7 +265,7 @@ func (s *search) current(ctx context.Context) error {
 	reached := parseErr == nil && !Timestamp(h).Before(written)
 	s.refs.Committed = s.refs.Committed || reached && s.refs.Written
 	if _, unversioned := swift.ParseTimestamp(s.record.Version); reached && !refers && unversioned != nil {
-		s.refs.Deleted = true
+		s.overwritten = true
 	}
 	return nil
 }
@@ -265,12 +274,15 @@ func (s *search) current(ctx context.Context) error {
 // listed ones.
 func (s *search) versions(ctx context.Context) error {
 	own, id, ok := s.record.ownVersion()
+	ownUnknown := false
 	if ok {
 		h, err := s.readVersion(ctx, own.Object, id, false)
 		if err != nil {
 			return err
 		}
-		s.refs.Deleted = s.refs.Deleted || !isManifest(h) && !Timestamp(h).IsZero()
+		ownUnknown = isUnknown(h)
+		s.refs.Deleted = !isManifest(h) && !ownUnknown
+		s.mayBeArchived = ownUnknown && h.Get(info.Incomplete) != ""
 	}
 	synced, err := s.mayHaveSyncedManifest(ctx)
 	if err != nil {
@@ -289,6 +301,7 @@ func (s *search) versions(ctx context.Context) error {
 		if at.Time().Before(s.record.Created.Add(-maxClockSkew)) {
 			break // newest first
 		}
+		s.mayBeArchived = s.mayBeArchived || ownUnknown && row.Name == own.Object
 		candidate := row.MayBeManifest() || synced && row.Bytes > 0
 		if owner := s.owners[row.Name]; row.Name == own.Object || !candidate || owner != "" && owner != s.record.ID {
 			continue
@@ -297,10 +310,13 @@ func (s *search) versions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.refs.Incomplete = s.refs.Incomplete || !isManifest(h) && Timestamp(h).IsZero()
+		s.mayBeArchived = s.mayBeArchived || isUnknown(h)
 	}
 	return nil
 }
+
+// isUnknown reports whether the response to a HEAD shows neither an object nor a tombstone.
+func isUnknown(h http.Header) bool { return !isManifest(h) && Timestamp(h).IsZero() }
 
 // mayHaveSyncedManifest reports whether container sync may have written a manifest of the upload, whose
 // row has no slo_etag. It does so for an upload of another cluster, whose time of creation is unknown
@@ -341,6 +357,7 @@ func (s *search) archive(ctx context.Context, location string) error {
 		if err != nil {
 			return err
 		}
+		s.mayBeArchived = s.mayBeArchived || row.MayBeManifest() && isUnknown(h)
 		if refers {
 			s.refs.Archived = true
 			s.note(h, "", false)
