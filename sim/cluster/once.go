@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -57,6 +58,9 @@ func (c *Cluster) RunDaemon(ctx context.Context, node int, kind daemon.Kind, opt
 // ErrOpen indicates that a daemon left a file open.
 var ErrOpen = errors.New("still open after the pass")
 
+// ErrNotConfigured indicates that a daemon did not start, because a file of its configuration is missing.
+var ErrNotConfigured = errors.New("the daemon is not configured")
+
 // runUnmanaged runs a daemon that process faults and Stop do not affect, and checks that it
 // leaves no file open. events, if not nil, receives its events.
 func (c *Cluster) runUnmanaged(node int, kind daemon.Kind, options map[string]string, events *event.Sink, tamper func(h *host.Host, fence func()), work func(*daemon.Daemon) error) error {
@@ -74,6 +78,8 @@ func (c *Cluster) runUnmanaged(node int, kind daemon.Kind, options map[string]st
 	d, err := g.New(h, kind, swiftDir+"/"+confOf(kind), event.Tee(m.sink(), events))
 	if err == nil {
 		err = work(d)
+	} else if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: %w", ErrNotConfigured, err)
 	}
 	for _, f := range files.OpenFiles() {
 		err = errors.Join(err, fmt.Errorf("%s is %w: %s", f.Path, ErrOpen, f.Stack))

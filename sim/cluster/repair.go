@@ -92,7 +92,7 @@ func (r Repair) section(k daemon.Kind) string {
 // file of its server or in the daemon's own file.
 func (c *Cluster) writeRepair(fs host.FS, i int, n layout.Node) error {
 	if l := c.layout; c.cfg.Repair.OnDemand {
-		l.Daemons = map[string][]string{}
+		l.Daemons, i = map[string][]string{}, 0 // any node can run the singletons
 		if err := l.WriteInternal(fs, n); err != nil {
 			return err
 		}
