@@ -18,7 +18,9 @@ func (x *execution) deleteSLO() Result {
 		return x.deleteManifestFirst(v, ok)
 	case !ok:
 		return notFound()
-	case v.Layout != Static:
+	case v.Layout == Multipart && (x.Async || x.indefinite || x.inFlux()):
+		x.undefined = "a multipart object whose parts are being deleted is not modelled"
+	case v.Layout == Plain:
 		return badRequest()
 	case x.Async:
 		return x.deleteAsync(v)

@@ -20,6 +20,8 @@ func (g *generator) largeObject() ref.Op {
 	case g.current(op.Key).Step != 0 && layout <= ref.Static && !g.has(versioning) && !g.has(multipart) && !g.has(users) && g.oneIn(6), // it must spare the vault
 		g.exact && layout == ref.Static && g.state.Versioning == "" && !slices.ContainsFunc(g.current(op.Key).Segments, g.isNotPlain) && g.oneIn(2):
 		return g.deleteLarge(op.Key)
+	case g.exact && layout == ref.Multipart && g.state.Versioning == "" && g.oneIn(2):
+		return ref.Op{Kind: ref.DeleteSLO, Swift: true, Key: op.Key}
 	case layout == ref.Static && g.oneIn(4):
 		key := pick(g.rng, g.current(op.Key).Segments...).Key
 		if key == ref.Vault {
