@@ -48,9 +48,9 @@ func (r *run) applyLifecycle(ctx context.Context, p lifecyclePass) {
 		if e := uploads[b]; e != nil {
 			e.classify(r.outages.health(begun), begun)
 			records = e.records
-		} else if w := p.interruptions[b]; w != nil && w.await() {
+		} else if w := p.interruptions[b]; w != nil && w.end() {
 			w.classify(r.outages.health(begun), begun)
-			if records = w.records; w.after == 0 { // the pass had not listed anything, and so follows it
+			if records = w.records; w.after == 0 && w.finish == nil { // the pass had not listed anything, and so follows it
 				b.check(records...)
 				records = nil
 			}

@@ -86,9 +86,9 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 			b.play(ctx, b.enabled(round{s}))
 		}
 		b.staleListing = true
-		for _, s := range b.enabled(round{g.number(g.saveFromRules(false))}) {
+		for _, s := range b.enabled(round{g.interruptingWrite()}) {
 			if b.resolve(&s.Op) && b.skipReason(s, nil) == "" {
-				writes[b] = &interruption{exchange: b.newExchange(s), after: b.drawMoment(s.Op), done: make(chan struct{})}
+				writes[b] = &interruption{exchange: b.newExchange(s), after: b.drawMoment(s), done: make(chan struct{})}
 			}
 		}
 	}
@@ -103,15 +103,28 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 	r.applyLifecycle(ctx, pass)
 }
 
-// drawMoment draws after how many requests of a pass a write is sent. Only at 0 must it precede all deletions.
-func (b *bucket) drawMoment(op reference.Op) int {
-	g := b.generator
+// interruptingWrite draws the write in the middle of a pass. An overwrite of an old null version has the most steps, so
+// the pass often runs while its client pauses.
+func (g *generator) interruptingWrite() step {
+	for _, key := range g.keys {
+		if v, exists := g.state.Keys[key].Object(); exists && v.ID == reference.Null && g.state.Versioning == reference.Enabled && !g.oneIn(3) {
+			s := g.number(reference.Op{Kind: reference.Put, Key: key, Size: 20, Swift: g.permitsSwift() && !g.oneIn(3)})
+			s.client = pausesMidway
+			return s
+		}
+	}
+	return g.number(g.saveFromRules(false))
+}
+
+// drawMoment draws after how many requests of a pass a write is sent. Only at 0, and without a pause, must it precede all deletions.
+func (b *bucket) drawMoment(s step) int {
+	g, op := b.generator, s.Op
 	// A pass is not atomic. Neither order of the two explains the outcome if it expires what such a deletion removes or uncovers.
 	splitsPass := func(state *reference.Bucket) bool {
 		v, _ := state.Keys[op.Key].Latest()
 		return op.Kind == reference.Delete && state.Lifecycle.Current && (v.Marker || v.ID == reference.Null)
 	}
-	if op.Setting == reference.LifecycleSetting && g.oneIn(2) || slices.ContainsFunc(b.checker.States(), splitsPass) {
+	if s.client == pausesMidway || op.Setting == reference.LifecycleSetting && g.oneIn(2) || slices.ContainsFunc(b.checker.States(), splitsPass) {
 		return 0
 	}
 	return pick(g.rng, 0, g.rng.IntN(12), g.rng.IntN(40))
@@ -136,8 +149,8 @@ func (b *bucket) setRule(ctx context.Context) {
 func (g *generator) saveFromRules(beforePass bool) reference.Op {
 	g.focus = pick(g.rng, g.keys...)
 	ops := []reference.Op{g.validPut(g.focus)}
-	if g.state.Lifecycle != (reference.Lifecycle{}) && (!beforePass || g.oneIn(2)) {
-		ops = append(ops, setting(reference.LifecycleSetting, reference.Settings{}))
+	if g.state.Lifecycle != (reference.Lifecycle{}) {
+		ops = append(ops, slices.Repeat([]reference.Op{setting(reference.LifecycleSetting, reference.Settings{})}, 2)...)
 	}
 	if g.state.Versioning != "" && len(g.state.Keys[g.focus].Versions) > 0 {
 		ops = append(ops, slices.Repeat([]reference.Op{g.selectVersion(reference.Op{Kind: reference.Delete, Key: g.focus}, g.focus)}, 3)...)
@@ -171,6 +184,7 @@ type interruption struct {
 
 	requests atomic.Int64 // since then
 	done     chan struct{}
+	finish   func() // lets an upload continue that has paused; nil for other writes
 }
 
 // interrupter returns a function that is called before each request of a pass, and sends the writes when they are due.
@@ -198,7 +212,19 @@ func (w *interruption) await() (sent bool) {
 	return sent
 }
 
+// end lets the write end if it has begun, and reports whether it has.
+func (w *interruption) end() (sent bool) {
+	if sent = w.await(); w.finish != nil {
+		w.finish()
+	}
+	return sent
+}
+
 func (w *interruption) sendAndWait(ctx context.Context) {
+	if w.client == pausesMidway {
+		w.finish = w.sendHalf(ctx)
+		return
+	}
 	if w.send(ctx); w.Setting == reference.LifecycleSetting {
 		time.Sleep(rulesMaxAge)
 	}

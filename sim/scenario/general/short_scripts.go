@@ -126,12 +126,13 @@ func (g *generator) shortLife() (rounds []round) {
 
 // contestedDeletions draws races between the deletion of an empty bucket and a write to it. One of them is held up inside the container servers.
 func (g *generator) contestedDeletions() (rounds []round) {
-	const races = 6
+	const races = 9
 	for range races {
 		g.queue = []reference.Op{{Kind: reference.CreateBucket}, {Kind: reference.Delete, Key: g.focus}}
 		rounds = append(rounds, g.drainQueue()...)
-		r := round{g.number(g.validPut(g.focus)), g.number(reference.Op{Kind: reference.DeleteBucket})}
-		if g.oneIn(3) {
+		write := pick(g.rng, g.validPut(g.focus), g.validPut(g.focus), setting(reference.TagsSetting, reference.Settings{Tags: g.steps}))
+		r := round{g.number(write), g.number(reference.Op{Kind: reference.DeleteBucket})}
+		if g.oneIn(3) || write.Key == "" && g.oneIn(2) {
 			slices.Reverse(r)
 		}
 		r[0].fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ContainerServer, AtDisk: drawDiskOperation(g.rng)}
