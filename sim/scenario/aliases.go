@@ -221,9 +221,9 @@ func Servers(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return node.Servers(ctx, w)
 }
 
-// Settled calls [daemons.Convergence].
+// Settled runs the scenario of that name, which is a preset of [General].
 func Settled(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return daemons.Convergence(ctx, w)
+	return Registry()["settled"].Run(ctx, w)
 }
 
 // Sharded runs the scenario of that name, which is a preset of [General].

@@ -64,8 +64,6 @@ func Registry() map[string]*Entry {
 		"figures":   {Doc: "The logs, metrics and recon data of each daemon match what it did on disk. Takes seconds.", Run: daemons.Statistics, Options: parts},
 		"obeyed":    {Doc: "Daemons honour their configured rates, ages, delays, modes and timeouts. Takes seconds.", Run: daemons.DaemonOptions, Options: parts},
 
-		"settled": {Doc: "One pass of container-sync, the reconciler or a database daemon has exactly the expected effect on each prepared state. Takes seconds.", Run: daemons.Convergence, Options: parts},
-
 		"servers": {Doc: "Each storage server returns the same status, headers and body as Python Swift for every kind of request. Takes seconds.", Run: node.Servers, Options: parts},
 
 		"conformance": {Doc: "Runs the Swift conformance cases against a simulated cluster, a third of them per seed. Takes seconds.", Run: api.Conformance, Options: append(parts, "match")},
@@ -77,6 +75,7 @@ func Registry() map[string]*Entry {
 		"node":     preset("A storage node keeps every acknowledged write across repeated kills and power cuts.", "rings=same"),
 		"handover": preset("Two nodes with conflicting rings move objects to each other without losing any.", "subject=objects rings=conflicting"),
 		"sharded":  preset("A sharded container is listed, updated, audited, reaped and reclaimed correctly.", "subject=shards"),
+		"settled":  preset("The reconciler and the database daemons repair replicas that disagree about the storage policy.", "subject=misplaced"),
 		"coded":    preset("Every device regains its erasure-coded fragments after missed writes and corruption.", "subject=fragments"),
 
 		"repairs":  preset("All nodes lose power during requests and after the passes of replicators.", "mode=budget outages=blackouts"),

@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -46,10 +47,11 @@ type run struct {
 	extraFaults []string // see FaultsOption
 	variation   string
 	stamps      swift.Stamps
-	threshold   int               // shard_container_threshold
-	operations  map[passKind]int  // about how many a pass has
-	advances    int               // of the clocks, since the last repair
-	increase    *harness.Increase // of the partition power; nil unless it is in progress
+	threshold   int                       // shard_container_threshold
+	operations  map[passKind]int          // about how many a pass has
+	advances    int                       // of the clocks, since the last repair
+	increase    *harness.Increase         // of the partition power; nil unless it is in progress
+	hidden      atomic.Pointer[container] // see hideMajority
 
 	mu            sync.Mutex // guards the following, and the items
 	report        *engine.Report
@@ -78,6 +80,7 @@ func Run(ctx context.Context, w *engine.World, variation string) (*engine.Report
 		w.Preempt()
 	}
 	r.injector.Serving = func(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
+		r.observeDeletion(node, req)
 		return func(resp *web.Response) {
 			r.observeReport(node, kind, req, resp)
 			r.observeRead(node, kind, req, resp)
@@ -130,13 +133,13 @@ func (r *run) play(ctx context.Context) error {
 			return err
 		}
 	}
-	if r.failed() || !r.subject.shards() || len(r.items) == 0 {
-		return nil
-	}
-	switch r.world.Stream("deletion").IntN(4) {
-	case 0:
+	switch n := r.world.Stream("deletion").IntN(4); {
+	case r.failed() || len(r.items) == 0:
+	case !r.subject.hasDatabases():
+		return r.playDownloads(ctx)
+	case r.subject.shards() && n == 0:
 		return r.deleteShardedContainer(ctx)
-	case 1:
+	case r.subject.shards() && n == 1:
 		return r.deleteAccount(ctx)
 	}
 	return nil

@@ -9,31 +9,15 @@ import (
 	"apus/impl/event"
 )
 
-// corruptCopies flips a bit in as many copies of a repaired object as it can spare. It returns the object, or nil
-// if the partition has none that suits. Clients and daemons must not spread the damage, and the replicators must repair it.
+// corruptCopies corrupts a repaired object. It returns the object, or nil if the partition has none that
+// suits. Clients and daemons must not spread the damage, and the replicators must repair it.
 func (rd *round) corruptCopies() *item {
-	suitable := slices.DeleteFunc(slices.Clone(rd.items), func(it *item) bool {
-		s := it.state()
-		return !it.isObject() || !rd.suits(it) || it.corrupt || it.repaired < len(it.writes) || !s.exists() || s.data.body == "" ||
-			it.isCoded() && rd.rings != sameRings // a node would quarantine another fragment with its own
-	})
-	if len(suitable) == 0 || rd.replicas == 1 || !rd.part("an object is corrupted") {
+	suitable := slices.DeleteFunc(slices.Clone(rd.items), func(it *item) bool { return !rd.canCorrupt(it) || !rd.suits(it) })
+	if len(suitable) == 0 || !rd.part("an object is corrupted") {
 		return nil
 	}
-	it, spare := pick(rd.rng, suitable...), rd.replicas-1
-	if it.corrupt = true; it.isCoded() {
-		spare = rd.cluster.Policies().ByIndex(coded).EC.Parity
-	}
-	clear(it.floor)
-	nodes := rd.allNodes()
-	for _, node := range slices.Insert(slices.DeleteFunc(nodes, func(n int) bool { return n == rd.node }), 0, rd.node)[:pick(rd.rng, 1, spare, spare)] {
-		files := rd.filesOf(it, node)
-		if len(files) == 0 || !strings.HasSuffix(files[0].Name(), ".data") {
-			continue
-		}
-		rd.note(it, "a bit flips in the copy on %s", rd.name(node))
-		rd.countFault("disk-rot")
-		rd.fail(rd.cluster.Device(node, "d1").Corrupt(path.Join("/", rd.objectDir(it), files[0].Name()), rd.rng.Int64N(int64(len(it.state().data.body)+2)/3)))
+	it := pick(rd.rng, suitable...)
+	for _, node := range rd.flipBits(it) {
 		switch rd.rng.IntN(3) { // a copy that is quarantined must be restored from the good ones
 		case 0:
 			rd.readObject(it, node)
@@ -42,6 +26,35 @@ func (rd *round) corruptCopies() *item {
 		}
 	}
 	return it
+}
+
+// canCorrupt reports whether an item is an object that has copies to spare.
+func (r *run) canCorrupt(it *item) bool {
+	s := it.state()
+	return it.isObject() && !it.corrupt && it.repaired == len(it.writes) && s.exists() && s.data.body != "" && r.replicas > 1 &&
+		(!it.isCoded() || r.rings == sameRings) // a node would quarantine another fragment with its own
+}
+
+// flipBits flips a bit in at most as many copies of an object as it can spare, and returns their nodes.
+func (rd *round) flipBits(it *item) (damaged []int) {
+	spare := rd.replicas - 1
+	if it.corrupt = true; it.isCoded() {
+		spare = rd.cluster.Policies().ByIndex(coded).EC.Parity
+	}
+	clear(it.floor)
+	others := slices.DeleteFunc(rd.allNodes(), func(n int) bool { return n == rd.node })
+	holders := slices.DeleteFunc(slices.Insert(others, 0, rd.node), func(node int) bool {
+		files := rd.filesOf(it, node)
+		return len(files) == 0 || !strings.HasSuffix(files[0].Name(), ".data")
+	})
+	damaged = holders[:min(len(holders), pick(rd.rng, 1, spare, spare))]
+	for _, node := range damaged {
+		rd.note(it, "a bit flips in the copy on %s", rd.name(node))
+		rd.countFault("disk-rot")
+		name := path.Join("/", rd.objectDir(it), rd.filesOf(it, node)[0].Name())
+		rd.fail(rd.cluster.Device(node, "d1").Corrupt(name, rd.rng.Int64N(int64(len(it.state().data.body)+2)/3)))
+	}
+	return damaged
 }
 
 // checkQuarantine reports the quarantine of anything that has not been corrupted.

@@ -32,10 +32,15 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 	if rd.crashes {
 		faults = append(faults, func() func() { return rd.crashInServer(nodes[0]) })
 	}
+	if rd.crashes && rd.daemon == noDaemon && rd.logsObjects && rd.hot[0].isObject() {
+		faults = append(faults, rd.failReplays)
+	}
 	switch network := func() func() { return rd.disturbNetwork(nodes[0]) }; {
 	case rd.daemon == noDaemon:
 		faults = append(faults, rd.requestsInServer, rd.requestsInServer, rd.failWriteback)
-	case rd.daemon == daemon.ContainerSharder, rd.daemon == daemon.ContainerReconciler, rd.daemon == daemon.ContainerSync:
+	case rd.daemon == daemon.ContainerReconciler:
+		faults = append(faults, network, rd.failRequests, rd.failRequests, rd.failRequests, rd.failRequests, rd.failRequests, rd.hideMajority, rd.hideMajority)
+	case rd.daemon == daemon.ContainerSharder, rd.daemon == daemon.ContainerSync:
 		faults = append(append(faults, network), slices.Repeat([]func() func(){rd.failRequests}, 6)...)
 	case rd.transfers():
 		faults = append(faults, rd.failRequests, network, network, rd.lockDevices)
@@ -131,6 +136,10 @@ func (rd *round) failRequests() (end func()) {
 	if rd.subject.shards() && !rd.oneIn(3) { // some shards are unavailable
 		noise.Path, noise.Lasting, noise.OneIn, noise.Effect, noise.Spared = "/.shards_", true, 2, message.Fail, ""
 	}
+	return rd.setNoise(noise)
+}
+
+func (rd *round) setNoise(noise message.Noise) (end func()) {
 	rd.note(nil, "%v", noise)
 	stop := rd.injector.SetNoise(noise)
 	return func() {
@@ -162,6 +171,30 @@ func (rd *round) failWriteback() (end func()) {
 	return func() {
 		time.Sleep(pick(rd.rng, 0, 3*time.Second)) // until the next checkpoint
 		rd.fail(undo(rd.ctx))
+	}
+}
+
+// failReplays crashes the round's node after each of a few new objects, most of whose files then cannot be written. Its
+// write-ahead log gets new records while it cannot replay older ones.
+func (rd *round) failReplays() (end func()) {
+	device, rules := rd.cluster.Device(rd.node, "d1"), []string{}
+	rd.failsDisks, rd.awaitsReplay = true, true
+	for range 2 + rd.rng.IntN(3) {
+		it := rd.newItem(rd.hot[0].kind)
+		rd.hot = append(rd.hot, it)
+		rd.send(it, rd.newWrite(it, http.MethodPut), rd.node)
+		if hash := rd.cluster.Hasher().Hash(it.path).String(); !rd.oneIn(4) {
+			rd.note(it, "the disk of %s refuses to change its files", rd.name(rd.node))
+			rd.countFault("disk-error")
+			device.SetRule(hash, disk.Rule{Ops: disk.OpPersistent, Path: "**" + hash + "**", Err: pick(rd.rng, host.ErrIO, host.ErrNoSpace)})
+			rules = append(rules, hash)
+		}
+		rd.crash(rd.node)
+	}
+	return func() {
+		for _, name := range rules {
+			device.ClearRule(name)
+		}
 	}
 }
 

@@ -27,10 +27,14 @@ func (r *run) pass(ctx context.Context, node int, kind daemon.Kind, options map[
 		for _, it := range r.items {
 			it.mayHaveMoved = true
 		}
+		processes := pick(r.world.Stream("reconciler processes"), 1, 1, 2, 3)
+		options = map[string]string{"processes": strconv.Itoa(processes), "process": strconv.Itoa(node % processes)}
 	}
 	err := r.cluster.OnceKillable(ctx, node, kind, options, tamper)
 	if errors.Is(err, cluster.ErrOpen) {
 		r.violate("no leak", nil, "the %s on %s: %v", kind, r.name(node), err)
+	} else if errors.Is(err, cluster.ErrNotConfigured) { // no fault explains that, and the round would test nothing
+		r.violate("model/unavailable", nil, "the %s on %s: %v", kind, r.name(node), err)
 	}
 	return err
 }
@@ -53,11 +57,11 @@ func (rd *round) runPass(node int, kind daemon.Kind, hook *harness.OperationHook
 	rd.note(nil, "the %s on %s ends its pass: %.200v", kind, rd.name(node), err)
 }
 
-// passLimits returns options with which a pass leaves work undone. The repair does not use them.
+// passLimits returns options with which a pass leaves work undone, or fewer copies. The repair does not use them.
 func passLimits(kind daemon.Kind) []string {
 	return map[daemon.Kind][]string{
 		daemon.ObjectReconstructor: {"max_objects_per_revert=1", "max_objects_per_revert=2", "handoffs_only=true"},
-		daemon.ContainerReplicator: {"max_diffs=1", "max_diffs=2"},
+		daemon.ContainerReplicator: {"max_diffs=1", "max_diffs=2", "handoffs_only=true", "handoff_delete=1"},
 		daemon.AccountReplicator:   {"max_diffs=1"},
 	}[kind]
 }

@@ -26,6 +26,23 @@ func (rd *round) rewriteAsPython2(it *item) {
 	}
 }
 
+// removeBlockChecksums leaves all copies of an object as Swift writes them.
+func (rd *round) removeBlockChecksums(it *item) {
+	rd.note(it, "its files lose their block checksums")
+	for node := range rd.cluster.Nodes() {
+		for _, file := range rd.filesOf(it, node) {
+			f, err := rd.cluster.Inspect(node).OpenFile(path.Join(harness.FirstDevicePath, rd.objectDir(it), file.Name()), host.ReadWrite, 0)
+			if rd.fail(err); err != nil {
+				return
+			}
+			if err = f.RemoveXattr("user.swift.metadata_crc32c"); errors.Is(err, host.ErrNoXattr) {
+				err = nil
+			}
+			rd.fail(errors.Join(err, f.Sync(), f.Close()))
+		}
+	}
+}
+
 func writePython2Metadata(f host.File) error {
 	md, err := diskfile.ReadMetadata(f)
 	if err != nil {

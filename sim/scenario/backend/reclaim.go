@@ -65,7 +65,8 @@ func (r *run) isUnhashed(w *write) bool {
 // includes that, as in Swift. This is harmless: a replicator recalculates a hash that differs from a peer's.
 func (r *run) reclaimableSuffixes() (suffixes []string) {
 	for _, it := range r.items {
-		if !slices.ContainsFunc(it.writes, r.isUnhashed) {
+		reconciled := r.subject.reconciles() && len(it.writes) > 0 && r.age(it.writes[0].at) > harness.HealReclaimAge // its tombstone has the write's timestamp
+		if !reconciled && !slices.ContainsFunc(it.writes, r.isUnhashed) {
 			continue
 		}
 		suffixes = append(suffixes, r.cluster.Hasher().Hash(it.path).Suffix())

@@ -147,7 +147,9 @@ func (rd *round) stressServers() (endFault func()) {
 	for range pick(rd.rng, 1, 1, 2, 3) {
 		rd.burst()
 		if rd.hot[0].kind == objectItem && !rd.hot[0].isCoded() && (rd.secondWorker != nil || rd.oneIn(4)) && rd.part("writes that are older than reclaim_age") {
-			rd.writeAncient()
+			for range pick(rd.rng, 1, 4) {
+				rd.writeAncient()
+			}
 		}
 		if rd.secondWorker != nil && rd.oneIn(2) {
 			rd.note(nil, "the second worker is killed")
@@ -197,7 +199,9 @@ func (rd *round) stressDaemon() (endFault func()) {
 // drawContainer chooses the container of the round's rows, or creates one.
 func (rd *round) drawContainer() {
 	const maxContainers = 4
-	if len(rd.containers) == 0 || len(rd.containers) < maxContainers && rd.daemon == daemon.ContainerReplicator && !rd.subject.shards() && !rd.subject.usesQuorums() && rd.oneIn(6) {
+	// A new container gives these daemons other work: replicas that are missing, or that disagree about the policy.
+	wanted := rd.daemon == daemon.ContainerReplicator && !rd.subject.shards() && !rd.subject.usesQuorums() || rd.daemon == daemon.ContainerReconciler
+	if len(rd.containers) == 0 || len(rd.containers) < maxContainers && wanted && rd.oneIn(6) {
 		rd.addContainer(!rd.subject.hasDatabases() || rd.subject.usesQuorums())
 	}
 	rd.container = rd.containers[max(rd.rng.IntN(len(rd.containers)), rd.rng.IntN(len(rd.containers)))]

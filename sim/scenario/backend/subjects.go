@@ -50,7 +50,7 @@ func subjects() []subject {
 		{"updates", []itemKind{listedItem}, replicated, kinds{updater, updater, updater, objects, containers, noDaemon}, kinds{objects, containers, updater, accounts, reporter}, 20},
 		{"misplaced", []itemKind{quorumItem}, replicated, kinds{reconciler, reconciler, reconciler, containers, objects}, kinds{objects, updater, containers, reporter, accounts, reconciler}, 10},
 		{"sync", append(slices.Repeat([]itemKind{quorumItem}, 24), rowItem), replicated, kinds{syncer, syncer, syncer, syncer, containers}, kinds{objects, updater, containers, syncer, reporter, accounts}, 10},
-		{"containers", []itemKind{containerItem, containerItem, metadataItem}, replicated, kinds{containers, containers, reporter, reporter, accounts, accounts}, kinds{containers, accounts, reporter}, 20},
+		{"containers", []itemKind{containerItem, containerItem, metadataItem}, replicated, kinds{containers, containers, containers, reporter, reporter, accounts, accounts, daemon.AccountAuditor}, kinds{containers, accounts, reporter}, 20},
 	}
 }
 

@@ -1,3 +1,3 @@
 // Package daemons holds the scenarios that test individual daemon passes: their
-// effects, options, statistics and resource costs.
+// options, statistics and resource costs.
 package daemons

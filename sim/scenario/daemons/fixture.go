@@ -2,13 +2,11 @@ package daemons
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"strings"
 
-	"apus/impl/db/misplaced"
 	"apus/impl/queue/expiry"
 	"apus/impl/swift"
 	"apus/sim/cluster"
@@ -90,12 +88,6 @@ func (s *fixture) putRow(name swift.Path, policy int, at swift.Timestamp, size i
 	s.send(http.MethodPut, "container", name, harness.MergeHeaders(harness.PolicyHeader(policy, at), harness.Header{"X-Size": strconv.Itoa(size), "X-Etag": etag, "X-Content-Type": contentType}))
 }
 
-// deleteObject deletes the object and its row.
-func (s *fixture) deleteObject(policy int, at swift.Timestamp, on ...int) {
-	s.send(http.MethodDelete, harness.ObjectRing(policy), s.object, harness.MergeHeaders(harness.PolicyHeader(policy, at), harness.Header{"X-Backend-Replication": "true"}), on...)
-	s.send(http.MethodDelete, "container", s.object, harness.PolicyHeader(policy, at))
-}
-
 // expires returns the header for an object that expires at a time.
 func expires(at swift.Timestamp) harness.Header {
 	return harness.Header{"X-Delete-At": expiry.FormatTime(at.CeilSeconds())}
@@ -115,14 +107,4 @@ func (s *fixture) enqueueExpiry(at, written swift.Timestamp) swift.Path {
 	q := expiry.Queue{Account: expiry.DefaultAccount, Divisor: 86400}
 	second := at.CeilSeconds()
 	return s.enqueue(q.Account, q.Container(second, s.c.Hasher().Hash(s.object)), expiry.Row(second, s.object), written, swift.EmptyMD5, "text/plain")
-}
-
-// enqueueMisplaced adds the object to the reconciler's queue.
-func (s *fixture) enqueueMisplaced(policy int, at, recorded swift.Timestamp, kind string) swift.Path {
-	return s.enqueue(misplaced.Account, misplaced.Container(at), fmt.Sprint(policy, ":", s.object), recorded, at.Internal(), "application/x-"+kind)
-}
-
-// addOffset returns t with its offset increased.
-func addOffset(t swift.Timestamp, offset uint64) swift.Timestamp {
-	return t.WithOffset(t.Offset() + offset)
 }
