@@ -78,8 +78,8 @@ func TestWipedVoterRejoinsAfterCatchUp(t *testing.T) {
 					o.rsync = func(context.Context, ...string) (int, []byte, error) { return 12, nil, nil }
 					o.pass("sync_method = rsync")
 				}
-				if isVoter() || len(n.files()) > 0 {
-					t.Fatalf("rsync failed, but isVoter = %v, with files %v", isVoter(), n.files())
+				if isVoter() {
+					t.Fatal("the node became a voter although rsync failed")
 				}
 				if others[0].pass("sync_method = ssync"); isVoter() {
 					t.Error("the node became a voter after only one peer caught it up")

@@ -22,26 +22,35 @@ func (p *pass) push(ctx context.Context, j *repair.Job, to *ring.Device, s ssync
 	if p.Unresponsive(to) {
 		return ssync.Result{}, repair.ErrUnresponsive
 	}
-	// rsync would copy the links of both partition powers. Send skips them, and moves those left from an increase.
-	if p.useRsync && !s.CheckOnly && j.NextPartPower() == 0 && !j.Device.HasOtherLinks(j.Policy, j.Part, j.Ring.PartPower(), s.Suffixes) {
-		if err := p.copy(ctx, j, to, s.Suffixes); err != nil || s.Proved == nil {
-			return ssync.Result{}, err
-		}
+	if !p.canRsync(j, s) {
+		return p.Send(ctx, j, to, s)
 	}
-	return p.Send(ctx, j, to, s)
+	args, err := p.rsync.args(j, to, s.Suffixes)
+	if err != nil {
+		return ssync.Result{}, err
+	}
+	copyErr := p.runRsync(ctx, args)
+	// An rsync that has failed may have delivered some files, which this request makes durable and adds to the suffix hashes.
+	if _, err = p.Replicate(ctx, j, to, s.Suffixes, ""); err != nil || copyErr == nil {
+		return ssync.Result{}, errors.Join(copyErr, err)
+	}
+	// rsync stops at a file that does not fit, and would never get to the tombstones behind it.
+	result, err := p.Send(ctx, j, to, s)
+	return result, errors.Join(copyErr, err)
 }
 
-// copy sends suffixes to a device with rsync, and then invalidates their hashes there.
-func (p *pass) copy(ctx context.Context, j *repair.Job, to *ring.Device, suffixes []string) error {
-	args, err := p.rsync.args(j, to, suffixes)
-	if err != nil {
-		return err
+// canRsync reports whether a job may use rsync, which copies files as they are.
+func (p *pass) canRsync(j *repair.Job, s ssync.Job) bool {
+	switch {
+	case !p.useRsync, s.CheckOnly:
+		return false
+	case s.Proved != nil: // a corrupt copy would keep the primaries from taking the good ones of other handoffs
+		return false
+	case j.Device.ReplayPending(): // some files may be incomplete
+		return false
 	}
-	if err := p.runRsync(ctx, args); err != nil {
-		return err
-	}
-	_, err = p.Replicate(ctx, j, to, suffixes, "")
-	return err
+	// Send skips the links of the other partition power, and moves those left from an increase.
+	return j.NextPartPower() == 0 && !j.Device.HasOtherLinks(j.Policy, j.Part, j.Ring.PartPower(), s.Suffixes)
 }
 
 // args returns the rsync arguments. Object files are immutable, so existing ones are skipped.

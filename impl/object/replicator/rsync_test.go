@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"apus/impl/host"
 	"apus/sim/disk"
@@ -99,50 +101,78 @@ func copyFile(from, into host.FS, source, target string) error {
 	return into.Rename(tmp, target)
 }
 
-// rsync replicates objects too, and a handoff is removed only once its objects would survive a
-// power cut on the primaries.
+// What rsync has delivered survives a power cut, even if it has then failed. That counts as a failure of the target device.
 func TestRsync(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 4, ringOf(4, 0, 1, 2))
-		defer c.close()
-		var args []string
-		from := c.nodes[3]
-		from.rsync = c.rsyncTo(from, &args)
-		for i := range 10 {
-			from.put(fmt.Sprint("o", i), 1, "body")
-		}
-		from.do("DELETE", "o3", 2, "")
-		had := len(from.files())
-		if r := from.pass("sync_method = rsync", "rsync_bwlimit = 10M", "rsync_io_timeout = 7"); r.Failure > 0 || r.Remove == 0 || len(from.files()) > 0 {
-			t.Errorf("%+v, left %v", r.Stats, from.files())
-		}
-		for i, n := range c.nodes[:3] {
-			n.stop()
-			n.machine, n.replicator = n.machine.PowerCut(disk.DropUnsynced), nil
-			n.serve()
-			if len(n.files()) != had {
-				t.Errorf("node %d has %d of %d files after a power cut", i, len(n.files()), had)
+	for code, failures := range map[int]int64{0: 0, 24: 2} {
+		bubble(t, func(t *testing.T) {
+			c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+			defer c.close()
+			var args []string
+			from := c.nodes[0]
+			from.rsync = func(ctx context.Context, given ...string) (int, []byte, error) {
+				_, output, err := c.rsyncTo(from, &args)(ctx, given...)
+				return code, output, err
 			}
+			from.put("o", 1, "body")
+			if r := from.pass("sync_method = rsync", "rsync_bwlimit = 10M", "rsync_io_timeout = 7"); r.Failure != failures {
+				t.Errorf("exit code %d: %+v", code, r.Stats)
+			}
+			for _, n := range c.nodes[1:] {
+				n.stop()
+				n.machine, n.replicator = n.machine.PowerCut(disk.DropUnsynced), nil
+				n.serve()
+			}
+			c.checkSameFiles(0, 1, 2)
+			want := "--recursive --whole-file --human-readable --xattrs --itemize-changes --ignore-existing --timeout=7 --contimeout=7 " +
+				"--bwlimit=10M --exclude=.*.[0-9a-zA-Z][0-9a-zA-Z][0-9a-zA-Z][0-9a-zA-Z][0-9a-zA-Z][0-9a-zA-Z] /srv/node/d1/objects/"
+			if got := strings.Join(args, " "); !strings.HasPrefix(got, want) {
+				t.Errorf("rsync got %q", got)
+			}
+		})
+	}
+}
+
+func TestSsyncDeliversWhatRsyncHasNot(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+		defer c.close()
+		from := c.nodes[0]
+		from.rsync = func(context.Context, ...string) (int, []byte, error) { return 11, []byte("no space\n"), nil }
+		for _, n := range c.nodes {
+			n.put("o", 1, "body")
+		}
+		from.do("DELETE", "o", 2, "")
+		if r := from.pass("sync_method = rsync"); r.Failure != 2 {
+			t.Errorf("%+v", r.Stats)
 		}
 		c.checkSameFiles(0, 1, 2)
-		want := "--recursive --whole-file --human-readable --xattrs --itemize-changes --ignore-existing --timeout=7 --contimeout=7 " +
-			"--bwlimit=10M --exclude=.*.[0-9a-zA-Z][0-9a-zA-Z][0-9a-zA-Z][0-9a-zA-Z][0-9a-zA-Z][0-9a-zA-Z] /srv/node/d1/objects/"
-		if got := strings.Join(args, " "); !strings.HasPrefix(got, want) {
-			t.Errorf("rsync got %q", got)
-		}
 	})
 }
 
-// A failed rsync counts as a failure of the target device.
-func TestRsyncFails(t *testing.T) {
+// rsync would give the primaries the corrupt copy, and the other handoff would take that for its own.
+func TestCorruptHandoffDoesNotDisplaceGoodOne(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 4, ringOf(4, 0, 1, 2))
+		c := newCluster(t, 5, ringOf(5, 0, 1, 2))
 		defer c.close()
-		from := c.nodes[3]
-		from.rsync = func(context.Context, ...string) (int, []byte, error) { return 12, []byte("no\n"), nil }
-		from.put("o", 1, "body")
-		if r := from.pass("sync_method = rsync"); r.Failure != 3 || len(from.files()) != 1 {
-			t.Errorf("%+v, left %v", r.Stats, from.files())
+		for _, n := range c.nodes[3:] {
+			n.rsync = c.rsyncTo(n, new([]string))
+			n.put("o", 1, "body")
+		}
+		time.Sleep(time.Minute) // until the logs have been checkpointed
+		fs := c.nodes[3].machine.Inspector("rot")
+		files, err := fs.ReadDir(c.hashDir("o"))
+		must(t, err)
+		f, err := fs.OpenFile(path.Join(c.hashDir("o"), files[0].Name()), host.ReadWrite, 0)
+		must(t, err)
+		_, err = f.WriteAt([]byte("?"), 0)
+		must(t, errors.Join(err, f.Close()))
+		for _, n := range c.nodes[3:] {
+			n.pass("sync_method = rsync")
+		}
+		for i, n := range c.nodes[:3] {
+			if status := n.do("GET", "o", 0, ""); status != http.StatusOK || n.quarantined() > 0 {
+				t.Errorf("node %d responds with %d", i, status)
+			}
 		}
 	})
 }

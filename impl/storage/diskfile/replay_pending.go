@@ -25,6 +25,9 @@ func (a *ReplayPendingError) Error() string {
 	return "the write at " + a.Timestamp.Internal() + " is in the write-ahead log and cannot be replayed yet"
 }
 
+// ReplayPending reports whether the write-ahead log has records that it cannot replay yet.
+func (d *Device) ReplayPending() bool { return d.log.ReplayPending() }
+
 // withPendingReplay adds to a hash directory's listing the files that are still to be replayed
 // from the write-ahead log. New writes are ordered against them; replay skips those that have
 // been superseded.
