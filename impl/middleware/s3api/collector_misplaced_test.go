@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/assert"
@@ -154,6 +155,50 @@ func TestPartsAreKeptWhileArchivedNullVersionIsOutOfReach(t *testing.T) {
 		require.NoError(t, err)
 		w.collect()
 		assert.Len(t, w.Names(upload.Container), want, name)
+	}
+}
+
+func TestPartsOfMisplacedArchivedNullVersionAreKept(t *testing.T) {
+	w, other := newWorld(t, "key/id/1"), newWorld(t)
+	other.enableVersioning()
+	other.syncManifest("key/id/1")
+	r := &multipart.Record{Upload: upload, State: multipart.Completed, Created: other.clock.Now()}
+	inverted, err := swift.ParseTimestamp(strings.TrimPrefix(other.Names(multipart.VersionsContainer(upload.Bucket))[0], "\x00key\x00"))
+	require.NoError(t, err)
+	r.Timestamp = inverted.Inverted().Internal()
+	other.sync(upload.Object(), "newer")
+	w.clock.Advance(time.Minute)
+	w.enableVersioning()
+	w.sync(upload.Object(), "newer")
+	w.addPolicy(other.cluster)
+	_, err = w.store.Save(t.Context(), r)
+	require.NoError(t, err)
+	w.collect()
+	require.Len(t, w.Names(upload.Container), 1)
+}
+
+func TestPartsAreKeptWhileLegacyArchiveIsOutOfReach(t *testing.T) {
+	for age, want := range map[time.Duration]int{0: 1, 2 * time.Hour: 0} { // an older copy cannot be the manifest
+		w := newWorld(t, "key/id/1")
+		r := &multipart.Record{Upload: upload, State: multipart.Completed, Created: w.clock.Now()}
+		r.Timestamp = swift.TimestampOf(r.Created).Internal()
+		w.sync(upload.Object(), "newer")
+		w.Container(upload.Bucket).Set("X-Container-Sysmeta-Versions-Location", "archive")
+		w.store.Proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			switch _, p, _ := req.Swift(); {
+			case p.Container != "archive":
+				return w.cluster(ctx, req)
+			case p.IsObject():
+				return web.NewResponse(http.StatusNotFound)
+			case req.Query().Get("marker") != "":
+				return web.Plain(http.StatusOK, "[]")
+			}
+			return web.Plain(http.StatusOK, `[{"name": "003key/%s", "bytes": 100}]`, swift.TimestampOf(r.Created.Add(-age)).Internal())
+		})
+		_, err := w.store.Save(t.Context(), r)
+		require.NoError(t, err)
+		w.collect()
+		assert.Len(t, w.Names(upload.Container), want, age)
 	}
 }
 

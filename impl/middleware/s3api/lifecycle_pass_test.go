@@ -362,14 +362,24 @@ func TestSizeOfDynamicLargeObjectMeetsNoCondition(t *testing.T) {
 
 // Container sync writes a manifest whose row has the size of the manifest itself.
 func TestSizeOfSyncedVersionIsThatOfItsContent(t *testing.T) {
-	for size, want := range map[int]int{999: 1, 1000: 0} {
+	const unreachable = 1001
+	for size, want := range map[int]int{999: 1, 1000: 0, unreachable: 0} {
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			w := oldObject(t, strings.Replace(noncurrentDays, "<Filter/>", "<Filter><ObjectSizeLessThan>1000</ObjectSizeLessThan></Filter>", 1), false)
 			manifest := fmt.Sprintf(`[{"name": "/bucket/segment", "hash": "x", "bytes": %d}]`, size)
 			put := filtertest.Request("PUT", "/v1/a/bucket/large", largeObject, "True", "Content-Length", strconv.Itoa(len(manifest)))
 			put.AuthorizeOverride, put.Verbatim, put.Body, put.ContentLength = true, true, strings.NewReader(manifest), int64(len(manifest))
 			require.Equal(t, 201, filtertest.Do(w.h, put).Status)
+			id := w.ok("HEAD", "/bucket/large", "").Header.Get("X-Amz-Version-Id")
 			w.ok("PUT", "/bucket/large", "newer")
+			if at, _ := swift.ParseTimestamp(id); size == unreachable {
+				w.Fail = func(req *web.Request) int {
+					if req.Method == http.MethodHead && strings.HasSuffix(req.Path, at.Inverted().Internal()) {
+						return http.StatusNotFound
+					}
+					return 0
+				}
+			}
 			w.clock.Advance(10 * day)
 			require.Equal(t, registry.PassResult{Versions: want}, w.lifecyclePass())
 		})

@@ -185,8 +185,10 @@ func (p *lifecyclePass) markExpiring(key, id string, expired expiryTest) (bool, 
 	switch {
 	case isDeleteMarkerError(err): // a delete marker cannot be restored
 		return true, nil
+	case hasErrorCode(err, s3err.NoSuchKey): // reads may not reach it, so its size is unknown
+		return expired(nil, -1)
 	case err != nil:
-		return true, p.ignoreMissing(err)
+		return false, err
 	case objectlock.Of(head.Header).Protects(false, p.now):
 		return false, s3err.AccessDenied.New()
 	}

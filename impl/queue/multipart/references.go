@@ -47,6 +47,9 @@ type References struct {
 	Archived bool
 	// BucketDeleted is set if the bucket does not exist.
 	BucketDeleted bool
+
+	// copyUnknown is set if the nodes know nothing of the version that the manifest is or would have become.
+	copyUnknown bool
 }
 
 // Any reports whether a manifest refers to a part.
@@ -155,7 +158,7 @@ func (s *Store) Live(ctx context.Context, r *Record) (bool, error) {
 // that an earlier ring assigned it to, or in another storage policy, where it awaits the container-reconciler.
 // If that cannot be read, it returns true and the error.
 func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References) (bool, error) {
-	if refs.Any() || refs.Gone || r.State == Aborted && !r.InDoubt {
+	if refs.Any() || refs.Gone && !refs.copyUnknown || r.State == Aborted && !r.InDoubt {
 		return false, nil
 	} else if refs.BucketDeleted {
 		return s.IsOnlyListed(ctx, r.Object().Parent())
@@ -206,6 +209,11 @@ func (s *Store) IsOnlyListed(ctx context.Context, p swift.Path) (bool, error) {
 		return err != nil || row.Name == name, err
 	}
 	return false, nil
+}
+
+// isAfter reports whether the upload began after an object with this timestamp was written.
+func (r *Record) isAfter(at swift.Timestamp) bool {
+	return at.Time().Before(r.Created.Add(-maxClockSkew))
 }
 
 // locations returns the paths at which the record expects its manifest.
@@ -274,15 +282,14 @@ func (s *search) current(ctx context.Context) error {
 // listed ones.
 func (s *search) versions(ctx context.Context) error {
 	own, id, ok := s.record.ownVersion()
-	ownUnknown := false
 	if ok {
 		h, err := s.readVersion(ctx, own.Object, id, false)
 		if err != nil {
 			return err
 		}
-		ownUnknown = isUnknown(h)
-		s.refs.Deleted = !isManifest(h) && !ownUnknown
-		s.mayBeArchived = ownUnknown && h.Get(info.Incomplete) != ""
+		s.refs.copyUnknown = isUnknown(h)
+		s.refs.Deleted = !isManifest(h) && !s.refs.copyUnknown
+		s.mayBeArchived = s.refs.copyUnknown && h.Get(info.Incomplete) != ""
 	}
 	synced, err := s.mayHaveSyncedManifest(ctx)
 	if err != nil {
@@ -298,10 +305,10 @@ func (s *search) versions(ctx context.Context) error {
 			continue
 		}
 		at := inverted.Inverted()
-		if at.Time().Before(s.record.Created.Add(-maxClockSkew)) {
+		if s.record.isAfter(at) {
 			break // newest first
 		}
-		s.mayBeArchived = s.mayBeArchived || ownUnknown && row.Name == own.Object
+		s.mayBeArchived = s.mayBeArchived || s.refs.copyUnknown && row.Name == own.Object
 		candidate := row.MayBeManifest() || synced && row.Bytes > 0
 		if owner := s.owners[row.Name]; row.Name == own.Object || !candidate || owner != "" && owner != s.record.ID {
 			continue
@@ -349,7 +356,12 @@ func (s *search) readVersion(ctx context.Context, name string, at swift.Timestam
 func (s *search) archive(ctx context.Context, location string) error {
 	name, _, _ := strings.Cut(swift.Unquote(location), "/")
 	p := swift.Path{Account: s.record.Account, Container: name}
-	for row, err := range s.List(ctx, p, fmt.Sprintf("%03x%s/", len(s.record.Key), s.record.Key)) {
+	synced, err := s.mayHaveSyncedManifest(ctx)
+	if err != nil {
+		return err
+	}
+	prefix := fmt.Sprintf("%03x%s/", len(s.record.Key), s.record.Key)
+	for row, err := range s.List(ctx, p, prefix) {
 		if err != nil {
 			return err
 		}
@@ -357,7 +369,9 @@ func (s *search) archive(ctx context.Context, location string) error {
 		if err != nil {
 			return err
 		}
-		s.mayBeArchived = s.mayBeArchived || row.MayBeManifest() && isUnknown(h)
+		if at, err := swift.ParseTimestamp(strings.TrimPrefix(row.Name, prefix)); err == nil && !s.record.isAfter(at) && isUnknown(h) {
+			s.mayBeArchived = s.mayBeArchived || row.MayBeManifest() || synced && row.Bytes > 0
+		}
 		if refers {
 			s.refs.Archived = true
 			s.note(h, "", false)
