@@ -63,6 +63,26 @@ func TestGrantsOfVersionInUnversionedBucket(t *testing.T) {
 	w.wantStatus(403, "guest", "GET", target, "")
 }
 
+func TestBucketOwnerEnforcedLeavesNoGrantsOnObjects(t *testing.T) {
+	w := newS3ACLWorld(t)
+	w.fails("InvalidBucketAclWithObjectOwnership", "PUT", "/bucket", "", "X-Amz-Object-Ownership", bucketOwnerEnforced, "X-Amz-Grant-Read", "id=test:guest")
+	w.ok("PUT", "/own", "", "X-Amz-Object-Ownership", bucketOwnerEnforced, "X-Amz-Grant-Full-Control", "id=test:tester")
+	w.ok("PUT", "/bucket", "", "X-Amz-Grant-Read", "id=test:guest", "X-Amz-Grant-Full-Control", "id=test:tester")
+	w.ok("PUT", "/bucket/o", "data")
+	w.Container("bucket").Set(ownershipSysmeta, bucketOwnerEnforced) // as a change of the ACL that overlaps this setting can
+	w.wantStatus(403, "guest", "GET", "/bucket/o", "")
+	w.ok("GET", "/bucket/o", "")
+}
+
+func TestGroupCannotBeNamedByID(t *testing.T) {
+	w := newS3ACLWorld(t)
+	w.ok("PUT", "/bucket", "")
+	w.fails("InvalidArgument", "PUT", "/bucket/o", "data", "X-Amz-Grant-Read", "id=AllUsers")
+	w.fails("InvalidArgument", "PUT", "/bucket?acl", `<AccessControlPolicy><Owner><ID>test:tester</ID></Owner><AccessControlList><Grant>`+
+		`<Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"><ID>AllUsers</ID></Grantee>`+
+		`<Permission>READ</Permission></Grant></AccessControlList></AccessControlPolicy>`)
+}
+
 // A symlink in another bucket does not revive grants that the target's bucket has disabled.
 func TestGrantsOfSymlinkTarget(t *testing.T) {
 	for setting, document := range map[string]string{

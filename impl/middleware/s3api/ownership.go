@@ -95,9 +95,7 @@ func (h *ownershipHandler) requirePrivateACL() error {
 		if err != nil {
 			return err
 		}
-		for _, g := range list.Grants {
-			foreign = foreign || g.Grantee != list.Owner
-		}
+		foreign = list.HasOtherGrantees()
 	} else {
 		// A change of the public access block moves the public elements between two headers, so one read gets both.
 		head := h.call.request(http.MethodHead, h.call.bucket, "")
@@ -128,9 +126,28 @@ func (h *ownershipHandler) setBucketOwnership(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	if v := h.call.header.Get("X-Amz-Acl"); ownership == bucketOwnerEnforced && v != "" && v != "private" && v != ownerFullControlACL {
-		return s3err.InvalidBucketACLWithOwnership.New()
+	if ownership == bucketOwnerEnforced {
+		if err := h.requirePrivateRequest(); err != nil {
+			return err
+		}
 	}
 	r.Header.Set(ownershipSysmeta, ownership)
+	return nil
+}
+
+// requirePrivateRequest returns an error if the ACL in the request's headers grants anything to other users.
+func (h *ownershipHandler) requirePrivateRequest() error {
+	canned := h.call.header.Get("X-Amz-Acl")
+	foreign := canned != "" && canned != "private" && canned != ownerFullControlACL
+	if h.call.s3ACL && !foreign {
+		list, err := h.acls.newBucketGrants()
+		if err != nil {
+			return err
+		}
+		foreign = list.HasOtherGrantees()
+	}
+	if foreign {
+		return s3err.InvalidBucketACLWithOwnership.New()
+	}
 	return nil
 }

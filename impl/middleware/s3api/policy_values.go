@@ -93,7 +93,7 @@ func (q *conditionContext) lookUp(key string) ([]string, error) {
 		return q.lockValue(name)
 	}
 	if strings.HasPrefix(key, "s3:x-amz-") {
-		return firstValue(q.call.header, strings.TrimPrefix(key, "s3:")), nil
+		return nonEmpty(q.call.header.Get(strings.TrimPrefix(key, "s3:"))), nil // operations ignore an empty one
 	}
 	return q.clientValue(key), nil
 }

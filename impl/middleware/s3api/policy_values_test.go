@@ -20,6 +20,13 @@ func TestPolicyRequiresEffectiveWriteCondition(t *testing.T) {
 	w.wantStatus(204, "guest", "DELETE", "/bucket/o", "", "If-Match", etag)
 }
 
+func TestEmptyHeaderIsAbsentForPolicy(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket?policy", `{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject",
+		"Resource": "arn:aws:s3:::bucket/*", "Condition": {"Null": {"s3:x-amz-server-side-encryption": "true"}}}]}`)
+	w.fails("AccessDenied", "PUT", "/bucket/o", "plaintext", "X-Amz-Server-Side-Encryption", "")
+}
+
 func TestNestedValuesAreRefused(t *testing.T) {
 	w := newSwiftACLWorld(t)
 	require.Equal(t, 400, w.s3("POST", "/bucket?delete", "<Delete><Object><Key>o</Key><ETag><Value>0</Value></ETag></Object></Delete>").Status)

@@ -179,6 +179,11 @@ func idOf(e *document.Element) string {
 	return strings.Trim(id, asciiSpace)
 }
 
+// HasOtherGrantees reports whether the list grants anything to others than its owner.
+func (l *List) HasOtherGrantees() bool {
+	return slices.ContainsFunc(l.Grants, func(g Grant) bool { return g.Grantee != l.Owner })
+}
+
 // parseGrantee parses `id="…"` or `uri="…"`. The quotes are optional.
 func parseGrantee(text string) (string, error) {
 	kind, value, ok := strings.Cut(strings.Trim(text, asciiSpace), "=")
@@ -189,13 +194,21 @@ func parseGrantee(text string) (string, error) {
 	case !ok:
 		return "", s3err.InvalidRequest.New()
 	case kind == "id":
-		return value, nil
+		return userByID(value)
 	case kind == "uri":
 		return groupByURI(value)
 	case kind == "emailaddress":
 		return "", s3err.UnresolvableGrantByEmail.New() // accounts have no email addresses
 	}
 	return "", s3err.Argument(kind, value, "Argument format not recognized")
+}
+
+// userByID refuses the names under which groups are stored. A condition on their URIs would miss such a grant.
+func userByID(id string) (string, error) {
+	if _, group := groupURIs()[id]; group {
+		return "", s3err.Argument("id", id, "Invalid id")
+	}
+	return id, nil
 }
 
 func groupByURI(uri string) (string, error) {
@@ -239,7 +252,7 @@ func parseGrant(e *document.Element) (g Grant, err error) {
 	}
 	switch grantee.Attr["type"] {
 	case "CanonicalUser":
-		g.Grantee = idOf(grantee)
+		g.Grantee, err = userByID(idOf(grantee))
 	case "Group":
 		g.Grantee, err = groupByURI(grantee.TrimmedValue("URI"))
 	case "AmazonCustomerByEmail":
