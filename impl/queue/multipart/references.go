@@ -308,7 +308,6 @@ func (s *search) versions(ctx context.Context) error {
 		if s.record.isAfter(at) {
 			break // newest first
 		}
-		s.mayBeArchived = s.mayBeArchived || s.refs.copyUnknown && row.Name == own.Object
 		candidate := row.MayBeManifest() || synced && row.Bytes > 0
 		if owner := s.owners[row.Name]; row.Name == own.Object || !candidate || owner != "" && owner != s.record.ID {
 			continue
