@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -47,7 +48,7 @@ func (b *Bucket) CompareViews(ctx context.Context, key string, swiftAPI bool) er
 	if swiftAPI {
 		return nil
 	}
-	return c.compareAttributes(plain)
+	return cmp.Or(c.compareAttributes(plain), c.compareLock(plain))
 }
 
 // CompareListings returns an error if the header of a page of the bucket's listing contradicts that of a HEAD.
@@ -133,6 +134,26 @@ func (c *call) compareAttributes(plain *response) error {
 	etag, size := unquote(plain.header.Get("Etag")), strconv.Itoa(len(plain.text))
 	if !resp.decode(&doc) || doc.ETag != etag || doc.ObjectSize != size && plain.header.Get("Content-Length") != "" {
 		return fmt.Errorf("GetObjectAttributes of %q returns %d %+v, but GetObject the ETag %s and %s bytes", c.op.Key, resp.Status, doc, etag, size)
+	}
+	return nil
+}
+
+// compareLock compares GetObjectRetention and GetObjectLegalHold with the headers of a GET.
+func (c *call) compareLock(plain *response) error {
+	type lock struct{ Mode, RetainUntilDate, Status string }
+	const prefix = "X-Amz-Object-Lock-"
+	for _, part := range []struct {
+		subresource string
+		want        lock
+	}{
+		{"retention", lock{Mode: plain.header.Get(prefix + "Mode"), RetainUntilDate: plain.header.Get(prefix + "Retain-Until-Date")}},
+		{"legal-hold", lock{Status: plain.header.Get(prefix + "Legal-Hold")}},
+	} {
+		var got lock
+		resp := c.send(c.request(http.MethodGet, c.op.Key).subresource(part.subresource))
+		if resp.OK() && !resp.decode(&got) || got != part.want && !(c.S3ACL && resp.Status == http.StatusForbidden) {
+			return fmt.Errorf("GET %q with ?%s returns %d %+v, but GetObject has the headers %+v", c.op.Key, part.subresource, resp.Status, got, part.want)
+		}
 	}
 	return nil
 }

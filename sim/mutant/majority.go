@@ -27,6 +27,7 @@ func bucketDecisionBugs() []Mutant {
 			Edit{"impl/container/reserve.go", "; v != nil || r.released", "; v != nil && toDelete || r.released"}),
 		race("bucket-revived-by-post", "a rejected update of a deleted bucket brings it back without settings, through a replica that missed the deletion",
 			"stale-put-to-deleted-bucket",
-			Edit{"impl/proxy/container.go", `h.Set(swift.BackendNoTimestampUpdate, "true")`, `h.Set(swift.BackendNoTimestampUpdate, "false")`}),
+			Edit{"impl/proxy/container.go", `h.Set(swift.BackendNoTimestampUpdate, "true")`, `h.Set(swift.BackendNoTimestampUpdate, "false")`},
+			Edit{"impl/proxy/container.go", "	if errResp := c.refuseIfDeleted(); errResp != nil {\n		return errResp\n	}\n	resp := c.writeContainer(", "	resp := c.writeContainer("}),
 	}
 }

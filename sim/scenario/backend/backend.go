@@ -141,6 +141,8 @@ func (r *run) play(ctx context.Context) error {
 		return r.deleteShardedContainer(ctx)
 	case r.subject.shards() && n == 1:
 		return r.deleteAccount(ctx)
+	case !r.subject.runsSharder() && !r.subject.usesQuorums() && r.rings == sameRings:
+		return r.reapLockedAccount(ctx)
 	}
 	return nil
 }

@@ -112,11 +112,17 @@ func (r *run) tune(l *layout.Cluster) {
 	if rng.IntN(4) == 0 {
 		l.Container = append(l.Container, "open_databases = 2")
 	}
+	if rng.IntN(4) == 0 {
+		l.Proxy = append(l.Proxy, "sorting_method = timing")
+	}
 }
 
 // setThreshold lets the containers be sharded. In half of the runs the shards shrink in the last phase.
 func (r *run) setThreshold(phase int) {
-	if r.threshold = 20; phase == phases {
+	if r.threshold = 20; r.subject.syncs() { // its rounds are fewer
+		r.threshold = 10
+	}
+	if phase == phases {
 		r.threshold = pick(r.world.Stream("shrinking"), 30, 1000)
 	}
 }

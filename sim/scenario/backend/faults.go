@@ -133,7 +133,7 @@ func (rd *round) failRequests() (end func()) {
 		OneIn: pick(rd.rng, 1, 2, 3, 6), Effect: pick(rd.rng, message.Fail, message.FailAfter, message.Truncate, message.Unmounted, message.Lose),
 		Spared: pick(rd.rng, "", rd.name(rd.drawNode())), Seed: rd.rng.Uint64(),
 	}
-	if rd.subject.shards() && !rd.oneIn(3) { // some shards are unavailable
+	if rd.subject.runsSharder() && !rd.oneIn(3) { // some shards are unavailable
 		noise.Path, noise.Lasting, noise.OneIn, noise.Effect, noise.Spared = "/.shards_", true, 2, message.Fail, ""
 	}
 	return rd.setNoise(noise)

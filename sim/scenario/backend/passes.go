@@ -68,7 +68,7 @@ func passLimits(kind daemon.Kind) []string {
 
 // scope returns the options that limit a replicator to the partition of the round's first item.
 func (rd *round) scope(kind daemon.Kind) map[string]string {
-	if rd.subject.shards() {
+	if rd.subject.runsSharder() {
 		return map[string]string{}
 	}
 	it := rd.hot[0]

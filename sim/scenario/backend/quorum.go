@@ -31,6 +31,9 @@ func (r *run) syncers() []int {
 	if len(r.containers) == 0 || !r.subject.syncs() {
 		return nil
 	}
+	if r.subject.runsSharder() { // the shards have other primaries
+		return r.world.Stream("syncers").Perm(len(r.cluster.Nodes()))
+	}
 	return r.primaries("container", r.containers[0].path)[:pick(r.world.Stream("syncers"), 1, 1, 3)]
 }
 

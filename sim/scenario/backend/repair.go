@@ -47,7 +47,7 @@ func (r *run) repair(ctx context.Context) (*check.Seen, error) {
 				it.repaired = len(it.writes)
 			}
 			r.compare(seen)
-			if r.addProblems(problems); len(problems) > 0 && r.subject.shards() {
+			if r.addProblems(problems); len(problems) > 0 && r.subject.runsSharder() {
 				r.saveShards(seen)
 			}
 			return seen, nil

@@ -75,7 +75,7 @@ func (r *run) do(ctx context.Context, req request) response {
 	resp := r.roundTrip(ctx, req)
 	server, _, _ := strings.Cut(req.ring, "-")
 	role := map[bool]string{true: "primary", false: "handoff"}[slices.Contains(r.primaries(req.ring, req.path), req.node)]
-	text := fmt.Sprintf("%s %s %s to the %s server of the %s %s%s → %d after %v",
+	text := fmt.Sprintf("%s %q %s to the %s server of the %s %s%s → %d after %v",
 		req.method, req.path, req.header["X-Timestamp"], server, role, r.name(req.node), req.remark, resp.status, r.world.Now()-begun)
 	r.note(req.item, "%s", text)
 	r.mu.Lock()

@@ -80,7 +80,7 @@ func (rd *round) play() error {
 		rd.note(nil, "shard_container_threshold is %d", rd.threshold)
 	}
 	rd.drawContainer()
-	if rd.subject.syncs() && (rd.container.targets == 0 || rd.oneIn(15) && rd.part("the container gets a new sync target")) {
+	if rd.subject.syncs() && (rd.container.targets == 0 || rd.oneIn(map[bool]int{false: 15, true: 6}[rd.subject.runsSharder()]) && rd.part("the container gets a new sync target")) {
 		time.Sleep(harness.DeviceRecoveryTimeout) // after the fault of the last round
 		rd.addSyncTarget()
 	}

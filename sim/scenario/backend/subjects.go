@@ -50,6 +50,7 @@ func subjects() []subject {
 		{"updates", []itemKind{listedItem}, replicated, kinds{updater, updater, updater, objects, containers, noDaemon}, kinds{objects, containers, updater, accounts, reporter}, 20},
 		{"misplaced", []itemKind{quorumItem}, replicated, kinds{reconciler, reconciler, reconciler, containers, objects}, kinds{objects, updater, containers, reporter, accounts, reconciler}, 10},
 		{"sync", append(slices.Repeat([]itemKind{quorumItem}, 24), rowItem), replicated, kinds{syncer, syncer, syncer, syncer, containers}, kinds{objects, updater, containers, syncer, reporter, accounts}, 10},
+		{"synced-shards", []itemKind{quorumItem}, replicated, kinds{syncer, syncer, sharder, sharder, sharder}, kinds{objects, updater, containers, sharder, syncer, reporter, accounts}, 10},
 		{"containers", []itemKind{containerItem, containerItem, metadataItem}, replicated, kinds{containers, containers, containers, reporter, reporter, accounts, accounts, daemon.AccountAuditor}, kinds{containers, accounts, reporter}, 20},
 	}
 }
@@ -57,7 +58,10 @@ func subjects() []subject {
 // hasDatabases reports whether the run tests accounts and containers.
 func (s *subject) hasDatabases() bool { return s.kinds[0] != objectItem }
 
-func (s *subject) shards() bool { return slices.Contains(s.repairers, daemon.ContainerSharder) }
+func (s *subject) runsSharder() bool { return slices.Contains(s.repairers, daemon.ContainerSharder) }
+
+// shards reports whether the run tests the sharder by itself, with rows that have no objects.
+func (s *subject) shards() bool { return s.runsSharder() && !s.syncs() }
 
 func (s *subject) reconciles() bool { return slices.Contains(s.repairers, daemon.ContainerReconciler) }
 

@@ -1,6 +1,7 @@
 package general
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/tools/s3parts"
 	"apus/sim/cluster"
 	"apus/sim/message"
 	"apus/sim/reference"
@@ -16,7 +18,7 @@ import (
 // collectGarbage lets days pass, in which lifecycle rules apply and unused parts are collected.
 // Nothing else may disappear, and nothing that is due may remain.
 func (r *run) collectGarbage(ctx context.Context) error {
-	if !r.uses(multipart) && !r.uses(lifecycle) && !r.uses(expiry) {
+	if !r.uses(multipart) && !r.testsLifecycle() && !r.uses(expiry) {
 		return nil
 	}
 	if err := r.expireAll(ctx); err != nil {
@@ -29,6 +31,7 @@ func (r *run) collectGarbage(ctx context.Context) error {
 			r.collectParts(ctx, k)
 		}
 	}
+	r.removeOrphans(ctx, "after the phases")
 	r.collectParts(ctx, nil)
 	r.checkAcknowledged(ctx)
 	if err := r.converge(ctx); err != nil {
@@ -50,6 +53,7 @@ func (r *run) collectFinalParts(ctx context.Context, buckets []*bucket) error {
 	if fails {
 		r.collectWithFailures(ctx, "after the final scripts")
 	}
+	r.removeOrphans(ctx, "after the final scripts")
 	if r.collectParts(ctx, nil); fails {
 		if err := r.converge(ctx); err != nil {
 			return err
@@ -66,18 +70,38 @@ func (r *run) collectFinalParts(ctx context.Context, buckets []*bucket) error {
 // collectParts runs two passes of the part collector, which checks each upload twice, a grace period apart. k may be nil.
 func (r *run) collectParts(ctx context.Context, k *kill) {
 	for range 2 {
-		r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, kill: k})
+		s := sweep{kind: daemon.ObjectExpirer, kill: k}
+		if r.injector.Noisy() { // the uploads whose objects are in use meet the fault too
+			s.options = map[string]string{"s3_parts_sweep_interval": "1"}
+		}
+		r.sweep(ctx, s)
 		r.cluster.AdvanceClocks(partsGrace + time.Minute)
 	}
 }
 
-// collectWithFailures runs the part collector while its reads or its deletions fail on all replicas.
+// removeOrphans runs "apus s3-parts --remove". It does so only in some runs, because it hides the garbage that the collector leaves.
+func (r *run) removeOrphans(ctx context.Context, when string) {
+	if !r.uses(multipart) || r.world.Stream("s3-parts "+when).IntN(4) > 0 || !r.world.Part(when+", the operator removes orphaned parts") {
+		return
+	}
+	begun := r.world.Now()
+	code, output := r.cluster.RunTool(ctx, r.cluster.Nodes()[0].Name, s3parts.Run, "--remove", "--grace=1s", cluster.Account)
+	r.note("apus s3-parts --remove exits with %d: %q", code, output)
+	r.noteChange()
+	if r.world.Mark("apus s3-parts"); code != 0 && r.mode == calm && r.outages.health(begun) == reference.Healthy {
+		r.violate("model/unavailable", cluster.Account, "apus s3-parts fails on a healthy cluster: %s", output)
+	}
+}
+
+// collectWithFailures runs the part collector while its reads or its deletions fail on all replicas, or while
+// reads reach none of the nodes that have the versions, as after a large ring change.
 func (r *run) collectWithFailures(ctx context.Context, when string) {
 	rng, inBuckets := r.world.Stream("collector "+when), "/"+cluster.Account+"/bucket"
 	reads := message.Noise{Server: pick(rng, daemon.ObjectServer, daemon.ContainerServer), Path: pick(rng, "\x00versions\x00", inBuckets)}
 	deletions := message.Noise{Server: daemon.ObjectServer, Path: inBuckets, Method: http.MethodDelete}
-	noise := pick(rng, reads, deletions, deletions)
-	if noise.OneIn, noise.Effect = 1, message.Fail; r.world.Part(fmt.Sprintf("%s, the part collector runs while %v", when, noise)) {
+	unreachable := message.Noise{Server: daemon.ObjectServer, Path: "\x00versions\x00", Effect: message.NotFound}
+	noise := pick(rng, reads, deletions, deletions, unreachable, unreachable)
+	if noise.OneIn, noise.Effect = 1, cmp.Or(noise.Effect, message.Fail); r.world.Part(fmt.Sprintf("%s, the part collector runs while %v", when, noise)) {
 		r.note("the part collector runs while %v", noise)
 		end := r.injector.SetNoise(noise)
 		r.collectParts(ctx, nil)

@@ -22,13 +22,18 @@ import (
 // rulesMaxAge exceeds the time for which a pass may use rules that it has read.
 const rulesMaxAge = 11 * time.Second
 
+// testsLifecycle reports whether the run gets the buckets of this file.
+func (r *run) testsLifecycle() bool {
+	return r.uses(lifecycle) || r.features == nil && r.mode != exhaustive && r.world.Stratified("lifecycle", 3) == 0
+}
+
 // addLifecycleBuckets adds buckets with a few versions and uploads, and without rules.
 func (r *run) addLifecycleBuckets(ctx context.Context) (added []*bucket) {
 	count := 10
 	if r.features != nil { // the run is about these features
 		count = 24
 	}
-	for i := 0; i < count && r.uses(lifecycle); i++ {
+	for i := 0; i < count && r.testsLifecycle(); i++ {
 		stream := fmt.Sprint("lifecycle script ", i)
 		others := pick(r.world.Stream(stream+", features"), "tags", multipart, "versioning,tags", "versioning,multipart", "versioning,lock", suspension)
 		features, _ := parseFeatures(lifecycle + "," + others) // the names are valid
@@ -44,8 +49,14 @@ func (b *bucket) fill(ctx context.Context) {
 	g.queue, g.keys = nil, g.keys[:min(2, len(g.keys))]
 	b.send(ctx, reference.Op{Kind: reference.CreateBucket})
 	for _, g.focus = range g.keys {
-		for range pick(g.rng, 1, 2, 4, 5) {
-			if b.send(ctx, g.validPut(g.focus)); g.state.Versioning == "" && (g.has(versioning) || g.has(suspension)) {
+		for range pick(g.rng, 1, 1, 2, 4, 5) {
+			if g.has(multipart) && g.state.Versioning == "" && g.oneIn(2) {
+				b.beginUpload(ctx)
+				b.send(ctx, g.completions()[0])
+			} else {
+				b.send(ctx, g.validPut(g.focus))
+			}
+			if g.state.Versioning == "" && (g.has(versioning) || g.has(suspension)) {
 				b.send(ctx, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
 			} else if g.oneIn(4) {
 				b.send(ctx, reference.Op{Kind: reference.Delete, Key: g.focus})
@@ -53,18 +64,21 @@ func (b *bucket) fill(ctx context.Context) {
 		}
 	}
 	if g.has(multipart) {
-		beginUpload := func() {
-			b.send(ctx, g.prepareUpload(1)) // its creation
-			b.send(ctx, g.prepareUpload(1)) // its part
-		}
-		beginUpload()
+		b.beginUpload(ctx)
 		b.send(ctx, g.completions()[0])
-		beginUpload()
+		b.beginUpload(ctx)
 	}
 	if g.has(objectLock) {
 		b.send(ctx, setting(reference.LockSetting, reference.Settings{Lock: true}))
 	} else if g.has(suspension) {
 		b.send(ctx, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Suspended}))
+	}
+}
+
+// beginUpload creates a multipart upload with one part.
+func (b *bucket) beginUpload(ctx context.Context) {
+	for range 2 {
+		b.send(ctx, b.generator.prepareUpload(1))
 	}
 }
 
@@ -133,7 +147,7 @@ func (b *bucket) drawMoment(s step) int {
 // setRule gives a bucket a rule that selects some of its content. Beyond the budget, the request may fail on a majority.
 func (b *bucket) setRule(ctx context.Context) {
 	g := b.generator
-	rule := reference.Lifecycle{Current: g.state.Versioning == "" || g.oneIn(3), Noncurrent: true, Keep: g.rng.IntN(3), Aborts: g.has(multipart)}
+	rule := reference.Lifecycle{Current: g.state.Versioning == "" || g.oneIn(3), Noncurrent: true, Keep: pick(g.rng, 0, 0, 1, 2), Aborts: g.has(multipart)}
 	if g.has("tags") && g.oneIn(2) {
 		rule.Tag = g.current(g.focus).Tags
 	}

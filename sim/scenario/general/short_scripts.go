@@ -55,7 +55,7 @@ func (r *run) playFinalScripts(ctx context.Context) error {
 	first := len(r.buckets)
 	features, _ := parseFeatures(bucketOperations) // the name is valid
 	play(features, (*generator).contestedDeletions)
-	for _, names := range []string{multipart, pick(r.world.Stream("races"), conditions, versioning+","+objectLock, versioning+","+multipart)} {
+	for _, names := range []string{multipart, versioning + "," + objectLock, pick(r.world.Stream("races"), conditions, versioning+","+multipart)} {
 		features, _ = parseFeatures(names)
 		play(features, (*generator).exclusiveRaces).readBack(ctx)
 	}
