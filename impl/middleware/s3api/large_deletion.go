@@ -189,10 +189,10 @@ func (d *largeDeletion) release() error {
 }
 
 // deleteForeign deletes the segments of a large object that was written through the Swift API,
-// as Swift's s3api does, unless a version has the same manifest.
+// as Swift's s3api does, unless a version has the same manifest, or an archive of legacy versioning may have it.
 func (d *largeDeletion) deleteForeign(etag string) error {
 	bucket, err := d.call.container(d.call.bucket)
-	if err != nil {
+	if err != nil || hasArchive(bucket) {
 		return err
 	}
 	if bucket.VersionsContainer() != "" {

@@ -478,6 +478,18 @@ func TestDeletingSwiftLargeObjectSparesOtherSegments(t *testing.T) {
 	w.wantParts("2")
 }
 
+func TestArchivedSwiftLargeObjectKeepsSegments(t *testing.T) {
+	w := newWorld(t, "", "bucket", "bucket+segments", "archive")
+	segment := filtertest.Request("PUT", "/v1/a/bucket+segments/key/seg/1")
+	segment.Body, segment.ContentLength = strings.NewReader("1"), 1
+	filtertest.Do(w.Store, segment)
+	w.putSwiftManifest("/v1/a/bucket/key", "/bucket+segments/key/seg/1")
+	w.Set("bucket", "X-Container-Sysmeta-Versions-Location", "archive")
+	w.Set("bucket", "X-Container-Sysmeta-Versions-Mode", "history")
+	w.ok("DELETE", "/bucket/key", "")
+	w.wantParts("1")
+}
+
 func TestDeleteRacesWithPut(t *testing.T) {
 	filtertest.TrackBodies(t)
 	for i := 0; ; i++ {

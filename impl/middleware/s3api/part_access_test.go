@@ -246,7 +246,9 @@ func TestWriterOfABucketCannotDeletePartsOfVersionsThroughNestedManifest(t *test
 					}
 				}
 				remove(w)
-				w.expectNative(404, "tester", "HEAD", "bucket/inner")
+				if mode != "history" { // an archived manifest keeps its segments
+					w.expectNative(404, "tester", "HEAD", "bucket/inner")
+				}
 				w.expectNative(200, "tester", "HEAD", part)
 			})
 		}

@@ -3,6 +3,7 @@ package legacy_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"reflect"
 	"slices"
@@ -107,6 +108,39 @@ func TestStackRestoresEveryVersion(t *testing.T) {
 	w.do(204, "DELETE", "c/o", "")
 	w.do(404, "DELETE", "c/o", "")
 	w.want("c")
+}
+
+func TestSupersededRestoreKeepsVersion(t *testing.T) {
+	w := newFixture(t, "stack")
+	w.do(201, "PUT", "c/o", "one")
+	w.do(201, "PUT", "c/o", "two")
+	w.Fail = func(req *web.Request) int { return map[string]int{http.MethodPut: http.StatusAccepted}[req.Method] }
+	w.do(503, "DELETE", "c/o", "")
+	w.want("arch", "one")
+}
+
+func TestRetriedUndeleteLosesNoVersion(t *testing.T) {
+	for failing := range 2 {
+		t.Run(fmt.Sprint("deletion ", failing), func(t *testing.T) {
+			w := newFixture(t, "history")
+			w.do(201, "PUT", "c/o", "one")
+			w.do(204, "DELETE", "c/o", "")
+			w.Set("c", "X-Container-Sysmeta-Versions-Mode", "stack")
+			deletions := 0
+			w.Fail = func(req *web.Request) int {
+				if req.Method != http.MethodDelete {
+					return 0
+				}
+				deletions++
+				return map[int]int{failing + 1: http.StatusServiceUnavailable}[deletions]
+			}
+			w.do(503, "DELETE", "c/o", "")
+			w.do(204, "DELETE", "c/o", "")
+			if all := slices.Concat(w.Data("c"), w.Data("arch")); !slices.Contains(all, "one") {
+				t.Errorf("the container and its archive have %q", all)
+			}
+		})
+	}
 }
 
 func TestNameLengthIsInBytes(t *testing.T) {

@@ -175,16 +175,27 @@ func (w *write) undelete(ctx context.Context, versions *versionIterator, marker 
 		if !restored {
 			continue
 		}
-		deleteResp := w.deleteArchived(ctx, v.Name)
-		if deleteResp.Status != http.StatusNotFound {
-			if errResp := translateError(deleteResp); errResp != nil {
-				return errResp
-			}
-		}
-		deleteResp.Discard()
-		break
+		return w.deleteRestored(ctx, marker, v.Name)
 	}
 	return w.deleteArchived(ctx, marker)
+}
+
+// deleteRestored removes a delete marker and then the version before it. While the marker exists, a retry deletes the restored
+// object without archiving it.
+func (w *write) deleteRestored(ctx context.Context, marker, version string) *web.Response {
+	resp := w.deleteArchived(ctx, marker)
+	if !resp.OK() && resp.Status != http.StatusNotFound {
+		return resp
+	}
+	last := w.deleteArchived(ctx, version)
+	if last.Status != http.StatusNotFound {
+		if errResp := translateError(last); errResp != nil {
+			resp.Discard()
+			return errResp
+		}
+	}
+	last.Discard()
+	return resp
 }
 
 // restore copies an archived version back. It returns false if the version no longer exists. The conditions
@@ -212,7 +223,9 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 	if errResp := translateError(put); errResp != nil {
 		return false, errResp
 	}
-	put.Discard()
+	if put.Discard(); put.Status == http.StatusAccepted { // a newer write has superseded it, so the archive has the only copy
+		return false, web.NewResponse(http.StatusServiceUnavailable)
+	}
 	return true, nil
 }
 
