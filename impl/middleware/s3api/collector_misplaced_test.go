@@ -202,6 +202,32 @@ func TestPartsAreKeptWhileLegacyArchiveIsOutOfReach(t *testing.T) {
 	}
 }
 
+// A sweep would not queue the upload again, because its object is live.
+func TestUnusedPartIsCollectedWhenManifestReappears(t *testing.T) {
+	w := newWorld(t, "key/id/1", "key/id/2")
+	w.syncManifest("key/id/1")
+	r := &multipart.Record{Upload: upload, State: multipart.Completed, Created: w.clock.Now()}
+	r.Timestamp = swift.TimestampOf(r.Created).Internal()
+	_, err := w.store.Save(t.Context(), r)
+	require.NoError(t, err)
+	require.NoError(t, w.store.Queue(t.Context(), upload, false))
+	reachable := w.store.Proxy
+	w.store.Proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		if _, p, _ := req.Swift(); p == upload.Object() {
+			return web.NewResponse(http.StatusNotFound)
+		}
+		return reachable.Serve(ctx, req)
+	})
+	w.collect()
+	require.Len(t, w.Names(upload.Container), 2)
+	hint, err := w.store.ReadHint(t.Context(), upload.Name())
+	require.NoError(t, err)
+	require.NotNil(t, hint)
+	w.store.Proxy = reachable
+	w.collect()
+	require.Equal(t, []string{"key/id/1"}, w.Names(upload.Container))
+}
+
 func TestAuditSkipsPartsOfMisplacedManifest(t *testing.T) {
 	part := "key/" + base64.URLEncoding.EncodeToString([]byte(uuid.Nil.String())) + "/1"
 	w, other := newWorld(t, part), newWorld(t)

@@ -220,6 +220,10 @@ func (c *Collector) examine(ctx context.Context, finder *multipart.Finder, name 
 		if !c.due(hint) {
 			break
 		}
+		if !found.closed && found.record.State == multipart.Completed { // if its manifest reappears, sweeps skip it and its unused parts
+			hint.Checked = c.host.Clock.Now()
+			return Freed{}, c.store.SaveHint(ctx, hint)
+		}
 		freed, err := found.remove(ctx, c.store)
 		if err == nil {
 			err = found.cleanUp(ctx, c.store)
