@@ -363,9 +363,10 @@ func TestSizeOfDynamicLargeObjectMeetsNoCondition(t *testing.T) {
 // Container sync writes a manifest whose row has the size of the manifest itself.
 func TestSizeOfSyncedVersionIsThatOfItsContent(t *testing.T) {
 	const unreachable = 1001
-	for size, want := range map[int]int{999: 1, 1000: 0, unreachable: 0} {
+	for size, want := range map[int]int{999: 2, 1000: 1, unreachable: 1} {
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			w := oldObject(t, strings.Replace(noncurrentDays, "<Filter/>", "<Filter><ObjectSizeLessThan>1000</ObjectSizeLessThan></Filter>", 1), false)
+			w.ok("PUT", "/bucket/large", "small")
 			manifest := fmt.Sprintf(`[{"name": "/bucket/segment", "hash": "x", "bytes": %d}]`, size)
 			put := filtertest.Request("PUT", "/v1/a/bucket/large", largeObject, "True", "Content-Length", strconv.Itoa(len(manifest)))
 			put.AuthorizeOverride, put.Verbatim, put.Body, put.ContentLength = true, true, strings.NewReader(manifest), int64(len(manifest))

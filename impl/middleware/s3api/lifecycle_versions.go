@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -75,7 +76,9 @@ const lastCurrentHeader = metaupdate.LifecyclePrefix + "Last-Current"
 // expiryTest reports whether a noncurrent version with a header and a size has expired.
 type expiryTest func(version http.Header, size int64) (bool, error)
 
-// expireVersion deletes a noncurrent version if it has expired.
+var errUnreadableVersion = errors.New("the version is listed, but cannot be read")
+
+// expireVersion deletes a noncurrent version if it has expired. A row whose version cannot be read counts as removed.
 func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bool, err error) {
 	id := versionID(row.StoredID) // "null" could name a newer write by now
 	query := url.Values{"version-id": {id}}
@@ -106,6 +109,9 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bo
 	}
 	if gone && err == nil {
 		gone, err = p.stillNoncurrent(h, id, expired)
+	}
+	if errors.Is(err, errUnreadableVersion) { // older versions must not wait for it
+		return true, nil
 	}
 	if !gone && h.retained <= p.rules.MaxNewerVersions() {
 		h.unverified = append(h.unverified, id)
@@ -186,7 +192,10 @@ func (p *lifecyclePass) markExpiring(key, id string, expired expiryTest) (bool, 
 	case isDeleteMarkerError(err): // a delete marker cannot be restored
 		return true, nil
 	case hasErrorCode(err, s3err.NoSuchKey): // reads may not reach it, so its size is unknown
-		return expired(nil, -1)
+		if still, err := expired(nil, -1); !still || err != nil {
+			return false, errUnreadableVersion
+		}
+		return true, nil
 	case err != nil:
 		return false, err
 	case objectlock.Of(head.Header).Protects(false, p.now):
