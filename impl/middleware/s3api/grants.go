@@ -79,7 +79,11 @@ func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List,
 			return nil, err
 		}
 		if ownership == bucketOwnerEnforced {
-			return s.ownerGrantsOf(name)
+			list, err := s.grantsOf(name, "", nil)
+			if err != nil {
+				return nil, err
+			}
+			return list.OwnerOnly(), nil
 		}
 	}
 	list, err := c.requester().storedGrants(h.Get(objectGrants), h.Get(oldSysmeta+"Acl"))
@@ -87,17 +91,6 @@ func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List,
 		return list, err
 	}
 	return s.effectiveGrants(home, list)
-}
-
-// ownerGrantsOf returns the grants of a bucket's owner. Those of other users would extend from the listing to the objects.
-func (s *aclStore) ownerGrantsOf(bucket string) (*grants.List, error) {
-	list, err := s.grantsOf(bucket, "", nil)
-	if err != nil {
-		return nil, err
-	}
-	own := *list
-	own.Grants = slices.DeleteFunc(slices.Clone(list.Grants), func(g grants.Grant) bool { return g.Grantee != list.Owner })
-	return &own, nil
 }
 
 // contentLocation returns the object to which a symlink, or the link to a version, has led a read.

@@ -63,7 +63,7 @@ func TestGrantsOfVersionInUnversionedBucket(t *testing.T) {
 	w.wantStatus(403, "guest", "GET", target, "")
 }
 
-func TestBucketOwnerEnforcedLeavesNoGrantsOnObjects(t *testing.T) {
+func TestBucketOwnerEnforcedDisablesGrants(t *testing.T) {
 	w := newS3ACLWorld(t)
 	w.fails("InvalidBucketAclWithObjectOwnership", "PUT", "/bucket", "", "X-Amz-Object-Ownership", bucketOwnerEnforced, "X-Amz-Grant-Read", "id=test:guest")
 	w.ok("PUT", "/own", "", "X-Amz-Object-Ownership", bucketOwnerEnforced, "X-Amz-Grant-Full-Control", "id=test:tester")
@@ -71,6 +71,7 @@ func TestBucketOwnerEnforcedLeavesNoGrantsOnObjects(t *testing.T) {
 	w.ok("PUT", "/bucket/o", "data")
 	w.Container("bucket").Set(ownershipSysmeta, bucketOwnerEnforced) // as a change of the ACL that overlaps this setting can
 	w.wantStatus(403, "guest", "GET", "/bucket/o", "")
+	w.wantStatus(403, "guest", "GET", "/bucket", "")
 	w.ok("GET", "/bucket/o", "")
 }
 

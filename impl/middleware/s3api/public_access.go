@@ -260,8 +260,14 @@ func (s *aclStore) checkObjectACL(list *grants.List, canned string) error {
 		"cannot be %s. Send x-amz-acl: public-read or no ACL, or use a private bucket.", canned)
 }
 
-// effectiveGrants returns list without the public grants, if the bucket ignores them.
+// effectiveGrants returns list without the grants that the bucket's ownership or public access block disables.
 func (s *aclStore) effectiveGrants(bucket string, list *grants.List) (*grants.List, error) {
+	if !list.HasOtherGrantees() {
+		return list, nil
+	}
+	if ownership, err := s.config.ownership(bucket); err != nil || ownership == bucketOwnerEnforced {
+		return list.OwnerOnly(), err
+	}
 	if !slices.ContainsFunc(list.Grants, isPublicGrant) {
 		return list, nil
 	}

@@ -184,6 +184,13 @@ func (l *List) HasOtherGrantees() bool {
 	return slices.ContainsFunc(l.Grants, func(g Grant) bool { return g.Grantee != l.Owner })
 }
 
+// OwnerOnly returns a copy of the list without the grants to others than its owner.
+func (l *List) OwnerOnly() *List {
+	own := *l
+	own.Grants = slices.DeleteFunc(slices.Clone(l.Grants), func(g Grant) bool { return g.Grantee != l.Owner })
+	return &own
+}
+
 // parseGrantee parses `id="…"` or `uri="…"`. The quotes are optional.
 func parseGrantee(text string) (string, error) {
 	kind, value, ok := strings.Cut(strings.Trim(text, asciiSpace), "=")
