@@ -22,7 +22,10 @@ func generalBugs() []Mutant {
 		{
 			Name: "archived-null-version-loses-parts", Bug: "the collector deletes the parts of a listed null version that reads do not reach",
 			Scenario: "general", Property: "model/content", Options: map[string]string{"mode": "budget", "features": "lifecycle"},
-			Edits: []Edit{{"impl/queue/multipart/references.go", "refs.Gone && !refs.copyUnknown", "refs.Gone"}},
+			Edits: []Edit{
+				{"impl/queue/multipart/references.go", "refs.Gone && !refs.copyUnknown", "refs.Gone"},
+				{"impl/queue/multipart/references.go", "s.overwritten && !s.mayBeArchived", "s.overwritten"},
+			},
 		},
 		one("s3-null-version-has-one-id", "a Deny of a null version does not apply to requests that use its other ID", "model/unauthorized", "suspension",
 			Edit{"impl/middleware/s3api/policy_version_id.go", `return []string{"null", stored}, nil`, "return []string{id}, nil"}),

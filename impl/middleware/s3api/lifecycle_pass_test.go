@@ -387,6 +387,19 @@ func TestSizeOfSyncedVersionIsThatOfItsContent(t *testing.T) {
 	}
 }
 
+func TestVersionWithUnreadableTagsHoldsUpNoOlderOne(t *testing.T) {
+	w := oldObject(t, strings.Replace(noncurrentDays, "<Filter/>", "<Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter>", 1), false)
+	w.ok("PUT", "/bucket/p", "tagged", "X-Amz-Tagging", "k=v")
+	at, err := swift.ParseTimestamp(w.ok("PUT", "/bucket/p", "lost").Header.Get("X-Amz-Version-Id"))
+	require.NoError(t, err)
+	w.ok("PUT", "/bucket/p", "current")
+	w.Fail = func(req *web.Request) int {
+		return map[bool]int{true: http.StatusNotFound}[strings.HasSuffix(req.Path, at.Inverted().Internal())]
+	}
+	w.clock.Advance(10 * day)
+	require.Equal(t, registry.PassResult{Versions: 1}, w.lifecyclePass())
+}
+
 // The marker is backdated, but written now, so it would replace a version that has its ID.
 func TestLifecycleMarkerReplacesNoVersion(t *testing.T) {
 	w := oldObject(t, "<Filter/>"+afterADay, false)

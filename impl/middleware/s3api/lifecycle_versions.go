@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -101,7 +102,10 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bo
 	switch {
 	case h.rows == 0 || h.stale && !row.IsLatest:
 	case !row.IsLatest:
-		gone, err = expired(nil, row.Bytes) // as far as the listing tells
+		gone, err = expired(nil, row.Bytes)     // as far as the listing tells
+		if hasErrorCode(err, s3err.NoSuchKey) { // its tags were needed
+			err = errUnreadableVersion
+		}
 	case row.ContentType != archive.DeleteMarker:
 		if err = p.markVersion(row.Name, id, lastCurrentHeader); err != nil {
 			p.unmarked = append(p.unmarked, row.Name)
@@ -193,7 +197,7 @@ func (p *lifecyclePass) markExpiring(key, id string, expired expiryTest) (bool, 
 		return true, nil
 	case hasErrorCode(err, s3err.NoSuchKey): // reads may not reach it, so its size is unknown
 		if still, err := expired(nil, -1); !still || err != nil {
-			return false, errUnreadableVersion
+			return false, cmp.Or(p.ignoreMissing(err), errUnreadableVersion)
 		}
 		return true, nil
 	case err != nil:

@@ -31,8 +31,8 @@ func (u *update) syncFully(ctx context.Context, to *ring.Device) error {
 	}
 	// Equal hashes prove nothing, because they omit the backdated tombstones that votes report.
 	res, err := u.push(ctx, u.Job, to, ssync.Job{Suffixes: suffixes})
-	if errors.Is(err, errRsync) { // once the hashes are equal, no other failure would be reported
-		res, err = u.Send(ctx, u.Job, to, ssync.Job{Suffixes: suffixes})
+	if errors.Is(err, errSentBySsync) {
+		err = nil
 	}
 	if err == nil && res.Lacking() > 0 {
 		err = fmt.Errorf("the device still lacks %d objects", res.Lacking())

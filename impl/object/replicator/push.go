@@ -1,6 +1,7 @@
 package replicator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,8 +37,11 @@ func (p *pass) push(ctx context.Context, j *repair.Job, to *ring.Device, s ssync
 	}
 	// rsync stops at a file that does not fit, and would never get to the tombstones behind it.
 	result, err := p.Send(ctx, j, to, s)
-	return result, errors.Join(copyErr, err)
+	return result, errors.Join(copyErr, cmp.Or(err, errSentBySsync))
 }
+
+// errSentBySsync accompanies the error of an rsync whose work SSYNC has completed.
+var errSentBySsync = errors.New("SSYNC has sent the suffixes instead")
 
 // canRsync reports whether a job may use rsync, which copies files as they are.
 func (p *pass) canRsync(j *repair.Job, s ssync.Job) bool {

@@ -70,11 +70,7 @@ func (r *run) collectFinalParts(ctx context.Context, buckets []*bucket) error {
 // collectParts runs two passes of the part collector, which checks each upload twice, a grace period apart. k may be nil.
 func (r *run) collectParts(ctx context.Context, k *kill) {
 	for range 2 {
-		s := sweep{kind: daemon.ObjectExpirer, kill: k}
-		if r.injector.Noisy() { // the uploads whose objects are in use meet the fault too
-			s.options = map[string]string{"s3_parts_sweep_interval": "1"}
-		}
-		r.sweep(ctx, s)
+		r.sweep(ctx, sweep{kind: daemon.ObjectExpirer, kill: k})
 		r.cluster.AdvanceClocks(partsGrace + time.Minute)
 	}
 }

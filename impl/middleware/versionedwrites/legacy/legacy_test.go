@@ -115,7 +115,7 @@ func TestSupersededRestoreKeepsVersion(t *testing.T) {
 	w.do(201, "PUT", "c/o", "one")
 	w.do(201, "PUT", "c/o", "two")
 	w.Fail = func(req *web.Request) int { return map[string]int{http.MethodPut: http.StatusAccepted}[req.Method] }
-	w.do(503, "DELETE", "c/o", "")
+	w.do(409, "DELETE", "c/o", "")
 	w.want("arch", "one")
 }
 

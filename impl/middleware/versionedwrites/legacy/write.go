@@ -224,7 +224,7 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 		return false, errResp
 	}
 	if put.Discard(); put.Status == http.StatusAccepted { // a newer write has superseded it, so the archive has the only copy
-		return false, web.NewResponse(http.StatusServiceUnavailable)
+		return false, web.NewResponse(http.StatusConflict)
 	}
 	return true, nil
 }
