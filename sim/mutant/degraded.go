@@ -30,6 +30,7 @@ func degradedClusterBugs() []Mutant {
 			Edits: []Edit{
 				{"impl/proxy/object_lock.go", "r.allowed(v.Object, v.Metadata); err != nil {\n		return err\n", "r.allowed(v.Object, v.Object); err != nil {\n		return err\n"},
 				{"impl/proxy/object_lock.go", "r.allowed(v.Object, v.Metadata); err != nil {\n		return nil, err\n", "r.allowed(v.Object, v.Object); err != nil {\n		return nil, err\n"},
+				{"impl/proxy/object_lock.go", "objectlock.SetCheckedAgainst(h, r.guards)", "objectlock.SetChecked(h)"}, // or a new lock's guard refuses it
 			},
 		}, {
 			Name:     "removed-metadata-not-merged",

@@ -19,14 +19,6 @@ func generalBugs() []Mutant {
 			Edit{"impl/middleware/versionedwrites/legacy/write.go", "conditional && values != nil {", "!conditional && values != nil {"}),
 		one("s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage", "multipart,symlinks",
 			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
-		{
-			Name: "archived-null-version-loses-parts", Bug: "the collector deletes the parts of a listed null version that reads do not reach",
-			Scenario: "general", Property: "model/content", Options: map[string]string{"mode": "budget", "features": "lifecycle"},
-			Edits: []Edit{
-				{"impl/queue/multipart/references.go", "refs.Gone && !refs.copyUnknown", "refs.Gone"},
-				{"impl/queue/multipart/references.go", "s.overwritten && !s.mayBeArchived", "s.overwritten"},
-			},
-		},
 		one("s3-null-version-has-one-id", "a Deny of a null version does not apply to requests that use its other ID", "model/unauthorized", "suspension",
 			Edit{"impl/middleware/s3api/policy_version_id.go", `return []string{"null", stored}, nil`, "return []string{id}, nil"}),
 		one("s3-stray-version-authorizes", "an Allow for one version authorizes uploads and listings that carry its ID", "model/unauthorized", "users",

@@ -43,7 +43,7 @@ func s3Bugs() []Mutant {
 			},
 		}, {
 			Name: "s3-parts-taken-away", Bug: "aborting an S3 multipart upload whose completion got no response deletes the parts of the resulting object",
-			Scenario: "features", Property: "features", Options: map[string]string{"match": "s3 uploads: the client leaves when the object is to be made"},
+			Scenario: "general", Property: "model/refused", Options: map[string]string{"mode": "beyond"},
 			Edits: []Edit{
 				{"impl/middleware/s3api/abort.go", "case refs.Committed, refs.Written && !busy:", "case refs == nil:"},
 				ignoreManifestInFlight, ignoreReferences,

@@ -113,8 +113,10 @@ func (f *features) s3Completions(swift *features, with withUpload) []featureCase
 			err := f.AbortAfter(ctx, "POST", u.UploadPath(), u.CompletionXML(), f.abortDelay(), nil)
 			time.Sleep(harness.LeakTimeout)
 			status, _, deleteErr := f.Do(ctx, "DELETE", u.UploadPath(), "", nil)
-			if err = errors.Join(err, deleteErr); err != nil || status != 204 && status != 404 {
-				return fmt.Errorf("DELETE %s returned %d: %w", u.UploadPath(), status, err)
+			if err = errors.Join(err, deleteErr); err != nil {
+				return err
+			} else if status != 204 && status != 404 && status != 409 { // 409: the completion's lease has not expired
+				return fmt.Errorf("DELETE %s returned %d", u.UploadPath(), status)
 			}
 			return f.allOrNothing(ctx, u.Path, u.Content)
 		}),

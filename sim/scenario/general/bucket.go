@@ -190,6 +190,7 @@ func (b *bucket) play(ctx context.Context, rd round) (exchanges []*exchange) {
 	if len(exchanges) == 0 {
 		return nil
 	}
+	time.Sleep(rd[0].wait)
 	begun := b.run.world.Now()
 	overlap(ctx, exchanges[0], exchanges[1:])
 	pause := settleTime

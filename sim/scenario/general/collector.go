@@ -90,14 +90,14 @@ func (r *run) removeOrphans(ctx context.Context, when string) {
 }
 
 // collectWithFailures runs the part collector while its reads or its deletions fail on all replicas, or while
-// reads reach none of the nodes that have the versions, as after a large ring change.
+// reads reach none of the nodes that have some versions, as after a large ring change.
 func (r *run) collectWithFailures(ctx context.Context, when string) {
 	rng, inBuckets := r.world.Stream("collector "+when), "/"+cluster.Account+"/bucket"
 	reads := message.Noise{Server: pick(rng, daemon.ObjectServer, daemon.ContainerServer), Path: pick(rng, "\x00versions\x00", inBuckets)}
 	deletions := message.Noise{Server: daemon.ObjectServer, Path: inBuckets, Method: http.MethodDelete}
-	unreachable := message.Noise{Server: daemon.ObjectServer, Path: "\x00versions\x00", Effect: message.NotFound}
+	unreachable := message.Noise{Server: daemon.ObjectServer, Path: "\x00versions\x00", Effect: message.NotFound, OneIn: 2, Lasting: true, Seed: rng.Uint64()}
 	noise := pick(rng, reads, deletions, deletions, unreachable, unreachable)
-	if noise.OneIn, noise.Effect = 1, cmp.Or(noise.Effect, message.Fail); r.world.Part(fmt.Sprintf("%s, the part collector runs while %v", when, noise)) {
+	if noise.OneIn, noise.Effect = max(1, noise.OneIn), cmp.Or(noise.Effect, message.Fail); r.world.Part(fmt.Sprintf("%s, the part collector runs while %v", when, noise)) {
 		r.note("the part collector runs while %v", noise)
 		end := r.injector.SetNoise(noise)
 		r.collectParts(ctx, nil)

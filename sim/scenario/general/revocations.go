@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"apus/sim/message"
 	ref "apus/sim/reference"
@@ -30,6 +31,20 @@ func (g *generator) revocations() (rounds []round) {
 		rounds = append(rounds, round{s})
 		for _, op := range slices.Repeat(forbidden, repeats) {
 			rounds = append(rounds, round{g.number(op)})
+		}
+	}
+	return rounds
+}
+
+// guardLifetime exceeds the time for which object servers refuse unchecked writes to a version that has been locked.
+const guardLifetime = 3 * time.Minute
+
+// lateRevocations is like revocations, but the forbidden requests come so late that only the proxies enforce a lock.
+func (g *generator) lateRevocations() []round {
+	rounds := g.revocations()
+	for i := 1; i < len(rounds); i++ {
+		if rounds[i-1][0].fault != nil {
+			rounds[i][0].wait = guardLifetime
 		}
 	}
 	return rounds

@@ -18,6 +18,9 @@ type step struct {
 	proxy int
 	delay time.Duration // from the start of its round, or from the moment that the first step is held up
 
+	// wait passes before the round of which it is the first step.
+	wait time.Duration
+
 	fault  *message.Fault
 	client clientFault
 	// holdTimeout, if set, ends the wait of a step that is held up so long after the others have begun.

@@ -92,6 +92,8 @@ func (r *run) playUnrepairedScripts(ctx context.Context) {
 		}
 		r.playScript(ctx, features, func(g *generator) []round { return append(g.partialWrites(), g.minorityWrites()...) }).checkRegisters()
 	}
+	features, _ := parseFeatures(versioning + "," + objectLock) // the names are valid
+	r.playScript(ctx, features, (*generator).lateRevocations)
 }
 
 // partialWrites draws the writes that leave different parts on different nodes, as far as they suit the bucket's policy.
