@@ -86,7 +86,7 @@ func repairBugs() []Mutant {
 			Edit{"impl/object/replicator/handoff.go", "\tunlock, err := h.Device.LockPartition(ctx, h.Policy, h.Part, revertLockTimeout)\n", "	unlock, err := func() {}, error(nil)\n"}),
 		foundByBackend("objects", "time-of-post-misread", "for an object that the reconciler has moved, the receiver misreads a POST's timestamp as newer and rejects it every time (#2007643)", "healed objects/handoff",
 			Edit{"impl/object/ssync/line.go", "	return swift.NewTimestamp(ticks, n), ", "	return swift.NewTimestamp(ticks, n+base.Offset()), "},
-			Edit{"impl/object/ssync/offsets.go", "	if o.Meta == o.Data || o.Nondurable ||", "	if o.Meta.Offset() == 0 || o.Meta == o.Data || o.Nondurable ||"},
+			Edit{"impl/object/ssync/offsets.go", "	if o.Meta == o.Data || !orphaned", "	if o.Meta.Offset() == 0 || o.Meta == o.Data || !orphaned"},
 			Edit{"impl/object/repair/peers.go", "	if s.Proved == nil {\n", "	if s.Proved == nil || !s.CheckOnly {\n"},
 			Edit{"impl/object/ssync/updates.go", "	case http.StatusConflict:\n		return true\n", ""}),
 		foundByBackend("objects", "rest-taken-for-requests", "the rest of a body that timed out is parsed as the next request (#2115991)", "copies/invented",

@@ -26,7 +26,7 @@ func s3Bugs() []Mutant {
 			Name: "s3-parts-of-versions", Bug: "deleting an S3 multipart object deletes the parts of the version that is kept",
 			Scenario: "uploads", Property: "model/refused",
 			Edits: []Edit{
-				{"impl/object/collector/garbage.go", "|| refs.Deleted ||", "|| r.Stored() ||"},
+				{"impl/object/collector/garbage.go", "|| refs.Gone ||", "|| r.Stored() ||"},
 				{"impl/queue/multipart/references.go", "Versions-Container\") != \"\" {", "Versions-Container\") == \"none\" {"},
 			},
 		}, {
