@@ -79,7 +79,7 @@ type expiryTest func(version http.Header, size int64) (bool, error)
 
 var errUnreadableVersion = errors.New("the version is listed, but cannot be read")
 
-// expireVersion deletes a noncurrent version if it has expired. A row whose version cannot be read counts as removed.
+// expireVersion deletes a noncurrent version if it has expired. A row whose version is not found may count as removed.
 func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bool, err error) {
 	id := versionID(row.StoredID) // "null" could name a newer write by now
 	query := url.Values{"version-id": {id}}
