@@ -180,24 +180,25 @@ func outcomeOf(w *write, resp response) outcome {
 // sendFragments stores as few fragments as can be decoded, mostly on their primaries, and then commits one or all of them.
 func (rd *round) sendFragments(it *item, w *write, first int) outcome {
 	code := rd.cluster.Policies().ByIndex(coded).EC
-	archives := make([]string, code.Unique())
+	archives := make([][]byte, code.Unique())
 	for segment := range slices.Chunk([]byte(w.body), segmentSize) {
 		fragments, err := code.Code().Encode(nil, segment)
 		if err != nil {
 			panic(err) // any segment can be encoded
 		}
 		for i, f := range fragments {
-			archives[i] += string(f)
+			archives[i] = append(archives[i], f...)
 		}
 	}
 	placed := rd.placeFragments(it, first)
 	if spare := placed[0].index; len(placed) > code.Data && w.body != "" && len(it.writes) == 1 && rd.stayApart(it, placed) && rd.oneIn(2) { // only the auditor can tell
-		it.corrupt, archives[spare] = true, string(archives[spare][0]+1)+archives[spare][1:]
+		it.corrupt = true
+		archives[spare][0]++
 		rd.note(it, "fragment %d has a corrupt header", spare)
 	}
 	for i, f := range placed {
 		last := i == len(placed)-1
-		req := request{node: f.node, body: archives[f.index], remark: fmt.Sprintf(", fragment %d, committed = %t", f.index, last), header: harness.Header{
+		req := request{node: f.node, body: string(archives[f.index]), remark: fmt.Sprintf(", fragment %d, committed = %t", f.index, last), header: harness.Header{
 			"X-Backend-No-Commit": strconv.FormatBool(!last), "X-Object-Sysmeta-Ec-Frag-Index": strconv.Itoa(f.index),
 			"X-Object-Sysmeta-Ec-Etag": harness.ETagOf(w.body), "X-Object-Sysmeta-Ec-Content-Length": strconv.Itoa(len(w.body)),
 			"X-Object-Sysmeta-Ec-Scheme": code.String(), "X-Object-Sysmeta-Ec-Segment-Size": strconv.Itoa(segmentSize),
