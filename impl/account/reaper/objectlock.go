@@ -16,7 +16,7 @@ import (
 // The reaper deletes directly on the object servers, so it enforces object lock itself. Locked
 // versions are kept until their retention ends. A bucket with object lock is deleted after its
 // versions container, and its parts containers after both, so that no version loses its
-// link or its parts.
+// link or its parts. Parts therefore stay while a primary of a deleted bucket's versions container is down.
 
 // awaitsLocks reports whether the container must be left for a later pass. Otherwise it sets c.checkLocks.
 func (c *containerJob) awaitsLocks(ctx context.Context, containers *ring.Ring) bool {
@@ -25,39 +25,47 @@ func (c *containerJob) awaitsLocks(ctx context.Context, containers *ring.Ring) b
 		c.checkLocks = true
 		return false
 	}
-	locked, conclusive := c.anyReplica(ctx, containers, bucket, hasObjectLock)
-	c.checkLocks = locked
-	if !conclusive || locked && role == objectlock.Parts {
+	b := c.survey(ctx, containers, bucket)
+	c.checkLocks = b.locked
+	if !b.conclusive() || b.locked && role == objectlock.Parts {
 		return true
 	}
-	if !locked && role != objectlock.Parts {
+	if !b.locked && role != objectlock.Parts {
 		return false
 	}
 	// Parts wait for the versions even if no bucket has object lock, since the bucket may be deleted.
-	versions, conclusive := c.anyReplica(ctx, containers, objectlock.VersionsOf(bucket), func(http.Header) bool { return true })
-	return versions || !conclusive
+	// A single replica may then be the only one that lists a locked version.
+	versions := c.survey(ctx, containers, objectlock.VersionsOf(bucket))
+	return versions.exists || !versions.conclusive() || !b.exists && versions.responded < versions.replicas
 }
-
-func hasObjectLock(bucket http.Header) bool { return bucket.Get(objectlock.BucketHeader) != "" }
 
 // mayHaveObjectLock is false if a majority of the replicas of the container's bucket confirms that it has no object lock.
 func (c *containerJob) mayHaveObjectLock(ctx context.Context, containers *ring.Ring) bool {
 	bucket, _ := objectlock.BucketOf(c.path.Container)
-	locked, conclusive := c.anyReplica(ctx, containers, bucket, hasObjectLock)
-	return locked || !conclusive
+	b := c.survey(ctx, containers, bucket)
+	return b.locked || !b.conclusive()
 }
 
-// anyReplica reports whether a replica of a container exists and matches, and whether a majority responded.
-func (c *containerJob) anyReplica(ctx context.Context, containers *ring.Ring, name string, matches func(http.Header) bool) (found, conclusive bool) {
+// replicaStates summarizes the responses of the primaries of a container.
+type replicaStates struct {
+	replicas, responded int
+	exists, locked      bool // on any replica
+}
+
+func (s replicaStates) conclusive() bool { return s.responded >= swift.Majority(s.replicas) }
+
+func (c *containerJob) survey(ctx context.Context, containers *ring.Ring, name string) replicaStates {
 	db := c.locate(containers, swift.Path{Account: c.name, Container: name})
-	responded := 0
+	s := replicaStates{replicas: len(db.nodes)}
 	for _, r := range c.headAll(ctx, db.nodes, db.part, db.path, http.Header{}) {
-		if r.Status/100 == 2 || r.Status == http.StatusNotFound {
-			responded++
+		found := r.Status/100 == 2
+		if found || r.Status == http.StatusNotFound {
+			s.responded++
 		}
-		found = found || r.Status/100 == 2 && matches(r.Header)
+		s.exists = s.exists || found
+		s.locked = s.locked || found && r.Header.Get(objectlock.BucketHeader) != ""
 	}
-	return found, responded >= swift.Majority(len(db.nodes))
+	return s
 }
 
 // locked reports whether an object has a lock, or its nodes cannot confirm that it has none. A majority can,

@@ -168,23 +168,31 @@ func TestLockedVersionKeepsPartsWithoutBucket(t *testing.T) {
 }
 
 func TestVersionListedOnlyByStoppedNodeKeepsParts(t *testing.T) {
-	trial.Run(t, 3, nil, func(t *testing.T, c *trial.Cluster) {
-		r := &fixture{c, t}
-		link, version, part := r.versionedBucket()
-		r.lock(link.Parent(), version)
-		for _, m := range r.Nodes[:2] { // as if they had missed the row
-			r.Direct(m, "container", "DELETE", version, "X-Timestamp", swift.TimestampOf(r.Proxy.Clock.Now()).Normal(), "X-Backend-Allow-Reserved-Names", "true")
-		}
-		r.update()
-		r.Must("DELETE", "/v1/AUTH_gone", "")
-		r.Nodes[2].Stop(daemon.ContainerServer)
-		for range 4 {
-			r.reap("log_level = CRITICAL")
-		}
-		if n := r.onPrimaries("object", "HEAD", part); n != 3 {
-			t.Errorf("%d copies of the part, want 3", n)
-		}
-	})
+	for _, bucketDeleted := range []bool{false, true} {
+		trial.Run(t, 3, nil, func(t *testing.T, c *trial.Cluster) {
+			r := &fixture{c, t}
+			link, version, part := r.versionedBucket()
+			r.lock(link.Parent(), version)
+			now := func() string { return swift.TimestampOf(r.Proxy.Clock.Now()).Normal() }
+			if bucketDeleted {
+				r.Must("DELETE", "/v1"+link.String(), "")
+				time.Sleep(time.Second)
+				r.onPrimaries("container", "DELETE", link.Parent(), "X-Timestamp", now())
+			}
+			for _, m := range r.Nodes[:2] { // as if they had missed the row
+				r.Direct(m, "container", "DELETE", version, "X-Timestamp", now(), "X-Backend-Allow-Reserved-Names", "true")
+			}
+			r.update()
+			r.Must("DELETE", "/v1/AUTH_gone", "")
+			r.Nodes[2].Stop(daemon.ContainerServer)
+			for range 4 {
+				r.reap("log_level = CRITICAL")
+			}
+			if n := r.onPrimaries("object", "HEAD", part); n != 3 {
+				t.Errorf("bucket deleted = %t: %d copies of the part, want 3", bucketDeleted, n)
+			}
+		})
+	}
 }
 
 func TestBucketWithoutLockIsReapedWhileNodeIsDown(t *testing.T) {
@@ -206,10 +214,15 @@ func TestBucketWithoutLockIsReapedWhileNodeIsDown(t *testing.T) {
 		for _, kind := range servers {
 			r.Nodes[2].Start(kind)
 		}
-		for _, p := range []swift.Path{link, version, part} {
+		for _, p := range []swift.Path{link, version} {
 			if o, c := r.onPrimaries("object", "HEAD", p), r.onPrimaries("container", "HEAD", p.Parent()); o != 1 || c != 1 {
 				t.Errorf("%q: %d copies of the object and %d of its container, want those of the stopped node", p, o, c)
 			}
+		}
+		r.Pass("", daemon.ContainerReplicator) // parts wait for all replicas of the versions container
+		r.reap("")
+		if n := r.onPrimaries("object", "HEAD", part); n != 0 {
+			t.Errorf("%d copies of the part remain", n)
 		}
 	})
 }
