@@ -44,6 +44,16 @@ func Renewed(ctx context.Context, next web.Handler, req *web.Request, p swift.Pa
 	return have
 }
 
+// Forget makes the request look up accounts and containers again. A request that consists of many writes calls it before
+// each, so that it observes changes of ACLs and versioning as soon as a new request would.
+func Forget(req *web.Request) {
+	k := cacheOf(req)
+	k.accounts.clear()
+	k.containers.clear()
+	k.namespaces.clear()
+	k.prefetched.clear()
+}
+
 // cacheOf returns the request's cache, creating it if necessary.
 func cacheOf(req *web.Request) *requestCache {
 	m := req.Meta
@@ -83,4 +93,10 @@ func (m *memo[T]) drop(key string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.values, key)
+}
+
+func (m *memo[T]) clear() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	clear(m.values)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"apus/impl/client/info"
 	"apus/impl/host"
 	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
@@ -57,6 +58,7 @@ func (d *deletion) step() []byte {
 	n := min(len(*stage), int(d.filter.concurrency))
 	batch := (*stage)[:n]
 	*stage = (*stage)[n:]
+	info.Forget(d.req)
 	for i, status := range heartbeat.Each(batch, d.remove) {
 		d.result.Record(batch[i], status)
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/client/info"
 	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -115,6 +116,7 @@ func (x *extraction) storeFile(f *file) []byte {
 		x.fail(name, http.StatusBadRequest)
 		return nil
 	}
+	info.Forget(x.req)
 	containerStatus, stop := x.ensureContainer(container)
 	if stop != nil {
 		return stop

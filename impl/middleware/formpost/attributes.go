@@ -11,6 +11,8 @@ import (
 const (
 	// maxValue is the length at which attribute values are truncated.
 	maxValue = 4096
+	// maxName exceeds the name of every attribute that has a meaning. Attributes with longer names are ignored.
+	maxName = 256
 	// maxAttributes limits the number of attributes, which are buffered before the signature
 	// can be verified.
 	maxAttributes = 1000
@@ -29,13 +31,13 @@ func (a attributes) read(p *part) error {
 		return err
 	}
 	name, ok := p.params["name"]
-	if !ok {
+	if !ok || len(name) > maxName {
 		return nil
 	}
 	if len(a) >= maxAttributes {
 		return formError("too many attributes")
 	}
-	a[strings.ToLower(name)] = strings.TrimRight(string(data), "\r\n-")
+	a[strings.ToLower(strings.Clone(name))] = strings.TrimRight(string(data), "\r\n-")
 	return nil
 }
 

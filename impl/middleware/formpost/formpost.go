@@ -27,6 +27,7 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
@@ -161,6 +162,7 @@ func (u *upload) storeFile(p *part) (more bool, err error) {
 		u.status, u.message = http.StatusBadRequest, "max file count exceeded"
 		return false, nil
 	}
+	info.Forget(u.req)
 	put, content, err := u.put(p)
 	if err != nil {
 		return false, err

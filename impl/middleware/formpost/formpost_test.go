@@ -389,3 +389,25 @@ func TestParseParams(t *testing.T) {
 		}
 	}
 }
+
+// Attributes are buffered before the signature is verified.
+func TestLongAttributeNameIsNotKept(t *testing.T) {
+	a := attributes{}
+	const delimiter = "\r\n--" + boundary + "\r\n"
+	parts, err := newParts(strings.NewReader(delimiter+field(strings.Repeat("n", maxName+1), "v")+delimiter+field("kept", "v")+delimiter), boundary)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		p, err := parts.next()
+		if err == nil {
+			err = a.read(p)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(a) != 1 || a["kept"] != "v" {
+		t.Errorf("%.80q", a)
+	}
+}
