@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"apus/impl/container/syncstore"
 	"apus/impl/db/broker"
 	"apus/impl/db/replication"
 	"apus/impl/db/replicator"
@@ -99,7 +100,7 @@ func (c *cleaving) openLocal(ctx context.Context, create bool) error {
 		if c.localID, err = x.Tx().ID(); err != nil {
 			return err
 		}
-		return x.MergeShardRanges([]broker.ShardRange{c.shard})
+		return errors.Join(x.MergeShardRanges([]broker.ShardRange{c.shard}), c.inheritSyncDestination(x))
 	})
 	if err == nil {
 		// The replicator may remove or replace the replica, and with it the rows copied so far.
@@ -107,6 +108,19 @@ func (c *cleaving) openLocal(ctx context.Context, create bool) error {
 		c.local, c.localReplica.File = db, db.File()
 	}
 	return err
+}
+
+// inheritSyncDestination makes a shard keep the tombstones that container sync has not sent, until container sync
+// stores the destination itself. Whatever it has stored is newer.
+func (c *cleaving) inheritSyncDestination(x *broker.ContainerTx) error {
+	to, keyless := c.metadata[syncstore.ToHeader].Value, c.own.Name == c.rootName() && c.metadata[syncstore.KeyHeader].Value == ""
+	if to == "" || keyless || c.shard.Name == c.rootName() {
+		return nil
+	}
+	m, oldest := broker.Metadata{}, swift.NewTimestamp(1, 0)
+	m.Set(syncstore.ToHeader, to, oldest)
+	m.Set(syncstore.InheritedHeader, "True", oldest)
+	return x.UpdateMetadata(m, c.swift.Limits)
 }
 
 // initialState is that of a replica as of the time of the shard range. With the current time, its

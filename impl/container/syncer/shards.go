@@ -43,11 +43,13 @@ func (j *job) enrollShards(ctx context.Context) error {
 // success is enough: that replica sends all its rows, and replication enrolls the others.
 func (j *job) enroll(ctx context.Context, client *backend.Client, shard swift.Path) error {
 	have, err := j.sendToShard(ctx, client, http.MethodHead, shard, http.Header{})
-	if err != nil || !slices.ContainsFunc(have, func(h http.Header) bool { return h.Get(syncstore.ToHeader) != j.destination }) {
+	if err != nil || !slices.ContainsFunc(have, func(h http.Header) bool {
+		return h.Get(syncstore.ToHeader) != j.destination || h.Get(syncstore.InheritedHeader) != ""
+	}) {
 		return err
 	}
 	_, err = j.sendToShard(ctx, client, http.MethodPost, shard, http.Header{
-		syncstore.ToHeader: {j.destination}, swift.BackendNoTimestampUpdate: {"true"},
+		syncstore.ToHeader: {j.destination}, syncstore.InheritedHeader: {""}, swift.BackendNoTimestampUpdate: {"true"},
 		"X-Timestamp": {swift.TimestampOf(j.host.Clock.Now()).Internal()},
 	})
 	return err

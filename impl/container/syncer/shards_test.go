@@ -3,6 +3,7 @@ package syncer_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -85,5 +86,24 @@ func TestShardsFollowSettingsOfRoot(t *testing.T) {
 			require.NoError(r.t, err)
 			require.Empty(r.t, listed)
 		}
+	})
+}
+
+func TestUnsentDeletionSurvivesSharding(t *testing.T) {
+	withCluster(t, "//us/here/AUTH_test/to%20%C3%A9", func(r *fixture) {
+		for i := range 8 {
+			r.Must("PUT", fmt.Sprint(from, "/o", i), "content")
+		}
+		r.pass(nil)
+		r.checkSynced(8)
+		r.Must("DELETE", from+"/o3", "")
+		time.Sleep(time.Hour)
+		const reclaimAge = "reclaim_age = 600\n"
+		r.Pass(reclaimAge+trial.Split, daemon.ContainerSharder, daemon.ContainerSharder, daemon.ContainerSharder, daemon.ContainerSharder)
+		r.Pass(reclaimAge, daemon.ContainerReplicator)
+		require.Equal(r.t, "sharded", r.shardingState())
+		r.pass(nil)
+		r.pass(nil)
+		r.checkSynced(7)
 	})
 }

@@ -34,6 +34,9 @@ const (
 	KeyHeader = "X-Container-Sync-Key"
 )
 
+// InheritedHeader marks a shard whose destination the sharder has stored, and that may not be in the sync store yet.
+const InheritedHeader = "X-Container-Sysmeta-Sync-Inherited"
+
 // Store manages the lists on all devices of a node.
 type Store struct {
 	fs   host.FS

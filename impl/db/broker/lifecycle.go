@@ -138,8 +138,13 @@ const maxSyncDelay = 90 * 24 * time.Hour
 // not delivered must stay, or the destination would keep the object.
 func (x *ContainerTx) lastReclaimableRow() (int64, error) {
 	info, err := x.Info()
-	if err != nil || info.SyncPoint1 < 0 { // no daemon has synced this replica
+	if err != nil {
 		return math.MaxInt64, err
+	}
+	if info.SyncPoint1 < 0 && info.DBState == DBUnsharded { // no daemon has synced this replica
+		if isRoot, err := x.IsRoot(); err != nil || isRoot { // otherwise the sharder may have given it rows of one that was synced
+			return math.MaxInt64, err
+		}
 	}
 	m, err := x.Metadata()
 	if m["X-Container-Sync-To"].Value == "" { // the sync key is not checked, because a shard does not store it

@@ -88,18 +88,27 @@ func (s *dbTask) moveToShards(ctx context.Context, shards []broker.ShardRange) e
 // reportUsage sends the object count and bytes used of a shard to its root, if they differ from those
 // in its own shard range. Its tombstones go with them, or a sharder would shrink it too early. State
 // changes are left to the sharder, and so is the flag Reported.
+//
+// Until a majority has accepted the report, the number of tombstones is stored as unknown. A report that only
+// some replicas of the root have received is therefore repeated, even if the usage returns to its old value.
 func (s *dbTask) reportUsage(ctx context.Context, root string, own broker.ShardRange, info *broker.ContainerInfo) error {
 	counted := own.State == broker.ShardCleaved || own.State == broker.ShardActive || own.State == broker.ShardShrinking
-	if !counted || own.Deleted != 0 || own.ObjectCount == info.ObjectCount && own.BytesUsed == info.BytesUsed {
+	if !counted || own.Deleted != 0 || own.ObjectCount == info.ObjectCount && own.BytesUsed == info.BytesUsed && own.Tombstones >= 0 {
 		return nil
 	}
-	own.ObjectCount, own.BytesUsed, own.Tombstones, own.Reported = info.ObjectCount, info.BytesUsed, s.tombstones, 0
-	own.MetaTimestamp = laterOf(swift.TimestampOf(s.host.Clock.Now()), own.MetaTimestamp).Internal()
-	ranges := []broker.ShardRange{own}
-	if majority, err := s.sendToContainer(ctx, http.MethodPut, root, "shard", ranges); !majority {
+	own.ObjectCount, own.BytesUsed, own.Reported = info.ObjectCount, info.BytesUsed, 0
+	withTombstones := func(n int64) []broker.ShardRange {
+		own.Tombstones, own.MetaTimestamp = n, laterOf(swift.TimestampOf(s.host.Clock.Now()), own.MetaTimestamp).Internal()
+		return []broker.ShardRange{own}
+	}
+	if err := s.db.container.MergeShardRanges(ctx, withTombstones(-1)); err != nil {
 		return err
 	}
-	return s.db.container.MergeShardRanges(ctx, ranges)
+	report := withTombstones(s.tombstones)
+	if majority, err := s.sendToContainer(ctx, http.MethodPut, root, "shard", report); !majority {
+		return err
+	}
+	return s.db.container.MergeShardRanges(ctx, report)
 }
 
 // sendToContainer sends records as JSON to each primary of the container "account/container". It
