@@ -339,3 +339,12 @@ func TestOptionsFromProxySection(t *testing.T) {
 }
 
 var http404 = web.HandlerFunc(func(context.Context, *web.Request) *web.Response { return filtertest.Response(404, "") })
+
+// The listing has the size of the large object, but the segment request returns its manifest.
+func TestRangeOfStaticLargeObjectAsSegment(t *testing.T) {
+	s, h, _ := newFixture(t, 10000)
+	s.put("/seg/ü/0", `[{"name": "/c/part"}]`, "X-Static-Large-Object", "True").listed = 1000
+	if got := get(h, "/c/large", "Range", "bytes=0-4"); got.Status != http.StatusConflict {
+		t.Errorf("%d %q %v", got.Status, got.Body, got.Err)
+	}
+}

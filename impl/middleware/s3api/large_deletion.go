@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -41,8 +42,8 @@ type largeDeletion struct {
 	call    *call
 	key     string
 	version url.Values
-	header  http.Header  // of the object, read before the deletion
-	foreign []swift.Path // segments that are not parts of a multipart upload
+	header  http.Header    // of the object, read before the deletion
+	foreign []manifestPart // segments that are not parts of a multipart upload
 	upload  multipart.Upload
 }
 
@@ -128,16 +129,20 @@ func (d *largeDeletion) prepare() (large bool, err error) {
 		return false, err
 	}
 	for _, p := range pieces {
-		segment := multipart.SegmentPath(d.call.account(), p.Path)
-		u, number, _ := multipart.Parse(segment)
-		switch isPart := number > 0 && multipart.IsUploadID(u.ID); { // a Swift client's segment can have a similar name
+		switch u, isPart := d.uploadOf(p); {
 		case isPart && u.Object() == d.upload.Object(): // from before manifests had the upload id
 			d.upload = u
-		case !isPart && segment.IsObject() && !d.call.background:
-			d.foreign = append(d.foreign, segment)
+		case !isPart && !d.call.background:
+			d.foreign = append(d.foreign, p)
 		}
 	}
 	return true, nil
+}
+
+// uploadOf returns the multipart upload of which a segment is a part.
+func (d *largeDeletion) uploadOf(p manifestPart) (u multipart.Upload, isPart bool) {
+	u, number, _ := multipart.Parse(multipart.SegmentPath(d.call.account(), p.Path))
+	return u, number > 0 && multipart.IsUploadID(u.ID) // a Swift client's segment can have a similar name
 }
 
 func (d *largeDeletion) manifestETag() string { return web.BareETag(d.header.Get("X-Manifest-Etag")) }
@@ -200,18 +205,43 @@ func (d *largeDeletion) deleteForeign(etag string) error {
 			return err
 		}
 	}
-	for _, segment := range d.foreign {
-		r := d.call.request(http.MethodDelete, segment.Container, segment.Object)
-		if h, _, _ := d.call.uploadStore().Head(d.call.ctx, segment); config.Truth(h.Get(largeObject)) {
-			r.SetQuery(url.Values{"multipart-manifest": {"delete"}})
+	return d.deleteSegments(d.foreign, maxManifestDepth)
+}
+
+// maxManifestDepth is the number of levels of nested manifests that the slo filter serves.
+const maxManifestDepth = 10
+
+// deleteSegments deletes segments, including those of nested manifests. It leaves parts to the collector,
+// because other manifests may name them, and keeps a nested manifest that has been replaced.
+func (d *largeDeletion) deleteSegments(segments []manifestPart, depth int) (first error) {
+	for _, p := range segments { // also after an error, because no manifest names the others any more
+		first = cmp.Or(first, d.deleteSegment(p, depth))
+	}
+	return first
+}
+
+func (d *largeDeletion) deleteSegment(p manifestPart, depth int) error {
+	path := multipart.SegmentPath(d.call.account(), p.Path)
+	if _, isPart := d.uploadOf(p); isPart || !path.IsObject() {
+		return nil
+	}
+	if h, _, _ := d.call.uploadStore().Head(d.call.ctx, path); config.Truth(h.Get(largeObject)) {
+		if depth == 0 || h.Get(sloEtag) != p.Etag {
+			return nil
 		}
-		resp, err := d.call.do(r)
+		nested, err := d.call.manifestIn(path.Container, path.Object, nil, h, true)
 		if err == nil {
-			_, err = resp.ReadAll(maxDeferredResponse) // nested segments are deleted while the report is read
+			err = d.deleteSegments(nested, depth-1)
 		}
-		if err != nil && !hasErrorCode(err, s3err.NoSuchKey) && !hasErrorCode(err, s3err.NoSuchBucket) {
+		if err != nil {
 			return err
 		}
+	}
+	resp, err := d.call.do(d.call.request(http.MethodDelete, path.Container, path.Object))
+	if err == nil {
+		resp.Discard()
+	} else if !hasErrorCode(err, s3err.NoSuchKey) && !hasErrorCode(err, s3err.NoSuchBucket) {
+		return err
 	}
 	return nil
 }

@@ -288,3 +288,24 @@ func TestWriterOfABucketCanDeleteUnusedParts(t *testing.T) {
 		})
 	}
 }
+
+func TestDeletionOfNestedManifestSparesWhatOthersUse(t *testing.T) {
+	w := newSwiftACLWorld(t)
+	w.uploadOnePart("tester", "/bucket/large")
+	part := w.partOf("large")
+	putManifest := func(name string, segments ...string) {
+		list := `[{"path":"/` + strings.Join(segments, `"},{"path":"/`) + `"}]`
+		require.Equal(t, 201, w.nativePut("tester", "bucket/"+name+"?multipart-manifest=put", list))
+	}
+	for _, name := range []string{"own", "old", "new"} {
+		require.Equal(t, 201, w.nativePut("tester", "bucket/"+name, name))
+	}
+	putManifest("inner", part, "bucket/own")
+	putManifest("replaced", "bucket/old")
+	putManifest("outer", "bucket/inner", "bucket/replaced")
+	putManifest("replaced", "bucket/new")
+	w.wantStatus(204, "tester", "DELETE", "/bucket/outer", "")
+	for path, status := range map[string]int{part: 200, "bucket/replaced": 200, "bucket/new": 200, "bucket/inner": 404, "bucket/own": 404} {
+		w.expectNative(status, "tester", "HEAD", path)
+	}
+}

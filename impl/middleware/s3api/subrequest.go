@@ -56,7 +56,12 @@ const maxManifest = 16 << 20
 // manifestOf lists the parts of the object whose header is given, optionally from the newest replica.
 // It returns PreconditionFailed if it finds another object.
 func (c *call) manifestOf(key string, version url.Values, object http.Header, newest bool) ([]manifestPart, error) {
-	r := c.request(http.MethodGet, c.bucket, key)
+	return c.manifestIn(c.bucket, key, version, object, newest)
+}
+
+// manifestIn is like manifestOf for an object in any container of the account.
+func (c *call) manifestIn(container, key string, version url.Values, object http.Header, newest bool) ([]manifestPart, error) {
+	r := c.request(http.MethodGet, container, key)
 	if newest {
 		r.Header.Set("X-Newest", "true")
 	}

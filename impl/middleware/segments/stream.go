@@ -255,6 +255,9 @@ func checkUnpinned(p *Piece, resp *web.Response) error {
 	if resp.ContentLength < 0 {
 		return Conflict(p.Name, "segment response has no Content-Length")
 	}
+	if resp.Header.Get("X-Static-Large-Object") != "" {
+		return Conflict(p.Name, "segment is a static large object, whose manifest is not its content")
+	}
 	if p.isEntireObject() {
 		return nil
 	}

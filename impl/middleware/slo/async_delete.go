@@ -21,7 +21,7 @@ func (f *filter) deleteAsync(ctx context.Context, req *web.Request) *web.Respons
 		return web.HTML(http.StatusPreconditionFailed, "Invalid UTF8 or contains NULL")
 	}
 	_, path, _ := req.Swift()
-	list, failure := f.loadForDelete(ctx, req, "/"+path.Container+"/"+path.Object, req.Query()["version-id"])
+	list, failure := f.loadForDelete(ctx, req, "/"+path.Container+"/"+path.Object, true)
 	if failure != nil {
 		resp := web.HTML(failure.status, failure.reason)
 		if failure.status == http.StatusUnauthorized {

@@ -64,6 +64,7 @@ type deletion struct {
 type deleteItem struct {
 	name     string
 	manifest bool
+	etag     string         // of a nested large object, according to the manifest that names it
 	outer    bool           // the object that the client named
 	failure  *deleteFailure // set if it cannot be deleted
 }
@@ -115,14 +116,14 @@ func (d *deletion) step() []byte {
 
 // expand queues the segments of a manifest, followed by the manifest itself.
 func (d *deletion) expand(v deleteItem) {
-	var version []string
-	if v.outer {
-		version = d.versionID
+	list, failure := d.filter.loadForDelete(d.ctx, d.req, v.name, v.outer)
+	// If a nested manifest has been replaced, its segments may be those of the current version.
+	if _, etag := sizeAndETag(list); failure == nil && !v.outer && d.versionID != nil && etag != v.etag {
+		list, failure = nil, &deleteFailure{http.StatusConflict, "Nested SLO manifest has been replaced"}
 	}
-	list, failure := d.filter.loadForDelete(d.ctx, d.req, v.name, version)
 	for i := range list {
 		if list[i].data == nil {
-			d.queue = append(d.queue, deleteItem{name: list[i].name, manifest: list[i].nested})
+			d.queue = append(d.queue, deleteItem{name: list[i].name, manifest: list[i].nested, etag: list[i].hash})
 		}
 	}
 	v.manifest, v.failure = false, failure
@@ -135,20 +136,19 @@ type deleteFailure struct {
 	reason string
 }
 
-// loadForDelete reads the manifest at name, a path relative to the account. version is the
-// object's version ID, if the client gave one. The client's conditional headers apply to this
-// read; if one fails, nothing is deleted.
-func (f *filter) loadForDelete(ctx context.Context, client *web.Request, name string, version []string) ([]segment, *deleteFailure) {
+// loadForDelete reads the manifest at name, a path relative to the account. If it is the outer manifest,
+// the client's version ID and conditional headers apply to this read; if a condition fails, nothing is deleted.
+func (f *filter) loadForDelete(ctx context.Context, client *web.Request, name string, outer bool) ([]segment, *deleteFailure) {
 	v, path, _ := client.Swift()
 	req := subrequest(client, http.MethodGet, "/"+v+"/"+path.Account+name, "MultipartDELETE")
 	query := url.Values{"multipart-manifest": {"get"}}
-	if version != nil {
+	if version := client.Query()["version-id"]; outer && version != nil {
 		query["version-id"] = version
 	}
 	req.RawQuery = query.Encode()
 	info.RequireMajority(req) // a replaced manifest may name segments that others still use
 	for _, name := range web.ConditionHeaders {
-		if values := client.Header[name]; values != nil {
+		if values := client.Header[name]; outer && values != nil {
 			req.Header[name] = values
 		}
 	}

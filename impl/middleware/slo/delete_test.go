@@ -231,3 +231,19 @@ func TestConditionalDeleteAfterDisconnect(t *testing.T) {
 		t.Errorf("%v; there are %d objects", err, len(s.objects))
 	}
 }
+
+func TestDeleteOfVersionKeepsReplacedNestedManifest(t *testing.T) {
+	s, h, _ := newFixture(t, "")
+	for _, replaced := range []bool{true, false} {
+		putLarge(t, h, "/c/inner", `[{"path":"/seg/a"}]`)
+		putLarge(t, h, "/c/outer", `[{"path":"/c/inner"}]`)
+		if replaced {
+			putLarge(t, h, "/c/inner", `[{"path":"/seg/a"},{"path":"/seg/b"}]`)
+		}
+		etag := hexMD5(s.objects["/v1/a/c/outer"].data) // which the nested manifest does not have
+		got := filtertest.Do(h, filtertest.Request("DELETE", "/v1/a/c/outer?multipart-manifest=delete&version-id=1", "If-Match", etag))
+		if kept := s.objects["/v1/a/seg/a"] != nil && s.objects["/v1/a/c/inner"] != nil; kept != replaced || s.objects["/v1/a/c/outer"] != nil {
+			t.Errorf("replaced = %t: %s", replaced, got.Body)
+		}
+	}
+}
