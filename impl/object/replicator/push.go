@@ -23,7 +23,8 @@ func (p *pass) push(ctx context.Context, j *repair.Job, to *ring.Device, s ssync
 	if p.Unresponsive(to) {
 		return ssync.Result{}, repair.ErrUnresponsive
 	}
-	if !p.canRsync(j, s) {
+	// The peer would keep a corrupt copy from rsync, and handoffs would then remove their good ones.
+	if !p.canRsync(j, s) || j.Device.AuditSuffixes(ctx, j.Policy, j.Part, s.Suffixes) != nil {
 		return p.Send(ctx, j, to, s)
 	}
 	args, err := p.rsync.args(j, to, s.Suffixes)

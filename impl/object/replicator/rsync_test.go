@@ -150,31 +150,36 @@ func TestSsyncDeliversWhatRsyncHasNot(t *testing.T) {
 }
 
 // rsync would give the primaries the corrupt copy, and the other handoff would take that for its own.
-func TestCorruptHandoffDoesNotDisplaceGoodOne(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 5, ringOf(5, 0, 1, 2))
-		defer c.close()
-		for _, n := range c.nodes[3:] {
-			n.rsync = c.rsyncTo(n, new([]string))
-			n.put("o", 1, "body")
-		}
-		time.Sleep(time.Minute) // until the logs have been checkpointed
-		fs := c.nodes[3].machine.Inspector("rot")
-		files, err := fs.ReadDir(c.hashDir("o"))
-		must(t, err)
-		f, err := fs.OpenFile(path.Join(c.hashDir("o"), files[0].Name()), host.ReadWrite, 0)
-		must(t, err)
-		_, err = f.WriteAt([]byte("?"), 0)
-		must(t, errors.Join(err, f.Close()))
-		for _, n := range c.nodes[3:] {
-			n.pass("sync_method = rsync")
-		}
-		for i, n := range c.nodes[:3] {
-			if status := n.do("GET", "o", 0, ""); status != http.StatusOK || n.quarantined() > 0 {
-				t.Errorf("node %d responds with %d", i, status)
-			}
-		}
-	})
+func TestCorruptCopyDoesNotDisplaceGoodHandoff(t *testing.T) {
+	for name, corrupt := range map[string]int{"primary": 0, "handoff": 3} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c := newCluster(t, 5, ringOf(5, 0, 1, 2))
+				defer c.close()
+				holders := []*node{c.nodes[corrupt], c.nodes[4]}
+				for _, n := range holders {
+					n.rsync = c.rsyncTo(n, new([]string))
+					n.put("o", 1, "body")
+				}
+				time.Sleep(time.Minute) // until the logs have been checkpointed
+				fs := holders[0].machine.Inspector("rot")
+				files, err := fs.ReadDir(c.hashDir("o"))
+				must(t, err)
+				f, err := fs.OpenFile(path.Join(c.hashDir("o"), files[0].Name()), host.ReadWrite, 0)
+				must(t, err)
+				_, err = f.WriteAt([]byte("?"), 0)
+				must(t, errors.Join(err, f.Close()))
+				for _, n := range holders {
+					n.pass("sync_method = rsync")
+				}
+				for i, n := range c.nodes[:3] {
+					if status := n.do("GET", "o", 0, ""); status != http.StatusOK || i != corrupt && n.quarantined() > 0 {
+						t.Errorf("node %d responds with %d", i, status)
+					}
+				}
+			})
+		})
+	}
 }
 
 // An rsync that hangs or cannot be started counts as a failure, and the log gives the reason.

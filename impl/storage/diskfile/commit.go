@@ -110,14 +110,14 @@ func (w *Writer) publish(name Name) error {
 	}()
 	files, err := w.install(name)
 	if len(files) <= 1 { // no older files, so the cleanup is quick
-		w.removeObsolete(files)
+		w.removeObsolete(files, name)
 		return err
 	}
 	w.cleanupDone = make(chan struct{})
 	go func() {
 		defer close(w.cleanupDone)
 		defer unlock()
-		w.removeObsolete(files)
+		w.removeObsolete(files, name)
 	}()
 	return err
 }
@@ -440,10 +440,16 @@ func (w *Writer) resolveRace(name Name) error {
 	return wrapError(op, w.obj.Dir, err)
 }
 
-// removeObsolete removes the object's superseded files. The caller holds the object's lock.
-func (w *Writer) removeObsolete(files []string) {
-	if len(files) > 0 {
-		w.obj.cleanup(files)
-		w.obj.cleanupOtherPartitions(files)
+// removeObsolete removes the object's superseded files after a write. The caller holds the object's lock.
+func (w *Writer) removeObsolete(files []string, written Name) {
+	if len(files) == 0 {
+		return
 	}
+	if len(files) > 2 && written.Ext == ExtMeta { // the data file that supersedes another one may be from rsync
+		if have := w.obj.classify(files); slices.ContainsFunc(have.Obsolete, func(n Name) bool { return n.Ext != ExtMeta }) && w.obj.syncCurrent(&have) != nil {
+			return
+		}
+	}
+	w.obj.cleanup(files)
+	w.obj.cleanupOtherPartitions(files)
 }

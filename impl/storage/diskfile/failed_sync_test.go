@@ -10,6 +10,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/storage/diskfile"
+	"apus/impl/swift"
 	"apus/sim/disk"
 )
 
@@ -63,13 +64,15 @@ func TestVisibleFailedPutIsDurable(t *testing.T) {
 }
 
 // rsyncObject writes the object as rsync does, without any sync.
-func rsyncObject(t *testing.T, w *world) (suffixes []string) {
+func rsyncObject(t *testing.T, w *world) (suffixes []string) { return rsyncVersion(t, w, stamp(1)) }
+
+func rsyncVersion(t *testing.T, w *world, at swift.Timestamp) (suffixes []string) {
 	o := w.object(t)
 	must(t, w.host.FS.MkdirAll(o.Dir, 0o755))
-	f, err := w.host.FS.OpenFile(path.Join(o.Dir, stamp(1).Internal()+".data"), host.ReadWrite|host.Create, 0o600)
+	f, err := w.host.FS.OpenFile(path.Join(o.Dir, at.Internal()+".data"), host.ReadWrite|host.Create, 0o600)
 	must(t, err)
 	_, err = f.Write([]byte("body"))
-	must(t, errors.Join(err, diskfile.WriteXattrs(f, metadata(stamp(1), "body", "name", object.String()), 4), f.Close()))
+	must(t, errors.Join(err, diskfile.WriteXattrs(f, metadata(at, "body", "name", object.String()), 4), f.Close()))
 	return []string{path.Base(path.Dir(o.Dir))}
 }
 
@@ -83,6 +86,24 @@ func TestVisibleRsyncedFileIsDurable(t *testing.T) {
 		}
 		wantDurable(t, w)
 	})
+}
+
+func TestOldVersionOutlivesUnsyncedFileFromRsync(t *testing.T) {
+	for name, cleanUp := range map[string]func(*testing.T, *world, []string){
+		"rehash": func(t *testing.T, w *world, suffixes []string) {
+			_, err := w.device(t).Hashes(t.Context(), pol, part, suffixes)
+			must(t, err)
+		},
+		"POST": func(t *testing.T, w *world, _ []string) { post(t, w, 3) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := deviceWorld(t, device{noLog: true}, 1)
+			must(t, put(w.object(t), stamp(1), "old"))
+			cleanUp(t, w, rsyncVersion(t, w, stamp(2)))
+			must(t, w.host.FS.SyncDir(w.object(t).Dir))
+			wantDurable(t, w)
+		})
+	}
 }
 
 func TestRepeatedVoteIsDurable(t *testing.T) {

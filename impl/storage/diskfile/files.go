@@ -2,11 +2,13 @@ package diskfile
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"log/slog"
 	"path"
 	"slices"
 
+	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -99,14 +101,33 @@ func (o *Object) removeFile(file string) bool {
 	return false
 }
 
-// syncAndCleanup is cleanup for callers that do not know whether all names in the directory
-// are durable, since another process may have written the superseding file. If the sync fails,
+// syncAndCleanup is cleanup for callers that do not know whether the files in the directory
+// are durable, since another process or rsync may have written the superseding one. If a sync fails,
 // nothing is removed.
 func (o *Object) syncAndCleanup(files []string) (OnDisk, error) {
 	if have := o.classify(o.visible(files)); len(have.Obsolete) > 0 {
-		if err := o.dev.syncDirs(o.Dir); err != nil {
+		if err := o.syncCurrent(&have); err != nil {
 			return have, err
 		}
 	}
 	return o.cleanup(files), nil
+}
+
+// syncCurrent makes the files durable that supersede the obsolete ones.
+func (o *Object) syncCurrent(have *OnDisk) error {
+	if _, failed := o.dev.failedBodies.Load(o.Dir); failed {
+		return host.ErrIO // until auditFailedBody has read them
+	}
+	for _, n := range [...]*Name{have.Data, have.Tombstone, have.Meta, have.ContentType} {
+		if n == nil {
+			continue
+		}
+		if err := o.syncFile(n.File); err != nil && !notExist(err) {
+			if errors.Is(err, host.ErrIO) {
+				o.dev.failedBodies.Store(o.Dir, true)
+			}
+			return err
+		}
+	}
+	return o.dev.syncDirs(o.Dir)
 }

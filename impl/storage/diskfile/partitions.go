@@ -389,6 +389,23 @@ func (d *Device) SyncSuffixes(ctx context.Context, p *policy.Policy, partition u
 	return wrapError(op, part, s.sync())
 }
 
+// AuditSuffixes verifies the objects in the given suffixes before another program copies them. It quarantines
+// the first corrupt one and stops with an error, because a fault of the node can make all objects appear corrupt.
+func (d *Device) AuditSuffixes(ctx context.Context, p *policy.Policy, partition uint32, suffixes []string) error {
+	opts := AuditOptions{ReadBody: true, ChunkSize: int(d.m.cfg.DiskChunk), RsyncTempAge: math.MaxInt64, Pace: func(int) error { return ctx.Err() }}
+	for _, suffix := range suffixes {
+		for o, err := range d.inSuffix(p, partition, suffix) {
+			if err == nil {
+				_, err = o.Audit(opts)
+			}
+			if err != nil {
+				return wrapError("diskfile.AuditSuffixes", d.partitionDir(p, partition), err)
+			}
+		}
+	}
+	return nil
+}
+
 // syncBatch is a set of open files to be made durable.
 type syncBatch struct {
 	dev     *Device

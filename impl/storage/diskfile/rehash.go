@@ -337,6 +337,9 @@ func (r *rehash) hashObject(dir string, sum *suffixSum) error {
 	if o == nil {
 		o = &Object{Dir: dir, Policy: r.policy, dev: r.dev, isEC: r.policy.EC != nil}
 	}
+	if err := o.auditFailedBody(); err != nil && !Quarantined(err) {
+		return err
+	}
 	defer o.lock()()
 	files, err := o.list()
 	if unlistable(err) {
