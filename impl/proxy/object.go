@@ -372,5 +372,7 @@ func deleteObject(c *call) *web.Response {
 	if t.policy.Strong {
 		return c.ensureRow(t, c.deleteStrong(t, headers))
 	}
-	return c.sendToAll(nodes, c.path, http.MethodDelete, headers, map[int]int{http.StatusNotFound: http.StatusNoContent})
+	return c.bestResponse(fanout.EachRequest{
+		Method: http.MethodDelete, Entity: c.path.String(), Headers: headers, Nodes: nodes, Count: len(headers), Extra: nodes.DeleteHandoffs(),
+	}, map[int]int{http.StatusNotFound: http.StatusNoContent})
 }

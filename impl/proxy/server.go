@@ -273,10 +273,11 @@ func (c *call) objectNodes(t target, purpose fanout.Purpose) *fanout.Nodes {
 	return c.nodesFor(t.ring, c.path, prefs, purpose)
 }
 
-// needsPrimaries reports whether a request must ignore write affinity, because strong policies and object lock count only primaries.
+// needsPrimaries reports whether a request must ignore write affinity, because strong policies and object lock count only
+// primaries, and versioning passes over a version that a majority of them lacks.
 func (c *call) needsPrimaries(t target, purpose fanout.Purpose) bool {
-	bucket, _ := objectlock.BucketOf(c.path.Container)
-	return t.policy.Strong || purpose == fanout.Writing && c.hasObjectLock(t, bucket)
+	bucket, role := objectlock.BucketOf(c.path.Container)
+	return t.policy.Strong || purpose == fanout.Writing && (role == objectlock.Versions || t.container.VersionsContainer() != "" || c.hasObjectLock(t, bucket))
 }
 
 func (c *call) nodesFor(r *ring.Ring, p swift.Path, prefs *fanout.Preferences, purpose fanout.Purpose) *fanout.Nodes {

@@ -25,6 +25,9 @@ type EachRequest struct {
 	// Count is the number of responses from which the quorum is computed. 0 means the number
 	// of replicas.
 	Count int
+	// Extra is the number of Headers, at the end, that are for the handoffs of write affinity. They are
+	// sent after the first response to the others, unless that is 403.
+	Extra int
 	// Stable, if not nil, replaces the quorum after which the remaining requests get PostQuorumTimeout.
 	Stable func([]Result) bool
 	TxnID  string
@@ -54,11 +57,15 @@ func (f *Fanout) Each(ctx context.Context, r EachRequest) []Result {
 	pending := len(r.Headers)
 	f.background.Add(pending)
 	left := newCountdown(pending, cancel)
-	for _, h := range r.Headers {
+	var first *firstResponse
+	if r.Extra > 0 {
+		first = &firstResponse{known: make(chan struct{})}
+	}
+	for i, h := range r.Headers {
 		go func() {
 			defer f.background.Done()
 			defer left.done()
-			results <- f.tryNodes(shared, &r, h)
+			results <- first.send(&r, i, func() *Result { return f.tryNodes(shared, &r, h) })
 		}()
 	}
 	responses := make([]Result, 0, r.Count)

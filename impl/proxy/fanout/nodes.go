@@ -65,6 +65,7 @@ type Nodes struct {
 	replicas      int // primaries of the partition
 	opts          NodeOptions
 	primariesOnly bool
+	displaced     bool // write affinity has put handoffs in the place of primaries
 	mu            struct {
 		sync.Mutex
 		first        []*Node // the primaries, or the nodes that write affinity puts first
@@ -132,6 +133,7 @@ func (n *Nodes) orderLocked(primaries []*ring.Device) {
 		n.mu.first = append(n.mu.first, &Node{Device: d, Handoff: place < 0, Index: place, load: n.f.loads.counter(d)})
 	}
 	p.sort(n.mu.first[:len(primaries)], &n.f.timings)
+	n.displaced = slices.ContainsFunc(n.mu.first[:len(primaries)], func(node *Node) bool { return node.Handoff })
 }
 
 // withAddr fills in the address and key of a node just before it is returned. Most nodes are

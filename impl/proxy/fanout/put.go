@@ -64,11 +64,11 @@ func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 
 func (p *putter) run() (Result, error) {
 	f, r := p.f, p.r
-	if f.cfg.InlinePut > 0 && r.Length >= 0 && r.Length <= int64(f.cfg.InlinePut) && !r.IfNoneMatch {
+	if f.cfg.InlinePut > 0 && r.Length >= 0 && r.Length <= int64(f.cfg.InlinePut) && !r.IfNoneMatch && !r.Nodes.displaced {
 		if err := p.readBody(); err != nil {
 			return Result{}, err
 		}
-	} else if r.Footers != nil {
+	} else if r.Footers != nil || r.Nodes.displaced { // a node cannot commit before it has the footer
 		p.mime = &backend.MIMEBody{Boundary: rand.Text()}
 		for _, h := range r.Headers {
 			p.mime.SetHeaders(h, r.Length)
@@ -81,8 +81,8 @@ func (p *putter) run() (Result, error) {
 		a, err := p.sendBody()
 		return p.withEtag(a), err
 	}
-	if err := p.transfer(); err != nil {
-		return Result{}, err
+	if a, refused, err := p.transfer(); refused || err != nil {
+		return a, err
 	}
 	if !p.complete {
 		if err := p.Left(); err != nil {
@@ -184,8 +184,8 @@ func (p *putter) quorumLost() bool {
 }
 
 // transfer feeds the client's body to the nodes, until its end or until a
-// quorum is out of reach.
-func (p *putter) transfer() error {
+// quorum is out of reach. refused is that of Commit.
+func (p *putter) transfer() (a Result, refused bool, err error) {
 	if p.mime != nil {
 		p.feedFraming(p.mime.Preamble())
 	}
@@ -194,10 +194,8 @@ func (p *putter) transfer() error {
 		switch {
 		case err == io.EOF:
 			return p.finish()
-		case err != nil:
-			return err
-		case p.Copies() < swift.WriteQuorum(p.n):
-			return nil
+		case err != nil, p.Copies() < swift.WriteQuorum(p.n):
+			return a, false, err
 		}
 	}
 }
@@ -226,27 +224,36 @@ func (u *Uploads) feedFraming(text []byte) {
 }
 
 // finish sends the footers, if any, and signals the end of the body to the nodes.
-func (p *putter) finish() error {
+func (p *putter) finish() (a Result, refused bool, err error) {
 	p.reap(nil)
 	if p.quorumLost() {
-		return nil
+		return a, false, nil
 	}
-	if p.mime != nil {
-		footers, err := p.r.Footers()
-		if err != nil {
-			return err
-		}
-		text, err := p.mime.Footer(footers)
-		if err != nil {
-			return err
-		}
-		p.feedFraming(text)
+	footer, err := p.footer()
+	if err != nil {
+		return a, false, err
 	}
 	p.complete = true
-	for _, l := range p.live {
-		l.Finish()
+	return p.Commit(func() {
+		p.feedFraming(footer)
+		for _, l := range p.live {
+			l.Finish()
+		}
+	})
+}
+
+// footer returns what follows the client's data in a MIME body.
+func (p *putter) footer() (text []byte, err error) {
+	if p.mime == nil {
+		return nil, nil
 	}
-	return nil
+	var footers http.Header
+	if p.r.Footers != nil {
+		if footers, err = p.r.Footers(); err != nil {
+			return nil, err
+		}
+	}
+	return p.mime.Footer(footers)
 }
 
 // gather waits for the responses of the nodes that receive the entire body. replace, if not

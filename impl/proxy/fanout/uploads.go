@@ -34,6 +34,7 @@ type Uploads struct {
 	shared   context.Context // of the backend requests
 	keep     func()
 	cancel   context.CancelFunc
+	copies   int
 	maxNodes int
 	tried    []*Node
 	live     []*Upload // in start order
@@ -60,7 +61,7 @@ const largeUpload = 1 << 20
 // Uploads prepares a PUT of length bytes (-1 if unknown) to copies nodes.
 func (f *Fanout) Uploads(ctx context.Context, nodes *Nodes, entity, txn string, length int64, copies int) *Uploads {
 	nodes.Method = http.MethodPut
-	u := &Uploads{f: f, nodes: nodes, entity: entity, txn: txn, length: length, ctx: ctx, maxNodes: copies + maxReplacements}
+	u := &Uploads{f: f, nodes: nodes, entity: entity, txn: txn, length: length, ctx: ctx, copies: copies, maxNodes: copies + maxReplacements}
 	u.shared, u.keep, u.cancel = f.detach(ctx)
 	u.live = make([]*Upload, 0, copies)
 	u.events = make(chan *backend.Put, 3*u.maxNodes)
@@ -81,6 +82,9 @@ func (u *Uploads) Copies() int { return len(u.upToDate) + len(u.live) }
 
 // EarlyResult is EarlyPutResult for these uploads to n nodes.
 func (u *Uploads) EarlyResult(n, quorum int, ifNoneMatch bool) (a Result, done bool) {
+	if a, done = u.refusal(); done {
+		return a, true
+	}
 	if a, done = EarlyPutResult(u.results, u.Copies(), n, quorum, ifNoneMatch); !done && len(u.live) == 0 {
 		return Result{Status: http.StatusAccepted}, true
 	}
@@ -93,6 +97,7 @@ func (u *Uploads) Begin(req backend.Request) *Upload {
 	if len(u.tried) >= u.maxNodes {
 		return nil
 	}
+	u.reservePrimary()
 	node, ok := u.nodes.Next()
 	if !ok {
 		return nil
@@ -269,9 +274,7 @@ func (u *Uploads) drop(l *Upload, err error) {
 // to store the object may finish in the background.
 func (u *Uploads) Close(letFinish bool) {
 	if !letFinish {
-		for _, l := range u.live {
-			l.Abort()
-		}
+		abortAll(u.live)
 		u.live = nil
 	}
 	u.keep()
@@ -292,4 +295,10 @@ func (u *Uploads) Close(letFinish bool) {
 			u.recordResponse(l, resp)
 		}
 	})
+}
+
+func abortAll(uploads []*Upload) {
+	for _, l := range uploads {
+		l.Abort()
+	}
 }

@@ -40,7 +40,9 @@ func (p encoder) Send(nodes *fanout.Uploads) (a fanout.Result, done bool, err er
 func (p encoder) Commit(ballot http.Header) (sent bool, err error) {
 	maps.Copy(ballot, p.footers)
 	p.footers = ballot
-	err = p.store()
+	if err = p.store(); err == nil && p.hasQuorum() {
+		_, _, err = p.commit() // conditional writes ignore write affinity, so nothing is refused here
+	}
 	return p.confirmed, err
 }
 

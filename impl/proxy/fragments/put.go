@@ -51,8 +51,11 @@ func (p *putter) run() (fanout.Result, error) {
 	if err := p.store(); err != nil {
 		return fanout.Result{}, err
 	}
-	if !p.confirmed {
+	if !p.hasQuorum() {
 		return fanout.Result{Status: http.StatusServiceUnavailable}, p.nodes.Left()
+	}
+	if a, refused, err := p.commit(); refused || err != nil {
+		return a, err
 	}
 	return p.gather()
 }
@@ -248,8 +251,7 @@ func (p *putter) send(segment []byte) (err error) {
 	return nil
 }
 
-// store sends the footers, waits until a quorum of nodes has the archives on disk, and then
-// sends the commit to all nodes, including slower ones.
+// store sends the footers, and waits until a quorum of nodes has the archives on disk or is out of reach.
 func (p *putter) store() error {
 	if !p.hasQuorum() {
 		return nil
@@ -275,15 +277,17 @@ func (p *putter) store() error {
 		}
 		return n
 	}
-	err := p.nodes.Await(nil, func() bool { return ready() >= p.policy.Quorum() || !p.hasQuorum() }, nil)
-	if err != nil || !p.hasQuorum() {
-		return err
-	}
+	return p.nodes.Await(nil, func() bool { return ready() >= p.policy.Quorum() || !p.hasQuorum() }, nil)
+}
+
+// commit sends the commit to all nodes, including slower ones.
+func (p *putter) commit() (a fanout.Result, refused bool, err error) {
 	p.confirmed = true
-	for _, l := range p.nodes.Live() {
-		l.Confirm(p.mime.Commit())
-	}
-	return nil
+	return p.nodes.Commit(func() {
+		for _, l := range p.nodes.Live() {
+			l.Confirm(p.mime.Commit())
+		}
+	})
 }
 
 // gather waits for the nodes to acknowledge the commit.
