@@ -36,7 +36,7 @@ func daemonPassBugs() []Mutant {
 			Edits: []Edit{
 				{"impl/middleware/slo/delete.go", "	for i := range list {\n		if list[i].data == nil {\n", "\tv.manifest, v.failure = false, failure\n\td.queue = append(d.queue, v)\n\tfor i := range list {\n" +
 					"\t\tif list[i].data == nil {\n"},
-				{"impl/middleware/slo/delete.go", "\t}\n\tv.manifest, v.failure = false, failure\n\td.queue = append(d.queue, v)\n", "	}\n"},
+				{"impl/middleware/slo/delete.go", "\t}\n\tv.manifest, v.failure = false, failure\n\td.queue = append(d.queue, v)\n}", "	}\n}"},
 			},
 		}, {
 			Name: "size-before-unknown", Bug: "a database appears to have no pages while another process writes to it",

@@ -9,7 +9,7 @@ func foundBySync(name, bug, property string, edits ...Edit) Mutant {
 func containerSyncBugs() []Mutant {
 	return []Mutant{
 		foundByBackend("synced-shards", "shards-keep-old-sync-target", "shards never learn a new sync target of their root, so their objects are not sent there", "copies/unsynced",
-			Edit{"impl/container/syncer/shards.go", "h.Get(syncstore.ToHeader) != j.destination })", `h.Get(syncstore.ToHeader) == "" })`}),
+			Edit{"impl/container/syncer/shards.go", "h.Get(syncstore.ToHeader) != j.destination ||", `h.Get(syncstore.ToHeader) == "" ||`}),
 		foundBySync("deletion-synced-late", "a deletion is sent with the time of the sync, and deletes a newer object in the other cluster", "copies/invented",
 			Edit{"impl/container/syncer/row.go", "http.Header{\"X-Timestamp\": {at.Internal()}}, nil, 0)\n		return err\n",
 				"http.Header{\"X-Timestamp\": {swift.TimestampOf(j.host.Clock.Now()).Internal()}}, nil, 0)\n		return err\n"}),

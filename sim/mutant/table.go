@@ -239,7 +239,7 @@ func lostWriteBugs() []Mutant {
 				},
 				{
 					"impl/storage/diskfile/commit.go",
-					"		w.obj.cleanup(files)\n",
+					"	w.obj.cleanup(files)\n",
 					"		for _, f := range files[:len(files)-1] {\n			if w.ext != ExtData {\n				break\n			}\n" +
 						"			_ = w.obj.dev.fs.Remove(path.Join(w.obj.Dir, f))\n		}\n		w.obj.cleanup(files[len(files)-1:])\n",
 				},
