@@ -244,7 +244,7 @@ func (f *File) write(p []byte, off int64) (int, error) {
 		d.markDirty(f.ino, min(at, f.ino.vol.size)/pageSize, pagesOf(at+n))
 		f.ino.vol.writeAt(p[:n], at)
 		f.showWritten(p[:n])
-		f.ino.mtime = c.now
+		f.ino.modified(c.now)
 		if off < 0 {
 			f.pos = at + n
 		}
@@ -296,7 +296,7 @@ func (f *File) Truncate(size int64) error {
 	}
 	defer f.mt.d.mu.Unlock()
 	f.mt.d.resize(f.ino, size)
-	f.ino.mtime = c.now
+	f.ino.modified(c.now)
 	return nil
 }
 
@@ -446,7 +446,7 @@ func (f *File) RemoveXattr(name string) error {
 }
 
 func (f *File) setXattrs(next xattrs) {
-	f.ino.xvol = next
+	f.ino.xvol, f.ino.change = next, 0
 	f.ino.xpast = append(f.ino.xpast, next)
 	f.mt.d.markDirty(f.ino, 0, 0)
 }

@@ -3,7 +3,10 @@ package disk
 import (
 	"io/fs"
 	"math"
+	"sync/atomic"
 	"time"
+
+	"apus/impl/host"
 )
 
 // xattrs is an immutable set of extended attributes; changes return a new set.
@@ -45,13 +48,14 @@ func (x xattrs) size() int {
 
 // inode is a file or a directory, in both images.
 type inode struct {
-	id    uint64
-	rel   string     // the last name of a file, for matching rules
-	dir   *directory // nil for a file
-	mode  fs.FileMode
-	mtime time.Time
-	nlink int // names in the volatile image
-	opens int
+	id     uint64
+	rel    string     // the last name of a file, for matching rules
+	dir    *directory // nil for a file
+	mode   fs.FileMode
+	mtime  time.Time
+	change int64 // for host.Version; 0 until it is requested
+	nlink  int   // names in the volatile image
+	opens  int
 
 	vol, dur   content
 	dirtyLo    int64 // pages that may differ between the images
@@ -63,6 +67,18 @@ type inode struct {
 	reserved   int64  // pages charged from the start by Preallocate
 	charged    int64  // pages
 	locks      lockTable
+}
+
+// lastChange numbers the states of the inodes of all disks, which may replace each other. The numbers are only compared.
+var lastChange atomic.Int64
+
+func (ino *inode) modified(now time.Time) { ino.mtime, ino.change = now, 0 }
+
+func (ino *inode) version() host.Version {
+	if ino.change == 0 {
+		ino.change = lastChange.Add(1)
+	}
+	return host.Version{Inode: ino.id, Change: ino.change, Size: ino.vol.size}
 }
 
 // directory holds the entries of a directory, in both images.

@@ -197,7 +197,7 @@ func (d *Disk) open(c *call, flag int, perm fs.FileMode) (*inode, error) {
 	}
 	if flag&host.Truncate != 0 && ino.vol.size > 0 {
 		d.resize(ino, 0)
-		ino.mtime = c.p.m.clock.Now()
+		ino.modified(c.p.m.clock.Now())
 	}
 	return ino, nil
 }
@@ -360,7 +360,8 @@ func (p *Process) Exchange(a, b string) error {
 	}
 	from.dir.dir.entries.set(from.name, other)
 	to.dir.dir.entries.set(to.name, ino)
-	from.dir.mtime, to.dir.mtime = c.now, c.now
+	from.dir.modified(c.now)
+	to.dir.modified(c.now)
 	d.record(&change{from: from, to: to, ino: ino, swapped: other}, nil)
 	ino.rel, other.rel = c.rel2, c.rel
 	return nil

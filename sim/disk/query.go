@@ -14,15 +14,17 @@ func isExist(err error) bool    { return errors.Is(err, fs.ErrExist) }
 
 // info is a file's description at one moment.
 type info struct {
-	name  string
-	size  int64
-	mode  fs.FileMode
-	mtime time.Time
+	name    string
+	size    int64
+	mode    fs.FileMode
+	mtime   time.Time
+	version host.Version
 }
 
 func (i info) Name() string               { return i.name }
 func (i info) Size() int64                { return i.size }
 func (i info) Mode() fs.FileMode          { return i.mode }
+func (i info) Version() host.Version      { return i.version }
 func (i info) ModTime() time.Time         { return i.mtime }
 func (i info) IsDir() bool                { return i.mode.IsDir() }
 func (i info) Sys() any                   { return nil }
@@ -31,7 +33,7 @@ func (i info) Info() (fs.FileInfo, error) { return i, nil }
 func (i info) String() string             { return fs.FormatFileInfo(i) }
 
 func (ino *inode) info(name string) info {
-	i := info{name: name, size: ino.vol.size, mode: ino.mode, mtime: ino.mtime}
+	i := info{name: name, size: ino.vol.size, mode: ino.mode, mtime: ino.mtime, version: ino.version()}
 	if ino.dir != nil {
 		i.size = pageSize
 	}

@@ -70,7 +70,7 @@ func (d *Disk) walkParent(rel string) (at *place, ino *inode, err error) {
 // link gives ino a name.
 func (d *Disk) link(at *place, ino *inode, now time.Time) {
 	at.dir.dir.entries.set(at.name, ino)
-	at.dir.mtime = now
+	at.dir.modified(now)
 	ino.nlink++
 	d.record(&change{to: at, ino: ino}, nil)
 }
@@ -108,7 +108,7 @@ func (d *Disk) remove(at *place, ino *inode, now time.Time) error {
 		removedDir = ino
 	}
 	at.dir.dir.entries.drop(at.name)
-	at.dir.mtime = now
+	at.dir.modified(now)
 	d.record(&change{from: at}, removedDir)
 	ino.nlink--
 	d.release(ino)
@@ -146,7 +146,8 @@ func (d *Disk) rename(from, to *place, ino, old *inode, now time.Time) error {
 	}
 	from.dir.dir.entries.drop(from.name)
 	to.dir.dir.entries.set(to.name, ino)
-	from.dir.mtime, to.dir.mtime = now, now
+	from.dir.modified(now)
+	to.dir.modified(now)
 	if ino.dir != nil {
 		ino.dir.parent = to.dir
 	}

@@ -36,7 +36,7 @@ func fsEnv(make func(t *testing.T) (host.FS, string)) func(t *testing.T) dirFS {
 
 func fsCases() []testCase[dirFS] {
 	var all []testCase[dirFS]
-	for _, group := range [][]testCase[dirFS]{openCases, nameCases, contentCases, unnamedCases, xattrCases, lockCases, systemCases} {
+	for _, group := range [][]testCase[dirFS]{openCases, nameCases, contentCases, unnamedCases, xattrCases, lockCases, systemCases, versionCases} {
 		all = append(all, group...)
 	}
 	return all

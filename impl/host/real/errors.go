@@ -42,8 +42,7 @@ func wrap(op, name string, err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
 	}
-	var errno unix.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[unix.Errno](err); ok {
 		if kind, ok := hostErrors[errno]; ok {
 			return &fs.PathError{Op: op, Path: name, Err: kind}
 		}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -24,6 +25,9 @@ type File struct {
 	name string // "" if it was created without one
 	// appends is set if the file was opened with Append.
 	appends bool
+	opened  host.Version // of a read-only file
+	// id caches the device and inode numbers for Is.
+	id atomic.Pointer[[2]uint64]
 
 	// std holds an os.File, created on demand for operations that only package os provides.
 	// Once created, it owns the descriptor.
@@ -34,13 +38,14 @@ type File struct {
 }
 
 var (
-	_ host.File        = (*File)(nil)
-	_ host.Owned       = (*File)(nil)
-	_ host.RangeWriter = (*File)(nil)
-	_ host.Writeback   = (*File)(nil)
-	_ io.WriterTo      = (*File)(nil)
-	_ io.ReaderFrom    = (*File)(nil)
-	_ syscall.Conn     = (*File)(nil)
+	_ host.File          = (*File)(nil)
+	_ host.OpenedVersion = (*File)(nil)
+	_ host.Owned         = (*File)(nil)
+	_ host.RangeWriter   = (*File)(nil)
+	_ host.Writeback     = (*File)(nil)
+	_ io.WriterTo        = (*File)(nil)
+	_ io.ReaderFrom      = (*File)(nil)
+	_ syscall.Conn       = (*File)(nil)
 )
 
 // SyscallConn lets a connection recognise a file behind an io.LimitedReader,
@@ -218,14 +223,22 @@ func (f *File) Settled() error {
 // Is implements host.File. While the file is open, no other file has its device and inode
 // numbers.
 func (f *File) Is(name string) (bool, error) {
-	var here, there unix.Stat_t
-	if err := f.do("stat", func(fd int) error { return unix.Fstat(fd, &here) }); err != nil {
+	var st unix.Stat_t
+	err := f.do("stat", func(fd int) (err error) {
+		if f.id.Load() == nil {
+			if err = unix.Fstat(fd, &st); err == nil {
+				f.id.Store(&[2]uint64{st.Dev, st.Ino})
+			}
+		}
+		return err
+	})
+	if err != nil {
 		return false, err
 	}
-	if err := retry(func() error { return unix.Stat(name, &there) }); err != nil {
+	if err := retry(func() error { return unix.Stat(name, &st) }); err != nil {
 		return false, wrap("stat", name, err)
 	}
-	return here.Dev == there.Dev && here.Ino == there.Ino, nil
+	return *f.id.Load() == [2]uint64{st.Dev, st.Ino}, nil
 }
 
 // StartWriteback implements host.Writeback. An error stays with the file for

@@ -35,13 +35,14 @@ func (FS) OpenFile(name string, flag int, perm fs.FileMode) (host.File, error) {
 		}
 	}
 	fd, err := open(name, mode, perm)
+	var st unix.Stat_t
 	if err == nil && mode&os.O_RDWR == 0 {
-		err = rejectDir(fd)
+		err = rejectDir(fd, &st)
 	}
 	if err != nil {
 		return nil, wrap(op, name, err)
 	}
-	return &File{d: descriptor{fd: fd}, name: name, appends: flag&host.Append != 0}, nil
+	return &File{d: descriptor{fd: fd}, name: name, appends: flag&host.Append != 0, opened: versionOf(&st)}, nil
 }
 
 // open calls open(2) directly. Package os would try to register each file with the poller,
@@ -61,10 +62,9 @@ func open(name string, mode int, perm fs.FileMode) (fd int, err error) {
 	}
 }
 
-// rejectDir closes fd and returns an error if it is a directory.
-func rejectDir(fd int) error {
-	var st unix.Stat_t
-	err := retry(func() error { return unix.Fstat(fd, &st) })
+// rejectDir fills st. It closes fd and returns an error if that is a directory.
+func rejectDir(fd int, st *unix.Stat_t) error {
+	err := retry(func() error { return unix.Fstat(fd, st) })
 	if err == nil && st.Mode&unix.S_IFMT == unix.S_IFDIR {
 		err = unix.EISDIR
 	}

@@ -9,10 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// info describes an open file.
+// info describes a file.
 type info struct {
-	name string
-	st   unix.Stat_t
+	name      string
+	st        unix.Stat_t
+	versioned bool
 }
 
 var _ fs.FileInfo = (*info)(nil)

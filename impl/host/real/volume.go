@@ -22,8 +22,9 @@ var _ host.Committer = SharedFS{}
 
 // volumes holds the shared state of each file system.
 type volumes struct {
-	mu    sync.Mutex
-	known map[uint64]*volume // by st_dev
+	mu     sync.Mutex
+	known  map[uint64]*volume // by st_dev
+	native sync.Map           // the results of isNative, by st_dev
 }
 
 type volume struct {
@@ -39,12 +40,14 @@ func (v *volumes) volume(name string) (*volume, uint64, error) {
 	if err := retry(func() error { return unix.Stat(name, &st) }); err != nil {
 		return nil, 0, err
 	}
-	var fs unix.Statfs_t
-	if err := retry(func() error { return unix.Statfs(name, &fs) }); err != nil {
-		return nil, 0, err
-	}
-	if !syncfsSuffices(&fs) {
-		return nil, 0, unix.EOPNOTSUPP
+	if !syncfsReportsErrors() || !v.isNative(name, st.Dev) {
+		var fs unix.Statfs_t
+		if err := retry(func() error { return unix.Statfs(name, &fs) }); err != nil {
+			return nil, 0, err
+		}
+		if !syncfsSuffices(&fs) {
+			return nil, 0, unix.EOPNOTSUPP
+		}
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -169,9 +170,9 @@ func (w *Writer) ensureSegment(owners []*Log) error {
 		}
 		w.current = s
 	}
-	var last *Log
+	checked := make([]*Log, 0, 8)
 	for _, l := range owners {
-		if l == last {
+		if slices.Contains(checked, l) {
 			continue
 		}
 		if err := w.current.ensureLinked(l); err != nil {
@@ -181,7 +182,7 @@ func (w *Writer) ensureSegment(owners []*Log) error {
 			}
 			return err
 		}
-		last = l
+		checked = append(checked, l)
 	}
 	return nil
 }

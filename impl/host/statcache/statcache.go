@@ -1,0 +1,77 @@
+// Package statcache caches what has been read from a file or directory for as long as it keeps its
+// [host.Version]. Every hit is validated by a Stat, so changes by other processes are seen at once.
+//
+// A value is cached from the second read on. A name that is read only once therefore costs no extra system call.
+package statcache
+
+import (
+	"sync"
+	"time"
+
+	"apus/impl/host"
+)
+
+const (
+	// maxEntries bounds a cache, which is emptied when it is full.
+	maxEntries = 4096
+	// MaxAge bounds the time for which a cached value hides corruption on disk, which changes no version.
+	MaxAge = 10 * time.Second
+)
+
+// Cache maps paths to values, which callers must not modify. The zero value is ready for concurrent use.
+type Cache[V any] struct {
+	mu      sync.Mutex
+	entries map[string]entry[V]
+}
+
+type entry[V any] struct {
+	value   *V // nil after the first read
+	version host.Version
+	age     host.Stopwatch
+}
+
+// Get returns the cached value if it is current. Otherwise the caller reads the value, and may then
+// pass it to Put with the returned version.
+func (c *Cache[V]) Get(fsys host.FS, name string) (value *V, version host.Version) {
+	e, ok := c.lookUp(name)
+	if !ok {
+		return nil, version
+	}
+	version = host.VersionOf(fsys, name)
+	if e.value != nil && e.version == version && e.age.Elapsed() < MaxAge {
+		return e.value, version
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.entries, name)
+	return nil, version
+}
+
+// Peek returns the cached value, which may be outdated, or nil.
+func (c *Cache[V]) Peek(name string) *V {
+	e, _ := c.lookUp(name)
+	return e.value
+}
+
+// Put stores a value that was read after Get had returned version.
+func (c *Cache[V]) Put(name string, version host.Version, value V) {
+	var e entry[V]
+	if version != (host.Version{}) {
+		e = entry[V]{new(value), version, host.StartStopwatch()}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.entries == nil {
+		c.entries = map[string]entry[V]{}
+	} else if len(c.entries) >= maxEntries {
+		clear(c.entries)
+	}
+	c.entries[name] = e
+}
+
+func (c *Cache[V]) lookUp(name string) (entry[V], bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e, ok := c.entries[name]
+	return e, ok
+}

@@ -1,0 +1,65 @@
+package statcache
+
+import (
+	"io/fs"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/host"
+)
+
+// oneFile is a file system in which every name has the same version.
+type oneFile struct {
+	host.FS
+	fs.FileInfo
+	version host.Version
+	err     error
+	stats   int
+}
+
+func (f *oneFile) Stat(string) (fs.FileInfo, error) { f.stats++; return f, f.err }
+func (f *oneFile) Version() host.Version            { return f.version }
+
+func hits(c *Cache[int], f *oneFile, name string) bool {
+	value, version := c.Get(f, name)
+	if value == nil {
+		c.Put(name, version, 7)
+	}
+	return value != nil
+}
+
+func TestInvalidation(t *testing.T) {
+	for name, c := range map[string]struct {
+		change      func(*oneFile)
+		cachedAgain bool
+	}{
+		"a new version": {func(f *oneFile) { f.version.Change++ }, true},
+		"old age":       {func(*oneFile) { time.Sleep(MaxAge) }, true},
+		"no version":    {func(f *oneFile) { f.version = host.Version{} }, false},
+		"an error":      {func(f *oneFile) { f.err = host.ErrIO }, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var cache Cache[int]
+			f := &oneFile{version: host.Version{Change: 1}}
+			require.False(t, hits(&cache, f, "a"))
+			require.Zero(t, f.stats, "in the first read")
+			require.False(t, hits(&cache, f, "a"))
+			require.True(t, hits(&cache, f, "a"))
+			c.change(f)
+			require.False(t, hits(&cache, f, "a"), name)
+			require.Equal(t, c.cachedAgain, hits(&cache, f, "a"), name)
+		})
+	}
+}
+
+func TestSizeIsBounded(t *testing.T) {
+	var cache Cache[int]
+	for i := range 2*maxEntries + 1 {
+		hits(&cache, &oneFile{}, strconv.Itoa(i))
+	}
+	require.LessOrEqual(t, len(cache.entries), maxEntries)
+}
