@@ -21,6 +21,7 @@ import (
 	"apus/impl/db/replication"
 	"apus/impl/db/server"
 	"apus/impl/db/store"
+	"apus/impl/db/voters"
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
@@ -41,6 +42,7 @@ type Server struct {
 	savedHeaders map[string]bool
 	reservations *reservations
 	votersParser caspaxos.Parser
+	memberships  voters.Cache
 	readOnly     devices.ReadOnlyCheck
 }
 

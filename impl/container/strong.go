@@ -94,7 +94,7 @@ func (s *Server) voting(method server.Method) server.Method {
 			return web.NoStorage(path.Base(d.Path))
 		}
 		var resp *web.Response
-		membership := d.Throughout(partition, func() { resp = method(ctx, req) })
+		membership := d.Throughout(&s.memberships, partition, func() { resp = method(ctx, req) })
 		if t, invalid := server.Split(req, 4, 5); invalid == nil && resp.Status < http.StatusInternalServerError {
 			if err := s.container(t).SyncFailedWrites(ctx); err != nil { // a power cut must not change the vote
 				resp.Discard()

@@ -71,10 +71,13 @@ func (c *call) serveFile(f *diskfile.File) (*web.Response, error) {
 
 // openVerified opens the object, and first verifies its body if the request requires it.
 func (c *call) openVerified(opt diskfile.OpenOptions) (*diskfile.File, error) {
-	f, err := c.obj.Open(opt)
 	limit := c.Header.Get(swift.VerifyWithinHeader)
-	if err != nil || limit == "" {
-		return f, err
+	if limit == "" {
+		return c.obj.OpenCached(opt, c.Method == http.MethodGet)
+	}
+	f, err := c.obj.Open(opt)
+	if err != nil {
+		return nil, err
 	}
 	if c.Method == http.MethodGet && c.Header.Get(swift.CopyIDHeader) == swift.AnyCopy && f.HasBlockChecksums() {
 		return f, nil // only the bytes to be sent matter, and their blocks are verified

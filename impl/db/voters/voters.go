@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/host/statcache"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 )
@@ -36,49 +37,51 @@ func (d Device) Read(partition string) (caspaxos.Membership, error) {
 
 // load returns an empty state for a missing or corrupt file, as on a wiped device.
 func (d Device) load(partition string) (*caspaxos.VoterState, error) {
-	f, m, err := d.open(partition)
-	if f != nil {
-		_ = f.Close() // only read from
-	}
-	return m, err
-}
-
-// open is like load, but also returns the file if it exists, even with an error.
-func (d Device) open(partition string) (host.File, *caspaxos.VoterState, error) {
 	f, err := d.FS.OpenFile(path.Join(d.dir(), partition), host.ReadOnly, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, caspaxos.NewVoterState(), nil
+		return caspaxos.NewVoterState(), nil
 	} else if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
+	defer f.Close() // only read from
 	text, err := io.ReadAll(io.LimitReader(f, caspaxos.MaxFileSize))
 	if err != nil {
-		return f, nil, err
+		return nil, err
 	}
 	if m, err := d.Parser.Parse(text, ""); err == nil {
-		return f, m, nil
+		return m, nil
 	}
-	return f, caspaxos.NewVoterState(), nil
+	return caspaxos.NewVoterState(), nil
 }
 
 // Throughout calls do. It returns the membership in a partition afterwards if the device has been a voter all
 // the while, and otherwise, or after an error, the zero value.
-func (d Device) Throughout(partition string, do func()) caspaxos.Membership {
-	f, before, err := d.open(partition)
-	if f != nil {
-		defer f.Close() // only read from
-	}
-	if do(); err != nil || !before.Membership.Joined {
+func (d Device) Throughout(cache *Cache, partition string, do func()) caspaxos.Membership {
+	before := d.readCached(cache, partition)
+	if do(); !before.Joined {
 		return caspaxos.Membership{}
 	}
-	// Every change replaces or removes the file, and no other file can take its identity while it is open.
-	if same, err := f.Is(f.Name()); err == nil && same {
-		return before.Membership
-	}
-	if after, _ := d.Read(partition); after.Incarnation == before.Membership.Incarnation {
+	if after := d.readCached(cache, partition); after.Incarnation == before.Incarnation {
 		return after
 	}
 	return caspaxos.Membership{}
+}
+
+// Cache holds the memberships of a server's devices.
+type Cache = statcache.Cache[caspaxos.Membership]
+
+// readCached is like Read, but returns the zero value after an error.
+func (d Device) readCached(cache *Cache, partition string) caspaxos.Membership {
+	file := path.Join(d.dir(), partition)
+	cached, version := cache.Get(d.FS, file)
+	if cached != nil {
+		return *cached
+	}
+	m, _ := d.Read(partition)
+	if m.Joined {
+		cache.Put(file, version, m)
+	}
+	return m
 }
 
 // Vote handles a membership request, and returns once the outcome is durable.

@@ -136,8 +136,10 @@ func TestThroughout(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(1)
-			require.Zero(t, w.Throughout("7", func() { w.join(t, "7") }), "it has joined too late")
-			require.Equal(t, c.want, w.Throughout("7", func() { c.change(t, boot(w.machine)) }).Config)
+			var cache Cache
+			require.Zero(t, w.Throughout(&cache, "7", func() { w.join(t, "7") }), "it has joined too late")
+			require.Equal(t, &config, w.Throughout(&cache, "7", func() {}).Config)
+			require.Equal(t, c.want, w.Throughout(&cache, "7", func() { c.change(t, boot(w.machine)) }).Config)
 		})
 	}
 }

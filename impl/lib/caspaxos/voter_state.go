@@ -22,10 +22,11 @@ import (
 // Membership or a Promise in JSON. The last line of each kind and name is in effect. Lines are
 // appended, and are durable before any response depends on them.
 type VoterState struct {
-	Membership Membership
-	promises   map[string]Promise
-	torn       bool
-	pending    []byte // lines to be written
+	Membership  Membership
+	promises    map[string]Promise
+	hasPromises bool // in the file, even if none was loaded
+	torn        bool
+	pending     []byte // lines to be written
 }
 
 // MaxFileSize is the size in bytes beyond which the file is rewritten. One that records of losses keep larger
@@ -46,6 +47,9 @@ func NonVoter(power int) *VoterState {
 
 // Exists reports whether the state has a Membership, and so a partition power.
 func (m *VoterState) Exists() bool { return m.Membership.Generation != 0 }
+
+// IsOnlyMembership reports whether the parsed file has a membership, and neither a torn line nor a promise for any name.
+func (m *VoterState) IsOnlyMembership() bool { return m.Exists() && !m.torn && !m.hasPromises }
 
 // Half returns the state of one of the two partitions that m's becomes in a partition power
 // increase: the same membership, and the promises for its names. Parse must have loaded m
@@ -114,7 +118,9 @@ func (p *Parser) Parse(text []byte, name string) (*VoterState, error) {
 			break
 		}
 		text = rest
-		if of := lineName(body); name == "" || len(of) == 0 || string(of) == name {
+		of := lineName(body)
+		m.hasPromises = m.hasPromises || len(of) > 0
+		if name == "" || len(of) == 0 || string(of) == name {
 			last[string(of)] = body
 		}
 	}

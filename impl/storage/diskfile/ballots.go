@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
-	"path"
 	"strconv"
 
 	"apus/impl/host"
@@ -19,7 +18,7 @@ import (
 const ballotsDir = "ballots"
 
 func (d *Device) ballotsFile(p *policy.Policy, partition uint32) string {
-	return path.Join(d.Path, ballotsDir, p.DataDir(), strconv.FormatUint(uint64(partition), 10))
+	return d.Path + "/" + ballotsDir + "/" + p.DataDir() + "/" + strconv.FormatUint(uint64(partition), 10)
 }
 
 // ballotsKey returns the key of the object's voting state, whatever its partition power.
@@ -91,9 +90,20 @@ func (o *Object) vote(a *caspaxos.Request, key ballotsKey, state LocalState) (re
 func (o *Object) Voter(power int) (caspaxos.Membership, caspaxos.Promise, error) {
 	key := o.ballotsKey()
 	key.power = power
+	isOwnFile := func(m *caspaxos.Membership) bool {
+		return m.Power == power && partitionAt(o.hash, power) == key.partition
+	}
+	file := o.dev.ballotsFile(o.Policy, key.partition)
+	cached, version := o.dev.m.memberships.Get(o.dev.fs, file)
+	if cached != nil && isOwnFile(cached) {
+		return *cached, caspaxos.Promise{Name: key.name}, nil
+	}
 	m, err := o.dev.readState(key)
 	if err != nil {
 		return caspaxos.Membership{}, caspaxos.Promise{}, wrapError("diskfile.Voter", o.Dir, err)
+	}
+	if m.IsOnlyMembership() && isOwnFile(&m.Membership) {
+		o.dev.m.memberships.Put(file, version, m.Membership)
 	}
 	return m.Membership, m.Promise(key.name), nil
 }
@@ -240,6 +250,8 @@ func (d *Device) removeBallots(p *policy.Policy, objects []RemoteState) error {
 			partition, found, err := t.find(e.Hash, 0)
 			if found {
 				err = t.discard(partition)
+			} else if err == nil {
+				err = t.discardCorrupt(e.Hash)
 			}
 			if err != nil {
 				return err

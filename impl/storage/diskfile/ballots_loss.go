@@ -16,6 +16,7 @@ func (o *Object) recordLoss(files []string) error {
 		return nil // no vote has reported a fragment that is not durable
 	}
 	key := o.ballotsKey()
+	key.loss = true
 	b, err := o.dev.lockState(key)
 	if err != nil || b == nil {
 		return err

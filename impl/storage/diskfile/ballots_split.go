@@ -235,6 +235,21 @@ func (t *ballotsTable) discardAround(partition uint32) error {
 	return nil
 }
 
+// discardCorrupt discards the files in which find has found no state for a hash. A loss cannot be recorded in them, and
+// a server that has cached one from before its corruption would otherwise go on voting.
+func (t *ballotsTable) discardCorrupt(hash swift.Hash) error {
+	for power := range 33 {
+		n := partitionAt(hash, power)
+		if t.powers[n] != powerNone {
+			continue
+		}
+		if err := t.discard(n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (t *ballotsTable) discardAll() error {
 	for _, n := range slices.Sorted(maps.Keys(t.powers)) {
 		if err := t.discard(n); err != nil {
@@ -264,6 +279,7 @@ type ballotsKey struct {
 	name      string // the promise to load, as for caspaxos.Parse
 	power     int    // a file of a lower power is split first
 	create    bool   // a missing file is created
+	loss      bool   // a corrupt file is discarded
 }
 
 // lockedBallots is a locked ballots file and its content.
@@ -279,8 +295,13 @@ type lockedBallots struct {
 func (d *Device) locate(k ballotsKey) (partition uint32, err error) {
 	found := false
 	err = d.withBallotsTable(k.policy, k.create, func(t *ballotsTable) (err error) {
-		if partition, found, err = t.find(k.hash, k.power); err != nil || found || !k.create {
+		switch partition, found, err = t.find(k.hash, k.power); {
+		case err != nil || found:
 			return err
+		case k.loss:
+			return t.discardCorrupt(k.hash)
+		case !k.create:
+			return nil
 		}
 		if err = t.place(partitionAt(k.hash, k.power), caspaxos.NonVoter(k.power)); err == nil {
 			partition, found, err = t.find(k.hash, k.power)

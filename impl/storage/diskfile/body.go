@@ -122,8 +122,22 @@ func (f *File) readAndVerify(p []byte) error {
 	if sums := f.blockSums(); sums != nil && !f.obj.isEC { // the ETag's check covers fragment headers too
 		return sums.check(0, f.Size, crc32.Checksum(p, castagnoli))
 	}
+	if f.knownCRC == nil {
+		return f.checkETag(p)
+	}
+	crc := crc32.Checksum(p, castagnoli)
+	if known := f.knownCRC.Load(); known != nil && *known == crc {
+		return nil
+	}
+	if err = f.checkETag(p); err == nil {
+		f.knownCRC.Store(new(crc))
+	}
+	return err
+}
+
+func (f *File) checkETag(body []byte) error {
 	sum := f.newSum()
-	_, _ = sum.Write(p) // verify reports errors
+	_, _ = sum.Write(body) // verify reports errors
 	return sum.verify(f.Metadata[KeyETag])
 }
 

@@ -17,6 +17,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/host/statcache"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/groupcommit"
 	"apus/impl/storage/devices"
@@ -83,6 +84,8 @@ const maxChunk = 64 << 20
 // Manager manages the devices of a machine.
 type Manager struct {
 	ballotsParser caspaxos.Parser
+	opened        statcache.Cache[cachedFile]          // by hash directory
+	memberships   statcache.Cache[caspaxos.Membership] // of ballots files without promises
 	host          *host.Host
 	hasher        swift.Hasher
 	cfg           Config

@@ -63,7 +63,11 @@ func parseDeleteAt(text string) (secs int64, ok bool) {
 
 // DeleteAt returns X-Delete-At in seconds, or zero if the object does not expire.
 func (m Metadata) DeleteAt() int64 {
-	n, _ := parseDeleteAt(m[KeyDeleteAt])
+	text, ok := m[KeyDeleteAt]
+	if !ok {
+		return 0
+	}
+	n, _ := parseDeleteAt(text)
 	return n
 }
 

@@ -1,8 +1,7 @@
 package diskfile
 
 import (
-	"path"
-	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"apus/impl/policy"
@@ -34,14 +33,17 @@ type Object struct {
 
 // Object returns a handle for an object, which need not exist.
 func (d *Device) Object(p *policy.Policy, partition uint32, name swift.Path) *Object {
-	hash := d.m.hasher.Hash(name)
-	dir := path.Join(d.Path, p.DataDir(), strconv.FormatUint(uint64(partition), 10), hash.Suffix(), hash.String())
-	return &Object{Path: name, Dir: dir, Policy: p, dev: d, isEC: p.EC != nil, hash: hash}
+	o := d.ObjectByHash(p, partition, d.m.hasher.Hash(name))
+	o.Path = name
+	return o
 }
 
 func (o *Object) lock() (unlock func()) {
 	return o.dev.objects.lock(uint32(o.hash[14])<<8 | uint32(o.hash[15]))
 }
 
-func (o *Object) suffixDir() string    { return path.Dir(o.Dir) }
-func (o *Object) partitionDir() string { return path.Dir(path.Dir(o.Dir)) }
+func (o *Object) suffixDir() string    { return parent(o.Dir) }
+func (o *Object) partitionDir() string { return parent(parent(o.Dir)) }
+
+// parent is a faster path.Dir for a clean path below a device.
+func parent(dir string) string { return dir[:strings.LastIndexByte(dir, '/')] }

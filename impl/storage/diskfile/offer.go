@@ -122,5 +122,7 @@ func (o *Offers) offerFor(dir string) (offer Offer, ok bool, err error) {
 // ObjectByHash returns a handle for the object with the given hash. Its Path is set once the
 // object or its tombstone has been opened.
 func (d *Device) ObjectByHash(p *policy.Policy, partition uint32, hash swift.Hash) *Object {
-	return &Object{Dir: path.Join(d.partitionDir(p, partition), hash.Suffix(), hash.String()), Policy: p, dev: d, isEC: p.EC != nil, hash: hash}
+	name := hash.String()
+	dir := d.Path + "/" + p.DataDir() + "/" + strconv.FormatUint(uint64(partition), 10) + "/" + name[len(name)-3:] + "/" + name
+	return &Object{Dir: dir, Policy: p, dev: d, isEC: p.EC != nil, hash: hash}
 }

@@ -9,6 +9,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/host"
@@ -42,12 +43,16 @@ type File struct {
 	Fragments []FragmentSet
 
 	obj  *Object
-	file host.File
-	name string   // of the .data file
-	tail overflow // location of metadata stored after the body
+	file host.File // nil after OpenCached without the body
+	name string    // of the .data file
+	tail overflow  // location of metadata stored after the body
+
+	listing []string // of the directory; nil if that has further files, such as those of writes in progress
 
 	sums     *blockSums // valid if sumsRead
 	sumsRead bool
+	// knownCRC, which only cached files have, holds the CRC32C of a small body once that has matched its ETag.
+	knownCRC *atomic.Pointer[uint32]
 
 	modified     time.Time // of the .data file
 	verification *Body     // progress of Verify, if it ran out of time
@@ -77,7 +82,11 @@ func (f *File) Durable() swift.Timestamp {
 }
 
 // Close releases the file.
-func (f *File) Close() { _ = f.file.Close() } // only read from
+func (f *File) Close() {
+	if f.file != nil {
+		_ = f.file.Close() // only read from
+	}
+}
 
 // openAttempts is how often opening is tried while files are being replaced.
 const openAttempts = 8
@@ -158,6 +167,9 @@ func (o *Object) tryOpen(opt OpenOptions) (*File, error) {
 		return missing(m)
 	}
 	f := &File{obj: o, name: have.Data.File, DataTimestamp: have.Data.Timestamp, Fragments: have.Fragments}
+	if len(files) == 1 || len(files) == 2 && have.Meta != nil {
+		f.listing = files
+	}
 	if err := f.open(have, opt); err != nil {
 		return nil, err
 	}
@@ -305,11 +317,10 @@ func (f *File) verify(opt OpenOptions) (*Missing, error) {
 		return nil, err
 	}
 	if at, ok := f.Metadata[KeyDeleteAt]; ok {
-		secs, ok := parseDeleteAt(at)
-		if !ok {
+		if _, ok := parseDeleteAt(at); !ok {
 			return nil, corrupt("X-Delete-At %q is not a number", at)
 		}
-		if !opt.Expired && secs <= opt.Now.Ticks()/swift.TicksPerSecond {
+		if opt.hasExpired(f.Metadata) {
 			return &Missing{Expired: true, Timestamp: f.Timestamp(), Metadata: f.Metadata}, nil
 		}
 	}
