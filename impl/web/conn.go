@@ -43,6 +43,8 @@ type conn struct {
 	evictable  atomic.Bool // no request since the last eviction pass
 	hasRequest atomic.Bool // a complete request head has been read
 	current    atomic.Pointer[exchange]
+	// pendingRead, if not nil, is closed when the last request's watcher has stopped using br.
+	pendingRead <-chan struct{}
 }
 
 func newConn(r *serveLoop, nc net.Conn) *conn {
@@ -75,7 +77,12 @@ func (c *conn) serve() {
 
 // awaitRequest waits for the first byte of a request.
 func (c *conn) awaitRequest(timeout time.Duration) bool {
-	if c.br.Buffered() == 0 {
+	if c.pendingRead != nil {
+		_ = c.nc.SetReadDeadline(host.Deadline(timeout))
+		if <-c.pendingRead; c.br.Buffered() == 0 {
+			return false
+		}
+	} else if c.br.Buffered() == 0 {
 		c.in.setTimeout(timeout)
 		if _, err := c.br.Peek(1); err != nil {
 			return false
@@ -139,7 +146,7 @@ func (c *conn) serveExchange(x *exchange, resp *Response) bool {
 	x.ctx.begin(c)
 	c.current.Store(x)
 	done := x.respond(resp)
-	x.ctx.end()
+	c.pendingRead = x.ctx.end(done && !x.closeAfter)
 	c.current.Store(nil)
 	if done && x.closeAfter {
 		x.linger()

@@ -19,6 +19,7 @@ type requestContext struct {
 		canceled    bool          // the request has ended or the client has disconnected
 		connFree    bool          // nothing else is reading from the connection
 		stopping    bool          // the watcher is being stopped
+		awaitsFirst bool          // the watcher waits for the first byte after the request
 		watcherDone chan struct{} // closed when the watcher exits; nil if there is none
 	}
 }
@@ -72,7 +73,7 @@ func (l *requestContext) watchLocked() {
 	}
 	l.c.in.clearDeadline()
 	watch := make(chan struct{})
-	l.mu.watcherDone = watch
+	l.mu.watcherDone, l.mu.awaitsFirst = watch, l.c.br.Buffered() == 0
 	go func() {
 		defer close(watch)
 		l.watchDisconnect()
@@ -84,13 +85,16 @@ func (l *requestContext) watchLocked() {
 func (l *requestContext) watchDisconnect() {
 	br := l.c.br
 	for br.Buffered() < br.Size() {
-		if _, err := br.Peek(br.Buffered() + 1); err != nil {
-			l.mu.Lock()
-			gone := !l.mu.stopping
-			l.mu.Unlock()
-			if gone {
-				l.cancel()
-			}
+		_, err := br.Peek(br.Buffered() + 1)
+		l.mu.Lock()
+		stopping := l.mu.stopping
+		l.mu.awaitsFirst = false
+		l.mu.Unlock()
+		if stopping {
+			return
+		}
+		if err != nil {
+			l.cancel()
 			return
 		}
 	}
@@ -134,8 +138,17 @@ func (l *requestContext) cancel() {
 	}
 }
 
-// end stops the watcher and cancels the context at the end of the request.
-func (l *requestContext) end() {
-	l.claimConn()
-	l.cancel()
+// end cancels the context at the end of the request, and stops the watcher. If the connection is kept alive, it does not
+// interrupt a watcher that already waits for the next request, but returns a channel that is closed when that read ends.
+func (l *requestContext) end(keepAlive bool) (pendingRead <-chan struct{}) {
+	defer l.cancel()
+	l.mu.Lock()
+	if keepAlive && l.mu.awaitsFirst {
+		l.mu.stopping, pendingRead = true, l.mu.watcherDone
+	}
+	l.mu.Unlock()
+	if pendingRead == nil {
+		l.claimConn()
+	}
+	return pendingRead
 }

@@ -249,7 +249,7 @@ func (r *Request) Swift() (version string, p swift.Path, ok bool) {
 	if !found || version == "" || rest == "" {
 		return version, swift.Path{}, false
 	}
-	p, err := swift.ParsePath("/" + rest)
+	p, err := swift.ParsePath(r.Path[len(r.Path)-len(rest)-1:])
 	return version, p, err == nil
 }
 
