@@ -45,6 +45,9 @@ func TimestampOf(t time.Time) Timestamp {
 // ParseTimestamp reads a normal or internal form, and also any decimal number
 // of seconds, rounded to the nearest tick as Swift does.
 func ParseTimestamp(s string) (Timestamp, error) {
+	if s == "" {
+		return Timestamp{}, errEmptyTimestamp
+	}
 	base, off, _ := strings.Cut(s, "_")
 	var ts Timestamp
 	if off != "" {
@@ -64,11 +67,17 @@ func ParseTimestamp(s string) (Timestamp, error) {
 	// result for 0.000015 depends on this.
 	ticks := math.RoundToEven(f / precision)
 	if err != nil || strings.ContainsAny(base, "xXpP") || !(ticks >= 0 && ticks <= MaxTicks) {
-		return Timestamp{}, E("swift.ParseTimestamp", s, Invalid,
-			fmt.Errorf("%q is not a number of seconds from 0 to 9999999999.99999", base))
+		return Timestamp{}, invalidSeconds(s, base)
 	}
 	ts.ticks = int64(ticks)
 	return ts, nil
+}
+
+// errEmptyTimestamp is built once, because most requests parse some header that is absent.
+var errEmptyTimestamp = invalidSeconds("", "")
+
+func invalidSeconds(timestamp, seconds string) error {
+	return E("swift.ParseTimestamp", timestamp, Invalid, fmt.Errorf("%q is not a number of seconds from 0 to 9999999999.99999", seconds))
 }
 
 // ParseInternal parses only the forms that Internal returns. It does not allocate.

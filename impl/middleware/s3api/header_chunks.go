@@ -3,6 +3,7 @@ package s3api
 import (
 	"net/http"
 	"strconv"
+	"strings"
 
 	"apus/impl/middleware/s3api/s3err"
 )
@@ -52,6 +53,9 @@ func replaceHeaderChunks(h http.Header, name, text string) error {
 
 // joinHeaderChunks reassembles the text stored under name.
 func joinHeaderChunks(h http.Header, name string) string {
+	if !hasKeyPrefix(h, name) {
+		return ""
+	}
 	text := ""
 	for i := range maxHeaderChunks {
 		text += h.Get(headerChunkName(name, i))
@@ -61,9 +65,22 @@ func joinHeaderChunks(h http.Header, name string) string {
 
 // joinSysmetaChunks is like joinHeaderChunks, for the sysmeta in cached container info.
 func joinSysmetaChunks(sysmeta map[string]string, key string) string {
+	if !hasKeyPrefix(sysmeta, key) {
+		return ""
+	}
 	text := ""
 	for i := range maxHeaderChunks {
 		text += sysmeta[headerChunkName(key, i)]
 	}
 	return text
+}
+
+// hasKeyPrefix ignores case. It is much cheaper than building the name of each chunk of an absent setting.
+func hasKeyPrefix[V any](m map[string]V, prefix string) bool {
+	for key := range m {
+		if len(key) >= len(prefix) && strings.EqualFold(key[:len(prefix)], prefix) {
+			return true
+		}
+	}
+	return false
 }

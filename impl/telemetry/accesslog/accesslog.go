@@ -19,6 +19,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/telemetry/logline"
 	"apus/impl/web"
@@ -29,7 +30,7 @@ const defaultFormat = "{remote_addr} - - [{time.d}/{time.b}/{time.Y}:{time.H}:{t
 	`{trans_time:.4f} "{additional_info}" {pid} {policy_index}`
 
 // Wrap returns a handler that calls next and logs each request of the named server to h.Log,
-// at level info, or debug for replication requests. opts is the server's section; invalid
+// at level info, or debug for replication requests and successful requests for a vote alone. opts is the server's section; invalid
 // options are reported to it.
 func Wrap(h *host.Host, opts *config.Section, server string, ev *event.Sink, next web.Handler) web.Handler {
 	on := opts.Bool("log_requests", true)
@@ -57,7 +58,8 @@ func Wrap(h *host.Host, opts *config.Section, server string, ev *event.Sink, nex
 			return resp
 		}
 		level := slog.LevelInfo
-		if req.Method == "REPLICATE" || req.Method == "SSYNC" || len(req.Header[swift.BackendReplication]) > 0 {
+		if req.Method == "REPLICATE" || req.Method == "SSYNC" || len(req.Header[swift.BackendReplication]) > 0 ||
+			req.Header[quorum.OnlyHeader] != nil && resp.OK() {
 			level = slog.LevelDebug
 		}
 		if h.Log.Enabled(ctx, level) {

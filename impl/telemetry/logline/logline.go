@@ -61,7 +61,9 @@ func Parse[R any](t string, field func(spec string) (func(R) string, error)) (Te
 // Line formats a record. An empty value becomes "-". Other values are passed through escape,
 // if it is not nil.
 func (f Template[R]) Line(r R, escape func(string) string) string {
+	const typicalLength = 320
 	var b strings.Builder
+	b.Grow(typicalLength)
 	for _, p := range f {
 		if p.value == nil {
 			b.WriteString(p.text)
