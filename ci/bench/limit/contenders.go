@@ -103,6 +103,7 @@ func (b *bench) startApus(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	one.Objects = b.objects
 	if err := one.Prepare(ctx, b.rows()); err != nil {
 		return fmt.Errorf("%w\n%s", err, c.Logs())
 	}
@@ -124,7 +125,7 @@ func (b *bench) startApus(ctx context.Context) error {
 
 func (b *bench) startNginx(ctx context.Context) error {
 	www := filepath.Join(b.root, "www")
-	var e load.Endpoint
+	e := load.Endpoint{Objects: b.objects}
 	err := e.PrepareWith(b.rows(), func(path string, body []byte) error {
 		if err := os.MkdirAll(filepath.Join(www, filepath.Dir(path)), 0o755); err != nil {
 			return err
@@ -185,7 +186,7 @@ func (b *bench) preparePeer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e := &load.Endpoint{Host: host, S3: &b.peerKeys, Container: "bench-limit-" + strings.ToLower(rand.Text()[:8])}
+	e := &load.Endpoint{Host: host, S3: &b.peerKeys, Objects: b.objects, Container: "bench-limit-" + strings.ToLower(rand.Text()[:8])}
 	if err := e.Prepare(ctx, b.rows()); err != nil {
 		return err
 	}

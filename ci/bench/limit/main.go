@@ -46,7 +46,7 @@ type options struct {
 	cases, contenders        []string
 	rounds, clients, threads int
 	length                   time.Duration
-	putMiB                   int
+	putMiB, objects          int
 	largeMiB, largeRounds    int
 	peer                     string
 	peerKeys                 load.Credentials
@@ -85,6 +85,7 @@ func command() *cobra.Command {
 	f.DurationVar(&o.length, "length", 3*time.Second, "duration of each round")
 	f.IntVar(&o.clients, "clients", 32, "concurrent connections")
 	f.IntVar(&o.threads, "threads", max(1, runtime.NumCPU()/2), "CPUs that the clients may use at once")
+	f.IntVar(&o.objects, "objects", 64, "objects of each size that the GETs choose from, up to 128 MiB; 32768 exceed the object servers' metadata cache")
 	f.IntVar(&o.putMiB, "put-mib", 160, "end a round of PUTs early after this many MiB of objects, to spare the disk; 0 means no limit")
 	f.IntVar(&o.largeMiB, "large-mib", 1024, "object size in the case \"large\", in MiB; a multiple of 8")
 	f.IntVar(&o.largeRounds, "large-rounds", 1, "uploads of each kind in the case \"large\"")
@@ -98,8 +99,8 @@ func command() *cobra.Command {
 }
 
 func (o options) validate() error {
-	if min(o.rounds, o.clients, o.threads, o.largeRounds) < 1 || o.length <= 0 || o.putMiB < 0 {
-		return errors.New("--rounds, --length, --clients, --threads and --large-rounds must be positive, and --put-mib must not be negative")
+	if min(o.rounds, o.clients, o.threads, o.objects, o.largeRounds) < 1 || o.length <= 0 || o.putMiB < 0 {
+		return errors.New("--rounds, --length, --clients, --threads, --objects and --large-rounds must be positive, and --put-mib must not be negative")
 	}
 	if o.largeMiB < 1 || o.largeMiB<<20%load.PartSize != 0 {
 		return fmt.Errorf("--large-mib %d: must be a positive multiple of %d", o.largeMiB, load.PartSize>>20)

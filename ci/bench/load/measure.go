@@ -107,6 +107,8 @@ type Endpoint struct {
 	// A round that exceeds it deletes the objects. Overwriting them instead would be a different
 	// workload, and would penalize the faster cluster, which reaches the limit sooner.
 	Retain int64
+	// Objects is the number of objects of each size that Get chooses from, up to 128 MiB; the default is 64.
+	Objects int
 
 	contents map[int]*content // by size
 }
@@ -176,7 +178,9 @@ func (e *Endpoint) cpu() time.Duration {
 }
 
 // readObjects returns the number of objects of a size that Get chooses from.
-func readObjects(size int) int { return max(1, min(64, (128<<20)/max(size, 1))) }
+func (e *Endpoint) readObjects(size int) int {
+	return max(1, min(cmp.Or(e.Objects, 64), (128<<20)/max(size, 1)))
+}
 
 func readName(size, i int) string { return fmt.Sprintf("get-%d-%d", size, i) }
 
@@ -205,7 +209,7 @@ func (e *Endpoint) PrepareWith(rows []Row, store func(path string, body []byte) 
 		if e.contents[r.Size] == nil {
 			e.contents[r.Size] = &content{body: RandomBytes(r.Size)}
 		}
-		for made := e.contents[r.Size]; r.Op == Get && made.stored < readObjects(r.Size); made.stored++ {
+		for made := e.contents[r.Size]; r.Op == Get && made.stored < e.readObjects(r.Size); made.stored++ {
 			if err := store(e.container()+"/"+readName(r.Size, made.stored), made.body); err != nil {
 				return err
 			}
@@ -362,7 +366,7 @@ func (e *Endpoint) runOnce(c *client, r Row, first bool) error {
 		_, err := e.put(c, name, body)
 		return err
 	case Get:
-		return e.get(c, readName(r.Size, rand.IntN(readObjects(r.Size))), e.contents[r.Size].body, first || !e.LengthOnly)
+		return e.get(c, readName(r.Size, rand.IntN(e.readObjects(r.Size))), e.contents[r.Size].body, first || !e.LengthOnly)
 	case GetAny:
 		made := e.contents[r.Size]
 		return e.get(c, putName(r.Size, made.deleted+1+rand.Int64N(made.puts.Load()-made.deleted)), made.body, false)
