@@ -79,7 +79,7 @@ func (d Device) readCached(cache *Cache, partition string) caspaxos.Membership {
 	}
 	m, _ := d.Read(partition)
 	if m.Joined {
-		cache.Put(file, version, m)
+		cache.Put(d.FS, file, version, m)
 	}
 	return m
 }

@@ -52,14 +52,19 @@ func (v *volumes) isNative(name string, dev uint64) bool {
 	if unix.Major(dev) == 0 { // no block device; unrelated mounts reuse these numbers
 		return false
 	}
-	if native, ok := v.native.Load(dev); ok {
-		return native.(bool)
+	type result struct {
+		native bool
+		at     time.Time
+	}
+	const lifetime = 100 * time.Millisecond // less than it takes to format and mount the device again
+	if last, ok := v.native.Load(dev); ok && time.Since(last.(result).at) < lifetime {
+		return last.(result).native
 	}
 	var st unix.Statfs_t
 	if unix.Statfs(name, &st) != nil {
 		return false
 	}
 	native := st.Type == unix.EXT4_SUPER_MAGIC || st.Type == unix.XFS_SUPER_MAGIC
-	v.native.Store(dev, native)
+	v.native.Store(dev, result{native, time.Now()})
 	return native
 }

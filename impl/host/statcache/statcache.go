@@ -14,7 +14,8 @@ import (
 const (
 	// maxEntries bounds a cache, which is emptied when it is full.
 	maxEntries = 4096
-	// MaxAge bounds the time for which a cached value hides corruption on disk, which changes no version.
+	// MaxAge bounds the time for which a cached value hides bit rot or the shutdown of an ext4 file system,
+	// which change no version.
 	MaxAge = 10 * time.Second
 )
 
@@ -53,10 +54,11 @@ func (c *Cache[V]) Peek(name string) *V {
 	return e.value
 }
 
-// Put stores a value that was read after Get had returned version.
-func (c *Cache[V]) Put(name string, version host.Version, value V) {
+// Put stores a value that was read after Get had returned version. It drops a value that may be from a later
+// version, because a remount can bring the earlier one back.
+func (c *Cache[V]) Put(fsys host.FS, name string, version host.Version, value V) {
 	var e entry[V]
-	if version != (host.Version{}) {
+	if version != (host.Version{}) && version == host.VersionOf(fsys, name) {
 		e = entry[V]{new(value), version, host.StartStopwatch()}
 	}
 	c.mu.Lock()

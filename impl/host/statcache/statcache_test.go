@@ -27,7 +27,7 @@ func (f *oneFile) Version() host.Version            { return f.version }
 func hits(c *Cache[int], f *oneFile, name string) bool {
 	value, version := c.Get(f, name)
 	if value == nil {
-		c.Put(name, version, 7)
+		c.Put(f, name, version, 7)
 	}
 	return value != nil
 }
@@ -62,4 +62,12 @@ func TestSizeIsBounded(t *testing.T) {
 		hits(&cache, &oneFile{}, strconv.Itoa(i))
 	}
 	require.LessOrEqual(t, len(cache.entries), maxEntries)
+}
+
+func TestValueOfLaterVersionIsDropped(t *testing.T) {
+	var cache Cache[int]
+	f := &oneFile{version: host.Version{Change: 2}}
+	cache.Put(f, "a", host.Version{Change: 1}, 7)
+	f.version.Change = 1
+	require.False(t, hits(&cache, f, "a"))
 }

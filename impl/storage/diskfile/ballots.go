@@ -103,7 +103,7 @@ func (o *Object) Voter(power int) (caspaxos.Membership, caspaxos.Promise, error)
 		return caspaxos.Membership{}, caspaxos.Promise{}, wrapError("diskfile.Voter", o.Dir, err)
 	}
 	if m.IsOnlyMembership() && isOwnFile(&m.Membership) {
-		o.dev.m.memberships.Put(file, version, m.Membership)
+		o.dev.m.memberships.Put(o.dev.fs, file, version, m.Membership)
 	}
 	return m.Membership, m.Promise(key.name), nil
 }

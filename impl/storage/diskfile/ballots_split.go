@@ -279,7 +279,7 @@ type ballotsKey struct {
 	name      string // the promise to load, as for caspaxos.Parse
 	power     int    // a file of a lower power is split first
 	create    bool   // a missing file is created
-	loss      bool   // a corrupt file is discarded
+	loss      bool   // a corrupt file is discarded, as with create
 }
 
 // lockedBallots is a locked ballots file and its content.
@@ -295,13 +295,11 @@ type lockedBallots struct {
 func (d *Device) locate(k ballotsKey) (partition uint32, err error) {
 	found := false
 	err = d.withBallotsTable(k.policy, k.create, func(t *ballotsTable) (err error) {
-		switch partition, found, err = t.find(k.hash, k.power); {
-		case err != nil || found:
+		if partition, found, err = t.find(k.hash, k.power); err != nil || found || !k.create && !k.loss {
 			return err
-		case k.loss:
-			return t.discardCorrupt(k.hash)
-		case !k.create:
-			return nil
+		}
+		if err := t.discardCorrupt(k.hash); err != nil || !k.create {
+			return err
 		}
 		if err = t.place(partitionAt(k.hash, k.power), caspaxos.NonVoter(k.power)); err == nil {
 			partition, found, err = t.find(k.hash, k.power)

@@ -49,7 +49,7 @@ func (o *Object) cache(f *File, dir host.Version) {
 	if dir != none {
 		c.knownCRC = new(atomic.Pointer[uint32])
 	}
-	o.dev.m.opened.Put(o.Dir, dir, c)
+	o.dev.m.opened.Put(o.dev.fs, o.Dir, dir, c)
 }
 
 // unchanged reports whether the files have kept their versions. data is the open .data file, or nil.

@@ -87,6 +87,10 @@ func TestCachedMembershipFollowsOtherProcesses(t *testing.T) {
 		"a split": func(t *testing.T, w *world, _ *diskfile.Object) {
 			voteAt(t, w.eighth(t, 1, 4, 0), 4, caspaxos.Request{Op: caspaxos.OpQuery})
 		},
+		"a new half of a ballots file that has rotted": func(t *testing.T, w *world, _ *diskfile.Object) {
+			must(t, w.disk().Corrupt("/ballots/objects/1", 20))
+			voteAt(t, w.eighth(t, 1, 4, 0), 4, caspaxos.Request{Op: caspaxos.OpInit, By: "n"})
+		},
 		"a loss after the ballots file has rotted": func(t *testing.T, w *world, o *diskfile.Object) {
 			must(t, w.disk().Corrupt("/ballots/objects/1", 20))
 			invertByte(t, w, o, "body", 0)
