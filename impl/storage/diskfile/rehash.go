@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"path"
+	"slices"
 	"time"
 
 	"apus/impl/host"
@@ -105,29 +106,17 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 			r.table = noHashes()
 		}
 	}
+	hasLockFile := err == nil
 	known := r.table
 	r.table.valid = known.valid && !r.all
 	changed, err := r.markStale()
 	if err != nil {
 		return false, err
 	}
-	for _, s := range r.table.sorted() {
-		if r.table.suffixes[s] != "" {
-			continue
-		}
-		if err := ctx.Err(); err != nil {
-			return false, err
-		}
+	if stale := slices.DeleteFunc(r.table.sorted(), func(s string) bool { return r.table.suffixes[s] != "" }); len(stale) > 0 {
 		changed = true
-		r.hashed++
-		h, err := r.hashSuffix(path.Join(r.part, s))
-		switch {
-		case errors.Is(err, errNoSuffix):
-			delete(r.table.suffixes, s)
-		case err != nil:
-			r.warn("cannot hash a suffix", path.Join(r.part, s), err)
-		default:
-			r.table.suffixes[s] = h
+		if err := r.hashSuffixes(ctx, stale, hasLockFile); err != nil {
+			return false, err
 		}
 	}
 	if known.valid && r.all {
@@ -150,6 +139,37 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 		return true, nil
 	}
 	return saved, err
+}
+
+// hashSuffixes updates the table. It fails if the device is unmounted meanwhile, because directories then
+// appear to be missing, and a table without them would hide their objects from replication.
+func (r *rehash) hashSuffixes(ctx context.Context, suffixes []string, hasLockFile bool) error {
+	checkMounted := func() error { return nil }
+	if lock, err := r.dev.fs.OpenFile(path.Join(r.part, lockFile), host.ReadOnly, 0); err == nil {
+		defer lock.Close() // nothing was read
+		checkMounted = func() error { return checkSameFile(lock, lock.Name()) }
+	} else if hasLockFile { // a full or read-only device may have none
+		return err
+	}
+	for _, s := range suffixes {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		r.hashed++
+		h, err := r.hashSuffix(path.Join(r.part, s))
+		switch {
+		case errors.Is(err, errNoSuffix):
+			if err := checkMounted(); err != nil { // at once, since a lazily unmounted device returns with the same files
+				return err
+			}
+			delete(r.table.suffixes, s)
+		case err != nil:
+			r.warn("cannot hash a suffix", path.Join(r.part, s), err)
+		default:
+			r.table.suffixes[s] = h
+		}
+	}
+	return checkMounted()
 }
 
 // recentWriteWindow is how long after a write its invalidation may still be pending.
