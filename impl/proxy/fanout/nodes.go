@@ -85,6 +85,9 @@ func (f *Fanout) NodesFor(r *ring.Ring, part uint32, opts NodeOptions) *Nodes {
 	devs := r.Primaries(part)
 	n := &Nodes{f: f, ring: r, part: part, replicas: len(devs), opts: opts}
 	n.mu.left = max(f.cfg.RequestNodes(len(devs)), swift.Majority(len(devs)))
+	if len(opts.Voters) > 0 { // any of the primaries may be needed
+		n.mu.left = max(n.mu.left, len(devs))
+	}
 	p := opts.Preferences
 	// Deletions, locks and the expirer consult the primaries, so one of them must get every write.
 	if opts.Purpose == Reading || p == nil || len(p.WriteAffinity) == 0 || opts.Purpose == Writing && !slices.ContainsFunc(devs, p.WriteAffinity.contains) {
@@ -213,7 +216,7 @@ func (n *Nodes) Next() (*Node, bool) {
 	}
 	// Using the handoffs that a request may try beyond the primaries is normal. More than that
 	// means that primaries were error-limited.
-	if extra := handoffs - (n.f.cfg.RequestNodes(n.replicas) - n.replicas); extra > 0 {
+	if extra := handoffs - max(n.f.cfg.RequestNodes(n.replicas)-n.replicas, 0); extra > 0 {
 		if n.opts.Log != nil {
 			n.opts.Log.Warn("handoff requested", "node", node.key, "partition", n.part)
 		}
