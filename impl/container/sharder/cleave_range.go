@@ -273,7 +273,11 @@ func (c *cleaving) replicate(ctx context.Context) error {
 	synced, err := c.session.Replicate(ctx, c.localReplica, c.localID)
 	c.replicationTime[c.replica.File] += watch.Elapsed().Seconds()
 	_, nodes := c.nodesOf(c.shard.Path())
-	if need := c.quorum(len(nodes), c.shard.State != broker.ShardCreated); err == nil && synced < need {
+	need := c.quorum(len(nodes), c.shard.State != broker.ShardCreated)
+	if c.needsAllPrimaries() {
+		need = len(nodes)
+	}
+	if err == nil && synced < need {
 		err = fmt.Errorf("%d primaries have the rows of the shard, %d are required", synced, need)
 	}
 	return err

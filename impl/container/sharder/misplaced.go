@@ -139,7 +139,7 @@ func (m *mover) sendRows(ctx context.Context, to swift.Path, items []broker.Item
 		return err
 	}
 	r := m.send(ctx, request{method: "UPDATE", to: to, header: http.Header{swift.BackendRecordType: {"object"}}, body: body})
-	if slices.ContainsFunc(items, m.isOldTombstone) {
+	if m.needsAllPrimaries() || slices.ContainsFunc(items, m.isOldTombstone) {
 		return r.err
 	}
 	return r.quorum()

@@ -36,7 +36,7 @@ func (p *pass) updateMemberships(ctx context.Context) {
 	down := map[string]bool{} // servers that have not responded in this pass
 	for _, self := range p.local {
 		for _, number := range p.ring.PartitionsOf(self) {
-			if p.wants(self, number) {
+			if p.overrides.Partition(number) { // also with handoffs_only
 				steps = append(steps, func() { catchUps = append(catchUps, p.advance(ctx, self, number, down)...) })
 			}
 		}

@@ -49,6 +49,8 @@ func (p *pass) canRsync(j *repair.Job, s ssync.Job) bool {
 	switch {
 	case !p.useRsync, s.CheckOnly:
 		return false
+	case j.Policy.Strong: // the receiver would vote for files that it has not synced yet
+		return false
 	case s.Proved != nil: // a corrupt copy would keep the primaries from taking the good ones of other handoffs
 		return false
 	case j.Device.ReplayPending(): // some files may be incomplete

@@ -249,3 +249,18 @@ func TestHandoffOfEmptySuffixes(t *testing.T) {
 		})
 	}
 }
+
+func TestStrongPolicyDoesNotUseRsync(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+		defer c.close()
+		c.sw.Policies.Default().Strong = true
+		var args []string
+		c.nodes[0].rsync = c.rsyncTo(c.nodes[0], &args)
+		c.nodes[0].put("o", 1, "body")
+		c.nodes[0].pass("sync_method = rsync")
+		if status := c.nodes[1].do("GET", "o", 0, ""); status != http.StatusOK || args != nil {
+			t.Errorf("status %d after rsync %q", status, args)
+		}
+	})
+}
