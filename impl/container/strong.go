@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
@@ -123,6 +124,30 @@ func setState(req *web.Request, h http.Header, x *broker.ContainerTx, info *brok
 	}
 	state.Digest = fmt.Sprintf("%d.%x", info.Policy, sum.Sum64())
 	h.Set(quorum.Header, quorum.Vote{State: state}.String())
+	return err
+}
+
+// maxCountsLag is how old the counts may be with which a proxy renews its lease on a container's settings. Each
+// proxy does that 20 times a second, and current counts would take a write transaction each time.
+const maxCountsLag = time.Second
+
+// viewSettings reads a container for a request with quorum.SettingsHeader.
+func (s *Server) viewSettings(ctx context.Context, db *store.Container, fn func(*broker.ContainerTx) error) error {
+	needsRows := false
+	err := db.ViewLagging(ctx, maxCountsLag, func(x *broker.ContainerTx) error {
+		info, err := x.Info()
+		if err != nil {
+			return err
+		}
+		// After a DELETE, the rows decide whether the container exists.
+		if needsRows = !s.Swift.Policies.IsStrong(info.Policy) || !info.PutTimestamp.After(info.DeleteTimestamp); needsRows {
+			return nil
+		}
+		return fn(x)
+	})
+	if err == nil && needsRows {
+		return db.ViewStale(ctx, fn)
+	}
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"apus/impl/db/broker"
+	"apus/impl/host"
 )
 
 // db is one database file in a Pool.
@@ -35,6 +36,8 @@ type db struct {
 		writing []loggedRow // being written by the holder of files
 		next    *sharedMerge
 	}
+	lastSharedMerge atomic.Pointer[host.Stopwatch] // since the start of the last successful one
+
 	device        *device                // nil if the database does not use a log
 	dbEntrySynced atomic.Bool            // the directory entries of the database files are durable
 	lastFile      atomic.Pointer[string] // a database file that recently existed

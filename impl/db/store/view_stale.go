@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"apus/impl/db/broker"
+	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -21,15 +22,25 @@ var errLocked = errors.New("another process has the database locked")
 // writes, are merged in memory. They are omitted if they are unreadable or too many. fn may be
 // called again if a read fails because another process has changed the database.
 func (c *Container) ViewStale(ctx context.Context, fn func(*broker.ContainerTx) error) error {
-	return c.viewStale(ctx, func(t *broker.Tx) error { return fn(t.Container()) })
+	return c.viewStale(ctx, 0, func(t *broker.Tx) error { return fn(t.Container()) })
 }
 
 // ViewStale is like View, but may return stale data; see [Container.ViewStale].
 func (a *Account) ViewStale(ctx context.Context, fn func(*broker.AccountTx) error) error {
-	return a.viewStale(ctx, func(t *broker.Tx) error { return fn(t.Account()) })
+	return a.viewStale(ctx, 0, func(t *broker.Tx) error { return fn(t.Account()) })
 }
 
-func (b *Database) viewStale(ctx context.Context, fn func(*broker.Tx) error) error {
+// ViewLagging is like ViewStale, but may omit the rows of the last maxLag. Frequent calls therefore cause few merges.
+func (c *Container) ViewLagging(ctx context.Context, maxLag time.Duration, fn func(*broker.ContainerTx) error) error {
+	return c.viewStale(ctx, maxLag, func(t *broker.Tx) error { return fn(t.Container()) })
+}
+
+func (d *db) mergedWithin(maxLag time.Duration) bool {
+	last := d.lastSharedMerge.Load()
+	return last != nil && last.Elapsed() < maxLag
+}
+
+func (b *Database) viewStale(ctx context.Context, maxLag time.Duration, fn func(*broker.Tx) error) error {
 	d, err := b.pool.acquire(b.kind, b.file)
 	if d == nil {
 		return err
@@ -38,12 +49,12 @@ func (b *Database) viewStale(ctx context.Context, fn func(*broker.Tx) error) err
 	if err != nil { // its rows in the write-ahead log cannot be replayed
 		return wrap("ViewStale", b.file, d.readCommitted(ctx, fn))
 	}
-	return wrap("ViewStale", b.file, d.viewStale(ctx, fn))
+	return wrap("ViewStale", b.file, d.viewStale(ctx, maxLag, fn))
 }
 
-func (d *db) viewStale(ctx context.Context, fn func(*broker.Tx) error) error {
+func (d *db) viewStale(ctx context.Context, maxLag time.Duration, fn func(*broker.Tx) error) error {
 	unmerged, err := d.hasUnmerged()
-	if err == nil && unmerged {
+	if err == nil && unmerged && !d.mergedWithin(maxLag) {
 		err = d.awaitMerge(ctx)
 	}
 	if err == nil {
@@ -179,7 +190,10 @@ func (d *db) nextMerge() *sharedMerge {
 		d.queue.Lock()
 		d.queue.next = nil // a later reader may have put a row that this merge misses
 		d.queue.Unlock()
-		c.err = d.withDirLock(ctx, func() error { return d.mergeLocked(ctx, nil, nil) })
+		begun := host.StartStopwatch()
+		if c.err = d.withDirLock(ctx, func() error { return d.mergeLocked(ctx, nil, nil) }); c.err == nil {
+			d.lastSharedMerge.Store(&begun)
+		}
 	}()
 	return c
 }

@@ -27,6 +27,8 @@ const (
 	OrderedHeader = "X-Backend-Timestamp-Ordered"
 	// NewestHeader tells filters the timestamp that a write of the object must exceed.
 	NewestHeader = "X-Backend-Newest-Timestamp"
+	// SettingsHeader marks the HEAD of a container whose counts may lag if it is strongly consistent.
+	SettingsHeader = "X-Backend-Vote-Settings"
 	// DigestHeader in a response holds a digest of all rows of a container that knows of no shards. A HEAD
 	// requests it with AskDigest. A GET with a digest gets 412 unless the rows still match.
 	DigestHeader = "X-Backend-Rows-Digest"
