@@ -63,6 +63,10 @@ func readContainer(c *call) *web.Response {
 			a = info.ConfirmedAccount(c.ctx, c.Server, c.req, c.path.Account)
 		}
 		if errResp := missingAccount(a); errResp != nil {
+			if errResp.Status == http.StatusNotFound && a.Status != http.StatusGone && c.mayExistInStrongPolicy() {
+				errResp.Discard()
+				errResp = web.NewResponse(http.StatusServiceUnavailable)
+			}
 			if a.Unconfirmed && errResp.Status == http.StatusNotFound {
 				errResp.Header.Set(info.Unconfirmed, "true")
 			}

@@ -281,7 +281,7 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	unseen := isSharded(t.container.ShardingState) || pending || resp.Status == http.StatusAccepted
 	strict := c.req.Meta.StrictContainers
 	if !strict && t.policy.Strong {
-		strict, unseen = true, c.rootMayBeDeleted(t) || pending && !quorum.RowIsStable(resp.Header[quorum.RowsHeader])
+		strict, unseen = true, isSharded(t.container.ShardingState) || pending && !quorum.RowIsStable(resp.Header[quorum.RowsHeader])
 	}
 	if delete(resp.Header, merge.RowPending); !refused && !(unseen && resp.OK() && strict) {
 		return resp
@@ -314,12 +314,6 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	return web.NewResponse(http.StatusNotFound)
-}
-
-// rootMayBeDeleted reports whether a sharded container is likely enough to have been deleted during a PUT to
-// justify a HEAD. One that counts objects refuses a DELETE until the sharders have reported that its shards are empty.
-func (c *call) rootMayBeDeleted(t target) bool {
-	return isSharded(t.container.ShardingState) && (t.container.ObjectCount == 0 || c.host.Clock.Now().Sub(c.req.Meta.Start) > time.Second)
 }
 
 // lists reports whether the merged listing has an object. It does not examine shards.

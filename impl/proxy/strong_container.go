@@ -46,6 +46,20 @@ func (c *call) wasStrong(results []fanout.Result) bool {
 	})
 }
 
+// mayExistInStrongPolicy asks the primaries for a container whose account seems to be missing. Accounts are only
+// eventually consistent.
+func (c *call) mayExistInStrongPolicy() bool {
+	if !c.swift.Policies.HasStrong() {
+		return false
+	}
+	m, errResp := c.headPrimaries(c.path, nil)
+	if errResp != nil {
+		errResp.Discard()
+		return true
+	}
+	return c.isStrong(m.responses) || !m.poll.HasMajority(m.responses)
+}
+
 // comparePolicies returns a positive number if replication will give b the storage policy of a, a negative one in
 // the opposite case, and 0 if their policies are equal or neither is strong.
 func (c *call) comparePolicies(a, b http.Header) int {
@@ -69,6 +83,9 @@ func (c *call) newMergedRead(get fanout.GetRequest) *mergedRead {
 	m := &mergedRead{call: c, get: get, poll: c.fan.Poll(get)}
 	if c.swift.Policies.HasStrong() && get.Server == fanout.ServerContainer && get.Method == http.MethodHead {
 		get.Header[quorum.Header], m.poll.Strong = []string{"0"}, c.mayBeStrong
+		if c.req.Source == info.ContainerSource && !info.RequiresMajority(c.req) {
+			get.Header.Set(quorum.SettingsHeader, "true")
+		}
 	}
 	return m
 }

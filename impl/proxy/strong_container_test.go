@@ -109,7 +109,8 @@ func TestSwiftPutThatOutlastsStrongContainerFails(t *testing.T) {
 	}
 }
 
-func TestOrdinarySwiftPutDoesNotCheckStrongContainer(t *testing.T) {
+// Only a shard accepts the row of an object whose container has been deleted.
+func TestSwiftPutChecksStrongContainerOnlyIfSharded(t *testing.T) {
 	for _, sharded := range []bool{false, true} {
 		a, primaries := strongContainer(t)
 		if sharded {
@@ -123,9 +124,27 @@ func TestOrdinarySwiftPutDoesNotCheckStrongContainer(t *testing.T) {
 			return nil
 		}
 		a.intercept.Store(&f)
-		began := time.Now()
 		require.Equal(t, 201, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status)
-		require.True(t, checks.Load() == 0 || time.Since(began) > time.Second, "sharded: %t", sharded)
+		require.Equal(t, sharded, checks.Load() > 0)
+	}
+}
+
+func TestLostAccountHidesNoStrongContainer(t *testing.T) {
+	a := mixed.start(t)
+	for _, r := range a.replicas(t, "/c")[:3] {
+		r.write(t, "PUT", "", 1, swift.BackendStoragePolicyIndex, "1")
+	}
+	for path, want := range map[string]int{"/c": 503, "/c/o": 503, "/other": 404, "/other/o": 404} {
+		assert.Equal(t, want, a.do(t, "GET", path, nil).status, path)
+	}
+}
+
+func TestStrongWriteIgnoresLowRequestNodeCount(t *testing.T) {
+	a := scheme{2, 1, 1, "strong"}.start(t, "request_node_count = 1")
+	require.Equal(t, 201, a.do(t, "PUT", "/c", nil).status)
+	require.Equal(t, 201, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status)
+	for _, r := range a.replicas(t, "/c/o")[:3] {
+		assert.Equal(t, 200, r.send(t, "HEAD", "", "").status, r.server)
 	}
 }
 
@@ -357,4 +376,20 @@ func testFailedWriteBack(t *testing.T, missed, failing string) {
 	}
 	assert.Equal(t, 204, got.status)
 	assert.Equal(t, "b", got.header.Get("X-Container-Meta-A"))
+}
+
+func TestLeaseRenewalsRarelyMergeRows(t *testing.T) {
+	for policy, lags := range map[string]bool{"0": false, "1": true} {
+		r := mixed.start(t).container(t, "/c", swift.BackendStoragePolicyIndex, policy)[0]
+		putAndCount := func(name string, header ...string) string {
+			r.write(t, "PUT", name, 2, swift.BackendStoragePolicyIndex, policy, "X-Size", "0", "X-Etag", "e", "X-Content-Type", "t")
+			return r.send(t, "HEAD", "", "", header...).header.Get("X-Container-Object-Count")
+		}
+		begun := time.Now()
+		require.Equal(t, "1", putAndCount("/a", quorum.SettingsHeader, "true"))
+		if count := putAndCount("/b", quorum.SettingsHeader, "true"); time.Since(begun) < time.Second {
+			require.Equal(t, lags, count == "1")
+		}
+		require.Equal(t, "3", putAndCount("/c"))
+	}
 }

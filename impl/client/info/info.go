@@ -171,8 +171,8 @@ func Container(ctx context.Context, next web.Handler, req *web.Request, account,
 		defer done()
 	}
 	v, state := cachedContainer(ctx, req, key, accountKey(account))
-	if v != nil { // a container that was missing may have been created in a strong policy
-		if c := decoded(req, key, v, decodeContainer); c != nil && (common == nil || c.OK() && !Strong(req, c)) {
+	if v != nil { // a container that was missing, or that only a minority has shown, may have been created in a strong policy
+		if c := decoded(req, key, v, decodeContainer); c != nil && (common == nil || c.OK() && !c.Unconfirmed && !Strong(req, c)) {
 			countLookup(req, "container", "cache.hit")
 			cacheOf(req).containers.set(key, c)
 			return c
@@ -186,6 +186,8 @@ func Container(ctx context.Context, next web.Handler, req *web.Request, account,
 		switch {
 		case a.Status >= 500:
 			return &ContainerInfo{Status: a.Status}
+		case common != nil && a.Status == http.StatusNotFound && headContainer(ctx, next, req, account, container, state, false).Status != http.StatusNotFound:
+			return &ContainerInfo{Status: http.StatusServiceUnavailable} // the account servers are stale
 		case !a.OK():
 			return &ContainerInfo{Unconfirmed: a.Unconfirmed}
 		}

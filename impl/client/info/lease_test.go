@@ -179,3 +179,22 @@ func TestCachedMissingAccountHidesNoStrongContainer(t *testing.T) {
 	b.status["/v1/a"] = 204
 	require.True(t, exists())
 }
+
+func TestStaleInfoHidesNoStrongContainer(t *testing.T) {
+	policies, err := policy.NewSet([]policy.Policy{{Name: "gold", Default: true}, {Index: 1, Name: "strong", Strong: true}})
+	require.NoError(t, err)
+	b := &backend{status: map[string]int{"/v1/a": 404, "/v1/a/c": 503}, header: map[string]http.Header{}}
+	cache := newCache()
+	lookUp := func() *ContainerInfo {
+		req := client(cache)
+		cacheOf(req).common = &Common{Policies: policies}
+		return Container(t.Context(), b, req, "a", "c")
+	}
+	require.Equal(t, 503, lookUp().Status, "the account is missing, but the container may exist")
+
+	b.status["/v1/a"], b.status["/v1/a/c"] = 204, 204
+	b.header["/v1/a/c"] = http.Header{Unconfirmed: {"true"}}
+	require.Equal(t, 0, lookUp().PolicyIndex)
+	b.header["/v1/a/c"] = http.Header{swift.BackendStoragePolicyIndex: {"1"}}
+	require.Equal(t, 1, lookUp().PolicyIndex, "only a minority has shown the cached policy")
+}
