@@ -155,7 +155,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 		l.checkMajority(w, req.Header, resp.Status)
 		l.noteUpdate(c, req.Header, l.run.world.Now()-begun)
 		if resp.OK() {
-			l.run.checkQueuedUpdate(w, l.run.world.Now()-begun)
+			l.run.checkQueuedUpdate(w, req.Header.Get("X-Trans-Id"), l.run.world.Now()-begun)
 		}
 		if kind == daemon.ObjectServer && req.Method == http.MethodGet {
 			l.noteRead(message.Tag(req.Header.Get("X-Trans-Id")), w.replica, resp)

@@ -1,6 +1,7 @@
 package general
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/host"
 	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/cluster"
@@ -53,7 +55,7 @@ func (l *replicaLog) noteUpdate(c *change, h http.Header, took time.Duration) {
 }
 
 // checkQueuedUpdate checks that a power cut would not remove the update that an object server has saved before its response.
-func (r *run) checkQueuedUpdate(w replicaWrite, took time.Duration) {
+func (r *run) checkQueuedUpdate(w replicaWrite, txn string, took time.Duration) {
 	writes := w.method == http.MethodPut || w.method == http.MethodPost || w.method == http.MethodDelete // a write-back of the row waits only for a quorum
 	if w.server != daemon.ObjectServer || !writes || w.object.Object == "" || took >= containerUpdateTimeout {
 		return
@@ -64,7 +66,8 @@ func (r *run) checkQueuedUpdate(w replicaWrite, took time.Duration) {
 	}
 	node := slices.IndexFunc(r.cluster.Nodes(), func(n cluster.Node) bool { return n.Name == w.node })
 	device, name := r.cluster.Nodes()[node].Devices[0], path.Join(dir, hash.Suffix(), hash.String()+"-"+w.at.Internal())
-	if _, err := r.cluster.Inspect(node).Stat(path.Join("/srv/node", device, name)); err != nil || r.outages.affects(w.node) {
+	update, err := host.ReadFile(r.cluster.Inspect(node), path.Join("/srv/node", device, name), 1<<20)
+	if err != nil || r.outages.affects(w.node) || !bytes.Contains(update, []byte(txn)) { // backdated requests can share a timestamp
 		return
 	}
 	if !r.cluster.Device(node, device).KeepsName(name) && !r.failed() {
