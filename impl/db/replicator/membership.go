@@ -60,7 +60,8 @@ func (p *pass) advance(ctx context.Context, self *ring.Device, number uint32, do
 	}
 	for _, to := range lagging {
 		catchUps = append(catchUps, func() {
-			if _, err := m.CatchUp(to, func() error { return p.syncFully(ctx, self, number, p.primary(number, to.ID)) }); err != nil {
+			sync := func() error { return p.syncFully(ctx, self, number, p.primary(number, to.ID)) }
+			if _, err := m.CatchUp(to, func() error { return p.voters(self).WhileMounted(sync) }); err != nil {
 				p.host.Log.Info("cannot yet catch up a new voter", "device", self.Device, "partition", number, "error", err.Error())
 			}
 		})

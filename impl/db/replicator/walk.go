@@ -84,7 +84,7 @@ func (d *datadir) databases(ctx context.Context, part *partition, failed func())
 		hashes := list(path.Join(dir, suffix))
 		for _, hash := range hashes {
 			file := path.Join(dir, suffix, hash, hash+".db")
-			if d.pass.hasDatabase(ctx, file, hash, list(path.Dir(file))) {
+			if d.pass.hasDatabase(ctx, file, hash, list(path.Dir(file)), failed) {
 				jobs = append(jobs, job{device: d.device, part: part, file: file})
 			}
 		}
@@ -106,8 +106,8 @@ func (p *pass) prune(dir string, names []string) {
 
 // hasDatabase reports whether names, the entries of a hash directory, include a database. It
 // restores a database that an interrupted pass left hidden, and cleans up after an interrupted
-// removal or creation.
-func (p *pass) hasDatabase(ctx context.Context, file, hash string, names []string) (found bool) {
+// removal or creation. It calls failed if a database stays hidden.
+func (p *pass) hasDatabase(ctx context.Context, file, hash string, names []string, failed func()) (found bool) {
 	dir := path.Dir(file)
 	p.prune(dir, names)
 	for _, name := range names {
@@ -120,6 +120,7 @@ func (p *pass) hasDatabase(ctx context.Context, file, hash string, names []strin
 		if store.IsHidden(name) {
 			if err := p.open(file).Unhide(ctx); err != nil {
 				p.logError(ctx, "Cannot restore a database that was hidden for removal", "file", file, "error", err.Error())
+				failed()
 				continue
 			}
 			found = true

@@ -123,6 +123,11 @@ func (d Device) replace(partition string, text []byte) error {
 	return d.FS.SyncDir(d.dir())
 }
 
+// WhileMounted is host.WhileMounted for a device that has voting state.
+func (d Device) WhileMounted(do func() error) error {
+	return host.WhileMounted(d.FS, path.Join(d.dir(), lockName), host.ReadOnly, do)
+}
+
 // Discard durably ends the membership in a partition, or in all if partition is empty. It must precede
 // the removal of a database that the partition's other voters still need.
 func (d Device) Discard(partition string) error {

@@ -40,6 +40,7 @@ type File struct {
 var (
 	_ host.File          = (*File)(nil)
 	_ host.OpenedVersion = (*File)(nil)
+	_ host.Mounted       = (*File)(nil)
 	_ host.Owned         = (*File)(nil)
 	_ host.RangeWriter   = (*File)(nil)
 	_ host.Writeback     = (*File)(nil)
@@ -239,6 +240,23 @@ func (f *File) Is(name string) (bool, error) {
 		return false, wrap("stat", name, err)
 	}
 	return *f.id.Load() == [2]uint64{st.Dev, st.Ino}, nil
+}
+
+// SameMount implements host.Mounted. An open file keeps the ID of its mount from being reused. Linux
+// reports that ID since 5.8; before, the result is true.
+func (f *File) SameMount(name string) (bool, error) {
+	var here, there unix.Statx_t
+	err := f.do("statx", func(fd int) error {
+		switch err := unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_MNT_ID, &here); err {
+		case nil:
+			return unix.Statx(unix.AT_FDCWD, name, 0, unix.STATX_MNT_ID, &there)
+		case unix.ENOSYS, unix.EPERM: // old container runtimes forbid the call
+			return nil
+		default:
+			return err
+		}
+	})
+	return here.Mnt_id == there.Mnt_id, err
 }
 
 // StartWriteback implements host.Writeback. An error stays with the file for

@@ -45,5 +45,5 @@
 // # Assumptions
 //
 // A device loses data only by being emptied or by quarantining it, and is not emptied and caught up
-// again while one request is in progress.
+// again, nor unmounted and mounted again, while one request is in progress. It is not down for longer than reclaim_age.
 package quorum

@@ -37,7 +37,9 @@ func (p *Pass) UpdateMembership(ctx context.Context, j *Job, syncFully func(cont
 	}
 	for _, lagging := range all {
 		to := devs[slices.IndexFunc(devs, func(d *ring.Device) bool { return d.ID == lagging.ID })]
-		joined, err := m.CatchUp(lagging, func() error { return syncFully(ctx, to) })
+		joined, err := m.CatchUp(lagging, func() error {
+			return j.Device.WhileMounted(j.Policy, func() error { return syncFully(ctx, to) })
+		})
 		if rare.SeatRegained.HitIf(joined); err != nil {
 			p.daemon.Log(ctx, slog.LevelInfo, "cannot yet catch up a new voter", append(j.LogAttrs(), slog.String("node", to.ReplicationAddr()+"/"+to.Device), slog.Any("error", err))...)
 		}

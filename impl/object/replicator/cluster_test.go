@@ -57,6 +57,8 @@ type cluster struct {
 }
 
 type node struct {
+	wrapFS func(host.FS) host.FS // of the replicator; may be nil
+
 	c          *cluster
 	i          int
 	ip         string
@@ -221,6 +223,9 @@ func (n *node) tryPass(ctx context.Context, options ...string) error {
 	if n.replicator == nil || len(options) > 0 {
 		h := n.host("object-replicator")
 		h.Rsync = n.rsync
+		if n.wrapFS != nil {
+			h.FS = n.wrapFS(h.FS)
+		}
 		opts := n.section("object-replicator", strings.Join(options, "\n"))
 		r, err := replicator.New(h, n.c.sw, opts, n, &event.Sink{
 			Count: func(e event.Count) { n.recordEvent(fmt.Sprint(e.Name, " ", e.Value)) }, Timing: func(e event.Timing) { n.recordEvent(e.Name) },

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"path"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
+	"apus/sim/disk"
 )
 
 // vote sends the node a VOTE request for a partition.
@@ -150,4 +152,45 @@ func TestCatchUpSendsBackdatedTombstone(t *testing.T) {
 			}
 		})
 	}
+}
+
+// absentForListings is a file system whose device is unmounted during each listing of dir.
+type absentForListings struct {
+	host.FS
+	machine *disk.Machine
+	dir     string
+}
+
+func (f absentForListings) ReadDir(name string) ([]fs.DirEntry, error) {
+	if name != f.dir {
+		return f.FS.ReadDir(name)
+	}
+	f.machine.DropOut("/srv/node/d1", disk.KeepAll)
+	return nil, fs.ErrNotExist
+}
+
+func TestNoCatchUpFromDeviceThatWasAbsent(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, ringOf(3, 0, 1, 2))
+		defer c.close()
+		_, part := c.path("o")
+		c.makeVoters(part)
+		holder, stale, emptied := c.nodes[0], c.nodes[1], c.nodes[2]
+		holder.put("o", 1, "body")
+		emptied.stop()
+		emptied.emptyDisk(2)
+		emptied.serve()
+		holder.wrapFS = func(fsys host.FS) host.FS {
+			return absentForListings{fsys, holder.machine, fmt.Sprint("/srv/node/d1/objects/", part)}
+		}
+		for _, wantVoter := range []bool{false, true} {
+			for _, n := range []*node{stale, holder, stale, holder} {
+				n.pass("sync_method = ssync")
+			}
+			if got := emptied.vote(part, caspaxos.Request{Op: caspaxos.OpQuery}).Joined; got != wantVoter {
+				t.Fatalf("the node is a voter: %v; its GET returns %d", got, emptied.do("GET", "o", 0, ""))
+			}
+			holder.wrapFS = nil
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
+	"path"
 	"strconv"
 
 	"apus/impl/host"
@@ -152,6 +153,16 @@ func (d *Device) VotePartition(p *policy.Policy, partition uint32, a *caspaxos.R
 	}
 	err = d.updateBallots(b, func(m *caspaxos.VoterState) { resp = m.Handle(a, "", caspaxos.State{}, swift.Timestamp{}) })
 	return resp, wrapError(op, file, err)
+}
+
+// WhileMounted is host.WhileMounted for a device that has voting state in a policy.
+func (d *Device) WhileMounted(p *policy.Policy, do func() error) error {
+	return host.WhileMounted(d.fs, path.Join(path.Dir(d.ballotsFile(p, 0)), lockFile), host.ReadWrite|host.Create, func() error {
+		if err := d.prepare(); err != nil { // after an earlier remount
+			return err
+		}
+		return do()
+	})
 }
 
 // noName is a placeholder that matches no object hash.

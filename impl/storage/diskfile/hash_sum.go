@@ -92,6 +92,9 @@ func (d *Device) HashSum(ctx context.Context, p *policy.Policy, partition uint32
 		return HashSum{}, err
 	}
 	out := HashSum{Sum: SumHashes(hashes), Suffixes: len(hashes), Hashes: hashes, Hashed: r.hashed, Full: r.full}
+	if len(hashes) == 0 { // the device may have been absent for a moment
+		return out, nil
+	}
 	if after, _, err := d.hashVersion(part); err == nil && after == before && stable && out.Sum != "" && before.size > 0 {
 		d.sums.put(part, knownSum{before, out.Sum, out.Suffixes})
 	}

@@ -57,8 +57,11 @@ func (r *rehash) do(ctx context.Context) (map[string]string, error) {
 	if err := r.dev.flushInvalidations(r.part); err != nil {
 		return nil, wrapError(op, r.part, err)
 	}
-	for range hashAttempts {
+	for attempt := range hashAttempts {
 		saved, err := r.run(ctx)
+		if errors.Is(err, host.ErrUnmounted) && attempt == 0 { // or the partition has been reverted
+			continue
+		}
 		if notExist(err) {
 			return map[string]string{}, nil
 		}
@@ -106,7 +109,10 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 			r.table = noHashes()
 		}
 	}
-	hasLockFile := err == nil
+	if err != nil { // a full or read-only device may have no lock file
+		_, err = r.dev.fs.Stat(path.Join(r.part, lockFile))
+	}
+	hasLockFile := !notExist(err)
 	known := r.table
 	r.table.valid = known.valid && !r.all
 	changed, err := r.markStale()
@@ -115,7 +121,13 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 	}
 	if stale := slices.DeleteFunc(r.table.sorted(), func(s string) bool { return r.table.suffixes[s] != "" }); len(stale) > 0 {
 		changed = true
-		if err := r.hashSuffixes(ctx, stale, hasLockFile); err != nil {
+		hash := func() error { return r.hashSuffixes(ctx, stale) }
+		if hasLockFile { // a table without the suffixes of an absent device would hide their objects from replication
+			err = host.WhileMounted(r.dev.fs, path.Join(r.part, lockFile), host.ReadOnly, hash)
+		} else {
+			err = hash()
+		}
+		if err != nil {
 			return false, err
 		}
 	}
@@ -141,16 +153,8 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 	return saved, err
 }
 
-// hashSuffixes updates the table. It fails if the device is unmounted meanwhile, because directories then
-// appear to be missing, and a table without them would hide their objects from replication.
-func (r *rehash) hashSuffixes(ctx context.Context, suffixes []string, hasLockFile bool) error {
-	checkMounted := func() error { return nil }
-	if lock, err := r.dev.fs.OpenFile(path.Join(r.part, lockFile), host.ReadOnly, 0); err == nil {
-		defer lock.Close() // nothing was read
-		checkMounted = func() error { return checkSameFile(lock, lock.Name()) }
-	} else if hasLockFile { // a full or read-only device may have none
-		return err
-	}
+// hashSuffixes updates the table.
+func (r *rehash) hashSuffixes(ctx context.Context, suffixes []string) error {
 	for _, s := range suffixes {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -159,9 +163,6 @@ func (r *rehash) hashSuffixes(ctx context.Context, suffixes []string, hasLockFil
 		h, err := r.hashSuffix(path.Join(r.part, s))
 		switch {
 		case errors.Is(err, errNoSuffix):
-			if err := checkMounted(); err != nil { // at once, since a lazily unmounted device returns with the same files
-				return err
-			}
 			delete(r.table.suffixes, s)
 		case err != nil:
 			r.warn("cannot hash a suffix", path.Join(r.part, s), err)
@@ -169,7 +170,7 @@ func (r *rehash) hashSuffixes(ctx context.Context, suffixes []string, hasLockFil
 			r.table.suffixes[s] = h
 		}
 	}
-	return checkMounted()
+	return nil
 }
 
 // recentWriteWindow is how long after a write its invalidation may still be pending.
