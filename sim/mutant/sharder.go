@@ -58,6 +58,6 @@ func sharderBugs() []Mutant {
 		foundWithPlan(missedShards, "sharder-update-creates-shard", "an object update creates an empty replica of a shard, which listings then use (#1881210)", "shards/auto-created",
 			Edit{"impl/container/container.go", ` && !strings.HasPrefix(account, ".shards_")`, ""}),
 		foundWithPlan(missedRows(), "sharder-ignores-peer-rows", "a range is marked as cleaved without the rows that only the other replicas have", "shards/unreplicated",
-			Edit{dir + "cleave_range.go", "c.fromMajority && c.switchesListings()", "false"}),
+			Edit{dir + "cleave_range.go", "(c.fromMajority || c.isStrong()) && c.switchesListings()", "false"}),
 	}
 }

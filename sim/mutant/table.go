@@ -267,9 +267,7 @@ func lifetimeBugs() []Mutant {
 			Scenario: "random", Property: "integrity/expired",
 			Options: map[string]string{"profile": "calm"},
 			Edits: []Edit{{
-				"impl/storage/diskfile/open.go",
-				"		if !opt.Expired && secs <= opt.Now.Ticks()/swift.TicksPerSecond {\n",
-				"		if !opt.Expired && secs+3 <= opt.Now.Ticks()/swift.TicksPerSecond {\n",
+				"impl/storage/diskfile/open_cached.go", "m.DeleteAt() <= opt.Now", "m.DeleteAt()+3 <= opt.Now",
 			}},
 		}, {
 			Name:     "archived-under-one-name",

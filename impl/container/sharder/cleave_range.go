@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"apus/impl/container/syncstore"
@@ -52,7 +53,7 @@ func (c *cleaving) run(ctx context.Context) error {
 		return err
 	}
 	var incomplete error
-	if c.fromMajority && c.switchesListings() {
+	if (c.fromMajority || c.isStrong()) && c.switchesListings() {
 		incomplete = c.copyPeerRows(ctx)
 	}
 	if c.local == nil {
@@ -273,12 +274,11 @@ func (c *cleaving) replicate(ctx context.Context) error {
 	synced, err := c.session.Replicate(ctx, c.localReplica, c.localID)
 	c.replicationTime[c.replica.File] += watch.Elapsed().Seconds()
 	_, nodes := c.nodesOf(c.shard.Path())
-	need := c.quorum(len(nodes), c.shard.State != broker.ShardCreated)
-	if c.needsAllPrimaries() {
-		need = len(nodes)
+	if need := c.quorum(len(nodes), c.shard.State != broker.ShardCreated); err == nil && len(synced) < need {
+		err = fmt.Errorf("%d primaries have the rows of the shard, %d are required", len(synced), need)
 	}
-	if err == nil && synced < need {
-		err = fmt.Errorf("%d primaries have the rows of the shard, %d are required", synced, need)
+	if err == nil && c.isStrong() && len(synced) < len(nodes) {
+		err = c.send(ctx, request{method: http.MethodHead, to: c.shard.Path(), only: synced, vote: true}).quorumOfVoters()
 	}
 	return err
 }

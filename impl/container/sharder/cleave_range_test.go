@@ -1,12 +1,15 @@
 package sharder
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/db/broker"
+	"apus/impl/db/voters"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/policy"
 )
 
@@ -35,13 +38,12 @@ func TestBulkLoadWhileReplicatorRemovesHandoff(t *testing.T) {
 	}
 }
 
-func TestStrongRowsMustReachAllPrimaries(t *testing.T) {
-	for _, strong := range []bool{false, true} {
+// One of two primaries is a quorum in Swift. Here it must also be a quorum of voters.
+func TestStrongRowsMustReachQuorumOfVoters(t *testing.T) {
+	for _, isOnlyVoter := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, n, own := t.Context(), newCluster(t).nodes[0], rootRange(broker.ShardSharding)
-			policies, err := policy.NewSet([]policy.Policy{{Name: "zero", Default: true, Strong: strong}})
-			require.NoError(t, err)
-			n.swift.Policies = policies
+			n := newClusterWith(t, policy.Policy{Name: "zero", Default: true, Strong: true}).nodes[0]
+			ctx, own := t.Context(), rootRange(broker.ShardSharding)
 			shard := child(own, 10, "", "", broker.ShardCreated, 1)
 			n.create(root, []broker.ShardRange{own, shard})
 			n.nodes[1].stop()
@@ -49,11 +51,19 @@ func TestStrongRowsMustReachAllPrimaries(t *testing.T) {
 			require.NoError(t, err)
 			defer session.Close()
 			v := &visit{pass: &pass{Sharder: n.sharder, session: session, pool: n.pool, tally: newTally(nil)}, state: n.state(root)}
+			if partition, _ := v.nodesOf(shard.Path()); isOnlyVoter {
+				m := &caspaxos.Maintainer{IDs: []int{0}, Bootstrap: true, Send: func(_ int, req *caspaxos.Request) (caspaxos.Response, bool) {
+					resp, err := voters.Device{FS: v.host.FS, Path: "/srv/d0"}.Vote(fmt.Sprint(partition), req)
+					return resp, err == nil
+				}}
+				_, err := m.Advance()
+				require.NoError(t, err)
+			}
 			c := &cleaving{visit: v, shard: shard}
 			require.NoError(t, c.openLocal(ctx, true))
-			require.Equal(t, strong, c.replicate(ctx) != nil, "cleaved rows")
+			require.Equal(t, isOnlyVoter, c.replicate(ctx) == nil, "cleaved rows")
 			rows := []broker.Item{broker.ObjectItem(1, broker.Object{Name: "a", CreatedAt: at(2).Normal()})}
-			require.Equal(t, strong, (&mover{visit: v}).sendRows(ctx, shard.Path(), rows) != nil, "misplaced rows")
+			require.Equal(t, isOnlyVoter, (&mover{visit: v}).sendRows(ctx, shard.Path(), rows) == nil, "misplaced rows")
 		})
 	}
 }

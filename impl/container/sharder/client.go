@@ -17,6 +17,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/db/broker"
 	"apus/impl/db/replication"
+	"apus/impl/lib/quorum"
 	"apus/impl/ring"
 	"apus/impl/swift"
 )
@@ -41,11 +42,16 @@ type request struct {
 	oneReplica bool
 	// handoffs also sends it to as many handoffs as there are primaries.
 	handoffs bool
+	// only, if not empty, takes the place of the primaries.
+	only []*ring.Device
+	// vote asks for the nodes' votes; see package quorum.
+	vote bool
 }
 
 // responses holds the bodies of the successful responses to a request, and the errors of the others.
 type responses struct {
 	bodies    [][]byte
+	votes     []quorum.Vote // in the successful ones
 	primaries int
 	err       error
 	absent    bool // every node responded with 404
@@ -64,9 +70,21 @@ func (r responses) quorum() error {
 	return r.err
 }
 
+// quorumOfVoters returns nil if a quorum of voters succeeded. Strong listings read such a quorum, which
+// after a ring change need not overlap a quorum of the primaries.
+func (r responses) quorumOfVoters() error {
+	if quorum.Exists(r.votes) {
+		return nil
+	}
+	return errors.Join(errors.New("no quorum of voters has the rows"), r.err)
+}
+
 // send sends a request to all primaries concurrently.
 func (p *pass) send(ctx context.Context, r request) responses {
 	partition, nodes := p.nodesOf(r.to)
+	if len(r.only) > 0 {
+		nodes = r.only
+	}
 	if r.oneReplica {
 		nodes = []*ring.Device{nodes[rand.IntN(len(nodes))]}
 	}
@@ -83,6 +101,10 @@ func (p *pass) send(ctx context.Context, r request) responses {
 		swift.BackendRecordType: {"shard"}, swift.BackendAutoCreate: {"false"}, swift.BackendAllowReservedNames: {"true"},
 	}
 	maps.Copy(h, r.header)
+	if r.vote {
+		h.Set(quorum.Header, "0")
+	}
+	votes := make([]quorum.Vote, len(nodes))
 	bodies, errs := make([][]byte, len(nodes)), make([]error, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {
@@ -94,7 +116,7 @@ func (p *pass) send(ctx context.Context, r request) responses {
 			req.Body, req.ContentLength = bytes.NewReader(r.body), int64(len(r.body))
 		}
 		wg.Go(func() {
-			if bodies[i], errs[i] = p.do(ctx, req); errs[i] != nil {
+			if bodies[i], votes[i], errs[i] = p.do(ctx, req); errs[i] != nil {
 				errs[i] = fmt.Errorf("%s %s on %s/%s: %w", r.method, swift.QuotePath(r.to.String()), req.Addr, node.Device, errs[i])
 			}
 		})
@@ -104,22 +126,23 @@ func (p *pass) send(ctx context.Context, r request) responses {
 	result.absent = !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, statusError(http.StatusNotFound)) })
 	for i, body := range bodies {
 		if errs[i] == nil {
-			result.bodies = append(result.bodies, body)
+			result.bodies, result.votes = append(result.bodies, body), append(result.votes, votes[i])
 		}
 	}
 	return result
 }
 
-func (p *pass) do(ctx context.Context, req *backend.Request) ([]byte, error) {
+func (p *pass) do(ctx context.Context, req *backend.Request) ([]byte, quorum.Vote, error) {
 	resp, err := p.session.Client().Do(ctx, req)
 	if err != nil {
-		return nil, err
+		return nil, quorum.Vote{}, err
 	}
+	vote, _ := quorum.Parse(resp.Header) // zero if there is none
 	body, err := resp.ReadAll(maxResponseSize)
 	if err == nil && !resp.OK() {
 		err = statusError(resp.Status)
 	}
-	return body, err
+	return body, vote, err
 }
 
 // putRanges merges shard ranges into a quorum of the replicas of a container.

@@ -42,9 +42,13 @@ type node struct {
 }
 
 func newCluster(t *testing.T) *cluster {
+	return newClusterWith(t, policy.Policy{Name: "zero", Default: true})
+}
+
+func newClusterWith(t *testing.T, p policy.Policy) *cluster {
 	hasher, err := swift.NewHasher("", "changeme")
 	require.NoError(t, err)
-	policies, err := policy.NewSet([]policy.Policy{{Name: "zero", Default: true}})
+	policies, err := policy.NewSet([]policy.Policy{p})
 	require.NoError(t, err)
 	c := &cluster{T: t, swift: &config.Swift{Hasher: hasher, Policies: policies, Limits: swift.DefaultLimits()}}
 	var devices []*ring.Device

@@ -138,9 +138,12 @@ func (m *mover) sendRows(ctx context.Context, to swift.Path, items []broker.Item
 	if err != nil {
 		return err
 	}
-	r := m.send(ctx, request{method: "UPDATE", to: to, header: http.Header{swift.BackendRecordType: {"object"}}, body: body})
-	if m.needsAllPrimaries() || slices.ContainsFunc(items, m.isOldTombstone) {
+	r := m.send(ctx, request{method: "UPDATE", to: to, header: http.Header{swift.BackendRecordType: {"object"}}, body: body, vote: m.isStrong()})
+	if slices.ContainsFunc(items, m.isOldTombstone) {
 		return r.err
+	}
+	if m.isStrong() && r.err != nil {
+		return r.quorumOfVoters()
 	}
 	return r.quorum()
 }

@@ -34,9 +34,7 @@ type visit struct {
 	rootBehind bool // the root has an older version of the own range
 }
 
-// needsAllPrimaries reports whether rows may leave the container only once every primary of their shard has them. Strong
-// listings read a quorum of voters, which after a ring change need not overlap a quorum of the primaries.
-func (v *visit) needsAllPrimaries() bool { return v.swift.Policies.IsStrong(v.info.Policy) }
+func (v *visit) isStrong() bool { return v.swift.Policies.IsStrong(v.info.Policy) }
 
 func (p *pass) visit(ctx context.Context, replica replicator.Replica) {
 	v := &visit{pass: p, replica: replica, db: p.pool.ContainerFile(replica.File), log: p.host.Log.With("db", replica.File)}

@@ -25,7 +25,7 @@ type dbTask struct {
 	wrongPart  bool                    // it is stored in another partition
 	maybeSelf  bool                    // one of nodes may be the device that it is on
 	nodes      []*ring.Device          // primaries of homePart
-	synced     int                     // the number of nodes that are up to date
+	synced     []*ring.Device          // the nodes that are up to date
 	// forSharder is set for [Session.Replicate].
 	forSharder bool
 }
@@ -66,7 +66,7 @@ func (s *dbTask) run(ctx context.Context) (o outcome, err error) {
 	o = summarize(results)
 	for _, node := range s.nodes {
 		if node == s.device && !s.wrongPart || slices.ContainsFunc(results, func(x *peer) bool { return x.node == node && x.ok }) {
-			s.synced++
+			s.synced = append(s.synced, node)
 		}
 	}
 	if s.db.container != nil && !s.forSharder {

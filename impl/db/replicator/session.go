@@ -93,15 +93,15 @@ func (s *Session) task(r Replica) *dbTask {
 }
 
 // Replicate replicates a database as a replication pass would, but regardless of max_diffs. It
-// returns the number of primaries that are now up to date, including the replica itself. If id
+// returns the primaries that are now up to date, including the replica itself. If id
 // is not empty, the database must have that ID.
-func (s *Session) Replicate(ctx context.Context, r Replica, id string) (synced int, err error) {
+func (s *Session) Replicate(ctx context.Context, r Replica, id string) (synced []*ring.Device, err error) {
 	s.p.tally.add("attempts", func(s *Stats) *int64 { return &s.Attempted })
 	t := s.task(r)
 	t.db.RequireID(id)
 	t.forSharder = true
 	if _, err := t.run(ctx); err != nil {
-		return 0, err
+		return nil, err
 	}
 	return t.synced, nil
 }
