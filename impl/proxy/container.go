@@ -41,9 +41,9 @@ func (c *call) account() *info.AccountInfo {
 
 // missingAccount returns an error response if the account does not exist or is unreachable,
 // and nil otherwise.
-func missingAccount(a *info.AccountInfo) *web.Response {
+func (c *call) missingAccount(a *info.AccountInfo) *web.Response {
 	switch {
-	case a.Status >= 500:
+	case a.Status >= 500, !a.Exists && a.Status != http.StatusGone && c.mayExistInStrongPolicy():
 		return web.NewResponse(http.StatusServiceUnavailable)
 	case !a.Exists:
 		return web.NewResponse(http.StatusNotFound)
@@ -62,11 +62,7 @@ func readContainer(c *call) *web.Response {
 		if !a.Exists && a.Unconfirmed && info.RequiresMajority(c.req) {
 			a = info.ConfirmedAccount(c.ctx, c.Server, c.req, c.path.Account)
 		}
-		if errResp := missingAccount(a); errResp != nil {
-			if errResp.Status == http.StatusNotFound && a.Status != http.StatusGone && c.mayExistInStrongPolicy() {
-				errResp.Discard()
-				errResp = web.NewResponse(http.StatusServiceUnavailable)
-			}
+		if errResp := c.missingAccount(a); errResp != nil {
 			if a.Unconfirmed && errResp.Status == http.StatusNotFound {
 				errResp.Header.Set(info.Unconfirmed, "true")
 			}
@@ -241,7 +237,7 @@ func putContainer(c *call) *web.Response {
 	} else if a.Exists && a.ContainerCount == 0 && c.opts.accountAutocreate && c.accountIsIncomplete() {
 		c.createAccount() // if it fails, so may the container's PUT
 	}
-	if errResp := missingAccount(a); errResp != nil {
+	if errResp := c.missingAccount(a); errResp != nil {
 		return errResp
 	}
 	if errResp := c.checkContainerCount(a); errResp != nil {
@@ -273,7 +269,7 @@ func postContainer(c *call) *web.Response {
 	if errResp := c.prepareWrite(); errResp != nil {
 		return errResp
 	}
-	if errResp := missingAccount(c.account()); errResp != nil {
+	if errResp := c.missingAccount(c.account()); errResp != nil {
 		return errResp
 	}
 	if c.req.Header.Get(merge.CancelDeletion) != "" {
@@ -296,7 +292,7 @@ func postContainer(c *call) *web.Response {
 }
 
 func deleteContainer(c *call) *web.Response {
-	if errResp := missingAccount(c.account()); errResp != nil {
+	if errResp := c.missingAccount(c.account()); errResp != nil {
 		return errResp
 	}
 	r, errResp := c.reserve(merge.ReserveToDelete)

@@ -137,6 +137,7 @@ func TestLostAccountHidesNoStrongContainer(t *testing.T) {
 	for path, want := range map[string]int{"/c": 503, "/c/o": 503, "/other": 404, "/other/o": 404} {
 		assert.Equal(t, want, a.do(t, "GET", path, nil).status, path)
 	}
+	assert.Equal(t, 503, a.do(t, "DELETE", "/c", nil).status)
 }
 
 func TestStrongWriteIgnoresLowRequestNodeCount(t *testing.T) {
