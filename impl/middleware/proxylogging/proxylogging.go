@@ -20,6 +20,7 @@ package proxylogging
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"math"
@@ -88,6 +89,9 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	resp := f.next.Serve(ctx, req)
 	done = true
 	x.recordResponse(req, resp)
+	if resp.Status == http.StatusServiceUnavailable && errors.Is(ctx.Err(), context.Canceled) {
+		x.status = 499 // the client's disconnect has canceled the backend requests
+	}
 	return resp
 }
 

@@ -521,3 +521,13 @@ func TestLogInfoOfSubrequests(t *testing.T) {
 		t.Errorf("the client's line: %s", line)
 	}
 }
+
+func TestDisconnectBeforeResponse(t *testing.T) {
+	f := build(t, "log_msg_template = {status_int} {wire_status_int}")
+	ctx, disconnect := context.WithCancel(t.Context())
+	disconnect()
+	f.Filter(filtertest.NewNext(filtertest.Respond(503, ""))).Serve(ctx, filtertest.Request("GET", "/v1/a")).Discard()
+	if got := onlyLine(t, f); got != "499 503" {
+		t.Errorf("line %q", got)
+	}
+}
