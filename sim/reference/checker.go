@@ -486,6 +486,7 @@ func (x *execution) run() Result {
 		keepsVersion := got.Status == http.StatusPreconditionFailed && x.state().Versioning != "" && x.inFlux()
 		x.indefinite = x.indefinite || got.Status == http.StatusConflict && x.contended() || keepsVersion
 	}
+	x.learnRequestedID()
 	want := rules[x.Kind](x)
 	if (x.Bulk || x.Kind == DeleteSLO && !x.Async) && x.Swift && want.Status == http.StatusNotFound {
 		return success()

@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -147,5 +148,16 @@ func (x *execution) learnIDs(all []Entry, steps map[int]int) {
 			x.require(id != Null)
 			x.update(func(b *Bucket) { b.updateVersion(e.Key, steps[i], func(v *Version) { v.ID = id }) })
 		}
+	}
+}
+
+// learnRequestedID may give a version the ID that a request uses for it, if only other states have learned that from a listing.
+func (x *execution) learnRequestedID() {
+	if x.VersionID == "" || x.VersionID == Null {
+		return
+	}
+	key := cmp.Or(x.Source, x.Key)
+	if _, ok := x.state().Keys[key].find(func(v Version) bool { return v.Step == x.Version && v.ID == "" }); ok && x.maybe() {
+		x.update(func(b *Bucket) { b.updateVersion(key, x.Version, func(v *Version) { v.ID = x.VersionID }) })
 	}
 }
