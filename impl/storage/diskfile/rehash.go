@@ -163,6 +163,9 @@ func (r *rehash) hashSuffixes(ctx context.Context, suffixes []string) error {
 		h, err := r.hashSuffix(path.Join(r.part, s))
 		switch {
 		case errors.Is(err, errNoSuffix):
+			if _, err := r.dev.fs.Stat(r.part); notExist(err) { // WhileMounted misses a lazy unmount before Linux 5.8
+				return host.ErrUnmounted
+			}
 			delete(r.table.suffixes, s)
 		case err != nil:
 			r.warn("cannot hash a suffix", path.Join(r.part, s), err)
