@@ -186,8 +186,11 @@ func Container(ctx context.Context, next web.Handler, req *web.Request, account,
 		switch {
 		case a.Status >= 500:
 			return &ContainerInfo{Status: a.Status}
-		case common != nil && a.Status == http.StatusNotFound && headContainer(ctx, next, req, account, container, state, false).Status != http.StatusNotFound:
-			return &ContainerInfo{Status: http.StatusServiceUnavailable} // the account servers are stale
+		case common != nil && a.Status == http.StatusNotFound: // the account servers may be stale
+			if c := headContainer(ctx, next, req, account, container, state, false); c.Status != http.StatusNotFound {
+				return c
+			}
+			fallthrough
 		case !a.OK():
 			return &ContainerInfo{Unconfirmed: a.Unconfirmed}
 		}

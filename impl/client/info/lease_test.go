@@ -169,14 +169,14 @@ func TestContainerSettingsAreLeased(t *testing.T) {
 func TestCachedMissingAccountHidesNoStrongContainer(t *testing.T) {
 	policies, err := policy.NewSet([]policy.Policy{{Name: "strong", Default: true, Strong: true}})
 	require.NoError(t, err)
-	b, cache := &backend{status: map[string]int{"/v1/a": 404, "/v1/a/c": 204}}, newCache()
+	b, cache := &backend{status: map[string]int{"/v1/a": 404, "/v1/a/c": 404}}, newCache()
 	exists := func() bool {
 		req := client(cache)
 		cacheOf(req).common = &Common{Policies: policies}
 		return Container(t.Context(), b, req, "a", "c").OK()
 	}
 	require.False(t, exists())
-	b.status["/v1/a"] = 204
+	b.status["/v1/a"], b.status["/v1/a/c"] = 204, 204
 	require.True(t, exists())
 }
 
