@@ -106,7 +106,7 @@ func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint
 // syncFully brings all databases of a partition up to date on another device.
 func (p *pass) syncFully(ctx context.Context, self *ring.Device, number uint32, to *ring.Device) (err error) {
 	dir := &datadir{pass: p, device: self, root: path.Join(p.devices.Root, self.Device, p.kind.datadir)}
-	jobs := dir.databases(ctx, &partition{number: number}, func() { err = errors.New("a directory cannot be read") })
+	jobs := dir.databases(ctx, &partition{number: number}, func() { err = errors.New("a directory cannot be read, or a hidden database cannot be restored") })
 	for _, j := range jobs {
 		if err != nil {
 			break

@@ -69,7 +69,8 @@ func (d *datadir) partition(ctx context.Context, number uint32) []job {
 	return d.pass.skipUnchanged(ctx, jobs)
 }
 
-// databases returns a job for each database of a partition. It calls failed for each directory that it cannot read.
+// databases returns a job for each database of a partition. It calls failed for each directory that it cannot read,
+// and each hidden database that it cannot restore.
 func (d *datadir) databases(ctx context.Context, part *partition, failed func()) (jobs []job) {
 	list := func(dir string) []string {
 		names, err := d.pass.readDir(dir)
