@@ -1,7 +1,7 @@
 // Package statcache caches what has been read from a file or directory for as long as it keeps its
 // [host.Version]. Every hit is validated by a Stat, so changes by other processes are seen at once.
 //
-// A value is cached from the second read on. A name that is read only once therefore costs no extra system call.
+// A value is cached by its third read within MaxAge. A name that is read less often costs no extra system call.
 package statcache
 
 import (
@@ -14,6 +14,8 @@ import (
 const (
 	// maxEntries bounds a cache, which is emptied when it is full.
 	maxEntries = 4096
+	// uncachedReads is the number of reads within MaxAge that are only counted.
+	uncachedReads = 2
 	// MaxAge bounds the time for which a cached value hides bit rot or the shutdown of an ext4 file system,
 	// which change no version.
 	MaxAge = 10 * time.Second
@@ -26,7 +28,8 @@ type Cache[V any] struct {
 }
 
 type entry[V any] struct {
-	value   *V // nil after the first read
+	value   *V // nil while reads are only counted
+	reads   int
 	version host.Version
 	age     host.Stopwatch
 }
@@ -34,12 +37,12 @@ type entry[V any] struct {
 // Get returns the cached value if it is current. Otherwise the caller reads the value, and may then
 // pass it to Put with the returned version.
 func (c *Cache[V]) Get(fsys host.FS, name string) (value *V, version host.Version) {
-	e, ok := c.lookUp(name)
-	if !ok {
+	e := c.lookUp(name)
+	if e.reads < uncachedReads {
 		return nil, version
 	}
 	version = host.VersionOf(fsys, name)
-	if e.value != nil && e.version == version && e.age.Elapsed() < MaxAge {
+	if e.value != nil && e.version == version {
 		return e.value, version
 	}
 	c.mu.Lock()
@@ -49,17 +52,18 @@ func (c *Cache[V]) Get(fsys host.FS, name string) (value *V, version host.Versio
 }
 
 // Peek returns the cached value, which may be outdated, or nil.
-func (c *Cache[V]) Peek(name string) *V {
-	e, _ := c.lookUp(name)
-	return e.value
-}
+func (c *Cache[V]) Peek(name string) *V { return c.lookUp(name).value }
 
 // Put stores a value that was read after Get had returned version. It drops a value that may be from a later
 // version, because a remount can bring the earlier one back.
 func (c *Cache[V]) Put(fsys host.FS, name string, version host.Version, value V) {
-	var e entry[V]
+	e := c.lookUp(name)
+	if e.reads == 0 {
+		e.age = host.StartStopwatch()
+	}
+	e.value, e.reads = nil, e.reads+1
 	if version != (host.Version{}) && version == host.VersionOf(fsys, name) {
-		e = entry[V]{new(value), version, host.StartStopwatch()}
+		e = entry[V]{new(value), uncachedReads, version, host.StartStopwatch()}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,9 +75,12 @@ func (c *Cache[V]) Put(fsys host.FS, name string, version host.Version, value V)
 	c.entries[name] = e
 }
 
-func (c *Cache[V]) lookUp(name string) (entry[V], bool) {
+// lookUp returns the zero value for a missing or expired entry.
+func (c *Cache[V]) lookUp(name string) entry[V] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e, ok := c.entries[name]
-	return e, ok
+	if e, ok := c.entries[name]; ok && e.age.Elapsed() < MaxAge {
+		return e
+	}
+	return entry[V]{}
 }

@@ -38,7 +38,7 @@ func TestInvalidation(t *testing.T) {
 		cachedAgain bool
 	}{
 		"a new version": {func(f *oneFile) { f.version.Change++ }, true},
-		"old age":       {func(*oneFile) { time.Sleep(MaxAge) }, true},
+		"old age":       {func(*oneFile) { time.Sleep(MaxAge) }, false},
 		"no version":    {func(f *oneFile) { f.version = host.Version{} }, false},
 		"an error":      {func(f *oneFile) { f.err = host.ErrIO }, false},
 	} {
@@ -46,7 +46,7 @@ func TestInvalidation(t *testing.T) {
 			var cache Cache[int]
 			f := &oneFile{version: host.Version{Change: 1}}
 			require.False(t, hits(&cache, f, "a"))
-			require.Zero(t, f.stats, "in the first read")
+			require.False(t, hits(&cache, f, "a"))
 			require.False(t, hits(&cache, f, "a"))
 			require.True(t, hits(&cache, f, "a"))
 			c.change(f)
@@ -54,6 +54,18 @@ func TestInvalidation(t *testing.T) {
 			require.Equal(t, c.cachedAgain, hits(&cache, f, "a"), name)
 		})
 	}
+}
+
+func TestRareReadsCostNoStat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cache Cache[int]
+		f := &oneFile{version: host.Version{Change: 1}}
+		for range 10 {
+			require.False(t, hits(&cache, f, "a"))
+			time.Sleep(MaxAge / uncachedReads)
+		}
+		require.Zero(t, f.stats)
+	})
 }
 
 func TestSizeIsBounded(t *testing.T) {

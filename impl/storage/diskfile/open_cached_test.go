@@ -32,7 +32,7 @@ func describeOpened(f *diskfile.File, err error) string {
 func wantCoherent(t *testing.T, w *world, now swift.Timestamp) {
 	t.Helper()
 	opt := diskfile.OpenOptions{Now: now}
-	for range 3 {
+	for range 4 {
 		cached := describeOpened(w.object(t).OpenCached(opt, true))
 		require.Equal(t, describeOpened(w.object(t).Open(opt)), cached)
 	}
@@ -104,13 +104,13 @@ func TestCachedMembershipFollowsOtherProcesses(t *testing.T) {
 			must(t, put(o, stamp(1), "body"))
 			voteAt(t, o, 3, caspaxos.Request{Op: caspaxos.OpInit, By: "m"})
 			var before string
-			for range 3 {
+			for range 4 {
 				before = fmt.Sprint(o.Voter(3))
 			}
 			change(t, other, other.eighth(t, 1, 3, 0))
 			want := fmt.Sprint(other.eighth(t, 1, 3, 0).Voter(3))
 			require.NotEqual(t, before, want)
-			for range 3 {
+			for range 4 {
 				require.Equal(t, want, fmt.Sprint(o.Voter(3)))
 			}
 		})
