@@ -52,12 +52,8 @@ func (f *features) nested(ctx context.Context) ([]featureCase, error) {
 			from := len(dynamic.Content) + 10
 			return f.expectBody(ctx, static, harness.Header{"Range": fmt.Sprintf("bytes=%d-", from)}, 206, static.Content[from:])
 		}},
-		featureCase{name: "a dynamic one of static ones, which are read as they are stored", run: func(ctx context.Context) error {
-			return f.expectTruncated(ctx, outer.Path, len(static.Content)-1)
-		}},
-		featureCase{name: "the client leaves a dynamic one of static ones", run: func(ctx context.Context) error {
-			return f.AbortDownload(ctx, outer.Path, 1, nil)
-		}},
+		f.statusCase("409 to a DLO with an SLO as a segment", 409, "GET", outer.Path, "", nil),
+		f.statusCase("409 to a range of a DLO with an SLO as a segment", 409, "GET", outer.Path, "", harness.Header{"Range": "bytes=0-4"}),
 	), errors.Join(err, putErr)
 }
 
