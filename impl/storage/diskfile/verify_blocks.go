@@ -3,7 +3,6 @@ package diskfile
 import (
 	"fmt"
 	"hash/crc32"
-	"sync"
 
 	"apus/impl/lib/ec"
 )
@@ -27,42 +26,26 @@ func (v *blockVerifier) verify(start, end int64) error {
 	if v.to >= end {
 		return nil
 	}
-	pooled := verifyBuffers.Get().(*[verifyBuffer]byte)
-	defer verifyBuffers.Put(pooled)
-	_, end = v.sums.blockAt(end - 1)
-	for in := (readAhead{buf: pooled[:], end: end}); v.to < end; {
-		if err := v.verifyNext(&in); err != nil {
+	pooled := copyBuffers.Get().(*[]byte)
+	defer copyBuffers.Put(pooled)
+	for v.to < end {
+		if err := v.verifyNext(*pooled); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// verifyBuffer fits the CPU cache, and lets small blocks share a system call.
-const verifyBuffer = 256 << 10
-
-var verifyBuffers = sync.Pool{New: func() any { return new([verifyBuffer]byte) }}
-
-// readAhead holds the bytes that have been read for the next blocks, up to position end.
-type readAhead struct {
-	buf, unread []byte
-	end         int64
-}
-
 // verifyNext verifies the block at v.to.
-func (v *blockVerifier) verifyNext(in *readAhead) error {
+func (v *blockVerifier) verifyNext(buf []byte) error {
 	start, end := v.sums.blockAt(v.to)
 	crc := v.sums.upTo(start)
 	var headerErr error
-	for pos := start; pos < end; {
-		if len(in.unread) == 0 {
-			in.unread = in.buf[:min(int64(len(in.buf)), in.end-pos)]
-			if n, err := v.b.f.file.ReadAt(in.unread, pos); n < len(in.unread) {
-				return v.b.readError(err)
-			}
+	for pos := start; pos < end; pos += int64(len(buf)) {
+		p := buf[:min(int64(len(buf)), end-pos)]
+		if n, err := v.b.f.file.ReadAt(p, pos); n < len(p) {
+			return v.b.readError(err)
 		}
-		p := in.unread[:min(int64(len(in.unread)), end-pos)]
-		in.unread, pos = in.unread[len(p):], pos+int64(len(p))
 		crc = crc32.Update(crc, castagnoli, p)
 		if v.headers != nil && headerErr == nil {
 			_, headerErr = v.headers.Write(p)
