@@ -76,10 +76,13 @@ func TestSizeIsBounded(t *testing.T) {
 	require.LessOrEqual(t, len(cache.entries), maxEntries)
 }
 
-func TestValueOfLaterVersionIsDropped(t *testing.T) {
-	var cache Cache[int]
-	f := &oneFile{version: host.Version{Change: 2}}
-	cache.Put(f, "a", host.Version{Change: 1}, 7)
-	f.version.Change = 1
-	require.False(t, hits(&cache, f, "a"))
+func TestValueReadDuringChangeIsDropped(t *testing.T) {
+	before, after := host.Version{Change: 1}, host.Version{Change: 2}
+	for _, current := range []host.Version{before, after} { // a remount can restore the earlier version
+		var cache Cache[int]
+		f := &oneFile{version: after}
+		cache.Put(f, "a", before, 7)
+		f.version = current
+		require.False(t, hits(&cache, f, "a"), current)
+	}
 }

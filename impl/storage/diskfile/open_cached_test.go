@@ -128,3 +128,17 @@ func TestCachedObjectIsVerified(t *testing.T) {
 	_, err = f.Body(diskfile.BodyOptions{})
 	require.True(t, diskfile.Quarantined(err), err)
 }
+
+func TestCachedMembershipHidesNoPromiseOfAnotherObject(t *testing.T) {
+	w := deviceWorld(t, device{noLog: true}, 1)
+	promised, neighbor := w.eighth(t, 0, 1, 0), w.eighth(t, 1, 1, 0)
+	voteAt(t, promised, 1, caspaxos.Request{Op: caspaxos.OpInit, By: "m"})
+	voteAt(t, promised, 1, caspaxos.Request{Op: caspaxos.OpPromise, Ballot: stamp(5), By: "a"})
+	for range 4 {
+		_, _, err := neighbor.Voter(1)
+		must(t, err)
+	}
+	_, promise, err := promised.Voter(1)
+	must(t, err)
+	require.Equal(t, stamp(5), promise.Ballot)
+}
