@@ -55,6 +55,7 @@ type run struct {
 	cluster     *cluster.Cluster
 	mode        string
 	consistency string
+	short       bool   // see LengthOption
 	outageKind  string // empty if each phase draws its own
 	// lostVoter reports that a device may have stopped voting, which leaves no room for another fault.
 	lostVoter     atomic.Bool
@@ -129,35 +130,10 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if r.cluster, err = cluster.New(w, r.clusterConfig()); err != nil {
 		return nil, err
 	}
-	if err = r.start(ctx); err == nil && r.mode == exhaustive {
-		err = r.enumerate(ctx)
+	if err = r.start(ctx); err == nil && r.short {
+		err = r.runShort(ctx)
 	} else if err == nil {
-		err = r.sample(ctx)
-	}
-	if err == nil && !r.failed() {
-		err = r.collectGarbage(ctx)
-	}
-	if err == nil && !r.failed() && r.skipped < harness.HealReclaimAge && w.Stream("at rest").IntN(2) == 0 {
-		r.checkNoResync(ctx)
-	}
-	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil {
-		err = r.playFinalScripts(ctx)
-	}
-	if err == nil && !r.failed() && r.fuzzes {
-		err = r.fuzz(ctx)
-	}
-	if err == nil && !r.failed() && r.watchesHealth {
-		err = r.checkLossIsReported(ctx)
-	} else if _, corrupts := r.task.(*diskLoss); err == nil && !r.failed() && (corrupts || !r.blockChecksums || w.Stream("rot at the end").IntN(3) == 0) {
-		err = r.rotOneNode(ctx)
-	} else if err == nil && !r.failed() && w.Stream("read-only disk").IntN(2) == 0 {
-		err = r.outlastTombstones(ctx)
-	}
-	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil && r.mode != calm {
-		r.playUnrepairedScripts(ctx)
-	}
-	if err == nil && !r.failed() && !r.watchesHealth && r.mode != calm {
-		err = r.playWithFewServers(ctx)
+		err = r.runFull(ctx)
 	}
 	r.task.abort()
 	if err != nil {
@@ -171,6 +147,50 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		r.report.Artifacts[trace.RequestsArtifact], err = trace.EncodeRequests(r.requests)
 	}
 	return r.report, err
+}
+
+// runFull runs all phases, and then the checks that need a repaired cluster.
+func (r *run) runFull(ctx context.Context) (err error) {
+	if r.mode == exhaustive {
+		err = r.enumerate(ctx)
+	} else {
+		err = r.sample(ctx)
+	}
+	if err == nil && !r.failed() {
+		err = r.collectGarbage(ctx)
+	}
+	if err == nil && !r.failed() && r.skipped < harness.HealReclaimAge && r.world.Stream("at rest").IntN(2) == 0 {
+		r.checkNoResync(ctx)
+	}
+	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil {
+		err = r.playFinalScripts(ctx)
+	}
+	if err == nil && !r.failed() && r.fuzzes {
+		err = r.fuzz(ctx)
+	}
+	if err == nil && !r.failed() && r.watchesHealth {
+		err = r.checkLossIsReported(ctx)
+	} else if _, corrupts := r.task.(*diskLoss); err == nil && !r.failed() && (corrupts || !r.blockChecksums || r.world.Stream("rot at the end").IntN(3) == 0) {
+		err = r.rotOneNode(ctx)
+	} else if err == nil && !r.failed() && r.world.Stream("read-only disk").IntN(2) == 0 {
+		err = r.outlastTombstones(ctx)
+	}
+	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil && r.mode != calm {
+		r.playUnrepairedScripts(ctx)
+	}
+	if err == nil && !r.failed() && !r.watchesHealth && r.mode != calm {
+		err = r.playWithFewServers(ctx)
+	}
+	return err
+}
+
+// runShort runs only the last phase, which has both the faults and the operator's task, on one bucket.
+func (r *run) runShort(ctx context.Context) error {
+	r.addBucket("script 0")
+	r.phasesEnded = phases - 1
+	p := r.drawPhase(phases)
+	p.age, p.first = 0, true
+	return r.runPhase(ctx, p)
 }
 
 // requestTimeout exceeds the longest time for which the proxy lets a client wait.
@@ -202,7 +222,7 @@ func (r *run) start(ctx context.Context) error {
 		r.updateVoters(ctx, 1)
 	}
 	err := r.endpoint.Prepare(ctx)
-	if err == nil && r.world.Stream("new accounts").IntN(3) == 0 {
+	if err == nil && !r.short && r.world.Stream("new accounts").IntN(3) == 0 {
 		err = r.createAccounts(ctx)
 	}
 	time.Sleep(cacheTime)

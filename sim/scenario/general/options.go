@@ -26,6 +26,7 @@ const (
 	HealthOption      = "health"  // whether the operator queries "apus health"
 	FuzzOption        = "fuzz"    // whether users send arbitrary requests at the end
 	S3ACLOption       = "s3_acl"  // whether S3 grants control access
+	LengthOption      = "length"  // "short" reduces a run to its last phase
 	// VaryOption is a list of numbers, each of which redraws one script or the faults of one phase.
 	VaryOption = "vary"
 )
@@ -60,7 +61,7 @@ func (r *run) readOptions() error {
 	r.mode = stratified(r.world, "mode", calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive, exhaustive)
 	name := stratified(r.world, "operator", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "rotation", "relink", "account", "keystone", "keystone")
 	_, named := r.world.Options[OperatorOption]
-	if named && r.mode == exhaustive {
+	if r.short = r.world.Options[LengthOption] == "short"; (named || r.short) && r.mode == exhaustive {
 		r.mode = budget
 	}
 	if r.world.Options[OutagesOption] != "" {
@@ -78,6 +79,7 @@ func (r *run) readOptions() error {
 		r.choice(OutagesOption, &r.outageKind, ofNodes, absence, blackouts, ofSpace),
 		r.choice(PolicyOption, &policy, "any", "coded"),
 		r.choice(CodeOption, &r.codeName, slices.Sorted(maps.Keys(codes))...),
+		r.choice(LengthOption, new(string), "full", "short"),
 		r.choice(FuzzOption, &fuzzing, "on", "off"),
 		r.choice(HealthOption, &health, "on", "off"),
 		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
@@ -98,6 +100,8 @@ func (r *run) readOptions() error {
 		return fmt.Errorf("the option %s is %s, which the mode %s rules out; set the option %s to %s", OutagesOption, r.outageKind, r.mode, ModeOption, beyond)
 	case health == "on" && fuzzing == "on": // the fuzzer leaves work for the daemons
 		return fmt.Errorf("the options %s and %s are both on; turn one off", HealthOption, FuzzOption)
+	case r.short && (r.mode == exhaustive || fuzzing == "on"):
+		return fmt.Errorf("the option %s is short, which rules out %s=%s and %s=on; remove one", LengthOption, ModeOption, exhaustive, FuzzOption)
 	case impossible && named:
 		return fmt.Errorf("the option %s is %s, which the options %s, %s and %s rule out; remove one", OperatorOption, name, ModeOption, ConsistencyOption, harness.EncryptionOption)
 	case impossible:
@@ -107,7 +111,7 @@ func (r *run) readOptions() error {
 		r.consistency = strong
 	}
 	r.task, r.onlyCoded = tasks[name](idle{r}), policy == "coded"
-	r.watchesHealth = r.mode != exhaustive && (r.world.Stratified("health", 10) == 0 || name == "disk" && r.world.Stream("health").IntN(2) == 0)
+	r.watchesHealth = r.mode != exhaustive && !r.short && (r.world.Stratified("health", 10) == 0 || name == "disk" && r.world.Stream("health").IntN(2) == 0)
 	r.watchesHealth = health == "on" || health == "" && fuzzing != "on" && r.watchesHealth
 	r.fuzzes = fuzzing == "on" || fuzzing == "" && !r.watchesHealth && r.world.Stratified("fuzzing", 3) == 0
 	r.rotSpreads = !r.fuzzes && r.world.Stream("rot spreads").IntN(3) == 0
@@ -157,6 +161,9 @@ func (r *run) readVariations() error {
 		}
 		rng := rand.New(rand.NewPCG(n, 0))
 		phase, bucket := 1+rng.IntN(phases), rng.IntN(buckets)
+		if r.short {
+			phase, bucket = phases, 0
+		}
 		if r.mode == exhaustive {
 			bucket %= scriptsPerRun
 			r.variations[pick(rng, faultsStream(bucket), scriptStream(bucket, 1))] = " " + text

@@ -49,6 +49,7 @@ func filterFaults() []message.Fault {
 // phase holds everything that happens beside the clients' requests during some turns.
 type phase struct {
 	number   int
+	first    bool   // the buckets are new
 	victim   string // the node that may fail within the budget
 	messages []message.Fault
 	// agreeing is the number of turns in which only sub-requests between filters fail. The replicas then
@@ -80,7 +81,7 @@ const day = 24 * time.Hour
 func (r *run) drawPhase(number int) *phase {
 	rng := r.stream(faultsStream(number))
 	p := &phase{
-		number: number, victim: pick(rng, r.cluster.Nodes()...).Name, messages: messageFaults(r.mode), blackouts: map[int]time.Duration{},
+		number: number, first: number == 1, victim: pick(rng, r.cluster.Nodes()...).Name, messages: messageFaults(r.mode), blackouts: map[int]time.Duration{},
 		idle: pick(rng, 0, 0, 15*time.Minute, 50*time.Hour, 5*day), cutMode: pick(rng, "drop", "drop", "random", "metadata"),
 	}
 	if r.readOrder != nil && rng.IntN(3) > 0 {
@@ -258,7 +259,7 @@ func (r *run) drawScripts(p *phase, aged bool) {
 			b = r.addBucket(fmt.Sprint("script ", i))
 		}
 		g := b.generator
-		if p.number > 1 && len(b.traps) > 0 { // failures have made the prediction wrong
+		if !p.first && len(b.traps) > 0 { // failures have made the prediction wrong
 			g.state, g.missed = b.checker.Prediction(), nil
 		}
 		g.rng = r.stream(scriptStream(i, p.number))
@@ -271,12 +272,12 @@ func (r *run) drawScripts(p *phase, aged bool) {
 // the faults and the daemons have done.
 func (g *generator) phaseScript(p *phase, aged bool) [][]round {
 	var first []round
-	if p.number > 1 && p.absence && g.oneIn(3) { // only the absent node misses it, so no other replica reports again
+	if !p.first && p.absence && g.oneIn(3) { // only the absent node misses it, so no other replica reports again
 		if first = g.tearDown(nil); first != nil {
 			return append(make([][]round, turnsPerPhase-1), first)
 		}
 	}
-	if p.number > 1 && (g.oneIn(3) || g.has(bucketOperations) && g.oneIn(2)) {
+	if !p.first && (g.oneIn(3) || g.has(bucketOperations) && g.oneIn(2)) {
 		first = g.tearDown(p.messages)
 	}
 	if first != nil && !g.state.Exists && g.oneIn(2) {

@@ -15,7 +15,7 @@ import (
 // leave so many possible states that the model would permit a wrong decision from one stale replica.
 func (r *run) addShortScripts(p *phase) {
 	lossy := slices.Contains(p.messages, message.Fault{Effect: message.Fail, Replicas: 1})
-	if p.number < phases || !lossy || r.features != nil || r.task.usesBudget() {
+	if p.first || !lossy || r.features != nil || r.task.usesBudget() {
 		return
 	}
 	add := func(names string, script func(*generator) []round) {
