@@ -479,3 +479,25 @@ func TestRepeatedConditionalDeleteSendsRow(t *testing.T) {
 	require.Equal(t, 404, remove("/c/o"))
 	require.NotContains(t, a.do(t, "GET", "/c", nil).body, `"o"`)
 }
+
+// A replicator with a newer ring has begun to replace the last primary.
+func TestReadCompletesConfigurationOfNewerRing(t *testing.T) {
+	a := scheme{2, 2, 1, "strong"}.start(t)
+	servers := a.codedObject(t, "data")
+	_, path, _ := strings.Cut(a.replicas(t, "/c/o")[0].path, "/sda")
+	id := func(server string) int { return int(server[len(server)-1] - '0') }
+	vote := func(server string, op caspaxos.Op, config *caspaxos.Config) (resp caspaxos.Response) {
+		text, err := json.Marshal(caspaxos.Request{Op: op, Device: id(server), Power: 2, Config: config})
+		require.NoError(t, err)
+		got := replica{a, server, "/sda" + path}.send(t, "VOTE", "", string(text), swift.BackendStoragePolicyIndex, "1", "X-Timestamp", stamp(0))
+		require.NoError(t, json.Unmarshal([]byte(got.body), &resp))
+		return resp
+	}
+	next := vote(servers[0], caspaxos.OpQuery, nil).Config
+	next.Epoch, next.Ring = next.Epoch+1, next.Ring+1
+	next.Members = append(slices.DeleteFunc(next.Members, func(m caspaxos.Member) bool { return m.ID == id(servers[3]) }), caspaxos.Member{ID: 99})
+	for _, s := range servers[:2] {
+		require.True(t, vote(s, caspaxos.OpJoin, next).Done)
+	}
+	require.Equal(t, "data", a.do(t, "GET", "/c/o", nil).body)
+}

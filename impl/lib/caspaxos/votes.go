@@ -61,6 +61,12 @@ func (v *Votes) NextStep() Step {
 	return Step{Ready, *latest, lagging}
 }
 
+// HasQuorum reports whether a majority has joined the newest configuration, which need not match the ring.
+func (v *Votes) HasQuorum() bool {
+	latest := v.latest()
+	return latest != nil && len(v.joined(latest)) >= swift.Majority(len(latest.Members))
+}
+
 // Stuck reports whether no step leads to a quorum although all primaries have responded. Devices
 // respond at different times, so a configuration that was created meanwhile appears to have too few
 // voters. Callers must therefore query again before they give up.

@@ -31,7 +31,7 @@ func (c *conditional) loadPrimaries() {
 const maxConfigRounds = 8
 
 // establishConfig reads the object's state and ensures that there is a voter configuration
-// able to decide. It returns nil if there is none.
+// able to decide. The configuration is nil if there is none, and the votes may then be nil too.
 func (c *conditional) establishConfig() (*caspaxos.Votes, *caspaxos.Config) {
 	for range maxConfigRounds {
 		v := c.collectVotes(caspaxos.OpQuery, nil, nil)
@@ -45,7 +45,7 @@ func (c *conditional) establishConfig() (*caspaxos.Votes, *caspaxos.Config) {
 		switch next.Op {
 		case caspaxos.Wait:
 			if c.includeLimited {
-				return nil, nil
+				return v, nil
 			}
 			c.includeLimited = true
 		case caspaxos.Ready:

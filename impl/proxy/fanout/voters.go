@@ -31,8 +31,8 @@ func (f *Fanout) EstablishVoters(ctx context.Context, nodes *Nodes, h http.Heade
 		Now: func() swift.Timestamp { return stamp }, TxnID: txn,
 	}}
 	c.loadPrimaries()
-	_, config := c.establishConfig()
-	return config != nil
+	votes, _ := c.establishConfig() // unlike a conditional write, a read can use the configuration of a newer ring
+	return votes != nil && votes.HasQuorum()
 }
 
 // widen returns the nodes with which a read that has found no quorum among tried may find one, or nil.
