@@ -10,6 +10,7 @@ import (
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/policy"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -40,4 +41,17 @@ func TestNoTimestampWhileConsistencyIsUnknown(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestStrongBucketRefusesEventuallyConsistentParts(t *testing.T) {
+	w := newWorld(t, "", "bucket", "bucket+segments")
+	policies, err := policy.NewSet([]policy.Policy{{Name: "gold", Default: true}, {Index: 1, Name: "silver", Strong: true}})
+	require.NoError(t, err)
+	*w.policies = *policies
+	w.ok("POST", "/bucket/o?uploads", "")
+	w.Set("bucket", swift.BackendStoragePolicyIndex, "1")
+	w.fails("InvalidBucketState", "POST", "/bucket/o?uploads", "")
+	require.Len(t, w.Names("bucket+segments"), 1)
+	w.Set("bucket+segments", swift.BackendStoragePolicyIndex, "1")
+	w.ok("POST", "/bucket/o?uploads", "")
 }

@@ -74,6 +74,9 @@ func (m *uploadManager) ensureSegmentsContainer(bucket *info.ContainerInfo) erro
 		if name := c.policyName(bucket.PolicyIndex); name != "" {
 			r.Header.Set("X-Storage-Policy", name)
 		}
+	case err == nil && c.policies.IsStrong(bucket.PolicyIndex) && !c.policies.IsStrong(have.PolicyIndex):
+		return s3err.InvalidBucketState.WithMessage("The bucket is strongly consistent, but its container for parts, %s, is in the storage policy %s, which is not. "+
+			"Make that policy strongly consistent, or use another bucket.", m.segmentsContainer(), c.policyName(have.PolicyIndex))
 	case err != nil || have.ReadACL == bucket.ReadACL && have.WriteACL == bucket.WriteACL:
 		return err
 	}

@@ -99,7 +99,7 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 	if within := req.Meta.WithinLimit; within != nil && !within(path.Account, archiveName) {
 		return web.NewResponse(http.StatusForbidden) // the archive may hold versions from other containers
 	}
-	w := &write{filter: f, req: req, version: version, path: path, archive: archiveName}
+	w := &write{filter: f, req: req, version: version, path: path, archive: archiveName, strong: f.policies.IsStrong(settings.PolicyIndex)}
 	switch {
 	case req.Method == http.MethodPut, !history && req.Verbatim: // container sync repeats deletions, and each would remove a version
 		if errResp := w.archiveCurrent(ctx); errResp != nil {

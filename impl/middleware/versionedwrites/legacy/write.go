@@ -19,6 +19,7 @@ type write struct {
 	version string // of the API
 	path    swift.Path
 	archive string
+	strong  bool // the container is strongly consistent
 	// newest is the last write of the object in a strongly consistent policy, once archiveCurrent has read it.
 	newest swift.Timestamp
 }
@@ -117,6 +118,9 @@ func (w *write) putMarker(ctx context.Context) *web.Response {
 // deleteFromStack restores the newest archived version. If there is none, it is a plain
 // DELETE.
 func (w *write) deleteFromStack(ctx context.Context) *web.Response {
+	if errResp := w.checkArchivePolicy(ctx); errResp != nil {
+		return errResp
+	}
 	versions := &versionIterator{write: w}
 	for {
 		v, errResp := versions.next(ctx)
@@ -141,6 +145,25 @@ func (w *write) deleteFromStack(ctx context.Context) *web.Response {
 		}
 		// The listing may still show a deleted version.
 	}
+}
+
+// checkArchivePolicy refuses to restore a version of a strongly consistent object from an archive whose listing may lag.
+func (w *write) checkArchivePolicy(ctx context.Context) *web.Response {
+	if !w.strong {
+		return nil
+	}
+	have := info.Container(ctx, w.next, w.req, w.path.Account, w.archive)
+	if have.Status == http.StatusNotFound || have.OK() && w.policies.IsStrong(have.PolicyIndex) {
+		return nil
+	}
+	if denial := w.mover.AuthorizeWrite(ctx, w.req); denial != nil {
+		return denial
+	}
+	if !have.OK() {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return web.Plain(http.StatusConflict, "The container is strongly consistent, but its archive %q is not. "+
+		"Set X-Versions-Location to a container in a strongly consistent policy.", w.archive)
 }
 
 // undelete handles a DELETE when the newest archived version is a delete marker. If the object
