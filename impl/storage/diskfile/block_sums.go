@@ -95,12 +95,14 @@ func (s *blockSums) agreeWith(finer *blockSums) bool {
 
 // encode returns the attribute for a body with the given ETag.
 func (s *blockSums) encode(etag string) []byte {
-	b := append(make([]byte, 0, 2+4*len(s.crcs)+4), blockSumsVersion, s.shift)
+	b := append(make([]byte, 0, encodedSize(len(s.crcs))), blockSumsVersion, s.shift)
 	for _, crc := range s.crcs {
 		b = binary.BigEndian.AppendUint32(b, crc)
 	}
 	return binary.BigEndian.AppendUint32(b, attributeCRC(b, etag))
 }
+
+func encodedSize(blocks int) int { return 2 + 4*blocks + 4 }
 
 // attributeCRC protects the attribute and ties it to one body.
 func attributeCRC(content []byte, etag string) uint32 {
@@ -144,12 +146,13 @@ func roomBeside(used int) int {
 	return ext4Room - ext4Reserve - used
 }
 
-// usedRoom returns how much a file's attributes, other than the block checksums, take up on ext4.
+// usedRoom returns how much a file's attributes, other than the block checksums, take up on ext4. It returns 0
+// if one of them alone is too large for ext4.
 func usedRoom(f host.File) (used int, err error) {
 	names, err := f.ListXattr()
 	for _, name := range names {
 		value, err := f.GetXattr(name)
-		if err != nil {
+		if err != nil || len(value) > ext4Room {
 			return 0, err
 		}
 		if name != blockSumsXattr {
@@ -180,6 +183,23 @@ func (s *blockSums) storeIfRoom(f host.File, etag string, used int) error {
 		return err
 	}
 	return nil
+}
+
+// storeBlockSums stores the checksums of a new file, which has its metadata.
+func (w *Writer) storeBlockSums() (err error) {
+	used := len(w.pickle) + metadataOverhead
+	if roomBeside(used) < encodedSize(len(w.blocks.crcs)) { // unless the metadata has overflowed
+		if used, err = usedRoom(w.file); err != nil {
+			return err
+		}
+	}
+	return w.blocks.storeIfRoom(w.file, w.ETag(), used)
+}
+
+// lacksRoom reports whether the metadata is so large that the auditor may never add block checksums.
+func (f *File) lacksRoom() bool {
+	raw, err := EncodeMetadata(f.DataMetadata)
+	return err == nil && roomBeside(len(raw)+metadataOverhead) < ext4Reserve // for attributes of other programs
 }
 
 func noRoom(err error) bool {

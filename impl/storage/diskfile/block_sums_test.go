@@ -174,7 +174,7 @@ func TestBlockChecksumsNeverDisplaceMetadata(t *testing.T) {
 // A file from a roomy file system keeps all its attributes when it is copied to ext4, in any order.
 func TestBlockChecksumsFitOnExt4(t *testing.T) {
 	body := randomBody(300 * block)
-	for padding, want := range map[int]bool{100: true, 2800: true, 3100: true, 3600: false, 9000: true} {
+	for padding, want := range map[int]bool{100: true, 2800: true, 3100: true, 3600: false, 5000: true, 9000: true} {
 		for _, audited := range []bool{false, true} {
 			w := simWorld(t, disk.Config{}, 1)
 			o := w.object(t)
@@ -199,10 +199,26 @@ func TestBlockChecksumsFitOnExt4(t *testing.T) {
 					must(t, err)
 					used += 16 + len(name) + len(value) + 6 // an entry, with alignment
 				}
-				require.True(t, used <= 4096 || !want || padding > 8192, "padding %d: %d bytes", padding, used)
+				require.True(t, used <= 4096 || !want || padding > 4096, "padding %d: %d bytes", padding, used)
 			})
 		}
 	}
+}
+
+func TestRangesAreVerifiedWithAnyAmountOfMetadata(t *testing.T) {
+	body := randomBody(3 * block)
+	worlds(t, func(t *testing.T, w *world) {
+		for padding := 2800; padding < 4600; padding += 50 {
+			o := w.named(t, swift.Path{Account: "a", Container: "c", Object: fmt.Sprint(padding)})
+			must(t, put(o, stamp(1), body, "X-Object-Meta-Padding", strings.Repeat("x", padding)))
+			require.True(t, hasBlockChecksums(t, o) || padding > 3100 && padding < 4096, "padding %d", padding)
+			wantBody(t, o, body)
+			invertByte(t, w, o, body, 5)
+			got, err := readRange(t, o, 1, 10, false)
+			require.Error(t, err, "padding %d", padding)
+			require.Empty(t, got)
+		}
+	})
 }
 
 // maxUnsummedLength is a length that gets no block checksums.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"math/rand/v2"
 	"sync"
 
@@ -35,7 +36,8 @@ type BodyOptions struct {
 // Body is the body of an open object. It is a web body that can serve ranges. A corrupt object is
 // quarantined when verification finds it:
 //
-//   - A small body is verified entirely before any of it is read.
+//   - A small body is verified entirely before any of it is read. So is one up to the largest block size
+//     whose metadata leaves no room for block checksums.
 //   - With block checksums, each block is verified before any of it is read.
 //   - Any other body is verified against the ETag if it is read from start to end, also through a
 //     range. The last bytes are withheld, so that the client cannot mistake the body for complete.
@@ -56,7 +58,7 @@ var (
 	_ io.WriterTo   = (*Body)(nil)
 )
 
-// Body returns the object's body, which takes ownership of f. If a small body is corrupt, it
+// Body returns the object's body, which takes ownership of f. If it finds the body corrupt, it
 // closes f and returns an error of kind swift.NotFound.
 func (f *File) Body(opt BodyOptions) (*Body, error) {
 	cfg := f.obj.dev.m.cfg
@@ -68,16 +70,21 @@ func (f *File) Body(opt BodyOptions) (*Body, error) {
 	if !check {
 		return b, nil
 	}
-	if f.Size > smallBody {
-		if sums := f.blockSums(); sums != nil && !f.Verifying() {
-			b.blocks = &blockVerifier{b: b, sums: sums, headers: f.newHeaderChecker()}
-		} else {
-			b.sum = f.newSum()
-		}
-		return b, nil
+	var err error
+	switch {
+	case f.Size <= smallBody:
+		b.small = smallBuffers.Get().(*[]byte)
+		err = f.readChecked((*b.small)[:f.Size])
+	case f.Verifying():
+		b.sum = f.newSum()
+	case f.blockSums() != nil:
+		b.blocks = &blockVerifier{b: b, sums: f.blockSums(), headers: f.newHeaderChecker()}
+	case cfg.BlockChecksums && f.Size <= 1<<maxBlockShift && f.lacksRoom():
+		err = f.Verify(math.MaxInt64)
+	default:
+		b.sum = f.newSum()
 	}
-	b.small = smallBuffers.Get().(*[]byte)
-	if err := f.readChecked((*b.small)[:f.Size]); err != nil {
+	if err != nil {
 		_ = b.Close() // only read from
 		return nil, wrapError("diskfile.Body", f.obj.Dir, err)
 	}

@@ -65,7 +65,7 @@ func (w *Writer) storeMetadata(ts swift.Timestamp, md Metadata) (Name, error) {
 		w.pickle, err = writeMetadata(w.file, md, w.size)
 	}
 	if err == nil && w.blocks != nil && w.size > maxUnsummed {
-		err = w.blocks.storeIfRoom(w.file, w.ETag(), len(w.pickle)+metadataOverhead)
+		err = w.storeBlockSums()
 	}
 	var contentTime swift.Timestamp
 	if w.ext == ExtMeta {
