@@ -1,8 +1,10 @@
 package daemon_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"path"
 	"strings"
@@ -93,6 +95,39 @@ func TestResumeOnFileWithoutBlockChecksums(t *testing.T) {
 			require.Error(t, err, "the copy on node %d was not read", i)
 		}
 	})
+}
+
+func TestDownloadResumesAfterCorruptBlock(t *testing.T) {
+	body := string(randomText(1_500_000))
+	for _, ranges := range []string{"", "0-1400000,5-9", "0-1400000,1-1,1400001-1400001,1400002-1400002,1400003-1400003,1400004-1400004,1400005-1400005,1400006-1400006,1400007-"} {
+		for _, hedged := range []bool{false, true} {
+			tune := func(c *layout.Cluster) {
+				c.Proxy = append(c.Proxy, fmt.Sprint("concurrent_gets = ", hedged), "concurrency_timeout = 0")
+			}
+			trial.Run(t, 3, tune, func(t *testing.T, c *trial.Cluster) {
+				c.Must("PUT", "/v1/AUTH_a/c", "")
+				c.Must("PUT", "/v1/AUTH_a/c/o", body)
+				f, dir := openObjectFile(t, c, c.Nodes[0])
+				_, err := f.WriteAt([]byte("!"), 1_200_000)
+				require.NoError(t, errors.Join(err, f.Close()))
+				for try := 0; err == nil; try++ {
+					require.Less(t, try, 200, "the corrupt copy is never read")
+					got := c.Must("GET", "/v1/AUTH_a/c/o", "", "Range", "bytes="+ranges).Body
+					require.True(t, strings.Contains(got, body[:1_400_001]), "ranges %q, hedged %t: wrong bytes", ranges, hedged)
+					_, err = c.Nodes[0].FS().Stat(dir)
+				}
+			})
+		}
+	}
+}
+
+// randomText returns n letters.
+func randomText(n int) []byte {
+	text, rng := make([]byte, n), rand.New(rand.NewPCG(1, 1))
+	for i := range text {
+		text[i] = 'a' + byte(rng.IntN(26))
+	}
+	return text
 }
 
 // corruptObject changes a byte of a node's copy of the object, and returns its directory.

@@ -62,11 +62,11 @@ func (f *Fanout) Get(ctx context.Context, r GetRequest) *web.Response {
 	}
 	prefs := r.Nodes.opts.Preferences
 	g := &getter{f: f, r: r, ctx: ctx, selector: newSelector(r.Server, r.Newest, r.Nodes.Replicas(), prefs.Missing())}
-	find := g.find
+	find, hedged := g.find, prefs != nil && prefs.Concurrent && r.Nodes.Replicas() > 1
 	switch {
 	case r.Newest:
 		find = g.findNewest
-	case prefs != nil && prefs.Concurrent && r.Nodes.Replicas() > 1:
+	case hedged:
 		find = g.findHedged
 	}
 	resp, node := find(r.Header)
@@ -79,7 +79,7 @@ func (f *Fanout) Get(ctx context.Context, r GetRequest) *web.Response {
 		return resp
 	}
 	if g.selector.object {
-		if r.Newest { // every node has been queried
+		if r.Newest || hedged { // the other nodes have been queried too
 			g.r.Nodes = r.Nodes.without(node)
 		}
 		resp.Body = g.resuming(resp, node)

@@ -3,8 +3,10 @@ package fanout
 import (
 	"errors"
 	"io"
+	"math"
 	"net"
 	"net/http"
+	"slices"
 
 	"apus/impl/host"
 	"apus/impl/rare"
@@ -23,6 +25,7 @@ type resumer struct {
 	frames *rangeReader   // parses cur; nil if cur is a single range without framing
 	// ranges holds the ranges still to send. The first starts at the client's next byte.
 	ranges     []web.Range
+	sent       int64    // bytes of the first range that the client has received
 	separators []string // the first is sent when the next range starts
 	pending    string   // rest of a separator
 	copy       Copy     // the file behind cur
@@ -103,6 +106,7 @@ func (r *resumer) readRange(p []byte) (int, error) {
 // io.EOF if nothing follows them.
 func (r *resumer) advance(n int64, err error) error {
 	r.ranges[0].Start += n
+	r.sent += n
 	if r.ranges[0].Len() == 0 {
 		r.endRange()
 		if err == io.EOF && r.separators == nil {
@@ -141,7 +145,7 @@ func (r *resumer) source() io.Reader {
 }
 
 func (r *resumer) endRange() {
-	r.ranges, r.started = r.ranges[1:], false
+	r.ranges, r.started, r.sent = r.ranges[1:], false, 0
 	if r.frames != nil {
 		r.frames.end()
 	}
@@ -190,7 +194,8 @@ func (r *resumer) resume() bool {
 	if r.verified || r.entire && r.ranges[0].Start > 0 {
 		r.g.f.RequestVerification(h)
 	}
-	h.Set("Range", web.RangeHeader(r.ranges))
+	requested := r.rangesToRequest()
+	h.Set("Range", web.RangeHeader(requested))
 	for {
 		resp, node := r.g.find(h)
 		if resp == nil {
@@ -198,7 +203,7 @@ func (r *resumer) resume() bool {
 			return false
 		}
 		r.cur, r.node, r.sw, r.frames = resp.Body, node, host.StartStopwatch(), nil
-		if r.matchesRemaining(resp) && (!r.verified || verifiedBeforeSending(resp)) {
+		if r.matchesRemaining(resp) && (!r.verified || verifiedBeforeSending(resp)) && r.skipSent(requested[0]) {
 			r.copy = CopyOf(resp)
 			rare.DownloadResumed.Hit()
 			return true
@@ -206,6 +211,28 @@ func (r *resumer) resume() bool {
 		r.cur = nil
 		resp.Abandon()
 	}
+}
+
+// rangesToRequest returns the remaining ranges. The first is included entirely if a node would refuse the list
+// with only its rest, which can be out of order or overlap other ranges.
+func (r *resumer) rangesToRequest() []web.Range {
+	ranges := slices.Clone(r.ranges)
+	if _, verdict := web.ParseRange(web.RangeHeader(ranges), math.MaxInt64); verdict == web.RangeUnsatisfiable {
+		ranges[0].Start -= r.sent
+	}
+	return ranges
+}
+
+// skipSent discards the bytes of a new source's first range that the client already has, and reports whether it could.
+func (r *resumer) skipSent(first web.Range) bool {
+	if first == r.ranges[0] {
+		return true
+	}
+	err := r.frames.begin(first)
+	if err == nil {
+		_, err = io.CopyN(io.Discard, r.frames, r.sent)
+	}
+	return err == nil
 }
 
 // matchesRemaining reports whether a response holds the ranges still to send.
