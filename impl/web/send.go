@@ -38,8 +38,9 @@ func (x *exchange) send(resp *Response) (err error) {
 	if x.bodiless(resp.Status) {
 		return x.out.flush()
 	}
+	// A duplex client waits for output. Of several short ranges, each may need a large block to be verified.
+	x.out.unbuffered = duplex || resp.Status == http.StatusPartialContent && resp.Header["Content-Range"] == nil
 	if duplex {
-		x.out.unbuffered = true
 		if err := x.out.flush(); err != nil {
 			return err
 		}

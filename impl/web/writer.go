@@ -1,6 +1,7 @@
 package web
 
 import (
+	"errors"
 	"io"
 	"net"
 	"strings"
@@ -42,7 +43,7 @@ type clientWriter struct {
 	c          *conn
 	started    bool
 	failed     bool // a write to the client failed
-	unbuffered bool // the client may wait for output before it sends more
+	unbuffered bool // each write is sent at once
 	mode       framing
 	left       int64                  // bytes remaining in a sized body
 	buf        *[writeBufferSize]byte // the initial backing array of out
@@ -259,6 +260,10 @@ func (w *clientWriter) sendfile(rf io.ReaderFrom, src io.Reader) (total int64, e
 		w.left -= n
 		if limited {
 			limit.N -= n
+		}
+		// A slow client has made progress. Where sendfile is unsupported, more may have been read than sent.
+		if failed, ok := errors.AsType[net.Error](err); ok && failed.Timeout() && n > 0 && chunk.N == want-n {
+			continue
 		}
 		if err != nil || n < want {
 			return total, err

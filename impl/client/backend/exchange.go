@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"apus/impl/host"
@@ -232,11 +233,14 @@ func (x *exchange) Read(p []byte) (int, error) {
 	x.piece, x.waited = x.piece+int64(n), x.waited+watch.Elapsed()
 	if x.piece >= minPiece {
 		x.piece, x.waited = 0, 0
-	} else if err == nil && x.waited > x.timeout {
+	} else if err == nil && x.waited/time.Duration(x.ranges()) > x.timeout {
 		err = errTooSlow
 	}
 	return n, x.afterRead(err)
 }
+
+// ranges returns the number of requested ranges, or 1. A node may read a large block for each, however short it is.
+func (x *exchange) ranges() int { return 1 + strings.Count(x.req.Header.Get("Range"), ",") }
 
 var _ web.ConnSource = (*exchange)(nil)
 

@@ -60,4 +60,24 @@ func TestTrickle(t *testing.T) {
 	}
 }
 
+func TestEachRangeHasItsOwnTimeout(t *testing.T) {
+	script := func(p *peer) {
+		p.head()
+		p.writeLines("HTTP/1.1 206 Partial Content", "Content-Length: 4\r\n", "")
+		for range 4 {
+			time.Sleep(9 * time.Second)
+			_, _ = io.WriteString(p, "x") // the client may have given up
+		}
+	}
+	for ranges, ok := range map[string]bool{"bytes=0-3": false, "bytes=0-0,1-1,2-2,3-3": true} {
+		runRaw(t, backend.Config{NodeTimeout: 10 * time.Second}, func(r *raw) {
+			resp, err := r.client.Do(context.Background(), &backend.Request{Method: http.MethodGet, Addr: node, Path: "/", Header: http.Header{"Range": {ranges}}})
+			require.NoError(r, err)
+			_, err = resp.ReadAll(100)
+			require.Equal(r, ok, err == nil, "%s: %v", ranges, err)
+			time.Sleep(time.Minute) // until the script has ended
+		}, script)
+	}
+}
+
 func chunk(text string) string { return fmt.Sprintf("%x\r\n%s\r\n", len(text), text) }
