@@ -5,6 +5,7 @@ package real
 import (
 	"errors"
 	"io"
+	"net"
 	"os"
 	"strconv"
 
@@ -114,6 +115,9 @@ func (f *File) WriteRangeTo(w io.Writer, off, n int64) (int64, error) {
 	done, err := io.Copy(w, src)
 	if err == nil && done < n {
 		err = io.ErrUnexpectedEOF
+	}
+	if failed, ok := errors.AsType[*net.OpError](err); ok && errors.Is(failed, unix.EIO) { // sendfile could not read the file
+		return done, wrap("read", f.name, err)
 	}
 	return done, f.wrapOwn("read", err)
 }

@@ -2,6 +2,7 @@ package real_test
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -176,5 +177,24 @@ func TestRangeLocksConflictWithSQLite(t *testing.T) {
 	}
 	if err := f.TryLockRange(host.Shared, 100, 10); err == nil {
 		t.Fatal("two owners of one range")
+	}
+}
+
+// failingSocket is a connection whose sendfile fails.
+type failingSocket struct {
+	io.Writer
+	errno unix.Errno
+}
+
+func (s failingSocket) ReadFrom(io.Reader) (int64, error) {
+	return 0, &net.OpError{Op: "readfrom", Err: os.NewSyscallError("sendfile", s.errno)}
+}
+
+func TestSendfileReportsBadSector(t *testing.T) {
+	f, _ := openSample(t, 200000)
+	for errno, want := range map[unix.Errno]bool{unix.EIO: true, unix.EPIPE: false} {
+		if _, err := f.(host.RangeWriter).WriteRangeTo(failingSocket{errno: errno}, 0, 200000); errors.Is(err, host.ErrIO) != want {
+			t.Errorf("%v is reported as %v", errno, err)
+		}
 	}
 }
