@@ -85,6 +85,14 @@ func (*diskLoss) adapt(g *generator) { g.bulky = true } // small objects are ver
 func (*diskLoss) usesBudget() bool   { return true }
 func (*diskLoss) favours() []string  { return []string{conditions} }
 
+// daemons adds the auditor if the corruption may have hit a fragment that was not durable yet, which auditors skip.
+func (t *diskLoss) daemons() []daemon.Kind {
+	if t.corrupt && t.taskTurn() > 0 && len(t.policies) > 1 && t.phasesEnded < phases {
+		return []daemon.Kind{daemon.ObjectAuditor}
+	}
+	return nil
+}
+
 func (t *diskLoss) begin(ctx context.Context, p *phase) error {
 	rng := t.world.Stream("disk")
 	e := t.drawEvent(rng, p.victim, pick(rng, "disk-wipe", "disk-wipe", "disk-rot", "disk-rot", "disk-lost-write", "database-rot"))

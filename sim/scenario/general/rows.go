@@ -149,7 +149,8 @@ func removedRows(before, after *check.Seen, mayHaveLostData func(node string) bo
 		from := databaseOf(row)
 		kept := func(o check.Row) bool {
 			at := databaseOf(o)
-			return (at == from || at.path != from.path || !remaining[from]) && rootOf(o) == rootOf(row) && !o.Timestamp.Before(row.Timestamp)
+			sameRoot := at.path == from.path || rootOf(o) == rootOf(row) // a replica that an update has created learns its root later
+			return (at == from || at.path != from.path || !remaining[from]) && sameRoot && !o.Timestamp.Before(row.Timestamp)
 		}
 		if !slices.ContainsFunc(byName[row.Name], kept) && !mayHaveLostData(row.Device.Node) {
 			removed = append(removed, row)

@@ -24,6 +24,8 @@ func TestRemovedRows(t *testing.T) {
 	}
 	misplaced := inRoot("node1", 2)
 	tombstone, otherName, otherRoot := inRoot("node1", 3), inShard("node2", "c-0", 2), inShard("node2", "d-0", 2)
+	rootless := inShard("node1", "c-0", 2)
+	rootless.Root = swift.Path{}
 	tombstone.Deleted, otherName.Name, otherRoot.Root.Container = true, "p", "d"
 
 	for _, tc := range []struct {
@@ -41,6 +43,7 @@ func TestRemovedRows(t *testing.T) {
 		{name: "moved between shards", before: inShard("node1", "c-0", 2), after: []check.Row{inShard("node2", "c-1", 2)}},
 		{name: "shrunk into the root", before: inShard("node1", "c-0", 2), after: []check.Row{inRoot("node2", 2)}},
 		{name: "handoff replicated", before: misplaced, after: []check.Row{inRoot("node2", 2)}, databaseGone: true},
+		{name: "its shard has learned the root", before: rootless, after: []check.Row{inShard("node1", "c-0", 2)}},
 		{name: "dropped", before: misplaced, removed: true},
 		{name: "dropped with its database", before: misplaced, databaseGone: true, removed: true},
 		{name: "only on another replica", before: misplaced, after: []check.Row{inRoot("node2", 2)}, removed: true},
