@@ -55,10 +55,12 @@ func TestTargets(t *testing.T) {
 
 func TestInvalidFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"--cases get-2k":      "choose from get-4k",
-		"--contenders apache": "choose from one-swift",
-		"--rounds 0":          "must be positive",
-		"--large-mib 12":      "multiple of 8",
+		"--cases get-2k":                   "choose from get-4k",
+		"--contenders apache":              "choose from one-swift",
+		"--contenders disk --cases get-4k": "none applies",
+		"--large-mib 17592186044416":       "up to 5120",
+		"--rounds 0":                       "must be positive",
+		"--large-mib 12":                   "multiple of 8",
 		"--peer ftp://127.0.0.1 --peer-access-key a --peer-secret-key b": "plain HTTP URL",
 	} {
 		cmd := command()

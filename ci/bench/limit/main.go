@@ -98,17 +98,32 @@ func command() *cobra.Command {
 	return cmd
 }
 
+// maxLargeMiB is the limit of a plain upload.
+const maxLargeMiB = 5 << 10
+
 func (o options) validate() error {
 	if min(o.rounds, o.clients, o.threads, o.objects, o.largeRounds) < 1 || o.length <= 0 || o.putMiB < 0 {
 		return errors.New("--rounds, --length, --clients, --threads, --objects and --large-rounds must be positive, and --put-mib must not be negative")
 	}
-	if o.largeMiB < 1 || o.largeMiB<<20%load.PartSize != 0 {
-		return fmt.Errorf("--large-mib %d: must be a positive multiple of %d", o.largeMiB, load.PartSize>>20)
+	if o.largeMiB < 1 || o.largeMiB > maxLargeMiB || o.largeMiB<<20%load.PartSize != 0 {
+		return fmt.Errorf("--large-mib %d: must be a positive multiple of %d, up to %d", o.largeMiB, load.PartSize>>20, maxLargeMiB)
 	}
 	if _, err := o.peerHost(); o.peer != "" && err != nil {
 		return err
 	}
-	return errors.Join(checkNames("--cases", o.cases, caseNames()), checkNames("--contenders", o.contenders, contenderNames()))
+	if err := errors.Join(checkNames("--cases", o.cases, caseNames()), checkNames("--contenders", o.contenders, contenderNames())); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(o.cases, o.hasContender) {
+		return fmt.Errorf("--cases %q: none applies to --contenders %q; nginx serves GETs, the disk PUTs, and the S3 API \"large\"", o.cases, o.contenders)
+	}
+	return nil
+}
+
+func (o options) hasContender(caseName string) bool {
+	op, _, _ := strings.Cut(caseName, "-")
+	return o.peer != "" || o.selected("one-s3", "separate-s3") || op != "large" && o.selected("one-swift", "separate-swift") ||
+		op == "get" && o.selected("nginx", "nginx-proxy") || op == "put" && o.selected("disk")
 }
 
 func checkNames(flag string, names, known []string) error {
@@ -163,9 +178,6 @@ func run(ctx context.Context, o options) (err error) {
 	defer b.stop()
 	if err := b.start(ctx); err != nil {
 		return err
-	}
-	if len(b.all) == 0 {
-		return errors.New("no contender is selected")
 	}
 	for i := range o.rows() {
 		if err := b.measure(ctx, i); err != nil {

@@ -199,7 +199,7 @@ func (e *Endpoint) Prepare(ctx context.Context, rows []Row) error {
 	return e.PrepareWith(rows, func(path string, body []byte) error { return e.Create(ctx, path, body) })
 }
 
-// PrepareWith is like Prepare for a server that accepts no uploads: it passes each object to store.
+// PrepareWith is like Prepare for a server that accepts no uploads: it passes each object to store, concurrently.
 func (e *Endpoint) PrepareWith(rows []Row, store func(path string, body []byte) error) error {
 	e.contents = map[int]*content{}
 	for _, r := range rows {
@@ -209,10 +209,14 @@ func (e *Endpoint) PrepareWith(rows []Row, store func(path string, body []byte) 
 		if e.contents[r.Size] == nil {
 			e.contents[r.Size] = &content{body: RandomBytes(r.Size)}
 		}
+		var writers errgroup.Group
+		writers.SetLimit(16)
 		for made := e.contents[r.Size]; r.Op == Get && made.stored < e.readObjects(r.Size); made.stored++ {
-			if err := store(e.container()+"/"+readName(r.Size, made.stored), made.body); err != nil {
-				return err
-			}
+			path := e.container() + "/" + readName(r.Size, made.stored)
+			writers.Go(func() error { return store(path, made.body) })
+		}
+		if err := writers.Wait(); err != nil {
+			return err
 		}
 	}
 	return nil
