@@ -111,7 +111,19 @@ func (l *listener) Accept() (net.Conn, error) {
 	if l.idle > 0 {
 		_ = c.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: l.idle}) // a dead connection reports its error on the first read
 	}
+	limitUnsent(c)
 	return c, nil
+}
+
+// maxUnsent bounds the bytes that wait in a socket, apart from those in flight. Linux otherwise queues megabytes
+// for each slow client, which takes kernel memory and hides the client's progress from write timeouts.
+const maxUnsent = 128 << 10
+
+// limitUnsent applies maxUnsent. A connection works without it, so errors are ignored.
+func limitUnsent(c *net.TCPConn) {
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) })
+	}
 }
 
 // Close implements net.Listener.

@@ -37,6 +37,9 @@ func TestListenOptions(t *testing.T) {
 			if want := int(o.KeepIdle.Seconds()); err != nil || want != 0 && idle != want {
 				t.Errorf("%+v: probed after %d s, %v", o, idle, err)
 			}
+			if n, err := unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT); err != nil || n != 128<<10 {
+				t.Errorf("%+v: up to %d unsent bytes, %v", o, n, err)
+			}
 			if on, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE); err != nil || on == 0 {
 				t.Errorf("%+v: never probed, %v", o, err)
 			}
