@@ -2,6 +2,9 @@ package caspaxos
 
 import (
 	"errors"
+	"iter"
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -81,6 +84,33 @@ func TestMaintainerRacesWithBootstrap(t *testing.T) {
 	lagging, err := m.Advance()
 	require.NoError(t, err)
 	require.Empty(t, lagging)
+}
+
+// Maintainers with different rings create the first configuration at the same time, in random interleavings.
+func TestBootstrapDuringRingChange(t *testing.T) {
+	for seed := range uint64(3000) {
+		p, rng := newPartition(), rand.New(rand.NewPCG(seed, 0))
+		var running []func() (struct{}, bool)
+		for i, ids := range [][]int{{0, 1, 2}, {0, 1, 3}} {
+			p.ids, p.ring = ids, int64(i+1)
+			m := p.maintainer(i)
+			next, _ := iter.Pull(func(pause func(struct{}) bool) {
+				send := m.Send
+				m.Send = func(id int, req *Request) (Response, bool) { pause(struct{}{}); return send(id, req) }
+				_, _ = m.Advance() // only the outcome of later passes matters
+			})
+			running = append(running, next)
+		}
+		for len(running) > 0 {
+			i := rng.IntN(len(running))
+			if _, more := running[i](); !more {
+				running = slices.Delete(running, i, i+1)
+			}
+		}
+		p.advance(t, 0)
+		a, b := p.states[0].Membership, p.states[1].Membership
+		require.True(t, a.Joined && b.Joined && a.Config.Equal(b.Config) && a.Config.nonMembers(p.ids) == 0, "seed %d: %+v, %+v", seed, a, b)
+	}
 }
 
 func TestMaintainerBootstraps(t *testing.T) {
