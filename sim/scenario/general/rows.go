@@ -145,12 +145,16 @@ func removedRows(before, after *check.Seen, mayHaveLostData func(node string) bo
 			remaining[database{d.Device, swift.Path{Account: d.Account, Container: d.Container}}] = true
 		}
 	}
+	roots := map[swift.Path]swift.Path{} // a shard replica that an update has created learns its root only later
+	for _, row := range slices.Concat(before.Rows, after.Rows) {
+		roots[databaseOf(row).path] = cmp.Or(row.Root, roots[databaseOf(row).path])
+	}
+	root := func(row check.Row) swift.Path { return cmp.Or(roots[databaseOf(row).path], rootOf(row)) }
 	for _, row := range before.Rows {
 		from := databaseOf(row)
 		kept := func(o check.Row) bool {
 			at := databaseOf(o)
-			sameRoot := at.path == from.path || rootOf(o) == rootOf(row) // a replica that an update has created learns its root later
-			return (at == from || at.path != from.path || !remaining[from]) && sameRoot && !o.Timestamp.Before(row.Timestamp)
+			return (at == from || at.path != from.path || !remaining[from]) && root(o) == root(row) && !o.Timestamp.Before(row.Timestamp)
 		}
 		if !slices.ContainsFunc(byName[row.Name], kept) && !mayHaveLostData(row.Device.Node) {
 			removed = append(removed, row)
