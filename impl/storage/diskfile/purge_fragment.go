@@ -88,7 +88,9 @@ func (o *Object) purgeFragment(e *RemoteState, fragment int) (gone bool, err err
 	}
 	have := o.classify(files)
 	metas, newer := coveredMetas(files, e)
-	if newer && fragment != NoFragment {
+	// Metadata is sent with a durable fragment, whose turn comes only after the newer non-durable ones have gone.
+	sentLater := e.Unconfirmed && confirmedSet(have.Fragments) != nil
+	if newer && fragment != NoFragment && !sentLater {
 		return false, nil
 	}
 	names, left := o.purgeable(&have, e, fragment)
