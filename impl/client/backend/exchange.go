@@ -46,10 +46,11 @@ type exchange struct {
 	keep    bool        // the connection is reusable once the response is read
 	body    http1.Body
 	// A read of a chunked body may block even if bytes are buffered.
-	chunked bool
-	piece   int64         // bytes received since the last complete minPiece
-	waited  time.Duration // time spent waiting for them
-	err     error         // sticky error returned by Read
+	chunked   bool
+	multipart bool          // the body has several ranges
+	piece     int64         // bytes received since the last complete minPiece
+	waited    time.Duration // time spent waiting for them
+	err       error         // sticky error returned by Read
 }
 
 // minPiece is how much of a body must arrive within the node timeout, as in Swift, so that a
@@ -212,6 +213,7 @@ func (x *exchange) response(head *http1.Response) *web.Response {
 		return out
 	}
 	x.body.Reset(x.cn.br, head.Length)
+	x.multipart = head.Status == http.StatusPartialContent && head.Header["Content-Range"] == nil
 	x.chunked = head.Length == http1.Chunked
 	out.Body = web.Track("backend "+x.req.Method+" "+x.req.Addr, x)
 	return out
@@ -239,8 +241,14 @@ func (x *exchange) Read(p []byte) (int, error) {
 	return n, x.afterRead(err)
 }
 
-// ranges returns the number of requested ranges, or 1. A node may read a large block for each, however short it is.
-func (x *exchange) ranges() int { return 1 + strings.Count(x.req.Header.Get("Range"), ",") }
+// ranges returns the number of ranges in the response, or 1. A node may read a large block for each, however short it is.
+func (x *exchange) ranges() int {
+	const maxRanges = 50 // nodes refuse more
+	if !x.multipart {
+		return 1
+	}
+	return min(1+strings.Count(x.req.Header.Get("Range"), ","), maxRanges)
+}
 
 var _ web.ConnSource = (*exchange)(nil)
 

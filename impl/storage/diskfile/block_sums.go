@@ -196,10 +196,10 @@ func (w *Writer) storeBlockSums() (err error) {
 	return w.blocks.storeIfRoom(w.file, w.ETag(), used)
 }
 
-// lacksRoom reports whether the metadata is so large that the auditor may never add block checksums.
+// lacksRoom reports whether the other attributes may leave no room for the checksum of even one block.
 func (f *File) lacksRoom() bool {
-	raw, err := EncodeMetadata(f.DataMetadata)
-	return err == nil && roomBeside(len(raw)+metadataOverhead) < ext4Reserve // for attributes of other programs
+	used, err := usedRoom(f.file)
+	return err != nil || roomBeside(used) < encodedSize(1)
 }
 
 func noRoom(err error) bool {

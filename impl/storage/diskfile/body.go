@@ -42,15 +42,18 @@ type BodyOptions struct {
 //   - Any other body is verified against the ETag if it is read from start to end, also through a
 //     range. The last bytes are withheld, so that the client cannot mistake the body for complete.
 type Body struct {
-	f         *File
-	pos       int64
-	drop      int64          // position up to which pages were dropped from the cache
-	sum       *bodySum       // set if the body is verified against the ETag
-	blocks    *blockVerifier // set if it is verified against block checksums
-	keepCache bool
-	ranged    bool    // ranges have been opened, which drop their own pages
-	small     *[]byte // content that was read ahead
-	err       error   // sticky
+	f             *File
+	pos           int64
+	drop          int64          // position up to which pages were dropped from the cache
+	sum           *bodySum       // set if the body is verified against the ETag
+	blocks        *blockVerifier // set if it is verified against block checksums
+	verifiedFirst bool           // it lacks room for block checksums, and has matched its ETag
+	keepCache     bool
+	ranged        bool    // ranges have been opened, which drop their own pages
+	small         *[]byte // content that was read ahead
+	err           error   // sticky
+	// quarantineErr is why a corrupt file is still in place, or has been replaced. It has been logged.
+	quarantineErr error
 }
 
 var (
@@ -80,7 +83,9 @@ func (f *File) Body(opt BodyOptions) (*Body, error) {
 	case f.blockSums() != nil:
 		b.blocks = &blockVerifier{b: b, sums: f.blockSums(), headers: f.newHeaderChecker()}
 	case cfg.BlockChecksums && f.Size <= 1<<maxBlockShift && f.lacksRoom():
-		err = f.Verify(math.MaxInt64)
+		if b.verifiedFirst = true; !f.verified {
+			err = f.Verify(math.MaxInt64)
+		}
 	default:
 		b.sum = f.newSum()
 	}
@@ -91,8 +96,8 @@ func (f *File) Body(opt BodyOptions) (*Body, error) {
 	return b, nil
 }
 
-// VerifiesBlocks reports whether each block is verified just before it is read.
-func (b *Body) VerifiesBlocks() bool { return b.blocks != nil }
+// VerifiesBlocks reports whether each block is verified before it is read.
+func (b *Body) VerifiesBlocks() bool { return b.blocks != nil || b.verifiedFirst }
 
 // readChecked reads the entire body into p and quarantines the object if it is corrupt.
 func (f *File) readChecked(p []byte) error {
@@ -233,7 +238,7 @@ func (b *Body) readError(err error) error {
 		err = io.ErrUnexpectedEOF
 	}
 	if unreadable(err) {
-		_ = b.f.quarantine(fmt.Errorf("%w: reading %d bytes: %w", errBadBody, b.f.Size, err))
+		b.quarantineErr = b.f.quarantine(fmt.Errorf("%w: reading %d bytes: %w", errBadBody, b.f.Size, err))
 		return swift.E("diskfile.Read", b.f.obj.Dir, swift.Corrupt, err)
 	}
 	return wrapError("diskfile.Read", b.f.obj.Dir, err)
@@ -257,7 +262,7 @@ func (b *Body) checkSum() error {
 
 // corrupt quarantines the object and returns the error for the reader.
 func (b *Body) corrupt(reason error) error {
-	_ = b.f.quarantine(reason) // it was logged
+	b.quarantineErr = b.f.quarantine(reason)
 	return swift.E("diskfile.Read", b.f.obj.Dir, swift.Corrupt, reason)
 }
 

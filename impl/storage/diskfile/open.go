@@ -56,6 +56,7 @@ type File struct {
 
 	modified     time.Time // of the .data file
 	verification *Body     // progress of Verify, if it ran out of time
+	verified     bool      // Verify has succeeded
 }
 
 // Timestamp returns the time of the last write of the object or its metadata.

@@ -40,6 +40,9 @@ func (f *File) Verify(within time.Duration) error {
 	b := &Body{f: f, sum: f.newSum()}
 	for watch := host.StartStopwatch(); b.pos < f.Size && watch.Elapsed() < within; b.pos += copyBuffer {
 		err := b.check(min(f.Size-b.pos, copyBuffer))
+		if b.quarantineErr != nil {
+			return swift.E("diskfile.Verify", f.obj.Dir, swift.Unavailable, b.quarantineErr)
+		}
 		if swift.Is(err, swift.Corrupt) {
 			return swift.E("diskfile.Verify", f.obj.Dir, swift.NotFound, &Missing{Quarantined: true})
 		}
@@ -47,7 +50,7 @@ func (f *File) Verify(within time.Duration) error {
 			return err
 		}
 	}
-	if b.pos < f.Size {
+	if f.verified = b.pos >= f.Size; !f.verified {
 		f.verification = b
 	}
 	return nil
