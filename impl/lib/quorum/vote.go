@@ -27,6 +27,8 @@ const (
 	OrderedHeader = "X-Backend-Timestamp-Ordered"
 	// NewestHeader tells filters the timestamp that a write of the object must exceed.
 	NewestHeader = "X-Backend-Newest-Timestamp"
+	// RefusedHeader marks the 409 for a request that depends on an eventually consistent container. The body explains it.
+	RefusedHeader = "X-Backend-Consistency-Refused"
 	// SettingsHeader marks the HEAD of a container whose counts may lag if it is strongly consistent.
 	SettingsHeader = "X-Backend-Vote-Settings"
 	// DigestHeader in a response holds a digest of all rows of a container that knows of no shards. A HEAD

@@ -43,8 +43,8 @@ func TestNoTimestampWhileConsistencyIsUnknown(t *testing.T) {
 	}
 }
 
-func TestStrongBucketRefusesEventuallyConsistentParts(t *testing.T) {
-	w := newWorld(t, "", "bucket", "bucket+segments")
+func TestStrongBucketRefusesEventuallyConsistentContainers(t *testing.T) {
+	w := newWorld(t, "", "bucket", "bucket+segments", "archive")
 	policies, err := policy.NewSet([]policy.Policy{{Name: "gold", Default: true}, {Index: 1, Name: "silver", Strong: true}})
 	require.NoError(t, err)
 	*w.policies = *policies
@@ -54,4 +54,8 @@ func TestStrongBucketRefusesEventuallyConsistentParts(t *testing.T) {
 	require.Len(t, w.Names("bucket+segments"), 1)
 	w.Set("bucket+segments", swift.BackendStoragePolicyIndex, "1")
 	w.ok("POST", "/bucket/o?uploads", "")
+
+	w.Set("bucket", "X-Versions-Location", "archive")
+	w.ok("PUT", "/bucket/o", "data")
+	w.fails("InvalidBucketState", "DELETE", "/bucket/o", "")
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/lib/quorum"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
@@ -42,6 +43,9 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 	}
 	if err := objectlock.Refusal(resp.Header); err != nil {
 		return lockError(err)
+	}
+	if resp.Header[quorum.RefusedHeader] != nil {
+		return s3err.InvalidBucketState.WithMessage("%s", text)
 	}
 	quota := strings.Contains(string(text), "quota")
 	switch resp.Status {

@@ -162,8 +162,10 @@ func (w *write) checkArchivePolicy(ctx context.Context) *web.Response {
 	if !have.OK() {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	return web.Plain(http.StatusConflict, "The container is strongly consistent, but its archive %q is not. "+
+	resp := web.Plain(http.StatusConflict, "The container is strongly consistent, but its archive %q is not. "+
 		"Set X-Versions-Location to a container in a strongly consistent policy.", w.archive)
+	resp.Header.Set(quorum.RefusedHeader, "true")
+	return resp
 }
 
 // undelete handles a DELETE when the newest archived version is a delete marker. If the object
