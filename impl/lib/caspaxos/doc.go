@@ -65,7 +65,7 @@
 //   - The first configuration is bootstrapped when all primaries report that they have
 //     joined none: it is offered to all of them, and then they join it. Of two offers a
 //     device keeps the one from the newer ring, so two proxies with different rings cannot
-//     both succeed. If they have blocked each other, the older configuration is offered again.
+//     both succeed. If they have blocked each other, the devices revert to the older offer.
 //   - When the ring has replaced one member, a proxy or replicator that reaches a quorum of
 //     the configuration makes those devices join the next one. A device joins one
 //     configuration per epoch and never goes back, so at most one configuration of an epoch

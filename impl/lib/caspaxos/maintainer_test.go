@@ -113,6 +113,20 @@ func TestBootstrapDuringRingChange(t *testing.T) {
 	}
 }
 
+// The device that made an offer void is wiped, and the newer ring's devices agree before the revert arrives.
+func TestLateRevertIsRefused(t *testing.T) {
+	older := Config{Epoch: 1, Ring: 1, Members: []Member{{0, "a"}, {1, "b"}, {2, "c"}}}
+	s := Membership{Incarnation: "b", Config: &older}
+	for _, step := range []struct {
+		incarnation string
+		reverts     bool
+	}{{"a", true}, {"wiped", false}, {"a", false}} {
+		s, _ = s.Offer(1, Config{Epoch: 1, Ring: 2, Members: []Member{{0, step.incarnation}, {1, "b"}, {3, "d"}}})
+		_, ok := s.Revert(1, older)
+		require.Equal(t, step.reverts, ok, step)
+	}
+}
+
 func TestMaintainerBootstraps(t *testing.T) {
 	p := newPartition()
 	passive := p.maintainer(0)

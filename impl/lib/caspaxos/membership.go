@@ -21,6 +21,8 @@ type Membership struct {
 	// was offered.
 	Config *Config `json:"roll,omitempty"`
 	Joined bool    `json:"taken,omitempty"`
+	// ReplacedOffers counts the offers that the device has given up for another.
+	ReplacedOffers int `json:"replaced_offers,omitempty"`
 	// Floor is an upper bound of all promises that are not recorded by name.
 	Floor swift.Timestamp `json:"floor"`
 	// CaughtUpBy lists the members of CatchUpConfig that have sent this device all their
@@ -44,9 +46,20 @@ func (s Membership) Offer(me int, r Config) (Membership, bool) {
 		return s, true
 	case s.Config != nil && (r.Ring < s.Config.Ring || r.Ring == s.Config.Ring && !r.sameDevices(s.Config)):
 		return s, false
+	case s.Config != nil:
+		s.ReplacedOffers++
 	}
 	s.Config = &r
 	return s, true
+}
+
+// Revert joins the first offer, r, after the caller has found the second one void. The outcome is the same as
+// if the second had been lost. A device that has accepted a third refuses, because that one may have a quorum.
+func (s Membership) Revert(me int, r Config) (Membership, bool) {
+	if s.Joined || s.ReplacedOffers != 1 || r.Epoch != firstEpoch || r.incarnation(me) != s.Incarnation {
+		return s, false
+	}
+	return s.joined(r), true
 }
 
 // Join joins a configuration: either the offered one, or a later one that lists this

@@ -186,6 +186,8 @@ func (m *model) reachQuorum(yield func(struct{}) bool, ring int) (*Votes, *Confi
 					d.initialize()
 				case OpOffer:
 					return m.response(d, d.offer(id, next.Config))
+				case OpRevert:
+					return d.handle(&Request{Op: OpRevert, Device: id, Config: &next.Config})
 				case OpJoin, Ready:
 					return m.response(d, d.join(id, next.Config))
 				}

@@ -18,6 +18,7 @@ const (
 	OpInit    Op = "open" // start an incarnation
 	OpOffer   Op = "offer"
 	OpJoin    Op = "take"
+	OpRevert  Op = "revert"
 	OpFence   Op = "fence"
 	OpCatchUp Op = "vouch"
 )
@@ -30,7 +31,7 @@ type Request struct {
 
 	Ballot swift.Timestamp `json:"ballot"`         // to be promised
 	By     string          `json:"by,omitempty"`   // the proposer, or a random incarnation for OpInit
-	Config *Config         `json:"roll,omitempty"` // for OpOffer, OpJoin and OpCatchUp
+	Config *Config         `json:"roll,omitempty"` // for OpOffer, OpJoin, OpRevert and OpCatchUp
 	// Acceptors lists, for OpPromise, all devices to which the ballot is sent. Only they can accept it.
 	Acceptors []int `json:"acceptors,omitempty"`
 
@@ -57,7 +58,7 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 		if m.Membership.Incarnation == "" {
 			m.setMembership(Membership{Incarnation: req.By, Power: max(req.Power, m.Membership.Power), Generation: m.Membership.Generation + 1})
 		}
-	case OpOffer, OpJoin, OpFence, OpCatchUp:
+	case OpOffer, OpJoin, OpRevert, OpFence, OpCatchUp:
 		var s Membership
 		if s, done = m.Membership.apply(req); done || s.changed(&m.Membership) {
 			if req.Op == OpCatchUp && done {
@@ -88,6 +89,8 @@ func (s Membership) apply(req *Request) (Membership, bool) {
 		return s, false
 	case req.Op == OpOffer:
 		return s.Offer(req.Device, *req.Config)
+	case req.Op == OpRevert:
+		return s.Revert(req.Device, *req.Config)
 	case req.Op == OpJoin:
 		return s.Join(req.Device, *req.Config)
 	}

@@ -43,7 +43,7 @@ func (v *Votes) NextStep() Step {
 	}
 	if len(joined) < q {
 		if len(joined)+len(lagging) < q {
-			return v.offerAgain(*latest, joined)
+			return v.revert(*latest, joined)
 		}
 		return Step{OpJoin, *latest, lagging}
 	}
@@ -143,25 +143,20 @@ func (v *Votes) bootstrap() Step {
 	return Step{OpOffer, r, v.IDs}
 }
 
-// offerAgain rescues a first configuration r that some devices have joined, while the others have accepted the offer
-// of a newer ring. Such an offer can never be joined if it lists one of the former, which has refused it. The
-// ring version of the new offer only makes the devices prefer it to theirs; they then join r itself.
-func (v *Votes) offerAgain(r Config, joined []int) Step {
-	step := Step{Op: Wait, Config: r}
-	if r.Epoch != firstEpoch || len(v.Responses) < len(v.IDs) || r.nonMembers(v.IDs) != 1 {
-		return Step{Op: Wait}
-	}
+// revert rescues a first configuration r that some devices have joined, while the others have accepted the offer of a
+// newer ring instead. That offer is void if it lists a device that has joined r without ever accepting another.
+func (v *Votes) revert(r Config, joined []int) Step {
+	step := Step{Op: Wait}
 	for _, id := range v.IDs {
 		a := v.Responses[id]
-		if a.Config == nil || a.Config.Equal(&r) {
+		if r.Epoch != firstEpoch || a.Joined || a.ReplacedOffers != 1 || a.Config == nil || a.Config.Ring <= r.Ring || a.Incarnation != r.incarnation(id) {
 			continue
 		}
-		refused := slices.ContainsFunc(joined, func(by int) bool { return a.Config.incarnation(by) == v.Responses[by].Incarnation })
-		if a.Joined || !refused || a.Config.Ring <= r.Ring {
-			return Step{Op: Wait}
-		}
-		if a.Incarnation == r.incarnation(id) {
-			step.Op, step.To, step.Config.Ring = OpOffer, append(step.To, id), max(step.Config.Ring, a.Config.Ring+1)
+		void := slices.ContainsFunc(joined, func(by int) bool {
+			return v.Responses[by].ReplacedOffers == 0 && a.Config.incarnation(by) == v.Responses[by].Incarnation
+		})
+		if void {
+			step = Step{OpRevert, r, append(step.To, id)}
 		}
 	}
 	return step
