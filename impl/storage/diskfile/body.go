@@ -52,8 +52,6 @@ type Body struct {
 	ranged        bool    // ranges have been opened, which drop their own pages
 	small         *[]byte // content that was read ahead
 	err           error   // sticky
-	// quarantineErr is why a corrupt file is still in place, or has been replaced. It has been logged.
-	quarantineErr error
 }
 
 var (
@@ -238,7 +236,7 @@ func (b *Body) readError(err error) error {
 		err = io.ErrUnexpectedEOF
 	}
 	if unreadable(err) {
-		b.quarantineErr = b.f.quarantine(fmt.Errorf("%w: reading %d bytes: %w", errBadBody, b.f.Size, err))
+		_ = b.f.quarantine(fmt.Errorf("%w: reading %d bytes: %w", errBadBody, b.f.Size, err))
 		return swift.E("diskfile.Read", b.f.obj.Dir, swift.Corrupt, err)
 	}
 	return wrapError("diskfile.Read", b.f.obj.Dir, err)
@@ -262,7 +260,7 @@ func (b *Body) checkSum() error {
 
 // corrupt quarantines the object and returns the error for the reader.
 func (b *Body) corrupt(reason error) error {
-	b.quarantineErr = b.f.quarantine(reason)
+	_ = b.f.quarantine(reason) // it was logged
 	return swift.E("diskfile.Read", b.f.obj.Dir, swift.Corrupt, reason)
 }
 

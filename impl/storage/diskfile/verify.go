@@ -40,10 +40,7 @@ func (f *File) Verify(within time.Duration) error {
 	b := &Body{f: f, sum: f.newSum()}
 	for watch := host.StartStopwatch(); b.pos < f.Size && watch.Elapsed() < within; b.pos += copyBuffer {
 		err := b.check(min(f.Size-b.pos, copyBuffer))
-		if b.quarantineErr != nil {
-			return swift.E("diskfile.Verify", f.obj.Dir, swift.Unavailable, b.quarantineErr)
-		}
-		if swift.Is(err, swift.Corrupt) {
+		if swift.Is(err, swift.Corrupt) { // even if the quarantine has failed: after a 5xx the proxy would resume its download
 			return swift.E("diskfile.Verify", f.obj.Dir, swift.NotFound, &Missing{Quarantined: true})
 		}
 		if err != nil {
