@@ -80,6 +80,22 @@ func TestNonDurableOnHandoff(t *testing.T) {
 	})
 }
 
+// The metadata belongs to the durable fragment, and must not hold back the non-durable one that hides it.
+func TestRevertOfPostAfterFailedOverwrite(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, c *cluster) {
+		name, n := c.objectNames(1)[0], c.nodes[6]
+		n.put(name, 1, text("one", 100), 0)
+		n.put(name, 2, text("two", 100), 0, "X-Backend-No-Commit", "True")
+		n.do("POST", name, nil, "X-Timestamp", stamp(3).Internal())
+		c.clock.Advance(2 * time.Minute)
+		n.pass()
+		n.pass()
+		if n.files(name) != "" || c.nodes[0].files(name) != "1#0#d.data 2#0.data 3.meta" {
+			t.Errorf("left %q, the primary has %q", n.files(name), c.nodes[0].files(name))
+		}
+	})
+}
+
 // A newer non-durable write of another index does not hide a misplaced fragment.
 func TestRevertBehindNonDurable(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, c *cluster) {
