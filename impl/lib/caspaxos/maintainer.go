@@ -34,7 +34,7 @@ func (m *Maintainer) Advance() (lagging []Lagging, err error) {
 	const maxSteps = 3 // those of the first configuration
 	votes := m.poll()
 	next := votes.NextStep()
-	for n := 0; n < maxSteps && next.Op != Ready && next.Op != Wait && (m.Bootstrap || next.Op == OpJoin); n++ {
+	for n := 0; n < maxSteps && next.Op != Ready && next.Op != Wait && (m.Bootstrap || next.Op == OpJoin || next.Op == OpRevert); n++ {
 		m.take(next.Op, next)
 		votes = m.poll()
 		next = votes.NextStep()

@@ -116,7 +116,8 @@ func TestBootstrapDuringRingChange(t *testing.T) {
 // The device that made an offer void is wiped, and the newer ring's devices agree before the revert arrives.
 func TestLateRevertIsRefused(t *testing.T) {
 	older := Config{Epoch: 1, Ring: 1, Members: []Member{{0, "a"}, {1, "b"}, {2, "c"}}}
-	s := Membership{Incarnation: "b", Config: &older}
+	s, _ := Membership{Incarnation: "b"}.Offer(1, older)
+	uncounted := Membership{Incarnation: "b", Config: &older} // from an earlier release
 	for _, step := range []struct {
 		incarnation string
 		reverts     bool
@@ -124,6 +125,9 @@ func TestLateRevertIsRefused(t *testing.T) {
 		s, _ = s.Offer(1, Config{Epoch: 1, Ring: 2, Members: []Member{{0, step.incarnation}, {1, "b"}, {3, "d"}}})
 		_, ok := s.Revert(1, older)
 		require.Equal(t, step.reverts, ok, step)
+		uncounted, _ = uncounted.Offer(1, *s.Config)
+		_, ok = uncounted.Revert(1, older)
+		require.False(t, ok)
 	}
 }
 

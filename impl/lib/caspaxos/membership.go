@@ -21,8 +21,8 @@ type Membership struct {
 	// was offered.
 	Config *Config `json:"roll,omitempty"`
 	Joined bool    `json:"taken,omitempty"`
-	// ReplacedOffers counts the offers that the device has given up for another.
-	ReplacedOffers int `json:"replaced_offers,omitempty"`
+	// Offers counts the offers that the device has accepted. It stays 0 if an earlier release has recorded one.
+	Offers int `json:"offers,omitempty"`
 	// Floor is an upper bound of all promises that are not recorded by name.
 	Floor swift.Timestamp `json:"floor"`
 	// CaughtUpBy lists the members of CatchUpConfig that have sent this device all their
@@ -46,8 +46,8 @@ func (s Membership) Offer(me int, r Config) (Membership, bool) {
 		return s, true
 	case s.Config != nil && (r.Ring < s.Config.Ring || r.Ring == s.Config.Ring && !r.sameDevices(s.Config)):
 		return s, false
-	case s.Config != nil:
-		s.ReplacedOffers++
+	case s.Config == nil || s.Offers > 0:
+		s.Offers++
 	}
 	s.Config = &r
 	return s, true
@@ -56,7 +56,7 @@ func (s Membership) Offer(me int, r Config) (Membership, bool) {
 // Revert joins the first offer, r, after the caller has found the second one void. The outcome is the same as
 // if the second had been lost. A device that has accepted a third refuses, because that one may have a quorum.
 func (s Membership) Revert(me int, r Config) (Membership, bool) {
-	if s.Joined || s.ReplacedOffers != 1 || r.Epoch != firstEpoch || r.incarnation(me) != s.Incarnation {
+	if s.Joined || s.Offers != 2 || r.Epoch != firstEpoch || r.incarnation(me) != s.Incarnation {
 		return s, false
 	}
 	return s.joined(r), true

@@ -113,9 +113,9 @@ type Response struct {
 	Acceptors   []int           `json:"acceptors,omitempty"` // the devices that may have such a write; empty for all
 	Lost        bool            `json:"lost,omitempty"`      // the device discarded its newest version
 	Seen        swift.Timestamp `json:"seen"`                // highest known timestamp; a ballot must exceed it
-	// Generation and ReplacedOffers are those of the Membership.
-	Generation     int64 `json:"turn,omitempty"`
-	ReplacedOffers int   `json:"replaced_offers,omitempty"`
+	// Generation and Offers are those of the Membership.
+	Generation int64 `json:"turn,omitempty"`
+	Offers     int   `json:"offers,omitempty"`
 	// Floor and Promises are returned for OpFence, to be passed on with OpCatchUp.
 	Floor    swift.Timestamp `json:"floor"`
 	Promises []Promise       `json:"vows,omitempty"`
@@ -126,7 +126,7 @@ type Response struct {
 func (s Membership) Response(v Promise, now State, seen swift.Timestamp) Response {
 	v = s.withFloor(v)
 	a := Response{
-		Incarnation: s.Incarnation, Config: s.Config, Joined: s.Joined, Generation: s.Generation, ReplacedOffers: s.ReplacedOffers, State: now,
+		Incarnation: s.Incarnation, Config: s.Config, Joined: s.Joined, Generation: s.Generation, Offers: s.Offers, State: now,
 		Doubt: !v.doubt(now.Time).IsZero(), Lost: now.Time.Before(v.Lost), Seen: v.Ballot,
 	}
 	if a.Doubt && !s.Floor.After(now.Time) {

@@ -149,11 +149,11 @@ func (v *Votes) revert(r Config, joined []int) Step {
 	step := Step{Op: Wait}
 	for _, id := range v.IDs {
 		a := v.Responses[id]
-		if r.Epoch != firstEpoch || a.Joined || a.ReplacedOffers != 1 || a.Config == nil || a.Config.Ring <= r.Ring || a.Incarnation != r.incarnation(id) {
+		if r.Epoch != firstEpoch || a.Joined || a.Offers != 2 || a.Config == nil || a.Config.Ring <= r.Ring || a.Incarnation != r.incarnation(id) {
 			continue
 		}
 		void := slices.ContainsFunc(joined, func(by int) bool {
-			return v.Responses[by].ReplacedOffers == 0 && a.Config.incarnation(by) == v.Responses[by].Incarnation
+			return v.Responses[by].Offers == 1 && a.Config.incarnation(by) == v.Responses[by].Incarnation
 		})
 		if void {
 			step = Step{OpRevert, r, append(step.To, id)}
