@@ -180,6 +180,8 @@ func (x *execution) get() Result {
 		return notFound()
 	case v.Layout == Symlink && x.VersionID == Null && x.maybe(): // Swift takes it for a link to a version if its target is one
 		return notFound()
+	case !ok && refusal.Status == http.StatusNotFound && !x.Swift && !s.aclAllows(x.User, listBucket) && x.maybe(): // as for a missing key
+		return forbidden()
 	case !ok:
 		return refusal
 	case x.IfMatch != "" && !x.etagMatches(o.Version, x.IfMatch):
