@@ -70,8 +70,8 @@ func replicaBugs() []Mutant {
 func concurrencyBugs() []Mutant {
 	return []Mutant{
 		withBrokenDownloads("panic-while-resuming", "resuming a download from another node panics", "log/panic",
-			Edit{"impl/proxy/fanout/resume.go", "	h.Set(\"Range\", web.RangeHeader(r.ranges))\n",
-				"	h.Set(\"Range\", web.RangeHeader(r.ranges))\n	if r.err != nil {\n		panic(r.err)\n	}\n"}),
+			Edit{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n",
+				"	requested := r.rangesToRequest()\n	if r.err != nil {\n		panic(r.err)\n	}\n"}),
 		foundBy("founding", "resumed-onto-another-object", "a download resumes from an object that has since replaced the original", "founding",
 			ignoreChangedCopy,
 			Edit{"impl/proxy/fanout/selector.go", "\tif h.resuming && !h.sameVersion(header) {\n", "\tif h.resuming && !h.sameVersion(header) && !h.object {\n"}),

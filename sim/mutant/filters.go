@@ -77,7 +77,7 @@ func filterResponseBugs() []Mutant {
 			Scenario: "features", Property: "features", Options: map[string]string{"match": "plain: an object, storage"},
 			Edits: []Edit{
 				{"impl/proxy/fanout/resume.go", "	err        error    // the latest failure\n", "	err        error    // the latest failure\n	again      bool\n"},
-				{"impl/proxy/fanout/resume.go", "	h.Set(\"Range\", web.RangeHeader(r.ranges))\n", "	if r.again {\n		r.ranges[0].Start++\n	}\n	r.again = true\n	h.Set(\"Range\", web.RangeHeader(r.ranges))\n"},
+				{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n", "	if r.again {\n		r.ranges[0].Start++\n	}\n	r.again = true\n	requested := r.rangesToRequest()\n"},
 			},
 		},
 	}

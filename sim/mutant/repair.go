@@ -100,7 +100,7 @@ func repairBugs() []Mutant {
 			Edit{"impl/container/updater/updater.go", "	if !info.Unreported() {\n", "\tif known {\n\t\ts.markUpToDate(version)\n\t}\n\tif !info.Unreported() {\n"}),
 		foundBy("founding", "search-begun-anew", "a download whose node fails resumes from an object that has replaced the original", "founding",
 			ignoreChangedCopy,
-			Edit{"impl/proxy/fanout/resume.go", "	h.Set(\"Range\", web.RangeHeader(r.ranges))\n", "\th.Set(\"Range\", web.RangeHeader(r.ranges))\n\tr.g.selector = newSelector(r.g.r.Server, false, 1, 0)\n"}),
+			Edit{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n", "\trequested := r.rangesToRequest()\n\tr.g.selector = newSelector(r.g.r.Server, false, 1, 0)\n"}),
 		foundBy("minority", "empty-container-unreported", "a container that was created while the account servers were down is not reported as long as it is empty", "healed totals/container",
 			Edit{"impl/db/broker/container.go", "	return i.PutTimestamp.After(i.ReportedPutTimestamp) || ", "	return i.DeleteTimestamp.After(i.PutTimestamp) != i.ReportedDelTimestamp.After(i.ReportedPutTimestamp) || "}),
 		foundWith("minority", "features=swift", "newest-by-metadata", "a replica that missed an overwrite but received a later POST is treated as the newest", "model/content",

@@ -217,7 +217,7 @@ func bodyBugs() []Mutant {
 			Scenario: "random", Property: "integrity/torn",
 			Options: map[string]string{"profile": "network"},
 			Edits: []Edit{
-				{"impl/proxy/fanout/resume.go", "	h.Set(\"Range\", web.RangeHeader(r.ranges))\n", "	r.ranges[0].Start++\n	h.Set(\"Range\", web.RangeHeader(r.ranges))\n"},
+				{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n", "	r.ranges[0].Start++\n	requested := r.rangesToRequest()\n"},
 			},
 		},
 	}
