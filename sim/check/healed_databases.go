@@ -163,7 +163,7 @@ func stateOf(d *Database) string {
 func (j *healedChecker) checkRows(d *Database, rows map[string]*Row) {
 	p := d.root()
 	live := j.live[policyOf(p, d.Policy)]
-	if d.Account == QueueAccount || d.Account == misplacedAccount {
+	if d.isQueue() {
 		j.checkQueue(d, rows)
 		return
 	}
@@ -209,7 +209,7 @@ func (j *healedChecker) checkQueue(d *Database, rows map[string]*Row) {
 		at, target, _ := strings.Cut(name, "-")
 		due, err := strconv.ParseInt(at, 10, 64)
 		switch {
-		case d.Account == misplacedAccount:
+		case d.root().Account == misplacedAccount:
 			j.fail("queues", "misplaced", name, "%s is still in the reconciler queue on %s", name, d.Device)
 		case !j.reclaimable(swift.TimestampOf(time.Unix(due, 0))) && j.unknown(target, row.Timestamp):
 			// The expirer retries for reclaim_age, because the write may be on a node that is down.

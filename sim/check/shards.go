@@ -40,6 +40,11 @@ func (d *Database) path() swift.Path { return swift.Path{Account: d.Account, Con
 // root returns the container whose objects the database lists.
 func (d *Database) root() swift.Path { return cmp.Or(d.Root, d.path()) }
 
+// isQueue reports whether the rows are tasks for a daemon, which have no objects.
+func (d *Database) isQueue() bool {
+	return d.root().Account == QueueAccount || d.root().Account == misplacedAccount
+}
+
 // AccountUsage returns the usage that the container should report to its account. The objects of a
 // shard are counted in its root.
 func (d *Database) AccountUsage() Usage {
@@ -266,7 +271,7 @@ func (j *healedChecker) checkRoot(d *Database, all map[swift.Path][]*Database, f
 	for _, r := range j.live[policyOf(d.path(), d.Policy)] {
 		want.Objects, want.Bytes = want.Objects+1, want.Bytes+r.Size
 	}
-	if want != d.Usage {
+	if want != d.Usage && !d.isQueue() {
 		fail("usage", "the objects add up to %+v, the ranges to %+v: %s", want, d.Usage, describeRanges(ranges...))
 	}
 }
