@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"math"
 	"math/rand/v2"
 	"sync"
 
@@ -60,7 +59,7 @@ var (
 )
 
 // Body returns the object's body, which takes ownership of f. If it finds the body corrupt, it
-// closes f and returns an error of kind swift.NotFound.
+// closes f and returns an error, of kind swift.NotFound for a small body and otherwise swift.Corrupt.
 func (f *File) Body(opt BodyOptions) (*Body, error) {
 	cfg := f.obj.dev.m.cfg
 	b := &Body{f: f, keepCache: opt.KeepCache && f.Size < cfg.KeepCacheSize}
@@ -82,7 +81,7 @@ func (f *File) Body(opt BodyOptions) (*Body, error) {
 		b.blocks = &blockVerifier{b: b, sums: f.blockSums(), headers: f.newHeaderChecker()}
 	case cfg.BlockChecksums && f.Size <= 1<<maxBlockShift && f.lacksRoom():
 		if b.verifiedFirst = true; !f.verified {
-			err = f.Verify(math.MaxInt64)
+			err = (&Body{f: f, sum: f.newSum()}).check(f.Size)
 		}
 	default:
 		b.sum = f.newSum()
