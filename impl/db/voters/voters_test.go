@@ -87,7 +87,7 @@ func TestJoin(t *testing.T) {
 	w := newWorld(1)
 	w.join(t, "7")
 	w = w.powerCut(disk.DropUnsynced)
-	require.Equal(t, caspaxos.Membership{Incarnation: "a", Generation: 2, Config: &config, Joined: true}, w.read(t, "7"))
+	require.Equal(t, caspaxos.Membership{Incarnation: "a", Generation: 2, Config: &config, Joined: true, Offers: 1}, w.read(t, "7"))
 	require.Zero(t, w.read(t, "8"), "partitions are independent")
 	_, err := w.FS.Stat(mount + "/ballots/containers/7")
 	require.NoError(t, err)
@@ -103,7 +103,7 @@ func TestJoin(t *testing.T) {
 	} {
 		resp, err := w.Vote("7", &c.req)
 		require.NoError(t, err, "%s changes nothing, and so writes nothing", c.req.Op)
-		require.Equal(t, caspaxos.Response{Done: c.done, Incarnation: "a", Config: &config, Joined: true, Generation: 2}, resp, c.req.Op)
+		require.Equal(t, caspaxos.Response{Done: c.done, Incarnation: "a", Config: &config, Joined: true, Generation: 2, Offers: 1}, resp, c.req.Op)
 	}
 }
 
