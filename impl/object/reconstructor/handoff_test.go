@@ -80,7 +80,7 @@ func TestNonDurableOnHandoff(t *testing.T) {
 	})
 }
 
-// The metadata belongs to the durable fragment, and must not hold back the non-durable one that hides it.
+// Both fragments and the metadata reach the primary.
 func TestRevertOfPostAfterFailedOverwrite(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, c *cluster) {
 		name, n := c.objectNames(1)[0], c.nodes[6]

@@ -37,6 +37,7 @@ func TestPurgeFragments(t *testing.T) {
 		{"with a .meta file", "1#1#d.data 2.meta", 1, posted, ""},
 		{"a .meta file only locally", "1#1#d.data 2.meta", 1, remoteAt(1), "1#1#d.data 2.meta"},
 		{"a .meta file shared with another fragment", "1#1#d.data 1#2#d.data 2.meta", 1, posted, "1#2#d.data 2.meta"},
+		{"not confirmed, between a durable write and its POST", "0#1#d.data 1#1.data 2.meta", 1, unconfirmed, "0#1#d.data 2.meta"},
 		{"with a tombstone", "1.ts 2#1.data", 1, remoteAt(2), "1.ts"},
 		{"a tombstone", "1.ts", diskfile.NoFragment, remoteAt(1), ""},
 		{"a tombstone with a leftover obsolete file", "1#1#d.data 2.ts", diskfile.NoFragment, remoteAt(2), ""},
