@@ -56,9 +56,10 @@ func (c *call) ssync(ctx context.Context) *web.Response {
 		SenderResends: config.Truth(c.Header.Get(ssync.ResendsFragmentsHeader)),
 		Apply:         c.s.Serve, Acquire: c.acquireSsync, Limits: c.s.cfg.ssync.limits, Log: c.s.log,
 	}
+	header := http.Header{"Content-Type": {"text/html; charset=UTF-8"}, swift.BackendAcceptNoCommit: {"True"}, ssync.AcceptOffsetsHeader: {"True"}}
 	return &web.Response{
 		Status: http.StatusOK, ContentLength: -1, Duplex: true,
-		Header: swift.WithNextPartPower(http.Header{"Content-Type": {"text/html; charset=UTF-8"}, swift.BackendAcceptNoCommit: {"True"}}, c.nextPower),
+		Header: swift.WithNextPartPower(header, c.nextPower),
 		Body:   web.Track("SSYNC "+c.Path, r.Serve(ctx, c.Request)),
 	}
 }

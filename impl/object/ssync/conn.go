@@ -27,6 +27,8 @@ type conn struct {
 	in   *input
 	// acceptsNondurable is set if the receiver accepts non-durable fragments.
 	acceptsNondurable bool
+	// acceptsOffsets is the value of AcceptOffsetsHeader.
+	acceptsOffsets bool
 	// remoteErr is the error that the receiver sent, if any.
 	remoteErr error
 }
@@ -86,6 +88,7 @@ func (c *conn) begin(j *Job) error {
 		return ErrCannotRelink
 	}
 	c.acceptsNondurable = config.Truth(resp.Header.Get(swift.BackendAcceptNoCommit))
+	c.acceptsOffsets = config.Truth(resp.Header.Get(AcceptOffsetsHeader))
 	c.in = newInput(respBody, c.cfg.HTTPTimeout)
 	c.out = bufio.NewWriterSize(&deadlineWriter{http1.NewChunkWriter(c.nc), c}, maxLine)
 	return nil

@@ -10,6 +10,10 @@ import (
 // metadata the offset of the data, wants metadata that it already has, and counts the resulting 409 as a
 // failure of the exchange. It cannot parse a line in which the metadata has an offset of its own.
 
+// AcceptOffsetsHeader in the response to SSYNC means that the receiver reads offsets correctly. It then gets one line per
+// object. Separate lines can need a second exchange for the metadata, if the receiver has a slightly older tombstone.
+const AcceptOffsetsHeader = "X-Backend-Ssync-Accept-Offsets"
+
 // portableOffers returns the lines that offer an object so that the receiver requests exactly
 // the parts that it lacks. If one line would be misread, the data, the metadata and the
 // content type are offered separately. The additional lines have a data timestamp just before

@@ -158,3 +158,25 @@ func TestOrphanedMetadataWithOffsetReachesOldSwift(t *testing.T) {
 		})
 	}
 }
+
+// One exchange suffices, however close the timestamps are. A catch-up makes the receiver a voter after it.
+func TestOneExchangeSendsEverything(t *testing.T) {
+	at := func(tick int64, offset uint64) swift.Timestamp {
+		return swift.NewTimestamp(stamp(1).Ticks()+tick, offset)
+	}
+	for _, method := range []string{"PUT", "DELETE"} {
+		for _, earlier := range []swift.Timestamp{at(-3, 0), at(-2, 1), at(-1, 9), at(0, 1)} {
+			for _, meta := range []swift.Timestamp{at(0, 3), at(1, 0), at(1, 1), stamp(2)} {
+				bubble(t, "", func(t *testing.T, w *world) {
+					w.to.must("PUT", "o", "", stamp(0))
+					w.to.must(method, "o", "", earlier)
+					w.from.must("PUT", "o", "", at(0, 2))
+					w.from.must("POST", "o", "", meta, "X-Object-Meta-Color", "blue")
+					if _, err := w.send(t.Context(), defaults(t), nil); err != nil || w.to.files("o") != w.from.files("o") {
+						t.Errorf("after a %s at %v the receiver has %q, want %q; %v", method, earlier, w.to.files("o"), w.from.files("o"), err)
+					}
+				})
+			}
+		}
+	}
+}

@@ -165,7 +165,11 @@ func (w *session) sendOffers(c *conn, o diskfile.Offer) error {
 		// check-only job must change nothing.
 		checking := w.CheckOnly && w.Fragment != nil && c.acceptsNondurable && !o.Deleted
 		offer := Offer{Hash: o.Hash, Data: o.Data, Meta: o.Meta, ContentType: o.ContentType, Nondurable: o.Unconfirmed || checking}
-		for _, line := range portableOffers(offer, w.oldReceiver) {
+		lines := []Offer{offer}
+		if !c.acceptsOffsets {
+			lines = portableOffers(offer, w.oldReceiver)
+		}
+		for _, line := range lines {
 			c.out.Write(AppendOffer(c.out.AvailableBuffer(), line))
 			c.writeLine("")
 			w.lines++
