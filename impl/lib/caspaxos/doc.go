@@ -81,6 +81,9 @@
 //     has that version again, or a newer one, its vote does not count for that name. A catch-up
 //     passes these records on, since the member cannot send what it has discarded.
 //
+// The bootstrap assumes that the primaries change at most once while its requests are in flight. After further
+// changes, two first configurations could each get a quorum.
+//
 // If more than one member was replaced at once, or a majority was wiped, no write can be
 // decided until the replicators have migrated the membership, which they cannot do if no
 // quorum is left. No decision depends on a clock: a proxy whose clock is behind picks the next
