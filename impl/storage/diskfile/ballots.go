@@ -161,6 +161,9 @@ func (d *Device) WhileMounted(p *policy.Policy, do func() error) error {
 		if err := d.prepare(); err != nil { // after an earlier remount
 			return err
 		}
+		if d.log.ReplayPending() { // the directories lack some acknowledged writes
+			return errReplayPending
+		}
 		return do()
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 	"apus/sim/disk"
 )
@@ -85,6 +86,25 @@ func TestCheckpointFails(t *testing.T) {
 		wantBody(t, w.object(t), "body")
 		w.boot(t, w.machine.PowerCut(disk.DropUnsynced))
 		wantBody(t, w.object(t), "body")
+	})
+}
+
+// A catch-up sends what the directories hold, so it must wait for the log.
+func TestNoCatchUpWhileReplayIsPending(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := simWorld(t, disk.Config{}, 1)
+		d, send := w.device(t), func() error { return nil }
+		_, err := d.VotePartition(pol, part, &caspaxos.Request{Op: caspaxos.OpInit, By: "a", Power: 10})
+		must(t, err)
+		must(t, put(w.object(t), stamp(1), "body"))
+		w.disk().SetRule("sick", disk.Rule{Ops: disk.OpSyncAll, Err: host.ErrIO})
+		time.Sleep(time.Minute)
+		if d.WhileMounted(pol, send) == nil {
+			t.Error("the catch-up has succeeded")
+		}
+		w.disk().ClearRule("sick")
+		time.Sleep(time.Minute)
+		must(t, d.WhileMounted(pol, send))
 	})
 }
 
