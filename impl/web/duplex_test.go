@@ -116,3 +116,22 @@ func (q errorsAsEOF) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// The next range may take long to verify, and the proxy would time out waiting for a full buffer.
+func TestEachRangeIsSentAtOnce(t *testing.T) {
+	body, ranges := io.Pipe()
+	withServerConn(t, func(ctx, *web.Request) *web.Response {
+		return &web.Response{Status: http.StatusPartialContent, Header: http.Header{}, ContentLength: 10, Body: web.Track("ranges", body)}
+	}, func(t *testing.T, c net.Conn) {
+		defer ranges.Close()
+		send(t, c, "GET /v1/a HTTP/1.1", "Host: h", "", "")
+		_, _ = io.WriteString(ranges, "first") // the read below fails too
+		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(io.LimitReader(resp.Body, 5)); err != nil || string(got) != "first" {
+			t.Errorf("%q %v", got, err)
+		}
+	})
+}

@@ -64,6 +64,12 @@ func partial(resp *Response, source Ranger, ranges []Range, boundary string) *Re
 	return resp
 }
 
+// HasSeveralRanges reports whether a response's body consists of several ranges. The content type
+// does not tell, because an object can have any.
+func HasSeveralRanges(status int, h http.Header) bool {
+	return status == http.StatusPartialContent && h["Content-Range"] == nil
+}
+
 // Separators returns the multipart/byteranges delimiters for ranges: one before each range and
 // one after the last.
 func Separators(ranges []Range, contentType, boundary string, size int64) []string {

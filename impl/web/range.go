@@ -24,7 +24,7 @@ const (
 // Limits beyond which a set of ranges is treated as an attack and rejected with 416 (RFC 7233
 // section 6.1 leaves the numbers open; these are Swift's).
 const (
-	maxRanges             = 50
+	MaxRanges             = 50
 	maxRangeOverlaps      = 2
 	maxUnorderedRanges    = 7
 	unboundedRange        = int64(-1)
@@ -124,7 +124,7 @@ func (s rangeSpec) within(size int64) (Range, bool) {
 
 // abusive reports whether ranges cost far more to serve than to request.
 func abusive(ranges []Range) bool {
-	if len(ranges) > maxRanges {
+	if len(ranges) > MaxRanges {
 		return true
 	}
 	overlaps, ascending := 0, true

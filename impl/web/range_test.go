@@ -86,7 +86,7 @@ func FuzzParseRange(f *testing.F) {
 		if (verdict == RangePartial) != (len(ranges) > 0) {
 			t.Fatalf("verdict %v with %d ranges", verdict, len(ranges))
 		}
-		if len(ranges) > maxRanges {
+		if len(ranges) > MaxRanges {
 			t.Fatalf("%d ranges", len(ranges))
 		}
 		for _, r := range ranges {

@@ -39,7 +39,7 @@ func (x *exchange) send(resp *Response) (err error) {
 		return x.out.flush()
 	}
 	// A duplex client waits for output. Of several short ranges, each may need a large block to be verified.
-	x.out.unbuffered = duplex || resp.Status == http.StatusPartialContent && resp.Header["Content-Range"] == nil
+	x.out.unbuffered = duplex || HasSeveralRanges(resp.Status, resp.Header)
 	if duplex {
 		if err := x.out.flush(); err != nil {
 			return err

@@ -213,7 +213,7 @@ func (x *exchange) response(head *http1.Response) *web.Response {
 		return out
 	}
 	x.body.Reset(x.cn.br, head.Length)
-	x.multipart = head.Status == http.StatusPartialContent && head.Header["Content-Range"] == nil
+	x.multipart = web.HasSeveralRanges(head.Status, head.Header)
 	x.chunked = head.Length == http1.Chunked
 	out.Body = web.Track("backend "+x.req.Method+" "+x.req.Addr, x)
 	return out
@@ -243,11 +243,10 @@ func (x *exchange) Read(p []byte) (int, error) {
 
 // ranges returns the number of ranges in the response, or 1. A node may read a large block for each, however short it is.
 func (x *exchange) ranges() int {
-	const maxRanges = 50 // nodes refuse more
 	if !x.multipart {
 		return 1
 	}
-	return min(1+strings.Count(x.req.Header.Get("Range"), ","), maxRanges)
+	return min(1+strings.Count(x.req.Header.Get("Range"), ","), web.MaxRanges)
 }
 
 var _ web.ConnSource = (*exchange)(nil)

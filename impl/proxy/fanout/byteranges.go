@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"mime"
-	"net/http"
 	"strings"
 
 	"apus/impl/swift"
@@ -27,7 +26,7 @@ var errFraming = errors.New("multipart/byteranges body does not contain the requ
 // isMultipart reports whether resp has several ranges. A single range of an object may have the
 // same content type.
 func isMultipart(resp *web.Response) bool {
-	return resp.Status == http.StatusPartialContent && resp.Header["Content-Range"] == nil &&
+	return web.HasSeveralRanges(resp.Status, resp.Header) &&
 		strings.HasPrefix(resp.Header.Get("Content-Type"), "multipart/byteranges")
 }
 

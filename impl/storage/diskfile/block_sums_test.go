@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -223,3 +224,17 @@ func TestRangesAreVerifiedWithAnyAmountOfMetadata(t *testing.T) {
 
 // maxUnsummedLength is a length that gets no block checksums.
 const maxUnsummedLength = 8 << 10
+
+// After any other error the proxy would resume a download that began with corrupt bytes.
+func TestVerifyReportsCorruptionIfQuarantineFails(t *testing.T) {
+	w, body := deviceWorld(t, device{noLog: true}, 1), randomBody(2*block)
+	o := w.object(t)
+	must(t, put(o, stamp(1), body))
+	invertByte(t, w, o, body, 0)
+	f, err := o.Open(diskfile.OpenOptions{})
+	must(t, err)
+	defer f.Close()
+	w.disk().SetRule("sick", disk.Rule{Ops: disk.OpRename, Err: host.ErrIO})
+	require.True(t, diskfile.Quarantined(f.Verify(time.Hour)))
+	require.NotEmpty(t, objectFiles(t, w, o), "the quarantine has failed")
+}
