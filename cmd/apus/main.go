@@ -34,21 +34,29 @@ const (
 	exitUsage = 2
 )
 
-// ballastSize is the size of the heap ballast, which is never touched and so takes only
-// address space. The garbage collector runs when the heap has doubled, which would be dozens
-// of times a second for a server with a heap of a few megabytes.
-const ballastSize = 32 << 20
+// ballastSize returns the size of the heap ballast for a command line. The ballast is never touched, but lets as
+// much garbage accumulate. Without it, a server with a heap of a few megabytes would collect dozens of times a second.
+// Background daemons get less, because a node runs a dozen of them.
+func ballastSize(args []string) int {
+	for _, kind := range daemon.Kinds() {
+		if len(args) > 0 && args[0] == string(kind) && !kind.IsServer() {
+			return 8 << 20
+		}
+	}
+	return 32 << 20
+}
 
 func main() {
 	runNamedCommand()
-	root := rootCommand()
+	root, args := rootCommand(), os.Args[1:]
 	if tool, ok := strings.CutPrefix(filepath.Base(os.Args[0]), "swift-"); ok {
-		root.SetArgs(append([]string{tool}, os.Args[1:]...))
+		args = append([]string{tool}, args...)
 	}
+	root.SetArgs(args)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	md5sum.SetYield(real.Yield)
-	ballast := make([]byte, ballastSize)
+	ballast := make([]byte, ballastSize(args))
 	err := root.ExecuteContext(ctx)
 	runtime.KeepAlive(ballast)
 	var code silentExit
