@@ -14,7 +14,24 @@ import (
 
 // post replaces the object's user metadata, and its content type if the request has one. The
 // body and the sysmeta of the PUT are kept.
-func (c *call) post(_ context.Context) *web.Response {
+func (c *call) post(context.Context) *web.Response {
+	resp := c.replaceMetadata()
+	// Check afterwards, because the abort may arrive meanwhile. A POST can also succeed for its content type alone.
+	if resp.Status != http.StatusConflict && !resp.OK() {
+		return resp
+	}
+	switch adopted, err := c.adoptCommit(); {
+	case err != nil:
+		resp.Discard()
+		return c.openErrorResponse(err)
+	case adopted:
+		resp.Discard()
+		return c.replaceMetadata()
+	}
+	return resp
+}
+
+func (c *call) replaceMetadata() *web.Response {
 	if err := c.checkDeleteAt(); err != nil {
 		return web.Plain(http.StatusBadRequest, "%v", err)
 	}

@@ -31,7 +31,7 @@ func (c *call) votePower() (int, bool) {
 }
 
 // stateOf describes the result of opening the object. It returns an error unless the state is known.
-func stateOf(f *diskfile.File, err error) (quorum.State, error) {
+func (c *call) stateOf(f *diskfile.File, err error) (quorum.State, error) {
 	var m *diskfile.Missing
 	switch {
 	case errors.As(err, &m):
@@ -42,7 +42,34 @@ func stateOf(f *diskfile.File, err error) (quorum.State, error) {
 	return quorum.State{
 		Data: f.DataTimestamp, Meta: f.Timestamp(), Type: f.ContentTypeTimestamp(), Digest: objectETag(f.Metadata),
 		Commit: metaupdate.IsCommit(f.Metadata[metaupdate.PhaseHeader], f.Timestamp()),
+		// An expired object accepts no POST, so nothing could end the update.
+		Tentative: metaupdate.IsTentative(f.Metadata[metaupdate.PhaseHeader], f.Timestamp()) && !c.hasExpired(f),
 	}, nil
+}
+
+func (c *call) hasExpired(f *diskfile.File) bool {
+	at := f.Metadata.DeleteAt()
+	return at != 0 && at <= c.time.Ticks()/swift.TicksPerSecond
+}
+
+// adoptCommit makes a replicated POST newer if it brings the commit of an atomic update whose abort the
+// device has; see package metaupdate. It reports whether it has done so.
+func (c *call) adoptCommit() (bool, error) {
+	if !c.policy.Strong || !c.boolHeader(swift.BackendReplication) || !metaupdate.IsCommit(c.Header.Get(metaupdate.PhaseHeader), c.time) {
+		return false, nil
+	}
+	f, err := c.obj.Open(c.openOptions())
+	if err != nil {
+		return false, err
+	}
+	f.Close()
+	if f.Timestamp() != c.time || !metaupdate.IsAbort(f.Metadata[metaupdate.PhaseHeader], c.time) {
+		return false, nil
+	}
+	var phase string
+	c.time, phase = metaupdate.Adopt(c.time)
+	c.Header.Set(metaupdate.PhaseHeader, phase)
+	return true, nil
 }
 
 func (c *call) voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise) quorum.Vote {
@@ -55,7 +82,9 @@ func (c *call) voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise)
 		v.Promised = m.Floor
 		v.Doubt = v.Doubt || m.Floor.After(s.Data) && (c.Method == http.MethodPut || c.Method == http.MethodDelete)
 	}
-	if !s.Data.Before(p.Lost) && (s.Deleted || !s.Meta.Before(p.LostMetadata)) {
+	// Replication may have replaced a lost commit by its abort.
+	hasMetadata := s.Meta.After(p.LostMetadata) || s.Meta == p.LostMetadata && !s.Tentative
+	if !s.Data.Before(p.Lost) && (s.Deleted || hasMetadata) {
 		v.Config = quorum.ConfigOf(m)
 	} else if c.Method == http.MethodHead && c.boolHeader(quorum.OverwriteHeader) {
 		v.LostIn = quorum.ConfigOf(m)
@@ -78,7 +107,7 @@ func (c *call) openVoting(power int, opt diskfile.OpenOptions) (*diskfile.File, 
 			return nil, quorum.Vote{}, err
 		}
 		f, err := c.openVerified(opt)
-		s, err := stateOf(f, err)
+		s, err := c.stateOf(f, err)
 		if err != nil {
 			return nil, quorum.Vote{}, err
 		}
@@ -131,7 +160,7 @@ func (c *call) getVoting(power int, opt diskfile.OpenOptions) *web.Response {
 	case c.boolHeader(quorum.OnlyHeader):
 		f.Close()
 		resp = web.Empty(http.StatusNoContent)
-	case !opt.Expired && f.Metadata.DeleteAt() != 0 && f.Metadata.DeleteAt() <= c.time.Ticks()/swift.TicksPerSecond:
+	case !opt.Expired && c.hasExpired(f):
 		f.Close()
 		resp = c.openErrorResponse(&diskfile.Missing{Timestamp: f.Timestamp()})
 	default:
@@ -186,7 +215,7 @@ func (r *rowVotes) String() string {
 // sendRow sends the row of the object's current state, unless that is older than the request.
 func (c *call) sendRow(context.Context) *web.Response {
 	f, err := c.obj.Open(diskfile.OpenOptions{Expired: true})
-	s, err := stateOf(f, err)
+	s, err := c.stateOf(f, err)
 	if err != nil {
 		return c.errorResponse(err)
 	}

@@ -22,13 +22,25 @@ func askForVote(h http.Header, r *ring.Ring) {
 	h[quorum.Header] = []string{strconv.Itoa(r.PartPower())}
 }
 
-// decide ends an atomic metadata update whose commit and abort have each reached a minority, so that a read
+// decide ends an atomic metadata update that was aborted on some replica, so that a read
 // finds no stable state. It reports whether it has succeeded.
 func (c *call) decide(t target) bool {
 	p := c.replicas(t)
 	responses := p.Head(c.ctx)
 	v, err := metaupdate.Inspect(responses)
-	if err != nil || slices.ContainsFunc(responses, func(r metaupdate.Response) bool { v, _ := quorum.Parse(r.Header); return v.Doubt }) {
+	if err != nil {
+		return false
+	}
+	if v.Object == nil { // a DELETE has ended it
+		return true
+	}
+	votes := make([]quorum.Vote, len(responses))
+	for i, r := range responses {
+		votes[i], _ = quorum.Parse(r.Header)
+		votes[i].Device = p.devices[i].ID
+	}
+	inDoubt := slices.ContainsFunc(votes, func(v quorum.Vote) bool { return v.Doubt })
+	if inDoubt && !quorum.Stable(votes, quorum.State{Data: metaupdate.DataTimestamp(v.Object)}) {
 		return false
 	}
 	_, err = metaupdate.Update(c.ctx, p, v, func(*metaupdate.View) (http.Header, error) { return nil, nil })

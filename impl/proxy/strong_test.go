@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/metaupdate"
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/lib/caspaxos"
@@ -500,4 +501,24 @@ func TestReadCompletesConfigurationOfNewerRing(t *testing.T) {
 		require.True(t, vote(s, caspaxos.OpJoin, next).Done)
 	}
 	require.Equal(t, "data", a.do(t, "GET", "/c/o", nil).body)
+}
+
+// A proxy has stopped in the middle of an atomic update. A read commits what could still be rolled back.
+func TestReadEndsAbortedUpdate(t *testing.T) {
+	for write, want := range map[string]string{"abort %s n": "commit", "claim %s n?": "commit", "claim %s n": "claim"} {
+		a := scheme{2, 2, 1, "strong"}.start(t)
+		servers := a.codedObject(t, "body")
+		stopped := func(_ string, req *web.Request) *web.Response {
+			if req.Method == "POST" {
+				req.Header.Set(metaupdate.PhaseHeader, fmt.Sprintf(write, req.Header.Get("X-Timestamp")))
+			}
+			return nil
+		}
+		a.intercept.Store(&stopped)
+		require.Equal(t, 202, a.do(t, "POST", "/c/o", nil, "X-Object-Meta-A", "b").status)
+		a.failServers(servers[0])
+		got := a.do(t, "GET", "/c/o", nil)
+		phase, _, _ := strings.Cut(got.header.Get(metaupdate.PhaseHeader), " ")
+		require.Equal(t, []any{200, "body", "b", want}, []any{got.status, got.body, got.header.Get("X-Object-Meta-A"), phase}, write)
+	}
 }

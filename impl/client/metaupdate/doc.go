@@ -39,6 +39,15 @@
 // Because the timestamps stay close to that of the object, a concurrent PUT or DELETE wins
 // over an update, and an update does not change the object's Last-Modified.
 //
+// # Strong consistency
+//
+// A read must not return metadata that can be rolled back. It returns a commit only if a majority has
+// exactly that commit, because a later write may derive from the abort. It never returns an abort, or a claim
+// that follows one ([IsTentative]), but first runs an update that changes nothing.
+//
+// A replaced disk may have been part of a commit's majority. If replication brings it both the abort and the
+// commit, it therefore continues from the commit, as a proxy would ([Adopt]).
+//
 // # Python nodes
 //
 // Python's object server checks the timestamp some time before it links the file, so two

@@ -2,8 +2,7 @@ package metaupdate
 
 import (
 	"context"
-	"crypto/rand"
-	mrand "math/rand/v2"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"time"
@@ -117,7 +116,11 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 	if v.at.Ticks() > swift.MaxTicks-2 {
 		return nil, ErrContended
 	}
-	if won, _ := u.write(ctx, after(v.at), claim, v.Metadata); !won {
+	claimed := newWrite(claim, after(v.at))
+	if v.write != "" && !v.committed() {
+		claimed += tentative
+	}
+	if won, _ := u.propose(ctx, after(v.at), claimed, v.Metadata); !won {
 		return nil, nil
 	}
 	// Send the commit even if the client has disconnected; otherwise other proxies would wait
@@ -172,14 +175,18 @@ func (u *update) awaitCommit(ctx context.Context, v *View) error {
 		return nil
 	}
 	pause := firstPause + u.waited/2
-	pause += mrand.N(pause)
+	pause += rand.N(pause)
 	u.waited += pause
 	return host.Sleep(ctx, pause)
 }
 
 // write posts a new write and reports whether a majority of the nodes has it.
 func (u *update) write(ctx context.Context, at swift.Timestamp, phase string, metadata http.Header) (bool, []Response) {
-	write := newWrite(phase, at)
+	return u.propose(ctx, at, newWrite(phase, at), metadata)
+}
+
+// propose is like write, given the value of PhaseHeader.
+func (u *update) propose(ctx context.Context, at swift.Timestamp, write string, metadata http.Header) (bool, []Response) {
 	responses := u.post(ctx, at, write, metadata)
 	majority := swift.Majority(len(responses))
 	switch {
@@ -199,10 +206,6 @@ func (u *update) post(ctx context.Context, at swift.Timestamp, write string, met
 		u.failures++
 	}
 	return responses
-}
-
-func newWrite(phase string, at swift.Timestamp) string {
-	return phase + " " + at.Internal() + " " + rand.Text()
 }
 
 // after returns the timestamp of the write that follows one at the given time.

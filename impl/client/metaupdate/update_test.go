@@ -24,6 +24,9 @@ type cluster struct {
 	down   int     // a node that never responds, or -1
 	loss   float64 // of each message
 	python bool
+	served func() // if set, called after each request, with mu held
+	// abortSent, if set, holds a commit back until it can race with an abort.
+	abortSent chan struct{}
 }
 
 func newCluster(seed uint64, nodes int) *cluster {
@@ -56,6 +59,9 @@ func (c *cluster) each(serve func(i int) Response) []Response {
 			}
 			c.mu.Lock()
 			r := serve(i)
+			if c.served != nil {
+				c.served()
+			}
 			c.mu.Unlock()
 			if c.deliver() {
 				responses[i] = r
@@ -71,6 +77,18 @@ func (c *cluster) Head(context.Context) []Response {
 }
 
 func (c *cluster) Post(_ context.Context, at swift.Timestamp, metadata http.Header, _ bool) []Response {
+	switch phase := phaseOf(metadata.Get(PhaseHeader)); {
+	case c.abortSent != nil && phase == commit:
+		select {
+		case <-c.abortSent:
+		case <-time.After(time.Minute):
+		}
+	case phase == abort:
+		select {
+		case c.abortSent <- struct{}{}:
+		default:
+		}
+	}
 	return c.each(func(i int) Response {
 		if !at.After(timestamp(c.nodes[i])) {
 			return Response{http.StatusConflict, c.nodes[i]}

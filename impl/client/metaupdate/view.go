@@ -3,7 +3,6 @@ package metaupdate
 import (
 	"errors"
 	"net/http"
-	"strings"
 
 	"apus/impl/swift"
 )
@@ -26,18 +25,6 @@ type Response struct {
 // ExclusiveHeader in a POST makes an apus object server echo it in the response, as a promise
 // that it accepts at most one POST for each timestamp.
 const ExclusiveHeader = "X-Backend-Exclusive-Post"
-
-// PhaseHeader is the metadata in which a write records "<phase> <timestamp> <nonce>". It is
-// valid only if the timestamp is the write's own, since older proxies carry unknown metadata
-// forward.
-const PhaseHeader = "X-Object-Transient-Sysmeta-Update"
-
-// Phases of a write. A PUT and an ordinary POST have none.
-const (
-	claim  = "claim"
-	commit = "commit"
-	abort  = "abort"
-)
 
 // View is the state of an object according to a majority of its primary nodes.
 type View struct {
@@ -152,8 +139,11 @@ func (v *View) hasData(r Response) bool {
 // node that responded has a different write with the same timestamp, which replication would
 // never resolve.
 func (v *View) converged() bool {
-	return v.write == "" || phaseOf(v.write) != claim && v.agreeing >= v.majority() && v.agreeing == v.current
+	return v.write == "" || v.committed() && v.agreeing == v.current
 }
+
+// committed reports whether a majority has the same commit.
+func (v *View) committed() bool { return phaseOf(v.write) == commit && v.agreeing >= v.majority() }
 
 // supersedes reports whether the metadata in a takes precedence over that in b.
 func supersedes(a, b http.Header) bool {
@@ -164,24 +154,6 @@ func supersedes(a, b http.Header) bool {
 		return true
 	}
 	return DataTimestamp(a) == timestamp(a) // a PUT voids metadata that is not newer
-}
-
-func writeOf(h http.Header) string {
-	write := h.Get(PhaseHeader)
-	if fields := strings.Fields(write); len(fields) != 3 || fields[1] != timestamp(h).Internal() {
-		return ""
-	}
-	return write
-}
-
-// IsCommit reports whether the value of PhaseHeader marks metadata with the timestamp at as a commit.
-func IsCommit(write string, at swift.Timestamp) bool {
-	return write != "" && strings.HasPrefix(write, commit+" "+at.Internal()+" ")
-}
-
-func phaseOf(write string) string {
-	phase, _, _ := strings.Cut(write, " ")
-	return phase
 }
 
 // timestamp returns the newest of the object's timestamps, or zero if the header has none.

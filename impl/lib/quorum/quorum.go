@@ -39,8 +39,12 @@ func Fresh(votes []Vote, s State) bool {
 }
 
 // Stable reports whether every later read returns s or a state that follows from it. That is so if a
-// quorum has s, or has passed it by unconditional writes, and no conditional write can bypass it.
+// quorum has s, or has passed it by unconditional writes, and no conditional write can bypass it. A quorum
+// that has passed the commit of an atomic update may have aborted it.
 func Stable(votes []Vote, s State) bool {
+	if s.Tentative || s.Commit && !Has(votes, func(v Vote) bool { return v.Commit && v.Meta == s.Meta }) {
+		return false
+	}
 	return undoubted(votes, s) || unanimous(votes, s) != "" || onAllAcceptors(votes, s)
 }
 

@@ -60,6 +60,8 @@ type State struct {
 	Deleted          bool            // also if there has been no write
 	// Commit reports that the metadata is the commit of an atomic update. Its abort has the same timestamp.
 	Commit bool
+	// Tentative reports that an atomic update may yet roll the metadata back; see package metaupdate.
+	Tentative bool
 	// Digest tells different data with one timestamp apart. If it is empty, it matches any.
 	Digest string
 }
@@ -139,7 +141,7 @@ func splitIDs(text string) (ids []int) {
 // String returns the value of Header.
 func (v Vote) String() string {
 	flags := ""
-	for i, set := range [...]bool{v.Deleted, v.Commit, v.Doubt, v.Reclaimable, v.LostIn != ""} {
+	for i, set := range [...]bool{v.Deleted, v.Commit, v.Doubt, v.Reclaimable, v.LostIn != "", v.Tentative} {
 		if set {
 			flags += flagLetters[i : i+1]
 		}
@@ -156,7 +158,7 @@ func (v Vote) String() string {
 	}, ",")
 }
 
-const flagLetters = "dcurl"
+const flagLetters = "dcurlt"
 
 // Parse returns the vote in a response's header, or false if it has no valid one.
 func Parse(h http.Header) (v Vote, ok bool) {
@@ -180,7 +182,7 @@ func Parse(h http.Header) (v Vote, ok bool) {
 		return t
 	}
 	lost := false
-	for i, flag := range [...]*bool{&v.Deleted, &v.Commit, &v.Doubt, &v.Reclaimable, &lost} {
+	for i, flag := range [...]*bool{&v.Deleted, &v.Commit, &v.Doubt, &v.Reclaimable, &lost, &v.Tentative} {
 		*flag = strings.Contains(fields[1], flagLetters[i:i+1])
 	}
 	if v.Config, v.Digest = Config(fields[0]), fields[6]; lost {

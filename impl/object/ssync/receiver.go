@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/client/metaupdate"
 	"apus/impl/host"
 	"apus/impl/policy"
 	"apus/impl/rare"
@@ -30,6 +31,8 @@ type Receiver struct {
 	FragIndex string
 	// SenderResends is the value of ResendsFragmentsHeader.
 	SenderResends bool
+	// SendsCommits is the value of SendsCommitsHeader.
+	SendsCommits bool
 	// Apply passes a sub-request to the object server.
 	Apply func(context.Context, *web.Request) *web.Response
 	// Acquire takes the locks for the exchange. ErrBusy does not count as a failure.
@@ -37,6 +40,10 @@ type Receiver struct {
 	Limits  Limits
 	Log     *slog.Logger
 }
+
+// SendsCommitsHeader on an SSYNC request makes a receiver that has the abort of an atomic update request
+// metadata with the same timestamp, which may be its commit. A sender that only checks would take that for a difference.
+const SendsCommitsHeader = "X-Backend-Ssync-Sends-Commits"
 
 // Limits holds a Receiver's timeout and failure limits.
 type Limits struct {
@@ -271,7 +278,8 @@ func (x *exchange) readState(o *diskfile.Object) (l Local, err error) {
 	switch {
 	case err == nil:
 		f.Close()
-		return Local{Data: f.DataTimestamp, Meta: f.Timestamp(), ContentType: f.ContentTypeTimestamp()}, nil
+		aborted := x.SendsCommits && metaupdate.IsAbort(f.Metadata[metaupdate.PhaseHeader], f.Timestamp())
+		return Local{Data: f.DataTimestamp, Meta: f.Timestamp(), ContentType: f.ContentTypeTimestamp(), Aborted: aborted}, nil
 	case errors.As(err, &m):
 		return Local{Data: m.Timestamp, Deleted: !m.Timestamp.IsZero()}, nil
 	case swift.Is(err, swift.NoDevice):
