@@ -161,6 +161,9 @@ func (d *Device) WhileMounted(p *policy.Policy, do func() error) error {
 		if err := d.prepare(); err != nil { // after an earlier remount
 			return err
 		}
+		if err := d.log.Recover(); err != nil { // without a segment of its own, a process notices a remount late
+			return err
+		}
 		if d.log.ReplayPending() { // the directories lack some acknowledged writes
 			return errReplayPending
 		}

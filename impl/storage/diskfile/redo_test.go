@@ -108,6 +108,25 @@ func TestNoCatchUpWhileReplayIsPending(t *testing.T) {
 	})
 }
 
+// The replicator has scanned the log just before a remount loses a file of the server.
+func TestCatchUpReplaysLogAfterRemount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := simWorld(t, disk.Config{}, 1)
+		replicator := &world{root: w.root}
+		replicator.boot(t, w.machine)
+		d := replicator.device(t)
+		_, err := d.VotePartition(pol, part, &caspaxos.Request{Op: caspaxos.OpInit, By: "a", Power: 10})
+		must(t, err)
+		must(t, put(w.object(t), stamp(1), "body"))
+		must(t, d.WhileMounted(pol, func() error { return nil }))
+		w.machine.DropOut("/srv/node/d1", disk.DropUnsynced)
+		must(t, d.WhileMounted(pol, func() error {
+			_, _, err := get(d.Object(pol, part, object))
+			return err
+		}))
+	})
+}
+
 // noSpace and readOnly make a device reject all writes.
 var (
 	noSpace  = disk.Rule{Ops: disk.OpCreate | disk.OpWrite | disk.OpMkdir, Err: host.ErrNoSpace}
