@@ -31,7 +31,7 @@ func (c *call) votePower() (int, bool) {
 }
 
 // stateOf describes the result of opening the object. It returns an error unless the state is known.
-func (c *call) stateOf(f *diskfile.File, err error) (quorum.State, error) {
+func stateOf(f *diskfile.File, err error) (quorum.State, error) {
 	var m *diskfile.Missing
 	switch {
 	case errors.As(err, &m):
@@ -41,9 +41,8 @@ func (c *call) stateOf(f *diskfile.File, err error) (quorum.State, error) {
 	}
 	return quorum.State{
 		Data: f.DataTimestamp, Meta: f.Timestamp(), Type: f.ContentTypeTimestamp(), Digest: objectETag(f.Metadata),
-		Commit: metaupdate.IsCommit(f.Metadata[metaupdate.PhaseHeader], f.Timestamp()),
-		// An expired object accepts no POST, so nothing could end the update.
-		Tentative: metaupdate.IsTentative(f.Metadata[metaupdate.PhaseHeader], f.Timestamp()) && !c.hasExpired(f),
+		Commit:    metaupdate.IsCommit(f.Metadata[metaupdate.PhaseHeader], f.Timestamp()),
+		Tentative: metaupdate.IsTentative(f.Metadata[metaupdate.PhaseHeader], f.Timestamp()),
 	}, nil
 }
 
@@ -107,7 +106,7 @@ func (c *call) openVoting(power int, opt diskfile.OpenOptions) (*diskfile.File, 
 			return nil, quorum.Vote{}, err
 		}
 		f, err := c.openVerified(opt)
-		s, err := c.stateOf(f, err)
+		s, err := stateOf(f, err)
 		if err != nil {
 			return nil, quorum.Vote{}, err
 		}
@@ -215,7 +214,7 @@ func (r *rowVotes) String() string {
 // sendRow sends the row of the object's current state, unless that is older than the request.
 func (c *call) sendRow(context.Context) *web.Response {
 	f, err := c.obj.Open(diskfile.OpenOptions{Expired: true})
-	s, err := c.stateOf(f, err)
+	s, err := stateOf(f, err)
 	if err != nil {
 		return c.errorResponse(err)
 	}

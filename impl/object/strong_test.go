@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/metaupdate"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/quorum"
@@ -293,6 +294,27 @@ func TestVoteDoesNotCountUntilLostObjectIsImported(t *testing.T) {
 		checkStatus(t, to.do(quorum.MethodImport, target, from.export(strong...), strong...), 200)
 		require.Equal(t, want, to.readVote(strong...))
 	})
+}
+
+func TestAbortDoesNotRestoreLostCommit(t *testing.T) {
+	strong := []string{swift.BackendStoragePolicyIndex, "4"}
+	phase := func(name string) []string {
+		return append([]string{metaupdate.PhaseHeader, name + " " + stamp(2) + " nonce"}, strong...)
+	}
+	for lost, votes := range map[string]bool{"commit": false, "abort": true} {
+		replicas(t, func(t *testing.T, from, to *node) {
+			to.join(strong...)
+			from.apply(putAt(1, "hello", strong...), postAt(2, phase("abort")...))
+			to.apply(putAt(1, "hello", strong...), postAt(2, phase(lost)...))
+			f, err := to.host.FS.OpenFile(to.objectFilesIn("objects-4")[0], host.ReadWrite, 0)
+			require.NoError(t, err)
+			require.NoError(t, f.Truncate(2))
+			require.NoError(t, f.Close())
+			require.Empty(t, to.readVote(strong...).Config)
+			checkStatus(t, to.do(quorum.MethodImport, target, from.export(strong...), strong...), 200)
+			require.Equal(t, votes, to.readVote(strong...).Config != "", lost)
+		})
+	}
 }
 
 func TestSendRow(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"apus/impl/client/metaupdate"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 )
@@ -25,7 +26,7 @@ func (o *Object) recordLoss(files []string) error {
 	return o.dev.updateBallots(b, func(m *caspaxos.VoterState) {
 		at := o.lastWrite(files)
 		if have := o.classify(files); o.Policy.Strong && have.Data != nil && have.Meta != nil && have.Meta.Timestamp.After(at) {
-			m.MarkLostMetadata(key.name, have.Meta.Timestamp)
+			m.MarkLostMetadata(key.name, o.lostMetadata(have.Meta))
 		}
 		if at.IsZero() {
 			at = swift.TimestampOf(o.dev.m.host.Clock.Now())
@@ -35,6 +36,16 @@ func (o *Object) recordLoss(files []string) error {
 		}
 		m.MarkLost(key.name, at)
 	})
+}
+
+// lostMetadata returns the timestamp to record for a .meta file. Tentative metadata restores a vote only if it is
+// newer than the record, because the lost file may have been the commit. For a file that was tentative itself,
+// the record therefore lies between its timestamp and the previous tick.
+func (o *Object) lostMetadata(meta *Name) swift.Timestamp {
+	if md, err := o.MetadataOf(meta.File); err == nil && metaupdate.IsTentative(md[metaupdate.PhaseHeader], meta.Timestamp) {
+		return swift.NewTimestamp(meta.Timestamp.Ticks()-1, 1)
+	}
+	return meta.Timestamp
 }
 
 // dropLoss drops the record of a loss that an expired tombstone supersedes, and reports whether the
