@@ -16,17 +16,11 @@ import (
 // body and the sysmeta of the PUT are kept.
 func (c *call) post(context.Context) *web.Response {
 	resp := c.replaceMetadata()
-	// Check afterwards, because the abort may arrive meanwhile. A POST can also succeed for its content type alone.
-	if resp.Status != http.StatusConflict && !resp.OK() {
-		return resp
-	}
-	switch adopted, err := c.adoptCommit(); {
-	case err != nil:
-		resp.Discard()
-		return c.openErrorResponse(err)
-	case adopted:
-		resp.Discard()
-		return c.replaceMetadata()
+	if resp.OK() || resp.Status == http.StatusConflict {
+		if err := c.adoptCommit(); err != nil {
+			resp.Discard()
+			return c.openErrorResponse(err)
+		}
 	}
 	return resp
 }

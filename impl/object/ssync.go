@@ -54,7 +54,7 @@ func (c *call) ssync(ctx context.Context) *web.Response {
 	r := &ssync.Receiver{
 		Device: c.dev, Policy: c.policy, Partition: c.part, NextPartPower: c.nextPower, FragIndex: index,
 		SenderResends: config.Truth(c.Header.Get(ssync.ResendsFragmentsHeader)),
-		SendsCommits:  c.boolHeader(ssync.SendsCommitsHeader),
+		CatchUp:       c.boolHeader(ssync.CatchUpHeader),
 		Apply:         c.s.Serve, Acquire: c.acquireSsync, Limits: c.s.cfg.ssync.limits, Log: c.s.log,
 	}
 	header := http.Header{"Content-Type": {"text/html; charset=UTF-8"}, swift.BackendAcceptNoCommit: {"True"}, ssync.AcceptOffsetsHeader: {"True"}}

@@ -51,26 +51,6 @@ func (c *call) hasExpired(f *diskfile.File) bool {
 	return at != 0 && at <= c.time.Ticks()/swift.TicksPerSecond
 }
 
-// adoptCommit makes a replicated POST newer if it brings the commit of an atomic update whose abort the
-// device has; see package metaupdate. It reports whether it has done so.
-func (c *call) adoptCommit() (bool, error) {
-	if !c.policy.Strong || !c.boolHeader(swift.BackendReplication) || !metaupdate.IsCommit(c.Header.Get(metaupdate.PhaseHeader), c.time) {
-		return false, nil
-	}
-	f, err := c.obj.Open(c.openOptions())
-	if err != nil {
-		return false, err
-	}
-	f.Close()
-	if f.Timestamp() != c.time || !metaupdate.IsAbort(f.Metadata[metaupdate.PhaseHeader], c.time) {
-		return false, nil
-	}
-	var phase string
-	c.time, phase = metaupdate.Adopt(c.time)
-	c.Header.Set(metaupdate.PhaseHeader, phase)
-	return true, nil
-}
-
 func (c *call) voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise) quorum.Vote {
 	v := quorum.Vote{State: s, Promised: p.Ballot, Doubt: p.InDoubt(s.Data)}
 	v.Reclaimable = s.Deleted && !s.Data.IsZero() && c.dev.Reclaimable(s.Data)
@@ -81,9 +61,7 @@ func (c *call) voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise)
 		v.Promised = m.Floor
 		v.Doubt = v.Doubt || m.Floor.After(s.Data) && (c.Method == http.MethodPut || c.Method == http.MethodDelete)
 	}
-	// Replication may have replaced a lost commit by its abort.
-	hasMetadata := s.Meta.After(p.LostMetadata) || s.Meta == p.LostMetadata && !s.Tentative
-	if !s.Data.Before(p.Lost) && (s.Deleted || hasMetadata) {
+	if !s.Data.Before(p.Lost) && s.Restores(p.LostMetadata) {
 		v.Config = quorum.ConfigOf(m)
 	} else if c.Method == http.MethodHead && c.boolHeader(quorum.OverwriteHeader) {
 		v.LostIn = quorum.ConfigOf(m)

@@ -296,23 +296,27 @@ func TestVoteDoesNotCountUntilLostObjectIsImported(t *testing.T) {
 	})
 }
 
-func TestAbortDoesNotRestoreLostCommit(t *testing.T) {
+func TestVoteAfterLossOfCommitOrAbort(t *testing.T) {
 	strong := []string{swift.BackendStoragePolicyIndex, "4"}
 	phase := func(name string) []string {
 		return append([]string{metaupdate.PhaseHeader, name + " " + stamp(2) + " nonce"}, strong...)
 	}
-	for lost, votes := range map[string]bool{"commit": false, "abort": true} {
+	for _, tc := range []struct {
+		lost, restored   string
+		votes, tentative bool
+	}{{"commit", "commit", true, false}, {"commit", "abort", false, true}, {"abort", "abort", true, true}, {"abort", "commit", true, true}} {
 		replicas(t, func(t *testing.T, from, to *node) {
 			to.join(strong...)
-			from.apply(putAt(1, "hello", strong...), postAt(2, phase("abort")...))
-			to.apply(putAt(1, "hello", strong...), postAt(2, phase(lost)...))
+			from.apply(putAt(1, "hello", strong...), postAt(2, phase(tc.restored)...))
+			to.apply(putAt(1, "hello", strong...), postAt(2, phase(tc.lost)...))
 			f, err := to.host.FS.OpenFile(to.objectFilesIn("objects-4")[0], host.ReadWrite, 0)
 			require.NoError(t, err)
 			require.NoError(t, f.Truncate(2))
 			require.NoError(t, f.Close())
 			require.Empty(t, to.readVote(strong...).Config)
 			checkStatus(t, to.do(quorum.MethodImport, target, from.export(strong...), strong...), 200)
-			require.Equal(t, votes, to.readVote(strong...).Config != "", lost)
+			v := to.readVote(strong...)
+			require.Equal(t, []bool{tc.votes, tc.tentative}, []bool{v.Config != "", v.Tentative}, "%+v", tc)
 		})
 	}
 }

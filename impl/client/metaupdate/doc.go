@@ -45,8 +45,8 @@
 // exactly that commit, because a later write may derive from the abort. It never returns an abort, or a claim
 // that follows one ([IsTentative]), but first runs an update that changes nothing.
 //
-// A replaced disk may have been part of a commit's majority. If replication brings it both the abort and the
-// commit, it therefore continues from the commit, as a proxy would ([Adopt]).
+// A replaced disk may have been part of the majority for a commit or for its abort. If its catch-up brings it
+// both, it therefore writes a tentative claim with the commit's metadata, as a proxy would ([Adopt]).
 //
 // # Python nodes
 //

@@ -1,9 +1,12 @@
 package metaupdate
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -20,17 +23,23 @@ func (c *cluster) has(phase string) bool {
 	return slices.ContainsFunc(c.nodes, func(h http.Header) bool { return phaseOf(writeOf(h)) == phase })
 }
 
-// replicate applies an object server's rule for a replicated POST.
+// replicate copies newer metadata.
 func (c *cluster) replicate(from, to int) {
-	h, at := c.nodes[from], timestamp(c.nodes[from])
-	if stateOf(h).Commit && IsAbort(c.nodes[to].Get(PhaseHeader), at) {
-		next, write := Adopt(at)
-		h = h.Clone()
-		h.Set(swift.BackendTimestamp, next.Internal())
-		h.Set(PhaseHeader, write)
+	if timestamp(c.nodes[from]).After(timestamp(c.nodes[to])) {
+		c.nodes[to] = c.nodes[from]
 	}
-	if timestamp(h).After(timestamp(c.nodes[to])) {
-		c.nodes[to] = h
+}
+
+// catchUp applies an object server's rule for a new voter.
+func (c *cluster) catchUp(from, to int) {
+	c.replicate(from, to)
+	for _, pair := range [][2]http.Header{{c.nodes[from], c.nodes[to]}, {c.nodes[to], c.nodes[from]}} {
+		if s := stateOf(pair[0]); s.Commit && IsAbort(pair[1].Get(PhaseHeader), s.Meta) {
+			next, write := Adopt(s.Meta)
+			c.nodes[to] = pair[0].Clone()
+			c.nodes[to].Set(swift.BackendTimestamp, next.Internal())
+			c.nodes[to].Set(PhaseHeader, write)
+		}
 	}
 }
 
@@ -44,7 +53,7 @@ type readers struct {
 func (r *readers) read(nodes []http.Header) {
 	var votes []quorum.Vote
 	for _, h := range nodes {
-		votes, r.fetched[h.Get(PhaseHeader)] = append(votes, quorum.Vote{State: stateOf(h), Config: "3"}), h
+		votes, r.fetched[h.Get(PhaseHeader)] = append(votes, quorum.Vote{State: stateOf(h), Config: quorum.Config(strconv.Itoa(len(nodes)))}), h
 	}
 	for _, h := range nodes {
 		if s := stateOf(h); quorum.Fresh(votes, s) && quorum.Stable(votes, s) {
@@ -70,20 +79,29 @@ func (r *readers) read(nodes []http.Header) {
 func TestStrongReadsAreMonotonic(t *testing.T) {
 	for seed := range uint64(3000) {
 		synctest.Test(t, func(t *testing.T) {
-			c, r := newCluster(seed, 3), &readers{fetched: map[string]http.Header{}, seen: map[string]bool{}}
+			n := 3 + 2*int(seed/3%2)
+			c, r := newCluster(seed, n), &readers{fetched: map[string]http.Header{}, seen: map[string]bool{}}
 			initial := c.nodes[0]
 			c.abortSent, c.loss, c.served = make(chan struct{}), 0.15, func() {
 				if r.read(c.nodes); c.rng.IntN(30) == 0 {
-					c.replicate(c.rng.IntN(3), c.rng.IntN(3))
+					c.replicate(c.rng.IntN(n), c.rng.IntN(n))
 				}
-				if seed%2 == 0 && c.loss > 0 && c.has(abort) && c.has(commit) {
+				claimed := slices.ContainsFunc(c.nodes, func(h http.Header) bool { return strings.HasSuffix(writeOf(h), tentative) })
+				if c.loss > 0 && c.has(abort) && c.has(commit) && []bool{false, true, claimed}[seed%3] {
 					c.loss = 1
 				}
 			}
 			c.race(set("A", "-"), set("B", "-"), set("C", "-"))
+			if seed%3 == 2 { // the commits arrive first, and the newest node takes no part
+				slices.SortFunc(c.nodes, func(a, b http.Header) int {
+					return cmp.Or(timestamp(a).Compare(timestamp(b)), cmp.Compare(phaseOf(writeOf(b)), phaseOf(writeOf(a))))
+				})
+				c.nodes[0], c.nodes[n/2] = c.nodes[n/2], c.nodes[0]
+			}
 			c.nodes[0] = initial
-			c.replicate(1, 0)
-			c.replicate(2, 0)
+			for from := range swift.Majority(n) {
+				c.catchUp(1+from, 0)
+			}
 			c.loss, c.down = 0, 2
 			if err := c.race(func(*View) (http.Header, error) { return nil, nil })[0]; err != nil || stateOf(c.nodes[0]).Tentative {
 				t.Errorf("seed %d: the object stays unreadable: %v", seed, err)

@@ -46,7 +46,9 @@ func (c *cluster) deliver() bool {
 	}
 	c.mu.Unlock()
 	time.Sleep(delay)
-	return !lost
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !lost && c.loss < 1
 }
 
 func (c *cluster) each(serve func(i int) Response) []Response {

@@ -106,27 +106,27 @@ func (w *partitionSync) syncTo(ctx context.Context, to *ring.Device, theirs map[
 		w.stats.Hashmatch.Add(1)
 		return none, nil
 	}
-	return w.sendSuffixes(ctx, to, suffixes, index)
+	return w.sendSuffixes(ctx, to, ssync.Job{Suffixes: suffixes}, index)
 }
 
-// sendSuffixes offers a device the objects of the suffixes, and sends those that it lacks.
-func (w *partitionSync) sendSuffixes(ctx context.Context, to *ring.Device, suffixes []string, index int) (none ssync.Result, err error) {
+// sendSuffixes offers a device the objects of the job's suffixes, and sends those that it lacks.
+func (w *partitionSync) sendSuffixes(ctx context.Context, to *ring.Device, job ssync.Job, index int) (none ssync.Result, err error) {
 	done, ok := w.AcquireTransfer(ctx)
 	if !ok {
 		return none, ctx.Err()
 	}
 	defer done()
 	w.stats.Rsync.Add(1)
-	w.stats.SuffixSync.Add(int64(len(suffixes)))
-	w.Events.EmitCount(event.Count{Name: "suffix.syncs", Value: int64(len(suffixes))})
-	f := w.fragmentFor(index)
+	w.stats.SuffixSync.Add(int64(len(job.Suffixes)))
+	w.Events.EmitCount(event.Count{Name: "suffix.syncs", Value: int64(len(job.Suffixes))})
+	job.Fragment = w.fragmentFor(index)
 	r := &rebuilder{partitionSync: w, to: to, index: index, avoid: map[location]bool{}}
 	if index != w.localIndex {
-		f.Rebuild = r.rebuild
+		job.Fragment.Rebuild = r.rebuild
 	}
 	for try := 0; ; try++ {
 		r.sourceFailed = false
-		res, err := w.Send(ctx, w.Job, to, ssync.Job{Suffixes: suffixes, Fragment: f})
+		res, err := w.Send(ctx, w.Job, to, job)
 		if err != nil && r.sourceFailed && try < maxSourceRetries && ctx.Err() == nil {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"apus/impl/object/ssync"
 	"apus/impl/ring"
 )
 
@@ -37,6 +38,6 @@ func (w *partitionSync) syncFully(ctx context.Context, to *ring.Device) error {
 		return cmp.Or(err, errMisplaced) // such an object counts in votes, but sendSuffixes ignores it
 	}
 	// Equal hashes prove nothing, because they omit the backdated tombstones that votes report.
-	_, err = w.sendSuffixes(ctx, to, slices.Sorted(maps.Keys(w.hashes)), w.Policy.EC.Index(positionOf(w.nodes, to)))
+	_, err = w.sendSuffixes(ctx, to, ssync.Job{Suffixes: slices.Sorted(maps.Keys(w.hashes)), CatchUp: true}, w.Policy.EC.Index(positionOf(w.nodes, to)))
 	return err
 }

@@ -30,7 +30,7 @@ func (u *update) syncFully(ctx context.Context, to *ring.Device) error {
 		return peer.err
 	}
 	// Equal hashes prove nothing, because they omit the backdated tombstones that votes report.
-	res, err := u.push(ctx, u.Job, to, ssync.Job{Suffixes: suffixes})
+	res, err := u.push(ctx, u.Job, to, ssync.Job{Suffixes: suffixes, CatchUp: true})
 	if errors.Is(err, errSentBySsync) {
 		err = nil
 	}

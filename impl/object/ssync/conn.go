@@ -69,8 +69,8 @@ func (c *conn) begin(j *Job) error {
 		head = http1.AppendField(head, "X-Backend-Ssync-Node-Index", index) // its name up to Swift 2.20
 		head = http1.AppendField(head, ResendsFragmentsHeader, "True")
 	}
-	if j.Policy.Strong && !j.CheckOnly {
-		head = http1.AppendField(head, SendsCommitsHeader, "True")
+	if j.Policy.Strong && j.CatchUp {
+		head = http1.AppendField(head, CatchUpHeader, "True")
 	}
 	_ = c.nc.SetWriteDeadline(host.Deadline(c.cfg.NodeTimeout))
 	if _, err := c.nc.Write(append(head, lineEnd...)); err != nil {

@@ -29,6 +29,8 @@ type Job struct {
 	// CheckOnly runs only the missing check and sends no data. With SendTombstones, it still sends
 	// the tombstones that the receiver wants.
 	CheckOnly, SendTombstones bool
+	// CatchUp is set if the receiver may become a voter afterwards; see CatchUpHeader.
+	CatchUp bool
 	// Orphaned also offers the .meta files that have no data, with a zero data timestamp. A receiver that has
 	// the object gets them as POSTs.
 	Orphaned bool

@@ -180,8 +180,8 @@ type Local struct {
 	Data, Meta, ContentType swift.Timestamp
 	// Deleted is set if Data is the timestamp of a tombstone.
 	Deleted bool
-	// Aborted is set if the metadata is the abort of an atomic update, whose commit has the same timestamp.
-	Aborted bool
+	// Ambiguous is set if other metadata may have the same timestamp.
+	Ambiguous bool
 }
 
 // Compare returns the parts of an offer that are newer than the local state.
@@ -201,7 +201,7 @@ func Compare(remote Offer, local Local) (w Want) {
 		if w != 0 && remote.Meta.After(remote.Data) {
 			w |= WantMeta
 		}
-	case remote.Meta.After(local.Meta), remote.Meta == local.Meta && local.Aborted,
+	case remote.Meta.After(local.Meta), remote.Meta == local.Meta && local.Ambiguous,
 		remote.ContentType.After(local.ContentType) && remote.ContentType.After(remote.Data):
 		w |= WantMeta
 	}

@@ -31,8 +31,8 @@ type Receiver struct {
 	FragIndex string
 	// SenderResends is the value of ResendsFragmentsHeader.
 	SenderResends bool
-	// SendsCommits is the value of SendsCommitsHeader.
-	SendsCommits bool
+	// CatchUp is the value of CatchUpHeader.
+	CatchUp bool
 	// Apply passes a sub-request to the object server.
 	Apply func(context.Context, *web.Request) *web.Response
 	// Acquire takes the locks for the exchange. ErrBusy does not count as a failure.
@@ -41,9 +41,9 @@ type Receiver struct {
 	Log     *slog.Logger
 }
 
-// SendsCommitsHeader on an SSYNC request makes a receiver that has the abort of an atomic update request
-// metadata with the same timestamp, which may be its commit. A sender that only checks would take that for a difference.
-const SendsCommitsHeader = "X-Backend-Ssync-Sends-Commits"
+// CatchUpHeader on an SSYNC request makes a receiver that has the commit or the abort of an atomic update
+// request metadata with the same timestamp, which may be the other one.
+const CatchUpHeader = "X-Backend-Ssync-Catch-Up"
 
 // Limits holds a Receiver's timeout and failure limits.
 type Limits struct {
@@ -278,8 +278,9 @@ func (x *exchange) readState(o *diskfile.Object) (l Local, err error) {
 	switch {
 	case err == nil:
 		f.Close()
-		aborted := x.SendsCommits && metaupdate.IsAbort(f.Metadata[metaupdate.PhaseHeader], f.Timestamp())
-		return Local{Data: f.DataTimestamp, Meta: f.Timestamp(), ContentType: f.ContentTypeTimestamp(), Aborted: aborted}, nil
+		write := f.Metadata[metaupdate.PhaseHeader]
+		ambiguous := x.CatchUp && (metaupdate.IsAbort(write, f.Timestamp()) || metaupdate.IsCommit(write, f.Timestamp()))
+		return Local{Data: f.DataTimestamp, Meta: f.Timestamp(), ContentType: f.ContentTypeTimestamp(), Ambiguous: ambiguous}, nil
 	case errors.As(err, &m):
 		return Local{Data: m.Timestamp, Deleted: !m.Timestamp.IsZero()}, nil
 	case swift.Is(err, swift.NoDevice):

@@ -7,6 +7,7 @@ import (
 
 	"apus/impl/client/metaupdate"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 )
 
@@ -26,7 +27,7 @@ func (o *Object) recordLoss(files []string) error {
 	return o.dev.updateBallots(b, func(m *caspaxos.VoterState) {
 		at := o.lastWrite(files)
 		if have := o.classify(files); o.Policy.Strong && have.Data != nil && have.Meta != nil && have.Meta.Timestamp.After(at) {
-			m.MarkLostMetadata(key.name, o.lostMetadata(have.Meta))
+			m.MarkLostMetadata(key.name, quorum.LostMetadata(o.metadataState(have.Meta)))
 		}
 		if at.IsZero() {
 			at = swift.TimestampOf(o.dev.m.host.Clock.Now())
@@ -38,14 +39,21 @@ func (o *Object) recordLoss(files []string) error {
 	})
 }
 
-// lostMetadata returns the timestamp to record for a .meta file. Tentative metadata restores a vote only if it is
-// newer than the record, because the lost file may have been the commit. For a file that was tentative itself,
-// the record therefore lies between its timestamp and the previous tick.
-func (o *Object) lostMetadata(meta *Name) swift.Timestamp {
-	if md, err := o.MetadataOf(meta.File); err == nil && metaupdate.IsTentative(md[metaupdate.PhaseHeader], meta.Timestamp) {
-		return swift.NewTimestamp(meta.Timestamp.Ticks()-1, 1)
+// metadataState describes a .meta file.
+func (o *Object) metadataState(meta *Name) quorum.State {
+	md, _ := o.MetadataOf(meta.File) // an unreadable file gets the strictest record
+	at, write := meta.Timestamp, md[metaupdate.PhaseHeader]
+	return quorum.State{Meta: at, Commit: metaupdate.IsCommit(write, at), Tentative: metaupdate.IsTentative(write, at)}
+}
+
+// LostMetadata returns the record of the object's discarded metadata, or zero.
+func (o *Object) LostMetadata() (swift.Timestamp, error) {
+	key := o.ballotsKey()
+	m, err := o.dev.readState(key)
+	if err != nil {
+		return swift.Timestamp{}, wrapError("diskfile.LostMetadata", o.Dir, err)
 	}
-	return meta.Timestamp
+	return m.Promise(key.name).LostMetadata, nil
 }
 
 // dropLoss drops the record of a loss that an expired tombstone supersedes, and reports whether the
