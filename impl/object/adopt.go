@@ -1,16 +1,19 @@
 package object
 
 import (
+	"net/http"
+
 	"apus/impl/client/metaupdate"
-	"apus/impl/lib/quorum"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 )
 
-// adoptCommit follows a replicated POST in a strong policy. A device that knows of both the commit of an atomic
-// update and its abort may have voted for either before it lost data. It writes the commit's metadata again as
-// tentative, which leaves the decision to a proxy; see package metaupdate.
-func (c *call) adoptCommit() error {
+// The commit of an atomic update and its abort have one timestamp. In a strong policy, a device that has lost
+// data may have voted for either. It then adopts the commit: it writes that metadata again as tentative, which
+// leaves the decision to a proxy. See package metaupdate.
+
+// adoptAfterReplication adopts if a replicated POST has brought one of the two, and the device has the other.
+func (c *call) adoptAfterReplication() error {
 	sent := c.Header.Get(metaupdate.PhaseHeader)
 	if sent == "" || !c.policy.Strong || !c.boolHeader(swift.BackendReplication) {
 		return nil
@@ -19,27 +22,36 @@ func (c *call) adoptCommit() error {
 	if err != nil {
 		return err
 	}
-	if f.Close(); f.Timestamp() != c.time || f.MetaMetadata == nil {
-		return nil
-	}
-	md, stored := f.MetaMetadata.Clone(), f.Metadata[metaupdate.PhaseHeader]
-	switch {
+	f.Close()
+	switch stored := f.MetaMetadata[metaupdate.PhaseHeader]; {
+	case f.Timestamp() != c.time:
 	case metaupdate.IsAbort(stored, c.time) && metaupdate.IsCommit(sent, c.time):
-		md = c.metadata()
-	case !metaupdate.IsCommit(stored, c.time):
-		return nil
-	case !metaupdate.IsAbort(sent, c.time): // unless the device may have quarantined the abort
-		lost, err := c.obj.LostMetadata()
-		if err != nil || lost.After(c.time) || (quorum.State{Meta: c.time, Commit: true}).Restores(lost) {
-			return err
-		}
+		return c.adopt(f, c.metadata())
+	case metaupdate.IsCommit(stored, c.time) && metaupdate.IsAbort(sent, c.time):
+		return c.adopt(f, f.MetaMetadata.Clone())
 	}
-	at, phase := metaupdate.Adopt(c.time)
-	md[diskfile.KeyTimestamp], md[metaupdate.PhaseHeader] = at.Internal(), phase
-	delete(md, diskfile.KeyContentType)
-	delete(md, diskfile.KeyContentTime)
-	c.chooseContentType(f, md, swift.Timestamp{})
-	if err := c.obj.WriteMetadata(at, md); !swift.Is(err, swift.Conflict) {
+	return nil
+}
+
+// adoptAfterLoss adopts the commit in f if the device may have quarantined its abort, and reports whether it has.
+// Only reads do so, because a vote on a POST would count towards the commit.
+func (c *call) adoptAfterLoss(f *diskfile.File, lost swift.Timestamp) bool {
+	return !restores(f, lost) && !lost.After(f.Timestamp()) && (c.Method == http.MethodGet || c.Method == http.MethodHead) &&
+		metaupdate.IsCommit(f.MetaMetadata[metaupdate.PhaseHeader], f.Timestamp()) && c.adopt(f, f.MetaMetadata.Clone()) == nil
+}
+
+// restores reports whether the object in f, or its absence, makes up for lost metadata.
+func restores(f *diskfile.File, lost swift.Timestamp) bool {
+	return f == nil || lost.IsZero() || metaupdate.Restores(f.Metadata[metaupdate.PhaseHeader], f.Timestamp(), lost)
+}
+
+func (c *call) adopt(f *diskfile.File, committed diskfile.Metadata) error {
+	at, phase := metaupdate.Adopt(f.Timestamp())
+	committed[diskfile.KeyTimestamp], committed[metaupdate.PhaseHeader] = at.Internal(), phase
+	delete(committed, diskfile.KeyContentType)
+	delete(committed, diskfile.KeyContentTime)
+	c.chooseContentType(f, committed, swift.Timestamp{})
+	if err := c.obj.WriteMetadata(at, committed); !swift.Is(err, swift.Conflict) {
 		return err
 	}
 	return nil

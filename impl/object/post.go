@@ -17,7 +17,7 @@ import (
 func (c *call) post(context.Context) *web.Response {
 	resp := c.replaceMetadata()
 	if resp.OK() || resp.Status == http.StatusConflict {
-		if err := c.adoptCommit(); err != nil {
+		if err := c.adoptAfterReplication(); err != nil {
 			resp.Discard()
 			return c.openErrorResponse(err)
 		}

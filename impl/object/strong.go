@@ -51,7 +51,8 @@ func (c *call) hasExpired(f *diskfile.File) bool {
 	return at != 0 && at <= c.time.Ticks()/swift.TicksPerSecond
 }
 
-func (c *call) voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise) quorum.Vote {
+// voteOn returns the vote on a state. f is its file, or nil if that is a tombstone or has just been written.
+func (c *call) voteOn(f *diskfile.File, s quorum.State, m caspaxos.Membership, p caspaxos.Promise) quorum.Vote {
 	v := quorum.Vote{State: s, Promised: p.Ballot, Doubt: p.InDoubt(s.Data)}
 	v.Reclaimable = s.Deleted && !s.Data.IsZero() && c.dev.Reclaimable(s.Data)
 	if v.Doubt {
@@ -61,7 +62,7 @@ func (c *call) voteOn(s quorum.State, m caspaxos.Membership, p caspaxos.Promise)
 		v.Promised = m.Floor
 		v.Doubt = v.Doubt || m.Floor.After(s.Data) && (c.Method == http.MethodPut || c.Method == http.MethodDelete)
 	}
-	if !s.Data.Before(p.Lost) && s.Restores(p.LostMetadata) {
+	if !s.Data.Before(p.Lost) && (s.Deleted || !s.Meta.Before(p.LostMetadata)) && restores(f, p.LostMetadata) {
 		v.Config = quorum.ConfigOf(m)
 	} else if c.Method == http.MethodHead && c.boolHeader(quorum.OverwriteHeader) {
 		v.LostIn = quorum.ConfigOf(m)
@@ -96,8 +97,8 @@ func (c *call) openVoting(power int, opt diskfile.OpenOptions) (*diskfile.File, 
 				c.s.joined.Store(key, before)
 			}
 		}
-		if err == nil && (!changed || repeated) {
-			return f, c.voteOn(s, m, promise), nil
+		if err == nil && (repeated || !c.adoptAfterLoss(f, promise.LostMetadata) && !changed) {
+			return f, c.voteOn(f, s, m, promise), nil
 		}
 		if f != nil {
 			f.Close()
@@ -158,7 +159,7 @@ func (c *call) addVote(power int, resp *web.Response) {
 	switch s := resp.Status; {
 	case s == http.StatusCreated && c.policy.EC == nil: // the commit of a fragment also succeeds if it is superseded
 		if m, promise, err := c.obj.Voter(power); err == nil {
-			resp.Header.Set(quorum.Header, c.voteOn(quorum.State{Data: c.time, Meta: c.time, Type: c.time}, m, promise).String())
+			resp.Header.Set(quorum.Header, c.voteOn(nil, quorum.State{Data: c.time, Meta: c.time, Type: c.time}, m, promise).String())
 		}
 	case resp.OK(), s == http.StatusNotFound, s == http.StatusConflict:
 		if f, v, err := c.openVoting(power, diskfile.OpenOptions{Now: c.time}); err == nil {

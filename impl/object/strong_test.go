@@ -304,7 +304,11 @@ func TestVoteAfterLossOfCommitOrAbort(t *testing.T) {
 	for _, tc := range []struct {
 		lost, restored   string
 		votes, tentative bool
-	}{{"commit", "commit", true, false}, {"commit", "abort", false, true}, {"abort", "abort", true, true}, {"abort", "commit", true, true}} {
+	}{
+		{"commit", "commit", true, false}, {"commit", "abort", false, true}, {"abort", "abort", true, true}, {"abort", "commit", true, true},
+		// The record is the plain timestamp, as for an unreadable file and for any file in format version 11.
+		{"unknown", "commit", true, true}, {"unknown", "claim", true, false}, {"unknown", "abort", false, true},
+	} {
 		replicas(t, func(t *testing.T, from, to *node) {
 			to.join(strong...)
 			from.apply(putAt(1, "hello", strong...), postAt(2, phase(tc.restored)...))

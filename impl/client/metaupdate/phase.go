@@ -60,3 +60,32 @@ func IsTentative(write string, at swift.Timestamp) bool {
 func Adopt(committed swift.Timestamp) (swift.Timestamp, string) {
 	return after(committed), newWrite(claim, after(committed)) + tentative
 }
+
+// Offsets of the timestamps from LossRecord.
+const (
+	lostAbort = 1 + iota
+	lostCommit
+)
+
+// LossRecord returns the timestamp that a voter records when it discards metadata.
+//
+// A commit and its abort share a timestamp, and replication may restore either. Each therefore has its own
+// record just before that timestamp. The timestamp itself stands for any other metadata, and for an unreadable file.
+func LossRecord(write string, at swift.Timestamp) swift.Timestamp {
+	switch {
+	case IsAbort(write, at):
+		return swift.NewTimestamp(at.Ticks()-1, lostAbort)
+	case IsCommit(write, at):
+		return swift.NewTimestamp(at.Ticks()-1, lostCommit)
+	}
+	return at
+}
+
+// Restores reports whether metadata is that for which LossRecord returned lost, or newer.
+func Restores(write string, at, lost swift.Timestamp) bool {
+	own := LossRecord(write, at)
+	if own == at {
+		return !at.Before(lost)
+	}
+	return lost == own || lost.Before(own.WithOffset(lostAbort))
+}

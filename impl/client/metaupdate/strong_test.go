@@ -112,3 +112,17 @@ func TestStrongReadsAreMonotonic(t *testing.T) {
 		})
 	}
 }
+
+func TestRestores(t *testing.T) {
+	at, phases := swift.NewTimestamp(100, 0), []string{"unreadable", claim, commit, abort}
+	for _, lost := range phases {
+		for _, got := range phases[1:] {
+			for tick, want := range map[int64]bool{99: false, 100: got == lost || got == claim, 101: true} {
+				now := swift.NewTimestamp(tick, 0)
+				if Restores(newWrite(got, now), now, LossRecord(newWrite(lost, at), at)) != want {
+					t.Errorf("%s at %d after the loss of %s at 100: want %t", got, tick, lost, want)
+				}
+			}
+		}
+	}
+}

@@ -7,7 +7,6 @@ import (
 
 	"apus/impl/client/metaupdate"
 	"apus/impl/lib/caspaxos"
-	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 )
 
@@ -27,7 +26,8 @@ func (o *Object) recordLoss(files []string) error {
 	return o.dev.updateBallots(b, func(m *caspaxos.VoterState) {
 		at := o.lastWrite(files)
 		if have := o.classify(files); o.Policy.Strong && have.Data != nil && have.Meta != nil && have.Meta.Timestamp.After(at) {
-			m.MarkLostMetadata(key.name, quorum.LostMetadata(o.metadataState(have.Meta)))
+			md, _ := o.MetadataOf(have.Meta.File) // an unreadable file gets the strictest record
+			m.MarkLostMetadata(key.name, metaupdate.LossRecord(md[metaupdate.PhaseHeader], have.Meta.Timestamp))
 		}
 		if at.IsZero() {
 			at = swift.TimestampOf(o.dev.m.host.Clock.Now())
@@ -37,23 +37,6 @@ func (o *Object) recordLoss(files []string) error {
 		}
 		m.MarkLost(key.name, at)
 	})
-}
-
-// metadataState describes a .meta file.
-func (o *Object) metadataState(meta *Name) quorum.State {
-	md, _ := o.MetadataOf(meta.File) // an unreadable file gets the strictest record
-	at, write := meta.Timestamp, md[metaupdate.PhaseHeader]
-	return quorum.State{Meta: at, Commit: metaupdate.IsCommit(write, at), Tentative: metaupdate.IsTentative(write, at)}
-}
-
-// LostMetadata returns the record of the object's discarded metadata, or zero.
-func (o *Object) LostMetadata() (swift.Timestamp, error) {
-	key := o.ballotsKey()
-	m, err := o.dev.readState(key)
-	if err != nil {
-		return swift.Timestamp{}, wrapError("diskfile.LostMetadata", o.Dir, err)
-	}
-	return m.Promise(key.name).LostMetadata, nil
 }
 
 // dropLoss drops the record of a loss that an expired tombstone supersedes, and reports whether the
