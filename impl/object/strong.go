@@ -55,6 +55,7 @@ func (c *call) hasExpired(f *diskfile.File) bool {
 func (c *call) voteOn(f *diskfile.File, s quorum.State, m caspaxos.Membership, p caspaxos.Promise) quorum.Vote {
 	v := quorum.Vote{State: s, Promised: p.Ballot, Doubt: p.InDoubt(s.Data)}
 	v.Reclaimable = s.Deleted && !s.Data.IsZero() && c.dev.Reclaimable(s.Data)
+	v.Expired = f != nil && c.boolHeader(quorum.OverwriteHeader) && c.hasExpired(f)
 	if v.Doubt {
 		v.Acceptors = quorum.JoinIDs(p.Acceptors)
 	}

@@ -197,7 +197,8 @@ func (c *call) deleteStrong(t target, headers []http.Header) *web.Response {
 		return resp
 	}
 	last := slices.MaxFunc(c.firstPhase, func(a, b quorum.Vote) int { return a.Data.Compare(b.Data) })
-	if last.Deleted || hadExpired(fanout.Result{Status: resp.Status, Header: resp.Header}) {
+	lastMetadata := slices.MaxFunc(c.firstPhase, func(a, b quorum.Vote) int { return a.Meta.Compare(b.Meta) })
+	if last.Deleted || lastMetadata.Expired || hadExpired(fanout.Result{Status: resp.Status, Header: resp.Header}) {
 		return withStatus(resp, http.StatusNotFound)
 	}
 	return withStatus(resp, http.StatusNoContent)

@@ -522,3 +522,14 @@ func TestReadEndsAbortedUpdate(t *testing.T) {
 		require.Equal(t, []any{200, "body", "b", want}, []any{got.status, got.body, got.header.Get("X-Object-Meta-A"), phase}, write)
 	}
 }
+
+// One node has missed the expiry time and another is down, so no quorum responds to the DELETE with 404.
+func TestDeleteOfExpiredObjectIgnoresStaleReplica(t *testing.T) {
+	a := scheme{2, 2, 1, "strong"}.start(t)
+	servers := a.codedObject(t, "body")
+	a.failServers(servers[0])
+	require.Equal(t, 202, a.do(t, "POST", "/c/o", nil, "X-Delete-After", "2").status)
+	require.Eventually(t, func() bool { return a.do(t, "HEAD", "/c/o", nil).status == 404 }, time.Minute, 200*time.Millisecond)
+	a.failServers(servers[1])
+	require.Equal(t, 404, a.do(t, "DELETE", "/c/o", nil).status)
+}

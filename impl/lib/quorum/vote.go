@@ -112,6 +112,8 @@ type Vote struct {
 	Acceptors string
 	// Reclaimable reports a tombstone that is older than reclaim_age.
 	Reclaimable bool
+	// Expired reports, to a request with OverwriteHeader, that the object has expired at its X-Timestamp.
+	Expired bool
 	// LostIn takes the place of Config for a voter that has lost the object; see OverwriteHeader. Promised is
 	// then at least the lost timestamps.
 	LostIn Config
@@ -141,7 +143,7 @@ func splitIDs(text string) (ids []int) {
 // String returns the value of Header.
 func (v Vote) String() string {
 	flags := ""
-	for i, set := range [...]bool{v.Deleted, v.Commit, v.Doubt, v.Reclaimable, v.LostIn != "", v.Tentative} {
+	for i, set := range [...]bool{v.Deleted, v.Commit, v.Doubt, v.Reclaimable, v.LostIn != "", v.Tentative, v.Expired} {
 		if set {
 			flags += flagLetters[i : i+1]
 		}
@@ -158,7 +160,7 @@ func (v Vote) String() string {
 	}, ",")
 }
 
-const flagLetters = "dcurlt"
+const flagLetters = "dcurlte"
 
 // Parse returns the vote in a response's header, or false if it has no valid one.
 func Parse(h http.Header) (v Vote, ok bool) {
@@ -182,7 +184,7 @@ func Parse(h http.Header) (v Vote, ok bool) {
 		return t
 	}
 	lost := false
-	for i, flag := range [...]*bool{&v.Deleted, &v.Commit, &v.Doubt, &v.Reclaimable, &lost, &v.Tentative} {
+	for i, flag := range [...]*bool{&v.Deleted, &v.Commit, &v.Doubt, &v.Reclaimable, &lost, &v.Tentative, &v.Expired} {
 		*flag = strings.Contains(fields[1], flagLetters[i:i+1])
 	}
 	if v.Config, v.Digest = Config(fields[0]), fields[6]; lost {

@@ -23,7 +23,7 @@ var wireForms = map[string]Vote{
 	"3.1.a,u,,,,0000000000.00099,":           inDoubt(State{}),
 	",,0000000000.00005,,0000000000.00000,,": {State: State{Data: at(5), Meta: at(5)}},
 	"3.2.b,dcur.0.17,0000000000.00001_5c00000000070000,0000000000.00003,0000000000.00002,0000000000.00004,etag": {
-		State{at(1).WithNonce(7), at(3), at(2), true, true, false, "etag"}, second, at(4), true, ".0.17", true, "", 0,
+		State{at(1).WithNonce(7), at(3), at(2), true, true, false, "etag"}, second, at(4), true, ".0.17", true, false, "", 0,
 	},
 }
 
@@ -58,8 +58,8 @@ func TestRandomVotesRoundTrip(t *testing.T) {
 		}
 		timestamp := func() swift.Timestamp { return choices[rng.IntN(len(choices))] }
 		want := Vote{
-			State{timestamp(), timestamp(), timestamp(), flag(), flag(), rng.IntN(2) == 0, []string{"", "dcu", ",a,"}[rng.IntN(3)]},
-			[]Config{"", first}[rng.IntN(2)], timestamp(), flag(), []string{"", ".3.12"}[rng.IntN(2)], flag(), "", 0,
+			State{timestamp(), timestamp(), timestamp(), flag(), flag(), flag(), []string{"", "dcu", ",a,"}[rng.IntN(3)]},
+			[]Config{"", first}[rng.IntN(2)], timestamp(), flag(), []string{"", ".3.12"}[rng.IntN(2)], flag(), flag(), "", 0,
 		}
 		got, ok := parse(want.String())
 		require.True(t, ok, "%v", want)

@@ -310,7 +310,7 @@ func (s *strongRead) request(ctx context.Context, node *Node, isSource bool) *we
 	if !isSource {
 		r.Method, r.RawQuery, h = http.MethodHead, "", transferHeader(h)
 		if h[quorum.OnlyHeader] = []string{"true"}; r.Header[quorum.OverwriteHeader] != nil {
-			h[quorum.OverwriteHeader] = r.Header[quorum.OverwriteHeader]
+			h[quorum.OverwriteHeader], h["X-Timestamp"] = r.Header[quorum.OverwriteHeader], r.Header["X-Timestamp"]
 		}
 	}
 	resp := s.f.RequestNode(ctx, &r, node, h)
