@@ -54,6 +54,9 @@ func (c *call) replaceMetadata() *web.Response {
 	if !f.Timestamp().Before(c.time) && !f.ContentTypeTimestamp().Before(typeTime) {
 		return conflict(f.Timestamp())
 	}
+	if resp := c.refuseLostTimestamp(f); resp != nil {
+		return resp
+	}
 	md, ts := c.metadata(), c.time
 	md[diskfile.KeyTimestamp] = c.time.Internal()
 	queue := c.dequeueUpdates(f.Metadata.DeleteAt(), md.DeleteAt())

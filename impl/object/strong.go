@@ -110,6 +110,22 @@ func (c *call) openVoting(power int, opt diskfile.OpenOptions) (*diskfile.File, 
 	}
 }
 
+// refuseLostTimestamp refuses a claim of an atomic update if the device has quarantined metadata with its
+// timestamp. That may have been the claim of another proxy, and both would win.
+func (c *call) refuseLostTimestamp(f *diskfile.File) *web.Response {
+	power, votes := c.votePower()
+	if !votes || !c.boolHeader(metaupdate.ExclusiveHeader) {
+		return nil
+	}
+	switch _, promise, err := c.obj.Voter(power); {
+	case err != nil:
+		return c.errorResponse(err)
+	case promise.LostMetadata == c.time:
+		return conflict(f.Timestamp())
+	}
+	return nil
+}
+
 // voterKey and joinedAs are the key and value of Server.joined.
 type (
 	voterKey struct {

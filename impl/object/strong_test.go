@@ -290,6 +290,8 @@ func TestVoteDoesNotCountUntilLostObjectIsImported(t *testing.T) {
 		checkStatus(t, to.do(quorum.MethodImport, target, from.export(strong...), strong...), 200)
 		require.Equal(t, second(1), to.readVote(strong...).Data)
 		require.Empty(t, to.readVote(strong...).Config, "the metadata is still lost")
+		claim := append([]string{"X-Timestamp", stamp(2), quorum.Header, "4", metaupdate.ExclusiveHeader, "true"}, strong...)
+		checkStatus(t, to.do("POST", target, "", claim...), 409)
 		from.apply(postAt(2, strong...))
 		checkStatus(t, to.do(quorum.MethodImport, target, from.export(strong...), strong...), 200)
 		require.Equal(t, want, to.readVote(strong...))

@@ -197,8 +197,8 @@ func (c *call) deleteStrong(t target, headers []http.Header) *web.Response {
 		return resp
 	}
 	last := slices.MaxFunc(c.firstPhase, func(a, b quorum.Vote) int { return a.Data.Compare(b.Data) })
-	lastMetadata := slices.MaxFunc(c.firstPhase, func(a, b quorum.Vote) int { return a.Meta.Compare(b.Meta) })
-	if last.Deleted || lastMetadata.Expired || hadExpired(fanout.Result{Status: resp.Status, Header: resp.Header}) {
+	lastMetadata := slices.MaxFunc(c.firstPhase, func(a, b quorum.Vote) int { return a.CompareMetadata(b.State) })
+	if last.Deleted || lastMetadata.Expired {
 		return withStatus(resp, http.StatusNotFound)
 	}
 	return withStatus(resp, http.StatusNoContent)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 )
 
@@ -61,12 +62,6 @@ func Adopt(committed swift.Timestamp) (swift.Timestamp, string) {
 	return after(committed), newWrite(claim, after(committed)) + tentative
 }
 
-// Offsets of the timestamps from LossRecord.
-const (
-	lostAbort = 1 + iota
-	lostCommit
-)
-
 // LossRecord returns the timestamp that a voter records when it discards metadata.
 //
 // A commit and its abort share a timestamp, and replication may restore either. Each therefore has its own
@@ -74,9 +69,9 @@ const (
 func LossRecord(write string, at swift.Timestamp) swift.Timestamp {
 	switch {
 	case IsAbort(write, at):
-		return swift.NewTimestamp(at.Ticks()-1, lostAbort)
+		return swift.NewTimestamp(at.Ticks()-1, caspaxos.LostAbort)
 	case IsCommit(write, at):
-		return swift.NewTimestamp(at.Ticks()-1, lostCommit)
+		return swift.NewTimestamp(at.Ticks()-1, caspaxos.LostCommit)
 	}
 	return at
 }
@@ -87,5 +82,5 @@ func Restores(write string, at, lost swift.Timestamp) bool {
 	if own == at {
 		return !at.Before(lost)
 	}
-	return lost == own || lost.Before(own.WithOffset(lostAbort))
+	return lost == own || lost.Before(own.WithOffset(caspaxos.LostAbort))
 }

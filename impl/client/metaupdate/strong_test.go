@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 )
@@ -123,6 +124,21 @@ func TestRestores(t *testing.T) {
 					t.Errorf("%s at %d after the loss of %s at 100: want %t", got, tick, lost, want)
 				}
 			}
+		}
+	}
+}
+
+func TestNeitherRestoresTheLossOfBoth(t *testing.T) {
+	at := swift.NewTimestamp(100, 0)
+	for _, phases := range [][]string{{commit, abort}, {abort, commit}} {
+		own, inherited := caspaxos.NewVoterState(), caspaxos.Promise{}
+		for _, phase := range phases {
+			record := LossRecord(newWrite(phase, at), at)
+			own.MarkLostMetadata("n", record)
+			inherited = inherited.Merge(caspaxos.Promise{LostMetadata: record})
+		}
+		if own.Promise("n").LostMetadata != at || inherited.LostMetadata != at {
+			t.Errorf("%v: %+v, %+v", phases, own.Promise("n"), inherited)
 		}
 	}
 }

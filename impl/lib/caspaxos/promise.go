@@ -149,9 +149,7 @@ func (v Promise) Merge(o Promise) Promise {
 	if o.Lost.After(v.Lost) {
 		v.Lost = o.Lost
 	}
-	if o.LostMetadata.After(v.LostMetadata) {
-		v.LostMetadata = o.LostMetadata
-	}
+	v.LostMetadata = mergeLostMetadata(v.LostMetadata, o.LostMetadata)
 	if !o.Ballot.After(v.Ballot) {
 		if v.Acceptors = nil; o.Ballot.After(v.Doubt) {
 			v.Doubt = o.Ballot
@@ -164,3 +162,20 @@ func (v Promise) Merge(o Promise) Promise {
 // InDoubt reports whether a ballot above the current state was promised to a proposer that did not
 // know that state.
 func (v Promise) InDoubt(now swift.Timestamp) bool { return !v.doubt(now).IsZero() }
+
+// Offsets in Promise.LostMetadata that stand for the abort and the commit of an atomic update at the next tick.
+const (
+	LostAbort = 1 + iota
+	LostCommit
+)
+
+// mergeLostMetadata returns a record that is as strict as both.
+func mergeLostMetadata(a, b swift.Timestamp) swift.Timestamp {
+	if a.After(b) {
+		a, b = b, a
+	}
+	if a.Offset() == LostAbort && b == a.WithOffset(LostCommit) {
+		return swift.NewTimestamp(a.Ticks()+1, 0)
+	}
+	return b
+}

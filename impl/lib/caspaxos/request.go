@@ -105,7 +105,8 @@ func (s *Membership) changed(old *Membership) bool {
 // mergePromises binds the device to the promises of another device.
 func (m *VoterState) mergePromises(promises []Promise) {
 	for _, o := range promises {
-		if v := m.Promise(o.Name); o.Ballot.After(v.Doubt) || v.Acceptors != nil || o.Lost.After(v.Lost) || o.LostMetadata.After(v.LostMetadata) {
+		if v := m.Promise(o.Name); o.Ballot.After(v.Doubt) || v.Acceptors != nil || o.Lost.After(v.Lost) ||
+			mergeLostMetadata(v.LostMetadata, o.LostMetadata) != v.LostMetadata {
 			m.setPromise(v.Merge(o))
 		}
 	}

@@ -227,7 +227,8 @@ func (m *VoterState) MarkLost(name string, at swift.Timestamp) {
 
 // MarkLostMetadata is like MarkLost for the metadata of a POST.
 func (m *VoterState) MarkLostMetadata(name string, at swift.Timestamp) {
-	if v := m.Promise(name); v.LostMetadata.Before(at) {
+	v := m.Promise(name)
+	if at = mergeLostMetadata(v.LostMetadata, at); at != v.LostMetadata {
 		v.LostMetadata = at
 		m.setPromise(v)
 		m.setMembership(m.Membership.Fence())

@@ -77,6 +77,17 @@ func (s State) Covers(o State) bool {
 	return !s.Type.Before(o.Type) && (s.Meta.After(o.Meta) || s.Meta == o.Meta && s.Commit == o.Commit)
 }
 
+// CompareMetadata orders two states by their metadata. A commit follows its abort.
+func (s State) CompareMetadata(o State) int {
+	switch {
+	case s.Meta != o.Meta || s.Commit == o.Commit:
+		return s.Meta.Compare(o.Meta)
+	case s.Commit:
+		return 1
+	}
+	return -1
+}
+
 // Config identifies a voter configuration. It is empty for a device that is not a voter.
 type Config string
 

@@ -110,7 +110,7 @@ func (s *strongRead) prepareRound(replies []reply) *Node {
 		return replies[i].node
 	}
 	newest := slices.MaxFunc(replies, func(a, b reply) int {
-		return cmp.Or(a.Data.Compare(b.Data), a.Meta.Compare(b.Meta), boolOrder(a.Commit, b.Commit))
+		return cmp.Or(a.Data.Compare(b.Data), a.CompareMetadata(b.State))
 	})
 	for _, a := range replies { // a replica with older data may have newer metadata
 		if !newest.Deleted && (a.Meta.After(newest.Meta) || a.Type.After(newest.Type)) {
@@ -130,10 +130,6 @@ func sameVotes(a, b []reply) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(x reply) bool {
 		return !slices.ContainsFunc(b, func(y reply) bool { return x.node == y.node && x.Vote == y.Vote })
 	})
-}
-
-func boolOrder(a, b bool) int {
-	return map[[2]bool]int{{true, false}: 1, {false, true}: -1}[[2]bool{a, b}]
 }
 
 // writeBack copies a state to the primaries among replies that lack it, and waits until n voters have got it
