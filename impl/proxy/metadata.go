@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -184,8 +185,10 @@ func (c *call) updateMetadata(t target) *web.Response {
 
 // copySysmeta gives the response to a POST the object's sysmeta, as an object server does for the symlink filter.
 func copySysmeta(resp, object http.Header) {
+	const prefix = "X-Object-Sysmeta-"
+	maps.DeleteFunc(resp, func(name string, _ []string) bool { return strings.HasPrefix(name, prefix) })
 	for name, values := range object {
-		if strings.HasPrefix(name, "X-Object-Sysmeta-") {
+		if strings.HasPrefix(name, prefix) {
 			resp[name] = values
 		}
 	}

@@ -243,6 +243,9 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 		resp, stable = c.writeStrong(t, headers, stored)
 		refused = false // a replica may have stored the first attempt
 	}
+	if resp.OK() && fanout.TimestampOf(resp.Header, swift.BackendDataTimestamp).Before(metaupdate.DataTimestamp(object)) {
+		copySysmeta(resp.Header, object) // a stale link would send the POST on to an old version
+	}
 	// A replica that has stored the POST keeps it through an older deletion, and can apply it to a later object.
 	// Before a newer deletion, a client may have read it.
 	switch {
