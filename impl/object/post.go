@@ -78,6 +78,9 @@ func (c *call) replaceMetadata() *web.Response {
 	}
 	resp := web.NewResponse(http.StatusAccepted)
 	resp.Header.Set(swift.BackendContentType, listed)
+	if c.policy.Strong { // the vote is cast later, and may be for newer data than the sysmeta
+		resp.Header.Set(swift.BackendDataTimestamp, f.DataTimestamp.Internal())
+	}
 	if c.boolHeader(metaupdate.ExclusiveHeader) {
 		resp.Header.Set(metaupdate.ExclusiveHeader, "true")
 	}
@@ -209,6 +212,9 @@ func (c *call) delete(ctx context.Context) *web.Response {
 	resp = web.NewResponse(status)
 	resp.Header.Set(swift.BackendTimestamp, latest.Internal())
 	resp.Header.Set(swift.BackendContentType, md[diskfile.KeyContentType])
+	if c.policy.Strong && old.time.Before(c.time) {
+		resp.Header.Set(swift.BackendNewTombstone, "true")
+	}
 	reportReplacedUpload(resp, old)
 	return resp
 }

@@ -148,3 +148,7 @@ const (
 	// request has it too, and then resumes the download only on servers that verify their files.
 	VerifiedHeader = "X-Backend-Verified"
 )
+
+// BackendNewTombstone in the response to a DELETE in a strongly consistent policy means that this request, and no
+// earlier attempt, has written the tombstone.
+const BackendNewTombstone = "X-Backend-New-Tombstone"

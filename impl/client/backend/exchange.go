@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/swift"
 	"apus/impl/web"
 	"apus/impl/web/http1"
 )
@@ -108,7 +109,8 @@ func (x *exchange) run() (*http1.Response, error) {
 	if cn, err = x.c.dial(x.ctx, x.req.Addr); err != nil {
 		return nil, err
 	}
-	if head, err = x.attempt(cn); err == nil && mayHaveActed && head.Status/100 != 2 { // the first attempt may be the reason
+	head, err = x.attempt(cn)
+	if err == nil && mayHaveActed && head.Status/100 != 2 && head.Header[swift.BackendNewTombstone] == nil { // the first attempt may be the reason
 		x.end(false)
 		return nil, stale
 	}

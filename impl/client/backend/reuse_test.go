@@ -96,7 +96,9 @@ func TestNodeClosesIdleConnectionUnseen(t *testing.T) {
 // may also have been carried out, and then makes the retry fail with a status that would be wrong.
 func TestWriteWithTimestampIsRetried(t *testing.T) {
 	for _, method := range []string{"DELETE", "POST"} {
-		for status, counts := range map[string]bool{"204 No Content": true, "404 Not Found": false, "409 Conflict": false} {
+		for status, counts := range map[string]bool{
+			"204 No Content": true, "404 Not Found": false, "409 Conflict": false, "404 Not Found\r\nX-Backend-New-Tombstone: true": true,
+		} {
 			runRaw(t, backend.Config{}, func(r *raw) {
 				r.requireOK("GET", "hello")
 				var inFlight atomic.Int64
