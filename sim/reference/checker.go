@@ -479,6 +479,9 @@ func (x *execution) run() Result {
 	busy := got.Code == "OperationAborted" || got.Code == "ConditionalRequestConflict" ||
 		x.Strong && x.Swift && x.conditional() && !x.Kind.Reads() && got.Status == http.StatusConflict
 	if busy && (x.contended() || x.diverged || x.Start.Before(x.leases)) {
+		if s := x.state().Settings; x.conditional() && s.Archive != "" && (x.Kind != Delete || s.Archive == History) && x.maybe() {
+			x.archiveCurrent(s) // that precedes the vote
+		}
 		return conflict()
 	}
 	if x.Swift && !x.Kind.Reads() {

@@ -65,6 +65,10 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 // excuses reports whether a difference from a repaired cluster is a row that a failed write has left
 // out of its container or the expirer's queue.
 func (r *run) excuses(v check.Violation) bool {
+	if _, lost := r.replicas.lostRows.Load(v.Path); lost && v.Property == "healed rows" && v.Kind == "missing" && strings.HasPrefix(v.Path, "/.sharder/") {
+		r.excused = true
+		return true
+	}
 	i := slices.IndexFunc(r.buckets, func(b *bucket) bool {
 		names := func(key string) bool { return b.owns(v.Path) && strings.Contains(v.Path, key) }
 		if v.Property == "healed objects" && v.Kind == "expired" {

@@ -47,13 +47,18 @@ func (r *run) armKill(k *kill, node int) func(*host.Host, func()) {
 		hook := &harness.OperationHook{NetworkOnly: k.networkOnly, When: func(n int64) bool { return n == at }}
 		hook.Do = func() {
 			kill()
-			left := r.tempFiles(node)
-			r.mu.Lock()
-			r.tempFilesAtKills = append(r.tempFilesAtKills, left...)
-			r.mu.Unlock()
+			r.noteTempFiles(node)
 			r.countFault("daemon-kill")
 			r.noteNoise()
 		}
 		hook.Install(h)
 	}
+}
+
+// noteTempFiles records the temporary files that a killed process may have left on a node.
+func (r *run) noteTempFiles(node int) {
+	left := r.tempFiles(node)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tempFilesAtKills = append(r.tempFilesAtKills, left...)
 }

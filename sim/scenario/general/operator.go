@@ -204,6 +204,7 @@ func (*relink) favours() []string { return []string{conditions} }
 func (t *relink) begin(ctx context.Context, p *phase) error {
 	if cancel := t.world.Stream("relink").IntN(4) == 0; t.part(p, "the operator's task: a partition power increase") {
 		t.increase = harness.NewIncrease(ctx, t.world, t.cluster, time.Second, cancel)
+		t.increase.Killed = t.noteTempFiles
 		t.outages.add(&period{outage: outage{to: -1}, health: reference.Impaired})
 	}
 	return nil

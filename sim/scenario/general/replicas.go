@@ -24,6 +24,8 @@ import (
 type replicaLog struct {
 	run    *run
 	merged atomic.Bool // see checkMergedFiles
+	// lostRows holds the paths of the changes with lostRow.
+	lostRows sync.Map
 
 	mu sync.Mutex
 	// kept holds the writes that nothing has had a reason to remove, and newest their last timestamps.
@@ -150,7 +152,10 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	return func(resp *web.Response) {
 		c.status.Store(int32(resp.Status))
 		c.slow.Store(l.run.shortPostQuorum && l.run.world.Now()-begun > 15*time.Millisecond)
-		c.lostRow.Store(resp.Header.Get(swift.BackendStored) != "")
+		if resp.Header.Get(swift.BackendStored) != "" {
+			c.lostRow.Store(true)
+			l.lostRows.Store(w.object.String(), true)
+		}
 		l.noteExpiry(w, req.Header, resp.Status, queued)
 		l.checkMajority(w, req.Header, resp.Status)
 		l.noteUpdate(c, req.Header, l.run.world.Now()-begun)

@@ -72,6 +72,9 @@ func (s Spec) relinks(w *engine.World) bool {
 // Increase increases the partition power of a storage policy as docs/partition-power.md tells an
 // operator to, while clients and faults are active.
 type Increase struct {
+	// Killed, if set before the increase begins, is called with the index of a node whose relinker was killed.
+	Killed func(node int)
+
 	world   *engine.World
 	cluster *cluster.Cluster
 	policy  *policy.Policy
@@ -188,15 +191,15 @@ func (x *Increase) enter(stage string) {
 // relinkAll runs a command of the relinker on all nodes, each until it succeeds. Some runs are killed.
 func (x *Increase) relinkAll(ctx context.Context, command string) {
 	var nodes sync.WaitGroup
-	for _, n := range x.cluster.Nodes() {
+	for node := range x.cluster.Nodes() {
 		rng := rand.New(rand.NewPCG(x.rng.Uint64(), 0))
-		nodes.Go(func() { x.retry(ctx, func() bool { return x.relink(ctx, n.Name, command, rng) }) })
+		nodes.Go(func() { x.retry(ctx, func() bool { return x.relink(ctx, node, command, rng) }) })
 	}
 	nodes.Wait()
 }
 
 // relink runs the relinker once, slowly enough to meet requests and faults.
-func (x *Increase) relink(ctx context.Context, node, command string, rng *rand.Rand) bool {
+func (x *Increase) relink(ctx context.Context, node int, command string, rng *rand.Rand) bool {
 	limit := increaseTimeout
 	if rng.IntN(3) == 0 {
 		limit = time.Duration(rng.Int64N(int64(time.Second)))
@@ -204,9 +207,12 @@ func (x *Increase) relink(ctx context.Context, node, command string, rng *rand.R
 	ctx, kill := context.WithTimeout(ctx, limit)
 	defer kill()
 	sameUser := func(user, devices string) error { return nil }
-	code := x.command(ctx, node, objectrelinker.Command(sameUser), command, cluster.ObjectServerConf, "--files-per-second=20")
+	code := x.command(ctx, x.cluster.Nodes()[node].Name, objectrelinker.Command(sameUser), command, cluster.ObjectServerConf, "--files-per-second=20")
 	if ctx.Err() != nil {
 		x.world.Mark("relinker killed")
+		if x.Killed != nil {
+			x.Killed(node)
+		}
 	}
 	return code == 0 && ctx.Err() == nil
 }
