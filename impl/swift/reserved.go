@@ -30,3 +30,6 @@ func (p Path) CheckReserved(storage bool) error {
 	}
 	return nil
 }
+
+// SharderAccount holds the decision logs of automatic sharding. They are read by name, so one is in use even if no container lists it.
+const SharderAccount = ".sharder"

@@ -23,7 +23,7 @@ import (
 // Each container that was sharded automatically has a decision log: a JSON object in this
 // container, named by the container's hash. It is only ever changed by conditional writes.
 const (
-	logAccount   = ".sharder"
+	logAccount   = swift.SharderAccount
 	logContainer = "decisions"
 )
 

@@ -132,9 +132,14 @@ func (n *node) Compared(health.Comparison) {}
 
 func (n *node) put(device string, part uint32, name, body string) *diskfile.Object {
 	n.t.Helper()
+	return n.putPath(device, part, swift.Path{Account: "AUTH_a", Container: "c", Object: name}, body)
+}
+
+func (n *node) putPath(device string, part uint32, p swift.Path, body string) *diskfile.Object {
+	n.t.Helper()
 	d, err := n.disks.Device(device)
 	require.NoError(n.t, err)
-	o := d.Object(n.swift.Policies.Default(), part, swift.Path{Account: "AUTH_a", Container: "c", Object: name})
+	o := d.Object(n.swift.Policies.Default(), part, p)
 	w, err := o.Create(int64(len(body)))
 	require.NoError(n.t, err)
 	defer w.Close()

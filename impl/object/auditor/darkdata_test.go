@@ -232,6 +232,18 @@ func TestDarkDataEachOperationFails(t *testing.T) {
 	}
 }
 
+func TestDarkDataKeepsDecisionLogs(t *testing.T) {
+	bubble(t, func(t *testing.T, n *node) {
+		defer (&containers{}).serve(t, n)()
+		o := n.putPath("d1", 1, swift.Path{Account: swift.SharderAccount, Container: "c", Object: "o"}, "{}")
+		time.Sleep(week + time.Hour)
+		require.NoError(t, n.auditor("watchers = swift#dark_data\n[object-auditor:watcher:swift#dark_data]\naction = delete\n").Once(t.Context()))
+		require.Contains(t, n.log.String(), "reporting dark data")
+		_, err := n.host.FS.Stat(o.Dir)
+		require.NoError(t, err)
+	})
+}
+
 func TestDarkDataKeepsLockedObjects(t *testing.T) {
 	bubble(t, func(t *testing.T, n *node) {
 		c := &containers{}
