@@ -110,17 +110,18 @@ func (c *call) openVoting(power int, opt diskfile.OpenOptions) (*diskfile.File, 
 	}
 }
 
-// refuseLostTimestamp refuses a claim of an atomic update if the device has quarantined metadata with its
-// timestamp. That may have been the claim of another proxy, and both would win.
+// refuseLostTimestamp refuses a write of an atomic update that quarantined metadata would have refused. That
+// may have been the claim or abort of another proxy, and both would win.
 func (c *call) refuseLostTimestamp(f *diskfile.File) *web.Response {
 	power, votes := c.votePower()
-	if !votes || !c.boolHeader(metaupdate.ExclusiveHeader) {
+	write := c.Header.Get(metaupdate.PhaseHeader)
+	if !votes || write == "" || !c.boolHeader(metaupdate.ExclusiveHeader) {
 		return nil
 	}
 	switch _, promise, err := c.obj.Voter(power); {
 	case err != nil:
 		return c.errorResponse(err)
-	case promise.LostMetadata == c.time:
+	case promise.LostMetadata == c.time, !metaupdate.Restores(write, c.time, promise.LostMetadata):
 		return conflict(f.Timestamp())
 	}
 	return nil

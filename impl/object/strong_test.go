@@ -290,7 +290,7 @@ func TestVoteDoesNotCountUntilLostObjectIsImported(t *testing.T) {
 		checkStatus(t, to.do(quorum.MethodImport, target, from.export(strong...), strong...), 200)
 		require.Equal(t, second(1), to.readVote(strong...).Data)
 		require.Empty(t, to.readVote(strong...).Config, "the metadata is still lost")
-		claim := append([]string{"X-Timestamp", stamp(2), quorum.Header, "4", metaupdate.ExclusiveHeader, "true"}, strong...)
+		claim := append([]string{"X-Timestamp", stamp(2), quorum.Header, "4", metaupdate.ExclusiveHeader, "true", metaupdate.PhaseHeader, "claim"}, strong...)
 		checkStatus(t, to.do("POST", target, "", claim...), 409)
 		from.apply(postAt(2, strong...))
 		checkStatus(t, to.do(quorum.MethodImport, target, from.export(strong...), strong...), 200)
@@ -313,13 +313,19 @@ func TestVoteAfterLossOfCommitOrAbort(t *testing.T) {
 	} {
 		replicas(t, func(t *testing.T, from, to *node) {
 			to.join(strong...)
-			from.apply(putAt(1, "hello", strong...), postAt(2, phase(tc.restored)...))
+			from.apply(putAt(1, "hello", strong...))
 			to.apply(putAt(1, "hello", strong...), postAt(2, phase(tc.lost)...))
 			f, err := to.host.FS.OpenFile(to.objectFilesIn("objects-4")[0], host.ReadWrite, 0)
 			require.NoError(t, err)
 			require.NoError(t, f.Truncate(2))
 			require.NoError(t, f.Close())
 			require.Empty(t, to.readVote(strong...).Config)
+			checkStatus(t, to.do(quorum.MethodImport, target, from.export(strong...), strong...), 200)
+			if tc.restored != tc.lost { // only replication may bring it
+				fromProxy := append(phase(tc.restored), "X-Timestamp", stamp(2), quorum.Header, "4", metaupdate.ExclusiveHeader, "true")
+				checkStatus(t, to.do("POST", target, "", fromProxy...), 409)
+			}
+			from.apply(postAt(2, phase(tc.restored)...))
 			checkStatus(t, to.do(quorum.MethodImport, target, from.export(strong...), strong...), 200)
 			v := to.readVote(strong...)
 			require.Equal(t, []bool{tc.votes, tc.tentative}, []bool{v.Config != "", v.Tentative}, "%+v", tc)

@@ -174,6 +174,10 @@ func (c *call) updateMetadata(t target) *web.Response {
 	if err != nil {
 		return updateErrorResponse(err)
 	}
+	data := metaupdate.DataTimestamp(result.Object)
+	if t.policy.Strong && !(v.Everywhere && data == metaupdate.DataTimestamp(v.Object)) && !c.settlesAt(t, data) {
+		return c.noQuorum("object") // the sysmeta may be that of a link on one replica
+	}
 	resp := web.NewResponse(http.StatusAccepted)
 	copySysmeta(resp.Header, result.Object)
 	if request.Get("Content-Type") != "" { // listings show it

@@ -56,6 +56,12 @@ func (c *call) settle(t target, h http.Header) *web.Response {
 	return resp
 }
 
+// settlesAt reports whether a quorum has, or has been given, the data with a timestamp or a later write.
+func (c *call) settlesAt(t target, data swift.Timestamp) bool {
+	head := c.settle(t, http.Header{})
+	return head.Status < http.StatusInternalServerError && !metaupdate.DataTimestamp(head.Header).Before(data)
+}
+
 // order is the first phase of a write. Unless a filter has chosen the timestamp, it takes one after those of
 // a quorum.
 func (c *call) order(t target) *web.Response {
@@ -243,8 +249,9 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 		resp, stable = c.writeStrong(t, headers, stored)
 		refused = false // a replica may have stored the first attempt
 	}
-	if resp.OK() && fanout.TimestampOf(resp.Header, swift.BackendDataTimestamp).Before(metaupdate.DataTimestamp(object)) {
-		copySysmeta(resp.Header, object) // a stale link would send the POST on to an old version
+	changed, settled := fanout.TimestampOf(resp.Header, swift.BackendDataTimestamp), metaupdate.DataTimestamp(object)
+	if resp.OK() && (changed.Before(settled) || changed.After(settled) && !c.settlesAt(t, changed)) {
+		copySysmeta(resp.Header, object) // a link that reads do not follow would send the POST on to the wrong version
 	}
 	// A replica that has stored the POST keeps it through an older deletion, and can apply it to a later object.
 	// Before a newer deletion, a client may have read it.

@@ -534,22 +534,24 @@ func TestDeleteOfExpiredObjectIgnoresStaleReplica(t *testing.T) {
 	require.Equal(t, 404, a.do(t, "DELETE", "/c/o", nil).status)
 }
 
-// A stale replica accepts a POST, and receives a newer object before it votes.
+// A stale replica accepts a POST, and receives a newer object before it votes. Or it has one that reads do not find.
 func TestPostIgnoresSysmetaOfStaleReplica(t *testing.T) {
 	a := scheme{2, 2, 1, "strong"}.start(t)
 	servers := a.codedObject(t, "body")
 	require.Equal(t, 201, a.do(t, "PUT", "/c/o", strings.NewReader("body"), "X-Object-Sysmeta-A", "b").status)
-	stale := func(server string, req *web.Request) *web.Response {
-		if req.Method != "POST" || server != servers[0] {
-			return nil
+	for _, data := range []string{"1", "9000000000"} {
+		stale := func(server string, req *web.Request) *web.Response {
+			if req.Method != "POST" || server != servers[0] {
+				return nil
+			}
+			resp := web.NewResponse(202)
+			resp.Header.Set("X-Object-Sysmeta-Symlink-Target", "versions/old")
+			resp.Header.Set(swift.BackendDataTimestamp, data)
+			resp.Header.Set(quorum.Header, quorum.Vote{State: quorum.State{Data: swift.NewTimestamp(swift.MaxTicks, 0)}}.String())
+			return resp
 		}
-		resp := web.NewResponse(202)
-		resp.Header.Set("X-Object-Sysmeta-Symlink-Target", "versions/old")
-		resp.Header.Set(swift.BackendDataTimestamp, "1")
-		resp.Header.Set(quorum.Header, quorum.Vote{State: quorum.State{Data: swift.NewTimestamp(swift.MaxTicks, 0)}}.String())
-		return resp
+		a.intercept.Store(&stale)
+		got := a.do(t, "POST", "/c/o", nil)
+		require.Equal(t, []any{202, "", "b"}, []any{got.status, got.header.Get("X-Object-Sysmeta-Symlink-Target"), got.header.Get("X-Object-Sysmeta-A")})
 	}
-	a.intercept.Store(&stale)
-	got := a.do(t, "POST", "/c/o", nil)
-	require.Equal(t, []any{202, "", "b"}, []any{got.status, got.header.Get("X-Object-Sysmeta-Symlink-Target"), got.header.Get("X-Object-Sysmeta-A")})
 }
