@@ -171,6 +171,9 @@ func (c *call) updateMetadata(t target) *web.Response {
 	if err == nil && request.Get("Content-Type") != "" {
 		err = metaupdate.SetContentType(c.ctx, p, result, request.Get("Content-Type"))
 	}
+	if t.policy.Strong && errors.Is(err, metaupdate.ErrNotFound) && !c.settlesDeletion(t, v) {
+		return c.noQuorum("object")
+	}
 	if err != nil {
 		return updateErrorResponse(err)
 	}

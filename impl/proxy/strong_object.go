@@ -62,6 +62,14 @@ func (c *call) settlesAt(t target, data swift.Timestamp) bool {
 	return head.Status < http.StatusInternalServerError && !metaupdate.DataTimestamp(head.Header).Before(data)
 }
 
+// settlesDeletion reports whether reads agree that the object in v is gone. An update may have found its
+// tombstone on only one replica.
+func (c *call) settlesDeletion(t target, v *metaupdate.View) bool {
+	head := c.settle(t, http.Header{})
+	data := metaupdate.DataTimestamp(head.Header)
+	return head.Status == http.StatusNotFound || head.OK() && data.After(v.Deleted) && data.After(metaupdate.DataTimestamp(v.Object))
+}
+
 // order is the first phase of a write. Unless a filter has chosen the timestamp, it takes one after those of
 // a quorum.
 func (c *call) order(t target) *web.Response {

@@ -555,3 +555,24 @@ func TestPostIgnoresSysmetaOfStaleReplica(t *testing.T) {
 		require.Equal(t, []any{202, "", "b"}, []any{got.status, got.header.Get("X-Object-Sysmeta-Symlink-Target"), got.header.Get("X-Object-Sysmeta-A")})
 	}
 }
+
+// A DELETE reaches one replica just before an atomic update reads them all.
+func TestUpdateWritesBackTheDeletionThatItReports(t *testing.T) {
+	a := scheme{2, 2, 1, "strong"}.start(t)
+	servers := a.codedObject(t, "body")
+	_, path, _ := strings.Cut(a.replicas(t, "/c/o")[0].path, "/sda")
+	deleted := func(server string, req *web.Request) *web.Response {
+		if server == servers[0] && req.Method == "HEAD" && req.Header[swift.BackendReplication] != nil {
+			replica{a, server, "/sda" + path}.send(t, "DELETE", "", "", swift.BackendStoragePolicyIndex, "1", "X-Timestamp", req.Header.Get("X-Timestamp"))
+		}
+		return nil
+	}
+	a.intercept.Store(&deleted)
+	update := http.Header{}
+	metaupdate.Keep(update, "X-Object-Meta-")
+	for name := range update {
+		require.Equal(t, 404, a.do(t, "POST", "/c/o", nil, name, update.Get(name)).status)
+	}
+	a.failServers(servers[0])
+	require.Equal(t, 404, a.do(t, "HEAD", "/c/o", nil).status)
+}
