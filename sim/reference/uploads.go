@@ -106,6 +106,14 @@ func (x *execution) join(s Settings, u Upload) (Version, bool) {
 		v.NotBefore = u.Created + Instant(day/time.Second)
 	}
 	v.Hold, v.Grants, v.Type = u.Hold, u.Grants, x.Upload
+	late := func(a Attempt) bool {
+		return x.overlaps(func(o *Record) bool {
+			return o.Kind == UploadPart && o.Upload == x.Upload && o.Part == a.Number && o.Result.Fields[ETag] == a.Data.MD5
+		})
+	}
+	if slices.ContainsFunc(u.Attempts, late) && x.maybe() { // it lists the parts before it closes the upload
+		u.Attempts = slices.DeleteFunc(slices.Clone(u.Attempts), late)
+	}
 	usable := u.Parts()
 	if u.Unfinished && x.maybe() { // a retry may name the parts of the first attempt
 		usable = u.Attempts
