@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"apus/impl/client/metaupdate"
+	"apus/impl/lib/quorum"
 	"apus/impl/proxy/fanout"
 	"apus/impl/queue/expiry"
 	"apus/impl/queue/registry"
@@ -68,6 +69,11 @@ func (p replicas) send(ctx context.Context, r fanout.DevicesRequest) []metaupdat
 	r.Urgent = r.Urgent && !p.t.policy.Strong // the first majority may not be one of voters
 	results := p.c.fan.ToDevices(ctx, r)
 	if p.t.policy.Strong {
+		votes := fanout.Votes(results)
+		changing := r.Method == http.MethodHead && len(votes) >= swift.Majority(len(results)) && !quorum.Exists(votes)
+		if changing && p.c.fan.EstablishVoters(ctx, r.Nodes, r.Headers[0], r.TxnID) { // the voters were between two configurations
+			results = p.c.fan.ToDevices(ctx, r)
+		}
 		results = onlyVoters(results)
 	}
 	for _, a := range results {

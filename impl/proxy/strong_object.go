@@ -77,13 +77,30 @@ func (c *call) order(t target) *web.Response {
 	if c.req.Method != http.MethodPost && c.req.Header["X-If-Delete-At"] == nil { // the write does not depend on the object
 		h.Set(quorum.OverwriteHeader, "true")
 	}
-	c.firstPhase, c.voters = c.fan.Query(c.ctx, fanout.GetRequest{
-		Entity: c.path.String(), Header: h, Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
-	})
+	c.firstPhase, c.voters = c.queryVotes(t, h)
 	if len(c.firstPhase) == 0 {
 		return c.noQuorum("object")
 	}
 	return c.stampAfter(quorum.Newest(c.firstPhase))
+}
+
+func (c *call) queryVotes(t target, h http.Header) ([]quorum.Vote, []int) {
+	return c.fan.Query(c.ctx, fanout.GetRequest{
+		Entity: c.path.String(), Header: h, Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
+	})
+}
+
+// votesOnWrite returns the votes in the results of a write. If the voters were between two configurations, it asks again.
+func (c *call) votesOnWrite(t target, results []fanout.Result) []quorum.Vote {
+	votes := slices.DeleteFunc(fanout.Votes(results), func(v quorum.Vote) bool { return v.Config == "" })
+	if len(votes) < swift.Majority(t.ring.Replicas()) || quorum.Exists(votes) {
+		return votes
+	}
+	votes, _ = c.queryVotes(t, c.objectHeader(t))
+	for i, v := range votes { // unlike a vote on a write, these ignore the promises in a device's floor
+		votes[i].Doubt = v.Doubt || v.Promised.After(v.Data)
+	}
+	return votes
 }
 
 func (c *call) stampAfter(newest swift.Timestamp) *web.Response {
@@ -127,10 +144,11 @@ func (c *call) stored(t target) func([]fanout.Result) bool {
 		return nil
 	}
 	return func(results []fanout.Result) bool {
+		votes := c.votesOnWrite(t, results)
 		if c.stamped && c.req.Header[quorum.OrderedHeader] == nil {
-			return quorum.Has(fanout.Votes(results), func(v quorum.Vote) bool { return !v.Data.Before(c.stamp) })
+			return quorum.Has(votes, func(v quorum.Vote) bool { return !v.Data.Before(c.stamp) })
 		}
-		return quorum.Stored(c.firstPhase, fanout.Votes(results), c.stamp)
+		return quorum.Stored(c.firstPhase, votes, c.stamp)
 	}
 }
 
@@ -236,7 +254,7 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 	}
 	var refused, deleted, superseded, tied bool
 	stored := func(results []fanout.Result) bool {
-		votes := fanout.Votes(results)
+		votes := c.votesOnWrite(t, results)
 		refusals := slices.DeleteFunc(onlyVoters(slices.Clone(results)), func(a fanout.Result) bool { return a.Status != http.StatusNotFound })
 		refused = len(refusals) >= t.ring.Replicas()
 		deleted = quorum.Has(votes, func(v quorum.Vote) bool { return v.Deleted })
