@@ -131,8 +131,9 @@ type call struct {
 	// policy of the object and its ring, once they are known.
 	policy     *policy.Policy
 	objectRing *ring.Ring
-	footers    footers // of an object PUT
-	voters     []int   // the devices that have responded in the first phase of a strongly consistent write
+	footers    footers       // of an object PUT
+	voters     []int         // the devices that have responded in the first phase of a strongly consistent write
+	laterVotes []quorum.Vote // see votesOnWrite
 	// firstPhase holds the votes on which the timestamp of a strongly consistent object write is based.
 	firstPhase []quorum.Vote
 }

@@ -65,9 +65,9 @@ func (c *call) settlesAt(t target, data swift.Timestamp) bool {
 // settlesDeletion reports whether reads agree that the object in v is gone. An update may have found its
 // tombstone on only one replica.
 func (c *call) settlesDeletion(t target, v *metaupdate.View) bool {
+	c.stamp = swift.TimestampOf(c.host.Clock.Now()) // it may have expired during the update
 	head := c.settle(t, http.Header{})
-	data := metaupdate.DataTimestamp(head.Header)
-	return head.Status == http.StatusNotFound || head.OK() && data.After(v.Deleted) && data.After(metaupdate.DataTimestamp(v.Object))
+	return head.Status == http.StatusNotFound || head.OK() && v.Object == nil && metaupdate.DataTimestamp(head.Header).After(v.Deleted)
 }
 
 // order is the first phase of a write. Unless a filter has chosen the timestamp, it takes one after those of
@@ -96,10 +96,14 @@ func (c *call) votesOnWrite(t target, results []fanout.Result) []quorum.Vote {
 	if len(votes) < swift.Majority(t.ring.Replicas()) || quorum.Exists(votes) {
 		return votes
 	}
+	if quorum.Has(c.laterVotes, func(v quorum.Vote) bool { return !v.Meta.Before(c.stamp) }) {
+		return c.laterVotes // another query could reach a node that is still writing
+	}
 	votes, _ = c.queryVotes(t, c.objectHeader(t))
 	for i, v := range votes { // unlike a vote on a write, these ignore the promises in a device's floor
 		votes[i].Doubt = v.Doubt || v.Promised.After(v.Data)
 	}
+	c.laterVotes = votes
 	return votes
 }
 
