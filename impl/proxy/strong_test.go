@@ -556,13 +556,16 @@ func TestPostIgnoresSysmetaOfStaleReplica(t *testing.T) {
 	}
 }
 
-// A DELETE reaches one replica just before an atomic update reads them all.
+// A DELETE reaches one replica during an atomic update, whose claim then fails.
 func TestUpdateWritesBackTheDeletionThatItReports(t *testing.T) {
 	a := scheme{2, 2, 1, "strong"}.start(t)
 	servers := a.codedObject(t, "body")
 	_, path, _ := strings.Cut(a.replicas(t, "/c/o")[0].path, "/sda")
 	deleted := func(server string, req *web.Request) *web.Response {
-		if server == servers[0] && req.Method == "HEAD" && req.Header[swift.BackendReplication] != nil {
+		if server == servers[1] && req.Method == "POST" {
+			return web.NewResponse(503)
+		}
+		if server == servers[0] && req.Method == "POST" {
 			replica{a, server, "/sda" + path}.send(t, "DELETE", "", "", swift.BackendStoragePolicyIndex, "1", "X-Timestamp", req.Header.Get("X-Timestamp"))
 		}
 		return nil
