@@ -18,7 +18,8 @@
 // the first phase of an unconditional PUT or DELETE, which needs only timestamps, provided that all primaries respond.
 //
 // A read returns the state of one replica if that is [Fresh] and [Stable]. If no state is, the proxy
-// copies the newest one to the other replicas, and reads again. This is the write-back.
+// copies the newest one to the other replicas, and reads again. This is the write-back. If the metadata
+// is tentative, the proxy first completes the atomic update; see package metaupdate.
 //
 // A container's settings, and each of its rows, are registers of the same kind on the container servers.
 // An object write is acknowledged only once its row is on a quorum too. A listing begins with a HEAD. If a
