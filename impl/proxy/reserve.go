@@ -288,6 +288,7 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	}
 	delete(resp.Header, merge.ContainerDeleted)
 	c.ctx = context.WithoutCancel(c.ctx)
+	unlisted := resp.Status == http.StatusAccepted && strict && !t.policy.Strong && !c.awaitNewerRow(t) // see also ensureRow
 	m, errResp := c.headPrimaries(c.path.Parent(), http.Header{info.MajorityHeader: {"true"}})
 	if errResp != nil {
 		resp.Discard()
@@ -298,7 +299,7 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	_, lastDeletion := merge.Timestamps(heads(m.responses))
 	dropped := slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return a.Header.Get(merge.Reservation) == merge.DroppedRows })
 	mayLackRow := refused || pending && (dropped || lastDeletion.After(t.container.DeleteTimestamp))
-	if m.poll.HasMajority(live) && mayLackRow && resp.OK() && strict && (dropped && m.inShards() || !m.lists(c.path.Object)) {
+	if m.poll.HasMajority(live) && (unlisted || mayLackRow && resp.OK() && strict && (dropped && m.inShards() || !m.lists(c.path.Object))) {
 		resp.Discard() // the next DELETE would not see the object
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}

@@ -192,12 +192,7 @@ func (r *reservation) checkShardsEmpty() *web.Response {
 	if (!r.inShards() || !r.isStrict()) && !r.isStrong(r.responses) {
 		return nil
 	}
-	sub := r.req.PreAuthorized(http.MethodGet, "", "SHARDS")
-	sub.SetSwift("v1", r.path)
-	sub.SetQuery(url.Values{"limit": {"1"}})
-	sub.Header.Set(swift.BackendAllowReservedNames, "true")
-	info.RequireMajority(sub)
-	resp := r.Server.Serve(r.ctx, sub)
+	resp := r.listByMajority(r.path, url.Values{"limit": {"1"}})
 	body, err := resp.ReadAll(maxShardResponse)
 	switch {
 	case resp.Status == http.StatusNotFound:
@@ -208,4 +203,14 @@ func (r *reservation) checkShardsEmpty() *web.Response {
 		return web.NewResponse(http.StatusConflict)
 	}
 	return nil
+}
+
+// listByMajority returns a JSON listing of a container and its shards, whatever the client's rights.
+func (c *call) listByMajority(container swift.Path, q url.Values) *web.Response {
+	sub := c.req.PreAuthorized(http.MethodGet, "", "SHARDS")
+	sub.SetSwift("v1", container)
+	sub.SetQuery(q)
+	sub.Header.Set(swift.BackendAllowReservedNames, "true")
+	info.RequireMajority(sub)
+	return c.Serve(c.ctx, sub)
 }

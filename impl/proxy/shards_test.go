@@ -2,6 +2,7 @@ package proxy_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -270,6 +271,30 @@ func TestPutThatOutlastsItsShardedContainerFails(t *testing.T) {
 	s.intercept.Store(&f)
 	require.Equal(t, 404, s.do(t, "PUT", "/root/late", nil, strictHeader, "true").status)
 	require.Empty(t, listedNames(t, s.do(t, "GET", "/left", nil, majority...)))
+}
+
+// A DELETE of the container does not see the newer object before its row arrives.
+func TestSupersededPutWaitsForNewerRow(t *testing.T) {
+	for _, sharded := range []bool{false, true} {
+		t.Run(fmt.Sprint("sharded=", sharded), func(t *testing.T) {
+			t.Parallel()
+			s := startStages(t)
+			rows := s.root
+			if sharded {
+				s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharded), rangeOf("/left", "", "", broker.ShardActive)).begin(t).finish(t)
+				rows = s.left
+			}
+			const later = 7200
+			for _, r := range s.replicas(t, "/root/o")[:3] {
+				r.write(t, "PUT", "", later, "Content-Type", "a/b")
+			}
+			rows.write(t, "PUT", 2, "other")
+			require.Equal(t, 202, s.do(t, "PUT", "/root/o", nil).status, "the Swift API does not wait")
+			require.Equal(t, 503, s.do(t, "PUT", "/root/o", nil, strict...).status)
+			s.before("object", "HEAD", func() { rows.write(t, "PUT", later, "o") })
+			require.Equal(t, 202, s.do(t, "PUT", "/root/o", nil, strict...).status)
+		})
+	}
 }
 
 // Only a majority that has the deletion undoes an upload. A primary without the database proves nothing.

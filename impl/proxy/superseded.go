@@ -5,9 +5,13 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/hex"
+	"encoding/json"
 	"io"
 	"net/http"
+	"net/url"
+	"time"
 
+	"apus/impl/host"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -45,6 +49,34 @@ func (c *call) put(ctx context.Context, e engine, r fanout.PutRequest) (fanout.R
 	a.Header = fanout.StoredHeader(etag, []fanout.Result{a})
 	a.Header.Set("Last-Modified", lastModified(c.stamp))
 	return a, nil
+}
+
+// awaitNewerRow reports whether the write that has superseded a PUT is a deletion, or is soon listed. Until
+// then a DELETE of the container could succeed and undo that write, which would lose the superseded PUT too.
+func (c *call) awaitNewerRow(t target) bool {
+	const patience = 2 * time.Second // twice the default of container_update_timeout
+	for sw := host.StartStopwatch(); sw.Elapsed() < patience; time.Sleep(5*time.Millisecond + sw.Elapsed()/2) {
+		if c.isListed() || c.isDeleted(t) {
+			return true
+		}
+	}
+	return false
+}
+
+// isListed reports whether a majority read of the container and its shards has the call's object.
+func (c *call) isListed() bool {
+	var entries []struct{ Name string }
+	resp := c.listByMajority(c.path.Parent(), url.Values{"prefix": {c.path.Object}, "limit": {"1"}})
+	body, err := resp.ReadAll(maxShardResponse)
+	return err == nil && resp.OK() && json.Unmarshal(body, &entries) == nil && len(entries) > 0 && entries[0].Name == c.path.Object
+}
+
+// isDeleted reports whether the newest replica of the call's object is a tombstone, or there is none.
+func (c *call) isDeleted(t target) bool {
+	head := c.derive(http.MethodHead, c.path, http.Header{"X-Newest": {"true"}})
+	resp := head.getObject(t, head.objectHeader(t))
+	resp.Discard()
+	return resp.Status == http.StatusNotFound
 }
 
 // watchedBody records whether any data has been consumed.
