@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"apus/impl/db/broker"
+	"apus/impl/host"
 	"apus/impl/swift"
 )
 
@@ -141,15 +142,22 @@ func (d *db) removeDir() error {
 	if err != nil {
 		return err
 	}
+	var names []string
 	for _, e := range entries {
-		if err := fsys.Remove(path.Join(d.dir, e.Name())); err != nil && !notExist(err) {
+		if e.Name() != lockName {
+			names = append(names, e.Name())
+		}
+	}
+	// Once the lock file is gone, another process can create a database and acknowledge rows in its pending file.
+	for _, name := range append(names, lockName) {
+		if err := fsys.Remove(path.Join(d.dir, name)); err != nil && !notExist(err) {
 			return err
 		}
 	}
 	suffix := path.Dir(d.dir)
 	for _, dir := range []string{d.dir, suffix, path.Dir(suffix)} {
 		if err := fsys.Remove(dir); err != nil {
-			if dir == d.dir && !errors.Is(err, fs.ErrNotExist) {
+			if dir == d.dir && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, host.ErrNotEmpty) {
 				return err
 			}
 			break // it holds other databases

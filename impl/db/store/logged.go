@@ -112,7 +112,7 @@ func (d *device) retryIfUnlocked(file string) bool {
 	if retried, contended := d.contended.Load(dir); !contended || retried != nil {
 		return false
 	}
-	f, err := d.pool.host.FS.OpenFile(path.Join(dir, ".lock"), host.ReadWrite, 0)
+	f, err := d.pool.host.FS.OpenFile(path.Join(dir, lockName), host.ReadWrite, 0)
 	if err != nil {
 		return false
 	}

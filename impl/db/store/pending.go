@@ -144,6 +144,9 @@ func (d *db) appendLocked(ctx context.Context, batch []*appender) error {
 	return nil
 }
 
+// lockName is the file whose lock guards a database's directory against other processes.
+const lockName = ".lock"
+
 // withDirLock runs fn while this process holds .lock. The caller holds d.files.
 func (d *db) withDirLock(ctx context.Context, fn func() error) error {
 	f, err := d.lockDir(ctx)
@@ -156,7 +159,7 @@ func (d *db) withDirLock(ctx context.Context, fn func() error) error {
 }
 
 func (d *db) lockDir(ctx context.Context) (host.File, error) {
-	fsys, name := d.pool.host.FS, path.Join(d.dir, ".lock")
+	fsys, name := d.pool.host.FS, path.Join(d.dir, lockName)
 	defer d.blocked.Store(false)
 	for waited := time.Duration(0); ; waited += lockPoll {
 		f, err := fsys.OpenFile(name, host.ReadWrite|host.Create, lockPerm)

@@ -81,7 +81,7 @@ func (d *db) replaceInDir(ctx context.Context, tmp, remoteID, target string) err
 		}
 		// As with Swift, a new replica's directory holds only the database. Waiters notice the removal.
 		if entries, err := d.pool.host.FS.ReadDir(d.dir); err == nil && len(entries) == 2 {
-			_ = d.pool.host.FS.Remove(path.Join(d.dir, ".lock")) // it does no harm if it stays
+			_ = d.pool.host.FS.Remove(path.Join(d.dir, lockName)) // it does no harm if it stays
 		}
 		return nil
 	})

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"path"
 	"testing"
 	"testing/synctest"
 
@@ -39,4 +40,30 @@ func TestRemoveWithRowsThatCannotBeMerged(t *testing.T) {
 			})
 		})
 	}
+}
+
+// unlockingFS calls unlocked when a lock file has been removed.
+type unlockingFS struct {
+	host.FS
+	unlocked func()
+}
+
+func (f unlockingFS) Remove(name string) error {
+	if path.Base(name) == lockName {
+		defer f.unlocked()
+	}
+	return f.FS.Remove(name)
+}
+
+func TestRemoveKeepsRowsOfNextDatabase(t *testing.T) {
+	server := poolWithLogSize(t, newPool(t, nil).cfg.Devices, nil, 0)
+	c := newContainer(t, server, "c")
+	require.NoError(t, c.PutObject(bg, object("old", 1)))
+	replicator := poolAt(t, server.cfg.Devices, func(fsys host.FS) host.FS {
+		return unlockingFS{fsys, func() { require.NoError(t, newContainer(t, server, "c").PutObject(bg, object("new", 2))) }}
+	})
+	removed, err := replicator.Container("sda", "7", "AUTH_test", "c").RemoveIf(bg, func(*broker.ReplicationInfo) bool { return true })
+	require.Equal(t, []string{"new"}, names(t, c, broker.ListOptions{}))
+	require.NoError(t, err)
+	require.True(t, removed)
 }
