@@ -288,7 +288,8 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	}
 	delete(resp.Header, merge.ContainerDeleted)
 	c.ctx = context.WithoutCancel(c.ctx)
-	unlisted := resp.Status == http.StatusAccepted && strict && !t.policy.Strong && !c.awaitNewerRow(t) // see also ensureRow
+	superseded := resp.Status == http.StatusAccepted && c.needsNewerRow(t)
+	unlisted := superseded && !c.awaitNewerRow(t)
 	m, errResp := c.headPrimaries(c.path.Parent(), http.Header{info.MajorityHeader: {"true"}})
 	if errResp != nil {
 		resp.Discard()
@@ -298,12 +299,12 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
 	_, lastDeletion := merge.Timestamps(heads(m.responses))
 	dropped := slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return a.Header.Get(merge.Reservation) == merge.DroppedRows })
-	mayLackRow := refused || pending && (dropped || lastDeletion.After(t.container.DeleteTimestamp))
+	mayLackRow := refused || pending && dropped || (pending || superseded) && lastDeletion.After(t.container.DeleteTimestamp)
 	if m.poll.HasMajority(live) && (unlisted || mayLackRow && resp.OK() && strict && (dropped && m.inShards() || !m.lists(c.path.Object))) {
 		resp.Discard() // the next DELETE would not see the object
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	if m.poll.HasMajority(live) || !refused && len(deleted) == 0 && m.poll.HasMajority(m.responses) {
+	if m.poll.HasMajority(live) || !refused && !unlisted && len(deleted) == 0 && m.poll.HasMajority(m.responses) {
 		return resp
 	}
 	resp.Discard()

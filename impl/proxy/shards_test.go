@@ -288,7 +288,8 @@ func TestSupersededPutWaitsForNewerRow(t *testing.T) {
 			for _, r := range s.replicas(t, "/root/o")[:3] {
 				r.write(t, "PUT", "", later, "Content-Type", "a/b")
 			}
-			rows.write(t, "PUT", 2, "other")
+			rows.write(t, "PUT", -60, "o") // older than the PUT
+			rows.write(t, "PUT", later, "other")
 			require.Equal(t, 202, s.do(t, "PUT", "/root/o", nil).status, "the Swift API does not wait")
 			require.Equal(t, 503, s.do(t, "PUT", "/root/o", nil, strict...).status)
 			s.before("object", "HEAD", func() { rows.write(t, "PUT", later, "o") })

@@ -14,6 +14,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -51,32 +52,50 @@ func (c *call) put(ctx context.Context, e engine, r fanout.PutRequest) (fanout.R
 	return a, nil
 }
 
+// needsNewerRow reports whether only the row of a newer write can keep the container of a superseded PUT from being
+// deleted. A link's version has its own row, parts do not prevent a deletion, and a strong policy has ensureRow.
+func (c *call) needsNewerRow(t target) bool {
+	_, role := objectlock.BucketOf(c.path.Container)
+	return c.req.Meta.StrictContainers && !t.policy.Strong && role == objectlock.Current && !objectlock.IsLink(c.req.Header)
+}
+
 // awaitNewerRow reports whether the write that has superseded a PUT is a deletion, or is soon listed. Until
 // then a DELETE of the container could succeed and undo that write, which would lose the superseded PUT too.
 func (c *call) awaitNewerRow(t target) bool {
 	const patience = 2 * time.Second // twice the default of container_update_timeout
-	for sw := host.StartStopwatch(); sw.Elapsed() < patience; time.Sleep(5*time.Millisecond + sw.Elapsed()/2) {
-		if c.isListed() || c.isDeleted(t) {
-			return true
+	for sw := host.StartStopwatch(); !c.hasNewerRow() && !c.hasNewerTombstone(t); {
+		elapsed := sw.Elapsed()
+		if elapsed >= patience {
+			return false
 		}
+		time.Sleep(min(5*time.Millisecond+elapsed/2, patience-elapsed))
 	}
-	return false
+	return true
 }
 
-// isListed reports whether a majority read of the container and its shards has the call's object.
-func (c *call) isListed() bool {
-	var entries []struct{ Name string }
+// hasNewerRow reports whether the container or its shards list the call's object with its timestamp or a later one.
+func (c *call) hasNewerRow() bool {
+	var rows []struct {
+		Name     string `json:"name"`
+		Modified string `json:"last_modified"`
+	}
 	resp := c.listByMajority(c.path.Parent(), url.Values{"prefix": {c.path.Object}, "limit": {"1"}})
 	body, err := resp.ReadAll(maxShardResponse)
-	return err == nil && resp.OK() && json.Unmarshal(body, &entries) == nil && len(entries) > 0 && entries[0].Name == c.path.Object
+	if err != nil || !resp.OK() || json.Unmarshal(body, &rows) != nil || len(rows) == 0 {
+		return false
+	}
+	return rows[0].Name == c.path.Object && rows[0].Modified >= c.stamp.ISO()
 }
 
-// isDeleted reports whether the newest replica of the call's object is a tombstone, or there is none.
-func (c *call) isDeleted(t target) bool {
-	head := c.derive(http.MethodHead, c.path, http.Header{"X-Newest": {"true"}})
-	resp := head.getObject(t, head.objectHeader(t))
+// hasNewerTombstone reports whether the call's object has been deleted at its timestamp or later.
+func (c *call) hasNewerTombstone(t target) bool {
+	head := c.derive(http.MethodHead, c.path, http.Header{})
+	resp := c.fan.Get(c.ctx, fanout.GetRequest{
+		Method: http.MethodHead, Entity: c.path.String(), Header: head.objectHeader(t), Nodes: c.objectNodes(t, fanout.Reading),
+		Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID, Newest: true, Majority: true,
+	})
 	resp.Discard()
-	return resp.Status == http.StatusNotFound
+	return resp.Status == http.StatusNotFound && !fanout.TimestampOf(resp.Header, swift.BackendTimestamp).Before(c.stamp)
 }
 
 // watchedBody records whether any data has been consumed.
