@@ -300,7 +300,7 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	_, lastDeletion := merge.Timestamps(heads(m.responses))
 	dropped := slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return a.Header.Get(merge.Reservation) == merge.DroppedRows })
 	mayLackRow := refused || pending && dropped || (pending || superseded) && lastDeletion.After(t.container.DeleteTimestamp)
-	if m.poll.HasMajority(live) && (unlisted || mayLackRow && resp.OK() && strict && (dropped && m.inShards() || !m.lists(c.path.Object))) {
+	if m.poll.HasMajority(live) && (unlisted || mayLackRow && resp.OK() && strict && ((dropped || superseded) && m.inShards() || !m.lists(c.path.Object))) {
 		resp.Discard() // the next DELETE would not see the object
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}

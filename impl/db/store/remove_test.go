@@ -2,6 +2,7 @@ package store
 
 import (
 	"path"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -60,7 +61,7 @@ func TestRemoveKeepsRowsOfNextDatabase(t *testing.T) {
 	c := newContainer(t, server, "c")
 	require.NoError(t, c.PutObject(bg, object("old", 1)))
 	replicator := poolAt(t, server.cfg.Devices, func(fsys host.FS) host.FS {
-		return unlockingFS{fsys, func() { require.NoError(t, newContainer(t, server, "c").PutObject(bg, object("new", 2))) }}
+		return unlockingFS{fsys, sync.OnceFunc(func() { require.NoError(t, newContainer(t, server, "c").PutObject(bg, object("new", 2))) })}
 	})
 	removed, err := replicator.Container("sda", "7", "AUTH_test", "c").RemoveIf(bg, func(*broker.ReplicationInfo) bool { return true })
 	require.Equal(t, []string{"new"}, names(t, c, broker.ListOptions{}))
