@@ -26,6 +26,12 @@ func (d *Disk) Snapshot(mode CutMode) *Disk {
 
 // KeepsName reports whether a path within the disk would exist after a power cut now that drops everything unsynced.
 func (d *Disk) KeepsName(name string) bool {
+	_, exists := d.DurableSize(name)
+	return exists
+}
+
+// DurableSize is like KeepsName, and also returns the size that the file would have.
+func (d *Disk) DurableSize(name string) (size int64, exists bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.dead {
@@ -34,13 +40,13 @@ func (d *Disk) KeepsName(name string) bool {
 	at := d.root
 	for part := range strings.SplitSeq(strings.Trim(name, "/"), "/") {
 		if at.dir == nil {
-			return false
+			return 0, false
 		}
 		if at = at.dir.durable.get(part); at == nil {
-			return false
+			return 0, false
 		}
 	}
-	return true
+	return at.dur.size, true
 }
 
 // afterCut builds the disk that a power cut leaves.

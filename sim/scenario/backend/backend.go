@@ -52,6 +52,7 @@ type run struct {
 	advances    int                       // of the clocks, since the last repair
 	increase    *harness.Increase         // of the partition power; nil unless it is in progress
 	hidden      atomic.Pointer[container] // see hideMajority
+	compared    sync.Map                  // a set of containerReplica; see observeComparison
 
 	mu            sync.Mutex // guards the following, and the items
 	report        *engine.Report
@@ -82,7 +83,9 @@ func Run(ctx context.Context, w *engine.World, variation string) (*engine.Report
 	r.injector.Serving = func(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
 		r.observeDeletion(node, req)
 		return func(resp *web.Response) {
+			r.checkReceivedDatabase(node, kind, req, resp)
 			r.observeReport(node, kind, req, resp)
+			r.observeComparison(node, kind, req, resp)
 			r.observeRead(node, kind, req, resp)
 		}
 	}
@@ -175,6 +178,7 @@ func (r *run) runPhase(ctx context.Context, phase int) error {
 	if err := last.settle(); err != nil {
 		return err
 	}
+	last.corruptAtRest()
 	if _, err = r.repair(ctx); err != nil || r.failed() {
 		return err
 	}

@@ -39,6 +39,7 @@ func (r *run) compare(seen *check.Seen) {
 		case containerItem:
 			_, certain := it.policy()
 			r.expect(it, "a node", s, containerVersion(s.data.at, s.exists(), s.data.policy, certain), containerVersions(it, seen, certain))
+			r.checkClearedMetadata(it, seen)
 		}
 	}
 }

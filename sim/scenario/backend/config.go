@@ -80,6 +80,10 @@ func (r *run) clusterConfig() cluster.Config {
 		options := slices.DeleteFunc(cfg.Repair.Options[kind], func(line string) bool { return strings.Contains(line, "_diff") })
 		cfg.Repair.Options[kind] = append(options, fmt.Sprint("per_diff = ", pick(rng, 1, 2, 5, 1000)))
 	}
+	const parallel = "concurrency = 2"
+	if options := cfg.Repair.Options[daemon.ObjectAuditor]; w.Stratified("parallel audits", 2) == 0 && !slices.Contains(options, parallel) {
+		cfg.Repair.Options[daemon.ObjectAuditor] = append(options, parallel)
+	}
 	cfg.Repair.Options[daemon.ContainerSharder] = harness.SharderOptions(w)
 	return cfg
 }

@@ -7,6 +7,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/event"
+	"apus/impl/lib/ec"
 )
 
 // corruptCopies corrupts a repaired object. It returns the object, or nil if the partition has none that
@@ -26,6 +27,14 @@ func (rd *round) corruptCopies() *item {
 		}
 	}
 	return it
+}
+
+// corruptAtRest may corrupt an object that nobody reads before the repair, so that only the auditors can find the damage.
+func (rd *round) corruptAtRest() {
+	suitable := slices.DeleteFunc(slices.Clone(rd.items), func(it *item) bool { return !rd.canCorrupt(it) })
+	if len(suitable) > 0 && rd.oneIn(2) && rd.part("an object at rest is corrupted") {
+		rd.flipBits(pick(rd.rng, suitable...))
+	}
 }
 
 // canCorrupt reports whether an item is an object that has copies to spare.
@@ -52,7 +61,11 @@ func (rd *round) flipBits(it *item) (damaged []int) {
 		rd.note(it, "a bit flips in the copy on %s", rd.name(node))
 		rd.countFault("disk-rot")
 		name := path.Join("/", rd.objectDir(it), rd.filesOf(it, node)[0].Name())
-		rd.fail(rd.cluster.Device(node, "d1").Corrupt(name, rd.rng.Int64N(int64(len(it.state().data.body)+2)/3)))
+		offset := rd.rng.Int64N(int64(len(it.state().data.body)+2) / 3)
+		if it.isCoded() && !rd.oneIn(6) { // the header has a checksum of its own
+			offset += ec.HeaderSize
+		}
+		rd.fail(rd.cluster.Device(node, "d1").Corrupt(name, offset))
 	}
 	return damaged
 }

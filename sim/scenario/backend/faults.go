@@ -35,6 +35,9 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 	if rd.crashes && rd.daemon == noDaemon && rd.logsObjects && rd.hot[0].isObject() {
 		faults = append(faults, rd.failReplays)
 	}
+	if rd.daemon == noDaemon && rd.hot[0].kind == objectItem && !rd.hot[0].isCoded() {
+		faults = append(faults, rd.exhaustInodes)
+	}
 	switch network := func() func() { return rd.disturbNetwork(nodes[0]) }; {
 	case rd.daemon == noDaemon:
 		faults = append(faults, rd.requestsInServer, rd.requestsInServer, rd.failWriteback)
@@ -43,7 +46,7 @@ func (rd *round) beginFault(oneIn int) (end func()) {
 	case rd.daemon == daemon.ContainerSharder, rd.daemon == daemon.ContainerSync:
 		faults = append(append(faults, network), slices.Repeat([]func() func(){rd.failRequests}, 6)...)
 	case rd.transfers():
-		faults = append(faults, rd.failRequests, network, network, rd.lockDevices)
+		faults = append(faults, rd.failRequests, network, network, rd.throttleTransfer, rd.lockDevices)
 	default:
 		faults = append(faults, rd.failRequests, network)
 	}
@@ -164,6 +167,19 @@ func (rd *round) disturbNetwork(node int) (end func()) {
 	return func() { rd.fail(undo(rd.ctx)) }
 }
 
+// throttleTransfer gives the round's node a large new object, and so little bandwidth that most receivers time out within its body.
+func (rd *round) throttleTransfer() (end func()) {
+	if rd.hot[0].isObject() {
+		it := rd.newItem(rd.hot[0].kind)
+		w := rd.newWrite(it, http.MethodPut)
+		w.body = repeatedRequest(it, paddedRequest, 3*maxLoggedSize)
+		rd.send(it, w, rd.node)
+	}
+	rd.throttled = true
+	undo := rd.apply(plan.Event{Kind: "net-bandwidth", Target: rd.name(rd.node), Args: map[string]string{"rate": fmt.Sprint(3000 + rd.rng.IntN(1500))}})
+	return func() { rd.fail(undo(rd.ctx)) }
+}
+
 // failWriteback makes the disk of the round's node lose the data that the kernel writes back before a sync.
 func (rd *round) failWriteback() (end func()) {
 	rd.failsDisks = true
@@ -172,6 +188,22 @@ func (rd *round) failWriteback() (end func()) {
 		time.Sleep(pick(rd.rng, 0, 3*time.Second)) // until the next checkpoint
 		rd.fail(undo(rd.ctx))
 	}
+}
+
+// exhaustInodes makes the disk of the round's node refuse new files, and deletes some objects whose suffixes have been hashed.
+func (rd *round) exhaustInodes() (end func()) {
+	items := make([]*item, 1+rd.rng.IntN(3))
+	for i := range items {
+		items[i] = rd.newItem(objectItem)
+		rd.send(items[i], rd.newWrite(items[i], http.MethodPut), rd.node)
+	}
+	time.Sleep(pick(rd.rng, 0, 5*time.Second, 5*time.Second)) // until the next checkpoint
+	rd.rehash(items[0])
+	end = rd.setRule([]int{rd.node}, disk.Rule{Ops: disk.OpCreate | disk.OpMkdir, Process: "*/*", Err: host.ErrNoSpace})
+	for _, it := range items {
+		rd.send(it, rd.newWrite(it, http.MethodDelete), rd.node)
+	}
+	return end
 }
 
 // failReplays crashes the round's node after each of a few new objects, most of whose files then cannot be written. Its

@@ -40,6 +40,8 @@ type item struct {
 	corrupt   bool       // some copies have been damaged
 	// mayHaveMoved reports that a reconciler has begun a pass since the last PUT.
 	mayHaveMoved bool
+	// cleared holds the PUTs of a container whose metadata a DELETE has removed.
+	cleared []*write
 	// floor holds the newest PUT or DELETE that each primary has acknowledged.
 	floor map[int]swift.Timestamp
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,11 +43,17 @@ func (r *run) pass(ctx context.Context, node int, kind daemon.Kind, options map[
 // runPass runs a pass that a crash of its node ends. It may fail because of the round's fault. hook may be nil.
 func (rd *round) runPass(node int, kind daemon.Kind, hook *harness.OperationHook) {
 	options := rd.scope(kind)
+	if rd.throttled && kind == rd.daemon { // otherwise the sender times out before the receiver
+		options["node_timeout"] = "60"
+	}
 	if limits := passLimits(kind); len(limits) > 0 && rd.oneIn(3) {
 		name, value, _ := strings.Cut(pick(rd.rng, limits...), "=")
 		options[name] = value
 	}
 	rd.note(nil, "the %s on %s begins a pass with %v", kind, rd.name(node), options)
+	if kind == daemon.ContainerReplicator && kind == rd.daemon && node == rd.node && options["handoff_delete"] == "" {
+		defer rd.watchHandoffDatabases()()
+	}
 	rd.passes.Add(1)
 	defer rd.passes.Add(-1)
 	err := rd.pass(rd.ctx, node, kind, options, func(h *host.Host, kill func()) {
@@ -100,9 +107,15 @@ func (rd *round) interleavePass() {
 	hook.Touch = func(file string) {
 		touched = touched || slices.ContainsFunc(rd.hot, func(it *item) bool { return rd.owns(it, file) })
 	}
+	unlocked := false // removing a lock file admits other processes, although the daemon still holds the lock
+	hook.Removed = func(file string) { unlocked = path.Base(file) == ".lock" && rd.owns(rd.hot[0], file) }
 	hook.When = func(int64) bool {
 		if !touched {
 			return false
+		}
+		if unlocked && !hook.NetworkOnly {
+			unlocked = false
+			return true
 		}
 		n := count - first
 		if count++; left == 0 || n < 0 || n%gap != 0 {
@@ -112,7 +125,7 @@ func (rd *round) interleavePass() {
 		return true
 	}
 	if hook.Do = rd.act; !rd.part("requests and faults during the pass") {
-		left = 0
+		left, hook.Removed = 0, nil
 	}
 	if other := rd.anyNode(); other != rd.node && rd.oneIn(3) && rd.part("the same daemon runs on another node") {
 		rd.background.Go(func() { rd.runPass(other, rd.daemon, nil) })

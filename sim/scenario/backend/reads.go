@@ -135,6 +135,25 @@ func (rd *round) readObject(it *item, node int) response {
 	return resp
 }
 
+// checkHashes reports a stale suffix hash in the round's partition on its node, whose disk must have recovered.
+// An auditor or a replicator would correct most of them before the end of the phase.
+func (rd *round) checkHashes() {
+	if rd.subject.name != "objects" || rd.daemon != noDaemon || rd.secondWorker != nil || rd.rings == increasedRings || rd.failed() {
+		return
+	}
+	except, stored := rd.reclaimableSuffixes(), false
+	for _, it := range rd.items {
+		if it.inDoubt() {
+			except = append(except, rd.cluster.Hasher().Hash(it.path).Suffix())
+		}
+		stored = stored || rd.suits(it) && len(rd.filesOf(it, rd.node)) > 0
+	}
+	if stored {
+		rd.rehash(rd.hot[0]) // it may get the error of an earlier writeback
+		rd.fail(harness.CompareSuffixHashes(rd.ctx, rd.cluster, harness.PartitionOn(rd.cluster, rd.node, rd.partition), false, rd.report, except...))
+	}
+}
+
 // rehash makes the round's node update the suffix hashes of an object's partition, as a peer's replicator does.
 func (rd *round) rehash(it *item) {
 	if partition, port := rd.locate(it.ring(), it.path); it.isObject() {

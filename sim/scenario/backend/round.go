@@ -34,6 +34,7 @@ type round struct {
 	dropouts     int  // of disks
 	awaitsReplay bool // the disks may lack acknowledged writes until a log is replayed
 	failsDisks   bool // there is a fault of disk operations, or has been
+	throttled    bool // see throttleTransfer
 	locksDevices bool
 	passes       atomic.Int32 // in progress
 	crashing     atomic.Bool
@@ -89,7 +90,7 @@ func (rd *round) play() error {
 			rd.hot = append(rd.hot, it)
 		}
 	}
-	if rd.oneIn(4) {
+	if rd.oneIn(4) || !rd.verifiesReads && rd.daemon == daemon.ObjectReconstructor && rd.oneIn(2) { // it must verify its sources itself
 		if it := rd.corruptCopies(); it != nil && !slices.Contains(rd.hot, it) {
 			rd.hot = append(rd.hot, it)
 		}
@@ -109,6 +110,7 @@ func (rd *round) play() error {
 	rd.sendLate()
 	if rd.failsDisks && rd.oneIn(2) {
 		rd.checkRecovery()
+		rd.checkHashes()
 	} else if rd.oneIn(2) {
 		rd.read(pick(rd.rng, rd.hot...))
 	}

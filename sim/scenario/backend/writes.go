@@ -317,8 +317,17 @@ func (rd *round) doCreating(req request) response {
 // sendContainer creates or deletes one replica of an empty container.
 func (rd *round) sendContainer(it *item, w *write, node int) outcome {
 	req := request{item: it, node: node, ring: "container", method: w.method, path: it.path, header: harness.PolicyHeader(w.policy, w.at), remark: fmt.Sprint(", policy ", w.policy)}
+	var cleared []*write
+	if w.method == http.MethodPut {
+		req.header[w.containerKey()] = "set"
+	} else {
+		cleared = rd.storedPuts(it, node, w.at)
+	}
 	switch resp := rd.do(req); {
 	case resp.ok():
+		rd.mu.Lock()
+		defer rd.mu.Unlock()
+		it.cleared = append(it.cleared, cleared...)
 		return acknowledged
 	case resp.status == http.StatusConflict && w.method == http.MethodPut: // it has another policy, or a newer deletion
 		return noEffect

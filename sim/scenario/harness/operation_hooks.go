@@ -19,6 +19,7 @@ type OperationHook struct {
 	When        func(int64) bool // selects the operations, numbered from 0
 	Do          func()
 	Touch       func(file string) // if set, is told the file of each operation before When, even with NetworkOnly
+	Removed     func(file string) // if set, is told each file that the daemon has tried to remove
 	Timeout     time.Duration     // after which the daemon continues although Do has not returned; default 100 ms
 	Operations  atomic.Int64
 	Running     sync.WaitGroup
@@ -78,6 +79,9 @@ func (f *hookFS) Rename(from, to string) error {
 // Remove implements host.FS.
 func (f *hookFS) Remove(name string) error {
 	f.hook.fileStep(name)
+	if f.hook.Removed != nil {
+		defer f.hook.Removed(name)
+	}
 	return f.FS.Remove(name)
 }
 

@@ -41,7 +41,12 @@ func (p partition) policy() int {
 
 // FirstPartition returns a partition of policy 0 on the first device of the first node.
 func FirstPartition(c *cluster.Cluster, number uint32) partition {
-	return partition{0, c.Nodes()[0].Devices[0], "objects", strconv.FormatUint(uint64(number), 10)}
+	return PartitionOn(c, 0, number)
+}
+
+// PartitionOn returns a partition of policy 0 on the first device of a node.
+func PartitionOn(c *cluster.Cluster, node int, number uint32) partition {
+	return partition{node, c.Nodes()[node].Devices[0], "objects", strconv.FormatUint(uint64(number), 10)}
 }
 
 // hashedPartitions is the number of partitions whose hashes a random run checks.
