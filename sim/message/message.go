@@ -86,6 +86,8 @@ type Fault struct {
 	Long bool
 	// Server, if set, counts only the sub-requests to that kind of storage server.
 	Server daemon.Kind
+	// Method, if set, counts only the sub-requests with that method.
+	Method string
 	// Object, if set, counts only the sub-requests for objects with that name.
 	Object string
 	// Machine, if set, is that of the replica. Otherwise the fault hits those that the sub-request reaches first.
@@ -99,7 +101,7 @@ func (f *Fault) counts(req *web.Request) bool {
 	switch {
 	case f == nil:
 		return true
-	case f.Object != "" && !strings.HasSuffix(req.Path, "/"+f.Object):
+	case f.Method != "" && req.Method != f.Method, f.Object != "" && !strings.HasSuffix(req.Path, "/"+f.Object):
 		return false
 	case f.Effect == Truncate || f.Effect == Stall: // no other response has a body
 		return req.Method == http.MethodGet
@@ -127,7 +129,7 @@ func (f Fault) String() string {
 		where += " other than " + f.Spared
 	}
 	what := map[bool]string{false: "sub-request", true: "writing sub-request"}[f.Writes]
-	if f.AtCommit {
+	if what = cmp.Or(f.Method, what); f.AtCommit {
 		what = "the commit of erasure-coded write"
 	} else if f.Server != "" {
 		what = string(f.Server) + " " + what

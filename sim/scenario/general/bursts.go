@@ -3,6 +3,7 @@ package general
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"apus/impl/daemon"
 	"apus/sim/message"
@@ -21,6 +22,8 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 		defer func() { g.focus = g.keys[0] }()
 		if slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(5) {
 			rounds, writes = g.onMinority(g.focus), writes-2
+		} else if g.has(expiry) && g.isDirect() && g.oneIn(4) {
+			rounds, writes = g.outliveExpiry(g.focus, faults), pick(g.rng, 0, 0, 1)
 		}
 	}
 	key := g.focus
@@ -42,6 +45,10 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 		newest := reference.Op{Kind: reference.Get, Swift: true, Key: s.Key, Newest: true}
 		if rounds = append(rounds, round{s}); s.Kind == reference.Post { // replicas can now have the same metadata and different data
 			rounds = append(rounds, round{g.number(newest)}, round{g.number(newest)})
+			if g.cfg.Coded { // without X-Newest, the proxy must find the newest metadata among the fragments
+				plain := reference.Op{Kind: reference.Get, Swift: true, Key: s.Key}
+				rounds = append(rounds, round{g.number(plain)}, round{g.number(plain)})
+			}
 		} else if g.oneIn(3) && s.Key != "" {
 			rounds = append(rounds, round{g.number(pick(g.rng, newest, g.observe(s.Op), g.rival(s.Op, g.state)))})
 			g.predict(rounds[len(rounds)-1][0].Op)
@@ -69,6 +76,21 @@ func (g *generator) onMinority(key string) (rounds []round) {
 	}
 	if (g.has(swiftAPI) || g.has(expiry)) && g.isDirect() {
 		add(reference.Op{Kind: reference.Post, Swift: true, Key: key}, nil)
+	}
+	return rounds
+}
+
+// outliveExpiry draws the upload of an expiring object, a POST that removes or postpones its expiry time, and another
+// POST after the original time. A replica that misses the first POST considers the object expired.
+func (g *generator) outliveExpiry(key string, faults []message.Fault) (rounds []round) {
+	const life = 20 * time.Second
+	put := g.number(reference.Op{Kind: reference.Put, Swift: true, Key: key, Size: 20, ExpiresAfter: life})
+	early := g.number(reference.Op{Kind: reference.Post, Swift: true, Key: key, ExpiresAfter: pick(g.rng, 0, 10*time.Minute)})
+	late := g.number(reference.Op{Kind: reference.Post, Swift: true, Key: key})
+	early.fault, late.wait = g.loss(early.Op, faults), life
+	for _, s := range []step{put, early, late} {
+		g.predict(s.Op)
+		rounds = append(rounds, round{s})
 	}
 	return rounds
 }

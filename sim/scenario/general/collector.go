@@ -106,6 +106,43 @@ func (r *run) collectWithFailures(ctx context.Context, when string) {
 	}
 }
 
+// replaceMultipartObject completes an upload and replaces its object by a write of a random kind. No later
+// write hides that state from the part collector.
+func (b *bucket) replaceMultipartObject(ctx context.Context) {
+	g := b.generator
+	_, sharded := b.run.task.(*sharding)
+	needsRepair := sharded || g.has(expiry) // before the expirer can list the new rows
+	if b.unchecked || len(b.traps) == 0 || !g.has(multipart) || needsRepair {
+		return
+	}
+	if g.state, g.queue = b.checker.Prediction(), nil; !g.state.Exists {
+		return
+	}
+	key := g.keys[0] // the one for symlinks and manifests
+	b.send(ctx, reference.Op{Kind: reference.CreateUpload, Key: key})
+	upload := g.steps
+	b.send(ctx, reference.Op{Kind: reference.UploadPart, Key: key, Upload: upload, Part: 1, Size: minPartSize})
+	u := g.state.Uploads[upload]
+	if len(u.Parts()) == 0 {
+		return
+	}
+	b.send(ctx, reference.Op{Kind: reference.Complete, Key: key, Upload: upload, Parts: []reference.Part{{Number: 1, ETag: u.Parts()[0].Data.MD5}}})
+	draw := func() reference.Op {
+		defer func() { g.queue = nil }() // some draws queue further operations
+		g.focus = key
+		return g.operation(false)
+	}
+	classify := func(op reference.Op) []string {
+		if op.Key != key || op.Async || g.after(g.state, op).Keys[key].Current == g.state.Keys[key].Current {
+			return nil
+		}
+		return []string{string(op.Kind)}
+	}
+	if op := g.byClass(draw, classify); classify(op) != nil {
+		b.send(ctx, op)
+	}
+}
+
 func (b *bucket) readBackWithParts(ctx context.Context) {
 	if b.readBack(ctx); b.generator.has(multipart) && len(b.traps) > 0 && !b.sharesParts {
 		b.read(ctx, reference.Op{Kind: reference.ListStoredParts})

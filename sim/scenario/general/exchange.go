@@ -54,6 +54,7 @@ func (e *exchange) tag() string { return fmt.Sprintf("%s_%d_%d", e.bucket.Name, 
 
 // overlap sends the steps of a round. If the first is to be held up, the others begin then. It
 // continues when they have ended, when the second is held up too, or when its holdTimeout has passed.
+// Each of the others is released when those before it have ended.
 func overlap(ctx context.Context, first *exchange, others []*exchange) {
 	if first.fault != nil && (first.fault.Effect == message.Observe || first.fault.Effect == message.FailObserved) {
 		sendObserved(ctx, first, others)
@@ -79,8 +80,11 @@ func overlap(ctx context.Context, first *exchange, others []*exchange) {
 		}
 	}
 	var running sync.WaitGroup
-	for _, e := range others {
+	ended := make([]chan struct{}, len(others))
+	for i, e := range others {
+		ended[i] = make(chan struct{})
 		running.Go(func() {
+			defer close(ended[i])
 			time.Sleep(e.delay)
 			e.send(ctx)
 		})
@@ -102,8 +106,9 @@ func overlap(ctx context.Context, first *exchange, others []*exchange) {
 	first.trap.Release()
 	close(first.resume)
 	<-done
-	for _, e := range others {
+	for i, e := range others {
 		e.trap.Release()
+		<-ended[i]
 	}
 	<-othersDone
 }

@@ -57,7 +57,9 @@ func (r *run) requestFailures(kind daemon.Kind) []message.Noise {
 	case kind == daemon.ContainerReconciler && conflict:
 		return []message.Noise{all(daemon.ObjectServer, http.MethodGet), all(daemon.ObjectServer, http.MethodPut), all(daemon.ObjectServer, http.MethodDelete)}
 	case kind == daemon.ObjectExpirer && r.uses(expiry):
-		return []message.Noise{all(daemon.ObjectServer, http.MethodHead), all(daemon.ObjectServer, http.MethodDelete)}
+		minority := all(daemon.ObjectServer, http.MethodHead) // the response of one node must not decide
+		minority.Effect, minority.Spared = message.Unmounted, r.cluster.Nodes()[0].Name
+		return []message.Noise{all(daemon.ObjectServer, http.MethodHead), minority, all(daemon.ObjectServer, http.MethodDelete)}
 	case kind == daemon.AccountReaper:
 		return []message.Noise{all(daemon.ObjectServer, http.MethodDelete), half(daemon.ObjectServer, http.MethodDelete)}
 	}

@@ -135,6 +135,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	} else if err == nil {
 		err = r.runFull(ctx)
 	}
+	if err == nil && !r.failed() && w.Options[ReadOnlyOption] == "on" {
+		err = r.outlastTombstones(ctx)
+	}
 	r.task.abort()
 	if err != nil {
 		return nil, errors.Join(err, r.cluster.Stop())
@@ -190,7 +193,12 @@ func (r *run) runShort(ctx context.Context) error {
 	r.phasesEnded = phases - 1
 	p := r.drawPhase(phases)
 	p.age, p.first = 0, true
-	return r.runPhase(ctx, p)
+	if err := r.runPhase(ctx, p); err != nil {
+		return err
+	}
+	time.Sleep(2 * suppressionTime)
+	r.buckets[0].writeOnceMore(ctx)
+	return nil
 }
 
 // requestTimeout exceeds the longest time for which the proxy lets a client wait.
@@ -246,6 +254,7 @@ func (r *run) sample(ctx context.Context) error {
 		b.copyElsewhere(ctx, false)
 		b.sendWrongDigest(ctx)
 		b.writeOnceMore(ctx)
+		b.replaceMultipartObject(ctx)
 		b.probeWithoutRights(ctx)
 		b.probeNullVersion(ctx)
 	}

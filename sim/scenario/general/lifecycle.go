@@ -30,7 +30,8 @@ func (r *run) applyLifecycle(ctx context.Context, p lifecyclePass) {
 		}
 	}
 	if r.uses(expiry) && len(uploads) > 0 {
-		r.sweep(ctx, sweep{kind: daemon.ContainerUpdater}) // it lists today's container of the expirer's queue
+		// It lists today's containers of the expirer's queue. With a rate limit, the uploads could resume before the expirer's pass.
+		r.sweep(ctx, sweep{kind: daemon.ContainerUpdater, atOnce: true, options: map[string]string{"containers_per_second": "0"}})
 		time.Sleep(shortExpiry + time.Second)
 	}
 	start := r.endpoint.Now()

@@ -33,9 +33,13 @@ func (r *run) addLifecycleBuckets(ctx context.Context) (added []*bucket) {
 	if r.features != nil { // the run is about these features
 		count = 24
 	}
+	choices := []string{"versioning,tags", "versioning,multipart", "versioning,lock", suspension}
+	if !slices.ContainsFunc(r.features, func(f *feature) bool { return f.name == versioning }) {
+		choices = slices.Insert(choices, 0, "tags", multipart)
+	}
 	for i := 0; i < count && r.testsLifecycle(); i++ {
 		stream := fmt.Sprint("lifecycle script ", i)
-		others := pick(r.world.Stream(stream+", features"), "tags", multipart, "versioning,tags", "versioning,multipart", "versioning,lock", suspension)
+		others := pick(r.world.Stream(stream+", features"), choices...)
 		features, _ := parseFeatures(lifecycle + "," + others) // the names are valid
 		added = append(added, r.addBucketWith(stream, features))
 		added[i].fill(ctx)
@@ -49,6 +53,10 @@ func (b *bucket) fill(ctx context.Context) {
 	g.queue, g.keys = nil, g.keys[:min(2, len(g.keys))]
 	b.send(ctx, reference.Op{Kind: reference.CreateBucket})
 	for _, g.focus = range g.keys {
+		if g.state.Versioning != "" && g.oneIn(5) { // the key gets only a delete marker
+			b.send(ctx, reference.Op{Kind: reference.Delete, Key: g.focus})
+			continue
+		}
 		for range pick(g.rng, 1, 1, 2, 4, 5) {
 			if g.has(multipart) && g.state.Versioning == "" && g.oneIn(2) {
 				b.beginUpload(ctx)
@@ -121,13 +129,19 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 // the pass often runs while its client pauses.
 func (g *generator) interruptingWrite() step {
 	for _, key := range g.keys {
-		if v, exists := g.state.Keys[key].Object(); exists && v.ID == reference.Null && g.state.Versioning == reference.Enabled && !g.oneIn(3) {
-			s := g.number(reference.Op{Kind: reference.Put, Key: key, Size: 20, Swift: g.permitsSwift() && !g.oneIn(3)})
+		if g.overwriteArchives(key) && !g.oneIn(6) {
+			s := g.number(reference.Op{Kind: reference.Put, Key: key, Size: 20, Swift: g.permitsSwift() && !g.oneIn(4)})
 			s.client = pausesMidway
 			return s
 		}
 	}
 	return g.number(g.saveFromRules(false))
+}
+
+// overwriteArchives reports whether an overwrite of a key makes its null version noncurrent.
+func (g *generator) overwriteArchives(key string) bool {
+	v, exists := g.state.Keys[key].Object()
+	return exists && v.ID == reference.Null && g.state.Versioning == reference.Enabled
 }
 
 // drawMoment draws after how many requests of a pass a write is sent. Only at 0, and without a pause, must it precede all deletions.
@@ -148,12 +162,18 @@ func (b *bucket) drawMoment(s step) int {
 func (b *bucket) setRule(ctx context.Context) {
 	g := b.generator
 	rule := reference.Lifecycle{Current: g.state.Versioning == "" || g.oneIn(3), Noncurrent: true, Keep: pick(g.rng, 0, 0, 1, 2), Aborts: g.has(multipart)}
+	if slices.ContainsFunc(g.keys, g.overwriteArchives) { // the rule then also selects the copy that an overwrite makes
+		rule.Keep = 0
+	}
 	if g.has("tags") && g.oneIn(2) {
 		rule.Tag = g.current(g.focus).Tags
 	}
 	s := g.number(setting(reference.LifecycleSetting, reference.Settings{Lifecycle: rule}))
 	if g.predict(s.Op); b.run.mode == beyond && g.oneIn(3) {
-		s.fault = &message.Fault{Effect: message.Fail, Replicas: 2, Writes: true, Server: daemon.ContainerServer, Index: 1 + g.rng.IntN(2)}
+		s.fault = &message.Fault{Effect: message.Fail, Replicas: 2, Writes: true, Server: daemon.ContainerServer, Index: 1}
+		if !g.oneIn(4) { // the bucket is registered, but a majority read can miss its rule until that is replicated
+			s.fault.Method, s.fault.Index, s.fault.Spared = http.MethodPost, 0, b.primaryReadLast()
+		}
 	}
 	b.play(ctx, b.enabled(round{s}))
 }
@@ -168,6 +188,9 @@ func (g *generator) saveFromRules(beforePass bool) reference.Op {
 	}
 	if g.state.Versioning != "" && len(g.state.Keys[g.focus].Versions) > 0 {
 		ops = append(ops, slices.Repeat([]reference.Op{g.selectVersion(reference.Op{Kind: reference.Delete, Key: g.focus}, g.focus)}, 3)...)
+	}
+	if versions := g.state.Keys[g.focus].Versions; len(versions) > 1 && beforePass { // the next version becomes current again
+		ops = append(ops, slices.Repeat([]reference.Op{selecting(reference.Op{Kind: reference.Delete, Key: g.focus}, versions[0])}, 3)...)
 	}
 	if g.state.Lock && len(g.state.Keys[g.focus].Versions) > 0 {
 		ops = append(ops, slices.Repeat([]reference.Op{g.selectVersion(reference.Op{Kind: reference.PutHold, Key: g.focus, Hold: true}, g.focus)}, 3)...)

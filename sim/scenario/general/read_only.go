@@ -2,6 +2,7 @@ package general
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -11,6 +12,17 @@ import (
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
+
+// ReadOnlyOption, if "on", ends a short run with a disk that stays read-only for longer than reclaim_age.
+const ReadOnlyOption = "read_only"
+
+// checkReadOnlyOption returns an error if ReadOnlyOption is invalid or does not suit the run.
+func (r *run) checkReadOnlyOption() error {
+	if _, given := r.world.Options[ReadOnlyOption]; given && !r.short {
+		return fmt.Errorf("the option %s applies only to short runs; set the option %s to short", ReadOnlyOption, LengthOption)
+	}
+	return r.choice(ReadOnlyOption, new(string), "on", "off")
+}
 
 // outlastTombstones keeps a disk read-only while clients delete objects and the other nodes reclaim the
 // tombstones. Its daemons go on running, and must not bring the objects back.

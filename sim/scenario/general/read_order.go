@@ -11,6 +11,8 @@ import (
 	"apus/impl/swift"
 	"apus/impl/tools/layout"
 	"apus/impl/web"
+	"apus/sim/cluster"
+	"apus/sim/model"
 	"apus/sim/scenario/harness"
 )
 
@@ -25,6 +27,18 @@ func (r *run) orderReads(l *layout.Cluster) {
 	}
 	l.Default = append(l.Default, "sorting_method = affinity", "read_affinity = "+strings.Join(zones, ", "))
 	r.injector.IsReadFirst = r.isReadFirst
+}
+
+// primaryReadLast returns the primary node of the bucket's container that is read last, or "" if reads choose at random.
+func (b *bucket) primaryReadLast() string {
+	c := b.run.cluster
+	primaries := harness.Placement(c)("container", c.Hasher().Hash(swift.Path{Account: cluster.Account, Container: b.Name}))
+	for _, node := range slices.Backward(b.run.readOrder) {
+		if slices.ContainsFunc(primaries, func(d model.Device) bool { return d.Node == node }) {
+			return node
+		}
+	}
+	return ""
 }
 
 // isReadFirst reports whether a node is the primary that is read first for the item of a backend request.

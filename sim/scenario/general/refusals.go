@@ -63,7 +63,7 @@ func (g *generator) anyRead() ref.Op {
 	return pick(g.rng, ops...)
 }
 
-// abandonedWrite draws a write whose client disconnects between two of its writing sub-requests.
+// abandonedWrite draws a write whose client disconnects between two of its writing sub-requests, or else in its body.
 // The model then expects little of the key until the repair, so it suits the end of a script.
 func (g *generator) abandonedWrite() []round {
 	if !g.state.Exists || len(g.queue) > 0 {
@@ -71,10 +71,23 @@ func (g *generator) abandonedWrite() []round {
 	}
 	op := g.anyKind()
 	if !g.hasSteps(op) {
-		return nil
+		return g.abandonedUpload()
 	}
 	s := g.number(op)
 	s.fault, s.client = g.aim(message.Fault{Effect: message.Hold, Writes: true, Replicas: pick(g.rng, 0, message.All)}, op.Kind), disconnects
+	g.predict(s.Op)
+	return append([]round{{s}}, g.readNewest(op)...)
+}
+
+// abandonedUpload draws an upload whose client disconnects in the middle of the body, and a read of its key.
+func (g *generator) abandonedUpload() []round {
+	op := g.validPut(g.focus)
+	if op.Kind != ref.Put || op.Size <= 1 {
+		return nil
+	}
+	op.Alternate = op.Alternate || op.Swift // no length shows that a chunked body is cut short
+	s := g.number(op)
+	s.client = disconnectsMidway
 	g.predict(s.Op)
 	return append([]round{{s}}, g.readNewest(op)...)
 }

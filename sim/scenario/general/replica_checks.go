@@ -185,6 +185,8 @@ func (e *exchange) checkReplicas(alone bool) {
 	e.checkTombstones(changes)
 	if alone && r.outages.deliverResponses(e.begun) {
 		e.checkSelection(rec, reads)
+	}
+	if alone {
 		e.checkRefusal(rec, changes)
 	}
 	if rec.Health == reference.Healthy && e.trap.Target() == "" && alone {

@@ -72,6 +72,11 @@ func (g *generator) anyKind() reference.Op {
 // same key or on the whole bucket. Those whose order changes the outcome are the most likely.
 func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.Op {
 	draw := func() reference.Op {
+		if size := len(g.current(of.Key).Data.Text); of.Kind == reference.Get && size > 0 && g.oneIn(3) {
+			op := g.validPut(of.Key)
+			op.Size = size // so that the length does not reveal the overwrite
+			return op
+		}
 		if of.Upload != 0 && g.oneIn(16) {
 			return reference.Op{Kind: reference.Abort, Key: of.Key, Upload: of.Upload}
 		}

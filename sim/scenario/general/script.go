@@ -421,7 +421,7 @@ func (g *generator) hasSteps(op reference.Op) bool {
 func (g *generator) holdUp(s *step, faults []message.Fault) {
 	switch {
 	case !g.cfg.Coded:
-	case s.Kind == reference.Get && g.oneIn(3): // between the choice of a write and the requests for its fragments
+	case s.Kind == reference.Get && (g.oneIn(3) || g.cfg.Strong && g.oneIn(2)): // between the choice of a write and the requests for its fragments
 		s.fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Server: daemon.ObjectServer, Index: pick(g.rng, 1, 1, 2, 3)}
 		return
 	case slices.Contains([]reference.Kind{reference.Put, reference.Copy, reference.Complete}, s.Kind) && g.oneIn(2):

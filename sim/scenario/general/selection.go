@@ -100,7 +100,10 @@ func distinctFragments(reads []replicaRead, ranged bool) int {
 func (e *exchange) checkRefusal(rec *reference.Record, changes []*change) {
 	g := e.bucket.generator
 	refusal, ok := map[reference.Kind]int{reference.Post: http.StatusNotFound, reference.Put: http.StatusPreconditionFailed}[rec.Kind]
-	if !ok || rec.Result.Status != refusal || e.trap.Target() != "" || !g.isDirect() || g.cfg.Strong {
+	// A proxy refuses a Swift upload before it sends the body, whatever the faults. Lifecycle scripts may enable versioning.
+	beforeBody := rec.Kind == reference.Put && rec.Swift && rec.Size > 0 && !g.has(lifecycle)
+	faulted := e.trap.Target() != "" || !e.bucket.run.outages.deliverResponses(e.begun)
+	if !ok || rec.Result.Status != refusal || faulted && !beforeBody || !g.isDirect() || g.cfg.Strong {
 		return
 	}
 	for _, c := range changes {

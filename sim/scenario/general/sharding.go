@@ -84,6 +84,9 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 		}
 	}
 	for _, b := range t.run.buckets {
+		if t.short && len(b.traps) == 0 {
+			b.addFirstRows(ctx)
+		}
 		b.addMissedRows(ctx)
 	}
 	seen, err := harness.ScanDatabases(ctx, t.world, t.cluster, t.cluster.Snapshot())
@@ -107,6 +110,20 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 	return nil
 }
 
+// addFirstRows creates the bucket of a short run, and uploads as many keys as the sharder needs to split it.
+func (b *bucket) addFirstRows(ctx context.Context) {
+	const rows = 3 // see smallThreshold
+	g := b.generator
+	for _, rd := range g.drainQueue() {
+		b.play(ctx, b.enabled(rd))
+	}
+	for _, key := range g.keys[:min(rows, len(g.keys))] {
+		s := g.number(g.validPut(key))
+		g.predict(s.Op)
+		b.play(ctx, b.enabled(round{s}))
+	}
+}
+
 // addMissedRows uploads new keys, each of which one container replica misses. It may be the one that cleaves first.
 func (b *bucket) addMissedRows(ctx context.Context) {
 	g := b.generator
@@ -122,7 +139,12 @@ func (b *bucket) addMissedRows(ctx context.Context) {
 
 func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
 	if turn%2 == 0 && t.part(p, "turn %d: a pass of each sharder", turn) {
-		t.faultySweep(ctx, sweep{kind: daemon.ContainerSharder, atOnce: true}, turn)
+		s := sweep{kind: daemon.ContainerSharder, atOnce: true}
+		// The second replica that cleaves a range adds the rows that the first has left out.
+		if rng := t.world.Stream("sequential sharders"); turn < 0 && rng.IntN(2) == 0 {
+			s.atOnce, s.first, s.checkPass = false, rng.IntN(len(t.cluster.Nodes())), t.checkShards
+		}
+		t.faultySweep(ctx, s, turn)
 		t.checkShards(ctx)
 	}
 	if t.deletion != nil && turn >= turnsPerPhase-3 {

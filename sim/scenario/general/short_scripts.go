@@ -128,7 +128,7 @@ func (g *generator) shortLife() (rounds []round) {
 
 // contestedDeletions draws races between the deletion of an empty bucket and a write to it. One of them is held up inside the container servers.
 func (g *generator) contestedDeletions() (rounds []round) {
-	const races = 9
+	const races = 12
 	for range races {
 		g.queue = []reference.Op{{Kind: reference.CreateBucket}, {Kind: reference.Delete, Key: g.focus}}
 		rounds = append(rounds, g.drainQueue()...)
@@ -138,11 +138,25 @@ func (g *generator) contestedDeletions() (rounds []round) {
 			slices.Reverse(r)
 		}
 		r[0].fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ContainerServer, AtDisk: drawDiskOperation(g.rng)}
-		g.predict(r[0].Op)
-		g.predict(r[1].Op)
+		if write.Key != "" && !g.cfg.Strong && g.oneIn(3) {
+			r = g.aroundDeletion(write, g.validPut(g.focus))
+		}
+		for _, s := range r {
+			g.predict(s.Op)
+		}
 		rounds = append(rounds, r, round{g.number(reference.Op{Kind: reference.Get, Key: g.focus})}, round{g.number(reference.Op{Kind: reference.List})})
 	}
 	return rounds
+}
+
+// aroundDeletion returns a round in which the bucket is deleted while two writes are held up: the older one
+// before it is stored, and the newer one before its container update. The older one may resume before the deletion.
+func (g *generator) aroundDeletion(older, newer reference.Op) round {
+	r := round{g.number(older), g.number(reference.Op{Kind: reference.DeleteBucket}), g.number(newer)}
+	r[0].fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ObjectServer}
+	r[2].fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ContainerServer}
+	r[2].delay, r[1].delay, r[0].holdTimeout = time.Millisecond, 50*time.Millisecond, pick(g.rng, 20*time.Millisecond, containerUpdateTimeout*3/4)
+	return r
 }
 
 // exclusiveRaces draws episodes whose main round is an exclusiveRace.

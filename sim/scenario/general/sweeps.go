@@ -36,6 +36,9 @@ type sweep struct {
 	thenBlackout bool
 	// beforeRequest, if set, is called before each request of a daemon, which waits for it.
 	beforeRequest func(harness.TappedRequest)
+
+	// checkPass, if not nil, runs after the pass of each node, unless atOnce or disks is set.
+	checkPass func(context.Context)
 }
 
 type fastClock struct {
@@ -305,6 +308,9 @@ func (r *run) sweep(ctx context.Context, s sweep) bool {
 		if !s.atOnce {
 			running.Wait()
 			r.checkMergedFiles(ctx)
+			if s.checkPass != nil && s.disks == nil && !r.failed() {
+				s.checkPass(ctx)
+			}
 		}
 	}
 	if running.Wait(); s.kill != nil {
