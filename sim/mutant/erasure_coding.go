@@ -10,10 +10,10 @@ func ecBugs() []Mutant {
 // ecFragmentBugs returns bugs that confuse fragments with each other, or with the object.
 func ecFragmentBugs() []Mutant {
 	return []Mutant{
-		foundWith("general", codedClients, "handoffs-get-one-fragment", "all handoffs of a PUT get the same fragment, and each counts towards the quorum", "copies/few",
-			Edit{"impl/proxy/fragments/placement.go", "			out[i] = scarcest(have)\n			have[out[i]]++\n", "			out[i] = scarcest(have)\n"}),
-		foundWith("general", codedClients, "post-lists-the-fragment", "a container that learns of an object through a POST lists the size and ETag of a fragment", "healed rows/wrong",
-			Edit{"impl/object/post.go", "if v, ok := f.Metadata[key]; ok {", "if v, ok := md[key]; ok {"}),
+		short(foundWith("general", codedClients, "handoffs-get-one-fragment", "all handoffs of a PUT get the same fragment, and each counts towards the quorum", "copies/few",
+			Edit{"impl/proxy/fragments/placement.go", "			out[i] = scarcest(have)\n			have[out[i]]++\n", "			out[i] = scarcest(have)\n"})),
+		short(foundWith("general", codedClients, "post-lists-the-fragment", "a container that learns of an object through a POST lists the size and ETag of a fragment", "healed rows/wrong",
+			Edit{"impl/object/post.go", "if v, ok := f.Metadata[key]; ok {", "if v, ok := md[key]; ok {"})),
 		foundByBackend("fragments", "fragments-judge-conditions", "nodes that are contacted in the middle of a GET evaluate the client's If-Match against their fragment", "copies/order",
 			Edit{"impl/proxy/fragments/object.go", "h := archiveHeader(o.g.r.Header)", "h := o.g.r.Header.Clone()"}),
 	}
@@ -23,35 +23,35 @@ func ecFragmentBugs() []Mutant {
 func ecWriteBugs() []Mutant {
 	const file = "impl/proxy/fragments/put.go"
 	return []Mutant{
-		foundWith("general", codedClients, "fragments-without-updates", "an object is not listed if it is stored only on nodes that were assigned no container update (#1460920)", "copies/few",
-			Edit{"impl/proxy/notify.go", "range max(n, senders*len(containers)) {", "range senders * len(containers) {"}),
+		short(foundWith("general", codedClients, "fragments-without-updates", "an object is not listed if it is stored only on nodes that were assigned no container update (#1460920)", "copies/few",
+			Edit{"impl/proxy/notify.go", "range max(n, senders*len(containers)) {", "range senders * len(containers) {"})),
 		foundWith("general", "policy=coded mode=beyond operator=none consistency=eventual", "confirmed-by-one", "a PUT is committed once one node has its fragment, and replaces a readable object with an unreadable one (#1491748)", "copies/few",
 			Edit{file, "return ready() >= p.policy.Quorum() ||", "return ready() >= 1 ||"}),
-		foundWith("general", "policy=coded mode=budget features=objects operator=none consistency=eventual", "all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)", "model/unavailable",
-			Edit{file, "	quorum := p.policy.Quorum()\n", "	quorum := len(p.r.Headers)\n"}),
-		foundWith("general", codedClients, "broken-upload-counts", "a partial upload whose client disconnected replaces the previous object (#1496205)", "model/content",
+		short(foundWith("general", "policy=coded mode=budget features=objects operator=none consistency=eventual", "all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)", "model/unavailable",
+			Edit{file, "	quorum := p.policy.Quorum()\n", "	quorum := len(p.r.Headers)\n"})),
+		foundWith("general", "length=short policy=coded mode=calm features=swift operator=none consistency=eventual encryption=off", "broken-upload-counts", "a partial upload whose client disconnected replaces the previous object (#1496205)", "model/content",
 			Edit{file, "e.fan.Uploads(ctx, ", "e.fan.Uploads(context.WithoutCancel(ctx), "},
 			Edit{file, "		default:\n			return length, err\n", "		default:\n			return length, nil\n"}),
-		foundWith("general", codedClients, "handoff-gets-first-fragment", "a handoff gets a fragment that another node has, and the missing node's fragment is not stored anywhere", "copies/few",
-			Edit{"impl/proxy/fragments/placement.go", "		if n < have[least] {\n", "		if n < 0 {\n"}),
+		short(foundWith("general", codedClients, "handoff-gets-first-fragment", "a handoff gets a fragment that another node has, and the missing node's fragment is not stored anywhere", "copies/few",
+			Edit{"impl/proxy/fragments/placement.go", "		if n < have[least] {\n", "		if n < 0 {\n"})),
 	}
 }
 
 // ecReadBugs returns bugs in choosing among the fragments of several writes.
 func ecReadBugs() []Mutant {
 	return []Mutant{
-		foundWith("general", codedClients, "writes-joined", "a GET decodes fragments of an object together with those of the object it replaced (#1457691)", "model/unavailable",
+		short(foundWith("general", codedClients, "writes-joined", "a GET decodes fragments of an object together with those of the object it replaced (#1457691)", "model/unavailable",
 			Edit{"impl/proxy/fragments/responses.go", "\tw := a.writeAt(at)\n\tif w.etag != \"\" && w.etag != etag {\n" +
 				"\t\ta.vote(w, etag, nodeFragment{node, index})\n\t}\n",
 				"\tw := a.writeAt(at)\n\tfor _, other := range a.writes {\n\t\tif len(other.sources) > 0 {\n\t\t\tw = other\n" +
-					"\t\t}\n\t}\n"}),
-		foundWith("general", codedClients, "post-parts-fragments", "an object is unreadable after a node misses a POST, because only fragments with the same metadata are combined (#1912014)", "copies/order",
+					"\t\t}\n\t}\n"})),
+		short(foundWith("general", codedClients, "post-parts-fragments", "an object is unreadable after a node misses a POST, because only fragments with the same metadata are combined (#1912014)", "copies/order",
 			Edit{"impl/proxy/fragments/responses.go", "	if w.sources[index] != nil {\n		w.others", "\tif w.header != nil && metaTimestamp(resp.Header) != metaTimestamp(w.header) {\n\t\treturn nil\n\t}\n" +
-				"\tif w.sources[index] != nil {\n\t\tw.others"}),
-		foundWith("general", codedClients, "failed-write-hides-object", "an object disappears once another PUT has failed after storing its fragments", "model/missing",
-			Edit{"impl/proxy/fragments/responses.go", "			first(x.durable, y.durable), first(", "			first("}),
-		foundWith("general", codedClients+" code=2+2", "unreadable-called-absent", "a GET returns 404 for an object of which too few fragments are temporarily available", "copies/order",
-			Edit{"impl/proxy/fragments/responses.go", "		if w != nil && w.durable && !at.After(w.at) {\n", "		if w != nil && w.durable && at.Before(w.at) && !at.IsZero() {\n"}),
+				"\tif w.sources[index] != nil {\n\t\tw.others"})),
+		short(foundWith("general", codedClients, "failed-write-hides-object", "an object disappears once another PUT has failed after storing its fragments", "model/missing",
+			Edit{"impl/proxy/fragments/responses.go", "			first(x.durable, y.durable), first(", "			first("})),
+		short(foundWith("general", codedClients+" code=2+2", "unreadable-called-absent", "a GET returns 404 for an object of which too few fragments are temporarily available", "copies/order",
+			Edit{"impl/proxy/fragments/responses.go", "		if w != nil && w.durable && !at.After(w.at) {\n", "		if w != nil && w.durable && at.Before(w.at) && !at.IsZero() {\n"})),
 	}
 }
 
@@ -73,7 +73,7 @@ func ecRepairBugs() []Mutant {
 			Edit{compare, "\t\tindex := w.Policy.EC.Index(at)\n", "\t\tindex := at\n"}),
 		foundWith("missed", "policy=coded operator=none", "unmounted-without-stand-in", "while a node's disk is unmounted, no handoff gets its fragments (#1510342)", "copies/skipped",
 			Edit{compare, "	if !errors.Is(err, repair.ErrUnmounted) {\n", "\tif !errors.Is(err, repair.ErrUnmounted) || w.rebuildHandoffs >= 0 {\n"}),
-		foundByBackend("fragments", "made-of-rotten-fragments", "a fragment is rebuilt from corrupt fragments, and the corruption becomes undetectable", "copies/lost",
+		foundWith("backend", "subject=fragments rings=same", "made-of-rotten-fragments", "a fragment is rebuilt from corrupt fragments, and the corruption becomes undetectable", "copies/lost",
 			Edit{"impl/object/reconstructor/archive.go", "last && sum != s.etag {", "last && sum == \"\" {"}),
 	}
 }

@@ -1,5 +1,15 @@
 package mutant
 
+import "maps"
+
+// short has short runs of general search for a bug. They take a tenth of the time.
+func short(m Mutant) Mutant {
+	options := map[string]string{"length": "short"}
+	maps.Copy(options, m.Options)
+	m.Options = options
+	return m
+}
+
 // generalBugs returns bugs that the scenario general has found in apus, or must find.
 func generalBugs() []Mutant {
 	one := func(name, bug, property, features string, edits ...Edit) Mutant {
@@ -11,18 +21,18 @@ func generalBugs() []Mutant {
 			Edit{"impl/proxy/fanout/quorum.go", "cmp.Or(superseded, e)", "cmp.Or(superseded)"}),
 		one("lifecycle-hides-upload", "an expiration hides a version that is being uploaded", "model/missing", "lifecycle,versioning",
 			Edit{"impl/middleware/s3api/lifecycle_pass.go", "timestampBeforeWrites(backendTimestamp(h), begun)", "begun"}),
-		one("lifecycle-deletes-archived-copy", "a lifecycle pass deletes the copy that a Swift overwrite in progress has made", "model/listing", "lifecycle",
+		one("lifecycle-deletes-archived-copy", "a lifecycle pass deletes the copy that a Swift overwrite in progress has made", "model/listing", "lifecycle,versioning",
 			Edit{"impl/middleware/s3api/lifecycle_versions.go", "at.Ticks() >= h.plain.Ticks()-1", "at.Ticks() < 0"}),
 		one("expirer-discards-upload", "the expirer's tombstone supersedes an overwrite that is in progress", "model/missing", "expiry",
 			Edit{"impl/object/expirer/remove.go", "stamp := p.tombstone(t, modified)", "stamp := p.tombstone(t, t.at)"}),
 		one("archive-ignores-condition", "with legacy versioning, a deletion whose condition is false restores an old version", "model/accepted", "archive",
 			Edit{"impl/middleware/versionedwrites/legacy/write.go", "conditional && values != nil {", "!conditional && values != nil {"}),
-		one("s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage", "multipart,symlinks",
+		foundWith("general", "mode=calm operator=none features=multipart,symlinks", "s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage",
 			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
 		one("s3-null-version-has-one-id", "a Deny of a null version does not apply to requests that use its other ID", "model/unauthorized", "suspension",
 			Edit{"impl/middleware/s3api/policy_version_id.go", `return []string{"null", stored}, nil`, "return []string{id}, nil"}),
-		one("s3-stray-version-authorizes", "an Allow for one version authorizes uploads and listings that carry its ID", "model/unauthorized", "users",
-			Edit{"impl/middleware/s3api/actions.go", "\t\ttarget.version = \"\"\n", ""}),
+		short(one("s3-stray-version-authorizes", "an Allow for one version authorizes uploads and listings that carry its ID", "model/unauthorized", "users",
+			Edit{"impl/middleware/s3api/actions.go", "\t\ttarget.version = \"\"\n", ""})),
 		{
 			Name: "s3-failed-deletion-hides-versions", Bug: "a DeleteBucket that got 503 takes effect when the bucket has only noncurrent versions",
 			Scenario: "general", Options: map[string]string{"mode": "beyond", "consistency": "eventual", "operator": "none"}, Property: "model/missing",
@@ -36,13 +46,15 @@ func generalBugs() []Mutant {
 			Scenario: "general", Options: map[string]string{"consistency": "skewed", "features": "conditions,versioning,swift,copies"}, Property: "strong/linearizable",
 			Edits: []Edit{{versioningDir + "put.go", "if o.strong && !mayRepeat {", "if o.strong && mayRepeat {"}},
 		},
-		foundWith("general", "mode=calm operator=none features=listings", "read-only-disk-resurrects", "a disk that has been read-only for longer than reclaim_age sends deleted objects", "deletions/resurrected",
+		foundWith("general", "mode=calm operator=none features=listings length=short read_only=on", "read-only-disk-resurrects", "a disk that has been read-only for longer than reclaim_age sends deleted objects", "deletions/resurrected",
 			Edit{"impl/storage/devices/read_only.go", ">= c.ReclaimAge/2", ">= c.ReclaimAge*100"}),
-		foundWith("general", "mode=calm operator=none features=listings consistency=strong", "read-only-disk-votes", "a strong read copies a deleted object from a disk that has been read-only for longer than reclaim_age", "deletions/resurrected",
+		foundWith("general", "mode=calm operator=none features=listings consistency=strong length=short read_only=on", "read-only-disk-votes", "a strong read copies a deleted object from a disk that has been read-only for longer than reclaim_age", "deletions/resurrected",
 			Edit{"impl/object/server.go", "s.readOnly.Check(c.dev.Path) != nil", "s.readOnly.Check(c.dev.Path) != nil && device == \"\""}),
 		foundWith("general", "mode=calm operator=none features=lifecycle", "lifecycle-trusts-fast-clock", "an expirer whose clock is days ahead deletes objects that are not due", "model/listing",
 			Edit{"impl/object/expirer/clock.go", "if len(agree) < swift.Majority(len(machines)) {", "if len(agree)+9 < swift.Majority(len(machines)) {"}),
-		one("s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted", "buckets",
+		foundWith("general", "mode=calm operator=none consistency=eventual health=off", "s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted",
 			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
+		foundWith("general", "mode=calm operator=none consistency=eventual health=off", "s3-superseded-put-unlisted", "a superseded PUT succeeds before the newer one is listed, and DeleteBucket then undoes both", "model/accepted",
+			Edit{"impl/proxy/superseded.go", "role == objectlock.Current", "role == objectlock.Parts"}),
 	}
 }

@@ -20,9 +20,9 @@ func objectLockBugs() []Mutant {
 		race("lock-of-one-replica", "a locked version is deleted because one node missed the lock", "stale-lock-delete",
 			Edit{"impl/client/metaupdate/view.go", "newest == nil || supersedes(r.Header, newest)", "newest == nil || !supersedes(r.Header, newest)"},
 			Edit{"impl/proxy/object_lock.go", "	result, err := metaupdate.Update(r.c.ctx, r.replicas, v, r.mark)", "	result, err := &metaupdate.Result{}, error(nil)"}),
-		foundWith("general", "mode=calm features=versioning,lock", "lock-deletion-unmarked", "a legal hold is acknowledged between the check of a version and its deletion", "model/accepted",
+		short(foundWith("general", "mode=calm features=versioning,lock", "lock-deletion-unmarked", "a legal hold is acknowledged between the check of a version and its deletion", "model/accepted",
 			Edit{"impl/proxy/object_lock.go", "if !r.lockedBucket && (r.c.req.Method != http.MethodDelete || r.hasCopy) {", "if r.c.req.Method == http.MethodDelete {"},
-			Edit{"impl/proxy/object_lock.go", "	if r.lockedBucket || r.marked {", "	if deletes {\n		objectlock.SetChecked(h)\n	} else if r.lockedBucket || r.marked {"}),
+			Edit{"impl/proxy/object_lock.go", "	if r.lockedBucket || r.marked {", "	if deletes {\n		objectlock.SetChecked(h)\n	} else if r.lockedBucket || r.marked {"})),
 		race("metadata-update-unchecked", "when two proxies concurrently set a legal hold and tags, one update is lost", "race-hold-tags",
 			Edit{update, "	case count(responses, accepted) < majority:\n		return false, responses", "	case count(responses, accepted) < majority:\n		return true, nil"}),
 	}

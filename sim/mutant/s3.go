@@ -27,7 +27,8 @@ func s3Bugs() []Mutant {
 			Scenario: "uploads", Property: "model/refused",
 			Edits: []Edit{
 				{"impl/object/collector/garbage.go", "|| refs.Gone ||", "|| r.Stored() ||"},
-				{"impl/queue/multipart/references.go", "Versions-Container\") != \"\" {", "Versions-Container\") == \"none\" {"},
+				{"impl/queue/multipart/references.go", "err = s.versions(ctx)", "_ = s.versions"},
+				{"impl/queue/multipart/references.go", "{r.Object(), own}", "{r.Object(), own}[:1]"},
 			},
 		}, {
 			Name: "s3-last-part-left-out", Bug: "a completed S3 multipart upload lacks its last part",

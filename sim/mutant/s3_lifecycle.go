@@ -4,16 +4,17 @@ package mutant
 func s3LifecycleBugs() []Mutant {
 	const dir = "impl/middleware/s3api/"
 	return []Mutant{
-		foundBy("lifecycle", "s3-rules-of-one-replica", "a lifecycle rule that was removed while a node was down deletes objects", "model/listing",
+		foundWith("lifecycle", "mode=budget consistency=eventual features=lifecycle", "s3-rules-of-one-replica", "a lifecycle rule that was removed while a node was down deletes objects", "model/missing",
 			Edit{dir + "lifecycle_pass.go", "http.MethodHead, p.call.bucket, \"\")\n\tinfo.RequireMajority(r)\n", "http.MethodGet, p.call.bucket, \"\")\n\t_ = info.RequireMajority\n"}),
-		foundBy("lifecycle", "s3-rules-unregistered-early", "the rules of a request that has failed spread by replication, but no pass applies them", "model/listing",
+		foundWith("lifecycle", "consistency=eventual", "s3-rules-unregistered-early", "the rules of a request that has failed spread by replication, but no pass applies them", "model/listing",
 			Edit{"impl/object/expirer/lifecycle.go", "now.Sub(written) < x.reclaimAge", "now.Before(written)"}),
-		foundBy("lifecycle", "s3-lone-marker-stays", "a delete marker without older versions is never removed", "model/listing",
+		foundWith("lifecycle", "mode=calm", "s3-lone-marker-stays", "a delete marker without older versions is never removed", "model/listing",
 			Edit{dir + "lifecycle_versions.go", "	if h.rows != 1 || h.newest.ContentType", "	if h.rows >= 0 || h.newest.ContentType"}),
 		foundBy("lifecycle", "s3-rules-read-once", "a long pass keeps applying a lifecycle rule that was removed", "model/listing",
 			Edit{dir + "lifecycle_pass.go", "p.rulesAge.Elapsed() >= maxRulesAge", "p.rulesAge.Elapsed() < 0"}),
-		foundBy("lifecycle", "s3-late-listing-believed", "a lifecycle rule deletes a version that is current again, because a node still lists a newer one", "model/listing",
-			Edit{dir + "lifecycle_versions.go", "	if gone && err == nil {\n", "	if gone && err != nil {\n"}),
+		foundWith("lifecycle", "consistency=eventual", "s3-late-listing-believed", "a lifecycle rule deletes a version that is current again, because a node still lists a newer one", "model/missing",
+			Edit{dir + "lifecycle_versions.go", "	if gone && err == nil {\n", "	if gone && err == nil && (h.retained > 1 || h.newest.StoredID == \"\") {\n"},
+			Edit{dir + "lifecycle_versions.go", "\t\t\tr.Header.Set(versioning.NoncurrentHeader, \"true\")\n", ""}),
 		foundBy("lifecycle", "s3-late-marker-believed", "an object stays hidden after its delete marker is deleted, because a node still lists the marker", "model/missing",
 			listOneReplica(),
 			Edit{versioningDir + "relink.go", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n" +

@@ -1,7 +1,5 @@
 package mutant
 
-import "fmt"
-
 // foundBySharding returns a bug for the runs of the general workload that shard their containers.
 func foundBySharding(name, bug, property string, edits ...Edit) Mutant {
 	m := foundBy("random", name, bug, property, edits...)
@@ -19,16 +17,6 @@ func foundWithPlan(plan, name, bug, property string, edits ...Edit) Mutant {
 // missedShards is a fault plan in which one node misses the creation of the first shards.
 const missedShards = "at 14s for 25s kill node1\n"
 
-// missedRows returns a fault plan in which each container server in turn misses an update, and nothing
-// repairs that before the first cleaving.
-func missedRows() (plan string) {
-	for node := 1; node <= 4; node++ {
-		plan += fmt.Sprintf("at 0s for 25s kill node%d/object-updater\nat 0s for 25s kill node%[1]d/container-replicator\n", node)
-		plan += fmt.Sprintf("at %dms for 280ms kill node%d/container\n", 800*node, node)
-	}
-	return plan
-}
-
 // sharderBugs returns bugs in sharding and shrinking.
 func sharderBugs() []Mutant {
 	const dir = "impl/container/sharder/"
@@ -42,22 +30,24 @@ func sharderBugs() []Mutant {
 			Edit{dir + "cleave.go", "		r.Advance(broker.ShardCreated)\n", "		r.Advance(broker.ShardActive)\n"}),
 		foundWithPlan(missedShards, "sharder-leaves-tombstones", "tombstones are neither cleaved nor moved (#1928459)", "shards/lost",
 			Edit{dir + "rows.go", "[]bool{false, true}", "[]bool{false}"}),
-		foundWith("general", "operator=sharding mode=beyond", "sharder-drops-unmoved-rows", "misplaced rows are removed although their shard has not stored them", "copies/removed",
-			Edit{dir + "misplaced.go", "			m.unplaced += int64(len(batches[name]))\n			continue\n", "			m.unplaced += int64(len(batches[name]))\n"}),
+		short(foundWith("general", "operator=sharding mode=beyond", "sharder-drops-unmoved-rows", "misplaced rows are removed although their shard has not stored them", "copies/removed",
+			Edit{dir + "misplaced.go", "			m.unplaced += int64(len(batches[name]))\n			continue\n", "			m.unplaced += int64(len(batches[name]))\n"})),
 		foundBySharding("sharder-keeps-contexts", "finished cleaving contexts accumulate in the headers of a container (#1843313)", "healed shards/contexts",
 			Edit{dir + "context.go", "	if len(old) == 0 {\n", "	if len(old) >= 0 {\n"}),
 		foundBySharding("sharder-reports-every-pass", "every shard sends its unchanged usage to the root in every pass (#1781291)", "healed shards/unreported",
 			Edit{dir + "notify.go", "	own.Reported = 1\n", ""}),
 		foundWithPlan(missedShards, "sharder-loses-policy", "shards are created in storage policy 0, so that their rows are not counted", "shards/policy",
 			Edit{dir + "cleave.go", "{strconv.Itoa(v.info.Policy)}", "{strconv.Itoa(0)}"}),
-		foundBySharding("sharder-listing-loses-policy", "the requests for the pages of shards lack the storage policy of the root (#2143220)", "listing/skipped",
+		foundWith("general", "operator=sharding length=short mode=calm consistency=eventual features=listings policy=coded",
+			"sharder-listing-loses-policy", "the requests for the pages of shards lack the storage policy of the root (#2143220)", "model/listing",
 			Edit{"impl/proxy/shards.go", "	l.header.Set(swift.BackendRecordType, \"object\")\n", "	l.header.Set(swift.BackendRecordType, \"object\")\n	l.header.Del(swift.BackendStoragePolicyIndex)\n"}),
 		foundWithPlan(missedShards, "sharder-epoch-overwritten", "a new replica stores a default own range, without epoch or bounds, which replaces the real one (#1980451)", "shards/unreplicated",
 			Edit{"impl/db/broker/shard_range.go", "	ranges, ignored := dropEpochless(ranges, own)\n",
 				"	_, ignored := dropEpochless(ranges, own)\n	if name, _ := x.path(); own == nil && len(ranges) > 0 {\n		ranges = append(ranges, *x.t.defaultOwn(name))\n	}\n"}),
 		foundWithPlan(missedShards, "sharder-update-creates-shard", "an object update creates an empty replica of a shard, which listings then use (#1881210)", "shards/auto-created",
 			Edit{"impl/container/container.go", ` && !strings.HasPrefix(account, ".shards_")`, ""}),
-		foundWithPlan(missedRows(), "sharder-ignores-peer-rows", "a range is marked as cleaved without the rows that only the other replicas have", "shards/unreplicated",
+		foundWith("general", "operator=sharding length=short mode=budget consistency=eventual features=listings",
+			"sharder-ignores-peer-rows", "a range is marked as cleaved without the rows that only the other replicas have", "shards/unreplicated",
 			Edit{dir + "cleave_range.go", "(c.fromMajority || c.isStrong()) && c.switchesListings()", "false"}),
 	}
 }

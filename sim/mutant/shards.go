@@ -3,7 +3,8 @@ package mutant
 // shardingBugs returns bugs in the handling of sharded containers.
 func shardingBugs() []Mutant {
 	return []Mutant{
-		foundWith("general", "operator=sharding mode=calm", "sharded-updates-go-to-root", "the updates of a sharded container pile up in its root", "shards/routing",
+		foundWith("general", "operator=sharding length=short mode=calm consistency=eventual features=listings",
+			"sharded-updates-go-to-root", "the updates of a sharded container pile up in its root", "shards/routing",
 			Edit{"impl/proxy/updating.go", "	if !isSharded(container.ShardingState) {\n", "	if container != nil {\n"}),
 		foundByBackend("shards", "sharded-root-rows-not-listed", "writes whose rows are in the root of a sharded container do not show in listings", "model/listing",
 			Edit{"impl/proxy/shards.go", "			for _, page := range pages[i] {\n", "			for _, page := range pages[i] {\n				if name == root && len(page.Runs) == 1 {\n					page.Runs = nil\n				}\n"}),

@@ -96,8 +96,8 @@ func updateBugs() []Mutant {
 				"		\"X-Size\": \"0\", \"X-Content-Type\": contentType,\n"}),
 		mutant("old-expiry-stays-queued", "an object whose expiry time is changed is queued twice (#1741371)", "healed queues/obsolete",
 			Edit{"impl/object/queue.go", " || oldDeleteAt == newDeleteAt || ", " || newDeleteAt != 0 || "}),
-		mutant("removal-not-kept", "a DELETE whose container update fails is not saved in async_pending", "healed rows/ghost",
-			Edit{"impl/object/update.go", "	if err == nil {\n		err = u.dev.SaveUpdate(", "	if err == nil && u.op != http.MethodDelete {\n		err = u.dev.SaveUpdate("}),
+		short(mutant("removal-not-kept", "a DELETE whose container update fails is not saved in async_pending", "healed rows/ghost",
+			Edit{"impl/object/update.go", "	if err == nil {\n		err = u.dev.SaveUpdate(", "	if err == nil && u.op != http.MethodDelete {\n		err = u.dev.SaveUpdate("})),
 	}
 }
 
@@ -114,7 +114,7 @@ func crashPointBugs() []Mutant {
 			Edit{"impl/storage/diskfile/async.go", "\tif err = d.syncDirs(path.Dir(name)); err != nil && !notExist(err) {\n", "	if err != nil && !notExist(err) {\n"}),
 		{
 			Name: "received-database-not-durable", Bug: "a database that a replicator copies in full is renamed into place before it is durable",
-			Scenario: "repairs", Property: "copies/lost",
+			Scenario: "backend", Options: map[string]string{"subject": "containers"}, Property: "copies/lost",
 			Edits: []Edit{
 				{"impl/db/replication/receive.go", "		if serr := f.Sync(); serr != nil {\n", "		if serr := error(nil); serr != nil {\n"},
 				{"impl/db/store/receive.go", "	return r.Sync()\n", "	return nil\n"},

@@ -201,8 +201,8 @@ func bodyBugs() []Mutant {
 		{
 			Name:     "short-body-complete",
 			Bug:      "a body that is truncated at a storage node appears complete to the client",
-			Scenario: "random", Property: "integrity/short",
-			Options: map[string]string{"profile": "network"},
+			Scenario: "backend", Property: "model/content",
+			Options: map[string]string{"subject": "objects"},
 			Edits: []Edit{
 				{
 					"impl/proxy/fanout/get.go",
