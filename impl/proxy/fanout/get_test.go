@@ -515,3 +515,17 @@ func TestPost(t *testing.T) {
 		})
 	}
 }
+
+// A handoff would respond to the repetition with 409.
+func TestPostReachesEachNodeOnce(t *testing.T) {
+	run(t, func(t *testing.T, w *cluster) {
+		for i, status := range []int{503, 404, 404, 202, 507, 507} {
+			w.nodes[i].script = func(_ *storage, rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(status) }
+		}
+		a := w.f.Post(t.Context(), EachRequest{Method: "POST", Entity: "/a/c/o", Headers: []http.Header{{}, {}, {}}, Nodes: w.f.Nodes(w.ring, 0)})
+		require.Equal(t, 503, a.Status)
+		for _, node := range w.nodes {
+			require.Len(t, node.seen, 1)
+		}
+	})
+}

@@ -2,6 +2,7 @@ package fanout
 
 import (
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -272,6 +273,7 @@ func (n *Nodes) handoffsOnly(limit int) *Nodes {
 	}
 	h.replicas = len(h.mu.first)
 	h.mu.left = h.replicas
+	h.mu.handoffs, h.mu.fetched = slices.Clone(n.mu.handoffs), maps.Clone(n.mu.fetched) // to replace those that become error-limited
 	return h
 }
 
