@@ -29,11 +29,18 @@ func (rd *round) corruptCopies() *item {
 	return it
 }
 
-// corruptAtRest may corrupt an object that nobody reads before the repair, so that only the auditors can find the damage.
+// corruptAtRest corrupts some objects just before the repair. Only the auditors can find the copies that it does not read.
 func (rd *round) corruptAtRest() {
-	suitable := slices.DeleteFunc(slices.Clone(rd.items), func(it *item) bool { return !rd.canCorrupt(it) })
-	if len(suitable) > 0 && rd.oneIn(2) && rd.part("an object at rest is corrupted") {
-		rd.flipBits(pick(rd.rng, suitable...))
+	chosen := slices.DeleteFunc(slices.Clone(rd.items), func(it *item) bool { return !rd.canCorrupt(it) || !rd.oneIn(4) })
+	if len(chosen) == 0 || !rd.part("objects at rest are corrupted") {
+		return
+	}
+	for _, it := range chosen {
+		for _, node := range rd.flipBits(it) {
+			if !rd.oneIn(4) {
+				rd.readObject(it, node)
+			}
+		}
 	}
 }
 

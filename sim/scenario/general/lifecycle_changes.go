@@ -105,7 +105,9 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 			if g.predict(s.Op); r.mode != calm {
 				s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Unlisted: r.mode == beyond && !g.cfg.Strong && s.Key != "" && g.oneIn(2)}
 			}
-			b.play(ctx, b.enabled(round{s}))
+			if b.play(ctx, b.enabled(round{s})); s.Kind == reference.Delete { // the model can check a pass only if it knows the current version
+				b.send(ctx, reference.Op{Kind: reference.Get, Key: s.Key})
+			}
 		}
 		b.staleListing = true
 		for _, s := range b.enabled(round{g.interruptingWrite()}) {
