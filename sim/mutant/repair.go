@@ -43,7 +43,7 @@ func repairBugs() []Mutant {
 			Edit{"impl/db/replicator/database.go", "	need := len(results)\n", "	need := min(1, len(results))\n"}),
 		foundByBackend("rows", "database-lock-removed-first", "the removal of a handoff's database deletes the pending rows of one that is created meanwhile", "copies/lost",
 			Edit{"impl/db/store/lifecycle.go", "		if e.Name() != lockName {\n", "		if e.Name() != \"\" {\n"}),
-		foundWith("missed", "operator=none features=swift", "refused-rows-counted-as-sent", "container rows that a replica rejected because its disk was full are not sent again", "copies/skipped",
+		foundByBackend("rows", "refused-rows-counted-as-sent", "container rows that a replica rejected because its disk was full are not sent again", "healed rows/missing",
 			Edit{"impl/db/replicator/peer.go", "		if !x.send(ctx, 0, \"merge_items\", items, x.info.ID) {\n			return false\n		}\n",
 				"		_ = x.send(ctx, 0, \"merge_items\", items, x.info.ID)\n"}),
 		// Each side sends its metadata to the other, so both directions must be broken.
@@ -105,7 +105,7 @@ func repairBugs() []Mutant {
 			Edit{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n", "\trequested := r.rangesToRequest()\n\tr.g.selector = newSelector(r.g.r.Server, false, 1, 0)\n"}),
 		short(foundBy("minority", "empty-container-unreported", "a container that was created while the account servers were down is not reported as long as it is empty", "healed totals/container",
 			Edit{"impl/db/broker/container.go", "	return i.PutTimestamp.After(i.ReportedPutTimestamp) || ", "	return i.DeleteTimestamp.After(i.PutTimestamp) != i.ReportedDelTimestamp.After(i.ReportedPutTimestamp) || "})),
-		foundWith("minority", "features=swift", "newest-by-metadata", "a replica that missed an overwrite but received a later POST is treated as the newest", "model/content",
+		foundWith("minority", "features=swift", "newest-by-metadata", "a replica that missed an overwrite but received a later POST is treated as the newest", "copies/order",
 			Edit{"impl/proxy/fanout/selector.go", "return TimestampOf(h, swift.BackendDataTimestamp, swift.BackendTimestamp, \"X-Put-Timestamp\", \"X-Timestamp\")", "return TimestampOf(h, swift.BackendTimestamp, swift.BackendDataTimestamp, \"X-Put-Timestamp\", \"X-Timestamp\")"}),
 		foundWith("backend", "subject=containers rings=same", "metadata-of-the-dead", "a replica that missed a container's deletion passes its old metadata to the recreated container", "model/resurrected",
 			Edit{"impl/db/broker/metadata.go", "\tcleared := maps.Clone(m)\n\tmaps.DeleteFunc(cleared, func(k string, _ MetaValue) bool { return keep[strings.ToLower(k)] })\n\tfor k := range cleared {\n\t\tcleared.Set(k, \"\", at)\n\t}\n\tif m.merge(cleared) {\n",

@@ -4,7 +4,7 @@ package mutant
 func s3LifecycleBugs() []Mutant {
 	const dir = "impl/middleware/s3api/"
 	return []Mutant{
-		foundWith("lifecycle", "mode=budget consistency=eventual features=lifecycle", "s3-rules-of-one-replica", "a lifecycle rule that was removed while a node was down deletes objects", "model/missing",
+		foundWith("lifecycle", "mode=budget consistency=eventual features=lifecycle", "s3-rules-of-one-replica", "a lifecycle rule that was removed while a node was down deletes objects", "model/listing",
 			Edit{dir + "lifecycle_pass.go", "http.MethodHead, p.call.bucket, \"\")\n\tinfo.RequireMajority(r)\n", "http.MethodGet, p.call.bucket, \"\")\n\t_ = info.RequireMajority\n"}),
 		foundWith("lifecycle", "consistency=eventual", "s3-rules-unregistered-early", "the rules of a request that has failed spread by replication, but no pass applies them", "model/listing",
 			Edit{"impl/object/expirer/lifecycle.go", "now.Sub(written) < x.reclaimAge", "now.Before(written)"}),
@@ -12,7 +12,7 @@ func s3LifecycleBugs() []Mutant {
 			Edit{dir + "lifecycle_versions.go", "	if h.rows != 1 || h.newest.ContentType", "	if h.rows >= 0 || h.newest.ContentType"}),
 		foundBy("lifecycle", "s3-rules-read-once", "a long pass keeps applying a lifecycle rule that was removed", "model/listing",
 			Edit{dir + "lifecycle_pass.go", "p.rulesAge.Elapsed() >= maxRulesAge", "p.rulesAge.Elapsed() < 0"}),
-		foundWith("lifecycle", "consistency=eventual", "s3-late-listing-believed", "a lifecycle rule deletes a version that is current again, because a node still lists a newer one", "model/missing",
+		foundWith("lifecycle", "consistency=eventual", "s3-late-listing-believed", "a lifecycle rule deletes a version that is current again, because a node still lists a newer one", "model/listing",
 			Edit{dir + "lifecycle_versions.go", "	if gone && err == nil {\n", "	if gone && err == nil && (h.retained > 1 || h.newest.StoredID == \"\") {\n"},
 			Edit{dir + "lifecycle_versions.go", "\t\t\tr.Header.Set(versioning.NoncurrentHeader, \"true\")\n", ""}),
 		foundBy("lifecycle", "s3-late-marker-believed", "an object stays hidden after its delete marker is deleted, because a node still lists the marker", "model/missing",
@@ -44,7 +44,7 @@ func s3ConcurrencyBugs() []Mutant {
 		meeting("s3-hold-lost-to-tags", "a legal hold is lost when another client sets tags concurrently", "model/attribute",
 			Edit{"impl/client/metaupdate/merge.go", "		if !fromRequest(name) {", "		if !fromRequest(name) && !strings.HasSuffix(name, \"Hold\") {"}),
 		oldMetadata,
-		meeting("version-without-link", "a client that disconnects after uploading an object leaves a version that is not the current one", "model/listing",
+		foundWith("general", "length=short mode=calm operator=none features=versioning", "version-without-link", "a client that disconnects after uploading an object leaves a version that is not the current one", "model/listing",
 			Edit{"impl/middleware/versionedwrites/versioning/put.go", "	ctx = context.WithoutCancel(ctx)\n	resp := o.link(", "	resp := o.link("}),
 	}
 }

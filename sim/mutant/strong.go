@@ -17,7 +17,7 @@ func strongBugs() []Mutant {
 			Edit{"impl/proxy/strong_object.go", "		if c.stamped && c.req.Header[", "		if len(fanout.Votes(results)) >= 2 {\n			return true\n		}\n		if c.stamped && c.req.Header["}),
 		short(one("strong-no-write-back", "a read returns a write that only a minority has, without writing it back", "strong/linearizable", nil,
 			Edit{"impl/proxy/fanout/strong.go", "	return s.inAnyRound(current, state, quorum.Stable)\n", "	return true\n"})),
-		one("strong-emptied-disk-votes", "an emptied disk votes as if nothing had been written", "model/resurrected", map[string]string{"operator": "disk"},
+		one("strong-emptied-disk-votes", "an emptied disk votes as if nothing had been written", "model/listing", map[string]string{"operator": "disk"},
 			Edit{"impl/lib/quorum/quorum.go", "if v.Config == first.Config && matches(v) {", "if (v.Config == first.Config || v.Config == \"\") && matches(v) {"},
 			Edit{"impl/lib/quorum/quorum.go", "range votes[i:] {", "range votes[i-i:] {"}),
 		one("strong-listing-ignores-tombstones", "a listing shows a deleted object that one replica still has", "model/listing", nil,
