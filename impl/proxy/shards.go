@@ -192,7 +192,7 @@ func (r *reservation) checkShardsEmpty() *web.Response {
 	if (!r.inShards() || !r.isStrict()) && !r.isStrong(r.responses) {
 		return nil
 	}
-	resp := r.listByMajority(r.path, url.Values{"limit": {"1"}})
+	resp := r.Serve(r.ctx, r.listingRequest(r.path, url.Values{"limit": {"1"}}))
 	body, err := resp.ReadAll(maxShardResponse)
 	switch {
 	case resp.Status == http.StatusNotFound:
@@ -205,12 +205,12 @@ func (r *reservation) checkShardsEmpty() *web.Response {
 	return nil
 }
 
-// listByMajority returns a JSON listing of a container and its shards, whatever the client's rights.
-func (c *call) listByMajority(container swift.Path, q url.Values) *web.Response {
+// listingRequest returns a majority read of a container and its shards, whatever the client's rights.
+func (c *call) listingRequest(container swift.Path, q url.Values) *web.Request {
 	sub := c.req.PreAuthorized(http.MethodGet, "", "SHARDS")
 	sub.SetSwift("v1", container)
 	sub.SetQuery(q)
 	sub.Header.Set(swift.BackendAllowReservedNames, "true")
 	info.RequireMajority(sub)
-	return c.Serve(c.ctx, sub)
+	return sub
 }

@@ -292,8 +292,11 @@ func TestSupersededPutWaitsForNewerRow(t *testing.T) {
 			rows.write(t, "PUT", later, "other")
 			require.Equal(t, 202, s.do(t, "PUT", "/root/o", nil).status, "the Swift API does not wait")
 			require.Equal(t, 503, s.do(t, "PUT", "/root/o", nil, strict...).status)
-			s.before("object", "HEAD", func() { rows.write(t, "PUT", later, "o") })
+			s.before("object", "HEAD", func() { rows[:1].write(t, "PUT", later, "o") })
 			require.Equal(t, 202, s.do(t, "PUT", "/root/o", nil, strict...).status)
+			rows.write(t, "DELETE", 2, "o") // removes only the older row
+			s.setDown(rows[0])
+			require.Equal(t, "o other", listedNames(t, s.do(t, "GET", "/root", nil, majority...)))
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"time"
 
+	"apus/impl/client/info"
 	"apus/impl/host"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
@@ -79,7 +80,9 @@ func (c *call) hasNewerRow() bool {
 		Name     string `json:"name"`
 		Modified string `json:"last_modified"`
 	}
-	resp := c.listByMajority(c.path.Parent(), url.Values{"prefix": {c.path.Object}, "limit": {"1"}})
+	req := c.listingRequest(c.path.Parent(), url.Values{"prefix": {c.path.Object}, "limit": {"1"}})
+	info.RequireStableRows(req) // a DELETE may not reach the only replica with the row
+	resp := c.Serve(c.ctx, req)
 	body, err := resp.ReadAll(maxShardResponse)
 	if err != nil || !resp.OK() || json.Unmarshal(body, &rows) != nil || len(rows) == 0 {
 		return false
