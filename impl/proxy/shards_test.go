@@ -301,6 +301,22 @@ func TestSupersededPutWaitsForNewerRow(t *testing.T) {
 	}
 }
 
+// The object servers report a newer write, which neither a listing nor a HEAD finds.
+func TestSupersededPutNeedsEvidenceOfNewerWrite(t *testing.T) {
+	a := start(t)
+	a.container(t, "/c")
+	f := func(server string, req *web.Request) *web.Response {
+		if strings.HasPrefix(server, "object") && req.Method == "PUT" {
+			return web.NewResponse(409)
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	require.Equal(t, 503, a.do(t, "PUT", "/c/o", nil, strictHeader, "true").status)
+	link := a.do(t, "PUT", "/c/o", nil, strictHeader, "true", "X-Object-Sysmeta-Versions-Symlink", "true")
+	require.Equal(t, 202, link.status, "the version of a link has its own row")
+}
+
 // Only a majority that has the deletion undoes an upload. A primary without the database proves nothing.
 func TestStrictPutWithoutReplicasOfRoot(t *testing.T) {
 	for _, tc := range []struct {
