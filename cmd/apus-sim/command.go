@@ -135,7 +135,12 @@ func (r registry) find(name string) (*scenario.Entry, error) {
 	if found := r[name]; found != nil {
 		return found, nil
 	}
-	return nil, fmt.Errorf("no scenario %q; there are: %s", name, strings.Join(slices.Sorted(maps.Keys(r)), ", "))
+	return nil, fmt.Errorf("no scenario %q; there are: %s", name, strings.Join(r.names(), ", "))
+}
+
+// names returns the sorted names of the scenarios, without their aliases.
+func (r registry) names() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r)), scenario.IsAlias)
 }
 
 // farm returns a worker pool that runs the given build of this command.
@@ -192,11 +197,11 @@ func scenariosCommand(s *settings) *cobra.Command {
 		Example: "  apus-sim scenarios\n  apus-sim run --scenario conformance --seeds 3",
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for _, name := range slices.Sorted(maps.Keys(s.registry)) {
+			for _, name := range s.registry.names() {
 				known := s.registry[name]
-				fmt.Fprintf(cmd.OutOrStdout(), "%-12s %s\n", name, known.Doc)
+				fmt.Fprintf(cmd.OutOrStdout(), "%-20s %s\n", name, known.Doc)
 				if len(known.Options) > 0 {
-					fmt.Fprintf(cmd.OutOrStdout(), "%12s options: %s\n", "", strings.Join(known.Options, ", "))
+					fmt.Fprintf(cmd.OutOrStdout(), "%20s options: %s\n", "", strings.Join(known.Options, ", "))
 				}
 			}
 			return nil

@@ -28,7 +28,7 @@ func determinismCommand(s *settings) *cobra.Command {
 event traces. Every second run receives the seed's fault plan and workload (or
 its list of parts) as explicit input, as it would from replay --plan or shrink.`,
 		Example: `  apus-sim determinism
-  apus-sim determinism --seeds 5 --runs 2 --scenario register --busy 0`,
+  apus-sim determinism --seeds 5 --runs 2 --scenario linearizability --busy 0`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			farm, err := s.farm()

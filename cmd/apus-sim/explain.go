@@ -19,7 +19,7 @@ func explainCommand(s *settings) *cobra.Command {
 		Long: `Replay a seed, even one that crashes or hangs. Print each violation and the
 virtual time at which it became unavoidable. Write the timeline as timeline.html,
 for a browser, and as trace.json, for https://ui.perfetto.dev.`,
-		Example: "  apus-sim explain 17\n  apus-sim explain 17 --scenario register",
+		Example: "  apus-sim explain 17\n  apus-sim explain 17 --scenario linearizability",
 		Args:    oneSeed,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			result, dir, err := s.replay(cmd, args)

@@ -43,7 +43,7 @@ shard the same flags and its own --out, then combine them with apus-sim merge.`,
   apus-sim run --seeds 10000 --shard 2/8 --out out/shard-2
   apus-sim run --scenario random --profile crashes --first 1000 --seeds 50
   apus-sim run --scenario random --plan my-plan.txt --seeds 10
-  apus-sim run --scenario register --json | jq .report.requests`,
+  apus-sim run --scenario linearizability --json | jq .report.requests`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("seeds") && r.stopAfter == 0 {

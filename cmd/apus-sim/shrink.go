@@ -34,7 +34,7 @@ func shrinkCommand(s *settings) *cobra.Command {
 smaller objects, as long as it still violates the same property. The smallest case
 so far is saved in the seed's subdirectory "small". If the search is interrupted or
 reaches --runs, the same command resumes it.`,
-		Example: "  apus-sim shrink 17\n  apus-sim shrink 17 --runs 1000 --scenario register\n  apus-sim shrink 17 --anew",
+		Example: "  apus-sim shrink 17\n  apus-sim shrink 17 --runs 1000 --scenario linearizability\n  apus-sim shrink 17 --anew",
 		Args:    oneSeed,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if runs < 1 {

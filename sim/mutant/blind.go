@@ -10,7 +10,7 @@ func blindBugs() []Mutant {
 		foundByBackend("rows", "container-loses-rows-while-handed-over", "rows that arrive while a handoff reverts a container are deleted with its database", "copies/lost",
 			Edit{"impl/db/replicator/peer.go", "return a != nil && (a.Hash == now.Hash || a.Point >= now.LastRow)",
 				"return a != nil && (a.Hash == now.Hash || a.Point >= x.info.LastRow)"}),
-		short(foundBy("moves", "reaper-deletes-as-of-closing", "objects written after an account's deletion are newer than the reaper's tombstones, and are never reaped", "healed objects/unreaped",
+		short(foundBy("expirer-and-reaper", "reaper-deletes-as-of-closing", "objects written after an account's deletion are newer than the reaper's tombstones, and are never reaped", "healed objects/unreaped",
 			Edit{"impl/account/reaper/account.go", "a := &accountJob{pass: p, name: info.Account, at: at, slices: assignSlices(states, at.own)}",
 				"a := &accountJob{pass: p, name: info.Account, deleted: info.DeleteTimestamp, at: at, slices: assignSlices(states, at.own)}"},
 			Edit{"impl/account/reaper/account.go", "\tname   string\n\tat     placement\n" +
@@ -22,7 +22,7 @@ func blindBugs() []Mutant {
 		foundWith("general", "length=short policy=coded code=2+2 mode=budget features=swift operator=none consistency=eventual", "first-fragment-has-the-metadata", "a GET returns the metadata of the node that responds first, which has missed a POST", "copies/order",
 			Edit{"impl/proxy/fragments/responses.go", "if stamp := metaTimestamp(resp.Header); w.header == nil || stamp.After(metaTimestamp(w.header)) {",
 				"if w.header == nil {"}),
-		short(foundBy("filled", "account-deletion-needs-room", "accounts cannot be deleted when disks are full", "model/unavailable",
+		short(foundBy("full-disks", "account-deletion-needs-room", "accounts cannot be deleted when disks are full", "model/unavailable",
 			Edit{"impl/account/account.go", "\tif errResp := s.CheckDevice(t.Device); errResp != nil {\n",
 				"\tif errResp := s.CheckSpace(t.Device); errResp != nil {\n"})),
 		foundByBackend("objects", "waiting-keeps-place", "an SSYNC request that times out waiting for a busy device keeps its slot, until the server accepts no more of them", "no leak",
@@ -30,7 +30,7 @@ func blindBugs() []Mutant {
 				"\tif err != nil {\n\t\tunlock()\n\t\tfree()\n\t\treturn nil, err\n",
 				"\treleaseSlot, err := c.s.ssyncSlots.acquire(ctx, c.dev, int(cfg.perDevice), cfg.wait-watch.Elapsed())\n" +
 					"\tif err != nil {\n\t\tunlock()\n\t\treturn nil, err\n"}),
-		foundBy("contended", "vouched-seat-forgotten", "a new disk that has caught up loses its membership when the next disk is replaced, and all conditional writes fail", "contended/stuck",
+		foundBy("conditional-writes", "vouched-seat-forgotten", "a new disk that has caught up loses its membership when the next disk is replaced, and all conditional writes fail", "contended/stuck",
 			Edit{"impl/lib/caspaxos/votes.go", "\t\tif a, ok := v.Responses[id]; ok && a.Joined && a.Config.Equal(r) {\n" +
 				"\t\t\tincarnation = a.Incarnation // it may have been caught up\n\t\t}\n",
 				""}),

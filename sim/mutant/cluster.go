@@ -56,11 +56,11 @@ func replicaBugs() []Mutant {
 				"assignContainerUpdate(headers[i%replicas], containers[0], part,"}),
 		withoutFaults("offset-not-hashed", "a suffix hash does not change for a write with the same timestamp and a larger offset", "suffix hashes/stale",
 			Edit{"impl/storage/diskfile/suffix_sum.go", "n.Timestamp.Internal()+n.Ext", "n.Timestamp.Normal()+n.Ext"}),
-		foundBy("founding", "leaving-client-blamed-on-node", "a proxy counts downloads aborted by clients as node errors, and error-limits the node", "nodes/blamed",
+		foundBy("aborted-downloads", "leaving-client-blamed-on-node", "a proxy counts downloads aborted by clients as node errors, and error-limits the node", "nodes/blamed",
 			Edit{"impl/proxy/fanout/resume.go", "\tif r.g.ctx.Err() == nil {\n\t\tr.g.f.RecordBodyError(&r.g.r, r.node, r.sw, err)\n\t}\n", "\tr.g.f.RecordBodyError(&r.g.r, r.node, r.sw, err)\n"}),
-		short(foundBy("sync", "sync-signs-decoded-path", "objects whose names need percent-encoding never reach the cluster that their container is synced to", "model/missing",
+		short(foundBy("container-sync", "sync-signs-decoded-path", "objects whose names need percent-encoding never reach the cluster that their container is synced to", "model/missing",
 			Edit{"impl/container/syncer/remote.go", "realms.Sign(req.Method, req.URL.RawPath,", "realms.Sign(req.Method, req.URL.Path,"})),
-		foundBy("planned", "removed-device-does-not-mark-partitions", "a partition that has just lost a replica to a device removal has another replica moved immediately", "planned/rules",
+		foundBy("ring-rebalance", "removed-device-does-not-mark-partitions", "a partition that has just lost a replica to a device removal has another replica moved immediately", "planned/rules",
 			Edit{"impl/ring/builder/gather.go", "\t\t\t\trow[part] = noDevice\n\t\t\t\tr.markMoved(part)\n", "\t\t\t\trow[part] = noDevice\n"}),
 	}
 }
@@ -72,7 +72,7 @@ func concurrencyBugs() []Mutant {
 		withBrokenDownloads("panic-while-resuming", "resuming a download from another node panics", "log/panic",
 			Edit{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n",
 				"	requested := r.rangesToRequest()\n	if r.err != nil {\n		panic(r.err)\n	}\n"}),
-		foundBy("founding", "resumed-onto-another-object", "a download resumes from an object that has since replaced the original", "founding",
+		foundBy("aborted-downloads", "resumed-onto-another-object", "a download resumes from an object that has since replaced the original", "founding",
 			ignoreChangedCopy,
 			Edit{"impl/proxy/fanout/selector.go", "\tif h.resuming && !h.sameVersion(header) {\n", "\tif h.resuming && !h.sameVersion(header) && !h.object {\n"}),
 		withoutFaults("replaced-segment-shown", "part of a large object is read from an object that has replaced a segment", "integrity/torn",

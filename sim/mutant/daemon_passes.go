@@ -6,11 +6,11 @@ func daemonPassBugs() []Mutant {
 	return []Mutant{
 		{
 			Name: "old-versions-stay", Bug: "the account-reaper permanently leaves the old object versions of a deleted account on disk",
-			Scenario: "moves", Property: "healed objects/unreaped",
+			Scenario: "expirer-and-reaper", Property: "healed objects/unreaped",
 			Edits: []Edit{{"impl/account/reaper/account.go", "Marker: marker, AllowReserved: true}", "Marker: marker}"}},
 		}, {
 			Name: "updates-all-at-once", Bug: "the updater ignores max_objects_per_container_per_second",
-			Scenario: "obeyed", Property: "obeyed/object-updater",
+			Scenario: "daemon-options", Property: "obeyed/object-updater",
 			Edits: []Edit{{"impl/object/updater/limiter.go", "		b.ready = max(b.ready, now) + l.gap\n", ""}},
 		}, {
 			Name: "sync-stuck-behind-one", Bug: "container-sync stops sending after one object that it cannot send",
@@ -18,11 +18,11 @@ func daemonPassBugs() []Mutant {
 			Edits: []Edit{{"impl/container/syncer/container.go", "good = j.syncRow(ctx, item.Object()) && good\n", "good = good && j.syncRow(ctx, item.Object())\n"}},
 		}, {
 			Name: "old-settings-remembered", Bug: "a request for a container during a change of its ACL makes proxies cache the old ACL",
-			Scenario: "cached", Property: "cached/shared",
+			Scenario: "memcached", Property: "cached/shared",
 			Edits: []Edit{{"impl/proxy/container.go", "\tdefer info.Changed(c.ctx, c.req, c.path)\n\t// Reads", "\t// Reads"}},
 		}, {
 			Name: "memcached-turn-lost", Bug: "a proxy permanently loses one of its read slots when a memcached request fails",
-			Scenario: "cached", Property: "cached/forgotten",
+			Scenario: "memcached", Property: "cached/forgotten",
 			Edits: []Edit{{
 				"impl/client/memcache/get.go",
 				"\t\tdefer func() { n.reading <- struct{}{} }()\n" +
@@ -32,7 +32,7 @@ func daemonPassBugs() []Mutant {
 			}},
 		}, {
 			Name: "segments-orphaned", Bug: "a large object's manifest is deleted before its segments, which are orphaned if the client disconnects",
-			Scenario: "features", Property: "features", Options: map[string]string{"match": "removed with its segments, and"},
+			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "removed with its segments, and"},
 			Edits: []Edit{
 				{"impl/middleware/slo/delete.go", "	for i := range list {\n		if list[i].data == nil {\n", "\tv.manifest, v.failure = false, failure\n\td.queue = append(d.queue, v)\n\tfor i := range list {\n" +
 					"\t\tif list[i].data == nil {\n"},
@@ -40,7 +40,7 @@ func daemonPassBugs() []Mutant {
 			},
 		}, {
 			Name: "size-before-unknown", Bug: "a database appears to have no pages while another process writes to it",
-			Scenario: "beside", Property: "beside/status",
+			Scenario: "shared-databases", Property: "beside/status",
 			Edits: []Edit{{"impl/db/sqlitevfs/journal.go", "	j.size = number(sizeFrom) * j.pageSize\n", ""}},
 		},
 	}

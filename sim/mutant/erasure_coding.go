@@ -71,7 +71,7 @@ func ecRepairBugs() []Mutant {
 			Edit{"impl/object/reconstructor/revert.go", "Fragment: index, Unconfirmed: true}", "Fragment: index}"}),
 		foundByBackend("fragments", "place-taken-for-number", "a node's ring position is used as its fragment index when there are more positions than fragments (#1811268)", "healed objects/missing",
 			Edit{compare, "\t\tindex := w.Policy.EC.Index(at)\n", "\t\tindex := at\n"}),
-		foundWith("missed", "policy=coded operator=none", "unmounted-without-stand-in", "while a node's disk is unmounted, no handoff gets its fragments (#1510342)", "copies/skipped",
+		foundWith("missed-writes", "policy=coded operator=none", "unmounted-without-stand-in", "while a node's disk is unmounted, no handoff gets its fragments (#1510342)", "copies/skipped",
 			Edit{compare, "	if !errors.Is(err, repair.ErrUnmounted) {\n", "\tif !errors.Is(err, repair.ErrUnmounted) || w.rebuildHandoffs >= 0 {\n"}),
 		foundWith("backend", "subject=fragments rings=same", "made-of-rotten-fragments", "a fragment is rebuilt from corrupt fragments, and the corruption becomes undetectable", "copies/lost",
 			Edit{"impl/object/reconstructor/archive.go", "last && sum != s.etag {", "last && sum == \"\" {"}),

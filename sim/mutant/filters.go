@@ -10,7 +10,7 @@ func filterBugs() []Mutant { return slices.Concat(filterLeakBugs(), filterRespon
 // filterLeakBugs returns bugs that fail to close the response to a sub-request.
 func filterLeakBugs() []Mutant {
 	leak := func(name, match, bug string, edits ...Edit) Mutant {
-		return Mutant{Name: name, Bug: bug, Scenario: "features", Property: "no leak", Options: map[string]string{"match": match}, Edits: edits}
+		return Mutant{Name: name, Bug: bug, Scenario: "aborted-requests", Property: "no leak", Options: map[string]string{"match": match}, Edits: edits}
 	}
 	return []Mutant{
 		leak("refused-part-left-open", "slo: ", "a large object is left open if the requested part number does not exist",
@@ -47,34 +47,34 @@ func filterResponseBugs() []Mutant {
 			Edits: []Edit{{"impl/db/broker/metadata.go", "strings.ToLower(k), prefix); ok && v.Value != \"\" {\n", "strings.ToLower(k), prefix); ok {\n"}},
 		}, {
 			Name: "refused-deletion-hides", Bug: "an unauthorized DELETE of the current version is rejected, but the object disappears anyway",
-			Scenario: "refused", Property: "model/missing",
+			Scenario: "rejected-requests", Property: "model/missing",
 			Edits: []Edit{{versioningDir + "version_id.go", "\t\tif errResp := o.prepareDelete(ctx, del); errResp != nil {\n\t\t\treturn errResp\n\t\t}\n", ""}},
 		}, {
 			Name: "empty-put-wrong-etag", Bug: "an empty PUT with the wrong ETag gets 503, not 422 (#1516579)",
-			Scenario: "features", Property: "features", Options: map[string]string{"match": "plain: an empty PUT"},
+			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "plain: an empty PUT"},
 			Edits: []Edit{{"impl/proxy/fanout/put.go", "	return p.gather(nil)\n",
 				"	a, err := p.gather(nil)\n	if r.Length == 0 && a.Status == http.StatusUnprocessableEntity {\n		a.Status = http.StatusServiceUnavailable\n	}\n	return a, err\n"}},
 		}, {
 			Name: "missing-first-segment", Bug: "a GET of a large object whose first segment is missing gets 200, not 409 (#1386568)",
-			Scenario: "features", Property: "features", Options: map[string]string{"match": "slo faults: "},
+			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "slo faults: "},
 			Edits: []Edit{{"impl/middleware/segments/serve.go", "		if err := b.Open(); err != nil {\n", "		if err := b.Open(); err != nil && req.Method == \"\" {\n"}},
 		}, {
 			Name: "copy-judged-as-manifest", Bug: "conditional requests for a copy of a large object are evaluated against the ETag of the manifest's segments",
-			Scenario: "features", Property: "features", Options: map[string]string{"match": "copy: a copy of"},
+			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "copy: a copy of"},
 			Edits: []Edit{{"impl/middleware/copy/task.go", "		dropManifest(p.Header)\n", "		_ = dropManifest\n"}},
 		}, {
 			Name: "link-opens-doors", Bug: "a symlink reveals an object that the client is not authorized to read",
-			Scenario: "features", Property: "features", Options: map[string]string{"match": "symlink: "},
+			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "symlink: "},
 			Edits: []Edit{{"impl/middleware/symlink/get.go", "		sub = w.origin.Sub(w.origin.Method, path, source)\n", "		sub = w.origin.PreAuthorized(w.origin.Method, path, source)\n"}},
 		}, {
 			Name: "taken-not-counted", Bug: "a download that the proxy splices without reading resumes on another node from the start",
-			Scenario: "features", Property: "features", Options: map[string]string{"match": "plain: an object, storage"},
+			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "plain: an object, storage"},
 			Edits: []Edit{{"impl/proxy/fanout/resume.go", "\treturn r.advance(n, r.cur.(web.ConnSource).Took(n, err))\n",
 				"\terr = r.cur.(web.ConnSource).Took(n, err)\n\tif err != nil && n == 0 && r.ranges[0].Len() > 0 {\n" +
 					"\t\tr.ranges[0].Start = 0\n\t}\n\treturn r.advance(n, err)\n"}},
 		}, {
 			Name: "double-resume-skips", Bug: "a download that is resumed for the second time skips a byte (#1717401)",
-			Scenario: "features", Property: "features", Options: map[string]string{"match": "plain: an object, storage"},
+			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "plain: an object, storage"},
 			Edits: []Edit{
 				{"impl/proxy/fanout/resume.go", "	err        error    // the latest failure\n", "	err        error    // the latest failure\n	again      bool\n"},
 				{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n", "	if r.again {\n		r.ranges[0].Start++\n	}\n	r.again = true\n	requested := r.rangesToRequest()\n"},

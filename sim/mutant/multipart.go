@@ -39,7 +39,7 @@ func multipartBugs() []Mutant {
 			Edits: []Edit{{"impl/queue/multipart/store.go", "if method == http.MethodGet || method == http.MethodHead {", "if p.IsObject() && (method == http.MethodGet || method == http.MethodHead) {"}},
 		}, {
 			Name: "s3-live-parts-collected", Bug: "the collector deletes parts that an object refers to",
-			Scenario: "uploads", Property: "model/refused",
+			Scenario: "multipart-uploads", Property: "model/refused",
 			Edits: []Edit{ignoreReferences},
 		},
 	}

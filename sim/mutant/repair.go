@@ -20,12 +20,12 @@ func foundWith(scenario, options, name, bug, property string, edits ...Edit) Mut
 
 // foundByAbsence returns a bug for the scenario in which nodes are down for days.
 func foundByAbsence(name, bug, property string, edits ...Edit) Mutant {
-	return foundBy("absence", name, bug, property, edits...)
+	return foundBy("node-outages", name, bug, property, edits...)
 }
 
 // foundByMissed returns a bug for the scenario in which a node misses all changes of a phase.
 func foundByMissed(name, bug, property string, edits ...Edit) Mutant {
-	return foundBy("missed", name, bug, property, edits...)
+	return foundBy("missed-writes", name, bug, property, edits...)
 }
 
 // repairBugs returns bugs in the repair daemons.
@@ -52,13 +52,13 @@ func repairBugs() []Mutant {
 			Edit{"impl/db/replicator/peer.go", "	if len(a.metadata) == 0 || ", "	if len(a.metadata) < 1<<20 || "}),
 		foundByMissed("remade-container-stays-deleted", "a replica that missed the deletion and recreation of a container merges only the deletion (#1292784)", "copies/skipped",
 			Edit{"impl/db/broker/identity.go", "put_timestamp = MAX(?, put_timestamp)", "put_timestamp = MAX(MIN(?, ''), put_timestamp)"}),
-		foundWith("missed", "features=objects operator=none mode=budget", "deleted-container-listed-again", "an account replica that missed the emptying and deletion of a container causes it to be listed again permanently", "healed totals/container",
+		foundWith("missed-writes", "features=objects operator=none mode=budget", "deleted-container-listed-again", "an account replica that missed the emptying and deletion of a container causes it to be listed again permanently", "healed totals/container",
 			Edit{"impl/db/broker/container_merge.go", "\treturn mergeContainers(t, items, containerEntry.applyReplicaTo)\n", "\treturn mergeContainers(t, items, containerEntry.applyTo)\n"}),
 		foundWith("backend", "subject=shards rings=same", "reaper-waits-for-all", "a deleted account is not reaped while one of its nodes is down or has missed the deletion (#1304755)", "healed objects/unreaped",
 			Edit{"impl/account/reaper/account.go", "own == first && v != deleted", "own < 0 && v != deleted"}),
-		short(foundWith("missed", "operator=policy", "queue-row-outlives-removal", "the reconciler deletes a queue row with the row's own timestamp, and finds it again in every pass (#2028175)", "healed queues/misplaced",
+		short(foundWith("missed-writes", "operator=policy", "queue-row-outlives-removal", "the reconciler deletes a queue row with the row's own timestamp, and finds it again in every pass (#2028175)", "healed queues/misplaced",
 			Edit{"impl/db/misplaced/misplaced.go", "\tpoppedOffset    = 2\n", "\tpoppedOffset    = 0\n"})),
-		foundWith("missed", "length=short mode=budget features=expiry operator=none", "end-taken-back-not-replicated", "a replica that missed an object and a POST that removed its expiry gets only the object, once the original expiry has passed (#1683689)", "healed objects/stale",
+		foundWith("missed-writes", "length=short mode=budget features=expiry operator=none", "end-taken-back-not-replicated", "a replica that missed an object and a POST that removed its expiry gets only the object, once the original expiry has passed (#1683689)", "healed objects/stale",
 			Edit{"impl/object/server.go", "c.boolHeader(swift.BackendOpenExpired) || c.boolHeader(swift.BackendReplication)}", "c.boolHeader(swift.BackendOpenExpired)}"}),
 		foundByBackend("objects", "orphan-metadata-hashed", "a .meta file orphaned by a deletion is included in the suffix hash, which then never matches the other replicas (#1534276)", "suffix hashes/stale",
 			Edit{"impl/storage/diskfile/ondisk.go", "			o.Tombstone = &ts[0]\n		}\n",
@@ -68,7 +68,7 @@ func repairBugs() []Mutant {
 			Edit{"impl/storage/diskfile/suffix_sum.go", "	if o.ContentType != nil {\n", "	if o.ContentType != nil && o.ContentType != o.Meta {\n"})),
 		foundByBackend("objects", "rot-not-found", "the auditor checks only metadata, so corrupt content stays", "healed objects/damaged",
 			Edit{"impl/object/auditor/scan.go", "\t\tReadBody: s.kind == all, ChunkSize", "\t\tReadBody: false, ChunkSize"}),
-		foundWith("missed", "operator=disk", "database-rot-not-found", "the auditor reads only the header of a database, and reports a corrupt one as healthy", "healed databases/damaged",
+		foundWith("missed-writes", "operator=disk", "database-rot-not-found", "the auditor reads only the header of a database, and reports a corrupt one as healthy", "healed databases/damaged",
 			Edit{"impl/db/broker/check.go", "\tif complete = size <= MaxFullCheck; complete {\n", "\tif complete = true; size < 0 {\n"}),
 		foundByMissed("expirer-deletes-anew", "the expirer deletes an object that has been overwritten without an expiry (#1546067)", "model/missing",
 			Edit{"impl/object/expirer/prober.go", "	case newest.found && newest.expires*swift.TicksPerSecond == t.at.Ticks():\n", "	case newest.found:\n"},
@@ -78,9 +78,9 @@ func repairBugs() []Mutant {
 				"\t\treturn nil, errNoMajority\n\t}\n", ""},
 			Edit{"impl/object/expirer/prober.go", "\treturn states, ctx.Err()\n", "\tif len(states) < swift.Majority(len(primaries)) {\n\t\trare.ExpiredAway.Hit()\n" +
 				"\t\treturn nil, errNoMajority\n\t}\n\treturn states, ctx.Err()\n"}),
-		foundWith("missed", "length=short features=expiry operator=none", "unmounted-counts-as-answer", "the expirer treats a node with an unmounted disk as one that does not have the object", "copies/removed",
+		foundWith("missed-writes", "length=short features=expiry operator=none", "unmounted-counts-as-answer", "the expirer treats a node with an unmounted disk as one that does not have the object", "copies/removed",
 			Edit{"impl/object/expirer/prober.go", "	if !resp.OK() && resp.Status != http.StatusNotFound {\n", "	if !resp.OK() && resp.Status != http.StatusNotFound && resp.Status != http.StatusInsufficientStorage {\n"}),
-		short(foundWith("missed", "features=mirror,swift operator=none", "sync-misses-posts", "container-sync does not send metadata that was later POSTed to an object (#1540884)", "model/attribute",
+		short(foundWith("missed-writes", "features=mirror,swift operator=none", "sync-misses-posts", "container-sync does not send metadata that was later POSTed to an object (#1540884)", "model/attribute",
 			Edit{"impl/container/syncer/row.go", "err = j.put(ctx, o, changed)", "_, err = changed, j.put(ctx, o, data)"})),
 		short(foundByAbsence("tombstone-forgotten-early", "tombstones are reclaimed after half of reclaim_age, and a node that was down brings the objects back", "copies/removed",
 			Edit{"impl/storage/diskfile/reclaim.go", "Add(-d.m.cfg.ReclaimAge))", "Add(-d.m.cfg.ReclaimAge / 2))"})),
@@ -96,16 +96,16 @@ func repairBugs() []Mutant {
 			Edit{"impl/object/ssync/updates.go", "		return content.skip()\n", "		return nil\n"}),
 		foundByBackend("objects", "old-metadata-misread", "metadata written by a Python 2 server is decoded as if Python 3 had written it (#2012531)", "copies/lost",
 			Edit{"impl/storage/diskfile/metadata.go", "	py3 := strings.Contains(string(b[:min(len(b), 32)]), \"_codecs\\nencode\")\n", "	const py3 = true\n"}),
-		short(foundBy("minority", "handoffs-deny-containers", "responses from handoffs that never had a container are counted, and it is reported as missing while two of its nodes are down", "model/missing",
+		short(foundBy("majority-down", "handoffs-deny-containers", "responses from handoffs that never had a container are counted, and it is reported as missing while two of its nodes are down", "model/missing",
 			Edit{"impl/proxy/fanout/each.go", "\t\tif a != nil && conclusive(a.Node.Handoff, a.Status, a.Header) {", "		if a != nil {"})),
-		foundBy("minority", "failed-report-forgotten", "the container-updater does not retry a failed account update until the container changes", "healed totals/container",
+		foundBy("majority-down", "failed-report-forgotten", "the container-updater does not retry a failed account update until the container changes", "healed totals/container",
 			Edit{"impl/container/updater/updater.go", "	if !info.Unreported() {\n", "\tif known {\n\t\ts.markUpToDate(version)\n\t}\n\tif !info.Unreported() {\n"}),
-		foundBy("founding", "search-begun-anew", "a download whose node fails resumes from an object that has replaced the original", "founding",
+		foundBy("aborted-downloads", "search-begun-anew", "a download whose node fails resumes from an object that has replaced the original", "founding",
 			ignoreChangedCopy,
 			Edit{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n", "\trequested := r.rangesToRequest()\n\tr.g.selector = newSelector(r.g.r.Server, false, 1, 0)\n"}),
-		short(foundBy("minority", "empty-container-unreported", "a container that was created while the account servers were down is not reported as long as it is empty", "healed totals/container",
+		short(foundBy("majority-down", "empty-container-unreported", "a container that was created while the account servers were down is not reported as long as it is empty", "healed totals/container",
 			Edit{"impl/db/broker/container.go", "	return i.PutTimestamp.After(i.ReportedPutTimestamp) || ", "	return i.DeleteTimestamp.After(i.PutTimestamp) != i.ReportedDelTimestamp.After(i.ReportedPutTimestamp) || "})),
-		foundWith("minority", "features=swift", "newest-by-metadata", "a replica that missed an overwrite but received a later POST is treated as the newest", "copies/order",
+		foundWith("majority-down", "features=swift", "newest-by-metadata", "a replica that missed an overwrite but received a later POST is treated as the newest", "copies/order",
 			Edit{"impl/proxy/fanout/selector.go", "return TimestampOf(h, swift.BackendDataTimestamp, swift.BackendTimestamp, \"X-Put-Timestamp\", \"X-Timestamp\")", "return TimestampOf(h, swift.BackendTimestamp, swift.BackendDataTimestamp, \"X-Put-Timestamp\", \"X-Timestamp\")"}),
 		foundWith("backend", "subject=containers rings=same", "metadata-of-the-dead", "a replica that missed a container's deletion passes its old metadata to the recreated container", "model/resurrected",
 			Edit{"impl/db/broker/metadata.go", "\tcleared := maps.Clone(m)\n\tmaps.DeleteFunc(cleared, func(k string, _ MetaValue) bool { return keep[strings.ToLower(k)] })\n\tfor k := range cleared {\n\t\tcleared.Set(k, \"\", at)\n\t}\n\tif m.merge(cleared) {\n",

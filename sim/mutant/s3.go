@@ -24,7 +24,7 @@ func s3Bugs() []Mutant {
 			Edits: []Edit{{"impl/middleware/s3api/condition.go", "\t\t\tr.Header.Set(swift.BackendPrefix+name, expandEtags(v))\n", ""}},
 		}, {
 			Name: "s3-parts-of-versions", Bug: "deleting an S3 multipart object deletes the parts of the version that is kept",
-			Scenario: "uploads", Property: "model/refused",
+			Scenario: "multipart-uploads", Property: "model/refused",
 			Edits: []Edit{
 				{"impl/object/collector/garbage.go", "|| refs.Gone ||", "|| r.Stored() ||"},
 				{"impl/queue/multipart/references.go", "err = s.versions(ctx)", "_ = s.versions"},
@@ -32,11 +32,11 @@ func s3Bugs() []Mutant {
 			},
 		}, {
 			Name: "s3-last-part-left-out", Bug: "a completed S3 multipart upload lacks its last part",
-			Scenario: "uploads", Property: "model/content",
+			Scenario: "multipart-uploads", Property: "model/content",
 			Edits: []Edit{{"impl/middleware/s3api/complete.go", "json.Marshal(pieces)", "json.Marshal(pieces[:max(1, len(pieces)-1)])"}},
 		}, {
 			Name: "s3-restored-if-he-stays", Bug: "an S3 client that disconnects while the newest version is being deleted hides the previous version permanently",
-			Scenario: "features", Property: "features", Options: map[string]string{"match": "s3 versions: the client leaves"},
+			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "s3 versions: the client leaves"},
 			Edits: []Edit{
 				unlinkFirst(),
 				{versioningDir + "relink.go", "	ctx = context.WithoutCancel(ctx)\n", ""},

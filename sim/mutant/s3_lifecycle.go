@@ -25,7 +25,7 @@ func s3LifecycleBugs() []Mutant {
 
 // meeting returns a bug that needs overlapping S3 requests.
 func meeting(name, bug, property string, edits ...Edit) Mutant {
-	return Mutant{Name: name, Bug: bug, Scenario: "meetings", Property: property, Edits: edits}
+	return Mutant{Name: name, Bug: bug, Scenario: "overlapping-requests", Property: property, Edits: edits}
 }
 
 // s3ConcurrencyBugs returns bugs that need two S3 clients using the same key.

@@ -86,7 +86,7 @@ func writebackBugs() []Mutant {
 // updateBugs returns bugs by which listings and queues diverge from the objects.
 func updateBugs() []Mutant {
 	mutant := func(name, bug, property string, edits ...Edit) Mutant {
-		return Mutant{Name: name, Bug: bug, Scenario: "updates", Property: property, Edits: edits}
+		return Mutant{Name: name, Bug: bug, Scenario: "failed-updates", Property: property, Edits: edits}
 	}
 	return []Mutant{
 		mutant("updater-trusts-404", "an update of a container that does not exist yet counts as delivered (#1328735)", "healed rows/missing",
@@ -105,7 +105,7 @@ func updateBugs() []Mutant {
 // operation.
 func crashPointBugs() []Mutant {
 	mutant := func(name, bug, property string, edits ...Edit) Mutant {
-		return Mutant{Name: name, Bug: bug, Scenario: "boundary", Property: property, Edits: edits}
+		return Mutant{Name: name, Bug: bug, Scenario: "crash-points", Property: property, Edits: edits}
 	}
 	return []Mutant{
 		mutant("database-not-durable", "a new database is renamed into place without an fsync of its directory", "database-node/order",
@@ -121,11 +121,11 @@ func crashPointBugs() []Mutant {
 			},
 		}, {
 			Name: "lone-writer-not-synced", Bug: "the second of two concurrent writers is acknowledged without an fsync",
-			Scenario: "boundary", Property: "object-node/order",
+			Scenario: "crash-points", Property: "object-node/order",
 			Edits: []Edit{{"impl/lib/groupcommit/groupcommit.go", "!shared {", "shared {"}},
 		}, {
 			Name: "hashes-not-durable", Bug: "hashes.invalid is truncated before the rename of the new hashes.pkl is durable",
-			Scenario: "boundary", Property: "suffix hashes/stale", Options: map[string]string{"redo_log": "off"},
+			Scenario: "crash-points", Property: "suffix hashes/stale", Options: map[string]string{"redo_log": "off"},
 			Edits: []Edit{{"impl/storage/diskfile/rehash.go", "\tif err = d.syncDirs(r.part); err != nil {\n", "	if err != nil {\n"}},
 		},
 	}

@@ -2,7 +2,7 @@ package mutant
 
 // foundBySync returns a bug for the preset in which every bucket is synced to another container.
 func foundBySync(name, bug, property string, edits ...Edit) Mutant {
-	return Mutant{Name: name, Bug: bug, Scenario: "sync", Property: property, Edits: edits}
+	return Mutant{Name: name, Bug: bug, Scenario: "container-sync", Property: property, Edits: edits}
 }
 
 // containerSyncBugs returns bugs in container-sync.

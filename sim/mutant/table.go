@@ -28,22 +28,22 @@ func leakBugs() []Mutant {
 		{
 			Name:     "slo-segment-left-open",
 			Bug:      "a client that disconnects in the middle of a large object leaks the open segment",
-			Scenario: "founding", Property: "no leak",
+			Scenario: "aborted-downloads", Property: "no leak",
 			Edits: []Edit{{"impl/middleware/segments/body.go", "\treturn b.full.Close()\n", "	return nil\n"}},
 		}, {
 			Name:     "body-left-open-on-304",
 			Bug:      "the body of an object that was not modified is not closed",
-			Scenario: "founding", Property: "no leak",
+			Scenario: "aborted-downloads", Property: "no leak",
 			Edits: []Edit{abandonUnless("StatusNotModified")},
 		}, {
 			Name:     "body-left-open-on-412",
 			Bug:      "the body of an object that fails a precondition is not closed",
-			Scenario: "founding", Property: "no leak",
+			Scenario: "aborted-downloads", Property: "no leak",
 			Edits: []Edit{abandonUnless("StatusPreconditionFailed")},
 		}, {
 			Name:     "losers-left-open",
 			Bug:      "the responses of the replicas that X-Newest did not choose are not closed",
-			Scenario: "register", Property: "no leak",
+			Scenario: "linearizability", Property: "no leak",
 			Edits: []Edit{{
 				"impl/proxy/fanout/get.go",
 				"\t\t\tif resp := responses[i]; resp != nil {\n\t\t\t\tdiscardUnused(resp)\n\t\t\t}\n\t\t\tcancel()\n",
@@ -109,7 +109,7 @@ func responseSelectionBugs() []Mutant {
 		}, {
 			Name:     "post-asks-no-handoffs",
 			Bug:      "a POST gets 404 when two primaries missed the object, although a third and a handoff have it (#2119675)",
-			Scenario: "minority", Property: "copies/order",
+			Scenario: "majority-down", Property: "copies/order",
 			Edits: []Edit{
 				{"impl/proxy/fanout/post.go", "	if found > 0 && found < quorum {\n", "	if found < 0 {\n"},
 				{"impl/proxy/fanout/post.go", "(found > 0 || r.stored.Load())", "r.stored.Load()"},
@@ -184,7 +184,7 @@ func durabilityBugs() []Mutant {
 		}, {
 			Name:     "log-dropped-unsettled",
 			Bug:      "the write-ahead log is truncated before the writes that it records are on disk",
-			Scenario: "boundary", Property: "object-node/order",
+			Scenario: "crash-points", Property: "object-node/order",
 			Edits: []Edit{{"impl/storage/redolog/checkpoint.go", "{ return s.file.SyncAll() }", "{ return nil }"}},
 		}, {
 			Name:     "log-not-done-again",

@@ -2,7 +2,7 @@ package mutant
 
 // votingBugs returns bugs that let two conflicting conditional writes succeed.
 func votingBugs() []Mutant {
-	const scenario, order = "contended", "contended/order"
+	const scenario, order = "conditional-writes", "contended/order"
 	allNodesVote := []Edit{ // every node that responds has a vote, even without membership
 		{"impl/lib/caspaxos/votes.go", "func (v *Votes) NextStep() Step {\n", "func (v *Votes) NextStep() Step {\n\tif len(v.Responses) >= swift.Majority(len(v.IDs)) {\n" +
 			"\t\tr := Config{Epoch: firstEpoch}\n\t\tfor _, id := range v.IDs {\n" +

@@ -55,9 +55,9 @@ func EarlyEnds(ctx context.Context, n host.Net, base string, after func(name str
 	return api.EarlyEnds(ctx, n, base, after)
 }
 
-// Absence runs the scenario of that name, which is a preset of [General].
+// Absence runs the scenario node-outages, which is a preset of [General].
 func Absence(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["absence"].Run(ctx, w)
+	return Registry()["node-outages"].Run(ctx, w)
 }
 
 // Beside calls [node.ConcurrentAccess].
@@ -65,9 +65,9 @@ func Beside(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return node.ConcurrentAccess(ctx, w)
 }
 
-// Between runs the scenario of that name, which is a preset of [General].
+// Between runs the scenario writes-during-repair, which is a preset of [General].
 func Between(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["between"].Run(ctx, w)
+	return Registry()["writes-during-repair"].Run(ctx, w)
 }
 
 // Boundary calls [node.Boundary].
@@ -80,9 +80,9 @@ func Cached(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return api.Memcache(ctx, w)
 }
 
-// Coded runs the scenario of that name, which is a preset of [General].
+// Coded runs the scenario lost-fragments, which is a preset of [General].
 func Coded(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["coded"].Run(ctx, w)
+	return Registry()["lost-fragments"].Run(ctx, w)
 }
 
 // Conformance calls [api.Conformance].
@@ -95,9 +95,9 @@ func Contended(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return s3.ConditionalWrites(ctx, w)
 }
 
-// Copies runs the scenario of that name, which is a preset of [General].
+// Copies runs the scenario divergent-replicas, which is a preset of [General].
 func Copies(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["copies"].Run(ctx, w)
+	return Registry()["divergent-replicas"].Run(ctx, w)
 }
 
 // Costs calls [daemons.Costs].
@@ -116,9 +116,9 @@ func Figures(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return daemons.Statistics(ctx, w)
 }
 
-// Filled runs the scenario of that name, which is a preset of [General].
+// Filled runs the scenario full-disks, which is a preset of [General].
 func Filled(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["filled"].Run(ctx, w)
+	return Registry()["full-disks"].Run(ctx, w)
 }
 
 // Founding calls [api.AbortedDownloads].
@@ -126,9 +126,9 @@ func Founding(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return api.AbortedDownloads(ctx, w)
 }
 
-// Handover runs the scenario of that name, which is a preset of [General].
+// Handover runs the scenario conflicting-rings, which is a preset of [General].
 func Handover(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["handover"].Run(ctx, w)
+	return Registry()["conflicting-rings"].Run(ctx, w)
 }
 
 // Heal calls [harness.Heal].
@@ -146,34 +146,34 @@ func Large(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return repair.LargeCluster(ctx, w)
 }
 
-// Lifecycle runs the scenario of that name, which is a preset of [General].
+// Lifecycle runs the scenario lifecycle, which is a preset of [General].
 func Lifecycle(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return Registry()["lifecycle"].Run(ctx, w)
 }
 
-// Meetings runs the scenario of that name, which is a preset of [General].
+// Meetings runs the scenario overlapping-requests, which is a preset of [General].
 func Meetings(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["meetings"].Run(ctx, w)
+	return Registry()["overlapping-requests"].Run(ctx, w)
 }
 
-// Minority runs the scenario of that name, which is a preset of [General].
+// Minority runs the scenario majority-down, which is a preset of [General].
 func Minority(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["minority"].Run(ctx, w)
+	return Registry()["majority-down"].Run(ctx, w)
 }
 
-// Missed runs the scenario of that name, which is a preset of [General].
+// Missed runs the scenario missed-writes, which is a preset of [General].
 func Missed(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["missed"].Run(ctx, w)
+	return Registry()["missed-writes"].Run(ctx, w)
 }
 
-// Moves runs the scenario of that name, which is a preset of [General].
+// Moves runs the scenario expirer-and-reaper, which is a preset of [General].
 func Moves(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["moves"].Run(ctx, w)
+	return Registry()["expirer-and-reaper"].Run(ctx, w)
 }
 
-// Node runs the scenario of that name, which is a preset of [General].
+// Node runs the scenario node-crashes, which is a preset of [General].
 func Node(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["node"].Run(ctx, w)
+	return Registry()["node-crashes"].Run(ctx, w)
 }
 
 // Obeyed calls [daemons.DaemonOptions].
@@ -196,9 +196,9 @@ func Random(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return harness.Random(ctx, w)
 }
 
-// Refused runs the scenario of that name, which is a preset of [General].
+// Refused runs the scenario rejected-requests, which is a preset of [General].
 func Refused(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["refused"].Run(ctx, w)
+	return Registry()["rejected-requests"].Run(ctx, w)
 }
 
 // Register calls [harness.Register].
@@ -206,9 +206,9 @@ func Register(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return harness.Register(ctx, w)
 }
 
-// Repairs runs the scenario of that name, which is a preset of [General].
+// Repairs runs the scenario power-cuts, which is a preset of [General].
 func Repairs(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["repairs"].Run(ctx, w)
+	return Registry()["power-cuts"].Run(ctx, w)
 }
 
 // S3 calls [s3.S3].
@@ -221,32 +221,32 @@ func Servers(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return node.Servers(ctx, w)
 }
 
-// Settled runs the scenario of that name, which is a preset of [General].
+// Settled runs the scenario misplaced-objects, which is a preset of [General].
 func Settled(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["settled"].Run(ctx, w)
+	return Registry()["misplaced-objects"].Run(ctx, w)
 }
 
-// Sharded runs the scenario of that name, which is a preset of [General].
+// Sharded runs the scenario sharded, which is a preset of [General].
 func Sharded(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return Registry()["sharded"].Run(ctx, w)
 }
 
-// Sync runs the scenario of that name, which is a preset of [General].
+// Sync runs the scenario container-sync, which is a preset of [General].
 func Sync(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["sync"].Run(ctx, w)
+	return Registry()["container-sync"].Run(ctx, w)
 }
 
-// Updates runs the scenario of that name, which is a preset of [General].
+// Updates runs the scenario failed-updates, which is a preset of [General].
 func Updates(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["updates"].Run(ctx, w)
+	return Registry()["failed-updates"].Run(ctx, w)
 }
 
-// Uploads runs the scenario of that name, which is a preset of [General].
+// Uploads runs the scenario multipart-uploads, which is a preset of [General].
 func Uploads(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["uploads"].Run(ctx, w)
+	return Registry()["multipart-uploads"].Run(ctx, w)
 }
 
-// Verdict runs the scenario of that name, which is a preset of [General].
+// Verdict runs the scenario health-report, which is a preset of [General].
 func Verdict(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return Registry()["verdict"].Run(ctx, w)
+	return Registry()["health-report"].Run(ctx, w)
 }

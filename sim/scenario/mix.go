@@ -18,13 +18,14 @@ const Stride = 5
 // targeted is the order in which [Targeted] runs the scenarios other than [General], and the presets that hit coverage
 // marks of their own. Those that check the most in the least time come first. Those that take ten times as long as the others appear once.
 var targeted = [Round]string{
-	"random", "conformance", "s3", "conformance", "features", "servers", "s3", "settled", "conformance", "node",
-	"s3", "coded", "node", "random", "servers", "random", "obeyed", "planned", "races", "sharded",
-	"backend", "contended", "missed", "figures", "coded", "handover", "node", "cached", "beside", "servers",
-	"planned", "contended", "founding", "random", "races", "register", "idle", "costs", "boundary", "random",
-	"heal", "random", "boundary", "random", "sync", "random", "minority", "random", "features", "node",
-	"settled", "random", "handover", "sharded", "random", "obeyed", "figures", "random", "backend", "node",
-	"random", "cached", "beside", "random",
+	"random", "conformance", "s3", "conformance", "aborted-requests", "backend-api", "s3", "misplaced-objects",
+	"conformance", "node-crashes", "s3", "lost-fragments", "node-crashes", "random", "backend-api", "random",
+	"daemon-options", "ring-rebalance", "races", "sharded", "backend", "conditional-writes", "missed-writes", "daemon-statistics",
+	"lost-fragments", "conflicting-rings", "node-crashes", "memcached", "shared-databases", "backend-api", "ring-rebalance", "conditional-writes",
+	"aborted-downloads", "random", "races", "linearizability", "idle", "resource-budgets", "crash-points", "random",
+	"heal", "random", "crash-points", "random", "container-sync", "random", "majority-down", "random",
+	"aborted-requests", "node-crashes", "misplaced-objects", "random", "conflicting-rings", "sharded", "random", "daemon-options",
+	"daemon-statistics", "random", "backend", "node-crashes", "random", "memcached", "shared-databases", "random",
 }
 
 // targetedScenario returns the scenario that a seed of [Targeted] runs.

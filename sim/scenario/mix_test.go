@@ -33,3 +33,13 @@ func TestFirstSeedsRunAllConformanceCases(t *testing.T) {
 		require.Subset(t, kinds, []string{fmt.Sprint("conformance ", shard), fmt.Sprint("s3 ", shard)})
 	}
 }
+
+func TestAliasesRunTheirScenarios(t *testing.T) {
+	all := Registry()
+	for alias, name := range aliases {
+		require.NotNil(t, all[name], alias)
+		require.Same(t, all[name], all[alias], alias)
+		require.False(t, IsAlias(name), name)
+		require.NotContains(t, targeted, alias)
+	}
+}

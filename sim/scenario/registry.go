@@ -41,71 +41,112 @@ type Entry struct {
 	Options []string
 }
 
-// Registry lists every scenario by name.
+// Registry lists every scenario by name, and by its alias if it has one.
 func Registry() map[string]*Entry {
 	inputs := randomOptions()
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{
-		Mix:         rotation(mixScenario, "The default, used by make sim: four of five seeds run general, and the fifth runs targeted. Takes seconds, for some seeds minutes."),
-		Targeted:    rotation(targetedScenario, "Each seed runs one of the scenarios other than general, most often random. Takes seconds, for some seeds minutes."),
-		General:     generalEntry(),
-		"random":    {Doc: "Clients run a random workload during random disk, network, power and clock faults; the history and the disks are checked. Takes seconds.", Run: harness.Random, Settle: harness.RandomSpec().Settle, Ground: harness.RandomSpec().Ground, Options: inputs},
-		"register":  {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
-		"heal":      {Doc: "A cluster repairs itself after losing disks, nodes and data in one zone after another. Takes minutes.", Run: harness.Heal, Settle: harness.HealSpec().Settle, Ground: harness.HealSpec().Ground, Options: inputs},
-		"founding":  {Doc: "Aborted downloads of large objects leak no connections, files or goroutines. Takes seconds.", Run: api.AbortedDownloads, Options: parts},
-		"features":  {Doc: "Aborted and failed requests for each proxy feature return the right response and leak no resources. Takes seconds.", Run: api.Features, Options: append(parts, "match")},
-		"boundary":  {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
-		"contended": {Doc: "Under faults, at most one of several competing conditional writes succeeds, and every precondition failure is justified. Takes seconds.", Run: s3.ConditionalWrites, Options: append(parts, harness.RelinkOption)},
-		"large":     {Doc: "A large cluster restores a lost disk and transfers little more than the data that was on it. Takes minutes.", Run: repair.LargeCluster, Options: append(parts, "nodes", "disks", "objects")},
-		"costs":     {Doc: "Requests and daemon passes stay within their budgets of connections, requests, bytes, disk operations and log lines. Takes seconds.", Run: daemons.Costs, Options: parts},
-		"cached":    {Doc: "Proxies share account and container information through memcached, and respond correctly while it fails. Takes seconds.", Run: api.Memcache, Options: parts},
-		"beside":    {Doc: "Servers read and write databases correctly while another SQLite process writes to them, stalls or crashes. Takes seconds.", Run: node.ConcurrentAccess, Options: parts},
-		"idle":      {Doc: "The daemons of an idle cluster use almost no resources. Takes seconds.", Run: daemons.Idle, Options: parts},
-		"figures":   {Doc: "The logs, metrics and recon data of each daemon match what it did on disk. Takes seconds.", Run: daemons.Statistics, Options: parts},
-		"obeyed":    {Doc: "Daemons honour their configured rates, ages, delays, modes and timeouts. Takes seconds.", Run: daemons.DaemonOptions, Options: parts},
+		Mix:                  rotation(mixScenario, "The default, used by make sim: four of five seeds run general, and the fifth runs targeted. Takes seconds, for some seeds minutes."),
+		Targeted:             rotation(targetedScenario, "Each seed runs one of the scenarios other than general, most often random. Takes seconds, for some seeds minutes."),
+		General:              generalEntry(),
+		"random":             {Doc: "Clients run a random workload during random disk, network, power and clock faults; the history and the disks are checked. Takes seconds.", Run: harness.Random, Settle: harness.RandomSpec().Settle, Ground: harness.RandomSpec().Ground, Options: inputs},
+		"linearizability":    {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
+		"heal":               {Doc: "A cluster repairs itself after losing disks, nodes and data in one zone after another. Takes minutes.", Run: harness.Heal, Settle: harness.HealSpec().Settle, Ground: harness.HealSpec().Ground, Options: inputs},
+		"aborted-downloads":  {Doc: "Aborted downloads of large objects leak no connections, files or goroutines. Takes seconds.", Run: api.AbortedDownloads, Options: parts},
+		"aborted-requests":   {Doc: "Aborted and failed requests for each proxy feature return the right response and leak no resources. Takes seconds.", Run: api.Features, Options: append(parts, "match")},
+		"crash-points":       {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
+		"conditional-writes": {Doc: "Under faults, at most one of several competing conditional writes succeeds, and every precondition failure is justified. Takes seconds.", Run: s3.ConditionalWrites, Options: append(parts, harness.RelinkOption)},
+		"repair-traffic":     {Doc: "A large cluster restores a lost disk and transfers little more than the data that was on it. Takes minutes.", Run: repair.LargeCluster, Options: append(parts, "nodes", "disks", "objects")},
+		"resource-budgets":   {Doc: "Requests and daemon passes stay within their budgets of connections, requests, bytes, disk operations and log lines. Takes seconds.", Run: daemons.Costs, Options: parts},
+		"memcached":          {Doc: "Proxies share account and container information through memcached, and respond correctly while it fails. Takes seconds.", Run: api.Memcache, Options: parts},
+		"shared-databases":   {Doc: "Servers read and write databases correctly while another SQLite process writes to them, stalls or crashes. Takes seconds.", Run: node.ConcurrentAccess, Options: parts},
+		"idle":               {Doc: "The daemons of an idle cluster use almost no resources. Takes seconds.", Run: daemons.Idle, Options: parts},
+		"daemon-statistics":  {Doc: "The logs, metrics and recon data of each daemon match what it did on disk. Takes seconds.", Run: daemons.Statistics, Options: parts},
+		"daemon-options":     {Doc: "Daemons honour their configured rates, ages, delays, modes and timeouts. Takes seconds.", Run: daemons.DaemonOptions, Options: parts},
 
-		"servers": {Doc: "Each storage server returns the same status, headers and body as Python Swift for every kind of request. Takes seconds.", Run: node.Servers, Options: parts},
+		"backend-api": {Doc: "Each storage server returns the same status, headers and body as Python Swift for every kind of request. Takes seconds.", Run: node.Servers, Options: parts},
 
 		"conformance": {Doc: "Runs the Swift conformance cases against a simulated cluster, a third of them per seed. Takes seconds.", Run: api.Conformance, Options: append(parts, "match")},
 
-		"planned": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
+		"ring-rebalance": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 
-		"backend":  preset("Storage servers and daemons keep writes of which they have the only copy.", "mode=backend"),
-		"between":  preset("No write is lost when it arrives in the middle of a daemon pass.", "mode=backend"),
-		"node":     preset("A storage node keeps every acknowledged write across repeated kills and power cuts.", "rings=same"),
-		"handover": preset("Two nodes with conflicting rings move objects to each other without losing any.", "subject=objects rings=conflicting"),
-		"sharded":  preset("A sharded container is listed, updated, audited, reaped and reclaimed correctly.", "subject=shards"),
-		"settled":  preset("The reconciler and the database daemons repair replicas that disagree about the storage policy.", "subject=misplaced"),
-		"coded":    preset("Every device regains its erasure-coded fragments after missed writes and corruption.", "subject=fragments"),
+		"backend":              preset("Storage servers and daemons keep writes of which they have the only copy.", "mode=backend"),
+		"writes-during-repair": preset("No write is lost when it arrives in the middle of a daemon pass.", "mode=backend"),
+		"node-crashes":         preset("A storage node keeps every acknowledged write across repeated kills and power cuts.", "rings=same"),
+		"conflicting-rings":    preset("Two nodes with conflicting rings move objects to each other without losing any.", "subject=objects rings=conflicting"),
+		"sharded":              preset("A sharded container is listed, updated, audited, reaped and reclaimed correctly.", "subject=shards"),
+		"misplaced-objects":    preset("The reconciler and the database daemons repair replicas that disagree about the storage policy.", "subject=misplaced"),
+		"lost-fragments":       preset("Every device regains its erasure-coded fragments after missed writes and corruption.", "subject=fragments"),
 
-		"repairs":  preset("All nodes lose power during requests and after the passes of replicators.", "mode=budget outages=blackouts"),
-		"absence":  preset("A node that was down does not resurrect deleted data.", "mode=budget outages=nodes operator=none"),
-		"verdict":  preset("\"apus health\" never reports a damaged cluster as healthy, and reports it healthy after repair.", "mode=budget health=on"),
-		"moves":    preset("The expirer and the reaper delete exactly the right objects, even if their requests fail.", "mode=budget operator=account features=expiry,swift"),
-		"copies":   preset("The replicators and the reconciler repair divergent replicas.", "mode=budget operator=policy"),
-		"refused":  preset("A rejected request changes nothing.", "mode=calm features=users,versioning,swift,copies"),
-		"filled":   preset("When all disks are full, clients can still read, and can free space by deleting.", "mode=beyond outages=space operator=account features=swift"),
-		"updates":  preset("Listings and the expirer's queue catch up with the objects although their updates fail.", "mode=beyond operator=none features=swift,expiry"),
-		"missed":   preset("A node catches up with every kind of change that it missed while it was down.", "outages=absence consistency=eventual"),
-		"minority": preset("With a majority of replicas down, existing data is not reported as missing, and daemons do not act on a single replica.", "mode=beyond operator=policy features=swift,expiry"),
-		"sync":     preset("A synced container converges despite node and network faults, and accepts nothing without its key.", "mode=budget operator=none features=mirror,swift"),
-		"uploads":  preset("Under faults, the object of an S3 multipart upload is either complete or absent.", "mode=budget features=multipart,versioning"),
+		"power-cuts":         preset("All nodes lose power during requests and after the passes of replicators.", "mode=budget outages=blackouts"),
+		"node-outages":       preset("A node that was down does not resurrect deleted data.", "mode=budget outages=nodes operator=none"),
+		"health-report":      preset("\"apus health\" never reports a damaged cluster as healthy, and reports it healthy after repair.", "mode=budget health=on"),
+		"expirer-and-reaper": preset("The expirer and the reaper delete exactly the right objects, even if their requests fail.", "mode=budget operator=account features=expiry,swift"),
+		"divergent-replicas": preset("The replicators and the reconciler repair divergent replicas.", "mode=budget operator=policy"),
+		"rejected-requests":  preset("A rejected request changes nothing.", "mode=calm features=users,versioning,swift,copies"),
+		"full-disks":         preset("When all disks are full, clients can still read, and can free space by deleting.", "mode=beyond outages=space operator=account features=swift"),
+		"failed-updates":     preset("Listings and the expirer's queue catch up with the objects although their updates fail.", "mode=beyond operator=none features=swift,expiry"),
+		"missed-writes":      preset("A node catches up with every kind of change that it missed while it was down.", "outages=absence consistency=eventual"),
+		"majority-down":      preset("With a majority of replicas down, existing data is not reported as missing, and daemons do not act on a single replica.", "mode=beyond operator=policy features=swift,expiry"),
+		"container-sync":     preset("A synced container converges despite node and network faults, and accepts nothing without its key.", "mode=budget operator=none features=mirror,swift"),
+		"multipart-uploads":  preset("Under faults, the object of an S3 multipart upload is either complete or absent.", "mode=budget features=multipart,versioning"),
 
 		"lifecycle": preset("S3 lifecycle rules delete exactly what they select, despite stale replicas and concurrent changes.", "mode=beyond operator=none features=lifecycle,versioning"),
 
-		"meetings": preset("Acknowledged S3 operations hold when two requests for one key overlap.", "mode=calm operator=none fuzz=on features=multipart,versioning,lock,tags"),
+		"overlapping-requests": preset("Acknowledged S3 operations hold when two requests for one key overlap.", "mode=calm operator=none fuzz=on features=multipart,versioning,lock,tags"),
 
 		"races": {Doc: "S3 operations are atomic when requests overlap at two proxies, reach a stale replica or meet failing backend requests. Takes seconds.", Run: s3.Races, Options: append(parts, "match", "rounds", "coded")},
 
 		"s3": {Doc: "Runs the S3 conformance cases against a simulated cluster, a third of them per seed, and checks for leaks. Takes seconds.", Run: s3.S3, Options: append(parts, "match", "s3_acl", "anonymous")},
 	}
-	for _, name := range []string{"founding", "features", "conformance", "s3", "races"} {
+	for _, name := range []string{"aborted-downloads", "aborted-requests", "conformance", "s3", "races"} {
 		all[name].Options = append(all[name].Options, harness.EncryptionOption)
 	}
 	for _, e := range all {
 		e.Run = withCoverageMarks(e.Run)
 	}
+	for alias, name := range aliases {
+		all[alias] = all[name]
+	}
 	return all
+}
+
+// IsAlias reports whether name is a second name of a scenario. It is accepted, but not listed.
+func IsAlias(name string) bool { return aliases[name] != "" }
+
+// aliases maps the names that scripts and saved replay commands may use to the scenarios' own.
+var aliases = map[string]string{
+	"absence":   "node-outages",
+	"beside":    "shared-databases",
+	"between":   "writes-during-repair",
+	"boundary":  "crash-points",
+	"cached":    "memcached",
+	"coded":     "lost-fragments",
+	"contended": "conditional-writes",
+	"copies":    "divergent-replicas",
+	"costs":     "resource-budgets",
+	"features":  "aborted-requests",
+	"figures":   "daemon-statistics",
+	"filled":    "full-disks",
+	"founding":  "aborted-downloads",
+	"handover":  "conflicting-rings",
+	"large":     "repair-traffic",
+	"meetings":  "overlapping-requests",
+	"minority":  "majority-down",
+	"missed":    "missed-writes",
+	"moves":     "expirer-and-reaper",
+	"node":      "node-crashes",
+	"obeyed":    "daemon-options",
+	"planned":   "ring-rebalance",
+	"refused":   "rejected-requests",
+	"register":  "linearizability",
+	"repairs":   "power-cuts",
+	"servers":   "backend-api",
+	"settled":   "misplaced-objects",
+	"sync":      "container-sync",
+	"updates":   "failed-updates",
+	"uploads":   "multipart-uploads",
+	"verdict":   "health-report",
 }
 
 func generalEntry() *Entry {
