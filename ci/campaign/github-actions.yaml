@@ -1,5 +1,5 @@
 # A simulation campaign on eight runners. Copy this file to .github/workflows/.
-# See docs/campaigns.md.
+# See docs/develop/campaigns.md.
 name: simulation campaign
 on:
   workflow_dispatch:

@@ -1,6 +1,6 @@
 # A simulation campaign as an Indexed Job of eight pods. Requires Kubernetes 1.29 or later and a
 # storage class that supports ReadWriteMany. Set the image to the one in your registry.
-# See docs/campaigns.md.
+# See docs/develop/campaigns.md.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

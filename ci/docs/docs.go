@@ -4,6 +4,7 @@ package docs
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,11 +24,14 @@ func (c Code) At() string { return fmt.Sprintf("%s:%d: %s", c.Page, c.Line, stri
 
 // Pages lists the documentation pages under root.
 func Pages(root string) ([]string, error) {
-	more, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	if err != nil {
-		return nil, err
-	}
-	return append([]string{filepath.Join(root, "README.md"), filepath.Join(root, "TESTING.md")}, more...), nil
+	pages := []string{filepath.Join(root, "README.md"), filepath.Join(root, "TESTING.md")}
+	err := filepath.WalkDir(filepath.Join(root, "docs"), func(path string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(path) == ".md" {
+			pages = append(pages, path)
+		}
+		return err
+	})
+	return pages, err
 }
 
 // Read returns the code on all pages under root.

@@ -77,10 +77,10 @@ func testImages(t *testing.T, built images) {
 	require.Contains(t, output(overlay, "swift-container-sharder", "--version"), "container-sharder version")
 }
 
-// buildOverlay follows docs/install.md to copy apus into an image whose commands are scripts in a
+// buildOverlay follows docs/deploy/install.md to copy apus into an image whose commands are scripts in a
 // virtual environment.
 func buildOverlay(t *testing.T, built images) (id string) {
-	page, err := os.ReadFile("../../docs/install.md")
+	page, err := os.ReadFile("../../docs/deploy/install.md")
 	require.NoError(t, err)
 	_, rest, ok := strings.Cut(string(page), "    COPY --from=apus:TAG ")
 	require.True(t, ok)

@@ -82,7 +82,7 @@ func importViolation(from, to string, test bool) string {
 func TestImportsPointDown(t *testing.T) {
 	for _, s := range parseModule(t) {
 		if inTree(s.dir, "impl") && layerOf(s.dir) < 0 {
-			t.Errorf("%s is in no layer; add its top-level directory to layers and to docs/architecture.md", s.name)
+			t.Errorf("%s is in no layer; add its top-level directory to layers and to docs/develop/architecture.md", s.name)
 		}
 		for _, imp := range s.file.Imports {
 			p, _ := strconv.Unquote(imp.Path.Value)

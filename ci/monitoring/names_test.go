@@ -101,7 +101,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// Every metric is documented in the package comment and in docs/monitoring.md, which also
+// Every metric is documented in the package comment and in docs/operate/monitoring.md, which also
 // gives a remedy for every alert.
 func TestDocumented(t *testing.T) {
 	source, err := os.ReadFile("../../impl/telemetry/metrics/prom/prom.go")
@@ -109,7 +109,7 @@ func TestDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	doc, _, _ := strings.Cut(string(source), "package prom")
-	page, err := os.ReadFile("../../docs/monitoring.md")
+	page, err := os.ReadFile("../../docs/operate/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,12 +121,12 @@ func TestDocumented(t *testing.T) {
 			t.Errorf("go doc ./impl/telemetry/metrics/prom does not have %s", name)
 		}
 		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/monitoring.md does not have %s", name)
+			t.Errorf("docs/operate/monitoring.md does not have %s", name)
 		}
 	}
 	for _, alert := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(read(t, "alerts.yml"), -1) {
 		if !strings.Contains(string(page), "| "+alert[1]+" |") {
-			t.Errorf("docs/monitoring.md gives no remedy for %s", alert[1])
+			t.Errorf("docs/operate/monitoring.md gives no remedy for %s", alert[1])
 		}
 	}
 }

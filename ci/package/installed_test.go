@@ -101,7 +101,7 @@ func install(t *testing.T, root, dir string) {
 	require.FileExists(t, filepath.Join(root, "usr/bin/swift-object-server"))
 }
 
-// configure copies the samples and makes the changes that docs/install.md requires.
+// configure copies the samples and makes the changes that docs/deploy/install.md requires.
 func configure(t *testing.T, root, ip string) {
 	t.Helper()
 	samples, err := filepath.Glob(filepath.Join(root, "usr/share/apus/samples/*.conf"))

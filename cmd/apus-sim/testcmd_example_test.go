@@ -13,14 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// enterExampleDir writes the files shown in docs/go-tests.md to a temporary directory and
+// enterExampleDir writes the files shown in docs/develop/go-tests.md to a temporary directory and
 // changes to it.
 func enterExampleDir(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("compiles the standard library with the modified runtime, which takes minutes the first time")
 	}
-	page, err := os.ReadFile("../../docs/go-tests.md")
+	page, err := os.ReadFile("../../docs/develop/go-tests.md")
 	require.NoError(t, err)
 	dir := t.TempDir()
 	files := regexp.MustCompile("(?s)`([a-z_.]+)`:\n\n```[a-z]*\n(.*?)```").FindAllStringSubmatch(string(page), -1)
@@ -33,7 +33,7 @@ func enterExampleDir(t *testing.T) {
 
 var replayPattern = regexp.MustCompile(`replay: \S+ (test .*)`)
 
-// The example in docs/go-tests.md works as documented.
+// The example in docs/develop/go-tests.md works as documented.
 func TestDocumentedExample(t *testing.T) {
 	enterExampleDir(t)
 	out, err := simulate(t, "test", "--junit", "report.xml")

@@ -13,9 +13,9 @@ import (
 // upstreamCommands is how many console scripts OpenStack Swift's master has.
 const upstreamCommands = 41
 
-// docs/commands.md lists exactly the commands that the binary has, and all of Swift's are among them.
+// docs/reference/commands.md lists exactly the commands that the binary has, and all of Swift's are among them.
 func TestCommandsPage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/commands.md")
+	page, err := os.ReadFile("../../docs/reference/commands.md")
 	require.NoError(t, err)
 	names := func(text string) (found []string) {
 		for _, row := range regexp.MustCompile("(?m)^\\| `(swift-|apus )([a-z0-9-]+)` \\|").FindAllStringSubmatch(text, -1) {

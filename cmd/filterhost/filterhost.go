@@ -1,5 +1,5 @@
 // Package filterhost holds apus-filter-host, the Python program that runs third-party WSGI
-// filters in front of an apus proxy. docs/migrate.md describes it, and ci/interop tests it.
+// filters in front of an apus proxy. docs/deploy/migrate.md describes it, and ci/interop tests it.
 package filterhost
 
 import _ "embed" // for the program

@@ -1,4 +1,4 @@
-# Prometheus alert rules for apus. docs/monitoring.md has the action for each alert.
+# Prometheus alert rules for apus. docs/operate/monitoring.md has the action for each alert.
 # Severity "page" needs immediate attention; "ticket" can wait for working hours.
 groups:
   - name: apus

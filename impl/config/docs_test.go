@@ -13,10 +13,10 @@ import (
 	"apus/impl/config"
 )
 
-// docs/options.md agrees with the code on the options without effect and their reasons, and on
+// docs/reference/options.md agrees with the code on the options without effect and their reasons, and on
 // apus's own options and their defaults.
 func TestDocs(t *testing.T) {
-	text, err := os.ReadFile("../../docs/options.md")
+	text, err := os.ReadFile("../../docs/reference/options.md")
 	require.NoError(t, err)
 	section := func(title string) string {
 		_, after, found := strings.Cut(string(text), "\n## "+title+"\n")

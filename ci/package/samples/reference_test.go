@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"html"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -13,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate docs/configuration.md")
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/configuration.md")
 
 const (
-	referencePage = "../../../docs/configuration.md"
+	referencePage = "../../../docs/reference/configuration.md"
 	regenerate    = "go test ./ci/package/samples -run TestReference -rewrite"
 )
 
@@ -25,17 +26,18 @@ const referenceIntro = `# Configuration reference
 <!-- Generated from ci/package/samples and impl/config/testdata/options.tsv. Do not edit; run: ` + regenerate + ` -->
 
 apus reads Swift's configuration files, normally from /etc/swift. This page lists the options by file and section.
-[Deployment](deployment.md) has a complete example, and [Options](options.md) has the file syntax and the differences from Swift.
+[The walk-through](../deploy/walkthrough.md) has a complete example, and [Options](options.md) has the file syntax and the differences from Swift.
 
 - The value shown is the default, unless the description calls it an example. An empty value means that the option is
   unset or that the description gives the default.
 - A **bold** value is set in the sample file that the package installs. It may be required, or differ from the default.
 - † marks an option that Swift does not have.
 - Options in [DEFAULT] apply to every section of their file. To override one in an app or filter section, write "set NAME = VALUE".
+- An option that several sections have with the same default is described in the first of them. The others link to it.
 - The options of an erasure-coded policy are in [Erasure coding](erasure-coding.md#configuration).
 `
 
-// docs/configuration.md matches the page generated from the samples and the table of options.
+// docs/reference/configuration.md matches the page generated from the samples and the table of options.
 func TestReference(t *testing.T) {
 	want := newReference(t).page()
 	if *rewrite {
@@ -43,7 +45,7 @@ func TestReference(t *testing.T) {
 	}
 	got, err := os.ReadFile(referencePage)
 	require.NoError(t, err)
-	require.Equal(t, want, string(got), "docs/configuration.md is stale; run: %s", regenerate)
+	require.Equal(t, want, string(got), "docs/reference/configuration.md is stale; run: %s", regenerate)
 }
 
 // reference holds the sources of the page.
@@ -53,6 +55,8 @@ type reference struct {
 	descriptions map[string]string
 	own          map[string]bool     // options that Swift does not have
 	ignored      map[string][]string // Swift's options without effect, by file
+	described    map[string]string   // by row, a link to the section that has it
+	anchors      map[string]int      // the number of headings so far with each anchor
 }
 
 var serverFiles = []string{"proxy-server.conf", "account-server.conf", "container-server.conf", "object-server.conf"}
@@ -61,6 +65,7 @@ func newReference(t *testing.T) *reference {
 	r := &reference{
 		files: append([]string{"swift.conf"}, serverFiles...),
 		lines: map[string][]Line{}, own: map[string]bool{}, ignored: map[string][]string{},
+		described: map[string]string{}, anchors: map[string]int{},
 	}
 	names, err := Names()
 	require.NoError(t, err)
@@ -93,7 +98,7 @@ func (r *reference) page() string {
 		fmt.Fprintf(&b, "- [%s](#%s)\n", file, strings.ReplaceAll(file, ".", ""))
 	}
 	b.WriteString("\n## All servers\n\nThese options belong in [DEFAULT] of the proxy, account, container and object servers' files.\n")
-	r.table(&b, slices.DeleteFunc(slices.Clone(r.lines[serverFiles[0]]), func(l Line) bool { return !r.common(l) }))
+	r.table(&b, "[all servers](#all-servers)", slices.DeleteFunc(slices.Clone(r.lines[serverFiles[0]]), func(l Line) bool { return !r.common(l) }))
 	for _, file := range r.files {
 		r.file(&b, file)
 	}
@@ -130,23 +135,49 @@ func (r *reference) file(b *strings.Builder, file string) {
 				options = append(options, l)
 			}
 		}
-		r.table(b, options)
+		r.table(b, r.link(heading.Section), options)
 	}
 }
 
-func (r *reference) table(b *strings.Builder, options []Line) {
-	if len(options) > 0 {
-		b.WriteString("\n| option | value | description |\n|---|---|---|\n")
+// link returns a link to the next heading of a section. Markdown numbers repeated anchors.
+func (r *reference) link(section string) string {
+	anchor := strings.ToLower(strings.ReplaceAll(section, ":", ""))
+	if r.anchors[anchor]++; r.anchors[anchor] > 1 {
+		anchor = fmt.Sprint(anchor, "-", r.anchors[anchor]-1)
 	}
-	escape := strings.NewReplacer("*", `\*`, "|", `\|`, "<", "&lt;")
+	return fmt.Sprintf("[%s](#%s)", section, anchor)
+}
+
+// table writes the options of the section with the given link. It only names those that an
+// earlier section has described.
+func (r *reference) table(b *strings.Builder, link string, options []Line) {
+	var rows []string
+	repeated := map[string][]string{} // by link
 	for _, l := range options {
-		name := "`" + l.Option + "`"
-		if r.own[l.Option] {
-			name += " †"
+		row := r.row(l)
+		if earlier := r.described[row]; earlier != "" {
+			repeated[earlier] = append(repeated[earlier], l.Option)
+			continue
 		}
-		description := cmp.Or(r.descriptions[l.Section+"/"+l.Option], r.descriptions[l.Option])
-		fmt.Fprintf(b, "| %s | %s | %s |\n", name, valueCell(l), escape.Replace(description))
+		r.described[row] = link
+		rows = append(rows, row)
 	}
+	if len(rows) > 0 {
+		b.WriteString("\n| option | value | description |\n|---|---|---|\n" + strings.Join(rows, ""))
+	}
+	for _, earlier := range slices.Sorted(maps.Keys(repeated)) {
+		fmt.Fprintf(b, "\nAs in %s: `%s`.\n", earlier, strings.Join(repeated[earlier], "`, `"))
+	}
+}
+
+func (r *reference) row(l Line) string {
+	name := "`" + l.Option + "`"
+	if r.own[l.Option] {
+		name += " †"
+	}
+	description := cmp.Or(r.descriptions[l.Section+"/"+l.Option], r.descriptions[l.Option])
+	escape := strings.NewReplacer("*", `\*`, "|", `\|`, "<", "&lt;")
+	return fmt.Sprintf("| %s | %s | %s |\n", name, valueCell(l), escape.Replace(description))
 }
 
 func valueCell(l Line) string {

@@ -18,7 +18,7 @@ func TestOutsideModule(t *testing.T) {
 	}
 	checkout, err := filepath.Abs("../../..")
 	require.NoError(t, err)
-	manual, err := os.ReadFile(filepath.Join(checkout, "docs", "go-package.md"))
+	manual, err := os.ReadFile(filepath.Join(checkout, "docs", "start", "go-package.md"))
 	require.NoError(t, err)
 	block := func(language string) string {
 		_, rest, found := strings.Cut(string(manual), "```"+language+"\n")

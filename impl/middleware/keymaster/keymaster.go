@@ -127,7 +127,7 @@ func (k Kind) fromSection(h *host.Host, opts *config.Section) (loader, error) {
 	}
 	switch ids := slices.Sorted(slices.Values(l.source.IDs())); {
 	case len(ids) == 0:
-		return loader{}, fmt.Errorf("[%s] configures no root secret; see docs/encryption.md", opts.Name)
+		return loader{}, fmt.Errorf("[%s] configures no root secret; see docs/deploy/encryption.md", opts.Name)
 	case !slices.Contains(ids, l.active) && opts.Err() == nil: // the ID of an invalid option may hold its secret
 		opts.Fail(activeOption, fmt.Sprintf("must be the ID of a configured root secret: one of %q", ids))
 	}

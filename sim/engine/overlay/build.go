@@ -49,7 +49,7 @@ type Overlay struct {
 }
 
 // WriteForTests writes the overlay for the tests of the module in workDir below dir. The
-// environment of the test binary configures it; see docs/go-tests.md.
+// environment of the test binary configures it; see docs/develop/go-tests.md.
 func WriteForTests(ctx context.Context, workDir, dir string) (Overlay, error) {
 	found, err := installed(ctx, workDir)
 	if err != nil {

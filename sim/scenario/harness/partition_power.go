@@ -69,7 +69,7 @@ func (s Spec) relinks(w *engine.World) bool {
 	return relinkChoice(w) != "off" && (profile != "calm" || w.Options[RelinkOption] != "")
 }
 
-// Increase increases the partition power of a storage policy as docs/partition-power.md tells an
+// Increase increases the partition power of a storage policy as docs/operate/partition-power.md tells an
 // operator to, while clients and faults are active.
 type Increase struct {
 	// Killed, if set before the increase begins, is called with the index of a node whose relinker was killed.
