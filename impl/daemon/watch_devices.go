@@ -37,7 +37,7 @@ func (p *buildEnv) watchDevices() func(ctx context.Context) {
 		}
 		return names
 	}
-	return func(ctx context.Context) { disks.Watch(ctx, p.host.FS, deviceInterval, assigned, p.events) }
+	return func(ctx context.Context) { disks.Watch(ctx, p.host, deviceInterval, assigned, p.events) }
 }
 
 // ringNames returns the rings that assign devices to a storage server.

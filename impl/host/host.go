@@ -36,6 +36,8 @@ type Host struct {
 	Operator Operator // may be nil
 	// Spares may be nil. The many short-lived processes of a simulation share one.
 	Spares *Spares
+	// Admit, if not nil, returns why the process must not use the mounted device in a directory.
+	Admit func(dir string) error
 }
 
 // Clock is the wall clock of the machine. It may be wrong and may jump in

@@ -126,7 +126,7 @@ func (r *Reaper) pass(ctx context.Context, pool *store.Pool) error {
 	p := &pass{Reaper: r, pool: pool, ring: accounts, client: backend.New(r.host.Net, r.timeouts)}
 	defer p.client.Close()
 	for _, dev := range local {
-		if err := r.devices.Check(r.host.FS, dev.Device); err != nil {
+		if err := r.devices.Check(r.host, dev.Device); err != nil {
 			r.events.Tick("", "errors")
 			r.host.Log.Debug("Skipping: "+dev.Device, "error", err)
 			continue

@@ -162,7 +162,7 @@ func (a *Auditor) auditDevice(ctx context.Context, pool *store.Pool, pace *sweep
 		r := health.AuditResult{Location: health.Location{Kind: a.kind.HealthKind, Device: device, Partition: uint32(n)}, At: a.host.Clock.Now()}
 		complete := a.auditPartition(ctx, pool, pace, path.Join(root, name), &r)
 		// An unmounted device looks empty, which would be reported as healthy.
-		if ctx.Err() != nil || a.devices.Check(a.host.FS, device) != nil {
+		if ctx.Err() != nil || a.devices.Check(a.host, device) != nil {
 			return
 		}
 		r.Partial = !complete

@@ -66,7 +66,7 @@ func (p *pass) findDevices(ctx context.Context) error {
 	var names, here []string
 	for _, d := range local {
 		here = append(here, d.Device)
-		if err := p.devices.Check(p.host.FS, d.Device); err != nil {
+		if err := p.devices.Check(p.host, d.Device); err != nil {
 			p.tally.failed(p.ring.Devices()...)
 			p.host.Log.Warn("Skipping: "+d.Device+" "+err.Error(), "device", d.Device)
 			continue

@@ -163,7 +163,7 @@ func Split(req *web.Request, minParts, maxParts int) (Target, *web.Response) {
 
 // CheckDevice returns a 507 response if the device is unusable, and otherwise nil.
 func (b *Base) CheckDevice(device string) *web.Response {
-	err := b.devices.Check(b.Host.FS, device)
+	err := b.devices.Check(b.Host, device)
 	if err == nil {
 		return nil
 	}
@@ -191,7 +191,7 @@ func (b *Base) checkSpaceFor(device string, size int64) *web.Response {
 // Recover replays the write-ahead logs of all devices. It must run before any request is
 // served, because other daemons, including Python Swift's, read only the database files.
 func (b *Base) Recover(ctx context.Context) {
-	if err := b.devices.Recover(ctx, b.Host.FS, func(name string) { b.Pool.Recover(ctx, []string{name}) }); err != nil {
+	if err := b.devices.Recover(ctx, b.Host, func(name string) { b.Pool.Recover(ctx, []string{name}) }); err != nil {
 		b.Host.Log.Error("Cannot list devices", "dir", b.devices.Root, "error", err.Error())
 	}
 }

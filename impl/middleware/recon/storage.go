@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"apus/impl/host"
+
+	"apus/impl/storage/devices"
 )
 
 // deviceList lists the entries of the devices directory.
@@ -74,6 +76,9 @@ func (f *filter) unmounted() (any, error) {
 	err := f.eachDevice(func(name string, mounted bool) error {
 		if !mounted {
 			list = append(list, map[string]any{"device": name, "mounted": false})
+		}
+		if r := devices.RefusalOf(f.disks.Check(f.host, name)); r != nil { // text in place of a boolean is a device error
+			list = append(list, map[string]any{"device": name, "mounted": r.Error()})
 		}
 		return nil
 	})

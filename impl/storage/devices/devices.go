@@ -56,13 +56,41 @@ var (
 	ErrNotMounted = errors.New("is not mounted")
 )
 
-// IsAbsent reports whether an error from Check means that the device is missing or unmounted.
-// Servers need not log it: every request for the device appears in the access log with status
-// 507, and replicators warn once per pass.
-func IsAbsent(err error) bool { return errors.Is(err, ErrNotMounted) || errors.Is(err, fs.ErrNotExist) }
+// Refusal is the error of host.Host.Admit: why a mounted device is out of service, and what the
+// operator can do about it.
+type Refusal struct {
+	Dir    string `json:"path"`
+	Cause  string `json:"cause"` // a word for programs
+	Reason string `json:"reason"`
+	Remedy string `json:"remedy"`
+}
 
-// Check returns nil if the device is currently usable.
-func (c Config) Check(fsys host.FS, name string) error {
+// Error implements error.
+func (r *Refusal) Error() string { return r.Dir + " is out of service: " + r.Reason + ". " + r.Remedy }
+
+// RefusalOf returns the Refusal that err wraps, or nil.
+func RefusalOf(err error) *Refusal {
+	r, _ := errors.AsType[*Refusal](err)
+	return r
+}
+
+// IsAbsent reports whether an error from Check means that the device is missing, unmounted or out
+// of service. Servers need not log it: every request for the device appears in the access log with
+// status 507, and replicators warn once per pass.
+func IsAbsent(err error) bool {
+	return errors.Is(err, ErrNotMounted) || RefusalOf(err) != nil || errors.Is(err, fs.ErrNotExist)
+}
+
+// Check returns nil if the device is currently usable: it is present, and the host admits it.
+func (c Config) Check(h *host.Host, name string) error {
+	if err := c.Present(h.FS, name); err != nil || h.Admit == nil {
+		return err
+	}
+	return h.Admit(path.Join(c.Root, name))
+}
+
+// Present returns nil if the device exists and, with mount_check, is mounted.
+func (c Config) Present(fsys host.FS, name string) error {
 	if !validName(name) {
 		return fmt.Errorf("%q %w", name, ErrName)
 	}
@@ -87,25 +115,25 @@ func validName(name string) bool {
 }
 
 // Usable returns the names of the currently usable devices, sorted.
-func (c Config) Usable(fsys host.FS) ([]string, error) {
-	return c.usable(fsys, func(string, error) {})
+func (c Config) Usable(h *host.Host) ([]string, error) {
+	return c.usable(h, func(string, error) {})
 }
 
 // UsableOrWarn is like Usable, but logs a warning for each device that it skips.
 func (c Config) UsableOrWarn(h *host.Host) ([]string, error) {
-	return c.usable(h.FS, func(name string, err error) {
+	return c.usable(h, func(name string, err error) {
 		h.Log.Warn("Device cannot be used", "device", name, "error", err.Error())
 	})
 }
 
-func (c Config) usable(fsys host.FS, skipped func(name string, err error)) ([]string, error) {
-	entries, err := fsys.ReadDir(c.Root)
+func (c Config) usable(h *host.Host, skipped func(name string, err error)) ([]string, error) {
+	entries, err := h.FS.ReadDir(c.Root)
 	if err != nil {
 		return nil, err
 	}
 	var names []string
 	for _, e := range entries {
-		if err := c.Check(fsys, e.Name()); err != nil {
+		if err := c.Check(h, e.Name()); err != nil {
 			skipped(e.Name(), err)
 			continue
 		}

@@ -82,7 +82,7 @@ func TestUsable(t *testing.T) {
 	for option, want := range map[string][]string{"yes": {"marked", "mounted"}, "no": {"marked", "mounted", "plain"}} {
 		_, s := section(t, "mount_check = "+option)
 		c := devices.ReadConfig(s)
-		if got, err := c.Usable(p); err != nil || !slices.Equal(got, want) {
+		if got, err := c.Usable(&host.Host{FS: p}); err != nil || !slices.Equal(got, want) {
 			t.Errorf("mount_check = %s: %q, %v; not %q", option, got, err, want)
 		}
 		var log strings.Builder
@@ -90,10 +90,10 @@ func TestUsable(t *testing.T) {
 		if warnings := strings.Count(log.String(), "level=WARN"); err != nil || !slices.Equal(got, want) || warnings != 5-len(want) {
 			t.Errorf("mount_check = %s: %q, %v, with log\n%s", option, got, err, &log)
 		}
-		if err := c.Check(p, "none"); !errors.Is(err, fs.ErrNotExist) {
+		if err := c.Check(&host.Host{FS: p}, "none"); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("absent device: %v", err)
 		}
-		if err := c.Check(p, ".."); !errors.Is(err, devices.ErrName) {
+		if err := c.Check(&host.Host{FS: p}, ".."); !errors.Is(err, devices.ErrName) {
 			t.Errorf("parent directory: %v", err)
 		}
 	}

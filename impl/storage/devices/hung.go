@@ -15,7 +15,7 @@ import (
 
 // Probe writes to a device and waits for the disk, in place of which no cache can respond.
 func (c Config) Probe(fsys host.FS, name string) error {
-	if err := c.Check(fsys, name); err != nil {
+	if err := c.Present(fsys, name); err != nil {
 		return err
 	}
 	return touch(fsys, path.Join(c.Root, name), true)
@@ -88,8 +88,8 @@ const (
 
 // Recover calls replay for the usable devices in parallel. It returns when all calls have, or after five
 // minutes, so that a server starts although a device hangs.
-func (c Config) Recover(ctx context.Context, fsys host.FS, replay func(name string)) error {
-	entries, err := fsys.ReadDir(c.Root)
+func (c Config) Recover(ctx context.Context, h *host.Host, replay func(name string)) error {
+	entries, err := h.FS.ReadDir(c.Root)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (c Config) Recover(ctx context.Context, fsys host.FS, replay func(name stri
 		g.SetLimit(recoverConcurrency)
 		for _, e := range entries {
 			g.Go(func() error {
-				if c.Check(fsys, e.Name()) == nil {
+				if c.Check(h, e.Name()) == nil {
 					replay(e.Name())
 				}
 				return nil

@@ -15,14 +15,14 @@ import (
 // devices that the rings assign to this server, as returned by assigned, and any other usable
 // device below Root; spare mount points are omitted. A disk that does not respond within an
 // interval is reported as unusable until it does.
-func (c Config) Watch(ctx context.Context, fsys host.FS, interval time.Duration, assigned func() []string, ev *event.Sink) {
+func (c Config) Watch(ctx context.Context, h *host.Host, interval time.Duration, assigned func() []string, ev *event.Sink) {
 	probes := map[string]*probe{}
 	for {
 		limit, stop := context.WithTimeout(ctx, interval)
 		all, inRing := event.Devices{}, assigned()
-		for _, name := range c.candidates(fsys, inRing) {
+		for _, name := range c.candidates(h.FS, inRing) {
 			if probes[name] == nil {
-				probes[name] = c.startProbe(fsys, name)
+				probes[name] = c.startProbe(h, name)
 			}
 		}
 		for name, l := range probes {
@@ -82,14 +82,14 @@ func (l *probe) await(ctx context.Context) (finished bool) {
 	}
 }
 
-func (c Config) startProbe(fsys host.FS, name string) *probe {
+func (c Config) startProbe(h *host.Host, name string) *probe {
 	l := &probe{done: make(chan struct{}), status: event.Device{Name: name}}
 	go func() { // may block forever on a dead disk
 		defer close(l.done)
-		if c.Check(fsys, name) != nil {
+		if c.Check(h, name) != nil {
 			return
 		}
-		st, err := fsys.StatFS(path.Join(c.Root, name))
+		st, err := h.FS.StatFS(path.Join(c.Root, name))
 		if err != nil {
 			return
 		}

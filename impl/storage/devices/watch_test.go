@@ -47,7 +47,7 @@ func TestWatch(t *testing.T) {
 		c := devices.DefaultConfig()
 		ctx, stop := context.WithCancel(t.Context())
 		var events []event.Devices
-		go c.Watch(ctx, fsys, time.Minute, func() []string { return []string{"sda", "sdb", "sdz"} }, &event.Sink{Devices: func(e event.Devices) { events = append(events, e) }})
+		go c.Watch(ctx, &host.Host{FS: fsys}, time.Minute, func() []string { return []string{"sda", "sdb", "sdz"} }, &event.Sink{Devices: func(e event.Devices) { events = append(events, e) }})
 		usable := func(e event.Devices) (names []string) {
 			for _, d := range e {
 				if d.Usable {

@@ -17,7 +17,7 @@ func (d *Device) makeDir(dir string) (made bool, err error) {
 		// Top-level directories are created once in a device's life. If one is missing, the
 		// device may have been unmounted since it was checked, and writing would fill the
 		// parent file system.
-		if err := d.m.cfg.Devices.Check(d.fs, d.Name); err != nil {
+		if err := d.m.cfg.Devices.Present(d.fs, d.Name); err != nil {
 			return false, fmt.Errorf("%w: %w", errDeviceGone, err)
 		}
 	}

@@ -149,7 +149,7 @@ const maxDevices = 4096
 func (m *Manager) Device(name string) (*Device, error) {
 	const op = "diskfile.Device"
 	dir := path.Join(m.cfg.Devices.Root, name)
-	if err := m.cfg.Devices.Check(m.host.FS, name); errors.Is(err, devices.ErrName) {
+	if err := m.cfg.Devices.Check(m.host, name); errors.Is(err, devices.ErrName) {
 		return nil, swift.E(op, name, swift.Invalid, err)
 	} else if err != nil {
 		return nil, swift.E(op, dir, swift.NoDevice, err)
@@ -241,7 +241,7 @@ func (m *Manager) Close() error {
 
 // Devices lists the names of the devices that can be used now.
 func (m *Manager) Devices() ([]string, error) {
-	names, err := m.cfg.Devices.Usable(m.host.FS)
+	names, err := m.cfg.Devices.Usable(m.host)
 	if err != nil {
 		return nil, swift.E("diskfile.Devices", m.cfg.Devices.Root, swift.Other, err)
 	}
@@ -251,7 +251,7 @@ func (m *Manager) Devices() ([]string, error) {
 // Recover replays the write-ahead logs of all usable devices, so that no request has to wait
 // for a replay. Failures are logged, and retried when the device is next used.
 func (m *Manager) Recover(ctx context.Context) {
-	err := m.cfg.Devices.Recover(ctx, m.host.FS, func(name string) {
+	err := m.cfg.Devices.Recover(ctx, m.host, func(name string) {
 		if _, err := m.Device(name); err != nil {
 			m.host.Log.LogAttrs(ctx, slog.LevelError, "cannot recover a device", slog.Any("error", err))
 		}

@@ -182,6 +182,9 @@ func (t *Problem) explain(disk DeviceStatus) {
 	switch {
 	case t.Cause != "":
 		return
+	case disk.Refusal != nil:
+		t.Reason = "is out of service: " + disk.Refusal.Reason
+		t.Cause, t.Paths, t.Remedy = Cause(disk.Refusal.Cause), []string{disk.Refusal.Dir}, disk.Refusal.Remedy
 	case disk.Failure != nil:
 		t.Cause, t.Paths = disk.Failure.Cause, []string{disk.Failure.Path}
 		_, t.Remedy = t.Cause.describe()

@@ -104,7 +104,7 @@ func (l *Recorder) Save() {
 	pending := l.mu.pending
 	l.mu.pending = map[Location]Entry{}
 	l.mu.Unlock()
-	names, err := l.devices.Usable(l.host.FS)
+	names, err := l.devices.Usable(l.host)
 	if err != nil {
 		return // the daemon logs this error
 	}
@@ -141,7 +141,7 @@ func (l *Recorder) flushDevice(device string, policy int, pending map[uint32]Ent
 	if err != nil {
 		return err
 	}
-	if err := l.devices.Check(l.host.FS, device); err != nil {
+	if err := l.devices.Check(l.host, device); err != nil {
 		return err // otherwise an unmounted device would look empty
 	}
 	s, err := readRecord(l.host.FS, file)

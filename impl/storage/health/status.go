@@ -29,6 +29,8 @@ type DeviceStatus struct {
 	Full bool   `json:"full,omitempty"`
 	// Failure classifies Unusable for a device that is mounted.
 	Failure *Failure `json:"failure,omitempty"`
+	// Refusal explains Unusable for a device that its label keeps out of service.
+	Refusal *devices.Refusal `json:"refusal,omitempty"`
 	// AsyncPendings is reported only for objects, and not by earlier releases.
 	AsyncPendings AsyncPendings `json:"async_pendings,omitzero"`
 }
@@ -41,10 +43,10 @@ func ReadStatus(h *host.Host, d devices.Config, kind Kind, policy int) (NodeStat
 		return a, err
 	}
 	for _, e := range entries {
-		switch err := d.Check(h.FS, e.Name()); {
+		switch err := d.Check(h, e.Name()); {
 		case errors.Is(err, devices.ErrName), errors.Is(err, host.ErrNotDir):
 		case err != nil:
-			a.Devices[e.Name()] = DeviceStatus{Unusable: err.Error()}
+			a.Devices[e.Name()] = DeviceStatus{Unusable: err.Error(), Refusal: devices.RefusalOf(err)}
 		default:
 			disk := readDeviceStatus(h, path.Join(d.Root, e.Name()), kind, policy)
 			if kind == Objects {
@@ -103,7 +105,7 @@ const MaxHashes = 100
 // Locate returns, by device, which of the hashes exist or have a tombstone there. For objects
 // the value is the timestamp.
 func Locate(h *host.Host, d devices.Config, kind Kind, policy int, hashes []string) (map[string]map[string]string, error) {
-	names, err := d.Usable(h.FS)
+	names, err := d.Usable(h)
 	if err != nil {
 		return nil, err
 	}

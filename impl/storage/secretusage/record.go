@@ -195,7 +195,7 @@ func ReadStatus(h *host.Host, d devices.Config, s Server) (NodeStatus, error) {
 	entries, err := h.FS.ReadDir(d.Root)
 	for _, e := range entries {
 		var r Record
-		err := d.Check(h.FS, e.Name())
+		err := d.Check(h, e.Name())
 		if err == nil {
 			r, err = Read(h.FS, path.Join(d.Root, e.Name()), s)
 		}

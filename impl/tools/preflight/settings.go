@@ -251,7 +251,7 @@ func (l *checker) findDevices(c devices.Config, owner *cluster) {
 		if info, err := l.host.FS.Stat(dir); err == nil && !info.IsDir() {
 			continue
 		}
-		switch err := c.Check(l.host.FS, e.Name()); {
+		switch err := c.Check(l.host, e.Name()); {
 		case err == nil:
 			l.devices[dir] = owner
 		case devices.IsAbsent(err):

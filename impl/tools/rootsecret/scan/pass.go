@@ -52,7 +52,7 @@ func (p *pass) run(ctx context.Context) Result {
 // open locks and reads the record.
 func (p *pass) open() (err error) {
 	fsys, dir := p.host.FS, secretusage.Dir(p.path())
-	if err := p.files.Devices.Check(fsys, p.name); err != nil {
+	if err := p.files.Devices.Check(p.host, p.name); err != nil {
 		return err
 	}
 	if err := fsys.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {

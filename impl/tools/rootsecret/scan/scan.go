@@ -181,7 +181,7 @@ func (n *Node) devices() (all []device, err error) {
 			return nil, err
 		}
 		for _, e := range entries {
-			if inRing[e.Name()] || e.Name() != "lost+found" && s.files.Devices.Check(n.host.FS, e.Name()) == nil {
+			if inRing[e.Name()] || e.Name() != "lost+found" && s.files.Devices.Check(n.host, e.Name()) == nil {
 				all = append(all, device{s, n.host, e.Name()})
 			}
 		}
