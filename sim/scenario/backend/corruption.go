@@ -53,7 +53,7 @@ func (r *run) canCorrupt(it *item) bool {
 
 // flipBits flips a bit in at most as many copies of an object as it can spare, and returns their nodes.
 func (rd *round) flipBits(it *item) (damaged []int) {
-	spare := rd.replicas - 1
+	spare := rd.handoffCopies - 1 // with handoff_delete, a move can leave fewer copies than replicas
 	if it.corrupt = true; it.isCoded() {
 		spare = rd.cluster.Policies().ByIndex(coded).EC.Parity
 	}
