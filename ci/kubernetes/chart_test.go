@@ -157,6 +157,18 @@ func installed(t *testing.T, values ...string) objects {
 
 const fourPods = "storage: {replicas: 4}"
 
+// The ring jobs restart the storage pods, except in a StatefulSet that an earlier chart has created.
+func TestUpdateStrategy(t *testing.T) {
+	strategy := func(o objects) *appsv1.StatefulSetUpdateStrategy {
+		return &all[*appsv1.StatefulSet](o)[0].Spec.UpdateStrategy
+	}
+	old := installed(t)
+	require.Equal(t, appsv1.OnDeleteStatefulSetStrategyType, strategy(old).Type)
+	require.Equal(t, strategy(old), strategy(mustRender(t, 2, old, anyImage, fourPods)))
+	strategy(old).Type = appsv1.RollingUpdateStatefulSetStrategyType
+	require.Zero(t, *strategy(mustRender(t, 2, old, anyImage, fourPods)))
+}
+
 func TestUpgradeKeepsSecretsAndRings(t *testing.T) {
 	old := installed(t)
 	upgraded := mustRender(t, 2, old, anyImage, fourPods)
@@ -168,9 +180,13 @@ func TestUpgradeKeepsSecretsAndRings(t *testing.T) {
 
 	require.NotContains(t, upgraded, "ConfigMap/"+prefix+"rings")
 	require.Contains(t, podTemplates(upgraded)["job"].Spec.Containers[0].Command, "--create=false")
-	require.Equal(t, []rbacv1.PolicyRule{{
-		APIGroups: []string{""}, Resources: []string{"configmaps"}, ResourceNames: []string{prefix + "rings"}, Verbs: []string{"get", "patch"},
-	}}, all[*rbacv1.Role](upgraded)[0].Rules)
+	pods := []string{prefix + "storage-0", prefix + "storage-1", prefix + "storage-2", prefix + "storage-3"}
+	require.Equal(t, []rbacv1.PolicyRule{
+		{APIGroups: []string{""}, Resources: []string{"configmaps"}, ResourceNames: []string{prefix + "rings"}, Verbs: []string{"get", "patch"}},
+		{APIGroups: []string{"apps"}, Resources: []string{"statefulsets"}, ResourceNames: []string{prefix + "storage"}, Verbs: []string{"get"}},
+		{APIGroups: []string{""}, Resources: []string{"pods"}, ResourceNames: pods, Verbs: []string{"get"}},
+		{APIGroups: []string{""}, Resources: []string{"pods/eviction"}, ResourceNames: pods, Verbs: []string{"create"}},
+	}, all[*rbacv1.Role](upgraded)[0].Rules)
 	require.NotEqual(t, all[*batchv1.Job](old)[0].Name, all[*batchv1.Job](upgraded)[0].Name)
 }
 

@@ -2,8 +2,10 @@ package kubernetes
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"net"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -60,6 +62,9 @@ func newCluster(t *testing.T, built images) *cluster {
 	})
 	t.Cleanup(stop)
 	c.api = api
+	api.Workloads = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "{}") // a StatefulSet that the jobs leave alone, because the test restarts the pods
+	})
 	return c
 }
 

@@ -13,7 +13,7 @@ func TestForbidCreate(t *testing.T) {
 	require.Contains(t, podTemplates(first)["job"].Spec.Containers[0].Command, "--create=true")
 	later := mustRender(t, 1, nil, anyImage, "rings: {forbidCreate: true}")
 	require.Contains(t, podTemplates(later)["job"].Spec.Containers[0].Command, "--create=false")
-	require.Len(t, all[*rbacv1.Role](later)[0].Rules, 1)
+	require.Len(t, all[*rbacv1.Role](later)[0].Rules, len(all[*rbacv1.Role](first)[0].Rules)-1)
 	require.NotEqual(t, all[*batchv1.Job](first)[0].Name, all[*batchv1.Job](later)[0].Name)
 	mustRender(t, 1, nil, anyImage, "rings: {forbidCreate: null}") // as with --reuse-values
 	_, err := render(t, 1, nil, anyImage, "rings: {forbidCreate: true, create: true}")

@@ -41,7 +41,7 @@ storage:
   storageClassName: ""
   # "required" puts every pod on a different Kubernetes node; "preferred" tries to.
   antiAffinity: required
-  # The pause between two pods of a rolling restart.
+  # How long all pods must have been ready before an update restarts the next one.
   minReadySeconds: 60
   resources: {}
   nodeSelector: {}
@@ -111,6 +111,7 @@ extraConfig:
   object-expirer: ""
 
 # Storage servers and memcached have no authentication, so only this release's pods may reach them.
+# This has no effect unless the cluster's network plugin enforces NetworkPolicies.
 networkPolicy: true
 
 podSecurityContext:

@@ -27,12 +27,12 @@ const (
 
 const errConflict = postponed("another run has changed the rings meanwhile")
 
-// client reads and writes one ConfigMap through the Kubernetes API.
+// client uses the Kubernetes API in the pod's namespace.
 type client struct {
-	fs         host.FS
-	transport  *http.Transport
-	collection string // the URL of the namespace's ConfigMaps
-	name       string
+	fs              host.FS
+	transport       *http.Transport
+	addr, namespace string
+	name            string // of the ConfigMap
 }
 
 func newClient(h *host.Host, addr, name string) (*client, error) {
@@ -45,7 +45,7 @@ func newClient(h *host.Host, addr, name string) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.collection = "https://" + addr + "/api/v1/namespaces/" + url.PathEscape(namespace) + "/configmaps"
+	c.addr, c.namespace = addr, namespace
 	c.transport = &http.Transport{
 		TLSClientConfig: trust, DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return h.Net.Dial(ctx, addr) },
@@ -61,17 +61,33 @@ func (c *client) accountFile(name string) (string, error) {
 	return strings.TrimSpace(string(text)), nil
 }
 
-// get returns the ConfigMap, or nil if it does not exist.
-func (c *client) get(ctx context.Context) (*configMap, error) {
-	status, body, err := c.send(ctx, http.MethodGet, "/"+url.PathEscape(c.name), "", nil)
+// url returns the URL of a resource of an API group, such as "pods" of "api/v1".
+func (c *client) url(group, resource string) string {
+	return "https://" + c.addr + "/" + group + "/namespaces/" + url.PathEscape(c.namespace) + "/" + resource
+}
+
+// read decodes an object into v. It reports whether the object exists.
+func (c *client) read(ctx context.Context, group, kind, name string, v any) (found bool, err error) {
+	status, body, err := c.send(ctx, http.MethodGet, c.url(group, kind+"/"+url.PathEscape(name)), "", nil)
 	switch {
 	case err != nil || status == http.StatusNotFound:
-		return nil, err
+		return false, err
 	case status != http.StatusOK:
-		return nil, c.refused("read", status, body)
+		return false, refused("read "+kind+"/"+name, status, body)
 	}
+	if err := json.Unmarshal(body, v); err != nil {
+		return false, fmt.Errorf("the API server's response is not %s/%s: %w", kind, name, err)
+	}
+	return true, nil
+}
+
+// get returns the ConfigMap, or nil if it does not exist.
+func (c *client) get(ctx context.Context) (*configMap, error) {
 	var m configMap
-	if err := json.Unmarshal(body, &m); err != nil || m.Metadata.ResourceVersion == "" {
+	if found, err := c.read(ctx, "api/v1", "configmaps", c.name, &m); !found {
+		return nil, err
+	}
+	if m.Metadata.ResourceVersion == "" {
 		return nil, fmt.Errorf("the API server's response is not the ConfigMap %s", c.name)
 	}
 	return &m, nil
@@ -90,30 +106,30 @@ func (c *client) write(ctx context.Context, m, old *configMap) error {
 	if err != nil {
 		return err
 	}
-	status, body, err := c.send(ctx, method, path, contentType, request)
+	status, body, err := c.send(ctx, method, c.url("api/v1", "configmaps"+path), contentType, request)
 	switch {
 	case err != nil || status/100 == 2:
 		return err
 	case status == http.StatusConflict:
 		return errConflict
 	}
-	return c.refused("write", status, body)
+	return refused("write configmaps/"+c.name, status, body)
 }
 
-func (c *client) refused(verb string, status int, body []byte) error {
+func refused(action string, status int, body []byte) error {
 	var reason struct{ Message string }
 	_ = json.Unmarshal(body, &reason) // the status alone is reported then
-	return fmt.Errorf("cannot %s the ConfigMap %s: the API server responded %d %q", verb, c.name, status, reason.Message)
+	return fmt.Errorf("cannot %s: the API server responded %d %q", action, status, reason.Message)
 }
 
-func (c *client) send(ctx context.Context, method, path, contentType string, request []byte) (status int, body []byte, err error) {
+func (c *client) send(ctx context.Context, method, target, contentType string, request []byte) (status int, body []byte, err error) {
 	token, err := c.accountFile("token") // Kubernetes rotates it
 	if err != nil {
 		return 0, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, c.collection+path, bytes.NewReader(request))
+	req, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(request))
 	if err != nil {
 		return 0, nil, err
 	}

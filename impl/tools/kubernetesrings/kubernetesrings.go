@@ -7,6 +7,11 @@
 //
 // A run makes at most one change, which moves at most one replica of each partition. A pod
 // leaves the rings in several runs: they drain its device, and remove it once it is empty.
+//
+// The command also restarts the pods after a change of the StatefulSet, because Kubernetes offers
+// no setting that suits a store. With parallel pod management, a rolling update proceeds while
+// another pod is down, and before version 1.34 it ignores minReadySeconds. With ordered
+// management, no pod is created again while one with a lower ordinal is down.
 package kubernetesrings
 
 import (
@@ -28,7 +33,8 @@ const help = `Usage: apus kubernetes-rings [options]
 
 Updates the rings in a ConfigMap so that they use the first NODES pods of a StatefulSet. It runs
 in a pod, with that pod's service account. Each run makes at most one change, and only if the
-cluster is healthy, so run it periodically.
+cluster is healthy, so run it periodically. With --stateful-set, it first restarts the pods that
+have an outdated revision, one at a time and only while all others are ready.
 
 The exit status is 0 if the rings are up to date, were changed, or must wait for a later run,
 1 if they cannot be updated, and 2 for invalid options.
@@ -50,6 +56,7 @@ type options struct {
 	layout
 	apiHost, configMap   string
 	apiPort              int
+	statefulSet          string
 	create, ignoreHealth bool
 	propagation, wait    time.Duration
 }
@@ -61,6 +68,7 @@ func (o *options) flags() *pflag.FlagSet {
 	f.IntVar(&o.apiPort, "api-port", 443, "its port")
 	f.StringVar(&o.configMap, "config-map", "", "name of the ConfigMap (required)")
 	f.StringVar(&o.pattern, "host", "", "DNS name of the storage pods, with "+placeholder+" for the ordinal (required)")
+	f.StringVar(&o.statefulSet, "stateful-set", "", "name of the StatefulSet whose outdated pods to restart, if its update strategy is OnDelete")
 	f.IntVar(&o.pods, "pods", 0, "number of storage pods that run (required)")
 	f.IntVar(&o.nodes, "nodes", 0, "number of them that store data; the others are drained (default: all)")
 	f.IntVar(&o.partPower, "part-power", 10, "partition power")
@@ -123,13 +131,24 @@ func run(ctx context.Context, h *host.Host, o options, std tools.Std) error {
 		return err
 	}
 	u := updater{options: o, host: h, api: api, out: std.Out}
+	for restarted := o.statefulSet != ""; restarted; {
+		err = u.retry(ctx, "restart", func() (err error) {
+			restarted, err = u.restartOne(ctx)
+			return err
+		})
+	}
+	return errors.Join(err, u.retry(ctx, "change", func() error { return u.update(ctx) }))
+}
+
+// retry repeats a step for as long as it is postponed and --wait allows.
+func (u *updater) retry(ctx context.Context, name string, step func() error) error {
 	for watch := host.StartStopwatch(); ; {
 		var why postponed
-		if err := u.update(ctx); !errors.As(err, &why) {
+		if err := step(); !errors.As(err, &why) {
 			return err
 		}
-		fmt.Fprintf(std.Out, "The next change must wait: %s.\n", why)
-		if watch.Elapsed()+pollInterval > o.wait {
+		fmt.Fprintf(u.out, "The next %s must wait: %s.\n", name, why)
+		if watch.Elapsed()+pollInterval > u.wait {
 			return nil
 		}
 		if err := host.Sleep(ctx, pollInterval); err != nil {

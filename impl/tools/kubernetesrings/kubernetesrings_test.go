@@ -220,9 +220,9 @@ func TestAPIErrors(t *testing.T) {
 	withCluster(t, func(f *fixture) {
 		const create = "--create --pods 3"
 		f.onRequest = func(verb string) bool { return verb != "get" }
-		f.expectUnchanged(create, exitError, `cannot read the ConfigMap rings: the API server responded 403 "forbidden"`)
+		f.expectUnchanged(create, exitError, `cannot read configmaps/rings: the API server responded 403 "forbidden"`)
 		f.onRequest = func(verb string) bool { return verb == "get" }
-		f.expectUnchanged(create, exitError, "cannot write the ConfigMap rings: the API server responded 403")
+		f.expectUnchanged(create, exitError, "cannot write configmaps/rings: the API server responded 403")
 		f.expectUnchanged(create+" --api-port 444", exitError, "refused")
 		f.expectUnchanged(create+" --api-host "+f.Proxy.Name, exitError, "failed to verify certificate")
 		f.Proxy.Write(accountDir+"/token", "expired")

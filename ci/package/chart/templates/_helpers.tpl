@@ -136,3 +136,12 @@ projected:
 {{- define "apus.hasVolumes" -}}
 {{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-storage-0" (include "apus.name" .)) }}yes{{ end }}
 {{- end }}
+
+{{/*
+Not empty if the storage pods already exist with Kubernetes' own rolling update. The chart keeps it,
+because server-side apply cannot remove the field rollingUpdate and the upgrade would be refused.
+*/}}
+{{- define "apus.hasRollingUpdate" -}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-storage" (include "apus.name" .)) }}
+{{- if eq (dig "spec" "updateStrategy" "type" "" $live) "RollingUpdate" }}yes{{ end }}
+{{- end }}

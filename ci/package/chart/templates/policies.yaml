@@ -6,6 +6,8 @@ metadata:
   {{- include "apus.metadata" (list $ .) | nindent 2 }}
 spec:
   maxUnavailable: 1
+  # An update must be able to replace pods that cannot start.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       {{- include "apus.labels" (list $ .) | nindent 6 }}

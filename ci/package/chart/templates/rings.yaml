@@ -43,6 +43,7 @@ template:
           - --api-port=$(KUBERNETES_SERVICE_PORT)
           - --config-map={{ $name }}-rings
           - --host={{ $name }}-storage-{}.{{ $name }}-storage.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}
+          - --stateful-set={{ $name }}-storage
           - --pods={{ $.Values.storage.replicas }}
           - --nodes={{ $.Values.rings.nodes }}
           - --part-power={{ $.Values.rings.partPower }}
@@ -70,6 +71,16 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ $name }}-rings]
     verbs: [get, patch]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: [{{ $name }}-storage]
+    verbs: [get]
+  {{- range $resource, $verb := dict "pods" "get" "pods/eviction" "create" }}
+  - apiGroups: [""]
+    resources: [{{ $resource }}]
+    resourceNames: [{{ range $i := until $pods }}{{ if $i }}, {{ end }}{{ $name }}-storage-{{ $i }}{{ end }}]
+    verbs: [{{ $verb }}]
+  {{- end }}
   {{- if $create }}
   # Kubernetes cannot restrict this verb to a name. The first upgrade, or rings.forbidCreate, revokes it.
   - apiGroups: [""]
@@ -100,7 +111,7 @@ metadata:
 spec:
   {{- $job | nindent 2 }}
 ---
-# Continues a change that takes several rebalances or had to wait.
+# Continues a restart or a change of the rings that takes several steps or had to wait.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

@@ -22,6 +22,10 @@ spec:
   replicas: {{ .Values.storage.replicas }}
   serviceName: {{ include "apus.name" . }}-storage
   podManagementPolicy: Parallel
+  {{- if not (include "apus.hasRollingUpdate" .) }}
+  # The ring jobs restart outdated pods; see "apus kubernetes-rings".
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  {{- end }}
   minReadySeconds: {{ .Values.storage.minReadySeconds }}
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain

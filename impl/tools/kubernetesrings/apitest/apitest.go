@@ -1,5 +1,5 @@
 // Package apitest is a mock of the part of the Kubernetes API that "apus kubernetes-rings" uses:
-// reading, creating and patching the ConfigMaps of one namespace.
+// reading, creating and patching the ConfigMaps of one namespace. Tests supply the rest.
 package apitest
 
 import (
@@ -47,6 +47,8 @@ type ConfigMap struct {
 type Server struct {
 	// Files are those of a service account that may use the server, by name.
 	Files map[string][]byte
+	// Workloads serves the requests for StatefulSets and pods. Set it before the first of them.
+	Workloads http.Handler
 
 	authorize func(verb, name string) bool
 	mu        sync.Mutex
@@ -115,6 +117,10 @@ func (s *Server) putLocked(m ConfigMap) ConfigMap {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.Workloads != nil && r.Header.Get("Authorization") == "Bearer "+Token && !strings.Contains(r.URL.Path, "/configmaps") {
+		s.Workloads.ServeHTTP(w, r)
+		return
+	}
 	status, m := s.handle(r)
 	var body any = m
 	if status/100 != 2 {
