@@ -95,6 +95,7 @@ func (c *call) target() (t target, errResp *web.Response) {
 	t.policy = c.swift.Policies.ByIndex(index)
 	if t.policy == nil {
 		// The container uses a policy that is missing from this proxy's configuration.
+		c.req.Meta.Failures.Add(web.NoRing)
 		return t, web.HTML(http.StatusServiceUnavailable, "Unknown Storage Policy")
 	}
 	c.policy = t.policy
@@ -104,6 +105,7 @@ func (c *call) target() (t target, errResp *web.Response) {
 	c.objectRing = t.ring
 	if err := t.policy.Fits(t.ring); err != nil {
 		c.log().Error("ring does not match its storage policy", "ring", t.policy.RingName(), "err", err)
+		c.req.Meta.Failures.Add(web.NoRing)
 		return t, web.NewResponse(http.StatusServiceUnavailable)
 	}
 	if t.engine = c.fan; t.policy.EC != nil {

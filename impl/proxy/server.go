@@ -254,6 +254,7 @@ func (c *call) ring(name string) (*ring.Ring, *web.Response) {
 	r, err := c.rings.Ring(name)
 	if err != nil {
 		c.log().Error("cannot load ring", "ring", name, "err", err)
+		c.req.Meta.Failures.Add(web.NoRing)
 		return nil, web.NewResponse(http.StatusServiceUnavailable)
 	}
 	return r, nil

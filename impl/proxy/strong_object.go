@@ -130,6 +130,7 @@ func (c *call) noQuorum(of string) *web.Response {
 	if c.ctx.Err() == nil {
 		c.log().Warn("no quorum of voters for strong consistency", "of", of, "method", c.req.Method, "path", c.path.String(), "txn", c.req.Meta.TxnID)
 		c.events.Tick("", of+".no_quorum")
+		c.req.Meta.Failures.Add(web.NoQuorum)
 	}
 	return web.NewResponse(http.StatusServiceUnavailable)
 }

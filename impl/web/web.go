@@ -155,6 +155,8 @@ type Meta struct {
 	S3Versioning bool
 	// ForeignLink is set once the request stores or has reached what may be a foreign link; see [Request.MarkForeignLink].
 	ForeignLink atomic.Bool
+	// Failures records what has failed while the request was served.
+	Failures Failures
 	// APIVersions lists the API versions that are served; nil means the defaults.
 	APIVersions []string
 	// Events receives the request's events; nil discards them. Set by catch_errors.

@@ -40,6 +40,7 @@ func Renewed(ctx context.Context, next web.Handler, req *web.Request, p swift.Pa
 	}
 	own.Meta = &web.Meta{TxnID: m.TxnID, Log: m.Log, Start: now, Events: m.Events, Cache: m.Cache, Info: fresh}
 	have := Container(ctx, next, &own, p.Account, p.Container)
+	m.Failures.Add(own.Meta.Failures.Load())
 	k.renewed.set(key, renewal{have, now})
 	return have
 }

@@ -1,5 +1,6 @@
 // Package catcherrors is the catch_errors filter, the first in a proxy's pipeline. It assigns
-// the transaction ID for logs and X-Trans-Id, and turns a panic in a later handler into a 500.
+// the transaction ID for logs and X-Trans-Id, turns a panic in a later handler into a 500, and
+// adds the cause to a 503.
 // [web.Server] enforces that a body matches its Content-Length, for every server.
 package catcherrors
 
@@ -45,6 +46,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	req.Meta.TxnID, req.Meta.Events = id, f.events
 	req.Meta.Log = req.Meta.Log.With("txn", id)
 	resp := f.serveAndRecover(ctx, req)
+	resp.ExplainUnavailable(req.Meta.Failures.Load())
 	resp.Header.Set("X-Trans-Id", id)
 	resp.Header.Set("X-Openstack-Request-Id", id)
 	return resp

@@ -162,6 +162,7 @@ func (c *caller) denial(req *web.Request) *web.Response {
 	case c.user != nil, name != "" && name != User: // User may be left from an earlier sub-request
 		return web.NewResponse(http.StatusForbidden)
 	case c.unverified:
+		req.Meta.Failures.Add(web.KeystoneDown)
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	return web.Unauthorized(web.Realm(req.Path))

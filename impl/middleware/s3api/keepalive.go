@@ -106,6 +106,7 @@ func (w *keepAliveBody) Read(p []byte) (int, error) {
 		case <-w.limit.C:
 			w.detach()
 			w.done, w.timeout = true, s3err.ServiceUnavailable.WithReason("timeout")
+			w.timeout.ExplainUnavailable(w.responder.call.client.Meta.Failures.Load())
 			w.pending = w.document(workResult{resp: w.timeout.Response(w.responder.call.client.Meta.TxnID)})
 		case <-timer.C:
 			w.pending = []byte(" ")

@@ -44,6 +44,7 @@ func (rs *responder) errorResponse(err error) *web.Response {
 		f.Status = http.StatusTooManyRequests
 	}
 	rs.logError(f)
+	f.ExplainUnavailable(c.client.Meta.Failures.Load())
 	resp := f.Response(c.client.Meta.TxnID)
 	if c.client.Method == http.MethodHead {
 		resp.Replace(http.NoBody, 0)

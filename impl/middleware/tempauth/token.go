@@ -290,6 +290,7 @@ func (f *filter) tokenResponse(ctx context.Context, req *web.Request, u *user) *
 	if err != nil {
 		req.Meta.Log.Error("cannot issue token", "user", u.id(), "err", err)
 		if swift.Is(err, swift.Unavailable) { // the token was not cached, so no proxy would accept it
+			req.Meta.Failures.Add(web.CacheDown)
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
 		f.count("errors")

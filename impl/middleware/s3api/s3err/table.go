@@ -156,7 +156,7 @@ var table = map[Code]codeInfo{
 	RequestTimeout:                    {http.StatusBadRequest, "Your socket connection to the server was not read from or written to within the timeout period.", ""},
 	RequestTimeTooSkewed:              {http.StatusForbidden, "The difference between the request time and the current time is too large.", ""},
 	ServerSideEncryptionNotFound:      {http.StatusNotFound, "The server side encryption configuration was not found", ""},
-	ServiceUnavailable:                {http.StatusServiceUnavailable, "Please reduce your request rate.", ""},
+	ServiceUnavailable:                {http.StatusServiceUnavailable, "Service is unable to handle request.", ""},
 	SignatureDoesNotMatch:             {http.StatusForbidden, "The request signature we calculated does not match the signature you provided. Check your key and signing method.", ""},
 	SlowDown:                          {http.StatusServiceUnavailable, "Please reduce your request rate.", ""},
 	UnexpectedContent:                 {http.StatusBadRequest, "This request does not support content.", ""},
