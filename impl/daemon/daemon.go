@@ -132,7 +132,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 		kind: kind, log: h.Log, worker: o, ready: make(chan struct{}), finishing: make(chan struct{}),
 		user: strings.TrimSpace(own.String("user", "")), lacksSection: lacksSection,
 	}
-	if kind.hasDevices() {
+	if kind.HasDevices() {
 		d.devices = devices.ReadRoot(own)
 	}
 	if kind.IsServer() {
@@ -194,6 +194,9 @@ func ownSection(file *config.File, kind Kind) *config.Section {
 // withLog returns a copy of h with its log configured from section. Options with the given
 // prefix override those without.
 func withLog(h *host.Host, section *config.Section, prefix string, kind Kind) *host.Host {
+	if _, dryRun := h.Log.Handler().(warningRecorder); dryRun { // log_level must not hide a warning
+		return h
+	}
 	own := *h
 	own.Log = logs.Configured(h.Log, logs.ReadOptions(section, prefix, string(kind)))
 	return &own
@@ -237,20 +240,11 @@ func (p *buildEnv) checkStrongRings(dir string) error {
 // requireRings loads the rings without which a proxy cannot serve requests. For an updater a
 // missing ring is only a warning, because it may share its file with servers that need none.
 func (p *buildEnv) requireRings() error {
-	var names []string
-	switch p.kind {
-	case ProxyServer:
-		names = []string{"account", "container"}
-		for _, one := range p.swift.Policies.All() {
-			names = append(names, one.RingName())
-		}
-	case ContainerUpdater:
-		names = []string{"account"}
-	case ObjectUpdater:
-		names = []string{"container"}
+	if !slices.Contains([]Kind{ProxyServer, ContainerUpdater, ObjectUpdater}, p.kind) {
+		return nil
 	}
 	var errs []error
-	for _, name := range names {
+	for _, name := range p.kind.Rings(p.swift.Policies) {
 		if _, err := p.rings.Ring(name); err != nil {
 			errs = append(errs, fmt.Errorf("the %s ring cannot be used: %w", name, err))
 		}

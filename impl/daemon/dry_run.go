@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"strings"
 
 	"apus/impl/config"
@@ -36,9 +38,31 @@ type Feature struct {
 // the configuration is checked too. The error says why the daemon would still not start. The
 // rings need not exist.
 func DryRun(h *host.Host, kind Kind, conf string) (DryRunResult, error) {
-	t := &DryRunResult{}
-	_, err := (&Group{dryRun: t}).New(h, kind, conf, nil)
+	t, own := &DryRunResult{}, *h
+	own.Log = slog.New(warningRecorder{conf, &t.Advice})
+	_, err := (&Group{dryRun: t}).New(&own, kind, conf, nil)
 	return *t, err
+}
+
+// warningRecorder is the log of a dry run. It collects the warnings of the daemon's components,
+// each preceded by the name of the configuration file.
+type warningRecorder struct {
+	conf  string
+	lines *[]string
+}
+
+func (warningRecorder) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
+func (w warningRecorder) WithAttrs([]slog.Attr) slog.Handler         { return w }
+func (w warningRecorder) WithGroup(string) slog.Handler              { return w }
+
+func (w warningRecorder) Handle(_ context.Context, r slog.Record) error {
+	line := w.conf + ": " + r.Message
+	r.Attrs(func(a slog.Attr) bool {
+		line += " " + a.String()
+		return true
+	})
+	*w.lines = append(*w.lines, line)
+	return nil
 }
 
 // noteEncryption records which of a daemon's pipelines have the encryption filter.

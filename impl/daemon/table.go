@@ -3,6 +3,7 @@ package daemon
 import (
 	"slices"
 
+	"apus/impl/policy"
 	"apus/impl/swift/daemons"
 )
 
@@ -94,9 +95,28 @@ func (k Kind) Server() Kind { return Kind(daemons.Daemon{Name: string(k)}.Servic
 // IsServer reports whether k serves requests, as opposed to being a background daemon.
 func (k Kind) IsServer() bool { return daemons.Daemon{Name: string(k)}.IsServer() }
 
-// hasDevices reports whether k works on the node's devices. The other daemons reach objects
+// Rings returns the names of the rings without which k does no work.
+func (k Kind) Rings(policies *policy.Set) []string {
+	var objects []string
+	for _, p := range policies.All() {
+		objects = append(objects, p.RingName())
+	}
+	switch {
+	case !k.HasDevices():
+		return append([]string{"account", "container"}, objects...)
+	case k == ObjectUpdater:
+		return []string{"container"}
+	case k == ContainerUpdater, k.Server() == AccountServer:
+		return []string{"account"}
+	case k.Server() == ContainerServer:
+		return []string{"container"}
+	}
+	return objects
+}
+
+// HasDevices reports whether k works on the node's devices. The other daemons reach objects
 // only through a proxy.
-func (k Kind) hasDevices() bool { return k != ProxyServer && !slices.Contains(OwnFiles(), k) }
+func (k Kind) HasDevices() bool { return k != ProxyServer && !slices.Contains(OwnFiles(), k) }
 
 // sections returns the daemon sections that may share a file with k's.
 func (k Kind) sections() (names []string) {

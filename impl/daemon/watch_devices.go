@@ -13,7 +13,7 @@ const deviceInterval = 15 * time.Second
 // watchDevices returns a function that reports the state of a storage server's devices until
 // ctx is canceled. It returns nil for other daemons.
 func (p *buildEnv) watchDevices() func(ctx context.Context) {
-	if !p.kind.IsServer() || !p.kind.hasDevices() {
+	if !p.kind.IsServer() || !p.kind.HasDevices() {
 		return nil
 	}
 	port := defaultPorts[p.kind]

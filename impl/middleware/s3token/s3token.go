@@ -56,12 +56,13 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	env.Lifecycle.OnStop(client.Close)
 	lifetime := time.Duration(opts.Int("secret_cache_duration", defaultCacheSeconds, 0, 1e9)) * time.Second
-	if cfg.Credentials.Method == "" {
+	switch method := cfg.Credentials.Method; {
+	case method == "":
 		lifetime = 0
-		env.Lifecycle.OnStart(func(context.Context) error {
-			env.Host.Log.Warn("s3token has no service user, so current versions of Keystone will refuse all signatures; set auth_type and its options")
-			return nil
-		})
+		env.Host.Log.Warn("s3token has no service user, so current versions of Keystone will refuse all signatures; set auth_type and its options")
+	case method == keystone.MethodApplicationCredential && lifetime > 0:
+		env.Host.Log.Warn("s3token logs in with an application credential, to which current versions of Keystone refuse the secret keys of other projects, " +
+			"so Keystone will verify every request and signed aws-chunked uploads will fail; use auth_type = password")
 	}
 	f := filter{
 		verifier: newVerifier(client, cfg.Timeout, lifetime, env.Host.Log),
@@ -102,6 +103,9 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 			f.authenticate(ctx, p)
 		}
 	})
+	if swift.Is(p.Err, swift.Unavailable) {
+		req.Meta.Failures.Add(web.KeystoneDown)
+	}
 	identity.Strip(req.Header)
 	switch user, ok := p.State.(*user); {
 	case ok:

@@ -318,7 +318,7 @@ func TestOptions(t *testing.T) {
 	} {
 		file, err := config.Parse("[filter:test]\n"+c.options, "test.conf")
 		require.NoError(t, err)
-		env := &middleware.Env{Host: &host.Host{Clock: filtertest.NewClock(0)}, Lifecycle: new(middleware.Lifecycle), After: []string{c.after}}
+		env := &middleware.Env{Host: &host.Host{Clock: filtertest.NewClock(0), Log: slog.New(slog.DiscardHandler)}, Lifecycle: new(middleware.Lifecycle), After: []string{c.after}}
 		_, err = New(env, file.Section("filter:test"))
 		if err = file.Join(err); c.want == "" {
 			require.NoError(t, err)

@@ -77,6 +77,7 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	}
 	if err == nil {
 		l.checkKeys()
+		l.noteMissingRings()
 		err = l.report.print(std.Out, *asJSON)
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -97,6 +98,40 @@ func TestNodeMustFindItselfInTheRings(t *testing.T) {
 		require.Equal(t, 2, code, want)
 		require.Contains(t, got.titles(), "cannot find themselves in the rings")
 		require.Contains(t, got.titles(), want)
+	}
+}
+
+// Kolla-Ansible gives each daemon its own directory, with one file and only some of the rings.
+func TestDirectoryPerDaemon(t *testing.T) {
+	for _, kind := range daemon.Kinds() {
+		service, _, _ := strings.Cut(string(kind), "-")
+		conf, rings := fmt.Sprintf(storage, service), []string{service}
+		switch kind {
+		case daemon.ProxyServer, daemon.ObjectExpirer, daemon.ContainerReconciler:
+			conf, rings = client, []string{"account", "container", "object"}
+		case daemon.ContainerUpdater:
+			rings = []string{"account"}
+		case daemon.ObjectUpdater:
+			rings = []string{"container"}
+		}
+		if !strings.Contains(conf, "["+string(kind)+"]") && !kind.IsServer() {
+			conf += "[" + string(kind) + "]\n"
+		}
+		files := map[string]string{"proxy-server.conf": "", "internal-client.conf": client}
+		for _, name := range []string{"account", "container", "object"} {
+			if files[name+"-server.conf"] = ""; !slices.Contains(rings, name) {
+				files[name+".ring.gz"] = ""
+			}
+		}
+		files[string(kind)+".conf"] = conf
+		code, got := run(t, machine(t, files))
+		require.Zero(t, code, "%s: %s", kind, got.titles())
+		require.Equal(t, 1, got.Checked["files"], kind)
+
+		files[rings[0]+".ring.gz"] = ""
+		code, got = run(t, machine(t, files))
+		require.Equal(t, 2, code, kind)
+		require.Contains(t, got.titles(), rings[0]+".ring.gz", kind)
 	}
 }
 
@@ -262,7 +297,8 @@ func TestConfigurations(t *testing.T) {
 		want  []string // substrings of the findings, except notes
 	}{
 		{"an ordinary cluster", nil, 0, nil},
-		{"S3", filter("s3api", "use = egg:swift#s3api"), 0, nil},
+		{"S3", map[string]string{"proxy-server.conf": strings.Replace(fmt.Sprintf(proxy, ""), "tempauth", "s3api tempauth", 1) + "[filter:s3api]\nuse = egg:swift#s3api\n"}, 0, nil},
+		{"S3 after the auth filter", filter("s3api", "use = egg:swift#s3api"), 1, []string{"run after the auth filters"}},
 		{"a third-party filter", filter("ours", "use = egg:acme#watermark"), 2, []string{"Filters that apus does not implement", "egg:acme#watermark"}},
 		{"a misspelled option together with an unsupported filter", map[string]string{
 			"proxy-server.conf": fmt.Sprintf(proxy, "swauth") + "client_timeou = 3\n[filter:swauth]\nuse = egg:swauth#swauth\n",
@@ -282,6 +318,10 @@ func TestConfigurations(t *testing.T) {
 			[]string{"nice_priority has no effect here"}},
 		{"automatic sharding", map[string]string{"container-server.conf": fmt.Sprintf(storage, "container") + "[container-sharder]\nauto_shard = true\n"}, 1,
 			[]string{"Automatic sharding needs conditional writes"}},
+		{"s3token without a service user", map[string]string{"proxy-server.conf": fmt.Sprintf(proxy, "s3token keystoneauth") +
+			"[filter:keystoneauth]\nuse = egg:swift#keystoneauth\n[filter:s3token]\nuse = egg:swift#s3token\nauth_uri = http://keystone.example/v3\nlog_level = ERROR\n"},
+			1, []string{"proxy-server.conf: s3token has no service user"}},
+		{"a daemon's warning", map[string]string{"object-server.conf": fmt.Sprintf(storage, "object") + "handoff_delete = 1\n"}, 1, []string{"Handoff only mode"}},
 		{"no ring", map[string]string{"object.ring.gz": ""}, 2, []string{"Rings", "object.ring.gz"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -349,7 +389,7 @@ func TestInvalidArguments(t *testing.T) {
 	h := machine(t, nil)
 	for args, want := range map[string]string{
 		"/nowhere":     "/nowhere",
-		"/etc":         "/etc has no Swift configuration: found none of proxy-server",
+		"/etc":         "/etc has no Swift configuration: found no server or daemon",
 		"--sample=-1":  "--sample is -1; it must be from 0",
 		"--sample=few": "few",
 		"--what":       "--what",

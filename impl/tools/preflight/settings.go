@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -38,11 +39,12 @@ type checker struct {
 type cluster struct {
 	*config.Swift // nil if swift.conf cannot be loaded
 	rings         *ring.Store
+	missing       map[string]error // the rings that do not exist and have not been reported
 }
 
 func newChecker(h *host.Host, sample int) *checker {
 	l := &checker{sample: sample, report: &report{found: map[*topic][]string{}, known: map[[2]string]bool{}}, clusters: map[string]*cluster{}, devices: map[string]*cluster{}}
-	l.host = &host.Host{Name: h.Name, FS: readOnly{h.FS}, Net: h.Net, Clock: h.Clock, Log: slog.New(slog.DiscardHandler)}
+	l.host = &host.Host{Name: h.Name, FS: readOnly{h.FS}, Net: h.Net, Clock: h.Clock, Rsync: h.Rsync, Log: slog.New(slog.DiscardHandler)}
 	l.sqlite = broker.NewFiles(l.host, 0)
 	return l
 }
@@ -101,9 +103,15 @@ func (l *checker) checkConfigDir(dir string) error {
 			l.checkFile(kind, conf)
 		}
 	}
+	for _, kind := range daemon.Kinds() { // Kolla-Ansible gives each daemon a file that is named after it
+		name := string(kind) + ".conf"
+		if !slices.Contains(kinds, kind) && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == name }) {
+			l.checkFile(kind, path.Join(dir, name))
+		}
+	}
 	l.checkExpirers(found[daemon.ObjectExpirer], found[daemon.ObjectServer])
 	if l.report.checked.Files == before {
-		return fmt.Errorf("%s has no Swift configuration: found none of proxy-server, account-server, container-server and object-server, "+
+		return fmt.Errorf("%s has no Swift configuration: found no server or daemon, such as proxy-server or object-replicator, "+
 			"as a file NAME.conf or a directory NAME or NAME.conf.d; specify the directory that contains it", dir)
 	}
 	if l.storage && len(l.devices) == 0 {
@@ -125,11 +133,6 @@ func (l *checker) checkFile(kind daemon.Kind, conf string) {
 		l.addError(invalidConfig, err)
 		return
 	}
-	for _, k := range daemon.Kinds() {
-		if k == kind || k.Home() == kind && (file.Has(string(k)) || !k.NeedsSection()) {
-			l.tryDaemon(k, conf)
-		}
-	}
 	own := file.Section("DEFAULT")
 	if _, app, err := file.Pipeline(); err == nil && kind.IsServer() {
 		own = app.Options
@@ -141,12 +144,23 @@ func (l *checker) checkFile(kind daemon.Kind, conf string) {
 		l.checkPort(kind, own, conf)
 	}
 	c := l.loadCluster(own.SwiftDir())
-	if !kind.IsServer() || kind == daemon.ProxyServer {
+	for _, k := range daemon.Kinds() {
+		configured := k == kind || k.Home() == kind && file.Has(string(k))
+		if configured {
+			l.requireRings(k, c)
+		}
+		if configured || k.Home() == kind && !k.NeedsSection() {
+			l.tryDaemon(k, conf)
+		}
+	}
+	if !kind.HasDevices() {
 		return
 	}
 	l.storage = true
 	l.checkInterop(file)
-	l.checkRingMembership(kind, file, own, c)
+	if kind.IsServer() || strings.HasSuffix(string(kind), "-replicator") {
+		l.checkRingMembership(kind.Server(), file, own, c)
+	}
 	l.findDevices(devices.ReadConfig(own), c)
 }
 
@@ -209,7 +223,7 @@ func (l *checker) loadCluster(dir string) *cluster {
 	if c := l.clusters[dir]; c != nil {
 		return c
 	}
-	c := &cluster{rings: ring.NewStore(l.host.FS, dir)}
+	c := &cluster{rings: ring.NewStore(l.host.FS, dir), missing: map[string]error{}}
 	l.clusters[dir] = c
 	file, err := config.Load(l.host.FS, path.Join(dir, "swift.conf"))
 	if err == nil {
@@ -219,14 +233,12 @@ func (l *checker) loadCluster(dir string) *cluster {
 		return c // tryDaemon has already reported the error
 	}
 	c.rings = c.Policies.Rings(l.host.FS, dir)
-	names := []string{"account", "container"}
-	for _, p := range c.Policies.All() {
-		names = append(names, p.RingName())
-	}
-	for _, name := range names {
+	for _, name := range daemon.ProxyServer.Rings(c.Policies) {
 		r, err := c.rings.Ring(name)
 		if errors.Is(err, policy.ErrVoters) {
 			l.addError(invalidConfig, err)
+		} else if errors.Is(err, fs.ErrNotExist) {
+			c.missing[name] = err
 		} else if err != nil {
 			l.addError(noRing, err)
 		} else if next := r.Info().NextPartPower; next != 0 {
@@ -234,6 +246,28 @@ func (l *checker) loadCluster(dir string) *cluster {
 		}
 	}
 	return c
+}
+
+// requireRings reports the missing rings without which a daemon does no work.
+func (l *checker) requireRings(kind daemon.Kind, c *cluster) {
+	if c.Swift == nil {
+		return
+	}
+	for _, name := range kind.Rings(c.Policies) {
+		if err := c.missing[name]; err != nil {
+			l.addError(noRing, err)
+			delete(c.missing, name)
+		}
+	}
+}
+
+// noteMissingRings reports the missing rings that no daemon requires.
+func (l *checker) noteMissingRings() {
+	for _, c := range l.clusters {
+		for _, err := range c.missing {
+			l.addError(optionalRing, err)
+		}
+	}
 }
 
 // findDevices records a server's devices. Several servers may share them.

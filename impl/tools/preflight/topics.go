@@ -71,6 +71,8 @@ var (
 
 	absentDevice = &topic{note, "Devices that are missing or not mounted",
 		"Mount them and run this again, if they belong to this machine."}
+	optionalRing = &topic{note, "Rings that are missing, although every daemon here starts without them",
+		"Nothing, if each daemon has its own directory. The account-reaper, container-sync and the container-sharder need all rings to do their work, as in Swift."}
 	noUser = &topic{note, "Without the option user, daemons started as root may remain root, whereas Swift's switch to the user swift",
 		"Set \"user = swift\" in [DEFAULT], unless the daemons are started as that user, as the systemd units do. " +
 			"Otherwise a proxy remains root, and so does a storage daemon unless swift owns all devices."}
@@ -92,7 +94,7 @@ var (
 var topics = []*topic{
 	hashMismatch, securityFilter, auditFilter, unknownFilter, invalidConfig, noRing, notInRing,
 	unreadable, noDevices, samePort, unknownUser, twoExpirers, clientWithoutKeys, options, autoSharding, partPowerIncrease, damaged, misplaced, unknownPolicy,
-	absentDevice, noUser, sharding, thirdPartyDaemon, ignoredBySwift, bySSYNC, rsyncd, underUWSGI,
+	absentDevice, optionalRing, noUser, sharding, thirdPartyDaemon, ignoredBySwift, bySSYNC, rsyncd, underUWSGI,
 }
 
 // unsupportedTopic returns the topic for a filter or feature that package daemon reports as
