@@ -276,6 +276,11 @@ probe: build
 test:
 	ci/test
 
+## race: run the unit tests and a cluster under load with the race detector
+.PHONY: race
+race:
+	GO='$(GO)' ci/race
+
 ## fuzz: run every fuzz test for FUZZTIME (30s)
 fuzz:
 	ci/fuzz
