@@ -55,7 +55,7 @@ func lockDir(dir string) (*os.File, error) {
 // readState reads aio.json in dir. It returns fs.ErrNotExist if there is no such file.
 func readState(dir string) (s state, err error) {
 	name := filepath.Join(dir, stateFile)
-	text, err := os.ReadFile(name)
+	text, err := readText(name)
 	if err != nil {
 		return s, err
 	}

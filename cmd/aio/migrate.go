@@ -2,7 +2,6 @@ package aio
 
 import (
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -40,7 +39,7 @@ func addRepairSections(dir string, nodes int) error {
 			if err != nil {
 				return err
 			}
-			text, err := os.ReadFile(name)
+			text, err := readText(name)
 			if err != nil {
 				return err
 			}
@@ -65,7 +64,7 @@ var (
 // and exposed more than the proxy to the network.
 func migrateConfigs(dir string, public bool) error {
 	etc := filepath.Join(dir, "etc")
-	proxy, err := os.ReadFile(filepath.Join(etc, "proxy-server.conf"))
+	proxy, err := readText(filepath.Join(etc, "proxy-server.conf"))
 	if err != nil {
 		return err
 	}
@@ -84,7 +83,7 @@ func migrateConfigs(dir string, public bool) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(name, ".conf") {
 			return err
 		}
-		text, err := os.ReadFile(name)
+		text, err := readText(name)
 		if err != nil {
 			return err
 		}

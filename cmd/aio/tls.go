@@ -2,6 +2,7 @@ package aio
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/lib/textfile"
 )
 
 // readCertificate returns the PEM text of c.CertFile and c.KeyFile, or nil if they are not set.
@@ -24,11 +26,11 @@ func (c *Config) readCertificate() ([]byte, error) {
 	if c.CertFile == "" {
 		return nil, nil
 	}
-	cert, err := os.ReadFile(c.CertFile)
+	cert, err := readText(c.CertFile)
 	if err != nil {
 		return nil, &ConfigError{"CertFile", err}
 	}
-	key, err := os.ReadFile(c.KeyFile)
+	key, err := readText(c.KeyFile)
 	if err != nil {
 		return nil, &ConfigError{"KeyFile", err}
 	}
@@ -39,6 +41,21 @@ func (c *Config) readCertificate() ([]byte, error) {
 		return cert, nil
 	}
 	return slices.Concat(cert, []byte("\n"), key), nil
+}
+
+// readText reads a file that a person may have saved.
+func readText(name string) ([]byte, error) {
+	raw, err := os.ReadFile(name)
+	return []byte(textfile.Normalize(string(raw))), err
+}
+
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, certErr := readText(certFile)
+	key, keyErr := readText(keyFile)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // setUpTLS returns the proxy's certificate and key, generating them if TLS is requested and none
@@ -71,7 +88,7 @@ func (c *Config) authority() (tls.Certificate, error) {
 	certFile, keyFile := c.etc("ca.crt"), c.etc("ca.key")
 	if c.Dir != "" {
 		if _, err := os.Stat(certFile); err == nil {
-			ca, err := tls.LoadX509KeyPair(certFile, keyFile)
+			ca, err := loadKeyPair(certFile, keyFile)
 			if err != nil {
 				err = fmt.Errorf("%s and %s cannot be used (%w); remove them to generate a new CA", certFile, keyFile, err)
 			}

@@ -13,6 +13,7 @@ import (
 	"apus/faults/catalog"
 	"apus/faults/nemesis"
 	"apus/faults/plan"
+	"apus/impl/lib/textfile"
 	"apus/sim/scenario"
 	"apus/sim/workload"
 )
@@ -41,7 +42,7 @@ func (o *options) setFile(name, file string) error {
 	if err != nil {
 		return err
 	}
-	o.set(name, string(data), file)
+	o.set(name, textfile.Normalize(string(data)), file)
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/cmd/aio"
+	"apus/cmd/entrypoint"
 )
 
 // aioOptions are the flags of apus aio.
@@ -48,7 +49,8 @@ func aioCommand() *cobra.Command {
 			"MINIO_ROOT_PASSWORD, or MINIO_ACCESS_KEY and MINIO_SECRET_KEY. MINIO_DEFAULT_BUCKETS and\n" +
 			"S3_BUCKETS name additional buckets. MINIO_REGION, APUS_CONSISTENCY, APUS_TLS, APUS_FAULTS\n" +
 			"and APUS_SEED correspond to the flags of those names. APUS_USERS and APUS_LIMIT_USERS hold\n" +
-			"additional values of --user and --limit-user, separated by spaces.",
+			"additional values of --user and --limit-user, separated by spaces. Each variable can be\n" +
+			"read from the file that NAME_FILE names, and all from MINIO_CONFIG_ENV_FILE.",
 		Example: "  apus aio\n  apus aio /tmp/swift --port 0 --json\n" +
 			"  apus aio --memory --port 9000 --user minioadmin:minioadmin --bucket test\n" +
 			"  apus aio --memory --faults rough --seed 7",
@@ -61,7 +63,12 @@ func aioCommand() *cobra.Command {
 			if o.healthy {
 				return o.checkHealth(cmd.Context())
 			}
-			return runAIO(cmd.Context(), o, os.LookupEnv)
+			env, err := entrypoint.ReadEnvironment(thisProcess(nil))
+			if err != nil {
+				return usageError{err}
+			}
+			warn(env.Warnings)
+			return runAIO(cmd.Context(), o, env)
 		},
 	}
 	o.addFlags(cmd.Flags())
@@ -94,10 +101,16 @@ func (o *aioOptions) addFlags(f *pflag.FlagSet) {
 }
 
 // runAIO runs a cluster until ctx is canceled or a daemon fails.
-func runAIO(ctx context.Context, o aioOptions, env environment) error {
-	if err := o.resolve(env); err != nil {
+func runAIO(ctx context.Context, o aioOptions, env entrypoint.Command) error {
+	read := map[string]bool{}
+	err := o.resolve(func(name string) (string, bool) {
+		read[name] = true
+		return env.LookupEnv(name)
+	})
+	if err != nil {
 		return usageError{err}
 	}
+	warn(env.Unread(read))
 	// Without a soft limit, uncollected garbage would double the memory that the stored data takes.
 	if o.memory && debug.SetMemoryLimit(-1) == math.MaxInt64 {
 		debug.SetMemoryLimit(o.MemoryLimit + o.MemoryLimit/4 + 256<<20)

@@ -12,6 +12,7 @@ import (
 
 	"apus/cmd/aio"
 	"apus/faults/doors"
+	"apus/impl/lib/textfile"
 )
 
 // resolve completes o.Config from the other flags and the environment.
@@ -23,7 +24,7 @@ func (o *aioOptions) resolve(env environment) (err error) {
 	if o.given["consistency"] && o.Consistency == "" {
 		return errors.New(`--consistency should be strong or eventual; was ""`)
 	}
-	if text, _ := env("APUS_CONSISTENCY"); text != "" && !o.given["consistency"] {
+	if text := o.unlessGiven("consistency", env, "APUS_CONSISTENCY"); text != "" {
 		if o.Consistency = aio.Consistency(text); o.Consistency != aio.Strong && o.Consistency != aio.Eventual {
 			return fmt.Errorf("APUS_CONSISTENCY should be strong or eventual; was %q", text)
 		}
@@ -43,12 +44,20 @@ func (o *aioOptions) resolve(env environment) (err error) {
 	if o.Region, err = readRegion(o.Region, env); err != nil {
 		return err
 	}
-	if text, _ := env("APUS_TLS"); text != "" && !o.given["tls"] {
+	if text := o.unlessGiven("tls", env, "APUS_TLS"); text != "" {
 		if o.TLS, err = strconv.ParseBool(text); err != nil {
 			return fmt.Errorf("APUS_TLS should be true or false; was %q", text)
 		}
 	}
 	return o.resolveFaults(env)
+}
+
+// unlessGiven returns the value of a variable. It does not look it up if the flag overrides it.
+func (o *aioOptions) unlessGiven(flag string, env environment, variable string) (value string) {
+	if !o.given[flag] {
+		value, _ = env(variable)
+	}
+	return value
 }
 
 // resolveStorage selects memory or a directory, on which the default port depends.
@@ -96,7 +105,7 @@ func (o *aioOptions) resolveFaults(env environment) (err error) {
 	if o.faults == "" {
 		return nil
 	}
-	if text, ok := env("APUS_SEED"); ok && o.Seed == 0 {
+	if text := o.unlessGiven("seed", env, "APUS_SEED"); text != "" {
 		if o.Seed, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return fmt.Errorf("APUS_SEED: %q is not a non-negative integer", text)
 		}
@@ -112,7 +121,7 @@ func (o *aioOptions) resolveFaults(env environment) (err error) {
 	if err != nil {
 		return fmt.Errorf("--faults %s: %w", o.faults, err)
 	}
-	o.Faults = string(text) + "\n" // an empty file is an invalid plan, not the absence of one
+	o.Faults = textfile.Normalize(string(text)) + "\n" // an empty file is an invalid plan, not the absence of one
 	return nil
 }
 

@@ -42,17 +42,28 @@ func entrypointCommand() *cobra.Command {
 	}
 }
 
-func runEntrypoint(ctx context.Context, args []string) error {
+// thisProcess returns the environment and the files of this process.
+func thisProcess(args []string) entrypoint.Container {
 	dir, err := os.Getwd()
 	if err != nil {
-		return err
+		dir = "/proc/self/cwd"
 	}
-	container := entrypoint.Container{Args: args, Env: map[string]string{}, WorkDir: dir, Root: os.DirFS("/")}
+	c := entrypoint.Container{Args: args, Env: map[string]string{}, WorkDir: dir, Root: os.DirFS("/")}
 	for _, setting := range os.Environ() {
 		name, value, _ := strings.Cut(setting, "=")
-		container.Env[name] = value
+		c.Env[name] = value
 	}
-	command, err := entrypoint.Translate(container)
+	return c
+}
+
+func warn(warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(os.Stderr, "apus: warning:", warning)
+	}
+}
+
+func runEntrypoint(ctx context.Context, args []string) error {
+	command, err := entrypoint.Translate(thisProcess(args))
 	if err != nil {
 		return usageError{err}
 	}
@@ -66,9 +77,7 @@ func runEntrypoint(ctx context.Context, args []string) error {
 			command.Warnings = append(command.Warnings, "the container may not change its user, so apus runs as root; start it as user 100:100")
 		}
 	}
-	for _, warning := range command.Warnings {
-		fmt.Fprintln(os.Stderr, "apus: warning:", warning)
-	}
+	warn(command.Warnings)
 	return runTranslated(ctx, command)
 }
 
@@ -83,7 +92,7 @@ func runTranslated(ctx context.Context, command entrypoint.Command) error {
 			if o.healthy {
 				return o.checkHealth(ctx)
 			}
-			return runAIO(ctx, o, command.LookupEnv)
+			return runAIO(ctx, o, command)
 		},
 	}
 	o.addFlags(cmd.Flags())

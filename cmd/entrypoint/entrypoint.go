@@ -45,18 +45,50 @@ func (c Command) LookupEnv(name string) (value string, ok bool) {
 	return value, ok
 }
 
+// Unread returns a warning for each variable of apus aio that is set but has not been read.
+func (c Command) Unread(read map[string]bool) (warnings []string) {
+	for _, name := range aioVariables {
+		if c.Env[name] != "" && !read[name] {
+			warnings = append(warnings, name+" is ignored: a flag or another variable overrides it, or it needs one that is not set")
+		}
+	}
+	return warnings
+}
+
 // translation holds the state of Translate.
 type translation struct {
 	in  Container
 	out Command
 }
 
-// Translate returns the command that serves what MinIO would serve in c.
-func Translate(c Container) (Command, error) {
+func newTranslation(c Container) *translation {
 	t := &translation{in: c, out: Command{Env: map[string]string{}}}
 	maps.Copy(t.out.Env, c.Env)
+	return t
+}
+
+// ReadEnvironment is the part of Translate that applies when apus aio is run directly. It sets only
+// Env, with the variables that are in files, and Warnings.
+func ReadEnvironment(c Container) (Command, error) {
+	t := newTranslation(c)
 	if err := t.readVariables(); err != nil {
 		return Command{}, err
+	}
+	t.warnOfUnusedVariables()
+	return t.out, nil
+}
+
+// Translate returns the command that serves what MinIO would serve in c.
+func Translate(c Container) (Command, error) {
+	t := newTranslation(c)
+	t.useDefaultSecrets()
+	if err := t.readVariables(); err != nil {
+		return Command{}, err
+	}
+	// As in MinIO, an empty variable is not set.
+	maps.DeleteFunc(t.out.Env, func(name, value string) bool { return strings.HasPrefix(name, "MINIO_") && value == "" })
+	if t.out.Env["MINIO_DISTRIBUTED_MODE_ENABLED"] == "yes" {
+		return Command{}, fmt.Errorf("MINIO_DISTRIBUTED_MODE_ENABLED=yes: %w", errDistributed)
 	}
 	translate := t.withoutCommand
 	if isMinIOCommand(c.Args) {
@@ -90,7 +122,7 @@ func (t *translation) server() error {
 	if !t.useCertificate(cmp.Or(line.certsDir, path.Join(home, "certs"))) && line.certsDir != "" {
 		t.warn("--certs-dir %s has no %s and %s, so it does not enable TLS", line.certsDir, certFile, keyFile)
 	}
-	if !slices.ContainsFunc(credentialVariables, func(name string) bool { return t.out.Env[name] != "" }) {
+	if !t.hasCredentials() {
 		t.out.Env["MINIO_ROOT_USER"], t.out.Env["MINIO_ROOT_PASSWORD"] = "minioadmin", "minioadmin"
 	}
 	return t.listenOn(cmp.Or(line.address, t.take("MINIO_ADDRESS"), ":"+DefaultPort))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/cmd/entrypoint"
+	"apus/impl/lib/textfile/textfiletest"
 )
 
 // files maps names to contents. A name that ends in a slash is a directory.
@@ -61,6 +62,7 @@ func TestTranslate(t *testing.T) {
 		"no certificate":   {args: "server /data --certs-dir /c", want: disk, warnings: "TLS"},
 		"certificate":      {args: "-S /c server /d", files: certificate("c"), want: "/d/.apus --tls-cert /c/public.crt --tls-key /c/private.key" + listen},
 		"lists":            {env: "MINIO_DOMAIN=a,b MINIO_API_CORS_ALLOW_ORIGIN=*", want: memory + " --domain a --domain b --cors-origin *"},
+		"list in a file":   {env: "MINIO_DOMAIN_FILE=/f", files: files{"f": "a\nb\n"}, want: memory + " --domain a --domain b"},
 		"unused variables": {env: "MINIO_KMS_SECRET_KEY=secret MINIO_BROWSER=on", want: memory, warnings: "console MINIO_KMS_SECRET_KEY"},
 		"silent variables": {env: "MINIO_BROWSER=off MINIO_REGION=r MINIO_X= MINIO_SERVICE_HOST=h MINIO_PORT=tcp://h:1", want: memory},
 		"Bitnami volume":   {files: volume("/bitnami"), want: "/bitnami/minio/data/.apus" + listen},
@@ -111,6 +113,40 @@ func TestCredentials(t *testing.T) {
 		require.Equal(t, c.want, got.Env["MINIO_ROOT_USER"]+":"+got.Env["MINIO_ROOT_PASSWORD"], c.env)
 		require.Len(t, got.Warnings, c.warnings, c.env)
 	}
+}
+
+func TestSavedFiles(t *testing.T) {
+	const unset = "MINIO_ROOT_USER= MINIO_ROOT_PASSWORD= "
+	secrets := textfiletest.Variants("s3cret\n")
+	for name, text := range textfiletest.Variants("MINIO_REGION=r\nexport\tMINIO_ROOT_USER = 'a'\nMINIO_ROOT_PASSWORD_FILE=/p\n") {
+		got, err := translate("server /data", unset+"MINIO_CONFIG_ENV_FILE=/e", files{"e": text, "p": secrets[name]})
+		require.NoError(t, err, name)
+		require.Equal(t, []string{"r", "a", "s3cret"}, []string{got.Env["MINIO_REGION"], got.Env["MINIO_ROOT_USER"], got.Env["MINIO_ROOT_PASSWORD"]}, name)
+		require.Empty(t, got.Warnings, name)
+	}
+	for text, want := range map[string]string{"": "does not set", "set MINIO_ROOT_USER=a": "line 1 of /e", "minio_root_user=a": "minio_root_user"} {
+		got, err := translate("server /data", unset+"MINIO_CONFIG_ENV_FILE=/e", files{"e": text})
+		require.NoError(t, err, text)
+		require.Contains(t, strings.Join(got.Warnings, "\n"), want)
+	}
+	_, err := translate("", "MINIO_ROOT_PASSWORD_FILE=/p", files{"p": "\x00\x00\x00\x00"})
+	require.ErrorContains(t, err, "MINIO_ROOT_PASSWORD_FILE=/p: the file is damaged")
+}
+
+func TestReadEnvironment(t *testing.T) {
+	got, err := entrypoint.ReadEnvironment(entrypoint.Container{
+		Root: fstest.MapFS{"l": {Data: []byte("app=logs\n")}, "run/secrets/access_key": {Data: []byte("of another program")}},
+		Env:  map[string]string{"APUS_LIMIT_USERS_FILE": "/l", "APUS_SEED": "1", "APUS_USER": "a:b", "MINIO_ADDRESS": ":1", "APUS_PORT": "tcp://h:1"},
+	})
+	require.NoError(t, err)
+	require.Equal(t, "app=logs", got.Env["APUS_LIMIT_USERS"])
+	require.NotContains(t, got.Env, "MINIO_ROOT_USER")
+	require.Equal(t, []string{
+		"APUS_USER is ignored: apus has no such setting", "MINIO_ADDRESS is ignored: it does not apply to this command line",
+	}, got.Warnings)
+	unread := got.Unread(map[string]bool{"APUS_LIMIT_USERS": true})
+	require.Len(t, unread, 1)
+	require.Contains(t, unread[0], "APUS_SEED is ignored")
 }
 
 func TestErrors(t *testing.T) {

@@ -1,24 +1,32 @@
 package entrypoint
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
+
+	"apus/impl/lib/textfile"
 )
 
 const secretsDir = "/run/secrets"
 
 var (
 	credentialVariables = []string{"MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD", "MINIO_ACCESS_KEY", "MINIO_SECRET_KEY"}
-	// aioVariables are those of MinIO that apus aio reads itself.
-	aioVariables = slices.Concat(credentialVariables, []string{"MINIO_DEFAULT_BUCKETS", "MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"})
-	// fileVariables can be read from the file that NAME_FILE names.
-	fileVariables = slices.Concat(aioVariables, []string{"MINIO_DATA_DIR", "MINIO_API_PORT_NUMBER", "MINIO_SCHEME", "APUS_USERS"})
+	// aioVariables are those that apus aio reads itself.
+	aioVariables = slices.Concat(credentialVariables, []string{
+		"MINIO_DEFAULT_BUCKETS", "S3_BUCKETS", "MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME",
+		"APUS_USERS", "APUS_LIMIT_USERS", "APUS_CONSISTENCY", "APUS_TLS", "APUS_FAULTS", "APUS_SEED",
+	})
+	// variables are all that have an effect. Each can be read from the file that NAME_FILE names.
+	variables = slices.Concat(aioVariables, []string{
+		"MINIO_ARGS", "MINIO_VOLUMES", "MINIO_ENDPOINTS", "MINIO_ADDRESS", "MINIO_DOMAIN", "MINIO_API_CORS_ALLOW_ORIGIN",
+		"MINIO_DATA_DIR", "MINIO_API_PORT_NUMBER", "MINIO_SCHEME", "MINIO_DISTRIBUTED_MODE_ENABLED",
+	})
 	// defaultSecrets are the files that MinIO's image reads if NAME_FILE is not set.
 	defaultSecrets = map[string]string{"MINIO_ROOT_USER": secretsDir + "/access_key", "MINIO_ROOT_PASSWORD": secretsDir + "/secret_key"}
 	// satisfiedSettings ask for what apus does anyway.
@@ -31,21 +39,45 @@ func (t *translation) take(name string) string {
 	return t.out.Env[name]
 }
 
-// readVariables overrides variables with those in files. As in MinIO, an empty one is not set.
+// readVariables overrides variables with those in files.
 func (t *translation) readVariables() error {
-	for _, name := range fileVariables {
+	if err := t.readSecrets(); err != nil {
+		return err
+	}
+	file := t.take("MINIO_CONFIG_ENV_FILE")
+	if file == "" {
+		return nil
+	}
+	if err := t.readEnvFile(file); err != nil {
+		return fmt.Errorf("MINIO_CONFIG_ENV_FILE=%s: %w", file, err)
+	}
+	if err := t.readSecrets(); err != nil { // those that the file names
+		return err
+	}
+	if !t.hasCredentials() {
+		t.warn("MINIO_CONFIG_ENV_FILE=%s does not set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", file)
+	}
+	return nil
+}
+
+func (t *translation) hasCredentials() bool {
+	return slices.ContainsFunc(credentialVariables, func(name string) bool { return t.out.Env[name] != "" })
+}
+
+// useDefaultSecrets sets NAME_FILE for each of defaultSecrets that exists.
+func (t *translation) useDefaultSecrets() {
+	for name, file := range defaultSecrets {
+		if t.out.Env[name+"_FILE"] == "" && t.exists(file) {
+			t.out.Env[name+"_FILE"] = file
+		}
+	}
+}
+
+func (t *translation) readSecrets() error {
+	for _, name := range variables {
 		if err := t.readSecret(name); err != nil {
 			return err
 		}
-	}
-	if file := t.take("MINIO_CONFIG_ENV_FILE"); file != "" {
-		if err := t.readEnvFile(file); err != nil {
-			return fmt.Errorf("MINIO_CONFIG_ENV_FILE=%s: %w", file, err)
-		}
-	}
-	maps.DeleteFunc(t.out.Env, func(name, value string) bool { return strings.HasPrefix(name, "MINIO_") && value == "" })
-	if t.out.Env["MINIO_DISTRIBUTED_MODE_ENABLED"] == "yes" {
-		return fmt.Errorf("MINIO_DISTRIBUTED_MODE_ENABLED=yes: %w", errDistributed)
 	}
 	return nil
 }
@@ -53,16 +85,15 @@ func (t *translation) readVariables() error {
 // readSecret sets a variable from the file that NAME_FILE names. MinIO ignores a missing file. That
 // is an error here unless the variable is set too, because the default credentials are well known.
 func (t *translation) readSecret(name string) error {
-	given := t.take(name + "_FILE")
-	file := cmp.Or(given, defaultSecrets[name])
-	if file == "" || given == "" && !t.exists(file) {
+	file := t.take(name + "_FILE")
+	if file == "" {
 		return nil
 	}
 	if secret := path.Join(secretsDir, file); t.exists(secret) {
 		file = secret
 	}
-	text, err := fs.ReadFile(t.in.Root, t.inRoot(file))
-	switch value := strings.TrimSpace(string(text)); {
+	text, err := t.readText(file)
+	switch value := strings.TrimSpace(text); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%s_FILE=%s: %w", name, file, err)
 	case value != "":
@@ -75,26 +106,49 @@ func (t *translation) readSecret(name string) error {
 	return nil
 }
 
+func (t *translation) readText(file string) (string, error) {
+	raw, err := fs.ReadFile(t.in.Root, t.inRoot(file))
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode(string(raw))
+	if err != nil {
+		return "", fmt.Errorf("the file %w", err)
+	}
+	return text, nil
+}
+
+var variableName = regexp.MustCompile(`^\w+$`)
+
 // readEnvFile sets variables from lines of the form [export] NAME=VALUE. VALUE may be quoted.
 func (t *translation) readEnvFile(file string) error {
-	text, err := fs.ReadFile(t.in.Root, t.inRoot(file))
+	text, err := t.readText(file)
 	if err != nil {
 		return err
 	}
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		name, value, ok := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+		left, value, ok := strings.Cut(line, "=")
 		if !ok {
 			return fmt.Errorf("line %d is not NAME=VALUE", i+1)
 		}
-		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
-			value = value[1 : n-1]
+		name := strings.TrimPrefix(strings.Join(strings.Fields(left), " "), "export ")
+		if !variableName.MatchString(name) {
+			t.warn("line %d of %s is ignored: %+q is not the name of a variable", i+1, file, name)
+			continue
 		}
-		t.out.Env[strings.TrimSpace(name)] = value
+		t.out.Env[name] = unquote(strings.TrimSpace(value))
 	}
 	return nil
+}
+
+func unquote(value string) string {
+	if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
+		return value[1 : n-1]
+	}
+	return value
 }
 
 // addList repeats a flag for each item of a comma-separated variable.
@@ -104,14 +158,23 @@ func (t *translation) addList(flag, variable string) {
 	}
 }
 
+// warnOfUnusedVariables warns of the variables that neither the translation has taken nor apus aio reads.
 func (t *translation) warnOfUnusedVariables() {
 	for _, name := range slices.Sorted(maps.Keys(t.out.Env)) {
 		switch value := t.out.Env[name]; {
-		case !strings.HasPrefix(name, "MINIO_"), slices.Contains(aioVariables, name), slices.Contains(satisfiedSettings, name+"="+value):
+		case !isSetting(name), value == "", slices.Contains(aioVariables, name), slices.Contains(satisfiedSettings, name+"="+value):
 		case strings.Contains(name, "_SERVICE_"), strings.Contains(name, "_TCP"), strings.HasPrefix(value, "tcp://"):
-			// Kubernetes sets these for a service whose name begins with minio.
+			// Kubernetes sets these for a service whose name begins with minio or apus.
+		case slices.Contains(variables, name):
+			t.warn("%s is ignored: it does not apply to this command line", name)
 		default:
 			t.warnIgnored(name)
 		}
 	}
+}
+
+// isSetting reports whether a variable is meant for apus or MinIO, even if its case is wrong.
+func isSetting(name string) bool {
+	prefix, _, _ := strings.Cut(strings.ToUpper(name), "_")
+	return prefix == "APUS" || prefix == "MINIO"
 }

@@ -7,20 +7,19 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"apus/impl/lib/textfile"
 )
-
-// lineEnds converts Windows and classic Mac line endings to "\n".
-var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
-
-// byteOrderMark is the UTF-8 byte order mark that some editors write.
-const byteOrderMark = "\ufeff"
 
 // Parse parses a plan. All invalid lines are reported together, each with its number, the
 // offending word and a remedy.
 func Parse(text string) (Plan, error) {
 	var p Plan
 	var wrong []string
-	text = lineEnds.Replace(strings.TrimPrefix(text, byteOrderMark))
+	text, err := textfile.Decode(text)
+	if err != nil {
+		return nil, fmt.Errorf("plan: the file %w", err)
+	}
 	for i, line := range strings.Split(text, "\n") {
 		words, err := split(line)
 		if err == nil && len(words) == 0 {

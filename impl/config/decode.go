@@ -5,26 +5,19 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"apus/impl/lib/textfile"
 )
 
-var (
-	errUTF16 = errors.New("is UTF-16; save it as UTF-8, for example with iconv -f UTF-16 -t UTF-8")
-	errZeros = errors.New("is damaged: it contains NUL bytes, as can happen after a power failure; rewrite it or restore a backup")
-)
+var errUTF16 = errors.New("is UTF-16; save it as UTF-8, for example with iconv -f UTF-16 -t UTF-8")
 
-// decode splits a file into lines. It strips a byte-order mark, and accepts Windows and
-// classic Mac line endings.
-func decode(text string) ([]string, error) {
-	zeros := strings.Count(text, "\x00")
-	everyOther := zeros > len(text)/4 && !strings.Contains(text, "\x00\x00") // as in mostly ASCII text encoded as UTF-16
-	switch {
-	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"), everyOther:
+// decode splits a file into lines. It refuses UTF-16, because Python Swift may read the same file.
+func decode(raw string) ([]string, error) {
+	if textfile.IsUTF16(raw) {
 		return nil, errUTF16
-	case zeros > 0:
-		return nil, errZeros
 	}
-	text = strings.TrimPrefix(text, "\ufeff")
-	return strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n"), nil
+	text, err := textfile.Decode(raw)
+	return strings.Split(text, "\n"), err
 }
 
 // latin1 decodes text as Latin-1; encodeLatin1 reverses that.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"apus/impl/lib/textfile"
 )
 
 // ErrTooLarge means that a file exceeds the caller's size limit. Test for it with errors.Is.
@@ -25,4 +27,13 @@ func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("%s is %w: it has more than %d bytes", name, ErrTooLarge, limit)
 	}
 	return text, nil
+}
+
+// ReadText is like ReadFile for a file that a person may have saved; see [textfile.Normalize].
+func ReadText(fs FS, name string, limit int64) ([]byte, error) {
+	raw, err := ReadFile(fs, name, limit)
+	if err != nil {
+		return nil, err
+	}
+	return []byte(textfile.Normalize(string(raw))), nil
 }

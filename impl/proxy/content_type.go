@@ -95,7 +95,7 @@ func readMimeTypes(fsys host.FS, dir string) (mimeTypes, error) {
 }
 
 func (m mimeTypes) read(fsys host.FS, name string) error {
-	text, err := host.ReadFile(fsys, name, mimeTypesLimit)
+	text, err := host.ReadText(fsys, name, mimeTypesLimit)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ const maxPEM = 4 << 20
 func Load(h *host.Host, f Files) (*tls.Config, error) {
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12, Time: h.Clock.Now}
 	if f.CA != "" {
-		pem, err := host.ReadFile(h.FS, f.CA, maxPEM)
+		pem, err := host.ReadText(h.FS, f.CA, maxPEM)
 		if err != nil {
 			return nil, err
 		}
@@ -40,11 +40,11 @@ func Load(h *host.Host, f Files) (*tls.Config, error) {
 		return cfg, nil
 	}
 	key := cmp.Or(f.Key, f.Cert)
-	certPEM, err := host.ReadFile(h.FS, f.Cert, maxPEM)
+	certPEM, err := host.ReadText(h.FS, f.Cert, maxPEM)
 	if err != nil {
 		return nil, err
 	}
-	keyPEM, err := host.ReadFile(h.FS, key, maxPEM)
+	keyPEM, err := host.ReadText(h.FS, key, maxPEM)
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ const maxFile = 16 << 20
 // Load reads a composite builder file. An invalid file is an error of kind Corrupt.
 func Load(fs host.FS, name string) (*Composite, error) {
 	const op = "composite.Load"
-	text, err := host.ReadFile(fs, name, maxFile)
+	text, err := host.ReadText(fs, name, maxFile)
 	if err != nil {
 		return nil, swift.E(op, name, swift.Other, err)
 	}

@@ -23,6 +23,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/lib/textfile"
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/tools"
@@ -157,7 +158,12 @@ func lines(args []string, in io.Reader) iter.Seq2[string, error] {
 		if isTerminal(in) {
 			return
 		}
-		s := bufio.NewScanner(in)
+		text, err := textfile.Stream(in)
+		if err != nil {
+			yield("", err)
+			return
+		}
+		s := bufio.NewScanner(text)
 		for s.Scan() {
 			if !yield(s.Text(), nil) {
 				return

@@ -52,7 +52,7 @@ func (t *tool) load(file string, keys []string, decode func(*record) broker.Shar
 // readInput returns the content of the command's one input file, which only the first call reads.
 func (t *tool) readInput(file string) ([]byte, error) {
 	if t.input == nil {
-		text, err := host.ReadFile(t.host.FS, t.std.Abs(file), maxInputSize)
+		text, err := host.ReadText(t.host.FS, t.std.Abs(file), maxInputSize)
 		t.input = func() ([]byte, error) { return text, err }
 	}
 	return t.input()

@@ -49,7 +49,7 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 		fmt.Fprintln(std.Err, "swift-ring-builder-analyzer: error: one SCENARIO_FILE is required; -h shows its format")
 		return tools.ExitUsage
 	}
-	text, err := host.ReadFile(h.FS, std.Abs(f.Arg(0)), maxScenario)
+	text, err := host.ReadText(h.FS, std.Abs(f.Arg(0)), maxScenario)
 	if err != nil {
 		fmt.Fprintf(std.Err, "Error opening scenario %s: %v\n", f.Arg(0), err)
 		return tools.ExitError
