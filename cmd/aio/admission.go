@@ -26,7 +26,7 @@ const (
 func limitConcurrency(n int, next web.Handler) web.Handler {
 	slots := make(chan struct{}, n)
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-		if req.Path == "/healthcheck" {
+		if req.Path == "/healthcheck" && !req.ForS3() {
 			return next.Serve(ctx, req)
 		}
 		select {

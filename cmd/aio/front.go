@@ -53,13 +53,24 @@ func (f *front) wrap(h *host.Host, kind daemon.Kind, next web.Handler) web.Handl
 		}
 		if req.SignedForS3() {
 			req.Meta.AlwaysContinue = true // also when a fault or the memory limit responds in place of s3api
-		} else if strings.HasPrefix(req.Path, minioHealth) {
-			return web.Empty(http.StatusOK)
-		} else if req.Path == caCertPath && f.caCert != nil {
-			return web.Text(http.StatusOK, string(f.caCert), "application/x-pem-file")
+		}
+		if resp := f.serveRoute(req); resp != nil {
+			return resp
 		}
 		return next.Serve(ctx, req)
 	})
+}
+
+// serveRoute serves the routes that only an all-in-one cluster has. It returns nil for other requests.
+func (f *front) serveRoute(req *web.Request) *web.Response {
+	switch {
+	case req.Method != http.MethodGet && req.Method != http.MethodHead:
+	case strings.HasPrefix(req.Path, minioHealth) && !req.ForS3():
+		return web.Empty(http.StatusOK)
+	case req.Path == caCertPath && f.caCert != nil && !req.ForS3():
+		return web.Text(http.StatusOK, string(f.caCert), "application/x-pem-file")
+	}
+	return nil
 }
 
 // minioHealth is the path prefix that health checks written for MinIO request.

@@ -36,7 +36,7 @@ func (p *Player) Door(node, server string, next web.Handler) web.Handler {
 		}
 		m, ok := moment{}, false
 		if server == "proxy" {
-			if ok = !isInfoPath(req.Path); ok {
+			if ok = !isInfoPath(req.Path) || req.ForS3(); ok {
 				m = p.moment(req)
 				req.Header.Set(transIDExtraHeader, strings.TrimSuffix(m.String()+"-"+req.Header.Get(transIDExtraHeader), "-"))
 			}

@@ -62,6 +62,7 @@ type buildEnv struct {
 	newConnGrace   time.Duration
 	drainTimeout   time.Duration
 	front, between func(h *host.Host, kind Kind, next web.Handler) web.Handler // may be nil
+	outermost      []web.Filter                                                // see middleware.Env.WrapServer
 	filters        *middleware.Lifecycle                                       // of all the daemon's pipelines
 }
 

@@ -116,6 +116,9 @@ func buildServer(p *buildEnv) (worker, error) {
 	if p.front != nil {
 		handler = p.front(p.host, p.kind, handler)
 	}
+	for _, filter := range p.outermost {
+		handler = filter(handler)
+	}
 	cfg, err := serverConfig(p)
 	if err != nil {
 		return nil, err
@@ -133,7 +136,7 @@ func buildServer(p *buildEnv) (worker, error) {
 func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, web.Handler, error) {
 	env := &middleware.Env{
 		Host: p.host, Swift: p.swift, Info: middleware.NewCapabilities(), Events: p.events, Rings: p.rings, App: last.Options,
-		Lifecycle: p.filters,
+		Lifecycle: p.filters, WrapServer: func(f web.Filter) { p.outermost = append(p.outermost, f) },
 	}
 	a, err := buildApp(p, last, env.Info)
 	if err != nil {
@@ -223,7 +226,7 @@ const backendHeaders = 64
 const encryptedItemSize = 256
 
 func readPEM(h *host.Host, name string) ([]byte, error) {
-	text, err := host.ReadFile(h.FS, name, 1<<20)
+	text, err := host.ReadText(h.FS, name, 1<<20)
 	if err != nil {
 		return nil, swift.E("daemon.New", name, swift.Other, err)
 	}

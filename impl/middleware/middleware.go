@@ -29,6 +29,8 @@ type Env struct {
 	Before, After []string
 	// Lifecycle takes the work that a filter does when the daemon starts and stops.
 	Lifecycle *Lifecycle
+	// WrapServer, unless nil, registers a filter that sees each client request before the pipeline does.
+	WrapServer func(web.Filter)
 }
 
 // Rings finds rings by name: "account", "container", "object", "object-1", ….

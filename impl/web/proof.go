@@ -63,9 +63,8 @@ func (r *Request) ResolveAccount() {
 	}
 }
 
-// SignedForS3 reports whether the request claims to have an S3 signature. Its path
-// then names a bucket or key, even if it looks like a route of a filter in front of
-// s3api. Nothing is verified, so the result must never skip a restriction.
+// SignedForS3 reports whether the request claims to have an S3 signature. Nothing is verified,
+// so the result must never skip a restriction.
 func (r *Request) SignedForS3() bool {
 	if strings.HasPrefix(r.Header.Get("Authorization"), "AWS") {
 		return true

@@ -104,6 +104,7 @@ type Request struct {
 	Grant
 
 	query url.Values
+	claim *s3Claim
 }
 
 // Reader is a request body. It is io.Reader under a local name so that
@@ -256,10 +257,10 @@ func (r *Request) Swift() (version string, p swift.Path, ok bool) {
 }
 
 // API is like Swift, for requests to the client API: ok is also false if the API version is
-// not served.
+// not served, or if s3api has claimed the path as a key.
 func (r *Request) API() (p swift.Path, ok bool) {
 	version, p, ok := r.Swift()
-	return p, ok && r.ValidVersion(version)
+	return p, ok && r.ValidVersion(version) && !r.claimed()
 }
 
 var defaultAPIVersions = swift.DefaultLimits().ValidAPIVersions

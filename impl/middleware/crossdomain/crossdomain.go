@@ -29,7 +29,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	env.Info.Register("crossdomain", map[string]any{})
 	return func(next web.Handler) web.Handler {
 		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-			if req.Path == path && req.Method == http.MethodGet && !req.SignedForS3() {
+			if req.Path == path && req.Method == http.MethodGet && !req.ForS3() {
 				return web.Text(http.StatusOK, document, "application/xml")
 			}
 			return next.Serve(ctx, req)

@@ -67,6 +67,9 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if !ok || req.AuthorizeOverride || req.Source == s3Source {
 		return f.next.Serve(ctx, req)
 	}
+	if req.SignedForS3() { // the host names a bucket or the S3 endpoint
+		return f.next.Serve(ctx, req)
+	}
 	if len(parts) > 2 {
 		return web.Plain(http.StatusBadRequest, "Bad domain in host header")
 	}

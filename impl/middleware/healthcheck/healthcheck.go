@@ -27,7 +27,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 }
 
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
-	if req.Path != "/healthcheck" || req.SignedForS3() {
+	if req.Path != "/healthcheck" || req.ForS3() {
 		return f.next.Serve(ctx, req)
 	}
 	if f.disablePath != "" {

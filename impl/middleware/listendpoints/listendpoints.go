@@ -54,7 +54,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 // Serve handles requests under the configured path prefix.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	text, ok := strings.CutPrefix(req.Path, f.prefix)
-	if !ok || req.SignedForS3() {
+	if !ok || req.ForS3() {
 		return f.next.Serve(ctx, req)
 	}
 	if req.Method != http.MethodGet {

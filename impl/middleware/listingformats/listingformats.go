@@ -40,7 +40,7 @@ func New(*middleware.Env, *config.Section) (web.Filter, error) {
 
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	p, ok := req.API()
-	if !ok || p.IsObject() || req.Method != http.MethodGet && req.Method != http.MethodHead || req.SignedForS3() {
+	if !ok || p.IsObject() || req.Method != http.MethodGet && req.Method != http.MethodHead || req.ForS3() {
 		return f.next.Serve(ctx, req)
 	}
 	q := req.Query()

@@ -71,7 +71,7 @@ func New(_ *middleware.Env, opts *config.Section) (web.Filter, error) {
 // Serve handles requests under the configured path.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	first, name, _ := strings.Cut(strings.TrimPrefix(req.Path, "/"), "/")
-	if first != f.path {
+	if first != f.path || req.ForS3() {
 		return f.next.Serve(ctx, req)
 	}
 	switch {

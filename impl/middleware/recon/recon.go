@@ -67,7 +67,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 // Serve accepts any method, as upstream does.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	rest, ok := strings.CutPrefix(req.Path, "/recon/")
-	if !ok {
+	if !ok || req.ForS3() {
 		return f.next.Serve(ctx, req)
 	}
 	show := f.route(rest)

@@ -1,6 +1,78 @@
 package s3api
 
-import "strings"
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"apus/impl/client/info"
+	"apus/impl/web"
+)
+
+// claim wraps the entire pipeline, so that every filter can tell a key from a route of its own
+// with [web.Request.ForS3].
+func (f *filter) claim(pipeline web.Handler) web.Handler {
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		req.ClaimForS3(func(r *web.Request) bool { return f.namesKey(ctx, r) })
+		return pipeline.Serve(ctx, req)
+	})
+}
+
+// namesKey reports whether a path that looks like a route addresses a bucket instead. For an
+// unsigned request the bucket must exist, because a storage domain can also hold the names by
+// which load balancers and Swift clients reach the proxies.
+func (f *filter) namesKey(ctx context.Context, req *web.Request) bool {
+	if req.SignedForS3() {
+		return true
+	}
+	if hasSwiftCredentials(req) {
+		return false
+	}
+	inHost := f.hostBucket(req.Host)
+	bucket, key, err := f.target(req, inHost)
+	switch {
+	case err != nil || key == "":
+		return false
+	case inHost == "" && (req.ValidVersion(bucket) || isMinIOProbe(req)):
+		return false
+	case announces(req, "authorization"):
+		return true
+	}
+	return f.anonymousAccount != "" && f.mayExist(ctx, req, bucket)
+}
+
+// mayExist reports whether a bucket of anonymous_account exists, or cannot be looked up. It shares
+// no state with the client's request, which may not have entered the pipeline yet.
+func (f *filter) mayExist(ctx context.Context, req *web.Request, bucket string) bool {
+	client := web.NewRequest(req.Method, req.Path)
+	client.RemoteAddr, client.Meta.Log = req.RemoteAddr, req.Meta.Log
+	have := info.Container(ctx, f.next, client, f.anonymousAccount, bucket)
+	return have.OK() || have.Status >= http.StatusInternalServerError
+}
+
+// isMinIOProbe reports whether a request is one of MinIO's health checks, which must not depend on
+// whether a bucket is named minio.
+func isMinIOProbe(req *web.Request) bool {
+	probe, ok := strings.CutPrefix(req.Path, "/minio/health/")
+	return ok && isRead(req.Method) && slices.Contains([]string{"live", "ready", "cluster", "cluster/read"}, probe)
+}
+
+// hasSwiftCredentials reports whether a request, or the one that a preflight announces,
+// authenticates in one of the ways of the Swift API.
+func hasSwiftCredentials(req *web.Request) bool {
+	for _, name := range [...]string{"X-Auth-Token", "X-Storage-Token", "X-Auth-User", "X-Storage-User", "X-Container-Sync-Auth"} {
+		if req.Header.Get(name) != "" || announces(req, name) {
+			return true
+		}
+	}
+	return req.RawQuery != "" && (req.Query().Has("temp_url_sig") || req.Query().Has("swiftinfo_sig"))
+}
+
+// announces reports whether a preflight request lists a header.
+func announces(req *web.Request, header string) bool {
+	return strings.Contains(strings.ToLower(req.Header.Get("Access-Control-Request-Headers")), strings.ToLower(header))
+}
 
 // isAnonymousS3 reports whether an unsigned request belongs to the S3 API. Such a request
 // identifies neither its API nor its account, so the operator names the account in
@@ -16,11 +88,8 @@ func (c *call) outsideSwiftAPI() bool {
 		return false
 	}
 	first, _, _ := strings.Cut(strings.TrimPrefix(c.client.Path, "/"), "/")
-	switch first {
-	case "auth", "info", "healthcheck", "recon", "endpoints", "crossdomain.xml":
-		return false
-	}
-	return !c.client.ValidVersion(first)
+	isRoute := c.client.ValidVersion(first) || slices.Contains([]string{"auth", "info", "healthcheck", "recon", "endpoints", "crossdomain.xml"}, first)
+	return !isRoute || c.client.ForS3()
 }
 
 // setAnonymous marks the request as an unsigned one for anonymous_account. If an auth filter

@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"cmp"
 	"net/http"
 
 	"apus/impl/middleware/s3api/payload"
@@ -107,6 +108,8 @@ func (h *handlers) dispatch() (*web.Response, error) {
 		return nil, s3err.AccessDenied.WithReason("forbidden")
 	case sig == nil && c.isForm():
 		return h.formHandler.postObject(inHost)
+	case sig == nil && announces(c.client, "authorization") && c.client.ForS3():
+		return nil, c.preflightError()
 	case sig == nil && !c.isAnonymousS3():
 		return nil, errNotS3
 	case sig == nil:
@@ -130,7 +133,7 @@ func (h *handlers) dispatch() (*web.Response, error) {
 		return nil, err
 	}
 	c.query = c.client.Query()
-	if err := c.checkLengths(); err != nil {
+	if err := cmp.Or(c.checkLengths(), c.checkExtensions()); err != nil {
 		return nil, err
 	}
 	op, err := c.operation()

@@ -114,8 +114,8 @@ func (f *filter) originPreflight(req *web.Request) *web.Response {
 // isS3Preflight guesses whether the request that a preflight announces will have an S3
 // signature.
 func isS3Preflight(req *web.Request) bool {
-	requested := strings.ToLower(req.Header.Get("Access-Control-Request-Headers"))
-	if strings.Contains(requested, "authorization") && !strings.HasPrefix(req.Path, "/v1/") && !strings.HasPrefix(req.Path, "/v1.0/") {
+	swiftPath := strings.HasPrefix(req.Path, "/v1/") || strings.HasPrefix(req.Path, "/v1.0/")
+	if announces(req, "authorization") && (!swiftPath || req.ForS3()) {
 		return true
 	}
 	_, v2 := req.Query()["AWSAccessKeyId"]

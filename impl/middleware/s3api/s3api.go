@@ -94,6 +94,9 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler {
 		one := f
 		one.next = &listingRewriter{next}
+		if env.WrapServer != nil {
+			env.WrapServer(one.claim)
+		}
 		return &one
 	}, nil
 }
@@ -101,6 +104,9 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 // Serve handles requests with an S3 signature and passes on the rest.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if resp := f.preflight(ctx, req); resp != nil {
+		return resp
+	}
+	if resp := f.refuseOtherAPIs(req); resp != nil {
 		return resp
 	}
 	c := &call{filter: f, ctx: ctx, client: req, header: req.Header}

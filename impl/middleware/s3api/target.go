@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -13,6 +14,9 @@ import (
 func (s *settings) hostBucket(host string) string {
 	if i := strings.LastIndexByte(host, ':'); i >= 0 {
 		host = host[:i]
+	}
+	if slices.Contains(s.domains, "."+host) { // one domain may be below another
+		return ""
 	}
 	for _, d := range s.domains {
 		if bucket, ok := strings.CutSuffix(host, d); ok {

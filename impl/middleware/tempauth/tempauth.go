@@ -95,7 +95,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if f.allowOverrides && req.AuthorizeOverride || req.IsPreAuthorized() {
 		return f.next.Serve(ctx, req)
 	}
-	if strings.HasPrefix(req.Path, f.authPrefix) {
+	if strings.HasPrefix(req.Path, f.authPrefix) && !req.ForS3() {
 		return f.serveAuth(ctx, req)
 	}
 	if req.Proof != nil {
