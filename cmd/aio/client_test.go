@@ -50,6 +50,9 @@ func (c client) do(request, body string, headers ...string) response {
 	}
 	req.Host = cmp.Or(req.Header.Get("Host"), req.Host)
 	req.Header.Del("Host")
+	if req.Header.Get("Transfer-Encoding") == "chunked" {
+		req.ContentLength = -1
+	}
 	if c.key != "" {
 		const payload = "UNSIGNED-PAYLOAD"
 		req.Header.Set("X-Amz-Content-Sha256", payload)

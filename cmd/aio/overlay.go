@@ -26,11 +26,18 @@ import (
 // certificateFile holds the proxy's certificate and key. It exists only in the overlay.
 const certificateFile = "aio-proxy.pem"
 
+// idleDatabases is the number of unused databases that each server of a cluster in memory keeps
+// open. The default assumes a machine for each server, and SQLite's memory is outside the heap.
+const idleDatabases = 8
+
 // overrides returns the options that replace those in a daemon's own section.
 func (c *Config) overrides(kind daemon.Kind) map[string]string {
 	options := map[string]string{}
 	if c.Faults != "" {
 		maps.Copy(options, faultOverrides(kind, c.Nodes))
+	}
+	if c.Dir == "" && (kind == daemon.AccountServer || kind == daemon.ContainerServer) {
+		options["open_databases"] = strconv.Itoa(idleDatabases)
 	}
 	if kind != daemon.ProxyServer {
 		return options

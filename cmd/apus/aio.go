@@ -100,6 +100,14 @@ func (o *aioOptions) addFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.healthy, "healthy", false, "check whether the local cluster on --port or in DIR is ready, and exit with 1 if it is not")
 }
 
+// heapLimit returns the soft limit of the Go runtime for a cluster in memory. Without one, garbage
+// would double the memory that the stored data takes. The process may use 25% plus 256 MiB more
+// than its capacity, but the runtime does not count the program's code and SQLite's memory.
+func heapLimit(capacity int64) int64 {
+	const overhead, outsideHeap = 256 << 20, 128 << 20
+	return capacity + capacity/4 + overhead - outsideHeap
+}
+
 // runAIO runs a cluster until ctx is canceled or a daemon fails.
 func runAIO(ctx context.Context, o aioOptions, env entrypoint.Command) error {
 	read := map[string]bool{}
@@ -111,9 +119,8 @@ func runAIO(ctx context.Context, o aioOptions, env entrypoint.Command) error {
 		return usageError{err}
 	}
 	warn(env.Unread(read))
-	// Without a soft limit, uncollected garbage would double the memory that the stored data takes.
 	if o.memory && debug.SetMemoryLimit(-1) == math.MaxInt64 {
-		debug.SetMemoryLimit(o.MemoryLimit + o.MemoryLimit/4 + 256<<20)
+		debug.SetMemoryLimit(heapLimit(o.MemoryLimit))
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 	defer stop()

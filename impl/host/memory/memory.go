@@ -351,6 +351,9 @@ func (f *FS) StatFS(name string) (host.StatFS, error) {
 // Free returns the number of free bytes.
 func (f *FS) Free() int64 { return f.space.free() }
 
+// Limit returns the number of bytes that the file system can hold.
+func (f *FS) Limit() int64 { return f.space.limit }
+
 // IsMount implements host.FS. Only the root is a mount point.
 func (f *FS) IsMount(name string) (bool, error) {
 	_, err := f.Stat(name)

@@ -1,0 +1,102 @@
+package aio
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"apus/impl/host"
+	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// memoryReserve is n where writes must leave 1/n of the memory free, so that deletions still work.
+const memoryReserve = 16
+
+// rejectWhenFull responds with 507 to writes that do not fit in memory, whether that shows in their
+// length, while their body arrives, or only on the storage nodes, as with a copy.
+func (f *front) rejectWhenFull(next web.Handler) web.Handler {
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		if !addsData(req) || req.ContentLength > swift.DefaultLimits().MaxFileSize { // the proxy rejects it as too large
+			return next.Serve(ctx, req)
+		}
+		if !f.awaitSpace(ctx, max(req.ContentLength, 0)) {
+			return f.memoryFull(req)
+		}
+		body := &limitedBody{from: req.Body, fits: func(length int64) bool { return f.awaitSpace(ctx, length) }}
+		if req.ContentLength != 0 {
+			req.Body = body
+		}
+		refusals := f.refusals.Load()
+		resp := next.Serve(ctx, req)
+		if body.overflowed.Load() && !resp.OK() || resp.Status == http.StatusServiceUnavailable && f.refusals.Load() > refusals {
+			resp.Abandon()
+			return f.memoryFull(req)
+		}
+		return resp
+	})
+}
+
+// countRefusals counts the 507 responses of a storage server, which the proxy turns into 503.
+func (f *front) countRefusals(next web.Handler) web.Handler {
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		resp := next.Serve(ctx, req)
+		if resp.Status == http.StatusInsufficientStorage {
+			f.refusals.Add(1)
+		}
+		return resp
+	})
+}
+
+func addsData(req *web.Request) bool {
+	if req.Method == http.MethodPost {
+		return !req.Query().Has("delete") && !req.Query().Has("bulk-delete")
+	}
+	return req.Method == http.MethodPut || req.Method == "COPY"
+}
+
+// awaitSpace reports whether an object of the given length fits. It waits for up to a second, in which
+// the collector can delete the parts of multipart objects that were just overwritten or deleted.
+func (f *front) awaitSpace(ctx context.Context, length int64) bool {
+	need := f.memory.Limit()/memoryReserve + int64(f.storedSize(uint64(length)))
+	for range 50 {
+		if f.memory.Free() > need {
+			return true
+		}
+		if host.Sleep(ctx, 20*time.Millisecond) != nil {
+			break
+		}
+	}
+	return false
+}
+
+// memoryFull returns the 507 response, in the format of the request's API.
+func (f *front) memoryFull(req *web.Request) *web.Response {
+	why := fmt.Sprintf("The memory of this cluster is full: %d MiB, including all replicas or fragments. "+
+		"Delete some data, or raise --memory-limit (in Go, Config.MemoryLimit).", f.memory.Limit()>>20)
+	if _, isSwift := req.API(); isSwift {
+		return web.Plain(http.StatusInsufficientStorage, "%s", why)
+	}
+	full := s3err.Error{Code: "XMinioStorageFull", Status: http.StatusInsufficientStorage, Message: why}
+	return full.Response(req.Meta.TxnID)
+}
+
+// limitedBody fails once the data that it has read does not fit in memory.
+type limitedBody struct {
+	from       io.Reader
+	fits       func(length int64) bool
+	overflowed atomic.Bool
+}
+
+func (b *limitedBody) Read(p []byte) (int, error) {
+	n, err := b.from.Read(p)
+	if b.overflowed.Load() || n > 0 && !b.fits(int64(n)) {
+		b.overflowed.Store(true)
+		return 0, swift.E("aio.upload", "", swift.TooLarge, host.ErrNoSpace)
+	}
+	return n, err
+}
