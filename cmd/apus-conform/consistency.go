@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"apus/cmd/internal/terminal"
 	"apus/conformance/consistency"
 )
 
@@ -66,7 +67,7 @@ func runConsistency(ctx context.Context, o consistency.Options, out string) (int
 	if err != nil {
 		return exitCannotRun, err
 	}
-	fmt.Print(report)
+	fmt.Fprint(terminal.Safe(os.Stdout), report)
 	if err := report.Save(out); err != nil {
 		return exitCannotRun, fmt.Errorf("--out is %q: %w; give a writable directory", out, err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"apus/cmd/internal/terminal"
 	"apus/conformance/diff"
 	"apus/conformance/target"
 )
@@ -108,7 +109,7 @@ func runDiff(ctx context.Context, o diffOptions) (int, error) {
 		if o.asJSON {
 			print = f.JSON
 		}
-		_ = print(os.Stdout)
+		_ = print(terminal.Safe(os.Stdout))
 	}
 	stats, findings, err := diff.Run(ctx, make(o.a), make(o.b), o.run)
 	if !o.quiet {
@@ -131,7 +132,7 @@ func printDiff(o diffOptions, stats diff.Stats, findings []*diff.Finding, took t
 		return json.NewEncoder(os.Stdout).Encode(stats)
 	}
 	for _, f := range findings {
-		fmt.Printf("%6d sequences: %s\n", f.Count, f.Key)
+		fmt.Fprintf(terminal.Safe(os.Stdout), "%6d sequences: %s\n", f.Count, f.Key)
 	}
 	fmt.Printf("explained: %s\n", formatCounts(stats.Explained))
 	fmt.Printf("features:  %s\n", formatCounts(stats.Features))

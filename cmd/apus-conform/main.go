@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"apus/cmd/internal/terminal"
 	"apus/cmd/manual"
 	"apus/cmd/version"
 	"apus/conformance/api"
@@ -44,7 +45,7 @@ func main() {
 	defer stop()
 	code := 0
 	if err := command(&code).ExecuteContext(ctx); err != nil {
-		fmt.Fprintln(os.Stderr, "apus-conform:", err)
+		fmt.Fprintln(terminal.Safe(os.Stderr), "apus-conform:", err)
 		code = exitCannotRun
 	}
 	os.Exit(code)
@@ -144,7 +145,7 @@ func (o options) runAndReport(endpoint string, run func(suite.Options) ([]suite.
 	if o.asJSON {
 		print = report.JSON
 	}
-	if err := print(os.Stdout, results); err != nil {
+	if err := print(terminal.Safe(os.Stdout), results); err != nil {
 		return exitCannotRun, err
 	}
 	if runErr != nil { // an incomplete run is not a success

@@ -14,12 +14,16 @@ import (
 	"os/signal"
 	"runtime"
 	"syscall"
+
+	"apus/cmd/internal/terminal"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	err := newCommand(scenarios()).ExecuteContext(ctx)
+	root := newCommand(scenarios())
+	root.SetOut(terminal.Safe(os.Stdout))
+	err := root.ExecuteContext(ctx)
 	switch {
 	case errors.Is(err, errFound):
 		os.Exit(1)
@@ -27,7 +31,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "apus-sim: interrupted")
 		os.Exit(2)
 	case err != nil:
-		fmt.Fprintln(os.Stderr, "apus-sim:", err)
+		fmt.Fprintln(terminal.Safe(os.Stderr), "apus-sim:", err)
 		os.Exit(2)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"apus/cmd/aio"
 	"apus/cmd/entrypoint"
+	"apus/cmd/internal/terminal"
 	"apus/cmd/version"
 )
 
@@ -58,7 +59,7 @@ func thisProcess(args []string) entrypoint.Container {
 
 func warn(warnings []string) {
 	for _, warning := range warnings {
-		fmt.Fprintln(os.Stderr, "apus: warning:", warning)
+		fmt.Fprintln(terminal.Safe(os.Stderr), "apus: warning:", warning)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"apus/cmd/internal/group"
+	"apus/cmd/internal/terminal"
 	"apus/cmd/manual"
 	"apus/cmd/version"
 	"apus/impl/daemon"
@@ -64,7 +65,7 @@ func main() {
 		os.Exit(int(code))
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "apus:", err)
+		fmt.Fprintln(terminal.Safe(os.Stderr), "apus:", err)
 		os.Exit(exitCode(err))
 	}
 	os.Exit(exitOK)

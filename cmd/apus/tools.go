@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"apus/cmd/internal/terminal"
 	"apus/impl/host"
 	"apus/impl/host/real"
 	"apus/impl/telemetry/logs"
@@ -157,8 +158,8 @@ func toolCommand(t tool) *cobra.Command {
 			}
 			defer out.Close()
 			h := real.New("localhost", out.Logger(t.name))
-			text := &errorTrackingWriter{Writer: safeOutput(os.Stdout)}
-			std := tools.Std{Dir: dir, In: os.Stdin, Out: text, Err: safeOutput(os.Stderr), SwitchUser: becomeDatabaseOwner}
+			text := &errorTrackingWriter{Writer: terminal.Safe(os.Stdout)}
+			std := tools.Std{Dir: dir, In: os.Stdin, Out: text, Err: terminal.Safe(os.Stderr), SwitchUser: becomeDatabaseOwner}
 			if code := t.run(cmd.Context(), h, args, std); code != 0 {
 				return silentExit(code)
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"html"
 	"maps"
 	"os"
 	"path/filepath"
@@ -122,7 +123,9 @@ func (r *Report) Save(dir string) error {
 			rows = max(rows, ops[i].ClientId+1)
 		}
 	}
-	m := model
+	m := model // porcupine inserts the descriptions of states and the metadata into the page as markup
+	m.DescribeState = func(s any) string { return html.EscapeString(model.DescribeState(s)) }
+	m.DescribeOperationMetadata = func(op any) string { return html.EscapeString(model.DescribeOperationMetadata(op)) }
 	m.Partition = func([]porcupine.Operation) [][]porcupine.Operation { return shown }
 	_, info := porcupine.CheckOperationsVerbose(m, nil, 5*time.Second)
 	return porcupine.VisualizePath(m, info, filepath.Join(dir, "history.html"))

@@ -32,7 +32,7 @@ func (s *Server) checkSyncTo(req *web.Request) *web.Response {
 		return nil
 	}
 	if _, reason := s.syncTo.realms.Known().Target(values[0], s.syncTo.hosts); reason != "" {
-		return web.Text(http.StatusBadRequest, reason, "text/html; charset=UTF-8")
+		return web.Escaped(http.StatusBadRequest, reason)
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func (s *Server) putShards(ctx context.Context, req *web.Request, c writeRequest
 	defer leave()
 	ranges, err := replication.ParseShardRanges(body)
 	if err != nil {
-		return web.Text(http.StatusBadRequest, "Invalid body: "+err.Error(), "text/html; charset=UTF-8")
+		return web.Escaped(http.StatusBadRequest, "Invalid body: "+err.Error())
 	}
 	b, meta := s.container(c.Target), server.Collect(req, "container", s.savedHeaders, c.at)
 	created, err := s.ensure(ctx, req, b, c)

@@ -282,7 +282,7 @@ func (c *call) resolve(m method) *web.Response {
 		return web.Plain(http.StatusBadRequest, "Invalid path: %s", swift.QuotePath(c.Path))
 	}
 	if err := name.CheckReserved(true); err != nil {
-		return web.HTML(http.StatusBadRequest, err.Error())
+		return web.Escaped(http.StatusBadRequest, err.Error())
 	}
 	if c.time, err = c.timestamp(m.write); err != nil {
 		return web.Plain(http.StatusBadRequest, "%v", err)

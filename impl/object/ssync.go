@@ -49,7 +49,7 @@ func (c *call) ssync(ctx context.Context) *web.Response {
 	}
 	index := c.Header.Get(swift.BackendSsyncFragIndex)
 	if _, err := strconv.Atoi(strings.TrimSpace(index)); index != "" && err != nil {
-		return web.HTML(http.StatusBadRequest, "Invalid X-Backend-Ssync-Frag-Index '"+index+"'")
+		return web.Escaped(http.StatusBadRequest, "Invalid X-Backend-Ssync-Frag-Index '"+index+"'")
 	}
 	r := &ssync.Receiver{
 		Device: c.dev, Policy: c.policy, Partition: c.part, NextPartPower: c.nextPower, FragIndex: index,

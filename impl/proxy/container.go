@@ -168,7 +168,7 @@ func (c *call) prepareWrite() *web.Response {
 		}
 		clean, err := c.req.CleanACL(name, v[0])
 		if err != nil {
-			return web.HTML(http.StatusBadRequest, err.Error())
+			return web.Escaped(http.StatusBadRequest, err.Error())
 		}
 		h.Set(name, clean)
 	}

@@ -124,8 +124,10 @@ func clientResponse(a fanout.Result) *web.Response {
 	switch {
 	case deleted && a.Status == http.StatusNotFound:
 		resp = web.HTML(a.Status, "") // the header suffices
+	case a.Status/100 == 4 && len(a.Body) > 0 && strings.HasPrefix(a.Header.Get("Content-Type"), "text/plain"):
+		resp = web.Escaped(a.Status, string(a.Body)) // Swift responds with HTML, regardless of the server's Content-Type
 	case a.Status/100 == 4 && len(a.Body) > 0:
-		resp = web.HTML(a.Status, string(a.Body)) // regardless of the server's Content-Type
+		resp = web.HTML(a.Status, string(a.Body))
 	case a.Status == http.StatusCreated:
 		resp = web.Text(a.Status, "", "text/html; charset=UTF-8")
 	default:

@@ -57,7 +57,7 @@ func (c *call) checkListing(limit int) *web.Response {
 // errors reach clients as HTML.
 func (c *call) checkAccountListing() *web.Response {
 	if name := notUTF8(c.req.Query(), "prefix", "delimiter", "reverse", "limit", "marker", "end_marker"); name != "" {
-		return web.HTML(http.StatusBadRequest, fmt.Sprintf("%q parameter not valid UTF-8", name))
+		return web.Escaped(http.StatusBadRequest, fmt.Sprintf("%q parameter not valid UTF-8", name))
 	}
 	return c.checkListing(c.swift.Limits.AccountListingLimit)
 }

@@ -172,7 +172,7 @@ func (s *Server) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return methodNotAllowed(verbs)
 	}
 	if err := p.CheckReserved(false); err != nil {
-		return web.HTML(http.StatusBadRequest, err.Error())
+		return web.Escaped(http.StatusBadRequest, err.Error())
 	}
 	if req.Authorize != nil {
 		switch denial := req.Authorize(ctx, req); {

@@ -53,7 +53,7 @@ func NewResponse(status int) *Response {
 // NoStorage returns a 507 response that names the device.
 func NoStorage(device string) *Response {
 	r := NewResponse(http.StatusInsufficientStorage)
-	text := strings.Replace(standardText(http.StatusInsufficientStorage), unknownDrive, device, 1)
+	text := strings.Replace(standardText(http.StatusInsufficientStorage), unknownDrive, markupEscaper.Replace(device), 1)
 	r.Body, r.ContentLength = Bytes(text), int64(len(text))
 	return r
 }
@@ -77,9 +77,14 @@ func Plain(status int, format string, args ...any) *Response {
 	return Text(status, fmt.Sprintf(format, args...), "text/plain")
 }
 
-// HTML returns a response that labels arbitrary text as text/html, which is Swift's default
-// content type.
+// HTML returns a response of type text/html, which is Swift's default content type. body is
+// markup; use [Escaped] if any part of it comes from a request or from stored data.
 func HTML(status int, body string) *Response { return Text(status, body, htmlType) }
+
+// Escaped is like HTML, but a browser shows text literally. Quotes are unchanged, as in Swift's messages.
+func Escaped(status int, text string) *Response { return HTML(status, markupEscaper.Replace(text)) }
+
+var markupEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
 // Empty returns a response with no body and Content-Length 0.
 func Empty(status int) *Response {

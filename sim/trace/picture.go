@@ -3,6 +3,7 @@ package trace
 import (
 	"bytes"
 	"fmt"
+	"html"
 	"time"
 
 	"apus/faults/plan"
@@ -25,9 +26,24 @@ func RenderPicture(p check.Picture, faults plan.Plan) (Picture, error) {
 		})
 	}
 	p.Info.AddAnnotations(notes)
+	m := p.Model
+	m.DescribeState, m.DescribeOperationMetadata = escaped(m.DescribeState), escaped(m.DescribeOperationMetadata)
 	var page bytes.Buffer
-	if err := porcupine.Visualize(p.Model, p.Info, &page); err != nil {
+	if err := porcupine.Visualize(m, p.Info, &page); err != nil {
 		return Picture{}, fmt.Errorf("visualizing the history of %s: %w", p.Path, err)
 	}
 	return Picture{p.Path, page.String()}, nil
+}
+
+// escaped wraps a function whose result porcupine inserts into the page as markup.
+func escaped(describe func(any) string) func(any) string {
+	return func(v any) string {
+		switch {
+		case describe != nil:
+			return html.EscapeString(describe(v))
+		case v != nil:
+			return html.EscapeString(fmt.Sprint(v))
+		}
+		return ""
+	}
 }

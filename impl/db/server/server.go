@@ -156,7 +156,7 @@ func Split(req *web.Request, minParts, maxParts int) (Target, *web.Response) {
 	copy(all[:], parts)
 	t := Target{all[0], all[1], all[2], all[3], all[4]}
 	if err := (swift.Path{Account: t.Account, Container: t.Container, Object: t.Object}).CheckReserved(true); err != nil {
-		return t, web.HTML(http.StatusBadRequest, err.Error())
+		return t, web.Escaped(http.StatusBadRequest, err.Error())
 	}
 	return t, nil
 }

@@ -22,7 +22,7 @@ func (u *upload) response() *web.Response {
 		target = redirect + "&"
 	}
 	target += "status=" + strconv.Itoa(u.status) + "&message=" + swift.QuotePath(u.message)
-	body := `<html><body><p><a href="` + target + `">Click to continue...</a></p></body></html>`
+	body := `<html><body><p><a href="` + attributeEscaper.Replace(target) + `">Click to continue...</a></p></body></html>`
 	resp := web.Text(http.StatusSeeOther, body, "")
 	resp.Header = http.Header{"Location": {target}}
 	return u.withCORS(resp)
@@ -59,3 +59,6 @@ func title(s string) string {
 		return unicode.ToLower(r)
 	}, s)
 }
+
+// attributeEscaper leaves ampersands as they are, because the link has the same text as the Location header.
+var attributeEscaper = strings.NewReplacer(`"`, "&quot;", "<", "&lt;", ">", "&gt;")

@@ -64,7 +64,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	}
 	version, path, problem := parse(text)
 	if problem != "" {
-		return web.HTML(http.StatusBadRequest, problem)
+		return web.Escaped(http.StatusBadRequest, problem)
 	}
 	name, headers := "account", map[string]string{}
 	switch {

@@ -23,7 +23,7 @@ func (f *filter) deleteAsync(ctx context.Context, req *web.Request) *web.Respons
 	_, path, _ := req.Swift()
 	list, failure := f.loadForDelete(ctx, req, "/"+path.Container+"/"+path.Object, true)
 	if failure != nil {
-		resp := web.HTML(failure.status, failure.reason)
+		resp := web.Escaped(failure.status, failure.reason)
 		if failure.status == http.StatusUnauthorized {
 			resp.Header.Set("Www-Authenticate", `Swift realm="unknown"`)
 		}
@@ -31,7 +31,7 @@ func (f *filter) deleteAsync(ctx context.Context, req *web.Request) *web.Respons
 	}
 	container, objects, problem := asyncDeleteTargets(list)
 	if problem != "" {
-		return web.HTML(http.StatusBadRequest, problem)
+		return web.Escaped(http.StatusBadRequest, problem)
 	}
 	if len(objects) == 0 {
 		return f.next.Serve(ctx, req)

@@ -65,7 +65,7 @@ func invalidManifestResponse(err error) *web.Response {
 	case errors.As(err, &many):
 		return web.HTML(http.StatusRequestEntityTooLarge, many.Error())
 	}
-	return web.HTML(http.StatusBadRequest, err.Error())
+	return web.Escaped(http.StatusBadRequest, err.Error())
 }
 
 // upload is a manifest PUT in progress.

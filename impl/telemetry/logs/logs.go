@@ -135,10 +135,16 @@ func (h *Handler) appendLine(b []byte, r slog.Record) []byte {
 	return shorten(b, h.max)
 }
 
-// appendEscaped appends text with control characters escaped.
+// appendEscaped appends text with control characters escaped, including the C1 controls that terminals obey.
 func appendEscaped(b []byte, text string) []byte {
-	for i := range len(text) {
-		if c := text[i]; c < ' ' || c == 0x7f {
+	for i := 0; i < len(text); i++ {
+		c := text[i]
+		isC1 := c == 0xc2 && i+1 < len(text) && text[i+1]&0xe0 == 0x80 // U+0080 to U+009F in UTF-8
+		if isC1 {
+			i++
+			c = text[i]
+		}
+		if c < ' ' || c == 0x7f || isC1 {
 			b = append(b, '#', '0'+c>>6, '0'+c>>3&7, '0'+c&7)
 		} else {
 			b = append(b, c)

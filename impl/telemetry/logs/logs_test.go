@@ -148,6 +148,7 @@ func TestLines(t *testing.T) {
 		{"transaction", "", "s: m (txn: tx1)", func(l *slog.Logger) { l.With("txn", "tx1").Info("m") }},
 		{"transaction of the record", "", "s: m a=b (txn: tx1)", func(l *slog.Logger) { l.Info("m", "txn", "tx1", "a", "b") }},
 		{"transaction that is there", "", "s: PUT tx1", func(l *slog.Logger) { l.With("txn", "tx1").Info("PUT tx1") }},
+		{"C1 controls", "", "s: #2332J ¢ś", func(l *slog.Logger) { l.Info("\u009b2J ¢ś") }},
 		{"control characters", "", "s: a#012b#033[0m", func(l *slog.Logger) { l.Info("a\nb\x1b[0m") }},
 		{"values", "", `s: m a="b c" e="" n=1 d=1.5s err="x\ny"`, func(l *slog.Logger) {
 			l.Info("m", "a", "b c", "e", "", "n", 1, "d", 1500*time.Millisecond, "err", errors.New("x\ny"))

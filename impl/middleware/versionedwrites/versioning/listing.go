@@ -113,7 +113,7 @@ func (f *filter) listVersions(ctx context.Context, req *web.Request, resp *web.R
 	clientQuery := req.Query()
 	q, older, problem := versionsRange(clientQuery)
 	if problem != "" {
-		return web.HTML(http.StatusBadRequest, problem)
+		return web.Escaped(http.StatusBadRequest, problem)
 	}
 	p.older = older
 	var versions []entry
