@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/host"
+	"apus/impl/lib/textfile/textfiletest"
 	"apus/impl/web"
 )
 
@@ -61,5 +62,13 @@ func TestMimeTypesPrecedence(t *testing.T) {
 	require.NoError(t, err)
 	for name, want := range map[string]string{"a.txt": "a/system", "a.one": "a/own", "a.two": "a/apache", "a.html": "text/html"} {
 		require.Equal(t, want, m.guess(name), name)
+	}
+}
+
+func TestSavedMimeTypes(t *testing.T) {
+	for name, text := range textfiletest.Variants("a/first one\na/second two\n") {
+		m, err := readMimeTypes(textFS{texts: texts{"/x/mime.types": text}}, "/x")
+		require.NoError(t, err, name)
+		require.Equal(t, []string{"a/first", "a/second"}, []string{m.guess("a.one"), m.guess("a.two")}, name)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/host/real"
+	"apus/impl/lib/textfile/textfiletest"
 	"apus/impl/ring/builder"
 	"apus/impl/tools"
 )
@@ -100,4 +101,11 @@ func TestInvalidScenario(t *testing.T) {
 	code, _, errOut := call(t, t.TempDir(), head+`[[["remove", 7]]]}`)
 	require.Equal(t, tools.ExitError, code)
 	require.Contains(t, errOut, "round 1, command 1")
+}
+
+func TestSavedScenario(t *testing.T) {
+	for name, text := range textfiletest.Variants(head + rounds) {
+		code, _, errOut := call(t, t.TempDir(), text, "--check")
+		require.Zero(t, code, "%s: %s", name, errOut)
+	}
 }
