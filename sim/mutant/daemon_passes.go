@@ -27,8 +27,8 @@ func daemonPassBugs() []Mutant {
 				"impl/client/memcache/get.go",
 				"\t\tdefer func() { n.reading <- struct{}{} }()\n" +
 					"\t\truntime.Gosched() // give other callers a chance to join\n" +
-					"\t\treturn c.exchange(ctx, n, func(cn *conn) error { return get(cn, n.seal(b)) })\n",
-				"		runtime.Gosched() // give other callers a chance to join\n		err := c.exchange(ctx, n, func(cn *conn) error { return get(cn, n.seal(b)) })\n		if err == nil {\n			n.reading <- struct{}{}\n		}\n		return err\n",
+					"\t\treturn c.exchange(ctx, n, true, func(cn *conn) error { return get(cn, n.seal(b)) })\n",
+				"		runtime.Gosched() // give other callers a chance to join\n		err := c.exchange(ctx, n, true, func(cn *conn) error { return get(cn, n.seal(b)) })\n		if err == nil {\n			n.reading <- struct{}{}\n		}\n		return err\n",
 			}},
 		}, {
 			Name: "segments-orphaned", Bug: "a large object's manifest is deleted before its segments, which are orphaned if the client disconnects",

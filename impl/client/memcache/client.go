@@ -1,7 +1,6 @@
 package memcache
 
 import (
-	"bufio"
 	"context"
 	"crypto/md5"
 	"crypto/tls"
@@ -16,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/event"
@@ -45,8 +45,8 @@ type ClientConfig struct {
 	MaxConns                               int // per server; default 2
 	Tries                                  int // servers tried per key; default 3
 	// A server with more than ErrorLimit errors (default 10; negative: none) within
-	// ErrorInterval (default 60 s) is error-limited for that interval. A negative interval
-	// disables error limiting.
+	// ErrorInterval (default 60 s) is error-limited for that interval, or until it responds
+	// to a probe. A negative interval disables error limiting.
 	ErrorLimit    int
 	ErrorInterval time.Duration
 	// TLS, if not nil, enables TLS. Each server's certificate must match its configured name
@@ -99,6 +99,7 @@ type Client struct {
 	points []point // by hash
 	watch  host.Stopwatch
 	nodes  map[string]*node
+	probes sync.WaitGroup
 }
 
 type point struct {
@@ -112,17 +113,14 @@ type node struct {
 	name, addr string
 	slots      chan *conn
 	reading    chan struct{} // semaphore for in-flight get batches
+	failures   atomic.Int64  // of connections; each makes the older ones suspect
 	mu         struct {
 		sync.Mutex
 		errors       []time.Duration // times of recent errors, relative to the client's start
 		limitedUntil time.Duration
+		probe        *probe // in progress, or nil
 		open         *batch // gets that have not been sent yet
 	}
-}
-
-type conn struct {
-	net.Conn
-	rd *bufio.Reader
 }
 
 // NewClient returns a Client that connects on first use.
@@ -253,7 +251,7 @@ func (c *Client) Incr(ctx context.Context, key string, delta int64, ttl time.Dur
 	defer c.emitTiming(verb, rateIncr, host.StartStopwatch())
 	var value int64
 	hash := c.wireKey(key)
-	err := c.do(ctx, "incr", hash, func(cn *conn) (err error) {
+	err := c.do(ctx, verbIncr, hash, func(cn *conn) (err error) {
 		value, err = incr(cn, hash, delta, c.expiry(ttl))
 		return err
 	})
@@ -272,8 +270,9 @@ func (c *Client) expiry(ttl time.Duration) int64 {
 	return int64(ttl / time.Second)
 }
 
-// Close closes the idle connections.
+// Close waits for probes, and closes the idle connections.
 func (c *Client) Close() {
+	c.probes.Wait()
 	for _, n := range c.nodes {
 		for range c.cfg.MaxConns {
 			select {
@@ -288,6 +287,9 @@ func (c *Client) Close() {
 	}
 }
 
+// verbIncr names the only operation that must not be repeated.
+const verbIncr = "incr"
+
 var errPool = errors.New("timed out waiting for a free connection")
 
 var errNoServer = errors.New("no memcached server responded")
@@ -295,10 +297,10 @@ var errNoServer = errors.New("no memcached server responded")
 // do runs an exchange on each of the key's servers in turn until it succeeds.
 func (c *Client) do(ctx context.Context, verb, hash string, exchange func(*conn) error) error {
 	for _, n := range c.order(hash) {
-		if n.limited(c.watch.Elapsed()) {
+		if c.limited(n) {
 			continue
 		}
-		err := c.trackErrors(ctx, n, verb, func() error { return c.exchange(ctx, n, exchange) })
+		err := c.trackErrors(ctx, n, verb, func() error { return c.exchange(ctx, n, verb != verbIncr, exchange) })
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -318,39 +320,18 @@ func (c *Client) trackErrors(ctx context.Context, n *node, verb string, exchange
 	}
 	c.cfg.Log.Error("memcached failed", "server", n.name, "verb", verb, "err", err)
 	c.cfg.Events.EmitTiming(event.Timing{Name: "memcached." + verb + "." + errorKind(err) + ".timing", Duration: watch.Elapsed()})
-	n.recordError(c.watch.Elapsed(), c.cfg.ErrorLimit, c.cfg.ErrorInterval)
+	if !errors.Is(err, errStale) {
+		n.recordError(c.watch.Elapsed(), c.cfg.ErrorLimit, c.cfg.ErrorInterval)
+	}
 	return err
 }
 
 // errorKind returns the name of a failure in metrics.
 func errorKind(err error) string {
-	var ne net.Error
-	if errors.As(err, &ne) && ne.Timeout() || errors.Is(err, errPool) {
+	if timedOut(err) || errors.Is(err, errPool) {
 		return "timeout"
 	}
 	return "conn_err"
-}
-
-func (c *Client) exchange(ctx context.Context, n *node, exchange func(*conn) error) error {
-	cn, err := acquire(ctx, n.slots, c.cfg.PoolTimeout)
-	if err != nil {
-		return err
-	}
-	defer func() { n.slots <- cn }() // a nil connection after a failure
-	if cn == nil {
-		if cn, err = c.dial(ctx, n.addr); err != nil {
-			return err
-		}
-	}
-	err = cn.SetDeadline(host.Deadline(c.cfg.IOTimeout))
-	if err == nil {
-		err = exchange(cn)
-	}
-	if err != nil {
-		_ = cn.Close()
-		cn = nil
-	}
-	return err
 }
 
 // acquire takes a slot, waiting up to timeout for one to become free.
@@ -369,50 +350,6 @@ func acquire[T any](ctx context.Context, slots <-chan T, timeout time.Duration) 
 		return slot, errPool
 	case <-ctx.Done():
 		return slot, ctx.Err()
-	}
-}
-
-func (c *Client) dial(ctx context.Context, addr string) (*conn, error) {
-	nc, err := c.connect(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
-	if c.cfg.TLS != nil {
-		server, _, _ := net.SplitHostPort(addr) // withPort guarantees host:port
-		if nc, err = c.secure(ctx, nc, server); err != nil {
-			return nil, err
-		}
-	}
-	return &conn{nc, bufio.NewReader(nc)}, nil
-}
-
-func (c *Client) connect(ctx context.Context, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.ConnectTimeout)
-	defer cancel()
-	return c.net.Dial(ctx, addr)
-}
-
-func (n *node) limited(now time.Duration) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return now < n.mu.limitedUntil
-}
-
-func (n *node) recordError(now time.Duration, limit int, interval time.Duration) {
-	if interval < 0 {
-		return
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	recent := n.mu.errors[:0]
-	for _, at := range n.mu.errors {
-		if at > now-interval {
-			recent = append(recent, at)
-		}
-	}
-	n.mu.errors = append(recent, now)
-	if len(n.mu.errors) > limit {
-		n.mu.limitedUntil = now + interval
 	}
 }
 

@@ -227,7 +227,7 @@ func TestFailingServers(t *testing.T) {
 		}
 		start = time.Now()
 		c.Get(ctx, "k")
-		if d := time.Since(start); d != 0 {
+		if d := time.Since(start); d != probeWait {
 			t.Errorf("servers are not error-limited after 11 errors; Get took %v", d)
 		}
 		s[order[0].addr].down = false

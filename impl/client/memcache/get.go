@@ -78,9 +78,8 @@ func (c *Client) GetEach(ctx context.Context, keys ...string) [][]byte {
 // nextGroup splits off the lookups that have the same next server, and returns that server
 // too. Lookups with no server left are dropped.
 func (c *Client) nextGroup(lookups []*lookup) (n *node, now, later []*lookup) {
-	elapsed := c.watch.Elapsed()
 	for _, a := range lookups {
-		for len(a.nodes) > 0 && a.nodes[0].limited(elapsed) {
+		for len(a.nodes) > 0 && c.limited(a.nodes[0]) {
 			a.nodes = a.nodes[1:]
 		}
 		switch {
@@ -114,7 +113,7 @@ func (c *Client) read(ctx context.Context, n *node, lookups []*lookup) error {
 		}
 		defer func() { n.reading <- struct{}{} }()
 		runtime.Gosched() // give other callers a chance to join
-		return c.exchange(ctx, n, func(cn *conn) error { return get(cn, n.seal(b)) })
+		return c.exchange(ctx, n, true, func(cn *conn) error { return get(cn, n.seal(b)) })
 	})
 	n.seal(b)
 	close(b.done)

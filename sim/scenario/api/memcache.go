@@ -25,7 +25,7 @@ const (
 	cachedContainers = 6
 	cachedPause      = 500 * time.Millisecond // between requests of a client
 	// memcacheErrorLimit is the number of errors within a minute after which a proxy stops
-	// using a memcached for a minute.
+	// using a memcached for a minute, or until it responds to a probe.
 	memcacheErrorLimit = 10
 	concurrentReaders  = 10
 	readerStagger      = 200 * time.Microsecond // between the concurrent readers
