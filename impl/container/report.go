@@ -75,16 +75,15 @@ func (s *Server) updateAccounts(ctx context.Context, req *web.Request, t server.
 // updateAccount sends one account update and returns the response status, or 0 if there was no
 // response.
 func (s *Server) updateAccount(ctx context.Context, r *backend.Request) int {
-	resp, err := s.accounts.Do(ctx, r)
+	status, err := s.accounts.DoUnlessHung(ctx, r)
 	if err != nil {
 		s.Host.Log.Error("Account update failed, will be tried again later", "node", r.Addr, "path", r.Path, "error", err.Error())
 		return 0
 	}
-	resp.Discard()
-	if !resp.OK() && resp.Status != http.StatusNotFound {
-		s.Host.Log.Error("Account update failed, will be tried again later", "node", r.Addr, "path", r.Path, "status", resp.Status)
+	if status/100 != 2 && status != http.StatusNotFound {
+		s.Host.Log.Error("Account update failed, will be tried again later", "node", r.Addr, "path", r.Path, "status", status)
 	}
-	return resp.Status
+	return status
 }
 
 func orDash(s string) string {

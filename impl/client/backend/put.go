@@ -97,11 +97,7 @@ func (c *Client) BeginPut(ctx context.Context, req *Request, events chan<- *Put)
 // connection.
 func (c *Client) StartPut(ctx context.Context, req *Request) (*Put, *web.Response, error) {
 	p := c.BeginPut(ctx, req, make(chan *Put, 3))
-	select {
-	case <-p.continued:
-	case <-p.done:
-	}
-	if p.Continued() {
+	if p.AwaitContinue() {
 		return p, nil, nil
 	}
 	p.Abort()
@@ -256,6 +252,15 @@ func (p *Put) complete() bool {
 		}
 	}
 	return closed(p.wrote) && p.sentAll
+}
+
+// AwaitContinue waits for the node's first response or a failure, and returns Continued.
+func (p *Put) AwaitContinue() bool {
+	select {
+	case <-p.continued:
+	case <-p.done:
+	}
+	return p.Continued()
 }
 
 // Continued reports whether the node has requested the body with 100 Continue.

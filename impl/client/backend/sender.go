@@ -11,10 +11,7 @@ func (p *Put) startSender() {
 // send is the goroutine that writes the queue to the node.
 func (p *Put) send() {
 	defer close(p.sender)
-	select {
-	case <-p.continued:
-	case <-p.done:
-	}
+	p.AwaitContinue()
 	for !p.Done() {
 		select {
 		case c, ok := <-p.queue:
