@@ -176,7 +176,7 @@ func (c *call) sendToAll(nodes *fanout.Nodes, p swift.Path, method string, heade
 // bestResponse sends a request without a streamed body to all replicas and returns the best
 // response.
 func (c *call) bestResponse(r fanout.EachRequest, overrides map[int]int) *web.Response {
-	r.TxnID = c.req.Meta.TxnID
+	r.TxnID, r.Overrides = c.req.Meta.TxnID, overrides
 	responses := c.fan.Each(c.ctx, r)
 	a := fanout.Best(responses, swift.WriteQuorum(len(responses)), overrides)
 	if a.Status == http.StatusServiceUnavailable {

@@ -375,10 +375,18 @@ func (c *call) sendRow(t target, containers *ring.Ring, to swift.Path) bool {
 	for _, d := range containers.Primaries(part) {
 		assignContainerUpdate(h, d, part, t.container)
 	}
-	r := &fanout.GetRequest{Method: quorum.MethodSendRow, Entity: c.path.String(), Nodes: c.objectNodes(t, fanout.Reading), TxnID: c.req.Meta.TxnID}
+	r := &fanout.GetRequest{Method: quorum.MethodSendRow, Entity: c.path.String(), Nodes: c.objectNodes(t, fanout.Reading).Primaries(), TxnID: c.req.Meta.TxnID}
 	var rows []string
-	for node, ok := r.Nodes.Next(); ok && !node.Handoff && !quorum.RowIsStable(rows); node, ok = r.Nodes.Next() {
-		if resp := c.fan.RequestNode(c.ctx, r, node, h); resp != nil {
+	s := c.fan.Search(c.ctx, r)
+	defer s.Close()
+	for more := true; more && !quorum.RowIsStable(rows); {
+		if s.Wants(1, r.Nodes.Replicas()) {
+			if node, ok := r.Nodes.Next(); ok {
+				s.Begin(node, h)
+			}
+		}
+		var resp *web.Response
+		if _, resp, more = s.Await(false); resp != nil {
 			resp.Discard()
 			rows = append(rows, resp.Header[quorum.RowsHeader]...)
 		}

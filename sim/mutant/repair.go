@@ -97,7 +97,7 @@ func repairBugs() []Mutant {
 		foundByBackend("objects", "old-metadata-misread", "metadata written by a Python 2 server is decoded as if Python 3 had written it (#2012531)", "copies/lost",
 			Edit{"impl/storage/diskfile/metadata.go", "	py3 := strings.Contains(string(b[:min(len(b), 32)]), \"_codecs\\nencode\")\n", "	const py3 = true\n"}),
 		short(foundBy("majority-down", "handoffs-deny-containers", "responses from handoffs that never had a container are counted, and it is reported as missing while two of its nodes are down", "model/missing",
-			Edit{"impl/proxy/fanout/each.go", "\t\tif a != nil && conclusive(a.Node.Handoff, a.Status, a.Header) {", "		if a != nil {"})),
+			Edit{"impl/proxy/fanout/each.go", "a.result != nil && conclusive(a.result.Node.Handoff, a.result.Status, a.result.Header) {", "a.result != nil {"})),
 		foundBy("majority-down", "failed-report-forgotten", "the container-updater does not retry a failed account update until the container changes", "healed totals/container",
 			Edit{"impl/container/updater/updater.go", "	if !info.Unreported() {\n", "\tif known {\n\t\ts.markUpToDate(version)\n\t}\n\tif !info.Unreported() {\n"}),
 		foundBy("aborted-downloads", "search-begun-anew", "a download whose node fails resumes from an object that has replaced the original", "founding",

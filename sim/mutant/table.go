@@ -46,8 +46,8 @@ func leakBugs() []Mutant {
 			Scenario: "linearizability", Property: "no leak",
 			Edits: []Edit{{
 				"impl/proxy/fanout/get.go",
-				"\t\t\tif resp := responses[i]; resp != nil {\n\t\t\t\tdiscardUnused(resp)\n\t\t\t}\n\t\t\tcancel()\n",
-				"			_ = cancel\n",
+				"\t\tif resp != nil && i != chosen {\n\t\t\tdiscardUnused(resp)\n\t\t}\n",
+				"		_, _ = i, resp\n",
 			}},
 		},
 	}

@@ -75,7 +75,7 @@ func (g *Group) Add(h *host.Host, kind daemon.Kind, conf string) (*daemon.Daemon
 
 // Start runs the daemons until ctx is canceled or one of them fails. Storage servers start
 // first: if a proxy found the servers of its own node closed while they replay their
-// write-ahead logs, it would error-limit them for error_suppression_interval.
+// write-ahead logs, its first requests would fail.
 func (g *Group) Start(ctx context.Context) {
 	g.errs, g.ctx = errgroup.WithContext(ctx)
 	for _, d := range g.Daemons {

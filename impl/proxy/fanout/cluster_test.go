@@ -44,10 +44,30 @@ type storage struct {
 	cut    int                                                      // PUTs with a truncated body
 	seen   []*http.Request
 	stop   func()
+	// resumed is set while the server is paused.
+	resumed chan struct{}
+}
+
+// pause makes the server accept connections but handle no request, like a stopped process.
+func (s *storage) pause() (resume func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	resumed := make(chan struct{})
+	s.resumed = resumed
+	return func() { close(resumed) }
 }
 
 func (s *storage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
+	if resumed := s.resumed; resumed != nil {
+		s.mu.Unlock()
+		<-resumed
+		s.mu.Lock()
+	}
+	if r.Method == http.MethodOptions {
+		s.mu.Unlock()
+		return
+	}
 	s.seen = append(s.seen, r)
 	script := s.script
 	s.mu.Unlock()
@@ -105,7 +125,7 @@ func run(t *testing.T, f func(t *testing.T, w *cluster)) {
 			}
 		}()
 		f(t, w)
-		time.Sleep(4 * time.Second)
+		time.Sleep(w.f.cfg.NodeTimeout + 4*time.Second) // for stragglers and idle connections
 		synctest.Wait()
 		require.Empty(t, w.net.Open(), "connections open")
 		for _, stack := range bodies.Open() {

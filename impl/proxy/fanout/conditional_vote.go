@@ -8,10 +8,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
-	"time"
 
 	"apus/impl/client/backend"
-	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 )
@@ -76,63 +74,35 @@ type voteReply struct {
 	unsupported bool
 }
 
-// recipients returns the nodes with the IDs in to, or all nodes if to is nil. In the latter
-// case error-limited nodes are omitted if the others form a majority.
-func (c *conditional) recipients(to []int) (nodes []*Node) {
-	for _, n := range c.nodes {
-		if to == nil && (c.includeLimited || !c.f.limiter.limited(n, c.r.Method)) || slices.Contains(to, n.ID) {
-			nodes = append(nodes, n)
-		}
-	}
-	if to == nil && len(nodes) < swift.Majority(len(c.nodes)) {
-		return c.nodes
-	}
-	return nodes
-}
-
 // collectVotes sends a VOTE request to the nodes concurrently, to all of them if to is nil.
 // Once a majority has responded, it waits PostQuorumTimeout for the rest. It returns nil if
 // the client disconnects.
 func (c *conditional) collectVotes(op caspaxos.Op, to []int, fill func(*caspaxos.Request)) *caspaxos.Votes {
 	v := &caspaxos.Votes{Ring: c.r.Ring.Info().Version, Responses: map[int]caspaxos.Response{}}
-	shared, keep, cancel := c.f.detach(c.ctx)
+	p := phase[voteReply]{first: len(c.nodes), method: c.r.Method, writes: true, all: to != nil || c.includeLimited}
+	requests, now := map[*Node]*caspaxos.Request{}, c.r.Now()
 	for _, n := range c.nodes {
-		v.IDs = append(v.IDs, n.ID)
-	}
-	nodes, now := c.recipients(to), c.r.Now()
-	replies, pending := make(chan voteReply, len(nodes)), len(nodes)
-	left := newCountdown(len(nodes), cancel)
-	for _, n := range nodes {
-		req := caspaxos.Request{Op: op, Device: n.ID, Power: c.r.Ring.PartPower()}
+		if v.IDs = append(v.IDs, n.ID); to != nil && !slices.Contains(to, n.ID) {
+			continue
+		}
+		p.nodes, requests[n] = append(p.nodes, n), &caspaxos.Request{Op: op, Device: n.ID, Power: c.r.Ring.PartPower()}
 		if fill != nil {
-			fill(&req)
+			fill(requests[n])
 		}
-		c.f.background.Go(func() {
-			defer left.done()
-			replies <- c.requestVote(shared, n, &req, now)
-		})
 	}
-	var late <-chan time.Time
-	for ; pending > 0; pending-- {
-		if late == nil && len(v.Responses) >= swift.Majority(len(c.nodes)) {
-			t := time.NewTimer(c.f.cfg.PostQuorumTimeout)
-			defer t.Stop()
-			late = t.C
-		}
-		select {
-		case r := <-replies:
-			if r.received {
+	p.request = func(ctx context.Context, n *Node) *voteReply { return new(c.requestVote(ctx, n, requests[n], now)) }
+	p.evaluate = func(replies []*voteReply) progress {
+		for _, r := range replies {
+			if r != nil && r.received {
 				v.Responses[r.id] = r.vote
 			}
-			c.unsupported = c.unsupported || r.unsupported
-			continue
-		case <-late:
-		case <-c.ctx.Done():
-			return nil
+			c.unsupported = c.unsupported || r != nil && r.unsupported
 		}
-		break
+		return sufficientIf(len(v.Responses) >= swift.Majority(len(c.nodes)))
 	}
-	keep()
+	if gather(c.ctx, c.f, p); c.ctx.Err() != nil {
+		return nil
+	}
 	return v
 }
 
@@ -142,7 +112,7 @@ func (c *conditional) requestVote(ctx context.Context, n *Node, req *caspaxos.Re
 	if err != nil {
 		return voteReply{id: n.ID}
 	}
-	sw := host.StartStopwatch()
+	sw := c.f.startRequest(n, c.r.Method)
 	resp, err := c.f.client.Do(ctx, &backend.Request{
 		Method: caspaxos.MethodVote, Addr: n.addr, Path: c.iter.path(n, c.r.Entity), Header: c.voteHeader(now),
 		Body: bytes.NewReader(body), ContentLength: int64(len(body)),

@@ -97,6 +97,7 @@ func (c *conditional) stage(to []int) (a Result, done bool, err error) {
 	if c.upload = u; u.encoder == nil {
 		u.encoder = &replicaEncoder{r: c.r, needed: swift.Majority(n), mime: backend.MIMEBody{Boundary: rand.Text()}}
 	}
+	u.Require(c.needed(), true)
 	for i, node := range c.nodes {
 		if !slices.Contains(to, node.ID) {
 			continue
@@ -209,9 +210,7 @@ func (c *conditional) finishPut(votes *caspaxos.Votes, voters caspaxos.Config, a
 		return nil
 	}
 	seen := 0
-	var late <-chan time.Time
-	for {
-		p.reap(nil)
+	count := func() {
 		for ; seen < len(p.results); seen++ {
 			a := &p.results[seen]
 			o.add(a, isVoter(votes, &voters, a.Node.ID))
@@ -219,25 +218,13 @@ func (c *conditional) finishPut(votes *caspaxos.Votes, voters caspaxos.Config, a
 				good.Header = StoredHeader(p.encoder.ETag(), p.results)
 			}
 		}
-		if len(p.live) == 0 {
-			break
-		}
-		if late == nil && o.voters >= swift.Majority(len(voters.Members)) {
-			t := time.NewTimer(c.f.cfg.PostQuorumTimeout)
-			defer t.Stop()
-			late = t.C
-		}
-		select {
-		case <-p.events:
-			continue
-		case <-late:
-		case <-c.ctx.Done():
-			return clientGoneError(c.ctx)
-		}
-		break
 	}
+	err = p.Await(nil, func() bool {
+		count()
+		return len(p.live) == 0
+	}, func() bool { return o.voters >= swift.Majority(len(voters.Members)) })
 	o.unknown += notified - seen
-	return nil
+	return err
 }
 
 func (c *conditional) delete(votes *caspaxos.Votes, voters caspaxos.Config, at swift.Timestamp, proposer string, o *tally) error {

@@ -5,10 +5,8 @@ import (
 	"context"
 	"net/http"
 	"sync/atomic"
-	"time"
 
 	"apus/impl/client/backend"
-	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -28,6 +26,8 @@ type EachRequest struct {
 	// Extra is the number of Headers, at the end, that are for the handoffs of write affinity. They are
 	// sent after the first response to the others, unless that is 403.
 	Extra int
+	// Overrides is that of Best, with which the caller evaluates the results.
+	Overrides map[int]int
 	// Stable, if not nil, replaces the quorum after which the remaining requests get PostQuorumTimeout.
 	Stable func([]Result) bool
 	TxnID  string
@@ -52,79 +52,119 @@ func (f *Fanout) Each(ctx context.Context, r EachRequest) []Result {
 	if ctx.Err() != nil {
 		return pad(nil, r.Count)
 	}
-	shared, cancel := context.WithCancel(f.baseCtx)
-	results := make(chan *Result, len(r.Headers))
-	pending := len(r.Headers)
-	f.background.Add(pending)
-	left := newCountdown(pending, cancel)
+	e := &each{f: f, r: &r, arrivals: make(chan eachArrival, len(r.Headers)+r.Nodes.Replicas()), placed: make([]bool, len(r.Headers))}
 	var first *firstResponse
 	if r.Extra > 0 {
 		first = &firstResponse{known: make(chan struct{})}
 	}
 	for i, h := range r.Headers {
-		go func() {
-			defer f.background.Done()
-			defer left.done()
-			results <- first.send(&r, i, func() *Result { return f.tryNodes(shared, &r, h) })
-		}()
+		e.start(i, func() *Result { return first.send(&r, i, func() *Result { return f.tryNodes(&r, h) }) })
 	}
-	responses := make([]Result, 0, r.Count)
-	take := func(a *Result) {
-		pending--
-		if a != nil && conclusive(a.Node.Handoff, a.Status, a.Header) {
-			responses = append(responses, *a)
-		}
-	}
-	for pending > 0 && (r.Stable == nil && !HaveQuorum(responses, swift.WriteQuorum(r.Count)) || r.Stable != nil && !r.Stable(responses)) {
+	e.await(ctx)
+	return pad(e.results, r.Count)
+}
+
+// each is the state of one call of Each.
+type each struct {
+	f        *Fanout
+	r        *EachRequest
+	arrivals chan eachArrival
+	pending  int
+	placed   []bool // by header: a primary has responded to it, or has been recalled for it
+	results  []Result
+}
+
+type eachArrival struct {
+	header int
+	result *Result // nil if no node has responded
+}
+
+func (e *each) start(header int, request func() *Result) {
+	e.pending++
+	e.f.background.Go(func() { e.arrivals <- eachArrival{header, request()} })
+}
+
+func (e *each) await(ctx context.Context) {
+	wait := patience{f: e.f}
+	defer wait.stop()
+	for enough := false; e.pending > 0 || !enough && e.recall(); {
 		select {
-		case a := <-results:
-			take(a)
-		case <-ctx.Done():
-			return pad(responses, r.Count)
-		}
-	}
-	if pending > 0 {
-		late := time.NewTimer(f.cfg.PostQuorumTimeout)
-		defer late.Stop()
-		for open := true; open && pending > 0; {
-			select {
-			case a := <-results:
-				take(a)
-			case <-late.C:
-				rare.AnswerLate.Hit()
-				open = false
+		case a := <-e.arrivals:
+			if e.pending--; a.result != nil && conclusive(a.result.Node.Handoff, a.result.Status, a.result.Header) {
+				e.results = append(e.results, *a.result)
+				e.placed[a.header] = e.placed[a.header] || !a.result.Node.Handoff
 			}
+			enough = enough || e.enough()
+		case <-wait.expired(sufficientIf(enough)):
+			if enough {
+				rare.AnswerLate.Hit()
+				return
+			}
+			e.recall()
+		case <-ctx.Done():
+			return
 		}
 	}
-	return pad(responses, r.Count)
+}
+
+func (e *each) enough() bool {
+	if e.r.Stable != nil {
+		return e.r.Stable(e.results)
+	}
+	return Best(e.results, swift.WriteQuorum(e.r.Count), e.r.Overrides).Status != http.StatusServiceUnavailable
+}
+
+// recall sends the request to the primaries that it has passed over, and reports whether there were any.
+// Handoffs would not help: they lack what the request changes.
+func (e *each) recall() (recalled bool) {
+	for i, h := range e.r.Headers {
+		if e.placed[i] {
+			continue
+		}
+		node := e.r.Nodes.recall()
+		if node == nil {
+			break
+		}
+		e.placed[i], recalled = true, true
+		e.start(i, func() *Result { return e.f.tryNode(e.r, node, h) })
+	}
+	return recalled
 }
 
 // tryNodes tries nodes in turn until one responds. It returns nil if none does.
-func (f *Fanout) tryNodes(ctx context.Context, r *EachRequest, h http.Header) *Result {
-	for node, ok := r.Nodes.Next(); ok && ctx.Err() == nil; node, ok = r.Nodes.Next() {
-		sw := host.StartStopwatch()
-		req := &backend.Request{
-			Method: r.Method, Addr: node.addr, Path: r.Nodes.path(node, r.Entity), RawQuery: r.RawQuery, Header: h,
+func (f *Fanout) tryNodes(r *EachRequest, h http.Header) *Result {
+	for node, ok := r.Nodes.Next(); ok && f.baseCtx.Err() == nil; node, ok = r.Nodes.Next() {
+		if a := f.tryNode(r, node, h); a != nil {
+			return a
 		}
-		if len(r.Body) > 0 {
-			req.Body, req.ContentLength = bytes.NewReader(r.Body), int64(len(r.Body))
-		}
-		resp, err := f.client.Do(ctx, req)
-		var body []byte
-		if err == nil {
-			body, err = resp.ReadAll(maxResultBody)
-		}
-		if err != nil {
-			f.recordFailure(node, r.Method, r.Entity, r.TxnID, sw, err)
-			continue
-		}
-		f.recordTiming(node, sw)
-		if r.stored != nil && resp.Header.Get(swift.BackendStored) != "" {
-			r.stored.Store(true)
-		}
-		if f.recordResponse(node, r.Method, r.Entity, r.TxnID, sw, resp) {
-			return &Result{Status: resp.Status, Header: resp.Header, Body: body, Node: node}
-		}
+	}
+	return nil
+}
+
+// tryNode returns nil if the node fails.
+func (f *Fanout) tryNode(r *EachRequest, node *Node, h http.Header) *Result {
+	sw := f.startRequest(node, r.Method)
+	req := &backend.Request{
+		Method: r.Method, Addr: node.addr, Path: r.Nodes.path(node, r.Entity), RawQuery: r.RawQuery, Header: h,
+	}
+	if len(r.Body) > 0 {
+		req.Body, req.ContentLength = bytes.NewReader(r.Body), int64(len(r.Body))
+	}
+	resp, err := f.client.Do(f.baseCtx, req)
+	var body []byte
+	if err == nil {
+		body, err = resp.ReadAll(maxResultBody)
+	}
+	if err != nil {
+		f.recordFailure(node, r.Method, r.Entity, r.TxnID, sw, err)
+		return nil
+	}
+	f.recordTiming(node, sw)
+	if r.stored != nil && resp.Header.Get(swift.BackendStored) != "" {
+		r.stored.Store(true)
+	}
+	if f.recordResponse(node, r.Method, r.Entity, r.TxnID, sw, resp) {
+		return &Result{Status: resp.Status, Header: resp.Header, Body: body, Node: node}
 	}
 	return nil
 }

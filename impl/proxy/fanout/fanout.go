@@ -5,6 +5,19 @@
 // Pure functions (quorum.go, selector.go) choose the nodes, the quorum and the response for
 // the client. The rest of the package performs the I/O.
 //
+// # Failure detection
+//
+// A node with too many errors is error-limited (limiter.go), and requests avoid it. That changes
+// the order of the nodes (nodes.go) but excludes none that is needed. A read asks an avoided
+// primary after the others and before any handoff. A write passes over it only while the other
+// primaries are a quorum, and recalls it as soon as another node fails or is slow. One request
+// per second treats the node as healthy, and any success ends the limit.
+//
+// No phase of a request waits longer than PostQuorumTimeout once enough nodes have responded
+// (wait.go, and uploads.go for bodies). Until then, a node that takes that long is hedged: the
+// next node gets the request too. Being slow is no error. The request goes on as a straggler,
+// and counts against its node only if it exceeds the node timeout.
+//
 // # Ownership
 //
 // A fan-out finishes everything it started before it returns, with two exceptions. A returned
@@ -39,7 +52,7 @@ type Config struct {
 	ClientChunkSize        int           // of a PUT's body; default 64 KiB
 	InlinePut              int           // PUT bodies up to this size are sent with the headers; default none
 	SuppressionLimit       int           // errors tolerated before a node is error-limited; default 10, negative: none
-	SuppressionInterval    time.Duration // how long a node stays error-limited; default 60 s
+	SuppressionInterval    time.Duration // how long a node stays error-limited at most; default 60 s
 	// Timed is set if any Preferences sort by timing.
 	Timed        bool
 	TimingExpiry time.Duration // how long a measured response time is valid; default 300 s
@@ -136,6 +149,12 @@ func (a *Result) get(name string) string {
 	return a.Header.Get(name)
 }
 
+// startRequest notes that a request to a node starts, and returns its stopwatch.
+func (f *Fanout) startRequest(node *Node, method string) host.Stopwatch {
+	f.limiter.recordRequest(node, method)
+	return host.StartStopwatch()
+}
+
 // recordTiming records a node's response time if nodes are sorted by timing.
 func (f *Fanout) recordTiming(node *Node, sw host.Stopwatch) {
 	if f.cfg.Timed {
@@ -149,7 +168,7 @@ func (f *Fanout) recordFailure(node *Node, method, path, txn string, sw host.Sto
 		Node: node.key, Method: method, Path: path, TxnID: txn, Err: err, Duration: sw.Elapsed(),
 	})
 	if !errors.Is(err, context.Canceled) && swift.KindOf(err) == swift.Unavailable {
-		f.limiter.recordError(event.NodeError{Node: node.key, Method: method, Path: path, TxnID: txn, Reason: err.Error()}, sw)
+		f.limiter.recordError(event.NodeError{Node: node.key, Method: method, Path: path, TxnID: txn, Reason: err.Error()}, sw, sw.Elapsed() < minHedgeDelay)
 	}
 }
 
@@ -165,10 +184,10 @@ func (f *Fanout) recordResponse(node *Node, method, path, txn string, sw host.St
 		return false
 	case status >= 500:
 		reason := strconv.Itoa(status) + " " + http.StatusText(status)
-		f.limiter.recordError(event.NodeError{Node: node.key, Method: method, Path: path, TxnID: txn, Reason: reason}, sw)
+		f.limiter.recordError(event.NodeError{Node: node.key, Method: method, Path: path, TxnID: txn, Reason: reason}, sw, false)
 		return false
 	}
-	f.limiter.recordSuccess(node)
+	f.limiter.recordSuccess(node, method)
 	return true
 }
 

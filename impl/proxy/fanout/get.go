@@ -3,14 +3,15 @@ package fanout
 import (
 	"context"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 
 	"apus/impl/client/backend"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -60,14 +61,10 @@ func (f *Fanout) Get(ctx context.Context, r GetRequest) *web.Response {
 	if r.Server == ServerObject && r.Method == http.MethodGet {
 		r.Header = WithCopyID(r.Header)
 	}
-	prefs := r.Nodes.opts.Preferences
-	g := &getter{f: f, r: r, ctx: ctx, selector: newSelector(r.Server, r.Newest, r.Nodes.Replicas(), prefs.Missing())}
-	find, hedged := g.find, prefs != nil && prefs.Concurrent && r.Nodes.Replicas() > 1
-	switch {
-	case r.Newest:
+	g := &getter{f: f, r: r, ctx: ctx, selector: newSelector(r.Server, r.Newest, r.Nodes.Replicas(), r.Nodes.opts.Preferences.Missing())}
+	find := g.find
+	if r.Newest {
 		find = g.findNewest
-	case hedged:
-		find = g.findHedged
 	}
 	resp, node := find(r.Header)
 	if resp == nil {
@@ -79,7 +76,7 @@ func (f *Fanout) Get(ctx context.Context, r GetRequest) *web.Response {
 		return resp
 	}
 	if g.selector.object {
-		if r.Newest || hedged { // the other nodes have been queried too
+		if r.Newest { // the other nodes have been queried too
 			g.r.Nodes = r.Nodes.without(node)
 		}
 		resp.Body = g.resuming(resp, node)
@@ -122,11 +119,6 @@ func (a *Result) ErrorResponse() *web.Response {
 	return resp
 }
 
-// request sends the request to one node. It returns nil if there is no response.
-func (g *getter) request(ctx context.Context, node *Node, h http.Header) *web.Response {
-	return g.f.RequestNode(ctx, &g.r, node, h)
-}
-
 // RequestNode sends the request with header h to one node. It returns nil if there is no
 // response. The caller owns the response.
 func (f *Fanout) RequestNode(ctx context.Context, r *GetRequest, node *Node, h http.Header) *web.Response {
@@ -134,7 +126,7 @@ func (f *Fanout) RequestNode(ctx context.Context, r *GetRequest, node *Node, h h
 	if r.Server == ServerObject && !r.Newest {
 		timeout = f.cfg.RecoverableNodeTimeout
 	}
-	sw := host.StartStopwatch()
+	sw := f.startRequest(node, r.Method)
 	resp, err := f.client.Do(ctx, &backend.Request{
 		Method: r.Method, Addr: node.addr, Path: r.Nodes.path(node, r.Entity),
 		RawQuery: r.RawQuery, Header: h, NodeTimeout: timeout, InFlight: node.load,
@@ -156,59 +148,64 @@ func (f *Fanout) RecordBodyError(r *GetRequest, node *Node, sw host.Stopwatch, e
 	}, sw)
 }
 
-// find tries nodes in turn until one is a usable source. The caller owns the response.
+// find asks nodes in turn until one is a usable source. The caller owns the response.
 func (g *getter) find(h http.Header) (*web.Response, *Node) {
-	for node, ok := g.r.Nodes.Next(); ok && g.ctx.Err() == nil; node, ok = g.r.Nodes.Next() {
-		resp := g.request(g.ctx, node, h)
-		if resp == nil {
-			continue
+	s, replicas, missing := g.f.Search(g.ctx, &g.r), g.r.Nodes.Replicas(), 0
+	defer s.Close()
+	for h = maps.Clone(h); ; {
+		if s.Wants(1, replicas-1) {
+			if node, ok := g.r.Nodes.Next(); ok {
+				s.Begin(node, h)
+			}
 		}
-		if g.selector.classify(node, resp.Status, resp.Header) == source {
+		node, resp, ok := s.Await(missing >= swift.Majority(replicas) && !g.selector.resuming)
+		switch {
+		case !ok:
+			return nil, nil
+		case resp == nil:
+			continue
+		case g.selector.classify(node, resp.Status, resp.Header) == source:
+			g.r.Nodes.putBack(s.Pending()) // the body may resume there
 			return resp, node
+		case !node.Handoff && resp.Status/100 == 4:
+			missing++
 		}
 		resp.Discard()
 	}
-	return nil, nil
 }
 
-// findNewest queries all nodes concurrently. Each response is discarded by the goroutine that
-// opened it unless it is the chosen one.
+// findNewest asks all nodes at once, and returns the newest source.
 func (g *getter) findNewest(h http.Header) (*web.Response, *Node) {
-	var nodes []*Node
-	for node, ok := g.r.Nodes.Next(); ok; node, ok = g.r.Nodes.Next() {
-		nodes = append(nodes, node)
+	r, nodes := g.r, g.r.Nodes.all()
+	responses := g.f.readAll(g.ctx, r, maps.Clone(h), nodes, swift.Majority(r.Nodes.Replicas()))
+	chosen := g.choose(nodes, responses)
+	for i, resp := range responses {
+		if resp != nil && i != chosen {
+			discardUnused(resp)
+		}
 	}
-	responses := make([]*web.Response, len(nodes))
-	cancels := make([]context.CancelFunc, len(nodes))
-	var responded, finished sync.WaitGroup
-	chosen, decided := -1, make(chan struct{})
-	for i, node := range nodes {
-		responded.Add(1)
-		ctx, cancel := context.WithCancel(g.ctx)
-		cancels[i] = cancel
-		finished.Go(func() {
-			responses[i] = g.request(ctx, node, h)
-			responded.Done()
-			<-decided
-			if i == chosen {
-				return
-			}
-			if resp := responses[i]; resp != nil {
-				discardUnused(resp)
-			}
-			cancel()
-		})
-	}
-	responded.Wait()
-	chosen = g.choose(nodes, responses)
-	close(decided)
-	finished.Wait()
 	if chosen < 0 {
 		return nil, nil
 	}
-	resp := responses[chosen]
-	resp.Body = &cancelBody{resp.Body, cancels[chosen]}
-	return resp, nodes[chosen]
+	return responses[chosen], nodes[chosen]
+}
+
+// readAll sends r with header h to all nodes, of which it needs some number of primaries. The caller
+// owns the responses.
+func (f *Fanout) readAll(ctx context.Context, r GetRequest, h http.Header, nodes []*Node, needed int) []*web.Response {
+	return gather(ctx, f, phase[web.Response]{
+		nodes: nodes, first: len(nodes), method: r.Method,
+		request: func(ctx context.Context, node *Node) *web.Response { return f.RequestNode(ctx, &r, node, h) },
+		evaluate: func(responses []*web.Response) progress {
+			switch source, tombstone := newestData(responses); {
+			case countResponding(nodes, responses) < needed:
+				return insufficient
+			case source < 0 && tombstone.IsZero():
+				return doubtful
+			}
+			return sufficient
+		},
+	})
 }
 
 // discardUnused releases a response that was not chosen. It drains only small bodies.

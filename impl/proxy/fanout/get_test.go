@@ -364,26 +364,6 @@ func TestLargeUploadDoesNotErrorLimit(t *testing.T) {
 	})
 }
 
-func TestErrorLimit(t *testing.T) {
-	run(t, func(t *testing.T, w *cluster) {
-		w.nodes[0].script = status(507)
-		w.nodes[1].script, w.nodes[2].script = status(404), status(404)
-		for range 5 {
-			w.get(nil).Discard()
-		}
-		require.Equal(t, 1, w.nodes[0].requests(), "a 507 error-limits the node immediately")
-		time.Sleep(time.Minute)
-		w.get(nil).Discard()
-		require.Equal(t, 2, w.nodes[0].requests(), "the node is tried again after the interval")
-
-		w.nodes[1].script = status(503)
-		for range 30 {
-			w.get(nil).Discard()
-		}
-		require.Equal(t, 6+11, w.nodes[1].requests(), "eleven errors limit a node")
-	})
-}
-
 // One resource that a node cannot serve, such as a very slow listing, does not error-limit the
 // node, however often or concurrently it is requested.
 func TestErrorLimitIgnoresSingleResource(t *testing.T) {
@@ -404,6 +384,7 @@ func TestErrorLimitIgnoresSingleResource(t *testing.T) {
 				clients.Go(func() { require.Equal(t, 503, get("/a/heavy")) })
 			}
 			for range 12 {
+				require.False(t, w.limited(0, "GET"))
 				require.Equal(t, 200, get("/a/light"))
 				time.Sleep(5 * time.Second)
 			}
@@ -414,7 +395,7 @@ func TestErrorLimitIgnoresSingleResource(t *testing.T) {
 			clients.Go(func() { require.Equal(t, 503, get(fmt.Sprint("/", i, "/heavy"))) })
 		}
 		clients.Wait()
-		require.Equal(t, 503, get("/a/light"), "concurrent errors for eleven resources limit the node")
+		require.True(t, w.limited(0, "GET"), "concurrent errors for eleven resources limit the node")
 	})
 }
 

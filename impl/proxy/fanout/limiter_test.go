@@ -18,7 +18,7 @@ func TestErrorPathsAreBounded(t *testing.T) {
 	l := newLimiter(1<<30, time.Minute, nil)
 	const many = 5 * maxErrorPaths
 	for i := range many {
-		l.recordError(event.NodeError{Node: "n", Path: fmt.Sprint("/a/c/", i)}, host.StartStopwatch())
+		l.recordError(event.NodeError{Node: "n", Path: fmt.Sprint("/a/c/", i)}, host.StartStopwatch(), false)
 	}
 	c := l.mu.nodes[limitKey{node: "n"}]
 	require.Equal(t, many, c.errors)

@@ -25,22 +25,12 @@ func (f *Fanout) getMajority(ctx context.Context, r GetRequest) *web.Response {
 		delete(h, name)
 	}
 	h.Set(swift.BackendOpenExpired, "true")
-	var nodes []*Node
-	for node, ok := r.Nodes.Next(); ok; node, ok = r.Nodes.Next() {
-		nodes = append(nodes, node)
-	}
+	nodes := r.Nodes.all()
 	needed := swift.Majority(r.Nodes.Replicas())
 	if r.WriteQuorum > 0 {
 		needed = max(needed, r.Nodes.Replicas()-r.WriteQuorum+1)
 	}
-	responses, cancels := gather(ctx, f.cfg.PostQuorumTimeout, nodes, len(nodes),
-		func(ctx context.Context, node *Node) *web.Response { return f.RequestNode(ctx, &r, node, h) },
-		func(responses []*web.Response) progress {
-			if source, tombstone := newestData(responses); countResponding(nodes, responses) >= needed && (source >= 0 || !tombstone.IsZero()) {
-				return waitBriefly
-			}
-			return waitForAll
-		})
+	responses := f.readAll(ctx, r, h, nodes, needed)
 	source, tombstone := newestData(responses)
 	var resp *web.Response
 	switch {
@@ -50,7 +40,6 @@ func (f *Fanout) getMajority(ctx context.Context, r GetRequest) *web.Response {
 		resp = notFoundSince(tombstone)
 	default:
 		resp = responses[source]
-		resp.Body = &cancelBody{resp.Body, cancels[source]}
 		if r.Method == http.MethodGet && r.Server == ServerObject {
 			g := &getter{f: f, r: r, ctx: ctx}
 			g.r.Header, g.r.Nodes = h, r.Nodes.without(nodes[source])
@@ -61,7 +50,6 @@ func (f *Fanout) getMajority(ctx context.Context, r GetRequest) *web.Response {
 	for i, unused := range responses {
 		if unused != nil && i != source {
 			discardUnused(unused)
-			cancels[i]()
 		}
 	}
 	if source >= 0 && r.Method == http.MethodHead {
@@ -82,11 +70,21 @@ func hasObject(resp *web.Response) bool {
 	return resp != nil && (resp.OK() || resp.Status == http.StatusRequestedRangeNotSatisfiable)
 }
 
+func reportsState(resp *web.Response) bool {
+	switch resp.Status {
+	case http.StatusNotFound:
+		return true
+	case http.StatusNotModified, http.StatusPreconditionFailed:
+		return !sourceTimestamp(resp.Header).IsZero()
+	}
+	return hasObject(resp)
+}
+
 // countResponding counts the primaries that reported their state.
 func countResponding(nodes []*Node, responses []*web.Response) int {
 	n := 0
 	for i, resp := range responses {
-		if !nodes[i].Handoff && (hasObject(resp) || resp != nil && resp.Status == http.StatusNotFound) {
+		if !nodes[i].Handoff && resp != nil && reportsState(resp) {
 			n++
 		}
 	}

@@ -44,7 +44,7 @@ type NodeOptions struct {
 	Purpose     Purpose
 	// Replication selects the nodes' replication network addresses.
 	Replication bool
-	// Voters lists the IDs of devices that are used even if they are error-limited.
+	// Voters lists the IDs of devices that are not avoided even if they are error-limited.
 	Voters []int
 	// Log, if not nil, receives a warning for each handoff beyond the number that a request
 	// normally may try.
@@ -52,9 +52,9 @@ type NodeOptions struct {
 }
 
 // Nodes iterates over the nodes of one partition for one request: primaries in order of
-// preference, then handoffs, omitting error-limited nodes. It stops after the number of nodes
-// that the request may try; a node that became error-limited during its request is not
-// counted. It is safe for concurrent use.
+// preference, then handoffs. It puts off avoided nodes as the package documentation describes. It
+// stops after the number of nodes that the request may try, plus as many that are error-limited.
+// It is safe for concurrent use.
 type Nodes struct {
 	// Server is the server type, such as ServerObject. It prefixes the metric names.
 	Server string
@@ -64,6 +64,7 @@ type Nodes struct {
 	ring          *ring.Ring
 	part          uint32
 	replicas      int // primaries of the partition
+	quorum        int // primaries that a write asks even if they are avoided
 	opts          NodeOptions
 	primariesOnly bool
 	displaced     bool // write affinity has put handoffs in the place of primaries
@@ -72,7 +73,11 @@ type Nodes struct {
 		first        []*Node // the primaries, or the nodes that write affinity puts first
 		handoffs     []*Node
 		fetched      map[int]bool // devices that have been in first or handoffs
+		avoided      []*Node      // put off so far, in their order
 		left         int
+		free         int     // error-limited nodes that may yet be returned without charge
+		calls        int     // of Next
+		primaries    int     // number of primaries returned
 		pending      []*Node // returned but not yet subtracted from left
 		handoffCount int     // number of handoffs returned
 	}
@@ -84,11 +89,12 @@ func (f *Fanout) Nodes(r *ring.Ring, part uint32) *Nodes { return f.NodesFor(r, 
 // NodesFor returns an iterator over a partition's nodes.
 func (f *Fanout) NodesFor(r *ring.Ring, part uint32, opts NodeOptions) *Nodes {
 	devs := r.Primaries(part)
-	n := &Nodes{f: f, ring: r, part: part, replicas: len(devs), opts: opts}
+	n := &Nodes{f: f, ring: r, part: part, replicas: len(devs), quorum: swift.Majority(len(devs)), opts: opts}
 	n.mu.left = max(f.cfg.RequestNodes(len(devs)), swift.Majority(len(devs)))
 	if len(opts.Voters) > 0 { // any of the primaries may be needed
 		n.mu.left = max(n.mu.left, len(devs))
 	}
+	n.mu.free = n.mu.left
 	p := opts.Preferences
 	// Deletions, locks and the expirer consult the primaries, so one of them must get every write.
 	if opts.Purpose == Reading || p == nil || len(p.WriteAffinity) == 0 || opts.Purpose == Writing && !slices.ContainsFunc(devs, p.WriteAffinity.contains) {
@@ -157,16 +163,6 @@ func (n *Nodes) Restart() *Nodes {
 	return fresh
 }
 
-// RestartWithLimited is like Restart, but includes the primaries that are error-limited.
-func (n *Nodes) RestartWithLimited() *Nodes {
-	fresh := n.Restart()
-	fresh.opts.Voters = nil
-	for _, d := range n.ring.Primaries(n.part) {
-		fresh.opts.Voters = append(fresh.opts.Voters, d.ID)
-	}
-	return fresh
-}
-
 // Primaries is like Restart, but leaves out the handoffs.
 func (n *Nodes) Primaries() *Nodes {
 	fresh := n.Restart()
@@ -182,8 +178,15 @@ func (n *Nodes) without(node *Node) *Nodes {
 	return fresh
 }
 
-// withLimited returns nodes and the primaries that it lacks, which are error-limited.
-func (n *Nodes) withLimited(nodes []*Node) []*Node {
+// putBack makes nodes that Next has returned the next ones again.
+func (n *Nodes) putBack(nodes []*Node) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mu.first, n.mu.left = append(nodes, n.mu.first...), n.mu.left+len(nodes)
+}
+
+// withPrimaries returns nodes and the primaries that it lacks.
+func (n *Nodes) withPrimaries(nodes []*Node) []*Node {
 	for i, d := range n.ring.Primaries(n.part) {
 		if !slices.ContainsFunc(nodes, func(node *Node) bool { return node.ID == d.ID }) {
 			nodes = append(nodes, n.withAddr(&Node{Device: d, Index: i, load: n.f.loads.counter(d)}))
@@ -211,8 +214,8 @@ func (n *Nodes) DeleteHandoffs() int {
 
 // Next returns the next node to try.
 func (n *Nodes) Next() (*Node, bool) {
-	node, limited, handoffs := n.next()
-	for range limited {
+	node, avoided, handoffs := n.next()
+	for range avoided {
 		n.f.events.Tick("", "error_limiter.is_limited")
 	}
 	// Using the handoffs that a request may try beyond the primaries is normal. More than that
@@ -229,30 +232,85 @@ func (n *Nodes) Next() (*Node, bool) {
 	return node, node != nil
 }
 
-// next returns the next node, the number of error-limited nodes passed over, and the node's
-// 1-based position among the handoffs (zero for a primary).
-func (n *Nodes) next() (node *Node, limited, handoffs int) {
+// all returns the remaining nodes of a read.
+func (n *Nodes) all() (nodes []*Node) {
+	for node, ok := n.Next(); ok; node, ok = n.Next() {
+		nodes = append(nodes, node)
+	}
+	return nodes
+}
+
+// next returns the next node, the number of nodes that it has put off, and the node's 1-based
+// position among the handoffs (zero for a primary).
+func (n *Nodes) next() (node *Node, avoided, handoffs int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.chargePendingLocked()
-	for n.mu.left > 0 {
-		node := n.takeLocked()
-		switch {
-		case node == nil:
-			return nil, limited, 0
-		case node.Handoff && n.primariesOnly:
-			continue
-		case n.f.limiter.limited(node, n.Method) && !slices.Contains(n.opts.Voters, node.ID):
-			limited++
-			continue
-		case node.Handoff:
-			n.mu.handoffCount++
-			handoffs = n.mu.handoffCount
-		}
-		n.mu.pending = append(n.mu.pending, node)
-		return node, limited, handoffs
+	n.mu.calls++
+	replaces := n.mu.calls > n.replicas // a write has been to all its nodes, and one has failed or is slow
+	node, avoided = n.chooseLocked(isRead(n.Method) || replaces || n.mu.primaries < n.quorum)
+	switch {
+	case node == nil:
+		return nil, avoided, 0
+	case node.Handoff:
+		n.mu.handoffCount++
+		handoffs = n.mu.handoffCount
+	default:
+		n.mu.primaries++
 	}
-	return nil, limited, 0
+	n.mu.pending = append(n.mu.pending, node)
+	return node, avoided, handoffs
+}
+
+// chooseLocked returns the first node that is not avoided, and how many it has put off. If needed is set,
+// an avoided primary comes before the handoffs, and an avoided handoff after them.
+func (n *Nodes) chooseLocked(needed bool) (node *Node, avoided int) {
+	for n.mu.left > 0 {
+		if i := n.avoidedPrimaryLocked(); needed && i >= 0 && len(n.mu.first) == 0 {
+			return n.recallLocked(i), avoided
+		}
+		if node = n.takeLocked(); node == nil {
+			break
+		}
+		switch {
+		case node.Handoff && n.primariesOnly:
+		case !n.f.limiter.avoids(node, n.Method) || slices.Contains(n.opts.Voters, node.ID):
+			return node, avoided
+		default:
+			n.mu.avoided, avoided = append(n.mu.avoided, node), avoided+1
+		}
+	}
+	if !needed || len(n.mu.avoided) == 0 || n.mu.left+n.mu.free <= 0 {
+		return nil, avoided
+	}
+	return n.recallLocked(max(n.avoidedPrimaryLocked(), 0)), avoided
+}
+
+func (n *Nodes) avoidedPrimaryLocked() int {
+	return slices.IndexFunc(n.mu.avoided, func(node *Node) bool { return !node.Handoff })
+}
+
+func (n *Nodes) recallLocked(i int) *Node {
+	node := n.mu.avoided[i]
+	n.mu.avoided = slices.Delete(n.mu.avoided, i, i+1)
+	return node
+}
+
+// hasAvoidedPrimary reports whether a write has passed over a primary, which is then the next node.
+func (n *Nodes) hasAvoidedPrimary() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.avoidedPrimaryLocked() >= 0
+}
+
+// recall returns a primary that a write has passed over, or nil.
+func (n *Nodes) recall() *Node {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if i := n.avoidedPrimaryLocked(); i >= 0 {
+		return n.recallLocked(i)
+	}
+	return nil
 }
 
 // handoffsOnly returns an iterator over up to limit handoffs that n has not returned yet.
@@ -267,21 +325,22 @@ func (n *Nodes) handoffsOnly(limit int) *Nodes {
 		if node == nil {
 			break
 		}
-		if !n.f.limiter.limited(node, n.Method) {
+		if !n.f.limiter.avoids(node, n.Method) {
 			h.mu.first = append(h.mu.first, node)
 		}
 	}
 	h.replicas = len(h.mu.first)
-	h.mu.left = h.replicas
+	h.mu.left, h.mu.free = h.replicas, h.replicas
 	h.mu.handoffs, h.mu.fetched = slices.Clone(n.mu.handoffs), maps.Clone(n.mu.fetched) // to replace those that become error-limited
 	return h
 }
 
-// chargePendingLocked subtracts the previously returned nodes from the budget, unless they
-// have become error-limited.
+// chargePendingLocked subtracts the previously returned nodes from the budget.
 func (n *Nodes) chargePendingLocked() {
 	for _, node := range n.mu.pending {
-		if !n.f.limiter.limited(node, n.Method) {
+		if n.mu.free > 0 && n.f.limiter.limited(node, n.Method) {
+			n.mu.free--
+		} else {
 			n.mu.left--
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
 	"apus/impl/client/backend"
 	"apus/impl/host"
@@ -16,73 +16,6 @@ import (
 	"apus/impl/web"
 )
 
-// progress determines how long a multi-replica read waits for the nodes that have not
-// responded.
-type progress int
-
-const (
-	waitForAll  progress = iota // until they respond or time out
-	waitBriefly                 // for PostQuorumTimeout: a result is available, but late responses may improve it
-	finished
-)
-
-// gather calls request concurrently for the first nodes, and for the rest as soon as one of
-// those fails or is slow, or their results are insufficient. Results are in node order, with
-// nil for a node that did not respond. The caller owns the results and must call each cancel
-// function when it is done with the result at that index.
-func gather[T any](ctx context.Context, grace time.Duration, nodes []*Node, first int,
-	request func(context.Context, *Node) *T, evaluate func([]*T) progress,
-) ([]*T, []context.CancelFunc) {
-	type arrival struct {
-		index  int
-		result *T
-	}
-	results, arrivals := make([]*T, len(nodes)), make(chan arrival, len(nodes))
-	var cancels []context.CancelFunc
-	open := 0
-	start := func(n int) {
-		for i := len(cancels); i < min(n, len(nodes)); i++ {
-			ctx, cancel := context.WithCancel(ctx)
-			cancels, open = append(cancels, cancel), open+1
-			go func() { arrivals <- arrival{i, request(ctx, nodes[i])} }()
-		}
-	}
-	start(first)
-	timer := time.NewTimer(grace)
-	defer timer.Stop()
-	for state := waitForAll; open > 0 && state != finished; {
-		select {
-		case a := <-arrivals:
-			results[a.index], open = a.result, open-1
-			before := state
-			if state = evaluate(results); state == waitBriefly && before != waitBriefly {
-				timer.Reset(grace)
-			}
-			if state != finished && (a.result == nil || open == 0 || state == waitBriefly) {
-				start(len(nodes))
-			}
-		case <-timer.C:
-			if state == waitBriefly {
-				state = finished
-			} else {
-				start(len(nodes))
-			}
-		}
-	}
-	for i, cancel := range cancels {
-		if results[i] == nil {
-			cancel()
-		}
-	}
-	for ; open > 0; open-- {
-		// A response that arrived as it was canceled may have lost its body.
-		if resp, ok := any((<-arrivals).result).(*web.Response); ok && resp != nil {
-			resp.Abandon()
-		}
-	}
-	return results, cancels
-}
-
 // Poll reads several replicas of an account or container, so that the caller can merge the
 // responses.
 type Poll struct {
@@ -90,6 +23,7 @@ type Poll struct {
 	r       GetRequest
 	handoff *Node   // the first handoff, if the iterator returned it while collecting primaries
 	asked   []*Node // the nodes of the last read of the primaries
+	decided bool    // a majority has responded to that read
 	// Strong, if set, reports from the results of the primaries whether only voters count. The request must
 	// ask for votes; see package quorum.
 	Strong func([]Result) bool
@@ -150,32 +84,30 @@ func (p *Poll) Primaries(ctx context.Context, agree func([]Result) bool) []Resul
 	}
 	return p.readPrimaries(ctx, nodes, first, func(results []Result) progress {
 		switch {
-		case !p.HasMajority(results) || countClass(results, 2) == 0 && p.Strong == nil:
-			return waitForAll
+		case !p.HasMajority(results):
+			return insufficient
+		case countClass(results, 2) == 0 && p.Strong == nil:
+			return doubtful
 		case agree != nil && agree(results):
 			return finished
 		}
-		return waitBriefly
+		return sufficient
 	})
 }
 
-// AllPrimaries is an alternative to Primaries that queries all at once, and does not wait long for the
-// rest once a majority has responded, even with 404.
+// AllPrimaries is an alternative to Primaries that queries all at once, and accepts the 404 of a majority.
 func (p *Poll) AllPrimaries(ctx context.Context) []Result {
 	nodes := p.primaries()
-	return p.readPrimaries(ctx, nodes, len(nodes), func(results []Result) progress {
-		if p.HasMajority(results) {
-			return waitBriefly
-		}
-		return waitForAll
-	})
+	return p.readPrimaries(ctx, nodes, len(nodes), p.awaitMajority)
 }
+
+func (p *Poll) awaitMajority(results []Result) progress { return sufficientIf(p.HasMajority(results)) }
 
 // readPrimaries is like read, but tries harder to reach a quorum of voters. Afterwards Strong no longer
 // depends on its argument, which may then be a part of the results.
 func (p *Poll) readPrimaries(ctx context.Context, nodes []*Node, first int, evaluate func([]Result) progress) []Result {
 	results := p.read(ctx, &p.r, nodes, first, evaluate)
-	if p.asked = nodes; p.Strong == nil {
+	if p.asked, p.decided = nodes, countPrimaries(results) >= p.Majority(); p.Strong == nil {
 		return results
 	}
 	for n := 0; n < maxWidenings && p.Strong(results) && !p.HasMajority(results); n++ {
@@ -194,7 +126,7 @@ func (p *Poll) OtherPrimaries(ctx context.Context, results []Result) []Result {
 	nodes := slices.DeleteFunc(slices.Clone(p.asked), func(n *Node) bool {
 		return slices.ContainsFunc(results, func(a Result) bool { return a.Node == n })
 	})
-	return p.read(ctx, &p.r, nodes, len(nodes), func([]Result) progress { return waitForAll })
+	return p.read(ctx, &p.r, nodes, len(nodes), func([]Result) progress { return insufficient })
 }
 
 // WriteBack merges the rows with the given names, or else the settings, from one replica of a container
@@ -232,18 +164,19 @@ func (p *Poll) Handoffs(ctx context.Context) []Result {
 	if p.handoff != nil {
 		nodes = append(nodes, p.handoff)
 	}
-	for node, ok := p.r.Nodes.Next(); ok; node, ok = p.r.Nodes.Next() {
-		nodes = append(nodes, node)
-	}
+	nodes = append(nodes, p.r.Nodes.all()...)
 	return p.read(ctx, &p.r, nodes, len(nodes), func(results []Result) progress {
-		if countClass(results, 2) > 0 {
-			return waitBriefly
+		switch {
+		case countClass(results, 2) > 0:
+			return sufficient
+		case p.decided:
+			return doubtful
 		}
-		return waitForAll
+		return insufficient
 	})
 }
 
-// Requery sends another request to the nodes of earlier results and waits for all of them.
+// Requery sends another request to the nodes of earlier results. If those are no majority, it waits for all of them.
 func (p *Poll) Requery(ctx context.Context, earlier []Result, method, rawQuery string, h http.Header) []Result {
 	r := p.r
 	r.Method, r.RawQuery, r.Header = method, rawQuery, h
@@ -251,7 +184,7 @@ func (p *Poll) Requery(ctx context.Context, earlier []Result, method, rawQuery s
 	for i, a := range earlier {
 		nodes[i] = a.Node
 	}
-	return p.read(ctx, &r, nodes, len(nodes), func([]Result) progress { return waitForAll })
+	return p.read(ctx, &r, nodes, len(nodes), p.awaitMajority)
 }
 
 // ErrorResponse returns the response when no replica can be served: the error that a quorum
@@ -274,13 +207,13 @@ func (p *Poll) read(ctx context.Context, r *GetRequest, nodes []*Node, first int
 		}
 		return received
 	}
-	results, cancels := gather(ctx, p.f.cfg.PostQuorumTimeout, nodes, first,
-		func(ctx context.Context, node *Node) *Result { return p.readOne(ctx, r, node) },
-		func(results []*Result) progress { return evaluate(arrived(results)) })
-	for _, cancel := range cancels {
-		cancel()
-	}
-	return arrived(results)
+	own := *r
+	own.Header = maps.Clone(r.Header)
+	return arrived(gather(ctx, p.f, phase[Result]{
+		nodes: nodes, first: first, method: r.Method, initial: evaluate(nil),
+		request:  func(ctx context.Context, node *Node) *Result { return p.readOne(ctx, &own, node) },
+		evaluate: func(results []*Result) progress { return evaluate(arrived(results)) },
+	}))
 }
 
 // readOne returns the complete response of a node, or nil.

@@ -53,6 +53,7 @@ func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 		Uploads: f.Uploads(ctx, r.Nodes, r.Entity, r.TxnID, r.Length, len(r.Headers)), r: &r, n: len(r.Headers),
 		in: &ClientBody{Body: r.Body, Entity: r.Entity, Length: r.Length, Max: r.MaxSize},
 	}
+	p.Require(swift.WriteQuorum(p.n), r.Stable != nil || r.IfNoneMatch)
 	p.CountConflicts = r.RequireQuorum || r.Stable != nil
 	defer func() { p.Close(p.complete) }()
 	a, err := p.run()

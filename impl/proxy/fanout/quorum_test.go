@@ -228,13 +228,13 @@ func TestCountsHandoffs(t *testing.T) {
 		require.Equal(t, 3, iterate())
 		require.Empty(t, counts)
 		w.f.limiter.noStorage(newNode(w.ring.Primaries(0)[0], false), http.MethodGet)
-		require.Equal(t, 3, iterate())
+		require.Equal(t, 4, iterate())
 		require.Equal(t, map[string]int{"error_limiter.is_limited": 1, "object.handoff_count": 1}, counts)
 		for _, d := range w.ring.Primaries(0)[1:] {
 			w.f.limiter.noStorage(newNode(d, false), http.MethodGet)
 		}
 		clear(counts)
-		require.Equal(t, 3, iterate())
+		require.Equal(t, 6, iterate())
 		require.Equal(t, map[string]int{"error_limiter.is_limited": 3, "object.handoff_count": 3, "object.handoff_all_count": 1}, counts)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -180,6 +181,7 @@ func TestGetHedgedLosersAreClosed(t *testing.T) {
 		for range 50 {
 			resp := w.hedged(0)
 			require.Equal(t, 200, resp.Status)
+			synctest.Wait()
 			require.Len(t, w.net.Open(), 1, "only the winner's connection is open")
 			resp.Abandon()
 		}

@@ -46,6 +46,7 @@ type reply struct {
 }
 
 func (f *Fanout) newStrongRead(ctx context.Context, r GetRequest) *strongRead {
+	r.Header = maps.Clone(r.Header) // stragglers may read it
 	s := &strongRead{f: f, r: r, ctx: ctx}
 	for len(s.nodes) < r.Nodes.Replicas() || r.Majority {
 		node, ok := r.Nodes.Next()
@@ -93,7 +94,7 @@ func (f *Fanout) getStrong(ctx context.Context, r GetRequest) *web.Response {
 			if s.anyDigest {
 				break
 			}
-			s.anyDigest, s.nodes = true, r.Nodes.withLimited(s.nodes)
+			s.anyDigest, s.nodes = true, r.Nodes.withPrimaries(s.nodes)
 		}
 		source = s.prepareRound(replies)
 	}
@@ -242,29 +243,26 @@ func (s *strongRead) poll(source *Node, enough func([]reply) bool) []reply {
 		return replies
 	}
 	var replies []reply
-	all, cancels := gather(s.ctx, s.f.cfg.PostQuorumTimeout, s.nodes, first,
-		func(ctx context.Context, node *Node) *web.Response { return s.request(ctx, node, node == source) },
-		func(all []*web.Response) progress {
+	gather(s.ctx, s.f, phase[web.Response]{
+		nodes: s.nodes, first: first, method: s.r.Method,
+		request: func(ctx context.Context, node *Node) *web.Response { return s.request(ctx, node, node == source) },
+		evaluate: func(all []*web.Response) progress {
 			switch replies = arrived(all); {
 			case !quorum.Exists(s.votes(replies)):
-				return waitForAll
+				return insufficient
+			case !enough(replies) && s.r.Majority && len(s.rounds) == 0:
+				return sufficient
 			case !enough(replies):
-				return waitBriefly
+				return doubtful
 			case source != nil && all[0] == nil && len(s.rounds) > 0: // the others have been quick before
-				return waitForAll
+				return insufficient
 			}
 			return finished
-		})
-	for i, resp := range all {
-		switch {
-		case resp == nil:
-		case s.nodes[i] == source:
-			s.drop()
-			resp.Body = &cancelBody{resp.Body, cancels[i]}
-			s.served = &replies[0]
-		default:
-			cancels[i]()
-		}
+		},
+	})
+	if len(replies) > 0 && replies[0].node == source {
+		s.drop()
+		s.served = &replies[0]
 	}
 	return slices.Clone(replies)
 }

@@ -3,7 +3,8 @@ package fanout
 import (
 	"context"
 	"net/http"
-	"time"
+	"slices"
+	"sync"
 
 	"apus/impl/client/backend"
 	"apus/impl/host"
@@ -19,27 +20,39 @@ type Upload struct {
 	Node   *Node
 	header http.Header
 	sw     host.Stopwatch
+	copy   int  // an upload shares this number with those that hedge or replace it
+	hedged bool // it has been slow to request the body
 }
+
+// late reports whether the PUT has gone on without the node, which has yet to request the body.
+func (l *Upload) late() bool { return l.hedged && !l.Continued() }
 
 // Uploads manages the PUTs of one object to several nodes. The engine decides what each node
 // receives; node failures and timeouts are handled the same way for all engines. It is used by
 // one goroutine, which must call Close.
 type Uploads struct {
-	f        *Fanout
-	nodes    *Nodes
-	entity   string // "/a/c/o"
-	txn      string
-	length   int64
-	ctx      context.Context // of the client request
-	shared   context.Context // of the backend requests
-	keep     func()
-	cancel   context.CancelFunc
-	copies   int
-	maxNodes int
-	tried    []*Node
-	live     []*Upload // in start order
-	results  []Result
-	events   chan *backend.Put
+	f         *Fanout
+	nodes     *Nodes
+	entity    string // "/a/c/o"
+	txn       string
+	length    int64
+	ctx       context.Context // of the client request
+	shared    context.Context // of the backend requests
+	keep      func()
+	cancel    context.CancelFunc
+	copies    int
+	maxNodes  int
+	tried     int
+	live      []*Upload // in start order
+	results   []Result
+	answered  []int          // the copies that have a result
+	hung      []string       // addresses of the servers that have failed a probe
+	losers    sync.WaitGroup // uploads that a hedge has replaced
+	hasLosers bool
+	events    chan *backend.Put
+
+	quorum    int // nodes that the PUT needs
+	primaries int // how many of them must be primaries
 
 	// CountConflicts records a 409 as a 202, which counts toward a quorum: the node has this write
 	// or a newer one.
@@ -62,10 +75,23 @@ const largeUpload = 1 << 20
 func (f *Fanout) Uploads(ctx context.Context, nodes *Nodes, entity, txn string, length int64, copies int) *Uploads {
 	nodes.Method = http.MethodPut
 	u := &Uploads{f: f, nodes: nodes, entity: entity, txn: txn, length: length, ctx: ctx, copies: copies, maxNodes: copies + maxReplacements}
+	u.Require(swift.Majority(copies), false)
 	u.shared, u.keep, u.cancel = f.detach(ctx)
 	u.live = make([]*Upload, 0, copies)
 	u.events = make(chan *backend.Put, 3*u.maxNodes)
 	return u
+}
+
+// Require sets the number of nodes that the PUT needs, by default a majority, and whether a majority of the
+// primaries must be among them. The PUT gives up no node that it may need. Call it before Begin.
+func (u *Uploads) Require(quorum int, primaries bool) {
+	u.quorum, u.nodes.quorum = quorum, max(quorum, u.nodes.quorum)
+	switch {
+	case primaries:
+		u.primaries = swift.Majority(u.nodes.Replicas())
+	case u.nodes.displaced:
+		u.primaries = 1
+	}
 }
 
 // Live returns the uploads in progress, in start order.
@@ -94,7 +120,7 @@ func (u *Uploads) EarlyResult(n, quorum int, ifNoneMatch bool) (a Result, done b
 // Begin starts an upload to the next node, or returns nil if there is none. req supplies the
 // header and determines how the body is sent.
 func (u *Uploads) Begin(req backend.Request) *Upload {
-	if len(u.tried) >= u.maxNodes {
+	if u.tried >= u.maxNodes {
 		return nil
 	}
 	u.reservePrimary()
@@ -105,17 +131,9 @@ func (u *Uploads) Begin(req backend.Request) *Upload {
 	return u.begin(node, req)
 }
 
-// BeginLimited is like Begin for the next primary that has been skipped because it is error-limited.
-func (u *Uploads) BeginLimited(req backend.Request) *Upload {
-	if all := u.nodes.withLimited(u.tried); len(all) > len(u.tried) && len(u.tried) < u.maxNodes {
-		return u.begin(all[len(u.tried)], req)
-	}
-	return nil
-}
-
 func (u *Uploads) begin(node *Node, req backend.Request) *Upload {
-	u.tried = append(u.tried, node)
-	l := &Upload{Node: node, header: req.Header, sw: host.StartStopwatch()}
+	u.tried++
+	l := &Upload{Node: node, header: req.Header, sw: u.f.startRequest(node, http.MethodPut), copy: u.tried}
 	if req.Method == "" {
 		req.Method = http.MethodPut
 	}
@@ -126,26 +144,37 @@ func (u *Uploads) begin(node *Node, req backend.Request) *Upload {
 }
 
 // Await waits until done returns true. Once enough returns true, the remaining uploads get
-// PostQuorumTimeout; enough may be nil. replace, if not nil, is called with the header of each
-// node that fails to respond. An error means that the client has disconnected.
+// PostQuorumTimeout, unless they are late already; enough may be nil. replace, if not nil, is called
+// with the header of each node that fails to respond, and to recall a primary if the others are slow. An error
+// means that the client has disconnected.
 func (u *Uploads) Await(replace func(http.Header), done, enough func() bool) error {
-	var late <-chan time.Time
+	wait := patience{f: u.f}
+	defer wait.stop()
 	for u.reap(replace); !done(); u.reap(replace) {
-		if late == nil && enough != nil && enough() {
-			t := time.NewTimer(u.f.cfg.PostQuorumTimeout)
-			defer t.Stop()
-			late = t.C
+		state := sufficientIf(enough != nil && enough())
+		if state == sufficient && u.all((*Upload).late) {
+			break
 		}
 		select {
 		case <-u.events:
-			continue
-		case <-late:
+		case <-wait.expired(state):
+			if state == sufficient {
+				return nil
+			}
+			for _, l := range u.live {
+				if replace != nil && u.nodes.hasAvoidedPrimary() {
+					replace(l.header)
+				}
+			}
 		case <-u.ctx.Done():
 			return clientGoneError(u.ctx)
 		}
-		break
 	}
 	return nil
+}
+
+func (u *Uploads) all(f func(*Upload) bool) bool {
+	return !slices.ContainsFunc(u.live, func(l *Upload) bool { return !f(l) })
 }
 
 // Left returns an error if the client has disconnected.
@@ -160,36 +189,37 @@ func clientGoneError(ctx context.Context) error {
 	return swift.E("fanout.Put", "", swift.ClientGone, context.Cause(ctx))
 }
 
-// AwaitContinue waits until every node has either requested the body or responded.
-func (u *Uploads) AwaitContinue(replace func(http.Header)) error {
-	return u.Await(replace, func() bool {
-		for _, l := range u.live {
-			if !l.Continued() {
-				return false
-			}
-		}
-		return true
-	}, nil)
-}
-
 // reap removes finished uploads from the live list and records their responses. replace is
-// called for each one without a response.
+// called for each one without a response, unless it has been hedged.
 func (u *Uploads) reap(replace func(http.Header)) {
-	var retry []http.Header
+	var retry []*Upload
 	live := u.live[:0]
 	for _, l := range u.live {
 		switch {
 		case !l.Done():
 			live = append(live, l)
-		case !u.collect(l) && replace != nil:
-			retry = append(retry, l.header)
+		case u.collect(l):
+			u.answered = append(u.answered, l.copy)
+		case replace != nil:
+			retry = append(retry, l)
 		}
 	}
 	clear(u.live[len(live):])
 	u.live = live
-	for _, h := range retry {
-		rare.PutNodeReplaced.Hit()
-		replace(h)
+	for _, l := range retry {
+		hedged := slices.ContainsFunc(u.live, func(o *Upload) bool { return o.copy == l.copy && !o.late() })
+		if !hedged && !slices.Contains(u.answered, l.copy) {
+			rare.PutNodeReplaced.Hit()
+			u.replace(l, replace)
+		}
+	}
+}
+
+// replace has begin start another upload of the same copy as l.
+func (u *Uploads) replace(l *Upload, begin func(http.Header)) {
+	n := len(u.live)
+	if begin(l.header); len(u.live) > n {
+		u.live[n].copy = l.copy
 	}
 }
 
@@ -236,26 +266,19 @@ func (u *Uploads) recordResponse(l *Upload, resp *web.Response) bool {
 // Feed queues for each node the chunk that piece returns. Nodes whose queue is full share one
 // node timeout, after which they are dropped.
 func (u *Uploads) Feed(piece func(*Upload) *backend.Chunk) {
-	var deadline chan struct{}
-	live := u.live[:0]
+	var behind []*Upload
 	for _, l := range u.live {
-		c := piece(l)
-		ok, err := l.TrySend(c)
-		if !ok && err == nil {
-			if deadline == nil {
-				deadline = make(chan struct{})
-				defer time.AfterFunc(u.f.cfg.NodeTimeout, func() { close(deadline) }).Stop()
-			}
-			err = l.Send(c, deadline)
+		if ok, _ := l.TrySend(piece(l)); !ok { // send returns the error
+			behind = append(behind, l)
 		}
-		if err == nil {
-			live = append(live, l)
-			continue
-		}
-		u.drop(l, err)
 	}
-	clear(u.live[len(live):])
-	u.live = live
+	sw := host.StartStopwatch()
+	for _, l := range behind {
+		if err := u.send(l, piece(l), sw); err != nil {
+			u.live = slices.DeleteFunc(u.live, func(o *Upload) bool { return o == l })
+			u.drop(l, err)
+		}
+	}
 }
 
 // drop ends the upload to a node that does not accept the body. If the node responded instead,
@@ -278,23 +301,29 @@ func (u *Uploads) Close(letFinish bool) {
 		u.live = nil
 	}
 	u.keep()
-	if len(u.live) == 0 {
+	if len(u.live) == 0 && !u.hasLosers {
 		u.cancel()
 		return
 	}
-	rare.PutNodeLate.Hit()
+	rare.PutNodeLate.HitIf(len(u.live) > 0)
 	u.f.background.Go(func() {
 		defer u.cancel()
+		defer u.losers.Wait()
 		for _, l := range u.live {
-			resp, err := l.Response(u.f.baseCtx)
-			l.Abort()
-			if err != nil {
-				u.f.recordFailure(l.Node, http.MethodPut, u.entity, u.txn, l.sw, err)
-				continue
-			}
-			u.recordResponse(l, resp)
+			u.recordOutcome(l)
 		}
 	})
+}
+
+// recordOutcome waits for an upload whose result matters only to the limiter.
+func (u *Uploads) recordOutcome(l *Upload) {
+	resp, err := l.Response(u.f.baseCtx)
+	l.Abort()
+	if err != nil {
+		u.f.recordFailure(l.Node, http.MethodPut, u.entity, u.txn, l.sw, err)
+		return
+	}
+	u.recordResponse(l, resp)
 }
 
 func abortAll(uploads []*Upload) {

@@ -38,14 +38,14 @@ func (f *Fanout) EstablishVoters(ctx context.Context, nodes *Nodes, h http.Heade
 // widen returns the nodes with which a read that has found no quorum among tried may find one, or nil.
 // responded is the number of primaries that have voted.
 func (f *Fanout) widen(ctx context.Context, r *GetRequest, tried []*Node, responded int) []*Node {
-	all := r.Nodes.withLimited(slices.Clip(tried))
+	all := r.Nodes.withPrimaries(slices.Clip(tried))
 	if len(all) > len(tried) || responded >= swift.Majority(r.Nodes.Replicas()) && f.EstablishVoters(ctx, r.Nodes, r.Header, r.TxnID) {
 		return all
 	}
 	return nil
 }
 
-// maxWidenings is how often widen can help: with error-limited primaries, and with a new configuration.
+// maxWidenings is how often widen can help: with primaries beyond Config.RequestNodes, and with a new configuration.
 const maxWidenings = 2
 
 // transfer passes the export of one replica to another, and returns the latter's result. A failure of the

@@ -17,8 +17,11 @@ func fromPrimary(a Result) bool { return !a.Node.Handoff }
 
 // reservePrimary makes a remote primary the next node, if one copy remains to be placed and no primary has got one.
 func (u *Uploads) reservePrimary() {
-	if !u.nodes.displaced || len(u.live)+len(u.results) != u.copies-1 ||
-		slices.ContainsFunc(u.live, isPrimary) || slices.ContainsFunc(u.results, fromPrimary) {
+	if !u.nodes.displaced || slices.ContainsFunc(u.results, fromPrimary) {
+		return
+	}
+	live := slices.DeleteFunc(slices.Clone(u.live), (*Upload).late)
+	if len(live)+len(u.results) != u.copies-1 || slices.ContainsFunc(live, isPrimary) {
 		return
 	}
 	u.nodes.mu.Lock()

@@ -27,6 +27,7 @@ import (
 type cluster struct {
 	*testing.T
 	net    *backendtest.Net
+	client *backend.Client
 	fan    *fanout.Fanout
 	engine *Engine
 	ring   *ring.Ring
@@ -73,8 +74,8 @@ func runCode(t *testing.T, code ec.Config, copies int, f func(w *cluster)) {
 			rows[i%p.Nodes()] = append(rows[i%p.Nodes()], uint16(i)) // the others hold another partition
 		}
 		w.ring = ring.New(devs, 1, rows)
-		client := backend.New(w.net, backend.Config{})
-		w.fan = fanout.New(client, fanout.Config{}, nil)
+		w.client = backend.New(w.net, backend.Config{})
+		w.fan = fanout.New(w.client, fanout.Config{}, nil)
 		var err error
 		w.engine, err = New(w.fan, p, false)
 		require.NoError(t, err)
@@ -85,7 +86,7 @@ func runCode(t *testing.T, code ec.Config, copies int, f func(w *cluster)) {
 			}
 		}()
 		f(w)
-		time.Sleep(4 * time.Second)
+		time.Sleep(14 * time.Second) // for stragglers and idle connections
 		synctest.Wait()
 		require.Empty(t, w.net.Open(), "connections open")
 		for _, stack := range bodies.Open() {
@@ -94,8 +95,14 @@ func runCode(t *testing.T, code ec.Config, copies int, f func(w *cluster)) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		require.NoError(t, w.fan.Close(ctx))
-		client.Close()
+		w.client.Close()
 	})
+}
+
+// configure replaces the Fanout before its first use.
+func (w *cluster) configure(cfg fanout.Config) {
+	w.fan = fanout.New(w.client, cfg, nil)
+	w.engine.fan = w.fan
 }
 
 func (w *cluster) nodeIter(purpose fanout.Purpose) *fanout.Nodes {

@@ -62,8 +62,8 @@ func TestConcurrentGet(t *testing.T) {
 		prefs fanout.Preferences
 		takes time.Duration
 	}{
-		{"sequential", fanout.Preferences{}, 10 * time.Second},
-		{"hedged after a timeout", fanout.Preferences{Concurrent: true, ConcurrencyTimeout: time.Second}, 2 * time.Second},
+		{"hedged after the post-quorum timeout", fanout.Preferences{}, 500 * time.Millisecond},
+		{"hedged after a timeout", fanout.Preferences{Concurrent: true, ConcurrencyTimeout: 200 * time.Millisecond}, 200 * time.Millisecond},
 		{"extra requests at the start", fanout.Preferences{Concurrent: true, ConcurrencyTimeout: time.Second, ExtraFragments: 2}, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -99,6 +99,7 @@ func TestGetResumesOnNodesOfCanceledRequests(t *testing.T) {
 func TestGetOvertakenByAWrite(t *testing.T) {
 	run(t, 4, 2, 1, func(w *cluster) {
 		body := content(3*segment, 1)
+		w.configure(fanout.Config{PostQuorumTimeout: 2 * time.Second}) // so that the read waits for that node
 		w.fail([]int{2}, reading, dawdles)
 		read := make(chan response)
 		go func() { read <- w.get() }()

@@ -2,6 +2,7 @@ package fragments
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -56,6 +57,7 @@ const (
 	confirmed              // commit stored
 	reading                // GET received
 	sending                // part of the body sent
+	probed                 // OPTIONS received
 )
 
 type failure int
@@ -146,6 +148,9 @@ func (n *node) inject(s step) (resp *web.Response) {
 }
 
 func (n *node) serve(_ context.Context, req *web.Request) *web.Response {
+	if req.Method == "OPTIONS" {
+		return cmp.Or(n.inject(probed), web.NewResponse(200))
+	}
 	n.mu.Lock()
 	n.seen = append(n.seen, req)
 	n.mu.Unlock()

@@ -86,7 +86,6 @@ type putter struct {
 	length        int64
 	footers       http.Header // of the request
 	index         map[*fanout.Upload]int
-	unplaced      []http.Header // for which no node was left
 	objectHash    hash.Hash
 	archiveHashes []hash.Hash // by fragment index
 	pieces        *backend.Chunks
@@ -123,14 +122,14 @@ func (p *putter) readFooters() (err error) {
 
 // Request returns the request for a node.
 func (p *putter) Request(h http.Header) backend.Request {
-	return backend.Request{Header: h, ContentLength: -1, TwoPhase: true, Queue: maxQueued}
+	req := backend.Request{Header: h, ContentLength: -1, TwoPhase: true, Queue: maxQueued}
+	if p.r.Length >= 0 && p.r.Length <= p.policy.Segment {
+		req.Queue = 3 // the preamble, the fragment and the footer: a slow node holds nothing up
+	}
+	return req
 }
 
-func (p *putter) begin(h http.Header) {
-	if p.nodes.Begin(p.Request(h)) == nil {
-		p.unplaced = append(p.unplaced, h)
-	}
-}
+func (p *putter) begin(h http.Header) { p.nodes.Begin(p.Request(h)) }
 
 // connect starts one upload per header and replaces nodes that fail. done is set if the result
 // is decided without sending the body.
@@ -138,19 +137,12 @@ func (p *putter) connect() (a fanout.Result, done bool, err error) {
 	// Only a 409 before the body shows that the node has a durable fragment.
 	p.nodes.CountConflicts, p.nodes.PrimariesOnly = p.r.RequireQuorum || p.r.Stable != nil, true
 	defer func() { p.nodes.CountConflicts = false }()
+	p.nodes.Require(p.policy.Quorum(), p.r.Stable != nil || p.r.IfNoneMatch)
 	for _, h := range p.r.Headers {
 		p.begin(h)
 	}
 	if err := p.nodes.AwaitContinue(p.begin); err != nil {
 		return a, true, err
-	}
-	if p.r.Stable != nil && !p.hasQuorum() { // an error-limited primary may have come back
-		for _, h := range p.unplaced {
-			p.nodes.BeginLimited(p.Request(h))
-		}
-		if err := p.nodes.AwaitContinue(nil); err != nil {
-			return a, true, err
-		}
 	}
 	if a, done = p.nodes.EarlyResult(len(p.r.Headers), p.policy.Quorum(), p.r.IfNoneMatch); done {
 		return a, true, nil

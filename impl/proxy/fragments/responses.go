@@ -256,6 +256,12 @@ func (a *responseSet) requestsNeeded() int {
 	return max(n, min(a.nodes-len(w.sources), a.parity), 1)
 }
 
+// showsAbsence reports whether the responses of some primaries prove that the others have no object to serve.
+func (a *responseSet) showsAbsence(primaries int) bool {
+	w := a.best()
+	return (w == nil || !w.durable) && primaries >= max(swift.Majority(a.nodes), a.nodes-a.data)
+}
+
 // preferences returns the X-Backend-Fragment-Preferences value that lists the fragments needed
 // from node.
 func (a *responseSet) preferences(node *fanout.Node) string {

@@ -1,7 +1,6 @@
 package fragments
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,11 +16,10 @@ import (
 
 // source is a node's stream of the fragments with one index.
 type source struct {
-	node   *fanout.Node
-	index  int
-	sw     host.Stopwatch // since the node responded
-	body   io.ReadCloser
-	cancel context.CancelFunc // cancels the request; if nil, closing body suffices
+	node  *fanout.Node
+	index int
+	sw    host.Stopwatch // since the node responded
+	body  io.ReadCloser
 
 	copy     fanout.Copy // the file behind body
 	left     web.Range   // unread range of the archive
@@ -90,7 +88,4 @@ func (s *source) release() {
 func (s *source) close() {
 	_ = s.body.Close()
 	s.release()
-	if s.cancel != nil {
-		s.cancel()
-	}
 }

@@ -47,7 +47,6 @@ func (e *Engine) getStrong(ctx context.Context, r fanout.GetRequest) *web.Respon
 			break
 		}
 		failed, head.Majority = at, true // a newer write may have replaced fragments on nodes that have not voted
-		r.Nodes = r.Nodes.RestartWithLimited()
 	}
 	return web.NewResponse(http.StatusServiceUnavailable)
 }
@@ -87,7 +86,7 @@ func (b *rebuilder) Rebuild(ctx context.Context, export *web.Response, index int
 		return nil, errors.New("invalid " + quorum.OffsetHeader)
 	}
 	r := b.read
-	r.Header, r.Nodes = archiveHeader(r.Header), r.Nodes.RestartWithLimited()
+	r.Header = archiveHeader(r.Header)
 	g, w := b.findExactly(ctx, r, export.Header)
 	if w == nil {
 		return nil, errTooFew

@@ -98,10 +98,10 @@ func (r *run) killProxy(ctx context.Context, machine string) {
 	}
 }
 
-// suppressionTime is how long proxies skip a node that has had too many errors, and a second more.
+// suppressionTime is how long proxies may avoid a node that has had too many errors, and a second more.
 const suppressionTime = 6 * time.Second
 
-// noteErrorLimit records that a proxy skips a node.
+// noteErrorLimit records that a proxy avoids a node, which may then miss writes.
 func (r *run) noteErrorLimit(e event.ErrorLimit) {
 	health := reference.Degraded
 	for _, n := range r.cluster.Nodes() {

@@ -56,7 +56,7 @@ func (f *filter) neverVersioned(ctx context.Context, req *web.Request, path swif
 
 // createsPlainObject reports whether the request is a PUT that replaces nothing, in a container for which the
 // account lists no versions container. It sends nothing to container servers: if every PUT tried those that
-// are down, they would stay error limited for a minute after their return.
+// are down, it would wait for them.
 func (f *filter) createsPlainObject(ctx context.Context, req *web.Request, path swift.Path) bool {
 	hidden, ok := hiddenContainer(path.Container)
 	return ok && req.Method == http.MethodPut && f.isNew(ctx, req, path) && f.accountLacks(ctx, req, path.Account, hidden)

@@ -1,0 +1,140 @@
+package fanout
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"apus/impl/client/backend"
+	"apus/impl/host"
+)
+
+// Giving up an upload costs a copy until replication restores it. A PUT therefore gives up a slow node only
+// if another one takes its place, or if its server is hung.
+
+// AwaitContinue waits until every node has either requested the body or responded, or the others
+// have been enough for PostQuorumTimeout. replace, if not nil, is called with the header of each
+// node that fails or is slow. A slow node that none has replaced stays live, and may catch up.
+func (u *Uploads) AwaitContinue(replace func(http.Header)) error {
+	wait := patience{f: u.f}
+	defer wait.stop()
+	for {
+		u.reap(replace)
+		settled := u.all((*Upload).Continued)
+		leaders := u.leaders()
+		ready := slices.DeleteFunc(slices.Clone(leaders), func(l *Upload) bool { return !l.Continued() })
+		state := insufficient
+		if u.suffice(ready) {
+			state = doubtful
+			settled = len(ready) == len(leaders) || u.all(func(l *Upload) bool { return l.Continued() || l.late() })
+		}
+		if settled {
+			u.keepOnly(u.leaders())
+			return nil
+		}
+		var expired <-chan time.Time
+		if len(ready)+len(u.results) > 0 { // otherwise no node is slower than the others
+			expired = wait.expired(state)
+		}
+		select {
+		case <-u.events:
+		case <-expired:
+			wait.stop()
+			u.hedge(replace, state)
+		case <-u.ctx.Done():
+			return clientGoneError(u.ctx)
+		}
+	}
+}
+
+// hedge starts another upload for each one whose node has not requested the body. It hedges a hedge
+// only while the other nodes are insufficient.
+func (u *Uploads) hedge(begin func(http.Header), state progress) {
+	leaders := u.leaders()
+	for _, l := range u.live {
+		if l.Continued() || l.hedged {
+			continue
+		}
+		l.hedged = true
+		if begin != nil && (state == insufficient || slices.Contains(leaders, l)) {
+			u.replace(l, begin)
+		}
+	}
+}
+
+// leaders returns the best upload of each copy: a primary that has requested the body, else a handoff
+// that has, else the earliest. A copy that has a result needs no handoff.
+func (u *Uploads) leaders() []*Upload {
+	leaders := make([]*Upload, 0, len(u.live))
+	for _, l := range u.live {
+		i := slices.IndexFunc(leaders, func(o *Upload) bool { return o.copy == l.copy })
+		switch {
+		case l.Node.Handoff && slices.Contains(u.answered, l.copy):
+		case i < 0:
+			leaders = append(leaders, l)
+		case l.Continued() && (!leaders[i].Continued() || leaders[i].Node.Handoff && isPrimary(l)):
+			leaders[i] = l
+		}
+	}
+	return leaders
+}
+
+// suffice reports whether some uploads and the results are all that the PUT needs.
+func (u *Uploads) suffice(uploads []*Upload) bool {
+	primaries := 0
+	for _, l := range uploads {
+		if isPrimary(l) {
+			primaries++
+		}
+	}
+	for _, a := range u.results {
+		if fromPrimary(a) {
+			primaries++
+		}
+	}
+	return len(uploads)+len(u.results) >= u.quorum && primaries >= u.primaries
+}
+
+// keepOnly gives up the other uploads. Those go on until their node responds or times out, which tells the limiter
+// whether it is hung, but they get no body.
+func (u *Uploads) keepOnly(uploads []*Upload) {
+	for _, l := range u.live {
+		if slices.Contains(uploads, l) {
+			continue
+		}
+		u.hasLosers = true
+		u.losers.Go(func() {
+			if l.AwaitContinue() {
+				l.Abort()
+			} else {
+				u.recordOutcome(l)
+			}
+		})
+	}
+	u.live = uploads
+}
+
+// send waits for room in a node's queue until the node timeout has passed on sw. If the PUT can do without
+// the node, it probes the server meanwhile, so that a hung one costs only PostQuorumTimeout.
+func (u *Uploads) send(l *Upload, c *backend.Chunk, sw host.Stopwatch) error {
+	pause := u.f.hedgeDelay() / 4
+	for {
+		wait := min(pause, u.f.cfg.NodeTimeout-sw.Elapsed())
+		if slices.Contains(u.hung, l.Node.addr) && u.canSpare(l) {
+			wait = 0
+		}
+		deadline := make(chan struct{})
+		timer := time.AfterFunc(wait, func() { close(deadline) })
+		err := l.Send(c, deadline)
+		if timer.Stop(); err == nil || l.Done() || wait <= 0 {
+			return err
+		}
+		if u.canSpare(l) && u.f.client.IsHung(u.ctx, l.Node.addr, u.f.hedgeDelay()-pause) {
+			u.hung = append(u.hung, l.Node.addr)
+		}
+	}
+}
+
+func (u *Uploads) canSpare(l *Upload) bool {
+	return u.suffice(slices.DeleteFunc(slices.Clone(u.live), func(o *Upload) bool { return o == l || o.Done() }))
+}
