@@ -372,14 +372,19 @@ func WaitForAllReplicas(l *layout.Cluster) {
 }
 
 // Pause suspends all daemons until Resume.
-func (c *Cluster) Pause() error { return c.signal(syscall.SIGSTOP) }
+func (c *Cluster) Pause() error { return signalAll(c.daemons, syscall.SIGSTOP) }
+
+// PauseNode is like Pause for a storage node in Layout.Nodes that has its own processes.
+func (c *Cluster) PauseNode(node int) error {
+	return signalAll(c.nodes[c.Layout.Nodes[node].Name], syscall.SIGSTOP)
+}
 
 // Resume continues the daemons if they are paused.
-func (c *Cluster) Resume() error { return c.signal(syscall.SIGCONT) }
+func (c *Cluster) Resume() error { return signalAll(c.daemons, syscall.SIGCONT) }
 
-func (c *Cluster) signal(sig syscall.Signal) error {
+func signalAll(daemons []*Daemon, sig syscall.Signal) error {
 	var errs []error
-	for _, d := range c.daemons {
+	for _, d := range daemons {
 		errs = append(errs, d.signal(sig))
 	}
 	return errors.Join(errs...)
