@@ -4,6 +4,32 @@
 // Each key is checked as two separate registers: its writes with GET and HEAD, and its writes
 // with its entries in listings. They are not compared with each other, because an
 // unacknowledged write may become visible in either first.
+//
+// # How responses are interpreted
+//
+//   - 2xx to a write, or 404 to a DELETE: The write took effect. The status says nothing about the
+//     previous state.
+//   - 412 to a conditional PUT, or 404 with If-Match: The condition did not hold. This is checked
+//     until the key's first indefinite write.
+//   - 409 or 501 to a conditional PUT: Nothing was written.
+//   - any other status, a timeout or a connection error: A write is indefinite: it may take effect
+//     at any later time, or never. A read is ignored. Writes are not retried.
+//
+// # Anomalies
+//
+//   - stale read: A read returned a state that an acknowledged write had replaced before the read
+//     began.
+//   - read that goes back in time: A read returned an older state than an earlier read, and the
+//     newer write had not been acknowledged.
+//   - lost write: A stale read at the end, on which all responding endpoints agree. Replication may
+//     still restore the write later.
+//   - stale listing: A listing showed a state that was older than an acknowledged write or an
+//     earlier listing.
+//   - corrupt body: The MD5 of a body differs from its ETag.
+//   - other: Any other history that is not linearizable, such as two successful PUTs with the same
+//     If-Match.
+//   - other, in listings: The same for listings, such as two listings that disagree on the order of
+//     concurrent writes.
 package consistency
 
 import (

@@ -11,6 +11,12 @@
 // other difference is a finding. Because listings lag behind writes, the sequence is then
 // repeated slowly. If it still differs, it is minimized by removing requests and headers while
 // the same difference remains.
+//
+// # Adding a request
+//
+// Define an op in one of the files alphabet*.go, and list it in a theme. Where the endpoints
+// differ, treat Python Swift as the reference, unless it crashed or its response is demonstrably
+// wrong.
 package diff
 
 import (

@@ -1,5 +1,18 @@
 // Package middleware defines the types from which pipeline filters are built. Each filter has
 // its own subpackage; middleware/all lists them.
+//
+// # Authentication of S3 requests
+//
+// A filter must pass on requests with the method TEST. s3api and bulk send these sub-requests so
+// that the auth filter identifies the client; they reach no storage node. If a filter between s3api
+// and the auth filter responds to them itself, signed S3 requests fail. Between s3token and
+// keystoneauth the result is a 503, and the proxy logs the status of the TEST response.
+//
+// An auth filter for S3 verifies web.Request.Proof, sets its Account and User, and calls
+// Request.ResolveAccount. That method replaces the access key in the path of the one sub-request
+// with which s3api authenticates the client; all later sub-requests name real accounts. A filter
+// that instead replaces every account name that equals the access key is safe only if users cannot
+// choose their access keys.
 package middleware
 
 import (

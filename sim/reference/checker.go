@@ -397,7 +397,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 		return false
 	}
 	if c.versionsDeleted && r.Key != "" && !r.Kind.Reads() {
-		return false // see docs/reference/s3.md
+		return false // see docs/known-issues.md
 	}
 	hasNull := func(b *Bucket) bool { _, ok := b.Keys[r.Key].Select(Null); return ok && b.Versioning != "" }
 	if (c.Strong || c.recreated || slices.ContainsFunc(c.states, hasNull)) && c.partial && r.Health == Impaired && !r.Kind.Reads() {

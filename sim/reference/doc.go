@@ -1,5 +1,5 @@
 // Package reference is the reference model of one bucket, as the Swift and S3 APIs show it. It
-// follows the two API references and the consistency model in docs/concepts/cluster.md and docs/reference/s3.md.
+// follows the two API references and the consistency model in docs/concepts/consistency.md and docs/known-issues.md.
 // It imports nothing from the implementation.
 //
 // # Rules

@@ -13,6 +13,17 @@
 // The objects of a sharded container are listed in the root and in each shard. The root
 // accepts its deletion in a later pass, after the shards have reported that they are empty.
 // The shards themselves are left to the container-sharder, which compacts those of a deleted root.
+//
+// # Differences from Swift
+//
+// If the account has a PUT that is newer than its deletion, reaping waits until every primary reports
+// the deletion; delete the account again to have it reaped. The reaper also deletes objects in the
+// wrong policy, which the reconciler cannot move into a deleted account. It keeps versions under S3
+// object lock, with their bucket and parts, until the lock has ended by the clocks of all their
+// primaries that respond. It searches the handoffs for a version of which the primaries know
+// nothing. A bucket waits while no majority of its replicas responds, and parts wait until the
+// bucket's versions container is deleted. If a listing of a container fails and none succeeds, the
+// container is kept for a later pass, because it may have shards.
 package reaper
 
 import (

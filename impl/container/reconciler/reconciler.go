@@ -23,6 +23,16 @@
 // If an object is not found in the policy that the queue names, its row is retried. After
 // reclaim_age the row is dropped, provided that the nodes respond 404 rather than not at all.
 // Nothing is moved from or to a policy during a partition power increase.
+//
+// # Differences from Swift
+//
+// The container-reconciler drops a queue entry after reclaim_age only if the nodes confirm that the
+// object is absent, and ignores empty disks when determining the policy. Of two bodies it keeps the
+// one written last, regardless of later POSTs. It removes the source only when a majority has the
+// object in the right policy, and also moves expired objects so that the expirer finds them. An
+// overwrite that is still in progress when the container changes its policy and the previous object
+// has been moved can stay in the old policy, where clients do not see it. Do not run it together
+// with Swift's reconciler, whose tombstones it can mistake for a client's.
 package reconciler
 
 import (

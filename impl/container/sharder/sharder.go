@@ -1,33 +1,3 @@
-// Package sharder implements the container-sharder, which splits large containers into shards and
-// compacts small shards. Files, tables, states and cleaving contexts are Swift's, so either
-// implementation can finish what the other began.
-//
-// # A pass
-//
-// For each local database that has sharding enabled or has shard ranges (visit.go):
-//
-//  1. Audit. A root checks its ranges for gaps and overlaps. A shard fetches from its root what
-//     has been decided about it.
-//  2. Rows that belong in another container are moved there.
-//  3. A container whose own range is sharding or shrinking gets a fresh file for new writes. The
-//     sharder creates the shards, cleaves (copies) the rows of the retiring file into them, and
-//     finally removes that file.
-//  4. A root tells its shards to shard or shrink, and a shard reports its usage to its root.
-//
-// # Listings during cleaving
-//
-// Listings use a shard as soon as one replica of its parent has marked it cleaved, and ignore a
-// donor as soon as one of its replicas has marked it shrunk. That replica may have missed rows. So
-// before it changes the state, it adds the rows of a majority of the parent's replicas to the
-// shard, and replicates the shard to a quorum.
-//
-// # Automatic sharding
-//
-// Three decisions can conflict: where to split a container, which shard to split, and which
-// shards to compact. The first primary of a container normally makes them, but two nodes can
-// both act as that leader, for example while their rings differ. Therefore a decision takes effect
-// only after a conditional write has appended it to the container's decision log (decision_log.go),
-// and each decision is made with knowledge of all earlier ones.
 package sharder
 
 import (

@@ -35,6 +35,27 @@
 // The destination is user input, so it is validated again before anything is sent. It must be
 // a cluster in a realm that the operator has configured, or a host in allowed_sync_hosts.
 // Redirects are not followed.
+//
+// # Differences from Swift
+//
+// The daemon streams objects, follows no redirects, and sends only to allowed_sync_hosts and the
+// clusters of its realms. It also syncs sharded containers: each shard sends its own rows, with the
+// root's settings. Rows that the sharder has moved are checked against the destination again, with
+// one request per row and replica, which delays newer changes. To send everything again to the same
+// destination, remove X-Container-Sync-To for two passes. Half of container_time is reserved for
+// new rows, so rows that keep failing do not block them. A source replica stops as soon as a
+// majority of the replicas has another destination, no key or no container. Once it has been
+// synced, it keeps the row of a deleted object for up to 90 days beyond reclaim_age, until it has
+// sent that row and all earlier ones. So do its shards. In a realm's destination with
+// X-Versions-Location, a deletion archives the object and restores no version. If a row names a
+// POST that a majority of the object's primaries lacks, the object is sent without it, and without
+// an expiry time unless an earlier POST has set that. The row counts as failed until the POST
+// appears or the object is written again, and a destination that refuses HEAD gets the object in
+// every pass. Each pass retries the oldest row that has failed, and then continues where the last
+// pass ran out of time; once mode does not remember that place. If a request for an old row
+// overruns, the pass of that container takes correspondingly longer. An object that a POST has
+// changed is sent only while a majority of its primaries (both of two) responds, because a stale
+// replica could otherwise undo a deletion at the destination.
 package syncer
 
 import (

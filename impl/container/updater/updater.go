@@ -2,6 +2,12 @@
 // devices, and reports containers that have changed since their last report to the account
 // servers. It does not open a database that is unchanged since the last sweep found nothing to
 // report in it.
+//
+// Unlike Swift's, it quarantines containers whose account does not exist only when run with --once.
+// As a daemon it logs the account, because an account that is moving between nodes can briefly be
+// on neither. If it is killed while it reports a container that is not deleted or is on a full
+// device, and the counts then return to those of the previous report, the account can keep the
+// wrong counts until the container changes again.
 package updater
 
 import (

@@ -5,6 +5,22 @@
 //
 // Validated tokens are cached in the process, ready for use, and optionally in memcached in
 // keystonemiddleware's format. Both together keep a token for at most token_cache_time.
+//
+// # Access rules
+//
+// A credential with access rules may make only the requests that a rule for service_type names by
+// method and path. Other requests count as having an invalid token. If service_type is unset or not
+// in the catalog, that includes all of its requests, even with a service token.
+//
+// In a path, * and {name} match one or more characters other than a slash, and two asterisks match
+// any characters. Everything else is literal and percent-encoded.
+//
+// # Limits
+//
+// A process keeps up to 64 MiB of validated tokens, and remembers a refusal for 10 seconds.
+// Concurrent requests with one token share one validation. At most 32 requests to Keystone are in
+// progress and 1,024 tokens wait; further ones get 503. Once Keystone has stopped responding, one
+// request at a time waits for it.
 package authtoken
 
 import (

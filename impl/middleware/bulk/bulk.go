@@ -11,6 +11,18 @@
 //
 // The response is a 200 with a report (see package heartbeat). Its headers are sent when the
 // work is done or after yield_frequency, whichever comes first.
+//
+// # Differences from Swift
+//
+//   - A bulk delete stops with 401 or 403 in its report if the client may delete none of the first
+//     100 names. An archive extraction stops likewise after 100 failures or 4 MiB, if nothing was
+//     stored and the client may not write to the target.
+//   - An extraction reports 400 with invalid compressed data if a gzip or bzip2 checksum is wrong.
+//     Files are stored before the checksum that covers them is verified, so those of the damaged
+//     bzip2 block, or of the whole gzip stream, may have been stored with wrong content or names.
+//     Upload an intact archive to replace them.
+//   - Quotas check each file of an extracted archive against the cached usage, so the archive as a
+//     whole can exceed them.
 package bulk
 
 import (

@@ -4,6 +4,34 @@
 //
 // Sub-requests are not reported. S3 requests, copies and the segments of large objects are
 // therefore counted only if the filter precedes s3api, copy, slo and dlo.
+//
+// # RabbitMQ
+//
+// These options of [oslo_messaging_rabbit] apply, and the others are ignored. They are read from
+// the URL's query, extra_config_dirs, extra_config_files and the proxy's own file, in this order of
+// precedence.
+//
+//   - TLS: ssl, ssl_ca_file, ssl_cert_file, ssl_key_file, ssl_enforce_hostname_verification,
+//     rabbit_login_method = EXTERNAL
+//   - the exchange and the queue; use the consumer's values: amqp_durable_queues, amqp_auto_delete,
+//     rabbit_ha_queues, rabbit_quorum_queue, rabbit_quorum_delivery_limit,
+//     rabbit_quorum_max_memory_length, rabbit_quorum_max_memory_bytes
+//
+// At shutdown the filter keeps sending for up to 3 seconds.
+//
+// # Differences from ceilometermiddleware
+//
+//   - Events of S3 requests have the Keystone user and project, so ignore_projects applies to them.
+//     Uploads to versioned containers are reported.
+//   - S3 requests that fail authentication, or are rejected before it, are not reported, because
+//     their account is unknown.
+//   - In front of authtoken, the filter discards identity headers that a client sends.
+//   - If Keystone is unavailable, the proxy starts anyway. It reports the requests of projects that
+//     ignore_projects lists by name until it can look them up.
+//   - The host name in RabbitMQ's certificate is verified unless ssl_enforce_hostname_verification
+//     is false.
+//   - An exchange or queue that exists with other properties is used, with a warning.
+//   - RabbitMQ is the only transport. The driver log writes to the proxy's log at level INFO.
 package ceilometer
 
 import (

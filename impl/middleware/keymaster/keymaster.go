@@ -6,6 +6,16 @@
 //
 // If a pipeline has several keymasters, the last one's active secret encrypts, and the secrets of
 // all decrypt.
+//
+// # Key servers
+//
+//   - The root secret is the stored payload, as in Swift. A Barbican secret of type text/plain is
+//     not decoded, even if it is base64.
+//   - A payload of fewer than 32 bytes is refused. Swift checks only the declared length.
+//   - Barbican is the only api_class. Application credentials and cafile are additions that Swift's
+//     kms_keymaster lacks.
+//   - KMIP connections use TLS 1.2 or later, with ECDHE cipher suites. As in PyKMIP, any server
+//     certificate from ca_certs is accepted, whichever host it names.
 package keymaster
 
 import (

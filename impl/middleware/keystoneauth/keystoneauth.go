@@ -9,6 +9,19 @@
 // Names are unique only within a Keystone domain. The domain of an account's project is
 // therefore recorded as the account's sysmeta Project-Domain-Id, and a name in an ACL matches
 // only if no user of another domain can have been meant.
+//
+// If a reseller admin creates the account, its domain is _unknown until one of its operators sends
+// a POST to it.
+//
+// # Differences from Swift
+//
+//   - Swift starts without authtoken, and then accepts forged identity headers.
+//   - A token without a project owns no account. In Swift it can own AUTH_None.
+//   - An ACL element is split at its first colon, so a project with a colon in its name must be
+//     given by ID.
+//   - If one prefix begins with another, an account has the roles of its own prefix.
+//   - An operator who also has a system reader role sees the owner's headers.
+//   - If the account cannot be read, a request that depends on its domain gets 503.
 package keystoneauth
 
 import (

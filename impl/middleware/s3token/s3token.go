@@ -8,6 +8,25 @@
 // there, or plant an identity.
 //
 // The access key "key:project" addresses the account of another project, with the identity of key.
+//
+// # Reading secrets
+//
+// With Keystone's default policy, the role admin or a system-scoped reader may read secrets
+// (identity:ec2_get_credential, and identity:get_credential for forms), and service may not.
+//
+// The CORS preflight request of a presigned URL is answered from the bucket's rules only if the
+// key's secret is cached, or if Keystone accepts the signature without the headers of the actual
+// request. Otherwise cors_preflight_allow_origin decides.
+//
+// # Names in S3 ACLs
+//
+// A name without IDs, such as a grantee or the owner of a bucket that Python Swift created, matches
+// a user only if all of these hold:
+//
+//   - The user and the user's project are in the domain of the account's project. For a user of
+//     another project, the account must have X-Account-Project-Domain-Id.
+//   - The project's name does not have the form of an ID, which is 32 hexadecimal digits.
+//   - For a user of another project, neither name contains a colon.
 package s3token
 
 import (

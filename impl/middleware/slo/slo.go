@@ -21,6 +21,19 @@
 //
 // Long manifests of ranged and part-number reads are cached in parsed form. Later reads send a
 // HEAD, which authorizes the client and validates the entry, in place of the manifest's GET.
+//
+// # Differences from Swift
+//
+//   - A static large object manifest may be UTF-8, UTF-16 or UTF-32, with or without a byte-order
+//     mark. Its PUT is authorized before the body is read, even with heartbeat=on. An entry without
+//     inline data may have 16 KiB. The number of inline segments is limited to 10,000 or twice
+//     max_manifest_segments, whichever is greater (413). The list of errors is truncated at 8 KiB.
+//     The total size, including nested manifests, must be less than 2^63 - 1 bytes (400).
+//   - A static large object ignores X-Object-Manifest. Swift tries to read the segments that the
+//     header names as a manifest, and returns 500.
+//   - DELETE ?multipart-manifest=delete&async=yes returns 403 if the user may not read the
+//     manifest, and 412 if a condition fails. Swift returns 500. The user must be allowed to delete
+//     each segment; Swift checks only their container.
 package slo
 
 import (

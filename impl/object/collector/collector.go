@@ -10,6 +10,36 @@
 //
 // A proxy calls [CollectNow], which checks once, where clients expect the space back at once
 // (AbortMultipartUpload, DeleteBucket) and in clusters whose only object-expirer is Python's.
+//
+// # Parts that are kept, or deleted too early
+//
+//   - If no collector has run for two hours, DeleteObject and lifecycle rules delete the parts
+//     themselves. Parts of overwritten objects then stay.
+//   - Uploads made by Python proxies or earlier apus releases have no record. Their parts are freed
+//     by DeleteObject, abort, lifecycle rules and DeleteBucket, but not by an overwrite.
+//   - If a manifest is copied to another name through an apus proxy (by a client, container sync or
+//     X-Versions-Location), its parts are never collected.
+//   - If bucket+segments has X-Container-Sync-To, the parts of an upload whose completion has or
+//     may have taken effect outlast its object. Container sync would forward their deletion, and
+//     the destination may still use them, for example in a noncurrent version. They stay, even if
+//     syncing ends, until apus s3-parts --remove --synced frees them on both sides. That command
+//     does not check the destination. Nor does DeleteObject at a Python proxy. Without --synced,
+//     the command keeps the parts in every container that has a sync key, because their manifest
+//     may still be on its way from another cluster.
+//   - If its internal client cannot decrypt, the collector keeps all parts of an encrypted object,
+//     including those that the completion left out, until the object is gone.
+//   - If deleting the null version makes an older version current, the parts of the null version
+//     can stay for reclaim_age.
+//   - A part whose upload has failed stays if its container update is still in async_pending a
+//     grace period after the multipart upload has ended.
+//   - If a manifest is missing without a tombstone, the collector and apus s3-parts look for it in
+//     every storage policy, since it may await the container-reconciler. Its parts are kept if it
+//     is found, if a policy cannot be read, or while one of its primaries in any policy is down.
+//     They do not find a misplaced version whose upload a Python proxy has completed.
+//   - The collector does not see manifests copied through a Python proxy, nor dynamic large objects
+//     or symlinks that refer to parts, and deletes such parts with their original object. With
+//     s3_parts_interval = 0, such parts survive an overwrite of the original, but not DeleteObject
+//     or a lifecycle rule.
 package collector
 
 import (

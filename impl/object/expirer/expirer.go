@@ -20,6 +20,14 @@
 // A row is removed when its object has been deleted, or when a newer write supersedes it. If
 // no node has the object, or the nodes have only a version older than the row, the row is kept
 // in case unavailable nodes return, and is removed after reclaim_age.
+//
+// # Outages and lifecycle rules
+//
+// While a majority is down, expired objects stay on disk, hidden from clients. An overwrite that is
+// in progress at the expiration time survives, if it began after the last PUT or POST and at most a
+// seventh of reclaim_age (one day) earlier. Python Swift's expirer discards it. The expirer applies
+// S3 lifecycle rules only while a majority of the machines that store one container confirm that
+// its clock is at most five minutes ahead of theirs.
 package expirer
 
 import (

@@ -37,6 +37,12 @@
 //
 // An object cannot be repaired if the queried nodes have too few fragments, but more fragments
 // may still appear. It is therefore kept, unless quarantine_threshold is set.
+//
+// # Objects with too few fragments
+//
+// The reconstructor logs "Unable to get enough responses", and keeps the fragments. With
+// quarantine_threshold = 1, a lone fragment is quarantined if it is older than quarantine_age and
+// all other nodes, including handoffs, report that they have none.
 package reconstructor
 
 import (

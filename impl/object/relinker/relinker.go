@@ -14,6 +14,30 @@
 // the power before the increase, if known. "ring_md5", the MD5 of the ring file, is specific to
 // apus: it tells this increase from an earlier one between the same powers, which was cancelled.
 // Swift ignores the key. A file without it is trusted unless it is older than the ring file.
+//
+// # Hardlink collisions
+//
+// A hardlink collision is a file name that refers to different files in the old and the new
+// partition:
+//
+//   - tombstones, or intact copies of one object: accepted
+//   - one is corrupt: the new partition gets or keeps the intact one
+//   - different objects with one timestamp: an error; with --clobber-hardlink-collisions, relink
+//     quarantines the new partition's file and cleanup keeps it
+//
+// # Differences from Swift
+//
+//   - Links are synced before a partition is recorded as done or an old link is removed.
+//   - Swift reports every collision other than of tombstones as an error.
+//   - A late cleanup does not restore a deleted object, because apus's object servers remove it
+//     from both partitions.
+//   - It also processes partitions that have appeared since the step began, and starts again if the
+//     ring file has changed.
+//   - Workers are threads of one process, so /recon/relinker shows one worker. A run that exits
+//     with 2 leaves that report unchanged.
+//   - If the file has no [object-relinker] section, it uses the object server's.
+//   - Started by root without --user, it runs as the owner of the data. A --device that does not
+//     exist is an error.
 package relinker
 
 import (

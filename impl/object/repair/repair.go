@@ -4,6 +4,51 @@
 // A [Daemon] runs one [Pass] after another. Each daemon lists its partitions ([Pass.Collect])
 // and supplies the function that processes them ([Pass.Work]). This package handles
 // concurrency, ring changes, unmounted and hung devices, unresponsive nodes, logging and recon stats.
+//
+// # Failed devices
+//
+// Within a pass, both daemons skip a failed device for ten times as long as the failed request
+// took, at most a minute. They skip a whole node if two of its devices in a row do not respond. A
+// local disk that hangs holds up the pass for lockup_timeout, and is then skipped until it
+// responds. On a disk that cannot be written, a partition that takes more than half of that may be
+// continued in the next pass. All workers share one pass, so the next pass begins when the slowest
+// device has finished.
+//
+// # Handoffs
+//
+// Object handoffs are removed object by object, as each is confirmed. The partition is locked
+// meanwhile, so two nodes with different rings cannot both remove their copy. A .meta file whose
+// data is gone is sent as a POST, and stays until the primaries have the object or any tombstone of
+// it.
+//
+// handoffs_first ends a replicator pass early only if a remaining handoff made progress, and at
+// most three times in a row. A stuck handoff therefore cannot stop the repair of primary
+// partitions.
+//
+// # During a partition power increase
+//
+//   - partitions: A directory holds links of both powers. A daemon covers only the objects that its
+//     own ring assigns to it.
+//   - receivers: They store an object as they would for a proxy with the sender's ring.
+//   - handoffs: A reverted object loses both links.
+//   - corrupt files: One link is quarantined and the other removed, so that replication restores
+//     the object.
+//   - sync_method = rsync: SSYNC is used until the increase has finished, and afterwards for
+//     suffixes with leftover links.
+//   - Python object servers: Nothing is sent to them until the increase has finished, and handoffs
+//     keep the data meanwhile. The log and apus health report these nodes.
+//   - links of the previous power afterwards: A daemon that comes across one moves it to its
+//     partition. A vote on a conditional write first links the newest files of both adjacent
+//     powers.
+//   - links of a higher power than the ring's: A daemon removes one only if the lower partition has
+//     the same file or a newer one, because its ring may be outdated. Others stay; in a partition
+//     that the ring lacks, they are logged.
+//   - tombstones: Before one is reclaimed, the files that it supersedes under the adjacent powers
+//     are removed.
+//
+// Suffix hashes cover the links of both powers. Where a directory has both, they differ between
+// nodes until the cleanup, and each pass compares those suffixes object by object. No data is sent
+// needlessly.
 package repair
 
 import (

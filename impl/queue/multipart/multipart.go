@@ -32,6 +32,25 @@
 //
 // A [Hint], in the container "hints", asks the collector to examine an upload soon. The container
 // "shared" lists uploads whose parts a manifest under another name refers to; they are kept.
+//
+// # Retries
+//
+// A conditional completion returns 200 only after its write has succeeded on a majority. If it got
+// 503 or outlasted its lease (a minute, plus 0.1 s per part), the outcome depends on the current
+// object. If that is the completion's, a retry gets 412, and an abort or the part collector closes
+// the upload and keeps the object. Otherwise a retry evaluates the condition again, and an abort
+// succeeds; the completion's version may have been current, so it is kept with its parts.
+//
+// An unconditional completion returns 200 only after a write quorum has its manifest or a newer
+// write; in a versioned bucket, both the version and the link to it. A retry after 503 writes to
+// the replicas that lack the manifest, and creates no second version. If the failed request has
+// left a visible object, an abort, the part collector, or a retry that names other parts or comes
+// after 24 hours closes the upload and keeps that object. Retries then get NoSuchUpload.
+//
+// Conditional writes are unavailable with Python storage nodes, with too few replicas, or if a node
+// is down when a partition is first used. The proxy then writes the record, waits 100 ms and reads
+// it back. If a write stalls for longer, a completion and an abort can both succeed, or two
+// completions can create two versions. The object stays readable.
 package multipart
 
 import (

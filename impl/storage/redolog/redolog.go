@@ -50,6 +50,16 @@
 // The first incomplete record ends the segment: it was being written at the power cut and was
 // never acknowledged. The salt prevents data of an older segment in a reused block from being
 // mistaken for part of this one.
+//
+// # Writes that cannot be replayed
+//
+//   - A write that cannot be replayed stays in the log, with the other writes of its object or
+//     container, and is retried at least every 30 seconds. On a full or read-only device, unrelated
+//     writes stay and are replayed too.
+//   - An auditor leaves a corrupt file alone while a running server has it in its log, normally for
+//     at most 30 seconds.
+//   - A device whose log cannot be read responds with 507. The server tries the log again at least
+//     every 10 seconds.
 package redolog
 
 import (

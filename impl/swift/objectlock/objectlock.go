@@ -12,6 +12,26 @@
 // timestamps. The proxy therefore first puts a deletion mark in the version's metadata, by the same
 // compare-and-swap that changes locks (package metaupdate). A locked version cannot be marked, a marked
 // version cannot be locked, and the tombstone is written only after the mark is committed.
+//
+// # Limits
+//
+//   - Locks and version deletions return 503 until a majority of primaries has the version. A
+//     conditional upload that fails before then also returns 503, and its version may remain as a
+//     noncurrent one.
+//   - After a deletion, or an overwrite of a null version, fails partway, new and repeated locks on
+//     that version return 409 until the request is retried, or until 5 minutes have passed and all
+//     primaries respond.
+//   - A proxy whose cached bucket settings predate Object Lock does not check the lock of a null
+//     version. Until such caches expire, the object servers refuse (403) the writes to a newly
+//     locked version that were not checked against that lock, such as an upload that began before
+//     it. Python Swift's object servers do not, nor does one that missed the lock. If the locked
+//     null version is noncurrent, such a proxy can write another null version. The locked one then
+//     remains under its timestamp ID, and is null again if the other is deleted. Removing its
+//     retention completes its replacement, unless it has had a legal hold.
+//   - The default retention of a multipart object is the bucket's at the completion, and counts
+//     from then. A retry that repeats the write of a failed completion keeps that completion's
+//     retention. If the bucket has no default at the completion, the object gets that of the
+//     upload's creation. An upload that began before the bucket had Object Lock gets none.
 package objectlock
 
 import (

@@ -1,6 +1,26 @@
 // Package partitionpower implements "apus partition-power". It reports the progress of a partition
 // power increase on every device, and whether the next step is safe. It uses only requests that
 // Python Swift's object servers answer too.
+//
+// # What counts as done
+//
+//   - A device is done only if the node's last relinker run completed it without errors, for this
+//     step and with this ring file. Each run replaces the node's report, so after a run with
+//     --device or --policy, run the relinker once more without them. That run skips the finished
+//     partitions.
+//   - Swift's relinker does not record the ring. Its run counts only if it began after the ring
+//     file on your machine was written. If an earlier increase was cancelled without a cleanup,
+//     delete relink.objects[-N].json from the devices of Python nodes, whose relinker would trust
+//     it.
+//
+// Recon cannot reveal three mistakes, which the report lists as "Not checked":
+//
+//   - A node began to relink before every proxy had the prepared ring. Objects written meanwhile
+//     lack their new link, and a Python object server does not find them after step 3.
+//   - A node began to clean up before every proxy had the increased ring. Objects written meanwhile
+//     can stay in their old partition, and get 404 after step 5.
+//   - Swift's relinker cleaned up after a cancellation on a device that still had the state file of
+//     an earlier, completed increase. It then skips the partitions listed there.
 package partitionpower
 
 import (

@@ -1,6 +1,43 @@
 // Package rootsecret is the command "apus root-secret", which retires a root secret of encryption
 // at rest. Package scan does the work on a node, and package impl/storage/secretusage decides when
 // the secret can be removed.
+//
+// # When a secret can be removed
+//
+// Every replica and fragment counts, also on handoffs, expired, or missing from listings. status
+// exits with 0 only if all of this holds:
+//
+//   - Every device in the container and object rings is mounted, and its server responds to
+//     /recon/root_secrets/. Any copy may be read or replicated later.
+//   - Each has had two complete passes without errors that did not find the secret. A pass that
+//     rewrapped something does not count. Replication, container updates, POSTs, the
+//     container-sharder and the container-reconciler pass on old values as they are stored,
+//     possibly to a device that has just been scanned.
+//   - All second passes began at least --settle (30 minutes) after all first passes had ended. A
+//     copy may be in transit. Raise it if transferring one object or database can take longer.
+//   - All these passes used the rings that status has. A rebalance moves copies again.
+//   - Each named proxy has another active secret, and was started before the first passes.
+//     Otherwise it may have written with the old one since.
+//   - A scan has found the ID at some time, or a named proxy has it. A misspelled ID would look
+//     unused.
+//
+// # Safety and cost
+//
+//   - A wrong secret would destroy data, so a node first verifies both against objects or rows that
+//     the proxies wrote. If it has none with the new secret yet, run apus root-secret fingerprint
+//     on a proxy and pass the result with --fingerprint, which also saves the search.
+//   - An interrupted pass resumes, also after a power cut. Its state is in root_secrets/ on each
+//     device. Started as root, the command switches to the owner of the data once it has read the
+//     secrets.
+//   - An object file is replaced atomically by a new one. On XFS with reflinks the two share their
+//     blocks. Elsewhere the body is copied and verified, within fallocate_reserve. The file system
+//     must support RENAME_EXCHANGE, as XFS and ext4 do.
+//   - Each device is limited to 200 files, 10,000 rows and 50 MB of copying per second; apus
+//     root-secret --help has the options.
+//   - Damaged files count as errors until an auditor has quarantined them. scan --secret 1 --list
+//     shows the copies that remain.
+//   - rewrap refuses to run during a partition power increase. Until all nodes are done,
+//     swift-account-audit may report ETag mismatches, because it compares the encrypted values.
 package rootsecret
 
 import (

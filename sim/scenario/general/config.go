@@ -172,7 +172,7 @@ func (r *run) varySizes(l *layout.Cluster) {
 // limitedBuckets returns the buckets of the limited user.
 func limitedBuckets() []string { return []string{"bucket1", "bucket2", "bucket3", "bucket4"} }
 
-// separateTicks keeps two proxies from choosing the same timestamp, which docs/reference/s3.md names as a limit
+// separateTicks keeps two proxies from choosing the same timestamp, which docs/known-issues.md names as a limit
 // of the format. Their clocks advance in steps, and half a step apart.
 func (r *run) separateTicks(machine string, c host.Clock) host.Clock {
 	offset, ok := map[string]time.Duration{"proxy1": 0, "proxy2": clockStep / 2}[machine]

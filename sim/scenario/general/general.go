@@ -1,11 +1,3 @@
-// Package general is the scenario that checks both APIs against the model of package reference.
-//
-// A run has a few buckets, each with its own features, keys and script. The scripts proceed in
-// rounds, while sub-requests, nodes and proxies fail, daemons make passes and an operator works on
-// the cluster. After each phase of rounds the faults end, the cluster must converge, and clients
-// read everything back.
-//
-// Two thirds of the seeds run package backend instead.
 package general
 
 import (

@@ -32,7 +32,7 @@ const (
 	commandMachine  = "proxy1"
 )
 
-// Rotation replaces the first root secret as docs/deploy/encryption.md tells an operator to.
+// Rotation replaces the first root secret as docs/operate/root-secrets.md tells an operator to.
 type Rotation struct {
 	world        *engine.World
 	cluster      *cluster.Cluster

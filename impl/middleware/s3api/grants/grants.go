@@ -5,6 +5,29 @@
 // id, "Grant": [{"Permission": …, "Grantee": …}]} in which a grantee is a user's id or the
 // name of a group. A Keystone user is stored by name, as in Python Swift, and "OwnerID" or
 // "GranteeID" then holds the id, which alone decides on access.
+//
+// # Links and large objects
+//
+//   - A symlink has the grants of its target, unless the public access block or object ownership of
+//     either bucket disables them. Its own ACL cannot be changed.
+//   - Grants on a symlink or large object do not extend to other accounts, to parts of other keys,
+//     or (except for the account's owner) to buckets whose policy has a Deny statement. For other
+//     users, Swift's ACLs decide about deleting segments, and about reading targets and segments
+//     once the link's bucket, or any that it leads to, has had a Swift write ACL, a sync key or
+//     legacy versioning. So they do for a symlink or large object that another user than the
+//     account's owner has stored through the Swift API, for a null version that such a write has
+//     archived, and for links that have or lead to the name of an archived version, such as
+//     001o/1700000000.00000.
+//   - The owner's POST with X-Object-Manifest makes a dynamic large object the owner's, unless it
+//     repeats the stored value. It reads that value from a majority, and gets 503 without one.
+//
+// In a bucket with a write ACL, a sync key or legacy versioning, Swift's ACLs always decide about
+// the listing behind a dynamic large object, and about segments in <bucket>+segments that are not
+// parts of multipart uploads.
+//
+// Parts are authorized by the bucket's current ACLs, and the write ACL suffices for multipart
+// uploads. Through the Swift API, a reader of the bucket can read only the parts of current
+// versions.
 package grants
 
 import (

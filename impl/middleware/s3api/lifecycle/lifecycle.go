@@ -3,6 +3,45 @@
 //
 // Expiry times are rounded up to midnight UTC: an object created on the first of a month with
 // a lifetime of one day expires on the third.
+//
+// # Versions
+//
+// A delete marker without older versions is removed when it is a day old, or when it reaches a
+// rule's expiration age.
+//
+// A pass keeps a noncurrent version that has become current again. It checks this immediately
+// before the deletion, but not atomically: if a client deletes the newer version at that moment,
+// the expired one can be current briefly and is then deleted. Likewise, if a client deletes the
+// current version by ID just as a pass expires it, the delete marker can hide the next version, or
+// remain as the only one. A pass also checks that the next newer version still exists, and
+// otherwise leaves the key to the next pass. An object with a Swift POST in the last 25 hours does
+// not expire yet. A change of tags does not save an object or a version once the pass has read
+// them.
+//
+// Noncurrent days count from the creation of the next version. If that is a null version whose row
+// is still in async_pending, they can count from the null version that it has replaced. If a
+// version was current after that, because the Swift API has restored it or that write has failed,
+// they count from the last pass that saw it current. A Swift POST erases that time only if it goes
+// through a Python proxy or overlaps the first such pass. For a null version, a POST also does so
+// before that pass, or while the bucket has no rules. To keep the time, a Swift POST in a versioned
+// bucket with rules first reads the object from a majority.
+//
+// The delete marker of an expiration has a version ID from 25 hours ago, so that an upload in
+// progress comes after it. An object that has become current again in that time may expire only in
+// a later pass. A version that a failed upload has left in that time also comes after the marker,
+// and no rule deletes it until the key is written again.
+//
+// # Objects of the Swift API
+//
+//   - A dynamic large object meets no condition on the size. A large object that container sync has
+//     written is listed with the size of its manifest, and expires only if both sizes meet the
+//     condition.
+//   - A symlink expires only if its target is in the same bucket and the rule applies to both. A
+//     dangling one stays.
+//   - An expiration bypasses legacy versioning, as X-Delete-At does: it neither archives nor
+//     restores a version.
+//   - If X-Delete-At removes the current version from view, no rule deletes that version until the
+//     key is written again.
 package lifecycle
 
 import (

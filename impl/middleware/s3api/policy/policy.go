@@ -3,6 +3,48 @@
 //
 // A document is rejected if any part of it cannot be enforced, so nothing in it is ever
 // ignored.
+//
+// # Condition keys
+//
+//   - In an unsigned request, aws:userid and aws:PrincipalAccount are anonymous. Unlike at Amazon,
+//     the policy must also allow the request if these keys are absent, so that a Null condition
+//     excludes anonymous clients. A condition that accepts anonymous does not keep a statement from
+//     being public.
+//   - Header conditions apply to each request separately. A multipart upload sends most headers
+//     only on creation, so a policy that denies PutObject without such a header denies the parts.
+//     The exception is s3:x-amz-server-side-encryption, which is AES256 for parts and their
+//     completion if new data is encrypted.
+//   - s3:if-match and s3:if-none-match are absent if the header is empty, and in DeleteObjects and
+//     writes of tags, ACLs and locks, which ignore these headers. In other writes, s3:if-none-match
+//     is present only if it is *.
+//   - An empty x-amz-… header or form field counts as absent. s3:x-amz-content-sha256 is absent in
+//     presigned URLs; deny those by s3:authType.
+//   - Tag names in condition keys are case-sensitive. Tags that a copy inherits from its source are
+//     not checked.
+//   - s3:VersionId is the ID in the request, and absent in operations that ignore versionId. A null
+//     version also has a timestamp ID. The key then has both values, whichever the request uses, so
+//     a condition on it costs up to two reads from a majority, without which the request gets 503.
+//     A request for null that is allowed by the timestamp ID can reach a null version that replaces
+//     it meanwhile.
+//
+// # Actions that a request implies
+//
+//   - A Deny of PutObjectAcl also applies to uploads with an ACL. Unlike at Amazon, they need no
+//     Allow for it. With s3_acl, use the public access block or BucketOwnerEnforced to keep
+//     uploaders from publishing their objects.
+//   - A Deny of DeleteObject also applies to uploads and copies with X-Delete-At or X-Delete-After,
+//     and to copies that inherit an expiry time. They need no Allow for it.
+//   - A Deny of GetObject also applies to writes and deletions with an ETag in If-Match or
+//     If-None-Match, as does one of GetObjectVersion to deletions by version ID. Unlike at Amazon,
+//     they need no Allow for it, so a user who may only write can test guesses of an object's MD5.
+//   - Unlike at Amazon, a client that may read an object also gets the headers with its lock and
+//     its number of tags.
+//   - Permission to read an object does not extend to the listings of other keys that staticweb or
+//     a dynamic large object needs. Swift's ACLs decide about those, and about symlink targets and
+//     segments under other keys. With s3_acl, the client can also read such an object if the
+//     bucket's policy allows GetObject on it, and a grant on the requested object extends to all of
+//     them. Behind a link that another user may have stored, the policy extends only to the
+//     segments of a static large object, and only without conditions on tags.
 package policy
 
 import (

@@ -8,6 +8,10 @@
 //
 // Headers that change the effect of a request must be signed. That includes spellings such as
 // "x_amz_acl", which the rest of Swift treats as "x-amz-acl".
+//
+// A presigned URL of version 4 is refused while its date is more than allowable_clock_skew in the
+// future. Only its policy's expiration limits a form, so a form with a future date has a negative
+// s3:signatureAge.
 package signature
 
 import (

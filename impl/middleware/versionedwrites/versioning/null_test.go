@@ -150,7 +150,7 @@ func TestRestoreOfNullVersionRacesWithSuspendedWrite(t *testing.T) {
 				}
 				w.before(func(req *web.Request) bool {
 					seen++
-					return seen > n && (outer == 0 || !isLinkWrite(req)) // docs/reference/s3.md states that limit
+					return seen > n && (outer == 0 || !isLinkWrite(req)) // docs/known-issues.md states that limit
 				}, requests[1-outer])
 				requests[outer]()
 				overlapped, w.intercept = w.intercept == nil, nil

@@ -1,0 +1,118 @@
+// Package general is the scenario that checks both APIs against the model of package reference.
+//
+// A run has a few buckets, each with its own features, keys and script. The scripts proceed in
+// rounds, while sub-requests, nodes and proxies fail, daemons make passes and an operator works on
+// the cluster. After each phase of rounds the faults end, the cluster must converge, and clients
+// read everything back.
+//
+// Two thirds of the seeds run package backend instead.
+//
+// # Violations
+//
+//   - model/unauthorized: A request succeeded without the right, or against Object Lock.
+//   - model/accepted, model/refused, model/status: A request got another status than the model
+//     permits.
+//   - model/missing, model/resurrected: An acknowledged write is gone, or a deleted or refused one
+//     is visible.
+//   - model/content, model/attribute, model/listing: The body, a header, a setting or a listing is
+//     wrong.
+//   - model/inconsistent: After the repair, a HEAD, a conditional or ranged GET,
+//     GetObjectAttributes or a read of the lock contradicts a plain GET, the header of a listing
+//     that of a HEAD, or a copy in another bucket its original.
+//   - model/malformed: A response cannot be parsed or contradicts its checksum, or a listing never
+//     ends.
+//   - model/unavailable: A request got 5xx without a fault, or a plain read or write did while at
+//     most one replica failed.
+//   - model/garbage: Parts remain that belong to no open upload and no version.
+//   - strong/linearizable: In a strong policy, Porcupine finds no order for the requests of a key
+//     and their conditions, for its entries in listings, or for its metadata in an unversioned
+//     bucket. Buckets with symlinks, large objects, expiry, lifecycle rules or legacy versioning
+//     have only the model's checks, which permit no stale read there.
+//   - strong/voters: After the repair, a primary of a strong policy or of the container ring does
+//     not vote with the others.
+//   - copies/few: A write succeeded although fewer than a quorum of nodes have stored it, or an
+//     upload gave one fragment to too many nodes, was committed with too few, or gave too few a
+//     container update to send.
+//   - copies/skipped: After one pass of a node's replicators without faults, a peer lacks an
+//     object, a row or metadata that the node had; a database has a sync point for rows that it
+//     lacks; or the reconstructors have not rebuilt the fragment of an unmounted disk on its
+//     handoff.
+//   - copies/lost: An object or container server no longer has a write that it has acknowledged, a
+//     power cut has damaged it, has removed a queued container update or would do so at the time of
+//     the response, or a replica has deleted a container whose majority has objects.
+//   - copies/order: An object server ignores a write that it has acknowledged, or a proxy chooses
+//     wrongly among the responses: data older than a tombstone, 404 despite newer data, fragments
+//     that no node has committed, 503 despite enough fragments, or the older metadata of two
+//     fragments. No node may store an upload that gets 412, or a POST that gets 404 unless its
+//     response misses post_quorum_timeout. X-Newest and COPY must ask every primary, and serve the
+//     newest data unless a replica has a newer tombstone.
+//   - copies/misplaced, copies/unsynced: After the repair, an object is still in the wrong storage
+//     policy, or the sync target lacks its newest write.
+//   - copies/invented: An object, or a deletion by container sync, has a timestamp that no request
+//     has had, or a daemon has committed fragments that no proxy had.
+//   - copies/quarantined: A file was quarantined in a run without disk errors and power cuts.
+//   - copies/resent: A replicator or the reconstructor sends data although the replicas agree.
+//   - nodes/blamed: A proxy counted an error against a node that had no fault, in a run without
+//     network faults and power cuts.
+//   - copies/removed: A replicator or the reconstructor removed a copy without enough others, or
+//     the last copy of a POST's metadata; the sharder removed a row that no other container has, on
+//     a node whose disk cannot have lost data; the expirer or the reconciler deleted an object
+//     without hearing from a majority; or the reaper deleted a locked version or its parts.
+//   - health/green, health/red: apus health reports a damaged cluster as healthy, or never reports
+//     a repaired one as healthy.
+//   - listings/unqueued, healed queues/…: After the repair, an expiry time is not in the expirer's
+//     queue or a replaced one still is, or a container update is still in async_pending or has
+//     never reached its server.
+//   - reclaim/early: A request has written a tombstone whose reclaim_age began before it.
+//   - no leak/unread: A pooled connection has an unread response.
+//
+// # What is not checked
+//
+//   - The check of a bucket ends early where apus promises nothing, or if its writes have too many
+//     explanations. Reads with too many are skipped. The summary counts these cases under counters
+//     as "not checked".
+//   - Writes and faults that would end the check are left out, and counted as "not sent". A bucket
+//     with 24 possible states gets no more races and no writes that may fail, and one with 64 no
+//     writes at all. That concerns about a sixth of the writes.
+//   - In an eventually consistent policy, a listing tolerates the loss of a retired shard, and can
+//     then lack its newest rows. Reads with an unavailable shard are therefore checked exactly only
+//     before the first write after a repair.
+//   - Container sync runs in one direction and within one cluster. TestBeside in sim/cluster syncs
+//     two clusters in both directions, without faults of nodes or clocks.
+//   - As in Swift, a container that is synced while its replicas differ can keep an old content
+//     type.
+//   - Only the last passes of the expirer overlap requests on purpose. No run has write affinity,
+//     or two tasks of the operator other than sharding and account.
+//   - The proxies share their cache or have none. Their settings are stale only in the requests for
+//     locked versions, and an account's first lock comes that late only with the option features.
+//   - The clocks of the two proxies never yield the same timestamp, and container updates time out
+//     only through faults.
+//   - Segments that are deleted asynchronously may vanish at any time. Nothing checks that they do.
+//   - As in Swift, a failed erasure-coded upload can set an expiry time that never reaches the
+//     expirer's queue.
+//   - After faults, an account may keep old counts of a container until that changes again. As in
+//     Swift, the counts have no timestamp.
+//   - TestReferenceModel in ci/interop checks the model against Python Swift with sequential
+//     scripts and no faults. It does not cover Object Lock, s3_acl, tags, lifecycle rules or
+//     container sync. It leaves out a tenth of the requests, for the reasons in departures_test.go.
+//   - Containers are created only through the S3 API, and deleted through the Swift API only in
+//     strong policies. No modelled request sets X-Versions-Enabled.
+//   - The manifest of a multipart upload is copied as such only in the pairwise scripts, whose
+//     bucket is then not checked for unused parts.
+//   - Some features are never combined, such as suspended versioning and uploads through the Swift
+//     API. The option features refuses them.
+//   - The mode backend has no strong policies, voting or expiry. As in Swift, a late tombstone
+//     discards a newer POST, so objects that were deleted and written again get none. A request
+//     during which a disk drops out may get 404, as in Swift. A power cut that follows a failed
+//     sync tears no page of a database, because SQLite's journal may then be lost. The hash of a
+//     suffix is not checked once a tombstone in it can be reclaimed. Sharders meet no conflicting
+//     rings, in which their conditional writes would stop. The subjects misplaced, sync and
+//     synced-shards meet no ring changes, and their content types are not compared. The storage
+//     policy of a deleted container is not compared, nor that of one which was re-created during a
+//     pass. Nothing checks that removed metadata items are reclaimed.
+//   - No run uses rsync, nested manifests, or bucket policies with conditions on tags, locks,
+//     listings or preconditions.
+//   - Wrong clocks in eventually consistent policies, and Keystone during faults of nodes, are left
+//     to the scenarios random and heal. Object ownership, quotas, Swift's forms, static websites
+//     and archive extraction have only scripted checks of their results.
+package general
