@@ -61,7 +61,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.verify()
 }
 
-// TestRollingRestart restarts an entire cluster under load as docs/operate/health.md describes: one
+// TestRollingRestart restarts an entire cluster under load as docs/operate/daemons.md describes: one
 // node at a time, each after "apus whole --wait --fresh" succeeds.
 func TestRollingRestart(t *testing.T) {
 	if testing.Short() {

@@ -101,18 +101,15 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// Every metric is documented in the package comment and in docs/operate/monitoring.md, which also
-// gives a remedy for every alert.
+// Every metric is documented in the package comment and in docs/reference/metrics.md, and
+// docs/operate/monitoring.md gives a remedy for every alert.
 func TestDocumented(t *testing.T) {
 	source, err := os.ReadFile("../../impl/telemetry/metrics/prom/prom.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	doc, _, _ := strings.Cut(string(source), "package prom")
-	page, err := os.ReadFile("../../docs/operate/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	reference, guide := read(t, "../reference/metrics.md"), read(t, "../operate/monitoring.md")
 	for name := range exportedMetrics(t) {
 		for _, suffix := range []string{"_bucket", "_sum", "_count"} {
 			name = strings.TrimSuffix(name, suffix)
@@ -120,12 +117,12 @@ func TestDocumented(t *testing.T) {
 		if !strings.Contains(doc, name) {
 			t.Errorf("go doc ./impl/telemetry/metrics/prom does not have %s", name)
 		}
-		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/operate/monitoring.md does not have %s", name)
+		if !strings.Contains(reference, "`"+name+"`") {
+			t.Errorf("docs/reference/metrics.md does not have %s", name)
 		}
 	}
 	for _, alert := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(read(t, "alerts.yml"), -1) {
-		if !strings.Contains(string(page), "| "+alert[1]+" |") {
+		if !strings.Contains(guide, "| "+alert[1]+" |") {
 			t.Errorf("docs/operate/monitoring.md gives no remedy for %s", alert[1])
 		}
 	}

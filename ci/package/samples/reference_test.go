@@ -166,7 +166,7 @@ func (r *reference) table(b *strings.Builder, link string, options []Line) {
 		b.WriteString("\n| option | value | description |\n|---|---|---|\n" + strings.Join(rows, ""))
 	}
 	for _, earlier := range slices.Sorted(maps.Keys(repeated)) {
-		fmt.Fprintf(b, "\nAs in %s: `%s`.\n", earlier, strings.Join(repeated[earlier], "`, `"))
+		fmt.Fprintf(b, "\nDescribed under %s: `%s`.\n", earlier, strings.Join(repeated[earlier], "`, `"))
 	}
 }
 
