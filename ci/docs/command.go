@@ -37,6 +37,7 @@ func check(cmd *cobra.Command, args []string) error {
 	if err != nil || found.DisableFlagParsing {
 		return err
 	}
+	found.InitDefaultVersionFlag()
 	err = found.ParseFlags(rest)
 	if err == nil || errors.Is(err, pflag.ErrHelp) || errors.Is(err, fs.ErrNotExist) { // example files need not exist
 		return nil

@@ -58,11 +58,12 @@ func Read(root string) ([]Code, error) {
 var span = regexp.MustCompile("`([^`]+)`")
 
 func extractCode(page, text string) (out []Code) {
-	fenced := false
+	fenced, console := false, false
 	for i, line := range strings.Split(text, "\n") {
 		switch {
 		case strings.HasPrefix(line, "```"):
-			fenced = !fenced
+			fenced, console = !fenced, line == "```console"
+		case console && !strings.HasPrefix(line, "$ "): // the output of a command
 		case fenced || strings.HasPrefix(line, "    "):
 			out = append(out, Code{page, i + 1, line, false})
 		default:
