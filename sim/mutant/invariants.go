@@ -17,8 +17,8 @@ func invariantBugs() []Mutant {
 		foundBy("shared-databases", "partition-lock-kept-after-timeout", "a partition stays locked after a timeout waiting for another process's lock", "beside/stuck",
 			Edit{
 				"impl/storage/diskfile/invalid.go",
-				"	if err == nil {\n		err = waitForLock(f)\n		if err == nil {\n			return func() { _ = f.Close(); release() }, nil // nothing was written to it\n		}\n		_ = f.Close()\n	}\n	release()\n	return nil, err\n",
-				"	if err != nil {\n		release()\n		return nil, err\n	}\n	if err = waitForLock(f); err != nil {\n		_ = f.Close()\n		return nil, err\n	}\n	return func() { _ = f.Close(); release() }, nil // nothing was written to it\n",
+				"	if err != nil {\n		release()\n		return nil, err\n",
+				"	if err != nil {\n		if !errors.Is(err, host.ErrWouldBlock) {\n			release()\n		}\n		return nil, err\n",
 			}),
 		foundBy("crash-points", "redo-log-removes-segments-not-done", "of several write-ahead log segments that cannot be replayed, only the last one is kept", "object-node/order",
 			Edit{"impl/storage/redolog/recover.go", "failed.err, complete = err, min(complete, i)", "failed.err, complete = err, i"}),

@@ -58,9 +58,8 @@ func databaseBugs() []Mutant {
 		foundByBackend("rows", "row-type-of-newer-data", "a row with newer data overwrites a content type that was set later", "copies/lost",
 			Edit{"impl/db/broker/object.go", "	if !newCtype {\n", "	if !newCtype && !newData {\n"}),
 		foundByBackend("rows", "pending-emptied-first", "pending rows are removed before they are merged", "copies/lost",
-			Edit{"impl/db/store/pending.go", "	items = append(items, more...)\n	err = d.transact(",
-				"	items = append(items, more...)\n	if size > 0 {\n		if err := d.emptyPending(); err != nil {\n" +
-					"			return err\n		}\n	}\n	err = d.transact("}),
+			Edit{"impl/db/store/pending.go", "		items = append(items, more...)\n",
+				"		items = append(items, more...)\n		if size > 0 {\n			if err := d.emptyPending(); err != nil {\n				return err\n			}\n		}\n"}),
 		foundByBackend("rows", "late-rows-not-done-again", "rows in the containers' write-ahead log are not replayed after a power cut", "copies/lost",
 			Edit{"impl/db/store/logged.go", "		if err := x.appendText(text); err != nil || !durably {\n", "		if _ = text; !durably {\n"}),
 		foundByBackend("rows", "rows-on-their-way-missed", "a listing omits rows that are being moved from the write-ahead log to the database files", "copies/order",

@@ -53,7 +53,11 @@ func (f *File) BuildAccount(account string, put swift.Timestamp, metadata Metada
 
 // Build durably creates a database from schema and fill in f, which must not yet be visible to
 // other users.
-func (f *File) Build(schema string, fill func(*Tx) error) (err error) {
+func (f *File) Build(schema string, fill func(*Tx) error) error {
+	return f.catch(func() error { return f.build(schema, fill) })
+}
+
+func (f *File) build(schema string, fill func(*Tx) error) (err error) {
 	if f.conn, err = f.openPrivateConn(f.name, true); err != nil {
 		return err
 	}

@@ -14,15 +14,13 @@ import (
 const bulkRows = 16
 
 // withoutTriggers runs fn, which does the work of the triggers itself.
-func (t *Tx) withoutTriggers(fn func() error) (err error) {
+func (t *Tx) withoutTriggers(fn func() error) error {
 	if _, err := t.f.conn.Config(sqlite3.DBCONFIG_ENABLE_TRIGGER, false); err != nil {
 		return err
 	}
-	defer func() {
-		_, cerr := t.f.conn.Config(sqlite3.DBCONFIG_ENABLE_TRIGGER, true)
-		err = errors.Join(err, cerr)
-	}()
-	return fn()
+	err := fn() // after a panic the connection is discarded
+	_, cerr := t.f.conn.Config(sqlite3.DBCONFIG_ENABLE_TRIGGER, true)
+	return errors.Join(err, cerr)
 }
 
 const (

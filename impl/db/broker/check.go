@@ -82,6 +82,7 @@ func (t *Tx) CheckRows(at *CheckCursor, limit int) error {
 		err = fmt.Errorf("%d rows up to %d are in the table or in its index, and not in both: %w", mismatched, next.row, sqlite3.CORRUPT)
 	}
 	switch {
+	case err != nil: // a second call must find the same damage
 	case count == int64(limit):
 		*at = next
 	case at.index || !indexed:

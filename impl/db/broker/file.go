@@ -16,6 +16,7 @@ import (
 
 	"apus/impl/db/sqlitevfs"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 )
 
 // Files opens the database files of a host.
@@ -112,16 +113,25 @@ func (f *File) busyHandler(ctx context.Context, count int) bool {
 }
 
 // Pragmas for live databases, and for private files that no other user can see yet. A private
-// file needs only one fsync at the end.
+// file needs only one fsync at the end, and no journal, because it is discarded after any error.
 const (
 	durablePragmas = "PRAGMA journal_mode = DELETE; PRAGMA synchronous = EXTRA; PRAGMA cache_size = -8192"
-	privatePragmas = "PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -16384"
+	privatePragmas = "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -16384"
 )
+
+// spillPragmas make a transaction write its changed pages to the file once they exceed 64 MiB; a
+// connection has only 256 MiB. SQLite also reads the threshold as a Boolean of eight bits, so it
+// takes a second statement to turn spilling on.
+const spillPragmas = "PRAGMA cache_spill = 16384; PRAGMA cache_spill = ON"
+
+// MaxUnmerged is the most rows that File.Unmerged may have. They are merged without spilling, and
+// each can change three pages, which the journal in memory holds too.
+const MaxUnmerged = 8000
 
 // setup prepares a new connection.
 func setup(conn *sqlite3.Conn) error {
 	return cmp.Or(
-		conn.Exec("PRAGMA temp_store = MEMORY; PRAGMA cache_spill = 16384; "+durablePragmas),
+		conn.Exec("PRAGMA temp_store = MEMORY; "+spillPragmas+"; "+durablePragmas),
 		conn.CreateFunction("chexor", 3, sqlite3.DETERMINISTIC|sqlite3.INNOCUOUS, chexor),
 		conn.CreateFunction("beyond", 3, sqlite3.DETERMINISTIC|sqlite3.INNOCUOUS, subdirBound),
 	)
@@ -191,8 +201,22 @@ func chexor(ctx sqlite3.Context, arg ...sqlite3.Value) {
 // Transact runs fn in one transaction, which is committed if fn returns nil and write is true.
 // After an SQLite error the connection is closed, so that the next one rolls back any hot
 // journal.
-func (f *File) Transact(ctx context.Context, write bool, fn func(*Tx) error) (err error) {
+func (f *File) Transact(ctx context.Context, write bool, fn func(*Tx) error) error {
 	defer f.blocked.Store(false)
+	return f.catch(func() error { return f.transact(ctx, write, fn) })
+}
+
+// catch turns a panic in fn, which uses the connection, into an error, and discards the connection.
+func (f *File) catch(fn func() error) error {
+	err := panics.Catch(f.host.Log, "a database transaction", fn, "file", f.name)
+	if p := (*panics.Error)(nil); errors.As(err, &p) && f.conn != nil {
+		f.conn.Discard()
+		f.conn = nil
+	}
+	return err
+}
+
+func (f *File) transact(ctx context.Context, write bool, fn func(*Tx) error) (err error) {
 	if err := f.ensureOpen(); err != nil {
 		return err
 	}
@@ -202,7 +226,7 @@ func (f *File) Transact(ctx context.Context, write bool, fn func(*Tx) error) (er
 	f.conn.SetInterrupt(ctx)
 	defer func() {
 		if err != nil && isSQLite(err) && f.conn != nil {
-			if IsDamage(err) && f.replaced() { // the file now at this path may be intact
+			if errors.Is(err, sqlite3.READONLY_DBMOVED) || IsDamage(err) && f.replaced() { // the file now at this path may be intact
 				err = Unavailable(f.base, errors.New("the open database file was replaced or removed: "+err.Error()))
 			}
 			if errors.Is(err, sqlite3.INTERRUPT) && errors.Is(ctx.Err(), context.Canceled) {
@@ -244,10 +268,16 @@ func (f *File) writeTx(ctx context.Context, fn func(*Tx) error) error {
 		f.rollback(ctx, &err)
 		return err
 	}
-	if err := t.exec("COMMIT"); err != nil || !t.durable || f.pagesWritten() != before {
+	if err := t.exec("COMMIT"); err != nil {
 		return err
 	}
-	return f.host.FS.SyncDir(path.Dir(f.name))
+	switch wrote := f.pagesWritten() != before; {
+	case wrote && f.replaced(): // SQLite's locks do not keep a file from being replaced
+		return sqlite3.READONLY_DBMOVED
+	case !wrote && t.durable:
+		return f.host.FS.SyncDir(path.Dir(f.name))
+	}
+	return nil
 }
 
 // pagesWritten returns the number of pages that the connection has written to database files.
@@ -265,7 +295,9 @@ func (f *File) readTx(ctx context.Context, fn func(*Tx) error) error {
 	}
 	old, err := t.needsMigration()
 	if err == nil && (old || len(f.Unmerged) > 0) {
-		return f.inMemoryTx(ctx, fn)
+		err = f.inMemoryTx(ctx, fn)
+		f.Close()
+		return err
 	}
 	if err == nil {
 		err = fn(t)
@@ -278,7 +310,6 @@ func (f *File) readTx(ctx context.Context, fn func(*Tx) error) error {
 // spilling disabled, nothing reaches the file before the rollback. The connection is unusable
 // afterwards.
 func (f *File) inMemoryTx(ctx context.Context, fn func(*Tx) error) error {
-	defer f.Close()
 	f.conn.SetDryRun()
 	err := f.conn.Exec("ROLLBACK; PRAGMA journal_mode = MEMORY; PRAGMA cache_spill = OFF; BEGIN IMMEDIATE")
 	if err != nil {
@@ -350,10 +381,14 @@ func (f *File) tryView(ctx context.Context, fn func(*Tx) error) error {
 	if !IsBusy(err) || ctx.Err() != nil {
 		return err
 	}
-	if f.conn, err = f.vfs.OpenCommitted(f.name); err != nil {
+	if err := f.openCommitted(); err != nil {
 		return err
 	}
 	return f.ViewTimeout(ctx, 0, fn)
+}
+
+func (f *File) openCommitted() error {
+	return f.catch(func() (err error) { f.conn, err = f.vfs.OpenCommitted(f.name); return err })
 }
 
 // ViewUnlocked runs fn on the last committed state without taking a lock or writing anything,
@@ -361,7 +396,7 @@ func (f *File) tryView(ctx context.Context, fn func(*Tx) error) error {
 // it returns a busy error.
 func (f *File) ViewUnlocked(ctx context.Context, fn func(*Tx) error) (err error) {
 	for range committedTries {
-		if f.conn, err = f.vfs.OpenCommitted(f.name); err == nil {
+		if err = f.openCommitted(); err == nil {
 			err = f.ViewTimeout(ctx, 0, fn)
 			f.Close()
 		}

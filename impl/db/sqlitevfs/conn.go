@@ -89,6 +89,12 @@ func (v *FS) attach(name string, main vfs.File, busy Busy) (*Conn, error) {
 		return nil, err
 	}
 	c.name, c.main.File = name, main
+	panicking := true
+	defer func() {
+		if panicking {
+			c.Discard()
+		}
+	}()
 	if busy == nil {
 		busy = v.Busy
 	}
@@ -98,7 +104,7 @@ func (v *FS) attach(name string, main vfs.File, busy Busy) (*Conn, error) {
 	if err == nil {
 		err = c.loadSchema()
 	}
-	if err != nil {
+	if panicking = false; err != nil {
 		_ = c.destroy() // the first error matters
 		return nil, err
 	}
@@ -239,6 +245,16 @@ func (c *Conn) destroy() error {
 	return c.Conn.Close()
 }
 
+// Discard closes a connection that has panicked, and whose state therefore cannot be trusted. SQLite
+// gets no further access to the database: as after a crash, the next connection rolls back the journal.
+func (c *Conn) Discard() {
+	main := c.main.File
+	c.name, c.main.File = "", &detached{}
+	defer main.Close()               // last, because its locks protect the journal too
+	defer func() { _ = recover() }() // the first panic matters
+	_ = c.destroy()                  // it fails to roll back
+}
+
 // SetDryRun prepares for a write transaction that will be rolled back, with the journal in
 // memory and spilling disabled. It takes no write lock, so it works alongside another writer
 // and on a read-only file. Close destroys the connection.
@@ -266,10 +282,4 @@ func (c *Conn) file() *file {
 
 // Moved reports whether the database's path no longer refers to the open file: it was renamed,
 // removed or replaced.
-func (c *Conn) Moved() (bool, error) {
-	same, err := c.File().Is(c.name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return true, nil
-	}
-	return !same, err
-}
+func (c *Conn) Moved() (bool, error) { return c.main.HasMoved() }

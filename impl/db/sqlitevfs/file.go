@@ -42,6 +42,7 @@ type file struct {
 var (
 	_ vfs.File          = (*file)(nil)
 	_ vfs.FileLockState = (*mainFile)(nil)
+	_ vfs.FileHasMoved  = (*mainFile)(nil)
 )
 
 func (f *file) Close() error {
@@ -119,6 +120,9 @@ func (f *file) DeviceCharacteristics() vfs.DeviceCharacteristic { return vfs.IOC
 // Lock upgrades the lock: none to shared, shared to reserved, or shared or reserved to
 // exclusive. While other readers hold the shared range, an upgrade to exclusive stops at
 // pending, which keeps new readers out.
+//
+// A file that has lost its name gets no write lock: the changes would be lost, and the journal
+// would be confused with that of its successor. A writer may rename its own file and still commit.
 func (f *file) Lock(want vfs.LockLevel) error {
 	if f.level >= want {
 		return nil
@@ -130,6 +134,7 @@ func (f *file) Lock(want vfs.LockLevel) error {
 	if (f.readOnly || f.dryRun) && want > vfs.LOCK_SHARED {
 		return vfs.SystemError(host.ErrReadOnly, sqlite3.READONLY)
 	}
+	committing := f.level >= vfs.LOCK_RESERVED
 	switch want {
 	case vfs.LOCK_SHARED:
 		return f.lockShared()
@@ -150,8 +155,18 @@ func (f *file) Lock(want vfs.LockLevel) error {
 		}
 	}
 	f.level = want
-	return nil
+	if committing {
+		return nil
+	}
+	moved, err := f.HasMoved()
+	if err == nil && moved {
+		return sqlite3.READONLY_DBMOVED
+	}
+	return vfs.SystemError(err, sqlite3.IOERR_FSTAT)
 }
+
+// HasMoved reports whether the file has been renamed, removed or replaced.
+func (f *file) HasMoved() (bool, error) { return host.Moved(f.f, f.name) }
 
 func (f *file) lockShared() error {
 	if err := f.tryLock(host.Shared, pendingByte, 1); err != nil {
@@ -304,10 +319,24 @@ func (m *mainFile) LockState() vfs.LockLevel {
 	return vfs.LOCK_NONE
 }
 
+// HasMoved implements vfs.FileHasMoved. SQLite calls it before it creates a journal.
+func (m *mainFile) HasMoved() (bool, error) {
+	if f, ok := m.File.(interface{ HasMoved() (bool, error) }); ok {
+		return f.HasMoved()
+	}
+	return false, nil
+}
+
 // DeviceCharacteristics implements vfs.File. SQLite calls it before a file is attached.
 func (m *mainFile) DeviceCharacteristics() vfs.DeviceCharacteristic {
 	return (*file)(nil).DeviceCharacteristics()
 }
+
+// detached stands in for the database file of a discarded connection, and refuses changes.
+type detached struct{ scratch }
+
+func (*detached) WriteAt([]byte, int64) (int, error) { return 0, sqlite3.IOERR_WRITE }
+func (*detached) Sync(vfs.SyncFlag) error            { return sqlite3.IOERR_FSYNC }
 
 // scratch is an unnamed in-memory file.
 type scratch struct{ b []byte }

@@ -121,6 +121,9 @@ func (v *FS) open(name string, flags vfs.OpenFlag) (*file, error) {
 // Delete removes a file, durably if syncDir is set.
 func (c *connVFS) Delete(name string, syncDir bool) error {
 	v, name := c.fs, c.resolve(name)
+	if name == "" {
+		return sqlite3.IOERR_DELETE
+	}
 	err := v.fs.Remove(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return vfs.SystemError(err, sqlite3.IOERR_DELETE_NOENT)

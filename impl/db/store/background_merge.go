@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -16,12 +17,13 @@ type pendingCaps struct {
 	backlog int64 // a larger backlog is merged with appends blocked
 	stop    int64 // above it appends wait for a merge, and fail if it does
 	limit   int64 // above it appends fail even during a background merge
+	batch   int64 // the file is read in batches of about this size
 	rounds  int   // maximum background merges before the file is emptied
 }
 
 // defaultCaps returns thresholds that start a merge at the same size as upstream.
 func defaultCaps() pendingCaps {
-	return pendingCaps{merge: 128 << 10, backlog: 512 << 10, stop: 1 << 20, limit: 16 << 20, rounds: 8}
+	return pendingCaps{merge: 128 << 10, backlog: 512 << 10, stop: 1 << 20, limit: 16 << 20, batch: 2 << 20, rounds: 8}
 }
 
 // lockExclusive takes d.merging and d.files, in order to merge or replace files with appends
@@ -55,7 +57,8 @@ func (d *db) startBackgroundMerge() {
 	go func() {
 		defer d.pool.release(d)
 		ctx := context.Background() // not tied to any one request
-		if err := d.backgroundMerge(ctx); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := d.catch(func() error { return d.backgroundMerge(ctx) })
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			d.pool.host.Log.Warn("Pending rows could not be merged; they stay pending", "file", d.pendingFile(), "error", err.Error())
 		}
 	}()
@@ -80,19 +83,17 @@ func (d *db) backgroundMerge(ctx context.Context) error {
 	return d.withDirLock(ctx, func() error {
 		done := int64(0)
 		for range d.pool.caps.rounds {
-			records, end, err := d.readPending(done)
+			records, end, err := d.readPending(done, refuseBatch)
+			if errors.Is(err, errTooManyRows) {
+				break
+			}
 			if err != nil {
 				return err
 			}
 			if d.mergeWaiters.Load() > 0 || end-done <= d.pool.caps.merge/2 || end-done > d.pool.caps.backlog {
 				break
 			}
-			d.mergeHoldsLock = true
-			d.files.unlock()
-			err = d.transact(ctx, true, func(t *broker.Tx) error { return d.kind.Merge(t, records) })
-			d.files <- struct{}{}
-			d.mergeHoldsLock = false
-			if err != nil {
+			if err := d.mergeBesideAppends(ctx, records); err != nil {
 				return d.quarantineIfDamaged(err)
 			}
 			done = end
@@ -101,10 +102,22 @@ func (d *db) backgroundMerge(ctx context.Context) error {
 	})
 }
 
-// readPending reads the entries from an offset on. A missing pending file is not an error. If
+// mergeBesideAppends merges rows without blocking appends. The caller holds d.files and .lock.
+func (d *db) mergeBesideAppends(ctx context.Context, rows []broker.Row) error {
+	d.mergeHoldsLock = true
+	d.files.unlock()
+	defer func() {
+		d.files <- struct{}{}
+		d.mergeHoldsLock = false
+	}()
+	return d.transact(ctx, true, func(t *broker.Tx) error { return d.kind.Merge(t, rows) })
+}
+
+// readPending reads the entries from an offset on. The file may have any size, so it passes each
+// full batch to flush, and returns only the rest. A missing pending file is not an error. If
 // writeback has failed, the page cache may have dropped rows, so it also reads the write-ahead
 // log, which has them until they are merged or it is checkpointed.
-func (d *db) readPending(from int64) (records []broker.Row, end int64, err error) {
+func (d *db) readPending(from int64, flush func([]broker.Row) error) (rest []broker.Row, end int64, err error) {
 	f, err := d.pool.host.FS.OpenFile(d.pendingFile(), host.ReadOnly, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, from, nil
@@ -113,20 +126,44 @@ func (d *db) readPending(from int64) (records []broker.Row, end int64, err error
 		return nil, 0, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.NewSectionReader(f, from, 1<<62-from))
-	if err != nil {
-		return nil, 0, err
-	}
-	records, all := d.parsePending(text)
-	if !all || f.Settled() != nil { // the kernel reports the error only once
-		d.writebackFailed.Store(true)
+	for end = from; ; {
+		text, last, err := readBatch(f, end, d.pool.caps.batch)
+		if err != nil {
+			return nil, 0, err
+		}
+		end += int64(len(text))
+		rows, all := d.parsePending(text)
+		if !all || f.Settled() != nil { // the kernel reports the error only once
+			d.writebackFailed.Store(true)
+		}
+		if last {
+			rest = rows
+			break
+		}
+		if err := flush(rows); err != nil {
+			return nil, 0, err
+		}
 	}
 	if d.writebackFailed.Load() {
 		logged, _ := d.readLogRows(d.pool.caps.stop) // the rest is replayed at the next checkpoint
-		records = append(logged, records...)
+		rest = append(logged, rest...)
 	}
-	return records, from + int64(len(text)), nil
+	return rest, end, nil
 }
+
+// readBatch returns the whole entries among the size bytes at an offset, and whether the file ends
+// with them. No valid entry is as long as a batch.
+func readBatch(f host.File, at, size int64) (text []byte, last bool, err error) {
+	text, err = io.ReadAll(io.NewSectionReader(f, at, size))
+	last = int64(len(text)) < size
+	if i := bytes.LastIndexByte(text, ':'); !last && i > 0 {
+		text = text[:i]
+	}
+	return text, last, err
+}
+
+// refuseBatch is the flush function of callers that need at most one batch of pending rows.
+func refuseBatch([]broker.Row) error { return errTooManyRows }
 
 func (d *db) quarantineIfDamaged(err error) error {
 	if broker.IsDamage(err) {

@@ -183,7 +183,7 @@ func requireCount(t *testing.T, p *Pool, acked int64) {
 func TestBackgroundMergeWithManyWriters(t *testing.T) {
 	m, _ := simDisk(t, 3)
 	p := simPool(t, m.Process("p"))
-	p.caps = pendingCaps{merge: 1000, backlog: 20000, stop: 40000, limit: 1 << 20, rounds: 3}
+	p.caps = pendingCaps{merge: 1000, backlog: 20000, stop: 40000, limit: 1 << 20, batch: 40000, rounds: 3}
 	c := newContainer(t, p, "c")
 	var acked atomic.Int64
 	failed := make(chan error, 8)
@@ -234,7 +234,7 @@ func TestBackgroundMergeFails(t *testing.T) {
 func backgroundMergeFails(t *testing.T, logSize int64) {
 	m, _ := simDisk(t, 3)
 	p := simPoolOf(t, &journalless{m.Process("p")}, logSize)
-	p.caps = pendingCaps{merge: 300, backlog: 20000, stop: 1000, limit: 2000, rounds: 3}
+	p.caps = pendingCaps{merge: 300, backlog: 20000, stop: 1000, limit: 2000, batch: 40000, rounds: 3}
 	c := p.Container("sda", "7", "AUTH_test", "c")
 	require.NoError(t, c.Create(bg, broker.ContainerInit{PutTimestamp: at(0), Limits: swift.DefaultLimits()}))
 	acked := 0

@@ -9,6 +9,7 @@ import (
 	"path"
 
 	"apus/impl/db/broker"
+	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -48,8 +49,9 @@ func (d *db) publish(tmp, name string) error {
 	if err := d.install(tmp, name); err != nil {
 		return err
 	}
-	d.dirSynced = true
-	d.dbEntrySynced.Store(true)
+	if f, err := d.pool.host.FS.OpenFile(name, host.ReadOnly, 0); err == nil { // it saves the first row a sync
+		d.dbEntry.set(&f)
+	}
 	return nil
 }
 

@@ -174,16 +174,7 @@ func (b *Database) IsDeleted(ctx context.Context) (bool, error) {
 // Quarantine moves the directory of the database to quarantined/<datadir> on
 // its device, for reason. It returns an error of kind Corrupt if that worked.
 func (b *Database) Quarantine(ctx context.Context, reason error) error {
-	return b.with("Quarantine", func(d *db) error { return d.lockAndQuarantine(ctx, reason) })
-}
-
-// PossiblyQuarantine quarantines the database if err indicates damage, and otherwise returns
-// err.
-func (b *Database) PossiblyQuarantine(ctx context.Context, err error) error {
-	if err == nil || !broker.IsDamage(err) {
-		return err
-	}
-	return b.Quarantine(ctx, err)
+	return b.with("Quarantine", func(d *db) error { return d.withAllLocks(ctx, func() error { return d.quarantine(reason) }) })
 }
 
 // Reclaimable reports whether the database is no longer needed: it is empty, and was deleted

@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 )
 
 // db is one database file in a Pool.
@@ -24,9 +25,9 @@ type db struct {
 	merging        ctxMutex
 	mergeWaiters   atomic.Int32 // goroutines waiting for merging
 	files          ctxMutex
-	dirSynced      bool // the entries of dir are durable
-	mergeHoldsLock bool // a background merge holds .lock on behalf of appends too
-	mergeStarted   bool // a background merge is scheduled or running
+	pendingEntry   syncedEntry // the pending file
+	mergeHoldsLock bool        // a background merge holds .lock on behalf of appends too
+	mergeStarted   bool        // a background merge is scheduled or running
 	// blocked is set while this process waits for another process's .lock.
 	blocked atomic.Bool
 	queue   struct {
@@ -38,9 +39,8 @@ type db struct {
 	}
 	lastSharedMerge atomic.Pointer[host.Stopwatch] // since the start of the last successful one
 
-	device        *device                // nil if the database does not use a log
-	dbEntrySynced atomic.Bool            // the directory entries of the database files are durable
-	lastFile      atomic.Pointer[string] // a database file that recently existed
+	device  *device     // nil if the database does not use a log
+	dbEntry syncedEntry // a file of the database
 	// pendingSize is the size of the pending file after logged rows were last appended.
 	pendingSize atomic.Int64
 	// mergedLog holds the redolog.Cursor up to which MergeLogged has merged the rows.
@@ -79,7 +79,20 @@ func (d *db) newFile(file string) *broker.File { return d.pool.sqlite.File(d.kin
 // isCold reports whether the unused d caches nothing that would help the next user. That is
 // true of a database that does not exist, so repeated requests for one do not keep the pool
 // busy.
-func (d *db) isCold() bool { return !d.current.IsOpen() && !d.dirSynced && !d.dbEntrySynced.Load() }
+func (d *db) isCold() bool {
+	return !d.current.IsOpen() && !d.pendingEntry.isSet() && !d.dbEntry.isSet()
+}
+
+// forgetEntries closes the files that d keeps open to recognize them.
+func (d *db) forgetEntries() {
+	d.pendingEntry.set(nil)
+	d.dbEntry.set(nil)
+}
+
+// catch turns a panic in background work on d into an error.
+func (d *db) catch(work func() error) error {
+	return panics.Catch(d.pool.host.Log, "background work on a database", work, "file", d.file)
+}
 
 // closeFile closes the current file. The caller holds d.sql or has the only reference to d.
 func (d *db) closeFile() { d.current.Close() }
@@ -174,7 +187,7 @@ func (d *db) view(ctx context.Context, fn func(*broker.Tx) error) error {
 	}
 	err = d.transact(ctx, false, fn)
 	if err != nil && broker.IsDamage(err) {
-		return d.lockAndQuarantine(ctx, err)
+		return d.confirmDamage(ctx, err, fn)
 	}
 	return err
 }
@@ -191,22 +204,23 @@ func (d *db) hasUnmerged() (bool, error) {
 	return err == nil && info.Size() > 0, err
 }
 
-// update merges the pending rows and runs fn in the same transaction.
-func (d *db) update(ctx context.Context, fn func(*broker.Tx) error) error {
+// withAllLocks runs fn with all writers blocked, in this process and in others.
+func (d *db) withAllLocks(ctx context.Context, fn func() error) error {
 	if err := d.lockExclusive(ctx); err != nil {
 		return err
 	}
 	defer d.unlockExclusive()
-	return d.withDirLock(ctx, func() error { return d.mergeLocked(ctx, nil, fn) })
+	return d.withDirLock(ctx, fn)
+}
+
+// update merges the pending rows and runs fn in the same transaction.
+func (d *db) update(ctx context.Context, fn func(*broker.Tx) error) error {
+	return d.withAllLocks(ctx, func() error { return d.mergeLocked(ctx, nil, fn) })
 }
 
 // withRowsMerged runs fn with all acknowledged rows merged and other writers blocked.
 func (d *db) withRowsMerged(ctx context.Context, fn func() error) error {
-	if err := d.lockExclusive(ctx); err != nil {
-		return err
-	}
-	defer d.unlockExclusive()
-	return d.withDirLock(ctx, func() error {
+	return d.withAllLocks(ctx, func() error {
 		if err := d.mergeLocked(ctx, nil, nil); err != nil {
 			return err
 		}

@@ -31,16 +31,21 @@ func (p *Pool) EachLoggedRow(device string, do func(file string, row *broker.Obj
 	})
 }
 
-// PendingRows returns the rows of the pending file, which may exist without a database.
-func (c *Container) PendingRows() (rows []*broker.Object, err error) {
-	err = c.with("PendingRows", func(d *db) error {
-		pending, _, err := d.readPending(0)
-		for _, row := range pending {
-			rows = append(rows, row.(*broker.Object))
+// EachPendingRow calls do with the rows of the pending file, which may exist without a database.
+func (c *Container) EachPendingRow(do func(*broker.Object)) error {
+	each := func(rows []broker.Row) error {
+		for _, row := range rows {
+			do(row.(*broker.Object))
 		}
-		return err
+		return nil
+	}
+	return c.with("EachPendingRow", func(d *db) error {
+		rest, _, err := d.readPending(0, each)
+		if err != nil {
+			return err
+		}
+		return each(rest)
 	})
-	return rows, err
 }
 
 // ViewFile runs fn on one file in the database's directory: that of any epoch, or a hidden one.
@@ -53,11 +58,7 @@ func (c *Container) ViewFile(ctx context.Context, file string, fn func(*broker.C
 // journal would not follow it when it is restored.
 func (c *Container) UpdateFile(ctx context.Context, file string, fn func(*broker.ContainerTx) error) error {
 	return c.with("UpdateFile", func(d *db) error {
-		if err := d.lockExclusive(ctx); err != nil {
-			return err
-		}
-		defer d.unlockExclusive()
-		return d.withDirLock(ctx, func() error { return d.transactFile(ctx, file, true, fn) })
+		return d.withAllLocks(ctx, func() error { return d.transactFile(ctx, file, true, fn) })
 	})
 }
 

@@ -82,11 +82,7 @@ func (d *db) removeIfReclaimed(ctx context.Context, before swift.Timestamp) (boo
 }
 
 func (d *db) removeFilesIf(ctx context.Context, removable func(*broker.Tx) (bool, error)) (removed bool, err error) {
-	if err := d.lockExclusive(ctx); err != nil {
-		return false, err
-	}
-	defer d.unlockExclusive()
-	err = d.withDirLock(ctx, func() error {
+	err = d.withAllLocks(ctx, func() error {
 		ok := false
 		err := d.mergeLocked(ctx, nil, func(t *broker.Tx) (err error) { ok, err = removable(t); return err })
 		if err == nil && ok {
@@ -116,8 +112,7 @@ func (d *db) removeLocked(ctx context.Context) error {
 	}
 	d.closeFile()
 	d.sql.unlock()
-	d.dirSynced = false
-	d.dbEntrySynced.Store(false)
+	d.forgetEntries()
 	fsys := d.pool.host.FS
 	files, err := d.dbFiles()
 	if err != nil {

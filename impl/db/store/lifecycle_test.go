@@ -347,8 +347,5 @@ func TestDamageIsQuarantined(t *testing.T) {
 			require.NoError(t, err)
 			require.Len(t, entries, 2, "the second does not replace the first")
 		}
-		require.NoError(t, a.PossiblyQuarantine(bg, nil))
-		other := errors.New("other")
-		require.Equal(t, other, a.PossiblyQuarantine(bg, other))
 	})
 }

@@ -112,12 +112,11 @@ func (d *device) retryIfUnlocked(file string) bool {
 	if retried, contended := d.contended.Load(dir); !contended || retried != nil {
 		return false
 	}
-	f, err := d.pool.host.FS.OpenFile(path.Join(dir, lockName), host.ReadWrite, 0)
+	f, err := host.TryLockFile(d.pool.host.FS, path.Join(dir, lockName), host.ReadWrite, 0)
 	if err != nil {
 		return false
 	}
-	err = f.TryLock(host.Exclusively)
-	if _ = f.Close(); err != nil || d.earlyRetry.Swap(true) {
+	if _ = f.Close(); d.earlyRetry.Swap(true) {
 		return false
 	}
 	d.contended.CompareAndSwap(dir, nil, true)
@@ -284,9 +283,6 @@ func (d *db) appendText(text []byte) error {
 			return cmp.Or(err, error(fs.ErrNotExist))
 		}
 	}
-	if _, err := d.pool.host.FS.Stat(d.pendingFile()); notExist(err) {
-		d.dirSynced = false // rows that bypass the log need the new entry synced
-	}
 	f, err := d.openPending()
 	if err != nil {
 		return err
@@ -308,14 +304,8 @@ func (d *db) putLogged(r broker.Row) (done bool, err error) {
 	if d.device == nil || d.loggedRows() >= maxLoggedRows || d.pendingSize.Load() > d.pool.caps.stop {
 		return false, nil
 	}
-	if exists, err := d.exists(); !exists {
-		return true, cmp.Or(err, error(fs.ErrNotExist))
-	}
-	if !d.dbEntrySynced.Load() { // its creator may have died before syncing the directory
-		if err := d.pool.host.FS.SyncDir(d.dir); err != nil {
-			return true, err
-		}
-		d.dbEntrySynced.Store(true)
+	if err := d.existsDurably(); err != nil {
+		return true, err
 	}
 	text := append(appendEntry(nil, r.Fields()), ':')
 	entry, err := d.device.log.Append(d.device.recordHead(d.file), text)
@@ -326,28 +316,25 @@ func (d *db) putLogged(r broker.Row) (done bool, err error) {
 	d.device.markDirty(d)
 	d.device.flusher.Touch()
 	// Check again: a removal looks for logged rows only after it has hidden the database.
-	if exists, err := d.exists(); !exists {
-		rare.RemovedUnderRow.Hit()
-		return true, cmp.Or(err, error(fs.ErrNotExist))
-	}
-	return true, nil
+	err = d.existsDurably()
+	rare.RemovedUnderRow.HitIf(notExist(err))
+	return true, err
 }
 
-// exists reports whether the database has a file. Usually it only needs to stat the file that
-// it saw last.
-func (d *db) exists() (bool, error) {
-	fsys := d.pool.host.FS
-	if last := d.lastFile.Load(); last != nil {
-		if _, err := fsys.Stat(*last); !notExist(err) {
-			return err == nil, err
+// existsDurably returns nil if the database has a file whose directory entry is durable; its
+// creator may have died before syncing the directory. Usually that takes one stat.
+func (d *db) existsDurably() error {
+	if d.dbEntry.isCurrent() {
+		return nil
+	}
+	return d.readRetrying(func() ([]string, error) {
+		files, err := d.dbFiles()
+		if err != nil || len(files) == 0 {
+			d.dbEntry.set(nil)
+			return nil, cmp.Or(err, error(fs.ErrNotExist))
 		}
-	}
-	files, err := d.dbFiles()
-	if err != nil || len(files) == 0 {
-		return false, err
-	}
-	d.lastFile.Store(&files[len(files)-1])
-	return true, nil
+		return files, d.dbEntry.sync(d.pool.host.FS, files[len(files)-1])
+	})
 }
 
 func (d *db) addLogged(r loggedRow) {
@@ -356,8 +343,8 @@ func (d *db) addLogged(r loggedRow) {
 	d.queue.logged = append(d.queue.logged, r)
 }
 
-// takeLogged takes the logged rows for writing. The caller holds d.files, and must call
-// doneLogged once they are in the files, or else returnLogged.
+// takeLogged takes the logged rows for writing. The caller holds d.files, and must defer
+// returnLogged, and call doneLogged once they are in the files.
 func (d *db) takeLogged() []loggedRow {
 	d.queue.Lock()
 	defer d.queue.Unlock()
@@ -368,7 +355,9 @@ func (d *db) takeLogged() []loggedRow {
 func (d *db) returnLogged() {
 	d.queue.Lock()
 	defer d.queue.Unlock()
-	d.queue.logged, d.queue.writing = append(d.queue.writing, d.queue.logged...), nil
+	if len(d.queue.writing) > 0 {
+		d.queue.logged, d.queue.writing = append(d.queue.writing, d.queue.logged...), nil
+	}
 }
 
 func (d *db) doneLogged() {
@@ -419,7 +408,7 @@ func (d *device) writeLogged() {
 	d.flushMu <- struct{}{}
 	defer d.flushMu.unlock()
 	for _, x := range d.takeDirty() {
-		if err := x.writeLogged(); err != nil && (!notExist(err) || !x.dropLeftRows()) {
+		if err := x.catch(x.writeLogged); err != nil && (!notExist(err) || !x.dropLeftRows()) {
 			if x.leaveForReplay() { // otherwise the failure has been logged
 				d.pool.host.Log.Error("Cannot write rows to the pending file", "file", x.pendingFile(), "error", err.Error())
 			}
@@ -445,10 +434,7 @@ func (d *device) retryFlush() {
 func (d *db) writeLogged() error {
 	d.files <- struct{}{}
 	defer d.files.unlock()
-	if d.mergeHoldsLock {
-		return d.appendLogged()
-	}
-	return d.withDirLock(context.Background(), d.appendLogged)
+	return d.withSharedDirLock(d.appendLogged)
 }
 
 // appendLogged appends the logged rows to the pending file. The caller holds d.files and
@@ -458,6 +444,7 @@ func (d *db) appendLogged() error {
 	if len(rows) == 0 {
 		return nil
 	}
+	defer d.returnLogged()
 	var text []byte
 	for _, r := range rows {
 		text = append(text, r.text...)
@@ -468,7 +455,6 @@ func (d *db) appendLogged() error {
 		_, err = d.pool.host.FS.Stat(d.dir) // without its directory, the device may only be unmounted
 	}
 	if err != nil {
-		d.returnLogged()
 		return err
 	}
 	d.doneLogged()

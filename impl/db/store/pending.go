@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"time"
 
 	"apus/impl/db/broker"
 	"apus/impl/host"
@@ -19,9 +18,6 @@ import (
 // lockPerm is the mode of upstream's .lock, so that it does not matter which implementation
 // creates the file.
 const lockPerm = 0o755
-
-// lockPoll is the interval between attempts to take a lock that another process holds.
-const lockPoll = 10 * time.Millisecond
 
 func (d *db) pendingFile() string { return d.file + ".pending" }
 
@@ -75,12 +71,7 @@ func (d *db) appendWaiting() {
 	}
 	ctx := context.Background()
 	appendBatch := func() error { return d.appendLocked(ctx, batch) }
-	var err error
-	if d.mergeHoldsLock {
-		err = appendBatch()
-	} else {
-		err = d.withDirLock(ctx, appendBatch)
-	}
+	err := d.catch(func() error { return d.withSharedDirLock(appendBatch) })
 	for _, w := range batch {
 		w.done <- err
 	}
@@ -94,12 +85,6 @@ func (d *db) appendLocked(ctx context.Context, batch []*appender) error {
 	}
 	if len(files) == 0 {
 		return fs.ErrNotExist
-	}
-	_, err = fsys.Stat(d.pendingFile())
-	if errors.Is(err, fs.ErrNotExist) {
-		d.dirSynced = false
-	} else if err != nil {
-		return err
 	}
 	f, err := d.openPending()
 	if err != nil {
@@ -132,11 +117,10 @@ func (d *db) appendLocked(ctx context.Context, batch []*appender) error {
 		_ = f.Truncate(info.Size()) // best effort: a failed append may persist without breaking a guarantee
 		return err
 	}
-	if !d.dirSynced {
-		if err := fsys.SyncDir(d.dir); err != nil {
+	if !d.pendingEntry.isCurrent() {
+		if err := d.pendingEntry.sync(fsys, d.pendingFile()); err != nil {
 			return err
 		}
-		d.dirSynced = true
 	}
 	if info.Size() > d.pool.caps.merge {
 		d.startBackgroundMerge()
@@ -153,44 +137,36 @@ func (d *db) withDirLock(ctx context.Context, fn func() error) error {
 	if err != nil {
 		return err
 	}
-	err = fn()
-	_ = f.Close() // frees the lock
-	return err
+	defer f.Close() // frees the lock
+	return fn()
+}
+
+// withSharedDirLock is like withDirLock, but uses the lock of a background merge if there is one.
+func (d *db) withSharedDirLock(fn func() error) error {
+	if d.mergeHoldsLock {
+		return fn()
+	}
+	return d.withDirLock(context.Background(), fn)
 }
 
 func (d *db) lockDir(ctx context.Context) (host.File, error) {
-	fsys, name := d.pool.host.FS, path.Join(d.dir, lockName)
+	name := path.Join(d.dir, lockName)
 	defer d.blocked.Store(false)
-	for waited := time.Duration(0); ; waited += lockPoll {
-		f, err := fsys.OpenFile(name, host.ReadWrite|host.Create, lockPerm)
-		if err != nil {
-			return nil, err
+	f, err := host.AwaitLock(ctx, d.pool.cfg.LockTimeout, func() (host.File, error) {
+		f, err := host.TryLockFile(d.pool.host.FS, name, host.ReadWrite|host.Create, lockPerm)
+		if errors.Is(err, host.ErrWouldBlock) {
+			rare.DatabaseLocked.Hit()
+			d.blocked.Store(true)
 		}
-		err = f.TryLock(host.Exclusively)
-		if err == nil {
-			if d.lockCurrent(f, name) {
-				return f, nil
-			}
-			err = host.ErrWouldBlock // the directory was replaced just now
-		}
-		_ = f.Close()
-		if !errors.Is(err, host.ErrWouldBlock) {
-			return nil, err
-		}
-		rare.DatabaseLocked.Hit()
-		d.blocked.Store(true)
-		if waited >= d.pool.cfg.LockTimeout {
-			return nil, broker.Unavailable(d.file, fmt.Errorf("another process has held %s for %v", name, waited))
-		}
-		if err := host.Sleep(ctx, lockPoll); err != nil {
-			return nil, broker.Unavailable(d.file, err)
-		}
+		return f, err
+	})
+	switch {
+	case errors.Is(err, host.ErrWouldBlock):
+		return nil, broker.Unavailable(d.file, fmt.Errorf("another process has held %s for %v", name, d.pool.cfg.LockTimeout))
+	case err != nil && errors.Is(err, ctx.Err()):
+		return nil, broker.Unavailable(d.file, err)
 	}
-}
-
-func (d *db) lockCurrent(f host.File, name string) bool {
-	same, err := f.Is(name)
-	return err == nil && same
+	return f, err
 }
 
 // mergeLocked merges the pending file, the logged rows and more, runs fn, and commits it all
@@ -202,20 +178,23 @@ func (d *db) mergeLocked(ctx context.Context, more []broker.Row, fn func(*broker
 // mergeRest is like mergeLocked, when the first done bytes of the pending file are already
 // merged.
 func (d *db) mergeRest(ctx context.Context, done int64, more []broker.Row, fn func(*broker.Tx) error) error {
-	items, size, err := d.readPending(done)
-	if err != nil {
-		return err
-	}
-	for _, r := range d.takeLogged() {
-		items = append(items, r.record)
-	}
-	items = append(items, more...)
-	err = d.transact(ctx, true, func(t *broker.Tx) error {
+	logged, size := d.takeLogged(), int64(0)
+	defer d.returnLogged()
+	err := d.transact(ctx, true, func(t *broker.Tx) error {
+		merge := func(rows []broker.Row) error { return d.kind.Merge(t, rows) }
+		items, end, err := d.readPending(done, merge)
+		if size = end; err != nil {
+			return err
+		}
+		for _, r := range logged {
+			items = append(items, r.record)
+		}
+		items = append(items, more...)
 		if len(items) > 0 || size > 0 { // their only other copy is about to be removed
 			t.RequireDurable()
 		}
 		if len(items) > 0 {
-			if err := d.kind.Merge(t, items); err != nil {
+			if err := merge(items); err != nil {
 				return err
 			}
 		}
@@ -226,7 +205,6 @@ func (d *db) mergeRest(ctx context.Context, done int64, more []broker.Row, fn fu
 	})
 	if err != nil {
 		rare.MergeFailed.Hit()
-		d.returnLogged()
 		return d.quarantineIfDamaged(err)
 	}
 	d.doneLogged()

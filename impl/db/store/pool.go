@@ -181,6 +181,7 @@ func (p *Pool) takeIdleLocked(take func(*db) bool) []*db {
 func closeAll(victims []*db) {
 	for _, d := range victims {
 		d.closeFile()
+		d.forgetEntries()
 	}
 }
 

@@ -19,17 +19,15 @@ import (
 	"apus/impl/swift"
 )
 
-// lockAndQuarantine is like quarantine, for callers that hold no locks.
-func (d *db) lockAndQuarantine(ctx context.Context, reason error) error {
-	if err := d.lockExclusive(ctx); err != nil {
-		return err
-	}
-	defer d.unlockExclusive()
-	var result error
-	if err := d.withDirLock(ctx, func() error { result = d.quarantine(reason); return nil }); err != nil {
-		return err
-	}
-	return result
+// confirmDamage quarantines the database if read, which has failed with reason, finds damage again
+// under .lock. Without that lock, a replicator may have replaced the damaged file since.
+func (d *db) confirmDamage(ctx context.Context, reason error, read func(*broker.Tx) error) error {
+	return d.withAllLocks(ctx, func() error {
+		if err := d.transact(ctx, false, read); err != nil {
+			return d.quarantineIfDamaged(err)
+		}
+		return broker.Unavailable(d.file, errors.New("the database was replaced, or a read failed only once: "+reason.Error()))
+	})
 }
 
 // quarantine moves the database directory to quarantine and returns an error of kind Corrupt.
@@ -57,8 +55,7 @@ func (d *db) quarantine(reason error) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	d.dirSynced = false
-	d.dbEntrySynced.Store(false)
+	d.forgetEntries()
 	if err == nil {
 		d.pool.host.Log.Error("Quarantined database", "from", d.dir, "to", target, "reason", reason.Error())
 		d.pool.events.EmitQuarantine(event.Quarantine{Path: d.dir, Reason: reason.Error()})

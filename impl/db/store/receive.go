@@ -56,11 +56,7 @@ func (d *db) replace(ctx context.Context, tmp, remoteID, name string) error {
 }
 
 func (d *db) replaceInDir(ctx context.Context, tmp, remoteID, target string) error {
-	if err := d.lockExclusive(ctx); err != nil {
-		return err
-	}
-	defer d.unlockExclusive()
-	return d.withDirLock(ctx, func() error {
+	return d.withAllLocks(ctx, func() error {
 		if _, err := d.pool.host.FS.Stat(target); !notExist(err) {
 			if err == nil {
 				rare.SentTwice.Hit()
@@ -165,14 +161,10 @@ func (d *db) mergeWith(ctx context.Context, r *broker.File, own, remoteID string
 		if err := d.copyRows(ctx, r, &at); err != nil {
 			return "", err
 		}
-		if err := d.lockExclusive(ctx); err != nil {
-			return "", err
-		}
-		err := d.withDirLock(ctx, func() (err error) {
+		err := d.withAllLocks(ctx, func() (err error) {
 			id, err = d.finishMerge(ctx, r, at, own, broker.SyncPoint{RemoteID: remoteID, SyncPoint: theirs})
 			return err
 		})
-		d.unlockExclusive()
 		if !errors.Is(err, errReplaced) {
 			return id, err
 		}

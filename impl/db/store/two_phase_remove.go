@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"io/fs"
 	"math"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -45,11 +47,7 @@ func (b *Database) Unhide(ctx context.Context) error {
 // pending rows.
 func (b *Database) RemoveLeftovers(ctx context.Context) error {
 	return b.with("RemoveLeftovers", func(d *db) error {
-		if err := d.lockExclusive(ctx); err != nil {
-			return err
-		}
-		defer d.unlockExclusive()
-		return d.withDirLock(ctx, func() error {
+		return d.withAllLocks(ctx, func() error {
 			files, err := d.dbFiles()
 			if err != nil || len(files) > 0 {
 				return err
@@ -121,11 +119,7 @@ func (d *db) removeTwoPhase(ctx context.Context, precheck func(*broker.Tx) (bool
 // hide renames the file if precheck returns true, with all other writers blocked as in
 // finishMerge.
 func (d *db) hide(ctx context.Context, precheck func(*broker.Tx) (bool, error)) (info *broker.ReplicationInfo, hidden string, err error) {
-	if err := d.lockExclusive(ctx); err != nil {
-		return nil, "", err
-	}
-	defer d.unlockExclusive()
-	err = d.withDirLock(ctx, func() error {
+	err = d.withAllLocks(ctx, func() error {
 		if err := d.checkNoneHidden(); err != nil {
 			return err
 		}
@@ -158,8 +152,7 @@ func (d *db) invalidate(ctx context.Context) {
 		d.closeFile()
 		d.sql.unlock()
 	}
-	d.dirSynced = false
-	d.dbEntrySynced.Store(false)
+	d.forgetEntries()
 }
 
 // hasLateRows reports whether there are acknowledged rows that the hidden file lacks. They are
@@ -169,23 +162,40 @@ func (d *db) hasLateRows(ctx context.Context, hidden string, info *broker.Replic
 	if err != nil {
 		return false, err
 	}
-	pending, _, err := d.readPending(0)
-	if err != nil {
-		return false, err
+	late := false
+	check := func(rows []broker.Row) (err error) {
+		for batch := range slices.Chunk(rows, broker.MaxUnmerged) {
+			if late, err = d.wouldChange(ctx, hidden, info, batch); late || err != nil {
+				return cmp.Or(err, errLateRows)
+			}
+		}
+		return nil
 	}
-	if rows = append(rows, pending...); len(rows) == 0 {
-		return false, nil
+	pending, _, err := d.readPending(0, check)
+	if err == nil {
+		err = check(append(rows, pending...))
 	}
-	x, late := d.newFile(hidden), false
+	if errors.Is(err, errLateRows) {
+		err = nil
+	}
+	return late, err
+}
+
+// errLateRows ends the search for late rows.
+var errLateRows = errors.New("the hidden file lacks rows")
+
+// wouldChange reports whether merging rows would change the hidden file that info describes.
+func (d *db) wouldChange(ctx context.Context, hidden string, info *broker.ReplicationInfo, rows []broker.Row) (changed bool, err error) {
+	x := d.newFile(hidden)
 	x.Unmerged = rows
 	defer x.Close()
 	err = x.Transact(ctx, false, func(t *broker.Tx) error {
 		now, err := t.ReplicationInfo()
-		late = err != nil || now.Hash != info.Hash || now.MaxRow != info.MaxRow
-		rare.RowWhileLeaving.HitIf(late)
+		changed = err != nil || now.Hash != info.Hash || now.MaxRow != info.MaxRow
+		rare.RowWhileLeaving.HitIf(changed)
 		return err
 	})
-	return late, err
+	return changed, err
 }
 
 func (d *db) removeHidden(ctx context.Context, hidden string) (removed bool, err error) {
@@ -218,18 +228,14 @@ func (d *db) unhide(ctx context.Context) error {
 		return err
 	}
 	taken := false
-	if err := d.lockExclusive(ctx); err != nil {
-		return err
-	}
-	err = d.withDirLock(ctx, func() error {
+	err = d.withAllLocks(ctx, func() error {
+		defer d.invalidate(ctx)
 		files, err := d.dbFiles()
 		if taken = len(files) > 0; err != nil || taken {
 			return err
 		}
 		return d.install(hidden, strings.TrimSuffix(hidden, hiddenSuffix))
 	})
-	d.invalidate(ctx)
-	d.unlockExclusive()
 	if err != nil || !taken {
 		return err
 	}

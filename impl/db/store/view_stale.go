@@ -62,10 +62,9 @@ func (d *db) viewStale(ctx context.Context, maxLag time.Duration, fn func(*broke
 	}
 	switch {
 	case err == nil:
-		err = d.withCurrent(func() error { return d.current.ViewTimeout(ctx, staleWait, fn) })
-		d.sql.unlock()
+		err = d.viewAndUnlock(ctx, fn)
 		if err != nil && broker.IsDamage(err) {
-			return d.lockAndQuarantine(ctx, err)
+			return d.confirmDamage(ctx, err, fn)
 		}
 		if !broker.IsBusy(err) || ctx.Err() != nil {
 			return err
@@ -76,10 +75,17 @@ func (d *db) viewStale(ctx context.Context, maxLag time.Duration, fn func(*broke
 	return d.readCommitted(ctx, fn)
 }
 
+// viewAndUnlock reads the current file without waiting long for another process, and releases d.sql.
+func (d *db) viewAndUnlock(ctx context.Context, fn func(*broker.Tx) error) error {
+	defer d.sql.unlock()
+	return d.withCurrent(func() error { return d.current.ViewTimeout(ctx, staleWait, fn) })
+}
+
 // readCommitted reads the last committed state, plus unmerged rows, on a separate connection.
 func (d *db) readCommitted(ctx context.Context, fn func(*broker.Tx) error) error {
 	rare.ReadBeside.Hit()
 	unmerged := d.unmergedRows()
+	unmerged = unmerged[:min(len(unmerged), broker.MaxUnmerged)]
 	return d.readRetrying(func() ([]string, error) {
 		files, err := d.dbFiles()
 		if err != nil {
@@ -117,7 +123,7 @@ func (d *db) unmergedRows() []broker.Row {
 	if info.Size() > d.pool.caps.stop {
 		return nil
 	}
-	pending, _, err := d.readPending(0)
+	pending, _, err := d.readPending(0, refuseBatch)
 	if err != nil {
 		return waiting
 	}
@@ -191,7 +197,8 @@ func (d *db) nextMerge() *sharedMerge {
 		d.queue.next = nil // a later reader may have put a row that this merge misses
 		d.queue.Unlock()
 		begun := host.StartStopwatch()
-		if c.err = d.withDirLock(ctx, func() error { return d.mergeLocked(ctx, nil, nil) }); c.err == nil {
+		c.err = d.catch(func() error { return d.withDirLock(ctx, func() error { return d.mergeLocked(ctx, nil, nil) }) })
+		if c.err == nil {
 			d.lastSharedMerge.Store(&begun)
 		}
 	}()

@@ -4,6 +4,7 @@
 package voters
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -163,24 +164,18 @@ const (
 
 // lock excludes other changes of the device's memberships, also by other processes.
 func (d Device) lock() (unlock func(), err error) {
-	f, err := d.FS.OpenFile(path.Join(d.dir(), lockName), host.ReadWrite, 0)
-	if errors.Is(err, fs.ErrNotExist) { // the lock file shows that the directories are durable
+	name := path.Join(d.dir(), lockName)
+	if _, err := d.FS.Stat(name); errors.Is(err, fs.ErrNotExist) { // the lock file shows that the directories are durable
 		if err := errors.Join(d.FS.MkdirAll(d.dir(), 0o755), d.FS.SyncDir(path.Dir(d.dir())), d.FS.SyncDir(d.Path)); err != nil {
 			return nil, err
 		}
-		f, err = d.FS.OpenFile(path.Join(d.dir(), lockName), host.ReadWrite|host.Create, 0o644)
+	}
+	f, err := host.LockFile(context.Background(), d.FS, name, 0o644, lockTimeout)
+	if errors.Is(err, host.ErrWouldBlock) {
+		err = swift.E("voters.lock", d.dir(), swift.Unavailable, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	unlock = func() { _ = f.Close() } // nothing was written to it
-	for sw := host.StartStopwatch(); ; time.Sleep(time.Millisecond) {
-		if err = f.TryLock(host.Exclusively); err == nil {
-			return unlock, nil
-		}
-		if !errors.Is(err, host.ErrWouldBlock) || sw.Elapsed() > lockTimeout {
-			unlock()
-			return nil, swift.E("voters.lock", d.dir(), swift.Unavailable, err)
-		}
-	}
+	return func() { _ = f.Close() }, nil // nothing was written to it
 }

@@ -1,10 +1,10 @@
 package diskfile
 
 import (
+	"context"
 	"errors"
 	"hash/fnv"
 	"path"
-	"time"
 
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
@@ -32,16 +32,7 @@ func (d *Device) lockBallots(file string) (f host.File, unlock func(), err error
 
 // awaitLock opens a file, creating it if necessary, and waits for its exclusive lock.
 func (d *Device) awaitLock(file string) (host.File, error) {
-	for waited := time.Duration(0); ; waited += lockPoll {
-		f, err := d.tryLock(file)
-		if !errors.Is(err, host.ErrWouldBlock) {
-			return f, err
-		}
-		if waited >= lockTimeout {
-			return nil, errLockTimeout
-		}
-		time.Sleep(lockPoll)
-	}
+	return host.AwaitLock(context.Background(), lockTimeout, func() (host.File, error) { return d.tryLock(file) })
 }
 
 // syncRenames makes the renames and removals of ballots files durable if an earlier attempt failed.

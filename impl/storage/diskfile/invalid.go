@@ -2,6 +2,7 @@ package diskfile
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"hash/fnv"
 	"io"
@@ -19,9 +20,6 @@ const (
 	lockPoll    = 10 * time.Millisecond
 )
 
-// errLockTimeout is returned when another process holds a partition's lock for too long.
-var errLockTimeout = errors.New("timed out waiting for another process to release the partition lock")
-
 // lockPartition takes the lock that Swift's daemons take on a partition.
 // Processes share it through the lock file, goroutines through a channel, so
 // that only the former have to poll.
@@ -29,29 +27,12 @@ func (d *Device) lockPartition(dir string) (unlock func(), err error) {
 	key := fnv.New32a()
 	key.Write([]byte(dir))
 	release := d.parts.lock(key.Sum32())
-	f, err := d.fs.OpenFile(path.Join(dir, lockFile), host.ReadWrite|host.Create, filePerm)
-	if err == nil {
-		err = waitForLock(f)
-		if err == nil {
-			return func() { _ = f.Close(); release() }, nil // nothing was written to it
-		}
-		_ = f.Close()
+	f, err := host.LockFile(context.Background(), d.fs, path.Join(dir, lockFile), filePerm, lockTimeout)
+	if err != nil {
+		release()
+		return nil, err
 	}
-	release()
-	return nil, err
-}
-
-func waitForLock(f host.File) error {
-	for waited := time.Duration(0); ; waited += lockPoll {
-		err := f.TryLock(host.Exclusively)
-		if !errors.Is(err, host.ErrWouldBlock) {
-			return err
-		}
-		if waited >= lockTimeout {
-			return errLockTimeout
-		}
-		time.Sleep(lockPoll)
-	}
+	return func() { _ = f.Close(); release() }, nil // nothing was written to it
 }
 
 // InvalidateSuffixes marks suffixes of a partition as changed, so that the next call to Hashes

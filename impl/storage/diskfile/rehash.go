@@ -100,7 +100,7 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 	}
 	before, err := r.consolidate()
 	if err != nil {
-		if notExist(err) || errors.Is(err, errLockTimeout) {
+		if notExist(err) || errors.Is(err, host.ErrWouldBlock) {
 			return false, err
 		}
 		before = r.readFile()

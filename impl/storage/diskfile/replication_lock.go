@@ -56,31 +56,16 @@ func (d *Device) lockAny(ctx context.Context, dir, name string, slots int, wait 
 	}
 }
 
-// tryLock locks a file and checks that it is still linked afterwards, because a partition is
-// removed under its lock.
+// tryLock locks a file, creating it and its directory if necessary.
 func (d *Device) tryLock(file string) (host.File, error) {
 	for range lockAttempts {
-		f, err := d.fs.OpenFile(file, host.ReadWrite|host.Create, filePerm)
-		if notExist(err) {
-			if _, err = d.makeDir(path.Dir(file)); err == nil {
-				err = d.syncDirs(path.Dir(file)) // other processes rely on a directory that they find
-			}
-			if err != nil && !notExist(err) {
-				return nil, err
-			}
-			continue
+		f, err := host.TryLockFile(d.fs, file, host.ReadWrite|host.Create, filePerm)
+		if !notExist(err) {
+			return f, err
 		}
-		if err != nil {
-			return nil, err
+		if _, err = d.makeDir(path.Dir(file)); err == nil {
+			err = d.syncDirs(path.Dir(file)) // other processes rely on a directory that they find
 		}
-		same := false
-		if err = f.TryLock(host.Exclusively); err == nil {
-			same, err = f.Is(file)
-		}
-		if err == nil && same {
-			return f, nil
-		}
-		_ = f.Close() // nothing was written to it
 		if err != nil && !notExist(err) {
 			return nil, err
 		}
@@ -88,5 +73,5 @@ func (d *Device) tryLock(file string) (host.File, error) {
 	return nil, host.ErrWouldBlock
 }
 
-// lockAttempts limits the immediate retries of a lock whose file or directory disappears.
+// lockAttempts limits the immediate retries of a lock whose directory disappears.
 const lockAttempts = 4

@@ -1,6 +1,7 @@
 package redolog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,7 +16,6 @@ const (
 	filePerm = 0o600
 	// Another process recovers a log in seconds.
 	lockTimeout = time.Minute
-	lockPoll    = 10 * time.Millisecond
 	// Errors unrelated to the records can make a sync fail.
 	syncAttempts = 3
 )
@@ -187,24 +187,18 @@ func openAbandoned(fsys host.FS, dir string) (left []host.File, err error) {
 // interfere with each other, and the file is nil.
 func lock(fsys host.FS, dir string) (held host.File, err error) {
 	name := path.Join(dir, lockName)
-	f, err := fsys.OpenFile(name, host.ReadWrite|host.Create, filePerm)
-	if errors.Is(err, host.ErrReadOnly) || errors.Is(err, host.ErrNoSpace) {
-		if f, err = fsys.OpenFile(name, host.ReadOnly, 0); errors.Is(err, fs.ErrNotExist) {
-			return nil, nil
+	held, err = host.AwaitLock(context.Background(), lockTimeout, func() (host.File, error) {
+		f, err := host.TryLockFile(fsys, name, host.ReadWrite|host.Create, filePerm)
+		if errors.Is(err, host.ErrReadOnly) || errors.Is(err, host.ErrNoSpace) {
+			if f, err = host.TryLockFile(fsys, name, host.ReadOnly, 0); errors.Is(err, fs.ErrNotExist) {
+				return nil, nil
+			}
 		}
-	}
+		rare.LogDoneElsewhere.HitIf(errors.Is(err, host.ErrWouldBlock))
+		return f, err
+	})
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("locking %s: %w", name, err)
 	}
-	for watch := host.StartStopwatch(); ; time.Sleep(lockPoll) {
-		err := f.TryLock(host.Exclusively)
-		if err == nil {
-			return f, nil
-		}
-		if !errors.Is(err, host.ErrWouldBlock) || watch.Elapsed() > lockTimeout {
-			_ = f.Close()
-			return nil, fmt.Errorf("locking %s: %w", f.Name(), err)
-		}
-		rare.LogDoneElsewhere.Hit()
-	}
+	return held, nil
 }

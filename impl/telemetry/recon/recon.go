@@ -42,7 +42,6 @@ const DefaultPath = "/var/cache/swift"
 
 const (
 	lockTimeout = 2 * time.Second // how long another writer may hold a file
-	lockPoll    = 10 * time.Millisecond
 	// maxFileBytes limits how much of a file is read. The largest legitimate files, from a
 	// relinker with many disks, are a few hundred KiB.
 	maxFileBytes = 16 << 20
@@ -71,7 +70,7 @@ func (c *Cache) Update(ctx context.Context, file string, values map[string]any) 
 	if err != nil {
 		return swift.E(op, name, swift.Invalid, err)
 	}
-	lock, err := c.lock(ctx, name)
+	lock, err := host.LockFile(ctx, c.fs, name, 0o600, lockTimeout)
 	if err != nil {
 		return swift.E(op, name, swift.Other, err)
 	}
@@ -128,45 +127,6 @@ func (c *Cache) ReadText(file string) ([]byte, error) {
 		return nil, swift.E(op, name, swift.Other, err)
 	}
 	return text, nil
-}
-
-// lock opens the file, creating it if necessary, and locks it.
-func (c *Cache) lock(ctx context.Context, name string) (host.File, error) {
-	watch := host.StartStopwatch()
-	for {
-		f, err := c.fs.OpenFile(name, host.ReadWrite|host.Create, 0o600)
-		if err != nil {
-			return nil, err
-		}
-		if err = f.TryLock(host.Exclusively); err == nil {
-			if c.isCurrent(f, name) {
-				return f, nil
-			}
-			err = host.ErrWouldBlock // another writer has just replaced it
-		}
-		_ = f.Close()
-		if !errors.Is(err, host.ErrWouldBlock) {
-			return nil, err
-		}
-		if watch.Elapsed() >= lockTimeout {
-			return nil, fmt.Errorf("another process has held the lock for %v", lockTimeout)
-		}
-		if err := host.Sleep(ctx, lockPoll); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// isCurrent reports whether f is still the file with that name. host.FS does not expose inode
-// numbers, so two versions with the same size and modification time are treated as one. At
-// worst this loses one of two updates made within a clock tick.
-func (c *Cache) isCurrent(f host.File, name string) bool {
-	here, err := f.Stat()
-	if err != nil {
-		return false
-	}
-	there, err := c.fs.Stat(name)
-	return err == nil && here.Size() == there.Size() && here.ModTime().Equal(there.ModTime())
 }
 
 // replace atomically replaces the file with text. The caller holds the lock, so no other

@@ -25,10 +25,9 @@ Example: swift-recon-cron /etc/swift/object-server.conf
 `
 
 const (
-	section           = "filter:recon"
-	asyncDir          = "async_pending"
-	lockTimeout       = 10 * time.Second // waiting for another run's lock
-	lockRetryInterval = 100 * time.Millisecond
+	section     = "filter:recon"
+	asyncDir    = "async_pending"
+	lockTimeout = 10 * time.Second // waiting for another run's lock
 )
 
 // Run runs swift-recon-cron.
@@ -79,26 +78,12 @@ func acquireLock(ctx context.Context, fsys host.FS, dir string) (host.File, erro
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	file, err := fsys.OpenFile(path.Join(dir, ".lock"), host.ReadWrite|host.Create, 0o644)
-	if err != nil {
-		return nil, err
+	name := path.Join(dir, ".lock")
+	file, err := host.LockFile(ctx, fsys, name, 0o644, lockTimeout)
+	if errors.Is(err, host.ErrWouldBlock) {
+		err = fmt.Errorf("another run has the lock %s", name)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, lockTimeout, fmt.Errorf("another run has the lock %s", file.Name()))
-	defer cancel()
-	for {
-		err := file.TryLock(host.Exclusively)
-		if errors.Is(err, host.ErrWouldBlock) {
-			if host.Sleep(ctx, lockRetryInterval) == nil {
-				continue
-			}
-			err = context.Cause(ctx)
-		}
-		if err != nil {
-			_ = file.Close() // nothing was written
-			return nil, err
-		}
-		return file, nil
-	}
+	return file, err
 }
 
 // countPending counts the async pendings of all policies on all devices under root. It ignores

@@ -76,7 +76,7 @@ func run(ctx context.Context, h *host.Host, args []string, std tools.Std, safe b
 	}
 	// Another process may change the builder, so read it under the lock.
 	unlock, err := s.lock(ctx)
-	if errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, host.ErrWouldBlock) {
 		s.linef("Ring/builder dir currently locked.")
 		return exitError
 	}
@@ -217,26 +217,9 @@ func (s *session) save() int {
 // lock takes the lock of the builder file's directory.
 func (s *session) lock(ctx context.Context) (unlock func(), err error) {
 	name := path.Join(path.Dir(s.std.Abs(s.builderFile)), ".lock")
-	f, err := s.h.FS.OpenFile(name, host.ReadWrite|host.Create, 0o644)
+	f, err := host.LockFile(ctx, s.h.FS, name, 0o644, lockTimeout)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
-	defer cancel()
-	for {
-		err := f.TryLock(host.Exclusively)
-		if err == nil {
-			return func() { _ = f.Close() }, nil // closing unlocks; nothing was written
-		}
-		if !errors.Is(err, host.ErrWouldBlock) {
-			return nil, errors.Join(err, f.Close())
-		}
-		retry := time.NewTimer(10 * time.Millisecond)
-		select {
-		case <-retry.C:
-		case <-ctx.Done():
-			retry.Stop()
-			return nil, errors.Join(ctx.Err(), f.Close())
-		}
-	}
+	return func() { _ = f.Close() }, nil // closing unlocks; nothing was written
 }

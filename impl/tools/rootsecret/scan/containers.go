@@ -43,11 +43,7 @@ func (w *walker) containerDir(ctx context.Context, dir position) {
 	c := w.pool.ContainerFile(base)
 	// Any read merges the pending rows. Those without a database stay, and may join one later.
 	if err := c.View(ctx, func(*broker.ContainerTx) error { return nil }); swift.Is(err, swift.NotFound) {
-		rows, err := c.PendingRows()
-		w.fail(ctx, base, err)
-		for _, row := range rows {
-			w.unmergedRow(ctx, base+".pending", row)
-		}
+		w.fail(ctx, base, c.EachPendingRow(func(row *broker.Object) { w.unmergedRow(ctx, base+".pending", row) }))
 	} else if err != nil {
 		w.fail(ctx, base, err)
 		return

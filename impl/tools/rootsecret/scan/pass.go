@@ -61,16 +61,14 @@ func (p *pass) open() (err error) {
 	if err := fsys.SyncDir(p.path()); err != nil {
 		return err
 	}
-	if p.lock, err = fsys.OpenFile(path.Join(dir, string(p.kind)+".lock"), host.ReadWrite|host.Create, 0o644); err != nil {
-		return err
-	}
-	if err = p.lock.TryLock(host.Exclusively); errors.Is(err, host.ErrWouldBlock) {
-		err = fmt.Errorf("another process is scanning its %ss", p.kind)
-	}
-	if err == nil {
-		p.record, err = secretusage.Read(fsys, p.path(), p.kind)
+	p.lock, err = host.TryLockFile(fsys, path.Join(dir, string(p.kind)+".lock"), host.ReadWrite|host.Create, 0o644)
+	if errors.Is(err, host.ErrWouldBlock) {
+		return fmt.Errorf("another process is scanning its %ss", p.kind)
 	}
 	if err != nil {
+		return err
+	}
+	if p.record, err = secretusage.Read(fsys, p.path(), p.kind); err != nil {
 		_ = p.lock.Close() // nothing was written to it
 	}
 	return err
