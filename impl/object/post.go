@@ -148,22 +148,8 @@ func (c *call) postRow(f *diskfile.File, md diskfile.Metadata, typeTime swift.Ti
 			row[field] = v
 		}
 	}
-	applyOverrides(row, f.Metadata, nil)
+	swift.ApplyUpdateOverrides(row, f.Metadata, nil)
 	return row
-}
-
-// applyOverrides replaces values in row with the proxy's container update overrides. The
-// sysmeta form takes precedence, and within one form footers take precedence over headers.
-func applyOverrides(row, from, footers map[string]string) {
-	for _, prefix := range []string{"x-backend-container-update-override-", "x-object-sysmeta-container-update-override-"} {
-		for _, source := range []map[string]string{from, footers} {
-			for k, v := range source { // names differ in more than case, so order does not matter
-				if len(k) > len(prefix) && strings.EqualFold(k[:len(prefix)], prefix) {
-					row[swift.Title("x-"+k[len(prefix):])] = v
-				}
-			}
-		}
-	}
 }
 
 // delete writes a tombstone, even if the object does not exist.

@@ -149,7 +149,7 @@ func (c *call) finishPut(old priorState, md, footers diskfile.Metadata) *web.Res
 		"X-Size": md[diskfile.KeyContentLength], "X-Content-Type": md[diskfile.KeyContentType],
 		"X-Timestamp": c.time.Internal(), "X-Etag": md[diskfile.KeyETag],
 	}
-	applyOverrides(row, c.joinedHeaders(), footers)
+	swift.ApplyUpdateOverrides(row, c.joinedHeaders(), footers)
 	if resp := c.updateContainers(c.dequeueUpdates(before, md.DeleteAt()), http.MethodPut, row); resp != nil {
 		return resp
 	}

@@ -251,7 +251,7 @@ func putObject(c *call) *web.Response {
 	if holds := c.condition(); holds != nil {
 		return c.ensureRow(t, c.checkContainer(t, c.writeIf(holds, t, headers)))
 	}
-	a, err := c.put(c.ctx, t.engine, fanout.PutRequest{
+	a, err := c.put(c.ctx, t, fanout.PutRequest{
 		Entity: c.path.String(), Headers: headers, Nodes: nodes, Body: req.Body, Length: req.ContentLength, Footers: c.footers.source(),
 		MaxSize: c.swift.Limits.MaxFileSize, IfNoneMatch: conditional && !t.policy.Strong, Stable: c.stored(t), TxnID: req.Meta.TxnID,
 		RequireQuorum: isTrue(req.Header.Get(swift.BackendRequireQuorum)),

@@ -272,7 +272,7 @@ func (c *call) refuseIfDeleted() *web.Response {
 
 // checkContainer completes an object PUT. If a container server has refused the object's row and a
 // majority confirms that the container is deleted, the object is removed again and the response is 404.
-// A shard does not know that its root is deleted, a superseded PUT sends no row, and a pending row may
+// A shard does not know that its root is deleted, a superseded PUT may have lost to an undone one, and a pending row may
 // yet be refused, so a strict PUT is always checked in these cases. If the container has been deleted
 // and created again meanwhile, or a failed DELETE has held back the row, a strict PUT succeeds only if the container lists the object.
 func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
@@ -288,8 +288,6 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	}
 	delete(resp.Header, merge.ContainerDeleted)
 	c.ctx = context.WithoutCancel(c.ctx)
-	superseded := resp.Status == http.StatusAccepted && c.needsNewerRow(t)
-	unlisted := superseded && !c.awaitNewerRow(t)
 	m, errResp := c.headPrimaries(c.path.Parent(), http.Header{info.MajorityHeader: {"true"}})
 	if errResp != nil {
 		resp.Discard()
@@ -299,8 +297,11 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
 	_, lastDeletion := merge.Timestamps(heads(m.responses))
 	dropped := slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return a.Header.Get(merge.Reservation) == merge.DroppedRows })
-	mayLackRow := refused || pending && dropped || (pending || superseded) && lastDeletion.After(t.container.DeleteTimestamp)
-	if m.poll.HasMajority(live) && (unlisted || mayLackRow && resp.OK() && strict && ((dropped || superseded) && m.inShards() || !m.lists(c.path.Object))) {
+	recreated := lastDeletion.After(t.container.DeleteTimestamp)
+	// What has superseded a PUT in a container that was deleted meanwhile may be the undoing of another PUT.
+	unlisted := resp.Status == http.StatusAccepted && c.needsOwnRow(t) && (pending || recreated)
+	mayLackRow := resp.OK() && strict && (refused || pending && (dropped || recreated))
+	if m.poll.HasMajority(live) && (unlisted || mayLackRow && (dropped && m.inShards() || !m.lists(c.path.Object))) {
 		resp.Discard() // the next DELETE would not see the object
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}

@@ -3,6 +3,7 @@ package proxy_test
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -274,7 +275,7 @@ func TestPutThatOutlastsItsShardedContainerFails(t *testing.T) {
 }
 
 // A DELETE of the container does not see the newer object before its row arrives.
-func TestSupersededPutWaitsForNewerRow(t *testing.T) {
+func TestSupersededPutSendsOwnRow(t *testing.T) {
 	for _, sharded := range []bool{false, true} {
 		t.Run(fmt.Sprint("sharded=", sharded), func(t *testing.T) {
 			t.Parallel()
@@ -288,33 +289,41 @@ func TestSupersededPutWaitsForNewerRow(t *testing.T) {
 			for _, r := range s.replicas(t, "/root/o")[:3] {
 				r.write(t, "PUT", "", later, "Content-Type", "a/b")
 			}
-			rows.write(t, "PUT", -60, "o") // older than the PUT
-			rows.write(t, "PUT", later, "other")
-			require.Equal(t, 202, s.do(t, "PUT", "/root/o", nil).status, "the Swift API does not wait")
+			require.Equal(t, 202, s.do(t, "PUT", "/root/o", nil).status)
+			require.Empty(t, listedNames(t, s.do(t, "GET", "/root", nil, majority...)), "the Swift API sends no row")
+
+			for _, r := range rows { // a POST to an older object, whose deletion is not listed yet
+				r.write(t, "PUT", "/o", -60, "X-Meta-Timestamp", stamp(later+1))
+			}
+			s.setDown(rows[:2]...)
 			require.Equal(t, 503, s.do(t, "PUT", "/root/o", nil, strict...).status)
-			s.before("object", "HEAD", func() { rows[:1].write(t, "PUT", later, "o") })
-			require.Equal(t, 202, s.do(t, "PUT", "/root/o", nil, strict...).status)
-			rows.write(t, "DELETE", 2, "o") // removes only the older row
-			s.setDown(rows[0])
-			require.Equal(t, "o other", listedNames(t, s.do(t, "GET", "/root", nil, majority...)))
+			s.setDown(rows[2])
+			header := append([]string{"X-Object-Sysmeta-Container-Update-Override-Etag", "listed"}, strict...)
+			require.Equal(t, 202, s.do(t, "PUT", "/root/o", strings.NewReader("body"), header...).status)
+			s.setDown()
+			rows.write(t, "DELETE", 2, "o")
+			listing := string(s.do(t, "GET", "/root?format=json", nil, majority...).body)
+			require.Regexp(t, `"hash": ?"listed"`, listing)
+			require.Regexp(t, `"bytes": ?4`, listing)
+			require.Equal(t, 409, s.do(t, "DELETE", "/root", nil, strict...).status)
 		})
 	}
 }
 
-// The object servers report a newer write, which neither a listing nor a HEAD finds.
-func TestSupersededPutNeedsEvidenceOfNewerWrite(t *testing.T) {
+// The container is deleted and created again, and a PUT that has lost to that deletion is undone.
+func TestSupersededPutInRecreatedContainerFails(t *testing.T) {
 	a := start(t)
 	a.container(t, "/c")
-	f := func(server string, req *web.Request) *web.Response {
-		if strings.HasPrefix(server, "object") && req.Method == "PUT" {
-			return web.NewResponse(409)
-		}
-		return nil
-	}
-	a.intercept.Store(&f)
-	require.Equal(t, 503, a.do(t, "PUT", "/c/o", nil, strictHeader, "true").status)
-	link := a.do(t, "PUT", "/c/o", nil, strictHeader, "true", "X-Object-Sysmeta-Versions-Symlink", "true")
-	require.Equal(t, 202, link.status, "the version of a link has its own row")
+	body, client := io.Pipe()
+	status := make(chan int)
+	go func() { status <- a.do(t, "PUT", "/c/o", body, strict...).status }()
+	_, err := client.Write(make([]byte, 16<<20)) // more than the buffers hold: the PUT has begun
+	require.NoError(t, err)
+	require.Equal(t, 404, a.do(t, "DELETE", "/c/o", nil, strict...).status)
+	require.Equal(t, 204, a.do(t, "DELETE", "/c", nil, strict...).status)
+	require.Equal(t, 201, a.do(t, "PUT", "/c", nil, strict...).status)
+	require.NoError(t, client.Close())
+	require.Equal(t, 503, <-status)
 }
 
 // Only a majority that has the deletion undoes an upload. A primary without the database proves nothing.

@@ -5,34 +5,33 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/hex"
-	"encoding/json"
 	"io"
 	"net/http"
-	"net/url"
-	"time"
+	"slices"
+	"strconv"
+	"strings"
 
-	"apus/impl/client/info"
-	"apus/impl/host"
+	"apus/impl/db/merge"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
-// put stores an object with the engine of its policy.
-func (c *call) put(ctx context.Context, e engine, r fanout.PutRequest) (fanout.Result, error) {
-	if !isTrue(c.req.Header.Get(swift.BackendRequireEtag)) {
-		return e.Put(ctx, r)
+// put stores an object with the engine of its policy. A PUT that a newer write has superseded gets 202.
+func (c *call) put(ctx context.Context, t target, r fanout.PutRequest) (fanout.Result, error) {
+	if !isTrue(c.req.Header.Get(swift.BackendRequireEtag)) && !c.needsOwnRow(t) {
+		return t.engine.Put(ctx, r)
 	}
-	body := &watchedBody{Reader: r.Body}
+	body := &countedBody{Reader: r.Body}
 	r.Body = body
-	a, err := e.Put(ctx, r)
+	a, err := t.engine.Put(ctx, r)
 	if err != nil || a.Status != http.StatusAccepted {
 		return a, err
 	}
 	etag := a.Header.Get("Etag")
 	if etag == "" {
-		if body.started {
+		if body.size > 0 {
 			return fanout.Result{Status: http.StatusServiceUnavailable}, nil // no node hashed it; the client retries
 		}
 		sum := md5.New()
@@ -50,65 +49,63 @@ func (c *call) put(ctx context.Context, e engine, r fanout.PutRequest) (fanout.R
 	}
 	a.Header = fanout.StoredHeader(etag, []fanout.Result{a})
 	a.Header.Set("Last-Modified", lastModified(c.stamp))
+	if c.needsOwnRow(t) {
+		if a.Header.Del(merge.RowPending); !c.sendOwnRow(t, etag, body.size, footers) {
+			a.Header.Set(merge.RowPending, "true")
+		}
+	}
 	return a, nil
 }
 
-// needsNewerRow reports whether only the row of a newer write can keep the container of a superseded PUT from being
-// deleted. A link's version has its own row, parts do not prevent a deletion, and a strong policy has ensureRow.
-func (c *call) needsNewerRow(t target) bool {
+// needsOwnRow reports whether a superseded PUT must be listed before it succeeds. The newer write may not be listed
+// yet, so that a DELETE of the container could succeed and undo it, which would lose both. A link's version has its
+// own row, parts do not prevent a deletion, and a strong policy has ensureRow.
+func (c *call) needsOwnRow(t target) bool {
 	_, role := objectlock.BucketOf(c.path.Container)
 	return c.req.Meta.StrictContainers && !t.policy.Strong && role == objectlock.Current && !objectlock.IsLink(c.req.Header)
 }
 
-// awaitNewerRow reports whether the write that has superseded a PUT is a deletion, or is soon listed. Until
-// then a DELETE of the container could succeed and undo that write, which would lose the superseded PUT too.
-func (c *call) awaitNewerRow(t target) bool {
-	const patience = 2 * time.Second // twice the default of container_update_timeout
-	for sw := host.StartStopwatch(); !c.hasNewerRow() && !c.hasNewerTombstone(t); {
-		elapsed := sw.Elapsed()
-		if elapsed >= patience {
-			return false
-		}
-		time.Sleep(min(5*time.Millisecond+elapsed/2, patience-elapsed))
-	}
-	return true
-}
-
-// hasNewerRow reports whether the container or its shards list the call's object with its timestamp or a later one.
-func (c *call) hasNewerRow() bool {
-	var rows []struct {
-		Name     string `json:"name"`
-		Modified string `json:"last_modified"`
-	}
-	req := c.listingRequest(c.path.Parent(), url.Values{"prefix": {c.path.Object}, "limit": {"1"}})
-	info.RequireStableRows(req) // a DELETE may not reach the only replica with the row
-	resp := c.Serve(c.ctx, req)
-	body, err := resp.ReadAll(maxShardResponse)
-	if err != nil || !resp.OK() || json.Unmarshal(body, &rows) != nil || len(rows) == 0 {
+// sendOwnRow sends the row that the object servers would have sent had the PUT arrived before the newer write, whose
+// row replaces it. It reports whether a quorum of primaries has stored it. A deleted container refuses it.
+func (c *call) sendOwnRow(t target, etag string, size int64, footers http.Header) bool {
+	containers, errResp := c.ring(fanout.ServerContainer)
+	if errResp != nil {
+		errResp.Discard()
 		return false
 	}
-	return rows[0].Name == c.path.Object && rows[0].Modified >= c.stamp.ISO()
-}
-
-// hasNewerTombstone reports whether the call's object has been deleted at its timestamp or later.
-func (c *call) hasNewerTombstone(t target) bool {
-	head := c.derive(http.MethodHead, c.path, http.Header{})
-	resp := c.fan.Get(c.ctx, fanout.GetRequest{
-		Method: http.MethodHead, Entity: c.path.String(), Header: head.objectHeader(t), Nodes: c.objectNodes(t, fanout.Reading),
-		Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID, Newest: true, Majority: true,
+	row := map[string]string{"X-Size": strconv.FormatInt(size, 10), "X-Content-Type": c.req.Header.Get("Content-Type"), "X-Etag": etag}
+	swift.ApplyUpdateOverrides(row, joined(c.req.Header), joined(footers))
+	h := http.Header{merge.RequireContainer: {"true"}, swift.BackendStoragePolicyIndex: {strconv.Itoa(t.policy.Index)}}
+	for name, value := range row {
+		h.Set(name, value)
+	}
+	c.identify(h)
+	to := c.updateTarget(t.container)
+	nodes := c.nodes(containers, to)
+	to.Object = c.path.Object
+	results := c.fan.Each(c.ctx, fanout.EachRequest{
+		Method: http.MethodPut, Entity: to.String(), Headers: repeat(h, nodes.Replicas()), Nodes: nodes, TxnID: c.req.Meta.TxnID,
 	})
-	resp.Discard()
-	return resp.Status == http.StatusNotFound && !fanout.TimestampOf(resp.Header, swift.BackendTimestamp).Before(c.stamp)
+	stored := slices.DeleteFunc(results, func(a fanout.Result) bool { return a.Status/100 != 2 || a.Node.Handoff })
+	return len(stored) >= swift.WriteQuorum(nodes.Replicas())
 }
 
-// watchedBody records whether any data has been consumed.
-type watchedBody struct {
+func joined(h http.Header) map[string]string {
+	m := make(map[string]string, len(h))
+	for name, values := range h {
+		m[name] = strings.Join(values, ",")
+	}
+	return m
+}
+
+// countedBody counts the bytes that have been consumed.
+type countedBody struct {
 	io.Reader
-	started bool
+	size int64
 }
 
-func (b *watchedBody) Read(p []byte) (int, error) {
+func (b *countedBody) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
-	b.started = b.started || n > 0
+	b.size += int64(n)
 	return n, err
 }

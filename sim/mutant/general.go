@@ -54,7 +54,7 @@ func generalBugs() []Mutant {
 			Edit{"impl/object/expirer/clock.go", "if len(agree) < swift.Majority(len(machines)) {", "if len(agree)+9 < swift.Majority(len(machines)) {"}),
 		foundWith("general", "mode=calm operator=none consistency=eventual health=off", "s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted",
 			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
-		foundWith("general", "mode=calm operator=none consistency=eventual health=off", "s3-superseded-put-unlisted", "a superseded PUT succeeds before the newer one is listed, and DeleteBucket then undoes both", "model/accepted",
+		foundWith("general", "mode=calm operator=none consistency=eventual health=off", "s3-superseded-put-unlisted", "a superseded PUT succeeds before it or the newer one is listed, and DeleteBucket then undoes both", "model/accepted",
 			Edit{"impl/proxy/superseded.go", "role == objectlock.Current", "role == objectlock.Parts"}),
 	}
 }
