@@ -36,6 +36,21 @@ func Encode(v any, protocol int) ([]byte, error) {
 	return append(e.out, '.'), nil
 }
 
+// EncodePython2Dict pickles a dict of Python 2 strings, given its keys and values in turn, in protocol 2
+// and without memo entries.
+func EncodePython2Dict(items []string) []byte {
+	out := []byte{0x80, 2, '}', '('}
+	for _, s := range items {
+		if len(s) <= math.MaxUint8 {
+			out = append(out, 'U', byte(len(s)))
+		} else {
+			out = binary.LittleEndian.AppendUint32(append(out, 'T'), uint32(len(s)))
+		}
+		out = append(out, s...)
+	}
+	return append(out, 'u', '.')
+}
+
 type encoder struct {
 	out  []byte
 	bin  bool

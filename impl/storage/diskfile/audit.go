@@ -170,7 +170,7 @@ func (f *File) repairBlockSums(right *blockSums) bool {
 	}
 	used, err := usedRoom(f.file)
 	if err == nil {
-		err = right.store(f.file, f.Metadata[KeyETag], used)
+		err = d.storeSums(right, f.file, path.Join(f.obj.Dir, f.name), f.Metadata[KeyETag], used)
 	}
 	if err != nil && !noRoom(err) {
 		d.m.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "cannot store block checksums",

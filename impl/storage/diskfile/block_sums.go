@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"path"
 
 	"apus/impl/host"
 )
@@ -177,23 +178,23 @@ func (s *blockSums) store(f host.File, etag string, used int) error {
 	return host.ErrXattrSize
 }
 
-// storeIfRoom is like store, but leaves a file that has no room without block checksums.
-func (s *blockSums) storeIfRoom(f host.File, etag string, used int) error {
-	if err := s.store(f, etag, used); !noRoom(err) {
-		return err
+// unlessNoRoom returns nil if err only means that a file is left without block checksums.
+func unlessNoRoom(err error) error {
+	if noRoom(err) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // storeBlockSums stores the checksums of a new file, which has its metadata.
-func (w *Writer) storeBlockSums() (err error) {
+func (w *Writer) storeBlockSums(name Name) (err error) {
 	used := len(w.pickle) + metadataOverhead
 	if roomBeside(used) < encodedSize(len(w.blocks.crcs)) { // unless the metadata has overflowed
 		if used, err = usedRoom(w.file); err != nil {
 			return err
 		}
 	}
-	return w.blocks.storeIfRoom(w.file, w.ETag(), used)
+	return unlessNoRoom(w.obj.dev.storeSums(w.blocks, w.file, path.Join(w.obj.Dir, name.File), w.ETag(), used))
 }
 
 // lacksRoom reports whether the other attributes may leave no room for the checksum of even one block.
@@ -229,5 +230,5 @@ func copyBlockSums(to, from host.File, size int64, etag string) error {
 	if err != nil {
 		return err
 	}
-	return s.storeIfRoom(to, etag, used)
+	return unlessNoRoom(s.store(to, etag, used))
 }

@@ -70,7 +70,7 @@ func TestBlocksGrowToFitUpToALimit(t *testing.T) {
 	for room, shift := range map[int]uint8{4000: 23, 6 + 4*257: 23, 6 + 4*256: 24, 6 + 4*128: 0, 0: 0} {
 		const size = 2<<30 + 1
 		s, f := &blockSums{shift: 23, size: size, crcs: make([]uint32, 257)}, &tightFile{room: room}
-		require.NoError(t, s.storeIfRoom(f, "etag", 300))
+		require.NoError(t, unlessNoRoom(s.store(f, "etag", 300)))
 		if shift == 0 {
 			require.Nil(t, f.value, "room for %d bytes", room)
 		} else {

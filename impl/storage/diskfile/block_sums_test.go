@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -153,13 +154,15 @@ func TestBlockChecksumsNeverDisplaceMetadata(t *testing.T) {
 			return is
 		}
 		must(t, put(o, stamp(1), body, "X-Object-Meta-Padding", strings.Repeat("x", 10)))
+		large := overflowed()
 		withDataFile(t, w, o, func(f host.File) {
 			md, err := diskfile.ReadMetadata(f)
 			must(t, err)
-			must(t, w.device(t).ReplaceMetadata(f, md, func(int) error { return nil }))
+			must(t, w.device(t).ReplaceMetadata(f, md, true, func(int) error { return nil }))
 		})
 		wantBody(t, o, body)
-		has, large := hasBlockChecksums(t, o), overflowed()
+		require.True(t, large || !overflowed(), "limit %d", limit)
+		has := hasBlockChecksums(t, o)
 		must(t, put(o, stamp(2), body[:maxUnsummedLength], "X-Object-Meta-Padding", strings.Repeat("x", 13)))
 		require.Equal(t, overflowed(), large, "limit %d", limit)
 		if has {
@@ -190,10 +193,11 @@ func TestBlockChecksumsFitOnExt4(t *testing.T) {
 				_, err := o.Audit(fullAudit())
 				must(t, err)
 			}
-			require.Equal(t, want, hasBlockChecksums(t, o), "padding %d", padding)
+			require.True(t, hasBlockChecksums(t, o), "padding %d", padding)
 			withDataFile(t, w, o, func(f host.File) {
 				names, err := f.ListXattr()
 				must(t, err)
+				require.Equal(t, want, slices.Contains(names, blockSumsXattr), "padding %d", padding)
 				used := 36 // ext4's header and terminator
 				for _, name := range names {
 					value, err := f.GetXattr(name)
@@ -237,4 +241,41 @@ func TestVerifyReportsCorruptionIfQuarantineFails(t *testing.T) {
 	w.disk().SetRule("sick", disk.Rule{Ops: disk.OpRename, Err: host.ErrIO})
 	require.True(t, diskfile.Quarantined(f.Verify(time.Hour)))
 	require.NotEmpty(t, objectFiles(t, w, o), "the quarantine has failed")
+}
+
+func TestLargeFileWithoutRoomHasChecksumFile(t *testing.T) {
+	w, body := simWorld(t, disk.Config{XattrLimit: 4096}, 1), randomBody(16<<20+1)
+	o, d := w.object(t), w.device(t)
+	dir := path.Join(d.Path, "block_checksums", "objects")
+	sumsFiles := func() int {
+		entries, _ := w.host.FS.ReadDir(dir)
+		return len(entries)
+	}
+	sweep := func() int {
+		w.clock.now = w.clock.now.Add(2 * time.Hour)
+		d.RemoveOldTemporary(pol)
+		return sumsFiles()
+	}
+	must(t, put(o, stamp(1), body, "X-Object-Meta-Padding", strings.Repeat("x", 3500)))
+	withDataFile(t, w, o, func(f host.File) {
+		overflowed, err := diskfile.Overflowed(f)
+		require.False(t, overflowed, err)
+	})
+	require.True(t, hasBlockChecksums(t, o))
+	require.Equal(t, 1, sweep())
+
+	must(t, w.host.FS.RemoveAll(path.Dir(dir))) // as on a device of an earlier release
+	require.False(t, hasBlockChecksums(t, o))
+	out, err := o.Audit(fullAudit())
+	must(t, err)
+	require.True(t, out.ChecksumsAdded)
+
+	invertByte(t, w, o, body, 5*block)
+	got, err := readRange(t, o, 1, 10, false)
+	must(t, err)
+	require.Equal(t, body[1:10], got)
+	got, err = readRange(t, o, 5*block, 5*block+10, false)
+	require.Error(t, err)
+	require.Empty(t, got)
+	require.Zero(t, sweep(), "the object has been quarantined")
 }

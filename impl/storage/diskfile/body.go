@@ -79,7 +79,7 @@ func (f *File) Body(opt BodyOptions) (*Body, error) {
 		b.sum = f.newSum()
 	case f.blockSums() != nil:
 		b.blocks = &blockVerifier{b: b, sums: f.blockSums(), headers: f.newHeaderChecker()}
-	case cfg.BlockChecksums && f.Size <= 1<<maxBlockShift && f.lacksRoom():
+	case cfg.BlockChecksums && f.Size <= maxVerifiedFirst && f.lacksRoom():
 		if b.verifiedFirst = true; !f.verified {
 			err = (&Body{f: f, sum: f.newSum()}).check(f.Size)
 		}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"apus/impl/lib/panics"
 	"apus/impl/rare"
 	"apus/impl/storage/redolog"
 	"apus/impl/swift"
@@ -64,18 +65,19 @@ func (w *Writer) storeMetadata(ts swift.Timestamp, md Metadata) (Name, error) {
 	} else {
 		w.pickle, err = writeMetadata(w.file, md, w.size)
 	}
-	if err == nil && w.blocks != nil && w.size > maxUnsummed {
-		err = w.storeBlockSums()
-	}
 	var contentTime swift.Timestamp
 	if w.ext == ExtMeta {
 		contentTime, _ = swift.ParseTimestamp(md[KeyContentTime])
 	}
+	name := Name{File: FormatName(ts, w.ext, contentTime), Ext: w.ext, Timestamp: ts, ContentType: contentTime}
 	if w.isEC {
 		w.name.File, w.name.Timestamp = FormatFragment(ts, w.name.Fragment, false), ts
-		return w.name, err
+		name = w.name
 	}
-	return Name{File: FormatName(ts, w.ext, contentTime), Ext: w.ext, Timestamp: ts, ContentType: contentTime}, err
+	if err == nil && w.blocks != nil && w.size > maxUnsummed {
+		err = w.storeBlockSums(name)
+	}
+	return name, err
 }
 
 // syncContent makes the file and its line in hashes.invalid durable.
@@ -117,7 +119,7 @@ func (w *Writer) publish(name Name) error {
 	go func() {
 		defer close(w.cleanupDone)
 		defer unlock()
-		w.removeObsolete(files, name)
+		panics.Run(w.obj.dev.m.host.Log, "the removal of obsolete files", func() { w.removeObsolete(files, name) })
 	}()
 	return err
 }

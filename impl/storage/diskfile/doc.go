@@ -35,6 +35,13 @@
 // attribute that is damaged or belongs to another body is ignored, and [Object.Audit] treats
 // it as missing. The write-ahead log does not record the attribute.
 //
+// If the metadata of a file of more than 16 MiB leaves no room, the same bytes are in a file of their own,
+// where Swift does not look (format version 13):
+//
+//	<device>/block_checksums/objects[-<policy>]/<partition>-<suffix>-<hash>-<timestamp>[#<fragment>]
+//
+// [Device.RemoveOldTemporary] removes it once the .data file is gone.
+//
 // # Durability
 //
 // [Writer.Commit] returns nil only when the write will survive a power cut: either the new

@@ -6,8 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"apus/impl/host"
 	"apus/impl/storage/diskfile"
+	"apus/impl/swift"
 	"apus/sim/disk"
 )
 
@@ -108,7 +111,7 @@ func TestReplaceMetadataKeepsFileWhicheverOperationFails(t *testing.T) {
 				must(t, err)
 				md["X-Object-Meta-New"] = "new"
 				w.disk().SetRule("fault", fault)
-				if err := w.device(t).ReplaceMetadata(f, md, func(int) error { return nil }); w.disk().Fired()["fault"] == 0 {
+				if err := w.device(t).ReplaceMetadata(f, md, true, func(int) error { return nil }); w.disk().Fired()["fault"] == 0 {
 					must(t, err)
 				}
 				wantIntact(t, w, want)
@@ -144,4 +147,35 @@ func TestDeleteInPlaceOfLoggedFile(t *testing.T) {
 	w.disk().ClearRule("fault")
 	w.boot(t, w.machine.PowerCut(disk.DropUnsynced))
 	wantIntact(t, w, "")
+}
+
+// A rewrap adds the ID of a secret to a few values. The file must stay readable by Swift, however full its attributes were.
+func TestReplaceMetadataDoesNotOverflow(t *testing.T) {
+	w := simWorld(t, disk.Config{XattrLimit: 4096}, 1)
+	for padding, full := 3000, false; !full; padding += 40 {
+		o := w.named(t, swift.Path{Account: "a", Container: "c", Object: fmt.Sprint("é", padding)})
+		must(t, put(o, stamp(1), "body", "X-Object-Meta-Padding", strings.Repeat("x", padding), "X-Object-Meta-\xc3\xa9", "\xff"))
+		_, want, err := get(o)
+		must(t, err)
+		replace := func(growth int) (err error) {
+			withDataFile(t, w, o, func(f host.File) {
+				if full, err = diskfile.Overflowed(f); !full {
+					md := want.Clone()
+					md["X-Object-Meta-Padding"] += strings.Repeat("y", growth)
+					if err = w.device(t).ReplaceMetadata(f, md, false, func(int) error { return nil }); err == nil {
+						want = md
+					}
+				}
+			})
+			return err
+		}
+		if must(t, replace(120)); !full {
+			require.ErrorIs(t, replace(2000), diskfile.ErrWouldOverflow)
+			require.False(t, full, "padding %d", padding)
+		}
+		body, got, err := get(o)
+		must(t, err)
+		require.Equal(t, "body", body)
+		require.Equal(t, want, got)
+	}
 }

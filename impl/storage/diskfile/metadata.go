@@ -99,9 +99,8 @@ func rank(key string) int {
 	return 4
 }
 
-// EncodeMetadata returns the pickle of m. The name is UTF-8. Everything else is stored as WSGI
-// strings, in which Python encodes each byte as one code point.
-func EncodeMetadata(m Metadata) ([]byte, error) {
+// sortedKeys returns the keys in the order in which they are stored.
+func (m Metadata) sortedKeys() []string {
 	keys := make([]string, 0, len(m))
 	for k := range m {
 		keys = append(keys, k)
@@ -112,6 +111,23 @@ func EncodeMetadata(m Metadata) ([]byte, error) {
 		}
 		return keys[i] < keys[j]
 	})
+	return keys
+}
+
+// encodeCompact returns the pickle of m as Swift wrote it under Python 2, which every release reads.
+// That takes about 30 bytes less for each key.
+func encodeCompact(m Metadata) []byte {
+	var items []string
+	for _, k := range m.sortedKeys() {
+		items = append(items, k, m[k])
+	}
+	return pickle.EncodePython2Dict(items)
+}
+
+// EncodeMetadata returns the pickle of m. The name is UTF-8. Everything else is stored as WSGI
+// strings, in which Python encodes each byte as one code point.
+func EncodeMetadata(m Metadata) ([]byte, error) {
+	keys := m.sortedKeys()
 	d := make(pickle.Dict, 0, len(keys))
 	for _, k := range keys {
 		v := m[k]

@@ -74,8 +74,9 @@ func (d *Device) removeStray(p *policy.Policy, partition uint32, listed fs.DirEn
 }
 
 // RemoveOldTemporary removes temporary files older than the reclaim age, which no writer can
-// still be using.
+// still be using, and the checksum files of objects that are gone.
 func (d *Device) RemoveOldTemporary(p *policy.Policy) {
+	d.removeOrphanedSums(p)
 	dir := path.Join(d.Path, p.TmpDir())
 	entries, err := d.fs.ReadDir(dir)
 	if errors.Is(err, host.ErrNotDir) && d.isFile(dir) {

@@ -20,6 +20,8 @@ var (
 	ErrReplaced = errors.New("the file was removed or replaced")
 	// ErrUnconfirmed means that the file is a fragment whose writer may still confirm it.
 	ErrUnconfirmed = errors.New("the fragment is still being written")
+	// ErrWouldOverflow means that the new metadata does not fit into the file's extended attributes.
+	ErrWouldOverflow = errors.New("the new metadata does not fit into extended attributes")
 )
 
 // replacementName is the file in the device's tmp directory in which a replacement is built. With
@@ -30,7 +32,9 @@ const replacementName = "replacement.tmp"
 // the metadata md. Servers may be running: they see either file, complete. Suffix hashes do not
 // change. If the body must be copied, it is verified, and pace is called for each chunk. Calls of
 // ReplaceMetadata and ReplaceUpdate for one device must not overlap, even in different processes.
-func (d *Device) ReplaceMetadata(f host.File, md Metadata, pace func(bytes int) error) error {
+//
+// A file that Python Swift can read stays readable, unless mayOverflow is set and the configuration allows overflow.
+func (d *Device) ReplaceMetadata(f host.File, md Metadata, mayOverflow bool, pace func(bytes int) error) error {
 	name, _ := ParseName(path.Base(f.Name()))
 	if (&Object{Dir: path.Dir(f.Name()), dev: d}).inCommitWindow(name) {
 		return ErrUnconfirmed
@@ -44,26 +48,23 @@ func (d *Device) ReplaceMetadata(f host.File, md Metadata, pace func(bytes int) 
 		return err
 	}
 	size, lateChecksum := info.Size()-old.tail.length, ""
+	mayOverflow = mayOverflow && !d.m.cfg.RefuseOverflow || old.tail.length > 0
 	build := func(to host.File) error {
 		if size > 0 {
 			if err := d.copyBody(to, f, size, md[KeyETag], pace); err != nil {
 				return err
 			}
 		}
-		raw, err := writeMetadata(to, md, size)
+		raw, err := writeToFit(to, md)
+		overflow := errors.Is(err, ErrWouldOverflow) && mayOverflow
+		if overflow {
+			raw, err = writeMetadata(to, md, size)
+		}
 		if err == nil {
-			err = copyBlockSums(to, f, size, md[KeyETag])
+			err = d.carrySums(to, f, size, md[KeyETag])
 		}
-		if err != nil {
+		if err != nil || overflow || name.Ext != ExtMeta {
 			return err
-		}
-		switch overflowed, err := Overflowed(to); {
-		case err != nil:
-			return err
-		case overflowed && old.tail.length == 0 && d.m.cfg.RefuseOverflow:
-			return errors.New("the new metadata does not fit into extended attributes, and allow_metadata_overflow is false")
-		case overflowed || name.Ext != ExtMeta:
-			return nil
 		}
 		// Python Swift reads the attributes of a .meta file by path, one at a time. It would
 		// quarantine the object if it got the old metadata and the new checksum.
@@ -76,6 +77,37 @@ func (d *Device) ReplaceMetadata(f host.File, md Metadata, pace func(bytes int) 
 		}
 		return errors.Join(to.SetXattr(checksumXattr, []byte(lateChecksum)), to.Sync())
 	})
+}
+
+// writeToFit stores md in the attributes of a new file, in the compact form if the usual one does not fit,
+// and returns its pickle.
+func writeToFit(f host.File, md Metadata) ([]byte, error) {
+	usual, err := EncodeMetadata(md)
+	if err != nil {
+		return nil, err
+	}
+	for _, raw := range [][]byte{usual, encodeCompact(md)} {
+		if err := writeAttributes(f, raw); !errors.Is(err, host.ErrXattrSize) {
+			return raw, err
+		}
+		if err := removeChunks(f, 0); err != nil {
+			return nil, err
+		}
+	}
+	return nil, ErrWouldOverflow
+}
+
+// carrySums gives the block checksums of from to its replacement.
+func (d *Device) carrySums(to, from host.File, size int64, etag string) error {
+	s, err := d.readSums(from, from.Name(), size, etag)
+	if s == nil {
+		return err
+	}
+	used, err := usedRoom(to)
+	if err != nil {
+		return err
+	}
+	return unlessNoRoom(d.storeSums(s, to, from.Name(), etag, used))
 }
 
 // ReplaceUpdate replaces the open async pending file f, unless an updater has removed it.

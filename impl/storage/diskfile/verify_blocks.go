@@ -3,6 +3,7 @@ package diskfile
 import (
 	"fmt"
 	"hash/crc32"
+	"path"
 
 	"apus/impl/lib/ec"
 )
@@ -76,7 +77,7 @@ func (s *blockSums) check(start, end int64, crc uint32) error {
 // read, the ETag serves instead.
 func (f *File) blockSums() *blockSums {
 	if !f.sumsRead {
-		f.sums, _ = readBlockSums(f.file, f.Size, f.Metadata[KeyETag])
+		f.sums, _ = f.obj.dev.readSums(f.file, path.Join(f.obj.Dir, f.name), f.Size, f.Metadata[KeyETag])
 		f.sumsRead = true
 	}
 	return f.sums

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"sync"
 
 	"apus/impl/config"
 	"apus/impl/daemon"
@@ -66,6 +65,8 @@ func (c *command) scanOptions(ctx context.Context, args []string, rewrap bool) (
 	if rewrap {
 		f.StringVar(&file, "keymaster", "", "")
 		f.StringArrayVar(&r.Fingerprints, "fingerprint", nil, "")
+		f.BoolVar(&r.AllowOverflow, "allow-overflow", false, "")
+		r.TooLarge = c.reportTooLarge
 	}
 	switch err := c.parse(args, rewrap); {
 	case err != nil:
@@ -78,11 +79,10 @@ func (c *command) scanOptions(ctx context.Context, args []string, rewrap bool) (
 		return o, errors.New("rewrap needs --keymaster FILE, with the old secret and the active one")
 	}
 	if *list {
-		var mu sync.Mutex
 		o.Left = func(secret, file, name string) {
 			if secret == c.secret {
-				mu.Lock()
-				defer mu.Unlock()
+				c.printing.Lock()
+				defer c.printing.Unlock()
 				fmt.Fprintf(c.std.Out, "%s %q\n", file, name)
 			}
 		}
@@ -92,6 +92,25 @@ func (c *command) scanOptions(ctx context.Context, args []string, rewrap bool) (
 		r.Secrets, err = keymaster.Load(ctx, c.host, c.std.Abs(file), all.Keymasters())
 	}
 	return o, err
+}
+
+// tooLargeRemedy precedes the files that rewrap has left alone because their metadata would overflow.
+const tooLargeRemedy = `apus root-secret: the files below keep the old secret. Their new metadata does not fit into extended
+attributes, and Python Swift would quarantine them if it were stored elsewhere. Do one of these, and rewrap again:
+  - Upload the objects again with less metadata, or delete them.
+  - Allow larger attributes: "tune2fs -O ea_inode" on ext4.
+  - If Python Swift will never read these devices, add --allow-overflow. That needs allow_metadata_overflow = true.
+`
+
+// reportTooLarge prints every such file, whereas the results have only the first few errors.
+func (c *command) reportTooLarge(file, name string) {
+	c.printing.Lock()
+	defer c.printing.Unlock()
+	if !c.explained {
+		fmt.Fprint(c.std.Err, tooLargeRemedy)
+		c.explained = true
+	}
+	fmt.Fprintf(c.std.Err, "%s %q\n", file, name)
 }
 
 func (c *command) loadNode(rewrap bool) (*scan.Node, error) {

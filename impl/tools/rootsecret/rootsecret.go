@@ -45,6 +45,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/spf13/pflag"
 
@@ -87,6 +88,8 @@ Options of rewrap:
   --keymaster=FILE        a proxy's configuration, or the file at its keymaster_config_path
   --fingerprint=TEXT      trust a secret with this fingerprint, if no data on the node can verify
                           it; may be repeated
+  --allow-overflow        store metadata that has outgrown the extended attributes after the body.
+                          Python Swift quarantines such files
 
 Options of status:
   --proxy=URL             check that this proxy encrypts with another secret, and since when;
@@ -117,6 +120,9 @@ type command struct {
 	secret        string
 	defaultSecret bool
 	json          bool
+
+	printing  sync.Mutex // held to print during a scan
+	explained bool       // tooLargeRemedy has been printed
 }
 
 // Command returns the tool. switchUser, if not nil, is called with the directories that hold the

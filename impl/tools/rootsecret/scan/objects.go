@@ -80,10 +80,13 @@ func (w *walker) objectFile(ctx context.Context, f host.File, name diskfile.Name
 	if replacement == nil {
 		return err
 	}
-	err = w.objects.ReplaceMetadata(f, diskfile.Metadata(replacement), func(n int) error { return w.byteRate.Wait(ctx, n) })
+	err = w.objects.ReplaceMetadata(f, diskfile.Metadata(replacement), w.rewrap.AllowOverflow, func(n int) error { return w.byteRate.Wait(ctx, n) })
 	w.replaced(it, replacement, err)
 	if errors.Is(err, diskfile.ErrUnconfirmed) { // left for the next pass
 		return nil
+	}
+	if errors.Is(err, diskfile.ErrWouldOverflow) && w.rewrap.TooLarge != nil {
+		w.rewrap.TooLarge(it.file, it.name.String())
 	}
 	return err
 }

@@ -47,6 +47,10 @@ type Rewrap struct {
 	Secrets *atrest.Secrets
 	// Fingerprints vouch for secrets that the node's data may not verify; see [Fingerprint].
 	Fingerprints []string
+	// AllowOverflow lets metadata that has outgrown the extended attributes follow the body, where Python
+	// Swift cannot read it. Otherwise such a file is left as it is, and passed to TooLarge if that is not nil.
+	AllowOverflow bool
+	TooLarge      func(file, name string)
 }
 
 // Result is the outcome of a pass over the objects or the containers of one device.

@@ -217,7 +217,7 @@ func TestBadCopiesAreReported(t *testing.T) {
 
 // A longer key ID can push the metadata out of the extended attributes, and a shorter one lets it back in.
 func TestMetadataOverflow(t *testing.T) {
-	long := strings.Repeat("n", 300)
+	long := strings.Repeat("n", 600)
 	n := newNode(t, disk.Config{XattrLimit: 2500}, "object")
 	file := n.put(onlyOld, "objects", "a", stamp+".data", "body")
 	want := n.view(both)
@@ -226,12 +226,21 @@ func TestMetadataOverflow(t *testing.T) {
 		b, _ := Fingerprint(s, s.Active())
 		return Options{Rewrap: &Rewrap{From: from, Secrets: s, Fingerprints: []string{a, b}}}
 	}
+	grow := rewrap(oldID, secretsOf(long, "l", oldID, "o"))
+	var blocked []string
+	grow.Rewrap.TooLarge = func(file, _ string) { blocked = append(blocked, file) }
+	total, _ := n.run(grow)
+	require.EqualValues(t, 1, total.Errors)
+	require.Equal(t, []string{file}, blocked)
+	require.Equal(t, want, n.view(onlyOld))
+
+	grow.Rewrap.AllowOverflow = true
 	refusing, conf := n.fork(), "/etc/swift/object-server.conf"
 	require.NoError(t, host.ReplaceFile(refusing.fs, conf, []byte(strings.Replace(n.read(conf), "[DEFAULT]", "[DEFAULT]\nallow_metadata_overflow = false", 1))))
-	total, _ := refusing.run(rewrap(oldID, secretsOf(long, "l", oldID, "o")))
-	require.Contains(t, fmt.Sprint(total.Messages), "allow_metadata_overflow")
+	_, _ = refusing.run(grow)
+	require.Equal(t, []string{file, file}, blocked)
 
-	n.must(rewrap(oldID, secretsOf(long, "l", oldID, "o")))
+	n.must(grow)
 	require.Greater(t, len(n.read(file)), 4)
 	require.Equal(t, want, n.view(secretsOf(long, "l")))
 	n.must(rewrap(long, secretsOf(newID, "n", long, "l")))

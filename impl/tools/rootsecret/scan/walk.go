@@ -72,6 +72,7 @@ type walker struct {
 	device
 	visitor
 	left                          func(secret, file, name string)
+	rewrap                        *Rewrap // nil unless the walk rewraps
 	resume                        position
 	tally                         secretusage.Tally // since the last advance
 	fileLimit, rowLimit, byteRate *sweep.Limiter
@@ -83,7 +84,7 @@ type walker struct {
 // walk visits what follows resume on the device.
 func walk(ctx context.Context, d device, o Options, v visitor, resume position) {
 	w := &walker{
-		device: d, visitor: v, left: o.Left, resume: resume,
+		device: d, visitor: v, left: o.Left, rewrap: o.Rewrap, resume: resume,
 		fileLimit: sweep.NewLimiter(o.FilesPerSecond), rowLimit: sweep.NewLimiter(o.RowsPerSecond), byteRate: sweep.NewLimiter(o.BytesPerSecond),
 	}
 	var err error
