@@ -12,10 +12,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"apus/impl/client/backend"
 	"apus/impl/lib/md5sum"
+	"apus/impl/lib/panics"
 	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -129,6 +129,10 @@ func (h *sourceSearch) addLocal(index int) (all []int) {
 			all = set.Indexes()
 		}
 	}
+	if f.DataMetadata[keyObjectETag] != h.version.etag { // another body with this timestamp, such as a second ciphertext
+		f.Close()
+		return all
+	}
 	etag := f.DataMetadata[diskfile.KeyETag]
 	if b, err := f.Body(diskfile.BodyOptions{}); err == nil {
 		h.found++
@@ -172,7 +176,7 @@ func (h *sourceSearch) closeAll() {
 func (h *sourceSearch) fetch(ctx context.Context, devs []*ring.Device) (again []*ring.Device) {
 	responses, errs := make([]*web.Response, len(devs)), make([]error, len(devs))
 	header := swift.WithNextPartPower(h.header(), h.NextPartPower())
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, d := range devs {
 		wg.Go(func() {
 			responses[i], errs[i] = h.Request(ctx, d, &backend.Request{

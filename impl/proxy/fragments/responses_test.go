@@ -2,6 +2,7 @@ package fragments
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strconv"
@@ -228,4 +229,24 @@ func TestObjectHeader(t *testing.T) {
 		"Etag": {"object"}, "X-Backend-Container-Update-Override-Etag": {"object"}, "X-Backend-Container-Update-Override-Size": {"12"},
 	}, h)
 	require.Zero(t, objectHeader(http.Header{}))
+}
+
+// Whatever the order of the responses, the sources and the headers, which hold the key, belong to one ciphertext.
+func TestSourcesHaveOneBody(t *testing.T) {
+	for seed := range uint64(500) {
+		r, a := rand.New(rand.NewPCG(seed, 0)), newResponseSet(twoOfFour())
+		nodes := []*fanout.Node{nodeOf(0), nodeOf(1), nodeOf(2), nodeOf(3)}
+		etags := map[*source]string{}
+		for i := range 12 {
+			etag := string(rune('e' + r.IntN(3)))
+			etags[a.add(nodes[r.IntN(4)], nodeResponse{200, r.IntN(4), etag, 5, 5, ""}.response())] = etag
+			w := a.writes[stampOf(5)]
+			for _, s := range w.sources {
+				require.Equal(t, w.header.Get(metaETag), etags[s], "seed %d", seed)
+			}
+			if i == 8 { // a download replaces a source
+				a = responseSetFor(twoOfFour(), w)
+			}
+		}
+	}
 }
