@@ -5,13 +5,13 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 
 	"apus/impl/client/backend"
 	"apus/impl/config"
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/db/server"
+	"apus/impl/lib/panics"
 	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -50,7 +50,7 @@ func (s *Server) updateAccounts(ctx context.Context, req *web.Request, t server.
 		h.Set("X-Account-Override-Deleted", "yes")
 	}
 	statuses := make([]int, len(hosts))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i := range hosts {
 		wg.Go(func() {
 			statuses[i] = s.updateAccount(ctx, &backend.Request{

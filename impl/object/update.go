@@ -13,6 +13,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/db/merge"
 	"apus/impl/event"
+	"apus/impl/lib/panics"
 	"apus/impl/lib/quorum"
 	"apus/impl/policy"
 	"apus/impl/rare"
@@ -300,6 +301,10 @@ func (s *Server) sendUntil(list []update, enough func() bool) error {
 
 // deliver sends the row, or saves it in async_pending if that fails.
 func (u *update) deliver(ctx context.Context) error {
+	return panics.Catch(u.s.log, "a container update", func() error { return u.sendOrQueue(ctx) }, "txn", u.txn)
+}
+
+func (u *update) sendOrQueue(ctx context.Context) error {
 	if u.host != "" && u.part != "" && u.device != "" {
 		if u.trySend(ctx) {
 			return nil

@@ -13,6 +13,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
+	"apus/impl/lib/panics"
 	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -131,7 +132,7 @@ func (l *shardedListing) collect(round *merge.Round) error {
 	waiting := map[string]bool{}
 	for batch := []string{root}; len(batch) > 0; batch = l.nextBatch(waiting, known) {
 		pages, errs := make([][]merge.Page, len(batch)), make([]error, len(batch))
-		var wg sync.WaitGroup
+		var wg panics.WaitGroup
 		for i, name := range batch {
 			r := known[name]
 			wg.Go(func() {

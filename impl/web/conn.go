@@ -5,15 +5,14 @@ import (
 	"container/list"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
-	"runtime/debug"
 	"sync/atomic"
 	"time"
 
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/web/http1"
 )
 
@@ -197,8 +196,7 @@ func (x *exchange) callHandler() (resp *Response) {
 		switch p := recover(); p {
 		case nil, http.ErrAbortHandler:
 		default:
-			req.Meta.Log.Error("panic in handler", "method", req.Method, "path", req.Path,
-				"txn", req.Meta.TxnID, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+			panics.Log(req.Meta.Log, "handler", p, "method", req.Method, "path", req.Path, "txn", req.Meta.TxnID)
 			resp = NewResponse(http.StatusInternalServerError)
 		}
 	}()

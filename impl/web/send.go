@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"runtime/debug"
 	"strconv"
 	"strings"
 
+	"apus/impl/lib/panics"
 	"apus/impl/web/http1"
 )
 
@@ -64,8 +64,7 @@ func (x *exchange) bodiless(status int) bool {
 // been sent.
 func (x *exchange) panicError(p any) error {
 	if p != http.ErrAbortHandler {
-		x.c.serving.cfg.Log.Error("panic in response body", "method", x.req.Method, "path", x.req.Path,
-			"panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+		panics.Log(x.c.serving.cfg.Log, "response body", p, "method", x.req.Method, "path", x.req.Path)
 	}
 	return fmt.Errorf("panic: %v", p)
 }

@@ -6,15 +6,13 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
 	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"apus/impl/db/broker"
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/rare"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -75,7 +73,7 @@ func (a *accountJob) containers(ctx context.Context, db *store.Account) error {
 		if err != nil || len(page) == 0 {
 			return err
 		}
-		var g errgroup.Group
+		var g panics.Group
 		g.SetLimit(a.concurrent)
 		for _, c := range page {
 			if a.slices[slice(c.Name, len(a.slices))] && ctx.Err() == nil {
@@ -115,7 +113,7 @@ const (
 func (p *pass) replicaStates(ctx context.Context, info *broker.AccountInfo, at placement) (states []replicaState, early int) {
 	states = make([]replicaState, len(at.nodes))
 	var waits atomic.Int64
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, dev := range at.nodes {
 		if i == at.own {
 			states[i] = deleted

@@ -9,13 +9,11 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"apus/impl/client/backend"
 	"apus/impl/db/broker"
+	"apus/impl/lib/panics"
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -153,7 +151,7 @@ func (c *containerJob) objects(ctx context.Context, db *database, dev *ring.Devi
 		if err != nil {
 			listedPolicy = 0
 		}
-		var g errgroup.Group
+		var g panics.Group
 		g.SetLimit(c.concurrent)
 		for _, row := range rows {
 			if ctx.Err() != nil {
@@ -227,7 +225,7 @@ func addUpdateTargets(headers []http.Header, kind string, nodes []*ring.Device, 
 // reports whether a majority succeeded.
 func (c *containerJob) deleteOnAll(ctx context.Context, kind string, nodes []*ring.Device, part uint32, target swift.Path, headers []http.Header) bool {
 	gone := make([]bool, len(nodes))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, dev := range nodes {
 		wg.Go(func() {
 			resp, err := c.request(ctx, http.MethodDelete, dev, part, target, "", headers[i])

@@ -4,9 +4,9 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"sync"
 
 	"apus/impl/client/metaupdate"
+	"apus/impl/lib/panics"
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -104,7 +104,7 @@ func (c *containerJob) locked(ctx context.Context, objects *ring.Ring, part uint
 
 func (c *containerJob) headAll(ctx context.Context, nodes []*ring.Device, part uint32, target swift.Path, h http.Header) []metaupdate.Response {
 	responses := make([]metaupdate.Response, len(nodes))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, dev := range nodes {
 		wg.Go(func() {
 			if resp, err := c.request(ctx, http.MethodHead, dev, part, target, "", h.Clone()); err == nil {

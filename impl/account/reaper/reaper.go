@@ -95,7 +95,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *
 func (r *Reaper) Run(ctx context.Context) error {
 	pool := r.pool()
 	defer pool.Close()
-	sweep.Every(ctx, r.interval, r.events, func() error {
+	sweep.Every(ctx, r.interval, r.host.Log, r.events, func() error {
 		err := r.pass(ctx, pool)
 		if err != nil && ctx.Err() == nil {
 			r.host.Log.Error("Exception in top-level account reaper loop", "error", err)

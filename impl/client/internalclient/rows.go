@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"sync"
 	"time"
 
 	"apus/impl/client/backend"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/ring"
 	"apus/impl/swift"
 )
@@ -53,7 +53,7 @@ func (r *Rows) Delete(ctx context.Context, row swift.Path, at swift.Timestamp) e
 	part := containers.Partition(r.hasher.Hash(row.Parent()))
 	nodes := containers.Primaries(part)
 	errs := make([]error, len(nodes))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, dev := range nodes {
 		wg.Go(func() {
 			errs[i] = r.deleteOn(ctx, dev.ReplicationAddr(), "/"+dev.Device+"/"+strconv.FormatUint(uint64(part), 10)+row.String(), at)

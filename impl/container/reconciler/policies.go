@@ -10,6 +10,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/db/misplaced"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/ring"
 	"apus/impl/swift"
 )
@@ -65,7 +66,7 @@ func (p *pass) headPrimaries(ctx context.Context, r *ring.Ring, path swift.Path,
 	part := r.Partition(p.swift.Hasher.Hash(path))
 	nodes := r.Primaries(part)
 	all := make([]http.Header, len(nodes))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, dev := range nodes {
 		wg.Go(func() {
 			resp, err := p.nodes.Do(ctx, &backend.Request{

@@ -8,18 +8,17 @@ import (
 	"strconv"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"apus/impl/client/internalclient"
 	"apus/impl/db/broker"
 	"apus/impl/db/misplaced"
+	"apus/impl/lib/panics"
 	"apus/impl/swift"
 )
 
 // walk processes all entries of the queue. Those that cannot be listed are left for the next
 // pass.
 func (p *pass) walk(ctx context.Context) error {
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(p.concurrency)
 	// The current hour's container may not be listed in its account yet.
 	current := misplaced.Container(swift.TimestampOf(p.host.Clock.Now()))
@@ -45,7 +44,7 @@ func (p *pass) walk(ctx context.Context) error {
 
 // container schedules the entries of one queue container on g. It deletes the container if it
 // is old and empty.
-func (p *pass) container(ctx context.Context, g *errgroup.Group, name string) {
+func (p *pass) container(ctx context.Context, g *panics.Group, name string) {
 	found := false
 	for row, err := range p.client.Objects(ctx, misplaced.Account, name, internalclient.Listing{}) {
 		switch {
@@ -72,7 +71,7 @@ func (p *pass) container(ctx context.Context, g *errgroup.Group, name string) {
 
 func (p *pass) tooOld(t time.Time) bool { return p.host.Clock.Now().Sub(t) > p.reclaimAge }
 
-func (p *pass) entry(ctx context.Context, g *errgroup.Group, queue string, row internalclient.Object) {
+func (p *pass) entry(ctx context.Context, g *panics.Group, queue string, row internalclient.Object) {
 	at, err := time.Parse("2006-01-02T15:04:05.999999", row.LastModified)
 	var e misplaced.Entry
 	if err == nil {

@@ -47,6 +47,7 @@ import (
 	"apus/impl/db/misplaced"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/swift"
 )
 
@@ -88,7 +89,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings internalcli
 func (r *Reconciler) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		watch := host.StartStopwatch()
-		if err := r.Once(ctx); err != nil {
+		if err := panics.Catch(r.host.Log, "a pass", func() error { return r.Once(ctx) }); err != nil {
 			r.host.Log.Error("Unhandled Exception trying to reconcile", "error", err.Error())
 		} else if ctx.Err() == nil {
 			r.events.EmitPass(event.Pass{Duration: watch.Elapsed()})

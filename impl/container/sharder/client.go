@@ -12,11 +12,11 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"sync"
 
 	"apus/impl/client/backend"
 	"apus/impl/db/broker"
 	"apus/impl/db/replication"
+	"apus/impl/lib/panics"
 	"apus/impl/lib/quorum"
 	"apus/impl/ring"
 	"apus/impl/swift"
@@ -106,7 +106,7 @@ func (p *pass) send(ctx context.Context, r request) responses {
 	}
 	votes := make([]quorum.Vote, len(nodes))
 	bodies, errs := make([][]byte, len(nodes)), make([]error, len(nodes))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, node := range nodes {
 		req := &backend.Request{
 			Method: r.method, Addr: node.ReplicationAddr(), RawQuery: r.query.Encode(), Header: h,

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"apus/impl/db/broker"
+	"apus/impl/lib/panics"
 )
 
 // pageReader returns a page of rows.
@@ -39,9 +40,16 @@ func eachPageAhead(ctx context.Context, rows broker.RowRange, read pageReader, d
 	defer cancel()
 	var readErr error
 	pages := make(chan []broker.Item)
-	go func() {
+	var reader panics.WaitGroup
+	reader.Go(func() {
 		defer close(pages)
 		readErr = eachPage(ctx, rows, read, func(items []broker.Item) error { pages <- items; return ctx.Err() })
+	})
+	defer reader.Wait()
+	defer func() {
+		cancel()
+		for range pages { // after a panic, the reader may still be sending
+		}
 	}()
 	for items := range pages {
 		if err != nil {

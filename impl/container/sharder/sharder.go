@@ -64,7 +64,7 @@ func (s *Sharder) Run(ctx context.Context) error {
 	s.continuous = true
 	pool := s.replicator.NewPool()
 	defer pool.Close()
-	sweep.Every(ctx, s.interval, s.events, func() error {
+	sweep.Every(ctx, s.interval, s.host.Log, s.events, func() error {
 		err := s.runPass(ctx, pool)
 		if err != nil && ctx.Err() == nil {
 			s.events.Tick("", "errors")

@@ -7,14 +7,13 @@ import (
 	"net/http"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"apus/impl/client/info"
 	"apus/impl/client/internalclient"
 	"apus/impl/container/syncstore"
 	"apus/impl/db/broker"
 	"apus/impl/db/store"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -252,7 +251,7 @@ func (j *job) sendNew(ctx context.Context, limit time.Duration) error {
 			return errChanged
 		}
 		at := j.point1
-		var g errgroup.Group
+		var g panics.Group
 		g.SetLimit(j.concurrency)
 		for _, item := range items {
 			if j.outOfTime(limit) || ctx.Err() != nil {

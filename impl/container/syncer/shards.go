@@ -9,12 +9,11 @@ import (
 	"slices"
 	"strconv"
 
-	"golang.org/x/sync/errgroup"
-
 	"apus/impl/client/backend"
 	"apus/impl/client/internalclient"
 	"apus/impl/container/syncstore"
 	"apus/impl/db/broker"
+	"apus/impl/lib/panics"
 	"apus/impl/swift"
 )
 
@@ -26,7 +25,7 @@ func (j *job) enrollShards(ctx context.Context) error {
 	}
 	client := backend.New(j.host.Net, backend.Config{ConnTimeout: j.connTimeout, NodeTimeout: shardTimeout})
 	defer client.Close()
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(j.concurrency)
 	for _, i := range rand.Perm(len(j.shards)) { // so that passes that run out of time reach all shards
 		if j.outOfTime(j.budget) {

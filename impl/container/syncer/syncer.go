@@ -153,7 +153,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings internalcli
 func (s *Syncer) Run(ctx context.Context) error {
 	pool := s.pool()
 	defer pool.Close()
-	sweep.Every(ctx, s.interval, s.events, func() error { return s.pass(ctx, pool) })
+	sweep.Every(ctx, s.interval, s.host.Log, s.events, func() error { return s.pass(ctx, pool) })
 	return nil
 }
 

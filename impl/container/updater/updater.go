@@ -30,6 +30,7 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/ring"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/sweep"
@@ -93,7 +94,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *
 func (u *Updater) Run(ctx context.Context) error {
 	pool := u.pool()
 	defer pool.Close()
-	sweep.Every(ctx, u.interval, u.events, func() error {
+	sweep.Every(ctx, u.interval, u.host.Log, u.events, func() error {
 		err := u.sweep(ctx, pool, u.concurrency, false)
 		if err != nil && ctx.Err() == nil {
 			u.host.Log.Error("Container update sweep failed", "error", err.Error())
@@ -138,11 +139,11 @@ func (u *Updater) sweep(ctx context.Context, pool *store.Pool, workers int, once
 	s := &pass{Updater: u, pool: pool, client: backend.New(u.host.Net, u.timeouts), once: once}
 	defer s.client.Close()
 	partitions := make(chan string)
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for range workers {
 		wg.Go(func() {
 			for dir := range partitions {
-				s.partition(ctx, dir)
+				panics.Run(s.host.Log, "a pass", func() { s.partition(ctx, dir) }, "partition", dir)
 			}
 		})
 	}
@@ -349,7 +350,7 @@ func (s *pass) report(ctx context.Context, info *broker.ContainerInfo) ([]int, e
 	h := container.Report(info, "container-updater")
 	h.Set("X-Account-Override-Deleted", "yes")
 	statuses := make([]int, len(nodes))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, n := range nodes {
 		wg.Go(func() {
 			req := &backend.Request{

@@ -88,7 +88,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, kind Kind, ev *ev
 func (a *Auditor) Run(ctx context.Context) error {
 	pool := a.newPool()
 	defer pool.Close()
-	sweep.Every(ctx, a.interval, a.events, func() error {
+	sweep.Every(ctx, a.interval, a.host.Log, a.events, func() error {
 		a.host.Log.Info("Begin " + a.kind.name + " audit pass.")
 		took, err := a.pass(ctx, pool)
 		switch {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"apus/impl/db/broker"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/rare"
 	"apus/impl/ring"
 	"apus/impl/swift"
@@ -187,7 +187,7 @@ func (s *dbTask) exchange(ctx context.Context) []*peer {
 }
 
 func (s *dbTask) replicateAtOnce(ctx context.Context, nodes []*ring.Device) (results []*peer) {
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for _, node := range nodes {
 		x := &peer{dbTask: s, node: node}
 		results = append(results, x)

@@ -11,6 +11,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/db/replication"
 	"apus/impl/db/store"
+	"apus/impl/lib/panics"
 	"apus/impl/ring"
 	"apus/impl/storage/sweep"
 )
@@ -143,7 +144,7 @@ func (p *pass) replicateAll(ctx context.Context, jobs iter.Seq[job]) {
 	for range p.concurrency {
 		wg.Go(func() {
 			for j := range work {
-				p.replicate(ctx, j)
+				panics.Run(p.host.Log, "a replication job", func() { p.replicate(ctx, j) })
 			}
 		})
 	}

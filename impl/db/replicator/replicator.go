@@ -134,7 +134,7 @@ func (r *Replicator) Run(ctx context.Context) error {
 	r.syncCache = newSyncCache()
 	pool := r.NewPool()
 	defer pool.Close()
-	sweep.Every(ctx, r.interval, r.events, func() error {
+	sweep.Every(ctx, r.interval, r.host.Log, r.events, func() error {
 		err := r.runPass(ctx, pool)
 		if err != nil && ctx.Err() == nil {
 			r.host.Log.Error("ERROR trying to replicate", "error", err.Error())

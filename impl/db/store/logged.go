@@ -225,12 +225,13 @@ func (d *device) Replay(record []byte, durably bool) (name string, err error) {
 	if timedOut { // try the lock only once, because a replay blocks the entire device
 		cancel()
 	}
-	err = x.withDirLock(ctx, func() error {
+	replay := func() error {
 		if err := x.appendText(text); err != nil || !durably {
 			return err
 		}
 		return x.syncPending()
-	})
+	}
+	err = x.catch(func() error { return x.withDirLock(ctx, replay) })
 	if swift.Is(err, swift.Unavailable) {
 		if timedOut {
 			err = timeout.(error)

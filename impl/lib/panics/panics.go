@@ -37,21 +37,26 @@ func WithStack(recovered any) any {
 	if recovered == nil || recovered == http.ErrAbortHandler {
 		return recovered
 	}
-	return errorOf(recovered)
+	return forwarded{Recovered(recovered)}
 }
 
-func errorOf(recovered any) *Error {
-	if e, ok := recovered.(*Error); ok {
-		return e
+// forwarded is a panic on its way to another goroutine. If nothing recovers it, the runtime prints both stacks.
+type forwarded struct{ first *Error }
+
+func (f forwarded) String() string { return fmt.Sprintf("%v\n\n%s", f.first.Value, f.first.Stack) }
+
+// Recovered describes the result of recover. The deferred function must call it.
+func Recovered(recovered any) *Error {
+	if f, ok := recovered.(forwarded); ok {
+		return f.first
 	}
 	return &Error{recovered, debug.Stack()}
 }
 
 // Log logs the result of recover as "panic in " + where, with the key-value pairs args.
-func Log(log *slog.Logger, where string, recovered any, args ...any) *Error {
-	e := errorOf(recovered)
+func Log(log *slog.Logger, where string, recovered any, args ...any) {
+	e := Recovered(recovered)
 	log.Error("panic in "+where, append(args, "panic", fmt.Sprint(e.Value), "stack", string(e.Stack))...)
-	return e
 }
 
 // Catch returns the result of fn. If fn panics, Catch logs that as [Log] does and returns an [*Error].
@@ -59,7 +64,8 @@ func Catch(log *slog.Logger, where string, fn func() error, args ...any) (err er
 	defer func() {
 		if p := recover(); p != nil {
 			failTest(p)
-			err = Log(log, where, p, args...)
+			Log(log, where, p, args...)
+			err = Recovered(p)
 		}
 	}()
 	return fn()
@@ -72,7 +78,7 @@ func Run(log *slog.Logger, where string, fn func(), args ...any) {
 
 // failTest continues an unintended panic in a test binary.
 func failTest(recovered any) {
-	if e := errorOf(recovered); testing.Testing() && e.Value != Injected && e.Value != http.ErrAbortHandler {
+	if e := Recovered(recovered); testing.Testing() && e.Value != Injected && e.Value != http.ErrAbortHandler {
 		panic(recovered)
 	}
 }

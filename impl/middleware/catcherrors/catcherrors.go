@@ -9,12 +9,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"runtime/debug"
 	"time"
 
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/middleware"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -59,8 +59,7 @@ func (f *filter) serveAndRecover(ctx context.Context, req *web.Request) (resp *w
 		case http.ErrAbortHandler:
 			panic(p)
 		default:
-			req.Meta.Log.Error("panic in the pipeline", "method", req.Method, "path", req.Path,
-				"panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+			panics.Log(req.Meta.Log, "the pipeline", p, "method", req.Method, "path", req.Path)
 			resp = web.Text(http.StatusInternalServerError, "An error occurred", "text/plain")
 		}
 	}()

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"apus/impl/lib/md5sum"
+	"apus/impl/lib/panics"
 	"apus/impl/policy"
 )
 
@@ -58,7 +59,7 @@ type summer struct {
 	filling *[]byte
 	n       int     // bytes in filling
 	busy    *[]byte // being hashed until done
-	done    sync.WaitGroup
+	done    panics.WaitGroup
 }
 
 func newSummer(pool *sync.Pool) *summer { return &summer{hash: md5sum.New(), pool: pool} }

@@ -2,8 +2,8 @@ package heartbeat
 
 import (
 	"net/http"
-	"sync"
 
+	"apus/impl/lib/panics"
 	"apus/impl/swift"
 )
 
@@ -74,19 +74,10 @@ func BareType(format string) string {
 // then panics in the caller's goroutine, where the server recovers.
 func Each[T, R any](items []T, do func(T) R) []R {
 	results := make([]R, len(items))
-	panics := make([]any, len(items))
-	var workers sync.WaitGroup
+	var workers panics.WaitGroup
 	for i, item := range items {
-		workers.Go(func() {
-			defer func() { panics[i] = WithStack(recover()) }()
-			results[i] = do(item)
-		})
+		workers.Go(func() { results[i] = do(item) })
 	}
 	workers.Wait()
-	for _, p := range panics {
-		if p != nil {
-			panic(p)
-		}
-	}
 	return results
 }

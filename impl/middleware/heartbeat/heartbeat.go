@@ -9,11 +9,10 @@ package heartbeat
 
 import (
 	"context"
-	"fmt"
 	"io"
-	"net/http"
-	"runtime/debug"
 	"time"
+
+	"apus/impl/lib/panics"
 )
 
 // Body is the body of a heartbeat response. The work starts on the first Read.
@@ -79,7 +78,7 @@ func (b *Body) Read(p []byte) (int, error) {
 func (b *Body) run() {
 	var r result
 	defer func() {
-		r.panicked = WithStack(recover())
+		r.panicked = panics.WithStack(recover())
 		b.done <- r
 	}()
 	r.report = b.work(b.ctx)
@@ -93,13 +92,4 @@ func (b *Body) Close() error {
 	}
 	b.ended, b.rest = true, nil
 	return nil
-}
-
-// WithStack adds the current stack to the result of recover, for a panic that another goroutine
-// will raise again. It returns nil and http.ErrAbortHandler unchanged.
-func WithStack(recovered any) any {
-	if recovered == nil || recovered == http.ErrAbortHandler {
-		return recovered
-	}
-	return fmt.Sprintf("%v\n\n%s", recovered, debug.Stack())
 }

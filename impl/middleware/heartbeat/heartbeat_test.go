@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"apus/impl/lib/panics"
 )
 
 func read(b *Body) (string, error) {
@@ -105,13 +107,13 @@ func TestEachForwardsPanics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		finished := false
 		defer func() {
-			if p := recover(); !hasStack(p, "bug", "TestEachForwardsPanics") || !finished {
+			if p := recover(); !hasStack(p, string(panics.Injected), "TestEachForwardsPanics") || !finished {
 				t.Errorf("recovered %v; the other call has finished: %v", p, finished)
 			}
 		}()
 		Each([]bool{true, false}, func(fails bool) int {
 			if fails {
-				panic("bug")
+				panic(panics.Injected)
 			}
 			time.Sleep(time.Second)
 			finished = true

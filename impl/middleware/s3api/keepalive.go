@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/middleware/heartbeat"
+	"apus/impl/lib/panics"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/web"
 )
@@ -82,7 +82,7 @@ func (w *keepAliveBody) stop() {
 func (w *keepAliveBody) run(c *call, work func(*call) (*web.Response, error)) {
 	var e workResult
 	defer func() {
-		e.panicked = heartbeat.WithStack(recover())
+		e.panicked = panics.WithStack(recover())
 		w.result <- e
 	}()
 	e.resp, e.err = work(c)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"apus/impl/config"
+	"apus/impl/lib/panics"
 	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/heartbeat"
@@ -361,9 +362,9 @@ func TestPartsAreValidatedWithinLease(t *testing.T) {
 
 func TestPutForwardsPanicsOfSegmentHEADs(t *testing.T) {
 	f, _ := filtertest.Filter(t, New, nil, "concurrency = 2", nil)
-	h := f(web.HandlerFunc(func(context.Context, *web.Request) *web.Response { panic("bug") }))
+	h := f(web.HandlerFunc(func(context.Context, *web.Request) *web.Response { panic(panics.Injected) }))
 	defer func() {
-		if p := recover(); !strings.HasPrefix(fmt.Sprint(p), "bug") {
+		if p := recover(); !strings.HasPrefix(fmt.Sprint(p), string(panics.Injected)) {
 			t.Errorf("recovered %v", p)
 		}
 	}()

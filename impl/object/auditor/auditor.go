@@ -44,12 +44,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
 	"apus/impl/storage/health"
@@ -160,7 +160,7 @@ func readSizes(opts *config.Section) []int64 {
 func (a *Auditor) Run(ctx context.Context) error {
 	for {
 		watch := host.StartStopwatch()
-		switch err := a.pass(ctx, "forever"); {
+		switch err := panics.Catch(a.host.Log, "a pass", func() error { return a.pass(ctx, "forever") }); {
 		case ctx.Err() != nil:
 		case err != nil:
 			a.host.Log.LogAttrs(ctx, slog.LevelError, "ERROR auditing", slog.Any("error", err))
@@ -192,12 +192,12 @@ func (a *Auditor) pass(ctx context.Context, mode string) error {
 	if a.zbfOnly {
 		return a.scan(ctx, zbf, mode, devices)
 	}
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	done := make(chan struct{})
 	if a.zbfPerSecond > 0 {
 		wg.Go(func() { a.runZBF(ctx, mode, devices, done) })
 	}
-	err = a.runAll(ctx, mode, devices)
+	err = panics.Catch(a.host.Log, "a pass", func() error { return a.runAll(ctx, mode, devices) }) // ZBF must be stopped
 	close(done)
 	wg.Wait()
 	return errors.Join(err, ctx.Err())
@@ -230,12 +230,13 @@ func (a *Auditor) runAll(ctx context.Context, mode string, devices []string) err
 	}
 	next := make(chan string)
 	complete := make([][]string, a.concurrency) // by worker
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i := range min(a.concurrency, len(devices)) {
 		wg.Go(func() {
 			for name := range next {
-				done := a.newScan(ctx, all, mode, []string{name}, true).run()
-				complete[i] = append(complete[i], done...)
+				panics.Run(a.host.Log, "an audit", func() {
+					complete[i] = append(complete[i], a.newScan(ctx, all, mode, []string{name}, true).run()...)
+				}, "device", name)
 			}
 		})
 	}

@@ -52,6 +52,7 @@ import (
 	"apus/impl/client/internalclient"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/policy"
 	"apus/impl/queue/multipart"
 	"apus/impl/storage/sweep"
@@ -117,14 +118,14 @@ func NewStore(client *internalclient.Client, clock host.Clock, policies *policy.
 func (c *Collector) Run(ctx context.Context) error {
 	var loops sync.WaitGroup
 	loops.Go(func() {
-		sweep.Every(ctx, c.cfg.SweepInterval, nil, func() error {
+		sweep.Every(ctx, c.cfg.SweepInterval, c.host.Log, nil, func() error {
 			c.sweep(ctx)
 			return nil
 		})
 	})
 	loops.Go(func() {
 		for c.wait(ctx) == nil {
-			c.collect(ctx)
+			panics.Run(c.host.Log, "a pass", func() { c.collect(ctx) })
 		}
 	})
 	loops.Wait()

@@ -9,8 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"apus/impl/lib/panics"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
 )
@@ -144,7 +143,7 @@ func (f *findings) cleanUp(ctx context.Context, s *multipart.Store) error {
 const deleters = 8
 
 func deleteParts(ctx context.Context, s *multipart.Store, u multipart.Upload, parts []multipart.Part) (Freed, error) {
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(deleters)
 	freed := Freed{Parts: len(parts)}
 	for _, p := range parts {

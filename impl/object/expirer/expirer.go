@@ -40,13 +40,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"apus/impl/client/backend"
 	"apus/impl/client/internalclient"
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/queue/expiry"
 	"apus/impl/storage/sweep"
 	"apus/impl/swift"
@@ -130,14 +129,14 @@ func (x *Expirer) Dequeues() bool { return x.legacy }
 // Run makes a pass every interval until ctx ends. Lifecycle passes, which can be slow, run
 // concurrently.
 func (x *Expirer) Run(ctx context.Context) error {
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	defer wg.Wait()
 	if x.lifecycles != nil && x.legacy {
 		wg.Go(func() {
-			sweep.Every(ctx, x.lifecycleInterval, nil, func() error { return x.tryLifecycle(ctx) })
+			sweep.Every(ctx, x.lifecycleInterval, x.host.Log, nil, func() error { return x.tryLifecycle(ctx) })
 		})
 	}
-	sweep.Every(ctx, x.interval, x.events, func() error {
+	sweep.Every(ctx, x.interval, x.host.Log, x.events, func() error {
 		err := x.processQueue(ctx)
 		if err != nil && ctx.Err() == nil {
 			x.host.Log.Error("Unhandled exception", "error", err)
@@ -210,7 +209,7 @@ func (p *pass) walk(ctx context.Context) error {
 	}
 	p.host.Log.Info(fmt.Sprintf("Pass beginning for task account %s; %s possible containers; %s possible objects",
 		p.queue.Account, containers, objects))
-	var g errgroup.Group
+	var g panics.Group
 	defer func() { _ = g.Wait() }() // the functions return no errors
 	g.SetLimit(p.concurrency)
 	var failed error

@@ -13,6 +13,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/client/internalclient"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/policy"
 	"apus/impl/queue/expiry"
 	"apus/impl/rare"
@@ -106,7 +107,7 @@ func (e *prober) probe(ctx context.Context, object swift.Path) ([]replicaState, 
 	part := r.Partition(e.swift.Hasher.Hash(object))
 	primaries := r.Primaries(part)
 	results := make([]*replicaState, len(primaries))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, dev := range primaries {
 		wg.Go(func() { results[i] = e.head(ctx, pol, r, dev, object) })
 	}

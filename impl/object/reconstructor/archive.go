@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 
 	"apus/impl/lib/ec"
+	"apus/impl/lib/panics"
 )
 
 // archive is a fragment archive that is rebuilt from other archives as it is read, one segment
@@ -60,7 +60,7 @@ func (a *archive) next() (err error) {
 	n := min(a.segment, a.left)
 	a.left -= n
 	fragments := make([][]byte, len(a.sources))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, s := range a.sources {
 		wg.Go(func() { fragments[i] = s.read(n, a.left == 0) })
 	}

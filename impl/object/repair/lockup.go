@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"apus/impl/lib/panics"
 )
 
 // lockups tracks the devices on which system calls do not return. Such a call cannot be interrupted, so the
@@ -78,7 +80,7 @@ func (d *Daemon) unlessLockedUp(ctx context.Context, device string, queued *atom
 	done := make(chan struct{})
 	d.lockups.goroutines.Go(func() {
 		defer close(done)
-		do(jobCtx)
+		panics.Run(d.Host.Log, "a replication job", func() { do(jobCtx) }, "device", device)
 	})
 	var probes sync.WaitGroup
 	for d.await(done, k.detected, nil); !isClosed(done); d.await(done, k.detected, nil) {

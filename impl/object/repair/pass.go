@@ -10,10 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
 	"apus/impl/client/backend"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/policy"
 	"apus/impl/rare"
 	"apus/impl/ring"
@@ -87,7 +86,7 @@ func (j *Job) AcquireTransfer(ctx context.Context) (done func(), ok bool) {
 func (p *Pass) StartProgress(ctx context.Context, jobs int) (stop func()) {
 	p.Stats.expect(jobs)
 	beating, cancel := context.WithCancel(ctx)
-	var beat sync.WaitGroup
+	var beat panics.WaitGroup
 	beat.Go(func() {
 		for host.Sleep(beating, p.daemon.StatsInterval) == nil {
 			p.logProgress(beating)
@@ -233,10 +232,10 @@ func removeEmpty(ctx context.Context, d *diskfile.Device, pol *policy.Policy, pa
 
 // work runs jobs concurrently. It returns false if the pass must end.
 func (p *Pass) work(ctx context.Context, jobs []*Job, do func(context.Context, *Job)) bool {
-	var g errgroup.Group
+	var g panics.Group
 	for _, group := range p.groups(jobs) {
 		g.Go(func() error {
-			var at errgroup.Group
+			var at panics.Group
 			at.SetLimit(lookAhead * p.daemon.Concurrency)
 			moving := make(chan struct{}, p.daemon.Concurrency)
 			checked := host.StartStopwatch()

@@ -61,6 +61,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/object/ssync"
 	"apus/impl/ring"
 	"apus/impl/storage/devices"
@@ -134,7 +135,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.Log(ctx, slog.LevelInfo, d.Messages.DaemonMode)
 	for ctx.Err() == nil {
 		d.Log(ctx, slog.LevelInfo, d.Messages.PassStarted)
-		d.pass(ctx, sweep.Overrides{}, d.Messages.PassComplete)
+		panics.Run(d.Host.Log, "a pass", func() { d.pass(ctx, sweep.Overrides{}, d.Messages.PassComplete) })
 		_ = host.Sleep(ctx, d.Interval)
 	}
 	d.lockups.goroutines.Wait()

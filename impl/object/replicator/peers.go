@@ -3,8 +3,8 @@ package replicator
 import (
 	"context"
 	"errors"
-	"sync"
 
+	"apus/impl/lib/panics"
 	"apus/impl/object/repair"
 	"apus/impl/ring"
 )
@@ -23,7 +23,7 @@ func nodeName(d *ring.Device) string { return d.ReplicationAddr() + "/" + d.Devi
 // queryPeers queries devices concurrently.
 func (p *pass) queryPeers(ctx context.Context, j *repair.Job, devs []*ring.Device, sum string) []peer {
 	peers := make([]peer, len(devs))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, d := range devs {
 		if i == len(devs)-1 {
 			peers[i] = p.queryPeer(ctx, j, d, sum)

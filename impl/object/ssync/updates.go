@@ -6,12 +6,12 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
 
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -174,7 +174,7 @@ func (x *exchange) apply(head *Request, content io.Reader, before <-chan struct{
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			x.log(slog.LevelError, "panic in a subrequest", fmt.Errorf("%s %s: %v\n%s", head.Method, head.Path, p, debug.Stack()))
+			x.log(slog.LevelError, "panic in a subrequest", fmt.Errorf("%s %s: %v\n%s", head.Method, head.Path, p, panics.Recovered(p).Stack))
 			x.updates.count(false, x.Limits)
 		}
 	}()

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"apus/impl/client/backend"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/object"
 	"apus/impl/policy"
 	"apus/impl/rare"
@@ -46,7 +46,7 @@ func (p *pass) deliver(ctx context.Context, pol *policy.Policy, u *diskfile.Upda
 	}
 	rare.UpdateRest.HitIf(len(u.Successes) > 0)
 	results := make([]nodeResult, len(nodes))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, dev := range nodes {
 		wg.Go(func() {
 			results[i] = p.send(ctx, &backend.Request{

@@ -17,12 +17,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"apus/impl/client/backend"
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/policy"
 	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
@@ -90,7 +89,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *
 // Run makes a pass every interval until ctx ends. The first starts after a random part of the
 // interval.
 func (u *Updater) Run(ctx context.Context) error {
-	sweep.Every(ctx, u.interval, u.events, func() error {
+	sweep.Every(ctx, u.interval, u.host.Log, u.events, func() error {
 		err := u.Once(ctx)
 		if err != nil && ctx.Err() == nil {
 			u.host.Log.LogAttrs(ctx, slog.LevelError, "object update pass failed", slog.Any("error", err))
@@ -172,7 +171,7 @@ type job struct {
 
 // processDevice sends the pending updates on d concurrently.
 func (p *pass) processDevice(ctx context.Context, d *diskfile.Device, pol *policy.Policy) {
-	var g errgroup.Group
+	var g panics.Group
 	defer func() { _ = g.Wait() }() // the functions return no errors
 	g.SetLimit(p.concurrency)
 	start := func(j job) (more bool) {

@@ -9,9 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 )
 
 const (
@@ -46,7 +45,7 @@ func (r resolved) fresh() bool {
 // resolveAll resolves each of the names, which may be IP addresses and may repeat.
 func (r *resolver) resolveAll(n host.Net, names []string) map[string]*resolved {
 	results := map[string]*resolved{}
-	var g errgroup.Group
+	var g panics.Group
 	g.SetLimit(maxConcurrentLookups)
 	for _, name := range names {
 		if results[name] != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/policy"
 )
 
@@ -181,8 +182,8 @@ func (l *invalidation) ensure() error {
 
 // concurrently runs two functions concurrently and joins their errors.
 func concurrently(a, b func() error) error {
-	first := make(chan error, 1)
-	go func() { first <- a() }()
+	var first panics.Group
+	first.Go(a)
 	err := b()
-	return errors.Join(<-first, err)
+	return errors.Join(first.Wait(), err)
 }

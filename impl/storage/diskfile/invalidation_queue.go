@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"apus/impl/lib/panics"
 	"apus/impl/storage/redolog"
 )
 
@@ -71,7 +72,8 @@ func (d *Device) flushInvalidations(part string) (lastErr error) {
 	defer func() { <-d.invalidations.flushLock }()
 	due := d.invalidations.take(part)
 	for _, part := range slices.Sorted(maps.Keys(due)) {
-		if err := d.writeInvalidations(part, due[part]); err != nil {
+		write := func() error { return d.writeInvalidations(part, due[part]) }
+		if err := panics.Catch(d.m.host.Log, "a flush of invalidations", write); err != nil {
 			lastErr = err
 			d.m.host.Log.LogAttrs(context.Background(), slog.LevelError, "cannot write hashes.invalid",
 				slog.String("path", part), slog.Any("error", err))

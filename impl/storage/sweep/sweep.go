@@ -11,17 +11,18 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 )
 
 // Every calls sweep once per interval until ctx is done. The first call happens at a random
 // point of the first interval, so that the nodes of a cluster do not all start together. A
 // pass that overruns the interval is followed immediately by the next. Each pass that
-// completes without an error is reported to ev.
-func Every(ctx context.Context, interval time.Duration, ev *event.Sink, sweep func() error) {
+// completes without an error is reported to ev. A panic ends only its pass.
+func Every(ctx context.Context, interval time.Duration, log *slog.Logger, ev *event.Sink, sweep func() error) {
 	wait := time.Duration(rand.Float64() * float64(interval))
 	for host.Sleep(ctx, wait) == nil {
 		watch := host.StartStopwatch()
-		err := sweep()
+		err := panics.Catch(log, "a pass", sweep)
 		took := watch.Elapsed()
 		if err == nil && ctx.Err() == nil {
 			ev.EmitPass(event.Pass{Duration: took})

@@ -1,15 +1,18 @@
 package sweep_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"apus/impl/config"
 	"apus/impl/event"
+	"apus/impl/lib/panics"
 	"apus/impl/storage/sweep"
 )
 
@@ -19,7 +22,7 @@ func TestEvery(t *testing.T) {
 		start := time.Now()
 		var at, passes []time.Duration
 		ev := &event.Sink{Pass: func(e event.Pass) { passes = append(passes, e.Duration) }}
-		sweep.Every(ctx, time.Minute, ev, func() error {
+		sweep.Every(ctx, time.Minute, nil, ev, func() error {
 			at = append(at, time.Since(start))
 			switch len(at) {
 			case 1:
@@ -58,4 +61,22 @@ func TestReadPause(t *testing.T) {
 			t.Errorf("%q: %v, %v; want %v", options, got, f.Err(), want)
 		}
 	}
+}
+
+func TestPanicEndsOnlyItsPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var out bytes.Buffer
+		passes := 0
+		sweep.Every(ctx, time.Minute, slog.New(slog.NewTextHandler(&out, nil)), nil, func() error {
+			if passes++; passes == 1 {
+				panic(panics.Injected)
+			}
+			cancel()
+			return nil
+		})
+		if passes != 2 || !strings.Contains(out.String(), "panic in a pass") {
+			t.Errorf("%d passes; logged %q", passes, &out)
+		}
+	})
 }
