@@ -83,6 +83,7 @@ func New(h *host.Host, sw *config.Swift, rings Rings, opts *config.Section, caps
 		}
 	}
 	s.client = backend.New(h.Net, o.backend)
+	o.fanout.Log = h.Log
 	s.fan = fanout.New(s.client, o.fanout, ev)
 	var err error
 	if s.engines, err = s.newECEngines(); err != nil {

@@ -81,7 +81,11 @@ type eachArrival struct {
 
 func (e *each) start(header int, request func() *Result) {
 	e.pending++
-	e.f.background.Go(func() { e.arrivals <- eachArrival{header, request()} })
+	e.f.background.Go(func() {
+		a := eachArrival{header: header}
+		e.f.confine(func() { a.result = request() })
+		e.arrivals <- a
+	})
 }
 
 func (e *each) await(ctx context.Context) {

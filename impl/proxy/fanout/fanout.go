@@ -29,6 +29,7 @@ package fanout
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"sync"
@@ -59,6 +60,8 @@ type Config struct {
 	// RequestNodes returns how many nodes a request may try, given the number of primaries.
 	// The default is twice that number.
 	RequestNodes func(primaries int) int
+	// Log receives the panics of requests to nodes.
+	Log *slog.Logger
 }
 
 func (c Config) withDefaults() Config {

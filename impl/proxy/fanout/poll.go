@@ -7,10 +7,10 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"sync"
 
 	"apus/impl/client/backend"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -134,7 +134,7 @@ func (p *Poll) OtherPrimaries(ctx context.Context, results []Result) []Result {
 func (p *Poll) WriteBack(ctx context.Context, from *Node, to []*Node, names []string) []Result {
 	body, _ := json.Marshal(names) // strings always encode
 	results, h := make([]Result, len(to)), transferHeader(p.r.Header)
-	var transfers sync.WaitGroup
+	var transfers panics.WaitGroup
 	for i, node := range to {
 		transfers.Go(func() {
 			if a, ok := p.f.transfer(ctx, &p.r, from, node, backend.Request{Header: h, Body: bytes.NewReader(body), ContentLength: int64(len(body))}); ok {

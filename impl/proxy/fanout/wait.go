@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/web"
 )
 
@@ -100,10 +101,14 @@ func (s *attempts[T]) start(node *Node, request func(context.Context, *Node) *T)
 	}
 	s.open = append(s.open, a)
 	go func() {
-		a.result = request(ctx, node)
+		s.f.confine(func() { a.result = request(ctx, node) })
 		s.arrivals <- a
 	}()
 }
+
+// confine runs a request to a node in a goroutine that may outlive the client's request. If it
+// panics, the node counts as not having responded.
+func (f *Fanout) confine(request func()) { panics.Run(f.cfg.Log, "a request to a node", request) }
 
 // take returns the result of an attempt that has arrived. The caller owns it.
 func (s *attempts[T]) take(a *attempt[T]) *T {

@@ -3,9 +3,9 @@ package fragments
 import (
 	"errors"
 	"io"
-	"sync"
 
 	"apus/impl/lib/ec"
+	"apus/impl/lib/panics"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -188,7 +188,7 @@ func (o *object) findSources(k, last int64) error {
 // never retried for that fragment. An error means that earlier segments may have been decoded
 // from a corrupt archive.
 func (o *object) read(r web.Range, k, length int64) (ok bool, err error) {
-	var reads sync.WaitGroup
+	var reads panics.WaitGroup
 	for _, s := range o.write.sources {
 		switch {
 		case s.holds(k):

@@ -8,10 +8,10 @@ import (
 	"hash"
 	"io"
 	"net/http"
-	"sync"
 
 	"apus/impl/client/backend"
 	"apus/impl/lib/md5sum"
+	"apus/impl/lib/panics"
 	"apus/impl/proxy/fanout"
 	"apus/impl/web"
 )
@@ -232,7 +232,7 @@ func (p *putter) send(segment []byte) (err error) {
 	if p.fragments, err = p.code.Encode(p.fragments, segment); err != nil {
 		return err
 	}
-	var sums sync.WaitGroup
+	var sums panics.WaitGroup
 	defer sums.Wait()
 	sums.Go(func() { _, _ = p.objectHash.Write(segment) })
 	for i, f := range p.fragments {
