@@ -151,7 +151,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	if g.dryRun != nil {
 		g.dryRun.noteEncryption(p)
 	}
-	g.advise(p, slices.Concat(common.Advice, file.Advice(p.sections()...), file.Misspelt(kind.sections()), p.advice))
+	g.advise(p, slices.Concat(common.Advice, file.Advice(p.sections()...), file.Misspelt(kind.sections()), p.advice, p.risks()))
 	return d, nil
 }
 

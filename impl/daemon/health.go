@@ -26,6 +26,7 @@ func (p *buildEnv) recordHealth(observer *health.Observer, kind health.Kind, tas
 		}
 	}
 	l := health.NewRecorder(p.host, devices.ReadConfig(p.own), kind, task, policies, p.events)
+	l.Risks = p.risks()
 	*observer = l
 	return healthRecording{b, l}
 }

@@ -18,6 +18,7 @@ import (
 	"apus/impl/middleware/all"
 	"apus/impl/object"
 	"apus/impl/proxy"
+	"apus/impl/storage/health"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -124,6 +125,9 @@ func buildServer(p *buildEnv) (worker, error) {
 		return nil, err
 	}
 	ip, port := ListensAt(p.kind, p.own)
+	if proxyApp, ok := a.(*proxy.Server); ok {
+		proxyApp.Announce(health.ProxyHeader, p.describeProxy(port))
+	}
 	s := &server{env: p, app: a, http: web.NewServer(handler, cfg), at: readListenConfig(p.own, ip, port)}
 	if p.kind == ObjectServer {
 		s.ports = readPorts(s)
@@ -136,7 +140,7 @@ func buildServer(p *buildEnv) (worker, error) {
 func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, web.Handler, error) {
 	env := &middleware.Env{
 		Host: p.host, Swift: p.swift, Info: middleware.NewCapabilities(), Events: p.events, Rings: p.rings, App: last.Options,
-		Lifecycle: p.filters, WrapServer: func(f web.Filter) { p.outermost = append(p.outermost, f) },
+		Lifecycle: p.filters, Risks: p.risks(), WrapServer: func(f web.Filter) { p.outermost = append(p.outermost, f) },
 	}
 	a, err := buildApp(p, last, env.Info)
 	if err != nil {

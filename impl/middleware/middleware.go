@@ -44,6 +44,8 @@ type Env struct {
 	Lifecycle *Lifecycle
 	// WrapServer, unless nil, registers a filter that sees each client request before the pipeline does.
 	WrapServer func(web.Filter)
+	// Risks describes the daemon's settings that weaken strong consistency.
+	Risks []string
 }
 
 // Rings finds rings by name: "account", "container", "object", "object-1", ….

@@ -98,6 +98,9 @@ func New(h *host.Host, sw *config.Swift, rings Rings, opts *config.Section, caps
 // own proxy. Call it before the first request.
 func (s *Server) SetUserAgent(agent string) { s.agent = agent }
 
+// Announce is backend.Client.Announce for the requests to storage nodes.
+func (s *Server) Announce(header string, value func() string) { s.client.Announce(header, value) }
+
 // Close waits for backend requests that outlived their client request, then closes idle
 // connections. It cancels the remaining requests when ctx ends.
 func (s *Server) Close(ctx context.Context) error {

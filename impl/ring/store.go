@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// reloadAfter is the interval between checks of a ring file for changes.
-	reloadAfter = 15 * time.Second
+	// ReloadInterval is the interval between checks of a ring file for changes.
+	ReloadInterval = 15 * time.Second
 	// staleAfter is the time since the last check after which callers wait for a check in
 	// progress. A ring that has been idle may have missed any number of changes.
-	staleAfter = 2 * reloadAfter
+	staleAfter = 2 * ReloadInterval
 	// maxReloadWait limits that wait, from the start of the check, so that a hung disk delays
 	// the other callers only once.
 	maxReloadWait = 5 * time.Second
@@ -80,7 +80,7 @@ func (s *Store) Ring(name string) (*Ring, error) {
 	if cached == nil {
 		return s.refresh(name, sl)
 	}
-	if cached.since.Elapsed() < reloadAfter {
+	if cached.since.Elapsed() < ReloadInterval {
 		return cached.ring, nil
 	}
 	ctx, end := context.WithCancel(context.Background())
@@ -101,7 +101,7 @@ func (s *Store) refresh(name string, sl *slot) (*Ring, error) {
 	sl.busy <- struct{}{}
 	defer func() { <-sl.busy }()
 	cached := sl.current.Load()
-	if cached != nil && cached.since.Elapsed() < reloadAfter {
+	if cached != nil && cached.since.Elapsed() < ReloadInterval {
 		return cached.ring, nil
 	}
 	fresh, err := s.reload(name, cached)

@@ -264,7 +264,7 @@ func TestStoreSlowDisk(t *testing.T) {
 		if n := call(time.Minute); n != 20 {
 			t.Errorf("%d callers waited for the first load, want all", n)
 		}
-		time.Sleep(reloadAfter)
+		time.Sleep(ReloadInterval)
 		if n := call(time.Second); n != 1 {
 			t.Errorf("%d callers waited for the check of a cached ring, want 1", n)
 		}
@@ -340,7 +340,7 @@ func TestStoreChecks(t *testing.T) {
 		}
 		s.put(name, encode(t, bad), time.Unix(2, 0))
 		for attempt := 1; attempt <= 2; attempt++ {
-			time.Sleep(reloadAfter)
+			time.Sleep(ReloadInterval)
 			r, err := store.Ring("object-1")
 			if err != nil || !r.Equal(good) || len(reports) != attempt || !errors.Is(reports[attempt-1], errReplicas) {
 				t.Fatalf("reload %d: error %v, %d reports", attempt, err, len(reports))
@@ -350,7 +350,7 @@ func TestStoreChecks(t *testing.T) {
 			t.Errorf("the first load accepted an invalid ring: %v", err)
 		}
 		s.put(name, encode(t, good.WithInfo(Info{Version: 9})), time.Unix(3, 0))
-		time.Sleep(reloadAfter)
+		time.Sleep(ReloadInterval)
 		if r, err := store.Ring("object-1"); err != nil || r.Info().Version != 9 {
 			t.Errorf("a valid replacement is not used: %v", err)
 		}

@@ -101,6 +101,8 @@ type Client struct {
 	pieces *Chunks
 	done   context.Context // canceled by Close
 	stop   context.CancelFunc
+
+	announcement *announcement // may be nil
 }
 
 // New returns a Client. It connects on demand.
@@ -123,7 +125,7 @@ func (c *Client) Close() {
 // blocked Read. An error means that there was no response. Its kind is that of a failed
 // req.Body, or swift.Unavailable; if ctx ended, it wraps the cause.
 func (c *Client) Do(ctx context.Context, req *Request) (*web.Response, error) {
-	x := c.newExchange(ctx, req)
+	x := c.newExchange(ctx, c.announcement.addTo(req))
 	head, err := x.run()
 	if err != nil {
 		return nil, req.wrapError(ctx, err)

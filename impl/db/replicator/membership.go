@@ -51,6 +51,16 @@ func (p *pass) updateMemberships(ctx context.Context) {
 	run(catchUps)
 }
 
+// endMemberships ends the memberships of the local devices, which nothing maintains without a strongly
+// consistent policy. They would be outdated when one is added again.
+func (p *pass) endMemberships() {
+	for _, self := range p.local {
+		if err := p.voters(self).Discard(""); err != nil {
+			p.host.Log.Error("cannot discard the voter memberships of a device", "device", self.Device, "error", err.Error())
+		}
+	}
+}
+
 // advance moves the voters of a partition to its primaries, and returns the catch-ups that remain.
 func (p *pass) advance(ctx context.Context, self *ring.Device, number uint32, down map[string]bool) (catchUps []func()) {
 	m := p.maintainer(ctx, self, number, down)

@@ -42,6 +42,8 @@ func (p *pass) run(ctx context.Context) error {
 	p.replicateAll(ctx, slices.Values(p.queues.take()))
 	if p.kind == containers && p.swift.Policies.HasStrong() {
 		p.updateMemberships(ctx)
+	} else if p.kind == containers {
+		p.endMemberships()
 	}
 	p.full.log(p.host.Log)
 	p.host.Log.Info("Replication run OVER")

@@ -89,6 +89,22 @@
 // quorum is left. No decision depends on a clock: a proxy whose clock is behind picks the next
 // timestamp above the highest that it has seen.
 //
+// # Repair
+//
+// If no quorum is left, an operator can replace the voters with "apus repair-voters". That keeps every
+// acknowledged write that any device of the ring still has:
+//
+//  1. All devices of the ring respond, and have the same ring. Those that are not primaries are reset
+//     ([OpReset]), so that they vote no more, and are then seen to hold no data of the partition.
+//  2. A primary is reset to a repair configuration ([RepairConfig]), and takes over the promises of step 1.
+//     This is the commit point. The device no longer votes, and refuses all earlier configurations.
+//  3. The replicators pass the repair on to the other primaries, and each catches up all the others. A device
+//     joins when all others have done so, rather than a quorum.
+//
+// When the first device joins, all have left their earlier configurations, so no other quorum exists. Each
+// has sent its data after leaving, so the device has every write for which any of them has voted. Steps 1 and
+// 2 are harmless by themselves, because a reset device is like a wiped one that has lost nothing.
+//
 // # Partition power increase
 //
 // An increase splits a partition in two and leaves both halves on its devices. The rules above

@@ -27,12 +27,15 @@ type Lagging struct {
 
 // ErrStuck means that all primaries respond, but too few are voters to catch up the others.
 var ErrStuck = errors.New("the partition has lost its quorum of voters, or its number of replicas has changed; " +
-	"once the cluster is healthy, delete the partition's file under ballots on all its devices")
+	"run apus repair-voters")
 
 // Advance moves the voters to the ring's primaries. It returns those that the local device must catch up.
 func (m *Maintainer) Advance() (lagging []Lagging, err error) {
 	const maxSteps = 3 // those of the first configuration
 	votes := m.poll()
+	if r := votes.repairInProgress(); r != nil {
+		return m.continueRepair(votes, r), nil
+	}
 	next := votes.NextStep()
 	for n := 0; n < maxSteps && next.Op != Ready && next.Op != Wait && (m.Bootstrap || next.Op == OpJoin || next.Op == OpRevert); n++ {
 		m.take(next.Op, next)

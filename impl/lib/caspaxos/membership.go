@@ -114,7 +114,7 @@ func (s Membership) CatchUp(me, from int, incarnation string, r Config, floor sw
 	if floor.After(s.Floor) {
 		s.Floor = floor
 	}
-	if len(s.CaughtUpBy) >= swift.Majority(len(r.Members)) {
+	if len(s.CaughtUpBy) >= r.catchUpQuorum() {
 		return s.joined(r), true
 	}
 	return s, true

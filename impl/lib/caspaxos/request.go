@@ -35,7 +35,10 @@ type Request struct {
 	// Acceptors lists, for OpPromise, all devices to which the ballot is sent. Only they can accept it.
 	Acceptors []int `json:"acceptors,omitempty"`
 
-	// The remaining fields are for OpCatchUp.
+	// ForgetLosses makes OpReset drop the records of discarded objects.
+	ForgetLosses bool `json:"forget_losses,omitempty"`
+
+	// The remaining fields are for OpCatchUp, and the last two also for OpReset.
 	From        int             `json:"from,omitempty"`
 	Incarnation string          `json:"mark,omitempty"` // of the device that is being caught up
 	Floor       swift.Timestamp `json:"floor"`
@@ -68,13 +71,15 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 				m.setMembership(s)
 			}
 		}
+	case OpReset:
+		done = m.reset(req)
 	default:
 		done = false
 	}
 	if req.Op != OpPromise {
 		resp = m.Membership.Response(m.Promise(name), now, seen)
 	}
-	if req.Op == OpFence && done {
+	if (req.Op == OpFence || req.Op == OpReset && req.Config == nil) && done {
 		resp.Promises, resp.Floor = m.promisedBallots(), m.Membership.Floor
 	}
 	resp.Done = done
@@ -84,8 +89,8 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 func (s Membership) apply(req *Request) (Membership, bool) {
 	switch {
 	case req.Op == OpFence:
-		return s.Fence(), s.Joined
-	case req.Config == nil:
+		return s.Fence(), s.Joined || s.Config.isRepair()
+	case req.Config == nil, s.precedesRepair(req.Config):
 		return s, false
 	case req.Op == OpOffer:
 		return s.Offer(req.Device, *req.Config)

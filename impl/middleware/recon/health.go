@@ -2,6 +2,7 @@ package recon
 
 import (
 	"context"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,7 +36,12 @@ func (f *filter) healthReport(ring string) report {
 	case search:
 		return func(context.Context) (any, error) { return health.Locate(f.host, f.disks, k, n, hashes) }
 	default:
-		return f.shared(ring, func() (any, error) { return health.ReadStatus(f.host, f.disks, k, n) })
+		return f.shared(ring, func() (any, error) {
+			id := health.ReadRingID(f.fs, path.Join(f.swiftDir, health.RingName(k, n)+".ring.gz"))
+			status, err := health.ReadStatus(f.host, f.disks, k, n)
+			status.Ring, status.Proxies, status.Risks = id, f.proxies.Recent(), f.risks
+			return status, err
+		})
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/policy"
 	"apus/impl/storage/devices"
+	"apus/impl/storage/health"
 	"apus/impl/storage/secretusage"
 	"apus/impl/swift"
 	"apus/impl/telemetry/recon"
@@ -40,6 +41,8 @@ type filter struct {
 	disks    devices.Config
 	policies *policy.Set
 	scans    *singleflight.Group // deduplicates health scans, by ring
+	proxies  *health.Proxies
+	risks    []string
 }
 
 var _ middleware.Constructor = New
@@ -56,6 +59,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		cache:   recon.New(env.Host.FS, opts.String("recon_cache_path", recon.DefaultPath)),
 		devices: devices.ReadRoot(opts), swiftDir: dir, rings: rings,
 		host: env.Host, disks: devices.ReadConfig(opts), policies: env.Swift.Policies, scans: new(singleflight.Group),
+		proxies: new(health.Proxies), risks: env.Risks,
 	}
 	return func(next web.Handler) web.Handler {
 		g := f
@@ -68,6 +72,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	rest, ok := strings.CutPrefix(req.Path, "/recon/")
 	if !ok || req.ForS3() {
+		f.proxies.Note(req.RemoteAddr, req.Header)
 		return f.next.Serve(ctx, req)
 	}
 	show := f.route(rest)

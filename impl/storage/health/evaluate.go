@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"maps"
 	"slices"
+	"time"
 
 	"apus/impl/policy"
 	"apus/impl/ring"
@@ -18,11 +19,14 @@ type Ring struct {
 	Policy int
 	EC     *policy.EC // nil for replicated rings
 	Ring   *ring.Ring
+	Age    time.Duration // of the ring's file
 	// Disks holds the status of each device by ring ID. A device that did not respond is
 	// absent, or has the reason in Unusable.
 	Disks map[int]DeviceStatus
 	// Left holds the quarantined hashes that can be restored from their primary devices.
 	Left map[string]bool
+	// Nodes holds the responses of the nodes, by address.
+	Nodes map[string]NodeStatus
 }
 
 // Primaries returns the primary devices for a hash.
@@ -99,7 +103,7 @@ type Problem struct {
 	Copies     int64  `json:"copies"`
 	// Hashes identifies the affected items, if known.
 	Hashes []string `json:"hashes,omitempty"`
-	// Cause and Remedy are set if the cause is known. Paths are some of the files or directories at fault
+	// Cause is set if it is known. Paths are some of the files or directories at fault
 	// on the device, and Detail is the text of one error.
 	Cause  Cause    `json:"cause,omitempty"`
 	Paths  []string `json:"paths,omitempty"`

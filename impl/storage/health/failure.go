@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 
 	"apus/impl/host"
 	"apus/impl/ring"
@@ -191,7 +192,29 @@ func (t *Problem) explain(disk DeviceStatus) {
 	case disk.Full:
 		t.Cause, t.Paths = CauseFull, []string{disk.Path}
 		t.Detail, t.Remedy = t.Cause.describe()
+	case disk.Unusable != "":
+		t.Remedy = "Start the node's servers, with recon in their pipelines, and mount the device. If it is gone for good, remove it from the ring."
+	default:
+		t.Remedy = remedyFor(t.Reason)
 	}
+}
+
+// remedyFor returns the remedy for a problem of a usable device whose cause is unknown.
+func remedyFor(reason string) string {
+	for _, r := range [...]struct{ about, remedy string }{
+		{"did not respond", "Start the node's servers."},
+		{"partition power", "Copy the newest ring to this machine."},
+		{"quarantine directory", "Inspect the directory \"quarantined\" on the device."},
+		{"quarantined", "Wait for the replicators. If no good copy is left, recover the quarantined files or delete them."},
+		{"damaged", "Check the kernel log and the log of the auditor, which could not quarantine them. Repair the file system or replace the disk."},
+		{"compared", "Check that the replicators or reconstructors run on all nodes, and wait for their next pass."},
+		{"audit", "Check that the node's auditor runs and wait for its next pass, or run it with --once."},
+	} {
+		if strings.Contains(reason, r.about) {
+			return r.remedy
+		}
+	}
+	return "Check that the replicators or reconstructors run on all nodes, and wait for their next pass. If this persists, read their logs."
 }
 
 // FileSystemCause classifies an error of a device's file system.

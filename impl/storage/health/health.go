@@ -30,6 +30,9 @@
 // wrong devices is evaluated from the pass after they have moved. A fragment may count as
 // present before its node has learned that the write was confirmed, because it is readable
 // anyway.
+//
+// Replicas alone do not show that clients are served. [Cluster.Findings] also requires that all
+// primaries vote where there are voters, and that the nodes and proxies have the same rings.
 package health
 
 import (

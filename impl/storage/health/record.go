@@ -81,6 +81,8 @@ type Record struct {
 	Entries map[uint32]Entry
 	// Quarantined holds the quarantined items, by their name in the quarantine directory.
 	Quarantined map[string]QuarantineEntry
+	// Risks describes the daemon's settings that weaken strong consistency.
+	Risks []string
 }
 
 // fingerprint identifies the primaries of a partition. It is never 0 for a partition of the
@@ -159,6 +161,7 @@ type recordJSON struct {
 	Gone        map[uint32]UnixTime        `json:"gone,omitempty"`
 	Quarantined map[string]QuarantineEntry `json:"away,omitempty"`
 	Failures    map[uint32][]Failure       `json:"failures,omitempty"`
+	Risks       []string                   `json:"risks,omitempty"`
 }
 
 var errBadRecord = errors.New("the health record is corrupt or has an unsupported version")
@@ -168,7 +171,7 @@ func (s *Record) MarshalJSON() ([]byte, error) {
 	t := recordJSON{
 		Version: recordVersion, Since: s.Since, ListedAt: s.ListedAt, SavedAt: s.SavedAt,
 		Partitions: make([][]int64, 0, len(s.Entries)), Gone: map[uint32]UnixTime{}, Quarantined: s.Quarantined,
-		Failures: failuresOf(s.Entries),
+		Failures: failuresOf(s.Entries), Risks: s.Risks,
 	}
 	for _, p := range slices.Sorted(maps.Keys(s.Entries)) {
 		e := s.Entries[p]
@@ -202,7 +205,7 @@ func (s *Record) UnmarshalJSON(text []byte) error {
 	if t.Version != recordVersion {
 		return errBadRecord
 	}
-	*s = Record{Since: t.Since, ListedAt: t.ListedAt, SavedAt: t.SavedAt, Entries: make(map[uint32]Entry, len(t.Partitions)), Quarantined: t.Quarantined}
+	*s = Record{Since: t.Since, ListedAt: t.ListedAt, SavedAt: t.SavedAt, Entries: make(map[uint32]Entry, len(t.Partitions)), Quarantined: t.Quarantined, Risks: t.Risks}
 	for _, row := range t.Partitions {
 		if len(row) < fixedColumns || row[0] < 0 || row[0] > 1<<32-1 || slices.Min(row) < 0 || row[7] > 1<<32-1 {
 			return errBadRecord

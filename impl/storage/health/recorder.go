@@ -32,7 +32,9 @@ type Recorder struct {
 	// CreatedAt returns the creation time of the oldest replica whose rows a database file
 	// contains. For databases, set it before Run.
 	CreatedAt func(file string) (time.Time, error)
-	mu        struct {
+	// Risks is stored in each record. Set it before Run.
+	Risks []string
+	mu    struct {
 		sync.Mutex
 		pending map[Location]Entry
 	}
@@ -175,6 +177,7 @@ func (l *Recorder) flushDevice(device string, policy int, pending map[uint32]Ent
 		changed = changed || !maps.Equal(away, s.Quarantined)
 		s.Quarantined = away
 	}
+	s.Risks = l.Risks
 	last := s.ListedAt
 	defer func() { l.events.EmitCopies(s.event(RingName(l.kind, policy), device, l.task)) }()
 	if !s.updatePartitions(now, present) && !changed && now-last < refreshAfter {

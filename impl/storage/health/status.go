@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/storage/devices"
 )
 
@@ -16,6 +17,12 @@ type NodeStatus struct {
 	// Now is the node's clock, in Unix seconds.
 	Now     float64                 `json:"now"`
 	Devices map[string]DeviceStatus `json:"devices"`
+	// Ring identifies the node's ring file. It is nil if there is none, and in earlier releases.
+	Ring *RingID `json:"ring,omitempty"`
+	// Proxies lists the proxies that have recently sent requests to the server.
+	Proxies []Proxy `json:"proxies,omitempty"`
+	// Risks describes the server's settings that weaken strong consistency.
+	Risks []string `json:"risks,omitempty"`
 }
 
 // DeviceStatus is the health data of one device.
@@ -33,6 +40,9 @@ type DeviceStatus struct {
 	Refusal *devices.Refusal `json:"refusal,omitempty"`
 	// AsyncPendings is reported only for objects, and not by earlier releases.
 	AsyncPendings AsyncPendings `json:"async_pendings,omitzero"`
+	// Space and Voters are nil in earlier releases. Voters holds the memberships by the name of their ballots file.
+	Space  *Space                         `json:"space,omitempty"`
+	Voters map[uint32]caspaxos.Membership `json:"voters,omitzero"`
 }
 
 // ReadStatus reads the records that a node's daemons have written to its devices.
@@ -54,6 +64,7 @@ func ReadStatus(h *host.Host, d devices.Config, kind Kind, policy int) (NodeStat
 			}
 			if st, err := h.FS.StatFS(disk.Path); err == nil {
 				disk.Full = st.Avail == 0 || !d.Reserve.Left(st, 1) || st.Files > 0 && st.FilesFree == 0
+				disk.Space = spaceOf(h.FS, disk.Path, st, d.Reserve)
 			}
 			a.Devices[e.Name()] = disk
 		}
@@ -90,6 +101,9 @@ func readDeviceStatus(h *host.Host, device string, kind Kind, policy int) (d Dev
 		away, d.Compared.Quarantined = d.Compared.Quarantined, nil
 	}
 	d.Quarantine = readQuarantine(h.FS, path.Join(device, "quarantined", datadir(kind, policy)), away)
+	if err == nil {
+		d.Voters, err = readVoters(h.FS, path.Join(device, "ballots", datadir(kind, policy)))
+	}
 	if err != nil {
 		d.Unusable = err.Error()
 	}

@@ -1,6 +1,6 @@
 // Package healthreport implements "apus health" (alias "apus whole"). It queries every storage node for
 // the findings of its replicators and auditors, and reports whether all data is fully replicated.
-// Package impl/storage/health defines the criteria.
+// Package impl/storage/health defines the criteria. "apus repair-voters" acts on the same findings.
 package healthreport
 
 import (
@@ -23,12 +23,13 @@ import (
 const help = `Usage: apus health [options] [DIR...]
 
 Reports whether every replica of every account, container and object is present, current and
-readable, based on what the replicators and auditors of all nodes have recorded. DIR contains
-swift.conf and the rings (default /etc/swift). Run it on any machine that can reach the storage
-nodes. "apus whole" is an alias.
+readable, based on what the replicators and auditors of all nodes have recorded. It also checks
+that all partitions have their voters and that nodes and proxies have the same rings, and shows
+the capacity of each storage policy. DIR contains swift.conf and the rings (default /etc/swift).
+Run it on any machine that can reach the storage nodes. "apus whole" is an alias.
 
 The exit status is 0 if the cluster is healthy, 1 if it is degraded or its state is unknown,
-and 2 if the check could not be run.
+and 2 if the check could not be run. Warnings do not affect it.
 
 Options:
   -h, --help            show this help message and exit
@@ -191,9 +192,11 @@ type result struct {
 	Dir     string `json:"dir"`
 	Healthy bool   `json:"whole"`
 	// AsOf is the time as of which the cluster is known to be healthy; 0 if it is not healthy.
-	AsOf  health.UnixTime `json:"as_of"`
-	Now   health.UnixTime `json:"now"`
-	Rings []health.Report `json:"rings"`
+	AsOf     health.UnixTime   `json:"as_of"`
+	Now      health.UnixTime   `json:"now"`
+	Rings    []health.Report   `json:"rings"`
+	Findings []health.Finding  `json:"findings"`
+	Capacity []health.Capacity `json:"capacity"`
 }
 
 func checkCluster(ctx context.Context, h *host.Host, dir string, want criteria) (*result, error) {
@@ -204,18 +207,27 @@ func checkCluster(ctx context.Context, h *host.Host, dir string, want criteria) 
 	now := h.Clock.Now()
 	r := &result{Dir: dir, Now: health.UnixTimeOf(now), Healthy: true}
 	limits := want.cutoffs(now)
-	for _, one := range c.rings {
-		QueryRing(ctx, h, &one)
-		report := health.Evaluate(one, limits)
+	for i := range c.Rings {
+		QueryRing(ctx, h, &c.Rings[i])
+		report := health.Evaluate(c.Rings[i], limits)
 		r.Rings = append(r.Rings, report)
 		r.Healthy = r.Healthy && report.Healthy
 	}
-	if r.Healthy {
+	r.Findings, r.Capacity = c.Findings(), c.Capacity()
+	if r.Healthy = r.Healthy && r.failure() == nil; r.Healthy {
 		for _, report := range r.Rings {
 			r.AsOf = earliest(r.AsOf, report.Compared, report.Audited)
 		}
 	}
 	return r, ctx.Err()
+}
+
+// failure returns the most serious finding, or nil if there are only warnings.
+func (r *result) failure() *health.Finding {
+	if len(r.Findings) == 0 || r.Findings[0].Warning {
+		return nil
+	}
+	return &r.Findings[0]
 }
 
 // earliest returns the earliest of the times, ignoring unknown (zero) ones.

@@ -3,6 +3,7 @@ package healthreport
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -16,6 +17,10 @@ func (r *result) print(out io.Writer, verbose bool) {
 	fmt.Fprintln(out, r.verdict())
 	r.printCheckTimes(out)
 	r.printTotals(out)
+	printCapacity(out, r.Capacity)
+	for _, f := range r.Findings {
+		printFinding(out, &f)
+	}
 	for _, report := range r.Rings {
 		if len(report.Problems) > 0 {
 			fmt.Fprintf(out, "\n%s: devices with problems\n", report.Ring)
@@ -47,6 +52,10 @@ func (r *result) verdict() string {
 	}
 	if len(bad) > 0 {
 		return "NOT WHOLE. Copies are missing, outdated or damaged: " + strings.Join(bad, ", ") + "."
+	}
+	unchecked := slices.ContainsFunc(r.Rings, func(report health.Report) bool { return !report.Healthy })
+	if f := r.failure(); f != nil && (f.Kind == health.VotersLost || !unchecked) {
+		return "NOT WHOLE. In the " + f.Ring + " ring, " + f.Text + "."
 	}
 	return "NOT KNOWN. No copy was found to be missing, but not all could be confirmed."
 }
@@ -98,6 +107,57 @@ func (r *result) printTotals(out io.Writer) {
 		fmt.Fprintln(w, report.Ring+"\t"+formatTally(report.Counts))
 	}
 	_ = w.Flush() // terminal output
+}
+
+func printCapacity(out io.Writer, all []health.Capacity) {
+	w := table(out)
+	fmt.Fprintln(w, "\npolicy\tcapacity\tused\tfree\troom for objects\tfullest device\tdevices reporting\t")
+	for _, c := range all {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d%%\t%d of %d\t\n", c.Policy, formatBytes(c.Total), formatBytes(c.Used), formatBytes(c.Free),
+			formatBytes(c.Room), c.FullestPercent, c.Reporting, c.Devices)
+	}
+	_ = w.Flush() // terminal output
+	if slices.ContainsFunc(all, func(c health.Capacity) bool { return c.Shared }) {
+		fmt.Fprintln(out, "A device that several policies share counts in each of them.")
+	}
+}
+
+func formatBytes(n uint64) string {
+	value, unit := float64(n)/1024, 0
+	for ; value >= 1024; unit++ {
+		value /= 1024
+	}
+	return fmt.Sprintf("%.1f %ciB", value, "KMGTPE"[unit])
+}
+
+func printFinding(out io.Writer, f *health.Finding) {
+	prefix := ""
+	if f.Warning {
+		prefix = "warning: "
+	}
+	if f.Ring != "" {
+		prefix += f.Ring + ": "
+	}
+	fmt.Fprintf(out, "\n%s%s\n", prefix, f.Text)
+	if len(f.Partitions) > 0 {
+		fmt.Fprintf(out, "  partitions: %s\n", formatList(f.Partitions))
+	}
+	if len(f.Nodes) > 0 {
+		fmt.Fprintf(out, "  on: %s\n", formatList(f.Nodes))
+	}
+	fmt.Fprintf(out, "  remedy: %s\n", f.Remedy)
+}
+
+// formatList joins the first maxListed elements with commas.
+func formatList[T any](all []T) string {
+	var listed []string
+	for _, one := range all[:min(len(all), maxListed)] {
+		listed = append(listed, fmt.Sprint(one))
+	}
+	if len(all) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(listed, ", "), len(all)-maxListed)
+	}
+	return strings.Join(listed, ", ")
 }
 
 // Limits on the entries printed per list, and on the hashes printed per entry.

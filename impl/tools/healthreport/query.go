@@ -18,22 +18,22 @@ import (
 	"apus/impl/storage/health"
 )
 
-// cluster holds the rings loaded from one directory.
-type cluster struct {
-	rings []health.Ring
-}
-
-func load(h *host.Host, dir string) (*cluster, error) {
+// load loads the policies and rings of a directory.
+func load(h *host.Host, dir string) (*health.Cluster, error) {
 	sw, err := loadConfig(h, path.Join(dir, "swift.conf"))
 	if err != nil {
 		return nil, err
 	}
 	store := sw.Policies.Rings(h.FS, dir)
-	c := &cluster{}
+	c := &health.Cluster{Policies: sw.Policies}
 	add := func(kind health.Kind, index int, ec *policy.EC) error {
 		name := health.RingName(kind, index)
 		r, err := store.Ring(name)
-		c.rings = append(c.rings, health.Ring{Name: name, Kind: kind, Policy: index, EC: ec, Ring: r})
+		one := health.Ring{Name: name, Kind: kind, Policy: index, EC: ec, Ring: r}
+		if info, err := h.FS.Stat(path.Join(dir, name+".ring.gz")); err == nil {
+			one.Age = h.Clock.Now().Sub(info.ModTime())
+		}
+		c.Rings = append(c.Rings, one)
 		return err
 	}
 	err = errors.Join(add(health.Accounts, 0, nil), add(health.Containers, 0, nil))
@@ -73,8 +73,11 @@ func QueryRing(ctx context.Context, h *host.Host, r *health.Ring) {
 		})
 	}
 	_ = g.Wait() // errors are collected in errs
-	r.Disks = map[int]health.DeviceStatus{}
+	r.Disks, r.Nodes = map[int]health.DeviceStatus{}, map[string]health.NodeStatus{}
 	for i, addr := range nodes {
+		if errs[i] == nil {
+			r.Nodes[addr] = responses[i]
+		}
 		for _, d := range devicesByNode[addr] {
 			disk, ok := responses[i].Devices[d.Device]
 			switch {

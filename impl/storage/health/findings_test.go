@@ -1,0 +1,61 @@
+package health
+
+import (
+	"encoding/json"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/lib/ec"
+	"apus/impl/policy"
+	"apus/impl/ring"
+)
+
+func clusterOf(t *testing.T, devs []*ring.Device, disks map[int]DeviceStatus) *Cluster {
+	policies, err := policy.NewSet([]policy.Policy{{Name: "gold", Type: policy.Replication, Strong: true}})
+	require.NoError(t, err)
+	r := ring.New(devs, 0, [][]uint16{{0}, {1}, {2}})
+	return &Cluster{Policies: policies, Rings: []Ring{{Name: "object", Kind: Objects, Ring: r, Disks: disks}}}
+}
+
+func TestCapacity(t *testing.T) {
+	devs := []*ring.Device{
+		{ID: 0, IP: "a", Device: "d0", Weight: 1}, {ID: 1, IP: "b", Device: "d1", Weight: 1}, {ID: 2, IP: "b", Device: "d2", Weight: 1},
+		{ID: 3, IP: "c", Device: "drained"}, {ID: 4, IP: "d", Device: "down", Weight: 1},
+	}
+	directory := &Space{Total: 1000, Used: 100, Free: 900, Directory: true}
+	c := clusterOf(t, devs, map[int]DeviceStatus{
+		0: {Space: &Space{Total: 1000, Used: 300, Free: 600}}, 1: {Space: directory}, 2: {Space: directory}, 3: {Space: &Space{Total: 500, Free: 500}},
+	})
+	want := Capacity{Policy: "gold", Ring: "object", Total: 2500, Used: 400, Free: 2000, Room: 500, FullestPercent: 33, Devices: 5, Reporting: 4}
+	require.Equal(t, []Capacity{want}, c.Capacity())
+
+	c.Rings[0].EC, want.Room = &policy.EC{Config: ec.Config{Data: 2, Parity: 1}}, 1000
+	require.Equal(t, []Capacity{want}, c.Capacity())
+}
+
+// An earlier release reports no voters, which does not mean that it has none.
+func TestEarlierReleaseIsOnlyAWarning(t *testing.T) {
+	var old, current DeviceStatus
+	require.NoError(t, json.Unmarshal([]byte(`{"compared": {"version": 1, "since": 1, "empty": 1, "partitions": []}, "read": null, "path": "/srv/node/d"}`), &old))
+	require.NoError(t, json.Unmarshal([]byte(`{"voters": {}}`), &current))
+	c := clusterOf(t, []*ring.Device{{ID: 0, IP: "a"}, {ID: 1, IP: "b"}, {ID: 2, IP: "c"}}, map[int]DeviceStatus{0: old, 1: current, 2: current})
+	found := c.Findings()
+	require.Len(t, found, 1)
+	require.Equal(t, Finding{Kind: EarlierRelease, Warning: true, Text: found[0].Text, Nodes: []string{"a"}, Remedy: "Upgrade them."}, found[0])
+	require.ErrorContains(t, c.Rings[0].CheckRepairable(), "runs an earlier release")
+}
+
+func FuzzProxyHeader(f *testing.F) {
+	f.Add("object-1", int64(7), "a & b = c\r\n", "port=x&ring.a=%zz")
+	f.Fuzz(func(t *testing.T, name string, version int64, risk, garbage string) {
+		var ps Proxies
+		ps.Note("10.0.0.1:1", http.Header{ProxyHeader: {garbage}})
+		sent := Proxy{Addr: "[::1]:8080", Rings: map[string]int64{name: version}, Risks: []string{risk}}
+		ps.Note("[::1]:50000", http.Header{ProxyHeader: {sent.Header(8080)}})
+		got := ps.Recent()
+		sent.Age = got[len(got)-1].Age
+		require.Equal(t, sent, got[len(got)-1])
+	})
+}

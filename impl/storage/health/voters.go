@@ -1,0 +1,150 @@
+package health
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
+	"apus/impl/ring"
+	"apus/impl/swift"
+)
+
+// readVoters returns the memberships in a directory of ballots files. A corrupt file holds none.
+func readVoters(fsys host.FS, dir string) (map[uint32]caspaxos.Membership, error) {
+	out := map[uint32]caspaxos.Membership{}
+	entries, err := fsys.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, e := range entries {
+		n, err := strconv.ParseUint(strings.TrimSuffix(e.Name(), ".split"), 10, 32)
+		if err != nil {
+			continue
+		}
+		text, err := host.ReadFile(fsys, path.Join(dir, e.Name()), maxRecordSize)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		if m, err := caspaxos.Parse(text, "-"); err == nil && m.Membership.Incarnation != "" { // the name matches no promise
+			out[uint32(n)] = m.Membership
+		}
+	}
+	return out, nil
+}
+
+// Membership returns a device's membership in a partition. It may still be that of a lower partition power.
+func (r *Ring) Membership(d *ring.Device, p uint32) caspaxos.Membership {
+	voters, power := r.Disks[d.ID].Voters, r.Ring.PartPower()
+	for up := 0; up <= power && len(voters) > 0; up++ {
+		if m, ok := voters[p>>up]; ok && m.Power == power-up {
+			return m
+		}
+	}
+	return caspaxos.Membership{}
+}
+
+// Votes returns the memberships of a partition's primaries, or nil if one runs an earlier release.
+func (r *Ring) Votes(p uint32) *caspaxos.Votes {
+	v := &caspaxos.Votes{Ring: r.Ring.Info().Version, Responses: map[int]caspaxos.Response{}}
+	for _, d := range r.Ring.Primaries(p) {
+		v.IDs = append(v.IDs, d.ID)
+		switch disk, responded := r.Disks[d.ID]; {
+		case !responded || disk.Unusable != "":
+		case disk.Voters == nil:
+			return nil
+		default:
+			v.Responses[d.ID] = r.Membership(d, p).Response(caspaxos.Promise{}, caspaxos.State{}, swift.Timestamp{})
+		}
+	}
+	slices.Sort(v.IDs)
+	return v
+}
+
+// Voting says which requests depend on the voters of a ring.
+type Voting int
+
+// Values of Voting.
+const (
+	NoVoting          Voting = iota
+	ConditionalWrites        // only partitions that have had one have voters
+	AllRequests              // those of strongly consistent policies
+)
+
+// Voting returns the requests that depend on the voters of a ring.
+func (c *Cluster) Voting(r *Ring) Voting {
+	switch {
+	case r.Kind == Containers && c.Policies.HasStrong(), r.Kind == Objects && c.Policies.IsStrong(r.Policy):
+		return AllRequests
+	case r.Kind == Objects && (r.Ring.ReplicaCount() >= 3 || len(r.Ring.Devices()) == 1):
+		return ConditionalWrites
+	}
+	return NoVoting
+}
+
+// voterFindings reports the partitions in which some primary does not vote.
+func (c *Cluster) voterFindings(r *Ring) (out []Finding) {
+	voting := c.Voting(r)
+	if voting == NoVoting {
+		return nil
+	}
+	partitions := map[FindingKind][]uint32{}
+	for p := range uint32(r.Ring.Partitions()) {
+		if kind := voterFinding(r.Votes(p), voting); kind != "" {
+			partitions[kind] = append(partitions[kind], p)
+		}
+	}
+	requests := "conditional writes"
+	if voting == AllRequests {
+		requests = "strongly consistent requests"
+	}
+	const (
+		repair = "Run apus repair-voters."
+		wait   = "Check that the replicators or reconstructors run on all nodes, without handoffs_only, and wait for their next pass."
+	)
+	for _, f := range [...]Finding{
+		{Kind: VotersLost, Text: "the quorum of voters is lost in %s, where " + requests + " get 503", Remedy: repair},
+		{Kind: VotersUnreachable, Text: "too few voters respond in %s, where " + requests + " get 503", Remedy: "Restore the devices that are listed with problems."},
+		{Kind: VotersRepairing, Text: "the voters of %s are being repaired, and " + requests + " get 503 until then", Remedy: wait},
+		{Kind: VotersMissing, Text: "no quorum votes yet in %s, where " + requests + " can get 503", Remedy: wait},
+		{Kind: VotersOutdated, Text: "the voters of %s cannot follow the ring, as after a change of the replica count, and conditional writes get 503", Remedy: repair},
+		{Kind: VotersIncomplete, Text: "some primaries do not vote yet in %s, where one more failure gives " + requests + " 503",
+			Remedy: wait + " Until then, replace no disk and change no ring."},
+	} {
+		if f.Partitions = partitions[f.Kind]; len(f.Partitions) > 0 {
+			f.Ring, f.Text = r.Name, fmt.Sprintf(f.Text, fmt.Sprintf("%d of %d partitions", len(f.Partitions), r.Ring.Partitions()))
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// voterFinding returns the kind of finding for a partition, or "". A device that is down is reported by itself,
+// so it counts only if no quorum is left.
+func voterFinding(v *caspaxos.Votes, voting Voting) FindingKind {
+	if v == nil {
+		return ""
+	}
+	switch c := v.Condition(); {
+	case c == caspaxos.Repairing:
+		return VotersRepairing
+	case c == caspaxos.NeedsRepair && v.HasQuorum():
+		return VotersOutdated
+	case c == caspaxos.NeedsRepair:
+		return VotersLost
+	case c == caspaxos.Complete, c == caspaxos.Unused && voting != AllRequests:
+		return ""
+	case len(v.Responses) < len(v.IDs) && v.HasQuorum():
+		return ""
+	case len(v.Responses) < len(v.IDs):
+		return VotersUnreachable
+	case !v.HasQuorum():
+		return VotersMissing
+	}
+	return VotersIncomplete
+}
