@@ -38,6 +38,7 @@ var tasks = map[string]func(idle) task{
 	"none":     func(i idle) task { return i },
 	"disk":     func(i idle) task { return &diskLoss{idle: i} },
 	"ring":     func(i idle) task { return rebalance{i} },
+	"voters":   func(i idle) task { return &voterRepair{idle: i} },
 	"sharding": func(i idle) task { return &sharding{idle: i} },
 	"rotation": func(i idle) task { return &rotation{idle: i} },
 	"relink":   func(i idle) task { return &relink{idle: i} },

@@ -5,15 +5,55 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
+	"strings"
 
 	"apus/impl/daemon"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
 	"apus/impl/swift"
+	"apus/impl/tools/healthreport"
+	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
+
+// voterRepair replaces the voters of all partitions while clients are writing.
+type voterRepair struct {
+	idle
+	outage *period // nil until the task begins
+}
+
+func (*voterRepair) favours() []string { return []string{conditions} }
+
+func (t *voterRepair) overlap(ctx context.Context, p *phase, turn int) {
+	switch {
+	case turn%4 == 1 && t.part(p, "turn %d: apus repair-voters --all", turn):
+		if t.outage == nil {
+			t.outage = &period{health: reference.Degraded, to: math.MaxInt64}
+			t.outages.add(t.outage)
+		}
+		t.replicas.suspend()()
+		_, output := t.cluster.RunTool(ctx, "proxy1", healthreport.RepairVoters, "--all", "--wait=0") // it refuses while a node is down
+		if t.note("apus repair-voters --all: %s", output); strings.Contains(output, ": repairing") {
+			t.world.Mark("voters are repaired")
+		}
+	case turn%2 == 0 && t.part(p, "turn %d: a pass of each replicator, all at once", turn):
+		for _, kind := range append(t.objectRepairers(), daemon.ContainerReplicator) {
+			t.sweep(ctx, sweep{kind: kind, atOnce: true})
+		}
+	}
+}
+
+func (t *voterRepair) finish(ctx context.Context) error {
+	if t.outage != nil {
+		t.updateVoters(ctx, 2)
+		t.lostVoter.Store(true) // so that the repair checks them
+		t.outage.to = t.world.Now()
+	}
+	return nil
+}
 
 // updateVoters lets the replicators give every partition all its voters. A new one needs a pass of
 // the others, and another pass records it.
