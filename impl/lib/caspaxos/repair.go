@@ -152,6 +152,8 @@ func (v *Votes) Condition() Condition {
 		return Unreachable
 	case newest.isRepair() && len(v.joined(newest)) == 0, v.NextStep().Op == Wait:
 		return NeedsRepair
+	case v.Ring < latest.Ring && !latest.hasDevices(v.IDs): // voters follow only a higher version
+		return NeedsRepair
 	case latest.hasDevices(v.IDs) && len(v.joined(latest)) == len(v.IDs):
 		return Complete
 	}

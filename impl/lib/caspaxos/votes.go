@@ -33,6 +33,9 @@ type Step struct {
 // NextStep determines the current configuration and the next step toward a quorum in it.
 func (v *Votes) NextStep() Step {
 	latest := v.latest()
+	if latest == nil && v.newest().isRepair() {
+		return Step{Op: Wait}
+	}
 	if latest == nil {
 		return v.bootstrap()
 	}
