@@ -33,6 +33,7 @@ const (
 	maxP99     = 3 * time.Second
 	thinkTime  = 100 * time.Millisecond
 	parity     = 2
+	partPower  = 4
 	maxReports = 3 // failures per row
 )
 
@@ -99,7 +100,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return err
 	}
 	plan := load.Plan(dir, o.nodes, 3)
-	plan.OneProcess, plan.Tune = false, func(l *layout.Cluster) { l.Policies = o.policies() }
+	plan.OneProcess, plan.Tune = false, func(l *layout.Cluster) { l.Policies, l.PartPower = o.policies(), partPower }
 	b := &bench{options: o}
 	if b.cluster, err = peer.Up(ctx, bin, peer.NewPorts(), plan); err != nil {
 		return err
@@ -128,7 +129,11 @@ func (b *bench) prepare(ctx context.Context) error {
 			return err
 		}
 		e.Policy, b.endpoints = p.Name, append(b.endpoints, e)
-		if err := e.Prepare(ctx, nil); err != nil {
+		var rows []load.Row
+		if p.Strong { // the first voter configuration of a partition needs all nodes, so write to every partition
+			e.Objects, rows = 10<<partPower, []load.Row{{Op: load.Get, Size: 1}}
+		}
+		if err := e.Prepare(ctx, rows); err != nil {
 			return err
 		}
 	}
