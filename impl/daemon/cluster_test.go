@@ -77,3 +77,23 @@ func TestMetadataOverflowCanBeRefused(t *testing.T) {
 		require.Equal(t, http.StatusCreated, c.Direct(c.Nodes[0], "object", "PUT", swift.Path{Account: "a", Container: "c", Object: "p"}, replicated...).Status)
 	})
 }
+
+func TestUnavailableNamesItsCause(t *testing.T) {
+	full := func(l *layout.Cluster) { l.Object = append(l.Object, "fallocate_reserve = 100%") }
+	trial.Run(t, 3, full, func(t *testing.T, c *trial.Cluster) {
+		c.Must("PUT", "/v1/a/c", "")
+		expect := func(method, cause, text string) {
+			t.Helper()
+			resp := c.Do(method, "/v1/a/c/o", map[string]string{"PUT": "body"}[method])
+			require.Equal(t, http.StatusServiceUnavailable, resp.Status)
+			require.Equal(t, cause, resp.Header.Get("X-Unavailable-Cause"))
+			require.Contains(t, resp.Body, text)
+		}
+		expect("PUT", "no-space", "Storage devices are full")
+		expect("PUT", "no-space", "Storage devices are full") // they are error-limited now
+		for _, m := range c.Nodes {
+			m.Stop(daemon.ObjectServer)
+		}
+		expect("GET", "node-down", "Storage nodes did not respond")
+	})
+}

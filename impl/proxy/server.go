@@ -288,7 +288,7 @@ func (c *call) needsPrimaries(t target, purpose fanout.Purpose) bool {
 
 func (c *call) nodesFor(r *ring.Ring, p swift.Path, prefs *fanout.Preferences, purpose fanout.Purpose) *fanout.Nodes {
 	o := fanout.NodeOptions{
-		Preferences: prefs, Purpose: purpose, Voters: c.voters,
+		Preferences: prefs, Purpose: purpose, Voters: c.voters, Failures: &c.req.Meta.Failures,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)),
 	}
 	if c.opts.logHandoffs {

@@ -171,6 +171,7 @@ func (f *Fanout) recordFailure(node *Node, method, path, txn string, sw host.Sto
 		Node: node.key, Method: method, Path: path, TxnID: txn, Err: err, Duration: sw.Elapsed(),
 	})
 	if !errors.Is(err, context.Canceled) && swift.KindOf(err) == swift.Unavailable {
+		node.failures.Add(web.NodeDown)
 		f.limiter.recordError(event.NodeError{Node: node.key, Method: method, Path: path, TxnID: txn, Reason: err.Error()}, sw, sw.Elapsed() < minHedgeDelay)
 	}
 }
@@ -181,11 +182,14 @@ func (f *Fanout) recordResponse(node *Node, method, path, txn string, sw host.St
 	f.emitResponse(node, method, path, txn, sw, resp)
 	switch status := resp.Status; {
 	case status == http.StatusInsufficientStorage:
+		node.failures.Add(web.NoSpace)
 		f.limiter.noStorage(node, method)
 		return false
 	case status == statusTooManyBackendRequests:
+		node.failures.Add(web.NodeBusy)
 		return false
 	case status >= 500:
+		node.failures.Add(web.NodeError)
 		reason := strconv.Itoa(status) + " " + http.StatusText(status)
 		f.limiter.recordError(event.NodeError{Node: node.key, Method: method, Path: path, TxnID: txn, Reason: reason}, sw, false)
 		return false

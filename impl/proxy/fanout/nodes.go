@@ -10,16 +10,18 @@ import (
 
 	"apus/impl/ring"
 	"apus/impl/swift"
+	"apus/impl/web"
 )
 
 // Node is a device in its role for one partition.
 type Node struct {
 	*ring.Device
-	Handoff bool
-	Index   int // index among the partition's primaries; -1 for a handoff
-	addr    string
-	key     string        // ip:port/device
-	load    *atomic.Int64 // this proxy's in-flight requests with bodies to the node's server
+	Handoff  bool
+	Index    int // index among the partition's primaries; -1 for a handoff
+	addr     string
+	key      string        // ip:port/device
+	load     *atomic.Int64 // this proxy's in-flight requests with bodies to the node's server
+	failures *web.Failures // of the client's request; may be nil
 }
 
 func (n *Node) setAddr() {
@@ -49,6 +51,8 @@ type NodeOptions struct {
 	// Log, if not nil, receives a warning for each handoff beyond the number that a request
 	// normally may try.
 	Log *slog.Logger
+	// Failures, if not nil, records how nodes have failed.
+	Failures *web.Failures
 }
 
 // Nodes iterates over the nodes of one partition for one request: primaries in order of
@@ -150,6 +154,7 @@ func (n *Nodes) orderLocked(primaries []*ring.Device) {
 // never used.
 func (n *Nodes) withAddr(node *Node) *Node {
 	node.setAddr()
+	node.failures = n.opts.Failures
 	if n.opts.Replication {
 		node.addr = node.ReplicationAddr()
 	}
