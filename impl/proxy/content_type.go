@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"net/http"
@@ -121,20 +122,21 @@ func (m mimeTypes) add(text string) {
 	}
 }
 
-// checkContentType rejects Content-Type parameters that Swift reserves (swift_*). Filters may
-// use them.
+// checkContentType keeps clients from setting the parameters that Swift reserves, through any filter. As in Swift, a
+// client's own PUT is refused. Other writes succeed without them, since S3 accepts any content type.
 func (c *call) checkContentType() *web.Response {
-	if c.req.Source != "" || c.req.Header.Get(swift.BackendContentTypeOverridden) != "" {
-		delete(c.req.Header, swift.BackendContentTypeOverridden)
+	h := c.req.Header
+	if h.Get(swift.BackendContentTypeOverridden) != "" {
+		delete(h, swift.BackendContentTypeOverridden)
 		return nil
 	}
-	_, params, _ := strings.Cut(c.req.Header.Get("Content-Type"), ";")
-	for params != "" {
-		var p string
-		p, params, _ = strings.Cut(params, ";")
-		if strings.HasPrefix(strings.TrimLeft(p, " \t"), "swift_") {
-			return web.HTML(http.StatusBadRequest, "Invalid Content-Type, swift_* is not a valid parameter name.")
-		}
+	allowed := swift.WithoutReservedParameters(h.Get("Content-Type"))
+	if allowed == h.Get("Content-Type") {
+		return nil
 	}
+	if c.req.Method == http.MethodPut && c.req.Source == "" && !c.req.Meta.S3Versioning {
+		return web.HTML(http.StatusBadRequest, "Invalid Content-Type, swift_* is not a valid parameter name.")
+	}
+	h.Set("Content-Type", cmp.Or(allowed, "application/octet-stream"))
 	return nil
 }

@@ -319,6 +319,9 @@ func postObject(c *call) *web.Response {
 	if errResp := c.checkMetadata("object"); errResp != nil {
 		return errResp
 	}
+	if errResp := c.checkContentType(); errResp != nil {
+		return errResp
+	}
 	x, errResp := c.expiry()
 	if errResp != nil {
 		return errResp

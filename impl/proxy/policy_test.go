@@ -239,3 +239,21 @@ func TestDeleteUnderWriteAffinity(t *testing.T) {
 		require.Equal(t, 5, updates)
 	})
 }
+
+func TestReservedParametersAreRemovedFromOtherWrites(t *testing.T) {
+	for name, prepare := range map[string]func(*web.Request){
+		"POST":        func(r *web.Request) { r.Method = "POST" },
+		"sub-request": func(r *web.Request) { r.Source = "FP" },
+		"S3":          func(r *web.Request) { r.Meta.S3Versioning = true },
+	} {
+		run(t, "", func(t *testing.T, c *cluster) {
+			c.scriptExisting()
+			c.on("object PUT", 201)
+			c.on("object POST", 202)
+			req := c.request("PUT", "/v1/a/c/o", "x", "Content-Type", "text/plain; swift_bytes=-9; charset=utf-8")
+			prepare(req)
+			require.Less(t, c.serve(t, req).status, 300, name)
+			require.Equal(t, "text/plain; charset=utf-8", c.requestsTo("object", req.Method)[0].header.Get("Content-Type"), name)
+		})
+	}
+}

@@ -41,7 +41,7 @@ const (
 	BackendContentType                  = "X-Backend-Content-Type"
 	BackendEtagIsAt                     = "X-Backend-Etag-Is-At"
 	BackendIgnoreRangeIfMetadataPresent = "X-Backend-Ignore-Range-If-Metadata-Present"
-	// BackendContentTypeOverridden is set by filters that add parameters to the client's content type.
+	// BackendContentTypeOverridden lets a write keep the parameters swift_* of its content type, none of which may be the client's.
 	BackendContentTypeOverridden = "X-Backend-Content-Type-Overridden"
 	// BackendRequireEtag is set by filters whose clients cannot distinguish a superseded PUT from a stored
 	// one, as in the S3 API. Swift responds 202 without reading the body when a node has a newer write.

@@ -62,7 +62,11 @@ const (
 )
 
 func (c *call) contentType() string {
-	return fmt.Sprint(typePrefix, c.op.Step, vary(c, "type", "", typeParameter, typeSuffix, typeSuffix+"€"))
+	kind := fmt.Sprint(typePrefix, c.op.Step, vary(c, "type", "", typeParameter, typeSuffix, typeSuffix+"€"))
+	if !c.op.Swift { // S3 accepts Swift's reserved parameters, which must have no effect
+		kind += vary(c, "reserved parameter", "", "", "; swift_bytes=-9")
+	}
+	return kind
 }
 
 // write returns a request with the attributes of a new object.

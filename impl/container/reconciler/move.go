@@ -212,8 +212,8 @@ func (p *pass) copy(ctx context.Context, e misplaced.Entry, to int, resp *web.Re
 	maps.Copy(req.Header, internalclient.ObjectHeaders(resp.Header))
 	if size := resp.Header.Get(sizeHeader); size != "" { // proxies strip swift_bytes from the content type
 		req.Header.Set("Content-Type", resp.Header.Get("Content-Type")+";swift_bytes="+size)
-		req.Header.Set(swift.BackendContentTypeOverridden, "true")
 	}
+	req.Header.Set(swift.BackendContentTypeOverridden, "true") // a delete marker has such a parameter too
 	req.Header.Set("X-Timestamp", at.Internal())
 	req.Body, req.ContentLength = resp.Body, resp.ContentLength
 	_, err := p.client.Send(ctx, req, isCreated)

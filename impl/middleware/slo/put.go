@@ -367,7 +367,7 @@ func (f *filter) store(ctx context.Context, req *web.Request, text []byte, size 
 	}
 	h.Set(listingEtag, value+"; slo_etag="+etag)
 	h.Del("X-Detect-Content-Type") // detection in the proxy would drop the swift_bytes parameter
-	kind := h.Get("Content-Type")
+	kind := swift.WithoutReservedParameters(h.Get("Content-Type"))
 	if kind == "" {
 		kind = "application/octet-stream"
 	}

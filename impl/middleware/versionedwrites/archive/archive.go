@@ -97,6 +97,7 @@ func (m *Mover) Store(
 		// stripped from GET responses.
 		sub.Header.Set("Content-Type", from.Header.Get("Content-Type")+"; swift_bytes="+size)
 	}
+	sub.Header.Set(swift.BackendContentTypeOverridden, "true")
 	sub.Verbatim = req.Verbatim // a sync signature does not cover the target of a symlink
 	sub.Body, sub.ContentLength = from.Body, from.ContentLength
 	resp := m.Next.Serve(ctx, sub)
@@ -137,6 +138,7 @@ func (m *Mover) PutMarker(
 	sub := m.Request(req, http.MethodPut, version, p)
 	maps.Copy(sub.Header, metadata)
 	sub.Header.Set("Content-Type", DeleteMarker)
+	sub.Header.Set(swift.BackendContentTypeOverridden, "true")
 	if !stamp.IsZero() {
 		sub.Header.Set("X-Timestamp", stamp.Internal())
 	}
