@@ -182,6 +182,7 @@ func (s *Server) listObjects(x *broker.ContainerTx, info *broker.ContainerInfo, 
 	if majorityRead(req) {
 		add = subdirs.record(add)
 	}
+	q.List.Filter = merge.ParseFilter(req.Header)
 	if err := x.EachServed(policy, q.List, add); err != nil {
 		return nil, err
 	}

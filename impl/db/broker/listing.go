@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"apus/impl/db/merge"
 )
 
 // ListOptions selects the names to list, in byte order.
@@ -17,7 +19,8 @@ type ListOptions struct {
 	// Neither the directory itself nor deeper names are listed.
 	Path          *string
 	Reverse       bool
-	AllowReserved bool // show names that start with a NUL
+	AllowReserved bool         // show names that start with a NUL
+	Filter        merge.Filter // of a container's objects
 }
 
 // lister walks an index of names. With a delimiter it seeks past each group of names after

@@ -58,7 +58,23 @@ func (x *ContainerTx) each(policy int, o ListOptions, fn func(*ObjectRow) error)
 		},
 		group: func(name, first []byte) error { return fn(&ObjectRow{Name: name, Subdir: true, First: first}) },
 	}
+	l.narrow(o)
 	return l.list(x.t, o)
+}
+
+// narrow adds the conditions of o.Filter.
+func (l *lister) narrow(o ListOptions) {
+	if f := o.Filter; f.To != 0 {
+		l.filter += " AND CAST(substr(CAST(name AS BLOB), ?) AS INTEGER) BETWEEN ? AND ?"
+		l.args = append(l.args, len(o.Prefix)+1, f.From, f.To)
+	}
+	if o.Filter.Unnumbered {
+		l.filter += " AND rtrim(name, '0123456789') NOT GLOB '*/'"
+	}
+	if p := o.Filter.Parameter; p != "" {
+		l.filter += " AND (instr(content_type, ?) OR size = 0 AND instr(etag, ';'))"
+		l.args = append(l.args, p)
+	}
 }
 
 // read fills r from s. It copies each text column before the next call on s, which may
