@@ -167,7 +167,10 @@ func (c *call) listUploads() reference.Result {
 				result.Listing.Entries[i] = reference.UploadEntry(e.Key, c.uploadStep(e.ID))
 			}
 		}
-		reference.SortUploads(result.Listing.Entries)
+		// The model does not order the uploads of one key. Keys that are out of order stay so, and differ from it.
+		if slices.IsSortedFunc(result.Listing.Entries, func(a, b reference.Entry) int { return strings.Compare(a.Key, b.Key) }) {
+			reference.SortUploads(result.Listing.Entries)
+		}
 	}
 	return result
 }

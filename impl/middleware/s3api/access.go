@@ -278,11 +278,8 @@ func (a *authorizer) decide(rules *policy.Policy, target resourceRef, action str
 
 // authorizeCopySource decides whether the client may read the source of a copy.
 func (a *authorizer) authorizeCopySource() error {
-	c := a.call
-	o, err := c.parseCopySource()
-	if err != nil {
-		return err
-	}
+	c, o := a.call, a.call.source
+	var err error
 	if _, parts := partsBucket(o.bucket); parts { // no policy or grant covers parts containers
 		return s3err.AccessDenied.WithReason("parts")
 	}
@@ -295,10 +292,10 @@ func (a *authorizer) authorizeCopySource() error {
 			return err
 		}
 	}
-	d, id := policy.NoDecision, o.query.Get("version-id")
-	a.copySource, a.sourcePolicy = resourceRef{o.bucket, o.key, id}, rules
+	d := policy.NoDecision
+	a.copySource, a.sourcePolicy = o, rules
 	if rules != nil {
-		if d, err = a.decide(rules, a.copySource, actionName("GetObject", id != "")); err != nil {
+		if d, err = a.decide(rules, a.copySource, actionName("GetObject", o.version != "")); err != nil {
 			return err
 		}
 	}
@@ -312,7 +309,7 @@ func (a *authorizer) authorizeCopySource() error {
 		err = a.checkSwiftACL(http.MethodPut, c.bucket, c.key)
 	default:
 		from := o.bucket
-		if id := o.query.Get("version-id"); id != "" { // old versions are in a container without ACLs
+		if o.version != "" { // old versions are in a container without ACLs
 			have, err := c.container(o.bucket)
 			if err != nil {
 				return err

@@ -67,7 +67,11 @@ func (h *aclHandler) getACL() (*web.Response, error) {
 	}
 	r := c.request(http.MethodHead, c.bucket, c.key)
 	if c.key != "" {
-		r.SetQuery(withoutSegments(nil))
+		query := url.Values{}
+		if err := h.versions.addVersionID(query); err != nil {
+			return nil, err
+		}
+		r.SetQuery(withoutSegments(query))
 	}
 	resp, err := c.do(r)
 	if err != nil {

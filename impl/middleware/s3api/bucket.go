@@ -102,7 +102,7 @@ func (h *bucketHandler) applyConfiguration(r *web.Request) error {
 	case region == nil && !doc.Only("Tags"), set != nil && !set.Only("Tag"):
 		return s3err.MalformedXML.New()
 	case region != nil && !h.call.signing.AcceptsRegion(strings.TrimSpace(region.Text)):
-		return s3err.InvalidLocationConstraint.New()
+		return s3err.InvalidLocationConstraint.New("LocationConstraint", region.Text)
 	case set == nil:
 		return nil
 	}
@@ -176,7 +176,7 @@ func (h *bucketHandler) deleteBucket() (*web.Response, error) {
 	resp, err := c.do(c.request(http.MethodDelete, c.bucket, ""))
 	if hasErrorCode(err, s3err.BucketNotEmpty) {
 		if have, _ := c.container(c.bucket); have != nil && have.Sysmeta["versions-enabled"] != "" {
-			err = s3err.VersionedBucketNotEmpty.New()
+			err = s3err.VersionedBucketNotEmpty.New("BucketName", c.bucket)
 		}
 	}
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/s3api/payload"
@@ -36,9 +35,10 @@ type call struct {
 
 	unsignedAccount string // the account of an unsigned request; "" if signed
 	bucket, key     string
-	swiftOwner      bool // the client owns the account; set by identify
-	background      bool // no client is waiting: fail and retry later rather than trust one replica
-	trusted         bool // grants or a policy allow the operation, so Swift's ACLs are bypassed
+	source          resourceRef // of a copy; set by checkHeader
+	swiftOwner      bool        // the client owns the account; set by identify
+	background      bool        // no client is waiting: fail and retry later rather than trust one replica
+	trusted         bool        // grants or a policy allow the operation, so Swift's ACLs are bypassed
 
 	// subrequests takes the place of the auth filter while trusted is set.
 	subrequests subrequestAuthorizer
@@ -172,18 +172,6 @@ func (c *call) container(name string) (*info.ContainerInfo, error) {
 		return nil, s3err.ServiceUnavailable.New()
 	}
 	return nil, s3err.InternalError.New()
-}
-
-// param returns a query parameter, which must be valid UTF-8 without NUL.
-func (c *call) param(name string) (value string, given bool, err error) {
-	values, given := c.query[name]
-	if !given {
-		return "", false, nil
-	}
-	if value = values[0]; strings.ToValidUTF8(value, "") != value || strings.Contains(value, "\x00") {
-		return "", true, s3err.Argument(name, swift.Quote(value, ""), "Invalid Argument.")
-	}
-	return value, true, nil
 }
 
 // readDocument reads the request body, which may be empty.

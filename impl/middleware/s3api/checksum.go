@@ -214,7 +214,7 @@ func (s *checksummer) headPart(p manifestPart, algorithm string) partResult {
 		resp, err = s.call.do(r)
 	}
 	if hasErrorCode(err, s3err.NoSuchKey) {
-		return partResult{err: s3err.InvalidPart.New("ETag", p.Etag)}
+		return partResult{err: p.invalid()}
 	}
 	if err != nil {
 		return partResult{err: err}
@@ -226,7 +226,7 @@ func (s *checksummer) headPart(p manifestPart, algorithm string) partResult {
 	}
 	if p.element != nil {
 		if claimed := p.element.TrimmedValue(checksumElementName(algorithm)); claimed != "" && l.Sum != "" && claimed != l.Sum {
-			return partResult{err: s3err.InvalidPart.New("ETag", p.Etag)}
+			return partResult{err: p.invalid()}
 		}
 	}
 	return l

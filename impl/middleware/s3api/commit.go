@@ -80,7 +80,7 @@ func (m *completion) commit() (*multipart.Record, error) {
 	m.manifest.Header.Set(swift.BackendRequireQuorum, "true") // another attempt may have reached a single replica
 	resp, err := writer.do(m.manifest)
 	if err != nil {
-		return m.release(record, translatePartError(err, m.upload), !certainlyFailed(err))
+		return m.release(record, m.translatePartError(err), !certainlyFailed(err))
 	}
 	resp.Discard()
 	return m.confirm(record, resp.Header)

@@ -30,9 +30,15 @@ type manifestPart struct {
 	Path string `json:"path"`
 	Etag string `json:"etag"`
 
-	Bytes   int64 `json:"-"`
-	number  int64
-	element *document.Element // the client's Part element
+	Bytes    int64 `json:"-"`
+	number   int64
+	uploadID string
+	element  *document.Element // the client's Part element
+}
+
+// invalid returns the error for a part that does not exist as the client has described it.
+func (p *manifestPart) invalid() *s3err.Error {
+	return s3err.InvalidPart.New("UploadId", p.uploadID, "PartNumber", strconv.FormatInt(p.number, 10), "ETag", web.BareETag(p.Etag))
 }
 
 // completeHandler serves CompleteMultipartUpload. It validates the part list and builds the
@@ -180,9 +186,10 @@ func (h *completeHandler) locateParts(u *upload, pieces []manifestPart) error {
 		want := &pieces[i]
 		switch n := slices.IndexFunc(attempts[want.number], func(p multipart.Part) bool { return p.ETag() == want.Etag }); {
 		case n > 0 && !u.record.MayHaveManifest(): // replaced, and not since an earlier attempt to complete
-			return s3err.InvalidPart.New("UploadId", u.ID, "PartNumber", strconv.FormatInt(want.number, 10), "ETag", want.Etag)
+			return want.invalid()
 		case n >= 0:
-			want.Path = "/" + u.Container + "/" + attempts[want.number][n].Name
+			stored := attempts[want.number][n]
+			want.Path, want.Bytes = "/"+u.Container+"/"+stored.Name, stored.Bytes
 		}
 	}
 	return nil
@@ -217,12 +224,13 @@ func (h *completeHandler) parsePartList(u *upload) (pieces []manifestPart, etag 
 		}
 		previous = n
 		hash := web.BareETag(p.TrimmedValue("ETag"))
+		piece := manifestPart{Path: "/" + u.Container + "/" + u.PartName(n), Etag: hash, number: n, uploadID: u.ID, element: p}
 		raw, err := hex.DecodeString(hash)
 		if err != nil || len(raw) != md5.Size || hash != strings.ToLower(hash) {
-			return nil, "", s3err.InvalidPart.New("UploadId", u.ID, "PartNumber", p.TrimmedValue("PartNumber"), "ETag", hash)
+			return nil, "", piece.invalid()
 		}
 		sum.Write(raw)
-		pieces = append(pieces, manifestPart{Path: "/" + u.Container + "/" + u.PartName(n), Etag: hash, number: n, element: p})
+		pieces = append(pieces, piece)
 	}
 	return pieces, hex.EncodeToString(sum.Sum(nil)) + "-" + strconv.Itoa(len(pieces)), nil
 }
@@ -300,17 +308,32 @@ func (h *completeHandler) completedResponse(u *upload, record *multipart.Record,
 	return resp, nil
 }
 
-// translatePartError returns the S3 error for parts that the slo filter rejects.
-func translatePartError(err error, u *upload) error {
-	text := err.Error()
-	switch {
-	case !hasErrorCode(err, s3err.InvalidRequest):
+// translatePartError returns the S3 error for parts that the slo filter rejects. Its message has a line
+// "path, reason" for each problem.
+func (m *completion) translatePartError(err error) error {
+	if !hasErrorCode(err, s3err.InvalidRequest) {
 		return err
-	case strings.Contains(text, "Too small"):
-		return s3err.EntityTooSmall.New()
-	case strings.Contains(text, "Etag Mismatch"), strings.Contains(text, "404 Not Found"):
-		return s3err.InvalidPart.New("UploadId", u.ID)
-	case strings.Contains(text, "503 Service Unavailable"):
+	}
+	first := func(reasons ...string) *manifestPart {
+		for line := range strings.Lines(err.Error()) {
+			path, reason, _ := strings.Cut(line, ", ")
+			if !slices.ContainsFunc(reasons, func(r string) bool { return strings.HasPrefix(reason, r) }) {
+				continue
+			}
+			path = swift.Unquote(path)
+			if i := slices.IndexFunc(m.parts, func(p manifestPart) bool { return p.Path == path }); i >= 0 {
+				return &m.parts[i]
+			}
+		}
+		return nil
+	}
+	if p := first("Too small"); p != nil {
+		return s3err.TooSmall(p.Bytes, m.call.minSegment).With("PartNumber", strconv.FormatInt(p.number, 10), "ETag", p.Etag)
+	}
+	if p := first("Etag Mismatch", "404 Not Found"); p != nil {
+		return p.invalid()
+	}
+	if first("503 Service Unavailable") != nil {
 		return s3err.ServiceUnavailable.WithReason("part")
 	}
 	return err

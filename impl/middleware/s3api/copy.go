@@ -3,7 +3,6 @@ package s3api
 import (
 	"cmp"
 	"encoding/xml"
-	"math"
 	"net/http"
 	"net/url"
 	"strings"
@@ -17,28 +16,54 @@ import (
 	"apus/impl/web"
 )
 
-// sourceObject is the source of a copy.
+// sourceObject is the open source of a copy.
 type sourceObject struct {
-	bucket, key string
-	query       url.Values // includes the version, if one was requested
-	size        int64
-	large       bool
-	header      http.Header
-	resp        *web.Response // set by openSource; nil once closed
+	size   int64
+	large  bool
+	header http.Header
+	resp   *web.Response // nil once closed
 }
 
-// parseCopySource parses the x-amz-copy-source header.
-func (c *call) parseCopySource() (*sourceObject, error) {
-	path, rawQuery, _ := strings.Cut(c.header.Get(copySource), "?")
-	o := &sourceObject{query: url.Values{}}
-	o.bucket, o.key, _ = strings.Cut(strings.TrimPrefix(swift.Unquote(path), "/"), "/")
-	for _, p := range web.ParseQuery(rawQuery) {
-		if p.Name != "versionId" || o.query.Has("version-id") {
-			return nil, s3err.Argument("X-Amz-Copy-Source", c.header.Get(copySource), "Unsupported copy source parameter.")
-		}
-		o.query.Set("version-id", p.Value)
+// parseCopySource parses x-amz-copy-source, "bucket/key" with an optional versionId parameter. The name is
+// encoded like a query parameter, so "+" is a space. The result is zero without the header.
+func (c *call) parseCopySource() (resourceRef, error) {
+	if c.header[copySource] == nil {
+		return resourceRef{}, nil
 	}
-	return o, nil
+	value := c.header.Get(copySource)
+	invalid := func(message string) (resourceRef, error) {
+		return resourceRef{}, s3err.Argument("x-amz-copy-source", value, "%s", message)
+	}
+	path, rawQuery, _ := strings.Cut(value, "?")
+	name, err := url.QueryUnescape(path)
+	if err != nil || !validName(name) {
+		return invalid("Invalid copy source encoding: the name must be URL-encoded UTF-8.")
+	}
+	var source resourceRef
+	source.bucket, source.key, _ = strings.Cut(strings.TrimPrefix(name, "/"), "/")
+	if source.bucket == "" || source.key == "" {
+		return invalid("Copy Source must mention the source bucket and key: sourcebucket/sourcekey")
+	}
+	for i, p := range web.ParseQuery(rawQuery) {
+		switch source.version = p.Value; {
+		case p.Name != "versionId" || i > 0:
+			return invalid("Unsupported copy source parameter.")
+		case p.Value == "":
+			return invalid("Version id cannot be the empty string")
+		}
+	}
+	if max(len(source.bucket), len(source.key), len(source.version)) > c.limits.MaxObjectNameLength {
+		return invalid("The copy source is too long.")
+	}
+	return source, nil
+}
+
+// versionQuery returns the query of a sub-request for the object's version, if it names one.
+func (r resourceRef) versionQuery() url.Values {
+	if r.version == "" {
+		return url.Values{}
+	}
+	return url.Values{"version-id": {r.version}}
 }
 
 // copier reads the source and writes the destination of CopyObject and UploadPartCopy.
@@ -52,39 +77,37 @@ type copier struct {
 // over, and the data all come from this one response, so a concurrent overwrite
 // cannot mix two objects. The caller closes the result.
 func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
-	c := cp.call
-	o, err := c.parseCopySource()
-	if err != nil {
-		return nil, err
-	}
+	c, source := cp.call, cp.call.source
 	reader := cp.auth.forSource()
-	if err := reader.checkSourceGrants(o); err != nil {
-		return nil, sourceError(err)
+	if err := reader.checkSourceGrants(source); err != nil {
+		return nil, sourceError(err, source)
 	}
-	r := reader.call.request(http.MethodGet, o.bucket, o.key)
-	r.SetQuery(o.query)
+	if err := c.checkVersionID(source); err != nil {
+		return nil, cp.auth.maskMissingKey(err, source.bucket, source.key)
+	}
+	r := reader.call.request(http.MethodGet, source.bucket, source.key)
+	r.SetQuery(source.versionQuery())
 	r.Header.Set("X-Newest", "true")
-	if o.bucket == c.bucket && o.key == c.key { // a stale source would replace the current object
+	if source.bucket == c.bucket && source.key == c.key { // a stale source would replace the current object
 		info.RequireMajority(r)
 	}
-	if ranges, verdict := web.ParseRange(byteRange, math.MaxInt64); verdict == web.RangePartial && len(ranges) == 1 {
+	if byteRange != "" {
 		r.Header.Set("Range", byteRange)
 	}
 	path := swiftPath(r)
 	resp := c.next.Serve(c.ctx, r)
-	if err := c.checkResponse(resourceRef{o.bucket, o.key, o.query.Get("version-id")}, resp); err != nil {
+	if err := c.checkResponse(source, resp); err != nil {
 		return nil, err
 	}
 	// The caller reports an unsatisfiable range, with the size of the source.
 	if !resp.OK() && resp.Status != http.StatusRequestedRangeNotSatisfiable {
-		return nil, sourceError(cp.auth.maskMissingKey(c.translateError(r, path, resp), o.bucket, o.key))
+		return nil, sourceError(cp.auth.maskMissingKey(c.translateError(r, path, resp), source.bucket, source.key), source)
 	}
-	if clientEtag(resp.Header) != "" && c.evaluatePreconditions(copySource+"-", resp.Header) != http.StatusOK {
+	if status, condition := c.evaluatePreconditions(copySource+"-", resp.Header); status != http.StatusOK && clientEtag(resp.Header) != "" {
 		resp.Abandon()
-		return nil, s3err.PreconditionFailed.New()
+		return nil, s3err.PreconditionFailed.New("Condition", "x-amz-copy-source-"+condition)
 	}
-	o.resp, o.header, o.size, o.large = resp, resp.Header, objectSize(resp), config.Truth(resp.Header.Get(largeObject))
-	return o, nil
+	return &sourceObject{resp: resp, header: resp.Header, size: objectSize(resp), large: config.Truth(resp.Header.Get(largeObject))}, nil
 }
 
 // forSource returns the authorizer for reads of a copy source. The right to write the destination does not apply
@@ -96,9 +119,12 @@ func (a *authorizer) forSource() *authorizer {
 }
 
 // sourceError returns the error of a copy whose source cannot be read because of err.
-func sourceError(err error) error {
+func sourceError(err error, source resourceRef) error {
 	if isDeleteMarkerError(err) {
 		return s3err.InvalidRequest.WithMessage("The source of a copy request may not specifically refer to a delete marker by version id.")
+	}
+	if hasErrorCode(err, s3err.NoSuchKey) && source.version != "" {
+		return source.noSuchVersion()
 	}
 	return err
 }
@@ -116,9 +142,9 @@ func (o *sourceObject) close() {
 func (cp *copier) writeCopy(r *web.Request, o *sourceObject, algorithm string) (resp *web.Response, sum string, err error) {
 	switch size := o.resp.ContentLength; {
 	case !o.resp.OK():
-		return nil, "", s3err.InvalidRange.New()
+		return nil, "", invalidRange(cp.call.header.Get(copyRange), o.size)
 	case size < 0 || size > cp.call.limits.MaxFileSize:
-		return nil, "", s3err.EntityTooLarge.New()
+		return nil, "", s3err.TooLarge(size, cp.call.limits.MaxFileSize)
 	}
 	clearUploadSysmeta(r.Header)
 	r.Header.Set(swift.BackendRequireEtag, "true")
@@ -197,7 +223,7 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 	defer o.close()
 	replaced := c.header.Get(metaDirective) == "REPLACE"
 	changes := replaced || cmp.Or(algorithm, c.header.Get(sseHeader), c.header.Get(storageClassHeader)) != ""
-	if !changes && o.bucket == c.bucket && o.key == c.key && len(o.query) == 0 {
+	if !changes && c.source == c.object() {
 		return nil, s3err.InvalidRequest.WithMessage("This copy request is illegal because it is trying to copy an object to itself " +
 			"without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}

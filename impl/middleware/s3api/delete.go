@@ -62,7 +62,7 @@ func (rm *objectRemover) remove(key string, query url.Values, condition func(*we
 	resp, err := c.do(r)
 	if specific && hasErrorCode(err, s3err.NoSuchKey) {
 		if _, hidden, err := rm.versions.findDeleteMarker(key, true); err != nil || hidden {
-			return nil, cmp.Or[error](err, s3err.PreconditionFailed.New())
+			return nil, cmp.Or[error](err, s3err.PreconditionFailed.New("Condition", c.failedCondition()))
 		}
 	}
 	if err != nil {

@@ -48,16 +48,16 @@ func (h *versioningHandler) findDeleteMarker(key string, majority bool) (marker 
 	return versionID(rows[0].VersionID), true, nil
 }
 
-// annotateDeleteMarker adds delete marker details to a NoSuchKey error. The only operation
-// allowed on a marker named by its ID is DeleteObject, which never fails this way.
-func (h *versioningHandler) annotateDeleteMarker(f *s3err.Error) *s3err.Error {
+// explainMissing turns a NoSuchKey error into the one for a missing version, or adds delete marker details to it.
+// The only operation allowed on a marker named by its ID is DeleteObject, which never fails this way.
+func (h *versioningHandler) explainMissing(f *s3err.Error) *s3err.Error {
 	c := h.call
 	if f.Code != s3err.NoSuchKey || c.key == "" {
 		return f
 	}
 	if c.query.Has("versionId") {
 		if f.Header.Get(swift.BackendContentType) == "" {
-			return f
+			return c.object().noSuchVersion()
 		}
 		notAllowed := s3err.MethodNotAllowed.New("Method", c.client.Method, "ResourceType", "DeleteMarker")
 		notAllowed.Header = f.Header

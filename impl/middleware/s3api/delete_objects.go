@@ -135,8 +135,8 @@ func (h *deleteHandler) parseDeleteRequest(slot *ticket) (list []deleteEntry, qu
 		if key == "" {
 			return nil, false, s3err.UserKeyMustBeSpecified.New()
 		}
-		if len(key) > c.limits.MaxObjectNameLength {
-			return nil, false, s3err.KeyTooLong.New()
+		if err := c.checkKey(key); err != nil {
+			return nil, false, err
 		}
 		d := deleteEntry{key: key, conditions: http.Header{"If-Match": {o.TrimmedValue("ETag")}, ifSize: {o.TrimmedValue("Size")}, ifModified: {o.TrimmedValue("LastModifiedTime")}}}
 		d.version, d.versioned = o.Value("VersionId")
@@ -167,16 +167,16 @@ type deleteOutcome struct {
 
 func (h *deleteHandler) deleteOne(d deleteEntry) deleteOutcome {
 	outcome := deleteOutcome{row: deletedRow{Key: d.key, VersionID: d.version}}
-	query := url.Values{}
-	if d.version != "" {
-		query.Set("version-id", d.version)
-	}
+	object := resourceRef{h.call.bucket, d.key, d.version}
 	auth, err := h.auth.authorizeDelete(&d)
+	if err == nil && d.version != "" && !validVersionID(d.version) {
+		err = object.noSuchVersion()
+	}
 	if err != nil {
 		outcome.err = err
 		return outcome
 	}
-	resp, err := h.remover.withAuthorizer(auth).remove(d.key, query, func(r *web.Request) error {
+	resp, err := h.remover.withAuthorizer(auth).remove(d.key, object.versionQuery(), func(r *web.Request) error {
 		return h.call.translateWriteConditions(r, d.conditions)
 	})
 	if err != nil {

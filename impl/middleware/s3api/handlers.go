@@ -133,7 +133,7 @@ func (h *handlers) dispatch() (*web.Response, error) {
 		return nil, err
 	}
 	c.query = c.client.Query()
-	if err := cmp.Or(c.checkLengths(), c.checkExtensions()); err != nil {
+	if err := cmp.Or(c.checkNames(), c.checkExtensions()); err != nil {
 		return nil, err
 	}
 	op, err := c.operation()

@@ -9,7 +9,6 @@ import (
 
 	"apus/impl/middleware/s3api/payload"
 	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -31,23 +30,39 @@ const noCustomerKeys = "Server-side encryption with customer-provided keys is no
 
 // unsupportedHeaders request features that are not implemented. They are rejected so that
 // clients do not assume that they took effect.
-var unsupportedHeaders = map[string]string{
-	"X-Amz-If-Match-Initiated-Time":                   "AbortMultipartUpload does not support x-amz-if-match-initiated-time.",
-	"X-Amz-Rename-Source":                             "Objects cannot be renamed.",
-	"X-Amz-Write-Offset-Bytes":                        "Appending to an object is not supported.",
-	"X-Amz-Mfa":                                       "MFA Delete is not supported.",
-	"X-Amz-Website-Redirect-Location":                 "Website redirection is not supported.",
-	"X-Amz-Server-Side-Encryption-Customer-Algorithm": noCustomerKeys,
-	"X-Amz-Server-Side-Encryption-Customer-Key":       noCustomerKeys,
+var unsupportedHeaders = [...]struct{ prefix, message string }{
+	{"Content-Range", "A part of an object cannot be replaced; use a multipart upload."},
+	{"X-Amz-If-Match-Initiated-Time", "AbortMultipartUpload does not support x-amz-if-match-initiated-time."},
+	{"X-Amz-Rename-Source", "Objects cannot be renamed."},
+	{"X-Amz-Write-Offset-Bytes", "Appending to an object is not supported."},
+	{"X-Amz-Mfa", "MFA Delete is not supported."},
+	{"X-Amz-Object-Lock-Event-Hold", "Event holds are not supported; use a retention or a legal hold."},
+	{"X-Amz-Website-Redirect-Location", "Website redirection is not supported."},
+	{"X-Amz-Server-Side-Encryption-Customer-", noCustomerKeys},
+	{"X-Amz-Copy-Source-Server-Side-Encryption-Customer-", noCustomerKeys},
+}
+
+// checkSupported returns NotImplemented if h has one of the unsupportedHeaders.
+func checkSupported(h http.Header) error {
+	for _, u := range unsupportedHeaders {
+		first := ""
+		for name := range h {
+			if strings.HasPrefix(name, u.prefix) && (first == "" || name < first) {
+				first = name
+			}
+		}
+		if first != "" {
+			return s3err.NotImplemented.New("Header", strings.ToLower(first)).WithMessage("%s", u.message)
+		}
+	}
+	return nil
 }
 
 // checkHeader rejects invalid and unsupported headers before the operation runs.
 func (c *call) checkHeader() error {
 	h := c.header
-	for name, text := range unsupportedHeaders {
-		if _, ok := h[name]; ok {
-			return s3err.NotImplemented.WithMessage("%s", text)
-		}
+	if err := checkSupported(h); err != nil {
+		return err
 	}
 	if err := checkStorageClass(h.Get(storageClassHeader)); err != nil {
 		return err
@@ -58,14 +73,9 @@ func (c *call) checkHeader() error {
 	if err := c.checkEncryptionHeaders(); err != nil {
 		return err
 	}
-	if v := h.Get(copySource); v != "" {
-		path, _, _ := strings.Cut(v, "?")
-		bucket, key, _ := strings.Cut(strings.TrimPrefix(swift.Unquote(path), "/"), "/")
-		if bucket == "" || key == "" {
-			return s3err.Argument("x-amz-copy-source", v, "Copy Source must mention the source bucket and key: sourcebucket/sourcekey")
-		}
-	}
-	return nil
+	var err error
+	c.source, err = c.parseCopySource()
+	return err
 }
 
 // contentHeaders are the headers that an object has in both APIs.
@@ -157,7 +167,7 @@ func (c *call) partNumber(count string, mustExist bool) (int64, error) {
 	case err != nil || n < 1 || mustExist && n > limit:
 		return 0, s3err.PartArgument(values[0], limit)
 	case mustExist && n > parts:
-		return 0, s3err.InvalidPartNumber.New()
+		return 0, s3err.InvalidPartNumber.New("PartNumberRequested", values[0], "ActualPartCount", strconv.FormatInt(parts, 10))
 	}
 	return n, nil
 }

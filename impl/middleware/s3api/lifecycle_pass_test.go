@@ -289,7 +289,7 @@ func TestNoncurrentDaysOfRestoredVersion(t *testing.T) {
 	w.ok("GET", "/bucket/o?versionId="+old, "")
 	w.clock.Advance(6 * day)
 	w.lifecyclePass()
-	w.fails("NoSuchKey", "GET", "/bucket/o?versionId="+old, "")
+	w.fails("NoSuchVersion", "GET", "/bucket/o?versionId="+old, "")
 }
 
 func TestRestoredVersionHasNoncurrentDaysAfterItExpires(t *testing.T) {

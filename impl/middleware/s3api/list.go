@@ -63,15 +63,8 @@ func (h *listingHandler) parsePage() (*page, error) {
 	if p.maxKeys, err = c.intParam("max-keys", c.maxListing, math.MaxInt32); err != nil {
 		return nil, err
 	}
-	for name, to := range map[string]*string{"prefix": &p.prefix, "delimiter": &p.delimiter} {
-		value, given, err := c.param(name)
-		if err != nil {
-			return nil, err
-		}
-		if *to = value; given {
-			p.query[name] = value
-		}
-	}
+	p.prefix, p.delimiter = c.query.Get("prefix"), c.query.Get("delimiter")
+	p.query["prefix"], p.query["delimiter"] = p.prefix, p.delimiter
 	p.delimited = c.query.Has("delimiter")
 	return p, nil
 }
@@ -213,13 +206,8 @@ type listV1Result struct {
 }
 
 func (h *listingHandler) listV1(p *page) (*web.Response, error) {
-	marker, given, err := h.call.param("marker")
-	if err != nil {
-		return nil, err
-	}
-	if given {
-		p.query["marker"] = marker
-	}
+	marker := h.call.query.Get("marker")
+	p.query["marker"] = marker
 	if err := h.fetch(p); err != nil {
 		return nil, err
 	}
@@ -252,13 +240,8 @@ type listV2Result struct {
 
 func (h *listingHandler) listV2(p *page) (*web.Response, error) {
 	c := h.call
-	after, given, err := c.param("start-after")
-	if err != nil {
-		return nil, err
-	}
-	if given {
-		p.query["marker"] = after
-	}
+	after, given := c.query.Get("start-after"), c.query.Has("start-after")
+	p.query["marker"] = after
 	token := c.query.Get("continuation-token")
 	if token != "" {
 		marker, err := h.continuationMarker()
@@ -312,27 +295,16 @@ type version struct {
 
 func (h *listingHandler) listVersions(p *page) (*web.Response, error) {
 	c := h.call
-	marker, given, err := c.param("key-marker")
-	if err != nil {
-		return nil, err
-	}
-	id, hasID, err := c.param("version-id-marker")
-	if err != nil {
-		return nil, err
-	}
-	p.query["versions"] = ""
+	marker, id := c.query.Get("key-marker"), c.query.Get("version-id-marker")
+	p.query["versions"], p.query["marker"] = "", marker
 	switch {
-	case given:
-		p.query["marker"] = marker
-		if id == "" { // paging clients send an empty NextVersionIdMarker after a common prefix
-			break
-		}
-		if _, err := swift.ParseTimestamp(id); err != nil && id != "null" {
-			return nil, s3err.Argument("version-id-marker", id, "Invalid version id specified")
-		}
-		p.query["version_marker"] = id
-	case hasID:
+	case id == "": // paging clients send an empty NextVersionIdMarker after a common prefix
+	case marker == "":
 		return nil, s3err.Argument("version-id-marker", id, "A version-id marker cannot be specified without a key marker.")
+	case !validVersionID(id):
+		return nil, s3err.Argument("version-id-marker", id, "Invalid version id specified")
+	default:
+		p.query["version_marker"] = id
 	}
 	if err := h.fetch(p); err != nil {
 		return nil, err

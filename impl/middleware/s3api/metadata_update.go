@@ -38,11 +38,6 @@ func (m *metadataUpdater) update(prefix string, fill func(post, object http.Head
 	if err := m.versions.addVersionID(query); err != nil {
 		return "", err
 	}
-	if id := query.Get("version-id"); id != "" && id != "null" {
-		if _, err := swift.ParseTimestamp(id); err != nil {
-			return "", s3err.Argument("versionId", id, "Invalid version id specified")
-		}
-	}
 	for range maxUpdateAttempts {
 		version, err = m.updateOnce(query, prefix, fill)
 		if !hasErrorCode(err, s3err.PreconditionFailed) {

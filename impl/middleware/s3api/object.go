@@ -116,8 +116,10 @@ func useS3Etag(r *web.Request) {
 // part, and HEAD supports ranges.
 func (h *objectHandler) adjustResponse(resp *web.Response) error {
 	c := h.call
-	if resp.Status == http.StatusNotModified && c.evaluatePreconditions("", resp.Header) == http.StatusPreconditionFailed {
-		return s3err.PreconditionFailed.New()
+	if resp.Status == http.StatusNotModified {
+		if status, condition := c.evaluatePreconditions("", resp.Header); status == http.StatusPreconditionFailed {
+			return s3err.PreconditionFailed.New("Condition", condition)
+		}
 	}
 	if resp.Status != http.StatusOK || resp.ContentLength < 0 {
 		return nil
@@ -144,7 +146,7 @@ func (h *objectHandler) adjustResponse(resp *web.Response) error {
 	ranges, verdict := web.ParseRange(c.header.Get("Range"), size)
 	switch {
 	case verdict == web.RangeUnsatisfiable:
-		return s3err.InvalidRange.New()
+		return invalidRange(c.header.Get("Range"), size)
 	case verdict == web.RangePartial && len(ranges) == 1:
 		setPartialContent(resp, ranges[0], size)
 	}
@@ -160,9 +162,6 @@ func setPartialContent(resp *web.Response, r web.Range, size int64) {
 // putObject serves PutObject and CopyObject.
 func (h *objectHandler) putObject() (*web.Response, error) {
 	c := h.call
-	if len(c.key) > c.limits.MaxObjectNameLength {
-		return nil, s3err.KeyTooLong.New()
-	}
 	if c.header.Get(copySource) != "" {
 		return h.copyObject()
 	}

@@ -78,7 +78,7 @@ func (h *aclHandler) copyOntoItself(list *grants.List) error {
 	}
 	defer src.Abandon()
 	if src.ContentLength < 0 || src.ContentLength > c.limits.MaxFileSize {
-		return s3err.EntityTooLarge.New()
+		return s3err.TooLarge(src.ContentLength, c.limits.MaxFileSize)
 	}
 	r := c.request(http.MethodPut, c.bucket, c.key)
 	r.SetQuery(url.Values{"multipart-manifest": {"get"}})

@@ -2,9 +2,12 @@ package s3api
 
 import (
 	"net/http"
+	"slices"
 	"strings"
+	"unicode"
 
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -137,14 +140,31 @@ var subresources = []resource{
 // different operation than the client requested.
 var unimplementedParams = []string{
 	"abac", "accelerate", "analytics", "annotation", "intelligent-tiering", "inventory",
-	"metadataConfiguration", "metadataTable", "metrics", "renameObject", "replication", "requestPayment",
-	"restore", "select", "session", "torrent", "website",
+	"metadataAnnotationTable", "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable",
+	"metrics", "renameObject", "replication", "requestPayment", "restore", "select", "session", "torrent", "website",
 }
 
-// namesOperation reports whether a parameter looks like an S3 subresource selector, which has
-// no value. Amazon adds new ones every year.
-func namesOperation(name string, values []string) bool {
-	return values[0] == "" && name != "" && name != "versionId" && !strings.HasPrefix(strings.ToLower(name), "x-")
+// listingParams are the parameters of a bucket listing, other than the nameParams, that clients may send without a value.
+var listingParams = []string{"versions", "list-type", "max-keys", "continuation-token", "encoding-type", "fetch-owner"}
+
+// unknownOperation returns a parameter that looks like an S3 subresource selector, which has no value, or "". Amazon
+// adds new ones every year. A read of an object ignores them, because links often have parameters such as "?download".
+func (c *call) unknownOperation() (first string) {
+	reads := isRead(c.client.Method)
+	for name, values := range c.query {
+		switch {
+		case values[0] != "", name == "", name == "versionId", strings.HasPrefix(strings.ToLower(name), "x-"):
+		case reads && (c.key != "" || !unicode.IsLetter(rune(name[0]))):
+		case reads && (slices.Contains(nameParams, name) || slices.Contains(listingParams, name)):
+		case first == "" || name < first:
+			first = name
+		}
+	}
+	return first
+}
+
+func notImplemented(subresource string) error {
+	return s3err.NotImplemented.WithMessage("The requested resource is not implemented: ?%s", swift.Quote(subresource, ""))
 }
 
 var (
@@ -167,8 +187,11 @@ var (
 func (c *call) resource() (resource, error) {
 	for _, name := range unimplementedParams {
 		if c.query.Has(name) {
-			return resource{}, s3err.NotImplemented.WithMessage("The requested resource is not implemented")
+			return resource{}, notImplemented(name)
 		}
+	}
+	if c.key != "" && c.query.Has("encryption") { // UpdateObjectEncryption
+		return resource{}, notImplemented("encryption")
 	}
 	if c.bucket == "" {
 		return serviceResource, nil
@@ -177,21 +200,17 @@ func (c *call) resource() (resource, error) {
 	if !c.allowMultipart && (part || c.query.Has("uploadId") || c.query.Has("uploads")) {
 		return resource{}, s3err.NotImplemented.WithMessage("Multipart uploads are not allowed here.")
 	}
-	if part && c.client.Method == http.MethodPut && !c.query.Has("uploadId") {
+	reads := isRead(c.client.Method)
+	if part && !reads && !c.query.Has("uploadId") {
 		return resource{}, s3err.Argument("ResourceType", "partNumber", "Unexpected query string parameter")
 	}
-	reads := c.client.Method == http.MethodGet || c.client.Method == http.MethodHead
 	for _, r := range subresources {
 		if c.query.Has(r.param) && !(part && r.param == "uploadId" && reads) {
 			return r, nil
 		}
 	}
-	if m := c.client.Method; m == http.MethodPut || m == http.MethodDelete {
-		for name, values := range c.query {
-			if namesOperation(name, values) { // an unknown operation must not overwrite or delete the resource
-				return resource{}, s3err.NotImplemented.WithMessage("The requested resource is not implemented")
-			}
-		}
+	if name := c.unknownOperation(); name != "" {
+		return resource{}, notImplemented(name)
 	}
 	if c.key != "" {
 		return objectResource, nil

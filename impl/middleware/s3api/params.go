@@ -3,6 +3,9 @@ package s3api
 import (
 	"encoding/base64"
 	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -10,21 +13,30 @@ import (
 	"apus/impl/swift"
 )
 
-// checkLengths rejects names and lists that are too long to be passed on to storage nodes.
-func (c *call) checkLengths() error {
-	longest := c.limits.MaxObjectNameLength
-	if len(c.key) > longest {
-		return s3err.KeyTooLong.New()
+// validName reports whether Swift can store or list a name: it is UTF-8 without NUL.
+func validName(name string) bool { return utf8.ValidString(name) && !strings.Contains(name, "\x00") }
+
+// nameParams are the query parameters that hold a name or an ID.
+var nameParams = []string{
+	"prefix", "delimiter", "marker", "start-after", "key-marker", "version-id-marker", "upload-id-marker", "versionId", "uploadId",
+}
+
+// checkNames rejects names and lists that are not properly encoded, or too long to be passed on to storage nodes.
+func (c *call) checkNames() error {
+	if err := c.checkKey(c.key); err != nil {
+		return err
 	}
-	for _, name := range [...]string{
-		"prefix", "delimiter", "marker", "start-after", "key-marker", "version-id-marker", "upload-id-marker", "versionId", "uploadId",
-	} {
-		if v := c.query.Get(name); len(v) > longest {
-			return s3err.Argument(name, swift.Quote(v, ""), "The parameter cannot be longer than %d bytes.", longest)
+	for param := range strings.SplitSeq(c.client.RawQuery, "&") {
+		name, raw, _ := strings.Cut(param, "=")
+		if name = swift.Unquote(name); !slices.Contains(nameParams, name) {
+			continue
 		}
-	}
-	if o, err := c.parseCopySource(); err == nil && max(len(o.bucket), len(o.key), len(o.query.Get("version-id"))) > longest {
-		return s3err.Argument("x-amz-copy-source", c.header.Get(copySource), "The copy source is too long.")
+		switch value, err := url.QueryUnescape(raw); {
+		case err != nil || !validName(value):
+			return s3err.Argument(name, raw, "The parameter must be URL-encoded UTF-8 without NUL.")
+		case len(value) > c.limits.MaxObjectNameLength:
+			return s3err.Argument(name, raw, "The parameter cannot be longer than %d bytes.", c.limits.MaxObjectNameLength)
+		}
 	}
 	for _, name := range [...]string{"If-Match", "If-None-Match", copySource + "-If-Match", copySource + "-If-None-Match"} {
 		const nameBytes = 64 // of the header that carries the list to storage nodes
@@ -35,12 +47,27 @@ func (c *call) checkLengths() error {
 	return nil
 }
 
+// checkKey validates a key from the path, a form or a document.
+func (c *call) checkKey(key string) error {
+	switch {
+	case len(key) > c.limits.MaxObjectNameLength:
+		return keyTooLong(key, c.limits.MaxObjectNameLength)
+	case !validName(key):
+		return s3err.Argument("key", swift.QuotePath(key), "The key must be UTF-8 without NUL.")
+	}
+	return nil
+}
+
+func keyTooLong(key string, limit int) *s3err.Error {
+	return s3err.KeyTooLong.New("Size", strconv.Itoa(len(key)), "MaxSizeAllowed", strconv.Itoa(limit))
+}
+
 // continuationMarker decodes the continuation token of a listing: the last name of the previous page.
 func (h *listingHandler) continuationMarker() (string, error) {
 	token := h.call.query.Get("continuation-token")
 	raw, err := base64.StdEncoding.DecodeString(token)
 	marker := string(raw)
-	if err != nil || !utf8.ValidString(marker) || strings.Contains(marker, "\x00") || len(marker) > h.call.limits.MaxObjectNameLength {
+	if err != nil || !validName(marker) || len(marker) > h.call.limits.MaxObjectNameLength {
 		return "", s3err.Argument("continuation-token", swift.Quote(token, ""), "The continuation token provided is incorrect")
 	}
 	return marker, nil

@@ -37,3 +37,47 @@ func TestBadParametersAreClientErrors(t *testing.T) {
 	w.fails("InvalidArgument", "PUT", "/bucket/o", "", copySource, "/bucket/"+long)
 	w.fails("InvalidArgument", "GET", "/bucket/o", "", "If-Match", strings.Repeat("a-N,", 2000))
 }
+
+func TestMalformedNames(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket/o", "kept")
+	for _, bad := range []string{"%zz", "a%", "%ff", "%00"} {
+		for _, name := range nameParams {
+			w.fails("InvalidArgument", "GET", "/bucket?"+name+"="+bad, "")
+		}
+		w.fails("InvalidArgument", "PUT", "/bucket/o", "", copySource, "bucket/"+bad)
+	}
+	w.fails("InvalidURI", "PUT", "/bucket/a%00b", "")
+	for _, source := range []string{"", "bucket/p?versionId=", "bucket/p?versionId=x", "bucket/p?versionId=1&versionId=2"} {
+		w.fails("InvalidArgument", "PUT", "/bucket/o", "", copySource, source)
+	}
+	for _, tags := range []string{"a=%zz", "a=%ff"} {
+		w.fails("InvalidArgument", "PUT", "/bucket/o", "", tagHeader, tags)
+	}
+	if got := w.ok("GET", "/bucket/o", "").Body; got != "kept" {
+		t.Errorf("a refused request has changed the object to %q", got)
+	}
+}
+
+// A request must not run another operation than the one that the client has asked for.
+func TestUnsupportedRequestsChangeNothing(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket/o", "kept")
+	for _, name := range []string{
+		"Content-Range", "X-Amz-Object-Lock-Event-Hold", "X-Amz-Object-Lock-Event-Hold-Duration-Days",
+		"X-Amz-Server-Side-Encryption-Customer-Key-Md5", "X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key",
+	} {
+		if got := w.s3("PUT", "/bucket/o", "new", name, "1"); got.Status != 501 || !strings.Contains(got.Body, "<Header>"+strings.ToLower(name)+"<") {
+			t.Errorf("%s: %d %s", name, got.Status, got.Body)
+		}
+	}
+	w.fails("NotImplemented", "GET", "/bucket?nextYearsFeature", "")
+	w.fails("NotImplemented", "GET", "/bucket?metadataJournalTable", "")
+	w.fails("NotImplemented", "POST", "/bucket/o?nextYearsFeature", "")
+	w.fails("NotImplemented", "PUT", "/bucket/o?encryption", "")
+	w.fails("InvalidArgument", "DELETE", "/bucket/o?partNumber=1", "")
+	w.ok("GET", "/bucket?prefix=&delimiter=&list-type=2&continuation-token=&1500000000", "")
+	if got := w.ok("GET", "/bucket/o?download", "").Body; got != "kept" {
+		t.Errorf("the object is now %q", got)
+	}
+}

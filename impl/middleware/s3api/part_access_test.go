@@ -3,6 +3,7 @@ package s3api
 import (
 	"crypto/md5"
 	"encoding/base64"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -136,7 +137,7 @@ func TestPolicyCoversTheParts(t *testing.T) {
 		w.putPolicy(rule("Allow", "*"), `{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bucket/secret/*"}`)
 		w.wantStatus(403, "guest", "GET", "/bucket/secret", "")
 		for _, user := range []string{"tester", "guest"} {
-			for _, from := range []string{part, strings.Replace(part, "+", "%2B", 1)} {
+			for _, from := range []string{url.QueryEscape(part), strings.Replace(part, "+", "%2B", 1)} {
 				w.wantStatus(403, user, "PUT", "/bucket/secret", "", copySource, from)
 			}
 		}

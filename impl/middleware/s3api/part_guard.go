@@ -186,20 +186,19 @@ func (g *partGuard) dropExpiryIfVersioned(r *web.Request) error {
 }
 
 func (g *partGuard) copyPart(r *web.Request) (*web.Response, error) {
-	o, err := g.copier.openSource(g.call.header.Get(copyRange))
+	byteRange := g.call.header.Get(copyRange)
+	last, ok := lastByte(byteRange)
+	if !ok {
+		return nil, s3err.Argument("x-amz-copy-source-range", byteRange, "The x-amz-copy-source-range value must be of the form "+
+			"bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy")
+	}
+	o, err := g.copier.openSource(byteRange)
 	if err != nil {
 		return nil, err
 	}
 	defer o.close()
-	if v := g.call.header.Get(copyRange); v != "" {
-		ranges, verdict := web.ParseRange(v, o.size)
-		switch {
-		case verdict == web.RangeIgnored, verdict == web.RangePartial && len(ranges) != 1:
-			return nil, s3err.Argument("x-amz-source-range", v, "The x-amz-copy-source-range value must be of the form "+
-				"bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy")
-		case verdict == web.RangeUnsatisfiable, endsBeyond(v, o.size):
-			return nil, s3err.Argument("x-amz-source-range", v, "Range specified is not valid for source object of size: %d", o.size)
-		}
+	if last >= o.size && byteRange != "" {
+		return nil, s3err.Argument("x-amz-copy-source-range", byteRange, "Range specified is not valid for source object of size: %d", o.size)
 	}
 	// A part is plain data, whatever its source was, and does not expire with it.
 	r.Header.Set("X-Fresh-Metadata", "true")
@@ -229,9 +228,11 @@ func (g *partGuard) copyPart(r *web.Request) (*web.Response, error) {
 	return g.call.copyResponse(resp, "CopyPartResult", partChecksumElements(algorithm, value))
 }
 
-// endsBeyond reports whether a valid range ends beyond the end of the object.
-func endsBeyond(text string, size int64) bool {
-	_, last, _ := strings.Cut(text, "-")
-	n, err := strconv.ParseInt(strings.TrimSpace(last), 10, 64)
-	return err == nil && n >= size && !strings.Contains(text, "=-")
+// lastByte returns the end of a source range. ok is false unless it is "bytes=first-last" or empty.
+func lastByte(byteRange string) (last int64, ok bool) {
+	spec, inBytes := strings.CutPrefix(byteRange, "bytes=")
+	from, to, _ := strings.Cut(spec, "-")
+	first, firstErr := strconv.ParseUint(from, 10, 63)
+	end, endErr := strconv.ParseUint(to, 10, 63)
+	return int64(end), byteRange == "" || inBytes && cmp.Or(firstErr, endErr) == nil && first <= end
 }

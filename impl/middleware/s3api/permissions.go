@@ -64,11 +64,11 @@ func (a *authorizer) requireBucketOwner(bucket string) error {
 }
 
 // checkSourceGrants returns an error if the grants do not let the client read a copy source.
-func (a *authorizer) checkSourceGrants(o *sourceObject) error {
+func (a *authorizer) checkSourceGrants(o resourceRef) error {
 	if !a.call.s3ACL || a.sourceAllowed {
 		return nil
 	}
-	return a.requirePermission(o.bucket, o.key, o.query, permRead)
+	return a.requirePermission(o.bucket, o.key, o.versionQuery(), permRead)
 }
 
 // requireBucketAdmin restricts the policy and the public access block to the account owner,

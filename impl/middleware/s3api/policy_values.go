@@ -16,7 +16,6 @@ import (
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/tags"
-	"apus/impl/swift"
 )
 
 // conditionContext resolves policy condition keys for one action on one resource.
@@ -86,8 +85,7 @@ func (q *conditionContext) lookUp(key string) ([]string, error) {
 	case "s3:if-match", "s3:if-none-match":
 		return q.preconditionValue(strings.TrimPrefix(key, "s3:")), nil
 	case "s3:x-amz-copy-source":
-		path, _, _ := strings.Cut(q.call.header.Get(copySource), "?")
-		return nonEmpty(strings.TrimPrefix(swift.Unquote(path), "/")), nil
+		return nonEmpty(strings.TrimPrefix(q.call.source.bucket+"/"+q.call.source.key, "/")), nil
 	}
 	if name, ok := strings.CutPrefix(key, "s3:object-lock-"); ok {
 		return q.lockValue(name)

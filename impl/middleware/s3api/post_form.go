@@ -124,7 +124,7 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 	if err := h.setHeader(f); err != nil {
 		return nil, err
 	}
-	if err := c.checkLengths(); err != nil {
+	if err := c.checkNames(); err != nil {
 		return nil, err
 	}
 	if text, ok := f.Fields["tagging"]; ok {

@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"apus/impl/web"
@@ -32,24 +33,36 @@ func preconditions(client http.Header, prefix string) http.Header {
 	return h
 }
 
-// evaluatePreconditions returns 200, 304 or 412 for the object with these headers.
-func (c *call) evaluatePreconditions(prefix string, object http.Header) int {
+// evaluatePreconditions returns 200, 304 or 412 for the object with these headers, and the condition that
+// does not hold.
+func (c *call) evaluatePreconditions(prefix string, object http.Header) (status int, condition string) {
 	h := preconditions(c.header, prefix)
 	c.dates.toSwift(h)
 	etag := clientEtag(object)
 	etags := []string{etag, strings.TrimSuffix(etag, "-N")}
 	modified, known := web.ParseDate(object.Get("Last-Modified"))
 	if list := h.Get("If-Match"); list != "" && !web.MatchesAny(list, etags) {
-		return http.StatusPreconditionFailed
+		return http.StatusPreconditionFailed, "If-Match"
 	}
 	if t, ok := web.ParseDate(h.Get("If-Unmodified-Since")); ok && known && modified.After(t) {
-		return http.StatusPreconditionFailed
+		return http.StatusPreconditionFailed, "If-Unmodified-Since"
 	}
 	if web.MatchesAny(h.Get("If-None-Match"), etags) {
-		return http.StatusNotModified
+		return http.StatusNotModified, "If-None-Match"
 	}
 	if t, ok := web.ParseDate(h.Get("If-Modified-Since")); ok && known && !modified.After(t) {
-		return http.StatusNotModified
+		return http.StatusNotModified, "If-Modified-Since"
 	}
-	return http.StatusOK
+	return http.StatusOK, ""
+}
+
+// failedCondition names the client's condition after Swift has reported that one does not hold: the first
+// that can fail the request.
+func (c *call) failedCondition() string {
+	names := []string{"If-Match", "If-None-Match", strings.ToLower(ifSize), strings.ToLower(ifModified)}
+	sent := c.header
+	if isRead(c.client.Method) {
+		names, sent = []string{"If-Match", "If-Unmodified-Since"}, preconditions(c.header, "")
+	}
+	return names[max(0, slices.IndexFunc(names, func(name string) bool { return sent.Get(name) != "" }))]
 }

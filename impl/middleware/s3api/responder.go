@@ -39,7 +39,7 @@ func (rs *responder) errorResponse(err error) *web.Response {
 		c.client.Meta.Log.Error("an S3 request failed", "method", c.client.Method, "path", c.client.Path, "err", err)
 		f = s3err.InternalError.New()
 	}
-	f = rs.versions.annotateDeleteMarker(f)
+	f = rs.versions.explainMissing(f)
 	if f.Code == s3err.SlowDown && c.slowDownIs429 {
 		f.Status = http.StatusTooManyRequests
 	}

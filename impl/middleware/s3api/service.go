@@ -3,7 +3,9 @@ package s3api
 import (
 	"encoding/base64"
 	"encoding/xml"
+	"errors"
 	"slices"
+	"strconv"
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/web"
@@ -35,13 +37,13 @@ const defaultCreationDate = "2009-02-03T16:45:09.000Z"
 // maxBuckets is the largest page of ListBuckets.
 const maxBuckets = 10000
 
+// errPageFull stops a walk over a listing.
+var errPageFull = errors.New("enough")
+
 // listBuckets lists the containers whose names are valid bucket names.
 func (h *listingHandler) listBuckets() (*web.Response, error) {
 	c := h.call
-	prefix, given, err := c.param("prefix")
-	if err != nil {
-		return nil, err
-	}
+	prefix, given := c.query.Get("prefix"), c.query.Has("prefix")
 	limit, err := c.intParam("max-buckets", maxBuckets, maxBuckets)
 	if err != nil {
 		return nil, err
@@ -52,7 +54,9 @@ func (h *listingHandler) listBuckets() (*web.Response, error) {
 	}
 	doc := listAllMyBuckets{Owner: c.requester().xmlUser(), Prefix: optionalElement(prefix, given)}
 	region, matches := h.listedRegion()
-	err = c.eachRow("", map[string]string{"prefix": prefix, "marker": marker}, func(row listingRow) error {
+	const otherRows = 100 // such as parts containers
+	page := strconv.Itoa(min(2*int(limit)+otherRows, c.limits.AccountListingLimit))
+	err = c.eachRow("", map[string]string{"prefix": prefix, "marker": marker, "limit": page}, func(row listingRow) error {
 		if !matches { // the listing has only authorized the request
 			return errPageFull
 		}

@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 
 	"apus/impl/client/info"
@@ -53,6 +54,9 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 		f := c.notFoundError(r, path)
 		if isDeleteMarker(resp.Header) {
 			f.Header = markerHeader(resp.Header.Get("X-Object-Version-Id"))
+			if v, ok := resp.Header["Last-Modified"]; ok {
+				f.Header["Last-Modified"] = v
+			}
 		}
 		return f
 	case http.StatusUnauthorized:
@@ -73,12 +77,12 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 	case http.StatusLengthRequired:
 		return s3err.MissingContentLength.New()
 	case http.StatusPreconditionFailed:
-		return s3err.PreconditionFailed.New()
+		return s3err.PreconditionFailed.New("Condition", c.failedCondition())
 	case http.StatusRequestEntityTooLarge:
 		if quota {
 			return s3err.EntityTooLarge.WithMessage("%s", text)
 		}
-		return s3err.EntityTooLarge.New()
+		return s3err.TooLarge(r.ContentLength, c.limits.MaxFileSize)
 	case http.StatusUnprocessableEntity:
 		return s3err.BadDigest.New("ExpectedDigest", web.BareETag(r.Header.Get("Etag")))
 	case http.StatusRequestedRangeNotSatisfiable:
@@ -86,7 +90,7 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 	case http.StatusRequestURITooLong, http.StatusRequestHeaderFieldsTooLarge:
 		return s3err.InvalidArgument.WithMessage("The parameters or headers of the request are too long.")
 	case http.StatusBadRequest:
-		return c.badRequestError(string(text))
+		return c.badRequestError(r, string(text))
 	}
 	return c.translateOtherError(r, path, resp)
 }
@@ -99,11 +103,11 @@ func (c *call) translateOtherError(r *web.Request, path swift.Path, resp *web.Re
 	case path.IsContainer() && r.Method == http.MethodPut && resp.Status == http.StatusAccepted:
 		return c.bucketExistsError(path.Container)
 	case path.IsContainer() && r.Method == http.MethodDelete && resp.Status == http.StatusConflict:
-		return s3err.BucketNotEmpty.New()
+		return s3err.BucketNotEmpty.New("BucketName", path.Container)
 	case path.IsContainer() && resp.Status == http.StatusConflict:
 		return s3err.InvalidBucketState.New()
 	case resp.Status == http.StatusConflict && resp.Header.Get(swift.BackendCondition) == "conflict":
-		return s3err.ConditionalRequestConflict.New()
+		return s3err.ConditionalRequestConflict.New("Condition", c.failedCondition(), "Key", path.Object)
 	case resp.Status == http.StatusConflict && c.client.Method == http.MethodGet:
 		return s3err.BrokenUpload.New()
 	case resp.Status == http.StatusConflict:
@@ -141,7 +145,7 @@ func (c *call) proofError() *s3err.Error {
 // notFoundError determines whether the bucket or the key is missing, and returns the matching
 // error.
 func (c *call) notFoundError(r *web.Request, path swift.Path) *s3err.Error {
-	noBucket := s3err.NoSuchBucket.New("BucketName", path.Container)
+	noBucket := s3err.NoSuchBucket.New("BucketName", bucketOf(path.Container))
 	switch {
 	case path.IsAccount():
 		return c.unauthenticatedError()
@@ -177,12 +181,20 @@ func (c *call) rangeError(resp *web.Response) error {
 	if _, err := c.partNumber(resp.Header.Get("X-Parts-Count"), true); err != nil {
 		return err
 	}
-	return s3err.InvalidRange.New()
+	return invalidRange(c.header.Get("Range"), objectSize(resp))
+}
+
+func invalidRange(requested string, size int64) error {
+	return s3err.InvalidRange.New("RangeRequested", requested, "ActualObjectSize", strconv.FormatInt(size, 10))
 }
 
 // badRequestError translates the text of a 400 response, naming the offending header if it
 // can.
-func (c *call) badRequestError(text string) error {
+func (c *call) badRequestError(r *web.Request, text string) error {
+	if err := c.limits.CheckMetadata("object", r.Header); err != nil && err.Error() == text && strings.Contains(strings.ToLower(text), "meta") {
+		return s3err.MetadataTooLarge.New("Size", strconv.Itoa(metadataSize(r.Header)), "MaxSizeAllowed", strconv.Itoa(c.limits.MaxMetaOverallSize)).
+			WithMessage("Your metadata headers exceed the maximum allowed metadata size. %s", text)
+	}
 	for _, name := range [...]string{"X-Delete-At", "X-Delete-After"} {
 		if strings.Contains(text, name) {
 			return s3err.Argument(name, c.header.Get(name), "%s", text)
@@ -192,4 +204,14 @@ func (c *call) badRequestError(text string) error {
 		return s3err.InvalidRequest.New()
 	}
 	return s3err.InvalidRequest.WithMessage("%s", text)
+}
+
+// metadataSize returns the size of the names and values of an object's user metadata.
+func metadataSize(h http.Header) (size int) {
+	for name := range h {
+		if key, ok := strings.CutPrefix(name, objectMeta); ok {
+			size += len(key) + len(h.Get(name))
+		}
+	}
+	return size
 }

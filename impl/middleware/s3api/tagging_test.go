@@ -62,7 +62,7 @@ func TestTagging(t *testing.T) {
 	w.ok("DELETE", "/bucket/o?tagging", "")
 	w.wantTags("/bucket/o", "")
 	w.fails("NoSuchKey", "PUT", "/bucket/none?tagging", tagDocument())
-	w.fails("InvalidTag", "PUT", "/bucket/p", "x", "X-Amz-Tagging", "a=1&a=2")
+	w.fails("InvalidArgument", "PUT", "/bucket/p", "x", "X-Amz-Tagging", "a=1&a=2")
 	if _, exists := w.Object("bucket/p"); exists {
 		t.Error("an object with wrong tags was stored")
 	}
@@ -84,7 +84,7 @@ func TestTaggingVersions(t *testing.T) {
 	w.wantTags("/bucket/o?versionId="+one, "v=one")
 	w.ok("PUT", "/bucket/old?tagging&versionId=null", tagDocument("v", "null"))
 	w.wantTags("/bucket/old", "v=null")
-	w.fails("NoSuchKey", "PUT", "/bucket/o?tagging&versionId=1.0", tagDocument())
+	w.fails("NoSuchVersion", "PUT", "/bucket/o?tagging&versionId=1.0", tagDocument())
 	w.fails("InvalidArgument", "PUT", "/bucket/o?tagging&versionId=x", tagDocument())
 }
 

@@ -2,9 +2,9 @@ package s3api
 
 import (
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/web"
@@ -28,7 +28,7 @@ func (s *settings) hostBucket(host string) string {
 
 // target splits the path of a request into bucket and key. Both may be empty.
 func (s *settings) target(req *web.Request, bucketInHost string) (bucket, key string, err error) {
-	if !utf8.ValidString(req.Path) {
+	if _, err := url.PathUnescape(req.RawPath); err != nil || !validName(req.Path) {
 		return "", "", s3err.InvalidURI.New("URI", req.RawPath)
 	}
 	path := strings.TrimPrefix(req.Path, "/")

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/queue/multipart"
 )
 
 func TestValidBucket(t *testing.T) {
@@ -48,7 +49,7 @@ func TestSplitUpload(t *testing.T) {
 	for name, want := range map[string][3]string{
 		"a/id": {"a", "id", "true"}, "a/b/id": {"a/b", "id", "true"}, "a/id/1": {"", "", "false"}, "a": {"", "", "false"}, "a/12x": {"a", "12x", "true"},
 	} {
-		key, id, ok := splitUpload(name)
+		key, id, ok := multipart.SplitMarker(name)
 		if got := [3]string{key, id, map[bool]string{true: "true", false: "false"}[ok]}; got != want {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}

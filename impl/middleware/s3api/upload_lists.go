@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/xml"
 	"errors"
-	"iter"
 	"math"
 	"net/url"
 	"slices"
@@ -111,7 +110,7 @@ func (h *multipartHandler) listParts() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	parts, err := h.uploads.parts(u, marker)
+	parts, err := h.uploads.parts(u, marker, int(limit)+1)
 	if err != nil {
 		return nil, err
 	}
@@ -131,15 +130,15 @@ func (h *multipartHandler) listParts() (*web.Response, error) {
 	return xmlResponse(doc)
 }
 
-// parts returns the newest attempt at each part with a number above marker.
-func (m *uploadManager) parts(u *upload, marker int64) (out []partRow, err error) {
+// parts returns the newest attempt at each part with a number above marker, for at least the first n.
+func (m *uploadManager) parts(u *upload, marker int64, n int) (out []partRow, err error) {
 	c := m.call
 	if !u.hasMarker && u.record.Stored() { // the object may have been deleted since
 		if live, err := c.uploadStore().Live(c.ctx, u.record); !live {
 			return nil, cmp.Or(err, u.noSuchUpload())
 		}
 	}
-	parts, _, err := m.clientStore().Parts(c.ctx, u.Upload)
+	parts, err := m.lister().PartsAfter(c.ctx, u.Upload, marker, n)
 	for _, p := range newestFirst(parts) {
 		if p.Number > marker {
 			marker = p.Number
@@ -160,15 +159,14 @@ func newestFirst(parts []multipart.Part) []multipart.Part {
 	return parts
 }
 
-// clientStore is like uploadStore with the client's rights, for listings that are returned to
-// the client.
-func (m *uploadManager) clientStore() *multipart.Store {
+// lister reads listings that are returned to the client, with the client's rights.
+func (m *uploadManager) lister() multipart.Lister {
 	store := m.call.uploadStore()
 	store.NewRequest = func(method string, p swift.Path) *web.Request { return m.call.request(method, p.Container, p.Object) }
-	return store
+	return multipart.Lister{Store: store, MaxPage: m.call.limits.ContainerListingLimit}
 }
 
-// translateListingError translates an error of clientStore.
+// translateListingError translates an error of lister.
 func (m *uploadManager) translateListingError(err error) error {
 	var failed *multipart.StatusError
 	if !errors.As(err, &failed) {
@@ -177,40 +175,14 @@ func (m *uploadManager) translateListingError(err error) error {
 	return m.call.translateError(m.call.request(failed.Method, failed.Path.Container, ""), failed.Path, web.Empty(failed.Status))
 }
 
-// eachUploadRow calls do for the rows of all parts containers of the bucket, in the order of their
-// names, until do returns an error.
-func (m *uploadManager) eachUploadRow(prefix, after string, do func(multipart.Row) error) error {
-	type cursor struct {
-		row  multipart.Row
-		next func() (multipart.Row, error, bool)
+// list returns a page of the open uploads in all parts containers of the bucket.
+func (m *uploadManager) list(q multipart.UploadQuery) ([]multipart.Entry, error) {
+	var containers []swift.Path
+	for _, name := range m.partContainers() {
+		containers = append(containers, swift.Path{Account: m.call.account(), Container: name})
 	}
-	var open []cursor
-	advance := func(next func() (multipart.Row, error, bool)) error {
-		row, err, ok := next()
-		if ok && err == nil {
-			open = append(open, cursor{row, next})
-			slices.SortFunc(open, func(a, b cursor) int { return cmp.Compare(a.row.Name, b.row.Name) })
-		}
-		return m.translateListingError(err)
-	}
-	for _, container := range m.partContainers() {
-		next, stop := iter.Pull2(m.clientStore().ListAfter(m.call.ctx, swift.Path{Account: m.call.account(), Container: container}, prefix, after))
-		defer stop()
-		if err := advance(next); err != nil {
-			return err
-		}
-	}
-	for len(open) > 0 {
-		first := open[0]
-		open = open[1:]
-		if err := do(first.row); err != nil {
-			return err
-		}
-		if err := advance(first.next); err != nil {
-			return err
-		}
-	}
-	return nil
+	entries, err := m.lister().Uploads(m.call.ctx, containers, q)
+	return entries, m.translateListingError(err)
 }
 
 type listUploadsResult struct {
@@ -241,9 +213,6 @@ type uploadRow struct {
 
 const maxUploads = 1000
 
-// errPageFull stops a walk over a listing.
-var errPageFull = errors.New("enough")
-
 // listMultipartUploads lists the uploads in progress.
 func (h *multipartHandler) listMultipartUploads() (*web.Response, error) {
 	c := h.call
@@ -254,12 +223,7 @@ func (h *multipartHandler) listMultipartUploads() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	var keyMarker, idMarker, prefix, delimiter string
-	for name, to := range map[string]*string{"key-marker": &keyMarker, "upload-id-marker": &idMarker, "prefix": &prefix, "delimiter": &delimiter} {
-		if *to, _, err = c.param(name); err != nil {
-			return nil, err
-		}
-	}
+	keyMarker, idMarker, prefix, delimiter := c.query.Get("key-marker"), c.query.Get("upload-id-marker"), c.query.Get("prefix"), c.query.Get("delimiter")
 	limit, err := c.intParam("max-uploads", maxUploads, maxUploads)
 	if err != nil {
 		return nil, err
@@ -271,44 +235,22 @@ func (h *multipartHandler) listMultipartUploads() (*web.Response, error) {
 		Bucket: c.bucket, KeyMarker: quote(keyMarker, urlEncode), UploadIDMarker: idMarker, Delimiter: quote(delimiter, urlEncode),
 		Prefix: quote(prefix, urlEncode), MaxUploads: limit, EncodingType: c.query.Get("encoding-type"),
 	}
-	after := ""
-	switch {
-	case keyMarker != "" && idMarker != "":
-		after = keyMarker + "/" + idMarker
-	case keyMarker != "":
-		after = keyMarker + "/~" // sorts after all IDs
-	}
-	seen := map[string]bool{}
-	last := multipart.Row{}
-	err = h.uploads.eachUploadRow(prefix, after, func(row multipart.Row) error {
-		key, id, ok := splitUpload(row.Name)
-		if !ok || !strings.HasPrefix(key, prefix) { // the prefix may have matched the "/ID" after the key
-			return nil
-		}
-		common := ""
-		if i := strings.Index(key[len(prefix):], delimiter); delimiter != "" && i >= 0 {
-			common = key[:len(prefix)+i+len(delimiter)]
-		}
-		if !seen[common] && int64(len(doc.Uploads)+len(doc.CommonPrefixes)) >= limit {
-			doc.IsTruncated = limit > 0
-			return errPageFull
-		}
-		if last = row; common != "" {
-			if !seen[common] {
-				seen[common] = true
-				doc.CommonPrefixes = append(doc.CommonPrefixes, commonPrefix{quote(common, urlEncode)})
-			}
-			return nil
-		}
-		doc.Uploads = append(doc.Uploads, h.listedUpload(quote(key, urlEncode), id, row))
-		return nil
-	})
-	if err != nil && err != errPageFull {
+	entries, err := h.uploads.list(multipart.UploadQuery{Prefix: prefix, Delimiter: delimiter, KeyMarker: keyMarker, IDMarker: idMarker, Limit: int(limit) + 1})
+	if err != nil {
 		return nil, err
 	}
+	doc.IsTruncated = limit > 0 && len(entries) > int(limit)
+	entries = entries[:min(len(entries), int(limit))]
+	for _, e := range entries {
+		if key := quote(e.Key, urlEncode); e.ID == "" {
+			doc.CommonPrefixes = append(doc.CommonPrefixes, commonPrefix{key})
+		} else {
+			doc.Uploads = append(doc.Uploads, h.listedUpload(key, e.ID, e.Row))
+		}
+	}
 	if doc.IsTruncated || len(doc.Uploads) > 1 { // where the next page would begin
-		key, id, _ := splitUpload(last.Name)
-		doc.NextKeyMarker, doc.NextUploadIDMarker = quote(key, urlEncode), id
+		last := entries[len(entries)-1]
+		doc.NextKeyMarker, doc.NextUploadIDMarker = quote(last.Key, urlEncode), last.ID
 	}
 	return xmlResponse(doc)
 }

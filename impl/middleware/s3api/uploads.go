@@ -1,13 +1,9 @@
 package s3api
 
 import (
-	"encoding/base64"
 	"encoding/xml"
 	"net/http"
 	"strconv"
-	"strings"
-
-	"github.com/google/uuid"
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
@@ -49,14 +45,14 @@ type multipartHandler struct {
 // the future object.
 func (h *multipartHandler) createMultipartUpload() (*web.Response, error) {
 	c := h.call
-	id := base64.URLEncoding.EncodeToString([]byte(uuid.NewString()))
+	id := multipart.NewID(c.clock.Now())
 	suffix := "/" + id + "/" + strconv.FormatInt(c.maxParts, 10) // follows the key in part names
 	limit := c.limits.MaxObjectNameLength - len(suffix)
 	if h.uploads.namesPartsImmutably() {
 		limit -= multipart.NonceLength
 	}
 	if len(c.key) > limit {
-		return nil, s3err.KeyTooLong.New().WithMessage("Your key is too long: the limit for a multipart upload is %d bytes.", limit)
+		return nil, keyTooLong(c.key, limit).WithMessage("Your key is too long: the limit for a multipart upload is %d bytes.", limit)
 	}
 	bucket, err := c.container(c.bucket)
 	if err != nil {
@@ -143,16 +139,6 @@ func (h *multipartHandler) uploadPart() (*web.Response, error) {
 	}
 	guard := h.guardPart(u, part)
 	return guard.finish(guard.write())
-}
-
-// splitUpload splits the name of an upload marker into key and ID. ok is false for parts,
-// whose names end in a number.
-func splitUpload(name string) (key, id string, ok bool) {
-	i := strings.LastIndexByte(name, '/')
-	if i < 0 || strings.Trim(name[i+1:], "0123456789") == "" && name[i+1:] != "" {
-		return "", "", false
-	}
-	return name[:i], name[i+1:], true
 }
 
 // quote percent-encodes name if urlEncode is set.

@@ -11,6 +11,7 @@ import (
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -98,6 +99,16 @@ func (h *versioningHandler) addVersionID(query url.Values) error {
 	return c.checkVersionID(c.object())
 }
 
+// validVersionID reports whether id has the form of a version ID.
+func validVersionID(id string) bool {
+	_, err := swift.ParseTimestamp(id)
+	return err == nil || id == "null"
+}
+
+func (r resourceRef) noSuchVersion() *s3err.Error {
+	return s3err.NoSuchVersion.New("Key", r.key, "VersionId", r.version)
+}
+
 // checkVersionID returns an error if the object names a version that its bucket cannot have. Swift would respond with 400.
 func (c *call) checkVersionID(object resourceRef) error {
 	if object.version == "" || object.version == "null" {
@@ -106,12 +117,13 @@ func (c *call) checkVersionID(object resourceRef) error {
 	if !c.supportsVersioning() {
 		return s3err.NotImplemented.WithMessage("Object versioning is not enabled on this server.")
 	}
-	have, err := c.container(object.bucket)
-	if err != nil {
+	switch have, err := c.container(object.bucket); {
+	case err != nil:
 		return err
-	}
-	if have.VersionsContainer() == "" {
-		return s3err.NoSuchVersion.New("Key", object.key, "VersionId", object.version)
+	case !validVersionID(object.version):
+		return s3err.Argument("versionId", object.version, "Invalid version id specified")
+	case have.VersionsContainer() == "":
+		return object.noSuchVersion()
 	}
 	return nil
 }

@@ -122,10 +122,11 @@ func (w *world) deleteVersionInBatch(id string) string {
 func TestDeleteVersionInUnversionedBucket(t *testing.T) {
 	w := newWorld(t, "", "bucket")
 	w.ok("PUT", "/bucket/o", "plain")
-	for _, id := range []string{"1500000000.00000", "malformed"} {
-		require.Equal(t, id, w.ok("DELETE", "/bucket/o?versionId="+id, "").Header.Get("X-Amz-Version-Id"))
-		require.Contains(t, w.deleteVersionInBatch(id), "<Deleted><Key>o</Key><VersionId>"+id+"</VersionId></Deleted>")
-	}
+	const id = "1500000000.00000"
+	require.Equal(t, id, w.ok("DELETE", "/bucket/o?versionId="+id, "").Header.Get("X-Amz-Version-Id"))
+	require.Contains(t, w.deleteVersionInBatch(id), "<Deleted><Key>o</Key><VersionId>"+id+"</VersionId></Deleted>")
+	w.fails("InvalidArgument", "DELETE", "/bucket/o?versionId=malformed", "")
+	require.Contains(t, w.deleteVersionInBatch("malformed"), "<Code>NoSuchVersion</Code>")
 	require.Equal(t, "plain", w.ok("GET", "/bucket/o", "").Body)
 	w.fails("NoSuchBucket", "DELETE", "/missing/o?versionId=1500000000.00000", "")
 }

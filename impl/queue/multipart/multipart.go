@@ -54,6 +54,7 @@
 package multipart
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
@@ -61,6 +62,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -145,6 +147,18 @@ func Parse(p swift.Path) (u Upload, number int64, ok bool) {
 		}
 	}
 	return Upload{}, 0, false
+}
+
+// NewID returns the ID of an upload that begins at now. IDs sort by time, as the uploads to a key must in a listing.
+// The first 20 digits of the UUID are the time in base 6, written with the digits 4 to 9, whose order base64 keeps.
+func NewID(now time.Time) string {
+	id, ticks := []byte(uuid.NewString()), swift.TimestampOf(now).Ticks()
+	for i := bytes.LastIndexByte(id, '-'); i >= 0; i-- {
+		if id[i] != '-' {
+			id[i], ticks = '4'+byte(ticks%6), ticks/6
+		}
+	}
+	return base64.URLEncoding.EncodeToString(id)
 }
 
 // IsUploadID reports whether id has the form that Swift and apus generate, a UUID in base64url. The

@@ -1,7 +1,11 @@
 package multipart
 
 import (
+	"math/rand/v2"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"apus/impl/swift"
 )
@@ -50,5 +54,16 @@ func TestUnreadableRows(t *testing.T) {
 		if r := (Row{Hash: hash}); r.MayBeManifest() != want || r.mayHaveETag("etag") != want {
 			t.Errorf("%q: want %v", hash, want)
 		}
+	}
+}
+
+func TestUploadIDsSortByTime(t *testing.T) {
+	rnd, at, last := rand.New(rand.NewPCG(1, 0)), time.Unix(1_500_000_000, 0), ""
+	for range 2000 {
+		at = at.Add(10 * time.Microsecond << rnd.IntN(36))
+		id := NewID(at)
+		require.True(t, IsUploadID(id), id)
+		require.Greater(t, id, last)
+		last = id
 	}
 }

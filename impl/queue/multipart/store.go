@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/db/merge"
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
 	"apus/impl/policy"
@@ -216,6 +218,7 @@ func Timestamp(h http.Header) swift.Timestamp {
 // Row is an entry of a listing or a manifest.
 type Row struct {
 	Name         string `json:"name"`
+	Subdir       string `json:"subdir"`
 	Hash         string `json:"hash"`
 	Bytes        int64  `json:"bytes"`
 	ContentType  string `json:"content_type"`
@@ -241,17 +244,10 @@ func (r Row) ETag() string {
 // List iterates over the names with a prefix in a container or account, and stops after an
 // error. A missing container is empty.
 func (s *Store) List(ctx context.Context, p swift.Path, prefix string) iter.Seq2[Row, error] {
-	return s.ListAfter(ctx, p, prefix, "")
-}
-
-// ListAfter is List for the names after a marker.
-func (s *Store) ListAfter(ctx context.Context, p swift.Path, prefix, after string) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
-		for marker := after; ; {
-			r := s.request(http.MethodGet, p)
-			r.SetQuery(url.Values{"format": {"json"}, "prefix": {prefix}, "marker": {marker}})
-			var rows []Row
-			if _, err := decode(s.Proxy.Serve(ctx, r), p, &rows); err != nil {
+		for marker := ""; ; {
+			rows, err := s.page(ctx, p, url.Values{"prefix": {prefix}, "marker": {marker}}, merge.Filter{})
+			if err != nil {
 				yield(Row{}, err)
 				return
 			}
@@ -268,6 +264,16 @@ func (s *Store) ListAfter(ctx context.Context, p swift.Path, prefix, after strin
 	}
 }
 
+// page returns one page of a listing.
+func (s *Store) page(ctx context.Context, p swift.Path, q url.Values, filter merge.Filter) (rows []Row, err error) {
+	r := s.request(http.MethodGet, p)
+	q.Set("format", "json")
+	r.SetQuery(maps.Clone(q))
+	filter.SetHeader(r.Header)
+	_, err = decode(s.Proxy.Serve(ctx, r), p, &rows)
+	return rows, err
+}
+
 // EnsureListed sends the row of an object to a majority of its container's replicas. put is the
 // request that has stored the object, with an X-Timestamp, and stored the header of its response.
 // Object servers acknowledge a write even if its row has reached one replica or none, and a
@@ -280,7 +286,7 @@ func (s *Store) EnsureListed(ctx context.Context, put *web.Request, stored http.
 	text, err := json.Marshal([]map[string]any{{
 		"name": p.Object, "created_at": put.Header.Get("X-Timestamp"), "size": size, "deleted": 0,
 		"etag":                 etag,
-		"content_type":         cmp.Or(put.Header.Get("Content-Type"), "application/octet-stream"),
+		"content_type":         cmp.Or(swift.WithoutReservedParameters(put.Header.Get("Content-Type")), "application/octet-stream"),
 		"storage_policy_index": policyIndex,
 	}})
 	if err != nil {

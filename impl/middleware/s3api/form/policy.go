@@ -187,9 +187,9 @@ func (s *sizeChecker) Read(b []byte) (int, error) {
 	s.got += int64(n)
 	switch {
 	case s.policy.MaxSize >= 0 && s.got > s.policy.MaxSize:
-		s.err = s3err.EntityTooLarge.New()
+		s.err = s3err.TooLarge(s.got, s.policy.MaxSize)
 	case err == io.EOF && s.got < s.policy.MinSize:
-		s.err = s3err.EntityTooSmall.New()
+		s.err = s3err.TooSmall(s.got, s.policy.MinSize)
 	}
 	if s.err != nil {
 		return 0, s.err

@@ -228,7 +228,7 @@ func parseGrantee(text string) (string, error) {
 	case kind == "uri":
 		return groupByURI(value)
 	case kind == "emailaddress":
-		return "", s3err.UnresolvableGrantByEmail.New() // accounts have no email addresses
+		return "", s3err.UnresolvableGrantByEmail.New("EmailAddress", value) // accounts have no email addresses
 	}
 	return "", s3err.Argument(kind, value, "Argument format not recognized")
 }
@@ -286,7 +286,7 @@ func parseGrant(e *document.Element) (g Grant, err error) {
 	case "Group":
 		g.Grantee, err = groupByURI(grantee.TrimmedValue("URI"))
 	case "AmazonCustomerByEmail":
-		return g, s3err.UnresolvableGrantByEmail.New() // accounts have no email addresses
+		return g, s3err.UnresolvableGrantByEmail.New("EmailAddress", grantee.TrimmedValue("EmailAddress")) // accounts have no email addresses
 	}
 	if err == nil && g.Grantee == "" {
 		err = s3err.MalformedACL.New()

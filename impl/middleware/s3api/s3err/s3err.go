@@ -42,6 +42,11 @@ func (c Code) New(fields ...string) *Error {
 		panic("s3err: unknown code: " + string(c))
 	}
 	e := &Error{Code: info.wireCode(c), Status: info.status, Message: info.text}
+	return e.With(fields...)
+}
+
+// With adds fields, which are pairs of name and value, and returns e.
+func (e *Error) With(fields ...string) *Error {
 	for i := 0; i+1 < len(fields); i += 2 {
 		e.Fields = append(e.Fields, Field{fields[i], fields[i+1]})
 	}
@@ -105,6 +110,9 @@ func (e *Error) Document(id string) []byte {
 	for _, f := range e.Fields {
 		writeElement(&b, f.Name, f.Value)
 	}
+	if id != "" {
+		writeElement(&b, "HostId", id) // the value of x-amz-id-2
+	}
 	b.WriteString("</Error>")
 	return b.Bytes()
 }
@@ -150,4 +158,18 @@ func (a codeInfo) wireCode(c Code) Code {
 // PartArgument returns the error for a part number outside the valid range.
 func PartArgument(value string, limit int64) *Error {
 	return Argument("partNumber", value, "Part number must be an integer between 1 and %s, inclusive", strconv.FormatInt(limit, 10))
+}
+
+// TooLarge returns the error for an upload above a limit. size is negative if it is unknown.
+func TooLarge(size, limit int64) *Error {
+	e := EntityTooLarge.New("ProposedSize", strconv.FormatInt(size, 10), "MaxSizeAllowed", strconv.FormatInt(limit, 10))
+	if size < 0 {
+		e.Fields = e.Fields[1:]
+	}
+	return e
+}
+
+// TooSmall returns the error for an upload or a part below a limit.
+func TooSmall(size, limit int64) *Error {
+	return EntityTooSmall.New("ProposedSize", strconv.FormatInt(size, 10), "MinSizeAllowed", strconv.FormatInt(limit, 10))
 }

@@ -3,6 +3,7 @@ package signature
 import (
 	"net/http"
 	"net/mail"
+	"strconv"
 	"time"
 
 	"apus/impl/middleware/s3api/s3err"
@@ -41,10 +42,19 @@ func (r *request) signedAtWithinSkew(layout string) (time.Time, *s3err.Error) {
 		return t, f
 	}
 	if seconds := t.Unix() - r.now.Unix(); max(seconds, -seconds) > int64(r.Skew/time.Second) {
-		return t, s3err.RequestTimeTooSkewed.New()
+		return t, s3err.RequestTimeTooSkewed.New("RequestTime", t.UTC().Format(layout), "ServerTime", errorTime(r.now),
+			"MaxAllowedSkewMilliseconds", strconv.FormatInt(r.Skew.Milliseconds(), 10))
 	}
 	return t, nil
 }
+
+// expired returns the error for a presigned URL that has expired at the given time.
+func (r *request) expired(at time.Time) *s3err.Error {
+	return s3err.AccessDenied.WithReason("expired").WithMessage("Request has expired").With("Expires", errorTime(at), "ServerTime", errorTime(r.now))
+}
+
+// errorTime formats a time for an error document.
+func errorTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // parseDate parses a date in layout, HTTP format or mail format, which has zones. It rejects
 // dates before 1970.

@@ -60,7 +60,7 @@ func (r *request) checkExpiryV2(expires string) *s3err.Error {
 	case err != nil || math.IsNaN(at) || at < 0:
 		return s3err.AccessDenied.WithReason("invalid_expires")
 	case float64(r.now.UnixNano())/float64(time.Second) > at:
-		return s3err.AccessDenied.WithReason("expired").WithMessage("Request has expired")
+		return r.expired(time.Unix(int64(at), 0))
 	case at >= 1<<31:
 		return s3err.AccessDenied.WithReason("invalid_expires").WithMessage("Invalid date (should be seconds since epoch): %s", expires)
 	}

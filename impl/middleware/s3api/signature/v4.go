@@ -85,8 +85,8 @@ func (r *request) checkExpiryV4() (time.Time, *s3err.Error) {
 		return time.Time{}, s3err.AuthorizationQueryParametersError.WithMessage("%s", wrong)
 	}
 	t, f := r.urlSignedAt()
-	if f == nil && r.now.After(t.Add(time.Duration(seconds)*time.Second)) {
-		f = s3err.AccessDenied.WithReason("expired").WithMessage("Request has expired")
+	if end := t.Add(time.Duration(seconds) * time.Second); f == nil && r.now.After(end) {
+		f = r.expired(end).With("X-Amz-Expires", strconv.FormatInt(seconds, 10))
 	}
 	if f == nil && t.After(r.now.Add(r.Skew)) {
 		f = s3err.AccessDenied.WithReason("invalid_date").WithMessage("Request is not yet valid")

@@ -5,10 +5,12 @@ package tags
 
 import (
 	"encoding/xml"
+	"net/url"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
@@ -61,9 +63,13 @@ func Read(elements []*document.Element, limit int) (List, error) {
 
 // FromHeader parses x-amz-tagging, which is a query string.
 func FromHeader(value string) (List, error) {
-	var list List
-	for _, p := range web.ParseQuery(value) {
-		list = append(list, Tag{p.Name, p.Value})
+	list, keys := Decode(value), map[string]bool{}
+	for _, t := range list {
+		keys[t.Key] = true
+	}
+	if text, err := url.QueryUnescape(value); err != nil || !utf8.ValidString(text) || len(keys) < len(list) {
+		return nil, s3err.Argument("x-amz-tagging", value,
+			"The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters without tag name duplicates.")
 	}
 	return list.validated(MaxPerObject)
 }

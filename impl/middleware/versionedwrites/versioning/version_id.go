@@ -73,6 +73,9 @@ func (o *objectRequest) readVersion(ctx context.Context, at swift.Timestamp, id 
 		notFound.Header.Set("Content-Type", archive.DeleteMarker)
 		notFound.Header.Set(versionHeader, resp.Header.Get(versionHeader))
 		notFound.Header.Set(StoredHeader, id)
+		if v, ok := resp.Header["Last-Modified"]; ok && o.s3() {
+			notFound.Header["Last-Modified"] = v
+		}
 		return notFound
 	}
 	if resp.OK() {
