@@ -40,7 +40,7 @@ RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
 .PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
-        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-consistency bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-tests probe interop openstack takeover monitoring \
+        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-consistency bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
 help:
@@ -265,6 +265,10 @@ s3-apps: build
 ## s3-minio-go: run the functional tests of minio-go against a fresh cluster
 s3-minio-go: build
 	GO='$(GO)' ci/s3clients/minio-go
+
+## s3-gocloud: run the driver tests of gocloud.dev for S3 against a fresh cluster
+s3-gocloud: build
+	GO='$(GO)' ci/s3clients/gocloud/run
 
 ## s3-tests: run Ceph's S3 tests from a checkout of ceph/s3-tests, for example
 ## make s3-tests S3TESTS=~/src/s3-tests; ARGS="-k copy" goes to pytest
