@@ -182,7 +182,7 @@ func (s *Server) listObjects(x *broker.ContainerTx, info *broker.ContainerInfo, 
 	if majorityRead(req) {
 		add = subdirs.record(add)
 	}
-	q.List.Filter = merge.ParseFilter(req.Header)
+	q.List.Filter = swift.ParseListingFilter(req.Header)
 	if err := x.EachServed(policy, q.List, add); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
-	"apus/impl/db/merge"
+	"apus/impl/swift"
 )
 
 // ListOptions selects the names to list, in byte order.
@@ -19,8 +19,8 @@ type ListOptions struct {
 	// Neither the directory itself nor deeper names are listed.
 	Path          *string
 	Reverse       bool
-	AllowReserved bool         // show names that start with a NUL
-	Filter        merge.Filter // of a container's objects
+	AllowReserved bool                // show names that start with a NUL
+	Filter        swift.ListingFilter // of a container's objects
 }
 
 // lister walks an index of names. With a delimiter it seeks past each group of names after

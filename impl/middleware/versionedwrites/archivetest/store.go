@@ -246,7 +246,7 @@ func (s *Store) list(req *web.Request, container string) *web.Response {
 		limit = min(limit, n)
 	}
 	var items []map[string]any
-	dirs := map[string]bool{}
+	dirs, parameter := map[string]bool{}, swift.ParseListingFilter(req.Header).Parameter
 	for path, o := range s.objects {
 		name, ok := strings.CutPrefix(path, container+"/")
 		if !ok || !strings.HasPrefix(name, prefix) {
@@ -270,9 +270,12 @@ func (s *Store) list(req *web.Request, container string) *web.Response {
 		if hash == "" {
 			hash = o.Header.Get("Etag")
 		}
+		kind := cmp.Or(o.Header.Get("X-Object-Sysmeta-Container-Update-Override-Content-Type"), o.Header.Get("Content-Type"))
+		if !strings.Contains(kind, parameter) && (o.Data != "" || !strings.Contains(hash, ";")) {
+			continue
+		}
 		items = append(items, map[string]any{
-			"name": name, "bytes": len(o.Data), "hash": hash,
-			"content_type":  cmp.Or(o.Header.Get("X-Object-Sysmeta-Container-Update-Override-Content-Type"), o.Header.Get("Content-Type")),
+			"name": name, "bytes": len(o.Data), "hash": hash, "content_type": kind,
 			"last_modified": o.Header.Get("X-Timestamp"),
 		})
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"apus/impl/client/info"
-	"apus/impl/db/merge"
 	"apus/impl/host"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/swift"
@@ -114,7 +113,7 @@ func (o *objectRequest) setVersionIDs(h http.Header, id string) {
 // listNulls returns the ids of the null versions in the versions container, newest first.
 func (o *objectRequest) listNulls(ctx context.Context) (ids []swift.Timestamp, errResp *web.Response) {
 	list := o.versionRows(o.limits.ContainerListingLimit)
-	merge.Filter{Parameter: nullParameter}.SetHeader(list.request.Header)
+	swift.ListingFilter{Parameter: nullParameter}.SetHeader(list.request.Header)
 	for ; list.peek(ctx) != nil; list.pop() {
 		row := list.peek(ctx)
 		if _, id, ok := splitVersionName(row.key()); ok && row.takeNull(id.Internal()) {

@@ -548,3 +548,26 @@ func TestFailedRestoreLeavesLongDeletedObject(t *testing.T) {
 		t.Errorf("the object is %q, want none", got)
 	}
 }
+
+func TestNullVersionCostsTheSameAtAnyNumberOfVersions(t *testing.T) {
+	rowsRead := func(versions int) (rows int) {
+		w := newS3Fixture(t)
+		w.play("off a on" + strings.Repeat(" b", versions) + " off")
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			resp := serve()
+			if req.Query().Has("prefix") {
+				text, _ := resp.ReadAll(1 << 20)
+				rows, resp.Body = rows+strings.Count(string(text), `"name"`), web.Slice(text)
+			}
+			return resp
+		}
+		w.s3("GET", "c/o?version-id=null", "")
+		for _, method := range []string{"PUT", "PUT", "DELETE", "PUT"} {
+			w.s3(method, "c/o", "")
+		}
+		return rows
+	}
+	if few, many := rowsRead(10), rowsRead(100); few != many {
+		t.Errorf("%d rows were read with 10 versions, and %d with 100", few, many)
+	}
+}
