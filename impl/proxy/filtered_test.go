@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -14,10 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/host/real"
-	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -147,32 +143,28 @@ func TestPagesOfPartsAndUploadsCostTheSameAtAnySize(t *testing.T) {
 	require.Equal(t, costs(100), costs(600))
 }
 
-func TestNullVersionCostsTheSameAtAnyNumberOfVersions(t *testing.T) {
+func TestListingIsFilteredByParameter(t *testing.T) {
 	a := start(t)
-	cost := &listingCost{next: a.proxy}
-	filter := versioning.New(&middleware.Env{Host: real.New("test", slog.New(slog.DiscardHandler)), Swift: swiftConf(t)})(cost)
-	send := func(status int, method, path string, header ...string) {
-		req := filtertest.Request(method, "/v1/AUTH_test"+path, append(header, "Content-Length", "0")...)
-		req.Meta.S3Versioning = true
-		got := filtertest.Do(filter, req)
-		require.Equal(t, status, got.Status, "%s %s: %s", method, path, got.Body)
+	rs := a.container(t, "/c")[:3]
+	for _, r := range rs {
+		r.write(t, "PUT", "/by-type", 2, "X-Content-Type", "a/b;p=1;swift_bytes=5")
+		r.write(t, "PUT", "/by-hash", 2, "X-Size", "0", "X-Etag", "encrypted; swift_meta=x")
+		r.write(t, "PUT", "/large", 2, "X-Etag", "e; slo_etag=x")
+		r.write(t, "PUT", "/empty", 2, "X-Size", "0")
 	}
-	costs := func(n int) [2]int {
-		bucket := fmt.Sprint("b", n)
-		a.container(t, "/"+bucket)
-		send(204, "POST", "/"+bucket, "X-Versions-Enabled", "false")
-		var names []string
-		for i := range n {
-			names = append(names, versioning.Stored(swift.Path{Object: "o"}, "", swift.NewTimestamp(int64(i+1), 0)).Object)
+	list := func() (names []string) {
+		req := filtertest.Request("GET", "/v1/AUTH_test/c?format=json", majority...)
+		swift.ListingFilter{Parameter: ";p="}.SetHeader(req.Header)
+		var rows []multipart.Row
+		require.NoError(t, json.Unmarshal([]byte(filtertest.Do(a.proxy, req).Body), &rows))
+		for _, row := range rows {
+			names = append(names, row.Name)
 		}
-		addRows(t, a.replicas(t, "/\x00versions\x00"+bucket)[:3], names)
-		return cost.of(func() {
-			send(201, "PUT", "/"+bucket+"/o")
-			send(204, "DELETE", "/"+bucket+"/o")
-			require.Contains(t, a.replicas(t, "/\x00versions\x00"+bucket)[0].send(t, "GET", "?format=json", "", swift.BackendAllowReservedNames, "true").body, "swift_null")
-			send(201, "PUT", "/"+bucket+"/o")
-			require.NotContains(t, a.replicas(t, "/\x00versions\x00"+bucket)[0].send(t, "GET", "?format=json", "", swift.BackendAllowReservedNames, "true").body, "swift_null")
-		})
+		return names
 	}
-	require.Equal(t, costs(100), costs(1000))
+	require.Equal(t, []string{"by-hash", "by-type"}, list())
+	rs[1].write(t, "DELETE", "/by-type", 3)
+	rs[2].write(t, "PUT", "/missed", 3, "X-Content-Type", "a/b;p=2")
+	require.Subset(t, list(), []string{"by-hash", "missed"})
+	require.NotContains(t, list(), "by-type")
 }

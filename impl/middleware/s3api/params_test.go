@@ -47,7 +47,7 @@ func TestMalformedNames(t *testing.T) {
 		}
 		w.fails("InvalidArgument", "PUT", "/bucket/o", "", copySource, "bucket/"+bad)
 	}
-	w.fails("InvalidURI", "PUT", "/bucket/a%00b", "")
+	w.fails("InvalidURI", "PUT", "/bucket/a\x00b", "")
 	for _, source := range []string{"", "bucket/p?versionId=", "bucket/p?versionId=x", "bucket/p?versionId=1&versionId=2"} {
 		w.fails("InvalidArgument", "PUT", "/bucket/o", "", copySource, source)
 	}

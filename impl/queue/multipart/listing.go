@@ -10,7 +10,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"apus/impl/db/merge"
 	"apus/impl/swift"
 )
 
@@ -38,7 +37,7 @@ func (l Lister) PartsAfter(ctx context.Context, u Upload, marker int64, n int) (
 			return parts, nil
 		}
 		next := url.Values{"prefix": {u.Marker().Object + "/"}, "limit": {"1"}}
-		later := merge.Filter{From: marker + span + 1, To: math.MaxInt64}
+		later := swift.ListingFilter{From: marker + span + 1, To: math.MaxInt64}
 		rows, err := l.page(ctx, u.Path(""), next, later)
 		if err != nil || len(rows) == 0 {
 			return parts, err
@@ -53,7 +52,7 @@ func (l Lister) PartsAfter(ctx context.Context, u Upload, marker int64, n int) (
 func (l Lister) partsIn(ctx context.Context, u Upload, first, last int64) (parts []Part, err error) {
 	q := url.Values{"prefix": {u.Marker().Object + "/"}, "limit": {strconv.Itoa(l.MaxPage)}}
 	for {
-		rows, err := l.page(ctx, u.Path(""), q, merge.Filter{From: first, To: last})
+		rows, err := l.page(ctx, u.Path(""), q, swift.ListingFilter{From: first, To: last})
 		if err != nil {
 			return nil, err
 		}
@@ -169,7 +168,7 @@ func (s *uploadScan) needs(key string) bool {
 func (s *uploadScan) read(ctx context.Context, q url.Values, marker string, limit int) ([]Row, error) {
 	q.Set("marker", marker)
 	q.Set("limit", strconv.Itoa(limit))
-	rows, err := s.page(ctx, s.container, q, merge.Filter{Unnumbered: true})
+	rows, err := s.page(ctx, s.container, q, swift.ListingFilter{Unnumbered: true})
 	for _, row := range rows {
 		key, id, isMarker := SplitMarker(row.Name)
 		if e, ok := s.entryOf(key, id); isMarker && ok && !s.found[[2]string{e.Key, e.ID}] {

@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
-	"apus/impl/db/merge"
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
 	"apus/impl/policy"
@@ -246,7 +245,7 @@ func (r Row) ETag() string {
 func (s *Store) List(ctx context.Context, p swift.Path, prefix string) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
 		for marker := ""; ; {
-			rows, err := s.page(ctx, p, url.Values{"prefix": {prefix}, "marker": {marker}}, merge.Filter{})
+			rows, err := s.page(ctx, p, url.Values{"prefix": {prefix}, "marker": {marker}}, swift.ListingFilter{})
 			if err != nil {
 				yield(Row{}, err)
 				return
@@ -265,7 +264,7 @@ func (s *Store) List(ctx context.Context, p swift.Path, prefix string) iter.Seq2
 }
 
 // page returns one page of a listing.
-func (s *Store) page(ctx context.Context, p swift.Path, q url.Values, filter merge.Filter) (rows []Row, err error) {
+func (s *Store) page(ctx context.Context, p swift.Path, q url.Values, filter swift.ListingFilter) (rows []Row, err error) {
 	r := s.request(http.MethodGet, p)
 	q.Set("format", "json")
 	r.SetQuery(maps.Clone(q))
