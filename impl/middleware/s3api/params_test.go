@@ -47,6 +47,8 @@ func TestMalformedNames(t *testing.T) {
 		}
 		w.fails("InvalidArgument", "PUT", "/bucket/o", "", copySource, "bucket/"+bad)
 	}
+	w.ok("PUT", "/bucket/100% a+b", "")
+	w.ok("PUT", "/bucket/copy", "", copySource, "bucket/100% a+b")
 	w.fails("InvalidURI", "PUT", "/bucket/a\x00b", "")
 	for _, source := range []string{"", "bucket/p?versionId=", "bucket/p?versionId=x", "bucket/p?versionId=1&versionId=2"} {
 		w.fails("InvalidArgument", "PUT", "/bucket/o", "", copySource, source)
