@@ -60,7 +60,7 @@ func s3Bugs() []Mutant {
 		}, {
 			Name: "s3-start-after-beats-token", Bug: "an S3 client that sends start-after with every continuation token gets the first page repeatedly",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "page-*"},
-			Edits: []Edit{{"impl/middleware/s3api/list.go", "\tif given {\n\t\tp.query[\"marker\"] = after\n\t}\n\ttoken :=", "\ttoken :="}, {"impl/middleware/s3api/list.go", "\t\t}\n\t\tp.query[\"marker\"] = marker\n\t}\n", "\t\t}\n\t\tp.query[\"marker\"] = marker\n\t}\n\tif given {\n\t\tp.query[\"marker\"] = after\n\t}\n"}},
+			Edits: []Edit{{"impl/middleware/s3api/list.go", "\tp.query[\"marker\"] = after\n\ttoken :=", "\ttoken :="}, {"impl/middleware/s3api/list.go", "\t\t}\n\t\tp.query[\"marker\"] = marker\n\t}\n", "\t\t}\n\t\tp.query[\"marker\"] = marker\n\t}\n\tif given {\n\t\tp.query[\"marker\"] = after\n\t}\n"}},
 		},
 	}
 }
