@@ -31,9 +31,12 @@ func (c *call) vote(_ context.Context) *web.Response {
 		return web.Plain(http.StatusBadRequest, "The body of VOTE must be a JSON request of at most %d bytes", maxVoteBody)
 	}
 	var result caspaxos.Response
-	if c.obj == nil {
+	switch {
+	case req.Survey:
+		result, err = c.dev.Survey(c.policy, c.part, &req)
+	case c.obj == nil:
 		result, err = c.dev.VotePartition(c.policy, c.part, &req)
-	} else {
+	default:
 		result, err = c.obj.Vote(&req, c.currentState)
 	}
 	if err != nil {

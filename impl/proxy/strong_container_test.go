@@ -66,6 +66,7 @@ func TestReadChoosesPolicyAsReplicationDoes(t *testing.T) {
 func TestHandoffInOtherPolicyDoesNotReviveStrongContainer(t *testing.T) {
 	a := mixed.start(t)
 	rs := a.container(t, "/c", swift.BackendStoragePolicyIndex, "1")
+	require.Equal(t, 204, a.do(t, "HEAD", "/c", nil).status) // creates the voters, which a handoff would prevent
 	rs[3].write(t, "PUT", "", 2)
 	require.Equal(t, 204, a.do(t, "DELETE", "/c", nil).status)
 	require.Equal(t, 404, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status)

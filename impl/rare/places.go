@@ -17,6 +17,7 @@ var (
 	PostUnsure       = place("post-unsure", "proxy: a POST finds the object on fewer nodes than a quorum")
 	AnswerLate       = place("answer-late", "proxy: a quorum has responded and another node exceeds post_quorum_timeout")
 	ConditionRetried = place("condition-retried", "proxy: a conditional write is retried because of concurrent writes")
+	RaceSettled      = place("race-settled", "proxy: the voters that a race has left in doubt are told which write is chosen")
 	ConditionUnsure  = place("condition-unsure", "proxy: a condition fails against a write whose outcome is still indeterminate")
 	ConditionUnknown = place("condition-unknown", "proxy: a conditional write reached too few nodes and may still take effect")
 )

@@ -224,6 +224,18 @@ next:
 	return out
 }
 
+// NonPrimaryIDs yields the IDs of all devices that a partition is not assigned to, including those without weight.
+func (r *Ring) NonPrimaryIDs(part uint32) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		primaries := r.Primaries(part)
+		for _, d := range r.devs {
+			if d != nil && !slices.Contains(primaries, d) && !yield(d.ID) {
+				return
+			}
+		}
+	}
+}
+
 // Assigned returns the device for one replica of a partition, or nil if there is none.
 func (r *Ring) Assigned(replica int, part uint32) *Device {
 	if replica >= len(r.rows) || uint64(part) >= uint64(r.rows[replica].len()) {

@@ -15,8 +15,10 @@ import (
 )
 
 // newStrongCluster returns a cluster of three replicas whose only policy is strongly consistent.
-func newStrongCluster(t *testing.T) *cluster {
-	c := newCluster(t, containers, 3, 3)
+func newStrongCluster(t *testing.T) *cluster { return newStrongClusterOf(t, 3) }
+
+func newStrongClusterOf(t *testing.T, nodes int) *cluster {
+	c := newCluster(t, containers, nodes, 3)
 	c.close()
 	policies, err := policy.NewSet([]policy.Policy{{Name: "zero", Default: true, Strong: true}})
 	require.NoError(t, err)
@@ -49,7 +51,7 @@ func (n *node) maintainVoters(before func(*pass)) {
 	defer p.client.Close()
 	number, err := strconv.Atoi(n.partition("c"))
 	require.NoError(n.t, err)
-	catchUps := p.advance(bg, p.primary(uint32(number), n.id), uint32(number), map[string]bool{})
+	catchUps := p.advance(bg, p.ring.Slots()[n.id], uint32(number), map[string]bool{})
 	before(p)
 	for _, catchUp := range catchUps {
 		catchUp()

@@ -25,6 +25,19 @@ func (p *pass) voters(d *ring.Device) voters.Device {
 	return voters.Device{FS: p.host.FS, Path: path.Join(p.devices.Root, d.Device)}
 }
 
+// recordRing must precede the removal of handoffs. A proxy with an older ring could otherwise take their
+// devices for the primaries of an empty partition.
+func (p *pass) recordRing() {
+	if !p.swift.Policies.HasStrong() {
+		return
+	}
+	for _, d := range p.local {
+		if _, err := p.voters(d).RingVersion().Raise(p.ring.Info().Version); err != nil { // a full device must still hand off
+			p.host.Log.Warn("cannot record the ring's version", "device", d.Device, "error", err.Error())
+		}
+	}
+}
+
 // membershipBudget limits the time that a pass spends on polling voters, and again on catching them up.
 // The partitions of a large ring take several passes, in random order.
 const membershipBudget = 30 * time.Second
@@ -65,12 +78,14 @@ func (p *pass) endMemberships() {
 func (p *pass) advance(ctx context.Context, self *ring.Device, number uint32, down map[string]bool) (catchUps []func()) {
 	m := p.maintainer(ctx, self, number, down)
 	lagging, err := m.Advance()
-	if err != nil {
+	if errors.Is(err, caspaxos.ErrSurvey) {
+		p.host.Log.Info(err.Error(), "device", self.Device, "partition", number)
+	} else if err != nil {
 		p.host.Log.Error(err.Error(), "device", self.Device, "partition", number)
 	}
 	for _, to := range lagging {
 		catchUps = append(catchUps, func() {
-			sync := func() error { return p.syncFully(ctx, self, number, p.primary(number, to.ID)) }
+			sync := func() error { return p.syncFully(ctx, self, number, p.ring.Slots()[to.ID]) }
 			if _, err := m.CatchUp(to, func() error { return p.voters(self).WhileMounted(sync) }); err != nil {
 				p.host.Log.Info("cannot yet catch up a new voter", "device", self.Device, "partition", number, "error", err.Error())
 			}
@@ -79,19 +94,14 @@ func (p *pass) advance(ctx context.Context, self *ring.Device, number uint32, do
 	return catchUps
 }
 
-func (p *pass) primary(partition uint32, id int) *ring.Device {
-	devs := p.ring.Primaries(partition)
-	return devs[slices.IndexFunc(devs, func(d *ring.Device) bool { return d.ID == id })]
-}
-
 func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint32, down map[string]bool) *caspaxos.Maintainer {
-	m := &caspaxos.Maintainer{Ring: p.ring.Info().Version, Self: self.ID, Bootstrap: true}
+	m := &caspaxos.Maintainer{Ring: p.ring.Info().Version, Self: self.ID, Bootstrap: true, Others: p.ring.NonPrimaryIDs(partition)}
 	for _, d := range p.ring.Primaries(partition) {
 		m.IDs = append(m.IDs, d.ID)
 	}
 	slices.Sort(m.IDs)
 	m.Send = func(id int, req *caspaxos.Request) (a caspaxos.Response, ok bool) {
-		to := p.primary(partition, id)
+		to := p.ring.Slots()[id]
 		if req.Device, req.Power = id, p.ring.PartPower(); id == self.ID {
 			a, err := p.voters(self).Vote(partitionName(partition), req)
 			return a, err == nil

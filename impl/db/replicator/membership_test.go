@@ -41,7 +41,7 @@ func TestSyncFullyIncludesLoggedRows(t *testing.T) {
 			defer p.client.Close()
 			number, err := strconv.Atoi(c.partition("c"))
 			require.NoError(t, err)
-			require.NoError(t, p.syncFully(bg, p.primary(uint32(number), 0), uint32(number), p.primary(uint32(number), 1)))
+			require.NoError(t, p.syncFully(bg, p.ring.Slots()[0], uint32(number), p.ring.Slots()[1]))
 			require.Equal(t, []string{"late"}, c.nodes[1].names("c"))
 		})
 	})

@@ -83,6 +83,7 @@ func (p *pass) findDevices(ctx context.Context) error {
 	p.overrides.Warn(p.host.Log, sweep.Available{Devices: here, Partitions: p.ring.Partitions()})
 	if p.kind == containers {
 		p.pool.Recover(ctx, names) // include rows logged by servers that have exited
+		p.recordRing()
 	}
 	return nil
 }

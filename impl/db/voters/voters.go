@@ -25,7 +25,7 @@ type Device struct {
 	Parser *caspaxos.Parser // may be nil
 }
 
-func (d Device) dir() string { return path.Join(d.Path, "ballots", "containers") }
+func (d Device) dir() string { return path.Join(d.Path, "ballots", dataDir) }
 
 // Read returns the membership in a partition, which is the zero value if there is none.
 func (d Device) Read(partition string) (caspaxos.Membership, error) {
@@ -87,6 +87,9 @@ func (d Device) readCached(cache *Cache, partition string) caspaxos.Membership {
 
 // Vote handles a membership request, and returns once the outcome is durable.
 func (d Device) Vote(partition string, req *caspaxos.Request) (resp caspaxos.Response, err error) {
+	if req.Survey {
+		return d.survey(partition, req)
+	}
 	if req.Op != caspaxos.OpQuery {
 		unlock, err := d.lock()
 		if err != nil {
@@ -95,6 +98,9 @@ func (d Device) Vote(partition string, req *caspaxos.Request) (resp caspaxos.Res
 		defer unlock()
 	}
 	m, err := d.load(partition)
+	if err == nil && req.Op == caspaxos.OpOffer {
+		m.NewestRing, err = d.RingVersion().Newest()
+	}
 	if err != nil {
 		return resp, err
 	}

@@ -39,6 +39,9 @@ func (r *Config) incarnation(id int) string {
 	return ""
 }
 
+// Has reports whether a device is a member.
+func (r *Config) Has(id int) bool { return r.find(id) >= 0 }
+
 func (r *Config) find(id int) int {
 	at, ok := slices.BinarySearchFunc(r.Members, id, func(m Member, id int) int { return cmp.Compare(m.ID, id) })
 	if !ok {
@@ -50,7 +53,7 @@ func (r *Config) find(id int) int {
 // nonMembers counts the ids that are not members.
 func (r *Config) nonMembers(ids []int) (n int) {
 	for _, id := range ids {
-		if r.find(id) < 0 {
+		if !r.Has(id) {
 			n++
 		}
 	}

@@ -54,6 +54,9 @@
 // sends its ballot only to the devices that have responded to its query, so a device that was down
 // is not needed.
 //
+// In both cases the state is chosen, and stays so. In a strongly consistent policy, a proxy that finds this
+// after a race tells the devices in doubt ([Votes.Settlement]). They record it, and any quorum can then decide.
+//
 // # Membership
 //
 // A wiped device has forgotten its promises and accepted writes, and a device that the ring
@@ -73,6 +76,8 @@
 //     configuration and any quorum of the new one, among the members of both, share a
 //     device. If a majority is divided among configurations of one epoch that differ only in
 //     incarnations, it joins a common successor.
+//   - A proxy with an older ring uses the newer configuration if a quorum of it is among its primaries.
+//     It sends ballots only to members.
 //   - A device that is not a voter joins when a quorum has caught it up: each member first
 //     fences its outstanding promises, then sends the device all of its objects, then
 //     passes on the ballots that it has promised. Every write accepted or promised by the
@@ -81,13 +86,32 @@
 //     has that version again, or a newer one, its vote does not count for that name. A catch-up
 //     passes these records on, since the member cannot send what it has discarded.
 //
-// The bootstrap assumes that the primaries change at most once while its requests are in flight. After further
-// changes, two first configurations could each get a quorum.
-//
 // If more than one member was replaced at once, or a majority was wiped, no write can be
 // decided until the replicators have migrated the membership, which they cannot do if no
 // quorum is left. No decision depends on a clock: a proxy whose clock is behind picks the next
 // timestamp above the highest that it has seen.
+//
+// # The survey
+//
+// That no primary is a voter does not show that the partition is new. All its replicas may have moved, or the
+// proposer's ring may be so old that its primaries have handed everything off. In a strongly consistent policy,
+// every other device of the proposer's ring must therefore pass a [Survey] before the first offer.
+//
+//   - Each device records the newest ring version that it has seen, in a survey or from its replicator, which does
+//     so before it hands anything off. It then refuses the surveys and offers of older rings. So a former primary
+//     is never taken for a new one, and of two bootstraps with any rings at most one gets a quorum.
+//   - A device with data of the partition fails the survey. One without resigns from configurations of older rings,
+//     and then looks for data again.
+//
+// After a survey no earlier configuration has a voter left, and all data is on the primaries. An acknowledged
+// write was on a majority of voters, and a device hands it off only to all primaries, so a majority has it. A
+// partition whose replicas have all moved thus gets voters once its former primaries have handed off.
+//
+// The survey assumes that devices stay in the ring until they have handed off, that handoff_delete is not
+// below a majority, and that replicators with an older ring do not move all copies of a write, while it
+// runs, to devices that it has already passed. Eventually consistent
+// policies have no survey, since they keep data on handoffs and serve it with many devices down. There the
+// primaries must change at most once while the requests of a bootstrap are in flight.
 //
 // # Repair
 //
@@ -117,5 +141,5 @@
 // although it stores the object under two paths.
 //
 // TestModel runs these rules with lost, delayed and duplicated messages, wiped devices, ring
-// changes and partition power increases.
+// changes and partition power increases. TestModelWithHastyRingChanges changes rings without waiting for the voters.
 package caspaxos

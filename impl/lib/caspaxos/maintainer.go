@@ -3,7 +3,9 @@ package caspaxos
 import (
 	"crypto/rand"
 	"errors"
+	"iter"
 	"slices"
+	"sync"
 )
 
 // Maintainer keeps the voter configuration of a partition in step with the ring. The replicator of
@@ -14,6 +16,9 @@ type Maintainer struct {
 	Self int
 	// Bootstrap creates the first configuration if there is none.
 	Bootstrap bool
+	// Others yields the IDs of the ring's other devices, which must all pass a Survey first. If it is nil, the
+	// caller vouches that they have no data of the partition.
+	Others iter.Seq[int]
 	// Send sends a request to a device. ok is false if that does not respond.
 	Send func(id int, req *Request) (resp Response, ok bool)
 }
@@ -37,7 +42,11 @@ func (m *Maintainer) Advance() (lagging []Lagging, err error) {
 		return m.continueRepair(votes, r), nil
 	}
 	next := votes.NextStep()
+	survey := sync.OnceValue(m.survey)
 	for n := 0; n < maxSteps && next.Op != Ready && next.Op != Wait && (m.Bootstrap || next.Op == OpJoin || next.Op == OpRevert); n++ {
+		if next.NeedsSurvey() && survey() != nil {
+			return nil, survey()
+		}
 		m.take(next.Op, next)
 		votes = m.poll()
 		next = votes.NextStep()
@@ -51,12 +60,25 @@ func (m *Maintainer) Advance() (lagging []Lagging, err error) {
 	if own := votes.Responses[m.Self]; !own.Joined || !own.Config.Equal(&next.Config) {
 		return nil, nil
 	}
+	joined := append(votes.joined(&next.Config), next.To...)
 	for _, id := range m.IDs {
-		if a, ok := votes.Responses[id]; ok && !(a.Joined && a.Config.Equal(&next.Config)) && !slices.Contains(next.To, id) {
+		if a, ok := votes.Responses[id]; ok && next.Config.Has(id) && !slices.Contains(joined, id) {
 			lagging = append(lagging, Lagging{id, a.Incarnation, next.Config})
 		}
 	}
 	return lagging, nil
+}
+
+func (m *Maintainer) survey() error {
+	if m.Others == nil {
+		return nil
+	}
+	for id := range m.Others {
+		if err := Survey(id, m.Ring, m.Send); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (m *Maintainer) take(op Op, step Step) {

@@ -53,7 +53,7 @@ func (m *model) divided() bool {
 // advance runs a Maintainer without faults.
 func (m *model) advance() {
 	ids := m.rings[len(m.rings)-1]
-	_, _ = (&Maintainer{IDs: ids, Ring: int64(len(m.rings)), Self: ids[0], Bootstrap: true, Send: func(id int, req *Request) (Response, bool) {
+	_, _ = (&Maintainer{IDs: ids, Ring: int64(len(m.rings)), Self: ids[0], Bootstrap: !m.hasty, Send: func(id int, req *Request) (Response, bool) {
 		req.Device = id
 		return m.devices[id].handle(req), true
 	}}).Advance()

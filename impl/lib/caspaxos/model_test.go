@@ -31,6 +31,7 @@ type write struct {
 	at      swift.Timestamp
 	base    int // the write that its condition was evaluated on
 	exists  bool
+	stored  bool   // by some device; after a new first configuration, another write may get the ballot of one that is not
 	outcome string // as reported to its client
 }
 
@@ -39,6 +40,7 @@ type device struct {
 	promise      Promise
 	have         int // index of the stored write
 	incarnations int // number created so far
+	newestRing   int64
 }
 
 type model struct {
@@ -63,12 +65,17 @@ type model struct {
 	newest   swift.Timestamp // of the acknowledged writes
 	stalled  bool            // replication pauses until the new device is a voter
 	problems []string
+
+	hasty    bool           // rings change at any time, proxies have any of them, and bootstraps begin with a survey
+	reliable bool           // no message is lost or delayed
+	settled  []int          // writes that devices were told are chosen
+	counts   map[string]int // of events that the tests must cover
 }
 
 func (m *model) logf(format string, args ...any) { m.log = append(m.log, fmt.Sprintf(format, args...)) }
 
 func newModel(seed uint64) *model {
-	m := &model{rng: rand.New(rand.NewPCG(seed, 1)), powers: []int{1}, writes: []write{{}}, down: -1}
+	m := &model{rng: rand.New(rand.NewPCG(seed, 1)), powers: []int{1}, writes: []write{{stored: true}}, down: -1, counts: map[string]int{}}
 	m.n = 3 + 2*m.rng.IntN(2)
 	for i := range m.devices {
 		m.devices[i] = &device{}
@@ -100,6 +107,9 @@ func (m *model) call(yield func(struct{}) bool, id, power int, request func(d *d
 	yield(struct{}{})
 	if id == m.down {
 		return a, false
+	}
+	if m.reliable {
+		return do(m.devices[id]), true
 	}
 	switch m.rng.IntN(30) {
 	case 0:
@@ -136,7 +146,7 @@ func (m *model) split(d *device, power int) {
 // update applies a change to the state of a device, as a VoterState.
 func (d *device) update(change func(*VoterState)) {
 	d.promise.Name = modelName
-	state := &VoterState{Membership: d.membership, promises: map[string]Promise{modelName: d.promise}}
+	state := &VoterState{Membership: d.membership, NewestRing: d.newestRing, promises: map[string]Promise{modelName: d.promise}}
 	change(state)
 	d.membership, d.promise = state.Membership, state.Promise(modelName)
 }
@@ -155,14 +165,10 @@ func (m *model) response(d *device, done bool) Response {
 func (d *device) initialize() {
 	if d.membership.Incarnation == "" {
 		d.incarnations++
-		d.membership = Membership{Incarnation: fmt.Sprint("m", d.incarnations), Power: d.membership.Power}
+		d.handle(&Request{Op: OpInit, By: fmt.Sprint("m", d.incarnations)})
 	}
 }
 
-func (d *device) offer(id int, r Config) (done bool) {
-	d.membership, done = d.membership.Offer(id, r)
-	return done
-}
 func (d *device) join(id int, r Config) (done bool) {
 	d.membership, done = d.membership.Join(id, r)
 	return done
@@ -171,6 +177,7 @@ func (d *device) join(id int, r Config) (done bool) {
 // reachQuorum queries the devices and performs membership steps until a configuration can
 // decide.
 func (m *model) reachQuorum(yield func(struct{}) bool, ring int) (*Votes, *Config) {
+	surveyed := !m.hasty
 	for range 8 {
 		v := &Votes{IDs: m.rings[ring], Ring: int64(ring + 1), Responses: map[int]Response{}}
 		for _, id := range v.IDs {
@@ -179,15 +186,18 @@ func (m *model) reachQuorum(yield func(struct{}) bool, ring int) (*Votes, *Confi
 			}
 		}
 		next := v.NextStep()
+		if next.NeedsSurvey() && !surveyed {
+			if surveyed = m.survey(yield, ring); !surveyed {
+				break
+			}
+		}
 		for _, id := range next.To {
 			m.call(yield, id, m.powers[ring], func(d *device) Response {
 				switch next.Op {
 				case OpInit:
 					d.initialize()
-				case OpOffer:
-					return m.response(d, d.offer(id, next.Config))
-				case OpRevert:
-					return d.handle(&Request{Op: OpRevert, Device: id, Config: &next.Config})
+				case OpOffer, OpRevert:
+					return d.handle(&Request{Op: next.Op, Device: id, Config: &next.Config})
 				case OpJoin, Ready:
 					return m.response(d, d.join(id, next.Config))
 				}
@@ -205,6 +215,9 @@ func (m *model) reachQuorum(yield func(struct{}) bool, ring int) (*Votes, *Confi
 // device.
 func (m *model) client(yield func(struct{}) bool, name string) {
 	ring := len(m.rings) - 1 - m.rng.IntN(min(2, len(m.rings)))
+	if m.hasty && m.rng.IntN(3) == 0 {
+		ring = m.rng.IntN(len(m.rings))
+	}
 	read := m.state(m.devices[m.rings[ring][m.rng.IntN(m.n)]])
 	holds := func(s State) bool { return s.Exists == read.Exists && s.ETag == read.ETag }
 	queried, cfg := m.reachQuorum(yield, ring)
@@ -220,7 +233,8 @@ func (m *model) client(yield func(struct{}) bool, name string) {
 	}
 	ballot := swift.NewTimestamp(queried.Seen().Ticks()+1+int64(m.rng.IntN(3)), 0)
 	v := &Votes{IDs: queried.IDs, Ring: queried.Ring, Responses: map[int]Response{}}
-	acceptors := slices.Sorted(maps.Keys(queried.Responses))
+	acceptors := slices.DeleteFunc(slices.Sorted(maps.Keys(queried.Responses)), func(id int) bool { return !cfg.Has(id) })
+	defer m.settle(yield, ring, acceptors)
 	for _, id := range acceptors {
 		a, ok := m.call(yield, id, m.powers[ring], func(d *device) Response {
 			a := m.response(d, false)
@@ -233,6 +247,7 @@ func (m *model) client(yield func(struct{}) bool, name string) {
 			v.Responses[id] = a
 		}
 	}
+	v.DropResigned(queried)
 	verdict, newest = v.Evaluate(*cfg, holds)
 	if verdict == Fails {
 		m.failed(name, v, newest)
@@ -269,7 +284,7 @@ func (m *model) accept(yield func(struct{}) bool, name string, v *Votes, cfg *Co
 			done := d.membership.CanAccept(d.promise, m.writes[d.have].at, w.at, name) ||
 				d.have == number && d.membership.CanAcceptAgain(d.promise, w.at, name)
 			if done {
-				d.have = number
+				d.have, m.writes[number].stored = number, true
 			}
 			m.logf("%s: %d accepts %d: %v", name, id, number, done)
 			return Response{Done: done}
@@ -282,6 +297,9 @@ func (m *model) accept(yield func(struct{}) bool, name string, v *Votes, cfg *Co
 	switch {
 	case counted >= swift.Majority(m.n):
 		m.writes[number].outcome = "written"
+		if cfg.nonMembers(v.IDs) > 0 {
+			m.counts["written with an older ring"]++
+		}
 		if m.done++; w.at.After(m.newest) {
 			m.newest = w.at
 		}
@@ -292,7 +310,7 @@ func (m *model) accept(yield func(struct{}) bool, name string, v *Votes, cfg *Co
 }
 
 func (m *model) number(s State) int {
-	return slices.IndexFunc(m.writes, func(w write) bool { return w.at == s.Time })
+	return slices.IndexFunc(m.writes, func(w write) bool { return w.at == s.Time && w.stored })
 }
 
 // healthy reports whether all devices of the newest ring are voters in one configuration, so
@@ -401,9 +419,7 @@ func (m *model) step() {
 	}
 	switch m.rng.IntN(40) {
 	case 0, 1, 2, 3, 4:
-		m.clients++
-		name := fmt.Sprint("c", m.clients)
-		m.start(func(yield func(struct{}) bool) { m.client(yield, name) })
+		m.startClient()
 	case 5, 6, 7, 8:
 		m.start(m.catchUp)
 	case 9, 10: // replication, from former members too
@@ -412,12 +428,7 @@ func (m *model) step() {
 			m.store(m.devices[to], m.devices[from].have)
 		}
 	case 11:
-		if len(m.late) > 0 {
-			at := m.rng.IntN(len(m.late))
-			do := m.late[at]
-			m.late = slices.Delete(m.late, at, at+1)
-			do()
-		}
+		m.deliverLate()
 	case 12, 13:
 		if m.healthy() && m.repaired(ids) && m.trap == nil {
 			m.trap, m.since = m.rng.Perm(m.n), m.done
@@ -446,12 +457,37 @@ func (m *model) step() {
 			m.replaceTwo(ids)
 		}
 	default:
-		if n := len(m.tasks); n > 0 {
-			at := max(m.rng.IntN(n), m.rng.IntN(n)) // biased, so that some tasks stall for long
-			if _, more := m.tasks[at](); !more {
-				m.tasks = slices.Delete(m.tasks, at, at+1)
-			}
+		m.resumeTask()
+	}
+}
+
+func (m *model) resumeTask() {
+	if n := len(m.tasks); n > 0 {
+		at := max(m.rng.IntN(n), m.rng.IntN(n)) // biased, so that some tasks stall for long
+		if _, more := m.tasks[at](); !more {
+			m.tasks = slices.Delete(m.tasks, at, at+1)
 		}
+	}
+}
+
+func (m *model) finishTasks() {
+	for len(m.tasks) > 0 {
+		m.resumeTask()
+	}
+}
+
+func (m *model) startClient() {
+	m.clients++
+	name := fmt.Sprint("c", m.clients)
+	m.start(func(yield func(struct{}) bool) { m.client(yield, name) })
+}
+
+func (m *model) deliverLate() {
+	if len(m.late) > 0 {
+		at := m.rng.IntN(len(m.late))
+		do := m.late[at]
+		m.late = slices.Delete(m.late, at, at+1)
+		do()
 	}
 }
 
@@ -472,7 +508,7 @@ func (m *model) check() (problems []string) {
 	for _, do := range m.late {
 		do()
 	}
-	if m.advance(); m.bootstrapping() || m.divided() {
+	if m.advance(); !m.hasty && (m.bootstrapping() || m.divided()) {
 		problems = append(problems, "the primaries cannot agree on a configuration")
 	}
 	last := 0
@@ -493,6 +529,11 @@ func (m *model) check() (problems []string) {
 			problems = append(problems, fmt.Sprintf("%d was rejected but took effect", i))
 		}
 	}
+	for _, w := range m.settled {
+		if !happened[w] {
+			problems = append(problems, fmt.Sprintf("%d was settled and is lost", w))
+		}
+	}
 	for _, writes := range m.fails {
 		if !slices.ContainsFunc(writes, func(w int) bool { return happened[w] }) {
 			problems = append(problems, fmt.Sprintf("a condition failed on %d, which never took effect", writes))
@@ -503,21 +544,20 @@ func (m *model) check() (problems []string) {
 
 func TestModel(t *testing.T) {
 	written, fails, lost, rings, splits, divided := 0, 0, 0, 0, 0, 0
+	counts := map[string]int{}
 	for seed := range uint64(*runs) {
 		m, wasDivided := newModel(seed), false
 		for range 1500 {
 			m.step()
 			wasDivided = wasDivided || m.divided()
 			m.checkQuorums()
+			m.checkOlderRing()
 		}
 		if wasDivided {
 			divided++
 		}
-		for len(m.tasks) > 0 {
-			if _, more := m.tasks[0](); !more {
-				m.tasks = m.tasks[1:]
-			}
-		}
+		m.finishTasks()
+		m.addCounts(counts)
 		if problems := m.check(); len(problems) > 0 {
 			t.Fatalf("seed %d: %s\n%s", seed, strings.Join(problems, "\n"), strings.Join(m.log, "\n"))
 		}
@@ -532,6 +572,7 @@ func TestModel(t *testing.T) {
 	if written == 0 || fails == 0 || lost == 0 || rings == 0 || splits == 0 || divided == 0 {
 		t.Error("the model did not cover every kind of event")
 	}
+	requireCovered(t, counts, "written with an older ring", "checked with an older ring", "settled")
 }
 
 var runs = flag.Int("runs", 500, "number of seeds to run the model with")

@@ -40,6 +40,8 @@ type Promise struct {
 	// Acceptors lists the devices that may accept any of the promised ballots above the state at the last
 	// promise. If it is empty, every device may.
 	Acceptors []int `json:"acceptors,omitempty"`
+	// Settled is the timestamp of a write that is known to be chosen. The device is not in doubt about that state.
+	Settled swift.Timestamp `json:"settled,omitzero"`
 	// Lost is the timestamp of the newest version that the device, or one that caught it up, had to
 	// discard. Until it has that version or a newer one, its vote does not count for this name.
 	Lost swift.Timestamp `json:"lost"`
@@ -62,7 +64,7 @@ func (v Promise) doubt(now swift.Timestamp) swift.Timestamp {
 	if v.Reported.Before(now) && v.Ballot.After(d) {
 		d = v.Ballot
 	}
-	if !d.After(now) {
+	if !d.After(now) || !now.IsZero() && now == v.Settled {
 		return swift.Timestamp{}
 	}
 	return d
@@ -82,7 +84,7 @@ func (s Membership) PromiseBallot(v Promise, now State, seen, ballot swift.Times
 		return v, false
 	}
 	p := Promise{Name: v.Name, Ballot: ballot, By: by, Generation: s.Generation, Reported: now.Time, Doubt: v.doubt(now.Time), Acceptors: acceptors}
-	p.Lost, p.LostMetadata = v.Lost, v.LostMetadata
+	p.Settled, p.Lost, p.LostMetadata = v.Settled, v.Lost, v.LostMetadata
 	return p, true
 }
 
@@ -119,6 +121,9 @@ type Response struct {
 	// Floor and Promises are returned for OpFence, to be passed on with OpCatchUp.
 	Floor    swift.Timestamp `json:"floor"`
 	Promises []Promise       `json:"vows,omitempty"`
+	// NewestRing and HasData are a device's objections to a Survey.
+	NewestRing int64 `json:"newest_ring,omitempty"`
+	HasData    bool  `json:"has_data,omitempty"`
 }
 
 // Response reports the device's state for a name. seen is the newest of the object's
@@ -149,6 +154,9 @@ func (v Promise) Merge(o Promise) Promise {
 	if o.Lost.After(v.Lost) {
 		v.Lost = o.Lost
 	}
+	if o.Settled.After(v.Settled) {
+		v.Settled = o.Settled
+	}
 	v.LostMetadata = mergeLostMetadata(v.LostMetadata, o.LostMetadata)
 	if !o.Ballot.After(v.Ballot) {
 		if v.Acceptors = nil; o.Ballot.After(v.Doubt) {
@@ -156,7 +164,7 @@ func (v Promise) Merge(o Promise) Promise {
 		}
 		return v
 	}
-	return Promise{Name: v.Name, Ballot: o.Ballot, Lost: v.Lost, LostMetadata: v.LostMetadata}
+	return Promise{Name: v.Name, Ballot: o.Ballot, Settled: v.Settled, Lost: v.Lost, LostMetadata: v.LostMetadata}
 }
 
 // InDoubt reports whether a ballot above the current state was promised to a proposer that did not

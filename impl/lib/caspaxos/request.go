@@ -2,6 +2,7 @@ package caspaxos
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -21,6 +22,8 @@ const (
 	OpRevert  Op = "revert"
 	OpFence   Op = "fence"
 	OpCatchUp Op = "vouch"
+	OpResign  Op = "resign" // end an incarnation
+	OpSettle  Op = "settle" // record that the write with Ballot is chosen
 )
 
 // Request is a request to a device about one name, or about its partition.
@@ -34,6 +37,9 @@ type Request struct {
 	Config *Config         `json:"roll,omitempty"` // for OpOffer, OpJoin, OpRevert and OpCatchUp
 	// Acceptors lists, for OpPromise, all devices to which the ballot is sent. Only they can accept it.
 	Acceptors []int `json:"acceptors,omitempty"`
+	// Survey, with OpQuery, makes the request one for Surveyed.Handle. Earlier releases only report their state.
+	Survey bool  `json:"survey,omitempty"`
+	Ring   int64 `json:"ring,omitempty"` // version of the sender's ring, for Survey and OpResign
 
 	// ForgetLosses makes OpReset drop the records of discarded objects.
 	ForgetLosses bool `json:"forget_losses,omitempty"`
@@ -57,13 +63,18 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 		if promise, done = m.Membership.PromiseBallot(promise, now, seen, req.Ballot, req.By, req.Acceptors); done {
 			m.setPromise(promise)
 		}
+	case OpSettle:
+		if promise.Ballot.After(req.Ballot) && promise.Settled.Before(req.Ballot) {
+			promise.Settled = req.Ballot
+			m.setPromise(promise)
+		}
 	case OpInit:
 		if m.Membership.Incarnation == "" {
 			m.setMembership(Membership{Incarnation: req.By, Power: max(req.Power, m.Membership.Power), Generation: m.Membership.Generation + 1})
 		}
-	case OpOffer, OpJoin, OpRevert, OpFence, OpCatchUp:
+	case OpOffer, OpJoin, OpRevert, OpFence, OpCatchUp, OpResign:
 		var s Membership
-		if s, done = m.Membership.apply(req); done || s.changed(&m.Membership) {
+		if s, done = m.Membership.apply(req, m.NewestRing); done || s.changed(&m.Membership) {
 			if req.Op == OpCatchUp && done {
 				m.mergePromises(req.Promises)
 			}
@@ -86,11 +97,13 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 	return resp
 }
 
-func (s Membership) apply(req *Request) (Membership, bool) {
+func (s Membership) apply(req *Request, newestRing int64) (Membership, bool) {
 	switch {
 	case req.Op == OpFence:
 		return s.Fence(), s.Joined || s.Config.isRepair()
-	case req.Config == nil, s.precedesRepair(req.Config):
+	case req.Op == OpResign:
+		return s.Resign(req.Ring)
+	case req.Config == nil, s.precedesRepair(req.Config), req.Op == OpOffer && req.Config.Ring < newestRing:
 		return s, false
 	case req.Op == OpOffer:
 		return s.Offer(req.Device, *req.Config)
@@ -110,9 +123,9 @@ func (s *Membership) changed(old *Membership) bool {
 // mergePromises binds the device to the promises of another device.
 func (m *VoterState) mergePromises(promises []Promise) {
 	for _, o := range promises {
-		if v := m.Promise(o.Name); o.Ballot.After(v.Doubt) || v.Acceptors != nil || o.Lost.After(v.Lost) ||
-			mergeLostMetadata(v.LostMetadata, o.LostMetadata) != v.LostMetadata {
-			m.setPromise(v.Merge(o))
+		v := m.Promise(o.Name)
+		if merged := v.Merge(o); !reflect.DeepEqual(merged, v) {
+			m.setPromise(merged)
 		}
 	}
 }
@@ -122,7 +135,7 @@ func (m *VoterState) promisedBallots() []Promise {
 	var out []Promise
 	for _, name := range slices.SortedFunc(maps.Keys(m.promises), strings.Compare) {
 		v := m.promises[name]
-		out = append(out, Promise{Name: name, Ballot: v.Ballot, Lost: v.Lost, LostMetadata: v.LostMetadata})
+		out = append(out, Promise{Name: name, Ballot: v.Ballot, Settled: v.Settled, Lost: v.Lost, LostMetadata: v.LostMetadata})
 	}
 	return out
 }

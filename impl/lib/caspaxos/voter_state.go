@@ -22,7 +22,10 @@ import (
 // Membership or a Promise in JSON. The last line of each kind and name is in effect. Lines are
 // appended, and are durable before any response depends on them.
 type VoterState struct {
-	Membership  Membership
+	Membership Membership
+	// NewestRing is the newest ring version that the device has seen, which is stored elsewhere. Offers of older
+	// rings are refused. For OpOffer the caller sets it while it holds the state's lock.
+	NewestRing  int64
 	promises    map[string]Promise
 	hasPromises bool // in the file, even if none was loaded
 	torn        bool

@@ -53,7 +53,8 @@ func (v *Votes) NextStep() Step {
 	nonMembers := latest.nonMembers(v.IDs)
 	next := v.successor(latest)
 	switch {
-	case len(v.IDs) != len(latest.Members) || nonMembers > 1 || nonMembers == 1 && v.Ring <= latest.Ring:
+	case v.Ring < latest.Ring && !next.sameDevices(latest): // an older ring may use the voters, but not move them back
+	case len(v.IDs) != len(latest.Members) || nonMembers > 1 || nonMembers == 1 && v.Ring == latest.Ring:
 		return Step{Op: Wait}
 	case !slices.Equal(next.Members, latest.Members):
 		// Competitors may not have seen the devices that were caught up, so those come last.
@@ -210,54 +211,79 @@ const (
 
 // Evaluate evaluates a condition on the newest reported state, which it also returns.
 func (v *Votes) Evaluate(r Config, holds func(State) bool) (Verdict, State) {
-	var voters, all []Response
-	var voterIDs []int
+	switch t, n := v.tally(r), len(r.Members); {
+	case t.voters < swift.Majority(n):
+		return NoQuorum, State{}
+	case t.ambiguous:
+		return Indeterminate, t.newest
+	case holds(t.newest):
+		return Holds, t.newest
+	case t.chosen(n), len(t.holders) == n, t.absent == n:
+		return Fails, t.newest
+	default:
+		return Indeterminate, t.newest
+	}
+}
+
+// Settlement returns the timestamp of the newest reported write if that is chosen, and the devices that need
+// OpSettle: those that are in doubt, or will be once they have the write.
+func (v *Votes) Settlement() (chosen swift.Timestamp, to []int) {
+	r := v.latest()
+	if r == nil {
+		return chosen, nil
+	}
+	t := v.tally(*r)
+	if t.ambiguous || t.newest.Time.IsZero() || !t.chosen(len(r.Members)) {
+		return chosen, nil
+	}
+	chosen = t.newest.Time
+	for _, id := range v.IDs {
+		if a := v.Responses[id]; a.Seen.After(chosen) && (a.Doubt || a.State.Time != chosen) {
+			to = append(to, id)
+		}
+	}
+	return chosen, to
+}
+
+// tally describes the support for the newest reported state among the voters of a configuration.
+type tally struct {
+	newest    State
+	ambiguous bool    // another state has the same timestamp
+	voters    int     // that have responded
+	absent    int     // voters without an object
+	holders   []int   // voters that have newest
+	acceptors [][]int // of the holders in doubt
+}
+
+func (v *Votes) tally(r Config) (t tally) {
+	for _, id := range v.IDs {
+		if a := v.Responses[id]; a.State.Time.After(t.newest.Time) {
+			t.newest = a.State
+		}
+	}
 	for _, id := range v.IDs {
 		a, ok := v.Responses[id]
-		if !ok {
+		t.ambiguous = t.ambiguous || ok && a.State.Time == t.newest.Time && !a.State.same(t.newest)
+		if votes := a.Joined && a.Config.Equal(&r) && !a.Lost; !ok || !votes {
 			continue
 		}
-		all = append(all, a)
-		if a.Joined && a.Config.Equal(&r) && !a.Lost {
-			voters, voterIDs = append(voters, a), append(voterIDs, id)
+		if t.voters++; !a.State.Exists {
+			t.absent++
 		}
-	}
-	if len(voters) < swift.Majority(len(r.Members)) {
-		return NoQuorum, State{}
-	}
-	newest := all[0].State
-	for _, a := range all {
-		if a.State.Time.After(newest.Time) {
-			newest = a.State
-		}
-	}
-	var holders []int
-	var acceptors [][]int // of the holders in doubt
-	none := 0
-	for _, a := range all {
-		if a.State.Time == newest.Time && !a.State.same(newest) {
-			return Indeterminate, newest
-		}
-	}
-	for i, a := range voters {
-		if !a.State.Exists {
-			none++
-		}
-		if a.State.same(newest) {
-			if holders = append(holders, voterIDs[i]); a.Doubt {
-				acceptors = append(acceptors, a.Acceptors)
+		if a.State.same(t.newest) {
+			if t.holders = append(t.holders, id); a.Doubt {
+				t.acceptors = append(t.acceptors, a.Acceptors)
 			}
 		}
 	}
-	n := len(r.Members)
-	switch {
-	case holds(newest):
-		return Holds, newest
-	case len(holders)-len(acceptors) >= swift.Majority(n), len(holders) == n, none == n,
-		len(holders) >= swift.Majority(n) && IncludesAcceptors(holders, acceptors):
-		return Fails, newest
-	}
-	return Indeterminate, newest
+	return t
+}
+
+// chosen reports whether no device, not even a former voter, can have a later conditional write that was made
+// without knowledge of the newest state. n is the size of the configuration.
+func (t tally) chosen(n int) bool {
+	q := swift.Majority(n)
+	return len(t.holders)-len(t.acceptors) >= q || len(t.holders) >= q && IncludesAcceptors(t.holders, t.acceptors)
 }
 
 // IncludesAcceptors reports whether the devices that have a state include all that could have accepted a write

@@ -39,7 +39,8 @@
 // A conditional write that only a minority has accepted may still supersede a state that its condition
 // has never seen. A device that has promised such a ballot is in doubt, and does not make a state stable.
 // The doubt ends when all devices that were sent the ballot have the state, or with the next write. Until then reads are refused: writing
-// the state again with a higher ballot would void concurrent POSTs and backdated writes.
+// the state again with a higher ballot would void concurrent POSTs and backdated writes. The proxies of a race, or else the next
+// read that meets the doubt, record its end on the devices, so that later reads need only a quorum.
 // Promises that a device has merged into its floor cause no doubt, because that would apply to all its
 // older objects. In votes on writes they do, since a slow write may lose to such a promise.
 //

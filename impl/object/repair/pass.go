@@ -172,6 +172,9 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 	}
 	if err == nil && pol.Strong { // a partition needs its voters before a node fails
 		withBallots = slices.Compact(slices.Sorted(slices.Values(append(withBallots, r.PartitionsOf(self)...))))
+		if _, err := d.RingVersion(pol).Raise(r.Info().Version); err != nil { // a full device must still hand off
+			p.daemon.Log(ctx, slog.LevelWarn, "cannot record the ring's version", slog.String("device", self.Device), slog.Any("error", err))
+		}
 	}
 	if err != nil {
 		p.skipDevice(ctx, r, self, err)

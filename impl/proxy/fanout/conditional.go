@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"io"
+	"log/slog"
 	"maps"
 	mrand "math/rand/v2"
 	"net/http"
@@ -66,6 +67,9 @@ type conditional struct {
 	unsupported    bool   // a node does not support the protocol
 	includeLimited bool   // also query error-limited nodes
 	upload         *stagedUpload
+	// unsettled lists the nodes that were last sent a ballot, unless all have accepted it.
+	unsettled []int
+	log       *slog.Logger // may be nil
 }
 
 // Conditional performs a write if its condition holds, and returns the write's timestamp. A
@@ -82,6 +86,9 @@ func (f *Fanout) Conditional(ctx context.Context, r ConditionalRequest) (a Resul
 	defer func() {
 		if c.upload != nil {
 			c.upload.close()
+		}
+		if r.Strong {
+			c.settle(c.unsettled)
 		}
 	}()
 	for attempt := range conditionalAttempts {
@@ -143,11 +150,13 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 		return conflictResult(), at, false, nil
 	}
 	proposer := rand.Text()
+	c.unsettled = acceptors
 	votes := c.collectVotes(caspaxos.OpPromise, acceptors, func(a *caspaxos.Request) { a.Ballot, a.By, a.Acceptors = at, proposer, acceptors })
 	if votes == nil {
 		return a, at, false, clientGoneError(c.ctx)
 	}
 	refused := dropRejections(votes)
+	votes.DropResigned(current)
 	verdict, state := votes.Evaluate(*voters, c.r.Holds)
 	if verdict == caspaxos.NoQuorum && refused {
 		return conflictResult(), at, true, nil
@@ -174,9 +183,10 @@ func (c *conditional) needed() int {
 }
 
 // chooseAcceptors returns the nodes that get the ballot. Reads may have to wait for each of them after a race, so
-// it omits those that have not responded and, in a strong policy, those that are no voters if it can.
+// it omits those that have not responded and, in a strong policy, those that are no voters if it can. It always omits
+// primaries of an outdated ring that are no longer members, since no other proxy would see what they accept.
 func (c *conditional) chooseAcceptors(current *caspaxos.Votes, voters *caspaxos.Config) []int {
-	all := slices.Sorted(maps.Keys(current.Responses))
+	all := slices.DeleteFunc(slices.Sorted(maps.Keys(current.Responses)), func(id int) bool { return !voters.Has(id) })
 	if ids := slices.DeleteFunc(slices.Clone(all), func(id int) bool { return !isVoter(current, voters, id) }); c.r.Strong && len(ids) >= c.needed() {
 		return ids
 	}

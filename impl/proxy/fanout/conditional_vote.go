@@ -8,6 +8,9 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"apus/impl/client/backend"
 	"apus/impl/lib/caspaxos"
@@ -31,6 +34,7 @@ const maxConfigRounds = 8
 // establishConfig reads the object's state and ensures that there is a voter configuration
 // able to decide. The configuration is nil if there is none, and the votes may then be nil too.
 func (c *conditional) establishConfig() (*caspaxos.Votes, *caspaxos.Config) {
+	survey := sync.OnceValue(c.survey)
 	for range maxConfigRounds {
 		v := c.collectVotes(caspaxos.OpQuery, nil, nil)
 		if v != nil && v.Stuck() {
@@ -40,6 +44,9 @@ func (c *conditional) establishConfig() (*caspaxos.Votes, *caspaxos.Config) {
 			return nil, nil
 		}
 		next := v.NextStep()
+		if next.NeedsSurvey() && c.r.Strong && survey() != nil {
+			return nil, nil
+		}
 		switch next.Op {
 		case caspaxos.Wait:
 			if c.includeLimited {
@@ -63,6 +70,33 @@ func (c *conditional) establishConfig() (*caspaxos.Votes, *caspaxos.Config) {
 		}
 	}
 	return nil, nil
+}
+
+// surveyConcurrency limits the concurrent requests of a survey, which covers all devices of the ring.
+const surveyConcurrency = 32
+
+// survey returns an error unless the partition may get its first configuration; see caspaxos.Survey.
+func (c *conditional) survey() error {
+	now := c.r.Now()
+	send := func(id int, req *caspaxos.Request) (caspaxos.Response, bool) {
+		d := c.r.Ring.Slots()[id]
+		req.Device, req.Power = id, c.r.Ring.PartPower()
+		r := c.requestVote(c.ctx, c.iter.withAddr(&Node{Device: d, Handoff: true, Index: -1, load: c.f.loads.counter(d)}), req, now)
+		return r.vote, r.received
+	}
+	g, failed := errgroup.WithContext(context.Background())
+	g.SetLimit(surveyConcurrency)
+	for id := range c.r.Ring.NonPrimaryIDs(c.r.Partition) {
+		if failed.Err() != nil {
+			break
+		}
+		g.Go(func() error { return caspaxos.Survey(id, c.r.Ring.Info().Version, send) })
+	}
+	err := g.Wait()
+	if err != nil && c.log != nil && c.ctx.Err() == nil {
+		c.log.Warn(err.Error(), "of", c.iter.Server, "partition", c.r.Partition, "txn", c.r.TxnID)
+	}
+	return err
 }
 
 // voteReply is a node's response to VOTE. received is false if the node did not respond.

@@ -176,6 +176,9 @@ func (c *conditional) write(votes *caspaxos.Votes, voters caspaxos.Config, at sw
 	if err != nil {
 		return a, err
 	}
+	if o.stored == len(c.unsettled) {
+		c.unsettled = nil
+	}
 	a, final := o.result(swift.Majority(len(voters.Members)), good)
 	if final {
 		return a, nil

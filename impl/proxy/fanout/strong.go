@@ -88,6 +88,7 @@ func (f *Fanout) getStrong(ctx context.Context, r GetRequest) *web.Response {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
 		if s.served != nil && s.fresh(nil, s.served.State) && s.stable(nil, s.served.State) {
+			s.endDoubt(replies)
 			return s.response()
 		}
 		if n > 1 && sameVotes(replies, s.rounds[n-1]) { // the write-back does not help

@@ -25,13 +25,7 @@ func Votes(results []Result) (votes []quorum.Vote) {
 // EstablishVoters creates or advances the voter configuration of a partition, which replicators otherwise
 // do in their next pass. h is the header of a request to the nodes. It reports whether there is a quorum.
 func (f *Fanout) EstablishVoters(ctx context.Context, nodes *Nodes, h http.Header, txn string) bool {
-	stamp := TimestampOf(h, "X-Timestamp")
-	c := &conditional{f: f, ctx: ctx, server: nodes.Server, includeLimited: true, r: &ConditionalRequest{
-		Method: http.MethodHead, Headers: []http.Header{h}, Ring: nodes.ring, Partition: nodes.part, Replication: nodes.opts.Replication,
-		Now: func() swift.Timestamp { return stamp }, TxnID: txn,
-	}}
-	c.loadPrimaries()
-	votes, _ := c.establishConfig() // unlike a conditional write, a read can use the configuration of a newer ring
+	votes, _ := f.votersOf(ctx, nodes, "", h, txn).establishConfig() // a quorum may be left although the voters cannot follow the ring
 	return votes != nil && votes.HasQuorum()
 }
 

@@ -82,8 +82,7 @@ func (o *Object) vote(a *caspaxos.Request, key ballotsKey, state LocalState) (re
 	if same, err := o.lastWriteIs(state.State.Time, a.Power); err != nil || !same {
 		return resp, errors.Join(err, errChanged)
 	}
-	err = o.dev.updateBallots(b, func(m *caspaxos.VoterState) { resp = m.Handle(a, key.name, state.State, state.Newest) })
-	return resp, err
+	return o.dev.handleVote(b, key, a, state)
 }
 
 // Voter returns the device's membership in the object's partition, and its promise for the object.
@@ -151,7 +150,7 @@ func (d *Device) VotePartition(p *policy.Policy, partition uint32, a *caspaxos.R
 	if b.state.Membership.Power > a.Power {
 		return resp, swift.E(op, file, swift.Unavailable, errSplit)
 	}
-	err = d.updateBallots(b, func(m *caspaxos.VoterState) { resp = m.Handle(a, "", caspaxos.State{}, swift.Timestamp{}) })
+	resp, err = d.handleVote(b, key, a, LocalState{})
 	return resp, wrapError(op, file, err)
 }
 
