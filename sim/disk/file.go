@@ -24,6 +24,7 @@ type File struct {
 	fileErrMark mark // last error of this file that Sync or Settled reported
 	diskErrMark mark // last error of the disk that SyncAll reported
 	gone        bool // closed, or its process was killed or its disk unmounted
+	identified  bool // Is has read the inode number
 	callers     [8]uintptr
 }
 
@@ -302,8 +303,12 @@ func (f *File) Truncate(size int64) error {
 
 // Is implements host.File.
 func (f *File) Is(name string) (bool, error) {
-	if _, _, err := f.begin(OpStat, "stat", 0, 0); err != nil {
-		return false, err
+	if f.mt.d.mu.Lock(); !f.identified || f.gone { // a real file is examined only once, too
+		f.mt.d.mu.Unlock()
+		if _, _, err := f.begin(OpStat, "stat", 0, 0); err != nil {
+			return false, err
+		}
+		f.identified = true
 	}
 	f.mt.d.mu.Unlock()
 	c, _, err := f.p.begin(OpStat, "stat", name)
