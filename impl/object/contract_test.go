@@ -385,7 +385,7 @@ func TestBackendHeadersAreKnown(t *testing.T) {
 	}
 	var known []string
 	name := regexp.MustCompile(`"(?i)x-backend-[a-z-]+"|swift\.Backend\w+`)
-	for _, pattern := range []string{"*.go", "../web/conditional.go"} {
+	for _, pattern := range []string{"*.go", "../web/conditional.go", "../swift/update_overrides.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

@@ -1,8 +1,6 @@
 package swift
 
-import (
-	"strings"
-)
+import "strings"
 
 // ApplyUpdateOverrides replaces values in row, the headers of a container update, with the
 // overrides among a request's headers and footers. The sysmeta form takes precedence, and
