@@ -119,6 +119,11 @@ func (c *Cluster) start(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, n := range c.nodes { // only now can they ask each other
+		if err := n.checkDevices(); err != nil {
+			return err
+		}
+	}
 	if err := c.startProxy(ctx, certificate); err != nil {
 		return err
 	}

@@ -76,7 +76,8 @@ func (c *Cluster) runPass(i int, kind daemon.Kind, partitions []string) error {
 }
 
 // StartNode restarts storage node n, and returns when it serves requests. Replication later brings
-// it the writes that it missed. Starting a running node does nothing.
+// it the writes that it missed. Starting a running node does nothing. A node whose device is out of
+// service stays stopped, and the error says why.
 func (c *Cluster) StartNode(n int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,7 +87,15 @@ func (c *Cluster) StartNode(n int) error {
 	if err := c.launchNode(n - 1); err != nil {
 		return err
 	}
-	return c.awaitReady(context.Background(), c.nodes[n-1])
+	if err := c.awaitReady(context.Background(), c.nodes[n-1]); err != nil {
+		return err
+	}
+	err := c.nodes[n-1].checkDevices()
+	if err != nil {
+		err = errors.Join(err, stop(c.nodes[n-1]))
+		c.nodes[n-1] = nil
+	}
+	return err
 }
 
 var errStopped = errors.New("the cluster is closed, or a daemon has failed and Close returns its error")
@@ -103,9 +112,20 @@ func (c *Cluster) checkNode(n int) error {
 
 // node is the running daemons of the proxy or of a storage node. A stopped node is nil.
 type node struct {
-	cancel context.CancelFunc
-	ready  chan struct{} // closed when the servers are listening
-	exited errgroup.Group
+	cancel  context.CancelFunc
+	ready   chan struct{} // closed when the servers are listening
+	exited  errgroup.Group
+	daemons []group.Member
+}
+
+// checkDevices returns why a device of the node is out of service, or nil.
+func (n *node) checkDevices() error {
+	for _, d := range n.daemons {
+		if err := d.CheckDevices(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // newGroup returns an empty group for the daemons of one node.
@@ -133,7 +153,7 @@ func (c *Cluster) launchNode(i int) error {
 // launch starts the daemons of g. If one fails, it closes c.done.
 func (c *Cluster) launch(g *group.Group) *node {
 	ctx, cancel := context.WithCancel(context.Background())
-	n := &node{cancel: cancel, ready: make(chan struct{})}
+	n := &node{cancel: cancel, ready: make(chan struct{}), daemons: g.Daemons}
 	g.Start(ctx)
 	n.exited.Go(func() error {
 		if g.AwaitReady() {

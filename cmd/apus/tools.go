@@ -19,6 +19,7 @@ import (
 	"apus/impl/tools/accountinfo"
 	"apus/impl/tools/containerdeleter"
 	"apus/impl/tools/containerinfo"
+	"apus/impl/tools/devicelabel"
 	"apus/impl/tools/dispersion"
 	"apus/impl/tools/driveaudit"
 	"apus/impl/tools/formsignature"
@@ -81,6 +82,8 @@ var operatorTools = []tool{
 		"  swift-init main start\n  swift-init proxy reload-seamless", swiftinit.Run},
 	{"kubernetes-rings", "Build and update the rings of the Helm chart in a ConfigMap",
 		"  apus kubernetes-rings --help", kubernetesrings.Run},
+	{"label", "Show why a device is out of service, or put it back",
+		"  apus label /srv/node/sdb\n  apus label --accept /srv/node/sdb", devicelabel.Command(becomeDataOwner)},
 	{"manage-shard-ranges", "Inspect, create, compact and repair the shard ranges of a container",
 		"  swift-manage-shard-ranges HASH.db find_and_replace 500000 --enable", manageshardranges.Run},
 	{"object-info", "Show the metadata of an object file and check its content",

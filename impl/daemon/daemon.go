@@ -26,6 +26,7 @@ import (
 	"apus/impl/policy"
 	"apus/impl/ring"
 	"apus/impl/storage/devices"
+	"apus/impl/storage/label"
 	"apus/impl/swift"
 	"apus/impl/telemetry/logs"
 	"apus/impl/telemetry/metrics"
@@ -56,6 +57,7 @@ type buildEnv struct {
 	own            *config.Section // the daemon's own section
 	swift          *config.Swift
 	rings          *ring.Store
+	guard          *label.Guard // nil without devices
 	metrics        *metrics.Set
 	events         *event.Sink // configured from the daemon's own section
 	log            *slog.Logger
@@ -120,10 +122,15 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	all := *h
 	all.Log = h.Log.With("server", string(kind))
 	h = withLog(&all, own, "", kind)
+	var guard *label.Guard
+	if kind.HasDevices() {
+		guard = NewGuard(h, kind.Server(), common, own)
+		h.Admit, all.Admit = guard.Admit, guard.Admit
+	}
 	o := g.instrument(h, own, kind, common, events)
 	p := &buildEnv{
 		kind: kind, host: h, filterHost: &all, conf: file, own: own, swift: common, newConnGrace: g.NewConnGrace, drainTimeout: g.DrainTimeout,
-		metrics: o.metrics, events: o.metrics.Section(own, ""), log: h.Log, front: g.Front, between: g.Between, filters: &o.filters,
+		metrics: o.metrics, events: o.metrics.Section(own, ""), log: h.Log, front: g.Front, between: g.Between, filters: &o.filters, guard: guard,
 	}
 	p.openRings(swiftDir)
 	if o.prometheus != nil {

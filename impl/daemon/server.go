@@ -65,6 +65,7 @@ func (s *server) run(ctx context.Context, ready chan<- struct{}, finish <-chan s
 	if r, ok := s.app.(recoverer); ok {
 		r.Recover(ctx)
 	}
+	defer s.env.keepLabels(ctx)()
 	var err error
 	if s.ports != nil {
 		err = s.ports.serve(ctx, ready, finish)
@@ -113,6 +114,9 @@ func buildServer(p *buildEnv) (worker, error) {
 	a, handler, err := buildPipeline(p, filters, last)
 	if err != nil {
 		return nil, err
+	}
+	if p.guard != nil {
+		handler = p.guard.Wrap(handler)
 	}
 	if p.front != nil {
 		handler = p.front(p.host, p.kind, handler)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"apus/impl/config"
 	"apus/impl/storage/devices"
 )
 
@@ -22,7 +23,7 @@ func (p *buildEnv) watchDevices() func(ctx context.Context) {
 	}
 	machine, disks := devices.ReadMachine(p.own, int(port)), devices.ReadConfig(p.own)
 	assigned := func() (names []string) {
-		for _, name := range p.ringNames() {
+		for _, name := range ringNames(p.kind, p.swift) {
 			r, err := p.rings.Ring(name)
 			if err != nil {
 				continue // already in the server's log
@@ -41,14 +42,14 @@ func (p *buildEnv) watchDevices() func(ctx context.Context) {
 }
 
 // ringNames returns the rings that assign devices to a storage server.
-func (p *buildEnv) ringNames() (names []string) {
-	switch p.kind {
+func ringNames(server Kind, sw *config.Swift) (names []string) {
+	switch server {
 	case AccountServer:
 		return []string{"account"}
 	case ContainerServer:
 		return []string{"container"}
 	}
-	for _, one := range p.swift.Policies.All() {
+	for _, one := range sw.Policies.All() {
 		names = append(names, one.RingName())
 	}
 	return names

@@ -50,6 +50,8 @@ func generalBugs() []Mutant {
 			Edit{"impl/storage/devices/read_only.go", ">= c.ReclaimAge/2", ">= c.ReclaimAge*100"}),
 		foundWith("general", "mode=calm operator=none features=listings consistency=strong length=short read_only=on", "read-only-disk-votes", "a strong read copies a deleted object from a disk that has been read-only for longer than reclaim_age", "deletions/resurrected",
 			Edit{"impl/object/server.go", "s.readOnly.Check(c.dev.Path) != nil", "s.readOnly.Check(c.dev.Path) != nil && device == \"\""}),
+		foundWith("general", "mode=calm operator=none features=listings length=short mistakes=on", "stale-device-rejoins", "a node that was down for longer than reclaim_age sends deleted objects", "deletions/resurrected",
+			Edit{"impl/storage/label/guard.go", "l.Missed = s.missed(l.History, now);", "l.Missed = s.missed(History{}, now);"}),
 		foundWith("general", "mode=calm operator=none features=lifecycle", "lifecycle-trusts-fast-clock", "an expirer whose clock is days ahead deletes objects that are not due", "model/listing",
 			Edit{"impl/object/expirer/clock.go", "if len(agree) < swift.Majority(len(machines)) {", "if len(agree)+9 < swift.Majority(len(machines)) {"}),
 		foundWith("general", "mode=calm operator=none consistency=eventual health=off", "s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted",

@@ -3,7 +3,8 @@
 //
 // Every row of a database must be readable and present in the index. A large database is read
 // incrementally, so that servers can write to it meanwhile. The totals of an account must
-// equal the sums over its storage policies.
+// equal the sums over its storage policies. A device is skipped if most of a sample of its
+// databases is corrupt.
 package auditor
 
 import (
@@ -24,6 +25,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/health"
+	"apus/impl/storage/label"
 	"apus/impl/storage/sweep"
 	"apus/impl/swift"
 )
@@ -33,16 +35,17 @@ type Kind struct {
 	name       string // "account"
 	title      string
 	dir        string
+	data       *broker.Kind
 	HealthKind health.Kind // the kind of data that it audits
 	open       func(p *store.Pool, file string) *store.Database
 }
 
 // Kinds.
 var (
-	Accounts = Kind{"account", "Account", broker.AccountsDir, health.Accounts, func(p *store.Pool, file string) *store.Database {
+	Accounts = Kind{"account", "Account", broker.AccountsDir, broker.Accounts, health.Accounts, func(p *store.Pool, file string) *store.Database {
 		return &p.AccountFile(file).Database
 	}}
-	Containers = Kind{"container", "Container", broker.ContainersDir, health.Containers, func(p *store.Pool, file string) *store.Database {
+	Containers = Kind{"container", "Container", broker.ContainersDir, broker.Containers, health.Containers, func(p *store.Pool, file string) *store.Database {
 		return &p.ContainerFile(file).Database
 	}}
 )
@@ -58,6 +61,7 @@ type Auditor struct {
 	overrides sweep.Overrides
 	interval  time.Duration
 	rate      float64
+	swiftDir  string
 
 	passed, failed int64 // counted from the time in since
 	since          time.Time
@@ -80,6 +84,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, kind Kind, ev *ev
 		broker: store.ReadDaemonConfig(h.FS, opts, 1), devices: devices.ReadConfig(opts), overrides: sweep.ReadOverrides(opts),
 		interval: opts.Seconds("interval", 30*time.Minute),
 		rate:     opts.Float(kind.name+"s_per_second", 200, 0, 1e9),
+		swiftDir: opts.SwiftDir(),
 	}, nil
 }
 
@@ -154,12 +159,21 @@ func (a *Auditor) auditDevice(ctx context.Context, pool *store.Pool, pace *sweep
 	if err != nil {
 		a.host.Log.Error("Cannot list directory", "dir", root, "error", err)
 	}
+	dev := label.Device{FS: a.host.FS, Dir: path.Dir(root), Data: store.LabelData(a.host, a.hasher, a.kind.data), Hasher: a.hasher, SwiftDir: a.swiftDir}
+	refusal := dev.CheckQuarantine(ctx, a.host.Clock.Now())
 	for _, name := range partitions {
 		n, err := strconv.ParseUint(name, 10, 32)
 		if err != nil || !a.overrides.Partition(uint32(n)) {
 			continue
 		}
 		r := health.AuditResult{Location: health.Location{Kind: a.kind.HealthKind, Device: device, Partition: uint32(n)}, At: a.host.Clock.Now()}
+		if refusal != nil {
+			a.fail(fmt.Sprintf("skipping device until the next pass: %s. %s", refusal.Reason, refusal.Remedy))
+			if r.Partial, r.Damaged = true, 1; a.Observer != nil {
+				a.Observer.Audited(r)
+			}
+			return
+		}
 		complete := a.auditPartition(ctx, pool, pace, path.Join(root, name), &r)
 		// An unmounted device looks empty, which would be reported as healthy.
 		if ctx.Err() != nil || a.devices.Check(a.host, device) != nil {

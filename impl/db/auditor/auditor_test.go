@@ -95,6 +95,18 @@ func (n *node) containers(count int) (files []string) {
 	return files
 }
 
+func TestMostlyCorrupt(t *testing.T) {
+	bubble(t, func(t *testing.T, n *node) {
+		for _, file := range n.containers(14)[2:] {
+			require.NoError(t, n.machine.Disk("/srv/node/d1").Corrupt(strings.TrimPrefix(file, "/srv/node/d1"), 0))
+		}
+		require.NoError(t, n.auditor(Containers, "").Once(t.Context()))
+		require.Empty(t, n.quarantined)
+		require.Contains(t, n.log.String(), "12 of 14 sampled containers are corrupt")
+		require.EqualValues(t, 1, n.reads[0].Damaged)
+	})
+}
+
 func TestContainers(t *testing.T) {
 	for name, damage := range map[string]func(n *node, file string){
 		"nothing": func(*node, string) {},

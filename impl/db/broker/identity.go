@@ -15,6 +15,21 @@ func (t *Tx) ID() (id string, err error) {
 	return id, err
 }
 
+// Name returns the account or container that the database belongs to.
+func (t *Tx) Name() (p swift.Path, err error) {
+	container := "''"
+	if t.f.kind == Containers {
+		container = "container"
+	}
+	found, err := t.row("SELECT account, "+container+" FROM "+t.f.kind.statTable, nil, func(s *sqlite3.Stmt) {
+		p = swift.Path{Account: s.ColumnText(0), Container: s.ColumnText(1)}
+	})
+	if err == nil && !found {
+		err = errMissingRow
+	}
+	return p, err
+}
+
 // ResetID turns a copy of the replica remoteID, which had rows up to last, into a replica with
 // its own ID.
 func (t *Tx) ResetID(remoteID string, last int64) error {

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"apus/impl/host"
-
 	"apus/impl/storage/devices"
 )
 

@@ -12,8 +12,8 @@
 // it from another node; package diskfile defines the rules. An object that is unreadable for
 // another reason is counted as an error and left in place. Many consecutive errors indicate a
 // faulty device, and the rest of it is skipped until the next pass. The same happens if, after
-// a quarantine, the last good object has become unreadable. A device without a single good
-// object is skipped until the auditor restarts (see quarantineGuard).
+// a quarantine, the last good object has become unreadable, and if most of a sample of the
+// device is corrupt. The sample is taken before the first quarantine, so that nothing is then moved.
 //
 // ALL adds block checksums to intact files that lack them, within the same limits.
 //
@@ -81,7 +81,7 @@ type Auditor struct {
 	tempfileTimeout time.Duration
 	sizes           []int64
 	watchers        []func() watcher
-	guard           quarantineGuard
+	swiftDir        string
 
 	// Report, if set before the first pass, receives values for the object recon cache.
 	Report func(map[string]any)
@@ -119,6 +119,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *
 		chunkSize:       int(cfg.DiskChunk),
 		tempfileTimeout: readTempfileTimeout(opts, replicator),
 		sizes:           readSizes(opts),
+		swiftDir:        opts.SwiftDir(),
 	}
 	if fps := opts.Float("zero_byte_fps", 0, 0, 1e9); fps > 0 {
 		a.zbfPerSecond, a.zbfOnly = fps, true

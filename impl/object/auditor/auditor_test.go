@@ -27,6 +27,7 @@ import (
 	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
 	"apus/impl/storage/health"
+	"apus/impl/storage/label"
 	"apus/impl/swift"
 	"apus/impl/telemetry/recon"
 	"apus/sim/disk"
@@ -423,10 +424,31 @@ func TestWrongHash(t *testing.T) {
 		a := n.auditor("")
 		require.NoError(t, a.Once(t.Context()))
 		require.NoError(t, a.Once(t.Context()))
-		require.GreaterOrEqual(t, len(n.quarantined), maxInitialQuarantines)
-		require.LessOrEqual(t, len(n.quarantined), maxInitialQuarantines+1, "each of the two scanners may be quarantining an object")
-		require.Contains(t, n.log.String(), "Compare swift.conf")
+		require.Empty(t, n.quarantined)
+		require.Contains(t, n.log.String(), "32 of 32 sampled objects are corrupt. Compare swift.conf")
 	})
+}
+
+// Intact objects among the corrupt ones do not let the auditor go on, but the operator can.
+func TestMostlyCorrupt(t *testing.T) {
+	for corrupt, want := range map[int]int{15: 15, 24: 0, 29: 0} {
+		bubble(t, func(t *testing.T, n *node) {
+			for i := range 30 {
+				if o := n.put("d1", uint32(i%3), fmt.Sprint("o", i), "body"); i < corrupt {
+					n.corrupt("d1", o)
+				}
+			}
+			require.NoError(t, n.auditor("").Once(t.Context()))
+			require.Len(t, n.quarantined, want)
+			require.Equal(t, want == 0, slices.ContainsFunc(n.reads, func(r health.AuditResult) bool { return r.Damaged > 0 }))
+			d := label.Device{FS: n.host.FS, Dir: "/srv/node/d1", Data: label.Data{Server: "object"}, Hasher: n.swift.Hasher}
+			require.NoError(t, d.Accept(time.Now()))
+			for range 2 { // the first pass resumes after the partition in which the last one stopped
+				require.NoError(t, n.auditor("").Once(t.Context()))
+			}
+			require.Len(t, n.quarantined, corrupt)
+		})
+	}
 }
 
 // ZBF repeats while ALL is running, and runs alone with -z.

@@ -11,6 +11,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/policy"
+	"apus/impl/storage/devices"
 	"apus/impl/storage/diskfile"
 	"apus/impl/storage/health"
 	"apus/impl/storage/sweep"
@@ -34,6 +35,8 @@ type scan struct {
 	watchers []watcher
 	failures int              // consecutive failures
 	lastGood *diskfile.Object // the last good object on the device
+
+	quarantinesLeft int // until the device is sampled again
 }
 
 func (a *Auditor) newScan(ctx context.Context, k kind, mode string, devices []string, named bool) *scan {
@@ -97,7 +100,7 @@ func (s *scan) run() (complete []string) {
 
 // auditDevice audits a device and reports whether it finished.
 func (s *scan) auditDevice(d *diskfile.Device) bool {
-	s.failures, s.lastGood = 0, nil
+	s.failures, s.lastGood, s.quarantinesLeft = 0, nil, 0
 	for _, p := range s.swift.Policies.All() {
 		if s.only.Policy(p.Index) && !s.auditPolicy(d, p) {
 			return false
@@ -144,11 +147,6 @@ func (s *scan) auditPartition(d *diskfile.Device, p *policy.Policy, n uint32) bo
 	defer func() { s.reportHealth(r) }()
 	certain := true
 	for o, err := range d.AuditPartition(p, n) {
-		if s.guard.tripped(d.Name) {
-			s.log(slog.LevelError, "skipping device until the auditor is restarted: no object passed the audit. "+
-				"Compare swift.conf with that of the other nodes, then check the hardware", slog.String("device", d.Name))
-			return false
-		}
 		ok := false
 		if err == nil {
 			ok, err = s.auditObject(d, o)
@@ -159,15 +157,18 @@ func (s *scan) auditPartition(d *diskfile.Device, p *policy.Policy, n uint32) bo
 		if ok {
 			r.Items++
 			s.lastGood = o
-			s.guard.record(d.Name, true)
 		}
 		if err == nil {
 			s.failures = 0
 			continue
 		}
+		if refusal := devices.RefusalOf(err); refusal != nil {
+			s.recordError(fmt.Errorf("skipping device until the next pass: %s. %s", refusal.Reason, refusal.Remedy))
+			r.Damaged++
+			return false
+		}
 		if diskfile.Quarantined(err) {
 			s.stats.quarantined++
-			s.guard.record(d.Name, false)
 			s.log(slog.LevelError, fmt.Sprintf("ERROR Object %s failed audit and was quarantined: %v", auditPath(d, o), err))
 			if s.lastGood != nil && s.lastGood.HasIOError() {
 				s.log(slog.LevelError, "skipping device until the next pass: an object that just passed the audit is now unreadable", slog.String("device", d.Name))
@@ -244,6 +245,7 @@ func (s *scan) recordError(err error) {
 // auditObject audits one object and reports whether it exists and is intact.
 func (s *scan) auditObject(d *diskfile.Device, o *diskfile.Object) (ok bool, err error) {
 	watch := host.StartStopwatch()
+	o.CheckQuarantine = func() error { return s.mayQuarantine(d) }
 	out, err := o.Audit(diskfile.AuditOptions{
 		ReadBody: s.kind == all, ChunkSize: s.chunkSize, RsyncTempAge: s.tempfileTimeout,
 		Pace: func(n int) error { return s.bytes.Wait(s.ctx, n) },

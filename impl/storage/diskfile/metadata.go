@@ -215,6 +215,8 @@ func readStoredMetadata(f host.File) (storedMetadata, error) {
 // errBadPickle means that metadata is absent or does not match its checksum.
 var errBadPickle = errors.New("bad metadata")
 
+var errNoMetadata = fmt.Errorf("%w: the attribute is missing", errBadPickle)
+
 // readPickle reads the pickle and checks its checksum, if there is one: the
 // oldest files have none.
 func readPickle(f host.File) (raw []byte, s storedMetadata, err error) {
@@ -230,7 +232,7 @@ func readPickle(f host.File) (raw []byte, s storedMetadata, err error) {
 			err = fmt.Errorf("%w: has no checksum", errOverflow)
 		}
 		if err == nil && raw == nil {
-			err = fmt.Errorf("%w: the attribute is missing", errBadPickle)
+			err = errNoMetadata
 		}
 	}
 	if err != nil {

@@ -21,6 +21,8 @@ type Object struct {
 	// CheckMeta, if set, is called before each write, under the object's lock, with the contents of the
 	// object's .meta file if it has one. An error refuses the write, unless that is a fragment which replaces nothing.
 	CheckMeta func(Metadata) error
+	// CheckQuarantine, if set, is called before the object is quarantined as corrupt. An error prevents that.
+	CheckQuarantine func() error
 
 	dev  *Device
 	isEC bool // the policy is erasure-coded

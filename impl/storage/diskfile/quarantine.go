@@ -13,6 +13,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/rare"
+	"apus/impl/storage/devices"
 )
 
 const quarantineDir = "quarantined"
@@ -49,7 +50,7 @@ func (f *File) quarantine(reason error) error {
 	if err == nil {
 		err = o.moveToQuarantine(reason, files)
 	}
-	if err != nil {
+	if err != nil && devices.RefusalOf(err) == nil {
 		o.dev.m.host.Log.LogAttrs(context.Background(), slog.LevelError, "cannot quarantine a corrupt object",
 			slog.String("path", o.Dir), slog.Any("reason", reason), slog.Any("error", err))
 	}
@@ -65,6 +66,11 @@ var errUnlistable = errors.New("the directory cannot be listed")
 // other processes have written since corrupt was listed are moved back. If corrupt is empty,
 // nothing is moved back.
 func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
+	if o.CheckQuarantine != nil {
+		if err := o.CheckQuarantine(); err != nil {
+			return err
+		}
+	}
 	if errors.Is(reason, host.ErrNotDir) && o.dev.isFile(o.suffixDir()) {
 		return o.dev.quarantineSuffixFile(o.Policy, o.suffixDir())
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/impl/config"
+	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/object/relinker"
 	"apus/impl/storage/devices"
@@ -209,6 +210,7 @@ func (a *arguments) run(ctx context.Context, h host.Host, switchUser SwitchUser,
 		h.Log = out.Logger(relinker.Section)
 	}
 	h.Log = logs.Configured(h.Log, logs.ReadOptions(opts, "", relinker.Section))
+	h.Admit = daemon.NewGuard(&h, daemon.ObjectServer, sw, opts).Admit
 	r, err := relinker.New(&h, sw, opts, nil)
 	if err != nil {
 		return err

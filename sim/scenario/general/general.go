@@ -130,6 +130,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err == nil && !r.failed() && w.Options[ReadOnlyOption] == "on" {
 		err = r.outlastTombstones(ctx)
 	}
+	if err == nil && !r.failed() {
+		err = r.makeMistakes(ctx)
+	}
 	r.task.abort()
 	if err != nil {
 		return nil, errors.Join(err, r.cluster.Stop())

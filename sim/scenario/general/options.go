@@ -85,7 +85,7 @@ func (r *run) readOptions() error {
 		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
 		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive, backendMode),
 		r.choice(OperatorOption, &name, slices.Sorted(maps.Keys(tasks))...),
-		r.readVariations(), r.checkReadOnlyOption(), harness.CheckEncryptionOptions(r.world),
+		r.readVariations(), r.checkReadOnlyOption(), r.choice(MistakesOption, new(string), "on", "off"), harness.CheckEncryptionOptions(r.world),
 	)
 	if list, given := r.world.Options[FeaturesOption]; given && err == nil {
 		r.features, err = parseFeatures(list)
