@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -71,4 +72,26 @@ func TestRefusedDirectory(t *testing.T) {
 	code, out := command(copied, "--accept")
 	require.Zero(t, code, out)
 	require.NoError(t, serve(copied, func(client) {}))
+}
+
+func TestNodeMissesReclaimAge(t *testing.T) {
+	t.Parallel()
+	cfg := aio.Config{Dir: t.TempDir(), Nodes: 3, Consistency: aio.Eventual, Buckets: oneBucket()}
+	c, err := aio.Start(t.Context(), cfg)
+	require.NoError(t, err)
+	owner(t, c).want(200, "PUT /bucket/key", "body")
+	require.NoError(t, c.Close())
+	files, _ := filepath.Glob(cfg.Dir + "/etc/node*/object-server.conf")
+	for _, name := range files {
+		text, err := os.ReadFile(name)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(name, bytes.Replace(text, []byte("[DEFAULT]\n"), []byte("[DEFAULT]\nreclaim_age = 4\n"), 1), 0o600))
+	}
+	c, err = aio.Start(t.Context(), cfg)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, c.Close()) }()
+	require.NoError(t, c.StopNode(2))
+	owner(t, c).want(204, "DELETE /bucket/key", "")
+	time.Sleep(5 * time.Second)
+	require.ErrorContains(t, c.StartNode(2), "longer than reclaim_age")
 }
