@@ -122,11 +122,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	all := *h
 	all.Log = h.Log.With("server", string(kind))
 	h = withLog(&all, own, "", kind)
-	var guard *label.Guard
-	if kind.HasDevices() {
-		guard = NewGuard(h, kind.Server(), common, own)
-		h.Admit, all.Admit = guard.Admit, guard.Admit
-	}
+	guard := guardDevices(h, &all, kind, common, own)
 	o := g.instrument(h, own, kind, common, events)
 	p := &buildEnv{
 		kind: kind, host: h, filterHost: &all, conf: file, own: own, swift: common, newConnGrace: g.NewConnGrace, drainTimeout: g.DrainTimeout,

@@ -36,6 +36,17 @@ func NewGuard(h *host.Host, server Kind, sw *config.Swift, own *config.Section) 
 	})
 }
 
+// guardDevices makes the hosts of a daemon and of its filters consult a new guard, which it returns.
+// It returns nil for a daemon without devices.
+func guardDevices(h, filterHost *host.Host, kind Kind, sw *config.Swift, own *config.Section) *label.Guard {
+	if !kind.HasDevices() {
+		return nil
+	}
+	g := NewGuard(h, kind.Server(), sw, own)
+	h.Admit, filterHost.Admit = g.Admit, g.Admit
+	return g
+}
+
 // LabelData describes the data of a storage server to package label.
 func LabelData(h *host.Host, server Kind, sw *config.Swift) label.Data {
 	switch server {
