@@ -142,4 +142,22 @@
 //
 // TestModel runs these rules with lost, delayed and duplicated messages, wiped devices, ring
 // changes and partition power increases. TestModelWithHastyRingChanges changes rings without waiting for the voters.
+//
+// # Requesting a conditional write
+//
+// A filter sets X-Backend-If-Match, X-Backend-If-None-Match, X-Backend-If-Size or
+// X-Backend-If-Last-Modified. X-Backend-If-Written: T adds that the object's PUT had the timestamp
+// T or an earlier one. With X-Backend-Conditional-Version-Id: T, the write proposes T as its
+// timestamp, and gets 409 if the object is newer. X-Backend-Etag-Is-At names the metadata that
+// holds the ETag which clients see.
+//
+// # Storage format
+//
+// A device keeps one file for each partition, ballots/objects[-N]/<partition> or
+// ballots/containers/<partition>, of at most 64 KiB unless many objects are quarantined. Each line
+// is a CRC-32 and a JSON record, and the last record of each kind and name is in effect. A "seat"
+// is the device's membership: "roll" is its configuration, "taken" says whether it has joined, and
+// "power" is the partition power. A "vow" is its promise for one object. After some 150 promises
+// the oldest are merged into "floor", which applies to all objects; while a primary is down, a
+// false condition on an older object can then get 409 instead of 412.
 package caspaxos

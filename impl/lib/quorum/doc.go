@@ -48,4 +48,53 @@
 //
 // A device loses data only by being emptied or by quarantining it, and is not emptied and caught up
 // again, nor unmounted and mounted again, while one request is in progress. It is not down for longer than reclaim_age.
+//
+// # Limits
+//
+//   - A container POST changes Last-Modified only if it sets or removes metadata, and never changes
+//     last_modified in the account listing.
+//   - A write that has not been acknowledged may appear in a GET before it appears in listings, or
+//     the other way round. Proxies may disagree for 100 ms about a change of settings that has not
+//     been acknowledged.
+//   - A POST that overlaps a slower PUT can apply to both the old and the new object, including its
+//     X-Delete-At.
+//   - If a device was down while its partitions moved, a conditional write that got 503 there can
+//     still replace another write that got 503, even one that has been read since. Empty such a
+//     device before it rejoins.
+//   - A CompleteMultipartUpload that is repeated after a 503 can get NoSuchUpload although its
+//     object exists. A read of the object is no proof that the write will last, and so only the
+//     request that has written the object reports success.
+//   - A container write that has not been acknowledged can be read and then vanish after two faults
+//     on one replica: an fsync of that write fails, in the container-replicator or in a server that
+//     then restarts, and the node loses power.
+//   - A part that is replaced during CompleteMultipartUpload can appear in ListParts, and give a
+//     second completion InvalidPart, although the first succeeds. The object has the parts that the
+//     first request named.
+//   - Two concurrent DELETEs can both get 204.
+//   - In a versioned container, a Swift PUT with If-None-Match: * gets 409 if the key is written
+//     and deleted during the upload.
+//   - A container POST that overlaps the container's DELETE can get 404 and still leave its
+//     metadata on a replica. A Swift PUT that creates the container again removes that metadata
+//     only if such a replica responds to both of its phases.
+//   - While the proxy cancels a container DELETE that gets 503, a read can get 404 although the
+//     container then stays.
+//   - A container DELETE and an overlapping object PUT can both succeed if a container server
+//     restarts between them.
+//   - A null version that is deleted by ID while a write archives it stays deleted only if that
+//     write uses the S3 API, the first attempt at the deletion succeeds, and the deleting proxy's
+//     clock has passed the object's timestamp and the time at which the other proxy read it.
+//   - If a container is deleted and created again in a strong policy, proxies that do not share
+//     memcached can use its old policy for a minute, and so can any proxy that reaches only a
+//     replica that has missed both changes. A failed or concurrent creation with another policy can
+//     win later, as in Swift.
+//   - If an earlier container of the same name has left versions in an eventually consistent
+//     policy, enabling versioning gets 409. An empty versions container is replaced.
+//   - CreateMultipartUpload gets 409 if <bucket>+segments exists in an eventually consistent
+//     policy. Uploads that began there before the switch continue, without the guarantee.
+//   - A listing can lack a row for a while after two faults: a root was cleaved with one replica
+//     down and another emptied, and the shard is sharded or shrunk before the first has cleaved.
+//   - With X-Versions-Location, a client's DELETE gets 409 if the archive container is in an
+//     eventually consistent policy, even if that lists no version.
+//   - Before Linux 5.8, or where statx is forbidden, stop a node's daemons before you mount a
+//     lazily unmounted device again. A catch-up could take it for an empty one.
 package quorum

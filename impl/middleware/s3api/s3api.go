@@ -1,30 +1,3 @@
-// Package s3api is the s3api filter, which implements the Amazon S3 API on top of Swift's. A
-// request with an S3 signature is translated into sub-requests to the same pipeline; any other
-// request passes through.
-//
-// # Request flow
-//
-// Package signature parses the signature, package payload verifies the body as it is read, and
-// the operation table selects the handler. An operation sends sub-requests that carry the
-// client's signature to the later filters. The auth filter there knows the secret, and so
-// authenticates and authorizes the client. Errors are defined in package s3err.
-//
-// # Structure
-//
-// A call is one client request: its parsed fields, the helpers that send sub-requests, and the
-// translation of Swift's responses. Each group of operations has a handler type, and the logic
-// that several groups share has types such as authorizer and uploadManager. Each names its
-// dependencies in fields, and newHandlers connects them for one call.
-//
-// # Storage format
-//
-// The format is that of Python Swift's s3api, so that both can serve one cluster. A bucket is
-// a container, and a key is an object of that name. Sysmeta names begin with S3api- (formerly
-// Swift3-). A multipart upload of key to bucket is the empty object "key/uploadID" in the
-// container "bucket+segments", and its parts are "key/uploadID/number" there. The result is a
-// static large object with the sysmeta S3api-Upload-Id and S3api-Etag (the MD5 of the parts'
-// MD5s, "-" and their number), which the container listing receives as the parameter s3_etag.
-// Package multipart describes apus's additions.
 package s3api
 
 import (

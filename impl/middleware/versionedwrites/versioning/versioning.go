@@ -1,33 +1,3 @@
-// Package versioning implements object versioning. Every PUT and DELETE in a container with
-// X-Versions-Enabled creates a version with its own id, which can be listed, read, deleted and
-// made current again.
-//
-// # Storage format
-//
-// The versions of the objects in container c are stored in a hidden container with the
-// reserved name "\0versions\0c". A version of object o is named "\0o\0" followed by the
-// inverted timestamp of its write, so that the newest is listed first. The timestamp is the
-// version's id. c has the sysmeta Versions-Enabled (True or False) and Versions-Container, the
-// encoded name of the versions container.
-//
-// For each existing object, c itself holds a static symlink to the current version. Its
-// timestamp is the version's with offset 1. The sysmeta Versions-Symlink identifies it, and
-// flags for the symlink filter let it target a reserved name and not count as a hop. A
-// deletion is a version too, an empty object of type archive.DeleteMarker, and it removes the
-// link. Any other object in c was written while versioning was off: its id is "null", and it
-// becomes a version when it is overwritten.
-//
-// # S3
-//
-// Requests with web.Meta.S3Versioning get Amazon's semantics on the same storage: deleting the
-// current version makes the next one current (relink.go), the null version keeps its id and a
-// DELETE with versioning suspended writes a null delete marker (null.go), and listings page as
-// ListObjectVersions does (s3_listing.go).
-//
-// # Authorization
-//
-// Current objects are subject to the ACLs of c as usual. The versions container has no ACL, so
-// only the account's owner may read or delete a version by its ID. As in Swift, restoring one needs only the write ACL of c.
 package versioning
 
 import (
