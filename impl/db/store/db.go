@@ -39,8 +39,9 @@ type db struct {
 	}
 	lastSharedMerge atomic.Pointer[host.Stopwatch] // since the start of the last successful one
 
-	device  *device     // nil if the database does not use a log
-	dbEntry syncedEntry // a file of the database
+	device       *device     // nil if the database does not use a log
+	dbEntry      syncedEntry // a file of the database
+	syncingEntry ctxMutex    // held to sync dbEntry, so that concurrent rows do so once
 	// pendingSize is the size of the pending file after logged rows were last appended.
 	pendingSize atomic.Int64
 	// mergedLog holds the redolog.Cursor up to which MergeLogged has merged the rows.
@@ -68,7 +69,8 @@ const maxStaleReaders = 8
 func newDB(p *Pool, k *broker.Kind, file string) *db {
 	return &db{
 		pool: p, kind: k, file: file, dir: path.Dir(file), current: p.sqlite.File(k, file, file),
-		merging: newCtxMutex(), files: newCtxMutex(), sql: newCtxMutex(), staleReaders: make(chan struct{}, maxStaleReaders),
+		merging: newCtxMutex(), files: newCtxMutex(), sql: newCtxMutex(), syncingEntry: newCtxMutex(),
+		staleReaders: make(chan struct{}, maxStaleReaders),
 	}
 }
 

@@ -328,6 +328,11 @@ func (d *db) existsDurably() error {
 	if d.dbEntry.isCurrent() {
 		return nil
 	}
+	d.syncingEntry <- struct{}{}
+	defer d.syncingEntry.unlock()
+	if d.dbEntry.isCurrent() { // another row has just synced it
+		return nil
+	}
 	return d.readRetrying(func() ([]string, error) {
 		files, err := d.dbFiles()
 		if err != nil || len(files) == 0 {
