@@ -57,7 +57,7 @@ func clientEtag(h http.Header) string {
 
 // passthroughHeaders have the same meaning in both APIs.
 var passthroughHeaders = append([]string{
-	"Accept-Ranges", "Content-Length", "Content-Range", "Last-Modified", "Location", "Connection", "Allow", "Vary", "Retry-After",
+	"Accept-Ranges", "Content-Length", "Content-Range", "Last-Modified", "Location", "Connection", "Allow", "Vary", "Retry-After", web.CauseHeader,
 }, contentHeaders...)
 
 // renamedHeaders have a different name in S3.

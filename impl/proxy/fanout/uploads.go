@@ -258,6 +258,7 @@ func (u *Uploads) collect(l *Upload) (ok bool) {
 func (u *Uploads) recordResponse(l *Upload, resp *web.Response) bool {
 	if resp.Status == http.StatusInsufficientStorage && u.length >= largeUpload {
 		u.f.emitResponse(l.Node, http.MethodPut, u.entity, u.txn, l.sw, resp)
+		l.Node.failures.Add(web.NoSpace)
 		return false
 	}
 	return u.f.recordResponse(l.Node, http.MethodPut, u.entity, u.txn, l.sw, resp)
