@@ -107,6 +107,22 @@ func TestRepairKeepsLossesUnlessTold(t *testing.T) {
 	}
 }
 
+// The primary whose replicator does not run may have the only copy of a write.
+func TestRepairWaitsForAllPrimaries(t *testing.T) {
+	p := bootstrapped(t)
+	p.ids, p.ring = []int{0, 1, 3, 4, 5}, 2
+	p.beginRepair(t, 0, Request{})
+	for _, id := range []int{0, 3, 4, 5} {
+		for _, to := range p.advance(t, id) {
+			_, err := p.maintainer(id).CatchUp(to, func() error { return nil })
+			require.NoError(t, err)
+		}
+	}
+	require.False(t, p.maintainer(0).query().HasQuorum())
+	p.pass()
+	require.Equal(t, Complete, p.condition())
+}
+
 // repairRun is a partition with data, whose actors take turns at each request.
 type repairRun struct {
 	*partition
