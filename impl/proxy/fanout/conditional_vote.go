@@ -81,7 +81,9 @@ func (c *conditional) survey() error {
 	send := func(id int, req *caspaxos.Request) (caspaxos.Response, bool) {
 		d := c.r.Ring.Slots()[id]
 		req.Device, req.Power = id, c.r.Ring.PartPower()
-		r := c.requestVote(c.ctx, c.iter.withAddr(&Node{Device: d, Handoff: true, Index: -1, load: c.f.loads.counter(d)}), req, now)
+		node := c.iter.withAddr(&Node{Device: d, Handoff: true, Index: -1, load: c.f.loads.counter(d)})
+		var r voteReply
+		c.f.confine(func() { r = c.requestVote(c.ctx, node, req, now) })
 		return r.vote, r.received
 	}
 	g, failed := errgroup.WithContext(context.Background())

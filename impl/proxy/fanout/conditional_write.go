@@ -249,7 +249,9 @@ func (c *conditional) delete(votes *caspaxos.Votes, voters caspaxos.Config, at s
 		pending++
 		c.f.background.Go(func() {
 			defer left.done()
-			results <- result{n.ID, c.sendDelete(shared, n, h)}
+			r := result{id: n.ID}
+			c.f.confine(func() { r.result = c.sendDelete(shared, n, h) })
+			results <- r
 		})
 	}
 	defer keep()

@@ -153,7 +153,8 @@ func (s *strongRead) writeBack(from reply, replies []reply, n int) {
 		pending++
 		s.f.background.Go(func() {
 			ok, _, _ := s.f.writeBacks.Do(fmt.Sprint(r.Entity, h[swift.BackendStoragePolicyIndex], to.node.ID, from.State), func() (any, error) {
-				_, ok := s.f.transfer(s.f.baseCtx, &r, from.node, to.node, backend.Request{Header: h})
+				ok := false
+				s.f.confine(func() { _, ok = s.f.transfer(s.f.baseCtx, &r, from.node, to.node, backend.Request{Header: h}) })
 				return ok, nil
 			})
 			counts <- ok.(bool) && to.Config != ""

@@ -85,6 +85,7 @@ func (f *firstResponse) send(r *EachRequest, i int, request func() *Result) *Res
 	case f == nil:
 		return request()
 	case i < len(r.Headers)-r.Extra:
+		defer f.set(nil) // if the request panics
 		a := request()
 		f.set(a)
 		return a
