@@ -279,8 +279,8 @@ func (c *call) objectNodes(t target, purpose fanout.Purpose) *fanout.Nodes {
 	return c.nodesFor(t.ring, c.path, prefs, purpose)
 }
 
-// needsPrimaries reports whether a request must ignore write affinity, because strong policies and object lock count only
-// primaries, and versioning passes over a version that a majority of them lacks.
+// needsPrimaries reports whether a request must ignore write affinity and wait for slow primaries, because strong policies
+// and object lock count only primaries, and versioning passes over a version that a majority of them lacks.
 func (c *call) needsPrimaries(t target, purpose fanout.Purpose) bool {
 	bucket, role := objectlock.BucketOf(c.path.Container)
 	return t.policy.Strong || purpose == fanout.Writing && (role == objectlock.Versions || t.container.VersionsContainer() != "" || c.hasObjectLock(t, bucket))

@@ -6,10 +6,12 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/swift/objectlock"
+	"apus/impl/web"
 )
 
 // startWithAffinity returns a cluster with a replicated and an erasure-coded container, in which the zones 0 and 3 are local.
@@ -84,4 +86,20 @@ func TestVersionsIgnoreWriteAffinity(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 404, a.replicas(t, path)[3].send(t, "HEAD", "", "", "X-Backend-Allow-Reserved-Names", "true").status)
 	}
+}
+
+func TestHandoffsDoNotReplaceMostPrimariesOfAVersionedBucket(t *testing.T) {
+	a := start(t, "post_quorum_timeout = 0.1")
+	require.Equal(t, 201, a.internal(t, "PUT", "/b", nil, "X-Container-Sysmeta-Versions-Container", versions[1:]).status)
+	replicas := a.replicas(t, "/b/key")
+	delay := func(server string, req *web.Request) *web.Response {
+		if req.Method == "PUT" && (server == replicas[0].server || server == replicas[1].server) {
+			time.Sleep(time.Second)
+		}
+		return nil
+	}
+	a.intercept.Store(&delay)
+	body := strings.Repeat("x", 20_000) // more than inline_put_size, but it fits into a slow node's queue
+	require.Equal(t, 201, a.do(t, "PUT", "/b/key", strings.NewReader(body)).status)
+	require.NotEmpty(t, replicas[0].stored(t, "/c")+replicas[1].stored(t, "/c"))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -331,5 +332,46 @@ func TestPutKeepsThePrimariesThatItNeeds(t *testing.T) {
 		require.Equal(t, 201, a.Status)
 		primaries, handoffs := w.stored("hello")
 		require.Equal(t, [2]int{2, 1}, [2]int{primaries, handoffs})
+	})
+}
+
+// After a rebalance, the primary that is quick may be no voter yet.
+func TestHandoffDoesNotReplaceASlowVoter(t *testing.T) {
+	run(t, func(t *testing.T, w *cluster) {
+		w.nodes[1].script = after(time.Second, (*storage).store)
+		r := w.putRequest(strings.NewReader("hello"), 5)
+		r.Nodes = w.f.NodesFor(w.ring, 0, NodeOptions{Voters: []int{0, 1}})
+		r.Stable = func(results []Result) bool {
+			return len(slices.DeleteFunc(slices.Clone(results), func(a Result) bool { return a.Node.ID > 1 })) == 2
+		}
+		a, err := w.f.Put(t.Context(), r)
+		require.NoError(t, err)
+		require.Equal(t, 201, a.Status)
+	})
+}
+
+func TestPutDoesNotWaitForASlowVoterThatItCanSpare(t *testing.T) {
+	run(t, func(t *testing.T, w *cluster) {
+		defer w.nodes[1].pause()()
+		start, r := time.Now(), w.putRequest(strings.NewReader("hello"), 5)
+		r.Nodes = w.f.NodesFor(w.ring, 0, NodeOptions{Voters: []int{0, 1}})
+		r.Stable = func(results []Result) bool { return countPrimaries(results) >= 2 }
+		a, err := w.f.Put(t.Context(), r)
+		require.NoError(t, err)
+		require.Equal(t, 201, a.Status)
+		require.Equal(t, grace, time.Since(start))
+	})
+}
+
+// A straggler may still be reading the node when a download resumes there.
+func TestNodeThatIsPutBackIsNotModified(t *testing.T) {
+	run(t, func(t *testing.T, w *cluster) {
+		nodes := w.inOrder()
+		node, _ := nodes.Next()
+		node.addr = "in use"
+		nodes.putBack([]*Node{node})
+		again, _ := nodes.Next()
+		require.Equal(t, node.ID, again.ID)
+		require.Equal(t, "in use", node.addr)
 	})
 }

@@ -46,7 +46,8 @@ type NodeOptions struct {
 	Purpose     Purpose
 	// Replication selects the nodes' replication network addresses.
 	Replication bool
-	// Voters lists the IDs of devices that are not avoided even if they are error-limited.
+	// Voters lists the IDs of devices that are not avoided even if they are error-limited, and that
+	// no handoff replaces for being slow.
 	Voters []int
 	// Log, if not nil, receives a warning for each handoff beyond the number that a request
 	// normally may try.
@@ -183,11 +184,15 @@ func (n *Nodes) without(node *Node) *Nodes {
 	return fresh
 }
 
-// putBack makes nodes that Next has returned the next ones again.
+// putBack makes nodes that Next has returned the next ones again. It copies them, because Next writes to
+// a node, and a straggler may still read it.
 func (n *Nodes) putBack(nodes []*Node) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.mu.first, n.mu.left = append(nodes, n.mu.first...), n.mu.left+len(nodes)
+	for i, node := range nodes {
+		n.mu.first = slices.Insert(n.mu.first, i, new(*node))
+	}
+	n.mu.left += len(nodes)
 }
 
 // withPrimaries returns nodes and the primaries that it lacks.

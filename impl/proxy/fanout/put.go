@@ -32,7 +32,15 @@ type PutRequest struct {
 	// Stable, if not nil, replaces the write quorum: the PUT succeeds only if it accepts the nodes' results.
 	// A node that has a newer write is among them with 202.
 	Stable func([]Result) bool
-	TxnID  string
+	// NeedsPrimaries keeps handoffs from replacing slow primaries, unless a majority of the primaries remains.
+	// Set it if the write is checked or later read by those alone.
+	NeedsPrimaries bool
+	TxnID          string
+}
+
+// CountsPrimaries reports whether the PUT depends on a majority of the primaries; see [Uploads.Require].
+func (r *PutRequest) CountsPrimaries() bool {
+	return r.NeedsPrimaries || r.Stable != nil || r.IfNoneMatch
 }
 
 // Put stores the object on one node per header, and on at least a quorum. The client's body is
@@ -53,7 +61,7 @@ func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 		Uploads: f.Uploads(ctx, r.Nodes, r.Entity, r.TxnID, r.Length, len(r.Headers)), r: &r, n: len(r.Headers),
 		in: &ClientBody{Body: r.Body, Entity: r.Entity, Length: r.Length, Max: r.MaxSize},
 	}
-	p.Require(swift.WriteQuorum(p.n), r.Stable != nil || r.IfNoneMatch)
+	p.Require(swift.WriteQuorum(p.n), r.CountsPrimaries())
 	p.CountConflicts = r.RequireQuorum || r.Stable != nil
 	defer func() { p.Close(p.complete) }()
 	a, err := p.run()

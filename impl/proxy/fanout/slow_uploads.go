@@ -63,7 +63,8 @@ func (u *Uploads) hedge(begin func(http.Header), state progress) {
 }
 
 // leaders returns the best upload of each copy: a primary that has requested the body, else a handoff
-// that has, else the earliest. A copy that has a result needs no handoff.
+// that has, else the earliest. A copy that has a result needs no handoff. Nor does a handoff replace a voter, without
+// which the other primaries may be no quorum.
 func (u *Uploads) leaders() []*Upload {
 	leaders := make([]*Upload, 0, len(u.live))
 	for _, l := range u.live {
@@ -72,6 +73,7 @@ func (u *Uploads) leaders() []*Upload {
 		case l.Node.Handoff && slices.Contains(u.answered, l.copy):
 		case i < 0:
 			leaders = append(leaders, l)
+		case l.Node.Handoff && slices.Contains(u.nodes.opts.Voters, leaders[i].Node.ID):
 		case l.Continued() && (!leaders[i].Continued() || leaders[i].Node.Handoff && isPrimary(l)):
 			leaders[i] = l
 		}

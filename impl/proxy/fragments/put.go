@@ -137,7 +137,7 @@ func (p *putter) connect() (a fanout.Result, done bool, err error) {
 	// Only a 409 before the body shows that the node has a durable fragment.
 	p.nodes.CountConflicts, p.nodes.PrimariesOnly = p.r.RequireQuorum || p.r.Stable != nil, true
 	defer func() { p.nodes.CountConflicts = false }()
-	p.nodes.Require(p.policy.Quorum(), p.r.Stable != nil || p.r.IfNoneMatch)
+	p.nodes.Require(p.policy.Quorum(), p.r.CountsPrimaries())
 	for _, h := range p.r.Headers {
 		p.begin(h)
 	}
