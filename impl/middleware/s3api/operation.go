@@ -144,23 +144,34 @@ var unimplementedParams = []string{
 	"metrics", "renameObject", "replication", "requestPayment", "restore", "select", "session", "torrent", "website",
 }
 
-// listingParams are the parameters of a bucket listing, other than the nameParams, that clients may send without a value.
+// listingParams are the parameters of a bucket listing other than the nameParams.
 var listingParams = []string{"versions", "list-type", "max-keys", "continuation-token", "encoding-type", "fetch-owner"}
 
 // unknownOperation returns a parameter that looks like an S3 subresource selector, which has no value, or "". Amazon
-// adds new ones every year. A read of an object ignores them, because links often have parameters such as "?download".
+// adds new ones every year.
 func (c *call) unknownOperation() (first string) {
 	reads := isRead(c.client.Method)
+	if reads && c.isKnownRead() {
+		return ""
+	}
 	for name, values := range c.query {
 		switch {
 		case values[0] != "", name == "", name == "versionId", strings.HasPrefix(strings.ToLower(name), "x-"):
-		case reads && (c.key != "" || !unicode.IsLetter(rune(name[0]))):
-		case reads && (slices.Contains(nameParams, name) || slices.Contains(listingParams, name)):
+		case reads && !unicode.IsLetter(rune(name[0])):
 		case first == "" || name < first:
 			first = name
 		}
 	}
 	return first
+}
+
+// isKnownRead reports whether a GET or HEAD is evidently a read of an object, HeadBucket or a listing. These ignore
+// unknown parameters, as at Amazon, because links often have some such as "?download".
+func (c *call) isKnownRead() bool {
+	if c.key != "" || c.client.Method == http.MethodHead {
+		return true
+	}
+	return slices.ContainsFunc(nameParams, c.query.Has) || slices.ContainsFunc(listingParams, c.query.Has)
 }
 
 func notImplemented(subresource string) error {

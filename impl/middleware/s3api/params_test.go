@@ -79,6 +79,10 @@ func TestUnsupportedRequestsChangeNothing(t *testing.T) {
 	w.fails("NotImplemented", "PUT", "/bucket/o?encryption", "")
 	w.fails("InvalidArgument", "DELETE", "/bucket/o?partNumber=1", "")
 	w.ok("GET", "/bucket?prefix=&delimiter=&list-type=2&continuation-token=&1500000000", "")
+	w.ok("HEAD", "/bucket?nocache", "")
+	for _, listing := range []string{"list-type=2", "prefix=", "versions", "max-keys=5"} {
+		w.ok("GET", "/bucket?nocache&"+listing, "")
+	}
 	if got := w.ok("GET", "/bucket/o?download", "").Body; got != "kept" {
 		t.Errorf("the object is now %q", got)
 	}
