@@ -42,6 +42,8 @@ func TestKeysAreNotRoutes(t *testing.T) {
 	for _, path := range []string{"/auth/login.html", "/info/a", "/endpoints/a/c/o", "/recon/mem", "/minio/health/new", "/crossdomain.xml/a"} {
 		roundTrip(path)
 	}
+	roundTrip("/minio/metrics/v3.json")
+	roundTrip("/pub/o", "Access-Control-Request-Headers", "authorization") // not a preflight
 
 	storageURL, token := login(t, c)
 	for _, host := range []string{"localhost", "s3.localhost", "no-such-bucket.localhost"} {
@@ -79,6 +81,8 @@ func TestOtherAPIsAreRefused(t *testing.T) {
 		who.want(501, "DELETE /minio/prefix", "", "X-Minio-Force-Delete", "true")
 		who.want(404, "GET /minio/key?events=1", "")
 	}
-	anonymous(t, c).want(501, "GET /minio/v2/metrics/cluster", "", "Authorization", "Bearer token")
+	for _, path := range []string{"v2/metrics/cluster", "metrics/v3", "metrics/v3/system/drive"} {
+		anonymous(t, c).want(501, "GET /minio/"+path, "", "Authorization", "Bearer token")
+	}
 	assert.NotContains(t, owner(t, c).want(200, "GET /minio", "").body, "<Key>")
 }

@@ -5,7 +5,7 @@ import "sync"
 // s3Claim is the s3api filter's claim to a client's request.
 type s3Claim struct {
 	path   string // a filter that rewrites the path ends the claim
-	decide func(*Request) bool
+	decide func() bool
 	once   sync.Once
 	holds  bool
 }
@@ -13,7 +13,7 @@ type s3Claim struct {
 // ClaimForS3 declares that the path names an S3 bucket or key if decide returns true, in which case
 // the caller must not pass the request on to the Swift API. decide may be slow: it is called at
 // most once, and only if the path also looks like another route. Sub-requests inherit no claim.
-func (r *Request) ClaimForS3(decide func(*Request) bool) {
+func (r *Request) ClaimForS3(decide func() bool) {
 	r.claim = &s3Claim{path: r.Path, decide: decide}
 }
 
@@ -22,7 +22,7 @@ func (r *Request) claimed() bool {
 	if c == nil || c.path != r.Path {
 		return false
 	}
-	c.once.Do(func() { c.holds = c.decide(r) })
+	c.once.Do(func() { c.holds = c.decide() })
 	return c.holds
 }
 

@@ -14,7 +14,7 @@ import (
 // with [web.Request.ForS3].
 func (f *filter) claim(pipeline web.Handler) web.Handler {
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-		req.ClaimForS3(func(r *web.Request) bool { return f.namesKey(ctx, r) })
+		req.ClaimForS3(func() bool { return f.namesKey(ctx, req) })
 		return pipeline.Serve(ctx, req)
 	})
 }
@@ -71,7 +71,8 @@ func hasSwiftCredentials(req *web.Request) bool {
 
 // announces reports whether a preflight request lists a header.
 func announces(req *web.Request, header string) bool {
-	return strings.Contains(strings.ToLower(req.Header.Get("Access-Control-Request-Headers")), strings.ToLower(header))
+	listed := strings.ToLower(req.Header.Get("Access-Control-Request-Headers"))
+	return req.Method == http.MethodOptions && strings.Contains(listed, strings.ToLower(header))
 }
 
 // isAnonymousS3 reports whether an unsigned request belongs to the S3 API. Such a request

@@ -23,7 +23,7 @@ const (
 var (
 	adminPath   = regexp.MustCompile(`^/minio/admin/v\d+/`)
 	kmsPath     = regexp.MustCompile(`^/minio/kms/v\d+/`)
-	metricsPath = regexp.MustCompile(`^/minio/(v2/metrics/|metrics/v3|prometheus/metrics$)`)
+	metricsPath = regexp.MustCompile(`^/minio/(v2/metrics/|metrics/v3(/|$)|prometheus/metrics$)`)
 )
 
 // refuseOtherAPIs returns 501 for the APIs that MinIO serves beside S3 on the same port, in the format
