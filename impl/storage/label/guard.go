@@ -52,7 +52,8 @@ func (g *Guard) device(dir string) Device {
 // verdict is the decision about a device. It is immutable. Its label has what was learnt meanwhile.
 type verdict struct {
 	State
-	unrecorded bool // the label on disk lacks Label.Missed
+	clean      *cleanLabel // nil unless the label alone has admitted the device
+	unrecorded bool        // the label on disk lacks Label.Missed
 	at         time.Time
 	age        host.Stopwatch
 	lifetime   time.Duration
@@ -124,8 +125,8 @@ func (g *Guard) current(dir string) *verdict {
 // judge makes a new verdict. If s is nil, it asks the peers when that is necessary.
 func (g *Guard) judge(dir string, s *survey) *verdict {
 	d, last := g.device(dir), g.previous(dir)
-	state, err := d.Examine()
-	v := &verdict{State: state, at: g.host.Clock.Now().UTC(), lifetime: labelLifetime}
+	state, clean, err := examine(d, last)
+	v := &verdict{State: state, clean: clean, at: g.host.Clock.Now().UTC(), lifetime: labelLifetime}
 	switch {
 	case err != nil && last != nil: // a failing disk is no reason to change the verdict
 		v.State, v.unproven = last.State, true
@@ -142,6 +143,25 @@ func (g *Guard) judge(dir string, s *survey) *verdict {
 	last, _ = old.(*verdict)
 	g.logChange(dir, last, v)
 	return v
+}
+
+// cleanLabel is a label that raises no objection, and the version of the file that has it.
+type cleanLabel struct {
+	Label
+	version host.Version
+}
+
+// examine is like Device.Examine, but costs one stat while a clean label stays unchanged.
+func examine(d Device, last *verdict) (State, *cleanLabel, error) {
+	version := host.VersionOf(d.FS, d.file())
+	if last != nil && last.clean != nil && last.clean.version == version {
+		return State{Label: last.clean.Label}, last.clean, nil
+	}
+	s, err := d.Examine()
+	if err != nil || s.sampled || s.Refusal != nil || version == (host.Version{}) {
+		return s, nil, err
+	}
+	return s, &cleanLabel{s.Label, version}, nil
 }
 
 // judgeAbsence refuses a device that has, or may have, missed deletions.

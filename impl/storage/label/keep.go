@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 )
 
 const (
-	// maxPoll bounds the time until Keep notices a new device or a jump of the clock.
+	// maxPoll bounds the time until Keep notices a jump of the clock, or a new device that has been used.
 	maxPoll = 5 * time.Second
 	// maxRetryDelay bounds the time between attempts to write a label or to reach the peers.
 	maxRetryDelay = time.Minute
@@ -25,8 +26,12 @@ func (g *Guard) Keep(ctx context.Context) {
 	g.keeping.Store(true)
 	var running sync.WaitGroup
 	known := map[string]bool{}
+	names, listed := g.names(), host.StartStopwatch()
 	for more := true; more; more = host.Sleep(ctx, g.poll()) == nil {
-		for _, name := range g.names() {
+		if listed.Elapsed() >= g.timing.heartbeat() {
+			names, listed = g.names(), host.StartStopwatch()
+		}
+		for _, name := range slices.Concat(names, g.judged()) {
 			if !known[name] {
 				known[name] = true
 				running.Go(func() { (&keeper{Guard: g, name: name}).run(ctx) }) // a hung disk delays no other
@@ -44,6 +49,15 @@ func (g *Guard) Keep(ctx context.Context) {
 	case <-stopped:
 	case <-timer.C:
 	}
+}
+
+// judged returns the names of the devices that have a verdict.
+func (g *Guard) judged() (names []string) {
+	for dir := range g.verdicts.Range {
+		names = append(names, path.Base(dir.(string)))
+	}
+	slices.Sort(names)
+	return names
 }
 
 func (g *Guard) poll() time.Duration { return min(g.timing.heartbeat(), maxPoll) }
@@ -65,12 +79,14 @@ func (k *keeper) run(ctx context.Context) {
 
 // update writes the label if that is due. Once ctx has ended, only unrecorded deletions make it so.
 func (k *keeper) update(ctx context.Context) {
-	retryDelay := min(k.timing.heartbeat(), maxRetryDelay)
-	if k.failed && k.written.Elapsed() < retryDelay || k.cfg.Devices.Present(k.host.FS, k.name) != nil {
+	dir := path.Join(k.cfg.Devices.Root, k.name)
+	v, now := k.previous(dir), k.host.Clock.Now()
+	if ctx.Err() == nil && k.isCurrent(v, now) { // an idle server does no I/O between two heartbeats
 		return
 	}
-	dir, t := path.Join(k.cfg.Devices.Root, k.name), k.timing
-	v, now := k.previous(dir), k.host.Clock.Now()
+	if k.failed && k.written.Elapsed() < k.retryDelay() || k.cfg.Devices.Present(k.host.FS, k.name) != nil {
+		return
+	}
 	if ctx.Err() != nil {
 		if at := k.deletedAt.Load(); v != nil && at != nil && !v.Label.Deleted.overlaps(*at, *at) {
 			k.record(dir, nil)
@@ -81,14 +97,31 @@ func (k *keeper) update(ctx context.Context) {
 		return
 	}
 	var s *survey
-	renew := now.Sub(v.Label.Joined.Last(now)) >= t.renewal() && k.asking.Elapsed() >= retryDelay
-	if v.Refusal == nil && (renew || t.absent(v.Label.Joined, now)) {
+	if v.Refusal == nil && k.needsPeers(v, now) {
 		s, k.asking = k.survey(), host.StartStopwatch()
 	}
-	outdated := v.sampled || v.unrecorded || now.Sub(v.Label.Served.Last(now)) >= t.heartbeat()
-	if outdated || s != nil && (s.majority || s.missed(v.Label.History, now) != nil) {
+	if k.isOutdated(v, now) || s != nil && (s.majority || s.missed(v.Label.History, now) != nil) {
 		k.record(dir, s)
 	}
+}
+
+func (k *keeper) retryDelay() time.Duration { return min(k.timing.heartbeat(), maxRetryDelay) }
+
+// isCurrent reports whether the last verdict, which may be nil, leaves the keeper nothing to do.
+func (k *keeper) isCurrent(v *verdict, now time.Time) bool {
+	admitted := v != nil && v.Refusal == nil && !v.unproven
+	return admitted && !k.isOutdated(v, now) && !k.needsPeers(v, now)
+}
+
+// isOutdated reports whether the label must be written.
+func (k *keeper) isOutdated(v *verdict, now time.Time) bool {
+	return v.sampled || v.unrecorded || now.Sub(v.Label.Served.Last(now)) >= k.timing.heartbeat()
+}
+
+// needsPeers reports whether it is time to ask the peers for their histories.
+func (k *keeper) needsPeers(v *verdict, now time.Time) bool {
+	renew := now.Sub(v.Label.Joined.Last(now)) >= k.timing.renewal() && k.asking.Elapsed() >= k.retryDelay()
+	return renew || k.timing.absent(v.Label.Joined, now)
 }
 
 // record judges the device, and writes the outcome to its label. s may be nil.
