@@ -107,8 +107,9 @@ func (s *costsRun) logged(machine string, kind daemon.Kind, level slog.Level, me
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.lines[machine+"/"+string(kind)]++
-	// All daemons get the same options, and some warn about the ones that they do not know.
-	if level >= slog.LevelWarn && !strings.HasSuffix(message, "is not known to this daemon") {
+	// All daemons get the same options, and some warn about the ones that they do not use.
+	unused := strings.HasSuffix(message, "is not known to this daemon") || strings.Contains(message, "reclaim_age is ignored here")
+	if level >= slog.LevelWarn && !unused {
 		s.mu.warnings = append(s.mu.warnings, fmt.Sprintf("%s on %s: %s", kind, machine, message))
 	}
 }

@@ -11,7 +11,9 @@ package daemons
 //
 // A HEAD of an account or container, and so each miss of the info cache, reads a majority of
 // the replicas. That of a container also reads the table of shard ranges. A file that bypasses the
-// write-ahead log costs a sync of each directory above it, and a purge one of the device.
+// write-ahead log costs a sync of each directory above it, and a purge one of the device. Each server
+// rewrites a device's label every 10 minutes, and a database auditor samples a device before each pass.
+// A write tries a node that refuses connections, so that a restarted node misses nothing.
 //
 // "min-max" is for work that must not be skipped: each server syncs the writes that it
 // acknowledges, a partition is compared with every other replica, an auditor reads every
@@ -31,7 +33,7 @@ together: 5 times 8 small objects at the same instant
 get: 20 small objects
   client                       0       0            5075      0      0      0      0       0      0                  0         0      0
   object-server            20-20       0           27476     22     22      0      0       0    136              20464         0     20
-  proxy-server                20       5           35938      0      0      0      0       0      0                  0         0     20
+  proxy-server                20       5           35938      0      0      0      0       0      1                  0         0     20
 head: 20 small objects
   client                       0       0            5095      0      0      0      0       0      0                  0         0      0
   object-server            20-20       0            7376     22      0      0      0       0    136                  0         0     20
@@ -39,7 +41,7 @@ head: 20 small objects
 conditional: 20 unmodified objects
   client                       0       0            5437      0      0      0      0       0      0                  0         0      0
   object-server            20-20       0            7135     22     22      0      0       0    136              20464         0     20
-  proxy-server                20       5           15959      0      0      0      0       0      0                  0         0     20
+  proxy-server                20       5           15959      0      0      0      0       0      1                  0         0     20
 range: 10 bytes of each of 20 objects
   client                       0       0            5517      0      0      0      0       0      0                  0         0      0
   object-server            20-20       0            8502     22     22      0      0       0    136              20464         0     20
@@ -76,11 +78,11 @@ large: an object of 20 segments, read twice
   object-server            42-42       0          846224     44     44      0      0       0    281             842604         0     42
   proxy-server                45      24          841155      0      0      0      0       0      5                  0         0     45
 first: the first 3 passes of all daemons
-  account-auditor              0       0               0    192    538    118     63     121    670     721029-1096422    790916     36
+  account-auditor              0       0               0    192    538    118     63     121    809     721029-1096422    790916     36
   account-reaper               0       0               0    102    295     88     18      88    448             608557    783627     16
   account-replicator           0      44           19762    280    719    125     72     137   1915            1071313    735951     72
   account-server             191       0           45258    541   1184    379     78     466   2933            2468587   2350239    125
-  container-auditor            0       0               0    296   1507    174     78     196   1506    3111531-3868679   1461858     36
+  container-auditor            0       0               0    296   1507    174     78     196   2133    3111531-3868679   1461858     36
   container-reconciler         0      25            9744     15     10      0      0       0     10                881         0      8
   container-replicator         0      78           58821    646   2294    289    110     350   8781            3241744   1686689     72
   container-server           220       0          118748    678   2227    387    105     478   5053            4985656   2834303     62
@@ -94,39 +96,39 @@ first: the first 3 passes of all daemons
   object-updater               0       0               0     57     78     14     12       6    155              14782     11324     12
   proxy-server                28      42          360691      0      0      0      0       0     23                  0         0     28
 order: 10 passes of all daemons in a healthy cluster
-  account-auditor              0       0               0    348   1307     83    120      83   1491    2694771-3054174     20448     80
+  account-auditor              0       0               0    348   1708     83    120      83   2420    2694771-3986584     20448     80
   account-reaper               0       0               0  60-63    430      0      0       0    797            1010843         0     40
   account-replicator           0     142           25929    374    418     88    132      88   1320              42670     22606    240
-  account-server         180-190       0           31868    188    340      0      0       0    922             618851         0     60
-  container-auditor            0       0               0    501   4031     83    120      83   3694  10365034-11747162     24727     80
+  account-server         180-190       0           31868    188    340      4      8      12   1174             618851      1404     60
+  container-auditor            0       0               0    704   5428     83    120      83   6680  10365034-14986613     24727     80
   container-reconciler         0      81           32481      0      0      0      0       0     22                  0         0     20
   container-replicator         0     121           69646    539    583     88    132      88   2651              71669     28043    240
-  container-server       340-380       0           76800    500    430      0      0       0   3115              42904         0     80
+  container-server       340-380       0           76800    500    430      4      8      12   3115              42904      1496     80
   container-sync               0       0               0  30-32    308      0      0       0    936             756618         0     30
   container-updater            0       0               0    338    297     42     40       0   1848              37974     16555     40
   object-auditor               0       0               0   5122   4235    206   3380      83  28847  18534829-21007418     77060    120
   object-expirer               0      67           24910     32     43     12     10       0     40               9866      9866     50
   object-reconstructor        0       0               0    120    160     40     40       0     80              37315     37315    120
   object-replicator            0     349           84420    387    548     88    132      88   2736              97654     51441    240
-  object-server          480-480       0           31838      0      0      0      0       0   2153                  0         0      0
+  object-server          480-480       0           31838      8      8      8      8      12   2153               1496      1496      0
   object-updater               0       0               0    124    164     42     40       0    450              35072     35070     40
 new: 2 passes of all daemons after a new object
-  account-auditor              0       0               0    100    300     56     34      56    377      538953-659646    340243     16
+  account-auditor              0       0               0    100    300     56     34      56    520      538953-798715    340243     16
   account-reaper               0       0               0     40    136     40     10      40    228             321986    335840      8
   account-replicator           0      32           10836    121    284     38     31      38    786             411320    175117     49
   account-server              66       0           16348    149    431    114     26     136    839             951016    761018     28
   client                       0       1            1275      0      0      0      0       0      0                  0         0      0
-  container-auditor            0       0               0    116    875     34     30      34    815    2073005-2534076    164759     16
+  container-auditor            0       0               0    154   1098     34     30      34   1362    2073005-2534076    164759     16
   container-reconciler         0      17            6496      0      0      0      0       0      6                  0         0      4
   container-replicator         0      34           19836    160    380     48     34      52   1515             453062    205746     48
-  container-server            93       0           25904    154    343     60     17      68   1102             651750    400262     21
-  container-sync               0       0               0      8     63      0      0       0    206             151374         0      6
+  container-server            93       0           25904    154    343     60     25      68   1102             651750    400262     21
+  container-sync               0       0               0     11     63      0      0       0    206             151374         0      6
   container-updater            0      16       1377-3702     99    165     40     18      36    531             231363    224680      8
   object-auditor               0       0               0   1032    854     42    682      18   5820    3712646-4537975     16662     24
   object-expirer               0      14            4982      8     10      4      2       0      8               2031      2031     10
   object-reconstructor        0       0               0     24     32      8      8       0     16               7511      7511     24
   object-replicator            0      77           16884    112    157     25     33      40    667              27750     14309     48
-  object-server            99-99       3            7959     55     56     27     24      28    499              10175     10230      3
+  object-server            99-99       3            7959     71     56     35     32      40    499              10175     10230      3
   object-updater               0       0               0     28     37     10      9       0     99               8349      8349      9
   proxy-server                 4       8            6397      0      0      0      0       0      3                  0         0      4
 away: 60 small objects and a container while a node is down
@@ -134,9 +136,9 @@ away: 60 small objects and a container while a node is down
   client                       0       2           77145      0      0      0      0       0      0                  0         0      0
   container-server           262       4           33521     34     34    269     31     295   2223              41224    287501    264
   object-server          180-180     129          129772    404      6   1147   1001 180-592   1667                  6    562279    324
-  proxy-server                64      29          289272      0      0      0      0       0      5                  0         0     89
+  proxy-server                64      59          289272      0      0      0      0       0      5                  0         0     89
 back: 3 passes of all daemons, started after the node is back
-  account-auditor              0       0               0    129    439     63     47      68    524             974914    341354     27
+  account-auditor              0       0               0    129    439     63     47      68    661             974914    341354     27
   account-auditor*             0       0               0     48    201     24     19      26    230             478394    114046      9
   account-reaper               0       0               0     86    261     76     16      76    403             534705    671680     12
   account-reaper*              0       0               0     34    111     28      8      28    178             229694    223893      4
@@ -144,7 +146,7 @@ back: 3 passes of all daemons, started after the node is back
   account-replicator*          0      18            7847     84    247     36     21      38    666             399363    225820     18
   account-server             116       0           29494    256    703    199     39     245   1670            1577426   1179470     56
   account-server*             59       0           15201    121    374     96     20     115    835             854697    586958     27
-  container-auditor            0       0               0    184   1639     57     49      64   1389            4739790    299982     27
+  container-auditor            0       0               0    184   1639     57     49      64   1820            4739790    299982     27
   container-auditor*           0       0               0     76    772     24     19      26    646            2322865    114487      9
   container-reconciler         0      52           20361     30     20      0      0       0     20               1665         0     20
   container-reconciler*        0      52           20361     30     20      0      0       0     20               1661         0     20
