@@ -21,7 +21,7 @@ func Survey(id int, ring int64, send func(id int, req *Request) (Response, bool)
 	case !ok:
 		problem = "does not respond, and may have data of it; restore the device or remove it from the ring"
 	case a.NewestRing > ring:
-		problem = fmt.Sprintf("has seen version %d of the ring, and this node has version %d; update the ring", a.NewestRing, ring)
+		problem = fmt.Sprintf("has seen version %d of the ring, and this node has version %d; update the ring or, if its builder was replaced, run apus repair-voters", a.NewestRing, ring)
 	case a.HasData:
 		problem = "is not a primary but has data of it; let the replicators hand that off"
 	case a.Config != nil:
@@ -68,10 +68,12 @@ func (v *Votes) DropResigned(earlier *Votes) {
 	maps.DeleteFunc(v.Responses, func(id int, a Response) bool { return !a.Joined && earlier.Responses[id].Joined })
 }
 
-// Resign ends the incarnation of a device that is not a primary in the ring with the given version, unless
-// it has a configuration of that ring or a newer one.
+// CanResign reports whether the device has no configuration of the ring with the given version, or of a newer one.
+func (s Membership) CanResign(ring int64) bool { return s.Config == nil || s.Config.Ring < ring }
+
+// Resign ends the incarnation of a device that is not a primary in the ring with the given version, if it can.
 func (s Membership) Resign(ring int64) (Membership, bool) {
-	if s.Config != nil && s.Config.Ring >= ring {
+	if !s.CanResign(ring) {
 		return s, false
 	}
 	return Membership{Power: s.Power, Generation: s.Generation + 1, Floor: s.Floor}, true

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
 	"apus/impl/swift"
 )
@@ -89,14 +88,6 @@ func (r *Ring) FormerVoters(p uint32) []*ring.Device {
 	return slices.DeleteFunc(slices.Clone(r.Ring.Devices()), func(d *ring.Device) bool {
 		return slices.Contains(primaries, d) || r.Membership(d, p).Incarnation == ""
 	})
-}
-
-// VoterCondition returns the condition of a partition's voters. A primary of an earlier release counts as unreachable.
-func (r *Ring) VoterCondition(p uint32) caspaxos.Condition {
-	if v := r.Votes(p); v != nil {
-		return v.Condition()
-	}
-	return caspaxos.Unreachable
 }
 
 func nameOf(d *ring.Device) string { return d.Addr() + "/" + d.Device }

@@ -10,6 +10,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/storage/devices"
+	"apus/impl/storage/ringversion"
 )
 
 // NodeStatus is a node's report on its devices for one ring.
@@ -43,6 +44,8 @@ type DeviceStatus struct {
 	// Space and Voters are nil in earlier releases. Voters holds the memberships by the name of their ballots file.
 	Space  *Space                         `json:"space,omitempty"`
 	Voters map[uint32]caspaxos.Membership `json:"voters,omitzero"`
+	// NewestRing is the newest version of the ring that the device has seen; see package ringversion.
+	NewestRing int64 `json:"newest_ring,omitempty"`
 }
 
 // ReadStatus reads the records that a node's daemons have written to its devices.
@@ -103,6 +106,9 @@ func readDeviceStatus(h *host.Host, device string, kind Kind, policy int) (d Dev
 	d.Quarantine = readQuarantine(h.FS, path.Join(device, "quarantined", datadir(kind, policy)), away)
 	if err == nil {
 		d.Voters, err = readVoters(h.FS, path.Join(device, "ballots", datadir(kind, policy)))
+	}
+	if err == nil {
+		d.NewestRing, err = ringversion.Record{FS: h.FS, Device: device, DataDir: datadir(kind, policy)}.Newest()
 	}
 	if err != nil {
 		d.Unusable = err.Error()

@@ -87,6 +87,38 @@ func (c *Cluster) Voting(r *Ring) Voting {
 	return NoVoting
 }
 
+// VoterCondition returns the condition of a partition's voters. A primary of an earlier release counts as unreachable.
+func (r *Ring) VoterCondition(p uint32, voting Voting) caspaxos.Condition {
+	if v := r.Votes(p); v != nil {
+		return r.condition(p, v, voting)
+	}
+	return caspaxos.Unreachable
+}
+
+// condition is v.Condition, except that a partition is Unused only if it can get its first voters. That takes
+// the consent of all primaries and, in a strongly consistent policy, a caspaxos.Survey of the other devices.
+func (r *Ring) condition(p uint32, v *caspaxos.Votes, voting Voting) caspaxos.Condition {
+	c := v.Condition()
+	if c != caspaxos.Unused {
+		return c
+	}
+	asked, version := r.Ring.Primaries(p), r.Ring.Info().Version
+	if voting == AllRequests {
+		asked = r.Ring.Devices()
+	}
+	for _, d := range asked {
+		switch disk := r.Disks[d.ID]; {
+		case disk.Unusable != "":
+			return caspaxos.Unreachable
+		case disk.NewestRing > version:
+			c = caspaxos.NeedsRepair
+		case !slices.Contains(v.IDs, d.ID) && !r.Membership(d, p).CanResign(version):
+			c = caspaxos.NeedsRepair
+		}
+	}
+	return c
+}
+
 // voterFindings reports the partitions in which some primary does not vote.
 func (c *Cluster) voterFindings(r *Ring) (out []Finding) {
 	voting := c.Voting(r)
@@ -95,7 +127,7 @@ func (c *Cluster) voterFindings(r *Ring) (out []Finding) {
 	}
 	partitions := map[FindingKind][]uint32{}
 	for p := range uint32(r.Ring.Partitions()) {
-		if kind := voterFinding(r.Votes(p), voting); kind != "" {
+		if kind := r.voterFinding(p, voting); kind != "" {
 			partitions[kind] = append(partitions[kind], p)
 		}
 	}
@@ -109,7 +141,7 @@ func (c *Cluster) voterFindings(r *Ring) (out []Finding) {
 	)
 	for _, f := range [...]Finding{
 		{Kind: VotersLost, Text: "the quorum of voters is lost in %s, where " + requests + " get 503", Remedy: repair},
-		{Kind: VotersUnreachable, Text: "too few voters respond in %s, where " + requests + " get 503", Remedy: "Restore the devices that are listed with problems."},
+		{Kind: VotersUnreachable, Text: "a quorum of voters needs devices that do not respond in %s, where " + requests + " get 503", Remedy: "Restore the devices that are listed with problems."},
 		{Kind: VotersRepairing, Text: "the voters of %s are being repaired, and " + requests + " get 503 until then", Remedy: wait},
 		{Kind: VotersMissing, Text: "no quorum votes yet in %s, where " + requests + " can get 503", Remedy: wait},
 		{Kind: VotersOutdated, Text: "the voters of %s cannot follow the ring, as after a change of the replica count, and conditional writes get 503", Remedy: repair},
@@ -126,23 +158,24 @@ func (c *Cluster) voterFindings(r *Ring) (out []Finding) {
 
 // voterFinding returns the kind of finding for a partition, or "". A device that is down is reported by itself,
 // so it counts only if no quorum is left.
-func voterFinding(v *caspaxos.Votes, voting Voting) FindingKind {
+func (r *Ring) voterFinding(p uint32, voting Voting) FindingKind {
+	v := r.Votes(p)
 	if v == nil {
 		return ""
 	}
-	switch c := v.Condition(); {
+	switch c := r.condition(p, v, voting); {
 	case c == caspaxos.Repairing:
 		return VotersRepairing
 	case c == caspaxos.NeedsRepair && v.HasQuorum():
 		return VotersOutdated
 	case c == caspaxos.NeedsRepair:
 		return VotersLost
-	case c == caspaxos.Complete, c == caspaxos.Unused && voting != AllRequests:
+	case c == caspaxos.Complete, voting != AllRequests && v.Condition() == caspaxos.Unused:
 		return ""
-	case len(v.Responses) < len(v.IDs) && v.HasQuorum():
-		return ""
-	case len(v.Responses) < len(v.IDs):
+	case c == caspaxos.Unreachable:
 		return VotersUnreachable
+	case len(v.Responses) < len(v.IDs):
+		return ""
 	case !v.HasQuorum():
 		return VotersMissing
 	}

@@ -42,7 +42,7 @@ func (r *repair) run(ctx context.Context) {
 	for p := range uint32(r.status.Ring.Partitions()) {
 		if r.wants(p) {
 			chosen = append(chosen, p)
-		} else if r.status.VoterCondition(p) == caspaxos.Repairing {
+		} else if r.status.VoterCondition(p, r.voting) == caspaxos.Repairing {
 			r.pending = append(r.pending, p)
 		}
 	}
@@ -92,7 +92,7 @@ func (r *repair) wants(p uint32) bool {
 	case r.all:
 		return r.voting == health.AllRequests || r.status.NewestEpoch(p) > 0 || r.status.Votes(p) == nil
 	}
-	c := r.status.VoterCondition(p)
+	c := r.status.VoterCondition(p, r.voting)
 	return c == caspaxos.NeedsRepair || c == caspaxos.Unreachable
 }
 
@@ -205,7 +205,7 @@ func (r *repair) send(ctx context.Context, p uint32, d *ring.Device, req caspaxo
 func (r *repair) poll(ctx context.Context) bool {
 	if len(r.pending) > 0 {
 		QueryRing(ctx, r.host, &r.status)
-		r.pending = slices.DeleteFunc(r.pending, func(p uint32) bool { return r.status.VoterCondition(p) == caspaxos.Complete })
+		r.pending = slices.DeleteFunc(r.pending, func(p uint32) bool { return r.status.VoterCondition(p, r.voting) == caspaxos.Complete })
 	}
 	return len(r.pending) == 0
 }

@@ -342,3 +342,53 @@ func TestRepairOptions(t *testing.T) {
 		}
 	})
 }
+
+// All replicas move to the next ring, which comes from another builder. No survey can pass.
+func TestRepairAfterReplacedBuilder(t *testing.T) {
+	for name, tt := range map[string]struct {
+		older int64 // by how many versions
+		empty bool
+	}{"lower version": {1, false}, "same version, without data": {0, true}} {
+		t.Run(name, func(t *testing.T) {
+			withStrongPolicy(t, 6, threeReplicas, func(t *testing.T, c *strongCluster) {
+				if tt.empty { // an empty partition has nothing to hand off, so its voters remain
+					for _, m := range c.Nodes {
+						require.NoError(t, m.FS().RemoveAll("/srv/node/d1/objects"))
+					}
+				}
+				replaced := c.next("object", 3, 4, 5).WithInfo(ring.Info{Version: c.Rings["object"].Info().Version - tt.older})
+				c.install("object", replaced, append([]*trial.Machine{c.Proxy}, c.Nodes...)...)
+				c.replicate(3)
+				c.requireReads(http.StatusServiceUnavailable)
+				require.Equal(t, map[string][]uint32{"object voters_lost": {0, 1}}, c.findings())
+				c.expect(healthreport.RepairVoters, "--wait 0", 1, "object: repairing 2 partitions")
+				c.replicate(2)
+				require.Empty(t, c.findings())
+				if c.Must("PUT", "/v1/AUTH_a/c/lock", "", "If-None-Match", "*"); !tt.empty {
+					c.requireReads(http.StatusOK)
+				}
+			})
+		})
+	}
+}
+
+func TestFirstVotersNeedADeviceThatIsDown(t *testing.T) {
+	withStrongPolicy(t, 7, threeReplicas, func(t *testing.T, c *strongCluster) {
+		c.Nodes[6].Stop(daemon.ObjectServer)
+		c.place("object", 3, 4, 5)
+		c.replicate(3)
+		c.requireReads(http.StatusServiceUnavailable)
+		require.Equal(t, map[string][]uint32{"object voters_unreachable": {0, 1}}, c.findings())
+		c.expect(healthreport.Run, "", 1, "10.0.0.7:6200")
+		c.Nodes[6].Start(daemon.ObjectServer)
+		c.requireReads(http.StatusOK)
+	})
+}
+
+func TestRepairWithoutAnyVoterResponding(t *testing.T) {
+	withStrongPolicy(t, 3, threeReplicas, func(t *testing.T, c *strongCluster) {
+		c.emptyTwoDisks()
+		c.Nodes[2].Stop(daemon.ObjectServer, daemon.ContainerServer)
+		c.expect(healthreport.RepairVoters, "", 1, "refusing to repair 2 partitions", "10.0.0.3:6200/d1 may hold voters")
+	})
+}
