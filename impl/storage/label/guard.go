@@ -21,7 +21,7 @@ type Config struct {
 	Hasher     swift.Hasher
 	SwiftDir   string
 	ReclaimAge time.Duration
-	// Peers returns the servers in the rings. It may be nil.
+	// Peers returns the servers in the rings, or none if no ring can be loaded. It may be nil.
 	Peers func() []Peer
 }
 
@@ -185,7 +185,7 @@ func (g *Guard) judgeAbsence(d Device, v, last *verdict, s *survey) {
 	switch {
 	case l.Missed != nil:
 		v.Refusal, v.unrecorded, v.lifetime = d.refuseStale(l.Missed), true, searchLifetime
-	case t.absent(l.Served, now) && !inService && !s.majority:
+	case t.absent(l.Served, now) && !inService && !s.conclusive():
 		v.Refusal, v.lifetime = d.refuseWaiting(l.Served.Last(now), s), waitingLifetime
 	default:
 		v.lifetime = max(v.lifetime, searchLifetime)

@@ -244,6 +244,20 @@ func TestStale(t *testing.T) {
 		start(n)
 		n.want("")
 	})
+	cluster(t, "without a ring", 3, func(t *testing.T, nodes []*node) {
+		n := nodes[0]
+		peers := n.cfg.Peers
+		n.cfg.Peers = func() []label.Peer { return nil }
+		start(nodes...)
+		work(2*reclaimAge, nodes...)
+		n.want("")
+		start(away(nodes, 2*reclaimAge))
+		n.want(label.CauseWaiting)
+		require.ErrorContains(t, n.guard.Admit(dir), "Copy object.ring.gz to /etc/swift")
+		n.cfg.Peers = peers
+		start(n)
+		n.want(label.CauseStale)
+	})
 	cluster(t, "without a label", 3, func(_ *testing.T, nodes []*node) {
 		start(nodes[1:]...)
 		work(2*reclaimAge, nodes[1:]...)

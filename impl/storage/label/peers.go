@@ -42,8 +42,12 @@ type survey struct {
 	testimonies []testimony
 	silent      []string // addresses
 	majority    bool     // of the devices has responded
+	noRing      bool     // the peers are unknown
 	age         host.Stopwatch
 }
+
+// conclusive reports whether a witness would have responded if there were one.
+func (s *survey) conclusive() bool { return s.majority && !s.noRing }
 
 // missed returns what a device with history h has missed, or nil. s may be nil.
 func (s *survey) missed(h History, now time.Time) *Missed {
@@ -91,7 +95,7 @@ func (g *Guard) askPeers() *survey {
 			wg.Go(func() { responses[i] = ask(ctx, client, p.Addr) })
 		}
 	}
-	s := &survey{testimonies: []testimony{g.testify()}}
+	s := &survey{testimonies: []testimony{g.testify()}, noRing: g.cfg.Peers != nil && len(peers) == 0}
 	wg.Wait()
 	lead := 0 // of the devices that have responded over the others
 	for i, p := range peers {

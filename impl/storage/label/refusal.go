@@ -49,10 +49,14 @@ func (d Device) refuseStale(m *Missed) *devices.Refusal {
 }
 
 func (d Device) refuseWaiting(since time.Time, s *survey) *devices.Refusal {
+	detail, remedy := "no response from "+strings.Join(s.silent[:min(len(s.silent), 3)], ", "), "Start the other nodes"
+	if s.noRing {
+		detail, remedy = "no ring names them", fmt.Sprintf("Copy %s.ring.gz to %s", d.Data.Server, d.SwiftDir)
+	}
 	return d.refuse(CauseWaiting,
-		fmt.Sprintf("it was last in service at %s, more than reclaim_age ago, and too few %s servers respond to tell whether it has missed deletions (no response from %s)",
-			since.Format(time.RFC3339), d.Data.Server, strings.Join(s.silent[:min(len(s.silent), 3)], ", ")),
-		"Start the other nodes; it then returns to service by itself",
+		fmt.Sprintf("it was last in service at %s, more than reclaim_age ago, and too few %s servers respond to tell whether it has missed deletions (%s)",
+			since.Format(time.RFC3339), d.Data.Server, detail),
+		remedy+"; it then returns to service by itself",
 		"although deleted data may reappear")
 }
 
