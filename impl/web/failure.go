@@ -28,7 +28,7 @@ var failureTexts = [...]struct{ code, sentence string }{
 	{"node-down", "Storage nodes did not respond."},
 	{"node-error", "Storage nodes reported errors."},
 	{"node-busy", "Storage nodes are overloaded."},
-	{"no-quorum", "Too few replicas are current for a strongly consistent response."},
+	{"no-quorum", "The strongly consistent policy has no quorum."},
 	{"no-ring", "The proxy has no usable ring."},
 	{"cache-down", "The proxy cannot reach memcached."},
 	{"keystone-down", "The proxy cannot reach Keystone."},

@@ -15,12 +15,13 @@ func (s *settings) hostBucket(host string) string {
 	if i := strings.LastIndexByte(host, ':'); i >= 0 {
 		host = host[:i]
 	}
-	if slices.Contains(s.domains, "."+host) { // one domain may be below another
+	isHost := func(d string) bool { return strings.EqualFold(d[1:], host) }
+	if slices.ContainsFunc(s.domains, isHost) { // one domain may be below another
 		return ""
 	}
 	for _, d := range s.domains {
-		if bucket, ok := strings.CutSuffix(host, d); ok {
-			return bucket
+		if n := len(host) - len(d); n >= 0 && strings.EqualFold(host[n:], d) {
+			return host[:n]
 		}
 	}
 	return ""

@@ -30,6 +30,7 @@ func TestTarget(t *testing.T) {
 		{"s3.example.com", "/bucket/", "bucket", "", ""},
 		{"s3.example.com", "/bucket/a/b//c ü", "bucket", "a/b//c ü", ""},
 		{"bucket.s3.example.com:80", "/a/b", "bucket", "a/b", ""},
+		{"bucket.S3.Example.COM", "/a", "bucket", "a", ""},
 		{"my.bucket.other.net", "/", "my.bucket", "", ""},
 		{"x", "/Bad_One/a", "", "", "InvalidBucketName"},
 		{"bucket+segments.other.net", "/a/id/1", "", "", "InvalidBucketName"},
