@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"apus/impl/client/backend"
 	"apus/impl/host"
@@ -171,7 +170,7 @@ func (c *conditional) write(votes *caspaxos.Votes, voters caspaxos.Config, at sw
 		good.Status = http.StatusCreated
 		err = c.finishPut(votes, voters, at, proposer, &o, &good)
 	} else {
-		err = c.delete(votes, voters, at, proposer, &o)
+		o = c.delete(votes, voters, at, proposer)
 	}
 	if err != nil {
 		return a, err
@@ -230,14 +229,9 @@ func (c *conditional) finishPut(votes *caspaxos.Votes, voters caspaxos.Config, a
 	return err
 }
 
-func (c *conditional) delete(votes *caspaxos.Votes, voters caspaxos.Config, at swift.Timestamp, proposer string, o *tally) error {
-	shared, keep, cancel := c.f.detach(c.ctx)
-	type result struct {
-		id     int
-		result *Result
-	}
-	results, pending := make(chan result, len(c.nodes)), 0
-	left := newCountdown(len(votes.Responses), cancel)
+func (c *conditional) delete(votes *caspaxos.Votes, voters caspaxos.Config, at swift.Timestamp, proposer string) tally {
+	p := phase[Result]{first: len(c.nodes), method: c.r.Method, writes: true, all: true}
+	headers := map[*Node]http.Header{}
 	for i, n := range c.nodes {
 		if _, ok := votes.Responses[n.ID]; !ok {
 			continue
@@ -246,31 +240,19 @@ func (c *conditional) delete(votes *caspaxos.Votes, voters caspaxos.Config, at s
 		h.Set(caspaxos.HeaderAccept, http.MethodDelete)
 		h.Set(caspaxos.HeaderBy, proposer)
 		h.Set("X-Timestamp", at.Internal())
-		pending++
-		c.f.background.Go(func() {
-			defer left.done()
-			r := result{id: n.ID}
-			c.f.confine(func() { r.result = c.sendDelete(shared, n, h) })
-			results <- r
-		})
+		p.nodes, headers[n] = append(p.nodes, n), h
 	}
-	defer keep()
-	var late <-chan time.Time
-	for ; pending > 0; pending-- {
-		if late == nil && o.voters >= swift.Majority(len(voters.Members)) {
-			t := time.NewTimer(c.f.cfg.PostQuorumTimeout)
-			defer t.Stop()
-			late = t.C
+	count := func(results []*Result) (o tally) {
+		for i, a := range results {
+			o.add(a, isVoter(votes, &voters, p.nodes[i].ID))
 		}
-		select {
-		case r := <-results:
-			o.add(r.result, isVoter(votes, &voters, r.id))
-			continue
-		case <-late:
-		}
-		break
+		return o
 	}
-	return nil
+	p.request = func(ctx context.Context, n *Node) *Result { return c.sendDelete(ctx, n, headers[n]) }
+	p.evaluate = func(results []*Result) progress {
+		return sufficientIf(count(results).voters >= swift.Majority(len(voters.Members)))
+	}
+	return count(gather(c.ctx, c.f, p))
 }
 
 // sendDelete sends a DELETE to one node as an accept request. It returns nil if the outcome is
