@@ -63,9 +63,11 @@ func readSavedHeaders(opts *config.Section) map[string]bool {
 // replication_server, conn_timeout, node_timeout, allowed_sync_hosts,
 // allow_versions and swift_dir.
 func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (*Server, error) {
+	accounts := ReadTimeouts(opts)
+	accounts.Log = h.Log
 	s := &Server{
 		Base:     server.New("container-server", h, sw, opts, ev),
-		accounts: backend.New(h.Net, ReadTimeouts(opts)),
+		accounts: backend.New(h.Net, accounts),
 		syncTo:   newSyncCheck(h, opts),
 
 		savedHeaders: readSavedHeaders(opts),

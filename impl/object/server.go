@@ -116,7 +116,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 	s := &Server{host: h, swift: sw, log: h.Log, events: ev, cfg: readSettings(opts)}
 	storage := diskfile.ReadConfig(opts)
 	s.disks = diskfile.New(h, sw.Hasher, storage, ev)
-	s.admission = devices.Admission{Config: storage.Devices, FS: h.FS}
+	s.admission = devices.Admission{Config: storage.Devices, FS: h.FS, Log: h.Log}
 	s.readOnly = devices.ReadOnlyCheck{Host: h, ReclaimAge: min(storage.ReclaimAge, opts.Sibling("object-replicator").Seconds("reclaim_age", storage.ReclaimAge))}
 	s.handler = accesslog.Wrap(h, opts, "object-server", ev, web.HandlerFunc(s.handle))
 	if err := opts.Err(); err != nil {

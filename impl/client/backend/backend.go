@@ -33,6 +33,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,7 @@ type Config struct {
 	NodeTimeout    time.Duration // for each step of an exchange; default 10 s
 	IdleTimeout    time.Duration // how long an idle connection is kept; default 3 s
 	MaxIdlePerHost int           // idle connections per node; default 64
+	Log            *slog.Logger  // receives the panics of the client's goroutines; default slog.Default()
 }
 
 func (c Config) withDefaults() Config {
@@ -62,6 +64,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MaxIdlePerHost <= 0 {
 		c.MaxIdlePerHost = 64
+	}
+	if c.Log == nil {
+		c.Log = slog.Default()
 	}
 	return c
 }

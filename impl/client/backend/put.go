@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/lib/panics"
 	"apus/impl/swift"
 	"apus/impl/web"
 	"apus/impl/web/http1"
@@ -111,13 +112,23 @@ func (c *Client) StartPut(ctx context.Context, req *Request) (*Put, *web.Respons
 func (p *Put) exchange() {
 	defer func() { p.events <- p }()
 	defer close(p.done)
-	err := p.begin()
-	if err == nil && p.head == nil {
-		err = p.conclude(p.finalHead())
+	err := p.confine(func() error {
+		if err := p.begin(); err != nil || p.head != nil {
+			return err
+		}
+		return p.conclude(p.finalHead())
+	})
+	if p.x.stop != nil { // a panic has left the connection in use
+		p.x.end(false)
 	}
 	if err != nil {
 		p.err = p.x.req.wrapError(p.x.ctx, err)
 	}
+}
+
+// confine returns a panic in one of the Put's goroutines as an error.
+func (p *Put) confine(fn func() error) error {
+	return panics.Catch(p.x.c.cfg.Log, "an upload to a node", fn, "node", p.x.req.Addr)
 }
 
 // begin connects and waits for the node's first response.

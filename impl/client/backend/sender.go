@@ -11,6 +11,12 @@ func (p *Put) startSender() {
 // send is the goroutine that writes the queue to the node.
 func (p *Put) send() {
 	defer close(p.sender)
+	if err := p.confine(func() error { p.writeQueue(); return nil }); err != nil {
+		p.cancel(err)
+	}
+}
+
+func (p *Put) writeQueue() {
 	p.AwaitContinue()
 	for !p.Done() {
 		select {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"time"
+
+	"apus/impl/lib/panics"
 )
 
 // TimedOut reports whether an exchange failed because the node exceeded its timeout.
@@ -31,9 +33,11 @@ func (c *Client) DoUnlessHung(ctx context.Context, req *Request) (status int, er
 	ctx, cancel := context.WithCancelCause(ctx)
 	probe := time.AfterFunc(patience/4, func() {
 		defer close(probed)
-		if c.IsHung(ctx, req.Addr, patience-patience/4) {
-			cancel(errHung)
-		}
+		panics.Run(c.cfg.Log, "the probe of a node", func() {
+			if c.IsHung(ctx, req.Addr, patience-patience/4) {
+				cancel(errHung)
+			}
+		})
 	})
 	resp, err := c.Do(ctx, req)
 	if err == nil {

@@ -17,6 +17,7 @@ import (
 
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 )
 
 const (
@@ -101,14 +102,14 @@ func (n *Notifier) Stop(context.Context) {
 }
 
 func (n *Notifier) run(ctx context.Context) {
-	defer n.out.close()
+	defer n.closeOutput()
 	var batch [][]byte
 	pause, failuresLeft := minPause, flushFailures
 	for failuresLeft > 0 && ctx.Err() == nil {
 		if batch = n.fill(batch); len(batch) == 0 {
 			return
 		}
-		unconfirmed, err := n.out.send(ctx, batch)
+		unconfirmed, err := n.send(ctx, batch)
 		n.count("sent", len(batch)-len(unconfirmed))
 		if batch = unconfirmed; err == nil {
 			pause = minPause
@@ -126,18 +127,38 @@ func (n *Notifier) run(ctx context.Context) {
 	n.drop(len(batch) + len(n.queue))
 }
 
+// send is like output.send. After a panic, the whole batch is unconfirmed and the connection is closed.
+func (n *Notifier) send(ctx context.Context, batch [][]byte) (unconfirmed [][]byte, err error) {
+	if p := panics.Catch(n.log, "sending notifications", func() error { unconfirmed, err = n.out.send(ctx, batch); return nil }); p != nil {
+		n.closeOutput()
+		return batch, p
+	}
+	return unconfirmed, err
+}
+
+func (n *Notifier) closeOutput() { panics.Run(n.log, "closing the notifier's connection", n.out.close) }
+
+// add appends a notification to a batch, or drops it if it cannot be encoded.
+func (n *Notifier) add(batch [][]byte, m notification) [][]byte {
+	if panics.Catch(n.log, "encoding a notification", func() error { batch = append(batch, m.encode(n.cfg)); return nil }) != nil {
+		n.count("dropped", 1)
+	}
+	return batch
+}
+
 // fill adds queued notifications to a batch. If there are none it waits for one, unless the
 // notifier is stopping.
 func (n *Notifier) fill(batch [][]byte) [][]byte {
-	if len(batch) == 0 {
+	for stopping := false; len(batch) == 0 && !stopping; {
 		select {
 		case first := <-n.queue:
-			batch = append(batch, first.encode(n.cfg))
+			batch = n.add(batch, first)
 		case <-n.stopping:
+			stopping = true
 		}
 	}
 	for len(batch) < maxBatch && len(n.queue) > 0 {
-		batch = append(batch, (<-n.queue).encode(n.cfg))
+		batch = n.add(batch, <-n.queue)
 	}
 	return batch
 }

@@ -201,10 +201,10 @@ func confirmed(ctx context.Context, c *amqp.DeferredConfirmation) bool {
 
 func (p *publisher) close() {
 	if l := p.link; l != nil {
+		p.link = nil
+		defer l.abort()
 		defer time.AfterFunc(closeTimeout, l.abort).Stop()
 		_ = l.conn.Close() // unconfirmed messages are sent again or counted as dropped
-		l.abort()
-		p.link = nil
 	}
 }
 

@@ -55,7 +55,7 @@ func New(name string, h *host.Host, sw *config.Swift, opts *config.Section, ev *
 		Host: h, Swift: sw, Pool: store.NewPool(h, sw.Hasher, cfg, ev), name: name, devices: devices.ReadConfig(opts),
 		replication: opts.Bool("replication_server", true), bodies: replication.NewBodyLimiter(),
 	}
-	b.admission = devices.Admission{Config: b.devices, FS: h.FS}
+	b.admission = devices.Admission{Config: b.devices, FS: h.FS, Log: h.Log}
 	b.logged = accesslog.Wrap(h, opts, name, ev, web.HandlerFunc(b.dispatch))
 	return b
 }

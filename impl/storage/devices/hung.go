@@ -2,6 +2,7 @@ package devices
 
 import (
 	"context"
+	"log/slog"
 	"path"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 )
 
 // This file keeps a disk on which system calls do not return from affecting the other disks of its node.
@@ -32,6 +34,7 @@ const (
 type Admission struct {
 	Config Config
 	FS     host.FS
+	Log    *slog.Logger // receives the panics of probes
 
 	mu    sync.Mutex
 	loads map[string]load // of the devices that have requests or a probe in progress
@@ -54,7 +57,7 @@ func (a *Admission) Enter(name string) bool {
 		}
 		l.probed, l.probing, l.lastProbe = true, true, host.StartStopwatch()
 		go func() { // may block forever
-			_ = a.Config.Probe(a.FS, name) // an error is a response too
+			_ = panics.Catch(a.Log, "the probe of a device", func() error { return a.Config.Probe(a.FS, name) }, "device", name) // an error is a response too
 			a.update(name, func(l load) load { l.probing = false; return l })
 		}()
 	}

@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 )
 
 // Watch emits the status of the devices every interval until ctx is done. It covers the
@@ -86,15 +87,18 @@ func (c Config) startProbe(h *host.Host, name string) *probe {
 	l := &probe{done: make(chan struct{}), status: event.Device{Name: name}}
 	go func() { // may block forever on a dead disk
 		defer close(l.done)
-		if c.Check(h, name) != nil {
-			return
-		}
-		st, err := h.FS.StatFS(path.Join(c.Root, name))
-		if err != nil {
-			return
-		}
-		l.status.Usable, l.status.Size, l.status.Available = true, st.Total, st.Avail
-		l.status.Full = !c.Reserve.Left(st, 1)
+		panics.Run(h.Log, "the probe of a device", func() { l.status = c.status(h, name) }, "device", name)
 	}()
 	return l
+}
+
+func (c Config) status(h *host.Host, name string) event.Device {
+	if c.Check(h, name) != nil {
+		return event.Device{Name: name}
+	}
+	st, err := h.FS.StatFS(path.Join(c.Root, name))
+	if err != nil {
+		return event.Device{Name: name}
+	}
+	return event.Device{Name: name, Usable: true, Size: st.Total, Available: st.Avail, Full: !c.Reserve.Left(st, 1)}
 }
