@@ -22,7 +22,7 @@ func (u *Uploads) AwaitContinue(replace func(http.Header)) error {
 		u.reap(replace)
 		settled := u.all((*Upload).Continued)
 		leaders := u.leaders()
-		ready := slices.DeleteFunc(slices.Clone(leaders), func(l *Upload) bool { return !l.Continued() })
+		ready := continued(leaders)
 		state := insufficient
 		if u.suffice(ready) {
 			state = doubtful
@@ -62,23 +62,53 @@ func (u *Uploads) hedge(begin func(http.Header), state progress) {
 	}
 }
 
-// leaders returns the best upload of each copy: a primary that has requested the body, else a handoff
-// that has, else the earliest. A copy that has a result needs no handoff. Nor does a handoff replace a voter, without
-// which the other primaries may be no quorum.
+// leaders returns the uploads that are to receive the body. These are the best one of each copy and, while those
+// do not suffice, primaries that share a copy with another primary.
 func (u *Uploads) leaders() []*Upload {
-	leaders := make([]*Upload, 0, len(u.live))
+	leaders := u.withoutExtraHandoffs(u.bestOfEachCopy())
 	for _, l := range u.live {
-		i := slices.IndexFunc(leaders, func(o *Upload) bool { return o.copy == l.copy })
-		switch {
-		case l.Node.Handoff && slices.Contains(u.answered, l.copy):
-		case i < 0:
-			leaders = append(leaders, l)
-		case l.Node.Handoff && slices.Contains(u.nodes.opts.Voters, leaders[i].Node.ID):
-		case l.Continued() && (!leaders[i].Continued() || leaders[i].Node.Handoff && isPrimary(l)):
-			leaders[i] = l
+		spare := isPrimary(l) && l.Continued() && !slices.Contains(leaders, l)
+		if spare && !u.suffice(continued(leaders)) {
+			leaders = u.withoutExtraHandoffs(append(leaders, l))
 		}
 	}
 	return leaders
+}
+
+// bestOfEachCopy returns one upload for each copy that has no result: a primary that has requested the body, else a
+// handoff that has, else the earliest. No node replaces a voter, without which the other primaries may be no quorum.
+func (u *Uploads) bestOfEachCopy() []*Upload {
+	best := make([]*Upload, 0, len(u.live))
+	for _, l := range u.live {
+		i := slices.IndexFunc(best, func(o *Upload) bool { return o.copy == l.copy })
+		switch {
+		case slices.Contains(u.answered, l.copy):
+		case i < 0:
+			best = append(best, l)
+		case slices.Contains(u.nodes.opts.Voters, best[i].Node.ID):
+		case l.Continued() && (!best[i].Continued() || best[i].Node.Handoff && isPrimary(l)):
+			best[i] = l
+		}
+	}
+	return best
+}
+
+// withoutExtraHandoffs removes handoffs, slow ones first, while there are more uploads and results than copies. With
+// erasure coding, such a handoff would get a duplicate fragment, which must not count toward the quorum.
+func (u *Uploads) withoutExtraHandoffs(uploads []*Upload) []*Upload {
+	for _, readyToo := range []bool{false, true} {
+		for i := len(uploads) - 1; i >= 0 && len(uploads)+len(u.results) > u.copies; i-- {
+			if l := uploads[i]; l.Node.Handoff && (readyToo || !l.Continued()) {
+				uploads = slices.Delete(uploads, i, i+1)
+			}
+		}
+	}
+	return uploads
+}
+
+// continued returns the uploads whose nodes have requested the body.
+func continued(uploads []*Upload) []*Upload {
+	return slices.DeleteFunc(slices.Clone(uploads), func(l *Upload) bool { return !l.Continued() })
 }
 
 // suffice reports whether some uploads and the results are all that the PUT needs.

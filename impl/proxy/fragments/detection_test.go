@@ -1,11 +1,16 @@
 package fragments
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/impl/proxy/fanout"
+	"apus/impl/swift"
+	"apus/impl/web"
 )
 
 const grace = 500 * time.Millisecond // the default PostQuorumTimeout
@@ -84,5 +89,42 @@ func TestRollingRestartFailsNoRequest(t *testing.T) {
 			}
 			n.start()
 		}
+	})
+}
+
+func TestPrimaryThatIsAskedTwiceCountsOnce(t *testing.T) {
+	run(t, 4, 2, 1, func(w *cluster) {
+		node, _ := w.nodeIter(fanout.Reading).Next()
+		s := &search{found: newResponseSet(scheme{data: 4, parity: 2, nodes: 6}), primaries: map[int]bool{}}
+		for range 6 {
+			s.take(node, web.NewResponse(404))
+		}
+		require.Len(t, s.primaries, 1)
+	})
+}
+
+// A handoff stands in for an error-limited primary, which is then recalled to hedge one that is up to date.
+func TestHandoffGetsNoDuplicateFragment(t *testing.T) {
+	run(t, 4, 2, 1, func(w *cluster) {
+		w.configure(fanout.Config{SuppressionLimit: -1, PostQuorumTimeout: 700 * time.Millisecond})
+		w.fail([]int{5}, putStarted, refuse)
+		require.Equal(t, 201, w.put(content(segment, 1)))
+		w.nodes[5].fails = nil
+		r := w.request(bytes.NewReader(content(segment, 2)), segment)
+		r.RequireQuorum = true
+		w.nodes[0].tombstone = swift.NewTimestamp(w.clock+1, 0)
+		w.fail([]int{0}, putStarted, dawdles)
+		w.nodes[5].fails = w.nodes[0].fails
+		_, err := w.engine.Put(w.Context(), r)
+		require.NoError(t, err)
+		time.Sleep(5 * time.Second)
+		require.Len(t, w.nodes[5].seen, 2)
+		stored := map[int]int{0: 1}
+		for _, n := range w.nodes {
+			for index := range n.archives[swift.NewTimestamp(w.clock, 0)] {
+				stored[index]++
+			}
+		}
+		require.Equal(t, map[int]int{0: 1, 1: 1, 2: 1, 3: 1, 4: 1, 5: 1}, stored)
 	})
 }

@@ -16,7 +16,7 @@ type search struct {
 	found     *responseSet
 	header    http.Header
 	begun     int
-	primaries int // that have reported their state
+	primaries map[int]bool // the IDs of those that have reported their state; a node may be asked twice
 }
 
 // maxRequestsPerNode bounds a search's requests per node of the partition. A node may keep
@@ -26,12 +26,12 @@ const maxRequestsPerNode = 4
 // find queries nodes for the fragments that found lacks. It keeps one request in flight per
 // missing fragment, plus extra initially. The caller owns the sources in found.
 func (g *getter) find(found *responseSet, header http.Header, extra int) {
-	s := &search{Search: g.fan.Search(g.ctx, &g.r), g: g, found: found, header: header}
+	s := &search{Search: g.fan.Search(g.ctx, &g.r), g: g, found: found, header: header, primaries: map[int]bool{}}
 	defer s.Close()
 	for width := found.requestsNeeded() + extra; width > 0; width = found.requestsNeeded() {
 		for s.Wants(width, found.nodes-found.data) && s.begin() {
 		}
-		node, resp, ok := s.Await(found.showsAbsence(s.primaries))
+		node, resp, ok := s.Await(found.showsAbsence(len(s.primaries)))
 		if !ok {
 			break
 		}
@@ -84,7 +84,7 @@ func (s *search) expected(index int) bool {
 
 func (s *search) take(node *fanout.Node, resp *web.Response) {
 	if !node.Handoff && resp.Status < http.StatusInternalServerError {
-		s.primaries++
+		s.primaries[node.ID] = true
 	}
 	switch {
 	case s.found.add(node, resp) != nil:
