@@ -82,6 +82,7 @@ func New(h *host.Host, sw *config.Swift, rings Rings, opts *config.Section, caps
 			return nil, err
 		}
 	}
+	o.backend.Log = h.Log
 	s.client = backend.New(h.Net, o.backend)
 	o.fanout.Log = h.Log
 	s.fan = fanout.New(s.client, o.fanout, ev)
@@ -288,7 +289,7 @@ func (c *call) needsPrimaries(t target, purpose fanout.Purpose) bool {
 
 func (c *call) nodesFor(r *ring.Ring, p swift.Path, prefs *fanout.Preferences, purpose fanout.Purpose) *fanout.Nodes {
 	o := fanout.NodeOptions{
-		Preferences: prefs, Purpose: purpose, Voters: c.voters, Failures: &c.req.Meta.Failures,
+		Preferences: prefs, Purpose: purpose, Voters: c.voters, Failures: &c.req.Meta.Failures, AwaitSlow: c.req.Meta.AwaitSlowNodes,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)),
 	}
 	if c.opts.logHandoffs {

@@ -147,6 +147,9 @@ type Meta struct {
 	// StrictContainers gives containers the semantics of S3 buckets: a DELETE needs a majority of the
 	// primaries, and neither an object PUT nor a container POST brings a deleted container back.
 	StrictContainers bool
+	// AwaitSlowNodes makes a read that finds nothing wait until every node has responded or timed out. Daemons
+	// set it, because they delete what a missing object or container no longer needs.
+	AwaitSlowNodes bool
 	// RelativeLocation leaves a Location header without scheme and host.
 	RelativeLocation bool
 	// AlwaysContinue sends "100 Continue" before the response to a request that

@@ -38,7 +38,7 @@ func Renewed(ctx context.Context, next web.Handler, req *web.Request, p swift.Pa
 	if account, ok := k.accounts.get(accountKey(p.Account)); ok {
 		fresh.accounts.set(accountKey(p.Account), account)
 	}
-	own.Meta = &web.Meta{TxnID: m.TxnID, Log: m.Log, Start: now, Events: m.Events, Cache: m.Cache, Info: fresh}
+	own.Meta = &web.Meta{TxnID: m.TxnID, Log: m.Log, Start: now, Events: m.Events, Cache: m.Cache, Info: fresh, AwaitSlowNodes: m.AwaitSlowNodes}
 	have := Container(ctx, next, &own, p.Account, p.Container)
 	m.Failures.Add(own.Meta.Failures.Load())
 	k.renewed.set(key, renewal{have, now})

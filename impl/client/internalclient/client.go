@@ -145,7 +145,7 @@ func (c *Client) try(ctx context.Context, req *web.Request) *web.Response {
 		own.Host = "localhost"
 	}
 	own.Grant = web.Grant{AuthorizeOverride: true, Owner: true}
-	own.Meta = &web.Meta{Log: c.cfg.Log, Start: c.cfg.Clock.Now()}
+	own.Meta = &web.Meta{Log: c.cfg.Log, Start: c.cfg.Clock.Now(), AwaitSlowNodes: true}
 	ctx, done := context.WithCancel(ctx)
 	resp := c.pipeline.Serve(ctx, &own)
 	resp.Body = &body{resp.Body, done}

@@ -213,3 +213,11 @@ func TestListingWithoutEnd(t *testing.T) {
 		t.Errorf("%d rows, %v", n, last)
 	}
 }
+
+func TestRequestsAwaitSlowNodes(t *testing.T) {
+	p := &pipeline{statuses: []int{200}}
+	_, err := client(p).Send(t.Context(), internalclient.Request("HEAD", object), nil)
+	if err != nil || !p.got[0].Meta.AwaitSlowNodes {
+		t.Errorf("error %v, AwaitSlowNodes %v", err, p.got[0].Meta.AwaitSlowNodes)
+	}
+}

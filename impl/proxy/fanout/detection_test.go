@@ -375,3 +375,64 @@ func TestNodeThatIsPutBackIsNotModified(t *testing.T) {
 		require.Equal(t, "in use", node.addr)
 	})
 }
+
+// A daemon deletes what a missing object or container no longer needs.
+func TestDaemonAwaitsSlowNodesBeforeA404(t *testing.T) {
+	get := func(newest, majority bool) func(*cluster, GetRequest) bool {
+		return func(w *cluster, r GetRequest) bool {
+			r.Newest, r.Majority = newest, majority
+			return statusOf(w.f.Get(w.t.Context(), r)) == 200
+		}
+	}
+	for name, finds := range map[string]func(*cluster, GetRequest) bool{
+		"GET": get(false, false), "X-Newest": get(true, false), "majority read": get(true, true),
+		"container": func(w *cluster, r GetRequest) bool {
+			p := w.f.Poll(r)
+			return countClass(append(p.Primaries(w.t.Context(), nil), p.Handoffs(w.t.Context())...), 2) > 0
+		},
+	} {
+		for _, holder := range []int{0, 4} {
+			for _, daemon := range []bool{false, true} {
+				run(t, func(t *testing.T, w *cluster) {
+					w.scriptAll(status(404))
+					w.nodes[holder].script = after(3*time.Second, serving("text", never))
+					r := w.getRequest(nil)
+					r.Nodes = w.f.NodesFor(w.ring, 0, NodeOptions{AwaitSlow: daemon})
+					require.Equal(t, daemon, finds(w, r), "%s, node %d", name, holder)
+				})
+			}
+		}
+	}
+}
+
+func TestPutKeepsARecalledPrimaryAndTheOneThatItHedges(t *testing.T) {
+	for _, handoffs := range []bool{true, false} {
+		run(t, func(t *testing.T, w *cluster) {
+			if !handoffs {
+				w.withoutHandoffs()
+			}
+			w.nodes[0].script, w.nodes[1].script = after(2*time.Second, (*storage).store), after(time.Second, status(503))
+			w.limit(2)
+			r := w.putRequest(strings.NewReader("hello"), 5)
+			r.Nodes, r.Stable = w.inOrder(), func(results []Result) bool { return countPrimaries(results) >= 2 }
+			a, err := w.f.Put(t.Context(), r)
+			require.NoError(t, err)
+			require.Equal(t, 201, a.Status)
+		})
+	}
+}
+
+func TestRecalledPrimaryDoesNotReplaceASlowVoter(t *testing.T) {
+	run(t, func(t *testing.T, w *cluster) {
+		w.nodes[0].script = after(2*time.Second, (*storage).store)
+		w.limit(2)
+		r := w.putRequest(strings.NewReader("hello"), 5)
+		r.Nodes = w.f.NodesFor(w.ring, 0, NodeOptions{Voters: []int{0, 1}, Preferences: w.inOrder().opts.Preferences})
+		r.Stable = func(results []Result) bool {
+			return len(slices.DeleteFunc(slices.Clone(results), func(a Result) bool { return a.Node.ID > 1 })) == 2
+		}
+		a, err := w.f.Put(t.Context(), r)
+		require.NoError(t, err)
+		require.Equal(t, 201, a.Status)
+	})
+}

@@ -16,7 +16,8 @@
 // No phase of a request waits longer than PostQuorumTimeout once enough nodes have responded
 // (wait.go, and uploads.go for bodies). Until then, a node that takes that long is hedged: the
 // next node gets the request too. Being slow is no error. The request goes on as a straggler,
-// and counts against its node only if it exceeds the node timeout.
+// and counts against its node only if it exceeds the node timeout. The exception is a daemon's
+// read that finds nothing; see [NodeOptions.AwaitSlow].
 //
 // # Ownership
 //

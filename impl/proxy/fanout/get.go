@@ -201,7 +201,7 @@ func (f *Fanout) readAll(ctx context.Context, r GetRequest, h http.Header, nodes
 			case countResponding(nodes, responses) < needed:
 				return insufficient
 			case source < 0 && tombstone.IsZero():
-				return doubtful
+				return r.Nodes.nothingFound()
 			}
 			return sufficient
 		},

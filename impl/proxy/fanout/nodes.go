@@ -49,6 +49,8 @@ type NodeOptions struct {
 	// Voters lists the IDs of devices that are not avoided even if they are error-limited, and that
 	// no handoff replaces for being slow.
 	Voters []int
+	// AwaitSlow makes a read that finds nothing wait until every node has responded or timed out.
+	AwaitSlow bool
 	// Log, if not nil, receives a warning for each handoff beyond the number that a request
 	// normally may try.
 	Log *slog.Logger

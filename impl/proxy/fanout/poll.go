@@ -87,7 +87,7 @@ func (p *Poll) Primaries(ctx context.Context, agree func([]Result) bool) []Resul
 		case !p.HasMajority(results):
 			return insufficient
 		case countClass(results, 2) == 0 && p.Strong == nil:
-			return doubtful
+			return p.r.Nodes.nothingFound()
 		case agree != nil && agree(results):
 			return finished
 		}
@@ -170,7 +170,7 @@ func (p *Poll) Handoffs(ctx context.Context) []Result {
 		case countClass(results, 2) > 0:
 			return sufficient
 		case p.decided:
-			return doubtful
+			return p.r.Nodes.nothingFound()
 		}
 		return insufficient
 	})

@@ -66,6 +66,14 @@ func sufficientIf(enough bool) progress {
 	return insufficient
 }
 
+// nothingFound returns the progress of a read in which enough primaries have responded, but no node has the resource.
+func (n *Nodes) nothingFound() progress {
+	if n.opts.AwaitSlow {
+		return insufficient
+	}
+	return doubtful
+}
+
 // attempt is a request to one node.
 type attempt[T any] struct {
 	node    *Node
@@ -255,12 +263,13 @@ func (s *Search) Pending() (nodes []*Node) {
 }
 
 // Await returns the next response, which the caller owns, or nil if a request has failed or become
-// overdue. enough means that the caller has a result without the pending nodes. ok is false if there
+// overdue. absent means that enough primaries lack the resource to do without the pending nodes. ok is false if there
 // is nothing left to wait for.
-func (s *Search) Await(enough bool) (node *Node, resp *web.Response, ok bool) {
+func (s *Search) Await(absent bool) (node *Node, resp *web.Response, ok bool) {
 	if len(s.open) == 0 {
 		return nil, nil, false
 	}
+	enough := absent && s.r.Nodes.nothingFound() != insufficient
 	if !enough {
 		s.enough = nil
 	} else if s.enough == nil {
