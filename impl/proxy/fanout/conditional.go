@@ -16,6 +16,7 @@ import (
 	"apus/impl/rare"
 	"apus/impl/ring"
 	"apus/impl/swift"
+	"apus/impl/web"
 )
 
 // ConditionalRequest is a PUT or DELETE that takes effect only if a condition holds. Package
@@ -44,6 +45,8 @@ type ConditionalRequest struct {
 	Margin int64
 	// Strong is set in a strongly consistent policy.
 	Strong bool
+	// Failures is as in NodeOptions.
+	Failures *web.Failures
 }
 
 // ConditionConflict is the value of swift.BackendCondition in a 409: nothing was written, and a retry may succeed.

@@ -14,6 +14,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
+	"apus/impl/web"
 )
 
 // voter is a node that implements the voting protocol and stores nothing. It responds to
@@ -87,14 +88,17 @@ func TestConditional(t *testing.T) {
 				if test.method != "" {
 					method = test.method
 				}
-				ticks := int64(1000)
+				ticks, failures := int64(1000), new(web.Failures)
 				a, _, err := w.f.Conditional(t.Context(), ConditionalRequest{
 					Method: method, Entity: "/a/c/o", Headers: []http.Header{{}, {}, {}}, Ring: w.ring,
 					Holds: func(s caspaxos.State) bool { return !s.Exists }, Now: func() swift.Timestamp { ticks++; return swift.NewTimestamp(ticks, 0) },
-					Body: strings.NewReader("the body"), Length: 8, MaxSize: 100,
+					Body: strings.NewReader("the body"), Length: 8, MaxSize: 100, Failures: failures,
 				})
 				require.NoError(t, err)
 				require.Equal(t, test.want, a.Status)
+				if test.others != nil && test.want == 503 {
+					require.NotZero(t, failures.Load())
+				}
 				if test.want == 409 {
 					require.Equal(t, ConditionConflict, a.get(swift.BackendCondition))
 				}
