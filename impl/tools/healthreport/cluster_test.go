@@ -14,6 +14,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
+	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/tools"
 	"apus/impl/tools/healthreport"
@@ -27,6 +28,9 @@ type fixture struct {
 	t     *testing.T
 	names []string
 	lost  map[*trial.Machine]time.Time // when the node last lost a partition
+	// byOldRing holds the times of the writes that the proxy may have made before it loaded new rings.
+	byOldRing    map[string]time.Time
+	ringsChanged time.Time
 }
 
 func withDaemons(t *testing.T, test func(w *fixture)) {
@@ -36,7 +40,7 @@ func withDaemons(t *testing.T, test func(w *fixture)) {
 		c.Default = append(c.Default, "interval = 20", "files_per_second = 1000", "bytes_per_second = 1000000000")
 	}
 	trial.Run(t, 4, tune, func(t *testing.T, c *trial.Cluster) {
-		w := &fixture{Cluster: c, t: t, lost: map[*trial.Machine]time.Time{}}
+		w := &fixture{Cluster: c, t: t, lost: map[*trial.Machine]time.Time{}, byOldRing: map[string]time.Time{}}
 		c.Must("PUT", "/v1/AUTH_a/c", "")
 		for i := range 30 {
 			w.put(fmt.Sprint("o", i))
@@ -50,6 +54,9 @@ func withDaemons(t *testing.T, test func(w *fixture)) {
 }
 
 func (w *fixture) put(name string) {
+	if time.Since(w.ringsChanged) < ring.ReloadInterval {
+		w.byOldRing[name] = w.Proxy.Clock.Now()
+	}
 	w.Must("PUT", "/v1/AUTH_a/c/"+name, strings.Repeat(name, 10))
 	w.names = append(w.names, name)
 }
@@ -74,7 +81,7 @@ func (w *fixture) dir(m *trial.Machine, name string) string {
 }
 
 // verifyHealthy checks a healthy report against the disks. A replica may be missing only if it
-// was lost after the report's as_of time.
+// was lost, or written by the previous ring, after the report's as_of time.
 func (w *fixture) verifyHealthy(out []byte) {
 	w.t.Helper()
 	var results []struct {
@@ -84,7 +91,7 @@ func (w *fixture) verifyHealthy(out []byte) {
 	for _, name := range w.names {
 		for _, m := range w.primaries(name) {
 			entries, err := m.FS().ReadDir(w.dir(m, name))
-			if (err != nil || len(entries) != 1) && w.lost[m].Unix() < results[0].AsOf {
+			if (err != nil || len(entries) != 1) && max(w.lost[m].Unix(), w.byOldRing[name].Unix()) < results[0].AsOf {
 				w.t.Fatalf("%s is missing from %s, but at %v the report is\n%s", name, m.Name, time.Now(), out)
 			}
 		}
@@ -147,7 +154,7 @@ func (w *fixture) changeRings() {
 		require.NoError(w.t, w.Layout.WriteNode(m.FS(), w.Layout.Nodes[i], rings))
 	}
 	require.NoError(w.t, w.Layout.WriteSwiftDir(w.Proxy.FS(), "/etc/swift", rings))
-	w.Rings = rings
+	w.Rings, w.ringsChanged = rings, time.Now()
 }
 
 // The next audit finds a truncated file and a flipped bit. A short --since makes the report
