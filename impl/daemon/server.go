@@ -150,7 +150,11 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 	if err != nil {
 		return nil, nil, err
 	}
-	handler, err := wrap(p, env, filters, a)
+	var handler web.Handler = a
+	if p.kind != ProxyServer { // inside the filters, so that recon learns of the proxies that are refused
+		handler = refuseOtherHashes(p.swift.Hasher, p.log, a)
+	}
+	handler, err = wrap(p, env, filters, handler)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -13,6 +13,14 @@ const (
 	BackendUseReplicationNetwork = "X-Backend-Use-Replication-Network"
 )
 
+// BackendHash is the Hasher.Fingerprint of a proxy, in each of its requests. A storage server that has
+// another one responds with 503, and with its own in this header.
+const BackendHash = "X-Backend-Hash"
+
+// HashMismatch explains that response in logs.
+const HashMismatch = "the proxy and the storage server have different values of swift_hash_path_prefix or swift_hash_path_suffix; " +
+	"copy the cluster's swift.conf to the one that is wrong, and restart it (quotes are part of a value)"
+
 // Timestamps in the responses of storage servers.
 const (
 	// BackendTimestamp is the time of an object's last PUT or POST, or of its tombstone in a 404. For an

@@ -87,3 +87,6 @@ func NewHasher(prefix, suffix string) (Hasher, error) {
 func (h Hasher) Hash(p Path) Hash {
 	return md5.Sum([]byte(h.prefix + p.String() + h.suffix))
 }
+
+// Fingerprint returns eight hexadecimal digits that tell Hashers with different prefixes or suffixes apart.
+func (h Hasher) Fingerprint() string { return h.Hash(Path{Account: ".fingerprint"}).String()[:8] }

@@ -50,6 +50,8 @@ type Config struct {
 	IdleTimeout    time.Duration // how long an idle connection is kept; default 3 s
 	MaxIdlePerHost int           // idle connections per node; default 64
 	Log            *slog.Logger  // receives the panics of the client's goroutines; default slog.Default()
+	// Fingerprint, if set, is sent in every request as swift.BackendHash.
+	Fingerprint string
 }
 
 func (c Config) withDefaults() Config {

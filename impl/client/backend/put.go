@@ -199,7 +199,7 @@ func (p *Put) firstHead(cn *conn) (*http1.Response, error) {
 	if p.inlineBody != nil {
 		length, until = p.inlineBody.Size(), http.StatusOK
 	}
-	out, err := p.x.req.appendHead(cn.out[:0], length, false)
+	out, err := p.x.appendHead(cn.out[:0], length, false)
 	if err != nil {
 		return nil, err
 	}

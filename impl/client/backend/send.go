@@ -42,7 +42,8 @@ func appendBody(dst []byte, body rereadable) ([]byte, error) {
 
 // appendHead appends the request head. length is the body's length; noBody is set if there is
 // no body.
-func (req *Request) appendHead(dst []byte, length int64, noBody bool) ([]byte, error) {
+func (x *exchange) appendHead(dst []byte, length int64, noBody bool) ([]byte, error) {
+	req := x.req
 	target := swift.QuotePath(req.Path)
 	if req.RawQuery != "" {
 		if !http1.ValidValue(req.RawQuery) || strings.ContainsAny(req.RawQuery, " \t") {
@@ -60,15 +61,17 @@ func (req *Request) appendHead(dst []byte, length int64, noBody bool) ([]byte, e
 		dst = append(dst, "Content-Length: "...)
 		dst = append(strconv.AppendInt(dst, length, 10), "\r\n"...)
 	}
-	dst = http1.AppendHeader(dst, req.Header, isFraming)
+	if fingerprint := x.c.cfg.Fingerprint; fingerprint != "" {
+		dst = http1.AppendField(dst, swift.BackendHash, fingerprint)
+	}
+	dst = http1.AppendHeader(dst, req.Header, isGenerated)
 	return append(dst, "\r\n"...), nil
 }
 
-// isFraming reports whether a header field frames or addresses the message. The Client
-// generates these fields itself.
-func isFraming(name string) bool {
+// isGenerated reports whether the Client generates a header field itself.
+func isGenerated(name string) bool {
 	switch name {
-	case "Host", "Content-Length", "Transfer-Encoding", "Trailer":
+	case "Host", "Content-Length", "Transfer-Encoding", "Trailer", swift.BackendHash:
 		return true
 	}
 	return false
@@ -82,7 +85,7 @@ func (x *exchange) send() error {
 	if req.Body == nil {
 		length = 0
 	}
-	out, err := req.appendHead(x.cn.out[:0], length, req.Body == nil)
+	out, err := x.appendHead(x.cn.out[:0], length, req.Body == nil)
 	if err != nil {
 		x.bodyErr = err
 		return nil

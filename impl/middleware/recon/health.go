@@ -39,7 +39,7 @@ func (f *filter) healthReport(ring string) report {
 		return f.shared(ring, func() (any, error) {
 			id := health.ReadRingID(f.fs, path.Join(f.swiftDir, health.RingName(k, n)+".ring.gz"))
 			status, err := health.ReadStatus(f.host, f.disks, k, n)
-			status.Ring, status.Proxies, status.Risks = id, f.proxies.Recent(), f.risks
+			status.Ring, status.Proxies, status.Risks, status.Hash = id, f.proxies.Recent(), f.risks, f.hash
 			return status, err
 		})
 	}

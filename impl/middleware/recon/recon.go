@@ -43,6 +43,7 @@ type filter struct {
 	scans    *singleflight.Group // deduplicates health scans, by ring
 	proxies  *health.Proxies
 	risks    []string
+	hash     string // the fingerprint of the hash prefix and suffix
 }
 
 var _ middleware.Constructor = New
@@ -59,7 +60,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		cache:   recon.New(env.Host.FS, opts.String("recon_cache_path", recon.DefaultPath)),
 		devices: devices.ReadRoot(opts), swiftDir: dir, rings: rings,
 		host: env.Host, disks: devices.ReadConfig(opts), policies: env.Swift.Policies, scans: new(singleflight.Group),
-		proxies: new(health.Proxies), risks: env.Risks,
+		proxies: new(health.Proxies), risks: env.Risks, hash: env.Swift.Hasher.Fingerprint(),
 	}
 	return func(next web.Handler) web.Handler {
 		g := f

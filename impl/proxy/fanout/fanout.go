@@ -192,6 +192,9 @@ func (f *Fanout) recordResponse(node *Node, method, path, txn string, sw host.St
 	case status >= 500:
 		node.failures.Add(web.NodeError)
 		reason := strconv.Itoa(status) + " " + http.StatusText(status)
+		if resp.Header.Get(swift.BackendHash) != "" {
+			reason += ": " + swift.HashMismatch
+		}
 		f.limiter.recordError(event.NodeError{Node: node.key, Method: method, Path: path, TxnID: txn, Reason: reason}, sw, false)
 		return false
 	}

@@ -26,6 +26,7 @@ const (
 	VotersOutdated    FindingKind = "voters_outdated"
 	RingsDiffer       FindingKind = "rings_differ"
 	ProxyRingsDiffer  FindingKind = "proxy_rings_differ"
+	ProxyHashDiffers  FindingKind = "proxy_hash_differs"
 	VotersIncomplete  FindingKind = "voters_incomplete"
 	DevicesFull       FindingKind = "devices_full"
 	RiskySetting      FindingKind = "risky_setting"
@@ -35,7 +36,7 @@ const (
 // bySeverity lists the kinds of findings, the most serious first.
 var bySeverity = [...]FindingKind{
 	VotersLost, VotersUnreachable, VotersRepairing, VotersMissing, VotersOutdated,
-	RingsDiffer, ProxyRingsDiffer, VotersIncomplete, DevicesFull, RiskySetting, EarlierRelease,
+	ProxyHashDiffers, RingsDiffer, ProxyRingsDiffer, VotersIncomplete, DevicesFull, RiskySetting, EarlierRelease,
 }
 
 // Finding is something other than a replica that keeps clients from being served, or may do so.
@@ -55,9 +56,9 @@ func (c *Cluster) Findings() []Finding {
 	out, proxies := []Finding{}, c.proxies()
 	for i := range c.Rings {
 		r := &c.Rings[i]
-		out = append(append(out, c.voterFindings(r)...), r.ringFindings(proxies)...)
+		out = append(append(out, r.VoterFindings(c.Voting(r))...), r.ringFindings(proxies)...)
 	}
-	out = append(out, c.warnings(proxies)...)
+	out = append(append(out, c.hashFindings(proxies)...), c.warnings(proxies)...)
 	rank := func(f Finding) int {
 		if f.Warning {
 			return len(bySeverity) + slices.Index(bySeverity[:], f.Kind)

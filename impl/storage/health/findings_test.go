@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -45,6 +46,19 @@ func TestEarlierReleaseIsOnlyAWarning(t *testing.T) {
 	require.Len(t, found, 1)
 	require.Equal(t, Finding{Kind: EarlierRelease, Warning: true, Text: found[0].Text, Nodes: []string{"a"}, Remedy: "Upgrade them."}, found[0])
 	require.ErrorContains(t, c.Rings[0].CheckRepairable(), "runs an earlier release")
+}
+
+// A proxy whose last request precedes the ring change is not blamed together with one that keeps the old ring.
+func TestIdleProxyIsOnlyAWarning(t *testing.T) {
+	r := &clusterOf(t, []*ring.Device{{ID: 0}, {ID: 1}, {ID: 2}}, nil).Rings[0]
+	r.Age = time.Minute
+	old := map[string]int64{"object": 13}
+	found := r.ringFindings([]Proxy{{Addr: "idle", Age: 129, Rings: old}, {Addr: "busy", Age: 1, Rings: old}})
+	require.Len(t, found, 2)
+	require.Equal(t, []string{"busy (version 13, 1s ago)"}, found[0].Nodes)
+	require.False(t, found[0].Warning)
+	require.Equal(t, []string{"idle (version 13, 2m9s ago)"}, found[1].Nodes)
+	require.True(t, found[1].Warning)
 }
 
 func FuzzProxyHeader(f *testing.F) {

@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/swift"
 )
 
 // ProxyHeader holds a proxy's description of itself, which it adds to some of its requests. No ring lists
@@ -27,7 +29,11 @@ type Proxy struct {
 	Rings map[string]int64 `json:"rings"` // versions, by name
 	// Risks describes the settings that weaken strong consistency.
 	Risks []string `json:"risks,omitempty"`
+	// Hash is the request's swift.BackendHash.
+	Hash string `json:"hash,omitempty"`
 }
+
+func (p Proxy) age() time.Duration { return time.Duration(p.Age * float64(time.Second)) }
 
 // Header returns the value of ProxyHeader for a proxy that listens on a port.
 func (p Proxy) Header(port int64) string {
@@ -68,6 +74,7 @@ func (ps *Proxies) Note(remote string, h http.Header) {
 		remote = ip
 	}
 	p := Proxy{Addr: net.JoinHostPort(remote, strconv.FormatUint(port, 10)), Rings: map[string]int64{}, Risks: q["risk"]}
+	p.Hash = h.Get(swift.BackendHash)
 	for key := range q {
 		name, isRing := strings.CutPrefix(key, "ring.")
 		if version, err := strconv.ParseInt(q.Get(key), 10, 64); isRing && err == nil {
@@ -104,4 +111,28 @@ func (c *Cluster) proxies() (all []Proxy) {
 	}
 	slices.SortStableFunc(all, func(a, b Proxy) int { return cmp.Or(cmp.Compare(a.Addr, b.Addr), cmp.Compare(a.Age, b.Age)) })
 	return slices.CompactFunc(all, func(a, b Proxy) bool { return a.Addr == b.Addr })
+}
+
+// hashFindings reports each proxy that storage servers refuse because of its hash prefix or suffix.
+func (c *Cluster) hashFindings(proxies []Proxy) (out []Finding) {
+	for _, p := range proxies {
+		var refusing []string
+		for _, r := range c.Rings {
+			for addr, node := range r.Nodes {
+				if p.Hash != "" && node.Hash != "" && node.Hash != p.Hash {
+					refusing = append(refusing, addr)
+				}
+			}
+		}
+		if slices.Sort(refusing); len(refusing) > 0 {
+			out = append(out, Finding{
+				Kind: ProxyHashDiffers, Warning: p.age() > proxyTimeout, Nodes: slices.Compact(refusing),
+				Text: fmt.Sprintf("storage servers refuse the proxy %s (seen %v ago), which has another swift_hash_path_prefix or swift_hash_path_suffix",
+					p.Addr, p.age().Round(time.Second)),
+				Remedy: "Copy the cluster's swift.conf to the machine that is wrong, and restart its daemons. Quotes are part of a value. " +
+					"The proxy reports the change with its next request.",
+			})
+		}
+	}
+	return out
 }

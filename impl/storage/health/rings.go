@@ -78,20 +78,31 @@ func (r *Ring) ringFindings(proxies []Proxy) (out []Finding) {
 			Remedy: "Copy the newest " + r.Name + ".ring.gz to all nodes and proxies, and to this machine.",
 		})
 	}
-	f := Finding{
-		Kind: ProxyRingsDiffer, Ring: r.Name, Warning: true, Text: fmt.Sprintf("some proxies use another ring than this machine, which has version %d", own),
-		Remedy: "Copy the newest " + r.Name + ".ring.gz to them and to this machine. A proxy loads it within 15 seconds, and reports that with its next request.",
-	}
+	var active, idle []string
 	for _, p := range proxies {
-		age := time.Duration(p.Age * float64(time.Second))
-		if version, known := p.Rings[r.Name]; known && version != own {
-			f.Nodes = append(f.Nodes, fmt.Sprintf("%s (version %d, %v ago)", p.Addr, version, age.Round(time.Second)))
-			// A request from before the proxy could have loaded the ring says little about its ring now.
-			f.Warning = f.Warning && (age > proxyTimeout || age > r.Age-ring.ReloadInterval)
+		version, known := p.Rings[r.Name]
+		if !known || version == own {
+			continue
+		}
+		text := fmt.Sprintf("%s (version %d, %v ago)", p.Addr, version, p.age().Round(time.Second))
+		// A request from before the proxy could have loaded the ring says little about its ring now.
+		if p.age() > min(proxyTimeout, r.Age-ring.ReloadInterval) {
+			idle = append(idle, text)
+		} else {
+			active = append(active, text)
 		}
 	}
-	if len(f.Nodes) > 0 {
-		out = append(out, f)
+	if len(active) > 0 {
+		out = append(out, Finding{
+			Kind: ProxyRingsDiffer, Ring: r.Name, Nodes: active, Text: fmt.Sprintf("some proxies use another ring than this machine, which has version %d", own),
+			Remedy: "Copy the newest " + r.Name + ".ring.gz to them and to this machine. A proxy loads it within 15 seconds, and reports that with its next request.",
+		})
+	}
+	if len(idle) > 0 {
+		out = append(out, Finding{
+			Kind: ProxyRingsDiffer, Ring: r.Name, Nodes: idle, Warning: true, Text: fmt.Sprintf("some proxies have not yet reported version %d of the ring", own),
+			Remedy: "None, if they have the newest " + r.Name + ".ring.gz. A proxy loads it within 15 seconds, and reports that with its next request.",
+		})
 	}
 	return out
 }

@@ -24,6 +24,8 @@ type NodeStatus struct {
 	Proxies []Proxy `json:"proxies,omitempty"`
 	// Risks describes the server's settings that weaken strong consistency.
 	Risks []string `json:"risks,omitempty"`
+	// Hash is the server's swift.Hasher.Fingerprint. It is empty in earlier releases.
+	Hash string `json:"hash,omitempty"`
 }
 
 // DeviceStatus is the health data of one device.

@@ -119,9 +119,8 @@ func (r *Ring) condition(p uint32, v *caspaxos.Votes, voting Voting) caspaxos.Co
 	return c
 }
 
-// voterFindings reports the partitions in which some primary does not vote.
-func (c *Cluster) voterFindings(r *Ring) (out []Finding) {
-	voting := c.Voting(r)
+// VoterFindings reports the partitions in which some primary does not vote.
+func (r *Ring) VoterFindings(voting Voting) (out []Finding) {
 	if voting == NoVoting {
 		return nil
 	}

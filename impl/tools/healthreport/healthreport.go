@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -207,8 +208,12 @@ func checkCluster(ctx context.Context, h *host.Host, dir string, want criteria) 
 	now := h.Clock.Now()
 	r := &result{Dir: dir, Now: health.UnixTimeOf(now), Healthy: true}
 	limits := want.cutoffs(now)
+	var wg sync.WaitGroup
+	for i := range c.Rings { // concurrently, so that a hung node delays the report only once
+		wg.Go(func() { QueryRing(ctx, h, &c.Rings[i]) })
+	}
+	wg.Wait()
 	for i := range c.Rings {
-		QueryRing(ctx, h, &c.Rings[i])
 		report := health.Evaluate(c.Rings[i], limits)
 		r.Rings = append(r.Rings, report)
 		r.Healthy = r.Healthy && report.Healthy

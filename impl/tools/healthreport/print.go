@@ -55,6 +55,9 @@ func (r *result) verdict() string {
 	}
 	unchecked := slices.ContainsFunc(r.Rings, func(report health.Report) bool { return !report.Healthy })
 	if f := r.failure(); f != nil && (f.Kind == health.VotersLost || !unchecked) {
+		if f.Ring == "" {
+			return "NOT WHOLE. " + strings.ToUpper(f.Text[:1]) + f.Text[1:] + "."
+		}
 		return "NOT WHOLE. In the " + f.Ring + " ring, " + f.Text + "."
 	}
 	return "NOT KNOWN. No copy was found to be missing, but not all could be confirmed."

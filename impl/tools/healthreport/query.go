@@ -44,10 +44,14 @@ func load(h *host.Host, dir string) (*health.Cluster, error) {
 }
 
 const (
+	userAgent       = "apus whole"
 	concurrency     = 64 // nodes queried concurrently
 	connTimeout     = 3 * time.Second
 	nodeTimeout     = 30 * time.Second
 	maxResponseSize = 512 << 20
+	// A node with many partitions may need all of nodeTimeout for its status. Probes tell it from one that hangs.
+	probeInterval = 3 * time.Second
+	probeTimeout  = 5 * time.Second
 )
 
 // QueryRing queries each node of a ring once and stores the results in r.
@@ -67,7 +71,7 @@ func QueryRing(ctx context.Context, h *host.Host, r *health.Ring) {
 	g.SetLimit(concurrency)
 	for i, addr := range nodes {
 		g.Go(func() error {
-			errs[i] = queryNode(ctx, client, addr, r.Name, &responses[i])
+			errs[i] = queryStatus(ctx, client, addr, r.Name, &responses[i])
 			responses[i].Shift(float64(h.Clock.Now().UnixMicro()) / 1e6)
 			return nil
 		})
@@ -92,13 +96,39 @@ func QueryRing(ctx context.Context, h *host.Host, r *health.Ring) {
 	findGoodCopies(ctx, client, r)
 }
 
+// queryStatus is queryNode, but gives up as soon as the node does not respond to a probe.
+func queryStatus(ctx context.Context, client *backend.Client, addr, ringName string, status *health.NodeStatus) error {
+	g, ctx := errgroup.WithContext(ctx)
+	probing, stop := context.WithCancel(ctx)
+	g.Go(func() error {
+		defer stop()
+		return queryNode(ctx, client, addr, ringName, status)
+	})
+	g.Go(func() error {
+		for host.Sleep(probing, probeInterval) == nil {
+			resp, err := client.Do(probing, &backend.Request{
+				Method: http.MethodGet, Addr: addr, Path: "/healthcheck", Header: http.Header{"User-Agent": {userAgent}}, NodeTimeout: probeTimeout,
+			})
+			if err == nil {
+				resp.Discard() // any status will do
+			} else if probing.Err() == nil {
+				return noResponse(err)
+			}
+		}
+		return nil
+	})
+	return g.Wait()
+}
+
+func noResponse(err error) error { return fmt.Errorf("the node does not respond: %w", rootCause(err)) }
+
 // queryNode fetches one recon resource from a node. Its errors are worded for operators.
 func queryNode(ctx context.Context, client *backend.Client, addr, resource string, result any) error {
 	h := http.Header{}
-	h.Set("User-Agent", "apus whole")
+	h.Set("User-Agent", userAgent)
 	resp, err := client.Do(ctx, &backend.Request{Method: http.MethodGet, Addr: addr, Path: "/recon/whole/" + resource, Header: h})
 	if err != nil {
-		return fmt.Errorf("the node does not respond: %w", rootCause(err))
+		return noResponse(err)
 	}
 	if !resp.OK() {
 		resp.Discard()
