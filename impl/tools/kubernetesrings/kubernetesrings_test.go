@@ -26,8 +26,8 @@ type fixture struct {
 	onRequest func(verb string) (allow bool)
 }
 
-func withCluster(t *testing.T, test func(f *fixture)) {
-	tune := func(l *toolslayout.Cluster) { l.Default = append(l.Default, "interval = 60") }
+func withCluster(t *testing.T, test func(f *fixture), policies ...toolslayout.Policy) {
+	tune := func(l *toolslayout.Cluster) { l.Default, l.Policies = append(l.Default, "interval = 60"), policies }
 	trial.Run(t, 4, tune, func(t *testing.T, c *trial.Cluster) {
 		f := &fixture{Cluster: c, t: t, onRequest: func(string) bool { return true }}
 		ln, err := c.Proxy.Host("api").Net.Listen(c.Proxy.IP + ":443")
@@ -174,6 +174,21 @@ func TestUnhealthyClusterIsRebalancedOnlyOnRequest(t *testing.T) {
 		f.expectUnchanged("--pods 4 --wait 3m", exitOK, "the object ring is not healthy: pod-0.storage:6200: the node does not respond")
 		f.expectChange("--pods 4 --ignore-health", "now need 4 pods")
 	})
+}
+
+func TestChangeWaitsForVoters(t *testing.T) {
+	withCluster(t, func(f *fixture) {
+		f.install(3)
+		f.startPod(3)
+		time.Sleep(2 * time.Minute)
+		for _, m := range f.Nodes[:2] {
+			m.Stop(daemon.ObjectServer)
+			require.NoError(t, m.FS().RemoveAll("/srv/node/d1/ballots/objects"))
+			m.Start(daemon.ObjectServer)
+		}
+		f.expectUnchanged("--pods 4 --wait 1m", exitOK, "the object ring is not healthy: the quorum of voters is lost")
+		f.expectChange("--pods 4 --ignore-health", "now need 4 pods")
+	}, toolslayout.Policy{Name: "strong", Replicas: 3, Strong: true})
 }
 
 func TestRingsAreNeverRebuilt(t *testing.T) {

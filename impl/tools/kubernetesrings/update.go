@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"apus/impl/host"
@@ -150,6 +151,10 @@ func (u *updater) checkReady(ctx context.Context, r *ringUpdate, stored *configM
 	if report := health.Evaluate(status, health.Cutoffs{Compared: since}); !report.Healthy {
 		p := report.Problems[0]
 		return postponed(fmt.Sprintf("the %s ring is not healthy: %s: %s", r.kind, p.Node, p.Reason))
+	}
+	// The policy is not known here, so the check covers the partitions that have voters, in any ring.
+	if found := status.VoterFindings(health.ConditionalWrites); len(found) > 0 {
+		return postponed(fmt.Sprintf("the %s ring is not healthy: %s. %s", r.kind, found[0].Text, strings.TrimSuffix(found[0].Remedy, ".")))
 	}
 	for _, d := range r.removed {
 		if n := len(status.Disks[d.ID].Compared.Entries); n > 0 { // every device of a healthy ring has a record
