@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 
 	"apus/impl/host"
@@ -68,7 +69,9 @@ func (r *Ring) capacity() Capacity {
 		total uint64
 	}
 	sum, counted := Capacity{Ring: r.Name, Devices: len(r.Ring.Devices())}, map[fileSystem]bool{}
-	for _, d := range r.Ring.Devices() {
+	// A shared file system counts for the first of its devices, which must have a weight if any has.
+	heaviestFirst := func(a, b *ring.Device) int { return cmp.Compare(b.Weight, a.Weight) }
+	for _, d := range slices.SortedStableFunc(slices.Values(r.Ring.Devices()), heaviestFirst) {
 		s := r.Disks[d.ID].Space
 		if s == nil {
 			continue

@@ -34,6 +34,9 @@ func TestCapacity(t *testing.T) {
 
 	c.Rings[0].EC, want.Room = &policy.EC{Config: ec.Config{Data: 2, Parity: 1}}, 1000
 	require.Equal(t, []Capacity{want}, c.Capacity())
+
+	devs[1].Weight = 0 // its file system still has a device with a weight
+	require.Equal(t, []Capacity{want}, c.Capacity())
 }
 
 // An earlier release reports no voters, which does not mean that it has none.
