@@ -68,7 +68,7 @@ delete: 20 objects
   proxy-server                20       5           30330      0      0      0      0       0      3                  0         0     20
 segments: 20 objects of 20 KiB
   client                       0       0          417185      0      0      0      0       0      0                  0         0      0
-  container-server         60-61       0            7783     18     16     69      9   60-75    544              41224     26612     61
+  container-server         60-61       0            7783     22     16     69      9   60-75    544              41224     26612     61
   object-server            60-60      13           34129    156     43    351    192   60-75    471                 43   2534207     60
   proxy-server                21       6         1271987      0      0      0      0       0      3                  0         0     21
 large: an object of 20 segments, read twice
@@ -91,8 +91,8 @@ first: the first 3 passes of all daemons
   object-auditor               0       0               0   1686   1391     78   1172      64   9397    5282894-6462213     25825     44
   object-expirer               0      18            7473     23     27      5      3       0     15               4767      3499     18
   object-reconstructor        0       0               0     44     65     12     12       0     32              12947      9195     44
-  object-replicator            0     113           25326    464    466    117    537     133   2895              69495     43153     76
-  object-server              200      13         1419417    489    569     82    366      87   2133            2781440    353659     56
+  object-replicator            0     113           25326    464    466    117    537     161   2895              69495     43153     76
+  object-server              200      13         1419417    489    569     82    366     105   2133            2781440    353659     56
   object-updater               0       0               0     57     78     14     12       6    155              14782     11324     12
   proxy-server                28      42          360691      0      0      0      0       0     23                  0         0     28
 order: 10 passes of all daemons in a healthy cluster
@@ -158,7 +158,7 @@ back: 3 passes of all daemons, started after the node is back
   container-sync*              0       0               0     29     80      0      0       0    184             157399         0     12
   container-updater            0      34            7417    189    574     69     25      68   1277             906663    473120      9
   container-updater*           0      22            5443    106    328     45     15      48    695             566550    242487      3
-  object-auditor               0       0               0   1826   1668     75   1407      59  11275            6286029     30558     33
+  object-auditor               0       0               0   1826   1668     75   1407      71  11275            6286029     30558     33
   object-auditor*              0       0               0    638    594     41    525      41   3930            2509470     19388     21
   object-expirer               0      18            7473     46     44     10     10       0     30               8253      5703     28
   object-expirer*              0      17            6005     46     44     10     10       0     30               8240      5695     28
