@@ -55,9 +55,10 @@ type Cluster struct {
 	done    <-chan struct{}
 	cancel  context.CancelFunc // closes done
 
-	mu    sync.Mutex // serializes starting and stopping, and guards the fields below
-	proxy *node
-	nodes []*node
+	mu        sync.Mutex // serializes starting and stopping, and guards the fields below
+	proxy     *node
+	nodes     []*node
+	hasVoters bool // every node has run establishVoters
 }
 
 // maxSpares is the number of idle SQLite connections that the daemons of a cluster share.

@@ -25,9 +25,16 @@ func (c *Cluster) StopNode(n int) error {
 		return err
 	}
 	if c.config.Consistency == Strong {
-		if err := c.establishVoters(n - 1); err != nil {
+		var passes errgroup.Group
+		for i := range c.nodes {
+			if i == n-1 || !c.hasVoters {
+				passes.Go(func() error { return c.establishVoters(i) })
+			}
+		}
+		if err := passes.Wait(); err != nil {
 			return err
 		}
+		c.hasVoters = true
 	}
 	err := stop(c.nodes[n-1])
 	c.nodes[n-1] = nil
@@ -35,7 +42,7 @@ func (c *Cluster) StopNode(n int) error {
 }
 
 // establishVoters runs a pass of the replicators of c.nodes[i]. A partition of a strong policy needs
-// all its nodes until it has voters, and a test may stop one before the daemons' own first pass ends.
+// all nodes of the cluster until it has voters, and a test may stop one before the daemons' own first pass ends.
 func (c *Cluster) establishVoters(i int) error {
 	start := time.Now()
 	if err := c.runPass(i, "container-replicator", nil); err != nil {
