@@ -33,6 +33,7 @@ func TestRelinkerStateFiles(t *testing.T) {
 		for i := range 4 {
 			write(file(i, 2), "body")
 		}
+		command(t, b.Path("apus"), "label", "--accept", "--swift-dir", etc, device) // the files have no metadata
 		for _, step := range []struct {
 			name  string
 			power int
