@@ -99,8 +99,8 @@ func Equivalents() []Equivalent {
 			Why:  "all of them are contacted at once",
 		},
 		{
-			ID:   "2017124edb",
-			What: "object: deliver contacts a container server whose address is incomplete",
+			ID:   "2ab2d2b7e1",
+			What: "object: sendOrQueue contacts a container server whose address is incomplete",
 			Why:  "the request fails, and the update is saved as it would be anyway",
 		},
 		{
