@@ -175,6 +175,6 @@ func (t *translation) warnOfUnusedVariables() {
 
 // isSetting reports whether a variable is meant for apus or MinIO, even if its case is wrong.
 func isSetting(name string) bool {
-	prefix, _, _ := strings.Cut(strings.ToUpper(name), "_")
-	return prefix == "APUS" || prefix == "MINIO"
+	name = strings.ToUpper(name)
+	return strings.HasPrefix(name, "APUS_") || strings.HasPrefix(name, "MINIO_")
 }

@@ -36,8 +36,8 @@ func (c *call) parseCopySource() (resourceRef, error) {
 	}
 	path, rawQuery, _ := strings.Cut(value, "?")
 	name, err := url.QueryUnescape(path)
-	if err != nil && strings.Contains(path, " ") { // the client has not encoded it at all, which Python Swift allows
-		name, err = path, nil
+	if err != nil && strings.Contains(path, " ") { // the client has encoded at most the bytes beyond ASCII, which Python Swift allows
+		name, err = swift.Unquote(path), nil
 	}
 	if err != nil || !validName(name) {
 		return invalid("Invalid copy source encoding: the name must be URL-encoded UTF-8.")

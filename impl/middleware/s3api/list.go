@@ -299,7 +299,7 @@ func (h *listingHandler) listVersions(p *page) (*web.Response, error) {
 	p.query["versions"], p.query["marker"] = "", marker
 	switch {
 	case id == "": // paging clients send an empty NextVersionIdMarker after a common prefix
-	case marker == "":
+	case !c.query.Has("key-marker"), marker == "" && validVersionID(id):
 		return nil, s3err.Argument("version-id-marker", id, "A version-id marker cannot be specified without a key marker.")
 	case !validVersionID(id):
 		return nil, s3err.Argument("version-id-marker", id, "Invalid version id specified")

@@ -50,6 +50,8 @@ func TestMalformedNames(t *testing.T) {
 	w.ok("PUT", "/bucket/100% a+b", "")
 	w.ok("PUT", "/bucket/copy", "", copySource, "bucket/100% a+b")
 	w.fails("InvalidURI", "PUT", "/bucket/a\x00b", "")
+	w.ok("PUT", "/bucket/50% off é", "")
+	w.ok("PUT", "/bucket/copy", "", copySource, "bucket/50% off %C3%A9") // as boto 2 sends it
 	for _, source := range []string{"", "bucket/p?versionId=", "bucket/p?versionId=x", "bucket/p?versionId=1&versionId=2"} {
 		w.fails("InvalidArgument", "PUT", "/bucket/o", "", copySource, source)
 	}
