@@ -8,7 +8,10 @@ require (
 	k8s.io/api v0.37.2
 )
 
-require sigs.k8s.io/yaml v1.6.0 // indirect
+require (
+	golang.org/x/sync v0.24.0 // indirect
+	sigs.k8s.io/yaml v1.6.0 // indirect
+)
 
 require (
 	apus v0.0.0
