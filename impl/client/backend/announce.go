@@ -2,6 +2,7 @@ package backend
 
 import (
 	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,11 +20,11 @@ type announcement struct {
 	header string
 	value  func() string
 	since  host.Stopwatch
-	next   atomic.Int64 // the duration since then at which the next one is due
+	next   sync.Map // by address, an *atomic.Int64 with the duration since then at which the next one is due
 }
 
-// Announce makes Do add a header to one request per second, with which the nodes learn about
-// the sender. Call it before the first request.
+// Announce makes Do add a header to one request per second and server. Each server that receives requests thus
+// knows the sender, also after another one has restarted. Call it before the first request.
 func (c *Client) Announce(header string, value func() string) {
 	c.announcement = &announcement{header: header, value: value, since: host.StartStopwatch()}
 }
@@ -33,8 +34,13 @@ func (a *announcement) addTo(req *Request) *Request {
 	if a == nil || req.Header == nil || len(req.Header) > maxAnnouncedHeaders {
 		return req
 	}
-	now, due := a.since.Elapsed(), a.next.Load()
-	if int64(now) < due || !a.next.CompareAndSwap(due, int64(now+announceInterval)) {
+	entry, known := a.next.Load(req.Addr)
+	if !known {
+		entry, _ = a.next.LoadOrStore(req.Addr, new(atomic.Int64))
+	}
+	next := entry.(*atomic.Int64)
+	now, due := a.since.Elapsed(), next.Load()
+	if int64(now) < due || !next.CompareAndSwap(due, int64(now+announceInterval)) {
 		return req
 	}
 	own := *req
