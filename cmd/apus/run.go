@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"apus/cmd/internal/group"
+	"apus/impl/assert"
 	"apus/impl/host/real"
 	"apus/impl/host/real/service"
 	"apus/impl/telemetry/logs"
@@ -40,6 +41,7 @@ func run(ctx context.Context, w *service.Worker, verbose bool, build func(*group
 	out := &logs.Outputs{Sockets: real.LogSockets{}, Console: os.Stderr, Verbose: verbose}
 	defer out.Close()
 	log := out.Logger("apus")
+	defer assert.Handle(assert.Log(log))()
 	defer func() {
 		if err != nil && out.Quiet() {
 			log.Error("exiting", "error", err) // standard error may be closed
@@ -88,6 +90,7 @@ func runOnce(ctx context.Context, verbose bool, build func(*group.Group) error) 
 	out := &logs.Outputs{Sockets: real.LogSockets{}, Console: os.Stderr, Verbose: verbose}
 	defer out.Close()
 	g := group.New(out.Logger("apus"), new(real.Machine))
+	defer assert.Handle(assert.Log(g.Log))()
 	if err := build(g); err != nil {
 		return err
 	}

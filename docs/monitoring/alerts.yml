@@ -104,6 +104,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has quarantined corrupt data"
 
+      - alert: SwiftAssertionFailed
+        expr: sum by (instance) (increase(swift_assertion_failures_total[1h])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has noticed a bug in itself"
+
       - alert: SwiftMetricsLost
         expr: sum by (instance) (rate(swift_statsd_lost_total[15m])) > 0
         for: 15m

@@ -6,11 +6,14 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
 	"time"
+
+	"apus/impl/assert"
 )
 
 // Job is one run of one scenario.
@@ -98,14 +101,17 @@ func (w *World) run(ctx context.Context, job Job, scenario Scenario) (*Report, e
 		defer close(collected)
 		w.supervise(ctx, job)
 	}()
+	defer assert.Handle(w.noteAssertion)()
 	report, err := scenario(ctx, w)
 	cancel()
 	<-collected
-	if err != nil {
-		return nil, err
-	}
 	if report == nil {
 		report = &Report{}
+	}
+	if v := w.FailedAssertion(); v != nil { // it also explains an error
+		report.Violations = slices.Insert(report.Violations, 0, *v)
+	} else if err != nil {
+		return nil, err
 	}
 	w.complete(report)
 	return report, nil

@@ -49,7 +49,8 @@ type World struct {
 	parts   parts
 	mu      struct {
 		sync.Mutex
-		marks map[string]int
+		marks     map[string]int
+		assertion *Violation
 	}
 }
 

@@ -90,6 +90,7 @@ func Run(ctx context.Context, w *engine.World, variation string) (*engine.Report
 		}
 	}
 	r.injector.Set(clientTag, nil)
+	defer w.Perturb("the run")()
 	bodies, untrack := web.TrackBodies()
 	defer untrack()
 	var err error

@@ -115,6 +115,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err := r.readOptions(); err != nil {
 		return nil, err
 	}
+	if r.short {
+		defer w.Perturb("the run")()
+	}
 	var untrack func()
 	r.bodies, untrack = web.TrackBodies()
 	defer untrack()

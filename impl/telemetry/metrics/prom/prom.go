@@ -29,6 +29,7 @@
 //	swift_waiting{queue}                                         async_updates or expirations left after the last pass
 //	swift_waiting_oldest_timestamp_seconds{queue}                when the oldest became due; 0: queue is empty
 //	swift_statsd_lost_total                                      metrics that could not be sent to log_statsd_host
+//	swift_assertion_failures_total                               bugs that the process has noticed in itself
 //
 // No label contains client-chosen text. Methods are Swift's or BAD_METHOD, and statuses have
 // three digits. Other labels have at most maxSeries values; further values are reported as
@@ -47,6 +48,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 
+	"apus/impl/assert"
 	"apus/impl/event"
 	"apus/impl/web"
 )
@@ -126,6 +128,9 @@ func New(now func() time.Time) *Metrics {
 		Name: "swift_copies_looked_at_seconds", Help: "Unix time of the oldest replication or audit check on the device; 0 means never checked.",
 	}, []string{"ring", "device", "task"})
 	m.registry.MustRegister(m.copies, m.unknown, m.oldestCheck)
+	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "swift_assertion_failures_total", Help: "Internal invariants that the process has found broken.",
+	}, func() float64 { return float64(assert.Failures()) }))
 	m.daemons = newDaemonGauges(m.registry, now)
 	return m
 }
