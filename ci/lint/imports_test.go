@@ -10,7 +10,7 @@ import (
 // layers orders the top-level directories of impl. A package may import packages of its own directory and
 // of earlier ones.
 var layers = []string{
-	"swift", "rare", "event", "lib", "host", "ring", "policy", "config", "web", "telemetry", "client", "queue",
+	"assert", "perturb", "swift", "rare", "event", "lib", "host", "ring", "policy", "config", "web", "telemetry", "client", "queue",
 	"storage", "db", "object", "account", "container", "proxy", "middleware", "daemon", "tools",
 }
 
