@@ -83,7 +83,10 @@ func (s *costsRun) build() (err error) {
 		Repair: cluster.Repair{
 			Interval: costsPassInterval, Options: map[daemon.Kind][]string{
 				daemon.ContainerSync: {harness.SyncHostsOption},
-				daemon.ObjectExpirer: {fmt.Sprint("s3_parts_interval = ", costsPassInterval.Seconds())},
+				daemon.ObjectExpirer: {
+					fmt.Sprint("s3_parts_interval = ", costsPassInterval.Seconds()),
+					"s3_parts_sweep_interval = 1e9", // the daily sweep starts at a random time, so it would add to an arbitrary phase
+				},
 			},
 		},
 		Tune: func(l *layout.Cluster) {

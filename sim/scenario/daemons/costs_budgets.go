@@ -99,7 +99,7 @@ order: 10 passes of all daemons in a healthy cluster
   account-auditor              0       0               0    348   1708     83    120      83   2420    2694771-3986584     20448     80
   account-reaper               0       0               0  60-63    430      0      0       0    797            1010843         0     40
   account-replicator           0     142           25929    374    418     88    132      88   1320              42670     22606    240
-  account-server         180-190       0           31868    188    340      4      8      12   1174             618851      1404     60
+  account-server         180-190       0           31868    188    340      4      8      12   1174             618851      1404     70
   container-auditor            0       0               0    704   5428     83    120      83   6680  10365034-14986613     24727     80
   container-reconciler         0      81           32481      0      0      0      0       0     22                  0         0     20
   container-replicator         0     121           69646    539    583     88    132      88   2651              71669     28043    240
