@@ -3,9 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"maps"
-	"path/filepath"
 	"regexp"
 	"slices"
 
@@ -19,9 +17,11 @@ type cause struct {
 	Count   int      `json:"count"`
 	Seeds   []uint64 `json:"seeds"`
 	Example example  `json:"example"`
+
+	failures []example
 }
 
-// example is the failure with the lowest seed in a group.
+// example is one failure. The Example of a group is that with the lowest seed.
 type example struct {
 	Seed    uint64 `json:"seed"`
 	Message string `json:"message"`
@@ -32,8 +32,8 @@ type example struct {
 // causes groups failures by check and masked message.
 type causes map[[2]string]*cause
 
-// add records a failure of the run that m describes.
-func (c causes) add(m *manifest, r *engine.Result) {
+// add records a failure that is saved in dir, and returns its group.
+func (c causes) add(r *engine.Result, dir, replay string) *cause {
 	check, message := firstFailure(r)
 	key := [2]string{check, mask(message)}
 	group := c[key]
@@ -41,13 +41,25 @@ func (c causes) add(m *manifest, r *engine.Result) {
 		group = &cause{Check: key[0], Pattern: key[1]}
 		c[key] = group
 	}
+	failure := example{r.Seed, message, dir, replay}
 	if group.Count == 0 || r.Seed < group.Example.Seed {
-		s := settings{options: options{files: m.OptionFiles}}
-		group.Example = example{r.Seed, message, filepath.Join(m.dir, seedDirName(r.Seed)), s.replayLine(r.Job)}
+		group.Example = failure
 	}
 	group.Count++
 	group.Seeds = append(group.Seeds, r.Seed)
+	group.failures = append(group.failures, failure)
+	return group
 }
+
+// first returns the group with the lowest seed, or nil if nothing has failed.
+func (c causes) first() *cause {
+	if len(c) == 0 {
+		return nil
+	}
+	return slices.MinFunc(c.sorted(), func(a, b *cause) int { return bySeed(a.Example, b.Example) })
+}
+
+func bySeed(a, b example) int { return cmp.Or(cmp.Compare(a.Seed, b.Seed), cmp.Compare(a.Dir, b.Dir)) }
 
 // sorted returns the groups, largest first.
 func (c causes) sorted() []*cause {
@@ -56,18 +68,23 @@ func (c causes) sorted() []*cause {
 		slices.Sort(group.Seeds)
 	}
 	slices.SortFunc(groups, func(a, b *cause) int {
-		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Example.Seed, b.Example.Seed))
+		return cmp.Or(cmp.Compare(b.Count, a.Count), bySeed(a.Example, b.Example))
 	})
 	return groups
 }
 
-func (c *cause) print(w io.Writer) {
-	seeds := make([]string, len(c.Seeds))
-	for i, seed := range c.Seeds {
-		seeds[i] = fmt.Sprint(seed)
+// headline describes the group's example in one short line.
+func (c *cause) headline() string {
+	return clip(fmt.Sprintf("seed %d: %s: %s", c.Example.Seed, c.Check, c.Example.Message))
+}
+
+// details returns the command that replays the group's example, and a line for each failure.
+func (c *cause) details() []string {
+	lines := []string{"replay: " + c.Example.Replay}
+	for _, f := range slices.SortedFunc(slices.Values(c.failures), bySeed) {
+		lines = append(lines, fmt.Sprintf("seed %d, saved in %s: %s", f.Seed, f.Dir, f.Message))
 	}
-	fmt.Fprintf(w, "%s: %s\n  %d failed: %s\n  seed %d: %s\n  saved in %s\n  replay: %s\n",
-		c.Check, c.Pattern, c.Count, abbreviate(seeds), c.Example.Seed, c.Example.Message, c.Example.Dir, c.Example.Replay)
+	return lines
 }
 
 // firstFailure returns the check and the message of a failed run's first violation, or their

@@ -54,7 +54,7 @@ have. The next search runs the corpus first, so the corpus is also a regression 
 			}
 			switch remove, err := s.instrument(cmd); {
 			case errors.Is(err, cover.ErrUnavailable):
-				fmt.Fprintf(cmd.OutOrStdout(), "only coverage marks guide this search: %v\n", err)
+				fmt.Fprintf(cmd.ErrOrStderr(), "only coverage marks guide this search: %v\n", err)
 			case err != nil:
 				return err
 			default:
@@ -105,10 +105,14 @@ func (e *exploration) run(cmd *cobra.Command) error {
 	if err := errors.Join(err, e.close()); err != nil {
 		return err
 	}
-	fmt.Fprintf(e.out, "%s; resume with --first %d\n", e.status(), e.search.Next)
-	e.sum.print(e.out)
+	e.sum.note("%s; resume with --first %d", e.status(), e.search.Next)
+	return e.conclude(cmd, e.outcome(cmd.Context().Err() != nil))
+}
+
+// outcome returns the error with which the command ends.
+func (e *exploration) outcome(interrupted bool) error {
 	switch {
-	case cmd.Context().Err() != nil:
+	case interrupted:
 		return fmt.Errorf("interrupted after %d runs", e.sum.seeds)
 	case e.sum.seeds == 0:
 		return fmt.Errorf("no run finished within %v; increase --stop-after", e.stopAfter)
@@ -161,7 +165,7 @@ func (e *exploration) round(ctx context.Context, farm *engine.Farm) error {
 			news = append(news, fmt.Sprint(blocks, " new blocks"))
 		}
 		if len(news) > 0 {
-			e.progress.suspend(func() { fmt.Fprintf(e.out, "%s: %s\n", e.search.File(r), strings.Join(news, ", ")) })
+			e.sum.corpus = append(e.sum.corpus, e.search.File(r)+": "+strings.Join(news, ", "))
 		}
 	}
 	return nil

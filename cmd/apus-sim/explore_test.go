@@ -19,14 +19,15 @@ func TestExplore(t *testing.T) {
 	search := []string{"explore", "--scenario", "wanders", "--runs", "64", "--out", dir, "--corpus", corpus}
 	out, err := simulate(t, search...)
 	require.ErrorIs(t, err, errFound, out)
+	require.Regexp(t, `^FAIL: (.*\n){1,4}sim: 64 seeds.*\n$`, out)
 	for _, place := range scenario.Places()[1:5] {
-		require.Contains(t, out, ": "+place.Name+"\n")
+		require.Contains(t, readDetails(t, dir), ": "+place.Name+"\n")
 	}
 	kept, err := os.ReadDir(corpus)
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, len(kept), 5)
 
-	_, line, found := strings.Cut(out, "  replay: ")
+	_, line, found := strings.Cut(out, "\nreplay: ")
 	require.True(t, found, out)
 	line, _, _ = strings.Cut(line, "\n")
 	args := strings.Fields(strings.ReplaceAll(line, "'", ""))[1:]
@@ -48,9 +49,10 @@ func TestExploreVariations(t *testing.T) {
 	var corpora [][]string
 	for _, jobs := range []string{"1", "3"} {
 		corpus := t.TempDir()
-		out, err := simulate(t, "explore", "--scenario", "varies", "--runs", "48", "-j", jobs, "--out", t.TempDir(), "--corpus", corpus)
+		lines, stderr, err := simulateStreams(t, "explore --scenario varies --runs 48 -j "+jobs+" --out "+t.TempDir()+" --corpus "+corpus)
+		out := strings.Join(lines, "\n")
 		require.ErrorIs(t, err, errFound, out)
-		require.Equal(t, 1, strings.Count(out, "only coverage marks guide this search"), out)
+		require.Equal(t, 1, strings.Count(stderr, "only coverage marks guide this search"), stderr)
 		require.Regexp(t, `replay \d+ --scenario varies -o 'vary=\d+,\d+'\n`, out)
 		kept, err := os.ReadDir(corpus)
 		require.NoError(t, err)

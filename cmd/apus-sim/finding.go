@@ -16,6 +16,12 @@ import (
 
 // printFinding prints a seed's failure and the command that replays it.
 func printFinding(w io.Writer, s *settings, r *engine.Result, dir string) {
+	printViolations(w, r)
+	fmt.Fprintf(w, "  saved in %s\n  replay: %s\n", dir, s.replayLine(r.Job))
+}
+
+// printViolations prints the first violations of a seed, or why it has no report.
+func printViolations(w io.Writer, r *engine.Result) {
 	fmt.Fprintf(w, "seed %d, commit %s, %s engine\n", r.Seed, version.Commit(), r.Engine)
 	switch {
 	case r.Error != "":
@@ -31,10 +37,9 @@ func printFinding(w io.Writer, s *settings, r *engine.Result, dir string) {
 			fmt.Fprintf(w, "  %s: %s\n", v.Check, v.Message)
 		}
 	}
-	fmt.Fprintf(w, "  saved in %s\n  replay: %s\n", dir, s.replayLine(r.Job))
 }
 
-// maxListed is the maximum number of violations printed for one seed.
+// maxListed is the maximum number of violations printed for one seed, and of causes printed for many.
 const maxListed = 5
 
 // headline returns the most informative line of a crashed worker's output.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -14,8 +15,8 @@ import (
 	"apus/sim/engine"
 )
 
-// findings collects the results of many runs. It sums them up, saves and prints failures, and
-// shows progress.
+// findings collects the results of many runs. It sums them up, saves failures, and shows
+// progress, which includes a line for each of the first causes.
 type findings struct {
 	json bool // each result is printed as a line of JSON
 
@@ -56,11 +57,9 @@ func withOptionalTimeout(ctx context.Context, d time.Duration) (context.Context,
 func (f *findings) record(s *settings, name string, result engine.Result) {
 	f.sum.add(&result)
 	if result.Failed() {
-		dir := filepath.Join(f.dir, name)
-		f.recordError(saveArtifacts(dir, s.replayLine(result.Job), &result))
-		if !f.json {
-			f.progress.suspend(func() { printFinding(f.out, s, &result, dir) })
-		}
+		dir, replay := filepath.Join(f.dir, name), s.replayLine(result.Job)
+		f.recordError(saveArtifacts(dir, replay, &result))
+		f.announce(f.sum.causes.add(&result, dir, replay))
 	}
 	line, err := json.Marshal(withoutArtifacts(result))
 	f.recordError(err)
@@ -72,6 +71,22 @@ func (f *findings) record(s *settings, name string, result engine.Result) {
 		f.recordError(err)
 	}
 	f.progress.show(f.status())
+}
+
+// announce prints the first failure of a cause, so that a user need not wait for the summary.
+func (f *findings) announce(group *cause) {
+	if f.json || group.Count > 1 || len(f.sum.causes) > maxListed {
+		return
+	}
+	f.progress.suspend(func() { fmt.Fprintln(safe(f.progress.w), group.headline()) })
+}
+
+// conclude saves the details, prints the summary unless JSON was printed, and returns outcome.
+func (f *findings) conclude(cmd *cobra.Command, outcome error) error {
+	if f.json {
+		return f.sum.conclude(cmd, io.Discard, f.dir, outcome)
+	}
+	return f.sum.conclude(cmd, f.out, f.dir, outcome)
 }
 
 func (f *findings) recordError(err error) {

@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"runtime"
@@ -34,6 +35,14 @@ func main() {
 		fmt.Fprintln(terminal.Safe(os.Stderr), "apus-sim:", err)
 		os.Exit(2)
 	}
+}
+
+// safe returns a writer for text from runs, such as object names, which must not control a terminal.
+func safe(w io.Writer) io.Writer {
+	if file, ok := w.(*os.File); ok {
+		return terminal.Safe(file)
+	}
+	return w
 }
 
 // errFound reports that a failure was found and has already been printed.

@@ -107,6 +107,14 @@ var testRuns = map[string]engine.Scenario{
 		}
 		return &engine.Report{Violations: []engine.Violation{{Check: "no lie", Message: "it lied"}}}, nil
 	},
+	// Every seed fails, with one of ten long messages of two lines.
+	"rambles": func(_ context.Context, w *engine.World) (*engine.Report, error) {
+		w.Mark(engine.PerturbedMark + "test-point")
+		return &engine.Report{
+			Workload:   engine.Workload{Cases: 1000, FaultCases: 100, Races: 2000, Writes: 500, Withheld: 6, Responses: 2000, Unchecked: 1},
+			Violations: []engine.Violation{{Check: "brief", Message: string(rune('k'+w.Seed%10)) + "\n" + strings.Repeat("ž", 200)}},
+		}, nil
+	},
 	"errs": func(context.Context, *engine.World) (*engine.Report, error) {
 		return nil, errors.New("no way")
 	},
@@ -153,27 +161,13 @@ func simulateUntil(ctx context.Context, args ...string) (string, error) {
 	return out.String(), err
 }
 
-func TestRunPrintsSummary(t *testing.T) {
-	dir := t.TempDir()
-	out, err := simulate(t, "run", "--seeds", "4", "--for", "2m", "--out", dir)
-	require.NoError(t, err)
-	lines := strings.Split(strings.TrimSpace(out), "\n")
-	require.Contains(t, lines[len(lines)-1],
-		"sim: 4 seeds, 8m0s virtual time, 12 requests, 4 events, 4 faults of 1 kinds, 8 checks, 0 violations, ")
-	require.Contains(t, out, "counters: slept 4")
-	require.Contains(t, out, "faults by kind: sloth 4")
-	results, err := os.ReadFile(filepath.Join(dir, "results.jsonl"))
-	require.NoError(t, err)
-	require.Equal(t, 4, strings.Count(string(results), "\n"))
-}
-
 func TestRunReportsFindings(t *testing.T) {
 	for name, want := range map[string][]string{
-		"violates": {"seed 2, commit ", "no lie: it lied", " replay 2 --scenario violates", "1 violations"},
+		"violates": {"FAIL: 1 of 2 seeds, 1 cause, ", "\nseed 2: no lie: it lied\n", " replay 2 --scenario violates\n", "1 violations"},
 		"errs":     {"could not run: no way"},
-		"panics":   {"crash: exit status 2: panic: out of cheese"},
-		"leaks":    {"crash: exit status 2: panic: deadlock: main bubble goroutine has exited"},
-		"hangs":    {"hang: exit status 2: SIGQUIT"},
+		"panics":   {"crash: panic: out of cheese"},
+		"leaks":    {"crash: panic: deadlock: main bubble goroutine has exited"},
+		"hangs":    {"hang: SIGQUIT"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -317,9 +311,10 @@ func TestRunStopsInTime(t *testing.T) {
 	dir := t.TempDir()
 	out, err := simulate(t, "run", "--stop-after", "3s", "--first", "5", "--out", dir)
 	require.NoError(t, err)
-	require.Regexp(t, `^stopped after 3s; resume with --first \d+\n`, out)
+	require.Regexp(t, `^PASS: .*\nstopped after 3s; resume with --first \d+\n`, out)
 	require.Contains(t, out, "sim: ")
-	_, err = simulate(t, "run", "--stop-after", "1ns", "--out", dir)
+	out, err = simulate(t, "run", "--stop-after", "1ns", "--out", dir)
+	require.Regexp(t, `^FAIL: 0 seeds, .*\nno seed finished`, out)
 	require.ErrorContains(t, err, "no seed finished within 1ns; increase --stop-after")
 	out, err = simulate(t, "run", "--stop-after", "1m", "--seeds", "2", "--out", dir)
 	require.NoError(t, err)

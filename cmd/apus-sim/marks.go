@@ -12,6 +12,9 @@ import (
 	"apus/sim/scenario"
 )
 
+// marksMissed is printed when a required coverage mark was not hit.
+const marksMissed = "apus-sim: some coverage marks were never hit; run more seeds, or extend the workload or the faults"
+
 func marksCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "marks [DIR...]",
@@ -99,10 +102,22 @@ func (c *coverage) missed() []string {
 	return slices.DeleteFunc(slices.Clone(c.expected), func(name string) bool { return c.runs[name] > 0 })
 }
 
-func (c *coverage) print(w io.Writer) {
-	if c.runs == nil {
-		return
+// check returns a missedMarks error unless all expected marks were hit.
+func (c *coverage) check() error {
+	if missed := c.missed(); len(missed) > 0 {
+		return missedMarks(missed)
 	}
+	return nil
+}
+
+// missedMarks is the failure of --reach-all.
+type missedMarks []string
+
+func (m missedMarks) Error() string { return "coverage marks never hit: " + abbreviate(m) }
+
+func (missedMarks) Unwrap() error { return errFound }
+
+func (c *coverage) print(w io.Writer) {
 	reached := 0
 	for _, n := range c.runs {
 		if n > 0 {

@@ -25,10 +25,6 @@ func TestCoverage(t *testing.T) {
 	out.Reset()
 	c.print(&out)
 	require.Equal(t, "coverage marks: 2 of 3 hit\n", out.String())
-
-	out.Reset()
-	new(coverage).print(&out)
-	require.Empty(t, out.String(), "an unset coverage prints nothing")
 }
 
 func TestMarksCombinesRuns(t *testing.T) {

@@ -26,7 +26,8 @@ func mergeCommand() *cobra.Command {
 		Use:   "merge DIR...",
 		Short: "Combine the shards of a campaign into one report",
 		Long: `Combine the results of run --shard into one report, with failures grouped by cause.
-Each DIR is the --out directory of a shard, or of a run that resumed a shard.
+Each DIR is the --out directory of a shard, or of a run that resumed a shard. The
+summary is that of apus-sim run, and summary.txt in --out lists every failing seed.
 
 Duplicate shards and shards of different campaigns are refused. If a shard is
 missing, unfinished or damaged, the report says so and the exit code is 2.`,
@@ -41,25 +42,25 @@ missing, unfinished or damaged, the report says so and the exit code is 2.`,
 	}
 	cmd.Flags().BoolVar(&m.json, "json", false, "print the report as one JSON object")
 	cmd.Flags().BoolVar(&m.reachAll, "reach-all", false, "fail if no shard hit a coverage mark; see apus-sim marks")
+	cmd.Flags().StringVar(&m.out, "out", "out/merge", "output directory")
 	return cmd
 }
 
 // merger is one invocation of merge. It keeps one bit for each passing seed.
 type merger struct {
 	json, reachAll bool
+	out            string
 
 	campaign *manifest // the run with the lowest first seed
 	done     seedSet
 	failed   seedSet
 	repeated int // results for seeds that already had one
 	sum      summary
-	causes   causes
 	problems []string // reasons why the campaign is incomplete
-	notes    []string
 }
 
 func newMerger() *merger {
-	return &merger{done: seedSet{}, failed: seedSet{}, causes: causes{}, problems: []string{}, notes: []string{}}
+	return &merger{done: seedSet{}, failed: seedSet{}, problems: []string{}}
 }
 
 func (m *merger) run(cmd *cobra.Command, dirs []string) error {
@@ -74,11 +75,25 @@ func (m *merger) run(cmd *cobra.Command, dirs []string) error {
 	if err := m.read(cmd.Context(), runs); err != nil {
 		return err
 	}
-	if !m.json {
-		m.print(cmd.OutOrStdout())
-	} else if err := printJSON(cmd.OutOrStdout(), m.report()); err != nil {
-		return err
+	if m.json {
+		return cmp.Or(printJSON(cmd.OutOrStdout(), m.report()), m.outcome())
 	}
+	if groups := m.sum.causes.sorted(); len(groups) > 1 { // the summary shows only one
+		for _, group := range groups[:min(len(groups), maxListed)] {
+			fmt.Fprintln(safe(cmd.ErrOrStderr()), group.headline())
+		}
+	}
+	for i, problem := range m.problems {
+		if i > 0 { // the first one is the outcome
+			m.sum.note("incomplete: %s", problem)
+		}
+	}
+	m.sum.note("campaign: scenario %s, commit %s, %d shards", m.campaign.Scenario, m.campaign.Commit, m.campaign.Shard.count)
+	return m.sum.conclude(cmd, cmd.OutOrStdout(), m.out, m.outcome())
+}
+
+// outcome returns the error with which the command ends.
+func (m *merger) outcome() error {
 	switch {
 	case len(m.problems) > 0:
 		return fmt.Errorf("the campaign is incomplete: %s", m.problems[0])
@@ -86,9 +101,8 @@ func (m *merger) run(cmd *cobra.Command, dirs []string) error {
 		return errors.New("no seed finished in any shard; increase --stop-after")
 	case m.sum.failed > 0:
 		return errFound
-	case m.reachAll && len(m.sum.coverage.missed()) > 0:
-		fmt.Fprintln(cmd.ErrOrStderr(), marksMissed)
-		return errFound
+	case m.reachAll:
+		return m.sum.coverage.check()
 	}
 	return nil
 }
@@ -119,9 +133,9 @@ func loadCampaign(dirs []string) (runs []*manifest, err error) {
 // read adds up the results of all runs and checks that each shard is complete.
 func (m *merger) read(ctx context.Context, runs []*manifest) error {
 	m.sum.begin()
-	m.sum.coverage, m.sum.engine = newCoverage(), m.campaign.Engine
+	m.sum.coverage, m.sum.commit, m.sum.engine = newCoverage(), m.campaign.Commit, m.campaign.Engine
 	if m.campaign.Commit != version.Commit() {
-		m.note("the shards ran commit %s, but this binary is commit %s; replay with the binary that ran them", m.campaign.Commit, version.Commit())
+		m.sum.note("the shards ran commit %s, but this binary is commit %s; replay with the binary that ran them", m.campaign.Commit, version.Commit())
 	}
 	latest := map[uint64]*manifest{} // by shard
 	for _, run := range runs {
@@ -132,11 +146,11 @@ func (m *merger) read(ctx context.Context, runs []*manifest) error {
 		m.sum.wall = max(m.sum.wall, run.Wall, time.Nanosecond)
 	}
 	m.sum.failed = 0
-	for _, group := range m.causes {
+	for _, group := range m.sum.causes {
 		m.sum.failed += group.Count
 	}
 	if m.repeated > 0 {
-		m.note("%d results repeat a seed; each seed is counted once", m.repeated)
+		m.sum.note("%d results repeat a seed; each seed is counted once", m.repeated)
 	}
 	var missing []string
 	for i := range m.campaign.Shard.count {
@@ -169,7 +183,7 @@ func (m *merger) readResults(ctx context.Context, run *manifest) error {
 		}
 		if errors.Is(err, io.EOF) {
 			if len(line) > 0 {
-				m.note("%s: ignored the truncated last line", name)
+				m.sum.note("%s: ignored the truncated last line", name)
 			}
 			break
 		}
@@ -204,7 +218,8 @@ func (m *merger) add(run *manifest, result *engine.Result) {
 	}
 	if result.Failed() && !m.failed.has(result.Seed) {
 		m.failed.add(result.Seed)
-		m.causes.add(run, result)
+		s := settings{options: options{files: run.OptionFiles}}
+		m.sum.causes.add(result, filepath.Join(run.dir, seedDirName(result.Seed)), s.replayLine(result.Job))
 	}
 }
 
@@ -219,7 +234,7 @@ func (m *merger) checkShard(run *manifest) {
 	case next < run.First || run.State == stateFinished:
 		m.problem("shard %s in %s has no result for seed %d; resume with %s", run.Shard, run.dir, next, resume)
 	case run.State == stateStopped:
-		m.note("shard %s was stopped by --stop-after or --fail-fast; resume with %s", run.Shard, resume)
+		m.sum.note("shard %s was stopped by --stop-after or --fail-fast; resume with %s", run.Shard, resume)
 	default:
 		m.problem("shard %s in %s is unfinished (%s); resume with %s", run.Shard, run.dir, run.State, resume)
 	}
@@ -229,31 +244,12 @@ func (m *merger) problem(format string, args ...any) {
 	m.problems = append(m.problems, fmt.Sprintf(format, args...))
 }
 
-func (m *merger) note(format string, args ...any) {
-	m.notes = append(m.notes, fmt.Sprintf(format, args...))
-}
-
-func (m *merger) print(w io.Writer) {
-	for _, group := range m.causes.sorted() {
-		group.print(w)
-	}
-	for _, note := range m.notes {
-		fmt.Fprintf(w, "note: %s\n", note)
-	}
-	for _, problem := range m.problems {
-		fmt.Fprintf(w, "incomplete: %s\n", problem)
-	}
-	fmt.Fprintf(w, "campaign: scenario %s, commit %s, %d shards, %d failed seeds, %d causes\n",
-		m.campaign.Scenario, m.campaign.Commit, m.campaign.Shard.count, m.sum.failed, len(m.causes))
-	m.sum.print(w)
-}
-
 // report returns the output of --json.
 func (m *merger) report() map[string]any {
 	c, s := m.campaign, &m.sum
 	return map[string]any{
 		"commit": c.Commit, "engine": c.Engine, "scenario": c.Scenario, "shards": c.Shard.count, "first": c.First,
-		"complete": len(m.problems) == 0, "problems": m.problems, "notes": m.notes, "causes": m.causes.sorted(),
+		"complete": len(m.problems) == 0, "problems": m.problems, "notes": append([]string{}, s.notes...), "causes": s.causes.sorted(),
 		"seeds": s.seeds, "failed": s.failed, "violations": s.violations, "requests": s.requests, "events": s.events, "checks": s.checks,
 		"virtual_time": s.virtual, "wall": s.wall, "cpu": s.cpu, "max_rss": s.maxRSS,
 		"faults": s.faults, "counters": s.marks, "marks": s.coverage.runs, "missed_marks": s.coverage.missed(),

@@ -30,11 +30,13 @@ func rewrite(t *testing.T, dir, name string, change func([]byte) []byte) {
 }
 
 func TestMergeGroupsFailures(t *testing.T) {
+	t.Chdir(t.TempDir())
 	const flags = "--scenario violates --first 61 --seeds 8 --shard "
 	a, b := runShard(t, flags+"1/2"), runShard(t, flags+"2/2")
 	out, err := simulate(t, "merge", b, a)
 	require.ErrorIs(t, err, errFound)
-	require.Contains(t, out, "no lie: it lied\n  4 failed: 62, 64, 66, 68\n  seed 62: it lied\n  saved in "+filepath.Join(a, "seed-62"))
+	require.Regexp(t, `^FAIL: 4 of 8 seeds, 1 cause, .*; details: out/merge/summary.txt\nseed 62: no lie: it lied\n`, out)
+	require.Contains(t, readDetails(t, "out/merge"), "\n  seed 62, saved in "+filepath.Join(a, "seed-62")+": it lied\n  seed 64, ")
 	require.DirExists(t, filepath.Join(a, "seed-62"))
 	require.Contains(t, out, " replay 62 --scenario violates\n")
 	require.Contains(t, out, "sim: 8 seeds")
@@ -53,10 +55,11 @@ func TestMergeGroupsFailures(t *testing.T) {
 
 	out, err = simulate(t, "merge", runShard(t, "--scenario panics --seeds 2"))
 	require.ErrorIs(t, err, errFound)
-	require.Regexp(t, `crash: panic: out of cheese.*\n  2 failed: 1, 2\n`, out)
+	require.Regexp(t, `^FAIL: 2 of 2 seeds, 1 cause, .*\nseed 1: crash: panic: out of cheese`, out)
 }
 
 func TestMergeRefusesOtherCampaigns(t *testing.T) {
+	t.Chdir(t.TempDir())
 	const flags = "--scenario violates --seeds 1 --shard "
 	a := runShard(t, flags+"2/2")
 	for other, want := range map[string]string{
@@ -81,17 +84,19 @@ func TestMergeRefusesOtherCampaigns(t *testing.T) {
 }
 
 func TestMergeReportsIncompleteShards(t *testing.T) {
+	t.Chdir(t.TempDir())
 	a, b := runShard(t, "--seeds 6 -j 1 --shard 1/2"), runShard(t, "--seeds 6 --shard 2/2")
 	out, err := simulate(t, "merge", a)
 	require.ErrorContains(t, err, "missing shards: 2/2")
-	require.Contains(t, out, "sim: 3 seeds")
-	_, err = simulate(t, "merge", "--reach-all", a, b)
+	require.Regexp(t, `^FAIL: 3 seeds, .*\nthe campaign is incomplete: missing shards: 2/2\n`, out)
+	out, err = simulate(t, "merge", "--reach-all", a, b)
 	require.ErrorIs(t, err, errFound)
+	require.Regexp(t, `^FAIL: 6 seeds, .*\ncoverage marks never hit: `, out)
 
 	rewrite(t, a, resultsName, func(b []byte) []byte { return b[:len(b)-10] })
 	out, err = simulate(t, "merge", a, b)
 	require.ErrorContains(t, err, "has 2 results, but the run wrote 3")
-	require.Contains(t, out, "ignored the truncated last line")
+	require.Contains(t, readDetails(t, "out/merge"), "ignored the truncated last line")
 	require.Contains(t, out, "sim: 5 seeds")
 
 	rewrite(t, a, manifestName, func(b []byte) []byte { return bytes.Replace(b, []byte(stateFinished), []byte(stateRunning), 1) })
@@ -111,6 +116,7 @@ func TestMergeReportsIncompleteShards(t *testing.T) {
 }
 
 func TestStoppedShardResumes(t *testing.T) {
+	t.Chdir(t.TempDir())
 	dir := t.TempDir()
 	out, err := simulate(t, "run", "--seeds", "1000000", "--shard", "2/3", "--stop-after", "3s", "--out", dir)
 	require.NoError(t, err)
@@ -118,7 +124,7 @@ func TestStoppedShardResumes(t *testing.T) {
 	require.NotEmpty(t, hint, out)
 	out, err = simulate(t, "merge", dir)
 	require.ErrorContains(t, err, "missing shards: 1/3, 3/3")
-	require.Contains(t, out, "note: shard 2/3 was stopped by --stop-after or --fail-fast; "+hint)
+	require.Contains(t, readDetails(t, "out/merge"), "shard 2/3 was stopped by --stop-after or --fail-fast; "+hint)
 }
 
 func TestMask(t *testing.T) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 
@@ -19,11 +18,11 @@ func replayCommand(s *settings) *cobra.Command {
   apus-sim replay 17 --scenario random --plan plan.txt --script script.json`,
 		Args: oneSeed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			result, dir, err := s.replay(cmd, args)
+			result, _, err := s.replay(cmd, args)
 			if err != nil {
 				return err
 			}
-			return s.printReplay(cmd.OutOrStdout(), &result, dir)
+			return s.printReplay(cmd, &result)
 		},
 	}
 	s.flags(cmd)
@@ -66,21 +65,22 @@ func (s *settings) seedDir(seed uint64) (string, error) {
 	return filepath.Abs(filepath.Join(s.out, fmt.Sprintf("seed-%d", seed)))
 }
 
-func (s *settings) printReplay(w io.Writer, result *engine.Result, dir string) error {
-	var sum summary
+// printReplay prints the violations of a run in full, and then its summary.
+func (s *settings) printReplay(cmd *cobra.Command, result *engine.Result) error {
+	w, dir := cmd.OutOrStdout(), filepath.Join(s.out, seedDirName(result.Seed))
+	sum := summary{coverage: newCoverage(), wall: result.Wall}
 	sum.begin()
 	sum.add(result)
+	var outcome error
 	if result.Failed() {
-		printFinding(w, s, result, dir)
-	} else {
-		fmt.Fprintf(w, "saved in %s\n", dir)
+		outcome = errFound
+		sum.causes.add(result, dir, s.replayLine(result.Job))
+		printViolations(w, result)
 	}
+	fmt.Fprintf(w, "saved in %s\n", dir)
 	if result.Report != nil {
 		fmt.Fprintf(w, "trace hash: %s\n", result.Report.TraceHash)
 	}
-	sum.print(w)
-	if result.Failed() {
-		return errFound
-	}
-	return nil
+	fmt.Fprintln(w)
+	return sum.conclude(cmd, w, dir, outcome)
 }

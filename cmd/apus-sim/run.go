@@ -17,9 +17,6 @@ import (
 // defaultSeeds is the number of seeds to run when neither --seeds nor --stop-after is given.
 const defaultSeeds = 200
 
-// marksMissed is printed when a required coverage mark was not hit.
-const marksMissed = "apus-sim: some coverage marks were never hit; run more seeds, or extend the workload or the faults"
-
 func runCommand(s *settings) *cobra.Command {
 	r := &seedRun{s: s, shard: shard{1, 1}}
 	cmd := &cobra.Command{
@@ -28,8 +25,9 @@ func runCommand(s *settings) *cobra.Command {
 		Long: `Run many seeds and check each run. Each failing seed gets a directory with its
 violations, fault plan, workload, history, logs and timeline.
 
-The summary lists the coverage marks that no seed hit. With --reach-all, a missed
-mark fails the command.
+The summary has at most five lines and begins with PASS or FAIL. summary.txt in --out
+has the rest: every failing seed, grouped by cause, the faults, the counters, and the
+coverage marks and perturbation points. With --reach-all, a missed mark fails the command.
 
 With --fail-fast, no new seed starts after a failure, which suits git bisect run.
 
@@ -117,22 +115,23 @@ func (r *seedRun) run(cmd *cobra.Command) error {
 	if err := r.saveManifest(r.endState(cmd.Context().Err() != nil)); err != nil {
 		return err
 	}
-	if ctx.Err() != nil && !r.json && !(r.sharded() && r.finished()) {
-		fmt.Fprintf(r.out, "stopped after %v; resume with %s\n", time.Since(r.sum.begun).Round(time.Second), r.resumeFlags())
+	if ctx.Err() != nil && !(r.sharded() && r.finished()) {
+		r.sum.note("stopped after %v; resume with %s", r.sum.wallTime().Round(time.Second), r.resumeFlags())
 	}
-	if !r.json {
-		r.sum.print(r.out)
-	}
+	return r.conclude(cmd, r.outcome(cmd.Context().Err() != nil))
+}
+
+// outcome returns the error with which the command ends.
+func (r *seedRun) outcome(interrupted bool) error {
 	switch {
-	case cmd.Context().Err() != nil:
+	case interrupted:
 		return fmt.Errorf("interrupted after %s", r.seedCount())
 	case r.sum.seeds == 0 && !r.finished(): // a shard of a small campaign may have no seeds
 		return fmt.Errorf("no seed finished within %v; increase --stop-after", r.stopAfter)
 	case r.sum.failed > 0:
 		return errFound
-	case r.reachAll && len(r.sum.coverage.missed()) > 0:
-		fmt.Fprintln(cmd.ErrOrStderr(), marksMissed)
-		return errFound
+	case r.reachAll:
+		return r.sum.coverage.check()
 	}
 	return nil
 }

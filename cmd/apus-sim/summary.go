@@ -3,10 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"apus/sim/engine"
@@ -19,19 +15,23 @@ type summary struct {
 	checks           int64
 	virtual, cpu     time.Duration
 	violations       int
+	workload         engine.Workload
+	causes           causes
+	notes            []string // printed as far as the summary has room, in this order
+	corpus           []string // the runs that a search has saved
 	faults, marks    map[string]int
 	coverage         coverage // if unset, coverage marks are counted like other marks
 	begun            time.Time
 	maxRSS           int64
 
 	// For results of other processes. The defaults are those of this process.
-	engine string
-	wall   time.Duration
+	commit, engine string
+	wall           time.Duration
 }
 
 func (s *summary) begin() {
 	s.begun = time.Now()
-	s.faults, s.marks = map[string]int{}, map[string]int{}
+	s.faults, s.marks, s.causes = map[string]int{}, map[string]int{}, causes{}
 }
 
 func (s *summary) add(r *engine.Result) {
@@ -48,6 +48,7 @@ func (s *summary) add(r *engine.Result) {
 	s.requests += r.Report.Requests
 	s.events += r.Report.Events
 	s.checks += r.Report.Checks
+	s.workload.Add(r.Report.Workload)
 	s.virtual += r.Report.VirtualTime
 	s.violations += len(r.Report.Violations)
 	for kind, n := range r.Report.Faults {
@@ -65,29 +66,10 @@ func (s *summary) rate() string {
 	return thousands(int64(float64(s.events)/max(s.cpu.Seconds(), 0.001))) + " events/s on one core"
 }
 
-func (s *summary) print(w io.Writer) {
-	var kinds []string
-	fired := 0
-	for _, kind := range slices.Sorted(maps.Keys(s.faults)) {
-		if s.faults[kind] > 0 {
-			kinds = append(kinds, fmt.Sprintf("%s %s", kind, thousands(int64(s.faults[kind]))))
-			fired += s.faults[kind]
-		}
-	}
-	if len(s.marks) > 0 {
-		var marks []string
-		for _, name := range slices.Sorted(maps.Keys(s.marks)) {
-			marks = append(marks, fmt.Sprintf("%s %s", name, thousands(int64(s.marks[name]))))
-		}
-		fmt.Fprintf(w, "counters: %s\n", strings.Join(marks, ", "))
-	}
-	s.coverage.print(w)
-	fmt.Fprintf(w, "faults by kind: %s\n", orNone(strings.Join(kinds, ", ")))
-	fmt.Fprintf(w, "engine: %s, %v wall, %v CPU, %d MiB peak memory\n",
-		cmp.Or(s.engine, engine.Engine), cmp.Or(s.wall, time.Since(s.begun)).Round(100*time.Millisecond), s.cpu.Round(100*time.Millisecond), s.maxRSS>>20)
-	fmt.Fprintf(w, "sim: %d seeds, %v virtual time, %s requests, %s events, %s faults of %d kinds, %s checks, %d violations, %s\n",
-		s.seeds, s.virtual.Round(time.Second), thousands(s.requests), thousands(s.events), thousands(int64(fired)), len(kinds),
-		thousands(s.checks), s.violations, s.rate())
+func (s *summary) wallTime() time.Duration { return cmp.Or(s.wall, time.Since(s.begun)) }
+
+func (s *summary) note(format string, args ...any) {
+	s.notes = append(s.notes, fmt.Sprintf(format, args...))
 }
 
 func orNone(s string) string {
