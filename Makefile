@@ -39,7 +39,7 @@ COMMIT := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null)+$(COMMIT))
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
-.PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs mutate test e2e conformance diff \
+.PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs timeline-test mutate test e2e conformance diff \
         docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-consistency bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
@@ -114,6 +114,13 @@ determinism: $(SIM)
 ## planted-bugs: check that the simulator finds every planted bug
 planted-bugs: $(SIM)
 	$(SIM) planted-bugs
+
+## timeline-test: test the HTML timeline of a failing run in Chromium; the screenshots are in out/timeline
+timeline-test: $(SIM)
+	ci/debian 'make timeline-test' chromium
+	$(SIM) planted-bugs --match put-short-of-quorum --out out/timeline
+	TRACE_OUT='$(CURDIR)/out/timeline/hostile.html' $(GO) test -count=1 -run TestHostileText ./sim/trace
+	cd ci/browser && $(GO) test -count=1 ./...
 
 ## mutate: mutation testing: run the simulator and unit tests on MUTANTS (100) mutants chosen by MUTATE_SEED (1)
 mutate: $(SIM)

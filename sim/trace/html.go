@@ -34,7 +34,7 @@ type pageData struct {
 const (
 	maxBars    = 40_000
 	maxReasons = 20
-	topReasons = 3     // shown above the timeline
+	topReasons = 1     // shown above the timeline, which must fit on the first screen
 	maxDetail  = 6_000 // of the text of a bar or a violation, in bytes
 	inBlock    = 500   // texts that the page parses at once
 )

@@ -177,6 +177,7 @@ func explainCheck(check string) string {
 // checkDescriptions is keyed by the name of a check, or by a prefix of it that ends before a
 // slash or a space.
 var checkDescriptions = map[string]string{
+	"assertion":            "An assertion in the code of apus failed.",
 	"boundary":             "A storage node lost an acknowledged write after a power cut or a failed disk operation.",
 	"conformance":          "A response differs from what the conformance case expects.",
 	"container-node/order": "The container server's responses about object rows are not linearizable.",

@@ -19,6 +19,9 @@ import (
 
 const txn = "tx0123456789abcdef01234-0065920080"
 
+// hostile is text that leaves an attribute, a script and a title unless it is escaped.
+const hostile = `"'></script></title><img src=x class=injected onerror=console.error(1)><!--`
+
 // sample is a run in which an acknowledged object was not found.
 func sample(t *testing.T) Input {
 	t.Helper()
@@ -29,7 +32,7 @@ func sample(t *testing.T) Input {
 	v := model.NewValue(7, 100)
 	h := &model.History{Values: map[model.ValueID]model.Value{7: v}, Facts: model.Facts{FaultFree: true}}
 	add := func(client int, kind model.Kind, from, to time.Duration, status int) *model.Op {
-		o := &model.Op{Client: client, Kind: kind, Account: "a", Container: "c", Object: "<script>alert(1)</script>", Start: from, End: to}
+		o := &model.Op{Client: client, Kind: kind, Account: "a", Container: "c", Object: hostile, Start: from, End: to}
 		o.Resp.Status, o.Resp.Header = status, http.Header{}
 		o.Req.Newest = true
 		o.Outcome = model.OutcomeOf(o, 1)
@@ -172,8 +175,23 @@ func TestHTML(t *testing.T) {
 	if strings.Contains(page, "ZgotmplZ") {
 		t.Error("the template refused a value")
 	}
-	if strings.Contains(page, "<script>alert") || strings.Contains(page, "http://") && strings.Contains(page, "<script src") {
-		t.Error("the page is not safe or not self-contained")
+}
+
+// ci/browser opens the page that this test writes to TRACE_OUT.
+func TestHostileText(t *testing.T) {
+	in := sample(t)
+	in.Title, in.Replay = hostile, hostile
+	in.EventLog.add(Event{At: 3500 * time.Millisecond, Lane: "node2", Class: Problem, Kind: hostile, Text: hostile})
+	for i := range in.Violations {
+		v := &in.Violations[i]
+		v.Check, v.Message, v.Detail, v.Path = v.Check+hostile, hostile, hostile, hostile
+	}
+	var b bytes.Buffer
+	if err := HTML(&b, in); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(b.String(), "<img") {
+		t.Error("text has become markup")
 	}
 	if name := os.Getenv("TRACE_OUT"); name != "" {
 		if err := os.WriteFile(name, b.Bytes(), 0o600); err != nil {

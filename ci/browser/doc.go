@@ -1,0 +1,4 @@
+// Package browser tests the simulator's HTML timeline in Chromium. It is a module of its own, so that
+// apus does not depend on chromedp. make timeline-test writes the pages to out/timeline and runs the
+// tests, which save their screenshots next to the pages.
+package browser
