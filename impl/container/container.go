@@ -8,11 +8,13 @@ package container
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/config"
 	"apus/impl/container/syncstore"
@@ -371,10 +373,22 @@ func (s *Server) putExisting(x *broker.ContainerTx, c writeRequest, policy int, 
 	if err := x.UpdateMetadata(meta, s.Swift.Limits); err != nil {
 		return outcome{}, err
 	}
+	if err := checkPut(c, info); err != nil {
+		return outcome{}, err
+	}
 	if removed {
 		return outcome{http.StatusCreated, info}, nil
 	}
 	return outcome{http.StatusAccepted, info}, nil
+}
+
+// checkPut verifies the state of a container whose PUT is about to succeed.
+func checkPut(c writeRequest, info *broker.ContainerInfo) error {
+	unreadable := info.PutTimestamp.IsZero()
+	return errors.Join(
+		assert.Check(unreadable || !info.Deleted() && !info.PutTimestamp.Before(c.at), "a container exists as of its PUT", c.at, info),
+		assert.Check(c.policy < 0 || c.policy == info.Policy, "a container has the storage policy that its PUT names", c.policy, info),
+	)
 }
 
 func (s *Server) deleteContainer(ctx context.Context, req *web.Request, c writeRequest) *web.Response {
@@ -399,6 +413,10 @@ func (s *Server) deleteContainer(ctx context.Context, req *web.Request, c writeR
 		outdated := req.Header.Get(merge.Release) != "" && !info.Deleted() && !c.at.After(info.PutTimestamp)
 		if empty, err := empty(x, info); err != nil || !empty || outdated {
 			result.status = http.StatusConflict
+			return err
+		}
+		// The count of a sharded root may include shards that have shrunk back into it.
+		if err := assert.Check(info.ObjectCount <= 0 || info.DBState == broker.DBSharded, "a container with objects is never deleted", info); err != nil {
 			return err
 		}
 		existed := !info.PutTimestamp.IsZero() && !info.Deleted()

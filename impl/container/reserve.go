@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/db/server"
@@ -82,6 +83,9 @@ func (r *reservations) reserve(ctx context.Context, t server.Target, token strin
 	r.mu.Unlock()
 	select {
 	case <-idle:
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		assert.That(r.held[t] != v || r.writers[t] == nil, "no write is in progress when a reservation to delete is granted", t)
 		v.granted.Store(true)
 		return true
 	case <-v.done:
@@ -93,6 +97,7 @@ func (r *reservations) reserve(ctx context.Context, t server.Target, token strin
 
 // addLocked adds a reservation that is not granted yet.
 func (r *reservations) addLocked(t server.Target, token string, toDelete bool) *reservation {
+	assert.That(r.held[t] == nil, "a container has one reservation at a time", t)
 	v := &reservation{token: token, toDelete: toDelete, done: make(chan struct{})}
 	r.held[t], v.expiry = v, time.AfterFunc(merge.Lease, func() {
 		r.mu.Lock()
@@ -227,6 +232,7 @@ func (r *reservations) beginWrite(ctx context.Context, t server.Target) (done fu
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
+		assert.That(r.writers[t] == w && w.n > 0, "a write is counted until it ends")
 		if w.n--; w.n == 0 {
 			delete(r.writers, t)
 			if w.idle != nil {

@@ -5,14 +5,17 @@ import (
 	"crypto/md5"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
+	"apus/impl/perturb"
 	"apus/impl/rare"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -30,6 +33,9 @@ func (p *pass) reapAccount(ctx context.Context, db *store.Account, info *broker.
 	case !safeToReap(states, info.PutTimestamp.After(info.DeleteTimestamp)):
 		rare.AccountAlone.Hit()
 		p.host.Log.Warn("Not reaping account " + info.Account + ": it is deleted on this node, but other nodes have recreated it or too few responded")
+		return
+	}
+	if assert.Check(info.StatusDeleted() && !slices.Contains(states, recreated), "only an account that is deleted and not recreated is reaped", info, states) != nil {
 		return
 	}
 	p.host.Log.Info("Beginning pass on account " + info.Account)
@@ -67,7 +73,8 @@ func (a *accountJob) containers(ctx context.Context, db *store.Account) error {
 	for ctx.Err() == nil {
 		var page []broker.ContainerEntry
 		err := db.View(ctx, func(x *broker.AccountTx) (err error) {
-			page, err = x.List(broker.ListOptions{Limit: pageSize * len(a.at.nodes), Marker: marker, AllowReserved: true})
+			limit := perturb.Choose(perturb.ReaperPageOfOne, pageSize*len(a.at.nodes), 1)
+			page, err = x.List(broker.ListOptions{Limit: limit, Marker: marker, AllowReserved: true})
 			return err
 		})
 		if err != nil || len(page) == 0 {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/client/internalclient"
 	"apus/impl/db/misplaced"
@@ -152,6 +153,9 @@ func (p *pass) majorityHas(ctx context.Context, e misplaced.Entry, to int) bool 
 
 // move copies an object or its tombstone from the wrong policy to the policy with index to.
 func (p *pass) move(ctx context.Context, e misplaced.Entry, to int, log *slog.Logger) outcome {
+	if assert.Check(to != e.Policy, "an object is never moved out of the policy of its container", e) != nil {
+		return retryLater
+	}
 	get := request(http.MethodGet, e.Object, e.Policy)
 	info.RequireMajority(get) // the source is deleted afterwards, along with any POST that the copy lacks
 	resp, err := p.client.Do(ctx, get, isConclusive)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/container/shardranges"
 	"apus/impl/db/broker"
 	"apus/impl/event"
@@ -39,6 +40,9 @@ func (v *visit) createShards(ctx context.Context) (bool, error) {
 
 // createShard creates the container of a range, and reports whether a quorum of its primaries has it.
 func (v *visit) createShard(ctx context.Context, r broker.ShardRange) bool {
+	if assert.Check(!shardranges.IsCleaved(r), "a shard does not count as cleaved when it is created", r) != nil {
+		return false
+	}
 	h := http.Header{
 		swift.BackendStoragePolicyIndex: {strconv.Itoa(v.info.Policy)}, swift.BackendAutoCreate: {"true"},
 		quotedRootHeader: {swift.QuotePath(v.rootName())}, shardingHeader: {"True"},

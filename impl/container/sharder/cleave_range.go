@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/container/syncstore"
 	"apus/impl/db/broker"
 	"apus/impl/db/replication"
@@ -14,6 +15,7 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/host"
 	"apus/impl/rare"
+	"apus/impl/ring"
 	"apus/impl/swift"
 )
 
@@ -27,6 +29,7 @@ type cleaving struct {
 	local        *store.Container // nil while the range is empty and there is no local replica
 	localReplica replicator.Replica
 	localID      string
+	synced       []*ring.Device          // the primaries of the shard that have the rows of local
 	usage        *broker.ReplicationInfo // of local with this replica's rows; an estimate until the shard reports
 }
 
@@ -272,6 +275,7 @@ func (c *cleaving) copyPeerRows(ctx context.Context) error {
 func (c *cleaving) replicate(ctx context.Context) error {
 	watch := host.StartStopwatch()
 	synced, err := c.session.Replicate(ctx, c.localReplica, c.localID)
+	c.synced = synced
 	c.replicationTime[c.replica.File] += watch.Elapsed().Seconds()
 	_, nodes := c.nodesOf(c.shard.Path())
 	if need := c.quorum(len(nodes), c.shard.State != broker.ShardCreated); err == nil && len(synced) < need {
@@ -286,6 +290,9 @@ func (c *cleaving) replicate(ctx context.Context) error {
 // commit records that the range is cleaved, and tells the shard. Any replica that knows the new
 // state can pass it on to the root, so none may know it before run has succeeded.
 func (c *cleaving) commit(ctx context.Context) error {
+	if err := c.checkCleaved(); err != nil {
+		return err
+	}
 	var changed []broker.ShardRange
 	switch own, shard := c.own, c.shard; {
 	case !c.switchesListings():
@@ -308,4 +315,15 @@ func (c *cleaving) commit(ctx context.Context) error {
 	}
 	c.notify(ctx, c.shard.Path(), changed...)
 	return nil
+}
+
+// checkCleaved verifies that the cursor may advance past the range.
+func (c *cleaving) checkCleaved() error {
+	_, nodes := c.nodesOf(c.shard.Path())
+	lacking := slices.DeleteFunc(slices.Clone(nodes), func(node *ring.Device) bool { return slices.Contains(c.synced, node) })
+	need, cursor := c.quorum(len(nodes), c.shard.State > broker.ShardCreated), c.progress.Cursor
+	return errors.Join(
+		assert.Check(c.local == nil || len(nodes)-len(lacking) >= need, "a range is cleaved only when a quorum of its primaries has the rows", c.shard),
+		assert.Check(c.shard.Lower <= cursor && (cursor == "" || c.shard.Reaches(cursor)), "the cleaving cursor advances without a gap", cursor, c.shard),
+	)
 }

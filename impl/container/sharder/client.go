@@ -2,6 +2,7 @@ package sharder
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/db/broker"
 	"apus/impl/db/replication"
@@ -67,7 +69,7 @@ func (r responses) quorum() error {
 	if len(r.bodies) >= swift.WriteQuorum(r.primaries) {
 		return nil
 	}
-	return r.err
+	return cmp.Or(r.err, assert.Check(r.err != nil, "a request without a quorum has an error"))
 }
 
 // quorumOfVoters returns nil if a quorum of voters succeeded. Strong listings read such a quorum, which

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/rare"
 	"apus/impl/swift"
@@ -54,7 +55,11 @@ func (v *visit) moveRows(ctx context.Context, file rowFile, spans []broker.RowRa
 		span.Since, span.Limit = -1, min(v.rowBatch, moveBatch)
 		m := &mover{visit: v, span: span, failed: map[string]bool{}}
 		err = eachPage(ctx, span, file.read, func(items []broker.Item) error {
+			failed := m.unplaced
 			moved := m.place(ctx, items)
+			if err := assert.Check(len(moved)+int(m.unplaced-failed) <= len(items), "a row that has not reached its shard is not removed"); err != nil {
+				return err
+			}
 			if placed += int64(len(moved)); len(moved) == 0 {
 				return ctx.Err()
 			}

@@ -6,6 +6,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/lib/panics"
+	"apus/impl/perturb"
 )
 
 // pageReader returns a page of rows.
@@ -18,6 +19,7 @@ func eachPage(ctx context.Context, rows broker.RowRange, read pageReader, do fun
 		page := rows
 		page.Deleted = deleted
 		for more := true; more; {
+			page.Limit = perturb.Choose(perturb.SharderPageOfOne, rows.Limit, 1)
 			items, err := read(ctx, page)
 			if err != nil {
 				return err

@@ -3,6 +3,7 @@ package shardranges
 import (
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/swift"
 )
@@ -28,6 +29,9 @@ func (c Compaction) Ranges(now swift.Timestamp) []broker.ShardRange {
 	if acceptor.State != broker.ShardActive {
 		acceptor.Restart(broker.ShardActive, now)
 	}
+	for _, donor := range donors {
+		assert.That(acceptor.Includes(donor), "an acceptor covers its donors", acceptor, donor)
+	}
 	return append(donors, acceptor)
 }
 
@@ -50,6 +54,10 @@ func (l Limits) Compactions(root broker.ShardRange, shards []broker.ShardRange) 
 		case n > 1 && run[n-1].State == broker.ShardActive:
 			found = append(found, Compaction{run[:n-1], run[n-1]})
 		}
+	}
+	for _, c := range found {
+		splitting := c.Acceptor.State == broker.ShardSharding || slices.ContainsFunc(c.Donors, broker.ShardRange.IsSharding)
+		assert.That(!splitting, "a range that is being split takes no part in a compaction", c)
 	}
 	return found
 }

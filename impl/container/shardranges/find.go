@@ -1,6 +1,7 @@
 package shardranges
 
 import (
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 )
 
@@ -31,6 +32,22 @@ func (s Search) Complete() bool {
 // Find returns the next ranges of RowsPerShard objects each. The last range of the namespace takes
 // what is left, so a small container yields a single range.
 func (l Limits) Find(s Search, nth NthName) ([]Found, error) {
+	found, err := l.find(s, nth)
+	lower := s.Own.Lower
+	if n := len(s.Existing); n > 0 {
+		lower = s.Existing[n-1].Upper
+	}
+	for _, f := range found {
+		assert.That(f.Lower == lower, "a new shard begins where the previous one ends", lower, f)
+		lower = f.Upper
+	}
+	if len(found) > 0 && len(found) != s.Limit {
+		assert.That(lower == s.Own.Upper, "a search stops only at its limit or at the end of the namespace", lower, s.Own)
+	}
+	return found, err
+}
+
+func (l Limits) find(s Search, nth NthName) ([]Found, error) {
 	if s.Complete() {
 		return nil, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 )
 
@@ -59,6 +60,7 @@ func BestPath(ranges []broker.ShardRange) []broker.ShardRange {
 		best = append(best, p.last)
 	}
 	slices.Reverse(best)
+	assert.That(len(Gaps(best, broker.ShardRange{})) == 0 && len(Overlaps(best, nil)) == 0, "a path covers each name once", best)
 	return best
 }
 

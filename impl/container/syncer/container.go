@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/client/internalclient"
 	"apus/impl/container/syncstore"
@@ -287,6 +288,12 @@ func (j *job) isAssigned(name string) bool {
 func (j *job) save(ctx context.Context, point1, point2 int64) error {
 	if point1 == j.point1 && point2 == j.point2 {
 		return nil
+	}
+	if err := errors.Join(
+		assert.Check(point1 >= j.point1 && point2 >= j.point2, "the sync points of container sync never decrease", j.point1, j.point2, point1, point2),
+		assert.Check(point2 == j.point2 || point2 <= j.point1, "only rows that were seen earlier count as resent", j.point1, point2),
+	); err != nil {
+		return err
 	}
 	err := j.update(ctx, func(x *broker.ContainerTx) error {
 		info, err := x.Info()

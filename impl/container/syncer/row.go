@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/client/internalclient"
 	"apus/impl/db/broker"
@@ -31,6 +32,9 @@ type tally struct{ puts, deletes, bytes atomic.Int64 }
 
 // syncRow sends the change that a row describes, and reports whether the remote now has it.
 func (j *job) syncRow(ctx context.Context, o *broker.Object) bool {
+	if assert.Check(j.checked && !j.stale, "a row is sent only after the destination has been compared with other replicas") != nil {
+		return false
+	}
 	data, _, changed, err := o.Times()
 	switch {
 	case err != nil:

@@ -14,6 +14,7 @@ import (
 	"apus/impl/container/syncstore"
 	"apus/impl/db/broker"
 	"apus/impl/lib/panics"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 )
 
@@ -160,11 +161,12 @@ func isReplaced(err error) bool {
 
 // rowsAfter reads a batch of rows from the file that is being synced.
 func (j *job) rowsAfter(ctx context.Context, point int64) (items []broker.Item, err error) {
+	limit := perturb.Choose(perturb.SyncBatchOfOne, batch, 1)
 	if j.file == "" {
-		return j.db.ItemsSince(ctx, point, batch)
+		return j.db.ItemsSince(ctx, point, limit)
 	}
 	err = j.db.ViewFile(ctx, j.file, j.ifSameFile(func(x *broker.ContainerTx) (err error) {
-		items, err = x.Tx().ItemsSince(point, batch)
+		items, err = x.Tx().ItemsSince(point, limit)
 		return err
 	}))
 	return items, err

@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/config"
 	"apus/impl/container"
@@ -341,6 +342,9 @@ func clearReported(x *broker.ContainerTx) error { return x.SetReported(&broker.C
 // report sends the update to all of the account's servers. A status is 0 if there was no
 // response.
 func (s *pass) report(ctx context.Context, info *broker.ContainerInfo) ([]int, error) {
+	if err := assert.Check(!info.PutTimestamp.IsZero(), "a container is not reported before it has had a PUT", info); err != nil {
+		return nil, err
+	}
 	r, err := s.rings.Ring("account")
 	if err != nil {
 		return nil, err

@@ -8,10 +8,14 @@ import (
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"apus/impl/perturb"
 )
 
 // bulkRows is the number of rows from which it is faster to bypass the triggers.
 const bulkRows = 16
+
+func isBulk(rows int) bool { return rows >= perturb.Choose(perturb.MergeWithoutTriggers, bulkRows, 1) }
 
 // withoutTriggers runs fn, which does the work of the triggers itself.
 func (t *Tx) withoutTriggers(fn func() error) error {

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"apus/impl/assert"
 )
 
 // containerChange is the effect of a merge on one row.
@@ -55,7 +57,10 @@ func mergeContainers(t *Tx, items []Row, rule func(e containerEntry, old *contai
 	for _, item := range items {
 		e := item.(*containerEntry)
 		c := &changes[index[e.name]]
-		c.now = rule(*e, c.now)
+		old := c.now
+		if c.now = rule(*e, old); assert.Thorough() {
+			assert.That(c.now.covers(old) && c.now.covers(e), "the row of a container has the newest put and delete timestamps", c.now.row())
+		}
 		if policies[e.policy] {
 			continue
 		}
@@ -64,7 +69,10 @@ func mergeContainers(t *Tx, items []Row, rule func(e containerEntry, old *contai
 			return err
 		}
 	}
-	return t.applyContainers(changes)
+	return t.checked(
+		func() error { return t.applyContainers(changes) },
+		func(before, after summary) error { return t.checkContainersApplied(changes, before, after) },
+	)
 }
 
 // readContainers loads the stored rows for changes, which must be sorted by name. Each change
@@ -101,7 +109,7 @@ const containerInsert = `INSERT INTO container
 // and applies their combined effect, unless a column is NULL, whose handling is left to the
 // triggers.
 func (t *Tx) applyContainers(changes []containerChange) error {
-	if len(changes) < bulkRows || slices.ContainsFunc(changes, containerChange.hasNull) {
+	if !isBulk(len(changes)) || slices.ContainsFunc(changes, containerChange.hasNull) {
 		return t.replaceContainers(changes, nil)
 	}
 	return t.withoutTriggers(func() error {

@@ -261,7 +261,7 @@ func (f *File) writeTx(ctx context.Context, fn func(*Tx) error) error {
 	before := f.pagesWritten()
 	err = t.migrate()
 	if err == nil {
-		err = fn(t)
+		err = t.checked(func() error { return fn(t) }, checkTimesAdvance)
 	}
 	if err != nil {
 		clear(f.conn.SchemaChecks) // the rollback undoes any migration

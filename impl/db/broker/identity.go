@@ -60,6 +60,9 @@ func (t *Tx) mergeTimes(created, put, del string) error {
 		put_timestamp = MAX(?, put_timestamp), delete_timestamp = MAX(?, delete_timestamp)`, created, put, del); err != nil {
 		return err
 	}
+	if err := t.checkHasTimes(put, del); err != nil {
+		return err
+	}
 	after, err := t.Deleted()
 	if err != nil {
 		return err

@@ -189,9 +189,21 @@ func CheckLength(text []byte, limit int) error {
 // ItemsSince reads up to count rows after the ROWID start, including tombstones, in ROWID
 // order.
 func (t *Tx) ItemsSince(start int64, count int) ([]Item, error) {
+	read := t.objectsSince
 	if t.f.kind != Containers {
-		return t.containersSince(start, count)
+		read = t.containersSince
 	}
+	items, err := read(start, count)
+	for _, item := range items {
+		if item.RowID <= start { // callers derive sync points from the last row
+			return nil, fmt.Errorf("ROWID %d follows %d: %w", item.RowID, start, sqlite3.CORRUPT)
+		}
+		start = item.RowID
+	}
+	return items, err
+}
+
+func (t *Tx) objectsSince(start int64, count int) ([]Item, error) {
 	var items []Item
 	err := t.query("SELECT "+objectColumns+" FROM object WHERE ROWID > ? ORDER BY ROWID LIMIT ?", []any{start, count}, func(s *sqlite3.Stmt) (bool, error) {
 		o := readObject(s)

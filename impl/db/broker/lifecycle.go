@@ -7,6 +7,8 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"apus/impl/assert"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 )
 
@@ -108,7 +110,7 @@ func (t *Tx) ReclaimRows(marker string, age swift.Timestamp) (next string, n int
 		}
 	}
 	if _, err = t.row("SELECT name FROM "+k.rowTable+" WHERE deleted = 1 AND name >= ? ORDER BY name LIMIT 1 OFFSET ?",
-		[]any{marker, reclaimBatch}, func(s *sqlite3.Stmt) { next = s.ColumnText(0) }); err != nil {
+		[]any{marker, perturb.Choose(perturb.ReclaimOneTombstone, reclaimBatch, 1)}, func(s *sqlite3.Stmt) { next = s.ColumnText(0) }); err != nil {
 		return "", 0, err
 	}
 	old, args := k.deletedBefore(age)
@@ -118,7 +120,9 @@ func (t *Tx) ReclaimRows(marker string, age swift.Timestamp) (next string, n int
 	if next != "" {
 		sql, args = sql+" AND name < ?", append(args, next)
 	}
-	err = t.exec(sql, args...)
+	err = t.checked(func() error { return t.exec(sql, args...) }, func(before, after summary) error {
+		return assert.Check(after.count == before.count || t.isDamaged(), "only tombstones are reclaimed", before, after)
+	})
 	return next, t.f.conn.Changes(), err
 }
 

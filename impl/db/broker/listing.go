@@ -7,6 +7,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -55,13 +56,21 @@ func (l *lister) list(t *Tx, o ListOptions) error {
 
 // listFrom is like list, with c in place of the markers.
 func (l *lister) listFrom(t *Tx, o ListOptions, c cursor) error {
-	first, last := c.low, []byte(nil)
 	if o.Path != nil {
 		o.Prefix, o.Delimiter = *o.Path, "/"
 		if o.Prefix != "" {
 			o.Prefix = strings.TrimRight(o.Prefix, "/") + "/"
 		}
 	}
+	if assert.Thorough() {
+		return l.checkedWalk(t, o, c)
+	}
+	return l.walk(t, o, c)
+}
+
+// walk lists the names in c, once o has the prefix and delimiter of its path.
+func (l *lister) walk(t *Tx, o ListOptions, c cursor) error {
+	first, last := c.low, []byte(nil)
 	for count := 0; count < o.Limit; {
 		rows, grouped := 0, false
 		sql, args := l.statement(o, c, o.Limit-count)

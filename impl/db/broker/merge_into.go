@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -34,7 +35,10 @@ func (t *Tx) MergeIntoReceived(r *Tx, point int64, from SyncPoint) error {
 	if err := t.mergeMetadataInto(r); err != nil {
 		return err
 	}
-	return t.keepRecreatedAccount(r)
+	if err := t.keepRecreatedAccount(r); err != nil || !assert.Thorough() {
+		return err
+	}
+	return t.checkMergedInto(r)
 }
 
 // keepRecreatedAccount removes the status of an earlier deletion from r, a received file, if t is

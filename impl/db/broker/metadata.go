@@ -10,6 +10,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -117,8 +118,16 @@ func (t *Tx) MergeMetadata(updates Metadata, limits *swift.Limits) error {
 	if err != nil {
 		return err
 	}
-	if !m.merge(updates) {
-		return nil
+	changed := m.merge(updates)
+	if err := assert.Check(m.covers(updates), "merged metadata is at least as new as each update, removals included"); err != nil || !changed {
+		return err
+	}
+	if assert.Thorough() {
+		stored, err := t.metadata()
+		if err != nil {
+			return err
+		}
+		assert.That(m.covers(stored), "stored metadata never gets older", m, stored)
 	}
 	if limits != nil {
 		if err := m.check("x-"+t.f.kind.name+"-meta-", *limits); err != nil {
@@ -152,6 +161,9 @@ func (t *Tx) markDeleted(at swift.Timestamp, keep map[string]bool) error {
 		if err := t.writeMetadata(m); err != nil {
 			return err
 		}
+	}
+	for k, v := range m {
+		assert.That(v.Value == "" || v.Timestamp >= at.Internal() || keep[strings.ToLower(k)], "a deletion leaves no older metadata", k)
 	}
 	return t.exec("UPDATE "+t.f.kind.statTable+` SET delete_timestamp = ?1, status = 'DELETED', status_changed_at = ?1
 		WHERE delete_timestamp < ?1`, at)

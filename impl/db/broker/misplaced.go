@@ -1,9 +1,12 @@
 package broker
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"apus/impl/assert"
 )
 
 // UpdatingStates returns the states of the shard ranges that accept updates.
@@ -17,6 +20,9 @@ func (s DBState) HasShards() bool { return s == DBSharding || s == DBSharded }
 // order of [ContainerTx.ShardRanges].
 func FindShard(ranges []ShardRange, name string) *ShardRange {
 	first := sort.Search(len(ranges), func(i int) bool { return ranges[i].Upper == "" || ranges[i].Upper >= name })
+	if assert.Thorough() {
+		assert.That(!slices.ContainsFunc(ranges[:first], func(r ShardRange) bool { return r.has(name) }), "the search skips no shard of a name", name, ranges)
+	}
 	for i := first; i < len(ranges); i++ {
 		if ranges[i].Lower < name {
 			return &ranges[i]

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"apus/impl/assert"
 )
 
 // objectKey identifies a row of the object table.
@@ -56,9 +58,15 @@ func mergeObjects(t *Tx, items []Row) error {
 		return err
 	}
 	for i := range sorted {
-		t.foldObject(&sorted[i])
+		if t.foldObject(&sorted[i]); assert.Thorough() {
+			sorted[i].checkFolded()
+		}
 	}
-	return t.applyObjects(slices.DeleteFunc(sorted, func(c objectChange) bool { return !c.changed }))
+	changes := slices.DeleteFunc(sorted, func(c objectChange) bool { return !c.changed })
+	return t.checked(
+		func() error { return t.applyObjects(changes) },
+		func(before, after summary) error { return t.checkObjectsApplied(changes, before, after) },
+	)
 }
 
 // foldObject merges the updates of c into its row, in order. An update that is newer than the
@@ -106,7 +114,7 @@ const objectInsert = `INSERT INTO object (name, created_at, size, content_type, 
 // applyObjects replaces rows. The table's triggers maintain the counts and the hash; for many
 // rows these are instead summed here and written once.
 func (t *Tx) applyObjects(changes []objectChange) error {
-	if len(changes) < bulkRows {
+	if !isBulk(len(changes)) {
 		return t.replaceObjects(changes, nil)
 	}
 	return t.withoutTriggers(func() error {

@@ -67,6 +67,7 @@ func siftShards(updates []ShardRange, old map[string]*ShardRange) []ShardRange {
 			add[r.Name] = &r
 		}
 	}
+	checkSifted(updates, old, add)
 	out := make([]ShardRange, len(order))
 	for i, name := range order {
 		out[i] = *add[name]

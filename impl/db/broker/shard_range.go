@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"apus/impl/assert"
 )
 
 // States of a shard range.
@@ -83,6 +85,9 @@ func (x *ContainerTx) ShardRanges(f ShardFilter) ([]ShardRange, error) {
 	}
 	sortShards(ranges)
 	if f.Includes != "" {
+		if assert.Thorough() && len(ranges) > 0 {
+			assert.That(ranges[0].has(f.Includes) || x.t.isDamaged(), "the shard range for a name includes it", f.Includes, ranges[0])
+		}
 		return ranges[:min(1, len(ranges))], nil
 	}
 	if f.FillGaps {
@@ -188,6 +193,10 @@ func (x *ContainerTx) MergeRemoteShardRanges(ranges []ShardRange, source string)
 	for _, r := range ignored {
 		x.t.f.host.Log.Warn("Ignoring remote own shard range without epoch", "file", x.t.f.base,
 			"source", source, "state", r.State, "timestamp", r.Timestamp)
+	}
+	if own != nil && own.Epoch != nil {
+		epochless := slices.ContainsFunc(ranges, func(r ShardRange) bool { return r.Name == own.Name && r.Epoch == nil })
+		assert.That(!epochless, "another replica never clears the epoch of the own shard range", own)
 	}
 	return x.MergeShardRanges(ranges)
 }

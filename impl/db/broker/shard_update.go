@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -83,11 +84,14 @@ func (r ShardRange) EpochTime() swift.Timestamp {
 
 // Advance moves the range to a later state of the same sequence. The state timestamp stays, so
 // that replicas which advance independently agree, and a new sequence wins over all of them.
-func (r *ShardRange) Advance(state int) { r.State, r.Reported = state, 0 }
+func (r *ShardRange) Advance(state int) {
+	assert.That(state >= r.State, "the state of a shard range never goes back within a sequence", r.Name, r.State, state)
+	r.State, r.Reported = state, 0
+}
 
 // Restart begins a new sequence of states. Sharding and shrinking get a new epoch.
 func (r *ShardRange) Restart(state int, now swift.Timestamp) {
-	r.Advance(state)
+	r.State, r.Reported = state, 0
 	r.StateTimestamp = laterThan(now, r.StateTimestamp, r.EpochTime().Normal())
 	if epoch := r.StateTimestamp; r.IsCleaving() {
 		r.Epoch = &epoch

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -63,6 +64,9 @@ func (x *ContainerTx) RowsInRange(r RowRange) ([]Item, error) {
 		items = append(items, Item{s.ColumnInt64(0), &o})
 		return true, nil
 	})
+	if err == nil && assert.Thorough() {
+		err = x.t.checkRowsInRange(r, items)
+	}
 	return items, err
 }
 

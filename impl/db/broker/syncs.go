@@ -2,6 +2,8 @@ package broker
 
 import (
 	"github.com/ncruces/go-sqlite3"
+
+	"apus/impl/assert"
 )
 
 // SyncPoint is the ROWID up to which another replica's rows are known to be in this database
@@ -41,7 +43,8 @@ func (t *Tx) Syncs(incoming bool) ([]SyncPoint, error) {
 func (t *Tx) MergeSyncs(points []SyncPoint, incoming bool) error {
 	table := syncTable(incoming)
 	for _, p := range points {
-		known, err := t.row("SELECT 1 FROM "+table+" WHERE remote_id = ?", []any{p.RemoteID}, func(*sqlite3.Stmt) {})
+		before := int64(-1)
+		known, err := t.row("SELECT sync_point FROM "+table+" WHERE remote_id = ?", []any{p.RemoteID}, func(s *sqlite3.Stmt) { before = s.ColumnInt64(0) })
 		if err != nil {
 			return err
 		}
@@ -49,6 +52,9 @@ func (t *Tx) MergeSyncs(points []SyncPoint, incoming bool) error {
 			err = t.exec("UPDATE "+table+" SET sync_point = max(?, sync_point) WHERE remote_id = ?", p.SyncPoint, p.RemoteID)
 		} else {
 			err = t.exec("INSERT INTO "+table+" (sync_point, remote_id) VALUES (?, ?)", p.SyncPoint, p.RemoteID)
+		}
+		if err == nil && assert.Thorough() {
+			err = t.checkSyncMerged(p, before, incoming)
 		}
 		if err != nil {
 			return err

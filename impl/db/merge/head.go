@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -170,6 +171,7 @@ func Metadata(reports []Report, majority int) (map[string]string, error) {
 			if have, known := newest[name]; !known || v.Timestamp > have.Timestamp {
 				newest[name] = v
 			}
+			assert.That(newest[name].Timestamp >= v.Timestamp, "the newest value or removal of a key wins")
 		}
 	}
 	out := map[string]string{}

@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"apus/impl/assert"
+	"apus/impl/perturb"
 )
 
 // Query holds the parameters of a container listing.
@@ -60,7 +63,7 @@ func List(q Query, majority, maxPage int, fetch Fetch) ([]Entry, error) {
 	l := listing{Query: q, entries: []Entry{}}
 	page := Query{Limit: q.Limit, Marker: q.Marker, EndMarker: q.EndMarker, Prefix: q.Prefix, Reverse: q.Reverse}
 	for len(l.entries) < q.Limit {
-		page.Limit = min(max(page.Limit, minPage), maxPage)
+		page.Limit = pageLimit(max(page.Limit, minPage), maxPage)
 		reports, err := fetch(page)
 		if err != nil {
 			return nil, err
@@ -77,7 +80,13 @@ func List(q Query, majority, maxPage int, fetch Fetch) ([]Entry, error) {
 			page.Marker, page.Limit = past, minPage
 		}
 	}
+	assert.That(len(l.entries) <= max(q.Limit, 0), "a merged listing is within its limit")
 	return l.entries, nil
+}
+
+// pageLimit returns the number of rows to request from each replica.
+func pageLimit(want, maxPage int) int {
+	return min(want, maxPage, perturb.Choose(perturb.ShortListingPage, maxPage, 2))
 }
 
 // listing collects the result of List.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -116,7 +117,11 @@ func (r *PageRequest) Select(ranges []Range) []Range {
 		r.stopAtBound(shard.Lower)
 		r.stopAtBound(shard.Upper)
 	}
-	return slices.DeleteFunc(slices.Clone(ranges), func(shard Range) bool { return r.Intersect(shard.Span()).IsEmpty() })
+	ranges = slices.DeleteFunc(slices.Clone(ranges), func(shard Range) bool { return r.Intersect(shard.Span()).IsEmpty() })
+	for _, shard := range ranges {
+		assert.That(shard.Span().includes(r.Span), "a page never crosses the bound of a shard range")
+	}
+	return ranges
 }
 
 // stopAtBound ends the span at the bound of a shard range, if that lies within it.

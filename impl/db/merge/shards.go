@@ -133,3 +133,6 @@ func (s Span) Intersect(other Span) Span {
 	}
 	return s
 }
+
+// includes reports whether every name of other is in s.
+func (s Span) includes(other Span) bool { return other.Intersect(s) == other }

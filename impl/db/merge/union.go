@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -55,7 +56,7 @@ func Union(q Query, maxPage int, collect func(*Round) error) (Listing, error) {
 	q = q.resolvePath()
 	u := union{listing: listing{Query: q}, Listing: Listing{JSON: []byte{'['}}, rest: spanOf(q)}
 	for limit := q.Limit; u.Entries < q.Limit && !u.rest.IsEmpty(); {
-		r := &Round{PageRequest: PageRequest{Span: u.rest, Limit: min(limit, maxPage), Prefix: q.Prefix, Path: q.Path, Reverse: q.Reverse}}
+		r := &Round{PageRequest: PageRequest{Span: u.rest, Limit: pageLimit(limit, maxPage), Prefix: q.Prefix, Path: q.Path, Reverse: q.Reverse}}
 		if !u.flat && q.Path == nil {
 			r.Delimiter = q.Delimiter
 		}
@@ -65,11 +66,17 @@ func Union(q Query, maxPage int, collect func(*Round) error) (Listing, error) {
 		if r.IsEmpty() {
 			return Listing{}, errors.New("a container server returned a page of rows that precede the marker")
 		}
-		before := u.Entries
+		if err := assert.Check(u.rest.includes(r.Span), "a round covers only names that remain to be listed"); err != nil {
+			return Listing{}, err
+		}
+		before, rest := u.Entries, u.rest
 		u.flat, u.nested, u.deleted = false, 0, 0
 		u.JSON = slices.Grow(u.JSON, r.jsonSize(q.Limit-before))
 		if u.merge(r) {
 			break
+		}
+		if err := assert.Check(rest.includes(u.rest), "a listing never returns to names that it has passed"); err != nil {
+			return Listing{}, err
 		}
 		// The next page has room for as many deleted objects again. It is short if it may hold one subdirectory.
 		if limit = q.Limit - u.Entries + 2*u.deleted; u.nested > u.deleted {
@@ -77,6 +84,7 @@ func Union(q Query, maxPage int, collect func(*Round) error) (Listing, error) {
 		}
 		limit = max(limit, minPage)
 	}
+	assert.That(u.Entries <= max(q.Limit, 0), "the listing of a sharded container is within its limit")
 	u.JSON = append(u.JSON, ']')
 	return u.Listing, nil
 }
@@ -212,6 +220,7 @@ func (u *union) take(cursors []cursor, name []byte) (row Record, state rowState)
 		c := &cursors[i]
 		if len(c.Objects) > 0 && bytes.Equal(c.Objects[0].Name, name) {
 			row.merge(&c.Objects[0])
+			assert.That(row.covers(&c.Objects[0]), "a listed row is at least as new as that of each replica")
 			c.Objects = c.Objects[1:]
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/db/store"
 	"apus/impl/rare"
@@ -83,10 +84,13 @@ func (s Sync) policyWins(info *broker.ReplicationInfo) bool {
 	if s.Policy == nil || info.ContainerReplication == nil || s.Policy.Index == info.Policy {
 		return false
 	}
-	return broker.ComparePolicy(info.PolicyState(), broker.PolicyState{
+	ours, theirs := info.PolicyState(), broker.PolicyState{
 		PutTimestamp: s.PutTimestamp, DeleteTimestamp: s.DeleteTimestamp,
 		StatusChangedAt: s.Policy.StatusChangedAt, Count: s.Policy.Count,
-	}) > 0
+	}
+	order := broker.ComparePolicy(ours, theirs)
+	assert.That(order == -broker.ComparePolicy(theirs, ours), "two replicas agree on whose storage policy wins", ours, theirs)
+	return order > 0
 }
 
 // contradictsDeletion reports whether the caller counts objects in a container that the local replica

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
+	"apus/impl/perturb"
 	"apus/impl/rare"
 	"apus/impl/ring"
 	"apus/impl/swift"
@@ -62,6 +64,7 @@ func (s *dbTask) run(ctx context.Context) (o outcome, err error) {
 	if ctx.Err() != nil {
 		return outcome{held: true}, ctx.Err()
 	}
+	s.checkExchanged(results)
 	s.introduceCopies(ctx, results)
 	o = summarize(results)
 	for _, node := range s.nodes {
@@ -82,6 +85,7 @@ func (s *dbTask) run(ctx context.Context) (o outcome, err error) {
 		}
 	}
 	if s.fingerprint != nil && s.belongs() && !slices.ContainsFunc(results, func(x *peer) bool { return !x.inSync }) {
+		assert.That(len(s.synced) == len(s.nodes), "later passes skip only a database that all primaries have", s.file)
 		s.syncCache.markInSync(*s.fingerprint)
 	}
 	s.tally.failed(failed...)
@@ -156,6 +160,9 @@ func (s *dbTask) exchange(ctx context.Context) []*peer {
 	var results []*peer
 	var handoffs []*ring.Device
 	todo, unmounted := slices.Clone(s.peers()), 0
+	if perturb.DatabasePeersReversed.Taken() {
+		slices.Reverse(todo)
+	}
 	if s.forSharder { // it replicates one database at a time
 		results = s.replicateAtOnce(ctx, todo)
 	}
@@ -238,6 +245,10 @@ func summarize(results []*peer) outcome {
 
 // revert removes the local database if enough devices have all its contents.
 func (s *dbTask) revert(ctx context.Context, results []*peer) (removed bool, err error) {
+	if err := assert.Check(s.part.number != s.homePart || !slices.Contains(s.ring.Primaries(s.part.number), s.device),
+		"a primary never reverts its replica", s.file); err != nil {
+		return false, err
+	}
 	if keep, err := s.mustKeep(ctx); keep || err != nil {
 		return false, err
 	}
@@ -256,10 +267,12 @@ func (s *dbTask) revert(ctx context.Context, results []*peer) (removed bool, err
 			return false // the peers may not have the latest shard ranges
 		}
 		for _, x := range results {
-			x.ok = x.ok && x.confirms(ctx, now)
+			if x.ok = x.ok && x.confirms(ctx, now); x.ok {
+				x.confirmed = now
+			}
 		}
 		rare.DatabaseKept.HitIf(!s.enoughReplicas(results))
-		return s.enoughReplicas(results)
+		return s.enoughReplicas(results) && s.checkConfirmed(results, now) == nil
 	})
 	if removed {
 		rare.DatabaseHandedOver.Hit()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"apus/impl/assert"
 	"apus/impl/ring"
 	"apus/impl/storage/health"
 )
@@ -80,6 +81,7 @@ func (t *partition) done(o outcome) {
 	t.mu.Outdated += o.outdated
 	t.mu.Lacking, t.mu.Unknown = union(t.mu.Lacking, o.lacking), union(t.mu.Unknown, o.unknown)
 	t.mu.left--
+	assert.That(t.mu.left >= 0 || t.observer == nil, "a partition is reported after its last database")
 	last := t.mu.left == 0
 	t.mu.Unlock()
 	if last {

@@ -15,6 +15,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/db/broker"
 	"apus/impl/db/replication"
+	"apus/impl/perturb"
 	"apus/impl/rare"
 	"apus/impl/ring"
 	"apus/impl/web"
@@ -36,6 +37,8 @@ type peer struct {
 	// sentShardRow is the last row of the shard ranges that it has received. It is beyond that of
 	// info if ranges of the peers were merged.
 	sentShardRow int64
+	// confirmed is the last local state of which it has confirmed all rows.
+	confirmed *broker.ReplicationInfo
 }
 
 func (x *peer) addr() string { return x.node.ReplicationAddr() }
@@ -168,7 +171,7 @@ func (x *peer) compare(ctx context.Context, a *syncResponse) bool {
 	case a.Hash == x.info.Hash:
 		x.tally.add("hashmatches", func(s *Stats) *int64 { return &s.HashMatch })
 		return x.db.MergeSyncs(ctx, []broker.SyncPoint{{RemoteID: a.ID, SyncPoint: a.Point}}, false) == nil
-	case x.farBehind(a):
+	case x.farBehind(a), x.acceptsFiles && perturb.DatabaseSentAsFile.Taken():
 		x.tally.add("remote_merges", func(s *Stats) *int64 { return &s.RemoteMerge })
 		return x.sendFile(ctx, "rsync_then_merge", time.Duration(max(x.info.Count, a.MaxRow)/rowsPerSecond)*time.Second)
 	}

@@ -21,6 +21,7 @@ import (
 	"apus/impl/db/replication"
 	"apus/impl/db/store"
 	"apus/impl/host"
+	"apus/impl/perturb"
 )
 
 const (
@@ -168,7 +169,7 @@ func (w *fileCopy) remove() {
 // copy copies a file to memory if it is small, and otherwise to the device. It returns nil if
 // the device lacks the space.
 func (x *peer) copy(ctx context.Context, w store.Snapshot) (*fileCopy, error) {
-	if w.Size <= smallFile {
+	if w.Size <= smallFile && !perturb.DatabaseCopiedToDisk.Taken() {
 		b, err := io.ReadAll(io.NewSectionReader(w, 0, w.Size))
 		return &fileCopy{ReaderAt: bytes.NewReader(b), size: int64(len(b))}, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/host"
+	"apus/impl/perturb"
 )
 
 // pendingCaps holds size thresholds of the pending file, in bytes.
@@ -24,6 +25,11 @@ type pendingCaps struct {
 // defaultCaps returns thresholds that start a merge at the same size as upstream.
 func defaultCaps() pendingCaps {
 	return pendingCaps{merge: 128 << 10, backlog: 512 << 10, stop: 1 << 20, limit: 16 << 20, batch: 2 << 20, rounds: 8}
+}
+
+// mergeThreshold returns the size of the pending file above which it is merged in the background.
+func (d *db) mergeThreshold() int64 {
+	return perturb.Choose(perturb.EarlyBackgroundMerge, d.pool.caps.merge, 0)
 }
 
 // lockExclusive takes d.merging and d.files, in order to merge or replace files with appends
@@ -90,7 +96,7 @@ func (d *db) backgroundMerge(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if d.mergeWaiters.Load() > 0 || end-done <= d.pool.caps.merge/2 || end-done > d.pool.caps.backlog {
+			if d.mergeWaiters.Load() > 0 || end-done <= d.mergeThreshold()/2 || end-done > d.pool.caps.backlog {
 				break
 			}
 			if err := d.mergeBesideAppends(ctx, records); err != nil {
@@ -175,6 +181,9 @@ func (d *db) quarantineIfDamaged(err error) error {
 // emptyPending durably truncates the pending file once all of it is merged. Entries that
 // reappeared after later ones were merged could revert an account's counts.
 func (d *db) emptyPending() error {
+	if err := d.checkLocked(); err != nil {
+		return err
+	}
 	f, err := d.pool.host.FS.OpenFile(d.pendingFile(), host.ReadWrite, 0)
 	if err != nil {
 		return err

@@ -137,3 +137,30 @@ func TestTransientReadErrorDoesNotQuarantine(t *testing.T) {
 		})
 	}
 }
+
+// SQLite returns the rows of a page in their stored order, whatever their ROWIDs are. Sync points would then go back.
+func TestDatabaseWithUnorderedRowsIsQuarantined(t *testing.T) {
+	m, _ := simDisk(t, 1)
+	rows := []broker.Object{object("first", 20), object("second", 20), object("third", 20)}
+	var file string
+	onDisk(t, m.Process("before"), func(p *Pool) {
+		c := newContainer(t, p, "c")
+		require.NoError(t, c.Update(bg, func(x *broker.ContainerTx) error { return x.MergeObjects(rows) }))
+		file = c.File()
+	})
+	fsys := m.Process("damage")
+	text, err := host.ReadFile(fsys, file, 1<<20)
+	require.NoError(t, err)
+	const recordHeader = 9 // its length and the types of eight columns
+	rowID := strings.Index(string(text), rows[1].Name+rows[1].CreatedAt) - recordHeader - 1
+	require.EqualValues(t, 2, text[rowID])
+	f, err := fsys.OpenFile(file, host.ReadWrite, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte{100}, int64(rowID))
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+	onDisk(t, m.Process("after"), func(p *Pool) {
+		_, err := p.ContainerFile(file).ItemsSince(bg, -1, len(rows))
+		require.True(t, swift.Is(err, swift.Corrupt), "%v", err)
+	})
+}

@@ -30,7 +30,9 @@ type db struct {
 	mergeStarted   bool        // a background merge is scheduled or running
 	// blocked is set while this process waits for another process's .lock.
 	blocked atomic.Bool
-	queue   struct {
+	// dirLocked is set while this process holds .lock.
+	dirLocked atomic.Bool
+	queue     struct {
 		sync.Mutex
 		waiting []*appender
 		logged  []loggedRow // not yet written to the files
@@ -113,6 +115,9 @@ func (d *db) transactHeld(ctx context.Context, write bool, fn func(*broker.Tx) e
 	if !write {
 		return d.withCurrent(func() error { return d.current.Transact(ctx, false, fn) })
 	}
+	if err := d.checkLocked(); err != nil {
+		return err
+	}
 	if err := d.selectFile(); err != nil {
 		return err
 	}
@@ -159,6 +164,9 @@ func (d *db) syncDir() error {
 
 // renameDurably moves a synced file into d.dir. The caller holds d.merging.
 func (d *db) renameDurably(tmp, name string) error {
+	if err := d.checkLocked(); err != nil {
+		return err
+	}
 	d.pool.unsynced.Store(d.dir, true) // first, because readers see the file at once
 	if err := d.pool.host.FS.Rename(tmp, name); err != nil {
 		return err

@@ -78,7 +78,7 @@ func (d *db) removeIfReclaimed(ctx context.Context, before swift.Timestamp) (boo
 	if len(files) > 1 {
 		return d.removeFilesIf(ctx, removable)
 	}
-	return d.removeTwoPhase(ctx, removable, func(*broker.ReplicationInfo) bool { return true })
+	return d.removeTwoPhase(ctx, removable, func(info *broker.ReplicationInfo) bool { return checkReclaimed(info, before) == nil })
 }
 
 func (d *db) removeFilesIf(ctx context.Context, removable func(*broker.Tx) (bool, error)) (removed bool, err error) {
@@ -132,6 +132,9 @@ func (d *db) removeLocked(ctx context.Context) error {
 // removeDir removes the remaining files once the removal of the database files is durable, and
 // then the directories that are empty.
 func (d *db) removeDir() error {
+	if err := d.checkLocked(); err != nil {
+		return err
+	}
 	fsys := d.pool.host.FS
 	entries, err := fsys.ReadDir(d.dir)
 	if err != nil {

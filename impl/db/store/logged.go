@@ -15,8 +15,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/rare"
 	"apus/impl/storage/redolog"
 	"apus/impl/swift"
@@ -296,19 +298,25 @@ func (d *db) appendText(text []byte) error {
 }
 
 func (d *db) openPending() (host.File, error) {
+	if err := d.checkLocked(); err != nil {
+		return nil, err
+	}
 	return d.pool.host.FS.OpenFile(d.pendingFile(), host.ReadWrite|host.Create|host.Append, 0o644)
 }
 
 // putLogged makes a row durable in the log. It returns false if that is not possible and the
 // row must be appended to the pending file directly.
 func (d *db) putLogged(r broker.Row) (done bool, err error) {
-	if d.device == nil || d.loggedRows() >= maxLoggedRows || d.pendingSize.Load() > d.pool.caps.stop {
+	if d.device == nil || d.loggedRows() >= perturb.Choose(perturb.RowBypassesLog, maxLoggedRows, 0) || d.pendingSize.Load() > d.pool.caps.stop {
 		return false, nil
 	}
 	if err := d.existsDurably(); err != nil {
 		return true, err
 	}
-	text := append(appendEntry(nil, r.Fields()), ':')
+	text := append(d.encodeRow(nil, r), ':')
+	if assert.Thorough() {
+		assert.That(d.device.databaseOf(d.device.recordHead(d.file)) == d.file, "a logged row is replayed into its own database", d.file)
+	}
 	entry, err := d.device.log.Append(d.device.recordHead(d.file), text)
 	if err != nil {
 		return false, nil
@@ -354,6 +362,7 @@ func (d *db) addLogged(r loggedRow) {
 func (d *db) takeLogged() []loggedRow {
 	d.queue.Lock()
 	defer d.queue.Unlock()
+	assert.That(len(d.queue.writing) == 0, "logged rows have one writer at a time")
 	d.queue.writing, d.queue.logged = d.queue.logged, nil
 	return d.queue.writing
 }
@@ -478,7 +487,7 @@ func (d *db) mergeIfLarge() {
 	}
 	rare.PendingMergedElsewhere.HitIf(info.Size() < d.pendingSize.Load())
 	d.pendingSize.Store(info.Size())
-	if info.Size() > d.pool.caps.merge {
+	if info.Size() > d.mergeThreshold() {
 		d.startBackgroundMerge()
 	}
 }

@@ -9,9 +9,11 @@ import (
 	"io/fs"
 	"path"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/host"
 	"apus/impl/lib/pickle"
+	"apus/impl/perturb"
 	"apus/impl/rare"
 )
 
@@ -95,7 +97,7 @@ func (d *db) appendLocked(ctx context.Context, batch []*appender) error {
 	if err != nil {
 		return err
 	}
-	if info.Size() > d.pool.caps.stop && !d.mergeHoldsLock {
+	if info.Size() > perturb.Choose(perturb.AppendMerges, d.pool.caps.stop, -1) && !d.mergeHoldsLock {
 		records := make([]broker.Row, len(batch))
 		for i, w := range batch {
 			records[i] = w.record
@@ -107,7 +109,7 @@ func (d *db) appendLocked(ctx context.Context, batch []*appender) error {
 	}
 	var buf []byte
 	for _, w := range batch {
-		buf = appendEntry(buf, w.record.Fields())
+		buf = d.encodeRow(buf, w.record)
 	}
 	buf = append(buf, ':') // an append torn by a crash must not run into the last entry
 	if _, err = f.Write(buf); err == nil {
@@ -122,7 +124,7 @@ func (d *db) appendLocked(ctx context.Context, batch []*appender) error {
 			return err
 		}
 	}
-	if info.Size() > d.pool.caps.merge {
+	if info.Size() > d.mergeThreshold() {
 		d.startBackgroundMerge()
 	}
 	return nil
@@ -133,11 +135,16 @@ const lockName = ".lock"
 
 // withDirLock runs fn while this process holds .lock. The caller holds d.files.
 func (d *db) withDirLock(ctx context.Context, fn func() error) error {
+	if err := assert.Check(!d.dirLocked.Load(), "a process never waits for a directory lock that it holds"); err != nil {
+		return err
+	}
 	f, err := d.lockDir(ctx)
 	if err != nil {
 		return err
 	}
 	defer f.Close() // frees the lock
+	d.dirLocked.Store(true)
+	defer d.dirLocked.Store(false)
 	return fn()
 }
 
@@ -178,6 +185,9 @@ func (d *db) mergeLocked(ctx context.Context, more []broker.Row, fn func(*broker
 // mergeRest is like mergeLocked, when the first done bytes of the pending file are already
 // merged.
 func (d *db) mergeRest(ctx context.Context, done int64, more []broker.Row, fn func(*broker.Tx) error) error {
+	if err := assert.Check(!d.mergeHoldsLock, "only one merge at a time reads the pending file"); err != nil {
+		return err
+	}
 	logged, size := d.takeLogged(), int64(0)
 	defer d.returnLogged()
 	err := d.transact(ctx, true, func(t *broker.Tx) error {

@@ -8,9 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 )
 
@@ -141,12 +143,15 @@ func (p *Pool) release(d *db) {
 func (p *Pool) pin(d *db) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	assert.That(d.refs > 0, "only a database that is in use is pinned")
 	d.refs++
 }
 
 func (p *Pool) unpin(d *db) {
 	p.mu.Lock()
 	d.refs--
+	assert.That(d.refs >= 0, "a database is released once for each reference")
+	assert.That(d.refs > 0 || p.mu.closed || d.loggedRows() == 0, "a database stays pinned while it has rows that are only logged")
 	var victims []*db
 	switch {
 	case d.refs > 0:
@@ -155,7 +160,9 @@ func (p *Pool) unpin(d *db) {
 	default:
 		d.age = 0
 		d.idle = p.mu.idle.PushBack(d)
-		victims = p.takeIdleLocked(func(*db) bool { return p.mu.idle.Len() > p.cfg.MaxIdle || p.mu.closed })
+		victims = p.takeIdleLocked(func(*db) bool {
+			return p.mu.idle.Len() > p.cfg.MaxIdle || p.mu.closed || perturb.DatabaseEvicted.Taken()
+		})
 		p.startJanitorLocked()
 	}
 	p.mu.Unlock()
@@ -171,6 +178,7 @@ func (p *Pool) takeIdleLocked(take func(*db) bool) []*db {
 		if !take(d) {
 			break
 		}
+		assert.That(d.refs == 0 && p.mu.open[d.file] == d, "only an unused database is evicted")
 		p.mu.idle.Remove(e)
 		delete(p.mu.open, d.file)
 		victims = append(victims, d)

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path"
 
+	"apus/impl/assert"
 	"apus/impl/db/broker"
 	"apus/impl/rare"
 	"apus/impl/swift"
@@ -245,6 +246,9 @@ func (d *db) finishMerge(ctx context.Context, r *broker.File, at mergeProgress, 
 			}
 			return err
 		}); err != nil {
+			return err
+		}
+		if err := assert.Check(newID != at.id && newID != from.RemoteID, "a merged database has an ID of its own", newID); err != nil {
 			return err
 		}
 		if err := r.Sync(); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/rare"
 	"apus/impl/swift"
 )
@@ -46,7 +47,7 @@ func (b *Database) viewStale(ctx context.Context, maxLag time.Duration, fn func(
 		return err
 	}
 	defer b.pool.release(d)
-	if err != nil { // its rows in the write-ahead log cannot be replayed
+	if err != nil || perturb.StaleViewInMemory.Taken() { // after an error, its rows in the write-ahead log cannot be replayed
 		return wrap("ViewStale", b.file, d.readCommitted(ctx, fn))
 	}
 	return wrap("ViewStale", b.file, d.viewStale(ctx, maxLag, fn))

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/host/statcache"
 	"apus/impl/lib/caspaxos"
@@ -106,6 +107,9 @@ func (d Device) Vote(partition string, req *caspaxos.Request) (resp caspaxos.Res
 	}
 	resp = m.Handle(req, "", caspaxos.State{}, swift.Timestamp{})
 	if changes, _ := m.Changes(0); len(changes) > 0 {
+		if err := assert.Check(req.Op != caspaxos.OpQuery, "a query, which takes no lock, changes no membership"); err != nil {
+			return resp, err
+		}
 		err = d.replace(partition, m.Marshal())
 	} else if req.Op != caspaxos.OpQuery && resp.Done { // an earlier attempt may have failed after its rename
 		err = d.FS.SyncDir(d.dir())
@@ -115,6 +119,10 @@ func (d Device) Vote(partition string, req *caspaxos.Request) (resp caspaxos.Res
 
 // replace makes a file durable before it appears under its name, and the name before it returns.
 func (d Device) replace(partition string, text []byte) error {
+	_, err := d.Parser.Parse(text, "")
+	if err := assert.Check(err == nil, "a stored membership can be read back", err); err != nil {
+		return err
+	}
 	tmp := path.Join(d.dir(), ".new")
 	f, err := d.FS.OpenFile(tmp, host.ReadWrite|host.Create, 0o644)
 	if err != nil {
