@@ -88,11 +88,12 @@ sim: $(SIM)
 coverage: $(SIM)
 	$(SIM) coverage --out $(OUT)/coverage $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SCENARIO),--scenario $(SCENARIO))
 
-## nightly: run NIGHT (500) seeds of targeted and as many of general, which together must hit all coverage marks, then a coverage-guided search for EXPLORE (10m)
+## nightly: run NIGHT (500) seeds each of targeted, general and cases, which together must hit all coverage marks, then a coverage-guided search for EXPLORE (10m)
 nightly: $(SIM)
 	$(SIM) run --seeds $(NIGHT) --scenario targeted --out $(OUT)/sim
 	$(SIM) run --seeds $(NIGHT) --scenario general --out $(OUT)/general
-	$(SIM) marks $(OUT)/sim $(OUT)/general
+	$(SIM) run --seeds $(NIGHT) --scenario cases --out $(OUT)/cases
+	$(SIM) marks $(OUT)/sim $(OUT)/general $(OUT)/cases
 	$(SIM) explore --stop-after $(EXPLORE) --corpus $(OUT)/corpus
 
 ## replay: replay one seed, for example make replay SEED=17

@@ -69,7 +69,7 @@ func (m *merger) run(cmd *cobra.Command, dirs []string) error {
 		return err
 	}
 	m.campaign = runs[0]
-	if m.reachAll && m.campaign.Scenario != scenario.Mix && m.campaign.Scenario != scenario.Targeted {
+	if m.reachAll && !slices.Contains([]string{scenario.Default, scenario.Mix, scenario.Targeted}, m.campaign.Scenario) {
 		return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Mix, m.campaign.Scenario)
 	}
 	if err := m.read(cmd.Context(), runs); err != nil {

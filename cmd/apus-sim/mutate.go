@@ -17,16 +17,12 @@ import (
 	"apus/sim/mutate"
 	"apus/sim/mutate/judge"
 	"apus/sim/scenario"
-	"apus/sim/scenario/general"
 )
 
 // mutateSeeds returns seeds of the default scenario that include every kind of run.
 func mutateSeeds() (seeds []uint) {
-	const lastGeneral, lastBackend = 60, 160
-	for seed := uint(1); seed <= scenario.Round*scenario.Stride; seed++ {
-		if seed <= lastGeneral || seed <= lastBackend && general.IsBackendSeed(uint64(seed)) || seed%scenario.Stride == 0 {
-			seeds = append(seeds, seed)
-		}
+	for _, seed := range scenario.DefaultSeeds() {
+		seeds = append(seeds, uint(seed))
 	}
 	return seeds
 }
@@ -139,6 +135,9 @@ func (m *mutation) run(cmd *cobra.Command) error {
 
 // kind returns a function that maps a seed to the scenario that it runs.
 func (m *mutation) kind() func(uint64) string {
+	if m.scenario == scenario.Default {
+		return scenario.DefaultKind
+	}
 	if m.scenario == scenario.Mix {
 		return scenario.Kind
 	}

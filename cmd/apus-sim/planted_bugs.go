@@ -303,9 +303,9 @@ func (h *bugSearch) run(ctx context.Context) (err error) {
 	return saveArtifacts(filepath.Join(h.l.dir, h.m.Name), "", h.caught)
 }
 
-// shows reports whether a run violates the bug's property. Without one, any failure counts.
+// shows reports whether a run violates the bug's property, or an assertion before that. Without a property, any failure counts.
 func (h *bugSearch) shows(r *engine.Result) bool {
-	return h.m.Property == "" && r.Failed() || violationIndex(r, h.m.Property) >= 0
+	return h.m.Property == "" && r.Failed() || violationIndex(r, h.m.Property) >= 0 || violationIndex(r, engine.AssertionFailed) >= 0
 }
 
 // baseline returns the result of a job without a planted bug. Many bugs are found by the same

@@ -57,7 +57,7 @@ shard the same flags and its own --out, then combine them with apus-sim merge.`,
 			case r.sharded() && r.reachAll:
 				return fmt.Errorf("--reach-all cannot be combined with --shard %s; use apus-sim merge --reach-all on shards of --scenario mix", r.shard)
 			}
-			if r.reachAll && s.scenario == scenario.Mix {
+			if r.reachAll && (s.scenario == scenario.Default || s.scenario == scenario.Mix) {
 				s.scenario = scenario.Targeted // it hits the rarest marks in fewer seeds
 			} else if r.reachAll && s.scenario != scenario.Targeted {
 				return fmt.Errorf("--reach-all requires scenario %s; %s alone cannot hit all coverage marks", scenario.Targeted, s.scenario)

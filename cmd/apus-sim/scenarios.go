@@ -7,7 +7,7 @@ import (
 )
 
 // defaultScenario is the default of --scenario.
-const defaultScenario = scenario.Mix
+const defaultScenario = scenario.Default
 
 // scenarios returns all scenarios that can be run.
 func scenarios() registry {

@@ -136,6 +136,13 @@ func saveAll(fs host.FS, rings map[string]*ring.Ring) error {
 	return nil
 }
 
+// InstallRing makes r the newest ring of its name, and gives it to all machines but the named ones.
+func (c *Cluster) InstallRing(name string, r *ring.Ring, except ...string) error {
+	rings := map[string]*ring.Ring{name: r}
+	c.replaceRings(rings)
+	return distribute(slices.DeleteFunc(slices.Concat(c.nodes, c.proxies), func(m *machine) bool { return slices.Contains(except, m.name) }), rings)
+}
+
 // DivergeRings gives a node its own rings, which assign everything to the other nodes. The
 // other nodes keep their rings.
 func (c *Cluster) DivergeRings(node int) error {
@@ -153,4 +160,6 @@ func (c *Cluster) DivergeRings(node int) error {
 }
 
 // RestoreRings gives every machine the cluster's rings again, undoing DivergeRings.
-func (c *Cluster) RestoreRings() error { return distributeBackdated(c.daemons(), c.rings) }
+func (c *Cluster) RestoreRings() error {
+	return distributeBackdated(slices.Concat(c.nodes, c.proxies), c.rings)
+}

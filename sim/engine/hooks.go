@@ -40,12 +40,15 @@ func (w *World) Perturb(name string) (end func()) {
 	})
 }
 
+// AssertionFailed names the violation of an assertion of package assert.
+const AssertionFailed = "assertion/failed"
+
 // noteAssertion records the first failed assertion of a run. Later ones are likely to be its consequences.
 func (w *World) noteAssertion(f *assert.Failure) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.assertion == nil {
-		w.mu.assertion = &Violation{Check: "assertion/failed", At: w.Now(), Message: f.Claim + f.Values, Detail: string(f.Stack)}
+		w.mu.assertion = &Violation{Check: AssertionFailed, At: w.Now(), Message: f.Claim + f.Values, Detail: string(f.Stack)}
 	}
 }
 

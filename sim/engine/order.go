@@ -58,6 +58,13 @@ func (o *Order) Type() string { return "order" }
 // Preempt switches the run to the order [Random], unless its job names another than the default.
 func (w *World) Preempt() {
 	if w.order == Shuffled {
-		runtimeSeed(mix(w.Seed+1), Random.number())
+		w.order = Random
+		runtimeSeed(mix(w.Seed+1), w.order.number())
 	}
+}
+
+// Reseed restarts the randomness of the runtime from a name. What follows then depends less on how many numbers
+// earlier parts of the run have drawn, and is more likely to recur without them.
+func (w *World) Reseed(name string) {
+	runtimeSeed(w.Stream("runtime "+name).Uint64(), w.order.number())
 }

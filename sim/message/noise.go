@@ -11,19 +11,19 @@ import (
 	"apus/impl/web"
 )
 
-// Noise is a fault of random requests to storage servers, by default of those that belong to no trap.
+// Noise is a fault of random requests to storage servers, by default of those of daemons.
 type Noise struct {
 	Server daemon.Kind // or "" for all
 	Path   string      // if set, only requests whose path contains it
 	Query  string      // likewise for the query
 	Method string      // if set, only requests with it
 	Spared string      // a machine whose servers it does not hit
-	// Clients hits the requests that belong to a trap instead.
+	// Clients hits the requests of clients instead.
 	Clients bool
 	OneIn   int
 	// Lasting hits the same accounts, containers and objects every time and on all replicas.
 	Lasting bool
-	Effect  Effect // Fail, FailAfter, Unmounted, NotFound, Empty, Truncate or Hold
+	Effect  Effect
 	Seed    uint64
 
 	rng  *rand.Rand
@@ -59,35 +59,35 @@ func (n *Noise) selects(path string) bool {
 }
 
 // SetNoise starts a noise. The function that it returns ends it, and counts the requests that it has hit.
-func (in *Injector) SetNoise(n Noise) (end func() int) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	n.rng, in.noises = rand.New(rand.NewPCG(n.Seed, 0)), append(in.noises, &n)
+func (s *Scheduler) SetNoise(n Noise) (end func() int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n.rng, s.noises = rand.New(rand.NewPCG(n.Seed, 0)), append(s.noises, &n)
 	return func() int {
-		in.mu.Lock()
-		defer in.mu.Unlock()
-		in.noises = slices.DeleteFunc(in.noises, func(other *Noise) bool { return other == &n })
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.noises = slices.DeleteFunc(s.noises, func(other *Noise) bool { return other == &n })
 		return n.hits
 	}
 }
 
 // Noisy reports whether a noise has been started and not ended.
-func (in *Injector) Noisy() bool {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	return len(in.noises) > 0
+func (s *Scheduler) Noisy() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.noises) > 0
 }
 
-// disturbs returns the effect of the noise on a request to a server, or "".
-func (in *Injector) disturbs(ofDaemon bool, machine string, server daemon.Kind, req *web.Request) Effect {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	for _, n := range in.noises {
+// disturbs returns the effect of the noise on a request to a server.
+func (s *Scheduler) disturbs(ofDaemon bool, machine string, server daemon.Kind, req *web.Request) Effect {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.noises {
 		suits := ofDaemon != n.Clients && (n.Server == "" || n.Server == server) && strings.Contains(req.Path, n.Path) && strings.Contains(req.RawQuery, n.Query)
 		if suits && (n.Spared == "" || machine != n.Spared) && (n.Method == "" || n.Method == req.Method) && n.selects(req.Path) {
 			n.hits++
 			return n.Effect
 		}
 	}
-	return ""
+	return Deliver
 }

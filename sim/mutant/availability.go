@@ -4,7 +4,7 @@ package mutant
 // that it should survive.
 func availabilityBugs() []Mutant {
 	one := func(name, bug string, edits ...Edit) Mutant {
-		return Mutant{Name: name, Bug: bug, Scenario: "general", Property: "model/unavailable", Edits: edits}
+		return Mutant{Name: name, Bug: bug, Scenario: "cases", Property: "available/error", Edits: edits}
 	}
 	// With these two edits, a node stays error-limited for the whole error_suppression_interval.
 	noTrial := Edit{"impl/proxy/fanout/limiter.go", "avoids = avoids || c.tried.Elapsed() < trialInterval && (isRead(method) || !c.refuses)", "avoids = true"}

@@ -26,6 +26,8 @@ type Config struct {
 	// Strong reports that the bucket's policy is strongly consistent. Replicas that differ then show only
 	// in the writes that have no definite outcome.
 	Strong bool
+	// ExactVersions holds a strong policy to its promise in the races between versions of a key that docs/known-issues.md lists.
+	ExactVersions bool
 	// Skew is the largest difference between the clocks of a proxy and a client.
 	Skew time.Duration
 }
@@ -323,6 +325,9 @@ func (c *Checker) hasOnlyQueuedRows(b *Bucket) bool {
 // enablesDuringWrites reports whether a write that has begun without versioning may be overwritten by one that
 // has begun with it. Amazon asks clients to wait after enabling versioning for the first time.
 func (c *Checker) enablesDuringWrites(round []*Record) bool {
+	if c.ExactVersions {
+		return false
+	}
 	if !slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning != Enabled }) &&
 		!slices.ContainsFunc(round, func(r *Record) bool { return r.Setting == VersioningSetting && r.To.Versioning == Suspended }) {
 		return false
@@ -408,7 +413,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 		return false // two requests cannot archive the null version at once
 	}
 	updates := func(o *Record) bool {
-		return rival(o) && (o.Kind == Post || o.Kind == PutTags || o.Kind == Delete && o.VersionID == Null)
+		return rival(o) && (o.Kind == Post || o.Kind == PutTags || o.Kind == Delete && (o.VersionID == Null || o.VersionID == ""))
 	}
 	if r.Kind == Put && slices.ContainsFunc(round, updates) && slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning == Suspended }) {
 		return false // the deletion of a version could remove an upload that is older than its metadata

@@ -526,5 +526,5 @@ func (x *execution) applyPost(v *Version, seen Version) {
 func (x *execution) losesUpdate() bool {
 	inPlace := []Kind{x.Kind, Post, PutTags, PutHold, PutRetention, CreateUpload, UploadPart, Abort}
 	replaces := func(o *Record) bool { return o.Key == x.Key && !o.Kind.Reads() && !slices.Contains(inPlace, o.Kind) }
-	return x.state().Versioning != "" && (x.overlaps(replaces) || x.inDoubt(scope{key: x.Key})) && x.maybe()
+	return x.state().Versioning != "" && (x.overlaps(replaces) && !x.ExactVersions || x.inDoubt(scope{key: x.Key})) && x.maybe()
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"apus/sim/engine"
+	"apus/sim/scenario/general"
 	"apus/sim/scenario/harness"
 )
 
@@ -45,11 +46,54 @@ func mixScenario(seed uint64, options map[string]string) string {
 	return General
 }
 
+// period is the number of consecutive seeds of [Default] that have one long run of each kind.
+const period = 25
+
+// defaultScenario returns the scenario that a seed of [Default] runs. Small cases get three quarters of the time. If an
+// option rules them out, the seeds are those of [Mix].
+func defaultScenario(seed uint64, options map[string]string) string {
+	given := func(name string) bool { _, ok := options[name]; return ok }
+	switch {
+	case given(general.CaseOption) || given(general.CasesOption):
+		return Cases
+	case given("match") || slices.ContainsFunc(randomOptions(), given):
+		return mixScenario(seed, options)
+	case seed%period == 0:
+		return targetedScenario(seed/period, options)
+	case seed%(2*period) == 13:
+		return Long
+	case seed%period%8 == 4:
+		return "backend"
+	}
+	return Cases
+}
+
+// DefaultKind is like [Kind] for [Default].
+func DefaultKind(seed uint64) string {
+	if seed%period == 0 {
+		return Kind(seed / period * Stride)
+	}
+	return fmt.Sprint(defaultScenario(seed, nil), " ", seed%4) // so that mutation testing tries several of its seeds
+}
+
+// DefaultSeeds returns seeds of [Default] that include every kind of run.
+func DefaultSeeds() (seeds []uint64) {
+	enough := map[string]int{Cases: 40, Long: 8, "backend": 100}
+	for seed := uint64(1); seed <= Round*period; seed++ {
+		if name := defaultScenario(seed, nil); seed%period == 0 {
+			seeds = append(seeds, seed)
+		} else if enough[name]--; enough[name] >= 0 {
+			seeds = append(seeds, seed)
+		}
+	}
+	return seeds
+}
+
 // rotation returns a scenario each of whose seeds runs another one.
 func rotation(choose func(seed uint64, options map[string]string) string, doc string) *Entry {
 	chosen := func(w *engine.World) *Entry { return Registry()[choose(w.Seed, w.Options)] }
 	return &Entry{
-		Doc: doc, Options: append([]string{engine.PartsOption, "match"}, randomOptions()...),
+		Doc: doc, Options: append([]string{engine.PartsOption, "match", general.CaseOption, general.CasesOption}, randomOptions()...),
 		Run: func(ctx context.Context, w *engine.World) (*engine.Report, error) { return chosen(w).Run(ctx, w) },
 		Settle: func(w *engine.World) (map[string]string, error) {
 			if settle := chosen(w).Settle; settle != nil {

@@ -43,3 +43,20 @@ func TestAliasesRunTheirScenarios(t *testing.T) {
 		require.NotContains(t, targeted, alias)
 	}
 }
+
+func TestDefaultRunsMostlyCasesAndEveryScenario(t *testing.T) {
+	runs := map[string]int{}
+	for seed := range uint64(Round * period) {
+		runs[defaultScenario(seed, nil)]++
+		require.Equal(t, Cases, defaultScenario(seed, map[string]string{"case": "3"}))
+		require.NotEqual(t, Cases, defaultScenario(seed, map[string]string{harness.ProfileOption: "disks"}))
+	}
+	require.Greater(t, runs[Cases], Round*period*3/4)
+	for _, name := range append(targeted[:], Long) {
+		require.Positive(t, runs[name], name)
+	}
+	for _, seed := range DefaultSeeds() {
+		delete(runs, defaultScenario(seed, nil))
+	}
+	require.Empty(t, runs)
+}

@@ -18,10 +18,16 @@ import (
 
 // Names of scenarios.
 const (
-	// Mix runs when none is named.
+	// Default runs when none is named.
+	Default = "default"
+	// Mix runs General and Targeted.
 	Mix = "mix"
 	// General checks both APIs against the reference model.
 	General = "general"
+	// Cases is General with small cases.
+	Cases = "cases"
+	// Long is General without the mode backend.
+	Long = "long"
 	// Targeted runs the other scenarios in turn.
 	Targeted = "targeted"
 )
@@ -46,9 +52,12 @@ func Registry() map[string]*Entry {
 	inputs := randomOptions()
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{
-		Mix:                  rotation(mixScenario, "The default, used by make sim: four of five seeds run general, and the fifth runs targeted. Takes seconds, for some seeds minutes."),
+		Default:              rotation(defaultScenario, "Used by make sim: mostly cases, and some seeds of backend, long and targeted. Takes seconds, for some seeds minutes."),
+		Long:                 preset("Several buckets meet faults for days, while the operator shards containers, changes rings or replaces disks.", "length=full"),
+		Mix:                  rotation(mixScenario, "Four of five seeds run general, and the fifth runs targeted. Takes seconds, for some seeds minutes."),
 		Targeted:             rotation(targetedScenario, "Each seed runs one of the scenarios other than general, most often random. Takes seconds, for some seeds minutes."),
 		General:              generalEntry(),
+		Cases:                preset("Small cases: a few requests to one bucket race or meet faults, the cluster is repaired, and everything is read back.", "length=small"),
 		"random":             {Doc: "Clients run a random workload during random disk, network, power and clock faults; the history and the disks are checked. Takes seconds.", Run: harness.Random, Settle: harness.RandomSpec().Settle, Ground: harness.RandomSpec().Ground, Options: inputs},
 		"linearizability":    {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
 		"heal":               {Doc: "A cluster repairs itself after losing disks, nodes and data in one zone after another. Takes minutes.", Run: harness.Heal, Settle: harness.HealSpec().Settle, Ground: harness.HealSpec().Ground, Options: inputs},
@@ -154,7 +163,7 @@ func generalEntry() *Entry {
 		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Two thirds of the seeds send single copies to the storage servers instead. Takes seconds.",
 		Run: general.Run, Options: []string{
 			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.PolicyOption, general.CodeOption,
-			general.OutagesOption, general.HealthOption, general.FuzzOption, general.S3ACLOption, general.ReadOnlyOption, general.MistakesOption, general.LengthOption, general.VaryOption, harness.EncryptionOption,
+			general.OutagesOption, general.HealthOption, general.FuzzOption, general.S3ACLOption, general.ReadOnlyOption, general.MistakesOption, general.LengthOption, general.CasesOption, general.CaseOption, general.VersionsOption, general.VaryOption, harness.EncryptionOption,
 			backend.SubjectOption, backend.RingsOption, backend.FaultsOption,
 		},
 	}

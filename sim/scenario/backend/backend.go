@@ -41,7 +41,7 @@ type run struct {
 	world       *engine.World
 	cluster     *cluster.Cluster
 	http        *http.Client
-	injector    message.Injector
+	scheduler   message.Scheduler
 	subject     *subject
 	rings       string   // a value of RingsOption
 	extraFaults []string // see FaultsOption
@@ -80,7 +80,7 @@ func Run(ctx context.Context, w *engine.World, variation string) (*engine.Report
 	if r.operations = map[passKind]int{}; w.Stratified("preemption", 3) == 0 {
 		w.Preempt()
 	}
-	r.injector.Serving = func(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
+	r.scheduler.Serving = func(node string, kind daemon.Kind, req *web.Request) func(*web.Response) {
 		r.observeDeletion(node, req)
 		return func(resp *web.Response) {
 			r.checkReceivedDatabase(node, kind, req, resp)
@@ -89,7 +89,7 @@ func Run(ctx context.Context, w *engine.World, variation string) (*engine.Report
 			r.observeRead(node, kind, req, resp)
 		}
 	}
-	r.injector.Set(clientTag, nil)
+	r.scheduler.Add(clientTag)
 	defer w.Perturb("the run")()
 	bodies, untrack := web.TrackBodies()
 	defer untrack()

@@ -50,7 +50,7 @@ func (r *run) clusterConfig() cluster.Config {
 	code.Type, code.Segment = "isa_l_rs_vand", segmentSize
 	fragments := (code.Data + code.Parity) * code.Duplication
 	cfg := cluster.Config{
-		Nodes: fragments + 1 + rng.IntN(2), Clients: 1, PartPower: partPower, UpdaterInterval: harness.Century, Group: r.injector.Install,
+		Nodes: fragments + 1 + rng.IntN(2), Clients: 1, PartPower: partPower, UpdaterInterval: harness.Century, Group: r.scheduler.Install,
 		Files:  map[string]string{"container-sync-realms.conf": realms},
 		Net:    simnet.Config{Buffer: 16 << 10},
 		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, NoPreallocate: rng.IntN(4) == 0, Latency: harness.SSDLatency},

@@ -144,7 +144,7 @@ func (rd *round) failRequests() (end func()) {
 
 func (rd *round) setNoise(noise message.Noise) (end func()) {
 	rd.note(nil, "%v", noise)
-	stop := rd.injector.SetNoise(noise)
+	stop := rd.scheduler.SetNoise(noise)
 	return func() {
 		if stop() > 0 {
 			rd.countFault("daemon-request-fail")

@@ -185,7 +185,7 @@ func (rd *round) checkDarkData() {
 	noise := message.Noise{Server: daemon.ContainerServer, OneIn: pick(rd.rng, 1, 1, 2), Effect: pick(rd.rng, message.Fail, message.Truncate, message.Unmounted), Seed: rd.rng.Uint64()}
 	if rd.oneIn(2) && rd.part("requests of the dark data watcher fail") {
 		rd.note(nil, "%v", noise)
-		defer rd.injector.SetNoise(noise)()
+		defer rd.scheduler.SetNoise(noise)()
 	}
 	rd.fail(rd.pass(rd.ctx, node, daemon.ObjectAuditor, map[string]string{"watchers": "swift#dark_data", "action": "delete", "grace_age": "1"}, func(*host.Host, func()) {}))
 	for _, it := range held {

@@ -6,10 +6,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
-	"apus/impl/daemon"
 	"apus/sim/message"
 	"apus/sim/scenario/harness"
 )
@@ -18,7 +16,7 @@ import (
 const newAccounts = 12
 
 // createAccounts lets the first requests of some accounts overlap, so that the proxies create the accounts meanwhile.
-// Sub-requests are held up, but none fails, so every request must succeed.
+// No sub-request fails, so every request must succeed.
 func (r *run) createAccounts(ctx context.Context) error {
 	admins, err := r.dialAdmins(ctx)
 	if err != nil {
@@ -29,12 +27,17 @@ func (r *run) createAccounts(ctx context.Context) error {
 		if !r.world.Part("the first requests of the account " + account) {
 			continue
 		}
-		var running sync.WaitGroup
+		race := r.scheduler.NewRace(r.world.Stream("race in "+account), false)
 		for i := range 3 {
 			rng := r.world.Stream(fmt.Sprint("client ", i, " of ", account))
-			running.Go(func() { r.useNewAccount(ctx, rng, admins, account, i) })
+			race.Go(4, func(c *message.Client) {
+				tag := fmt.Sprint(account, "_", i)
+				c.Begin(r.scheduler.Add(tag))
+				defer r.scheduler.Remove(tag)
+				r.useNewAccount(ctx, rng, admins, account, i)
+			})
 		}
-		running.Wait()
+		race.Wait()
 	}
 	time.Sleep(2 * message.MaxHold)
 	return nil
@@ -54,22 +57,13 @@ func (r *run) useNewAccount(ctx context.Context, rng *rand.Rand, admins [proxies
 		script = pick(rng, script, []request{{http.MethodPost, "", noContent}}, []request{{http.MethodPut, "", createdOrFound}}, []request{{http.MethodHead, "", noContent}})
 	}
 	tag := fmt.Sprint(account, "_", n)
-	fault := message.Fault{Effect: message.Hold, Server: daemon.AccountServer, Replicas: pick(rng, 1, 2, message.All), Writes: rng.IntN(2) == 0}
-	if !fault.Writes {
-		fault.Index = rng.IntN(3)
-	} else if rng.IntN(3) > 0 {
-		fault.Server, fault.Replicas, fault.AtDisk = pick(rng, "", "", daemon.ContainerServer), message.All, drawDiskOperation(rng)
-	}
-	defer time.AfterFunc(time.Duration(rng.IntN(150))*time.Millisecond, r.injector.Set(tag, &fault).Release).Stop()
-	defer r.injector.Clear(tag)
-	time.Sleep(time.Duration(n*rng.IntN(20_000)) * time.Microsecond)
 	for _, req := range script {
 		admin, item := pick(rng, admins[:]...), metadataItem{account, req.path, fmt.Sprint("X-Container-Meta-Client", n)}
 		if admin.Account = "/v1/" + account; req.path == "" {
 			item.header = fmt.Sprint("X-Account-Meta-Client", n)
 		}
 		if status, _, err := admin.Do(ctx, req.method, req.path, "", harness.Header{"X-Trans-Id-Extra": tag, item.header: "set"}); err != nil || !slices.Contains(req.statuses, status) {
-			r.violate("model/refused", account, "%s %s%s gets status %d (%v) while the account is created and %v", req.method, account, req.path, status, err, fault)
+			r.violate("model/refused", account, "%s %s%s gets status %d (%v) while the account is created", req.method, account, req.path, status, err)
 			return
 		}
 		if req.method == http.MethodPut || req.method == http.MethodPost {

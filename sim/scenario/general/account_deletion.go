@@ -55,7 +55,7 @@ func (t *accountDeletion) begin(ctx context.Context, _ *phase) error {
 func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
 	if turn >= 2 && t.part(p, "turn %d: the account is deleted and reaped", turn) {
 		_, _, _ = t.late.Do(ctx, http.MethodPut, "/plain/early", "content", nil) // so that this proxy caches the account
-		begun, noisy := t.world.Now(), t.injector.Noisy()
+		begun, noisy := t.world.Now(), t.scheduler.Noisy()
 		status, _, _ := t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
 		if status >= 500 && !noisy && t.outages.only(lowSpace, begun) {
 			t.violate("model/unavailable", harness.DeletedAccount, "the deletion of an account gets %d, although the disks are only short of space", status)
@@ -76,7 +76,7 @@ func (t *accountDeletion) oneNodeKilled(since time.Duration) bool {
 // reap runs the reapers. While one node is down, the others must take over its share.
 func (t *accountDeletion) reap(ctx context.Context, turn int) {
 	t.runFailingSweeps(ctx, daemon.AccountReaper)
-	begun, noisy := t.world.Now(), t.injector.Noisy()
+	begun, noisy := t.world.Now(), t.scheduler.Noisy()
 	if faulty := t.faultySweep(ctx, sweep{kind: daemon.AccountReaper}, turn); faulty || noisy || !t.deleted || !t.oneNodeKilled(begun) {
 		return
 	}

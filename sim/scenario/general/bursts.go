@@ -2,8 +2,6 @@ package general
 
 import (
 	"fmt"
-	"slices"
-	"time"
 
 	"apus/impl/daemon"
 	"apus/sim/message"
@@ -16,15 +14,10 @@ import (
 func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 	g.focus = pick(g.rng, g.keys...)
 	writes := 2 + g.rng.IntN(3)
-	if len(g.singleUse) < g.maxSingleUse && g.state.Exists && len(g.queue) == 0 && !g.oneIn(4) {
+	if len(g.singleUse) < g.maxSingleUse && g.isFree() && !g.oneIn(4) {
 		g.focus, writes = singleUseKey(len(g.singleUse)), writes+1
 		g.singleUse = append(g.singleUse, g.focus)
 		defer func() { g.focus = g.keys[0] }()
-		if slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(5) {
-			rounds, writes = g.onMinority(g.focus), writes-2
-		} else if g.has(expiry) && g.isDirect() && g.oneIn(4) {
-			rounds, writes = g.outliveExpiry(g.focus, faults), pick(g.rng, 0, 0, 1)
-		}
 	}
 	key := g.focus
 	changes := func(op reference.Op) []string {
@@ -35,12 +28,12 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 		return repeat(class, map[reference.Kind]int{reference.Post: 3, reference.Put: 2}[op.Kind])
 	}
 	for range writes {
-		if !g.state.Exists || len(g.queue) > 0 {
+		if !g.isFree() {
 			break
 		}
 		s := g.number(g.byClass(func() reference.Op { g.focus = key; return g.operation(false) }, changes))
 		if g.predict(s.Op); !s.Kind.Reads() && !g.oneIn(3) {
-			s.fault = g.loss(s.Op, faults)
+			s.faults = g.loss(s.Op, faults)
 		}
 		newest := reference.Op{Kind: reference.Get, Swift: true, Key: s.Key, Newest: true}
 		if rounds = append(rounds, round{s}); s.Kind == reference.Post { // replicas can now have the same metadata and different data
@@ -61,72 +54,34 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 	return rounds
 }
 
-// onMinority draws the upload of a new object that two primaries miss, and requests that their 404s must not decide.
-func (g *generator) onMinority(key string) (rounds []round) {
-	add := func(op reference.Op, f *message.Fault) {
-		s := g.number(op)
-		s.fault = f
-		g.predict(s.Op)
-		rounds = append(rounds, round{s})
-	}
-	add(g.validPut(key), &message.Fault{Effect: message.Miss, Replicas: 2, Writes: true, Server: daemon.ObjectServer})
-	add(reference.Op{Kind: reference.Get, Swift: true, Key: key}, &message.Fault{Effect: message.SpareFound, Replicas: message.All, Server: daemon.ObjectServer})
-	if g.has(conditions) && g.has(swiftAPI) {
-		add(reference.Op{Kind: reference.Put, Swift: true, Key: key, Size: 20, IfNoneMatch: "*"}, nil)
-	}
-	if (g.has(swiftAPI) || g.has(expiry)) && g.isDirect() {
-		add(reference.Op{Kind: reference.Post, Swift: true, Key: key}, nil)
-	}
-	return rounds
-}
-
-// outliveExpiry draws the upload of an expiring object, a POST that removes or postpones its expiry time, and another
-// POST after the original time. A replica that misses the first POST considers the object expired.
-func (g *generator) outliveExpiry(key string, faults []message.Fault) (rounds []round) {
-	const life = 20 * time.Second
-	put := g.number(reference.Op{Kind: reference.Put, Swift: true, Key: key, Size: 20, ExpiresAfter: life})
-	early := g.number(reference.Op{Kind: reference.Post, Swift: true, Key: key, ExpiresAfter: pick(g.rng, 0, 10*time.Minute)})
-	late := g.number(reference.Op{Kind: reference.Post, Swift: true, Key: key})
-	early.fault, late.wait = g.loss(early.Op, faults), life
-	for _, s := range []step{put, early, late} {
-		g.predict(s.Op)
-		rounds = append(rounds, round{s})
-	}
-	return rounds
-}
-
 // singleUseKey returns the n-th key for single use. Every third needs escaping.
 func singleUseKey(n int) string { return fmt.Sprint("s/", n, []string{"", " ü+%2F", ""}[n%3]) }
 
-// loss returns a fault by which some replicas miss a write, as far as the faults of the phase permit, or nil.
-func (g *generator) loss(op reference.Op, faults []message.Fault) *message.Fault {
-	if !slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) {
+// loss returns faults by which some replicas miss a write, as far as the faults of the phase permit.
+func (g *generator) loss(op reference.Op, faults []message.Fault) []message.Fault {
+	if !loses(faults, 1) {
 		return nil
 	}
-	miss := message.Fault{Effect: message.Miss, Replicas: 1, Writes: true}
-	losses := []message.Fault{miss, miss}
+	n := 1
+	if loses(faults, 2) {
+		n = pick(g.rng, 1, 1, 2, message.AllButOne)
+	}
+	losses := [][]message.Fault{{message.Miss(n, "")}, {message.Miss(n, daemon.ContainerServer)}}
 	if op.Key != "" {
-		losses = append(losses, message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ContainerServer})
+		losses = append(losses, []message.Fault{message.Miss(n, daemon.ObjectServer)})
 	}
 	if op.Size > 0 {
-		losses = append(losses, message.Fault{Effect: message.FailLate, Replicas: 1, Server: daemon.ObjectServer})
+		losses = append(losses, []message.Fault{{Effect: message.FailLate, Replicas: n, Server: daemon.ObjectServer}})
 	}
 	if op.Size > 0 && g.cfg.Coded {
-		losses = append(losses, message.Fault{Effect: message.NoCommit, Replicas: 1})
+		losses = append(losses, []message.Fault{{Effect: message.NoCommit, Replicas: n}})
 	}
-	if slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 2}) && g.oneIn(2) {
-		parent := map[bool]daemon.Kind{false: daemon.ContainerServer, true: daemon.AccountServer}[op.Key == ""]
-		for i := range losses {
-			losses[i].Replicas = 2
-		}
-		if op.Size > 0 && g.cfg.Coded { // the daemons must leave its fragments uncommitted
-			losses = append(losses, message.Fault{Effect: message.NoCommit, Replicas: message.All})
-		}
-		unlisted := miss
-		unlisted.Unlisted = true
-		losses = append(losses[1:], unlisted, unlisted, message.Fault{Effect: message.FailAll, Replicas: message.All, Writes: true, Server: parent})
+	if n > 1 && op.Key != "" {
+		losses = append(losses, unlisted(), unlisted(), []message.Fault{message.Miss(message.All, daemon.ContainerServer)})
+	} else if n > 1 {
+		losses = append(losses, []message.Fault{message.Miss(message.All, daemon.AccountServer)})
 	}
-	return &losses[g.rng.IntN(len(losses))]
+	return pick(g.rng, losses...)
 }
 
 // deservesReads reports whether a write has left an object that is read in several pieces or through another.

@@ -45,28 +45,6 @@ func (r *run) collectGarbage(ctx context.Context) error {
 	return nil
 }
 
-// collectFinalParts collects the parts that the final scripts have left in some buckets. The collector's requests fail
-// only in some runs, because error limiting then makes its proxy skip nodes, which requires a costly repair.
-func (r *run) collectFinalParts(ctx context.Context, buckets []*bucket) error {
-	r.cluster.AdvanceClocks(11 * time.Minute) // an object that expires between two passes would restart the grace period of its parts
-	fails := r.mode != calm && r.world.Stratified("failing collector", 3) == 0
-	if fails {
-		r.collectWithFailures(ctx, "after the final scripts")
-	}
-	r.removeOrphans(ctx, "after the final scripts")
-	if r.collectParts(ctx, nil); fails {
-		if err := r.converge(ctx); err != nil {
-			return err
-		}
-	}
-	for _, b := range buckets {
-		if b.generator.has(multipart) {
-			b.readBackWithParts(ctx)
-		}
-	}
-	return nil
-}
-
 // collectParts runs two passes of the part collector, which checks each upload twice, a grace period apart. k may be nil.
 func (r *run) collectParts(ctx context.Context, k *kill) {
 	for range 2 {
@@ -99,7 +77,7 @@ func (r *run) collectWithFailures(ctx context.Context, when string) {
 	noise := pick(rng, reads, deletions, deletions, unreachable, unreachable)
 	if noise.OneIn, noise.Effect = max(1, noise.OneIn), cmp.Or(noise.Effect, message.Fail); r.world.Part(fmt.Sprintf("%s, the part collector runs while %v", when, noise)) {
 		r.note("the part collector runs while %v", noise)
-		end := r.injector.SetNoise(noise)
+		end := r.scheduler.SetNoise(noise)
 		r.collectParts(ctx, nil)
 		end()
 		r.noteNoise()
@@ -112,7 +90,7 @@ func (b *bucket) replaceMultipartObject(ctx context.Context) {
 	g := b.generator
 	_, sharded := b.run.task.(*sharding)
 	needsRepair := sharded || g.has(expiry) // before the expirer can list the new rows
-	if b.unchecked || len(b.traps) == 0 || !g.has(multipart) || needsRepair {
+	if b.unchecked || !b.used || !g.has(multipart) || needsRepair {
 		return
 	}
 	if g.state, g.queue = b.checker.Prediction(), nil; !g.state.Exists {
@@ -144,7 +122,7 @@ func (b *bucket) replaceMultipartObject(ctx context.Context) {
 }
 
 func (b *bucket) readBackWithParts(ctx context.Context) {
-	if b.readBack(ctx); b.generator.has(multipart) && len(b.traps) > 0 && !b.sharesParts {
+	if b.readBack(ctx); b.generator.has(multipart) && b.used && !b.sharesParts {
 		b.read(ctx, reference.Op{Kind: reference.ListStoredParts})
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // This file does pairwise testing. A random script seldom combines two given features in one request, such as a
-// copy through the Swift API and a source with a legal hold, so these scripts prefer the pairs that are new in the run.
+// copy through the Swift API and a source with a legal hold, so these scripts prefer the pairs that are new.
 
 // pairSet holds pairs of traits that have met in one kind of request.
 type pairSet map[uint64]bool
@@ -32,12 +32,8 @@ func drawManyFeatures(rng *rand.Rand, names string, s3ACL bool) []*feature {
 
 // combinations draws requests without faults, which add the most pairs to a set. Reads follow each write.
 func (g *generator) combinations(covered pairSet) (rounds []round) {
-	const requests = 130
-	send := func(op ref.Op) {
-		s := g.number(op)
-		g.predict(s.Op)
-		rounds = append(rounds, round{s})
-	}
+	const requests = 40
+	send := func(op ref.Op) { rounds = append(rounds, g.plain(op)) }
 	g.bulky, g.exact = false, true
 	for len(rounds) < requests {
 		if !g.state.Exists {
@@ -47,7 +43,7 @@ func (g *generator) combinations(covered pairSet) (rounds []round) {
 		features := g.features
 		if g.episodeFeature = g.drawEpisodeFeature(); g.oneIn(2) { // some operations need several steps of preparation
 			g.focus, features = pick(g.rng, g.keys...), []*feature{g.episodeFeature}
-			rounds = append(rounds, g.prepare(nil, 1)...)
+			rounds = append(rounds, g.prepare(nil)...)
 		}
 		op, before := g.mostNovel(features, covered), g.state
 		if op.Kind == "" {
@@ -70,7 +66,7 @@ func (g *generator) combinations(covered pairSet) (rounds []round) {
 			send(g.observe(op))
 		}
 	}
-	g.episodeFeature, g.exact = nil, false
+	g.episodeFeature = nil
 	return rounds
 }
 

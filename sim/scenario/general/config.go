@@ -31,7 +31,7 @@ const syncRealm = "realm"
 func (r *run) clusterConfig() cluster.Config {
 	w, rng := r.world, r.world.Stream("cluster")
 	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(4) > 0, S3ACL: r.s3ACL}
-	if r.mode == calm && w.Stream("mutable parts").IntN(3) == 0 { // they can be replaced during a completion
+	if r.mode == calm && !r.small && w.Stream("mutable parts").IntN(3) == 0 { // they can be replaced during a completion
 		r.model.ImmutableParts = false
 	}
 	_, r.model.Keystone = r.task.(revocation)
@@ -42,17 +42,26 @@ func (r *run) clusterConfig() cluster.Config {
 	}
 	nodes := replicas + 1
 	_, shards := r.task.(*sharding)
-	if _, conflict := r.task.(*policyConflict); rng.IntN(2) == 0 || r.consistency == mixed || r.consistency == strong && !shards || conflict || r.onlyCoded || r.codeName != "" {
+	_, conflict := r.task.(*policyConflict)
+	needsCode := r.consistency == mixed || conflict || r.onlyCoded || r.codeName != ""
+	likesCode := rng.IntN(2) == 0 || r.consistency == strong && !shards
+	if r.small { // erasure coding doubles the cost of a case
+		likesCode = r.world.Stratified("erasure coding", 4) == 0
+	}
+	if needsCode || likesCode {
 		coded := layout.Policy{Name: "coded", Strong: r.onlyStrong(), EC: r.drawCode(rng)}
 		coded.Replicas = (r.code.Data + r.code.Parity) * r.code.Duplication
 		r.policies, nodes = append(r.policies, coded), coded.Replicas+1
+	}
+	if r.small {
+		nodes = max(nodes, r.cases.nodes())
 	}
 	if w.Stratified("listing limit", 4) == 0 {
 		r.listingLimit = 4
 	}
 	cfg := cluster.Config{
 		Nodes: min(nodes+rng.IntN(3)/2, maxNodes), Proxies: proxies, Clients: 1, Memcacheds: r.memcacheds(), PartPower: 2, UpdaterInterval: harness.Century,
-		Net: simnet.Config{Buffer: netBuffer}, Group: r.injector.Install, Tune: r.tune, Clocks: r.separateTicks,
+		Net: simnet.Config{Buffer: netBuffer}, Group: r.scheduler.Install, Tune: r.tune, Clocks: r.separateTicks,
 		Repair: cluster.Repair{Interval: harness.Century, OnDemand: true, Options: harness.DaemonOptionVariants(w)},
 		Files:  map[string]string{"container-sync-realms.conf": "[" + syncRealm + "]\nkey = key of the realm\ncluster_here = http://10.0.1.1:8080/v1/\n"},
 		Disk:   disk.Config{NoUnnamed: rng.IntN(4) == 0, Written: r.checkPlaintext},
@@ -75,13 +84,16 @@ func (r *run) clusterConfig() cluster.Config {
 	if r.handoffCopies = replicas; slices.Contains(options[daemon.ObjectReplicator], "handoff_delete = 2") {
 		r.handoffCopies = 2
 	}
-	if rng.IntN(2) == 0 {
+	if n := rng.IntN(4); n == 0 || n == 1 && !r.small { // its timers cost a tenth of the time
 		cfg.Disk.Latency = harness.SSDLatency
 	}
 	r.blockChecksums = true
 	if w.Stratified("small attributes", 6) == 0 { // like ext4, but so tight that ordinary metadata is affected
 		cfg.Disk.XattrLimit = 150 + rng.IntN(300)
 		r.blockChecksums = false
+	}
+	if r.small { // a repair visits every partition
+		cfg.PartPower = 1
 	}
 	return r.task.configure(cfg)
 }
@@ -130,8 +142,12 @@ func (r *run) tune(l *layout.Cluster) {
 	if !r.twoRegions && r.world.Stream("ordered reads").IntN(3) > 0 {
 		r.orderReads(l)
 	}
-	if rng.IntN(3) > 0 { // or else the faults of sub-requests soon make the proxies skip nodes
-		l.Proxy[slices.Index(l.Proxy, "error_suppression_limit = 10")] = "error_suppression_limit = 1000"
+	// With a low limit, the faults of sub-requests soon make the proxies skip nodes.
+	setOption(l.Proxy, "error_suppression_limit", pick(rng, 1, 1, 10, 1000, 1000))
+	if r.small { // Swift's defaults, which no request may have to wait for
+		setOption(l.Proxy, "error_suppression_interval", 60)
+		setOption(l.Proxy, "node_timeout", 10)
+		setOption(l.Proxy, "recoverable_node_timeout", 10)
 	}
 	r.varySizes(l)
 	for _, options := range []*[]string{&l.Object, &l.Container, &l.Account} {
@@ -153,6 +169,11 @@ func (r *run) tune(l *layout.Cluster) {
 	l.Users = append(l.Users, limited, excluded)
 }
 
+// setOption changes an option that some lines of configuration have.
+func setOption(lines []string, name string, value int) {
+	lines[slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, name+" =") })] = fmt.Sprint(name, " = ", value)
+}
+
 // varySizes sets some limits so low that a short run reaches them.
 func (r *run) varySizes(l *layout.Cluster) {
 	if r.listingLimit > 0 {
@@ -170,7 +191,20 @@ func (r *run) varySizes(l *layout.Cluster) {
 }
 
 // limitedBuckets returns the buckets of the limited user.
-func limitedBuckets() []string { return []string{"bucket1", "bucket2", "bucket3", "bucket4"} }
+func limitedBuckets() (names []string) {
+	for n := range maxCases {
+		names = append(names, fmt.Sprint("bucket", n+1))
+	}
+	return names
+}
+
+// postQuorumTimeout returns how long the proxies wait for the last nodes.
+func (r *run) postQuorumTimeout() time.Duration {
+	if r.shortPostQuorum {
+		return 20 * time.Millisecond
+	}
+	return 500 * time.Millisecond
+}
 
 // separateTicks keeps two proxies from choosing the same timestamp, which docs/known-issues.md names as a limit
 // of the format. Their clocks advance in steps, and half a step apart.
@@ -197,4 +231,5 @@ func (c steppedClock) Now() time.Time {
 }
 
 // memcacheds returns the number of memcached servers. Without one, the proxies cache nothing.
-func (r *run) memcacheds() int { return r.world.Stream("memcached").IntN(2) }
+// Every request then takes three times as many sub-requests, so few runs go without.
+func (r *run) memcacheds() int { return min(1, r.world.Stream("memcached").IntN(6)) }

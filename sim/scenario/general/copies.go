@@ -79,7 +79,7 @@ func (r *run) reclaimable(c copies) bool {
 // neverCreated reports whether a database is that of a bucket whose creation has never succeeded. It may
 // hold only a reservation, which the replicator removes.
 func (r *run) neverCreated(name string) bool {
-	return slices.ContainsFunc(r.buckets, func(b *bucket) bool {
+	return slices.ContainsFunc(slices.Concat(r.finished, r.buckets), func(b *bucket) bool {
 		return !b.created && name == "containers/"+r.cluster.Hasher().Hash(swift.Path{Account: cluster.Account, Container: b.Name}).String()
 	})
 }

@@ -50,10 +50,10 @@ func (b *bucket) readCorrupt(ctx context.Context, meanwhile func(tag string)) {
 			// The copy that continues may be corrupt, until a read has it quarantined. A larger corrupt file breaks off by itself.
 			resumes := len(v.Data.Text) <= sendWindow && (n == 0 && !verified || g.oneIn(6))
 			if resumes {
-				r.injector.Set(d.Tag, &message.Fault{Effect: message.Truncate, Replicas: 1, Server: daemon.ObjectServer})
+				r.scheduler.Add(d.Tag, message.Fault{Effect: message.Truncate, Replicas: 1, Server: daemon.ObjectServer})
 			}
 			rec := b.Do(ctx, op, d)[0]
-			r.injector.Clear(d.Tag)
+			r.scheduler.Remove(d.Tag)
 			if rec.Health, rec.Interrupted = reference.Impaired, true; !verified && rec.Result.Truncated && rec.Result.Body != nil {
 				*rec.Result.Body = ""
 			}

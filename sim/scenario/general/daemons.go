@@ -59,7 +59,8 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 		Seen: seen, Place: harness.Placement(c), Hasher: c.Hasher(), Now: r.endpoint.Now(), ReclaimAge: harness.HealReclaimAge, Late: cacheTime,
 		Reported: r.replicas.wasReported, Threshold: math.MaxInt64,
 	})
-	return seen, slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems, r.strayFragments(), r.unqueued(seen)), nil
+	problems = slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems, r.strayFragments(), r.unqueued(seen))
+	return seen, slices.DeleteFunc(problems, func(v check.Violation) bool { return excusing(r.finished, v) != nil }), nil
 }
 
 // excuses reports whether a difference from a repaired cluster is a row that a failed write has left
@@ -69,25 +70,35 @@ func (r *run) excuses(v check.Violation) bool {
 		r.excused = true
 		return true
 	}
-	i := slices.IndexFunc(r.buckets, func(b *bucket) bool {
-		names := func(key string) bool { return b.owns(v.Path) && strings.Contains(v.Path, key) }
-		if v.Property == "healed objects" && v.Kind == "expired" {
-			return slices.ContainsFunc(b.unqueued, names)
-		}
-		if v.Property == "healed shards" && v.Kind == "usage" { // it follows from a missing row, which is reported first
-			return b.excused && b.owns(v.Path)
-		}
-		return v.Property == "healed rows" && !slices.Contains([]string{"policy", "orphan", "tombstone", "usage", "hash"}, v.Kind) &&
-			slices.ContainsFunc(b.failedOnMajority, func(key string) bool { return names(key) || strings.HasPrefix(v.Path, "/.s3_") })
-	})
-	if i < 0 {
+	b := excusing(r.buckets, v)
+	if b == nil {
 		return false
 	}
-	if !r.buckets[i].unchecked {
+	if !b.unchecked {
 		r.world.Mark("not checked further: a failed write has reached no container")
 	}
-	r.buckets[i].unchecked, r.buckets[i].excused, r.excused = true, true, true
+	b.unchecked, b.excused, r.excused = true, true, true
 	return true
+}
+
+// excusing returns the bucket in which a failed write may have left a problem, or nil.
+func excusing(buckets []*bucket, v check.Violation) *bucket {
+	for _, b := range buckets {
+		names := func(key string) bool { return b.owns(v.Path) && strings.Contains(v.Path, key) }
+		var excused bool
+		switch {
+		case v.Property == "healed objects" && v.Kind == "expired":
+			excused = slices.ContainsFunc(b.unqueued, names)
+		case v.Property == "healed shards" && v.Kind == "usage": // it follows from a missing row, which is reported first
+			excused = b.excused && b.owns(v.Path)
+		case v.Property == "healed rows" && !slices.Contains([]string{"policy", "orphan", "tombstone", "usage", "hash"}, v.Kind):
+			excused = slices.ContainsFunc(b.failedOnMajority, func(key string) bool { return names(key) || strings.HasPrefix(v.Path, "/.s3_") })
+		}
+		if excused {
+			return b
+		}
+	}
+	return nil
 }
 
 // helps reports whether a daemon may have work to do for some problems. Only the replicators
@@ -176,8 +187,10 @@ func (r *run) addProblems(problems []check.Violation) {
 	for _, p := range problems {
 		p.At = r.world.Now()
 		v := harness.AsViolation(p)
-		if i := slices.IndexFunc(r.buckets, func(b *bucket) bool { return b.owns(p.Path) }); i >= 0 {
-			v.Detail += "\n\n" + r.buckets[i].story()
+		for _, b := range slices.Concat(r.finished, r.buckets) {
+			if b.owns(p.Path) {
+				v.Detail += "\n\n" + b.story()
+			}
 		}
 		r.addViolation(v)
 	}

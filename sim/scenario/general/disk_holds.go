@@ -2,7 +2,6 @@ package general
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 )
 
 // stallDisk stalls the n-th operation of a storage server on the directory of a request's account, container or object.
-// It implements message.Injector.StallDisk.
+// It implements message.Scheduler.StallDisk.
 func (r *run) stallDisk(machine string, kind daemon.Kind, req *web.Request, n int) (stalled <-chan struct{}, resume func()) {
 	names := append(strings.SplitN(req.Path, "/", 6)[3:], "", "", "") // after the device and the partition; a VOTE has none
 	item := map[daemon.Kind]swift.Path{
@@ -30,6 +29,3 @@ func (r *run) stallDisk(machine string, kind daemon.Kind, req *web.Request, n in
 	})
 	return fired, func() { d.ClearRule(id) }
 }
-
-// drawDiskOperation draws a value of message.Fault.AtDisk. A row takes a few operations, and a transaction some dozens.
-func drawDiskOperation(rng *rand.Rand) int { return 1 + rng.IntN(pick(rng, 4, 12, 36)) }

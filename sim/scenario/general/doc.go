@@ -1,11 +1,14 @@
 // Package general is the scenario that checks both APIs against the model of package reference.
 //
-// A run has a few buckets, each with its own features, keys and script. The scripts proceed in
-// rounds, while sub-requests, nodes and proxies fail, daemons make passes and an operator works on
-// the cluster. After each phase of rounds the faults end, the cluster must converge, and clients
-// read everything back.
+// A generator draws a script for each bucket from a few features. A script is a list of rounds, and the requests
+// of a round overlap in an order that the scheduler of package message chooses. There are three kinds of run:
 //
-// Two thirds of the seeds run package backend instead.
+//   - Small cases (cases.go). Each has one bucket, at most about 20 writes and three faults of sub-requests, and
+//     perhaps a fault of nodes or a mistake of the operator. The cluster is repaired after a few cases, and their
+//     buckets are read back. The model can follow nearly every write, and requests must be served (availability.go).
+//   - Long runs (phase.go). A few buckets meet faults for days, while daemons make passes and the operator has a task such
+//     as sharding. After each phase the faults end, the cluster must converge, and clients read everything back.
+//   - Package backend, which two thirds of the seeds run unless an option says otherwise.
 //
 // # Violations
 //
@@ -23,6 +26,10 @@
 //     ends.
 //   - model/unavailable: A request got 5xx without a fault, or a plain read or write did while at
 //     most one replica failed.
+//   - available/error, available/slow: In a small case, a request got 5xx, or took more than half a second
+//     for each of its phases, although no more than one node was down or hung, or one ring change was in progress.
+//   - available/after: A key could not be read or written two seconds after the faults had ended, or
+//     although apus health exited with 0.
 //   - model/garbage: Parts remain that belong to no open upload and no version.
 //   - strong/linearizable: In a strong policy, Porcupine finds no order for the requests of a key
 //     and their conditions, for its entries in listings, or for its metadata in an unversioned
@@ -73,7 +80,10 @@
 //     as "not checked".
 //   - Writes and faults that would end the check are left out, and counted as "not sent". A bucket
 //     with 24 possible states gets no more races and no writes that may fail, and one with 64 no
-//     writes at all. That concerns about a sixth of the writes.
+//     writes at all. That concerns few writes of small cases, and some more of long runs.
+//   - In strong policies, some races between the versions of a key lose writes; see docs/known-issues.md. The option
+//     versions=exact checks them, and fails: enabling versioning during two writes of a key, changing the metadata of a
+//     null version while it is replaced, and uploads through the Swift API while versioning is suspended.
 //   - In an eventually consistent policy, a listing tolerates the loss of a retired shard, and can
 //     then lack its newest rows. Reads with an unavailable shard are therefore checked exactly only
 //     before the first write after a repair.
@@ -81,7 +91,7 @@
 //     two clusters in both directions, without faults of nodes or clocks.
 //   - As in Swift, a container that is synced while its replicas differ can keep an old content
 //     type.
-//   - Only the last passes of the expirer overlap requests on purpose. No run has write affinity,
+//   - Only long runs let a lifecycle pass overlap requests. No run has write affinity,
 //     or two tasks of the operator other than sharding and account.
 //   - The proxies share their cache or have none. Their settings are stale only in the requests for
 //     locked versions, and an account's first lock comes that late only with the option features.
@@ -97,7 +107,7 @@
 //     container sync. It leaves out a tenth of the requests, for the reasons in departures_test.go.
 //   - Containers are created only through the S3 API, and deleted through the Swift API only in
 //     strong policies. No modelled request sets X-Versions-Enabled.
-//   - The manifest of a multipart upload is copied as such only in the pairwise scripts, whose
+//   - The manifest of a multipart upload is copied as such only in the pairwise cases, whose
 //     bucket is then not checked for unused parts.
 //   - Some features are never combined, such as suspended versioning and uploads through the Swift
 //     API. The option features refuses them.

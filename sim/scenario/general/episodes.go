@@ -1,7 +1,6 @@
 package general
 
 import (
-	"maps"
 	"slices"
 
 	"apus/impl/daemon"
@@ -18,199 +17,103 @@ func (g *generator) drawEpisodeFeature() *feature {
 	return pick(g.rng, weighted...)
 }
 
-// beginEpisode chooses the feature and the key of an episode, and returns the rounds that prepare for it.
-func (g *generator) beginEpisode(faults []message.Fault) []round {
+// episode draws a round of one feature, the rounds that prepare for it or meet what it has left, and reads of its effect.
+func (g *generator) episode(faults []message.Fault) []round {
+	const maxRounds = 4
 	if g.episodeFeature = g.drawEpisodeFeature(); g.oneIn(2) {
 		g.focus = pick(g.rng, g.keys...)
 	}
-	return g.prepare(faults, 5)
+	defer func() { g.episodeFeature = nil }()
+	rounds := append(g.prepare(faults), g.next(faults)...)
+	for n := 1; n < maxRounds && (rounds[len(rounds)-1].prepares() || g.missed != nil || len(g.queue) > 0); n++ {
+		rounds = append(rounds, g.next(faults)...)
+	}
+	return append(rounds, g.readsAfter(rounds[len(rounds)-1], faults)...)
 }
 
-// lastingEpisode draws an episode on a key that no later one writes, unless it leaves an upload open. Until the repair the model must
-// permit stale reads, so an overwrite would hide a wrong outcome. Only single replicas fail, or the
-// sub-requests up to the first write, which leaves little doubt about the right one. missOneIn is as for prepare.
-func (g *generator) lastingEpisode(faults []message.Fault, missOneIn int) []round {
-	faults = slices.DeleteFunc(slices.Clone(faults), func(f message.Fault) bool { return f.Replicas != 1 })
-	g.episodeFeature, g.focus = g.drawEpisodeFeature(), singleUseKey(len(g.singleUse))
-	g.singleUse = append(g.singleUse, g.focus)
-	defer func() { g.episodeFeature, g.focus, g.missed = nil, g.keys[0], nil }()
-	rounds := g.prepare(faults, missOneIn)
-	if !g.state.Exists || len(g.queue) > 0 {
-		return rounds
-	}
-	if missOneIn == 1 && len(faults) > 0 && len(rounds) > 0 { // a rival or a fault would hide a decision from a stale listing
-		return append(rounds, g.round(1, true))
-	}
-	r := g.round(pick(g.rng, 1, 1, 2), true)
-	if len(r) > 1 {
-		g.holdUp(&r[0], faults)
-	} else if len(faults) > 0 && g.oneIn(4) {
-		r[0].fault, r[0].retried = &message.Fault{Effect: pick(g.rng, message.Fail, message.FailAgain), Index: 1}, true
-	} else if len(faults) > 0 && g.oneIn(2) {
-		r[0].fault = g.aim(message.Fault{Effect: pick(g.rng, message.Fail, message.FailAfter, message.Miss), Replicas: 1}, r[0].Kind)
-	}
-	return append(rounds, r)
-}
-
-// prepare draws the rounds that lead to a state in which the operations of the episode's feature have something to
-// work on. A random walk seldom gets there. One replica misses one in so many of them, and a read follows.
-func (g *generator) prepare(faults []message.Fault, missOneIn int) (rounds []round) {
+// prepare draws the rounds that the episode's feature needs first. One replica may miss some of them, and a read then follows.
+func (g *generator) prepare(faults []message.Fault) (rounds []round) {
 	const maxRounds = 6
 	depth := pick(g.rng, 1, 2, 2, 3)
-	for n := 0; n < maxRounds && g.episodeFeature.prepare != nil && g.state.Exists && len(g.queue) == 0; n++ {
+	for n := 0; n < maxRounds && g.episodeFeature.prepare != nil && g.isFree(); n++ {
 		op := g.episodeFeature.prepare(g, depth)
 		if op.Kind == "" {
 			break
 		}
-		s := g.number(op)
-		if g.predict(s.Op); slices.Contains(faults, message.Fault{Effect: message.Fail, Replicas: 1}) && g.oneIn(missOneIn) {
-			s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: pick(g.rng, "", "", daemon.ContainerServer)}
-			if missOneIn == 1 {
-				s.fault.Server = daemon.ContainerServer
-			}
-		}
-		if rounds = append(rounds, round{s}); s.fault != nil && s.Key != "" {
-			focus := g.focus
-			rounds, g.focus = append(rounds, round{g.number(g.observe(s.Op))}), focus
+		r := g.plain(op)
+		if rounds = append(rounds, r); loses(faults, 1) && g.oneIn(4) {
+			r[0].faults = missed(pick(g.rng, "", daemon.ContainerServer))
 		}
 	}
 	return rounds
 }
 
-// validPut returns an upload by the owner that no condition or wrong digest stops.
-func (g *generator) validPut(key string) ref.Op {
-	op := g.modified(g.put(key))
-	if op.User, op.Corrupt, op.IfMatch, op.IfNoneMatch = ref.Owner, false, "", ""; !g.cfg.S3ACL || g.state.Block {
-		op.ACL = ""
-	}
-	return op
+func (r round) prepares() bool {
+	return len(r) == 1 && slices.Contains([]ref.Kind{ref.CreateBucket, ref.PutSetting, ref.CreateUpload, ref.UploadPart}, r[0].Kind)
 }
 
-func (g *generator) prepareObject(depth int) ref.Op {
-	if g.current(g.focus).Step != 0 || depth == 3 {
-		return ref.Op{}
+// next draws a race or a single step, which may get a fault. A step that later ones rely on is then repeated.
+func (g *generator) next(faults []message.Fault) []round {
+	if g.mayRace() && (g.racing || g.oneIn(3)) {
+		r := g.race()
+		if len(faults) > 0 && g.oneIn(3) {
+			g.disturb(&r[g.rng.IntN(len(r))], faults)
+		}
+		return []round{r}
 	}
-	return g.validPut(g.focus)
+	disturbed, follows := len(faults) > 0 && !g.oneIn(4), g.missed != nil
+	r := g.single(disturbed)
+	switch s := &r[0]; {
+	case s.Kind == ref.CreateBucket && g.oneIn(4):
+		return []round{append(r, g.number(s.Op))}
+	case !disturbed, follows, s.Kind == ref.CreateBucket && !g.has(bucketOperations):
+	case g.probing || g.oneIn(5):
+		g.retry(s, faults)
+	case loses(faults, 1) && s.Kind != ref.CreateBucket && !s.Kind.Reads() && g.oneIn(3):
+		s.faults, g.missed = missed(pick(g.rng, "", "", daemon.ContainerServer)), &s.Op
+	default:
+		g.disturb(s, faults)
+	}
+	if !r[0].mayFail() || r[0].Kind.Reads() {
+		return []round{r}
+	}
+	if r.prepares() {
+		return []round{r, g.plain(r[0].Op)}
+	}
+	if g.isFree() { // they meet what the failed write has left
+		rival := g.rival(r[0].Op, g.before)
+		g.queue = pick(g.rng, nil, nil, []ref.Op{r[0].Op}, []ref.Op{rival}, []ref.Op{rival, r[0].Op})
+	}
+	return []round{r}
 }
 
-// prepareVersions gives the key as many versions as the depth.
-func (g *generator) prepareVersions(depth int) ref.Op {
-	switch versions := g.state.Keys[g.focus].Versions; {
-	case g.state.Versioning == "" && (len(versions) > 0 || depth == 1):
-		return setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Enabled})
-	case len(versions) >= depth || g.state.Versioning == ref.Suspended && slices.ContainsFunc(versions, func(v ref.Version) bool { return v.ID == ref.Null }):
-		return ref.Op{}
-	case len(versions) > 0 && g.oneIn(4):
-		return ref.Op{Kind: ref.Delete, Key: g.focus}
-	}
-	return g.validPut(g.focus)
-}
-
-// prepareSuspension is like prepareVersions. At the greatest depth it suspends versioning while the null version is noncurrent.
-func (g *generator) prepareSuspension(depth int) ref.Op {
-	null := slices.IndexFunc(g.state.Keys[g.focus].Versions, func(v ref.Version) bool { return v.ID == ref.Null })
-	enabled := g.state.Versioning == ref.Enabled
+// readsAfter draws reads that show the effect of a round, before a later write hides it. After a write that may have reached
+// only a minority, they ask different replicas.
+func (g *generator) readsAfter(r round, faults []message.Fault) (rounds []round) {
+	writes := slices.DeleteFunc(slices.Clone(r), func(s step) bool { return s.Kind.Reads() })
 	switch {
-	case depth < 3:
-		return g.prepareVersions(depth + g.rng.IntN(2))
-	case null == 0 && !enabled:
-		return setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Enabled})
-	case null != 0 && enabled:
-		return setting(ref.VersioningSetting, ref.Settings{Versioning: ref.Suspended})
-	case null <= 0:
-		return g.validPut(g.focus)
+	case len(writes) == 0 || !g.state.Exists:
+		return nil
+	case len(writes) > 1:
+		return g.readAfterRace(writes)
+	case g.deservesReads(writes[0].Op):
+		return g.reads(writes[0].Key, faults)
 	}
-	return ref.Op{}
-}
-
-// prepareArchive overwrites the key until legacy versioning has put versions aside.
-func (g *generator) prepareArchive(depth int) ref.Op {
-	if g.state.Archive == "" || len(g.state.Keys[g.focus].Archive) >= min(depth, 2) {
-		return ref.Op{}
+	op, n := g.observe(writes[0].Op), pick(g.rng, 1, 1, 2)
+	unsure := writes[0].mayFail() && loses(faults, 1)
+	if unsure {
+		op, n = pick(g.rng, op, ref.Op{Kind: ref.Get, Key: g.focus}, ref.Op{Kind: ref.List}), pick(g.rng, 2, 4)
 	}
-	op := g.validPut(g.focus)
-	op.Swift = true
-	return op
-}
-
-// prepareLock enables Object Lock, and gives the key a version that can still be both locked and deleted.
-func (g *generator) prepareLock(depth int) ref.Op {
-	unlocked := func(v ref.Version) bool { return !v.Marker && !v.Hold && v.Mode == "" }
-	switch op := g.prepareVersions(depth); {
-	case op.Kind != "":
-		return op
-	case !g.state.Lock && g.state.Versioning == ref.Enabled:
-		return setting(ref.LockSetting, ref.Settings{Lock: true})
-	case g.state.DefaultMode == "" && depth > 1 && !slices.ContainsFunc(g.state.Keys[g.focus].Versions, unlocked):
-		return ref.Op{Kind: ref.Put, Key: g.focus, Size: g.size()}
-	}
-	return ref.Op{}
-}
-
-// prepareUpload leaves the last upload open, with one or two parts.
-func (g *generator) prepareUpload(depth int) ref.Op {
-	last := slices.Max(append(slices.Collect(maps.Keys(g.state.Uploads)), 0))
-	u, exists := g.state.Uploads[last]
-	if !exists || u.State != ref.Open {
-		op := g.modified(ref.Op{Kind: ref.CreateUpload, Key: g.focus})
-		op.User, op.Alternate = ref.Owner, false
-		return op
-	}
-	if g.focus = u.Key; len(u.Parts()) >= min(depth, 2) {
-		return ref.Op{}
-	}
-	return ref.Op{Kind: ref.UploadPart, Key: u.Key, Upload: last, Part: len(u.Parts()) + 1, Size: max(g.size(), minPartSize)}
-}
-
-// prepareSegments stores the objects that a manifest can name, and at a greater depth a manifest.
-func (g *generator) prepareSegments(depth int) ref.Op {
-	for _, key := range g.keys[1:] {
-		if v := g.current(key); len(v.Data.Text) == 0 && g.current(g.keys[0]).Layout == ref.Plain {
-			return g.validPut(key)
+	for range n {
+		read := g.number(op)
+		if unsure && g.oneIn(2) {
+			read.faults = withoutReplica(pick(g.rng, daemon.ObjectServer, daemon.ContainerServer))
+		} else if len(faults) > 0 && g.oneIn(4) {
+			g.disturb(&read, faults)
+		}
+		if rounds = append(rounds, round{read}); !unsure {
+			op = g.observe(writes[0].Op)
 		}
 	}
-	if depth > 1 && g.current(g.keys[0]).Layout == ref.Plain {
-		return g.manifest()
-	}
-	return ref.Op{}
-}
-
-// prepareLink stores a target, and at a greater depth a static symlink to it.
-func (g *generator) prepareLink(depth int) ref.Op {
-	link, target := g.current(g.keys[0]), g.current(g.keys[1])
-	switch {
-	case len(target.Data.Text) == 0 && link.Layout != ref.Symlink:
-		return g.validPut(g.keys[1])
-	case depth > 1 && target.Step != 0 && link.SourceETag != target.ETag:
-		return ref.Op{Kind: ref.PutSymlink, Swift: true, Key: g.keys[0], Source: g.keys[1], SourceIfMatch: target.ETag}
-	}
-	return ref.Op{}
-}
-
-// prepareGrant mostly lets the guest write, whose other rights then matter.
-func (g *generator) prepareGrant(depth int) ref.Op {
-	if acl := g.state.ACL; depth > 1 && !acl.GuestWrites && !g.state.Block {
-		acl.GuestWrites = true
-		return setting(ref.ACLSetting, ref.Settings{ACL: acl})
-	}
-	return g.prepareObject(depth)
-}
-
-// prepareEmpty deletes what it can from the bucket.
-func (g *generator) prepareEmpty(depth int) ref.Op {
-	for _, key := range slices.Sorted(maps.Keys(g.state.Keys)) {
-		for _, v := range g.state.Keys[key].Versions {
-			op := ref.Op{Kind: ref.Delete, Key: key, Bypass: g.state.Lock}
-			if g.state.Versioning != "" {
-				op = selecting(op, v)
-			}
-			if v.Hold {
-				op = selecting(ref.Op{Kind: ref.PutHold, Key: key}, v)
-			}
-			if depth > 1 && !ref.Refuses(g.cfg, g.state, planned(op)) {
-				return op
-			}
-		}
-	}
-	return ref.Op{}
+	return rounds
 }

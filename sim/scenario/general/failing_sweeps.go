@@ -26,7 +26,7 @@ func (r *run) runFailingSweeps(ctx context.Context, kind daemon.Kind) {
 			continue
 		}
 		r.note("%v", s)
-		end := r.injector.SetNoise(noise)
+		end := r.scheduler.SetNoise(noise)
 		r.noteNoise()
 		if r.sweep(ctx, s); end() > 0 {
 			r.countFault("daemon-request-fail")

@@ -105,6 +105,10 @@ func parseFeatures(list string) ([]*feature, error) {
 	return chosen, nil
 }
 
+func hasFeature(features []*feature, name string) bool {
+	return slices.ContainsFunc(features, func(f *feature) bool { return f.name == name })
+}
+
 func featureNames(features []*feature) string {
 	var names []string
 	for _, f := range features {

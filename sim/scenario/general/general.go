@@ -28,7 +28,7 @@ const (
 	calm        = "calm"       // no server fails, but requests overlap
 	budget      = "budget"     // one node or one replica fails at a time
 	beyond      = "beyond"     // majorities and proxies are cut off too, but no data is destroyed
-	exhaustive  = "exhaustive" // one short script is repeated with a fault at each of its sub-requests
+	exhaustive  = "exhaustive" // small cases whose requests are repeated with a fault at each sub-request
 	backendMode = "backend"    // see package backend
 )
 
@@ -43,12 +43,13 @@ const (
 
 // run is the state of the scenario.
 type run struct {
-	world       *engine.World
-	cluster     *cluster.Cluster
-	mode        string
-	consistency string
-	short       bool   // see LengthOption
-	outageKind  string // empty if each phase draws its own
+	world        *engine.World
+	cluster      *cluster.Cluster
+	mode         string
+	consistency  string
+	short, small bool    // see LengthOption
+	cases        caseSet // if small
+	outageKind   string  // empty if each phase draws its own
 	// lostVoter reports that a device may have stopped voting, which leaves no room for another fault.
 	lostVoter     atomic.Bool
 	features      []*feature // nil if each bucket draws its own
@@ -69,11 +70,12 @@ type run struct {
 	model          reference.Config
 	policies       []layout.Policy
 	endpoint       *driver.Endpoint
-	injector       message.Injector
+	scheduler      message.Scheduler
 	stalls         atomic.Int64 // numbers the rules of stallDisk
 	bodies         *web.BodyTracker
 	baseline       harness.GoroutineSnapshot
 	buckets        []*bucket
+	finished       []*bucket // those of small cases that have ended
 	outages        outages
 	replicas       *replicaLog
 	services       services
@@ -111,7 +113,7 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	}
 	r := &run{world: w, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
 	r.outages.run, r.replicas = r, newReplicaLog(r)
-	r.injector.Serving, r.injector.StallDisk = r.replicas.serving, r.stallDisk
+	r.scheduler.Serving, r.scheduler.StallDisk = r.replicas.serving, r.stallDisk
 	if err := r.readOptions(); err != nil {
 		return nil, err
 	}
@@ -125,9 +127,13 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if r.cluster, err = cluster.New(w, r.clusterConfig()); err != nil {
 		return nil, err
 	}
-	if err = r.start(ctx); err == nil && r.short {
+	switch err = r.start(ctx); {
+	case err != nil:
+	case r.small:
+		err = r.runCases(ctx)
+	case r.short:
 		err = r.runShort(ctx)
-	} else if err == nil {
+	default:
 		err = r.runFull(ctx)
 	}
 	if err == nil && !r.failed() && w.Options[ReadOnlyOption] == "on" {
@@ -152,19 +158,12 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 
 // runFull runs all phases, and then the checks that need a repaired cluster.
 func (r *run) runFull(ctx context.Context) (err error) {
-	if r.mode == exhaustive {
-		err = r.enumerate(ctx)
-	} else {
-		err = r.sample(ctx)
-	}
+	err = r.sample(ctx)
 	if err == nil && !r.failed() {
 		err = r.collectGarbage(ctx)
 	}
 	if err == nil && !r.failed() && r.skipped < harness.HealReclaimAge && r.world.Stream("at rest").IntN(2) == 0 {
 		r.checkNoResync(ctx)
-	}
-	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil {
-		err = r.playFinalScripts(ctx)
 	}
 	if err == nil && !r.failed() && r.fuzzes {
 		err = r.fuzz(ctx)
@@ -175,12 +174,6 @@ func (r *run) runFull(ctx context.Context) (err error) {
 		err = r.rotOneNode(ctx)
 	} else if err == nil && !r.failed() && r.world.Stream("read-only disk").IntN(2) == 0 {
 		err = r.outlastTombstones(ctx)
-	}
-	if err == nil && !r.failed() && !r.watchesHealth && r.features == nil && r.mode != calm {
-		r.playUnrepairedScripts(ctx)
-	}
-	if err == nil && !r.failed() && !r.watchesHealth && r.mode != calm {
-		err = r.playWithFewServers(ctx)
 	}
 	return err
 }
@@ -211,7 +204,7 @@ func (r *run) start(ctx context.Context) error {
 	}
 	synctest.Wait()
 	r.baseline = harness.SnapshotGoroutines()
-	r.injector.Kill = func(machine string) { r.killProxy(ctx, machine) }
+	r.scheduler.Kill = func(machine string) { r.killProxy(ctx, machine) }
 	network := r.cluster.Client(0)
 	r.endpoint = &driver.Endpoint{Proxies: r.cluster.ProxyAddrs(), Now: r.cluster.Host(0).Clock.Now, Limited: true, Varied: true, ListingLimit: r.listingLimit, Client: &http.Client{
 		Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -228,7 +221,7 @@ func (r *run) start(ctx context.Context) error {
 		r.updateVoters(ctx, 1)
 	}
 	err := r.endpoint.Prepare(ctx)
-	if err == nil && !r.short && r.world.Stream("new accounts").IntN(3) == 0 {
+	if err == nil && !r.short && r.world.Stream("new accounts").IntN(8) == 0 {
 		err = r.createAccounts(ctx)
 	}
 	time.Sleep(cacheTime)
@@ -245,57 +238,29 @@ func (r *run) sample(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.probe(ctx); err != nil {
-		return err
-	}
 	for _, b := range r.buckets {
-		b.copyElsewhere(ctx, false)
-		b.sendWrongDigest(ctx)
-		b.writeOnceMore(ctx)
-		b.replaceMultipartObject(ctx)
-		b.probeWithoutRights(ctx)
-		b.probeNullVersion(ctx)
+		b.probe(ctx)
 	}
 	return nil
 }
 
-// probe lets clients meet faults on a cluster that has converged, when the model knows the exact state.
-func (r *run) probe(ctx context.Context) error {
-	const writes = 3
-	_, sharded := r.task.(*sharding)
-	diverged := false
-	for _, b := range r.buckets {
-		g := b.generator
-		if sharded || g.oneIn(4) {
-			b.readWithoutEachItem(ctx)
-		}
-		for n := 0; n < writes && sharded && g.cfg.Strong && g.state.Exists && !b.unchecked; n++ { // each shard has its own quorum
-			g.focus, diverged = pick(g.rng, g.keys...), true
-			for _, rd := range g.minorityWrite(true) {
-				b.play(ctx, b.enabled(rd))
-			}
+// probe sends requests whose outcome is exact in a cluster that has converged. Each bucket gets some of them.
+func (b *bucket) probe(ctx context.Context) {
+	_, sharded := b.run.task.(*sharding)
+	b.writeOnceMore(ctx)
+	for _, send := range []func(context.Context){
+		b.readWithoutEachItem, b.copyElsewhere, b.sendWrongDigest, b.replaceMultipartObject, b.probeWithoutRights, b.probeNullVersion,
+	} {
+		if sharded || b.generator.oneIn(2) {
+			send(ctx)
 		}
 	}
-	if r.consistency != eventual && r.features == nil && !r.failed() {
-		features, _ := parseFeatures(listings) // the name is valid
-		b := r.addBucketWith("script for minorities", features)
-		for _, rd := range append(b.generator.drainQueue(), b.generator.minorityWrites()...) {
-			b.play(ctx, b.enabled(rd))
-		}
-		diverged = true
-	}
-	if time.Sleep(2 * suppressionTime); !diverged {
-		return nil
-	}
-	err := r.converge(ctx)
-	r.readBack(ctx)
-	return err
 }
 
 func (r *run) failed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.report.Violations) > 0
+	return len(r.report.Violations) > 0 || r.world.FailedAssertion() != nil
 }
 
 func (r *run) violate(check, path, format string, args ...any) {
@@ -306,6 +271,12 @@ func (r *run) addViolation(v engine.Violation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report.Violations = append(r.report.Violations, v)
+}
+
+func (r *run) count(w engine.Workload) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report.Workload.Add(w)
 }
 
 func (r *run) countFault(kind string) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"apus/impl/daemon"
-	"apus/sim/message"
 	"apus/sim/reference"
 )
 
@@ -109,12 +108,11 @@ func (r *run) expireAll(ctx context.Context) error {
 			swiftAPI := !g.has(suspension) && !g.has(objectLock) && g.oneIn(2)
 			s := g.number(reference.Op{Kind: reference.Put, Key: keys[b], Size: 20, Swift: swiftAPI})
 			if r.mode == beyond && !g.cfg.Strong && g.oneIn(2) {
-				s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Unlisted: true}
+				s.faults = unlisted()
 				b.play(ctx, b.enabled(round{s}))
 				b.staleListing = true
 				continue
 			}
-			s.client = pausesMidway
 			for _, s := range b.enabled(round{s}) {
 				uploads[b] = b.newExchange(s)
 			}
@@ -183,7 +181,6 @@ func (b *bucket) overwriteExpiring(ctx context.Context) *exchange {
 	b.play(ctx, b.enabled(round{g.number(op)}))
 	op.ExpiresAfter = pick(g.rng, 0, 0, shortExpiry)
 	s := g.number(op)
-	s.client = pausesMidway
 	if b.run.failed() || len(b.enabled(round{s})) == 0 || b.skipReason(s, nil) != "" {
 		return nil
 	}
@@ -192,21 +189,28 @@ func (b *bucket) overwriteExpiring(ctx context.Context) *exchange {
 
 // sendHalf sends a step until its client pauses. resume lets it finish.
 func (e *exchange) sendHalf(ctx context.Context) (resume func()) {
-	e.maxPause = 10 * time.Second // less than client_timeout
-	done := make(chan struct{})
+	const maxPause = 10 * time.Second // less than client_timeout
+	held, resumed, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	e.midway = func() {
+		close(held)
+		select {
+		case <-resumed:
+		case <-time.After(maxPause):
+		}
+	}
 	go func() {
 		defer close(done)
 		e.send(ctx)
 	}()
 	select {
-	case <-e.held:
+	case <-held:
 		time.Sleep(settleTime / 10) // until the proxy waits for the rest of the body
 	case <-done:
 	}
 	return func() {
-		close(e.resume)
+		close(resumed)
 		<-done
 		time.Sleep(settleTime / 10)
-		e.bucket.run.injector.Clear(e.tag())
+		e.bucket.run.scheduler.Remove(e.tag())
 	}
 }

@@ -24,7 +24,7 @@ const rulesMaxAge = 11 * time.Second
 
 // testsLifecycle reports whether the run gets the buckets of this file.
 func (r *run) testsLifecycle() bool {
-	return r.uses(lifecycle) || r.features == nil && r.mode != exhaustive && r.world.Stratified("lifecycle", 3) == 0
+	return r.uses(lifecycle) || r.features == nil && r.world.Stratified("lifecycle", 3) == 0
 }
 
 // addLifecycleBuckets adds buckets with a few versions and uploads, and without rules.
@@ -34,7 +34,7 @@ func (r *run) addLifecycleBuckets(ctx context.Context) (added []*bucket) {
 		count = 24
 	}
 	choices := []string{"versioning,tags", "versioning,multipart", "versioning,lock", suspension}
-	if !slices.ContainsFunc(r.features, func(f *feature) bool { return f.name == versioning }) {
+	if !hasFeature(r.features, versioning) {
 		choices = slices.Insert(choices, 0, "tags", multipart)
 	}
 	for i := 0; i < count && r.testsLifecycle(); i++ {
@@ -103,16 +103,20 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 		for range pick(g.rng, 0, 1, 2, 2) {
 			s := g.number(g.saveFromRules(true))
 			if g.predict(s.Op); r.mode != calm {
-				s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Unlisted: r.mode == beyond && !g.cfg.Strong && s.Key != "" && g.oneIn(2)}
+				s.faults = missed("")
+			}
+			if r.mode == beyond && !g.cfg.Strong && s.Key != "" {
+				s.faults = pick(g.rng, s.faults, unlisted())
 			}
 			if b.play(ctx, b.enabled(round{s})); s.Kind == reference.Delete { // the model can check a pass only if it knows the current version
 				b.send(ctx, reference.Op{Kind: reference.Get, Key: s.Key})
 			}
 		}
 		b.staleListing = true
-		for _, s := range b.enabled(round{g.interruptingWrite()}) {
+		write, pauses := g.interruptingWrite()
+		for _, s := range b.enabled(round{write}) {
 			if b.resolve(&s.Op) && b.skipReason(s, nil) == "" {
-				writes[b] = &interruption{exchange: b.newExchange(s), after: b.drawMoment(s), done: make(chan struct{})}
+				writes[b] = &interruption{exchange: b.newExchange(s), after: b.drawMoment(s, pauses), pauses: pauses, done: make(chan struct{})}
 			}
 		}
 	}
@@ -120,7 +124,7 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 	noise := message.Noise{OneIn: pick(rng, 3, 9, 20), Effect: pick(rng, message.Fail, message.FailAfter, message.Truncate), Seed: rng.Uint64()}
 	if r.mode != calm && rng.IntN(3) == 0 && r.world.Part(fmt.Sprint("during a lifecycle pass, ", noise)) {
 		r.note("during the next pass, %v", noise)
-		defer r.injector.SetNoise(noise)()
+		defer r.scheduler.SetNoise(noise)()
 		r.noteNoise()
 		pass.converged = false
 	}
@@ -129,15 +133,13 @@ func (r *run) changeWhatIsDue(ctx context.Context, buckets []*bucket) {
 
 // interruptingWrite draws the write in the middle of a pass. An overwrite of an old null version has the most steps, so
 // the pass often runs while its client pauses.
-func (g *generator) interruptingWrite() step {
+func (g *generator) interruptingWrite() (s step, pauses bool) {
 	for _, key := range g.keys {
 		if g.overwriteArchives(key) && !g.oneIn(6) {
-			s := g.number(reference.Op{Kind: reference.Put, Key: key, Size: 20, Swift: g.permitsSwift() && !g.oneIn(4)})
-			s.client = pausesMidway
-			return s
+			return g.number(reference.Op{Kind: reference.Put, Key: key, Size: 20, Swift: g.permitsSwift() && !g.oneIn(4)}), true
 		}
 	}
-	return g.number(g.saveFromRules(false))
+	return g.number(g.saveFromRules(false)), false
 }
 
 // overwriteArchives reports whether an overwrite of a key makes its null version noncurrent.
@@ -147,14 +149,14 @@ func (g *generator) overwriteArchives(key string) bool {
 }
 
 // drawMoment draws after how many requests of a pass a write is sent. Only at 0, and without a pause, must it precede all deletions.
-func (b *bucket) drawMoment(s step) int {
+func (b *bucket) drawMoment(s step, pauses bool) int {
 	g, op := b.generator, s.Op
 	// A pass is not atomic. Neither order of the two explains the outcome if it expires what such a deletion removes or uncovers.
 	splitsPass := func(state *reference.Bucket) bool {
 		v, _ := state.Keys[op.Key].Latest()
 		return op.Kind == reference.Delete && state.Lifecycle.Current && (v.Marker || v.ID == reference.Null)
 	}
-	if s.client == pausesMidway || op.Setting == reference.LifecycleSetting && g.oneIn(2) || slices.ContainsFunc(b.checker.States(), splitsPass) {
+	if pauses || op.Setting == reference.LifecycleSetting && g.oneIn(2) || slices.ContainsFunc(b.checker.States(), splitsPass) {
 		return 0
 	}
 	return pick(g.rng, 0, g.rng.IntN(12), g.rng.IntN(40))
@@ -172,9 +174,9 @@ func (b *bucket) setRule(ctx context.Context) {
 	}
 	s := g.number(setting(reference.LifecycleSetting, reference.Settings{Lifecycle: rule}))
 	if g.predict(s.Op); b.run.mode == beyond && g.oneIn(3) {
-		s.fault = &message.Fault{Effect: message.Fail, Replicas: 2, Writes: true, Server: daemon.ContainerServer, Index: 1}
+		s.faults = []message.Fault{{Effect: message.Fail, Replicas: 2, Writes: true, Server: daemon.ContainerServer, Index: 1}}
 		if !g.oneIn(4) { // the bucket is registered, but a majority read can miss its rule until that is replicated
-			s.fault.Method, s.fault.Index, s.fault.Spared = http.MethodPost, 0, b.primaryReadLast()
+			s.faults[0].Method, s.faults[0].Index, s.faults[0].Spared = http.MethodPost, 0, b.primaryReadLast()
 		}
 	}
 	b.play(ctx, b.enabled(round{s}))
@@ -219,7 +221,8 @@ func (g *generator) completions() (ops []reference.Op) {
 // interruption is a write for which a lifecycle pass waits.
 type interruption struct {
 	*exchange
-	after int // so many requests of the pass, counted from its first listing of the bucket
+	after  int  // so many requests of the pass, counted from its first listing of the bucket
+	pauses bool // in the middle of its body, until the pass has ended
 
 	requests atomic.Int64 // since then
 	done     chan struct{}
@@ -260,7 +263,7 @@ func (w *interruption) end() (sent bool) {
 }
 
 func (w *interruption) sendAndWait(ctx context.Context) {
-	if w.client == pausesMidway {
+	if w.pauses {
 		w.finish = w.sendHalf(ctx)
 		return
 	}
@@ -268,5 +271,5 @@ func (w *interruption) sendAndWait(ctx context.Context) {
 		time.Sleep(rulesMaxAge)
 	}
 	time.Sleep(settleTime)
-	w.bucket.run.injector.Clear(w.tag())
+	w.bucket.run.scheduler.Remove(w.tag())
 }

@@ -14,11 +14,6 @@ const (
 	tooManyStates = 64
 )
 
-// mayFail reports whether a step's own fault can leave its outcome open.
-func (s step) mayFail() bool {
-	return s.client != "" && s.client != pausesMidway || s.fault != nil && !s.fault.Harmless()
-}
-
 // skipReason returns why the model is unlikely to follow a step, given the earlier ones of its round, or "".
 func (b *bucket) skipReason(s step, others []*exchange) reference.Undefined {
 	if b.unchecked || s.Kind.Reads() {

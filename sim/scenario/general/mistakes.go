@@ -23,7 +23,7 @@ const MistakesOption = "mistakes"
 func (r *run) makeMistakes(ctx context.Context) error {
 	rng := r.world.Stream("mistakes")
 	option, given := r.world.Options[MistakesOption]
-	byDefault := !r.short && r.mode == calm && rng.IntN(2) == 0
+	byDefault := !r.short && !r.small && r.mode == calm && rng.IntN(2) == 0
 	if given && option != "on" || !given && !byDefault || !r.world.Part("at the end, the operator makes mistakes") {
 		return nil
 	}

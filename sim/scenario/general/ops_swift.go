@@ -132,7 +132,7 @@ func (g *generator) fillMetadata() []ref.Op {
 	first := setting(ref.MetadataSetting, ref.Settings{Metadata: g.steps + 1})
 	excess := first
 	excess.Corrupt = true
-	return pick(g.rng, nil, []ref.Op{first, excess, {Kind: ref.HeadBucket, Swift: true}})
+	return pick(g.rng, nil, nil, nil, []ref.Op{first, excess, {Kind: ref.HeadBucket, Swift: true}})
 }
 
 func (g *generator) enableMirror() []ref.Op {

@@ -26,7 +26,11 @@ const (
 	HealthOption      = "health"  // whether the operator queries "apus health"
 	FuzzOption        = "fuzz"    // whether users send arbitrary requests at the end
 	S3ACLOption       = "s3_acl"  // whether S3 grants control access
-	LengthOption      = "length"  // "short" reduces a run to its last phase
+	LengthOption      = "length"  // "short" reduces a run to its last phase, and "small" makes it a series of small cases
+	CasesOption       = "cases"   // the kind of all small cases
+	CaseOption        = "case"    // the number of the only small case to run
+	// VersionsOption, if "exact", includes the known races between versions of a key in strong policies, which fail.
+	VersionsOption = "versions"
 	// VaryOption is a list of numbers, each of which redraws one script or the faults of one phase.
 	VaryOption = "vary"
 )
@@ -51,67 +55,79 @@ func choosesBackend(w *engine.World) (bool, error) {
 	return forBackend != nil, nil
 }
 
-// IsBackendSeed reports whether a seed without options has the mode backend.
-func IsBackendSeed(seed uint64) bool { return drawsBackend(&engine.World{Seed: seed}) }
-
 // drawsBackend gives two seeds in three to the mode backend, whose runs take a seventh of the time.
 func drawsBackend(w *engine.World) bool { return !w.Split("clients", 3) }
 
 func (r *run) readOptions() error {
-	r.mode = stratified(r.world, "mode", calm, calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond, exhaustive, exhaustive)
-	name := stratified(r.world, "operator", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "rotation", "relink", "account", "keystone", "keystone")
-	_, named := r.world.Options[OperatorOption]
-	if r.short = r.world.Options[LengthOption] == "short"; (named || r.short) && r.mode == exhaustive {
-		r.mode = budget
-	}
-	if r.world.Options[OutagesOption] != "" {
+	options := r.world.Options
+	r.mode = stratified(r.world, "mode", calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond)
+	if options[OutagesOption] != "" {
 		r.mode = beyond
 	}
-	r.consistency = stratified(r.world, "consistency", strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual)
-	if name == "sharding" && r.world.Stream("strong shards").IntN(3) == 0 { // a listing then has a quorum for each shard
-		r.consistency = strong
+	length, policy := "full", ""
+	if options[ModeOption] == exhaustive {
+		length = "small"
 	}
-	if named && r.world.Options[OperatorOption] == "policy" {
-		r.consistency = eventual
-	}
-	var health, fuzzing, policy string
 	err := errors.Join(
 		r.choice(OutagesOption, &r.outageKind, ofNodes, absence, blackouts, ofSpace),
 		r.choice(PolicyOption, &policy, "any", "coded"),
 		r.choice(CodeOption, &r.codeName, slices.Sorted(maps.Keys(codes))...),
-		r.choice(LengthOption, new(string), "full", "short"),
-		r.choice(FuzzOption, &fuzzing, "on", "off"),
-		r.choice(HealthOption, &health, "on", "off"),
-		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
+		r.choice(LengthOption, &length, "full", "short", "small"),
 		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive, backendMode),
-		r.choice(OperatorOption, &name, slices.Sorted(maps.Keys(tasks))...),
-		r.readVariations(), r.checkReadOnlyOption(), r.choice(MistakesOption, new(string), "on", "off"), harness.CheckEncryptionOptions(r.world),
+		r.choice(FuzzOption, new(string), "on", "off"), r.choice(HealthOption, new(string), "on", "off"),
+		r.choice(VersionsOption, new(string), "known", "exact"), r.choice(MistakesOption, new(string), "on", "off"), harness.CheckEncryptionOptions(r.world),
 	)
-	if list, given := r.world.Options[FeaturesOption]; given && err == nil {
+	r.short, r.small, r.onlyCoded = length == "short", length == "small" || length == "full" && r.mode == exhaustive, policy == "coded"
+	if list, given := options[FeaturesOption]; given && err == nil {
 		r.features, err = parseFeatures(list)
 	}
-	err = errors.Join(err, r.readS3ACL(name))
-	impossible := r.mode == exhaustive && name != "none" || name == "rotation" && r.world.Options[harness.EncryptionOption] == "off" ||
-		name == "policy" && r.consistency != eventual
-	switch {
+	switch err = errors.Join(err, r.readVariations(), r.checkReadOnlyOption()); {
 	case err != nil:
 		return err
+	case options[HealthOption] == "on" && options[FuzzOption] == "on": // the fuzzer leaves work for the daemons
+		return fmt.Errorf("the options %s and %s are both on; turn one off", HealthOption, FuzzOption)
+	case r.small:
+		return r.readCaseOptions()
+	case options[CaseOption]+options[CasesOption] != "":
+		return fmt.Errorf("the options %s and %s apply only to small cases; set the option %s to small", CaseOption, CasesOption, LengthOption)
 	case r.outageKind != "" && r.mode != beyond && (r.mode != budget || r.outageKind == ofSpace):
 		return fmt.Errorf("the option %s is %s, which the mode %s rules out; set the option %s to %s", OutagesOption, r.outageKind, r.mode, ModeOption, beyond)
-	case health == "on" && fuzzing == "on": // the fuzzer leaves work for the daemons
-		return fmt.Errorf("the options %s and %s are both on; turn one off", HealthOption, FuzzOption)
-	case r.short && (r.mode == exhaustive || fuzzing == "on"):
+	case r.short && (r.mode == exhaustive || options[FuzzOption] == "on"):
 		return fmt.Errorf("the option %s is short, which rules out %s=%s and %s=on; remove one", LengthOption, ModeOption, exhaustive, FuzzOption)
+	}
+	return r.readTask()
+}
+
+// readTask decides on the operator's task in a long run, and on what depends on it.
+func (r *run) readTask() error {
+	name := stratified(r.world, "operator", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "rotation", "relink", "account", "keystone", "keystone")
+	_, named := r.world.Options[OperatorOption]
+	r.consistency = stratified(r.world, "consistency", strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual)
+	if name == "sharding" && r.world.Stream("strong shards").IntN(3) == 0 { // a listing then has a quorum for each shard
+		r.consistency = strong
+	}
+	if r.world.Options[OperatorOption] == "policy" {
+		r.consistency = eventual
+	}
+	health, fuzzing := r.world.Options[HealthOption], r.world.Options[FuzzOption]
+	err := errors.Join(
+		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
+		r.choice(OperatorOption, &name, slices.Sorted(maps.Keys(tasks))...),
+	)
+	impossible := name == "rotation" && r.world.Options[harness.EncryptionOption] == "off" || name == "policy" && r.consistency != eventual
+	switch err = errors.Join(err, r.readS3ACL(name)); {
+	case err != nil:
+		return err
 	case impossible && named:
-		return fmt.Errorf("the option %s is %s, which the options %s, %s and %s rule out; remove one", OperatorOption, name, ModeOption, ConsistencyOption, harness.EncryptionOption)
+		return fmt.Errorf("the option %s is %s, which the options %s and %s rule out; remove one", OperatorOption, name, ConsistencyOption, harness.EncryptionOption)
 	case impossible:
 		name = "none"
 	}
 	if name == "keystone" && r.consistency == skewed { // its checks of expiry need right clocks
 		r.consistency = strong
 	}
-	r.task, r.onlyCoded = tasks[name](idle{r}), policy == "coded"
-	r.watchesHealth = r.mode != exhaustive && !r.short && (r.world.Stratified("health", 10) == 0 || name == "disk" && r.world.Stream("health").IntN(2) == 0)
+	r.task = tasks[name](idle{r})
+	r.watchesHealth = !r.short && (r.world.Stratified("health", 10) == 0 || name == "disk" && r.world.Stream("health").IntN(2) == 0)
 	r.watchesHealth = health == "on" || health == "" && fuzzing != "on" && r.watchesHealth
 	r.fuzzes = fuzzing == "on" || fuzzing == "" && !r.watchesHealth && r.world.Stratified("fuzzing", 3) == 0
 	r.rotSpreads = !r.fuzzes && r.world.Stream("rot spreads").IntN(3) == 0
@@ -126,7 +142,7 @@ func stratified[T any](w *engine.World, name string, from ...T) T {
 
 // readS3ACL decides whether the cluster has the option s3_acl, given the features and the operator's task.
 func (r *run) readS3ACL(task string) error {
-	needed := slices.ContainsFunc(r.features, func(f *feature) bool { return f.name == grants })
+	needed := hasFeature(r.features, grants)
 	value := "off"
 	if needed || task != "keystone" && r.world.Stratified("s3_acl", 5) == 0 {
 		value = "on"
@@ -164,9 +180,8 @@ func (r *run) readVariations() error {
 		if r.short {
 			phase, bucket = phases, 0
 		}
-		if r.mode == exhaustive {
-			bucket %= scriptsPerRun
-			r.variations[pick(rng, faultsStream(bucket), scriptStream(bucket, 1))] = " " + text
+		if r.small {
+			r.variations[caseStream(1+rng.IntN(maxCases))] = " " + text
 			continue
 		}
 		r.variations[pick(rng, faultsStream(phase), scriptStream(bucket, phase))] = " " + text

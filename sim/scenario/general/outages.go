@@ -98,10 +98,13 @@ func (r *run) killProxy(ctx context.Context, machine string) {
 	}
 }
 
-// suppressionTime is how long proxies may avoid a node that has had too many errors, and a second more.
+// suppressionTime is how long daemons may avoid a node that has had too many errors, and a second more.
 const suppressionTime = 6 * time.Second
 
-// noteErrorLimit records that a proxy avoids a node, which may then miss writes.
+// recoveryTime is how long a proxy may avoid a node that is back.
+const recoveryTime = 2 * time.Second
+
+// noteErrorLimit records that a proxy avoids a node, which may miss writes until its next probe.
 func (r *run) noteErrorLimit(e event.ErrorLimit) {
 	health := reference.Degraded
 	for _, n := range r.cluster.Nodes() {
@@ -109,7 +112,7 @@ func (r *run) noteErrorLimit(e event.ErrorLimit) {
 			health = reference.Impaired
 		}
 	}
-	r.outages.add(&period{to: r.world.Now() + suppressionTime, health: health, limited: e.Forced})
+	r.outages.add(&period{to: r.world.Now() + recoveryTime, health: health, limited: e.Forced, avoided: true})
 }
 
 // outages records when the machines were affected.
@@ -127,6 +130,7 @@ type period struct {
 	health     reference.Health
 	interrupts bool // any request may get no response
 	limited    bool // a proxy skips a node that is full or unmounted
+	avoided    bool // the period is only that in which a proxy avoids a node
 	undo       func(context.Context) error
 }
 
@@ -171,11 +175,19 @@ func (o *outages) apply(ctx context.Context, out outage) error {
 
 // end ends the selected outages, and waits until the proxies use their nodes again.
 func (o *outages) end(ctx context.Context, selected func(outage) bool) error {
+	ended, err := o.undo(ctx, selected)
+	if ended {
+		time.Sleep(2 * suppressionTime)
+	}
+	return err
+}
+
+// undo ends the selected outages, and reports whether there were any. It waits only until the servers are ready.
+func (o *outages) undo(ctx context.Context, selected func(outage) bool) (ended bool, err error) {
 	ending := slices.DeleteFunc(o.since(o.run.world.Now()), func(p *period) bool { return p.to != 0 || !selected(p.outage) })
 	if len(ending) == 0 {
-		return nil
+		return false, nil
 	}
-	var err error
 	for _, p := range ending {
 		if p.undo != nil {
 			err = errors.Join(err, p.undo(ctx))
@@ -186,10 +198,9 @@ func (o *outages) end(ctx context.Context, selected func(outage) bool) error {
 	}
 	err = errors.Join(err, o.run.cluster.AwaitReady(ctx, time.Minute))
 	for _, p := range ending {
-		p.to = o.run.world.Now()
+		p.to = o.run.world.Now() + recoveryTime
 	}
-	time.Sleep(2 * suppressionTime)
-	return err
+	return true, err
 }
 
 // stopped reports whether no daemon can run on a node now.

@@ -20,32 +20,6 @@ import (
 	"apus/sim/scenario/harness"
 )
 
-// messageFaults returns the faults of sub-requests in a mode, without their index.
-func messageFaults(mode string) (faults []message.Fault) {
-	if mode == calm {
-		return nil
-	}
-	for _, e := range []message.Effect{message.Fail, message.FailAll, message.FailAgain, message.FailAfter, message.Hold, message.Kill} {
-		faults = append(faults, message.Fault{Effect: e})
-	}
-	for _, e := range []message.Effect{message.Fail, message.FailAfter, message.FailLate, message.Lose, message.Truncate} {
-		faults = append(faults, message.Fault{Effect: e, Replicas: 1})
-		if mode == beyond {
-			faults = append(faults, message.Fault{Effect: e, Replicas: 2}, message.Fault{Effect: e, Replicas: message.All})
-		}
-	}
-	if mode == beyond {
-		faults = append(faults, message.Fault{Effect: message.Fail, Replicas: replicas}, message.Fault{Effect: message.SpareLate, Replicas: message.All})
-		faults = append(faults, message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true})
-	}
-	return faults
-}
-
-// filterFaults returns the faults after which the replicas still agree.
-func filterFaults() []message.Fault {
-	return []message.Fault{{Effect: message.Fail}, {Effect: message.FailAgain}}
-}
-
 // phase holds everything that happens beside the clients' requests during some turns.
 type phase struct {
 	number   int
@@ -259,13 +233,12 @@ func (r *run) drawScripts(p *phase, aged bool) {
 			b = r.addBucket(fmt.Sprint("script ", i))
 		}
 		g := b.generator
-		if !p.first && len(b.traps) > 0 { // failures have made the prediction wrong
+		if !p.first && b.used { // failures have made the prediction wrong
 			g.state, g.missed = b.checker.Prediction(), nil
 		}
 		g.rng = r.stream(scriptStream(i, p.number))
 		p.scripts[b] = g.phaseScript(p, aged)
 	}
-	r.addShortScripts(p)
 }
 
 // phaseScript draws the turns of a phase. Some scripts end early, because later writes would hide what

@@ -117,7 +117,7 @@ func (t *policyConflict) overlap(ctx context.Context, p *phase, turn int) {
 	if rng := t.world.Stream(fmt.Sprint("policy conflict ", turn)); turn%2 == 1 && t.mode != calm {
 		t.sweep(ctx, sweep{kind: daemon.ContainerReplicator, first: turn})
 		t.sweep(ctx, sweep{kind: daemon.ContainerUpdater})
-		defer t.injector.SetNoise(message.Noise{OneIn: pick(rng, 2, 3, 1000), Effect: message.Fail, Seed: rng.Uint64()})()
+		defer t.scheduler.SetNoise(message.Noise{OneIn: pick(rng, 2, 3, 1000), Effect: message.Fail, Seed: rng.Uint64()})()
 		t.noteNoise()
 		t.sweep(ctx, sweep{kind: daemon.ContainerReconciler})
 	}
@@ -133,7 +133,7 @@ func (t *policyConflict) finish(ctx context.Context) error {
 	for _, kind := range []daemon.Kind{daemon.ContainerReplicator, daemon.ContainerReplicator, daemon.ContainerUpdater} {
 		t.sweep(ctx, sweep{kind: kind})
 	}
-	defer t.injector.SetNoise(noise)()
+	defer t.scheduler.SetNoise(noise)()
 	t.noteNoise()
 	t.sweep(ctx, sweep{kind: daemon.ContainerReconciler})
 	return nil

@@ -66,7 +66,8 @@ func (l *replicaLog) noteExpiry(w replicaWrite, h http.Header, status int, befor
 	if deleteAt != "" {
 		l.expiring[w.replica] = row
 	}
-	if clean := h.Get(swift.BackendCleanExpiringObjectQueue); known && row.name != old.name && (clean == "" || config.Truth(clean)) {
+	alive := known && old.name > fmt.Sprint(w.at.Time().Unix()+1) // as in Swift, the row of an expired object is left to the expirer
+	if clean := h.Get(swift.BackendCleanExpiringObjectQueue); alive && row.name != old.name && (clean == "" || config.Truth(clean)) {
 		l.dequeued[old.name] = w.at
 	}
 }

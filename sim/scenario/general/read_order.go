@@ -26,7 +26,7 @@ func (r *run) orderReads(l *layout.Cluster) {
 		r.readOrder = append(r.readOrder, n.Name)
 	}
 	l.Default = append(l.Default, "sorting_method = affinity", "read_affinity = "+strings.Join(zones, ", "))
-	r.injector.IsReadFirst = r.isReadFirst
+	r.scheduler.IsReadFirst = r.isReadFirst
 }
 
 // primaryReadLast returns the primary node of the bucket's container that is read last, or "" if reads choose at random.

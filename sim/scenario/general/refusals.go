@@ -11,7 +11,7 @@ import (
 // unauthorized draws a request that would read or change the bucket if its user had the right, and reads that
 // show whether it has changed it. It draws none if other users may have rights in the bucket.
 func (g *generator) unauthorized(faults []message.Fault) []round {
-	if !g.state.Exists || len(g.queue) > 0 {
+	if !g.isFree() {
 		return nil
 	}
 	op := g.anyKind()
@@ -61,35 +61,6 @@ func (g *generator) anyRead() ref.Op {
 		ops = append(ops, ref.Op{Kind: ref.ListParts, Key: g.state.Uploads[last].Key, Upload: last})
 	}
 	return pick(g.rng, ops...)
-}
-
-// abandonedWrite draws a write whose client disconnects between two of its writing sub-requests, or else in its body.
-// The model then expects little of the key until the repair, so it suits the end of a script.
-func (g *generator) abandonedWrite() []round {
-	if !g.state.Exists || len(g.queue) > 0 {
-		return nil
-	}
-	op := g.anyKind()
-	if !g.hasSteps(op) {
-		return g.abandonedUpload()
-	}
-	s := g.number(op)
-	s.fault, s.client = g.aim(message.Fault{Effect: message.Hold, Writes: true, Replicas: pick(g.rng, 0, message.All)}, op.Kind), disconnects
-	g.predict(s.Op)
-	return append([]round{{s}}, g.readNewest(op)...)
-}
-
-// abandonedUpload draws an upload whose client disconnects in the middle of the body, and a read of its key.
-func (g *generator) abandonedUpload() []round {
-	op := g.validPut(g.focus)
-	if op.Kind != ref.Put || op.Size <= 1 {
-		return nil
-	}
-	op.Alternate = op.Alternate || op.Swift // no length shows that a chunked body is cut short
-	s := g.number(op)
-	s.client = disconnectsMidway
-	g.predict(s.Op)
-	return append([]round{{s}}, g.readNewest(op)...)
 }
 
 // readNewest reads the key of a write through the Swift API, which repairs nothing.

@@ -189,18 +189,18 @@ func (e *exchange) checkReplicas(alone bool) {
 	if alone {
 		e.checkRefusal(rec, changes)
 	}
-	if rec.Health == reference.Healthy && e.trap.Target() == "" && alone {
+	if rec.Health == reference.Healthy && !e.faulted() && alone {
 		e.checkBucketDeletion(rec)
 	}
 	blamed = blamed && !r.outages.hasHad("power-cut", "net-", "partition") // which leave dead connections in the pools
 	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
-		r.violate("nodes/blamed", e.bucket.Name, "%s: during %v the proxy counted an error against %s, although no node had a fault: %s", e.bucket.Name, rec, blame.Node, blame.Reason)
+		e.bucket.violate("nodes/blamed", "during %v the proxy counted an error against %s, although no node had a fault: %s", rec, blame.Node, blame.Reason)
 	}
 	if !alone || rec.IfMatch+rec.IfNoneMatch != "" {
 		return
 	}
 	uploads := rec.Kind == reference.Put || rec.Kind == reference.UploadPart
-	if uploads && e.bucket.generator.cfg.Coded && e.trap.Target() != "" && len(puts) > 0 && !r.replicas.movedSince(e.begun) {
+	if uploads && e.bucket.generator.cfg.Coded && e.faulted() && len(puts) > 0 && !r.replicas.movedSince(e.begun) {
 		r.checkFragments(e.bucket, puts[len(puts)-1], r.outages.health(e.begun) == reference.Healthy)
 	}
 	if !rec.Result.OK() {
@@ -222,7 +222,7 @@ func (e *exchange) checkReplicas(alone bool) {
 		}
 	}
 	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
-		r.violate("copies/few", e.bucket.Name, "%s: %v, although the numbers of copies are %v", e.bucket.Name, rec, copies)
+		e.bucket.violate("copies/few", "%v, although the numbers of copies are %v", rec, copies)
 	}
 	if len(puts) > 0 {
 		e.checkRowSenders(rec, puts[len(puts)-1], changes, quorum)
@@ -238,7 +238,7 @@ func (e *exchange) checkRowSenders(rec *reference.Record, last replicaWrite, cha
 		}
 	}
 	if quorum-len(silent) < swift.WriteQuorum(replicas) && e.bucket.owns(last.object.Container) {
-		e.bucket.run.violate("copies/few", e.bucket.Name, "%s: %v needs %d nodes, and %v have stored it without a container update to send", e.bucket.Name, rec, quorum, silent)
+		e.bucket.violate("copies/few", "%v needs %d nodes, and %v have stored it without a container update to send", rec, quorum, silent)
 	}
 }
 
@@ -271,7 +271,7 @@ func (e *exchange) checkQuorum(rec *reference.Record) {
 	// Other requests may find that there is nothing to change.
 	stores := slices.Contains([]reference.Kind{reference.Copy, reference.PutSLO, reference.PutDLO, reference.PutSymlink}, rec.Kind)
 	if (most > 0 || stores) && most < quorum {
-		r.violate("copies/few", e.bucket.Name, "%s: %v, although only these nodes have accepted it: %v", e.bucket.Name, rec, nodes)
+		e.bucket.violate("copies/few", "%v, although only these nodes have accepted it: %v", rec, nodes)
 	}
 }
 
@@ -289,7 +289,7 @@ func (e *exchange) checkBucketDeletion(rec *reference.Record) {
 		}
 	}
 	if statuses[http.StatusNoContent] > 0 && statuses[http.StatusConflict] > replicas/2 {
-		r.violate("copies/lost", e.bucket.Name, "%s: during %v a replica has deleted the container, although a majority has objects", e.bucket.Name, rec)
+		e.bucket.violate("copies/lost", "during %v a replica has deleted the container, although a majority has objects", rec)
 	}
 }
 
@@ -310,11 +310,11 @@ func (r *run) checkFragments(b *bucket, w replicaWrite, healthy bool) {
 			holders[index] = append(holders[index], f.node)
 		}
 		if len(holders[index]) > r.code.Duplication {
-			r.violate("copies/few", b.Name, "%s: %v have all got fragment %s of %q", b.Name, holders[index], index, w.object)
+			b.violate("copies/few", "%v have all got fragment %s of %q", holders[index], index, w.object)
 		}
 	}
 	if healthy && committed && !undone && len(holders) < r.code.Data {
-		r.violate("copies/few", b.Name, "%s: an upload of %q was committed although its only fragments are %v", b.Name, w.object, holders)
+		b.violate("copies/few", "an upload of %q was committed although its only fragments are %v", w.object, holders)
 	}
 }
 

@@ -248,18 +248,6 @@ func (l *replicaLog) countAsked(tag string, object swift.Path) int {
 	return len(slices.DeleteFunc(slices.Clone(l.asked[tag]), func(r replica) bool { return r.object != object }))
 }
 
-// findNode returns a node whose server of a kind has accepted a write of a request, or one that has not, or "".
-func (l *replicaLog) findNode(tag string, server daemon.Kind, accepted bool) string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, c := range l.changes[tag] {
-		if c.server == server && c.acknowledged() == accepted {
-			return c.node
-		}
-	}
-	return ""
-}
-
 // hasRead reports whether a request has sent a GET to the object server on a node.
 func (l *replicaLog) hasRead(tag, node string) bool {
 	l.mu.Lock()

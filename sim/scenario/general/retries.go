@@ -17,28 +17,28 @@ const maxAttempts = 24
 // retry makes the client send a step again and again, with a fault at the next sub-request each time. So one
 // step meets every error path up to its first write, and a read or a refused request meets them all.
 func (g *generator) retry(s *step, faults []message.Fault) {
-	f := message.Fault{Effect: pick(g.rng, message.Fail, message.FailAgain, message.FailAll), Index: 1} // the first is the request itself
+	f := message.Fault{Effect: message.Fail, Extent: pick(g.rng, message.Once, message.Repeats, message.Rest), Index: 1} // the first is the request itself
 	// The proxy itself also sends several sub-requests for one request.
 	if g.oneIn(3) {
-		f.Effect, f.Index = message.Fail, 0
+		f.Extent, f.Index = message.Once, 0
 		f.Replicas = slices.MaxFunc(faults, func(a, b message.Fault) int { return a.Replicas - b.Replicas }).Replicas
 		f.Replicas = pick(g.rng, f.Replicas, min(f.Replicas, 2))
 	}
 	if s.Kind.Reads() && g.oneIn(4) {
 		f = unavailableItem()
 	}
-	s.fault, s.retried = &f, true
+	s.faults, s.retried = []message.Fault{f}, true
 }
 
 // unavailableItem returns the fault by which no server responds for an account, a container, a shard or an object.
 func unavailableItem() message.Fault {
-	return message.Fault{Effect: message.FailAgain, Replicas: message.All}
+	return message.Fault{Effect: message.Fail, Extent: message.Repeats, Replicas: message.All}
 }
 
 // readWithoutEachItem repeats some reads of a bucket whose replicas agree. Each attempt finds another of
 // the items that it needs unavailable, and must fail or return the right result.
 func (b *bucket) readWithoutEachItem(ctx context.Context) {
-	if b.unchecked || len(b.traps) == 0 {
+	if b.unchecked || !b.used {
 		return
 	}
 	g := b.generator
@@ -56,8 +56,8 @@ func (b *bucket) readWithoutEachItem(ctx context.Context) {
 		ops = append(ops, reference.Op{Kind: reference.Get, Swift: g.oneIn(2), Key: g.keys[0]})
 	}
 	for _, op := range ops {
-		s, f := g.number(op), unavailableItem()
-		s.fault, s.retried = &f, true
+		s := g.number(op)
+		s.faults, s.retried = []message.Fault{unavailableItem()}, true
 		b.playRetries(ctx, b.enabled(round{s}))
 	}
 }
@@ -65,7 +65,7 @@ func (b *bucket) readWithoutEachItem(ctx context.Context) {
 // refusedWrite draws a write that the bucket's state makes pointless or forbids, such as the deletion of
 // a locked version. It must change nothing, whichever of its checks fails.
 func (g *generator) refusedWrite(faults []message.Fault) []round {
-	if !g.state.Exists || len(g.queue) > 0 || len(faults) == 0 {
+	if !g.isFree() || len(faults) == 0 {
 		return nil
 	}
 	refused := func(op reference.Op) bool {
@@ -89,12 +89,12 @@ func (g *generator) refusedWrite(faults []message.Fault) []round {
 func (b *bucket) playRetries(ctx context.Context, rd round) {
 	for range maxAttempts {
 		sent := b.play(ctx, rd)
-		if len(sent) != 1 || !sent[0].retried || sent[0].trap.Target() == "" || slices.ContainsFunc(sent[0].records, mayHaveWritten) {
+		if len(sent) != 1 || !sent[0].retried || !sent[0].faulted() || slices.ContainsFunc(sent[0].records, mayHaveWritten) {
 			return
 		}
-		s, next := sent[0].step, *sent[0].fault
+		s, next := sent[0].step, sent[0].faults[0]
 		next.Index++
-		s.fault, s.attempt = &next, s.attempt+1
+		s.faults, s.attempt = []message.Fault{next}, s.attempt+1
 		rd = round{s}
 	}
 }

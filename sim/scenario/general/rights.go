@@ -12,7 +12,7 @@ import (
 
 // probeWithoutRights revokes the ACL, and checks that no direct or indirect request still reaches the data.
 func (b *bucket) probeWithoutRights(ctx context.Context) {
-	if b.unchecked || len(b.traps) == 0 {
+	if b.unchecked || !b.used {
 		return
 	}
 	g := b.generator
@@ -72,7 +72,7 @@ func (b *bucket) probeNullVersion(ctx context.Context) {
 
 // findNullVersion returns a key whose null version the Swift API lists by a timestamp, and that timestamp.
 func (b *bucket) findNullVersion(ctx context.Context) (key, timestamp string) {
-	if b.unchecked || len(b.traps) == 0 || len(b.checker.States()) > 1 || b.checker.States()[0].Versioning == "" {
+	if b.unchecked || !b.used || len(b.checker.States()) > 1 || b.checker.States()[0].Versioning == "" {
 		return "", ""
 	}
 	list := b.read(ctx, reference.Op{Kind: reference.ListVersions, Swift: true}).Listing

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"apus/impl/daemon"
-	"apus/sim/message"
 	"apus/sim/reference"
 )
 
@@ -136,59 +135,83 @@ func (g *generator) exclusivePairs() (pairs [][2]reference.Op) {
 	return pairs
 }
 
-// exclusiveRace draws, once in so many calls, a write that is held up in its body or at the object servers, after its
-// checks, while another one invalidates them. Otherwise it returns nil.
-func (g *generator) exclusiveRace(oneIn int) round {
-	if g.probing || !g.state.Exists || len(g.queue) > 0 || g.missed != nil || g.maxRound() < 2 || !g.oneIn(oneIn) {
-		return nil
+// mayRace reports whether the next round may be a race. Legacy versioning loses versions if writes overlap.
+func (g *generator) mayRace() bool {
+	return g.isFree() && g.missed == nil && !g.probing && !g.has(archive)
+}
+
+// race draws a round in which one request meets those of one or two other clients, and advances the predicted
+// state. The scheduler most often lets the others end first. The second client begins with the operations lead.
+func (g *generator) race(lead ...reference.Op) round {
+	const maxSteps = 5 // the checker tries every order
+	first, others := g.anyKind(), pick(g.rng, 1, 1, 1, 1, 2, 2, 3)
+	if lead != nil {
+		first = pick(g.rng, first, g.validPut(g.focus))
+		others = len(lead) + pick(g.rng, 1, 1, 2)
 	}
-	pairs := g.exclusivePairs()
-	if len(pairs) == 0 {
-		return nil
+	if lead == nil && g.oneIn(5) {
+		if pairs := g.exclusivePairs(); len(pairs) > 0 {
+			pair, i := pick(g.rng, pairs...), g.rng.IntN(2)
+			first, lead, g.focus = pair[i], []reference.Op{pair[1-i]}, pair[i].Key
+		}
 	}
-	pair, first := pick(g.rng, pairs...), g.rng.IntN(2)
-	r := round{g.number(pair[first]), g.number(pair[1-first])}
-	r[0].fault = &message.Fault{Effect: message.Hold, Replicas: message.All, Writes: true, Server: daemon.ObjectServer}
-	if r[0].Size > 1 && !g.oneIn(3) { // a proxy may read a small body before it contacts them
-		r[0].fault, r[0].client = nil, pausesMidway
-	} else if g.hasSteps(r[0].Op) {
-		r[0].fault.Index = g.rng.IntN(2)
+	g.queue, g.before = nil, g.state // some draws queue further operations
+	r := round{g.number(first)}
+	watches := !first.Kind.Reads() && g.oneIn(8)
+	for n := range min(maxSteps-1, others) {
+		var op reference.Op
+		switch {
+		case n < len(lead):
+			op = lead[n]
+		case !g.state.Exists:
+			op = reference.Op{Kind: reference.CreateBucket}
+		case watches:
+			op = g.observe(first)
+		default:
+			op = g.rival(r[0].Op, g.state)
+		}
+		if g.queue = nil; n > 0 && len(op.Batch)+len(first.Batch)+len(r[1].Batch) > 0 {
+			break
+		}
+		r = append(r, g.plain(op)[0])
+		r[n+1].follows = n > 0 && (n != max(1, len(lead)) || !g.oneIn(3))
 	}
-	if r[0].fault != nil && g.oneIn(2) {
-		r[0].fault.AtDisk = drawDiskOperation(g.rng)
-	}
-	g.focus, g.before = r[0].Key, g.state
-	g.predict(r[1].Op) // it usually wins
 	g.predict(r[0].Op)
 	return r
 }
 
-// followFailure queues a rival of a round's write, which may fail halfway, and often that write again. Both
-// then meet what the failed one has left.
-func (g *generator) followFailure(r round) {
-	failed := r[0].Op
-	if failed.Kind.Reads() || failed.Key == "" || r.prepares() || !g.state.Exists || len(g.queue) > 0 {
-		return
+// racingSetUp creates the bucket, and turns on its features during a race. A bucket passes through those changes only once.
+func (g *generator) racingSetUp() []round {
+	setUp := g.queue[1:]
+	if g.queue = g.queue[:1]; g.oneIn(2) {
+		g.queue = append(slices.Clip(g.queue), g.validPut(g.focus))
 	}
-	if g.queue = []reference.Op{g.rival(failed, g.before)}; g.oneIn(2) {
-		g.queue = append(g.queue, failed)
-	}
+	rounds := g.drainQueue()
+	g.episodeFeature = g.features[0]
+	defer func() { g.episodeFeature = nil }()
+	r := g.race(setUp...)
+	return slices.Concat(rounds, []round{r}, g.readsAfter(r, nil))
 }
 
-// readAfterRace downloads the objects that overlapping writes have met at, before a later write hides the outcome.
-func (g *generator) readAfterRace(r round) (reads []round) {
-	writes := slices.DeleteFunc(slices.Clone(r), func(s step) bool { return s.Kind.Reads() })
-	if len(writes) < 2 || !g.state.Exists {
-		return nil
-	}
+// readAfterRace downloads the objects at which some writes have met.
+func (g *generator) readAfterRace(writes []step) (reads []round) {
 	var keys []string
 	for _, s := range writes {
 		if s.Key != "" && !slices.Contains(keys, s.Key) {
 			keys, reads = append(keys, s.Key), append(reads, round{g.number(reference.Op{Kind: reference.Get, Key: s.Key})})
 		}
 	}
-	if reads != nil && g.oneIn(2) {
-		reads = append(reads, round{g.number(g.observe(writes[0].Op))})
+	switch {
+	case g.cfg.Strong && reads != nil && slices.ContainsFunc(writes, isConditional): // the outcome must not depend on any one replica
+		again := g.number(reads[0][0].Op)
+		again.faults = withoutReplica(daemon.ObjectServer)
+		reads = append(reads, round{again})
+	case g.state.Versioning != "" && g.oneIn(2): // it also decides which versions there are
+		reads = append(reads, round{g.number(reference.Op{Kind: reference.ListVersions})})
+	case reads == nil || g.oneIn(4):
+		reads = append(reads, round{g.number(pick(g.rng, reference.Op{Kind: reference.List}, g.observe(writes[0].Op)))})
 	}
 	return reads
 }
+
+func isConditional(s step) bool { return s.IfMatch+s.IfNoneMatch != "" }

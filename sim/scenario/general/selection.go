@@ -15,7 +15,9 @@ import (
 // reads, and so cannot see that the proxy has chosen wrongly among them.
 func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	g := e.bucket.generator
-	heardAll := e.trap.Target() == "" || slices.Contains([]message.Effect{message.Fail, message.FailAgain, message.SpareFound}, e.fault.Effect)
+	heardAll := !slices.ContainsFunc(e.request.Hits(), func(h message.Hit) bool {
+		return h.Effect != message.Fail || h.Extent == message.Rest || h.Replicas == message.AllButOne
+	})
 	// In a strong policy a quorum outvotes the tombstone of a failed DELETE.
 	if len(reads) == 0 || !heardAll || g.cfg.Strong || slices.ContainsFunc(reads, func(r replicaRead) bool { return r.object != reads[0].object }) {
 		return
@@ -28,7 +30,7 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 		asked, primaries = e.bucket.run.replicas.countAsked(e.tag(), reads[0].object), e.bucket.run.code.Data+e.bucket.run.code.Parity
 	}
 	if everywhere && rec.Health == reference.Healthy && asked < primaries {
-		e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v must read the newest replica, but has asked only %d", e.bucket.Name, rec, asked)
+		e.bucket.violate("copies/order", "%v must read the newest replica, but has asked only %d", rec, asked)
 	}
 	var tombstone swift.Timestamp
 	var found []replicaRead
@@ -41,11 +43,9 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	}
 	if len(found) == 0 {
 		return
-	} else if e.trap.Target() != "" && e.fault.Effect == message.SpareFound {
-		found = found[:1]
 	}
 	fail := func(format string, args ...any) {
-		e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v, although "+format, append([]any{e.bucket.Name, rec}, args...)...)
+		e.bucket.violate("copies/order", "%v, although "+format, append([]any{rec}, args...)...)
 	}
 	newest := slices.MaxFunc(found, func(a, b replicaRead) int { return a.at.Compare(b.at) })
 	current := slices.MaxFunc(found, func(a, b replicaRead) int { return cmp.Or(a.data.Compare(b.data), a.at.Compare(b.at)) })
@@ -102,7 +102,7 @@ func (e *exchange) checkRefusal(rec *reference.Record, changes []*change) {
 	refusal, ok := map[reference.Kind]int{reference.Post: http.StatusNotFound, reference.Put: http.StatusPreconditionFailed}[rec.Kind]
 	// A proxy refuses a Swift upload before it sends the body, whatever the faults. Lifecycle scripts may enable versioning.
 	beforeBody := rec.Kind == reference.Put && rec.Swift && rec.Size > 0 && !g.has(lifecycle)
-	faulted := e.trap.Target() != "" || !e.bucket.run.outages.deliverResponses(e.begun)
+	faulted := e.faulted() || !e.bucket.run.outages.deliverResponses(e.begun)
 	if !ok || rec.Result.Status != refusal || faulted && !beforeBody || !g.isDirect() || g.cfg.Strong {
 		return
 	}
@@ -110,7 +110,7 @@ func (e *exchange) checkRefusal(rec *reference.Record, changes []*change) {
 		writes := c.method == http.MethodPut || c.method == http.MethodPost
 		if c.server == daemon.ObjectServer && writes && c.acknowledged() && !c.revocable && c.object.Container == e.bucket.Name &&
 			!(c.method == http.MethodPost && c.slow.Load()) {
-			e.bucket.run.violate("copies/order", e.bucket.Name, "%s: %v, although %s has stored it", e.bucket.Name, rec, c.node)
+			e.bucket.violate("copies/order", "%v, although %s has stored it", rec, c.node)
 			return
 		}
 	}

@@ -72,7 +72,7 @@ func (r *run) beginServiceNoise(noise *message.Noise) (end func()) {
 		return func() {}
 	}
 	r.note("%v", noise)
-	stop := r.injector.SetNoise(*noise)
+	stop := r.scheduler.SetNoise(*noise)
 	r.noteNoise()
 	return func() {
 		time.Sleep(2 * serviceInterval)

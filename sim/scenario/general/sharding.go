@@ -44,7 +44,7 @@ func (*sharding) adapt(g *generator) {
 	if !g.has(largeObjects) && !g.has(symlinks) {
 		g.keys = allKeys()
 	}
-	g.maxSingleUse, g.episodes = g.maxSingleUse/4, 1 // each shard makes the repair more costly
+	g.maxSingleUse /= 4 // each shard makes the repair more costly
 }
 
 func (t *sharding) daemons() []daemon.Kind {
@@ -84,7 +84,7 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 		}
 	}
 	for _, b := range t.run.buckets {
-		if t.short && len(b.traps) == 0 {
+		if t.short && !b.used {
 			b.addFirstRows(ctx)
 		}
 		b.addMissedRows(ctx)
@@ -101,7 +101,7 @@ func (t *sharding) begin(ctx context.Context, p *phase) error {
 	t.outages.add(&period{outage: outage{to: -1}, health: reference.Degraded})
 	misplacing := message.Noise{Server: daemon.ContainerServer, Query: "states=updating", Clients: true, OneIn: 1, Effect: message.Empty}
 	if t.world.Stream("misplaced rows").IntN(3) > 0 && t.part(p, "the root containers take the updates, because %v", misplacing) {
-		t.endMisplacing = t.injector.SetNoise(misplacing)
+		t.endMisplacing = t.scheduler.SetNoise(misplacing)
 	}
 	passes := pick(t.world.Stream("sharding"), 0, 1, 2, 3, 6, 6)
 	for n := range passes {
@@ -127,11 +127,11 @@ func (b *bucket) addFirstRows(ctx context.Context) {
 // addMissedRows uploads new keys, each of which one container replica misses. It may be the one that cleaves first.
 func (b *bucket) addMissedRows(ctx context.Context) {
 	g := b.generator
-	for n := 0; n < 2 && g.maxSingleUse > 0 && !g.cfg.Strong && !b.unchecked && len(b.traps) > 0; n++ {
+	for n := 0; n < 2 && g.maxSingleUse > 0 && !g.cfg.Strong && !b.unchecked && b.used; n++ {
 		key := singleUseKey(len(g.singleUse))
 		g.singleUse = append(g.singleUse, key)
 		s := g.number(g.validPut(key))
-		s.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Writes: true, Server: daemon.ContainerServer}
+		s.faults = missed(daemon.ContainerServer)
 		g.predict(s.Op)
 		b.play(ctx, b.enabled(round{s}))
 	}
@@ -156,7 +156,7 @@ func (t *sharding) overlap(ctx context.Context, p *phase, turn int) {
 // The sharders then move misplaced rows while some shards are unavailable.
 func (t *sharding) finish(ctx context.Context) error {
 	for _, b := range t.run.buckets { // rows for several shards, which no sharder has moved yet
-		for n := 0; n < 3 && t.endMisplacing != nil && t.mode != calm && !b.unchecked && len(b.traps) > 0; n++ {
+		for n := 0; n < 3 && t.endMisplacing != nil && t.mode != calm && !b.unchecked && b.used; n++ {
 			g := b.generator
 			b.play(ctx, b.enabled(round{g.number(reference.Op{Kind: reference.Put, Key: pick(g.rng, g.keys...), Size: 20, Swift: g.has(archive)})}))
 		}
@@ -175,7 +175,7 @@ func (t *sharding) finish(ctx context.Context) error {
 	noise := message.Noise{Path: "/.shards_", OneIn: 2, Lasting: true, Effect: message.Fail, Seed: t.world.Stream("unavailable shards").Uint64()}
 	if s := (sweep{kind: daemon.ContainerSharder, noise: &noise}); t.endMisplacing != nil && t.mode != calm && t.world.Part(s.String()) {
 		t.note("%v", s)
-		end := t.injector.SetNoise(noise)
+		end := t.scheduler.SetNoise(noise)
 		t.sweep(ctx, s)
 		end()
 	}

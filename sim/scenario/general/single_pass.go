@@ -39,7 +39,7 @@ func (r *run) checkSinglePass(ctx context.Context, p *phase) error {
 	noise := message.Noise{OneIn: pick(rng, 2, 3), Effect: message.Fail, Seed: rng.Uint64()}
 	if rng.IntN(2) == 0 && r.part(p, "before that, its database replicators make a pass while %v", noise) {
 		r.noteNoise()
-		end := r.injector.SetNoise(noise)
+		end := r.scheduler.SetNoise(noise)
 		r.pass(ctx, node, sweep{kind: daemon.ContainerReplicator})
 		r.pass(ctx, node, sweep{kind: daemon.AccountReplicator})
 		end()

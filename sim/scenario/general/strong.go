@@ -1,14 +1,10 @@
 package general
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
 
-	"apus/impl/daemon"
-	"apus/sim/engine"
-	"apus/sim/message"
 	"apus/sim/reference"
 )
 
@@ -34,6 +30,12 @@ func (r *run) taskTurn() int {
 	return 0
 }
 
+// losesReplica reports whether the operator makes a replica of anything go missing, which the outages then show.
+func (r *run) losesReplica() bool { return r.task.usesBudget() || r.cases.operator }
+
+// losesUnlisted reports whether the only node that knows of a failed write's row may lose its disk.
+func (r *run) losesUnlisted() bool { return r.taskTurn() > 0 || r.cases.operator }
+
 // newRegisters returns the linearizability checker for a bucket, or nil if its keys are no registers.
 func newRegisters(g *generator) *reference.Registers {
 	if !g.cfg.Strong || slices.ContainsFunc([]string{symlinks, largeObjects, expiry, lifecycle, archive}, g.has) {
@@ -57,46 +59,6 @@ func (b *bucket) checkRegisters() {
 	case errors.As(err, &undefined):
 		b.run.world.Mark("not checked further: " + err.Error())
 	case err != nil:
-		b.run.addViolation(engine.Violation{Check: "strong/linearizable", Path: b.Name, At: b.run.world.Now(), Message: b.Name + ": " + err.Error(), Detail: b.story()})
+		b.violate("strong/linearizable", "%v", err)
 	}
-}
-
-// minorityWrite draws a write that only one replica receives, or with onlyRow only one replica of its
-// container, and reads for which different nodes fail, often that one. The client may repeat the write.
-func (g *generator) minorityWrite(onlyRow bool) []round {
-	const reads = 6
-	ops := []reference.Op{g.put(g.focus), {Kind: reference.Delete, Key: g.focus}}
-	if g.current(g.focus).Step != 0 && !g.has(multipart) && !onlyRow {
-		post := reference.Op{Kind: reference.Post, Swift: true, Key: g.focus}
-		ops = append(ops, post, post)
-	}
-	write := g.number(g.modified(pick(g.rng, ops...)))
-	write.fault = &message.Fault{Effect: message.Spare, Replicas: message.All, Writes: true}
-	if onlyRow {
-		write.fault = &message.Fault{Effect: message.Miss, Replicas: replicas - 1, Writes: true, Server: daemon.ContainerServer}
-	}
-	g.predict(write.Op)
-	rounds, op := []round{{write}}, pick(g.rng, reference.Op{Kind: reference.Get, Key: g.focus}, reference.Op{Kind: reference.List})
-	if again := write; g.oneIn(2) { // it may find nothing left to do
-		again.Op, again.isolatesWrite = g.number(write.Op).Op, true
-		g.predict(again.Op)
-		rounds = append(rounds, round{again})
-	}
-	if write.Kind == reference.Post || !onlyRow && g.oneIn(2) {
-		op = reference.Op{Kind: reference.Get, Key: g.focus}
-	} else if write.fault.Server != "" {
-		op = reference.Op{Kind: reference.List}
-	}
-	op.Swift = g.cfg.S3ACL && g.has(swiftAPI) // objects from the Swift API have no grants
-	hidden := pick(g.rng, 0, 2, 3)            // the first read that sees the write spreads it
-	for n := range reads {
-		read := g.number(op)
-		if read.isolatesWrite = n < hidden || g.oneIn(4); read.isolatesWrite {
-			read.fault = &message.Fault{Effect: []message.Effect{message.Fail, message.Miss}[n%2], Replicas: 1, Server: cmp.Or(write.fault.Server, daemon.ObjectServer)}
-		} else if g.oneIn(2) {
-			read.fault = &message.Fault{Effect: message.Miss, Replicas: 1, Index: g.rng.IntN(4), Server: write.fault.Server}
-		}
-		rounds = append(rounds, round{read})
-	}
-	return rounds
 }

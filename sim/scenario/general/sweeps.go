@@ -188,7 +188,7 @@ func (r *run) faultySweep(ctx context.Context, s sweep, turn int) (faulty bool) 
 			s.disks = drawDiskErrors(rng)
 		default:
 			s.noise = drawFailures(rng, s.kind)
-			defer r.injector.SetNoise(*s.noise)()
+			defer r.scheduler.SetNoise(*s.noise)()
 			r.noteNoise()
 		}
 	}
@@ -200,8 +200,6 @@ func (r *run) faultySweep(ctx context.Context, s sweep, turn int) (faulty bool) 
 func (r *run) drawSweep(rng *rand.Rand, turn int, kind daemon.Kind) sweep {
 	s := sweep{turn: turn, kind: kind, first: rng.IntN(len(r.cluster.Nodes())), atOnce: rng.IntN(2) == 0}
 	switch {
-	case turn < turnsPerPhase && rng.IntN(3) == 0:
-		s.noise = &message.Noise{OneIn: pick(rng, 2, 5), Effect: message.Hold, Seed: rng.Uint64()}
 	case r.mode == calm:
 	case turn == afterOutages && rng.IntN(4) == 0:
 		s.thenBlackout = true
@@ -239,33 +237,37 @@ func (s sweep) String() string {
 // runSweeps runs the sweeps of a turn.
 func (r *run) runSweeps(ctx context.Context, p *phase, turn int) {
 	for i, s := range p.sweeps {
-		if s.turn != turn || !r.part(p, "turn %d, sweep %d: %v", turn, i+1, s) {
-			continue
+		if s.turn == turn && r.part(p, "turn %d, sweep %d: %v", turn, i+1, s) {
+			r.runSweep(ctx, s)
 		}
-		r.note("%v", s)
-		end := func() int { return 0 }
-		if s.noise != nil {
-			end = r.injector.SetNoise(*s.noise)
-			r.noteNoise()
-		}
-		switch {
-		case turn < turnsPerPhase:
-			r.sweep(ctx, s)
-		case s.kind == daemon.ObjectExpirer && s.disks == nil && s.lead == 0:
-			r.applyLifecycle(ctx, lifecyclePass{kill: s.kill})
-		case s.kind == daemon.ObjectReconstructor && turn == duringOutages && s.noise == nil && s.kill == nil:
-			verify := r.expectRebuildsOnHandoffs()
-			r.checkedSweep(ctx, s)
-			verify()
-		case s.options["max_diffs"] != "":
-			r.checkedSweep(ctx, s)
-			r.scanSyncPoints(ctx)
-		default:
-			r.checkedSweep(ctx, s)
-		}
-		if end() > 0 {
-			r.countFault("daemon-request-fail")
-		}
+	}
+}
+
+// runSweep runs a sweep with its faults, and with the checks that its turn permits.
+func (r *run) runSweep(ctx context.Context, s sweep) {
+	r.note("%v", s)
+	end := func() int { return 0 }
+	if s.noise != nil {
+		end = r.scheduler.SetNoise(*s.noise)
+		r.noteNoise()
+	}
+	switch {
+	case s.turn < turnsPerPhase:
+		r.sweep(ctx, s)
+	case s.kind == daemon.ObjectExpirer && s.disks == nil && s.lead == 0:
+		r.applyLifecycle(ctx, lifecyclePass{kill: s.kill})
+	case s.kind == daemon.ObjectReconstructor && s.turn == duringOutages && s.noise == nil && s.kill == nil:
+		verify := r.expectRebuildsOnHandoffs()
+		r.checkedSweep(ctx, s)
+		verify()
+	case s.options["max_diffs"] != "":
+		r.checkedSweep(ctx, s)
+		r.scanSyncPoints(ctx)
+	default:
+		r.checkedSweep(ctx, s)
+	}
+	if end() > 0 {
+		r.countFault("daemon-request-fail")
 	}
 }
 
@@ -365,6 +367,6 @@ func (r *run) deleteDarkData(ctx context.Context, rng *rand.Rand) {
 	s := sweep{kind: daemon.ObjectAuditor, options: map[string]string{"watchers": "swift#dark_data", "action": "delete", "grace_age": "1"}}
 	r.note("%v, which deletes dark data", s)
 	effect := pick(rng, message.Fail, message.Truncate, message.Unmounted)
-	defer r.injector.SetNoise(message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 1, 2, 1000, 1000), Effect: effect, Seed: rng.Uint64()})()
+	defer r.scheduler.SetNoise(message.Noise{Server: daemon.ContainerServer, OneIn: pick(rng, 1, 1, 2, 1000, 1000), Effect: effect, Seed: rng.Uint64()})()
 	r.checkedSweep(ctx, s)
 }

@@ -82,7 +82,7 @@ func (r *run) droppedUpdates(seen *check.Seen, queued string) (found []check.Vio
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer clear(l.owed)
-	if r.outages.mayHaveLostData() || r.movesData() && (r.phasesEnded > 0 || r.mode == exhaustive) {
+	if r.outages.mayHaveLostData() || r.movesData() && r.phasesEnded > 0 {
 		return nil
 	}
 	byObject := func(a, b rowOnNode) int { return cmp.Or(comparePaths(a.object, b.object), cmp.Compare(a.node, b.node)) }

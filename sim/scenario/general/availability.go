@@ -1,0 +1,56 @@
+package general
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"apus/sim/reference"
+)
+
+// This file checks that requests are served. The model checks only what they return, and must permit 503 after most faults.
+
+// tolerable reports whether a fault only takes one node away, or one replica of each partition.
+func (p *period) tolerable() bool {
+	return p.avoided || p.health == reference.Impaired && !p.interrupts &&
+		slices.Contains([]string{"", "kill", "pause", "net-refuse", "net-blackhole", "disk-unmount", "ring-change"}, p.Kind)
+}
+
+// checkAvailability reports a request that fails or is slow although no more than one node has been down or hung at
+// any time in the life of its bucket. Requests that overlap others may have to give way.
+func (e *exchange) checkAvailability(alone bool, since time.Duration) {
+	b, r, rec := e.bucket, e.bucket.run, e.records[0]
+	periods := r.outages.since(since)
+	b.disrupted = b.disrupted || slices.ContainsFunc(periods, func(p *period) bool { return !p.tolerable() })
+	b.disrupted = b.disrupted || !alone && len(periods) > 0
+	if !r.small || b.disrupted || !alone || e.hasFault() || !b.alwaysServes(e.Op) {
+		return
+	}
+	r.report.Checks++
+	// Each phase may wait for the hung node: the request, and the body and the commit of an upload.
+	limit := time.Duration(e.request.FanOuts()+3) * 500 * time.Millisecond
+	if took := rec.End.Sub(rec.Start); rec.Result.Indefinite() {
+		b.violate("available/error", "%v, although at most one node has failed", rec)
+	} else if took > limit && rec.Result.OK() {
+		b.violate("available/slow", "%v has taken %v for %d sub-requests, although at most one node has failed", rec, took, e.request.FanOuts())
+	}
+}
+
+// alwaysServes reports whether nothing but a fault can make an operation fail with 5xx. A large object may have lost a segment.
+func (b *bucket) alwaysServes(op reference.Op) bool {
+	return op.Kind != reference.DeleteSLO && !b.generator.has(largeObjects) && !b.generator.has(symlinks)
+}
+
+// expectService reads and then overwrites each key, none of which may fail, whatever has failed before.
+func (b *bucket) expectService(ctx context.Context, because string) {
+	g := b.generator
+	for _, key := range g.keys {
+		for _, op := range []reference.Op{{Kind: reference.Get, Key: key}, {Kind: reference.Put, Key: key, Size: 20, Swift: g.has(archive)}} {
+			for _, e := range b.play(ctx, b.enabled(g.plain(op))) {
+				if rec := e.records[0]; rec.Result.Indefinite() && b.alwaysServes(op) {
+					b.violate("available/after", "%v, although %s", rec, because)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,368 @@
+package general
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"apus/sim/engine"
+	"apus/sim/message"
+)
+
+// The kinds of small case, which are the values of CasesOption.
+const (
+	raceCases     = "races"    // requests overlap, and nothing fails
+	pairwiseCases = "pairwise" // one client combines many features; see combinations.go
+	requestCases  = "requests" // sub-requests fail
+	nodeCases     = "nodes"    // nodes and daemons fail
+	operatorCases = "operator" // the operator changes rings or disks too quickly
+)
+
+// Size of a small case. The model can then follow nearly every write.
+const (
+	maxWrites = 20
+	maxFaults = 3
+	maxCases  = 24 // in one run
+)
+
+// caseSet is the plan of a run of small cases.
+type caseSet struct {
+	// batches holds the kinds of the cases. Those of a batch share one repair, which costs more than several cases.
+	batches  [][]string
+	only     int // the number of the only case to run, or 0
+	operator bool
+	mode     string // empty if each case draws its own
+}
+
+// nodes returns the least number of nodes. Three ring changes must be able to move all replicas.
+func (s caseSet) nodes() int {
+	if s.operator {
+		return 2 * replicas
+	}
+	return 0
+}
+
+func caseStream(n int) string { return fmt.Sprint("case ", n) }
+
+// readCaseOptions plans the cases. Those with faults come first, because every bucket makes later repairs slower.
+func (r *run) readCaseOptions() (err error) {
+	w, s := r.world, &r.cases
+	for _, name := range []string{OperatorOption, OutagesOption} {
+		if value, given := w.Options[name]; given && value != "none" {
+			return fmt.Errorf("the option %s does not apply to small cases or to the mode %s; remove it", name, exhaustive)
+		}
+	}
+	if text, given := w.Options[CaseOption]; given {
+		if s.only, err = strconv.Atoi(text); err != nil || s.only < 1 || s.only > maxCases {
+			return fmt.Errorf("the option %s is %q; use a number from 1 to %d", CaseOption, text, maxCases)
+		}
+	}
+	s.mode, r.task = w.Options[ModeOption], idle{r}
+	kind := map[string]string{calm: raceCases, exhaustive: requestCases}[s.mode]
+	r.consistency = stratified(w, "consistency", strong, strong, strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual)
+	if len(w.Options[ModeOption]+w.Options[ConsistencyOption]) == 0 && w.Stratified("operator's cases", 10) == 0 {
+		kind = operatorCases
+	}
+	err = r.choice(CasesOption, &kind, raceCases, pairwiseCases, requestCases, nodeCases, operatorCases)
+	if s.operator = kind == operatorCases; s.operator {
+		r.consistency = strong
+	}
+	err = errors.Join(err, r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed), r.readS3ACL(""))
+	if s.operator && !r.onlyStrong() {
+		return fmt.Errorf("the option %s is %s, after whose mistakes only strong policies promise anything; remove the option %s", CasesOption, kind, ConsistencyOption)
+	}
+	s.batches, r.mode = batches(w, kind, s.mode), budget
+	r.watchesHealth, r.fuzzes = w.Options[HealthOption] == "on", w.Options[FuzzOption] == "on"
+	return err
+}
+
+// batches returns the cases of a run, all of one kind unless that is empty.
+func batches(w *engine.World, kind, mode string) [][]string {
+	faults := slices.Repeat([]string{requestCases, nodeCases, requestCases}, 3)
+	switch {
+	case kind == operatorCases:
+		return slices.Repeat([][]string{{kind}}, 3)
+	case kind != "":
+		return slices.Repeat([][]string{slices.Repeat([]string{kind}, 6)}, 2)
+	case mode != "":
+		return [][]string{faults}
+	}
+	return [][]string{faults, append(slices.Repeat([]string{raceCases}, 11), stratified(w, "last case", raceCases, pairwiseCases))}
+}
+
+// runCases runs the small cases on one cluster.
+func (r *run) runCases(ctx context.Context) error {
+	if r.world.Stratified("preemption", 4) == 0 {
+		r.world.Preempt()
+	}
+	n := 0
+	for i, batch := range r.cases.batches {
+		for _, kind := range batch {
+			n++
+			selected := r.cases.only == 0 || r.cases.only == n
+			if r.failed() || !selected || !r.world.Part(fmt.Sprintf("case %d (%s)", n, kind)) {
+				continue
+			}
+			if err := r.runCase(ctx, n, kind); err != nil {
+				return err
+			}
+		}
+		if err := r.endBatch(ctx, i+1); err != nil {
+			return err
+		}
+	}
+	if r.fuzzes && !r.failed() {
+		return r.fuzz(ctx)
+	}
+	return nil
+}
+
+// smallCase is a script for one bucket, and what happens to the cluster meanwhile.
+type smallCase struct {
+	*bucket
+	rng    *rand.Rand
+	rounds []round
+	events []caseEvent
+}
+
+// caseEvent happens before or during a round of a case.
+type caseEvent struct {
+	round  int // after the last one if there is no such round
+	timing timing
+	name   string
+	apply  func(context.Context) error
+}
+
+type timing int
+
+const (
+	beforeRound timing = iota
+	duringRound
+	inRace // it is a pass of a daemon, whose requests the scheduler orders with those of the round
+)
+
+// runCase draws a case and plays it. Its draws depend only on the seed and its number.
+func (r *run) runCase(ctx context.Context, n int, kind string) error {
+	name := caseStream(n) + r.variations[caseStream(n)]
+	r.world.Reseed(name)
+	defer r.world.Perturb(name)()
+	c := r.drawCase(n, name, kind)
+	r.count(engine.Workload{Cases: 1})
+	faults := r.faultsSoFar()
+	for i := 0; i <= len(c.rounds) && !r.failed(); i++ {
+		if err := c.playRound(ctx, i); err != nil {
+			return err
+		}
+	}
+	faulted := r.mode != calm && r.faultsSoFar() > faults
+	if faulted {
+		r.count(engine.Workload{FaultCases: 1})
+		r.noteNoise() // so that the repair runs the replicators
+	}
+	if r.noteChange(); kind == operatorCases {
+		return c.recover(ctx)
+	}
+	_, err := r.outages.undo(ctx, func(outage) bool { return true })
+	if time.Sleep(recoveryTime); err == nil && faulted && c.rng.IntN(3) == 0 {
+		c.expectService(ctx, "the faults have ended")
+	}
+	r.checkIdleConnections()
+	time.Sleep(suppressionTime)
+	return err
+}
+
+func (r *run) faultsSoFar() (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, count := range r.report.Faults {
+		n += count
+	}
+	return n
+}
+
+func (r *run) drawCase(n int, name, kind string) *smallCase {
+	c := &smallCase{rng: r.world.Stream("events of " + name)}
+	if r.mode = pick(c.rng, budget, beyond); r.cases.mode != "" {
+		r.mode = r.cases.mode
+	}
+	features := r.features
+	switch kind {
+	case raceCases:
+		for r.mode = calm; features == nil || r.features == nil && hasFeature(features, archive); { // it permits no races
+			features = r.drawFeatures(c.rng, false)
+		}
+	case pairwiseCases:
+		if r.mode = calm; features == nil {
+			features = drawManyFeatures(c.rng, pick(c.rng, symlinks+","+largeObjects, "objects", "objects"), r.s3ACL) // most features exclude those two
+		}
+	case nodeCases, operatorCases:
+		if features == nil && c.rng.IntN(2) == 0 { // plain objects have the most exact checks
+			features, _ = parseFeatures(pick(c.rng, conditions, conditions, swiftAPI, conditions+","+versioning))
+		}
+	}
+	c.bucket = r.addNamedBucket(fmt.Sprint("bucket", n), name, features)
+	g := c.generator
+	switch kind {
+	case raceCases:
+		c.rounds = g.smallScript(nil)
+	case pairwiseCases:
+		c.rounds = append(g.drainQueue(), g.combinations(pairSet{})...)
+	case requestCases:
+		g.probing = r.mode == exhaustive
+		c.rounds = g.smallScript(messageFaults(r.mode))
+		c.drawPasses(pick(c.rng, 0, 0, 1))
+	case nodeCases:
+		c.rounds = g.smallScript(pick(c.rng, nil, nil, messageFaults(r.mode)))
+		c.drawNodeFaults()
+	case operatorCases:
+		c.rounds = g.smallScript(nil)
+		c.drawMistakes()
+	}
+	return c
+}
+
+// smallScript draws the rounds of a small case. At most maxFaults of its writes keep their faults.
+func (g *generator) smallScript(faults []message.Fault) (rounds []round) {
+	writes := func() (steps []*step) {
+		for _, rd := range rounds {
+			for i := range rd {
+				if !rd[i].Kind.Reads() {
+					steps = append(steps, &rd[i])
+				}
+			}
+		}
+		return steps
+	}
+	length := maxWrites
+	if !g.racing {
+		length = 5 + g.rng.IntN(8) // later writes would hide what a fault has done
+	}
+	if g.racing && len(g.queue) > 1 && g.oneIn(2) {
+		rounds = g.racingSetUp()
+	} else if !g.has(bucketOperations) {
+		rounds = g.drainQueue()
+	}
+	for len(writes()) < length {
+		rounds = append(rounds, g.anyEpisode(faults)...)
+	}
+	faulty := slices.DeleteFunc(writes(), func(s *step) bool { return !s.hasFault() || s.retried })
+	g.rng.Shuffle(len(faulty), func(i, j int) { faulty[i], faulty[j] = faulty[j], faulty[i] })
+	for _, s := range faulty[min(len(faulty), maxFaults):] {
+		s.removeFaults()
+	}
+	return rounds
+}
+
+// anyEpisode draws the next few rounds of a small case.
+func (g *generator) anyEpisode(faults []message.Fault) []round {
+	switch n := g.rng.IntN(16); {
+	case !g.isFree() || g.racing:
+	case n < 6 && g.lossy && !g.probing:
+		return g.diverge(faults)
+	case n == 6:
+		return g.unauthorized(faults)
+	case n == 7:
+		return g.refusedWrite(faults)
+	case n < 10 && g.has(users):
+		return g.probeRights()
+	case n == 10 && g.steps > 6:
+		return g.tearDown(faults)
+	}
+	return g.episode(faults)
+}
+
+// at adds an event to a case.
+func (c *smallCase) at(round int, t timing, name string, apply func(context.Context) error) {
+	c.events = append(c.events, caseEvent{min(round, len(c.rounds)), t, name, apply})
+}
+
+// playRound applies the events of the i-th round, and plays it if there is one.
+func (c *smallCase) playRound(ctx context.Context, i int) error {
+	var beside sync.WaitGroup
+	var pass func()
+	errs := make([]error, len(c.events))
+	for n, e := range c.events {
+		if e.round != i || !c.run.world.Part(fmt.Sprintf("event %d, round %d: %s in %s", n+1, i+1, e.name, c.Name)) {
+			continue
+		}
+		switch apply := func() { errs[n] = e.apply(ctx) }; {
+		case e.timing == duringRound:
+			beside.Go(apply)
+		case e.timing == inRace && i < len(c.rounds):
+			pass = apply
+		default:
+			apply()
+		}
+	}
+	if i < len(c.rounds) && pass != nil {
+		c.playBeside(ctx, c.enabled(c.rounds[i]), pass)
+	} else if i < len(c.rounds) {
+		c.playRetries(ctx, c.enabled(c.rounds[i]))
+	}
+	beside.Wait()
+	return errors.Join(errs...)
+}
+
+// endBatch repairs the cluster, and reads back the buckets of the cases since the last repair.
+func (r *run) endBatch(ctx context.Context, n int) error {
+	if len(r.buckets) == 0 || r.failed() {
+		return nil
+	}
+	name := fmt.Sprint("repair ", n)
+	rng := r.world.Stream(name + ", checks")
+	r.world.Reseed(name)
+	defer r.world.Perturb(name)()
+	defer func() { r.finished, r.buckets = append(r.finished, r.buckets...), nil }()
+	r.phasesEnded = n - 1
+	r.checkAcknowledged(ctx)
+	var err error
+	if r.mode != calm && rng.IntN(4) == 0 {
+		err = r.checkSinglePass(ctx, &phase{number: n})
+	}
+	if err = errors.Join(err, r.probeHealth(ctx), r.repair(ctx, rng.IntN(4) == 0), r.awaitHealth(ctx)); err != nil || r.failed() {
+		return err
+	}
+	if r.uses(mirror) {
+		r.syncMirrors(ctx)
+	}
+	for _, b := range r.buckets {
+		if b.generator.exact || rng.IntN(8) == 0 {
+			b.readBack(ctx)
+			b.probe(ctx)
+		} else {
+			b.readObjects(ctx)
+		}
+		b.checkRegisters()
+	}
+	if rng.IntN(6) == 0 {
+		return r.collectCases(ctx)
+	}
+	return nil
+}
+
+// collectCases lets days pass in which objects expire, lifecycle rules apply and unused parts are collected.
+func (r *run) collectCases(ctx context.Context) error {
+	due := func(b *bucket) bool {
+		return slices.ContainsFunc([]string{multipart, lifecycle, expiry}, b.generator.has)
+	}
+	if !slices.ContainsFunc(r.buckets, due) || !r.world.Part(fmt.Sprintf("after repair %d, days pass", r.phasesEnded+1)) {
+		return nil
+	}
+	if err := r.advance(ctx, 50*time.Hour); err != nil {
+		return err
+	}
+	r.applyLifecycle(ctx, lifecyclePass{converged: true})
+	r.collectParts(ctx, nil)
+	err := r.converge(ctx)
+	for _, b := range r.buckets {
+		if due(b) && err == nil {
+			b.readBackWithParts(ctx)
+		}
+	}
+	return err
+}
