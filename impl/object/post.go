@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/client/metaupdate"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -69,6 +70,7 @@ func (c *call) replaceMetadata() *web.Response {
 		return resp
 	}
 	contentType := c.chooseContentType(f, md, typeTime)
+	assertPost(f, md, ts, contentType)
 	if err := c.obj.WriteMetadata(ts, md); err != nil {
 		return c.commitErrorResponse(err)
 	}
@@ -90,6 +92,14 @@ func (c *call) replaceMetadata() *web.Response {
 		}
 	}
 	return resp
+}
+
+// assertPost checks the metadata with which a POST replaces that of f, in a file with the timestamp ts.
+func assertPost(f *diskfile.File, md diskfile.Metadata, ts swift.Timestamp, ct timestampedType) {
+	assert.That(md.Timestamp() == ts, "a .meta file is named after the timestamp that it holds")
+	assert.That(!ts.Before(f.Timestamp()), "the timestamp of an object's metadata never decreases")
+	assert.That(!ct.time.Before(f.ContentTypeTimestamp()), "the timestamp of an object's content type never decreases")
+	assert.That(ct.time == f.DataTimestamp || md[diskfile.KeyContentType] == ct.value, "a .meta file keeps a content type that a POST has set")
 }
 
 // contentTypeTime returns the timestamp of the request's content type, or zero if the request
@@ -191,6 +201,7 @@ func (c *call) delete(ctx context.Context) *web.Response {
 			return resp
 		}
 	}
+	assert.That(status != http.StatusNoContent || old.time.Before(c.time), "a DELETE gets 204 only if it has written a tombstone")
 	latest := c.time
 	if old.time.After(latest) {
 		latest = old.time

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"apus/impl/assert"
 	"apus/impl/db/merge"
 	"apus/impl/event"
 	"apus/impl/host"
@@ -75,6 +76,9 @@ func (c *call) store(w *diskfile.Writer, size int64) (md, footers diskfile.Metad
 	}
 	if resp := c.receive(w, up.object, size); resp != nil {
 		return nil, nil, resp
+	}
+	if err := assert.Check(size < 0 || w.Size() == size, "a stored body has its declared size"); err != nil {
+		return nil, nil, c.errorResponse(err)
 	}
 	if footers, err = up.footers(); err != nil {
 		return nil, nil, c.errorResponse(err)

@@ -25,6 +25,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/config"
 	"apus/impl/event"
@@ -389,6 +390,9 @@ func conflict(ts swift.Timestamp) *web.Response {
 func (c *call) commitErrorResponse(err error) *web.Response {
 	var stale *diskfile.StaleError
 	if errors.As(err, &stale) {
+		if err := assert.Check(!stale.Timestamp.Before(c.time), "a conflict names a write that is at least as new as the request", stale, c.time); err != nil {
+			return c.errorResponse(err) // proxies and ssync count 409 as success
+		}
 		return conflict(stale.Timestamp)
 	}
 	if errors.Is(err, objectlock.ErrLocked) {

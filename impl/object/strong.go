@@ -9,10 +9,12 @@ import (
 	"strings"
 	"sync"
 
+	"apus/impl/assert"
 	"apus/impl/client/metaupdate"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/quorum"
 	"apus/impl/object/ssync"
+	"apus/impl/perturb"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -69,6 +71,7 @@ func (c *call) voteOn(f *diskfile.File, s quorum.State, m caspaxos.Membership, p
 		v.LostIn = quorum.ConfigOf(m)
 		v.Promised = slices.MaxFunc([]swift.Timestamp{v.Promised, p.Lost, p.LostMetadata}, swift.Timestamp.Compare)
 	}
+	assert.That(!v.Promised.Before(p.Ballot) && !v.Promised.Before(m.Floor), "a vote reports the highest promise")
 	return v
 }
 
@@ -81,6 +84,7 @@ func (c *call) openVoting(power int, opt diskfile.OpenOptions) (*diskfile.File, 
 	key := voterKey{c.dev.Name, c.policy.Index, power, c.part}
 	opt.Expired = true
 	before, _ := c.s.joined.Load(key)
+	before = perturb.Choose(perturb.VoterForgotten, before, nil)
 	for repeated := false; ; repeated = true {
 		if err := c.obj.MergeOtherPowers(power); err != nil {
 			return nil, quorum.Vote{}, err

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/db/merge"
 	"apus/impl/event"
@@ -64,6 +65,7 @@ func (u *updates) done() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.mu.running--
+	assert.That(u.mu.running >= 0, "a container update ends once")
 	if u.mu.running == 0 && u.mu.idle != nil {
 		close(u.mu.idle)
 		u.mu.idle = nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -59,6 +60,9 @@ func (c *Code) Encode(reuse [][]byte, segment []byte) ([][]byte, error) {
 			rest = rest[n:]
 		}
 		s.byIndex[i] = payload
+	}
+	if err := assert.Check(len(rest) == 0, "the data fragments hold the entire segment"); err != nil {
+		return nil, err
 	}
 	s.compute(c.encode, 0, int64(size-HeaderSize))
 	for i := range fragments {

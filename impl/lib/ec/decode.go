@@ -3,6 +3,7 @@ package ec
 import (
 	"fmt"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -58,7 +59,7 @@ func (c *Code) decode(dst []byte, fragments [][]byte, from, to int64) ([]byte, e
 		rest = rest[copy(rest, s.byIndex[i][skip:]):]
 		skip = 0
 	}
-	return dst, nil
+	return dst, assert.Check(len(rest) == 0, "decoding fills the entire range")
 }
 
 // align expands a range of a payload to unit boundaries.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -91,4 +92,8 @@ func (c *Code) putHeader(fragment []byte, index int, segment int64) {
 	le.PutUint32(b[59:], magic)
 	le.PutUint32(b[63:], ownVersion)
 	le.PutUint32(b[67:], c.cfg.sum(b[:metadataSize]))
+	if assert.Thorough() {
+		h, err := c.validate(fragment)
+		assert.That(err == nil && h.Index == index && h.Segment == segment, "a fragment header is read as it was written")
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -42,6 +43,12 @@ func (c *Code) plan(have, want set) (*plan, error) {
 		return nil, swift.E("ec", c.cfg.String(), swift.Unavailable,
 			fmt.Errorf("fragments %v do not determine %v: too few, or the wrong ones", have.list(), want.list()))
 	}
+	if err := assert.Check(setOf(r.from...).without(have) == set{}, "a plan reads only fragments that are available"); err != nil {
+		return nil, err
+	}
+	if assert.Thorough() {
+		c.assertRecipe(r)
+	}
 	p = &plan{r, c.backend.compile(c.backend.field, r.coefficients)}
 	c.plans.mu.Lock()
 	defer c.plans.mu.Unlock()
@@ -50,6 +57,27 @@ func (c *Code) plan(have, want set) (*plan, error) {
 	}
 	c.plans.mu.byKey[q] = p
 	return p, nil
+}
+
+// assertRecipe applies a recipe to the rows of the generator matrix, in place of payloads.
+func (c *Code) assertRecipe(r recipe) {
+	generator := func(fragment, column int) uint16 {
+		if fragment < c.cfg.Data {
+			return uint16(btoi(fragment == column))
+		}
+		return c.parity[fragment-c.cfg.Data][column]
+	}
+	for i, want := range r.want {
+		residue := uint16(0)
+		for column := range c.cfg.Data {
+			sum := generator(want, column)
+			for k, from := range r.from {
+				sum ^= c.backend.field.mul(r.coefficients[i][k], generator(from, column))
+			}
+			residue |= sum
+		}
+		assert.That(residue == 0, "a plan computes the fragments that the encoder would", want)
+	}
 }
 
 // Needed returns the fragments to read in order to rebuild those in rebuild, avoiding those in

@@ -2,7 +2,12 @@
 // instead of each calling fsync on every file and directory that it changed.
 package groupcommit
 
-import "sync"
+import (
+	"sync"
+
+	"apus/impl/assert"
+	"apus/impl/perturb"
+)
 
 // Group batches the syncs of one file system. The zero value is ready to use; a Group must not
 // be copied.
@@ -36,6 +41,9 @@ func (g *Group) Commit(syncOwn, syncAll, checkOwn func() error) error {
 		g.mu.busy = true
 		g.mu.Unlock()
 		defer g.release()
+		if perturb.SharedSync.Taken() && syncAll() == nil {
+			return checkOwn()
+		}
 		return syncOwn()
 	}
 	if g.mu.next == nil {
@@ -63,6 +71,7 @@ func (g *Group) Commit(syncOwn, syncAll, checkOwn func() error) error {
 // of them.
 func (g *Group) syncBatch(b *batch, syncAll func() error) (shared bool) {
 	g.mu.Lock()
+	assert.That(g.mu.busy && g.mu.next == b, "a batch is open to callers until its one leader starts the sync")
 	g.mu.next = nil
 	n := b.n
 	g.mu.Unlock()
@@ -78,6 +87,7 @@ func (g *Group) syncBatch(b *batch, syncAll func() error) (shared bool) {
 func (g *Group) release() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	assert.That(g.mu.busy, "only the caller whose turn it is ends a turn")
 	if g.mu.next == nil {
 		g.mu.busy = false
 		return

@@ -9,6 +9,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"apus/impl/assert"
 )
 
 // Map is a set of locks, one per key. The zero value is ready to use.
@@ -63,6 +65,7 @@ func (m *Map) ref(name string) *lock {
 func (m *Map) unref(name string, l *lock) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	assert.That(l.refs > 0 && m.locks[name] == l, "a key has one lock for as long as anyone refers to it")
 	if l.refs--; l.refs == 0 {
 		delete(m.locks, name)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/lib/panics"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
@@ -62,6 +63,7 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 	// An object that the primaries lack may be on handoff nodes, unless they have its tombstone
 	// or would have reclaimed that by now.
 	reclaimed := func(since time.Time) bool { return f.Clock.Now().Sub(since) > reclaimAge }
+	assert.That(r.State != multipart.Completing && r.State != multipart.Replacing, "an expired lease is resolved before its upload is judged", r.State)
 	found := &findings{record: r, refs: refs}
 	switch written, _ := swift.ParseTimestamp(r.Timestamp); {
 	case refs.BucketDeleted, r.State == multipart.Aborted && !r.InDoubt:
@@ -122,6 +124,11 @@ func (f *findings) remove(ctx context.Context, s *multipart.Store) (Freed, error
 		}
 		f.record = aborted
 	}
+	for _, p := range parts {
+		if err := assert.Check(f.closed && !f.refs.Has(p.Name), "only unreferenced parts of closed uploads are deleted", u, p.Name); err != nil {
+			return Freed{}, err
+		}
+	}
 	return deleteParts(ctx, s, u, parts)
 }
 
@@ -148,6 +155,8 @@ func deleteParts(ctx context.Context, s *multipart.Store, u multipart.Upload, pa
 	freed := Freed{Parts: len(parts)}
 	for _, p := range parts {
 		freed.Bytes += p.Bytes
+		owner, number, _ := multipart.Parse(u.Path(p.Name))
+		assert.That(owner == u && number > 0, "the collector deletes only parts of the upload that it has checked", u, p.Name)
 		g.Go(func() error { return s.Delete(ctx, u.Path(p.Name), swift.Timestamp{}) })
 	}
 	if err := g.Wait(); err != nil {

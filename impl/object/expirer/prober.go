@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/client/internalclient"
 	"apus/impl/host"
@@ -134,6 +135,7 @@ func (e *prober) probe(ctx context.Context, object swift.Path) ([]replicaState, 
 			missing--
 		}
 	}
+	assert.That(len(states) <= len(primaries), "a handoff only stands in for a primary that has not responded")
 	return states, ctx.Err()
 }
 

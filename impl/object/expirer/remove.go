@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/client/internalclient"
 	"apus/impl/lib/quorum"
 	"apus/impl/rare"
@@ -34,6 +36,9 @@ func (p *pass) remove(ctx context.Context, t task) error {
 		switch verdict {
 		case remove:
 			stamp := p.tombstone(t, modified)
+			if err := checkExpiry(t, states, stamp); err != nil {
+				return err
+			}
 			err = p.delete(ctx, t, stamp, http.Header{
 				"X-If-Delete-At": {t.at.Normal()}, swift.BackendCleanExpiringObjectQueue: {"no"},
 			}, nil)
@@ -64,6 +69,16 @@ func (p *pass) remove(ctx context.Context, t task) error {
 		return p.pop(ctx, t, p.now())
 	}
 	return err
+}
+
+// checkExpiry returns an error unless the states that the nodes have reported justify a tombstone.
+func checkExpiry(t task, states []replicaState, tombstone swift.Timestamp) error {
+	newest := slices.MaxFunc(states, func(a, b replicaState) int { return a.modified.Compare(b.modified) })
+	return errors.Join(
+		assert.Check(newest.found && newest.expires*swift.TicksPerSecond == t.at.Ticks(), "an object is deleted only if its newest state expires at the row's time", newest, t.at),
+		assert.Check(tombstone.After(newest.modified), "the tombstone supersedes the expired object", tombstone, newest.modified),
+		assert.Check(tombstone.Ticks() <= max(t.at.Ticks(), newest.modified.Ticks())+1, "the tombstone spares writes after the expiration time", tombstone, t.at),
+	)
 }
 
 // tombstone returns the timestamp for the deletion of an expired object that was last written at modified.

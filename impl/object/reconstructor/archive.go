@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"apus/impl/assert"
 	"apus/impl/lib/ec"
 	"apus/impl/lib/panics"
 )
@@ -71,6 +72,10 @@ func (a *archive) next() (err error) {
 		}
 	}
 	a.rebuilt, err = a.code.Reconstruct(a.rebuilt, fragments, a.index)
+	if err == nil {
+		h, _ := ec.ParseHeader(a.rebuilt) // zero after an error
+		err = assert.Check(h.Index == a.index && ec.HeaderSize+h.Payload == n, "a rebuilt fragment has the target's index and its sources' length", h)
+	}
 	a.unread = a.rebuilt
 	return err
 }

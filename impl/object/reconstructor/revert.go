@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/object/repair"
 	"apus/impl/object/ssync"
 	"apus/impl/ring"
@@ -157,6 +158,9 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 		return err
 	}
 	_, err := g.Purge(have.ConfirmedBy(required), func(partition uint32, objects []diskfile.RemoteState) (int64, error) {
+		if err := g.checkPurge(have, objects, index); err != nil {
+			return 0, err
+		}
 		if !g.HasBallots || g.Handoff {
 			return g.Device.PurgeFragments(ctx, g.Policy, partition, index, objects)
 		}
@@ -170,6 +174,19 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 		return nil
 	}
 	return err
+}
+
+// checkPurge returns an error unless a fragment index of the objects, or their tombstones, may be removed.
+func (g *reverter) checkPurge(have repair.Tally, objects []diskfile.RemoteState, index int) error {
+	own := index == g.localIndex || index == diskfile.NoFragment
+	if err := assert.Check(g.Handoff || !own, "a primary keeps its own fragments and its tombstones", index); err != nil {
+		return err
+	}
+	if index == diskfile.NoFragment { // the other nodes must be too few to restore the object
+		return have.Check(objects, len(g.nodes)-g.Policy.EC.Data+1, len(g.nodes))
+	}
+	n := len(primariesFor(g.Policy.EC, g.nodes, index))
+	return have.Check(objects, n, n)
 }
 
 // fragment selects the data to send to a device: the fragment, or only tombstones.

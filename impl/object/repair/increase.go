@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 )
@@ -41,6 +42,10 @@ func (j *Job) SuffixesToRevert() ([]string, error) {
 // Purge removes reverted objects by calling purge for their partition. It first removes their links
 // of another partition power, which would otherwise be linked back or stay forever.
 func (j *Job) Purge(objects []diskfile.RemoteState, purge func(partition uint32, objects []diskfile.RemoteState) (int64, error)) (int64, error) {
+	foreign := slices.ContainsFunc(objects, func(e diskfile.RemoteState) bool { return !j.owns(e.Hash) })
+	if err := assert.Check(!foreign, "a revert removes only objects that its ring assigns to the partition"); err != nil {
+		return 0, err
+	}
 	purgeLinks := func() error {
 		links := j.Device.OtherLinks(j.Policy, j.Part, objects)
 		for _, partition := range slices.Sorted(maps.Keys(links)) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/object/ssync"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -17,8 +18,14 @@ import (
 // partition's replication lock to do so, so it is neither this same device nor a node that is
 // reverting the partition to this one.
 func (p *Pass) sendAndProve(ctx context.Context, j *Job, s ssync.Job) (ssync.Result, error) {
+	if err := assert.Check(s.To.ID != j.Self.ID, "a device does not confirm its own objects"); err != nil {
+		return ssync.Result{}, err
+	}
 	report, proved := s.Proved, map[swift.Hash]bool{}
 	s.Proved = func(proof ssync.Proof) error {
+		if err := assert.Check(!proved[proof.Hash], "a device confirms an object once"); err != nil {
+			return err
+		}
 		proved[proof.Hash] = true
 		return report(proof)
 	}

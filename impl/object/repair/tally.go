@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/object/ssync"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -29,6 +30,7 @@ func (t Tally) Add(p ssync.Proof) {
 	c.devices++
 	c.Data, c.Meta, c.ContentType = older(c.Data, p.Data), older(c.Meta, p.Meta), older(c.ContentType, p.ContentType)
 	c.Unconfirmed = c.Unconfirmed || p.Unconfirmed
+	assert.That(!c.Data.After(p.Data) && !c.Meta.After(p.Meta) && !c.ContentType.After(p.ContentType), "a tally claims no more than each device has confirmed")
 }
 
 func older(a, b swift.Timestamp) swift.Timestamp {
@@ -47,4 +49,16 @@ func (t Tally) ConfirmedBy(n int) (out []diskfile.RemoteState) {
 		}
 	}
 	return out
+}
+
+// Check returns an error unless each of the objects, which are about to be removed, has been confirmed by at least
+// required of the devices that were asked.
+func (t Tally) Check(objects []diskfile.RemoteState, required, asked int) error {
+	for _, e := range objects {
+		n := t[e.Hash].devices
+		if err := assert.Check(max(required, 1) <= n && n <= asked, "an object is removed only once enough devices have confirmed it", n, required, asked); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package replicator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,8 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/object/repair"
 	"apus/impl/object/ssync"
+	"apus/impl/perturb"
 	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
 )
@@ -85,6 +88,9 @@ func (p *pass) revert(ctx context.Context, j *repair.Job) {
 // run sends the partition to all its primaries and removes the objects that they have
 // confirmed.
 func (h *reverter) run(ctx context.Context) (gone bool, err error) {
+	if err := assert.Check(len(repair.Others(h.devs, h.Self)) == len(h.devs), "a primary does not revert its partition"); err != nil {
+		return false, err
+	}
 	unlock, err := h.Device.LockPartition(ctx, h.Policy, h.Part, revertLockTimeout)
 	switch h.readOnly = repair.Unwritable(err); {
 	case h.readOnly:
@@ -107,7 +113,7 @@ func (h *reverter) run(ctx context.Context) (gone bool, err error) {
 	if len(suffixes) > 0 {
 		h.stats.Rsync.Add(int64(len(h.devs)))
 	}
-	for batch := range slices.Chunk(suffixes, revertBatchSize) {
+	for batch := range slices.Chunk(suffixes, perturb.Choose(perturb.RevertBatchOfOne, revertBatchSize, 1)) {
 		if err := h.revertBatch(ctx, batch); err != nil {
 			return false, err
 		}
@@ -162,6 +168,9 @@ func (h *reverter) revertBatch(ctx context.Context, suffixes []string) error {
 	}
 	objects := have.ConfirmedBy(requiredConfirmations(len(h.devs), handoffDelete))
 	released, err := h.Purge(objects, func(partition uint32, objects []diskfile.RemoteState) (int64, error) {
+		if err := have.Check(objects, min(cmp.Or(h.handoffDelete, len(h.devs)), len(h.devs)), len(h.devs)); err != nil {
+			return 0, err
+		}
 		return h.Device.Purge(ctx, h.Policy, partition, objects)
 	})
 	h.moved = h.moved || released > 0

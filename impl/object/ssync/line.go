@@ -184,6 +184,11 @@ type Local struct {
 	Ambiguous bool
 }
 
+// covers reports whether the receiver has the data and the metadata of an offer, or something newer.
+func (l Local) covers(o Offer) bool {
+	return !o.Data.After(l.Data) && (l.Deleted || !o.Meta.After(l.Meta))
+}
+
 // Compare returns the parts of an offer that are newer than the local state.
 //
 // Upstream's receivers request only the body if they have a tombstone, and its senders then

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/metaupdate"
 	"apus/impl/host"
 	"apus/impl/policy"
@@ -254,6 +255,8 @@ func (x *exchange) missingCheck() error {
 				return fmt.Errorf("more than %d objects are missing", maxWanted)
 			}
 			x.wanted = append(x.wanted, wanted{offer.Hash, w})
+		} else if err := assert.Check(local.covers(offer), "the receiver requests every write that it lacks"); err != nil {
+			return err
 		}
 	}
 	x.out.WriteString(lineEnd)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 
+	"apus/impl/assert"
 	"apus/impl/rare"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -87,6 +88,9 @@ func (w *session) sendBody(c *conn, it *item, o *diskfile.Object, f *diskfile.Fi
 	if it.Unconfirmed {
 		md = md.Clone()
 		md[swift.BackendNoCommit] = "True"
+	}
+	if err := assert.Check(f.Durable() == f.DataTimestamp || md[swift.BackendNoCommit] != "", "replication does not make a fragment durable that is not"); err != nil {
+		return err
 	}
 	if _, err := c.out.Write(AppendRequest(c.out.AvailableBuffer(), http.MethodPut, o.Path, md, size)); err != nil {
 		return err

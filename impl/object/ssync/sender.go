@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/rare"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -68,8 +70,9 @@ type session struct {
 	readErr error // the first local read error
 	result  Result
 
-	batch []item // objects in the current exchange
-	lines int    // number of offer lines sent for batch
+	batch     []item // objects in the current exchange
+	lines     int    // number of offer lines sent for batch
+	confirmed bool   // the receiver has confirmed the updates for batch
 
 	oldReceiver bool             // the other device runs Swift before 2.32; see portableOffers
 	repeat      []diskfile.Offer // to be offered again
@@ -113,7 +116,7 @@ func (w *session) exchange(first diskfile.Offer) error {
 		return err
 	}
 	defer c.close()
-	w.batch, w.lines = w.batch[:0], 0
+	w.batch, w.lines, w.confirmed = w.batch[:0], 0, false
 	before := w.result
 	err = w.sendOffers(c, first)
 	if err == nil {
@@ -136,6 +139,7 @@ func (w *session) exchange(first diskfile.Offer) error {
 		}
 		return nil
 	}
+	assert.That(w.result.Lacking() >= 0, "an exchange sends only objects that the receiver wants", w.result)
 	c.finish()
 	return w.prove(func(it *item) bool { return it.proved })
 }
@@ -170,6 +174,9 @@ func (w *session) sendOffers(c *conn, o diskfile.Offer) error {
 			lines = portableOffers(offer, w.oldReceiver)
 		}
 		for _, line := range lines {
+			if assert.Thorough() {
+				assertReadBack(line)
+			}
 			c.out.Write(AppendOffer(c.out.AvailableBuffer(), line))
 			c.writeLine("")
 			w.lines++
@@ -179,12 +186,21 @@ func (w *session) sendOffers(c *conn, o diskfile.Offer) error {
 				return err
 			}
 		}
-		if len(w.batch) >= w.s.cfg.Batch {
+		if len(w.batch) >= perturb.Choose(perturb.SsyncBatchOfOne, w.s.cfg.Batch, 1) {
 			break
 		}
 	}
 	c.writeLine(missingEnd)
 	return c.out.Flush()
+}
+
+// assertReadBack parses the line for an offer.
+func assertReadBack(o Offer) {
+	read, err := ParseOffer(AppendOffer(nil, o))
+	if o.Meta == o.Data { // such a line has no content type
+		o.ContentType = o.Data
+	}
+	assert.That(err == nil && read == o, "an offer is read as it was written", err, read, o)
 }
 
 // readWanted reads the receiver's list of wanted objects.
@@ -273,6 +289,7 @@ func (w *session) sendUpdates(c *conn) error {
 		return err
 	}
 	w.result.Sent += sent
+	w.confirmed = true
 	return nil
 }
 
@@ -283,6 +300,9 @@ func (w *session) prove(has func(*item) bool) error {
 	}
 	for i := range w.batch {
 		if it := &w.batch[i]; has(it) {
+			if err := assert.Check(it.want == 0 || it.proved && w.confirmed, "an object is proved only if the receiver had it or has confirmed it"); err != nil {
+				return err
+			}
 			if err := w.Proved(Proof(it.Offer)); err != nil {
 				return err
 			}

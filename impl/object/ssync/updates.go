@@ -10,8 +10,10 @@ import (
 	"strings"
 	"sync"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -31,9 +33,9 @@ type updates struct {
 	slots chan struct{} // semaphore for the goroutines
 	mu    struct {
 		sync.Mutex
-		running           map[string]chan struct{} // the last sub-request for each path; closed when it ends
-		successes, failed int64
-		tooManyErr        error // set once too many have failed
+		running                    map[string]chan struct{} // the last sub-request for each path; closed when it ends
+		started, successes, failed int64
+		tooManyErr                 error // set once too many have failed
 	}
 }
 
@@ -59,6 +61,7 @@ func (u *updates) enqueue(path string) (before <-chan struct{}, finish func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	done := make(chan struct{})
+	u.mu.started++
 	before = u.mu.running[path]
 	u.mu.running[path] = done
 	return before, func() {
@@ -98,6 +101,13 @@ func (u *updates) err(end bool) error {
 	return u.mu.tooManyErr
 }
 
+// checkApplied returns an error unless the exchange may be confirmed.
+func (u *updates) checkApplied() error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return assert.Check(u.mu.successes == u.mu.started, "an exchange is confirmed only once all its sub-requests have succeeded", u.mu.successes, u.mu.started)
+}
+
 // updatesStart begins the updates phase, which a check-only sender omits.
 func (x *exchange) updatesStart() error {
 	x.step, x.updates = (*exchange).update, newUpdates()
@@ -118,6 +128,9 @@ func (x *exchange) update() error {
 		if string(line) == updatesEnd {
 			x.updates.wait()
 			if err := x.updates.err(true); err != nil {
+				return err
+			}
+			if err := x.updates.checkApplied(); err != nil {
 				return err
 			}
 			x.step = nil
@@ -146,7 +159,7 @@ func (x *exchange) next(first []byte) error {
 		return err
 	}
 	content := x.in.body(head.Length)
-	if head.Length > smallBody {
+	if head.Length > smallBody || perturb.SsyncUnbuffered.Taken() {
 		before, leave := x.updates.enqueue(head.Path)
 		defer leave()
 		x.apply(head, content, before)

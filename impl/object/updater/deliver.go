@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/event"
 	"apus/impl/host"
@@ -56,7 +57,13 @@ func (p *pass) deliver(ctx context.Context, pol *policy.Policy, u *diskfile.Upda
 		})
 	}
 	wg.Wait()
-	return recordResults(u, nodes, results)
+	out := recordResults(u, nodes, results)
+	assert.That(!out.redirected || len(u.Successes) == 0, "a redirected update is sent to every primary of its new container")
+	lacking := slices.ContainsFunc(r.Primaries(part), func(d *ring.Device) bool { return !slices.Contains(u.Successes, d.ID) })
+	if assert.Check(!out.done || !lacking, "an update is removed only once every primary has accepted it") != nil {
+		return outcome{}
+	}
+	return out
 }
 
 // destination returns the container that u is sent to, which is a shard if one was named.

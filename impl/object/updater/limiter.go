@@ -1,6 +1,10 @@
 package updater
 
-import "time"
+import (
+	"time"
+
+	"apus/impl/assert"
+)
 
 // limiter keeps busy containers from using up a pass. Updates are hashed into buckets by
 // container. A bucket admits one update per gap, and defers the others to the end of the pass.
@@ -54,6 +58,7 @@ func (l *limiter[T]) offer(now time.Duration, hash uint32, item T) admission {
 	}
 	b.queue = append(b.queue, item)
 	l.waiting = append(l.waiting, i)
+	assert.That(len(l.waiting) <= l.maxDeferred, "at most max_deferred_updates are deferred")
 	return admission{skipped: skipped}
 }
 

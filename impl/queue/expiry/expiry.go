@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/config"
 	"apus/impl/swift"
 )
@@ -48,7 +49,9 @@ func (q Queue) Container(deleteAt int64, h swift.Hash) string {
 	for _, b := range h {
 		shard = (shard*256 + int64(b)) % shards
 	}
-	return FormatTime(deleteAt/q.Divisor*q.Divisor - shard)
+	due := deleteAt/q.Divisor*q.Divisor - shard
+	assert.That(due <= max(deleteAt, 0), "a queue container is due no later than its rows")
+	return FormatTime(due)
 }
 
 // FormatTime formats a time for the queue: ten digits, so that strings sort numerically.

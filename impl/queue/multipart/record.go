@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -195,6 +196,10 @@ const (
 // Swap replaces the record old with changed and returns the stored record. With ErrConflict,
 // that is the record of another request.
 func (s *Store) Swap(ctx context.Context, old, changed *Record) (*Record, error) {
+	// An aborted upload becomes Completed if its manifest is found.
+	if err := assert.Check(!old.Closed() || changed.State == old.State || changed.State == Completed, "a closed upload is neither reopened nor aborted", old.State, changed.State); err != nil {
+		return nil, err
+	}
 	r := *changed
 	r.Nonce = rand.Uint64()
 	body := r.encode()

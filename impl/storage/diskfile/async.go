@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/pickle"
 	"apus/impl/policy"
@@ -167,6 +168,9 @@ func (d *Device) RewriteUpdate(p *policy.Policy, name string, u *Update) error {
 	content, err := u.Encode()
 	if err != nil {
 		return swift.E(op, name, swift.Other, err)
+	}
+	if assert.Thorough() {
+		u.assertStored(content)
 	}
 	err = errDeviceGone
 	for i := 0; errors.Is(err, errDeviceGone) && i < saveAttempts; i++ {

@@ -8,8 +8,10 @@ import (
 	"path"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/perturb"
 	"apus/impl/policy"
 	"apus/impl/swift"
 )
@@ -82,6 +84,7 @@ func (o *Object) vote(a *caspaxos.Request, key ballotsKey, state LocalState) (re
 	if same, err := o.lastWriteIs(state.State.Time, a.Power); err != nil || !same {
 		return resp, errors.Join(err, errChanged)
 	}
+	assert.That(b.state.Membership.Power >= a.Power, "a ballots file is split before a vote with a higher partition power")
 	return o.dev.handleVote(b, key, a, state)
 }
 
@@ -95,7 +98,7 @@ func (o *Object) Voter(power int) (caspaxos.Membership, caspaxos.Promise, error)
 	}
 	file := o.dev.ballotsFile(o.Policy, key.partition)
 	cached, version := o.dev.m.memberships.Get(o.dev.fs, file)
-	if cached != nil && isOwnFile(cached) {
+	if cached != nil && isOwnFile(cached) && !perturb.MembershipCacheMiss.Taken() {
 		return *cached, caspaxos.Promise{Name: key.name}, nil
 	}
 	m, err := o.dev.readState(key)
@@ -226,6 +229,7 @@ func (o *Object) holdPromise(p *Promise, files []string, syncErr error) (done fu
 			last = reported // a tombstone has been reclaimed since, as storing a fragment does
 		}
 		if err == nil && b.state.Membership.CanAccept(b.state.Promise(key.name), last, p.Ballot, p.By) {
+			assert.That(p.Ballot.After(last), "a promised write is newer than the state that the promise reported")
 			return b.unlock, nil
 		}
 		b.unlock()

@@ -3,11 +3,12 @@ package diskfile
 import (
 	"context"
 	"errors"
-	"hash/fnv"
 	"path"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/perturb"
 )
 
 // ballotLocks is roughly the number of ballots files that can be updated concurrently.
@@ -15,9 +16,7 @@ const ballotLocks = 256
 
 // lockBallots opens a ballots file, creating it if necessary, and locks it exclusively.
 func (d *Device) lockBallots(file string) (f host.File, unlock func(), err error) {
-	key := fnv.New32a()
-	key.Write([]byte(file))
-	release := d.ballots.lock(key.Sum32())
+	release := d.ballots.lock(pathKey(file))
 	if f, err = d.awaitLock(file); err != nil {
 		release()
 		return nil, nil, err
@@ -52,10 +51,13 @@ func (d *Device) syncRenames() error {
 // updateBallots applies update to the voting state in a locked file and returns once the result
 // is durable. It may call update twice.
 func (d *Device) updateBallots(b *lockedBallots, update func(*caspaxos.VoterState)) error {
+	if err := assert.Check(d.ballots.held(pathKey(b.path)), "a ballots file is changed only under its lock"); err != nil {
+		return err
+	}
 	update(b.state)
 	lines, rewrite := b.state.Changes(len(b.text))
 	// Another sync would not help after a failed append, because the kernel has marked its pages clean.
-	if _, failed := d.failedAppends.Load(b.path); rewrite || failed {
+	if _, failed := d.failedAppends.Load(b.path); rewrite || failed || perturb.BallotsRewritten.Taken() {
 		all := d.parseBallots(b.text, "")
 		update(all)
 		return d.rewriteBallots(b.path, all.Marshal())
@@ -75,6 +77,7 @@ func (d *Device) updateBallots(b *lockedBallots, update func(*caspaxos.VoterStat
 
 // rewriteBallots replaces a ballots file. The caller holds the file's lock.
 func (d *Device) rewriteBallots(file string, text []byte) error {
+	assert.That(d.ballots.held(pathKey(file)), "a ballots file is replaced only under its lock")
 	defer d.renames.lock(0)()
 	dir := path.Dir(file)
 	f, tmp, err := d.createTemp(dir)

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/metaupdate"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
@@ -36,6 +37,7 @@ func (o *Object) recordLoss(files []string) error {
 			}
 		}
 		m.MarkLost(key.name, at)
+		assert.That(!m.Promise(key.name).Lost.Before(o.lastWrite(files)), "the record of a loss covers the discarded write", files)
 	})
 }
 

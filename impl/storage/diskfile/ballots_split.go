@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/policy"
@@ -185,6 +186,9 @@ func (t *ballotsTable) place(partition uint32, m *caspaxos.VoterState) error {
 			return err
 		}
 		return t.place(partition, m)
+	}
+	if err := assert.Check(has == powerNone, "new voting state replaces no existing one", partition, has); err != nil {
+		return err
 	}
 	file := t.dev.ballotsFile(t.policy, partition)
 	_, unlock, err := t.dev.lockBallots(file)

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"hash/crc32"
 	"path"
+	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 )
 
@@ -168,6 +170,10 @@ func usedRoom(f host.File) (used int, err error) {
 func (s *blockSums) store(f host.File, etag string, used int) error {
 	for ; s.shift <= maxBlockShift; s.doubleBlockSize() {
 		b := s.encode(etag)
+		if assert.Thorough() {
+			read := decodeBlockSums(b, s.size, etag)
+			assert.That(read != nil && slices.Equal(read.crcs, s.crcs), "block checksums are read as they were written", s.size, s.shift)
+		}
 		if len(b) > roomBeside(used) {
 			continue
 		}
@@ -188,6 +194,9 @@ func unlessNoRoom(err error) error {
 
 // storeBlockSums stores the checksums of a new file, which has its metadata.
 func (w *Writer) storeBlockSums(name Name) (err error) {
+	if err := assert.Check(w.blocks.size == w.size, "block checksums cover the entire body"); err != nil {
+		return err
+	}
 	used := len(w.pickle) + metadataOverhead
 	if roomBeside(used) < encodedSize(len(w.blocks.crcs)) { // unless the metadata has overflowed
 		if used, err = usedRoom(w.file); err != nil {

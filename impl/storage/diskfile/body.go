@@ -8,7 +8,9 @@ import (
 	"math/rand/v2"
 	"sync"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 )
 
@@ -179,6 +181,7 @@ func (b *Body) Read(p []byte) (int, error) {
 		b.err = io.EOF
 		return 0, io.EOF
 	}
+	p = p[:perturb.Choose(perturb.BodyShortRead, len(p), (len(p)+1)/2)]
 	if b.small != nil {
 		n := copy(p, (*b.small)[b.pos:b.f.Size])
 		b.advance(n)
@@ -219,6 +222,8 @@ func (b *Body) fill(p []byte, pos int64) error {
 
 func (b *Body) advance(n int) {
 	b.pos += int64(n)
+	assert.That(b.blocks == nil || b.pos <= b.blocks.to, "a block is verified before it is sent")
+	assert.That(b.sum == nil || b.sum.matched || b.pos < b.f.Size, "the last bytes of a body are sent only after its ETag has matched")
 	if b.pos >= b.f.Size {
 		b.err = io.EOF
 	}
@@ -279,7 +284,7 @@ func (b *Body) WriteTo(w io.Writer) (int64, error) {
 		return int64(n), err
 	}
 	rw, ok := b.f.file.(host.RangeWriter)
-	if !ok {
+	if !ok || perturb.BodyCopied.Taken() {
 		return b.f.copyAll(w, b)
 	}
 	return b.writeRanges(w, rw)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/swift"
 )
@@ -44,6 +45,8 @@ func (p *bodyRange) Close() error {
 }
 
 func (p *bodyRange) advance(n int64) {
+	assert.That(p.pos+n <= p.end, "a read stays within its range")
+	assert.That(p.b.blocks == nil || p.pos+n <= p.b.blocks.to, "a range is verified before it is sent")
 	if p.pos += n; p.pos-p.drop >= dropWindow {
 		p.dropCache()
 	}

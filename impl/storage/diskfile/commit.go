@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/lib/panics"
 	"apus/impl/rare"
 	"apus/impl/storage/redolog"
@@ -38,6 +39,9 @@ func (w *Writer) commit(ts swift.Timestamp, md Metadata) error {
 	name, err := w.storeMetadata(ts, md)
 	if err != nil {
 		return wrapError(op, w.obj.Dir, err)
+	}
+	if assert.Thorough() {
+		w.assertReadBack(name)
 	}
 	if err := w.refuseOverflow(); err != nil {
 		return err
@@ -89,6 +93,7 @@ func (w *Writer) syncContent() error {
 		func() error { return concurrently(w.invalidation.sync, w.file.Sync) },
 		func() error { return errors.Join(w.invalidation.checkSynced(), w.file.Settled()) },
 	)
+	w.contentSynced = err == nil
 	if err == nil && w.size >= dropCacheMinSize {
 		w.file.DropCache(0, w.size)
 	}
@@ -111,6 +116,9 @@ func (w *Writer) publish(name Name) error {
 		}
 	}()
 	files, err := w.install(name)
+	if assert.Thorough() && !w.isEC && w.ext != ExtMeta {
+		assert.That(!w.obj.obsolete(files, name.File), "a PUT or DELETE is linked only if it is the newest", files)
+	}
 	if len(files) <= 1 { // no older files, so the cleanup is quick
 		w.removeObsolete(files, name)
 		return err
@@ -314,6 +322,12 @@ func (w *Writer) appendToLog(file string) (*redolog.Entry, error) {
 	if !w.logged {
 		return nil, nil
 	}
+	if err := assert.Check(int64(len(w.body)) == w.size, "a log record has the entire body"); err != nil {
+		return nil, err
+	}
+	if assert.Thorough() {
+		w.assertRecord(file)
+	}
 	d := w.obj.dev
 	entry, err := d.log.Append(w.record(file)...)
 	if err == nil {
@@ -350,6 +364,9 @@ func (w *Writer) linkLogged(entry *redolog.Entry, target string, dirMissing bool
 // error the file may exist and take effect later.
 func (w *Writer) linkAndSync(target string, replaces []string, dirMissing bool) error {
 	o, d := w.obj, w.obj.dev
+	if err := assert.Check(w.contentSynced || w.linkedPath != "", "a file without a log record is durable before it is linked"); err != nil {
+		return err
+	}
 	if err := errors.Join(d.syncFailedWrites(), w.invalidation.ensure()); err != nil {
 		return err
 	}
@@ -400,6 +417,7 @@ func (o *Object) checkSuperseded(file string) error {
 // exist.
 func (w *Writer) link(target string, dirMissing bool) error {
 	d, dir := w.obj.dev, w.obj.Dir
+	w.obj.assertLocked()
 	if dirMissing {
 		if _, err := d.makeDir(dir); err != nil {
 			return err
@@ -452,6 +470,7 @@ func (w *Writer) removeObsolete(files []string, written Name) {
 			return
 		}
 	}
+	w.obj.assertLocked()
 	w.obj.cleanup(files)
 	w.obj.cleanupOtherPartitions(files)
 }

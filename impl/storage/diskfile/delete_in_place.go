@@ -90,6 +90,7 @@ func (o *Object) deleteInPlace(ts swift.Timestamp) bool {
 // A file with overflowed metadata is left as it is: truncation would destroy the pickle, and the
 // pickle and its mandatory checksum cannot be replaced in one step.
 func (o *Object) convertToTombstone(target string, ts swift.Timestamp) error {
+	o.assertLocked()
 	raw, err := EncodeMetadata(Metadata{KeyName: o.Path.String(), KeyTimestamp: ts.Internal()})
 	if err != nil {
 		return err

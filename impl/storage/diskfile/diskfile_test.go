@@ -353,7 +353,7 @@ func TestDevices(t *testing.T) {
 	if err := o.Delete(stamp(2)); !swift.Is(err, swift.NoDevice) {
 		t.Errorf("unmounted after the check: %v", err)
 	}
-	if err := d.SaveUpdate(pol, &diskfile.Update{}, stamp(2)); !swift.Is(err, swift.NoDevice) {
+	if err := d.SaveUpdate(pol, &diskfile.Update{Op: "PUT", Account: "a", Container: "c", Object: "o"}, stamp(2)); !swift.Is(err, swift.NoDevice) {
 		t.Errorf("unmounted after the check: %v", err)
 	}
 	if left := tree(t, w.host.FS, "/srv/node"); len(left) != 0 {

@@ -54,6 +54,9 @@ func (o *Object) cleanup(files []string) OnDisk {
 			have.dropFragment(n)
 		}
 	}
+	if have.checkSpares(gone) != nil {
+		return have
+	}
 	left := len(files)
 	for _, n := range gone {
 		if o.removeFile(n.File) {
@@ -105,6 +108,7 @@ func (o *Object) removeFile(file string) bool {
 // are durable, since another process or rsync may have written the superseding one. If a sync fails,
 // nothing is removed.
 func (o *Object) syncAndCleanup(files []string) (OnDisk, error) {
+	o.assertLocked()
 	if have := o.classify(o.visible(files)); len(have.Obsolete) > 0 {
 		if err := o.syncCurrent(&have); err != nil {
 			return have, err

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/assert"
+	"apus/impl/perturb"
 	"apus/impl/policy"
 )
 
@@ -80,7 +82,7 @@ func (d *Device) HashSum(ctx context.Context, p *policy.Policy, partition uint32
 	if err != nil {
 		return HashSum{}, wrapError(op, part, err)
 	}
-	if journalEmpty {
+	if journalEmpty && !perturb.HashSumCacheMiss.Taken() {
 		if k, ok := d.sums.get(part); ok && k.file == before {
 			return HashSum{Sum: k.sum, Suffixes: k.suffixes}, nil
 		}
@@ -127,6 +129,7 @@ func (s *hashSums) get(part string) (knownSum, bool) {
 }
 
 func (s *hashSums) put(part string, k knownSum) {
+	assert.That(k.sum != "" && k.suffixes > 0, "only a digest of known hashes is cached")
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.known == nil || len(s.known) >= maxSums {

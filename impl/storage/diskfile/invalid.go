@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"hash/fnv"
 	"io"
 	"path"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
 	"apus/impl/policy"
@@ -25,9 +25,7 @@ const (
 // Processes share it through the lock file, goroutines through a channel, so
 // that only the former have to poll.
 func (d *Device) lockPartition(dir string) (unlock func(), err error) {
-	key := fnv.New32a()
-	key.Write([]byte(dir))
-	release := d.parts.lock(key.Sum32())
+	release := d.parts.lock(pathKey(dir))
 	f, err := host.LockFile(context.Background(), d.fs, path.Join(dir, lockFile), filePerm, lockTimeout)
 	if err != nil {
 		release()
@@ -104,6 +102,7 @@ func (l *invalidation) write() error {
 			return err
 		}
 	}
+	assert.That(bytes.HasSuffix(l.text, []byte("\n")), "hashes.invalid grows by complete lines")
 	l.at, err = appendLine(l.file, l.text)
 	return err
 }

@@ -95,6 +95,7 @@ func (d *Device) writeInvalidations(part string, due []queuedInvalidation) error
 		return err
 	}
 	for _, o := range due {
+		l.assertLists(o.suffix)
 		if o.record != nil {
 			o.record.Done()
 		}

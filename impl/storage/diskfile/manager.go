@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"log/slog"
 	"maps"
 	"path"
@@ -277,4 +278,14 @@ func (t lockTable) lock(key uint32) (unlock func()) {
 	slot := t[key%uint32(len(t))]
 	slot <- struct{}{}
 	return func() { <-slot }
+}
+
+// held reports whether any goroutine has the lock for key.
+func (t lockTable) held(key uint32) bool { return len(t[key%uint32(len(t))]) > 0 }
+
+// pathKey returns the key of the lock for a file or directory.
+func pathKey(name string) uint32 {
+	key := fnv.New32a()
+	key.Write([]byte(name))
+	return key.Sum32()
 }

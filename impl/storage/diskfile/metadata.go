@@ -11,6 +11,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/pickle"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 )
 
@@ -142,7 +143,7 @@ func EncodeMetadata(m Metadata) ([]byte, error) {
 // DecodeMetadata reads a pickle that EncodeMetadata or a Python object server
 // wrote. Python 2 left header bytes as they are, Python 3 did not.
 func DecodeMetadata(b []byte) (Metadata, error) {
-	if m, ok := decodeMetadataFast(b); ok {
+	if m, ok := decodeMetadataFast(b); ok && !perturb.GeneralUnpickler.Taken() {
 		return m, nil
 	}
 	return decodeMetadata(b)

@@ -40,9 +40,8 @@ func (d *Device) Object(p *policy.Policy, partition uint32, name swift.Path) *Ob
 	return o
 }
 
-func (o *Object) lock() (unlock func()) {
-	return o.dev.objects.lock(uint32(o.hash[14])<<8 | uint32(o.hash[15]))
-}
+func (o *Object) lock() (unlock func()) { return o.dev.objects.lock(o.lockKey()) }
+func (o *Object) lockKey() uint32       { return uint32(o.hash[14])<<8 | uint32(o.hash[15]) }
 
 func (o *Object) suffixDir() string    { return parent(o.Dir) }
 func (o *Object) partitionDir() string { return parent(parent(o.Dir)) }

@@ -4,6 +4,7 @@ import (
 	"path"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/policy"
 	"apus/impl/swift"
 )
@@ -116,6 +117,8 @@ func (o *Offers) offerFor(dir string) (offer Offer, ok bool, err error) {
 	if have.ContentType != nil {
 		offer.ContentType = have.ContentType.ContentType
 	}
+	assert.That(!offer.Meta.Before(offer.Data) && !offer.ContentType.Before(offer.Data), "an offer's metadata is not older than its data")
+	assert.That(!offer.Unconfirmed || o.Prefs.Unconfirmed || len(o.Prefs.Prefer) > 0, "an unconfirmed fragment is offered only on request")
 	return offer, true, nil
 }
 

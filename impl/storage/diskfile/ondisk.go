@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -41,6 +42,9 @@ func Select(files []string) OnDisk {
 	}
 	byExt, exts, out := groupByExt(files, false)
 	out.selectData(byExt, exts)
+	if assert.Thorough() {
+		out.assertSelection(files, FragmentPrefs{})
+	}
 	return out
 }
 
@@ -48,6 +52,9 @@ func Select(files []string) OnDisk {
 func SelectFragment(files []string, prefs FragmentPrefs) OnDisk {
 	byExt, exts, out := groupByExt(files, true)
 	out.selectFragment(byExt, exts, prefs)
+	if assert.Thorough() {
+		out.assertSelection(files, prefs)
+	}
 	return out
 }
 
@@ -93,7 +100,7 @@ func (o *Object) classifyWith(files []string, c FragmentPrefs) OnDisk {
 
 // obsolete reports whether file is superseded by the others in files.
 func (o *Object) obsolete(files []string, file string) bool {
-	return slices.ContainsFunc(o.classify(files).Obsolete, func(n Name) bool { return n.File == file })
+	return hasFile(o.classify(files).Obsolete, file)
 }
 
 func newestFirst(names []Name) {

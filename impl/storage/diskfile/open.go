@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
@@ -278,6 +279,10 @@ func (f *File) readMeta(have OnDisk, opt OpenOptions) error {
 	}
 	f.MetaMetadata = m
 	f.merge()
+	for _, key := range [...]string{KeyETag, KeyContentLength} {
+		value, ok := f.DataMetadata[key]
+		assert.That(!ok || f.Metadata[key] == value, "a POST changes neither the ETag nor the length")
+	}
 	return nil
 }
 

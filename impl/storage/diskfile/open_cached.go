@@ -4,7 +4,9 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 )
 
@@ -22,7 +24,7 @@ const maxCachedMetadata = 2 << 10
 // OpenCached is like Open, but the caller must not modify the metadata. Unless withBody is set, it must
 // not read or verify the body either.
 func (o *Object) OpenCached(opt OpenOptions, withBody bool) (*File, error) {
-	if !o.dependsOnlyOnDir(opt) {
+	if !o.dependsOnlyOnDir(opt) || perturb.ObjectCacheMiss.Taken() {
 		return o.Open(opt)
 	}
 	f, version := o.fromCache(opt, withBody)
@@ -80,6 +82,7 @@ func (o *Object) fromCache(opt OpenOptions, withBody bool) (*File, host.Version)
 	if cached != nil && cached == expected && cached.unchanged(o.dev.fs, file) &&
 		!opt.hasExpired(cached.Metadata) && o.verifyName(cached.Metadata[KeyName]) == nil {
 		f := cached.File
+		assert.That(slices.Contains(f.listing, f.name), "the cache validates the file that it returns")
 		f.obj, f.file = o, file
 		return &f, version
 	}

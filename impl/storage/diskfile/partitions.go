@@ -204,6 +204,7 @@ func (d *Device) purgeAll(
 			err = ctx.Err()
 			break
 		}
+		l.assertLists(objects[i].Hash.Suffix())
 		o := d.objectAt(p, path.Join(part, objects[i].Hash.Suffix(), objects[i].Hash.String()))
 		gone, rerr := purge(o, &objects[i])
 		if gone {
@@ -250,12 +251,16 @@ func (o *Object) purge(e *RemoteState) (gone bool, err error) {
 	if have.Tombstone != nil && o.guardsLog(have.Tombstone) {
 		return false, nil
 	}
+	if err := e.checkPurge(have.inOrderOfRemoval(), &have); err != nil {
+		return false, err
+	}
 	return o.removeInOrder(have.inOrderOfRemoval(), &have)
 }
 
 // removeInOrder removes files of the object, and its directories if they become empty. The last file hides
 // the obsolete ones, and a tombstone also those that its DELETE has just removed. A power cut must not restore them without it.
 func (o *Object) removeInOrder(names []Name, have *OnDisk) (gone bool, err error) {
+	o.assertLocked()
 	for i, n := range names {
 		if i == len(names)-1 && (len(have.Obsolete) > 0 || have.Tombstone != nil) {
 			if err := o.dev.fs.SyncDir(o.Dir); err != nil && !notExist(err) {
@@ -277,7 +282,7 @@ func (o *Object) removeInOrder(names []Name, have *OnDisk) (gone bool, err error
 func (o *OnDisk) inOrderOfRemoval() []Name {
 	out := slices.Concat(o.Obsolete, o.Reclaimable)
 	for _, n := range []*Name{o.ContentType, o.Meta, o.newest()} {
-		if n != nil && !slices.ContainsFunc(out, func(m Name) bool { return m.File == n.File }) {
+		if n != nil && !hasFile(out, n.File) {
 			out = append(out, *n)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/policy"
 	"apus/impl/swift"
@@ -99,6 +100,10 @@ func (o *Object) purgeFragment(e *RemoteState, fragment int) (gone bool, err err
 	}
 	if left == 0 && have.Tombstone == nil {
 		names = append(metas, names...) // so that an interruption leaves no orphaned metadata
+	}
+	otherIndex := slices.ContainsFunc(names, func(n Name) bool { return n.EC && n.Fragment != fragment && !hasFile(have.Obsolete, n.File) })
+	if err := errors.Join(e.checkPurge(names, &have), assert.Check(!otherIndex, "a revert removes only its own fragment index", names, fragment)); err != nil {
+		return false, err
 	}
 	return o.removeInOrder(names, &have)
 }

@@ -82,6 +82,7 @@ func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 
 // moveAside is the part of moveToQuarantine that moves the files. The caller has invalidated the suffix.
 func (o *Object) moveAside(reason error, corrupt []string) error {
+	o.assertLocked()
 	if err := o.unlinkElsewhere(corrupt); err != nil {
 		return err
 	}

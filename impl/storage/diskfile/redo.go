@@ -245,6 +245,7 @@ func (o *Object) restore(r *logRecord, target string, durably bool) error {
 // finishReplay invalidates the suffix of a replayed file, since a power cut may have lost the
 // invalidation. If durably is set, it also syncs the file.
 func (o *Object) finishReplay(f host.File, durably bool) error {
+	o.assertLocked()
 	l := o.newInvalidation()
 	defer l.close()
 	if err := l.write(); err != nil || !durably {

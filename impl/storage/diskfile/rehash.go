@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/policy"
 )
@@ -72,6 +73,7 @@ func (r *rehash) do(ctx context.Context) (map[string]string, error) {
 			break
 		}
 	}
+	assert.That(r.table.valid, "the hashes of a partition list all its suffixes")
 	// If no attempt succeeded, other processes are updating the file, and the rehashed
 	// suffixes stay marked as unknown in it.
 	return r.table.suffixes, nil
@@ -118,6 +120,9 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 	changed, err := r.markStale()
 	if err != nil {
 		return false, err
+	}
+	if assert.Thorough() {
+		r.assertMarked()
 	}
 	if stale := slices.DeleteFunc(r.table.sorted(), func(s string) bool { return r.table.suffixes[s] != "" }); len(stale) > 0 {
 		changed = true
@@ -254,6 +259,13 @@ func (r *rehash) consolidate() (raw []byte, err error) {
 	if !nonEmpty {
 		return raw, nil
 	}
+	if assert.Thorough() {
+		stored := decodeHashes(raw).suffixes
+		for _, s := range suffixes {
+			hash, listed := stored[s]
+			assert.That(listed && hash == "", "hashes.invalid is truncated only once hashes.pkl has its lines", s)
+		}
+	}
 	f, err := r.dev.fs.OpenFile(name, host.ReadWrite, 0)
 	if err != nil {
 		return nil, err
@@ -290,10 +302,16 @@ func (r *rehash) save(before []byte) (bool, error) {
 // writeFile replaces hashes.pkl durably. The caller holds the partition's lock.
 func (r *rehash) writeFile() ([]byte, error) {
 	d := r.dev
+	assert.That(d.parts.held(pathKey(r.part)), "hashes.pkl is written only under the partition's lock")
+	previous := r.table.updated
 	r.table.updated = nextUpdated(float64(d.m.host.Clock.Now().UnixNano())/1e9, r.table.updated)
+	assert.That(r.table.updated != previous, "each version of hashes.pkl differs from the last")
 	content, err := r.table.encode()
 	if err != nil {
 		return nil, err
+	}
+	if assert.Thorough() {
+		r.table.assertStored(content)
 	}
 	f, tmp, err := d.createTemp(path.Join(d.Path, r.policy.TmpDir()))
 	if err != nil {

@@ -12,8 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/policy"
 )
 
@@ -51,6 +53,8 @@ type Relinker struct {
 type move struct {
 	from, to *Object
 	old, cur []string // the files in from and to
+	linked   bool     // the required files are in to
+	durable  bool     // and have been synced there
 }
 
 const (
@@ -98,7 +102,7 @@ func (r *Relinker) Partition(ctx context.Context, partition uint32) (linkedInto 
 			}
 			return ctx.Err() == nil
 		})
-		if len(batch) >= relinkBatch {
+		if len(batch) >= perturb.Choose(perturb.RelinkBatchOfOne, relinkBatch, 1) {
 			r.apply(ctx, batch)
 			batch = nil
 		}
@@ -246,6 +250,7 @@ func (r *Relinker) link(ctx context.Context, m *move, stale staleSuffixes) bool 
 	if err != nil {
 		r.fail(m.from.Dir, err)
 	}
+	m.linked = err == nil
 	return err == nil
 }
 
@@ -313,6 +318,9 @@ func (r *Relinker) sync(batch []*move, stale staleSuffixes) error {
 	if err != nil {
 		return err
 	}
+	for _, m := range batch {
+		m.durable = m.linked
+	}
 	return r.CheckMounted()
 }
 
@@ -337,6 +345,10 @@ func (r *Relinker) syncEach(batch []*move) error {
 // removeUnwanted removes the obsolete files of the new location and, in the cleanup, the old location.
 // It reclaims no tombstone, since the old location may still hold the object.
 func (r *Relinker) removeUnwanted(m *move) {
+	if err := assert.Check(m.durable && m.from.Dir != m.to.Dir, "the relinker removes files only once their other links are durable"); err != nil {
+		r.fail(m.from.Dir, err)
+		return
+	}
 	all := slices.Concat(m.required(), m.cur)
 	slices.Sort(all)
 	for _, n := range m.to.classify(slices.Compact(all)).Obsolete {

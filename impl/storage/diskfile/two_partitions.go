@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/policy"
 	"apus/impl/rare"
@@ -129,6 +130,7 @@ func (o *Object) readLocation() (*Object, error) {
 // mergeFrom durably links the current files of another location that this one lacks. The caller
 // holds the object's lock.
 func (o *Object) mergeFrom(other *Object) error {
+	o.assertLocked()
 	theirs, err := other.durableFiles()
 	if err != nil {
 		return err
@@ -284,6 +286,9 @@ func (d *Device) MoveOtherLinks(ctx context.Context, p *policy.Policy, partition
 			err = d.syncDirs(home.Dir) // another process may have made the links
 		}
 		if err != nil {
+			return err
+		}
+		if err := assert.Check(link.Dir != home.Dir, "a link is removed only outside its object's partition", link.Dir); err != nil {
 			return err
 		}
 		return link.removeDurably(files)

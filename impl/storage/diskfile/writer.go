@@ -12,6 +12,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/md5sum"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 )
 
@@ -38,11 +39,12 @@ type Writer struct {
 
 	// Set by Commit.
 
-	metadata     Metadata
-	pickle       []byte        // of metadata
-	logged       bool          // the write goes through the write-ahead log
-	invalidation *invalidation // the suffix's entry in hashes.invalid
-	cleanupDone  chan struct{} // closed once obsolete files are removed; nil if there is nothing to wait for
+	metadata      Metadata
+	pickle        []byte        // of metadata
+	logged        bool          // the write goes through the write-ahead log
+	contentSynced bool          // the file is durable without the log
+	invalidation  *invalidation // the suffix's entry in hashes.invalid
+	cleanupDone   chan struct{} // closed once obsolete files are removed; nil if there is nothing to wait for
 
 	// Used only for fragments of erasure-coded objects.
 
@@ -199,7 +201,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		err = w.reserve(-1)
 		w.reserveCheckedTo = next
 	}
-	if err == nil && w.size-w.synced >= w.obj.dev.m.cfg.BytesPerSync {
+	if err == nil && w.size-w.synced >= perturb.Choose(perturb.BodySyncedEarly, w.obj.dev.m.cfg.BytesPerSync, 0) {
 		if err = w.file.Sync(); err == nil {
 			w.file.DropCache(w.synced, w.size-w.synced)
 			w.synced = w.size

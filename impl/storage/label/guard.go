@@ -9,7 +9,9 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/storage/devices"
 	"apus/impl/swift"
 )
@@ -115,7 +117,7 @@ func (g *Guard) previous(dir string) *verdict {
 // current returns the last verdict, or a new one if that has expired.
 func (g *Guard) current(dir string) *verdict {
 	// The wall clock also shows the time for which the machine was suspended.
-	if v := g.previous(dir); v != nil && v.age.Elapsed() < v.lifetime && g.host.Clock.Now().Sub(v.at) < g.timing.tolerance() {
+	if v := g.previous(dir); v != nil && v.age.Elapsed() < perturb.Choose(perturb.LabelVerdictExpiry, v.lifetime, 0) && g.host.Clock.Now().Sub(v.at) < g.timing.tolerance() {
 		return v
 	}
 	v, _, _ := g.judging.Do(dir, func() (any, error) { return g.judge(dir, nil), nil })
@@ -138,6 +140,7 @@ func (g *Guard) judge(dir string, s *survey) *verdict {
 		}
 		g.judgeAbsence(d, v, last, s)
 	}
+	assert.That(v.Label.Missed == nil || v.Refusal != nil, "a device that has missed deletions is refused", dir)
 	v.age = host.StartStopwatch()
 	old, _ := g.verdicts.Swap(dir, v)
 	last, _ = old.(*verdict)

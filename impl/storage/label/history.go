@@ -3,6 +3,8 @@ package label
 import (
 	"slices"
 	"time"
+
+	"apus/impl/assert"
 )
 
 // History records when a device was in use.
@@ -45,6 +47,7 @@ func (p Periods) with(at time.Time, tolerance time.Duration) Periods {
 			last.To = next.To
 		}
 	}
+	assert.That(out.overlaps(at, at), "a history includes the time that was added to it", out, at)
 	if extra := len(out) - maxPeriods; extra > 0 {
 		out[extra].From = out[0].From
 		out = out[extra:]

@@ -6,6 +6,7 @@ import (
 	"path"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/rare"
 )
@@ -58,7 +59,7 @@ func (w *Writer) checkpoint() error {
 			err = done[0].remove()
 		}
 		if err == nil {
-			w.popSealed()
+			w.popSealed(done[0])
 			done[0].close()
 			done = done[1:]
 		}
@@ -91,7 +92,7 @@ func waitApplied(done []*segment) (err error) {
 func (w *Writer) abandon(left []*segment, err error) {
 	rare.LogUnsettled.Hit()
 	for _, s := range left {
-		w.popSealed()
+		w.popSealed(s)
 		_ = s.file.Close() // releases the lock, which would block the replay
 	}
 	for _, s := range left {
@@ -107,9 +108,10 @@ func (w *Writer) abandon(left []*segment, err error) {
 	}
 }
 
-// popSealed removes the oldest segment from the checkpoint queue.
-func (w *Writer) popSealed() {
+// popSealed removes s, the oldest segment, from the checkpoint queue.
+func (w *Writer) popSealed(s *segment) {
 	w.writeLock <- struct{}{}
+	assert.That(w.sealed[0] == s, "segments leave the log oldest first")
 	w.sealed = w.sealed[1:]
 	<-w.writeLock
 }
@@ -139,6 +141,9 @@ func (s *segment) sync() error { return s.file.SyncAll() }
 // successors. A path that refers to another file, because something else was mounted there, is
 // left alone, and the segment is truncated instead.
 func (s *segment) remove() error {
+	if err := assert.Check(s.entries.Load() == 0 && !s.needsReplay.Load(), "a segment is removed only once all its writes are applied"); err != nil {
+		return err
+	}
 	hidden := false
 	for _, k := range s.links {
 		same, err := s.file.Is(k.name)

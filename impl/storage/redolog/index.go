@@ -9,7 +9,9 @@ import (
 	"path"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 )
 
 // Index finds the records with a given key in the log of a device, including the segments that other
@@ -54,6 +56,9 @@ func (x *Index) FindAfter(key string, after Cursor, do func(segment string, reco
 	names, err := segments(x.fs, x.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
+	}
+	if perturb.LogIndexDropped.Taken() {
+		clear(x.segments)
 	}
 	next := Cursor{}
 	maps.DeleteFunc(x.segments, func(name string, _ *segmentIndex) bool { return !slices.Contains(names, name) })
@@ -114,6 +119,8 @@ func (s *segmentIndex) extend(r *reader, device uint16, key func(record []byte) 
 			s.void[at] = true
 		} else if f.kind == kindRecord && f.device == device {
 			sum := keySum(key(f.payload))
+			n := len(s.offsets[sum])
+			assert.That(n == 0 || s.offsets[sum][n-1] < f.at, "the index has each record once, in log order")
 			s.offsets[sum] = append(s.offsets[sum], f.at)
 		}
 	}

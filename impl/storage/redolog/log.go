@@ -10,7 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 )
 
 // Device is the interface through which a Log acts on its device.
@@ -111,6 +113,9 @@ func (l *Log) Append(parts ...[]byte) (*Entry, error) {
 	if l.Disabled() {
 		return nil, ErrDisabled
 	}
+	if perturb.LogFull.Taken() {
+		return nil, ErrFull
+	}
 	for {
 		w, err := l.writer()
 		if errors.Is(err, host.ErrUnsupported) {
@@ -181,10 +186,17 @@ type Entry struct {
 	writer *Writer
 	seg    *segment
 	at     int64
+	done   bool
 }
 
 // Done reports that the write has been applied. It need not be durable.
-func (e *Entry) Done() { e.seg.unapplied.Done() }
+func (e *Entry) Done() {
+	if assert.Check(!e.done, "a log entry is finished once") == nil {
+		e.done = true
+		e.seg.entries.Add(-1)
+		e.seg.unapplied.Done()
+	}
+}
 
 // LeaveForReplay reports that the write was not applied and must be replayed from the log.
 func (e *Entry) LeaveForReplay() {

@@ -7,7 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 )
 
 // A failed replay is retried in the background with exponential backoff.
@@ -57,6 +59,9 @@ type recovery struct {
 // background and block nothing: Ready returns nil, and PendingFiles lists their files. An
 // error means that even the affected files are unknown, and the device must not be used.
 func (l *Log) Ready() error {
+	if perturb.LogRescan.Taken() {
+		return l.Recover()
+	}
 	if known, err := l.upToDate(); known {
 		return err
 	}
@@ -122,6 +127,7 @@ func (l *Log) dirModTime() (time.Time, error) {
 // recover replays the remaining records and stores the outcome. The caller holds replayLock.
 func (l *Log) recover() error {
 	r := &l.recovery
+	assert.That(len(r.replayLock) > 0, "a log is replayed only under its lock")
 	r.mu.Lock()
 	generation := r.mu.generation
 	r.mu.Unlock()
@@ -153,6 +159,7 @@ func (l *Log) recover() error {
 	r.mu.err, r.mu.pending = done.fatal, done.pending
 	why := errors.Join(done.fatal, done.err)
 	first := l.retryLocked(why)
+	assert.That(r.mu.failing || len(r.mu.pending) == 0, "a replay is retried while files await it")
 	r.mu.Unlock()
 	if first {
 		l.device.CheckpointFailed(why)

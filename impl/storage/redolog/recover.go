@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/rare"
 )
@@ -114,12 +117,24 @@ func (l *Log) replayOnce(locked bool) (done replayResult, retry bool) {
 			return all, true
 		}
 	}
+	if err := checkKept(keys[complete:], failedKeys); err != nil {
+		return replayResult{fatal: err}, false
+	}
 	if err := l.remove(left[:complete]); err != nil {
 		failed.err = errors.Join(failed.err, err)
 	} else if locked {
 		failed.err = errors.Join(failed.err, l.compact(left[complete:], keys[complete:], failedKeys))
 	}
 	return failed, false
+}
+
+// checkKept returns an error unless the segments that stay, given by the keys of their records, have every failed key.
+func checkKept(kept [][]string, failed map[string]bool) error {
+	lost := maps.Clone(failed)
+	for _, key := range slices.Concat(kept...) {
+		delete(lost, key)
+	}
+	return assert.Check(len(lost) == 0, "a record that cannot be replayed stays in the log", lost)
 }
 
 // remove durably removes segments one by one, oldest first, so that a power cut never leaves

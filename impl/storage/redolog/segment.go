@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/rare"
 )
@@ -26,6 +27,7 @@ type segment struct {
 	salt        []byte
 	size        int64
 	unapplied   sync.WaitGroup // records whose writes have not been applied yet
+	entries     atomic.Int64   // their number
 	needsReplay atomic.Bool    // one of them was left for replay
 }
 
@@ -139,6 +141,10 @@ func parseName(name string) (device uint16, ok bool) {
 
 // append writes frames and syncs them. owners holds the log of each record.
 func (s *segment) append(frames []byte, owners []*Log) error {
+	unlinked := slices.ContainsFunc(owners, func(l *Log) bool { return s.device(l) < 0 })
+	if err := assert.Check(!unlinked, "a segment is in the log of every device whose records it has"); err != nil {
+		return err
+	}
 	finishFrames(frames, s.salt, s.size, func(i int) uint16 {
 		if i < len(owners) {
 			return uint16(s.device(owners[i]))

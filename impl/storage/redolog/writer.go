@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 )
 
 // Config holds the tunables of a Writer.
@@ -101,6 +103,7 @@ func (w *Writer) enqueue(l *Log, parts [][]byte) (b *batch, at int) {
 // commitBatch writes a batch and wakes its waiters. The caller holds writeLock.
 func (w *Writer) commitBatch(b *batch) {
 	w.mu.Lock()
+	assert.That(w.mu.next == b, "a batch is written once")
 	w.mu.next = nil // closes the batch to new records
 	w.mu.Unlock()
 	b.seg, b.base, b.err = w.write(b)
@@ -121,6 +124,7 @@ func (w *Writer) write(b *batch) (s *segment, base int64, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
+	assert.That(!slices.Contains(w.sealed, s), "a sealed segment gets no records")
 	base = s.size
 	if err := s.append(b.buf, b.owners); err != nil {
 		// Records after a partial one would not be found, and a complete one must not be
@@ -130,7 +134,9 @@ func (w *Writer) write(b *batch) (s *segment, base int64, err error) {
 		return nil, 0, err
 	}
 	s.unapplied.Add(len(b.owners))
-	if s.size >= w.cfg.SegmentSize {
+	s.entries.Add(int64(len(b.owners)))
+	assert.That(s.size == base+int64(len(b.buf)), "records follow each other without gaps")
+	if s.size >= w.cfg.SegmentSize || perturb.LogCheckpointEarly.Taken() {
 		w.seal()
 	}
 	return s, base, nil
@@ -190,6 +196,8 @@ func (w *Writer) ensureSegment(owners []*Log) error {
 // seal closes the current segment to new records and schedules a checkpoint. The caller holds
 // writeLock.
 func (w *Writer) seal() {
+	assert.That(len(w.writeLock) > 0, "a segment is sealed under the write lock")
+	assert.That(len(w.sealed) < maxSealed, "at most maxSealed segments await a checkpoint")
 	w.sealed = append(w.sealed, w.current)
 	w.current = nil
 	w.mu.Lock()
