@@ -55,6 +55,8 @@ type Cluster struct {
 	done    <-chan struct{}
 	cancel  context.CancelFunc // closes done
 
+	building sync.Mutex // guards shared while the concurrent passes of StopNode set its options and build their daemons
+
 	mu        sync.Mutex // serializes starting and stopping, and guards the fields below
 	proxy     *node
 	nodes     []*node

@@ -75,7 +75,9 @@ func (c *Cluster) runPass(i int, kind daemon.Kind, partitions []string) error {
 		maps.Copy(options, c.config.overrides(kind))
 		return options
 	}
+	c.building.Lock()
 	d, err := g.Add(g.Host(name, name), kind, c.config.etc(name+"/"+string(kind.Home())+".conf"))
+	c.building.Unlock()
 	if err != nil {
 		return err
 	}
