@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -53,17 +54,17 @@ func (h slowReader) Read(p []byte) (int, error) {
 // writer are.
 func TestSlowOnBothSides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		timedOut := false
-		still := time.AfterFunc(stallTimeout, func() { timedOut = true })
+		var timedOut atomic.Bool
+		still := time.AfterFunc(stallTimeout, func() { timedOut.Store(true) })
 		body := &borrowedBody{from: slowReader{strings.NewReader("xyz")}, stall: still}
 		for range 3 {
 			_, err := body.Read(make([]byte, 10))
 			require.NoError(t, err)
 			time.Sleep(stallTimeout - time.Second)
-			require.False(t, timedOut)
+			require.False(t, timedOut.Load())
 		}
 		time.Sleep(2 * time.Second)
-		require.True(t, timedOut)
+		require.True(t, timedOut.Load())
 	})
 }
 

@@ -101,9 +101,8 @@ func newWorld(t *testing.T, options string) *world {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(bg)
 	var wg sync.WaitGroup
-	wg.Go(func() {
-		_ = web.NewServer(w.accounts, web.ServerConfig{Clock: h.Clock, Log: h.Log}).Serve(ctx, ln)
-	})
+	server := web.NewServer(w.accounts, web.ServerConfig{Clock: h.Clock, Log: h.Log})
+	wg.Go(func() { _ = server.Serve(ctx, ln) })
 	t.Cleanup(func() { cancel(); wg.Wait() })
 
 	var devs []*ring.Device

@@ -502,11 +502,11 @@ func TestSyncCache(t *testing.T) {
 		n := c.nodes[0]
 		n.put("c", 1, "o")
 		n.put("d", 1, "o")
-		var passes []Stats
+		var latest atomic.Pointer[Stats]
 		var opened atomic.Int64
 		r := n.replicator()
 		r.interval = time.Minute
-		r.Report = func(s Stats) { passes = append(passes, s) }
+		r.Report = func(s Stats) { latest.Store(&s) }
 		r.SyncStore = counter{&opened}
 		ctx, stop := context.WithCancel(bg)
 		var run sync.WaitGroup
@@ -517,8 +517,8 @@ func TestSyncCache(t *testing.T) {
 			before := opened.Load()
 			time.Sleep(time.Minute)
 			synctest.Wait()
-			require.Equal(t, wantOpened, opened.Load() > before, "%d passes", len(passes))
-			last := passes[len(passes)-1]
+			require.Equal(t, wantOpened, opened.Load() > before)
+			last := latest.Load()
 			require.EqualValues(t, 2, last.Attempted)
 			require.EqualValues(t, 4, last.Success)
 		}

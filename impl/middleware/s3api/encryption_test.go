@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -107,11 +108,11 @@ func TestNoPlaintextReachesTheProxy(t *testing.T) {
 	const secret = "confidential"
 	w := newWorld(t, "", "bucket")
 	w.setEncryption(true)
-	paths := map[swift.Path]bool{}
+	var paths sync.Map
 	w.before = func(req *web.Request) {
 		require.NotContains(t, fmt.Sprint(req.Header), secret, "%s %q", req.Method, req.Path)
 		if _, p, _ := req.Swift(); p.IsObject() && p.Account == "a" {
-			paths[p] = true
+			paths.Store(p, true)
 		}
 	}
 	meta := []string{"X-Amz-Meta-A", secret}
@@ -129,7 +130,8 @@ func TestNoPlaintextReachesTheProxy(t *testing.T) {
 		w.ok("PUT", "/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	}
 	stored := 0
-	for p := range paths {
+	for key := range paths.Range {
+		p := key.(swift.Path)
 		if o, ok := w.Object(p.Container + "/" + p.Object); ok {
 			stored++
 			require.NotContains(t, fmt.Sprint(o), secret, "%q", p)

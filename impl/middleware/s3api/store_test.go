@@ -42,7 +42,7 @@ type world struct {
 	// account holds the sysmeta of the account.
 	account http.Header
 	// tombstones holds the deletion times of objects.
-	tombstones map[string]string
+	tombstones sync.Map
 	// noSwaps makes conditional writes of upload records unavailable.
 	noSwaps bool
 	// deletingPart serializes the collector's concurrent requests.
@@ -70,7 +70,7 @@ func ownerAuthFilter(*middleware.Env, *config.Section) (web.Filter, error) {
 func newWorldWithAuth(t *testing.T, conf string, authFilter middleware.Constructor, containers ...string) *world {
 	t.Helper()
 	clock := filtertest.NewClock(1_500_000_000)
-	w := &world{Store: archivetest.New(clock, containers...), t: t, clock: clock, tombstones: map[string]string{}}
+	w := &world{Store: archivetest.New(clock, containers...), t: t, clock: clock}
 	w.signer = signtest.Client{Key: "test:tester", Secret: "testing", Region: "us-east-1"}
 	w.start(conf, authFilter)
 	return w
@@ -112,7 +112,10 @@ type ownerAuth struct{ next web.Handler }
 func (a ownerAuth) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if req.Proof != nil {
 		version, p, _ := req.Swift()
-		req.Proof.Account, req.Owner = "a", req.Proof.AccessKey != "test:guest"
+		if req.Proof.Account != "a" { // write only once: sub-requests share the Proof
+			req.Proof.Account = "a"
+		}
+		req.Owner = req.Proof.AccessKey != "test:guest"
 		if p.Account == req.Proof.AccessKey {
 			p.Account = "a"
 			req.SetSwift(version, p)
@@ -201,9 +204,9 @@ func (w *world) cluster(ctx context.Context, req *web.Request) *web.Response {
 		req.Meta.ManifestReplaced(ctx, p, id)
 	}
 	if req.Method == http.MethodDelete {
-		w.tombstones[name] = swift.TimestampOf(w.clock.Now()).Internal()
-	} else if at := w.tombstones[name]; at != "" && resp.Status == http.StatusNotFound {
-		resp.Header.Set("X-Backend-Timestamp", at)
+		w.tombstones.Store(name, swift.TimestampOf(w.clock.Now()).Internal())
+	} else if at, ok := w.tombstones.Load(name); ok && resp.Status == http.StatusNotFound {
+		resp.Header.Set("X-Backend-Timestamp", at.(string))
 	}
 	if o, ok := w.Object(name); ok && resp.OK() && req.Method == http.MethodPut && req.Header.Get(largeObject) != "" {
 		o.Header.Set(largeObject, req.Header.Get(largeObject))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -118,6 +119,7 @@ func TestHandoffGetsNoDuplicateFragment(t *testing.T) {
 		_, err := w.engine.Put(w.Context(), r)
 		require.NoError(t, err)
 		time.Sleep(5 * time.Second)
+		synctest.Wait()
 		require.Len(t, w.nodes[5].seen, 2)
 		stored := map[int]int{0: 1}
 		for _, n := range w.nodes {

@@ -46,8 +46,8 @@ func TestWatch(t *testing.T) {
 		}
 		c := devices.DefaultConfig()
 		ctx, stop := context.WithCancel(t.Context())
-		var events []event.Devices
-		go c.Watch(ctx, &host.Host{FS: fsys}, time.Minute, func() []string { return []string{"sda", "sdb", "sdz"} }, &event.Sink{Devices: func(e event.Devices) { events = append(events, e) }})
+		events := make(chan event.Devices, 100)
+		go c.Watch(ctx, &host.Host{FS: fsys}, time.Minute, func() []string { return []string{"sda", "sdb", "sdz"} }, &event.Sink{Devices: func(e event.Devices) { events <- e }})
 		usable := func(e event.Devices) (names []string) {
 			for _, d := range e {
 				if d.Usable {
@@ -58,13 +58,17 @@ func TestWatch(t *testing.T) {
 		}
 		time.Sleep(90 * time.Second)
 		require.Len(t, events, 1, "a hanging disk delays the event by a minute")
-		require.Len(t, events[0], 3, "a spare mount point is not reported")
-		require.Equal(t, []string{"sda"}, usable(events[0]))
-		require.False(t, events[0][0].Full)
+		first := <-events
+		require.Len(t, first, 3, "a spare mount point is not reported")
+		require.Equal(t, []string{"sda"}, usable(first))
+		require.False(t, first[0].Full)
 		close(fsys.release)
 		require.NoError(t, fsys.Remove("/srv/node/sda/.ismount"))
 		time.Sleep(time.Hour)
-		last := events[len(events)-1]
+		var last event.Devices
+		for len(events) > 0 {
+			last = <-events
+		}
 		require.Equal(t, []string{"sdb"}, usable(last))
 		require.True(t, slices.ContainsFunc(last, func(d event.Device) bool { return d.Name == "sda" }), "a device in the rings is always reported")
 		stop()

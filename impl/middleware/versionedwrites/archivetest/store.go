@@ -67,8 +67,10 @@ func (s *Store) Set(container string, header ...string) {
 // Container returns the headers of a container, or nil if it does not exist.
 func (s *Store) Container(name string) http.Header { return s.containers["/a/"+name] }
 
-// Object returns a stored object and whether it exists.
+// Object returns a stored object and whether it exists. Fail must not call it.
 func (s *Store) Object(path string) (Object, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	o, ok := s.objects["/a/"+path]
 	return o, ok
 }
