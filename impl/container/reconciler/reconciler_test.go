@@ -423,10 +423,14 @@ func TestLostSource(t *testing.T) {
 		}
 		r.reconcile(r.t.Context(), nil)
 		r.expect("queue", len(r.queue()), 5) // the tombstone needs no source
-		time.Sleep(8 * 24 * time.Hour)
-		r.reconcile(r.t.Context(), nil)
+		wait, options := 8*24*time.Hour, map[string]string{}
+		if testing.Short() {
+			wait, options["reclaim_age"] = 2*time.Hour, "3600"
+		}
+		time.Sleep(wait)
+		r.reconcile(r.t.Context(), options)
 		r.expect("queue", r.queue(), []string{})
-		r.reconcile(r.t.Context(), nil)
+		r.reconcile(r.t.Context(), options)
 		r.replicate()
 		r.expect("containers of the queue", r.list("/v1/"+misplaced.Account), []string{})
 		r.expect("listing", r.Must("GET", container+"/gold", "").Body, "gold of gold")

@@ -57,6 +57,20 @@ func (f *fixture) each(method string) {
 	}
 }
 
+// idle lets time pass. Under -short the servers are stopped meanwhile, since days of their periodic work take long.
+func (f *fixture) idle(d time.Duration) {
+	if testing.Short() {
+		servers := []daemon.Kind{daemon.AccountServer, daemon.ContainerServer, daemon.ObjectServer}
+		f.Proxy.Stop(daemon.ProxyServer)
+		defer f.Proxy.Start(daemon.ProxyServer)
+		for _, m := range f.Nodes {
+			m.Stop(servers...)
+			defer m.Start(servers...)
+		}
+	}
+	time.Sleep(d)
+}
+
 func (f *fixture) state(p swift.Path) string {
 	return f.Direct(f.Nodes[0], "container", "HEAD", p).Header.Get(swift.BackendShardingState)
 }
@@ -140,7 +154,7 @@ func TestReapedAccountLeavesNoShards(t *testing.T) {
 		left := func() []string { return databases(f.Nodes[0].FS(), "/srv/node/d1/containers") }
 		for week := 0; len(left()) > 1; week++ { // the container of the decision logs stays
 			require.Less(t, week, 6, left())
-			time.Sleep(8 * day)
+			f.idle(8 * day)
 			f.Pass(trial.Collapse, daemon.ContainerSharder, daemon.ContainerSharder)
 			f.Pass("", daemon.ContainerUpdater, daemon.ContainerReplicator)
 		}
@@ -241,7 +255,7 @@ func TestStoppedSharding(t *testing.T) {
 			return out
 		}
 		require.NotContains(t, report(), "sharding")
-		time.Sleep(3 * day)
+		f.idle(3 * day)
 		require.Regexp(t, `has not finished sharding.*\n +path: /srv/node/d1/containers/.*\n.*AUTH_a/c`, report())
 
 		hash, m := f.Swift.Hasher.Hash(root), f.Nodes[0]

@@ -88,7 +88,7 @@ func TestMaintainerRacesWithBootstrap(t *testing.T) {
 
 // Maintainers with different rings create the first configuration at the same time, in random interleavings.
 func TestBootstrapDuringRingChange(t *testing.T) {
-	for seed := range uint64(3000) {
+	for seed := range seeds(3000) {
 		p, rng := newPartition(), rand.New(rand.NewPCG(seed, 0))
 		var running []func() (struct{}, bool)
 		for i, ids := range [][]int{{0, 1, 2}, {0, 1, 3}} {

@@ -138,7 +138,7 @@ func (m *model) checkRecovery() {
 // Any number of replicas move at any time, also during a bootstrap, and proxies have any ring that there has been.
 func TestModelWithHastyRingChanges(t *testing.T) {
 	counts := map[string]int{}
-	for seed := range uint64(*runs) {
+	for seed := range seeds(*runs) {
 		m := newModel(seed)
 		m.hasty, m.n, m.rings = true, 3, [][]int{{0, 1, 2}}
 		for range 1500 {
@@ -179,7 +179,7 @@ func (m *model) settle(yield func(struct{}) bool, ring int, ids []int) {
 // Clients race without faults. Once the newest write has been copied to all devices, the others decide without any one of them.
 func TestModelOfFinishedRaces(t *testing.T) {
 	counts := map[string]int{}
-	for seed := range uint64(*runs) {
+	for seed := range seeds(*runs) {
 		m := newModel(seed)
 		ids := m.rings[0]
 		m.reliable = true

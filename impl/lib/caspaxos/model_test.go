@@ -545,7 +545,7 @@ func (m *model) check() (problems []string) {
 func TestModel(t *testing.T) {
 	written, fails, lost, rings, splits, divided := 0, 0, 0, 0, 0, 0
 	counts := map[string]int{}
-	for seed := range uint64(*runs) {
+	for seed := range seeds(*runs) {
 		m, wasDivided := newModel(seed), false
 		for range 1500 {
 			m.step()
@@ -576,3 +576,11 @@ func TestModel(t *testing.T) {
 }
 
 var runs = flag.Int("runs", 500, "number of seeds to run the model with")
+
+// seeds returns how many of n seeds to run: a fifth under -short.
+func seeds(n int) uint64 {
+	if testing.Short() {
+		n /= 5
+	}
+	return uint64(n)
+}

@@ -211,7 +211,7 @@ func (r *repairRun) replicate(rng *rand.Rand, self int, pause func()) {
 // Two commands, the replicators and writes interleave at random, while the old quorum may still be alive.
 func TestRepairUnderLoad(t *testing.T) {
 	rings := [][]int{{0, 1, 2}, {0, 3, 4}, {0, 1, 3, 4}, {0, 1, 2, 3, 4}}
-	for seed := range uint64(1000) {
+	for seed := range seeds(1000) {
 		r, rng := &repairRun{partition: bootstrapped(t)}, rand.New(rand.NewPCG(seed, 0))
 		for id := range r.data {
 			r.data[id] = map[int]bool{}

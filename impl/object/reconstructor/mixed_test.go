@@ -14,7 +14,11 @@ import (
 // enough nodes to be readable, some of them handoffs, and is durable on some. Once the
 // reconstructors share a ring, all nodes converge on the last write.
 func TestConvergeAfterAnyHistory(t *testing.T) {
-	for seed := range uint64(30) {
+	seeds := uint64(30)
+	if testing.Short() {
+		seeds = 5
+	}
+	for seed := range seeds {
 		bubble(t, 1+int(seed%2), func(t *testing.T, c *cluster) { convergeAfterHistory(t, c, seed) })
 	}
 }

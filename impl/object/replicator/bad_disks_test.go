@@ -67,7 +67,11 @@ func (c *cluster) addSecondDisk() *disk.Disk {
 // The disk hangs from each of its operations on in turn. The other disk is replicated in that pass and in the next,
 // and the hung one once it responds.
 func TestHungDiskDoesNotStopTheOthers(t *testing.T) {
-	for skip, hung := 0, true; hung; skip++ {
+	step := 1
+	if testing.Short() {
+		step = 5
+	}
+	for skip, hung := 0, true; hung; skip += step {
 		bubble(t, func(t *testing.T) {
 			c := newCluster(t, 3, ringOf(3, 0, 1, 2))
 			defer c.close()

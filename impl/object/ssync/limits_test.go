@@ -108,7 +108,7 @@ func TestEndlessReceiver(t *testing.T) {
 	}{
 		{"alive", "", "\r\n", 5 * time.Second},
 		{"wants the same", ":MISSING_CHECK: START\r\n", "%s d\r\n", time.Second},
-		{"wants an object that was not offered", ":MISSING_CHECK: START\r\n", "00000000000000000000000000000000 d\r\n", 0},
+		{"wants an object that was not offered", ":MISSING_CHECK: START\r\n", "00000000000000000000000000000000 d\r\n", time.Second},
 	} {
 		bubble(t, "", func(t *testing.T, w *world) {
 			const third = "10.0.0.3"

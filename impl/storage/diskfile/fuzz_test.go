@@ -159,7 +159,11 @@ func TestDecodeMetadataFast(t *testing.T) {
 		if !ok || !maps.Equal(got, m) {
 			t.Errorf("%d headers: %v, %q", len(m), ok, got)
 		}
-		for n := range len(raw) {
+		step := 1
+		if testing.Short() {
+			step += extra / 5
+		}
+		for n := 0; n < len(raw); n += step {
 			if _, ok := decodeMetadataFast(raw[:n]); ok {
 				t.Errorf("%d headers truncated to %d bytes were accepted", len(m), n)
 			}
