@@ -283,7 +283,8 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	if !strict && t.policy.Strong {
 		strict, unseen = true, isSharded(t.container.ShardingState) || pending && !quorum.RowIsStable(resp.Header[quorum.RowsHeader])
 	}
-	if delete(resp.Header, merge.RowPending); !refused && !(unseen && resp.OK() && strict) {
+	strictSuccess := strict && resp.OK()
+	if delete(resp.Header, merge.RowPending); !refused && !(strictSuccess && unseen) {
 		return resp
 	}
 	delete(resp.Header, merge.ContainerDeleted)
@@ -298,14 +299,22 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 	_, lastDeletion := merge.Timestamps(heads(m.responses))
 	dropped := slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return a.Header.Get(merge.Reservation) == merge.DroppedRows })
 	recreated := lastDeletion.After(t.container.DeleteTimestamp)
+	superseded := resp.Status == http.StatusAccepted && c.needsOwnRow(t)
 	// What has superseded a PUT in a container that was deleted meanwhile may be the undoing of another PUT.
-	unlisted := resp.Status == http.StatusAccepted && c.needsOwnRow(t) && (pending || recreated)
-	mayLackRow := resp.OK() && strict && (refused || pending && (dropped || recreated))
-	if m.poll.HasMajority(live) && (unlisted || mayLackRow && (dropped && m.inShards() || !m.lists(c.path.Object))) {
-		resp.Discard() // the next DELETE would not see the object
-		return web.NewResponse(http.StatusServiceUnavailable)
+	unlisted := superseded && (pending || recreated)
+	mayBeDiscarded := pending && (dropped || recreated)
+	mayLackRow := strictSuccess && (refused || mayBeDiscarded)
+	if m.poll.HasMajority(live) {
+		unverifiable := dropped && m.inShards() // lists does not examine shards
+		listed := func() bool { return !unverifiable && m.lists(c.path.Object) }
+		if unlisted || mayLackRow && !listed() {
+			resp.Discard() // the next DELETE would not see the object
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		return resp
 	}
-	if m.poll.HasMajority(live) || !refused && !unlisted && len(deleted) == 0 && m.poll.HasMajority(m.responses) {
+	mayBeDeleted := refused || unlisted || len(deleted) > 0
+	if !mayBeDeleted && m.poll.HasMajority(m.responses) {
 		return resp
 	}
 	resp.Discard()

@@ -40,7 +40,9 @@ func New(*middleware.Env, *config.Section) (web.Filter, error) {
 
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	p, ok := req.API()
-	if !ok || p.IsObject() || req.Method != http.MethodGet && req.Method != http.MethodHead || req.ForS3() {
+	isRead := req.Method == http.MethodGet || req.Method == http.MethodHead
+	isListing := ok && isRead && !p.IsObject()
+	if !isListing || req.ForS3() {
 		return f.next.Serve(ctx, req)
 	}
 	q := req.Query()

@@ -183,9 +183,11 @@ func gather[T any](ctx context.Context, f *Fanout, p phase[T]) []*T {
 	s, wait := newAttempts[T](ctx, f, p.method), patience{f: f}
 	defer s.end(p.writes)
 	defer wait.stop()
+	avoided := func(node *Node) bool { return !p.all && f.limiter.avoids(node, p.method) }
 	ask := func(n int, avoidedToo bool) {
 		for i, node := range p.nodes[:min(n, len(p.nodes))] {
-			if !asked[i] && ctx.Err() == nil && (avoidedToo || p.all || !f.limiter.avoids(node, p.method)) {
+			canAsk := !asked[i] && ctx.Err() == nil
+			if canAsk && (avoidedToo || !avoided(node)) {
 				asked[i] = true
 				s.start(node, p.request)
 			}
