@@ -86,7 +86,7 @@ func (cp *copier) openSource(byteRange string) (*sourceObject, error) {
 		return nil, sourceError(err, source)
 	}
 	if err := c.checkVersionID(source); err != nil {
-		return nil, cp.auth.maskMissingKey(err, source.bucket, source.key)
+		return nil, cp.auth.maskMissingKey(reader.call.maskSettingsError(err, source), source.bucket, source.key)
 	}
 	r := reader.call.request(http.MethodGet, source.bucket, source.key)
 	r.SetQuery(source.versionQuery())

@@ -169,7 +169,7 @@ func addLockHeaders(h http.Header) {
 func (h *lockHandler) lockState() (http.Header, error) {
 	c := h.call
 	if err := h.requireObjectLock(); err != nil {
-		return nil, err
+		return nil, c.maskSettingsError(err, c.object())
 	}
 	query := url.Values{}
 	if err := h.versions.addVersionID(query); err != nil {

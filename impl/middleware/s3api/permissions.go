@@ -45,6 +45,11 @@ func (a *authorizer) enforceGrants(op operation) error {
 func (a *authorizer) requirePermission(bucket, key string, query url.Values, p permission) error {
 	c := a.call
 	list, err := a.acls.grantsOf(bucket, key, query)
+	if hasErrorCode(err, s3err.InvalidArgument) { // a malformed version ID, which has no grants
+		if denied := a.maskMissingKey(s3err.NoSuchVersion.New(), bucket, key); !hasErrorCode(denied, s3err.NoSuchVersion) {
+			return denied
+		}
+	}
 	if err != nil {
 		return a.maskMissingKey(err, bucket, key)
 	}

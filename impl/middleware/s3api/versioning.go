@@ -96,7 +96,25 @@ func (h *versioningHandler) addVersionID(query url.Values) error {
 		return nil
 	}
 	query.Set("version-id", id[0])
-	return c.checkVersionID(c.object())
+	err := c.checkVersionID(c.object())
+	if isRead(c.client.Method) { // authorizeWrite has authorized the other methods
+		return c.maskSettingsError(err, c.object())
+	}
+	return err
+}
+
+// maskSettingsError returns an error that reveals the existence or the settings of a bucket only to a client that may read
+// the object. Swift's ACLs apply only to sub-requests, so other clients get the error of one.
+func (c *call) maskSettingsError(err error, object resourceRef) error {
+	if err == nil || c.trusted || c.swiftOwner {
+		return err
+	}
+	r := c.request(http.MethodHead, object.bucket, object.key)
+	r.SetQuery(withoutSegments(nil))
+	if denied := c.doDiscard(r); denied != nil && !hasErrorCode(denied, s3err.NoSuchKey) {
+		return denied
+	}
+	return err
 }
 
 // validVersionID reports whether id has the form of a version ID.
