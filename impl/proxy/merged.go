@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/lib/quorum"
@@ -92,6 +93,8 @@ func (m *mergedRead) read() *web.Response {
 			resp.Header.Set(info.HalfResponded, "true")
 		}
 	}
+	confirmed := resp.OK() && resp.Header[info.Unconfirmed] == nil
+	assert.That(!confirmed || m.poll.HasMajority(m.responses), "a majority of the primaries supports a confirmed read")
 	return resp
 }
 

@@ -3,8 +3,11 @@ package proxy
 import (
 	"maps"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/proxy/fanout"
 	"apus/impl/queue/expiry"
@@ -123,7 +126,19 @@ func (c *call) objectWriteHeaders(t target, replicas int, x queueEntry) ([]http.
 	for i := range max(n, senders*len(containers)) {
 		assignContainerUpdate(headers[i%replicas], containers[i/senders%len(containers)], part, t.container)
 	}
+	if assert.Thorough() {
+		checkContainerUpdates(headers, containers)
+	}
 	return headers, nil
+}
+
+func checkContainerUpdates(headers []http.Header, containers []*ring.Device) {
+	for _, d := range containers {
+		updates := func(h http.Header) bool {
+			return strings.Contains(h.Get("X-Container-Host"), d.Addr()) && strings.Contains(h.Get("X-Container-Device"), d.Device)
+		}
+		assert.That(slices.ContainsFunc(headers, updates), "some object server updates each container replica", d.ID)
+	}
 }
 
 // sendersPerContainer returns how many object servers send the update to each container replica.

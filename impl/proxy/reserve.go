@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/host"
@@ -120,6 +121,10 @@ func (c *call) createContainer(fill func(http.Header)) *web.Response {
 		r.release()
 		info.Clear(c.ctx, c.req, c.path) // the cache may record the container as missing
 		return web.NewResponse(http.StatusAccepted)
+	}
+	if err := assert.Check(r.poll.HasMajority(r.without(merge.Busy)), "a container is created only under the reservation of a majority"); err != nil {
+		r.release()
+		return web.FromError(err)
 	}
 	r.restamp()
 	resp := c.writeContainer(func(h http.Header) {

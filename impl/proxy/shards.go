@@ -11,10 +11,12 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/lib/panics"
 	"apus/impl/lib/quorum"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -159,6 +161,7 @@ func (l *shardedListing) collect(round *merge.Round) error {
 			}
 		}
 	}
+	assert.That(len(waiting) == 0, "a listing reads every database that may hold its rows")
 	return l.stabilizeRows(round.Span)
 }
 
@@ -174,11 +177,12 @@ const maxBatch = 8
 
 // nextBatch removes and returns waiting databases of the earliest stage.
 func (l *shardedListing) nextBatch(waiting map[string]bool, known map[string]merge.Range) (batch []string) {
+	limit := perturb.Choose(perturb.ShardBatchOfOne, maxBatch, 1)
 	maps.DeleteFunc(waiting, func(name string, _ bool) bool { return !l.mayHoldRows(known[name]) })
 	for _, name := range slices.SortedFunc(maps.Keys(waiting), func(a, b string) int {
 		return cmp.Or(known[a].Stage()-known[b].Stage(), cmp.Compare(known[a].Timestamp, known[b].Timestamp), cmp.Compare(a, b))
 	}) {
-		if len(batch) == maxBatch || len(batch) > 0 && known[name].Stage() != known[batch[0]].Stage() {
+		if len(batch) == limit || len(batch) > 0 && known[name].Stage() != known[batch[0]].Stage() {
 			break
 		}
 		batch = append(batch, name)

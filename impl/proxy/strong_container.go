@@ -10,10 +10,12 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
 	"apus/impl/lib/quorum"
+	"apus/impl/perturb"
 	"apus/impl/proxy/fanout"
 	"apus/impl/ring"
 	"apus/impl/swift"
@@ -336,7 +338,7 @@ func (m *mergedRead) listAgreed(resp *web.Response) bool {
 		same := slices.DeleteFunc(slices.Clone(m.responses), func(b fanout.Result) bool { return digestOf(b) != digestOf(a) })
 		return digestOf(a) != "" && quorum.Exists(fanout.Votes(same))
 	})
-	if i < 0 || inShards(resp.Header) {
+	if i < 0 || inShards(resp.Header) || perturb.StrongListingMerged.Taken() {
 		return false
 	}
 	source, h, q := m.responses[i], m.forwardedHeader(), m.req.Query()
@@ -424,6 +426,7 @@ func (l *shardedListing) stabilizeRows(span merge.Span) error {
 	}
 	databases := make([]merge.Replicas, len(voted))
 	for i, v := range voted {
+		assert.That(len(v.pages) == len(v.results), "each page of a voted listing belongs to one replica")
 		databases[i] = merge.Replicas{Pages: v.pages, IsQuorum: func(replicas []int) bool {
 			var results []fanout.Result
 			for _, n := range replicas {

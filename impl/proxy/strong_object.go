@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/db/merge"
@@ -121,6 +122,9 @@ func (c *call) stampAfter(newest swift.Timestamp) *web.Response {
 			"path", c.path.String(), "stored", newest.ISO(), "now", c.stamp.ISO(), "txn", c.req.Meta.TxnID)
 		return web.Plain(http.StatusServiceUnavailable, "The last write is dated %s, more than %v ahead of this proxy's clock", newest.ISO(), quorum.MaxLead)
 	}
+	if err := assert.Check(stamp.Ticks()-newest.Ticks() >= quorum.Margin, "a write follows the stored timestamps by the margin", stamp, newest); err != nil {
+		return web.FromError(err)
+	}
 	c.stamp = stamp
 	c.req.Header.Set("X-Timestamp", stamp.Internal())
 	return nil
@@ -149,6 +153,8 @@ func (c *call) stored(t target) func([]fanout.Result) bool {
 		return nil
 	}
 	return func(results []fanout.Result) bool {
+		assert.That(quorum.Exists(c.firstPhase), "a strong write has read the timestamps of a quorum")
+		assert.That(c.stamped || c.stamp.After(quorum.Newest(c.firstPhase)), "a strong write is newer than all that its first phase has seen")
 		votes := c.votesOnWrite(t, results)
 		if c.stamped && c.req.Header[quorum.OrderedHeader] == nil {
 			return quorum.Has(votes, func(v quorum.Vote) bool { return !v.Data.Before(c.stamp) })

@@ -3,6 +3,8 @@ package web
 import (
 	"math"
 	"strings"
+
+	"apus/impl/assert"
 )
 
 // Range is a byte range: Start inclusive, End exclusive.
@@ -51,6 +53,9 @@ func ParseRange(header string, size int64) ([]Range, RangeVerdict) {
 	}
 	if size == 0 {
 		return nil, RangeIgnored // a suffix of an empty object has no Content-Range
+	}
+	for _, r := range ranges {
+		assert.That(0 <= r.Start && r.Start < r.End && r.End <= size, "a satisfiable range is a non-empty part of the entity")
 	}
 	return ranges, RangePartial
 }

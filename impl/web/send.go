@@ -8,7 +8,9 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/lib/panics"
+	"apus/impl/perturb"
 	"apus/impl/web/http1"
 )
 
@@ -39,13 +41,14 @@ func (x *exchange) send(resp *Response) (err error) {
 		return x.out.flush()
 	}
 	// A duplex client waits for output. Of several short ranges, each may need a large block to be verified.
-	x.out.unbuffered = duplex || HasSeveralRanges(resp.Status, resp.Header)
+	x.out.unbuffered = duplex || HasSeveralRanges(resp.Status, resp.Header) || perturb.ResponseUnbuffered.Taken()
 	if duplex {
 		if err := x.out.flush(); err != nil {
 			return err
 		}
 	}
 	err = x.out.copyFrom(resp.Body)
+	assert.That(x.out.left >= 0, "no response is longer than its Content-Length")
 	if err == nil && x.out.left > 0 {
 		err = errBodyShort
 	}

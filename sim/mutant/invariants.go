@@ -5,7 +5,7 @@ package mutant
 func invariantBugs() []Mutant {
 	return []Mutant{
 		foundWith("majority-down", "features=swift,conditions operator=none consistency=eventual length=short outages=absence", "small-put-if-none-match-overwrites", "a small PUT with If-None-Match is rejected, but is stored on a node that had missed the existing object", "copies/order",
-			Edit{"impl/proxy/fanout/put.go", "r.Length <= int64(f.cfg.InlinePut) && !r.IfNoneMatch", "r.Length <= int64(f.cfg.InlinePut)"}),
+			Edit{"impl/proxy/fanout/put.go", "small && !r.IfNoneMatch", "small"}),
 		short(foundWith("missed-writes", "features=copies,swift operator=none", "copy-reads-any-replica", "a copy reads a stale source if a node has missed the last write", "copies/order",
 			Edit{"impl/middleware/copy/task.go", "	get.Header.Set(\"X-Newest\", \"true\")\n", ""})),
 		short(foundBy("majority-down", "expirer-judges-by-a-minority", "the expirer deletes an object whose expiry was removed, because the nodes that know this are down", "copies/removed",

@@ -3,6 +3,8 @@ package backend
 import (
 	"sync"
 	"sync/atomic"
+
+	"apus/impl/assert"
 )
 
 // Chunk is a reference-counted piece of a body that is sent to several nodes. It returns to
@@ -44,7 +46,10 @@ func (c *Chunk) SetLen(n int) { c.n = n }
 func (c *Chunk) Bytes() []byte { return c.buf[:c.n] }
 
 // Retain adds a reference.
-func (c *Chunk) Retain() { c.refs.Add(1) }
+func (c *Chunk) Retain() {
+	refs := c.refs.Add(1)
+	assert.That(refs > 1, "a released chunk is not used again")
+}
 
 // Release drops a reference.
 func (c *Chunk) Release() {

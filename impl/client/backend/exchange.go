@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 	"apus/impl/web"
 	"apus/impl/web/http1"
@@ -82,7 +84,8 @@ func (x *exchange) begin(cn *conn) {
 // end releases the connection, returning it to the pool if it is reusable.
 func (x *exchange) end(reusable bool) {
 	if x.req.InFlight != nil {
-		x.req.InFlight.Add(-1)
+		left := x.req.InFlight.Add(-1)
+		assert.That(left >= 0, "an exchange releases its connection once")
 	}
 	watched := x.stop == nil || x.stop() // otherwise ctx is already closing it
 	if reusable && watched && x.cn.br.Buffered() == 0 {
@@ -226,6 +229,7 @@ func (x *exchange) Read(p []byte) (int, error) {
 	if x.err != nil {
 		return 0, x.err
 	}
+	p = perturb.Choose(perturb.BackendShortRead, p, p[:min(len(p), 1)])
 	if !x.chunked && x.cn.br.Buffered() > 0 { // this read does not block
 		n, err := x.body.Read(p)
 		x.piece += int64(n)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/web/http1"
 )
@@ -72,4 +73,7 @@ func (p *Put) Ready() bool { return closed(p.ready) }
 
 // Confirm commits a two-phase Put, immediately or as soon as it is Ready. body is the second
 // request body. Call it at most once.
-func (p *Put) Confirm(body []byte) { p.confirmation <- body }
+func (p *Put) Confirm(body []byte) {
+	assert.That(p.x.req.TwoPhase && p.ended, "only a finished two-phase PUT is confirmed")
+	p.confirmation <- body
+}

@@ -7,7 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/perturb"
 )
 
 const (
@@ -71,7 +73,7 @@ type pool struct {
 func (p *pool) take(addr string) *conn {
 	for {
 		c := p.pop(addr)
-		if c == nil || c.usable() {
+		if c == nil || c.usable() && !perturb.BackendConnClosed.Taken() {
 			return c
 		}
 		c.kill()
@@ -105,6 +107,7 @@ func (p *pool) push(c *conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	idle := p.mu.idle[c.addr]
+	assert.That(c.newer == nil && c != p.mu.newest, "a connection is in the pool at most once")
 	if p.mu.closed || len(idle) >= p.max {
 		return false
 	}
@@ -166,7 +169,8 @@ func (p *pool) expired() (out []*conn) {
 			p.armLocked(left)
 			return out
 		}
-		idle := p.mu.idle[c.addr] // begins with c
+		idle := p.mu.idle[c.addr]
+		assert.That(idle[0] == c, "the oldest connection of the pool is the oldest of its address")
 		copy(idle, idle[1:])
 		idle[len(idle)-1] = nil
 		p.mu.idle[c.addr] = idle[:len(idle)-1]

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/lib/panics"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -304,6 +305,7 @@ var (
 // TrySend sends or queues a chunk of the body, retaining a reference to it. It returns false
 // if the queue is full.
 func (p *Put) TrySend(c *Chunk) (ok bool, err error) {
+	assert.That(!p.ended, "no chunk follows the end of a body")
 	if p.Done() {
 		return false, p.sendError(errTooEarly)
 	}

@@ -5,9 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"math/rand/v2"
+	"reflect"
 	"sync"
 	"time"
 
+	"apus/impl/assert"
+	"apus/impl/perturb"
 	"apus/impl/policy"
 	"apus/impl/web"
 )
@@ -42,7 +45,7 @@ func useCache(req *web.Request, container bool) (use bool, state string) {
 	switch {
 	case req.Meta.Cache == nil:
 		return false, cacheDisabled
-	case skipCache(req, container):
+	case skipCache(req, container), perturb.InfoCacheSkipped.Taken():
 		return false, cacheSkipped
 	}
 	return true, cacheMiss
@@ -109,6 +112,9 @@ func decoded[T any](req *web.Request, key string, entry []byte, decode func([]by
 		return decode(entry)
 	}
 	if v, ok := c.decodeCache.find(key, entry).(*T); ok {
+		if assert.Thorough() {
+			assert.That(reflect.DeepEqual(v, decode(entry)), "no request modifies shared info", key)
+		}
 		return v
 	}
 	v := decode(entry)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/web"
 )
 
@@ -39,7 +40,7 @@ func (l *leases) get(ctx context.Context, key string) (c *ContainerInfo, done fu
 	for arrival := host.StartStopwatch(); ; {
 		l.mu.Lock()
 		e := l.entries[key]
-		if e == nil {
+		if e == nil || perturb.InfoLeaseLost.Taken() {
 			l.mu.Unlock()
 			return nil, func() {}
 		}

@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"apus/impl/host"
+	"apus/impl/perturb"
 )
 
 // conn is a connection to a server. One exchange at a time uses it.
@@ -37,7 +38,7 @@ func (c *Client) exchange(ctx context.Context, n *node, repeatable bool, f func(
 		return err
 	}
 	defer func() { n.slots <- cn }() // a nil connection after a failure
-	if cn != nil && !cn.usable(n) {
+	if cn != nil && (!cn.usable(n) || perturb.MemcacheConnClosed.Taken()) {
 		_ = cn.Close()
 		cn = nil
 	}

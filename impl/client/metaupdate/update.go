@@ -5,8 +5,10 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/swift"
 )
@@ -137,6 +139,9 @@ func (u *update) step(ctx context.Context, v *View) (*Result, error) {
 		})
 		return nil, nil
 	}
+	if err := assert.Check(2*count(responses, accepted) > len(responses), "a majority has accepted an acknowledged commit", at); err != nil {
+		return nil, err
+	}
 	if count(responses, accepted) < len(responses) && !u.repeat(context.WithoutCancel(ctx), at, next) && changes {
 		return nil, ErrNoMajority
 	}
@@ -199,6 +204,7 @@ func (u *update) propose(ctx context.Context, at swift.Timestamp, write string, 
 }
 
 func (u *update) post(ctx context.Context, at swift.Timestamp, write string, metadata http.Header) []Response {
+	assert.That(strings.Fields(write)[1] == at.Internal(), "the phase of a write names its timestamp", write, at)
 	h := metadata.Clone()
 	h.Set(PhaseHeader, write)
 	responses := u.replicas.Post(ctx, at, h, phaseOf(write) == claim)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -78,6 +79,7 @@ func Inspect(responses []Response) (*View, error) {
 	}
 	v.Metadata, v.at, v.write = Metadata(newest), timestamp(newest), writeOf(newest)
 	v.count()
+	assert.That(0 < v.agreeing && v.agreeing <= v.current && v.current <= v.holders, "the newest metadata is that of a node with the object")
 	return v, nil
 }
 

@@ -6,6 +6,8 @@ import (
 	"iter"
 	"slices"
 	"sync"
+
+	"apus/impl/assert"
 )
 
 // Maintainer keeps the voter configuration of a partition in step with the ring. The replicator of
@@ -114,6 +116,7 @@ func (m *Maintainer) query() *Votes {
 // fences the local promises, because a proposer that holds one may rely on state that the device had
 // before it was wiped. It reports whether the device is now a voter.
 func (m *Maintainer) CatchUp(to Lagging, sync func() error) (joined bool, err error) {
+	assert.That(to.ID != m.Self, "a device does not catch itself up", to.ID)
 	if to.incarnation == "" {
 		a, ok := m.Send(to.ID, &Request{Op: OpInit, By: rand.Text()})
 		if to.incarnation = a.Incarnation; !ok {

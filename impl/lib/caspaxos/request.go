@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -56,6 +57,7 @@ type Request struct {
 // be sent until the lines from Changes are durable.
 func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Timestamp) Response {
 	promise, done := m.Promise(name), true
+	membership, promised, pending := m.Membership, promise, len(m.pending)
 	resp := m.Membership.Response(promise, now, seen)
 	switch req.Op {
 	case OpQuery:
@@ -94,6 +96,16 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 		resp.Promises, resp.Floor = m.promisedBallots(), m.Membership.Floor
 	}
 	resp.Done = done
+	if req.Op == OpQuery || !done && req.Op != OpFence {
+		assert.That(len(m.pending) == pending, "a query or a refused request changes nothing")
+	}
+	switch req.Op {
+	case OpQuery:
+	case OpPromise:
+		m.checkPromiseRequest(req, promised, resp)
+	default:
+		m.checkMembershipRequest(req, membership, done)
+	}
 	return resp
 }
 
@@ -127,6 +139,8 @@ func (m *VoterState) mergePromises(promises []Promise) {
 		if merged := v.Merge(o); !reflect.DeepEqual(merged, v) {
 			m.setPromise(merged)
 		}
+		own := m.Promise(o.Name)
+		assert.That(own.binds(v) && own.binds(o), "merged promises bind a device as both did", v, o, own)
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 
+	"apus/impl/assert"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 )
 
@@ -178,11 +180,13 @@ func (m *VoterState) Promise(name string) Promise {
 }
 
 func (m *VoterState) setMembership(s Membership) {
+	m.Membership.checkTransition(s)
 	m.Membership = s
 	m.pending = line{Membership: &s}.append(m.pending)
 }
 
 func (m *VoterState) setPromise(v Promise) {
+	assert.That(!v.Ballot.Before(m.promises[v.Name].Ballot), "a promised ballot never decreases", m.promises[v.Name], v)
 	m.promises[v.Name] = v
 	m.pending = line{Promise: &v}.append(m.pending)
 }
@@ -190,7 +194,11 @@ func (m *VoterState) setPromise(v Promise) {
 // Changes returns the lines to append to a file of the given size. If rewrite is true, the
 // file must instead be replaced with the result of Marshal.
 func (m *VoterState) Changes(size int) (lines []byte, rewrite bool) {
-	return m.pending, len(m.pending) > 0 && (m.torn && size > 0 || (size+len(m.pending)-1)/MaxFileSize > (size-1)/MaxFileSize)
+	if len(m.pending) == 0 {
+		return nil, false
+	}
+	full := (size+len(m.pending)-1)/MaxFileSize > (size-1)/MaxFileSize || perturb.VoterFileRewritten.Taken()
+	return m.pending, full || m.torn && size > 0
 }
 
 // Marshal encodes the entire state, which Parse must have loaded without a name. If the result
@@ -214,7 +222,11 @@ func (m *VoterState) Marshal() []byte {
 		}
 		lines = next
 	}
-	return append(line{Membership: &m.Membership}.append(nil), lines...)
+	text := append(line{Membership: &m.Membership}.append(nil), lines...)
+	if assert.Thorough() {
+		m.checkRewrite(text)
+	}
+	return text
 }
 
 // MarkLost records that the version of name with timestamp at was discarded. A new record also

@@ -3,6 +3,7 @@ package caspaxos
 import (
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -32,6 +33,12 @@ type Step struct {
 
 // NextStep determines the current configuration and the next step toward a quorum in it.
 func (v *Votes) NextStep() Step {
+	step := v.nextStep()
+	v.checkStep(step)
+	return step
+}
+
+func (v *Votes) nextStep() Step {
 	latest := v.latest()
 	if latest == nil && v.newest().isRepair() {
 		return Step{Op: Wait}
@@ -211,6 +218,12 @@ const (
 
 // Evaluate evaluates a condition on the newest reported state, which it also returns.
 func (v *Votes) Evaluate(r Config, holds func(State) bool) (Verdict, State) {
+	verdict, state := v.evaluate(r, holds)
+	v.checkVerdict(&r, verdict, state)
+	return verdict, state
+}
+
+func (v *Votes) evaluate(r Config, holds func(State) bool) (Verdict, State) {
 	switch t, n := v.tally(r), len(r.Members); {
 	case t.voters < swift.Majority(n):
 		return NoQuorum, State{}
@@ -237,6 +250,7 @@ func (v *Votes) Settlement() (chosen swift.Timestamp, to []int) {
 		return chosen, nil
 	}
 	chosen = t.newest.Time
+	assert.That(v.onMajority(r, chosen), "only the write of a majority is settled", chosen, r)
 	for _, id := range v.IDs {
 		if a := v.Responses[id]; a.Seen.After(chosen) && (a.Doubt || a.State.Time != chosen) {
 			to = append(to, id)

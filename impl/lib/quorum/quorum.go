@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 )
@@ -45,7 +46,9 @@ func Stable(votes []Vote, s State) bool {
 	if s.Tentative || s.Commit && !Has(votes, func(v Vote) bool { return v.Commit && v.Meta == s.Meta }) {
 		return false
 	}
-	return undoubted(votes, s) || unanimous(votes, s) != "" || onAllAcceptors(votes, s)
+	stable := undoubted(votes, s) || unanimous(votes, s) != "" || onAllAcceptors(votes, s)
+	assert.That(!stable || Has(votes, func(v Vote) bool { return !v.Data.Before(s.Data) }), "a quorum has a stable write or a later one")
+	return stable
 }
 
 // onAllAcceptors is like unanimous, but needs only a quorum that includes all devices that were sent a doubtful ballot.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 )
@@ -166,9 +167,15 @@ func (v Vote) String() string {
 		return t.Internal()
 	}
 	var zero swift.Timestamp
-	return strings.Join([]string{
+	value := strings.Join([]string{
 		string(v.Config + v.LostIn), flags + v.Acceptors, text(v.Data, zero), text(v.Meta, v.Data), text(v.Type, v.Data), text(v.Promised, zero), v.Digest,
 	}, ",")
+	if assert.Thorough() {
+		read, ok := Parse(http.Header{Header: {value}})
+		read.Device = v.Device
+		assert.That(ok && read == v, "a vote is parsed as it was cast", value)
+	}
+	return value
 }
 
 const flagLetters = "dcurlte"

@@ -11,7 +11,9 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/lib/md5sum"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -57,6 +59,7 @@ func (s *stream) Read(p []byte) (int, error) {
 
 // endOn ends the stream if err is not nil, and returns err.
 func (s *stream) endOn(err error) error {
+	assert.That(err != io.EOF || s.left <= 0, "a large object ends without an error only at its announced length")
 	if err != nil {
 		s.err = err
 		_ = s.Close()
@@ -166,7 +169,7 @@ func (s *stream) advance() error {
 	if p.Hash == "" {
 		s.curLeft = s.cur.ContentLength
 	}
-	if p.isEntireObject() && s.cur.Header[swift.VerifiedHeader] == nil {
+	if p.isEntireObject() && (s.cur.Header[swift.VerifiedHeader] == nil || perturb.SegmentHashed.Taken()) {
 		s.sum, s.want = md5sum.New(), web.BareETag(s.cur.Header.Get("Etag"))
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"sync"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -51,7 +52,12 @@ func (x *index) slice(start, end int64) []piece {
 		return nil
 	}
 	skipped := x.partRange(first + 1).Start
-	return slice(x.segments[first:], start-skipped, end-skipped)
+	pieces, missing := slice(x.segments[first:], start-skipped, end-skipped), min(end, x.size)-start
+	for _, p := range pieces {
+		missing -= p.to - p.from
+	}
+	assert.That(missing == 0, "the pieces of a range add up to its length")
+	return pieces
 }
 
 // cacheKey identifies a manifest by the request that reads it.
@@ -122,6 +128,7 @@ func (c *manifestCache) add(entry *cacheEntry) {
 	for c.bytes += entry.bytes; c.bytes > cacheBytes; {
 		c.removeLocked(c.recent.Back())
 	}
+	assert.That(len(c.entries) == c.recent.Len() && c.bytes >= entry.bytes, "the manifest cache accounts for each entry once")
 }
 
 func (c *manifestCache) removeLocked(e *list.Element) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -17,6 +18,7 @@ type ClientBody struct {
 	Length    int64 // -1 unknown
 	Max       int64 // 0 means no limit
 	bytesRead int64
+	ended     bool
 }
 
 // Read returns io.EOF only at the end of a complete body. With any other error it returns no
@@ -32,7 +34,13 @@ func (b *ClientBody) Read(p []byte) (int, error) {
 	case b.Length >= 0 && (b.bytesRead > b.Length || err == io.EOF && b.bytesRead < b.Length):
 		return 0, swift.E("fanout.Put", b.Entity, swift.ClientGone, fmt.Errorf("client sent %d bytes of %d", b.bytesRead, b.Length))
 	}
+	b.ended = err == io.EOF
 	return n, err
+}
+
+// CheckComplete asserts that the entire body has been read. Call it before any node can commit the object.
+func (b *ClientBody) CheckComplete() error {
+	return assert.Check(b.ended && (b.Length < 0 || b.bytesRead == b.Length), "only a complete body is committed")
 }
 
 // clientError classifies an error from the client's body. An error without a kind is treated

@@ -173,6 +173,9 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 	if c.upload != nil && c.upload.promised(votes) < c.needed() { // an earlier attempt has chosen other nodes
 		return conflictResult(), at, false, nil
 	}
+	if c.checkProposal(current, votes, voters, at) != nil {
+		return unavailable(), at, false, nil
+	}
 	a, err = c.write(votes, *voters, at, proposer)
 	return a, at, false, err
 }

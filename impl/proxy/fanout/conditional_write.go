@@ -33,6 +33,7 @@ type Encoder interface {
 type replicaEncoder struct {
 	r       *ConditionalRequest
 	nodes   *Uploads
+	in      *ClientBody
 	needed  int
 	mime    backend.MIMEBody
 	footers http.Header // of the request, sent with the ballot
@@ -48,9 +49,9 @@ func (e *replicaEncoder) Request(h http.Header) backend.Request {
 func (e *replicaEncoder) Send(nodes *Uploads) (a Result, done bool, err error) {
 	e.nodes = nodes
 	nodes.feedFraming(e.mime.Preamble())
-	in := &ClientBody{Body: e.r.Body, Entity: e.r.Entity, Length: e.r.Length, Max: e.r.MaxSize}
+	e.in = &ClientBody{Body: e.r.Body, Entity: e.r.Entity, Length: e.r.Length, Max: e.r.MaxSize}
 	for err == nil && len(nodes.live) >= e.needed {
-		err = nodes.feed(in)
+		err = nodes.feed(e.in)
 	}
 	if err != nil && err != io.EOF {
 		return a, true, err
@@ -63,6 +64,9 @@ func (e *replicaEncoder) Send(nodes *Uploads) (a Result, done bool, err error) {
 }
 
 func (e *replicaEncoder) Commit(ballot http.Header) (sent bool, err error) {
+	if err := e.in.CheckComplete(); err != nil {
+		return false, err
+	}
 	maps.Copy(ballot, e.footers)
 	footer, err := e.mime.Footer(ballot)
 	if err != nil {
@@ -179,6 +183,9 @@ func (c *conditional) write(votes *caspaxos.Votes, voters caspaxos.Config, at sw
 		c.unsettled = nil
 	}
 	a, final := o.result(swift.Majority(len(voters.Members)), good)
+	if o.check(a, &voters, len(votes.Responses)) != nil {
+		return unavailable(), nil
+	}
 	if final {
 		return a, nil
 	}

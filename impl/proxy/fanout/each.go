@@ -61,6 +61,7 @@ func (f *Fanout) Each(ctx context.Context, r EachRequest) []Result {
 		e.start(i, func() *Result { return first.send(&r, i, func() *Result { return f.tryNodes(&r, h) }) })
 	}
 	e.await(ctx)
+	checkDistinct(e.results)
 	return pad(e.results, r.Count)
 }
 

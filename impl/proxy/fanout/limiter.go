@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/perturb"
 )
 
 // limiter counts node errors and decides which nodes are error-limited.
@@ -159,7 +160,7 @@ func (l *limiter) avoids(n *Node, method string) (avoids bool) {
 	l.eachLimit(n, method, func(c *errorCount) {
 		avoids = avoids || c.tried.Elapsed() < trialInterval && (isRead(method) || !c.refuses)
 	})
-	return avoids
+	return avoids && !perturb.LimitedNodeTried.Taken()
 }
 
 func isRead(method string) bool {

@@ -40,6 +40,7 @@ func (f *Fanout) getMajority(ctx context.Context, r GetRequest) *web.Response {
 		resp = notFoundSince(tombstone)
 	default:
 		resp = responses[source]
+		checkNewest(resp, responses)
 		if r.Method == http.MethodGet && r.Server == ServerObject {
 			g := &getter{f: f, r: r, ctx: ctx}
 			g.r.Header, g.r.Nodes = h, r.Nodes.without(nodes[source])

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"apus/impl/assert"
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -227,6 +228,9 @@ func (n *Nodes) DeleteHandoffs() int {
 // Next returns the next node to try.
 func (n *Nodes) Next() (*Node, bool) {
 	node, avoided, handoffs := n.next()
+	if node != nil && assert.Thorough() {
+		n.checkRole(node)
+	}
 	for range avoided {
 		n.f.events.Tick("", "error_limiter.is_limited")
 	}

@@ -43,6 +43,7 @@ func (p *Poll) Majority() int { return swift.Majority(p.r.Nodes.Replicas()) }
 
 // HasMajority reports whether a majority of the primaries reported their state.
 func (p *Poll) HasMajority(results []Result) bool {
+	checkDistinct(results)
 	if p.Strong != nil && p.Strong(results) {
 		return quorum.Exists(Votes(results))
 	}

@@ -25,6 +25,7 @@ func (f *Fanout) Post(ctx context.Context, r EachRequest) Result {
 		extra.Nodes, extra.Count = more, more.Replicas()
 		extra.Headers = unacceptedHeaders(r.Headers, results, extra.Count)
 		results = append(results, f.Each(ctx, extra)...)
+		checkDistinct(results)
 	}
 	a := Best(results, quorum, nil)
 	if a.Status == http.StatusNotFound && (found > 0 || r.stored.Load()) {

@@ -11,6 +11,7 @@ import (
 	"net/http"
 
 	"apus/impl/client/backend"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 )
 
@@ -65,6 +66,9 @@ func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 	p.CountConflicts = r.RequireQuorum || r.Stable != nil
 	defer func() { p.Close(p.complete) }()
 	a, err := p.run()
+	if err == nil {
+		err = p.checkCreated(a)
+	}
 	if err == nil && a.Status/100 == 2 && r.Stable != nil && !r.Stable(p.results) {
 		return unavailable(), nil
 	}
@@ -73,7 +77,9 @@ func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 
 func (p *putter) run() (Result, error) {
 	f, r := p.f, p.r
-	if f.cfg.InlinePut > 0 && r.Length >= 0 && r.Length <= int64(f.cfg.InlinePut) && !r.IfNoneMatch && !r.Nodes.displaced {
+	small := f.cfg.InlinePut > 0 && r.Length >= 0 && r.Length <= int64(f.cfg.InlinePut)
+	inline := small && !r.IfNoneMatch && !r.Nodes.displaced
+	if inline && !perturb.PutStreamed.Taken() {
 		if err := p.readBody(); err != nil {
 			return Result{}, err
 		}
@@ -157,6 +163,9 @@ func (p *putter) readBody() error {
 // sendBody sends the headers and inline body to the connected nodes, and replaces nodes that
 // fail.
 func (p *putter) sendBody() (Result, error) {
+	if err := p.in.CheckComplete(); err != nil {
+		return Result{}, err
+	}
 	p.complete = true
 	for _, l := range p.live {
 		l.Finish()
@@ -213,7 +222,7 @@ func (p *putter) transfer() (a Result, refused bool, err error) {
 func (u *Uploads) feed(in io.Reader) error {
 	c := u.f.chunks.Get()
 	defer c.Release()
-	n, err := in.Read(c.Space())
+	n, err := in.Read(perturb.Choose(perturb.PutShortRead, c.Space(), c.Space()[:1]))
 	if c.SetLen(n); n > 0 {
 		u.Feed(func(*Upload) *backend.Chunk { return c })
 	}
@@ -237,6 +246,9 @@ func (p *putter) finish() (a Result, refused bool, err error) {
 	p.reap(nil)
 	if p.quorumLost() {
 		return a, false, nil
+	}
+	if err := p.in.CheckComplete(); err != nil {
+		return a, false, err
 	}
 	footer, err := p.footer()
 	if err != nil {

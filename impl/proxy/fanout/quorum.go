@@ -37,6 +37,12 @@ func countClass(results []Result, class int) int {
 // quorum, it retries with the statuses remapped by overrides. A remapped result counts toward
 // the quorum, but is not returned if another can be. Without a quorum the result is 503.
 func Best(results []Result, quorum int, overrides map[int]int) Result {
+	a := bestWithOverrides(results, quorum, overrides)
+	checkBest(a, results, quorum, overrides)
+	return a
+}
+
+func bestWithOverrides(results []Result, quorum int, overrides map[int]int) Result {
 	if a, ok := best(results, quorum, nil); ok {
 		return a
 	}

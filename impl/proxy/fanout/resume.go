@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/swift"
@@ -105,6 +106,7 @@ func (r *resumer) readRange(p []byte) (int, error) {
 // advance accounts for n bytes read from the first range and for the read's error. It returns
 // io.EOF if nothing follows them.
 func (r *resumer) advance(n int64, err error) error {
+	assert.That(n <= r.ranges[0].Len(), "a source is not read beyond the client's range")
 	r.ranges[0].Start += n
 	r.sent += n
 	if r.ranges[0].Len() == 0 {
@@ -202,6 +204,7 @@ func (r *resumer) resume() bool {
 			rare.DownloadStranded.HitIf(r.g.ctx.Err() == nil)
 			return false
 		}
+		assert.That(r.g.selector.resuming && r.g.selector.sameVersion(resp.Header), "a body resumes with the same object", node.key)
 		r.cur, r.node, r.sw, r.frames = resp.Body, node, host.StartStopwatch(), nil
 		if r.matchesRemaining(resp) && (!r.verified || verifiedBeforeSending(resp)) && r.skipSent(requested[0]) {
 			r.copy = CopyOf(resp)

@@ -88,6 +88,9 @@ func (f *Fanout) getStrong(ctx context.Context, r GetRequest) *web.Response {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
 		if s.served != nil && s.fresh(nil, s.served.State) && s.stable(nil, s.served.State) {
+			if err := s.checkServed(); err != nil {
+				return web.FromError(err)
+			}
 			s.endDoubt(replies)
 			return s.response()
 		}

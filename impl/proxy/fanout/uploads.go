@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/host"
 	"apus/impl/lib/quorum"
@@ -132,6 +133,7 @@ func (u *Uploads) Begin(req backend.Request) *Upload {
 }
 
 func (u *Uploads) begin(node *Node, req backend.Request) *Upload {
+	assert.That(!slices.ContainsFunc(u.live, func(l *Upload) bool { return l.Node.ID == node.ID }), "a device receives one upload of an object")
 	u.tried++
 	l := &Upload{Node: node, header: req.Header, sw: u.f.startRequest(node, http.MethodPut), copy: u.tried}
 	if req.Method == "" {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/host"
 	"apus/impl/lib/quorum"
@@ -45,6 +46,7 @@ const maxWidenings = 2
 // transfer passes the export of one replica to another, and returns the latter's result. A failure of the
 // source counts against no node, because a receiver cannot tell it from its own.
 func (f *Fanout) transfer(ctx context.Context, r *GetRequest, from, to *Node, export backend.Request) (Result, bool) {
+	assert.That(from.ID != to.ID, "a write-back copies a state to another device", from.key)
 	export.Method, export.Addr, export.Path = quorum.MethodExport, from.addr, r.Nodes.path(from, r.Entity)
 	sw := host.StartStopwatch()
 	state, err := f.client.Do(ctx, &export)

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
+	"apus/impl/perturb"
 	"apus/impl/web"
 )
 
@@ -179,6 +181,7 @@ type phase[T any] struct {
 // results do not finish the phase. It asks avoided nodes only if it needs them. Results are in
 // node order, with nil for a node that has not responded. The caller owns them.
 func gather[T any](ctx context.Context, f *Fanout, p phase[T]) []*T {
+	assert.That(distinct(p.nodes, func(n *Node) *Node { return n }), "a phase asks each device once")
 	results, asked := make([]*T, len(p.nodes)), make([]bool, len(p.nodes))
 	s, wait := newAttempts[T](ctx, f, p.method), patience{f: f}
 	defer s.end(p.writes)
@@ -193,7 +196,7 @@ func gather[T any](ctx context.Context, f *Fanout, p phase[T]) []*T {
 			}
 		}
 	}
-	state, more := p.initial, false
+	state, more := p.initial, perturb.PhaseAsksAll.Taken()
 	for ask(p.first, state == doubtful); state != finished; {
 		if more || len(s.open) == 0 {
 			ask(len(p.nodes), state == doubtful)
@@ -216,6 +219,8 @@ func gather[T any](ctx context.Context, f *Fanout, p phase[T]) []*T {
 			ask(len(p.nodes), true)
 		}
 	}
+	gaveUp := state == insufficient && ctx.Err() == nil
+	assert.That(!gaveUp || !slices.Contains(asked, false), "a phase fails only after it has asked every node")
 	return results
 }
 

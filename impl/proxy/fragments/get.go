@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -249,6 +250,8 @@ func (a *responseSet) chooseWrite() *write {
 		for _, s := range a.spare(chosen) {
 			chosen.putBack(s)
 		}
+		assert.That(chosen.durable && a.missing(chosen) == 0, "the served write is durable and can be decoded")
+		assert.That(chosen == a.only || !chosen.at.Before(a.deleted), "no tombstone hides the served write")
 	}
 	return chosen
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 
+	"apus/impl/assert"
 	"apus/impl/lib/ec"
 	"apus/impl/lib/panics"
 	"apus/impl/swift"
@@ -101,6 +102,9 @@ func (p *part) decode() error {
 	}
 	var fragments [][]byte
 	for _, i := range o.write.indexes() {
+		if err := assert.Check(o.write.sources[i].holds(k), "a segment is decoded from its own fragments"); err != nil {
+			return err
+		}
 		fragments = append(fragments, o.write.sources[i].fragment)
 	}
 	if o.pooled == nil && o.size >= o.g.policy.Segment {
@@ -113,6 +117,7 @@ func (p *part) decode() error {
 	if err != nil {
 		return err
 	}
+	assert.That(int64(len(out)) == end-p.left.Start, "decoding yields exactly the requested bytes")
 	o.decoded, p.out, p.left.Start = out, out, end
 	if p.left.Len() > 0 { // free the fragments now; a slow client may take long to reach the next segment
 		for _, s := range o.write.sources {

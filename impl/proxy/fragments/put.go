@@ -8,7 +8,9 @@ import (
 	"hash"
 	"io"
 	"net/http"
+	"slices"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/lib/md5sum"
 	"apus/impl/lib/panics"
@@ -274,12 +276,36 @@ func (p *putter) store() error {
 
 // commit sends the commit to all nodes, including slower ones.
 func (p *putter) commit() (a fanout.Result, refused bool, err error) {
+	if err := p.checkCommit(); err != nil {
+		return a, false, err
+	}
 	p.confirmed = true
 	return p.nodes.Commit(func() {
 		for _, l := range p.nodes.Live() {
 			l.Confirm(p.mime.Commit())
 		}
 	})
+}
+
+// checkCommit returns an error unless the nodes may make their fragments durable, and so replace the previous object.
+func (p *putter) checkCommit() error {
+	copies, stored, placed := make([]int, p.policy.Unique()), len(p.nodes.UpToDate()), true
+	for _, n := range p.nodes.UpToDate() {
+		copies[p.policy.Index(n.Index)]++
+	}
+	for _, l := range p.nodes.Live() {
+		index, ok := p.index[l]
+		copies[index]++
+		if placed = placed && ok; l.Ready() {
+			stored++
+		}
+	}
+	return cmp.Or(
+		p.in.CheckComplete(),
+		assert.Check(p.r.Length < 0 || p.length == p.r.Length, "the fragments encode the entire body"),
+		assert.Check(stored >= p.policy.Quorum(), "a quorum has stored its fragments before any is committed"),
+		assert.Check(placed && slices.Max(copies) <= p.policy.Duplication, "no fragment counts more often than the policy duplicates it"),
+	)
 }
 
 // gather waits for the nodes to acknowledge the commit.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -95,6 +96,7 @@ func (a *responseSet) add(node *fanout.Node, resp *web.Response) *source {
 		w.others[index] = append(w.others[index], node)
 		return nil
 	}
+	assert.That(w.etag == "" || w.etag == etag, "the fragments of two objects are never mixed")
 	s := newSource(node, index, resp)
 	w.etag, w.sources[index] = etag, s
 	if stamp := metaTimestamp(resp.Header); w.header == nil || stamp.After(metaTimestamp(w.header)) {
