@@ -108,7 +108,7 @@ func TestPowerCutAnywhere(t *testing.T) {
 			for beginning, with := range initialObjects {
 				t.Run(name+"/"+mode+"/"+beginning, func(t *testing.T) {
 					seeds := uint64(1)
-					if mode == "random" {
+					if mode == "random" && !testing.Short() {
 						seeds = 6
 					}
 					for seed := range seeds {
