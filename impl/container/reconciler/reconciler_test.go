@@ -416,8 +416,7 @@ func TestLostSource(t *testing.T) {
 		r.write()
 		r.replicate()
 		for _, m := range r.Nodes {
-			fs := m.FS()
-			if err := fs.RemoveAll("/srv/node/d1/objects-1"); err != nil {
+			if err := m.FS().RemoveAll("/srv/node/d1/objects-1"); err != nil {
 				r.t.Fatal(err)
 			}
 		}
