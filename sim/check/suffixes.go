@@ -52,7 +52,7 @@ func SuffixHashes(fsys host.FS, dir string, erasureCoded bool) (hashes map[strin
 				tombstone = effectiveFragments(files, of)
 			} else {
 				var text string
-				text, tombstone = effective(files)
+				text, tombstone = effective(files, false)
 				of[""] += text
 			}
 			any = any || len(files) > 0
@@ -109,8 +109,8 @@ func list(fsys host.FS, dir string) ([]string, error) {
 }
 
 // effective returns the text that the files of one hash directory contribute to the hash of
-// their suffix.
-func effective(files []string) (text, tombstone string) {
+// their suffix. With erasure coding, Swift keeps a .meta file that has the timestamp of the data.
+func effective(files []string, erasureCoded bool) (text, tombstone string) {
 	var base, meta, typed swift.Timestamp
 	var ext string
 	for _, f := range files {
@@ -127,7 +127,8 @@ func effective(files []string) (text, tombstone string) {
 	}
 	for _, f := range files {
 		ts, e, ok := fileTimestamp(f)
-		if !ok || e != ".meta" || ext != ".data" || !ts.After(base) {
+		applies := ext == ".data" && (ts.After(base) || erasureCoded && ts == base)
+		if !ok || e != ".meta" || !applies {
 			continue
 		}
 		if ts.After(meta) {
@@ -191,8 +192,7 @@ func effectiveFragments(files []string, to map[string]string) (tombstone string)
 	}
 	switch {
 	case !durable.IsZero():
-		// The same metadata applies as for a replicated object with that timestamp.
-		text, _ := effective(append(rest, durable.Internal()+".data"))
+		text, _ := effective(append(rest, durable.Internal()+".data"), true)
 		to["None"] += strings.Replace(text, durable.Internal()+".data", durable.Internal()+".durable", 1)
 		return ""
 	case tombstone != "":
