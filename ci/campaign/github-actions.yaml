@@ -63,3 +63,5 @@ jobs:
           pattern: shard-*
           path: out
       - run: out/apus-sim merge out/shard-*
+      - if: always()
+        run: cat out/merge/summary.txt

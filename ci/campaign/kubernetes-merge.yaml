@@ -16,7 +16,7 @@ spec:
           command:
             - sh
             - -c
-            - apus-sim merge /results/shard-*
+            - apus-sim merge --out /results/merge /results/shard-*
           volumeMounts:
             - {name: results, mountPath: /results}
       volumes:
