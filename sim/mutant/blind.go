@@ -19,7 +19,7 @@ func blindBugs() []Mutant {
 					"\tslices  []bool // by primary node: whether its containers are removed here\n\ttally   tally\n"},
 			Edit{"impl/account/reaper/container.go", "stamp: swift.TimestampOf(a.host.Clock.Now())}",
 				"stamp: a.deleted}"})),
-		foundWith("general", "length=short policy=coded code=2+2 mode=budget features=swift operator=none consistency=eventual", "first-fragment-has-the-metadata", "a GET returns the metadata of the node that responds first, which has missed a POST", "copies/order",
+		inCases("mode=budget consistency=eventual policy=coded code=2+2 features=swift", "first-fragment-has-the-metadata", "a GET returns the metadata of the node that responds first, which has missed a POST",
 			Edit{"impl/proxy/fragments/responses.go", "if stamp := metaTimestamp(resp.Header); w.header == nil || stamp.After(metaTimestamp(w.header)) {",
 				"if w.header == nil {"}),
 		short(foundBy("full-disks", "account-deletion-needs-room", "accounts cannot be deleted when disks are full", "model/unavailable",

@@ -58,8 +58,8 @@ func replicaBugs() []Mutant {
 			Edit{"impl/storage/diskfile/suffix_sum.go", "n.Timestamp.Internal()+n.Ext", "n.Timestamp.Normal()+n.Ext"}),
 		foundBy("aborted-downloads", "leaving-client-blamed-on-node", "a proxy counts downloads aborted by clients as node errors, and error-limits the node", "nodes/blamed",
 			Edit{"impl/proxy/fanout/resume.go", "\tif r.g.ctx.Err() == nil {\n\t\tr.g.f.RecordBodyError(&r.g.r, r.node, r.sw, err)\n\t}\n", "\tr.g.f.RecordBodyError(&r.g.r, r.node, r.sw, err)\n"}),
-		short(foundBy("container-sync", "sync-signs-decoded-path", "objects whose names need percent-encoding never reach the cluster that their container is synced to", "model/missing",
-			Edit{"impl/container/syncer/remote.go", "realms.Sign(req.Method, req.URL.RawPath,", "realms.Sign(req.Method, req.URL.Path,"})),
+		inCases("mode=budget features=mirror,swift", "sync-signs-decoded-path", "objects whose names need percent-encoding never reach the cluster that their container is synced to",
+			Edit{"impl/container/syncer/remote.go", "realms.Sign(req.Method, req.URL.RawPath,", "realms.Sign(req.Method, req.URL.Path,"}),
 		foundBy("ring-rebalance", "removed-device-does-not-mark-partitions", "a partition that has just lost a replica to a device removal has another replica moved immediately", "planned/rules",
 			Edit{"impl/ring/builder/gather.go", "\t\t\t\trow[part] = noDevice\n\t\t\t\tr.markMoved(part)\n", "\t\t\t\trow[part] = noDevice\n"}),
 	}

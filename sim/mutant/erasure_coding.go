@@ -10,10 +10,10 @@ func ecBugs() []Mutant {
 // ecFragmentBugs returns bugs that confuse fragments with each other, or with the object.
 func ecFragmentBugs() []Mutant {
 	return []Mutant{
-		short(foundWith("general", codedClients, "handoffs-get-one-fragment", "all handoffs of a PUT get the same fragment, and each counts towards the quorum", "copies/few",
-			Edit{"impl/proxy/fragments/placement.go", "			out[i] = scarcest(have)\n			have[out[i]]++\n", "			out[i] = scarcest(have)\n"})),
-		short(foundWith("general", codedClients, "post-lists-the-fragment", "a container that learns of an object through a POST lists the size and ETag of a fragment", "healed rows/wrong",
-			Edit{"impl/object/post.go", "if v, ok := f.Metadata[key]; ok {", "if v, ok := md[key]; ok {"})),
+		inCases("cases=requests mode=beyond consistency=eventual policy=coded features=swift,conditions", "handoffs-get-one-fragment", "all handoffs of a PUT get the same fragment, and each counts towards the quorum",
+			Edit{"impl/proxy/fragments/placement.go", "			out[i] = scarcest(have)\n			have[out[i]]++\n", "			out[i] = scarcest(have)\n"}),
+		inCases("mode=beyond consistency=eventual policy=coded features=swift,conditions", "post-lists-the-fragment", "a container that learns of an object through a POST lists the size and ETag of a fragment",
+			Edit{"impl/object/post.go", "if v, ok := f.Metadata[key]; ok {", "if v, ok := md[key]; ok {"}),
 		foundByBackend("fragments", "fragments-judge-conditions", "nodes that are contacted in the middle of a GET evaluate the client's If-Match against their fragment", "copies/order",
 			Edit{"impl/proxy/fragments/object.go", "h := archiveHeader(o.g.r.Header)", "h := o.g.r.Header.Clone()"}),
 	}
@@ -23,35 +23,35 @@ func ecFragmentBugs() []Mutant {
 func ecWriteBugs() []Mutant {
 	const file = "impl/proxy/fragments/put.go"
 	return []Mutant{
-		short(foundWith("general", codedClients, "fragments-without-updates", "an object is not listed if it is stored only on nodes that were assigned no container update (#1460920)", "copies/few",
-			Edit{"impl/proxy/notify.go", "range max(n, senders*len(containers)) {", "range senders * len(containers) {"})),
-		foundWith("general", "policy=coded mode=beyond operator=none consistency=eventual", "confirmed-by-one", "a PUT is committed once one node has its fragment, and replaces a readable object with an unreadable one (#1491748)", "copies/few",
+		inCases("mode=beyond consistency=eventual policy=coded features=swift,conditions", "fragments-without-updates", "an object is not listed if it is stored only on nodes that were assigned no container update (#1460920)",
+			Edit{"impl/proxy/notify.go", "range max(n, senders*len(containers)) {", "range senders * len(containers) {"}),
+		inCases("mode=beyond consistency=eventual policy=coded", "confirmed-by-one", "a PUT is committed once one node has its fragment, and replaces a readable object with an unreadable one (#1491748)",
 			Edit{file, "return ready() >= p.policy.Quorum() ||", "return ready() >= 1 ||"}),
-		short(foundWith("general", "policy=coded mode=budget features=objects operator=none consistency=eventual", "all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)", "model/unavailable",
-			Edit{file, "	quorum := p.policy.Quorum()\n", "	quorum := len(p.r.Headers)\n"})),
-		foundWith("general", "length=short policy=coded mode=calm features=swift operator=none consistency=eventual encryption=off", "broken-upload-counts", "a partial upload whose client disconnected replaces the previous object (#1496205)", "model/content",
+		inCases("mode=budget consistency=eventual policy=coded features=objects", "all-must-confirm", "a PUT fails if a single node does not acknowledge the commit (#1452468, #1484565)",
+			Edit{file, "	quorum := p.policy.Quorum()\n", "	quorum := len(p.r.Headers)\n"}),
+		inCases("cases=requests mode=budget consistency=eventual policy=coded features=swift", "broken-upload-counts", "a partial upload whose client disconnected replaces the previous object (#1496205)",
 			Edit{file, "e.fan.Uploads(ctx, ", "e.fan.Uploads(context.WithoutCancel(ctx), "},
 			Edit{file, "		default:\n			return length, err\n", "		default:\n			return length, nil\n"}),
-		short(foundWith("general", codedClients, "handoff-gets-first-fragment", "a handoff gets a fragment that another node has, and the missing node's fragment is not stored anywhere", "copies/few",
-			Edit{"impl/proxy/fragments/placement.go", "		if n < have[least] {\n", "		if n < 0 {\n"})),
+		inCases("mode=beyond consistency=eventual policy=coded features=swift,conditions", "handoff-gets-first-fragment", "a handoff gets a fragment that another node has, and the missing node's fragment is not stored anywhere",
+			Edit{"impl/proxy/fragments/placement.go", "		if n < have[least] {\n", "		if n < 0 {\n"}),
 	}
 }
 
 // ecReadBugs returns bugs in choosing among the fragments of several writes.
 func ecReadBugs() []Mutant {
 	return []Mutant{
-		short(foundWith("general", codedClients, "writes-joined", "a GET decodes fragments of an object together with those of the object it replaced (#1457691)", "model/unavailable",
+		inCases("mode=beyond consistency=eventual policy=coded features=swift,conditions", "writes-joined", "a GET decodes fragments of an object together with those of the object it replaced (#1457691)",
 			Edit{"impl/proxy/fragments/responses.go", "\tw := a.writeAt(at)\n\tif w.etag != \"\" && w.etag != etag {\n" +
 				"\t\ta.vote(w, etag, nodeFragment{node, index})\n\t}\n",
 				"\tw := a.writeAt(at)\n\tfor _, other := range a.writes {\n\t\tif len(other.sources) > 0 {\n\t\t\tw = other\n" +
-					"\t\t}\n\t}\n"})),
-		short(foundWith("general", codedClients, "post-parts-fragments", "an object is unreadable after a node misses a POST, because only fragments with the same metadata are combined (#1912014)", "copies/order",
+					"\t\t}\n\t}\n"}),
+		inCases("mode=beyond consistency=eventual policy=coded features=swift,conditions", "post-parts-fragments", "an object is unreadable after a node misses a POST, because only fragments with the same metadata are combined (#1912014)",
 			Edit{"impl/proxy/fragments/responses.go", "	if w.sources[index] != nil {\n		w.others", "\tif w.header != nil && metaTimestamp(resp.Header) != metaTimestamp(w.header) {\n\t\treturn nil\n\t}\n" +
-				"\tif w.sources[index] != nil {\n\t\tw.others"})),
-		short(foundWith("general", codedClients, "failed-write-hides-object", "an object disappears once another PUT has failed after storing its fragments", "model/missing",
-			Edit{"impl/proxy/fragments/responses.go", "			first(x.durable, y.durable), first(", "			first("})),
-		short(foundWith("general", codedClients+" code=2+2", "unreadable-called-absent", "a GET returns 404 for an object of which too few fragments are temporarily available", "copies/order",
-			Edit{"impl/proxy/fragments/responses.go", "		if w != nil && w.durable && !at.After(w.at) {\n", "		if w != nil && w.durable && at.Before(w.at) && !at.IsZero() {\n"})),
+				"\tif w.sources[index] != nil {\n\t\tw.others"}),
+		inCases("mode=beyond consistency=eventual policy=coded features=swift,conditions", "failed-write-hides-object", "an object disappears once another PUT has failed after storing its fragments",
+			Edit{"impl/proxy/fragments/responses.go", "			first(x.durable, y.durable), first(", "			first("}),
+		inCases("cases=requests mode=beyond consistency=eventual policy=coded code=2+2 features=swift,conditions", "unreadable-called-absent", "a GET returns 404 for an object of which too few fragments are temporarily available",
+			Edit{"impl/proxy/fragments/responses.go", "		if w != nil && w.durable && !at.After(w.at) {\n", "		if w != nil && w.durable && at.Before(w.at) && !at.IsZero() {\n"}),
 	}
 }
 
@@ -88,6 +88,3 @@ func ecDiskBugs() []Mutant {
 			Edit{"impl/storage/diskfile/purge_fragment.go", " || s.Durable && e.Unconfirmed ||", " ||"}),
 	}
 }
-
-// codedClients holds the options with which clients of erasure-coded buckets meet the most faults.
-const codedClients = "policy=coded mode=beyond features=swift,conditions operator=none consistency=eventual"

@@ -46,8 +46,9 @@ func filterResponseBugs() []Mutant {
 			Scenario: "conformance", Property: "conformance", Options: map[string]string{"match": "container-post-*"},
 			Edits: []Edit{{"impl/db/broker/metadata.go", "strings.ToLower(k), prefix); ok && v.Value != \"\" {\n", "strings.ToLower(k), prefix); ok {\n"}},
 		}, {
-			Name: "refused-deletion-hides", Bug: "an unauthorized DELETE of the current version is rejected, but the object disappears anyway",
-			Scenario: "rejected-requests", Property: "model/missing",
+			Name:     "refused-deletion-hides",
+			Bug:      "an unauthorized DELETE of the current version is rejected, but the object disappears anyway",
+			Scenario: "cases", Options: options("mode=calm features=users,versioning,swift,copies"),
 			Edits: []Edit{{versioningDir + "version_id.go", "\t\tif errResp := o.prepareDelete(ctx, del); errResp != nil {\n\t\t\treturn errResp\n\t\t}\n", ""}},
 		}, {
 			Name: "empty-put-wrong-etag", Bug: "an empty PUT with the wrong ETag gets 503, not 422 (#1516579)",

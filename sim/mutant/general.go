@@ -17,7 +17,7 @@ func generalBugs() []Mutant {
 		return Mutant{Name: name, Bug: bug, Scenario: "general", Options: options, Property: property, Edits: edits}
 	}
 	return []Mutant{
-		one("s3-superseded-put-fails", "an S3 PUT that loses to a newer write while it sends its body gets 503", "model/unavailable", "objects",
+		inCases("mode=calm features=objects", "s3-superseded-put-fails", "an S3 PUT that loses to a newer write while it sends its body gets 503",
 			Edit{"impl/proxy/fanout/quorum.go", "cmp.Or(superseded, e)", "cmp.Or(superseded)"}),
 		one("lifecycle-hides-upload", "an expiration hides a version that is being uploaded", "model/missing", "lifecycle,versioning",
 			Edit{"impl/middleware/s3api/lifecycle_pass.go", "timestampBeforeWrites(backendTimestamp(h), begun)", "begun"}),
@@ -25,25 +25,27 @@ func generalBugs() []Mutant {
 			Edit{"impl/middleware/s3api/lifecycle_versions.go", "at.Ticks() >= h.plain.Ticks()-1", "at.Ticks() < 0"}),
 		one("expirer-discards-upload", "the expirer's tombstone supersedes an overwrite that is in progress", "model/missing", "expiry",
 			Edit{"impl/object/expirer/remove.go", "stamp := p.tombstone(t, modified)", "stamp := p.tombstone(t, t.at)"}),
-		one("archive-ignores-condition", "with legacy versioning, a deletion whose condition is false restores an old version", "model/accepted", "archive",
+		inCases("mode=calm features=archive", "archive-ignores-condition", "with legacy versioning, a deletion whose condition is false restores an old version",
 			Edit{"impl/middleware/versionedwrites/legacy/write.go", "conditional && values != nil {", "!conditional && values != nil {"}),
-		foundWith("general", "mode=calm operator=none features=multipart,symlinks", "s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected", "model/garbage",
+		inCases("mode=calm features=multipart,symlinks", "s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected",
 			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
-		one("s3-null-version-has-one-id", "a Deny of a null version does not apply to requests that use its other ID", "model/unauthorized", "suspension",
+		inCases("mode=calm features=suspension", "s3-null-version-has-one-id", "a Deny of a null version does not apply to requests that use its other ID",
 			Edit{"impl/middleware/s3api/policy_version_id.go", `return []string{"null", stored}, nil`, "return []string{id}, nil"}),
-		short(one("s3-stray-version-authorizes", "an Allow for one version authorizes uploads and listings that carry its ID", "model/unauthorized", "users",
-			Edit{"impl/middleware/s3api/actions.go", "\t\ttarget.version = \"\"\n", ""})),
+		inCases("mode=calm features=users", "s3-stray-version-authorizes", "an Allow for one version authorizes uploads and listings that carry its ID",
+			Edit{"impl/middleware/s3api/actions.go", "\t\ttarget.version = \"\"\n", ""}),
 		{
-			Name: "s3-failed-deletion-hides-versions", Bug: "a DeleteBucket that got 503 takes effect when the bucket has only noncurrent versions",
-			Scenario: "general", Options: map[string]string{"mode": "beyond", "consistency": "eventual", "operator": "none"}, Property: "model/missing",
+			Name:     "s3-failed-deletion-hides-versions",
+			Bug:      "a DeleteBucket that got 503 takes effect when the bucket has only noncurrent versions",
+			Scenario: "cases", Options: options("cases=requests mode=beyond consistency=eventual features=buckets,versioning"),
 			Edits: []Edit{
 				{"impl/proxy/container.go", "strict && !resp.OK() && resp.Status != http.StatusNotFound {", "strict && resp.Status < 0 {"},
 				{versioningDir + "container.go", "!req.Meta.StrictContainers && !(containerInfo.OK()", "req.Method != \"\" || !(containerInfo.OK()"},
 			},
 		},
 		{
-			Name: "strong-versioned-creation-twice", Bug: "in a versioned container, two Swift PUTs with If-None-Match both succeed",
-			Scenario: "general", Options: map[string]string{"consistency": "skewed", "features": "conditions,versioning,swift,copies"}, Property: "strong/linearizable",
+			Name:     "strong-versioned-creation-twice",
+			Bug:      "in a versioned container, two Swift PUTs with If-None-Match both succeed",
+			Scenario: "cases", Options: options("consistency=skewed features=conditions,versioning,swift,copies"),
 			Edits: []Edit{{versioningDir + "put.go", "if o.strong && !mayRepeat {", "if o.strong && mayRepeat {"}},
 		},
 		foundWith("general", "mode=calm operator=none features=listings length=short read_only=on", "read-only-disk-resurrects", "a disk that has been read-only for longer than reclaim_age sends deleted objects", "deletions/resurrected",
@@ -54,9 +56,9 @@ func generalBugs() []Mutant {
 			Edit{"impl/storage/label/guard.go", "l.Missed = s.missed(l.History, now);", "l.Missed = s.missed(History{}, now);"}),
 		foundWith("general", "mode=calm operator=none features=lifecycle", "lifecycle-trusts-fast-clock", "an expirer whose clock is days ahead deletes objects that are not due", "model/listing",
 			Edit{"impl/object/expirer/clock.go", "if len(agree) < swift.Majority(len(machines)) {", "if len(agree)+9 < swift.Majority(len(machines)) {"}),
-		foundWith("general", "mode=calm operator=none consistency=eventual health=off", "s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused", "model/accepted",
+		inCases("mode=calm consistency=eventual features=buckets", "s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused",
 			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
-		foundWith("general", "mode=calm operator=none consistency=eventual health=off", "s3-superseded-put-unlisted", "a superseded PUT succeeds before it or the newer one is listed, and DeleteBucket then undoes both", "model/accepted",
+		inCases("mode=calm consistency=eventual features=buckets", "s3-superseded-put-unlisted", "a superseded PUT succeeds before it or the newer one is listed, and DeleteBucket then undoes both",
 			Edit{"impl/proxy/superseded.go", "role == objectlock.Current", "role == objectlock.Parts"}),
 	}
 }

@@ -6,8 +6,8 @@ func invariantBugs() []Mutant {
 	return []Mutant{
 		foundWith("majority-down", "features=swift,conditions operator=none consistency=eventual length=short outages=absence", "small-put-if-none-match-overwrites", "a small PUT with If-None-Match is rejected, but is stored on a node that had missed the existing object", "copies/order",
 			Edit{"impl/proxy/fanout/put.go", "small && !r.IfNoneMatch", "small"}),
-		short(foundWith("missed-writes", "features=copies,swift operator=none", "copy-reads-any-replica", "a copy reads a stale source if a node has missed the last write", "copies/order",
-			Edit{"impl/middleware/copy/task.go", "	get.Header.Set(\"X-Newest\", \"true\")\n", ""})),
+		inCases("mode=budget consistency=eventual features=copies,swift", "copy-reads-any-replica", "a copy reads a stale source if a node has missed the last write",
+			Edit{"impl/middleware/copy/task.go", "	get.Header.Set(\"X-Newest\", \"true\")\n", ""}),
 		short(foundBy("majority-down", "expirer-judges-by-a-minority", "the expirer deletes an object whose expiry was removed, because the nodes that know this are down", "copies/removed",
 			Edit{"impl/object/expirer/prober.go", "if len(states) < swift.Majority(len(primaries)) {", "if len(states) == 0 {"})),
 		short(foundBy("majority-down", "dark-data-without-answers", "the auditor deletes a listed object as dark data, because the container servers that list it are down", "copies/removed",
@@ -32,9 +32,9 @@ func invariantBugs() []Mutant {
 		short(foundBy("full-disks", "no-room-for-deletions", "on disks that are full up to the reserve, nothing can be deleted to free space", "model/unavailable",
 			Edit{"impl/storage/diskfile/writer.go", "		defer w.Close()\n		err = w.Commit(ts, Metadata{})\n", "\t\tdefer w.Close()\n\t\tif err := w.reserve(-1); err != nil {\n" +
 				"\t\t\treturn wrapError(\"diskfile.Delete\", o.Dir, err)\n\t\t}\n\t\terr = w.Commit(ts, Metadata{})\n"})),
-		short(foundBy("failed-updates", "oldest-async-update-wins", "of several pending updates for one listing entry, the oldest is sent", "healed queues/dropped",
-			Edit{"impl/storage/diskfile/async.go", "	for i := len(entries) - 1; i >= 0; i-- {\n		e := entries[i]\n", "	for _, e := range entries {\n"})),
-		short(foundByMissed("removed-database-headers-come-back", "removed container metadata is restored from a replica that missed the removal", "model/resurrected",
-			Edit{"impl/db/broker/metadata.go", "			m[k], changed = v, true\n", "			m[k], changed = v, true\n			if v.Value == \"\" {\n				delete(m, k) // nothing to store\n			}\n"})),
+		inCases("cases=requests mode=beyond consistency=eventual features=objects", "oldest-async-update-wins", "of several pending updates for one listing entry, the oldest is sent",
+			Edit{"impl/storage/diskfile/async.go", "	for i := len(entries) - 1; i >= 0; i-- {\n		e := entries[i]\n", "	for _, e := range entries {\n"}),
+		inCases("mode=budget consistency=eventual", "removed-database-headers-come-back", "removed container metadata is restored from a replica that missed the removal",
+			Edit{"impl/db/broker/metadata.go", "			m[k], changed = v, true\n", "			m[k], changed = v, true\n			if v.Value == \"\" {\n				delete(m, k) // nothing to store\n			}\n"}),
 	}
 }

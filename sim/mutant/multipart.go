@@ -38,8 +38,9 @@ func multipartBugs() []Mutant {
 			Scenario: "races", Property: "conformance", Options: map[string]string{"match": "stale-list-parts"},
 			Edits: []Edit{{"impl/queue/multipart/store.go", "if method == http.MethodGet || method == http.MethodHead {", "if p.IsObject() && (method == http.MethodGet || method == http.MethodHead) {"}},
 		}, {
-			Name: "s3-live-parts-collected", Bug: "the collector deletes parts that an object refers to",
-			Scenario: "multipart-uploads", Property: "model/refused",
+			Name:     "s3-live-parts-collected",
+			Bug:      "the collector deletes parts that an object refers to",
+			Scenario: "cases", Options: options("mode=budget features=multipart,versioning"),
 			Edits: []Edit{ignoreReferences},
 		},
 	}

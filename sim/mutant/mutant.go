@@ -21,7 +21,7 @@ type Mutant struct {
 	Scenario string
 	Options  map[string]string
 	// Property is the name of the check that must find the bug. A run that fails only for
-	// other reasons is not a detection.
+	// other reasons is not a detection, unless an assertion fails. If it is empty, any failure is one.
 	Property string
 	// Edits are applied to sources of the module.
 	Edits []Edit

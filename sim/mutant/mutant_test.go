@@ -29,7 +29,7 @@ func TestTable(t *testing.T) {
 	var names []string
 	for _, m := range mutant.Table() {
 		t.Run(m.Name, func(t *testing.T) {
-			if m.Bug == "" || m.Property == "" || len(m.Edits) == 0 {
+			if m.Bug == "" || m.Property == "" && m.Scenario != "cases" || len(m.Edits) == 0 {
 				t.Error("the description, the property or the edits are missing")
 			}
 			if slices.Contains(names, m.Name) {

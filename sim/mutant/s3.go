@@ -23,16 +23,18 @@ func s3Bugs() []Mutant {
 			Scenario: "s3", Property: "conformance",
 			Edits: []Edit{{"impl/middleware/s3api/condition.go", "\t\t\tr.Header.Set(swift.BackendPrefix+name, expandEtags(v))\n", ""}},
 		}, {
-			Name: "s3-parts-of-versions", Bug: "deleting an S3 multipart object deletes the parts of the version that is kept",
-			Scenario: "multipart-uploads", Property: "model/refused",
+			Name:     "s3-parts-of-versions",
+			Bug:      "deleting an S3 multipart object deletes the parts of the version that is kept",
+			Scenario: "cases", Options: options("mode=budget features=multipart,versioning"),
 			Edits: []Edit{
 				{"impl/object/collector/garbage.go", "|| refs.Gone ||", "|| r.Stored() ||"},
 				{"impl/queue/multipart/references.go", "err = s.versions(ctx)", "_ = s.versions"},
 				{"impl/queue/multipart/references.go", "{r.Object(), own}", "{r.Object(), own}[:1]"},
 			},
 		}, {
-			Name: "s3-last-part-left-out", Bug: "a completed S3 multipart upload lacks its last part",
-			Scenario: "multipart-uploads", Property: "model/content",
+			Name:     "s3-last-part-left-out",
+			Bug:      "a completed S3 multipart upload lacks its last part",
+			Scenario: "cases", Options: options("mode=budget features=multipart,versioning"),
 			Edits: []Edit{{"impl/middleware/s3api/complete.go", "json.Marshal(pieces)", "json.Marshal(pieces[:max(1, len(pieces)-1)])"}},
 		}, {
 			Name: "s3-restored-if-he-stays", Bug: "an S3 client that disconnects while the newest version is being deleted hides the previous version permanently",
@@ -43,8 +45,9 @@ func s3Bugs() []Mutant {
 				{versioningDir + "relink.go", "\tif !cur.absent() && !cur.linksTo(id) {", "\tif !cur.linksTo(id) {"},
 			},
 		}, {
-			Name: "s3-parts-taken-away", Bug: "aborting an S3 multipart upload whose completion got no response deletes the parts of the resulting object",
-			Scenario: "general", Property: "model/refused", Options: map[string]string{"mode": "beyond"},
+			Name:     "s3-parts-taken-away",
+			Bug:      "aborting an S3 multipart upload whose completion got no response deletes the parts of the resulting object",
+			Scenario: "cases", Options: options("cases=requests mode=beyond features=multipart"),
 			Edits: []Edit{
 				{"impl/middleware/s3api/abort.go", "case refs.Committed, refs.Written && !busy:", "case refs == nil:"},
 				ignoreManifestInFlight, ignoreReferences,

@@ -23,28 +23,23 @@ func s3LifecycleBugs() []Mutant {
 	}
 }
 
-// meeting returns a bug that needs overlapping S3 requests.
-func meeting(name, bug, property string, edits ...Edit) Mutant {
-	return Mutant{Name: name, Bug: bug, Scenario: "overlapping-requests", Property: property, Edits: edits}
-}
-
 // s3ConcurrencyBugs returns bugs that need two S3 clients using the same key.
 func s3ConcurrencyBugs() []Mutant {
 	const dir = "impl/middleware/s3api/"
-	oldMetadata := meeting("s3-tags-bring-old-metadata", "setting tags gives an object the metadata of the object that it has just replaced", "model/attribute",
+	oldMetadata := inCases("mode=calm features=tags", "s3-tags-bring-old-metadata", "setting tags gives an object the metadata of the object that it has just replaced",
 		Edit{"impl/client/metaupdate/update.go", "swift.NewTimestamp(at.Ticks()+1, 0)", "swift.NewTimestamp(at.Ticks()+swift.TicksPerSecond, 0)"})
 	oldMetadata.Options = map[string]string{"features": "tags"} // a version is never replaced
 	return []Mutant{
-		meeting("s3-abort-unseen", "an S3 multipart upload that is concurrently completed and aborted is acknowledged, but loses its parts", "model/accepted",
+		inCases("mode=calm features=multipart,versioning,lock,tags", "s3-abort-unseen", "an S3 multipart upload that is concurrently completed and aborted is acknowledged, but loses its parts",
 			ignoreCompleteLease, ignoreManifestInFlight, Edit{dir + "commit.go", "if err == nil && !exists {", "if err != nil && !exists {"},
 			Edit{dir + "commit.go", "	case !open:\n", "	case !open && record.Closed():\n"},
 			ignoreManifestOnAbort),
-		meeting("s3-twins-lose-parts", "deleting one of two versions created from the same upload deletes the parts of the other", "model/attribute",
+		inCases("mode=calm features=multipart,versioning,lock,tags", "s3-twins-lose-parts", "deleting one of two versions created from the same upload deletes the parts of the other",
 			ignoreCompleteLease, newTimestampOnRetry, ignoreReferences),
-		meeting("s3-hold-lost-to-tags", "a legal hold is lost when another client sets tags concurrently", "model/attribute",
+		inCases("mode=calm features=multipart,versioning,lock,tags", "s3-hold-lost-to-tags", "a legal hold is lost when another client sets tags concurrently",
 			Edit{"impl/client/metaupdate/merge.go", "		if !fromRequest(name) {", "		if !fromRequest(name) && !strings.HasSuffix(name, \"Hold\") {"}),
 		oldMetadata,
-		foundWith("general", "length=short mode=calm operator=none features=versioning", "version-without-link", "a client that disconnects after uploading an object leaves a version that is not the current one", "model/listing",
+		inCases("cases=requests mode=budget features=versioning", "version-without-link", "a client that disconnects after uploading an object leaves a version that is not the current one",
 			Edit{"impl/middleware/versionedwrites/versioning/put.go", "	ctx = context.WithoutCancel(ctx)\n	resp := o.link(", "	resp := o.link("}),
 	}
 }

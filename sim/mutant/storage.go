@@ -84,19 +84,16 @@ func writebackBugs() []Mutant {
 
 // updateBugs returns bugs by which listings and queues diverge from the objects.
 func updateBugs() []Mutant {
-	mutant := func(name, bug, property string, edits ...Edit) Mutant {
-		return Mutant{Name: name, Bug: bug, Scenario: "failed-updates", Property: property, Edits: edits}
-	}
 	return []Mutant{
-		mutant("updater-trusts-404", "an update of a container that does not exist yet counts as delivered (#1328735)", "healed rows/missing",
+		inCases("mode=beyond consistency=eventual features=swift,expiry", "updater-trusts-404", "an update of a container that does not exist yet counts as delivered (#1328735)",
 			Edit{"impl/object/updater/deliver.go", "	if resp.OK() {\n", "	if resp.OK() || resp.Status == http.StatusNotFound {\n"}),
-		mutant("post-row-without-size", "a POST's row that arrives before the PUT's row has the wrong size (#1582723)", "model/listing",
+		inCases("mode=beyond consistency=eventual features=swift,expiry", "post-row-without-size", "a POST's row that arrives before the PUT's row has the wrong size (#1582723)",
 			Edit{"impl/object/post.go", "		\"X-Size\": f.Metadata[diskfile.KeyContentLength], \"X-Content-Type\": contentType,\n",
 				"		\"X-Size\": \"0\", \"X-Content-Type\": contentType,\n"}),
-		mutant("old-expiry-stays-queued", "an object whose expiry time is changed is queued twice (#1741371)", "healed queues/obsolete",
+		inCases("mode=beyond consistency=eventual features=swift,expiry", "old-expiry-stays-queued", "an object whose expiry time is changed is queued twice (#1741371)",
 			Edit{"impl/object/queue.go", " || oldDeleteAt == newDeleteAt || ", " || newDeleteAt != 0 || "}),
-		short(mutant("removal-not-kept", "a DELETE whose container update fails is not saved in async_pending", "healed rows/ghost",
-			Edit{"impl/object/update.go", "	if err == nil {\n		err = u.dev.SaveUpdate(", "	if err == nil && u.op != http.MethodDelete {\n		err = u.dev.SaveUpdate("})),
+		inCases("mode=beyond consistency=eventual features=swift,expiry", "removal-not-kept", "a DELETE whose container update fails is not saved in async_pending",
+			Edit{"impl/object/update.go", "	if err == nil {\n		err = u.dev.SaveUpdate(", "	if err == nil && u.op != http.MethodDelete {\n		err = u.dev.SaveUpdate("}),
 	}
 }
 

@@ -110,7 +110,7 @@ func responseSelectionBugs() []Mutant {
 		}, {
 			Name:     "post-asks-no-handoffs",
 			Bug:      "a POST gets 404 when two primaries missed the object, although a third and a handoff have it (#2119675)",
-			Scenario: "majority-down", Property: "copies/order",
+			Scenario: "cases", Options: options("mode=beyond consistency=eventual features=swift,expiry"),
 			Edits: []Edit{
 				{"impl/proxy/fanout/post.go", "	if found > 0 && found < quorum {\n", "	if found < 0 {\n"},
 				{"impl/proxy/fanout/post.go", "(found > 0 || r.stored.Load())", "r.stored.Load()"},

@@ -37,7 +37,7 @@ func s3VersioningBugs() []Mutant {
 			Edit{versioningDir + "s3_listing.go", "	case key > l.marker:", "	case key >= l.marker:"}),
 		foundWith("lifecycle", "features=lifecycle,suspension", "s3-suspended-delete-without-marker", "a DELETE with versioning suspended writes no marker, and a lifecycle rule brings the object back", "model/listing",
 			Edit{versioningDir + "versioning.go", "(enabled || o.s3())", "enabled"}),
-		short(foundWith("general", "features=versioning", "link-tombstone-reclaimed", "the tombstone of an old link is reclaimed at once, and a node that was down brings the link back", "reclaim/early",
-			Edit{versioningDir + "link.go", "swift.TombstoneAfter(link.modified, o.mover.Clock.Now())", "swift.NewTimestamp(link.modified.Ticks()+1, 0)"})),
+		inCases("features=versioning", "link-tombstone-reclaimed", "the tombstone of an old link is reclaimed at once, and a node that was down brings the link back",
+			Edit{versioningDir + "link.go", "swift.TombstoneAfter(link.modified, o.mover.Clock.Now())", "swift.NewTimestamp(link.modified.Ticks()+1, 0)"}),
 	}
 }
