@@ -18,6 +18,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"apus/faults/catalog"
 	"apus/faults/plan"
 	"apus/impl/daemon"
 	"apus/impl/tools/layout"
@@ -158,6 +159,9 @@ func (l *Lab) Apply(fault string) (end func()) {
 	p, err := plan.Parse("at 0s " + fault)
 	var undo func(context.Context) error
 	if err == nil {
+		if kind, _ := catalog.Lookup(p[0].Kind); kind.For == catalog.Must {
+			p[0].For = time.Second // end ends it, whatever its duration
+		}
 		undo, err = l.Cluster.Apply(l.ctx, p[0])
 	}
 	l.Check(err == nil, "the fault %q: %v", fault, err)

@@ -40,6 +40,7 @@ func TestFaultsTakeEffectAndEnd(t *testing.T) {
 		for _, end := range ends {
 			end()
 		}
+		defer l.Apply("pause node2")()
 		put(201)
 	}))
 }

@@ -115,7 +115,8 @@ func (c *counter) betweenFilters(req *web.Request) bool {
 
 // atServer counts a sub-request, and reports whether it is hit. The n-th time that each machine gets a request is one fan-out.
 func (c *counter) atServer(s server, req *web.Request) bool {
-	if c.Replicas == 0 || c.Spared == s.machine || cmp.Or(c.Server, s.kind) != s.kind || !c.counts(req) {
+	concerned := c.Replicas > 0 && c.Spared != s.machine && cmp.Or(c.Server, s.kind) == s.kind
+	if !concerned || !c.counts(req) {
 		return false
 	}
 	target := s.describe(req)

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"cmp"
 	"crypto/md5"
 	"fmt"
 	"math/rand/v2"
@@ -48,6 +49,13 @@ func (n Noise) String() string {
 	return fmt.Sprintf("one in %d %ss to each %s %s", n.OneIn, request, server, n.Effect)
 }
 
+// matches reports whether a request is of the kind that the noise hits.
+func (n *Noise) matches(machine string, server daemon.Kind, req *web.Request) bool {
+	at := cmp.Or(n.Server, server) == server && (n.Spared == "" || n.Spared != machine)
+	named := strings.Contains(req.Path, n.Path) && strings.Contains(req.RawQuery, n.Query)
+	return at && named && cmp.Or(n.Method, req.Method) == req.Method
+}
+
 // selects reports whether the noise hits a request for a path, which begins with a device and a partition.
 func (n *Noise) selects(path string) bool {
 	if !n.Lasting {
@@ -83,8 +91,7 @@ func (s *Scheduler) disturbs(ofDaemon bool, machine string, server daemon.Kind, 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range s.noises {
-		suits := ofDaemon != n.Clients && (n.Server == "" || n.Server == server) && strings.Contains(req.Path, n.Path) && strings.Contains(req.RawQuery, n.Query)
-		if suits && (n.Spared == "" || machine != n.Spared) && (n.Method == "" || n.Method == req.Method) && n.selects(req.Path) {
+		if n.Clients != ofDaemon && n.matches(machine, server, req) && n.selects(req.Path) {
 			n.hits++
 			return n.Effect
 		}

@@ -95,7 +95,7 @@ type Delays struct {
 	Longest time.Duration
 	// Replica is the longest hold of a request that other replicas have received meanwhile.
 	Replica time.Duration
-	// Rows is the longest hold of a write to a container server.
+	// Rows is the longest hold of a write to all container servers.
 	Rows time.Duration
 }
 
@@ -211,12 +211,15 @@ func (r *Request) yield(at place) {
 	begun := time.Now()
 	splits := c.wait(at, true)
 	held := time.Since(begun)
+	if at.stage == inBody { // to the cluster, the client is merely slow
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.delays.Longest = max(r.delays.Longest, held); splits && at.machine != "" {
 		r.delays.Replica = max(r.delays.Replica, held)
 	}
-	if at.server == daemon.ContainerServer && at.writes {
+	if at.server == daemon.ContainerServer && at.writes && !splits {
 		r.delays.Rows = max(r.delays.Rows, held)
 	}
 }

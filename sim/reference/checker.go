@@ -413,7 +413,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 		return false // two requests cannot archive the null version at once
 	}
 	updates := func(o *Record) bool {
-		return rival(o) && (o.Kind == Post || o.Kind == PutTags || o.Kind == Delete && (o.VersionID == Null || o.VersionID == ""))
+		return rival(o) && (o.Kind == Post || o.Kind == PutTags || o.Kind == Delete && (o.VersionID == Null || o.VersionID == "" && !c.ExactVersions))
 	}
 	if r.Kind == Put && slices.ContainsFunc(round, updates) && slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning == Suspended }) {
 		return false // the deletion of a version could remove an upload that is older than its metadata

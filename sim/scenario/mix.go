@@ -46,7 +46,7 @@ func mixScenario(seed uint64, options map[string]string) string {
 	return General
 }
 
-// period is the number of consecutive seeds of [Default] that have one long run of each kind.
+// period is the number of consecutive seeds of [Default] that have one of [Targeted]. Every second period has one of [Long].
 const period = 25
 
 // defaultScenario returns the scenario that a seed of [Default] runs. Small cases get three quarters of the time. If an
@@ -62,7 +62,7 @@ func defaultScenario(seed uint64, options map[string]string) string {
 		return targetedScenario(seed/period, options)
 	case seed%(2*period) == 13:
 		return Long
-	case seed%period%8 == 4:
+	case seed%period%12 == 4:
 		return "backend"
 	}
 	return Cases
@@ -93,7 +93,7 @@ func DefaultSeeds() (seeds []uint64) {
 func rotation(choose func(seed uint64, options map[string]string) string, doc string) *Entry {
 	chosen := func(w *engine.World) *Entry { return Registry()[choose(w.Seed, w.Options)] }
 	return &Entry{
-		Doc: doc, Options: append([]string{engine.PartsOption, "match", general.CaseOption, general.CasesOption}, randomOptions()...),
+		Doc: doc, Options: append([]string{engine.PartsOption, "match"}, randomOptions()...),
 		Run: func(ctx context.Context, w *engine.World) (*engine.Report, error) { return chosen(w).Run(ctx, w) },
 		Settle: func(w *engine.World) (map[string]string, error) {
 			if settle := chosen(w).Settle; settle != nil {

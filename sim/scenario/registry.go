@@ -108,9 +108,15 @@ func Registry() map[string]*Entry {
 
 		"s3": {Doc: "Runs the S3 conformance cases against a simulated cluster, a third of them per seed, and checks for leaks. Takes seconds.", Run: s3.S3, Options: append(parts, "match", "s3_acl", "anonymous")},
 	}
+	return complete(all)
+}
+
+// complete adds what the entries of the registry have in common, and their aliases.
+func complete(all map[string]*Entry) map[string]*Entry {
 	for _, name := range []string{"aborted-downloads", "aborted-requests", "conformance", "s3", "races"} {
 		all[name].Options = append(all[name].Options, harness.EncryptionOption)
 	}
+	all[Default].Options = append(all[Default].Options, general.CaseOption, general.CasesOption)
 	for _, e := range all {
 		e.Run = withCoverageMarks(e.Run)
 	}

@@ -12,8 +12,8 @@ import (
 
 // tolerable reports whether a fault only takes one node away, or one replica of each partition.
 func (p *period) tolerable() bool {
-	return p.avoided || p.health == reference.Impaired && !p.interrupts &&
-		slices.Contains([]string{"", "kill", "pause", "net-refuse", "net-blackhole", "disk-unmount", "ring-change"}, p.Kind)
+	oneNode := slices.Contains([]string{"", "kill", "pause", "net-refuse", "net-blackhole", "disk-unmount", "ring-change"}, p.Kind)
+	return p.avoided || oneNode && p.health == reference.Impaired
 }
 
 // checkAvailability reports a request that fails or is slow although no more than one node has been down or hung at
@@ -21,9 +21,11 @@ func (p *period) tolerable() bool {
 func (e *exchange) checkAvailability(alone bool, since time.Duration) {
 	b, r, rec := e.bucket, e.bucket.run, e.records[0]
 	periods := r.outages.since(since)
-	b.disrupted = b.disrupted || slices.ContainsFunc(periods, func(p *period) bool { return !p.tolerable() })
-	b.disrupted = b.disrupted || !alone && len(periods) > 0
-	if !r.small || b.disrupted || !alone || e.hasFault() || !b.alwaysServes(e.Op) {
+	if !alone && len(periods) > 0 || slices.ContainsFunc(periods, func(p *period) bool { return !p.tolerable() }) {
+		b.disrupted = true
+	}
+	undisturbed := alone && !b.disrupted && !e.hasFault()
+	if !r.small || !undisturbed || !b.alwaysServes(e.Op) {
 		return
 	}
 	r.report.Checks++
@@ -31,19 +33,29 @@ func (e *exchange) checkAvailability(alone bool, since time.Duration) {
 	limit := time.Duration(e.request.FanOuts()+3) * 500 * time.Millisecond
 	if took := rec.End.Sub(rec.Start); rec.Result.Indefinite() {
 		b.violate("available/error", "%v, although at most one node has failed", rec)
-	} else if took > limit && rec.Result.OK() {
+	} else if took > limit {
 		b.violate("available/slow", "%v has taken %v for %d sub-requests, although at most one node has failed", rec, took, e.request.FanOuts())
 	}
 }
 
-// alwaysServes reports whether nothing but a fault can make an operation fail with 5xx. A large object may have lost a segment.
+// alwaysServes reports whether only the loss of a majority can make an operation fail with 5xx. A large object may have lost
+// a segment. In an eventual policy, the first conditional write of a partition needs all its primaries.
 func (b *bucket) alwaysServes(op reference.Op) bool {
-	return op.Kind != reference.DeleteSLO && !b.generator.has(largeObjects) && !b.generator.has(symlinks)
+	g := b.generator
+	votes := !op.Swift && !op.Kind.Reads() && slices.ContainsFunc(append(slices.Clip(op.Batch), op), isConditional)
+	if op.Kind == reference.DeleteBucket || op.Kind == reference.Post && !g.cfg.Strong { // a majority must have had the earlier writes
+		return false
+	}
+	large := op.Kind == reference.DeleteSLO || g.has(largeObjects) || g.has(symlinks)
+	return !large && (g.cfg.Strong || !votes)
 }
 
 // expectService reads and then overwrites each key, none of which may fail, whatever has failed before.
 func (b *bucket) expectService(ctx context.Context, because string) {
 	g := b.generator
+	if g.has(bucketOperations) { // a deletion that has failed must be repeated; see docs/known-issues.md
+		return
+	}
 	for _, key := range g.keys {
 		for _, op := range []reference.Op{{Kind: reference.Get, Key: key}, {Kind: reference.Put, Key: key, Size: 20, Swift: g.has(archive)}} {
 			for _, e := range b.play(ctx, b.enabled(g.plain(op))) {

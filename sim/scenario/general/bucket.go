@@ -48,7 +48,7 @@ func (r *run) addBucket(stream string) *bucket { return r.addBucketWith(stream, 
 
 // addBucketWith is like addBucket, but draws the features only if they are nil.
 func (r *run) addBucketWith(stream string, features []*feature) *bucket {
-	return r.addNamedBucket(fmt.Sprint("bucket", len(r.buckets)+1), stream, features)
+	return r.addNamedBucket(fmt.Sprint("bucket", r.cases.count()+len(r.buckets)+1), stream, features)
 }
 
 func (r *run) addNamedBucket(name, stream string, features []*feature) *bucket {

@@ -35,16 +35,9 @@ func (g *generator) diverge(faults []message.Fault) (rounds []round) {
 		if g.predict(s.Op); !s.Kind.Reads() && !g.oneIn(3) {
 			s.faults = g.loss(s.Op, faults)
 		}
-		newest := reference.Op{Kind: reference.Get, Swift: true, Key: s.Key, Newest: true}
-		if rounds = append(rounds, round{s}); s.Kind == reference.Post { // replicas can now have the same metadata and different data
-			rounds = append(rounds, round{g.number(newest)}, round{g.number(newest)})
-			if g.cfg.Coded { // without X-Newest, the proxy must find the newest metadata among the fragments
-				plain := reference.Op{Kind: reference.Get, Swift: true, Key: s.Key}
-				rounds = append(rounds, round{g.number(plain)}, round{g.number(plain)})
-			}
-		} else if g.oneIn(3) && s.Key != "" {
-			rounds = append(rounds, round{g.number(pick(g.rng, newest, g.observe(s.Op), g.rival(s.Op, g.state)))})
-			g.predict(rounds[len(rounds)-1][0].Op)
+		if rounds = append(rounds, round{s}); s.Key != "" && (s.Kind == reference.Post || g.oneIn(2)) {
+			focus := g.focus
+			rounds, g.focus = append(rounds, g.readsAfter(round{s}, faults)...), focus
 		}
 	}
 	if g.cfg.Strong && g.state.Exists { // a listing must be current although the replicas differ

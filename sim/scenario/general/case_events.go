@@ -17,7 +17,7 @@ func (c *smallCase) laterRound() int { return 1 + c.rng.IntN(len(c.rounds)) }
 // drawNodeFaults adds the faults of nodes to a case, and passes of daemons that meet them.
 func (c *smallCase) drawNodeFaults() {
 	switch n := c.rng.IntN(8); {
-	case n < 3:
+	case n < 2:
 		c.drawOutage("kill", "pause", "pause", "net-blackhole")
 	case n < 4:
 		c.drawRollingRestart()
@@ -49,12 +49,12 @@ func (c *smallCase) drawOutage(kinds ...string) {
 	}
 }
 
-// drawRollingRestart stops each node for a round or two, as soon as the previous one is ready.
+// drawRollingRestart stops each node for a few rounds, as soon as the previous one is ready. Some hang instead.
 func (c *smallCase) drawRollingRestart() {
 	from := min(c.laterRound(), c.laterRound())
 	for _, n := range c.run.cluster.Nodes() {
 		to := from + 1 + c.rng.IntN(3)
-		c.addOutage(from, to, outage{Event: plan.Event{Kind: "kill", Target: n.Name, For: time.Second}, health: reference.Impaired})
+		c.addOutage(from, to, outage{Event: plan.Event{Kind: pick(c.rng, "kill", "kill", "pause"), Target: n.Name, For: time.Second}, health: reference.Impaired})
 		from = to
 	}
 }
@@ -65,18 +65,28 @@ func (c *smallCase) addOutage(from, to int, o outage) {
 		return
 	}
 	r, when := c.run, beforeRound
-	if o.to = -1 - len(c.events); o.At > 0 { // the number identifies it
+	if o.At > 0 {
 		when = duringRound
 	}
-	c.at(from, when, o.Event.String(), func(ctx context.Context) error {
+	begin := func(ctx context.Context) error {
 		time.Sleep(o.At)
 		r.disksMayFail = r.disksMayFail || o.Kind == "disk-eio"
 		return r.outages.apply(ctx, o)
-	})
-	c.at(to, beforeRound, "the end of "+o.Event.String(), func(ctx context.Context) error {
-		_, err := r.outages.undo(ctx, func(other outage) bool { return other.to == o.to })
+	}
+	end := func(ctx context.Context) error {
+		_, err := r.outages.undo(ctx, func(other outage) bool { return other.Event.Equal(o.Event) })
 		return err
-	})
+	}
+	if c.at(from, when, fmt.Sprintf("%v, until round %d", o.Event, to+1), begin) {
+		c.events = append(c.events, caseEvent{min(to, len(c.rounds)), beforeRound, end})
+	}
+}
+
+// drawPause may let minutes pass in a case, in which cached settings, reservations and the guards of locked versions expire.
+func (c *smallCase) drawPause() {
+	if i := c.laterRound(); c.rng.IntN(4) == 0 {
+		c.at(i, beforeRound, "three minutes pass", func(context.Context) error { time.Sleep(3 * time.Minute); return nil })
+	}
 }
 
 // drawBlackouts lets all nodes lose power, between rounds or during one.
@@ -100,13 +110,17 @@ func (c *smallCase) drawPasses(n int) {
 	r := c.run
 	for range n {
 		i, kind := max(c.laterRound(), c.laterRound()), pick(c.rng, slices.Concat(r.daemons(), r.objectRepairers(), []daemon.Kind{daemon.ContainerReplicator})...)
-		if slices.ContainsFunc(c.events, func(e caseEvent) bool { return e.round == i && e.timing != beforeRound }) {
+		if slices.Contains(c.busy, i) {
 			continue
 		}
 		s, when := r.drawSweep(c.rng, duringOutages, kind), beforeRound
 		if c.rng.IntN(2) == 0 && kind != daemon.ObjectExpirer {
 			s.turn, when = 0, inRace
 		}
-		c.at(i, when, s.String(), func(ctx context.Context) error { r.runSweep(ctx, s); return nil })
+		c.at(i, when, s.String(), func(ctx context.Context) error {
+			r.checkAcknowledged(ctx) // a pass makes the simulation forget what each server has acknowledged
+			r.runSweep(ctx, s)
+			return nil
+		})
 	}
 }

@@ -51,7 +51,8 @@ func (c *smallCase) drawMistakes() {
 func (c *smallCase) loseVoter() reference.Health {
 	c.run.replicas.suspend()()
 	c.checker.Emptied()
-	if c.run.lostVoter.Store(true); c.run.outages.health(c.run.world.Now()) > reference.Healthy {
+	c.run.lostVoter.Store(true)
+	if c.run.outages.health(c.run.world.Now()) > reference.Healthy {
 		return reference.Degraded
 	}
 	return reference.Impaired

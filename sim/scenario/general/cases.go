@@ -12,6 +12,7 @@ import (
 
 	"apus/sim/engine"
 	"apus/sim/message"
+	"apus/sim/reference"
 )
 
 // The kinds of small case, which are the values of CasesOption.
@@ -27,7 +28,7 @@ const (
 const (
 	maxWrites = 20
 	maxFaults = 3
-	maxCases  = 24 // in one run
+	maxCases  = 22 // in one run
 )
 
 // caseSet is the plan of a run of small cases.
@@ -47,6 +48,8 @@ func (s caseSet) nodes() int {
 	return 0
 }
 
+func (s caseSet) count() int { return len(slices.Concat(s.batches...)) }
+
 func caseStream(n int) string { return fmt.Sprint("case ", n) }
 
 // readCaseOptions plans the cases. Those with faults come first, because every bucket makes later repairs slower.
@@ -55,11 +58,6 @@ func (r *run) readCaseOptions() (err error) {
 	for _, name := range []string{OperatorOption, OutagesOption} {
 		if value, given := w.Options[name]; given && value != "none" {
 			return fmt.Errorf("the option %s does not apply to small cases or to the mode %s; remove it", name, exhaustive)
-		}
-	}
-	if text, given := w.Options[CaseOption]; given {
-		if s.only, err = strconv.Atoi(text); err != nil || s.only < 1 || s.only > maxCases {
-			return fmt.Errorf("the option %s is %q; use a number from 1 to %d", CaseOption, text, maxCases)
 		}
 	}
 	s.mode, r.task = w.Options[ModeOption], idle{r}
@@ -73,17 +71,25 @@ func (r *run) readCaseOptions() (err error) {
 		r.consistency = strong
 	}
 	err = errors.Join(err, r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed), r.readS3ACL(""))
+	if s.mode == calm && kind != raceCases && kind != pairwiseCases {
+		return fmt.Errorf("the option %s is %s, which the mode %s rules out; remove one", CasesOption, kind, calm)
+	}
 	if s.operator && !r.onlyStrong() {
 		return fmt.Errorf("the option %s is %s, after whose mistakes only strong policies promise anything; remove the option %s", CasesOption, kind, ConsistencyOption)
 	}
 	s.batches, r.mode = batches(w, kind, s.mode), budget
 	r.watchesHealth, r.fuzzes = w.Options[HealthOption] == "on", w.Options[FuzzOption] == "on"
+	if text, given := w.Options[CaseOption]; given {
+		if s.only, _ = strconv.Atoi(text); s.only < 1 || s.only > s.count() { // it is 0 if the text is no number
+			return fmt.Errorf("the option %s is %q; this seed has the cases 1 to %d", CaseOption, text, s.count())
+		}
+	}
 	return err
 }
 
 // batches returns the cases of a run, all of one kind unless that is empty.
 func batches(w *engine.World, kind, mode string) [][]string {
-	faults := slices.Repeat([]string{requestCases, nodeCases, requestCases}, 3)
+	faults := slices.Repeat([]string{requestCases, nodeCases, requestCases, nodeCases, requestCases}, 2)
 	switch {
 	case kind == operatorCases:
 		return slices.Repeat([][]string{{kind}}, 3)
@@ -92,7 +98,7 @@ func batches(w *engine.World, kind, mode string) [][]string {
 	case mode != "":
 		return [][]string{faults}
 	}
-	return [][]string{faults, append(slices.Repeat([]string{raceCases}, 11), stratified(w, "last case", raceCases, pairwiseCases))}
+	return [][]string{faults, append(slices.Repeat([]string{raceCases}, 11), stratified(w, "last case", raceCases, raceCases, pairwiseCases))}
 }
 
 // runCases runs the small cases on one cluster.
@@ -112,12 +118,16 @@ func (r *run) runCases(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := r.endBatch(ctx, i+1); err != nil {
+		if err := r.endBatch(ctx, i+1, batch[0]); err != nil {
 			return err
 		}
 	}
-	if r.fuzzes && !r.failed() {
+	switch {
+	case r.failed():
+	case r.fuzzes:
 		return r.fuzz(ctx)
+	case r.watchesHealth:
+		return r.checkLossIsReported(ctx)
 	}
 	return nil
 }
@@ -128,13 +138,14 @@ type smallCase struct {
 	rng    *rand.Rand
 	rounds []round
 	events []caseEvent
+	drawn  int   // events, including those that shrinking has removed
+	busy   []int // the rounds during which one happens
 }
 
 // caseEvent happens before or during a round of a case.
 type caseEvent struct {
 	round  int // after the last one if there is no such round
 	timing timing
-	name   string
 	apply  func(context.Context) error
 }
 
@@ -160,20 +171,32 @@ func (r *run) runCase(ctx context.Context, n int, kind string) error {
 		}
 	}
 	faulted := r.mode != calm && r.faultsSoFar() > faults
-	if faulted {
+	if faulted && !c.unchecked {
 		r.count(engine.Workload{FaultCases: 1})
-		r.noteNoise() // so that the repair runs the replicators
 	}
 	if r.noteChange(); kind == operatorCases {
 		return c.recover(ctx)
 	}
 	_, err := r.outages.undo(ctx, func(outage) bool { return true })
-	if time.Sleep(recoveryTime); err == nil && faulted && c.rng.IntN(3) == 0 {
+	if time.Sleep(recoveryTime); err == nil && faulted {
+		c.readUnrepaired(ctx)
+	}
+	time.Sleep(suppressionTime)
+	if r.checkIdleConnections(); faulted {
+		r.checkAcknowledged(ctx)
+		r.noteNoise() // so that the repair runs the replicators
+	}
+	return err
+}
+
+// readUnrepaired reads the bucket while its replicas may still differ.
+func (c *smallCase) readUnrepaired(ctx context.Context) {
+	if c.generator.cfg.Strong { // only there must a listing be exact by now
+		c.send(ctx, reference.Op{Kind: reference.List})
+	}
+	if c.rng.IntN(3) == 0 {
 		c.expectService(ctx, "the faults have ended")
 	}
-	r.checkIdleConnections()
-	time.Sleep(suppressionTime)
-	return err
 }
 
 func (r *run) faultsSoFar() (n int) {
@@ -193,11 +216,15 @@ func (r *run) drawCase(n int, name, kind string) *smallCase {
 	features := r.features
 	switch kind {
 	case raceCases:
-		for r.mode = calm; features == nil || r.features == nil && hasFeature(features, archive); { // it permits no races
-			features = r.drawFeatures(c.rng, false)
+		r.mode = calm
+		for features == nil {
+			if drawn := r.drawFeatures(c.rng, false); !hasFeature(drawn, archive) { // it permits no races
+				features = drawn
+			}
 		}
 	case pairwiseCases:
-		if r.mode = calm; features == nil {
+		r.mode = calm
+		if features == nil {
 			features = drawManyFeatures(c.rng, pick(c.rng, symlinks+","+largeObjects, "objects", "objects"), r.s3ACL) // most features exclude those two
 		}
 	case nodeCases, operatorCases:
@@ -216,6 +243,7 @@ func (r *run) drawCase(n int, name, kind string) *smallCase {
 		g.probing = r.mode == exhaustive
 		c.rounds = g.smallScript(messageFaults(r.mode))
 		c.drawPasses(pick(c.rng, 0, 0, 1))
+		c.drawPause()
 	case nodeCases:
 		c.rounds = g.smallScript(pick(c.rng, nil, nil, messageFaults(r.mode)))
 		c.drawNodeFaults()
@@ -240,7 +268,7 @@ func (g *generator) smallScript(faults []message.Fault) (rounds []round) {
 	}
 	length := maxWrites
 	if !g.racing {
-		length = 5 + g.rng.IntN(8) // later writes would hide what a fault has done
+		length = 4 + g.rng.IntN(7) // later writes would hide what a fault has done
 	}
 	if g.racing && len(g.queue) > 1 && g.oneIn(2) {
 		rounds = g.racingSetUp()
@@ -276,9 +304,17 @@ func (g *generator) anyEpisode(faults []message.Fault) []round {
 	return g.episode(faults)
 }
 
-// at adds an event to a case.
-func (c *smallCase) at(round int, t timing, name string, apply func(context.Context) error) {
-	c.events = append(c.events, caseEvent{min(round, len(c.rounds)), t, name, apply})
+// at adds an event to a case unless shrinking has removed it, and reports whether it has added it.
+func (c *smallCase) at(round int, t timing, name string, apply func(context.Context) error) bool {
+	c.drawn++
+	enabled := c.run.world.Part(fmt.Sprintf("event %d, round %d: %s in %s", c.drawn, round+1, name, c.Name))
+	if enabled {
+		c.events = append(c.events, caseEvent{min(round, len(c.rounds)), t, apply})
+	}
+	if t != beforeRound {
+		c.busy = append(c.busy, round)
+	}
+	return enabled
 }
 
 // playRound applies the events of the i-th round, and plays it if there is one.
@@ -287,7 +323,7 @@ func (c *smallCase) playRound(ctx context.Context, i int) error {
 	var pass func()
 	errs := make([]error, len(c.events))
 	for n, e := range c.events {
-		if e.round != i || !c.run.world.Part(fmt.Sprintf("event %d, round %d: %s in %s", n+1, i+1, e.name, c.Name)) {
+		if e.round != i {
 			continue
 		}
 		switch apply := func() { errs[n] = e.apply(ctx) }; {
@@ -308,30 +344,32 @@ func (c *smallCase) playRound(ctx context.Context, i int) error {
 	return errors.Join(errs...)
 }
 
-// endBatch repairs the cluster, and reads back the buckets of the cases since the last repair.
-func (r *run) endBatch(ctx context.Context, n int) error {
+// endBatch repairs the cluster, and reads back the buckets of the cases since the last repair. kind is that of the first.
+func (r *run) endBatch(ctx context.Context, n int, kind string) error {
 	if len(r.buckets) == 0 || r.failed() {
 		return nil
 	}
 	name := fmt.Sprint("repair ", n)
-	rng := r.world.Stream(name + ", checks")
+	oneIn := func(n int, what string) bool { return r.world.Stream(name+", "+what).IntN(n) == 0 }
 	r.world.Reseed(name)
 	defer r.world.Perturb(name)()
 	defer func() { r.finished, r.buckets = append(r.finished, r.buckets...), nil }()
-	r.phasesEnded = n - 1
-	r.checkAcknowledged(ctx)
+	if r.phasesEnded, r.mode = n-1, budget; kind == raceCases || kind == pairwiseCases {
+		r.mode = calm
+	}
 	var err error
-	if r.mode != calm && rng.IntN(4) == 0 {
+	if oneIn(4, "single pass") {
 		err = r.checkSinglePass(ctx, &phase{number: n})
 	}
-	if err = errors.Join(err, r.probeHealth(ctx), r.repair(ctx, rng.IntN(4) == 0), r.awaitHealth(ctx)); err != nil || r.failed() {
+	err = errors.Join(err, r.probeHealth(ctx), r.repair(ctx, oneIn(4, "failures")), r.awaitHealth(ctx), r.checkNewAccounts(ctx))
+	if err != nil || r.failed() {
 		return err
 	}
 	if r.uses(mirror) {
 		r.syncMirrors(ctx)
 	}
 	for _, b := range r.buckets {
-		if b.generator.exact || rng.IntN(8) == 0 {
+		if b.generator.exact || oneIn(8, b.Name) {
 			b.readBack(ctx)
 			b.probe(ctx)
 		} else {
@@ -339,7 +377,7 @@ func (r *run) endBatch(ctx context.Context, n int) error {
 		}
 		b.checkRegisters()
 	}
-	if rng.IntN(6) == 0 {
+	if oneIn(6, "days") || r.features != nil { // a run with the option is about these features
 		return r.collectCases(ctx)
 	}
 	return nil

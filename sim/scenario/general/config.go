@@ -149,6 +149,11 @@ func (r *run) tune(l *layout.Cluster) {
 		setOption(l.Proxy, "node_timeout", 10)
 		setOption(l.Proxy, "recoverable_node_timeout", 10)
 	}
+	if r.small && rng.IntN(4) > 0 { // the timeline has the same facts
+		for _, options := range []*[]string{&l.Object, &l.Container, &l.Account} {
+			*options = append(*options, "log_requests = false")
+		}
+	}
 	r.varySizes(l)
 	for _, options := range []*[]string{&l.Object, &l.Container, &l.Account} {
 		*options = append(*options, fmt.Sprint("fallocate_reserve = ", reserve))

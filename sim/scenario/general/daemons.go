@@ -60,7 +60,10 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 		Reported: r.replicas.wasReported, Threshold: math.MaxInt64,
 	})
 	problems = slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems, r.strayFragments(), r.unqueued(seen))
-	return seen, slices.DeleteFunc(problems, func(v check.Violation) bool { return excusing(r.finished, v) != nil }), nil
+	return seen, slices.DeleteFunc(problems, func(v check.Violation) bool {
+		b := excusing(r.finished, v)
+		return b != nil && b.owns(v.Path)
+	}), nil
 }
 
 // excuses reports whether a difference from a repaired cluster is a row that a failed write has left

@@ -29,7 +29,8 @@
 //   - available/error, available/slow: In a small case, a request got 5xx, or took more than half a second
 //     for each of its phases, although no more than one node was down or hung, or one ring change was in progress.
 //   - available/after: A key could not be read or written two seconds after the faults had ended, or
-//     although apus health exited with 0.
+//     although apus health exited with 0. Both checks exempt the deletion of buckets, buckets with large objects or
+//     symlinks, and in eventual policies POSTs and conditional writes, whose first in a partition needs every primary.
 //   - model/garbage: Parts remain that belong to no open upload and no version.
 //   - strong/linearizable: In a strong policy, Porcupine finds no order for the requests of a key
 //     and their conditions, for its entries in listings, or for its metadata in an unversioned
@@ -93,8 +94,7 @@
 //     type.
 //   - Only long runs let a lifecycle pass overlap requests. No run has write affinity,
 //     or two tasks of the operator other than sharding and account.
-//   - The proxies share their cache or have none. Their settings are stale only in the requests for
-//     locked versions, and an account's first lock comes that late only with the option features.
+//   - The proxies share their cache or have none. Their settings are therefore never stale.
 //   - The clocks of the two proxies never yield the same timestamp, and container updates time out
 //     only through faults.
 //   - Segments that are deleted asynchronously may vanish at any time. Nothing checks that they do.

@@ -102,16 +102,23 @@ func (g *generator) readsAfter(r round, faults []message.Fault) (rounds []round)
 	op, n := g.observe(writes[0].Op), pick(g.rng, 1, 1, 2)
 	unsure := writes[0].mayFail() && loses(faults, 1)
 	if unsure {
-		op, n = pick(g.rng, op, ref.Op{Kind: ref.Get, Key: g.focus}, ref.Op{Kind: ref.List}), pick(g.rng, 2, 4)
+		op, n = pick(g.rng, op, ref.Op{Kind: ref.Get, Key: g.focus}, ref.Op{Kind: ref.Get, Key: g.focus}), pick(g.rng, 2, 4)
+	}
+	if writes[0].Kind == ref.Post && loses(faults, 1) { // replicas can now have the same metadata and different data
+		op, n, unsure = ref.Op{Kind: ref.Get, Swift: true, Key: writes[0].Key, Newest: !g.cfg.Coded || g.oneIn(3)}, 3, g.cfg.Strong
+	}
+	server := daemon.ObjectServer
+	if slices.ContainsFunc(writes[0].faults, func(f message.Fault) bool { return f.Server == daemon.ContainerServer }) {
+		op, server = ref.Op{Kind: ref.List}, daemon.ContainerServer
 	}
 	for range n {
 		read := g.number(op)
 		if unsure && g.oneIn(2) {
-			read.faults = withoutReplica(pick(g.rng, daemon.ObjectServer, daemon.ContainerServer))
+			read.faults = withoutReplica(server)
 		} else if len(faults) > 0 && g.oneIn(4) {
 			g.disturb(&read, faults)
 		}
-		if rounds = append(rounds, round{read}); !unsure {
+		if rounds = append(rounds, round{read}); len(faults) == 0 {
 			op = g.observe(writes[0].Op)
 		}
 	}

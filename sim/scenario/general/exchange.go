@@ -109,9 +109,12 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 	b, r := e.bucket, e.bucket.run
 	health, interrupted := e.impact(machines)
 	killed, remark := r.outages.interrupted(since), e.remark(health)
-	b.disrupted = b.disrupted || health > machines || !e.Kind.Reads() && (interrupted || killed || e.disconnected)
+	broken := interrupted || killed || e.disconnected
+	if !e.Kind.Reads() && (broken || e.faulted() || health > machines) {
+		b.disrupted = true
+	}
 	for _, rec := range e.records {
-		rec.Health, rec.Interrupted = health, interrupted || killed || e.disconnected
+		rec.Health, rec.Interrupted = health, broken
 		rec.Delayed = e.request.Delays().Longest >= r.postQuorumTimeout()
 		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.tag())
 		rec.RowQueued = e.failsAllRows() || e.request.Delays().Rows >= containerUpdateTimeout || health == reference.Degraded && e.storedWithoutRow()
@@ -143,8 +146,9 @@ func (e *exchange) noteFailedWrite(rec *reference.Record, killed bool) {
 // failsAllRows reports whether a fault has kept an update of the request from all container servers.
 func (e *exchange) failsAllRows() bool {
 	return slices.ContainsFunc(e.request.Hits(), func(h message.Hit) bool {
-		rows := h.Server == daemon.ContainerServer || strings.HasPrefix(h.Target, "container-server PUT") || h.Server == "" && h.Extent == message.Rest
-		return h.Effect == message.Fail && h.Replicas >= replicas && rows
+		reachesRows := h.Extent == message.Rest && h.Server != daemon.ObjectServer
+		rows := reachesRows || h.Server == daemon.ContainerServer || strings.HasPrefix(h.Target, "container-server PUT")
+		return h.Effect == message.Fail && (h.Replicas == replicas || h.Replicas == message.All) && rows
 	})
 }
 

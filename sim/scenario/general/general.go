@@ -116,8 +116,10 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	r.scheduler.Serving, r.scheduler.StallDisk = r.replicas.serving, r.stallDisk
 	if err := r.readOptions(); err != nil {
 		return nil, err
+	} else if err := r.readVariations(); err != nil {
+		return nil, err
 	}
-	if r.short {
+	if !r.small { // each case has its own
 		defer w.Perturb("the run")()
 	}
 	var untrack func()

@@ -81,7 +81,7 @@ func (r *run) readOptions() error {
 	if list, given := options[FeaturesOption]; given && err == nil {
 		r.features, err = parseFeatures(list)
 	}
-	switch err = errors.Join(err, r.readVariations(), r.checkReadOnlyOption()); {
+	switch err = errors.Join(err, r.checkReadOnlyOption()); {
 	case err != nil:
 		return err
 	case options[HealthOption] == "on" && options[FuzzOption] == "on": // the fuzzer leaves work for the daemons
@@ -181,7 +181,7 @@ func (r *run) readVariations() error {
 			phase, bucket = phases, 0
 		}
 		if r.small {
-			r.variations[caseStream(1+rng.IntN(maxCases))] = " " + text
+			r.variations[caseStream(1+rng.IntN(r.cases.count()))] = " " + text
 			continue
 		}
 		r.variations[pick(rng, faultsStream(phase), scriptStream(bucket, phase))] = " " + text

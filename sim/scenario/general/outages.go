@@ -300,3 +300,5 @@ func (o *outages) begin(ctx context.Context, e plan.Event) (undo func(context.Co
 	d.SetSize(reserve)
 	return func(context.Context) error { d.SetSize(0); return nil }, nil
 }
+
+func breaksConnections(p *period) bool { return p.hasPrefix("power-cut", "net-", "partition") }

@@ -101,6 +101,7 @@ func (b *bucket) playBeside(ctx context.Context, rd round, pass func()) []*excha
 	}
 	time.Sleep(b.pauseAfter(exchanges, begun))
 	health := b.run.outages.health(begun)
+	alone := len(exchanges) == 1 && pass == nil
 	var records []*reference.Record
 	for _, e := range exchanges {
 		b.run.scheduler.Remove(e.tag())
@@ -108,8 +109,8 @@ func (b *bucket) playBeside(ctx context.Context, rd round, pass func()) []*excha
 		records = append(records, e.records...)
 	}
 	for _, e := range exchanges {
-		e.checkReplicas(len(exchanges) == 1 && pass == nil)
-		e.checkAvailability(len(exchanges) == 1, begun)
+		e.checkReplicas(alone)
+		e.checkAvailability(alone, begun)
 	}
 	b.check(records...)
 	return exchanges
@@ -119,6 +120,7 @@ func (b *bucket) playBeside(ctx context.Context, rd round, pass func()) []*excha
 func (b *bucket) admit(rd round) (exchanges []*exchange) {
 	for _, s := range rd {
 		if !b.resolve(&s.Op) && !s.follows { // otherwise the client may yet learn the ID
+			b.run.world.Mark("not sent: no response has named its version or upload")
 			continue
 		}
 		if s.mayFail() && b.skipReason(s, exchanges) != "" {

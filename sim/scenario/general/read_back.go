@@ -9,6 +9,7 @@ import (
 
 	"apus/sim/check"
 	"apus/sim/driver"
+	"apus/sim/engine"
 	"apus/sim/reference"
 )
 
@@ -32,9 +33,13 @@ func (b *bucket) readFrom(ctx context.Context, from *driver.Bucket, op reference
 	return rec.Result
 }
 
-// readObjects reads the keys, versions and settings that the script may have changed, in a cluster that has converged.
+// readObjects reads the keys, versions, uploads and settings that the script may have changed, in a cluster that has converged.
 // The responses decide among the states that requests without a definite outcome have left.
 func (b *bucket) readObjects(ctx context.Context) {
+	if b.unchecked { // the reads that are left out
+		n := int64(len(b.generator.usedKeys()) + 2)
+		b.run.count(engine.Workload{Responses: n, Unchecked: n})
+	}
 	if b.unchecked || !b.used {
 		return
 	}
@@ -51,6 +56,10 @@ func (b *bucket) readObjects(ctx context.Context) {
 	for _, key := range g.usedKeys() {
 		b.readKey(ctx, key)
 	}
+	if g.state.Versioning != "" { // otherwise the listing of versions comes from the same rows
+		b.read(ctx, reference.Op{Kind: reference.List, Swift: true})
+	}
+	b.readUploads(ctx)
 	if g.has(archive) {
 		b.read(ctx, reference.Op{Kind: reference.ListArchive, Swift: true})
 	}
@@ -71,7 +80,7 @@ func (b *bucket) readObjects(ctx context.Context) {
 	}
 }
 
-// readBack is like readObjects, and also reads the uploads, and everything in its other forms.
+// readBack is like readObjects, and also reads everything in its other forms.
 func (b *bucket) readBack(ctx context.Context) {
 	if b.readObjects(ctx); b.unchecked || !b.used {
 		return
@@ -96,10 +105,19 @@ func (b *bucket) readBack(ctx context.Context) {
 	if g.has(multipart) && g.has(users) {
 		b.readStoredParts(ctx)
 	}
-	if !g.has(multipart) && !g.has(lifecycle) || b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Page: 2}}).Listing == nil || b.unchecked {
+	if g.has(multipart) {
+		b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Delimiter: "/", Page: 1}})
+	}
+}
+
+// readUploads lists the multipart uploads, and the parts of those that are open.
+func (b *bucket) readUploads(ctx context.Context) {
+	if !b.generator.has(multipart) && !b.generator.has(lifecycle) {
 		return
 	}
-	b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Delimiter: "/", Page: 1}})
+	if b.read(ctx, reference.Op{Kind: reference.ListUploads, Query: reference.Query{Page: 2}}).Listing == nil || b.unchecked {
+		return
+	}
 	uploads := b.checker.States()[0].Uploads
 	for _, step := range slices.Sorted(maps.Keys(uploads)) {
 		if u := uploads[step]; u.Known && u.State == reference.Open {

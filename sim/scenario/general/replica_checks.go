@@ -192,7 +192,7 @@ func (e *exchange) checkReplicas(alone bool) {
 	if rec.Health == reference.Healthy && !e.faulted() && alone {
 		e.checkBucketDeletion(rec)
 	}
-	blamed = blamed && !r.outages.hasHad("power-cut", "net-", "partition") // which leave dead connections in the pools
+	blamed = blamed && !slices.ContainsFunc(r.outages.since(r.convergedAt-abandonedTime), breaksConnections) // which leave dead connections in the pools
 	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
 		e.bucket.violate("nodes/blamed", "during %v the proxy counted an error against %s, although no node had a fault: %s", rec, blame.Node, blame.Reason)
 	}

@@ -54,7 +54,7 @@ func unlisted() []message.Fault {
 	return append(missed(daemon.ObjectServer), message.Miss(message.All, daemon.ContainerServer))
 }
 
-// disturb gives a step one of the faults in a form that suits it, and sometimes a second one.
+// disturb gives a step one of the faults in a form that suits it, and beyond the budget sometimes a second one.
 func (g *generator) disturb(s *step, faults []message.Fault) {
 	downloads := s.Kind == reference.Get
 	switch {
@@ -63,10 +63,16 @@ func (g *generator) disturb(s *step, faults []message.Fault) {
 	case (s.Size > 1 || downloads) && g.oneIn(6):
 		s.disconnects = true
 		s.Alternate = s.Alternate || s.Swift && s.Kind == reference.Put // no length shows that a chunked body is cut short
+	case !s.Kind.Reads() && subRequests(s.Kind, g.state.Versioning != "") > 4 && g.oneIn(6): // the proxy must finish what it has begun
+		s.faults = []message.Fault{g.aim(message.Fault{Effect: message.Disconnect, Writes: true, Replicas: pick(g.rng, 0, 1)}, s.Kind)}
 	case downloads && loses(faults, 1) && g.oneIn(2):
 		g.truncate(s, faults)
 	default:
-		for range pick(g.rng, 1, 1, 1, 1, 2) {
+		n := 1
+		if loses(faults, 2) && g.oneIn(3) {
+			n = 2
+		}
+		for range n {
 			s.faults = append(s.faults, g.aim(g.suited(pick(g.rng, faults...), s.Op), s.Kind))
 		}
 	}
@@ -87,7 +93,7 @@ func (g *generator) truncate(s *step, faults []message.Fault) {
 func (g *generator) suited(f message.Fault, op reference.Op) message.Fault {
 	switch {
 	case f.Replicas == 0:
-	case g.cfg.Coded && op.Size > 0 && g.oneIn(2):
+	case g.cfg.Coded && op.Size > 0 && g.oneIn(3):
 		f.Effect, f.Extent = pick(g.rng, message.NoCommit, message.FailLate), message.Once
 	case op.Kind.Reads():
 		if f.Writes = false; f.Effect == message.FailLate {
@@ -134,7 +140,7 @@ func (g *generator) aim(f message.Fault, k reference.Kind) message.Fault {
 
 // mayFail reports whether a step's own faults can leave its outcome open.
 func (s step) mayFail() bool {
-	return s.disconnects || len(s.faults) > 1 || len(s.faults) == 1 && s.faults[0].Replicas != 1
+	return s.disconnects || len(s.faults) > 1 || len(s.faults) == 1 && (s.faults[0].Replicas != 1 || s.faults[0].Effect == message.Disconnect)
 }
 
 func (s step) hasFault() bool { return s.disconnects || len(s.faults) > 0 }

@@ -202,7 +202,7 @@ func (g *generator) readAfterRace(writes []step) (reads []round) {
 		}
 	}
 	switch {
-	case g.cfg.Strong && reads != nil && slices.ContainsFunc(writes, isConditional): // the outcome must not depend on any one replica
+	case g.cfg.Strong && reads != nil && slices.ContainsFunc(writes, func(s step) bool { return isConditional(s.Op) }): // the outcome must not depend on any one replica
 		again := g.number(reads[0][0].Op)
 		again.faults = withoutReplica(daemon.ObjectServer)
 		reads = append(reads, round{again})
@@ -214,4 +214,4 @@ func (g *generator) readAfterRace(writes []step) (reads []round) {
 	return reads
 }
 
-func isConditional(s step) bool { return s.IfMatch+s.IfNoneMatch != "" }
+func isConditional(op reference.Op) bool { return op.IfMatch+op.IfNoneMatch != "" }

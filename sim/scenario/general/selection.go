@@ -15,9 +15,7 @@ import (
 // reads, and so cannot see that the proxy has chosen wrongly among them.
 func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	g := e.bucket.generator
-	heardAll := !slices.ContainsFunc(e.request.Hits(), func(h message.Hit) bool {
-		return h.Effect != message.Fail || h.Extent == message.Rest || h.Replicas == message.AllButOne
-	})
+	heardAll := !slices.ContainsFunc(e.request.Hits(), func(h message.Hit) bool { return h.Effect != message.Fail })
 	// In a strong policy a quorum outvotes the tombstone of a failed DELETE.
 	if len(reads) == 0 || !heardAll || g.cfg.Strong || slices.ContainsFunc(reads, func(r replicaRead) bool { return r.object != reads[0].object }) {
 		return

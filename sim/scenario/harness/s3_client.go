@@ -35,8 +35,3 @@ func (u *S3Client) Put(key, content string, h Header) (version string) {
 func (u *S3Client) Delete(rest string) (version string) {
 	return u.Request(http.StatusNoContent, http.MethodDelete, rest, "", nil)
 }
-
-// EnableVersioning enables versioning for the bucket.
-func (u *S3Client) EnableVersioning() {
-	u.Request(http.StatusOK, http.MethodPut, "?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", nil)
-}
