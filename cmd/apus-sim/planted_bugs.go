@@ -82,7 +82,7 @@ func (l *bugSuite) list() error {
 		return err
 	}
 	for _, m := range mutants {
-		if _, err := fmt.Fprintf(l.out, "%-24s %-20s %-20s %s\n", m.Name, m.Scenario, m.Property, m.Bug); err != nil {
+		if _, err := fmt.Fprintf(l.out, "%-24s %-20s %-20s %s\n", m.Name, m.Scenario, cmp.Or(m.Property, "any"), m.Bug); err != nil {
 			return err
 		}
 	}
