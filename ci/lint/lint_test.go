@@ -228,8 +228,8 @@ func TestNoPackageState(t *testing.T) {
 	mutable := regexp.MustCompile(`^(sync\.|atomic\.|map\[|chan )`)
 	allowed := map[string]string{
 		"impl/web/track.go": "the body tracker of tests",
-		"impl/assert": "a failed assertion concerns the process",
-		"impl/perturb": "the simulator chooses for all nodes",
+		"impl/assert":       "a failed assertion concerns the process",
+		"impl/perturb":      "the simulator chooses for all nodes",
 		"impl/db/sqlitevfs": "SQLite's VFS registry is per process",
 	}
 	var found []string

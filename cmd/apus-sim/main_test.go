@@ -330,7 +330,7 @@ func TestRunFailFast(t *testing.T) {
 
 func TestUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
-		"run --scenario nothing":        `no scenario "nothing"; there are: errs, hangs, leaks, mix`,
+		"run --scenario nothing":        `no scenario "nothing"; there are: default, errs, hangs, leaks`,
 		"simulate":                      `no command "simulate"; there are: bench, completion, coverage, determinism, explain`,
 		"run 17":                        `apus-sim run takes no arguments, only flags: "17"; for one seed use apus-sim replay 17`,
 		"replay":                        `apus-sim replay requires one seed, not 0 arguments; for example: apus-sim replay 17`,
