@@ -55,7 +55,10 @@ func (t Tally) ConfirmedBy(n int) (out []diskfile.RemoteState) {
 // required of the devices that were asked.
 func (t Tally) Check(objects []diskfile.RemoteState, required, asked int) error {
 	for _, e := range objects {
-		n := t[e.Hash].devices
+		n := 0
+		if c := t[e.Hash]; c != nil {
+			n = c.devices
+		}
 		if err := assert.Check(max(required, 1) <= n && n <= asked, "an object is removed only once enough devices have confirmed it", n, required, asked); err != nil {
 			return err
 		}
