@@ -122,7 +122,7 @@ func TestStoppedShardResumes(t *testing.T) {
 	require.NoError(t, err)
 	hint := regexp.MustCompile(`resume with --first (\d+) --seeds \d+ --shard 2/3 and a new --out`).FindString(out)
 	require.NotEmpty(t, hint, out)
-	out, err = simulate(t, "merge", dir)
+	_, err = simulate(t, "merge", dir)
 	require.ErrorContains(t, err, "missing shards: 1/3, 3/3")
 	require.Contains(t, readDetails(t, "out/merge"), "shard 2/3 was stopped by --stop-after or --fail-fast; "+hint)
 }
