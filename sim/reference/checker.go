@@ -446,6 +446,9 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 			if _, indirect := k.find(func(v Version) bool { return v.Layout > Multipart }); indirect && (r.Kind == Get || r.Kind == Head || r.Source != "") {
 				return false // a segment may be missing
 			}
+			if v, _ := k.Object(); v.Layout == Multipart && c.stale && (r.Part > 0 || r.Range != nil) {
+				return false // as in Swift, the manifest is read twice, and the second replica may have an older object
+			}
 		}
 	}
 	onlyPuts := !c.Coded && !c.Strong && c.states[0].Versioning == "" && !slices.ContainsFunc(round, func(o *Record) bool { return o.Kind != Put || o.conditional() })

@@ -216,6 +216,13 @@ func (o *outages) affects(node string) bool {
 	})
 }
 
+// unmounted reports whether the disk of a node is unmounted now.
+func (o *outages) unmounted(node string) bool {
+	return slices.ContainsFunc(o.since(o.run.world.Now()), func(p *period) bool {
+		return p.to == 0 && p.Kind == "disk-unmount" && strings.HasPrefix(p.Target, node+"/")
+	})
+}
+
 // hasHad reports whether there has been a fault whose kind begins with one of the prefixes.
 func (o *outages) hasHad(prefixes ...string) bool {
 	return slices.ContainsFunc(o.since(0), func(p *period) bool { return p.hasPrefix(prefixes...) })

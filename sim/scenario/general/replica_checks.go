@@ -29,6 +29,9 @@ func (r *run) checkOrder(w replicaWrite, last lastWrites, resp *web.Response) {
 	if w.policy != "0" || r.outages.mayHaveLostDataOn(w.node) || r.isOlderThanReclaimAge(floor) {
 		return
 	}
+	if resp.Status == http.StatusNotFound && r.outages.unmounted(w.node) { // as in Swift, if that happened after the mount check
+		return
+	}
 	has, _ := swift.ParseTimestamp(cmp.Or(resp.Header.Get(swift.BackendDataTimestamp), resp.Header.Get(swift.BackendTimestamp))) // zero if it has nothing
 	changed, _ := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp))
 	reads := w.method == http.MethodGet || w.method == http.MethodHead
