@@ -58,10 +58,16 @@ func Run(t *testing.T, cfg Config, script func(*Lab)) {
 	t.Helper()
 	seed := uint64(1)
 	_, _ = fmt.Sscanf(os.Getenv("APUS_TEST"), "seed=%d", &seed) // "apus-sim test" sets it
-	engine.RunTest(t, seed, func(ctx context.Context, w *engine.World) (*engine.Report, error) {
+	report, err := engine.Run(t, engine.Job{Seed: seed}, func(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		l := &Lab{world: w, rng: w.Stream("experiment")}
 		return &l.report, l.run(ctx, cfg, script)
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, v := range report.Violations {
+		t.Errorf("%s: %s\n%s", v.Check, v.Message, v.Detail)
+	}
 }
 
 func (l *Lab) run(ctx context.Context, cfg Config, script func(*Lab)) (err error) {
