@@ -21,7 +21,7 @@ import (
 // leakTimeout is the time within which all resources of a request must be released.
 const leakTimeout = 5 * time.Second
 
-// TestAbortedRequestsLeakNothing runs the requests of the "founding" scenario, which end
+// TestAbortedRequestsLeakNothing runs the requests of the scenario aborted-downloads, which end
 // prematurely, against real daemons. It counts open sockets and files through /proc.
 func TestAbortedRequestsLeakNothing(t *testing.T) {
 	if testing.Short() {

@@ -337,9 +337,7 @@ func (inc *incarnation) await() error {
 }
 
 func (p *process) awaitReady(ctx context.Context) error {
-	p.mu.Lock()
-	inc := p.mu.inc
-	p.mu.Unlock()
+	inc := p.current()
 	if inc == nil {
 		return nil // it is meant to be down
 	}
@@ -352,9 +350,7 @@ func (p *process) awaitReady(ctx context.Context) error {
 }
 
 func (p *process) openFiles() []disk.OpenFile {
-	p.mu.Lock()
-	inc := p.mu.inc
-	p.mu.Unlock()
+	inc := p.current()
 	if inc == nil {
 		return nil
 	}

@@ -31,9 +31,7 @@ func (c *Cluster) Spent() []Spent {
 }
 
 func (p *process) spent() (s Spent, running bool) {
-	p.mu.Lock()
-	inc := p.mu.inc
-	p.mu.Unlock()
+	inc := p.current()
 	if inc == nil {
 		return Spent{}, false
 	}

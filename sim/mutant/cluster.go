@@ -72,7 +72,7 @@ func concurrencyBugs() []Mutant {
 		withBrokenDownloads("panic-while-resuming", "resuming a download from another node panics", "log/panic",
 			Edit{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n",
 				"	requested := r.rangesToRequest()\n	if r.err != nil {\n		panic(r.err)\n	}\n"}),
-		foundBy("aborted-downloads", "resumed-onto-another-object", "a download resumes from an object that has since replaced the original", "founding",
+		foundBy("aborted-downloads", "resumed-onto-another-object", "a download resumes from an object that has since replaced the original", "features",
 			ignoreChangedCopy,
 			Edit{"impl/proxy/fanout/selector.go", "\tif h.resuming && !h.sameVersion(header) {\n", "\tif h.resuming && !h.sameVersion(header) && !h.object {\n"}),
 		withoutFaults("replaced-segment-shown", "part of a large object is read from an object that has replaced a segment", "integrity/torn",

@@ -33,8 +33,8 @@ func filterLeakBugs() []Mutant {
 			Edit{"impl/middleware/copy/task.go", "		// The length is unknown only for a large object with very many segments.\n		src.Abandon()\n", ""}),
 		leak("copy-source-left-open", "copy: ", "a copy that cannot be written leaves its source open",
 			Edit{"impl/middleware/copy/task.go", "		} else {\n			src.Abandon()\n		}\n", "		}\n"}),
-		leak("archived-left-open", "legacy versioning: ", "an old version that is restored is left open (0b60b0bd7)",
-			Edit{"impl/middleware/versionedwrites/archive/archive.go", "	defer from.Abandon()\n", "	if p.Container == \"archive\" {\n		defer from.Abandon()\n	}\n"}),
+		foundWith("cases", "mode=calm features=archive", "archived-left-open", "an old version that is restored is left open (0b60b0bd7)", "no leak",
+			Edit{"impl/middleware/versionedwrites/archive/archive.go", "	defer from.Abandon()\n", "	if strings.HasSuffix(p.Container, \"archive\") {\n		defer from.Abandon()\n	}\n"}),
 	}
 }
 

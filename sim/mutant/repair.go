@@ -112,7 +112,7 @@ func repairBugs() []Mutant {
 			Edit{"impl/proxy/fanout/each.go", "a.result != nil && conclusive(a.result.Node.Handoff, a.result.Status, a.result.Header) {", "a.result != nil {"})),
 		foundBy("majority-down", "failed-report-forgotten", "the container-updater does not retry a failed account update until the container changes", "healed totals/container",
 			Edit{"impl/container/updater/updater.go", "	if !info.Unreported() {\n", "\tif known {\n\t\ts.markUpToDate(version)\n\t}\n\tif !info.Unreported() {\n"}),
-		foundBy("aborted-downloads", "search-begun-anew", "a download whose node fails resumes from an object that has replaced the original", "founding",
+		foundBy("aborted-downloads", "search-begun-anew", "a download whose node fails resumes from an object that has replaced the original", "features",
 			ignoreChangedCopy,
 			Edit{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n", "\trequested := r.rangesToRequest()\n\tr.g.selector = newSelector(r.g.r.Server, false, 1, 0)\n"}),
 		inCases("mode=beyond consistency=eventual features=swift,expiry", "empty-container-unreported", "a container that was created while the account servers were down is not reported as long as it is empty",

@@ -38,7 +38,7 @@ func s3Bugs() []Mutant {
 			Edits: []Edit{{"impl/middleware/s3api/complete.go", "json.Marshal(pieces)", "json.Marshal(pieces[:max(1, len(pieces)-1)])"}},
 		}, {
 			Name: "s3-restored-if-he-stays", Bug: "an S3 client that disconnects while the newest version is being deleted hides the previous version permanently",
-			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "s3 versions: the client leaves"},
+			Scenario: "cases", Options: options("cases=requests mode=budget features=versioning"),
 			Edits: []Edit{
 				unlinkFirst(),
 				{versioningDir + "relink.go", "	ctx = context.WithoutCancel(ctx)\n", ""},

@@ -62,7 +62,7 @@ func Registry() map[string]*Entry {
 		"linearizability":    {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
 		"heal":               {Doc: "A cluster repairs itself after losing disks, nodes and data in one zone after another. Takes minutes.", Run: harness.Heal, Settle: harness.HealSpec().Settle, Ground: harness.HealSpec().Ground, Options: inputs},
 		"aborted-downloads":  {Doc: "Aborted downloads of large objects leak no connections, files or goroutines. Takes seconds.", Run: api.AbortedDownloads, Options: parts},
-		"aborted-requests":   {Doc: "Aborted and failed requests for each proxy feature return the right response and leak no resources. Takes seconds.", Run: api.Features, Options: append(parts, "match")},
+		"aborted-requests":   {Doc: "Aborted and failed requests for the proxy features that make sub-requests return the right response and leak no resources. Takes seconds.", Run: api.Features, Options: append(parts, "match")},
 		"crash-points":       {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
 		"conditional-writes": {Doc: "Under faults, at most one of several competing conditional writes succeeds, and every precondition failure is justified. Takes seconds.", Run: s3.ConditionalWrites, Options: append(parts, harness.RelinkOption)},
 		"repair-traffic":     {Doc: "A large cluster restores a lost disk and transfers little more than the data that was on it. Takes minutes.", Run: repair.LargeCluster, Options: append(parts, "nodes", "disks", "objects")},

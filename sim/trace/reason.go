@@ -198,7 +198,6 @@ var checkDescriptions = map[string]string{
 	"durability/lost":      "The cluster acknowledged a write to an object and has lost it.",
 	"error":                "The simulation could not run.",
 	"features":             "A proxy feature mishandled an aborted or failed request.",
-	"founding":             "An aborted or failed request for a large object got the wrong response.",
 	"hang":                 "The simulation did not terminate.",
 	"healed":               "The cluster did not repair itself in time after the last fault.",
 	"integrity":            "A client received content that no client wrote.",

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
-	"mime/multipart"
 	"net/http"
 	"path"
 	"strings"
@@ -22,14 +20,24 @@ import (
 // These cases abort transfers between the proxy and storage nodes. The client must not notice
 // as long as other nodes can take over.
 
-// objectServerPauser returns a function that pauses one primary object server of an object
-// until undo is called.
-func objectServerPauser(c *cluster.Cluster) func(context.Context, string) (func(context.Context) error, error) {
-	return func(ctx context.Context, name string) (func(context.Context) error, error) {
-		p := swift.Path{Account: cluster.Account, Container: strings.Trim(path.Dir(name), "/"), Object: path.Base(name)}
-		at := harness.Placement(c)("object", c.Hasher().Hash(p))[0]
-		return c.Apply(ctx, plan.Event{Kind: "pause", Target: at.Node + "/object", For: harness.ResponseTimeout})
+// pause pauses one primary object server of an object until undo is called.
+func (f *features) pause(ctx context.Context, name string) (undo func(context.Context) error, err error) {
+	p := swift.Path{Account: cluster.Account, Container: strings.Trim(path.Dir(name), "/"), Object: path.Base(name)}
+	at := harness.Placement(f.cluster)("object", f.cluster.Hasher().Hash(p))[0]
+	return f.cluster.Apply(ctx, plan.Event{Kind: "pause", Target: at.Node + "/object", For: harness.ResponseTimeout})
+}
+
+// reset makes every object server reset its connections after 300,000 bytes, until undo is called.
+func (f *features) reset(ctx context.Context) (undo func(context.Context) error, err error) {
+	var all []func(context.Context) error
+	for _, n := range f.cluster.Nodes() {
+		u, err := f.cluster.Apply(ctx, plan.Event{Kind: "net-reset", Target: n.Name + "/object", Args: map[string]string{"after": "300000"}})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, u)
 	}
+	return harness.UndoAll(all), nil
 }
 
 // callbackReader is an empty reader that calls the function when it is read.
@@ -44,12 +52,9 @@ func (m callbackReader) Read([]byte) (int, error) {
 
 // uploadWithStalledNode uploads an object while one node stops reading the body. The other
 // nodes form a quorum.
-func (f *downloadRun) uploadWithStalledNode(ctx context.Context) error {
-	if f.pause == nil {
-		return nil
-	}
+func (f *features) uploadWithStalledNode(ctx context.Context) error {
 	const name = "/large/uploaded"
-	text, undo := strings.Repeat(f.content, 2), func(context.Context) error { return nil }
+	text, undo := f.RandomText(8*downloadSegmentSize), func(context.Context) error { return nil }
 	body := io.MultiReader(strings.NewReader(text[:downloadSegmentSize]), callbackReader(func() error {
 		resume, err := f.pause(ctx, name)
 		if err == nil {
@@ -70,73 +75,23 @@ func (f *downloadRun) uploadWithStalledNode(ctx context.Context) error {
 	if err := resp.Body.Close(); err != nil || resp.StatusCode != http.StatusCreated {
 		return errors.Join(err, fmt.Errorf("PUT %s returned %d although two of three nodes were available", name, resp.StatusCode))
 	}
-	have, err := f.Expect(ctx, http.StatusOK, "GET", name, "", harness.Header{"X-Newest": "true"})
-	if err == nil && string(have) != text {
-		err = fmt.Errorf("GET %s: %d bytes that differ from the %d that were stored", name, len(have), len(text))
-	}
-	return err
+	return f.expectBody(ctx, harness.Resource{Path: name, Client: f.Client}, harness.Header{"X-Newest": "true"}, http.StatusOK, text)
 }
 
 // rangesWithResets reads several ranges of an object while every storage node resets its
 // connections in each range.
-func (f *downloadRun) rangesWithResets(ctx context.Context) error {
-	if f.reset == nil {
-		return nil
-	}
-	ranges := []web.Range{{Start: 1000, End: 400000}, {Start: 500000, End: 700000}, {Start: 900000, End: 900010}}
-	var spec []string
-	for _, r := range ranges {
-		spec = append(spec, fmt.Sprintf("%d-%d", r.Start, r.End-1))
-	}
+func (f *features) rangesWithResets(ctx context.Context, t harness.Resource) error {
 	undo, err := f.reset(ctx)
 	if err != nil {
 		return err
 	}
-	resp, err := f.Send(ctx, "GET", f.Account+"/large/seg0", "", harness.Header{"Range": "bytes=" + strings.Join(spec, ",")})
-	if err != nil {
-		return errors.Join(err, undo(ctx))
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusPartialContent {
-		return errors.Join(fmt.Errorf("multi-range GET returned %d, want 206", resp.StatusCode), undo(ctx))
-	}
-	return errors.Join(f.checkRangeParts(resp, ranges), undo(ctx))
-}
-
-// checkRangeParts compares the parts of a multipart response with the given ranges of the
-// first segment.
-func (f *downloadRun) checkRangeParts(resp *http.Response, ranges []web.Range) error {
-	_, params, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
-	if err != nil {
-		return err
-	}
-	parts := multipart.NewReader(resp.Body, params["boundary"])
-	for _, r := range ranges {
-		part, err := parts.NextPart()
-		if err != nil {
-			return fmt.Errorf("reading the part for range %v: %w", r, err)
-		}
-		text, err := io.ReadAll(part)
-		if err != nil || string(text) != f.content[r.Start:r.End] {
-			return fmt.Errorf("range %v: got %d bytes that are wrong or incomplete: %w", r, len(text), err)
-		}
-		want := fmt.Sprintf("bytes %d-%d/%d", r.Start, r.End-1, downloadSegmentSize)
-		if have := part.Header.Get("Content-Range"); have != want {
-			return fmt.Errorf("range %v has the wrong Content-Range %q", r, have)
-		}
-	}
-	if _, err := parts.NextPart(); err != io.EOF {
-		return fmt.Errorf("after the last range: %w", err)
-	}
-	return nil
+	err = f.expectRanges(ctx, t, web.Range{Start: 1000, End: 400000}, web.Range{Start: 500000, End: 700000}, web.Range{Start: 900000, End: 900010})
+	return errors.Join(err, undo(ctx))
 }
 
 // overwriteAfterResume overwrites an object after its download has resumed from a second node.
 // The download must still deliver the original version.
-func (f *downloadRun) overwriteAfterResume(ctx context.Context) error {
-	if f.reset == nil {
-		return nil
-	}
+func (f *features) overwriteAfterResume(ctx context.Context) error {
 	const name = "/large/changing"
 	old := strings.Repeat("an older", downloadSegmentSize/2)
 	if _, err := f.Expect(ctx, 201, "PUT", name, old, nil); err != nil {
@@ -165,7 +120,48 @@ func (f *downloadRun) overwriteAfterResume(ctx context.Context) error {
 		return fmt.Errorf("download of a %d-byte object did not deliver the version that it started with (got %d bytes): %w", len(old), len(begin)+len(rest), err)
 	}
 	if rare.DownloadResumed.Hits() > resumed {
-		f.mark("overwritten-while-resumed")
+		f.world.Mark("overwritten-while-resumed")
+	}
+	return nil
+}
+
+// overwriteBeforeReset resets the backend connection of a download after the object was
+// overwritten on all nodes, so that no node can supply the remainder.
+func (f *features) overwriteBeforeReset(ctx context.Context) error {
+	old := strings.Repeat("the old ", downloadSegmentSize/2)
+	if _, err := f.Expect(ctx, 201, "PUT", "/large/changing", old, nil); err != nil {
+		return err
+	}
+	resp, err := f.Send(ctx, "GET", f.Account+"/large/changing", "", nil)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	begin := make([]byte, 1000)
+	if _, err := io.ReadFull(resp.Body, begin); err != nil {
+		return err
+	}
+	if _, err := f.Expect(ctx, 201, "PUT", "/large/changing", strings.Repeat("the new ", downloadSegmentSize/2), nil); err != nil {
+		return err
+	}
+	undo, err := f.reset(ctx)
+	if err != nil {
+		return err
+	}
+	rest, err := io.ReadAll(resp.Body)
+	return errors.Join(undo(ctx), checkInterruptedDownload(old, resp.StatusCode, append(begin, rest...), err))
+}
+
+// checkInterruptedDownload checks a download that may have been interrupted: the body must be
+// correct, or a prefix of the content followed by an error.
+func checkInterruptedDownload(content string, status int, text []byte, err error) error {
+	switch {
+	case status != 200:
+		return nil
+	case err == nil && string(text) != content:
+		return fmt.Errorf("the download completed without error, but its %d bytes are wrong", len(text))
+	case err != nil && !strings.HasPrefix(content, string(text)):
+		return errors.New("the truncated body is not a prefix of the object")
 	}
 	return nil
 }

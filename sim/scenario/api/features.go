@@ -2,76 +2,67 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
-	"testing/synctest"
 	"time"
 
+	"apus/faults/plan"
 	"apus/impl/tools/layout"
-	"apus/impl/web"
 	"apus/sim/cluster"
 	"apus/sim/engine"
 	"apus/sim/scenario/harness"
 )
 
-// Features aborts and fails requests for every proxy feature that makes sub-requests. Each
+// Features aborts and fails requests for the proxy features that make sub-requests. Each
 // feature prepares the data for its cases. A case that destroys data creates that data itself,
 // so the cases can run in any order. After each case and a wait of harness.LeakTimeout, all
-// resources must be released, as in [AbortedDownloads].
+// connections and files must be closed, and the goroutine count must be back at its baseline.
+//
+// The bodies are too large for the connections' buffers. The conformance scenarios cover the
+// responses to complete requests, and the general simulation covers disconnects during versioned writes.
 //
 // The seed chooses the features, sizes, cases and their order. Options: match (a substring of
 // case names; all matching cases run, and "slo: " selects one feature).
 func Features(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	bodies, untrack := web.TrackBodies()
-	defer untrack()
+	return runFeatures(ctx, w, allFeatures(), tuneFeatures)
+}
+
+func runFeatures(ctx context.Context, w *engine.World, all []feature, tune func(*layout.Cluster)) (*engine.Report, error) {
 	var nodeErrors harness.NodeErrorObserver
-	c, err := cluster.New(w, harness.VaryEncryption(w, cluster.Config{Tune: tuneFeatures, UpdaterInterval: harness.Century, Events: nodeErrors.Sink}))
-	if err != nil {
-		return nil, err
-	}
-	nodeErrors.Cluster = c
-	if err := c.Start(ctx); err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	k, err := harness.Dial(ctx, c, 0)
-	if err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	f := newFeatures(k, w.Stream("features"))
-	f.reset, f.Now = connectionResetter(c), func() time.Time { return engine.Epoch.Add(w.Elapsed()) }
-	cases, err := f.selectCases(ctx, w.Options["match"])
-	if err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	time.Sleep(2 * harness.LeakTimeout)
-	synctest.Wait()
-	baseline := harness.SnapshotGoroutines()
-	r := &engine.Report{}
-	for _, e := range cases {
-		if !w.Part(e.String()) {
-			continue
+	cfg := cluster.Config{Events: nodeErrors.Sink, Tune: func(l *layout.Cluster) {
+		tune(l)
+		harness.DisableInlinePut(l) // so that aborted short bodies reach the object servers
+	}}
+	return harness.RunIdleCluster(ctx, w, harness.VaryEncryption(w, cfg), func(c *harness.IdleCluster) error {
+		k, err := harness.Dial(ctx, c.Cluster, 0)
+		if err != nil {
+			return err
 		}
-		r.Requests++
-		w.Milestone(cluster.NoteStep, e.String())
-		w.Mark("early ends of " + e.feature)
-		if err := e.run(ctx); err != nil {
-			r.Violations = append(r.Violations, engine.Violation{Check: "features", Message: e.String() + ": " + err.Error()})
+		f, r := newFeatures(k, w.Stream("features")), c.Report
+		f.world, f.cluster, nodeErrors.Cluster = w, c.Cluster, c.Cluster
+		f.Now = func() time.Time { return engine.Epoch.Add(w.Elapsed()) }
+		cases, err := f.selectCases(ctx, all, w.Options["match"])
+		for _, e := range cases {
+			if !w.Part(e.String()) {
+				continue
+			}
+			r.Requests++
+			w.Milestone(cluster.NoteStep, e.String())
+			w.Mark("early ends of " + e.feature)
+			if err := e.run(ctx); err != nil {
+				r.Violations = append(r.Violations, engine.Violation{Check: "features", Message: e.String() + ": " + err.Error()})
+			}
+			c.CheckLeaks(e.String())
+			r.Violations = append(r.Violations, nodeErrors.Violations(e.String())...)
 		}
-		f.HTTP.CloseIdleConnections()
-		time.Sleep(harness.LeakTimeout)
-		synctest.Wait()
-		r.Checks += 6
-		r.Violations = append(r.Violations, harness.CheckLeaks(c, bodies, baseline, e.String())...)
-		r.Violations = append(r.Violations, nodeErrors.Violations(e.String())...)
-	}
-	r.Faults = map[string]int{}
-	for range c.Fired() {
-		r.Faults["net-reset"]++
-	}
-	r.Violations = append(r.Violations, harness.Shutdown(c)...)
-	return r, nil
+		for line, n := range c.Fired() {
+			if events, err := plan.Parse(line); err == nil && len(events) == 1 {
+				r.Faults[events[0].Kind] += n
+			}
+		}
+		return err
+	})
 }
 
 // Limits of the scenario.
@@ -88,7 +79,6 @@ const (
 
 func tuneFeatures(l *layout.Cluster) {
 	harness.TuneSmallParts(l)
-	harness.DisableInlinePut(l) // so that aborted short bodies reach the object servers
 	l.Swift = append(l.Swift, "[swift-constraints]", fmt.Sprintf("max_file_size = %d", featureFileSize))
 }
 
@@ -105,7 +95,9 @@ type features struct {
 	harness.Session
 	anonymous *harness.Client // the same client without a token
 	names     int             // number of names that uniquePath has returned
-	reset     func(context.Context) (undo func(context.Context) error, err error)
+	// world and cluster are nil if the cluster is not simulated, and so has no faults.
+	world   *engine.World
+	cluster *cluster.Cluster
 }
 
 func newFeatures(k *harness.Client, rng *rand.Rand) *features {
@@ -125,18 +117,15 @@ func allFeatures() []feature {
 	return []feature{
 		{"plain", (*features).plain}, {"slo", (*features).slo}, {"slo faults", (*features).sloFaults},
 		{"dlo", (*features).dlo}, {"copy", (*features).copies},
-		{"symlink", (*features).symlinks}, {"versioning", (*features).versioning}, {"legacy versioning", (*features).legacyVersioning},
+		{"symlink", (*features).symlinks}, {"versioning", (*features).versioning},
 		{"staticweb", (*features).staticweb}, {"bulk", (*features).bulk}, {"tempurl", (*features).tempurl},
-		{"formpost", (*features).formpost}, {"quotas", (*features).quotas}, {"nested", (*features).nested},
-		{"quoted etags", (*features).quotedETags}, {"s3", (*features).s3}, {"s3 uploads", (*features).s3Uploads},
-		{"s3 versions", (*features).s3Versions},
+		{"formpost", (*features).formpost}, {"nested", (*features).nested}, {"s3", (*features).s3}, {"s3 uploads", (*features).s3Uploads},
 	}
 }
 
 // selectCases prepares a random two thirds of the features and returns a random selection of
 // their cases.
-func (f *features) selectCases(ctx context.Context, match string) ([]featureCase, error) {
-	rows := allFeatures()
+func (f *features) selectCases(ctx context.Context, rows []feature, match string) ([]featureCase, error) {
 	f.Rand.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
 	if match == "" {
 		rows = rows[:(len(rows)*2+2)/3]

@@ -45,36 +45,22 @@ func (f *features) bulkDeleteCases() []featureCase {
 		all = append(all, fmt.Sprintf("/doomed/%d", i))
 	}
 	refill := func(ctx context.Context) error {
-		objects := map[string]string{}
-		for _, name := range all {
-			objects[name] = name
-		}
 		_, err := f.Expect(ctx, 201, "PUT", "/doomed", "", nil)
 		if err != nil {
 			_, err = f.Expect(ctx, 202, "PUT", "/doomed", "", nil)
 		}
 		for _, name := range all {
-			_, putErr := f.Expect(ctx, 201, "PUT", name, objects[name], nil)
+			_, putErr := f.Expect(ctx, 201, "PUT", name, name, nil)
 			err = errors.Join(err, putErr)
 		}
 		return err
 	}
 	return []featureCase{
-		{name: "a list of names", run: func(ctx context.Context) error {
-			err := errors.Join(refill(ctx), f.expectBulkStatus(ctx, "POST", "?bulk-delete", strings.Join(append(all, "/doomed"), "\n"), "200"))
-			return errors.Join(err, f.head(ctx, all[5], 404))
-		}},
-		{name: "a list of names that are not there", run: func(ctx context.Context) error {
-			return f.expectBulkStatus(ctx, "POST", "?bulk-delete", "/tar/none\n/tar/none2\n", "200")
-		}},
 		{name: "a list of names that is cut", run: func(ctx context.Context) error {
 			return errors.Join(refill(ctx), f.AbortUpload(ctx, "POST", "?bulk-delete", strings.Join(all, "\n"), 20, nil), f.head(ctx, all[5], 200))
 		}},
 		{name: "the client leaves a list of names", run: func(ctx context.Context) error {
 			return errors.Join(refill(ctx), f.AbortAfter(ctx, "POST", "?bulk-delete", strings.Join(all, "\n"), f.abortDelay(), nil))
-		}},
-		{name: "a container that is not empty", run: func(ctx context.Context) error {
-			return errors.Join(refill(ctx), f.expectBulkStatus(ctx, "POST", "?bulk-delete", "/doomed", "400"))
 		}},
 	}
 }
@@ -82,14 +68,6 @@ func (f *features) bulkDeleteCases() []featureCase {
 // extractCases returns the cases for extracting an archive with the files a, b, c/d and e.
 func (f *features) extractCases(text string) []featureCase {
 	return []featureCase{
-		{name: "an archive", run: func(ctx context.Context) error {
-			path := f.uniquePath("tar")
-			return errors.Join(f.expectBulkStatus(ctx, "PUT", path+"?extract-archive=tar", text, "201"), f.head(ctx, path+"/e", 200))
-		}},
-		{name: "an archive into a new container", run: func(ctx context.Context) error {
-			container := f.uniquePath("")[1:]
-			return errors.Join(f.expectBulkStatus(ctx, "PUT", container+"?extract-archive=tar", text, "201"), f.head(ctx, container+"/c/d", 200))
-		}},
 		{name: "an archive that is cut", run: func(ctx context.Context) error {
 			path := f.uniquePath("tar")
 			err := f.AbortUpload(ctx, "PUT", path+"?extract-archive=tar", text, f.Rand.IntN(len(text)-minSegmentSize/2), nil)

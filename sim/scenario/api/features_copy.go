@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	"apus/sim/scenario/harness"
 )
@@ -82,7 +83,7 @@ func (f *features) copies(ctx context.Context) ([]featureCase, error) {
 	cases = append(cases, featureCase{name: "a copy of a large object is judged by its own ETag", run: func(ctx context.Context) error {
 		to := f.uniquePath("copy")
 		_, err := f.Expect(ctx, 201, "PUT", to, "", harness.Header{"X-Copy-From": static.Path[1:]})
-		_, getErr := f.Expect(ctx, 200, "GET", to, "", harness.Header{"If-Match": `"` + md5Hex(static.Content) + `"`})
+		_, getErr := f.Expect(ctx, 200, "GET", to, "", harness.Header{"If-Match": `"` + harness.ETagOf(static.Content) + `"`})
 		return errors.Join(err, getErr)
 	}})
 	cases = append(cases, f.copyMissingSegmentCase("PUT"), f.copyMissingSegmentCase("COPY"),
@@ -104,9 +105,7 @@ func (f *features) copyCase(t harness.Resource, method, name string, status int,
 		if method == "COPY" {
 			from, headers = t.Path, harness.Header{"Destination": to[1:]}
 		}
-		for k, v := range h {
-			headers[k] = v
-		}
+		maps.Copy(headers, h)
 		for _, q := range query {
 			from += q
 		}

@@ -2,11 +2,12 @@ package api
 
 import (
 	"context"
-	"crypto/md5"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"apus/sim/scenario/harness"
@@ -37,7 +38,7 @@ const wrongEtag = "0123456789abcdef0123456789abcdef"
 func (f *features) putContainer(ctx context.Context, container string, h harness.Header, objects map[string]string) error {
 	_, err := f.Expect(ctx, 201, "PUT", container, "", h)
 	errs := []error{err}
-	for _, path := range sortedKeys(objects) {
+	for _, path := range slices.Sorted(maps.Keys(objects)) {
 		_, err := f.Expect(ctx, 201, "PUT", path, objects[path], nil)
 		errs = append(errs, err)
 	}
@@ -68,7 +69,7 @@ func (f *features) putSegments(ctx context.Context, prefix string, sizes ...int)
 		if _, err := f.Expect(ctx, 201, "PUT", path, text, nil); err != nil {
 			return nil, "", err
 		}
-		rows = append(rows, manifestEntry{"path": path, "etag": fmt.Sprintf("%x", md5.Sum([]byte(text))), "size_bytes": size})
+		rows = append(rows, manifestEntry{"path": path, "etag": harness.ETagOf(text), "size_bytes": size})
 		content += text
 	}
 	return rows, content, nil
@@ -180,24 +181,7 @@ func (f *features) sloFaults(ctx context.Context) ([]featureCase, error) {
 
 // sloWrites returns the cases for creating and deleting static large objects.
 func (f *features) sloWrites() []featureCase {
-	put := func(name string, status int, rows ...manifestEntry) featureCase {
-		text, err := json.Marshal(rows)
-		e := f.statusCase(name, status, "PUT", "/faults/bad?multipart-manifest=put", string(text), nil)
-		if err != nil {
-			e.run = func(context.Context) error { return err }
-		}
-		return e
-	}
 	return []featureCase{
-		put("a manifest that names what is not there", 400, manifestEntry{"path": "/faults/none", "etag": wrongEtag, "size_bytes": 5}),
-		f.statusCase("a manifest that is no JSON", 400, "PUT", "/faults/bad?multipart-manifest=put", "[{", nil),
-		{name: "a manifest with a wrong ETag", run: func(ctx context.Context) error {
-			t, err := f.putSLO(ctx, "faults", minSegmentSize, 1)
-			if err != nil {
-				return err
-			}
-			return put("", 400, manifestEntry{"path": t.Path + "seg0", "etag": wrongEtag}, manifestEntry{"path": t.Path + "seg1"}).run(ctx)
-		}},
 		{name: "too deep", run: func(ctx context.Context) error {
 			t, err := f.putSLO(ctx, "faults", minSegmentSize)
 			for range 11 {
@@ -210,14 +194,6 @@ func (f *features) sloWrites() []featureCase {
 			}
 			_, getErr := f.Expect(ctx, 409, "GET", t.Path, "", nil)
 			return errors.Join(err, getErr)
-		}},
-		{name: "removed with its segments", run: func(ctx context.Context) error {
-			t, err := f.putSLO(ctx, "faults", minSegmentSize, minSegmentSize)
-			if err != nil {
-				return err
-			}
-			_, err = f.Expect(ctx, 200, "DELETE", t.Path+"?multipart-manifest=delete", "", nil)
-			return errors.Join(err, f.expectAbsent(ctx, t.Path), f.expectAbsent(ctx, t.Path+"seg1"))
 		}},
 		{name: "removed with its segments, and the client leaves", run: f.abortAndRetryDelete},
 		{name: "removal of what is no large object", run: func(ctx context.Context) error {

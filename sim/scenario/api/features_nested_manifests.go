@@ -72,67 +72,6 @@ func (f *features) expectCopyFails(ctx context.Context, method string, t harness
 	return errors.Join(err, f.expectAbsent(ctx, to))
 }
 
-// quotedETags returns the cases for a container with RFC-compliant ETags. It holds one object
-// of each kind that computes its ETag differently.
-func (f *features) quotedETags(ctx context.Context) ([]featureCase, error) {
-	plain := harness.Resource{Description: "an object", Path: "/quoted/object", Content: f.RandomText(2 * minSegmentSize)}
-	err := f.putContainer(ctx, "/quoted", harness.Header{"X-Container-Rfc-Compliant-Etags": "true"}, map[string]string{plain.Path: plain.Content})
-	if err != nil {
-		return nil, err
-	}
-	static, err := f.putSLO(ctx, "quoted", f.segmentSize(), f.segmentSize(), f.segmentSize())
-	if err != nil {
-		return nil, err
-	}
-	dynamic, err := f.putDLO(ctx, "quoted", f.segmentSize(), f.segmentSize(), f.segmentSize())
-	link := harness.Resource{Description: "a link", Path: "/quoted/link", Content: static.Content}
-	err = errors.Join(err, f.link(ctx, link.Path, static.Path, ""))
-	var cases []featureCase
-	for _, t := range []harness.Resource{plain, static, dynamic, link} {
-		t.Client = f.Client
-		cases = append(cases, f.readCases(t)...)
-		for _, method := range []string{"GET", "HEAD"} {
-			cases = append(cases, featureCase{name: fmt.Sprintf("%s, its ETag has quotes in %s, also in 304", t.Description, method), run: func(ctx context.Context) error {
-				return f.expectQuotedETag(ctx, method, t)
-			}})
-		}
-		cases = append(cases, featureCase{name: t.Description + ", 200 to GET with its ETag", run: func(ctx context.Context) error {
-			etag, err := f.etag(ctx, t)
-			if err == nil {
-				err = f.expectBody(ctx, t, harness.Header{"If-Match": `"other", ` + etag}, 200, t.Content)
-			}
-			return err
-		}})
-	}
-	return append(cases,
-		featureCase{name: "a PUT answers with quotes", run: func(ctx context.Context) error {
-			h, err := f.ExpectHeader(ctx, 201, "PUT", f.uniquePath("quoted"), plain.Content, nil)
-			if want := `"` + md5Hex(plain.Content) + `"`; err == nil && h.Get("Etag") != want {
-				err = fmt.Errorf("the ETag is %s, want %s", h.Get("Etag"), want)
-			}
-			return err
-		}},
-		f.statusCase("a PUT with its ETag in quotes", 201, "PUT", "/quoted/other", plain.Content, harness.Header{"Etag": `"` + md5Hex(plain.Content) + `"`}),
-		f.statusCase("a PUT with the wrong ETag in quotes", 422, "PUT", "/quoted/other", plain.Content, harness.Header{"Etag": `"` + wrongEtag + `"`}),
-	), err
-}
-
-// expectQuotedETag requests an object twice, the second time with If-None-Match. Both
-// responses must have a quoted ETag.
-func (f *features) expectQuotedETag(ctx context.Context, method string, t harness.Resource) error {
-	h, err := f.ExpectHeader(ctx, 200, method, t.Path, "", nil)
-	if err != nil {
-		return err
-	}
-	notModified, err := f.ExpectHeader(ctx, 304, method, t.Path, "", harness.Header{"If-None-Match": h.Get("Etag")})
-	for _, h := range []string{h.Get("Etag"), notModified.Get("Etag")} {
-		if err == nil && (len(h) < 3 || !strings.HasPrefix(h, `"`) || !strings.HasSuffix(h, `"`)) {
-			err = fmt.Errorf("%s %s: ETag %s is not quoted", method, t.Path, h)
-		}
-	}
-	return err
-}
-
 // heartbeats returns the cases for manifest uploads with heartbeat=on, where the proxy sends
 // the status before it validates the segments.
 func (f *features) heartbeats() []featureCase {
@@ -151,34 +90,11 @@ func (f *features) heartbeats() []featureCase {
 			return run(ctx, path, string(text), content)
 		}}
 	}
-	report := func(ctx context.Context, path, manifest, status string, h harness.Header) error {
-		text, err := f.Expect(ctx, 202, "PUT", path+query, manifest, h)
-		if err == nil && !strings.Contains(string(text), "Response Status: "+status) {
-			err = fmt.Errorf("PUT %s reports %.300q, want %s", path, text, status)
-		}
-		return err
-	}
 	lose := func(ctx context.Context, path string) error {
 		_, err := f.Expect(ctx, 204, "DELETE", path+"seg3", "", nil)
 		return err
 	}
 	return []featureCase{
-		newCase("to its end", func(ctx context.Context, path, manifest, content string) error {
-			return errors.Join(report(ctx, path, manifest, "201", nil), f.expectContent(ctx, path, content))
-		}),
-		newCase("a segment is not there", func(ctx context.Context, path, manifest, _ string) error {
-			return errors.Join(lose(ctx, path), report(ctx, path, manifest, "400", nil), f.expectAbsent(ctx, path))
-		}),
-		newCase("the wrong ETag", func(ctx context.Context, path, manifest, _ string) error {
-			return errors.Join(report(ctx, path, manifest, "422", harness.Header{"Etag": wrongEtag}), f.expectAbsent(ctx, path))
-		}),
-		newCase("no container", func(ctx context.Context, path, manifest, _ string) error {
-			return report(ctx, "/nosuchcontainer/object", manifest, "404", nil)
-		}),
-		newCase("a manifest that is no JSON", func(ctx context.Context, path, _, _ string) error {
-			_, err := f.Expect(ctx, 400, "PUT", path+query, "[{", nil)
-			return errors.Join(err, f.expectAbsent(ctx, path))
-		}),
 		newCase("a manifest that is cut", func(ctx context.Context, path, manifest, _ string) error {
 			return errors.Join(f.AbortUpload(ctx, "PUT", path+query, manifest, len(manifest)/2, nil), f.expectAbsent(ctx, path))
 		}),

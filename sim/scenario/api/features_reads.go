@@ -7,8 +7,10 @@ import (
 	"io"
 	"mime"
 	"mime/multipart"
+	"strings"
 	"time"
 
+	"apus/impl/web"
 	"apus/sim/scenario/harness"
 )
 
@@ -44,11 +46,13 @@ func (f *features) readCases(t harness.Resource) []featureCase {
 		if t.SingleRange {
 			return f.expectBody(ctx, t, many, 200, t.Content)
 		}
-		return f.expectRanges(ctx, t, many, t.Content[:low/2+1], t.Content[low/2+1:high+1])
+		return f.expectRanges(ctx, t, web.Range{End: int64(low/2 + 1)}, web.Range{Start: int64(low/2 + 1), End: int64(high + 1)})
 	})
 	add("the client leaves in a range", func(ctx context.Context) error { return t.Client.AbortDownload(ctx, t.Path, 1, one) })
 	add("the client leaves in several ranges", func(ctx context.Context) error { return t.Client.AbortDownload(ctx, t.Path, 1, many) })
-	add("storage connections are reset", func(ctx context.Context) error { return f.downloadWithResets(ctx, t) })
+	if f.cluster != nil {
+		add("storage connections are reset", func(ctx context.Context) error { return f.downloadWithResets(ctx, t) })
+	}
 	return append(cases, f.preconditionCases(t)...)
 }
 
@@ -105,9 +109,13 @@ func (f *features) expectLength(ctx context.Context, t harness.Resource) error {
 	return err
 }
 
-// expectRanges checks the parts of a multipart/byteranges response.
-func (f *features) expectRanges(ctx context.Context, t harness.Resource, h harness.Header, want ...string) error {
-	resp, err := t.Client.Send(ctx, "GET", t.Client.Account+t.Path, "", h)
+// expectRanges requests several ranges, and checks the parts of the multipart/byteranges response.
+func (f *features) expectRanges(ctx context.Context, t harness.Resource, ranges ...web.Range) error {
+	var specs []string
+	for _, r := range ranges {
+		specs = append(specs, fmt.Sprintf("%d-%d", r.Start, r.End-1))
+	}
+	resp, err := t.Client.Send(ctx, "GET", t.Client.Account+t.Path, "", t.HeaderWith("Range", "bytes="+strings.Join(specs, ",")))
 	if err != nil {
 		return err
 	}
@@ -117,13 +125,16 @@ func (f *features) expectRanges(ctx context.Context, t harness.Resource, h harne
 		return fmt.Errorf("multi-range GET returned %d with Content-Type %q, want 206 and a multipart body", resp.StatusCode, resp.Header.Get("Content-Type"))
 	}
 	mr := multipart.NewReader(resp.Body, params["boundary"])
-	for i, content := range want {
+	for i, r := range ranges {
 		p, err := mr.NextRawPart()
 		if err != nil {
 			return fmt.Errorf("range %d: %w", i, err)
 		}
+		if got := p.Header.Get("Content-Range"); got != fmt.Sprintf("bytes %s/%d", specs[i], len(t.Content)) {
+			return fmt.Errorf("the range %s has the Content-Range %q", specs[i], got)
+		}
 		text, err := io.ReadAll(p)
-		if err != nil || string(text) != content {
+		if content := t.Content[r.Start:r.End]; err != nil || string(text) != content {
 			return fmt.Errorf("range %d: %d bytes that differ from the %d that were expected (%w)", i, len(text), len(content), err)
 		}
 	}

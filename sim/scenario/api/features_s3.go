@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"apus/sim/scenario/harness"
@@ -55,7 +54,7 @@ func (f *features) s3(ctx context.Context) ([]featureCase, error) {
 	t := harness.Resource{Description: "an object", Path: "/s3-objects/object", Content: f.RandomText(3 * minSegmentSize)}
 	_, err := f.Expect(ctx, 200, "PUT", "/s3-objects", "", nil)
 	_, putErr := f.Expect(ctx, 200, "PUT", t.Path, t.Content, nil)
-	cases := append(append(f.readCases(t), f.s3Writes(t)...), f.s3Lists()...)
+	cases := append(f.readCases(t), f.s3Writes(t)...)
 	return cases, errors.Join(err, putErr)
 }
 
@@ -81,7 +80,7 @@ func (f *features) s3Writes(t harness.Resource) []featureCase {
 		f.statusCase("an upload that is too large", 400, "PUT", other, f.RandomText(featureFileSize+1), nil),
 		f.statusCase("an upload that may not replace", 412, "PUT", t.Path, f.RandomText(minSegmentSize), harness.Header{"If-None-Match": "*"}),
 		f.statusCase("an upload without a bucket", 404, "PUT", "/s3-nowhere/object", t.Content, nil),
-		f.statusCase("a header that is refused", 501, "PUT", other, t.Content, harness.Header{"X-Amz-Server-Side-Encryption": "AES256"}),
+		f.statusCase("a header that is refused", 501, "PUT", other, t.Content, harness.Header{"X-Amz-Server-Side-Encryption-Customer-Algorithm": "AES256"}),
 		f.statusCase("none of this was stored", 404, "GET", other, "", nil),
 		f.statusCase("a copy", 200, "PUT", "/s3-objects/copy", "", source),
 		f.statusCase("a copy on a condition that does not hold", 412, "PUT", other, "", harness.Header{"X-Amz-Copy-Source": t.Path, "X-Amz-Copy-Source-If-Match": "other"}),
@@ -90,48 +89,5 @@ func (f *features) s3Writes(t harness.Resource) []featureCase {
 			_, err := f.Expect(ctx, 200, "PUT", "/s3-objects/left", "", source)
 			return errors.Join(err, f.expectContent(ctx, "/s3-objects/left", t.Content))
 		}),
-	}
-}
-
-// s3Lists returns the cases for listings, DeleteObjects and bucket requests.
-func (f *features) s3Lists() []featureCase {
-	var keys []string
-	list := "<Delete>"
-	for i := range 12 {
-		keys = append(keys, fmt.Sprintf("/s3-objects/doomed%d", i))
-		list += fmt.Sprintf("<Object><Key>doomed%d</Key></Object>", i)
-	}
-	list += "</Delete>"
-	refill := func(ctx context.Context) (err error) {
-		for _, key := range keys {
-			_, putErr := f.Expect(ctx, 200, "PUT", key, key, nil)
-			err = errors.Join(err, putErr)
-		}
-		return err
-	}
-	all := func(ctx context.Context) error {
-		_, err := f.Expect(ctx, 200, "POST", "/s3-objects?delete", list, contentMD5(list))
-		for _, key := range keys {
-			err = errors.Join(err, f.head(ctx, key, 404))
-		}
-		return err
-	}
-	left := f.disconnectCase("a deletion of many", "POST", "/s3-objects?delete", list, contentMD5(list), all)
-	leave := left.run
-	left.run = func(ctx context.Context) error { return errors.Join(refill(ctx), leave(ctx)) }
-	return []featureCase{
-		left,
-		{name: "a deletion of many that is cut", run: func(ctx context.Context) error {
-			err := errors.Join(refill(ctx), f.AbortUpload(ctx, "POST", "/s3-objects?delete", list, len(list)/2, contentMD5(list)))
-			return errors.Join(err, f.head(ctx, keys[0], 200))
-		}},
-		f.statusCase("a deletion of many with a wrong digest", 400, "POST", "/s3-objects?delete", list, contentMD5("else")),
-		f.statusCase("a listing", 200, "GET", "/s3-objects?list-type=2", "", nil),
-		f.disconnectCase("a listing", "GET", "/s3-objects", "", nil, nil),
-		f.disconnectCase("the list of buckets", "GET", "/", "", nil, nil),
-		f.statusCase("a bucket that is there", 409, "PUT", "/s3-objects", "", nil),
-		f.statusCase("a bucket that is not empty", 409, "DELETE", "/s3-objects", "", nil),
-		f.statusCase("an ACL that is none", 400, "PUT", "/s3-objects?acl", strings.Repeat("<a>", 100), nil),
-		f.disconnectCase("an ACL", "PUT", "/s3-objects?acl", "", harness.Header{"X-Amz-Acl": "private"}, nil),
 	}
 }

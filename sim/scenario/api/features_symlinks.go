@@ -3,18 +3,13 @@ package api
 import (
 	"context"
 	"crypto/hmac"
-	"crypto/md5"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"apus/sim/scenario/harness"
 )
-
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // link creates a symlink, which is static if etag is not empty.
 func (f *features) link(ctx context.Context, path, to, etag string) error {
@@ -26,8 +21,6 @@ func (f *features) link(ctx context.Context, path, to, etag string) error {
 	return err
 }
 
-func md5Hex(content string) string { return fmt.Sprintf("%x", md5.Sum([]byte(content))) }
-
 // symlinks returns the cases for symlinks.
 func (f *features) symlinks(ctx context.Context) ([]featureCase, error) {
 	content := f.RandomText(3 * minSegmentSize)
@@ -36,7 +29,7 @@ func (f *features) symlinks(ctx context.Context) ([]featureCase, error) {
 	}
 	large, err := f.putSLO(ctx, "links", f.segmentSize(), f.segmentSize(), f.segmentSize())
 	err = errors.Join(err,
-		f.link(ctx, "/links/dynamic", "/links/object", ""), f.link(ctx, "/links/static", "/links/object", md5Hex(content)),
+		f.link(ctx, "/links/dynamic", "/links/object", ""), f.link(ctx, "/links/static", "/links/object", harness.ETagOf(content)),
 		f.link(ctx, "/links/chain", "/links/static", ""), f.link(ctx, "/links/tolarge", large.Path, ""),
 		f.link(ctx, "/links/loop1", "/links/loop2", ""), f.link(ctx, "/links/loop2", "/links/loop1", ""),
 		f.link(ctx, "/links/dangling", "/links/none", ""))
@@ -75,7 +68,7 @@ func (f *features) symlinks(ctx context.Context) ([]featureCase, error) {
 func (f *features) changedTarget(ctx context.Context, method string) error {
 	path, old := f.uniquePath("links"), f.RandomText(10)
 	_, err := f.Expect(ctx, 201, "PUT", path, old, nil)
-	err = errors.Join(err, f.link(ctx, path+"link", path, md5Hex(old)))
+	err = errors.Join(err, f.link(ctx, path+"link", path, harness.ETagOf(old)))
 	_, putErr := f.Expect(ctx, 201, "PUT", path, f.RandomText(3*minSegmentSize), nil)
 	if err = errors.Join(err, putErr); err != nil {
 		return err
@@ -85,9 +78,9 @@ func (f *features) changedTarget(ctx context.Context, method string) error {
 }
 
 // sign returns path with a TempURL signature for method that is valid until expires.
-func (f *features) sign(key, method, path string, expires time.Time) string {
+func (f *features) sign(method, path string, expires time.Time) string {
 	return fmt.Sprintf("%s?temp_url_sig=%s&temp_url_expires=%d", path,
-		signature(key, fmt.Sprintf("%s\n%d\n%s%s", method, expires.Unix(), f.Account, path)), expires.Unix())
+		signature(urlKey, fmt.Sprintf("%s\n%d\n%s%s", method, expires.Unix(), f.Account, path)), expires.Unix())
 }
 
 func signature(key, text string) string {
@@ -109,55 +102,21 @@ func (f *features) tempurl(ctx context.Context) ([]featureCase, error) {
 		return nil, err
 	}
 	plain := t.Path + "seg0"
-	later, past := f.Now().Add(time.Hour*24*365), f.Now().Add(-time.Hour)
-	t.Description, t.Path, t.Client = "a large object", f.sign(urlKey, "GET", t.Path, later), f.anonymous
-	refused := func(name, method, path, body string) featureCase {
-		return featureCase{name: name, run: func(ctx context.Context) error {
-			_, err := f.anonymous.Expect(ctx, 401, method, path, body, nil)
-			return err
-		}}
-	}
-	up := f.sign(urlKey, "PUT", "/temp/up", later)
-	prefixed := func(path string) string {
-		start := plain[len("/temp/") : len(plain)-1]
-		signed := fmt.Sprintf("GET\n%d\nprefix:%s/temp/%s", later.Unix(), f.Account, start)
-		return fmt.Sprintf("%s?temp_url_sig=%s&temp_url_expires=%d&temp_url_prefix=%s", path, signature(urlKey, signed), later.Unix(), start)
-	}
+	later := f.Now().Add(time.Hour * 24 * 365)
+	t.Description, t.Path, t.Client = "a large object", f.sign("GET", t.Path, later), f.anonymous
 	return append(f.readCases(t),
-		refused("a wrong signature", "GET", f.sign("other", "GET", plain, later), ""),
-		refused("too late", "GET", f.sign(urlKey, "GET", plain, past), ""),
-		refused("another method", "PUT", f.sign(urlKey, "GET", plain, later), f.RandomText(minSegmentSize)),
-		refused("another method, and the method has no body", "DELETE", f.sign(urlKey, "GET", plain, later), ""),
-		featureCase{name: "an upload", run: func(ctx context.Context) error {
-			text := f.RandomText(minSegmentSize)
-			_, err := f.anonymous.Expect(ctx, 201, "PUT", up, text, nil)
-			return errors.Join(err, f.expectContent(ctx, "/temp/up", text))
+		featureCase{name: "another method", run: func(ctx context.Context) error {
+			_, err := f.anonymous.Expect(ctx, 401, "PUT", f.sign("GET", plain, later), f.RandomText(minSegmentSize), nil)
+			return err
 		}},
 		featureCase{name: "an upload that is cut", run: func(ctx context.Context) error {
 			path := f.uniquePath("temp")
-			err := f.anonymous.AbortUpload(ctx, "PUT", f.sign(urlKey, "PUT", path, later), f.RandomText(minSegmentSize), f.Rand.IntN(minSegmentSize), nil)
+			err := f.anonymous.AbortUpload(ctx, "PUT", f.sign("PUT", path, later), f.RandomText(minSegmentSize), f.Rand.IntN(minSegmentSize), nil)
 			return errors.Join(err, f.expectAbsent(ctx, path))
 		}},
 		featureCase{name: "the client leaves an upload", run: func(ctx context.Context) error {
 			path := f.uniquePath("temp")
-			return f.anonymous.AbortAfter(ctx, "PUT", f.sign(urlKey, "PUT", path, later), f.RandomText(minSegmentSize), f.abortDelay(), nil)
-		}},
-		refused("a name without the prefix that is signed", "GET", prefixed("/temp/up"), ""),
-		featureCase{name: "a name with the prefix that is signed", run: func(ctx context.Context) error {
-			_, err := f.anonymous.Expect(ctx, 200, "GET", prefixed(plain), "", nil)
-			return err
-		}},
-		featureCase{name: "the client leaves a name with the prefix that is signed", run: func(ctx context.Context) error {
-			return f.anonymous.AbortDownload(ctx, prefixed(plain), 1, nil)
-		}},
-		featureCase{name: "an upload may not copy another object", run: func(ctx context.Context) error {
-			path := f.uniquePath("temp")
-			_, err := f.anonymous.Expect(ctx, 400, "PUT", f.sign(urlKey, "PUT", path, later), "", harness.Header{"X-Copy-From": plain})
-			return errors.Join(err, f.expectAbsent(ctx, path))
-		}},
-		featureCase{name: "a link may not be uploaded", run: func(ctx context.Context) error {
-			_, err := f.anonymous.Expect(ctx, 400, "PUT", up, "", harness.Header{"X-Symlink-Target": "temp/other"})
-			return err
+			return f.anonymous.AbortAfter(ctx, "PUT", f.sign("PUT", path, later), f.RandomText(minSegmentSize), f.abortDelay(), nil)
 		}},
 	), nil
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -52,8 +51,7 @@ func memcachedFaults() []string {
 // requests, and a change through one proxy is visible through the other at once.
 func Memcache(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	s := &memcacheRun{world: w, report: &engine.Report{Faults: map[string]int{}}}
-	var err error
-	s.c, err = cluster.New(w, cluster.Config{
+	cfg := cluster.Config{
 		Nodes: 3, Proxies: 2, Memcacheds: memcachedServers, Clients: 2, PartPower: 3,
 		Tune: func(l *layout.Cluster) {
 			harness.Tune(l)
@@ -67,19 +65,11 @@ func Memcache(ctx context.Context, w *engine.World) (*engine.Report, error) {
 				}
 			}}
 		},
+	}
+	return harness.RunCluster(ctx, w, cfg, s.report, func(c *cluster.Cluster) error {
+		s.c = c
+		return s.run(ctx)
 	})
-	if err != nil {
-		return nil, err
-	}
-	if err = s.c.Start(ctx); err == nil {
-		err = s.run(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(err, s.c.Stop())
-	}
-	s.report.Violations = append(s.report.Violations, harness.Shutdown(s.c)...)
-	s.report.VirtualTime = w.Elapsed()
-	return s.report, nil
 }
 
 // memcacheRun is the state of Memcache.
@@ -154,12 +144,7 @@ func (s *memcacheRun) injectFault(ctx context.Context, fault string) error {
 		working.Go(func() { s.readDuringFault(ctx, k, fmt.Sprintf(fault, first), 1+last-first) })
 	}
 	time.Sleep(length)
-	var err error
-	for _, u := range undo {
-		if u != nil {
-			err = errors.Join(err, u(ctx))
-		}
-	}
+	err := harness.UndoAll(undo)(ctx)
 	working.Wait()
 	if err != nil {
 		return err

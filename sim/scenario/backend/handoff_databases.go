@@ -51,7 +51,7 @@ func (rd *round) watchHandoffDatabases() (check func()) {
 
 // hasDatabase reports whether a node has a database of a container, including one that is hidden for removal.
 func (r *run) hasDatabase(c *container, node int) bool {
-	partition, _ := r.locate("container", c.path)
+	partition, _ := harness.Locate(r.cluster, "container", c.path)
 	hash := r.cluster.Hasher().Hash(c.path)
 	dir := path.Join(harness.FirstDevicePath, broker.ContainersDir, fmt.Sprint(partition), hash.Suffix(), hash.String())
 	files, _ := r.cluster.Inspect(node).ReadDir(dir) // the directory may not exist

@@ -83,7 +83,7 @@ func (rd *round) scope(kind daemon.Kind) map[string]string {
 	if ring != it.ring() {
 		return map[string]string{}
 	}
-	partition, _ := rd.locate(ring, it.path)
+	partition, _ := harness.Locate(rd.cluster, ring, it.path)
 	return map[string]string{"override_partitions": fmt.Sprint(partition)}
 }
 
@@ -137,7 +137,7 @@ func (rd *round) interleavePass() {
 
 // owns reports whether a file is in the partition of an item, or is a queued update.
 func (rd *round) owns(it *item, file string) bool {
-	partition, _ := rd.locate(it.ring(), it.path)
+	partition, _ := harness.Locate(rd.cluster, it.ring(), it.path)
 	return strings.Contains(file, fmt.Sprint("/", partition, "/")) || strings.Contains(file, "/async_pending") || rd.daemon == daemon.AccountReplicator
 }
 

@@ -43,7 +43,7 @@ func (rd *round) checkDurable(it *item, w *write, node int) {
 
 // objectDir returns the directory of an object within a device.
 func (r *run) objectDir(it *item) string {
-	partition, _ := r.locate(it.ring(), it.path)
+	partition, _ := harness.Locate(r.cluster, it.ring(), it.path)
 	hash := r.cluster.Hasher().Hash(it.path)
 	return path.Join(strings.Replace(it.ring(), "object", "objects", 1), fmt.Sprint(partition), hash.Suffix(), hash.String())
 }
@@ -156,7 +156,7 @@ func (rd *round) checkHashes() {
 
 // rehash makes the round's node update the suffix hashes of an object's partition, as a peer's replicator does.
 func (rd *round) rehash(it *item) {
-	if partition, port := rd.locate(it.ring(), it.path); it.isObject() {
+	if partition, port := harness.Locate(rd.cluster, it.ring(), it.path); it.isObject() {
 		target := fmt.Sprintf("http://%s:%d/d1/%d", rd.cluster.Nodes()[rd.node].IP, port, partition)
 		rd.exchange(rd.ctx, "REPLICATE", target, rd.policyHeader(), "")
 	}

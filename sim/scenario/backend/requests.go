@@ -45,20 +45,9 @@ type response struct {
 
 func (resp response) ok() bool { return resp.status/100 == 2 }
 
-// locate returns the partition of a path in a ring, and the port of its server.
-func (r *run) locate(ringName string, p swift.Path) (partition uint32, port int) {
-	switch port = 6200; ringName {
-	case "account":
-		p, port = swift.Path{Account: p.Account}, 6202
-	case "container":
-		p.Object, port = "", 6201
-	}
-	return r.cluster.Ring(ringName).Partition(r.cluster.Hasher().Hash(p)), port
-}
-
 // primaries returns the primary nodes of a path, in the order of the ring.
 func (r *run) primaries(ringName string, p swift.Path) (nodes []int) {
-	partition, _ := r.locate(ringName, p)
+	partition, _ := harness.Locate(r.cluster, ringName, p)
 	for _, d := range r.cluster.Ring(ringName).Primaries(partition) {
 		nodes = append(nodes, r.nodeOf(d))
 	}
@@ -89,7 +78,7 @@ func (r *run) do(ctx context.Context, req request) response {
 }
 
 func (r *run) roundTrip(ctx context.Context, req request) response {
-	partition, port := r.locate(req.ring, req.path)
+	partition, port := harness.Locate(r.cluster, req.ring, req.path)
 	if req.second {
 		port += secondPort
 	}

@@ -226,7 +226,7 @@ func (rd *round) drawItem() *item {
 // suits reports whether an item is in the round's container and partition.
 func (rd *round) suits(it *item) bool {
 	if it.isObject() {
-		partition, _ := rd.locate(it.ring(), it.path)
+		partition, _ := harness.Locate(rd.cluster, it.ring(), it.path)
 		return partition == rd.partition && it.container == rd.container
 	}
 	return it.container == nil || it.container == rd.container

@@ -7,6 +7,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
+	"apus/sim/scenario/harness"
 )
 
 // secondPort is added to the port of a server for its second worker.
@@ -19,7 +20,7 @@ func (rd *round) startSecondWorker() (stop func()) {
 	if rd.hot[0].isObject() {
 		kind, ring = daemon.ObjectServer, rd.hot[0].ring()
 	}
-	_, port := rd.locate(ring, rd.hot[0].path)
+	_, port := harness.Locate(rd.cluster, ring, rd.hot[0].path)
 	ctx, cancel := context.WithCancel(rd.ctx)
 	done := make(chan struct{})
 	rd.note(nil, "a second %s starts on %s", kind, rd.name(rd.node))

@@ -156,7 +156,7 @@ func objectHeader(w *write, policy int) harness.Header {
 
 // addUpdate makes the object server of a request send the row to some node, or to async_pending.
 func (rd *round) addUpdate(req *request) {
-	partition, port := rd.locate("container", req.path)
+	partition, port := harness.Locate(rd.cluster, "container", req.path)
 	to := rd.drawNode()
 	host, where := fmt.Sprint(rd.cluster.Nodes()[to].IP, ":", port), rd.name(to)
 	if rd.oneIn(rd.queuesOneIn) {

@@ -2,7 +2,6 @@ package daemons
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -35,27 +34,20 @@ func Costs(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		return nil, err
 	}
 	s := &costsRun{world: w, bounds: bounds, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
-	if err := s.build(); err != nil {
-		return nil, err
-	}
-	if err = s.c.Start(ctx); err == nil {
-		err = s.c.StopRepair()
-	}
-	if err == nil {
-		s.client, err = harness.Dial(ctx, s.c, 0)
-	}
-	if err == nil {
+	return harness.RunCluster(ctx, w, s.clusterConfig(), s.report, func(c *cluster.Cluster) (err error) {
+		s.c = c
+		if err := c.StopRepair(); err != nil {
+			return err
+		}
+		if s.client, err = harness.Dial(ctx, c, 0); err != nil {
+			return err
+		}
 		s.client.HTTP.Transport.(*http.Transport).DisableKeepAlives = false
+		defer s.client.HTTP.CloseIdleConnections()
 		err = s.run(ctx)
-		s.client.HTTP.CloseIdleConnections()
-	}
-	if err != nil {
-		return nil, errors.Join(err, s.c.Stop())
-	}
-	s.report.Violations = append(s.report.Violations, harness.Shutdown(s.c)...)
-	s.report.VirtualTime = w.Elapsed()
-	s.report.Artifacts["costs.txt"] = []byte(formatCosts(s.measured))
-	return s.report, nil
+		s.report.Artifacts["costs.txt"] = []byte(formatCosts(s.measured))
+		return err
+	})
 }
 
 // costsRun is the state of Costs.
@@ -75,10 +67,10 @@ type costsRun struct {
 	}
 }
 
-// build creates a cluster with production options, except for the intervals of its daemons.
-func (s *costsRun) build() (err error) {
+// clusterConfig describes a cluster with production options, except for the intervals of its daemons.
+func (s *costsRun) clusterConfig() cluster.Config {
 	s.mu.requests, s.mu.lines = map[string]int64{}, map[string]int64{}
-	s.c, err = cluster.New(s.world, cluster.Config{
+	return cluster.Config{
 		Clients: 1, PartPower: 3, UpdaterInterval: costsPassInterval, Disk: disk.Config{Latency: harness.SSDLatency},
 		Repair: cluster.Repair{
 			Interval: costsPassInterval, Options: map[daemon.Kind][]string{
@@ -102,8 +94,7 @@ func (s *costsRun) build() (err error) {
 			}}
 		},
 		Logged: s.logged,
-	})
-	return err
+	}
 }
 
 func (s *costsRun) logged(machine string, kind daemon.Kind, level slog.Level, message string) {

@@ -16,12 +16,10 @@ import (
 
 // fixture prepares one case with requests to storage nodes.
 type fixture struct {
-	world  *engine.World
 	c      *cluster.Cluster
 	base   swift.Timestamp // when the case is prepared, a whole second
 	ctx    context.Context
 	rng    *rand.Rand // used by this case only
-	name   string
 	object swift.Path // the object of this case
 	err    error      // the first failure; later steps are skipped
 }
@@ -29,9 +27,9 @@ type fixture struct {
 // newFixture returns the fixture for one case.
 func newFixture(ctx context.Context, w *engine.World, c *cluster.Cluster, name string) *fixture {
 	return &fixture{
-		world: w, c: c, ctx: ctx, rng: w.Stream("moves " + name), name: name,
+		c: c, ctx: ctx, rng: w.Stream("obeyed " + name),
 		base:   swift.NewTimestamp(c.Host(0).Clock.Now().Unix()*swift.TicksPerSecond, 0),
-		object: swift.Path{Account: cluster.Account, Container: "c0", Object: strings.ReplaceAll(name, " ", "-")},
+		object: swift.Path{Account: cluster.Account, Container: "c"},
 	}
 }
 
@@ -45,10 +43,6 @@ func (s *fixture) send(method, ring string, of swift.Path, h harness.Header, on 
 	if s.err == nil {
 		s.err = harness.SendToPrimaries(s.ctx, s.c, method, ring, of, h, on...)
 	}
-}
-
-func (s *fixture) request(method, url string, h harness.Header) error {
-	return harness.BackendRequest(s.ctx, s.c, method, url, h)
 }
 
 // parent returns the container of the object, even if the object has no name yet.

@@ -2,7 +2,6 @@ package daemons
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -32,29 +31,23 @@ func Idle(ctx context.Context, w *engine.World) (*engine.Report, error) {
 			only = append(only, k)
 		}
 	}
-	c, err := cluster.New(w, cluster.Config{UpdaterInterval: idleInterval, Repair: cluster.Repair{Interval: idleInterval, Only: only}})
-	if err != nil {
-		return nil, err
-	}
-	if err := c.Start(ctx); err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
 	length := time.Hour
 	if w.For > 0 {
 		length = w.For
 	}
-	time.Sleep(length)
-	r := &engine.Report{}
-	passes := int64(length/idleInterval) + 1
-	for _, s := range c.Spent() {
-		r.Checks++
-		calls := s.Disk.Calls(^disk.OpSet(0))
-		if s.Net.Dials > idleDials*passes || calls > idleCalls*passes || max(s.Net.Sent, s.Disk.Read, s.Disk.Written) > idleBytes*passes {
-			r.Violations = append(r.Violations, engine.Violation{Check: "idle", Message: fmt.Sprintf(
-				"in %v without client requests, %s on %s opened %d connections, made %d disk calls, sent %d bytes, read %d and wrote %d",
-				length, s.Kind, s.Machine, s.Net.Dials, calls, s.Net.Sent, s.Disk.Read, s.Disk.Written)})
+	cfg, r := cluster.Config{UpdaterInterval: idleInterval, Repair: cluster.Repair{Interval: idleInterval, Only: only}}, &engine.Report{}
+	return harness.RunCluster(ctx, w, cfg, r, func(c *cluster.Cluster) error {
+		time.Sleep(length)
+		passes := int64(length/idleInterval) + 1
+		for _, s := range c.Spent() {
+			r.Checks++
+			calls := s.Disk.Calls(^disk.OpSet(0))
+			if s.Net.Dials > idleDials*passes || calls > idleCalls*passes || max(s.Net.Sent, s.Disk.Read, s.Disk.Written) > idleBytes*passes {
+				r.Violations = append(r.Violations, engine.Violation{Check: "idle", Message: fmt.Sprintf(
+					"in %v without client requests, %s on %s opened %d connections, made %d disk calls, sent %d bytes, read %d and wrote %d",
+					length, s.Kind, s.Machine, s.Net.Dials, calls, s.Net.Sent, s.Disk.Read, s.Disk.Written)})
+			}
 		}
-	}
-	r.Violations = append(r.Violations, harness.Shutdown(c)...)
-	return r, nil
+		return nil
+	})
 }

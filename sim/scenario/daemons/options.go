@@ -2,15 +2,13 @@ package daemons
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"apus/impl/daemon"
-	"apus/impl/swift"
 	"apus/impl/tools/layout"
 	"apus/sim/cluster"
 	"apus/sim/engine"
@@ -40,39 +38,41 @@ type optionCase struct {
 // and the log. The daemon must honor each option to the second, on both sides of the
 // threshold.
 func DaemonOptions(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	o := &optionsRun{world: w, report: &engine.Report{Faults: map[string]int{}, Marks: map[string]int{}}}
+	report := &engine.Report{Marks: map[string]int{}}
 	cases := slices.Concat(auditorOptionCases(), updaterOptionCases(), replicatorOptionCases(), expirerOptionCases(), reaperOptionCases())
 	for _, c := range cases {
 		if !w.Part(c.title()) {
 			continue
 		}
-		if err := o.runCase(ctx, c); err != nil {
+		if err := c.run(ctx, w, report); err != nil {
 			return nil, fmt.Errorf("%s: %w", c.title(), err)
 		}
-		o.report.Marks["obeyed: "+c.title()]++
+		report.Marks["obeyed: "+c.title()]++
 	}
-	o.report.VirtualTime = w.Elapsed()
-	return o.report, nil
+	return report, nil
 }
 
 func (c *optionCase) title() string { return fmt.Sprintf("%s: %s", c.kind, c.name) }
-
-// optionsRun is the state of DaemonOptions.
-type optionsRun struct {
-	world  *engine.World
-	report *engine.Report
-}
 
 // optionTest is the state of one case. It prepares data with direct requests to storage nodes.
 type optionTest struct {
 	*fixture
 	report       *engine.Report
-	tc           optionCase
-	tap          harness.Tap
-	log          []timedLogLine // the daemon's log since the start of its pass
-	options      string         // of the latest pass
-	begun        time.Duration
-	expectErrors bool // a fault is active, so the daemon may log errors
+	tc           *optionCase
+	options      string // of the latest pass
+	delayed      bool   // see delayRequests
+	expectErrors bool   // a fault is active, so the daemon may log errors
+
+	mu    sync.Mutex // guards the following, which concern the latest pass
+	begun time.Time
+	log   []timedLogLine
+	sent  []timedRequest
+}
+
+// timedRequest is a request of the daemon with its time since the start of the pass.
+type timedRequest struct {
+	harness.TappedRequest
+	At time.Duration
 }
 
 // timedLogLine is a log line with its time since the start of the pass.
@@ -81,11 +81,10 @@ type timedLogLine struct {
 	text string
 }
 
-// runCase runs a case in a new cluster.
-func (o *optionsRun) runCase(ctx context.Context, tc optionCase) error {
-	r := &optionTest{tc: tc}
-	r.tap.Now = o.world.Elapsed
-	c, err := cluster.New(o.world, cluster.Config{
+// run runs a case in a new cluster.
+func (tc *optionCase) run(ctx context.Context, w *engine.World, report *engine.Report) error {
+	r := &optionTest{tc: tc, report: report}
+	cfg := cluster.Config{
 		Nodes: tc.nodes, Replicas: min(tc.nodes, 3), Clients: 1, PartPower: 3, UpdaterInterval: optionsPassInterval, Nets: r.wrapNet, Logged: r.recordLog,
 		Repair: cluster.Repair{
 			Interval: optionsPassInterval, ReclaimAge: serverReclaimAge, Options: tc.lines,
@@ -96,27 +95,17 @@ func (o *optionsRun) runCase(ctx context.Context, tc optionCase) error {
 			harness.DisableRedoLog(l)
 			harness.SetReclaimAge(l, serverReclaimAge)
 		},
-	})
-	if err != nil {
-		return err
 	}
-	if err = c.Start(ctx); err == nil {
-		err = c.StopRepair()
-	}
-	if err == nil {
-		r.fixture = newFixture(ctx, o.world, c, tc.title())
-		r.report, r.rng, r.object = o.report, o.rng(tc), swift.Path{Account: cluster.Account, Container: "c"}
+	_, err := harness.RunCluster(ctx, w, cfg, report, func(c *cluster.Cluster) error {
+		if err := c.StopRepair(); err != nil {
+			return err
+		}
+		r.fixture = newFixture(ctx, w, c, tc.title())
 		tc.do(r)
-		err = r.err
-	}
-	if err != nil {
-		return errors.Join(err, c.Stop())
-	}
-	o.report.Violations = append(o.report.Violations, harness.Shutdown(c)...)
-	return nil
+		return r.err
+	})
+	return err
 }
-
-func (o *optionsRun) rng(tc optionCase) *rand.Rand { return o.world.Stream("obeyed " + tc.title()) }
 
 // must records a violation unless ok is true, and returns ok.
 func (r *optionTest) must(ok bool, format string, args ...any) bool {

@@ -20,31 +20,37 @@ import (
 	"apus/sim/scenario/harness"
 )
 
-// wrapNet routes the requests of daemon passes through the case's tap.
+// wrapNet records the requests of the daemon's passes, and delays them if the case says so.
 func (r *optionTest) wrapNet(process string, n host.Net) host.Net {
-	name, once := strings.CutSuffix(process, " once")
-	if !once {
+	if !strings.HasSuffix(process, " once") {
 		return n
 	}
-	_, kind, _ := strings.Cut(name, "/")
-	return &harness.TapNet{Net: n, Tap: &r.tap, Kind: kind, Process: process}
+	return harness.Tap(n, func(req harness.TappedRequest) error {
+		r.mu.Lock()
+		r.sent = append(r.sent, timedRequest{req, time.Since(r.begun)})
+		r.mu.Unlock()
+		if r.delayed {
+			time.Sleep(harness.RequestDelay)
+		}
+		return nil
+	})
 }
 
 // recordLog records the log lines of the daemon under test.
 func (r *optionTest) recordLog(_ string, kind daemon.Kind, _ slog.Level, message string) {
 	if kind == r.tc.kind {
-		r.tap.Mu.Lock()
-		defer r.tap.Mu.Unlock()
-		r.log = append(r.log, timedLogLine{r.tap.Now() - r.begun, message})
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.log = append(r.log, timedLogLine{time.Since(r.begun), message})
 	}
 }
 
 // startPass clears the recorded requests and log lines, and parses options given as
 // configuration lines.
 func (r *optionTest) startPass(options []string) map[string]string {
-	r.tap.Mu.Lock()
-	defer r.tap.Mu.Unlock()
-	r.log, r.tap.Mu.Seen, r.begun, r.options = nil, nil, r.tap.Now(), strings.Join(options, ", ")
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.log, r.sent, r.begun, r.options = nil, nil, time.Now(), strings.Join(options, ", ")
 	out := map[string]string{}
 	for _, line := range options {
 		key, value, _ := strings.Cut(line, " = ")
@@ -94,8 +100,8 @@ func (r *optionTest) expectInvalidOption(line, why string, others ...string) {
 
 // logTimes returns the times of the log lines that contain text.
 func (r *optionTest) logTimes(text string) (at []time.Duration) {
-	r.tap.Mu.Lock()
-	defer r.tap.Mu.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	for _, l := range r.log {
 		if strings.Contains(l.text, text) {
 			at = append(at, l.at)
@@ -105,11 +111,9 @@ func (r *optionTest) logTimes(text string) (at []time.Duration) {
 }
 
 // requests returns the requests of the last pass that have the method and text in their path.
-// Their times are relative to the start of the pass.
-func (r *optionTest) requests(method, text string) (all []harness.TappedRequest) {
-	for _, t := range r.tap.Requests(r.begun) {
+func (r *optionTest) requests(method, text string) (all []timedRequest) {
+	for _, t := range r.sent {
 		if t.Method == method && strings.Contains(t.Path, text) {
-			t.At -= r.begun
 			all = append(all, t)
 		}
 	}
@@ -117,9 +121,7 @@ func (r *optionTest) requests(method, text string) (all []harness.TappedRequest)
 }
 
 // delayRequests delays all further requests of the daemon.
-func (r *optionTest) delayRequests() {
-	r.tap.SetFaults([]harness.RequestFault{{Kind: string(r.tc.kind), Count: 1 << 20, Effect: harness.Delayed}})
-}
+func (r *optionTest) delayRequests() { r.delayed = true }
 
 // concurrency counts the distinct items for which the daemon sent a request before the first
 // request arrived. The item is the path element after the given number of slashes.

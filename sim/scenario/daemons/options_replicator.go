@@ -56,7 +56,7 @@ func (r *optionTest) putOnFirstNode(p swift.Path) {
 	}
 	part := r.c.Ring("object").Partition(r.c.Hasher().Hash(p))
 	url := fmt.Sprintf("http://%s:6200/d1/%d%s", r.c.Nodes()[0].IP, part, swift.QuotePath(p.String()))
-	r.err = r.request(http.MethodPut, url, harness.MergeHeaders(harness.PolicyHeader(0, r.now()), harness.Header{"Content-Type": "text/plain", "X-Backend-Replication": "true", "body": "x"}))
+	r.err = harness.BackendRequest(r.ctx, r.c, http.MethodPut, url, harness.MergeHeaders(harness.PolicyHeader(0, r.now()), harness.Header{"Content-Type": "text/plain", "X-Backend-Replication": "true", "body": "x"}))
 }
 
 // putInEachPartition stores an object in each partition on the first node, and returns the
@@ -79,15 +79,15 @@ func (r *optionTest) putInEachPartition(prefix string) (handoffs int) {
 func (r *optionTest) requestTimes() (handoffs, own map[int][]time.Duration) {
 	handoffs, own = map[int][]time.Duration{}, map[int][]time.Duration{}
 	foreign := r.handoffPartitions()
-	for _, t := range r.tap.Requests(r.begun) {
+	for _, t := range r.sent {
 		part, err := strconv.Atoi(strings.SplitN(t.Path+"//", "/", 4)[2])
 		if err != nil || part >= len(foreign) {
 			continue
 		}
 		if foreign[part] {
-			handoffs[part] = append(handoffs[part], t.At-r.begun)
+			handoffs[part] = append(handoffs[part], t.At)
 		} else {
-			own[part] = append(own[part], t.At-r.begun)
+			own[part] = append(own[part], t.At)
 		}
 	}
 	return handoffs, own
@@ -214,7 +214,7 @@ func (r *optionTest) testRingCheckInterval() {
 	r.expectErrors = true
 	for value, ends := range map[string]int{"5": 1, "5000": 0} {
 		r.putInEachPartition("of " + value + " ")
-		r.tap.SetFaults([]harness.RequestFault{{Kind: string(r.tc.kind), Count: 1000, Effect: harness.Delayed}})
+		r.delayRequests()
 		changed := make(chan error)
 		go func() {
 			time.Sleep(time.Second)
@@ -227,7 +227,6 @@ func (r *optionTest) testRingCheckInterval() {
 		r.must(len(r.logTimes(logRingChanged)) == ends, "the ring change was logged %d times", len(r.logTimes(logRingChanged)))
 		lines := len(r.logTimes("partitions replicated in ")) + len(r.logTimes("Nothing replicated for "))
 		r.must(lines == int(result.Took.Seconds())/10+1, "progress was logged %d times in %v", lines, result.Took)
-		r.tap.SetFaults(nil)
 		if r.err == nil {
 			r.err = r.c.RestoreRings()
 		}

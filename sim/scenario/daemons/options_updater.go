@@ -188,7 +188,7 @@ func (r *optionTest) testUpdaterConcurrency() {
 	const n = 6
 	for _, c := range []int{1, 2 + r.rng.IntN(4)} {
 		r.queueUpdates("c", n)
-		r.tap.SetFaults([]harness.RequestFault{{Kind: string(r.tc.kind), Count: n, Effect: harness.Delayed}})
+		r.delayRequests()
 		r.runOnce(0, "objects_per_second = 0", fmt.Sprint("concurrency = ", c))
 		at := r.updateTimes("c")
 		r.must(len(at) == n, "got %d updates, want %d", len(at), n)

@@ -33,8 +33,7 @@ func Statistics(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if f.rng.IntN(2) == 0 {
 		disks.Latency = harness.SSDLatency
 	}
-	var err error
-	f.c, err = cluster.New(w, cluster.Config{
+	cfg := cluster.Config{
 		Disk:  disks,
 		Nodes: 4, Clients: 1, PartPower: 3, UpdaterInterval: statsPassInterval,
 		Repair: cluster.Repair{Interval: statsPassInterval, ReclaimAge: harness.HealReclaimAge},
@@ -45,25 +44,17 @@ func Statistics(ctx context.Context, w *engine.World) (*engine.Report, error) {
 			l.Policies, l.Cache = harness.ReplicatedPolicies(w), true
 			l.Proxy = append(l.Proxy, "allow_account_management = true")
 		},
+	}
+	return harness.RunCluster(ctx, w, cfg, f.report, func(c *cluster.Cluster) (err error) {
+		f.c = c
+		if err := f.stopDaemons(); err != nil {
+			return err
+		}
+		if f.client, err = harness.Dial(ctx, c, 0); err != nil {
+			return err
+		}
+		return f.run(ctx)
 	})
-	if err != nil {
-		return nil, err
-	}
-	if err = f.c.Start(ctx); err == nil {
-		err = f.stopDaemons()
-	}
-	if err == nil {
-		f.client, err = harness.Dial(ctx, f.c, 0)
-	}
-	if err == nil {
-		err = f.run(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(err, f.c.Stop())
-	}
-	f.report.Violations = append(f.report.Violations, harness.Shutdown(f.c)...)
-	f.report.VirtualTime = w.Elapsed()
-	return f.report, nil
 }
 
 // statsRun is the state of Statistics.

@@ -113,7 +113,7 @@ var objectUpdater = []statistic{
 	{always, "timing updater.timing.status.201", func(w *passRecord) []any {
 		return []any{span{float64(w.delivered()), 3 * float64(distinctObjects(w.before.pending[w.node]))}, anyCount(w)[0]}
 	}},
-	{always, "timing timing", oneAndTook},
+	{always, "timing timing", onePass},
 	{forever, "pass", onePass},
 	{always, "waiting async_updates", func(w *passRecord) []any {
 		oldest := 0.
@@ -154,7 +154,7 @@ var containerUpdater = []statistic{
 	{always, "log Container update sweep completed: no_changes", number((*passRecord).unchangedContainers)},
 	{always, "count successes", number((*passRecord).changedContainers)},
 	{always, "count no_changes", number((*passRecord).unchangedContainers)},
-	{always, "timing timing", oneAndTook},
+	{always, "timing timing", onePass},
 	{forever, "pass", onePass},
 	{always, "recon updater/container container_updater_sweep", passDuration},
 }
@@ -424,9 +424,8 @@ func minutes(w *passRecord) []any {
 func roundMinutes(w *passRecord) []any {
 	return []any{span{w.took.least/60 - 0.0051, w.took.most/60 + 0.0051}}
 }
-func oneAndTook(w *passRecord) []any { return []any{1., w.took} }
-func onePass(w *passRecord) []any    { return []any{1., w.took} }
-func passEnd(w *passRecord) []any    { return []any{aroundTime(w.ended)} }
+func onePass(w *passRecord) []any { return []any{1., w.took} }
+func passEnd(w *passRecord) []any { return []any{aroundTime(w.ended)} }
 
 // aroundTime returns the Unix time of t, with a tolerance for the work just before and after a
 // pass.

@@ -230,8 +230,8 @@ type interruption struct {
 }
 
 // interrupter returns a function that is called before each request of a pass, and sends the writes when they are due.
-func interrupter(ctx context.Context, writes map[*bucket]*interruption) func(harness.TappedRequest) {
-	return func(req harness.TappedRequest) {
+func interrupter(ctx context.Context, writes map[*bucket]*interruption) func(harness.TappedRequest) error {
+	return func(req harness.TappedRequest) error {
 		listing := req.Method == http.MethodGet && strings.Count(req.Object(), "/") == 2
 		for b, w := range writes {
 			if !b.owns(req.Object()) || w.requests.Load() == 0 && !listing {
@@ -243,6 +243,7 @@ func interrupter(ctx context.Context, writes map[*bucket]*interruption) func(har
 			}
 			w.await()
 		}
+		return nil
 	}
 }
 

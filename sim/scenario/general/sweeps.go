@@ -35,7 +35,7 @@ type sweep struct {
 	// thenBlackout cuts the power of all nodes after the passes of a replicator.
 	thenBlackout bool
 	// beforeRequest, if set, is called before each request of a daemon, which waits for it.
-	beforeRequest func(harness.TappedRequest)
+	beforeRequest func(harness.TappedRequest) error
 
 	// checkPass, if not nil, runs after the pass of each node, unless atOnce or disks is set.
 	checkPass func(context.Context)
@@ -343,7 +343,7 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 			r.countFault("daemon-clock")
 		}
 		if s.beforeRequest != nil {
-			h.Net = &harness.TapNet{Net: h.Net, Tap: &harness.Tap{Now: r.world.Now, Before: s.beforeRequest}, Kind: string(s.kind)}
+			h.Net = harness.Tap(h.Net, s.beforeRequest)
 		}
 	})
 	if err != nil {

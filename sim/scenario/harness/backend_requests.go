@@ -15,23 +15,27 @@ import (
 	"time"
 
 	"apus/impl/swift"
+	"apus/impl/tools/layout"
 	"apus/sim/cluster"
 )
+
+// Locate returns the partition of a path in a ring, and the port of its servers.
+func Locate(c *cluster.Cluster, ring string, p swift.Path) (partition uint32, port int) {
+	switch ring {
+	case "account":
+		p = swift.Path{Account: p.Account}
+	case "container":
+		p.Object = ""
+	}
+	server, _, _ := strings.Cut(ring, "-")
+	return c.Ring(ring).Partition(c.Hasher().Hash(p)), layout.DefaultPorts().Of(server)
+}
 
 // SendToPrimaries sends a backend request to the primary nodes of a path, or only to those whose
 // indexes are in on. The header "body" is sent as the request body.
 func SendToPrimaries(ctx context.Context, c *cluster.Cluster, method, ring string, of swift.Path, h Header, on ...int) (failed error) {
-	kind, _, _ := strings.Cut(ring, "-")
-	port := map[string]int{"account": 6202, "container": 6201, "object": 6200}[kind]
-	at := of
-	if kind == "container" {
-		at.Object = ""
-	} else if kind == "account" {
-		at = swift.Path{Account: of.Account}
-	}
-	r := c.Ring(ring)
-	part := r.Partition(c.Hasher().Hash(at))
-	for i, dev := range r.Primaries(part) {
+	part, port := Locate(c, ring, of)
+	for i, dev := range c.Ring(ring).Primaries(part) {
 		if len(on) > 0 && !slices.Contains(on, i) {
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"strings"
@@ -217,10 +218,7 @@ func (k *Client) AbortResponse(ctx context.Context, status int, method, path, bo
 // MergeHeaders returns the union of h and more. Values in more take precedence.
 func MergeHeaders(h Header, more Header) Header {
 	out := Header{}
-	for _, m := range []Header{h, more} {
-		for k, v := range m {
-			out[k] = v
-		}
-	}
+	maps.Copy(out, h)
+	maps.Copy(out, more)
 	return out
 }

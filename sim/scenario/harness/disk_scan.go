@@ -117,18 +117,10 @@ func scanDatabases(ctx context.Context, w *engine.World, c *cluster.Cluster, n c
 	}
 	for i := range seen.Databases[before:] {
 		d := &seen.Databases[before+i]
-		d.Handoff = d.Damage == "" && !isPrimary(c, swift.Path{Account: d.Account, Container: d.Container}, d.Device)
+		p := swift.Path{Account: d.Account, Container: d.Container}
+		d.Handoff = d.Damage == "" && !slices.Contains(Placement(c)(RingFor(p), c.Hasher().Hash(p)), d.Device)
 	}
 	return nil
-}
-
-// isPrimary reports whether a device is a primary for a container or an account.
-func isPrimary(c *cluster.Cluster, p swift.Path, at model.Device) bool {
-	ring := "container"
-	if p.Container == "" {
-		ring = "account"
-	}
-	return slices.Contains(Placement(c)(ring, c.Hasher().Hash(p)), at)
 }
 
 // Placement returns a function that looks up primary devices in the newest rings.

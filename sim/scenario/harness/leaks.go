@@ -2,10 +2,12 @@ package harness
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"path"
 	"runtime"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"apus/impl/web"
@@ -22,7 +24,7 @@ type GoroutineSnapshot struct {
 	known goleak.Option // ignores these goroutines
 }
 
-// SnapshotGoroutines records the current goroutines as the baseline for [CheckLeaks].
+// SnapshotGoroutines records the current goroutines as the baseline for a check of leaks.
 func SnapshotGoroutines() GoroutineSnapshot {
 	return GoroutineSnapshot{countStacks(), goleak.IgnoreCurrent()}
 }
@@ -40,12 +42,38 @@ func countStacks() int {
 // noLeak is the name of the check that all resources are released.
 const noLeak = "no leak"
 
-// CheckLeaks reports unreleased resources, likely causes first: an unclosed body holds a
-// connection, which holds a goroutine, which may hold a file.
-func CheckLeaks(c *cluster.Cluster, bodies *web.BodyTracker, baseline GoroutineSnapshot, after string) []engine.Violation {
-	return leaksAmong(c, c.Conns(), bodies, baseline, after)
+// IdleCluster is a cluster whose daemons make no passes, so that whatever it holds belongs to a request.
+type IdleCluster struct {
+	*cluster.Cluster
+	Report   *engine.Report
+	Baseline GoroutineSnapshot
+	bodies   *web.BodyTracker
 }
 
+// RunIdleCluster is like [RunCluster] for a scenario that checks for leaks.
+func RunIdleCluster(ctx context.Context, w *engine.World, cfg cluster.Config, play func(*IdleCluster) error) (*engine.Report, error) {
+	bodies, untrack := web.TrackBodies()
+	defer untrack()
+	cfg.UpdaterInterval = Century // the first pass starts at a random point in the interval
+	r := &engine.Report{Faults: map[string]int{}}
+	return RunCluster(ctx, w, cfg, r, func(c *cluster.Cluster) error {
+		time.Sleep(2 * LeakTimeout)
+		synctest.Wait()
+		return play(&IdleCluster{c, r, SnapshotGoroutines(), bodies})
+	})
+}
+
+// CheckLeaks waits for LeakTimeout, and reports what has not been released by then. Connections are
+// counted on the simulated network, so the check does not rely on the code under test.
+func (c *IdleCluster) CheckLeaks(after string) {
+	time.Sleep(LeakTimeout)
+	synctest.Wait()
+	c.Report.Checks += 4
+	c.Report.Violations = append(c.Report.Violations, leaksAmong(c.Cluster, c.Conns(), c.bodies, c.Baseline, after)...)
+}
+
+// leaksAmong reports unreleased resources, likely causes first: an unclosed body holds a
+// connection, which holds a goroutine, which may hold a file.
 func leaksAmong(c *cluster.Cluster, conns []simnet.ConnInfo, bodies *web.BodyTracker, baseline GoroutineSnapshot, after string) []engine.Violation {
 	var out []engine.Violation
 	late := fmt.Sprintf("%v after %q: ", LeakTimeout, after)

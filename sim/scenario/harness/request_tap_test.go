@@ -2,12 +2,14 @@ package harness
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"testing"
-	"time"
 
 	"apus/impl/host"
+
+	"github.com/stretchr/testify/require"
 )
 
 // pipeNet connects to a server that responds "yes!" to every write.
@@ -30,34 +32,23 @@ func (pipeNet) Dial(context.Context, string) (net.Conn, error) {
 }
 
 func TestTap(t *testing.T) {
-	const request = "DELETE /d1/3/a/c/o HTTP/1.1\r\nX-Timestamp: 5\r\nX-Backend-Storage-Policy-Index: 1\r\n\r\n"
-	tp := &Tap{Kinds: []string{"object-expirer"}, Now: func() time.Duration { return 7 }}
-	if n := (pipeNet{}); tp.WrapNet("node1/object-server#1", n) != host.Net(n) {
-		t.Error("a server is tapped")
+	const request = "DELETE /d1/3/a/c/o?q HTTP/1.1\r\nX-Timestamp: 5\r\n\r\n"
+	var seen []TappedRequest
+	var refusal error
+	c, err := Tap(pipeNet{}, func(r TappedRequest) error { seen = append(seen, r); return refusal }).Dial(t.Context(), "node2:1")
+	require.NoError(t, err)
+	for _, text := range []string{request, "a body"} {
+		_, err = io.WriteString(c, text)
+		require.NoError(t, err)
+		_, err = io.ReadFull(c, make([]byte, len("yes!")))
+		require.NoError(t, err)
 	}
-	for how, want := range map[string]string{"": "yes!", Respond503: "HTTP/1.1 503", ConnectionRefused: ""} {
-		tp.SetFaults([]RequestFault{{Kind: "object-expirer", First: 1, Count: 1, Effect: how}})
-		for i, want := range []string{"yes!", want} {
-			c, err := tp.WrapNet("node1/object-expirer#1", pipeNet{}).Dial(t.Context(), "node2:1")
-			if err != nil {
-				t.Fatal(err)
-			}
-			_, err = io.WriteString(c, request)
-			if (err != nil) != (i == 1 && how == ConnectionRefused) {
-				t.Errorf("%q: request %d: %v", how, i, err)
-			}
-			buf := make([]byte, 1000)
-			n, _ := c.Read(buf)
-			if got := string(buf[:min(n, len("HTTP/1.1 503"))]); got != want {
-				t.Errorf("%q: request %d got response %q, want %q", how, i, got, want)
-			}
-			if err := c.Close(); err != nil && how == "" {
-				t.Error(err)
-			}
-		}
-	}
-	all := tp.Requests(7)
-	if r := all[0]; len(all) != 6 || r.Object() != "/a/c/o" || r.Timestamp != "5" || r.Policy != "1" || !r.IsWrite() || r.Addr != "node2:1" {
-		t.Errorf("%d requests, the first %+v", len(all), r)
-	}
+	require.Equal(t, []TappedRequest{{Addr: "node2:1", Method: "DELETE", Path: "/d1/3/a/c/o?q", Timestamp: "5"}}, seen)
+	require.Equal(t, "/a/c/o", seen[0].Object())
+
+	refusal = errors.New("refused")
+	_, err = io.WriteString(c, request)
+	require.ErrorIs(t, err, refusal)
+	_, err = c.Read(make([]byte, 1))
+	require.ErrorIs(t, err, io.ErrClosedPipe)
 }

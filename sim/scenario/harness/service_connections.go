@@ -26,7 +26,7 @@ const (
 	brokerClients = 400
 )
 
-// FindLeaks is like [CheckLeaks], but permits the pools of connections to memcached.
+// FindLeaks reports unreleased resources, other than the pools of connections to memcached.
 func FindLeaks(in *cluster.Cluster, bodies *web.BodyTracker, baseline GoroutineSnapshot) []engine.Violation {
 	pooled := map[string]int{}
 	conns := slices.DeleteFunc(in.Conns(), func(c simnet.ConnInfo) bool {

@@ -46,11 +46,7 @@ type Resource struct {
 
 // HeaderWith returns the headers of t plus one more.
 func (t Resource) HeaderWith(name, value string) Header {
-	h := Header{name: value}
-	for k, v := range t.Header {
-		h[k] = v
-	}
-	return h
+	return MergeHeaders(t.Header, Header{name: value})
 }
 
 // RandomText returns size bytes of unique content.

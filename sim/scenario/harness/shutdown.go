@@ -1,12 +1,32 @@
 package harness
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"apus/sim/cluster"
 	"apus/sim/engine"
 )
+
+// RunCluster starts a cluster, calls play and shuts the cluster down. It returns the report, to
+// which it has added the violations of [Shutdown].
+func RunCluster(ctx context.Context, w *engine.World, cfg cluster.Config, r *engine.Report, play func(*cluster.Cluster) error) (*engine.Report, error) {
+	c, err := cluster.New(w, cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err = c.Start(ctx); err == nil {
+		err = play(c)
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.Stop())
+	}
+	r.Violations = append(r.Violations, Shutdown(c)...)
+	r.VirtualTime = w.Elapsed()
+	return r, nil
+}
 
 // Shutdown stops a cluster. It returns violations for daemons that do not stop, and for panics and
 // secrets logged during the run.

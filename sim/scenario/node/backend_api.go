@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"testing/synctest"
 	"time"
 
 	"apus/conformance/servers"
 	"apus/faults/plan"
 	"apus/impl/tools/layout"
-	"apus/impl/web"
 	"apus/sim/cluster"
 	"apus/sim/engine"
 	"apus/sim/scenario/harness"
@@ -26,46 +24,27 @@ func Servers(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	bodies, untrack := web.TrackBodies()
-	defer untrack()
-	// Keep the updaters from running: they would change the responses.
-	c, err := cluster.New(w, cluster.Config{
-		Nodes: 1, Replicas: 1, PartPower: servers.PartPower, Clients: 1, UpdaterInterval: 24 * time.Hour, Tune: tuneLikeReference,
-	})
-	if err != nil {
-		return nil, err
-	}
-	a := &backendChecker{world: w, c: c, report: &engine.Report{}}
-	if err := c.Start(ctx); err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	time.Sleep(2 * harness.LeakTimeout)
-	synctest.Wait()
-	baseline := harness.SnapshotGoroutines()
-	writes, reads := servers.Writes(), servers.Reads()
-	a.phase = "written"
-	for i, r := range writes {
-		err = errors.Join(err, a.check(ctx, r, golden[i]))
-	}
-	for _, phase := range []string{"read", "read after a restart"} {
-		if a.phase = phase; phase != "read" && err == nil {
-			err = a.restart(ctx)
+	cfg := cluster.Config{Nodes: 1, Replicas: 1, PartPower: servers.PartPower, Clients: 1, Tune: tuneLikeReference}
+	return harness.RunIdleCluster(ctx, w, cfg, func(c *harness.IdleCluster) (err error) {
+		a := &backendChecker{world: w, c: c.Cluster, report: c.Report}
+		writes, reads := servers.Writes(), servers.Reads()
+		a.phase = "written"
+		for i, r := range writes {
+			err = errors.Join(err, a.check(ctx, r, golden[i]))
 		}
-		for i, r := range reads {
-			if err == nil && w.Part(fmt.Sprintf("%s: %d %.200q", phase, i+1, r.String())) {
-				err = a.check(ctx, r, golden[len(writes)+i])
+		for _, phase := range []string{"read", "read after a restart"} {
+			if a.phase = phase; phase != "read" && err == nil {
+				err = a.restart(ctx)
+			}
+			for i, r := range reads {
+				if err == nil && w.Part(fmt.Sprintf("%s: %d %.200q", phase, i+1, r.String())) {
+					err = a.check(ctx, r, golden[len(writes)+i])
+				}
 			}
 		}
-	}
-	if err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	time.Sleep(harness.LeakTimeout)
-	synctest.Wait()
-	a.report.Checks += 4
-	a.report.Violations = append(a.report.Violations, harness.CheckLeaks(c, bodies, baseline, "the last request")...)
-	a.report.Violations = append(a.report.Violations, harness.Shutdown(c)...)
-	return a.report, nil
+		c.CheckLeaks("the last request")
+		return err
+	})
 }
 
 // tuneLikeReference gives the node the hash suffix and the policies of the Swift cluster that

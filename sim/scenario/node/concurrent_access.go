@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"path"
 	"slices"
 	"sync"
@@ -47,26 +48,19 @@ func ConcurrentAccess(ctx context.Context, w *engine.World) (*engine.Report, err
 		disks.Latency = disk.Latency{Read: 2 * time.Millisecond, Write: 100 * time.Microsecond, Sync: time.Millisecond, Tail: time.Millisecond}
 		b.deadline = slowReadDeadline
 	}
-	var err error
-	b.c, err = cluster.New(w, cluster.Config{
+	cfg := cluster.Config{
 		Nodes: 1, Replicas: 1, Clients: sharedDBClients, Disk: disks, UpdaterInterval: sharedDBPassInterval, Tune: harness.Tune,
 		Repair: cluster.Repair{Interval: sharedDBPassInterval, Only: []daemon.Kind{daemon.AccountAuditor, daemon.ContainerAuditor}},
+	}
+	report, err := harness.RunCluster(ctx, w, cfg, b.report, func(c *cluster.Cluster) error {
+		b.c = c
+		return b.run(ctx)
 	})
 	if err != nil {
 		return nil, err
 	}
-	if err = b.c.Start(ctx); err == nil {
-		err = b.run(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(err, b.c.Stop())
-	}
-	b.report.Violations = append(b.report.Violations, harness.Shutdown(b.c)...)
-	if err := b.checkDisk(ctx); err != nil {
-		return nil, err
-	}
-	b.report.VirtualTime, b.report.Checks = w.Elapsed(), b.report.Requests
-	return b.report, nil
+	report.Checks = report.Requests
+	return report, b.checkDisk(ctx)
 }
 
 // sharedDBRun is the state of ConcurrentAccess.
@@ -119,13 +113,13 @@ func sharedDBs() []sharedDB {
 
 func (b *sharedDBRun) run(ctx context.Context) error {
 	b.databases = sharedDBs()
-	if err := errors.Join(makeAccount(ctx, b.c), makeContainer(ctx, b.c), create(ctx, b.c, "container", ":6201", b.databases[externalRowDBs].path)); err != nil {
-		return err
-	}
 	b.model = newTxnModel(len(b.databases))
 	for i := range b.databases {
 		d := &b.databases[i]
 		d.file = broker.PathOf(path.Dir(harness.FirstDevicePath), path.Base(harness.FirstDevicePath), d.ring+"s", b.partition(d), b.c.Hasher().Hash(d.path))
+		if err := harness.SendToPrimaries(ctx, b.c, http.MethodPut, d.ring, d.path, harness.PolicyHeader(0, swift.TimestampOf(engine.Epoch))); err != nil {
+			return err
+		}
 	}
 	if _, err := b.world.AwaitZero(); err != nil {
 		return err

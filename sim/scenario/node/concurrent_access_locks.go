@@ -33,10 +33,10 @@ const lockTestAccount = "AUTH_held"
 
 // lockRequest is a backend request that may need a lock.
 type lockRequest struct {
-	method, port, ring string
-	path               swift.Path // REPLICATE and SSYNC use only its partition
-	body, want         string     // want is a substring of the response body
-	header             harness.Header
+	method, ring string
+	path         swift.Path // REPLICATE and SSYNC use only its partition
+	body, want   string     // want is a substring of the response body
+	header       harness.Header
 }
 
 // lockRequests returns requests that need the locks of partitions, databases, logs and the
@@ -47,20 +47,20 @@ func lockRequests() (all []lockRequest) {
 	row := harness.Header{"X-Size": "1", "X-Etag": "e", "X-Content-Type": "text/plain"}
 	counts := harness.Header{"X-Put-Timestamp": "1", "X-Delete-Timestamp": "0", "X-Object-Count": "0", "X-Bytes-Used": "0"}
 	all = []lockRequest{
-		{method: "PUT", port: ":6202", ring: "account", path: swift.Path{Account: lockTestAccount}},
-		{method: "PUT", port: ":6202", ring: "account", path: container, header: counts},
-		{method: "PUT", port: ":6201", ring: "container", path: container},
-		{method: "POST", port: ":6201", ring: "container", path: container, header: harness.Header{"X-Container-Meta-A": "a"}},
+		{method: "PUT", ring: "account", path: swift.Path{Account: lockTestAccount}},
+		{method: "PUT", ring: "account", path: container, header: counts},
+		{method: "PUT", ring: "container", path: container},
+		{method: "POST", ring: "container", path: container, header: harness.Header{"X-Container-Meta-A": "a"}},
 	}
 	for i := range 3 {
 		o := swift.Path{Account: lockTestAccount, Container: "c", Object: fmt.Sprint("o", i)}
 		all = append(all,
-			lockRequest{method: "PUT", port: ":6201", ring: "container", path: o, header: row},
-			lockRequest{method: "PUT", port: ":6200", ring: "object", path: o, body: "held", header: harness.Header{"Content-Type": "text/plain"}},
-			lockRequest{method: "POST", port: ":6200", ring: "object", path: o},
-			lockRequest{method: "REPLICATE", port: ":6200", ring: "object", path: o},
-			lockRequest{method: "SSYNC", port: ":6200", ring: "object", path: o, body: nothing, want: ":UPDATES: END"},
-			lockRequest{method: "GET", port: ":6200", ring: "object", path: o, want: "held"},
+			lockRequest{method: "PUT", ring: "container", path: o, header: row},
+			lockRequest{method: "PUT", ring: "object", path: o, body: "held", header: harness.Header{"Content-Type": "text/plain"}},
+			lockRequest{method: "POST", ring: "object", path: o},
+			lockRequest{method: "REPLICATE", ring: "object", path: o},
+			lockRequest{method: "SSYNC", ring: "object", path: o, body: nothing, want: ":UPDATES: END"},
+			lockRequest{method: "GET", ring: "object", path: o, want: "held"},
 		)
 	}
 	return all
@@ -190,18 +190,12 @@ func (b *sharedDBRun) checkLockRequests(ctx context.Context, when string, within
 func (b *sharedDBRun) sendLockRequest(ctx context.Context, t *lockRequest) (status int, text string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stuckTimeout)
 	defer cancel()
-	hashed, target := t.path, t.path.String()
-	if t.ring != "object" {
-		hashed.Object = ""
-	}
-	if t.ring == "account" {
-		hashed.Container = ""
-	}
+	partition, port := harness.Locate(b.c, t.ring, t.path)
+	target := t.path.String()
 	if t.method == "REPLICATE" || t.method == "SSYNC" {
 		target = ""
 	}
-	node := b.c.Nodes()[0]
-	url := fmt.Sprintf("http://%s%s/d1/%d%s", node.IP, t.port, b.c.Ring(t.ring).Partition(b.c.Hasher().Hash(hashed)), target)
+	url := fmt.Sprintf("http://%s:%d/d1/%d%s", b.c.Nodes()[0].IP, port, partition, target)
 	req, err := http.NewRequestWithContext(ctx, t.method, url, strings.NewReader(t.body))
 	if err != nil {
 		return 0, "", err

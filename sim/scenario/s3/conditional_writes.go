@@ -59,7 +59,7 @@ func ConditionalWrites(ctx context.Context, w *engine.World) (*engine.Report, er
 	}
 	r := &counterRun{world: w, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}, Marks: map[string]int{}}}
 	r.full = w.Stream("cluster").IntN(fullClusterOdds) == 0
-	c, err := cluster.New(w, cluster.Config{
+	cfg := cluster.Config{
 		Nodes: 4 + w.Stream("nodes").IntN(2), Proxies: counterProxies, Clients: 1, PartPower: 2, Objects: !r.full,
 		Repair: cluster.Repair{Interval: counterPassInterval, Only: []daemon.Kind{
 			daemon.ObjectReplicator, daemon.ContainerReplicator, daemon.AccountReplicator, daemon.ObjectAuditor,
@@ -69,22 +69,15 @@ func ConditionalWrites(ctx context.Context, w *engine.World) (*engine.Report, er
 			l.Object = append(l.Object, "log_requests = false") // the run keeps its own log of requests
 		},
 		Net: simnet.Config{Latency: counterLatency, Tail: counterLatency},
-	})
-	if err != nil {
-		return nil, err
 	}
-	r.c, r.rings = c, []*ring.Ring{c.Ring("object")}
-	if err = c.Start(ctx); err == nil {
-		err = r.run(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	r.report.Violations = append(r.report.Violations, harness.Shutdown(c)...)
-	r.report.Requests, r.report.VirtualTime = int64(len(r.mu.ops)), w.Elapsed()
-	r.report.Artifacts["requests.txt"] = []byte(strings.Join(r.mu.lines, "\n") + "\n")
 	r.report.Judge = r.checkHistory
-	return r.report, nil
+	report, err := harness.RunCluster(ctx, w, cfg, r.report, func(c *cluster.Cluster) error {
+		r.c, r.rings = c, []*ring.Ring{c.Ring("object")}
+		return r.run(ctx)
+	})
+	r.report.Requests = int64(len(r.mu.ops))
+	r.report.Artifacts["requests.txt"] = []byte(strings.Join(r.mu.lines, "\n") + "\n")
+	return report, err
 }
 
 // counterRun is the state of ConditionalWrites.

@@ -2,15 +2,11 @@ package s3
 
 import (
 	"context"
-	"errors"
 	"net/url"
-	"testing/synctest"
-	"time"
 
 	"apus/conformance/s3"
 	"apus/conformance/suite"
 	"apus/impl/tools/layout"
-	"apus/impl/web"
 	"apus/sim/cluster"
 	"apus/sim/engine"
 	"apus/sim/scenario/harness"
@@ -23,38 +19,20 @@ import (
 // Options: match (a glob over case IDs; all matching cases run); s3_acl=yes (enforce S3 ACLs);
 // anonymous=yes (unsigned requests address the owner's buckets).
 func S3(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	bodies, untrack := web.TrackBodies()
-	defer untrack()
-	c, err := cluster.New(w, harness.VaryEncryption(w, cluster.Config{Tune: s3Access(w.Options), UpdaterInterval: harness.Century}))
-	if err != nil {
-		return nil, err
-	}
-	if err := c.Start(ctx); err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	time.Sleep(2 * harness.LeakTimeout)
-	synctest.Wait()
-	baseline := harness.SnapshotGoroutines()
-	baseline.Count++ // the goroutine that runs the cases
-	r := &engine.Report{}
-	t := harness.ConformanceTarget(c)
-	t.Owner.Storage = &url.URL{Scheme: "http", Host: c.ProxyAddrs()[0]}
-	results, err := s3.Run(ctx, t, suite.Options{Match: w.Options["match"], Name: "sim", Only: harness.CaseFilter(w), Done: func(res suite.Result) {
-		r.Requests++
-		w.Milestone(cluster.NoteStep, res.ID, string(res.Verdict), res.Took)
-		t.Client.CloseIdleConnections()
-		time.Sleep(harness.LeakTimeout)
-		synctest.Wait()
-		r.Checks += 4
-		r.Violations = append(r.Violations, harness.CheckLeaks(c, bodies, baseline, res.ID)...)
-	}})
-	t.Client.CloseIdleConnections() // the suite's setup opens connections even if no case runs
-	if err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	harness.ReportCases(r, results)
-	r.Violations = append(r.Violations, harness.Shutdown(c)...)
-	return r, nil
+	return harness.RunIdleCluster(ctx, w, harness.VaryEncryption(w, cluster.Config{Tune: s3Access(w.Options)}), func(c *harness.IdleCluster) error {
+		c.Baseline.Count++ // the goroutine that runs the cases
+		t := harness.ConformanceTarget(c.Cluster)
+		defer t.Client.CloseIdleConnections() // the suite's setup opens connections even if no case runs
+		t.Owner.Storage = &url.URL{Scheme: "http", Host: c.ProxyAddrs()[0]}
+		results, err := s3.Run(ctx, t, suite.Options{Match: w.Options["match"], Name: "sim", Only: harness.CaseFilter(w), Done: func(res suite.Result) {
+			c.Report.Requests++
+			w.Milestone(cluster.NoteStep, res.ID, string(res.Verdict), res.Took)
+			t.Client.CloseIdleConnections()
+			c.CheckLeaks(res.ID)
+		}})
+		harness.ReportCases(c.Report, results)
+		return err
+	})
 }
 
 // s3Access is harness.TuneSmallParts with short access keys, and the access control that the options select.

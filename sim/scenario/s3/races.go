@@ -13,10 +13,10 @@ import (
 	"apus/conformance/suite"
 	"apus/faults/plan"
 	"apus/impl/daemon"
-	"apus/impl/host"
 	"apus/impl/tools/layout"
 	"apus/sim/cluster"
 	"apus/sim/engine"
+	"apus/sim/message"
 	simnet "apus/sim/net"
 	"apus/sim/scenario/harness"
 )
@@ -38,11 +38,10 @@ func Races(ctx context.Context, w *engine.World) (*engine.Report, error) {
 			return nil, fmt.Errorf("option rounds is %q; it must be a positive number", text)
 		}
 	}
-	rng := w.Stream("cluster")
-	backend := &harness.Tap{Kinds: []string{string(daemon.ProxyServer)}, Now: w.Elapsed}
-	c, err := cluster.New(w, harness.VaryEncryption(w, cluster.Config{
+	rng, faults := w.Stream("cluster"), &raceFaults{}
+	cfg := harness.VaryEncryption(w, cluster.Config{
 		Nodes: 3 + rng.IntN(2), Proxies: 2, Memcacheds: 1, Clients: 1, PartPower: 2, UpdaterInterval: harness.Century,
-		Net: simnet.Config{Latency: raceLatency, Tail: raceLatency}, Nets: backend.WrapNet,
+		Net: simnet.Config{Latency: raceLatency, Tail: raceLatency}, Nets: faults.wrapNet, Group: faults.scheduler.Install,
 		Tune: func(l *layout.Cluster) {
 			// Proxies and the part collector must query a restarted node at once, while it is
 			// still stale.
@@ -52,33 +51,25 @@ func Races(ctx context.Context, w *engine.World) (*engine.Report, error) {
 			}
 			l.Filters = map[string][]string{"s3api": {"min_segment_size = 1", fmt.Sprint("immutable_parts = ", w.Stream("part names").IntN(2) == 0), fmt.Sprint("s3_acl = ", rng.IntN(2) == 0)}}
 		},
-	}))
-	if err != nil {
-		return nil, err
-	}
-	if err := c.Start(ctx); err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	r := &engine.Report{Faults: map[string]int{}, Marks: map[string]int{}}
-	t := harness.ConformanceTarget(c)
-	t.Owner.Storage = &url.URL{Scheme: "http", Host: c.ProxyAddrs()[0]}
-	results, err := s3.RunRaces(ctx, t, raceControl(ctx, c, w, r, backend), s3.RaceOptions{
-		Rounds: rounds, Seed: w.Seed, Options: suite.Options{Match: w.Options["match"], Only: w.Part},
 	})
-	for _, res := range results {
-		r.Marks[res.ID] += rounds
-	}
-	t.Client.CloseIdleConnections()
-	if err != nil {
-		return nil, errors.Join(err, c.Stop())
-	}
-	harness.ReportCases(r, results)
-	r.Violations, r.VirtualTime = append(r.Violations, harness.Shutdown(c)...), w.Elapsed()
-	return r, nil
+	r := &engine.Report{Faults: map[string]int{}, Marks: map[string]int{}}
+	return harness.RunCluster(ctx, w, cfg, r, func(c *cluster.Cluster) error {
+		t := harness.ConformanceTarget(c)
+		t.Owner.Storage = &url.URL{Scheme: "http", Host: c.ProxyAddrs()[0]}
+		results, err := s3.RunRaces(ctx, t, raceControl(ctx, c, w, r, faults), s3.RaceOptions{
+			Rounds: rounds, Seed: w.Seed, Options: suite.Options{Match: w.Options["match"], Only: w.Part},
+		})
+		for _, res := range results {
+			r.Marks[res.ID] += rounds
+		}
+		t.Client.CloseIdleConnections()
+		harness.ReportCases(r, results)
+		return err
+	})
 }
 
 // raceControl lets the race suite stop nodes, impair backend requests and run the background daemons.
-func raceControl(ctx context.Context, c *cluster.Cluster, w *engine.World, r *engine.Report, backend *harness.Tap) s3.Cluster {
+func raceControl(ctx context.Context, c *cluster.Cluster, w *engine.World, r *engine.Report, faults *raceFaults) s3.Cluster {
 	rng, impairments := w.Stream("outages"), w.Stream("impairments")
 	return s3.Cluster{
 		Proxies: c.ProxyAddrs(),
@@ -87,7 +78,7 @@ func raceControl(ctx context.Context, c *cluster.Cluster, w *engine.World, r *en
 			r.Faults["kill"]++
 			return func() error { return errors.Join(start(ctx), c.AwaitReady(ctx, time.Minute)) }, err
 		},
-		Impair: func() func() { return backend.InjectFaults(randomImpairment(impairments, c)) },
+		Impair: func() func() { return faults.impair(impairments, c) },
 		Converge: func() (err error) {
 			repair := slices.Concat([]daemon.Kind{daemon.ObjectUpdater}, harness.Replicators(), []daemon.Kind{daemon.ObjectReconstructor, daemon.ContainerUpdater})
 			for _, kind := range repair {
@@ -95,11 +86,14 @@ func raceControl(ctx context.Context, c *cluster.Cluster, w *engine.World, r *en
 					err = errors.Join(err, c.Once(ctx, node, kind, nil))
 				}
 			}
-			collect := func(tamper func(*host.Host)) error {
-				return c.OnceWith(ctx, 0, daemon.ObjectExpirer, map[string]string{"dequeue_from_legacy": "true", "s3_parts_grace": "0"}, tamper)
+			collect := func() error {
+				return c.OnceWith(ctx, 0, daemon.ObjectExpirer, map[string]string{"dequeue_from_legacy": "true", "s3_parts_grace": "0"}, nil)
 			}
 			// The first pass must not treat unreadable versions as missing.
-			return errors.Join(err, collect(withoutVersions(w)), collect(nil))
+			end := faults.scheduler.SetNoise(message.Noise{Path: "/\x00versions\x00", OneIn: 1, Effect: message.Fail})
+			err = errors.Join(err, collect())
+			end()
+			return errors.Join(err, collect())
 		},
 	}
 }
