@@ -246,7 +246,12 @@ func (rd *round) crashInServer(node int) (end func()) {
 }
 
 // requestsInServer reads and writes the round's items while a server waits before some of its operations on their files.
+// If their container updates are queued, the updater may run instead, and remove an update that is still being saved.
 func (rd *round) requestsInServer() (end func()) {
+	if rd.hot[0].kind == listedItem && rd.oneIn(2) {
+		rule := disk.Rule{Ops: disk.OpSyncDir, Path: "/async_pending**"}
+		return rd.holdServer(rd.node, rule, 1+rd.rng.IntN(6), func() { rd.runPass(rd.node, daemon.ObjectUpdater, nil) })
+	}
 	rule := disk.Rule{Ops: pick(rd.rng, disk.OpOpen, disk.OpPersistent, disk.OpAll), Path: pick(rd.rng, "/containers**", "**.pending"), Skip: rd.rng.IntN(pick(rd.rng, 2, 10))}
 	if rd.hot[0].isObject() {
 		rule.Path = pick(rd.rng, "/objects**", "**.data")

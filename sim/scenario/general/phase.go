@@ -287,7 +287,6 @@ func (r *run) runTurn(ctx context.Context, p *phase, n int) error {
 	running.Go(func() { errs[len(p.outages)] = r.cutPower(ctx, p, n, false) })
 	if _, cut := p.blackouts[n]; !cut && !slices.ContainsFunc(p.outages, func(o outage) bool { return o.from == n }) {
 		running.Go(func() { r.runSweeps(ctx, p, n) })
-		running.Go(func() { r.deliverDuringSlowSaves(ctx, p, n) })
 		if p.number == phases {
 			running.Go(func() { r.task.overlap(ctx, p, n) })
 		}

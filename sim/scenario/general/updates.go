@@ -3,14 +3,12 @@ package general
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"net/http"
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"apus/impl/daemon"
@@ -18,7 +16,6 @@ import (
 	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/cluster"
-	"apus/sim/disk"
 )
 
 // containerUpdateTimeout is how long an object server waits for its container updates before it responds.
@@ -95,38 +92,4 @@ func (r *run) droppedUpdates(seen *check.Seen, queued string) (found []check.Vio
 		}
 	}
 	return found
-}
-
-// deliverDuringSlowSaves makes the directories of async_pending slow to sync at the start of some turns. Whenever an
-// object server waits for such a sync, its node's updater makes a pass, and can deliver and remove the new file.
-func (r *run) deliverDuringSlowSaves(ctx context.Context, p *phase, turn int) {
-	const (
-		id       = "slow saves"
-		delay    = 200 * time.Millisecond
-		duration = 5 * time.Second
-	)
-	rng := r.stream(fmt.Sprintf("slow saves %d, turn %d", p.number, turn))
-	if r.mode == calm || turn < p.agreeing || rng.IntN(turnsPerPhase) > 0 || !r.part(p, "turn %d: the updaters run while async_pending is slow to sync", turn) {
-		return
-	}
-	r.note("the updaters run while async_pending is slow to sync")
-	var running sync.WaitGroup
-	for i, n := range r.cluster.Nodes() {
-		d := r.cluster.Device(i, n.Devices[0])
-		d.SetRule(id, disk.Rule{Ops: disk.OpSyncDir, Path: "/async_pending**", Process: "*/object-server*", Delay: delay})
-		running.Go(func() {
-			time.Sleep(time.Duration(i) * time.Microsecond)
-			for fired, end := d.Fired()[id], r.world.Now()+duration; r.world.Now() < end; time.Sleep(delay / 2) {
-				if now := d.Fired()[id]; now > fired {
-					fired = now
-					r.countFault("slow-save")
-					r.pass(ctx, i, sweep{kind: daemon.ObjectUpdater})
-					r.noteChange()
-				}
-			}
-			d.ClearRule(id)
-		})
-	}
-	running.Wait()
-	time.Sleep(2 * delay) // a blackout between turns expects every queued update to be durable
 }
