@@ -3,6 +3,7 @@ package check_test
 import (
 	"encoding/json"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,8 +16,8 @@ import (
 	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/model"
+	simnet "apus/sim/net"
 	"apus/sim/workload"
-	"apus/sim/workload/toyswift"
 )
 
 // toyNode is an object and container server backed by one map.
@@ -128,13 +129,14 @@ func runNode(t *testing.T, cfg workload.NodeConfig, forget bool) *model.NodeHist
 	var h *model.NodeHistory
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		network := &toyswift.Net{}
+		network := simnet.New(rand.New(rand.NewPCG(cfg.Seed, 0)), simnet.Config{})
+		server, clients := network.Process("node", "10.0.0.1"), network.Process("clients", "10.0.2.1")
 		node := &toyNode{objects: map[string]*toyObject{}, forget: forget}
 		var crashes []model.Crash
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			for range 3 {
-				l, err := network.Listen("10.0.0.1:6200")
+				l, err := server.Listen("10.0.0.1:6200")
 				if err != nil {
 					t.Error(err)
 				}
@@ -156,7 +158,7 @@ func runNode(t *testing.T, cfg workload.NodeConfig, forget bool) *model.NodeHist
 		})
 		var err error
 		h, err = workload.RunNode(t.Context(), cfg, workload.NodeWorld{
-			Net: func(int) host.Net { return network }, Addr: "10.0.0.1:6200", Device: "d1",
+			Net: func(int) host.Net { return clients }, Addr: "10.0.0.1:6200", Device: "d1",
 			Partition: func(p swift.Path) uint32 {
 				if cfg.Subject == workload.NodeRows {
 					return 9

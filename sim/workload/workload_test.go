@@ -3,17 +3,22 @@ package workload_test
 import (
 	"bytes"
 	"context"
+	"io"
 	"math/rand/v2"
-	"net/http"
-	"sync/atomic"
+	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"apus/impl/daemon"
 	"apus/impl/host"
+	"apus/impl/web"
+	"apus/sim/check"
+	"apus/sim/cluster"
+	"apus/sim/disk"
+	"apus/sim/engine"
 	"apus/sim/model"
+	"apus/sim/scenario/harness"
 	"apus/sim/workload"
-	"apus/sim/workload/toyswift"
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
@@ -28,49 +33,61 @@ func generate(t *testing.T, seed uint64, cfg workload.Config) *workload.Script {
 	return s
 }
 
-// runScript runs a script against a toy server in the current bubble.
-func runScript(t *testing.T, s *workload.Script, handler http.Handler) *model.History {
+// runScript runs the default workload of a seed against a simulated cluster. tamper, unless nil,
+// changes the responses of its proxy.
+func runScript(t *testing.T, seed uint64, tamper func(*web.Response)) (h *model.History) {
 	t.Helper()
-	network := &toyswift.Net{}
-	l, err := network.Listen("10.0.0.1:8080")
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := atomic.Int64{}
-	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		time.Sleep(time.Duration(n.Add(1)%13) * 3 * time.Millisecond)
-		handler.ServeHTTP(w, r)
-	})}
-	done := make(chan error)
-	go func() { done <- srv.Serve(l) }()
-	h, err := workload.Run(t.Context(), s, workload.World{
-		Net: func(int) host.Net { return network }, Proxies: []string{"10.0.0.1:8080"},
-		User: "test:tester", Key: "testing", Start: time.Now(),
+	script := generate(t, seed, workload.DefaultConfig())
+	cfg := cluster.Config{Nodes: 3, PartPower: 1, Tune: harness.Tune, Disk: disk.Config{Latency: harness.SSDLatency}, Group: func(g *daemon.Group) {
+		g.Front = func(_ *host.Host, kind daemon.Kind, next web.Handler) web.Handler {
+			if kind != daemon.ProxyServer || tamper == nil {
+				return next
+			}
+			return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+				resp := next.Serve(ctx, req)
+				tamper(resp)
+				return resp
+			})
+		}
+	}}
+	engine.RunTest(t, seed, func(ctx context.Context, w *engine.World) (*engine.Report, error) {
+		return harness.RunCluster(ctx, w, cfg, &engine.Report{}, func(c *cluster.Cluster) (err error) {
+			h, err = workload.Run(ctx, script, workload.World{
+				Net: c.Client, Proxies: c.ProxyAddrs(), User: cluster.AuthUser, Key: cluster.AuthKey, Start: time.Now(), Epoch: c.Host(0).Clock.Now(),
+			})
+			return err
+		})
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := srv.Shutdown(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	<-done
 	return h
+}
+
+// torn is a body whose tenth byte is wrong.
+type torn struct {
+	io.ReadCloser
+	read int
+}
+
+func (b *torn) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if i := 9 - b.read; 0 <= i && i < n {
+		p[i]++
+	}
+	b.read += n
+	return n, err
 }
 
 func TestRunCoversEverything(t *testing.T) {
 	kinds, statuses, features := map[model.Kind]int{}, map[int]int{}, map[string]int{}
-	for seed := range uint64(6) {
-		synctest.Test(t, func(t *testing.T) {
-			h := runScript(t, generate(t, seed, workload.DefaultConfig()), toyswift.New("", 0))
-			for _, o := range h.Ops {
-				if o.Outcome == "" || o.End < o.Start {
-					t.Fatalf("not closed: %s", o)
-				}
-				kinds[o.Kind]++
-				statuses[o.Resp.Status]++
-				count(features, o)
+	for seed := range uint64(3) {
+		h := runScript(t, seed, nil)
+		for _, o := range h.Ops {
+			if o.Outcome == "" || o.End < o.Start {
+				t.Fatalf("not closed: %s", o)
 			}
-		})
+			kinds[o.Kind]++
+			statuses[o.Resp.Status]++
+			count(features, o)
+		}
 	}
 	for kind := range workload.DefaultConfig().Mix {
 		if kinds[kind] == 0 {
@@ -106,36 +123,34 @@ func count(features map[string]int, o *model.Op) {
 }
 
 func TestGoodBodiesMatch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := runScript(t, generate(t, 3, workload.DefaultConfig()), toyswift.New("", 0))
-		compared := 0
-		for _, o := range h.Ops {
-			if o.Resp.Body == nil {
-				continue
-			}
-			for _, s := range o.Resp.Body.Spans {
-				compared++
-				if s.Bad >= 0 {
-					t.Errorf("%s: %+v", o, s)
-				}
+	h := runScript(t, 3, nil)
+	compared := 0
+	for _, o := range h.Ops {
+		if o.Resp.Body == nil {
+			continue
+		}
+		for _, s := range o.Resp.Body.Spans {
+			compared++
+			if s.Bad >= 0 {
+				t.Errorf("%s: %+v", o, s)
 			}
 		}
-		if compared == 0 {
-			t.Error("nothing was compared")
-		}
-	})
+	}
+	if compared == 0 {
+		t.Error("nothing was compared")
+	}
 }
 
 func TestTornBodyIsNoticed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := runScript(t, generate(t, 3, workload.DefaultConfig()), toyswift.New(toyswift.TornBody, 3))
-		for _, o := range h.Ops {
-			if o.Resp.Body != nil && len(o.Resp.Body.Spans) > 0 && o.Resp.Body.Spans[0].Bad > 0 {
-				return
-			}
+	h := runScript(t, 3, func(resp *web.Response) {
+		if resp.Header.Get("Etag") != "" && resp.ContentLength > 0 {
+			resp.Body = &torn{ReadCloser: resp.Body}
 		}
-		t.Error("a torn body was not noticed")
 	})
+	report, _ := check.Judge(h, check.Options{Within: harness.ResponseTimeout, Limits: check.DefaultLimits()})
+	if !slices.ContainsFunc(report.Violations(), func(v check.Violation) bool { return v.Property == "integrity" && v.Kind == "torn" }) {
+		t.Errorf("a torn body was not noticed:\n%s", report)
+	}
 }
 
 func TestSameSeedSameScript(t *testing.T) {
@@ -157,27 +172,25 @@ func TestSameSeedSameScript(t *testing.T) {
 }
 
 func TestHistoryReadsBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := runScript(t, generate(t, 5, workload.DefaultConfig()), toyswift.New("", 0))
-		var text, again bytes.Buffer
-		if err := h.Save(&text); err != nil {
-			t.Fatal(err)
-		}
-		saved := text.String()
-		back, err := model.Load(&text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := back.Save(&again); err != nil {
-			t.Fatal(err)
-		}
-		if d := cmp.Diff(saved, again.String()); d != "" {
-			t.Error(d)
-		}
-		if d := cmp.Diff(h.Values, back.Values); d != "" {
-			t.Error(d)
-		}
-	})
+	h := runScript(t, 5, nil)
+	var text, again bytes.Buffer
+	if err := h.Save(&text); err != nil {
+		t.Fatal(err)
+	}
+	saved := text.String()
+	back, err := model.Load(&text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := back.Save(&again); err != nil {
+		t.Fatal(err)
+	}
+	if d := cmp.Diff(saved, again.String()); d != "" {
+		t.Error(d)
+	}
+	if d := cmp.Diff(h.Values, back.Values); d != "" {
+		t.Error(d)
+	}
 }
 
 func TestConfigIsValidated(t *testing.T) {
