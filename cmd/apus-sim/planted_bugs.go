@@ -33,7 +33,7 @@ func plantedBugsCommand(known registry) *cobra.Command {
 	var list bool
 	var seeds uint64
 	var jobs int
-	var limit time.Duration
+	var limit, stopAfter time.Duration
 	var out, only, file string
 	var opts options
 	cmd := &cobra.Command{
@@ -56,7 +56,7 @@ Run this command in the root of the source tree.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l := &bugSuite{
 				out: cmd.OutOrStdout(), progress: cmd.ErrOrStderr(), dir: out,
-				match: match, seeds: seeds, jobs: jobs, limit: limit, registry: known, scenario: only, file: file, options: opts.values,
+				match: match, seeds: seeds, jobs: jobs, limit: limit, stopAfter: stopAfter, registry: known, scenario: only, file: file, options: opts.values,
 			}
 			if list {
 				return l.list()
@@ -70,6 +70,7 @@ Run this command in the root of the source tree.`,
 	cmd.Flags().StringVar(&file, "bugs", "", "JSON file of bugs to search for instead of the planted ones; needs --scenario")
 	cmd.Flags().BoolVar(&list, "list", false, "list the planted bugs and exit")
 	cmd.Flags().Uint64Var(&seeds, "seeds", defaultSeedsPerBug, "maximum number of seeds per bug")
+	cmd.Flags().DurationVar(&stopAfter, "stop-after", 0, "start no new seeds for a bug after this wall-clock time, for example 2m")
 	cmd.Flags().IntVarP(&jobs, "jobs", "j", runtime.NumCPU(), "number of parallel workers")
 	cmd.Flags().DurationVar(&limit, "limit", 2*time.Minute, "report a seed as hung after this time, not counting time spent waiting for a CPU")
 	cmd.Flags().StringVar(&out, "out", "out/ladder", "output directory")
@@ -97,6 +98,7 @@ type bugSuite struct {
 	seeds         uint64
 	jobs          int
 	limit         time.Duration
+	stopAfter     time.Duration // 0 for no limit
 	registry      registry
 	scenario      string            // replaces the scenario and the property of every bug
 	options       map[string]string // of that scenario
@@ -326,13 +328,19 @@ func (h *bugSearch) baseline(ctx context.Context, job engine.Job) (engine.Result
 }
 
 func (h *bugSearch) jobs(ctx context.Context) iter.Seq[engine.Job] {
+	begun := time.Now()
 	return func(yield func(engine.Job) bool) {
-		for seed := uint64(1); seed <= h.l.seeds && ctx.Err() == nil; seed++ {
+		for seed := uint64(1); h.l.permits(seed, begun) && ctx.Err() == nil; seed++ {
 			if !yield(engine.Job{Scenario: h.m.Scenario, Seed: seed, Options: h.m.Options}) {
 				return
 			}
 		}
 	}
+}
+
+// permits reports whether a search that began at a time may go on with a seed.
+func (l *bugSuite) permits(seed uint64, begun time.Time) bool {
+	return seed <= l.seeds && (l.stopAfter <= 0 || time.Since(begun) < l.stopAfter)
 }
 
 // printResult prints the outcome of the search.

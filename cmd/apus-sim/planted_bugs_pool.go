@@ -22,7 +22,7 @@ import (
 func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (found int, err error) {
 	searches, begun := map[uint32]*bugSearch{}, time.Now()
 	for _, m := range mutants {
-		searches[l.combined.Numbers[m.Name]] = &bugSearch{l: l, m: m, workers: 1, begun: begun, seeds: l.seeds}
+		searches[l.combined.Numbers[m.Name]] = &bugSearch{l: l, m: m, workers: 1, begun: begun}
 	}
 	numbers := slices.Sorted(maps.Keys(searches))
 	if len(numbers) == 0 {
@@ -33,7 +33,9 @@ func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (f
 	var everReached sync.Map
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(max(1, l.jobs))
-	for seed := uint64(1); seed <= l.seeds && len(pool.Remaining()) > 0 && ctx.Err() == nil; seed++ {
+	var tried uint64
+	for ; l.permits(tried+1, begun) && len(pool.Remaining()) > 0 && ctx.Err() == nil; tried++ {
+		seed := tried + 1
 		group.Go(func() (err error) {
 			l.display.show(fmt.Sprintf("planted-bugs: seed %d, %d bugs remain", seed, len(pool.Remaining())))
 			var last engine.Result
@@ -65,6 +67,7 @@ func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (f
 	}
 	var unreached []string
 	for _, bug := range pool.Remaining() {
+		searches[bug].seeds = tried
 		l.display.suspend(searches[bug].printResult)
 		if _, ok := everReached.Load(bug); !ok {
 			unreached = append(unreached, searches[bug].m.Name)

@@ -140,8 +140,10 @@ func (w *World) complete(r *Report) {
 
 // Memory limits of a worker.
 const (
-	// garbageLimit is the minimum allocation between two collections.
-	garbageLimit = 256 << 20
+	// heapGoal is the heap size below which nothing is collected. With it, two workers need less than 1 GiB.
+	heapGoal = 288 << 20
+	// minGarbage is the least allocation between two collections.
+	minGarbage = 64 << 20
 	// memoryLimit is the heap size at which the Go runtime collects on its own. It protects
 	// the machine; runs that reach it are not deterministic.
 	memoryLimit = 2500 << 20
@@ -197,7 +199,7 @@ func (w *World) collectIfFull() {
 // the heap is far from memoryLimit.
 func nextCollection(used uint64) uint64 {
 	headroom := (memoryLimit - min(used, memoryLimit)) / 2
-	return used + max(garbageLimit, min(2*used, headroom))
+	return max(heapGoal, used+max(minGarbage, min(used/2, headroom)))
 }
 
 // Quiesce waits until every other goroutine of the bubble is blocked, and collects garbage if

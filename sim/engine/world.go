@@ -59,7 +59,7 @@ func NewWorld(seed uint64) *World {
 	w := &World{Seed: seed, Options: map[string]string{}, start: time.Now()}
 	w.mu.marks = map[string]int{}
 	w.trace.init(seed)
-	w.nextGC.Store(garbageLimit)
+	w.nextGC.Store(heapGoal)
 	return w
 }
 

@@ -47,9 +47,9 @@ func mixScenario(seed uint64, options map[string]string) string {
 }
 
 // period is the number of consecutive seeds of [Default] that have one of [Targeted]. Every second period has one of [Long].
-const period = 25
+const period = 32
 
-// defaultScenario returns the scenario that a seed of [Default] runs. Small cases get three quarters of the time. If an
+// defaultScenario returns the scenario that a seed of [Default] runs. Small cases get four fifths of the time. If an
 // option rules them out, the seeds are those of [Mix].
 func defaultScenario(seed uint64, options map[string]string) string {
 	given := func(name string) bool { _, ok := options[name]; return ok }
@@ -62,7 +62,7 @@ func defaultScenario(seed uint64, options map[string]string) string {
 		return targetedScenario(seed/period, options)
 	case seed%(2*period) == 13:
 		return Long
-	case seed%period%12 == 4:
+	case seed%(period/2) == 4:
 		return "backend"
 	}
 	return Cases

@@ -58,13 +58,18 @@ func (g *generator) anyKind() reference.Op {
 			return nil
 		}
 		replaces := slices.ContainsFunc(g.state.Uploads[op.Upload].Attempts, func(a reference.Attempt) bool { return a.Number == op.Part })
-		class := fmt.Sprint(op.Kind, op.Version == 0, op.Version == g.state.Keys[op.Key].Current, replaces)
+		class := fmt.Sprint(op.Kind, op.Swift, op.Version == 0, g.selectsCurrent(op), replaces)
 		weights := map[reference.Kind]int{reference.Complete: 6, reference.Abort: 2, reference.DeleteBucket: 4, reference.Delete: 2, reference.Put: 2}
 		if replaces { // a completion may have read the part
 			weights[op.Kind] = 4
 		}
 		return repeat(class, weights[op.Kind])
 	})
+}
+
+// selectsCurrent reports whether an operation names the current version of its key by its ID.
+func (g *generator) selectsCurrent(op reference.Op) bool {
+	return op.Version != 0 && op.Version == g.state.Keys[op.Key].Current
 }
 
 // rival draws an operation that meets another one, which began in the state before. It works on the
@@ -89,6 +94,8 @@ func (g *generator) rival(of reference.Op, before *reference.Bucket) reference.O
 		switch {
 		case of.Kind == reference.Get && op.Kind == reference.Put && op.Key == of.Key:
 			return repeat(kind, 4)
+		case op.Kind == reference.Delete && op.Key == of.Key && g.selectsCurrent(op): // it may commute, but takes back what the other has read
+			return repeat("takes back", 8)
 		case !g.after(before, of, op).Equal(g.after(before, op, of)):
 			kind += " conflicts"
 			if op.Kind == reference.Put && of.Key != "" || op.Kind == reference.Copy || op.Kind == reference.PutSetting { // as they do with most writes
@@ -147,7 +154,7 @@ func (g *generator) race(lead ...reference.Op) round {
 	first, others := g.anyKind(), pick(g.rng, 1, 1, 1, 1, 2, 2, 3)
 	if lead != nil {
 		first = pick(g.rng, first, g.validPut(g.focus))
-		others = len(lead) + pick(g.rng, 1, 1, 2)
+		others = len(lead) + pick(g.rng, 1, 2)
 	}
 	if lead == nil && g.oneIn(5) {
 		if pairs := g.exclusivePairs(); len(pairs) > 0 {
