@@ -251,6 +251,26 @@ func (r *round) sendAll(requests []func() *response) []*response {
 	return responses
 }
 
+// beginPut sends an upload of the round's key except for its last byte. finish sends that, and returns the response.
+func (r *round) beginPut(client *Env, content string) (finish func() *response) {
+	var got *response
+	var failure any
+	resume, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() { failure = recover() }()
+		got = client.do("PUT", r.path, body(content), pausing(func() { <-resume }))
+	}()
+	time.Sleep(4 * r.putTime) // until the storage servers have the request
+	return sync.OnceValue(func() *response {
+		close(resume)
+		if <-done; failure != nil {
+			panic(failure) // re-raise a failed expectation on the case's own goroutine
+		}
+		return got
+	})
+}
+
 // sdkAttempts is the default number of attempts in the legacy retry mode of Amazon's SDKs.
 const sdkAttempts = 5
 

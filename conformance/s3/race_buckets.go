@@ -6,6 +6,7 @@ func bucketRaces() []race {
 		{"race-delete-versioned-bucket-put", "exactly one of deleting a versioned bucket and writing to it succeeds", nil, deleteBucketAgainstPut(true)},
 		{"race-create-bucket", "one of two concurrent CreateBucket requests succeeds, and only its settings apply", nil, createBucketTwice},
 		{"race-recreate-bucket", "a bucket can be created again right after its deletion", nil, recreateBucket(false)},
+		{"race-recreate-bucket-put", "an upload that outlasts the deletion of its bucket and a refused upload succeeds only if it is stored", nil, recreateBucketDuringPuts},
 		{"stale-recreate-bucket", "a bucket can be created again even if a node missed its deletion", nil, recreateBucket(true)},
 		{"stale-put-to-deleted-bucket", "a node that missed the deletion of a bucket does not resurrect it", nil, changeDeletedBucket},
 		{"stale-delete-bucket", "a rejected DeleteBucket keeps the bucket's settings even if a stale node considers it empty", nil, deleteBucketWithMissedObject},
@@ -98,6 +99,25 @@ func recreateBucket(missed bool) func(*round) steps {
 			return steps{whileDown: remove, act: create, check: check}
 		}
 		return steps{act: func() { remove(); create() }, check: check}
+	}
+}
+
+func recreateBucketDuringPuts(r *round) steps {
+	r.useNewBucket(plainBucket)
+	want := ""
+	return steps{
+		act: func() {
+			older, newer := r.beginPut(r.a, "older"), r.beginPut(r.b, "newer")
+			defer older() // if an expectation fails
+			defer newer()
+			r.a.do("DELETE", r.bucket).status(204)
+			newer().wantError(404, "NoSuchBucket")
+			r.b.do("PUT", r.bucket).status(200)
+			if older().succeeded() {
+				want = "older"
+			}
+		},
+		check: func() { r.wantContent(want) },
 	}
 }
 

@@ -56,9 +56,5 @@ func generalBugs() []Mutant {
 			Edit{"impl/storage/label/guard.go", "l.Missed = s.missed(l.History, now);", "l.Missed = s.missed(History{}, now);"}),
 		foundWith("general", "mode=calm operator=none features=lifecycle", "lifecycle-trusts-fast-clock", "an expirer whose clock is days ahead deletes objects that are not due", "model/listing",
 			Edit{"impl/object/expirer/clock.go", "if len(agree) < swift.Majority(len(machines)) {", "if len(agree)+9 < swift.Majority(len(machines)) {"}),
-		inCases("mode=calm consistency=eventual features=buckets", "s3-superseded-put-unchecked", "DeleteBucket and a PUT both succeed if a second PUT supersedes the first and is refused",
-			Edit{"impl/proxy/reserve.go", " || resp.Status == http.StatusAccepted\n", "\n"}),
-		inCases("mode=calm consistency=eventual features=buckets", "s3-superseded-put-unlisted", "a superseded PUT succeeds before it or the newer one is listed, and DeleteBucket then undoes both",
-			Edit{"impl/proxy/superseded.go", "role == objectlock.Current", "role == objectlock.Parts"}),
 	}
 }
