@@ -246,7 +246,7 @@ func (c *Checker) note(r *Record, round []*Record) {
 	}
 	c.partial = c.partial || (r.Kind == CreateBucket || r.Setting == VersioningSetting || r.Setting == ArchiveSetting || r.Kind == CreateUpload) && r.Health != Healthy
 	split := r.Health == Degraded || c.diverged && (len(round) > 1 || r.Health == Impaired) && r.Effect != Discarded // a stale replica can refuse it
-	c.halfDeleted = c.halfDeleted && (r.Kind != CreateBucket || !r.Result.OK()) || r.Kind == DeleteBucket && r.Result.Indefinite() && split && (c.diverged || slices.ContainsFunc(c.states, isEmpty))
+	c.halfDeleted = c.halfDeleted && !cancelsDeletion(r, round) || r.Kind == DeleteBucket && r.Result.Indefinite() && split && (c.diverged || slices.ContainsFunc(c.states, isEmpty))
 	restored := r.Result.OK() && (r.Kind == DeleteBucket || r.Kind == PutSetting && r.Setting == VersioningSetting)
 	c.versionsDeleted = c.versionsDeleted && !restored || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Effect != Discarded && c.states[0].Versioning != ""
 	c.recreated = c.recreated || r.Kind == DeleteBucket && r.Result.OK()
@@ -275,6 +275,13 @@ func (c *Checker) note(r *Record, round []*Record) {
 	if !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted) {
 		c.leases = r.End.Add(maxLease)
 	}
+}
+
+// cancelsDeletion reports whether a request keeps a DeleteBucket that has failed from taking effect. A change of
+// versioning does so if all replicas respond, because the deletion would hide the versions.
+func cancelsDeletion(r *Record, round []*Record) bool {
+	changesVersioning := r.Kind == PutSetting && r.Setting == VersioningSetting && !r.Swift
+	return r.Result.OK() && (r.Kind == CreateBucket || changesVersioning && r.Health == Healthy && len(round) == 1)
 }
 
 // mayLeaveUploads reports whether a DeleteBucket may have deleted the bucket, but not its uploads.

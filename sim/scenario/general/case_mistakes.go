@@ -104,6 +104,15 @@ func (c *smallCase) replicate(ctx context.Context) {
 	c.run.lostVoter.Store(true)
 }
 
+// readThroughEachProxy reads every key while the mistakes last.
+func (c *smallCase) readThroughEachProxy(ctx context.Context) {
+	for _, key := range c.generator.keys {
+		for proxy := range proxies {
+			c.play(ctx, c.enabled(round{{Op: c.generator.number(reference.Op{Kind: reference.Get, Key: key}).Op, proxy: proxy}}))
+		}
+	}
+}
+
 // recover ends a case as the manual says: all machines get the rings, the replicators run, and the operator
 // repairs the voters if "apus health" asks for that. Once it exits with 0, clients must be served.
 func (c *smallCase) recover(ctx context.Context) error {
@@ -112,6 +121,7 @@ func (c *smallCase) recover(ctx context.Context) error {
 	if r.failed() {
 		return nil
 	}
+	c.readThroughEachProxy(ctx)
 	for _, name := range []string{"container", harness.ObjectRing(0), harness.ObjectRing(1)}[:1+len(r.policies)] {
 		if err := r.cluster.InstallRing(name, r.cluster.Ring(name)); err != nil {
 			return err

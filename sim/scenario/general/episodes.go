@@ -80,6 +80,9 @@ func (g *generator) next(faults []message.Fault) []round {
 	if r.prepares() {
 		return []round{r, g.plain(r[0].Op)}
 	}
+	if g.oneIn(2) { // the client takes the write for failed
+		g.state = g.before
+	}
 	if g.isFree() { // they meet what the failed write has left
 		rival := g.rival(r[0].Op, g.before)
 		g.queue = pick(g.rng, nil, nil, []ref.Op{r[0].Op}, []ref.Op{rival}, []ref.Op{rival, r[0].Op})

@@ -1,6 +1,7 @@
 package general
 
 import (
+	"net/http"
 	"slices"
 
 	"apus/impl/daemon"
@@ -67,6 +68,8 @@ func (g *generator) disturb(s *step, faults []message.Fault) {
 		s.faults = []message.Fault{g.aim(message.Fault{Effect: message.Disconnect, Writes: true, Replicas: pick(g.rng, 0, 1)}, s.Kind)}
 	case downloads && loses(faults, 1) && g.oneIn(2):
 		g.truncate(s, faults)
+	case !s.Kind.Reads() && loses(faults, 2) && g.oneIn(4):
+		s.faults = []message.Fault{g.minorityCommit(s.Kind)}
 	default:
 		n := 1
 		if loses(faults, 2) && g.oneIn(3) {
@@ -76,6 +79,21 @@ func (g *generator) disturb(s *step, faults []message.Fault) {
 			s.faults = append(s.faults, g.aim(g.suited(pick(g.rng, faults...), s.Op), s.Kind))
 		}
 	}
+}
+
+// minorityCommit returns a fault that spares the reads and reservations of an operation, and keeps its own write from most replicas.
+func (g *generator) minorityCommit(k reference.Kind) message.Fault {
+	f := message.Fault{Effect: message.Fail, Replicas: pick(g.rng, 2, message.AllButOne), Extent: message.Rest, Method: http.MethodPut}
+	switch k {
+	case reference.Delete, reference.DeleteMany, reference.DeleteBucket, reference.Abort:
+		f.Method = http.MethodDelete
+	case reference.Post, reference.PutSetting, reference.PutTags, reference.PutACL, reference.PutRetention, reference.PutHold:
+		f.Method = http.MethodPost
+	}
+	if g.state.Versioning != "" { // the versions come first
+		f.Index = g.rng.IntN(2)
+	}
+	return f
 }
 
 // truncate makes a download break off at some storage servers. The proxy may have to resume within one of several ranges.
