@@ -175,6 +175,23 @@ func TestHungNodeCostsThePostQuorumTimeout(t *testing.T) {
 	})
 }
 
+func TestStaleReplicaDoesNotProlongTheWaitForAHungNode(t *testing.T) {
+	run(t, func(t *testing.T, w *cluster) {
+		w.scriptAll(status(404))
+		for i, code := range []int{404, 200} { // a tombstone, and the object that it has replaced
+			w.nodes[i].script = func(_ *storage, rw http.ResponseWriter, _ *http.Request) {
+				rw.Header().Set("X-Backend-Timestamp", stampOf(2-i))
+				rw.WriteHeader(code)
+			}
+		}
+		defer w.nodes[2].pause()()
+		r, start := w.getRequest(nil), time.Now()
+		r.Nodes = w.inOrder()
+		require.Equal(t, 404, statusOf(w.f.Get(t.Context(), r)))
+		require.LessOrEqual(t, time.Since(start), grace)
+	})
+}
+
 func TestLimitedNodeStandsInForAHungOne(t *testing.T) {
 	forEachOperation(t, func(t *testing.T, w *cluster, op operation) {
 		w.limit(1)

@@ -150,7 +150,7 @@ func (f *Fanout) RecordBodyError(r *GetRequest, node *Node, sw host.Stopwatch, e
 
 // find asks nodes in turn until one is a usable source. The caller owns the response.
 func (g *getter) find(h http.Header) (*web.Response, *Node) {
-	s, replicas, missing := g.f.Search(g.ctx, &g.r), g.r.Nodes.Replicas(), 0
+	s, replicas := g.f.Search(g.ctx, &g.r), g.r.Nodes.Replicas()
 	defer s.Close()
 	for h = maps.Clone(h); ; {
 		if s.Wants(1, replicas-1) {
@@ -158,7 +158,7 @@ func (g *getter) find(h http.Header) (*web.Response, *Node) {
 				s.Begin(node, h)
 			}
 		}
-		node, resp, ok := s.Await(missing >= swift.Majority(replicas) && !g.selector.resuming)
+		node, resp, ok := s.Await(s.Reported() >= swift.Majority(replicas) && !g.selector.resuming)
 		switch {
 		case !ok:
 			return nil, nil
@@ -167,8 +167,6 @@ func (g *getter) find(h http.Header) (*web.Response, *Node) {
 		case g.selector.classify(node, resp.Status, resp.Header) == source:
 			g.r.Nodes.putBack(s.Pending()) // the body may resume there
 			return resp, node
-		case !node.Handoff && resp.Status/100 == 4:
-			missing++
 		}
 		resp.Discard()
 	}

@@ -232,6 +232,8 @@ type Search struct {
 	delay   time.Duration // after which a request is overdue
 	slowest time.Duration // of the responses
 	enough  *host.Stopwatch
+	// reported holds the IDs of the primaries that have reported their state. A node may be asked twice.
+	reported []int
 }
 
 // Search starts a search for r.
@@ -269,6 +271,9 @@ func (s *Search) Pending() (nodes []*Node) {
 	return nodes
 }
 
+// Reported returns how many primaries have reported their state, be it outdated.
+func (s *Search) Reported() int { return len(s.reported) }
+
 // Await returns the next response, which the caller owns, or nil if a request has failed or become
 // overdue. absent means that enough primaries lack the resource to do without the pending nodes. ok is false if there
 // is nothing left to wait for.
@@ -294,6 +299,9 @@ func (s *Search) Await(absent bool) (node *Node, resp *web.Response, ok bool) {
 	case a := <-s.arrivals:
 		if a.result != nil {
 			s.slowest = max(s.slowest, a.sw.Elapsed())
+			if !a.node.Handoff && a.result.Status < http.StatusInternalServerError && !slices.Contains(s.reported, a.node.ID) {
+				s.reported = append(s.reported, a.node.ID)
+			}
 		}
 		return a.node, s.take(a), true
 	case <-expired:

@@ -12,11 +12,10 @@ import (
 // search queries nodes until their responses suffice. One goroutine uses it.
 type search struct {
 	*fanout.Search
-	g         *getter
-	found     *responseSet
-	header    http.Header
-	begun     int
-	primaries map[int]bool // the IDs of those that have reported their state; a node may be asked twice
+	g      *getter
+	found  *responseSet
+	header http.Header
+	begun  int
 }
 
 // maxRequestsPerNode bounds a search's requests per node of the partition. A node may keep
@@ -26,12 +25,12 @@ const maxRequestsPerNode = 4
 // find queries nodes for the fragments that found lacks. It keeps one request in flight per
 // missing fragment, plus extra initially. The caller owns the sources in found.
 func (g *getter) find(found *responseSet, header http.Header, extra int) {
-	s := &search{Search: g.fan.Search(g.ctx, &g.r), g: g, found: found, header: header, primaries: map[int]bool{}}
+	s := &search{Search: g.fan.Search(g.ctx, &g.r), g: g, found: found, header: header}
 	defer s.Close()
 	for width := found.requestsNeeded() + extra; width > 0; width = found.requestsNeeded() {
 		for s.Wants(width, found.nodes-found.data) && s.begin() {
 		}
-		node, resp, ok := s.Await(found.showsAbsence(len(s.primaries)))
+		node, resp, ok := s.Await(found.showsAbsence(s.Reported()))
 		if !ok {
 			break
 		}
@@ -83,9 +82,6 @@ func (s *search) expected(index int) bool {
 }
 
 func (s *search) take(node *fanout.Node, resp *web.Response) {
-	if !node.Handoff && resp.Status < http.StatusInternalServerError {
-		s.primaries[node.ID] = true
-	}
 	switch {
 	case s.found.add(node, resp) != nil:
 	case resp.OK():
