@@ -32,8 +32,10 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	}
 	var tombstone swift.Timestamp
 	var found []replicaRead
-	for _, r := range reads {
-		if r.status/100 == 2 {
+	for i, r := range reads {
+		// A proxy reads again if If-Range does not match, and may then exclude the node's fragment, which it has from another.
+		retracted := slices.ContainsFunc(reads[i:], func(o replicaRead) bool { return o.node == r.node && o.status == http.StatusNotFound })
+		if r.status/100 == 2 && !(retracted && g.cfg.Coded && e.bucket.run.code.Duplication > 1) {
 			found = append(found, r)
 		} else if r.status == http.StatusNotFound && r.at.After(tombstone) {
 			tombstone = r.at
