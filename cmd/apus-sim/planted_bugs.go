@@ -58,6 +58,9 @@ Run this command in the root of the source tree.`,
 				out: cmd.OutOrStdout(), progress: cmd.ErrOrStderr(), dir: out,
 				match: match, seeds: seeds, jobs: jobs, limit: limit, stopAfter: stopAfter, registry: known, scenario: only, file: file, options: opts.values,
 			}
+			if stopAfter < 0 {
+				return errors.New("--stop-after must be positive, for example 2m")
+			}
 			if list {
 				return l.list()
 			}

@@ -74,6 +74,7 @@ func TestHistories(t *testing.T) {
 		upload   = event{op: Op{Kind: CreateUpload, Key: "k"}, status: 200}
 		part     = event{op: Op{Kind: UploadPart, Key: "k", Upload: 2, Part: 1}, status: 200}
 		complete = event{op: Op{Kind: Complete, Key: "k", Upload: 2, Parts: []Part{{1, Generate(3, size).MD5}}}, status: 200}
+		emptied  = event{op: Op{Kind: Delete, Key: "k", VersionID: Null}, status: 204}
 		abort    = Op{Kind: Abort, Key: "k", Upload: 2}
 	)
 	read := func(value int) event { return event{op: get, status: 200, value: value} }
@@ -150,6 +151,12 @@ func TestHistories(t *testing.T) {
 		}},
 		{"an open upload is not listed after a failed DeleteBucket", "listing", []event{
 			create, upload, {op: Op{Kind: DeleteBucket}, status: 503}, agreed(put), upload, {op: Op{Kind: ListUploads}, status: 200, listing: &Listing{}},
+		}},
+		{"a failed DeleteBucket takes effect after versioning is enabled", "missing", []event{
+			create, {op: Op{Kind: DeleteBucket}, status: 503, health: Degraded}, put, versions, emptied, agreed(event{op: Op{Kind: HeadBucket}, status: 404}),
+		}},
+		{"a failed DeleteBucket takes effect after versioning is enabled without one replica", "", []event{
+			create, {op: Op{Kind: DeleteBucket}, status: 503, health: Degraded}, put, {op: versions.op, status: 200, health: Impaired}, emptied, agreed(event{op: Op{Kind: HeadBucket}, status: 404}),
 		}},
 		{"DeleteBucket and PUT both win", "accepted", []event{create, put, {op: Op{Kind: DeleteBucket}, status: 204, overlaps: true}}},
 	} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"apus/impl/host"
 	"apus/sim/engine"
@@ -52,9 +53,8 @@ func (f *features) downloads(ctx context.Context) ([]featureCase, error) {
 	if err != nil {
 		return nil, err
 	}
-	segment := harness.Resource{Path: large.Path + "seg0", Content: large.Content[:size], Client: f.Client}
-	cases := append(f.readCases(large),
-		featureCase{name: "the client leaves a plain object", run: func(ctx context.Context) error { return f.AbortDownload(ctx, segment.Path, 1000, nil) }},
+	segment := harness.Resource{Description: "an object", Path: large.Path + "seg0", Content: large.Content[:size], Client: f.Client}
+	cases := append(slices.Concat(f.readCases(large), f.readCases(segment)),
 		featureCase{name: "a segment is gone", run: func(ctx context.Context) error {
 			t, err := f.putSLO(ctx, "large", size, size, size)
 			_, deleteErr := f.Expect(ctx, 204, "DELETE", t.Path+"seg1", "", nil)

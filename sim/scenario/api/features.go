@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -116,7 +117,7 @@ type feature struct {
 func allFeatures() []feature {
 	return []feature{
 		{"plain", (*features).plain}, {"slo", (*features).slo}, {"slo faults", (*features).sloFaults},
-		{"dlo", (*features).dlo}, {"copy", (*features).copies},
+		{"dlo", (*features).dlo}, {"copy", (*features).copies}, {"quotas", (*features).quotas},
 		{"symlink", (*features).symlinks}, {"versioning", (*features).versioning},
 		{"staticweb", (*features).staticweb}, {"bulk", (*features).bulk}, {"tempurl", (*features).tempurl},
 		{"formpost", (*features).formpost}, {"nested", (*features).nested}, {"s3", (*features).s3}, {"s3 uploads", (*features).s3Uploads},
@@ -131,6 +132,13 @@ func (f *features) selectCases(ctx context.Context, rows []feature, match string
 		rows = rows[:(len(rows)*2+2)/3]
 	}
 	only, _, named := strings.Cut(match, ": ")
+	known := []string{"downloads"}
+	for _, row := range allFeatures() {
+		known = append(known, row.name)
+	}
+	if named && !slices.Contains(known, only) {
+		return nil, fmt.Errorf("the option match names the feature %q; use one of %s", only, strings.Join(known, ", "))
+	}
 	var cases []featureCase
 	for _, row := range rows {
 		if named && row.name != only {

@@ -42,6 +42,21 @@ func (f *features) dlo(ctx context.Context) ([]featureCase, error) {
 	), errors.Join(err, putErr)
 }
 
+// quotas returns the cases in which a quota refuses a copy whose source is already open.
+func (f *features) quotas(ctx context.Context) (cases []featureCase, err error) {
+	err = errors.Join(f.putContainer(ctx, "/source", nil, nil), f.putContainer(ctx, "/quota", harness.Header{"X-Container-Meta-Quota-Bytes": "1"}, nil))
+	static, staticErr := f.putSLO(ctx, "source", minSegmentSize, minSegmentSize, minSegmentSize)
+	dynamic, dynamicErr := f.putDLO(ctx, "source", minSegmentSize, minSegmentSize, minSegmentSize)
+	for _, t := range []harness.Resource{static, dynamic, {Description: "an object", Path: static.Path + "seg0"}} {
+		h := harness.Header{"Destination": "quota/copy"}
+		cases = append(cases, f.statusCase("COPY of "+t.Description, 413, "COPY", t.Path, "", h),
+			featureCase{name: "the client leaves a COPY of " + t.Description, run: func(ctx context.Context) error {
+				return f.AbortAfter(ctx, "COPY", t.Path, "", f.abortDelay(), h)
+			}})
+	}
+	return cases, errors.Join(err, staticErr, dynamicErr)
+}
+
 // copies returns the cases for server-side copies of every kind of object.
 func (f *features) copies(ctx context.Context) ([]featureCase, error) {
 	if err := f.putContainer(ctx, "/copy", nil, nil); err != nil {

@@ -80,7 +80,8 @@ func (g *generator) next(faults []message.Fault) []round {
 	if r.prepares() {
 		return []round{r, g.plain(r[0].Op)}
 	}
-	if g.oneIn(2) { // the client takes the write for failed
+	mayBeGone := r[0].Kind == ref.DeleteBucket && r[0].faults[0].Effect != message.Fail // all later requests would get 404
+	if g.oneIn(2) && !mayBeGone {                                                       // the client takes the write for failed
 		g.state = g.before
 	}
 	if g.isFree() { // they meet what the failed write has left
