@@ -28,9 +28,15 @@ type source struct {
 
 var fset = token.NewFileSet()
 
+// parsed is the result of parseModule, which the tests share.
+var parsed []source
+
 // parseModule parses every Go file of the module, excluding nested modules.
 func parseModule(t *testing.T) []source {
 	t.Helper()
+	if parsed != nil {
+		return parsed
+	}
 	root := "../.."
 	var out []source
 	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
@@ -68,6 +74,7 @@ func parseModule(t *testing.T) []source {
 	if len(out) < 20 {
 		t.Fatalf("found only %d Go files; the walk is broken", len(out))
 	}
+	parsed = out
 	return out
 }
 

@@ -13,8 +13,8 @@ import (
 	"apus/impl/config"
 )
 
-// docs/reference/options.md agrees with the code on the options without effect and their reasons, and on
-// apus's own options and their defaults.
+// docs/reference/options.md agrees with the code on the options without effect, their reasons and
+// warnings, and on apus's own options and their defaults.
 func TestDocs(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/options.md")
 	require.NoError(t, err)
@@ -29,6 +29,7 @@ func TestDocs(t *testing.T) {
 	for _, cells := range rows(without) {
 		for _, name := range cells[0] {
 			reasons[name] = cells[1][0]
+			require.Equal(t, !config.Silent(name), cells[2][0] == "yes", "whether %s causes a warning", name)
 		}
 	}
 	require.Equal(t, config.IgnoredOptions(), reasons)
@@ -37,9 +38,15 @@ func TestDocs(t *testing.T) {
 	for _, cells := range rows(own) {
 		defaults[cells[0][0]] = cells[2][0]
 	}
-	for _, o := range options(t) {
-		if o.read == "own" {
-			want[o.name] = o.value
+	table, err := os.ReadFile("testdata/options.tsv")
+	require.NoError(t, err)
+	for _, line := range strings.Split(strings.TrimSpace(string(table)), "\n") {
+		f := append(strings.Split(line, "\t"), "")
+		switch name, read, value := f[2], f[3], f[4]; read {
+		case "own":
+			want[name] = value
+		case "no":
+			require.NotEmpty(t, reasons[name], "%s [%s] %s is not in the list of options without effect", f[0], f[1], name)
 		}
 	}
 	want["prometheus_bind_ip"], want["memcache_local_max_bytes"], want["open_databases"] = "bind_ip", "67108864", "8 to 512"

@@ -1,4 +1,6 @@
-package config_test
+// Package samplestest gives every daemon the options of Swift's sample files. It is separate from the
+// tests of impl/config, for which go test would otherwise compile all daemons a second time.
+package samplestest
 
 import (
 	"bytes"
@@ -8,26 +10,26 @@ import (
 	"math/rand/v2"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/config"
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/middleware/filtertest"
 	"apus/sim/disk"
 )
 
-// option is a row of testdata/options.tsv: an option from OpenStack Swift's sample files, with
+// option is a row of ../testdata/options.tsv: an option from OpenStack Swift's sample files, with
 // a valid value and whether apus reads it, or one of apus's own options.
 type option struct{ file, section, name, read, value string }
 
 func options(t *testing.T) []option {
 	t.Helper()
-	text, err := os.ReadFile("testdata/options.tsv")
+	text, err := os.ReadFile("../testdata/options.tsv")
 	require.NoError(t, err)
 	var out []option
 	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n")[1:] {
@@ -39,15 +41,15 @@ func options(t *testing.T) []option {
 }
 
 // Each option that the table marks as read is known to the daemon of its section. Every other
-// one is in the list of options without effect, and causes a warning if an operator would
-// notice.
+// one causes a warning if the manual says so.
 func TestOptionsOfSwift(t *testing.T) {
-	ignored, rows := config.IgnoredOptions(), options(t)
-	for _, o := range rows {
-		if o.read == "no" && ignored[o.name] == "" {
-			t.Errorf("%s [%s] %s is not in the list of options without effect", o.file, o.section, o.name)
-		}
+	manual, err := os.ReadFile("../../../docs/reference/options.md")
+	require.NoError(t, err)
+	_, withoutEffect, _ := strings.Cut(string(manual), "\n## Options without effect\n")
+	warns := func(name string) bool {
+		return regexp.MustCompile("(?m)^\\|[^|]*`" + name + "`.*\\| yes \\|$").MatchString(withoutEffect)
 	}
+	rows := options(t)
 	for _, server := range []daemon.Kind{daemon.ProxyServer, daemon.AccountServer, daemon.ContainerServer, daemon.ObjectServer, daemon.ContainerReconciler} {
 		text, kinds := serverFile(server, rows)
 		for _, kind := range kinds {
@@ -62,7 +64,7 @@ func TestOptionsOfSwift(t *testing.T) {
 					if o.section != "app:"+string(kind) && o.section != string(kind) || o.read != "no" {
 						continue
 					}
-					if got := strings.Contains(log, o.name+" has no effect here"); got == config.Silent(o.name) {
+					if got := strings.Contains(log, o.name+" has no effect here"); got != warns(o.name) {
 						t.Errorf("[%s] %s: a warning is %v", o.section, o.name, got)
 					}
 				}
@@ -125,7 +127,7 @@ func build(t *testing.T, kind daemon.Kind, text string) string {
 	m := disk.NewMachine(clock)
 	m.Mount("/", disk.New("d", rand.New(rand.NewPCG(1, 1)), disk.Config{}))
 	p := m.Process("server")
-	ring, err := os.ReadFile("../tools/locations/testdata/swift/account.ring.gz")
+	ring, err := os.ReadFile("../../tools/locations/testdata/swift/account.ring.gz")
 	require.NoError(t, err)
 	for name, text := range map[string]string{
 		"/etc/swift/account.ring.gz": string(ring), "/etc/swift/container.ring.gz": string(ring), "/etc/swift/object.ring.gz": string(ring),
