@@ -39,7 +39,7 @@ COMMIT := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null)+$(COMMIT))
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
-.PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs timeline-test mutate test e2e conformance diff \
+.PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs timeline-test mutate test test-long e2e conformance diff \
         docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-consistency bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
@@ -292,6 +292,10 @@ probe: build
 ## test: run everything that must pass before a change is merged
 test:
 	ci/test
+
+## test-long: run all Go tests at full length, including those of e2e, interop and docker-test that make test skips
+test-long:
+	ci/test long
 
 ## race: run the unit tests and a cluster under load with the race detector
 .PHONY: race

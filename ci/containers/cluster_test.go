@@ -28,9 +28,22 @@ func TestContainers(t *testing.T) {
 	pool := requireDocker(t)
 	image := buildImage(t, pool, "", t.TempDir(), "FROM scratch\nCOPY apus /apus\nENTRYPOINT [\"/apus\"]\n")
 	t.Run("Store", func(t *testing.T) { testStore(t, pool) })
-	t.Run("Conformance", func(t *testing.T) { testConformance(t, deploy(t, pool, image, waitForAllReplicas)) })
-	t.Run("Faults", func(t *testing.T) { testFaults(t, deploy(t, pool, image, fastUpdates)) })
+	t.Run("Conformance", func(t *testing.T) {
+		skipIfShort(t)
+		testConformance(t, deploy(t, pool, image, waitForAllReplicas))
+	})
+	t.Run("Faults", func(t *testing.T) {
+		skipIfShort(t)
+		testFaults(t, deploy(t, pool, image, fastUpdates))
+	})
 	t.Run("Consistency", func(t *testing.T) { testConsistency(t, deploy(t, pool, image, twoConsistencies)) })
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes more than a minute; run by make docker-test")
+	}
 }
 
 // waitForAllReplicas makes a write complete on all replicas and in all listings before it is acknowledged,

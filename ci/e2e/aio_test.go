@@ -9,11 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"apus/conformance/api"
 )
 
 // aio is a running all-in-one cluster.
@@ -137,10 +140,19 @@ func (a *aio) stop(t *testing.T) {
 
 // TestConformance runs every conformance case against apus aio with apus-conform, then
 // restarts the cluster on its directory and checks that stored data is still there.
+// With -short it runs every eighth case.
 func TestConformance(t *testing.T) {
+	match := ""
+	if testing.Short() {
+		var ids []string
+		for cases := range slices.Chunk(api.Cases(), 8) {
+			ids = append(ids, cases[0].ID)
+		}
+		match = strings.Join(ids, ",")
+	}
 	dir := filepath.Join(t.TempDir(), "aio")
 	a := startAIO(t, dir)
-	out, err := exec.Command(bin(t, "apus-conform"), "--quiet", "--auth", a.Auth, "--user", a.User, "--key", a.Key,
+	out, err := exec.Command(bin(t, "apus-conform"), "--quiet", "--match", match, "--auth", a.Auth, "--user", a.User, "--key", a.Key,
 		"--user2", "test2:tester2", "--key2", "testing2", "--user3", "test:tester3", "--key3", "testing3",
 		"--admin-user", "admin:admin", "--admin-key", "admin", "--storage-domain", "example.net").CombinedOutput()
 	t.Logf("%s", out)

@@ -20,6 +20,9 @@ import (
 // TestDeployment runs the shell blocks of docs/deploy/walkthrough.md on loopback. testdata/deployment.sh
 // replaces the commands that need a real machine, as the last section of the page describes.
 func TestDeployment(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for the replicators to empty a machine; run by make e2e")
+	}
 	t.Parallel()
 	for _, program := range []string{"curl", "memcached", "nginx", "openssl"} {
 		if _, err := exec.LookPath(program); err != nil {

@@ -25,7 +25,7 @@ const leakTimeout = 5 * time.Second
 // prematurely, against real daemons. It counts open sockets and files through /proc.
 func TestAbortedRequestsLeakNothing(t *testing.T) {
 	if testing.Short() {
-		t.Skip("waits five seconds after each of many requests")
+		t.Skip("waits five seconds after each of many requests; run by make e2e")
 	}
 	dir := filepath.Join(t.TempDir(), "aio")
 	startAIO(t, dir).stop(t)

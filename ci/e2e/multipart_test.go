@@ -38,6 +38,9 @@ func (a *aio) multipartUpload(t *testing.T, path string, parts ...string) {
 
 // With their replicas, the uploads total twelve times the memory limit.
 func TestOverwrittenPartsAreCollected(t *testing.T) {
+	if testing.Short() {
+		t.Skip("uploads a gigabyte; run by make e2e")
+	}
 	a := startMemory(t, "--bucket", "bucket", "--memory-limit", "256MiB")
 	defer a.stop(t)
 	first, last := strings.Repeat("x", 5<<20), ""

@@ -21,7 +21,7 @@ const healTimeout = 2 * time.Minute
 // deleted object reappears, and "apus whole" never reports healthy too early.
 func TestReplaceNodes(t *testing.T) {
 	if testing.Short() {
-		t.Skip("waits for many replicator and auditor passes")
+		t.Skip("waits for many replicator and auditor passes; run by make e2e")
 	}
 	c := startCluster(t, 3)
 	s := login(t, &aio{Auth: "http://" + c.proxy + "/auth/v1.0", User: "test:tester", Key: "testing"})

@@ -33,7 +33,7 @@ const (
 // is lost, no deleted object reappears, and at the end every replica is correct.
 func TestRollingUpgrade(t *testing.T) {
 	if testing.Short() {
-		t.Skip("restarts nodes repeatedly")
+		t.Skip("restarts nodes repeatedly; run by make e2e")
 	}
 	t.Parallel() // it mostly waits for the health records
 	latest, before := bin(t, "apus"), *upgradeFrom
@@ -65,7 +65,7 @@ func TestRollingUpgrade(t *testing.T) {
 // node at a time, each after "apus whole --wait --fresh" succeeds.
 func TestRollingRestart(t *testing.T) {
 	if testing.Short() {
-		t.Skip("waits for many replicator and auditor passes")
+		t.Skip("waits for many replicator and auditor passes; run by make e2e")
 	}
 	t.Parallel() // it mostly waits for the health records
 	program := bin(t, "apus")

@@ -131,6 +131,7 @@ func processLines(out string) string {
 // TestCommands runs the same command lines with the tools of both implementations on one
 // cluster. Exit codes and output must match.
 func TestCommands(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	commandCluster(t, b, dir)
 	pid := startFakeDaemon(t)
@@ -260,6 +261,7 @@ func commandCluster(t *testing.T, b *peer.Binaries, dir string) *peer.Cluster {
 // TestContainerDeleter checks that the expirer of each implementation deletes the objects that
 // the other's container-deleter queued.
 func TestContainerDeleter(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	c := commandCluster(t, b, dir)
 	u := login(t, c.Auth[0])

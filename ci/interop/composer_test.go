@@ -12,6 +12,7 @@ import (
 // TestRingComposer composes a ring from the same builders with both implementations. The rings
 // and composite files must be identical. Each then continues from the other's composite file.
 func TestRingComposer(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	r := &ringFixture{t: t, bin: b, dir: filepath.Join(dir, "etc"), sum: new(ringTotals)}
 	r.writeSwiftConf()

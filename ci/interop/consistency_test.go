@@ -33,6 +33,7 @@ func startCluster(t *testing.T, b *peer.Binaries, p peer.Plan) *peer.Cluster {
 // which one node has missed writes. No replicator runs, and the phases are measured in requests, so the
 // result does not depend on the speed of the machine.
 func TestStaleReads(t *testing.T) {
+	skipIfShort(t)
 	const keys, phase = 50, 200 // the outage is the second of four phases of this many requests
 	b, dir := requireInterop(t)
 	swift := peer.PythonSwift
@@ -133,6 +134,7 @@ func (c *switchedContainer) change(prefix string) {
 // TestSwitchConsistency makes a policy with data strongly consistent, changes old and new data, and makes it
 // eventually consistent again. Python Swift must then serve everything from the same disks.
 func TestSwitchConsistency(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	old := &switchedContainer{path: "/old", objects: map[string]*switchedObject{}}
 	added := &switchedContainer{path: "/new", objects: map[string]*switchedObject{}}

@@ -20,6 +20,7 @@ import (
 // is one storage node of each implementation, so each daemon also reads the sync lists and
 // databases that the other's container server wrote.
 func TestContainerSync(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	realms := filepath.Join(dir, "etc", "container-sync-realms.conf")
 	write := func(name, text string) {

@@ -16,6 +16,7 @@ import (
 // as rows. The stats then differ, as does the status timestamp of a container that Python
 // Swift's replicator would replace with a file.
 func TestDatabaseReplicators(t *testing.T) {
+	skipIfShort(t)
 	reads := replicatedReads()
 	type result struct {
 		to, from []response

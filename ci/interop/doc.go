@@ -3,6 +3,7 @@
 // audits and updates the data that the other writes, and servers of both work in one cluster.
 //
 // "make interop" installs the dependencies and runs the tests; plain "go test" skips them.
+// "make test" runs those that do not call skipIfShort.
 //
 // # Tests
 //

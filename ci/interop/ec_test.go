@@ -29,6 +29,7 @@ func ecSizes(name string) [][2]int {
 // TestErasureCodes exchanges fragments with PyECLib: both implementations produce identical
 // fragments, and each decodes and reconstructs from the other's.
 func TestErasureCodes(t *testing.T) {
+	skipIfShort(t)
 	p := newECPeer(t)
 	known, _ := p.must(ecQuery{Op: "types"})
 	t.Logf("liberasurecode %s", known.Version)

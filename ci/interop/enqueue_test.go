@@ -36,6 +36,7 @@ func (e redirectedFS) Stat(name string) (fs.FileInfo, error) { return e.FS.Stat(
 // TestReconcilerEnqueue adds an object to the reconciler's queue with each implementation. The
 // rows must be identical except for the name.
 func TestReconcilerEnqueue(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	commandCluster(t, b, dir)
 	etc := filepath.Join(dir, "etc")

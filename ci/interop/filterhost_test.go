@@ -157,6 +157,7 @@ func (f *hostedFilters) awaitConnections(t *testing.T, n int) {
 }
 
 func TestFilterHost(t *testing.T) {
+	skipIfShort(t)
 	f := startFilterHost(t)
 	t.Run("transparency", f.checkTransparency)
 	t.Run("signatures", f.checkSignatures)

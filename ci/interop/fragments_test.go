@@ -32,6 +32,7 @@ func useErasureCoding(c *layout.Cluster) {
 // objects on Python Swift's storage servers: each reads the other's objects, even after the
 // loss of a node that holds two fragments of each.
 func TestErasureCodedClusters(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	theirs := peer.PythonSwift
 	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{

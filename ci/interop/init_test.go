@@ -39,6 +39,7 @@ var initSteps = []string{
 
 // Both implementations of swift-init have the same output, effects and exit codes.
 func TestInit(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	i := &initFixture{t: t, bin: b, etc: filepath.Join(dir, "etc"), run: filepath.Join(dir, "run"), daemons: filepath.Join(dir, "bin")}
 	i.setUp(dir)
@@ -54,6 +55,7 @@ func TestInit(t *testing.T) {
 // The apus swift-init recognizes and stops a Python Swift server that Python Swift's
 // swift-init started.
 func TestInitTakesOver(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	i := &initFixture{t: t, bin: b, etc: filepath.Join(dir, "etc"), run: filepath.Join(dir, "run"), daemons: filepath.Join(dir, "bin")}
 	i.setUp(dir)

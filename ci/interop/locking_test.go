@@ -112,6 +112,7 @@ func (n *node) listedNames() map[string]bool {
 // TestSharedDatabase runs container servers of both implementations concurrently. They write
 // rows to one database and merge each other's pending rows, and no row may be lost.
 func TestSharedDatabase(t *testing.T) {
+	skipIfShort(t)
 	const writers, rows = 4, 60
 	n := newNode(t)
 	n.serve(peer.Apus, "container")
@@ -165,6 +166,7 @@ func TestSharedDatabase(t *testing.T) {
 // remaining files, including hot journals and pending rows, with the other. apus must be
 // restarted once first, because its latest rows exist only in its write-ahead log.
 func TestKilledWriter(t *testing.T) {
+	skipIfShort(t)
 	for i, m := range implementations {
 		t.Run(string(m)+" killed", func(t *testing.T) {
 			n := newNode(t)
@@ -210,6 +212,7 @@ func TestKilledWriter(t *testing.T) {
 // TestHotJournal leaves the rollback journal of an uncommitted transaction, as a power cut
 // does, and opens the database with each implementation. Both must roll back.
 func TestHotJournal(t *testing.T) {
+	skipIfShort(t)
 	for i, m := range implementations {
 		t.Run("opened by "+string(m), func(t *testing.T) {
 			n := newNode(t)

@@ -57,6 +57,14 @@ func requireInterop(t *testing.T) (*peer.Binaries, string) {
 	return b, dir
 }
 
+// skipIfShort leaves a test out of make test, where every Python process costs about a second.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("run by make interop")
+	}
+}
+
 // command runs a program and returns its output. If the program fails, so does the test.
 func command(t *testing.T, args ...string) string {
 	t.Helper()

@@ -20,8 +20,8 @@ import (
 // TestMixedClusters runs the conformance cases through each proxy of clusters that mix servers
 // of both implementations. The pure Python Swift cluster is the control: a case that fails
 // there is wrong, or must declare the Swift version that it requires. The cluster with storage
-// nodes of both implementations runs every case, except with -short; the others run one case per
-// feature, resource and verb.
+// nodes of both implementations runs every case; the others run one case per feature, resource and
+// verb. With -short, only that cluster runs, and only this sample.
 func TestMixedClusters(t *testing.T) {
 	ours, theirs := peer.Apus, peer.PythonSwift
 	all := ""
@@ -38,7 +38,12 @@ func TestMixedClusters(t *testing.T) {
 		{"apus proxy, swift storage", []peer.Implementation{theirs, theirs, theirs, theirs}, []peer.Implementation{ours}, sampleCases()},
 		{"mixed storage, both proxies", []peer.Implementation{ours, theirs, ours, theirs}, []peer.Implementation{ours, theirs}, all},
 	} {
-		t.Run(c.name, func(t *testing.T) { testMixedCluster(t, c.storage, c.proxies, c.match) })
+		t.Run(c.name, func(t *testing.T) {
+			if len(c.proxies) == 1 {
+				skipIfShort(t)
+			}
+			testMixedCluster(t, c.storage, c.proxies, c.match)
+		})
 	}
 }
 

@@ -36,6 +36,7 @@ ec_object_segment_size = 100000
 // implementation, among object servers of each. Every device must end up with the same
 // fragments and metadata.
 func TestObjectReconstructors(t *testing.T) {
+	skipIfShort(t)
 	var control []map[string]any
 	for _, servers := range []peer.Implementation{peer.PythonSwift, peer.Apus} {
 		for _, m := range []peer.Implementation{peer.PythonSwift, peer.Apus} {

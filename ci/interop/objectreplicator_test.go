@@ -19,6 +19,7 @@ import (
 // implementation. Python Swift to Python Swift by rsync is the control: the node must end up
 // with the same files and metadata. A further pass must find nothing to do.
 func TestObjectReplicators(t *testing.T) {
+	skipIfShort(t)
 	type combination struct {
 		sender   peer.Implementation
 		method   string

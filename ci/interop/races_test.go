@@ -26,6 +26,7 @@ var (
 // TestRaces runs the race suite against real processes: three storage nodes, and two proxies
 // that share a memcached.
 func TestRaces(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.Apus, peer.Apus}, Proxies: []peer.Implementation{peer.Apus, peer.Apus}, Replicas: 3,

@@ -40,6 +40,7 @@ var modelFeatures = []string{
 // TestReferenceModel checks the simulator's reference model against Python Swift. A failure means
 // that the model is wrong, or that departures lacks an entry.
 func TestReferenceModel(t *testing.T) {
+	skipIfShort(t)
 	model := reference.Config{MinPartSize: 8}
 	endpoint := startPythonEndpoint(t, model)
 	var checked, omitted atomic.Int64

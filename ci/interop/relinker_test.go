@@ -16,6 +16,7 @@ import (
 // TestRelinkerStateFiles has one implementation process a single partition in each step, and the
 // other finish the step from its state file.
 func TestRelinkerStateFiles(t *testing.T) {
+	skipIfShort(t)
 	for _, pair := range [][2]peer.Implementation{{peer.Apus, peer.PythonSwift}, {peer.PythonSwift, peer.Apus}} {
 		b, dir := requireInterop(t)
 		etc, device := filepath.Join(dir, "etc"), filepath.Join(dir, "node", "d1")

@@ -25,6 +25,7 @@ const maxDiffs = 1000
 // node to a node of each implementation. Both must end up with the same rows, metadata and
 // shard ranges, by the same methods: a new file, a file to merge, rows, or no transfer.
 func TestReplicators(t *testing.T) {
+	skipIfShort(t)
 	reads := replicatedReads()
 	var got [2][]response
 	var methods [2][]string

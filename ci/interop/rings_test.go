@@ -52,6 +52,7 @@ func ringShapes() []ringShape {
 // ring with both: the primaries and all handoffs of all partitions must agree. Each
 // implementation then continues from a copy of the other's builder file.
 func TestRings(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	var sum ringTotals
 	for _, s := range ringShapes() {

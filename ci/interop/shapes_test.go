@@ -21,6 +21,7 @@ const floatTolerance = 1e-9
 // each rebalance the placement must be identical, and neither balance nor dispersion may be
 // worse.
 func TestShapes(t *testing.T) {
+	skipIfShort(t)
 	b, dir := requireInterop(t)
 	all, err := shapes.All()
 	if err == nil {

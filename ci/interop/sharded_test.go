@@ -31,6 +31,7 @@ type shardedCluster struct {
 // another. The node then runs apus, without a sharder: new writes and rows left in the roots
 // must be listed. Then the sharder of apus finishes, and both proxies return the same listing.
 func TestShardedBySwift(t *testing.T) {
+	skipIfShort(t)
 	x := newShardedCluster(t, []peer.Implementation{peer.PythonSwift})
 	containers := []string{"/done", "/half"}
 	var names []string

@@ -28,6 +28,7 @@ import (
 // second write and runs an object server of either implementation. Python Swift to Python
 // Swift is the control: the node must end up with the same files and metadata.
 func TestSsync(t *testing.T) {
+	skipIfShort(t)
 	results := map[string]map[string]any{}
 	for _, sender := range implementations {
 		for _, receiver := range implementations {

@@ -19,6 +19,7 @@ import (
 // same daemon passes. apus must emit every metric that Python Swift emits, under the same
 // name, because operators' dashboards depend on them.
 func TestStatsdNames(t *testing.T) {
+	skipIfShort(t)
 	theirs, ours := statsdNames(t, peer.PythonSwift), statsdNames(t, peer.Apus)
 	const enough = 60
 	if len(theirs) < enough {

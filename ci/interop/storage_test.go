@@ -36,6 +36,7 @@ func files(t *testing.T, dir, pattern string) (out []string) {
 // TestAudits checks the data written by each implementation with the auditors of both, and
 // with Python Swift's info tools.
 func TestAudits(t *testing.T) {
+	skipIfShort(t)
 	for _, m := range implementations {
 		t.Run("written by "+string(m), func(t *testing.T) {
 			n := newNode(t)
@@ -85,6 +86,7 @@ func (n *node) inspect() {
 // TestPendingUpdates checks that the object-updater of each implementation delivers the
 // async_pending container updates that the other left on disk.
 func TestPendingUpdates(t *testing.T) {
+	skipIfShort(t)
 	var all []response
 	reads := []call{
 		{"container", "GET", "/AUTH_a/c?format=json", "", ""}, {"container", "HEAD", "/AUTH_a/c", "", ""},
@@ -119,6 +121,7 @@ func TestPendingUpdates(t *testing.T) {
 // servers of both implementations, first on the original device and then on the one that the
 // other server left.
 func TestHashes(t *testing.T) {
+	skipIfShort(t)
 	n := newNode(t)
 	n.serve(peer.PythonSwift)
 	n.sendAll(n.writes(false))

@@ -34,6 +34,7 @@ type nodeSwitch struct {
 // back. No response may be incorrect, and no acknowledged write may be lost. The control run
 // does the same with only Python Swift, and logs the errors that clients see.
 func TestTakeover(t *testing.T) {
+	skipIfShort(t)
 	ours, theirs := peer.Apus, peer.PythonSwift
 	if !*fullTakeover {
 		takeover(t, takeoverPlan{interval: 1, pause: tenants.OutageGap * 5 / 8, steps: []nodeSwitch{

@@ -20,7 +20,7 @@ var overloadAll = flag.Bool("overload-all", false, "make TestOverload test more 
 // Parallel clients slow a cluster down, but get no errors and read their own writes.
 func TestOverload(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes several seconds")
+		t.Skip("takes several seconds; run by make test-long")
 	}
 	configs := map[string]aio.Config{"memory": {}}
 	if *overloadAll {

@@ -31,7 +31,7 @@ func buildDeterministic(t *testing.T, replace map[string]string) (binary string)
 // from the process ID; the rest is the deterministic build.
 func TestUnseededRandomnessIsDetected(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds the deterministic simulator")
+		t.Skip("builds the deterministic simulator; run by make test-long")
 	}
 	root := filepath.Join("..", "..")
 	for name, replace := range map[string]map[string]string{
@@ -61,7 +61,7 @@ func TestUnseededRandomnessIsDetected(t *testing.T) {
 // prints more than a pipe holds blocks until another goroutine reads the output.
 func TestLargeOutputDoesNotHang(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds the deterministic simulator")
+		t.Skip("builds the deterministic simulator; run by make test-long")
 	}
 	binary := buildDeterministic(t, nil)
 	enterExampleDir(t)

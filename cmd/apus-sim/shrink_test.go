@@ -24,6 +24,9 @@ func TestEveryScenarioCanBeShrunk(t *testing.T) {
 				return
 			}
 			require.Contains(t, known.Options, engine.PartsOption)
+			if testing.Short() {
+				return // running all scenarios takes half a minute; make test-long does
+			}
 			report, err := engine.Run(t, withOptions(job, engine.PartsOption, ""), known.Run)
 			require.NoError(t, err)
 			require.Empty(t, report.Violations)

@@ -18,7 +18,7 @@ import (
 func enterExampleDir(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("compiles the standard library with the modified runtime, which takes minutes the first time")
+		t.Skip("compiles the standard library with the modified runtime, which takes minutes the first time; run by make test-long")
 	}
 	page, err := os.ReadFile("../../docs/develop/go-tests.md")
 	require.NoError(t, err)

@@ -14,7 +14,7 @@ import (
 // needs the go.mod files of modules that no other build downloads.
 func TestOutsideModule(t *testing.T) {
 	if testing.Short() {
-		t.Skip("links a test binary")
+		t.Skip("links a test binary; run by make test-long")
 	}
 	checkout, err := filepath.Abs("../../..")
 	require.NoError(t, err)

@@ -113,7 +113,7 @@ func TestAppendsDuringMerge(t *testing.T) {
 }
 
 func cutDuringMerge(t *testing.T, cut disk.CutMode) {
-	for i := int64(1); ; i++ {
+	for i := int64(1); ; i += int64(stride()) {
 		m, d := simDisk(t, uint64(i))
 		d.SetCrashAt(d.Ops() + i)
 		proc := m.Process("before")
@@ -139,7 +139,7 @@ func cutDuringMerge(t *testing.T, cut disk.CutMode) {
 }
 
 func failDuringMerge(t *testing.T, err error, dead bool) {
-	for i := 0; ; i++ {
+	for i := 0; ; i += stride() {
 		m, d := simDisk(t, uint64(i))
 		f := &failFS{FS: m.Process("before"), left: i, err: err, dead: dead}
 		h := &syncHook{FS: f}

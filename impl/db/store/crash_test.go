@@ -19,7 +19,7 @@ import (
 func cutEverywhere(t *testing.T, setup func(host.FS), do func(*Pool) error, check func(p *Pool, done bool)) {
 	t.Helper()
 	for _, cut := range []disk.CutMode{disk.DropUnsynced, disk.KeepAll, disk.RandomSubset} {
-		for i := int64(1); ; i++ {
+		for i := int64(1); ; i += int64(stride()) {
 			m, d := simDisk(t, uint64(i))
 			setup(m.Inspector("setup"))
 			d.SetCrashAt(d.Ops() + i)
@@ -42,7 +42,7 @@ func cutEverywhere(t *testing.T, setup func(host.FS), do func(*Pool) error, chec
 		err  error
 		dead bool
 	}{{host.ErrIO, false}, {host.ErrNoSpace, false}, {fs.ErrClosed, true}} {
-		for i := 0; ; i++ {
+		for i := 0; ; i += stride() {
 			m, _ := simDisk(t, uint64(i))
 			setup(m.Inspector("setup"))
 			f := &failFS{FS: m.Process("before"), left: i, err: mode.err, dead: mode.dead}

@@ -242,7 +242,7 @@ func TestEveryFailingOperation(t *testing.T) {
 		}
 		t.Run(mode.name, func(t *testing.T) {
 			failed := 0
-			for ; ; failed++ {
+			for ; ; failed += stride() {
 				m, _ := simDisk(t, 1)
 				f := fail(m.Process("p"), failed)
 				if !failAndCheck(t, f, func() *Pool { return simPool(t, f) }, func() *Pool { return simPool(t, m.Process("q")) }) {
@@ -261,6 +261,14 @@ func TestEveryFailingOperation(t *testing.T) {
 			}
 		})
 	}
+}
+
+// stride is the distance between the operations at which a test injects its fault.
+func stride() int {
+	if testing.Short() {
+		return 3
+	}
+	return 1
 }
 
 // failAndCheck reports whether an operation failed at all.

@@ -59,7 +59,7 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 }
 
 func powerCuts(t *testing.T, seed uint64, cut disk.CutMode, logSize int64) int {
-	for i := int64(1); ; i++ {
+	for i := int64(1); ; i += int64(stride()) {
 		m, d := simDisk(t, seed)
 		d.SetCrashAt(d.Ops() + i)
 		proc := m.Process("before")
