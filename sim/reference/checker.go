@@ -197,6 +197,8 @@ func (c *Checker) Check(round ...*Record) error {
 		return ErrSkipped
 	case s.undefined != "":
 		return s.undefined
+	case len(s.states) == 0 && c.exposesUncommitted(round):
+		return Undefined("the deletion of a version makes that of a slow conditional write current until it is refused")
 	case len(s.states) == 0:
 		return s.violation()
 	case len(s.states) > maxStates:
@@ -238,7 +240,7 @@ func (c *Checker) note(r *Record, round []*Record) {
 	if (r.Result.Indefinite() && r.Health == Degraded || r.Handoffs) && !r.Kind.Reads() {
 		c.failedOnMost = append(c.failedOnMost, r.Step)
 	}
-	if slices.Contains([]Kind{Post, PutTags, PutACL, PutRetention, PutHold}, r.Kind) {
+	if r.Kind.Updates() {
 		c.updated[r.Key] = true
 	}
 	if r.Kind == Post {
@@ -347,6 +349,15 @@ func (c *Checker) enablesDuringWrites(round []*Record) bool {
 	}
 	return slices.ContainsFunc(round, func(r *Record) bool { return r.Setting == VersioningSetting && r.To.Versioning == Enabled }) &&
 		slices.ContainsFunc(round, func(r *Record) bool { return writers[r.Key] > 1 })
+}
+
+// exposesUncommitted reports whether the deletion of a version may have given up waiting for a conditional write,
+// whose version is stored before its condition is evaluated.
+func (c *Checker) exposesUncommitted(round []*Record) bool {
+	return !c.ExactVersions && slices.ContainsFunc(round, func(r *Record) bool {
+		deletesVersion := func(o *Record) bool { return o.Kind == Delete && o.Key == r.Key && o.VersionID != "" }
+		return r.conditional() && !r.Kind.Reads() && r.Delayed && !r.Result.OK() && slices.ContainsFunc(round, deletesVersion)
+	})
 }
 
 // competes reports whether a request may miss some replicas because of another write of its key. A

@@ -10,6 +10,13 @@ func (x *execution) retained(v Version) bool {
 // protected reports whether Object Lock forbids the request to delete a version.
 func (x *execution) protected(v Version) bool { return v.Hold || x.retained(v) }
 
+// meetsNewLock reports whether a write that has begun before versioning was enabled would replace a null version
+// that has been locked since. It is refused, and does not become a version.
+func (x *execution) meetsNewLock(s Settings) bool {
+	null, ok := x.state().Keys[x.Key].Select(Null)
+	return ok && s.Versioning != Enabled && !x.ExactVersions && x.protected(null)
+}
+
 // target returns the version whose attributes a request changes, or false and the response.
 func (x *execution) target(s Settings, p permission) (Version, Result, bool) {
 	v, refusal, ok := x.lookUpGranted(s, majority, x.Key, x.VersionID, p)

@@ -2,6 +2,7 @@ package reference
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -59,6 +60,11 @@ const (
 	// ApplyLifecycle is not a request but a pass of the daemon that applies lifecycle rules.
 	ApplyLifecycle Kind = "ApplyLifecycle"
 )
+
+// Updates reports whether the operation changes the attributes of an existing object.
+func (k Kind) Updates() bool {
+	return slices.Contains([]Kind{Post, PutTags, PutACL, PutRetention, PutHold}, k)
+}
 
 // Reads reports whether operations of the kind change nothing.
 func (k Kind) Reads() bool {

@@ -272,6 +272,9 @@ func (x *execution) write(s Settings, v Version) Result {
 	if (v.Hold || x.Mode != "") && !s.Lock {
 		return x.refusedEarly(badRequest())
 	}
+	if x.meetsNewLock(s) {
+		return forbidden()
+	}
 	if x.indefinite && x.conditional() && (s.Versioning == Enabled || v.Marker) && x.maybe() {
 		if v.Tentative = true; s.Versioning != Enabled {
 			v.ID = Null
@@ -396,6 +399,9 @@ func (x *execution) delete() Result {
 			return marker
 		}
 		return r
+	}
+	if x.meetsNewLock(s) {
+		return forbidden()
 	}
 	if refusal, ok := x.checkCondition(s); !ok {
 		return refusal

@@ -24,6 +24,11 @@ func (e *exchange) checkAvailability(alone bool, since time.Duration) {
 	if !alone && len(periods) > 0 || slices.ContainsFunc(periods, func(p *period) bool { return !p.tolerable() }) {
 		b.disrupted = true
 	}
+	for _, p := range periods {
+		if p.Target != "" && !slices.Contains(b.victims, p.Target) {
+			b.victims = append(b.victims, p.Target)
+		}
+	}
 	undisturbed := alone && !b.disrupted && !e.hasFault()
 	if !r.small || !undisturbed || !b.alwaysServes(e.Op) {
 		return
@@ -43,7 +48,7 @@ func (e *exchange) checkAvailability(alone bool, since time.Duration) {
 func (b *bucket) alwaysServes(op reference.Op) bool {
 	g := b.generator
 	votes := !op.Swift && !op.Kind.Reads() && slices.ContainsFunc(append(slices.Clip(op.Batch), op), isConditional)
-	if op.Kind == reference.DeleteBucket || op.Kind == reference.Post && !g.cfg.Strong { // a majority must have had the earlier writes
+	if op.Kind == reference.DeleteBucket || op.Kind.Updates() && !g.cfg.Strong && len(b.victims) > 1 { // a majority must have had the earlier writes
 		return false
 	}
 	large := op.Kind == reference.DeleteSLO || g.has(largeObjects) || g.has(symlinks)

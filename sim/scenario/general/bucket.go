@@ -39,6 +39,7 @@ type bucket struct {
 	used     bool // a request has been sent
 	// disrupted reports that a request has met more than the loss of one node, after which later ones may fail; see checkAvailability.
 	disrupted bool
+	victims   []string // the nodes or disks that have failed during its requests
 	history   []string
 	numbers   map[*reference.Record]int // in the timeline
 }

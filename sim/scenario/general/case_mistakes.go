@@ -41,7 +41,7 @@ func (c *smallCase) drawMistakes() {
 				return r.outages.apply(ctx, outage{Event: e, to: -1, health: c.loseVoter()})
 			})
 		}
-		if c.rng.IntN(4) == 0 {
+		if c.rng.IntN(3) == 0 {
 			c.at(at, beforeRound, "a pass of each replicator", func(ctx context.Context) error { c.replicate(ctx); return nil })
 		}
 	}
@@ -104,11 +104,25 @@ func (c *smallCase) replicate(ctx context.Context) {
 	c.run.lostVoter.Store(true)
 }
 
-// readThroughEachProxy reads every key while the mistakes last.
-func (c *smallCase) readThroughEachProxy(ctx context.Context) {
-	for _, key := range c.generator.keys {
-		for proxy := range proxies {
-			c.play(ctx, c.enabled(round{{Op: c.generator.number(reference.Op{Kind: reference.Get, Key: key}).Op, proxy: proxy}}))
+// probeEachProxy reads every key while the mistakes last, and writes one under a condition that should hold.
+func (c *smallCase) probeEachProxy(ctx context.Context) {
+	g := c.generator
+	for proxy := range proxies {
+		var ops []reference.Op
+		for _, key := range g.keys {
+			ops = append(ops, reference.Op{Kind: reference.Get, Key: key})
+		}
+		put := reference.Op{Kind: reference.Put, Key: g.focus, Size: 20, IfMatch: g.current(g.focus).ETag}
+		if put.IfMatch == "" {
+			put.IfNoneMatch = "*"
+		}
+		if !g.has(archive) {
+			ops = append(ops, put)
+		}
+		for _, op := range ops {
+			rd := g.plain(op)
+			rd[0].proxy = proxy
+			c.play(ctx, c.enabled(rd))
 		}
 	}
 }
@@ -121,7 +135,7 @@ func (c *smallCase) recover(ctx context.Context) error {
 	if r.failed() {
 		return nil
 	}
-	c.readThroughEachProxy(ctx)
+	c.probeEachProxy(ctx)
 	for _, name := range []string{"container", harness.ObjectRing(0), harness.ObjectRing(1)}[:1+len(r.policies)] {
 		if err := r.cluster.InstallRing(name, r.cluster.Ring(name)); err != nil {
 			return err
