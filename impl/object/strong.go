@@ -185,6 +185,9 @@ func (c *call) addVote(power int, resp *web.Response) {
 		}
 	case resp.OK(), s == http.StatusNotFound, s == http.StatusConflict:
 		if f, v, err := c.openVoting(power, diskfile.OpenOptions{Now: c.time}); err == nil {
+			if c.Method == http.MethodDelete && v.Data.IsZero() && c.dev.Reclaimable(c.time) { // its tombstone was reclaimed at once
+				v.State, v.Reclaimable = quorum.State{Data: c.time, Meta: c.time, Type: c.time, Deleted: true}, true
+			}
 			if resp.Header.Set(quorum.Header, v.String()); f != nil {
 				f.Close()
 			}

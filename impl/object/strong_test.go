@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -388,4 +389,17 @@ func TestWriteReportsVotersThatStoredRow(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Container sync sends deletions with their original timestamps, and repeats one until a quorum confirms it.
+func TestVoteConfirmsADeletionOlderThanReclaimAge(t *testing.T) {
+	replicas(t, func(t *testing.T, n, _ *node) {
+		old := swift.TimestampOf(time.Now().Add(-8 * 24 * time.Hour))
+		r := n.do("DELETE", target, "", "X-Timestamp", old.Internal(), quorum.Header, "4")
+		checkStatus(t, r, 404)
+		v, ok := quorum.Parse(r.Header)
+		require.True(t, ok)
+		require.Equal(t, quorum.State{Data: old, Meta: old, Type: old, Deleted: true}, v.State)
+		require.True(t, v.Reclaimable)
+	})
 }
