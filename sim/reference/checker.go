@@ -445,7 +445,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if c.Strong && (c.promised[r.Key] && r.Health == Impaired || slices.ContainsFunc(round, func(o *Record) bool { return rival(o) && o.conditional() })) {
 		return false // a promise to the conditional write leaves the replicas in doubt
 	}
-	if c.S3ACL && !r.Swift && (r.Kind.Reads() || r.Source != "") && (c.stale || slices.ContainsFunc(round, rival)) && c.grantsDiffer(cmp.Or(r.Source, r.Key), round) {
+	if c.S3ACL && !r.Swift && (r.Kind.Reads() || r.Source != "") && (c.stale || slices.ContainsFunc(round, rival)) && c.GrantsDiffer(cmp.Or(r.Source, r.Key), round...) {
 		return false // one version has authorized the request, and another is read
 	}
 	if r.Kind == DeleteSLO || c.states[0].Archive != "" && c.stale {

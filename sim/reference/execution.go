@@ -158,7 +158,9 @@ func (x *execution) sightings(l level, p projection) []*Bucket {
 		recent = append(recent, x.trail...)
 	}
 	var past []sighting
-	if x.stale && !x.Strong && (l == anyReplica || l == newest && x.Health == Degraded) {
+	if x.missesShard() {
+		past = x.distinctPast(p, 0)
+	} else if x.stale && !x.Strong && (l == anyReplica || l == newest && x.Health == Degraded) {
 		past = x.distinctPast(p, x.agreed)
 	} else if doubtful {
 		past = x.distinctPast(p, since)

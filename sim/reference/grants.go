@@ -159,8 +159,8 @@ func (x *execution) putACL() Result {
 	return success()
 }
 
-// grantsDiffer reports whether a key has had different grants since the replicas last agreed, or gets others in the round.
-func (c *Checker) grantsDiffer(key string, round []*Record) bool {
+// GrantsDiffer reports whether a key has had different grants since the replicas last agreed, or gets others in the round.
+func (c *Checker) GrantsDiffer(key string, round ...*Record) bool {
 	seen, states := map[Grants]bool{}, slices.Clone(c.past)
 	for _, r := range round {
 		if r.Key == key && !r.Kind.Reads() && (r.Result.OK() || r.Result.Indefinite()) {

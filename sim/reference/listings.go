@@ -161,3 +161,9 @@ func (x *execution) learnRequestedID() {
 		x.update(func(b *Bucket) { b.updateVersion(key, x.Version, func(v *Version) { v.ID = x.VersionID }) })
 	}
 }
+
+// missesShard reports whether a listing may do without a replaced shard that does not respond. Proxies send rows
+// there until their cached ranges expire.
+func (x *execution) missesShard() bool {
+	return x.sharded && !x.Strong && (x.Kind == List || x.Kind == ListVersions) && (x.Interrupted || x.Health == Degraded)
+}

@@ -78,8 +78,11 @@ func (x *execution) uploadPart() Result {
 			}
 		})
 	})
-	if x.Result.Status == http.StatusNotFound && x.overlaps(func(o *Record) bool { return o.Kind == Abort && o.Upload == x.Upload && o.Result.OK() }) {
-		return notFound() // the upload was aborted between the part's write and its response
+	ends := func(o *Record) bool {
+		return (o.Kind == Abort || o.Kind == Complete) && o.Upload == x.Upload && o.Result.OK()
+	}
+	if x.Result.Status == http.StatusNotFound && x.overlaps(ends) {
+		return notFound() // the upload has ended between the part's write and its response
 	}
 	return x.withSum(success().with(ETag, data.MD5), data)
 }

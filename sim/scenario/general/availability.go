@@ -1,6 +1,7 @@
 package general
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -50,6 +51,9 @@ func (b *bucket) alwaysServes(op reference.Op) bool {
 	votes := !op.Swift && !op.Kind.Reads() && slices.ContainsFunc(append(slices.Clip(op.Batch), op), isConditional)
 	if op.Kind == reference.DeleteBucket || op.Kind.Updates() && !g.cfg.Strong && len(b.victims) > 1 { // a majority must have had the earlier writes
 		return false
+	}
+	if g.cfg.S3ACL && !g.cfg.Strong && (op.Kind.Reads() || op.Source != "") && b.checker.GrantsDiffer(cmp.Or(op.Source, op.Key)) {
+		return false // a stale replica may authorize the request, and another serve it
 	}
 	large := op.Kind == reference.DeleteSLO || g.has(largeObjects) || g.has(symlinks)
 	return !large && (g.cfg.Strong || !votes)
