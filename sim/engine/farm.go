@@ -29,6 +29,8 @@ type Farm struct {
 	// Prepare, if not nil, completes a job before it is sent to a worker. The result contains
 	// the original job.
 	Prepare func(Job) (Job, error)
+	// Check, if not nil, can reject the result of a job with an error.
+	Check func(*Result) error
 	// Workers is the number of concurrent workers.
 	Workers int
 	// Limit is the time after which a worker is considered hung; 0 is no limit. Its goroutines
@@ -44,7 +46,7 @@ type Farm struct {
 const keptOutput = 1 << 20
 
 // Run runs the jobs and calls each for every result as it arrives, one at a time. It stops
-// early if ctx is done or a worker cannot be started.
+// early if ctx is done, a worker cannot be started, or a job has a [UsageError].
 func (f *Farm) Run(ctx context.Context, jobs iter.Seq[Job], each func(Result)) error {
 	group, ctx := errgroup.WithContext(ctx)
 	busy := make(chan struct{}, max(1, f.Workers))
@@ -155,7 +157,17 @@ func (f *Farm) runWorker(ctx context.Context, job Job, coverDir *os.File) (Resul
 	if err != nil {
 		return result, fmt.Errorf("reading the event log of seed %d: %w", job.Seed, err)
 	}
-	return result, nil
+	return result, f.check(&result)
+}
+
+func (f *Farm) check(result *Result) error {
+	switch {
+	case result.Usage != "":
+		return result.Usage
+	case f.Check != nil:
+		return f.Check(result)
+	}
+	return nil
 }
 
 // encode returns the job as sent to a worker, and a separate file with the parts of the run.
@@ -189,6 +201,9 @@ func (f *Farm) fillResult(result *Result, reported []byte, readErr, waitErr erro
 	status := "exit status 0 without a report"
 	if waitErr != nil {
 		status = waitErr.Error()
+	}
+	if !hung && status == "signal: "+syscall.SIGKILL.String() {
+		status += " (the worker may have run out of memory, or another process killed it)"
 	}
 	*result = Result{Job: job, Engine: Engine, Crash: &Crash{Kind: kind, Status: status, Output: output.String()}}
 }

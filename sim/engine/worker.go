@@ -3,6 +3,7 @@ package engine
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"runtime/pprof"
@@ -39,6 +40,8 @@ type Result struct {
 	Report *Report `json:"report,omitempty"`
 	// Error is set if the scenario could not be run.
 	Error string `json:"error,omitempty"`
+	// Usage is how a worker sends a [UsageError] to its farm.
+	Usage UsageError `json:"usage,omitempty"`
 	// Crash is set when the worker ended without a report.
 	Crash *Crash `json:"crash,omitempty"`
 
@@ -69,7 +72,9 @@ func (r *Result) Failed() bool {
 func Work(job Job, scenario Scenario) {
 	out := os.NewFile(resultFile, "result")
 	fail := func(err error) {
-		writeResult(out, &Result{Engine: Engine, Error: err.Error()})
+		result := &Result{Engine: Engine, Error: err.Error()}
+		errors.As(err, &result.Usage)
+		writeResult(out, result)
 	}
 	logBuf, err := syscall.Mmap(textFile, 0, textFileSize, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
 	if err == nil {

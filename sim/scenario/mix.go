@@ -3,6 +3,7 @@ package scenario
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"apus/sim/engine"
@@ -50,16 +51,16 @@ func mixScenario(seed uint64, options map[string]string) string {
 const period = 32
 
 // defaultScenario returns the scenario that a seed of [Default] runs. Small cases get four fifths of the time. If an
-// option rules them out, the seeds are those of [Mix].
+// option rules them out, the other seeds are those of [Mix].
 func defaultScenario(seed uint64, options map[string]string) string {
 	given := func(name string) bool { _, ok := options[name]; return ok }
 	switch {
 	case given(general.CaseOption) || given(general.CasesOption):
 		return Cases
+	case seed%period == 0: // also with a plan or a script, which shrinking adds
+		return targetedScenario(seed/period, options)
 	case given("match") || slices.ContainsFunc(randomOptions(), given):
 		return mixScenario(seed, options)
-	case seed%period == 0:
-		return targetedScenario(seed/period, options)
 	case seed%(2*period) == 13:
 		return Long
 	case seed%(period/2) == 4:
@@ -95,6 +96,14 @@ func rotation(choose func(seed uint64, options map[string]string) string, doc st
 	return &Entry{
 		Doc: doc, Options: append([]string{engine.PartsOption, "match"}, randomOptions()...),
 		Run: func(ctx context.Context, w *engine.World) (*engine.Report, error) { return chosen(w).Run(ctx, w) },
+		Pick: func(job engine.Job) engine.Job {
+			job.Scenario = choose(job.Seed, job.Options)
+			if Registry()[job.Scenario].backend { // it refuses the options that are meant for the other seeds
+				job.Options = maps.Clone(job.Options)
+				maps.DeleteFunc(job.Options, func(name, _ string) bool { return name != engine.PartsOption })
+			}
+			return job
+		},
 		Settle: func(w *engine.World) (map[string]string, error) {
 			if settle := chosen(w).Settle; settle != nil {
 				return settle(w)

@@ -2,7 +2,10 @@ package scenario
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
+	"path"
 	"strings"
 
 	"apus/sim/engine"
@@ -45,6 +48,11 @@ type Entry struct {
 	Ground func(*engine.World) harness.Ground
 	// Options are the names of the options that the scenario accepts.
 	Options []string
+	// Pick is set if each seed runs another scenario. It returns the job of that scenario. Call it
+	// before the run: choosing within the run consumes random numbers of the runtime, and so changes the trace.
+	Pick func(engine.Job) engine.Job
+
+	backend bool // it is a preset of the mode backend
 }
 
 // Registry lists every scenario by name, and by its alias if it has one.
@@ -117,13 +125,28 @@ func complete(all map[string]*Entry) map[string]*Entry {
 		all[name].Options = append(all[name].Options, harness.EncryptionOption)
 	}
 	all[Default].Options = append(all[Default].Options, general.CaseOption, general.CasesOption)
-	for _, e := range all {
-		e.Run = withCoverageMarks(e.Run)
+	for name, e := range all {
+		e.Run = withCoverageMarks(withOptionChecks(e.Run, name == "conformance" || name == "s3" || name == "races"))
 	}
 	for alias, name := range aliases {
 		all[alias] = all[name]
 	}
 	return all
+}
+
+// withOptionChecks wraps a scenario so that it first checks the shared options, and the option match if that holds globs.
+func withOptionChecks(run engine.Scenario, globs bool) engine.Scenario {
+	return func(ctx context.Context, w *engine.World) (*engine.Report, error) {
+		if err := harness.CheckOptions(w); err != nil {
+			return nil, err
+		}
+		for glob := range strings.SplitSeq(w.Options["match"], ",") {
+			if _, err := path.Match(glob, ""); globs && err != nil {
+				return nil, engine.Usage(fmt.Errorf("the option match has %q: %w", glob, err))
+			}
+		}
+		return run(ctx, w)
+	}
 }
 
 // IsAlias reports whether name is a second name of a scenario. It is accepted, but not listed.
@@ -187,15 +210,23 @@ func randomOptions() []string {
 func preset(doc, defaults string) *Entry {
 	e := generalEntry()
 	e.Doc = doc + " A preset of general: " + defaults + "."
+	e.backend = defaults == "mode=backend" || strings.HasPrefix(defaults, "subject=") || strings.HasPrefix(defaults, "rings=")
 	e.Run = func(ctx context.Context, w *engine.World) (*engine.Report, error) {
-		options := map[string]string{}
+		given, options := w.Options, map[string]string{}
 		for pair := range strings.FieldsSeq(defaults) {
 			name, value, _ := strings.Cut(pair, "=")
 			options[name] = value
 		}
 		maps.Copy(options, w.Options)
 		w.Options = options
-		return general.Run(ctx, w)
+		report, err := general.Run(ctx, w)
+		for pair := range strings.FieldsSeq(defaults) {
+			name, _, _ := strings.Cut(pair, "=")
+			if _, own := given[name]; !own && errors.As(err, new(engine.UsageError)) && strings.Contains(err.Error(), name) {
+				err = engine.Usage(fmt.Errorf("%w; the scenario sets %s, and --scenario %s does not", err, pair, General))
+			}
+		}
+		return report, err
 	}
 	return e
 }

@@ -137,7 +137,7 @@ func (f *features) selectCases(ctx context.Context, rows []feature, match string
 		known = append(known, row.name)
 	}
 	if named && !slices.Contains(known, only) {
-		return nil, fmt.Errorf("the option match names the feature %q; use one of %s", only, strings.Join(known, ", "))
+		return nil, engine.Usage(fmt.Errorf("the option match names the feature %q; use one of %s", only, strings.Join(known, ", ")))
 	}
 	var cases []featureCase
 	for _, row := range rows {

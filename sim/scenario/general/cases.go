@@ -71,6 +71,9 @@ func (r *run) readCaseOptions() (err error) {
 		r.consistency = strong
 	}
 	err = errors.Join(err, r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed), r.readS3ACL(""))
+	if err != nil {
+		return err
+	}
 	if s.mode == calm && kind != raceCases && kind != pairwiseCases {
 		return fmt.Errorf("the option %s is %s, which the mode %s rules out; remove one", CasesOption, kind, calm)
 	}
@@ -81,10 +84,10 @@ func (r *run) readCaseOptions() (err error) {
 	r.watchesHealth, r.fuzzes = w.Options[HealthOption] == "on", w.Options[FuzzOption] == "on"
 	if text, given := w.Options[CaseOption]; given {
 		if s.only, _ = strconv.Atoi(text); s.only < 1 || s.only > s.count() { // it is 0 if the text is no number
-			return fmt.Errorf("the option %s is %q; this seed has the cases 1 to %d", CaseOption, text, s.count())
+			return fmt.Errorf("the option %s is %q; seed %d has the cases 1 to %d", CaseOption, text, w.Seed, s.count())
 		}
 	}
-	return err
+	return nil
 }
 
 // batches returns the cases of a run, all of one kind unless that is empty.

@@ -50,7 +50,7 @@ func choosesBackend(w *engine.World) (bool, error) {
 		return drawsBackend(w), nil
 	}
 	if forBackend != nil && forClients != nil {
-		return false, fmt.Errorf("the option %s selects the mode %s, which rules out %s; remove one", forBackend[0], backendMode, forClients[0])
+		return false, engine.Usage(fmt.Errorf("the options %s and %s rule each other out, because only the first suits the mode %s", forBackend[0], forClients[0], backendMode))
 	}
 	return forBackend != nil, nil
 }
@@ -58,7 +58,10 @@ func choosesBackend(w *engine.World) (bool, error) {
 // drawsBackend gives two seeds in three to the mode backend, whose runs take a seventh of the time.
 func drawsBackend(w *engine.World) bool { return !w.Split("clients", 3) }
 
-func (r *run) readOptions() error {
+func (r *run) readOptions() error { return engine.Usage(r.readMode()) }
+
+// readMode decides on the mode and the length of the run, and on what depends on them.
+func (r *run) readMode() error {
 	options := r.world.Options
 	r.mode = stratified(r.world, "mode", calm, calm, budget, budget, budget, budget, beyond, beyond, beyond, beyond, beyond, beyond)
 	if options[OutagesOption] != "" {
@@ -173,7 +176,7 @@ func (r *run) readVariations() error {
 	for text := range strings.FieldsFuncSeq(r.world.Options[VaryOption], func(c rune) bool { return c == ',' }) {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			return fmt.Errorf("the option %s has %q; use numbers, separated by commas", VaryOption, text)
+			return engine.Usage(fmt.Errorf("the option %s has %q; use numbers, separated by commas", VaryOption, text))
 		}
 		rng := rand.New(rand.NewPCG(n, 0))
 		phase, bucket := 1+rng.IntN(phases), rng.IntN(buckets)

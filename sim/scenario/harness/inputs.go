@@ -3,6 +3,7 @@ package harness
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"maps"
 	"strings"
 	"time"
@@ -55,19 +56,27 @@ func (s Spec) stretch(w *engine.World) time.Duration {
 	return 1
 }
 
+// CheckOptions returns an [engine.UsageError] if an option that several scenarios share has an invalid value.
+func CheckOptions(w *engine.World) error {
+	return engine.Usage(cmp.Or(CheckEncryptionOptions(w), CheckRelinkOption(w), checkKeystoneOption(w), checkShardingOption(w)))
+}
+
+// maxDuration limits the duration of a workload, all of whose steps are generated in advance and kept in memory.
+const maxDuration = 24 * time.Hour
+
 // inputs generates the plan and the workload, or takes them from the options.
 func (s Spec) inputs(w *engine.World) (plan.Plan, *workload.Script, error) {
-	if err := cmp.Or(CheckEncryptionOptions(w), CheckRelinkOption(w)); err != nil {
+	if err := CheckOptions(w); err != nil {
 		return nil, nil, err
 	}
 	cfg, profile := s.workload(w)
 	if profile == "" {
 		profile = defaultProfile
 	}
-	if err := cmp.Or(checkKeystoneOption(w), checkShardingOption(w)); err != nil {
-		return nil, nil, err
-	}
 	length := s.duration(w)
+	if length > maxDuration {
+		return nil, nil, engine.Usage(fmt.Errorf("--for %v: must be at most %v; run more seeds instead", length, maxDuration))
+	}
 	faults, err := s.plan(w, profile, length)
 	if err != nil {
 		return nil, nil, err
@@ -78,6 +87,9 @@ func (s Spec) inputs(w *engine.World) (plan.Plan, *workload.Script, error) {
 	}
 	cfg.Think *= s.stretch(w)
 	cfg.Steps = int(length/cfg.Think) * 3 / 4
+	if cfg.Steps < 1 {
+		return nil, nil, engine.Usage(fmt.Errorf("--for %v: must be at least %v, or the clients of seed %d send no request", length, 2*cfg.Think, w.Seed))
+	}
 	script, err := workload.Draw(w.Seed, w.Stream("workload"), cfg)
 	if s.shards && err == nil {
 		script.AddWaves(w.Stream("waves"), cfg, s.warmup(), s.phase(w))

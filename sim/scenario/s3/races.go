@@ -35,7 +35,7 @@ func Races(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if text, given := w.Options["rounds"]; given {
 		var err error
 		if rounds, err = strconv.Atoi(text); err != nil || rounds < 1 {
-			return nil, fmt.Errorf("option rounds is %q; it must be a positive number", text)
+			return nil, engine.Usage(fmt.Errorf("option rounds is %q; it must be a positive number", text))
 		}
 	}
 	rng, faults := w.Stream("cluster"), &raceFaults{}
