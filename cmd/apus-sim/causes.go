@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 
@@ -18,7 +19,8 @@ type cause struct {
 	Seeds   []uint64 `json:"seeds"`
 	Example example  `json:"example"`
 
-	failures []example
+	failures   []example
+	unreported bool // the runs ended without a report, and so have no list of violations
 }
 
 // example is one failure. The Example of a group is that with the lowest seed.
@@ -38,7 +40,7 @@ func (c causes) add(r *engine.Result, dir, replay string) *cause {
 	key := [2]string{check, mask(message)}
 	group := c[key]
 	if group == nil {
-		group = &cause{Check: key[0], Pattern: key[1]}
+		group = &cause{Check: key[0], Pattern: key[1], unreported: r.Report == nil}
 		c[key] = group
 	}
 	failure := example{r.Seed, message, dir, replay}
@@ -78,9 +80,18 @@ func (c *cause) headline() string {
 	return clip(fmt.Sprintf("seed %d: %s: %s", c.Example.Seed, c.Check, c.Example.Message))
 }
 
+// nextSteps says how to examine the group's example.
+func (c *cause) nextSteps() string {
+	name := violationsName
+	if c.unreported {
+		name = resultName
+	}
+	return "next: read " + filepath.Join(c.Example.Dir, name) + ", or run explain or shrink with the arguments of replay"
+}
+
 // details returns the command that replays the group's example, and a line for each failure.
 func (c *cause) details() []string {
-	lines := []string{"replay: " + c.Example.Replay}
+	lines := []string{"replay: " + c.Example.Replay, c.nextSteps()}
 	for _, f := range slices.SortedFunc(slices.Values(c.failures), bySeed) {
 		lines = append(lines, fmt.Sprintf("seed %d, saved in %s: %s", f.Seed, f.Dir, f.Message))
 	}

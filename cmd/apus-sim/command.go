@@ -17,6 +17,7 @@ import (
 	"apus/cmd/version"
 	"apus/sim/cover"
 	"apus/sim/engine"
+	"apus/sim/explore"
 	"apus/sim/scenario"
 )
 
@@ -33,6 +34,9 @@ type settings struct {
 	registry     registry
 	instrumented *cover.Simulator // if not nil, the workers run this build
 }
+
+// defaultLimit is the default of --limit.
+const defaultLimit = 2 * time.Minute
 
 // registry maps names to the scenarios that can be run.
 type registry map[string]*scenario.Entry
@@ -76,16 +80,28 @@ func (s *settings) flags(cmd *cobra.Command) {
 	f.DurationVar(&s.virtual, "for", 0, "virtual duration of each run (default: set by the scenario)")
 	s.options.flags(f)
 	s.workerFlags(cmd)
+	cmd.PreRun = func(cmd *cobra.Command, _ []string) {
+		// The presets of general decide on their own duration.
+		if known := s.registry[s.scenario]; s.virtual > 0 && known != nil && slices.Contains(known.Options, explore.VaryOption) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "apus-sim: --for has no effect on scenario %s; --stop-after limits the time of apus-sim run\n", s.scenario)
+		}
+	}
 }
 
 // workerFlags adds the flags that control the workers and the output directory.
 func (s *settings) workerFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.IntVarP(&s.workers, "jobs", "j", runtime.NumCPU(), "number of parallel workers")
-	f.DurationVar(&s.limit, "limit", 2*time.Minute, "report a seed as hung after this time, not counting time spent waiting for a CPU")
+	f.DurationVar(&s.limit, "limit", defaultLimit, "report a seed as hung after this time, not counting time spent waiting for a CPU")
 	f.StringVar(&s.out, "out", "out/sim", "output directory")
 	f.Var(&s.order, "order", "goroutine scheduling: shuffled (switch only when blocked), random or pct (also preempt at synchronization points), or fifo")
-	f.BoolFunc("in-order", "shorthand for --order fifo", func(string) error { s.order = engine.InOrder; return nil })
+	f.BoolFunc("in-order", "shorthand for --order fifo", func(text string) error {
+		on, err := strconv.ParseBool(text)
+		if on {
+			s.order = engine.InOrder
+		}
+		return err
+	})
 }
 
 func (s *settings) job(seed uint64) engine.Job {
@@ -99,14 +115,44 @@ func (s *settings) farm() (*engine.Farm, error) {
 	}
 	if s.instrumented != nil {
 		farm := s.registry.farm(s.instrumented.Binary, s.workers, s.limit)
-		farm.Cover = s.instrumented.Read
+		farm.Cover, farm.Check = s.instrumented.Read, s.checkSelection
 		return farm, nil
 	}
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	return s.registry.farm(self, s.workers, s.limit), nil
+	farm := s.registry.farm(self, s.workers, s.limit)
+	farm.Check = s.checkSelection
+	return farm, nil
+}
+
+// checkSelection returns an error if a run has passed because the user's filter left nothing to
+// run. In a scenario that picks another for each seed, a filter is meant for only some seeds.
+func (s *settings) checkSelection(r *engine.Result) error {
+	if r.Failed() || s.registry[s.scenario].Pick != nil {
+		return nil
+	}
+	offered := partNames(string(r.Report.Artifacts[engine.PartsArtifact]))
+	if match := s.options.values["match"]; match != "" && len(offered) == 0 {
+		return fmt.Errorf("the option match is %q, which selects nothing in scenario %s; %s of a replay without it lists the names", match, s.scenario, engine.PartsArtifact)
+	}
+	list, given := s.options.values[engine.PartsOption]
+	if !given || list != r.Options[engine.PartsOption] { // shrink tries lists of its own
+		return nil
+	}
+	if !slices.ContainsFunc(partNames(list), func(name string) bool { return slices.Contains(offered, name) }) {
+		return fmt.Errorf("the option %s selects nothing in seed %d of scenario %s; %s of a replay without it lists the names", engine.PartsOption, r.Seed, s.scenario, engine.PartsArtifact)
+	}
+	return nil
+}
+
+// partNames splits a list of parts.
+func partNames(list string) (names []string) {
+	for line := range strings.Lines(list) {
+		names = append(names, strings.TrimSpace(line))
+	}
+	return names
 }
 
 // validate checks the flags.
@@ -147,8 +193,17 @@ func (r registry) names() []string {
 func (r registry) farm(binary string, workers int, limit time.Duration) *engine.Farm {
 	return &engine.Farm{
 		Command: func(engine.Job) []string { return []string{binary, "worker"} },
-		Prepare: r.resolveJob, Workers: workers, Limit: limit,
+		Prepare: r.workerJob, Workers: workers, Limit: limit,
 	}
+}
+
+// workerJob returns the job that a worker receives. It is the same whether the user has named
+// a scenario or another scenario has picked it, so both give the same trace.
+func (r registry) workerJob(job engine.Job) (engine.Job, error) {
+	if found := r[job.Scenario]; found != nil && found.Pick != nil {
+		job = found.Pick(job)
+	}
+	return r.resolveJob(job)
 }
 
 // resolveJob adds to a job's options the inputs that its seed generates, such as the fault
@@ -167,13 +222,16 @@ func (r registry) resolveJob(job engine.Job) (engine.Job, error) {
 
 // replayLine returns the command line that replays a job.
 func (s *settings) replayLine(job engine.Job) string {
-	line := os.Args[0] + " replay " + strconv.FormatUint(job.Seed, 10) + " --scenario " + job.Scenario
+	line := shellQuote(os.Args[0]) + " replay " + strconv.FormatUint(job.Seed, 10) + " --scenario " + job.Scenario
 	if job.For != 0 {
 		line += " --for " + job.For.String()
 	}
 	line += s.options.asFlags(job.Options)
 	if job.Order != engine.Shuffled {
 		line += " --order " + string(job.Order)
+	}
+	if s.limit != defaultLimit {
+		line += " --limit " + s.limit.String()
 	}
 	return line
 }

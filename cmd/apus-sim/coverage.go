@@ -55,7 +55,7 @@ Run this command in the root of the source tree.`,
 	s.scenario, f.Lookup("scenario").DefValue = scenario.General, scenario.General
 	s.out, f.Lookup("out").DefValue = "out/coverage", "out/coverage"
 	f.Uint64Var(&r.seeds, "seeds", 0, fmt.Sprintf("number of seeds (default %d, or as many as --stop-after allows)", defaultCoverageSeeds))
-	f.Uint64Var(&r.first, "first", 1, "the first seed")
+	seedFlag(f, &r.first, "first", 1, "the first seed")
 	f.DurationVar(&r.stopAfter, "stop-after", 0, "stop after this wall-clock time, not counting compilation, for example 10m")
 	return cmd
 }

@@ -32,7 +32,11 @@ func (s *summary) conclude(cmd *cobra.Command, out io.Writer, dir string, outcom
 		fmt.Fprintf(safe(cmd.ErrOrStderr()), "%s\napus-sim: cannot save the details: %v\n", &details, err)
 		name = "standard error"
 	}
-	s.print(out, outcome, name)
+	overflow := safe(cmd.ErrOrStderr())
+	if out == io.Discard {
+		overflow = out
+	}
+	s.print(out, overflow, outcome, name)
 	return outcome
 }
 

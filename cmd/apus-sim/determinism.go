@@ -46,6 +46,7 @@ its list of parts) as explicit input, as it would from replay --plan or shrink.`
 			if seeds == 0 || runs < 1 {
 				return fmt.Errorf("--seeds %d --runs %d: both must be at least 1", seeds, runs)
 			}
+			err = checkSeedRange(first, seeds)
 			for run := range runs {
 				if err == nil {
 					err = farm.Run(ctx, p.jobs(run, first, seeds), p.record)
@@ -62,7 +63,7 @@ its list of parts) as explicit input, as it would from replay --plan or shrink.`
 	}
 	s.flags(cmd)
 	cmd.Flags().Uint64Var(&seeds, "seeds", 50, "number of seeds")
-	cmd.Flags().Uint64Var(&first, "first", 1, "the first seed")
+	seedFlag(cmd.Flags(), &first, "first", 1, "the first seed")
 	cmd.Flags().IntVar(&runs, "runs", 3, "runs per seed, each in a new process")
 	cmd.Flags().IntVar(&busy, "busy", runtime.NumCPU(), "number of background processes that load the CPUs")
 	cmd.Flags().BoolVar(&planted, "planted", false, "self-test: succeed only if runs differ")

@@ -22,7 +22,16 @@ for a browser, and as trace.json, for https://ui.perfetto.dev.`,
 		Example: "  apus-sim explain 17\n  apus-sim explain 17 --scenario linearizability",
 		Args:    oneSeed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			result, dir, err := s.replay(cmd, args)
+			run, err := s.openSeed(cmd, args)
+			if err != nil {
+				return err
+			}
+			defer run.unlock()
+			dir, err := filepath.Abs(run.dir)
+			if err != nil {
+				return err
+			}
+			result, err := run.replay(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -54,7 +63,7 @@ func explain(w io.Writer, r *engine.Result) error {
 	}
 	switch n := len(reasons); {
 	case n == 0:
-		fmt.Fprintf(w, "seed %d does not fail\n", r.Seed)
+		fmt.Fprintln(w, notFailing(r.Job))
 	case n > maxListed:
 		fmt.Fprintf(w, "and %d more\n", n-maxListed)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -68,7 +67,7 @@ have. The next search runs the corpus first, so the corpus is also a regression 
 	f.StringVar(&corpus, "corpus", "out/corpus", "directory of saved runs")
 	f.IntVar(&e.runs, "runs", 0, "number of runs")
 	f.DurationVar(&e.stopAfter, "stop-after", 0, "stop after this wall-clock time, not counting compilation, for example 10m")
-	f.Uint64Var(&first, "first", 0, "the first new seed (default: after the seeds in the corpus)")
+	seedFlag(f, &first, "first", 0, "the first new seed (default: after the seeds in the corpus)")
 	s.workerFlags(cmd)
 	return cmd
 }
@@ -94,18 +93,21 @@ func (e *exploration) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := e.open(cmd, e.s, e.status); err != nil {
+	unlock, err := e.s.lockDir(e.s.out)
+	if err != nil {
 		return err
 	}
+	defer unlock()
+	e.open(cmd, e.s, e.status)
 	ctx, cancel := withOptionalTimeout(cmd.Context(), e.stopAfter)
 	defer cancel()
 	for err == nil && ctx.Err() == nil && (e.runs == 0 || e.sum.seeds < e.runs) {
 		err = e.round(ctx, farm)
 	}
-	if err := errors.Join(err, e.close()); err != nil {
+	if err := e.close(err); err != nil {
 		return err
 	}
-	e.sum.note("%s; resume with --first %d", e.status(), e.search.Next)
+	e.sum.note("%s; resume with --first %d and a new --out", e.status(), e.search.Next)
 	return e.conclude(cmd, e.outcome(cmd.Context().Err() != nil))
 }
 
@@ -113,7 +115,7 @@ func (e *exploration) run(cmd *cobra.Command) error {
 func (e *exploration) outcome(interrupted bool) error {
 	switch {
 	case interrupted:
-		return fmt.Errorf("interrupted after %d runs", e.sum.seeds)
+		return fmt.Errorf("%w after %d runs", errInterrupted, e.sum.seeds)
 	case e.sum.seeds == 0:
 		return fmt.Errorf("no run finished within %v; increase --stop-after", e.stopAfter)
 	case e.sum.failed > 0:
@@ -186,12 +188,9 @@ func (e *exploration) job(r explore.Run) engine.Job {
 // record saves a failed run in a directory named after its run number, since several runs may
 // share a seed.
 func (e *exploration) record(result engine.Result) {
-	name := fmt.Sprintf("explored-%d", e.sum.seeds+1)
-	file := filepath.Join(e.dir, name, scenario.PlanArtifact)
-	e.findings.record(e.s.withFiles(map[string]string{scenario.PlanOption: file}), name, result)
-	if plan, given := result.Options[scenario.PlanOption]; given && result.Failed() { // a crashed run has not saved its own plan
-		e.recordError(os.WriteFile(file, []byte(plan), 0o644))
-	}
+	dir := jobDir(filepath.Join(e.dir, fmt.Sprintf("explored-%d", e.sum.seeds+1)), result.Job)
+	file := filepath.Join(dir, scenario.PlanArtifact)
+	e.findings.record(e.s.withFiles(map[string]string{scenario.PlanOption: file}), dir, result)
 }
 
 // coverageMarks returns the coverage marks that a run hit.

@@ -79,7 +79,15 @@ func saveArtifacts(dir, replay string, r *engine.Result) error {
 		for _, v := range r.Report.Violations {
 			fmt.Fprintf(&text, "%s: %s\n%s\n\n", v.Check, v.Message, v.Detail)
 		}
-		files["violations.txt"] = []byte(text.String())
+		files[violationsName] = []byte(text.String())
+	}
+	for option, name := range inputFiles { // replay commands refer to these files, so they hold what the job was given
+		if text, given := r.Options[option]; given {
+			files[name] = []byte(strings.TrimSuffix(text, "\n") + "\n")
+		}
+	}
+	if replay != "" {
+		files[replayName] = []byte(replay + "\n")
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		path := filepath.Join(dir, filepath.FromSlash(name))
@@ -96,8 +104,12 @@ func saveArtifacts(dir, replay string, r *engine.Result) error {
 	return nil
 }
 
-// resultName is the name of the file that holds a run's result.
-const resultName = "result.json"
+// Files in the directory of a run.
+const (
+	resultName     = "result.json"
+	violationsName = "violations.txt"
+	replayName     = "replay.txt" // the command that replays it
+)
 
 // saveResult atomically writes a result to a file.
 func saveResult(name string, r *engine.Result) error {

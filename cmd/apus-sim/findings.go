@@ -29,19 +29,22 @@ type findings struct {
 	err      error // first error from saving results
 }
 
-// open starts the collection. state returns the progress line.
-func (f *findings) open(cmd *cobra.Command, s *settings, state func() string) (err error) {
-	if err := os.MkdirAll(s.out, 0o755); err != nil {
-		return err
-	}
-	if f.results, err = os.Create(filepath.Join(s.out, resultsName)); err != nil {
-		return err
-	}
+// open starts the collection. state returns the progress line. The caller must have locked --out.
+func (f *findings) open(cmd *cobra.Command, s *settings, state func() string) {
 	f.out, f.dir, f.status = cmd.OutOrStdout(), s.out, state
 	f.sum.begin()
 	f.sum.coverage = newCoverage()
 	f.progress = startProgress(cmd.ErrOrStderr(), state())
-	return nil
+}
+
+// createResults replaces the results of an earlier command. That waits for the first result,
+// because only a run can tell that some options are invalid.
+func (f *findings) createResults() {
+	if f.results == nil {
+		var err error
+		f.results, err = os.Create(filepath.Join(f.dir, resultsName))
+		f.recordError(err)
+	}
 }
 
 // withOptionalTimeout is like context.WithTimeout, but a duration of 0 means no timeout.
@@ -52,12 +55,13 @@ func withOptionalTimeout(ctx context.Context, d time.Duration) (context.Context,
 	return context.WithTimeout(ctx, d)
 }
 
-// record records one result. A failure is saved in the directory called name. s supplies the
-// file names for its replay command.
-func (f *findings) record(s *settings, name string, result engine.Result) {
+// record records one result. A failure is saved in dir. s supplies the file names for
+// its replay command.
+func (f *findings) record(s *settings, dir string, result engine.Result) {
+	f.createResults()
 	f.sum.add(&result)
 	if result.Failed() {
-		dir, replay := filepath.Join(f.dir, name), s.replayLine(result.Job)
+		replay := s.replayLine(result.Job)
 		f.recordError(saveArtifacts(dir, replay, &result))
 		f.announce(f.sum.causes.add(&result, dir, replay))
 	}
@@ -95,10 +99,17 @@ func (f *findings) recordError(err error) {
 	}
 }
 
-// close stops the progress display and returns any error from saving results.
-func (f *findings) close() error {
+// close stops the progress display and returns err, with which the runs have ended, and any
+// error from saving results.
+func (f *findings) close(err error) error {
 	f.progress.stop()
-	return errors.Join(f.err, f.results.Close())
+	if err == nil {
+		f.createResults()
+	}
+	if f.results != nil {
+		f.recordError(f.results.Close())
+	}
+	return errors.Join(err, f.err)
 }
 
 // withoutArtifacts returns result without its artifacts, which are saved in separate files.

@@ -48,6 +48,9 @@ func safe(w io.Writer) io.Writer {
 // errFound reports that a failure was found and has already been printed.
 var errFound = errors.New("violations were found")
 
+// errInterrupted reports that a signal has stopped a command that runs many seeds.
+var errInterrupted = errors.New("interrupted")
+
 // reserveProcs raises GOMAXPROCS so that this many child processes can be waited for at once.
 // The deterministic runtime does not take the P from a goroutine that waits for a process, and
 // other goroutines must still read the output.

@@ -48,6 +48,10 @@ var testScenarios = func() registry {
 		return options, nil
 	}
 	all["parts"].Options = []string{engine.PartsOption}
+	for _, name := range []string{"cases", "random", "races"} {
+		all["real-"+name] = scenario.Registry()[name]
+	}
+	all["selects"].Options = []string{engine.PartsOption, "match"}
 	all["varies"].Options = []string{"vary"}
 	all["wanders"].Options = []string{scenario.PlanOption}
 	all["wanders"].Settle = func(w *engine.World) (map[string]string, error) {
@@ -115,6 +119,15 @@ var testRuns = map[string]engine.Scenario{
 			Violations: []engine.Violation{{Check: "brief", Message: string(rune('k'+w.Seed%10)) + "\n" + strings.Repeat("ž", 200)}},
 		}, nil
 	},
+	"selects": func(_ context.Context, w *engine.World) (*engine.Report, error) {
+		if strings.Contains("it's one", w.Options["match"]) {
+			w.Part("it's one")
+		}
+		return &engine.Report{Workload: engine.Workload{Cases: 1, Races: 1, Writes: 5, Responses: 9}}, nil
+	},
+	"vanishes": func(context.Context, *engine.World) (*engine.Report, error) {
+		return nil, syscall.Kill(os.Getpid(), syscall.SIGKILL)
+	},
 	"errs": func(context.Context, *engine.World) (*engine.Report, error) {
 		return nil, errors.New("no way")
 	},
@@ -163,8 +176,9 @@ func simulateUntil(ctx context.Context, args ...string) (string, error) {
 
 func TestRunReportsFindings(t *testing.T) {
 	for name, want := range map[string][]string{
-		"violates": {"FAIL: 1 of 2 seeds, 1 cause, ", "\nseed 2: no lie: it lied\n", " replay 2 --scenario violates\n", "1 violations"},
+		"violates": {"FAIL: 1 of 2 seeds, 1 cause, ", "\nseed 2: no lie: it lied\n", " replay 2 --scenario violates --limit 3s\n", "1 violations"},
 		"errs":     {"could not run: no way"},
+		"vanishes": {"crash: signal: killed (the worker may have run out of memory"},
 		"panics":   {"crash: panic: out of cheese"},
 		"leaks":    {"crash: panic: deadlock: main bubble goroutine has exited"},
 		"hangs":    {"hang: SIGQUIT"},
@@ -246,6 +260,9 @@ func TestShrinkRemovesParts(t *testing.T) {
 	_, line, _ := strings.Cut(out, "replay 2 ")
 	line, _, _ = strings.Cut(line, "\n")
 	require.Equal(t, "--scenario parts -o 'parts=@"+filepath.Join(dir, "seed-2/small/parts.txt")+"'", line)
+	small, err := os.ReadFile(filepath.Join(dir, "seed-2/small/parts.txt"))
+	require.NoError(t, err)
+	require.Equal(t, 1, strings.Count(string(small), "\n"), "%s", small)
 }
 
 // untilFileExists is a context that is canceled when Err is called and the file exists.
@@ -311,7 +328,7 @@ func TestRunStopsInTime(t *testing.T) {
 	dir := t.TempDir()
 	out, err := simulate(t, "run", "--stop-after", "3s", "--first", "5", "--out", dir)
 	require.NoError(t, err)
-	require.Regexp(t, `^PASS: .*\nstopped after 3s; resume with --first \d+\n`, out)
+	require.Regexp(t, `^PASS: .*\nstopped after 3s; resume with --first \d+ and a new --out\n`, out)
 	require.Contains(t, out, "sim: ")
 	out, err = simulate(t, "run", "--stop-after", "1ns", "--out", dir)
 	require.Regexp(t, `^FAIL: 0 seeds, .*\nno seed finished`, out)
@@ -330,19 +347,22 @@ func TestRunFailFast(t *testing.T) {
 
 func TestUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
-		"run --scenario nothing":        `no scenario "nothing"; there are: default, errs, hangs, leaks`,
-		"simulate":                      `no command "simulate"; there are: bench, completion, coverage, determinism, explain`,
-		"run 17":                        `apus-sim run takes no arguments, only flags: "17"; for one seed use apus-sim replay 17`,
-		"replay":                        `apus-sim replay requires one seed, not 0 arguments; for example: apus-sim replay 17`,
-		"shrink -- -5":                  `seed "-5": not an integer`,
-		"run --sceds 5":                 `unknown flag: --sceds; apus-sim run has --`,
-		"run --profile windy":           `there is no profile "windy"; the profiles are calm, network`,
-		"run --seeds 0":                 `--seeds must be at least 1`,
-		"run --stop-after 0s":           `--stop-after 0s: must be a positive duration`,
-		"run -j 0":                      `--jobs 0: must be at least 1`,
-		"run --for -5s":                 `--for -5s: must be a positive duration`,
-		"run --scenario parts -o p=1":   `scenario parts has no option "p"; it has: parts`,
-		"run --scenario errs -o p=1":    `scenario errs has no option "p"; it has: none`,
+		"run --scenario nothing":      `no scenario "nothing"; there are: default, errs, hangs, leaks`,
+		"simulate":                    `no command "simulate"; there are: bench, completion, coverage, determinism, explain`,
+		"run 17":                      `apus-sim run takes no arguments, only flags: "17"; for one seed use apus-sim replay 17`,
+		"replay":                      `apus-sim replay requires one seed, not 0 arguments; for example: apus-sim replay 17`,
+		"shrink -- -5":                `seed "-5": not an integer`,
+		"run --sceds 5":               `unknown flag: --sceds; apus-sim run has --`,
+		"run --profile windy":         `there is no profile "windy"; the profiles are calm, network`,
+		"run --seeds 0":               `--seeds must be at least 1`,
+		"run --stop-after 0s":         `--stop-after 0s: must be a positive duration`,
+		"run -j 0":                    `--jobs 0: must be at least 1`,
+		"run --for -5s":               `--for -5s: must be a positive duration`,
+		"run --scenario parts -o p=1": `scenario parts has no option "p"; it has: parts`,
+		"run --scenario errs -o p=1":  `scenario errs has no option "p"; it has: none`,
+		"run --first 18446744073709551615 --seeds 2": `exceeds the range of seeds`,
+		"run --out=":                    `--out "": must name a writable directory`,
+		"replay 1 --out main.go":        `--out "main.go": must name a writable directory`,
 		"bench --seeds 0":               `--seeds must be at least 1`,
 		"exact --seeds 0":               `--seeds 0`,
 		"ladder --list --match slo-*,x": `--match "x" matches no planted bug`,

@@ -40,6 +40,7 @@ type manifest struct {
 	Scenario    string            `json:"scenario"`
 	For         time.Duration     `json:"for,omitempty"`
 	Order       engine.Order      `json:"order,omitempty"`
+	Limit       time.Duration     `json:"limit"`                  // for replay commands
 	Options     map[string]string `json:"options,omitempty"`      // long values are replaced by a digest
 	OptionFiles map[string]string `json:"option_files,omitempty"` // for replay commands
 	Shard       shard             `json:"shard"`
@@ -58,7 +59,7 @@ const maxOptionLength = 40
 // saveManifest atomically writes the manifest of the run.
 func (r *seedRun) saveManifest(state runState) error {
 	m := manifest{
-		Commit: version.Commit(), Engine: engine.Engine, Scenario: r.s.scenario, For: r.s.virtual, Order: r.s.order,
+		Commit: version.Commit(), Engine: engine.Engine, Scenario: r.s.scenario, For: r.s.virtual, Order: r.s.order, Limit: r.s.limit,
 		Options: map[string]string{}, OptionFiles: r.s.options.files, Shard: r.shard, First: r.first, Seeds: r.seeds,
 		State: state, Results: r.sum.seeds, Wall: time.Since(r.sum.begun),
 	}
@@ -88,7 +89,7 @@ func loadManifest(dir string) (*manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &manifest{dir: dir}
+	m := &manifest{dir: dir, Limit: defaultLimit}
 	if err := json.Unmarshal(text, m); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -218,8 +218,8 @@ func (m *merger) add(run *manifest, result *engine.Result) {
 	}
 	if result.Failed() && !m.failed.has(result.Seed) {
 		m.failed.add(result.Seed)
-		s := settings{options: options{files: run.OptionFiles}}
-		m.sum.causes.add(result, filepath.Join(run.dir, seedDirName(result.Seed)), s.replayLine(result.Job))
+		s := settings{options: options{files: run.OptionFiles}, limit: run.Limit}
+		m.sum.causes.add(result, jobDir(filepath.Join(run.dir, seedDirName(result.Seed)), result.Job), s.replayLine(result.Job))
 	}
 }
 

@@ -42,7 +42,11 @@ func (o *options) setFile(name, file string) error {
 	if err != nil {
 		return err
 	}
-	o.set(name, textfile.Normalize(string(data)), file)
+	value := textfile.Normalize(string(data))
+	if line, rest, _ := strings.Cut(value, "\n"); rest == "" {
+		value = line
+	}
+	o.set(name, value, file)
 	return nil
 }
 
@@ -65,7 +69,7 @@ func (o *options) asFlags(values map[string]string) string {
 		if file := o.files[name]; file != "" {
 			value = "@" + file
 		}
-		fmt.Fprintf(&b, " -o '%s=%s'", name, value)
+		fmt.Fprintf(&b, " -o '%s=%s'", name, strings.ReplaceAll(value, "'", `'\''`))
 	}
 	return b.String()
 }

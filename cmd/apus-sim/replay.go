@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,69 +21,95 @@ func replayCommand(s *settings) *cobra.Command {
   apus-sim replay 17 --scenario random --plan plan.txt --script script.json`,
 		Args: oneSeed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			result, _, err := s.replay(cmd, args)
+			run, err := s.openSeed(cmd, args)
 			if err != nil {
 				return err
 			}
-			return s.printReplay(cmd, &result)
+			defer run.unlock()
+			result, err := run.replay(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return run.print(cmd, &result)
 		},
 	}
 	s.flags(cmd)
 	return cmd
 }
 
-// replay runs the seed in args and saves its event log.
-func (s *settings) replay(cmd *cobra.Command, args []string) (result engine.Result, dir string, err error) {
+// singleRun is the job of a command that takes one seed.
+type singleRun struct {
+	s      *settings
+	farm   *engine.Farm
+	job    engine.Job
+	dir    string // for its files; locked until unlock is called
+	unlock func()
+}
+
+// openSeed prepares to run the seed in args.
+func (s *settings) openSeed(cmd *cobra.Command, args []string) (*singleRun, error) {
 	seed, err := seedArg(args)
 	if err != nil {
-		return result, "", err
+		return nil, err
 	}
-	farm, err := s.farm()
-	if err != nil {
-		return result, "", err
+	r := &singleRun{s: s, job: s.job(seed)}
+	if r.farm, err = s.farm(); err != nil {
+		return nil, err
 	}
-	if dir, err = s.seedDir(seed); err != nil {
-		return result, "", err
+	usual := filepath.Join(s.out, seedDirName(seed))
+	r.dir = jobDir(usual, r.job)
+	if r.unlock, err = s.lockDir(r.dir); err != nil {
+		return nil, err
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return result, "", err
+	if saved := otherFailure(usual, r.job); saved != nil {
+		line, err := os.ReadFile(filepath.Join(usual, replayName))
+		if err != nil {
+			line = []byte((&settings{limit: s.limit}).replayLine(saved.Job))
+		}
+		fmt.Fprintf(safe(cmd.ErrOrStderr()), "apus-sim: %s keeps a failure with another scenario or other options; to reproduce it: %s\n", usual, bytes.TrimSpace(line))
 	}
-	job := s.job(seed)
-	job.EventLog = filepath.Join(dir, eventsName)
-	result, err = farm.One(cmd.Context(), job)
-	if err != nil {
-		return result, "", err
+	return r, nil
+}
+
+// replay runs the job and saves its files, including its event log. A job that is refused or
+// interrupted replaces none of them.
+func (r *singleRun) replay(ctx context.Context) (engine.Result, error) {
+	job, events := r.job, filepath.Join(r.dir, eventsName)
+	job.EventLog = events + ".new"
+	defer os.Remove(job.EventLog)
+	result, err := r.farm.One(ctx, job)
+	if err := cmp.Or(ctx.Err(), err); err != nil {
+		return result, err
 	}
-	if err := cmd.Context().Err(); err != nil {
-		return result, "", err
+	if err := os.Rename(job.EventLog, events); err != nil {
+		return result, err
 	}
-	return result, dir, saveArtifacts(dir, s.replayLine(job), &result)
+	result.EventLog = events
+	return result, saveArtifacts(r.dir, r.s.replayLine(job), &result)
 }
 
 // eventsName is the name of a run's event log.
 const eventsName = "events.log"
 
-// seedDir returns the output directory of a seed.
-func (s *settings) seedDir(seed uint64) (string, error) {
-	return filepath.Abs(filepath.Join(s.out, fmt.Sprintf("seed-%d", seed)))
-}
-
-// printReplay prints the violations of a run in full, and then its summary.
-func (s *settings) printReplay(cmd *cobra.Command, result *engine.Result) error {
-	w, dir := cmd.OutOrStdout(), filepath.Join(s.out, seedDirName(result.Seed))
+// print prints the summary of a run, and its violations in full to standard error.
+func (r *singleRun) print(cmd *cobra.Command, result *engine.Result) error {
 	sum := summary{coverage: newCoverage(), wall: result.Wall}
 	sum.begin()
 	sum.add(result)
 	var outcome error
 	if result.Failed() {
 		outcome = errFound
-		sum.causes.add(result, dir, s.replayLine(result.Job))
-		printViolations(w, result)
+		sum.causes.add(result, r.dir, r.s.replayLine(result.Job))
+		printViolations(safe(cmd.ErrOrStderr()), result)
 	}
-	fmt.Fprintf(w, "saved in %s\n", dir)
 	if result.Report != nil {
-		fmt.Fprintf(w, "trace hash: %s\n", result.Report.TraceHash)
+		sum.traceHash = result.Report.TraceHash
 	}
-	fmt.Fprintln(w)
-	return sum.conclude(cmd, w, dir, outcome)
+	sum.note("saved in %s", r.dir)
+	return sum.conclude(cmd, cmd.OutOrStdout(), r.dir, outcome)
+}
+
+// notFailing says that a job passes. It names the scenario, which a user may have forgotten to give.
+func notFailing(job engine.Job) string {
+	return fmt.Sprintf("seed %d does not fail in scenario %s", job.Seed, job.Scenario)
 }

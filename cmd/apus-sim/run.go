@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
 	"math"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"apus/sim/engine"
 	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 )
 
 // defaultSeeds is the number of seeds to run when neither --seeds nor --stop-after is given.
@@ -25,9 +28,9 @@ func runCommand(s *settings) *cobra.Command {
 		Long: `Run many seeds and check each run. Each failing seed gets a directory with its
 violations, fault plan, workload, history, logs and timeline.
 
-The summary has at most five lines and begins with PASS or FAIL. summary.txt in --out
-has the rest: every failing seed, grouped by cause, the faults, the counters, and the
-coverage marks and perturbation points. With --reach-all, a missed mark fails the command.
+The summary has at most five lines and begins with PASS, FAIL or INTERRUPTED. summary.txt
+in --out has the rest: every failing seed, grouped by cause, the faults, the counters, and
+the coverage marks and perturbation points. With --reach-all, a missed mark fails the command.
 
 With --fail-fast, no new seed starts after a failure, which suits git bisect run.
 
@@ -53,7 +56,7 @@ shard the same flags and its own --out, then combine them with apus-sim merge.`,
 			case cmd.Flags().Changed("stop-after") && r.stopAfter <= 0:
 				return fmt.Errorf("--stop-after %v: must be a positive duration, for example 2m", r.stopAfter)
 			case r.sharded() && r.seeds > math.MaxUint64-r.first:
-				return fmt.Errorf("--first %d with --seeds %d exceeds the range of seeds; lower one of them", r.first, r.seeds)
+				return seedRangeError(r.first, r.seeds)
 			case r.sharded() && r.reachAll:
 				return fmt.Errorf("--reach-all cannot be combined with --shard %s; use apus-sim merge --reach-all on shards of --scenario mix", r.shard)
 			}
@@ -68,7 +71,7 @@ shard the same flags and its own --out, then combine them with apus-sim merge.`,
 	s.flags(cmd)
 	f := cmd.Flags()
 	f.Uint64Var(&r.seeds, "seeds", 0, fmt.Sprintf("number of seeds (default %d, or as many as --stop-after allows)", defaultSeeds))
-	f.Uint64Var(&r.first, "first", 1, "the first seed")
+	seedFlag(f, &r.first, "first", 1, "the first seed")
 	f.Var(&r.shard, "shard", "run only the K-th of N parts of the seeds, counted from 1; see apus-sim merge")
 	f.DurationVar(&r.stopAfter, "stop-after", 0, "stop after this wall-clock time, for example 2m")
 	f.BoolVar(&r.failFast, "fail-fast", false, "start no new seeds after a failure")
@@ -99,33 +102,54 @@ func (r *seedRun) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	r.done, r.total = seedSet{}, r.shard.seedsBelow(r.first+r.seeds)-r.shard.seedsBelow(r.first)
-	if err := r.open(cmd, r.s, r.status); err != nil {
+	if err := cmp.Or(checkSeedRange(r.first, r.seeds), r.checkDuration()); err != nil {
 		return err
 	}
-	if err := r.saveManifest(stateRunning); err != nil {
-		return errors.Join(err, r.close())
+	unlock, err := r.s.lockDir(r.s.out)
+	if err != nil {
+		return err
 	}
+	defer unlock()
+	r.done, r.total = seedSet{}, r.shard.seedsBelow(r.first+r.seeds)-r.shard.seedsBelow(r.first)
+	r.open(cmd, r.s, r.status)
 	ctx, cancel := withOptionalTimeout(cmd.Context(), r.stopAfter)
 	defer cancel()
-	err = farm.Run(ctx, r.jobs(), r.record)
-	if err := errors.Join(err, r.close()); err != nil {
+	if err := r.close(farm.Run(ctx, r.jobs(), r.record)); err != nil {
 		return err
 	}
 	if err := r.saveManifest(r.endState(cmd.Context().Err() != nil)); err != nil {
 		return err
 	}
-	if ctx.Err() != nil && !(r.sharded() && r.finished()) {
+	if ctx.Err() != nil && !r.finished() {
 		r.sum.note("stopped after %v; resume with %s", r.sum.wallTime().Round(time.Second), r.resumeFlags())
 	}
 	return r.conclude(cmd, r.outcome(cmd.Context().Err() != nil))
+}
+
+// checkedSeeds is the number of seeds whose inputs checkDuration generates.
+const checkedSeeds = 32
+
+// checkDuration returns an error if --for is too short for one of the first seeds. The minimum
+// depends on the seed, and the error should come before any result replaces those in --out.
+func (r *seedRun) checkDuration() error {
+	if r.s.virtual == 0 || r.s.virtual >= harness.FaultDuration {
+		return nil
+	}
+	checked := 0
+	for job := range r.jobs() {
+		if _, err := r.s.registry.workerJob(job); err != nil || checked == checkedSeeds {
+			return err
+		}
+		checked++
+	}
+	return nil
 }
 
 // outcome returns the error with which the command ends.
 func (r *seedRun) outcome(interrupted bool) error {
 	switch {
 	case interrupted:
-		return fmt.Errorf("interrupted after %s", r.seedCount())
+		return fmt.Errorf("%w after %s", errInterrupted, r.seedCount())
 	case r.sum.seeds == 0 && !r.finished(): // a shard of a small campaign may have no seeds
 		return fmt.Errorf("no seed finished within %v; increase --stop-after", r.stopAfter)
 	case r.sum.failed > 0:
@@ -138,7 +162,7 @@ func (r *seedRun) outcome(interrupted bool) error {
 
 func (r *seedRun) jobs() iter.Seq[engine.Job] {
 	return func(yield func(engine.Job) bool) {
-		for i := uint64(0); (r.seeds == 0 || i < r.seeds) && !r.stopped.Load(); i++ {
+		for i := uint64(0); (r.seeds == 0 || i < r.seeds) && i <= math.MaxUint64-r.first && !r.stopped.Load(); i++ {
 			if r.shard.owns(r.first+i) && !yield(r.s.job(r.first+i)) {
 				return
 			}
@@ -162,10 +186,7 @@ func (r *seedRun) endState(interrupted bool) runState {
 // resumeFlags returns the flags that continue at the first seed that has not finished.
 func (r *seedRun) resumeFlags() string {
 	next := r.shard.next(r.first, r.done)
-	switch {
-	case !r.sharded():
-		return fmt.Sprintf("--first %d", next)
-	case r.seeds == 0:
+	if r.seeds == 0 {
 		return r.shard.resumeFlags(next, 0)
 	}
 	return r.shard.resumeFlags(next, r.first+r.seeds)
@@ -188,10 +209,10 @@ func (r *seedRun) status() string {
 }
 
 func (r *seedRun) record(result engine.Result) {
+	if r.sum.seeds == 0 {
+		r.recordError(r.saveManifest(stateRunning))
+	}
 	r.done.add(result.Seed)
-	r.findings.record(r.s, seedDirName(result.Seed), result)
+	r.findings.record(r.s, jobDir(filepath.Join(r.dir, seedDirName(result.Seed)), result.Job), result)
 	r.stopped.Store(r.failFast && r.sum.failed > 0)
 }
-
-// seedDirName returns the name of the directory in which a failing seed is saved.
-func seedDirName(seed uint64) string { return fmt.Sprintf("seed-%d", seed) }

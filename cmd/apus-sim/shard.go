@@ -82,7 +82,10 @@ func (s shard) resumeFlags(next, end uint64) string {
 	if end != 0 {
 		flags += fmt.Sprintf(" --seeds %d", end-next)
 	}
-	return fmt.Sprintf("%s --shard %s and a new --out", flags, s)
+	if s.count > 1 {
+		flags += " --shard " + s.String()
+	}
+	return flags + " and a new --out"
 }
 
 // seedSet is a sparse bitmap of seeds.

@@ -40,11 +40,16 @@ reaches --runs, the same command resumes it.`,
 			if runs < 1 {
 				return fmt.Errorf("--runs %d: must be at least 1", runs)
 			}
-			sh, err := newShrinker(s, args)
+			original, err := s.openSeed(cmd, args)
 			if err != nil {
 				return err
 			}
-			return sh.run(cmd, args, runs, restart)
+			defer original.unlock()
+			sh, err := newShrinker(original)
+			if err != nil {
+				return err
+			}
+			return sh.run(cmd, runs, restart)
 		},
 	}
 	s.flags(cmd)
@@ -55,6 +60,8 @@ reaches --runs, the same command resumes it.`,
 
 // shrinker is the search for a minimal failing case of one seed.
 type shrinker struct {
+	original *singleRun
+
 	s      *settings
 	farm   *engine.Farm
 	job    engine.Job
@@ -70,27 +77,19 @@ type shrinker struct {
 	}
 }
 
-func newShrinker(s *settings, args []string) (*shrinker, error) {
-	seed, err := seedArg(args)
+func newShrinker(original *singleRun) (*shrinker, error) {
+	dir, err := filepath.Abs(original.dir)
 	if err != nil {
 		return nil, err
 	}
-	farm, err := s.farm()
-	if err != nil {
-		return nil, err
-	}
-	dir, err := s.seedDir(seed)
-	if err != nil {
-		return nil, err
-	}
-	sh := &shrinker{s: s, farm: farm, job: s.job(seed), dir: filepath.Join(dir, "small")}
+	sh := &shrinker{original: original, s: original.s, farm: original.farm, job: original.job, dir: filepath.Join(dir, "small")}
 	sh.mu.failed = map[string]*engine.Result{}
 	return sh, nil
 }
 
-func (sh *shrinker) run(cmd *cobra.Command, args []string, runs int, restart bool) (err error) {
+func (sh *shrinker) run(cmd *cobra.Command, runs int, restart bool) (err error) {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	first, err := sh.initialCase(cmd, args, restart)
+	first, err := sh.initialCase(cmd, restart)
 	if err != nil {
 		return err
 	}
@@ -136,7 +135,7 @@ func (sh *shrinker) run(cmd *cobra.Command, args []string, runs int, restart boo
 
 // initialCase returns the case that the search starts from, and records the checks that fail
 // in it.
-func (sh *shrinker) initialCase(cmd *cobra.Command, args []string, restart bool) (c shrink.Case, err error) {
+func (sh *shrinker) initialCase(cmd *cobra.Command, restart bool) (c shrink.Case, err error) {
 	if !restart {
 		if c, found, err := sh.resume(cmd.Context()); found || err != nil {
 			if err == nil {
@@ -145,12 +144,12 @@ func (sh *shrinker) initialCase(cmd *cobra.Command, args []string, restart bool)
 			return c, err
 		}
 	}
-	result, _, err := sh.s.replay(cmd, args)
+	result, err := sh.original.replay(cmd.Context())
 	if err != nil {
 		return c, err
 	}
 	if !result.Failed() {
-		return c, fmt.Errorf("seed %d does not fail", result.Seed)
+		return c, errors.New(notFailing(result.Job))
 	}
 	sh.want = failedChecks(&result)
 	if c, err = sh.originalCase(cmd.Context(), &result); err != nil {
@@ -210,6 +209,9 @@ func (sh *shrinker) originalCase(ctx context.Context, result *engine.Result) (sh
 		})
 		return c, err
 	}
+	if _, given := job.Options[engine.PartsOption]; given {
+		return caseOf(job)
+	}
 	if result.Report == nil { // it crashed before reporting its parts; get them from a run that executes none
 		idle, err := sh.farm.One(ctx, withOptions(sh.job, engine.PartsOption, ""))
 		if err != nil {
@@ -233,9 +235,7 @@ func caseOf(job engine.Job) (c shrink.Case, err error) {
 		c.Script, err = workload.Load(strings.NewReader(script))
 		return c, err
 	}
-	for line := range strings.Lines(job.Options[engine.PartsOption]) {
-		c.Parts = append(c.Parts, strings.TrimSpace(line))
-	}
+	c.Parts = partNames(job.Options[engine.PartsOption])
 	return c, nil
 }
 

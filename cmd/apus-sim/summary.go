@@ -18,6 +18,7 @@ type summary struct {
 	workload         engine.Workload
 	causes           causes
 	notes            []string // printed as far as the summary has room, in this order
+	traceHash        string   // of a replay
 	corpus           []string // the runs that a search has saved
 	faults, marks    map[string]int
 	coverage         coverage // if unset, coverage marks are counted like other marks

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,11 +34,47 @@ func oneSeed(cmd *cobra.Command, args []string) error {
 }
 
 func seedArg(args []string) (uint64, error) {
-	seed, err := strconv.ParseUint(args[0], 0, 64)
-	if err != nil {
-		return 0, fmt.Errorf("seed %q: not an integer from 0 to 18446744073709551615, such as 17", args[0])
+	var seed seedValue
+	err := seed.Set(args[0])
+	return uint64(seed), err
+}
+
+// seedValue is a seed as a flag.
+type seedValue uint64
+
+// seedFlag defines a flag whose value is a seed.
+func seedFlag(f *pflag.FlagSet, seed *uint64, name string, value uint64, usage string) {
+	*seed = value
+	f.Var((*seedValue)(seed), name, usage)
+}
+
+// Set parses a decimal number, even with leading zeros, or one with a prefix such as 0x.
+func (v *seedValue) Set(text string) error {
+	seed, err := strconv.ParseUint(text, 10, 64)
+	if errors.Is(err, strconv.ErrSyntax) {
+		seed, err = strconv.ParseUint(text, 0, 64)
 	}
-	return seed, nil
+	if err != nil {
+		return fmt.Errorf("seed %q: not an integer from 0 to 18446744073709551615, such as 17", text)
+	}
+	*v = seedValue(seed)
+	return nil
+}
+
+func (v *seedValue) String() string { return strconv.FormatUint(uint64(*v), 10) }
+
+func (v *seedValue) Type() string { return "uint64" }
+
+// checkSeedRange returns an error if the last seed would exceed the largest one.
+func checkSeedRange(first, seeds uint64) error {
+	if seeds > 0 && seeds-1 > math.MaxUint64-first {
+		return seedRangeError(first, seeds)
+	}
+	return nil
+}
+
+func seedRangeError(first, seeds uint64) error {
+	return fmt.Errorf("--first %d with --seeds %d exceeds the range of seeds; lower one of them", first, seeds)
 }
 
 // explainFlags adds the list of valid flags to an error about an unknown flag.

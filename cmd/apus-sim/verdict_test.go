@@ -2,11 +2,16 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
@@ -73,12 +78,42 @@ func TestSummaryOfManyFailuresIsShort(t *testing.T) {
 	}
 }
 
-func TestReplayEndsWithSummary(t *testing.T) {
+func TestReplayPrintsOnlyTheSummary(t *testing.T) {
 	t.Chdir(t.TempDir())
-	out, err := simulate(t, "replay", "3", "--scenario", "rambles")
+	lines, stderr, err := simulateStreams(t, "replay 3 --scenario rambles")
 	require.ErrorIs(t, err, errFound)
-	require.Regexp(t, `ž{200}\n(.*\n)+FAIL: 1 of 1 seed, .*; details: out/sim/seed-3/summary.txt\n(.*\n){3}sim: 1 seeds, .*\n$`, out)
+	require.Regexp(t, `^FAIL: 1 of 1 seed, .*; details: out/sim/seed-3/summary.txt\n(.*\n){2}trace hash: \w+\nsim: 1 seeds, .*$`, strings.Join(lines, "\n"))
+	require.Regexp(t, `ž{200}\n(.*\n)+next: read out/sim/seed-3/violations.txt, or run explain or shrink`, stderr)
 	require.Contains(t, readDetails(t, "out/sim/seed-3"), "\n  writes withheld: 6\n")
+}
+
+func TestSummaryShowsSharesOfZero(t *testing.T) {
+	lines, _, err := simulateStreams(t, "run --scenario selects --seeds 1 --out "+t.TempDir())
+	require.NoError(t, err)
+	require.Equal(t, "1 case, 1 race, 0.0% of writes withheld, 0.0% of responses not checked", lines[1])
+}
+
+func TestInterruptIsNoFailure(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	out, err := simulateUntil(ctx, "run", "--first", "010", "--seeds", "5", "--out", t.TempDir())
+	require.EqualError(t, err, "interrupted after 0 of 5 seeds")
+	require.Regexp(t, `^INTERRUPTED: 0 seeds, .*\nstopped after \S+; resume with --first 10 --seeds 5 and a new --out\nsim: 0 seeds, 0 requests, 0 violations\n$`, out)
+}
+
+func TestRemediesAreNotCut(t *testing.T) {
+	var out bytes.Buffer
+	remedy := strings.Repeat("long ", maxLineWidth) + "; resume"
+	new(summary).print(&out, io.Discard, errors.New(remedy), detailsName)
+	require.Contains(t, out.String(), remedy)
+}
+
+func TestReplayLineIsAShellCommand(t *testing.T) {
+	s := &settings{scenario: "selects", limit: time.Second}
+	s.options.set("match", "it's $HOME", "")
+	words, err := exec.Command("sh", "-c", `printf '%s\n' `+s.replayLine(s.job(7))).Output()
+	require.NoError(t, err)
+	require.Equal(t, os.Args[0]+"\nreplay\n7\n--scenario\nselects\n-o\nmatch=it's $HOME\n--limit\n1s\n", string(words))
 }
 
 // A job that merges a campaign may have no writable directory.
