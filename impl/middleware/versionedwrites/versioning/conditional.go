@@ -60,7 +60,7 @@ const (
 func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
 	lead := cur.modified.Time().Sub(o.mover.Clock.Now())
 	if given, err := swift.ParseTimestamp(o.req.Header.Get("X-Timestamp")); err == nil {
-		if lead <= maxClockWait { // otherwise retries would be refused until the clock has caught up
+		if lead <= maxClockWait || given.After(cur.modified) { // otherwise retries would be refused until the clock has caught up
 			o.req.Header.Set(swift.BackendVersionID, versionOf(given).Internal())
 		}
 		return

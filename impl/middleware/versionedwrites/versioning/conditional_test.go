@@ -52,6 +52,22 @@ func TestConditionalPutWithTimestampBehindClock(t *testing.T) {
 	w.s3("PUT", "c/o", "b", swift.BackendIfMatch, "*", "X-Timestamp", swift.TimestampOf(w.clock.Now()).Internal())
 }
 
+// Otherwise the link could be older than its version, and the next write would take an id between them.
+func TestConditionalPutWithTimestampAheadOfClock(t *testing.T) {
+	w := newS3Fixture(t)
+	w.s3("PUT", "c/o", "a", "X-Timestamp", swift.TimestampOf(w.clock.Now().Add(time.Hour)).Internal())
+	id, named := swift.TimestampOf(w.clock.Now().Add(time.Hour+time.Second)).Internal(), ""
+	w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+		if isLinkWrite(req) {
+			named = req.Header.Get(swift.BackendVersionID)
+		}
+		return serve()
+	}
+	if w.s3("PUT", "c/o", "b", swift.BackendIfMatch, "*", "X-Timestamp", id); named != id {
+		t.Errorf("the link names the version %q, want %q", named, id)
+	}
+}
+
 // The fixture gives a conditional link the current time, as a proxy does if a higher ballot was promised.
 func TestWriteThatBeganLaterReplacesConditionalLink(t *testing.T) {
 	for step, want := range map[string]string{"b": "b a", "-": "- a"} {
