@@ -10,11 +10,15 @@ func (x *execution) retained(v Version) bool {
 // protected reports whether Object Lock forbids the request to delete a version.
 func (x *execution) protected(v Version) bool { return v.Hold || x.retained(v) }
 
-// meetsNewLock reports whether a write that has begun before versioning was enabled would replace a null version
-// that has been locked since. It is refused, and does not become a version.
+// meetsNewLock reports whether a write would replace a null version that has been locked since Object Lock
+// was enabled, which the write does not know. It must be refused, and may have stored a version by then.
 func (x *execution) meetsNewLock(s Settings) bool {
 	null, ok := x.state().Keys[x.Key].Select(Null)
-	return ok && s.Versioning != Enabled && !x.ExactVersions && x.protected(null)
+	locked := ok && !s.Lock && !x.ExactVersions && x.protected(null)
+	if locked && x.Result.Status == http.StatusForbidden {
+		x.undefined = "an object is locked during a write that has begun without Object Lock"
+	}
+	return locked && s.Versioning != Enabled
 }
 
 // target returns the version whose attributes a request changes, or false and the response.

@@ -298,6 +298,9 @@ func (x *execution) write(s Settings, v Version) Result {
 	if !x.state().Exists {
 		return r
 	}
+	if s.Versioning == Enabled {
+		x.archiveOutdated()
+	}
 	if x.Swift && s.Versioning == Enabled {
 		x.archiveNull()
 	}
