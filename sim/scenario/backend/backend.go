@@ -75,7 +75,7 @@ func Run(ctx context.Context, w *engine.World, variation string) (*engine.Report
 	r := &run{world: w, variation: variation, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
 	r.reports, r.nodeResponses = map[accountRow][]string{}, map[string][]nodeResponse{}
 	if err := r.readOptions(); err != nil {
-		return nil, err
+		return nil, engine.Usage(err)
 	}
 	if r.operations = map[passKind]int{}; w.Stratified("preemption", 3) == 0 {
 		w.Preempt()

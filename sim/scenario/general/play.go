@@ -190,8 +190,16 @@ func (b *bucket) pauseAfter(exchanges []*exchange, begun time.Duration) time.Dur
 	if b.run.mode == calm && b.run.outages.health(begun) == reference.Healthy {
 		pause /= 10 // so that writes fall within one second
 	}
+	// In an eventual policy, a request that overlaps a change of the bucket can cache the old settings. The proxy
+	// deletes them again after a second, which is too early for a request that has been held for longer.
+	cachesOld := len(exchanges) > 1 && !b.generator.cfg.Strong && slices.ContainsFunc(exchanges, func(e *exchange) bool { return e.Key == "" && !e.Kind.Reads() })
 	for _, e := range exchanges {
 		rec := e.records[0]
+		if cachesOld && e.request.Delays().Longest > settleTime/2 {
+			pause = max(pause, cacheTime)
+		} else if cachesOld {
+			pause = max(pause, settleTime+clockStep)
+		}
 		if e.faulted() || e.disconnects || e.request.Delays().Longest >= b.run.postQuorumTimeout() {
 			pause = max(pause, 2*message.MaxHold)
 		}

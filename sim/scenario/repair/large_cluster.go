@@ -80,7 +80,7 @@ func (l *largeRun) build() (err error) {
 	option := func(name string, value int) int {
 		if text, given := l.world.Options[name]; given && err == nil {
 			if value, err = strconv.Atoi(text); err != nil || value < 1 {
-				err = fmt.Errorf("option %s: %q is not a positive number", name, text)
+				err = engine.Usage(fmt.Errorf("option %s: %q is not a positive number", name, text))
 			}
 		}
 		return value
@@ -90,7 +90,7 @@ func (l *largeRun) build() (err error) {
 		return err
 	}
 	if l.nodes < largeZones || l.disks%l.nodes != 0 {
-		return fmt.Errorf("cannot place %d disks in %d nodes: each of the %d zones needs a node, and all nodes need the same number of disks", l.disks, l.nodes, largeZones)
+		return engine.Usage(fmt.Errorf("cannot place %d disks in %d nodes: each of the %d zones needs a node, and all nodes need the same number of disks", l.disks, l.nodes, largeZones))
 	}
 	power := 1
 	for 3<<power < 50*l.disks { // at least 50 partition replicas per disk
