@@ -90,6 +90,16 @@ func (e *exchange) lostRow() bool {
 	return slices.ContainsFunc(l.changes[e.tag()], func(c *change) bool { return c.lostRow.Load() })
 }
 
+// outvotedReplica reports whether a container server has refused a deletion that has succeeded. It still had a row, whose update was on its way.
+func (e *exchange) outvotedReplica() bool {
+	l := e.bucket.run.replicas
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return e.records[0].Result.OK() && slices.ContainsFunc(l.changes[e.tag()], func(c *change) bool {
+		return c.server == daemon.ContainerServer && c.method == http.MethodDelete && c.status.Load() == http.StatusConflict
+	})
+}
+
 func (c *change) acknowledged() bool {
 	status := c.status.Load()
 	return status/100 == 2 || c.method == http.MethodDelete && status == http.StatusNotFound

@@ -80,6 +80,9 @@ func (e *exchange) impact(machines reference.Health) (health reference.Health, i
 	if e.request.Delays().Replica >= r.postQuorumTimeout() { // the proxy may have given it up
 		lose(1)
 	}
+	if e.Kind == reference.DeleteBucket && e.outvotedReplica() {
+		health = max(health, reference.Impaired)
+	}
 	voterLost := r.lostVoter.Load() && e.bucket.generator.cfg.Strong && (health > machines || !r.losesReplica())
 	if health == reference.Impaired && voterLost {
 		health = reference.Degraded
