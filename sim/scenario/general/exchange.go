@@ -127,6 +127,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		if rec.Result.Indefinite() && !rec.Kind.Reads() {
 			e.noteFailedWrite(rec, killed)
 		}
+		b.noteQueuedParts(rec)
 		b.created = b.created || rec.Kind == reference.CreateBucket && rec.Result.OK()
 		e.checkSpace(rec, since)
 		effect := [...]string{"", "  [no server has stored it]", "  [a server has stored it]"}[rec.Effect]
@@ -143,6 +144,17 @@ func (e *exchange) noteFailedWrite(rec *reference.Record, killed bool) {
 	}
 	if rec.ExpiresAfter > 0 && rec.Kind != reference.Post && coded {
 		b.unqueued = append(b.unqueued, rec.Key)
+	}
+}
+
+// noteQueuedParts records the parts whose rows are only in async_pending. If the bucket is deleted before
+// those arrive, the parts stay on the disks without a row; see docs/known-issues.md.
+func (b *bucket) noteQueuedParts(rec *reference.Record) {
+	switch {
+	case rec.Kind == reference.UploadPart && rec.RowQueued:
+		b.queuedParts = append(b.queuedParts, rec.Key)
+	case rec.Kind == reference.DeleteBucket && rec.Result.Status/100 != 4:
+		b.failedOnMajority = append(b.failedOnMajority, b.queuedParts...)
 	}
 }
 
