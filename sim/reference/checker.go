@@ -361,11 +361,11 @@ func (c *Checker) exposesUncommitted(round []*Record) bool {
 }
 
 // competes reports whether a request may miss some replicas because of another write of its key. A
-// replica refuses a conditional write if it has promised itself to another, and a POST if it lacks the object.
+// replica refuses a conditional write if it has promised itself to another or has newer metadata, and a POST if it lacks the object.
 func competes(r *Record, round []*Record) bool {
 	votes := func(o *Record) bool { return !o.Swift && o.conditional() }
 	return !r.Kind.Reads() && slices.ContainsFunc(round, func(o *Record) bool {
-		return o != r && o.Key == r.Key && !o.Kind.Reads() && (votes(r) && votes(o) || r.Kind == Post && o.Kind != Post)
+		return o != r && o.Key == r.Key && !o.Kind.Reads() && (votes(r) && (votes(o) || o.Kind.Updates()) || r.Kind == Post && o.Kind != Post)
 	})
 }
 

@@ -49,7 +49,9 @@ func (e *exchange) checkAvailability(alone bool, since time.Duration) {
 func (b *bucket) alwaysServes(op reference.Op) bool {
 	g := b.generator
 	votes := !op.Swift && !op.Kind.Reads() && slices.ContainsFunc(append(slices.Clip(op.Batch), op), isConditional)
-	if op.Kind == reference.DeleteBucket || op.Kind.Updates() && !g.cfg.Strong && len(b.victims) > 1 { // a majority must have had the earlier writes
+	// The others need a majority that has had the earlier writes, which an eventual policy does not write back.
+	basic := op.Kind.Reads() || op.Key != "" && !op.Kind.Updates() && op.Version == 0 && op.VersionID == ""
+	if op.Kind == reference.DeleteBucket || !basic && !g.cfg.Strong && len(b.victims) > 1 {
 		return false
 	}
 	if g.cfg.S3ACL && !g.cfg.Strong && (op.Kind.Reads() || op.Source != "") && b.checker.GrantsDiffer(cmp.Or(op.Source, op.Key)) {
