@@ -113,14 +113,12 @@ func (c *smallCase) drawPasses(n int) {
 		if slices.Contains(c.busy, i) {
 			continue
 		}
+		// A pass makes the simulation forget what each server has acknowledged. The check needs idle servers.
+		c.events = append(c.events, caseEvent{min(i, len(c.rounds)), beforeRound, func(ctx context.Context) error { r.checkAcknowledged(ctx); return nil }})
 		s, when := r.drawSweep(c.rng, duringOutages, kind), beforeRound
 		if c.rng.IntN(2) == 0 && kind != daemon.ObjectExpirer {
 			s.turn, when = 0, inRace
 		}
-		c.at(i, when, s.String(), func(ctx context.Context) error {
-			r.checkAcknowledged(ctx) // a pass makes the simulation forget what each server has acknowledged
-			r.runSweep(ctx, s)
-			return nil
-		})
+		c.at(i, when, s.String(), func(ctx context.Context) error { r.runSweep(ctx, s); return nil })
 	}
 }
