@@ -66,8 +66,21 @@ func (s *Store) ReadHint(ctx context.Context, name string) (*Hint, error) {
 
 // Queue replaces an upload's hint by a new one, which starts a new grace period.
 func (s *Store) Queue(ctx context.Context, u Upload, completing bool) error {
-	h := Hint{Completing: completing}
-	return s.overwrite(ctx, hintPath(u.Name()), "", h.contentType(), s.after(swift.Timestamp{}))
+	p, contentType := hintPath(u.Name()), (&Hint{Completing: completing}).contentType()
+	status := s.put(ctx, p, "", http.Header{"Content-Type": {contentType}, "X-Timestamp": {s.after(swift.Timestamp{}).Internal()}})
+	switch {
+	case status == http.StatusAccepted || status == http.StatusConflict: // a newer write has won
+	case status/100 == 2:
+		return nil
+	default:
+		return &StatusError{http.MethodPut, p, status}
+	}
+	last, exists, err := s.Head(ctx, p)
+	if exists || err != nil {
+		return err
+	}
+	// A proxy whose clock is ahead has dropped the previous hint.
+	return s.overwrite(ctx, p, "", contentType, s.after(Timestamp(last)))
 }
 
 // EnsureHint queues a hint unless the upload has one, and returns the one that it had.

@@ -55,6 +55,32 @@ func TestTombstonesOfHintsAndRecords(t *testing.T) {
 	}
 }
 
+func TestQueueOutranksATombstoneFromAFastClock(t *testing.T) {
+	now := time.Unix(2_000_000_000, 0)
+	for _, newerIsHint := range []bool{false, true} {
+		stored, exists := swift.TimestampOf(now.Add(3*time.Second)), newerIsHint
+		before := stored
+		s := &Store{Clock: fixedClock(now)}
+		s.NewRequest = func(method string, p swift.Path) *web.Request { return web.NewRequest(method, "/v1"+p.String()) }
+		s.Proxy = web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+			at, _ := swift.ParseTimestamp(req.Header.Get("X-Timestamp"))
+			switch {
+			case req.Method == http.MethodHead:
+				resp := web.NewResponse(map[bool]int{true: http.StatusOK, false: http.StatusNotFound}[exists])
+				resp.Header.Set(swift.BackendTimestamp, stored.Internal())
+				return resp
+			case at.After(stored):
+				stored, exists = at, true
+				return web.NewResponse(http.StatusCreated)
+			}
+			return web.NewResponse(http.StatusAccepted)
+		})
+		require.NoError(t, s.Queue(t.Context(), Upload{}, false))
+		require.True(t, exists)
+		require.Equal(t, newerIsHint, stored == before, "a newer hint stays")
+	}
+}
+
 func TestEnsureListedCreatesMissingReplicas(t *testing.T) {
 	for name, tc := range map[string]struct {
 		update, head int
