@@ -446,6 +446,10 @@ func (x *execution) unlinkVersion(v Version, exists bool) Result {
 		}
 		x.commit(func(b *Bucket) { b.setKey(x.Key, k.without(func(o Version) bool { return o.Step == v.Step })) })
 	}
+	relinks := func(o *Record) bool { return x.deletes(o) && !o.Swift && o.VersionID == x.VersionID }
+	if !exists && !x.ExactVersions && x.overlaps(relinks) && x.maybe() { // it has read the link before the other, and deletes the new one
+		x.commit(func(b *Bucket) { b.setKey(x.Key, Key{Versions: b.Keys[x.Key].Versions}) })
+	}
 	if exists == (x.inFlux() && x.maybe()) {
 		return notFound()
 	}
