@@ -197,8 +197,8 @@ func (c *Checker) Check(round ...*Record) error {
 		return ErrSkipped
 	case s.undefined != "":
 		return s.undefined
-	case len(s.states) == 0 && c.exposesUncommitted(round):
-		return Undefined("the deletion of a version makes that of a slow conditional write current until it is refused")
+	case len(s.states) == 0 && c.dirtyRead(round) != "":
+		return c.dirtyRead(round)
 	case len(s.states) == 0:
 		return s.violation()
 	case len(s.states) > maxStates:
@@ -351,13 +351,26 @@ func (c *Checker) enablesDuringWrites(round []*Record) bool {
 		slices.ContainsFunc(round, func(r *Record) bool { return writers[r.Key] > 1 })
 }
 
-// exposesUncommitted reports whether the deletion of a version may have given up waiting for a conditional write,
-// whose version is stored before its condition is evaluated.
-func (c *Checker) exposesUncommitted(round []*Record) bool {
-	return !c.ExactVersions && slices.ContainsFunc(round, func(r *Record) bool {
+// UndoneUpload is the error for a round that has seen an upload which the deletion of its bucket has then undone.
+const UndoneUpload = Undefined("an upload is read before the deletion of its bucket undoes it")
+
+// dirtyRead returns how the requests of a round can have seen a write that is then refused, or "". See docs/known-issues.md.
+func (c *Checker) dirtyRead(round []*Record) Undefined {
+	has := func(match func(*Record) bool) bool { return slices.ContainsFunc(round, match) }
+	deletesBucket := has(func(o *Record) bool { return o.Kind == DeleteBucket && o.Result.OK() })
+	for _, r := range round {
+		stores := slices.Contains([]Kind{Put, Copy, Complete}, r.Kind)
+		reads := func(o *Record) bool { return o.Result.Status != http.StatusNotFound && (o.Kind.Reads() && o.Key == r.Key || o.Source == r.Key) }
 		deletesVersion := func(o *Record) bool { return o.Kind == Delete && o.Key == r.Key && o.VersionID != "" }
-		return r.conditional() && !r.Kind.Reads() && r.Delayed && !r.Result.OK() && slices.ContainsFunc(round, deletesVersion)
-	})
+		switch {
+		case r.Kind.Reads() || r.Result.OK():
+		case stores && deletesBucket && has(reads):
+			return UndoneUpload
+		case r.conditional() && r.Delayed && !c.ExactVersions && has(deletesVersion): // it has waited in vain for the condition
+			return "the deletion of a version makes that of a slow conditional write current until it is refused"
+		}
+	}
+	return ""
 }
 
 // competes reports whether a request may miss some replicas because of another write of its key. A

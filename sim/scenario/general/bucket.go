@@ -139,6 +139,9 @@ func (b *bucket) check(records ...*reference.Record) {
 		b.run.count(engine.Workload{Unchecked: n})
 		return
 	case errors.As(err, &undefined):
+		if undefined == reference.UndoneUpload { // Porcupine would report the same read
+			b.registers = nil
+		}
 		b.run.world.Mark("not checked further: " + err.Error())
 		b.run.count(engine.Workload{Unchecked: n})
 	case errors.As(err, &v):
