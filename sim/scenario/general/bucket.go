@@ -33,7 +33,7 @@ type bucket struct {
 	// failedOnMajority holds the keys of writes that have failed on most nodes. One that has stored
 	// such a write may have lost power before it updated the container, or was assigned no update.
 	failedOnMajority []string
-	queuedParts      []string // by key; see noteQueuedParts
+	queuedRows       []string // by key; see noteQueuedRows
 	// unqueued holds the keys of failed uploads whose expiry time may be missing from the expirer's queue.
 	// With erasure coding, the nodes that have stored one may not be those that were to update the queue.
 	unqueued []string

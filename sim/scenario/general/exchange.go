@@ -127,7 +127,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		if rec.Result.Indefinite() && !rec.Kind.Reads() {
 			e.noteFailedWrite(rec, killed)
 		}
-		b.noteQueuedParts(rec)
+		b.noteQueuedRows(rec)
 		b.created = b.created || rec.Kind == reference.CreateBucket && rec.Result.OK()
 		e.checkSpace(rec, since)
 		effect := [...]string{"", "  [no server has stored it]", "  [a server has stored it]"}[rec.Effect]
@@ -147,14 +147,14 @@ func (e *exchange) noteFailedWrite(rec *reference.Record, killed bool) {
 	}
 }
 
-// noteQueuedParts records the parts whose rows are only in async_pending. If the bucket is deleted before
-// those arrive, the parts stay on the disks without a row; see docs/known-issues.md.
-func (b *bucket) noteQueuedParts(rec *reference.Record) {
+// noteQueuedRows records the objects and parts whose rows are only in async_pending. If the bucket is deleted before
+// those arrive, they stay on the disks without a row; see docs/known-issues.md.
+func (b *bucket) noteQueuedRows(rec *reference.Record) {
 	switch {
-	case rec.Kind == reference.UploadPart && rec.RowQueued:
-		b.queuedParts = append(b.queuedParts, rec.Key)
+	case rec.Key != "" && !rec.Kind.Reads() && rec.RowQueued:
+		b.queuedRows = append(b.queuedRows, rec.Key)
 	case rec.Kind == reference.DeleteBucket && rec.Result.Status/100 != 4:
-		b.failedOnMajority = append(b.failedOnMajority, b.queuedParts...)
+		b.failedOnMajority = append(b.failedOnMajority, b.queuedRows...)
 	}
 }
 
