@@ -160,9 +160,9 @@ func (x *execution) complete() Result {
 	x.checkDecision()
 	u, exists := x.upload(majority)
 	slowTwin := func(o *Record) bool {
-		return o.Kind == Complete && o.Upload == x.Upload && (o.Delayed || o.Health != Healthy)
+		return o.Kind == Complete && o.Upload == x.Upload && (o.Delayed || x.Delayed || o.Health != Healthy)
 	}
-	if u.State == Completed && x.conditional() && x.overlaps(slowTwin) && x.maybe() { // it has stopped waiting for the other
+	if u.State == Completed && x.conditional() && x.overlaps(slowTwin) && x.maybe() { // one has stopped waiting for the other
 		if refusal, ok := x.checkCondition(s); !ok {
 			return refusal
 		}
