@@ -50,7 +50,8 @@ func (b *bucket) alwaysServes(op reference.Op) bool {
 	g := b.generator
 	votes := !op.Swift && !op.Kind.Reads() && slices.ContainsFunc(append(slices.Clip(op.Batch), op), isConditional)
 	// The others need a majority that has had the earlier writes, which an eventual policy does not write back.
-	basic := op.Kind.Reads() || op.Key != "" && !op.Kind.Updates() && op.Version == 0 && op.VersionID == ""
+	plainWrite := slices.Contains([]reference.Kind{reference.Put, reference.Copy, reference.Delete}, op.Kind) && b.checker.States()[0].Versioning == ""
+	basic := op.Kind.Reads() || plainWrite
 	if op.Kind == reference.DeleteBucket || !basic && !g.cfg.Strong && len(b.victims) > 1 {
 		return false
 	}

@@ -31,7 +31,7 @@
 //   - available/after: A key could not be read or written two seconds after the faults had ended, or
 //     although apus health exited with 0. Both checks exempt the deletion of buckets, buckets with large objects or
 //     symlinks, and in eventual policies conditional writes, whose first in a partition needs every primary,
-//     changes of settings, attributes and versions once a second node has failed, and with s3_acl reads of a key whose ACL has changed.
+//     all writes but those of plain objects once a second node has failed, and with s3_acl reads of a key whose ACL has changed.
 //   - model/garbage: Parts remain that belong to no open upload and no version.
 //   - strong/linearizable: In a strong policy, Porcupine finds no order for the requests of a key
 //     and their conditions, for its entries in listings, or for its metadata in an unversioned
