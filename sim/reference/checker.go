@@ -472,10 +472,11 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	}
 	basic := slices.Contains([]Kind{Put, Get, Head, Delete, List}, r.Kind) && !r.conditional() && r.VersionID == "" &&
 		!r.Newest // the newest version may be on the failing replica alone
+	follows := slices.Contains([]Kind{Get, Head, GetACL, PutACL}, r.Kind) || r.Source != ""
 	for _, b := range c.past {
 		for _, k := range []Key{b.Keys[r.Key], b.Keys[r.Source]} {
-			if _, indirect := k.find(func(v Version) bool { return v.Layout > Multipart }); indirect && (r.Kind == Get || r.Kind == Head || r.Source != "") {
-				return false // a segment may be missing
+			if _, indirect := k.find(func(v Version) bool { return v.Layout > Multipart }); indirect && follows {
+				return false // a segment may be missing, or the target of a symlink changed
 			}
 			if v, _ := k.Object(); v.Layout == Multipart && c.stale && (r.Part > 0 || r.Range != nil) {
 				return false // as in Swift, the manifest is read twice, and the second replica may have an older object
