@@ -360,7 +360,9 @@ func (c *Checker) dirtyRead(round []*Record) Undefined {
 	deletesBucket := has(func(o *Record) bool { return o.Kind == DeleteBucket && o.Result.OK() })
 	for _, r := range round {
 		stores := slices.Contains([]Kind{Put, Copy, Complete}, r.Kind)
-		reads := func(o *Record) bool { return o.Result.Status != http.StatusNotFound && (o.Kind.Reads() && o.Key == r.Key || o.Source == r.Key) }
+		reads := func(o *Record) bool {
+			return o.Result.Status != http.StatusNotFound && (o.Kind.Reads() && o.Key == r.Key || o.Source == r.Key)
+		}
 		deletesVersion := func(o *Record) bool { return o.Kind == Delete && o.Key == r.Key && o.VersionID != "" }
 		switch {
 		case r.Kind.Reads() || r.Result.OK():
