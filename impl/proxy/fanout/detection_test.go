@@ -192,6 +192,22 @@ func TestStaleReplicaDoesNotProlongTheWaitForAHungNode(t *testing.T) {
 	})
 }
 
+func TestPrimaryThatIsAskedTwiceCountsOnce(t *testing.T) {
+	run(t, func(t *testing.T, w *cluster) {
+		w.scriptAll(status(404))
+		r := w.getRequest(nil)
+		node, _ := r.Nodes.Next()
+		s := w.f.Search(t.Context(), &r)
+		defer s.Close()
+		for range 2 {
+			s.Begin(node, http.Header{})
+			_, resp, _ := s.Await(false)
+			require.Equal(t, 404, statusOf(resp))
+		}
+		require.Equal(t, 1, s.Reported())
+	})
+}
+
 func TestLimitedNodeStandsInForAHungOne(t *testing.T) {
 	forEachOperation(t, func(t *testing.T, w *cluster, op operation) {
 		w.limit(1)

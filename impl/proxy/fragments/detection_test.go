@@ -11,7 +11,6 @@ import (
 
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
-	"apus/impl/web"
 )
 
 const grace = 500 * time.Millisecond // the default PostQuorumTimeout
@@ -90,17 +89,6 @@ func TestRollingRestartFailsNoRequest(t *testing.T) {
 			}
 			n.start()
 		}
-	})
-}
-
-func TestPrimaryThatIsAskedTwiceCountsOnce(t *testing.T) {
-	run(t, 4, 2, 1, func(w *cluster) {
-		node, _ := w.nodeIter(fanout.Reading).Next()
-		s := &search{found: newResponseSet(scheme{data: 4, parity: 2, nodes: 6}), primaries: map[int]bool{}}
-		for range 6 {
-			s.take(node, web.NewResponse(404))
-		}
-		require.Len(t, s.primaries, 1)
 	})
 }
 
