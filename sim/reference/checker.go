@@ -366,7 +366,7 @@ func (c *Checker) dirtyRead(round []*Record) Undefined {
 		deletesVersion := func(o *Record) bool { return o.Kind == Delete && o.Key == r.Key && o.VersionID != "" }
 		switch {
 		case r.Kind.Reads() || r.Result.OK():
-		case stores && deletesBucket && has(reads):
+		case stores && r.Result.Status == http.StatusNotFound && deletesBucket && has(reads):
 			return UndoneUpload
 		case r.conditional() && r.Delayed && !c.ExactVersions && has(deletesVersion): // it has waited in vain for the condition
 			return "the deletion of a version makes that of a slow conditional write current until it is refused"

@@ -158,7 +158,7 @@ func (x *execution) sightings(l level, p projection) []*Bucket {
 		recent = append(recent, x.trail...)
 	}
 	var past []sighting
-	if x.missesShard() {
+	if p.key != "" && x.missesShard() {
 		past = x.distinctPast(p, 0)
 	} else if x.stale && !x.Strong && (l == anyReplica || l == newest && x.Health == Degraded) {
 		past = x.distinctPast(p, x.agreed)
