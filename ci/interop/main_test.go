@@ -61,7 +61,7 @@ func requireInterop(t *testing.T) (*peer.Binaries, string) {
 func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("run by make interop")
+		t.Skip("starts many Python processes; run by make interop")
 	}
 }
 

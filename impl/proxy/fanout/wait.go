@@ -271,7 +271,7 @@ func (s *Search) Pending() (nodes []*Node) {
 	return nodes
 }
 
-// Reported returns how many primaries have reported their state, be it outdated.
+// Reported returns how many primaries have reported their state, including stale ones.
 func (s *Search) Reported() int { return len(s.reported) }
 
 // Await returns the next response, which the caller owns, or nil if a request has failed or become
