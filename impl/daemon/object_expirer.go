@@ -10,6 +10,7 @@ import (
 
 	"apus/impl/client/internalclient"
 	"apus/impl/config"
+	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/object/collector"
 	"apus/impl/object/expirer"
 	"apus/impl/telemetry/recon"
@@ -64,28 +65,38 @@ func buildObjectExpirer(p *buildEnv) (worker, error) {
 			"object_expiration_pass": s.Elapsed.Seconds(), "expired_last_pass": s.Objects,
 		})
 	}
-	cfg := collector.ReadConfig(p.own)
-	if cfg.Interval == 0 || !x.Dequeues() {
+	if !x.Dequeues() {
 		return withProxy{background{x}, proxy}, nil
 	}
-	parts := collector.New(p.host, collector.NewStore(client, p.host.Clock, p.swift.Policies), cfg)
-	return withProxy{background{collectingExpirer{x, parts}}, proxy}, nil
+	store := collector.NewStore(client, p.host.Clock, p.swift.Policies)
+	versions := versioning.NewCollector(p.host, p.swift, store.Proxy, p.own)
+	passes := concurrent{x, versions}
+	if cfg := collector.ReadConfig(p.own); cfg.Interval > 0 {
+		store.FinishWrites = versioning.Finisher(store.Proxy, p.swift.Policies, p.host.Clock)
+		passes = append(passes, collector.New(p.host, store, cfg))
+	}
+	return withProxy{background{passes}, proxy}, nil
 }
 
-// collectingExpirer runs the multipart part collector concurrently with the expirer's passes.
-type collectingExpirer struct {
-	expirer *expirer.Expirer
-	parts   *collector.Collector
+// concurrent runs the object-expirer's own passes beside those of its collectors.
+type concurrent []interface {
+	Once(context.Context) error
+	Run(context.Context) error
 }
 
-func (e collectingExpirer) Once(ctx context.Context) error {
-	return errors.Join(e.expirer.Once(ctx), e.parts.Once(ctx))
+func (c concurrent) Once(ctx context.Context) (err error) {
+	for _, d := range c {
+		err = errors.Join(err, d.Once(ctx))
+	}
+	return err
 }
 
-func (e collectingExpirer) Run(ctx context.Context) error {
+func (c concurrent) Run(ctx context.Context) error {
 	var g errgroup.Group
-	g.Go(func() error { return e.parts.Run(ctx) })
-	return errors.Join(e.expirer.Run(ctx), g.Wait())
+	for _, d := range c[1:] {
+		g.Go(func() error { return d.Run(ctx) })
+	}
+	return errors.Join(c[0].Run(ctx), g.Wait())
 }
 
 // lifecycleClient returns a client with lifecycleConf, which has the encryption and the log level of

@@ -34,7 +34,7 @@ func (c *call) condition() func(caspaxos.State) bool {
 // writeIf performs a conditional PUT or DELETE.
 func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http.Header) *web.Response {
 	part := t.ring.Partition(c.swift.Hasher.Hash(c.path))
-	if n := len(t.ring.Primaries(part)); n < 3 && len(t.ring.Devices()) > 1 {
+	if n := len(t.ring.Primaries(part)); n < 3 && len(t.ring.Devices()) > 1 && !c.prechecked() {
 		return web.Plain(http.StatusNotImplemented, "Conditional writes need a storage policy of 3 replicas; %s has %d", t.policy.Name, n)
 	}
 	for _, h := range headers {
@@ -48,6 +48,8 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 	var margin int64
 	if t.policy.Strong {
 		margin = quorum.Margin
+	}
+	if t.policy.Strong && !c.prechecked() { // otherwise the filter has just read it
 		// The read's write-back lets a quorum that includes a stale replica decide the condition.
 		head := c.derive(http.MethodHead, c.path, http.Header{})
 		head.getObject(t, head.objectHeader(t)).Discard()
@@ -69,7 +71,8 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		c.stamp = at
 	}
 	if resp.Status == http.StatusCreated {
-		resp.Header.Set("Last-Modified", lastModified(at))
+		resp.Header.Set("Last-Modified", web.LastModified(at))
+		resp.Header.Set(swift.BackendTimestamp, at.Internal())
 	}
 	return resp
 }

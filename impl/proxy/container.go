@@ -377,6 +377,11 @@ func (c *call) writeContainer(fill func(http.Header), updateAccount bool) *web.R
 			return errResp
 		}
 	}
+	if c.dryRun() {
+		resp := web.NewResponse(http.StatusNoContent)
+		resp.Header.Set(swift.BackendTimestamp, c.stamp.Internal())
+		return resp
+	}
 	nodes := c.nodes(containers, c.path)
 	headers := make([]http.Header, nodes.Replicas())
 	for i := range headers {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"apus/impl/client/keystone"
+	"apus/impl/client/backend"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -51,26 +51,10 @@ func (c *call) requestURL() string {
 	return u
 }
 
-// notForwarded lists the client's hop-by-hop and credential headers.
-var notForwarded = [...]string{
-	"Connection", "Keep-Alive", "Proxy-Connection", "Proxy-Authenticate", "Proxy-Authorization", "Te", "Trailer",
-	"Transfer-Encoding", "Upgrade", "Host", "Content-Length", "Expect", "Accept-Encoding", "Cookie",
-	"Authorization", "X-Auth-Token", "X-Storage-Token", "X-Service-Token",
-}
-
 // forwardedHeader returns the client's headers to forward to an object server, or with an
 // account or container read.
 func (c *call) forwardedHeader() http.Header {
-	const typical = 10 // with Keystone, most of the request's headers are not forwarded
-	h := make(http.Header, min(len(c.req.Header), typical)+4)
-	for name, values := range c.req.Header {
-		if !keystone.IsIdentityHeader(name) {
-			h[name] = values
-		}
-	}
-	for _, name := range notForwarded {
-		delete(h, name)
-	}
+	h := backend.Forwarded(c.req.Header)
 	c.identify(h)
 	return h
 }
@@ -187,9 +171,4 @@ func (c *call) dropOwnerHeaders(h http.Header) {
 		delete(h, name)
 		delete(h, "X-Remove-"+strings.TrimPrefix(name, "X-"))
 	}
-}
-
-// lastModified returns the Last-Modified value for a write with timestamp t.
-func lastModified(t swift.Timestamp) string {
-	return web.FormatDate(swift.NewTimestamp(t.CeilSeconds()*swift.TicksPerSecond, 0).Time())
 }

@@ -27,7 +27,7 @@ func (c *call) checkObject() *web.Response {
 		return web.Plain(http.StatusRequestEntityTooLarge, "Your request is too large.")
 	case req.ContentLength == 0 && req.Source == "" && req.Header.Get("Content-Length") == "":
 		return web.Plain(http.StatusLengthRequired, "Missing Content-Length header.")
-	case utf8.RuneCountInString(c.path.Object) > l.MaxObjectNameLength:
+	case utf8.RuneCountInString(c.path.Object) > l.MaxObjectNameLength && !c.prechecked(): // that of a version is longer than its key
 		return web.Plain(http.StatusBadRequest, "Object name length of %d longer than %d",
 			utf8.RuneCountInString(c.path.Object), l.MaxObjectNameLength)
 	}

@@ -80,7 +80,7 @@ func (m *mergedRead) read() *web.Response {
 	case m.strong() && resp.OK():
 		m.countsOfQuorum(resp.Header)
 		if changed := quorum.Newest(fanout.Votes(m.responses)); !changed.IsZero() { // a POST leaves the put timestamp alone
-			resp.Header.Set("Last-Modified", lastModified(changed))
+			resp.Header.Set("Last-Modified", web.LastModified(changed))
 		}
 	case m.unconfirmed == nil || resp.Status/100 == 4 && resp.Status != http.StatusNotFound:
 	case get.Majority:

@@ -142,6 +142,8 @@ func (c *call) updateMetadata(t target) *web.Response {
 	bucket, role := objectlock.BucketOf(c.path.Container)
 	if role == objectlock.Parts {
 		return c.protectParts(bucket)
+	} else if c.prechecked() {
+		return nil
 	}
 	lockedBucket := c.hasObjectLock(t, bucket)
 	atomic := metaupdate.Requested(c.req.Header) || lockedBucket
@@ -237,7 +239,6 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 
 // updateErrorResponse returns the response for an error of packages metaupdate and objectlock.
 func updateErrorResponse(err error) *web.Response {
-	status := http.StatusForbidden
 	switch {
 	case errors.Is(err, metaupdate.ErrNotFound):
 		return web.NewResponse(http.StatusNotFound)
@@ -245,12 +246,10 @@ func updateErrorResponse(err error) *web.Response {
 		return web.NewResponse(http.StatusPreconditionFailed)
 	case errors.Is(err, metaupdate.ErrInvalid):
 		return web.Plain(http.StatusBadRequest, "Invalid metadata")
-	case errors.Is(err, objectlock.ErrDeleting):
-		status = http.StatusConflict
-	case !errors.Is(err, objectlock.ErrLocked) && !errors.Is(err, objectlock.ErrExpiring):
+	case !errors.Is(err, objectlock.ErrLocked) && !errors.Is(err, objectlock.ErrDeleting) && !errors.Is(err, objectlock.ErrExpiring):
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	resp := web.Plain(status, "Refused: %v.", err)
+	resp := web.Plain(objectlock.Status(err), "Refused: %v.", err)
 	objectlock.SetRefusal(resp.Header, err)
 	return resp
 }

@@ -77,6 +77,13 @@ const queueCleaners = 2
 // objectWriteHeaders returns one header per replica. Each names the container and expirer
 // queue servers that the object server must update.
 func (c *call) objectWriteHeaders(t target, replicas int, x queueEntry) ([]http.Header, *web.Response) {
+	if c.unlisted() {
+		headers := make([]http.Header, replicas)
+		for i := range headers {
+			headers[i] = c.objectHeader(t)
+		}
+		return headers, nil
+	}
 	r, errResp := c.ring(fanout.ServerContainer)
 	if errResp != nil {
 		return nil, errResp

@@ -10,6 +10,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/lib/atrest"
+	"apus/impl/lib/quorum"
 	"apus/impl/policy"
 	"apus/impl/proxy/fanout"
 	"apus/impl/proxy/fragments"
@@ -75,7 +76,11 @@ func (t *target) quorum(nodes int) int {
 
 // target finds the container of the object, and its policy.
 func (c *call) target() (t target, errResp *web.Response) {
-	t.container = info.Container(c.ctx, c.Server, c.req, c.path.Account, c.path.Container)
+	if c.unlisted() && c.req.Header[swift.BackendStoragePolicyIndex] != nil {
+		t.container = &info.ContainerInfo{Status: http.StatusNoContent}
+	} else {
+		t.container = info.Container(c.ctx, c.Server, c.req, c.path.Account, c.path.Container)
+	}
 	// A majority of the wrong policy's nodes would report the object as missing.
 	unknownPolicy := t.container.Unconfirmed && !t.container.OK() && c.req.Header.Get(swift.BackendStoragePolicyIndex) == ""
 	if unknownPolicy && info.RequiresMajority(c.req) && len(c.swift.Policies.All()) > 1 {
@@ -169,8 +174,11 @@ func (c *call) getObject(t target, h http.Header) *web.Response {
 		Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
 		Newest: isTrue(c.req.Header.Get("X-Newest")), Majority: info.RequiresMajority(c.req), Strong: t.policy.Strong,
 	}
+	if c.req.Header[quorum.UndecidedHeader] != nil {
+		r.Newest, r.Majority, r.Strong = true, true, false
+	}
 	resp := t.engine.Get(c.ctx, r)
-	if r.Strong && resp.Header[fanout.UndecidedHeader] != nil && c.decide(t) {
+	if r.Strong && resp.Header[quorum.UndecidedHeader] != nil && !c.prechecked() && c.decide(t) { // a record has no atomic updates
 		resp.Discard()
 		r.Nodes = r.Nodes.Restart()
 		resp = t.engine.Get(c.ctx, r)
@@ -202,7 +210,11 @@ func (c *call) writeTarget() (t target, errResp *web.Response) {
 	if denial := c.authorize(t.container.WriteACL); denial != nil {
 		return t, denial
 	}
-	c.req.MarkForeignLink()
+	if c.prechecked() {
+		objectlock.SetChecked(c.req.Header)
+	} else {
+		c.req.MarkForeignLink()
+	}
 	if c.req.Method == http.MethodDelete && t.container.Status == http.StatusNotFound && t.container.Degraded {
 		return t, web.NewResponse(http.StatusServiceUnavailable) // the client would take a 404 to mean that the object is gone
 	}
@@ -233,6 +245,9 @@ func putObject(c *call) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
+	if c.dryRun() {
+		return web.NewResponse(http.StatusNoContent)
+	}
 	if t.policy.Strong { // first, because the lock check depends on the timestamp
 		if errResp := c.orderPut(t); errResp != nil {
 			return errResp
@@ -262,7 +277,7 @@ func putObject(c *call) *web.Response {
 	c.noteQuorum(t, a.Status)
 	resp := clientResponse(a)
 	if resp.Status == http.StatusCreated || resp.Status == http.StatusUnprocessableEntity {
-		resp.Header.Set("Last-Modified", lastModified(c.stamp))
+		resp.Header.Set("Last-Modified", web.LastModified(c.stamp))
 	}
 	return c.ensureRow(t, c.checkContainer(t, resp))
 }
@@ -326,6 +341,9 @@ func postObject(c *call) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
+	if c.dryRun() {
+		return web.NewResponse(http.StatusNoContent)
+	}
 	c.requireContainer(t) // the object may be that of a PUT whose rows have not arrived yet
 	if resp := c.updateMetadata(t); resp != nil {
 		return resp
@@ -347,6 +365,9 @@ func deleteObject(c *call) *web.Response {
 	t, errResp := c.writeTarget()
 	if errResp != nil {
 		return errResp
+	}
+	if c.dryRun() {
+		return web.NewResponse(http.StatusNoContent)
 	}
 	if t.policy.Strong && c.condition() == nil { // first, because the lock check depends on the timestamp
 		if errResp := c.order(t); errResp != nil {

@@ -31,6 +31,8 @@ func (c *call) enforceLock(t target) *web.Response {
 	switch {
 	case role == objectlock.Parts:
 		return c.protectParts(bucket)
+	case c.prechecked():
+		return nil
 	case role == objectlock.Versions:
 		if objectlock.RollsBack(h) && !c.hasObjectLock(t, bucket) {
 			return nil

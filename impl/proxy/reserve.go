@@ -281,6 +281,9 @@ func (c *call) refuseIfDeleted() *web.Response {
 // yet be refused, so a strict PUT is always checked in these cases. If the container has been deleted
 // and created again meanwhile, or a failed DELETE has held back the row, a strict PUT succeeds only if the container lists the object.
 func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
+	if c.unlisted() {
+		return resp
+	}
 	refused := resp.Header.Get(merge.ContainerDeleted) != ""
 	pending := resp.Header.Get(merge.RowPending) != ""
 	unseen := isSharded(t.container.ShardingState) || pending || resp.Status == http.StatusAccepted

@@ -174,6 +174,8 @@ func (s *Server) Serve(ctx context.Context, req *web.Request) *web.Response {
 	case ok:
 	case mayUpdate(req, p):
 		v = verb{serve: updateContainer}
+	case req.Method == quorum.MethodSendRow && p.IsObject() && c.prechecked():
+		v = verb{serve: listObject}
 	default:
 		return methodNotAllowed(verbs)
 	}
@@ -191,7 +193,7 @@ func (s *Server) Serve(ctx context.Context, req *web.Request) *web.Response {
 		}
 	}
 	resp := c.serveCORS(v)
-	if id := resp.Header.Get(swift.BackendReplacedUploadID); id != "" && req.Meta.ManifestReplaced != nil {
+	if id := resp.Header.Get(swift.BackendReplacedUploadID); id != "" && req.Meta.ManifestReplaced != nil && !c.unlisted() {
 		req.Meta.ManifestReplaced(ctx, p, id)
 	}
 	if c.policy != nil && resp.Status != http.StatusUnauthorized {

@@ -51,7 +51,9 @@ func (c *call) decide(t target) bool {
 // settle returns the response to a HEAD of the object, without a body, after a quorum has its newest state.
 func (c *call) settle(t target, h http.Header) *web.Response {
 	head := c.derive(http.MethodHead, c.path, h)
-	info.RequireMajority(head.req)
+	if info.RequireMajority(head.req); c.prechecked() {
+		head.req.Header.Set(swift.BackendPrechecked, "true")
+	}
 	resp := head.getObject(t, head.objectHeader(t))
 	resp.Discard()
 	return resp
@@ -293,7 +295,7 @@ func (c *call) postStrong(t target, x queueEntry) *web.Response {
 	// A replica that has stored the POST keeps it through an older deletion, and can apply it to a later object.
 	// Before a newer deletion, a client may have read it.
 	switch {
-	case stable && resp.Status == http.StatusConflict && !c.stamped: // a concurrent write has superseded it
+	case stable && resp.Status == http.StatusConflict && (!c.stamped || c.prechecked()): // a concurrent write, or the same, has superseded it
 		copySysmeta(resp.Header, object)
 		return withStatus(resp, http.StatusAccepted)
 	case stable && resp.Status != http.StatusNotFound, resp.Status == http.StatusBadRequest:
@@ -334,9 +336,14 @@ func (c *call) ensureRow(t target, resp *web.Response) *web.Response {
 	rows := resp.Header[quorum.RowsHeader]
 	delete(resp.Header, quorum.RowsHeader)
 	written := resp.OK() || resp.Status == http.StatusNotFound && c.req.Method == http.MethodDelete && c.req.Header["X-If-Delete-At"] == nil
-	if !t.policy.Strong || !written || quorum.RowIsStable(rows) {
+	if !t.policy.Strong || !written || c.unlisted() || quorum.RowIsStable(rows) {
 		return resp
 	}
+	return c.sendRowToQuorum(t, resp)
+}
+
+// sendRowToQuorum returns resp if it can make a quorum of container replicas store the row of the call's write, and 503 otherwise.
+func (c *call) sendRowToQuorum(t target, resp *web.Response) *web.Response {
 	containers, errResp := c.ring(fanout.ServerContainer)
 	if errResp != nil {
 		resp.Discard()

@@ -48,7 +48,7 @@ func (c *call) put(ctx context.Context, t target, r fanout.PutRequest) (fanout.R
 		return fanout.Result{Status: http.StatusUnprocessableEntity}, nil
 	}
 	a.Header = fanout.StoredHeader(etag, []fanout.Result{a})
-	a.Header.Set("Last-Modified", lastModified(c.stamp))
+	a.Header.Set("Last-Modified", web.LastModified(c.stamp))
 	if c.needsOwnRow(t) {
 		if a.Header.Del(merge.RowPending); !c.sendOwnRow(t, etag, body.size, footers) {
 			a.Header.Set(merge.RowPending, "true")
@@ -62,7 +62,7 @@ func (c *call) put(ctx context.Context, t target, r fanout.PutRequest) (fanout.R
 // own row, parts do not prevent a deletion, and a strong policy has ensureRow.
 func (c *call) needsOwnRow(t target) bool {
 	_, role := objectlock.BucketOf(c.path.Container)
-	return c.req.Meta.StrictContainers && !t.policy.Strong && role == objectlock.Current && !objectlock.IsLink(c.req.Header)
+	return c.req.Meta.StrictContainers && !t.policy.Strong && !c.unlisted() && role == objectlock.Current && !objectlock.IsLink(c.req.Header)
 }
 
 // sendOwnRow sends the row that the object servers would have sent had the PUT arrived before the newer write, whose

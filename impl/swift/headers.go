@@ -1,5 +1,10 @@
 package swift
 
+import (
+	"net/http"
+	"strconv"
+)
+
 // BackendPrefix is the prefix of the headers that servers, daemons and filters exchange. The
 // gatekeeper filter removes them from client requests and responses. This file declares the
 // names that several packages use; a header that belongs to one package is declared there.
@@ -60,6 +65,17 @@ const (
 	// responds 202 if a single node has that timestamp or a newer one. With this header the proxy writes
 	// to the other nodes, and responds 202 only if both kinds of node together form a write quorum.
 	BackendRequireQuorum = "X-Backend-Require-Quorum"
+)
+
+// Headers with which a filter takes over some duties of the proxy app; see package record.
+const (
+	// BackendDryRun makes the proxy app authorize and validate a write, and respond with 204 instead of making it.
+	// For a container, the response's BackendTimestamp is one that the write may have.
+	BackendDryRun = "X-Backend-Dry-Run"
+	// BackendPrechecked marks an object write whose name, metadata and effect on Object Lock the filter has checked.
+	BackendPrechecked = "X-Backend-Prechecked"
+	// BackendUnlisted marks a request for an object that has no row. With BackendStoragePolicyIndex, it needs no container either.
+	BackendUnlisted = "X-Backend-Unlisted"
 )
 
 // Conditions of an object PUT or DELETE, set by filters. Unlike a client's own conditions, they are evaluated
@@ -160,3 +176,8 @@ const (
 // BackendNewTombstone in the response to a DELETE in a strongly consistent policy means that this request, and no
 // earlier attempt, has written the tombstone.
 const BackendNewTombstone = "X-Backend-New-Tombstone"
+
+// SetPolicyIndex sets BackendStoragePolicyIndex.
+func SetPolicyIndex(h http.Header, index int) {
+	h[BackendStoragePolicyIndex] = []string{strconv.Itoa(index)}
+}

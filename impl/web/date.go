@@ -5,10 +5,15 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"apus/impl/swift"
 )
 
 // FormatDate formats t for Last-Modified, Date and Expires.
 func FormatDate(t time.Time) string { return t.UTC().Format(http.TimeFormat) }
+
+// LastModified returns the value of Last-Modified for a write with timestamp t.
+func LastModified(t swift.Timestamp) string { return FormatDate(time.Unix(t.CeilSeconds(), 0)) }
 
 // ParseDate parses an HTTP date leniently, as Swift does: the weekday and zone are optional,
 // and every zone is treated as GMT. ok is false for anything else; conditions with such a date

@@ -2,9 +2,14 @@ package info
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
+	"slices"
+	"strings"
 
 	"apus/impl/config"
 	"apus/impl/web"
@@ -87,6 +92,18 @@ func (c *ContainerInfo) SameSettings(h http.Header) bool {
 	o := containerOf(http.StatusOK, h)
 	return c.OK() && c.ReadACL == o.ReadACL && c.WriteACL == o.WriteACL && c.SyncTo == o.SyncTo && c.SyncKey == o.SyncKey &&
 		c.PolicyIndex == o.PolicyIndex && c.ShardingState == o.ShardingState && maps.Equal(c.Meta, o.Meta) && maps.Equal(c.Sysmeta, o.Sysmeta)
+}
+
+// Digest returns a digest of the storage policy, the ACLs, and the sysmeta whose keys begin with one of the prefixes.
+func (c *ContainerInfo) Digest(prefixes []string) string {
+	h := sha256.New()
+	fmt.Fprintf(h, "%t %d %q %q", c.OK(), c.PolicyIndex, c.ReadACL, c.WriteACL)
+	for _, key := range slices.Sorted(maps.Keys(c.Sysmeta)) {
+		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+			fmt.Fprintf(h, " %q %q", key, c.Sysmeta[key])
+		}
+	}
+	return hex.EncodeToString(h.Sum(nil))
 }
 
 // ConfirmedAccount is like Account, but never returns unconfirmed info. If no majority responds, the

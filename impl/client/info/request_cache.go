@@ -34,14 +34,22 @@ func Renewed(ctx context.Context, next web.Handler, req *web.Request, p swift.Pa
 	if last, ok := k.renewed.get(key); ok && now.Sub(last.at) < maxAge {
 		return last.info
 	}
+	have := Latest(ctx, next, req, p)
+	k.renewed.set(key, renewal{have, now})
+	return have
+}
+
+// Latest looks a container up as a new request would, without changing what Container returns for this one. In a strong
+// policy the result includes every change that has been acknowledged.
+func Latest(ctx context.Context, next web.Handler, req *web.Request, p swift.Path) *ContainerInfo {
+	k := cacheOf(req)
 	m, own, fresh := req.Meta, *req, &requestCache{common: k.common}
 	if account, ok := k.accounts.get(accountKey(p.Account)); ok {
 		fresh.accounts.set(accountKey(p.Account), account)
 	}
-	own.Meta = &web.Meta{TxnID: m.TxnID, Log: m.Log, Start: now, Events: m.Events, Cache: m.Cache, Info: fresh, AwaitSlowNodes: m.AwaitSlowNodes}
+	own.Meta = &web.Meta{TxnID: m.TxnID, Log: m.Log, Start: m.Start, Events: m.Events, Cache: m.Cache, Info: fresh, AwaitSlowNodes: m.AwaitSlowNodes}
 	have := Container(ctx, next, &own, p.Account, p.Container)
 	m.Failures.Add(own.Meta.Failures.Load())
-	k.renewed.set(key, renewal{have, now})
 	return have
 }
 

@@ -38,6 +38,22 @@ func Replace(h http.Header, prefixes ...string) { h[replaceHeader] = prefixes }
 // Requested reports whether Keep or Replace was called.
 func Requested(h http.Header) bool { return len(h[keepHeader])+len(h[replaceHeader]) > 0 }
 
+// Replaces reports whether Replace was called.
+func Replaces(h http.Header) bool { return len(h[replaceHeader]) > 0 }
+
+// CopyDirectives gives a header the prefixes that Replace has set in another.
+func CopyDirectives(to, from http.Header) {
+	if Replaces(from) {
+		Replace(to, from[replaceHeader]...)
+	}
+}
+
+// RequiredData returns the timestamp that RequireData was given, or zero.
+func RequiredData(h http.Header) swift.Timestamp {
+	at, _ := swift.ParseTimestamp(h.Get(ifDataHeader))
+	return at
+}
+
 // RequireData makes an update fail with 412 unless the object's data has this timestamp. For a versioned object
 // the condition is on the version, not on its link.
 func RequireData(h http.Header, at swift.Timestamp) { h.Set(ifDataHeader, at.Internal()) }

@@ -28,6 +28,9 @@ const (
 	OrderedHeader = "X-Backend-Timestamp-Ordered"
 	// NewestHeader tells filters the timestamp that a write of the object must exceed.
 	NewestHeader = "X-Backend-Newest-Timestamp"
+	// UndecidedHeader marks the 503 of a read that has found a quorum, but no stable state. In a request, it asks for the
+	// newest state instead, which is good only as the base of a conditional write.
+	UndecidedHeader = "X-Backend-Undecided"
 	// RefusedHeader marks the 409 for a request that depends on an eventually consistent container. The body explains it.
 	RefusedHeader = "X-Backend-Consistency-Refused"
 	// SettingsHeader marks the HEAD of a container whose counts may lag if it is strongly consistent.
@@ -51,6 +54,7 @@ const (
 	// the data timestamp and object ETag from the export's response. It gets 404 if the node lacks that fragment.
 	MethodConfirm = "CONFIRM"
 	// MethodSendRow makes an object server send the row of its state to the containers that the request names.
+	// A filter sends it to the proxy app to list an object that it has stored with swift.BackendUnlisted.
 	MethodSendRow = "SENDROW"
 )
 

@@ -51,9 +51,11 @@ func (b *bucketConfig) refreshSettings() error {
 	if err := c.identify(); err != nil {
 		return err
 	}
-	if have := info.RefreshContainer(c.ctx, c.next, c.client, c.account(), c.bucket); have.Status >= 500 || have.Unconfirmed {
+	have := info.RefreshContainer(c.ctx, c.next, c.client, c.account(), c.bucket)
+	if have.Status >= 500 || have.Unconfirmed {
 		return s3err.ServiceUnavailable.New()
 	}
+	c.basis = c.basisOf(c.client, have)
 	return nil
 }
 

@@ -47,6 +47,10 @@ type call struct {
 	readsTags bool
 	// authorizedBy lets the operation verify that it reads the object for which it was authorized.
 	authorizedBy *authorizedBy
+
+	// basis describes the settings from which a change of the bucket is derived, and document is its body; see ordered_settings.go.
+	basis    []string
+	document []byte
 }
 
 // subrequestAuthorizer confines the sub-requests of a trusted call to what the client was allowed.
@@ -97,6 +101,7 @@ func (c *call) request(method, container, object string) *web.Request {
 // finish a returned response.
 func (c *call) do(r *web.Request) (*web.Response, error) {
 	path := swiftPath(r)
+	c.orderChange(r, path)
 	resp := c.next.Serve(c.ctx, r)
 	if succeeded(r.Method, path, resp.Status) || r.Method == http.MethodDelete && resp.Status == http.StatusNotFound && isDeleteMarker(resp.Header) {
 		return resp, nil
@@ -176,6 +181,9 @@ func (c *call) container(name string) (*info.ContainerInfo, error) {
 
 // readDocument reads the request body, which may be empty.
 func (c *call) readDocument(limit int64) ([]byte, error) {
+	if c.document != nil {
+		return c.document, nil
+	}
 	if c.client.ContentLength > limit {
 		return nil, documentTooLong(limit)
 	}
@@ -190,6 +198,9 @@ func (c *call) readDocument(limit int64) ([]byte, error) {
 	}
 	if int64(text.Len()) > limit {
 		return nil, documentTooLong(limit)
+	}
+	if c.basis != nil {
+		c.document = text.Bytes()
 	}
 	return text.Bytes(), nil
 }

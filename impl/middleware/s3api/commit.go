@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"apus/impl/lib/atrest"
@@ -20,12 +21,13 @@ import (
 // completion is one CompleteMultipartUpload request from its claim on the upload's record to
 // the manifest write. Package multipart describes the protocol.
 type completion struct {
-	call     *call
-	upload   *upload
-	records  *multipart.Store
-	manifest *web.Request
-	parts    []manifestPart
-	want     multipart.Result
+	call         *call
+	upload       *upload
+	records      *multipart.Store
+	manifest     *web.Request
+	manifestText string
+	parts        []manifestPart
+	want         multipart.Result
 	// defaultRetention, if it has a mode, replaces the retention of the upload.
 	defaultRetention lock.Rule
 	// hasCondition is set if the manifest write has If-Match or If-None-Match.
@@ -67,18 +69,20 @@ func (m *completion) commit() (*multipart.Record, error) {
 	}
 	writer := *m.call
 	writer.ctx = ctx
-	m.manifest.Header.Set("X-Timestamp", record.Timestamp)
+	manifest := *m.manifest // the filters change it, and it may be sent again
+	manifest.Header, manifest.Body = m.manifest.Header.Clone(), strings.NewReader(m.manifestText)
+	manifest.Header.Set("X-Timestamp", record.Timestamp)
 	if record.Retention != "" {
-		m.manifest.Header.Set(retentionMeta, record.Retention)
+		manifest.Header.Set(retentionMeta, record.Retention)
 	}
 	if record.Timestamp == m.newTimestamp {
-		m.manifest.Header.Set(versioning.FirstAttemptHeader, "true")
+		manifest.Header.Set(versioning.FirstAttemptHeader, "true")
 	}
 	if m.call.isStrong() {
-		m.manifest.Header.Set(quorum.OrderedHeader, "true")
+		manifest.Header.Set(quorum.OrderedHeader, "true")
 	}
-	m.manifest.Header.Set(swift.BackendRequireQuorum, "true") // another attempt may have reached a single replica
-	resp, err := writer.do(m.manifest)
+	manifest.Header.Set(swift.BackendRequireQuorum, "true") // another attempt may have reached a single replica
+	resp, err := writer.do(&manifest)
 	if err != nil {
 		return m.release(record, m.translatePartError(err), !certainlyFailed(err))
 	}
@@ -206,6 +210,9 @@ func (m *completion) release(record *multipart.Record, cause error, inDoubt bool
 		}
 	}
 	other, err := m.records.Swap(ctx, record, open)
+	if other != nil {
+		m.upload.record = other
+	}
 	if !errors.Is(err, multipart.ErrConflict) || !other.Closed() {
 		return nil, cause
 	}

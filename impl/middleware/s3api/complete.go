@@ -89,6 +89,9 @@ func (h *completeHandler) completeMultipartUpload() (*web.Response, error) {
 	return h.responder.withKeepAlive(m.responseLimit()-watch.Elapsed(), func(c *call) (*web.Response, error) {
 		m.call = c
 		record, err := m.commit()
+		for n := 0; isSuperseded(err) && c.isStrong() && n < maxUpdateAttempts; n++ { // a write to the key has overtaken its timestamp
+			record, err = m.commit()
+		}
 		if err == nil && record.State == multipart.Completed {
 			err = m.finish()
 		}
@@ -133,7 +136,11 @@ func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, et
 	if err != nil {
 		return nil, err
 	}
-	r, err := h.manifestRequest(u, pieces, etag)
+	text, err := json.Marshal(pieces)
+	if err != nil {
+		return nil, err
+	}
+	r, err := h.manifestRequest(u, len(text), etag)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +161,7 @@ func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, et
 	}
 	rule, err := h.defaultRetention(u)
 	return &completion{
-		call: h.call, upload: u, records: h.call.uploadStore(), manifest: r, parts: pieces, hasCondition: conditions != [len(conditions)]string{},
+		call: h.call, upload: u, records: h.call.uploadStore(), manifest: r, manifestText: string(text), parts: pieces, hasCondition: conditions != [len(conditions)]string{},
 		want: multipart.Result{Request: hex.EncodeToString(digest.Sum(nil)), ETag: etag, Checksum: sum}, defaultRetention: rule,
 	}, err
 }
@@ -235,17 +242,13 @@ func (h *completeHandler) parsePartList(u *upload) (pieces []manifestPart, etag 
 	return pieces, hex.EncodeToString(sum.Sum(nil)) + "-" + strconv.Itoa(len(pieces)), nil
 }
 
-// manifestRequest returns the PUT that creates the object, with the metadata from
+// manifestRequest returns the PUT that creates the object, without its body but with the metadata from
 // CreateMultipartUpload.
-func (h *completeHandler) manifestRequest(u *upload, pieces []manifestPart, etag string) (*web.Request, error) {
+func (h *completeHandler) manifestRequest(u *upload, length int, etag string) (*web.Request, error) {
 	c := h.call
-	text, err := json.Marshal(pieces)
-	if err != nil {
-		return nil, err
-	}
 	r := c.request(http.MethodPut, c.bucket, c.key)
 	r.SetQuery(url.Values{"multipart-manifest": {"put"}})
-	r.Body, r.ContentLength = strings.NewReader(string(text)), int64(len(text))
+	r.ContentLength = int64(length)
 	header := r.Header
 	for name, v := range u.header {
 		if strings.HasPrefix(name, objectMeta) || strings.HasPrefix(name, mutableMeta) {
@@ -263,7 +266,7 @@ func (h *completeHandler) manifestRequest(u *upload, pieces []manifestPart, etag
 	case "no":
 		header.Del("Content-Type") // Swift guesses it from the name
 	}
-	header.Set("Content-Length", strconv.Itoa(len(text)))
+	header.Set("Content-Length", strconv.Itoa(length))
 	header.Set(swift.BackendSloMinSegmentSize, strconv.FormatInt(c.minSegment, 10))
 	header.Set(uploadIDSysmeta, u.ID)
 	if suffix := strings.TrimPrefix(u.Container, c.bucket+uploadsSuffix); suffix != "" {

@@ -158,12 +158,7 @@ func (h *handlers) dispatch() (*web.Response, error) {
 	if c.body != nil && sig.Content.Signed && !sig.Verified() && c.unsignedAccount == "" && c.client.Proof.Err != nil {
 		return nil, c.proofError() // before the client sends chunks that cannot be verified
 	}
-	if c.bucket != "" {
-		if err := h.acls.checkACLHeaders(op.createsBucket); err != nil {
-			return nil, err
-		}
-	}
-	return op.run(h)
+	return h.run(op)
 }
 
 // accept makes the call an S3 request with the given signature, for the filters behind s3api too.

@@ -16,6 +16,7 @@ import (
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/signature"
 	"apus/impl/middleware/s3api/tags"
+	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/queue/multipart"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
@@ -38,6 +39,7 @@ type lifecyclePass struct {
 	elapsed   host.Stopwatch // since now
 	versioned bool           // the bucket may have versions
 	result    registry.PassResult
+	pinned    pin
 }
 
 // serveLifecyclePass runs a pass for an object-expirer. No other client's request can carry
@@ -179,8 +181,8 @@ func (p *lifecyclePass) tagsOf(key string, query url.Values) (tags.List, error) 
 	return tags.Decode(joinHeaderChunks(resp.Header, objectTags)), nil
 }
 
-// expire rereads an object and deletes it if the rules still apply. The deletion's timestamp
-// is older than any write in progress, and so supersedes none.
+// expire rereads an object and deletes it if the rules still apply. The deletion supersedes no write in progress: it depends on
+// the position of the key's record, or else has an older timestamp.
 func (p *lifecyclePass) expire(key string) (gone bool, err error) {
 	begun := p.call.now()
 	head, err := p.call.headVersion(key, nil)
@@ -198,10 +200,12 @@ func (p *lifecyclePass) expire(key string) (gone bool, err error) {
 	if err != nil || at.IsZero() || at.After(p.now) {
 		return false, err
 	}
-	if postedRecently(h, p.now) {
+	if position, ok := h[versioning.PositionHeader]; ok {
+		return p.remover.deleteUnlessWritten(key, http.Header{versioning.PositionHeader: position})
+	} else if postedRecently(h, p.now) {
 		return false, nil
 	}
-	return p.remover.deleteWithTimestamp(key, timestampBeforeWrites(backendTimestamp(h), begun))
+	return p.remover.deleteUnlessWritten(key, http.Header{"X-Timestamp": {timestampBeforeWrites(backendTimestamp(h), begun).Internal()}})
 }
 
 // postedRecently reports whether an upload that began before the object's last Swift POST may still be in progress.

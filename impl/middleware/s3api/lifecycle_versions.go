@@ -25,6 +25,58 @@ import (
 // stale: they may have been deleted, making the old version current again. The pass therefore
 // checks the newer versions directly before it relies on them.
 
+// pin is the position of a key's record before the pass has checked any of its versions. The pass's writes to the key depend on
+// it, and so fail if a client has written since. The position is nil unless the policy is strong.
+type pin struct {
+	key      string
+	position []string
+}
+
+// pin reads the position of a key's record, unless it is known.
+func (p *lifecyclePass) pin(key string) error {
+	if p.pinned.key == key || !p.call.isStrong() {
+		return nil
+	}
+	r := p.call.request(http.MethodHead, p.call.bucket, key)
+	r.RawQuery = "symlink=get&multipart-manifest=get"
+	info.RequireMajority(r)
+	resp := p.call.next.Serve(p.call.ctx, r)
+	if !resp.OK() && resp.Status != http.StatusNotFound {
+		return p.call.translateError(r, swiftPath(r), resp)
+	}
+	resp.Discard()
+	p.pinned = pin{key, resp.Header[versioning.PositionHeader]}
+	return nil
+}
+
+// depend makes a write to a key depend on the pin.
+func (p *pin) depend(key string, r *web.Request) {
+	if p.key == key && p.position != nil {
+		r.Header[versioning.PositionHeader] = p.position
+	}
+}
+
+// advance follows the pass's own write to a key.
+func (p *pin) advance(key string, resp *web.Response) {
+	if position, ok := resp.Header[versioning.PositionHeader]; ok && p.key == key {
+		p.position = position
+	}
+}
+
+// removeVersion deletes a version, unless a client has written to its key since it was pinned.
+func (p *lifecyclePass) removeVersion(key, id string, onlyNoncurrent bool) error {
+	resp, err := p.remover.remove(key, url.Values{"version-id": {id}}, func(r *web.Request) error {
+		if p.pinned.depend(key, r); onlyNoncurrent {
+			r.Header.Set(versioning.NoncurrentHeader, "true")
+		}
+		return nil
+	})
+	if err == nil {
+		p.pinned.advance(key, resp)
+	}
+	return err
+}
+
 // keyHistory is the state of a scan over one key's versions, which are listed newest first.
 type keyHistory struct {
 	key        string
@@ -124,12 +176,9 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bo
 		return false, nil
 	}
 	if err == nil {
-		_, err = p.remover.remove(row.Name, query, func(r *web.Request) error {
-			r.Header.Set(versioning.NoncurrentHeader, "true")
-			return nil
-		})
+		err = p.removeVersion(row.Name, id, true)
 	}
-	if hasErrorCode(err, s3err.PreconditionFailed) { // a client has deleted the newer versions
+	if hasErrorCode(err, s3err.PreconditionFailed) { // a client has written to the key
 		h.stale = true
 		return false, nil
 	}
@@ -154,6 +203,9 @@ func (p *lifecyclePass) markPlainObject(h *keyHistory, next string) error {
 // stillNoncurrent reports whether the newer versions still exist, and version id is not the
 // current one and has not been for long enough.
 func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired expiryTest) (bool, error) {
+	if err := p.pin(h.key); err != nil {
+		return false, err
+	}
 	if h.lastID != "" && !slices.Contains(h.unverified, h.lastID) {
 		h.unverified = append(h.unverified, h.lastID)
 	}
@@ -209,6 +261,9 @@ func (p *lifecyclePass) markExpiring(key, id string, expired expiryTest) (bool, 
 	if still, err := expired(head.Header, head.ContentLength); !still || err != nil {
 		return false, err
 	}
+	if p.pinned.position != nil { // a restore moves the position
+		return true, nil
+	}
 	return true, p.markVersion(key, id, versioning.ExpiringHeader)
 }
 
@@ -221,8 +276,9 @@ func (p *lifecyclePass) markVersion(key, id, header string) error {
 	}
 	post.Header.Set(header, p.call.now().Internal())
 	metaupdate.Replace(post.Header, header)
+	p.pinned.depend(key, post)
 	resp := p.call.next.Serve(p.call.ctx, post)
-	if !resp.OK() && resp.Status != http.StatusTemporaryRedirect { // 307: a symlink, which has been marked
+	if p.pinned.advance(key, resp); !resp.OK() && resp.Status != http.StatusTemporaryRedirect { // 307: a symlink, which has been marked
 		return p.ignoreMissing(p.call.translateError(post, swift.Path{Account: p.call.account(), Container: p.call.bucket, Object: key}, resp))
 	}
 	resp.Discard()
@@ -234,6 +290,9 @@ func (p *lifecyclePass) expireDeleteMarker(h *keyHistory) error {
 	if h.rows != 1 || h.newest.ContentType != archive.DeleteMarker || !p.rules.MarkerExpired(h.key, rowTime(&h.newest, p.now), p.now) {
 		return nil
 	}
+	if err := p.pin(h.key); err != nil {
+		return p.count(&p.result.Versions, err)
+	}
 	// If the pass's listing has missed a version, removing the marker would make it current.
 	r := p.call.request(http.MethodGet, p.call.bucket, "")
 	info.RequireMajority(r)
@@ -242,7 +301,10 @@ func (p *lifecyclePass) expireDeleteMarker(h *keyHistory) error {
 		return nil
 	}
 	if err == nil {
-		_, err = p.remover.remove(h.key, url.Values{"version-id": {h.newest.StoredID}}, nil)
+		err = p.removeVersion(h.key, h.newest.StoredID, false)
+	}
+	if hasErrorCode(err, s3err.PreconditionFailed) {
+		return nil
 	}
 	return p.count(&p.result.Versions, p.ignoreMissing(err))
 }

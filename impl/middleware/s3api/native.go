@@ -32,13 +32,7 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 		return f.serveLifecyclePass(ctx, req, path)
 	}
 	if ok && path.IsContainer() && (req.Method == http.MethodPut || req.Method == http.MethodPost) {
-		if denial := f.denyNativePublicACL(ctx, req, path); denial != nil {
-			return denial
-		}
-		if req.Header["X-Container-Read"] != nil || req.Header["X-Remove-Container-Read"] != nil {
-			req.Header.Set(ignoredSysmeta, "") // or removing the public access block would restore the replaced ACL
-		}
-		f.noteSwiftWriters(ctx, req, path)
+		return f.writeNativeSettings(ctx, req, path)
 	}
 	if ok && path.IsObject() && req.Method == http.MethodPost {
 		// After a failed lookup, that of the proxy app may succeed.

@@ -9,6 +9,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/swift"
 )
 
@@ -64,10 +65,14 @@ func (c *call) objectTimestamp() (swift.Timestamp, error) {
 		return newest, err
 	}
 	t, err := c.timestampAfter(newest)
-	if info.Container(c.ctx, c.next, c.client, c.account(), c.bucket).VersionsContainer() == "" { // see quorum.Stamp
-		t = t.WithNonce(rand.Uint64())
+	if c.isVersioned() {
+		return decision.Unstaged(t), err
 	}
-	return t, err
+	return t.WithNonce(rand.Uint64()), err // see quorum.Stamp
+}
+
+func (c *call) isVersioned() bool {
+	return info.Container(c.ctx, c.next, c.client, c.account(), c.bucket).VersionsContainer() != ""
 }
 
 // partTimestamp returns the timestamp for a new attempt at a part.

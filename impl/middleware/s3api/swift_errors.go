@@ -45,6 +45,9 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 	if err := objectlock.Refusal(resp.Header); err != nil {
 		return lockError(err)
 	}
+	if resp.Header[versioning.SettingsHeader] != nil {
+		return s3err.OperationAborted.WithReason(settingsChanged)
+	}
 	if resp.Header[quorum.RefusedHeader] != nil {
 		return s3err.InvalidBucketState.WithMessage("%s", text)
 	}

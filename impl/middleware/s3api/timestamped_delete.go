@@ -1,15 +1,16 @@
 package s3api
 
 import (
+	"maps"
 	"net/http"
 	"time"
 
 	"apus/impl/swift"
 )
 
-// deleteWithTimestamp deletes a current object with the given timestamp, and reports whether
-// it did. It does not if the object has been overwritten or deleted since.
-func (rm *objectRemover) deleteWithTimestamp(key string, stamp swift.Timestamp) (bool, error) {
+// deleteUnlessWritten deletes a current object, and reports whether it did. since has the timestamp or the
+// position that makes the deletion fail if the object has been overwritten or deleted since it was read.
+func (rm *objectRemover) deleteUnlessWritten(key string, since http.Header) (bool, error) {
 	c := rm.call.detached()
 	release, err := trackParts(c, key, nil)
 	if err != nil {
@@ -17,9 +18,9 @@ func (rm *objectRemover) deleteWithTimestamp(key string, stamp swift.Timestamp) 
 	}
 	defer release()
 	r := c.request(http.MethodDelete, c.bucket, key)
-	r.Header.Set("X-Timestamp", stamp.Internal())
+	maps.Copy(r.Header, since)
 	resp := c.next.Serve(c.ctx, r)
-	if !resp.OK() && resp.Status != http.StatusConflict && resp.Status != http.StatusNotFound {
+	if !resp.OK() && resp.Status != http.StatusConflict && resp.Status != http.StatusNotFound && resp.Status != http.StatusPreconditionFailed {
 		return false, c.translateError(r, swiftPath(r), resp)
 	}
 	resp.Discard()

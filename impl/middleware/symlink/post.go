@@ -8,7 +8,8 @@ import (
 	"apus/impl/web"
 )
 
-const postedToLink = "The requested POST was applied to a symlink. POST directly to the target to apply requested metadata."
+// PostedToLink is the text of the response to a POST that has been applied to a link.
+const PostedToLink = "The requested POST was applied to a symlink. POST directly to the target to apply requested metadata."
 
 // post redirects the client to the target if the POST was applied to a link. The POST is
 // applied regardless, because it is not known beforehand whether the newest object is a link.
@@ -19,7 +20,7 @@ func (f *filter) post(ctx context.Context, req *web.Request) *web.Response {
 		return resp
 	}
 	resp.Discard()
-	redirect := web.HTML(http.StatusTemporaryRedirect, postedToLink)
+	redirect := web.HTML(http.StatusTemporaryRedirect, PostedToLink)
 	for name, values := range resp.Header {
 		if strings.HasPrefix(name, "X-Object-Sysmeta-") {
 			redirect.Header[name] = values // versioned_writes reads them

@@ -16,9 +16,6 @@ import (
 	"apus/impl/web"
 )
 
-// UndecidedHeader marks the 503 of a strong read that has found a quorum, but no stable state.
-const UndecidedHeader = "X-Backend-Undecided"
-
 // maxRounds limits the rounds of requests in a strong read. Without concurrent writes it needs at most
 // three: one that finds the newest replica, one that reads it, and one after the write-back.
 const maxRounds = 8
@@ -103,7 +100,7 @@ func (f *Fanout) getStrong(ctx context.Context, r GetRequest) *web.Response {
 		source = s.prepareRound(replies)
 	}
 	resp := web.NewResponse(http.StatusServiceUnavailable)
-	resp.Header.Set(UndecidedHeader, "true")
+	resp.Header.Set(quorum.UndecidedHeader, "true")
 	return resp
 }
 

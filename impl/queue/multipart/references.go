@@ -115,6 +115,11 @@ func (f *Finder) Find(ctx context.Context, r *Record) (*References, error) {
 	if f.key != r.Object() {
 		f.key, f.owners = r.Object(), map[string]string{}
 	}
+	if f.FinishWrites != nil {
+		if err := f.FinishWrites(ctx, r.Object()); err != nil {
+			return nil, err
+		}
+	}
 	s := &search{Finder: f, record: r, refs: References{Parts: map[string]bool{}}}
 	if err := s.current(ctx); err != nil {
 		return nil, err

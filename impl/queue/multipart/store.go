@@ -37,6 +37,9 @@ type Store struct {
 	// Policies is the set from which a replicated policy for new containers of Account is
 	// chosen.
 	Policies *policy.Set
+	// FinishWrites applies the committed writes to a versioned key, which may add a manifest. It is nil if
+	// Proxy has the versioned_writes filter, which does so for every majority read.
+	FinishWrites func(ctx context.Context, key swift.Path) error
 }
 
 // NewStore returns a store whose requests are sub-requests of a client's request, sent to next.

@@ -1,6 +1,7 @@
 package objectlock
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 
@@ -59,6 +60,14 @@ func AllowPartWrite(h http.Header) { h.Set(partsHeader, "true") }
 
 // PartWriteAllowed reports whether AllowPartWrite was called.
 func PartWriteAllowed(h http.Header) bool { return h.Get(partsHeader) != "" }
+
+// Status returns the HTTP status for an error of this package.
+func Status(err error) int {
+	if errors.Is(err, ErrDeleting) {
+		return http.StatusConflict
+	}
+	return http.StatusForbidden
+}
 
 // SetRefusal records in a response's header which error of this package it reports.
 func SetRefusal(h http.Header, err error) { h.Set(refusedHeader, err.Error()) }

@@ -16,6 +16,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
+	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
 	"apus/impl/tools"
@@ -73,7 +74,9 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 	client, policies, closeClient, err := daemon.CommandClient(ctx, h, file, name, 1)
 	if err == nil {
 		defer closeClient(ctx)
-		err = c.run(ctx, collector.NewStore(client, h.Clock, policies), std.Out)
+		store := collector.NewStore(client, h.Clock, policies)
+		store.FinishWrites = versioning.Finisher(store.Proxy, policies, h.Clock)
+		err = c.run(ctx, store, std.Out)
 	}
 	if err != nil {
 		fmt.Fprintf(std.Err, "apus s3-parts: %v\n", err)

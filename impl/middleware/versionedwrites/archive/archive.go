@@ -83,10 +83,21 @@ func (m *Mover) Store(
 	ctx context.Context, req *web.Request, version string, p swift.Path, from *web.Response, stamp swift.Timestamp,
 ) *web.Response {
 	defer from.Abandon()
-	sub := m.Request(req, http.MethodPut, version, p)
+	sub := m.CopyRequest(req, version, p, from)
 	if !stamp.IsZero() {
 		sub.Header.Set("X-Timestamp", stamp.Internal())
 	}
+	resp := m.Next.Serve(ctx, sub)
+	if resp.Status == http.StatusConflict && IsStaticSymlink(sub.Header) {
+		resp.Discard() // it has the ETag of a target that the client may have no right to read
+		return web.NewResponse(http.StatusConflict)
+	}
+	return resp
+}
+
+// CopyRequest returns the PUT that stores a response under another name.
+func (m *Mover) CopyRequest(req *web.Request, version string, p swift.Path, from *web.Response) *web.Request {
+	sub := m.Request(req, http.MethodPut, version, p)
 	for name, values := range from.Header {
 		if isObjectHeader(name) || name == swift.BackendRequireQuorum || name == swift.BackendEtagIsAt || slices.Contains(Conditions(), name) {
 			sub.Header[name] = values
@@ -100,12 +111,7 @@ func (m *Mover) Store(
 	sub.Header.Set(swift.BackendContentTypeOverridden, "true")
 	sub.Verbatim = req.Verbatim // a sync signature does not cover the target of a symlink
 	sub.Body, sub.ContentLength = from.Body, from.ContentLength
-	resp := m.Next.Serve(ctx, sub)
-	if resp.Status == http.StatusConflict && IsStaticSymlink(sub.Header) {
-		resp.Discard() // it has the ETag of a target that the client may have no right to read
-		return web.NewResponse(http.StatusConflict)
-	}
-	return resp
+	return sub
 }
 
 // IsStaticSymlink reports whether a PUT with this header creates a static symlink.

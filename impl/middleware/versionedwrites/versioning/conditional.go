@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"apus/impl/host"
-	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -37,15 +36,6 @@ func removeConditions(h http.Header) {
 // which is written first and must be removed if the link is rejected.
 func (o *objectRequest) conditional() bool { return archive.Conditional(o.req.Header) }
 
-// adoptIfNoneMatch turns Swift's "If-None-Match: *" into an atomic condition. In a strongly consistent policy the proxy
-// app does that for other writes, but not for one that has a timestamp, as a link has.
-func (o *objectRequest) adoptIfNoneMatch() {
-	if h := o.req.Header; web.MatchesAny(h.Get("If-None-Match"), []string{"*"}) {
-		h.Del("If-None-Match")
-		h.Set(swift.BackendIfNoneMatch, "*")
-	}
-}
-
 const (
 	// maxClockWait is how long a conditional write waits for this proxy's clock to pass the
 	// timestamp of the object.
@@ -61,7 +51,7 @@ func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
 	lead := cur.modified.Time().Sub(o.mover.Clock.Now())
 	if given, err := swift.ParseTimestamp(o.req.Header.Get("X-Timestamp")); err == nil {
 		if lead <= maxClockWait || given.After(cur.modified) { // otherwise retries would be refused until the clock has caught up
-			o.req.Header.Set(swift.BackendVersionID, versionOf(given).Internal())
+			o.req.Header.Set(swift.BackendVersionID, given.VersionID().Internal())
 		}
 		return
 	}
@@ -69,9 +59,6 @@ func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
 		_ = host.Sleep(ctx, lead) // the write itself notices a disconnect
 	}
 	id, last := o.mover.Now(), cur.modified
-	if o.strong {
-		last = swift.NewTimestamp(max(last.Ticks(), o.floor.Ticks())+quorum.Margin, 0)
-	}
 	if !id.After(last) {
 		// Concurrent writes must not share an id: the one that loses deletes its version. The next tick is that of a rewrite.
 		id = o.idsAhead.Next(swift.NewTimestamp(last.Ticks()+2+rand.Int64N(idJitter), 0).Time())

@@ -22,6 +22,8 @@ func (f *filter) serveContainer(ctx context.Context, client *web.Request, versio
 	switch {
 	case set && (req.Method == http.MethodPut || req.Method == http.MethodPost):
 		return f.setEnabled(ctx, &req, version, path)
+	case req.Header[SettingsHeader] != nil:
+		return f.applySetting(ctx, &req, path)
 	case req.Method == http.MethodDelete:
 		return f.deleteContainer(ctx, &req, path)
 	}
@@ -81,7 +83,7 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 	enable := config.Truth(req.Header.Get(enabledHeader))
 	req.Header.Set(enabledSysmeta, map[bool]string{true: "True", false: "False"}[enable])
 	if !enable && !req.Meta.S3Versioning { // S3 writes delete markers while versioning is suspended
-		return f.applySetting(ctx, req)
+		return f.applySetting(ctx, req, path)
 	}
 	hidden, ok := hiddenContainer(path.Container)
 	if !ok {
@@ -99,10 +101,14 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 	if containerInfo.VersionsContainer() == "" && f.halfMayLack(ctx, req, swift.Path{Account: path.Account, Container: hidden}) {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
+	if errResp := f.announceVersioning(ctx, req, containerInfo, path); errResp != nil {
+		return errResp
+	}
 	req.Header.Set(locationSysmeta, swift.QuotePath(hidden))
-	resp := f.applySetting(ctx, req)
+	resp := f.applySetting(ctx, req, path)
 	// After a 5xx, or a 404 for a container that only a minority has, some replica may refer to the new versions container.
-	refused := resp.Status/100 == 4 && (resp.Status != http.StatusNotFound || !containerInfo.OK())
+	refused := resp.Status/100 == 4 && (resp.Status != http.StatusNotFound || !containerInfo.OK()) &&
+		resp.Header[SettingsHeader] == nil // another request may have enabled versioning
 	if refused && created && containerInfo.VersionsContainer() == "" {
 		undo := f.mover.Request(req, http.MethodDelete, version, swift.Path{Account: path.Account, Container: hidden})
 		f.next.Serve(ctx, undo).Discard()
@@ -176,8 +182,8 @@ func authorizeContainerWrite(ctx context.Context, req *web.Request) *web.Respons
 	return authReq.Authorize(ctx, &authReq)
 }
 
-func (f *filter) applySetting(ctx context.Context, req *web.Request) *web.Response {
-	resp := f.next.Serve(ctx, req)
+func (f *filter) applySetting(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
+	resp := f.writeSettings(ctx, req, path)
 	showEnabled(resp.Header)
 	return resp
 }

@@ -1,6 +1,7 @@
 package versioning
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -50,11 +51,11 @@ func (o *objectRequest) parseCurrent(resp *web.Response) (cur currentState) {
 	if at, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp)); err == nil && resp.OK() {
 		cur.written = at
 	}
-	cur.id = versionOf(cur.written)
+	cur.id = cur.written.VersionID()
 	if !resp.OK() {
 		return cur
 	}
-	id, ok := o.versionOfTarget(resp.Header.Get(targetHeader))
+	id, ok := o.versionOfTarget(cmp.Or(resp.Header.Get(targetHeader), resp.Header.Get(storedTarget))) // an internal client may lack the symlink filter
 	if cur.linked = ok && resp.Header.Get(versionsSymlinkHeader) == "true"; cur.linked {
 		cur.id, _ = swift.ParseTimestamp(id) // versionOfTarget has parsed it
 		cur.conditional = resp.Header.Get(tentativeHeader) != ""

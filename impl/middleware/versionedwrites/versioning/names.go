@@ -61,11 +61,12 @@ func splitVersionName(name string) (object string, id swift.Timestamp, ok bool) 
 	return parts[1], t.Inverted(), true
 }
 
-// versionOf returns the version id for a timestamp. It drops the offset, which distinguishes
-// the link from its target. A rewrite keeps the id of its upload.
-func versionOf(t swift.Timestamp) swift.Timestamp {
-	if isRewrite(t) {
-		return swift.NewTimestamp(t.Ticks()-1, 0)
+// keyOfVersion returns the key and the id of the version at a path, or false if the path is not that of a version.
+func keyOfVersion(p swift.Path) (key swift.Path, id swift.Timestamp, ok bool) {
+	if key.Container = clientContainer(p.Container); key.Container == p.Container {
+		return key, id, false
 	}
-	return t.WithOffset(0)
+	key.Account = p.Account
+	key.Object, id, ok = splitVersionName(p.Object)
+	return key, id, ok
 }

@@ -2,7 +2,6 @@ package versioning
 
 import (
 	"context"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -48,7 +47,7 @@ func markNull(h http.Header, id swift.Timestamp) {
 		h.Set(listingEtag, swift.EmptyMD5+nullParameter+id.Internal())
 		return
 	}
-	listed := h.Get("Content-Type") + nullParameter + id.Internal()
+	listed := swift.WithoutReservedParameters(h.Get("Content-Type")) + nullParameter + id.Internal()
 	if size := h.Get(sloSize); size != "" {
 		listed += ";swift_bytes=" + size
 	}
@@ -92,7 +91,7 @@ func ArchiveID(h http.Header) string {
 		return id
 	}
 	written, _ := archive.WriteTime(h, swift.BackendDataTimestamp, swift.BackendTimestamp, "X-Timestamp")
-	return versionOf(written).Internal()
+	return written.VersionID().Internal()
 }
 
 // setVersionIDs sets the id headers of a stored version and removes the filter's internal
@@ -272,9 +271,6 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	if o.strong && !repeatable { // see quorum.Stamp
-		o.req.Header.Set("X-Timestamp", at.WithNonce(rand.Uint64()).Internal())
-	}
 	resp := o.next.Serve(ctx, o.req)
 	if !resp.OK() {
 		return resp
@@ -283,7 +279,7 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	// If this write has taken longer than restoredLinkAge, a link that was moved meanwhile would replace
 	// it with an older version. The client's retry has a later timestamp.
 	cur, errResp := o.loadCurrent(ctx)
-	if errResp == nil && cur.linked && cur.written.Offset() > clientOffset && cur.written.After(at) && cur.id.Before(at) {
+	if errResp == nil && cur.linked && cur.written.IsMovedLink() && cur.written.After(at) && cur.id.Before(at) {
 		errResp = superseded()
 	} else if errResp == nil && cur.absent() && cur.modified.After(at) && cur.modified.DeletedAt() != cur.modified && !repeatable {
 		errResp = superseded() // by the deletion of an older version, which is dated after a POST to its link
@@ -297,7 +293,7 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 		resp.Discard()
 		return errResp
 	}
-	return o.dropNullsBefore(ctx, versionOf(at), replaced, resp)
+	return o.dropNullsBefore(ctx, at.VersionID(), replaced, resp)
 }
 
 // dropNullsBefore removes the null versions that the write with the given response has replaced.

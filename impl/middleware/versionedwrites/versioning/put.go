@@ -32,9 +32,6 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 		return errResp
 	}
 	mayRepeat := o.req.Header.Get("X-Timestamp") != ""
-	if o.strong && !mayRepeat {
-		o.adoptIfNoneMatch()
-	}
 	if o.conditional() {
 		o.orderAfter(ctx, cur)
 	}
@@ -48,7 +45,7 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 	defer cancel()
 	ignoreDisconnect := context.AfterFunc(ctx, cancel)
 	defer ignoreDisconnect()
-	t, errResp := o.putVersion(putCtx, versionOf(at), ignoreDisconnect)
+	t, errResp := o.putVersion(putCtx, at.VersionID(), ignoreDisconnect)
 	if t.existed && !mayRepeat && (errResp == nil || errResp.OK()) { // another proxy has chosen the same timestamp
 		if errResp != nil {
 			errResp.Discard()
@@ -128,20 +125,11 @@ func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (c
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
 	now, stored := o.mover.Now(), o.parseCurrent(head).modified
-	newest, _ := swift.ParseTimestamp(head.Header.Get(quorum.NewestHeader)) // only in a strong policy, and missing if the container is gone
-	stamp, backdated := now, head.OK() && !o.lockedBucket && !newest.After(stored)
+	stamp, backdated := now, head.OK() && !o.lockedBucket
 	switch {
 	case backdated: // the other copy may become a version meanwhile, and changes of that must win
-		if stamp = swift.NewTimestamp(stored.Ticks()+1, 0); isRewrite(stored) {
-			stamp = stored.WithOffset(stored.Offset() + offsetStep)
-		}
-	case o.strong:
-		var ok bool
-		if stamp, ok = quorum.Stamp(newest, now); !ok {
-			return cur, false, web.NewResponse(http.StatusServiceUnavailable)
-		}
-		if stamp.Ticks() > now.Ticks() { // a concurrent deletion gets the same ticks, and must win
-			stamp = swift.NewTimestamp(stamp.Ticks()-1, stamp.Offset())
+		if stamp = swift.NewTimestamp(stored.Ticks()+1, 0); stored.IsRewrite() {
+			stamp = stored.WithOffset(stored.Offset() + swift.OffsetStep)
 		}
 	case isTombstone(head) || head.OK():
 		// Losing to it would lose the null version. With Object Lock, the copy must also supersede the mark that replacing it sets.
@@ -215,10 +203,10 @@ func (o *objectRequest) copyTimestamp(cur currentState, opened swift.Timestamp) 
 	if o.coded && cur.written.Offset() == 0 {
 		return cur.written
 	}
-	offset := cur.written.Offset() + offsetStep*uint64(max(0, cur.modified.Ticks()-cur.written.Ticks()))
-	if isRewrite(cur.written) { // the offset holds a time, and a rewrite after the object was opened must win
-		limit := rewriteOrder(opened) << 8
-		offset = min(offset, max(limit-limit%offsetStep, cur.written.Offset()))
+	offset := cur.written.Offset() + swift.OffsetStep*uint64(max(0, cur.modified.Ticks()-cur.written.Ticks()))
+	if cur.written.IsRewrite() { // the offset holds a time, and a rewrite after the object was opened must win
+		limit := swift.RewriteOffset(opened)
+		offset = min(offset, max(limit-limit%swift.OffsetStep, cur.written.Offset()))
 	}
 	return cur.written.WithOffset(offset)
 }
@@ -226,9 +214,9 @@ func (o *objectRequest) copyTimestamp(cur currentState, opened swift.Timestamp) 
 // secondCopyTimestamp adds to stamp what copyTimestamp has added to written, the object's timestamp, to get first.
 func secondCopyTimestamp(stamp, first, written swift.Timestamp) swift.Timestamp {
 	switch {
-	case !isRewrite(stamp):
+	case !stamp.IsRewrite():
 		return stamp.WithOffset(first.Offset() - written.Offset())
-	case isRewrite(first) && first.After(stamp): // a sum would hold a time in the future
+	case first.IsRewrite() && first.After(stamp): // a sum would hold a time in the future
 		return first
 	}
 	return stamp
@@ -325,9 +313,8 @@ func (c *countingBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// putVersion stores the client's body as a version. It calls onSent once the body has been
-// read.
-func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSent func() bool) (target, *web.Response) {
+// versionUpload returns the PUT of the client's body as a version. The caller sets its Body.
+func (o *objectRequest) versionUpload(id swift.Timestamp) *web.Request {
 	put := o.mover.Request(o.req, http.MethodPut, o.version, o.versionPath(id))
 	put.Source, put.Logged = "", o.req.Logged // validate and log it as the client's own request
 	put.Unmetered = !o.req.Metered()
@@ -338,12 +325,20 @@ func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSe
 	put.Header = withoutExpiry(o.req.Header)
 	put.Header.Set(swift.BackendAllowReservedNames, "true")
 	removeConditions(put.Header)
+	put.ContentLength, put.Phases, put.Footers = o.req.ContentLength, o.req.Phases, o.req.Footers
+	return put
+}
+
+// putVersion stores the client's body as a version. It calls onSent once the body has been
+// read.
+func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSent func() bool) (target, *web.Response) {
+	put := o.versionUpload(id)
 	o.markTentative(put.Header)
 	body := &countingBody{Reader: o.req.Body, length: o.req.ContentLength, onComplete: onSent}
 	if body.length == 0 {
 		onSent()
 	}
-	put.Body, put.ContentLength, put.Phases, put.Footers = body, o.req.ContentLength, o.req.Phases, o.req.Footers
+	put.Body = body
 	resp := o.next.Serve(ctx, put)
 	if errResp := o.checkVersionWrite(resp); errResp != nil {
 		return target{}, errResp
@@ -420,7 +415,7 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 	for _, name := range nonLinkHeaders {
 		h.Del(name)
 	}
-	o.setLinkHeaders(h, t, at.WithOffset(clientOffset)) // sorts after its target
+	o.setLinkHeaders(h, t, at.Link())
 	if h.Del(tentativeHeader); h.Get(swift.BackendVersionID) != "" {
 		h.Set(tentativeHeader, "true")
 	}
@@ -451,7 +446,7 @@ func (o *objectRequest) setLinkHeaders(h http.Header, t target, at swift.Timesta
 	h.Set(targetHeader, swift.QuotePath(to.Container+"/"+to.Object))
 	h.Set(targetEtag, t.etag)
 	h.Set(targetBytes, t.bytes)
-	for _, mark := range [...]string{versionsSymlinkHeader, symloopExtendHeader, allowReservedHeader, swift.BackendAllowReservedNames} {
+	for _, mark := range linkFlags {
 		h.Set(mark, "true")
 	}
 }
@@ -523,9 +518,9 @@ func (o *objectRequest) prepareMarker(ctx context.Context, null bool) (currentSt
 func (o *objectRequest) putMarker(ctx context.Context, cur currentState, null, hasTimestamp bool) (id swift.Timestamp, errResp *web.Response) {
 	if o.conditional() && !hasTimestamp {
 		o.orderAfter(ctx, cur)
-	} else if o.s3() && !hasTimestamp && !o.strong && cur.modified.Ticks()+1 >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
+	} else if o.s3() && !hasTimestamp && cur.modified.Ticks()+1 >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
 		// The clock of the proxy that wrote the object is ahead. The offset beats a concurrent rewrite.
-		o.req.Header.Set("X-Timestamp", swift.NewTimestamp(max(cur.modified.Ticks()+1, o.mover.Now().Ticks()), firstMovedOffset).Internal())
+		o.req.Header.Set("X-Timestamp", swift.NewTimestamp(max(cur.modified.Ticks(), o.mover.Now().Ticks()-1), 0).MovedLink(0).Internal())
 	}
 	at, errResp := o.ensureTimestamp()
 	if errResp != nil {
@@ -534,12 +529,12 @@ func (o *objectRequest) putMarker(ctx context.Context, cur currentState, null, h
 	// A lifecycle rule backdates its DELETE, but a version is noncurrent only from now on. The ID of the marker
 	// stays older than those of the uploads in progress, unless they would replace it anyway.
 	backdated := o.s3() && hasTimestamp
-	id = versionOf(at)
+	id = at.VersionID()
 	if backdated {
 		at = o.mover.Now()
 	}
 	if null {
-		id = versionOf(at)
+		id = at.VersionID()
 	}
 	h := o.markerHeader(id, null)
 	if backdated && !null {

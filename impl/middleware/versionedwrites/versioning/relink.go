@@ -27,16 +27,6 @@ const (
 	// maxRepairs limits the link writes of one request. It needs another only if a concurrent
 	// request has made progress.
 	maxRepairs = 16
-	// clientOffset is the largest timestamp offset of a link that a client's PUT wrote.
-	clientOffset = 1
-	// movedOffsets is the number of random offsets for moved links. If two proxies wrote
-	// different links with the same timestamp, the replicas would disagree permanently.
-	movedOffsets = 1 << 32
-	// firstMovedOffset exceeds the offset of a rewrite, over which a link that deletes the object must win.
-	firstMovedOffset = (rewriteTag + 2) << 56
-	// offsetStep divides the offsets of moved links, rewrites and deletions. The container-reconciler
-	// recognizes its own tombstones by another remainder.
-	offsetStep = 3
 	// restoredLinkAge is how far a link is backdated where a tombstone has been reclaimed. The link must be
 	// newer than that tombstone, whose age exceeds reclaim_age, and should be older than the writes in progress.
 	restoredLinkAge = time.Hour
@@ -51,10 +41,15 @@ type storedVersion struct {
 
 // versionRows lists the object's versions from a majority, newest first.
 func (o *objectRequest) versionRows(limit int) *rowIterator {
-	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
-	req.SetQuery(url.Values{"prefix": {versionPrefix(o.path.Object)}})
+	req := o.versionListing()
 	info.RequireMajority(req)
 	return o.newRowIterator(req, "", limit)
+}
+
+func (o *objectRequest) versionListing() *web.Request {
+	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
+	req.SetQuery(url.Values{"prefix": {versionPrefix(o.path.Object)}})
+	return req
 }
 
 // newest returns the newest version or delete marker other than skip; nil if there is none.
@@ -130,7 +125,7 @@ func (o *objectRequest) linkIfNewest(ctx context.Context, id swift.Timestamp) *w
 		return errResp
 	}
 	want, errResp := o.newest(ctx, cur, swift.Timestamp{})
-	if errResp != nil || want == nil || want.id != id || cur.linked && cur.written.Offset() <= clientOffset {
+	if errResp != nil || want == nil || want.id != id || cur.linked && !cur.written.IsMovedLink() {
 		return errResp
 	}
 	if errResp := o.relink(ctx, cur, want); errResp != nil {
@@ -155,7 +150,7 @@ func (o *objectRequest) repairIfDeleted(ctx context.Context, id swift.Timestamp)
 // also outranks the link of a PUT that began before the POST and has finished meanwhile.
 func (o *objectRequest) linkOutranked(ctx context.Context, removed currentState) *web.Response {
 	since := removed.written
-	if since.Offset() > clientOffset { // a moved link may have taken over the time of a POST
+	if since.IsMovedLink() { // a moved link may have taken over the time of a POST
 		since = removed.id
 	} else if removed.modified == since {
 		return nil
@@ -181,7 +176,7 @@ func (c *currentState) matches(want *storedVersion) bool {
 // which is then refused.
 func (c *currentState) mayPrecede(want *storedVersion) bool {
 	return want == nil || want.id.Before(c.id) ||
-		c.linked && c.written.Offset() <= clientOffset && !want.id.After(c.written) &&
+		c.linked && !c.written.IsMovedLink() && !want.id.After(c.written) &&
 			(!c.conditional || want.header.Get(tentativeHeader) != "")
 }
 
@@ -215,7 +210,7 @@ func (o *objectRequest) moveLink(ctx context.Context, cur currentState, to *stor
 		}
 	}
 	t := targetOf(to, req.Header)
-	o.setLinkHeaders(req.Header, t, swift.NewTimestamp(ticks, firstMovedOffset+offsetStep*rand.Uint64N(movedOffsets)))
+	o.setLinkHeaders(req.Header, t, swift.NewTimestamp(ticks-1, 0).MovedLink(rand.Uint64()))
 	return o.next.Serve(ctx, req)
 }
 
@@ -319,7 +314,7 @@ func (o *objectRequest) prepareDelete(ctx context.Context, del *web.Request) *we
 
 // readCurrent serves GET and HEAD for S3. The version may be deleted after the link is read,
 // or a replica of either may be stale. Neither means that the object does not exist.
-func (o *objectRequest) readCurrent(ctx context.Context) *web.Response {
+func (o *objectRequest) readCurrent(ctx context.Context, repair func(context.Context) *web.Response) *web.Response {
 	for range maxRepairs {
 		req := *o.req
 		resp := o.next.Serve(ctx, &req)
@@ -327,7 +322,7 @@ func (o *objectRequest) readCurrent(ctx context.Context) *web.Response {
 			return resp
 		}
 		resp.Discard()
-		if errResp := o.repairLink(ctx); errResp != nil {
+		if errResp := repair(ctx); errResp != nil {
 			return errResp
 		}
 		info.RequireMajority(o.req)

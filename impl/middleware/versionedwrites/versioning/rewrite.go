@@ -18,43 +18,25 @@ import (
 // with other sysmeta but the same id, data and ETag. The s3api filter asks for it with web.MethodRewrite. The
 // request's X-Object-Sysmeta headers are the change, and its version-id is a StoredHeader, or absent for a plain object.
 
-const (
-	// RewriteHeader is the data timestamp that the version must still have.
-	RewriteHeader = "X-Backend-Rewrite-Of"
+// RewriteHeader is the data timestamp that the version must still have.
+const RewriteHeader = "X-Backend-Rewrite-Of"
 
-	// rewriteTag is the first byte of a rewrite's timestamp offset. The time in ticks and a random byte follow.
-	rewriteTag = 0x0a
-)
-
-// RewriteTimestamp returns the timestamp for a rewrite of data. It is one tick newer than the upload, so that
-// a concurrent write, deletion or metadata update wins. All rewrites of an upload have that tick. The offset
-// lets the latest one win, even over one that has failed and is only on a replica that was not read.
+// RewriteTimestamp returns the timestamp for a rewrite of data that other proxies may be rewriting too.
 func RewriteTimestamp(data swift.Timestamp, now time.Time) swift.Timestamp {
-	ticks, order := data.Ticks()+1, rewriteOrder(swift.TimestampOf(now))
-	if isRewrite(data) {
-		ticks, order = data.Ticks(), max(order, data.Offset()>>8+1)
-	}
-	offset := order<<8 | (offsetStep + rand.Uint64N(1<<8-offsetStep))
-	return swift.NewTimestamp(ticks, offset-offset%offsetStep)
+	return data.Rewritten(now, rand.Uint64())
 }
-
-// rewriteOrder returns the offset of a rewrite at a time, without its last byte.
-func rewriteOrder(now swift.Timestamp) uint64 { return rewriteTag<<48 | uint64(now.Ticks()) }
-
-func isRewrite(t swift.Timestamp) bool { return t.Offset()>>56 == rewriteTag }
 
 // rewrites reports whether a request asks for a rewrite. A client of the Swift API cannot.
 func rewrites(req *web.Request) bool { return req.Method == web.MethodRewrite && req.Meta.S3Versioning }
 
 // rewrite serves web.MethodRewrite. It returns 503 if the version is no longer the one that the caller has read.
-func (o *objectRequest) rewrite(ctx context.Context, versionID string) *web.Response {
+func (o *objectRequest) rewrite(ctx context.Context, id swift.Timestamp) *web.Response {
 	expected, err := swift.ParseTimestamp(o.req.Header.Get(RewriteHeader))
-	id, noID := swift.ParseTimestamp(versionID)
-	if err != nil || noID == nil && o.hidden == "" {
+	if err != nil {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	ctx = context.WithoutCancel(ctx)
-	if noID == nil {
+	if !id.IsZero() {
 		return o.storeAgain(ctx, o.versionPath(id), func(found *web.Response) bool { return metaupdate.DataTimestamp(found.Header) == expected })
 	}
 	var etag string
@@ -68,7 +50,7 @@ func (o *objectRequest) rewrite(ctx context.Context, versionID string) *web.Resp
 	resp.Discard()
 	// A write that has failed or is in progress may have archived the object. If it does so only now, it
 	// notices the rewrite; see archiveCurrent.
-	resp = o.storeAgain(ctx, o.versionPath(versionOf(expected)), func(found *web.Response) bool { return found.Header.Get("Etag") == etag })
+	resp = o.storeAgain(ctx, o.versionPath(expected.VersionID()), func(found *web.Response) bool { return found.Header.Get("Etag") == etag })
 	if resp.Status == http.StatusNotFound {
 		resp.Discard()
 		return web.NewResponse(http.StatusCreated)
@@ -90,12 +72,16 @@ func (o *objectRequest) storeAgain(ctx context.Context, path swift.Path, expecte
 		found.Abandon()
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	for name, values := range o.req.Header {
+	copySysmeta(found.Header, o.req.Header)
+	return o.storeCopy(ctx, path, found, RewriteTimestamp(metaupdate.DataTimestamp(found.Header), o.mover.Clock.Now()))
+}
+
+func copySysmeta(to, from http.Header) {
+	for name, values := range from {
 		if strings.HasPrefix(name, "X-Object-Sysmeta-") {
-			found.Header[name] = values
+			to[name] = values
 		}
 	}
-	return o.storeCopy(ctx, path, found, RewriteTimestamp(metaupdate.DataTimestamp(found.Header), o.mover.Clock.Now()))
 }
 
 // storeCopy writes a stored object to a path. The target of a static symlink is not verified again, or a

@@ -14,7 +14,7 @@ func TestRewriteTimestamp(t *testing.T) {
 	upload := swift.TimestampOf(start)
 	after := func(data swift.Timestamp, elapsed time.Duration) swift.Timestamp {
 		at := RewriteTimestamp(data, start.Add(elapsed))
-		if !at.After(data) || at.Ticks() != upload.Ticks()+1 || versionOf(at) != upload || at.Offset() >= firstMovedOffset {
+		if !at.After(data) || at.Ticks() != upload.Ticks()+1 || at.VersionID() != upload || at.Offset() >= firstMovedOffset {
 			t.Errorf("the rewrite of %v has %v", data, at)
 		}
 		return at
@@ -60,7 +60,7 @@ func TestSecondCopyWithLaterMetadataWins(t *testing.T) {
 	now, o := time.Unix(1_800_000_000, 0), &objectRequest{}
 	upload, opened := swift.TimestampOf(now), swift.TimestampOf(now.Add(time.Minute))
 	rewrite := RewriteTimestamp(upload, now)
-	for data, chosen := range map[swift.Timestamp]swift.Timestamp{upload: swift.NewTimestamp(upload.Ticks()+1, 0), rewrite: rewrite.WithOffset(rewrite.Offset() + offsetStep)} {
+	for data, chosen := range map[swift.Timestamp]swift.Timestamp{upload: swift.NewTimestamp(upload.Ticks()+1, 0), rewrite: rewrite.WithOffset(rewrite.Offset() + swift.OffsetStep)} {
 		stamp := func(modified swift.Timestamp) swift.Timestamp {
 			return secondCopyTimestamp(chosen, o.copyTimestamp(currentState{written: data, modified: modified}, opened), data)
 		}

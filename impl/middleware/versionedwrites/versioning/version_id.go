@@ -15,28 +15,29 @@ import (
 	"apus/impl/web"
 )
 
-// serveVersionID serves requests with a version-id. The container must have been versioned at
-// some time, but versioning need not be enabled now.
-func (o *objectRequest) serveVersionID(ctx context.Context, id string, enabled bool) *web.Response {
-	if o.req.Method == http.MethodPost {
-		return web.HTML(http.StatusBadRequest, "POST to a specific version is not allowed")
-	}
-	if o.hidden == "" && id != nullVersion {
-		if o.req.Method == http.MethodDelete && o.s3() {
-			return o.deleteInUnversioned(ctx, id)
-		}
-		return web.HTML(http.StatusBadRequest, "version-aware operations require that the container is versioned")
-	}
-	var at swift.Timestamp
-	if id != nullVersion || o.req.Method == http.MethodPut {
-		var err error
-		if at, err = swift.ParseTimestamp(id); err != nil {
-			return web.HTML(http.StatusBadRequest, "Invalid version parameter")
-		}
-	}
+// parseVersionID returns the request's version-id as a timestamp, which is zero for none and for the null version. It returns
+// a response instead if the request cannot be for such a version.
+func (o *objectRequest) parseVersionID(ctx context.Context, id string) (swift.Timestamp, *web.Response) {
+	at, err := swift.ParseTimestamp(id)
 	switch {
-	case o.req.Method == http.MethodOptions:
-		return o.next.Serve(ctx, o.req) // the response depends only on the container's settings
+	case id == "":
+	case o.req.Method == http.MethodPost:
+		return at, web.HTML(http.StatusBadRequest, "POST to a specific version is not allowed")
+	case o.hidden == "" && rewrites(o.req): // the caller has read the version with later settings
+		return at, web.NewResponse(http.StatusServiceUnavailable)
+	case o.hidden == "" && id != nullVersion && o.req.Method == http.MethodDelete && o.s3():
+		return at, o.deleteInUnversioned(ctx, id)
+	case o.hidden == "" && id != nullVersion:
+		return at, web.HTML(http.StatusBadRequest, "version-aware operations require that the container is versioned")
+	case err != nil && (id != nullVersion || o.req.Method == http.MethodPut):
+		return at, web.HTML(http.StatusBadRequest, "Invalid version parameter")
+	}
+	return at, nil
+}
+
+// serveVersionID serves requests with a version-id. Versioning need not be enabled now.
+func (o *objectRequest) serveVersionID(ctx context.Context, id string, at swift.Timestamp, enabled bool) *web.Response {
+	switch {
 	case o.req.Method == http.MethodDelete && o.s3() && o.hidden != "":
 		return o.deleteForS3(ctx, at, id)
 	case o.req.Method == http.MethodDelete && id == nullVersion:
@@ -45,6 +46,13 @@ func (o *objectRequest) serveVersionID(ctx context.Context, id string, enabled b
 		return o.deleteVersion(ctx, at, id)
 	case o.req.Method == http.MethodPut:
 		return o.restore(ctx, at, enabled)
+	}
+	return o.readVersionID(ctx, id, at)
+}
+
+// readVersionID serves GET and HEAD with a version-id.
+func (o *objectRequest) readVersionID(ctx context.Context, id string, at swift.Timestamp) *web.Response {
+	switch {
 	case id == nullVersion && o.s3() && o.hidden != "":
 		return o.readArchivedNull(ctx)
 	case id == nullVersion:
@@ -219,9 +227,6 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 	replaces := !enabled && previous.plain && previous.id != at
 	if replaces && isNull(head.Header, at.Internal()) { // the write of the plain object may be about to delete it
 		return web.Plain(http.StatusConflict, "The specified version is a null version that the current object has replaced")
-	}
-	if o.strong && o.req.Header.Get("X-Timestamp") == "" {
-		o.adoptIfNoneMatch()
 	}
 	t.existed = true
 	ctx = context.WithoutCancel(ctx)

@@ -3,11 +3,13 @@ package versioning
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/config"
-	"apus/impl/lib/quorum"
+	"apus/impl/host"
+	"apus/impl/lib/keylock"
 	"apus/impl/middleware"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/policy"
@@ -45,6 +47,7 @@ const (
 	// Headers of the symlink filter.
 	targetHeader        = "X-Symlink-Target"
 	targetAccount       = "X-Symlink-Target-Account"
+	storedTarget        = "X-Object-Sysmeta-Symlink-Target"
 	targetEtag          = "X-Object-Sysmeta-Symlink-Target-Etag"
 	targetBytes         = "X-Object-Sysmeta-Symlink-Target-Bytes"
 	symloopExtendHeader = "X-Object-Sysmeta-Symloop-Extend"
@@ -61,26 +64,36 @@ const (
 	nullVersion = "null"
 )
 
+var (
+	// linkFlags are set in the header of a link.
+	linkFlags = [...]string{versionsSymlinkHeader, symloopExtendHeader, allowReservedHeader, swift.BackendAllowReservedNames}
+	// symlinkHeaders are those with which clients and filters describe a symlink's target.
+	symlinkHeaders = [...]string{targetHeader, targetAccount, "X-Symlink-Target-Etag", "X-Symlink-Target-Bytes"}
+)
+
 type filter struct {
 	next     web.Handler
 	mover    *archive.Mover
 	policies *policy.Set
 	limits   *swift.Limits
 	idsAhead swift.Stamps // version ids that are ahead of the clock
+	keys     keylock.Map  // keeps this proxy's commits to one record from competing
 }
 
 var _ web.Handler = (*filter)(nil)
 
 // New builds the filter.
 func New(env *middleware.Env) web.Filter {
-	limits := &env.Swift.Limits
-	return func(next web.Handler) web.Handler {
-		move := &archive.Mover{Next: next, Source: source, MaxFileSize: limits.MaxFileSize, Reserved: true}
-		if env.Host != nil {
-			move.Clock = env.Host.Clock
-		}
-		return &filter{next: next, mover: move, policies: env.Swift.Policies, limits: limits}
+	var clock host.Clock
+	if env.Host != nil {
+		clock = env.Host.Clock
 	}
+	return func(next web.Handler) web.Handler { return newFilter(next, env.Swift, clock) }
+}
+
+func newFilter(next web.Handler, sw *config.Swift, clock host.Clock) *filter {
+	mover := &archive.Mover{Next: next, Source: source, MaxFileSize: sw.Limits.MaxFileSize, Reserved: true, Clock: clock}
+	return &filter{next: next, mover: mover, policies: sw.Policies, limits: &sw.Limits}
 }
 
 // Serve handles account listings and container and object requests of the client API.
@@ -102,52 +115,100 @@ func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
 
 // serveObject dispatches an object request according to the container's settings.
 func (f *filter) serveObject(ctx context.Context, client *web.Request, version string, path swift.Path) *web.Response {
-	containerInfo, id := f.settings(ctx, client, path), client.Query().Get("version-id")
+	if key, id, ok := keyOfVersion(path); ok && client.Method == http.MethodPost {
+		return f.postVersion(ctx, client, version, key, id)
+	}
+	bucket, id := f.settings(ctx, client, path), client.Query().Get("version-id")
 	writes := client.Method == http.MethodPut || client.Method == http.MethodDelete || client.Method == http.MethodPost || rewrites(client)
 	mayBeArchived := id != "" && (id != nullVersion || client.Meta.S3Versioning) // only S3 has noncurrent null versions
-	if containerInfo.Status >= 500 && (writes || mayBeArchived) {
-		// It is unknown whether the container is versioned.
+	switch {
+	case bucket.Status >= 500 && (writes || mayBeArchived): // it is unknown whether the container is versioned
+		return web.NewResponse(http.StatusServiceUnavailable)
+	case writes && bucket.VersionsContainer() == "" && info.Strong(client, bucket) && !strings.Contains(path.Container, reserved):
+		return f.whileUnversioned(ctx, client, path.Parent(), func() *web.Response { return f.serveKey(ctx, client, version, path, bucket) })
+	}
+	return f.serveKey(ctx, client, version, path, bucket)
+}
+
+// postVersion serves the POST with which a filter changes the metadata of a version.
+func (f *filter) postVersion(ctx context.Context, client *web.Request, version string, key swift.Path, id swift.Timestamp) *web.Response {
+	if !f.policies.HasStrong() || client.Header[swift.BackendAllowReservedNames] == nil {
+		return f.next.Serve(ctx, client)
+	}
+	bucket := info.Container(ctx, f.next, client, key.Account, key.Container)
+	switch s, errResp := f.newRequest(client, version, key, bucket).strong(ctx, bucket); {
+	case errResp != nil:
+		return errResp
+	case s != nil:
+		return s.serve(ctx, id.Internal(), id)
+	case bucket.Status >= http.StatusInternalServerError:
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	hidden := containerInfo.VersionsContainer()
-	if id == "" && hidden == "" && !rewrites(client) {
-		return f.serveUnversioned(ctx, client, version, path)
-	}
+	return f.next.Serve(ctx, client)
+}
+
+func (f *filter) newRequest(client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *objectRequest {
 	req := *client
 	req.Header = client.Header.Clone()
-	enabled := config.Truth(containerInfo.Sysmeta["versions-enabled"])
-	o := &objectRequest{filter: f, req: &req, version: version, path: path, hidden: hidden, mayBeSuspended: !enabled || containerInfo.Unconfirmed}
-	if p := f.policies.ByIndex(containerInfo.PolicyIndex); p != nil {
+	o := &objectRequest{filter: f, req: &req, version: version, path: path, hidden: bucket.VersionsContainer()}
+	if p := f.policies.ByIndex(bucket.PolicyIndex); p != nil {
 		o.coded = p.EC != nil
 	}
-	o.lockedBucket = containerInfo.Sysmeta[objectlock.BucketKey] != ""
-	if o.strong = info.Strong(client, containerInfo) && (req.Method == http.MethodPut || req.Method == http.MethodDelete && id == ""); o.strong {
-		if errResp := o.readFloor(ctx); errResp != nil {
-			return errResp
-		}
+	o.mayBeSuspended, o.lockedBucket = !enabled(bucket) || bucket.Unconfirmed, bucket.Sysmeta[objectlock.BucketKey] != ""
+	return o
+}
+
+// enabled reports whether new writes to a bucket get version IDs.
+func enabled(bucket *info.ContainerInfo) bool {
+	return config.Truth(bucket.Sysmeta["versions-enabled"])
+}
+
+// serveKey chooses the protocol for a request: none, the record of a strong policy, or the steps of an eventual one.
+func (f *filter) serveKey(ctx context.Context, client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *web.Response {
+	id := client.Query().Get("version-id")
+	if id == "" && bucket.VersionsContainer() == "" && !rewrites(client) {
+		return f.serveUnversioned(ctx, client, version, path)
 	}
-	if rewrites(client) {
-		return o.rewrite(ctx, id)
-	} else if id != "" {
-		return o.serveVersionID(ctx, id, enabled)
+	o := f.newRequest(client, version, path, bucket)
+	at, errResp := o.parseVersionID(ctx, id)
+	if errResp != nil {
+		return errResp
+	} else if client.Method == http.MethodOptions && id != "" { // the response depends only on the container's settings
+		return f.next.Serve(ctx, o.req)
 	}
+	switch s, errResp := o.strong(ctx, bucket); {
+	case errResp != nil:
+		return errResp
+	case s != nil:
+		return s.serve(ctx, id, at)
+	case rewrites(client):
+		return o.rewrite(ctx, at)
+	case id != "":
+		return o.serveVersionID(ctx, id, at, enabled(bucket))
+	}
+	return o.serveCurrent(ctx, client, bucket)
+}
+
+// serveCurrent serves a request without a version-id in an eventually consistent policy.
+func (o *objectRequest) serveCurrent(ctx context.Context, client *web.Request, bucket *info.ContainerInfo) *web.Response {
+	req, enabled := o.req, enabled(bucket)
 	switch {
 	case req.Method == http.MethodPut && enabled:
 		return o.put(ctx)
-	case req.Method == http.MethodPut && o.s3() && containerInfo.Unconfirmed: // it would replace an archived null version
+	case req.Method == http.MethodPut && o.s3() && bucket.Unconfirmed: // it would replace an archived null version
 		return web.NewResponse(http.StatusServiceUnavailable)
 	case req.Method == http.MethodPut && o.s3():
 		return o.putSuspended(ctx)
 	case req.Method == http.MethodDelete && (enabled || o.s3()):
 		return o.delete(ctx, !enabled)
 	case req.Method == http.MethodPut, req.Method == http.MethodDelete:
-		return f.next.Serve(ctx, client)
+		return o.next.Serve(ctx, client)
 	case req.Method == http.MethodPost:
 		return o.post(ctx)
 	case o.s3():
-		return o.addVersionHeaders(o.readCurrent(ctx))
+		return o.addVersionHeaders(o.readCurrent(ctx, o.repairLink))
 	}
-	return o.addVersionHeaders(f.next.Serve(ctx, &req))
+	return o.addVersionHeaders(o.next.Serve(ctx, req))
 }
 
 // objectRequest is a client's request for an object in a container that is or was versioned.
@@ -162,9 +223,6 @@ type objectRequest struct {
 	mayBeSuspended bool
 	// coded and lockedBucket report that the container is erasure-coded, and that it has Object Lock.
 	coded, lockedBucket bool
-	// strong is set for a write in a strongly consistent policy, and floor is then the timestamp that it must exceed.
-	strong bool
-	floor  swift.Timestamp
 }
 
 // s3 reports whether the request gets Amazon's semantics.
@@ -184,34 +242,9 @@ func (o *objectRequest) ensureTimestamp() (swift.Timestamp, *web.Response) {
 		}
 		return t, nil
 	}
-	now := o.mover.Now()
-	t, ok := quorum.After(o.floor, now)
-	if !ok {
-		return t, web.Plain(http.StatusServiceUnavailable, "The last write is dated %s, more than %v ahead of this proxy's clock", o.floor.ISO(), quorum.MaxLead)
-	}
-	if t != now { // concurrent writes must not share an id
-		t = o.idsAhead.Next(t.Time())
-	}
-	if o.strong {
-		o.req.Header.Set(quorum.OrderedHeader, "true")
-	}
+	t := o.mover.Now()
 	o.req.Header.Set("X-Timestamp", t.Internal())
 	return t, nil
-}
-
-// readFloor sets o.floor. The proxy app cannot order the write itself, because the filter gives it a timestamp.
-func (o *objectRequest) readFloor(ctx context.Context) *web.Response {
-	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
-		return denial
-	}
-	head := o.mover.Request(o.req, http.MethodHead, o.version, o.path)
-	head.RawQuery = "symlink=get"
-	resp := o.next.Serve(ctx, head)
-	if resp.Discard(); resp.Status >= http.StatusInternalServerError {
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	o.floor, _ = swift.ParseTimestamp(resp.Header.Get(quorum.NewestHeader)) // missing if the name is invalid
-	return nil
 }
 
 // translateError returns nil if a sub-request succeeded, and otherwise the error response for

@@ -1,0 +1,194 @@
+// Package decision holds the rules for the writes to a versioned key in a strongly consistent policy.
+//
+// [Decide] takes the state of a key and an operation, and returns the response and the effects. It evaluates
+// conditions, locks and null versions, and chooses every timestamp. It does no I/O and has no clock or
+// randomness. Package record commits its outcome, provided that no other write has committed since the state was read.
+//
+// An effect is an ordinary Swift write with fixed content. Its timestamp exceeds that of whatever it replaces, so it
+// can be repeated, and a proxy that applies it late changes nothing. Effects are applied in order: a version is
+// listed before the link leads to it, and deleted after the link has left it.
+package decision
+
+import (
+	"net/http"
+	"time"
+
+	"apus/impl/swift"
+)
+
+// Key is the state of a key after the effects of all earlier writes. Decide calls only the methods that it needs.
+type Key interface {
+	// Current returns what the bucket has under the key's name: a link, a plain object or neither.
+	Current() Object
+	// Version returns what the versions container has for an ID.
+	Version(id swift.Timestamp) Object
+	// Newest returns the newest version or delete marker other than one. It does not exist if there is none.
+	Newest(except swift.Timestamp) Object
+	// Nulls returns the IDs of the null versions in the versions container, first the one that clients see. Only a
+	// write that did not use a record can have left several, or one beside a plain object.
+	Nulls() []swift.Timestamp
+}
+
+// Object describes what is stored under one name.
+type Object struct {
+	Exists bool
+	// ID is that of the version, of the version that a link leads to, or that a plain object gets when it is archived.
+	ID swift.Timestamp
+	// Written is the timestamp of the PUT or DELETE, and Modified includes POSTs. Both are zero if there was none.
+	Written, Modified swift.Timestamp
+	// Floor is the timestamp that a write must exceed. It is not before Modified.
+	Floor swift.Timestamp
+
+	Linked, Marker, Null bool
+	// Unreadable reports that the proxy lacks the keys for its data or metadata.
+	Unreadable bool
+	// TooLarge reports that it exceeds max_file_size, and so cannot be copied.
+	TooLarge bool
+	// ETag and Size are those that conditions refer to, and Digest is the MD5 of the stored data.
+	ETag, Digest string
+	Size         int64
+	// Metadata holds the headers that a POST replaces.
+	Metadata http.Header
+	// Link is the header of a link to this version.
+	Link http.Header
+}
+
+func (o *Object) plain() bool { return o.Exists && !o.Linked }
+
+func (o *Object) linksTo(id swift.Timestamp) bool { return o.Exists && o.Linked && o.ID == id }
+
+// Kind is a kind of operation.
+type Kind int
+
+// The operations.
+const (
+	Put     Kind = iota // makes the staged version current
+	Delete              // hides the current object
+	Remove              // deletes a version for good
+	Restore             // makes a version current
+	Update              // changes the metadata of a version
+	Rewrite             // changes its sysmeta, such as its ACL
+	Repair              // moves a link whose version is gone
+	Abandon             // deletes a staged version unless it has been committed
+)
+
+// Op is a write to a key.
+type Op struct {
+	Kind Kind
+	// S3 selects Amazon's semantics instead of Swift's. Suspended is the bucket's setting.
+	S3, Suspended bool
+	// Version selects a version, and Null the null version. With neither, the operation is on the current object.
+	Version swift.Timestamp
+	Null    bool
+	If      Condition
+	// Header has the metadata of a new link or of an Update, or the sysmeta of a Rewrite. For an Update it also has
+	// the directives of packages metaupdate and objectlock.
+	Header http.Header
+	// Staged is the version that a Put has stored, and that no listing shows.
+	Staged Object
+
+	// Timestamp, if set, is the position of the write among the others. The request may be a repetition.
+	Timestamp swift.Timestamp
+	// Ordered reports that the caller can choose a later Timestamp if this one is too old. FirstAttempt reports that
+	// no earlier request has had it.
+	Ordered, FirstAttempt bool
+
+	// Bypass overrides retention in governance mode.
+	Bypass bool
+	// OnlyPlain reports that the client has no right to change the versions container.
+	OnlyPlain bool
+}
+
+// Condition holds the preconditions of a write. The zero value always holds.
+type Condition struct {
+	Match, NoneMatch string // lists of ETags, or "*"
+	Size, Modified   string // in bytes, and in Unix seconds
+	DeleteAt         string
+	// Written is the timestamp that the data must have.
+	Written swift.Timestamp
+	// Noncurrent requires that the version is not the current one.
+	Noncurrent bool
+}
+
+// Verdict is the response to an operation.
+type Verdict int
+
+// The verdicts. Those after Outdated refuse the operation.
+const (
+	Done Verdict = iota
+	// Absent means that a deletion has found no object. It has effects nevertheless.
+	Absent
+	// Outdated means that the key has a write with the operation's Timestamp or a later one.
+	Outdated
+
+	NotFound
+	ConditionFailed
+	Locked // Outcome.Err has the reason
+	IsMarker
+	Forbidden // see Op.OnlyPlain
+	TooLarge
+	Unreadable
+	// Superseded asks the caller to repeat the write with a later Timestamp.
+	Superseded
+	// ClockBehind means that the last write is dated too far ahead of the clock.
+	ClockBehind
+)
+
+// Refuses reports whether the operation changes nothing because of an error.
+func (v Verdict) Refuses() bool { return v > Outdated }
+
+// Outcome is the result of an operation.
+type Outcome struct {
+	Verdict Verdict
+	Err     error
+	// ID, Null and Marker describe the version that was written or deleted. ID is zero if there is none.
+	ID           swift.Timestamp
+	Null, Marker bool
+	// Current is the ID of the version that a Remove leaves current, or zero.
+	Current swift.Timestamp
+	Effects []Effect
+}
+
+// Action is a kind of effect.
+type Action string
+
+// The actions. Their names are part of the storage format.
+const (
+	List     Action = "list"     // sends the row of a staged version
+	Copy     Action = "copy"     // copies the staged version Source
+	Archive  Action = "archive"  // copies the plain object, unless it has been replaced by the link or tombstone at Source
+	Mark     Action = "mark"     // stores a delete marker
+	Link     Action = "link"     // links the key to the version Source
+	Post     Action = "post"     // replaces the metadata
+	Resave   Action = "resave"   // stores the data with the timestamp Source again, with other sysmeta
+	Erase    Action = "erase"    // writes a tombstone
+	Discard  Action = "discard"  // writes the tombstone of a staged version, which has no row
+	Settings Action = "settings" // sends Method to the bucket
+)
+
+// Effect is one write of a committed operation.
+type Effect struct {
+	Action Action `json:"action"`
+	// Target is the ID of the version that is written, or zero for the key itself.
+	Target swift.Timestamp `json:"target,omitzero"`
+	Source swift.Timestamp `json:"source,omitzero"`
+	At     swift.Timestamp `json:"at"`
+	Null   bool            `json:"null,omitempty"`
+	Method string          `json:"method,omitempty"`
+	Header Header          `json:"header,omitempty"`
+}
+
+// Decide returns the outcome of an operation that commits at now.
+func Decide(k Key, op Op, now time.Time) Outcome {
+	p := &plan{Op: op, key: k, cur: k.Current(), now: now}
+	rules := [...]func() Verdict{
+		Put: p.put, Delete: p.delete, Remove: p.remove, Restore: p.restore, Update: p.update, Rewrite: p.rewrite, Repair: p.repair, Abandon: p.abandon,
+	}
+	if p.out.Verdict = rules[op.Kind](); p.refusal != Done {
+		p.out.Verdict = p.refusal
+	}
+	if p.out.Verdict.Refuses() {
+		p.out.Effects = nil
+	}
+	return p.out
+}

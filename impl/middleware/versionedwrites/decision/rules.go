@@ -1,0 +1,286 @@
+package decision
+
+import (
+	"net/http"
+	"time"
+
+	"apus/impl/client/metaupdate"
+	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
+)
+
+// StoresNull reports whether a Put stores a null version in the versions container. With versioning suspended, it otherwise
+// stores a plain object, because Swift's clients can tell the two apart, and only a plain object expires together with its data.
+func (op *Op) StoresNull() bool { return op.Suspended && op.S3 && op.Header.Get("X-Delete-At") == "" }
+
+// put makes the staged version current. It keeps its place if it can, and is copied if another write has overtaken it,
+// if the caller has chosen its ID, or if it was staged for another setting of the bucket.
+func (p *plan) put() Verdict {
+	if !p.Timestamp.IsZero() {
+		return p.putAt(p.Timestamp)
+	}
+	if v := p.check(p.cur); v != Done {
+		return v
+	}
+	inPlace := p.Staged.ID.After(p.cur.Modified) && p.Staged.Null == p.StoresNull() && (!p.Suspended || p.StoresNull())
+	if inPlace {
+		p.install(p.Staged.ID)
+	} else {
+		p.install(justAfter(p.Staged.ID, p.cur.Floor))
+	}
+	return Done
+}
+
+// putAt is put with the caller's timestamp. The ID then shows whether an earlier attempt has committed.
+func (p *plan) putAt(at swift.Timestamp) Verdict {
+	id := at.VersionID()
+	earlier := p.key.Version(id)
+	if p.cur.plain() && p.cur.ID == id {
+		earlier = p.cur
+	}
+	overtaken, repeated := !at.Link().After(p.cur.Modified), !earlier.Written.IsZero()
+	switch {
+	case p.Ordered && repeated && (p.FirstAttempt || earlier.Exists && earlier.Digest != p.Staged.Digest): // the ID is another write's
+		return Superseded
+	case p.check(p.cur) != Done:
+		return p.check(p.cur)
+	case p.Ordered && overtaken && !repeated:
+		return Superseded
+	case repeated && p.If != Condition{} && (overtaken || !earlier.Exists): // the condition holds on a later state
+		return Superseded
+	case repeated && (overtaken || !earlier.Exists || p.cur.plain() && p.cur.ID == id):
+		p.out.ID, p.out.Null = id, earlier.Null || p.cur.plain() && p.cur.ID == id
+		return Outdated
+	case !overtaken:
+		p.install(at)
+		return Done
+	case !p.Suspended: // container sync has delivered an older version
+		p.out.ID = id
+		p.add(Effect{Action: Copy, Target: id, Source: p.Staged.ID, At: at})
+		p.add(Discarding(p.Staged.ID, p.now))
+	}
+	return Outdated
+}
+
+// install makes the staged version the current object, written at a timestamp.
+func (p *plan) install(at swift.Timestamp) {
+	v := p.Staged
+	v.ID = at.VersionID()
+	p.out.ID, p.out.Null = v.ID, p.Suspended
+	p.vacate(at)
+	switch {
+	case p.Suspended && !p.StoresNull():
+		expires := http.Header{}
+		if deleteAt, ok := p.Header["X-Delete-At"]; ok {
+			expires["X-Delete-At"] = deleteAt
+		}
+		p.add(Effect{Action: Copy, Source: p.Staged.ID, At: at, Header: expiringAfter(expires, at)})
+	case v.ID == p.Staged.ID:
+		p.add(Effect{Action: List, Target: v.ID, At: at})
+		p.link(v, at)
+	default:
+		p.add(Effect{Action: Copy, Target: v.ID, Source: p.Staged.ID, At: at, Null: p.Suspended})
+		p.link(v, at)
+	}
+	if p.keepOneNull(); v.ID != p.Staged.ID {
+		p.add(Discarding(p.Staged.ID, p.now))
+	}
+}
+
+// Discarding returns the effect that deletes a staged version.
+func Discarding(id swift.Timestamp, now time.Time) Effect {
+	return Effect{Action: Discard, Target: id, At: swift.TombstoneAfter(id, now)}
+}
+
+// delete hides the current object behind a delete marker. With versioning suspended, the Swift API writes none.
+func (p *plan) delete() Verdict {
+	if v := p.check(p.cur); v != Done {
+		return v
+	}
+	at, withMarker := p.Timestamp, p.S3 || !p.Suspended
+	if at.IsZero() {
+		at = p.after(p.cur.Floor)
+	} else if !at.After(p.cur.Modified) {
+		if withMarker && !p.S3 && p.key.Version(at.VersionID()).Written.IsZero() { // container sync has delivered an older deletion
+			p.add(Effect{Action: Mark, Target: at.VersionID(), At: at})
+		}
+		return Outdated
+	}
+	p.vacate(at)
+	if withMarker {
+		p.out.ID, p.out.Null, p.out.Marker = at.VersionID(), p.Suspended, true
+		p.add(Effect{Action: Mark, Target: p.out.ID, At: at, Null: p.Suspended})
+	}
+	p.add(Effect{Action: Erase, At: at})
+	if withMarker {
+		p.keepOneNull()
+	} else if p.cur.Linked && p.key.Version(p.cur.ID).Null { // the S3 API has stored it in place of a plain object
+		p.erase(p.key.Version(p.cur.ID))
+	}
+	return existed(p.cur)
+}
+
+func existed(o Object) Verdict {
+	if o.Exists {
+		return Done
+	}
+	return Absent
+}
+
+// selected returns the version or plain object that the operation is for, and its Effect.Target.
+func (p *plan) selected() (Object, swift.Timestamp) {
+	id := p.Version
+	switch {
+	case !id.IsZero():
+	case p.cur.plain():
+		return p.cur, id
+	case !p.Null && p.cur.Exists:
+		id = p.cur.ID
+	case p.Null && len(p.key.Nulls()) > 0:
+		id = p.key.Nulls()[0]
+	default:
+		return Object{}, id
+	}
+	return p.key.Version(id), id
+}
+
+// remove deletes a version. If that was the current one, S3 makes the next one current, and Swift none.
+func (p *plan) remove() Verdict {
+	v, id := p.selected()
+	isPlain := id.IsZero() && v.Exists
+	var next Object
+	current := isPlain || p.cur.linksTo(id)
+	if p.S3 && (current || !p.cur.Exists && (v.Marker || p.Null && !v.Exists)) { // a tombstone without a marker counts as a null marker
+		next = p.key.Newest(v.ID)
+		current = current || !v.Exists || !next.ID.After(v.ID) || p.cur.ID == v.ID
+	}
+	switch verdict := p.check(v); {
+	case p.OnlyPlain && !isPlain && v.Exists:
+		return Forbidden
+	case p.OnlyPlain && !isPlain:
+		return NotFound
+	case verdict != Done:
+		return verdict
+	case current && p.If.Noncurrent:
+		return ConditionFailed
+	case current:
+		p.moveLink(next)
+	case p.cur.Linked:
+		p.out.Current = p.cur.ID
+	}
+	p.out.ID, p.out.Marker = v.ID, v.Marker
+	if p.destroy(v); p.Null {
+		p.eraseNulls(id)
+	}
+	if !id.IsZero() {
+		p.erase(v)
+	}
+	return existed(v)
+}
+
+// restore makes a version current without changing the order of the versions.
+func (p *plan) restore() Verdict {
+	v := p.key.Version(p.Version)
+	p.out.ID = p.Version
+	switch {
+	case !v.Exists:
+		return NotFound
+	case v.Marker:
+		return IsMarker
+	case v.Unreadable:
+		return Unreadable
+	case p.check(p.cur) != Done:
+		return p.check(p.cur)
+	case !p.Timestamp.IsZero() && !p.Timestamp.Link().After(p.cur.Modified):
+		return Outdated
+	}
+	at := p.Timestamp
+	if at.IsZero() {
+		at = p.after(p.cur.Floor)
+	}
+	p.vacate(at)
+	p.link(v, at)
+	return Done
+}
+
+// guardLifetime is how long object servers refuse the writes that have not been checked against a new lock. Only a request that began
+// before the bucket had versioning, or one of an earlier release, makes such a write.
+const guardLifetime = 2 * time.Minute
+
+// update changes metadata. A POST of the Swift API replaces it, except for tags, locks and the marks of lifecycle rules, and
+// applies to the link too, which has the expiry time. Other updates replace a part, and leave Last-Modified as it is.
+func (p *plan) update() Verdict {
+	v, id := p.selected()
+	switch {
+	case !v.Exists:
+		return NotFound
+	case v.Unreadable:
+		return Unreadable
+	case p.check(v) != Done:
+		return p.check(v)
+	}
+	at, request := swift.NewTimestamp(max(v.Modified.Ticks(), v.Written.Ticks())+2, 0), p.Header.Clone() // the next tick is a rewrite's
+	if !metaupdate.Replaces(request) {
+		if at = p.Timestamp; at.IsZero() {
+			at = p.after(justAfter(v.Floor, p.cur.Floor))
+		} else if at.Ticks() <= max(v.Modified.Ticks(), p.cur.Modified.Ticks()) {
+			return Outdated
+		}
+		if !id.IsZero() {
+			p.post(swift.Timestamp{}, metaupdate.Metadata(request), at)
+			request.Del("X-Delete-At")
+		}
+		metaupdate.Keep(request, objectlock.MetadataPrefix)
+	}
+	next := metaupdate.Merge(request, v.Metadata)
+	objectlock.UpdateGuard(request, v.Metadata, next, p.now, guardLifetime)
+	if p.out.Err = objectlock.CheckChange(v.Metadata, next, p.Bypass, p.now); p.out.Err != nil {
+		return Locked
+	}
+	p.post(id, next, at)
+	return Done
+}
+
+func (p *plan) post(target swift.Timestamp, metadata http.Header, at swift.Timestamp) {
+	if contentType := p.Header.Get("Content-Type"); contentType != "" {
+		metadata.Set("Content-Type", contentType)
+	}
+	p.add(Effect{Action: Post, Target: target, At: at, Header: expiringAfter(metadata, at)})
+}
+
+// rewrite stores the data of a version again, which is the only way to change its sysmeta.
+func (p *plan) rewrite() Verdict {
+	v, id := p.selected()
+	if !v.Exists {
+		return NotFound
+	} else if verdict := p.check(v); verdict != Done {
+		return verdict
+	}
+	p.destroy(v)
+	p.requireCopyable(v)
+	p.add(Effect{Action: Resave, Target: id, Source: v.Written, At: v.Written.Rewritten(p.now, 0), Header: Header(p.Header)})
+	return Done
+}
+
+// maxHandoffTime is how long a version that was written in an eventually consistent policy may be only on handoff nodes.
+const maxHandoffTime = 24 * time.Hour
+
+// repair moves a link whose version was deleted without a record, or has been lost.
+func (p *plan) repair() Verdict {
+	if !p.cur.Linked {
+		return Done
+	}
+	v := p.key.Version(p.cur.ID)
+	if mayAppear := v.Written.IsZero() && p.now.Sub(v.ID.Time()) < maxHandoffTime; !v.Exists && !mayAppear {
+		p.moveLink(p.key.Newest(v.ID))
+	}
+	return Done
+}
+
+// abandon deletes a staged version that the caller has found in no listing. Its upload then cannot commit.
+func (p *plan) abandon() Verdict {
+	if p.key.Version(p.Version).Exists && !p.cur.linksTo(p.Version) {
+		p.add(Discarding(p.Version, p.now))
+	}
+	return Done
+}

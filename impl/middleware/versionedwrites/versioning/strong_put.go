@@ -1,0 +1,175 @@
+package versioning
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"apus/impl/lib/quorum"
+	"apus/impl/middleware/versionedwrites/decision"
+	"apus/impl/middleware/versionedwrites/record"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// put stages the client's body as a version that no listing shows, and commits it.
+func (s *strongRequest) put(ctx context.Context, op decision.Op) (resp *web.Response) {
+	if op.Header, resp = s.check(ctx, s.req); resp != nil {
+		return resp
+	}
+	op.Kind, op.Suspended = decision.Put, !enabled(s.bucket)
+	contentType := op.Header.Get("Content-Type")
+	op.Header = linkMetadata(op.Header)
+	if op.Staged, resp = s.admit(ctx, op); resp != nil {
+		return resp
+	}
+	if op.Suspended && contentType != "" { // the proxy app has guessed it from the key, as for any plain object
+		s.req.Header.Set("Content-Type", cmp.Or(s.req.Header.Get("Content-Type"), contentType))
+	}
+	etag, resp := s.stage(ctx, &op.Staged)
+	if resp != nil {
+		return resp
+	}
+	reads := s.txn.Reads()
+	out, resp := s.commit(ctx, op, func(ctx context.Context) error { // the object-expirer may have abandoned it
+		if state := s.stateOf(ctx); s.txn.Reads() > reads && !state.Version(op.Staged.ID).Exists {
+			return errors.Join(errors.New("the staged version has been deleted"), state.err)
+		}
+		return nil
+	})
+	if !s.txn.Committed() {
+		_ = s.Apply(context.WithoutCancel(ctx), decision.Discarding(op.Staged.ID, s.mover.Clock.Now())) // otherwise the object-expirer does
+	}
+	if resp != nil {
+		return resp
+	}
+	resp = s.created(out)
+	if resp.Header.Set("Etag", etag); !out.Null && !out.ID.IsZero() {
+		resp.Header.Set(versionHeader, out.ID.Internal())
+	}
+	return resp
+}
+
+// admit chooses the ID under which an upload is staged. It refuses one that would not commit now, before its body is read.
+func (s *strongRequest) admit(ctx context.Context, op decision.Op) (staged decision.Object, errResp *web.Response) {
+	if err := s.txn.Begin(ctx); err != nil {
+		return staged, s.failure(ctx, err)
+	}
+	staged.ID, staged.Null = s.stagingID(s.stateOf(ctx).Current().Floor), op.StoresNull()
+	if staged.ID.IsZero() {
+		return staged, clockBehind()
+	}
+	op.Staged, op.Ordered = staged, false // it is too early to compare the digests
+	out, err := s.decide(ctx, op)
+	if err == nil && out.Verdict.Refuses() { // perhaps on a state that was changing
+		out, err = record.Commit(ctx, s.txn, func() (decision.Outcome, []decision.Effect, error) {
+			out, err := s.decide(ctx, op)
+			return out, nil, err
+		})
+	}
+	if err != nil {
+		return staged, s.failure(ctx, err)
+	}
+	return staged, s.refusal(out)
+}
+
+// stagingID returns an ID after floor that this proxy has not used, or zero if its clock is too far behind.
+func (f *filter) stagingID(floor swift.Timestamp) swift.Timestamp {
+	for {
+		now := f.mover.Now()
+		id, ok := quorum.After(floor, now)
+		if !ok {
+			return swift.Timestamp{}
+		} else if id != now {
+			id = f.idsAhead.Next(id.Time())
+		}
+		if decision.CanStage(id) {
+			return id
+		}
+	}
+}
+
+// stage stores the client's body under v.ID without a row, and completes v. It returns the ETag for the client.
+func (s *strongRequest) stage(ctx context.Context, v *decision.Object) (etag string, errResp *web.Response) {
+	put := s.versionUpload(v.ID)
+	for _, name := range [...]string{quorum.OrderedHeader, "If-None-Match", swift.BackendRequireQuorum} { // they refer to the key
+		put.Header.Del(name)
+	}
+	put.Header.Set("X-Timestamp", v.ID.Internal())
+	put.Header.Set(swift.BackendUnlisted, "true")
+	put.Header.Set(swift.BackendPrechecked, "true")
+	if put.MarkForeignLink(); v.Null {
+		markNull(put.Header, v.ID)
+	}
+	// The intent is queued last, so that the object-expirer need not allow for the duration of the upload.
+	body := &gatedBody{Reader: s.req.Body, length: s.req.ContentLength, gate: func() error { return s.txn.Announce(ctx, v.ID) }}
+	if body.length == 0 && body.open() != nil {
+		return "", s.failure(ctx, body.err)
+	}
+	put.Body = body
+	resp := s.next.Serve(ctx, put)
+	if body.err != nil || resp.Status == http.StatusAccepted { // 202: another proxy has chosen the same ID
+		resp.Discard()
+		return "", s.failure(ctx, errors.Join(errors.New("the version has not been staged"), body.err))
+	} else if errResp := s.checkVersionWrite(resp); errResp != nil {
+		return "", errResp
+	}
+	v.Exists, v.Digest = true, web.BareETag(resp.Header.Get("Etag"))
+	stored := put.Header
+	if stored.Set("Etag", v.Digest); stored[targetHeader] != nil { // the symlink filter has completed its header
+		head := s.head(ctx, v.ID)
+		if head.Discard(); !head.OK() {
+			return "", web.NewResponse(http.StatusServiceUnavailable)
+		}
+		stored = head.Header
+	}
+	v.Link = linkHeader(&storedVersion{v.ID, stored, body.n})
+	contentType, _, _ := strings.Cut(v.Link.Get("Content-Type"), ";")
+	v.Link.Set("Content-Type", contentType)
+	return v.Digest, nil
+}
+
+// gatedBody withholds the last bytes of a body until gate has succeeded. A PUT cannot commit without them.
+type gatedBody struct {
+	web.Reader
+	n, length int64 // length is negative if it is unknown
+	gate      func() error
+	err       error
+}
+
+func (b *gatedBody) Read(p []byte) (int, error) {
+	n, err := b.Reader.Read(p)
+	if b.n += int64(n); (b.n == b.length || err == io.EOF) && b.open() != nil {
+		return 0, swift.E("versioning.PUT", "", swift.Unavailable, b.err)
+	}
+	return n, err
+}
+
+func (b *gatedBody) open() error {
+	if gate := b.gate; gate != nil {
+		b.gate, b.err = nil, gate()
+	}
+	return b.err
+}
+
+// linkMetadata removes the headers that a link must not have from those of a client's PUT.
+func linkMetadata(h http.Header) http.Header {
+	for _, name := range slices.Concat(nonLinkHeaders[:], symlinkHeaders[:]) {
+		h.Del(name)
+	}
+	return h
+}
+
+// linkHeader returns the headers that a link takes from its version.
+func linkHeader(v *storedVersion) http.Header {
+	h := http.Header{}
+	t := targetOf(v, h)
+	h.Set("Content-Type", t.contentType)
+	h.Set(targetEtag, t.etag)
+	h.Set(targetBytes, t.bytes)
+	return h
+}

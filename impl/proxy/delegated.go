@@ -1,0 +1,25 @@
+package proxy
+
+import (
+	"net/http"
+
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// A filter that commits a write in a record has it checked first, and then makes it in steps that must not be refused.
+
+func (c *call) dryRun() bool { return c.req.Header[swift.BackendDryRun] != nil }
+
+func (c *call) prechecked() bool { return c.req.Header[swift.BackendPrechecked] != nil }
+
+func (c *call) unlisted() bool { return c.req.Header[swift.BackendUnlisted] != nil }
+
+// listObject sends the row of an object that has been stored without one, at the request's timestamp or later, to a quorum of its container's replicas.
+func listObject(c *call) *web.Response {
+	t, errResp := c.writeTarget()
+	if errResp != nil {
+		return errResp
+	}
+	return c.sendRowToQuorum(t, web.NewResponse(http.StatusNoContent))
+}
