@@ -52,8 +52,8 @@ type Healing struct {
 //     shards ("missing", "differs") and count the live objects ("usage");
 //   - "totals": each account replica lists exactly the live containers, with their counts;
 //   - "unreaped": a deleted account contains nothing;
-//   - "queues": no object is misplaced, and no overdue entry remains in the expirer's
-//     queue.
+//   - "queues": no object is misplaced, no overdue entry remains in the expirer's
+//     queue, and no versioned key has a record or an intent.
 //
 // Swift keeps deletions for reclaim_age. A replica may reclaim an older one at any time.
 func Healed(x *Healing) []Violation {
@@ -160,6 +160,10 @@ func (j *healedChecker) addLive(ring string, r *Record) {
 	p, err := swift.ParsePath(r.Metadata["name"])
 	if err != nil || p.Object == "" {
 		j.fail("objects", "damaged", r.Metadata["name"], "%s holds a record with an invalid object name: %v", r.Device, err)
+		return
+	}
+	if p.Account == recordAccount {
+		j.fail("queues", "record", p.String(), "the record of a finished write remains; %s", describe([]*Record{r}))
 		return
 	}
 	if over, err := swift.ParseTimestamp(r.Metadata["X-Delete-At"]); err == nil && over.Time().Add(j.Late).Before(j.Now) {

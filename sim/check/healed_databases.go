@@ -17,6 +17,9 @@ import (
 // storage policy than their container.
 const misplacedAccount = ".misplaced_objects"
 
+// recordAccount has the records of versioned keys in strong policies, which no container lists, and the queues of their intents.
+const recordAccount = ".versioning"
+
 func (j *healedChecker) checkDatabases() {
 	all := map[swift.Path][]*Database{}
 	for i := range j.Seen.Databases {
@@ -211,6 +214,8 @@ func (j *healedChecker) checkQueue(d *Database, rows map[string]*Row) {
 		switch {
 		case d.root().Account == misplacedAccount:
 			j.fail("queues", "misplaced", name, "%s is still in the reconciler queue on %s", name, d.Device)
+		case d.root().Account == recordAccount:
+			j.fail("queues", "intent", name, "the object-expirer has not cleaned up after this write, which %s still has in %s", d.Device, d.Container)
 		case !j.reclaimable(swift.TimestampOf(time.Unix(due, 0))) && j.unknown(target, row.Timestamp):
 			// The expirer retries for reclaim_age, because the write may be on a node that is down.
 		case err == nil && time.Unix(due, 0).Add(j.Late).Before(j.Now):

@@ -42,7 +42,7 @@ func (d *Database) root() swift.Path { return cmp.Or(d.Root, d.path()) }
 
 // isQueue reports whether the rows are tasks for a daemon, which have no objects.
 func (d *Database) isQueue() bool {
-	return d.root().Account == QueueAccount || d.root().Account == misplacedAccount
+	return d.root().Account == QueueAccount || d.root().Account == misplacedAccount || d.root().Account == recordAccount
 }
 
 // AccountUsage returns the usage that the container should report to its account. The objects of a

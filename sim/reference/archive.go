@@ -90,7 +90,7 @@ func (x *execution) listArchive() Result {
 // overlapping requests have set since. Locks are never lost.
 func (x *execution) archiveOutdated() {
 	now, _ := x.state().Keys[x.Key].Select(Null)
-	if x.ExactVersions || !x.nullIsCurrent() {
+	if x.Strong || !x.nullIsCurrent() {
 		return
 	}
 	for _, b := range x.trail {

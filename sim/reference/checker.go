@@ -26,8 +26,6 @@ type Config struct {
 	// Strong reports that the bucket's policy is strongly consistent. Replicas that differ then show only
 	// in the writes that have no definite outcome.
 	Strong bool
-	// ExactVersions holds a strong policy to its promise in the races between versions of a key that docs/known-issues.md lists.
-	ExactVersions bool
 	// Skew is the largest difference between the clocks of a proxy and a client.
 	Skew time.Duration
 }
@@ -334,7 +332,7 @@ func (c *Checker) hasOnlyQueuedRows(b *Bucket) bool {
 // enablesDuringWrites reports whether a write that has begun without versioning may be overwritten by one that
 // has begun with it. Amazon asks clients to wait after enabling versioning for the first time.
 func (c *Checker) enablesDuringWrites(round []*Record) bool {
-	if c.ExactVersions {
+	if c.Strong {
 		return false
 	}
 	if !slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning != Enabled }) &&
@@ -368,7 +366,7 @@ func (c *Checker) dirtyRead(round []*Record) Undefined {
 		case r.Kind.Reads() || r.Result.OK():
 		case stores && r.Result.Status == http.StatusNotFound && deletesBucket && has(reads):
 			return UndoneUpload
-		case r.conditional() && r.Delayed && !c.ExactVersions && has(deletesVersion): // it has waited in vain for the condition
+		case r.conditional() && r.Delayed && !c.Strong && has(deletesVersion): // it has waited in vain for the condition
 			return "the deletion of a version makes that of a slow conditional write current until it is refused"
 		}
 	}
@@ -437,18 +435,21 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if c.versionsDeleted && r.Key != "" && !r.Kind.Reads() {
 		return false // see docs/known-issues.md
 	}
+	if c.Strong && r.Key != "" && !r.Kind.Reads() && slices.ContainsFunc(round, c.refusesWritesInFlight) {
+		return false
+	}
 	hasNull := func(b *Bucket) bool { _, ok := b.Keys[r.Key].Select(Null); return ok && b.Versioning != "" }
 	if (c.Strong || c.recreated || slices.ContainsFunc(c.states, hasNull)) && c.partial && r.Health == Impaired && !r.Kind.Reads() {
 		return false // only one replica can take the row
 	}
 	rival := func(o *Record) bool { return o != r && o.Key == r.Key && !o.Kind.Reads() }
-	if c.Coded && !r.Kind.Reads() && slices.ContainsFunc(round, rival) && slices.ContainsFunc(c.states, hasNull) {
+	if c.Coded && !c.Strong && !r.Kind.Reads() && slices.ContainsFunc(round, rival) && slices.ContainsFunc(c.states, hasNull) {
 		return false // two requests cannot archive the null version at once
 	}
 	updates := func(o *Record) bool {
-		return rival(o) && (o.Kind == Post || o.Kind == PutTags || o.Kind == Delete && (o.VersionID == Null || o.VersionID == "" && !c.ExactVersions))
+		return rival(o) && (o.Kind == Post || o.Kind == PutTags || o.Kind == Delete && (o.VersionID == Null || o.VersionID == ""))
 	}
-	if r.Kind == Put && slices.ContainsFunc(round, updates) && slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning == Suspended }) {
+	if r.Kind == Put && !c.Strong && slices.ContainsFunc(round, updates) && slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning == Suspended }) {
 		return false // the deletion of a version could remove an upload that is older than its metadata
 	}
 	supersedes := func(o *Record) bool {
@@ -487,6 +488,12 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	}
 	onlyPuts := !c.Coded && !c.Strong && c.states[0].Versioning == "" && !slices.ContainsFunc(round, func(o *Record) bool { return o.Kind != Put || o.conditional() })
 	return basic && (len(round) == 1 || onlyPuts) || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
+}
+
+// refusesWritesInFlight reports whether a request changes a setting for which the writes in progress have been prepared.
+func (c *Checker) refusesWritesInFlight(r *Record) bool {
+	unversioned := slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning == "" })
+	return r.Kind == PutSetting && (r.Setting == LockSetting || r.Setting == VersioningSetting && unversioned)
 }
 
 // distinct returns the states that are neither repeated nor among the known ones.

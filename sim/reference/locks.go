@@ -14,7 +14,7 @@ func (x *execution) protected(v Version) bool { return v.Hold || x.retained(v) }
 // was enabled, which the write does not know. It must be refused, and may have stored a version by then.
 func (x *execution) meetsNewLock(s Settings) bool {
 	null, ok := x.state().Keys[x.Key].Select(Null)
-	locked := ok && !s.Lock && !x.ExactVersions && x.protected(null)
+	locked := ok && !s.Lock && !x.Strong && x.protected(null)
 	if locked && x.Result.Status == http.StatusForbidden {
 		x.undefined = "an object is locked during a write that has begun without Object Lock"
 	}

@@ -12,14 +12,17 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Registers checks that each key of a strongly consistent bucket is a linearizable register, once as
-// objects show it and once as listings do. So is its metadata, if the bucket has no versions. Unlike a Checker it lets a write without a definite outcome
-// take effect at any later time, but only once. The bucket must have no symlinks, large objects of the
+// Registers checks that each key of a strongly consistent bucket is linearizable. It is a register, once as objects show it and
+// once as listings do. So is its metadata without versioning, and with it all its versions form one object; see versions.go. Unlike a Checker
+// it lets a write without a definite outcome take effect at any later time, but only once. The bucket must have no symlinks, large objects of the
 // Swift API, or objects that expire.
 type Registers struct {
 	keys        []string
 	unversioned bool
 	operations  map[register][]porcupine.Operation
+	// requests holds those that versionsModel needs, by key, and changes those that may have changed the bucket's versioning.
+	requests map[string][]*Record
+	changes  []*Record
 }
 
 type register struct {
@@ -51,12 +54,18 @@ const (
 
 // NewRegisters returns a checker for some keys that do not exist yet.
 func NewRegisters(keys []string, unversioned bool) *Registers {
-	return &Registers{keys: keys, unversioned: unversioned, operations: map[register][]porcupine.Operation{}}
+	return &Registers{keys: keys, unversioned: unversioned, operations: map[register][]porcupine.Operation{}, requests: map[string][]*Record{}}
 }
 
 // Add adds a request to the history.
 func (g *Registers) Add(r *Record) {
 	got := r.Result
+	changes := r.Kind == CreateBucket || r.Kind == PutSetting && (r.Setting == VersioningSetting || r.Setting == LockSetting)
+	if changes && (got.OK() || got.Indefinite()) {
+		g.changes = append(g.changes, r)
+	} else if !g.unversioned && observes(r) {
+		g.requests[r.Key] = append(g.requests[r.Key], r)
+	}
 	switch {
 	case r.Effect == Discarded:
 	case r.Kind == List && got.Listing != nil && r.Query.Delimiter == "" && r.Query.After+r.Query.Before == "":
@@ -155,7 +164,39 @@ func (g *Registers) Check() (err error) {
 			return fmt.Errorf("%q is not linearizable: %v has seen a state that was not current", name.key, firstAnomaly(ops))
 		}
 	}
+	for _, key := range slices.Sorted(maps.Keys(g.requests)) {
+		requests := g.requests[key]
+		if len(slices.DeleteFunc(slices.Clone(requests), func(r *Record) bool { return !r.Result.Indefinite() })) > maxPending/2 {
+			err = Undefined("too many failed writes to check the linearizability of versions")
+		} else if !g.linearizable(requests) {
+			return fmt.Errorf("the versions of %q are not linearizable: no order explains %v", key, g.firstUnexplained(requests))
+		}
+	}
 	return err
+}
+
+// linearizable checks some requests for one versioned key.
+func (g *Registers) linearizable(requests []*Record) bool {
+	var ops []porcupine.Operation
+	for _, r := range requests {
+		op := porcupine.Operation{Input: keyOp{r, modesDuring(r, g.changes)}, Call: r.Start.UnixNano(), Return: r.End.UnixNano()}
+		if r.Result.Indefinite() {
+			op.Return = math.MaxInt64
+		}
+		ops = append(ops, op)
+	}
+	return porcupine.CheckOperations(versionsModel, ops)
+}
+
+// firstUnexplained returns the earliest request at whose end the history of a versioned key is illegal.
+func (g *Registers) firstUnexplained(requests []*Record) *Record {
+	for _, last := range requests {
+		later := func(r *Record) bool { return r.Start.After(last.End) || r.Kind.Reads() && r.End.After(last.End) }
+		if !g.linearizable(slices.DeleteFunc(slices.Clone(requests), later)) {
+			return last
+		}
+	}
+	return requests[len(requests)-1]
 }
 
 // firstAnomaly returns the earliest read or conditional write that makes a history illegal.

@@ -319,7 +319,7 @@ const secondNullVersion = Undefined("a failed write through the Swift API may le
 
 // failsAfterArchiving is part of the rule of a Swift PUT that is refused for its body or its target.
 func (x *execution) failsAfterArchiving(s Settings) {
-	if v, ok := x.state().Keys[x.Key].Object(); ok && isNull(v) && s.Versioning == Enabled {
+	if v, ok := x.state().Keys[x.Key].Object(); ok && isNull(v) && s.Versioning == Enabled && !x.Strong {
 		x.undefined = secondNullVersion
 	}
 }
@@ -330,8 +330,8 @@ func (x *execution) archiveNull() {
 	if !ok || null.Marker {
 		return
 	}
-	if seen, _ := x.object(anyReplica, x.Key); seen.Step == null.Step && !((x.inFlux() || x.wasNoncurrent(null)) && x.maybe()) {
-		if x.indefinite {
+	if seen, _ := x.object(anyReplica, x.Key); seen.Step == null.Step && !((x.inFlux() || x.wasNoncurrent(null) || x.Strong) && x.maybe()) {
+		if x.indefinite && !x.Strong {
 			x.undefined = secondNullVersion
 		}
 		x.commit(func(b *Bucket) { b.updateVersion(x.Key, null.Step, func(v *Version) { v.ID = "" }) })
@@ -447,7 +447,7 @@ func (x *execution) unlinkVersion(v Version, exists bool) Result {
 		x.commit(func(b *Bucket) { b.setKey(x.Key, k.without(func(o Version) bool { return o.Step == v.Step })) })
 	}
 	relinks := func(o *Record) bool { return x.deletes(o) && !o.Swift && o.VersionID == x.VersionID }
-	if !exists && !x.ExactVersions && x.overlaps(relinks) && x.maybe() { // it has read the link before the other, and deletes the new one
+	if !exists && !x.Strong && x.overlaps(relinks) && x.maybe() { // it has read the link before the other, and deletes the new one
 		x.commit(func(b *Bucket) { b.setKey(x.Key, Key{Versions: b.Keys[x.Key].Versions}) })
 	}
 	if exists == (x.inFlux() && x.maybe()) {
@@ -539,5 +539,5 @@ func (x *execution) applyPost(v *Version, seen Version) {
 func (x *execution) losesUpdate() bool {
 	inPlace := []Kind{x.Kind, Post, PutTags, PutHold, PutRetention, CreateUpload, UploadPart, Abort}
 	replaces := func(o *Record) bool { return o.Key == x.Key && !o.Kind.Reads() && !slices.Contains(inPlace, o.Kind) }
-	return x.state().Versioning != "" && (x.overlaps(replaces) && !x.ExactVersions || x.inDoubt(scope{key: x.Key})) && x.maybe()
+	return x.state().Versioning != "" && (x.overlaps(replaces) && !x.Strong || x.inDoubt(scope{key: x.Key})) && x.maybe()
 }

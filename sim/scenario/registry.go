@@ -192,7 +192,7 @@ func generalEntry() *Entry {
 		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Two thirds of the seeds send single copies to the storage servers instead. Takes seconds.",
 		Run: general.Run, Options: []string{
 			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.PolicyOption, general.CodeOption,
-			general.OutagesOption, general.HealthOption, general.FuzzOption, general.S3ACLOption, general.ReadOnlyOption, general.MistakesOption, general.LengthOption, general.CasesOption, general.CaseOption, general.VersionsOption, general.VaryOption, harness.EncryptionOption,
+			general.OutagesOption, general.HealthOption, general.FuzzOption, general.S3ACLOption, general.ReadOnlyOption, general.MistakesOption, general.LengthOption, general.CasesOption, general.CaseOption, general.VaryOption, harness.EncryptionOption,
 			backend.SubjectOption, backend.RingsOption, backend.FaultsOption,
 		},
 	}

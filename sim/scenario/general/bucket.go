@@ -36,8 +36,9 @@ type bucket struct {
 	queuedRows       []string // by key; see noteQueuedRows
 	// unqueued holds the keys of failed uploads whose expiry time may be missing from the expirer's queue.
 	// With erasure coding, the nodes that have stored one may not be those that were to update the queue.
-	unqueued []string
-	used     bool // a request has been sent
+	unqueued    []string
+	failedWrite bool // a write has had no definite outcome
+	used        bool // a request has been sent
 	// disrupted reports that a request has met more than the loss of one node, after which later ones may fail; see checkAvailability.
 	disrupted bool
 	victims   []string // the nodes or disks that have failed during its requests
@@ -60,7 +61,6 @@ func (r *run) addNamedBucket(name, stream string, features []*feature) *bucket {
 		policy = r.policies[1]
 	}
 	cfg.Coded, cfg.Strong = policy.EC != nil, policy.Strong
-	cfg.ExactVersions = cfg.Strong && r.world.Options[VersionsOption] == "exact"
 	hasFaults := r.mode == budget || r.mode == beyond
 	lossy := hasFaults && rng.IntN(2) == 0
 	if features == nil {

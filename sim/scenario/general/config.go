@@ -73,7 +73,7 @@ func (r *run) clusterConfig() cluster.Config {
 		},
 	}
 	options := cfg.Repair.Options
-	options[daemon.ObjectExpirer] = append(options[daemon.ObjectExpirer], fmt.Sprint("s3_parts_grace = ", partsGrace.Seconds()))
+	options[daemon.ObjectExpirer] = append(options[daemon.ObjectExpirer], fmt.Sprint("s3_parts_grace = ", partsGrace.Seconds()), "versioning_interval = 1")
 	options[daemon.ContainerSync] = append(options[daemon.ContainerSync], harness.SyncHostsOption)
 	for _, kind := range []daemon.Kind{daemon.AccountReplicator, daemon.ContainerReplicator} {
 		if !slices.Contains(options[kind], "per_diff = 2") && w.Stream("batches").IntN(3) == 0 {

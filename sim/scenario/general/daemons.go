@@ -134,6 +134,9 @@ func (r *run) repair(ctx context.Context, failFirst bool) error {
 		kinds := r.daemons()
 		if pass == 0 && r.outages.health(r.convergedAt) == reference.Healthy && len(r.task.daemons()) == 0 { // replication is costly and may be needless
 			kinds = []daemon.Kind{daemon.ObjectUpdater, daemon.ObjectExpirer, daemon.ContainerUpdater}
+			if r.consistency != eventual { // the expirer finds the queues of intents in their account
+				kinds = slices.Insert(kinds, 0, daemon.ContainerUpdater)
+			}
 		} else if pass%fullRepairInterval != 0 {
 			kinds = slices.DeleteFunc(kinds, func(kind daemon.Kind) bool { return !helps(kind, problems) })
 		}

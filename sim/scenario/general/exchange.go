@@ -138,6 +138,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 // noteFailedWrite records the rows that a write without a definite outcome may have left out for good.
 func (e *exchange) noteFailedWrite(rec *reference.Record, killed bool) {
 	b, coded := e.bucket, e.bucket.generator.cfg.Coded
+	b.failedWrite = true
 	unlisted := rec.Health == reference.Degraded && (killed || coded || e.lostRow()) || b.run.losesUnlisted()
 	if unlisted && rec.Setting == "" && rec.Kind != reference.CreateBucket {
 		b.failedOnMajority = append(b.failedOnMajority, rec.Key)

@@ -73,7 +73,7 @@ func (g *generator) switchVersioning() ref.Op {
 	if g.current(g.focus).Step != 0 && g.oneIn(5) { // the only write of the Swift API whose effect does not depend on the status
 		return ref.Op{Kind: ref.Post, Swift: true, Key: g.focus, Alternate: g.oneIn(2)}
 	}
-	if g.cfg.ExactVersions && g.oneIn(5) {
+	if g.cfg.Strong && g.oneIn(5) {
 		return ref.Op{Kind: ref.Put, Swift: true, Key: g.focus, Size: g.size()}
 	}
 	if !g.oneIn(3) {

@@ -29,8 +29,6 @@ const (
 	LengthOption      = "length"  // "short" reduces a run to its last phase, and "small" makes it a series of small cases
 	CasesOption       = "cases"   // the kind of all small cases
 	CaseOption        = "case"    // the number of the only small case to run
-	// VersionsOption, if "exact", includes the known races between versions of a key in strong policies, which fail.
-	VersionsOption = "versions"
 	// VaryOption is a list of numbers, each of which redraws one script or the faults of one phase.
 	VaryOption = "vary"
 )
@@ -78,7 +76,7 @@ func (r *run) readMode() error {
 		r.choice(LengthOption, &length, "full", "short", "small"),
 		r.choice(ModeOption, &r.mode, calm, budget, beyond, exhaustive, backendMode),
 		r.choice(FuzzOption, new(string), "on", "off"), r.choice(HealthOption, new(string), "on", "off"),
-		r.choice(VersionsOption, new(string), "known", "exact"), r.choice(MistakesOption, new(string), "on", "off"), harness.CheckEncryptionOptions(r.world),
+		r.choice(MistakesOption, new(string), "on", "off"), harness.CheckEncryptionOptions(r.world),
 	)
 	r.short, r.small, r.onlyCoded = length == "short", length == "small" || length == "full" && r.mode == exhaustive, policy == "coded"
 	if list, given := options[FeaturesOption]; given && err == nil {

@@ -172,6 +172,9 @@ func (e *exchange) checkTombstones(changes []*change) {
 	r := e.bucket.run
 	begun := r.endpoint.Now().Add(e.begun - r.world.Now())
 	for _, c := range changes {
+		if c.isEffect && e.bucket.failedWrite { // its reclaim_age has begun with the request that committed it
+			continue
+		}
 		if early := begun.Sub(c.at.DeletedAt().Time()); c.method == http.MethodDelete && c.server == daemon.ObjectServer && early > maxSkew && !r.failed() {
 			r.violate("reclaim/early", c.object.String(), "%s: %v has written the tombstone %s, which will be reclaimed %v early", e.bucket.Name, e.records[0], c.at.Internal(), early)
 		}

@@ -103,6 +103,7 @@ type change struct {
 	replicaWrite
 	revocable bool         // it is a step of a metadata update, which the proxy may abort
 	ownerOnly bool         // it changes a setting that only the owner of the account may
+	isEffect  bool         // it is an effect of a record, which may be that of another request
 	sendsRow  bool         // it names a container server to update
 	status    atomic.Int32 // 0 until the server responds
 	slow      atomic.Bool  // the response may have missed post_quorum_timeout
@@ -140,7 +141,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	}
 	floor, moves, queued := l.newest[w.replica], l.moves[kind], l.expiring[w.replica]
 	c := &change{replicaWrite: w, revocable: req.Header.Get(metaupdate.PhaseHeader) != "", sendsRow: req.Header.Get("X-Container-Host") != ""}
-	if w.object.Object == "" {
+	if c.isEffect = req.Header[swift.BackendPrechecked] != nil; w.object.Object == "" {
 		c.ownerOnly = slices.ContainsFunc(ownerHeaders(), func(name string) bool {
 			return req.Header[name] != nil || req.Header[removal(name)] != nil
 		})
