@@ -61,18 +61,24 @@ func (c *call) voteOn(f *diskfile.File, s quorum.State, m caspaxos.Membership, p
 	if v.Doubt {
 		v.Acceptors = quorum.JoinIDs(p.Acceptors)
 	}
-	if m.Floor.After(p.Ballot) {
-		v.Promised = m.Floor
-		v.Doubt = v.Doubt || m.Floor.After(s.Data) && (c.Method == http.MethodPut || c.Method == http.MethodDelete)
+	if m.Floor.After(p.Ballot) { // the floor stands for the promises that the device has forgotten
+		writes := c.Method == http.MethodPut || c.Method == http.MethodDelete
+		v.Promised, v.Doubt = m.Floor, v.Doubt || writes && m.Floor.After(s.Data)
 	}
-	if !s.Data.Before(p.Lost) && (s.Deleted || !s.Meta.Before(p.LostMetadata)) && restores(f, p.LostMetadata) {
+	if hasRecovered(f, s, p) {
 		v.Config = quorum.ConfigOf(m)
-	} else if c.Method == http.MethodHead && c.boolHeader(quorum.OverwriteHeader) {
+	} else if c.Method == http.MethodHead && c.boolHeader(quorum.OverwriteHeader) { // it abstains, but tells a write what to exceed
 		v.LostIn = quorum.ConfigOf(m)
 		v.Promised = slices.MaxFunc([]swift.Timestamp{v.Promised, p.Lost, p.LostMetadata}, swift.Timestamp.Compare)
 	}
 	assert.That(!v.Promised.Before(p.Ballot) && !v.Promised.Before(m.Floor), "a vote reports the highest promise")
 	return v
+}
+
+// hasRecovered reports whether a device has again whatever data and metadata of an object it has lost. Only then does its vote count.
+func hasRecovered(f *diskfile.File, s quorum.State, p caspaxos.Promise) bool {
+	hasData, hasMetadata := !s.Data.Before(p.Lost), s.Deleted || !s.Meta.Before(p.LostMetadata)
+	return hasData && hasMetadata && restores(f, p.LostMetadata)
 }
 
 // openVoting opens the object even if it has expired. The file is nil if the vote says that there is none.

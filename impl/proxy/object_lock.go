@@ -233,12 +233,7 @@ func (r *removal) preserve(object, metadata http.Header) error {
 		if c.plainETag(v.Object) != r.c.plainETag(object) {
 			return nil, objectlock.ErrLocked
 		}
-		next := lock.AddTo(v.Metadata, now)
-		// A rival's unlocked copy, or a deletion that was checked before this copy existed, may still be on its way.
-		if next == nil && !objectlock.Guards(v.Metadata.Get(objectlock.GuardHeader), nil, now) && v.Metadata.Get(objectlock.MarkHeader) == "" {
-			next = v.Metadata.Clone()
-			next.Del(objectlock.GuardHeader) // for a new one
-		}
+		next := lockedLike(lock, v.Metadata, now)
 		if next == nil {
 			return nil, nil
 		}
@@ -251,6 +246,21 @@ func (r *removal) preserve(object, metadata http.Header) error {
 		return err
 	}
 	return p.confirmLock(result)
+}
+
+// lockedLike returns the metadata that gives a copy the lock of its original, or nil if the copy is safe as it is.
+func lockedLike(lock objectlock.Lock, metadata http.Header, now time.Time) http.Header {
+	if next := lock.AddTo(metadata, now); next != nil {
+		return next
+	}
+	guarded, marked := objectlock.Guards(metadata.Get(objectlock.GuardHeader), nil, now), metadata.Get(objectlock.MarkHeader) != ""
+	if guarded || marked {
+		return nil
+	}
+	// It needs a new guard: a rival's unlocked copy, or a deletion that was checked before this copy existed, may still be on its way.
+	next := metadata.Clone()
+	next.Del(objectlock.GuardHeader)
+	return next
 }
 
 // confirmLock reads an object again after an update has left it locked. It returns an error if a node has stored a newer

@@ -13,7 +13,6 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/host"
-	"apus/impl/lib/quorum"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -272,90 +271,8 @@ func (c *call) refuseIfDeleted() *web.Response {
 	case m.unconfirmed != nil:
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
+	if put, _ := merge.Timestamps(heads(m.responses)); c.req.Meta.StrictContainers && !c.stamped && !c.stamp.After(put) {
+		c.stamp = swift.NewTimestamp(put.Ticks()+1, 0) // or it would lose to the creation that it has just seen
+	}
 	return nil
-}
-
-// checkContainer completes an object PUT. If a container server has refused the object's row and a
-// majority confirms that the container is deleted, the object is removed again and the response is 404.
-// A shard does not know that its root is deleted, a superseded PUT may have lost to an undone one, and a pending row may
-// yet be refused, so a strict PUT is always checked in these cases. If the container has been deleted
-// and created again meanwhile, or a failed DELETE has held back the row, a strict PUT succeeds only if the container lists the object.
-func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
-	if c.unlisted() {
-		return resp
-	}
-	refused := resp.Header.Get(merge.ContainerDeleted) != ""
-	pending := resp.Header.Get(merge.RowPending) != ""
-	unseen := isSharded(t.container.ShardingState) || pending || resp.Status == http.StatusAccepted
-	strict := c.req.Meta.StrictContainers
-	if !strict && t.policy.Strong {
-		strict, unseen = true, isSharded(t.container.ShardingState) || pending && !quorum.RowIsStable(resp.Header[quorum.RowsHeader])
-	}
-	strictSuccess := strict && resp.OK()
-	if delete(resp.Header, merge.RowPending); !refused && !(strictSuccess && unseen) {
-		return resp
-	}
-	delete(resp.Header, merge.ContainerDeleted)
-	c.ctx = context.WithoutCancel(c.ctx)
-	m, errResp := c.headPrimaries(c.path.Parent(), http.Header{info.MajorityHeader: {"true"}})
-	if errResp != nil {
-		resp.Discard()
-		return errResp
-	}
-	deleted := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Deleted() })
-	live := slices.DeleteFunc(slices.Clone(m.responses), func(a fanout.Result) bool { return !headOf(a).Live() })
-	_, lastDeletion := merge.Timestamps(heads(m.responses))
-	dropped := slices.ContainsFunc(m.responses, func(a fanout.Result) bool { return a.Header.Get(merge.Reservation) == merge.DroppedRows })
-	recreated := lastDeletion.After(t.container.DeleteTimestamp)
-	superseded := resp.Status == http.StatusAccepted && c.needsOwnRow(t)
-	// What has superseded a PUT in a container that was deleted meanwhile may be the undoing of another PUT.
-	unlisted := superseded && (pending || recreated)
-	mayBeDiscarded := pending && (dropped || recreated)
-	mayLackRow := strictSuccess && (refused || mayBeDiscarded)
-	if m.poll.HasMajority(live) {
-		unverifiable := dropped && m.inShards() // lists does not examine shards
-		listed := func() bool { return !unverifiable && m.lists(c.path.Object) }
-		if unlisted || mayLackRow && !listed() {
-			resp.Discard() // the next DELETE would not see the object
-			return web.NewResponse(http.StatusServiceUnavailable)
-		}
-		return resp
-	}
-	mayBeDeleted := refused || unlisted || len(deleted) > 0
-	if !mayBeDeleted && m.poll.HasMajority(m.responses) {
-		return resp
-	}
-	resp.Discard()
-	if !m.poll.HasMajority(deleted) || merge.Exists(heads(m.responses), m.poll.Majority()) != merge.Absent {
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	info.Clear(c.ctx, c.req, c.path.Parent())
-	if !c.undoPut(t) {
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	return web.NewResponse(http.StatusNotFound)
-}
-
-// lists reports whether the merged listing has an object. It does not examine shards.
-func (m *mergedRead) lists(object string) bool {
-	base := m.base()
-	if base == nil || m.inShards() {
-		return true
-	}
-	entries, err := m.entries(merge.Query{Prefix: object, Limit: 1}, base)
-	return err == nil && len(entries) > 0 && entries[0].Name == object
-}
-
-// undoPut deletes the object that the call has stored, but no later one.
-func (c *call) undoPut(t target) bool {
-	undo := *c
-	undo.req = c.req.Sub(http.MethodDelete, c.req.Path, c.req.Source)
-	undo.stamp = c.stamp.WithOffset(c.stamp.Offset() + 1)
-	nodes := undo.objectNodes(t, fanout.Deleting)
-	headers, resp := undo.objectWriteHeaders(t, nodes.Replicas()+nodes.DeleteHandoffs(), queueEntry{})
-	if resp == nil {
-		resp = undo.sendToAll(nodes, c.path, http.MethodDelete, headers, map[int]int{http.StatusNotFound: http.StatusNoContent})
-	}
-	resp.Discard()
-	return resp.Status < 500
 }

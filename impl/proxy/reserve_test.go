@@ -473,6 +473,15 @@ func TestStrictPostNeedsMostPrimaries(t *testing.T) {
 	require.Equal(t, 503, a.do(t, "POST", "/c", nil, strict...).status)
 }
 
+// A concurrent creation can be dated after the POST that finds it.
+func TestStrictPostFollowsTheCreation(t *testing.T) {
+	a := start(t)
+	ahead := swift.TimestampOf(time.Now().Add(time.Minute)).Internal()
+	require.Equal(t, 201, a.do(t, "PUT", "/c", nil, "X-Timestamp", ahead, "X-Container-Meta-K", "created").status)
+	require.Equal(t, 204, a.do(t, "POST", "/c", nil, strictHeader, "true", "X-Container-Meta-K", "posted").status)
+	assert.Equal(t, "posted", a.do(t, "HEAD", "/c", nil, strict...).header.Get("X-Container-Meta-K"))
+}
+
 func TestSupersededPutThatOutlastsItsContainerFails(t *testing.T) {
 	a := start(t)
 	a.container(t, "/c", owner, "alice")

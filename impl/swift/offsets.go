@@ -15,8 +15,7 @@ import (
 //	5c <40 random bits> <counter>       a write in a strong policy; see WithNonce
 //	de <Unix seconds> <counter>         a backdated tombstone; see BackdatedAt
 //
-// The copy of a null version in an eventually consistent policy has the offset of its original, plus OffsetStep for
-// each tick by which the metadata is newer than the data.
+// The copy of a null version in an eventually consistent policy adds to the offset of its original; see Copied.
 //
 // Every Swift protocol and file format carries offsets unchanged, so they survive SSYNC,
 // rsync, container updates and database replication, through Python Swift nodes too.
@@ -53,7 +52,7 @@ func (t Timestamp) MovedLink(nonce uint64) Timestamp {
 // a concurrent write, deletion or metadata update wins. All rewrites of an upload have that tick. The offset
 // lets the latest one win, even over one that has failed and is only on a replica that was not read.
 func (t Timestamp) Rewritten(now time.Time, nonce uint64) Timestamp {
-	ticks, order := t.ticks+1, RewriteOffset(TimestampOf(now))>>8
+	ticks, order := t.ticks+1, rewriteOffset(TimestampOf(now))>>8
 	if t.IsRewrite() {
 		ticks, order = t.ticks, max(order, t.offset>>8+1)
 	}
@@ -61,8 +60,18 @@ func (t Timestamp) Rewritten(now time.Time, nonce uint64) Timestamp {
 	return Timestamp{ticks, offset - offset%OffsetStep}
 }
 
-// RewriteOffset returns a lower bound for the offsets of the rewrites from now on.
-func RewriteOffset(now Timestamp) uint64 { return rewriteTag<<tagShift | uint64(now.ticks)<<8 }
+// Copied returns the timestamp for a copy of the data with timestamp t, whose metadata has the timestamp modified. Of two copies, the
+// one with the later metadata wins. Both lose to a rewrite that begins after the data was opened.
+func (t Timestamp) Copied(modified, opened Timestamp) Timestamp {
+	offset := t.offset + OffsetStep*uint64(max(0, modified.ticks-t.ticks))
+	if limit := rewriteOffset(opened); t.IsRewrite() {
+		offset = min(offset, max(limit-limit%OffsetStep, t.offset))
+	}
+	return Timestamp{t.ticks, offset}
+}
+
+// rewriteOffset returns a lower bound for the offsets of the rewrites from now on.
+func rewriteOffset(now Timestamp) uint64 { return rewriteTag<<tagShift | uint64(now.ticks)<<8 }
 
 // IsRewrite reports whether t comes from Rewritten.
 func (t Timestamp) IsRewrite() bool { return t.offset>>tagShift == rewriteTag }

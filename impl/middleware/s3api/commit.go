@@ -148,30 +148,38 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	if !claimed.InDoubt {
 		return claimed, nil
 	}
+	return m.resume(r, claimed, now)
+}
+
+// resume amends the claim on a record r whose earlier completion may have written its manifest.
+func (m *completion) resume(r, claimed *multipart.Record, now time.Time) (*multipart.Record, error) {
+	fresh := claimed.Result
 	// With its first timestamp a repeated write creates no second version and loses to newer writes.
 	// Concurrent conditional writes must not share one: the loser deletes its version.
 	first, err := swift.ParseTimestamp(r.Timestamp)
-	repeat := err == nil && r.Request == m.want.Request && now.Sub(first.Time()) < maxRetryAge &&
-		(!m.hasCondition || r.Released)
-	if repeat { // replicas must not store different retentions under one timestamp
+	sameRequest := err == nil && r.Request == m.want.Request && now.Sub(first.Time()) < maxRetryAge
+	if sameRequest && (!m.hasCondition || r.Released) { // replicas must not store different retentions under one timestamp
 		claimed.Timestamp, claimed.Retention = r.Timestamp, r.Retention
 	}
-	if repeat && !m.hasCondition {
+	if sameRequest && !m.hasCondition {
 		return claimed, nil
 	}
 	refs, err := (&multipart.Finder{Store: m.records}).Find(m.call.ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	if refs.Committed && !claimed.Conditional || refs.Written && refs.Result.ETag != m.want.ETag {
+	sameParts := r.Request != "" && r.ETag == m.want.ETag
+	switch {
+	case refs.Committed && !claimed.Conditional:
 		return r.Completed(refs), nil
-	}
-	if refs.Deleted && !m.hasCondition && r.Request != "" && r.ETag == m.want.ETag && m.call.isStrong() {
+	case refs.Written && refs.Result.ETag != m.want.ETag: // with other parts
+		return r.Completed(refs), nil
+	case !refs.Deleted:
+		// A read cannot show that a conditional write has won, so the condition is evaluated again. It
+		// fails if the earlier manifest is current, which protects later changes to that object.
+	case sameParts && !m.hasCondition && m.call.isStrong():
 		return nil, s3err.ServiceUnavailable.WithReason("overwritten") // a new timestamp could apply the write twice
-	}
-	// A read cannot show that a conditional write has won, so the condition is evaluated again. It
-	// fails if the earlier manifest is current, which protects later changes to that object.
-	if refs.Deleted { // the condition is evaluated against a newer state, which the write must supersede
+	default: // the condition is evaluated against a newer state, which the write must supersede
 		claimed.Result = fresh
 	}
 	return claimed, nil

@@ -250,7 +250,7 @@ func TestPost(t *testing.T) {
 	}
 	req := filtertest.Request("POST", "/v1/a/c/l")
 	got := filtertest.Do(h, req)
-	if got.Status != 307 || got.Header.Get("Location") != "/v1/b%20/c/o%2F" || got.Body != postedToLink || !req.Meta.RelativeLocation {
+	if got.Status != 307 || got.Header.Get("Location") != "/v1/b%20/c/o%2F" || got.Body != PostedToLink || !req.Meta.RelativeLocation {
 		t.Errorf("link: %+v", got)
 	}
 	got = filtertest.Do(h, filtertest.Request("POST", "/v1/a/c/s"))

@@ -36,12 +36,12 @@ func (f *filter) put(ctx context.Context, client *web.Request) *web.Response {
 	} else if h.Get("Content-Type") == "" {
 		h.Set("Content-Type", "application/symlink")
 	}
-	store(h, target)
+	storeTarget(h, target)
 	return f.next.Serve(ctx, &req)
 }
 
-// store replaces the headers with which a client names the target by their stored form.
-func store(h http.Header, target targetSpec) {
+// storeTarget replaces the headers with which a client names the target by their stored form.
+func storeTarget(h http.Header, target targetSpec) {
 	for _, name := range [...]string{targetHeader, accountHeader, etagHeader, bytesHeader} {
 		h.Del(name)
 	}
@@ -54,7 +54,7 @@ func store(h http.Header, target targetSpec) {
 
 // Store makes h the header of a link in its stored form, which needs neither this filter nor a check of the target. The
 // target is in the link's account, and h has its ETag and size as sysmeta.
-func Store(h http.Header, target swift.Path) { store(h, targetSpec{path: target}) }
+func Store(h http.Header, target swift.Path) { storeTarget(h, targetSpec{path: target}) }
 
 // hasBody reports whether the request body is non-empty.
 func hasBody(req *web.Request) (bool, error) {

@@ -124,21 +124,7 @@ func (f *Finder) Find(ctx context.Context, r *Record) (*References, error) {
 	if err := s.current(ctx); err != nil {
 		return nil, err
 	}
-	bucket, exists, err := f.Head(ctx, r.Object().Parent())
-	if err != nil {
-		return nil, err
-	}
-	s.refs.BucketDeleted = !exists
-	_, versionErr := swift.ParseTimestamp(r.Version)
-	if !exists || versionErr == nil || bucket.Get("X-Container-Sysmeta-Versions-Container") != "" { // versions can outlast a failed DeleteBucket
-		err = s.versions(ctx)
-	}
-	for _, name := range [...]string{"X-Container-Sysmeta-Versions-Location", "X-Versions-Location"} {
-		if archive := bucket.Get(name); archive != "" && err == nil {
-			err = s.archive(ctx, archive)
-			break
-		}
-	}
+	err := s.noncurrent(ctx)
 	if err == nil {
 		err = s.current(ctx)
 	}
@@ -146,6 +132,26 @@ func (f *Finder) Find(ctx context.Context, r *Record) (*References, error) {
 	s.refs.Deleted = s.refs.Deleted || s.overwritten
 	s.refs.Incomplete = s.refs.Incomplete || s.mayBeArchived
 	return &s.refs, err
+}
+
+// noncurrent searches wherever the bucket keeps earlier objects: its versions container, and the archive of legacy versioning.
+func (s *search) noncurrent(ctx context.Context) error {
+	bucket, exists, err := s.Head(ctx, s.record.Object().Parent())
+	if err != nil {
+		return err
+	}
+	s.refs.BucketDeleted = !exists
+	_, versionErr := swift.ParseTimestamp(s.record.Version)
+	storedAsVersion, versioned := versionErr == nil, bucket.Get("X-Container-Sysmeta-Versions-Container") != ""
+	if storedAsVersion || versioned || !exists { // versions can outlast a failed DeleteBucket
+		if err := s.versions(ctx); err != nil {
+			return err
+		}
+	}
+	if archive := cmp.Or(bucket.Get("X-Container-Sysmeta-Versions-Location"), bucket.Get("X-Versions-Location")); archive != "" {
+		return s.archive(ctx, archive)
+	}
+	return nil
 }
 
 // Live reports whether the upload's object exists at the location in its record. It is a cheap

@@ -1,7 +1,6 @@
 package versioning_test
 
 import (
-	"context"
 	"net/http"
 	"strings"
 	"testing"
@@ -10,35 +9,17 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/versioning"
-	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
-// inBothModels runs a test in an eventually and in a strongly consistent policy. The object is the null
-// version "a", and a failed PUT has archived it at the path copied.
-func inBothModels(t *testing.T, test func(w *s3Fixture, copied string)) {
-	for _, model := range []string{"eventual", "strong"} {
-		t.Run(model, func(t *testing.T) {
-			w := newS3Fixture(t)
-			p := *policy.Default().Default()
-			p.Strong = model == "strong"
-			policies, err := policy.NewSet([]policy.Policy{p})
-			if err != nil {
-				t.Fatal(err)
-			}
-			next := w.h
-			w.h = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-				info.Begin(req, &info.Common{Policies: policies})
-				return next.Serve(ctx, req)
-			})
-			w.strong = p.Strong
-			w.play("off a on")
-			w.s3("PUT", "c/o", "failed", "Etag", swift.EmptyMD5)
-			test(w, hidden+"/"+w.Names(hidden)[0])
-		})
-	}
+// withCopy runs a test on the null version "a", which a failed PUT has archived at the path copied.
+func withCopy(t *testing.T, test func(w *s3Fixture, copied string)) {
+	w := newS3Fixture(t)
+	w.play("off a on")
+	w.s3("PUT", "c/o", "failed", "Etag", swift.EmptyMD5)
+	test(w, hidden+"/"+w.Names(hidden)[0])
 }
 
 // replacesCopy reports whether req is a PUT that would replace the existing copy.
@@ -55,7 +36,7 @@ func lockRefusal() *web.Response {
 }
 
 func TestSlowSecondCopyLosesToDeletionOfNullVersion(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, copied string) {
+	withCopy(t, func(w *s3Fixture, copied string) {
 		w.before(func(req *web.Request) bool { return w.replacesCopy(req, copied) }, func() { w.s3("DELETE", "c/o?version-id=null", "") })
 		if w.play("b"); w.history() != "b" {
 			w.t.Errorf("versions %q", w.history())
@@ -65,7 +46,7 @@ func TestSlowSecondCopyLosesToDeletionOfNullVersion(t *testing.T) {
 
 // The proxy refuses to replace the locked copy. A deletion that bypasses the lock precedes any further attempt.
 func TestLockedCopyIsNotWrittenAgain(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, copied string) {
+	withCopy(t, func(w *s3Fixture, copied string) {
 		refused := false
 		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
 			if w.replacesCopy(req, copied) {
@@ -86,7 +67,7 @@ func TestLockedCopyIsNotWrittenAgain(t *testing.T) {
 }
 
 func TestLockedVersionWithOtherDataIsNoCopy(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, copied string) {
+	withCopy(t, func(w *s3Fixture, copied string) {
 		other, _ := w.Object(copied)
 		other.Header.Set("Etag", swift.EmptyMD5)
 		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
@@ -103,7 +84,7 @@ func TestLockedVersionWithOtherDataIsNoCopy(t *testing.T) {
 
 // A proxy whose clock is ahead has deleted only the copy, through the Swift API.
 func TestNullVersionIsArchivedOverTombstoneFromFastClock(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, copied string) {
+	withCopy(t, func(w *s3Fixture, copied string) {
 		ahead := swift.TimestampOf(w.clock.Now().Add(quorum.MaxLead / 2)).Internal()
 		w.do(204, "DELETE", copied, "", "X-Timestamp", ahead, swift.BackendAllowReservedNames, "true")
 		if w.play("b"); w.history() != "b a" {
@@ -114,7 +95,7 @@ func TestNullVersionIsArchivedOverTombstoneFromFastClock(t *testing.T) {
 
 func TestLockedCopyGetsLaterTagsAndLifecycleMarks(t *testing.T) {
 	for _, name := range []string{objectlock.TagsPrefix, metaupdate.LifecyclePrefix + "Last-Current"} {
-		inBothModels(t, func(w *s3Fixture, copied string) {
+		withCopy(t, func(w *s3Fixture, copied string) {
 			plain, _ := w.Object("c/o")
 			plain.Header.Set(name, "a=b")
 			var value string
@@ -135,7 +116,7 @@ func TestLockedCopyGetsLaterTagsAndLifecycleMarks(t *testing.T) {
 
 // A proxy whose clock is ahead has written the earlier copy, and the tags have changed since.
 func TestNullVersionIsArchivedOverCopyFromFastClock(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, copied string) {
+	withCopy(t, func(w *s3Fixture, copied string) {
 		ahead := swift.TimestampOf(w.clock.Now().Add(quorum.MaxLead / 2)).Internal()
 		w.do(201, "PUT", copied, "a", "X-Timestamp", ahead, swift.BackendAllowReservedNames, "true")
 		plain, _ := w.Object("c/o")
@@ -149,7 +130,7 @@ func TestNullVersionIsArchivedOverCopyFromFastClock(t *testing.T) {
 
 // A replica that was not read has a failed copy with the timestamp of the second one.
 func TestRefusedSecondCopyIsRepeated(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, copied string) {
+	withCopy(t, func(w *s3Fixture, copied string) {
 		plain, _ := w.Object("c/o")
 		plain.Header.Set(objectlock.TagsPrefix, "a=b")
 		copies := 0
@@ -172,26 +153,11 @@ func TestRefusedSecondCopyIsRepeated(t *testing.T) {
 
 // The first copy can become a version while the second is stored, and a change of its ACL must then win.
 func TestSecondCopyLosesToRewriteOfFirst(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, copied string) {
+	withCopy(t, func(w *s3Fixture, copied string) {
 		first := w.stamps["/a/"+copied]
 		w.play("b")
 		if second := w.stamps["/a/"+copied]; !second.After(first) || !versioning.RewriteTimestamp(first, w.clock.Now()).After(second) {
 			w.t.Errorf("the copies have %v and %v", first, second)
-		}
-	})
-}
-
-// A concurrent deletion that has seen the same earlier copy is dated quorum.Margin after it, with a random offset.
-func TestSecondCopyIsOlderThanConcurrentDeletion(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, copied string) {
-		if !w.strong { // there the clocks order the two
-			return
-		}
-		ahead := swift.TimestampOf(w.clock.Now().Add(quorum.MaxLead / 2))
-		w.do(201, "PUT", copied, "a", "X-Timestamp", ahead.Internal(), swift.BackendAllowReservedNames, "true")
-		w.play("b")
-		if after := w.stamps["/a/"+copied].Ticks() - ahead.Ticks(); after <= 0 || after >= quorum.Margin {
-			w.t.Errorf("the second copy is %d ticks after the first", after)
 		}
 	})
 }

@@ -121,11 +121,8 @@ func TestRefusalIsNotReportedIfLinkCannotBeRepaired(t *testing.T) {
 
 // Another upload overtakes a Swift creation, and an S3 deletion of that upload makes the version of the creation current.
 func TestOvertakenSwiftCreationLeavesNoDanglingLink(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, _ string) {
-		status, object, versions := http.StatusPreconditionFailed, "-", ""
-		if !w.strong { // the condition is not atomic, and the upload is only superseded
-			status, object, versions = http.StatusAccepted, "created", "created"
-		}
+	withCopy(t, func(w *s3Fixture, _ string) {
+		status, object, versions := http.StatusAccepted, "created", "created" // the condition is not atomic, and the upload is only superseded
 		w.s3("DELETE", "c/o?version-id=null", "")
 		w.before(isLinkWrite, func() {
 			w.clock.Advance(time.Second)
@@ -156,18 +153,4 @@ func TestRefusedPutRestoresLinkThatItsVersionHasHeldBack(t *testing.T) {
 	if got := w.s3("PUT", "c/o", "b", swift.BackendIfNoneMatch, "*").Status; got != http.StatusConflict || w.history() != "a" {
 		t.Errorf("status %d, versions %q", got, w.history())
 	}
-}
-
-func TestRestoreIfNoneMatchIsAtomicInStrongPolicy(t *testing.T) {
-	inBothModels(t, func(w *s3Fixture, _ string) {
-		id := w.play("b -")[0]
-		var atomic bool
-		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
-			atomic = atomic || isLinkWrite(req) && req.Header.Get(swift.BackendIfNoneMatch) == "*"
-			return serve()
-		}
-		if w.do(http.StatusCreated, "PUT", "c/o?version-id="+id, "", "If-None-Match", "*"); atomic != w.strong || w.read() != "b" {
-			w.t.Errorf("atomic: %t, the object is %q", atomic, w.read())
-		}
-	})
 }

@@ -2,21 +2,15 @@ package versioning
 
 import (
 	"context"
-	"errors"
 	"io"
-	"maps"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
-	"apus/impl/client/metaupdate"
 	"apus/impl/config"
-	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/queue/expiry"
 	"apus/impl/swift"
-	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -70,186 +64,6 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 		return errResp
 	}
 	return resp
-}
-
-// archiveCurrent archives the current object if it is a plain one, and returns the state that
-// it found. It returns an error response if the client's request must not proceed.
-func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.Response) {
-	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
-		return currentState{}, denial
-	}
-	for range maxRepairs {
-		cur, errResp := o.archiveOnce(ctx)
-		if errResp != nil || !cur.plain {
-			return cur, errResp
-		}
-		// The copy can take minutes. Meanwhile a write with versioning suspended may have replaced the
-		// object, or a rewrite that has not found the copy may have changed it.
-		now, errResp := o.loadCurrent(ctx)
-		if errResp != nil && !o.s3() { // the Swift API needs no majority
-			errResp.Discard()
-			return cur, nil
-		}
-		if errResp != nil || !now.plain || now.written == cur.written || !o.s3() && !now.id.After(cur.id) {
-			return cur, errResp
-		}
-	}
-	return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
-}
-
-func (o *objectRequest) archiveOnce(ctx context.Context) (currentState, *web.Response) {
-	cur, superseded, errResp := o.archive(ctx, swift.Timestamp{}, true)
-	if errResp == nil && !superseded && cur.plain && o.s3() && cur.modified != cur.written {
-		// The metadata of an earlier copy, such as the mark that Object Lock sets on replacing it, outlasts older data.
-		head := o.head(ctx, cur.id)
-		head.Discard()
-		superseded = !head.OK() || o.parseCurrent(head).modified.Ticks() > cur.written.Ticks()
-	}
-	for n := 0; superseded; n++ { // by an earlier copy or a tombstone, and the object may still be current
-		if n == maxRepairs {
-			return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
-		}
-		cur, superseded, errResp = o.archiveAgain(ctx, cur.id)
-	}
-	if errResp == nil && cur.plain && o.s3() {
-		errResp = o.confirmNullRow(ctx, cur.id)
-	}
-	return cur, errResp
-}
-
-// archiveAgain replaces the copy or tombstone that is stored under id. It chooses the timestamp before it reads
-// the object: a deletion of the null version that the read misses is then later, however slow the copy is.
-func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (cur currentState, superseded bool, errResp *web.Response) {
-	head := o.head(ctx, id)
-	if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
-		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
-	}
-	now, stored := o.mover.Now(), o.parseCurrent(head).modified
-	stamp, backdated := now, head.OK() && !o.lockedBucket
-	switch {
-	case backdated: // the other copy may become a version meanwhile, and changes of that must win
-		if stamp = swift.NewTimestamp(stored.Ticks()+1, 0); stored.IsRewrite() {
-			stamp = stored.WithOffset(stored.Offset() + swift.OffsetStep)
-		}
-	case isTombstone(head) || head.OK():
-		// Losing to it would lose the null version. With Object Lock, the copy must also supersede the mark that replacing it sets.
-		stamp, _ = quorum.After(stored, now)
-	}
-	if cur, superseded, errResp = o.archive(ctx, stamp, backdated); superseded { // a rival's copy will do
-		head = o.head(ctx, id)
-		head.Discard()
-		superseded = !head.OK() || stamp.After(o.parseCurrent(head).written)
-	}
-	return cur, superseded, errResp
-}
-
-// archive copies a plain current object to the versions container. For S3 a zero stamp means the object's own
-// timestamp, which preserves Last-Modified, and superseded reports that the copy has lost to another write. If the stamp
-// is backdated, another request may choose it too, so its offset must tell the object's metadata.
-func (o *objectRequest) archive(ctx context.Context, stamp swift.Timestamp, backdated bool) (cur currentState, superseded bool, errResp *web.Response) {
-	opened := o.mover.Now()
-	current := o.mover.Open(ctx, o.req, o.version, o.path)
-	if current.Status == http.StatusNotFound {
-		current.Discard()
-		return o.parseCurrent(current), false, nil
-	}
-	if errResp := translateError(current); errResp != nil {
-		return cur, false, errResp
-	}
-	if o.req.Method == http.MethodPut && web.MatchesAny(o.req.Header.Get("If-None-Match"), []string{"*"}) {
-		// The link would be rejected, so do not write the version either.
-		current.Abandon()
-		return cur, false, web.NewResponse(http.StatusPreconditionFailed)
-	}
-	cur = o.parseCurrent(current)
-	if current.Header.Get(versionsSymlinkHeader) == "true" {
-		current.Discard()
-		return cur, false, nil
-	}
-	if cur.modified.IsZero() {
-		current.Abandon()
-		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
-	}
-	if first := o.copyTimestamp(cur, opened); o.s3() && stamp.IsZero() {
-		stamp = first
-	} else if o.s3() && backdated {
-		stamp = secondCopyTimestamp(stamp, first, cur.written)
-		current.Header.Set(swift.BackendRequireQuorum, "true") // a rival's copy with that timestamp may be on a single node
-	}
-	if o.s3() {
-		if _, _, errResp := o.dropHiddenNulls(ctx, cur, false); errResp != nil {
-			current.Abandon()
-			return cur, false, errResp
-		}
-		markNull(current.Header, cur.id)
-	}
-	objectlock.SetArchivedAs(o.req.Header, o.versionPath(cur.id))
-	stored := o.storeCopy(ctx, o.versionPath(cur.id), current, stamp)
-	if o.s3() && errors.Is(objectlock.Refusal(stored.Header), objectlock.ErrLocked) {
-		stored.Discard()
-		return cur, false, o.updateLockedCopy(ctx, cur.id, current.Header)
-	}
-	if o.lockedBucket && stored.Status == http.StatusForbidden { // the guard of a rival's copy; a retry reads the lock
-		stored.Discard()
-		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
-	}
-	return cur, o.s3() && stored.Status == http.StatusAccepted, o.checkVersionWrite(stored)
-}
-
-// copyTimestamp returns the timestamp for the archived copy of a plain object. Two copies with different metadata
-// get different offsets, or the replicas could disagree for good. An erasure-coded object without an offset gets
-// none, because Python Swift before 2.37.1 can rebuild a corrupt fragment of one that has.
-func (o *objectRequest) copyTimestamp(cur currentState, opened swift.Timestamp) swift.Timestamp {
-	if o.coded && cur.written.Offset() == 0 {
-		return cur.written
-	}
-	offset := cur.written.Offset() + swift.OffsetStep*uint64(max(0, cur.modified.Ticks()-cur.written.Ticks()))
-	if cur.written.IsRewrite() { // the offset holds a time, and a rewrite after the object was opened must win
-		limit := swift.RewriteOffset(opened)
-		offset = min(offset, max(limit-limit%swift.OffsetStep, cur.written.Offset()))
-	}
-	return cur.written.WithOffset(offset)
-}
-
-// secondCopyTimestamp adds to stamp what copyTimestamp has added to written, the object's timestamp, to get first.
-func secondCopyTimestamp(stamp, first, written swift.Timestamp) swift.Timestamp {
-	switch {
-	case !stamp.IsRewrite():
-		return stamp.WithOffset(first.Offset() - written.Offset())
-	case first.IsRewrite() && first.After(stamp): // a sum would hold a time in the future
-		return first
-	}
-	return stamp
-}
-
-// updateLockedCopy gives the locked version id, which cannot be replaced, the tags and lifecycle marks of the object with
-// header h. It returns 503 unless both have the same data. The proxy adds the object's lock to that version before it
-// replaces the object.
-func (o *objectRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
-	head := o.head(ctx, id)
-	if head.Discard(); !head.OK() || web.BareETag(head.Header.Get("Etag")) != web.BareETag(h.Get("Etag")) {
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	changed := tagsAndMarks(h)
-	if maps.EqualFunc(changed, tagsAndMarks(head.Header), slices.Equal) {
-		return nil
-	}
-	post := o.mover.Request(o.req, http.MethodPost, o.version, o.versionPath(id))
-	maps.Copy(post.Header, changed)
-	metaupdate.Replace(post.Header, objectlock.TagsPrefix, metaupdate.LifecyclePrefix)
-	resp := o.next.Serve(ctx, post)
-	if resp.Discard(); !resp.OK() {
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	return nil
-}
-
-func tagsAndMarks(h http.Header) http.Header {
-	h = maps.Clone(h)
-	maps.DeleteFunc(h, func(name string, _ []string) bool {
-		return !strings.HasPrefix(name, objectlock.TagsPrefix) && !strings.HasPrefix(name, metaupdate.LifecyclePrefix)
-	})
-	return h
 }
 
 // checkVersionWrite consumes the response to a version write. It returns the error response

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"apus/impl/client/info"
-	"apus/impl/lib/quorum"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/versionedwrites/archivetest"
 	"apus/impl/swift"
@@ -27,7 +26,6 @@ type s3Fixture struct {
 	*fixture
 	clock  *filtertest.Clock
 	stamps map[string]swift.Timestamp // of objects and tombstones, by path
-	strong bool                       // reads report the timestamp that a write must exceed
 	// intercept sees each request for an object or a listing. It may respond instead, or call serve.
 	intercept func(req *web.Request, serve func() *web.Response) *web.Response
 }
@@ -58,9 +56,6 @@ func (w *s3Fixture) serve(ctx context.Context, req *web.Request) *web.Response {
 		resp := w.Store.Serve(ctx, req)
 		if known {
 			resp.Header.Set("X-Backend-Timestamp", have.Internal())
-		}
-		if known && w.strong {
-			resp.Header.Set(quorum.NewestHeader, have.Internal())
 		}
 		return resp
 	}

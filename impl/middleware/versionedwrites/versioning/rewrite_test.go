@@ -14,7 +14,7 @@ func TestRewriteTimestamp(t *testing.T) {
 	upload := swift.TimestampOf(start)
 	after := func(data swift.Timestamp, elapsed time.Duration) swift.Timestamp {
 		at := RewriteTimestamp(data, start.Add(elapsed))
-		if !at.After(data) || at.Ticks() != upload.Ticks()+1 || at.VersionID() != upload || at.Offset() >= firstMovedOffset {
+		if !at.After(data) || at.Ticks() != upload.Ticks()+1 || at.VersionID() != upload || !upload.MovedLink(0).After(at) {
 			t.Errorf("the rewrite of %v has %v", data, at)
 		}
 		return at
@@ -29,7 +29,7 @@ func TestRewriteTimestamp(t *testing.T) {
 // The reconciler must tell the tombstone that it leaves from a client's deletion.
 func TestOffsetsSuitTheReconciler(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
-	stamps := []swift.Timestamp{swift.NewTimestamp(1, firstMovedOffset)}
+	stamps := []swift.Timestamp{swift.TimestampOf(now).MovedLink(7)}
 	for range 20 {
 		stamps = append(stamps, RewriteTimestamp(swift.TimestampOf(now), now))
 	}
