@@ -46,6 +46,20 @@ func (s *session) want(t *testing.T, status int, method, path, body string) stri
 // format of headers is "Name: value|Name: value".
 func (a *aio) s3Request(t *testing.T, method, path, headers, body string) (int, http.Header, string) {
 	t.Helper()
+	resp, err := http.DefaultClient.Do(a.signed(t, method, path, headers, body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.StatusCode, resp.Header, string(text)
+}
+
+func (a *aio) signed(t *testing.T, method, path, headers, body string) *http.Request {
+	t.Helper()
 	req, err := http.NewRequest(method, a.Environment["AWS_ENDPOINT_URL_S3"]+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
@@ -61,14 +75,5 @@ func (a *aio) s3Request(t *testing.T, method, path, headers, body string) (int, 
 	if err := v4.NewSigner().SignHTTP(t.Context(), creds, req, unsigned, "s3", a.Environment["AWS_REGION"], time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp.StatusCode, resp.Header, string(text)
+	return req
 }

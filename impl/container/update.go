@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"apus/impl/db/broker"
 	"apus/impl/db/replication"
@@ -17,7 +18,11 @@ import (
 
 // update handles UPDATE, which merges a JSON list of rows into a container.
 func (s *Server) update(ctx context.Context, req *web.Request) *web.Response {
-	c, errResp := s.parseWrite(req, 4, s.CheckSpace)
+	check := s.CheckSpace
+	if segments := strings.Split(req.Path, "/"); len(segments) > 3 && segments[3] == swift.RecordsAccount {
+		check = s.CheckDevice
+	}
+	c, errResp := s.parseWrite(req, 4, check)
 	if errResp != nil {
 		return errResp
 	}
@@ -31,13 +36,23 @@ func (s *Server) update(ctx context.Context, req *web.Request) *web.Response {
 		return s.Fail(req, err)
 	}
 	items, err := parseRows(body)
-	if err == nil {
+	if err == nil && c.Account == swift.RecordsAccount && len(items) == 1 { // an intent, for which a client waits
+		err = putItem(ctx, b, items[0])
+	} else if err == nil {
 		err = b.MergeItems(ctx, items, "")
 	}
 	if err != nil {
 		return s.Fail(req, err)
 	}
 	return web.NewResponse(http.StatusAccepted)
+}
+
+// putItem stores one row through the write-ahead log, which is faster than a transaction.
+func putItem(ctx context.Context, b *store.Container, item broker.Item) error {
+	if row, ok := item.Row().(*broker.Object); ok {
+		return b.PutObject(ctx, *row)
+	}
+	return b.MergeItems(ctx, []broker.Item{item}, "")
 }
 
 // parseRows parses the body of an UPDATE.

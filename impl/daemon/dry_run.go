@@ -74,7 +74,7 @@ func (t *DryRunResult) noteEncryption(p *buildEnv) {
 	switch {
 	case p.kind == ProxyServer:
 		t.Encrypts = encrypts(p.conf)
-	case p.kind == ContainerSync, p.kind == ObjectExpirer && expirerReadsObjects(p.own):
+	case p.kind == ContainerSync, p.kind == ObjectExpirer && (expirerReadsObjects(p.own) || p.swift.Policies.HasStrong()): // the latter has records
 		if file, err := p.internalConf(); err == nil && !encrypts(file) {
 			t.ClientWithoutKeys = file.Path
 		}

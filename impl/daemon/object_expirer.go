@@ -65,13 +65,11 @@ func buildObjectExpirer(p *buildEnv) (worker, error) {
 			"object_expiration_pass": s.Elapsed.Seconds(), "expired_last_pass": s.Objects,
 		})
 	}
+	store, cfg := collector.NewStore(client, p.host.Clock, p.swift.Policies), collector.ReadConfig(p.own)
+	passes := concurrent{x, versioning.NewCollector(p.host, p.swift, store.Proxy, p.own)}
 	if !x.Dequeues() {
 		return withProxy{background{x}, proxy}, nil
-	}
-	store := collector.NewStore(client, p.host.Clock, p.swift.Policies)
-	versions := versioning.NewCollector(p.host, p.swift, store.Proxy, p.own)
-	passes := concurrent{x, versions}
-	if cfg := collector.ReadConfig(p.own); cfg.Interval > 0 {
+	} else if cfg.Interval > 0 {
 		store.FinishWrites = versioning.Finisher(store.Proxy, p.swift.Policies, p.host.Clock)
 		passes = append(passes, collector.New(p.host, store, cfg))
 	}

@@ -77,7 +77,8 @@ const queueCleaners = 2
 // objectWriteHeaders returns one header per replica. Each names the container and expirer
 // queue servers that the object server must update.
 func (c *call) objectWriteHeaders(t target, replicas int, x queueEntry) ([]http.Header, *web.Response) {
-	if c.unlisted() {
+	// A staged version can have a row on some replicas, if its container was deleted while it was being listed.
+	if mayHaveRow := c.req.Method == http.MethodDelete && c.path.Account != swift.RecordsAccount; c.unlisted() && !mayHaveRow {
 		headers := make([]http.Header, replicas)
 		for i := range headers {
 			headers[i] = c.objectHeader(t)

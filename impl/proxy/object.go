@@ -210,10 +210,10 @@ func (c *call) writeTarget() (t target, errResp *web.Response) {
 	if denial := c.authorize(t.container.WriteACL); denial != nil {
 		return t, denial
 	}
-	if c.prechecked() {
-		objectlock.SetChecked(c.req.Header)
-	} else {
+	if !c.prechecked() {
 		c.req.MarkForeignLink()
+	} else if !objectlock.IsChecked(c.req.Header) {
+		objectlock.SetChecked(c.req.Header)
 	}
 	if c.req.Method == http.MethodDelete && t.container.Status == http.StatusNotFound && t.container.Degraded {
 		return t, web.NewResponse(http.StatusServiceUnavailable) // the client would take a 404 to mean that the object is gone

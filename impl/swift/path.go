@@ -90,3 +90,6 @@ func (h Hasher) Hash(p Path) Hash {
 
 // Fingerprint returns eight hexadecimal digits that tell Hashers with different prefixes or suffixes apart.
 func (h Hasher) Fingerprint() string { return h.Hash(Path{Account: ".fingerprint"}).String()[:8] }
+
+// RecordsAccount holds the records and intents of versioned keys. Deleting a version needs them, so they may use the space that fallocate_reserve keeps free.
+const RecordsAccount = ".versioning"

@@ -26,6 +26,8 @@
 // quorum reports the same database hash there, one of its replicas serves the listing, provided that it
 // still has that hash. Otherwise the proxy merges the rows of a quorum.
 //
+// A versioned key is several registers. Package record gives its writes one commit point.
+//
 // # Erasure coding
 //
 // A device's state is its newest durable fragment or tombstone, as in CAS (Cadambe, Lynch, Médard and Musial). A PUT
@@ -56,8 +58,8 @@
 //   - A write that has not been acknowledged may appear in a GET before it appears in listings, or
 //     the other way round. Proxies may disagree for 100 ms about a change of settings that has not
 //     been acknowledged.
-//   - A POST that overlaps a slower PUT can apply to both the old and the new object, including its
-//     X-Delete-At.
+//   - In a container that has never had versioning, a POST that overlaps a slower PUT can apply to
+//     both the old and the new object, including its X-Delete-At.
 //   - If a device was down while its partitions moved, a conditional write that got 503 there can
 //     still replace another write that got 503, even one that has been read since. Empty such a
 //     device before it rejoins.
@@ -70,9 +72,7 @@
 //   - A part that is replaced during CompleteMultipartUpload can appear in ListParts, and give a
 //     second completion InvalidPart, although the first succeeds. The object has the parts that the
 //     first request named.
-//   - Two concurrent DELETEs can both get 204.
-//   - In a versioned container, a Swift PUT with If-None-Match: * gets 409 if the key is written
-//     and deleted during the upload.
+//   - In a container that has never had versioning, two concurrent DELETEs can both get 204.
 //   - A container POST that overlaps the container's DELETE can get 404 and still leave its
 //     metadata on a replica. A Swift PUT that creates the container again removes that metadata
 //     only if such a replica responds to both of its phases.
@@ -80,9 +80,6 @@
 //     container then stays.
 //   - A container DELETE and an overlapping object PUT can both succeed if a container server
 //     restarts between them.
-//   - A null version that is deleted by ID while a write archives it stays deleted only if that
-//     write uses the S3 API, the first attempt at the deletion succeeds, and the deleting proxy's
-//     clock has passed the object's timestamp and the time at which the other proxy read it.
 //   - If a container is deleted and created again in a strong policy, proxies that do not share
 //     memcached can use its old policy for a minute, and so can any proxy that reaches only a
 //     replica that has missed both changes. A failed or concurrent creation with another policy can

@@ -28,8 +28,9 @@
 //
 // # Limits of overlapping requests
 //
-// A bucket has no single commit point, which leaves these interleavings. docs/known-issues.md
-// summarizes them for users.
+// The creation and deletion of a bucket have no single commit point. Nor have changes of its settings,
+// except in a strong policy with object versioning allowed (ordered_settings.go). That leaves these
+// interleavings. docs/known-issues.md summarizes them for users.
 //
 //   - Container servers keep the reservation of a CreateBucket in memory for 5 seconds. A request
 //     that loses it to another gets 503, but a replica that the other has not reached can accept
@@ -62,18 +63,20 @@
 //   - If DeleteBucket fails after it has deleted the versions container of an empty bucket, and
 //     cannot cancel the deletion or create that container again, writes get 503. Repeat
 //     DeleteBucket, or PutBucketVersioning while all replicas of the bucket are up.
-//   - Changes of different bucket settings are not serialized. Suspending versioning and enabling
-//     Object Lock at once can both succeed; versioning then stays enabled. If two requests enable
-//     Object Lock at once, a multipart upload that begins between them gets NoSuchUpload. Do not
-//     change the ACL and the public access block at once: either change can undo the other's effect
-//     on a public ACL, or on the copy of any ACL by which Python Swift proxies authorize access to
-//     parts.
-//   - Proxies cache bucket settings. They see a change at once if they share memcached, otherwise
-//     within a minute. A proxy that does not see versioning enabled yet returns 503 for the
-//     deletion of an existing version. If DeleteBucket gets 503 and takes effect only later, a
-//     proxy that still has the old settings can create versions in a new bucket of the same name.
+//   - Without the bucket's record, as in an eventually consistent policy, changes of different
+//     settings are not serialized. Suspending versioning and enabling Object Lock at once can both
+//     succeed; versioning then stays enabled. If two requests enable Object Lock at once, a
+//     multipart upload that begins between them gets NoSuchUpload. Do not change the ACL and the
+//     public access block at once: either change can undo the other's effect on a public ACL, or on
+//     the copy of any ACL by which Python Swift proxies authorize access to parts.
+//   - In an eventually consistent policy, proxies cache bucket settings. They see a change at once
+//     if they share memcached, otherwise within a minute. A proxy that does not see versioning
+//     enabled yet returns 503 for the deletion of an existing version. If DeleteBucket gets 503 and
+//     takes effect only later, a proxy that still has the old settings can create versions in a new
+//     bucket of the same name.
 //
-// Tags, ACLs and locks are metadata that is read and written in separate sub-requests:
+// Tags, ACLs and locks are metadata that is read and written in separate sub-requests. In a strong
+// policy the first item applies only to buckets that have never had versioning, and the next three to none.
 //
 //   - A change of tags, retention or legal hold that got 503 can stay on a minority of the replicas
 //     until the next change. In a bucket with tags or locks, a Swift POST that got 503 can change

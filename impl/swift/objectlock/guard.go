@@ -45,6 +45,9 @@ func SetCheckedAgainst(h http.Header, guards []string) {
 	h.Set(checkedHeader, latest.Internal())
 }
 
+// IsChecked reports whether SetChecked or SetCheckedAgainst has marked a request.
+func IsChecked(h http.Header) bool { return h[checkedHeader] != nil }
+
 // Guards reports whether an object with this value of GuardHeader refuses a write.
 func Guards(guard string, request http.Header, now time.Time) bool {
 	until, err := swift.ParseTimestamp(guard)

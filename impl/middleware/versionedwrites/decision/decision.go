@@ -154,7 +154,8 @@ type Action string
 
 // The actions. Their names are part of the storage format.
 const (
-	List     Action = "list"     // sends the row of a staged version
+	Verify   Action = "verify"   // voids the write if a proxy that uses no record has locked the object after At
+	List     Action = "list"     // sends the row, above all of a staged version
 	Copy     Action = "copy"     // copies the staged version Source
 	Archive  Action = "archive"  // copies the plain object, unless it has been replaced by the link or tombstone at Source
 	Mark     Action = "mark"     // stores a delete marker
@@ -162,7 +163,7 @@ const (
 	Post     Action = "post"     // replaces the metadata
 	Resave   Action = "resave"   // stores the data with the timestamp Source again, with other sysmeta
 	Erase    Action = "erase"    // writes a tombstone
-	Discard  Action = "discard"  // writes the tombstone of a staged version, which has no row
+	Discard  Action = "discard"  // writes the tombstone of a staged version, without waiting for a row
 	Settings Action = "settings" // sends Method to the bucket
 )
 
@@ -176,6 +177,11 @@ type Effect struct {
 	Null   bool            `json:"null,omitempty"`
 	Method string          `json:"method,omitempty"`
 	Header Header          `json:"header,omitempty"`
+}
+
+// HasRow reports whether the effect changes the row of its target.
+func (e Effect) HasRow() bool {
+	return e.Action != "" && e.Action != Verify && e.Action != Discard && e.Action != Settings
 }
 
 // Decide returns the outcome of an operation that commits at now.

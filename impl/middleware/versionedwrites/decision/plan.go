@@ -3,6 +3,7 @@ package decision
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -51,17 +52,23 @@ func (p *plan) check(o Object) Verdict {
 }
 
 // destroy refuses the operation if Object Lock protects an object. Every step that deletes or replaces data calls it.
-func (p *plan) destroy(o Object) {
-	if o.Exists && !o.Linked && objectlock.Of(o.Metadata).Protects(p.Bypass, p.now) {
+func (p *plan) destroy(o Object, target swift.Timestamp) {
+	if !o.Exists || o.Linked {
+		return
+	}
+	if objectlock.Of(o.Metadata).Protects(p.Bypass, p.now) {
 		p.out.Err = objectlock.ErrLocked
 		p.refuse(Locked)
 	}
+	p.out.Effects = slices.Insert(p.out.Effects, 0, Effect{Action: Verify, Target: target, At: o.Modified})
 }
 
 // erase deletes a version. It also writes the tombstone of one that does not exist, whose row may remain.
 func (p *plan) erase(v Object) {
-	p.destroy(v)
-	p.add(Effect{Action: Erase, Target: v.ID, At: p.after(v.Floor)})
+	p.destroy(v, v.ID)
+	h := http.Header{}
+	objectlock.SetCheckedAgainst(h, v.Metadata.Values(objectlock.GuardHeader))
+	p.add(Effect{Action: Erase, Target: v.ID, At: p.after(v.Floor), Header: Header(h)})
 }
 
 // eraseNulls deletes the null versions in the versions container, except one. A hidden one that has had a lock remains.
@@ -83,7 +90,7 @@ func (p *plan) vacate(at swift.Timestamp) {
 	switch {
 	case !p.cur.plain():
 	case p.Suspended:
-		p.destroy(p.cur)
+		p.destroy(p.cur, swift.Timestamp{})
 	default:
 		p.requireCopyable(p.cur)
 		stamp := p.cur.Written // preserves Last-Modified

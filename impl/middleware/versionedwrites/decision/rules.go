@@ -9,12 +9,8 @@ import (
 	"apus/impl/swift/objectlock"
 )
 
-// StoresNull reports whether a Put stores a null version in the versions container. With versioning suspended, it otherwise
-// stores a plain object, because Swift's clients can tell the two apart, and only a plain object expires together with its data.
-func (op *Op) StoresNull() bool { return op.Suspended && op.S3 && op.Header.Get("X-Delete-At") == "" }
-
 // put makes the staged version current. It keeps its place if it can, and is copied if another write has overtaken it,
-// if the caller has chosen its ID, or if it was staged for another setting of the bucket.
+// if the caller has chosen its ID, or if versioning is suspended.
 func (p *plan) put() Verdict {
 	if !p.Timestamp.IsZero() {
 		return p.putAt(p.Timestamp)
@@ -22,8 +18,7 @@ func (p *plan) put() Verdict {
 	if v := p.check(p.cur); v != Done {
 		return v
 	}
-	inPlace := p.Staged.ID.After(p.cur.Modified) && p.Staged.Null == p.StoresNull() && (!p.Suspended || p.StoresNull())
-	if inPlace {
+	if !p.Suspended && p.Staged.ID.After(p.cur.Modified) {
 		p.install(p.Staged.ID)
 	} else {
 		p.install(justAfter(p.Staged.ID, p.cur.Floor))
@@ -34,22 +29,24 @@ func (p *plan) put() Verdict {
 // putAt is put with the caller's timestamp. The ID then shows whether an earlier attempt has committed.
 func (p *plan) putAt(at swift.Timestamp) Verdict {
 	id := at.VersionID()
-	earlier := p.key.Version(id)
-	if p.cur.plain() && p.cur.ID == id {
+	earlier, isPlain := p.key.Version(id), p.cur.plain() && p.cur.ID == id
+	if isPlain {
 		earlier = p.cur
 	}
 	overtaken, repeated := !at.Link().After(p.cur.Modified), !earlier.Written.IsZero()
+	foreign := repeated && (p.FirstAttempt || earlier.Exists && earlier.Digest != p.Staged.Digest) // the ID is another write's
+	replaced := repeated && (overtaken || !earlier.Exists)                                         // the earlier attempt is no longer current
 	switch {
-	case p.Ordered && repeated && (p.FirstAttempt || earlier.Exists && earlier.Digest != p.Staged.Digest): // the ID is another write's
+	case p.Ordered && foreign:
 		return Superseded
 	case p.check(p.cur) != Done:
 		return p.check(p.cur)
 	case p.Ordered && overtaken && !repeated:
 		return Superseded
-	case repeated && p.If != Condition{} && (overtaken || !earlier.Exists): // the condition holds on a later state
+	case replaced && p.If != Condition{}: // the condition holds on a later state
 		return Superseded
-	case repeated && (overtaken || !earlier.Exists || p.cur.plain() && p.cur.ID == id):
-		p.out.ID, p.out.Null = id, earlier.Null || p.cur.plain() && p.cur.ID == id
+	case replaced, isPlain:
+		p.out.ID, p.out.Null = id, earlier.Null || isPlain
 		return Outdated
 	case !overtaken:
 		p.install(at)
@@ -69,7 +66,7 @@ func (p *plan) install(at swift.Timestamp) {
 	p.out.ID, p.out.Null = v.ID, p.Suspended
 	p.vacate(at)
 	switch {
-	case p.Suspended && !p.StoresNull():
+	case p.Suspended: // the null version is a plain object
 		expires := http.Header{}
 		if deleteAt, ok := p.Header["X-Delete-At"]; ok {
 			expires["X-Delete-At"] = deleteAt
@@ -79,10 +76,10 @@ func (p *plan) install(at swift.Timestamp) {
 		p.add(Effect{Action: List, Target: v.ID, At: at})
 		p.link(v, at)
 	default:
-		p.add(Effect{Action: Copy, Target: v.ID, Source: p.Staged.ID, At: at, Null: p.Suspended})
+		p.add(Effect{Action: Copy, Target: v.ID, Source: p.Staged.ID, At: at})
 		p.link(v, at)
 	}
-	if p.keepOneNull(); v.ID != p.Staged.ID {
+	if p.keepOneNull(); p.Suspended || v.ID != p.Staged.ID {
 		p.add(Discarding(p.Staged.ID, p.now))
 	}
 }
@@ -114,8 +111,6 @@ func (p *plan) delete() Verdict {
 	p.add(Effect{Action: Erase, At: at})
 	if withMarker {
 		p.keepOneNull()
-	} else if p.cur.Linked && p.key.Version(p.cur.ID).Null { // the S3 API has stored it in place of a plain object
-		p.erase(p.key.Version(p.cur.ID))
 	}
 	return existed(p.cur)
 }
@@ -148,16 +143,12 @@ func (p *plan) selected() (Object, swift.Timestamp) {
 func (p *plan) remove() Verdict {
 	v, id := p.selected()
 	isPlain := id.IsZero() && v.Exists
-	var next Object
-	current := isPlain || p.cur.linksTo(id)
-	if p.S3 && (current || !p.cur.Exists && (v.Marker || p.Null && !v.Exists)) { // a tombstone without a marker counts as a null marker
-		next = p.key.Newest(v.ID)
-		current = current || !v.Exists || !next.ID.After(v.ID) || p.cur.ID == v.ID
-	}
+	next, current := p.successor(v, isPlain || p.cur.linksTo(id))
+	allowed := !p.OnlyPlain || isPlain
 	switch verdict := p.check(v); {
-	case p.OnlyPlain && !isPlain && v.Exists:
+	case !allowed && v.Exists:
 		return Forbidden
-	case p.OnlyPlain && !isPlain:
+	case !allowed:
 		return NotFound
 	case verdict != Done:
 		return verdict
@@ -169,13 +160,30 @@ func (p *plan) remove() Verdict {
 		p.out.Current = p.cur.ID
 	}
 	p.out.ID, p.out.Marker = v.ID, v.Marker
-	if p.destroy(v); p.Null {
+	if p.Null {
 		p.eraseNulls(id)
 	}
-	if !id.IsZero() {
+	if id.IsZero() {
+		p.destroy(v, id)
+	} else {
 		p.erase(v)
 	}
 	return existed(v)
+}
+
+// successor reports whether a version is the current one, given whether the key leads to it. If so, next takes its place.
+func (p *plan) successor(v Object, linked bool) (next Object, current bool) {
+	hidesKey := v.Marker || p.Null && !v.Exists // a tombstone without a marker counts as a null marker
+	switch {
+	case !p.S3:
+		return next, linked
+	case linked:
+		return p.key.Newest(v.ID), true
+	case p.cur.Exists || !hidesKey:
+		return next, false
+	}
+	next = p.key.Newest(v.ID)
+	return next, !v.Exists || !next.ID.After(v.ID) || p.cur.ID == v.ID
 }
 
 // restore makes a version current without changing the order of the versions.
@@ -256,7 +264,7 @@ func (p *plan) rewrite() Verdict {
 	} else if verdict := p.check(v); verdict != Done {
 		return verdict
 	}
-	p.destroy(v)
+	p.destroy(v, id)
 	p.requireCopyable(v)
 	p.add(Effect{Action: Resave, Target: id, Source: v.Written, At: v.Written.Rewritten(p.now, 0), Header: Header(p.Header)})
 	return Done
@@ -278,8 +286,10 @@ func (p *plan) repair() Verdict {
 }
 
 // abandon deletes a staged version that the caller has found in no listing. Its upload then cannot commit.
+// If the nodes know nothing of it, it may still be on a minority of them or on a handoff.
 func (p *plan) abandon() Verdict {
-	if p.key.Version(p.Version).Exists && !p.cur.linksTo(p.Version) {
+	v := p.key.Version(p.Version)
+	if deleted := !v.Exists && !v.Written.IsZero(); !deleted && !p.cur.linksTo(p.Version) {
 		p.add(Discarding(p.Version, p.now))
 	}
 	return Done

@@ -70,7 +70,7 @@ func (s *Store) merge(ctx context.Context, queue string, rows []row) error {
 	if err != nil {
 		return err
 	}
-	req := s.NewRequest("UPDATE", swift.Path{Account: Account, Container: queue})
+	req := s.NewRequest("UPDATE", swift.Path{Account: swift.RecordsAccount, Container: queue})
 	req.Body, req.ContentLength = bytes.NewReader(body), int64(len(body))
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set(swift.BackendStoragePolicyIndex, "0")
@@ -84,14 +84,14 @@ func (s *Store) merge(ctx context.Context, queue string, rows []row) error {
 
 // Queues returns the names of the containers that have had intents.
 func (s *Store) Queues(ctx context.Context) ([]string, error) {
-	return s.list(ctx, swift.Path{Account: Account}, url.Values{"prefix": {queuePrefix}})
+	return s.list(ctx, swift.Path{Account: swift.RecordsAccount}, url.Values{"prefix": {queuePrefix}})
 }
 
 // Drain calls done for each intent in a queue that is older than before, oldest first, and removes those for which it returns true.
 func (s *Store) Drain(ctx context.Context, queue string, before time.Time, done func(Intent) bool) error {
 	query := url.Values{"end_marker": {swift.TimestampOf(before).Normal()}}
 	for {
-		names, err := s.list(ctx, swift.Path{Account: Account, Container: queue}, query)
+		names, err := s.list(ctx, swift.Path{Account: swift.RecordsAccount, Container: queue}, query)
 		if err != nil || len(names) == 0 {
 			return err
 		}

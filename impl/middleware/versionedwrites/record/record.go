@@ -46,9 +46,6 @@ import (
 	"apus/impl/web"
 )
 
-// Account holds the records and the intents.
-const Account = ".versioning"
-
 const (
 	historyHeader = "X-Object-Sysmeta-Versions-History"
 	lastHeader    = "X-Object-Sysmeta-Versions-Last"
@@ -112,7 +109,7 @@ func (r *record) name() string { return r.history[len(r.history)-1] }
 func (r *record) follows(name string) bool { return slices.Contains(r.history, name) }
 
 func (s *Store) request(method string, of Subject) *web.Request {
-	r := s.NewRequest(method, swift.Path{Account: Account, Container: "records", Object: of.digest()})
+	r := s.NewRequest(method, swift.Path{Account: swift.RecordsAccount, Container: "records", Object: of.digest()})
 	swift.SetPolicyIndex(r.Header, of.Policy)
 	r.Header.Set(swift.BackendUnlisted, "true")
 	r.Header.Set(swift.BackendPrechecked, "true")

@@ -20,7 +20,7 @@ import (
 type Applier interface {
 	// Apply returns nil once a quorum has the effect or a later write, and its row.
 	Apply(context.Context, decision.Effect) error
-	// Applied reports whether a quorum has the effect or a later write.
+	// Applied reports whether a quorum has the effect or a later write. Its row may still be missing.
 	Applied(context.Context, decision.Effect) (bool, error)
 }
 
@@ -97,6 +97,9 @@ func (t *Transaction) Begin(ctx context.Context) error {
 	return ErrContended
 }
 
+// Token returns the random name of the transaction.
+func (t *Transaction) Token() string { return t.token }
+
 // Reads returns how often the record has been read. What the caller has read before the last time may be out of date.
 func (t *Transaction) Reads() int { return t.reads }
 
@@ -155,13 +158,13 @@ func (t *Transaction) apply(ctx context.Context, r *record, effects []decision.E
 	return nil
 }
 
-// Announce queues the transaction's intent, unless it has done so. staged is the ID of the version that it is about to store, or zero.
+// Announce queues an intent. staged is the ID of the version that the transaction is about to store. If it is zero, an earlier intent suffices.
 func (t *Transaction) Announce(ctx context.Context, staged swift.Timestamp) error {
-	if t.announced {
+	if t.announced && staged.IsZero() {
 		return nil
 	}
 	err := t.store.queue(ctx, Intent{Subject: t.subject, Staged: staged, token: t.token, queued: swift.TimestampOf(t.store.Clock.Now())})
-	t.announced = err == nil
+	t.announced = t.announced || err == nil
 	return err
 }
 
@@ -232,6 +235,9 @@ func (t *Transaction) propose(ctx context.Context, effects []decision.Effect, ch
 		chosen()
 		return err
 	}
+	if err := t.sendLastRow(ctx, effects); err != nil {
+		return err
+	}
 	p := proposal{t.base.name(), t.nextToken(len(effects) > 0), effects, chosen}
 	next, err := t.swap(ctx, t.base, p.token, effects)
 	if errors.Is(err, errUnknown) {
@@ -248,10 +254,28 @@ func (t *Transaction) propose(ctx context.Context, effects []decision.Effect, ch
 	return t.apply(ctx, next, effects)
 }
 
+// sendLastRow must precede the end of a record. Its last effect may have been stored without its row, by servers
+// that then crashed. The row is not needed if one of the next effects replaces it.
+func (t *Transaction) sendLastRow(ctx context.Context, next []decision.Effect) error {
+	last := t.base.last
+	replaces := func(e decision.Effect) bool {
+		return e.Target == last.Target && e.HasRow() && e.Action != decision.Post
+	}
+	if t.committed || !last.HasRow() || slices.ContainsFunc(next, replaces) {
+		return nil
+	}
+	if err := t.applier.Apply(ctx, decision.Effect{Action: decision.List, Target: last.Target, At: last.At}); !errors.Is(err, ErrVoid) {
+		return err
+	}
+	return nil
+}
+
 // Retire deletes the record that the transaction has read or committed. Its effects must have been applied.
 func (t *Transaction) Retire(ctx context.Context) error {
 	if !t.base.exists {
 		return nil
+	} else if err := t.sendLastRow(ctx, nil); err != nil {
+		return err
 	}
 	return t.store.retire(ctx, t.subject, t.base)
 }

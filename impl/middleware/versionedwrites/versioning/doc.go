@@ -29,10 +29,22 @@
 // Current objects are subject to the ACLs of c as usual. The versions container has no ACL, so
 // only the account's owner may read or delete a version by its ID. As in Swift, restoring one needs only the write ACL of c.
 //
-// # Limits
+// # Strong policies
 //
-// A key is spread over a link, versions and rows, and has no single commit point. That leaves these
-// interleavings, which docs/known-issues.md summarizes for users.
+// If both c and its versions container are in a strongly consistent policy, every write commits in the key's
+// record (strong*.go). Package decision has the rules, and package record the protocol and its storage format.
+// [Collector] cleans up after it. With versioning suspended, the staged version is copied to the
+// plain object. c has the sysmeta Versions-Pending while versioning is being enabled.
+//
+//   - A write can get 503 if versioning is first enabled during it, and an upload also if the bucket's
+//     Object Lock changes.
+//   - A listing can show a new version before the link leads to it.
+//   - Proxies of earlier releases use no record, so the limits below apply while any of them serves c.
+//
+// # Limits in eventually consistent policies
+//
+// Without a record, a key is spread over a link, versions and rows, and has no single commit point. That
+// leaves these interleavings, which docs/known-issues.md summarizes for users.
 //
 //   - An upload that is in progress when versioning is enabled can be overwritten by a later write
 //     without becoming a version.

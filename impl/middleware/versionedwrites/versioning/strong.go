@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"unicode/utf8"
 
 	"apus/impl/client/backend"
 	"apus/impl/client/info"
@@ -14,6 +15,7 @@ import (
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
+	"apus/impl/queue/expiry"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -36,12 +38,16 @@ type strongRequest struct {
 	state  *keyState
 	// redirect is the response to a POST that has been applied to a client's symlink.
 	redirect http.Header
+	// orphaned reports that the write has found its bucket or versions container deleted.
+	orphaned bool
 }
 
 // strong returns the request as a strongRequest, or nil unless both the bucket and its versions are in a strong policy.
 func (o *objectRequest) strong(ctx context.Context, bucket *info.ContainerInfo) (*strongRequest, *web.Response) {
 	if o.hidden == "" || !info.Strong(o.req, bucket) {
 		return nil, nil
+	} else if utf8.RuneCountInString(versionName(o.path.Object, swift.Timestamp{})) > o.limits.MaxObjectNameLength {
+		return nil, nil // the key can have no versions, and a plain object needs no record
 	}
 	switch versions := info.Container(ctx, o.next, o.req, o.path.Account, o.hidden); {
 	case versions.Status >= http.StatusInternalServerError:
@@ -72,6 +78,12 @@ func (s *strongRequest) serve(ctx context.Context, id string, at swift.Timestamp
 	switch method := s.req.Method; {
 	case errResp != nil:
 		return errResp
+	case id != "" && id != nullVersion && at.IsZero() && method != http.MethodGet && method != http.MethodHead:
+		// No version has the ID 0, and an operation would take it for the current object.
+		if denial := s.mover.AuthorizeWrite(ctx, s.req); denial != nil {
+			return denial
+		}
+		return versionNotFound()
 	case rewrites(s.req):
 		return s.rewrite(ctx, op)
 	case method == http.MethodPut && id == "":
@@ -123,6 +135,9 @@ func (s *strongRequest) check(ctx context.Context, write *web.Request) (http.Hea
 	}
 	resp.Discard()
 	stored := backend.Forwarded(req.Header)
+	if stored["X-Delete-After"] != nil { // a filter has passed a copy of the header on
+		_ = expiry.NormalizeHeaders(stored, s.mover.Now(), false) // the proxy app has validated it
+	}
 	for name := range stored {
 		if strings.HasPrefix(name, "If-") || strings.HasPrefix(name, swift.BackendPrefix) || name == "X-Timestamp" || name == "User-Agent" || name == "Referer" {
 			delete(stored, name)
@@ -143,7 +158,7 @@ func (s *strongRequest) decide(ctx context.Context, op decision.Op) (decision.Ou
 		now := info.Latest(ctx, s.next, s.req, s.path.Parent())
 		switch {
 		case now.Status == http.StatusNotFound:
-			return decision.Outcome{Verdict: decision.NotFound}, nil
+			return decision.Outcome{}, errNoContainer
 		case now.VersionsContainer() != s.hidden:
 			return decision.Outcome{}, errSettingsChanged
 		case op.Kind == decision.Put && now.Sysmeta[objectlock.BucketKey] != s.bucket.Sysmeta[objectlock.BucketKey]: // it lacks the default retention
@@ -167,7 +182,7 @@ func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(
 		}
 		return out, out.Effects, err
 	})
-	if err != nil {
+	if s.orphaned = errors.Is(err, errNoContainer); err != nil {
 		return out, s.failure(ctx, err)
 	}
 	return out, s.refusal(out)

@@ -56,12 +56,10 @@ func (f *filter) ownRequest(p swift.Path) *objectRequest {
 }
 
 func (c *Collector) pass(ctx context.Context) {
-	const concurrency = 4
-	store := c.filter.ownRequest(swift.Path{Account: record.Account}).records()
+	store := c.filter.ownRequest(swift.Path{Account: swift.RecordsAccount}).records()
 	queues, err := store.Queues(ctx)
 	c.warn(ctx, "cannot list the queues of writes to versioned keys", err)
 	var g panics.Group
-	g.SetLimit(concurrency)
 	for _, queue := range queues {
 		h := fnv.New32a()
 		if h.Write([]byte(queue)); int64(h.Sum32())%c.processes != c.process {

@@ -2,11 +2,9 @@ package versioning
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
-	"strings"
 
 	"apus/impl/client/info"
 	"apus/impl/lib/quorum"
@@ -15,6 +13,7 @@ import (
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -37,10 +36,15 @@ func (s *strongRequest) Apply(ctx context.Context, e decision.Effect) error {
 	h := req.Header
 	maps.Copy(h, http.Header(e.Header).Clone())
 	switch e.Action {
+	case decision.Verify:
+		return s.verify(ctx, e)
 	case decision.List:
 		req.Method = quorum.MethodSendRow
+		return s.unlessLost(ctx, e, s.write(ctx, req, e.At))
 	case decision.Copy, decision.Archive, decision.Resave:
-		return s.copy(ctx, e)
+		// A copy can take minutes, and every request for the key needs it. Those in one proxy share it.
+		_, err, _ := s.copies.Do(fmt.Sprint(req.Path, " ", e.At), func() (any, error) { return nil, s.copy(context.WithoutCancel(ctx), e) })
+		return err
 	case decision.Mark:
 		if h.Set("Content-Type", archive.DeleteMarker); e.Null {
 			markNull(h, e.Target)
@@ -61,6 +65,30 @@ func (s *strongRequest) Apply(ctx context.Context, e decision.Effect) error {
 		return fmt.Errorf("the record has an effect %q of a later release", e.Action)
 	}
 	return s.write(ctx, req, e.At)
+}
+
+// verify applies the effect Verify. The request that has committed it has just read the object.
+func (s *strongRequest) verify(ctx context.Context, e decision.Effect) error {
+	if s.txn.Committed() {
+		return nil
+	}
+	o, err := s.load(ctx, e.Target)
+	if lockedSince := o.Modified.After(e.At) && objectlock.Of(o.Metadata).Protects(false, s.mover.Clock.Now()); lockedSince && !o.Linked {
+		return fmt.Errorf("%w: %w", record.ErrVoid, objectlock.ErrLocked)
+	}
+	return err
+}
+
+var errLost = fmt.Errorf("%w: its object has been lost", record.ErrVoid)
+
+// unlessLost returns the error of a List, or errLost if the nodes have no write that it could list.
+func (s *strongRequest) unlessLost(ctx context.Context, e decision.Effect, err error) error {
+	if err != nil {
+		if o, failed := s.load(ctx, e.Target); failed == nil && o.Modified.Before(e.At) {
+			return errLost
+		}
+	}
+	return err
 }
 
 // write sends the request of an effect.
@@ -100,7 +128,7 @@ func (s *strongRequest) copy(ctx context.Context, e decision.Effect) error {
 	source := s.describe(from, resp)
 	switch {
 	case e.Action == decision.Copy && source.Written.IsZero():
-		return errors.Join(record.ErrVoid, errors.New("the staged version has been lost"))
+		return errLost
 	case e.Action == decision.Copy && !source.Exists: // it is discarded last
 		return record.ErrFinished
 	case !source.Exists, e.Action == decision.Resave && source.Written != e.Source:
@@ -110,9 +138,6 @@ func (s *strongRequest) copy(ctx context.Context, e decision.Effect) error {
 	case e.Action == decision.Archive && source.ID != e.Target: // an upload that began before the bucket had versioning has replaced it
 		e.Target, e.At = source.ID, source.Written
 	}
-	if e.Action != decision.Resave {
-		unmarkNull(resp.Header)
-	}
 	if e.Null {
 		markNull(resp.Header, e.Target)
 	}
@@ -120,13 +145,6 @@ func (s *strongRequest) copy(ctx context.Context, e decision.Effect) error {
 	put := s.mover.CopyRequest(s.req, "v1", s.pathOf(e.Target), resp)
 	put.Verbatim = archive.IsStaticSymlink(resp.Header) // its target may have changed
 	return s.write(ctx, put, e.At)
-}
-
-// unmarkNull undoes markNull for a version that is not a delete marker.
-func unmarkNull(h http.Header) {
-	if strings.Contains(h.Get(listingType), nullParameter) {
-		h.Del(listingType)
-	}
 }
 
 // symlinkRedirect returns the response to a POST that has been applied to a client's symlink, given the header of the symlink filter's.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -41,7 +42,7 @@ func (s *strongRequest) put(ctx context.Context, op decision.Op) (resp *web.Resp
 		}
 		return nil
 	})
-	if !s.txn.Committed() {
+	if !s.txn.Committed() || s.orphaned {
 		_ = s.Apply(context.WithoutCancel(ctx), decision.Discarding(op.Staged.ID, s.mover.Clock.Now())) // otherwise the object-expirer does
 	}
 	if resp != nil {
@@ -59,8 +60,7 @@ func (s *strongRequest) admit(ctx context.Context, op decision.Op) (staged decis
 	if err := s.txn.Begin(ctx); err != nil {
 		return staged, s.failure(ctx, err)
 	}
-	staged.ID, staged.Null = s.stagingID(s.stateOf(ctx).Current().Floor), op.StoresNull()
-	if staged.ID.IsZero() {
+	if staged.ID = s.stagingID(s.stateOf(ctx).Current().Floor); staged.ID.IsZero() {
 		return staged, clockBehind()
 	}
 	op.Staged, op.Ordered = staged, false // it is too early to compare the digests
@@ -85,13 +85,16 @@ func (f *filter) stagingID(floor swift.Timestamp) swift.Timestamp {
 		if !ok {
 			return swift.Timestamp{}
 		} else if id != now {
-			id = f.idsAhead.Next(id.Time())
+			id = f.idsAhead.Next(swift.NewTimestamp(id.Ticks()+rand.Int64N(idJitter), 0).Time()) // other proxies have the same floor
 		}
 		if decision.CanStage(id) {
 			return id
 		}
 	}
 }
+
+// uploadHeader tells apart two staged versions with the same ID and content, which object servers would otherwise both accept.
+const uploadHeader = "X-Object-Sysmeta-Versions-Upload"
 
 // stage stores the client's body under v.ID without a row, and completes v. It returns the ETag for the client.
 func (s *strongRequest) stage(ctx context.Context, v *decision.Object) (etag string, errResp *web.Response) {
@@ -100,11 +103,10 @@ func (s *strongRequest) stage(ctx context.Context, v *decision.Object) (etag str
 		put.Header.Del(name)
 	}
 	put.Header.Set("X-Timestamp", v.ID.Internal())
+	put.Header.Set(uploadHeader, s.txn.Token())
 	put.Header.Set(swift.BackendUnlisted, "true")
 	put.Header.Set(swift.BackendPrechecked, "true")
-	if put.MarkForeignLink(); v.Null {
-		markNull(put.Header, v.ID)
-	}
+	put.MarkForeignLink()
 	// The intent is queued last, so that the object-expirer need not allow for the duration of the upload.
 	body := &gatedBody{Reader: s.req.Body, length: s.req.ContentLength, gate: func() error { return s.txn.Announce(ctx, v.ID) }}
 	if body.length == 0 && body.open() != nil {

@@ -161,6 +161,13 @@ func (w *settingsWriter) Applied(context.Context, decision.Effect) (bool, error)
 
 // Apply implements record.Applier.
 func (w *settingsWriter) Apply(ctx context.Context, e decision.Effect) error {
+	switch now := info.RefreshContainer(ctx, w.next, w.req, w.path.Account, w.path.Container); {
+	case now.Status >= http.StatusInternalServerError:
+		return &record.StatusError{Method: http.MethodHead, Path: w.path.String(), Status: now.Status}
+	case now.DeleteTimestamp.After(e.At): // the change must not reach a later bucket with the same name
+		w.last = consume(web.NewResponse(http.StatusServiceUnavailable))
+		return errNoContainer
+	}
 	req := w.mover.Request(w.req, e.Method, "v1", w.path)
 	maps.Copy(req.Header, http.Header(e.Header).Clone())
 	req.Header.Set("X-Timestamp", e.At.Internal())

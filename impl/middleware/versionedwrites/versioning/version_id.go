@@ -19,6 +19,11 @@ import (
 // a response instead if the request cannot be for such a version.
 func (o *objectRequest) parseVersionID(ctx context.Context, id string) (swift.Timestamp, *web.Response) {
 	at, err := swift.ParseTimestamp(id)
+	if id != "" && o.req.Method == http.MethodPut && !rewrites(o.req) { // the errors below would reveal the container's settings
+		if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
+			return at, denial
+		}
+	}
 	switch {
 	case id == "":
 	case o.req.Method == http.MethodPost:

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 
+	"golang.org/x/sync/singleflight"
+
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/config"
@@ -78,6 +80,7 @@ type filter struct {
 	limits   *swift.Limits
 	idsAhead swift.Stamps // version ids that are ahead of the clock
 	keys     keylock.Map  // keeps this proxy's commits to one record from competing
+	copies   singleflight.Group
 }
 
 var _ web.Handler = (*filter)(nil)
