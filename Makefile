@@ -40,7 +40,7 @@ RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
 .PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs timeline-test mutate test test-long e2e conformance diff \
-        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-consistency bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
+        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-consistency bench-versioning bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
 help:
@@ -179,6 +179,12 @@ bench-encryption: build
 ## bench-consistency: benchmark a strongly consistent policy against an eventually consistent one in the same cluster
 bench-consistency: build
 	$(GO) run ./ci/bench --consistency --rounds 7 --length 400ms $(ARGS)
+
+## bench-versioning: benchmark versioned keys in a strong policy beside those of the commit FROM, such as 7d513ecf
+bench-versioning: build
+	rm -rf $(OUT)/bench-from && mkdir -p $(OUT)/bench-from && git archive '$(FROM)' | tar -x -C $(OUT)/bench-from
+	cd $(OUT)/bench-from && CGO_ENABLED=0 $(GO) build -trimpath -o apus ./cmd/apus
+	$(GO) run ./ci/bench --versioning $(OUT)/bench-from/apus --rounds 7 --length 1s $(ARGS)
 
 ## bench-failover: restart all nodes in turn and then pause one, under load; fails if a request fails or a p99 reaches 3 s
 bench-failover: build

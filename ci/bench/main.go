@@ -6,6 +6,7 @@
 //	go run ./ci/bench --json     one JSON object per row
 //	make bench-encryption        compares clusters with and without encryption
 //	make bench-consistency       compares an eventually and a strongly consistent policy
+//	make bench-versioning        compares versioned keys with those of another commit
 //
 // Each row of the table is measured in several rounds, which alternate with those of the other
 // rows, and shows the median of the rounds. The client holds one raw keep-alive connection per
@@ -34,6 +35,7 @@ import (
 
 type options struct {
 	binary, dir     string
+	base            string
 	auth, user, key string
 	rounds          int
 	length          time.Duration
@@ -70,8 +72,10 @@ func command() *cobra.Command {
 	f.BoolVar(&o.asJSON, "json", false, "print rows as JSON lines")
 	f.BoolVar(&o.encryption, "encryption", false, "compare 64 MiB objects in clusters with and without encryption")
 	f.BoolVar(&o.consistency, "consistency", false, "compare the policies bronze (eventual) and gold (strong) of \"apus aio --consistency strong\"")
-	f.StringVar(&o.only, "only", "", "with --consistency: run only the workloads whose names contain this text, such as \"strong GET of 4 KiB\"")
-	cmd.MarkFlagsMutuallyExclusive("consistency", "encryption", "json")
+	f.StringVar(&o.only, "only", "", "with --consistency or --versioning: run only the workloads whose names contain this text, such as \"strong GET of 4 KiB\"")
+	f.StringVar(&o.base, "versioning", "", "compare versioned keys in a strong policy with those of this other apus `binary`")
+	cmd.MarkFlagsMutuallyExclusive("consistency", "encryption", "versioning", "json")
+	cmd.MarkFlagsMutuallyExclusive("versioning", "auth")
 	cmd.MarkFlagsMutuallyExclusive("encryption", "auth")
 	return cmd
 }
@@ -83,8 +87,11 @@ func run(ctx context.Context, o options) (err error) {
 	if o.consistency {
 		return compareConsistency(ctx, o)
 	}
+	if o.base != "" {
+		return compareVersioning(ctx, o)
+	}
 	if o.only != "" {
-		return errors.New("--only requires --consistency")
+		return errors.New("--only requires --consistency or --versioning")
 	}
 	if o.encryption {
 		return compareEncryption(ctx, o)

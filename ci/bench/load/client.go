@@ -38,6 +38,7 @@ type reply struct {
 	storage string
 	token   string
 	etag    string
+	version string
 }
 
 func (c *client) close() {
@@ -135,6 +136,8 @@ func (c *client) receive(onChunk func([]byte)) (r reply, closing bool, err error
 			chunked = bytes.EqualFold(value, []byte("chunked"))
 		case bytes.EqualFold(name, []byte("ETag")):
 			r.etag = string(value)
+		case bytes.EqualFold(name, []byte("X-Amz-Version-Id")):
+			r.version = string(value)
 		case bytes.EqualFold(name, []byte("X-Storage-Url")):
 			r.storage = string(value)
 		case bytes.EqualFold(name, []byte("X-Auth-Token")):
