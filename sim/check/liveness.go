@@ -92,7 +92,28 @@ type livenessChecker struct {
 	found             []Violation
 }
 
+// afterUnfinishedPut reports whether o reads a deleted object of which a later PUT may have left fragments that are not durable. A node
+// sends those instead of its tombstone. If a handoff still has a fragment of the deleted object, the proxy finds too few of it, and responds with 503.
+func (l *livenessChecker) afterUnfinishedPut(o *model.Op) bool {
+	deleted, unfinished := false, false
+	for _, w := range l.h.Ops {
+		switch {
+		case w.Path() != o.Path() || w.Start > o.End:
+		case w.Kind == model.ObjectDelete && w.Outcome == model.OK:
+			deleted, unfinished = true, false
+		case w.Kind == model.ObjectPut && w.Outcome == model.OK && w.End < o.Start:
+			deleted = false
+		case w.Kind == model.ObjectPut && !w.Req.Short:
+			unfinished = true
+		}
+	}
+	return deleted && unfinished && o.Kind.ReadsObject() && o.Resp.Status == http.StatusServiceUnavailable && l.h.Facts.Coded
+}
+
 func (l *livenessChecker) fail(property, kind string, o *model.Op) {
+	if kind == "error" && l.afterUnfinishedPut(o) {
+		return
+	}
 	l.found = append(l.found, violation(property, kind, o, nil, "the request took %v", o.End-o.Start))
 }
 

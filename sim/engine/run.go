@@ -199,7 +199,7 @@ func (w *World) collectIfFull() {
 // the heap is far from memoryLimit.
 func nextCollection(used uint64) uint64 {
 	headroom := (memoryLimit - min(used, memoryLimit)) / 2
-	return max(heapGoal, used+max(minGarbage, min(used/2, headroom)))
+	return max(heapGoal, used+max(minGarbage, min(used/4, headroom)))
 }
 
 // Quiesce waits until every other goroutine of the bubble is blocked, and collects garbage if

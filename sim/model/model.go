@@ -327,6 +327,8 @@ type Facts struct {
 	// Rotten are the paths of objects with a corrupted stored copy. A node sends the data
 	// before it detects the corruption; the client compares the ETag.
 	Rotten []string `json:"rotten,omitempty"`
+	// Coded is true if a storage policy is erasure-coded.
+	Coded bool `json:"coded,omitempty"`
 	// Healed is when the last fault ended.
 	Healed time.Duration `json:"healed"`
 	// Still is the time after which nothing changes; 0 if that never happens.

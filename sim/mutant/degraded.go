@@ -15,7 +15,7 @@ func degradedClusterBugs() []Mutant {
 			Scenario: "races", Property: "conformance", Options: map[string]string{"match": "impaired-complete-create", "rounds": "25"},
 			Edits: []Edit{
 				{"impl/queue/multipart/references.go", "!current && h.Get(conditionalMark) != \"\"", "!current && h.Get(conditionalMark) == \"never\""},
-				{"impl/middleware/s3api/commit.go", "refs.Committed && !claimed.Conditional ||", "refs.Committed ||"},
+				{"impl/middleware/s3api/commit.go", "refs.Committed && !claimed.Conditional:", "refs.Committed:"},
 				{"impl/queue/multipart/record.go", "r.State == Completed && !r.Unconfirmed &&", "r.State == Completed &&"},
 			},
 		}, {

@@ -28,7 +28,7 @@ func filterLeakBugs() []Mutant {
 		leak("null-version-left-open", "versioning: ", "a request for the null version leaves the current object open (d14381488)",
 			Edit{"impl/middleware/versionedwrites/versioning/version_id.go", "		resp.Abandon() // the current object is a version\n", ""}),
 		leak("refused-version-left-open", "versioning: ", "a PUT that fails If-None-Match leaves the current object open",
-			Edit{"impl/middleware/versionedwrites/versioning/put.go", "		current.Abandon()\n		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n", "		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n"}),
+			Edit{"impl/middleware/versionedwrites/versioning/archive.go", "		current.Abandon()\n		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n", "		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n"}),
 		leak("copy-413-left-open", "copy: ", "a copy that is rejected because the source is too large leaves the source open (#1698207)",
 			Edit{"impl/middleware/copy/task.go", "		// The length is unknown only for a large object with very many segments.\n		src.Abandon()\n", ""}),
 		leak("copy-source-left-open", "copy: ", "a copy that cannot be written leaves its source open",

@@ -46,7 +46,7 @@ func generalBugs() []Mutant {
 			Name:     "strong-versioned-creation-twice",
 			Bug:      "in a versioned container, two Swift PUTs with If-None-Match both succeed",
 			Scenario: "cases", Options: options("consistency=skewed features=conditions,versioning,swift,copies"),
-			Edits: []Edit{{versioningDir + "put.go", "if o.strong && !mayRepeat {", "if o.strong && mayRepeat {"}},
+			Edits: []Edit{{versioningDir + "strong.go", `op.If.NoneMatch = "*"`, `op.If.NoneMatch = ""`}},
 		},
 		foundWith("general", "mode=calm operator=none features=listings length=short read_only=on", "read-only-disk-resurrects", "a disk that has been read-only for longer than reclaim_age sends deleted objects", "deletions/resurrected",
 			Edit{"impl/storage/devices/read_only.go", ">= c.ReclaimAge/2", ">= c.ReclaimAge*100"}),

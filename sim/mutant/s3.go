@@ -28,7 +28,7 @@ func s3Bugs() []Mutant {
 			Scenario: "cases", Options: options("mode=budget features=multipart,versioning"),
 			Edits: []Edit{
 				{"impl/object/collector/garbage.go", "|| refs.Gone ||", "|| r.Stored() ||"},
-				{"impl/queue/multipart/references.go", "err = s.versions(ctx)", "_ = s.versions"},
+				{"impl/queue/multipart/references.go", "err := s.versions(ctx); err != nil", "err := error(nil); err != nil"},
 				{"impl/queue/multipart/references.go", "{r.Object(), own}", "{r.Object(), own}[:1]"},
 			},
 		}, {

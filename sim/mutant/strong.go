@@ -15,7 +15,7 @@ func strongBugs() []Mutant {
 		inCases("mode=calm consistency=skewed features=listings", "strong-no-restamping", "a write through a proxy whose clock is behind is acknowledged and dropped",
 			Edit{"impl/lib/quorum/quorum.go", "max(now.Ticks(), newest.Ticks()+Margin)", "now.Ticks()"}),
 		inCases("mode=beyond consistency=strong features=listings", "strong-row-unconfirmed", "a write is acknowledged although only one container replica has its row",
-			Edit{"impl/proxy/strong_object.go", "!written || quorum.RowIsStable(rows) {", "!written || len(rows) >= 0 {"}),
+			Edit{"impl/proxy/strong_object.go", "c.unlisted() || quorum.RowIsStable(rows) {", "c.unlisted() || len(rows) >= 0 {"}),
 		inCases("cases=requests mode=beyond consistency=strong features=listings", "strong-rows-not-written-back", "a listing shows a row that only a minority has, and a later one does not",
 			Edit{"impl/proxy/strong_container.go", "l.voted, l.differ = nil, false; !differ {", "l.voted, l.differ = nil, false; !differ || len(voted) > 0 {"}),
 		inCases("mode=calm consistency=strong policy=coded features=conditions", "coded-commit-skips-promise", "a node checks its promise when it stores a fragment, but not when it makes it durable",
@@ -27,5 +27,11 @@ func strongBugs() []Mutant {
 			Edit{"impl/proxy/fragments/strong.go", "w.header = state.Header //", "w.header = w.header.Clone() //"}),
 		inCases("mode=calm consistency=strong features=users,versioning", "strong-settings-cached", "a proxy uses the old settings of a bucket after a change was acknowledged",
 			Edit{"impl/client/info/lease.go", "e.age.Elapsed()-arrival.Elapsed(), e.renewal", "(e.age.Elapsed()-arrival.Elapsed())/100, e.renewal"}),
+		inCases("mode=calm consistency=strong features=versioning,conditions", "record-replaced-blindly", "a write to a versioned key commits although another has committed since it read the key",
+			Edit{"impl/middleware/versionedwrites/record/record.go", "		req.Header.Set(swift.BackendIfWritten, base.at.Internal())\n", ""}),
+		inCases("mode=budget consistency=strong features=versioning,suspension", "record-left-unfinished", "a write to a versioned key does not first finish the one before it",
+			Edit{"impl/middleware/versionedwrites/record/transaction.go", "applied || err != nil {", "applied || err == nil {"}),
+		inCases("mode=calm consistency=strong features=versioning,suspension", "overtaken-upload-keeps-id", "an upload that another write has overtaken is acknowledged, but is not current",
+			Edit{"impl/middleware/versionedwrites/decision/rules.go", " && p.Staged.ID.After(p.cur.Modified) {", " {"}),
 	}
 }

@@ -175,7 +175,7 @@ func (c *Checker) Check(round ...*Record) error {
 		}
 	}
 	for _, r := range round {
-		if r.Kind == DeleteBucket && r.Result.OK() && c.unlistedVersion {
+		if r.Kind == DeleteBucket && r.Result.OK() && (c.unlistedVersion || c.leavesUpload(round)) {
 			return Undefined("a bucket is deleted while the row of a failed write may be pending")
 		}
 		if r.Kind == DeleteBucket && r.Result.OK() && (slices.ContainsFunc(c.states, c.hasOnlyQueuedRows) || c.queuesRow(round)) {
@@ -303,6 +303,13 @@ func hasKeys(b *Bucket) bool        { return !isEmpty(b) }
 // isUnfinished reports whether a read may change the state, by finishing a write.
 func isUnfinished(b *Bucket) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(b.Keys)), Key.unfinished)
+}
+
+// leavesUpload reports whether a round that deletes the bucket may leave the object of a failed upload. The proxy undoes that
+// only if a majority shows the bucket deleted, which it may not if the bucket lacks replicas or is created again.
+func (c *Checker) leavesUpload(round []*Record) bool {
+	recreated := slices.ContainsFunc(round, func(r *Record) bool { return r.Kind == CreateBucket && r.Result.OK() })
+	return (recreated || c.partial && !c.Strong) && slices.ContainsFunc(round, func(r *Record) bool { return r.Kind == Put && r.Result.Indefinite() })
 }
 
 // queuesRow reports whether a round adds an object to an empty bucket without a container server's knowledge.

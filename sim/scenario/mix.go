@@ -63,7 +63,7 @@ func defaultScenario(seed uint64, options map[string]string) string {
 		return mixScenario(seed, options)
 	case seed%(2*period) == 13:
 		return Long
-	case seed%(period/2) == 4:
+	case seed%period == 4:
 		return "backend"
 	}
 	return Cases

@@ -34,9 +34,10 @@
 //     all writes but those of plain objects once a second node has failed, and with s3_acl reads of a key whose ACL has changed.
 //   - model/garbage: Parts remain that belong to no open upload and no version.
 //   - strong/linearizable: In a strong policy, Porcupine finds no order for the requests of a key
-//     and their conditions, for its entries in listings, or for its metadata in an unversioned
-//     bucket. Buckets with symlinks, large objects, expiry, lifecycle rules or legacy versioning
-//     have only the model's checks, which permit no stale read there.
+//     and their conditions, for its entries in listings, for its metadata, or for its versions,
+//     including the null version and each version's metadata and tags. Buckets with symlinks, large
+//     objects, expiry, lifecycle rules or legacy versioning have only the model's checks, which
+//     permit no stale read there.
 //   - strong/voters: After the repair, a primary of a strong policy or of the container ring does
 //     not vote with the others.
 //   - copies/few: A write succeeded although fewer than a quorum of nodes have stored it, or an
@@ -83,9 +84,8 @@
 //   - Writes and faults that would end the check are left out, and counted as "not sent". A bucket
 //     with 24 possible states gets no more races and no writes that may fail, and one with 64 no
 //     writes at all. That concerns few writes of small cases, and some more of long runs.
-//   - In strong policies, some races between the versions of a key lose writes; see docs/known-issues.md. The option
-//     versions=exact checks them, and fails: enabling versioning during two writes of a key, changing the metadata of a
-//     null version while it is replaced, and uploads through the Swift API while versioning is suspended.
+//   - In eventually consistent policies, some races between the versions of a key lose writes; see
+//     docs/known-issues.md. In strong policies the model permits none of them.
 //   - In an eventually consistent policy, a listing tolerates the loss of a retired shard, and can
 //     then lack its newest rows. Reads with an unavailable shard are therefore checked exactly only
 //     before the first write after a repair.
@@ -110,8 +110,8 @@
 //     strong policies. No modelled request sets X-Versions-Enabled.
 //   - The manifest of a multipart upload is copied as such only in the pairwise cases, whose
 //     bucket is then not checked for unused parts.
-//   - Some features are never combined, such as suspended versioning and uploads through the Swift
-//     API. The option features refuses them.
+//   - Some features are never combined, such as versioning and expiry. The option features refuses
+//     them. Only strong policies get uploads through the Swift API while versioning is suspended.
 //   - The mode backend has no strong policies, voting or expiry. As in Swift, a late tombstone
 //     discards a newer POST, so objects that were deleted and written again get none. A request
 //     during which a disk drops out may get 404, as in Swift. A power cut that follows a failed

@@ -361,6 +361,7 @@ func (s *simulation) facts() model.Facts {
 		f.Lacking = s.quarantineImpairments()
 	}
 	f.Keystone = keystoneFacts(s.cluster, s.plan)
+	f.Coded = slices.ContainsFunc(policies(s.world), func(p layout.Policy) bool { return p.EC != nil })
 	f.RecordPlan(s.planWithOutages(), s.cluster.Topology(), 0)
 	return f
 }
