@@ -178,7 +178,7 @@ var methods = map[string]method{
 	http.MethodDelete:     {run: (*call).delete, write: true},
 	caspaxos.MethodVote:   {run: (*call).vote, partition: true},
 	caspaxos.MethodAccept: {run: (*call).accept, write: true},
-	quorum.MethodSendRow:  {run: (*call).sendRow, write: true, strong: true},
+	quorum.MethodSendRow:  {run: (*call).sendRow, write: true},
 	quorum.MethodExport:   {run: (*call).export, strong: true},
 	quorum.MethodConfirm:  {run: (*call).confirm, strong: true},
 	quorum.MethodImport:   {run: (*call).importState, strong: true},
@@ -298,6 +298,7 @@ func (c *call) resolve(m method) *web.Response {
 	}
 	if !partitionOnly {
 		c.obj = c.dev.Object(c.policy, c.part, name)
+		c.obj.UseReserve = c.Header[swift.BackendUseReserve] != nil
 		c.obj.NextPartPower, c.obj.Replication = c.nextPower, c.boolHeader(swift.BackendReplication)
 	}
 	return nil

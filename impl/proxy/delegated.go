@@ -3,7 +3,6 @@ package proxy
 import (
 	"net/http"
 
-	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -21,12 +20,6 @@ func listObject(c *call) *web.Response {
 	t, errResp := c.writeTarget()
 	if errResp != nil {
 		return errResp
-	}
-	if containers, errResp := c.ring(fanout.ServerContainer); errResp != nil {
-		return errResp
-	} else if !t.policy.Strong { // it has been switched off, so no server votes, and failed rows go to async_pending
-		c.sendRow(t, containers, c.path.Parent())
-		return web.NewResponse(http.StatusNoContent)
 	}
 	return c.sendRowToQuorum(t, web.NewResponse(http.StatusNoContent))
 }

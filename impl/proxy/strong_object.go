@@ -400,7 +400,9 @@ func (c *call) sendRow(t target, containers *ring.Ring, to swift.Path) bool {
 		}
 		var resp *web.Response
 		if _, resp, more = s.Await(false); resp != nil {
-			resp.Discard()
+			if resp.Discard(); resp.OK() && !t.policy.Strong { // it has been switched off: no server votes, and async_pending suffices
+				return true
+			}
 			rows = append(rows, resp.Header[quorum.RowsHeader]...)
 		}
 	}

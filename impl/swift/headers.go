@@ -76,6 +76,8 @@ const (
 	BackendPrechecked = "X-Backend-Prechecked"
 	// BackendUnlisted marks a request for an object that has no row. With BackendStoragePolicyIndex, it needs no container either.
 	BackendUnlisted = "X-Backend-Unlisted"
+	// BackendUseReserve exempts a PUT from fallocate_reserve, because it is needed to free space.
+	BackendUseReserve = "X-Backend-Use-Reserve"
 )
 
 // Conditions of an object PUT or DELETE, set by filters. Unlike a client's own conditions, they are evaluated

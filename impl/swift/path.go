@@ -91,5 +91,5 @@ func (h Hasher) Hash(p Path) Hash {
 // Fingerprint returns eight hexadecimal digits that tell Hashers with different prefixes or suffixes apart.
 func (h Hasher) Fingerprint() string { return h.Hash(Path{Account: ".fingerprint"}).String()[:8] }
 
-// RecordsAccount holds the records and intents of versioned keys. Deleting a version needs them, so they may use the space that fallocate_reserve keeps free.
+// RecordsAccount holds the records and intents of versioned keys. Deleting a version needs an intent, so those are exempt from fallocate_reserve.
 const RecordsAccount = ".versioning"

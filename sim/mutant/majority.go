@@ -13,7 +13,6 @@ func bucketDecisionBugs() []Mutant {
 			Name: name, Bug: bug, Scenario: "races", Property: "conformance", Options: map[string]string{"match": match}, Edits: edits,
 		}
 	}
-	const reserve = "impl/proxy/reserve.go"
 	return []Mutant{
 		race("bucket-settings-of-one-replica", "a PUT overwrites an object because one replica has missed that versioning was enabled",
 			"stale-versioning-enabled", oneReplicaIsAMajority()),

@@ -18,6 +18,8 @@ type Object struct {
 	NextPartPower int
 	// Replication marks writes that copy the object from another node.
 	Replication bool
+	// UseReserve lets a write use the space that fallocate_reserve keeps free.
+	UseReserve bool
 	// CheckMeta, if set, is called before each write, under the object's lock, with the contents of the
 	// object's .meta file if it has one. An error refuses the write, unless that is a fragment which replaces nothing.
 	CheckMeta func(Metadata) error

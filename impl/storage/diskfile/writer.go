@@ -164,7 +164,7 @@ func (w *Writer) reserve(size int64) error {
 			return nil
 		}
 	}
-	if reserve := cfg.Devices.Reserve; reserve.Value > 0 && w.obj.Path.Account != swift.RecordsAccount {
+	if reserve := cfg.Devices.Reserve; reserve.Value > 0 && !w.obj.UseReserve {
 		st, err := w.obj.dev.fs.StatFS(w.obj.dev.Path)
 		if err != nil {
 			return err

@@ -184,6 +184,11 @@ func (e Effect) HasRow() bool {
 	return e.Action != "" && e.Action != Verify && e.Action != Discard && e.Action != Settings
 }
 
+// NeedsSpace reports whether a full disk can refuse the effect.
+func (e Effect) NeedsSpace() bool {
+	return e.Action != Verify && e.Action != Erase && e.Action != Discard
+}
+
 // Decide returns the outcome of an operation that commits at now.
 func Decide(k Key, op Op, now time.Time) Outcome {
 	p := &plan{Op: op, key: k, cur: k.Current(), now: now}

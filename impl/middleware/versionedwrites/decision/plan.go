@@ -26,7 +26,24 @@ type plan struct {
 
 func (p *plan) refuse(v Verdict) { p.refusal = cmp.Or(p.refusal, v) }
 
-func (p *plan) add(e Effect) { p.out.Effects = append(p.out.Effects, e) }
+// add appends an effect. Object servers refuse one that replaces data if a proxy that uses no record has just locked that.
+func (p *plan) add(e Effect) {
+	if e.Action == Link || e.Action == Erase {
+		replaced := p.cur
+		if !e.Target.IsZero() {
+			replaced = p.key.Version(e.Target)
+		}
+		h := merged(http.Header(e.Header))
+		objectlock.SetCheckedAgainst(h, replaced.Metadata.Values(objectlock.GuardHeader))
+		e.Header = Header(h)
+	}
+	p.out.Effects = append(p.out.Effects, e)
+}
+
+// verify makes the write void if it is finished late, and such a proxy has locked an object meanwhile.
+func (p *plan) verify(o Object, target swift.Timestamp) {
+	p.out.Effects = slices.Insert(p.out.Effects, 0, Effect{Action: Verify, Target: target, At: o.Modified})
+}
 
 // check evaluates the operation's condition on an object.
 func (p *plan) check(o Object) Verdict {
@@ -60,15 +77,13 @@ func (p *plan) destroy(o Object, target swift.Timestamp) {
 		p.out.Err = objectlock.ErrLocked
 		p.refuse(Locked)
 	}
-	p.out.Effects = slices.Insert(p.out.Effects, 0, Effect{Action: Verify, Target: target, At: o.Modified})
+	p.verify(o, target)
 }
 
 // erase deletes a version. It also writes the tombstone of one that does not exist, whose row may remain.
 func (p *plan) erase(v Object) {
 	p.destroy(v, v.ID)
-	h := http.Header{}
-	objectlock.SetCheckedAgainst(h, v.Metadata.Values(objectlock.GuardHeader))
-	p.add(Effect{Action: Erase, Target: v.ID, At: p.after(v.Floor), Header: Header(h)})
+	p.add(Effect{Action: Erase, Target: v.ID, At: p.after(v.Floor)})
 }
 
 // eraseNulls deletes the null versions in the versions container, except one. A hidden one that has had a lock remains.
@@ -93,6 +108,7 @@ func (p *plan) vacate(at swift.Timestamp) {
 		p.destroy(p.cur, swift.Timestamp{})
 	default:
 		p.requireCopyable(p.cur)
+		p.verify(p.cur, swift.Timestamp{})
 		stamp := p.cur.Written // preserves Last-Modified
 		if earlier := p.key.Version(p.cur.ID); !earlier.Modified.IsZero() {
 			stamp = swift.NewTimestamp(max(stamp.Ticks(), earlier.Floor.Ticks())+1, 0)

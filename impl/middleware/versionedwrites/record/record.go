@@ -189,6 +189,9 @@ func (s *Store) swap(ctx context.Context, of Subject, base *record, token string
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set(historyHeader, strings.Join(next.history, " "))
 	req.Header.Set(lastHeader, string(last))
+	if !slices.ContainsFunc(effects, decision.Effect.NeedsSpace) { // any other write must not commit on full disks, or it would block its key
+		req.Header.Set(swift.BackendUseReserve, "true")
+	}
 	if base.exists {
 		req.Header.Set(swift.BackendIfMatch, "*")
 		req.Header.Set(swift.BackendIfWritten, base.at.Internal())

@@ -106,8 +106,11 @@ func (t *Transaction) Reads() int { return t.reads }
 // Position returns a value that changes with every commit, as of Begin or of the transaction's own commit.
 func (t *Transaction) Position() string { return t.base.at.Normal() }
 
-// Committed reports whether the transaction has committed or may yet.
-func (t *Transaction) Committed() bool { return t.committed || len(t.unsettled) > 0 }
+// Committed reports whether the transaction is known to have committed.
+func (t *Transaction) Committed() bool { return t.committed }
+
+// MayCommit reports whether the transaction has committed or may yet.
+func (t *Transaction) MayCommit() bool { return t.committed || len(t.unsettled) > 0 }
 
 // settle writes an undecided record again, because its effects must not be applied while it can lose. It returns errConflict
 // if the record is to be read again.

@@ -42,7 +42,7 @@ func (s *strongRequest) put(ctx context.Context, op decision.Op) (resp *web.Resp
 		}
 		return nil
 	})
-	if !s.txn.Committed() || s.orphaned {
+	if !s.txn.MayCommit() || s.orphaned {
 		_ = s.Apply(context.WithoutCancel(ctx), decision.Discarding(op.Staged.ID, s.mover.Clock.Now())) // otherwise the object-expirer does
 	}
 	if resp != nil {
