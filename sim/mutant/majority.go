@@ -16,7 +16,7 @@ func bucketDecisionBugs() []Mutant {
 	return []Mutant{
 		race("bucket-settings-of-one-replica", "a PUT overwrites an object because one replica has missed that versioning was enabled",
 			"stale-versioning-enabled", oneReplicaIsAMajority()),
-		inCases("cases=requests features=buckets", "bucket-delete-unchecked", "a rejected DeleteBucket removes the bucket's settings through a replica on which the bucket is empty",
+		inCases("cases=requests consistency=eventual features=buckets", "bucket-delete-unchecked", "a rejected DeleteBucket removes the bucket's settings through a replica on which the bucket is empty",
 			Edit{"impl/proxy/container.go", "status := r.deleteErrorStatus(); status != 0 {", "status := r.deleteErrorStatus(); status < 0 {"},
 			Edit{"impl/db/broker/saved_metadata.go", "|| !save || len(saved) == 0 {", "|| !save || len(saved) >= 0 {"}),
 		race("bucket-put-unchecked", "DeleteBucket and a concurrent PUT both succeed", "race-delete-bucket-put",

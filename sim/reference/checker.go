@@ -253,7 +253,7 @@ func (c *Checker) note(r *Record, round []*Record) {
 	if r.Kind == UploadPart && r.Result.Indefinite() && r.Health == Degraded {
 		c.unlisted = append(c.unlisted, r.Upload)
 	}
-	stores := slices.Contains([]Kind{Put, Copy, Complete, PutSLO, PutDLO, PutSymlink}, r.Kind) || r.Key != "" && !r.Kind.Reads() && c.states[0].Versioning != ""
+	stores := r.stores() || r.Key != "" && !r.Kind.Reads() && c.states[0].Versioning != ""
 	c.unlistedVersion = c.unlistedVersion || stores && r.Result.Indefinite() && r.Health == Degraded && r.Effect != Discarded
 	c.pendingUpload = c.pendingUpload || r.Kind == CreateUpload && r.Result.Indefinite() && r.Health != Healthy
 	c.survivingUploads = c.survivingUploads || r.Kind == DeleteBucket && c.mayLeaveUploads(r, round)
@@ -305,6 +305,11 @@ func isUnfinished(b *Bucket) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(b.Keys)), Key.unfinished)
 }
 
+// stores reports whether a request stores an object under its key.
+func (r *Record) stores() bool {
+	return slices.Contains([]Kind{Put, Copy, Complete, PutSLO, PutDLO, PutSymlink}, r.Kind)
+}
+
 // leavesUpload reports whether a round that deletes the bucket may leave the object of a failed upload. The proxy undoes that
 // only if a majority shows the bucket deleted, which it may not if the bucket lacks replicas or is created again.
 func (c *Checker) leavesUpload(round []*Record) bool {
@@ -348,7 +353,7 @@ func (c *Checker) enablesDuringWrites(round []*Record) bool {
 	}
 	writers := map[string]int{}
 	for _, r := range round {
-		if r.Kind == Put || r.Kind == Copy || r.Kind == Complete || r.Kind == Delete && r.VersionID == "" {
+		if r.stores() || r.Kind == Delete && r.VersionID == "" {
 			writers[r.Key]++
 		}
 	}
