@@ -334,14 +334,13 @@ func TestVoteAfterLossOfCommitOrAbort(t *testing.T) {
 	}
 }
 
+// It works in any policy, because a record can outlast the setting consistency = strong.
 func TestSendRow(t *testing.T) {
 	bubble(t, "", func(t *testing.T, n *node) {
 		send := func(at int64) filtertest.Result {
 			return n.do(quorum.MethodSendRow, target, "", append([]string{"X-Timestamp", stamp(at)}, updateHeaders...)...)
 		}
 		n.apply(putAt(1, "hello"), postAt(2, "Content-Type", "a/b"), postAt(3))
-		checkStatus(t, send(3), 405)
-		n.makeStrong()
 		checkStatus(t, send(4), 409)
 		require.Empty(t, n.rows, "the replica lacks the write")
 
