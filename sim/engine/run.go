@@ -140,7 +140,7 @@ func (w *World) complete(r *Report) {
 
 // Memory limits of a worker.
 const (
-	// heapGoal is the heap size below which nothing is collected. With it, two workers need less than 1 GiB.
+	// heapGoal is the heap size below which nothing is collected. With it, two workers need about 1 GiB.
 	heapGoal = 288 << 20
 	// minGarbage is the least allocation between two collections.
 	minGarbage = 64 << 20
