@@ -1,11 +1,15 @@
 package aio
 
 import (
+	"context"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/host/memory"
+	"apus/impl/host/real"
 	"apus/impl/web"
 )
 
@@ -30,5 +34,24 @@ func TestDevicesFillDuringUpload(t *testing.T) {
 			require.Equal(t, 503, resp.Status)
 			require.Contains(t, resp.Header.Get(web.CauseHeader), "no-space", "%q, length %d", coding, length)
 		}
+	}
+}
+
+// The nodes may not have stored anything yet when the proxy has read more than fits.
+func TestBodyInFlightCountsAgainstMemory(t *testing.T) {
+	t.Parallel()
+	f := &front{memory: memory.New(minMemory, real.Clock{}), storedSize: func(length uint64) uint64 { return 2 * length }}
+	buffer := f.rejectWhenFull(web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+		if _, err := io.Copy(io.Discard, req.Body); err != nil {
+			return web.NewResponse(499)
+		}
+		return web.NewResponse(201)
+	}))
+	for length, want := range map[int]int{minMemory / 4: 201, minMemory / 2: 507} {
+		req := web.NewRequest("PUT", "/bucket/key")
+		req.Body, req.ContentLength = strings.NewReader(strings.Repeat("x", length)), -1
+		resp := buffer.Serve(t.Context(), req)
+		resp.Discard()
+		require.Equal(t, want, resp.Status, "%d bytes", length)
 	}
 }

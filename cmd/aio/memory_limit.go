@@ -24,10 +24,11 @@ func (f *front) rejectWhenFull(next web.Handler) web.Handler {
 		if !addsData(req) || req.ContentLength > swift.DefaultLimits().MaxFileSize { // the proxy rejects it as too large
 			return next.Serve(ctx, req)
 		}
-		if !f.awaitSpace(ctx, max(req.ContentLength, 0)) {
+		space := f.newUploadSpace()
+		if !space.await(ctx, max(req.ContentLength, 0), 0) {
 			return f.memoryFull(req)
 		}
-		body := &limitedBody{from: req.Body, fits: func(length int64) bool { return f.awaitSpace(ctx, length) }}
+		body := &limitedBody{from: req.Body, fits: func(length, before int64) bool { return space.await(ctx, length, before) }}
 		if req.ContentLength != 0 {
 			req.Body = body
 		}
@@ -59,12 +60,31 @@ func addsData(req *web.Request) bool {
 	return req.Method == http.MethodPut || req.Method == "COPY"
 }
 
-// awaitSpace reports whether an object of the given length fits. It waits for up to a second, in which
-// the collector can delete the parts of multipart objects that were just overwritten or deleted.
-func (f *front) awaitSpace(ctx context.Context, length int64) bool {
-	need := f.memory.Limit()/memoryReserve + int64(f.storedSize(uint64(length)))
+// uploadSpace decides whether one upload fits in memory. The free memory alone does not tell, because the nodes store the body
+// some time after the proxy has read it. If one of them then ran out of memory, its share would let the others finish.
+type uploadSpace struct {
+	*front
+	// free and released are the counters of the memory when the upload began.
+	free, released int64
+}
+
+func (f *front) newUploadSpace() uploadSpace {
+	released := f.memory.Released()
+	return uploadSpace{f, f.memory.Free(), released}
+}
+
+// fits reports whether length bytes fit after those that have been read before.
+func (s uploadSpace) fits(length, before int64) bool {
+	reserve := s.memory.Limit() / memoryReserve
+	ifAlone := s.free + s.memory.Released() - s.released
+	return s.memory.Free() > reserve+int64(s.storedSize(uint64(length))) && ifAlone > reserve+int64(s.storedSize(uint64(before+length)))
+}
+
+// await is like fits, but waits for up to a second, in which the collector can delete the parts of multipart objects
+// that were just overwritten or deleted.
+func (s uploadSpace) await(ctx context.Context, length, before int64) bool {
 	for range 50 {
-		if f.memory.Free() > need {
+		if s.fits(length, before) {
 			return true
 		}
 		if host.Sleep(ctx, 20*time.Millisecond) != nil {
@@ -88,15 +108,17 @@ func (f *front) memoryFull(req *web.Request) *web.Response {
 // limitedBody fails once the data that it has read does not fit in memory.
 type limitedBody struct {
 	from       io.Reader
-	fits       func(length int64) bool
+	fits       func(length, before int64) bool
+	read       int64
 	overflowed atomic.Bool
 }
 
 func (b *limitedBody) Read(p []byte) (int, error) {
 	n, err := b.from.Read(p)
-	if b.overflowed.Load() || n > 0 && !b.fits(int64(n)) {
+	if b.overflowed.Load() || n > 0 && !b.fits(int64(n), b.read) {
 		b.overflowed.Store(true)
 		return 0, swift.E("aio.upload", "", swift.TooLarge, host.ErrNoSpace)
 	}
+	b.read += int64(n)
 	return n, err
 }

@@ -351,6 +351,9 @@ func (f *FS) StatFS(name string) (host.StatFS, error) {
 // Free returns the number of free bytes.
 func (f *FS) Free() int64 { return f.space.free() }
 
+// Released returns the number of bytes that have been freed since the file system was created.
+func (f *FS) Released() int64 { return f.space.released.Load() }
+
 // Limit returns the number of bytes that the file system can hold.
 func (f *FS) Limit() int64 { return f.space.limit }
 

@@ -18,6 +18,8 @@ const nodeSize = 512
 type space struct {
 	limit int64
 	used  atomic.Int64
+	// released is the sum of all releases.
+	released atomic.Int64
 }
 
 func (s *space) alloc(n int64) error {
@@ -28,7 +30,10 @@ func (s *space) alloc(n int64) error {
 	return nil
 }
 
-func (s *space) release(n int64) { s.used.Add(-n) }
+func (s *space) release(n int64) {
+	s.used.Add(-n)
+	s.released.Add(n)
+}
 
 func (s *space) free() int64 { return max(s.limit-s.used.Load(), 0) }
 
