@@ -50,7 +50,7 @@ func (c *call) replaceMetadata() *web.Response {
 		if c.hasUncheckedLock(f.Metadata) {
 			return web.NewResponse(http.StatusForbidden)
 		}
-		c.checkLockAtCommit(c.s.host.Clock.Now())
+		c.checkMetadataAtCommit(c.s.host.Clock.Now())
 	}
 	if !f.Timestamp().Before(c.time) && !f.ContentTypeTimestamp().Before(typeTime) {
 		return conflict(f.Timestamp())
@@ -186,7 +186,7 @@ func (c *call) delete(ctx context.Context) *web.Response {
 		status = http.StatusNoContent
 	}
 	if old.time.Before(c.time) {
-		c.checkLockAtCommit(c.s.host.Clock.Now()) // the timestamp may be backdated
+		c.checkMetadataAtCommit(c.s.host.Clock.Now()) // the timestamp may be backdated
 		if err := c.obj.Delete(c.time); swift.Is(err, swift.Conflict) {
 			// A newer write committed in the meantime. Retry, to respond as if it had been
 			// there from the start; it remains newer, so there is only one retry. For a

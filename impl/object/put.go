@@ -18,6 +18,7 @@ import (
 	"apus/impl/db/merge"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/quorum"
 	"apus/impl/queue/expiry"
 	"apus/impl/queue/multipart"
 	"apus/impl/storage/diskfile"
@@ -60,7 +61,7 @@ func (c *call) put(_ context.Context) *web.Response {
 		return c.errorResponse(err)
 	}
 	defer w.Close()
-	c.checkLockAtCommit(c.time.Time()) // the proxy has chosen the timestamp before the upload, of which this request may be only the last step
+	c.checkMetadataAtCommit(c.time.Time()) // the proxy has chosen the timestamp before the upload, of which this request may be only the last step
 	md, footers, resp := c.store(w, size)
 	if resp != nil {
 		return resp
@@ -209,8 +210,9 @@ func (c *call) hasUncheckedLock(md diskfile.Metadata) bool {
 		objectlock.Guards(md[guardKey], c.Header, c.s.host.Clock.Now())
 }
 
-// checkLockAtCommit makes the write fail if a lock is placed while it is in progress. A guard that ended before begun refuses nothing.
-func (c *call) checkLockAtCommit(begun time.Time) {
+// checkMetadataAtCommit makes the write fail if a lock is placed while it is in progress, or if it must follow a POST that has
+// overtaken it. A guard that ended before begun refuses nothing.
+func (c *call) checkMetadataAtCommit(begun time.Time) {
 	if c.boolHeader(swift.BackendReplication) {
 		return
 	}
@@ -220,6 +222,10 @@ func (c *call) checkLockAtCommit(begun time.Time) {
 	c.obj.CheckMeta = func(md diskfile.Metadata) error {
 		if objectlock.Guards(md[guardKey], c.Header, begun) {
 			return objectlock.ErrLocked
+		}
+		posted, _ := swift.ParseTimestamp(md[diskfile.KeyTimestamp]) // zero if it is invalid
+		if c.boolHeader(quorum.FollowsPostsHeader) && posted.After(c.time) {
+			return &diskfile.StaleError{Timestamp: posted}
 		}
 		return nil
 	}

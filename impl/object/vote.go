@@ -139,7 +139,7 @@ func (c *call) deletePromised() *web.Response {
 	if c.hasUncheckedLock(old.metadata) {
 		return web.NewResponse(http.StatusForbidden)
 	}
-	c.checkLockAtCommit(c.s.host.Clock.Now())
+	c.checkMetadataAtCommit(c.s.host.Clock.Now())
 	if err := c.obj.DeletePromised(c.time, c.promised); err != nil {
 		return c.commitErrorResponse(err)
 	}

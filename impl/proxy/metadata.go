@@ -218,7 +218,7 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 		return nil, metaupdate.ErrNotFound
 	case objectlock.IsLink(v.Object): // the versioning filter repeats the POST on the version
 		return next, nil
-	case !metaupdate.Applies(request, v.Object):
+	case !metaupdate.Applies(request, v.Object), !metaupdate.Unchanged(request, v.Metadata):
 		return nil, errPrecondition
 	case p.handoffs && (locks || objectlock.Of(next) != objectlock.Of(v.Metadata)): // a deletion would not see it
 		return nil, metaupdate.ErrNoMajority
@@ -231,10 +231,15 @@ func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, e
 	}
 	objectlock.UpdateGuard(request, v.Metadata, next, now, p.c.guardLifetime())
 	err := objectlock.CheckChange(v.Metadata, next, objectlock.BypassesGovernance(request), now)
-	if err == nil && next.Get(objectlock.MarkHeader) != "" && locks {
-		return nil, objectlock.ErrDeleting // also if the lock stays the same: a rollback may have set the mark
+	switch {
+	case err != nil, next.Get(objectlock.MarkHeader) == "":
+		return next, err
+	case locks: // also if the lock stays the same: a rollback may have set the mark
+		return nil, objectlock.ErrDeleting
+	case p.t.policy.Strong && metaupdate.Differs(v.Metadata, next, objectlock.TagsPrefix): // a lifecycle pass has selected the object by them
+		return nil, objectlock.ErrDeleting
 	}
-	return next, err
+	return next, nil
 }
 
 // updateErrorResponse returns the response for an error of packages metaupdate and objectlock.

@@ -274,6 +274,11 @@ func putObject(c *call) *web.Response {
 	if err != nil {
 		return c.abortedWrite(err)
 	}
+	if c.overtaken && a.Status == http.StatusServiceUnavailable {
+		resp := web.Plain(a.Status, "The metadata of the object has changed during the upload. Repeat it.")
+		resp.Header.Set(quorum.SupersededHeader, "true")
+		return resp
+	}
 	c.noteQuorum(t, a.Status)
 	resp := clientResponse(a)
 	if resp.Status == http.StatusCreated || resp.Status == http.StatusUnprocessableEntity {

@@ -142,6 +142,7 @@ type call struct {
 	laterVotes []quorum.Vote // see votesOnWrite
 	// firstPhase holds the votes on which the timestamp of a strongly consistent object write is based.
 	firstPhase []quorum.Vote
+	overtaken  bool // a quorum has refused the PUT for the metadata of a later POST
 }
 
 // verb handles one HTTP method for one resource type.

@@ -158,12 +158,16 @@ func (c *call) stored(t target) func([]fanout.Result) bool {
 		assert.That(quorum.Exists(c.firstPhase), "a strong write has read the timestamps of a quorum")
 		assert.That(c.stamped || c.stamp.After(quorum.Newest(c.firstPhase)), "a strong write is newer than all that its first phase has seen")
 		votes := c.votesOnWrite(t, results)
-		if c.stamped && c.req.Header[quorum.OrderedHeader] == nil {
+		if !c.isOrdered() {
 			return quorum.Has(votes, func(v quorum.Vote) bool { return !v.Data.Before(c.stamp) })
 		}
+		c.overtaken = quorum.Has(votes, func(v quorum.Vote) bool { return v.Data.Before(c.stamp) && v.Meta.After(c.stamp) })
 		return quorum.Stored(c.firstPhase, votes, c.stamp)
 	}
 }
+
+// isOrdered reports whether a write must follow all earlier ones. Any other is a copy that takes the place of its timestamp.
+func (c *call) isOrdered() bool { return !c.stamped || c.req.Header[quorum.OrderedHeader] != nil }
 
 // orderPut prepares a PUT. A stale replica must not evaluate its If-None-Match.
 func (c *call) orderPut(t target) *web.Response {
@@ -178,6 +182,9 @@ func (c *call) orderPut(t target) *web.Response {
 	}
 	if c.condition() != nil {
 		return nil
+	}
+	if c.isOrdered() {
+		c.req.Header.Set(quorum.FollowsPostsHeader, "true")
 	}
 	return c.order(t)
 }

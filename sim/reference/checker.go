@@ -473,6 +473,9 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if c.Strong && (c.promised[r.Key] && r.Health == Impaired || slices.ContainsFunc(round, func(o *Record) bool { return rival(o) && o.conditional() })) {
 		return false // a promise to the conditional write leaves the replicas in doubt
 	}
+	if posts := func(o *Record) bool { return rival(o) && o.Kind == Post }; c.Strong && r.stores() && slices.ContainsFunc(round, posts) {
+		return false // the object would get the metadata of the POST
+	}
 	if c.S3ACL && !r.Swift && (r.Kind.Reads() || r.Source != "") && (c.stale || slices.ContainsFunc(round, rival)) && c.GrantsDiffer(cmp.Or(r.Source, r.Key), round...) {
 		return false // one version has authorized the request, and another is read
 	}

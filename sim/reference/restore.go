@@ -16,7 +16,11 @@ func (x *execution) restore() Result {
 	case !ok:
 		return notFound()
 	}
-	x.archiveNull()
+	if s.Versioning == Suspended {
+		x.removeCurrent()
+	} else {
+		x.archiveNull()
+	}
 	x.commit(func(b *Bucket) {
 		k := b.Keys[x.Key]
 		k.Current = v.Step

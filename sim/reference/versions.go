@@ -103,6 +103,10 @@ func (h history) after(op keyOp) (next []history) {
 		case op.IfNoneMatch == "*" && exists, op.IfMatch != "" && (!exists || op.IfMatch != "*" && !same(v.etag, op.IfMatch)):
 		default:
 			for _, mode := range op.modes {
+				if op.Kind == Delete && op.Swift && mode == Suspended {
+					next = append(next, h.unlinked()...)
+					continue
+				}
 				next = append(next, h.write(op, mode)...)
 			}
 		}
@@ -170,6 +174,13 @@ func (h history) archived(swiftAPI bool) []history {
 	return []history{h, named}
 }
 
+// unlinked returns the key after a DELETE through the Swift API with versioning suspended. It leaves no marker, and deletes a
+// current null version unless that is in the versions container.
+func (h history) unlinked() []history {
+	isPlain := func(v stored) bool { return v.step == h.current && v.id == Null && !v.marker }
+	return []history{{versions: h.versions}, {versions: slices.DeleteFunc(slices.Clone(h.versions), isPlain)}}
+}
+
 func tagsOf(op keyOp) string {
 	if op.Tagged {
 		return stepText(op.Step)
@@ -197,7 +208,9 @@ func (h history) change(i int, op keyOp) (next []history) {
 		after := history{slices.Clone(before.versions), before.current}
 		switch v := &after.versions[i]; op.Kind {
 		case Restore:
-			after.current = v.step
+			if after.current = v.step; slices.Contains(op.modes, Suspended) { // the link replaces a plain object
+				next = append(next, history{h.unlinked()[1].versions, v.step})
+			}
 		case Post:
 			v.metadata = stepText(op.Step)
 		default:

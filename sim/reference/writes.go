@@ -396,6 +396,10 @@ func (x *execution) delete() Result {
 	if x.Swift && x.contended() && x.maybe() { // its status comes from the replicas' state when they got it
 		r = status(map[bool]int{true: http.StatusOK, false: http.StatusNotFound}[x.Result.OK()])
 	}
+	if x.Swift && s.Versioning == Suspended {
+		x.removeCurrent()
+		return r
+	}
 	if s.Versioning != "" {
 		marker := x.write(s, Version{Step: x.Step, Marker: true, Written: instant(x.Start)})
 		if !marker.OK() {
@@ -414,6 +418,20 @@ func (x *execution) delete() Result {
 		x.supersedeUploads(b)
 	})
 	return r
+}
+
+// removeCurrent is part of the Swift API's writes with versioning suspended, which archive nothing. It deletes a plain
+// object, and otherwise only the link. A current null version is plain unless it has been archived before.
+func (x *execution) removeCurrent() {
+	v, ok := x.state().Keys[x.Key].Object()
+	plain := ok && isNull(v) && !((x.inFlux() || x.wasNoncurrent(v)) && x.maybe())
+	x.commit(func(b *Bucket) {
+		if plain {
+			b.removeNull(x.Key)
+		}
+		b.setKey(x.Key, Key{Versions: b.Keys[x.Key].Versions})
+		x.supersedeUploads(b)
+	})
 }
 
 // removeNull deletes the object of a key without versioning.

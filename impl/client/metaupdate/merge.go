@@ -1,6 +1,10 @@
 package metaupdate
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,6 +17,7 @@ const (
 	keepHeader    = "X-Backend-Keep-Metadata"
 	replaceHeader = "X-Backend-Replace-Metadata"
 	ifDataHeader  = "X-Backend-If-Data-Timestamp"
+	ifSameHeader  = "X-Backend-If-Same-Metadata"
 )
 
 // LifecyclePrefix begins the headers that a lifecycle pass sets on a version. Only Replace changes them.
@@ -63,6 +68,32 @@ func Applies(request, object http.Header) bool {
 	want := request.Get(ifDataHeader)
 	return want == "" || want == DataTimestamp(object).Internal()
 }
+
+// RequireUnchanged makes an update fail with 412 unless the object still has the data that its header describes, and the
+// same headers with a prefix.
+func RequireUnchanged(h, object http.Header, prefix string) {
+	RequireData(h, DataTimestamp(object))
+	h.Set(ifSameHeader, prefix+" "+digest(object, prefix))
+}
+
+// Unchanged reports whether metadata meets the request's RequireUnchanged condition, if there is one.
+func Unchanged(request, metadata http.Header) bool {
+	prefix, want, required := strings.Cut(request.Get(ifSameHeader), " ")
+	return !required || want == digest(metadata, prefix)
+}
+
+func digest(h http.Header, prefix string) string {
+	sum := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(h)) {
+		if strings.HasPrefix(name, prefix) {
+			fmt.Fprintf(sum, "%q%q", name, h[name])
+		}
+	}
+	return hex.EncodeToString(sum.Sum(nil))
+}
+
+// Differs reports whether two sets of metadata differ in the headers with a prefix.
+func Differs(a, b http.Header, prefix string) bool { return digest(a, prefix) != digest(b, prefix) }
 
 // Merge returns the metadata that a POST with Keep or Replace gives an object.
 func Merge(request, stored http.Header) http.Header {

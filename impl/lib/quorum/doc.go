@@ -58,8 +58,8 @@
 //   - A write that has not been acknowledged may appear in a GET before it appears in listings, or
 //     the other way round. Proxies may disagree for 100 ms about a change of settings that has not
 //     been acknowledged.
-//   - In a container that has never had versioning, a POST that overlaps a slower PUT can apply to
-//     both the old and the new object, including its X-Delete-At.
+//   - In a container that has never had versioning, a PUT that a POST overtakes gets 503. If a replica
+//     that has missed the POST stores it, it takes effect with the metadata of the POST.
 //   - If a device was down while its partitions moved, a conditional write that got 503 there can
 //     still replace another write that got 503, even one that has been read since. Empty such a
 //     device before it rejoins.

@@ -26,6 +26,11 @@ const (
 	// OrderedHeader marks a write whose timestamp a filter has chosen after NewestHeader. Other writes
 	// with a timestamp may lose to any write.
 	OrderedHeader = "X-Backend-Timestamp-Ordered"
+	// FollowsPostsHeader makes an object server refuse a PUT with 409 if it has the metadata of a later POST. The new
+	// object would otherwise get that metadata, which the client has meant for the old one.
+	FollowsPostsHeader = "X-Backend-Follows-Posts"
+	// SupersededHeader marks the 503 for a PUT that can only succeed with a later timestamp.
+	SupersededHeader = "X-Backend-Write-Superseded"
 	// NewestHeader tells filters the timestamp that a write of the object must exceed.
 	NewestHeader = "X-Backend-Newest-Timestamp"
 	// UndecidedHeader marks the 503 of a read that has found a quorum, but no stable state. In a request, it asks for the

@@ -55,7 +55,7 @@ func (b *bucketConfig) refreshSettings() error {
 	if have.Status >= 500 || have.Unconfirmed {
 		return s3err.ServiceUnavailable.New()
 	}
-	c.basis = c.basisOf(c.client, have)
+	c.basis = basisOf(c.client, have)
 	return nil
 }
 

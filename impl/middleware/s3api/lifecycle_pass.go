@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"apus/impl/client/info"
+	"apus/impl/client/metaupdate"
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
 	"apus/impl/middleware/s3api/lifecycle"
@@ -20,6 +22,7 @@ import (
 	"apus/impl/queue/multipart"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -185,27 +188,54 @@ func (p *lifecyclePass) tagsOf(key string, query url.Values) (tags.List, error) 
 // the position of the key's record, or else has an older timestamp.
 func (p *lifecyclePass) expire(key string) (gone bool, err error) {
 	begun := p.call.now()
-	head, err := p.call.headVersion(key, nil)
-	if hasErrorCode(err, s3err.NoSuchKey) {
-		return false, nil // the listing is stale
-	}
-	if err != nil {
+	h, byTags, err := p.readIfDue(key)
+	position, hasRecord := h[versioning.PositionHeader]
+	switch {
+	case h == nil:
 		return false, err
+	case hasRecord:
+		return p.remover.deleteUnlessWritten(key, http.Header{versioning.PositionHeader: position})
+	case postedRecently(h, p.now):
+		return false, nil
+	case byTags && p.call.isStrong() && !p.call.followedSymlink(h): // a symlink has no tags of its own
+		if frozen, err := p.freezeTags(key, h); !frozen {
+			return false, err
+		}
 	}
-	h := head.Header
+	return p.remover.deleteUnlessWritten(key, http.Header{"X-Timestamp": {timestampBeforeWrites(backendTimestamp(h), begun).Internal()}})
+}
+
+// readIfDue returns the header of an object that has expired, or nil. byTags reports that the rules have looked at its tags.
+func (p *lifecyclePass) readIfDue(key string) (h http.Header, byTags bool, err error) {
+	head, err := p.call.headVersion(key, nil)
+	if err != nil {
+		return nil, false, p.ignoreMissing(err) // the listing is stale
+	}
+	h = head.Header
 	created, _ := web.ParseDate(h.Get("Last-Modified"))
 	at, _, err := p.rules.Expires(lifecycle.Object{Key: key, Size: ruleSize(h, head.ContentLength), Created: created, Tags: func() (tags.List, error) {
+		byTags = true
 		return tags.Decode(joinHeaderChunks(h, objectTags)), nil
 	}})
 	if err != nil || at.IsZero() || at.After(p.now) {
-		return false, err
+		return nil, false, err
 	}
-	if position, ok := h[versioning.PositionHeader]; ok {
-		return p.remover.deleteUnlessWritten(key, http.Header{versioning.PositionHeader: position})
-	} else if postedRecently(h, p.now) {
-		return false, nil
+	return h, byTags, nil
+}
+
+// freezeTags sets the deletion mark on the object with header h, so that its tags cannot change any more. It reports false
+// if they have changed already, or the object has been replaced.
+func (p *lifecyclePass) freezeTags(key string, h http.Header) (bool, error) {
+	post := p.call.request(http.MethodPost, p.call.bucket, key)
+	post.Header.Set(objectlock.MarkHeader, strconv.FormatInt(p.call.clock.Now().Unix(), 10))
+	metaupdate.Replace(post.Header, objectlock.MarkHeader)
+	metaupdate.RequireUnchanged(post.Header, h, objectlock.TagsPrefix)
+	resp := p.call.next.Serve(p.call.ctx, post)
+	if !resp.OK() && resp.Status != http.StatusPreconditionFailed && resp.Status != http.StatusNotFound {
+		return false, p.call.translateError(post, swiftPath(post), resp)
 	}
-	return p.remover.deleteUnlessWritten(key, http.Header{"X-Timestamp": {timestampBeforeWrites(backendTimestamp(h), begun).Internal()}})
+	resp.Discard()
+	return resp.OK(), nil
 }
 
 // postedRecently reports whether an upload that began before the object's last Swift POST may still be in progress.

@@ -44,8 +44,8 @@ func changesInterdependent(h http.Header) bool {
 }
 
 // basisOf returns the value of versioning.SettingsHeader for a change that is derived from the settings of a bucket, or nil if it needs none.
-func (f *filter) basisOf(req *web.Request, bucket *info.ContainerInfo) []string {
-	if !info.Strong(req, bucket) || !f.supportsVersioning() {
+func basisOf(req *web.Request, bucket *info.ContainerInfo) []string {
+	if !info.Strong(req, bucket) {
 		return nil
 	}
 	return append([]string{bucket.Digest(interdependent())}, interdependent()...)
@@ -80,7 +80,7 @@ func (h *handlers) run(op operation) (*web.Response, error) {
 func (f *filter) writeNativeSettings(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	for attempt := 1; ; attempt++ {
 		if f.policies.HasStrong() && changesInterdependent(req.Header) {
-			if basis := f.basisOf(req, info.RefreshContainer(ctx, f.next, req, path.Account, path.Container)); basis != nil {
+			if basis := basisOf(req, info.RefreshContainer(ctx, f.next, req, path.Account, path.Container)); basis != nil {
 				req.Header[versioning.SettingsHeader] = basis
 			}
 		}

@@ -67,7 +67,7 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 	case http.StatusForbidden, statusBlacklisted:
 		return s3err.AccessDenied.WithReason("forbidden")
 	case http.StatusServiceUnavailable:
-		if resp.Header.Get(versioning.SupersededHeader) != "" {
+		if resp.Header.Get(quorum.SupersededHeader) != "" {
 			return s3err.ServiceUnavailable.WithReason(supersededReason)
 		}
 		return s3err.ServiceUnavailable.New()

@@ -32,7 +32,8 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	legacyFilter := legacy.New(env, mode)
 	if !opts.Bool("allow_object_versioning", false) {
-		return legacyFilter, nil
+		settings := versioning.NewSettings(env)
+		return func(next web.Handler) web.Handler { return legacyFilter(settings(next)) }, nil
 	}
 	if env.Info.Public()["symlink"] == nil {
 		return nil, swift.E("versionedwrites.New", "", swift.Invalid, errors.New(

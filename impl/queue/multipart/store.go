@@ -283,6 +283,9 @@ func (s *Store) page(ctx context.Context, p swift.Path, q url.Values, filter swi
 func (s *Store) EnsureListed(ctx context.Context, put *web.Request, stored http.Header, size int64) error {
 	_, p, _ := put.Swift()
 	policyIndex, _ := strconv.Atoi(stored.Get(swift.BackendStoragePolicyIndex)) // 0 if the header is missing
+	if s.Policies.IsStrong(policyIndex) {                                       // the proxy app has waited for the row
+		return nil
+	}
 	// The encryption filter responds with the encrypted hash.
 	etag := cmp.Or(stored.Get(atrest.ListingEtagHeader), put.Header.Get(atrest.ListingEtagHeader), web.BareETag(stored.Get("Etag")))
 	text, err := json.Marshal([]map[string]any{{

@@ -66,6 +66,9 @@ func (r *run) addNamedBucket(name, stream string, features []*feature) *bucket {
 	if features == nil {
 		features = r.drawFeatures(rng, lossy)
 	}
+	if !cfg.Strong && hasFeature(features, suspension) { // the model has no rules for the races between the two APIs over a null version
+		features = slices.DeleteFunc(slices.Clone(features), func(f *feature) bool { return f.name == swiftAPI })
+	}
 	g := newGenerator(rng, cfg, features)
 	g.queue, g.racing, g.lossy = g.setUp(), r.mode == calm, lossy
 	if lossy && !r.small && !g.has(largeObjects) && !g.has(symlinks) && rng.IntN(2) == 0 {

@@ -56,7 +56,7 @@ func allFeatures() []*feature {
 		{name: versioning, weight: 4, setUp: (*generator).enableVersioning, prepare: (*generator).prepareVersions, draw: (*generator).onVersion},
 		{
 			name: suspension, weight: 4, setUp: (*generator).enableVersioning, prepare: (*generator).prepareSuspension, draw: (*generator).switchVersioning,
-			excludes: []string{swiftAPI, largeObjects, symlinks},
+			excludes: []string{largeObjects, symlinks},
 		},
 		{
 			name: objectLock, weight: 4, setUp: (*generator).enableLock, prepare: (*generator).prepareLock, draw: (*generator).lock, modify: (*generator).addLock,

@@ -199,7 +199,7 @@ func (g *generator) saveFromRules(beforePass bool) reference.Op {
 	if g.state.Lock && len(g.state.Keys[g.focus].Versions) > 0 {
 		ops = append(ops, slices.Repeat([]reference.Op{g.selectVersion(reference.Op{Kind: reference.PutHold, Key: g.focus, Hold: true}, g.focus)}, 3)...)
 	}
-	if g.state.Lifecycle.Tag != 0 && beforePass {
+	if g.state.Lifecycle.Tag != 0 && (beforePass || g.cfg.Strong) {
 		ops = append(ops, slices.Repeat([]reference.Op{{Kind: reference.PutTags, Key: g.focus}}, 2)...)
 	}
 	if g.state.Versioning == "" && beforePass {

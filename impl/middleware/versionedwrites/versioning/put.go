@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"apus/impl/config"
+	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/queue/expiry"
 	"apus/impl/swift"
@@ -201,7 +202,7 @@ func hasETag(object http.Header, etag string) bool {
 // superseded returns the response to a PUT that can only succeed with a later timestamp.
 func superseded() *web.Response {
 	resp := web.NewResponse(http.StatusServiceUnavailable)
-	resp.Header.Set(SupersededHeader, "true")
+	resp.Header.Set(quorum.SupersededHeader, "true")
 	return resp
 }
 

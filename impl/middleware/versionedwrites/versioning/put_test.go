@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -36,7 +37,7 @@ func TestRepeatableWriteWhoseIDIsTaken(t *testing.T) {
 		w := newS3Fixture(t)
 		etag := fmt.Sprintf("%x", md5.Sum([]byte(body)))
 		got := w.s3("PUT", "c/o", body, "X-Timestamp", w.play("a")[0], "Etag", etag, swift.BackendRequireQuorum, "true")
-		if superseded := got.Header.Get(versioning.SupersededHeader) != ""; got.Status != want || superseded != (body == "b") || w.history() != "a" {
+		if superseded := got.Header.Get(quorum.SupersededHeader) != ""; got.Status != want || superseded != (body == "b") || w.history() != "a" {
 			t.Errorf("body %q: status %d, superseded %t, versions %q", body, got.Status, superseded, w.history())
 		}
 	}

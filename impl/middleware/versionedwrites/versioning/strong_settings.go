@@ -10,6 +10,7 @@ import (
 
 	"apus/impl/client/backend"
 	"apus/impl/client/info"
+	"apus/impl/middleware"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
 	"apus/impl/swift"
@@ -72,6 +73,20 @@ func (f *filter) whileUnversioned(ctx context.Context, client *web.Request, buck
 // their info.ContainerInfo.Digest, and the prefixes for that. In a strong policy such a write commits in the bucket's record.
 // It gets 409, with this header, if the settings have changed.
 const SettingsHeader = "X-Backend-Depends-On-Settings"
+
+// NewSettings builds the part of the filter that a pipeline without object versioning needs: it orders the changes of settings.
+func NewSettings(env *middleware.Env) web.Filter {
+	return func(next web.Handler) web.Handler {
+		f := newFilter(next, env.Swift, clockOf(env))
+		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			if req.Header[SettingsHeader] == nil {
+				return next.Serve(ctx, req)
+			}
+			_, path, _ := req.Swift()
+			return f.writeSettings(ctx, req, path)
+		})
+	}
+}
 
 // writeSettings passes a container PUT or POST on, or commits it if it has SettingsHeader.
 func (f *filter) writeSettings(ctx context.Context, req *web.Request, path swift.Path) *web.Response {

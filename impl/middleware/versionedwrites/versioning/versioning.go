@@ -29,8 +29,6 @@ const (
 	// StoredHeader gives other filters the id under which a version is stored (see Stored). It
 	// differs from X-Object-Version-Id for the null version, and is absent for a plain object.
 	StoredHeader = "X-Backend-Stored-Version-Id"
-	// SupersededHeader marks the 503 for a PUT that can only succeed with a later timestamp.
-	SupersededHeader = "X-Backend-Write-Superseded"
 	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
 	// version ID then belongs to another write.
 	FirstAttemptHeader = "X-Backend-First-Attempt"
@@ -87,11 +85,14 @@ var _ web.Handler = (*filter)(nil)
 
 // New builds the filter.
 func New(env *middleware.Env) web.Filter {
-	var clock host.Clock
-	if env.Host != nil {
-		clock = env.Host.Clock
+	return func(next web.Handler) web.Handler { return newFilter(next, env.Swift, clockOf(env)) }
+}
+
+func clockOf(env *middleware.Env) host.Clock {
+	if env.Host == nil {
+		return nil
 	}
-	return func(next web.Handler) web.Handler { return newFilter(next, env.Swift, clock) }
+	return env.Host.Clock
 }
 
 func newFilter(next web.Handler, sw *config.Swift, clock host.Clock) *filter {
