@@ -69,7 +69,8 @@ func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(
 	post := c.request(http.MethodPost, c.bucket, c.key)
 	// Swift has no POST for a version. Clients who may only write to the bucket reach the current one through its link.
 	// So do all in a strong policy, where the POST then fails if another version has become current.
-	if id, err := swift.ParseTimestamp(versionOf(object)); err == nil && (query.Has("version-id") || (c.swiftOwner || c.trusted) && !c.isStrong()) {
+	direct := (c.swiftOwner || c.trusted) && !c.isStrong()
+	if id, err := swift.ParseTimestamp(versionOf(object)); err == nil && (direct || query.Has("version-id")) {
 		post.SetSwift("v1", versioning.Stored(swiftPath(post), bucket.VersionsContainer(), id))
 		post.Header.Set(swift.BackendAllowReservedNames, "true")
 	}

@@ -53,7 +53,8 @@ func basisOf(req *web.Request, bucket *info.ContainerInfo) []string {
 
 // orderChange makes a sub-request that changes an interdependent setting of the call's bucket depend on those that the call has read.
 func (c *call) orderChange(r *web.Request, path swift.Path) {
-	if c.basis != nil && r.Method == http.MethodPost && path.IsContainer() && path.Container == c.bucket && changesInterdependent(r.Header) {
+	toBucket := r.Method == http.MethodPost && path.IsContainer() && path.Container == c.bucket
+	if c.basis != nil && toBucket && changesInterdependent(r.Header) {
 		r.Header[versioning.SettingsHeader] = c.basis
 	}
 }

@@ -125,7 +125,8 @@ func (o *objectRequest) linkIfNewest(ctx context.Context, id swift.Timestamp) *w
 		return errResp
 	}
 	want, errResp := o.newest(ctx, cur, swift.Timestamp{})
-	if errResp != nil || want == nil || want.id != id || cur.linked && !cur.written.IsMovedLink() {
+	isNewest, linkedByClient := want != nil && want.id == id, cur.linked && !cur.written.IsMovedLink()
+	if errResp != nil || !isNewest || linkedByClient {
 		return errResp
 	}
 	if errResp := o.relink(ctx, cur, want); errResp != nil {
