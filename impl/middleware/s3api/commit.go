@@ -157,8 +157,11 @@ func (m *completion) resume(r, claimed *multipart.Record, now time.Time) (*multi
 	// With its first timestamp a repeated write creates no second version and loses to newer writes.
 	// Concurrent conditional writes must not share one: the loser deletes its version.
 	first, err := swift.ParseTimestamp(r.Timestamp)
-	sameRequest := err == nil && r.Request == m.want.Request && now.Sub(first.Time()) < maxRetryAge
-	if sameRequest && (!m.hasCondition || r.Released) { // replicas must not store different retentions under one timestamp
+	recent, sameParts := err == nil && now.Sub(first.Time()) < maxRetryAge, r.Request != "" && r.ETag == m.want.ETag
+	sameRequest := recent && r.Request == m.want.Request
+	// The record of a key lets any attempts share one, and the earlier attempt may still be at work.
+	sharesVersion := recent && sameParts && m.commitsInRecord()
+	if sharesVersion || sameRequest && (!m.hasCondition || r.Released) { // replicas must not store different retentions under one timestamp
 		claimed.Timestamp, claimed.Retention = r.Timestamp, r.Retention
 	}
 	if sameRequest && !m.hasCondition {
@@ -168,7 +171,6 @@ func (m *completion) resume(r, claimed *multipart.Record, now time.Time) (*multi
 	if err != nil {
 		return nil, err
 	}
-	sameParts := r.Request != "" && r.ETag == m.want.ETag
 	switch {
 	case refs.Committed && !claimed.Conditional:
 		return r.Completed(refs), nil
@@ -183,6 +185,12 @@ func (m *completion) resume(r, claimed *multipart.Record, now time.Time) (*multi
 		claimed.Result = fresh
 	}
 	return claimed, nil
+}
+
+// commitsInRecord reports whether the manifest is written to a versioned key in a strong policy.
+func (m *completion) commitsInRecord() bool {
+	bucket, err := m.call.container(m.call.bucket)
+	return err == nil && bucket.VersionsContainer() != "" && m.call.isStrong()
 }
 
 // maxRetryAge is the age after which a repeated request is treated as a new write.

@@ -116,6 +116,10 @@ func (c *cluster) Apply(_ context.Context, e decision.Effect) error {
 	if e.Method == "void" {
 		return ErrVoid
 	}
+	if e.Method == "shared" { // another transaction has written the other nodes
+		c.items[e.At.Ticks()] = "s"
+		return &StatusError{http.MethodPut, "item", http.StatusServiceUnavailable}
+	}
 	stored := e.Action == decision.List || c.step(func() { c.items[e.At.Ticks()] = e.Method })
 	if !stored || !c.step(func() { c.listed[e.At.Ticks()] = true }) {
 		return errStep
@@ -218,6 +222,13 @@ func TestVoidWriteDoesNotBlockTheKey(t *testing.T) {
 	}
 	if err := c.add(t.Context(), s, "w"); err != nil || c.collect(t, s) != "ww" {
 		t.Errorf("%v; the items are %v", err, c.items)
+	}
+}
+
+func TestEffectThatARivalCompletes(t *testing.T) {
+	c, s := newCluster()
+	if err := c.add(t.Context(), s, "shared"); err != nil || !c.listed[1] || !c.listed[2] {
+		t.Errorf("%v; the rows are %v", err, c.listed)
 	}
 }
 

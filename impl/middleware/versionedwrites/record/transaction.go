@@ -146,7 +146,7 @@ func (t *Transaction) finish(ctx context.Context, r *record) error {
 // apply applies the effects of r, which may be nil if a later record has replaced it.
 func (t *Transaction) apply(ctx context.Context, r *record, effects []decision.Effect) error {
 	for _, e := range effects {
-		switch err := t.applier.Apply(ctx, e); {
+		switch err := t.applyOne(ctx, e); {
 		case errors.Is(err, ErrFinished):
 			return nil
 		case errors.Is(err, ErrVoid) && r != nil:
@@ -159,6 +159,18 @@ func (t *Transaction) apply(ctx context.Context, r *record, effects []decision.E
 		}
 	}
 	return nil
+}
+
+// applyOne applies an effect. Two transactions that do so at once can each get too few nodes, although together they reach all.
+func (t *Transaction) applyOne(ctx context.Context, e decision.Effect) error {
+	err := t.applier.Apply(ctx, e)
+	if refused := (*StatusError)(nil); !errors.As(err, &refused) || errors.Is(err, ErrVoid) || !e.HasRow() {
+		return err
+	}
+	if applied, _ := t.applier.Applied(ctx, e); !applied || e.Action == decision.List { // the first error says more
+		return err
+	}
+	return t.applier.Apply(ctx, decision.Effect{Action: decision.List, Target: e.Target, At: e.At})
 }
 
 // Announce queues an intent. staged is the ID of the version that the transaction is about to store. If it is zero, an earlier intent suffices.
