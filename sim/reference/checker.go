@@ -181,6 +181,9 @@ func (c *Checker) Check(round ...*Record) error {
 		if r.Kind == DeleteBucket && r.Result.OK() && (slices.ContainsFunc(c.states, c.hasOnlyQueuedRows) || c.queuesRow(round)) {
 			return Undefined("a bucket is deleted while the rows of all its objects may be in async_pending")
 		}
+		if c.usesSurvivingUpload(r) {
+			return Undefined("a multipart upload has survived the deletion of its bucket")
+		}
 		if r.Kind == Delete && r.VersionID != "" && (r.Result.OK() || r.Result.Indefinite()) && c.followsQueuedRow(r) {
 			return Undefined("a version is deleted while the row of its predecessor may be in async_pending")
 		}
@@ -294,6 +297,12 @@ func (c *Checker) mayLeaveUploads(r *Record, round []*Record) bool {
 		return slices.ContainsFunc(slices.Collect(maps.Values(b.Uploads)), func(u Upload) bool { return u.State == Open || u.Unfinished })
 	}
 	return c.pendingUpload || (recreated || r.Interrupted || r.Health == Degraded) && slices.ContainsFunc(c.states, hasOpenUpload)
+}
+
+// usesSurvivingUpload reports whether a request has succeeded with an upload of an earlier bucket.
+func (c *Checker) usesSurvivingUpload(r *Record) bool {
+	knows := func(b *Bucket) bool { _, ok := b.Uploads[r.Upload]; return ok }
+	return c.survivingUploads && r.Upload != 0 && r.Result.OK() && !slices.ContainsFunc(c.states, knows)
 }
 
 func isEmpty(b *Bucket) bool        { return len(b.Keys) == 0 }

@@ -25,7 +25,11 @@ func (x *execution) deleteSLO() Result {
 	case x.Async:
 		return x.deleteAsync(v)
 	}
-	for _, seg := range v.Segments {
+	for i, seg := range v.Segments {
+		repeated := slices.ContainsFunc(v.Segments[:i], func(o Segment) bool { return o.Key == seg.Key })
+		if repeated && x.overlaps(func(o *Record) bool { return o.Key == seg.Key && o.conditional() }) {
+			x.undefined = "a conditional write can come between two deletions of one segment"
+		}
 		if x.indefinite && x.maybe() {
 			x.stopped = x.stopped || x.Abandoned || !x.maybe()
 			continue

@@ -113,7 +113,9 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 	// a majority, unless it has begun to respond because a replica still has the first part.
 	begun := x.Result.OK() && x.Result.Truncated && x.Result.Body != nil && *x.Result.Body != ""
 	_, exists := x.state().Keys[cmp.Or(x.Source, x.Key)].find(func(o Version) bool { return o.Step == v.Step })
-	return object{Version: v, broken: v.Layout == Multipart && (x.Swift || begun) && x.stale && !exists}, unspecified(), v.Layout != Opaque
+	lacksParts := (x.Swift || begun) && x.stale && !exists
+	losesParts := begun && x.overlaps(x.deletes) // in the middle of the download
+	return object{Version: v, broken: v.Layout == Multipart && (lacksParts || losesParts)}, unspecified(), v.Layout != Opaque
 }
 
 // concatenate returns the content of a dynamic large object, if the model knows it.

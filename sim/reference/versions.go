@@ -94,6 +94,8 @@ func (h history) after(op keyOp) (next []history) {
 			if exists == op.Result.OK() && (!exists || v.explains(op.Record)) {
 				next = append(next, h)
 			}
+		case op.Kind == Delete && op.VersionID == Null && !op.Swift && i < 0:
+			next = append(next, h.uncovered())
 		case op.Kind == Delete && op.VersionID != "":
 			next = append(next, h.remove(i, op.Swift))
 		case op.Kind == Restore || op.Kind.Updates():
@@ -200,6 +202,15 @@ func (h history) remove(i int, swiftAPI bool) history {
 		}
 	}
 	return next
+}
+
+// uncovered returns the key after S3 has deleted a null version that it does not have. The tombstone that the Swift API leaves
+// in place of a link counts as a null marker.
+func (h history) uncovered() history {
+	if h.current == 0 && len(h.versions) > 0 {
+		h.current = h.versions[0].step
+	}
+	return h
 }
 
 // change restores the i-th version, or changes its metadata or tags.

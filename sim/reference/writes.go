@@ -452,6 +452,8 @@ func (x *execution) deleteVersion() Result {
 		return x.unlinkVersion(v, ok)
 	case ok:
 		x.removeVersion(x.Key, v.Step)
+	case x.VersionID == Null && x.Strong && x.state().Keys[x.Key].Current == 0: // the Swift API's tombstone counts as a null marker
+		x.commit(func(b *Bucket) { b.setKey(x.Key, b.Keys[x.Key].relinked()) })
 	}
 	return success()
 }

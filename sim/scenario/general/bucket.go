@@ -25,6 +25,7 @@ type bucket struct {
 	created   bool                 // a request to create it has succeeded
 	unchecked bool                 // the model can say no more, but the requests go on
 	disturbed bool                 // the replicas may differ, and the checker does not know yet
+	deleted   time.Time            // the end of the last DeleteBucket that may have succeeded
 	excused   bool                 // an object may lack its row
 	// sharesParts reports that a manifest has been copied. The collector then keeps all parts of its upload.
 	sharesParts bool

@@ -151,11 +151,13 @@ func (e *exchange) noteFailedWrite(rec *reference.Record, killed bool) {
 // noteQueuedRows records the objects and parts whose rows are only in async_pending. If the bucket is deleted before
 // those arrive, they stay on the disks without a row; see docs/known-issues.md.
 func (b *bucket) noteQueuedRows(rec *reference.Record) {
-	switch {
-	case rec.Key != "" && !rec.Kind.Reads() && rec.RowQueued:
+	switch queued := rec.Key != "" && !rec.Kind.Reads() && rec.RowQueued; {
+	case queued && rec.Start.Before(b.deleted):
+		b.failedOnMajority = append(b.failedOnMajority, rec.Key)
+	case queued:
 		b.queuedRows = append(b.queuedRows, rec.Key)
 	case rec.Kind == reference.DeleteBucket && rec.Result.Status/100 != 4:
-		b.failedOnMajority = append(b.failedOnMajority, b.queuedRows...)
+		b.failedOnMajority, b.deleted = append(b.failedOnMajority, b.queuedRows...), rec.End
 	}
 }
 
