@@ -183,13 +183,13 @@ func syntaxWarning(text string) string {
 
 // swiftAdvice is [File.Advice] for swift.conf, whose secrets are parsed separately.
 func swiftAdvice(f *File, secrets *Section) []string {
-	read := append(f.Section("swift-constraints").Siblings(policyPrefix), "swift-constraints")
+	read := append(f.Section("swift-constraints").Siblings(policyPrefix), "swift-constraints", NodeTLSSection)
 	out := append(secrets.advice(false), f.Advice(read...)...)
 	for _, name := range f.Sections() {
-		if name == secrets.Name || name == "swift-constraints" || strings.HasPrefix(name, policyPrefix) {
+		if name == secrets.Name || slices.Contains(read, name) {
 			continue
 		}
-		out = append(out, fmt.Sprintf("%s: [%s] is not a section of swift.conf, which has [%s], [swift-constraints] and [%sN]", f.Path, name, secrets.Name, policyPrefix))
+		out = append(out, fmt.Sprintf("%s: [%s] is not a section of swift.conf, which has [%s], [swift-constraints], [%s] and [%sN]", f.Path, name, secrets.Name, NodeTLSSection, policyPrefix))
 	}
 	return out
 }

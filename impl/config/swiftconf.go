@@ -17,6 +17,7 @@ type Swift struct {
 	Hasher   swift.Hasher
 	Policies *policy.Set
 	Limits   swift.Limits
+	NodeTLS  NodeTLS
 	Advice   []string // warnings about settings that are probably unintended
 }
 
@@ -30,10 +31,11 @@ func ReadSwift(loaded *File) (*Swift, error) {
 	hasher, hashErr := readHasher(secrets)
 	limits := readLimits(f.Section("swift-constraints"))
 	policies, policyErr := readPolicies(f)
+	nodeTLS := readNodeTLS(f)
 	if err := errors.Join(hashErr, f.Join(policyErr)); err != nil {
 		return nil, err
 	}
-	return &Swift{Hasher: hasher, Policies: policies, Limits: limits, Advice: append(swiftAdvice(f, secrets), policyAdvice(policies)...)}, nil
+	return &Swift{Hasher: hasher, Policies: policies, Limits: limits, NodeTLS: nodeTLS, Advice: append(swiftAdvice(f, secrets), policyAdvice(policies)...)}, nil
 }
 
 // readHasher reads the secrets as bytes, whatever their encoding. Swift decodes them as

@@ -69,7 +69,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 	accounts.Log = h.Log
 	s := &Server{
 		Base:     server.New("container-server", h, sw, opts, ev),
-		accounts: backend.New(h.Net, accounts),
+		accounts: backend.New(h.NodeNet(), accounts),
 		syncTo:   newSyncCheck(h, opts),
 
 		savedHeaders: readSavedHeaders(opts),

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"apus/impl/client/internalclient"
+	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/middleware"
@@ -41,6 +42,9 @@ func CommandClient(ctx context.Context, h *host.Host, conf, name string, tries i
 		return nil, nil, nil, err
 	}
 	if p.swift, err = config.ReadSwift(swiftFile); err != nil {
+		return nil, nil, nil, err
+	}
+	if _, err = nodetls.Attach(h, p.swift.NodeTLS); err != nil {
 		return nil, nil, nil, err
 	}
 	p.openRings(dir)

@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
@@ -57,7 +58,8 @@ type buildEnv struct {
 	own            *config.Section // the daemon's own section
 	swift          *config.Swift
 	rings          *ring.Store
-	guard          *label.Guard // nil without devices
+	guard          *label.Guard      // nil without devices
+	identity       *nodetls.Identity // nil unless the nodes use TLS
 	metrics        *metrics.Set
 	events         *event.Sink // configured from the daemon's own section
 	log            *slog.Logger
@@ -122,11 +124,16 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	all := *h
 	all.Log = h.Log.With("server", string(kind))
 	h = withLog(&all, own, "", kind)
+	identity, err := nodetls.Attach(h, common.NodeTLS)
+	if all.Nodes = h.Nodes; err != nil {
+		return nil, err
+	}
 	guard := guardDevices(h, &all, kind, common, own)
 	o := g.instrument(h, own, kind, common, events)
 	p := &buildEnv{
 		kind: kind, host: h, filterHost: &all, conf: file, own: own, swift: common, newConnGrace: g.NewConnGrace, drainTimeout: g.DrainTimeout,
 		metrics: o.metrics, events: o.metrics.Section(own, ""), log: h.Log, front: g.Front, between: g.Between, filters: &o.filters, guard: guard,
+		identity: identity,
 	}
 	p.openRings(swiftDir)
 	if o.prometheus != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"apus/impl/account"
+	"apus/impl/client/tlsconfig"
 	"apus/impl/config"
 	"apus/impl/container"
 	"apus/impl/host"
@@ -192,25 +193,22 @@ func serverConfig(p *buildEnv) (web.ServerConfig, error) {
 	if system, ok := p.host.Net.(interface{ Descriptors() int }); ok {
 		cfg.Crowd = system.Descriptors() / 2
 	}
+	if p.identity != nil && p.kind != ProxyServer {
+		cfg.Listener = func(ln net.Listener) net.Listener {
+			return p.identity.Listener(ln, p.swift.NodeTLS.Mode < config.TLSRequire)
+		}
+	}
 	file := own.String("cert_file", "")
 	if file == "" {
 		return cfg, nil
 	}
-	p.log.Warn("built-in TLS is meant for testing; use a TLS terminator in production")
-	certificate, err := readPEM(p.host, file)
-	if err != nil {
-		return cfg, err
-	}
-	key, err := readPEM(p.host, own.String("key_file", file))
-	if err != nil {
-		return cfg, err
-	}
-	pair, err := tls.X509KeyPair(certificate, key)
+	key := own.String("key_file", file)
+	pair, err := tlsconfig.NewReloader(p.host, func() (*tls.Certificate, error) { return tlsconfig.LoadPair(p.host.FS, file, key) })
 	if err != nil {
 		own.Fail("cert_file", "and key_file are not a valid certificate and key pair: "+err.Error())
 		return cfg, nil
 	}
-	cfg.Certificate = &pair
+	cfg.Certificate = pair.Get
 	return cfg, nil
 }
 
@@ -236,14 +234,6 @@ const backendHeaders = 64
 
 // encryptedItemSize is the size in bytes of the header for a small item of encrypted metadata.
 const encryptedItemSize = 256
-
-func readPEM(h *host.Host, name string) ([]byte, error) {
-	text, err := host.ReadText(h.FS, name, 1<<20)
-	if err != nil {
-		return nil, swift.E("daemon.New", name, swift.Other, err)
-	}
-	return text, nil
-}
 
 // buildApp builds the app named last in the pipeline, which must match the daemon's kind.
 func buildApp(p *buildEnv, last config.Part, info *middleware.Capabilities) (app, error) {

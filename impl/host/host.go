@@ -33,11 +33,21 @@ type Host struct {
 	Rsync Rsync // may be nil
 	Log   *slog.Logger
 
+	// Nodes, if not nil, takes the place of Net for connections to storage servers; see NodeNet.
+	Nodes    Net
 	Operator Operator // may be nil
 	// Spares may be nil. The many short-lived processes of a simulation share one.
 	Spares *Spares
 	// Admit, if not nil, returns why the process must not use the mounted device in a directory.
 	Admit func(dir string) error
+}
+
+// NodeNet returns the network on which to connect to storage servers, which may require TLS.
+func (h *Host) NodeNet() Net {
+	if h.Nodes != nil {
+		return h.Nodes
+	}
+	return h.Net
 }
 
 // Clock is the wall clock of the machine. It may be wrong and may jump in

@@ -123,7 +123,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 	if err := opts.Err(); err != nil {
 		return nil, err
 	}
-	client := backend.New(h.Net, backend.Config{ConnTimeout: s.cfg.connTimeout, NodeTimeout: s.cfg.nodeTimeout})
+	client := backend.New(h.NodeNet(), backend.Config{ConnTimeout: s.cfg.connTimeout, NodeTimeout: s.cfg.nodeTimeout})
 	s.updates = newUpdates(client)
 	if n := s.cfg.ssync.concurrency; n > 0 {
 		s.senders = make(chan struct{}, n)

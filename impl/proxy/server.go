@@ -84,7 +84,7 @@ func New(h *host.Host, sw *config.Swift, rings Rings, opts *config.Section, caps
 	}
 	o.backend.Log = h.Log
 	o.backend.Fingerprint = sw.Hasher.Fingerprint()
-	s.client = backend.New(h.Net, o.backend)
+	s.client = backend.New(h.NodeNet(), o.backend)
 	o.fanout.Log = h.Log
 	s.fan = fanout.New(s.client, o.fanout, ev)
 	var err error

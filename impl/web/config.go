@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"log/slog"
+	"net"
 	"time"
 
 	"apus/impl/host"
@@ -43,8 +44,10 @@ type ServerConfig struct {
 	// Crowd is the number of connections at which the server starts evicting those that have
 	// sent no request for a few seconds, regardless of the timeouts. Zero disables eviction.
 	Crowd int
-	// Certificate, if not nil, enables TLS.
-	Certificate *tls.Certificate
+	// Certificate, if not nil, enables TLS. It is called for each handshake.
+	Certificate func() *tls.Certificate
+	// Listener, if not nil, wraps the listeners.
+	Listener func(net.Listener) net.Listener
 	// RequireProxyProtocol requires every connection to begin with a PROXY protocol version 1
 	// line that identifies the client. Other connections are rejected with 400
 	// (require_proxy_protocol).

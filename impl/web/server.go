@@ -88,11 +88,15 @@ func (s *Server) ServeUntil(ctx context.Context, ln net.Listener, last <-chan st
 }
 
 func (s *Server) listener(ln net.Listener) net.Listener {
+	if s.cfg.Listener != nil {
+		ln = s.cfg.Listener(ln)
+	}
 	if s.cfg.Certificate == nil {
 		return ln
 	}
 	return tls.NewListener(ln, &tls.Config{
-		Certificates: []tls.Certificate{*s.cfg.Certificate}, MinVersion: tls.VersionTLS12, Time: s.cfg.Clock.Now,
+		MinVersion: tls.VersionTLS12, Time: s.cfg.Clock.Now,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.cfg.Certificate(), nil },
 	})
 }
 

@@ -134,7 +134,7 @@ func (r *Reaper) pass(ctx context.Context, pool *store.Pool) error {
 	if err != nil {
 		return err
 	}
-	p := &pass{Reaper: r, pool: pool, ring: accounts, client: backend.New(r.host.Net, r.timeouts)}
+	p := &pass{Reaper: r, pool: pool, ring: accounts, client: backend.New(r.host.NodeNet(), r.timeouts)}
 	defer p.client.Close()
 	for _, dev := range local {
 		if err := r.devices.Check(r.host, dev.Device); err != nil {

@@ -39,19 +39,10 @@ func Load(h *host.Host, f Files) (*tls.Config, error) {
 	if f.Cert == "" {
 		return cfg, nil
 	}
-	key := cmp.Or(f.Key, f.Cert)
-	certPEM, err := host.ReadText(h.FS, f.Cert, maxPEM)
+	pair, err := LoadPair(h.FS, f.Cert, cmp.Or(f.Key, f.Cert))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("client %w", err)
 	}
-	keyPEM, err := host.ReadText(h.FS, key, maxPEM)
-	if err != nil {
-		return nil, err
-	}
-	pair, err := tls.X509KeyPair(certPEM, keyPEM)
-	if err != nil {
-		return nil, fmt.Errorf("client certificate %s with key %s: %w", f.Cert, key, err)
-	}
-	cfg.Certificates = []tls.Certificate{pair}
+	cfg.Certificates = []tls.Certificate{*pair}
 	return cfg, nil
 }

@@ -106,8 +106,8 @@ func (r *Reconciler) Run(ctx context.Context) error {
 func (r *Reconciler) Once(ctx context.Context) error {
 	p := &pass{
 		Reconciler: r, stats: newStats(r.host.Log, r.events),
-		rows:  internalclient.NewRows(r.host.Net, r.swift.Hasher, r.rings, Agent),
-		nodes: backend.New(r.host.Net, backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout}),
+		rows:  internalclient.NewRows(r.host.NodeNet(), r.swift.Hasher, r.rings, Agent),
+		nodes: backend.New(r.host.NodeNet(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout}),
 	}
 	p.policies.known = map[swift.Path]cachedPolicy{}
 	defer p.rows.Close()

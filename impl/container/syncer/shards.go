@@ -24,7 +24,7 @@ func (j *job) enrollShards(ctx context.Context) error {
 	if !isRoot || len(j.shards) == 0 || j.targetIsStale(ctx) {
 		return nil
 	}
-	client := backend.New(j.host.Net, backend.Config{ConnTimeout: j.connTimeout, NodeTimeout: shardTimeout})
+	client := backend.New(j.host.NodeNet(), backend.Config{ConnTimeout: j.connTimeout, NodeTimeout: shardTimeout})
 	defer client.Close()
 	var g panics.Group
 	g.SetLimit(j.concurrency)

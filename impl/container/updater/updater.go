@@ -137,7 +137,7 @@ func (u *Updater) sweep(ctx context.Context, pool *store.Pool, workers int, once
 		return err
 	}
 	u.pruneSuppressed()
-	s := &pass{Updater: u, pool: pool, client: backend.New(u.host.Net, u.timeouts), once: once}
+	s := &pass{Updater: u, pool: pool, client: backend.New(u.host.NodeNet(), u.timeouts), once: once}
 	defer s.client.Close()
 	partitions := make(chan string)
 	var wg panics.WaitGroup

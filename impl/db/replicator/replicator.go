@@ -191,7 +191,7 @@ func (r *Replicator) newPass(pool *store.Pool) (*pass, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := backend.New(r.host.Net, backend.Config{ConnTimeout: r.connTimeout, NodeTimeout: r.nodeTimeout})
+	client := backend.New(r.host.NodeNet(), backend.Config{ConnTimeout: r.connTimeout, NodeTimeout: r.nodeTimeout})
 	return &pass{Replicator: r, ring: found, pool: pool, client: client, tally: newTally(r.events, r.host.Clock.Now())}, nil
 }
 

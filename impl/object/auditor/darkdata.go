@@ -69,7 +69,7 @@ type darkData struct {
 }
 
 func newDarkData(a *Auditor, cfg darkConfig) *darkData {
-	return &darkData{Auditor: a, cfg: cfg, client: backend.New(a.host.Net, backend.Config{
+	return &darkData{Auditor: a, cfg: cfg, client: backend.New(a.host.NodeNet(), backend.Config{
 		ConnTimeout: 5 * time.Second, NodeTimeout: 15 * time.Second,
 	})}
 }

@@ -25,7 +25,7 @@ func (x *Expirer) compareClocks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	client := backend.New(x.host.Net, x.nodes)
+	client := backend.New(x.host.NodeNet(), x.nodes)
 	defer client.Close()
 	servers := r.Primaries(r.Partition(x.swift.Hasher.Hash(swift.Path{Account: registry.Account, Container: registry.Container})))
 	machines, agree, failures := map[string]bool{}, map[string]bool{}, []error{}

@@ -178,7 +178,7 @@ func (x *Expirer) processQueue(ctx context.Context) error {
 	}
 	p := &pass{
 		Expirer: x, watch: host.StartStopwatch(),
-		rows: internalclient.NewRows(x.host.Net, x.swift.Hasher, x.rings, Agent), prober: newProber(x),
+		rows: internalclient.NewRows(x.host.NodeNet(), x.swift.Hasher, x.rings, Agent), prober: newProber(x),
 	}
 	defer p.rows.Close()
 	defer p.prober.close()

@@ -84,7 +84,7 @@ const (
 )
 
 func newProber(x *Expirer) *prober {
-	e := &prober{Expirer: x, client: backend.New(x.host.Net, x.nodes)}
+	e := &prober{Expirer: x, client: backend.New(x.host.NodeNet(), x.nodes)}
 	e.mu.policies, e.mu.down = map[swift.Path]*policy.Policy{}, map[string]host.Stopwatch{}
 	return e
 }

@@ -154,7 +154,7 @@ func (d *Daemon) Once(ctx context.Context) error {
 func (d *Daemon) pass(ctx context.Context, o sweep.Overrides, doneFormat string) {
 	p := &Pass{
 		Overrides: o, Watch: host.StartStopwatch(), daemon: d,
-		Client: backend.New(d.Host.Net, backend.Config{ConnTimeout: d.ConnTimeout, NodeTimeout: d.HTTPTimeout}),
+		Client: backend.New(d.Host.NodeNet(), backend.Config{ConnTimeout: d.ConnTimeout, NodeTimeout: d.HTTPTimeout}),
 	}
 	defer p.Client.Close()
 	complete := d.runPass(ctx, p)

@@ -40,7 +40,7 @@ var headLimits = http1.Limits{Start: 8 << 10, Line: 64 << 10, Total: 256 << 10, 
 func (s *Sender) connect(ctx context.Context, j *Job) (*conn, error) {
 	dctx, cancel := context.WithTimeout(ctx, s.cfg.ConnTimeout)
 	defer cancel()
-	nc, err := s.host.Net.Dial(dctx, j.To.ReplicationAddr())
+	nc, err := s.host.NodeNet().Dial(dctx, j.To.ReplicationAddr())
 	if err != nil {
 		return nil, err
 	}

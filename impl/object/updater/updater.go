@@ -109,7 +109,7 @@ func (u *Updater) Once(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p := &pass{Updater: u, client: backend.New(u.host.Net, u.timeouts), watch: host.StartStopwatch()}
+	p := &pass{Updater: u, client: backend.New(u.host.NodeNet(), u.timeouts), watch: host.StartStopwatch()}
 	defer p.client.Close()
 	for _, name := range devices {
 		d, err := u.disks.Device(name)

@@ -84,7 +84,7 @@ func (g *Guard) askPeers() *survey {
 		rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 		peers = peers[:maxPeers]
 	}
-	client := backend.New(g.host.Net, backend.Config{ConnTimeout: peerTimeout})
+	client := backend.New(g.host.NodeNet(), backend.Config{ConnTimeout: peerTimeout})
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), peerTimeout)
 	defer cancel()

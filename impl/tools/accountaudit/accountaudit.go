@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/impl/client/backend"
+	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/lib/textfile"
@@ -97,10 +98,13 @@ func isTerminal(in io.Reader) bool {
 func (o *options) run(ctx context.Context, h *host.Host, args []string, std tools.Std) error {
 	dir := std.Abs(o.swiftDir)
 	conf, err := swiftConf(h.FS, dir)
+	if err == nil {
+		_, err = nodetls.Attach(h, conf.NodeTLS)
+	}
 	if err != nil {
 		return err
 	}
-	client := backend.New(h.Net, backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout, MaxIdlePerHost: o.concurrency})
+	client := backend.New(h.NodeNet(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout, MaxIdlePerHost: o.concurrency})
 	defer client.Close()
 	a := newAuditor(conf, ring.NewStore(h.FS, dir), client, o.concurrency, o.deep, std.Out)
 	for _, name := range []string{"account", "container", "object"} {

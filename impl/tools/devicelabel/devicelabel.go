@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/daemon"
 	"apus/impl/host"
@@ -86,6 +87,9 @@ func (c *command) run(ctx context.Context, args []string, switchUser func([]stri
 		return fmt.Errorf("%w; name its directory with --swift-dir", err)
 	}
 	sw, err := config.ReadSwift(file)
+	if err == nil {
+		_, err = nodetls.Attach(c.host, sw.NodeTLS)
+	}
 	if err != nil {
 		return err
 	}

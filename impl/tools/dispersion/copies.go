@@ -60,7 +60,7 @@ type copyCounter struct {
 
 // count checks all copies and returns the number found for each sample.
 func (c *copyCounter) count(ctx context.Context, h *host.Host, samples []sample) []int {
-	c.client = backend.New(h.Net, backend.Config{ConnTimeout: nodeConnTimeout, NodeTimeout: nodeTimeout})
+	c.client = backend.New(h.NodeNet(), backend.Config{ConnTimeout: nodeConnTimeout, NodeTimeout: nodeTimeout})
 	defer c.client.Close()
 	c.mu.found, c.mu.pending = make([]int, len(samples)), make([]int, len(samples))
 	c.mu.reported = map[string]bool{}

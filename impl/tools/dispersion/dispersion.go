@@ -18,6 +18,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/policy"
@@ -90,6 +91,9 @@ func load(h *host.Host, std tools.Std, args []string, c commonOptions) (*session
 		return nil, err
 	}
 	if w.swift, err = locations.SwiftConf(h.FS, w.dir); err != nil {
+		return nil, err
+	}
+	if _, err = nodetls.Attach(h, w.swift.NodeTLS); err != nil {
 		return nil, err
 	}
 	w.policy = w.swift.Policies.Default()

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"apus/impl/client/backend"
+	"apus/impl/client/nodetls"
 	"apus/impl/host"
 	"apus/impl/policy"
 	"apus/impl/ring"
@@ -21,6 +22,9 @@ import (
 // load loads the policies and rings of a directory.
 func load(h *host.Host, dir string) (*health.Cluster, error) {
 	sw, err := loadConfig(h, path.Join(dir, "swift.conf"))
+	if err == nil {
+		_, err = nodetls.Attach(h, sw.NodeTLS)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +60,7 @@ const (
 
 // QueryRing queries each node of a ring once and stores the results in r.
 func QueryRing(ctx context.Context, h *host.Host, r *health.Ring) {
-	client := backend.New(h.Net, backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout})
+	client := backend.New(h.NodeNet(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout})
 	defer client.Close()
 	var nodes []string
 	devicesByNode := map[string][]*ring.Device{}

@@ -35,7 +35,7 @@ type repair struct {
 }
 
 func (r *repair) run(ctx context.Context) {
-	r.client, r.refused = backend.New(r.host.Net, backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout}), map[string][]uint32{}
+	r.client, r.refused = backend.New(r.host.NodeNet(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout}), map[string][]uint32{}
 	defer r.client.Close()
 	QueryRing(ctx, r.host, &r.status)
 	var chosen []uint32

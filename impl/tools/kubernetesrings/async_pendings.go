@@ -43,7 +43,7 @@ func (u *updater) checkAsyncPendings(ctx context.Context, d *ring.Device, lastWr
 }
 
 func (u *updater) queryUpdater(ctx context.Context, addr string) (pass updaterPass, err error) {
-	client := backend.New(u.host.Net, backend.Config{ConnTimeout: reconTimeout, NodeTimeout: reconTimeout})
+	client := backend.New(u.host.NodeNet(), backend.Config{ConnTimeout: reconTimeout, NodeTimeout: reconTimeout})
 	defer client.Close()
 	resp, err := client.Do(ctx, &backend.Request{Method: http.MethodGet, Addr: addr, Path: "/recon/updater/object", Header: http.Header{}})
 	if err != nil {

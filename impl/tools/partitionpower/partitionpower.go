@@ -37,6 +37,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/object/relinker"
@@ -181,6 +182,9 @@ func (o *options) loadRings(h *host.Host) ([]*relinker.RingFile, error) {
 		return nil, err
 	}
 	sw, err := config.ReadSwift(file)
+	if err == nil {
+		_, err = nodetls.Attach(h, sw.NodeTLS)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func queryNodes(ctx context.Context, h *host.Host, rings []*relinker.RingFile, p
 			nodes[d.Addr()].unusable[d.Device] = ""
 		}
 	}
-	client := backend.New(h.Net, backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout})
+	client := backend.New(h.NodeNet(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout})
 	defer client.Close()
 	var g errgroup.Group
 	g.SetLimit(concurrency)

@@ -47,7 +47,7 @@ type scout struct {
 func newScout(h *host.Host, timeout time.Duration) *scout {
 	const none = time.Hour // send enforces the timeout
 	return &scout{
-		client: backend.New(h.Net, backend.Config{ConnTimeout: none, NodeTimeout: none}),
+		client: backend.New(h.NodeNet(), backend.Config{ConnTimeout: none, NodeTimeout: none}),
 		clock:  h.Clock, timeout: timeout,
 	}
 }

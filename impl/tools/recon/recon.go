@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/policy"
@@ -81,6 +82,10 @@ func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
 		return 1
 	}
 	r := &run{host: h, out: std.Out, opts: opts, dir: std.Abs(opts.dir)}
+	if err := nodetls.AttachDir(h, r.dir); err != nil {
+		fmt.Fprintf(std.Err, "swift-recon: %v\n", err)
+		return 1
+	}
 	for _, r.kind = range kinds {
 		names, err := r.ringNames()
 		if err == nil && len(names) == 0 {

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/impl/client/backend"
+	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/db/broker"
 	"apus/impl/db/misplaced"
@@ -84,6 +85,9 @@ func (q *request) run(ctx context.Context, h *host.Host, args []string) (string,
 		return "", err
 	}
 	conf, err := config.ReadSwift(file)
+	if err == nil {
+		_, err = nodetls.Attach(h, conf.NodeTLS)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -107,7 +111,7 @@ func (q *request) run(ctx context.Context, h *host.Host, args []string) (string,
 		swift.BackendAllowReservedNames: {"true"}, swift.BackendUseReplicationNetwork: {"true"},
 		"User-Agent": {"swift-reconciler-enqueue " + strconv.Itoa(h.PID)},
 	}
-	return queue, put(ctx, h.Net, containers.Primaries(part), part, entry, header)
+	return queue, put(ctx, h.NodeNet(), containers.Primaries(part), part, entry, header)
 }
 
 // row returns the queue container and the row to add to it.

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/middleware/keymaster"
@@ -36,8 +37,8 @@ type client struct {
 	transport *http.Transport
 }
 
-func newClient(h *host.Host) *client {
-	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return h.Net.Dial(ctx, addr) }
+func newClient(h *host.Host, n host.Net) *client {
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Dial(ctx, addr) }
 	return &client{h, &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 }
 
@@ -148,6 +149,11 @@ type node struct {
 
 // devices returns the state of every device in the container and object rings of dir.
 func (c *client) devices(ctx context.Context, dir string) ([]secretusage.Device, error) {
+	if err := nodetls.AttachDir(c.host, dir); err != nil {
+		return nil, err
+	}
+	c = newClient(c.host, c.host.NodeNet())
+	defer c.close()
 	nodes, err := readNodes(c.host.FS, dir)
 	if err != nil {
 		return nil, err

@@ -53,7 +53,7 @@ func (c *command) status(ctx context.Context, args []string) (int, error) {
 	if *keyFile != "" {
 		file = c.std.Abs(*keyFile)
 	}
-	client := newClient(c.host)
+	client := newClient(c.host, c.host.Net)
 	defer client.close()
 	states, err := client.proxies(ctx, *proxies, file)
 	if err != nil {

@@ -1,0 +1,193 @@
+package nodetls
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"apus/impl/host"
+)
+
+// Net returns a network on which all connections use TLS.
+func (id *Identity) Net() host.Net { return secureNet{id} }
+
+type secureNet struct{ id *Identity }
+
+var _ host.Prober = secureNet{}
+
+// Dial leaves the handshake to the first write. A node that hangs or is busy then meets the same timeout as without TLS.
+func (n secureNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	raw, err := n.id.host.Net.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return &conn{Conn: tls.Client(raw, n.id.client), id: n.id}, nil
+}
+
+func (n secureNet) Listen(addr string) (net.Listener, error) {
+	ln, err := n.id.host.Net.Listen(addr)
+	if err != nil {
+		return nil, err
+	}
+	return n.id.Listener(ln, false), nil
+}
+
+func (n secureNet) Probe(c net.Conn) (quiet func() bool) {
+	if p, ok := n.id.host.Net.(host.Prober); ok {
+		return p.Probe(c.(*conn).NetConn())
+	}
+	return nil
+}
+
+// conn is a TLS connection that ends when its peer is no longer a member.
+type conn struct {
+	*tls.Conn
+	id *Identity
+	// peer is the fingerprint of the other end's key. It is nil until the handshake is complete.
+	peer atomic.Pointer[string]
+}
+
+func (c *conn) checkPeer() error {
+	key := c.peer.Load()
+	if key == nil {
+		if err := c.Handshake(); err != nil {
+			return err
+		}
+		key = new(Fingerprint(c.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo))
+		c.peer.Store(key)
+	}
+	return c.id.files.Get().admit(*key)
+}
+
+func (c *conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		if err := c.checkPeer(); err != nil {
+			return 0, err
+		}
+	}
+	return n, err
+}
+
+func (c *conn) Write(p []byte) (int, error) {
+	if err := c.checkPeer(); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(p)
+}
+
+// SetWriteDeadline also covers the reads of a handshake that the next write makes.
+func (c *conn) SetWriteDeadline(t time.Time) error {
+	if c.peer.Load() == nil {
+		return c.SetDeadline(t)
+	}
+	return c.Conn.SetWriteDeadline(t)
+}
+
+// Close sends no alert, which could block. HTTP's framing shows whether a message is complete.
+func (c *conn) Close() error { return c.NetConn().Close() }
+
+// Listener returns a listener that accepts only members, or with alsoPlain any client without TLS too.
+func (id *Identity) Listener(ln net.Listener, alsoPlain bool) net.Listener {
+	return &listener{Listener: ln, id: id, alsoPlain: alsoPlain}
+}
+
+type listener struct {
+	net.Listener
+	id        *Identity
+	alsoPlain bool
+	// logged runs since the last refusal was logged.
+	logged atomic.Pointer[host.Stopwatch]
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	raw, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &serverConn{Conn: raw, listener: l}, nil
+}
+
+// logInterval limits the log lines that strangers can cause.
+const logInterval = 10 * time.Second
+
+func (l *listener) logRefusal(from net.Addr, why error) {
+	if last := l.logged.Load(); (last == nil || last.Elapsed() > logInterval) && l.logged.CompareAndSwap(last, new(host.StartStopwatch())) {
+		l.id.host.Log.Warn("refusing a connection that does not come from a node of the cluster", "from", from.String(), "error", why)
+	}
+}
+
+// serverConn is an accepted connection. Its first byte shows whether it uses TLS.
+type serverConn struct {
+	net.Conn
+	listener *listener
+	once     sync.Once
+	stream   net.Conn
+	err      error
+}
+
+// handshakeRecord is the first byte of a TLS connection, and begins no HTTP method.
+const handshakeRecord = 0x16
+
+var errPlain = errors.New("the client does not use TLS")
+
+func (c *serverConn) open() {
+	first := &peeked{Conn: c.Conn, byte: make([]byte, 1)}
+	if _, c.err = io.ReadFull(c.Conn, first.byte); c.err != nil {
+		return
+	}
+	switch id := c.listener.id; {
+	case first.byte[0] == handshakeRecord:
+		secure := &conn{Conn: tls.Server(first, id.server), id: id}
+		c.stream, c.err = secure, secure.checkPeer()
+	case c.listener.alsoPlain:
+		c.stream = first
+	default:
+		c.err = errPlain
+	}
+	if isIO := errors.As(c.err, new(net.Error)) || errors.Is(c.err, io.EOF); c.err != nil && !isIO {
+		c.listener.logRefusal(c.RemoteAddr(), c.err)
+	}
+}
+
+func (c *serverConn) Read(p []byte) (int, error) {
+	if c.once.Do(c.open); c.err != nil {
+		return 0, c.err
+	}
+	return c.stream.Read(p)
+}
+
+func (c *serverConn) Write(p []byte) (int, error) {
+	if c.once.Do(c.open); c.err != nil {
+		return 0, c.err
+	}
+	return c.stream.Write(p)
+}
+
+// CloseWrite lets a server respond before it has read a request's body.
+func (c *serverConn) CloseWrite() error {
+	if raw, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return raw.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+// peeked is a connection whose first byte has been read.
+type peeked struct {
+	net.Conn
+	byte []byte
+}
+
+func (c *peeked) Read(p []byte) (int, error) {
+	if len(c.byte) == 0 {
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.byte)
+	c.byte = c.byte[n:]
+	return n, nil
+}

@@ -1,0 +1,156 @@
+// Package nodetls secures the connections between the nodes of a cluster with mutual TLS.
+//
+// Both ends present a certificate of the cluster's CA. Names in it are not checked, because all nodes have the same
+// rights. A members file narrows the peers to some keys, with one [Fingerprint] on each line. That is what locks out
+// a former node: it still has its certificate, and in a managed cluster even the key of the CA.
+//
+// The files are read again every few seconds. A connection ends once the key of its peer has left the members file.
+package nodetls
+
+import (
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"path"
+	"strings"
+
+	"apus/impl/client/tlsconfig"
+	"apus/impl/config"
+	"apus/impl/host"
+)
+
+// Fingerprint identifies a public key in the DER form of PKIX, as in x509.Certificate.RawSubjectPublicKeyInfo.
+func Fingerprint(key []byte) string {
+	sum := sha256.Sum256(key)
+	return hex.EncodeToString(sum[:])
+}
+
+// Identity is the certificate of a node, and the peers that it accepts. It is safe for concurrent use.
+type Identity struct {
+	host           *host.Host
+	files          *tlsconfig.Reloader[credentials]
+	client, server *tls.Config
+}
+
+type credentials struct {
+	own     *tls.Certificate
+	roots   *x509.CertPool
+	members map[string]bool // nil admits any key
+}
+
+// maxFile limits the size of the CA and members files.
+const maxFile = 4 << 20
+
+// Load reads the files of a configuration, whatever its mode.
+func Load(h *host.Host, cfg config.NodeTLS) (*Identity, error) {
+	files, err := tlsconfig.NewReloader(h, func() (*credentials, error) { return read(h.FS, cfg) })
+	if err != nil {
+		return nil, fmt.Errorf("[%s] in swift.conf: %w", config.NodeTLSSection, err)
+	}
+	id := &Identity{host: h, files: files}
+	id.client = &tls.Config{
+		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: id.verify, // verify replaces the check of the host name
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return files.Get().own, nil },
+		// The peers are near, so small records would only cost system calls.
+		DynamicRecordSizingDisabled: true,
+	}
+	id.server = &tls.Config{
+		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, VerifyConnection: id.verify, DynamicRecordSizingDisabled: true,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return files.Get().own, nil },
+		// A client would take a ticket on an idle connection for a response.
+		SessionTicketsDisabled: true,
+	}
+	return id, nil
+}
+
+func read(fsys host.FS, cfg config.NodeTLS) (*credentials, error) {
+	own, err := tlsconfig.LoadPair(fsys, cfg.Cert, cfg.Key)
+	if err != nil {
+		return nil, err
+	}
+	ca, err := host.ReadText(fsys, cfg.CA, maxFile)
+	if err != nil {
+		return nil, err
+	}
+	c := &credentials{own: own, roots: x509.NewCertPool()}
+	if !c.roots.AppendCertsFromPEM(ca) {
+		return nil, fmt.Errorf("the CA file %s contains no PEM certificate", cfg.CA)
+	}
+	if cfg.Members == "" {
+		return c, nil
+	}
+	text, err := host.ReadText(fsys, cfg.Members, maxFile)
+	c.members = map[string]bool{}
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.Fields(line); len(fields) > 0 { // the rest of a line is a comment
+			c.members[strings.ToLower(fields[0])] = true
+		}
+	}
+	return c, err
+}
+
+// ErrNotMember is the error for a peer whose key is not in the members file.
+var ErrNotMember = errors.New("the peer is not a member of the cluster")
+
+// IsRefusal reports whether an error is the alert of a peer that does not accept the node's certificate.
+func IsRefusal(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "remote error"
+}
+
+func (c *credentials) admit(key string) error {
+	if c.members != nil && !c.members[key] {
+		return ErrNotMember
+	}
+	return nil
+}
+
+func (id *Identity) verify(s tls.ConnectionState) error {
+	c, peer := id.files.Get(), s.PeerCertificates[0] // both ends require one
+	opts := x509.VerifyOptions{
+		Roots: c.roots, Intermediates: x509.NewCertPool(), CurrentTime: id.host.Clock.Now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	}
+	for _, cert := range s.PeerCertificates[1:] {
+		opts.Intermediates.AddCert(cert)
+	}
+	if _, err := peer.Verify(opts); err != nil {
+		return err
+	}
+	return c.admit(Fingerprint(peer.RawSubjectPublicKeyInfo))
+}
+
+// Certificate returns the node's own certificate.
+func (id *Identity) Certificate() *tls.Certificate { return id.files.Get().own }
+
+// Attach makes h connect to storage servers as the configuration says. It returns nil if TLS is off.
+func Attach(h *host.Host, cfg config.NodeTLS) (id *Identity, err error) {
+	if h.Nodes != nil { // a tool has visited another cluster
+		h.Nodes = nil
+	}
+	if cfg.Mode == config.TLSOff {
+		return nil, nil
+	}
+	if id, err = Load(h, cfg); err == nil && cfg.Mode >= config.TLSConnect {
+		h.Nodes = id.Net()
+	}
+	return id, err
+}
+
+// AttachDir is Attach for a tool, with the configuration in the swift.conf of a directory. A machine that has only the
+// rings uses no TLS.
+func AttachDir(h *host.Host, dir string) error {
+	var cfg config.NodeTLS
+	file, err := config.Load(h.FS, path.Join(dir, "swift.conf"))
+	if err == nil {
+		cfg, err = config.ReadNodeTLS(file)
+	}
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		_, err = Attach(h, cfg)
+	}
+	return err
+}
