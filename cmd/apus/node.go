@@ -1,16 +1,20 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"apus/cmd/internal/group"
+	"apus/impl/cluster/agent"
 )
 
 func nodeCommand() *cobra.Command {
 	var o daemonOptions
+	var follows bool
 	cmd := &cobra.Command{
 		Use:   "node [DIR…]",
 		Short: "Run all daemons configured in a directory in one process",
@@ -28,6 +32,13 @@ func nodeCommand() *cobra.Command {
 				args = []string{"/etc/swift"}
 			}
 			build := func(g *group.Group) error { return addNodes(g, args) }
+			if follows && !o.testConfig {
+				dir, err := filepath.Abs(args[0])
+				if err != nil || len(args) > 1 {
+					return usageError{cmp.Or(err, errors.New("--follow takes one directory"))}
+				}
+				build = func(g *group.Group) error { return follow(cmd.Context(), g, agent.Dir(dir)) }
+			}
 			if o.testConfig {
 				return testConfig(cmd.Context(), build)
 			}
@@ -36,6 +47,7 @@ func nodeCommand() *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&o.verbose, "verbose", "v", false, "also log to standard error, including debug messages")
 	cmd.Flags().BoolVarP(&o.testConfig, "test-config", "t", false, "check the configuration and exit")
+	cmd.Flags().BoolVar(&follows, "follow", false, "in a managed cluster: wait for the agent's files, and reload when they change")
 	return cmd
 }
 

@@ -69,6 +69,12 @@ func run(ctx context.Context, w *service.Worker, verbose bool, build func(*group
 	if g.AwaitReady() {
 		if w != nil {
 			w.Ready(out.Quiet())
+			if g.WhileReady != nil {
+				ready, stop := context.WithCancel(ctx)
+				go g.WhileReady(ready, w.Reload)
+				go func() { <-finish; stop() }()
+				defer stop()
+			}
 		} else {
 			service.Notify("READY=1")
 			defer service.Notify("STOPPING=1")

@@ -17,6 +17,7 @@ import (
 	"apus/impl/tools"
 	"apus/impl/tools/accountaudit"
 	"apus/impl/tools/accountinfo"
+	"apus/impl/tools/clustercmd"
 	"apus/impl/tools/containerdeleter"
 	"apus/impl/tools/containerinfo"
 	"apus/impl/tools/devicelabel"
@@ -60,6 +61,8 @@ var operatorTools = []tool{
 		"  swift-account-audit AUTH_test/container", accountaudit.Run},
 	{"account-info", "Show the metadata and statistics of an account database",
 		"  swift-account-info HASH.db", accountinfo.Run},
+	{"cluster", "Set up and change a cluster that manages its own rings, configuration and certificates",
+		"  apus cluster init /srv/node/*\n  apus cluster status", clustercmd.Command(thisMachine{})},
 	{"config", "Show a server's effective configuration",
 		"  swift-config object-server", noGracefulStop(swiftconfig.Run)},
 	{"container-deleter", "Queue a container's objects for deletion by the object-expirer",

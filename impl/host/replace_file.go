@@ -3,15 +3,23 @@ package host
 import (
 	"crypto/rand"
 	"errors"
+	iofs "io/fs"
 	"path"
 )
 
 // ReplaceFile atomically and durably replaces a file's content. A reader or a power cut sees
 // either the complete old file or the complete new one.
-func ReplaceFile(fs FS, name string, content []byte) error {
+func ReplaceFile(fs FS, name string, content []byte) error { return replace(fs, name, content, 0o644) }
+
+// ReplaceSecret is like ReplaceFile, but only the owner and the group can read the file.
+func ReplaceSecret(fs FS, name string, content []byte) error {
+	return replace(fs, name, content, 0o640)
+}
+
+func replace(fs FS, name string, content []byte, perm iofs.FileMode) error {
 	dir := path.Dir(name)
 	tmp := path.Join(dir, "."+path.Base(name)+"."+rand.Text())
-	err := writeNew(fs, tmp, content)
+	err := writeNew(fs, tmp, content, perm)
 	if err == nil {
 		err = fs.Rename(tmp, name)
 	}
@@ -22,8 +30,8 @@ func ReplaceFile(fs FS, name string, content []byte) error {
 	return fs.SyncDir(dir)
 }
 
-func writeNew(fs FS, name string, content []byte) error {
-	f, err := fs.OpenFile(name, ReadWrite|Create|Exclusive, 0o644)
+func writeNew(fs FS, name string, content []byte, perm iofs.FileMode) error {
+	f, err := fs.OpenFile(name, ReadWrite|Create|Exclusive, perm)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,8 @@ type Group struct {
 	// Started, if not nil, is closed when clients are admitted. Background daemons start only
 	// then, so that their first passes do not delay the first response.
 	Started <-chan struct{}
+	// WhileReady, if not nil, runs from when all daemons are ready until they are told to stop. reload has a new process replace this one.
+	WhileReady func(ctx context.Context, reload func())
 	// Shared may be replaced before the first Add, so that several groups share metrics endpoints.
 	Shared  *daemon.Group
 	Daemons []Member

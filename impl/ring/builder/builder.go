@@ -176,6 +176,13 @@ func (b *Builder) PretendMinPartHoursPassed() {
 	}
 }
 
+// PretendAllMoved keeps every partition from moving for min_part_hours, except from a removed device.
+func (b *Builder) PretendAllMoved() {
+	b.epoch = b.clock().Unix()
+	b.ensureMoves()
+	clear(b.lastMoves)
+}
+
 // ensureMoves allocates lastMoves, which new builders lack.
 func (b *Builder) ensureMoves() {
 	if b.lastMoves == nil {

@@ -284,7 +284,7 @@ func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b, now := randomCluster(t)
 		for range rapid.IntRange(1, 6).Draw(t, "steps") {
-			old := b.clone()
+			old := b.Clone()
 			randomChange(t, b, now)
 			moving := old.clone()
 			moving.clock = b.clock

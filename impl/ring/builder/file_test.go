@@ -38,7 +38,7 @@ func golden(t testing.TB, name string) []byte {
 
 func load(t testing.TB, name string) *Builder {
 	t.Helper()
-	b, err := decode(clock, golden(t, name))
+	b, err := Decode(clock, golden(t, name))
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
@@ -287,11 +287,11 @@ func TestInvalidFilesAreRejected(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := decode(clock, raw); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := Decode(clock, raw); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if _, err := decode(clock, []byte("cos\nsystem\n(S'true'\ntR.")); err == nil || !strings.Contains(err.Error(), "os.system") {
+	if _, err := Decode(clock, []byte("cos\nsystem\n(S'true'\ntR.")); err == nil || !strings.Contains(err.Error(), "os.system") {
 		t.Errorf("a pickle that calls a program: %v", err)
 	}
 }
@@ -305,7 +305,7 @@ func TestDeviceRemovedTwice(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := decode(clock, raw)
+	b, err := Decode(clock, raw)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -321,7 +321,7 @@ func FuzzLoadBuilder(f *testing.F) {
 		f.Add(golden(f, name))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		b, err := decode(clock, raw)
+		b, err := Decode(clock, raw)
 		if err != nil || b.PartPower() > 12 || len(b.devs) > 1000 {
 			return
 		}
@@ -329,7 +329,7 @@ func FuzzLoadBuilder(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		reloaded, err := decode(clock, out)
+		reloaded, err := Decode(clock, out)
 		if err != nil {
 			t.Fatal(err)
 		}

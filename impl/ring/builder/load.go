@@ -29,14 +29,15 @@ func Load(fs host.FS, clock func() time.Time, name string) (*Builder, error) {
 	if err != nil {
 		return nil, swift.E(op, name, swift.Other, fmt.Errorf("Ring Builder file cannot be accessed: %w", err)) //nolint:staticcheck // Swift's message
 	}
-	b, err := decode(clock, raw)
+	b, err := Decode(clock, raw)
 	if err != nil {
 		return nil, swift.E(op, name, swift.Corrupt, fmt.Errorf("Ring Builder file is invalid: %w", err)) //nolint:staticcheck // Swift's message
 	}
 	return b, nil
 }
 
-func decode(clock func() time.Time, raw []byte) (*Builder, error) {
+// Decode parses the content of a builder file.
+func Decode(clock func() time.Time, raw []byte) (*Builder, error) {
 	v, err := pickle.DecodeWith(raw, limits())
 	if err != nil {
 		return nil, err

@@ -33,7 +33,7 @@ func (b *Builder) Rebalance(seed Seed) (Result, error) {
 		return Result{}, swift.E("builder.Rebalance", "", swift.Invalid,
 			fmt.Errorf("Replica count of %g requires more than %d devices", b.replicas, usable)) //nolint:staticcheck // Swift's message
 	}
-	next := b.clone()
+	next := b.Clone()
 	res, err := next.rebalance(seed.random(), b.rows)
 	if err != nil {
 		return Result{}, err
@@ -42,8 +42,8 @@ func (b *Builder) Rebalance(seed Seed) (Result, error) {
 	return res, nil
 }
 
-// clone returns a copy that shares nothing that Rebalance modifies.
-func (b *Builder) clone() *Builder {
+// Clone returns a copy that shares nothing that Rebalance or a change of devices modifies.
+func (b *Builder) Clone() *Builder {
 	c := *b
 	c.devs = slices.Clone(b.devs)
 	for i, d := range c.devs {

@@ -24,10 +24,7 @@ import (
 func (b *Builder) Save(fs host.FS, name string) error {
 	const op = "builder.Save"
 	named := *b
-	if named.id == "" {
-		named.id = newID()
-	}
-	raw, err := pickle.Encode(named.dict(), pickle.Protocol2)
+	raw, err := named.Encode()
 	if err == nil {
 		err = host.ReplaceFile(fs, name, raw)
 	}
@@ -36,6 +33,14 @@ func (b *Builder) Save(fs host.FS, name string) error {
 	}
 	b.id = named.id
 	return nil
+}
+
+// Encode returns the content of a builder file, and assigns the builder an ID if it has none.
+func (b *Builder) Encode() ([]byte, error) {
+	if b.id == "" {
+		b.id = newID()
+	}
+	return pickle.Encode(b.dict(), pickle.Protocol2)
 }
 
 // newID returns a random UUID as 32 hex digits without dashes.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"apus/impl/storage/health"
+	"apus/impl/tools"
 )
 
 // print writes the human-readable report, most important information first.
@@ -116,21 +117,13 @@ func printCapacity(out io.Writer, all []health.Capacity) {
 	w := table(out)
 	fmt.Fprintln(w, "\npolicy\tcapacity\tused\tfree\troom for objects\tfullest device\tdevices reporting\t")
 	for _, c := range all {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d%%\t%d of %d\t\n", c.Policy, formatBytes(c.Total), formatBytes(c.Used), formatBytes(c.Free),
-			formatBytes(c.Room), c.FullestPercent, c.Reporting, c.Devices)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d%%\t%d of %d\t\n", c.Policy, tools.FormatBytes(c.Total), tools.FormatBytes(c.Used), tools.FormatBytes(c.Free),
+			tools.FormatBytes(c.Room), c.FullestPercent, c.Reporting, c.Devices)
 	}
 	_ = w.Flush() // terminal output
 	if slices.ContainsFunc(all, func(c health.Capacity) bool { return c.Shared }) {
 		fmt.Fprintln(out, "A device that several policies share counts in each of them.")
 	}
-}
-
-func formatBytes(n uint64) string {
-	value, unit := float64(n)/1024, 0
-	for ; value >= 1024; unit++ {
-		value /= 1024
-	}
-	return fmt.Sprintf("%.1f %ciB", value, "KMGTPE"[unit])
 }
 
 func printFinding(out io.Writer, f *health.Finding) {

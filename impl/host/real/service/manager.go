@@ -143,6 +143,10 @@ func (m *manager) handleEvent(h workerEvent) {
 			m.reload()
 		}
 		w.drop(h.addr)
+	case "reload":
+		if w == m.current && m.next == nil {
+			m.reload()
+		}
 	case "ready", "quiet":
 		m.handleReady(w)
 		if h.verb == "quiet" {

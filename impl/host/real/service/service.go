@@ -27,6 +27,7 @@
 //
 //	keep ADDRESS   it listens there; the socket is attached (SCM_RIGHTS)
 //	drop ADDRESS   it no longer listens there
+//	reload         it wants to be replaced, as on SIGUSR1
 //	ready          it is serving; the old worker can exit
 //	quiet          it is serving, and standard output and error are no longer needed
 //

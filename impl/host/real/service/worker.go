@@ -113,6 +113,9 @@ func (w *Worker) Ready(quiet bool) {
 	}
 }
 
+// Reload asks the manager to replace this process, as SIGUSR1 does. The worker may lack the right to send that.
+func (w *Worker) Reload() { w.send("reload", nil) }
+
 // Inherited returns the inherited listening socket for addr, or nil.
 func (w *Worker) Inherited(addr string) *os.File {
 	w.mu.Lock()

@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"strconv"
+	"syscall"
+	"time"
+
+	"apus/cmd/internal/group"
+	"apus/cmd/version"
+	"apus/impl/cluster"
+	"apus/impl/cluster/agent"
+	"apus/impl/host"
+	"apus/impl/host/real/service"
+	"apus/impl/tools/clustercmd"
+)
+
+// The systemd units of a managed node.
+const (
+	agentUnit = "apus-agent.service"
+	nodeUnit  = "apus-node.service"
+)
+
+// thisMachine implements clustercmd.System.
+type thisMachine struct{}
+
+var _ clustercmd.System = thisMachine{}
+
+func (thisMachine) Release() string  { return version.String() }
+func (thisMachine) HostName() string { return hostName() }
+
+func (thisMachine) Grant(paths ...string) error {
+	u, err := user.Lookup(defaultUser)
+	if err != nil || os.Geteuid() != 0 { // the servers then run as whoever starts them
+		return nil
+	}
+	uid, err1 := strconv.Atoi(u.Uid)
+	gid, err2 := strconv.Atoi(u.Gid)
+	err = errors.Join(err1, err2)
+	for _, name := range paths {
+		if err == nil {
+			err = os.Chown(name, uid, gid)
+		}
+	}
+	return err
+}
+
+func (thisMachine) BecomeOwner(dir string) error {
+	var st syscall.Stat_t
+	if err := syscall.Stat(dir, &st); err != nil || st.Uid == 0 || os.Geteuid() != 0 {
+		return err
+	}
+	u, err := user.LookupId(strconv.Itoa(int(st.Uid)))
+	if err != nil {
+		return fmt.Errorf("%s belongs to UID %d; run this command with that UID: %w", dir, st.Uid, err)
+	}
+	return service.DropPrivileges(u.Username)
+}
+
+func (thisMachine) Start(ctx context.Context, dir string, servers bool) (bool, error) {
+	if !hasUnits(ctx, dir) {
+		return false, nil
+	}
+	return true, systemctl(ctx, "enable", servers)
+}
+
+func (thisMachine) Stop(ctx context.Context, dir string, servers bool) error {
+	if !hasUnits(ctx, dir) {
+		return nil
+	}
+	return systemctl(ctx, "disable", servers)
+}
+
+// hasUnits reports whether systemd runs, and has the units for a directory.
+func hasUnits(ctx context.Context, dir string) bool {
+	_, err := os.Stat("/run/systemd/system")
+	return err == nil && dir == cluster.DefaultDir && exec.CommandContext(ctx, "systemctl", "cat", agentUnit).Run() == nil
+}
+
+func systemctl(ctx context.Context, verb string, servers bool) error {
+	args := []string{verb, "--now", agentUnit}
+	if servers {
+		args = append(args, nodeUnit)
+	}
+	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s --now: %w: %s", verb, err, out)
+	}
+	return nil
+}
+
+const (
+	followInterval = 500 * time.Millisecond
+	// reloadRetry is the time between two attempts to load the same files.
+	reloadRetry = 30 * time.Second
+)
+
+// follow adds the daemons of a managed node once its agent has written their files, and reloads them when those change.
+func follow(ctx context.Context, g *group.Group, dir agent.Dir) error {
+	fsys := g.Host(hostName(), "").FS
+	for dir.IsMember(fsys) && dir.Wanted(fsys) == "" {
+		if host.Sleep(ctx, followInterval) != nil {
+			return nil
+		}
+	}
+	loaded := dir.Wanted(fsys)
+	if loaded != "" { // otherwise the operator has the files back
+		g.WhileReady = func(ctx context.Context, reload func()) {
+			for told, tried, age := false, loaded, host.StartStopwatch(); ctx.Err() == nil; _ = host.Sleep(ctx, followInterval) {
+				told = told || dir.SetLoaded(fsys, loaded) == nil
+				if now := dir.Wanted(fsys); now != "" && now != loaded && (now != tried || age.Elapsed() > reloadRetry) {
+					tried, age = now, host.StartStopwatch()
+					reload()
+				}
+			}
+		}
+	}
+	return addNodes(g, []string{string(dir)})
+}

@@ -1,0 +1,77 @@
+package agent
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+
+	"apus/impl/cluster"
+	"apus/impl/cluster/reconcile"
+	"apus/impl/host"
+)
+
+// dataDir matches the directories in which Swift keeps data on a device.
+var dataDir = regexp.MustCompile(`^(accounts|containers|(objects|async_pending)(-\d+)?)$`)
+
+// Inspect checks that a directory can be a disk of the cluster. Unless mayBeDirectory is set, it must be a mount point.
+func Inspect(fsys host.FS, dir string, mayBeDirectory bool) (v cluster.Volume, err error) {
+	if err := cluster.CheckName("disk name", path.Base(dir)); err != nil {
+		return v, err
+	}
+	report := measure(fsys, dir, mayBeDirectory)
+	if report.Problem != "" {
+		return v, errors.New(report.Problem)
+	}
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		return v, err
+	}
+	v = cluster.Volume{Path: dir, Size: report.Size}
+	for _, e := range entries {
+		if dataDir.MatchString(e.Name()) {
+			inside, err := fsys.ReadDir(path.Join(dir, e.Name()))
+			v.HasData = v.HasData || err != nil || len(inside) > 0
+		}
+	}
+	return v, checkAttributes(fsys, dir)
+}
+
+// checkAttributes writes a file with an extended attribute, in which Swift keeps metadata.
+func checkAttributes(fsys host.FS, dir string) error {
+	name := path.Join(dir, ".apus-"+rand.Text())
+	f, err := fsys.OpenFile(name, host.ReadWrite|host.Create|host.Exclusive, 0o600)
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf(`%s is not writable; run "chown swift: %s" on its machine`, dir, dir)
+	} else if err != nil {
+		return fmt.Errorf("%s is not writable: %w", dir, err)
+	}
+	if err = f.SetXattr("user.swift.metadata", make([]byte, 1024)); err != nil {
+		err = fmt.Errorf("%s cannot store extended attributes (%w); format it with XFS", dir, err)
+	}
+	return errors.Join(err, f.Close(), fsys.Remove(name))
+}
+
+func measure(fsys host.FS, dir string, mayBeDirectory bool) (r reconcile.DiskReport) {
+	info, err := fsys.Stat(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return reconcile.DiskReport{Problem: dir + " does not exist; mount a disk there"}
+	} else if err == nil && !info.IsDir() {
+		return reconcile.DiskReport{Problem: dir + " is not a directory; format the disk with XFS, and name its mount point"}
+	}
+	mounted, failed := fsys.IsMount(dir)
+	space, unknown := fsys.StatFS(dir)
+	switch err = errors.Join(err, failed, unknown); {
+	case err != nil:
+		r.Problem = fmt.Sprintf("%s cannot be read: %v", dir, err)
+	case !mounted && !mayBeDirectory:
+		r.Problem = dir + " is not mounted"
+	case mounted:
+		r.Size, r.Used = space.Total, space.Total-space.Free
+	default:
+		r.Size = space.Total
+	}
+	return r
+}

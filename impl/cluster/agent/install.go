@@ -1,0 +1,168 @@
+package agent
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"time"
+
+	"apus/impl/client/tlsconfig"
+	"apus/impl/cluster"
+	"apus/impl/host"
+)
+
+// installer makes the files of a node those of a document. It replaces only files that differ, so it can be repeated.
+type installer struct {
+	host *host.Host
+	dir  Dir
+	self uint64
+	// saved is the version in documentFile.
+	saved uint64
+	// rings holds the ring files of the document with ringsVersion, by name.
+	rings        map[string][]byte
+	ringsVersion uint64
+}
+
+var errRemoved = errors.New(`this machine has been removed from the cluster; "apus cluster reset" erases its state`)
+
+// install writes the files in an order in which every prefix is a working state.
+func (in *installer) install(doc *cluster.Document) error {
+	fsys := in.host.FS
+	if doc.Version > in.saved {
+		if err := host.ReplaceSecret(fsys, in.dir.file(documentFile), doc.Encode()); err != nil {
+			return err
+		}
+		in.saved = doc.Version
+	}
+	n := doc.Member(in.self)
+	if in.dir.IsReleased(fsys) {
+		return nil
+	} else if n == nil {
+		return errRemoved
+	}
+	pair, err := tlsconfig.LoadPair(fsys, in.dir.file(certFile), in.dir.file(certFile))
+	if err != nil {
+		return err
+	}
+	key, _ := pair.PrivateKey.(ed25519.PrivateKey)
+	if key == nil || cluster.Fingerprint(key) != n.Key {
+		return fmt.Errorf("%s is not the key with which this machine has joined", in.dir.file(certFile))
+	}
+	if err := in.dir.installTLS(in.host, doc, n, key); err != nil || !doc.Built() {
+		return err
+	}
+	if err := in.installRings(doc); err != nil {
+		return err
+	}
+	if err := in.installConfig(doc, n); err != nil || !doc.Released {
+		return err
+	}
+	return host.ReplaceFile(fsys, in.dir.file(releasedFile), nil)
+}
+
+func (d Dir) has(fsys host.FS, name string, content []byte) bool {
+	have, err := host.ReadFile(fsys, d.file(name), maxDocument)
+	return err == nil && bytes.Equal(have, content)
+}
+
+func (d Dir) put(fsys host.FS, name string, content []byte) error {
+	if d.has(fsys, name, content) {
+		return nil
+	}
+	return host.ReplaceSecret(fsys, d.file(name), content)
+}
+
+// installTLS writes the files of package nodetls, and renews the node's certificate if that is due.
+func (d Dir) installTLS(h *host.Host, doc *cluster.Document, n *cluster.Node, key ed25519.PrivateKey) error {
+	ca, err := doc.Authority()
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(d.put(h.FS, caFile, ca.Certificate()), d.put(h.FS, membersFile, []byte(doc.Members()))); err != nil {
+		return err
+	}
+	now, lifetime := h.Clock.Now(), cluster.CertificateLifetime
+	if doc.Released {
+		lifetime = cluster.AuthorityLifetime
+	}
+	have, err := tlsconfig.LoadPair(h.FS, d.file(certFile), d.file(certFile))
+	if err == nil && key.Equal(have.PrivateKey) && !cluster.NeedsRenewal(have.Leaf, now, lifetime) {
+		return nil
+	}
+	text, err := ca.Issue(n.Name, key, now, lifetime)
+	if err != nil {
+		return err
+	}
+	return host.ReplaceSecret(h.FS, d.file(certFile), text)
+}
+
+func (in *installer) installRings(doc *cluster.Document) error {
+	if in.rings == nil || in.ringsVersion != doc.RingsVersion {
+		rings := map[string][]byte{}
+		for name, stored := range doc.Builders {
+			r, err := stored.Ring()
+			var file bytes.Buffer
+			if err == nil {
+				err = r.Write(&file)
+			}
+			if err != nil {
+				return fmt.Errorf("the %s ring: %w", name, err)
+			}
+			rings[name] = file.Bytes()
+		}
+		in.rings, in.ringsVersion = rings, doc.RingsVersion
+	}
+	for _, name := range slices.Sorted(maps.Keys(in.rings)) {
+		if file := name + ".ring.gz"; !in.dir.has(in.host.FS, file, in.rings[name]) {
+			if err := host.ReplaceFile(in.host.FS, in.dir.file(file), in.rings[name]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// installConfig keeps the old files if the servers could not start with the new ones.
+func (in *installer) installConfig(doc *cluster.Document, n *cluster.Node) error {
+	if n.OwnConfig {
+		return nil
+	}
+	fsys, files, sum := in.host.FS, doc.Render(n, string(in.dir)), sha256.New()
+	var changed []string
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if fmt.Fprintf(sum, "%q%q", name, files[name]); !in.dir.has(fsys, name, []byte(files[name])) {
+			changed = append(changed, name)
+		}
+	}
+	if len(changed) > 0 {
+		if _, err := in.dir.Check(in.host, files); err != nil {
+			return fmt.Errorf("it keeps its old configuration, because the new one does not work here: %w", err)
+		}
+	}
+	var err error
+	if in.dir != cluster.DefaultDir {
+		err = fsys.MkdirAll(in.dir.file("recon"), 0o755)
+	}
+	for _, name := range changed {
+		err = errors.Join(err, in.dir.put(fsys, name, []byte(files[name])))
+	}
+	for _, name := range doc.FileNames() {
+		if _, wanted := files[name]; !wanted && in.dir.isGenerated(fsys, name) {
+			if failed := fsys.Remove(in.dir.file(name)); !errors.Is(failed, fs.ErrNotExist) {
+				err = errors.Join(err, failed)
+			}
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return in.dir.put(fsys, wantedFile, fmt.Appendf(nil, "%x\n", sum.Sum(nil)))
+}
+
+// reinstallInterval is how soon a file that someone has changed is restored.
+const reinstallInterval = 30 * time.Second

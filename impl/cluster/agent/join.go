@@ -1,0 +1,256 @@
+package agent
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"apus/impl/client/backend"
+	"apus/impl/client/nodetls"
+	"apus/impl/cluster"
+	"apus/impl/cluster/consensus"
+	"apus/impl/cluster/reconcile"
+	"apus/impl/host"
+	"apus/impl/web"
+)
+
+const (
+	// MaxSkew is how far the clock of a machine may differ from the others'.
+	MaxSkew        = 2 * time.Second
+	maxApplication = 1 << 20
+	// joinTimeout allows for the plan of a large cluster.
+	joinTimeout = 3 * time.Minute
+)
+
+// Application is the request of a machine to join.
+type Application struct {
+	cluster.Applicant
+	Secret  []byte    `json:"secret"`
+	Release string    `json:"release"`
+	Clock   time.Time `json:"clock"`
+	// Hash and Rings describe the files of a machine that has its own: the fingerprint of its hash prefix and suffix, and the versions of its rings.
+	Hash  string           `json:"hash,omitempty"`
+	Rings map[string]int64 `json:"rings,omitempty"`
+	// Commit is false in the first request, which asks for the plan. Revision is then that of the Offer.
+	Commit   bool   `json:"commit"`
+	Revision uint64 `json:"revision"`
+}
+
+// Offer is the response to an Application.
+type Offer struct {
+	// Plan is nil while the cluster has no rings.
+	Plan     *reconcile.Plan `json:"plan"`
+	Revision uint64          `json:"revision"`
+	// Document is set once the machine has joined.
+	Document json.RawMessage `json:"document,omitempty"`
+}
+
+func (a *Agent) serveJoins(ctx context.Context) error {
+	ca, err := a.document().Authority()
+	if err != nil {
+		return err
+	}
+	root, _ := pem.Decode(ca.Certificate())
+	return a.serve(ctx, JoinPort, a.serveJoin, web.ServerConfig{
+		MaxClients: 64, ClientTimeout: requestTimeout, IdleTimeout: -1, // it is open to strangers
+		Certificate: func() *tls.Certificate {
+			withCA := *a.tls.Certificate()
+			withCA.Certificate = append(slices.Clip(withCA.Certificate), root.Bytes)
+			return &withCA
+		},
+	})
+}
+
+func (a *Agent) serveJoin(ctx context.Context, req *web.Request) *web.Response {
+	if req.Method != http.MethodPost || req.Path != "/join" {
+		return web.NewResponse(http.StatusNotFound)
+	}
+	var app Application
+	body, err := readBody(req, maxApplication)
+	if err == nil {
+		err = json.Unmarshal(body, &app)
+	}
+	if err == nil {
+		err = a.checkApplication(&app)
+	}
+	if err != nil {
+		return respond(nil, err)
+	}
+	for range maxConflicts {
+		if offer, err := a.admit(ctx, &app); !errors.Is(err, ErrConflict) {
+			return respond(offer, err)
+		}
+	}
+	return respond(nil, ErrConflict)
+}
+
+func (a *Agent) checkApplication(app *Application) error {
+	doc, now := a.document(), a.host.Clock.Now()
+	if err := doc.Admit(app.Secret, now); err != nil {
+		return err
+	}
+	switch skew := app.Clock.Sub(now); {
+	case doc.Released:
+		return errReleased
+	case app.Release != a.cfg.Release:
+		return fmt.Errorf("this machine has apus %q, and %s has %q; install the same version", app.Release, a.self.IP, a.cfg.Release)
+	case skew.Abs() > MaxSkew:
+		return fmt.Errorf("the clock of this machine differs by %v from that of %s; run NTP on every machine", skew.Round(time.Second/10), a.self.IP)
+	case app.Node.ID == 0 || len(app.Node.Key) != len(nodetls.Fingerprint(nil)) || cluster.CheckName("key", app.Node.Key) != nil:
+		return errors.New("the application lacks an ID or a key")
+	case app.Node.OwnConfig:
+		return checkOwnFiles(doc, app)
+	}
+	return nil
+}
+
+// checkOwnFiles returns an error unless a machine that was set up by hand belongs to the adopted cluster.
+func checkOwnFiles(doc *cluster.Document, app *Application) error {
+	sw, err := doc.Swift()
+	if err != nil {
+		return err
+	} else if app.Hash != sw.Hasher.Fingerprint() {
+		return errors.New("this machine has the swift.conf of another cluster; move its configuration files away, or name another directory with --dir")
+	}
+	for _, r := range doc.Rings {
+		if have, err := doc.Builders[r.Name].Ring(); err == nil && app.Rings[r.Name] > have.Info().Version {
+			return fmt.Errorf("this machine has version %d of the %s ring, and the cluster was adopted with version %d; release it, and adopt it with the newest builders",
+				app.Rings[r.Name], r.Name, have.Info().Version)
+		}
+	}
+	return nil
+}
+
+// admit returns the plan for an application, or commits it.
+func (a *Agent) admit(ctx context.Context, app *Application) (*Offer, error) {
+	doc := a.document()
+	if n := doc.Member(app.Node.ID); n != nil && n.Key == app.Node.Key { // its first response was lost
+		return &Offer{Document: doc.Encode()}, nil
+	}
+	statuses, _ := a.peers.Statuses(ctx, doc)
+	for _, n := range doc.Nodes {
+		if _, responds := statuses[n.Name]; responds && n.IP == app.Node.IP {
+			return nil, fmt.Errorf("the address %s is that of %s, which is running; choose another with --address", n.IP, n.Name)
+		}
+	}
+	next, offer := doc.Successor(), &Offer{Revision: doc.Revision}
+	err := next.Join(app.Applicant)
+	if err == nil {
+		err = next.Spec.Validate()
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case !app.Commit && len(doc.Builders) > 0:
+		offer.Plan, err = reconcile.NewPlan(next, Reports(statuses), a.host.Clock.Now())
+		return offer, err
+	case !app.Commit:
+		return offer, nil
+	case app.Revision != 0 && app.Revision != doc.Revision:
+		return nil, ErrOutdatedPlan
+	}
+	next.Revision++
+	record(a.host, next, app.Node.Name, "join")
+	offer.Document = next.Encode()
+	return offer, a.swap(ctx, next)
+}
+
+// ErrOutdatedPlan is the error for a plan that was made for another revision of the spec.
+var ErrOutdatedPlan = errors.New("the cluster has changed since the plan was made, so nothing was done; run the command again")
+
+// Inviter is the connection of a new machine to the node that has issued its token.
+type Inviter struct {
+	host  *host.Host
+	token cluster.Token
+	http  *backend.Client
+}
+
+// NewInviter returns a client that the caller must close.
+func NewInviter(h *host.Host, token cluster.Token) *Inviter {
+	i := &Inviter{host: h, token: token}
+	i.http = backend.New(pinnedNet{h.Net, token}, backend.Config{ConnTimeout: requestTimeout, NodeTimeout: joinTimeout, Log: h.Log})
+	return i
+}
+
+// Close closes its connections.
+func (i *Inviter) Close() { i.http.Close() }
+
+// LocalIP returns the address from which this machine reaches the inviter.
+func (i *Inviter) LocalIP(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	conn, err := pinnedNet{i.host.Net, i.token}.Dial(ctx, address(i.token.Host, JoinPort))
+	if err != nil {
+		return "", i.explain(err)
+	}
+	defer conn.Close()
+	ip, _, err := net.SplitHostPort(conn.LocalAddr().String())
+	return ip, err
+}
+
+func (i *Inviter) explain(err error) error {
+	if errors.Is(err, errWrongPin) {
+		return fmt.Errorf(`%s is not the machine that has issued the token; run "apus cluster token" on a node for a new one`, i.token.Host)
+	}
+	return fmt.Errorf("cannot reach %s: %w; check that apus-agent runs there, and that no firewall blocks the ports 6200 to %d", address(i.token.Host, JoinPort), err, JoinPort)
+}
+
+// Apply sends an application.
+func (i *Inviter) Apply(ctx context.Context, app Application) (*Offer, error) {
+	app.Secret, app.Clock = i.token.Secret[:], i.host.Clock.Now()
+	body, err := json.Marshal(app)
+	if err != nil {
+		return nil, err
+	}
+	text, err := exchange(ctx, i.http, &backend.Request{Method: http.MethodPost, Addr: address(i.token.Host, JoinPort), Path: "/join"}, body)
+	if errors.As(err, new(unreachable)) {
+		return nil, i.explain(err)
+	} else if err != nil {
+		return nil, err
+	}
+	var offer Offer
+	return &offer, json.Unmarshal(text, &offer)
+}
+
+// Accept makes a directory that of a node which has joined, and returns its first document.
+func (d Dir) Accept(h *host.Host, offer *Offer, self uint64, key ed25519.PrivateKey) (*cluster.Document, error) {
+	doc, err := cluster.Decode(offer.Document)
+	if err != nil {
+		return nil, err
+	}
+	return doc, d.create(h, doc, self, key, consensus.Value{})
+}
+
+// pinnedNet connects only to the node that a token names.
+type pinnedNet struct {
+	host.Net
+	token cluster.Token
+}
+
+var errWrongPin = errors.New("the certificate does not match the token")
+
+func (n pinnedNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	raw, err := n.Net.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	conn := tls.Client(raw, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+		if chain := s.PeerCertificates; len(chain) != 2 || cluster.Pin(chain[1].Raw, nodetls.Fingerprint(chain[0].RawSubjectPublicKeyInfo)) != n.token.Pin {
+			return errWrongPin
+		}
+		return nil
+	}})
+	if err := conn.HandshakeContext(ctx); err != nil {
+		_ = raw.Close()
+		return nil, err
+	}
+	return conn, nil
+}

@@ -1,0 +1,200 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"path"
+	"strconv"
+	"time"
+
+	"apus/impl/cluster"
+	"apus/impl/cluster/reconcile"
+	"apus/impl/host"
+	"apus/impl/web"
+)
+
+// Status is what an agent says about itself.
+type Status struct {
+	reconcile.Report
+	ID      uint64    `json:"id"`
+	Release string    `json:"release"`
+	Clock   time.Time `json:"clock"`
+	// Skew is how far Clock is at least ahead of the client's clock, or behind it.
+	Skew   time.Duration `json:"-"`
+	Leader uint64        `json:"leader"`
+	Voters []uint64      `json:"voters"`
+	// Waiting is why the reconciler takes no step, if the node runs it.
+	Waiting string `json:"waiting,omitempty"`
+}
+
+// Reports returns the part of some statuses that the reconciler needs.
+func Reports(statuses map[string]Status) map[string]reconcile.Report {
+	reports := map[string]reconcile.Report{}
+	for name, s := range statuses {
+		reports[name] = s.Report
+	}
+	return reports
+}
+
+func address(ip string, port int) string { return net.JoinHostPort(ip, strconv.Itoa(port)) }
+
+func (a *Agent) serve(ctx context.Context, port int, handler web.HandlerFunc, cfg web.ServerConfig) error {
+	ln, err := a.host.Net.Listen(address(a.self.IP, port))
+	if err != nil {
+		return err
+	}
+	cfg.Clock, cfg.Log, cfg.DrainTimeout, cfg.NewConnGrace = a.host.Clock, a.host.Log, time.Second, 100*time.Millisecond
+	err = web.NewServer(web.HandlerFunc(func(request context.Context, req *web.Request) *web.Response {
+		request, cancel := context.WithCancel(request)
+		defer cancel()
+		defer context.AfterFunc(ctx, cancel)()
+		return handler(request, req)
+	}), cfg).Serve(ctx, ln)
+	if ctx.Err() != nil { // an unfinished request is no failure of the agent
+		return nil
+	}
+	return err
+}
+
+func (a *Agent) serveMembers(ctx context.Context) error {
+	return a.serve(ctx, Port, a.route, web.ServerConfig{Listener: func(ln net.Listener) net.Listener { return a.tls.Listener(ln, false) }})
+}
+
+func (a *Agent) route(ctx context.Context, req *web.Request) *web.Response {
+	body, err := readBody(req, maxDocument)
+	if err != nil {
+		return respond(nil, err)
+	}
+	switch req.Method + " " + req.Path {
+	case "GET /status":
+		return respond(a.status(ctx), nil)
+	case "GET /document":
+		after, _ := strconv.ParseUint(req.Query().Get("after"), 10, 64) // 0 if there is none
+		if doc := a.document(); doc.Version > after {
+			return respond(doc, nil)
+		}
+		return web.NewResponse(http.StatusNotModified)
+	case "PUT /document":
+		next, err := cluster.Decode(body)
+		if err == nil {
+			err = a.swap(ctx, next)
+		}
+		return respond(nil, err)
+	case "POST /disks":
+		return respond(a.inspect(body))
+	case "POST /raft":
+		return respond(nil, a.consensus.Receive(ctx, body))
+	}
+	return web.NewResponse(http.StatusNotFound)
+}
+
+func readBody(req *web.Request, limit int64) ([]byte, error) {
+	if req.ContentLength < 0 || req.ContentLength > limit {
+		return nil, fmt.Errorf("the request needs a Content-Length of at most %d", limit)
+	}
+	return io.ReadAll(req.Body)
+}
+
+// outcome is an error that a client must be able to tell from the others.
+type outcome struct {
+	status int
+	err    error
+}
+
+func outcomes() []outcome {
+	return []outcome{{http.StatusConflict, ErrConflict}, {http.StatusServiceUnavailable, ErrNoQuorum}, {http.StatusGatewayTimeout, ErrInDoubt}}
+}
+
+// respond returns a result in JSON, or the text of an error.
+func respond(result any, err error) *web.Response {
+	var text []byte
+	if err == nil {
+		text, err = json.Marshal(result)
+	}
+	if err == nil {
+		return web.Text(http.StatusOK, string(text), "application/json")
+	}
+	for _, o := range outcomes() {
+		if errors.Is(err, o.err) {
+			return web.Plain(o.status, "%v", err)
+		}
+	}
+	return web.Plain(http.StatusBadRequest, "%v", err)
+}
+
+func (a *Agent) inspect(body []byte) ([]cluster.Volume, error) {
+	var paths []string
+	n := a.document().Member(a.self.ID)
+	if n == nil {
+		return nil, errRemoved
+	} else if err := json.Unmarshal(body, &paths); err != nil {
+		return nil, err
+	}
+	return InspectAll(a.host.FS, paths, n.Directories)
+}
+
+// InspectAll calls Inspect for some absolute paths.
+func InspectAll(fsys host.FS, paths []string, mayBeDirectories bool) (volumes []cluster.Volume, err error) {
+	for _, dir := range paths {
+		if !path.IsAbs(dir) {
+			return nil, fmt.Errorf("%q is not an absolute path", dir)
+		}
+		v, err := Inspect(fsys, path.Clean(dir), mayBeDirectories)
+		if err != nil {
+			return nil, err
+		}
+		volumes = append(volumes, v)
+	}
+	return volumes, nil
+}
+
+func (a *Agent) status(ctx context.Context) Status {
+	group := a.consensus.Status()
+	s := Status{ID: a.self.ID, Release: a.cfg.Release, Leader: group.Leader, Voters: group.Voters}
+	a.mu.Lock()
+	doc, installed, problem := a.mu.doc, a.mu.installed, errors.Join(a.mu.unreadable, a.mu.failure)
+	if s.Waiting = a.mu.waiting; installed != nil {
+		s.Version, s.RingsAge = installed.Version, a.mu.ringsAge.Elapsed()
+	}
+	a.mu.Unlock()
+	if n := doc.Member(a.self.ID); n != nil {
+		s.Disks = map[string]reconcile.DiskReport{}
+		for _, d := range n.Disks {
+			if d.State != cluster.Failed { // it may hang
+				s.Disks[d.Name] = measure(a.host.FS, path.Join(n.Root, d.Name), n.Directories)
+			}
+		}
+		if problem == nil && installed != nil && installed.Built() {
+			problem = a.checkServers(ctx, installed, n)
+		}
+	}
+	if s.Clock = a.host.Clock.Now(); problem != nil {
+		s.Problem = problem.Error()
+	}
+	return s
+}
+
+// checkServers returns an error unless the node's servers run with the installed configuration.
+func (a *Agent) checkServers(ctx context.Context, doc *cluster.Document, n *cluster.Node) error {
+	if n.OwnConfig || doc.Released {
+		return nil
+	}
+	if a.cfg.Dir.Wanted(a.host.FS) != a.cfg.Dir.stamp(a.host.FS, loadedFile) {
+		return errors.New("its servers have not loaded their configuration yet; if that lasts, see the log of apus-node")
+	}
+	if n.Root == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	conn, err := a.host.Net.Dial(ctx, address(n.IP, doc.Port("object")))
+	if err != nil {
+		return errors.New("its servers are not running; start apus-node")
+	}
+	return conn.Close()
+}

@@ -1,0 +1,187 @@
+package agent
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	mrand "math/rand/v2"
+	"path"
+	"strings"
+
+	"apus/impl/cluster"
+	"apus/impl/cluster/consensus"
+	"apus/impl/config"
+	"apus/impl/host"
+)
+
+// Dir is the directory of a node's configuration files. The agent keeps its state below it.
+type Dir string
+
+// The agent's files, relative to its Dir.
+const (
+	StateDir     = "cluster"
+	TLSDir       = "tls"
+	identityFile = StateDir + "/node.json" // written last, so that a node has all files or is none
+	documentFile = StateDir + "/document.json"
+	raftFile     = StateDir + "/raft"
+	lockFile     = StateDir + "/lock"
+	wantedFile   = StateDir + "/wanted"   // a digest of the configuration files
+	loadedFile   = StateDir + "/loaded"   // the digest with which the servers run
+	releasedFile = StateDir + "/released" // the agent has written its last files
+	caFile       = TLSDir + "/ca.pem"
+	certFile     = TLSDir + "/node.pem"
+	membersFile  = TLSDir + "/members"
+)
+
+// maxDocument limits the size of a document.
+const maxDocument = 1 << 30
+
+func (d Dir) file(name string) string { return path.Join(string(d), name) }
+
+func (d Dir) tls() config.NodeTLS {
+	return config.NodeTLS{CA: d.file(caFile), Cert: d.file(certFile), Key: d.file(certFile), Members: d.file(membersFile)}
+}
+
+// identity is the content of identityFile.
+type identity struct {
+	ID uint64 `json:"id"`
+	// IP is kept here too, because the node may have left the document.
+	IP string `json:"ip"`
+}
+
+// ErrNotMember is returned for a directory that belongs to no managed cluster.
+var ErrNotMember = errors.New(`this machine is not in a managed cluster; run "apus cluster init" or "apus cluster join"`)
+
+func (d Dir) read(fsys host.FS) (id identity, doc *cluster.Document, err error) {
+	text, err := host.ReadFile(fsys, d.file(identityFile), 1<<10)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return id, nil, fmt.Errorf("%s: %w", d, ErrNotMember)
+	case errors.Is(err, fs.ErrPermission):
+		return id, nil, fmt.Errorf("%w; run the command as root", err)
+	case err == nil:
+		err = json.Unmarshal(text, &id)
+	}
+	if err == nil {
+		text, err = host.ReadFile(fsys, d.file(documentFile), maxDocument)
+	}
+	if err == nil {
+		doc, err = cluster.Decode(text)
+	}
+	if err != nil {
+		return id, nil, fmt.Errorf("cannot read %s: %w", d.file(StateDir), err)
+	}
+	return id, doc, nil
+}
+
+// IsMember reports whether the directory has the state of an agent.
+func (d Dir) IsMember(fsys host.FS) bool {
+	_, err := fsys.Stat(d.file(identityFile))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// IsReleased reports whether the agent has written the last files of a released cluster.
+func (d Dir) IsReleased(fsys host.FS) bool {
+	_, err := fsys.Stat(d.file(releasedFile))
+	return err == nil
+}
+
+// NewNode returns a node with a new identity, and its key.
+func NewNode(n cluster.Node) (cluster.Node, ed25519.PrivateKey) {
+	key := cluster.NewKey()
+	n.ID, n.Key = 1+mrand.Uint64N(1<<52), cluster.Fingerprint(key) // JSON tools keep 53 bits
+	return n, key
+}
+
+// Found makes a directory that of the first node of a cluster. doc has no version yet.
+func (d Dir) Found(h *host.Host, doc *cluster.Document, self uint64, key ed25519.PrivateKey, what string) error {
+	doc.Format, doc.Version = cluster.Format, 1
+	doc.Record(cluster.Change{ID: rand.Text(), At: h.Clock.Now().UTC(), By: doc.Member(self).Name, What: what})
+	if err := doc.Validate(); err != nil {
+		return err
+	}
+	return d.create(h, doc, self, key, consensus.Value{Version: doc.Version, Data: doc.Encode()})
+}
+
+func (d Dir) create(h *host.Host, doc *cluster.Document, self uint64, key ed25519.PrivateKey, first consensus.Value) error {
+	n := doc.Member(self)
+	if n == nil {
+		return errors.New("the cluster's document lacks this machine")
+	}
+	id, _ := json.Marshal(identity{self, n.IP}) // it cannot fail
+	for _, step := range []func() error{
+		func() error { return h.FS.MkdirAll(string(d), 0o755) },
+		func() error { return h.FS.RemoveAll(d.file(StateDir)) }, // of an attempt that was interrupted
+		func() error {
+			return errors.Join(h.FS.MkdirAll(d.file(StateDir), 0o750), h.FS.MkdirAll(d.file(TLSDir), 0o750))
+		},
+		func() error { return errors.Join(h.FS.SyncDir(path.Dir(string(d))), h.FS.SyncDir(string(d))) },
+		func() error { return d.installTLS(h, doc, n, key) },
+		func() error { return consensus.Bootstrap(h.FS, d.file(raftFile), self, first) },
+		func() error { return host.ReplaceSecret(h.FS, d.file(documentFile), doc.Encode()) },
+		func() error { return host.ReplaceSecret(h.FS, d.file(identityFile), id) },
+	} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Reset deletes the state of an agent that has stopped, and the files that it has maintained. Those of a released cluster
+// and of a machine that was set up by hand remain.
+func (d Dir) Reset(fsys host.FS) error {
+	lock, err := d.lock(fsys)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	entries, err := fsys.ReadDir(string(d))
+	var own []string
+	generated := d.isGenerated(fsys, cluster.SwiftConf)
+	for _, e := range entries {
+		isOutput := strings.HasSuffix(e.Name(), ".ring.gz") || e.Name() == TLSDir
+		if e.Name() != cluster.SwiftConf && (generated && isOutput || d.isGenerated(fsys, e.Name())) {
+			own = append(own, e.Name())
+		}
+	}
+	if generated {
+		own = append(own, cluster.SwiftConf)
+	}
+	for _, name := range append(own, identityFile, StateDir) {
+		if err == nil {
+			err = fsys.RemoveAll(d.file(name))
+		}
+	}
+	return err
+}
+
+func (d Dir) isGenerated(fsys host.FS, name string) bool {
+	text, err := host.ReadFile(fsys, d.file(name), maxDocument)
+	return err == nil && strings.HasPrefix(string(text), cluster.Notice)
+}
+
+func (d Dir) lock(fsys host.FS) (host.File, error) {
+	f, err := host.TryLockFile(fsys, d.file(lockFile), host.ReadWrite|host.Create, 0o640)
+	if errors.Is(err, host.ErrWouldBlock) {
+		return nil, fmt.Errorf("an agent is running for %s; stop it first", d)
+	}
+	return f, err
+}
+
+// Wanted returns a digest of the configuration files that the agent has installed, or "" if there are none yet.
+// The servers reload when it changes, and then pass it to SetLoaded.
+func (d Dir) Wanted(fsys host.FS) string { return d.stamp(fsys, wantedFile) }
+
+// SetLoaded tells the agent with which configuration the servers run.
+func (d Dir) SetLoaded(fsys host.FS, wanted string) error {
+	return host.ReplaceFile(fsys, d.file(loadedFile), []byte(wanted))
+}
+
+func (d Dir) stamp(fsys host.FS, name string) string {
+	text, _ := host.ReadFile(fsys, d.file(name), 1<<10) // a file that cannot be read matches nothing
+	return string(text)
+}

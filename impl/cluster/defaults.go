@@ -1,0 +1,122 @@
+package cluster
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"time"
+
+	"apus/impl/swift/daemons"
+)
+
+// Defaults of a new cluster.
+const (
+	DefaultPartPower    = 12
+	DefaultReplicas     = 3
+	DefaultStepInterval = 2 * time.Minute
+	// AdminAccount and AdminUser are those of the first user.
+	AdminAccount = "admin"
+	AdminUser    = "admin"
+)
+
+// NewSpec returns the spec of a cluster without machines: one strong replicated policy, both APIs, all daemons and mutual TLS.
+func NewSpec(partPower, replicas int, adminKey string, now time.Time) (Spec, error) {
+	ca, err := NewAuthority(now)
+	s := Spec{CA: ca, MinNodes: replicas, WeightPerGiB: 1, StepInterval: DefaultStepInterval, Files: map[string]string{
+		SwiftConf: fmt.Sprintf(swiftConf, rand.Text()), proxyConf: defaultProxy(adminKey),
+		"internal-client.conf": internalPipeline("symlink"), reconcilerConf: "[container-reconciler]\n\n" + internalPipeline(),
+	}}
+	for _, server := range []string{"account", "container", "object"} {
+		s.Files[server+"-server.conf"] = defaultServer(server)
+		s.Rings = append(s.Rings, Ring{Name: server, PartPower: partPower, Replicas: replicas})
+	}
+	return s, err
+}
+
+const swiftConf = `[swift-hash]
+swift_hash_path_suffix = %s
+
+[node-tls]
+mode = require
+members_file = tls/members
+
+[storage-policy:0]
+name = replicated
+default = yes
+consistency = strong
+`
+
+// options holds what differs from Swift's defaults, by section.
+const options = `[app:proxy-server]
+account_autocreate = true
+[filter:cache]
+memcache_backend = local
+[filter:s3api]
+immutable_parts = true
+max_upload_part_num = 10000
+lifecycle = true
+[filter:slo]
+max_manifest_segments = 10000
+max_manifest_size = 16777216
+[filter:versioned_writes]
+allow_object_versioning = true
+[account-auditor]
+interval = 300
+[container-auditor]
+interval = 300
+[object-expirer]
+dequeue_from_legacy = true
+s3_lifecycle_interval = 3600
+`
+
+// section returns a section with its default options after the given lines.
+func section(name string, lines ...string) string {
+	all := parseINI(options)
+	if start, end := all.section(name); start >= 0 {
+		lines = append(lines, all[start+1:end]...)
+	}
+	return strings.Join(append([]string{"[" + name + "]"}, lines...), "\n") + "\n\n"
+}
+
+// pipeline returns the sections of a server's pipeline.
+func pipeline(server string, filters ...string) string {
+	text := section("pipeline:main", "pipeline = "+strings.Join(filters, " ")+" "+server+"-server")
+	text += section("app:"+server+"-server", "use = egg:swift#"+server)
+	for _, name := range filters {
+		use := strings.NewReplacer("-", "_", "cache", "memcache").Replace(name)
+		if !strings.Contains(text, "[filter:"+name+"]") {
+			text += section("filter:"+name, "use = egg:swift#"+use)
+		}
+	}
+	return text
+}
+
+func defaultProxy(adminKey string) string {
+	f := parseINI(section("DEFAULT", "bind_port = 8080") + pipeline("proxy", strings.Fields(
+		"catch_errors gatekeeper healthcheck proxy-logging cache listing_formats bulk tempurl formpost s3api tempauth "+
+			"copy container-quotas account-quotas slo dlo versioned_writes symlink proxy-logging")...))
+	// Fernet tokens are valid on every proxy, without memcached.
+	fernet := make([]byte, 32)
+	_, _ = rand.Read(fernet) // it never fails
+	const auth = "filter:tempauth"
+	f = f.set(auth, "fernet_key_first", base64.URLEncoding.EncodeToString(fernet)).set(auth, "active_fernet_key_id", "first")
+	return f.set(auth, "access_key_account", AdminAccount).set(auth, "user_"+AdminAccount+"_"+AdminUser, adminKey+" .admin").String()
+}
+
+func internalPipeline(extra ...string) string {
+	f := parseINI(pipeline("proxy", append([]string{"catch_errors", "proxy-logging", "cache"}, extra...)...))
+	return f.set("app:proxy-server", "allow_account_management", "true").String()
+}
+
+func defaultServer(server string) string {
+	text := section("DEFAULT", fmt.Sprint("bind_port = ", defaultPort(server))) + pipeline(server, "healthcheck", "recon")
+	for _, name := range daemons.Names(func(d daemons.Daemon) bool { return d.IsBackground() && d.Home == server+"-server" }) {
+		text += section(name)
+	}
+	return parseINI(text).String()
+}
+
+func defaultPort(server string) int {
+	return map[string]int{"object": 6200, "container": 6201, "account": 6202, "proxy": 8080}[server]
+}

@@ -1,0 +1,113 @@
+package cluster
+
+import (
+	"maps"
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"apus/impl/config"
+)
+
+// DefaultDir is the directory of a node's files.
+const DefaultDir = "/etc/swift"
+
+// Names of configuration files.
+const (
+	SwiftConf      = "swift.conf"
+	proxyConf      = "proxy-server.conf"
+	reconcilerConf = "container-reconciler.conf"
+	expirerConf    = "object-expirer.conf"
+)
+
+// isStorageConf reports whether a file is that of a storage server.
+func isStorageConf(name string) bool {
+	return strings.HasSuffix(name, "-server.conf") && name != proxyConf
+}
+
+// Swift interprets swift.conf.
+func (s *Spec) Swift() (*config.Swift, error) {
+	f, err := config.Parse(s.Files[SwiftConf], SwiftConf)
+	if err != nil {
+		return nil, err
+	}
+	return config.ReadSwift(f)
+}
+
+// Port returns the port of a server, such as "object" or "proxy", on the nodes that get their files from the spec.
+func (s *Spec) Port(server string) int {
+	port := defaultPort(server)
+	if f, err := config.Parse(s.Files[server+"-server.conf"], server); err == nil {
+		return int(f.Section("DEFAULT").Int("bind_port", int64(port), 1, 65535))
+	}
+	return port
+}
+
+// HasTLS reports whether the proxies have a certificate.
+func (s *Spec) HasTLS() bool {
+	f, err := config.Parse(s.Files[proxyConf], proxyConf)
+	return err == nil && f.Section("DEFAULT").String("cert_file", "") != ""
+}
+
+// Notice begins every file that an agent maintains.
+const Notice = "# The agent of \"apus cluster\" replaces this file. Change it with \"apus cluster set\".\n"
+
+// Render returns the configuration files of a node that keeps them in dir.
+func (s *Spec) Render(n *Node, dir string) map[string]string {
+	files := map[string]string{}
+	if n.OwnConfig {
+		return files
+	}
+	singletons := s.runsSingletons(n)
+	for name, text := range s.Files {
+		f := parseINI(text)
+		switch {
+		case isStorageConf(name) && n.Root == "", (name == reconcilerConf || name == expirerConf) && !singletons:
+			continue
+		case isStorageConf(name):
+			f = f.set("DEFAULT", "bind_ip", n.IP).set("DEFAULT", "devices", literal(n.Root)).set("DEFAULT", "mount_check", strconv.FormatBool(!n.Directories))
+			if !singletons {
+				f = f.without("object-expirer")
+			}
+		case name == proxyConf && isLoopback(n.IP): // several nodes share the machine
+			f = f.set("DEFAULT", "bind_ip", n.IP)
+		}
+		if start, _ := f.section("pipeline:main"); start >= 0 && dir != DefaultDir {
+			f = f.set("DEFAULT", "swift_dir", literal(dir)).set("DEFAULT", "recon_cache_path", literal(path.Join(dir, "recon")))
+		}
+		if files[name] = f.String(); !s.Released {
+			files[name] = Notice + files[name]
+		}
+	}
+	return files
+}
+
+// literal returns the value of an option that stands for a text.
+func literal(text string) string { return strings.ReplaceAll(text, "%", "%%") }
+
+func isLoopback(ip string) bool {
+	addr, err := netip.ParseAddr(ip)
+	return err == nil && addr.IsLoopback()
+}
+
+// runsSingletons reports whether a node runs the object-expirer and the container-reconciler, of which a cluster needs one each.
+func (s *Spec) runsSingletons(n *Node) bool {
+	i := slices.IndexFunc(s.Nodes, func(o Node) bool { return o.ID != 0 && !o.OwnConfig && o.Stores() })
+	return i >= 0 && s.Nodes[i].Name == n.Name
+}
+
+// FileNames returns the names of the configuration files, sorted.
+func (s *Spec) FileNames() []string { return slices.Sorted(maps.Keys(s.Files)) }
+
+// Members returns the content of the file that lists the keys of the nodes; see package nodetls.
+func (s *Spec) Members() string {
+	var b strings.Builder
+	for _, n := range s.Nodes {
+		if n.Key != "" {
+			b.WriteString(n.Key + " " + n.Name + "\n")
+		}
+	}
+	return b.String()
+}

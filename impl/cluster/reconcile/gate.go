@@ -1,0 +1,72 @@
+package reconcile
+
+import (
+	"slices"
+
+	"apus/impl/cluster"
+	"apus/impl/ring"
+	"apus/impl/storage/health"
+)
+
+// gate decides whether the state of the data allows a step.
+type gate struct {
+	status  *health.Cluster
+	spec    *cluster.Spec
+	reports map[string]Report
+	since   health.UnixTime
+}
+
+func (g gate) ring(name string) *health.Ring {
+	return &g.status.Rings[slices.IndexFunc(g.status.Rings, func(r health.Ring) bool { return r.Name == name })]
+}
+
+// failed returns the test for the devices of a ring that the operator has given up.
+func (r *ringState) failed() func(*ring.Device) bool {
+	keys := map[deviceKey]bool{}
+	for _, t := range r.targets {
+		keys[keyOf(&t.Device)] = t.Failed
+	}
+	return func(d *ring.Device) bool { return keys[keyOf(d)] }
+}
+
+// check returns a Wait unless the last step of some rings is complete.
+func (g gate) check(rings []*ringState) error {
+	if g.spec.Forced {
+		return nil
+	}
+	for _, r := range rings {
+		status, failed := g.ring(r.Name), r.failed()
+		var err error
+		if slices.ContainsFunc(status.Ring.Devices(), failed) {
+			err = survivorsSettled(*status, failed, g.since)
+		} else {
+			err = Settled(*status, g.status.Voting(status), g.since)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	// The agents vouch for their own machines. These findings are about proxies that have none.
+	return firstFailure(slices.DeleteFunc(g.status.Findings(), func(f health.Finding) bool { return f.Kind != health.ProxyRingsDiffer }))
+}
+
+// checkChange returns a Wait unless the devices that a step adds work, and those that it removes have failed or are empty.
+func (g gate) checkChange(r *ringState, c Change) error {
+	for _, d := range c.Added {
+		n := g.spec.Nodes[slices.IndexFunc(g.spec.Nodes, func(n cluster.Node) bool { return n.IP == d.IP })]
+		if why := g.reports[n.Name].Disks[d.Device].Problem; why != "" {
+			return waitf("the new disk %s:%s cannot be used: %s", n.Name, d.Device, why)
+		}
+	}
+	status, failed := g.ring(r.Name), r.failed()
+	drained := slices.DeleteFunc(slices.Clone(c.Removed), func(d ring.Device) bool { return failed(&d) })
+	if len(drained) == 0 {
+		return nil
+	}
+	if g.spec.Forced { // its data would be given up, which only "remove --failed" may do
+		if err := Settled(*status, g.status.Voting(status), g.since); err != nil {
+			return err
+		}
+	}
+	return Emptied(*status, drained)
+}

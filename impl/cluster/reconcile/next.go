@@ -1,0 +1,294 @@
+package reconcile
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/impl/cluster"
+	"apus/impl/ring"
+	"apus/impl/ring/builder"
+	"apus/impl/storage/health"
+)
+
+// Report is what an agent says about its node.
+type Report struct {
+	// Version is that of the document whose files the node has.
+	Version uint64 `json:"version"`
+	// RingsAge is how long the agent has had the rings of that document.
+	RingsAge time.Duration `json:"rings_age"`
+	// Problem says why the node's servers do not run with those files, if so.
+	Problem string                `json:"problem,omitempty"`
+	Disks   map[string]DiskReport `json:"disks"`
+}
+
+// DiskReport describes a disk. Used is 0 for a directory that may share its file system.
+type DiskReport struct {
+	Size    uint64 `json:"size"`
+	Used    uint64 `json:"used"`
+	Problem string `json:"problem,omitempty"`
+}
+
+// Observation is what the reconciler knows of the cluster.
+type Observation struct {
+	Now time.Time
+	// Reports has the nodes that have responded, by name.
+	Reports map[string]Report
+	// Voters holds the IDs of the agents that vote on the document.
+	Voters []uint64
+	// Health returns the status of the document's rings. That is costly, so Next calls it only when nothing else keeps it waiting.
+	Health func() (*health.Cluster, error)
+}
+
+// ringState is a ring of the document, with its wanted devices.
+type ringState struct {
+	cluster.Ring
+	builder *builder.Builder
+	targets []Target
+	// pending means that it needs another step, or has to settle after its last.
+	pending bool
+}
+
+func openRings(d *cluster.Document, now time.Time) ([]*ringState, error) {
+	var all []*ringState
+	for _, r := range d.Rings {
+		s, stored := &ringState{Ring: r, targets: targets(&d.Spec, r)}, d.Builders[r.Name]
+		var err error
+		if stored.File == nil {
+			s.builder, err = newBuilder(r, now)
+		} else {
+			s.builder, err = stored.Open(now)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the %s ring: %w", r.Name, err)
+		}
+		s.pending = stored.Converging || Differs(s.builder, s.targets)
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// newBuilder returns a builder whose overload puts the dispersion of replicas before the weights.
+func newBuilder(r cluster.Ring, now time.Time) (*builder.Builder, error) {
+	b, err := builder.New(func() time.Time { return now }, r.PartPower, float64(r.Replicas), 1)
+	if err != nil {
+		return nil, err
+	}
+	return b, b.SetOverload(1000)
+}
+
+// targets returns the devices that a spec wants in a ring.
+func targets(s *cluster.Spec, r cluster.Ring) (all []Target) {
+	kind, _ := r.Server()
+	port := s.Port(string(kind))
+	for _, n := range s.Nodes {
+		for _, d := range n.Disks {
+			weight, used := d.Weights[r.Name]
+			if !used || d.State == cluster.Removing {
+				continue
+			} else if d.State != cluster.Active {
+				weight = 0
+			}
+			all = append(all, Target{Failed: d.State == cluster.Failed, Device: ring.Device{
+				Region: n.Region, Zone: n.Zone, IP: n.IP, Port: port, ReplicationIP: n.IP, ReplicationPort: port, Device: d.Name, Weight: weight,
+			}})
+		}
+	}
+	return all
+}
+
+// Idle reports whether Next has nothing to do, whatever it observes.
+func Idle(d *cluster.Document) (bool, error) {
+	if d.Released {
+		return true, nil
+	}
+	rings, err := openRings(d, time.Time{})
+	unfinished := slices.ContainsFunc(rings, func(r *ringState) bool { return r.pending || r.Pending })
+	leaving := slices.ContainsFunc(d.Nodes, func(n cluster.Node) bool {
+		return leaves(n.State) || slices.ContainsFunc(n.Disks, func(d cluster.Disk) bool { return leaves(d.State) })
+	})
+	return d.Built() && !unfinished && !leaving && !d.Forced, err
+}
+
+func leaves(s cluster.State) bool { return s == cluster.Removing || s == cluster.Failed }
+
+// Next returns the successor of a document that is not Idle, and what it changes. The error is a Wait if that must come later.
+func Next(d *cluster.Document, o Observation) (next *cluster.Document, what string, err error) {
+	rings, err := openRings(d, o.Now)
+	if err != nil {
+		return nil, "", err
+	}
+	next = d.Successor()
+	if !d.Built() {
+		what, err = build(next, rings)
+		return next, what, err
+	}
+	age, err := installed(d, o.Reports)
+	if err != nil {
+		return nil, "", err
+	}
+	if i := slices.IndexFunc(next.Rings, func(r cluster.Ring) bool { return r.Pending }); i >= 0 {
+		next.Offer(&next.Rings[i])
+		next.Revision++
+		return next, "offer the policy of the " + next.Rings[i].Name + " ring to clients", nil
+	}
+	if d.Paused {
+		return nil, "", Wait(`the reconciler is paused; "apus cluster resume" continues`)
+	} else if left := max(d.StepInterval, minStepInterval) - age; left > 0 {
+		return nil, "", waitf("the last step is too recent; %v remain", left.Round(time.Second))
+	}
+	if what = forget(next, rings, o.Voters); what != "" {
+		return next, what, nil
+	}
+	what, err = stepRings(next, rings, o, Cutoff(o.Now.Add(-age), o.Now))
+	return next, what, err
+}
+
+// minStepInterval lets every daemon notice a ring.
+const minStepInterval = ring.ReloadInterval + 5*time.Second
+
+// build creates the rings that do not exist yet. They hold no data, and so take all their steps at once.
+func build(next *cluster.Document, rings []*ringState) (what string, err error) {
+	stores := len(slices.DeleteFunc(slices.Clone(next.Nodes), func(n cluster.Node) bool { return !n.Stores() }))
+	if len(next.Builders) == 0 && stores < next.MinNodes {
+		return "", waitf("%d of %d machines with disks have joined", stores, next.MinNodes)
+	}
+	var names []string
+	for _, r := range rings {
+		if next.Builders[r.Name].File != nil {
+			continue
+		}
+		if _, _, err := converge(r); err != nil {
+			return "", err
+		}
+		if err := store(next, r, false); err != nil {
+			return "", err
+		}
+		names = append(names, r.Name)
+	}
+	next.RingsVersion = next.Version
+	return "build the rings " + strings.Join(names, ", "), nil
+}
+
+func store(next *cluster.Document, r *ringState, converging bool) error {
+	file, err := r.builder.Encode()
+	if next.Builders == nil {
+		next.Builders = map[string]cluster.Builder{}
+	}
+	next.Builders[r.Name] = cluster.Builder{File: file, Converging: converging}
+	return err
+}
+
+// installed returns a Wait unless every node serves with the files of the document, and otherwise for how long all have had its rings.
+func installed(d *cluster.Document, reports map[string]Report) (age time.Duration, err error) {
+	age = maxReplicationAge + d.StepInterval
+	for _, n := range d.Nodes {
+		switch r, responds := reports[n.Name]; {
+		case n.State == cluster.Failed:
+		case n.ID == 0:
+			return 0, waitf(`%s has not joined; run the command from "apus cluster token" on it`, n.IP)
+		case !responds:
+			return 0, waitf(`%s does not respond; if it is lost, run "apus cluster remove --failed %s"`, n.Name, n.Name)
+		case r.Problem != "":
+			return 0, waitf("%s: %s", n.Name, r.Problem)
+		case r.Version != d.Version:
+			return 0, waitf("%s has version %d of the files instead of %d", n.Name, r.Version, d.Version)
+		default:
+			age = min(age, r.RingsAge)
+		}
+	}
+	return age, nil
+}
+
+// forget takes the disks and nodes that are leaving out of the spec, once no ring has them.
+func forget(next *cluster.Document, rings []*ringState, voters []uint64) (what string) {
+	inRings := map[deviceKey]bool{}
+	for _, r := range rings {
+		for _, d := range r.builder.Devices() {
+			inRings[keyOf(&d.Device)] = true
+		}
+	}
+	var gone []string
+	for i := range next.Nodes {
+		n := &next.Nodes[i]
+		n.Disks = slices.DeleteFunc(n.Disks, func(d cluster.Disk) bool {
+			done := leaves(d.State) && !inRings[deviceKey{n.IP, d.Name}]
+			if done {
+				gone = append(gone, n.Name+":"+d.Name)
+			}
+			return done
+		})
+	}
+	next.Nodes = slices.DeleteFunc(next.Nodes, func(n cluster.Node) bool {
+		done := leaves(n.State) && len(n.Disks) == 0 && !slices.Contains(voters, n.ID) // a voter that is locked out would be missed
+		if done {
+			gone = append(slices.DeleteFunc(gone, func(name string) bool { return strings.HasPrefix(name, n.Name+":") }), n.Name)
+		}
+		return done
+	})
+	if len(gone) == 0 {
+		return ""
+	}
+	next.Revision++
+	return "take " + strings.Join(gone, ", ") + " out of the cluster"
+}
+
+// stepRings takes the next step in each ring that needs one, provided that it is safe in all of them.
+func stepRings(next *cluster.Document, rings []*ringState, o Observation, since health.UnixTime) (what string, err error) {
+	rings = slices.DeleteFunc(rings, func(r *ringState) bool { return !r.pending })
+	if len(rings) == 0 && !next.Forced {
+		return "", Wait("a machine that is leaving still votes on the cluster's document")
+	}
+	status, err := o.Health()
+	if err != nil {
+		return "", err
+	}
+	g := gate{status, &next.Spec, o.Reports, since}
+	if err := g.check(rings); err != nil {
+		return "", err
+	}
+	moved, left := 0, 0
+	for _, r := range rings {
+		c, err := Step(r.builder, r.targets)
+		if err != nil {
+			return "", fmt.Errorf("the %s ring: %w", r.Name, err)
+		} else if c.Empty() {
+			next.Builders[r.Name] = cluster.Builder{File: next.Builders[r.Name].File}
+			continue
+		}
+		if err := errors.Join(g.checkChange(r, c), store(next, r, true)); err != nil {
+			return "", err
+		}
+		_, later, _ := converge(r) // only an estimate; the step that fails reports it
+		moved, left, next.RingsVersion = moved+c.Moved, left+later, next.Version
+	}
+	if next.Forced = false; next.RingsVersion != next.Version {
+		next.Progress = cluster.Progress{}
+		return "finish the rebalance", nil
+	}
+	if next.Progress.Begun.IsZero() {
+		next.Progress.Begun = o.Now.UTC()
+	}
+	next.Progress.Reassigned, next.Progress.Left = next.Progress.Reassigned+moved, left
+	return fmt.Sprintf("change the rings, and reassign %d replicas of partitions", moved), nil
+}
+
+// maxSteps exceeds the steps of any change, which are about as many as the replicas, or as the failed disks.
+const maxSteps = 500
+
+// converge takes all steps of a ring. It returns their number and the replicas that they move.
+func converge(r *ringState) (steps, moved int, err error) {
+	for ; steps < maxSteps; steps++ {
+		trial := r.builder.Clone()
+		c, err := Step(trial, r.targets)
+		if err != nil {
+			return steps, moved, fmt.Errorf("the %s ring: %w", r.Name, err)
+		} else if c.Empty() {
+			return steps, moved, nil
+		}
+		r.builder, moved = trial, moved+c.Moved
+	}
+	return steps, moved, fmt.Errorf("the %s ring is not balanced after %d steps", r.Name, maxSteps)
+}

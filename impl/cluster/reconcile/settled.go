@@ -1,0 +1,98 @@
+package reconcile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/impl/ring"
+	"apus/impl/storage/health"
+)
+
+// Wait is the reason why a step cannot be taken yet.
+type Wait string
+
+func (w Wait) Error() string { return string(w) }
+
+func waitf(format string, args ...any) error { return Wait(fmt.Sprintf(format, args...)) }
+
+// maxReplicationAge is how recently every partition must have been replicated before a step.
+const maxReplicationAge = 24 * time.Hour
+
+// Cutoff returns the time after which every partition must have been replicated, for a ring that has last changed at a time.
+func Cutoff(changed, now time.Time) health.UnixTime {
+	return max(health.UnixTimeOf(changed), health.UnixTimeOf(now.Add(-maxReplicationAge)))
+}
+
+// Settled returns a Wait unless every replica has been where the ring says since a time, and every primary votes.
+func Settled(r health.Ring, voting health.Voting, since health.UnixTime) error {
+	if report := health.Evaluate(r, health.Cutoffs{Compared: since}); !report.Healthy {
+		p := report.Problems[0]
+		return waitf("the %s ring is not healthy: %s: %s", r.Name, strings.TrimSuffix(p.Node+"/"+p.Device, "/"), p.Reason)
+	}
+	return firstFailure(r.VoterFindings(voting))
+}
+
+func firstFailure(findings []health.Finding) error {
+	for _, f := range findings {
+		if what := "the cluster"; !f.Warning {
+			if f.Ring != "" {
+				what = "the " + f.Ring + " ring"
+			}
+			return waitf("%s is not healthy: %s. %s", what, f.Text, strings.TrimSuffix(f.Remedy, "."))
+		}
+	}
+	return nil
+}
+
+// Emptied returns a Wait unless devices of a ring that has settled hold no partition.
+func Emptied(r health.Ring, devices []ring.Device) error {
+	for _, d := range devices {
+		if record := r.Disks[d.ID].Compared; record != nil && len(record.Entries) > 0 {
+			return waitf("%s still holds %d %s partitions", d.IP, len(record.Entries), r.Name)
+		}
+	}
+	return nil
+}
+
+// survivorsSettled stands in for Settled in a ring with failed devices, which cannot become healthy. It returns a
+// Wait unless every other device works, and has offered all its partitions to their primaries since a time.
+func survivorsSettled(r health.Ring, failed func(*ring.Device) bool, since health.UnixTime) error {
+	for _, d := range r.Ring.Devices() {
+		switch disk := r.Disks[d.ID]; {
+		case failed(d):
+		case disk.Unusable != "":
+			return waitf("%s/%s cannot be used either: %s", d.IP, d.Device, disk.Unusable)
+		case !hasReplicated(disk.Compared, since):
+			return waitf("%s/%s has not finished a replication pass of the %s ring since the last step", d.IP, d.Device, r.Name)
+		}
+	}
+	return nil
+}
+
+func hasReplicated(r *health.Record, since health.UnixTime) bool {
+	if r == nil || r.ListedAt < since {
+		return false
+	}
+	for _, e := range r.Entries {
+		if e.At < since {
+			return false
+		}
+	}
+	return true
+}
+
+// Moving counts the partitions that a device still has to hand off, or to copy to a primary that lacks them.
+func Moving(r health.Ring) (n int) {
+	for _, d := range r.Ring.Devices() {
+		if record := r.Disks[d.ID].Compared; record != nil {
+			for part, e := range record.Entries {
+				if int(part) < r.Ring.Partitions() && (len(e.Lacking) > 0 || !slices.Contains(r.Ring.Primaries(part), d)) {
+					n++
+				}
+			}
+		}
+	}
+	return n
+}

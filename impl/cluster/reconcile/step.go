@@ -1,0 +1,196 @@
+// Package reconcile decides how the rings of a cluster change. It does no I/O.
+//
+// [Step] moves one ring towards the wanted devices, and never moves two replicas of a partition. [Settled] says whether
+// the data has followed the last step. [Next] combines them for a managed cluster, and [NewPlan] runs all steps in
+// advance to show an operator what a change will do.
+package reconcile
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"apus/impl/ring"
+	"apus/impl/ring/builder"
+)
+
+// Target is a device that a ring should have.
+type Target struct {
+	ring.Device
+	// Failed means that the device has lost its data, and leaves without being drained.
+	Failed bool
+}
+
+// Change is the effect of a step on a ring.
+type Change struct {
+	Added, Removed []ring.Device
+	// Edited reports that a weight or a zone has changed.
+	Edited bool
+	// Moved counts the replicas of partitions that have another device.
+	Moved int
+}
+
+// Empty reports whether the ring is as before.
+func (c Change) Empty() bool { return len(c.Added)+len(c.Removed)+c.Moved == 0 && !c.Edited }
+
+// minImprovement is the gain, in percentage points, that justifies moving data in a ring whose devices stay the same.
+const minImprovement = 1
+
+// Step moves b one rebalance towards the targets, as if min_part_hours had passed. A device that is no target is drained, and
+// removed by a later step. While there are failed devices, only their replicas move. If the change is empty, b must be discarded.
+func Step(b *builder.Builder, targets []Target) (Change, error) {
+	before := rows(b)
+	c, rebuilds, err := edit(b, targets)
+	if err != nil {
+		return c, err
+	}
+	was, err := measure(b)
+	if err != nil {
+		return c, err
+	}
+	hours := b.MinPartHours()
+	if b.PretendMinPartHoursPassed(); rebuilds {
+		err = b.SetMinPartHours(1)
+		b.PretendAllMoved()
+	}
+	_, failed := b.Rebalance(builder.SeedNumber(uint64(b.Version())))
+	if err = errors.Join(err, failed, b.SetMinPartHours(hours)); err != nil {
+		return c, err
+	}
+	moved, err := countMoves(before, rows(b))
+	is, failed := measure(b)
+	if !c.Empty() || is.betterThan(was) {
+		c.Moved = moved
+	}
+	return c, errors.Join(err, failed, b.Validate())
+}
+
+type deviceKey struct{ ip, name string }
+
+func keyOf(d *ring.Device) deviceKey { return deviceKey{d.IP, d.Device} }
+
+// Differs reports whether Step would change the devices of b.
+func Differs(b *builder.Builder, targets []Target) bool {
+	have := map[deviceKey]ring.Device{}
+	for _, d := range b.Devices() {
+		have[keyOf(&d.Device)] = d.Device
+	}
+	for _, t := range targets {
+		d, present := have[keyOf(&t.Device)]
+		if delete(have, keyOf(&t.Device)); present && (t.Failed || !samePlace(d, t.Device)) || !present && t.Weight > 0 {
+			return true
+		}
+	}
+	return len(have) > 0
+}
+
+func samePlace(a, b ring.Device) bool {
+	return a.Weight == b.Weight && a.Region == b.Region && a.Zone == b.Zone
+}
+
+// edit changes the devices of b, and reports whether it has removed failed ones.
+func edit(b *builder.Builder, targets []Target) (c Change, rebuilds bool, err error) {
+	wanted, present := map[deviceKey]Target{}, map[deviceKey]bool{}
+	for _, t := range targets {
+		wanted[keyOf(&t.Device)] = t
+	}
+	devices := b.Devices()
+	rebuilds = slices.ContainsFunc(devices, func(d builder.Device) bool { return wanted[keyOf(&d.Device)].Failed })
+	orphaned := map[int]int{} // the partitions that lose a replica in this step
+	for _, d := range devices {
+		t, isTarget := wanted[keyOf(&d.Device)]
+		if present[keyOf(&d.Device)] = true; !isTarget || t.Failed {
+			t.Device = d.Device
+			t.Weight = 0
+		}
+		drained := !isTarget && d.Weight == 0 && d.Parts == 0 && !rebuilds // it cannot hand off its last copies to a failed device
+		switch {
+		case drained, t.Failed && claim(orphaned, b.PartsOn([]int{d.ID})):
+			c.Removed, err = append(c.Removed, d.Device), b.RemoveDevice(d.ID)
+		case !samePlace(d.Device, t.Device):
+			c.Edited, err = true, errors.Join(b.SetWeight(d.ID, t.Weight), b.SetRegion(d.ID, t.Region), b.SetZone(d.ID, t.Zone))
+		}
+		if err != nil {
+			return c, false, err
+		}
+	}
+	for _, t := range targets {
+		if !present[keyOf(&t.Device)] && t.Weight > 0 {
+			if t.ID, err = b.AddDevice(t.Device); err != nil {
+				return c, false, err
+			}
+			c.Added = append(c.Added, t.Device)
+		}
+	}
+	return c, rebuilds, nil
+}
+
+// claim adds partitions to a set, unless it has one of them already.
+func claim(set, partitions map[int]int) bool {
+	for p := range partitions {
+		if set[p] > 0 {
+			return false
+		}
+	}
+	for p := range partitions {
+		set[p]++
+	}
+	return true
+}
+
+// rows returns the device IDs by replica and partition. There are none before the first rebalance.
+func rows(b *builder.Builder) (all [][]int) {
+	for row := b.Row(0); row != nil; row = b.Row(len(all)) {
+		all = append(all, row)
+	}
+	return all
+}
+
+// countMoves compares two assignments. It returns an error if they differ in two replicas of a partition.
+func countMoves(before, after [][]int) (moved int, err error) {
+	if len(before) == 0 {
+		return 0, nil
+	}
+	for part := range before[0] {
+		n := 0
+		for r := range before {
+			if part < len(before[r]) && before[r][part] != after[r][part] {
+				n++
+			}
+		}
+		if moved += n; n > 1 {
+			return moved, fmt.Errorf("the step would move %d replicas of partition %d", n, part)
+		}
+	}
+	return moved, nil
+}
+
+// quality holds the faults of an assignment, in percent.
+type quality struct {
+	// worst and mean are the largest and the average deviation of a device from its share.
+	worst, mean, dispersion float64
+	draining                bool
+}
+
+func measure(b *builder.Builder) (q quality, err error) {
+	balances, err := b.BalancePerDevice()
+	for _, d := range b.Devices() {
+		deviation := math.Abs(balances[d.ID])
+		q.worst, q.mean = max(q.worst, deviation), q.mean+deviation/float64(len(balances))
+	}
+	q.dispersion, _ = b.Dispersion()
+	q.draining = slices.ContainsFunc(b.Devices(), func(d builder.Device) bool { return d.Weight == 0 && d.Parts > 0 })
+	return q, err
+}
+
+// betterThan puts dispersion first, so that the steps cannot go round in circles.
+func (q quality) betterThan(was quality) bool {
+	switch {
+	case was.draining, q.dispersion < was.dispersion:
+		return true
+	case q.dispersion > was.dispersion:
+		return false
+	}
+	return was.mean-q.mean >= minImprovement || was.worst-q.worst >= minImprovement && q.mean <= was.mean
+}

@@ -1,0 +1,272 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"apus/impl/cluster"
+	"apus/impl/cluster/agent"
+	"apus/impl/config"
+	"apus/impl/daemon"
+	"apus/impl/host"
+	"apus/impl/ring"
+	"apus/impl/ring/builder"
+	"apus/impl/storage/devices"
+)
+
+// This file has the commands that pass a cluster between an operator's hands and its agents.
+
+const maxConfSize = 4 << 20
+
+// ownFiles is what a machine that was set up by hand has in its directory.
+type ownFiles struct {
+	swift *config.Swift
+	rings map[string]*ring.Ring
+}
+
+func (s *session) readOwnFiles() (own ownFiles, err error) {
+	file, err := config.Load(s.host.FS, path.Join(string(s.dir), cluster.SwiftConf))
+	if err == nil {
+		own.swift, err = config.ReadSwift(file)
+	}
+	if err != nil {
+		return own, err
+	}
+	own.rings = map[string]*ring.Ring{"account": nil, "container": nil}
+	for _, p := range own.swift.Policies.All() {
+		own.rings[p.RingName()] = nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(own.rings)) {
+		if own.rings[name], err = ring.Load(s.host.FS, path.Join(string(s.dir), name+".ring.gz")); err != nil {
+			return own, err
+		}
+	}
+	return own, nil
+}
+
+// describeOwnFiles completes the application of a machine that was set up by hand. It returns the machine's disks: those in
+// its rings, unless the operator has named some.
+func (s *session) describeOwnFiles(m *machine, app *agent.Application, disks []string) ([]string, error) {
+	own, err := s.readOwnFiles()
+	if err != nil {
+		return nil, fmt.Errorf("%s has a swift.conf, but is no working configuration: %w", s.dir, err)
+	}
+	m.node.OwnConfig, app.Hash, app.Rings = true, own.swift.Hasher.Fingerprint(), map[string]int64{}
+	for _, server := range []daemon.Kind{daemon.AccountServer, daemon.ContainerServer, daemon.ObjectServer} {
+		if confs, _ := daemon.Files(s.host.FS, string(s.dir), server); len(confs) > 0 { // a proxy has none
+			file, err := config.Load(s.host.FS, confs[0])
+			if err != nil {
+				return nil, err
+			}
+			defaults := file.Section("DEFAULT")
+			m.node.Root, m.node.Directories = path.Clean(devices.ReadRoot(defaults)), !defaults.Bool("mount_check", true)
+		}
+	}
+	local, err := s.addresses()
+	var mine, listed []string
+	for _, name := range slices.Sorted(maps.Keys(own.rings)) {
+		app.Rings[name] = own.rings[name].Info().Version
+		for _, d := range own.rings[name].Devices() {
+			if d.IP == m.node.IP || m.node.IP == "" && slices.Contains(local, d.IP) {
+				mine, listed = append(mine, d.IP), append(listed, path.Join(m.node.Root, d.Device))
+			}
+		}
+	}
+	if mine = slices.Compact(slices.Sorted(slices.Values(mine))); len(mine) > 1 {
+		return nil, usagef("the rings have several addresses of this machine, %s; name one with --address", strings.Join(mine, ", "))
+	} else if len(mine) == 1 {
+		m.node.IP = mine[0]
+	}
+	if len(disks) == 0 { // one that has failed must not keep the machine from joining
+		disks = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(listed))), func(dir string) bool {
+			_, err := agent.Inspect(s.host.FS, dir, m.node.Directories)
+			return err != nil
+		})
+	}
+	return disks, err
+}
+
+func (s *session) adoptCommand(f *pflag.FlagSet) action {
+	m := s.machineOptions(f)
+	m.node.Region, m.node.Zone = -1, -1
+	return func(ctx context.Context, args []string) error {
+		if err := s.requireNew(); err != nil {
+			return err
+		}
+		doc, err := s.readCluster(s.std.Abs(cmp.Or(strings.Join(args, ""), string(s.dir))))
+		if err != nil {
+			return err
+		}
+		var app agent.Application
+		disks, err := s.describeOwnFiles(m, &app, nil)
+		if err == nil {
+			app.Volumes, err = s.inspect(disks, m.node.Directories)
+		}
+		if err == nil && m.node.IP == "" {
+			m.node.IP, err = s.onlyAddress()
+		}
+		self, key := agent.NewNode(m.node)
+		if app.Node = self; err == nil {
+			err = errors.Join(s.checkAddress(&self), doc.Join(app.Applicant))
+		}
+		if err != nil {
+			return err
+		}
+		doc.CalibrateWeights(doc.Member(self.ID))
+		token, err := doc.Invite(&self, s.host.Clock.Now().Add(defaultTokenLifetime))
+		if err == nil {
+			err = s.dir.Found(s.host, doc, self.ID, key, "adopt")
+		}
+		if err != nil {
+			return err
+		}
+		s.printf("Adopted a cluster of %s. No data moves, and each machine keeps its configuration and its services.\n", count(len(doc.Nodes), "machine"))
+		s.printf("The rings change only once all have joined. Join the proxies too, or they keep their old rings. ")
+		s.printInvitation(token, defaultTokenLifetime, "")
+		return s.start(ctx, m, doc.Member(self.ID))
+	}
+}
+
+// readCluster returns the document of the cluster whose configuration this machine has, and whose builders are in a directory.
+func (s *session) readCluster(from string) (*cluster.Document, error) {
+	own, err := s.readOwnFiles()
+	if err != nil {
+		return nil, fmt.Errorf("%w; run this on a machine of the cluster, or name its configuration directory with --dir", err)
+	}
+	builders := map[string]*builder.Builder{}
+	for _, name := range slices.Sorted(maps.Keys(own.rings)) {
+		file := path.Join(from, name+".builder")
+		b, err := builder.Load(s.host.FS, s.host.Clock.Now, file)
+		if err != nil {
+			return nil, fmt.Errorf("%w; name the directory with the builder files", err)
+		}
+		if r, err := b.Ring(); err != nil || !b.DevsChanged() && !r.Equal(own.rings[name]) {
+			return nil, fmt.Errorf("%s does not match %s.ring.gz in %s; use the newest builder, and distribute its ring first", file, name, s.dir)
+		}
+		builders[name] = b
+	}
+	entries, err := s.host.FS.ReadDir(string(s.dir))
+	files := map[string]string{}
+	for _, e := range entries {
+		if !e.IsDir() && strings.HasSuffix(e.Name(), ".conf") && err == nil {
+			var text []byte
+			text, err = host.ReadText(s.host.FS, path.Join(string(s.dir), e.Name()), maxConfSize)
+			files[e.Name()] = string(text)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return cluster.Adopt(files, builders, s.host.Clock.Now())
+}
+
+func (s *session) exportCommand(*pflag.FlagSet) action {
+	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
+		doc, dir := s.document(ctx, c), s.std.Abs(args[0])
+		if !doc.Built() {
+			return errors.New("the cluster has no rings yet")
+		} else if entries, _ := s.host.FS.ReadDir(dir); len(entries) > 0 { // it need not exist
+			return fmt.Errorf("%s is not empty; name a new directory", dir)
+		}
+		err := errors.Join(s.host.FS.MkdirAll(dir, 0o700), s.writeBuilders(doc, dir))
+		for _, name := range doc.FileNames() {
+			err = cmp.Or(err, host.ReplaceSecret(s.host.FS, path.Join(dir, name), []byte(doc.Files[name])))
+		}
+		for _, spec := range doc.Rings {
+			r, failed := doc.Builders[spec.Name].Ring()
+			if err = cmp.Or(err, failed); err == nil {
+				err = r.Save(s.host.FS, path.Join(dir, spec.Name+".ring.gz"))
+			}
+		}
+		if err == nil {
+			s.printf("Wrote version %d of the cluster's files to %s. They contain its secrets.\n", doc.Version, dir)
+		}
+		return err
+	})
+}
+
+func (s *session) writeBuilders(doc *cluster.Document, dir string) (err error) {
+	for _, r := range doc.Rings {
+		err = cmp.Or(err, host.ReplaceFile(s.host.FS, path.Join(dir, r.Name+".builder"), doc.Builders[r.Name].File))
+	}
+	return err
+}
+
+// document returns the newest document, or the one on the disk if no agent responds.
+func (s *session) document(ctx context.Context, c *agent.Client) *cluster.Document {
+	doc, _, err := c.Document(ctx)
+	if err != nil {
+		fmt.Fprintf(s.std.Err, "warning: %v; using version %d from this machine's disk\n", err, c.Installed.Version)
+		return c.Installed
+	}
+	return doc
+}
+
+func (s *session) releaseCommand(f *pflag.FlagSet) action {
+	consent := s.consentOptions(f)
+	return s.withClient(func(ctx context.Context, c *agent.Client, _ []string) error {
+		doc, _, err := c.Document(ctx)
+		if err == nil && !doc.Built() {
+			return errors.New(`the cluster has no rings yet; "apus cluster reset --force" erases it`)
+		} else if err == nil && !doc.Released {
+			s.printf("The agents stop changing rings, configuration files and certificates for good. The servers keep running.\n")
+			if err = consent.ask(nil); err == nil {
+				doc, err = c.Update(ctx, "release", func(next *cluster.Document) error { next.Released = true; return nil })
+			}
+		}
+		if err == nil {
+			err = s.writeBuilders(doc, string(s.dir))
+		}
+		if err == nil {
+			s.printf("The builder files are in %s on this machine. Run \"apus cluster reset\" on every machine to remove its agent.\n", s.dir)
+		}
+		return unlessDryRun(err)
+	})
+}
+
+func (s *session) resetCommand(f *pflag.FlagSet) action {
+	force := f.Bool("force", false, "also if the cluster still counts on this machine")
+	return func(ctx context.Context, _ []string) error {
+		if !s.dir.IsMember(s.host.FS) {
+			return fmt.Errorf("%s: %w", s.dir, agent.ErrNotMember)
+		}
+		keepsServers, err := s.checkReset(ctx)
+		if err != nil && !*force {
+			return fmt.Errorf("%w; --force overrides this", err)
+		}
+		if err := s.sys.Stop(ctx, string(s.dir), !keepsServers); err != nil {
+			return err
+		} else if err := s.dir.Reset(s.host.FS); err != nil {
+			return err
+		}
+		s.printf("This machine is no longer in a managed cluster. Its disks are as they were.\n")
+		return nil
+	}
+}
+
+// checkReset returns an error if the cluster needs this machine's agent. keepsServers reports that its files are the operator's.
+func (s *session) checkReset(ctx context.Context) (keepsServers bool, err error) {
+	c, err := agent.NewClient(s.host, s.dir)
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	self := c.Self(c.Installed)
+	switch {
+	case self == nil, c.IsLockedOut(ctx):
+		return self != nil && self.OwnConfig, nil
+	case s.dir.IsReleased(s.host.FS):
+		return true, nil
+	case c.Installed.Released:
+		return true, errors.New("the agent has not written its last files yet; start it, and try again")
+	}
+	return self.OwnConfig, fmt.Errorf(`%s is still in the cluster; run "apus cluster remove %s" first`, self.Name, self.Name)
+}

@@ -1,0 +1,322 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"apus/impl/cluster"
+	"apus/impl/cluster/agent"
+	"apus/impl/host"
+)
+
+// This file has the commands that make a machine a node.
+
+const defaultTokenLifetime = time.Hour
+
+// machine holds the options that describe this machine.
+type machine struct {
+	node    cluster.Node
+	noStart bool
+}
+
+func (s *session) machineOptions(f *pflag.FlagSet) *machine {
+	m := &machine{}
+	short, _, _ := strings.Cut(s.sys.HostName(), ".")
+	f.StringVar(&m.node.Name, "name", "", "name of this machine (default: its host name)")
+	m.node.Name = short
+	f.StringVar(&m.node.IP, "address", "", "IP address at which the other machines reach this one (default: detected)")
+	f.BoolVar(&m.node.Directories, "directories", false, "accept disks that are not mount points, for a trial")
+	f.BoolVar(&m.noStart, "no-start", false, "do not enable the systemd units")
+	return m
+}
+
+func (m *machine) placeOptions(f *pflag.FlagSet) {
+	f.IntVar(&m.node.Region, "region", 0, "region of this machine (default 1)")
+	f.IntVar(&m.node.Zone, "zone", 0, "its zone, such as a rack (default: one of its own)")
+	m.node.Region, m.node.Zone = -1, -1
+}
+
+// requireNew returns an error if this machine is in a cluster already.
+func (s *session) requireNew() error {
+	if s.dir.IsMember(s.host.FS) {
+		return fmt.Errorf(`this machine is already in a cluster; "apus cluster status" shows it, and "apus cluster reset" erases its state in %s`, s.dir)
+	}
+	return nil
+}
+
+// hasOwnConfig reports whether this machine has been set up by hand.
+func (s *session) hasOwnConfig() bool {
+	_, err := s.host.FS.Stat(path.Join(string(s.dir), cluster.SwiftConf))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+func (s *session) inspect(args []string, directories bool) ([]cluster.Volume, error) {
+	paths := make([]string, len(args))
+	for i, arg := range args {
+		paths[i] = s.std.Abs(arg)
+	}
+	return agent.InspectAll(s.host.FS, paths, directories)
+}
+
+// addresses returns the IP addresses of this machine.
+func (s *session) addresses() ([]string, error) {
+	if n, ok := s.host.Net.(interface{ Addresses() ([]string, error) }); ok {
+		return n.Addresses()
+	}
+	return nil, nil
+}
+
+// onlyAddress returns the address of a machine that has one network.
+func (s *session) onlyAddress() (string, error) {
+	all, err := s.addresses()
+	all = slices.DeleteFunc(all, func(ip string) bool {
+		addr, err := netip.ParseAddr(ip)
+		return err != nil || !addr.IsGlobalUnicast()
+	})
+	if v4 := slices.DeleteFunc(slices.Clone(all), func(ip string) bool { return strings.Contains(ip, ":") }); len(v4) > 0 {
+		all = v4
+	}
+	if err == nil && len(all) != 1 {
+		return "", usagef("name the address of this machine on the cluster's network with --address; it has %s", cmp.Or(strings.Join(all, ", "), "only loopback"))
+	} else if err != nil {
+		return "", err
+	}
+	return all[0], nil
+}
+
+// checkAddress returns an error unless this machine can listen on the ports that it needs.
+func (s *session) checkAddress(n *cluster.Node) error {
+	addr, err := netip.ParseAddr(n.IP)
+	if !n.OwnConfig && (err != nil || addr.IsUnspecified() || addr.IsMulticast() || addr.Zone() != "" || addr.Unmap().String() != n.IP) {
+		return usagef("--address %q is not an IP address such as 10.0.0.11", n.IP)
+	}
+	ports := []int{agent.Port, agent.JoinPort}
+	if !n.OwnConfig {
+		ports = append(ports, 6200, 6201, 6202, 8080)
+	}
+	for _, port := range ports {
+		ln, err := s.host.Net.Listen(net.JoinHostPort(n.IP, strconv.Itoa(port)))
+		if errors.Is(err, host.ErrAddrInUse) {
+			return fmt.Errorf("port %d of %s is in use; stop the program that listens there", port, n.IP)
+		} else if err != nil {
+			return fmt.Errorf("%s is not an address of this machine (%w); name one with --address", n.IP, err)
+		}
+		if err := ln.Close(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *session) initCommand(f *pflag.FlagSet) action {
+	m := s.machineOptions(f)
+	m.placeOptions(f)
+	power := f.Int("part-power", cluster.DefaultPartPower, "partition power of the rings; the default suits up to about 40 disks, and each step doubles that")
+	replicas := f.Int("replicas", cluster.DefaultReplicas, "number of replicas")
+	machines := f.Int("machines", 0, "number of machines with disks for which the first rings wait (default: --replicas)")
+	return func(ctx context.Context, args []string) error {
+		if err := s.requireNew(); err != nil {
+			return err
+		} else if s.hasOwnConfig() {
+			return fmt.Errorf(`%s has a swift.conf; take its cluster over with "apus cluster adopt", or move the files away`, s.dir)
+		} else if *machines < 0 || *machines > cluster.MaxNodes || *replicas == 2 {
+			return usagef("--machines must be from 1 to %d, and --replicas must not be 2, which a strong policy cannot use", cluster.MaxNodes)
+		}
+		volumes, err := s.inspect(args, m.node.Directories)
+		if err == nil && m.node.IP == "" {
+			m.node.IP, err = s.onlyAddress()
+		}
+		if err == nil {
+			err = s.checkAddress(&m.node)
+		}
+		if err != nil {
+			return err
+		}
+		adminKey, doc := rand.Text(), &cluster.Document{}
+		self, key := agent.NewNode(m.node)
+		if doc.Spec, err = cluster.NewSpec(*power, *replicas, adminKey, s.host.Clock.Now()); err != nil {
+			return err
+		}
+		doc.MinNodes = cmp.Or(*machines, doc.MinNodes)
+		if err := doc.Join(cluster.Applicant{Node: self, Volumes: volumes}); err != nil {
+			return err
+		}
+		token, err := doc.Invite(&self, s.host.Clock.Now().Add(defaultTokenLifetime))
+		if err == nil {
+			err = s.dir.Found(s.host, doc, self.ID, key, "init")
+		}
+		if err != nil {
+			return err
+		}
+		s.printf("Created a cluster on %s (%s) with %s. ", self.Name, self.IP, count(len(volumes), "disk"))
+		s.printInvitation(token, defaultTokenLifetime, doc.Nodes[0].Root+"/*")
+		s.printCredentials(doc, &self, adminKey)
+		return s.start(ctx, m, doc.Member(self.ID))
+	}
+}
+
+func (s *session) printInvitation(token cluster.Token, lifetime time.Duration, disks string) {
+	s.printf("Within %s, run this on each further machine:\n\n    apus cluster join %s\n\n", duration(lifetime), strings.TrimSpace(token.String()+" "+disks))
+}
+
+func (s *session) printCredentials(doc *cluster.Document, n *cluster.Node, key string) {
+	url := endpoint(doc, n)
+	s.printf("Once it has %s with disks, each of them serves both APIs:\n\n", count(doc.MinNodes, "machine"))
+	s.printf("    S3     endpoint %s   access key %s   secret key %s\n", url, cluster.AdminUser, key)
+	s.printf("    Swift  auth URL %s/auth/v1.0   user %s:%s   key %s\n\n", url, cluster.AdminAccount, cluster.AdminUser, key)
+}
+
+func endpoint(doc *cluster.Document, n *cluster.Node) string {
+	return map[bool]string{false: "http://", true: "https://"}[doc.HasTLS()] + net.JoinHostPort(n.IP, strconv.Itoa(doc.Port("proxy")))
+}
+
+// start gives the node's files and disks to the servers' user, and starts its processes.
+func (s *session) start(ctx context.Context, m *machine, n *cluster.Node) error {
+	paths := []string{string(s.dir)}
+	for _, sub := range []string{agent.StateDir, agent.TLSDir} {
+		dir := path.Join(string(s.dir), sub)
+		entries, err := s.host.FS.ReadDir(dir)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			paths = append(paths, path.Join(dir, e.Name()))
+		}
+		paths = append(paths, dir)
+	}
+	for _, d := range n.Disks {
+		if disk := path.Join(n.Root, d.Name); !n.OwnConfig && s.exists(disk) {
+			paths = append(paths, disk)
+		}
+	}
+	started, err := false, s.sys.Grant(paths...)
+	if err == nil && !m.noStart {
+		started, err = s.sys.Start(ctx, string(s.dir), !n.OwnConfig)
+	}
+	if started {
+		return err
+	}
+	s.printf("Keep these running on this machine:\n\n    apus cluster agent --dir %s\n", s.dir)
+	if !n.OwnConfig {
+		s.printf("    apus node --follow %s\n", s.dir)
+	}
+	return err
+}
+
+func (s *session) exists(name string) bool {
+	_, err := s.host.FS.Stat(name)
+	return err == nil
+}
+
+func (s *session) joinCommand(f *pflag.FlagSet) action {
+	m := s.machineOptions(f)
+	m.placeOptions(f)
+	consent := s.consentOptions(f)
+	return func(ctx context.Context, args []string) error {
+		token, err := cluster.ParseToken(args[0])
+		if err != nil {
+			return usageError{err}
+		} else if err := s.requireNew(); err != nil {
+			return err
+		}
+		inviter := agent.NewInviter(s.host, token)
+		defer inviter.Close()
+		app, err := s.application(ctx, inviter, m, args[1:])
+		if err != nil {
+			return err
+		}
+		self, key := agent.NewNode(app.Node)
+		app.Node = self
+		offer, err := inviter.Apply(ctx, app)
+		if err != nil {
+			return err
+		}
+		if p := offer.Plan; p != nil && (p.Moved > 0 || consent.dryRun) {
+			if app.Revision = offer.Revision; len(app.Volumes) == 0 {
+				p.Risks = nil // they are those of another change
+			}
+			err = consent.ask(p)
+		} else if consent.dryRun {
+			s.printf("This machine can join.\n")
+			err = errDryRun
+		}
+		if app.Commit = true; err == nil {
+			offer, err = inviter.Apply(ctx, app)
+		}
+		if err != nil {
+			return unlessDryRun(err)
+		}
+		doc, err := s.dir.Accept(s.host, offer, self.ID, key)
+		if err != nil {
+			return fmt.Errorf("%w; the cluster lists this machine now, so run the command again", err)
+		}
+		s.printJoined(doc, doc.Member(self.ID))
+		return s.start(ctx, m, doc.Member(self.ID))
+	}
+}
+
+// application examines this machine.
+func (s *session) application(ctx context.Context, inviter *agent.Inviter, m *machine, disks []string) (app agent.Application, err error) {
+	app.Release = s.sys.Release()
+	if s.hasOwnConfig() {
+		disks, err = s.describeOwnFiles(m, &app, disks)
+	}
+	if err == nil {
+		app.Volumes, err = s.inspect(disks, m.node.Directories)
+	}
+	if err == nil && m.node.IP == "" {
+		m.node.IP, err = inviter.LocalIP(ctx)
+	}
+	if app.Node = m.node; err != nil {
+		return app, err
+	}
+	return app, s.checkAddress(&m.node)
+}
+
+func (s *session) printJoined(doc *cluster.Document, n *cluster.Node) {
+	s.printf("%s (%s) has joined in zone %d with %s. ", n.Name, n.IP, n.Zone, count(len(n.Disks), "disk"))
+	stores := len(slices.DeleteFunc(slices.Clone(doc.Nodes), func(n cluster.Node) bool { return !n.Stores() }))
+	switch {
+	case len(doc.Builders) > 0:
+		s.printf("\"apus cluster status\" shows the progress.\n")
+	case stores < doc.MinNodes:
+		s.printf("The cluster starts when it has %s more.\n", count(doc.MinNodes-stores, "machine"))
+	default:
+		s.printf("The cluster is starting, and will serve %s in a few seconds.\n", endpoint(doc, n))
+	}
+}
+
+func (s *session) tokenCommand(f *pflag.FlagSet) action {
+	lifetime := f.Duration("valid-for", defaultTokenLifetime, "time until the token expires")
+	revoke := f.Bool("revoke", false, "instead, make all tokens invalid")
+	return s.withClient(func(ctx context.Context, c *agent.Client, _ []string) error {
+		if *lifetime < time.Second || *lifetime > 30*24*time.Hour {
+			return usagef("--valid-for is %v; it must be from 1s to 720h", *lifetime)
+		} else if *revoke {
+			_, err := c.Update(ctx, "revoke all tokens", func(next *cluster.Document) error { next.Invitations = nil; return nil })
+			return err
+		}
+		var token cluster.Token
+		doc, err := c.Update(ctx, "token", func(next *cluster.Document) (err error) {
+			token, err = next.Invite(c.Self(next), s.host.Clock.Now().Add(*lifetime))
+			return err
+		})
+		if err == nil {
+			s.printInvitation(token, *lifetime, cmp.Or(c.Self(doc).Root, "/srv/node")+"/*")
+		}
+		return err
+	})
+}

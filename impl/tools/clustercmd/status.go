@@ -1,0 +1,215 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"apus/impl/cluster"
+	"apus/impl/cluster/agent"
+	"apus/impl/cluster/reconcile"
+	"apus/impl/host"
+	"apus/impl/storage/health"
+	"apus/impl/tools/healthreport"
+)
+
+// status is the output of "apus cluster status --json".
+type status struct {
+	Version uint64 `json:"version"`
+	// Healthy means that there are no Problems. Settled means that the reconciler has nothing left to do.
+	Healthy  bool              `json:"healthy"`
+	Settled  bool              `json:"settled"`
+	Paused   bool              `json:"paused"`
+	Released bool              `json:"released"`
+	Waiting  string            `json:"waiting,omitempty"`
+	Progress *progress         `json:"progress,omitempty"`
+	Machines []machineStatus   `json:"machines"`
+	Capacity []health.Capacity `json:"capacity"`
+	Problems []string          `json:"problems"`
+	Warnings []string          `json:"warnings"`
+}
+
+type machineStatus struct {
+	Name    string        `json:"name"`
+	Address string        `json:"address"`
+	Region  int           `json:"region"`
+	Zone    int           `json:"zone"`
+	State   cluster.State `json:"state"`
+	Up      bool          `json:"up"`
+	// Role is "leader", "voter" or "".
+	Role    string       `json:"role"`
+	Release string       `json:"release"`
+	Disks   []diskStatus `json:"disks"`
+}
+
+type diskStatus struct {
+	Name   string        `json:"name"`
+	State  cluster.State `json:"state"`
+	Weight float64       `json:"weight"`
+	reconcile.DiskReport
+}
+
+// progress describes a rebalance, in replicas of partitions.
+type progress struct {
+	Done  int `json:"done"`
+	Total int `json:"total"`
+	// Remaining is an estimate in seconds, or 0 while there is none.
+	Remaining int64 `json:"remaining_seconds"`
+}
+
+// drained is the state that status shows for a machine or disk that has handed off all its data.
+const drained cluster.State = "drained"
+
+const watchInterval = 3 * time.Second
+
+func (s *session) statusCommand(f *pflag.FlagSet) action {
+	asJSON := f.BoolP("json", "j", false, "print JSON; with --watch, one line for each update")
+	verbose := f.BoolP("verbose", "v", false, "list every machine, disk and problem")
+	watch := f.BoolP("watch", "w", false, "print the status again whenever it changes")
+	wait := f.Duration("wait", 0, "wait for at most this long until the cluster is healthy and no change is in progress; exit with 1 if it is not")
+	return s.withClient(func(ctx context.Context, c *agent.Client, _ []string) error {
+		last := ""
+		for begun := host.StartStopwatch(); ; {
+			st := s.gather(ctx, c)
+			if ctx.Err() != nil {
+				return map[bool]error{true: ctx.Err()}[*wait > 0]
+			}
+			ok := st.Healthy && st.Settled
+			final := *wait > 0 && (ok || begun.Elapsed() >= *wait) || *wait <= 0 && !*watch
+			if text := st.format(*asJSON, *watch, *verbose); text != last && (final || *watch) {
+				if last = text; *watch && !*asJSON {
+					s.printf("\n--- %s\n", s.host.Clock.Now().Format(time.TimeOnly))
+				}
+				s.printf("%s", text)
+			}
+			if final {
+				return map[bool]error{true: errSilent}[*wait > 0 && !ok]
+			}
+			_ = host.Sleep(ctx, watchInterval) // the next turn notices the end of ctx
+		}
+	})
+}
+
+func (st *status) format(asJSON, oneLine, verbose bool) string {
+	if !asJSON {
+		return st.text(verbose)
+	}
+	var b strings.Builder
+	e := json.NewEncoder(&b)
+	if !oneLine {
+		e.SetIndent("", "  ")
+	}
+	_ = e.Encode(st) // its values are finite
+	return b.String()
+}
+
+// gather asks the agents and the storage servers.
+func (s *session) gather(ctx context.Context, c *agent.Client) *status {
+	st := &status{Problems: []string{}, Warnings: []string{}, Capacity: []health.Capacity{}}
+	doc, _, err := c.Document(ctx)
+	if err != nil {
+		doc, st.Problems = c.Installed, append(st.Problems, err.Error())
+	}
+	c.Installed = doc // it has the addresses for the next turn
+	statuses, failures := c.Statuses(ctx, doc)
+	st.Version, st.Paused, st.Released = doc.Version, doc.Paused, doc.Released
+	if st.Settled, err = reconcile.Idle(doc); err != nil {
+		st.Problems = append(st.Problems, err.Error())
+	}
+	if len(statuses) <= 1 && len(failures) > 0 && c.IsLockedOut(ctx) {
+		st.Problems = append(st.Problems, `the other machines refuse this one, so it has been removed; "apus cluster reset" erases its state`)
+	}
+	st.addMachines(doc, statuses, failures)
+	if doc.Built() {
+		age := time.Duration(0)
+		for _, one := range statuses {
+			age = max(age, one.RingsAge)
+		}
+		if data, err := s.dir.Health(ctx, s.host, doc, age, healthreport.QueryRing); err != nil {
+			st.Problems = append(st.Problems, err.Error())
+		} else {
+			st.addData(doc, data, s.host.Clock.Now())
+		}
+	}
+	st.Healthy = len(st.Problems) == 0 && doc.Built()
+	return st
+}
+
+func (st *status) addMachines(doc *cluster.Document, statuses map[string]agent.Status, failures map[string]error) {
+	var leader agent.Status
+	for _, n := range doc.Nodes {
+		if s := statuses[n.Name]; s.Leader != 0 && s.Leader == n.ID {
+			leader, st.Waiting = s, s.Waiting
+		}
+	}
+	problem := func(format string, args ...any) { st.Problems = append(st.Problems, fmt.Sprintf(format, args...)) }
+	for _, n := range doc.Nodes {
+		s, up := statuses[n.Name]
+		m := machineStatus{Name: n.Name, Address: n.IP, Region: n.Region, Zone: n.Zone, State: st.shown(n.State), Up: up, Release: s.Release, Disks: []diskStatus{}}
+		if slices.Contains(leader.Voters, n.ID) {
+			m.Role = map[bool]string{true: "leader", false: "voter"}[n.ID == leader.ID]
+		}
+		switch {
+		case n.State == cluster.Failed, doc.Released:
+		case n.ID == 0:
+			problem(`%s has not joined; run the command from "apus cluster token" on it`, n.IP)
+		case !up:
+			problem("%s: its agent does not respond: %v", n.Name, rootCause(failures[n.Name]))
+		case s.Problem != "":
+			problem("%s: %s", n.Name, s.Problem)
+		case s.Skew.Abs() > agent.MaxSkew:
+			problem("%s: its clock differs by %v from this machine's; run NTP on every machine", n.Name, s.Skew.Round(time.Second))
+		case s.Version < doc.Version:
+			st.Settled = false
+		}
+		for _, d := range n.Disks {
+			disk := diskStatus{d.Name, st.shown(d.State), d.Weights[string(health.Objects)], s.Disks[d.Name]}
+			if disk.Size = cmp.Or(disk.Size, d.Size); disk.Problem != "" {
+				problem(`%s: %s; mount an empty disk there and run "apus cluster replace %s:%s"`, n.Name, disk.Problem, n.Name, d.Name)
+			}
+			m.Disks = append(m.Disks, disk)
+		}
+		st.Machines = append(st.Machines, m)
+	}
+	if leader.ID == 0 && !doc.Released {
+		problem("the agents have no leader, so the cluster cannot be changed; the servers do not need one")
+	}
+}
+
+func (st *status) shown(s cluster.State) cluster.State {
+	if s == cluster.Draining && st.Settled {
+		return drained
+	}
+	return s
+}
+
+func (st *status) addData(doc *cluster.Document, data *health.Cluster, now time.Time) {
+	st.Capacity = data.Capacity()
+	moving := 0
+	for _, r := range data.Rings {
+		if report := health.Evaluate(r, health.Cutoffs{Compared: reconcile.Cutoff(time.Time{}, now)}); !report.Healthy {
+			p := report.Problems[0]
+			st.Problems = append(st.Problems, fmt.Sprintf(`%s ring: %s/%s: %s; "apus health" has the details`, r.Name, p.Node, p.Device, p.Reason))
+		}
+		moving += reconcile.Moving(r)
+	}
+	for _, f := range data.Findings() {
+		if text := strings.TrimPrefix(f.Ring+" ring: ", " ring: ") + f.Text; !f.Warning {
+			st.Problems = append(st.Problems, text)
+		} else if f.Kind != health.ProxyRingsDiffer { // an idle proxy reports nothing, but its agent does
+			st.Warnings = append(st.Warnings, text)
+		}
+	}
+	if p := doc.Progress; !p.Begun.IsZero() && p.Reassigned+p.Left > 0 {
+		st.Progress = &progress{Done: max(p.Reassigned-moving, 0), Total: p.Reassigned + p.Left}
+		if done := st.Progress.Done; done > 0 {
+			st.Progress.Remaining = int64(now.Sub(p.Begun).Seconds() * float64(st.Progress.Total-done) / float64(done))
+		}
+	}
+}
