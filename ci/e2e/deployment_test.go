@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestDeployment runs the shell blocks of docs/deploy/walkthrough.md on loopback. testdata/deployment.sh
+// TestDeployment runs the shell blocks of docs/reference/manual-setup.md on loopback. testdata/deployment.sh
 // replaces the commands that need a real machine, as the last section of the page describes.
 func TestDeployment(t *testing.T) {
 	if testing.Short() {
@@ -67,7 +67,7 @@ const everyMachine = "# On every machine"
 
 // script returns the page as one shell script, with a subshell for each block on each machine.
 func (w *walkthrough) script(t *testing.T) string {
-	page, err := os.ReadFile("../../docs/deploy/walkthrough.md")
+	page, err := os.ReadFile("../../docs/reference/manual-setup.md")
 	require.NoError(t, err)
 	forNewMachine := map[string]string{} // by step
 	var b strings.Builder

@@ -1,4 +1,4 @@
-# Stand-ins for the machine-level commands of docs/deploy/walkthrough.md; see TestDeployment.
+# Stand-ins for the machine-level commands of docs/reference/manual-setup.md; see TestDeployment.
 # TOP has a directory for each machine, and MACHINE names the one that runs the current block.
 set -e
 # This shell leads a process group, which contains everything that it starts except the apus daemons.

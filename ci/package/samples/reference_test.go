@@ -26,7 +26,7 @@ const referenceIntro = `# Configuration reference
 <!-- Generated from ci/package/samples and impl/config/testdata/options.tsv. Do not edit; run: ` + regenerate + ` -->
 
 apus reads Swift's configuration files, normally from /etc/swift. This page lists the options by file and section.
-[The walk-through](../deploy/walkthrough.md) has a complete example, and [Options](options.md) has the file syntax and the differences from Swift.
+[The manual set-up](manual-setup.md) has a complete example, and [Options](options.md) has the file syntax and the differences from Swift.
 
 - The value shown is the default, unless the description calls it an example. An empty value means that the option is
   unset or that the description gives the default.
