@@ -190,13 +190,13 @@ func tagsOf(op keyOp) string {
 	return noTags
 }
 
-// remove deletes the i-th version, if there is one.
+// remove deletes the i-th version, if there is one. A marker hides the older versions even if the Swift API has left none current.
 func (h history) remove(i int, swiftAPI bool) history {
 	if i < 0 {
 		return h
 	}
 	next := history{slices.Delete(slices.Clone(h.versions), i, i+1), h.current}
-	if h.versions[i].step == h.current {
+	if newestMarker := i == 0 && h.versions[0].marker; h.versions[i].step == h.current || h.current == 0 && newestMarker {
 		if next.current = 0; !swiftAPI && len(next.versions) > 0 {
 			next.current = next.versions[0].step
 		}

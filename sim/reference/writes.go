@@ -480,7 +480,7 @@ func (x *execution) unlinkVersion(v Version, exists bool) Result {
 func (x *execution) removeVersion(name string, step int) {
 	k := x.state().Keys[name]
 	rest := k.without(func(v Version) bool { return v.Step == step })
-	if k.Current == step {
+	if hidesKey := x.Strong && k.Current == 0 && k.Versions[0].Step == step && k.Versions[0].Marker; k.Current == step || hidesKey {
 		rest = rest.relinked()
 		if _, tentative := rest.find(func(v Version) bool { return v.Tentative }); tentative || x.weak[scope{key: name}] { // the listing of versions may lack the newest ones
 			if i := x.choose(len(rest.Versions) + 1); i < len(rest.Versions) {
