@@ -107,15 +107,16 @@ func follow(ctx context.Context, g *group.Group, dir agent.Dir) error {
 			return nil
 		}
 	}
-	loaded := dir.Wanted(fsys)
-	if loaded != "" { // otherwise the operator has the files back
-		g.WhileReady = func(ctx context.Context, reload func()) {
-			for told, tried, age := false, loaded, host.StartStopwatch(); ctx.Err() == nil; _ = host.Sleep(ctx, followInterval) {
-				told = told || dir.SetLoaded(fsys, loaded) == nil
-				if now := dir.Wanted(fsys); now != "" && now != loaded && (now != tried || age.Elapsed() > reloadRetry) {
-					tried, age = now, host.StartStopwatch()
-					reload()
-				}
+	loaded := dir.Wanted(fsys) // "" while the operator has the files
+	g.WhileReady = func(ctx context.Context, reload func()) {
+		for tried, age := loaded, host.StartStopwatch(); ctx.Err() == nil; _ = host.Sleep(ctx, followInterval) {
+			switch now := dir.Wanted(fsys); {
+			case now == "":
+			case now == loaded:
+				_ = dir.SetLoaded(fsys, loaded) // the agent reports that they are not, and the next turn tries again
+			case now != tried || age.Elapsed() > reloadRetry:
+				tried, age = now, host.StartStopwatch()
+				reload()
 			}
 		}
 	}

@@ -5,19 +5,34 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"apus/impl/ring/builder"
 )
 
-// Adopt returns the first document of a cluster that was set up by hand, from its configuration files and its builders by
-// the names of their rings. No machine has joined it yet, and its spec asks for exactly the rings that it has.
-func Adopt(files map[string]string, builders map[string]*builder.Builder, now time.Time) (*Document, error) {
-	ca, err := NewAuthority(now)
-	if err != nil {
-		return nil, err
+// Handover is what the operator has of a cluster that no agents manage.
+type Handover struct {
+	// Files holds the configuration files of one machine by name, and Builders the builders by the names of their rings.
+	Files    map[string]string
+	Builders map[string]*builder.Builder
+	// CA, if not empty, is the value of Spec.CA with which the nodes use TLS already. Members is their members file.
+	CA, Members string
+}
+
+// Adopt returns the first document of a cluster that was set up by hand or released. No machine has joined it yet, and
+// its spec asks for exactly the rings that it has.
+func Adopt(h Handover, now time.Time) (_ *Document, err error) {
+	d := &Document{Spec: Spec{CA: h.CA, Files: map[string]string{}, WeightPerGiB: 1, StepInterval: DefaultStepInterval}, Builders: map[string]Builder{}}
+	if d.CA == "" {
+		if d.CA, err = NewAuthority(now); err != nil {
+			return nil, err
+		}
 	}
-	d := &Document{Spec: Spec{CA: ca, Files: files, WeightPerGiB: 1, StepInterval: DefaultStepInterval}, Builders: map[string]Builder{}}
+	for name, text := range h.Files {
+		d.Files[name] = strings.TrimPrefix(text, Notice)
+	}
+	builders := h.Builders
 	for _, name := range slices.Sorted(maps.Keys(builders)) {
 		b := builders[name]
 		if err := d.adoptRing(name, b); err != nil {
@@ -29,7 +44,37 @@ func Adopt(files map[string]string, builders map[string]*builder.Builder, now ti
 		}
 		d.Builders[name] = Builder{File: file}
 	}
+	d.adoptMembers(h.Members)
 	return d, nil
+}
+
+// adoptMembers keeps the machines in a members file connected until they join.
+func (s *Spec) adoptMembers(text string) {
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line)
+		if len(fields) != 3 { // see Members
+			continue
+		}
+		if !slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.IP == fields[2] }) { // a proxy
+			s.Nodes = append(s.Nodes, Node{IP: fields[2], Region: 1, OwnConfig: true, State: Active})
+		}
+		n := &s.Nodes[slices.IndexFunc(s.Nodes, func(n Node) bool { return n.IP == fields[2] })]
+		n.Key, n.Name = fields[0], fields[1]
+	}
+}
+
+// CompleteFiles adds the daemons of which a cluster needs one, and which the adopting machine may not have run.
+func (s *Spec) CompleteFiles() error {
+	for _, name := range []string{"account-server.conf", "container-server.conf", "object-server.conf", proxyConf} {
+		if s.Files[name] == "" {
+			return fmt.Errorf("there is no %s; adopt the cluster on a machine that runs all servers", name)
+		}
+	}
+	if s.Files[expirerConf] == "" && !strings.Contains(s.Files["object-server.conf"], "[object-expirer]") {
+		s.Files["object-server.conf"] += "\n" + section("object-expirer")
+	}
+	s.Files[reconcilerConf] = cmp.Or(s.Files[reconcilerConf], defaultReconciler())
+	return nil
 }
 
 func (s *Spec) adoptRing(name string, b *builder.Builder) error {

@@ -57,6 +57,11 @@ func (a *Authority) Issue(name string, key ed25519.PrivateKey, now time.Time, li
 	}, a.pair.Leaf, key, a.pair.PrivateKey)
 }
 
+// HasIssued reports whether the CA has signed a certificate.
+func (a *Authority) HasIssued(c *x509.Certificate) bool {
+	return c.CheckSignatureFrom(a.pair.Leaf) == nil
+}
+
 // NeedsRenewal reports whether a certificate is not valid for at least half a lifetime from now.
 func NeedsRenewal(c *x509.Certificate, now time.Time, lifetime time.Duration) bool {
 	return now.Before(c.NotBefore) || c.NotAfter.Sub(now) < lifetime/2

@@ -20,19 +20,25 @@ const (
 	AdminUser    = "admin"
 )
 
-// NewSpec returns the spec of a cluster without machines: one strong replicated policy, both APIs, all daemons and mutual TLS.
+// NewSpec returns the spec of a cluster without machines: one replicated policy, which is strong if it can be, both APIs, all daemons and mutual TLS.
 func NewSpec(partPower, replicas int, adminKey string, now time.Time) (Spec, error) {
 	ca, err := NewAuthority(now)
 	s := Spec{CA: ca, MinNodes: replicas, WeightPerGiB: 1, StepInterval: DefaultStepInterval, Files: map[string]string{
 		SwiftConf: fmt.Sprintf(swiftConf, rand.Text()), proxyConf: defaultProxy(adminKey),
-		"internal-client.conf": internalPipeline("symlink"), reconcilerConf: "[container-reconciler]\n\n" + internalPipeline(),
+		"internal-client.conf": internalPipeline("symlink"), reconcilerConf: defaultReconciler(),
 	}}
 	for _, server := range []string{"account", "container", "object"} {
 		s.Files[server+"-server.conf"] = defaultServer(server)
 		s.Rings = append(s.Rings, Ring{Name: server, PartPower: partPower, Replicas: replicas})
 	}
+	if replicas >= minStrongReplicas {
+		s.Files[SwiftConf] += "consistency = strong\n"
+	}
 	return s, err
 }
+
+// minStrongReplicas is the least number of replicas with which a strong policy can span several disks.
+const minStrongReplicas = 3
 
 const swiftConf = `[swift-hash]
 swift_hash_path_suffix = %s
@@ -44,7 +50,6 @@ members_file = tls/members
 [storage-policy:0]
 name = replicated
 default = yes
-consistency = strong
 `
 
 // options holds what differs from Swift's defaults, by section.
@@ -108,6 +113,8 @@ func internalPipeline(extra ...string) string {
 	f := parseINI(pipeline("proxy", append([]string{"catch_errors", "proxy-logging", "cache"}, extra...)...))
 	return f.set("app:proxy-server", "allow_account_management", "true").String()
 }
+
+func defaultReconciler() string { return section("container-reconciler") + internalPipeline() }
 
 func defaultServer(server string) string {
 	text := section("DEFAULT", fmt.Sprint("bind_port = ", defaultPort(server))) + pipeline(server, "healthcheck", "recon")

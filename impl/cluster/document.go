@@ -62,8 +62,8 @@ type Node struct {
 	IP     string `json:"ip"`
 	Region int    `json:"region"`
 	Zone   int    `json:"zone"`
-	// ID and Key, a fingerprint, identify its agent. They are zero unless it is a member: before a machine of an adopted cluster
-	// has joined, and after a machine has been given up.
+	// ID identifies its agent. It is 0 before a machine of an adopted cluster has joined, and after a machine has been given up.
+	// Key is the fingerprint with which it may connect to the others, if any.
 	ID  uint64 `json:"id"`
 	Key string `json:"key"`
 	// Root is the directory that contains the disks. Directories means that they need not be mount points.

@@ -45,6 +45,11 @@ func (s *Spec) Port(server string) int {
 	return port
 }
 
+// Ports returns the ports of all servers.
+func (s *Spec) Ports() []int {
+	return []int{s.Port("object"), s.Port("container"), s.Port("account"), s.Port("proxy")}
+}
+
 // HasTLS reports whether the proxies have a certificate.
 func (s *Spec) HasTLS() bool {
 	f, err := config.Parse(s.Files[proxyConf], proxyConf)
@@ -67,7 +72,7 @@ func (s *Spec) Render(n *Node, dir string) map[string]string {
 		case isStorageConf(name) && n.Root == "", (name == reconcilerConf || name == expirerConf) && !singletons:
 			continue
 		case isStorageConf(name):
-			f = f.set("DEFAULT", "bind_ip", n.IP).set("DEFAULT", "devices", literal(n.Root)).set("DEFAULT", "mount_check", strconv.FormatBool(!n.Directories))
+			f = f.set("DEFAULT", "bind_ip", n.IP).set("DEFAULT", "devices", n.Root).set("DEFAULT", "mount_check", strconv.FormatBool(!n.Directories))
 			if !singletons {
 				f = f.without("object-expirer")
 			}
@@ -75,7 +80,7 @@ func (s *Spec) Render(n *Node, dir string) map[string]string {
 			f = f.set("DEFAULT", "bind_ip", n.IP)
 		}
 		if start, _ := f.section("pipeline:main"); start >= 0 && dir != DefaultDir {
-			f = f.set("DEFAULT", "swift_dir", literal(dir)).set("DEFAULT", "recon_cache_path", literal(path.Join(dir, "recon")))
+			f = f.set("DEFAULT", "swift_dir", dir).set("DEFAULT", "recon_cache_path", path.Join(dir, "recon"))
 		}
 		if files[name] = f.String(); !s.Released {
 			files[name] = Notice + files[name]
@@ -83,9 +88,6 @@ func (s *Spec) Render(n *Node, dir string) map[string]string {
 	}
 	return files
 }
-
-// literal returns the value of an option that stands for a text.
-func literal(text string) string { return strings.ReplaceAll(text, "%", "%%") }
 
 func isLoopback(ip string) bool {
 	addr, err := netip.ParseAddr(ip)
@@ -106,7 +108,7 @@ func (s *Spec) Members() string {
 	var b strings.Builder
 	for _, n := range s.Nodes {
 		if n.Key != "" {
-			b.WriteString(n.Key + " " + n.Name + "\n")
+			b.WriteString(n.Key + " " + n.Name + " " + n.IP + "\n")
 		}
 	}
 	return b.String()

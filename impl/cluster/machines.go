@@ -24,6 +24,8 @@ type Applicant struct {
 	// Node has no disks. Its region and zone are negative if the cluster is to choose them.
 	Node    Node     `json:"node"`
 	Volumes []Volume `json:"volumes"`
+	// HasFiles reports that it has a configuration, whether or not it keeps that.
+	HasFiles bool `json:"has_files"`
 }
 
 // Join adds a machine, or gives the place of one with the same address to a new agent. That is how the machines of an
@@ -56,8 +58,8 @@ func (s *Spec) rejoin(n *Node, a Applicant) error {
 		return fmt.Errorf("%s at %s has been given up; wait until \"apus cluster status\" no longer lists it, and empty its disks", n.Name, n.IP)
 	case !adopted && n.Name != a.Node.Name:
 		return fmt.Errorf("the address %s is that of %s; choose another with --address", n.IP, n.Name)
-	case adopted && !a.Node.OwnConfig:
-		return fmt.Errorf("%s is in the adopted rings, but has no swift.conf; name its configuration directory with --dir", n.IP)
+	case n.OwnConfig && !a.HasFiles:
+		return fmt.Errorf("%s was set up by hand, but has no swift.conf; restore its files, or name their directory with --dir", n.IP)
 	case a.Node.Zone >= 0 && a.Node.Zone != n.Zone, a.Node.Region >= 0 && a.Node.Region != n.Region:
 		return fmt.Errorf("%s is in region %d and zone %d; join without --region and --zone", n.Name, n.Region, n.Zone)
 	}

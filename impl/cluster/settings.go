@@ -30,6 +30,9 @@ func (s *Spec) AddPolicy(p Policy) error {
 	if err = errors.Join(err, s.requireManagedFiles(), CheckName("policy name", p.Name)); err != nil {
 		return err
 	}
+	if p.Data == 0 && p.Replicas < minStrongReplicas && !p.Eventual {
+		return fmt.Errorf("a strong policy needs at least %d replicas; add --eventual for %d", minStrongReplicas, p.Replicas)
+	}
 	index := 0
 	for _, other := range sw.Policies.All() {
 		index = max(index, other.Index+1)

@@ -33,6 +33,14 @@ func CheckName(what, name string) error {
 	return nil
 }
 
+// CheckDir returns an error unless a configuration file can name a directory.
+func CheckDir(dir string) error {
+	if !path.IsAbs(dir) || checkValue(dir) != nil || strings.Contains(dir, "%") || strings.TrimSpace(dir) != dir {
+		return fmt.Errorf("the directory %q cannot be used; choose an absolute path without %% and control characters", dir)
+	}
+	return nil
+}
+
 // Validate returns an error if the agents could not install the document.
 func (d *Document) Validate() error {
 	if d.Format < 1 || len(d.History) == 0 || d.History[0].Version != d.Version {
@@ -122,8 +130,8 @@ func (n *Node) validate() error {
 		return fmt.Errorf("%q is not an IP address or a host name", n.IP)
 	case n.Region < 0 || n.Zone < 0:
 		return fmt.Errorf("%s has region %d and zone %d; neither may be negative", n.Name, n.Region, n.Zone)
-	case n.Root != "" && (!path.IsAbs(n.Root) || checkValue(n.Root) != nil):
-		return fmt.Errorf("the directory %q cannot hold disks; use an absolute path on one line", n.Root)
+	case n.Root != "" && CheckDir(n.Root) != nil:
+		return CheckDir(n.Root)
 	}
 	for i, d := range n.Disks {
 		if err := CheckName("disk name", d.Name); err != nil {

@@ -45,12 +45,10 @@ func (in *installer) install(doc *cluster.Document) error {
 	} else if n == nil {
 		return errRemoved
 	}
-	pair, err := tlsconfig.LoadPair(fsys, in.dir.file(certFile), in.dir.file(certFile))
+	key, err := in.dir.readKey(fsys)
 	if err != nil {
 		return err
-	}
-	key, _ := pair.PrivateKey.(ed25519.PrivateKey)
-	if key == nil || cluster.Fingerprint(key) != n.Key {
+	} else if cluster.Fingerprint(key) != n.Key {
 		return fmt.Errorf("%s is not the key with which this machine has joined", in.dir.file(certFile))
 	}
 	if err := in.dir.installTLS(in.host, doc, n, key); err != nil || !doc.Built() {
@@ -91,7 +89,7 @@ func (d Dir) installTLS(h *host.Host, doc *cluster.Document, n *cluster.Node, ke
 		lifetime = cluster.AuthorityLifetime
 	}
 	have, err := tlsconfig.LoadPair(h.FS, d.file(certFile), d.file(certFile))
-	if err == nil && key.Equal(have.PrivateKey) && !cluster.NeedsRenewal(have.Leaf, now, lifetime) {
+	if err == nil && key.Equal(have.PrivateKey) && ca.HasIssued(have.Leaf) && !cluster.NeedsRenewal(have.Leaf, now, lifetime) {
 		return nil
 	}
 	text, err := ca.Issue(n.Name, key, now, lifetime)

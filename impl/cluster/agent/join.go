@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"apus/impl/client/backend"
@@ -30,13 +31,17 @@ const (
 	joinTimeout = 3 * time.Minute
 )
 
+// AuthorityFile is where the CA of a cluster is handed over, beside its builders.
+const AuthorityFile = "authority.pem"
+
 // Application is the request of a machine to join.
 type Application struct {
 	cluster.Applicant
 	Secret  []byte    `json:"secret"`
 	Release string    `json:"release"`
 	Clock   time.Time `json:"clock"`
-	// Hash and Rings describe the files of a machine that has its own: the fingerprint of its hash prefix and suffix, and the versions of its rings.
+	// With HasFiles, Hash is the fingerprint of the machine's hash prefix and suffix, CA the certificate that it trusts, if any, and Rings has their versions.
+	CA    string           `json:"ca,omitempty"`
 	Hash  string           `json:"hash,omitempty"`
 	Rings map[string]int64 `json:"rings,omitempty"`
 	// Commit is false in the first request, which asks for the plan. Revision is then that of the Offer.
@@ -49,6 +54,8 @@ type Offer struct {
 	// Plan is nil while the cluster has no rings.
 	Plan     *reconcile.Plan `json:"plan"`
 	Revision uint64          `json:"revision"`
+	// Ports are those on which the servers will listen.
+	Ports []int `json:"ports"`
 	// Document is set once the machine has joined.
 	Document json.RawMessage `json:"document,omitempty"`
 }
@@ -106,19 +113,22 @@ func (a *Agent) checkApplication(app *Application) error {
 		return fmt.Errorf("the clock of this machine differs by %v from that of %s; run NTP on every machine", skew.Round(time.Second/10), a.self.IP)
 	case app.Node.ID == 0 || len(app.Node.Key) != len(nodetls.Fingerprint(nil)) || cluster.CheckName("key", app.Node.Key) != nil:
 		return errors.New("the application lacks an ID or a key")
-	case app.Node.OwnConfig:
-		return checkOwnFiles(doc, app)
+	case app.HasFiles:
+		return CheckOwnFiles(doc, app)
 	}
 	return nil
 }
 
-// checkOwnFiles returns an error unless a machine that was set up by hand belongs to the adopted cluster.
-func checkOwnFiles(doc *cluster.Document, app *Application) error {
+// CheckOwnFiles returns an error unless the files that a machine has are those of the document's cluster.
+func CheckOwnFiles(doc *cluster.Document, app *Application) error {
 	sw, err := doc.Swift()
 	if err != nil {
 		return err
 	} else if app.Hash != sw.Hasher.Fingerprint() {
 		return errors.New("this machine has the swift.conf of another cluster; move its configuration files away, or name another directory with --dir")
+	}
+	if ca, err := doc.Authority(); err == nil && app.CA != "" && strings.TrimSpace(app.CA) != strings.TrimSpace(string(ca.Certificate())) {
+		return fmt.Errorf("this machine has another CA in %s; adopt the cluster with that CA's certificate and key in %s beside the builders, or turn TLS off and remove the file", caFile, AuthorityFile)
 	}
 	for _, r := range doc.Rings {
 		if have, err := doc.Builders[r.Name].Ring(); err == nil && app.Rings[r.Name] > have.Info().Version {
@@ -141,7 +151,7 @@ func (a *Agent) admit(ctx context.Context, app *Application) (*Offer, error) {
 			return nil, fmt.Errorf("the address %s is that of %s, which is running; choose another with --address", n.IP, n.Name)
 		}
 	}
-	next, offer := doc.Successor(), &Offer{Revision: doc.Revision}
+	next, offer := doc.Successor(), &Offer{Revision: doc.Revision, Ports: doc.Ports()}
 	err := next.Join(app.Applicant)
 	if err == nil {
 		err = next.Spec.Validate()

@@ -184,7 +184,7 @@ func (a *Agent) checkServers(ctx context.Context, doc *cluster.Document, n *clus
 	if n.OwnConfig || doc.Released {
 		return nil
 	}
-	if a.cfg.Dir.Wanted(a.host.FS) != a.cfg.Dir.stamp(a.host.FS, loadedFile) {
+	if a.cfg.Dir.Wanted(a.host.FS) != a.cfg.Dir.text(a.host.FS, loadedFile) {
 		return errors.New("its servers have not loaded their configuration yet; if that lasts, see the log of apus-node")
 	}
 	if n.Root == "" {

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/json"
@@ -11,6 +12,7 @@ import (
 	"path"
 	"strings"
 
+	"apus/impl/client/tlsconfig"
 	"apus/impl/cluster"
 	"apus/impl/cluster/consensus"
 	"apus/impl/config"
@@ -43,6 +45,13 @@ func (d Dir) file(name string) string { return path.Join(string(d), name) }
 
 func (d Dir) tls() config.NodeTLS {
 	return config.NodeTLS{CA: d.file(caFile), Cert: d.file(certFile), Key: d.file(certFile), Members: d.file(membersFile)}
+}
+
+// Maintains reports whether a configuration uses the files that the agent keeps up to date.
+func (d Dir) Maintains(cfg config.NodeTLS) bool {
+	own := d.tls()
+	own.Mode, cfg.Members = cfg.Mode, cmp.Or(cfg.Members, own.Members)
+	return cfg == own
 }
 
 // identity is the content of identityFile.
@@ -89,11 +98,31 @@ func (d Dir) IsReleased(fsys host.FS) bool {
 	return err == nil
 }
 
-// NewNode returns a node with a new identity, and its key.
-func NewNode(n cluster.Node) (cluster.Node, ed25519.PrivateKey) {
-	key := cluster.NewKey()
+// NewNode returns a node with a new ID, and its key. A machine that has one from an earlier agent keeps it, because its servers may be using it.
+func (d Dir) NewNode(fsys host.FS, n cluster.Node) (cluster.Node, ed25519.PrivateKey) {
+	key, err := d.readKey(fsys)
+	if err != nil {
+		key = cluster.NewKey()
+	}
 	n.ID, n.Key = 1+mrand.Uint64N(1<<52), cluster.Fingerprint(key) // JSON tools keep 53 bits
 	return n, key
+}
+
+func (d Dir) readKey(fsys host.FS) (ed25519.PrivateKey, error) {
+	pair, err := tlsconfig.LoadPair(fsys, d.file(certFile), d.file(certFile))
+	if err != nil {
+		return nil, err
+	}
+	key, ok := pair.PrivateKey.(ed25519.PrivateKey)
+	if !ok {
+		return nil, fmt.Errorf("%s is not an Ed25519 key", d.file(certFile))
+	}
+	return key, nil
+}
+
+// Trust returns the CA's certificate and the members file that a machine has from before, or "".
+func (d Dir) Trust(fsys host.FS) (ca, members string) {
+	return d.text(fsys, caFile), d.text(fsys, membersFile)
 }
 
 // Found makes a directory that of the first node of a cluster. doc has no version yet.
@@ -131,9 +160,8 @@ func (d Dir) create(h *host.Host, doc *cluster.Document, self uint64, key ed2551
 	return nil
 }
 
-// Reset deletes the state of an agent that has stopped, and the files that it has maintained. Those of a released cluster
-// and of a machine that was set up by hand remain.
-func (d Dir) Reset(fsys host.FS) error {
+// Reset deletes the state of an agent that has stopped and, unless keepFiles is set, the configuration, rings and certificates that it has written.
+func (d Dir) Reset(fsys host.FS, keepFiles bool) error {
 	lock, err := d.lock(fsys)
 	if err != nil {
 		return err
@@ -141,10 +169,10 @@ func (d Dir) Reset(fsys host.FS) error {
 	defer lock.Close()
 	entries, err := fsys.ReadDir(string(d))
 	var own []string
-	generated := d.isGenerated(fsys, cluster.SwiftConf)
+	generated := !keepFiles && d.isGenerated(fsys, cluster.SwiftConf)
 	for _, e := range entries {
 		isOutput := strings.HasSuffix(e.Name(), ".ring.gz") || e.Name() == TLSDir
-		if e.Name() != cluster.SwiftConf && (generated && isOutput || d.isGenerated(fsys, e.Name())) {
+		if generated && e.Name() != cluster.SwiftConf && (isOutput || d.isGenerated(fsys, e.Name())) {
 			own = append(own, e.Name())
 		}
 	}
@@ -174,14 +202,17 @@ func (d Dir) lock(fsys host.FS) (host.File, error) {
 
 // Wanted returns a digest of the configuration files that the agent has installed, or "" if there are none yet.
 // The servers reload when it changes, and then pass it to SetLoaded.
-func (d Dir) Wanted(fsys host.FS) string { return d.stamp(fsys, wantedFile) }
+func (d Dir) Wanted(fsys host.FS) string { return d.text(fsys, wantedFile) }
 
 // SetLoaded tells the agent with which configuration the servers run.
 func (d Dir) SetLoaded(fsys host.FS, wanted string) error {
+	if d.has(fsys, loadedFile, []byte(wanted)) {
+		return nil
+	}
 	return host.ReplaceFile(fsys, d.file(loadedFile), []byte(wanted))
 }
 
-func (d Dir) stamp(fsys host.FS, name string) string {
-	text, _ := host.ReadFile(fsys, d.file(name), 1<<10) // a file that cannot be read matches nothing
+func (d Dir) text(fsys host.FS, name string) string {
+	text, _ := host.ReadFile(fsys, d.file(name), 1<<20) // a file that cannot be read matches nothing
 	return string(text)
 }

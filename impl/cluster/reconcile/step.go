@@ -117,6 +117,9 @@ func edit(b *builder.Builder, targets []Target) (c Change, rebuilds bool, err er
 	}
 	for _, t := range targets {
 		if !present[keyOf(&t.Device)] && t.Weight > 0 {
+			if i := slices.IndexFunc(devices, func(d builder.Device) bool { return d.IP == t.IP }); i >= 0 { // a machine may have addresses of its own
+				t.Port, t.ReplicationIP, t.ReplicationPort = devices[i].Port, devices[i].ReplicationIP, devices[i].ReplicationPort
+			}
 			if t.ID, err = b.AddDevice(t.Device); err != nil {
 				return c, false, err
 			}

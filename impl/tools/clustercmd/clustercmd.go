@@ -141,6 +141,9 @@ func (s *session) run(ctx context.Context, name string, args []string) error {
 		return usagef("wrong number of arguments; use %s", usage)
 	}
 	s.dir = agent.Dir(s.std.Abs(*dir))
+	if err := cluster.CheckDir(string(s.dir)); err != nil {
+		return usageError{err}
+	}
 	return do(ctx, f.Args())
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -59,9 +60,17 @@ func (s *session) describeOwnFiles(m *machine, app *agent.Application, disks []s
 	if err != nil {
 		return nil, fmt.Errorf("%s has a swift.conf, but is no working configuration: %w", s.dir, err)
 	}
-	m.node.OwnConfig, app.Hash, app.Rings = true, own.swift.Hasher.Fingerprint(), map[string]int64{}
+	m.hasFiles, m.node.OwnConfig = true, !m.replaceConfig
+	app.HasFiles, app.Hash, app.Rings = true, own.swift.Hasher.Fingerprint(), map[string]int64{}
+	app.CA, _ = s.dir.Trust(s.host.FS)
+	if cfg := own.swift.NodeTLS; cfg.Mode != config.TLSOff && !s.dir.Maintains(cfg) {
+		return nil, fmt.Errorf("[%s] in swift.conf names files that the agent does not maintain; use the default names, or turn TLS off first", config.NodeTLSSection)
+	}
 	for _, server := range []daemon.Kind{daemon.AccountServer, daemon.ContainerServer, daemon.ObjectServer} {
 		if confs, _ := daemon.Files(s.host.FS, string(s.dir), server); len(confs) > 0 { // a proxy has none
+			if m.replaceConfig && !slices.Equal(confs, []string{path.Join(string(s.dir), string(server)+".conf")}) {
+				return nil, fmt.Errorf("--replace-config needs one file for each server, and this machine has %s", strings.Join(confs, ", "))
+			}
 			file, err := config.Load(s.host.FS, confs[0])
 			if err != nil {
 				return nil, err
@@ -70,6 +79,10 @@ func (s *session) describeOwnFiles(m *machine, app *agent.Application, disks []s
 			m.node.Root, m.node.Directories = path.Clean(devices.ReadRoot(defaults)), !defaults.Bool("mount_check", true)
 		}
 	}
+	return s.ownDisks(m, own, app, disks)
+}
+
+func (s *session) ownDisks(m *machine, own ownFiles, app *agent.Application, disks []string) ([]string, error) {
 	local, err := s.addresses()
 	var mine, listed []string
 	for _, name := range slices.Sorted(maps.Keys(own.rings)) {
@@ -97,6 +110,7 @@ func (s *session) describeOwnFiles(m *machine, app *agent.Application, disks []s
 func (s *session) adoptCommand(f *pflag.FlagSet) action {
 	m := s.machineOptions(f)
 	m.node.Region, m.node.Zone = -1, -1
+	m.replaceOption(f)
 	return func(ctx context.Context, args []string) error {
 		if err := s.requireNew(); err != nil {
 			return err
@@ -113,9 +127,12 @@ func (s *session) adoptCommand(f *pflag.FlagSet) action {
 		if err == nil && m.node.IP == "" {
 			m.node.IP, err = s.onlyAddress()
 		}
-		self, key := agent.NewNode(m.node)
+		self, key := s.dir.NewNode(s.host.FS, m.node)
 		if app.Node = self; err == nil {
-			err = errors.Join(s.checkAddress(&self), doc.Join(app.Applicant))
+			err = cmp.Or(s.checkAddress(&self), agent.CheckOwnFiles(doc, &app), doc.Join(app.Applicant))
+		}
+		if err == nil && m.replaceConfig {
+			err = doc.CompleteFiles()
 		}
 		if err != nil {
 			return err
@@ -128,9 +145,9 @@ func (s *session) adoptCommand(f *pflag.FlagSet) action {
 		if err != nil {
 			return err
 		}
-		s.printf("Adopted a cluster of %s. No data moves, and each machine keeps its configuration and its services.\n", count(len(doc.Nodes), "machine"))
-		s.printf("The rings change only once all have joined. Join the proxies too, or they keep their old rings. ")
-		s.printInvitation(token, defaultTokenLifetime, "")
+		s.printf("Adopted a cluster of %s. No data moves, and the rings change only once all have joined.\n", count(len(doc.Nodes), "machine"))
+		s.printf("Join the proxies too, or they keep their old rings. ")
+		s.printInvitation(token, defaultTokenLifetime, map[bool]string{true: "--replace-config"}[m.replaceConfig])
 		return s.start(ctx, m, doc.Member(self.ID))
 	}
 }
@@ -153,6 +170,21 @@ func (s *session) readCluster(from string) (*cluster.Document, error) {
 		}
 		builders[name] = b
 	}
+	h := cluster.Handover{Builders: builders}
+	if h.Files, err = s.readConfs(); err != nil {
+		return nil, err
+	}
+	if ca, err := host.ReadText(s.host.FS, path.Join(from, agent.AuthorityFile), maxConfSize); err == nil {
+		h.CA = string(ca)
+		_, h.Members = s.dir.Trust(s.host.FS)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return cluster.Adopt(h, s.host.Clock.Now())
+}
+
+// readConfs returns this machine's configuration files by name.
+func (s *session) readConfs() (map[string]string, error) {
 	entries, err := s.host.FS.ReadDir(string(s.dir))
 	files := map[string]string{}
 	for _, e := range entries {
@@ -162,10 +194,23 @@ func (s *session) readCluster(from string) (*cluster.Document, error) {
 			files[e.Name()] = string(text)
 		}
 	}
-	if err != nil {
-		return nil, err
+	return files, err
+}
+
+// backupDir is where a machine's own configuration files are saved before its agent replaces them.
+const backupDir = "before-adoption"
+
+func (s *session) saveReplacedFiles(m *machine) error {
+	if !m.hasFiles || !m.replaceConfig {
+		return nil
 	}
-	return cluster.Adopt(files, builders, s.host.Clock.Now())
+	files, err := s.readConfs()
+	dir := path.Join(string(s.dir), backupDir)
+	err = cmp.Or(err, s.host.FS.MkdirAll(dir, 0o700))
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		err = cmp.Or(err, host.ReplaceSecret(s.host.FS, path.Join(dir, name), []byte(files[name])))
+	}
+	return err
 }
 
 func (s *session) exportCommand(*pflag.FlagSet) action {
@@ -193,7 +238,9 @@ func (s *session) exportCommand(*pflag.FlagSet) action {
 	})
 }
 
-func (s *session) writeBuilders(doc *cluster.Document, dir string) (err error) {
+// writeBuilders writes what a later adoption needs.
+func (s *session) writeBuilders(doc *cluster.Document, dir string) error {
+	err := host.ReplaceSecret(s.host.FS, path.Join(dir, agent.AuthorityFile), []byte(doc.CA))
 	for _, r := range doc.Rings {
 		err = cmp.Or(err, host.ReplaceFile(s.host.FS, path.Join(dir, r.Name+".builder"), doc.Builders[r.Name].File))
 	}
@@ -234,6 +281,7 @@ func (s *session) releaseCommand(f *pflag.FlagSet) action {
 
 func (s *session) resetCommand(f *pflag.FlagSet) action {
 	force := f.Bool("force", false, "also if the cluster still counts on this machine")
+	keepFiles := f.Bool("keep-files", false, "keep the configuration, the rings and the running servers, as for a released cluster")
 	return func(ctx context.Context, _ []string) error {
 		if !s.dir.IsMember(s.host.FS) {
 			return fmt.Errorf("%s: %w", s.dir, agent.ErrNotMember)
@@ -242,9 +290,10 @@ func (s *session) resetCommand(f *pflag.FlagSet) action {
 		if err != nil && !*force {
 			return fmt.Errorf("%w; --force overrides this", err)
 		}
+		keepsServers = keepsServers || *keepFiles
 		if err := s.sys.Stop(ctx, string(s.dir), !keepsServers); err != nil {
 			return err
-		} else if err := s.dir.Reset(s.host.FS); err != nil {
+		} else if err := s.dir.Reset(s.host.FS, keepsServers); err != nil {
 			return err
 		}
 		s.printf("This machine is no longer in a managed cluster. Its disks are as they were.\n")

@@ -30,6 +30,8 @@ const defaultTokenLifetime = time.Hour
 type machine struct {
 	node    cluster.Node
 	noStart bool
+	// hasFiles reports that it has a configuration, which replaceConfig lets the cluster replace.
+	hasFiles, replaceConfig bool
 }
 
 func (s *session) machineOptions(f *pflag.FlagSet) *machine {
@@ -47,6 +49,10 @@ func (m *machine) placeOptions(f *pflag.FlagSet) {
 	f.IntVar(&m.node.Region, "region", 0, "region of this machine (default 1)")
 	f.IntVar(&m.node.Zone, "zone", 0, "its zone, such as a rack (default: one of its own)")
 	m.node.Region, m.node.Zone = -1, -1
+}
+
+func (m *machine) replaceOption(f *pflag.FlagSet) {
+	f.BoolVar(&m.replaceConfig, "replace-config", false, "let the cluster replace this machine's configuration files, which are saved in "+backupDir+", and run its servers")
 }
 
 // requireNew returns an error if this machine is in a cluster already.
@@ -97,20 +103,18 @@ func (s *session) onlyAddress() (string, error) {
 	return all[0], nil
 }
 
-// checkAddress returns an error unless this machine can listen on the ports that it needs.
-func (s *session) checkAddress(n *cluster.Node) error {
+// checkAddress returns an error unless this machine can listen on the agent's ports and on some others.
+func (s *session) checkAddress(n *cluster.Node, servers ...int) error {
 	addr, err := netip.ParseAddr(n.IP)
 	if !n.OwnConfig && (err != nil || addr.IsUnspecified() || addr.IsMulticast() || addr.Zone() != "" || addr.Unmap().String() != n.IP) {
 		return usagef("--address %q is not an IP address such as 10.0.0.11", n.IP)
 	}
-	ports := []int{agent.Port, agent.JoinPort}
-	if !n.OwnConfig {
-		ports = append(ports, 6200, 6201, 6202, 8080)
-	}
-	for _, port := range ports {
+	for _, port := range append(servers, agent.Port, agent.JoinPort) {
 		ln, err := s.host.Net.Listen(net.JoinHostPort(n.IP, strconv.Itoa(port)))
 		if errors.Is(err, host.ErrAddrInUse) {
 			return fmt.Errorf("port %d of %s is in use; stop the program that listens there", port, n.IP)
+		} else if errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("%w; run the command as root", err)
 		} else if err != nil {
 			return fmt.Errorf("%s is not an address of this machine (%w); name one with --address", n.IP, err)
 		}
@@ -121,37 +125,37 @@ func (s *session) checkAddress(n *cluster.Node) error {
 	return nil
 }
 
+// initOptions describe a new cluster.
+type initOptions struct{ power, replicas, machines, port int }
+
 func (s *session) initCommand(f *pflag.FlagSet) action {
+	var o initOptions
 	m := s.machineOptions(f)
 	m.placeOptions(f)
-	power := f.Int("part-power", cluster.DefaultPartPower, "partition power of the rings; the default suits up to about 40 disks, and each step doubles that")
-	replicas := f.Int("replicas", cluster.DefaultReplicas, "number of replicas")
-	machines := f.Int("machines", 0, "number of machines with disks for which the first rings wait (default: --replicas)")
+	f.IntVar(&o.power, "part-power", cluster.DefaultPartPower, "partition power of the rings; the default suits up to about 40 disks, and each step doubles that")
+	f.IntVar(&o.replicas, "replicas", cluster.DefaultReplicas, "number of replicas; with fewer than 3, the policy is eventually consistent")
+	f.IntVar(&o.machines, "machines", 0, "number of machines with disks for which the first rings wait (default: --replicas)")
+	f.IntVar(&o.port, "port", 8080, "port of the proxies")
 	return func(ctx context.Context, args []string) error {
 		if err := s.requireNew(); err != nil {
 			return err
 		} else if s.hasOwnConfig() {
 			return fmt.Errorf(`%s has a swift.conf; take its cluster over with "apus cluster adopt", or move the files away`, s.dir)
-		} else if *machines < 0 || *machines > cluster.MaxNodes || *replicas == 2 {
-			return usagef("--machines must be from 1 to %d, and --replicas must not be 2, which a strong policy cannot use", cluster.MaxNodes)
+		}
+		adminKey := rand.Text()
+		doc, err := o.document(adminKey, s.host.Clock.Now())
+		if err != nil {
+			return err
 		}
 		volumes, err := s.inspect(args, m.node.Directories)
 		if err == nil && m.node.IP == "" {
 			m.node.IP, err = s.onlyAddress()
 		}
+		self, key := s.dir.NewNode(s.host.FS, m.node)
 		if err == nil {
-			err = s.checkAddress(&m.node)
+			err = cmp.Or(s.checkAddress(&self, doc.Ports()...), doc.Join(cluster.Applicant{Node: self, Volumes: volumes}))
 		}
 		if err != nil {
-			return err
-		}
-		adminKey, doc := rand.Text(), &cluster.Document{}
-		self, key := agent.NewNode(m.node)
-		if doc.Spec, err = cluster.NewSpec(*power, *replicas, adminKey, s.host.Clock.Now()); err != nil {
-			return err
-		}
-		doc.MinNodes = cmp.Or(*machines, doc.MinNodes)
-		if err := doc.Join(cluster.Applicant{Node: self, Volumes: volumes}); err != nil {
 			return err
 		}
 		token, err := doc.Invite(&self, s.host.Clock.Now().Add(defaultTokenLifetime))
@@ -166,6 +170,18 @@ func (s *session) initCommand(f *pflag.FlagSet) action {
 		s.printCredentials(doc, &self, adminKey)
 		return s.start(ctx, m, doc.Member(self.ID))
 	}
+}
+
+func (o initOptions) document(adminKey string, now time.Time) (*cluster.Document, error) {
+	switch {
+	case o.machines < 0 || o.machines > cluster.MaxNodes:
+		return nil, usagef("--machines is %d; it must be from 1 to %d", o.machines, cluster.MaxNodes)
+	case o.port < 1 || o.port > 65535 || o.port >= 6200 && o.port <= agent.JoinPort:
+		return nil, usagef("--port is %d; it must be from 1 to 65535, and not from 6200 to %d", o.port, agent.JoinPort)
+	}
+	spec, err := cluster.NewSpec(o.power, o.replicas, adminKey, now)
+	spec.MinNodes = cmp.Or(o.machines, spec.MinNodes)
+	return &cluster.Document{Spec: spec}, errors.Join(err, spec.Set("proxy-server.conf", "DEFAULT", "bind_port", strconv.Itoa(o.port)))
 }
 
 func (s *session) printInvitation(token cluster.Token, lifetime time.Duration, disks string) {
@@ -202,7 +218,7 @@ func (s *session) start(ctx context.Context, m *machine, n *cluster.Node) error 
 			paths = append(paths, disk)
 		}
 	}
-	started, err := false, s.sys.Grant(paths...)
+	started, err := false, cmp.Or(s.saveReplacedFiles(m), s.sys.Grant(paths...))
 	if err == nil && !m.noStart {
 		started, err = s.sys.Start(ctx, string(s.dir), !n.OwnConfig)
 	}
@@ -224,6 +240,7 @@ func (s *session) exists(name string) bool {
 func (s *session) joinCommand(f *pflag.FlagSet) action {
 	m := s.machineOptions(f)
 	m.placeOptions(f)
+	m.replaceOption(f)
 	consent := s.consentOptions(f)
 	return func(ctx context.Context, args []string) error {
 		token, err := cluster.ParseToken(args[0])
@@ -238,9 +255,12 @@ func (s *session) joinCommand(f *pflag.FlagSet) action {
 		if err != nil {
 			return err
 		}
-		self, key := agent.NewNode(app.Node)
+		self, key := s.dir.NewNode(s.host.FS, app.Node)
 		app.Node = self
 		offer, err := inviter.Apply(ctx, app)
+		if err == nil && !m.hasFiles { // otherwise its servers are running
+			err = s.checkAddress(&self, offer.Ports...)
+		}
 		if err != nil {
 			return err
 		}
