@@ -153,7 +153,7 @@ diskfile_module = egg:swift#replication.fs
 		"swift.conf line 4: [swift-hash] swift_hash_path_prefix\u00e2 is not known; did you mean swift_hash_path_prefix?",
 		"swift.conf line 13: [storage-policy:0] default = yess is treated as false; write true or false",
 		"swift.conf line 6: [swift-constraints] max_metacount is not known; did you mean max_meta_count?",
-		"swift.conf: [storage_policy:0] is not a section of swift.conf, which has [swift-hash], [swift-constraints] and [storage-policy:N]",
+		"swift.conf: [storage_policy:0] is not a section of swift.conf, which has [swift-hash], [swift-constraints], [node-tls] and [storage-policy:N]",
 	}
 	if !slices.Equal(sw.Advice, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(sw.Advice, "\n"), strings.Join(want, "\n"))

@@ -61,7 +61,11 @@ func (c *conn) checkPeer() error {
 		key = new(Fingerprint(c.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo))
 		c.peer.Store(key)
 	}
-	return c.id.files.Get().admit(*key)
+	err := c.id.files.Get().admit(*key)
+	if err != nil {
+		_ = c.Close() // Read may drop bytes now, so the stream must not resume if the key returns
+	}
+	return err
 }
 
 func (c *conn) Read(p []byte) (int, error) {

@@ -84,14 +84,32 @@ func read(fsys host.FS, cfg config.NodeTLS) (*credentials, error) {
 	if cfg.Members == "" {
 		return c, nil
 	}
-	text, err := host.ReadText(fsys, cfg.Members, maxFile)
-	c.members = map[string]bool{}
-	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) > 0 { // the rest of a line is a comment
-			c.members[strings.ToLower(fields[0])] = true
-		}
-	}
+	c.members, err = readMembers(fsys, cfg.Members)
 	return c, err
+}
+
+// readMembers returns an error for a file that is empty or damaged, which would otherwise lock out members.
+func readMembers(fsys host.FS, name string) (map[string]bool, error) {
+	text, err := host.ReadText(fsys, name, maxFile)
+	if err != nil {
+		return nil, err
+	}
+	members := map[string]bool{}
+	for i, line := range strings.Split(string(text), "\n") {
+		fields := strings.Fields(line) // all but the first are a comment
+		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
+			continue
+		}
+		sum, err := hex.DecodeString(fields[0])
+		if err != nil || len(sum) != sha256.Size {
+			return nil, fmt.Errorf("line %d of the members file %s does not begin with a SHA-256 in hexadecimal", i+1, name)
+		}
+		members[hex.EncodeToString(sum)] = true
+	}
+	if len(members) == 0 {
+		return nil, fmt.Errorf("the members file %s lists no key", name)
+	}
+	return members, nil
 }
 
 // ErrNotMember is the error for a peer whose key is not in the members file.
