@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"apus/impl/client/backend"
+	"apus/impl/cluster/reconcile"
 	"apus/impl/ring"
 )
 
@@ -26,18 +27,18 @@ type updaterPass struct {
 	} `json:"object_updater_stats"`
 }
 
-// checkAsyncPendings returns a postponed error unless a pod's object-updater has made a pass without
+// checkAsyncPendings returns a reconcile.Wait unless a pod's object-updater has made a pass without
 // failures that began after lastWrite. Async pendings are not replicated, so they are lost with
 // the pod's volume.
 func (u *updater) checkAsyncPendings(ctx context.Context, d *ring.Device, lastWrite time.Time) error {
 	pass, err := u.queryUpdater(ctx, d.Addr())
 	switch {
 	case err != nil:
-		return postponed(fmt.Sprintf("%s may have async pendings: %v", d.IP, err))
+		return reconcile.Wait(fmt.Sprintf("%s may have async pendings: %v", d.IP, err))
 	case pass.End-pass.Seconds < float64(lastWrite.Unix()):
-		return postponed(fmt.Sprintf("%s may have async pendings: its object-updater has not made a pass since the last change took effect", d.IP))
+		return reconcile.Wait(fmt.Sprintf("%s may have async pendings: its object-updater has not made a pass since the last change took effect", d.IP))
 	case pass.Stats.FailingContainers > 0:
-		return postponed(fmt.Sprintf("%s still has async pendings for %d containers", d.IP, pass.Stats.FailingContainers))
+		return reconcile.Wait(fmt.Sprintf("%s still has async pendings for %d containers", d.IP, pass.Stats.FailingContainers))
 	}
 	return nil
 }

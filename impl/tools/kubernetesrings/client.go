@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"apus/impl/client/tlsconfig"
+	"apus/impl/cluster/reconcile"
 	"apus/impl/host"
 )
 
@@ -25,7 +26,7 @@ const (
 	maxResponseSize    = 4 << 20 // a ConfigMap holds at most 1 MiB, which is sent in base64
 )
 
-const errConflict = postponed("another run has changed the rings meanwhile")
+const errConflict = reconcile.Wait("another run has changed the rings meanwhile")
 
 // client uses the Kubernetes API in the pod's namespace.
 type client struct {

@@ -8,7 +8,6 @@ import (
 	"io"
 
 	"apus/impl/host"
-	"apus/impl/host/memory"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
 	"apus/impl/storage/health"
@@ -21,8 +20,6 @@ const (
 	builderSuffix = ".builder.gz"
 
 	maxBuilderSize = 16 << 20
-	// scratchFile is the name under which a builder passes through a file system in memory.
-	scratchFile = "/builder"
 )
 
 // configMap holds the fields of a Kubernetes ConfigMap that the command uses.
@@ -55,20 +52,12 @@ func decodeBuilder(clock host.Clock, packed []byte) (*builder.Builder, error) {
 	if err != nil {
 		return nil, err
 	}
-	fs := memory.New(2*maxBuilderSize, clock)
-	if err := host.ReplaceFile(fs, scratchFile, text); err != nil {
-		return nil, err
-	}
-	return builder.Load(fs, clock.Now, scratchFile)
+	return builder.Decode(clock.Now, text)
 }
 
 // put stores a builder and its ring.
-func (m *configMap) put(clock host.Clock, kind health.Kind, b *builder.Builder, r *ring.Ring) error {
-	fs := memory.New(2*maxBuilderSize, clock)
-	if err := b.Save(fs, scratchFile); err != nil {
-		return err
-	}
-	text, err := host.ReadFile(fs, scratchFile, maxBuilderSize)
+func (m *configMap) put(kind health.Kind, b *builder.Builder, r *ring.Ring) error {
+	text, err := b.Encode()
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/nodetls"
+	"apus/impl/cluster/reconcile"
 	"apus/impl/host"
 	"apus/impl/tools"
 )
@@ -35,6 +37,7 @@ Updates the rings in a ConfigMap so that they use the first NODES pods of a Stat
 in a pod, with that pod's service account. Each run makes at most one change, and only if the
 cluster is healthy, so run it periodically. With --stateful-set, it first restarts the pods that
 have an outdated revision, one at a time and only while all others are ready.
+It connects to the pods as [node-tls] in /etc/swift/swift.conf says, if that file exists.
 
 The exit status is 0 if the rings are up to date, were changed, or must wait for a later run,
 1 if they cannot be updated, and 2 for invalid options.
@@ -48,6 +51,9 @@ const (
 	exitError = 1
 	exitUsage = 2
 )
+
+// swiftDir may hold a swift.conf that says how to connect to the storage pods.
+const swiftDir = "/etc/swift"
 
 // pollInterval is the time between attempts with --wait.
 const pollInterval = 10 * time.Second
@@ -130,6 +136,9 @@ func run(ctx context.Context, h *host.Host, o options, std tools.Std) error {
 	if err != nil {
 		return err
 	}
+	if err := nodetls.AttachDir(h, swiftDir); err != nil {
+		return err
+	}
 	u := updater{options: o, host: h, api: api, out: std.Out}
 	for restarted := o.statefulSet != ""; restarted; {
 		err = u.retry(ctx, "restart", func() (err error) {
@@ -143,7 +152,7 @@ func run(ctx context.Context, h *host.Host, o options, std tools.Std) error {
 // retry repeats a step for as long as it is postponed and --wait allows.
 func (u *updater) retry(ctx context.Context, name string, step func() error) error {
 	for watch := host.StartStopwatch(); ; {
-		var why postponed
+		var why reconcile.Wait
 		if err := step(); !errors.As(err, &why) {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/nodetls/nodetlstest"
 	"apus/impl/daemon"
 	"apus/impl/ring"
 	"apus/impl/swift"
@@ -139,6 +140,27 @@ func TestScaleUpAndDown(t *testing.T) {
 	})
 }
 
+func TestPodsThatRequireTLS(t *testing.T) {
+	withCluster(t, func(f *fixture) {
+		f.install(3)
+		ca, conf := nodetlstest.NewCA(), f.Proxy.Read("/etc/swift/swift.conf")+"[node-tls]\nmode = require\n"
+		secure := func(m *trial.Machine) {
+			m.Write("/etc/swift/tls/ca.pem", ca.CertPEM)
+			m.Write("/etc/swift/tls/node.pem", ca.Issue(ca.Leaf.NotAfter).PEM())
+			m.Write("/etc/swift/swift.conf", conf)
+		}
+		pod, servers := f.Nodes[3], []daemon.Kind{daemon.AccountServer, daemon.ContainerServer, daemon.ObjectServer}
+		pod.Stop(servers...)
+		secure(pod)
+		pod.Start(servers...)
+		f.Resolve("pod-3.storage", pod.IP)
+		const grow = "--pods 4 --ignore-health --wait 2m"
+		f.expectUnchanged(grow, exitOK, "the new pod pod-3.storage is not ready")
+		secure(f.Proxy)
+		f.expectChange(grow, "now need 4 pods")
+	})
+}
+
 func TestPodWithAsyncPendingsStays(t *testing.T) {
 	const shrink = "--pods 4 --nodes 3 --wait 10m"
 	// drain leaves the last pod without partitions, but with updates for a missing container.
@@ -171,7 +193,7 @@ func TestUnhealthyClusterIsRebalancedOnlyOnRequest(t *testing.T) {
 		f.install(3)
 		f.startPod(3)
 		f.Nodes[0].Stop(daemon.ObjectServer)
-		f.expectUnchanged("--pods 4 --wait 3m", exitOK, "the object ring is not healthy: pod-0.storage:6200: the node does not respond")
+		f.expectUnchanged("--pods 4 --wait 3m", exitOK, "the object ring is not healthy: pod-0.storage:6200/d1: the node does not respond")
 		f.expectChange("--pods 4 --ignore-health", "now need 4 pods")
 	})
 }

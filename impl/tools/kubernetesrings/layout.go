@@ -1,10 +1,12 @@
 package kubernetesrings
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
 
+	"apus/impl/cluster/reconcile"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
 )
@@ -15,8 +17,6 @@ const (
 	weight       = 100
 	maxPods      = 1000
 	maxPartPower = 14
-	// minImprovement is the gain in balance, in percentage points, that justifies moving data.
-	minImprovement = 1
 )
 
 // layout describes the wanted rings. Each pod has one device and is its own zone.
@@ -65,67 +65,19 @@ func (l layout) check(b *builder.Builder) error {
 	return nil
 }
 
-// change is the effect of one step on a ring.
-type change struct {
-	added, removed []ring.Device
-	reweighted     bool
-	moved          int // replicas of partitions
-}
-
-func (c change) empty() bool { return len(c.added)+len(c.removed)+c.moved == 0 && !c.reweighted }
-
-// step moves b one rebalance towards the layout, as if min_part_hours had passed. If the change
-// is empty, b must be discarded.
-func (l layout) step(b *builder.Builder, port int) (change, error) {
-	c, err := l.updateDevices(b, port)
-	if err != nil {
-		return c, err
-	}
-	before, err := b.Balance()
-	if err != nil {
-		return c, err
-	}
-	b.PretendMinPartHoursPassed()
-	result, err := b.Rebalance(builder.SeedNumber(uint64(b.Version())))
-	if err != nil {
-		return c, err
-	}
-	draining := before == builder.MaxBalance
-	if !c.empty() || draining || before-result.Balance >= minImprovement {
-		c.moved = result.Changed
-	}
-	return c, b.Validate()
-}
-
-// updateDevices adds the missing devices, drains the surplus ones, and removes those that an
-// earlier step has drained.
-func (l layout) updateDevices(b *builder.Builder, port int) (c change, err error) {
-	present := map[int]bool{}
-	for _, d := range b.Devices() {
-		n := l.ordinal(&d.Device)
-		present[n] = true
-		switch wanted := n < l.nodes; {
-		case wanted && d.Weight == 0:
-			c.reweighted, err = true, b.SetWeight(d.ID, weight)
-		case !wanted && d.Weight > 0:
-			c.reweighted, err = true, b.SetWeight(d.ID, 0)
-		case !wanted && d.Parts == 0:
-			c.removed, err = append(c.removed, d.Device), b.RemoveDevice(d.ID)
-		}
-		if err != nil {
-			return c, err
-		}
-	}
-	for n := range l.nodes {
-		if present[n] {
-			continue
-		}
+// targets returns the devices of the pods that store data. Those that b already uses keep their weight and zone.
+// b must have passed check.
+func (l layout) targets(b *builder.Builder, port int) []reconcile.Target {
+	targets := make([]reconcile.Target, l.nodes)
+	for n := range targets {
 		name := l.hostName(n)
-		d := ring.Device{Region: 1, Zone: n + 1, IP: name, Port: port, ReplicationIP: name, ReplicationPort: port, Device: deviceName, Weight: weight}
-		if d.ID, err = b.AddDevice(d); err != nil {
-			return c, err
-		}
-		c.added = append(c.added, d)
+		targets[n].Device = ring.Device{Region: 1, Zone: n + 1, IP: name, Port: port, ReplicationIP: name, ReplicationPort: port, Device: deviceName, Weight: weight}
 	}
-	return c, nil
+	for _, d := range b.Devices() {
+		if n := l.ordinal(&d.Device); n < l.nodes {
+			targets[n].Device = d.Device
+			targets[n].Weight = cmp.Or(d.Weight, weight)
+		}
+	}
+	return targets
 }

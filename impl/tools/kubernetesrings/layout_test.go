@@ -1,10 +1,12 @@
 package kubernetesrings
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/cluster/reconcile"
 	"apus/impl/host/real"
 	"apus/impl/ring/builder"
 	"apus/impl/storage/health"
@@ -21,16 +23,16 @@ func TestStepsConverge(t *testing.T) {
 		for steps := 0; ; steps++ {
 			require.Less(t, steps, 10, "%d nodes", l.nodes)
 			old, held := [][]int{b.Row(0), b.Row(1), b.Row(2)}, b.Devices()
-			c, err := l.step(b, 6200)
+			c, err := reconcile.Step(b, l.targets(b, 6200))
 			require.NoError(t, err)
-			if !c.empty() {
+			if !c.Empty() {
 				r, err := b.Ring()
 				require.NoError(t, err)
-				require.NoError(t, stored.put(clock, health.Objects, b, r))
+				require.NoError(t, stored.put(health.Objects, b, r))
 			}
 			b, err = stored.builder(clock, health.Objects)
 			require.NoError(t, err)
-			if c.empty() {
+			if c.Empty() {
 				break
 			}
 			for _, d := range held {
@@ -56,16 +58,30 @@ func TestStepsConverge(t *testing.T) {
 	}
 }
 
+func TestEditedWeightIsKept(t *testing.T) {
+	l := layout{pattern: "pod-{}.storage", nodes: 4}
+	b, err := builder.New(real.Clock{}.Now, 4, 3, 1)
+	require.NoError(t, err)
+	_, err = reconcile.Step(b, l.targets(b, 6200))
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(b.SetWeight(1, 50), b.SetWeight(2, 0)))
+	var weights []float64
+	for _, target := range l.targets(b, 6200) {
+		weights = append(weights, target.Weight)
+	}
+	require.Equal(t, []float64{weight, 50, weight, weight}, weights)
+}
+
 func TestLargestRingsFitIntoAConfigMap(t *testing.T) {
 	l := layout{pattern: "apus-storage-{}.apus-storage.storage.svc.cluster.local", nodes: maxPods}
 	clock, stored := real.Clock{}, configMap{BinaryData: map[string][]byte{}}
 	b, err := builder.New(clock.Now, maxPartPower, 3, 1)
 	require.NoError(t, err)
-	_, err = l.step(b, 6200)
+	_, err = reconcile.Step(b, l.targets(b, 6200))
 	require.NoError(t, err)
 	r, err := b.Ring()
 	require.NoError(t, err)
-	require.NoError(t, stored.put(clock, health.Objects, b, r))
+	require.NoError(t, stored.put(health.Objects, b, r))
 	const rings = 3
 	require.Less(t, rings*(len(stored.BinaryData["object.ring.gz"])+len(stored.BinaryData["object.builder.gz"])), 1<<20)
 }

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"apus/impl/cluster/reconcile"
 )
 
 // statefulSet holds the fields of a Kubernetes StatefulSet that the command uses.
@@ -70,7 +72,7 @@ func nextRestart(set *statefulSet, pods []*pod, now time.Time) (*pod, error) {
 		}
 	}
 	if next != nil && unavailable != nil {
-		return nil, postponed(fmt.Sprintf("%s needs a restart, but %s has not been ready for %d s",
+		return nil, reconcile.Wait(fmt.Sprintf("%s needs a restart, but %s has not been ready for %d s",
 			next.Metadata.Name, unavailable.Metadata.Name, set.Spec.MinReadySeconds))
 	}
 	return next, nil
@@ -83,7 +85,7 @@ func (u *updater) restartOne(ctx context.Context) (restarted bool, err error) {
 	case err != nil:
 		return false, err
 	case !found || set.Status.ObservedGeneration < set.Metadata.Generation:
-		return false, postponed("Kubernetes has not yet processed the StatefulSet " + u.statefulSet)
+		return false, reconcile.Wait("Kubernetes has not yet processed the StatefulSet " + u.statefulSet)
 	case set.Spec.UpdateStrategy.Type != "OnDelete":
 		return false, nil // Kubernetes restarts the pods
 	}
@@ -123,9 +125,9 @@ func (c *client) evict(ctx context.Context, p *pod) error {
 	case err != nil || status/100 == 2:
 		return err
 	case status == http.StatusTooManyRequests:
-		return postponed("the disruption budget does not allow a restart of " + name)
+		return reconcile.Wait("the disruption budget does not allow a restart of " + name)
 	case status == http.StatusNotFound || status == http.StatusConflict:
-		return postponed(name + " has been restarted meanwhile")
+		return reconcile.Wait(name + " has been restarted meanwhile")
 	}
 	return refused("evict pods/"+name, status, body)
 }

@@ -7,23 +7,15 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"apus/impl/cluster/reconcile"
 	"apus/impl/host"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
 	"apus/impl/storage/health"
 	"apus/impl/tools/healthreport"
 )
-
-// maxReplicationAge is how recently every partition must have been replicated before a change.
-const maxReplicationAge = 24 * time.Hour
-
-// postponed is the reason why a change must wait for a later run.
-type postponed string
-
-func (p postponed) Error() string { return string(p) }
 
 // ringUpdate is the next step of one ring.
 type ringUpdate struct {
@@ -32,7 +24,7 @@ type ringUpdate struct {
 	builder       *builder.Builder
 	current, next *ring.Ring    // current is nil for a new ring
 	locked        time.Duration // what is left of min_part_hours
-	change
+	reconcile.Change
 }
 
 type updater struct {
@@ -59,7 +51,7 @@ func (u *updater) update(ctx context.Context) error {
 		}
 		pods = max(pods, u.neededPods(r.builder))
 	}
-	rings = slices.DeleteFunc(rings, func(r *ringUpdate) bool { return r.empty() })
+	rings = slices.DeleteFunc(rings, func(r *ringUpdate) bool { return r.Empty() })
 	if len(rings) == 0 {
 		fmt.Fprintf(u.out, "The rings are up to date and need %d pods.\n", pods)
 		return nil
@@ -91,7 +83,7 @@ func (u *updater) plan(r *ringUpdate, stored *configMap) (err error) {
 		return err
 	}
 	r.locked = time.Duration(r.builder.MinPartSecondsLeft()) * time.Second
-	if r.change, err = u.step(r.builder, r.port); err != nil {
+	if r.Change, err = reconcile.Step(r.builder, u.targets(r.builder, r.port)); err != nil {
 		return err
 	}
 	r.next, err = r.builder.Ring()
@@ -108,7 +100,7 @@ func (u *updater) query(ctx context.Context, kind health.Kind, r *ring.Ring) hea
 // It cannot tell an unreachable pod with data from a new one, so only --create protects those.
 func (u *updater) checkUnused(ctx context.Context, r *ringUpdate) error {
 	status := u.query(ctx, r.kind, r.next)
-	for _, d := range r.added {
+	for _, d := range r.Added {
 		if status.Disks[d.ID].Unusable != "" {
 			continue
 		}
@@ -120,7 +112,7 @@ func (u *updater) checkUnused(ctx context.Context, r *ringUpdate) error {
 	return nil
 }
 
-// checkReady returns a postponed error unless the previous change is complete and the next one
+// checkReady returns a reconcile.Wait unless the previous change is complete and the next one
 // is safe.
 func (u *updater) checkReady(ctx context.Context, r *ringUpdate, stored *configMap) error {
 	changed, err := time.Parse(time.RFC3339, stored.Data[changedKey])
@@ -129,17 +121,17 @@ func (u *updater) checkReady(ctx context.Context, r *ringUpdate, stored *configM
 	}
 	now := u.host.Clock.Now()
 	if left := max(r.locked, changed.Add(u.propagation).Sub(now)); left > 0 {
-		return postponed(fmt.Sprintf("the last change was too recent; %v remain", left.Round(time.Second)))
+		return reconcile.Wait(fmt.Sprintf("the last change was too recent; %v remain", left.Round(time.Second)))
 	}
-	if len(r.added) > 0 {
+	if len(r.Added) > 0 {
 		status := u.query(ctx, r.kind, r.next)
-		for _, d := range r.added {
+		for _, d := range r.Added {
 			if why := status.Disks[d.ID].Unusable; why != "" {
-				return postponed(fmt.Sprintf("the new pod %s is not ready: %s", d.IP, why))
+				return reconcile.Wait(fmt.Sprintf("the new pod %s is not ready: %s", d.IP, why))
 			}
 		}
 	}
-	if u.ignoreHealth && len(r.removed) == 0 {
+	if u.ignoreHealth && len(r.Removed) == 0 {
 		return nil
 	}
 	status := u.query(ctx, r.kind, r.current)
@@ -147,23 +139,16 @@ func (u *updater) checkReady(ctx context.Context, r *ringUpdate, stored *configM
 		disk.AsyncPendings = health.AsyncPendings{}
 		status.Disks[id] = disk
 	}
-	since := max(health.UnixTimeOf(changed), health.UnixTimeOf(now.Add(-maxReplicationAge)))
-	if report := health.Evaluate(status, health.Cutoffs{Compared: since}); !report.Healthy {
-		p := report.Problems[0]
-		return postponed(fmt.Sprintf("the %s ring is not healthy: %s: %s", r.kind, p.Node, p.Reason))
-	}
 	// The policy is not known here, so the check covers the partitions that have voters, in any ring.
-	if found := status.VoterFindings(health.ConditionalWrites); len(found) > 0 {
-		return postponed(fmt.Sprintf("the %s ring is not healthy: %s. %s", r.kind, found[0].Text, strings.TrimSuffix(found[0].Remedy, ".")))
+	if err := reconcile.Settled(status, health.ConditionalWrites, reconcile.Cutoff(changed, now)); err != nil {
+		return err
 	}
-	for _, d := range r.removed {
-		if n := len(status.Disks[d.ID].Compared.Entries); n > 0 { // every device of a healthy ring has a record
-			return postponed(fmt.Sprintf("%s still holds %d %s partitions", d.IP, n, r.kind))
-		}
-		if r.kind == health.Objects && !u.ignoreHealth {
-			if err := u.checkAsyncPendings(ctx, &d, changed.Add(u.propagation)); err != nil {
-				return err
-			}
+	if err := reconcile.Emptied(status, r.Removed); err != nil || r.kind != health.Objects || u.ignoreHealth {
+		return err
+	}
+	for _, d := range r.Removed {
+		if err := u.checkAsyncPendings(ctx, &d, changed.Add(u.propagation)); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -176,7 +161,7 @@ func (u *updater) publish(ctx context.Context, rings []*ringUpdate, stored *conf
 		BinaryData: map[string][]byte{},
 	}
 	for _, r := range rings {
-		if err := next.put(u.host.Clock, r.kind, r.builder, r.next); err != nil {
+		if err := next.put(r.kind, r.builder, r.next); err != nil {
 			return err
 		}
 	}
@@ -184,7 +169,7 @@ func (u *updater) publish(ctx context.Context, rings []*ringUpdate, stored *conf
 		return err
 	}
 	for _, r := range rings {
-		fmt.Fprintf(u.out, "%s ring: added %d devices, removed %d, reassigned %d replicas of partitions.\n", r.kind, len(r.added), len(r.removed), r.moved)
+		fmt.Fprintf(u.out, "%s ring: added %d devices, removed %d, reassigned %d replicas of partitions.\n", r.kind, len(r.Added), len(r.Removed), r.Moved)
 	}
 	fmt.Fprintf(u.out, "The rings now need %d pods.\n", pods)
 	return nil
