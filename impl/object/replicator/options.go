@@ -31,7 +31,7 @@ type rsyncOptions struct {
 	logLine      int // maximum length of an error line; 0 means unlimited
 }
 
-func readOptions(s *config.Section, h *host.Host) options {
+func readOptions(s *config.Section, h *host.Host, tls config.TLSMode) options {
 	o := options{
 		handoffsFirst: s.Bool("handoffs_first", false),
 		rsync: rsyncOptions{
@@ -56,7 +56,9 @@ func readOptions(s *config.Section, h *host.Host) options {
 	switch method := s.String("sync_method", "ssync"); method {
 	case "ssync":
 	case "rsync":
-		if o.useRsync = h.Rsync != nil; !o.useRsync {
+		if tls == config.TLSRequire {
+			s.Fail("sync_method", "must be ssync if [node-tls] in swift.conf has mode = require, because rsync bypasses TLS")
+		} else if o.useRsync = h.Rsync != nil; !o.useRsync {
 			h.Log.Warn("rsync is not installed; using ssync instead")
 		}
 	default:

@@ -72,7 +72,7 @@ type (
 func New(h *host.Host, sw *config.Swift, opts *config.Section, rings repair.Rings, ev *event.Sink) (*Replicator, error) {
 	cfg := repair.ReadConfig(opts, h, "replicator_workers", repair.ReplicatorMessages())
 	cfg.Agent = "object-replicator"
-	r := &Replicator{options: readOptions(opts, h), cycle: rand.IntN(listEvery)}
+	r := &Replicator{options: readOptions(opts, h, sw.NodeTLS.Mode), cycle: rand.IntN(listEvery)}
 	r.Daemon = repair.New(h, sw, opts, rings, ev, cfg, r.run)
 	return r, nil
 }
