@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"path"
 	"strconv"
 
 	"apus/impl/client/internalclient"
@@ -37,11 +36,7 @@ func CommandClient(ctx context.Context, h *host.Host, conf, name string, tries i
 		return nil, nil, nil, err
 	}
 	dir := last.Options.SwiftDir()
-	swiftFile, err := config.Load(h.FS, path.Join(dir, "swift.conf"))
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	if p.swift, err = config.ReadSwift(swiftFile); err != nil {
+	if p.swift, err = loadSwift(h.FS, dir); err != nil {
 		return nil, nil, nil, err
 	}
 	if _, err = nodetls.Attach(h, p.swift.NodeTLS); err != nil {

@@ -84,6 +84,15 @@ type Daemon struct {
 	finishTimeout time.Duration // how long shutdown may take after Finish
 }
 
+// loadSwift reads the swift.conf of a directory.
+func loadSwift(fsys host.FS, dir string) (*config.Swift, error) {
+	file, err := config.Load(fsys, path.Join(dir, "swift.conf"))
+	if err != nil {
+		return nil, err
+	}
+	return config.ReadSwift(file)
+}
+
 // New builds a daemon in a Group of its own; see Group.New.
 func New(h *host.Host, kind Kind, conf string, events *event.Sink) (*Daemon, error) {
 	return new(Group).New(h, kind, conf, events)
@@ -113,11 +122,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 		}
 	}
 	swiftDir := own.SwiftDir()
-	swiftFile, err := config.Load(h.FS, path.Join(swiftDir, "swift.conf"))
-	if err != nil {
-		return nil, err
-	}
-	common, err := config.ReadSwift(swiftFile)
+	common, err := loadSwift(h.FS, swiftDir)
 	if err != nil {
 		return nil, err
 	}
