@@ -190,7 +190,7 @@ func (f *filter) confSum(ctx context.Context) any {
 
 // sum returns the hex MD5 of a file, or nil if it cannot be read.
 func (f *filter) sum(ctx context.Context, name, logMsg string) any {
-	text, err := f.md5(name)
+	text, err := Checksum(f.fs, name)
 	if err == nil {
 		return text
 	}
@@ -200,15 +200,31 @@ func (f *filter) sum(ctx context.Context, name, logMsg string) any {
 	return nil
 }
 
-func (f *filter) md5(name string) (string, error) {
-	file, err := f.fs.OpenFile(name, host.ReadOnly, 0)
-	if err != nil {
-		return "", err
+// Checksum returns the hex MD5 of a file, or of the concatenated .conf files of a directory such as the Helm chart's swift.conf.
+func Checksum(fsys host.FS, name string) (string, error) {
+	names := []string{name}
+	if info, err := fsys.Stat(name); err == nil && info.IsDir() && path.Ext(name) == ".conf" {
+		entries, err := fsys.ReadDir(name)
+		if err != nil {
+			return "", err
+		}
+		names = nil
+		for _, e := range entries {
+			if path.Ext(e.Name()) == ".conf" && !strings.HasPrefix(e.Name(), ".") {
+				names = append(names, path.Join(name, e.Name()))
+			}
+		}
 	}
-	defer file.Close() // read only
 	h := md5.New()
-	if _, err := io.Copy(h, file); err != nil {
-		return "", err
+	for _, name := range names {
+		file, err := fsys.OpenFile(name, host.ReadOnly, 0)
+		if err != nil {
+			return "", err
+		}
+		_, err = io.Copy(h, file)
+		if _ = file.Close(); err != nil { // it was only read
+			return "", err
+		}
 	}
 	return hex.EncodeToString(h.Sum(nil)), nil
 }

@@ -1,15 +1,12 @@
 package recon
 
 import (
-	"crypto/md5" //nolint:gosec // the nodes tell MD5 sums
-	"encoding/hex"
-	"io"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
-	"apus/impl/host"
+	middleware "apus/impl/middleware/recon"
 )
 
 // showRings compares the nodes' rings with the local ones.
@@ -101,14 +98,5 @@ func (r *run) showSwiftConf(got []*query) error {
 
 // md5 returns the MD5 of a file in the ring directory.
 func (r *run) md5(name string) (string, error) {
-	file, err := r.host.FS.OpenFile(path.Join(r.dir, name), host.ReadOnly, 0)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close() // read only
-	h := md5.New()     //nolint:gosec // see above
-	if _, err := io.Copy(h, file); err != nil {
-		return "", err
-	}
-	return hex.EncodeToString(h.Sum(nil)), nil
+	return middleware.Checksum(r.host.FS, path.Join(r.dir, name))
 }
