@@ -26,9 +26,11 @@ const (
 
 func valueSets() map[string]string {
 	return map[string]string{
-		"defaults":   "",
-		"keystone":   withKeystone,
-		"encryption": "encryption: {enabled: true, existingSecret: keys}",
+		"defaults":                            "",
+		"keystone":                            withKeystone,
+		"encryption":                          "encryption: {enabled: true, existingSecret: keys}",
+		"TLS":                                 withTLS("require"),
+		"values of a release without nodeTLS": "nodeTLS: null",
 		"minimal": `
 rings: {replicas: 1}
 storage: {replicas: 1, antiAffinity: preferred}
@@ -41,6 +43,7 @@ imagePullSecrets: [{name: registry}]
 clusterDomain: example.org
 existingHashSecret: hash
 existingCAConfigMap: certificates
+nodeTLS: {mode: connect, existingSecret: nodes}
 rings: {nodes: 11, partPower: 14, resources: {limits: {memory: 1Gi}}}
 storage: {replicas: 12, size: 1.5Ti, storageClassName: xfs, nodeSelector: {disks: "yes"}, tolerations: [{key: storage, operator: Exists}]}
 proxy: {antiAffinity: required, service: {type: LoadBalancer, port: 80}, resources: {requests: {cpu: 0.5}}}
@@ -234,6 +237,8 @@ func TestInvalidValues(t *testing.T) {
 		"storage: {size: big}":        "/storage/size",
 		"rings: {nodes: 4}":           "rings.nodes (4) <= storage.replicas (3)",
 		"rings: {partPower: 15}":      "/rings/partPower",
+		"nodeTLS: {mode: on}":         "/nodeTLS/mode",
+		"nodeTLS: {mode: accept}":     "needs nodeTLS.existingSecret",
 		"auth: {type: none}":          "/auth/type",
 		"encryption: {enabled: true}": "needs encryption.existingSecret",
 

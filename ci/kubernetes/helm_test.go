@@ -86,6 +86,20 @@ func (c lookupClient) Get(_ context.Context, name string, _ metav1.GetOptions, _
 	return &found, json.Unmarshal(text, &found.Object)
 }
 
+func (c lookupClient) List(ctx context.Context, _ metav1.ListOptions) (*unstructured.UnstructuredList, error) {
+	var list unstructured.UnstructuredList
+	for key := range c.objects {
+		if name, ok := strings.CutPrefix(key, c.kind+"/"); ok {
+			item, err := c.Get(ctx, name, metav1.GetOptions{})
+			if err != nil {
+				return nil, err
+			}
+			list.Items = append(list.Items, *item)
+		}
+	}
+	return &list, nil
+}
+
 // readValues merges YAML texts as repeated --values options do.
 func readValues(t *testing.T, texts ...string) map[string]any {
 	merged := map[string]any{}

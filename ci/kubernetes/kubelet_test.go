@@ -24,8 +24,9 @@ const serviceDomain = namespace + ".svc.cluster.local"
 // pod is a running pod, which has one container.
 type pod struct {
 	*container
-	spec    *corev1.PodSpec
-	dir, ip string
+	spec        *corev1.PodSpec
+	dir, ip     string
+	annotations map[string]string
 }
 
 // startPod does what the kubelet and the cluster's DNS server would. A pod of a StatefulSet has a
@@ -34,7 +35,7 @@ func (c *cluster) startPod(name, subdomain string, template *corev1.PodTemplateS
 	t, spec := c.t, &template.Spec
 	require.Len(t, spec.Containers, 1)
 	main, user := spec.Containers[0], spec.SecurityContext
-	p := &pod{spec: spec, dir: t.TempDir()}
+	p := &pod{spec: spec, dir: t.TempDir(), annotations: template.Annotations}
 	args := []string{
 		"--network", c.network, "--hostname", name, "--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges",
 		"--dns=127.0.0.1", "--dns-search=.", // no query leaves the network
@@ -91,32 +92,43 @@ func makeWritable(t *testing.T, dir string, group int64) {
 func (c *cluster) updateVolumes(p *pod) error {
 	group := *p.spec.SecurityContext.FSGroup
 	for _, v := range p.spec.Volumes {
-		dir, files, mode := filepath.Join(p.dir, v.Name), map[string][]byte{}, int32(0o644)
-		var err error
-		switch {
-		case v.EmptyDir != nil:
+		dir := filepath.Join(p.dir, v.Name)
+		if v.EmptyDir != nil {
 			makeWritable(c.t, dir, group)
 			continue
-		case v.ConfigMap != nil:
-			err = c.readKeys(files, "ConfigMap/"+v.ConfigMap.Name, v.ConfigMap.Items)
-		case v.Secret != nil:
-			mode, err = *v.Secret.DefaultMode, c.readKeys(files, "Secret/"+v.Secret.SecretName, v.Secret.Items)
-		default:
-			mode = *v.Projected.DefaultMode
-			for _, s := range v.Projected.Sources {
-				if s.Secret != nil {
-					err = cmp.Or(err, c.readKeys(files, "Secret/"+s.Secret.Name, s.Secret.Items))
-				} else {
-					err = cmp.Or(err, c.readKeys(files, "ConfigMap/"+s.ConfigMap.Name, s.ConfigMap.Items))
-				}
-			}
 		}
+		files, mode, err := c.readVolume(v, p.annotations)
 		if err != nil {
 			return err
 		}
 		project(c.t, dir, files, mode, group)
 	}
 	return nil
+}
+
+// readVolume returns the files of a volume that is not an emptyDir, in a pod with the given annotations.
+func (c *cluster) readVolume(v corev1.Volume, annotations map[string]string) (files map[string][]byte, mode int32, err error) {
+	files = map[string][]byte{}
+	switch {
+	case v.ConfigMap != nil:
+		return files, 0o644, c.readKeys(files, "ConfigMap/"+v.ConfigMap.Name, v.ConfigMap.Items)
+	case v.Secret != nil:
+		return files, *v.Secret.DefaultMode, c.readKeys(files, "Secret/"+v.Secret.SecretName, v.Secret.Items)
+	}
+	for _, s := range v.Projected.Sources {
+		switch {
+		case s.Secret != nil:
+			err = cmp.Or(err, c.readKeys(files, "Secret/"+s.Secret.Name, s.Secret.Items))
+		case s.ConfigMap != nil:
+			err = cmp.Or(err, c.readKeys(files, "ConfigMap/"+s.ConfigMap.Name, s.ConfigMap.Items))
+		default:
+			for _, item := range s.DownwardAPI.Items {
+				key := strings.TrimSuffix(strings.TrimPrefix(item.FieldRef.FieldPath, "metadata.annotations['"), "']")
+				files[item.Path] = []byte(annotations[key])
+			}
+		}
+	}
+	return files, *v.Projected.DefaultMode, err
 }
 
 // readKeys adds the given keys of a ConfigMap or Secret to files, or all if there are none.

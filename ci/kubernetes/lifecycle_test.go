@@ -86,6 +86,16 @@ func (c *cluster) checkLogs(secrets ...string) {
 	}
 }
 
+// login authenticates as the default user, and returns its key too.
+func (c *cluster) login() (_ *client, key string) {
+	admin := &client{cluster: c, account: "AUTH_admin", uploaded: map[string]string{}}
+	key = string(c.objects["Secret/"+prefix+"auth"].(*corev1.Secret).Data["user_admin_admin"])
+	resp, _ := admin.do("GET", "/auth/v1.0", "", "X-Auth-User", "admin:admin", "X-Auth-Key", key)
+	require.Equal(c.t, http.StatusOK, resp.StatusCode)
+	admin.token = resp.Header.Get("X-Auth-Token")
+	return admin, key
+}
+
 // testLifecycle takes a release through installation, failures, growth and shrinking.
 func testLifecycle(t *testing.T, k *cluster) {
 	require.NoError(t, k.apply())
@@ -94,23 +104,19 @@ func testLifecycle(t *testing.T, k *cluster) {
 	require.Contains(t, k.runJob("job"), "now need 3 pods")
 	k.reconcile()
 
-	c := &client{cluster: k, account: "AUTH_admin", uploaded: map[string]string{}}
-	key := k.objects["Secret/"+prefix+"auth"].(*corev1.Secret).Data["user_admin_admin"]
-	resp, _ := c.do("GET", "/auth/v1.0", "", "X-Auth-User", "admin:admin", "X-Auth-Key", string(key))
-	require.Equal(t, http.StatusOK, resp.StatusCode)
-	c.token = resp.Header.Get("X-Auth-Token")
+	c, key := k.login()
 	c.must("PUT", "/c", "")
 	for i := range 20 {
 		c.upload(fmt.Sprint("object", i), 1<<(i%17))
 	}
 	c.checkDownloads()
-	k.checkLogs(string(key))
+	k.checkLogs(key)
 
 	for _, step := range []func(*testing.T, *client){changeAddress, emptyVolume, scaleUp, scaleDown, expire} {
 		step(t, c)
 		c.checkDownloads()
 	}
-	k.checkLogs(string(key))
+	k.checkLogs(key)
 	for _, p := range k.pods {
 		k.deletePod(p)
 	}

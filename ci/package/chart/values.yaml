@@ -110,7 +110,16 @@ extraConfig:
   object-server: ""
   object-expirer: ""
 
-# Storage servers and memcached have no authentication, so only this release's pods may reach them.
+# Mutual TLS for the connections to the storage pods.
+nodeTLS:
+  # off, accept, connect or require. Change it one step per upgrade, and let all pods restart after each.
+  # With require, the storage pods' probes only check that the ports are open.
+  mode: "off"
+  # A Secret with the keys ca.crt, tls.crt and tls.key, as cert-manager writes it. Renewals need no restart.
+  # Every certificate of that CA is accepted, so it must issue no others.
+  existingSecret: ""
+
+# Memcached, and storage servers without nodeTLS, have no authentication, so only this release's pods may reach them.
 # This has no effect unless the cluster's network plugin enforces NetworkPolicies.
 networkPolicy: true
 

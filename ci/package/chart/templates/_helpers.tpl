@@ -81,7 +81,13 @@ projected:
     - secret:
         name: {{ $.Values.existingHashSecret | default (printf "%s-hash" $name) | quote }}
         items:
+          {{- if include "apus.hasTLS" $ }}
+          # The Secret is immutable, so swift.conf becomes a directory with a second file.
+          - {key: swift.conf, path: swift.conf/10-hash.conf}
+    - {{ include "apus.tlsConfigSource" $ | indent 6 | trim }}
+          {{- else }}
           - {key: swift.conf, path: swift.conf}
+          {{- end }}
     - configMap:
         name: {{ $name }}-rings
         items:
@@ -108,6 +114,7 @@ projected:
 - {{ include "apus.configVolume" . | indent 2 | trim }}
 - name: cache
   emptyDir: {}
+{{ include "apus.tlsVolume" $ }}
 {{- if $.Values.encryption.enabled }}
 - name: keymaster
   secret:
@@ -124,6 +131,7 @@ projected:
 {{- define "apus.pipelineMounts" -}}
 - {name: config, mountPath: /etc/swift, readOnly: true}
 - {name: cache, mountPath: /var/cache/swift}
+{{ include "apus.tlsMount" . }}
 {{- if .Values.encryption.enabled }}
 - {name: keymaster, mountPath: /etc/keymaster, readOnly: true}
 {{- end }}

@@ -17,6 +17,7 @@ spec:
         {{- include "apus.labels" $expirer | nindent 8 }}
       annotations:
         checksum/config: {{ include "apus.expirerFiles" . | sha256sum | quote }}
+        {{- include "apus.tlsAnnotations" . | nindent 8 }}
     spec:
       {{- include "apus.pod" . | nindent 6 }}
       automountServiceAccountToken: false

@@ -30,6 +30,7 @@ spec:
         {{- include "apus.labels" $proxy | nindent 8 }}
       annotations:
         checksum/config: {{ print (include "apus.proxyFiles" .) (toJson .Values.auth) | sha256sum | quote }}
+        {{- include "apus.tlsAnnotations" . | nindent 8 }}
     spec:
       {{- include "apus.pod" . | nindent 6 }}
       {{- include "apus.placement" $proxy | nindent 6 }}

@@ -29,6 +29,10 @@ template:
   metadata:
     labels:
       {{- include "apus.labels" (list $ "rings") | nindent 6 }}
+    {{- with include "apus.tlsAnnotations" $ }}
+    annotations:
+      {{- . | nindent 6 }}
+    {{- end }}
   spec:
     {{- include "apus.pod" $ | nindent 4 }}
     serviceAccountName: {{ $name }}-rings
@@ -55,6 +59,18 @@ template:
           - {{ . }}
           {{- end }}
         resources: {{ toJson $.Values.rings.resources }}
+        {{- if include "apus.hasTLS" $ }}
+        volumeMounts:
+          - {name: config, mountPath: /etc/swift, readOnly: true}
+          {{- include "apus.tlsMount" $ | nindent 10 }}
+    volumes:
+      - name: config
+        projected:
+          defaultMode: 0440
+          sources:
+            - {{ include "apus.tlsConfigSource" $ | indent 14 | trim }}
+      {{- include "apus.tlsVolume" $ | nindent 6 }}
+        {{- end }}
 {{- end }}
 ---
 apiVersion: v1

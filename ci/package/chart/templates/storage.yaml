@@ -1,4 +1,5 @@
 {{- $storage := list . "storage" }}
+{{- include "apus.checkTLSMode" . }}
 # Gives the pods the DNS names that are in the rings.
 apiVersion: v1
 kind: Service
@@ -39,6 +40,7 @@ spec:
         {{- include "apus.labels" $storage | nindent 8 }}
       annotations:
         checksum/config: {{ include "apus.storageFiles" . | sha256sum | quote }}
+        {{- include "apus.tlsAnnotations" . | nindent 8 }}
     spec:
       {{- include "apus.pod" . | nindent 6 }}
       {{- include "apus.placement" $storage | nindent 6 }}
@@ -54,15 +56,15 @@ spec:
             - {name: account, containerPort: 6202}
           # The object and container servers listen once they have replayed their write-ahead logs.
           startupProbe:
-            httpGet: {path: /healthcheck, port: object}
+            {{- include "apus.storageProbe" (list . "object") | nindent 12 }}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 120
           readinessProbe:
-            httpGet: {path: /healthcheck, port: container}
+            {{- include "apus.storageProbe" (list . "container") | nindent 12 }}
             timeoutSeconds: 5
           livenessProbe:
-            httpGet: {path: /healthcheck, port: object}
+            {{- include "apus.storageProbe" (list . "object") | nindent 12 }}
             timeoutSeconds: 10
             failureThreshold: 6
           resources: {{ toJson .Values.storage.resources }}
@@ -70,10 +72,12 @@ spec:
             - {name: config, mountPath: /etc/swift, readOnly: true}
             - {name: cache, mountPath: /var/cache/swift}
             - {name: data, mountPath: /srv/node/d1}
+            {{- include "apus.tlsMount" . | nindent 12 }}
       volumes:
         - {{ include "apus.configVolume" $storage | indent 10 | trim }}
         - name: cache
           emptyDir: {}
+        {{- include "apus.tlsVolume" . | nindent 8 }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
