@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/impl/config"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/configuration.md")
@@ -172,7 +174,7 @@ func (r *reference) table(b *strings.Builder, link string, options []Line) {
 
 func (r *reference) row(l Line) string {
 	name := "`" + l.Option + "`"
-	if r.own[l.Option] {
+	if r.own[l.Option] || l.Section == config.NodeTLSSection {
 		name += " †"
 	}
 	description := cmp.Or(r.descriptions[l.Section+"/"+l.Option], r.descriptions[l.Option])
