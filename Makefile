@@ -40,7 +40,7 @@ RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
 .PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs timeline-test mutate test test-long e2e conformance diff \
-        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-consistency bench-versioning bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
+        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-tls bench-consistency bench-versioning bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test clean build exact ladder bench-coded
 
 help:
@@ -175,6 +175,11 @@ bench: build
 ## bench-encryption: benchmark 64 MiB objects with and without encryption; fails if it costs 20 % or more
 bench-encryption: build
 	$(GO) run ./ci/bench --encryption --length 1s
+
+## bench-tls: benchmark a cluster with mutual TLS between its nodes against one without
+bench-tls: build
+	ci/debian 'make bench-tls' memcached
+	$(GO) run ./ci/bench --tls --rounds 7 --length 1s $(ARGS)
 
 ## bench-consistency: benchmark a strongly consistent policy against an eventually consistent one in the same cluster
 bench-consistency: build

@@ -5,6 +5,7 @@
 //	go run ./ci/bench
 //	go run ./ci/bench --json     one JSON object per row
 //	make bench-encryption        compares clusters with and without encryption
+//	make bench-tls               compares clusters with and without TLS between nodes
 //	make bench-consistency       compares an eventually and a strongly consistent policy
 //	make bench-versioning        compares versioned keys with those of another commit
 //
@@ -40,7 +41,7 @@ type options struct {
 	rounds          int
 	length          time.Duration
 	asJSON          bool
-	encryption      bool
+	encryption, tls bool
 	consistency     bool
 	only            string
 }
@@ -71,10 +72,12 @@ func command() *cobra.Command {
 	f.DurationVar(&o.length, "length", 2*time.Second, "duration of each round")
 	f.BoolVar(&o.asJSON, "json", false, "print rows as JSON lines")
 	f.BoolVar(&o.encryption, "encryption", false, "compare 64 MiB objects in clusters with and without encryption")
+	f.BoolVar(&o.tls, "tls", false, "compare clusters with and without mutual TLS between their nodes")
 	f.BoolVar(&o.consistency, "consistency", false, "compare the policies bronze (eventual) and gold (strong) of \"apus aio --consistency strong\"")
 	f.StringVar(&o.only, "only", "", "with --consistency or --versioning: run only the workloads whose names contain this text, such as \"strong GET of 4 KiB\"")
 	f.StringVar(&o.base, "versioning", "", "compare versioned keys in a strong policy with those of this other apus `binary`")
-	cmd.MarkFlagsMutuallyExclusive("consistency", "encryption", "versioning", "json")
+	cmd.MarkFlagsMutuallyExclusive("consistency", "encryption", "tls", "versioning", "json")
+	cmd.MarkFlagsMutuallyExclusive("tls", "auth")
 	cmd.MarkFlagsMutuallyExclusive("versioning", "auth")
 	cmd.MarkFlagsMutuallyExclusive("encryption", "auth")
 	return cmd
@@ -95,6 +98,9 @@ func run(ctx context.Context, o options) (err error) {
 	}
 	if o.encryption {
 		return compareEncryption(ctx, o)
+	}
+	if o.tls {
+		return compareTLS(ctx, o)
 	}
 	if o.auth == "" {
 		c, err := start(o.binary, o.dir)
