@@ -25,9 +25,9 @@ var targeted = [Round]string{
 	"daemon-options", "ring-rebalance", "races", "sharded", "backend", "conditional-writes", "missed-writes", "daemon-statistics",
 	"lost-fragments", "conflicting-rings", "node-crashes", "memcached", "shared-databases", "backend-api", "ring-rebalance", "conditional-writes",
 	"aborted-downloads", "random", "races", "linearizability", "idle", "resource-budgets", "crash-points", "random",
-	"heal", "random", "crash-points", "random", "container-sync", "random", "majority-down", "random",
+	"heal", "random", "crash-points", "managed", "container-sync", "random", "majority-down", "random",
 	"aborted-requests", "node-crashes", "misplaced-objects", "random", "conflicting-rings", "sharded", "random", "daemon-options",
-	"daemon-statistics", "random", "backend", "node-crashes", "random", "memcached", "shared-databases", "random",
+	"daemon-statistics", "random", "backend", "node-crashes", "managed", "memcached", "shared-databases", "random",
 }
 
 // targetedScenario returns the scenario that a seed of [Targeted] runs.

@@ -14,6 +14,7 @@ import (
 	"apus/sim/scenario/daemons"
 	"apus/sim/scenario/general"
 	"apus/sim/scenario/harness"
+	"apus/sim/scenario/managed"
 	"apus/sim/scenario/node"
 	"apus/sim/scenario/repair"
 	"apus/sim/scenario/s3"
@@ -84,6 +85,8 @@ func Registry() map[string]*Entry {
 		"backend-api": {Doc: "Each storage server returns the same status, headers and body as Python Swift for every kind of request. Takes seconds.", Run: node.Servers, Options: parts},
 
 		"conformance": {Doc: "Runs the Swift conformance cases against a simulated cluster, a third of them per seed. Takes seconds.", Run: api.Conformance, Options: append(parts, "match")},
+
+		"managed": {Doc: "Under concurrent commands and faults, the agents of a managed cluster agree on its document, take only safe steps and converge. Takes seconds.", Run: managed.Run, Options: parts},
 
 		"ring-rebalance": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 
