@@ -118,7 +118,7 @@ func (d Dir) create(h *host.Host, doc *cluster.Document, self uint64, key ed2551
 		func() error {
 			return errors.Join(h.FS.MkdirAll(d.file(StateDir), 0o750), h.FS.MkdirAll(d.file(TLSDir), 0o750))
 		},
-		func() error { return errors.Join(h.FS.SyncDir(path.Dir(string(d))), h.FS.SyncDir(string(d))) },
+		func() error { return syncPath(h.FS, string(d)) },
 		func() error { return d.installTLS(h, doc, n, key) },
 		func() error { return consensus.Bootstrap(h.FS, d.file(raftFile), self, first) },
 		func() error { return host.ReplaceSecret(h.FS, d.file(documentFile), doc.Encode()) },
@@ -129,6 +129,14 @@ func (d Dir) create(h *host.Host, doc *cluster.Document, self uint64, key ed2551
 		}
 	}
 	return nil
+}
+
+// syncPath syncs a directory and all above it, any of which may be new.
+func syncPath(fsys host.FS, dir string) error {
+	if parent := path.Dir(dir); parent != dir {
+		return errors.Join(syncPath(fsys, parent), fsys.SyncDir(dir))
+	}
+	return fsys.SyncDir(dir)
 }
 
 // Reset deletes the state of an agent that has stopped, and the files that it has maintained. Those of a released cluster
