@@ -224,7 +224,7 @@ func (s *session) exists(name string) bool {
 func (s *session) joinCommand(f *pflag.FlagSet) action {
 	m := s.machineOptions(f)
 	m.placeOptions(f)
-	consent := s.consentOptions(f)
+	consent := s.riskOptions(f)
 	return func(ctx context.Context, args []string) error {
 		token, err := cluster.ParseToken(args[0])
 		if err != nil {

@@ -162,7 +162,7 @@ func (r *run) repair(rng *rand.Rand) {
 
 func (r *run) join(rng *rand.Rand, m *machine) {
 	if token := tokenPattern.FindString(r.command(pick(rng, r.members()...), "token", "token")); token != "" {
-		r.command(m, "join", "join --yes "+token+r.drivesToJoin(m))
+		r.command(m, "join", "join --yes "+pick(rng, "", "--accept-risk ")+token+r.drivesToJoin(m))
 	}
 }
 
