@@ -1,0 +1,14 @@
+package mutant
+
+// managedBugs returns bugs in the agents of a managed cluster.
+func managedBugs() []Mutant {
+	return []Mutant{
+		foundBy("managed", "managed-swap-not-compared", "of two concurrent changes of one version, the second overwrites the first on nodes that restart or catch up", "managed/agreement",
+			Edit{"impl/cluster/consensus/consensus.go", "v.Version == n.value.Version+1 {", "v.Version >= n.value.Version {"}),
+		foundBy("managed", "managed-rebalances-twice", "a step rebalances twice, and moves two replicas of a partition", "managed/two replicas",
+			Edit{"impl/cluster/reconcile/step.go", "\t_, failed := b.Rebalance(", "\tif !rebuilds {\n\t\t_, _ = b.Rebalance(builder.SeedNumber(0))\n\t\tb.PretendMinPartHoursPassed()\n\t}\n\t_, failed := b.Rebalance("},
+			Edit{"impl/cluster/reconcile/step.go", "moved += n; n > 1 {", "moved += n; n < 0 {"}),
+		foundBy("managed", "managed-step-ignores-health", "the reconciler takes a step while replicas are still being copied", "managed/unsettled",
+			Edit{"impl/cluster/reconcile/settled.go", "; !report.Healthy {", "; !report.Healthy && report.Missing == 0 {"}),
+	}
+}
