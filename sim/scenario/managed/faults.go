@@ -23,7 +23,7 @@ func (r *run) noteFault(kind string, args ...any) {
 func (r *run) injectFault(rng *rand.Rand) {
 	m, id, lasts := pick(rng, r.machines...), r.unique("fault "), between(rng, time.Second, 30*time.Second)
 	system, mode := m.disks.Disk("/"), pick(rng, disk.DropUnsynced, disk.RandomSubset, disk.KeepMetadata)
-	kind := pick(rng, "partition", "partition", "partition", "net-reset", "kill", "power-cut", "crash-point", "blackout", "disk-eio", "pause", "clock-jump", "months-pass")
+	kind := pick(rng, "partition", "partition", "partition", "net-reset", "kill", "power-cut", "crash-point", "blackout", "disk-eio", "lost-renames", "pause", "clock-jump", "months-pass")
 	r.noteFault(kind, m.name, lasts)
 	switch kind {
 	case "partition":
@@ -48,6 +48,15 @@ func (r *run) injectFault(rng *rand.Rand) {
 	case "disk-eio":
 		system.SetRule(id, disk.Rule{Ops: pick(rng, disk.OpPersistent, disk.OpWrite, disk.OpSync, disk.OpSyncDir), Prob: pick(rng, 0.2, 1), Err: host.ErrIO})
 		r.sleep(lasts)
+	case "lost-renames": // on the other machines, restarted agents read files that the blackout then undoes
+		for _, other := range r.machines {
+			if d := other.disks.Disk("/"); other != m {
+				d.SetRule(id, disk.Rule{Ops: disk.OpSyncDir, Err: host.ErrIO})
+				defer d.ClearRule(id)
+			}
+		}
+		r.sleep(lasts)
+		r.outage(disk.DropUnsynced, time.Second/2, r.machines...)
 	case "pause":
 		r.net.SetRule(id, simnet.Rule{Kind: simnet.Pause, From: m.ip})
 		system.SetRule(id, disk.Rule{Stall: true})
