@@ -138,7 +138,7 @@ func (l *layout) installManPage(from string) error {
 }
 
 // apusOnlyCommands have no equivalent in Swift, and so get no swift-NAME symlink.
-var apusOnlyCommands = []string{"aio", "health", "kubernetes-rings", "label", "node", "overflow", "partition-power", "preflight", "repair-voters", "root-secret", "s3-parts"}
+var apusOnlyCommands = []string{"aio", "cluster", "health", "kubernetes-rings", "label", "node", "overflow", "partition-power", "preflight", "repair-voters", "root-secret", "s3-parts"}
 
 // installLinks creates the swift-NAME symlinks that existing scripts use.
 func (l *layout) installLinks(commands []string) error {

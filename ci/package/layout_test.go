@@ -17,7 +17,7 @@ import (
 func fakePrograms(t *testing.T) (bin string) {
 	t.Helper()
 	bin = t.TempDir()
-	for name, commands := range map[string]string{"apus": "aio object-server ring-builder", "apus-conform": "diff", "apus-sim": "run"} {
+	for name, commands := range map[string]string{"apus": "aio cluster object-server ring-builder", "apus-conform": "diff", "apus-sim": "run"} {
 		script := "#!/bin/sh\nfor c in " + commands + "; do echo page >\"$2/" + name + "-$c.1\"; done\n" +
 			"echo page >\"$2/" + name + ".1\"\nfor s in bash zsh fish; do echo $s >\"$2/" + name + ".$s\"; done\n"
 		require.NoError(t, os.WriteFile(filepath.Join(bin, name), []byte(script), 0o755))
@@ -35,11 +35,12 @@ func TestInstall(t *testing.T) {
 		"bin/apus", "bin/apus-conform", "bin/apus-sim", "bin/swift-object-server", "bin/swift-ring-builder", "lib/systemd/system/swift-object.target",
 		"lib/sysusers.d/apus.conf", "lib/tmpfiles.d/apus.conf", "etc/logrotate.d/apus", "share/man/man1/apus-aio.1.gz",
 		"share/man/man1/swift-ring-builder.1.gz", "share/bash-completion/completions/apus", "share/apus/samples/proxy-server.conf",
-		"bin/apus-filter-host", "lib/systemd/system/apus-filter-host.service",
+		"bin/apus-filter-host", "lib/systemd/system/apus-filter-host.service", "lib/systemd/system/apus-agent.service", "lib/systemd/system/apus-node.service",
 	} {
 		require.FileExists(t, filepath.Join(root, "opt/apus", name))
 	}
 	require.NoFileExists(t, filepath.Join(root, "opt/apus/bin/swift-aio"), "Swift has no such command")
+	require.NoFileExists(t, filepath.Join(root, "opt/apus/bin/swift-cluster"), "Swift has no such command")
 	outside, err := filepath.Glob(filepath.Join(root, "*"))
 	require.NoError(t, err)
 	require.Equal(t, []string{filepath.Join(root, "opt")}, outside, "a custom prefix must contain all files")
@@ -63,8 +64,9 @@ func TestUnitsOfDaemons(t *testing.T) {
 		require.Contains(t, all[name], "/usr/bin/swift-"+string(kind)+" /etc/swift/")
 		server, _, _ := strings.Cut(string(kind), "-")
 		require.Contains(t, all["swift-"+server+".target"], name)
+		require.Contains(t, all[name], unlessNode)
 	}
-	require.Len(t, all, len(daemon.Kinds())+len(servers()))
+	require.Len(t, all, len(daemon.Kinds())+len(servers())+len([]string{agentUnit, nodeUnit}))
 }
 
 func TestUnitsParse(t *testing.T) {

@@ -38,8 +38,94 @@ func units(bin string) map[string]string {
 		}
 		all[target] = fmt.Sprintf("[Unit]\nDescription=Swift's %s server and its background daemons\nDocumentation=man:apus(1)\nWants=%s\n\n[Install]\nWantedBy=multi-user.target\n", server, wants)
 	}
+	all["apus-agent.service"] = fmt.Sprintf(agentUnit, bin)
+	all["apus-node.service"] = fmt.Sprintf(nodeUnit, bin)
 	return all
 }
+
+// hardening confines the services of a managed node. It leaves /home, /tmp and the rest of the file
+// system as they are, because the operator chooses where the disks are mounted.
+const hardening = `ProtectSystem=full
+ReadWritePaths=/etc/swift
+ProtectControlGroups=yes
+ProtectKernelTunables=yes
+NoNewPrivileges=yes
+LockPersonality=yes
+RestrictNamespaces=yes
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+SystemCallArchitectures=native
+`
+
+// agentUnit is the service of a managed node's agent. The placeholder is the directory of the programs.
+const agentUnit = `[Unit]
+Description=apus cluster agent
+Documentation=man:apus-cluster(1)
+Wants=network-online.target
+After=network-online.target local-fs.target remote-fs.target
+ConditionPathExists=/etc/swift/cluster/node.json
+# keep retrying if the bind address is not available yet
+StartLimitIntervalSec=0
+
+[Service]
+Type=exec
+User=swift
+Group=swift
+ExecStart=%s/apus cluster agent
+Restart=always
+RestartSec=1
+CapabilityBoundingSet=
+` + hardening + `
+[Install]
+WantedBy=multi-user.target
+`
+
+// nodeUnit is the service of all daemons of a managed node. It names no dependency on the agent,
+// because the servers work without one.
+const nodeUnit = `[Unit]
+Description=apus servers and background daemons
+Documentation=man:apus-node(1)
+Wants=network-online.target
+After=network-online.target local-fs.target remote-fs.target
+# keep retrying if the bind address is not available yet
+StartLimitIntervalSec=0
+
+[Service]
+# not notify: a new cluster has no configuration until enough machines have joined
+Type=exec
+User=swift
+Group=swift
+ExecStart=%s/apus node --follow /etc/swift
+# load a new binary and configuration without refusing or dropping connections
+ExecReload=/bin/sh -c 'kill -USR1 $$MAINPID'
+# the swift-* units do not start while this directory exists
+RuntimeDirectory=apus-node
+RuntimeDirectoryPreserve=restart
+# ports 80 and 443
+AmbientCapabilities=CAP_NET_BIND_SERVICE
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE
+` + hardening + supervision
+
+// supervision ends the service of a daemon.
+const supervision = `Restart=on-failure
+RestartSec=1
+KillMode=mixed
+# the supervisor process replaces a worker that was killed
+OOMPolicy=continue
+# write-ahead logs are replayed at startup and checkpointed at shutdown
+TimeoutStartSec=15min
+TimeoutStopSec=5min
+LimitNOFILE=1048576
+
+[Install]
+WantedBy=multi-user.target
+`
+
+// unlessNode skips a daemon's own unit while apus-node.service is enabled or running. With Conflicts,
+// starting that unit would stop all daemons of the node instead.
+const unlessNode = `# apus-node.service runs this daemon too
+ConditionPathExists=!/etc/systemd/system/multi-user.target.wants/apus-node.service
+ConditionPathExists=!/run/apus-node
+`
 
 func service(bin, target, daemon, conf string) string {
 	var b strings.Builder
@@ -55,7 +141,7 @@ Wants=network-online.target
 After=network-online.target local-fs.target remote-fs.target
 PartOf=%s
 %s
-# keep retrying if the bind address is not available yet
+%s# keep retrying if the bind address is not available yet
 StartLimitIntervalSec=0
 
 [Service]
@@ -63,7 +149,7 @@ Type=notify
 User=swift
 Group=swift
 ExecStart=%s
-`, strings.ReplaceAll(daemon, "-", " "), daemon, target, condition, execStart(bin, daemon, conf))
+`, strings.ReplaceAll(daemon, "-", " "), daemon, target, condition, unlessNode, execStart(bin, daemon, conf))
 	b.WriteString(execCondition(daemon, conf))
 	if strings.HasSuffix(daemon, "-server") {
 		fmt.Fprintf(&b, "# load a new binary and configuration without refusing or dropping connections\nExecReload=%s/swift-reload $MAINPID\n", bin)
@@ -74,19 +160,7 @@ ExecStart=%s
 	if daemon == "container-sharder" {
 		b.WriteString("# cleaving keeps a processor busy, and must not delay requests\nNice=10\n")
 	}
-	b.WriteString(`Restart=on-failure
-RestartSec=1
-KillMode=mixed
-# the supervisor process replaces a worker that was killed
-OOMPolicy=continue
-# write-ahead logs are replayed at startup and checkpointed at shutdown
-TimeoutStartSec=15min
-TimeoutStopSec=5min
-LimitNOFILE=1048576
-
-[Install]
-WantedBy=multi-user.target
-`)
+	b.WriteString(supervision)
 	return b.String()
 }
 

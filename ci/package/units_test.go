@@ -53,3 +53,11 @@ func TestUnitNeedsSection(t *testing.T) {
 		require.Equal(t, c.runs, runUnit(t, c.daemon, map[string]string{c.file: c.text}) == c.file, "%v", c)
 	}
 }
+
+// The servers must start and keep running without the agent, and may wait for their first files indefinitely.
+func TestNodeUnitStandsAlone(t *testing.T) {
+	all := units("/usr/bin")
+	require.NotContains(t, all["apus-node.service"], "apus-agent")
+	require.NotContains(t, all["apus-agent.service"], "apus-node")
+	require.Contains(t, all["apus-node.service"], "\nType=exec\n")
+}
