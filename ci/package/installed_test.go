@@ -21,13 +21,7 @@ func TestInstalled(t *testing.T) {
 	if dir == "" {
 		t.Skip("run by make package-test")
 	}
-	require.Zero(t, os.Getuid(), "only root can set up machines")
-	base := filepath.Join(dir, "base")
-	if _, err := os.Stat(filepath.Join(base, "complete")); err != nil {
-		require.NoError(t, os.RemoveAll(base))
-		command(t, "debootstrap", "--variant=minbase", "--include=systemd,systemd-sysv,dbus,rsyslog,logrotate", "bookworm", base)
-		require.NoError(t, os.WriteFile(filepath.Join(base, "complete"), nil, 0o644))
-	}
+	base := debian(t, dir)
 	installed := filepath.Join(t.TempDir(), "installed")
 	install(t, overlay(t, base, installed), dir)
 
@@ -83,10 +77,7 @@ func install(t *testing.T, root, dir string) {
 	mine := "# the operator's own\n[DEFAULT]\n"
 	require.NoError(t, os.WriteFile(filepath.Join(root, conf), []byte(mine), 0o644))
 
-	packages, err := filepath.Glob(filepath.Join(dir, "apus_*.deb"))
-	require.NoError(t, err)
-	require.Len(t, packages, 1)
-	command(t, "cp", packages[0], filepath.Join(root, "apus.deb"))
+	copyPackage(t, dir, root)
 	library := filepath.Join(root, "var/lib/dpkg/info/python3-swift.postrm") // the real script deletes /etc/swift
 	require.NoError(t, os.WriteFile(library, nil, 0o755))
 	command(t, "chroot", root, "dpkg", "-i", "/apus.deb")
