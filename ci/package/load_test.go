@@ -1,0 +1,137 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/conformance/s3"
+	"apus/conformance/target"
+)
+
+const (
+	maxLoad       = 30 * time.Minute
+	writeInterval = 300 * time.Millisecond
+)
+
+// load is the clients of a cluster: apus-conform consistency, and a writer of objects that never change.
+type load struct {
+	*managed
+	through []*store
+	http    *http.Client
+
+	checker *exec.Cmd
+	report  bytes.Buffer
+
+	stopWriter   func()
+	acknowledged []string // belongs to the writer until it has stopped
+	sent, failed atomic.Int64
+}
+
+// startLoad starts clients that send their requests through some machines.
+func (c *managed) startLoad(through ...*store) *load {
+	l := &load{managed: c, through: through, http: &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: c.dial}}}
+	c.t.Cleanup(l.http.CloseIdleConnections)
+	// The clients of apus-conform do not pause, and would leave the machines no processor time.
+	command(c.t, "nsenter", "--target", c.net, "--net", "tc", "qdisc", "add", "dev", "hub", "root", "tbf", "rate", "1mbit", "burst", "16kb", "limit", "1mb")
+	args := []string{
+		os.Getenv("CONFORM"), "consistency", "--api", "s3", "--conditional", "--user", c.user, "--key", c.key,
+		"--clients", "3", "--duration", maxLoad.String(), "--out", filepath.Join(c.dir, "logs/consistency"),
+	}
+	for _, m := range through {
+		args = append(args, "--endpoint", m.endpoint())
+	}
+	l.checker = c.client(args...)
+	l.checker.Stdout, l.checker.Stderr = &l.report, &l.report
+	require.NoError(c.t, l.checker.Start())
+
+	ctx, cancel := context.WithTimeout(c.t.Context(), maxLoad)
+	var writer sync.WaitGroup
+	writer.Go(func() { l.write(ctx) })
+	l.stopWriter = func() { cancel(); writer.Wait() }
+	c.t.Cleanup(func() { l.stopWriter(); _ = l.checker.Wait() }) // the end of the test's context has killed it
+	return l
+}
+
+func content(name string) string { return strings.Repeat(name+"\n", 100) }
+
+func (l *load) write(ctx context.Context) {
+	for i := 0; ctx.Err() == nil; i++ {
+		name := fmt.Sprintf("kept-%05d", i)
+		if _, err := l.request(l.through[i%len(l.through)], "PUT", "/"+name, content(name)); err == nil {
+			l.acknowledged = append(l.acknowledged, name)
+		} else {
+			l.failed.Add(1)
+			l.t.Logf("PUT %s: %.200v", name, err)
+		}
+		l.sent.Add(1)
+		time.Sleep(writeInterval)
+	}
+}
+
+// request sends an S3 request for a path in the bucket, and returns the body of a 200 response.
+func (l *load) request(m *store, method, path, body string) (string, error) {
+	req, err := http.NewRequest(method, m.endpoint()+"/"+bucket+path, strings.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	s3.Sign(req, &target.User{Name: l.user, Key: l.key}, time.Now())
+	resp, err := l.http.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s responds %s: %s", m.name, resp.Status, text)
+	}
+	return string(text), err
+}
+
+// awaitWrites waits until the cluster has acknowledged further objects.
+func (l *load) awaitWrites(n int64) {
+	l.t.Helper()
+	before := l.sent.Load() - l.failed.Load()
+	eventually(l.t, "the cluster accepts writes", func() error {
+		if done := l.sent.Load() - l.failed.Load() - before; done < n {
+			return fmt.Errorf("it has acknowledged %d of %d", done, n)
+		}
+		return nil
+	})
+}
+
+// verify ends the load. There must be no anomaly, and every acknowledged object must be readable and listed.
+func (l *load) verify() {
+	l.stopWriter()
+	command(l.t, "nsenter", "--target", l.net, "--net", "tc", "qdisc", "delete", "dev", "hub", "root")
+	require.NoError(l.t, l.checker.Process.Signal(os.Interrupt))
+	err := l.checker.Wait()
+	l.t.Logf("apus-conform consistency:\n%s", &l.report)
+	require.NoError(l.t, err)
+
+	require.NotEmpty(l.t, l.acknowledged)
+	listing := ""
+	for i, name := range l.acknowledged {
+		m := l.through[i%len(l.through)]
+		got, err := l.request(m, "GET", "/"+name, "")
+		require.NoError(l.t, err, name)
+		require.Equal(l.t, content(name), got)
+		if key := "<Key>" + name + "</Key>"; !strings.Contains(listing, key) { // the next page begins with it
+			listing, err = l.request(m, "GET", "?marker="+name[:len(name)-1], "")
+			require.NoError(l.t, err)
+			require.True(l.t, strings.Contains(listing, key), "%s is not listed", name)
+		}
+	}
+	l.t.Logf("read back all %d acknowledged objects; %d of %d PUTs failed", len(l.acknowledged), l.failed.Load(), l.sent.Load())
+}
