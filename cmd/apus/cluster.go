@@ -109,9 +109,18 @@ func follow(ctx context.Context, g *group.Group, dir agent.Dir) error {
 	}
 	loaded := dir.Wanted(fsys) // "" while the operator has the files
 	g.WhileReady = func(ctx context.Context, reload func()) {
+		var lock host.File
+		defer func() {
+			if g.AwaitStorageExit(); lock != nil {
+				_ = lock.Close() // it has no content
+			}
+		}()
 		for tried, age := loaded, host.StartStopwatch(); ctx.Err() == nil; _ = host.Sleep(ctx, followInterval) {
+			if lock == nil {
+				lock, _ = dir.LockServers(fsys) // the process before this one may still have it
+			}
 			switch now := dir.Wanted(fsys); {
-			case now == "":
+			case now == "", now == loaded && lock == nil:
 			case now == loaded:
 				_ = dir.SetLoaded(fsys, loaded) // the agent reports that they are not, and the next turn tries again
 			case now != tried || age.Elapsed() > reloadRetry:

@@ -18,12 +18,14 @@ import (
 var now = time.Unix(1_800_000_000, 0)
 
 func applicant(i int, disks ...string) Applicant {
-	a := Applicant{Node: Node{Name: fmt.Sprint("s", i), IP: fmt.Sprint("10.0.0.", i), ID: uint64(i), Key: fmt.Sprint("key", i), Region: -1, Zone: -1}}
+	a := Applicant{Node: Node{Name: fmt.Sprint("s", i), IP: fmt.Sprint("10.0.0.", i), ID: uint64(i), Key: keyOf(i), Region: -1, Zone: -1}}
 	for _, d := range disks {
 		a.Volumes = append(a.Volumes, Volume{Path: d, Size: 100 << 30})
 	}
 	return a
 }
+
+func keyOf(i int) string { return fmt.Sprintf("%064d", i) }
 
 func threeMachines(t testing.TB) *Spec {
 	s, err := NewSpec(6, 3, "secret", now)
@@ -63,8 +65,8 @@ func TestJoin(t *testing.T) {
 		if c.want != "" {
 			assert.ErrorContains(t, err, c.want, name)
 		} else if assert.NoError(t, err, name) {
-			assert.Equal(t, "key4", s.Member(4).Key, name)
-			assert.Equal(t, strings.Contains(s.Members(), "key1"), s.Member(4).Name == "s4", "%s: only a machine that was replaced is locked out", name)
+			assert.Equal(t, keyOf(4), s.Member(4).Key, name)
+			assert.Equal(t, strings.Contains(s.Members(), keyOf(1)), s.Member(4).Name == "s4", "%s: only a machine that was replaced is locked out", name)
 		}
 	}
 }
@@ -89,7 +91,7 @@ func TestFailedIsFinal(t *testing.T) {
 	require.Equal(t, []State{Failed, Active}, []State{s.Nodes[0].Disks[0].State, s.Nodes[0].Disks[1].State})
 
 	require.NoError(t, set("s2", Failed))
-	require.NotContains(t, s.Members(), "key2")
+	require.NotContains(t, s.Members(), keyOf(2))
 	require.ErrorContains(t, s.Join(applicant(2)), "given up")
 }
 

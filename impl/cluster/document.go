@@ -70,9 +70,11 @@ type Node struct {
 	Root        string `json:"root"`
 	Directories bool   `json:"directories"`
 	// OwnConfig means that the machine was set up by hand. It gets only rings and certificates.
-	OwnConfig bool   `json:"own_config"`
-	State     State  `json:"state"`
-	Disks     []Disk `json:"disks"`
+	OwnConfig bool `json:"own_config"`
+	// Config is the Digest of the configuration that it may load. The reconciler advances it for one zone at a time.
+	Config string `json:"config"`
+	State  State  `json:"state"`
+	Disks  []Disk `json:"disks"`
 }
 
 // Disk is a device of a node.
@@ -150,7 +152,7 @@ type Change struct {
 	What string    `json:"what"`
 }
 
-const historyLength = 50
+const historyLength = 200
 
 // Successor returns a copy of d with the next version, for the caller to edit and then to pass to Record.
 func (d *Document) Successor() *Document {

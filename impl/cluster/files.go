@@ -1,6 +1,9 @@
 package cluster
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"maps"
 	"net/netip"
 	"path"
@@ -92,6 +95,25 @@ func (s *Spec) Render(n *Node, dir string) map[string]string {
 func isLoopback(ip string) bool {
 	addr, err := netip.ParseAddr(ip)
 	return err == nil && addr.IsLoopback()
+}
+
+// Digest identifies the configuration of a node, whatever its directory.
+func (s *Spec) Digest(n *Node) string {
+	files, sum := s.Render(n, DefaultDir), sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		fmt.Fprintf(sum, "%q%q", name, strings.TrimPrefix(files[name], Notice))
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:16])
+}
+
+// Outdated returns the members whose configuration has changed, and which may not load it yet.
+func (s *Spec) Outdated() (nodes []*Node) {
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.ID != 0 && !n.OwnConfig && n.Config != s.Digest(n) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
 }
 
 // runsSingletons reports whether a node runs the object-expirer and the container-reconciler, of which a cluster needs one each.

@@ -31,6 +31,16 @@ type Applicant struct {
 // Join adds a machine, or gives the place of one with the same address to a new agent. That is how the machines of an
 // adopted cluster join, and one whose system has been installed again.
 func (s *Spec) Join(a Applicant) error {
+	if err := s.place(a); err != nil {
+		return err
+	}
+	if n := s.Member(a.Node.ID); n != nil {
+		n.Config = s.Digest(n)
+	}
+	return nil
+}
+
+func (s *Spec) place(a Applicant) error {
 	n := a.Node
 	if i := slices.IndexFunc(s.Nodes, func(o Node) bool { return o.IP == n.IP }); i >= 0 {
 		return s.rejoin(&s.Nodes[i], a)

@@ -22,6 +22,7 @@ var (
 	// namePattern matches the names of nodes, disks and files. They appear in paths, URLs and configuration files.
 	namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$`)
 	addrPattern = regexp.MustCompile(`^[A-Za-z0-9:][A-Za-z0-9.:_-]{0,252}$`)
+	keyPattern  = regexp.MustCompile(`^[0-9a-f]{64}$`)
 	ringPattern = regexp.MustCompile(`^(account|container|object(-[1-9][0-9]{0,5})?)$`)
 )
 
@@ -128,6 +129,8 @@ func (n *Node) validate() error {
 		return err
 	case !addrPattern.MatchString(n.IP):
 		return fmt.Errorf("%q is not an IP address or a host name", n.IP)
+	case n.Key != "" && !keyPattern.MatchString(n.Key):
+		return fmt.Errorf("%q is not the fingerprint of a key", n.Key)
 	case n.Region < 0 || n.Zone < 0:
 		return fmt.Errorf("%s has region %d and zone %d; neither may be negative", n.Name, n.Region, n.Zone)
 	case n.Root != "" && CheckDir(n.Root) != nil:

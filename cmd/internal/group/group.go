@@ -114,6 +114,15 @@ func (g *Group) awaitStorage() {
 	}
 }
 
+// AwaitStorageExit waits until every storage server has exited.
+func (g *Group) AwaitStorageExit() {
+	for _, d := range g.Daemons {
+		if isStorageServer(d.Kind) {
+			<-d.done
+		}
+	}
+}
+
 // AwaitReady waits until every daemon is ready, and returns false if the group stops first. It
 // skips background daemons that wait for g.Started.
 func (g *Group) AwaitReady() bool {

@@ -3,7 +3,6 @@ package agent
 import (
 	"bytes"
 	"crypto/ed25519"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -125,18 +124,13 @@ func (in *installer) installRings(doc *cluster.Document) error {
 	return nil
 }
 
-// installConfig keeps the old files if the servers could not start with the new ones.
+// installConfig keeps the old files until it is the node's turn, and if the servers could not start with the new ones.
 func (in *installer) installConfig(doc *cluster.Document, n *cluster.Node) error {
-	if n.OwnConfig {
+	fsys, files, digest := in.host.FS, doc.Render(n, string(in.dir)), doc.Digest(n)
+	if awaitsTurn := n.Config != digest && in.dir.Wanted(fsys) != "" && !doc.Released; n.OwnConfig || awaitsTurn {
 		return nil
 	}
-	fsys, files, sum := in.host.FS, doc.Render(n, string(in.dir)), sha256.New()
-	var changed []string
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if fmt.Fprintf(sum, "%q%q", name, files[name]); !in.dir.has(fsys, name, []byte(files[name])) {
-			changed = append(changed, name)
-		}
-	}
+	changed := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return in.dir.has(fsys, name, []byte(files[name])) })
 	if len(changed) > 0 {
 		if _, err := in.dir.Check(in.host, files); err != nil {
 			return fmt.Errorf("it keeps its old configuration, because the new one does not work here: %w", err)
@@ -159,7 +153,7 @@ func (in *installer) installConfig(doc *cluster.Document, n *cluster.Node) error
 	if err != nil {
 		return err
 	}
-	return in.dir.put(fsys, wantedFile, fmt.Appendf(nil, "%x\n", sum.Sum(nil)))
+	return in.dir.put(fsys, wantedFile, []byte(digest))
 }
 
 // reinstallInterval is how soon a file that someone has changed is restored.

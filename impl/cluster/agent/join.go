@@ -111,7 +111,7 @@ func (a *Agent) checkApplication(app *Application) error {
 		return fmt.Errorf("this machine has apus %q, and %s has %q; install the same version", app.Release, a.self.IP, a.cfg.Release)
 	case skew.Abs() > MaxSkew:
 		return fmt.Errorf("the clock of this machine differs by %v from that of %s; run NTP on every machine", skew.Round(time.Second/10), a.self.IP)
-	case app.Node.ID == 0 || len(app.Node.Key) != len(nodetls.Fingerprint(nil)) || cluster.CheckName("key", app.Node.Key) != nil:
+	case app.Node.ID == 0 || app.Node.Key == "":
 		return errors.New("the application lacks an ID or a key")
 	case app.HasFiles:
 		return CheckOwnFiles(doc, app)

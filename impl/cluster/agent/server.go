@@ -171,6 +171,7 @@ func (a *Agent) status(ctx context.Context) Status {
 		}
 		if problem == nil && installed != nil && installed.Built() {
 			problem = a.checkServers(ctx, installed, n)
+			s.Reloading = errors.Is(problem, errReloading)
 		}
 	}
 	if s.Clock = a.host.Clock.Now(); problem != nil {
@@ -184,17 +185,19 @@ func (a *Agent) checkServers(ctx context.Context, doc *cluster.Document, n *clus
 	if n.OwnConfig || doc.Released {
 		return nil
 	}
-	if a.cfg.Dir.Wanted(a.host.FS) != a.cfg.Dir.text(a.host.FS, loadedFile) {
-		return errors.New("its servers have not loaded their configuration yet; if that lasts, see the log of apus-node")
+	if n.Root != "" && !a.listens(ctx, address(n.IP, doc.Port("object"))) {
+		return errors.New("its servers are not running; see the log of apus-node")
+	} else if a.cfg.Dir.Wanted(a.host.FS) != a.cfg.Dir.text(a.host.FS, loadedFile) {
+		return errReloading
 	}
-	if n.Root == "" {
-		return nil
-	}
+	return nil
+}
+
+var errReloading = errors.New("its servers are loading a new configuration; if that lasts, see the log of apus-node")
+
+func (a *Agent) listens(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	conn, err := a.host.Net.Dial(ctx, address(n.IP, doc.Port("object")))
-	if err != nil {
-		return errors.New("its servers are not running; start apus-node")
-	}
-	return conn.Close()
+	conn, err := a.host.Net.Dial(ctx, addr)
+	return err == nil && conn.Close() == nil
 }

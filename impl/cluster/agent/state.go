@@ -32,6 +32,7 @@ const (
 	lockFile     = StateDir + "/lock"
 	wantedFile   = StateDir + "/wanted"   // a digest of the configuration files
 	loadedFile   = StateDir + "/loaded"   // the digest with which the servers run
+	serversFile  = StateDir + "/servers"  // locked by the process whose storage servers run
 	releasedFile = StateDir + "/released" // the agent has written its last files
 	caFile       = TLSDir + "/ca.pem"
 	certFile     = TLSDir + "/node.pem"
@@ -211,6 +212,12 @@ func (d Dir) lock(fsys host.FS) (host.File, error) {
 // Wanted returns a digest of the configuration files that the agent has installed, or "" if there are none yet.
 // The servers reload when it changes, and then pass it to SetLoaded.
 func (d Dir) Wanted(fsys host.FS) string { return d.text(fsys, wantedFile) }
+
+// LockServers returns a file that the servers' process keeps open until its storage servers have stopped. A process that
+// replaces another takes it before it calls SetLoaded.
+func (d Dir) LockServers(fsys host.FS) (host.File, error) {
+	return host.TryLockFile(fsys, d.file(serversFile), host.ReadWrite|host.Create, 0o644)
+}
 
 // SetLoaded tells the agent with which configuration the servers run.
 func (d Dir) SetLoaded(fsys host.FS, wanted string) error {

@@ -20,8 +20,10 @@ type Report struct {
 	// RingsAge is how long the agent has had the rings of that document.
 	RingsAge time.Duration `json:"rings_age"`
 	// Problem says why the node's servers do not run with those files, if so.
-	Problem string                `json:"problem,omitempty"`
-	Disks   map[string]DiskReport `json:"disks"`
+	Problem string `json:"problem,omitempty"`
+	// Reloading means that the Problem is a reload in progress.
+	Reloading bool                  `json:"reloading,omitempty"`
+	Disks     map[string]DiskReport `json:"disks"`
 }
 
 // DiskReport describes a disk. Used is 0 for a directory that may share its file system.
@@ -109,7 +111,8 @@ func Idle(d *cluster.Document) (bool, error) {
 	leaving := slices.ContainsFunc(d.Nodes, func(n cluster.Node) bool {
 		return leaves(n.State) || slices.ContainsFunc(n.Disks, func(d cluster.Disk) bool { return leaves(d.State) })
 	})
-	return d.Built() && !unfinished && !leaving && !d.Forced, err
+	configured := d.Built() && len(d.Outdated()) == 0
+	return configured && !unfinished && !leaving && !d.Forced, err
 }
 
 func leaves(s cluster.State) bool { return s == cluster.Removing || s == cluster.Failed }
@@ -123,6 +126,10 @@ func Next(d *cluster.Document, o Observation) (next *cluster.Document, what stri
 	next = d.Successor()
 	if !d.Built() {
 		what, err = build(next, rings)
+		return next, what, err
+	}
+	if len(d.Outdated()) > 0 {
+		what, err = reloadZone(next, o.Reports)
 		return next, what, err
 	}
 	age, err := installed(d, o.Reports)

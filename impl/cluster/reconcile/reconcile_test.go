@@ -222,6 +222,30 @@ func TestWhatAStepWaitsFor(t *testing.T) {
 	}
 }
 
+func TestZonesReloadInTurn(t *testing.T) {
+	w := newWorld(t, 4, 4, 1)
+	w.Nodes[3].Zone = 1
+	w.settle()
+	set := func(value string) { require.NoError(t, w.Set("proxy-server.conf", "DEFAULT", "log_name", value)) }
+	outdated := func() (names []string) {
+		_, _ = w.step() // the names show whether it has waited
+		for _, n := range w.Outdated() {
+			names = append(names, n.Name)
+		}
+		return names
+	}
+	set("broken")
+	require.Equal(t, []string{"s2", "s3"}, outdated())
+	w.reports = func(all map[string]Report) { all["s4"] = Report{Version: w.Version, Reloading: true} }
+	require.Equal(t, []string{"s2", "s3"}, outdated(), "it stops where a configuration does not load")
+	set("corrected")
+	require.Equal(t, []string{"s2", "s3"}, outdated(), "the correction reaches that zone")
+	require.Equal(t, w.Digest(&w.Nodes[3]), w.Nodes[3].Config)
+	w.reports = func(all map[string]Report) { delete(all, "s2") }
+	require.Equal(t, []string{"s3"}, outdated())
+	require.Empty(t, outdated(), "a machine that is down holds up no other")
+}
+
 func TestFirstRingsWaitForMachines(t *testing.T) {
 	w := &world{t: t, Document: &cluster.Document{}}
 	w.Spec, _ = cluster.NewSpec(4, 3, "secret", w.now)
@@ -237,12 +261,12 @@ func TestFirstRingsWaitForMachines(t *testing.T) {
 
 func TestMachineLeavesLast(t *testing.T) {
 	w := newWorld(t, 4, 4, 1)
-	w.set("s1", cluster.Removing)
+	w.set("s2", cluster.Removing)
 	_, err := w.step()
 	require.NoError(t, err)
 
 	w.Forced, w.health = true, func(r *health.Ring) {
-		r.Disks[0].Compared.Entries = map[uint32]health.Entry{3: {At: health.UnixTimeOf(w.now), Handoff: true, Items: 1}}
+		r.Disks[1].Compared.Entries = map[uint32]health.Entry{3: {At: health.UnixTimeOf(w.now), Handoff: true, Items: 1}}
 	}
 	_, err = w.step()
 	require.ErrorAs(t, err, new(Wait), "not even a forced step removes a device with data")
@@ -253,7 +277,7 @@ func TestMachineLeavesLast(t *testing.T) {
 	}
 	require.ErrorContains(t, err, "still votes")
 	require.Len(t, w.ring("object").Devices(), 3)
-	w.voters = []uint64{2, 3, 4}
+	w.voters = []uint64{1, 3, 4}
 	w.settle()
 	require.Len(t, w.Nodes, 3)
 }
@@ -263,7 +287,7 @@ func TestOnlyTheOperatorGivesUpADisk(t *testing.T) {
 	w.join(1, 100)
 	w.health = func(r *health.Ring) {
 		for _, d := range r.Ring.Devices() {
-			if d.IP == "10.0.0.1" {
+			if d.IP == "10.0.0.2" {
 				r.Disks[d.ID] = health.DeviceStatus{Unusable: "I/O error"}
 			}
 		}
@@ -273,9 +297,9 @@ func TestOnlyTheOperatorGivesUpADisk(t *testing.T) {
 
 	lost := 0
 	for _, r := range w.Rings {
-		lost += len(w.ring(r.Name).PartitionsOf(w.ring(r.Name).Devices()[0]))
+		lost += len(w.ring(r.Name).PartitionsOf(w.ring(r.Name).Devices()[1]))
 	}
-	w.set("s1:d0", cluster.Failed)
+	w.set("s2:d0", cluster.Failed)
 	moved, err := w.step()
 	require.NoError(t, err)
 	require.Equal(t, lost, moved, "only its replicas move, although another machine has joined")

@@ -57,7 +57,7 @@ func (s *session) setCommand(f *pflag.FlagSet) action {
 		if err != nil {
 			return unlessDryRun(err)
 		}
-		s.printf("Accepted. The servers reload without dropping a request; \"apus cluster status\" shows when they have.\n")
+		s.printf("Accepted. The servers reload zone by zone, without dropping a request; \"apus cluster status\" shows when they have.\n")
 		for _, n := range doc.Nodes {
 			if n.OwnConfig {
 				s.printf("%s has its own configuration, which has not changed.\n", n.Name)
@@ -116,6 +116,9 @@ func checkTLSMode(ctx context.Context, c *agent.Client, before *cluster.Spec, ne
 		return errors.New("the mode of TLS can move only one place at a time")
 	}
 	statuses, _ := c.Statuses(ctx, next) // a node that is missing has version 0
+	if outdated := before.Outdated(); len(outdated) > 0 {
+		statuses[outdated[0].Name] = agent.Status{}
+	}
 	for _, n := range next.Nodes {
 		if s := statuses[n.Name]; n.ID != 0 && (s.Version != next.Version-1 || s.Problem != "") {
 			return fmt.Errorf("%s does not run with the present mode of TLS yet; try again when it does", n.Name)

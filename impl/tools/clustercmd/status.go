@@ -161,6 +161,8 @@ func (st *status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 			problem(`%s has not joined; run the command from "apus cluster token" on it`, n.IP)
 		case !up:
 			problem("%s: its agent does not respond: %v", n.Name, rootCause(failures[n.Name]))
+		case s.Reloading:
+			st.Settled, st.Waiting = false, n.Name+": "+s.Problem
 		case s.Problem != "":
 			problem("%s: %s", n.Name, s.Problem)
 		case s.Skew.Abs() > agent.MaxSkew:
