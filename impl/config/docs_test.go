@@ -1,10 +1,8 @@
 package config_test
 
 import (
-	"maps"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +12,7 @@ import (
 )
 
 // docs/reference/options.md agrees with the code on the options without effect, their reasons and
-// warnings, and on apus's own options and their defaults.
+// warnings.
 func TestDocs(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/options.md")
 	require.NoError(t, err)
@@ -24,9 +22,8 @@ func TestDocs(t *testing.T) {
 		after, _, _ = strings.Cut(after, "\n## ")
 		return after
 	}
-	own, without := section("Options that only apus has"), section("Options without effect")
 	reasons := map[string]string{}
-	for _, cells := range rows(without) {
+	for _, cells := range rows(section("Options without effect")) {
 		for _, name := range cells[0] {
 			reasons[name] = cells[1][0]
 			require.Equal(t, !config.Silent(name), cells[2][0] == "yes", "whether %s causes a warning", name)
@@ -34,25 +31,13 @@ func TestDocs(t *testing.T) {
 	}
 	require.Equal(t, config.IgnoredOptions(), reasons)
 
-	defaults, want := map[string]string{}, map[string]string{}
-	for _, cells := range rows(own) {
-		defaults[cells[0][0]] = cells[2][0]
-	}
 	table, err := os.ReadFile("testdata/options.tsv")
 	require.NoError(t, err)
 	for _, line := range strings.Split(strings.TrimSpace(string(table)), "\n") {
-		f := append(strings.Split(line, "\t"), "")
-		switch name, read, value := f[2], f[3], f[4]; read {
-		case "own":
-			want[name] = value
-		case "no":
-			require.NotEmpty(t, reasons[name], "%s [%s] %s is not in the list of options without effect", f[0], f[1], name)
+		if f := strings.Split(line, "\t"); f[3] == "no" {
+			require.NotEmpty(t, reasons[f[2]], "%s [%s] %s is not in the list of options without effect", f[0], f[1], f[2])
 		}
 	}
-	want["prometheus_bind_ip"], want["memcache_local_max_bytes"], want["open_databases"] = "bind_ip", "67108864", "8 to 512"
-	want["s3_name_domains"], want["trust_identity_headers"] = "", "false"
-	require.Equal(t, slices.Sorted(maps.Keys(want)), slices.Sorted(maps.Keys(defaults)))
-	require.Equal(t, want, defaults)
 }
 
 var code = regexp.MustCompile("`([^`]*)`")

@@ -208,7 +208,7 @@ func serverConfig(p *buildEnv) (web.ServerConfig, error) {
 		own.Fail("cert_file", "and key_file are not a valid certificate and key pair: "+err.Error())
 		return cfg, nil
 	}
-	cfg.Certificate = pair.Get
+	cfg.GetCertificate = pair.Get
 	return cfg, nil
 }
 

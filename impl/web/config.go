@@ -44,8 +44,11 @@ type ServerConfig struct {
 	// Crowd is the number of connections at which the server starts evicting those that have
 	// sent no request for a few seconds, regardless of the timeouts. Zero disables eviction.
 	Crowd int
-	// Certificate, if not nil, enables TLS. It is called for each handshake.
-	Certificate func() *tls.Certificate
+	// Certificate, if not nil, enables TLS.
+	Certificate *tls.Certificate
+	// GetCertificate, if not nil, enables TLS with a certificate that can change. It is called for
+	// each handshake, and takes precedence over Certificate.
+	GetCertificate func() *tls.Certificate
 	// Listener, if not nil, wraps the listeners.
 	Listener func(net.Listener) net.Listener
 	// RequireProxyProtocol requires every connection to begin with a PROXY protocol version 1

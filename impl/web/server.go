@@ -91,12 +91,16 @@ func (s *Server) listener(ln net.Listener) net.Listener {
 	if s.cfg.Listener != nil {
 		ln = s.cfg.Listener(ln)
 	}
-	if s.cfg.Certificate == nil {
+	get := s.cfg.GetCertificate
+	if get == nil && s.cfg.Certificate != nil {
+		get = func() *tls.Certificate { return s.cfg.Certificate }
+	}
+	if get == nil {
 		return ln
 	}
 	return tls.NewListener(ln, &tls.Config{
 		MinVersion: tls.VersionTLS12, Time: s.cfg.Clock.Now,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.cfg.Certificate(), nil },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return get(), nil },
 	})
 }
 

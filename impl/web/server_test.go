@@ -195,7 +195,7 @@ func TestTLS(t *testing.T) {
 		url, sub = req.HostURL(), req.Sub("GET", "/", "X").HostURL()
 		return filtertest.Response(200, "secret")
 	}
-	withServer(t, web.ServerConfig{Certificate: func() *tls.Certificate { return cert }}, h, func(t *testing.T, dial func() net.Conn) {
+	withServer(t, web.ServerConfig{Certificate: cert}, h, func(t *testing.T, dial func() net.Conn) {
 		raw := dial()
 		c := tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
 		send(t, c, "GET / HTTP/1.1", "Host: h:443", "", "")
