@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"log/slog"
 	"math"
+	"path"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -55,6 +56,9 @@ func save(fsys host.FS, file string, s *raft.MemoryStorage) error {
 
 func load(fsys host.FS, file string) (*raft.MemoryStorage, error) {
 	raw, err := host.ReadFile(fsys, file, maxFile)
+	if err == nil { // the last process may have ended between its rename and its sync
+		err = fsys.SyncDir(path.Dir(file))
+	}
 	if err != nil {
 		return nil, err
 	}
