@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"apus/impl/cluster/agent"
@@ -48,15 +49,8 @@ func (r *run) injectFault(rng *rand.Rand) {
 	case "disk-eio":
 		system.SetRule(id, disk.Rule{Ops: pick(rng, disk.OpPersistent, disk.OpWrite, disk.OpSync, disk.OpSyncDir), Prob: pick(rng, 0.2, 1), Err: host.ErrIO})
 		r.sleep(lasts)
-	case "lost-renames": // on the other machines, restarted agents read files that the blackout then undoes
-		for _, other := range r.machines {
-			if d := other.disks.Disk("/"); other != m {
-				d.SetRule(id, disk.Rule{Ops: disk.OpSyncDir, Err: host.ErrIO})
-				defer d.ClearRule(id)
-			}
-		}
-		r.sleep(lasts)
-		r.outage(disk.DropUnsynced, time.Second/2, r.machines...)
+	case "lost-renames":
+		r.loseRenames(m, id)
 	case "pause":
 		r.net.SetRule(id, simnet.Rule{Kind: simnet.Pause, From: m.ip})
 		system.SetRule(id, disk.Rule{Stall: true})
@@ -91,6 +85,35 @@ func (r *run) partition(rng *rand.Rand, m *machine, lasts time.Duration) {
 		}
 	}
 	r.sleep(lasts)
+}
+
+// loseRenames makes a change while only the leader can sync its directories. The other agents restart, and read files
+// that a blackout then undoes.
+func (r *run) loseRenames(m *machine, id string) {
+	if m.off {
+		return
+	}
+	leader := r.statuses(m)[m.name].Leader
+	n := r.latest().Member(leader)
+	if n == nil {
+		return
+	}
+	for _, other := range r.machines {
+		if d := other.disks.Disk("/"); other.ip != n.IP {
+			d.SetRule(id, disk.Rule{Ops: disk.OpSyncDir, Err: host.ErrIO})
+			defer d.ClearRule(id)
+		}
+	}
+	on := r.machineAt(n.IP)
+	r.task(func() { r.command(on, "token", "token") })
+	r.sleep(time.Second / 2)
+	for _, p := range on.processes {
+		if strings.Contains(p.name, "/command#") { // or the leader would repeat the proposal, which needs another sync
+			p.kill(simnet.Killed)
+		}
+	}
+	r.sleep(3 * time.Second)
+	r.outage(disk.DropUnsynced, time.Second/2, r.machines...)
 }
 
 func (r *run) outage(mode disk.CutMode, lasts time.Duration, machines ...*machine) {
