@@ -4,7 +4,7 @@ package mutant
 func strongBugs() []Mutant {
 	return []Mutant{
 		inCases("mode=beyond consistency=strong features=listings", "strong-handoffs-count", "a handoff counts towards the quorum of a write",
-			Edit{"impl/proxy/strong_object.go", "		if c.stamped && c.req.Header[", "		if len(fanout.Votes(results)) >= 2 {\n			return true\n		}\n		if c.stamped && c.req.Header["}),
+			Edit{"impl/proxy/strong_object.go", "		if !c.isOrdered() {", "		if len(fanout.Votes(results)) >= 2 {\n			return true\n		}\n		if !c.isOrdered() {"}),
 		inCases("mode=beyond consistency=strong features=listings", "strong-no-write-back", "a read returns a write that only a minority has, without writing it back",
 			Edit{"impl/proxy/fanout/strong.go", "	return s.inAnyRound(current, state, quorum.Stable)\n", "	return true\n"}),
 		foundWith("general", "length=short operator=disk mode=beyond consistency=strong features=listings", "strong-emptied-disk-votes", "an emptied disk votes as if nothing had been written", "model/listing",

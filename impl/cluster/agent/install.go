@@ -25,12 +25,26 @@ type installer struct {
 	// rings holds the ring files of the document with ringsVersion, by name.
 	rings        map[string][]byte
 	ringsVersion uint64
+	// synced is false while an attempt that failed, or an earlier process, may have left a file that is not durable.
+	synced bool
 }
 
 var errRemoved = errors.New(`this machine has been removed from the cluster; "apus cluster reset" erases its state`)
 
-// install writes the files in an order in which every prefix is a working state.
+// install returns nil once the files of a document are durable.
 func (in *installer) install(doc *cluster.Document) error {
+	err := in.write(doc)
+	for _, dir := range []string{"", StateDir, TLSDir} {
+		if err == nil && !in.synced {
+			err = in.host.FS.SyncDir(in.dir.file(dir))
+		}
+	}
+	in.synced = err == nil
+	return err
+}
+
+// write replaces the files in an order in which every prefix is a working state.
+func (in *installer) write(doc *cluster.Document) error {
 	fsys := in.host.FS
 	if doc.Version > in.saved {
 		if err := host.ReplaceSecret(fsys, in.dir.file(documentFile), doc.Encode()); err != nil {
