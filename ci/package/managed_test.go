@@ -185,16 +185,6 @@ func (c *managed) firstUpload() {
 	typed(c.stores[2], c.join)
 	joined := time.Now()
 
-	// Join has announced a start "in a few seconds". Once the machines listen, the first requests must succeed.
-	for _, m := range c.stores[:3] {
-		eventually(c.t, m.name+" listens", func() error {
-			conn, err := c.dial(c.t.Context(), "tcp", m.ip+":8080")
-			if err != nil {
-				return err
-			}
-			return conn.Close()
-		})
-	}
 	for _, args := range [][]string{{"-X", "PUT", printed[1] + "/" + bucket}, {"-T", "boot", printed[1] + "/" + bucket + "/boot"}} {
 		c.commands++
 		c.curl(args...)

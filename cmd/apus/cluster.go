@@ -34,17 +34,24 @@ var _ clustercmd.System = thisMachine{}
 func (thisMachine) Release() string  { return version.String() }
 func (thisMachine) HostName() string { return hostName() }
 
-func (thisMachine) Grant(paths ...string) error {
+func (thisMachine) Grant(dir string, names ...string) error {
 	u, err := user.Lookup(defaultUser)
 	if err != nil || os.Geteuid() != 0 { // the servers then run as whoever starts them
 		return nil
 	}
 	uid, err1 := strconv.Atoi(u.Uid)
 	gid, err2 := strconv.Atoi(u.Gid)
-	err = errors.Join(err1, err2)
-	for _, name := range paths {
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for _, name := range append(names, ".") {
 		if err == nil {
-			err = os.Chown(name, uid, gid)
+			err = root.Lchown(name, uid, gid)
 		}
 	}
 	return err

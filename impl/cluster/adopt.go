@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
+	"apus/impl/config"
 	"apus/impl/ring/builder"
 )
 
@@ -44,15 +47,26 @@ func Adopt(h Handover, now time.Time) (_ *Document, err error) {
 		}
 		d.Builders[name] = Builder{File: file}
 	}
-	d.adoptMembers(h.Members)
-	return d, nil
+	complete := d.adoptMembers(h.Members)
+	sw, err := d.Swift()
+	if err == nil && sw.NodeTLS.Mode != config.TLSOff && !complete {
+		err = ErrForeignTLS
+	}
+	return d, err
 }
 
-// adoptMembers keeps the machines in a members file connected until they join.
-func (s *Spec) adoptMembers(text string) {
+// ErrForeignTLS is the error for a cluster whose machines would refuse each other while they join.
+var ErrForeignTLS = errors.New("the nodes use TLS with files that no agent has written; turn it off step by step, adopt the cluster, and turn it on again")
+
+// adoptMembers keeps the machines in a members file connected until they join. It reports whether that covers all.
+func (s *Spec) adoptMembers(text string) (complete bool) {
+	complete = true
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
-		if len(fields) != 3 { // see Members
+		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
+			continue
+		} else if len(fields) != 3 { // see Members
+			complete = false
 			continue
 		}
 		if !slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.IP == fields[2] }) { // a proxy
@@ -61,6 +75,7 @@ func (s *Spec) adoptMembers(text string) {
 		n := &s.Nodes[slices.IndexFunc(s.Nodes, func(n Node) bool { return n.IP == fields[2] })]
 		n.Key, n.Name = fields[0], fields[1]
 	}
+	return complete && !slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Key == "" })
 }
 
 // CompleteFiles adds the daemons of which a cluster needs one, and which the adopting machine may not have run.
@@ -69,6 +84,11 @@ func (s *Spec) CompleteFiles() error {
 		if s.Files[name] == "" {
 			return fmt.Errorf("there is no %s; adopt the cluster on a machine that runs all servers", name)
 		}
+	}
+	if f, err := config.Parse(s.Files[proxyConf], proxyConf); err != nil {
+		return err
+	} else if ip, err := netip.ParseAddr(f.Section("DEFAULT").String("bind_ip", "::")); err == nil && !ip.IsUnspecified() && !ip.IsLoopback() {
+		return fmt.Errorf("%s has bind_ip = %s, on which the other machines cannot listen; remove that line", proxyConf, ip)
 	}
 	if s.Files[expirerConf] == "" && !strings.Contains(s.Files["object-server.conf"], "[object-expirer]") {
 		s.Files["object-server.conf"] += "\n" + section("object-expirer")

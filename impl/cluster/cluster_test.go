@@ -85,14 +85,35 @@ func TestFailedIsFinal(t *testing.T) {
 		return sel.SetState(to)
 	}
 	require.NoError(t, set("s1:/srv/node/a", Failed))
-	require.ErrorContains(t, set("10.0.0.1:a", Active), "given up")
+	require.ErrorContains(t, set("10.0.0.1:a", Active), "marked as failed")
 	require.NoError(t, set("s1", Draining))
 	require.NoError(t, set("s1", Active))
 	require.Equal(t, []State{Failed, Active}, []State{s.Nodes[0].Disks[0].State, s.Nodes[0].Disks[1].State})
 
 	require.NoError(t, set("s2", Failed))
 	require.NotContains(t, s.Members(), keyOf(2))
-	require.ErrorContains(t, s.Join(applicant(2)), "given up")
+	require.ErrorContains(t, s.Join(applicant(2)), "marked as failed")
+}
+
+func TestLockOut(t *testing.T) {
+	s := threeMachines(t)
+	token, err := s.Invite(&s.Nodes[0], now.Add(time.Hour))
+	require.NoError(t, err)
+	s.LockOut(&s.Nodes[1])
+	require.NotContains(t, s.Members(), keyOf(2))
+	require.Error(t, s.Admit(token.Secret[:], now), "the machine may have a token")
+
+	again := applicant(4, "/srv/node/a", "/srv/node/b")
+	again.Node.Name, again.Node.IP, again.Volumes[0].HasData = "s2", "10.0.0.2", true
+	require.NoError(t, s.Join(again))
+	require.Len(t, s.Member(4).Disks, 2)
+}
+
+func TestTLSHasAMembersFile(t *testing.T) {
+	s := threeMachines(t)
+	s.Files[SwiftConf] = parseINI(s.Files[SwiftConf]).without("node-tls").String() // as in an adopted cluster
+	require.NoError(t, s.Set(SwiftConf, "node-tls", "mode", "accept"))
+	require.Contains(t, s.Files[SwiftConf], "members_file = tls/members")
 }
 
 func TestRender(t *testing.T) {

@@ -62,7 +62,7 @@ type Node struct {
 	IP     string `json:"ip"`
 	Region int    `json:"region"`
 	Zone   int    `json:"zone"`
-	// ID identifies its agent. It is 0 before a machine of an adopted cluster has joined, and after a machine has been given up.
+	// ID identifies its agent. It is 0 before a machine of an adopted cluster has joined, and after a machine has been locked out.
 	// Key is the fingerprint with which it may connect to the others, if any.
 	ID  uint64 `json:"id"`
 	Key string `json:"key"`

@@ -62,10 +62,10 @@ func (s *Spec) place(a Applicant) error {
 }
 
 func (s *Spec) rejoin(n *Node, a Applicant) error {
-	adopted := n.ID == 0
+	adopted := n.ID == 0 && n.OwnConfig
 	switch {
 	case n.State == Failed:
-		return fmt.Errorf("%s at %s has been given up; wait until \"apus cluster status\" no longer lists it, and empty its disks", n.Name, n.IP)
+		return fmt.Errorf("%s at %s has been marked as failed; wait until \"apus cluster status\" no longer lists it, and empty its disks", n.Name, n.IP)
 	case !adopted && n.Name != a.Node.Name:
 		return fmt.Errorf("the address %s is that of %s; choose another with --address", n.IP, n.Name)
 	case n.OwnConfig && !a.HasFiles:
@@ -181,12 +181,12 @@ func (sel Selection) Disks() (disks []*Disk) {
 	return disks
 }
 
-// SetState changes the state of the selection. A disk that has been given up stays so, because its data is getting old.
+// SetState changes the state of the selection. A disk that has been marked as failed stays so, because its data is getting old.
 func (sel Selection) SetState(to State) error {
 	n := sel.Node
 	switch {
 	case n.State == Failed, sel.Disk != nil && sel.Disk.State == Failed:
-		return fmt.Errorf("%s has been given up; once it has left the cluster, it can be added again without data", sel)
+		return fmt.Errorf("%s has been marked as failed; once it has left the cluster, it can be added again without data", sel)
 	case sel.Disk != nil && n.State != Active && to != Failed:
 		return fmt.Errorf("all of %s is %s; name the machine instead of a disk", n.Name, n.State)
 	}
@@ -203,3 +203,6 @@ func (sel Selection) SetState(to State) error {
 	}
 	return nil
 }
+
+// LockOut makes the other machines refuse a machine, and the tokens that it may know. Its disks stay in the rings, and it can join again.
+func (s *Spec) LockOut(n *Node) { n.ID, n.Key, s.Invitations = 0, "", nil }

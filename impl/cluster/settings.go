@@ -103,6 +103,9 @@ func (s *Spec) Set(file, section, key, value string) error {
 			f = f.set(policySection+strconv.Itoa(index), key, "")
 		}
 	}
+	if file == SwiftConf && section == config.NodeTLSSection { // an adopted cluster may lack it, or name other files
+		f = f.set(section, "members_file", "tls/members").set(section, "ca_file", "").set(section, "cert_file", "").set(section, "key_file", "")
+	}
 	s.Files[file] = f.set(section, key, value).String()
 	return nil
 }

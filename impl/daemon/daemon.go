@@ -93,6 +93,18 @@ func loadSwift(fsys host.FS, dir string) (*config.Swift, error) {
 	return config.ReadSwift(file)
 }
 
+// withOptions sets the group's options in a file, and returns the daemon's own section.
+func (g *Group) withOptions(file *config.File, kind Kind) *config.Section {
+	own := ownSection(file, kind)
+	for name, value := range g.Options {
+		own.Set(name, value)
+		if defaults := file.Section("DEFAULT"); kind.IsServer() && slices.Contains(defaults.Keys(), name) {
+			defaults.Set(name, value) // in a pipeline [DEFAULT] overrides the sections
+		}
+	}
+	return own
+}
+
 // New builds a daemon in a Group of its own; see Group.New.
 func New(h *host.Host, kind Kind, conf string, events *event.Sink) (*Daemon, error) {
 	return new(Group).New(h, kind, conf, events)
@@ -114,13 +126,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 		g.dryRun.prune(file)
 	}
 	lacksSection := kind.DisabledBy(file)
-	own := ownSection(file, kind)
-	for name, value := range g.Options {
-		own.Set(name, value)
-		if defaults := file.Section("DEFAULT"); kind.IsServer() && slices.Contains(defaults.Keys(), name) {
-			defaults.Set(name, value) // in a pipeline [DEFAULT] overrides the sections
-		}
-	}
+	own := g.withOptions(file, kind)
 	swiftDir := own.SwiftDir()
 	common, err := loadSwift(h.FS, swiftDir)
 	if err != nil {

@@ -26,6 +26,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"apus/impl/client/nodetls"
 	"apus/impl/cluster"
 	"apus/impl/cluster/consensus"
@@ -61,6 +63,8 @@ type Agent struct {
 	tls       *nodetls.Identity
 	peers     *Client
 	consensus *consensus.Node
+	// probes keeps a disk that hangs from blocking more than one goroutine.
+	probes singleflight.Group
 	// committed is the last value of the consensus, or nil if this release cannot read it. Only its goroutine uses it.
 	committed *cluster.Document
 

@@ -1,12 +1,17 @@
 package agent
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"apus/impl/cluster"
 	"apus/impl/cluster/reconcile"
@@ -52,6 +57,36 @@ func checkAttributes(fsys host.FS, dir string) error {
 		err = fmt.Errorf("%s cannot store extended attributes (%w); format it with XFS", dir, err)
 	}
 	return errors.Join(err, f.Close(), fsys.Remove(name))
+}
+
+// diskTimeout is shorter than requestTimeout, so that a disk that hangs is not taken for a lost machine.
+const diskTimeout = 2 * time.Second
+
+// measureDisks returns the reports on the disks of a node that have not been marked as failed.
+func (a *Agent) measureDisks(ctx context.Context, n *cluster.Node) map[string]reconcile.DiskReport {
+	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
+	defer cancel()
+	disks := slices.DeleteFunc(slices.Clone(n.Disks), func(d cluster.Disk) bool { return d.State == cluster.Failed })
+	reports, results := map[string]reconcile.DiskReport{}, make([]<-chan singleflight.Result, len(disks))
+	for i, d := range disks {
+		dir := path.Join(n.Root, d.Name)
+		reports[d.Name] = reconcile.DiskReport{Problem: dir + " does not respond"}
+		results[i] = a.probes.DoChan(dir, func() (any, error) { return measure(a.host.FS, dir, n.Directories), nil })
+	}
+	for i, d := range disks {
+		var r singleflight.Result
+		if len(results[i]) > 0 { // also after the timeout
+			r = <-results[i]
+		} else {
+			select {
+			case r = <-results[i]:
+			case <-ctx.Done():
+				continue
+			}
+		}
+		reports[d.Name] = r.Val.(reconcile.DiskReport)
+	}
+	return reports
 }
 
 func measure(fsys host.FS, dir string, mayBeDirectory bool) (r reconcile.DiskReport) {

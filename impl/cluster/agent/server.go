@@ -163,15 +163,10 @@ func (a *Agent) status(ctx context.Context) Status {
 	}
 	a.mu.Unlock()
 	if n := doc.Member(a.self.ID); n != nil {
-		s.Disks = map[string]reconcile.DiskReport{}
-		for _, d := range n.Disks {
-			if d.State != cluster.Failed { // it may hang
-				s.Disks[d.Name] = measure(a.host.FS, path.Join(n.Root, d.Name), n.Directories)
-			}
-		}
+		s.Disks = a.measureDisks(ctx, n)
 		if problem == nil && installed != nil && installed.Built() {
 			problem = a.checkServers(ctx, installed, n)
-			s.Reloading = errors.Is(problem, errReloading)
+			s.Reloading, s.Stopped = errors.Is(problem, errReloading), errors.Is(problem, errStopped)
 		}
 	}
 	if s.Clock = a.host.Clock.Now(); problem != nil {
@@ -182,18 +177,23 @@ func (a *Agent) status(ctx context.Context) Status {
 
 // checkServers returns an error unless the node's servers run with the installed configuration.
 func (a *Agent) checkServers(ctx context.Context, doc *cluster.Document, n *cluster.Node) error {
-	if n.OwnConfig || doc.Released {
+	if doc.Released {
 		return nil
+	} else if n.OwnConfig {
+		return a.cfg.Dir.CheckOwnTLS(a.host.FS)
 	}
 	if n.Root != "" && !a.listens(ctx, address(n.IP, doc.Port("object"))) {
-		return errors.New("its servers are not running; see the log of apus-node")
+		return errStopped
 	} else if a.cfg.Dir.Wanted(a.host.FS) != a.cfg.Dir.text(a.host.FS, loadedFile) {
 		return errReloading
 	}
 	return nil
 }
 
-var errReloading = errors.New("its servers are loading a new configuration; if that lasts, see the log of apus-node")
+var (
+	errStopped   = errors.New("its servers are not running; see the log of apus-node")
+	errReloading = errors.New("its servers are loading a new configuration; if that lasts, see the log of apus-node")
+)
 
 func (a *Agent) listens(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

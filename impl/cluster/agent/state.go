@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/json"
@@ -48,11 +47,22 @@ func (d Dir) tls() config.NodeTLS {
 	return config.NodeTLS{CA: d.file(caFile), Cert: d.file(certFile), Key: d.file(certFile), Members: d.file(membersFile)}
 }
 
-// Maintains reports whether a configuration uses the files that the agent keeps up to date.
-func (d Dir) Maintains(cfg config.NodeTLS) bool {
+// CheckOwnTLS returns an error if the swift.conf that an operator has written turns TLS on with other files than the agent's.
+// The servers would then accept a machine that has been removed.
+func (d Dir) CheckOwnTLS(fsys host.FS) error {
+	file, err := config.Load(fsys, d.file(cluster.SwiftConf))
+	if err != nil {
+		return err
+	}
+	sw, err := config.ReadSwift(file)
+	if err != nil || sw.NodeTLS.Mode == config.TLSOff {
+		return err
+	}
 	own := d.tls()
-	own.Mode, cfg.Members = cfg.Mode, cmp.Or(cfg.Members, own.Members)
-	return cfg == own
+	if own.Mode = sw.NodeTLS.Mode; sw.NodeTLS != own {
+		return fmt.Errorf(`[%s] in swift.conf does not use the agent's files; set "members_file = %s", and remove the other file names`, config.NodeTLSSection, membersFile)
+	}
+	return nil
 }
 
 // identity is the content of identityFile.
@@ -119,6 +129,14 @@ func (d Dir) readKey(fsys host.FS) (ed25519.PrivateKey, error) {
 		return nil, fmt.Errorf("%s is not an Ed25519 key", d.file(certFile))
 	}
 	return key, nil
+}
+
+// Key returns the fingerprint of the key that a machine has from before, or "" if an agent cannot use that.
+func (d Dir) Key(fsys host.FS) string {
+	if key, err := d.readKey(fsys); err == nil {
+		return cluster.Fingerprint(key)
+	}
+	return ""
 }
 
 // Trust returns the CA's certificate and the members file that a machine has from before, or "".

@@ -20,7 +20,7 @@ func (g gate) ring(name string) *health.Ring {
 	return &g.status.Rings[slices.IndexFunc(g.status.Rings, func(r health.Ring) bool { return r.Name == name })]
 }
 
-// failed returns the test for the devices of a ring that the operator has given up.
+// failed returns the test for the devices of a ring that the operator has marked as failed.
 func (r *ringState) failed() func(*ring.Device) bool {
 	keys := map[deviceKey]bool{}
 	for _, t := range r.targets {
@@ -58,15 +58,6 @@ func (g gate) checkChange(r *ringState, c Change) error {
 			return waitf("the new disk %s:%s cannot be used: %s", n.Name, d.Device, why)
 		}
 	}
-	status, failed := g.ring(r.Name), r.failed()
-	drained := slices.DeleteFunc(slices.Clone(c.Removed), func(d ring.Device) bool { return failed(&d) })
-	if len(drained) == 0 {
-		return nil
-	}
-	if g.spec.Forced { // its data would be given up, which only "remove --failed" may do
-		if err := Settled(*status, g.status.Voting(status), g.since); err != nil {
-			return err
-		}
-	}
-	return Emptied(*status, drained)
+	failed := r.failed()
+	return Emptied(*g.ring(r.Name), slices.DeleteFunc(slices.Clone(c.Removed), func(d ring.Device) bool { return failed(&d) }), g.since)
 }

@@ -21,8 +21,9 @@ type Report struct {
 	RingsAge time.Duration `json:"rings_age"`
 	// Problem says why the node's servers do not run with those files, if so.
 	Problem string `json:"problem,omitempty"`
-	// Reloading means that the Problem is a reload in progress.
+	// Reloading means that the Problem is a reload in progress, and Stopped that no servers run.
 	Reloading bool                  `json:"reloading,omitempty"`
+	Stopped   bool                  `json:"stopped,omitempty"`
 	Disks     map[string]DiskReport `json:"disks"`
 }
 
@@ -258,11 +259,14 @@ func stepRings(next *cluster.Document, rings []*ringState, o Observation, since 
 	}
 	moved, left := 0, 0
 	for _, r := range rings {
+		if next.Forced { // nothing shows that the data is in place, so no drained device leaves and no ring has converged
+			r.keepDevices()
+		}
 		c, err := Step(r.builder, r.targets)
 		if err != nil {
 			return "", fmt.Errorf("the %s ring: %w", r.Name, err)
 		} else if c.Empty() {
-			next.Builders[r.Name] = cluster.Builder{File: next.Builders[r.Name].File}
+			next.Builders[r.Name] = cluster.Builder{File: next.Builders[r.Name].File, Converging: next.Forced}
 			continue
 		}
 		if err := errors.Join(g.checkChange(r, c), store(next, r, true)); err != nil {
@@ -271,7 +275,10 @@ func stepRings(next *cluster.Document, rings []*ringState, o Observation, since 
 		_, later, _ := converge(r) // only an estimate; the step that fails reports it
 		moved, left, next.RingsVersion = moved+c.Moved, left+later, next.Version
 	}
-	if next.Forced = false; next.RingsVersion != next.Version {
+	forced := next.Forced
+	if next.Forced = false; next.RingsVersion != next.Version && forced {
+		return "find no step to force", nil
+	} else if next.RingsVersion != next.Version {
 		next.Progress = cluster.Progress{}
 		return "finish the rebalance", nil
 	}
@@ -280,6 +287,19 @@ func stepRings(next *cluster.Document, rings []*ringState, o Observation, since 
 	}
 	next.Progress.Reassigned, next.Progress.Left = next.Progress.Reassigned+moved, left
 	return fmt.Sprintf("change the rings, and reassign %d replicas of partitions", moved), nil
+}
+
+// keepDevices makes the devices that are leaving the ring targets without weight.
+func (r *ringState) keepDevices() {
+	wanted := map[deviceKey]bool{}
+	for _, t := range r.targets {
+		wanted[keyOf(&t.Device)] = true
+	}
+	for _, d := range r.builder.Devices() {
+		if d.Weight = 0; !wanted[keyOf(&d.Device)] {
+			r.targets = append(r.targets, Target{Device: d.Device})
+		}
+	}
 }
 
 // maxSteps exceeds the steps of any change, which are about as many as the replicas, or as the failed disks.

@@ -231,6 +231,7 @@ type diskSpace struct {
 	name              string
 	size, used, added float64
 	replicas          int
+	leaves            bool
 }
 
 func newSpace(d *cluster.Document, reports map[string]Report, rings []*ringState) *space {
@@ -238,7 +239,8 @@ func newSpace(d *cluster.Document, reports map[string]Report, rings []*ringState
 	for _, n := range d.Nodes {
 		for _, disk := range n.Disks {
 			r := reports[n.Name].Disks[disk.Name]
-			s.disks[deviceKey{n.IP, disk.Name}] = &diskSpace{name: n.Name + ":" + disk.Name, size: float64(cmp.Or(r.Size, disk.Size)), used: float64(r.Used)}
+			s.disks[deviceKey{n.IP, disk.Name}] = &diskSpace{name: n.Name + ":" + disk.Name, size: float64(cmp.Or(r.Size, disk.Size)), used: float64(r.Used),
+				leaves: disk.State != cluster.Active}
 		}
 	}
 	var used, replicas float64
@@ -291,7 +293,7 @@ func (p *Plan) addMoves(before, after placement, of *policy.Policy, s *space) {
 func (p *Plan) addSpace(s *space) {
 	refused := false
 	for _, d := range s.sorted() {
-		if d.size == 0 {
+		if d.size == 0 || d.leaves {
 			continue
 		}
 		percent := int(100 * (d.used + d.added) / d.size)

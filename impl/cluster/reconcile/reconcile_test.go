@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -241,6 +242,8 @@ func TestZonesReloadInTurn(t *testing.T) {
 	set("corrected")
 	require.Equal(t, []string{"s2", "s3"}, outdated(), "the correction reaches that zone")
 	require.Equal(t, w.Digest(&w.Nodes[3]), w.Nodes[3].Config)
+	w.reports = func(all map[string]Report) { all["s4"] = Report{Version: w.Version, Stopped: true} }
+	require.Equal(t, []string{"s2", "s3"}, outdated(), "it stops where a configuration has ended the servers")
 	w.reports = func(all map[string]Report) { delete(all, "s2") }
 	require.Equal(t, []string{"s3"}, outdated())
 	require.Empty(t, outdated(), "a machine that is down holds up no other")
@@ -269,7 +272,14 @@ func TestMachineLeavesLast(t *testing.T) {
 		r.Disks[1].Compared.Entries = map[uint32]health.Entry{3: {At: health.UnixTimeOf(w.now), Handoff: true, Items: 1}}
 	}
 	_, err = w.step()
-	require.ErrorAs(t, err, new(Wait), "not even a forced step removes a device with data")
+	require.NoError(t, err)
+	require.Len(t, w.ring("object").Devices(), 4, "not even a forced step removes a device with data")
+	_, err = w.step()
+	require.ErrorAs(t, err, new(Wait))
+
+	w.health = func(r *health.Ring) { r.Disks[1].Compared.ListedAt = 1 }
+	_, err = w.step()
+	require.ErrorContains(t, err, "check that its replicator runs", "it may have received data since it was found empty")
 
 	w.health, w.voters = nil, []uint64{1, 2, 3}
 	for err = nil; err == nil; {
@@ -282,7 +292,48 @@ func TestMachineLeavesLast(t *testing.T) {
 	require.Len(t, w.Nodes, 3)
 }
 
-func TestOnlyTheOperatorGivesUpADisk(t *testing.T) {
+// Full disks keep a drain from finishing. A forced step adds new ones, and does not take the drain for finished.
+func TestForcedStep(t *testing.T) {
+	for _, state := range []cluster.State{cluster.Draining, cluster.Removing} {
+		w := newWorld(t, 5, 4, 1)
+		w.set("s2", state)
+		for w.ring("object").Devices()[1].Weight > 0 {
+			_, err := w.step()
+			require.NoError(t, err)
+		}
+		w.health = func(r *health.Ring) {
+			r.Disks[1].Compared.Entries = map[uint32]health.Entry{3: {At: health.UnixTimeOf(w.now), Handoff: true, Items: 1}}
+		}
+		for _, devices := range []int{4, 5} {
+			w.Forced = true
+			_, err := w.step()
+			require.NoError(t, err)
+			require.Len(t, w.ring("object").Devices(), devices)
+			idle, _ := Idle(w.Document)
+			require.False(t, idle)
+			w.join(1, 100)
+		}
+	}
+}
+
+func TestRebuildsComeOneAtATime(t *testing.T) {
+	w := newWorld(t, 5, 5, 1)
+	w.set("s2:d0", cluster.Failed)
+	w.set("s3:d0", cluster.Failed)
+	for len(w.Nodes[1].Disks) > 0 {
+		_, err := w.step()
+		require.NoError(t, err)
+	}
+	for lacking, waits := range []bool{0: true, 1: false, 2: false} { // the IDs of s1, s2 and s3
+		w.health = func(r *health.Ring) {
+			r.Disks[4].Compared.Entries = map[uint32]health.Entry{0: {At: health.UnixTimeOf(w.now), Missing: 1, Lacking: []int{lacking}}}
+		}
+		_, _, err := Next(w.Document, w.observe())
+		require.Equal(t, waits, err != nil, "%d: %v", lacking, err)
+	}
+}
+
+func TestOnlyTheOperatorMarksADiskAsFailed(t *testing.T) {
 	w := newWorld(t, 5, 5, 1)
 	w.join(1, 100)
 	w.health = func(r *health.Ring) {
@@ -364,6 +415,9 @@ func TestAdoptionMovesNothing(t *testing.T) {
 		require.NoError(t, err)
 		builders[r.Name] = b
 	}
+	_, err := cluster.Adopt(cluster.Handover{Files: w.Files, Builders: builders, Members: strings.Repeat("0", 64)}, w.now)
+	require.ErrorIs(t, err, cluster.ErrForeignTLS, "the first agent would lock the other machines out")
+	w.Files[cluster.SwiftConf] = strings.Replace(w.Files[cluster.SwiftConf], "mode = require", "", 1)
 	d, err := cluster.Adopt(cluster.Handover{Files: w.Files, Builders: builders}, w.now)
 	require.NoError(t, err)
 	idle, err := Idle(d)

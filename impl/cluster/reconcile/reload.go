@@ -13,13 +13,19 @@ import (
 func reloadZone(next *cluster.Document, reports map[string]Report) (what string, err error) {
 	type zone struct{ region, zone int }
 	zoneOf := func(n *cluster.Node) zone { return zone{n.Region, n.Zone} }
+	outdated := next.Outdated()
+	for _, n := range outdated {
+		if reports[n.Name].Stopped { // it needs no turn, and the change may be what repairs it
+			n.Config = next.Digest(n)
+			return "give " + n.Name + " its new configuration", nil
+		}
+	}
 	var busy []*cluster.Node
 	for i := range next.Nodes {
-		if r, responds := reports[next.Nodes[i].Name]; responds && (r.Reloading || r.Version != next.Version-1) {
+		if r, responds := reports[next.Nodes[i].Name]; responds && (r.Reloading || r.Stopped || r.Version != next.Version-1) {
 			busy = append(busy, &next.Nodes[i])
 		}
 	}
-	outdated := next.Outdated()
 	turn := zoneOf(slices.Concat(busy, outdated)[0])
 	elsewhere := func(n *cluster.Node) bool { return zoneOf(n) != turn }
 	if outdated = slices.DeleteFunc(outdated, elsewhere); len(outdated) == 0 || slices.ContainsFunc(busy, elsewhere) {

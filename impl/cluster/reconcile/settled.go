@@ -46,10 +46,12 @@ func firstFailure(findings []health.Finding) error {
 	return nil
 }
 
-// Emptied returns a Wait unless devices of a ring that has settled hold no partition.
-func Emptied(r health.Ring, devices []ring.Device) error {
+// Emptied returns a Wait unless devices of a ring that has settled have been found without partitions since a time.
+func Emptied(r health.Ring, devices []ring.Device, since health.UnixTime) error {
 	for _, d := range devices {
-		if record := r.Disks[d.ID].Compared; record != nil && len(record.Entries) > 0 {
+		if record := r.Disks[d.ID].Compared; record == nil || record.ListedAt < since {
+			return waitf("%s/%s has not listed its %s partitions since the last step; check that its replicator runs", d.IP, d.Device, r.Name)
+		} else if len(record.Entries) > 0 {
 			return waitf("%s still holds %d %s partitions", d.IP, len(record.Entries), r.Name)
 		}
 	}
@@ -57,26 +59,30 @@ func Emptied(r health.Ring, devices []ring.Device) error {
 }
 
 // survivorsSettled stands in for Settled in a ring with failed devices, which cannot become healthy. It returns a
-// Wait unless every other device works, and has offered all its partitions to their primaries since a time.
+// Wait unless every other device works, and has given all its partitions to their working primaries since a time.
 func survivorsSettled(r health.Ring, failed func(*ring.Device) bool, since health.UnixTime) error {
+	survives := map[int]bool{}
+	for _, d := range r.Ring.Devices() {
+		survives[d.ID] = !failed(d)
+	}
 	for _, d := range r.Ring.Devices() {
 		switch disk := r.Disks[d.ID]; {
 		case failed(d):
 		case disk.Unusable != "":
 			return waitf("%s/%s cannot be used either: %s", d.IP, d.Device, disk.Unusable)
-		case !hasReplicated(disk.Compared, since):
-			return waitf("%s/%s has not finished a replication pass of the %s ring since the last step", d.IP, d.Device, r.Name)
+		case !hasReplicated(disk.Compared, survives, since):
+			return waitf("%s/%s has not replicated all its partitions of the %s ring since the last step", d.IP, d.Device, r.Name)
 		}
 	}
 	return nil
 }
 
-func hasReplicated(r *health.Record, since health.UnixTime) bool {
+func hasReplicated(r *health.Record, to map[int]bool, since health.UnixTime) bool {
 	if r == nil || r.ListedAt < since {
 		return false
 	}
 	for _, e := range r.Entries {
-		if e.At < since {
+		if e.At < since || slices.ContainsFunc(slices.Concat(e.Lacking, e.Unknown), func(id int) bool { return to[id] }) {
 			return false
 		}
 	}

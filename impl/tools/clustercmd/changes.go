@@ -171,12 +171,13 @@ func (s *session) replaceCommand(f *pflag.FlagSet) action {
 		} else if old.Disk == nil {
 			return usagef("%q names no disk; use for example %s:sdb", args[0], args[0])
 		} else if old.Disk.State == cluster.Failed {
-			return fmt.Errorf(`%s has been given up; once it has left the cluster, add the new disk with "apus cluster add-disk"`, old)
+			return fmt.Errorf(`%s has been marked as failed; once it has left the cluster, add the new disk with "apus cluster add-disk"`, old)
 		}
 		volume, err := c.inspectOn(ctx, v, old.Node, append(args[1:], old.Disk.Name)[0])
 		if err != nil {
 			return err
 		} else if volume.Path != path.Join(old.Node.Root, old.Disk.Name) {
+			s.warnIfMounted(v, old)
 			return errors.Join(old.SetState(cluster.Failed), v.AddDisks(old.Node, []cluster.Volume{volume}))
 		}
 		c.printf("The replicators rebuild the data of %s in place, without a change of the rings unless its size differs.\n", old)
@@ -226,6 +227,13 @@ func (s *session) warnIfDown(v view) func(cluster.Selection) error {
 	}
 }
 
+// warnIfMounted tells the operator that data which is about to be discarded may be readable.
+func (s *session) warnIfMounted(v view, sel cluster.Selection) {
+	if v.problem(sel) == "" {
+		s.printf("Warning: %s is mounted, and its data is discarded. \"apus cluster remove %s\" would copy it first.\n", sel, sel)
+	}
+}
+
 func stateCommand(name string, to cluster.State) func(*session, *pflag.FlagSet) action {
 	return func(s *session, f *pflag.FlagSet) action {
 		return s.riskOptions(f).change(name, func(_ context.Context, v view, args []string) error {
@@ -235,7 +243,7 @@ func stateCommand(name string, to cluster.State) func(*session, *pflag.FlagSet) 
 }
 
 func (s *session) removeCommand(f *pflag.FlagSet) action {
-	failed := f.Bool("failed", false, "give them up, and rebuild their data from the other replicas")
+	failed := f.Bool("failed", false, "mark them as failed, and rebuild their data from the other replicas")
 	c := s.riskOptions(f)
 	return func(ctx context.Context, args []string) error {
 		if !*failed {
@@ -246,10 +254,9 @@ func (s *session) removeCommand(f *pflag.FlagSet) action {
 		return c.change("remove --failed", func(_ context.Context, v view, args []string) error {
 			return setStates(v, args, cluster.Failed, func(sel cluster.Selection) error {
 				if _, responds := v.statuses[sel.Node.Name]; responds && sel.Disk == nil {
-					return fmt.Errorf("%s is running; remove it without --failed, name its failed disks, or switch it off first", sel)
-				} else if v.problem(sel) == "" {
-					s.printf("Warning: %s is mounted. Without --failed, its data would be copied before it is given up.\n", sel)
+					return fmt.Errorf("%s is running; remove it without --failed, name its failed disks, or lock it out first", sel)
 				}
+				s.warnIfMounted(v, sel)
 				return nil
 			})
 		})(ctx, args)

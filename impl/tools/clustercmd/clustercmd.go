@@ -22,8 +22,8 @@ type System interface {
 	// Release returns the version of this program.
 	Release() string
 	HostName() string
-	// Grant gives some files to the user as which the servers run.
-	Grant(paths ...string) error
+	// Grant gives a directory and some files in it to the user as which the servers run. No link leads it out of the directory.
+	Grant(dir string, names ...string) error
 	// Start starts the agent of a directory, and with servers also those, now and at every boot. It reports false if
 	// the machine has no service manager that does.
 	Start(ctx context.Context, dir string, servers bool) (bool, error)
@@ -57,6 +57,7 @@ func commands() []command {
 		{"drain", "MACHINE[:DISK]...", "Move all data off machines or disks, and keep them in the cluster", 1, -1, stateCommand("drain", cluster.Draining)},
 		{"undrain", "MACHINE[:DISK]...", "Use drained machines or disks again", 1, -1, stateCommand("undrain", cluster.Active)},
 		{"remove", "MACHINE[:DISK]...", "Drain machines or disks, and then take them out of the cluster", 1, -1, (*session).removeCommand},
+		{"lock-out", "MACHINE", "Refuse a machine at once, as when it is stolen, and revoke all tokens", 1, 1, (*session).lockOutCommand},
 		{"set-weight", "MACHINE[:DISK] WEIGHT", "Change the share of the data that disks get", 2, 2, (*session).weightCommand},
 		{"set-zone", "MACHINE ZONE", "Move a machine to another failure domain", 2, 2, (*session).zoneCommand},
 		{"add-policy", "NAME", "Add a replicated or erasure-coded storage policy", 1, 1, (*session).policyCommand},

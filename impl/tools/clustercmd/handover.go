@@ -63,8 +63,8 @@ func (s *session) describeOwnFiles(m *machine, app *agent.Application, disks []s
 	m.hasFiles, m.node.OwnConfig = true, !m.replaceConfig
 	app.HasFiles, app.Hash, app.Rings = true, own.swift.Hasher.Fingerprint(), map[string]int64{}
 	app.CA, _ = s.dir.Trust(s.host.FS)
-	if cfg := own.swift.NodeTLS; cfg.Mode != config.TLSOff && !s.dir.Maintains(cfg) {
-		return nil, fmt.Errorf("[%s] in swift.conf names files that the agent does not maintain; use the default names, or turn TLS off first", config.NodeTLSSection)
+	if own.swift.NodeTLS.Mode != config.TLSOff && (s.dir.Key(s.host.FS) == "" || s.dir.CheckOwnTLS(s.host.FS) != nil) {
+		return nil, cluster.ErrForeignTLS
 	}
 	for _, server := range []daemon.Kind{daemon.AccountServer, daemon.ContainerServer, daemon.ObjectServer} {
 		if confs, _ := daemon.Files(s.host.FS, string(s.dir), server); len(confs) > 0 { // a proxy has none

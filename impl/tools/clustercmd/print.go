@@ -60,7 +60,7 @@ func (s *session) printPlan(p *reconcile.Plan) {
 		s.printf("\n")
 	}
 	t := newTable(s.std.Out)
-	fmt.Fprintln(t, "\nAFTERWARDS\tKEEPS ITS DATA WITHOUT ANY\tACCEPTS WRITES WITHOUT ANY")
+	fmt.Fprintln(t, "\nAFTERWARDS\tFAILURES TOLERATED FOR DATA\tFOR WRITES")
 	for _, r := range p.Rings {
 		fmt.Fprintf(t, "%s\t%s\t%s\n", cmp.Or(r.Policy, r.Name+"s"),
 			failures(r.Zones.Data, r.Machines.Data, r.Disks.Data), failures(r.Zones.Writes, r.Machines.Writes, r.Disks.Writes))
@@ -87,7 +87,7 @@ func failures(zones, machines, disks int) string {
 	if zones == 0 && machines > 0 {
 		return strings.Join(sets, " or ") + ", but no zone"
 	}
-	return cmp.Or(strings.Join(sets, " or "), "(no failure)")
+	return cmp.Or(strings.Join(sets, " or "), "none")
 }
 
 func (st *status) text(verbose bool) string {
@@ -167,7 +167,8 @@ func (st *status) printMachines(w io.Writer, verbose bool) {
 		if !m.Up {
 			state = "DOWN, " + state
 		}
-		fmt.Fprintf(t, "%s\t%s\tr%dz%d\t%d\t%s\t%s\t%s\t%s\n", m.Name, m.Address, m.Region, m.Zone, len(m.Disks), tools.FormatBytes(used), tools.FormatBytes(size), m.Release, state)
+		release, _, _ := strings.Cut(m.Release, ",") // without the commit
+		fmt.Fprintf(t, "%s\t%s\tr%dz%d\t%d\t%s\t%s\t%s\t%s\n", m.Name, m.Address, m.Region, m.Zone, len(m.Disks), tools.FormatBytes(used), tools.FormatBytes(size), release, state)
 		for _, d := range m.Disks {
 			if !verbose && (d.ordinary(&m) || budget == 0) {
 				continue

@@ -127,6 +127,26 @@ func checkTLSMode(ctx context.Context, c *agent.Client, before *cluster.Spec, ne
 	return nil
 }
 
+func (s *session) lockOutCommand(f *pflag.FlagSet) action {
+	consent := s.consentOptions(f)
+	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
+		_, err := c.Update(ctx, "lock-out "+args[0], func(next *cluster.Document) error {
+			n, disk, err := next.Split(args[0])
+			if err != nil {
+				return err
+			} else if disk != "" || n == c.Self(next) {
+				return usagef("%q is not another machine", args[0])
+			}
+			next.LockOut(n)
+			next.Revision++
+			s.printf("%s counts as down until it joins again, or until \"apus cluster remove --failed %s\".\n", n.Name, n.Name)
+			err, consent.yes = consent.ask(nil), true // once
+			return err
+		})
+		return unlessDryRun(err)
+	})
+}
+
 func (s *session) pauseCommand(*pflag.FlagSet) action {
 	return s.withClient(func(ctx context.Context, c *agent.Client, _ []string) error {
 		_, err := c.Update(ctx, "pause", func(next *cluster.Document) error {

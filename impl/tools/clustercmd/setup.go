@@ -28,8 +28,8 @@ const defaultTokenLifetime = time.Hour
 
 // machine holds the options that describe this machine.
 type machine struct {
-	node    cluster.Node
-	noStart bool
+	node             cluster.Node
+	noStart, started bool
 	// hasFiles reports that it has a configuration, which replaceConfig lets the cluster replace.
 	hasFiles, replaceConfig bool
 }
@@ -201,28 +201,27 @@ func endpoint(doc *cluster.Document, n *cluster.Node) string {
 
 // start gives the node's files and disks to the servers' user, and starts its processes.
 func (s *session) start(ctx context.Context, m *machine, n *cluster.Node) error {
-	paths := []string{string(s.dir)}
+	var names []string
 	for _, sub := range []string{agent.StateDir, agent.TLSDir} {
-		dir := path.Join(string(s.dir), sub)
-		entries, err := s.host.FS.ReadDir(dir)
+		entries, err := s.host.FS.ReadDir(path.Join(string(s.dir), sub))
 		if err != nil {
 			return err
 		}
 		for _, e := range entries {
-			paths = append(paths, path.Join(dir, e.Name()))
+			names = append(names, path.Join(sub, e.Name()))
 		}
-		paths = append(paths, dir)
+		names = append(names, sub)
 	}
+	started, err := false, cmp.Or(s.saveReplacedFiles(m), s.sys.Grant(string(s.dir), names...))
 	for _, d := range n.Disks {
-		if disk := path.Join(n.Root, d.Name); !n.OwnConfig && s.exists(disk) {
-			paths = append(paths, disk)
+		if disk := path.Join(n.Root, d.Name); err == nil && !n.OwnConfig && s.exists(disk) {
+			err = s.sys.Grant(disk)
 		}
 	}
-	started, err := false, cmp.Or(s.saveReplacedFiles(m), s.sys.Grant(paths...))
 	if err == nil && !m.noStart {
 		started, err = s.sys.Start(ctx, string(s.dir), !n.OwnConfig)
 	}
-	if started {
+	if m.started = started; started {
 		return err
 	}
 	s.printf("Keep these running on this machine:\n\n    apus cluster agent --dir %s\n", s.dir)
@@ -283,9 +282,33 @@ func (s *session) joinCommand(f *pflag.FlagSet) action {
 		if err != nil {
 			return fmt.Errorf("%w; the cluster lists this machine now, so run the command again", err)
 		}
-		s.printJoined(doc, doc.Member(self.ID))
-		return s.start(ctx, m, doc.Member(self.ID))
+		isLast := s.printJoined(doc, doc.Member(self.ID))
+		if err := s.start(ctx, m, doc.Member(self.ID)); err != nil || !isLast || !m.started {
+			return err
+		}
+		return s.withClient(s.awaitServers)(ctx, nil)
 	}
+}
+
+// startTimeout limits the wait for the servers of a new cluster.
+const startTimeout = time.Minute
+
+// awaitServers returns once every machine serves, so that the next command of a script can upload.
+func (s *session) awaitServers(ctx context.Context, c *agent.Client, _ []string) error {
+	for begun := host.StartStopwatch(); begun.Elapsed() < startTimeout && host.Sleep(ctx, time.Second/4) == nil; {
+		doc, _, err := c.Document(ctx)
+		if err != nil || !doc.Built() || len(doc.Outdated()) > 0 {
+			continue
+		}
+		statuses, _ := c.Statuses(ctx, doc)
+		if !slices.ContainsFunc(doc.Nodes, func(n cluster.Node) bool {
+			return statuses[n.Name].Version < doc.Version || statuses[n.Name].Problem != ""
+		}) {
+			s.printf("It serves %s.\n", endpoint(doc, &c.Installed.Nodes[len(c.Installed.Nodes)-1]))
+			return nil
+		}
+	}
+	return errors.New(`this machine has joined, but the cluster has not started; "apus cluster status" says why`)
 }
 
 // application examines this machine.
@@ -306,7 +329,8 @@ func (s *session) application(ctx context.Context, inviter *agent.Inviter, m *ma
 	return app, s.checkAddress(&m.node)
 }
 
-func (s *session) printJoined(doc *cluster.Document, n *cluster.Node) {
+// printJoined reports whether the node is the last one for which a new cluster has waited.
+func (s *session) printJoined(doc *cluster.Document, n *cluster.Node) (isLast bool) {
 	s.printf("%s (%s) has joined in zone %d with %s. ", n.Name, n.IP, n.Zone, count(len(n.Disks), "disk"))
 	stores := len(slices.DeleteFunc(slices.Clone(doc.Nodes), func(n cluster.Node) bool { return !n.Stores() }))
 	switch {
@@ -315,8 +339,10 @@ func (s *session) printJoined(doc *cluster.Document, n *cluster.Node) {
 	case stores < doc.MinNodes:
 		s.printf("The cluster starts when it has %s more.\n", count(doc.MinNodes-stores, "machine"))
 	default:
-		s.printf("The cluster is starting, and will serve %s in a few seconds.\n", endpoint(doc, n))
+		s.printf("The cluster is starting.\n")
+		return true
 	}
+	return false
 }
 
 func (s *session) tokenCommand(f *pflag.FlagSet) action {

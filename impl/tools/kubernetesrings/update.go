@@ -140,10 +140,11 @@ func (u *updater) checkReady(ctx context.Context, r *ringUpdate, stored *configM
 		status.Disks[id] = disk
 	}
 	// The policy is not known here, so the check covers the partitions that have voters, in any ring.
-	if err := reconcile.Settled(status, health.ConditionalWrites, reconcile.Cutoff(changed, now)); err != nil {
+	since := reconcile.Cutoff(changed, now)
+	if err := reconcile.Settled(status, health.ConditionalWrites, since); err != nil {
 		return err
 	}
-	if err := reconcile.Emptied(status, r.Removed); err != nil || r.kind != health.Objects || u.ignoreHealth {
+	if err := reconcile.Emptied(status, r.Removed, since); err != nil || r.kind != health.Objects || u.ignoreHealth {
 		return err
 	}
 	for _, d := range r.Removed {

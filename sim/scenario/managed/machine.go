@@ -40,7 +40,7 @@ type machine struct {
 
 func (m *machine) Release() string                                   { return release }
 func (m *machine) HostName() string                                  { return m.name }
-func (m *machine) Grant(...string) error                             { return nil }
+func (m *machine) Grant(string, ...string) error                     { return nil }
 func (m *machine) Start(context.Context, string, bool) (bool, error) { return true, nil }
 func (m *machine) Stop(context.Context, string, bool) error          { return nil }
 func (m *machine) BecomeOwner(string) error                          { return nil }
