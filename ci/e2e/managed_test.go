@@ -198,6 +198,8 @@ func (m *managed) checkMistakes() {
 	m.refused("does not exist", 2, "add-disk", "s1:c", "--yes")
 	m.refused("needs 10 disks", 2, "add-policy", "wide", "--erasure-coding", "8+2", "--yes")
 	m.refused("did you mean interval", 2, "set", "object-server", "object-replicator", "intervall=5")
+	m.refused("no section [filter:tempaut]", 2, "set", "proxy-server", "filter:tempaut", "user_a_b=key")
+	m.refused("not another machine", 2, "lock-out", "s2", "--yes")
 	m.refused("cert_file", 2, "set", "proxy-server", "DEFAULT", "cert_file=/absent.pem")
 	m.refused("still in the cluster", 2, "reset")
 

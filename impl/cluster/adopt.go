@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -85,16 +84,11 @@ func (s *Spec) CompleteFiles() error {
 			return fmt.Errorf("there is no %s; adopt the cluster on a machine that runs all servers", name)
 		}
 	}
-	if f, err := config.Parse(s.Files[proxyConf], proxyConf); err != nil {
-		return err
-	} else if ip, err := netip.ParseAddr(f.Section("DEFAULT").String("bind_ip", "::")); err == nil && !ip.IsUnspecified() && !ip.IsLoopback() {
-		return fmt.Errorf("%s has bind_ip = %s, on which the other machines cannot listen; remove that line", proxyConf, ip)
-	}
 	if s.Files[expirerConf] == "" && !strings.Contains(s.Files["object-server.conf"], "[object-expirer]") {
 		s.Files["object-server.conf"] += "\n" + section("object-expirer")
 	}
 	s.Files[reconcilerConf] = cmp.Or(s.Files[reconcilerConf], defaultReconciler())
-	return nil
+	return s.checkProxyAddr()
 }
 
 func (s *Spec) adoptRing(name string, b *builder.Builder) error {

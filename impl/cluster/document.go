@@ -164,7 +164,7 @@ func (d *Document) Successor() *Document {
 
 // Record adds the change that has led to d to its history.
 func (d *Document) Record(c Change) {
-	c.Version = d.Version
+	c.Version, c.What = d.Version, fmt.Sprintf("%.200s", c.What)
 	d.History = append([]Change{c}, d.History[:min(len(d.History), historyLength-1)]...)
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"path"
 	"slices"
@@ -16,6 +17,12 @@ import (
 
 // DefaultDir is the directory of a node's files.
 const DefaultDir = "/etc/swift"
+
+// The ports of an agent.
+const (
+	AgentPort = 6203
+	JoinPort  = 6204
+)
 
 // Names of configuration files.
 const (
@@ -51,6 +58,39 @@ func (s *Spec) Port(server string) int {
 // Ports returns the ports of all servers.
 func (s *Spec) Ports() []int {
 	return []int{s.Port("object"), s.Port("container"), s.Port("account"), s.Port("proxy")}
+}
+
+// ProxyAddr returns an address at which a node reaches its own proxy.
+func (s *Spec) ProxyAddr(n *Node) string {
+	ip := n.IP
+	if bound := s.proxyIP(); bound.IsLoopback() && !isLoopback(ip) {
+		ip = bound.String()
+	}
+	return net.JoinHostPort(ip, strconv.Itoa(s.Port("proxy")))
+}
+
+// proxyIP returns the proxies' bind_ip. It is invalid if that is not an IP address.
+func (s *Spec) proxyIP() (ip netip.Addr) {
+	if f, err := config.Parse(s.Files[proxyConf], proxyConf); err == nil {
+		ip, _ = netip.ParseAddr(f.Section("DEFAULT").String("bind_ip", "::"))
+	}
+	return ip
+}
+
+// checkProxyAddr returns an error unless every machine can listen where the proxies' file says.
+func (s *Spec) checkProxyAddr() error {
+	f, err := config.Parse(s.Files[proxyConf], proxyConf)
+	if err != nil {
+		return err
+	}
+	text := f.Section("DEFAULT").String("bind_port", "8080")
+	taken := []int{s.Port("object"), s.Port("container"), s.Port("account"), AgentPort, JoinPort}
+	if port, _ := strconv.Atoi(text); port < 1 || port > 65535 || slices.Contains(taken, port) {
+		return fmt.Errorf("the proxies cannot use the port %q; choose one from 1 to 65535 except %v", text, taken)
+	} else if ip := s.proxyIP(); !ip.IsUnspecified() && !ip.IsLoopback() {
+		return fmt.Errorf("bind_ip in %s is an address on which not every machine can listen; remove the option", proxyConf)
+	}
+	return nil
 }
 
 // HasTLS reports whether the proxies have a certificate.

@@ -90,7 +90,7 @@ func (s *Spec) rejoin(n *Node, a Applicant) error {
 
 // AddDisks gives a machine new disks, which all rings use.
 func (s *Spec) AddDisks(n *Node, volumes []Volume) error {
-	for _, v := range volumes {
+	for i, v := range volumes {
 		dir, name := path.Split(v.Path)
 		n.Root = cmp.Or(n.Root, path.Clean(dir))
 		switch {
@@ -98,6 +98,8 @@ func (s *Spec) AddDisks(n *Node, volumes []Volume) error {
 			return fmt.Errorf("%s is %s; run \"apus cluster undrain %s\" first", n.Name, n.State, n.Name)
 		case path.Clean(dir) != n.Root:
 			return fmt.Errorf("%s is not in %s; mount all disks of %s there", v.Path, n.Root, n.Name)
+		case slices.ContainsFunc(volumes[:i], func(o Volume) bool { return o.Path == v.Path }):
+			return fmt.Errorf("%s is named twice", v.Path)
 		case n.Disk(name) != nil:
 			return fmt.Errorf("%s:%s is already in the cluster; after swapping the disk, run \"apus cluster replace %s:%s\"", n.Name, name, n.Name, name)
 		case v.HasData:

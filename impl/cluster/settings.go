@@ -27,8 +27,10 @@ const policySection = "storage-policy:"
 // AddPolicy adds a policy that uses every disk of the first policy. The reconciler offers it to clients once every node knows it.
 func (s *Spec) AddPolicy(p Policy) error {
 	sw, err := s.Swift()
-	if err = errors.Join(err, s.requireManagedFiles(), CheckName("policy name", p.Name)); err != nil {
+	if err = errors.Join(err, s.requireManagedFiles()); err != nil {
 		return err
+	} else if !policyPattern.MatchString(p.Name) {
+		return fmt.Errorf("the policy name %q is not valid; use up to 253 letters, digits and dashes", p.Name)
 	}
 	if p.Data == 0 && p.Replicas < minStrongReplicas && !p.Eventual {
 		return fmt.Errorf("a strong policy needs at least %d replicas; add --eventual for %d", minStrongReplicas, p.Replicas)
@@ -85,7 +87,7 @@ func (s *Spec) File(word string) (string, error) {
 // Set changes an option in a file of every node. An empty value removes it.
 func (s *Spec) Set(file, section, key, value string) error {
 	value = strings.TrimSpace(value)
-	if err := errors.Join(checkWord(section, "[]"), checkWord(key, "[=:"), checkValue(value)); err != nil {
+	if err := errors.Join(checkWord(section, "[]"), checkWord(strings.TrimPrefix(key, "set "), "[=: "), checkValue(value)); err != nil {
 		return err
 	}
 	if why := s.whyFixed(file, section, strings.ToLower(key), value); why != "" {
@@ -106,8 +108,24 @@ func (s *Spec) Set(file, section, key, value string) error {
 	if file == SwiftConf && section == config.NodeTLSSection { // an adopted cluster may lack it, or name other files
 		f = f.set(section, "members_file", "tls/members").set(section, "ca_file", "").set(section, "cert_file", "").set(section, "key_file", "")
 	}
+	before := s.Files[file]
 	s.Files[file] = f.set(section, key, value).String()
-	return nil
+	var err error
+	if value == "" && s.Files[file] == parseINI(before).String() {
+		err = fmt.Errorf("[%s] of %s has no option %s to remove", section, file, key)
+	} else if file == proxyConf && strings.HasPrefix(strings.ToLower(key), "bind_") {
+		err = s.checkProxyAddr()
+	}
+	if err != nil {
+		s.Files[file] = before
+	}
+	return err
+}
+
+// HasSection reports whether a file has a section, or may have it without a filter or a daemon that reads it.
+func (s *Spec) HasSection(file, section string) bool {
+	start, _ := parseINI(s.Files[file]).section(section)
+	return start >= 0 || section == "DEFAULT" || file == SwiftConf
 }
 
 // whyFixed returns why an option must keep its value, or "".

@@ -20,16 +20,17 @@ const (
 
 var (
 	// namePattern matches the names of nodes, disks and files. They appear in paths, URLs and configuration files.
-	namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$`)
-	addrPattern = regexp.MustCompile(`^[A-Za-z0-9:][A-Za-z0-9.:_-]{0,252}$`)
-	keyPattern  = regexp.MustCompile(`^[0-9a-f]{64}$`)
-	ringPattern = regexp.MustCompile(`^(account|container|object(-[1-9][0-9]{0,5})?)$`)
+	namePattern   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$`)
+	addrPattern   = regexp.MustCompile(`^[A-Za-z0-9:][A-Za-z0-9.:_-]{0,252}$`)
+	policyPattern = regexp.MustCompile(`^[A-Za-z0-9-]{1,253}$`)
+	keyPattern    = regexp.MustCompile(`^[0-9a-f]{64}$`)
+	ringPattern   = regexp.MustCompile(`^(account|container|object(-[1-9][0-9]{0,5})?)$`)
 )
 
 // CheckName returns an error unless a node or a disk may have a name.
 func CheckName(what, name string) error {
 	if !namePattern.MatchString(name) {
-		return fmt.Errorf("the %s %q is not valid; use letters, digits, and after the first character . _ and -", what, name)
+		return fmt.Errorf("the %s %q is not valid; use up to 253 letters, digits, and after the first character . _ and -", what, name)
 	}
 	return nil
 }

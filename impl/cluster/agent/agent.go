@@ -38,8 +38,8 @@ import (
 
 // The ports of an agent.
 const (
-	Port     = 6203
-	JoinPort = 6204
+	Port     = cluster.AgentPort
+	JoinPort = cluster.JoinPort
 )
 
 // QueryFunc fills in the status that the nodes of a ring report.

@@ -182,10 +182,13 @@ func (a *Agent) checkServers(ctx context.Context, doc *cluster.Document, n *clus
 	} else if n.OwnConfig {
 		return a.cfg.Dir.CheckOwnTLS(a.host.FS)
 	}
-	if n.Root != "" && !a.listens(ctx, address(n.IP, doc.Port("object"))) {
+	switch loaded := a.cfg.Dir.text(a.host.FS, loadedFile); {
+	case n.Root != "" && !a.listens(ctx, address(n.IP, doc.Port("object"))):
 		return errStopped
-	} else if a.cfg.Dir.Wanted(a.host.FS) != a.cfg.Dir.text(a.host.FS, loadedFile) {
+	case a.cfg.Dir.Wanted(a.host.FS) != loaded:
 		return errReloading
+	case n.Root == "" && loaded == doc.Digest(n) && !a.listens(ctx, doc.ProxyAddr(n)): // an older configuration may have another port
+		return errStopped
 	}
 	return nil
 }

@@ -168,6 +168,9 @@ func build(next *cluster.Document, rings []*ringState) (what string, err error) 
 		if next.Builders[r.Name].File != nil {
 			continue
 		}
+		if len(r.targets) < r.Replicas {
+			return "", waitf("the %s ring needs %d disks, and the cluster has %d; add disks or machines", r.Name, r.Replicas, len(r.targets))
+		}
 		if _, _, err := converge(r); err != nil {
 			return "", err
 		}

@@ -44,7 +44,9 @@ func (s *session) setCommand(f *pflag.FlagSet) action {
 		}
 		doc, err := c.Update(ctx, fmt.Sprintf("set %s [%s] %s", args[0], args[1], strings.Join(keys, " ")), func(next *cluster.Document) error {
 			before := next.Spec.Clone()
-			if err := setOptions(next, args[0], args[1], args[2:]); err != nil {
+			if file, err := next.File(args[0]); err == nil && !next.HasSection(file, args[1]) && !slices.Contains(keys, "use") && !*force {
+				return fmt.Errorf(`%s has no section [%s]; "apus cluster config %s" shows it, and --force adds the section`, file, args[1], args[0])
+			} else if err := setOptions(next, args[0], args[1], args[2:]); err != nil {
 				return err
 			} else if err := s.checkOptions(&before, next, c.Self(next), *force); err != nil {
 				return err
@@ -165,7 +167,7 @@ func (s *session) resumeCommand(f *pflag.FlagSet) action {
 	force := f.Bool("force", false, "take one step although the data is not healthy, as when full disks keep it from being replicated")
 	return s.withClient(func(ctx context.Context, c *agent.Client, _ []string) error {
 		if *interval < 0 || *interval > 30*24*time.Hour {
-			return usagef("--step-interval is %v; it must be from 0 to 720h", *interval)
+			return usagef("--step-interval is %v; it must be from 0, which means 20s, to 720h", *interval)
 		}
 		_, err := c.Update(ctx, "resume"+map[bool]string{true: " --force"}[*force], func(next *cluster.Document) error {
 			if next.Paused, next.Forced = false, *force; f.Changed("step-interval") {

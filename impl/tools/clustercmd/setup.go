@@ -46,8 +46,16 @@ func (s *session) machineOptions(f *pflag.FlagSet) *machine {
 }
 
 func (m *machine) placeOptions(f *pflag.FlagSet) {
-	f.IntVar(&m.node.Region, "region", 0, "region of this machine (default 1)")
-	f.IntVar(&m.node.Zone, "zone", 0, "its zone, such as a rack (default: one of its own)")
+	number := func(to *int) func(string) error {
+		return func(text string) (err error) {
+			if *to, err = strconv.Atoi(text); err != nil || *to < 0 {
+				return errors.New("it must be a number from 0")
+			}
+			return nil
+		}
+	}
+	f.Func("region", "`number` of this machine's region (default 1)", number(&m.node.Region))
+	f.Func("zone", "`number` of its zone, such as a rack (default: one of its own)", number(&m.node.Zone))
 	m.node.Region, m.node.Zone = -1, -1
 }
 
@@ -173,11 +181,8 @@ func (s *session) initCommand(f *pflag.FlagSet) action {
 }
 
 func (o initOptions) document(adminKey string, now time.Time) (*cluster.Document, error) {
-	switch {
-	case o.machines < 0 || o.machines > cluster.MaxNodes:
+	if o.machines < 0 || o.machines > cluster.MaxNodes {
 		return nil, usagef("--machines is %d; it must be from 1 to %d", o.machines, cluster.MaxNodes)
-	case o.port < 1 || o.port > 65535 || o.port >= 6200 && o.port <= agent.JoinPort:
-		return nil, usagef("--port is %d; it must be from 1 to 65535, and not from 6200 to %d", o.port, agent.JoinPort)
 	}
 	spec, err := cluster.NewSpec(o.power, o.replicas, adminKey, now)
 	spec.MinNodes = cmp.Or(o.machines, spec.MinNodes)

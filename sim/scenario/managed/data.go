@@ -135,16 +135,18 @@ func (r *run) settled(data *ringData) bool {
 func (r *run) serve(m *machine) func(context.Context, *host.Host) error {
 	rng := r.world.Stream("replicators of " + m.name)
 	return func(ctx context.Context, h *host.Host) error {
-		ln, err := h.Net.Listen(net.JoinHostPort(m.ip, "6200"))
-		if err != nil {
-			return err
-		}
-		defer ln.Close()
-		r.processes.Go(func() {
-			for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
-				_ = conn.Close() // the agent only connects
+		for _, port := range []string{"6200", "8080"} {
+			ln, err := h.Net.Listen(net.JoinHostPort(m.ip, port))
+			if err != nil {
+				return err
 			}
-		})
+			defer ln.Close()
+			r.processes.Go(func() {
+				for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+					_ = conn.Close() // the agent only connects
+				}
+			})
+		}
 		for loaded := ""; host.Sleep(ctx, between(rng, time.Second, 12*time.Second)) == nil; {
 			if wanted := dir.Wanted(h.FS); wanted != loaded && dir.SetLoaded(h.FS, wanted) == nil {
 				loaded = wanted

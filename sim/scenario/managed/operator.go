@@ -141,7 +141,9 @@ func (r *run) repairs(rng *rand.Rand) (all []func()) {
 		if m.wanted && !m.dead && !dir.IsMember(m.files()) {
 			all = append(all, func() { r.join(rng, m) })
 		} else if n, _, _ := doc.Split(m.name); m.dead && n != nil && n.State != cluster.Failed {
-			all = append(all, func() { r.giveUp(rng, "remove --failed "+m.name) }, func() { r.change(rng, "lock-out "+m.name) })
+			all = append(all, func() { r.giveUp(rng, "remove --failed "+m.name) }, func() {
+				r.command(pick(rng, r.members()...), "lock-out "+m.name, "lock-out --yes "+m.name)
+			})
 		}
 		for _, d := range m.drives {
 			if spec := specOf(doc, d); !m.dead && d.broken && spec != nil && spec.State != cluster.Failed {
