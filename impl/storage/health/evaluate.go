@@ -27,6 +27,8 @@ type Ring struct {
 	Left map[string]bool
 	// Nodes holds the responses of the nodes, by address.
 	Nodes map[string]NodeStatus
+
+	unconfirmed map[uint32]bool // partitions that need a repair according to only one query; see Survey
 }
 
 // Primaries returns the primary devices for a hash.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/ec"
 	"apus/impl/policy"
 	"apus/impl/ring"
@@ -49,6 +50,33 @@ func TestEarlierReleaseIsOnlyAWarning(t *testing.T) {
 	require.Len(t, found, 1)
 	require.Equal(t, Finding{Kind: EarlierRelease, Warning: true, Text: found[0].Text, Nodes: []string{"a"}, Remedy: "Upgrade them."}, found[0])
 	require.ErrorContains(t, c.Rings[0].CheckRepairable(), "runs an earlier release")
+}
+
+func TestLostQuorumNeedsTwoQueries(t *testing.T) {
+	config := &caspaxos.Config{Epoch: 1, Members: []caspaxos.Member{{ID: 0, Incarnation: "a"}, {ID: 1, Incarnation: "b"}, {ID: 2, Incarnation: "c"}}}
+	// status returns devices that each vote in the partitions that the function names.
+	status := func(votes func(id int) []uint32) map[int]DeviceStatus {
+		disks := map[int]DeviceStatus{}
+		for id, m := range config.Members {
+			disks[id] = DeviceStatus{Voters: map[uint32]caspaxos.Membership{}}
+			for _, p := range votes(id) {
+				disks[id].Voters[p] = caspaxos.Membership{Incarnation: m.Incarnation, Power: 2, Config: config, Joined: true}
+			}
+		}
+		return disks
+	}
+	// Partition 0 has lost two voters. The others get theirs meanwhile, and device 2 responds last.
+	queries := []map[int]DeviceStatus{
+		status(func(id int) []uint32 { return [][]uint32{{1}, {1}, {0, 1, 2}}[id] }),
+		status(func(id int) []uint32 { return [][]uint32{{1, 2}, {1, 2}, {0, 1, 2, 3}}[id] }),
+	}
+	r := &Ring{Ring: ring.New([]*ring.Device{{ID: 0}, {ID: 1}, {ID: 2}}, 2, [][]uint16{{0, 0, 0, 0}, {1, 1, 1, 1}, {2, 2, 2, 2}})}
+	r.Survey(func() { r.Disks, queries = queries[0], queries[1:] })
+	got := map[FindingKind][]uint32{}
+	for _, f := range r.VoterFindings(AllRequests) {
+		got[f.Kind] = f.Partitions
+	}
+	require.Equal(t, map[FindingKind][]uint32{VotersLost: {0}, VotersMissing: {3}}, got)
 }
 
 // A proxy whose last request precedes the ring change is not blamed together with one that keeps the old ring.

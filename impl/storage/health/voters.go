@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -66,6 +67,28 @@ func (r *Ring) Votes(p uint32) *caspaxos.Votes {
 	return v
 }
 
+// Survey calls query, which sets r.Disks. Devices respond at different times, so voters that join meanwhile
+// can look like the survivors of a lost quorum. A partition therefore needs a repair only if a second query agrees.
+func (r *Ring) Survey(query func()) {
+	query()
+	first := r.stuckPartitions()
+	if r.unconfirmed = nil; len(first) > 0 {
+		query()
+		r.unconfirmed = r.stuckPartitions()
+		maps.DeleteFunc(r.unconfirmed, func(p uint32, _ bool) bool { return first[p] })
+	}
+}
+
+func (r *Ring) stuckPartitions() map[uint32]bool {
+	stuck := map[uint32]bool{}
+	for p := range uint32(r.Ring.Partitions()) {
+		if v := r.Votes(p); v != nil && v.Condition() == caspaxos.NeedsRepair {
+			stuck[p] = true
+		}
+	}
+	return stuck
+}
+
 // Voting says which requests depend on the voters of a ring.
 type Voting int
 
@@ -99,7 +122,9 @@ func (r *Ring) VoterCondition(p uint32, voting Voting) caspaxos.Condition {
 // the consent of all primaries and, in a strongly consistent policy, a caspaxos.Survey of the other devices.
 func (r *Ring) condition(p uint32, v *caspaxos.Votes, voting Voting) caspaxos.Condition {
 	c := v.Condition()
-	if c != caspaxos.Unused {
+	if r.unconfirmed[p] {
+		return caspaxos.Incomplete
+	} else if c != caspaxos.Unused {
 		return c
 	}
 	asked, version := r.Ring.Primaries(p), r.Ring.Info().Version

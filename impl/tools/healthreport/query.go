@@ -58,10 +58,15 @@ const (
 	probeTimeout  = 5 * time.Second
 )
 
-// QueryRing queries each node of a ring once and stores the results in r.
+// QueryRing queries each node of a ring and stores the results in r.
 func QueryRing(ctx context.Context, h *host.Host, r *health.Ring) {
 	client := backend.New(h.NodeNet(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout})
 	defer client.Close()
+	r.Survey(func() { queryNodes(ctx, h, client, r) })
+	findGoodCopies(ctx, client, r)
+}
+
+func queryNodes(ctx context.Context, h *host.Host, client *backend.Client, r *health.Ring) {
 	var nodes []string
 	devicesByNode := map[string][]*ring.Device{}
 	for _, d := range r.Ring.Devices() {
@@ -97,7 +102,6 @@ func QueryRing(ctx context.Context, h *host.Host, r *health.Ring) {
 			r.Disks[d.ID] = disk
 		}
 	}
-	findGoodCopies(ctx, client, r)
 }
 
 // queryStatus is queryNode, but gives up as soon as the node does not respond to a probe.
