@@ -120,7 +120,9 @@ func startManaged(t *testing.T) *managed {
 	m.boot(1)
 	for n := 2; n <= 3; n++ {
 		m.run(n, append([]string{"join", m.token, m.disk(n, "a"), m.disk(n, "b")}, m.place(n)...)...)
-		m.boot(n)
+		if m.boot(n); n == 2 {
+			m.refused("0 of the 1 voting agents", 2, "lock-out", "s1", "--yes")
+		}
 	}
 	m.await(1, `^Healthy: (.*\n)*.*voter\n(.*\n)*.*voter\n`)
 	m.client(1).mustS3(t, "PUT", "/bucket", "", "")

@@ -57,7 +57,8 @@ func Adopt(h Handover, now time.Time) (_ *Document, err error) {
 // ErrForeignTLS is the error for a cluster whose machines would refuse each other while they join.
 var ErrForeignTLS = errors.New("the nodes use TLS with files that no agent has written; turn it off step by step, adopt the cluster, and turn it on again")
 
-// adoptMembers keeps the machines in a members file connected until they join. It reports whether that covers all.
+// adoptMembers keeps the machines in a members file connected until they join. It reports whether an agent has
+// written the file. A machine that is not in it has been locked out.
 func (s *Spec) adoptMembers(text string) (complete bool) {
 	complete = true
 	for line := range strings.Lines(text) {
@@ -74,7 +75,7 @@ func (s *Spec) adoptMembers(text string) (complete bool) {
 		n := &s.Nodes[slices.IndexFunc(s.Nodes, func(n Node) bool { return n.IP == fields[2] })]
 		n.Key, n.Name = fields[0], fields[1]
 	}
-	return complete && !slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Key == "" })
+	return complete && slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Key != "" })
 }
 
 // CompleteFiles adds the daemons of which a cluster needs one, and which the adopting machine may not have run.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -72,7 +73,11 @@ func (s *Spec) ProxyAddr(n *Node) string {
 // proxyIP returns the proxies' bind_ip. It is invalid if that is not an IP address.
 func (s *Spec) proxyIP() (ip netip.Addr) {
 	if f, err := config.Parse(s.Files[proxyConf], proxyConf); err == nil {
-		ip, _ = netip.ParseAddr(f.Section("DEFAULT").String("bind_ip", "::"))
+		text := cmp.Or(f.Section("DEFAULT").String("bind_ip", ""), "::")
+		if text == "localhost" {
+			text = "127.0.0.1"
+		}
+		ip, _ = netip.ParseAddr(text)
 	}
 	return ip
 }

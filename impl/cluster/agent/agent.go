@@ -22,6 +22,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -256,9 +257,28 @@ func record(h *host.Host, next *cluster.Document, by, what string) {
 	next.Record(cluster.Change{ID: rand.Text(), At: h.Clock.Now().UTC(), By: by, What: what})
 }
 
+// checkVoters returns an error if a document shuts out a voter without which the others are no majority. They could then
+// not even remove it from the voters.
+func (a *Agent) checkVoters(ctx context.Context, next *cluster.Document) error {
+	doc, voters := a.document(), a.consensus.Status().Voters
+	i := slices.IndexFunc(voters, func(id uint64) bool { return doc.Member(id) != nil && next.Member(id) == nil })
+	if i < 0 || doc.Version != next.Version-1 { // swap reports the conflict
+		return nil
+	}
+	statuses, _ := a.peers.Statuses(ctx, next)
+	maps.DeleteFunc(statuses, func(_ string, s Status) bool { return !slices.Contains(voters, s.ID) })
+	if len(statuses) > len(voters)/2 {
+		return nil
+	}
+	return fmt.Errorf(`without %s, only %d of the %d voting agents respond, and nothing could be changed any more; `+
+		`start or add other machines first, or see "Lost and removed machines" in the manual`, doc.Member(voters[i]).Name, len(statuses), len(voters))
+}
+
 // swap commits a document, provided that the present one has the version before it.
 func (a *Agent) swap(ctx context.Context, next *cluster.Document) error {
 	if err := next.Validate(); err != nil {
+		return err
+	} else if err := a.checkVoters(ctx, next); err != nil {
 		return err
 	}
 	value, failure := consensus.Value{Version: next.Version, Data: next.Encode()}, ErrNoQuorum

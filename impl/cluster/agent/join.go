@@ -101,12 +101,10 @@ func (a *Agent) serveJoin(ctx context.Context, req *web.Request) *web.Response {
 
 func (a *Agent) checkApplication(app *Application) error {
 	doc, now := a.document(), a.host.Clock.Now()
-	if err := doc.Admit(app.Secret, now); err != nil {
+	if err := a.checkToken(doc, app); err != nil {
 		return err
 	}
 	switch skew := app.Clock.Sub(now); {
-	case doc.Released:
-		return errReleased
 	case app.Release != a.cfg.Release:
 		return fmt.Errorf("this machine has apus %q, and %s has %q; install the same version", app.Release, a.self.IP, a.cfg.Release)
 	case skew.Abs() > MaxSkew:
@@ -117,6 +115,15 @@ func (a *Agent) checkApplication(app *Application) error {
 		return CheckOwnFiles(doc, app)
 	}
 	return nil
+}
+
+// checkToken returns an error unless a document lets the application's token in.
+func (a *Agent) checkToken(doc *cluster.Document, app *Application) error {
+	err := doc.Admit(app.Secret, a.host.Clock.Now())
+	if err == nil && doc.Released {
+		return errReleased
+	}
+	return err
 }
 
 // CheckOwnFiles returns an error unless the files that a machine has are those of the document's cluster.
@@ -144,6 +151,8 @@ func (a *Agent) admit(ctx context.Context, app *Application) (*Offer, error) {
 	doc := a.document()
 	if n := doc.Member(app.Node.ID); n != nil && n.Key == app.Node.Key { // its first response was lost
 		return &Offer{Document: doc.Encode()}, nil
+	} else if err := a.checkToken(doc, app); err != nil { // the change that came first may have revoked it
+		return nil, err
 	}
 	statuses, _ := a.peers.Statuses(ctx, doc)
 	for _, n := range doc.Nodes {

@@ -61,6 +61,8 @@ func (d Dir) CheckOwnTLS(fsys host.FS) error {
 	own := d.tls()
 	if own.Mode = sw.NodeTLS.Mode; sw.NodeTLS != own {
 		return fmt.Errorf(`[%s] in swift.conf does not use the agent's files; set "members_file = %s", and remove the other file names`, config.NodeTLSSection, membersFile)
+	} else if _, err := d.readKey(fsys); !errors.Is(err, fs.ErrNotExist) { // a reinstalled machine has none
+		return err
 	}
 	return nil
 }
@@ -129,14 +131,6 @@ func (d Dir) readKey(fsys host.FS) (ed25519.PrivateKey, error) {
 		return nil, fmt.Errorf("%s is not an Ed25519 key", d.file(certFile))
 	}
 	return key, nil
-}
-
-// Key returns the fingerprint of the key that a machine has from before, or "" if an agent cannot use that.
-func (d Dir) Key(fsys host.FS) string {
-	if key, err := d.readKey(fsys); err == nil {
-		return cluster.Fingerprint(key)
-	}
-	return ""
 }
 
 // Trust returns the CA's certificate and the members file that a machine has from before, or "".

@@ -125,6 +125,11 @@ func Next(d *cluster.Document, o Observation) (next *cluster.Document, what stri
 		return nil, "", err
 	}
 	next = d.Successor()
+	if len(d.Builders) == 0 { // no ring holds up what is leaving
+		if what = forget(next, rings, o.Voters); what != "" {
+			return next, what, nil
+		}
+	}
 	if !d.Built() {
 		what, err = build(next, rings)
 		return next, what, err

@@ -83,7 +83,7 @@ func (w *world) status() (*health.Cluster, error) {
 		r := health.Ring{Name: spec.Name, Ring: w.ring(spec.Name), Disks: map[int]health.DeviceStatus{}}
 		r.Kind, r.Policy = spec.Server()
 		for _, d := range r.Ring.Devices() {
-			r.Disks[d.ID] = health.DeviceStatus{Compared: &health.Record{ListedAt: at}, Audited: &health.Record{ListedAt: at}}
+			r.Disks[d.ID] = health.DeviceStatus{Compared: &health.Record{SavedAt: at}, Audited: &health.Record{SavedAt: at}}
 		}
 		if w.health != nil {
 			w.health(&r)
@@ -207,7 +207,7 @@ func TestWhatAStepWaitsFor(t *testing.T) {
 		"recent ring":     {edit("s3", func(r *Report) { r.RingsAge = time.Minute }), "1m0s remain", false},
 		"new disk broken": {edit("s1004", func(r *Report) { r.Disks["d0"] = DiskReport{Problem: "unmounted"} }), "s1004:d0 cannot be used", false},
 		"disk failed":     {onDisk(func(d *health.DeviceStatus) { *d = health.DeviceStatus{Unusable: "I/O error"} }), "I/O error", true},
-		"not replicated":  {onDisk(func(d *health.DeviceStatus) { d.Compared.ListedAt = 1 }), "not healthy", true},
+		"not replicated":  {onDisk(func(d *health.DeviceStatus) { d.Compared.SavedAt = 1 }), "not healthy", true},
 	} {
 		w := newWorld(t, 4, 3, 1)
 		w.join(1, 100)
@@ -240,13 +240,21 @@ func TestZonesReloadInTurn(t *testing.T) {
 	w.reports = func(all map[string]Report) { all["s4"] = Report{Version: w.Version, Reloading: true} }
 	require.Equal(t, []string{"s2", "s3"}, outdated(), "it stops where a configuration does not load")
 	set("corrected")
-	require.Equal(t, []string{"s2", "s3"}, outdated(), "the correction reaches that zone")
+	require.Equal(t, []string{"s1", "s2", "s3"}, outdated(), "the correction reaches that machine")
+	require.Equal(t, []string{"s2", "s3"}, outdated(), "and its zone")
 	require.Equal(t, w.Digest(&w.Nodes[3]), w.Nodes[3].Config)
 	w.reports = func(all map[string]Report) { all["s4"] = Report{Version: w.Version, Stopped: true} }
 	require.Equal(t, []string{"s2", "s3"}, outdated(), "it stops where a configuration has ended the servers")
 	w.reports = func(all map[string]Report) { delete(all, "s2") }
 	require.Equal(t, []string{"s3"}, outdated())
 	require.Empty(t, outdated(), "a machine that is down holds up no other")
+
+	w.reports = func(all map[string]Report) {
+		all["s2"], all["s3"] = Report{Version: w.Version, Reloading: true}, Report{Version: w.Version, Reloading: true}
+	}
+	set("corrected again")
+	outdated()
+	require.Equal(t, []string{"s1", "s4"}, outdated(), "a correction reaches two zones that cannot load their files")
 }
 
 func TestFirstRingsWaitForMachines(t *testing.T) {
@@ -256,6 +264,10 @@ func TestFirstRingsWaitForMachines(t *testing.T) {
 	w.join(0, 0)
 	_, err := w.step()
 	require.EqualError(t, err, "1 of 3 machines with disks have joined")
+	w.Nodes[1].State = cluster.Failed
+	_, err = w.step()
+	require.NoError(t, err)
+	require.Len(t, w.Nodes, 1, "a machine can leave before there are rings")
 	w.join(1, 100)
 	w.join(1, 10)
 	w.settle()
@@ -277,7 +289,7 @@ func TestMachineLeavesLast(t *testing.T) {
 	_, err = w.step()
 	require.ErrorAs(t, err, new(Wait))
 
-	w.health = func(r *health.Ring) { r.Disks[1].Compared.ListedAt = 1 }
+	w.health = func(r *health.Ring) { r.Disks[1].Compared.SavedAt = 1 }
 	_, err = w.step()
 	require.ErrorContains(t, err, "check that its replicator runs", "it may have received data since it was found empty")
 
@@ -417,6 +429,8 @@ func TestAdoptionMovesNothing(t *testing.T) {
 	}
 	_, err := cluster.Adopt(cluster.Handover{Files: w.Files, Builders: builders, Members: strings.Repeat("0", 64)}, w.now)
 	require.ErrorIs(t, err, cluster.ErrForeignTLS, "the first agent would lock the other machines out")
+	_, err = cluster.Adopt(cluster.Handover{Files: w.Files, Builders: builders, Members: strings.Repeat("0", 64) + " s1 " + w.Nodes[0].IP}, w.now)
+	require.NoError(t, err, "the other machines have been locked out")
 	w.Files[cluster.SwiftConf] = strings.Replace(w.Files[cluster.SwiftConf], "mode = require", "", 1)
 	d, err := cluster.Adopt(cluster.Handover{Files: w.Files, Builders: builders}, w.now)
 	require.NoError(t, err)

@@ -15,7 +15,7 @@ func reloadZone(next *cluster.Document, reports map[string]Report) (what string,
 	zoneOf := func(n *cluster.Node) zone { return zone{n.Region, n.Zone} }
 	outdated := next.Outdated()
 	for _, n := range outdated {
-		if reports[n.Name].Stopped { // it needs no turn, and the change may be what repairs it
+		if r := reports[n.Name]; r.Stopped || r.Reloading { // it needs no turn, and the change may be what repairs it
 			n.Config = next.Digest(n)
 			return "give " + n.Name + " its new configuration", nil
 		}

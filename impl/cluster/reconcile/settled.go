@@ -49,7 +49,7 @@ func firstFailure(findings []health.Finding) error {
 // Emptied returns a Wait unless devices of a ring that has settled have been found without partitions since a time.
 func Emptied(r health.Ring, devices []ring.Device, since health.UnixTime) error {
 	for _, d := range devices {
-		if record := r.Disks[d.ID].Compared; record == nil || record.ListedAt < since {
+		if record := r.Disks[d.ID].Compared; record == nil || record.SavedAt < since {
 			return waitf("%s/%s has not listed its %s partitions since the last step; check that its replicator runs", d.IP, d.Device, r.Name)
 		} else if len(record.Entries) > 0 {
 			return waitf("%s still holds %d %s partitions", d.IP, len(record.Entries), r.Name)
@@ -78,7 +78,7 @@ func survivorsSettled(r health.Ring, failed func(*ring.Device) bool, since healt
 }
 
 func hasReplicated(r *health.Record, to map[int]bool, since health.UnixTime) bool {
-	if r == nil || r.ListedAt < since {
+	if r == nil || r.SavedAt < since {
 		return false
 	}
 	for _, e := range r.Entries {

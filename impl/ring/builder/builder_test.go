@@ -286,7 +286,7 @@ func TestInvariants(t *testing.T) {
 		for range rapid.IntRange(1, 6).Draw(t, "steps") {
 			old := b.Clone()
 			randomChange(t, b, now)
-			moving := old.clone()
+			moving := old.Clone()
 			moving.clock = b.clock
 			moving.ageMoves()
 			if _, err := b.Rebalance(SeedNumber(rapid.Uint64().Draw(t, "seed"))); err != nil {

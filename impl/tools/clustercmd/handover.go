@@ -63,7 +63,7 @@ func (s *session) describeOwnFiles(m *machine, app *agent.Application, disks []s
 	m.hasFiles, m.node.OwnConfig = true, !m.replaceConfig
 	app.HasFiles, app.Hash, app.Rings = true, own.swift.Hasher.Fingerprint(), map[string]int64{}
 	app.CA, _ = s.dir.Trust(s.host.FS)
-	if own.swift.NodeTLS.Mode != config.TLSOff && (s.dir.Key(s.host.FS) == "" || s.dir.CheckOwnTLS(s.host.FS) != nil) {
+	if own.swift.NodeTLS.Mode != config.TLSOff && s.dir.CheckOwnTLS(s.host.FS) != nil {
 		return nil, cluster.ErrForeignTLS
 	}
 	for _, server := range []daemon.Kind{daemon.AccountServer, daemon.ContainerServer, daemon.ObjectServer} {

@@ -142,6 +142,9 @@ func (s *session) lockOutCommand(f *pflag.FlagSet) action {
 			next.LockOut(n)
 			next.Revision++
 			s.printf("%s counts as down until it joins again, or until \"apus cluster remove --failed %s\".\n", n.Name, n.Name)
+			if sw, err := next.Swift(); err != nil || sw.NodeTLS.Mode != config.TLSRequire {
+				s.printf("The storage servers do not require TLS, so they still accept it. Stop it, or block its address.\n")
+			}
 			err, consent.yes = consent.ask(nil), true // once
 			return err
 		})

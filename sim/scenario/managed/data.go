@@ -246,8 +246,8 @@ func (r *run) query(m *machine) agent.QueryFunc {
 			if p, ok := d.passes[status.Name]; !r.reaches(m, d) {
 				s.Unusable = "did not respond"
 			} else if ok {
-				s.Compared = &health.Record{Since: local(d.mounted), ListedAt: local(p.at), Entries: map[uint32]health.Entry{}}
-				s.Audited = &health.Record{ListedAt: local(p.at)}
+				s.Compared = &health.Record{Since: local(d.mounted), ListedAt: local(p.at), SavedAt: local(p.at), Entries: map[uint32]health.Entry{}}
+				s.Audited = &health.Record{ListedAt: local(p.at), SavedAt: local(p.at)}
 				for part, e := range p.entries {
 					e.At = local(p.at)
 					s.Compared.Entries[part] = e

@@ -165,12 +165,11 @@ func (r *run) loseMachine(m *machine, whole bool) {
 	if m.leaving || whole && !r.survivesWithout(m.drives...) {
 		return
 	}
-	if r.cutPower(m, disk.DropUnsynced); !whole {
-		r.noteFault("system-disk-lost", m.name)
-		r.installSystem(m)
-		m.off = false
+	if !whole {
+		r.reinstall(m)
 		return
 	}
+	r.cutPower(m, disk.DropUnsynced)
 	r.noteFault("machine-lost", m.name)
 	if m.dead = true; m == r.machines[0] {
 		r.world.Mark("managed: the first machine is lost")
@@ -178,6 +177,14 @@ func (r *run) loseMachine(m *machine, whole bool) {
 	for _, d := range m.drives {
 		d.broken, d.copies = true, nil
 	}
+}
+
+// reinstall gives a machine an empty system disk.
+func (r *run) reinstall(m *machine) {
+	r.cutPower(m, disk.DropUnsynced)
+	r.noteFault("system-disk-lost", m.name)
+	r.installSystem(m)
+	m.off = false
 }
 
 // statuses returns the responses of the members to a client on a machine.

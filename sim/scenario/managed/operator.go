@@ -23,8 +23,8 @@ type change struct{ by, what string }
 
 var (
 	tokenPattern = regexp.MustCompile(`apus1-\S+`)
-	// inDoubt matches the errors that are not refusals. The last two are those of "join".
-	inDoubt = regexp.MustCompile(regexp.QuoteMeta(agent.ErrInDoubt.Error()) + "|cannot reach|the cluster lists this machine now")
+	// inDoubt matches the errors that are not refusals. The last three are those of "join".
+	inDoubt = regexp.MustCompile(regexp.QuoteMeta(agent.ErrInDoubt.Error()) + "|cannot reach|the cluster lists this machine now|this machine has joined")
 )
 
 // tool runs "apus cluster" on a machine. The exit code is negative if the process was killed.
@@ -95,7 +95,9 @@ func (r *run) operate(rng *rand.Rand) {
 	on, m := pick(rng, r.members()...), pick(rng, r.members()...)
 	target, kinds := pick(rng, m.name, m.name+":"+pick(rng, m.drives...).name), 14
 	if !r.latest().Built() { // no plan would keep the operator from removing too much
-		kinds = 6
+		if kinds = 6; on != m && rng.IntN(3) == 0 { // a mistake, which must not cost the agents their quorum
+			r.command(on, "lock-out "+m.name, "lock-out --yes "+m.name)
+		}
 	}
 	switch rng.IntN(kinds) {
 	case 0:
@@ -138,9 +140,11 @@ func (r *run) repairs(rng *rand.Rand) (all []func()) {
 		all = append(all, func() { r.command(on, "resume", fmt.Sprint("resume --step-interval ", stepInterval)) })
 	}
 	for _, m := range r.machines {
-		if m.wanted && !m.dead && !dir.IsMember(m.files()) {
+		if n, _, _ := doc.Split(m.name); m.wanted && !m.dead && !dir.IsMember(m.files()) {
 			all = append(all, func() { r.join(rng, m) })
-		} else if n, _, _ := doc.Split(m.name); m.dead && n != nil && n.State != cluster.Failed {
+		} else if !m.dead && !m.off && n != nil && n.ID == 0 {
+			all = append(all, func() { r.reinstall(m) })
+		} else if m.dead && n != nil && n.State != cluster.Failed {
 			all = append(all, func() { r.giveUp(rng, "remove --failed "+m.name) }, func() {
 				r.command(pick(rng, r.members()...), "lock-out "+m.name, "lock-out --yes "+m.name)
 			})
