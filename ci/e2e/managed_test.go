@@ -169,7 +169,24 @@ func TestManagedCluster(t *testing.T) {
 	m.startAgent(1)
 	m.startAgent(2)
 	m.await(1, `^Healthy: `)
+	m.checkLockOut()
 	m.checkHandover()
+}
+
+// checkLockOut locks the leader out while it runs, and lets it join again.
+func (m *managed) checkLockOut() {
+	m.await(1, `s\d .*leader`)
+	leader := int(regexp.MustCompile(`s(\d) .*leader`).FindStringSubmatch(m.run(1, "status"))[1][0] - '0')
+	other := leader%3 + 1
+	m.run(other, "lock-out", fmt.Sprint("s", leader), "--yes")
+	m.await(other, fmt.Sprintf(`s[^%d] .*leader`, leader))
+	m.stop(m.agents[leader])
+	m.stop(m.servers[leader])
+	m.run(leader, "reset", "--force")
+	m.run(other, "token")
+	m.run(leader, append([]string{"join", m.token, m.disk(leader, "a"), m.disk(leader, "b")}, m.place(leader)...)...)
+	m.boot(leader)
+	m.await(other, `^Healthy: (.*\n)*.*voter\n(.*\n)*.*voter\n`)
 }
 
 func (m *managed) checkMistakes() {
@@ -236,9 +253,11 @@ func (m *managed) checkHandover() {
 	m.startAgent(3)
 	m.await(3, m.network+"1 has not joined")
 	m.checkData(1, 2, 3)
-	m.run(1, append([]string{"join", m.token, "--replace-config"}, m.place(1)...)...)
-	m.run(2, append([]string{"join", m.token}, m.place(2)...)...)
-	m.startAgent(1)
+	m.stop(m.servers[1]) // it loses its system disk
+	require.NoError(m.t, os.RemoveAll(m.etc(1)))
+	m.run(1, append([]string{"join", m.token, "--replace-config", m.disk(1, "a"), m.disk(1, "b")}, m.place(1)...)...)
+	require.Contains(m.t, m.run(2, append([]string{"join", m.token}, m.place(2)...)...), "keeps its own configuration")
+	m.boot(1)
 	m.startAgent(2)
 	require.EventuallyWithT(m.t, func(t *assert.CollectT) {
 		var status struct {

@@ -26,6 +26,8 @@ type Applicant struct {
 	Volumes []Volume `json:"volumes"`
 	// HasFiles reports that it has a configuration, whether or not it keeps that.
 	HasFiles bool `json:"has_files"`
+	// TakesConfig is the operator's consent that a machine which was adopted gets the cluster's configuration.
+	TakesConfig bool `json:"takes_config"`
 }
 
 // Join adds a machine, or gives the place of one with the same address to a new agent. That is how the machines of an
@@ -68,14 +70,19 @@ func (s *Spec) rejoin(n *Node, a Applicant) error {
 		return fmt.Errorf("%s at %s has been marked as failed; wait until \"apus cluster status\" no longer lists it, and empty its disks", n.Name, n.IP)
 	case !adopted && n.Name != a.Node.Name:
 		return fmt.Errorf("the address %s is that of %s; choose another with --address", n.IP, n.Name)
-	case n.OwnConfig && !a.HasFiles:
-		return fmt.Errorf("%s was set up by hand, but has no swift.conf; restore its files, or name their directory with --dir", n.IP)
+	case n.OwnConfig && !a.HasFiles && !a.TakesConfig:
+		return fmt.Errorf("%s was adopted with its own files, but has no swift.conf; restore them, name their directory with --dir, or add --replace-config", n.IP)
+	case n.Root == "" && !a.HasFiles && len(n.Disks) > 0 && len(a.Volumes) == 0:
+		return fmt.Errorf("the rings have disks of %s; name them, as in /srv/node/*", n.IP)
 	case a.Node.Zone >= 0 && a.Node.Zone != n.Zone, a.Node.Region >= 0 && a.Node.Region != n.Region:
 		return fmt.Errorf("%s is in region %d and zone %d; join without --region and --zone", n.Name, n.Region, n.Zone)
 	}
 	n.Name, n.ID, n.Key, n.OwnConfig = a.Node.Name, a.Node.ID, a.Node.Key, a.Node.OwnConfig
 	if adopted {
 		n.Root, n.Directories = a.Node.Root, a.Node.Directories
+	}
+	if n.Root == "" && len(a.Volumes) > 0 {
+		n.Root = path.Dir(a.Volumes[0].Path)
 	}
 	var added []Volume
 	for _, v := range a.Volumes {

@@ -258,27 +258,35 @@ func record(h *host.Host, next *cluster.Document, by, what string) {
 }
 
 // checkVoters returns an error if a document shuts out a voter without which the others are no majority. They could then
-// not even remove it from the voters.
-func (a *Agent) checkVoters(ctx context.Context, next *cluster.Document) error {
-	doc, voters := a.document(), a.consensus.Status().Voters
-	i := slices.IndexFunc(voters, func(id uint64) bool { return doc.Member(id) != nil && next.Member(id) == nil })
-	if i < 0 || doc.Version != next.Version-1 { // swap reports the conflict
+// not even remove it from the voters. The error is ErrNoQuorum if this agent cannot tell yet.
+func (a *Agent) checkVoters(ctx context.Context, doc, next *cluster.Document) error {
+	i := slices.IndexFunc(doc.Nodes, func(n cluster.Node) bool { return n.ID != 0 && next.Member(n.ID) == nil })
+	if doc.Version != next.Version-1 {
+		return ErrNoQuorum
+	} else if i < 0 {
 		return nil
 	}
-	statuses, _ := a.peers.Statuses(ctx, next)
-	maps.DeleteFunc(statuses, func(_ string, s Status) bool { return !slices.Contains(voters, s.ID) })
-	if len(statuses) > len(voters)/2 {
+	statuses, _ := a.peers.Statuses(ctx, doc)
+	var voters []uint64 // only the leader is sure to know them
+	for _, s := range statuses {
+		if s.ID == s.Leader {
+			voters = s.Voters
+		}
+	}
+	maps.DeleteFunc(statuses, func(_ string, s Status) bool { return next.Member(s.ID) == nil || !slices.Contains(voters, s.ID) })
+	switch {
+	case len(voters) == 0:
+		return ErrNoQuorum
+	case len(statuses) > len(voters)/2:
 		return nil
 	}
 	return fmt.Errorf(`without %s, only %d of the %d voting agents respond, and nothing could be changed any more; `+
-		`start or add other machines first, or see "Lost and removed machines" in the manual`, doc.Member(voters[i]).Name, len(statuses), len(voters))
+		`start or add other machines first, or see "Lost and removed machines" in the manual`, doc.Nodes[i].Name, len(statuses), len(voters))
 }
 
 // swap commits a document, provided that the present one has the version before it.
 func (a *Agent) swap(ctx context.Context, next *cluster.Document) error {
 	if err := next.Validate(); err != nil {
-		return err
-	} else if err := a.checkVoters(ctx, next); err != nil {
 		return err
 	}
 	value, failure := consensus.Value{Version: next.Version, Data: next.Encode()}, ErrNoQuorum
@@ -292,6 +300,13 @@ func (a *Agent) swap(ctx context.Context, next *cluster.Document) error {
 			return ErrInDoubt
 		case ctx.Err() != nil, begun.Elapsed() > swapTimeout:
 			return failure
+		}
+		if failure == ErrNoQuorum { // nothing has been proposed yet
+			if err := a.checkVoters(ctx, doc, next); errors.Is(err, ErrNoQuorum) {
+				continue
+			} else if err != nil {
+				return err
+			}
 		}
 		if err := a.consensus.Propose(ctx, value); !errors.Is(err, consensus.ErrNoLeader) {
 			failure = ErrInDoubt

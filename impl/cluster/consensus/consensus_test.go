@@ -39,6 +39,7 @@ func TestNextChangeOfTheGroup(t *testing.T) {
 		"a leaving node stops voting":  {"abCd", "1234", "", "", demote, 3},
 		"unless that ends the quorum":  {"abC", "123", "", "2", demote, 2},
 		"a leaving leader hands over":  {"Abcd", "1234", "", "2", handOver, 3},
+		"so does a locked-out leader":  {"-bc", "123", "", "", handOver, 2},
 		"a failed voter is removed":    {"ab-d", "1234", "", "3", remove, 3},
 		"a former learner is removed":  {"abc-", "123", "4", "4", remove, 4},
 		"the last live peer is needed": {"a-cd", "1234", "", "34", wait, 0},

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -71,6 +72,7 @@ func (n *Node) adjustMembers() {
 // next returns the next change of the group. No change leaves it without a majority of current voters.
 func (g group) next(members []Member) (action, uint64) {
 	isMember := func(id uint64) bool { return slices.ContainsFunc(members, func(m Member) bool { return m.ID == id }) }
+	maps.DeleteFunc(g.current, func(id uint64, _ bool) bool { return !isMember(id) }) // the others are about to refuse it
 	for _, id := range slices.Concat(g.learners, g.voters) {
 		if !isMember(id) && id != g.leader && g.survivesWithout(id) {
 			return remove, id

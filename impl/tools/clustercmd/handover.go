@@ -281,7 +281,7 @@ func (s *session) releaseCommand(f *pflag.FlagSet) action {
 
 func (s *session) resetCommand(f *pflag.FlagSet) action {
 	force := f.Bool("force", false, "also if the cluster still counts on this machine")
-	keepFiles := f.Bool("keep-files", false, "keep the configuration, the rings and the running servers, as for a released cluster")
+	keepFiles := f.Bool("keep-files", false, "keep the configuration, the rings and the running servers; a released cluster always does")
 	return func(ctx context.Context, _ []string) error {
 		if !s.dir.IsMember(s.host.FS) {
 			return fmt.Errorf("%s: %w", s.dir, agent.ErrNotMember)

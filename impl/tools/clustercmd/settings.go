@@ -59,7 +59,7 @@ func (s *session) setCommand(f *pflag.FlagSet) action {
 		if err != nil {
 			return unlessDryRun(err)
 		}
-		s.printf("Accepted. The servers reload zone by zone, without dropping a request; \"apus cluster status\" shows when they have.\n")
+		s.printf("Accepted. The servers reload zone by zone, and finish their requests; \"apus cluster status\" shows when they have.\n")
 		for _, n := range doc.Nodes {
 			if n.OwnConfig {
 				s.printf("%s has its own configuration, which has not changed.\n", n.Name)
@@ -141,7 +141,7 @@ func (s *session) lockOutCommand(f *pflag.FlagSet) action {
 			}
 			next.LockOut(n)
 			next.Revision++
-			s.printf("%s counts as down until it joins again, or until \"apus cluster remove --failed %s\".\n", n.Name, n.Name)
+			s.printf("%s counts as down until it is reset and joins again, or until \"apus cluster remove --failed %s\".\n", n.Name, n.Name)
 			if sw, err := next.Swift(); err != nil || sw.NodeTLS.Mode != config.TLSRequire {
 				s.printf("The storage servers do not require TLS, so they still accept it. Stop it, or block its address.\n")
 			}

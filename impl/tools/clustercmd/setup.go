@@ -227,6 +227,7 @@ func (s *session) start(ctx context.Context, m *machine, n *cluster.Node) error 
 		started, err = s.sys.Start(ctx, string(s.dir), !n.OwnConfig)
 	}
 	if m.started = started; started {
+		s.awaitAgent(ctx, n)
 		return err
 	}
 	s.printf("Keep these running on this machine:\n\n    apus cluster agent --dir %s\n", s.dir)
@@ -234,6 +235,18 @@ func (s *session) start(ctx context.Context, m *machine, n *cluster.Node) error 
 		s.printf("    apus node --follow %s\n", s.dir)
 	}
 	return err
+}
+
+// awaitAgent gives this machine's agent a few seconds to listen, so that the next command of a script finds it.
+func (s *session) awaitAgent(ctx context.Context, n *cluster.Node) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	for ; ctx.Err() == nil; _ = host.Sleep(ctx, time.Second/20) {
+		if c, err := s.host.Net.Dial(ctx, net.JoinHostPort(n.IP, strconv.Itoa(agent.JoinPort))); err == nil {
+			_ = c.Close() // nothing was written
+			return
+		}
+	}
 }
 
 func (s *session) exists(name string) bool {
@@ -318,7 +331,7 @@ func (s *session) awaitServers(ctx context.Context, c *agent.Client, _ []string)
 
 // application examines this machine.
 func (s *session) application(ctx context.Context, inviter *agent.Inviter, m *machine, disks []string) (app agent.Application, err error) {
-	app.Release = s.sys.Release()
+	app.Release, app.TakesConfig = s.sys.Release(), m.replaceConfig
 	if s.hasOwnConfig() {
 		disks, err = s.describeOwnFiles(m, &app, disks)
 	}
@@ -339,6 +352,9 @@ func (s *session) printJoined(doc *cluster.Document, n *cluster.Node) (isLast bo
 	s.printf("%s (%s) has joined in zone %d with %s. ", n.Name, n.IP, n.Zone, count(len(n.Disks), "disk"))
 	stores := len(slices.DeleteFunc(slices.Clone(doc.Nodes), func(n cluster.Node) bool { return !n.Stores() }))
 	switch {
+	case n.OwnConfig:
+		s.printf("It keeps its own configuration, which \"apus cluster set\" does not reach. To change that, run\n" +
+			"\"apus cluster reset --force --keep-files\" here, and join again with --replace-config.\n")
 	case len(doc.Builders) > 0:
 		s.printf("\"apus cluster status\" shows the progress.\n")
 	case stores < doc.MinNodes:

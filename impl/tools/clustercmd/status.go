@@ -158,7 +158,7 @@ func (st *status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 		switch {
 		case n.State == cluster.Failed, doc.Released:
 		case n.ID == 0:
-			problem(`%s has not joined; run the command from "apus cluster token" on it`, n.IP)
+			problem(`%s has not joined, or is locked out; run the command from "apus cluster token" on it`, n.IP)
 		case !up:
 			problem("%s: its agent does not respond: %v", n.Name, rootCause(failures[n.Name]))
 		case s.Reloading:

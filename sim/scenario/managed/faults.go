@@ -130,8 +130,10 @@ func (r *run) outage(mode disk.CutMode, lasts time.Duration, machines ...*machin
 func (r *run) loseHardware(rng *rand.Rand) {
 	m := pick(rng, r.members()...)
 	d := pick(rng, m.drives...)
-	switch kind := rng.IntN(4); {
+	switch kind := rng.IntN(5); {
 	case !r.latest().Built():
+	case kind == 4:
+		r.lockOut(pick(rng, r.members()...), m)
 	case kind < 2:
 		r.loseMachine(m, kind == 0)
 	case d.broken || specOf(r.latest(), d) == nil || !r.survivesWithout(d):
@@ -147,10 +149,17 @@ func (r *run) loseHardware(rng *rand.Rand) {
 	}
 }
 
-// loseMachine destroys a whole machine or its system disk, unless the data or the quorum of the agents depends on it.
-func (r *run) loseMachine(m *machine, whole bool) {
+// lockOut locks out a machine that is running. The operator reinstalls it later.
+func (r *run) lockOut(on, m *machine) {
+	if on != m && r.canSpare(m) {
+		r.command(on, "lock-out "+m.name, "lock-out --yes "+m.name)
+	}
+}
+
+// canSpare reports whether the agents keep their quorum without a machine.
+func (r *run) canSpare(m *machine) bool {
 	if m.off || m.leaving || !slices.Contains(r.members(), m) || !r.latest().Built() {
-		return
+		return false
 	}
 	doc, statuses := r.latest(), r.statuses(m)
 	for _, n := range doc.Nodes {
@@ -159,10 +168,15 @@ func (r *run) loseMachine(m *machine, whole bool) {
 			return voter == nil || r.machineAt(voter.IP).leaving
 		})
 		if len(voters) < 3 || len(voters) < len(statuses[n.Name].Voters) { // also if the node does not respond
-			return
+			return false
 		}
 	}
-	if m.leaving || whole && !r.survivesWithout(m.drives...) {
+	return !m.leaving
+}
+
+// loseMachine destroys a whole machine or its system disk, unless the data or the quorum of the agents depends on it.
+func (r *run) loseMachine(m *machine, whole bool) {
+	if !r.canSpare(m) || whole && !r.survivesWithout(m.drives...) {
 		return
 	}
 	if !whole {
