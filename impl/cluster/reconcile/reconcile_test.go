@@ -448,6 +448,10 @@ func TestAdoptionMovesNothing(t *testing.T) {
 func BenchmarkPlan(b *testing.B) {
 	w := newWorld(b, 17, 50, 20)
 	require.NoError(b, w.AddPolicy(cluster.Policy{Name: "coded", Data: 8, Parity: 4, PartPower: 17}))
+	w.Offer(&w.Rings[3])
+	for i := range w.Nodes { // instead of 50 reloads
+		w.Nodes[i].Config = w.Digest(&w.Nodes[i])
+	}
 	w.settle()
 	w.set("s1", cluster.Removing)
 	for b.Loop() {
