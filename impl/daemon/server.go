@@ -193,8 +193,8 @@ func serverConfig(p *buildEnv) (web.ServerConfig, error) {
 	if system, ok := p.host.Net.(interface{ Descriptors() int }); ok {
 		cfg.Crowd = system.Descriptors() / 2
 	}
-	if p.identity != nil && p.kind != ProxyServer {
-		cfg.Listener = func(ln net.Listener) net.Listener {
+	if cfg.TLS = new(web.TLSHooks); p.identity != nil && p.kind != ProxyServer {
+		cfg.TLS.Listener = func(ln net.Listener) net.Listener {
 			return p.identity.Listener(ln, p.swift.NodeTLS.Mode < config.TLSRequire)
 		}
 	}
@@ -208,7 +208,7 @@ func serverConfig(p *buildEnv) (web.ServerConfig, error) {
 		own.Fail("cert_file", "and key_file are not a valid certificate and key pair: "+err.Error())
 		return cfg, nil
 	}
-	cfg.GetCertificate = pair.Get
+	cfg.TLS.GetCertificate = pair.Get
 	return cfg, nil
 }
 

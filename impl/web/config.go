@@ -19,6 +19,14 @@ const (
 	DefaultMaxHeaders     = 126
 )
 
+// TLSHooks is for TLS that a fixed certificate cannot provide.
+type TLSHooks struct {
+	// GetCertificate, if not nil, is called for each handshake, and takes precedence over ServerConfig.Certificate.
+	GetCertificate func() *tls.Certificate
+	// Listener, if not nil, wraps the listeners.
+	Listener func(net.Listener) net.Listener
+}
+
 // ServerConfig configures a Server. All fields except Clock have defaults.
 type ServerConfig struct {
 	// ClientTimeout is how long a client may take to send or receive the next bytes of a body
@@ -46,11 +54,8 @@ type ServerConfig struct {
 	Crowd int
 	// Certificate, if not nil, enables TLS.
 	Certificate *tls.Certificate
-	// GetCertificate, if not nil, enables TLS with a certificate that can change. It is called for
-	// each handshake, and takes precedence over Certificate.
-	GetCertificate func() *tls.Certificate
-	// Listener, if not nil, wraps the listeners.
-	Listener func(net.Listener) net.Listener
+	// TLS, if not nil, enables TLS in other ways.
+	TLS *TLSHooks
 	// RequireProxyProtocol requires every connection to begin with a PROXY protocol version 1
 	// line that identifies the client. Other connections are rejected with 400
 	// (require_proxy_protocol).

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"crypto/tls"
@@ -88,10 +89,11 @@ func (s *Server) ServeUntil(ctx context.Context, ln net.Listener, last <-chan st
 }
 
 func (s *Server) listener(ln net.Listener) net.Listener {
-	if s.cfg.Listener != nil {
-		ln = s.cfg.Listener(ln)
+	hooks := cmp.Or(s.cfg.TLS, new(TLSHooks))
+	if hooks.Listener != nil {
+		ln = hooks.Listener(ln)
 	}
-	get := s.cfg.GetCertificate
+	get := hooks.GetCertificate
 	if get == nil && s.cfg.Certificate != nil {
 		get = func() *tls.Certificate { return s.cfg.Certificate }
 	}

@@ -68,11 +68,11 @@ func (a *Agent) serveJoins(ctx context.Context) error {
 	root, _ := pem.Decode(ca.Certificate())
 	return a.serve(ctx, JoinPort, a.serveJoin, web.ServerConfig{
 		MaxClients: 64, ClientTimeout: requestTimeout, IdleTimeout: -1, // it is open to strangers
-		GetCertificate: func() *tls.Certificate {
+		TLS: &web.TLSHooks{GetCertificate: func() *tls.Certificate {
 			withCA := *a.tls.Certificate()
 			withCA.Certificate = append(slices.Clip(withCA.Certificate), root.Bytes)
 			return &withCA
-		},
+		}},
 	})
 }
 

@@ -62,7 +62,8 @@ func (a *Agent) serve(ctx context.Context, port int, handler web.HandlerFunc, cf
 }
 
 func (a *Agent) serveMembers(ctx context.Context) error {
-	return a.serve(ctx, Port, a.route, web.ServerConfig{Listener: func(ln net.Listener) net.Listener { return a.tls.Listener(ln, false) }})
+	onlyMembers := func(ln net.Listener) net.Listener { return a.tls.Listener(ln, false) }
+	return a.serve(ctx, Port, a.route, web.ServerConfig{TLS: &web.TLSHooks{Listener: onlyMembers}})
 }
 
 func (a *Agent) route(ctx context.Context, req *web.Request) *web.Response {
