@@ -14,7 +14,7 @@ func (e NetEnv) probe(t *testing.T, c net.Conn) (quiet func() bool) {
 	t.Helper()
 	p, ok := e.Client.(host.Prober)
 	if !ok {
-		t.Fatalf("%T is not a host.Prober", e.Client)
+		t.Skipf("%T is not a host.Prober", e.Client)
 	}
 	return p.Probe(c)
 }

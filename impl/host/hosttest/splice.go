@@ -20,7 +20,7 @@ func (e NetEnv) spliced(t *testing.T) (s host.Splice, source, from, to, sink net
 	to, sink = e.pair(t)
 	p, ok := e.Client.(host.Splicer)
 	if !ok {
-		t.Fatalf("%T is not a host.Splicer", e.Client)
+		t.Skipf("%T is not a host.Splicer", e.Client)
 	}
 	if s = p.Splice(to, from); s == nil {
 		t.Fatal("two connections of the Net cannot be joined")
@@ -165,7 +165,10 @@ var spliceCases = []testCase[NetEnv]{
 		other, far := net.Pipe()
 		defer other.Close()
 		defer far.Close()
-		p := e.Client.(host.Splicer)
+		p, ok := e.Client.(host.Splicer)
+		if !ok {
+			t.Skipf("%T is not a host.Splicer", e.Client)
+		}
 		want(t, "joined", p.Splice(c, other) != nil || p.Splice(other, c) != nil, false)
 	}},
 }

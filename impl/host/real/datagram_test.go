@@ -1,5 +1,3 @@
-//go:build linux
-
 package real_test
 
 import (

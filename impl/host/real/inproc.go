@@ -1,5 +1,3 @@
-//go:build linux
-
 package real
 
 import (
@@ -11,9 +9,8 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"apus/impl/host"
 )
@@ -163,7 +160,7 @@ func (l *inprocListener) dial(ctx context.Context, to netip.AddrPort) (net.Conn,
 }
 
 func connectionRefused(to netip.AddrPort) error {
-	return &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: os.NewSyscallError("connect", unix.ECONNREFUSED)}
+	return &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 }
 
 // inprocConn is a connection between hosts of one process. It behaves like a TCP connection,
@@ -249,7 +246,7 @@ func (s *stream) closeReader() (unread bool, err error) {
 		return false, net.ErrClosed
 	}
 	unread = s.from < s.to || s.fileRange != nil || s.got > 0
-	s.reader.closed, s.writeErr = true, unix.ECONNRESET
+	s.reader.closed, s.writeErr = true, syscall.ECONNRESET
 	s.dst = nil
 	if s.buf != nil {
 		streamBuffers.Put(s.buf)
@@ -265,7 +262,7 @@ func (s *stream) closeWriter(reset bool) {
 	defer s.mu.Unlock()
 	s.writer.closed, s.ended = true, true
 	if reset {
-		s.readErr = unix.ECONNRESET
+		s.readErr = syscall.ECONNRESET
 	}
 	s.writer.notify()
 	s.reader.notify()

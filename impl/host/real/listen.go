@@ -1,5 +1,3 @@
-//go:build linux
-
 package real
 
 import (
@@ -10,8 +8,6 @@ import (
 	"os"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"apus/impl/host"
 )
@@ -57,6 +53,9 @@ func (n *Net) ListenOptions(addr string, o host.ListenOptions) (net.Listener, er
 	return l, nil
 }
 
+// wsaAddrInUse is EADDRINUSE on Windows.
+const wsaAddrInUse = syscall.Errno(10048)
+
 // open takes over an inherited socket or creates a new one.
 func (n *Net) open(addr string, o host.ListenOptions) (*listener, error) {
 	if n.keeper != nil {
@@ -74,24 +73,13 @@ func (n *Net) open(addr string, o host.ListenOptions) (*listener, error) {
 		cfg.KeepAliveConfig = net.KeepAliveConfig{Enable: true, Idle: o.KeepIdle}
 	}
 	l, err := cfg.Listen(context.Background(), "tcp", addr)
-	if errors.Is(err, unix.EADDRINUSE) {
+	if errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, wsaAddrInUse) {
 		err = fmt.Errorf("%w: %w", host.ErrAddrInUse, err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return &listener{TCPListener: l.(*net.TCPListener), addr: addr}, nil
-}
-
-// setBacklog calls listen again, which changes only the backlog. Package net requests the
-// system's maximum.
-func setBacklog(l *net.TCPListener, backlog int) error {
-	raw, err := l.SyscallConn()
-	if err == nil {
-		cerr := raw.Control(func(fd uintptr) { err = unix.Listen(int(fd), backlog) })
-		err = errors.Join(err, cerr)
-	}
-	return err
 }
 
 // listener is a listening socket, possibly inherited from another process.
@@ -113,17 +101,6 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 	limitUnsent(c)
 	return c, nil
-}
-
-// maxUnsent bounds the bytes that wait in a socket, apart from those in flight. Linux otherwise queues megabytes
-// for each slow client, which takes kernel memory and hides the client's progress from write timeouts.
-const maxUnsent = 128 << 10
-
-// limitUnsent applies maxUnsent. A connection works without it, so errors are ignored.
-func limitUnsent(c *net.TCPConn) {
-	if raw, err := c.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) })
-	}
 }
 
 // Close implements net.Listener.

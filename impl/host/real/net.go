@@ -1,5 +1,3 @@
-//go:build linux
-
 package real
 
 import (
@@ -7,9 +5,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"syscall"
-
-	"golang.org/x/sys/unix"
 
 	"apus/impl/host"
 )
@@ -19,7 +14,7 @@ import (
 type Net struct {
 	dialer   *net.Dialer
 	listener *net.ListenConfig
-	pipes    chan *pipe        // idle pipes for Splice
+	pipes    idlePipes         // for Splice
 	registry *listenerRegistry // nil disables in-process connections
 	keeper   Keeper            // nil: sockets close with the process
 	private  netip.Addr        // see Machine.Private
@@ -28,7 +23,6 @@ type Net struct {
 var (
 	_ host.Net       = (*Net)(nil)
 	_ host.Datagrams = (*Net)(nil)
-	_ host.Prober    = (*Net)(nil)
 	_ host.Resolver  = (*Net)(nil)
 
 	_ host.OptionListener = (*Net)(nil)
@@ -38,7 +32,7 @@ var (
 func NewNet() *Net { return newNet(nil, nil) }
 
 func newNet(e *listenerRegistry, k Keeper) *Net {
-	n := &Net{dialer: &net.Dialer{}, listener: &net.ListenConfig{}, pipes: make(chan *pipe, maxPipes), registry: e, keeper: k}
+	n := &Net{dialer: &net.Dialer{}, listener: &net.ListenConfig{}, pipes: newIdlePipes(), registry: e, keeper: k}
 	// Multipath TCP has no benefit between storage nodes and slows down sendfile and socket
 	// options.
 	n.dialer.SetMultipathTCP(false)
@@ -67,41 +61,6 @@ func (n *Net) LookupHost(ctx context.Context, name string) ([]string, error) {
 // Datagrams implements host.Datagrams. A name is resolved once, here.
 func (n *Net) Datagrams(addr string) (io.WriteCloser, error) {
 	return n.dialer.DialContext(context.Background(), "udp", addr)
-}
-
-// Probe implements host.Prober with poll(2), without allocating.
-func (n *Net) Probe(c net.Conn) (quiet func() bool) {
-	if inner, ok := c.(*inprocConn); ok {
-		return inner.quiet
-	}
-	sc, ok := c.(syscall.Conn)
-	if !ok {
-		panic("real: Probe called with a connection of another Net")
-	}
-	raw, err := sc.SyscallConn()
-	if err != nil {
-		return func() bool { return false }
-	}
-	var ready int
-	var perr error
-	set := make([]unix.PollFd, 1)
-	poll := func(fd uintptr) {
-		set[0] = unix.PollFd{Fd: int32(fd), Events: unix.POLLIN | unix.POLLRDHUP}
-		ready, perr = unix.Poll(set, 0)
-		for perr == unix.EINTR {
-			ready, perr = unix.Poll(set, 0)
-		}
-	}
-	return func() bool { return raw.Control(poll) == nil && perr == nil && ready == 0 }
-}
-
-// Descriptors returns the limit on this process's open files and connections.
-func (n *Net) Descriptors() int {
-	var limit unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return 0
-	}
-	return int(min(limit.Cur, 1<<30))
 }
 
 // Addresses lists the IP addresses of this machine, including loopback.

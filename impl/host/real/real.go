@@ -1,8 +1,8 @@
-//go:build linux
-
-// Package real implements the interfaces of package host on Linux. It is the only production
-// package that may access files, sockets and the wall clock. Only commands and tests select
-// it.
+// Package real implements the interfaces of package host with the operating system. It is the only
+// production package that may access files, sockets and the wall clock. Only commands and tests select it.
+//
+// On other systems than Linux, and with the build tag "portable", it has only a network and a clock.
+// Together with package memory, that suffices for a cluster in memory.
 //
 // Daemons in one process communicate in memory instead of over TCP, and bodies move from file
 // to file without a copy. That saves 7 to 20 % of CPU time: 11 % for a GET of 4 KiB and 7 %
@@ -10,13 +10,11 @@
 package real
 
 import (
+	"errors"
 	"log/slog"
 	"net/netip"
 	"os"
-	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"apus/impl/host"
 )
@@ -32,27 +30,25 @@ type Machine struct {
 	// Private, if set before the first Host, is an address that exists only among the hosts of this
 	// Machine. Its listeners have no sockets, so other Machines can use the same ports. Port 0 is
 	// not special there.
-	Private   netip.Addr
-	volumes   volumes
-	registry  listenerRegistry
-	pipes     chan *pipe // idle pipes of all hosts
-	initPipes sync.Once
+	Private  netip.Addr
+	registry listenerRegistry
+	system   system
 }
 
 // Host returns a host with the given name.
 func (m *Machine) Host(name string, log *slog.Logger) *host.Host {
 	n := newNet(&m.registry, m.Keeper)
-	m.initPipes.Do(func() { m.pipes = n.pipes })
-	n.private, n.pipes = m.Private, m.pipes
-	return &host.Host{Name: name, PID: os.Getpid(), FS: SharedFS{volumes: &m.volumes}, Net: n, Clock: Clock{}, Rsync: rsync, Log: log, Operator: operator{}}
+	n.private = m.Private
+	h := &host.Host{Name: name, PID: os.Getpid(), Net: n, Clock: Clock{}, Log: log}
+	m.system.complete(h, n)
+	return h
 }
 
 // Close releases the descriptors that m keeps for reuse. Call it when its hosts have stopped.
-func (m *Machine) Close() {
-	for len(m.pipes) > 0 {
-		(<-m.pipes).close()
-	}
-}
+func (m *Machine) Close() { m.system.close() }
+
+// ErrNeedsLinux is the error for what the portable host lacks.
+var ErrNeedsLinux = errors.New("needs Linux")
 
 // Clock is the wall clock of the operating system.
 type Clock struct{}
@@ -60,7 +56,4 @@ type Clock struct{}
 var _ host.Clock = Clock{}
 
 // Now implements host.Clock.
-func (Clock) Now() time.Time { return time.Now() }
-
-// Yield yields the CPU to any other runnable thread (sched_yield).
-func Yield() { _, _, _ = unix.Syscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
+func (Clock) Now() time.Time { return now() }

@@ -12,6 +12,9 @@ import (
 func newHost() *host.Host { return real.New("test", slog.New(slog.DiscardHandler)) }
 
 func TestFS(t *testing.T) {
+	if real.Portable {
+		t.Skip("the portable host has the file system of package memory")
+	}
 	hosttest.FS(t, func(t *testing.T) (host.FS, string) { return newHost().FS, t.TempDir() })
 }
 

@@ -1,5 +1,3 @@
-//go:build linux
-
 package real
 
 import (
@@ -7,9 +5,8 @@ import (
 	"net"
 	"os"
 	"sync"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // streamBuffer is the maximum number of bytes written and not yet read.
@@ -253,7 +250,7 @@ func (s *stream) checkWritable() error {
 	case s.writer.overdue():
 		return os.ErrDeadlineExceeded
 	case s.ended:
-		return unix.EPIPE
+		return syscall.EPIPE
 	}
 	return s.writeErr
 }

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && !portable
 
 package real
 
@@ -43,7 +43,7 @@ func TestCommit(t *testing.T) {
 			}
 		})
 		<-ended
-		if n := len(m.volumes.known); n != 1 {
+		if n := len(m.system.volumes.known); n != 1 {
 			t.Errorf("%d groups for one file system", n)
 		}
 	})

@@ -1,0 +1,7 @@
+//go:build !windows
+
+package real
+
+import "time"
+
+func now() time.Time { return time.Now() }
