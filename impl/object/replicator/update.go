@@ -101,6 +101,13 @@ func (u *update) syncAll(ctx context.Context, devs []*ring.Device) {
 // that appeared or vanished without being invalidated.
 func (u *update) loadHashes(ctx context.Context) error {
 	sum, err := u.Device.HashSum(ctx, u.Policy, u.Part)
+	if len(sum.Tombstones) > 0 && len(u.Ring.Devices()) == 1 && u.Ring.Info().NextPartPower == 0 {
+		if err := u.Device.PackTombstones(ctx, u.Policy, u.Part, sum.Tombstones); err != nil {
+			u.LogLocalError(ctx, u.Job, "Error packing tombstones", err)
+		}
+		u.countHashed(sum.Hashed)
+		sum, err = u.Device.HashSum(ctx, u.Policy, u.Part)
+	}
 	if err != nil {
 		return err
 	}

@@ -184,10 +184,13 @@ func (o *Object) lastWriteIs(t swift.Timestamp, power int) (bool, error) {
 		return false, err
 	}
 	files, err := o.list()
+	if err == nil {
+		files, err = o.withPacked(o.visible(o.withPendingReplay(files)))
+	}
 	if err != nil {
 		return false, err
 	}
-	last, err := o.lastWriteAnywhere(o.visible(o.withPendingReplay(files)))
+	last, err := o.lastWriteAnywhere(files)
 	return last == t, err
 }
 

@@ -145,8 +145,15 @@ func (w *Writer) install(name Name) ([]string, error) {
 	if files, err = w.excludeOtherBodies(files, name); err != nil {
 		return nil, err
 	}
+	if made {
+		defer w.removeDirUnlessLinked()
+	}
 	visible := o.visible(files)
-	switch same, err := w.checkConflict(visible, name); {
+	known, err := o.withPacked(visible)
+	if err != nil {
+		return nil, wrapError(op, o.Dir, err)
+	}
+	switch same, err := w.checkConflict(known, name); {
 	case same && w.Promise != nil:
 		return nil, wrapError(op, o.Dir, o.checkPromise(w.Promise))
 	case same || err != nil:
@@ -161,11 +168,8 @@ func (w *Writer) install(name Name) ([]string, error) {
 		return nil, wrapError(op, o.Dir, err)
 	}
 	if w.Promise != nil {
-		done, err := o.holdPromise(w.Promise, visible, syncErr)
+		done, err := o.holdPromise(w.Promise, known, syncErr)
 		if err != nil {
-			if made {
-				o.dev.removeDir(o.Dir)
-			}
 			return nil, wrapError(op, o.Dir, err)
 		}
 		defer done()
@@ -191,9 +195,6 @@ func (w *Writer) install(name Name) ([]string, error) {
 		return nil, w.resolveRace(name)
 	}
 	if err != nil {
-		if made {
-			o.dev.removeDir(o.Dir)
-		}
 		return nil, wrapError(op, target, err)
 	}
 	if w.linkedPath = target; !w.isEC {
@@ -202,6 +203,13 @@ func (w *Writer) install(name Name) ([]string, error) {
 	}
 	o.relink(name.File)
 	return append(files, name.File), wrapError(op, target, err)
+}
+
+// removeDirUnlessLinked removes the hash directory of a write that has failed, if that is empty.
+func (w *Writer) removeDirUnlessLinked() {
+	if w.linkedPath == "" {
+		w.obj.dev.removeDir(w.obj.Dir)
+	}
 }
 
 // prepareReplace gives the file a temporary name, so that link renames it over an existing

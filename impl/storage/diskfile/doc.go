@@ -167,4 +167,15 @@
 // A tombstone is removed reclaim_age after the deletion (swift.Timestamp.DeletedAt), and never
 // while the log of any process could restore the object. One whose timestamp is beyond
 // reclaim_age is left out of the suffix hash, because Python Swift has removed it by then.
+//
+// # Packed tombstones
+//
+// With its directories, a tombstone takes up to three inodes and 12 KiB. A device that is alone in its ring sends
+// its tombstones nowhere, so with Config.PackTombstones they move into one table (format version 13):
+//
+//	<device>/tombstones/objects[-<policy>]
+//
+// Its records are sorted, and each has the object's hash (16 bytes), the timestamp's ticks and offset (8 bytes
+// each) and a CRC-32 of those, all big-endian. A record counts if the hash directory has no .data or .ts file,
+// so reads, writes and votes see no difference. Without the option, the tombstones appear to be reclaimed.
 package diskfile

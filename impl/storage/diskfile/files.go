@@ -65,7 +65,7 @@ func (o *Object) cleanup(files []string) OnDisk {
 	}
 	// The tombstone hides the superseded files until they are gone, also after a power cut. An earlier call may have removed them.
 	hidesFiles := func() bool { return len(files)-left < len(gone) || d.fs.SyncDir(o.Dir) != nil }
-	if have.Tombstone != nil && d.expired(have.Tombstone.Timestamp) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) && !hidesFiles() && o.dropLoss(have.Tombstone) {
+	if have.Tombstone != nil && o.isDispensable(have.Tombstone) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) && !hidesFiles() && o.dropLoss(have.Tombstone) {
 		rare.TombstoneReclaimed.Hit()
 		if o.removeFile(have.Tombstone.File) {
 			left--
@@ -76,6 +76,11 @@ func (o *Object) cleanup(files []string) OnDisk {
 		d.removeDir(o.Dir)
 	}
 	return have
+}
+
+// isDispensable reports whether a tombstone has expired, or is in the table of packed ones.
+func (o *Object) isDispensable(tombstone *Name) bool {
+	return o.dev.expired(tombstone.Timestamp) || o.isPacked(tombstone)
 }
 
 // inCommitWindow reports whether n is an unconfirmed fragment that was written so recently

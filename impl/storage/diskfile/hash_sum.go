@@ -30,6 +30,8 @@ type HashSum struct {
 	Hashed int
 	// Full means that the device had no space to save the hashes. They are still correct.
 	Full bool
+	// Tombstones holds those in the suffixes that had to be hashed, if Config.PackTombstones is set.
+	Tombstones []Tombstone
 }
 
 // SumHashes returns the digest of a result of Hashes.
@@ -93,7 +95,7 @@ func (d *Device) HashSum(ctx context.Context, p *policy.Policy, partition uint32
 	if err != nil {
 		return HashSum{}, err
 	}
-	out := HashSum{Sum: SumHashes(hashes), Suffixes: len(hashes), Hashes: hashes, Hashed: r.hashed, Full: r.full}
+	out := HashSum{Sum: SumHashes(hashes), Suffixes: len(hashes), Hashes: hashes, Hashed: r.hashed, Full: r.full, Tombstones: r.tombstones}
 	if len(hashes) == 0 { // the device may have been absent for a moment
 		return out, nil
 	}

@@ -7,7 +7,6 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"maps"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,6 +44,8 @@ type Config struct {
 	LogSize int64
 	// RefuseOverflow fails writes whose metadata does not fit into extended attributes.
 	RefuseOverflow bool
+	// PackTombstones enables the table of packed tombstones.
+	PackTombstones bool
 }
 
 // DefaultConfig returns OpenStack Swift's defaults.
@@ -70,6 +71,7 @@ func ReadConfig(s *config.Section) Config {
 	c.LogSize = s.Int("redo_log_mb", c.LogSize>>20, 0, 1<<20) << 20
 	c.BlockChecksums = s.Bool("block_checksums", c.BlockChecksums)
 	c.RefuseOverflow = !s.Bool("allow_metadata_overflow", true)
+	c.PackTombstones = s.Sibling("app:object-server").Bool("pack_tombstones", false) // no daemon may pack what the server would miss
 	validate := strings.TrimSuffix(strings.TrimSpace(s.String("etag_validate_pct", "100")), "%")
 	if v, err := strconv.ParseFloat(validate, 64); err != nil || v < 0 || v > 100 {
 		s.Fail("etag_validate_pct", "must be a percentage from 0 to 100")
@@ -149,7 +151,7 @@ const maxDevices = 4096
 // unmounted or failing.
 func (m *Manager) Device(name string) (*Device, error) {
 	const op = "diskfile.Device"
-	dir := path.Join(m.cfg.Devices.Root, name)
+	dir := m.cfg.Devices.Dir(name)
 	if err := m.cfg.Devices.Check(m.host, name); errors.Is(err, devices.ErrName) {
 		return nil, swift.E(op, name, swift.Invalid, err)
 	} else if err != nil {

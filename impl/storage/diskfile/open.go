@@ -189,7 +189,8 @@ func (o *Object) tryOpen(opt OpenOptions) (*File, error) {
 // tombstone is an error of kind swift.Corrupt.
 func (o *Object) readTombstone(tombstone *Name) (*Missing, error) {
 	if tombstone == nil {
-		return &Missing{}, nil
+		at, err := o.packed()
+		return &Missing{Timestamp: at}, wrapError("diskfile.Open", o.Dir, err)
 	}
 	s, err := o.readMetadataByName(tombstone.File, OpenOptions{})
 	if errors.Is(err, errChanged) || swift.Is(err, swift.Corrupt) {

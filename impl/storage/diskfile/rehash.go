@@ -15,6 +15,7 @@ import (
 	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/policy"
+	"apus/impl/swift"
 )
 
 const (
@@ -92,6 +93,8 @@ type rehash struct {
 	wrong  int  // suffixes whose stored hash was wrong
 	gone   int  // wrong suffixes without recent writes
 	full   bool // the device had no space to save the hashes
+
+	tombstones []Tombstone // in the rehashed suffixes, with Config.PackTombstones
 }
 
 // run rehashes the suffixes that need it. The result is not saved if hashes.pkl has changed
@@ -397,6 +400,9 @@ func (r *rehash) hashObject(dir string, sum *suffixSum) error {
 	have, err := o.syncAndCleanup(files)
 	if err != nil && !errors.Is(err, host.ErrReadOnly) {
 		return err
+	}
+	if t := have.Tombstone; t != nil && r.dev.m.cfg.PackTombstones && !o.isEC && err == nil && o.hash != (swift.Hash{}) {
+		r.tombstones = append(r.tombstones, Tombstone{o.hash, t.Timestamp})
 	}
 	// Python Swift reclaims a tombstone by its timestamp alone. Hashing one that is kept for longer would
 	// have it pushed there in every pass. The suffix still differs from one that holds the deleted object.

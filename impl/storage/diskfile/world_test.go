@@ -36,6 +36,7 @@ type world struct {
 	clock  *clock
 	quar   []event.Quarantine
 	noLog  bool // the write-ahead log is disabled
+	packs  bool // tombstones are packed
 	isEC   bool // objects use the EC policy
 	// machine and proc are nil on a real file system.
 	machine *disk.Machine
@@ -66,7 +67,7 @@ func (w *world) start(t testing.TB, fsys host.FS, mountCheck bool) {
 	w.host = &host.Host{Name: "node", FS: fsys, Clock: w.clock, Log: slog.New(slog.DiscardHandler)}
 	w.cfg = diskfile.DefaultConfig()
 	w.cfg.Devices.Root, w.cfg.Devices.MountCheck = w.root, mountCheck
-	if w.noLog {
+	if w.cfg.PackTombstones = w.packs; w.noLog {
 		w.cfg.LogSize = 0
 	}
 	mgr := diskfile.New(w.host, w.hasher, w.cfg, &event.Sink{Quarantine: func(e event.Quarantine) { w.quar = append(w.quar, e) }})
