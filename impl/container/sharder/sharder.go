@@ -7,6 +7,7 @@ import (
 
 	"apus/impl/client/internalclient"
 	"apus/impl/config"
+	"apus/impl/db/broker"
 	"apus/impl/db/replicator"
 	"apus/impl/db/store"
 	"apus/impl/event"
@@ -39,6 +40,8 @@ type Sharder struct {
 	// audited has the shards that were in step with their root at an audit since auditedSince.
 	audited      map[string]bool
 	auditedSince host.Stopwatch
+	// ordinary has the databases of the last pass that neither shard nor should. They are not opened until they change.
+	ordinary map[broker.Version]bool
 
 	// Report, if set, receives the stats after each pass and every stats_interval during it.
 	Report func(Stats)
@@ -89,10 +92,11 @@ func (s *Sharder) Once(ctx context.Context) error {
 // pass is one pass over all local databases.
 type pass struct {
 	*Sharder
-	session      *replicator.Session
-	pool         *store.Pool
-	tally        *tally
-	stillWaiting map[string]host.Stopwatch // becomes Sharder.waiting
+	session       *replicator.Session
+	pool          *store.Pool
+	tally         *tally
+	stillWaiting  map[string]host.Stopwatch // becomes Sharder.waiting
+	stillOrdinary map[broker.Version]bool
 }
 
 func (s *Sharder) runPass(ctx context.Context, pool *store.Pool) error {
@@ -106,6 +110,7 @@ func (s *Sharder) runPass(ctx context.Context, pool *store.Pool) error {
 		s.audited, s.auditedSince = map[string]bool{}, host.StartStopwatch()
 	}
 	p := &pass{Sharder: s, session: session, pool: pool, tally: newTally(s.events), stillWaiting: map[string]host.Stopwatch{}}
+	p.stillOrdinary = map[broker.Version]bool{}
 	began, reported := host.StartStopwatch(), host.StartStopwatch()
 	for replica := range session.Replicas(ctx) {
 		p.visit(ctx, replica)
@@ -117,7 +122,7 @@ func (s *Sharder) runPass(ctx context.Context, pool *store.Pool) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	s.waiting = p.stillWaiting
+	s.waiting, s.ordinary = p.stillWaiting, p.stillOrdinary
 	p.report(began.Elapsed())
 	s.host.Log.Info(fmt.Sprintf("Container sharder cycle completed: %.02fs", began.Elapsed().Seconds()))
 	return nil

@@ -38,13 +38,25 @@ func (v *visit) isStrong() bool { return v.swift.Policies.IsStrong(v.info.Policy
 
 func (p *pass) visit(ctx context.Context, replica replicator.Replica) {
 	v := &visit{pass: p, replica: replica, db: p.pool.ContainerFile(replica.File), log: p.host.Log.With("db", replica.File)}
-	err := v.load(ctx)
+	version, known, err := v.db.Version()
+	if err == nil && known && p.ordinary[version] {
+		p.stillOrdinary[version] = true
+		p.tally.count("visited", "skipped", 1)
+		return
+	}
+	err = v.transact(ctx, v.db.View, func(x *broker.ContainerTx) (err error) {
+		version, known, err = x.Version()
+		return err
+	})
 	if swift.Is(err, swift.NotFound) { // removed since it was listed
 		return
 	}
 	if err == nil {
 		v.locate()
 		if v.noteShardingCandidate(); !v.isEnabled() {
+			if known && v.info.ObjectCount < v.limits.Threshold {
+				p.stillOrdinary[version] = true
+			}
 			p.tally.count("visited", "skipped", 1)
 			return
 		}
