@@ -47,10 +47,17 @@ func That(ok bool, claim string, values ...any) {
 
 // Thorough reports whether to evaluate assertions that are too slow for production. They must have
 // no side effects, and so no disk or network operations, which the simulator counts and fails.
-func Thorough() bool { return testing.Testing() }
+func Thorough() bool { return testing.Testing() && !quick.Load() }
+
+// AsInProduction makes Thorough false until restore is called, for a test that measures costs.
+func AsInProduction() (restore func()) {
+	quick.Store(true)
+	return func() { quick.Store(false) }
+}
 
 var (
 	failures atomic.Int64
+	quick    atomic.Bool
 	handler  atomic.Pointer[func(*Failure)]
 )
 

@@ -29,7 +29,7 @@ func (s *Spec) AddPolicy(p Policy) error {
 	sw, err := s.Swift()
 	if err = errors.Join(err, s.requireManagedFiles()); err != nil {
 		return err
-	} else if !policyPattern.MatchString(p.Name) {
+	} else if len(p.Name) > maxName || !policyPattern.MatchString(p.Name) {
 		return fmt.Errorf("the policy name %q is not valid; use up to 253 letters, digits and dashes", p.Name)
 	}
 	if p.Data == 0 && p.Replicas < minStrongReplicas && !p.Eventual {

@@ -16,20 +16,21 @@ const (
 	MaxPartPower = 20
 	MaxReplicas  = 64
 	maxWeight    = 1e12
+	maxName      = 253 // bytes; a pattern that counts them would slow down the start of every command
 )
 
 var (
 	// namePattern matches the names of nodes, disks and files. They appear in paths, URLs and configuration files.
-	namePattern   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$`)
-	addrPattern   = regexp.MustCompile(`^[A-Za-z0-9:][A-Za-z0-9.:_-]{0,252}$`)
-	policyPattern = regexp.MustCompile(`^[A-Za-z0-9-]{1,253}$`)
+	namePattern   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
+	addrPattern   = regexp.MustCompile(`^[A-Za-z0-9:][A-Za-z0-9.:_-]*$`)
+	policyPattern = regexp.MustCompile(`^[A-Za-z0-9-]+$`)
 	keyPattern    = regexp.MustCompile(`^[0-9a-f]{64}$`)
 	ringPattern   = regexp.MustCompile(`^(account|container|object(-[1-9][0-9]{0,5})?)$`)
 )
 
 // CheckName returns an error unless a node or a disk may have a name.
 func CheckName(what, name string) error {
-	if !namePattern.MatchString(name) {
+	if len(name) > maxName || !namePattern.MatchString(name) {
 		return fmt.Errorf("the %s %q is not valid; use up to 253 letters, digits, and after the first character . _ and -", what, name)
 	}
 	return nil
@@ -128,7 +129,7 @@ func (n *Node) validate() error {
 	switch err := CheckName("machine name", n.Name); {
 	case err != nil:
 		return err
-	case !addrPattern.MatchString(n.IP):
+	case len(n.IP) > maxName || !addrPattern.MatchString(n.IP):
 		return fmt.Errorf("%q is not an IP address or a host name", n.IP)
 	case n.Key != "" && !keyPattern.MatchString(n.Key):
 		return fmt.Errorf("%q is not the fingerprint of a key", n.Key)

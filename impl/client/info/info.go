@@ -221,7 +221,9 @@ func headContainer(ctx context.Context, next web.Handler, req *web.Request, acco
 // countLookup increments the metric for the source of a lookup's result: the request's cache,
 // the shared cache, or the servers (with the cache outcome and response status).
 func countLookup(req *web.Request, server, source string) {
-	req.Meta.Events.Tick("", server+".info."+source)
+	if events := req.Meta.Events; events != nil && events.Count != nil { // the name costs an allocation
+		events.Tick("", server+".info."+source)
+	}
 }
 
 func subrequest(req *web.Request, p swift.Path, source string, majority bool) *web.Request {

@@ -26,6 +26,7 @@ import (
 type filter struct {
 	next     web.Handler
 	policies *policy.Set
+	headers  []quotaHeader
 }
 
 var _ middleware.Constructor = New
@@ -33,7 +34,8 @@ var _ middleware.Constructor = New
 // New builds the filter, which has no options.
 func New(env *middleware.Env, _ *config.Section) (web.Filter, error) {
 	env.Info.Register("account_quotas", map[string]any{})
-	return func(next web.Handler) web.Handler { return &filter{next, env.Swift.Policies} }, nil
+	headers := quotaHeaders(env.Swift.Policies)
+	return func(next web.Handler) web.Handler { return &filter{next, env.Swift.Policies, headers} }, nil
 }
 
 // Serve translates quota headers of account requests and enforces quotas on object PUTs.
@@ -53,11 +55,11 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 // header that stores it.
 type quotaHeader struct{ public, stored string }
 
-func (f *filter) quotaHeaders() []quotaHeader {
+func quotaHeaders(policies *policy.Set) []quotaHeader {
 	var out []quotaHeader
 	for _, kind := range [...]string{"Quota-Bytes", "Quota-Count"} {
 		out = append(out, quotaHeader{"Account-" + kind, "X-Account-Sysmeta-" + kind})
-		for _, p := range f.policies.All() {
+		for _, p := range policies.All() {
 			out = append(out, quotaHeader{
 				"Account-" + kind + "-Policy-" + p.Name,
 				"X-Account-Sysmeta-" + kind + "-Policy-" + strconv.Itoa(p.Index),
@@ -77,9 +79,9 @@ func (f *filter) serveAccount(ctx context.Context, req *web.Request) *web.Respon
 		req = &out
 	}
 	resp := f.next.Serve(ctx, req)
-	for _, s := range f.quotaHeaders() {
-		if v := resp.Header.Get(s.stored); v != "" {
-			resp.Header.Set("X-"+s.public, v)
+	for _, s := range f.headers {
+		if v := resp.Header[s.stored]; len(v) > 0 && v[0] != "" {
+			resp.Header.Set("X-"+s.public, v[0])
 		}
 	}
 	return resp
@@ -94,7 +96,7 @@ func (f *filter) translate(h http.Header, reseller bool) int {
 	if _, ok := h["X-Remove-Account-Meta-Quota-Bytes"]; ok { // the proxy removes metadata even if the value is empty
 		h.Set("X-Remove-Account-Quota-Bytes", "true")
 	}
-	for _, s := range f.quotaHeaders() {
+	for _, s := range f.headers {
 		values, present := h[http.CanonicalHeaderKey("X-"+s.public)]
 		value := ""
 		if len(values) > 0 {

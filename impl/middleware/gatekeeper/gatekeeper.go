@@ -87,6 +87,9 @@ var privatePrefixes = [...]string{
 // container and expirer updates: they predate the X-Backend prefix, and a client that could
 // set them could choose the hosts to which the object server connects.
 func isPrivate(name string) bool {
+	if name == "" || name[0] != 'X' && name[0] != 'x' || strings.HasPrefix(name, "X-Amz-") || strings.HasPrefix(name, "x-amz-") {
+		return false // without allocating
+	}
 	name = strings.ToLower(name)
 	for _, p := range privatePrefixes {
 		if strings.HasPrefix(name, p) {

@@ -12,8 +12,8 @@ import (
 
 // hasErrorCode reports whether err is an S3 error with the given code.
 func hasErrorCode(err error, code s3err.Code) bool {
-	var f *s3err.Error
-	return errors.As(err, &f) && f.Code == code
+	f, ok := errors.AsType[*s3err.Error](err)
+	return ok && f.Code == code
 }
 
 // objectRemover deletes an object or version and frees its parts, for clients and for lifecycle

@@ -70,12 +70,12 @@ var renamedHeaders = map[string]string{
 
 // translateHeader returns the S3 form of a Swift header. The name is "" if S3 has none.
 func translateHeader(name, value string) (to, v string) {
-	lower := swift.Lower(name)
+	const amz = "x-amz-"
 	switch {
 	case strings.HasPrefix(name, objectMeta):
-		return userMetaName(lower), value
-	case strings.HasPrefix(lower, "x-amz-"):
-		return lower, value
+		return userMetaName(swift.Lower(name)), value
+	case len(name) >= len(amz) && strings.EqualFold(name[:len(amz)], amz):
+		return swift.Lower(name), value
 	case slices.Contains(passthroughHeaders, name):
 		return name, value
 	case renamedHeaders[name] != "":

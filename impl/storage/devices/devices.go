@@ -8,6 +8,7 @@
 package devices
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -86,15 +87,18 @@ func (c Config) Check(h *host.Host, name string) error {
 	if err := c.Present(h.FS, name); err != nil || h.Admit == nil {
 		return err
 	}
-	return h.Admit(path.Join(c.Root, name))
+	return h.Admit(c.Dir(name))
 }
+
+// Dir returns the directory of a device. Unlike path.Join, it allocates once.
+func (c Config) Dir(name string) string { return path.Clean(cmp.Or(c.Root, ".") + "/" + name) }
 
 // Present returns nil if the device exists and, with mount_check, is mounted.
 func (c Config) Present(fsys host.FS, name string) error {
 	if !validName(name) {
 		return fmt.Errorf("%q %w", name, ErrName)
 	}
-	dir := path.Join(c.Root, name)
+	dir := c.Dir(name)
 	if c.MountCheck {
 		mounted, err := Mounted(fsys, dir)
 		if err == nil && !mounted {

@@ -34,6 +34,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
@@ -142,13 +143,20 @@ func Canned(name, bucketOwner, owner string) (l *List, ok bool) {
 
 const cannedHeader = "X-Amz-Acl"
 
+// grantHeaders returns the header for each of the permissions.
+var grantHeaders = sync.OnceValue(func() (names []string) {
+	for _, p := range permissions() {
+		names = append(names, http.CanonicalHeaderKey("X-Amz-Grant-"+strings.ReplaceAll(string(p), "_", "-")))
+	}
+	return names
+})
+
 // FromHeader returns the list described by the x-amz-acl or x-amz-grant-* headers, or nil if
 // there are none.
 func FromHeader(h http.Header, bucketOwner, owner string) (*List, error) {
 	l := &List{Owner: owner}
-	for _, p := range permissions() {
-		name := "X-Amz-Grant-" + strings.ReplaceAll(string(p), "_", "-")
-		value := h.Get(name)
+	for i, p := range permissions() {
+		value := h.Get(grantHeaders()[i])
 		if value == "" {
 			continue
 		}

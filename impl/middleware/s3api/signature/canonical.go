@@ -14,16 +14,26 @@ import (
 // order, and isSpace selects what is collapsed in their values. It returns false if one is missing.
 func (r *request) canonical(names []string, s *Signature, isSpace func(rune) bool) (string, bool) {
 	var b strings.Builder
-	b.WriteString(r.Method + "\n" + swift.QuotePath(r.Path) + "\n")
+	b.Grow(512)
+	write := func(texts ...string) {
+		for _, text := range texts {
+			b.WriteString(text)
+		}
+	}
+	write(r.Method, "\n", swift.QuotePath(r.Path), "\n")
 	r.writeQuery(&b, s.Presigned)
 	b.WriteByte('\n')
 	for _, name := range names {
 		if _, ok := r.lookUp(name); !ok {
 			return "", false
 		}
-		b.WriteString(name + ":" + strings.Join(strings.FieldsFunc(r.value(name), isSpace), " ") + "\n")
+		value := r.value(name)
+		if strings.ContainsFunc(value, isSpace) {
+			value = strings.Join(strings.FieldsFunc(value, isSpace), " ")
+		}
+		write(name, ":", value, "\n")
 	}
-	b.WriteString("\n" + strings.Join(names, ";") + "\n" + cmp.Or(s.Content.Sum, Unsigned))
+	write("\n", strings.Join(names, ";"), "\n", cmp.Or(s.Content.Sum, Unsigned))
 	return b.String(), true
 }
 
