@@ -25,11 +25,15 @@ func testStore(t *testing.T, pool *dockertest.Pool) {
 	if out, err := exec.Command("../package/aio/rootfs", contextDir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	s := store{pool, buildImage(t, pool, "-store", contextDir, string(text))}
+	s := store{pool, buildImage(t, pool, "-store", contextDir, string(text)+"FROM with-shell\n")}
 
 	t.Run("InMemory", func(t *testing.T) {
 		runScript(t, s.start(t, dockertest.RunOptions{Cmd: []string{"--bucket", "one"}}), `
 			s3 "$(hostname):9000/one"
+			mc alias set m "http://$(hostname):9000" me secret
+			mc mb m/two && mc anonymous set download m/two && mc version enable local/two
+			mc cp /etc/passwd m/two && mc ls m/two | grep passwd
+			curl -fi localhost:9000/two/passwd | grep -i x-amz-version-id
 			curl -f -H 'X-Auth-User: test:me' -H 'X-Auth-Key: secret' localhost:9000/auth/v1.0
 			grep -E '^Uid:.100\b' /proc/1/status`)
 	})
@@ -47,6 +51,7 @@ func testStore(t *testing.T, pool *dockertest.Pool) {
 			timeout 30 mc ready local
 			curl -f localhost:9100/minio/health/live
 			curl -f localhost:9100/open
+			test "$(ls /data/.apus/srv)" = node1
 			s3 localhost:9100/one/key 2>&1 | grep 403
 			s3 -u you:secret localhost:9100/one/key | cmp - /etc/passwd`)
 	})

@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"strconv"
 
-	"golang.org/x/sys/unix"
-
+	"apus/impl/host"
+	"apus/impl/host/real"
 	"apus/impl/tools/layout"
 )
 
@@ -69,8 +69,8 @@ func freePorts(ip string, n int) ([]int, error) {
 	var ports []int
 	for i := range all {
 		port := firstPort + (from+i)%all
-		ln, err := net.Listen("tcp", net.JoinHostPort(ip, strconv.Itoa(port)))
-		if errors.Is(err, unix.EADDRINUSE) {
+		ln, err := real.NewNet().Listen(net.JoinHostPort(ip, strconv.Itoa(port)))
+		if errors.Is(err, host.ErrAddrInUse) {
 			continue
 		}
 		if err != nil {

@@ -3,16 +3,12 @@ package aio
 import (
 	"bytes"
 	"context"
-	"crypto/hmac"
-	"crypto/sha1"
-	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"regexp"
 	"slices"
-	"time"
 
+	"apus/cmd/internal/mc"
 	"apus/impl/web"
 )
 
@@ -55,20 +51,9 @@ func (b Bucket) validate() error {
 
 // policy returns the bucket policy for b.Anonymous.
 func (b Bucket) policy() []byte {
-	onBucket, onObjects := []string{"s3:GetBucketLocation"}, []string{}
-	if b.Anonymous.reads() {
-		onBucket, onObjects = append(onBucket, "s3:ListBucket"), append(onObjects, "s3:GetObject")
-	}
-	if b.Anonymous.writes() {
-		onBucket = append(onBucket, "s3:ListBucketMultipartUploads")
-		onObjects = append(onObjects, "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts")
-	}
-	type object = map[string]any
-	allow := func(actions []string, resource string) object {
-		return object{"Effect": "Allow", "Principal": object{"AWS": []string{"*"}}, "Action": actions, "Resource": []string{"arn:aws:s3:::" + resource}}
-	}
-	text, _ := json.Marshal(object{"Version": "2012-10-17", "Statement": []object{allow(onBucket, b.Name), allow(onObjects, b.Name+"/*")}}) // cannot fail for these types
-	return text
+	var p mc.Policy
+	p.Grant(b.Name, "", b.Anonymous.reads(), b.Anonymous.writes())
+	return p.Encode()
 }
 
 // createBucket creates a bucket for the first user, unless it exists, and sets its policy.
@@ -91,12 +76,9 @@ func (c *Cluster) createBucket(ctx context.Context, b Bucket) (err error) {
 
 // policyRequest returns an S3 request for a bucket's policy, with a signature of version 2.
 func (c *Cluster) policyRequest(method, bucket string, body []byte) *web.Request {
-	req, date := web.NewRequest(method, "/"+bucket), time.Now().UTC().Format(http.TimeFormat)
+	req := web.NewRequest(method, "/"+bucket)
 	req.RawQuery, req.Body, req.ContentLength = "policy", bytes.NewReader(body), int64(len(body))
-	mac := hmac.New(sha1.New, []byte(c.SwiftKey))
-	fmt.Fprintf(mac, "%s\n\n\n%s\n/%s?policy", method, date, bucket)
-	req.Header.Set("Date", date)
-	req.Header.Set("Authorization", "AWS "+c.SwiftUser+":"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	mc.Sign(method, "/"+bucket+"?policy", req.Header, c.SwiftUser, c.SwiftKey)
 	return req
 }
 

@@ -3,7 +3,7 @@
 // should start clusters with [apus/cmd/aio/aiotest].
 //
 // Clusters are independent of each other. The package installs no signal handlers and changes no
-// settings of the runtime. It runs on Linux.
+// settings of the runtime. A cluster in memory runs on Linux, macOS and Windows.
 //
 // This package and aiotest are the supported Go API of apus. Structs may gain fields, so use
 // field names in literals.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"golang.org/x/sync/errgroup"
@@ -218,4 +219,24 @@ func TestSettingsForOneRun(t *testing.T) {
 	after, err := os.ReadFile(conf)
 	require.NoError(t, err)
 	require.Equal(t, string(before), string(after))
+}
+
+func TestOneNode(t *testing.T) {
+	for name, cfg := range map[string]aio.Config{"eventual": {}, "strong": {Consistency: aio.Strong}, "mild faults": {Faults: "mild"}} {
+		t.Run(name, func(t *testing.T) {
+			cfg.Nodes, cfg.Buckets = 1, oneBucket()
+			c := aiotest.Start(t, cfg)
+			s3 := owner(t, c)
+			s3.want(200, "PUT /bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+			first := s3.want(200, "PUT /bucket/key", "one", "If-None-Match", "*").header
+			s3.want(200, "PUT /bucket/key", "two", "If-Match", first.Get("Etag"))
+			s3.want(412, "PUT /bucket/key", "three", "If-Match", first.Get("Etag"))
+			s3.multipart("/bucket/large", 1)
+			require.NoError(t, c.StopNode(1))
+			s3.want(503, "GET /bucket/key", "")
+			require.NoError(t, c.StartNode(1))
+			assert.Equal(t, "two", s3.want(200, "GET /bucket/key", "").body)
+			assert.Equal(t, "one", s3.want(200, "GET /bucket/key?versionId="+first.Get("X-Amz-Version-Id"), "").body)
+		})
+	}
 }

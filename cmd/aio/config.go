@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/host/real"
 	"apus/impl/lib/ec"
 )
 
@@ -41,7 +42,8 @@ type Config struct {
 	// CertFile and KeyFile are PEM files that replace the generated certificate. They imply TLS.
 	CertFile, KeyFile string
 
-	// Nodes is the number of storage nodes, at least 3. The default is 4, or one per fragment.
+	// Nodes is the number of storage nodes. With 1, everything has one replica, which takes the least
+	// time and space. From 3, it has three. The default is 4, or one per fragment.
 	Nodes int
 	// ErasureCoding, such as "4+2", stores objects as data and parity fragments instead of replicas.
 	ErasureCoding string
@@ -60,8 +62,8 @@ type Config struct {
 	// MemoryLimit is the capacity in bytes of a cluster in memory, counting all replicas or
 	// fragments. It is at least 64 MiB and by default 1 GiB, and is allocated as needed.
 	MemoryLimit int64
-	// Dir stores the cluster in a directory instead of in memory. If it holds a cluster, the settings
-	// that ReadConfig returns, other than Port, must match or be zero.
+	// Dir stores the cluster in a directory instead of in memory, which needs Linux. If it holds a cluster,
+	// the settings that ReadConfig returns, other than Port, must match or be zero.
 	Dir string
 	// Reconfigure makes a cluster in Dir take Users, Region, Domains, CORSOrigins, Bind and Port from
 	// this Config alone, whatever the directory was created with. As in memory, anonymous requests
@@ -157,8 +159,10 @@ func (c *Config) validateProxy() error {
 
 func (c *Config) validateStorage() error {
 	switch {
-	case c.Nodes != 0 && c.Nodes < replicas:
-		return invalid("Nodes", "three replicas need at least three nodes, not %d", c.Nodes)
+	case c.Dir != "" && real.Portable:
+		return &ConfigError{"Dir", errNeedsLinux}
+	case c.Nodes < 0 || c.Nodes == 2:
+		return invalid("Nodes", "must be 1 for one replica, or at least 3 for three replicas; was %d", c.Nodes)
 	case c.Consistency != "" && c.Consistency != Strong && c.Consistency != Eventual:
 		return invalid("Consistency", "should be strong or eventual; was %q", c.Consistency)
 	case c.MemoryLimit != 0 && c.Dir != "":
@@ -199,7 +203,7 @@ func (c *Config) fragments() (data, parity int, ok bool) {
 
 func (c *Config) setDefaults() {
 	if data, parity, ok := c.fragments(); ok {
-		c.Nodes = cmp.Or(c.Nodes, max(data+parity, replicas))
+		c.Nodes = cmp.Or(c.Nodes, max(data+parity, 3))
 	}
 	c.Nodes, c.Bind, c.Consistency = cmp.Or(c.Nodes, defaultNodes), cmp.Or(c.Bind, loopback), cmp.Or(c.Consistency, Eventual)
 }

@@ -36,7 +36,7 @@ func TestInvalidConfig(t *testing.T) {
 		`CertFile: must name`:              {KeyFile: "key"},
 		`CertFile: open missing`:           {CertFile: "missing", KeyFile: "key"},
 		`CertFile: tls.go and tls.go must`: {CertFile: "tls.go", KeyFile: "tls.go"},
-		`Nodes: three replicas`:            {Nodes: 2},
+		`Nodes: must be 1 for one replica`: {Nodes: 2},
 		`Nodes: 4+2 fragments need 6`:      {Nodes: 5, ErasureCoding: "4+2"},
 		`ErasureCoding: should be`:         {ErasureCoding: "4"},
 		`ErasureCoding: strong`:            {ErasureCoding: "1+1", Consistency: aio.Strong},

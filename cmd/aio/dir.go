@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"golang.org/x/sys/unix"
 
 	"apus/impl/config"
 	"apus/impl/host"
@@ -37,20 +36,16 @@ type state struct {
 
 // lockDir locks a cluster's directory against other processes until the returned file is
 // closed.
-func lockDir(dir string) (*os.File, error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
+func lockDir(dir string) (io.Closer, error) {
+	lock, err := real.TryLockDir(dir)
+	if errors.Is(err, host.ErrWouldBlock) {
 		err = fmt.Errorf("another apus aio is running in %s; stop it or use another directory", dir)
 	}
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
+	return lock, err
 }
+
+// errNeedsLinux is the error for a directory on another system.
+var errNeedsLinux = fmt.Errorf("a cluster in a directory %w; here it can run only in memory", real.ErrNeedsLinux)
 
 // readState reads aio.json in dir. It returns fs.ErrNotExist if there is no such file.
 func readState(dir string) (s state, err error) {
@@ -74,6 +69,9 @@ func (s state) write(name string) error {
 // ErasureCoding, Consistency, Encrypt and Region. The error matches [fs.ErrNotExist] if dir holds no
 // cluster.
 func ReadConfig(dir string) (Config, error) {
+	if real.Portable {
+		return Config{}, errNeedsLinux
+	}
 	s, err := readState(dir)
 	if err != nil {
 		return Config{}, err
@@ -184,7 +182,7 @@ func (c *Config) checkReuse(old Config) error {
 	case c.Nodes != 0 && c.Nodes != old.Nodes:
 		return conflict("Nodes", "has %d nodes", old.Nodes)
 	case c.ErasureCoding != "" && old.ErasureCoding == "":
-		return conflict("ErasureCoding", "stores objects as %d replicas", replicas)
+		return conflict("ErasureCoding", "stores objects as %d replicas", old.replicas())
 	case c.ErasureCoding != "" && c.ErasureCoding != old.ErasureCoding:
 		return conflict("ErasureCoding", "stores objects as %s fragments", old.ErasureCoding)
 	case c.Consistency != "" && c.Consistency != old.Consistency:

@@ -6,7 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
-	"path/filepath"
+	"path"
 	"slices"
 	"strings"
 
@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	replicas  = 3
 	proxyName = "proxy1"
 	proxyConf = "proxy-server.conf"
 	// ecType is an erasure code that is valid for any fragment counts and uses SIMD instructions.
@@ -34,7 +33,7 @@ func deviceName(i int) string { return fmt.Sprintf("d%d", i+1) }
 func (c *Config) root() string { return cmp.Or(c.Dir, "/apus") }
 
 // etc returns the path of a configuration file.
-func (c *Config) etc(name string) string { return filepath.Join(c.root(), "etc", name) }
+func (c *Config) etc(name string) string { return path.Join(c.root(), "etc", name) }
 
 // plan completes c with defaults, and returns the layout of a new cluster.
 func (c *Config) plan() (*layout.Cluster, error) {
@@ -70,12 +69,22 @@ func writeLayout(hfs host.FS, l *layout.Cluster) error {
 	return writers.Wait()
 }
 
-const partPower = 8
+// replicas returns the number of replicas in a policy without erasure coding.
+func (c *Config) replicas() int { return min(cmp.Or(c.Nodes, defaultNodes), 3) }
+
+// partPower returns the partition power of a new cluster. One node has nothing to balance, and each
+// partition costs it files and a share of every background pass.
+func (c *Config) partPower() int {
+	if c.Nodes == 1 {
+		return 2
+	}
+	return 8
+}
 
 // layout returns the layout of a new cluster, without its nodes.
 func (c *Config) layout() *layout.Cluster {
 	l := &layout.Cluster{
-		Replicas: replicas, PartPower: partPower, RingSeed: 1, Users: c.tempauthUsers(), AccessKeyAccount: sharedAccount,
+		Replicas: c.replicas(), PartPower: c.partPower(), RingSeed: 1, Users: c.tempauthUsers(), AccessKeyAccount: sharedAccount,
 		HashSuffix: randomText(hex.EncodeToString), FernetKey: randomText(base64.URLEncoding.EncodeToString),
 		Cache: true, Public: isPublic(c.Bind), Relocatable: true,
 		Policies: c.policies(),
@@ -100,6 +109,9 @@ func (c *Config) layout() *layout.Cluster {
 	}
 	if c.Faults == "" { // a fault plan stalls nodes so that they time out
 		waitForBusyNodes(l)
+	}
+	if c.Nodes == 1 { // deleting then frees space within a minute
+		l.Object, l.Daemons["object-replicator"] = append(l.Object, "pack_tombstones = true"), []string{"interval = 30", "log_level = NOTICE"}
 	}
 	expirer := l.Daemons["object-expirer"]
 	if c.managed() {
@@ -131,11 +143,11 @@ func waitForBusyNodes(l *layout.Cluster) {
 
 // policies returns the storage policies of a new cluster.
 func (c *Config) policies() []layout.Policy {
-	gold := layout.Policy{Name: "gold", Replicas: replicas, Strong: c.Consistency == Strong}
+	gold := layout.Policy{Name: "gold", Replicas: c.replicas(), Strong: c.Consistency == Strong}
 	if data, parity, ok := c.fragments(); ok {
 		gold.Replicas, gold.EC = data+parity, &layout.EC{Type: ecType, Data: data, Parity: parity, Segment: policy.DefaultSegment}
 	}
-	return []layout.Policy{gold, {Name: "silver", Replicas: 2}, {Name: "bronze", Aliases: "copper", Replicas: replicas}}
+	return []layout.Policy{gold, {Name: "silver", Replicas: min(c.Nodes, 2)}, {Name: "bronze", Aliases: "copper", Replicas: c.replicas()}}
 }
 
 // storedSize returns the space that an object of the given length takes across all nodes,
@@ -143,7 +155,7 @@ func (c *Config) policies() []layout.Policy {
 func (c *Config) storedSize(length uint64) uint64 {
 	data, parity, ok := c.fragments()
 	if !ok {
-		return replicas * length
+		return uint64(c.replicas()) * length
 	}
 	return (length + uint64(data) - 1) / uint64(data) * uint64(data+parity)
 }
@@ -166,9 +178,9 @@ func daemonOptions() map[string][]string {
 // nodeLayout returns the directories of node i. The first node runs the daemons of which a
 // cluster needs only one.
 func nodeLayout(dir string, i int) layout.Node {
-	name, etc := nodeName(i), filepath.Join(dir, "etc")
+	name, etc := nodeName(i), path.Join(dir, "etc")
 	return layout.Node{
-		Name: name, ConfDir: filepath.Join(etc, name), SwiftDir: etc, DeviceDir: filepath.Join(dir, "srv", name), Singletons: i == 0,
+		Name: name, ConfDir: path.Join(etc, name), SwiftDir: etc, DeviceDir: path.Join(dir, "srv", name), Singletons: i == 0,
 	}
 }
 

@@ -24,7 +24,7 @@ func (c *Cluster) StopNode(n int) error {
 	if err := c.checkNode(n); err != nil || c.nodes[n-1] == nil {
 		return err
 	}
-	if c.config.Consistency == Strong {
+	if c.config.Consistency == Strong && c.config.Nodes > 1 {
 		var passes errgroup.Group
 		for i := range c.nodes {
 			if i == n-1 || !c.hasVoters {
@@ -52,7 +52,7 @@ func (c *Cluster) establishVoters(i int) error {
 	// detector, misses partitions. Batches reach them all, but each adds a wait of a second.
 	const batchSize = 16
 	slow := time.Since(start) > 25*time.Second
-	for first := 0; slow && first < 1<<partPower; first += batchSize {
+	for first := 0; slow && first < 1<<c.config.partPower(); first += batchSize {
 		var batch []string
 		for p := range batchSize {
 			batch = append(batch, strconv.Itoa(first+p))

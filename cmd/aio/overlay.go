@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"path/filepath"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -165,7 +165,7 @@ type overlayFS struct {
 }
 
 func (o overlayFS) add(name string, content []byte) error {
-	if err := o.upper.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+	if err := o.upper.MkdirAll(path.Dir(name), 0o700); err != nil {
 		return err
 	}
 	f, err := o.upper.OpenFile(name, host.ReadWrite|host.Create, 0o600)

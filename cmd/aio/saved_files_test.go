@@ -14,7 +14,7 @@ import (
 )
 
 func TestSavedCertificatesAndPlans(t *testing.T) {
-	c := Config{Nodes: replicas, CertFile: filepath.Join(t.TempDir(), "cert"), KeyFile: filepath.Join(t.TempDir(), "key")}
+	c := Config{Nodes: 3, CertFile: filepath.Join(t.TempDir(), "cert"), KeyFile: filepath.Join(t.TempDir(), "key")}
 	cert, key, err := issue(c.serverTemplate(), nil)
 	require.NoError(t, err)
 	keys, plans := textfiletest.Variants(string(key)), textfiletest.Variants("# a plan\nat 0s for 1s kill node1\n")

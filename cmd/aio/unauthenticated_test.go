@@ -68,7 +68,7 @@ func expectNoGrowth(t *testing.T, addr string, before resourceUsage) {
 // Unauthenticated requests for missing resources, failed logins and aborted requests leak no
 // resources in the proxy or the storage servers.
 func TestUnauthenticatedRequestsDoNotLeak(t *testing.T) {
-	c := Config{Dir: t.TempDir(), Nodes: replicas}
+	c := Config{Dir: t.TempDir(), Nodes: 3}
 	err := c.openDir()
 	require.NoError(t, err)
 	g := group.New((&logs.Outputs{Console: io.Discard}).Logger("apus"), new(real.Machine))

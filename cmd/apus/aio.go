@@ -29,6 +29,8 @@ type aioOptions struct {
 	asJSON     bool
 	healthy    bool
 	given      map[string]bool // the flags that were set on the command line
+	// isNew means that a container's directory has no cluster yet, and oneDrive that it names no other.
+	isNew, oneDrive bool
 }
 
 const defaultAIODir, defaultAIOPort = "apus-aio", 8080
@@ -78,7 +80,7 @@ func aioCommand() *cobra.Command {
 func (o *aioOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.Bind, "bind", "", "address of the proxy in a new cluster; the storage nodes stay on loopback (default 127.0.0.1)")
 	f.IntVar(&o.Port, "port", 0, "port of the proxy; 0 picks a free port for a new cluster. An existing cluster keeps its port unless another is given (default 8080)")
-	f.IntVar(&o.Nodes, "nodes", 0, "number of storage nodes in a new cluster, at least 3, each with one device (default 4)")
+	f.IntVar(&o.Nodes, "nodes", 0, "number of storage nodes in a new cluster, each with one device: 1 for one replica, or at least 3 (default 4)")
 	f.StringVar(&o.ErasureCoding, "erasure-coding", "", "erasure-code a new cluster's objects into DATA+PARITY fragments, such as 4+2, with one node per fragment")
 	f.StringVar((*string)(&o.Consistency), "consistency", "", "consistency of a new cluster's default storage policy: strong or eventual (default eventual)")
 	f.BoolVar(&o.Encrypt, "encrypt", false, "encrypt a new cluster's objects at rest, with a random root secret in DIR/etc/keymaster.conf")
@@ -124,7 +126,7 @@ func runAIO(ctx context.Context, o aioOptions, env entrypoint.Command) error {
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 	defer stop()
-	signal.Ignore(syscall.SIGUSR1)
+	ignoreReloads()
 	raiseGOMAXPROCS()
 	cluster, err := aio.Start(ctx, o.Config)
 	if errors.Is(err, context.Canceled) {

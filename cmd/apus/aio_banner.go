@@ -103,13 +103,13 @@ func (b banner) print(w io.Writer) {
 	if c.Dir == "" {
 		where = fmt.Sprintf("memory     %d MiB, including all replicas or fragments (discarded when it stops)", c.MemoryLimit>>20)
 	}
-	fmt.Fprintf(w, `apus all-in-one is running: 1 proxy, %d storage nodes, %s
+	fmt.Fprintf(w, `apus all-in-one is running: 1 proxy, %s
   %s
   auth URL   %s
   user       %s
   key        %s
   try        curl -i %s-H 'X-Auth-User: %s' -H 'X-Auth-Key: %s' %s
-`, c.Nodes, storageScheme(c), where, b.AuthURL, b.SwiftUser, b.SwiftKey, b.trust("--cacert "), b.SwiftUser, shellEscape(b.SwiftKey), b.AuthURL)
+`, storageScheme(c), where, b.AuthURL, b.SwiftUser, b.SwiftKey, b.trust("--cacert "), b.SwiftUser, shellEscape(b.SwiftKey), b.AuthURL)
 	if b.CACert != nil {
 		fmt.Fprintf(w, "  CA         %s/_apus/ca.crt\n", b.Endpoint)
 	}
@@ -142,9 +142,11 @@ func (b banner) trust(option string) string {
 
 // storageScheme describes how a cluster stores objects.
 func storageScheme(c aio.Config) string {
-	scheme := "3 replicas"
+	scheme := fmt.Sprint(c.Nodes, " storage nodes, 3 replicas")
 	if c.ErasureCoding != "" {
-		scheme = c.ErasureCoding + " fragments"
+		scheme = fmt.Sprint(c.Nodes, " storage nodes, ", c.ErasureCoding, " fragments")
+	} else if c.Nodes == 1 {
+		scheme = "1 storage node, 1 replica"
 	}
 	if c.Consistency == aio.Strong {
 		scheme += ", strongly consistent"

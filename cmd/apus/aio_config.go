@@ -12,6 +12,7 @@ import (
 
 	"apus/cmd/aio"
 	"apus/faults/doors"
+	"apus/impl/host/real"
 	"apus/impl/lib/textfile"
 )
 
@@ -19,7 +20,7 @@ import (
 func (o *aioOptions) resolve(env environment) (err error) {
 	// To package aio, these zero values would select the defaults.
 	if o.given["nodes"] && o.Nodes == 0 {
-		return errors.New("--nodes 0: three replicas need at least three nodes")
+		return errors.New("--nodes 0: must be 1 for one replica, or at least 3 for three replicas")
 	}
 	if o.given["consistency"] && o.Consistency == "" {
 		return errors.New(`--consistency should be strong or eventual; was ""`)
@@ -49,7 +50,11 @@ func (o *aioOptions) resolve(env environment) (err error) {
 			return fmt.Errorf("APUS_TLS should be true or false; was %q", text)
 		}
 	}
-	return o.resolveFaults(env)
+	err = o.resolveFaults(env)
+	if o.isNew && o.oneDrive && o.Faults == "" && o.ErasureCoding == "" { // replicas on one disk protect nothing
+		o.Nodes = cmp.Or(o.Nodes, 1)
+	}
+	return err
 }
 
 // unlessGiven returns the value of a variable. It does not look it up if the flag overrides it.
@@ -71,6 +76,8 @@ func (o *aioOptions) resolveStorage() (err error) {
 		if o.MemoryLimit, err = parseSize(o.limit); err != nil {
 			return fmt.Errorf("--memory-limit: %w", err)
 		}
+	case real.Portable:
+		return fmt.Errorf("a cluster in a directory %w; add --memory", real.ErrNeedsLinux)
 	case o.given["memory-limit"]:
 		return errors.New("--memory-limit requires --memory")
 	default:
@@ -79,6 +86,7 @@ func (o *aioOptions) resolveStorage() (err error) {
 		if errors.Is(err, fs.ErrNotExist) && o.Reconfigure {
 			// As with MinIO, reads must agree after a container was killed during a write.
 			o.Consistency = cmp.Or(o.Consistency, aio.Strong)
+			o.isNew = true
 		}
 		if err != nil {
 			break // aio.Start creates the cluster, or reports the damage

@@ -32,3 +32,22 @@ func TestResolveConsistency(t *testing.T) {
 		}
 	}
 }
+
+// Only a new directory of the image, with one drive and no need for replicas, has one node by default.
+func TestResolveNodes(t *testing.T) {
+	fresh, existing := aio.Config{Dir: t.TempDir(), Reconfigure: true}, aio.Config{Dir: t.TempDir(), Reconfigure: true}
+	require.NoError(t, aiotest.Start(t, existing).Close())
+	for name, tt := range map[string]struct {
+		options aioOptions
+		want    int // 0 is that of the directory, or else four
+	}{
+		"image":          {aioOptions{Config: fresh, oneDrive: true}, 1},
+		"several drives": {aioOptions{Config: fresh}, 0},
+		"faults":         {aioOptions{Config: fresh, oneDrive: true, faults: "rough"}, 0},
+		"existing":       {aioOptions{Config: existing, oneDrive: true}, 0},
+		"apus aio":       {aioOptions{Config: aio.Config{Dir: fresh.Dir}}, 0},
+	} {
+		require.NoError(t, tt.options.resolve(variables(nil)), name)
+		require.Equal(t, tt.want, tt.options.Nodes, name)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -14,20 +15,20 @@ import (
 )
 
 // checkHealth checks the cluster on --port, or else on the port of the named directory.
-func (o *aioOptions) checkHealth(ctx context.Context) error {
-	if o.given["port"] || o.Dir == "" {
-		return checkHealth(ctx, cmp.Or(o.Port, defaultAIOPort))
+func (o *aioOptions) checkHealth(ctx context.Context) (err error) {
+	c := o.Config
+	if !o.given["port"] && o.Dir != "" {
+		c, err = aio.ReadConfig(o.Dir)
 	}
-	c, err := aio.ReadConfig(o.Dir)
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = findServer(ctx, strconv.Itoa(cmp.Or(c.Port, defaultAIOPort)))
 	}
-	return checkHealth(ctx, c.Port)
+	return err
 }
 
-// checkHealth requests /healthcheck on loopback. It serves as the health check in a container image
-// that has no other program. That check does not get the cluster's flags, so it tries HTTP and HTTPS.
-func checkHealth(ctx context.Context, port int) error {
+// findServer returns the URL of the healthy server on a port of loopback. The health check of a container
+// does not get the cluster's flags, so it tries HTTP and HTTPS.
+func findServer(ctx context.Context, port string) (string, error) {
 	const timeout = 4 * time.Second
 	ctx, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
@@ -35,22 +36,23 @@ func checkHealth(ctx context.Context, port int) error {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	var errs []error
 	for _, scheme := range []string{"http", "https"} {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s://127.0.0.1:%d/healthcheck", scheme, port), nil)
+		url := scheme + "://127.0.0.1:" + port
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/healthcheck", nil)
 		if err != nil {
-			return err
+			return "", err
 		}
 		resp, err := client.Do(req)
 		if errors.Is(err, syscall.ECONNREFUSED) {
-			return err
+			return "", err
 		}
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		if resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("port %d responded with %s", port, resp.Status)
+			err = fmt.Errorf("port %s responded with %s", port, resp.Status)
 		}
-		return errors.Join(err, resp.Body.Close())
+		return url, errors.Join(err, resp.Body.Close())
 	}
-	return errors.Join(errs...)
+	return "", errors.Join(errs...)
 }

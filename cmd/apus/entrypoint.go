@@ -1,12 +1,14 @@
+//go:build linux && !portable
+
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,7 @@ import (
 
 	"apus/cmd/aio"
 	"apus/cmd/entrypoint"
+	"apus/cmd/internal/mc"
 	"apus/cmd/internal/terminal"
 	"apus/cmd/version"
 )
@@ -31,36 +34,37 @@ func entrypointCommand() *cobra.Command {
 		Short:  "Run apus aio with the command line and the environment of a MinIO container",
 		Hidden: true, DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !slices.Equal(args, []string{"--healthy"}) {
-				return runEntrypoint(cmd.Context(), args)
+			switch {
+			case slices.Equal(args, []string{"--healthy"}):
+				_, err := findServer(cmd.Context(), containerPort())
+				return err
+			case len(args) > 0 && args[0] == "mc":
+				return runMC(cmd.Context(), args[1:])
 			}
-			port, err := os.ReadFile(portFile)
-			if err != nil {
-				port = []byte(entrypoint.DefaultPort)
-			}
-			return runTranslated(cmd.Context(), entrypoint.Command{Args: []string{"--healthy", "--port", string(port)}})
+			return runEntrypoint(cmd.Context(), args)
 		},
 	}
 }
 
-// thisProcess returns the environment and the files of this process.
-func thisProcess(args []string) entrypoint.Container {
-	dir, err := os.Getwd()
-	if err != nil {
-		dir = "/proc/self/cwd"
-	}
-	c := entrypoint.Container{Args: args, Env: map[string]string{}, WorkDir: dir, Root: os.DirFS("/")}
-	for _, setting := range os.Environ() {
-		name, value, _ := strings.Cut(setting, "=")
-		c.Env[name] = value
-	}
-	return c
+// containerPort returns the port of this container's server.
+func containerPort() string {
+	port, _ := os.ReadFile(portFile) // it exists only for another port
+	return cmp.Or(string(port), entrypoint.DefaultPort)
 }
 
-func warn(warnings []string) {
-	for _, warning := range warnings {
-		fmt.Fprintln(terminal.Safe(os.Stderr), "apus: warning:", warning)
+func runMC(ctx context.Context, args []string) error {
+	local := func(ctx context.Context) (a mc.Alias, err error) {
+		if a.URL, err = findServer(ctx, containerPort()); err != nil {
+			return a, err
+		}
+		a.AccessKey, a.SecretKey = entrypoint.RootUser(thisProcess(nil))
+		return a, nil
 	}
+	err := mc.Run(ctx, mc.Environment{Getenv: os.Getenv, Local: local, Out: terminal.Safe(os.Stdout)}, args)
+	if errors.As(err, new(mc.UsageError)) {
+		return usageError{err}
+	}
+	return err
 }
 
 func runEntrypoint(ctx context.Context, args []string) error {
@@ -85,7 +89,7 @@ func runEntrypoint(ctx context.Context, args []string) error {
 // runTranslated is like apus aio, but the container's settings replace those that a directory has
 // from earlier runs, and the log goes to standard error.
 func runTranslated(ctx context.Context, command entrypoint.Command) error {
-	o := aioOptions{Config: aio.Config{Dir: command.Dir, Reconfigure: command.Dir != "", Log: os.Stderr}, given: map[string]bool{}}
+	o := aioOptions{Config: aio.Config{Dir: command.Dir, Reconfigure: command.Dir != "", Log: os.Stderr}, given: map[string]bool{}, oneDrive: command.Drives == 1}
 	cmd := &cobra.Command{
 		Use: "aio [server DIR]", Version: version.String(), Args: cobra.NoArgs, SilenceUsage: true, SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {

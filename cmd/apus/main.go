@@ -71,23 +71,10 @@ func main() {
 	os.Exit(exitOK)
 }
 
-// runNamedCommand makes "apus swift-NAME …" and "apus /usr/bin/swift-NAME …" replace this
-// process with "swift-NAME …". That is how a container whose entry point is apus receives a
-// command that was written for an image of Swift.
-func runNamedCommand() {
-	if len(os.Args) < 2 || filepath.Base(os.Args[0]) != "apus" || !strings.HasPrefix(filepath.Base(os.Args[1]), "swift-") {
-		return
-	}
-	self, err := os.Executable()
-	if err == nil {
-		err = syscall.Exec(self, os.Args[1:], os.Environ())
-	}
-	fmt.Fprintln(os.Stderr, "apus:", err)
-	os.Exit(exitError)
-}
-
 // usageError marks an error in the command line.
 type usageError struct{ error }
+
+func (e usageError) Unwrap() error { return e.error }
 
 // silentExit is the exit code of a command that has already printed its error.
 type silentExit int
@@ -110,13 +97,8 @@ func rootCommand() *cobra.Command {
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
-	for _, k := range daemon.Kinds() {
-		root.AddCommand(daemonCommand(k))
-	}
-	for _, t := range operatorTools {
-		root.AddCommand(toolCommand(t))
-	}
-	root.AddCommand(aioCommand(), entrypointCommand(), nodeCommand(), manual.Command(root))
+	root.AddCommand(aioCommand(), manual.Command(root))
+	addSystemCommands(root)
 	for _, c := range append(root.Commands(), root) {
 		c.Version = version.String()
 	}

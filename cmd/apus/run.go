@@ -1,10 +1,11 @@
+//go:build linux && !portable
+
 package main
 
 import (
 	"context"
 	"os"
 	"os/signal"
-	"runtime"
 	"syscall"
 
 	"apus/cmd/internal/group"
@@ -138,15 +139,4 @@ func checkUserAndDevices(g *group.Group) error {
 		return nil
 	}
 	return err
-}
-
-// raiseGOMAXPROCS lets more goroutines run than the machine has CPUs. A goroutine in a file
-// system call holds its P until the scheduler notices, which takes 20 µs or more, and storage
-// servers do little else: with the default, a node handles a third fewer PUTs. A proxy on the
-// same machine needs as many threads to get its share of the CPUs. An explicit GOMAXPROCS is
-// respected.
-func raiseGOMAXPROCS() {
-	if n := runtime.GOMAXPROCS(0); os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(n + max(n, 6))
-	}
 }

@@ -44,7 +44,7 @@ func (t *translation) storeIn(patterns []string) (err error) {
 	if len(drives) > 1 {
 		t.warn("all data is kept in %s, the first of %d drives", drives[0], len(drives))
 	}
-	t.out.Dir, t.out.UsesFiles = path.Join(drives[0], clusterDir), true
+	t.out.Dir, t.out.Drives, t.out.UsesFiles = path.Join(drives[0], clusterDir), len(drives), true
 	return t.addBuckets(drives[0])
 }
 

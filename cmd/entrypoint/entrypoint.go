@@ -32,6 +32,7 @@ type Container struct {
 // Command is an invocation of apus aio.
 type Command struct {
 	Dir       string   // empty for a cluster in memory
+	Drives    int      // the number of directories that were named, of which Dir is in the first
 	Args      []string // the flags
 	Env       map[string]string
 	Port      string
@@ -76,6 +77,15 @@ func ReadEnvironment(c Container) (Command, error) {
 	}
 	t.warnOfUnusedVariables()
 	return t.out, nil
+}
+
+// RootUser returns the keys of the first user, as far as the environment of c shows them.
+func RootUser(c Container) (accessKey, secretKey string) {
+	t := newTranslation(c)
+	t.useDefaultSecrets()
+	_ = t.readVariables() // the server has reported any error
+	env := t.out.Env
+	return cmp.Or(env["MINIO_ROOT_USER"], env["MINIO_ACCESS_KEY"], "minioadmin"), cmp.Or(env["MINIO_ROOT_PASSWORD"], env["MINIO_SECRET_KEY"], "minioadmin")
 }
 
 // Translate returns the command that serves what MinIO would serve in c.

@@ -44,7 +44,11 @@ func Named(name string, nodes int) (p plan.Plan, ok bool) {
 	text := ""
 	switch name {
 	case "mild":
-		text = mild
+		for line := range strings.Lines(mild) {
+			if nodes >= 3 || strings.Contains(line, "proxy1") || strings.Contains(line, "node1/d1") { // the others need replicas
+				text += line
+			}
+		}
 	case "rough":
 		text = "at 0s for 1m net-latency proxy1 delay=2ms jitter=100ms\n"
 		for i, fault := range roughFaults {

@@ -1,0 +1,147 @@
+package mc
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+func (s *session) makeBuckets(ctx context.Context, args []string) error {
+	for _, arg := range args {
+		t, err := s.bucket(ctx, arg)
+		if err == nil {
+			err = s.makeBucket(ctx, t)
+		}
+		if err != nil {
+			return err
+		}
+		s.printf("Bucket created successfully `%s`.\n", arg)
+	}
+	return nil
+}
+
+// makeBucket creates a bucket and, if the target has a key, an empty object that stands for a directory.
+func (s *session) makeBucket(ctx context.Context, t target) error {
+	bucket, create := t.at(""), request{method: http.MethodPut}
+	if s.locks {
+		create.header = http.Header{"X-Amz-Bucket-Object-Lock-Enabled": {"true"}}
+	}
+	_, err := bucket.call(ctx, request{method: http.MethodHead}, nil)
+	if err != nil {
+		_, err = bucket.call(ctx, create, nil)
+	} else if !s.mayExist && t.key == "" {
+		return fmt.Errorf("the bucket %s exists already; --ignore-existing accepts that", t)
+	}
+	if err == nil && s.versioned {
+		err = bucket.setVersioning(ctx, "Enabled")
+	}
+	if err == nil && t.key != "" {
+		_, err = t.at(asDirectory(t.key)).call(ctx, request{method: http.MethodPut}, nil)
+	}
+	return err
+}
+
+func versioning(status string) func(*session, context.Context, []string) error {
+	return func(s *session, ctx context.Context, args []string) error {
+		t, err := s.bucket(ctx, args[0])
+		if err == nil && t.key != "" {
+			err = usagef("%q is not a bucket; versioning applies to all its keys", args[0])
+		}
+		if err == nil {
+			err = t.setVersioning(ctx, status)
+		}
+		if err == nil {
+			s.printf("%s versioning is %s\n", args[0], strings.ToLower(status))
+		}
+		return err
+	}
+}
+
+func (t target) setVersioning(ctx context.Context, status string) error {
+	body := "<VersioningConfiguration><Status>" + status + "</Status></VersioningConfiguration>"
+	_, err := t.call(ctx, request{method: http.MethodPut, subresource: "versioning"}, []byte(body))
+	return err
+}
+
+// Policy is a bucket policy.
+type Policy struct {
+	Statement []map[string]any
+	Version   string
+}
+
+// Grant lets everyone read or write the keys with a prefix. It replaces an earlier grant for that prefix.
+func (p *Policy) Grant(bucket, prefix string, read, write bool) {
+	type object = map[string]any
+	id := "mc" + hex.EncodeToString([]byte(prefix)) + "x"
+	p.Version = "2012-10-17"
+	p.Statement = slices.DeleteFunc(p.Statement, func(s object) bool { return strings.HasPrefix(fmt.Sprint(s["Sid"]), id) })
+	allow := func(resource string, actions ...string) object {
+		s := object{"Effect": "Allow", "Principal": object{"AWS": []string{"*"}}, "Action": actions, "Resource": []string{"arn:aws:s3:::" + resource}}
+		if prefix != "" {
+			s["Sid"] = id + map[bool]string{true: "Bucket", false: "Objects"}[resource == bucket]
+		}
+		p.Statement = append(p.Statement, s)
+		return s
+	}
+	var onBucket, onObjects []string
+	if read {
+		onBucket, onObjects = append(onBucket, "s3:ListBucket"), append(onObjects, "s3:GetObject")
+	}
+	if write {
+		onObjects = append(onObjects, "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts")
+	}
+	switch {
+	case !read && !write:
+		return
+	case prefix == "" && write:
+		onBucket = append(onBucket, "s3:ListBucketMultipartUploads")
+		fallthrough
+	case prefix == "":
+		allow(bucket, append([]string{"s3:GetBucketLocation"}, onBucket...)...)
+	case read:
+		allow(bucket, onBucket...)["Condition"] = object{"StringLike": object{"s3:prefix": []string{prefix + "*"}}}
+	}
+	allow(bucket+"/"+prefix+"*", onObjects...)
+}
+
+// setAnonymous replaces the policy of a bucket, or the part of it for one prefix.
+func (s *session) setAnonymous(ctx context.Context, args []string) error {
+	access := args[0]
+	if !slices.Contains([]string{"none", "private", "download", "upload", "public"}, access) {
+		return usagef("anonymous access should be none, download, upload or public; was %q", access)
+	}
+	t, err := s.bucket(ctx, args[1])
+	if err != nil {
+		return err
+	}
+	var p Policy
+	bucket, prefix := t.at(""), strings.TrimSuffix(t.key, "*")
+	if prefix != "" {
+		text, err := bucket.call(ctx, request{method: http.MethodGet, subresource: "policy"}, nil)
+		if err == nil {
+			err = json.Unmarshal(text, &p)
+		}
+		if err != nil && !hasCode(err, "NoSuchBucketPolicy") {
+			return err
+		}
+	}
+	if p.Grant(t.bucket, prefix, access == "download" || access == "public", access == "upload" || access == "public"); len(p.Statement) == 0 {
+		_, err = bucket.call(ctx, request{method: http.MethodDelete, subresource: "policy"}, nil)
+	} else {
+		_, err = bucket.call(ctx, request{method: http.MethodPut, subresource: "policy"}, p.Encode())
+	}
+	if err == nil {
+		s.printf("Access permission for `%s` is set to `%s`\n", args[1], access)
+	}
+	return err
+}
+
+// Encode returns the policy in JSON.
+func (p *Policy) Encode() []byte {
+	text, _ := json.Marshal(p) // it holds only values that JSON has
+	return text
+}
