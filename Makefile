@@ -69,11 +69,27 @@ unit:
 build:
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(STAMP)' -o $(BIN)/ ./cmd/apus ./cmd/apus-conform
 
+## cross: vet the portable packages for macOS and Windows, and build apus and apus-conform for them in out/cross
+.PHONY: cross portable
+PLATFORMS ?= darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+PORTABLE  := ./cmd/aio/... ./cmd/apus ./cmd/apus-conform ./impl/host/memory ./impl/host/real
+cross:
+	for p in $(PLATFORMS); do \
+	  export GOOS=$${p%/*} GOARCH=$${p#*/} CGO_ENABLED=0; \
+	  $(GO) vet $(PORTABLE); \
+	  $(GO) build -ldflags '$(STAMP)' -o $(OUT)/cross/$$GOOS-$$GOARCH/ ./cmd/apus ./cmd/apus-conform; \
+	done
+
+## portable: test, on Linux, the host that macOS and Windows use
+portable:
+	$(GO) test -short -tags portable ./cmd/aio/aiotest ./cmd/internal/mc ./impl/host/memory ./impl/host/real
+	$(GO) test -short -tags portable -run 'Portable|OneNode' ./cmd/aio ./cmd/apus
+
 ## aio-image: build the container image apus-aio, which replaces MinIO's in tests
 .PHONY: aio-image
 aio-image: build
 	ci/package/aio/rootfs $(BIN)
-	docker build -t apus-aio -f ci/package/aio/Dockerfile $(BIN)
+	docker build -t apus-aio --target with-shell -f ci/package/aio/Dockerfile $(BIN)
 
 # The simulator is linked against a Go runtime that takes all its randomness from
 # the seed (sim/engine). The modified files are generated from the local GOROOT
@@ -180,6 +196,11 @@ bench-encryption: build
 bench-tls: build
 	ci/debian 'make bench-tls' memcached
 	$(GO) run ./ci/bench --tls --rounds 7 --length 1s $(ARGS)
+
+## bench-beside: compare start-up, idle use, disk space and rates with the server OTHER, which takes MinIO's command line
+.PHONY: bench-beside
+bench-beside: build
+	$(GO) run ./ci/bench/beside --other '$(OTHER)' $(ARGS)
 
 ## bench-consistency: benchmark a strongly consistent policy against an eventually consistent one in the same cluster
 bench-consistency: build
@@ -325,6 +346,17 @@ install: build $(SIM)
 ## package: build .deb and .rpm packages of apus and of its test tools, and a container image, in out/package
 package: build $(SIM)
 	BIN='$(BIN)' SIM='$(SIM)' OUT='$(OUT)/package' VERSION='$(RELEASE)' GO='$(GO)' ci/package/build
+
+## package-arm64: build the packages, the image and apus-aio:arm64 for linux/arm64 on another machine, and run apus under qemu
+.PHONY: package-arm64
+ARM64 := $(OUT)/package-arm64
+package-arm64: build
+	ci/debian 'make package-arm64' bash busybox-static curl qemu-user-static
+	GOARCH=arm64 $(MAKE) --no-print-directory build BIN=$(ARM64)/bin
+	ARCH=arm64 NATIVE_BIN='$(BIN)' BIN=$(ARM64)/bin OUT=$(ARM64) VERSION='$(RELEASE)' GO='$(GO)' ci/package/build
+	ci/package/aio/rootfs $(ARM64)/bin arm64
+	docker build -t apus-aio:arm64 --platform linux/arm64 --target with-shell -f ci/package/aio/Dockerfile $(ARM64)/bin
+	ci/package/emulate $(ARM64)
 
 ## package-test: install the package on a fresh Debian system and run a cluster there, as root
 package-test: package

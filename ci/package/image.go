@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"debug/elf"
@@ -171,7 +172,7 @@ func writeArchive(out io.Writer, diff string, layer []byte, name string, process
 	const media = "application/vnd.oci.image."
 	type object = map[string]any
 	config, _ := json.Marshal(object{
-		"architecture": runtime.GOARCH, "os": "linux",
+		"architecture": cmp.Or(os.Getenv("ARCH"), runtime.GOARCH), "os": "linux",
 		"config": process,
 		"rootfs": object{"type": "layers", "diff_ids": []string{"sha256:" + diff}},
 	})

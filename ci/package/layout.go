@@ -97,7 +97,7 @@ func (l *layout) installProgram(name string) (commands []string, err error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	if out, err := exec.Command(from, "manual", dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command(filepath.Join(cmp.Or(os.Getenv("NATIVE_BIN"), filepath.Dir(from)), name), "manual", dir).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%s manual: %w\n%s", name, err, out)
 	}
 	share := filepath.Join(l.prefix, "share")

@@ -3,6 +3,9 @@
 //	package install --bin bin --root / --prefix /usr/local   as "make install" does
 //	package image --bin bin --out apus.tar                   a container image
 //
+// If the programs are for another architecture, NATIVE_BIN names a directory with this machine's, which write
+// the manual pages, and ARCH names theirs.
+//
 // nfpm builds the .deb and .rpm from the same tree, using the .yaml files in this directory.
 package main
 
