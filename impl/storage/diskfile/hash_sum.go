@@ -96,7 +96,7 @@ func (d *Device) HashSum(ctx context.Context, p *policy.Policy, partition uint32
 		return HashSum{}, err
 	}
 	out := HashSum{Sum: SumHashes(hashes), Suffixes: len(hashes), Hashes: hashes, Hashed: r.hashed, Full: r.full, Tombstones: r.tombstones}
-	if len(hashes) == 0 { // the device may have been absent for a moment
+	if len(hashes) == 0 || len(r.tombstones) > 0 { // the device may have been absent for a moment, or the next call has work
 		return out, nil
 	}
 	if after, _, err := d.hashVersion(part); err == nil && after == before && stable && out.Sum != "" && before.size > 0 {

@@ -2,7 +2,6 @@ package diskfile
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -83,11 +82,7 @@ func (d *Device) PackTombstones(ctx context.Context, p *policy.Policy, partition
 	if err := d.addPacked(ctx, d.packedFile(p), found); err != nil {
 		return wrapError(op, d.packedFile(p), err)
 	}
-	var suffixes []string
-	for _, t := range found {
-		suffixes = append(suffixes, t.Hash.Suffix())
-	}
-	_, err := d.Hashes(ctx, p, partition, slices.Compact(slices.Sorted(slices.Values(suffixes)))) // it removes their files
+	_, err := d.Hashes(ctx, p, partition, nil) // it removes their files
 	return err
 }
 
@@ -104,7 +99,7 @@ func (d *Device) addPacked(ctx context.Context, file string, found []Tombstone) 
 	defer lock.Close() // it has no content
 	// An absent device must not pass for one with an empty table.
 	return host.WhileMounted(d.fs, lock.Name(), host.ReadOnly, func() error {
-		table, err := host.ReadFile(d.fs, file, int64(maxPacked*packedSize))
+		table, err := d.readTable(file)
 		if err != nil && !notExist(err) {
 			return err
 		}
@@ -133,6 +128,38 @@ func (d *Device) addPacked(ctx context.Context, file string, found []Tombstone) 
 	})
 }
 
+func (d *Device) readTable(file string) ([]byte, error) {
+	f, err := d.fs.OpenFile(file, host.ReadOnly, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // only read from
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	table := make([]byte, min(info.Size(), int64(maxPacked*packedSize)))
+	for at := 0; at < len(table) && err == nil; at += packedWindow * packedSize {
+		err = d.readWindow(f, table[at:min(at+packedWindow*packedSize, len(table))], int64(at))
+	}
+	return table, err
+}
+
+// readWindow reads a part of a table. One that stays unreadable counts as damaged, or it would keep new objects out for good.
+func (d *Device) readWindow(f host.File, window []byte, at int64) (err error) {
+	for range 3 {
+		var n int
+		if n, err = f.ReadAt(window, at); n == len(window) {
+			return nil
+		} else if !errors.Is(err, host.ErrIO) && !errors.Is(err, host.ErrCorrupt) {
+			return err
+		}
+	}
+	d.m.host.Log.Error("tombstones are lost, because a part of their table is unreadable", "path", f.Name(), "error", err)
+	clear(window)
+	return nil
+}
+
 // packed returns the timestamp of the object's tombstone in the table, or zero.
 func (o *Object) packed() (none swift.Timestamp, _ error) {
 	if !o.dev.m.cfg.PackTombstones || o.isEC {
@@ -158,8 +185,8 @@ func (o *Object) packed() (none swift.Timestamp, _ error) {
 		at = max(low, min(at, high-packedWindow))
 		end := min(at+packedWindow, high)
 		window := buffer[:(end-at)*int64(packedSize)]
-		if n, err := f.ReadAt(window, at*int64(packedSize)); n < len(window) {
-			return none, cmp.Or(err, errors.New("the table of tombstones is truncated"))
+		if err := o.dev.readWindow(f, window, at*int64(packedSize)); err != nil {
+			return none, err
 		}
 		switch t, side := searchPacked(window, o.hash); {
 		case side == 0 && o.dev.expired(t.Timestamp): // as is none

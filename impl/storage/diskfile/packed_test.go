@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -131,4 +132,29 @@ func TestLargeTableOfTombstones(t *testing.T) {
 	table, err = host.ReadFile(w.host.FS, packedTable, 1<<20)
 	must(t, err)
 	require.Empty(t, table)
+}
+
+func TestUnreadableTableKeepsNoObjectOut(t *testing.T) {
+	w := packingWorld(t, device{}, 1)
+	must(t, w.named(t, numbered(0)).Delete(stamp(1)))
+	must(t, pack(t, w.device(t)))
+	w.disk().SetRule("bad", disk.Rule{Path: "/tombstones/objects", Ops: disk.OpRead, Err: host.ErrIO})
+	require.Equal(t, "deleted at "+swift.Timestamp{}.Internal(), lastWrite(t, w.named(t, numbered(0))))
+	must(t, put(w.named(t, numbered(1)), stamp(2), "body"))
+}
+
+// Whoever hashes a suffix first, the replicator still finds its tombstones.
+func TestTombstonesAreFoundUntilPacked(t *testing.T) {
+	w := packingWorld(t, device{}, 1)
+	o := w.named(t, numbered(0))
+	must(t, o.Delete(stamp(1)))
+	for range 3 {
+		w.clock.now = w.clock.now.Add(time.Minute)
+		sum, err := w.device(t).HashSum(t.Context(), pol, part)
+		must(t, err)
+		require.Len(t, sum.Tombstones, 1)
+		require.NotEmpty(t, sum.Sum)
+	}
+	must(t, pack(t, w.device(t)))
+	require.Empty(t, objectFiles(t, w, o))
 }

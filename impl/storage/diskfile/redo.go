@@ -132,6 +132,11 @@ func (l *logDevice) Replay(record []byte, durably bool) (file string, err error)
 	if err != nil {
 		return r.file, err
 	}
+	if deleted, err := o.packed(); err != nil {
+		return r.file, err
+	} else if deleted.After(name.Timestamp) { // the tombstone itself is restored, because it may hide files
+		return "", nil
+	}
 	// The record does not include the policy type, but fragments can be recognized by name.
 	o.isEC = slices.ContainsFunc(append(slices.Clip(files), name.File), func(f string) bool { n, ok := ParseName(f); return ok && n.EC })
 	if confirmed := currentName(files, name); confirmed != name { // the fragment has been confirmed since

@@ -152,13 +152,28 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 	if !changed {
 		return true, nil
 	}
-	saved, err = r.save(before)
+	saved, err = r.saveUnlessPackable(before)
 	full := errors.Is(err, host.ErrNoSpace)
 	r.full = r.full || full
 	if full || errors.Is(err, host.ErrReadOnly) { // the device can still replicate its data to others
 		return true, nil
 	}
 	return saved, err
+}
+
+// saveUnlessPackable saves the table, with no hash for the suffixes that have tombstones to pack. Every rehash
+// then finds these until they are packed, and the removal of their files leaves no stale hash after a crash.
+func (r *rehash) saveUnlessPackable(before []byte) (saved bool, err error) {
+	if len(r.tombstones) > 0 {
+		complete := maps.Clone(r.table.suffixes)
+		defer func() { r.table.suffixes = complete }()
+	}
+	for _, t := range r.tombstones {
+		if _, exists := r.table.suffixes[t.Hash.Suffix()]; exists {
+			r.table.suffixes[t.Hash.Suffix()] = ""
+		}
+	}
+	return r.save(before)
 }
 
 // hashSuffixes updates the table.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/swift"
 	"apus/impl/tools/layout"
@@ -68,6 +69,7 @@ func Boundary(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	slow := disk.Latency{Sync: 5 * time.Millisecond, Meta: 50 * time.Microsecond} // so that concurrent requests overlap
 	c, err := cluster.New(w, cluster.Config{Nodes: 1, Replicas: 1, Clients: 1, Disk: disk.Config{Latency: slow}, UpdaterInterval: crashUpdaterInterval, Tune: func(l *layout.Cluster) {
 		harness.Tune(l)
+		l.Object = append(l.Object, "pack_tombstones = true")
 		if w.Options["redo_log"] == "off" {
 			harness.DisableRedoLog(l)
 		}
@@ -110,6 +112,13 @@ func (r *crashPointRun) boot(ctx context.Context, d *disk.Disk) error {
 	return r.c.AwaitReady(ctx, harness.BootTimeout)
 }
 
+// play runs the script, and then a pass of the replicator, which packs the tombstones.
+func (r *crashPointRun) play(ctx context.Context, script *scriptRun) error {
+	script.perform(ctx, crashScript())
+	time.Sleep(2 * crashUpdaterInterval)
+	return r.c.Once(ctx, 0, daemon.ObjectReplicator, nil)
+}
+
 // testPowerCuts runs the script once and checks the disks that power cuts would have left.
 func (r *crashPointRun) testPowerCuts(ctx context.Context, pristine *disk.Disk) error {
 	d := pristine.Snapshot(disk.KeepAll)
@@ -118,9 +127,14 @@ func (r *crashPointRun) testPowerCuts(ctx context.Context, pristine *disk.Disk) 
 	}
 	play := newScriptRun(r.c, r.start)
 	d.OnOp(func(op disk.Op, cut func(disk.CutMode) *disk.Disk) { r.visit(play, op, cut) })
-	play.perform(ctx, crashScript())
-	time.Sleep(2 * crashUpdaterInterval)
+	err := r.play(ctx, play)
 	d.OnOp(nil)
+	if err == nil {
+		_, err = r.c.Inspect(0).Stat(path.Join("/srv/node", r.c.Nodes()[0].Devices[0], "tombstones/objects"))
+	}
+	if err != nil {
+		return fmt.Errorf("packing tombstones: %w", err)
+	}
 	r.ops = d.Ops()
 	r.report.Requests += int64(len(play.ops))
 	for i := range r.tests {
@@ -189,8 +203,7 @@ func (r *crashPointRun) testFailures(ctx context.Context, pristine *disk.Disk) e
 				what = fmt.Sprintf(": %s %s", op.Kind, op.Path)
 			}
 		})
-		t.script.perform(ctx, crashScript())
-		time.Sleep(2 * crashUpdaterInterval)
+		_ = r.play(ctx, t.script) // the pass may be what fails
 		if d.Ops() < fails {
 			return nil
 		}
