@@ -273,11 +273,14 @@ func (a *Agent) checkVoters(ctx context.Context, doc, next *cluster.Document) er
 			voters = s.Voters
 		}
 	}
-	maps.DeleteFunc(statuses, func(_ string, s Status) bool { return next.Member(s.ID) == nil || !slices.Contains(voters, s.ID) })
+	maps.DeleteFunc(statuses, func(_ string, s Status) bool {
+		n := next.Member(s.ID)
+		return n == nil || n.State == cluster.Removing || !slices.Contains(voters, s.ID) // one that is leaving soon stops voting
+	})
 	switch {
 	case len(voters) == 0:
 		return ErrNoQuorum
-	case len(statuses) > len(voters)/2:
+	case len(statuses) > len(voters)/2, !slices.ContainsFunc(voters, func(id uint64) bool { return doc.Member(id) != nil && next.Member(id) == nil }):
 		return nil
 	}
 	return fmt.Errorf(`without %s, only %d of the %d voting agents respond, and nothing could be changed any more; `+
