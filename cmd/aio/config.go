@@ -105,6 +105,7 @@ func invalid(field, format string, args ...any) error {
 
 const (
 	defaultNodes  = 4
+	maxNodes      = 768 // further ones would get no partition
 	defaultRegion = "us-east-1"
 	defaultMemory = 1 << 30
 	minMemory     = 64 << 20
@@ -161,8 +162,8 @@ func (c *Config) validateStorage() error {
 	switch {
 	case c.Dir != "" && real.Portable:
 		return &ConfigError{"Dir", errNeedsLinux}
-	case c.Nodes < 0 || c.Nodes == 2:
-		return invalid("Nodes", "must be 1 for one replica, or at least 3 for three replicas; was %d", c.Nodes)
+	case c.Nodes < 0 || c.Nodes == 2 || c.Nodes > maxNodes:
+		return invalid("Nodes", "must be 1 for one replica, or from 3 to %d for three replicas; was %d", maxNodes, c.Nodes)
 	case c.Consistency != "" && c.Consistency != Strong && c.Consistency != Eventual:
 		return invalid("Consistency", "should be strong or eventual; was %q", c.Consistency)
 	case c.MemoryLimit != 0 && c.Dir != "":

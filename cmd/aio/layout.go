@@ -122,7 +122,7 @@ func (c *Config) layout() *layout.Cluster {
 			"s3_parts_interval = 1", "s3_parts_grace = 3", "s3_parts_sweep_interval = 300", "s3_parts_min_free_percent = 50")
 	}
 	l.Daemons["object-expirer"] = expirer
-	if c.Dir == "" { // every pass opens every database, although no tool can reach one to enable sharding
+	if c.Dir == "" { // no tool can reach a database to enable sharding
 		l.Daemons["container-sharder"] = []string{"interval = 1800", "log_level = NOTICE"}
 	}
 	if c.managed() && !c.Verbose {

@@ -8,7 +8,7 @@ EXPOSE 9000
 ENTRYPOINT ["/apus", "entrypoint"]
 HEALTHCHECK --interval=1s --timeout=5s --retries=30 CMD ["/apus", "entrypoint", "--healthy"]
 
-# With aio-root, a script does the check in a tenth of the CPU time that starting apus takes.
+# With aio-root, a script does the check without starting apus every second.
 FROM base AS with-shell
 HEALTHCHECK --interval=1s --timeout=5s --retries=30 CMD ["/usr/bin/healthy"]
 

@@ -25,14 +25,15 @@ const localAlias = "local"
 
 var aliasName = regexp.MustCompile(`^[A-Za-z][\w-]*$`)
 
-// aliasFile returns the file of an alias. Each has its own, so that concurrent commands lose none.
-func (s *session) aliasFile(name string) string {
-	dir := s.configDir
-	if home := s.Getenv("HOME"); dir == "" && home != "" && home != "/" {
-		dir = filepath.Join(home, ".mc")
+// aliasFiles returns the places for an alias, the best first. Each alias has its own file, so that concurrent commands lose none.
+func (s *session) aliasFiles(name string) (all []string) {
+	if s.configDir != "" {
+		return []string{filepath.Join(s.configDir, name+".json")}
+	} else if home := s.Getenv("HOME"); home != "" && home != "/" {
+		all = append(all, filepath.Join(home, ".mc", name+".json"))
 	}
-	// A user without a home directory can write only there.
-	return filepath.Join(cmp.Or(dir, filepath.Join(os.TempDir(), fmt.Sprint(".mc-", os.Getuid()))), name+".json")
+	// Every user can write there, even if the root file system is read-only.
+	return append(all, fmt.Sprintf("/dev/shm/.mc-%d/%s.json", os.Getuid(), name))
 }
 
 func (s *session) setAlias(ctx context.Context, args []string) error {
@@ -47,7 +48,7 @@ func (s *session) setAlias(ctx context.Context, args []string) error {
 		a.AccessKey, a.SecretKey = args[2], args[3]
 	}
 	// Scripts repeat this command until it succeeds, and so wait for the server.
-	t := s.target(a, name, s.insecure)
+	t := s.target(a, name)
 	err := t.checkHealth(ctx)
 	if err == nil && a.AccessKey != "" {
 		if _, err = t.buckets(ctx); hasCode(err, "AccessDenied") { // the keys are right
@@ -58,15 +59,13 @@ func (s *session) setAlias(ctx context.Context, args []string) error {
 		return err
 	}
 	text, _ := json.Marshal(a) // it cannot fail for strings
-	file := s.aliasFile(name)
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return fmt.Errorf("%w; name another directory with --config-dir", err)
+	for _, file := range s.aliasFiles(name) {
+		if err = cmp.Or(os.MkdirAll(filepath.Dir(file), 0o700), replaceFile(file, 0o600, strings.NewReader(string(text)))); err == nil {
+			s.printf("Added `%s` successfully.\n", name)
+			return nil
+		}
 	}
-	if err := replaceFile(file, 0o600, strings.NewReader(string(text))); err != nil {
-		return err
-	}
-	s.printf("Added `%s` successfully.\n", name)
-	return nil
+	return fmt.Errorf("%w; name another directory with --config-dir", err)
 }
 
 // parse parses ALIAS[/BUCKET[/KEY]]. ok is false if there is no such alias.
@@ -76,8 +75,12 @@ func (s *session) parse(ctx context.Context, operand string) (t target, ok bool,
 		return t, false, nil
 	}
 	var a Alias
-	insecure := s.insecure
-	text, err := os.ReadFile(s.aliasFile(name))
+	var text []byte
+	for _, file := range s.aliasFiles(name) {
+		if text, err = os.ReadFile(file); err == nil {
+			break
+		}
+	}
 	switch variable := s.Getenv("MC_HOST_" + name); {
 	case variable != "":
 		if a, ok = parseVariable(variable); !ok {
@@ -88,11 +91,10 @@ func (s *session) parse(ctx context.Context, operand string) (t target, ok bool,
 		err = json.Unmarshal(text, &a)
 	case name == localAlias:
 		a, err = s.Local(ctx)
-		insecure = true // its certificate need not name the loopback address
 	case errors.Is(err, fs.ErrNotExist):
 		return t, false, nil
 	}
-	t = s.target(a, name, insecure)
+	t = s.target(a, name)
 	t.bucket, t.key, _ = strings.Cut(rest, "/")
 	return t, err == nil, err
 }

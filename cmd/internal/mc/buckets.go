@@ -108,6 +108,20 @@ func (p *Policy) Grant(bucket, prefix string, read, write bool) {
 	allow(bucket+"/"+prefix+"*", onObjects...)
 }
 
+// overlap returns a prefix for which the policy allows something, and that has keys in common with another.
+func (p *Policy) overlap(bucket, prefix string) (other string, found bool) {
+	for _, s := range p.Statement {
+		resources, _ := s["Resource"].([]any)
+		for _, r := range append(resources, s["Resource"]) {
+			other, ok := strings.CutPrefix(fmt.Sprint(r), "arn:aws:s3:::"+bucket+"/")
+			if other = strings.TrimSuffix(other, "*"); ok && s["Effect"] == "Allow" && (strings.HasPrefix(other, prefix) || strings.HasPrefix(prefix, other)) {
+				return other, true
+			}
+		}
+	}
+	return "", false
+}
+
 // setAnonymous replaces the policy of a bucket, or the part of it for one prefix.
 func (s *session) setAnonymous(ctx context.Context, args []string) error {
 	access := args[0]
@@ -120,7 +134,9 @@ func (s *session) setAnonymous(ctx context.Context, args []string) error {
 	}
 	var p Policy
 	bucket, prefix := t.at(""), strings.TrimSuffix(t.key, "*")
-	if prefix != "" {
+	if strings.ContainsAny(prefix, "*?$") {
+		return usagef("the prefix %q has *, ? or $, which would match other keys in a policy; choose another", prefix)
+	} else if prefix != "" {
 		text, err := bucket.call(ctx, request{method: http.MethodGet, subresource: "policy"}, nil)
 		if err == nil {
 			err = json.Unmarshal(text, &p)
@@ -129,7 +145,11 @@ func (s *session) setAnonymous(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	if p.Grant(t.bucket, prefix, access == "download" || access == "public", access == "upload" || access == "public"); len(p.Statement) == 0 {
+	read, write := access == "download" || access == "public", access == "upload" || access == "public"
+	p.Grant(t.bucket, prefix, read, write)
+	if open, ok := p.overlap(t.bucket, prefix); ok && !read && !write {
+		return fmt.Errorf("%s would stay open through the access to %s; set that to none", t, t.at(open))
+	} else if len(p.Statement) == 0 {
 		_, err = bucket.call(ctx, request{method: http.MethodDelete, subresource: "policy"}, nil)
 	} else {
 		_, err = bucket.call(ctx, request{method: http.MethodPut, subresource: "policy"}, p.Encode())

@@ -48,8 +48,8 @@ const many = 1 << 20
 func commands() []command {
 	return []command{
 		{[]string{"alias set", "config host add"}, "ALIAS URL [ACCESS_KEY SECRET_KEY]", 2, 5, (*session).setAlias},
-		{[]string{"ready"}, "ALIAS", 0, 1, (*session).awaitReady},
-		{[]string{"ping"}, "ALIAS", 0, 1, (*session).ping},
+		{[]string{"ready"}, "ALIAS", 0, many, (*session).awaitReady},
+		{[]string{"ping"}, "ALIAS", 0, many, (*session).ping},
 		{[]string{"mb"}, "ALIAS/BUCKET...", 1, many, (*session).makeBuckets},
 		{[]string{"anonymous set", "policy set"}, "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*session).setAnonymous},
 		{[]string{"version enable"}, "ALIAS/BUCKET", 1, 1, versioning("Enabled")},
@@ -75,13 +75,7 @@ func Run(ctx context.Context, env Environment, args []string) error {
 		f.String(name, "", "")
 	}
 	f.Bool("no-color", false, "")
-	if slices.Contains(args, "ready") || slices.Contains(args, "ping") { // health checks pass all kinds of flags, of which none matters
-		f.ParseErrorsAllowlist.UnknownFlags = true
-		for _, name := range []string{"json", "debug", "cluster-read", "exit"} { // these take no value
-			f.Bool(name, false, "")
-		}
-	}
-	flagErr := f.Parse(args)
+	flagErr := f.Parse(dropUnknownFlags(f, args))
 	if words := f.Args(); *quiet && !slices.Contains(words, "ls") {
 		s.Out = io.Discard
 	}
@@ -99,15 +93,44 @@ func Run(ctx context.Context, env Environment, args []string) error {
 			}
 		}
 	}
-	return usagef("%q is not supported; this image has only mc %s. Create users with APUS_USERS",
-		strings.Join(append([]string{"mc"}, f.Args()[:min(2, f.NArg())]...), " "), strings.Join(supported, ", "))
+	hint := map[bool]string{true: ". Create users with APUS_USERS"}[f.Arg(0) == "admin"]
+	return usagef("%q is not supported; this image has only mc %s%s",
+		strings.Join(append([]string{"mc"}, f.Args()[:min(2, f.NArg())]...), " "), strings.Join(supported, ", "), hint)
+}
+
+// dropUnknownFlags returns the arguments of a health check without the flags that do not matter to it, and with
+// keys that begin with a dash as operands. It leaves those of other commands alone.
+func dropUnknownFlags(f *pflag.FlagSet, args []string) []string {
+	var flags, words []string
+	for i := 0; i < len(args); i++ {
+		name, _, hasValue := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
+		known := f.Lookup(name)
+		if len(name) == 1 {
+			known = f.ShorthandLookup(name)
+		}
+		server := slices.IndexFunc(words, func(w string) bool { return strings.Contains(w, "://") })
+		switch {
+		case !strings.HasPrefix(args[i], "-"):
+			words = append(words, args[i])
+		case known != nil && known.NoOptDefVal == "" && !hasValue && i+1 < len(args):
+			flags, i = append(flags, args[i], args[i+1]), i+1
+		case known != nil:
+			flags = append(flags, args[i])
+		case server >= 0 && len(words)-server <= 2 && !strings.HasPrefix(args[i], "--"): // a key
+			words = append(words, args[i])
+		}
+	}
+	if len(words) == 0 || !slices.Contains([]string{"alias", "config", "ready", "ping"}, words[0]) {
+		return args
+	}
+	return slices.Concat(flags, []string{"--"}, words)
 }
 
 func (s *session) printf(format string, args ...any) { _, _ = fmt.Fprintf(s.Out, format, args...) }
 
 // ping checks a server once. An alias that has not been set means this container's.
 func (s *session) ping(ctx context.Context, args []string) error {
-	name, _, _ := strings.Cut(strings.Join(args, ""), "/")
+	name, _, _ := strings.Cut(strings.Join(args, "/"), "/")
 	t, ok, err := s.parse(ctx, name)
 	if err == nil && !ok {
 		t, _, err = s.parse(ctx, localAlias)

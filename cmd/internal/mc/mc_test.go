@@ -136,10 +136,15 @@ func TestAnonymousAccessAndVersioning(t *testing.T) {
 func TestAliasesAndMistakes(t *testing.T) {
 	c := start(t)
 	c.env["MC_HOST_env"] = strings.Replace(c.Endpoint, "//", "//minioadmin:minioadmin@", 1)
-	for _, line := range []string{"mb env/one", "mb -p m/one", "mb --with-lock m/locked", "ready local", "--json ping other --count 1", "-q config host add old " + c.Endpoint} {
+	for _, line := range []string{"mb env/one", "mb -p m/one", "mb --with-lock m/locked", "ready local", "--json ping other --count 1", "-q config host add old " + c.Endpoint,
+		"--dp ready local", "--json alias set m " + c.Endpoint + " minioadmin minioadmin --debug", "anonymous set download m/one/open/"} {
 		c.run(line)
 	}
 	for line, message := range map[string]string{
+		"anonymous set download m/one/?":                  "would match other keys",
+		"anonymous set none m/one/open/in/":               "stay open through the access to m/one/open/",
+		"cp -r m/one/typo/ dir":                           "NoSuchKey",
+		"alias set m " + c.Endpoint + " minioadmin -dash": "SignatureDoesNotMatch",
 		"mb m/one":                   "exists already",
 		"mb m":                       "names no bucket",
 		"mb m/UPPER":                 "InvalidBucketName",

@@ -132,7 +132,7 @@ func (s *session) visitFiles(root string, visit func(source) error) error {
 			if err != nil {
 				return nil, 0, "", err
 			} else if !info.Mode().IsRegular() {
-				return nil, 0, "", fmt.Errorf("%s is not a regular file; --recursive copies a directory", full)
+				return nil, 0, "", fmt.Errorf("%s is not a regular file; --recursive copies a directory, but follows no link to one", full)
 			}
 			f, err := os.Open(full)
 			return f, info.Size(), mime.TypeByExtension(filepath.Ext(full)), err
@@ -180,7 +180,7 @@ func (s *session) visitObjects(ctx context.Context, t target, visit func(source)
 			return err
 		}
 	}
-	if len(keys) == 0 && t.key != parent {
+	if len(keys) == 0 && t.key != "" { // it is one object, or else an error
 		keys = []string{t.key}
 	}
 	for _, key := range keys {

@@ -15,7 +15,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +27,9 @@ type target struct {
 	client            *http.Client
 }
 
-func (s *session) target(a Alias, name string, insecure bool) target {
+func (s *session) target(a Alias, name string) target {
+	u, err := url.Parse(a.URL) // a certificate need not name the container's own address
+	insecure := s.insecure || err == nil && (u.Hostname() == "localhost" || u.Hostname() == "127.0.0.1")
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: insecure}, DisableKeepAlives: true, DisableCompression: true,
 		ResponseHeaderTimeout: 5 * time.Minute,
@@ -36,7 +37,9 @@ func (s *session) target(a Alias, name string, insecure bool) target {
 	return target{Alias: a, name: name, client: &http.Client{Transport: transport}}
 }
 
-func (t target) String() string { return path.Join(t.name, t.bucket, t.key) }
+func (t target) String() string {
+	return strings.Join(slices.DeleteFunc([]string{t.name, t.bucket, t.key}, func(s string) bool { return s == "" }), "/")
+}
 
 // at returns the target with another key in the same bucket.
 func (t target) at(key string) target {
@@ -86,7 +89,9 @@ func (t target) do(ctx context.Context, r request) (*http.Response, error) {
 		Sign(req.Method, resource, req.Header, t.AccessKey, t.SecretKey)
 	}
 	resp, err := t.client.Do(req)
-	if err != nil || resp.StatusCode/100 == 2 {
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		return nil, fmt.Errorf("%w; name its CA in SSL_CERT_FILE, or add --insecure", err)
+	} else if err != nil || resp.StatusCode/100 == 2 {
 		return resp, err
 	}
 	defer resp.Body.Close()
