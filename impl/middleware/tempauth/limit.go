@@ -54,7 +54,7 @@ func (s *settings) groupsToStore(u *user) string {
 	if u.limited() {
 		return u.account + "," + u.id() + "," + bucketGroup
 	}
-	return s.userGroups(u)
+	return u.allGroups
 }
 
 // applyLimit replaces a token's groups if its user is limited now, so that a limit also applies to
@@ -64,7 +64,7 @@ func (s *settings) applyLimit(stored string) string {
 	id, rest, _ := strings.Cut(rest, ",")
 	switch u := s.users[id]; {
 	case u != nil && u.limited():
-		return s.userGroups(u)
+		return u.allGroups
 	case rest == bucketGroup:
 		return ""
 	}

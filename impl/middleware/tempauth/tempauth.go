@@ -80,6 +80,9 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		s.requireGroup[p] = strings.TrimSpace(opts.String(name+"require_group", opts.String("require_group", "")))
 	}
 	s.users = readUsers(opts, s.prefixes[0])
+	for _, u := range s.users {
+		u.allGroups = s.groupsOf(u)
+	}
 	env.Info.Register("tempauth", map[string]any{"account_acls": true})
 	return func(next web.Handler) web.Handler { return &filter{s, next} }, nil
 }
@@ -175,7 +178,7 @@ func (f *filter) serveSigned(ctx context.Context, req *web.Request) *web.Respons
 		}
 	}
 	req.ResolveAccount()
-	f.setUser(req, f.userGroups(u))
+	f.setUser(req, u.allGroups)
 	return f.serveUser(ctx, req)
 }
 

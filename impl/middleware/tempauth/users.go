@@ -16,6 +16,7 @@ type user struct {
 	secret        string            // the plain key, with which S3 clients sign
 	groups        []string
 	url           string
+	allGroups     string // see settings.groupsOf
 }
 
 // id returns "account:user".
@@ -84,10 +85,10 @@ func decode64(s string) (string, bool) {
 	return string(b), err == nil
 }
 
-// userGroups returns the groups of the requests of u: the account, "account:user" and the
+// groupsOf returns the groups of the requests of u: the account, "account:user" and the
 // configured groups, with .admin replaced by the accounts that the user administers, and with
 // the account added to each bucket.
-func (s *settings) userGroups(u *user) string {
+func (s *settings) groupsOf(u *user) string {
 	groups := []string{u.account, u.id()}
 	admin := false
 	for _, g := range u.groups {
