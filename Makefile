@@ -241,7 +241,7 @@ openstack: build
 	ci/openstack/install
 	APUS_OPENSTACK=yes $(GO) test -count=1 -timeout 30m -v ./ci/openstack/...
 
-## deployments: test the configurations that OpenStack's deployment tools generate, as root, for example
+## deployments: test the configurations that OpenStack-Ansible, swift-operator, puppet-swift and DevStack generate, as root, for example
 ## make deployments CHECKOUTS=~/src; ci/deployments/run lists the repositories that it needs there
 deployments:
 	@[ -n "$(CHECKOUTS)" ] || { echo 'make deployments needs a directory of checkouts: make deployments CHECKOUTS=DIR'; exit 2; }
@@ -253,7 +253,7 @@ takeover:
 	ci/interop/install
 	ci/interop/run $(GO) test -count=1 -timeout 20m -v -run '^TestTakeover$$' ./ci/interop -whole-takeover
 
-## races: run every S3 race test RACES (100) times on real processes with two proxies, and five times as often in the simulator
+## races: run every S3 race test RACES (100) times on real processes with two proxies, and five times as often in the simulator; up to an hour
 races: $(SIM)
 	$(SIM) run --scenario races --seeds $(RACES)
 	ci/interop/install
@@ -298,7 +298,7 @@ functional: build
 s3-clients: build
 	ci/s3clients/run
 
-## s3-apps: test Chromium, s5cmd and pgBackRest against clusters started with MinIO's command line
+## s3-apps: test Chromium, s5cmd and pgBackRest against clusters started with MinIO's command line; CHECKS=REGEXP selects some
 s3-apps: build
 	GO='$(GO)' ci/s3clients/apps
 
@@ -358,7 +358,7 @@ package-arm64: build
 	docker build -t apus-aio:arm64 --platform linux/arm64 --target with-shell -f ci/package/aio/Dockerfile $(ARM64)/bin
 	ci/package/emulate $(ARM64)
 
-## package-test: install the package on a fresh Debian system and run a cluster there, as root
+## package-test: install the package on a fresh Debian system and run a cluster there, as root; needs debootstrap, util-linux and curl
 package-test: package
 	PACKAGES='$(CURDIR)/$(OUT)/package' $(GO) test -count=1 -timeout 20m -v -run TestInstalled ./ci/package
 
