@@ -105,7 +105,7 @@ func (n *node) attach(mode config.TLSMode) *nodetls.Identity {
 func (w *world) serve(mode config.TLSMode) (stop func()) {
 	cfg := web.ServerConfig{Clock: w.server.Clock, Log: w.server.Log, ClientTimeout: clientTimeout, IdleTimeout: idleTimeout}
 	if id := w.server.attach(mode); id != nil {
-		cfg.Listener = func(ln net.Listener) net.Listener { return id.Listener(ln, mode < config.TLSRequire) }
+		cfg.TLS = &web.TLSHooks{Listener: func(ln net.Listener) net.Listener { return id.Listener(ln, mode < config.TLSRequire) }}
 	}
 	echo := web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
 		w.requests.Add(1)
