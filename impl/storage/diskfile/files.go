@@ -67,10 +67,13 @@ func (o *Object) cleanup(files []string) OnDisk {
 	hidesFiles := func() bool { return len(files)-left < len(gone) || d.fs.SyncDir(o.Dir) != nil }
 	if have.Tombstone != nil && o.isDispensable(have.Tombstone) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) && !hidesFiles() && o.dropLoss(have.Tombstone) {
 		rare.TombstoneReclaimed.Hit()
-		if o.removeFile(have.Tombstone.File) {
+		removed := o.removeFile(have.Tombstone.File)
+		if removed {
 			left--
 		}
-		have.Tombstone = nil
+		if removed || d.expired(have.Tombstone.Timestamp) { // the next rehash retries one that is packed
+			have.Tombstone = nil
+		}
 	}
 	if left == 0 {
 		d.removeDir(o.Dir)
