@@ -87,7 +87,9 @@ var privatePrefixes = [...]string{
 // container and expirer updates: they predate the X-Backend prefix, and a client that could
 // set them could choose the hosts to which the object server connects.
 func isPrivate(name string) bool {
-	if name == "" || name[0] != 'X' && name[0] != 'x' || strings.HasPrefix(name, "X-Amz-") || strings.HasPrefix(name, "x-amz-") {
+	isExtension := strings.HasPrefix(name, "X") || strings.HasPrefix(name, "x")
+	isAmazons := strings.HasPrefix(name, "X-Amz-") || strings.HasPrefix(name, "x-amz-")
+	if !isExtension || isAmazons {
 		return false // without allocating
 	}
 	name = strings.ToLower(name)

@@ -160,9 +160,14 @@ func (d *Device) readWindow(f host.File, window []byte, at int64) (err error) {
 	return nil
 }
 
+// packs reports whether the object's tombstone belongs in the table. A stray directory has no hash.
+func (o *Object) packs() bool {
+	return o.dev.m.cfg.PackTombstones && !o.isEC && o.hash != swift.Hash{}
+}
+
 // packed returns the timestamp of the object's tombstone in the table, or zero.
 func (o *Object) packed() (none swift.Timestamp, _ error) {
-	if !o.dev.m.cfg.PackTombstones || o.isEC {
+	if !o.packs() {
 		return none, nil
 	}
 	f, err := o.dev.fs.OpenFile(o.dev.packedFile(o.Policy), host.ReadOnly, 0)
@@ -213,7 +218,7 @@ func (o *Object) isPacked(tombstone *Name) bool {
 // withPacked adds the name of a packed tombstone to a listing without a PUT or DELETE. The listing must be
 // older than the call, because a tombstone enters the table before its file is removed.
 func (o *Object) withPacked(files []string) ([]string, error) {
-	if !o.dev.m.cfg.PackTombstones || !o.lastWrite(files).IsZero() {
+	if !o.packs() || !o.lastWrite(files).IsZero() {
 		return files, nil
 	}
 	at, err := o.packed()
