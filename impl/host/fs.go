@@ -125,6 +125,12 @@ type StatFS struct {
 	Files, FilesFree   uint64 // inodes
 }
 
+// XFS is an optional interface for an FS on which directories can be on XFS.
+type XFS interface {
+	// XFSInodeSize returns the inode size in bytes, or zero if the directory is on another file system.
+	XFSInodeSize(dir string) uint32
+}
+
 // File is an open file. Positions are shared by Read, Write and Seek as in
 // POSIX; ReadAt and WriteAt leave them alone. Methods may be called from
 // several goroutines, Close once.

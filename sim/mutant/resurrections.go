@@ -9,7 +9,7 @@ func resurrectionBugs() []Mutant {
 		foundByBackend("rows", "backdated-row-reclaimed", "a backdated deleted row is reclaimed at once, and a replica that was down lists the object again", "copies/lost",
 			Edit{"impl/db/broker/lifecycle.go", "swift.DeletionOffsets(t)", "swift.DeletionOffsets(swift.NewTimestamp(swift.MaxTicks, 0))"}),
 		foundByBackend("objects", "tombstone-gone-before-log", "a tombstone is reclaimed while another worker's write-ahead log holds the object, and replay restores it", "copies/order",
-			Edit{"impl/storage/diskfile/files.go", " && !o.guardsLog(have.Tombstone)", " && !d.log.ReplayPending()"}),
+			Edit{"impl/storage/diskfile/files.go", "case o.guardsLog(tombstone):", "case o.dev.log.ReplayPending():"}),
 		foundByBackend("objects", "repaired-copy-hides-corruption", "a download with corrupt bytes completes because the quarantined copy has been replaced meanwhile", "model/content",
 			Edit{"impl/proxy/fanout/corrupt.go", "corrupt = resp.Header.Get(swift.CopyIDHeader) != c.id", "corrupt = resp.Status == http.StatusNotFound"}),
 		foundByBackend("objects", "whole-range-unverified", "a range that covers the entire file is sent without checking it against the ETag", "model/content",

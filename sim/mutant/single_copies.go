@@ -15,7 +15,7 @@ func singleCopyBugs() []Mutant {
 			Edit{disk + "delete_in_place.go", "_ = l.ensureOrDropHashes()", "_ = l"},
 			Edit{disk + "delete_in_place.go", "if l.ensureOrDropHashes() != nil {\n", "if false {\n"}),
 		foundByBackend("objects", "tombstone-reclaimed-before-data", "an old tombstone is removed although the data that it hides is still there", "copies/lost",
-			Edit{disk + "files.go", "return len(files)-left < len(gone) || d.fs.SyncDir(o.Dir) != nil }", "return false }"}),
+			Edit{disk + "files.go", "case !obsoleteFilesGone || o.dev.fs.SyncDir(o.Dir) != nil:", "case false:"}),
 		foundByBackend("containers", "reaper-deletes-unlisted-lock", "the account-reaper deletes the parts of a locked version that only a stopped node lists", "copies/removed",
 			Edit{"impl/account/reaper/container.go", "c.checkLocks && c.mayHaveObjectLock(ctx, containers)", "false && c.mayHaveObjectLock(ctx, containers)"}),
 	}

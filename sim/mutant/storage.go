@@ -45,7 +45,7 @@ func suffixHashBugs() []Mutant {
 			Edit{"impl/storage/diskfile/commit.go", "\to.dev.invalidations.add(o.partitionDir(), queuedInvalidation{path.Base(o.suffixDir()), entry})\n",
 				"\tentry.Done()\n\t_ = queuedInvalidation{path.Base(o.suffixDir()), entry}\n"}),
 		foundByBackend("objects", "tombstone-kept", "old tombstones are never reclaimed (#1301728)", "reclaim/file",
-			Edit{"impl/storage/diskfile/files.go", "have.Tombstone != nil && o.isDispensable(have.Tombstone) && ", "have.Tombstone != nil && old.IsZero() && "}),
+			Edit{"impl/storage/diskfile/files.go", "case !o.dev.expired(tombstone.Timestamp) && !o.isPacked(tombstone):", "case !o.dev.log.ReplayPending():"}),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -168,6 +169,22 @@ func (FS) StatFS(name string) (host.StatFS, error) {
 		Total: st.Blocks * unit, Free: st.Bfree * unit, Avail: st.Bavail * unit,
 		Files: st.Files, FilesFree: st.Ffree,
 	}, nil
+}
+
+// XFSInodeSize implements host.XFS.
+func (FS) XFSInodeSize(dir string) uint32 {
+	fd, err := open(dir, os.O_RDONLY, 0)
+	if err != nil {
+		return 0
+	}
+	defer unix.Close(fd)
+	// The request XFS_IOC_FSGEOMETRY_V1, and the field inodesize of its struct, from xfs_fs.h.
+	const request, field = 0x80705864, 6
+	var geometry [28]uint32
+	if st := (unix.Statfs_t{}); unix.Fstatfs(fd, &st) == nil && st.Type == unix.XFS_SUPER_MAGIC {
+		_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(fd), request, uintptr(unsafe.Pointer(&geometry))) // a failure leaves zero
+	}
+	return geometry[field]
 }
 
 // IsMount implements host.FS. A mount point has a different device than its parent, or is its

@@ -67,7 +67,7 @@ func (w *Writer) storeMetadata(ts swift.Timestamp, md Metadata) (Name, error) {
 	if w.ext == ExtTombstone {
 		w.pickle, err = w.writeTombstoneMetadata(md)
 	} else {
-		w.pickle, err = writeMetadata(w.file, md, w.size)
+		w.pickle, err = writeMetadata(w.file, md, w.size, w.obj.dev.xfsInodeSize.Load())
 	}
 	var contentTime swift.Timestamp
 	if w.ext == ExtMeta {

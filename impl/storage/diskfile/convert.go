@@ -81,7 +81,7 @@ func ConvertOverflow(hfs host.FS, f host.File, tmpDir string) (err error) {
 
 // copyConverted writes the metadata, the other attributes, the owner and the body of from, and syncs.
 func copyConverted(to, from host.File, metadata []byte, size int64) error {
-	if err := writeChunks(to, metadata); err != nil {
+	if err := writeChunks(to, metadata, xattrChunk); err != nil {
 		return err
 	}
 	if err := to.SetXattr(checksumXattr, []byte(md5Hex(metadata))); err != nil {

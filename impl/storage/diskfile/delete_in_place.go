@@ -22,7 +22,7 @@ func (w *Writer) writeTombstoneMetadata(md Metadata) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := writeAttributes(w.file, raw); !errors.Is(err, host.ErrXattrSize) {
+	if err := writeAttributes(w.file, raw, chunkSize(len(raw), w.obj.dev.xfsInodeSize.Load())); !errors.Is(err, host.ErrXattrSize) {
 		return raw, err
 	}
 	d := w.obj.dev

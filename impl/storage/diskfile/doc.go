@@ -5,7 +5,7 @@
 //
 // A hash directory holds the object's body (.data), metadata from a later POST (.meta), or a
 // tombstone (.ts). Files are immutable; [Select] determines which ones are current. Metadata
-// is a pickle in the extended attribute user.swift.metadata (in chunks of 64 KiB), with its
+// is a pickle in the extended attribute user.swift.metadata (in chunks of 64 KiB, or of 254 bytes if those fit into an XFS inode), with its
 // MD5 in user.swift.metadata_checksum.
 //
 // # Metadata overflow
@@ -177,5 +177,6 @@
 //
 // Its records are sorted, and each has the object's hash (16 bytes), the timestamp's ticks and offset (8 bytes
 // each) and a CRC-32 of those, all big-endian. A record counts if the hash directory has no .data or .ts file,
-// so reads, writes and votes see no difference. Without the option, the tombstones appear to be reclaimed.
+// so reads, writes and votes see no difference. The table is read even without the option. A partition that
+// moves to a new device leaves its packed tombstones behind, which is safe because no older replica exists.
 package diskfile

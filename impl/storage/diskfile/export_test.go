@@ -4,7 +4,7 @@ import "apus/impl/host"
 
 // WriteXattrs stores metadata as a Writer does, for a body of size bytes.
 func WriteXattrs(f host.File, m Metadata, size int64) error {
-	_, err := writeMetadata(f, m, size)
+	_, err := writeMetadata(f, m, size, 0)
 	return err
 }
 

@@ -63,9 +63,7 @@ func (o *Object) cleanup(files []string) OnDisk {
 			left--
 		}
 	}
-	// The tombstone hides the superseded files until they are gone, also after a power cut. An earlier call may have removed them.
-	hidesFiles := func() bool { return len(files)-left < len(gone) || d.fs.SyncDir(o.Dir) != nil }
-	if have.Tombstone != nil && o.isDispensable(have.Tombstone) && o.clearOtherPowers(have.Tombstone) && !o.guardsLog(have.Tombstone) && !hidesFiles() && o.dropLoss(have.Tombstone) {
+	if have.Tombstone != nil && o.release(have.Tombstone, len(files)-left == len(gone)) {
 		rare.TombstoneReclaimed.Hit()
 		removed := o.removeFile(have.Tombstone.File)
 		if removed {
@@ -81,9 +79,19 @@ func (o *Object) cleanup(files []string) OnDisk {
 	return have
 }
 
-// isDispensable reports whether a tombstone has expired, or is in the table of packed ones.
-func (o *Object) isDispensable(tombstone *Name) bool {
-	return o.dev.expired(tombstone.Timestamp) || o.isPacked(tombstone)
+// release removes what a tombstone still hides, and reports whether its file may then be removed.
+func (o *Object) release(tombstone *Name, obsoleteFilesGone bool) bool {
+	switch {
+	case !o.dev.expired(tombstone.Timestamp) && !o.isPacked(tombstone):
+		return false
+	case !o.clearOtherPowers(tombstone):
+		return false
+	case o.guardsLog(tombstone):
+		return false
+	case !obsoleteFilesGone || o.dev.fs.SyncDir(o.Dir) != nil: // a power cut would restore even those that an earlier call has removed
+		return false
+	}
+	return o.dropLoss(tombstone)
 }
 
 // inCommitWindow reports whether n is an unconfirmed fragment that was written so recently

@@ -44,7 +44,7 @@ type Config struct {
 	LogSize int64
 	// RefuseOverflow fails writes whose metadata does not fit into extended attributes.
 	RefuseOverflow bool
-	// PackTombstones enables the table of packed tombstones.
+	// PackTombstones lets the replicator add to the table of packed tombstones. An existing table is always read.
 	PackTombstones bool
 }
 
@@ -125,6 +125,8 @@ type Device struct {
 	invalidations *invalidationQueue // for the writes in the log
 	sparse        atomic.Bool        // the last new object had no suffix directory
 	sums          hashSums           // of partitions
+	xfsInodeSize  atomic.Uint32      // as of the initial sync
+	noTables      atomic.Bool        // of packed tombstones; none can appear, because Config.PackTombstones is off
 
 	ballots        lockTable   // by file
 	ballotsTables  lockTable   // a single lock, held while ballots files are created, split or removed
@@ -216,6 +218,11 @@ func (d *Device) prepare() error {
 	if err := d.syncAll(); err != nil && !errors.Is(err, host.ErrReadOnly) { // a read-only device cannot change
 		return err
 	}
+	if xfs, ok := d.fs.(host.XFS); ok {
+		d.xfsInodeSize.Store(xfs.XFSInodeSize(d.Path))
+	}
+	_, err := d.fs.Stat(d.packedDir())
+	d.noTables.Store(!d.m.cfg.PackTombstones && notExist(err))
 	d.synced.Store(true)
 	return nil
 }

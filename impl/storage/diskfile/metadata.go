@@ -275,9 +275,23 @@ func readRemainingChunks(f host.File, raw []byte) ([]byte, error) {
 	return raw, nil
 }
 
+// chunkSize returns the size of the chunks of a pickle. XFS keeps attributes in the inode if all of them fit and none is
+// longer than 254 bytes. That saves each file a block, and each cold read an access to the disk.
+func chunkSize(length int, xfsInodeSize uint32) int {
+	const (
+		shortValue = 254
+		reserved   = 176 + 56 + 4 + 58 // the inode's core, the data fork, the attribute fork's header, and the checksum
+		perChunk   = 3 + len("swift.metadata1")
+	)
+	if reserved+length+(length/shortValue+1)*perChunk <= int(xfsInodeSize) {
+		return shortValue
+	}
+	return xattrChunk
+}
+
 // writeMetadata stores m with a body of size bytes and returns its pickle. A failure can leave
 // the file invalid, so it must not be in a hash directory yet.
-func writeMetadata(f host.File, m Metadata, size int64) (raw []byte, err error) {
+func writeMetadata(f host.File, m Metadata, size int64, xfsInodeSize uint32) (raw []byte, err error) {
 	raw, err = EncodeMetadata(m)
 	if err != nil {
 		return nil, err
@@ -285,11 +299,11 @@ func writeMetadata(f host.File, m Metadata, size int64) (raw []byte, err error) 
 	if len(raw) > maxMetadata {
 		return nil, swift.E("diskfile.WriteMetadata", "", swift.Invalid, fmt.Errorf("metadata has %d bytes, more than %d", len(raw), maxMetadata))
 	}
-	return raw, writePickle(f, raw, size)
+	return raw, writePickle(f, raw, size, chunkSize(len(raw), xfsInodeSize))
 }
 
-func writePickle(f host.File, raw []byte, size int64) error {
-	if err := writeAttributes(f, raw); !errors.Is(err, host.ErrXattrSize) {
+func writePickle(f host.File, raw []byte, size int64, chunk int) error {
+	if err := writeAttributes(f, raw, chunk); !errors.Is(err, host.ErrXattrSize) {
 		return err
 	}
 	return writeOverflowAndChecksum(f, raw, size)
@@ -303,16 +317,16 @@ func writeOverflowAndChecksum(f host.File, raw []byte, size int64) error {
 }
 
 // writeAttributes is like writePickle, but never overflows.
-func writeAttributes(f host.File, raw []byte) error {
-	if err := writeChunks(f, raw); err != nil {
+func writeAttributes(f host.File, raw []byte, chunk int) error {
+	if err := writeChunks(f, raw, chunk); err != nil {
 		return err
 	}
 	return f.SetXattr(checksumXattr, []byte(md5Hex(raw)))
 }
 
-func writeChunks(f host.File, raw []byte) error {
+func writeChunks(f host.File, raw []byte, chunk int) error {
 	for i := 0; len(raw) > 0; i++ {
-		n := min(len(raw), xattrChunk)
+		n := min(len(raw), chunk)
 		if err := f.SetXattr(chunkXattr(i), raw[:n]); err != nil {
 			return err
 		}

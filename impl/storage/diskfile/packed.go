@@ -73,7 +73,9 @@ var packedWindows = sync.Pool{New: func() any { return new([packedWindow * packe
 
 func compareHashes(a, b swift.Hash) int { return bytes.Compare(a[:], b[:]) }
 
-func (d *Device) packedFile(p *policy.Policy) string { return d.Path + "/tombstones/" + p.DataDir() }
+func (d *Device) packedDir() string { return d.Path + "/tombstones" }
+
+func (d *Device) packedFile(p *policy.Policy) string { return d.packedDir() + "/" + p.DataDir() }
 
 // PackTombstones moves tombstones of a partition, as HashSum has found them, into the device's table.
 // Replication does not see them there, so the device must be the only one of its ring.
@@ -160,14 +162,14 @@ func (d *Device) readWindow(f host.File, window []byte, at int64) (err error) {
 	return nil
 }
 
-// packs reports whether the object's tombstone belongs in the table. A stray directory has no hash.
-func (o *Object) packs() bool {
-	return o.dev.m.cfg.PackTombstones && !o.isEC && o.hash != swift.Hash{}
+// mayBePacked reports whether the object's tombstone can be in a table. A stray directory has no hash.
+func (o *Object) mayBePacked() bool {
+	return !o.dev.noTables.Load() && !o.isEC && o.hash != swift.Hash{}
 }
 
 // packed returns the timestamp of the object's tombstone in the table, or zero.
 func (o *Object) packed() (none swift.Timestamp, _ error) {
-	if !o.packs() {
+	if !o.mayBePacked() {
 		return none, nil
 	}
 	f, err := o.dev.fs.OpenFile(o.dev.packedFile(o.Policy), host.ReadOnly, 0)
@@ -212,13 +214,13 @@ func (o *Object) packed() (none swift.Timestamp, _ error) {
 // isPacked reports whether the table durably supersedes a tombstone's file.
 func (o *Object) isPacked(tombstone *Name) bool {
 	at, err := o.packed()
-	return err == nil && !at.IsZero() && !at.Before(tombstone.Timestamp) && o.dev.fs.SyncDir(path.Dir(o.dev.packedFile(o.Policy))) == nil
+	return err == nil && !at.IsZero() && !at.Before(tombstone.Timestamp) && o.dev.fs.SyncDir(o.dev.packedDir()) == nil
 }
 
 // withPacked adds the name of a packed tombstone to a listing without a PUT or DELETE. The listing must be
 // older than the call, because a tombstone enters the table before its file is removed.
 func (o *Object) withPacked(files []string) ([]string, error) {
-	if !o.packs() || !o.lastWrite(files).IsZero() {
+	if !o.mayBePacked() || !o.lastWrite(files).IsZero() {
 		return files, nil
 	}
 	at, err := o.packed()

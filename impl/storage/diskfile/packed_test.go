@@ -158,3 +158,17 @@ func TestTombstonesAreFoundUntilPacked(t *testing.T) {
 	must(t, pack(t, w.device(t)))
 	require.Empty(t, objectFiles(t, w, o))
 }
+
+// Neither the log nor a late write restores an object whose tombstone is packed, even if the option is off by then.
+func TestTableOutlastsItsOption(t *testing.T) {
+	w := packingWorld(t, device{}, 1)
+	o := w.named(t, numbered(0))
+	must(t, put(o, stamp(1), "body"))
+	must(t, w.device(t).PackTombstones(t.Context(), pol, part, []diskfile.Tombstone{{Hash: w.hasher.Hash(numbered(0)), Timestamp: stamp(2)}}))
+	must(t, w.host.FS.Remove(o.Dir+"/"+objectFiles(t, w, o))) // now only the log has the object
+	must(t, w.host.FS.SyncDir(o.Dir))
+	w.packs = false
+	w.boot(t, w.machine.PowerCut(disk.RandomSubset))
+	require.Equal(t, "deleted at "+stamp(2).Internal(), lastWrite(t, w.named(t, numbered(0))))
+	require.True(t, swift.Is(put(w.named(t, numbered(0)), stamp(1), "body"), swift.Conflict))
+}

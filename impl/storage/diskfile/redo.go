@@ -234,7 +234,7 @@ func (o *Object) restore(r *logRecord, target string, durably bool) error {
 	if _, err = w.file.Write(r.body); err != nil {
 		return err
 	}
-	if err = writePickle(w.file, r.metadata, int64(len(r.body))); err != nil {
+	if err = writePickle(w.file, r.metadata, int64(len(r.body)), xattrChunk); err != nil {
 		return err
 	}
 	if _, err = o.dev.makeDir(o.Dir); err != nil {

@@ -415,7 +415,7 @@ func (r *rehash) hashObject(dir string, sum *suffixSum) error {
 	if err != nil && !errors.Is(err, host.ErrReadOnly) {
 		return err
 	}
-	if t := have.Tombstone; t != nil && err == nil && o.packs() {
+	if t := have.Tombstone; t != nil && err == nil && r.dev.m.cfg.PackTombstones && o.mayBePacked() {
 		r.tombstones = append(r.tombstones, Tombstone{o.hash, t.Timestamp})
 	}
 	// Python Swift reclaims a tombstone by its timestamp alone. Hashing one that is kept for longer would

@@ -58,7 +58,7 @@ func (d *Device) ReplaceMetadata(f host.File, md Metadata, mayOverflow bool, pac
 		raw, err := writeToFit(to, md)
 		overflow := errors.Is(err, ErrWouldOverflow) && mayOverflow
 		if overflow {
-			raw, err = writeMetadata(to, md, size)
+			raw, err = writeMetadata(to, md, size, 0)
 		}
 		if err == nil {
 			err = d.carrySums(to, f, size, md[KeyETag])
@@ -87,7 +87,7 @@ func writeToFit(f host.File, md Metadata) ([]byte, error) {
 		return nil, err
 	}
 	for _, raw := range [][]byte{usual, encodeCompact(md)} {
-		if err := writeAttributes(f, raw); !errors.Is(err, host.ErrXattrSize) {
+		if err := writeAttributes(f, raw, xattrChunk); !errors.Is(err, host.ErrXattrSize) {
 			return raw, err
 		}
 		if err := removeChunks(f, 0); err != nil {
