@@ -180,9 +180,9 @@ func (c *Config) checkReuse(old Config) error {
 	}
 	switch {
 	case c.Nodes != 0 && c.Nodes != old.Nodes:
-		return conflict("Nodes", "has %d nodes", old.Nodes)
+		return conflict("Nodes", "has %d node%s", old.Nodes, plural(old.Nodes))
 	case c.ErasureCoding != "" && old.ErasureCoding == "":
-		return conflict("ErasureCoding", "stores objects as %d replicas", old.replicas())
+		return conflict("ErasureCoding", "stores objects as %d replica%s", old.replicas(), plural(old.replicas()))
 	case c.ErasureCoding != "" && c.ErasureCoding != old.ErasureCoding:
 		return conflict("ErasureCoding", "stores objects as %s fragments", old.ErasureCoding)
 	case c.Consistency != "" && c.Consistency != old.Consistency:
@@ -219,3 +219,5 @@ func replaceFile(name, text string) error {
 	}
 	return disk().SyncDir(filepath.Dir(name))
 }
+
+func plural(n int) string { return map[bool]string{true: "s"}[n != 1] }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -111,17 +110,13 @@ func (c *Config) layout() *layout.Cluster {
 		waitForBusyNodes(l)
 	}
 	if c.Nodes == 1 { // deleting then frees space within a minute
-		l.Object, l.Daemons["object-replicator"] = append(l.Object, "pack_tombstones = true"), []string{"interval = 30", "log_level = NOTICE"}
+		l.Object, l.Daemons["object-replicator"] = append(l.Object, "pack_tombstones = true"), []string{"interval = 15", "log_level = NOTICE"}
 	}
 	expirer := l.Daemons["object-expirer"]
 	if c.managed() {
 		expirer = append(expirer, "s3_lifecycle_interval = 30")
 	}
-	if c.Dir == "" { // memory is scarce, so unused parts are deleted within seconds
-		expirer = append(slices.DeleteFunc(expirer, func(option string) bool { return strings.HasPrefix(option, "s3_parts_") }),
-			"s3_parts_interval = 1", "s3_parts_grace = 3", "s3_parts_sweep_interval = 300", "s3_parts_min_free_percent = 50")
-	}
-	l.Daemons["object-expirer"] = expirer
+	l.Daemons["object-expirer"] = append(expirer, c.collectorOptions()...)
 	if c.Dir == "" { // no tool can reach a database to enable sharding
 		l.Daemons["container-sharder"] = []string{"interval = 1800", "log_level = NOTICE"}
 	}
@@ -129,6 +124,17 @@ func (c *Config) layout() *layout.Cluster {
 		l.Default = []string{"log_level = WARNING"}
 	}
 	return l
+}
+
+// collectorOptions returns the options of the object-expirer that free unused parts, and the records of versioned keys.
+func (c *Config) collectorOptions() []string {
+	switch {
+	case c.Dir == "": // memory is scarce
+		return []string{"s3_parts_interval = 1", "s3_parts_grace = 3", "s3_parts_sweep_interval = 300", "s3_parts_min_free_percent = 50", "versioning_interval = 15"}
+	case c.Nodes == 1: // there is no replication to wait for
+		return []string{"s3_parts_interval = 10", "s3_parts_grace = 15", "s3_parts_sweep_interval = 3600", "versioning_interval = 15"}
+	}
+	return []string{"s3_parts_interval = 10", "s3_parts_grace = 30", "s3_parts_sweep_interval = 3600", "versioning_interval = 30"}
 }
 
 // waitForBusyNodes makes servers wait for each other. The default timeouts let a cluster continue
@@ -171,7 +177,7 @@ func daemonOptions() map[string][]string {
 		"account-replicator": every(30), "container-replicator": every(30), "object-replicator": every(60), "object-reconstructor": every(60),
 		"account-auditor": every(1800), "container-auditor": every(1800), "object-auditor": every(1800),
 		"account-reaper": every(60), "container-sync": every(60), "container-sharder": every(30), "container-reconciler": every(60),
-		"object-expirer": every(30, "dequeue_from_legacy = true", "s3_parts_interval = 10", "s3_parts_grace = 90", "s3_parts_sweep_interval = 3600"),
+		"object-expirer": every(30, "dequeue_from_legacy = true"),
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
@@ -24,6 +24,8 @@ func TestOneNodeFreesSpace(t *testing.T) {
 			t.Parallel()
 			cfg := aio.Config{Dir: t.TempDir(), Reconfigure: true, Nodes: 1, Consistency: consistency, Buckets: oneBucket()}
 			c := aiotest.Start(t, cfg)
+			owner(t, c).want(200, "PUT /versioned", "")
+			owner(t, c).want(200, "PUT /versioned?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 			each := func(status int, method string, headers ...string) {
 				for i := range 20 {
 					owner(t, c).want(status, fmt.Sprint(method, " /bucket/", i), map[string]string{"PUT": "data"}[method], headers...)
@@ -32,16 +34,21 @@ func TestOneNodeFreesSpace(t *testing.T) {
 			each(200, "PUT", "If-None-Match", "*")
 			each(412, "PUT", "If-None-Match", "*")
 			each(204, "DELETE")
+			owner(t, c).multipart("/bucket/parts", 1)
+			owner(t, c).want(204, "DELETE /bucket/parts", "")
+			id := owner(t, c).want(200, "PUT /versioned/key", "data").header.Get("X-Amz-Version-Id")
+			owner(t, c).want(204, "DELETE /versioned/key?versionId="+id, "")
 			require.NoError(t, c.Close())
 
 			conf := filepath.Join(cfg.Dir, "etc/node1/object-server.conf")
 			text, err := os.ReadFile(conf)
 			require.NoError(t, err)
-			require.NoError(t, os.WriteFile(conf, []byte(strings.ReplaceAll(string(text), "interval = 30", "interval = 1")), 0o600))
+			require.NoError(t, os.WriteFile(conf, regexp.MustCompile(`(?m)^(\w*(interval|grace)) = 1.$`).ReplaceAll(text, []byte("$1 = 1")), 0o600))
 			c = aiotest.Start(t, cfg)
 			require.EventuallyWithT(t, func(t *assert.CollectT) {
 				suffixes, _ := filepath.Glob(filepath.Join(cfg.Dir, "srv/node1/d1/objects/*/???"))
-				assert.Empty(t, suffixes)
+				files, _ := filepath.Glob(filepath.Join(cfg.Dir, "srv/node1/d1/objects/*/???/*/*"))
+				assert.Empty(t, suffixes, files)
 			}, time.Minute, 100*time.Millisecond)
 			each(404, "GET")
 			assert.NotContains(t, owner(t, c).want(200, "GET /bucket", "").body, "<Key>")

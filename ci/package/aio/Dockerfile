@@ -10,6 +10,6 @@ HEALTHCHECK --interval=1s --timeout=5s --retries=30 CMD ["/apus", "entrypoint", 
 
 # With aio-root, a script does the check without starting apus every second.
 FROM base AS with-shell
-HEALTHCHECK --interval=1s --timeout=5s --retries=30 CMD ["/usr/bin/healthy"]
+HEALTHCHECK --interval=1s --timeout=30s --retries=30 CMD ["/usr/bin/healthy"]
 
 FROM base
