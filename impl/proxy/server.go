@@ -4,6 +4,14 @@
 //
 // Each request is represented by a call; account.go, container.go and object.go hold the
 // method handlers. Package fanout sends requests to multiple nodes.
+//
+// # Bucket reservations
+//
+// To create or delete a bucket, the proxy reserves the container on a majority of its primaries
+// with a HEAD, decides by their responses, and then sends the PUT or DELETE or releases the
+// reservation. A server grants one reservation at a time. One for a deletion also holds back new
+// rows, so that the bucket stays empty. Reservations are kept in memory for 5 seconds, so a restart
+// loses them.
 package proxy
 
 import (

@@ -48,6 +48,9 @@
 // A replaced disk may have been part of the majority for a commit or for its abort. If its catch-up brings it
 // both, it therefore writes a tentative claim with the commit's metadata, as a proxy would ([Adopt]).
 //
+// Before a lifecycle pass deletes an unversioned object of a strong policy for its tags, it sets a
+// deletion mark by such an update, after which the tags cannot change.
+//
 // # Python nodes
 //
 // Python's object server checks the timestamp some time before it links the file, so two

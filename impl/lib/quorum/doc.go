@@ -26,6 +26,12 @@
 // quorum reports the same database hash there, one of its replicas serves the listing, provided that it
 // still has that hash. Otherwise the proxy merges the rows of a quorum.
 //
+// Proxies may cache a container's settings for 100 ms, and a change waits until that lease has
+// expired.
+//
+// An object server refuses an upload that a POST has overtaken, because the new object would get
+// the POST's metadata. The client gets 503.
+//
 // A versioned key is several registers. Package record gives its writes one commit point.
 //
 // # Erasure coding

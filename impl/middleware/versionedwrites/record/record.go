@@ -15,6 +15,28 @@
 // Before a transaction stores anything, it queues an [Intent]. A few minutes later the object-expirer finishes the
 // write if its proxy has not, deletes the staged version if it was never committed, and deletes the record.
 //
+// # Versioned keys
+//
+// An upload first stores its body as a staged version, which has no row. The pure function
+// decision.Decide evaluates conditions, locks and null versions, and returns the response and the
+// effects. These are applied in order: a version is listed before the link leads to it, and deleted
+// after the link has left it. After 24 attempts to commit, the proxy responds with 503.
+//
+// An upload that another write has overtaken is copied to a later version ID, so the order of IDs
+// is that of the commits. If the response to a commit is lost, the proxy looks for its token in the
+// record, which names the last 32 commits.
+//
+// A plain GET follows the link, and reads no record. A read by version ID first applies unfinished
+// effects, because the last write may have deleted that version. A lifecycle pass makes its
+// deletion conditional on the record that it has read, so any write in between saves the version.
+//
+// # Bucket settings
+//
+// Some settings constrain each other: ACLs, the bucket policy, the public access block, ownership,
+// versioning and Object Lock. In a strong policy, a change of one commits in the bucket's record,
+// provided that none has changed since the request read them. Its only effect is the container POST
+// or PUT. Otherwise s3api checks the request again, and after 8 attempts responds with 409.
+//
 // # Storage format
 //
 // A record is the object "records/<SHA-256 of account/container/key>" in the account ".versioning", in the storage policy
