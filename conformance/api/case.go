@@ -1,6 +1,22 @@
 // Package api contains the conformance cases for the Swift API. Each is a self-contained
 // black-box test with a stated expectation. A case creates its resources under unique names
 // and removes them afterwards.
+//
+// # Adding a case
+//
+// Add an entry to one of the tables. It has a unique ID, a verb, a resource, a feature (a row of
+// the coverage table), the expectation in words, and a function. The function creates its fixtures
+// with e.container and e.put, sends requests and checks the responses.
+//
+//   - Cases run in parallel. Use a new account, e.newAccount, for anything that would disturb other
+//     cases: quotas, account ACLs, keys, exact counts.
+//   - Take the expected behaviour from Python Swift, not from apus.
+//   - Use e.Need or e.NeedTrue to skip the case, with a reason, if /info does not list a feature.
+//     Use e.Since for behaviour that a later Swift release introduced.
+//
+// Run the case with:
+//
+//	bin/apus-conform --auth http://127.0.0.1:8080/auth/v1.0 --match 'my-case*'
 package api
 
 import (

@@ -4,6 +4,9 @@
 //
 // A case is skipped if the endpoint reports that it lacks the feature, either in the s3api
 // section of Swift's GET /info or with a NotImplemented error.
+//
+// To add a case, add an entry to one of the tables, as in conformance/api. Take the expected
+// behaviour from Amazon's documentation and from Swift's s3api middleware.
 package s3
 
 import (

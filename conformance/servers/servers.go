@@ -5,6 +5,19 @@
 // reclaim tombstones.
 //
 // Send all of [Writes] in order first, then [Reads], which change nothing.
+//
+// # Adding a request
+//
+// The lists have the requests of proxies, daemons and operators, including invalid ones.
+// golden.jsonl holds Python Swift's responses. Do not edit it; regenerate it after you change a
+// list:
+//
+//	ci/interop/install
+//	ci/interop/run go test ./ci/interop -run TestExchange -golden
+//	go test ./conformance/servers
+//
+// Where apus responds differently on purpose, differences.go gives the reason and the golden file
+// has both responses. "apus-sim run --scenario backend-api" checks the apus servers against it.
 package servers
 
 import (

@@ -10,6 +10,24 @@
 //	node1/d2       a device of a storage node
 //
 // A driver reads the arguments of an event with [Args], which fills in the defaults.
+//
+// # Adding a fault
+//
+//  1. Declare the kind in kinds.go, with its description, target, arguments (ranges and defaults)
+//     and severity. faults/budget uses the severity to keep random plans survivable.
+//  2. Implement it in sim/cluster/faults.go. Network and disk faults are rules (sim/net, sim/disk)
+//     that count their own hits. Other faults call counter.Hit once they have taken effect.
+//  3. Give it a weight in the profiles in faults/nemesis/nemesis.go. If an argument should vary,
+//     add a range to value there. Add permanent damage, which needs the repair daemons, to kinds in
+//     sim/scenario/harness/permanent_damage.go.
+//  4. If a container engine can inject it, add it to faults in ci/containers/driver_test.go.
+//  5. If it can be injected at the HTTP level, for testing clients, add it to
+//     faults/doors/effects.go.
+//
+// Then run it alone, and check that it appears in out/sim/summary.txt under "faults by kind":
+//
+//	echo 'at 5s for 5s my-fault node1' > my-plan.txt
+//	out/apus-sim run --scenario random --plan my-plan.txt --seeds 20
 package catalog
 
 import (

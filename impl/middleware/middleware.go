@@ -1,6 +1,22 @@
 // Package middleware defines the types from which pipeline filters are built. Each filter has
 // its own subpackage; middleware/all lists them.
 //
+// # Adding a filter
+//
+//  1. Create a subpackage with a [Constructor]. It receives an [Env] and the filter's configuration
+//     section, and returns a web.Filter.
+//  2. Read the options once, in the constructor. The section's getters record invalid values, which
+//     are reported together.
+//  3. Do not use the network or start goroutines in the constructor, which also runs for
+//     --test-config. Register such work with OnStart and OnStop of Env.Lifecycle.
+//  4. Register the constructor in middleware/all.
+//
+// A filter owns every response that it receives from the next handler. It must return the response,
+// wrap it, or finish it; otherwise the body and its connection leak.
+//
+// To store metadata that depends on the body of a PUT, set web.Request.Footers. A filter that needs
+// plaintext must precede encryption.
+//
 // # Authentication of S3 requests
 //
 // A filter must pass on requests with the method TEST. s3api and bulk send these sub-requests so

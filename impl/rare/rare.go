@@ -8,6 +8,10 @@
 //
 // A hit costs one atomic addition and needs no reader. The simulator reads the counters to
 // report which marks its runs have reached and which they have not.
+//
+// make nightly requires that some seed hits each mark. If none does, extend the workload or the
+// faults. unreached in sim/scenario/coverage_marks.go lists the marks that are exempt. Marks for
+// situations that only clients can observe belong in sim/workload/reached.go.
 package rare
 
 import (

@@ -94,4 +94,17 @@
 //   - log/panic, log/secret, drain: No daemon logs a panic or a root secret, and every daemon shuts
 //     down when requested.
 //   - no leak: All connections, files, bodies and goroutines are released.
+//
+// # Adding a checker
+//
+//  1. In a new file, write a function that takes the history, and the disk contents if needed, and
+//     returns violations. Its comment states the property and why Swift's design guarantees it.
+//     Report only what the history proves: a request with an unknown outcome may or may not have
+//     taken effect.
+//  2. Test it with a small history that violates the property, and with one that almost does.
+//  3. Call it from judge.go.
+//  4. Add a planted bug (sim/mutant) that it detects. Then run make sim: no seed may fail.
+//
+// If a checker rejects correct behaviour, find the rule of Swift that it overlooks, and add that
+// rule to the checker and its comment. Do not simply weaken the checker until it passes.
 package check

@@ -1,6 +1,19 @@
 // Package mutant defines the planted bugs that the simulator must find. Each is a small change
 // to source files that is compiled into the simulator with go build -overlay and is never part
 // of production code. A planted bug that no seed finds is a defect of the simulator.
+//
+// # Adding a planted bug
+//
+// Add an entry to one of the files of this package; table.go lists the groups. An entry has:
+//
+//   - a name, and a description in the words of a bug report;
+//   - the scenario and the property that must detect it. A failed assertion also counts, and in the
+//     scenario cases any violation;
+//   - edits, each of which replaces text that occurs exactly once in a source file. The tests of
+//     this package fail if one no longer matches.
+//
+// If detection takes many seeds, the workload or the faults rarely reach the bug. Improve them.
+// Prefer the scenarios cases and backend.
 package mutant
 
 import (

@@ -13,4 +13,17 @@
 //	a value that a daemon reports                        daemons/statistics_table.go
 //
 // The scenario daemon-statistics fails on a reported value that has no row.
+//
+// # Adding a scenario
+//
+//  1. Write a func(context.Context, *engine.World) (*engine.Report, error) in the subpackage that
+//     fits. Return violations in the report. Return an error only if the run could not be
+//     performed.
+//  2. Take all randomness from World.Stream(name), so that one part of a run can change without
+//     affecting the others. Use package time for waiting; it is virtual.
+//  3. Make it shrinkable. Either guard each optional step with World.Part(name), or expose a fault
+//     plan and a workload through the entry's Settle function.
+//  4. Add it to [Registry], with a description and its options. Add it to targeted in mix.go if
+//     make sim should run it.
+//  5. Add a planted bug (sim/mutant) that only this scenario detects.
 package scenario

@@ -10,6 +10,11 @@
 //     as sharding. After each phase the faults end, the cluster must converge, and clients read everything back.
 //   - Package backend, which two thirds of the seeds run unless an option says otherwise.
 //
+// # Adding a client operation
+//
+// Give it a Kind and a rule in sim/reference, a sender in sim/driver, and a feature that draws it
+// in features.go.
+//
 // # Violations
 //
 //   - model/unauthorized: A request succeeded without the right, or against Object Lock.
