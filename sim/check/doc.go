@@ -57,7 +57,9 @@
 // # Properties
 //
 // A violation is named property/kind. Some of these are checked by package harness.
+// Package general lists its own, such as model, copies and strong.
 //
+//   - assertion: The invariants that impl asserts hold.
 //   - integrity: A response contains exactly one written value: no mixture, and no truncated body
 //     that appears complete.
 //   - no-lie: Status codes are correct: no 404 for an object that exists, no 201 for an incomplete

@@ -8,6 +8,9 @@
 //   - A [Fault] fails a chosen sub-request of one client's request.
 //   - [Noise] fails random requests of the daemons.
 //   - A [Race] delays the requests of some clients and of the daemons, and so chooses their order.
+//
+// In a race the scheduler gives the clients priorities, and lowers them at a few random places: in
+// a body, before a request, inside a server, or before a commit.
 package message
 
 import (

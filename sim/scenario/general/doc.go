@@ -34,7 +34,8 @@
 //   - available/error, available/slow: In a small case, a request got 5xx, or took more than half a second
 //     for each of its phases, although no more than one node was down or hung, or one ring change was in progress.
 //   - available/after: A key could not be read or written two seconds after the faults had ended, or
-//     although apus health exited with 0. Both checks exempt the deletion of buckets, buckets with large objects or
+//     although apus health exited with 0. A third of the cases with faults check this.
+//     Both checks exempt the deletion of buckets, buckets with large objects or
 //     symlinks, and in eventual policies conditional writes, whose first in a partition needs every primary,
 //     all writes but those of plain objects once a second node has failed, and with s3_acl reads of a key whose ACL has changed.
 //   - model/garbage: Parts remain that belong to no open upload and no version.
