@@ -4,5 +4,7 @@
 // types of the Kubernetes API. The rendered pods then run as Docker containers. The tests play
 // the parts of the API server, the controllers and the kubelet; no real Kubernetes is involved.
 //
+// make chart-test uploads, restarts a pod, empties a volume, and scales up and down.
+//
 // It is a separate module because nothing else needs Helm's many dependencies.
 package kubernetes

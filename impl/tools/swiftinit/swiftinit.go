@@ -17,8 +17,8 @@
 //     could not be started again;
 //   - files of other programs in a server's directory, such as internal-client.conf, are not
 //     taken for servers, and the container-reconciler is found in container-server/;
-//   - the reaper and the sharder are skipped if they have no section, and other background daemons
-//     run without one, whereas Swift's exit with an error;
+//   - the reaper and the sharder are skipped if they have no section, also in the status of a group,
+//     and other background daemons run without one, whereas Swift's exit with an error;
 //   - reload looks for daemons in the directory given by --run-dir;
 //   - a daemon that fails without any output causes exit code 1.
 package swiftinit
