@@ -14,6 +14,12 @@
 //
 // The scenario daemon-statistics fails on a reported value that has no row.
 //
+// # Options
+//
+// An invalid value stops the command with exit code 2. So does a match or parts option that selects
+// nothing, except in default, mix and targeted. The flag --for sets the virtual duration of idle,
+// and of random, heal and linearizability, which accept up to 24 hours.
+//
 // # Adding a scenario
 //
 //  1. Write a func(context.Context, *engine.World) (*engine.Report, error) in the subpackage that

@@ -10,6 +10,33 @@
 //     as sharding. After each phase the faults end, the cluster must converge, and clients read everything back.
 //   - Package backend, which two thirds of the seeds run unless an option says otherwise.
 //
+// # Options
+//
+// The seed draws whatever is not set with -o.
+//
+//   - features: Some of objects, versioning, suspension, lock, multipart, conditions, copies, tags,
+//     listings, buckets, lifecycle, swift, large, symlinks, expiry, archive, mirror, grants, users.
+//   - mode: calm (races), budget (one replica or node fails), beyond (a majority fails), exhaustive
+//     (small cases in which each sub-request fails in turn), or backend.
+//   - consistency: eventual, strong, skewed (strong, with a fast clock), or mixed.
+//   - policy, code: policy=coded erasure-codes every bucket, with the code 2+2, 3+2, 2+4 or 2x2+2.
+//   - length: small (cases), full (a long run), or short (its last phase, with one bucket).
+//   - operator, in long runs: none, disk, ring, sharding, rotation, relink, policy, account,
+//     keystone, or voters.
+//   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space
+//     (full disks).
+//   - health, mistakes, fuzz, s3_acl, encryption, read_only: on or off.
+//   - subject, in the mode backend: objects, fragments, updates, rows, containers, shards,
+//     misplaced, sync, or synced-shards.
+//   - rings, in the mode backend: same, changed, conflicting, or increased.
+//
+// # Notation
+//
+// In violations.txt, "#5" is a bucket's request number 5, or the version or upload that it created.
+// "#0" is a request of a check, outside the script. "#5[current marker]" is a delete marker that is
+// the key's current version. "[held for 3ms]" is the longest time for which the simulator delayed a
+// sub-request, so that another request could overtake it.
+//
 // # Adding a client operation
 //
 // Give it a Kind and a rule in sim/reference, a sender in sim/driver, and a feature that draws it

@@ -30,6 +30,14 @@
 // effects, because the last write may have deleted that version. A lifecycle pass makes its
 // deletion conditional on the record that it has read, so any write in between saves the version.
 //
+// # Enabling versioning
+//
+// Writes to an unversioned bucket have no record, so enabling versioning must exclude them by other
+// means. The proxy first sets the sysmeta Versions-Pending, and waits until every lease on the old
+// settings has expired. It then enables versioning and clears the mark. An unversioned write checks
+// the settings before the end of its body and again afterwards, and trusts no lease while the mark
+// is set. If it finds versioning enabled, it gets 503.
+//
 // # Bucket settings
 //
 // Some settings constrain each other: ACLs, the bucket policy, the public access block, ownership,
