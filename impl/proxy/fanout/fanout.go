@@ -25,6 +25,13 @@
 // response belongs to the caller, and closing its body releases the connection. Requests still
 // pending when a quorum has responded may finish in the background: the Fanout owns these
 // stragglers, the node timeout bounds each of them, and Close waits for them.
+//
+// # Slow primaries
+//
+// A handoff replaces a primary that is slow to accept an upload, with two exceptions. In a strong
+// policy, a primary that has voted on the write stays in the upload, and is awaited if the quorum
+// needs it. In a bucket with versioning or object lock, handoffs replace slow primaries only while
+// a majority of the primaries remains.
 package fanout
 
 import (

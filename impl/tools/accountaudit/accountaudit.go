@@ -4,6 +4,8 @@
 //
 // The output matches Swift's, because scripts parse it. Unlike Swift's tool, which looks for
 // all objects in policy 0, it supports containers in any storage policy.
+//
+// It also follows shards, and writes inconsistent accounts to the -e file.
 package accountaudit
 
 import (

@@ -1,5 +1,7 @@
 // Package containerdeleter implements swift-container-deleter, which queues some or all
 // objects of a container for deletion by the object-expirer.
+//
+// Unlike Swift's tool, it works without /etc/swift/internal-client.conf.
 package containerdeleter
 
 import (

@@ -5,6 +5,9 @@
 // It only touches file systems that are visible at a directory under device_dir, never at / or
 // elsewhere. It edits /etc/fstab first, so that if it is interrupted, the next run finds the
 // device still mounted and finishes the job.
+//
+// Swift's tool also matches /srv/node2 for the device_dir /srv/node. This one exits with 1 if it
+// could not unmount a device or edit /etc/fstab.
 package driveaudit
 
 import (

@@ -1,6 +1,10 @@
 // Package manageshardranges implements swift-manage-shard-ranges, which inspects and changes the
 // shard ranges in one replica of a container database. Scripts parse the output, so its wording
 // matches Swift's. Each change is one transaction.
+//
+// Unlike Swift's tool, it deletes and inserts ranges in one transaction, and rejects an input file
+// with an invalid value or a repeated index with exit code 2. info sorts the metadata by name. FILE
+// must be the database itself, not a symbolic link to it.
 package manageshardranges
 
 import (

@@ -3,6 +3,9 @@
 //
 // swift-init tracks the processes whose IDs are in NAME.pid files under its run directory, and
 // their descendants.
+//
+// Unlike Swift's tool, it counts no descendant of a daemon with a PID file as an orphan, and sends
+// no signals if a PID file is unreadable.
 package orphans
 
 import (

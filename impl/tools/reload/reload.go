@@ -1,5 +1,7 @@
 // Package reload implements swift-reload, which validates a server's configuration, makes the
 // server reload its executable and configuration, and waits for it to finish.
+//
+// Unlike Swift's tool, it fails as soon as the server does, instead of waiting for --timeout.
 package reload
 
 import (

@@ -1,5 +1,8 @@
 // Package ringcomposer implements swift-ring-composer, which combines the rings of several
 // builder files into one composite ring.
+//
+// Unlike Swift's tool, it writes the composite's version and any partition power increase into the
+// ring, and refuses components at different steps of one.
 package ringcomposer
 
 import (

@@ -1,6 +1,8 @@
 // Package swiftconfig implements swift-config, which shows the options in a daemon's
 // configuration, with [DEFAULT] merged into every section and values interpolated. Its output
 // matches Swift's tool line by line.
+//
+// Unlike Swift's, its -w accepts relative paths.
 package swiftconfig
 
 import (
