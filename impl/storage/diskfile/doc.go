@@ -178,5 +178,5 @@
 // Its records are sorted, and each has the object's hash (16 bytes), the timestamp's ticks and offset (8 bytes
 // each) and a CRC-32 of those, all big-endian. A record counts if the hash directory has no .data or .ts file,
 // so reads, writes and votes see no difference. The table is read even without the option. A partition that
-// moves to a new device leaves its packed tombstones behind, which is safe because no older replica exists.
+// moves to a new device leaves its packed tombstones behind, which is safe unless that device has older replicas.
 package diskfile
