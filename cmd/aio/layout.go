@@ -23,6 +23,8 @@ const (
 	ecType = "isa_l_rs_cauchy"
 	// noSegmentRateLimit is the option that disables rate limiting of large object segments.
 	noSegmentRateLimit = "rate_limit_segments_per_sec = 0"
+	// anyIssuer lets every account add OIDC providers.
+	anyIssuer = "oidc_issuers = *"
 )
 
 func nodeName(i int) string   { return fmt.Sprintf("node%d", i+1) }
@@ -85,11 +87,12 @@ func (c *Config) layout() *layout.Cluster {
 	l := &layout.Cluster{
 		Replicas: c.replicas(), PartPower: c.partPower(), RingSeed: 1, Users: c.tempauthUsers(), AccessKeyAccount: sharedAccount,
 		HashSuffix: randomText(hex.EncodeToString), FernetKey: randomText(base64.URLEncoding.EncodeToString),
-		Cache: true, Public: isPublic(c.Bind), Relocatable: true,
+		IAMSecret: randomText(base64.StdEncoding.EncodeToString), Cache: true, Public: isPublic(c.Bind), Relocatable: true,
 		Policies: c.policies(),
 		// Without error limiting, the proxy uses a node as soon as it has restarted.
 		Proxy: []string{"allow_account_management = true", "error_suppression_interval = 0"},
 		Filters: map[string][]string{
+			"iam": {anyIssuer},
 			"slo": {noSegmentRateLimit, "max_manifest_segments = 10000", "max_manifest_size = 16777216"}, "dlo": {noSegmentRateLimit},
 			"s3api": append(c.s3Options(), "max_upload_part_num = 10000", "immutable_parts = true", "round_up_last_modified = false", "default_checksum = true"),
 		},

@@ -70,8 +70,27 @@ func (c *Config) overlay(base host.FS, certificate []byte) (host.FS, error) {
 	if err != nil {
 		return nil, err
 	}
+	if text, err = c.addIAM(text); err != nil {
+		return nil, err
+	}
 	o := overlayFS{base, memory.New(4*maxSize, real.Clock{})}
 	return o, errors.Join(o.add(conf, []byte(text)), o.add(c.etc(certificateFile), certificate))
+}
+
+// addIAM adds the iam filter to the proxy's configuration in a directory from before that filter. The secret
+// has a file of its own, so that the release that created the directory can still open it.
+func (c *Config) addIAM(text string) (string, error) {
+	const pipeline = " s3api tempauth "
+	if strings.Contains(text, "egg:swift#iam") || !strings.Contains(text, pipeline) || strings.Contains(text, "keystoneauth") {
+		return text, nil
+	}
+	secret, err := readText(c.etc("iam.secret"))
+	if errors.Is(err, fs.ErrNotExist) {
+		secret = []byte(randomText(base64.StdEncoding.EncodeToString) + "\n")
+		err = replaceFile(c.etc("iam.secret"), string(secret))
+	}
+	text = strings.ReplaceAll(text, pipeline, pipeline+"iam ")
+	return text + "\n[filter:iam]\nuse = egg:swift#iam\n" + anyIssuer + "\nsecrets = " + string(secret), err
 }
 
 // editProxyConf returns the text of the proxy's configuration for this run.

@@ -8,7 +8,7 @@ import (
 
 // isAuthFilter reports whether a filter denies clients without valid credentials.
 func isAuthFilter(f config.Part) bool {
-	return f.Use == "tempauth" || f.Use == "authtoken" || f.Use == "keystoneauth"
+	return f.Use == "tempauth" || f.Use == "authtoken" || f.Use == "keystoneauth" || f.Use == "iam"
 }
 
 // affectsDecision reports whether a filter sets the authorizer, or changes the path to which it

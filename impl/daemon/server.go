@@ -155,6 +155,7 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 	if p.kind != ProxyServer { // inside the filters, so that recon learns of the proxies that are refused
 		handler = refuseOtherHashes(p.swift.Hasher, p.log, a)
 	}
+	env.Proxy = handler
 	handler, err = wrap(p, env, filters, handler)
 	if err != nil {
 		return nil, nil, err
@@ -264,10 +265,10 @@ var mandatory = []struct {
 	{"catch_errors", nil},
 	{"gatekeeper", []string{"catch_errors"}},
 	{"listing_formats", []string{"catch_errors", "gatekeeper", "proxy_logging", "memcache"}},
-	{"copy", []string{"staticweb", "tempauth", "keystoneauth", "catch_errors", "gatekeeper", "proxy_logging"}},
-	{"dlo", []string{"copy", "staticweb", "tempauth", "keystoneauth", "catch_errors", "gatekeeper", "proxy_logging"}},
+	{"copy", []string{"staticweb", "tempauth", "keystoneauth", "iam", "catch_errors", "gatekeeper", "proxy_logging"}},
+	{"dlo", []string{"copy", "staticweb", "tempauth", "keystoneauth", "iam", "catch_errors", "gatekeeper", "proxy_logging"}},
 	{"versioned_writes", []string{
-		"slo", "dlo", "copy", "staticweb", "tempauth", "keystoneauth", "catch_errors", "gatekeeper", "proxy_logging",
+		"slo", "dlo", "copy", "staticweb", "tempauth", "keystoneauth", "iam", "catch_errors", "gatekeeper", "proxy_logging",
 	}},
 }
 

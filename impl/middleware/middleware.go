@@ -53,6 +53,8 @@ type Env struct {
 	// App is the config section of the app at the end of the pipeline, where older
 	// configurations set some filter options. It may be nil.
 	App *config.Section
+	// Proxy is the app itself, for requests that no filter may change. It is nil in tests of single filters.
+	Proxy web.Handler
 	// Before and After hold the paste names of the filters that precede and follow this one in
 	// the pipeline, in order.
 	Before, After []string
@@ -80,6 +82,7 @@ type Capabilities struct {
 	mu struct {
 		sync.Mutex
 		public, admin map[string]any
+		services      []any
 	}
 }
 
@@ -116,6 +119,33 @@ func (c *Capabilities) Admin() map[string]any {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.mu.admin)
+}
+
+// Provide offers a service to the other filters of the pipeline. GET /info does not show it.
+func (c *Capabilities) Provide(service any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.services = append(c.mu.services, service)
+}
+
+// Provided returns the service of type T, or the zero value. Only those of later filters exist while a filter is being built.
+func Provided[T any](c *Capabilities) (none T) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, service := range c.mu.services {
+		if s, ok := service.(T); ok {
+			return s
+		}
+	}
+	return none
+}
+
+// ConfiguredUsers is the service of tempauth.
+type ConfiguredUsers interface {
+	// Fingerprint returns a secret value that changes with the key or the groups of "account:user", or "" if there is no such user.
+	Fingerprint(user string) string
+	// StorageURL returns the scheme and host with which storage URLs begin.
+	StorageURL(*web.Request) string
 }
 
 // Encryption is the admin section "encryption".

@@ -93,3 +93,6 @@ func (h Hasher) Fingerprint() string { return h.Hash(Path{Account: ".fingerprint
 
 // RecordsAccount holds the records and intents of versioned keys. Deleting a version needs an intent, so those are exempt from fallocate_reserve.
 const RecordsAccount = ".versioning"
+
+// IdentitiesAccount holds the users, keys and policies of the iam filter.
+const IdentitiesAccount = ".iam"

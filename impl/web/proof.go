@@ -10,6 +10,8 @@ import (
 type Proof struct {
 	// AccessKey identifies the claimed signer.
 	AccessKey string
+	// SessionToken comes with the access key of a session.
+	SessionToken string
 	// Signature and StringToSign are for external services that verify signatures themselves.
 	Signature    string
 	StringToSign []byte
@@ -39,6 +41,8 @@ type Proof struct {
 	DisplayName string
 	// Project is the ID of the user's Keystone project. It is empty for other users.
 	Project string
+	// Identity is set by the iam filter for its users.
+	Identity any
 	// Err is why an external service has not verified the signature or, if Account is set, has
 	// not revealed the secret. Its swift.Kind is Invalid if the service rejected the signature,
 	// NotImplemented if it never reveals secrets, and Unavailable if it could not be asked.

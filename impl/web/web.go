@@ -170,6 +170,8 @@ type Meta struct {
 	ManifestReplaced func(ctx context.Context, object swift.Path, uploadID string)
 	// Cache is set by the cache filter; nil without one.
 	Cache Cache
+
+	refusal atomic.Pointer[string]
 }
 
 // AddLogInfo appends an entry to LogInfo. It is safe for concurrent use.
@@ -178,6 +180,12 @@ func (m *Meta) AddLogInfo(entry string) {
 	defer m.Mu.Unlock()
 	m.LogInfo = append(m.LogInfo, entry)
 }
+
+// Explain records why a request or sub-request is refused. It is safe for concurrent use.
+func (m *Meta) Explain(reason string) { m.refusal.Store(&reason) }
+
+// Explanation returns the last reason that Explain has recorded, which the client must not see.
+func (m *Meta) Explanation() string { return *cmp.Or(m.refusal.Load(), new(string)) }
 
 // NewRequest returns a standalone request, for internal clients and tests. Header and Meta are
 // new, and the body is empty.

@@ -22,6 +22,7 @@ import (
 	"apus/impl/middleware/formpost"
 	"apus/impl/middleware/gatekeeper"
 	"apus/impl/middleware/healthcheck"
+	"apus/impl/middleware/iam"
 	"apus/impl/middleware/keymaster"
 	"apus/impl/middleware/keymaster/keyserver"
 	"apus/impl/middleware/keystoneauth"
@@ -64,6 +65,7 @@ func Registry() map[string]middleware.Constructor {
 		"formpost":          formpost.New,
 		"gatekeeper":        gatekeeper.New,
 		"healthcheck":       healthcheck.New,
+		"iam":               iam.New,
 		"keystoneauth":      keystoneauth.New,
 		"list_endpoints":    listendpoints.New,
 		"listing_formats":   listingformats.New,

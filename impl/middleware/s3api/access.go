@@ -39,6 +39,7 @@ type authorizer struct {
 	readsSource   bool           // only the copy source is in scope
 	formTags      tags.List      // tags of a POST upload
 	steps         *atomic.Int64  // of policy evaluation, shared by the keys of DeleteObjects
+	listsSome     bool           // ListBuckets shows only the buckets that the policies mention
 	checkWrite    func() error   // checks write permission against the bucket's grants or ACLs
 	// checkRead checks the grants of an object that the policy lets the client read or copy. It
 	// is nil for all other operations.
@@ -96,7 +97,7 @@ func (a *authorizer) authorizeExisting(op operation) error {
 		return err
 	}
 	var err error
-	if a.policy, err = a.config.policyOf(c.bucket); err != nil && !a.ownerMayReadDespite(err) {
+	if a.policy, err = a.rulesFor(c.bucket); err != nil && !a.ownerMayReadDespite(err) {
 		return err
 	}
 	if a.policy == nil {
@@ -169,7 +170,9 @@ func (a *authorizer) authorizeByGrants(op operation) error {
 // CreateBucket on an existing bucket would change its ACL, which its policy may deny.
 func (a *authorizer) authorizeNew(op operation) error {
 	c := a.call
-	if c.s3ACL || !op.createsBucket {
+	if c.caller() != nil {
+		return a.authorizeCallerNew(op)
+	} else if c.s3ACL || !op.createsBucket {
 		return a.authorizeByGrants(op)
 	}
 	if err := c.identify(); err != nil || c.swiftOwner {
@@ -187,28 +190,36 @@ func (a *authorizer) authorizeByPolicy(op operation) error {
 	if op.action == eachKey { // see authorizeDelete
 		a.steps = new(atomic.Int64)
 		c.trusted, a.checkWrite = c.s3ACL, sync.OnceValue(func() error {
-			if !c.s3ACL {
-				return a.probeWrite(anyKey)
+			switch {
+			case c.s3ACL:
+				return a.requirePermission(c.bucket, "", nil, permWrite)
+			case c.caller() != nil:
+				return c.denial(&policy.Request{Action: "DeleteObject", Bucket: c.bucket})
 			}
-			return a.requirePermission(c.bucket, "", nil, permWrite)
+			return a.probeWrite(anyKey)
 		})
 		return nil
 	}
-	if op.managesPolicy {
+	if op.managesPolicy && c.caller() != nil && c.swiftOwner {
+		c.trusted = true
+		return nil
+	} else if op.managesPolicy && c.caller() == nil {
 		if err := a.authorizeByGrants(op); !hasErrorCode(err, s3err.AccessDenied) && (c.s3ACL || c.swiftOwner) {
 			return err // a policy must not lock out the owner
 		}
 	}
-	all, err := a.policyAllowsAll(c.policyTarget(op.action), a.requiredActions(op.action, c.header))
+	unallowed, err := a.firstUnallowed(c.policyTarget(op.action), a.requiredActions(op.action, c.header))
 	if err != nil {
 		return err
 	}
-	if all {
+	if unallowed == "" {
 		if isRead(c.client.Method) && c.key != "" {
 			a.checkRead = a.deferReadGrant(c.object())
 		}
 		c.trusted = true
 		return nil
+	} else if c.caller() != nil {
+		return a.authorizeCallerByACL(op, unallowed)
 	}
 	return a.authorizeByGrants(op)
 }
@@ -229,18 +240,19 @@ func (a *authorizer) deferReadGrant(object resourceRef) func() error {
 	})
 }
 
-// policyAllowsAll reports whether the bucket policy allows every action in list. It returns an
-// error if the policy denies one.
-func (a *authorizer) policyAllowsAll(target resourceRef, list []requiredAction) (all bool, err error) {
-	all = true
+// firstUnallowed returns the first action in list that the policies do not allow, or "". It returns an
+// error if they deny one.
+func (a *authorizer) firstUnallowed(target resourceRef, list []requiredAction) (action string, err error) {
 	for _, n := range list {
 		d, err := a.decide(a.policy, target, n.action)
 		if err != nil {
-			return false, err
+			return n.action, err
 		}
-		all = all && (d == policy.Allow || n.implied)
+		if d != policy.Allow && !n.implied {
+			action = cmp.Or(action, n.action)
+		}
 	}
-	return all, nil
+	return action, nil
 }
 
 // decide evaluates a policy for one action. It returns an error if the policy denies it.
@@ -262,7 +274,7 @@ func (a *authorizer) decide(rules *policy.Policy, target resourceRef, action str
 		return d, err
 	}
 	if d == policy.Deny {
-		return d, s3err.AccessDenied.WithReason("policy")
+		return d, c.denial(request)
 	}
 	if d == policy.Allow && (c.unsignedAccount != "" || c.isVisitor()) && rules.Public() {
 		switches, err := a.config.publicAccessBlock(target.bucket)
@@ -288,7 +300,7 @@ func (a *authorizer) authorizeCopySource() error {
 	}
 	rules := a.policy
 	if o.bucket != c.bucket {
-		if rules, err = a.config.policyOf(o.bucket); err != nil {
+		if rules, err = a.rulesFor(o.bucket); err != nil {
 			return err
 		}
 	}
@@ -305,6 +317,8 @@ func (a *authorizer) authorizeCopySource() error {
 	switch {
 	case c.s3ACL || a.sourceAllowed == c.trusted:
 		return nil // the grants are checked when the source is read, or one authority covers source and destination
+	case c.caller() != nil:
+		err = a.requirePublic(o, actionName("GetObject", o.version != ""))
 	case a.sourceAllowed:
 		err = a.checkSwiftACL(http.MethodPut, c.bucket, c.key)
 	default:
@@ -362,7 +376,7 @@ func (a *authorizer) inScope(req *web.Request) bool {
 	c := a.call
 	_, path, _ := req.Swift()
 	if path.Account != c.account() || path.IsAccount() {
-		return false
+		return path.Account == c.account() && a.listsSome && req.Source == source
 	}
 	if isPart(path) && req.Source != source && (req.Source != sloSource || !isRead(req.Method)) {
 		return false
@@ -404,7 +418,7 @@ func (t resourceRef) contains(path swift.Path) bool {
 	case path.Container == t.bucket:
 		return path.Object == t.key
 	}
-	key, id := splitPartName(path.Object)
+	key, id := multipart.SplitPartName(path.Object)
 	return key == t.key || path.Object == t.key && !multipart.IsUploadID(id) || strings.HasPrefix(path.Object, "\x00"+t.key+"\x00")
 }
 
@@ -428,7 +442,7 @@ func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) 
 	_, path, _ := req.Swift()
 	a.noteTarget(path)
 	switch {
-	case !c.s3ACL || path.Account != c.account() || isPart(path) || c.requester().limited():
+	case !c.s3ACL || path.Account != c.account() || isPart(path) || c.requester().limited() || c.caller() != nil:
 		return a.checkAuthFilter(ctx, req)
 	case c.swiftOwner || path.IsAccount():
 		return nil
@@ -480,7 +494,8 @@ func (a *authorizer) authorizeDelete(d *deleteEntry) (*authorizer, error) {
 		return a, nil
 	}
 	target := resourceRef{c.bucket, d.key, d.version}
-	all, err := a.policyAllowsAll(target, a.requiredActions(actionName("DeleteObject", d.version != ""), d.conditions))
+	unallowed, err := a.firstUnallowed(target, a.requiredActions(actionName("DeleteObject", d.version != ""), d.conditions))
+	all := unallowed == ""
 	if err == nil && !all {
 		err = a.checkWrite()
 	}
@@ -518,7 +533,7 @@ func (a *authorizer) maskMissingKey(err error, bucket, key string) error {
 	if !hasErrorCode(err, s3err.NoSuchKey) && !hasErrorCode(err, s3err.NoSuchVersion) {
 		return err
 	}
-	rules, denied := a.config.policyOf(bucket)
+	rules, denied := a.rulesFor(bucket)
 	d := policy.NoDecision
 	if rules != nil {
 		listing := *c
@@ -529,6 +544,8 @@ func (a *authorizer) maskMissingKey(err error, bucket, key string) error {
 	case denied != nil, d == policy.Allow:
 	case c.s3ACL:
 		denied = a.requirePermission(bucket, "", nil, permRead)
+	case c.caller() != nil:
+		denied = a.requirePublic(resourceRef{bucket: bucket}, "ListBucket")
 	case c.trusted && rules != nil:
 		denied = a.checkSwiftACL(http.MethodGet, bucket, "")
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
@@ -15,37 +16,44 @@ import (
 )
 
 // A bucket policy is stored verbatim but compressed, because the largest one would not
-// otherwise fit in headers.
+// otherwise fit in headers. The IDs of the IAM users and roles that it names follow the compressed
+// stream, separated by spaces (format version 13). Earlier releases ignore them.
 const (
 	policySysmeta = "X-Container-Sysmeta-S3api-Policy"
 	policyKey     = "s3api-policy"
 )
 
-func packPolicy(text []byte) string {
+func packPolicy(text []byte, ids ...string) string {
 	var b bytes.Buffer
 	w, _ := flate.NewWriter(&b, flate.BestCompression) // the level is valid
 	_, _ = w.Write(text)                               // in-memory writes cannot fail
 	_ = w.Close()
+	b.WriteString(strings.Join(ids, " "))
 	return base64.StdEncoding.EncodeToString(b.Bytes())
 }
 
-func unpackPolicy(text string) ([]byte, error) {
-	packed, err := base64.StdEncoding.DecodeString(text)
+func unpackPolicy(stored string) (text []byte, ids []string, err error) {
+	packed, err := base64.StdEncoding.DecodeString(stored)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(packed)), policy.MaxSize+1))
+	rest := bytes.NewBuffer(packed) // flate does not read ahead from an io.ByteReader
+	text, err = io.ReadAll(io.LimitReader(flate.NewReader(rest), policy.MaxSize+1))
+	return text, strings.Fields(rest.String()), err
 }
 
 // readPolicy returns the parsed form of a stored policy. A policy that cannot be parsed
 // denies everything, since it is unknown what it was meant to deny.
 func (f *filter) readPolicy(req *web.Request, stored, bucket string) *policy.Policy {
 	rules, err := f.parsed.policies.get(bucket, stored, func() (*policy.Policy, int, error) {
-		text, err := unpackPolicy(stored)
+		text, ids, err := unpackPolicy(stored)
 		if err != nil {
 			return nil, 0, err
 		}
 		rules, err := policy.Parse(text, bucket)
+		if err == nil {
+			rules.Bind(ids)
+		}
 		return rules, len(text), err
 	})
 	if err != nil {
@@ -74,7 +82,7 @@ func (h *policyHandler) getBucketPolicy() (*web.Response, error) {
 	if stored == "" {
 		return nil, s3err.NoSuchBucketPolicy.New("BucketName", h.call.bucket)
 	}
-	text, err := unpackPolicy(stored)
+	text, _, err := unpackPolicy(stored)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +114,13 @@ func (h *policyHandler) putBucketPolicy() (*web.Response, error) {
 			return nil, s3err.AccessDenied.WithReason("public_access_block")
 		}
 	}
-	return h.config.writeSetting(policySysmeta, packPolicy(text), http.StatusNoContent)
+	var ids []string
+	if service := c.iam(); service != nil {
+		if ids, err = service.Bind(c.ctx, c.client, rules.Principals()); err != nil {
+			return nil, err
+		}
+	}
+	return h.config.writeSetting(policySysmeta, packPolicy(text, ids...), http.StatusNoContent)
 }
 
 func (h *policyHandler) deleteBucketPolicy() (*web.Response, error) {

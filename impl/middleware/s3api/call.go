@@ -37,6 +37,7 @@ type call struct {
 	bucket, key     string
 	source          resourceRef // of a copy; set by checkHeader
 	swiftOwner      bool        // the client owns the account; set by identify
+	reseller        bool        // the client is a reseller administrator; likewise
 	background      bool        // no client is waiting: fail and retry later rather than trust one replica
 	trusted         bool        // grants or a policy allow the operation, so Swift's ACLs are bypassed
 
@@ -148,13 +149,13 @@ func (c *call) identify() error {
 			denial.Discard()
 		}
 	}
-	c.swiftOwner = r.Owner
+	c.swiftOwner, c.reseller = r.Owner, r.Reseller
 	return nil
 }
 
 // ownerReads reports whether the request is a read by the account's owner, to whom no grants apply.
 func (c *call) ownerReads() bool {
-	return isRead(c.client.Method) && c.swiftOwner && !c.s3ACL
+	return isRead(c.client.Method) && c.swiftOwner && !c.s3ACL && c.caller() == nil
 }
 
 // container returns the info of a container, or an error if it does not exist. The settings grant access

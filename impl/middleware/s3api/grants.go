@@ -137,6 +137,9 @@ func (s *aclStore) newObjectGrants() (string, error) {
 		return "", err
 	}
 	private := c.requester().privateGrants()
+	if c.caller() != nil && bucket.Owner != "" { // an IAM user owns nothing
+		private, _ = grants.Canned("private", bucket.Owner, bucket.Owner)
+	}
 	list, err := grants.FromHeader(c.header, bucket.Owner, private.Owner)
 	if err != nil {
 		return "", err

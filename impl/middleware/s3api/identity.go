@@ -3,8 +3,8 @@ package s3api
 import (
 	"cmp"
 	"slices"
-	"strings"
 
+	"apus/impl/middleware/iam"
 	"apus/impl/middleware/s3api/grants"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/web"
@@ -64,13 +64,11 @@ func (u requester) principal() policy.Principal {
 	if u.owner() == "" {
 		return policy.Principal{}
 	}
-	p := policy.Principal{Key: u.owner(), Aliases: u.proof.Aliases, DisplayName: u.proof.DisplayName, User: u.owner()}
-	if account, user, ok := strings.Cut(p.Key, ":"); ok {
-		p.Accounts, p.User = []string{account}, user
+	if caller := iam.CallerOf(u.proof); caller != nil {
+		return caller.Principal
 	}
-	if name := cmp.Or(u.proof.HomeAccount, u.proof.Account); !slices.Contains(p.Accounts, name) {
-		p.Accounts = append(p.Accounts, name)
-	}
+	p := policy.ConfiguredPrincipal(u.owner(), cmp.Or(u.proof.HomeAccount, u.proof.Account))
+	p.Aliases, p.DisplayName = u.proof.Aliases, u.proof.DisplayName
 	return p
 }
 

@@ -2,7 +2,6 @@ package s3api
 
 import (
 	"encoding/json"
-	"encoding/xml"
 	"net/http"
 	"regexp"
 	"strings"
@@ -12,12 +11,11 @@ import (
 )
 
 const (
-	defineUsers = "Define users in the auth filter of proxy-server.conf (with apus aio: --user or APUS_USERS), and grant access with bucket policies."
-	noAdminAPI  = "apus does not implement MinIO's admin API. " + defineUsers + " To check the cluster, run apus health."
-	noKMSAPI    = "apus does not implement MinIO's KMS API. Configure root secrets in the keymaster filter (with apus aio: --encrypt)."
-	noMetrics   = "apus does not serve MinIO's metrics. Set prometheus_port, and scrape /metrics on that port."
-	noSTS       = "apus does not implement STS or IAM. " + defineUsers + " For temporary access, use presigned URLs."
-	noReplicas  = "apus does not implement MinIO's bucket replication. Use container sync or mc mirror instead."
+	noAdminAPI = "apus does not implement MinIO's admin API. Manage users with apus user or aws iam. To check the cluster, run apus health."
+	noKMSAPI   = "apus does not implement MinIO's KMS API. Configure root secrets in the keymaster filter (with apus aio: --encrypt)."
+	noMetrics  = "apus does not serve MinIO's metrics. Set prometheus_port, and scrape /metrics on that port."
+	noSTS      = "This cluster does not serve STS or IAM. Add the iam filter to the pipeline in proxy-server.conf. For temporary access, presigned URLs work without it."
+	noReplicas = "apus does not implement MinIO's bucket replication. Use container sync or mc mirror instead."
 )
 
 var (
@@ -30,7 +28,7 @@ var (
 // that their clients parse. It returns nil for all other requests. The response is the same for
 // everyone, so the signature is not verified.
 func (f *filter) refuseOtherAPIs(req *web.Request) *web.Response {
-	if req.Path != "/" && !strings.HasPrefix(req.Path, "/minio/") || f.hostBucket(req.Host) != "" {
+	if !strings.HasPrefix(req.Path, "/minio/") || f.hostBucket(req.Host) != "" {
 		return nil
 	}
 	switch {
@@ -40,8 +38,6 @@ func (f *filter) refuseOtherAPIs(req *web.Request) *web.Response {
 		return adminError(noKMSAPI, req.Meta.TxnID)
 	case metricsPath.MatchString(req.Path) && !req.SignedForS3():
 		return web.Plain(http.StatusNotImplemented, "%s\n", noMetrics)
-	case req.Path == "/" && usesQueryProtocol(req):
-		return queryProtocolError(noSTS, req.Meta.TxnID)
 	}
 	return nil
 }
@@ -56,17 +52,6 @@ func usesQueryProtocol(req *web.Request) bool {
 func adminError(message, id string) *web.Response {
 	text, _ := json.Marshal(map[string]string{"Code": string(s3err.NotImplemented), "Message": message, "RequestId": id}) // strings cannot fail
 	return web.Text(http.StatusNotImplemented, string(text), "application/json")
-}
-
-func queryProtocolError(message, id string) *web.Response {
-	text, _ := xml.Marshal(struct { // strings cannot fail
-		XMLName   xml.Name   `xml:"https://sts.amazonaws.com/doc/2011-06-15/ ErrorResponse"`
-		Type      string     `xml:"Error>Type"`
-		Code      s3err.Code `xml:"Error>Code"`
-		Message   string     `xml:"Error>Message"`
-		RequestID string     `xml:"RequestId"`
-	}{Type: "Sender", Code: s3err.NotImplemented, Message: message, RequestID: id})
-	return web.Text(http.StatusNotImplemented, xml.Header+string(text), "text/xml")
 }
 
 // minioExtensions are the parameters and headers with which MinIO's clients turn an S3 operation into

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/s3api/s3err"
@@ -28,26 +27,11 @@ func partsBucket(container string) (bucket string, ok bool) {
 	return bucket, role == objectlock.Parts
 }
 
-// splitPartName splits the name of an upload marker or a part: the key, the upload id,
-// and any number of decimal elements. Both results are empty for other names.
-func splitPartName(name string) (key, uploadID string) {
-	for {
-		i := strings.LastIndexByte(name, '/')
-		if i < 0 {
-			return "", ""
-		}
-		if last := name[i+1:]; last == "" || strings.Trim(last, "0123456789") != "" {
-			return name[:i], last
-		}
-		name = name[:i]
-	}
-}
-
 // isPart reports whether a path is that of a part or an upload marker. Swift clients may
 // keep segments of their own in the same container.
 func isPart(path swift.Path) bool {
 	_, inParts := partsBucket(path.Container)
-	_, id := splitPartName(path.Object)
+	_, id := multipart.SplitPartName(path.Object)
 	return inParts && multipart.IsUploadID(id)
 }
 
@@ -150,7 +134,7 @@ func aclForParts(bucket *info.ContainerInfo, method string, path swift.Path, use
 // requireCurrent denies a read of a part unless it belongs to the current version of its object.
 // The read ACL of a bucket covers neither older versions nor incomplete uploads.
 func (f *filter) requireCurrent(ctx context.Context, req *web.Request, bucket string, part swift.Path) *web.Response {
-	key, id := splitPartName(part.Object)
+	key, id := multipart.SplitPartName(part.Object)
 	r := req.PreAuthorized(http.MethodHead, "", source)
 	r.SetSwift("v1", swift.Path{Account: part.Account, Container: bucket, Object: key})
 	r.SetQuery(url.Values{"multipart-manifest": {"get"}})

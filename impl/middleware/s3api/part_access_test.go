@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/queue/multipart"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -18,7 +19,7 @@ import (
 func (w *world) partOf(key string) string {
 	w.t.Helper()
 	for _, name := range w.Names("bucket+segments") {
-		if of, id := splitPartName(name); of == key && name != key+"/"+id {
+		if of, id := multipart.SplitPartName(name); of == key && name != key+"/"+id {
 			return "bucket+segments/" + name
 		}
 	}
@@ -148,7 +149,7 @@ func TestSplitPartName(t *testing.T) {
 	for name, want := range map[string][2]string{
 		"k/ID": {"k", "ID"}, "k/ID/1": {"k", "ID"}, "k/ID/1/234": {"k", "ID"}, "a/5/ID/1": {"a/5", "ID"}, "a//ID/1": {"a/", "ID"}, "k": {}, "k/1": {},
 	} {
-		if key, id := splitPartName(name); key != want[0] || id != want[1] {
+		if key, id := multipart.SplitPartName(name); key != want[0] || id != want[1] {
 			t.Errorf("%s: %q %q", name, key, id)
 		}
 	}

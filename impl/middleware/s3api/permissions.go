@@ -57,7 +57,11 @@ func (a *authorizer) requirePermission(bucket, key string, query url.Values, p p
 		return err
 	}
 	u, ownerless := c.requester(), c.allowNoOwner && !c.isVisitor()
-	if p == permOwner && list.OwnedBy(u.owner(), ownerless) || p != permOwner && list.Allows(u.owner(), grants.Permission(p), ownerless, u.projects()...) {
+	grantee := u.owner()
+	if c.caller() != nil { // as at Amazon, an IAM user has only the grants of groups, even on what it has created
+		grantee, ownerless = "\x00", false
+	}
+	if p == permOwner && list.OwnedBy(grantee, ownerless) || p != permOwner && list.Allows(grantee, grants.Permission(p), ownerless, u.projects()...) {
 		return nil
 	}
 	return s3err.AccessDenied.WithReason("grants")

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -121,12 +120,6 @@ func (q *conditionContext) preconditionValue(name string) []string {
 	return nonEmpty(value)
 }
 
-// firstValue returns the first value of a header, which is the one that takes effect.
-func firstValue(h http.Header, name string) []string {
-	all := h.Values(name)
-	return all[:min(1, len(all))]
-}
-
 // nonEmpty returns value as a list, or nil if it is empty.
 func nonEmpty(value string) []string {
 	if value == "" {
@@ -150,30 +143,8 @@ func (q *conditionContext) clientValue(key string) []string {
 	if principal.Key == "" && policy.NamesAnonymous(key) && !q.unnamed {
 		return []string{policy.Anonymous}
 	}
-	switch key {
-	case "aws:currenttime":
-		return []string{now.UTC().Format(time.RFC3339)}
-	case "aws:epochtime":
-		return []string{strconv.FormatInt(now.Unix(), 10)}
-	case "aws:principalaccount":
-		return principal.Accounts
-	case "aws:principalarn":
-		return principal.ARNs()
-	case "aws:userid":
-		return append(nonEmpty(principal.Key), principal.Aliases...)
-	case "aws:username":
-		return nonEmpty(principal.User)
-	case "aws:referer":
-		return firstValue(q.call.client.Header, "Referer")
-	case "aws:useragent":
-		return firstValue(q.call.client.Header, "User-Agent")
-	case "aws:securetransport":
-		return []string{strconv.FormatBool(q.call.client.TLS)}
-	case "aws:sourceip":
-		if peer, err := netip.ParseAddrPort(q.call.client.RemoteAddr); err == nil {
-			return []string{peer.Addr().Unmap().WithZone("").String()}
-		}
-		return nonEmpty(q.call.client.RemoteAddr)
+	if values, ok := policy.ClientValue(key, principal, q.call.client, now); ok {
+		return values
 	}
 	return q.signatureValue(key, now)
 }

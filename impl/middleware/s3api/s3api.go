@@ -11,6 +11,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/middleware"
+	"apus/impl/middleware/iam"
 	"apus/impl/middleware/keymaster"
 	storagepolicy "apus/impl/policy"
 	"apus/impl/swift"
@@ -30,6 +31,8 @@ type filter struct {
 	// capabilities returns the sections of GET /info, which show the other filters in the
 	// pipeline.
 	capabilities func() map[string]any
+	// iam returns the service of the iam filter, or nil if the pipeline has none.
+	iam func() *iam.Service
 	// encrypts is set if a later filter encrypts all new data.
 	encrypts bool
 	// activeSecretID returns the ID of the root secret with which it does so.
@@ -53,6 +56,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	f := filter{
 		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits, policies: policies, encrypts: env.Info.Encrypts(),
 		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots),
+		iam: func() *iam.Service { return middleware.Provided[*iam.Service](env.Info) },
 		activeSecretID: func() string { // a keymaster may be built after this filter
 			keys, _ := env.Info.Admin()[keymaster.InfoSection].(keymaster.Info)
 			return keys.Active
@@ -83,6 +87,9 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return resp
 	}
 	c := &call{filter: f, ctx: ctx, client: req, header: req.Header}
+	if req.Path == "/" && usesQueryProtocol(req) && f.hostBucket(req.Host) == "" {
+		return c.serveQueryProtocol()
+	}
 	h := newHandlers(c)
 	req.Veto, req.Review = h.auth.denyOutOfScope, h.auth.review
 	resp, err := h.dispatch()

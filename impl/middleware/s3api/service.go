@@ -60,7 +60,7 @@ func (h *listingHandler) listBuckets() (*web.Response, error) {
 		if !matches { // the listing has only authorized the request
 			return errPageFull
 		}
-		if !validBucket(row.Name, c.compliantNames) {
+		if !validBucket(row.Name, c.compliantNames) || h.auth.hidesBucket(row.Name) {
 			return nil
 		}
 		if int64(len(doc.Buckets)) == limit {
@@ -69,7 +69,7 @@ func (h *listingHandler) listBuckets() (*web.Response, error) {
 			}
 			return errPageFull
 		}
-		if c.s3ACL && c.checkOwner {
+		if c.s3ACL && c.checkOwner && c.caller() == nil {
 			err := h.auth.requireBucketOwner(row.Name)
 			if hasErrorCode(err, s3err.AccessDenied) || hasErrorCode(err, s3err.NoSuchBucket) {
 				return nil

@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
@@ -132,9 +133,12 @@ func (c *call) unauthenticatedError() *s3err.Error {
 	return c.sig.Unauthenticated()
 }
 
-// proofError returns the error for a signature that Keystone has rejected, or that cannot be
+// proofError returns the error for a signature that the iam filter or Keystone has rejected, or that cannot be
 // verified without a secret from Keystone.
 func (c *call) proofError() *s3err.Error {
+	if e, ok := errors.AsType[*s3err.Error](c.client.Proof.Err); ok {
+		return e
+	}
 	switch swift.KindOf(c.client.Proof.Err) {
 	case swift.Invalid:
 		return c.sig.Mismatch()
@@ -173,7 +177,7 @@ func (c *call) bucketExistsError(bucket string) error {
 		return s3err.ServiceUnavailable.New()
 	}
 	list, err := c.requester().storedGrants(have.Sysmeta["s3api-acl"], have.Sysmeta["swift3-acl"])
-	if err == nil && list.Owner != "" && list.Owner != c.requester().owner() {
+	if err == nil && list.Owner != "" && list.Owner != c.requester().owner() && c.caller() == nil {
 		return s3err.BucketAlreadyExists.New("BucketName", bucket)
 	}
 	return s3err.BucketAlreadyOwnedByYou.New("BucketName", bucket)

@@ -39,6 +39,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"apus/impl/client/iamapi"
 	"apus/impl/client/keystone"
 	"apus/impl/config"
 	"apus/impl/middleware"
@@ -58,6 +59,7 @@ type filter struct {
 	verifier      *verifier
 	prefix        string
 	delayDecision bool // another auth filter may accept a signature that Keystone has not
+	beforeIAM     bool
 	next          web.Handler
 }
 
@@ -85,8 +87,9 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	f := filter{
 		verifier: newVerifier(client, cfg.Timeout, lifetime, env.Host.Log),
-		prefix:   opts.String("reseller_prefix", "AUTH"), delayDecision: opts.Bool("delay_auth_decision", false),
+		prefix:   opts.String("reseller_prefix", "AUTH"), beforeIAM: slices.Contains(env.After, "iam"),
 	}
+	f.delayDecision = opts.Bool("delay_auth_decision", false) || f.beforeIAM
 	if f.prefix != "" && !strings.HasSuffix(f.prefix, "_") {
 		f.prefix += "_"
 	}
@@ -118,7 +121,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return f.next.Serve(ctx, req)
 	}
 	p.Once.Do(func() {
-		if p.Account == "" { // otherwise an earlier auth filter knows the user
+		if p.Account == "" && !(f.beforeIAM && iamapi.IsGenerated(p.AccessKey)) { // otherwise another auth filter knows the user
 			f.authenticate(ctx, p)
 		}
 	})

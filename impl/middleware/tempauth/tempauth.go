@@ -23,6 +23,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,6 +49,7 @@ type settings struct {
 	users          map[string]*user
 	keyAccount     string // account of access keys that name none; may be empty
 	keys           fernetKeys
+	beforeIAM      bool // the iam filter follows, and may know a user who fails to log in here
 	clock          host.Clock
 	events         *event.Sink
 	scope          string // of events: "tempauth.AUTH_"
@@ -83,6 +85,8 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	for _, u := range s.users {
 		u.allGroups = s.groupsOf(u)
 	}
+	s.beforeIAM = slices.Contains(env.After, "iam")
+	env.Info.Provide(middleware.ConfiguredUsers(s))
 	env.Info.Register("tempauth", map[string]any{"account_acls": true})
 	return func(next web.Handler) web.Handler { return &filter{s, next} }, nil
 }

@@ -236,7 +236,13 @@ func (f *filter) serveAuth(ctx context.Context, req *web.Request) *web.Response 
 		}
 		key = firstHeader(req.Header, "X-Storage-Pass", "X-Auth-Key")
 	case version == "auth" || version == "v1.0":
-		if account, name, ok = strings.Cut(firstHeader(req.Header, "X-Auth-User", "X-Storage-User"), ":"); !ok {
+		id := firstHeader(req.Header, "X-Auth-User", "X-Storage-User")
+		if f.beforeIAM && id != "" && f.users[id] == nil {
+			login := *req
+			login.Path = "/auth/v1.0"
+			return f.next.Serve(ctx, &login)
+		}
+		if account, name, ok = strings.Cut(id, ":"); !ok {
 			return f.tokenDenied("unknown")
 		}
 		key = firstHeader(req.Header, "X-Auth-Key", "X-Storage-Pass")
@@ -296,10 +302,7 @@ func (f *filter) tokenResponse(ctx context.Context, req *web.Request, u *user) *
 		f.count("errors")
 		return web.Text(http.StatusInternalServerError, "Internal server error.\n", "text/plain")
 	}
-	url := strings.ReplaceAll(u.url, "$HOST", req.HostURL())
-	if _, rest, ok := strings.Cut(url, ":"); ok && f.scheme != "default" {
-		url = f.scheme + ":" + rest
-	}
+	url := f.withScheme(strings.ReplaceAll(u.url, "$HOST", req.HostURL()))
 	resp := web.Text(http.StatusOK, "", "text/html; charset=UTF-8")
 	resp.Header.Set("X-Auth-Token", token)
 	resp.Header.Set("X-Storage-Token", token)
@@ -307,6 +310,17 @@ func (f *filter) tokenResponse(ctx context.Context, req *web.Request, u *user) *
 	resp.Header.Set("X-Storage-Url", url)
 	return resp
 }
+
+// withScheme applies storage_url_scheme.
+func (s *settings) withScheme(url string) string {
+	if _, rest, ok := strings.Cut(url, ":"); ok && s.scheme != "default" {
+		return s.scheme + ":" + rest
+	}
+	return url
+}
+
+// StorageURL implements middleware.ConfiguredUsers.
+func (s *settings) StorageURL(req *web.Request) string { return s.withScheme(req.HostURL()) }
 
 func firstHeader(h http.Header, names ...string) string {
 	for _, n := range names {

@@ -112,3 +112,13 @@ func (s *settings) groupsOf(u *user) string {
 	}
 	return strings.Join(groups, ",")
 }
+
+// Fingerprint implements middleware.ConfiguredUsers.
+func (s *settings) Fingerprint(id string) string {
+	u := s.users[id]
+	if u == nil {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(u.secret + " " + u.allGroups))
+	return base64.RawURLEncoding.EncodeToString(sum[:12])
+}

@@ -110,7 +110,8 @@ func (w *darkData) observe(ctx context.Context, _ *diskfile.Device, o *diskfile.
 // act applies the configured action to a dark object.
 func (w *darkData) act(ctx context.Context, o *diskfile.Object, seen diskfile.AuditResult) error {
 	name := o.Path.String()
-	if w.cfg.action == "log" || o.Path.Account == swift.SharderAccount || w.mayBeLocked(o, seen) {
+	isRecord := o.Path.Account == swift.SharderAccount || o.Path.Account == swift.IdentitiesAccount
+	if w.cfg.action == "log" || isRecord || w.mayBeLocked(o, seen) {
 		w.host.Log.Info(watcherPrefix + "reporting dark data " + name)
 		return nil
 	}

@@ -35,6 +35,8 @@ type Cluster struct {
 	// tokens of the others. Without it, tokens are stored only in the cache, where proxies of
 	// older Swift releases also find them.
 	FernetKey string
+	// IAMSecret (32 bytes in base64), if set, adds the iam filter.
+	IAMSecret string
 	Users     []User
 	// AccessKeyAccount is the account for S3 access keys that do not name one. If it is empty,
 	// there are no such keys.
@@ -291,6 +293,10 @@ func proxyFilters() []filter {
 // filters returns the filters of one of this cluster's proxies.
 func (c *Cluster) filters(p Proxy) []filter {
 	all := proxyFilters()
+	if c.IAMSecret != "" {
+		i := slices.IndexFunc(all, func(f filter) bool { return f.name == "tempauth" })
+		all = slices.Insert(all, i+1, filter{"iam", "iam", []string{"secrets = " + c.IAMSecret}})
+	}
 	if len(c.AuthFilters) > 0 {
 		var auth []filter
 		for _, name := range c.AuthFilters {

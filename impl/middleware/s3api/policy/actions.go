@@ -23,3 +23,7 @@ var actions = strings.Fields(strings.ToLower(`
 	PutObject PutObjectAcl PutObjectLegalHold PutObjectRetention PutObjectTagging PutObjectVersionAcl PutObjectVersionTagging
 	PutReplicationConfiguration ReplicateDelete ReplicateObject ReplicateTags RestoreObject
 	UpdateBucketMetadataInventoryTableConfiguration UpdateBucketMetadataJournalTableConfiguration`))
+
+// accountActions are those that only the policies of users can name, including MinIO's.
+var accountActions = strings.Fields(strings.ToLower(`
+	ListAllMyBuckets GetAccountPublicAccessBlock PutAccountPublicAccessBlock ListenBucketNotification ListenNotification`))

@@ -67,7 +67,7 @@ func (r *parser) conditions(n *node) (out []condition, err error) {
 		}
 		for _, k := range m.members {
 			c := of
-			if c.key, err = readKey(k.name); err != nil {
+			if c.key, err = r.readKey(k.name); err != nil {
 				return nil, err
 			}
 			if err := r.values(&c, &k.node); err != nil {

@@ -53,14 +53,18 @@ func normalizeKey(key string) string {
 }
 
 // readKey normalizes a condition key and rejects unsupported ones.
-func readKey(text string) (string, error) {
+func (r *parser) readKey(text string) (string, error) {
 	key := normalizeKey(text)
 	name, tag, _ := strings.Cut(key, "/")
 	switch {
 	case keys[key], tag != "" && (name+"/" == ExistingTag || name+"/" == RequestTag):
 		return key, nil
-	case strings.HasPrefix(key, "aws:"), strings.HasPrefix(key, "s3:"):
+	case r.kind != bucketPolicy && key == "aws:tokenissuetime", r.kind == trustPolicy && (key == "sts:externalid" || key == "sts:rolesessionname"):
+		return key, nil
+	case strings.HasPrefix(key, "aws:"), strings.HasPrefix(key, "s3:"), r.kind != bucketPolicy && strings.HasPrefix(key, "sts:"):
 		return "", s3err.NotImplemented.WithMessage("Conditions on %s are not supported.", text)
+	case r.kind == trustPolicy && strings.Contains(key, ":"): // ISSUER:CLAIM
+		return key, nil
 	}
 	return "", malformed("Policy has an invalid condition key: %s", text)
 }

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -16,6 +17,10 @@ const (
 
 // Parse parses the policy of a bucket.
 func Parse(text []byte, bucket string) (*Policy, error) {
+	return (&parser{bucket: bucket, name: "the bucket policy"}).parse(text)
+}
+
+func (r *parser) parse(text []byte) (*Policy, error) {
 	if len(text) > MaxSize {
 		return nil, malformed("Policies must not be larger than %d bytes", MaxSize)
 	}
@@ -26,7 +31,6 @@ func Parse(text []byte, bucket string) (*Policy, error) {
 	if doc.kind != kindObject {
 		return nil, malformed("Policies must be valid JSON and the first byte must be '{'")
 	}
-	r := &parser{bucket: bucket}
 	var statements []*node
 	for _, m := range doc.members {
 		switch {
@@ -45,11 +49,17 @@ func Parse(text []byte, bucket string) (*Policy, error) {
 		return nil, malformed("Missing required field Statement")
 	}
 	p := &Policy{}
-	for _, n := range statements {
+	for i, n := range statements {
 		s, err := r.statement(n)
 		if err != nil {
 			return nil, err
 		}
+		if s.name != "" && r.kind != bucketPolicy && slices.Contains(r.sids, s.name) {
+			return nil, malformed("Statement IDs (Sid) must be unique: %s", s.name)
+		} else if r.sids = append(r.sids, s.name); s.name != "" {
+			s.name = fmt.Sprintf(" (%.64q)", s.name)
+		}
+		s.name = fmt.Sprintf("statement %d%s of %s", i+1, s.name, r.name)
 		p.statements = append(p.statements, *s)
 	}
 	return p, nil
@@ -57,9 +67,21 @@ func Parse(text []byte, bucket string) (*Policy, error) {
 
 // parser parses the statements of a document.
 type parser struct {
+	kind      attachedTo
+	name      string // of the policy, for messages
 	bucket    string
 	variables bool
+	sids      []string
 }
+
+// attachedTo is what a policy is attached to.
+type attachedTo int
+
+const (
+	bucketPolicy attachedTo = iota
+	identityPolicy
+	trustPolicy
+)
 
 func (r *parser) statement(n *node) (*statement, error) {
 	if n.kind != kindObject {
@@ -77,10 +99,18 @@ func (r *parser) statement(n *node) (*statement, error) {
 			return nil, err
 		}
 	}
+	implied := [...]string{identityPolicy: "Principal", trustPolicy: "Resource"}[r.kind]
 	for _, name := range [...]string{"Effect", "Principal", "Action", "Resource"} {
-		if !seen[name] {
+		if name == implied && seen[name] {
+			return nil, malformed("This kind of policy must not have the field %s", name)
+		} else if name != implied && !seen[name] {
 			return nil, malformed("Missing required field %s", name)
 		}
+	}
+	if r.kind == identityPolicy {
+		s.principals.everyone = true
+	} else if r.kind == trustPolicy {
+		s.resources.not = true // of none
 	}
 	if s.principals.not && !s.deny {
 		return nil, malformed("Allow with NotPrincipal is not allowed")
@@ -91,10 +121,11 @@ func (r *parser) statement(n *node) (*statement, error) {
 func (r *parser) element(s *statement, m member, not bool) (err error) {
 	switch {
 	case m.name == "Sid" && m.kind == kindScalar:
+		s.name = m.text
 	case m.name == "Effect" && m.kind == kindScalar && (m.text == "Allow" || m.text == "Deny"):
 		s.deny = m.text == "Deny"
 	case m.name == "Principal", m.name == "NotPrincipal":
-		s.principals, err = readPrincipals(&m.node, not)
+		s.principals, err = r.principals(&m.node, not)
 	case m.name == "Action", m.name == "NotAction":
 		s.actions, err = r.actions(&m.node, not)
 	case m.name == "Resource", m.name == "NotResource":
@@ -112,7 +143,7 @@ func (r *parser) actions(n *node, not bool) (patterns, error) {
 	names, err := n.scalars()
 	for _, name := range names {
 		p := compile(strings.ToLower(name), true, false)
-		if !slices.ContainsFunc(actions, func(known string) bool { return p.match("s3:"+known, nil) }) {
+		if !r.isAction(name, p) {
 			return out, malformed("Policy has invalid action: %s", name)
 		}
 		out.list = append(out.list, p)
@@ -120,11 +151,20 @@ func (r *parser) actions(n *node, not bool) (patterns, error) {
 	return out, err
 }
 
+// isAction reports whether a pattern is valid. Policies of users may name other services, such as kms, which no request has.
+func (r *parser) isAction(name string, p pattern) bool {
+	matches := func(known string) bool { return p.match("s3:"+known, nil) }
+	if service, action, _ := strings.Cut(strings.ToLower(name), ":"); r.kind != bucketPolicy && service != "s3" && action != "" {
+		return true
+	}
+	return slices.ContainsFunc(actions, matches) || r.kind == identityPolicy && slices.ContainsFunc(accountActions, matches)
+}
+
 func (r *parser) resources(n *node, not bool) (patterns, error) {
 	out := patterns{not: not}
 	names, err := n.scalars()
 	for _, name := range names {
-		if name != "*" && !r.mayMatchBucket(name) {
+		if name != "*" && !r.isResource(name) {
 			return out, malformed("Policy has invalid resource: %s", name)
 		}
 		if err := r.checkVariables(name); err != nil {
@@ -138,15 +178,18 @@ func (r *parser) resources(n *node, not bool) (patterns, error) {
 // checkVariables rejects unsupported variables.
 func (r *parser) checkVariables(text string) error {
 	for _, v := range compile(text, false, r.variables).vars {
-		if _, err := readKey(v.key); err != nil {
+		if _, err := r.readKey(v.key); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// mayMatchBucket reports whether a resource can match the bucket or an object in it.
-func (r *parser) mayMatchBucket(name string) bool {
+// isResource reports whether a resource is an ARN. In a bucket policy, it must be able to match the bucket or an object in it.
+func (r *parser) isResource(name string) bool {
+	if r.kind != bucketPolicy {
+		return strings.HasPrefix(name, "arn:") && (strings.Count(name, ":") >= 5 || strings.HasSuffix(name, "*"))
+	}
 	rest, ok := strings.CutPrefix(name, arnPrefix)
 	if !ok || rest == "" {
 		return false

@@ -1,5 +1,5 @@
-// Package policy implements S3 bucket policies: it parses policy documents and evaluates
-// requests against them.
+// Package policy implements Amazon's policy language, for buckets, users, sessions and the trust of
+// roles: it parses policy documents and evaluates requests against them.
 //
 // A document is rejected if any part of it cannot be enforced, so nothing in it is ever
 // ignored.
@@ -48,6 +48,7 @@
 package policy
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -65,23 +66,34 @@ const (
 	Deny
 )
 
-// Policy is a parsed bucket policy.
-type Policy struct{ statements []statement }
+// Policy is a parsed policy.
+type Policy struct {
+	statements []statement
+	// bound holds the IDs of the IAM users and roles that the principals named when the policy was stored.
+	bound []string
+	// rights are those of the caller; see For.
+	rights *Rights
+}
 
 // Request is an action that a principal wants to perform.
 type Request struct {
-	Action string // without "s3:"
+	Service string // "s3" if it is empty
+	Action  string // without the service
 	// Bucket and Key identify the resource. Key is empty for the bucket itself.
 	Bucket, Key string
+	ARN         string // identifies a resource of another service
 	Principal   Principal
 	// Value returns the values of a condition key, or none if the request lacks it. Keys are
 	// in lower case, except for tag names.
 	Value func(key string) ([]string, error)
 	// Steps, if set, counts the work of matching for all decisions of one client request.
 	Steps *atomic.Int64
+	// Reason is set by a decision to deny, such as `statement 2 ("NoLogs") of the bucket policy denies it`.
+	Reason string
 }
 
 type statement struct {
+	name       string // for messages
 	deny       bool
 	principals principals
 	actions    patterns
@@ -99,38 +111,58 @@ func (p *patterns) match(text []rune, vars variables) bool {
 	return p.not != slices.ContainsFunc(p.list, func(one pattern) bool { return one.matchRunes(text, vars) })
 }
 
-// Decide evaluates all statements; a Deny overrides any Allow. If Value fails or a limit is
-// exceeded, it returns an error and the decision must not be used.
+// Decide evaluates all statements, including those of the caller's Rights. A Deny overrides any Allow, and
+// a session is denied what its session policy does not allow. If Value fails or a limit is exceeded,
+// Decide returns an error and the decision must not be used.
 func (p *Policy) Decide(r *Request) (Decision, error) {
-	e := &evaluation{Request: r, action: []rune(strings.ToLower("s3:" + r.Action)), resource: []rune(arnPrefix + r.Bucket)}
-	if r.Key != "" {
-		e.resource = append(e.resource, []rune("/"+r.Key)...)
+	e := &evaluation{Request: r, action: []rune(strings.ToLower(cmp.Or(r.Service, "s3") + ":" + r.Action))}
+	switch {
+	case r.ARN != "":
+		e.resource = []rune(r.ARN)
+	case r.Key != "":
+		e.resource = []rune(arnPrefix + r.Bucket + "/" + r.Key)
+	default:
+		e.resource = []rune(arnPrefix + r.Bucket)
 	}
 	if e.steps = r.Steps; e.steps == nil {
-		e.steps = new(atomic.Int64)
+		e.steps = &e.ownSteps
 	}
-	decision := NoDecision
-	for _, deny := range [...]bool{true, false} {
-		for i := range p.statements {
-			s := &p.statements[i]
-			if decision != NoDecision || s.deny != deny || !e.applies(s) {
-				continue
-			}
-			if decision = Allow; deny {
-				decision = Deny
+	var rights Rights
+	if p.rights != nil {
+		rights = *p.rights
+	}
+	d, by := NoDecision, (*statement)(nil)
+	if by = cmp.Or(e.find(true, p), e.find(true, rights.Policies...), e.find(true, rights.Session)); by != nil {
+		d = Deny
+	} else if rights.Session != nil && e.find(false, rights.Session) == nil {
+		d, r.Reason = Deny, "the session policy does not allow it"
+	} else if e.find(false, rights.Policies...) != nil || e.find(false, p) != nil {
+		d = Allow
+	}
+	if e.err != nil {
+		return Deny, e.err
+	} else if by != nil {
+		r.Reason = by.name + " denies it"
+	}
+	return d, nil
+}
+
+// find returns the first Deny, or Allow, that applies. Policies may be nil.
+func (e *evaluation) find(deny bool, policies ...*Policy) *statement {
+	for _, p := range policies {
+		for i := 0; p != nil && i < len(p.statements); i++ {
+			if s := &p.statements[i]; s.deny == deny && s.appliesTo(e.Principal, p.bound) && e.applies(s) {
+				return s
 			}
 		}
-		if e.err != nil {
-			return Deny, e.err
-		}
 	}
-	return decision, nil
+	return nil
 }
 
 // DenyAll returns a policy that denies every action to every principal.
 func DenyAll() *Policy {
 	all := patterns{list: []pattern{compile("*", true, false)}}
-	return &Policy{[]statement{{deny: true, principals: principals{everyone: true}, actions: all, resources: all}}}
+	return &Policy{statements: []statement{{name: "an unreadable policy", deny: true, principals: principals{everyone: true}, actions: all, resources: all}}}
 }
 
 // Denies reports whether the policy has any Deny statement.
@@ -141,8 +173,11 @@ func (p *Policy) Denies() bool {
 // MayAllow reports whether any statement could allow the principal one of the actions,
 // on some resource and under some conditions.
 func (p *Policy) MayAllow(principal Principal, actions ...string) bool {
+	if p.rights != nil && slices.ContainsFunc(p.rights.Policies, func(own *Policy) bool { return own.MayAllow(principal, actions...) }) {
+		return true
+	}
 	return slices.ContainsFunc(p.statements, func(s statement) bool {
-		return !s.deny && s.appliesTo(principal) && slices.ContainsFunc(actions, func(name string) bool {
+		return !s.deny && s.appliesTo(principal, p.bound) && slices.ContainsFunc(actions, func(name string) bool {
 			return s.actions.match([]rune(strings.ToLower("s3:"+name)), nil)
 		})
 	})
@@ -155,6 +190,7 @@ type evaluation struct {
 	err              error // the first error
 	expanded         int   // bytes that variables have expanded to
 	steps            *atomic.Int64
+	ownSteps         atomic.Int64
 }
 
 // maxSteps bounds the matching for one client request to a fraction of a second. Wildcards take
@@ -173,7 +209,7 @@ func (e *evaluation) charge(steps int) bool {
 const maxExpanded = 32 << 10
 
 func (e *evaluation) applies(s *statement) bool {
-	return s.appliesTo(e.Principal) && s.actions.match(e.action, e) && s.resources.match(e.resource, e) &&
+	return s.actions.match(e.action, e) && s.resources.match(e.resource, e) &&
 		!slices.ContainsFunc(s.conditions, func(c condition) bool { return !e.holds(&c) })
 }
 

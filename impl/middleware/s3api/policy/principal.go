@@ -3,7 +3,9 @@ package policy
 import (
 	"slices"
 	"strings"
+	"time"
 
+	"apus/impl/client/iamapi"
 	"apus/impl/middleware/s3api/s3err"
 )
 
@@ -17,12 +19,21 @@ type Principal struct {
 	// Accounts holds the names of the user's account, which may have several.
 	Accounts []string
 	User     string
+	// ID is the unique ID of an IAM user or role, and is otherwise empty. Only Names then name the principal.
+	// The first is its ARN.
+	ID    string
+	Names []string
+	// Issued is when the principal's session began, or zero.
+	Issued time.Time
 }
 
 const iamPrefix = "arn:aws:iam::"
 
 // ARNs returns the user's ARN under each name of the account.
 func (p Principal) ARNs() (arns []string) {
+	if p.ID != "" {
+		return p.Names[:1]
+	}
 	for _, account := range p.Accounts {
 		arns = append(arns, iamPrefix+account+":user/"+p.User)
 	}
@@ -39,6 +50,14 @@ func (p Principal) hasName(name string) bool {
 	return ok && slices.Contains(p.Accounts, account) && (user == "root" || user == "user/"+p.User)
 }
 
+// InAccount reports whether a principal name in a policy is that of p's account.
+func (p Principal) InAccount(name string) bool {
+	if rest, ok := strings.CutPrefix(name, iamPrefix); ok {
+		name, _ = strings.CutSuffix(rest, ":root")
+	}
+	return slices.Contains(p.Accounts, name)
+}
+
 // principals is the set of principals that a statement applies to.
 type principals struct {
 	names    []string
@@ -47,16 +66,31 @@ type principals struct {
 }
 
 // appliesTo reports whether a principal is among those of the statement.
-func (s *statement) appliesTo(principal Principal) bool {
+//
+// A name gives an IAM user or role a right only if it had that name when the policy was stored, so that a later holder
+// of the name inherits nothing. As at Amazon, the name of its account gives it none.
+func (s *statement) appliesTo(principal Principal, bound []string) bool {
 	p := &s.principals
-	if s.deny && !p.not && slices.Contains(p.names, principal.DisplayName) {
+	restricts := s.deny && !p.not
+	switch {
+	case p.everyone:
+		return !p.not
+	case restricts && slices.Contains(p.names, principal.DisplayName):
 		return true
+	case principal.ID == "":
+		return p.not != slices.ContainsFunc(p.names, principal.hasName)
 	}
-	return p.not != (p.everyone || slices.ContainsFunc(p.names, principal.hasName))
+	named := slices.ContainsFunc(p.names, func(name string) bool {
+		return slices.ContainsFunc(principal.Names, func(own string) bool { return strings.EqualFold(own, name) })
+	})
+	if restricts {
+		return named || slices.ContainsFunc(p.names, principal.InAccount)
+	}
+	return p.not != (named && slices.Contains(bound, principal.ID))
 }
 
-// readPrincipals parses Principal and NotPrincipal: "*", or names grouped by principal type.
-func readPrincipals(n *node, not bool) (p principals, err error) {
+// principals parses Principal and NotPrincipal: "*", or names grouped by principal type.
+func (r *parser) principals(n *node, not bool) (p principals, err error) {
 	p.not = not
 	if n.kind == kindScalar && n.text == "*" {
 		p.everyone = true
@@ -69,6 +103,9 @@ func readPrincipals(n *node, not bool) (p principals, err error) {
 		switch m.name {
 		case "AWS", "CanonicalUser":
 		case "Service", "Federated":
+			if r.kind == trustPolicy && m.name == "Federated" {
+				break
+			}
 			return p, s3err.NotImplemented.WithMessage("Principals of the type %s are not supported.", m.name)
 		default:
 			return p, malformed("Invalid principal in policy: %s", m.name)
@@ -78,7 +115,9 @@ func readPrincipals(n *node, not bool) (p principals, err error) {
 			return p, err
 		}
 		for _, name := range names {
-			if err := p.add(name); err != nil {
+			if m.name == "Federated" {
+				p.names = append(p.names, FederatedName(name))
+			} else if err := p.add(name); err != nil {
 				return p, err
 			}
 		}
@@ -95,13 +134,12 @@ func (p *principals) add(name string) error {
 		return malformed("Invalid principal in policy: %q", name)
 	}
 	if strings.HasPrefix(name, "arn:") {
-		account, user, _ := strings.Cut(strings.TrimPrefix(name, iamPrefix), ":")
-		named, isUser := strings.CutPrefix(user, "user/")
-		switch {
-		case !strings.HasPrefix(name, iamPrefix) || account == "" || user == "" || isUser && named == "":
+		arn, ok := iamapi.ParseARN(name)
+		switch supported := arn.Kind == "user" || arn.Kind == "role" || arn.Kind == "assumed-role"; {
+		case !ok || arn.Account == "" || supported && arn.Name == "":
 			return malformed("Invalid principal in policy: %q", name)
-		case !isUser && user != "root":
-			return s3err.NotImplemented.WithMessage("Only user and account principals are supported, not %s.", name)
+		case !supported && (arn.Kind != "root" || arn.Name != ""):
+			return s3err.NotImplemented.WithMessage("Only user, role and account principals are supported, not %s.", name)
 		}
 	}
 	p.names = append(p.names, name)

@@ -74,6 +74,8 @@ const (
 	ServiceUnavailable                Code = "ServiceUnavailable"
 	SignatureDoesNotMatch             Code = "SignatureDoesNotMatch"
 	SlowDown                          Code = "SlowDown"
+	ExpiredToken                      Code = "ExpiredToken"
+	InvalidToken                      Code = "InvalidToken"
 	UnexpectedContent                 Code = "UnexpectedContent"
 	UnresolvableGrantByEmail          Code = "UnresolvableGrantByEmailAddress"
 	UserKeyMustBeSpecified            Code = "UserKeyMustBeSpecified"
@@ -158,6 +160,8 @@ var table = map[Code]codeInfo{
 	ServerSideEncryptionNotFound:      {http.StatusNotFound, "The server side encryption configuration was not found", ""},
 	ServiceUnavailable:                {http.StatusServiceUnavailable, "Service is unable to handle request.", ""},
 	SignatureDoesNotMatch:             {http.StatusForbidden, "The request signature we calculated does not match the signature you provided. Check your key and signing method.", ""},
+	ExpiredToken:                      {http.StatusBadRequest, "The provided token has expired.", ""},
+	InvalidToken:                      {http.StatusBadRequest, "The provided token is malformed or otherwise invalid.", ""},
 	SlowDown:                          {http.StatusServiceUnavailable, "Please reduce your request rate.", ""},
 	UnexpectedContent:                 {http.StatusBadRequest, "This request does not support content.", ""},
 	UnresolvableGrantByEmail:          {http.StatusBadRequest, "The email address you provided does not match any account on record.", ""},

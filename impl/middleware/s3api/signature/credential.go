@@ -10,8 +10,8 @@ import (
 
 // The last two elements of every scope.
 const (
-	service  = "s3"
-	terminal = "aws4_request"
+	s3Service = "s3"
+	terminal  = "aws4_request"
 )
 
 // RegionHeader, in a response, names the region for which clients should sign.
@@ -29,13 +29,13 @@ func parseCredential(text string) (credential, *s3err.Error) {
 }
 
 // scope returns the credential scope for a date and region.
-func scope(t time.Time, region string) string {
+func scope(t time.Time, region, service string) string {
 	return strings.Join([]string{t.Format("20060102"), region, service, terminal}, "/")
 }
 
 // check validates the credential against the signature's time and the server's region and
 // service. It returns the region as the client signed it.
-func (c credential) check(s *Signature, set Settings) (string, *s3err.Error) {
+func (c credential) check(s *Signature, set Settings, service string) (string, *s3err.Error) {
 	code, prefix := s3err.AuthorizationHeaderMalformed, "The authorization header is malformed;"
 	if s.Presigned {
 		code, prefix = s3err.AuthorizationQueryParametersError, "Error parsing the X-Amz-Credential parameter;"

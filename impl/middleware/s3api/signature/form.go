@@ -21,7 +21,7 @@ func FromForm(fields map[string]string, set Settings) (*Signature, *s3err.Error)
 		if fields["signature"] == "" {
 			return missing("Signature")
 		}
-		s := &Signature{Version: 2, AccessKey: key}
+		s := &Signature{Version: 2, AccessKey: key, token: fields["x-amz-security-token"]}
 		s.begin(policy, fields["signature"])
 		return s, nil
 	}
@@ -41,12 +41,12 @@ func FromForm(fields map[string]string, set Settings) (*Signature, *s3err.Error)
 	if err != nil {
 		return nil, badDate()
 	}
-	s := &Signature{Version: 4, AccessKey: c.key, Time: at, formV4: true}
-	region, f := c.check(s, set)
+	s := &Signature{Version: 4, AccessKey: c.key, Time: at, formV4: true, token: fields["x-amz-security-token"]}
+	region, f := c.check(s, set, s3Service)
 	if f != nil {
 		return nil, f
 	}
-	s.scope = scope(at, region)
+	s.scope = scope(at, region, s3Service)
 	s.begin(policy, fields["x-amz-signature"])
 	return s, nil
 }

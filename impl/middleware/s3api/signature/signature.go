@@ -15,6 +15,7 @@
 package signature
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"fmt"
 	"net/http"
@@ -49,6 +50,7 @@ type Signature struct {
 	Time    time.Time
 	Content Content
 
+	token     string // of a session
 	scope     string // version 4: date/region/s3/aws4_request
 	canonical string // version 4: the canonical request
 	altText   string // another string to sign that some clients use, or ""
@@ -67,20 +69,44 @@ type link struct{ text, signature string }
 type request struct {
 	*web.Request
 	Settings
-	now    time.Time
-	bucket string      // from the Host header
-	sent   http.Header // with the client's original names
+	now     time.Time
+	bucket  string      // from the Host header
+	sent    http.Header // with the client's original names
+	bodySum string      // of a request to IAM or STS; otherwise empty
 }
 
 // Read parses the signature of a request. Both results are nil if it is unsigned. bucketInHost
 // is the bucket named by the Host header, or "".
 func Read(req *web.Request, bucketInHost string, set Settings, now time.Time) (*Signature, *s3err.Error) {
-	r := &request{Request: req, Settings: set, now: now, bucket: bucketInHost, sent: req.Sent}
-	if r.sent == nil {
-		r.sent = req.Header
+	return (&request{Request: req, Settings: set, now: now, bucket: bucketInHost}).read()
+}
+
+// ReadQueryProtocol is Read for a request to IAM or STS, whose version 4 signature always covers the body. Any region is accepted,
+// because SDKs sign for IAM's global one.
+func ReadQueryProtocol(req *web.Request, body []byte, set Settings, now time.Time) (*Signature, *s3err.Error) {
+	if !strings.HasPrefix(req.Header.Get("Authorization"), algorithm+" ") || req.Query().Has("X-Amz-Credential") {
+		return nil, nil
 	}
-	auth, signed := req.Header["Authorization"]
-	query := req.Query()
+	set.AnyRegion = true
+	return (&request{Request: req, Settings: set, now: now, bodySum: hexSum(string(body))}).read()
+}
+
+func (r *request) read() (*Signature, *s3err.Error) {
+	if r.sent = r.Sent; r.sent == nil {
+		r.sent = r.Header
+	}
+	s, f := r.parse()
+	if s != nil {
+		s.token = cmp.Or(r.Header.Get(tokenHeader), r.Query().Get(tokenHeader), r.Query().Get("x-amz-security-token"))
+	}
+	return s, f
+}
+
+const tokenHeader = "X-Amz-Security-Token"
+
+func (r *request) parse() (*Signature, *s3err.Error) {
+	auth, signed := r.Header["Authorization"]
+	query := r.Query()
 	switch {
 	case query.Has("X-Amz-Credential"):
 		return r.urlV4()
@@ -109,7 +135,7 @@ func None(req *web.Request) (*Signature, *s3err.Error) {
 func (s *Signature) Proof() *web.Proof {
 	p := &web.Proof{
 		AccessKey: s.AccessKey, Signature: s.head.signature, StringToSign: []byte(s.head.text), Check: s.check,
-		FormV4: s.formV4, MarksPlaceholders: true,
+		SessionToken: s.token, FormV4: s.formV4, MarksPlaceholders: true,
 	}
 	if s.altText != "" {
 		p.AltStringToSign = []byte(s.altText)

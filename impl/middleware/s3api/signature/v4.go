@@ -107,12 +107,18 @@ func (r *request) urlSignedAt() (time.Time, *s3err.Error) {
 }
 
 func (r *request) finishV4(s *Signature, c credential, signedHeaders, signature string) (*Signature, *s3err.Error) {
-	region, f := c.check(s, r.Settings)
+	service := s3Service
+	if r.bodySum != "" {
+		service = map[bool]string{true: "iam", false: "sts"}[c.service == "iam"]
+	}
+	region, f := c.check(s, r.Settings, service)
 	if f != nil {
 		return nil, f
 	}
-	s.scope = scope(s.Time, region)
-	if s.Content, f = r.content(!s.Presigned); f != nil {
+	s.scope = scope(s.Time, region, service)
+	if r.bodySum != "" {
+		s.Content.Sum = r.bodySum
+	} else if s.Content, f = r.content(!s.Presigned); f != nil {
 		return nil, f
 	}
 	names := strings.Split(signedHeaders, ";")

@@ -1,0 +1,152 @@
+package iamapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
+	"apus/impl/host"
+)
+
+// Client calls IAM and STS at an S3 endpoint. It does not retry.
+type Client struct {
+	Endpoint string // such as https://s3.example.com
+	HTTP     *http.Client
+	Clock    host.Clock
+	// Credentials sign the requests. They are empty for AssumeRoleWithWebIdentity.
+	Credentials Credentials
+	// Account, if not empty, is the account that a reseller administrator acts in.
+	Account string
+}
+
+const maxResponse = 16 << 20
+
+// IsSTS reports whether an action belongs to STS, and not to IAM.
+func IsSTS(action string) bool {
+	return strings.HasPrefix(action, "AssumeRole") || action == "GetCallerIdentity" || action == "GetSessionToken"
+}
+
+// Call performs an action. params alternates names and values, and omits those that are empty. A refusal is an [*Error].
+func (c *Client) Call(ctx context.Context, action string, params ...string) (*Result, error) {
+	form, service := url.Values{"Action": {action}, "Version": {"2010-05-08"}}, "iam"
+	if IsSTS(action) {
+		form["Version"], service = []string{"2011-06-15"}, "sts"
+	} else {
+		params = append([]string{"Account", c.Account}, params...)
+	}
+	for pair := range slices.Chunk(params, 2) {
+		if pair[1] != "" {
+			form.Set(pair[0], pair[1])
+		}
+	}
+	body := []byte(form.Encode())
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(c.Endpoint, "/")+"/", bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	if keys, sum := c.Credentials, sha256.Sum256(body); keys.AccessKeyID != "" {
+		signing := aws.Credentials{AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken}
+		if err := v4.NewSigner().SignHTTP(ctx, signing, req, hex.EncodeToString(sum[:]), service, "us-east-1", c.Clock.Now()); err != nil {
+			return nil, err
+		}
+	}
+	resp, err := c.HTTP.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close() // only read from
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+	if err != nil {
+		return nil, err
+	}
+	return decode(resp.StatusCode, text)
+}
+
+func decode(status int, text []byte) (*Result, error) {
+	if status != http.StatusOK {
+		e := &Error{Status: status}
+		_ = xml.Unmarshal(text, e) // another server may have responded
+		e.Code, e.Message = cmp.Or(e.Code, http.StatusText(status)), cmp.Or(e.Message, "The endpoint does not serve IAM or STS.")
+		return nil, e
+	}
+	var doc struct {
+		Result           Result `xml:",any"`
+		ResponseMetadata *struct{}
+	}
+	if err := xml.Unmarshal(text, &doc); err != nil || doc.ResponseMetadata == nil {
+		return nil, fmt.Errorf("the endpoint does not serve IAM or STS; its response begins with %.40q", text)
+	}
+	return &doc.Result, nil
+}
+
+// Pages calls a List action, and page with each page of its result.
+func (c *Client) Pages(ctx context.Context, action string, page func(*Result)) error {
+	for marker := ""; ; {
+		r, err := c.Call(ctx, action, "Marker", marker)
+		if err != nil {
+			return err
+		}
+		if page(r); r.Marker == "" {
+			return nil
+		}
+		marker = r.Marker
+	}
+}
+
+// HasCode reports whether err is a refusal with a code.
+func HasCode(err error, code string) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == code
+}
+
+// BucketsPolicyName is the name of the inline policy in which AddUser stores NewUser.Buckets.
+const BucketsPolicyName = "buckets"
+
+// NewUser describes a user with its rights and its first key.
+type NewUser struct {
+	Name     string
+	Policies []string // as PolicyARN takes them
+	Buckets  []string // as BucketsPolicy takes them
+	ReadOnly bool     // applies to Buckets
+	Expires  string   // when the key does, in RFC 3339; may be empty
+}
+
+// AddUser creates a user with its policies and a key. If a step fails, it tries to delete the user again.
+func (c *Client) AddUser(ctx context.Context, u NewUser) (*AccessKey, error) {
+	r, err := c.Call(ctx, "CreateUser", "UserName", u.Name)
+	if err != nil {
+		return nil, err
+	}
+	step := func(action string, params ...string) {
+		if err == nil {
+			r, err = c.Call(ctx, action, append(params, "UserName", u.Name)...)
+		}
+	}
+	for _, name := range u.Policies {
+		step("AttachUserPolicy", "PolicyArn", PolicyARN(name))
+	}
+	if len(u.Buckets) > 0 {
+		step("PutUserPolicy", "PolicyName", BucketsPolicyName, "PolicyDocument", string(BucketsPolicy(u.Buckets, u.ReadOnly)))
+	}
+	if step("CreateAccessKey", "Expiration", u.Expires); err == nil {
+		return r.AccessKey, nil
+	}
+	if _, failed := c.Call(context.WithoutCancel(ctx), "DeleteUser", "UserName", u.Name, "Force", "true"); failed != nil {
+		return nil, fmt.Errorf("%w (the user %s exists without a key; delete it)", err, u.Name)
+	}
+	return nil, err
+}

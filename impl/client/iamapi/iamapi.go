@@ -1,0 +1,272 @@
+// Package iamapi has the documents of Amazon's IAM and STS protocols as apus serves them, and a client.
+//
+// A request is a form with an Action, sent by POST to "/" and signed with Signature Version 4. Fields and
+// parameters that Amazon lacks are marked as extensions; its SDKs ignore them.
+package iamapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// The values of a Status.
+const (
+	Active   = "Active"
+	Inactive = "Inactive"
+)
+
+// Root is the name of the user whom every account has, and whom no other IAM user can change.
+const Root = "root"
+
+// The beginnings of generated access keys.
+const (
+	KeyPrefix     = "APUK"
+	SessionPrefix = "APUS"
+	// KeyLength is the length of a generated access key.
+	KeyLength = 20
+)
+
+// IsGenerated reports whether an access key has the form of those that apus generates.
+func IsGenerated(key string) bool {
+	return len(key) == KeyLength && (strings.HasPrefix(key, KeyPrefix) || strings.HasPrefix(key, SessionPrefix))
+}
+
+// List is a list in a document. Unlike a slice, an empty one is not omitted.
+type List[T any] struct {
+	Members []T `xml:"member"`
+}
+
+// All returns the members of a list that may be nil.
+func (l *List[T]) All() []T {
+	if l == nil {
+		return nil
+	}
+	return l.Members
+}
+
+// ListOf returns a list of the members.
+func ListOf[T any](members []T) *List[T] { return &List[T]{members} }
+
+// Entity is a user, a role, a managed policy or an OIDC provider.
+type Entity struct {
+	Arn                      string
+	Path                     string     `xml:",omitempty" json:",omitempty"`
+	UserName                 string     `xml:",omitempty" json:",omitempty"`
+	UserID                   string     `xml:"UserId,omitempty" json:"UserId,omitempty"`
+	RoleName                 string     `xml:",omitempty" json:",omitempty"`
+	RoleID                   string     `xml:"RoleId,omitempty" json:"RoleId,omitempty"`
+	PolicyName               string     `xml:",omitempty" json:",omitempty"`
+	PolicyID                 string     `xml:"PolicyId,omitempty" json:"PolicyId,omitempty"`
+	DefaultVersionID         string     `xml:"DefaultVersionId,omitempty" json:"DefaultVersionId,omitempty"`
+	IsAttachable             bool       `xml:",omitempty" json:",omitempty"`
+	Description              string     `xml:",omitempty" json:",omitempty"`
+	AssumeRolePolicyDocument Document   `xml:",omitempty" json:",omitempty"`
+	MaxSessionDuration       int        `xml:",omitempty" json:",omitempty"`
+	CreateDate               *time.Time `xml:",omitempty" json:",omitempty"`
+	// Extensions, for users.
+	Status      string   `xml:",omitempty" json:",omitempty"`
+	PolicyNames []string `xml:"PolicyNames>member,omitempty" json:",omitempty"` // attached and inline
+	Keys        []string `xml:"Keys>member,omitempty" json:",omitempty"`
+}
+
+// AccessKey describes a key. It has the secret only when it is created.
+type AccessKey struct {
+	UserName        string
+	AccessKeyID     string `xml:"AccessKeyId" json:"AccessKeyId"`
+	SecretAccessKey string `xml:",omitempty" json:",omitempty"`
+	Status          string
+	CreateDate      time.Time
+	Expiration      *time.Time `xml:",omitempty" json:",omitempty"` // an extension
+}
+
+// Attachment names a managed policy of a user or role.
+type Attachment struct{ PolicyName, PolicyArn string }
+
+// PolicyVersion is the text of a managed policy. Only the latest is kept.
+type PolicyVersion struct {
+	VersionID        string   `xml:"VersionId"`
+	Document         Document `xml:",omitempty"`
+	IsDefaultVersion bool
+}
+
+// Credentials sign requests. Only those of a session have a token and an expiration.
+type Credentials struct {
+	AccessKeyID     string `xml:"AccessKeyId"`
+	SecretAccessKey string
+	SessionToken    string
+	Expiration      time.Time
+}
+
+// AssumedRole identifies the session of a role.
+type AssumedRole struct {
+	Arn           string
+	AssumedRoleID string `xml:"AssumedRoleId"`
+}
+
+// Account is an extension.
+type Account struct {
+	AccountName, Status     string
+	SwiftAccount            string
+	Buckets, Objects, Bytes int64
+	QuotaBytes              *int64 `xml:",omitempty" json:",omitempty"`
+}
+
+// Result holds the result of any action.
+type Result struct {
+	User, Role, Policy               *Entity
+	Users, Roles, Policies           *List[Entity]
+	AccessKey                        *AccessKey
+	AccessKeyMetadata                *List[AccessKey]
+	AttachedPolicies                 *List[Attachment]
+	PolicyNames                      *List[string]
+	UserName, RoleName, PolicyName   string   `xml:",omitempty"`
+	PolicyDocument                   Document `xml:",omitempty"`
+	PolicyVersion                    *PolicyVersion
+	Versions                         *List[PolicyVersion]
+	OpenIDConnectProviderArn         string `xml:",omitempty"`
+	OpenIDConnectProviderList        *List[Entity]
+	URL                              string `xml:"Url,omitempty"`
+	ClientIDList, ThumbprintList     *List[string]
+	Credentials                      *Credentials
+	AssumedRoleUser                  *AssumedRole
+	SubjectFromWebIdentityToken      string `xml:",omitempty"`
+	Provider, Audience, Account, Arn string `xml:",omitempty"`
+	UserID                           string `xml:"UserId,omitempty"`
+	IsTruncated                      *bool
+	Marker                           string `xml:",omitempty"`
+	// Extensions. GetCallerIdentity reports whether the caller owns its account, and whether it administers the cluster.
+	AccountDetails  *Account
+	Accounts        *List[Account]
+	Owner, Reseller bool `xml:",omitempty"`
+}
+
+// Document is the text of a policy. It is percent-encoded in XML.
+type Document string
+
+// MarshalXML implements xml.Marshaler.
+func (d Document) MarshalXML(e *xml.Encoder, start xml.StartElement) error {
+	return e.EncodeElement(strings.ReplaceAll(url.QueryEscape(string(d)), "+", "%20"), start)
+}
+
+// UnmarshalXML implements xml.Unmarshaler.
+func (d *Document) UnmarshalXML(dec *xml.Decoder, start xml.StartElement) (err error) {
+	var text string
+	if err = dec.DecodeElement(&text, &start); err == nil {
+		text, err = url.PathUnescape(text)
+	}
+	*d = Document(text)
+	return err
+}
+
+// Error is a refusal of a request.
+type Error struct {
+	Status  int    `xml:"-"`
+	Code    string `xml:"Error>Code"`
+	Message string `xml:"Error>Message"`
+}
+
+func (e *Error) Error() string { return e.Code + ": " + e.Message }
+
+// Errorf returns an error with the status that Amazon sends for its code.
+func Errorf(code, format string, args ...any) *Error {
+	statuses := map[string]int{
+		"AccessDenied": http.StatusForbidden, "InvalidClientTokenId": http.StatusForbidden, "MissingAuthenticationToken": http.StatusForbidden,
+		"NoSuchEntity": http.StatusNotFound, "EntityAlreadyExists": http.StatusConflict, "DeleteConflict": http.StatusConflict,
+		"LimitExceeded": http.StatusConflict, "NotImplemented": http.StatusNotImplemented, "ServiceUnavailable": http.StatusServiceUnavailable,
+	}
+	return &Error{cmp.Or(statuses[code], http.StatusBadRequest), code, fmt.Sprintf(format, args...)}
+}
+
+// ARN is the name of something in IAM or STS, such as arn:aws:iam::acme:user/apps/backup.
+type ARN struct {
+	Account string
+	Kind    string // "user"
+	Name    string // with its path: "apps/backup"
+}
+
+// ParseARN parses the ARN of something in IAM or STS.
+func ParseARN(text string) (a ARN, ok bool) {
+	fields := strings.SplitN(text, ":", 6)
+	if len(fields) < 6 || fields[0] != "arn" || fields[1] != "aws" || fields[3] != "" {
+		return a, false
+	}
+	a.Account = fields[4]
+	a.Kind, a.Name, _ = strings.Cut(fields[5], "/")
+	return a, a.Kind != "" && fields[2] == a.service()
+}
+
+func (a ARN) service() string {
+	if a.Kind == "assumed-role" {
+		return "sts"
+	}
+	return "iam"
+}
+
+func (a ARN) String() string {
+	return strings.TrimSuffix("arn:aws:"+a.service()+"::"+a.Account+":"+a.Kind+"/"+a.Name, "/")
+}
+
+// Base returns the name without its path.
+func (a ARN) Base() string { return a.Name[strings.LastIndexByte(a.Name, '/')+1:] }
+
+// ProviderName returns the name of an OIDC provider, which is its URL without the scheme and a final slash.
+func ProviderName(issuer string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(issuer, "https://"), "http://"), "/")
+}
+
+// BuiltIn is the beginning of the ARNs of ready-made policies.
+const BuiltIn = "arn:aws:iam::aws:policy/"
+
+// PolicyARN returns the ARN of a policy of the caller's account, or of a ready-made one under its own name, a short one, or MinIO's.
+func PolicyARN(name string) string {
+	switch name {
+	case "read-only", "readonly", "AmazonS3ReadOnlyAccess":
+		return BuiltIn + "AmazonS3ReadOnlyAccess"
+	case "read-write", "readwrite", "AmazonS3FullAccess":
+		return BuiltIn + "AmazonS3FullAccess"
+	case "admin", "consoleAdmin", "AdministratorAccess":
+		return BuiltIn + "AdministratorAccess"
+	case "IAMFullAccess", "IAMReadOnlyAccess":
+		return BuiltIn + name
+	}
+	if strings.HasPrefix(name, "arn:") {
+		return name
+	}
+	return ARN{Kind: "policy", Name: name}.String()
+}
+
+// BucketsPolicy returns a policy for the objects in some buckets. An entry of the form BUCKET/PREFIX covers only the keys with that prefix.
+// Its holder cannot change who has access, delete versions, or change the settings of a bucket.
+func BucketsPolicy(buckets []string, readOnly bool) Document {
+	type statement struct {
+		Effect    string
+		Action    []string
+		Resource  string
+		Condition any `json:",omitempty"`
+	}
+	onObjects := []string{"s3:GetObject*"}
+	if !readOnly {
+		onObjects = append(onObjects, "s3:PutObject", "s3:PutObjectTagging", "s3:DeleteObject", "s3:DeleteObjectTagging", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts")
+	}
+	literal := strings.NewReplacer("*", "${*}", "?", "${?}", "$", "${$}")
+	var list []statement
+	for _, entry := range buckets {
+		bucket, prefix, _ := strings.Cut(literal.Replace(entry), "/")
+		arn := "arn:aws:s3:::" + bucket
+		listing, settings := statement{"Allow", []string{"s3:ListBucket*"}, arn, nil}, []string{"s3:GetBucketLocation", "s3:GetBucketVersioning"}
+		if prefix != "" {
+			listing.Condition = map[string]any{"StringLike": map[string]string{"s3:prefix": prefix + "*"}}
+		} else if !readOnly {
+			settings = append(settings, "s3:CreateBucket")
+		}
+		list = append(list, statement{"Allow", onObjects, arn + "/" + prefix + "*", nil}, listing, statement{"Allow", settings, arn, nil})
+	}
+	text, _ := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": list}) // strings cannot fail
+	return Document(text)
+}

@@ -1,0 +1,134 @@
+package iam
+
+import (
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/client/info"
+	"apus/impl/lib/panics"
+	"apus/impl/middleware/iam/directory"
+	"apus/impl/swift"
+)
+
+// The actions on accounts are extensions. They name the account in the parameter Account.
+
+const quotaSysmeta = "X-Account-Sysmeta-Quota-Bytes"
+
+// createAccount creates an account whose root user has one key. Swift's account appears with its first bucket, unless it exists.
+func (c *call) createAccount() (*result, error) {
+	exists := iamapi.Errorf("EntityAlreadyExists", "The account %s exists already.", c.accountName(c.account.Account))
+	k, err := c.newKey()
+	if err != nil {
+		return nil, err
+	} else if c.account.Exists() {
+		return nil, exists
+	}
+	return c.addKey(k, func(add func(*directory.Record) error) error {
+		_, err := c.write(c.account.Name, func(r *directory.Record) error {
+			if r.Exists() {
+				return exists
+			}
+			r.ID, r.Created = newID("AIDA"), c.now()
+			return add(r)
+		})
+		return err
+	})
+}
+
+// describeAccount returns an account with its usage, which lags as Swift's account statistics do.
+func (c *call) describeAccount(r *directory.Record) (iamapi.Account, error) {
+	req := c.store.Request(http.MethodHead, swift.Path{Account: r.Account})
+	info.RequireMajority(req)
+	resp := c.proxy.Serve(c.ctx, req)
+	if resp.Discard(); resp.Status >= http.StatusInternalServerError {
+		return iamapi.Account{}, fmt.Errorf("HEAD of the account %q: status %d", r.Account, resp.Status)
+	}
+	number := func(name string) int64 {
+		n, _ := strconv.ParseInt(resp.Header.Get(name), 10, 64) // missing if the account is
+		return n
+	}
+	a := iamapi.Account{
+		AccountName: c.accountName(r.Account), SwiftAccount: r.Account, Status: status(r.Disabled),
+		Buckets: number("X-Account-Container-Count"), Objects: number("X-Account-Object-Count"), Bytes: number("X-Account-Bytes-Used"),
+	}
+	if resp.Header.Get(quotaSysmeta) != "" {
+		a.QuotaBytes = new(number(quotaSysmeta))
+	}
+	return a, nil
+}
+
+func (c *call) getAccount() (*result, error) {
+	a, err := c.describeAccount(c.account)
+	if err == nil && !c.account.Exists() && a.Buckets == 0 && c.account.Account != c.caller.Account {
+		return nil, c.missing(c.account)
+	}
+	return &result{AccountDetails: &a}, err
+}
+
+func (c *call) listAccounts() (*result, error) {
+	records, out, err := c.page(directory.Name{Kind: directory.Account})
+	if err != nil {
+		return nil, err
+	}
+	out.Accounts = iamapi.ListOf(make([]iamapi.Account, len(records)))
+	var g panics.Group
+	g.SetLimit(8)
+	for i, r := range records {
+		g.Go(func() (err error) {
+			out.Accounts.Members[i], err = c.describeAccount(r)
+			return err
+		})
+	}
+	return out, g.Wait()
+}
+
+// postAccount sets metadata of Swift's account. An empty value removes it.
+func (c *call) postAccount(h http.Header) error {
+	req := c.store.Request(http.MethodPost, swift.Path{Account: c.account.Account})
+	req.Header = h
+	resp := c.proxy.Serve(c.ctx, req)
+	if resp.Discard(); !resp.OK() {
+		return fmt.Errorf("POST of the account %q: status %d", c.account.Account, resp.Status)
+	}
+	return nil
+}
+
+// updateAccount takes either Status, or QuotaBytes, which is -1 for no quota.
+func (c *call) updateAccount() (*result, error) {
+	if (c.params.Get("Status") == "") == (c.params.Get("QuotaBytes") == "") {
+		return nil, iamapi.Errorf("ValidationError", "UpdateAccount takes either Status or QuotaBytes.")
+	} else if c.params.Get("Status") != "" {
+		return c.update(func(r *directory.Record) error { return c.setStatus(&r.Disabled) })
+	}
+	quota, err := c.integer("QuotaBytes", 0, -1, math.MaxInt)
+	if err == nil {
+		_, err = c.getAccount()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return nil, c.postAccount(http.Header{quotaSysmeta: {map[bool]string{true: strconv.Itoa(quota)}[quota >= 0]}})
+}
+
+// deleteAccount deletes an account that has no buckets, with its users, roles and policies. It first removes the settings by which
+// former owners could reach a later account of that name.
+func (c *call) deleteAccount() (*result, error) {
+	if c.account.Exists() {
+		a, err := c.describeAccount(c.account)
+		if err == nil && a.Buckets > 0 {
+			err = iamapi.Errorf("DeleteConflict", "The account %s has buckets; delete them first, or disable the account.", a.AccountName)
+		} else if err == nil {
+			err = c.postAccount(http.Header{
+				"X-Account-Meta-Temp-Url-Key": {""}, "X-Account-Meta-Temp-Url-Key-2": {""}, "X-Account-Sysmeta-Core-Access-Control": {""}, quotaSysmeta: {""},
+			})
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	c.params.Set("Force", "true")
+	return c.delete()
+}

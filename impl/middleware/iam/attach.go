@@ -1,0 +1,220 @@
+package iam
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/middleware/iam/directory"
+	"apus/impl/middleware/s3api/policy"
+	"apus/impl/middleware/s3api/s3err"
+)
+
+// This file has the actions on inline and managed policies.
+
+const (
+	maxAttached = 20
+	maxInline   = policy.MaxSize // bytes of all inline policies of a user or role
+)
+
+// malformed returns the error of a parser as IAM reports it.
+func malformed(err error) error {
+	if e, ok := errors.AsType[*s3err.Error](err); ok {
+		return iamapi.Errorf("MalformedPolicyDocument", "%s", e.Message)
+	}
+	return err
+}
+
+func (c *call) policyDocument() (string, error) {
+	text := c.params.Get("PolicyDocument")
+	_, err := policy.ParseIdentity([]byte(text), "")
+	return text, malformed(err)
+}
+
+func (c *call) putInline() (*result, error) {
+	name := c.params.Get("PolicyName")
+	text, err := c.policyDocument()
+	if !validName.MatchString(name) {
+		return nil, invalid("PolicyName", name, "1 to 128 letters, digits and _+=,.@-")
+	} else if err != nil {
+		return nil, err
+	}
+	return c.update(func(r *directory.Record) error {
+		if r.Inline == nil {
+			r.Inline = map[string]string{}
+		}
+		r.Inline[name] = text
+		size := 0
+		for name, text := range r.Inline {
+			size += len(name) + len(text)
+		}
+		if size > maxInline {
+			return iamapi.Errorf("LimitExceeded", "The inline policies of %s would have %d bytes, and the limit is %d. Use managed policies.", r.Name.Name, size, maxInline)
+		}
+		return nil
+	})
+}
+
+func (c *call) noInline(r *directory.Record) error {
+	if !r.Exists() {
+		return c.missing(r)
+	} else if name := c.params.Get("PolicyName"); r.Inline[name] == "" {
+		return iamapi.Errorf("NoSuchEntity", "The %s %s has no inline policy %.64q.", r.Kind, r.Name.Name, name)
+	}
+	return nil
+}
+
+func (c *call) getInline() (*result, error) {
+	e, name := c.entity(c.target), c.params.Get("PolicyName")
+	return &result{UserName: e.UserName, RoleName: e.RoleName, PolicyName: name, PolicyDocument: iamapi.Document(c.target.Inline[name])}, c.noInline(c.target)
+}
+
+func (c *call) deleteInline() (*result, error) {
+	return c.update(func(r *directory.Record) error {
+		err := c.noInline(r)
+		delete(r.Inline, c.params.Get("PolicyName"))
+		return err
+	})
+}
+
+func (c *call) listInline() (*result, error) {
+	if !c.target.Exists() {
+		return nil, c.missing(c.target)
+	}
+	return &result{PolicyNames: iamapi.ListOf(slices.Sorted(maps.Keys(c.target.Inline))), IsTruncated: new(false)}, nil
+}
+
+// findPolicy returns the policy in the parameter PolicyArn, which need not exist.
+func (c *call) findPolicy() (*directory.Record, error) {
+	text := c.params.Get("PolicyArn")
+	arn, ok := iamapi.ParseARN(text)
+	switch {
+	case !ok || arn.Kind != string(directory.Policy) || !validName.MatchString(arn.Base()):
+		return nil, invalid("PolicyArn", text, "the ARN of a policy")
+	case arn.Account == "aws" && c.readyMade[arn.Name] != nil:
+		return c.readyMade[arn.Name].Record, nil
+	case arn.Account == "aws":
+		return nil, iamapi.Errorf("NoSuchEntity", "There is no ready-made policy %s; there are %v.", arn.Base(), slices.Sorted(maps.Keys(c.readyMade)))
+	case c.swiftAccount(arn.Account, c.account.Account) != c.account.Account:
+		return nil, invalid("PolicyArn", text, "a policy of the account "+c.accountName(c.account.Account))
+	}
+	return c.store.Get(c.ctx, c.account.Child(directory.Policy, arn.Base()))
+}
+
+func attachmentOf(p *directory.Record) directory.Attachment {
+	if p.Account == "" {
+		return directory.Attachment{Name: p.Name.Name}
+	}
+	return directory.Attachment{Name: p.Name.Name, ID: p.ID}
+}
+
+// attachments returns the managed policies of the target that have not been deleted.
+func (c *call) attachments() (policies []*directory.Record, err error) {
+	for _, a := range c.target.Attached {
+		if a.ID == "" {
+			policies = append(policies, &directory.Record{Name: directory.Name{Kind: directory.Policy, Name: a.Name}})
+		} else if p, err := c.store.Get(c.ctx, c.account.Child(directory.Policy, a.Name)); err != nil {
+			return nil, err
+		} else if p.ID == a.ID {
+			policies = append(policies, p)
+		}
+	}
+	return policies, nil
+}
+
+func (c *call) attach() (*result, error) {
+	p, err := c.findPolicy()
+	if err == nil && !p.Exists() {
+		err = c.missing(p)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.update(func(r *directory.Record) error {
+		if r.Attached = append(without(r.Attached, p), attachmentOf(p)); len(r.Attached) > maxAttached {
+			return iamapi.Errorf("LimitExceeded", "The %s %s has %d managed policies; detach one first.", r.Kind, r.Name.Name, maxAttached)
+		}
+		return nil
+	})
+}
+
+// without removes the attachments of a policy, and of earlier ones with its name.
+func without(list []directory.Attachment, p *directory.Record) []directory.Attachment {
+	return slices.DeleteFunc(list, func(a directory.Attachment) bool {
+		return strings.EqualFold(a.Name, p.Name.Name) && (a.ID == "") == (p.Account == "")
+	})
+}
+
+func (c *call) detach() (*result, error) {
+	p, err := c.findPolicy()
+	if err != nil {
+		return nil, err
+	}
+	return c.update(func(r *directory.Record) error {
+		before := len(r.Attached)
+		if r.Attached = without(r.Attached, p); len(r.Attached) == before {
+			return iamapi.Errorf("NoSuchEntity", "The policy %s is not attached to the %s %s.", p.Name.Name, r.Kind, r.Name.Name)
+		}
+		return nil
+	})
+}
+
+func (c *call) listAttached() (*result, error) {
+	if !c.target.Exists() {
+		return nil, c.missing(c.target)
+	}
+	policies, err := c.attachments()
+	list := &iamapi.List[iamapi.Attachment]{}
+	for _, p := range policies {
+		list.Members = append(list.Members, iamapi.Attachment{PolicyName: p.Name.Name, PolicyArn: c.arn(p).String()})
+	}
+	return &result{AttachedPolicies: list, IsTruncated: new(false)}, err
+}
+
+func (c *call) createPolicy() (*result, error) {
+	text, err := c.policyDocument()
+	if err != nil {
+		return nil, err
+	}
+	return c.create("ANPA", directory.Record{Document: text})
+}
+
+func version(r *directory.Record) iamapi.PolicyVersion {
+	return iamapi.PolicyVersion{VersionID: versionID(r), IsDefaultVersion: true}
+}
+
+func (c *call) createPolicyVersion() (*result, error) {
+	text, err := c.policyDocument()
+	if err != nil {
+		return nil, err
+	} else if c.params.Get("SetAsDefault") != "true" {
+		return nil, iamapi.Errorf("NotImplemented", "apus keeps only the default version of a policy; set SetAsDefault.")
+	}
+	var v iamapi.PolicyVersion
+	_, err = c.update(func(r *directory.Record) error {
+		r.Document, r.Generation = text, r.Generation+1
+		v = version(r)
+		return nil
+	})
+	return &result{PolicyVersion: &v}, err
+}
+
+func (c *call) getPolicyVersion() (*result, error) {
+	v := version(c.target)
+	if !c.target.Exists() {
+		return nil, c.missing(c.target)
+	} else if id := c.params.Get("VersionId"); id != "" && id != v.VersionID {
+		return nil, iamapi.Errorf("NoSuchEntity", "Only the default version of the policy is kept, which is %s.", v.VersionID)
+	}
+	v.Document = iamapi.Document(c.target.Document)
+	return &result{PolicyVersion: &v}, nil
+}
+
+func (c *call) listPolicyVersions() (*result, error) {
+	if !c.target.Exists() {
+		return nil, c.missing(c.target)
+	}
+	return &result{Versions: iamapi.ListOf([]iamapi.PolicyVersion{version(c.target)}), IsTruncated: new(false)}, nil
+}

@@ -1,0 +1,195 @@
+package iam
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"apus/impl/host"
+)
+
+const (
+	// MaxAge is the longest time for which a proxy that can read the records uses an outdated one.
+	MaxAge = 10 * time.Second
+	// refreshAge is the age at which one request reads a record again, while the others continue.
+	refreshAge = MaxAge / 2
+	// loadTimeout is less than MaxAge, because an entry's age counts from the beginning of its read.
+	loadTimeout = 8 * time.Second
+	// retryAge is how long the absence of a record, or a failure to read it, is remembered.
+	retryAge = time.Second
+	// maxMisses bounds the concurrent reads of names that are not cached, which anyone can cause.
+	maxMisses = 32
+	// absentBytes bounds the memory for names that do not exist. They displace nothing else.
+	absentBytes = 4 << 20
+	entryBytes  = 256
+)
+
+// moment is a reading of a cache's stopwatch.
+type moment = time.Duration
+
+// cache holds values for at most MaxAge, or for its grace period while they cannot be loaded.
+type cache[K comparable, V any] struct {
+	grace  time.Duration
+	clock  host.Stopwatch
+	misses chan struct{}
+
+	mu              sync.Mutex
+	present, absent generations[K, V]
+	loads           map[K]*load[V]
+}
+
+type entry[V any] struct {
+	value *V // nil if it does not exist
+	read  moment
+	bytes int
+	// failed is when the last attempt to replace the entry ended, or zero.
+	failed moment
+}
+
+type load[V any] struct {
+	done chan struct{}
+	entry[V]
+	err error
+}
+
+// loader returns a value, or nil if it does not exist, and the memory that it and its key take.
+type loader[V any] func(context.Context) (value *V, bytes int, err error)
+
+func newCache[K comparable, V any](grace time.Duration, bytes int) *cache[K, V] {
+	return &cache[K, V]{
+		grace: grace, clock: host.StartStopwatch(), misses: make(chan struct{}, maxMisses), loads: map[K]*load[V]{},
+		present: generations[K, V]{limit: bytes / 2}, absent: generations[K, V]{limit: absentBytes / 2},
+	}
+}
+
+// usable reports whether a request can use an entry without waiting for a load.
+func (c *cache[K, V]) usable(e entry[V], now moment, loading bool) bool {
+	switch age := now - e.read; {
+	case e.value == nil:
+		return age < retryAge
+	case age < refreshAge:
+		return true
+	case e.failed == 0:
+		return loading && age < MaxAge
+	default:
+		return age < max(MaxAge, c.grace) && (loading || now-e.failed < retryAge)
+	}
+}
+
+// get returns a value whose read began at since or later, and that moment.
+func (c *cache[K, V]) get(ctx context.Context, key K, since moment, read loader[V]) (*V, moment, error) {
+	for {
+		c.mu.Lock()
+		old, cached := c.present.get(key)
+		if !cached {
+			old, cached = c.absent.get(key)
+		}
+		l, now := c.loads[key], c.clock.Elapsed()
+		cached = cached && old.read >= since
+		if cached && c.usable(old, now, l != nil) {
+			c.mu.Unlock()
+			return old.value, old.read, nil
+		}
+		if l == nil {
+			l = &load[V]{done: make(chan struct{}), entry: entry[V]{read: now}, err: errors.New("the read has panicked")}
+			c.loads[key] = l
+			c.mu.Unlock()
+			c.load(ctx, key, l, old.value == nil, read)
+		} else {
+			c.mu.Unlock()
+		}
+		select {
+		case <-l.done:
+		case <-ctx.Done():
+			return nil, 0, ctx.Err()
+		}
+		switch {
+		case l.err == nil && l.read >= since:
+			return l.value, l.read, nil
+		case l.err == nil:
+		case cached && old.value != nil && c.clock.Elapsed()-old.read < max(MaxAge, c.grace):
+			return old.value, old.read, nil
+		default:
+			return nil, 0, l.err
+		}
+	}
+}
+
+var errBusy = errors.New("too many unknown keys are being looked up")
+
+// load reads a value for all requests that wait for it.
+func (c *cache[K, V]) load(ctx context.Context, key K, l *load[V], miss bool, read loader[V]) {
+	defer c.finish(key, l)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
+	defer cancel()
+	if miss {
+		select {
+		case c.misses <- struct{}{}:
+			defer func() { <-c.misses }()
+		case <-ctx.Done():
+			l.err = errBusy
+			return
+		}
+	}
+	l.value, l.bytes, l.err = read(ctx)
+}
+
+func (c *cache[K, V]) finish(key K, l *load[V]) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer close(l.done)
+	if c.loads[key] != l { // forget has been called
+		return
+	}
+	delete(c.loads, key)
+	switch old, cached := c.present.get(key); {
+	case l.err == nil && l.value != nil:
+		c.absent.remove(key)
+		c.present.put(key, l.entry)
+	case l.err == nil:
+		c.present.remove(key)
+		c.absent.put(key, l.entry)
+	case cached:
+		old.failed = c.clock.Elapsed()
+		c.present.put(key, old)
+	}
+}
+
+// forget makes later requests read a value again.
+func (c *cache[K, V]) forget(key K) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.present.remove(key)
+	c.absent.remove(key)
+	delete(c.loads, key)
+}
+
+// generations is a map of bounded size. When young is full it replaces old, which drops the entries that have not been stored again.
+type generations[K comparable, V any] struct {
+	young, old   map[K]entry[V]
+	bytes, limit int // of young
+}
+
+func (g *generations[K, V]) get(key K) (e entry[V], ok bool) {
+	if e, ok = g.young[key]; !ok {
+		e, ok = g.old[key]
+	}
+	return e, ok
+}
+
+func (g *generations[K, V]) put(key K, e entry[V]) {
+	if g.remove(key); g.young == nil || g.bytes+e.bytes+entryBytes > g.limit {
+		g.young, g.old, g.bytes = map[K]entry[V]{}, g.young, 0
+	}
+	g.young[key] = e
+	g.bytes += e.bytes + entryBytes
+}
+
+func (g *generations[K, V]) remove(key K) {
+	if e, ok := g.young[key]; ok {
+		g.bytes -= e.bytes + entryBytes
+	}
+	delete(g.young, key)
+	delete(g.old, key)
+}

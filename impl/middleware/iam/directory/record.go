@@ -1,0 +1,106 @@
+// Package directory stores the accounts, users, keys, roles and policies of the iam filter in the cluster itself.
+//
+// Each change is one conditional write of one record, and that is its commit point. Reads ask a majority. A user's record holds its
+// keys and policies, so it alone decides what a key may do; the record of a key only says whose it may be.
+//
+// # Storage format
+//
+// A record (format version 13) is an object in the container "records" of the account ".iam", in storage policy 0:
+//
+//	account/<Swift account>
+//	<user, role, policy or oidc-provider>/<Swift account>/<epoch>/<name in lower case>
+//	key/<access key>
+//
+// Its body is a Record in JSON, sealed by a [Keyring] together with the object's name. A deleted record stays, marked as such, so that a
+// deletion can be confirmed like any other change. Deleting an account increases its epoch, which deletes all that it had.
+//
+// The row of a record is stored before the record, so a listing can name a record that does not exist, but misses none.
+package directory
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// Kind is the type of a record, as ARNs spell it.
+type Kind string
+
+// The kinds.
+const (
+	Account  Kind = "account" // it is also the account's root user
+	User     Kind = "user"
+	Role     Kind = "role"
+	Policy   Kind = "policy"
+	Provider Kind = "oidc-provider"
+	Key      Kind = "key"
+)
+
+// Name identifies a record.
+type Name struct {
+	Kind    Kind   `json:"kind"`
+	Account string `json:"account,omitempty"`
+	Epoch   int    `json:"epoch,omitempty"`
+	Name    string `json:"name,omitempty"`
+}
+
+// String returns the name of the record's object.
+func (n Name) String() string {
+	switch n.Kind {
+	case Key:
+		return "key/" + n.Name
+	case Account:
+		return "account/" + url.PathEscape(n.Account)
+	}
+	return fmt.Sprintf("%s/%s/%d/%s", n.Kind, url.PathEscape(n.Account), n.Epoch, strings.ToLower(n.Name))
+}
+
+// Record is a record of any kind.
+type Record struct {
+	Name
+	// ID is unique, unlike the name, which a later record can have too. It is empty if the record does not exist.
+	ID          string    `json:"id,omitempty"`
+	Path        string    `json:"path,omitempty"`
+	Created     time.Time `json:"created,omitzero"`
+	Description string    `json:"description,omitempty"`
+	Disabled    bool      `json:"disabled,omitempty"`
+	// Generation is the Epoch of the records in an account, and the version of a policy.
+	Generation int `json:"generation,omitempty"`
+
+	Keys     []AccessKey       `json:"keys,omitempty"`
+	Inline   map[string]string `json:"inline,omitempty"` // policies by name
+	Attached []Attachment      `json:"attached,omitempty"`
+	// Document is a managed policy, the trust policy of a role, or the URL of a provider.
+	Document string `json:"document,omitempty"`
+	// Trusted holds the IDs of the principals that a trust policy named when it was stored.
+	Trusted     []string `json:"trusted,omitempty"`
+	MaxSession  int      `json:"max_session,omitempty"` // in seconds
+	ClientIDs   []string `json:"client_ids,omitempty"`
+	Thumbprints []string `json:"thumbprints,omitempty"`
+	Holder      Name     `json:"holder,omitzero"` // of a key
+}
+
+// Exists reports whether the record has been created, and not deleted.
+func (r *Record) Exists() bool { return r.ID != "" }
+
+// Delete marks the record as deleted.
+func (r *Record) Delete() { *r = Record{Name: r.Name, Generation: r.Generation + 1} }
+
+// Child returns the name of a record in the account r.
+func (r *Record) Child(kind Kind, name string) Name { return Name{kind, r.Account, r.Generation, name} }
+
+// AccessKey is a key of a user.
+type AccessKey struct {
+	ID       string    `json:"id"`
+	Secret   string    `json:"secret"`
+	Created  time.Time `json:"created"`
+	Expires  time.Time `json:"expires,omitzero"`
+	Disabled bool      `json:"disabled,omitempty"`
+}
+
+// Attachment refers to a managed policy. It has no effect once the policy with that ID has been deleted.
+type Attachment struct {
+	Name string `json:"name"`
+	ID   string `json:"id,omitempty"` // empty for a ready-made policy
+}

@@ -1,0 +1,237 @@
+package directory
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"apus/impl/client/info"
+	"apus/impl/host"
+	"apus/impl/lib/panics"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+const (
+	container   = "records"
+	source      = "IAM"
+	maxBody     = 4 << 20
+	maxAttempts = 12
+	firstPause  = 4 * time.Millisecond
+	maxPause    = 200 * time.Millisecond
+	// concurrentReads is the number of records that a listing reads at once.
+	concurrentReads = 8
+)
+
+// Store reads and writes records on behalf of one request. Its errors mean that the outcome is unknown.
+type Store struct {
+	// Proxy is the proxy app, without filters.
+	Proxy web.Handler
+	Keys  Keyring
+	Clock host.Clock
+	// Client is the request that is being served.
+	Client *web.Request
+}
+
+// Request returns a pre-authorized request that shares only the log and the cache with the client's.
+func (s Store) Request(method string, p swift.Path) *web.Request {
+	r := web.NewRequest(method, "/v1"+p.String())
+	m := s.Client.Meta
+	r.Meta.Log, r.Meta.TxnID, r.Meta.Cache = m.Log, m.TxnID, m.Cache
+	return r.PreAuthorized(method, r.Path, source)
+}
+
+func (s Store) request(method, object string) *web.Request {
+	r := s.Request(method, swift.Path{Account: swift.IdentitiesAccount, Container: container, Object: object})
+	if swift.SetPolicyIndex(r.Header, 0); object != "" {
+		r.Header.Set(swift.BackendUnlisted, "true")
+	}
+	return r
+}
+
+func unexpected(req *web.Request, resp *web.Response) error {
+	return fmt.Errorf("%s %q: status %d", req.Method, req.Path, resp.Status)
+}
+
+// stored is a record as it was read.
+type stored struct {
+	Record
+	etag string // empty if there is no object
+	at   swift.Timestamp
+}
+
+// Get returns a record, which may not exist.
+func (s Store) Get(ctx context.Context, name Name) (*Record, error) {
+	r, err := s.read(ctx, name.String())
+	if !r.Exists() {
+		r.Name = name
+	}
+	return &r.Record, err
+}
+
+func (s Store) read(ctx context.Context, object string) (r stored, err error) {
+	req := s.request(http.MethodGet, object)
+	info.RequireMajority(req)
+	resp := s.Proxy.Serve(ctx, req)
+	body, err := resp.ReadAll(maxBody)
+	r.at, _ = swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp)) // missing if there has never been one
+	switch {
+	case resp.Status == http.StatusNotFound:
+		return r, nil
+	case !resp.OK():
+		return r, unexpected(req, resp)
+	case err != nil:
+		return r, err
+	}
+	if err := s.Keys.Open(object, body, &r.Record); err != nil {
+		return r, fmt.Errorf("cannot open the record %q: %w; give every proxy the same secrets in [filter:iam]", object, err)
+	}
+	r.etag = resp.Header.Get("Etag")
+	return r, nil
+}
+
+var errConflict = errors.New("other requests keep changing the record")
+
+// Update applies change to the current record, which may not exist, and returns the result. change may be called several times.
+// If it refuses, Update returns its error. The state on which it has refused is then certain too.
+func (s Store) Update(ctx context.Context, name Name, change func(*Record) error) (*Record, error) {
+	object := name.String()
+	for attempt := range maxAttempts {
+		old, err := s.read(ctx, object)
+		if err != nil {
+			return nil, err
+		}
+		if !old.Exists() {
+			old.Name = name
+		}
+		next := old.clone()
+		refusal := change(next)
+		if refusal != nil && old.etag == "" {
+			return nil, refusal
+		} else if refusal != nil {
+			next = &old.Record // a failed write may have left it on a minority, where it can still lose
+		}
+		if err = s.swap(ctx, object, old, next); err == nil {
+			return next, refusal
+		} else if !errors.Is(err, errConflict) {
+			return nil, err
+		}
+		if err := host.Sleep(ctx, rand.N(min(firstPause<<attempt, maxPause))); err != nil {
+			return nil, err
+		}
+	}
+	return nil, errConflict
+}
+
+func (r *Record) clone() *Record {
+	var out Record
+	text, _ := json.Marshal(r) // it has come from JSON
+	_ = json.Unmarshal(text, &out)
+	return &out
+}
+
+// swap replaces the record old, and updates its row.
+func (s Store) swap(ctx context.Context, object string, old stored, next *Record) error {
+	creates := next.Exists() && !old.Exists()
+	if creates && next.Kind != Key { // no action lists keys
+		at := slices.MaxFunc([]swift.Timestamp{swift.TimestampOf(s.Clock.Now()), swift.NewTimestamp(old.at.Ticks()+1, 0)}, swift.Timestamp.Compare)
+		if err := s.putRow(ctx, object, at, false); err != nil {
+			return err
+		}
+	}
+	req := s.request(http.MethodPut, object)
+	if next.Kind == Key && !next.Exists() && old.Exists() { // it gives no right, so its deletion needs no confirmation
+		req.Method = http.MethodDelete
+	} else {
+		body := s.Keys.Seal(object, next)
+		req.Body, req.ContentLength = bytes.NewReader(body), int64(len(body))
+		req.Header.Set("Content-Type", "application/octet-stream")
+	}
+	req.Header.Set(swift.BackendPrechecked, "true")
+	req.Header.Set(swift.BackendUseReserve, "true") // a full cluster can still revoke a key
+	if old.etag == "" {
+		req.Header.Set(swift.BackendIfNoneMatch, "*")
+	} else {
+		req.Header.Set(swift.BackendIfMatch, old.etag)
+	}
+	resp := s.Proxy.Serve(ctx, req)
+	switch resp.Discard(); resp.Status {
+	case http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed:
+		return errConflict
+	case http.StatusNoContent:
+		return nil
+	case http.StatusCreated:
+	default:
+		return unexpected(req, resp)
+	}
+	// The first row can have lost to that of a concurrent deletion. A deleted account keeps its row, because its epoch must last.
+	deletes := old.Exists() && !next.Exists() && next.Kind != Account
+	if at, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp)); err == nil && (creates || deletes) {
+		_ = s.putRow(ctx, object, at, deletes) // the change has been committed
+	}
+	return nil
+}
+
+// putRow sends a row to a quorum of the container's servers, which create the container if necessary.
+func (s Store) putRow(ctx context.Context, object string, at swift.Timestamp, deleted bool) error {
+	body, _ := json.Marshal([]map[string]any{{ // strings and integers cannot fail
+		"name": object, "created_at": at.Internal(), "deleted": map[bool]int{true: 1}[deleted],
+		"size": 0, "content_type": "application/octet-stream", "etag": swift.EmptyMD5, "storage_policy_index": 0,
+	}})
+	req := s.request("UPDATE", "")
+	req.Body, req.ContentLength = bytes.NewReader(body), int64(len(body))
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set(swift.BackendAllowPrivateMethods, "true")
+	resp := s.Proxy.Serve(ctx, req)
+	if resp.Discard(); !resp.OK() {
+		return unexpected(req, resp)
+	}
+	return nil
+}
+
+// List returns those that exist of the next limit records after marker, among all of like's kind and account.
+// It also returns the marker for the next page, or "" after the last.
+func (s Store) List(ctx context.Context, like Name, marker string, limit int) (records []*Record, next string, err error) {
+	like.Name = ""
+	prefix := like.String()
+	req := s.request(http.MethodGet, "")
+	req.SetQuery(url.Values{"format": {"json"}, "prefix": {prefix}, "marker": {prefix + marker}, "limit": {strconv.Itoa(limit + 1)}})
+	info.RequireMajority(req)
+	resp := s.Proxy.Serve(ctx, req)
+	body, err := resp.ReadAll(maxBody)
+	var rows []struct{ Name string }
+	switch {
+	case resp.Status == http.StatusNotFound, resp.Status == http.StatusNoContent:
+		return nil, "", nil
+	case !resp.OK():
+		return nil, "", unexpected(req, resp)
+	case err == nil:
+		err = json.Unmarshal(body, &rows)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	if len(rows) > limit {
+		rows, next = rows[:limit], rows[limit-1].Name[len(prefix):]
+	}
+	records = make([]*Record, len(rows))
+	var g panics.Group
+	g.SetLimit(concurrentReads)
+	for i, row := range rows {
+		g.Go(func() error {
+			r, err := s.read(ctx, row.Name)
+			records[i] = &r.Record
+			return err
+		})
+	}
+	err = g.Wait()
+	return slices.DeleteFunc(records, func(r *Record) bool { return !r.Exists() }), next, err
+}

@@ -1,0 +1,264 @@
+package iam
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/client/tlsconfig"
+	"apus/impl/host"
+	"apus/impl/middleware/iam/directory"
+	"apus/impl/middleware/s3api/policy"
+)
+
+// This file has the actions on OIDC providers, and AssumeRoleWithWebIdentity.
+
+const (
+	maxProviderURL = 255
+	maxClientIDs   = 100
+	maxDocument    = 1 << 20 // of a provider
+	maxWebToken    = 20000
+)
+
+func validIssuer(issuer string) bool {
+	u, err := url.Parse(issuer)
+	plain := !strings.ContainsFunc(issuer, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune("?#@*%\\", r) })
+	return err == nil && plain && (u.Scheme == "https" || u.Scheme == "http") && u.Host != "" && len(issuer) <= maxProviderURL && !strings.Contains(u.Path, "..")
+}
+
+// providerName returns the name of the provider that the parameters name.
+func (c *call) providerName() (string, error) {
+	if issuer := c.params.Get("Url"); c.action == "CreateOpenIDConnectProvider" {
+		if !validIssuer(issuer) {
+			return "", invalid("Url", issuer, "the issuer's URL, such as https://login.example.com/realms/acme")
+		}
+		return iamapi.ProviderName(issuer), nil
+	}
+	text := c.params.Get("OpenIDConnectProviderArn")
+	arn, ok := iamapi.ParseARN(text)
+	if !ok || arn.Kind != string(directory.Provider) || !validIssuer("https://"+arn.Name) || c.swiftAccount(arn.Account, c.account.Account) != c.account.Account {
+		return "", invalid("OpenIDConnectProviderArn", text, "the ARN of a provider of the account "+c.accountName(c.account.Account))
+	}
+	return iamapi.ProviderName(arn.Name), nil
+}
+
+// members returns a parameter that is a list.
+func (c *call) members(param string) (list []string, err error) {
+	for i := 1; c.params.Has(param + ".member." + strconv.Itoa(i)); i++ {
+		list = append(list, c.params.Get(param+".member."+strconv.Itoa(i)))
+	}
+	return list, checkMembers(param, list)
+}
+
+func checkMembers(param string, list []string) error {
+	if len(list) > maxClientIDs || slices.ContainsFunc(list, func(s string) bool { return s == "" || len(s) > maxProviderURL }) {
+		return iamapi.Errorf("ValidationError", "%s can have %d members of 1 to %d bytes.", param, maxClientIDs, maxProviderURL)
+	}
+	return nil
+}
+
+// createProvider adds a provider. The proxies will send requests to its URL, so the operator must have allowed that.
+func (c *call) createProvider() (_ *result, err error) {
+	r := directory.Record{Document: c.params.Get("Url")}
+	allows := func(prefix string) bool {
+		return prefix == "*" || strings.HasPrefix(r.Document+"/", strings.TrimSuffix(prefix, "/")+"/")
+	}
+	if !c.caller.Reseller && !slices.ContainsFunc(c.issuers, allows) {
+		return nil, iamapi.Errorf("AccessDenied", "The operator has not allowed the issuer %s. Ask for it to be added to oidc_issuers in [filter:iam].", r.Document)
+	}
+	if r.ClientIDs, err = c.members("ClientIDList"); err != nil {
+		return nil, err
+	}
+	if r.Thumbprints, err = c.members("ThumbprintList"); err != nil {
+		return nil, err
+	}
+	return c.create("AOPA", r)
+}
+
+func (c *call) getProvider() (*result, error) {
+	if !c.target.Exists() {
+		return nil, c.missing(c.target)
+	}
+	return &result{URL: c.target.Document, ClientIDList: iamapi.ListOf(c.target.ClientIDs), ThumbprintList: iamapi.ListOf(c.target.Thumbprints)}, nil
+}
+
+// listProviders returns all providers, because Amazon's action has no pages.
+func (c *call) listProviders() (*result, error) {
+	list := &iamapi.List[iamapi.Entity]{}
+	for marker, more := "", true; more; more = marker != "" {
+		records, next, err := c.store.List(c.ctx, c.target.Name, marker, 1000)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range records {
+			list.Members = append(list.Members, iamapi.Entity{Arn: c.arn(r).String()})
+		}
+		marker = next
+	}
+	return &result{OpenIDConnectProviderList: list}, nil
+}
+
+func (c *call) changeClientIDs() (*result, error) {
+	return c.update(func(r *directory.Record) error {
+		id := c.params.Get("ClientID")
+		if r.ClientIDs = slices.DeleteFunc(r.ClientIDs, func(old string) bool { return old == id }); strings.HasPrefix(c.action, "Add") {
+			r.ClientIDs = append(r.ClientIDs, id)
+		}
+		return checkMembers("ClientID", r.ClientIDs)
+	})
+}
+
+func invalidToken(format string, args ...any) error {
+	return iamapi.Errorf("InvalidIdentityToken", format, args...)
+}
+
+func (c *call) assumeRoleWithWebIdentity() (*result, error) {
+	raw := strings.TrimSpace(c.params.Get("WebIdentityToken"))
+	issuer := unverifiedIssuer(raw)
+	if !validIssuer(issuer) {
+		return nil, invalidToken("WebIdentityToken must be a signed JWT of at most %d bytes, with the claim iss.", maxWebToken)
+	}
+	trust, err := c.findRole("")
+	var provider *record
+	if err == nil && trust != nil {
+		provider, _, err = c.lookUp(c.ctx, c.req).get(c.account.Child(directory.Provider, iamapi.ProviderName(issuer)), 0, func(p *record) bool {
+			return strings.TrimSuffix(p.Document, "/") == strings.TrimSuffix(issuer, "/")
+		})
+	}
+	if err != nil {
+		return nil, err
+	} else if provider == nil {
+		return nil, invalidToken("The role does not exist, or its account has no OIDC provider for the issuer %s.", issuer)
+	}
+	id, audience, err := c.verify(raw, issuer, provider.ClientIDs)
+	if err != nil {
+		return nil, err
+	}
+	values, err := claimValues(id, strings.ToLower(provider.Name.Name), audience)
+	if err != nil {
+		return nil, err
+	}
+	values["sts:rolesessionname"] = c.params["RoleSessionName"]
+	r := c.policyRequest("sts", c.arn(c.target).String(), policy.Principal{}, values)
+	r.Principal.Key = policy.FederatedName(issuer)
+	if d, _ := trust.Decide(r); d != policy.Allow { // an error denies
+		return nil, c.denied(strconv.Quote(id.Subject))
+	}
+	out, err := c.beginSession(claims{Provider: reference{provider.Name, provider.ID}}, c.target.MaxSession)
+	if err == nil {
+		out.SubjectFromWebIdentityToken, out.Provider, out.Audience = id.Subject, issuer, audience
+	}
+	return out, err
+}
+
+// unverifiedIssuer returns the issuer that a token claims, which only selects the provider that verifies it.
+func unverifiedIssuer(token string) string {
+	var claims struct{ Iss string }
+	if parts := strings.Split(token, "."); len(parts) == 3 && len(token) <= maxWebToken {
+		text, _ := base64.RawURLEncoding.DecodeString(parts[1]) // an error leaves the issuer empty
+		_ = json.Unmarshal(text, &claims)
+	}
+	return claims.Iss
+}
+
+// verify checks a token's signature, issuer, times and audience, and returns the one of clientIDs that it is for.
+func (c *call) verify(raw, issuer string, clientIDs []string) (*oidc.IDToken, string, error) {
+	ctx := oidc.ClientContext(c.ctx, &http.Client{Transport: documentCache{c.Service}})
+	provider, err := oidc.NewProvider(ctx, issuer)
+	if err != nil {
+		c.req.Meta.Log.Warn("cannot read the configuration of an OIDC provider", "issuer", issuer, "err", err)
+		return nil, "", iamapi.Errorf("IDPCommunicationError", "The configuration of the issuer %s cannot be read; the proxy's log says why.", issuer)
+	}
+	// The library accepts only the asymmetric algorithms that the provider has announced.
+	id, err := provider.VerifierContext(ctx, &oidc.Config{SkipClientIDCheck: true, Now: c.host.Clock.Now}).Verify(ctx, raw)
+	if expired, ok := errors.AsType[*oidc.TokenExpiredError](err); ok {
+		return nil, "", iamapi.Errorf("ExpiredTokenException", "The token expired at %s.", expired.Expiry.UTC().Format(time.RFC3339))
+	} else if err != nil {
+		return nil, "", invalidToken("The token is invalid: %.200s.", err.Error())
+	}
+	i := slices.IndexFunc(id.Audience, func(audience string) bool { return slices.Contains(clientIDs, audience) })
+	if i < 0 || id.Subject == "" {
+		return nil, "", invalidToken("The token must have a subject, and a client ID of the provider as its audience; it has %.200q.", strings.Join(id.Audience, " "))
+	}
+	return id, id.Audience[i], nil
+}
+
+// claimValues returns the condition keys PROVIDER:CLAIM for the claims that are strings, booleans or lists of strings.
+func claimValues(id *oidc.IDToken, provider, audience string) (map[string][]string, error) {
+	var claims map[string]any
+	if err := id.Claims(&claims); err != nil {
+		return nil, invalidToken("The token's claims are invalid.")
+	}
+	if verified, known := claims["email_verified"]; known && fmt.Sprint(verified) != "true" {
+		delete(claims, "email")
+	}
+	claims["aud"], claims["app_id"] = audience, audience
+	values := map[string][]string{}
+	for name, value := range claims {
+		key := provider + ":" + strings.ToLower(name)
+		if _, shadows := claims[strings.ToLower(name)]; shadows && name != strings.ToLower(name) { // keys ignore case, and "SUB" must not count as "sub"
+			continue
+		}
+		list, ok := value.([]any)
+		if !ok {
+			list = []any{value}
+		}
+		for _, v := range list {
+			switch v.(type) {
+			case string, bool:
+				values[key] = append(values[key], fmt.Sprint(v))
+			}
+		}
+	}
+	return values, nil
+}
+
+// NewTransport returns a transport for requests to OIDC providers. caFile may be empty for the system's CAs.
+func NewTransport(h *host.Host, caFile string) (*http.Transport, error) {
+	tlsConfig, err := tlsconfig.Load(h, tlsconfig.Files{CA: caFile})
+	return &http.Transport{
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, loadTimeout) // a dial outlives its request
+			defer cancel()
+			return h.Net.Dial(ctx, addr)
+		},
+		TLSClientConfig: tlsConfig, TLSHandshakeTimeout: loadTimeout, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
+	}, err
+}
+
+// documentCache serves the documents of providers from the cache, so that unsigned requests cause few requests to them.
+// It follows no redirect.
+type documentCache struct{ *Service }
+
+func (d documentCache) RoundTrip(req *http.Request) (*http.Response, error) {
+	body, _, err := d.documents.get(req.Context(), req.URL.String(), 0, func(ctx context.Context) (*[]byte, int, error) {
+		resp, err := d.transport.RoundTrip(req.Clone(ctx))
+		if err != nil {
+			return nil, 0, err
+		}
+		defer resp.Body.Close() // only read from
+		text, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
+		if err == nil && resp.StatusCode != http.StatusOK {
+			err = fmt.Errorf("status %d", resp.StatusCode)
+		}
+		return &text, len(text), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(*body))}, nil
+}

@@ -1,0 +1,60 @@
+package iam
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"apus/impl/middleware/iam/directory"
+	"apus/impl/middleware/s3api/policy"
+)
+
+// record is a record with its policies parsed. It is immutable.
+type record struct {
+	*directory.Record
+	// policies holds the inline policies of a user or role, or the document of a managed policy.
+	policies []*policy.Policy
+	// principal is that of a user or role.
+	principal policy.Principal
+}
+
+// parse returns the parsed form of a record, and an estimate of its memory. A policy that cannot be parsed denies everything.
+func parse(r *directory.Record) (_ *record, bytes int) {
+	const recordBytes, perCharacter = 768, 8
+	out := &record{Record: r}
+	add := func(name, text string) {
+		p, err := policy.ParseIdentity([]byte(text), "the policy "+name)
+		if err != nil {
+			p = policy.DenyAll()
+		}
+		out.policies, bytes = append(out.policies, p), bytes+len(text)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Inline)) {
+		add(name, r.Inline[name])
+	}
+	if r.Kind == directory.Policy {
+		add(r.Name.Name, r.Document)
+	}
+	return out, recordBytes + perCharacter*bytes + len(r.Document)
+}
+
+// The ready-made policies that the filter itself refers to.
+const (
+	administrator = "AdministratorAccess"
+	s3FullAccess  = "AmazonS3FullAccess"
+)
+
+// readyMadePolicies returns the policies that every account can attach, by name.
+func readyMadePolicies() map[string]*record {
+	all := map[string]*record{}
+	for name, actions := range map[string]string{
+		administrator: `"*"`, s3FullAccess: `"s3:*"`, "AmazonS3ReadOnlyAccess": `["s3:Get*","s3:List*"]`,
+		"IAMFullAccess": `"iam:*"`, "IAMReadOnlyAccess": `["iam:Get*","iam:List*"]`,
+	} {
+		all[name], _ = parse(&directory.Record{
+			Name: directory.Name{Kind: directory.Policy, Name: name}, ID: name, Path: "/",
+			Document: fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%s,"Resource":"*"}]}`, actions),
+		})
+	}
+	return all
+}

@@ -1,0 +1,234 @@
+package iam
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"apus/impl/middleware/s3api/policy"
+	"apus/impl/queue/multipart"
+	"apus/impl/swift"
+	"apus/impl/swift/acl"
+	"apus/impl/swift/objectlock"
+	"apus/impl/web"
+)
+
+// need is an S3 action that a request of the Swift API amounts to.
+type need struct {
+	action      string // ownerOnly, if no policy can allow it
+	bucket, key string
+	listing     url.Values // the parameters of a listing
+}
+
+const ownerOnly = "owner"
+
+// anySuffix, appended to a prefix, stands for every key that has the prefix. No key contains it.
+const anySuffix = "\x00"
+
+// authorize is the caller's web.Grant.Authorize.
+func (s *Service) authorize(c *Caller, req *web.Request) *web.Response {
+	_, path, ok := req.Swift()
+	changesAccount := path.IsAccount() && (req.Method == http.MethodPut || req.Method == http.MethodDelete)
+	switch {
+	case req.Method == http.MethodOptions:
+		return nil
+	case !ok || changesAccount || req.Header["X-Account-Access-Control"] != nil: // account ACLs name the users of tempauth
+	case path.Account == c.Account && c.Owner:
+		req.Owner = true
+		return nil
+	default:
+		d, reason := s.decideAll(c, req, path.Account, needsOf(req, path))
+		if d == policy.Allow || d == policy.NoDecision && IsPublic(req.ACL, req, path.IsObject()) {
+			return nil
+		}
+		req.Meta.Explain(reason)
+	}
+	return web.NewResponse(http.StatusForbidden)
+}
+
+// IsPublic reports whether a container's read ACL lets anyone make a request. ACLs cannot name IAM users.
+func IsPublic(readACL string, req *web.Request, object bool) bool {
+	list := acl.Parse(readACL)
+	reads := req.Method == http.MethodGet || req.Method == http.MethodHead
+	return reads && list.ReferrerAllowed(req.Header.Get("Referer")) && (object || list.HasGroup(acl.ReferrerListings))
+}
+
+var errTags = errors.New("the Swift API cannot evaluate a condition on an object's tags or version")
+
+// decideAll returns Allow if the caller's policies allow all needs, and otherwise the reason. They allow nothing in other accounts.
+func (s *Service) decideAll(c *Caller, req *web.Request, account string, needs []need) (_ policy.Decision, reason string) {
+	all := policy.Allow
+	for _, n := range needs {
+		if n.action == ownerOnly {
+			return policy.Deny, "Only an owner of the account can make this request."
+		}
+		r := &policy.Request{Action: n.action, Bucket: n.bucket, Key: n.key, Principal: c.Principal}
+		r.Value = func(key string) ([]string, error) {
+			if strings.HasPrefix(key, policy.ExistingTag) || key == "s3:versionid" && strings.Contains(n.action, "ObjectVersion") {
+				return nil, errTags
+			} else if values, ok := policy.ClientValue(key, c.Principal, req, s.host.Clock.Now()); ok {
+				return values, nil
+			}
+			return n.listing[key], nil
+		}
+		d, err := (*policy.Policy)(nil).For(c.Rights).Decide(r)
+		if err != nil {
+			r.Reason = err.Error()
+		}
+		if d == policy.Deny {
+			return d, c.Denial(r)
+		} else if d != policy.Allow || account != c.Account {
+			all, reason = policy.NoDecision, c.Denial(r)
+		}
+	}
+	return all, reason
+}
+
+// Denial returns the message for a request that the caller's policies have not allowed.
+func (c *Caller) Denial(r *policy.Request) string {
+	resource := cmp.Or(r.ARN, strings.TrimSuffix("arn:aws:s3:::"+r.Bucket+"/"+strings.TrimSuffix(r.Key, anySuffix), "/"))
+	return fmt.Sprintf("%s is not authorized to perform %s:%s on %s: %s.", c.ARN(), cmp.Or(r.Service, "s3"), r.Action, resource, cmp.Or(r.Reason, "no policy allows it"))
+}
+
+// mayUseContainer is the caller's web.Meta.WithinLimit.
+func (s *Service) mayUseContainer(c *Caller, req *web.Request, account, container string) bool {
+	d, _ := s.decideAll(c, req, account, needsOn(container, anySuffix, "GetObject", "PutObject", "DeleteObject"))
+	return d == policy.Allow
+}
+
+func needsOn(bucket, key string, actions ...string) (needs []need) {
+	for _, action := range actions {
+		needs = append(needs, need{action: action, bucket: bucket, key: key})
+	}
+	return needs
+}
+
+// needsOf returns what a request needs. It is never empty.
+func needsOf(req *web.Request, path swift.Path) []need {
+	reads := req.Method == http.MethodGet || req.Method == http.MethodHead
+	switch {
+	case path.IsObject():
+		return objectNeeds(req, path)
+	case path.IsContainer() && reads:
+		return []need{listingNeed(req.Method, path.Container, req.Query())}
+	case path.IsContainer():
+		return containerNeeds(req, path.Container)
+	case reads:
+		return needsOn("*", "", "ListAllMyBuckets")
+	}
+	return needsOn("", "", ownerOnly)
+}
+
+func listingNeed(method, container string, query url.Values) need {
+	bucket, role := objectlock.BucketOf(container)
+	n := need{action: "ListBucket", bucket: bucket, listing: url.Values{}}
+	if method == http.MethodGet { // a HEAD counts all objects
+		n.listing = url.Values{"s3:prefix": query["prefix"], "s3:delimiter": query["delimiter"], "s3:max-keys": query["limit"]}
+		if dir := strings.TrimRight(query.Get("path"), "/"); query.Has("path") { // it overrides both
+			n.listing["s3:prefix"], n.listing["s3:delimiter"] = []string{dir + map[bool]string{true: "/"}[query.Get("path") != ""]}, []string{"/"}
+		}
+	}
+	switch {
+	case role == objectlock.Versions:
+		n.action = "ListBucketVersions"
+		if prefix := n.listing["s3:prefix"]; prefix != nil {
+			key, _, _ := strings.Cut(strings.TrimPrefix(prefix[0], swift.Reserved), swift.Reserved)
+			n.listing["s3:prefix"] = []string{key}
+		}
+	case role == objectlock.Parts:
+		n.action = "ListBucketMultipartUploads"
+	case query.Has("versions"):
+		n.action = "ListBucketVersions"
+	}
+	return n
+}
+
+// containerNeeds returns what a write of a container needs. A setting that S3 lacks is left to the owner.
+func containerNeeds(req *web.Request, container string) []need {
+	action := map[string]string{http.MethodPut: "CreateBucket", http.MethodPost: "PutBucketTagging", http.MethodDelete: "DeleteBucket"}[req.Method]
+	bucket, _ := objectlock.BucketOf(container)
+	actions := []string{cmp.Or(action, ownerOnly)}
+	for header := range req.Header {
+		name := strings.TrimPrefix(strings.TrimPrefix(header, "X-"), "Remove-")
+		has := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+		switch {
+		case name == "Versions-Enabled", name == "Container-Sysmeta-Versions-Enabled":
+			actions = append(actions, "PutBucketVersioning")
+		case has("Container-Meta-Access-Control-"):
+			actions = append(actions, "PutBucketCORS")
+		case has("Container-Meta-Web-"):
+			actions = append(actions, "PutBucketWebsite")
+		case has("Container-Meta-Quota-"), has("Container-Meta-Temp-Url-"), has("Container-Sync-"), name == "Container-Read", name == "Container-Write",
+			strings.HasSuffix(name, "Versions-Location"), name == "History-Location":
+			actions = append(actions, ownerOnly)
+		case has("Container-Meta-"):
+			actions = append(actions, "PutBucketTagging")
+		}
+	}
+	return needsOn(bucket, "", actions...)
+}
+
+// objectOf returns the key that an object is, or is a version or a part of.
+func objectOf(path swift.Path) (bucket, key string, role objectlock.Role) {
+	bucket, role = objectlock.BucketOf(path.Container)
+	if role == objectlock.Versions {
+		return bucket, multipart.UploadOf(path, "").Key, role
+	} else if key, id := multipart.SplitPartName(path.Object); role == objectlock.Parts && multipart.IsUploadID(id) {
+		return bucket, key, role
+	}
+	return path.Container, path.Object, objectlock.Current
+}
+
+func objectNeeds(req *web.Request, path swift.Path) []need {
+	bucket, key, role := objectOf(path)
+	// A part can belong to any version. The slo filter reads it only for a manifest that the caller may read.
+	viaManifest := role == objectlock.Parts && req.Source == "SLO" && req.Method == http.MethodGet
+	version := ""
+	if role != objectlock.Current && !viaManifest || req.Query().Has("version-id") {
+		version = "Version"
+	}
+	switch req.Method {
+	case http.MethodGet, http.MethodHead:
+		return needsOn(bucket, key, "GetObject"+version)
+	case http.MethodDelete:
+		return needsOn(bucket, key, "DeleteObject"+version)
+	case http.MethodPut, http.MethodPost:
+	default:
+		return needsOn(bucket, key, ownerOnly)
+	}
+	needs := needsOn(bucket, key, "PutObject")
+	if role == objectlock.Parts { // replacing one destroys a version
+		needs = append(needs, needsOn(bucket, key, "DeleteObjectVersion")...)
+	} else if req.Query().Has("version-id") { // it becomes current
+		needs = append(needs, needsOn(bucket, key, "GetObjectVersion")...)
+	}
+	if req.Header["X-Delete-At"] != nil || req.Header["X-Delete-After"] != nil {
+		needs = append(needs, needsOn(bucket, key, "DeleteObject"+version)...)
+	}
+	return append(needs, linkNeeds(req.Header, path.Account)...)
+}
+
+// linkNeeds returns what reading the targets of a new symlink or dynamic large object needs, because a TempURL
+// or a grant can follow the link with other rights. The slo filter reads the segments of a new manifest itself.
+func linkNeeds(h http.Header, account string) (needs []need) {
+	target := func(header string) (p swift.Path) {
+		p.Container, p.Object, _ = strings.Cut(strings.TrimPrefix(swift.Unquote(h.Get(header)), "/"), "/")
+		return p
+	}
+	for _, header := range [...]string{"X-Symlink-Target", "X-Object-Sysmeta-Symlink-Target"} {
+		switch bucket, key, role := objectOf(target(header)); {
+		case h.Get(header) == "", role == objectlock.Versions: // only the versioning filter can name a version
+		case cmp.Or(swift.Unquote(h.Get(header+"-Account")), account) != account, role == objectlock.Parts:
+			needs = append(needs, need{action: ownerOnly})
+		default:
+			needs = append(needs, needsOn(bucket, key, "GetObject")...)
+		}
+	}
+	if p := target("X-Object-Manifest"); h.Get("X-Object-Manifest") != "" {
+		needs = append(needs, listingNeed(http.MethodGet, p.Container, url.Values{"prefix": {p.Object}}), need{action: "GetObject", bucket: p.Container, key: p.Object + anySuffix})
+	}
+	return needs
+}
