@@ -202,6 +202,11 @@ bench-tls: build
 bench-beside: build
 	$(GO) run ./ci/bench/beside --other '$(OTHER)' $(ARGS)
 
+## bench-iam: benchmark a GET with a cached IAM key against one with a configured key, among 100 and 100,000 users
+.PHONY: bench-iam
+bench-iam:
+	$(GO) test -run '^$$' -bench CachedKey -benchtime 10s -timeout 1h ./impl/middleware/iam
+
 ## bench-consistency: benchmark a strongly consistent policy against an eventually consistent one in the same cluster
 bench-consistency: build
 	$(GO) run ./ci/bench --consistency --rounds 7 --length 400ms $(ARGS)

@@ -55,7 +55,7 @@ func TestRefused(t *testing.T) {
 		{"no resource", statementOf(allowAll + `"Action":"s3:GetObject"`), s3err.MalformedPolicy},
 		{"a plain name", statementOf(`"Effect":"Allow","Principal":"joe",` + reading), s3err.MalformedPolicy},
 		{"part of a principal", statementOf(`"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::a:user/*"},` + reading), s3err.MalformedPolicy},
-		{"a role", statementOf(`"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::a:role/r"},` + reading), s3err.NotImplemented},
+		{"a group", statementOf(`"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::a:group/r"},` + reading), s3err.NotImplemented},
 		{"a service", statementOf(`"Effect":"Allow","Principal":{"Service":"x.amazonaws.com"},` + reading), s3err.NotImplemented},
 		{"all but one allowed", statementOf(`"Effect":"Allow","NotPrincipal":{"AWS":"a"},` + reading), s3err.MalformedPolicy},
 		{"unknown action", statementOf(allowAll + `"Action":"s3:Sing","Resource":"arn:aws:s3:::b"`), s3err.MalformedPolicy},
