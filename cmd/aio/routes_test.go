@@ -63,16 +63,7 @@ func TestOtherAPIsAreRefused(t *testing.T) {
 			var got struct{ Code, Message string }
 			require.NoError(t, json.Unmarshal([]byte(who.want(501, request, "").body), &got), request)
 			assert.Equal(t, "NotImplemented", got.Code)
-			assert.Contains(t, got.Message, "apus aio")
-		}
-		for _, request := range []string{"POST /", "GET /?Action=GetCallerIdentity"} {
-			var got struct {
-				XMLName xml.Name `xml:"https://sts.amazonaws.com/doc/2011-06-15/ ErrorResponse"`
-				Error   struct{ Code, Message string }
-			}
-			r := who.want(501, request, "Action=AssumeRole", "Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
-			require.NoError(t, xml.Unmarshal([]byte(r.body), &got), request)
-			assert.Contains(t, got.Error.Message, "APUS_USERS")
+			assert.Regexp(t, "apus (user|aio)", got.Message)
 		}
 		for _, path := range []string{"/", "/minio"} {
 			assert.Contains(t, who.want(501, "GET "+path+"?events=s3:ObjectCreated:*&events=s3:ObjectRemoved:*&ping=10", "").body, "event stream")
@@ -80,6 +71,15 @@ func TestOtherAPIsAreRefused(t *testing.T) {
 		who.want(501, "GET /minio?replication-metrics=2", "")
 		who.want(501, "DELETE /minio/prefix", "", "X-Minio-Force-Delete", "true")
 		who.want(404, "GET /minio/key?events=1", "")
+	}
+	for request, body := range map[string]string{"POST /": "Action=AssumeRole", "GET /?Action=GetCallerIdentity": ""} {
+		var got struct {
+			XMLName xml.Name `xml:"https://sts.amazonaws.com/doc/2011-06-15/ ErrorResponse"`
+			Error   struct{ Code string }
+		}
+		r := anonymous(t, c).want(403, request, body, "Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
+		require.NoError(t, xml.Unmarshal([]byte(r.body), &got), request)
+		assert.Equal(t, "MissingAuthenticationToken", got.Error.Code)
 	}
 	for _, path := range []string{"v2/metrics/cluster", "metrics/v3", "metrics/v3/system/drive"} {
 		anonymous(t, c).want(501, "GET /minio/"+path, "", "Authorization", "Bearer token")
