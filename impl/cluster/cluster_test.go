@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -278,4 +279,15 @@ func TestStoredDocument(t *testing.T) {
 	require.ErrorContains(t, err, "upgrade apus")
 	_, err = Decode(text[:len(text)/2])
 	require.ErrorContains(t, err, "damaged")
+}
+
+func TestNewClusterHasIAM(t *testing.T) {
+	s := threeMachines(t)
+	require.Contains(t, s.Files[proxyConf], " tempauth iam ")
+	require.Contains(t, s.Files[proxyConf], "secret .admin .reseller_admin\n")
+	secrets := regexp.MustCompile(`(?m)^secrets = \S{44}$`)
+	require.NotEqual(t, secrets.FindString(s.Files[proxyConf]), secrets.FindString(threeMachines(t).Files[proxyConf]))
+	require.Equal(t, "secret", s.AdminKey())
+	require.NoError(t, s.Set(proxyConf, authSection, adminOption, ""))
+	require.Empty(t, s.AdminKey())
 }

@@ -99,14 +99,24 @@ func pipeline(server string, filters ...string) string {
 
 func defaultProxy(adminKey string) string {
 	f := parseINI(section("DEFAULT", "bind_port = 8080") + pipeline("proxy", strings.Fields(
-		"catch_errors gatekeeper healthcheck proxy-logging cache listing_formats bulk tempurl formpost s3api tempauth "+
+		"catch_errors gatekeeper healthcheck proxy-logging cache listing_formats bulk tempurl formpost s3api tempauth iam "+
 			"copy container-quotas account-quotas slo dlo versioned_writes symlink proxy-logging")...))
 	// Fernet tokens are valid on every proxy, without memcached.
-	fernet := make([]byte, 32)
-	_, _ = rand.Read(fernet) // it never fails
-	const auth = "filter:tempauth"
-	f = f.set(auth, "fernet_key_first", base64.URLEncoding.EncodeToString(fernet)).set(auth, "active_fernet_key_id", "first")
-	return f.set(auth, "access_key_account", AdminAccount).set(auth, "user_"+AdminAccount+"_"+AdminUser, adminKey+" .admin").String()
+	f = f.set(authSection, "fernet_key_first", randomKey(base64.URLEncoding)).set(authSection, "active_fernet_key_id", "first")
+	f = f.set(authSection, "access_key_account", AdminAccount).set(authSection, adminOption, adminKey+" .admin .reseller_admin")
+	return f.set("filter:iam", "secrets", randomKey(base64.StdEncoding)).String()
+}
+
+// The section and the option that define the first user.
+const (
+	authSection = "filter:tempauth"
+	adminOption = "user_" + AdminAccount + "_" + AdminUser
+)
+
+func randomKey(e *base64.Encoding) string {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // it never fails
+	return e.EncodeToString(key)
 }
 
 func internalPipeline(extra ...string) string {

@@ -104,6 +104,16 @@ func (s *Spec) HasTLS() bool {
 	return err == nil && f.Section("DEFAULT").String("cert_file", "") != ""
 }
 
+// AdminKey returns the key of the first user, or "" if that has been removed.
+func (s *Spec) AdminKey() string {
+	if f, err := config.Parse(s.Files[proxyConf], proxyConf); err == nil {
+		if words := strings.Fields(f.Section(authSection).String(adminOption, "")); len(words) > 0 {
+			return words[0]
+		}
+	}
+	return ""
+}
+
 // Notice begins every file that an agent maintains.
 const Notice = "# The agent of \"apus cluster\" replaces this file. Change it with \"apus cluster set\".\n"
 

@@ -15,7 +15,7 @@ func pipelineAdvice(file string, uses []string) (out []string) {
 	}
 	last := 0
 	for i, use := range uses {
-		if use == "s3api" || use == "s3token" || use == "tempauth" {
+		if use == "s3api" || use == "s3token" || use == "tempauth" || use == "iam" {
 			last = i
 		}
 	}

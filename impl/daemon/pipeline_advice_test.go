@@ -12,6 +12,8 @@ import (
 func TestPipelineAdvice(t *testing.T) {
 	for pipeline, want := range map[string]int{
 		"ratelimit read_only tempauth":                 0,
+		"s3api tempauth ratelimit iam":                 1,
+		"s3api tempauth iam ratelimit":                 0,
 		"s3api tempauth":                               0,
 		"ratelimit s3api tempauth ratelimit read_only": 0,
 		"s3api s3token read_only keystoneauth":         0,

@@ -105,6 +105,23 @@ func (d Dir) IsMember(fsys host.FS) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+// Proxy returns the URL of the node's proxy, and the key of the cluster's first user if that still exists.
+// Both are empty unless an agent maintains the proxy's configuration.
+func (d Dir) Proxy(fsys host.FS) (url, adminKey string, err error) {
+	id, doc, err := d.read(fsys)
+	if errors.Is(err, ErrNotMember) {
+		return "", "", nil
+	} else if err != nil {
+		return "", "", err
+	}
+	for _, n := range doc.Nodes {
+		if n.ID == id.ID && !n.OwnConfig && !doc.Released {
+			return map[bool]string{false: "http://", true: "https://"}[doc.HasTLS()] + doc.ProxyAddr(&n), doc.AdminKey(), nil
+		}
+	}
+	return "", "", nil
+}
+
 // IsReleased reports whether the agent has written the last files of a released cluster.
 func (d Dir) IsReleased(fsys host.FS) bool {
 	_, err := fsys.Stat(d.file(releasedFile))
