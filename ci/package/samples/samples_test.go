@@ -82,7 +82,7 @@ func uncommented(t *testing.T, name string) string {
 		case l.Option == "pipeline":
 			app := l.Value[strings.LastIndexByte(l.Value, ' ')+1:]
 			b.WriteString("pipeline = " + strings.Join(filters, " ") + " " + app + "\n")
-		case strings.HasPrefix(l.Option, "encryption_root_secret"):
+		case strings.HasPrefix(l.Option, "encryption_root_secret"), l.Option == "secrets":
 			b.WriteString(l.Option + " = " + strings.Repeat("A", 44) + "\n")
 		case needsExternalFile[l.Option] == "":
 			b.WriteString(l.Option + " = " + l.Value + "\n")
