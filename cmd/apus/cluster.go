@@ -15,9 +15,11 @@ import (
 
 	"apus/cmd/internal/group"
 	"apus/cmd/version"
+	"apus/impl/client/iamapi"
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
+	"apus/impl/host/real"
 	"apus/impl/host/real/service"
 	"apus/impl/tools/clustercmd"
 )
@@ -83,6 +85,12 @@ func (thisMachine) Stop(ctx context.Context, dir string, servers bool) error {
 		return nil
 	}
 	return systemctl(ctx, "disable", servers)
+}
+
+// localProxy is usercmd.Environment.Local.
+func localProxy() (endpoint string, keys iamapi.Credentials, err error) {
+	endpoint, secret, err := agent.Dir(cluster.DefaultDir).Proxy(real.FS{})
+	return endpoint, iamapi.Credentials{AccessKeyID: cluster.AdminAccount + ":" + cluster.AdminUser, SecretAccessKey: secret}, err
 }
 
 // hasUnits reports whether systemd runs, and has the units for a directory.

@@ -21,6 +21,7 @@ import (
 
 	"apus/cmd/internal/group"
 	"apus/cmd/internal/terminal"
+	"apus/cmd/internal/usercmd"
 	"apus/cmd/manual"
 	"apus/cmd/version"
 	"apus/impl/daemon"
@@ -82,7 +83,8 @@ type silentExit int
 func (silentExit) Error() string { return "" }
 
 func exitCode(err error) int {
-	if errors.As(err, new(usageError)) || errors.As(err, new(group.NotConfiguredError)) || strings.HasPrefix(err.Error(), "unknown command") {
+	if errors.As(err, new(usageError)) || errors.As(err, new(usercmd.UsageError)) || errors.As(err, new(group.NotConfiguredError)) ||
+		strings.HasPrefix(err.Error(), "unknown command") {
 		return exitUsage
 	}
 	return exitError
@@ -98,6 +100,7 @@ func rootCommand() *cobra.Command {
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(aioCommand(), manual.Command(root))
+	root.AddCommand(usercmd.Commands(usercmd.Environment{Getenv: os.Getenv, Local: localProxy, Out: terminal.Safe(os.Stdout)})...)
 	addSystemCommands(root)
 	for _, c := range append(root.Commands(), root) {
 		c.Version = version.String()

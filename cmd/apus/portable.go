@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"apus/impl/client/iamapi"
 	"apus/impl/host/real"
 )
 
@@ -18,9 +19,11 @@ func addSystemCommands(root *cobra.Command) {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		return usageError{fmt.Errorf(`%q is no command here: everything but "apus aio --memory" %w`, args[0], real.ErrNeedsLinux)}
+		return usageError{fmt.Errorf(`%q is no command here: everything but "apus aio --memory", "apus user" and "apus key" %w`, args[0], real.ErrNeedsLinux)}
 	}
 }
 
 func ignoreReloads()   {}
 func runNamedCommand() {}
+
+func localProxy() (endpoint string, keys iamapi.Credentials, err error) { return "", keys, nil }

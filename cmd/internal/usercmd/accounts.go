@@ -1,0 +1,135 @@
+package usercmd
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/tools"
+)
+
+func (s *session) createAccount(ctx context.Context, args []string) (report, error) {
+	return s.newKey(ctx, "CreateAccount", "Account", args[0])
+}
+
+func (s *session) account(ctx context.Context) (iamapi.Account, error) {
+	r, err := s.call(ctx, func(r *iamapi.Result) bool { return r.AccountDetails != nil }, "GetAccount")
+	if err != nil {
+		return iamapi.Account{}, err
+	}
+	return *r.AccountDetails, nil
+}
+
+func (s *session) usage(ctx context.Context, _ []string) (report, error) {
+	a, err := s.account(ctx)
+	return report{a, accountTable(a)}, err
+}
+
+func (s *session) listAccounts(ctx context.Context, _ []string) (report, error) {
+	accounts := []iamapi.Account{}
+	err := s.client.Pages(ctx, "ListAccounts", func(r *iamapi.Result) { accounts = append(accounts, r.Accounts.All()...) })
+	return report{accounts, accountTable(accounts...)}, err
+}
+
+func accountTable(accounts ...iamapi.Account) string {
+	var text strings.Builder
+	for _, a := range accounts {
+		text.WriteString(row(a.AccountName, a.Status, fmt.Sprint(a.Buckets), fmt.Sprint(a.Objects), formatSize(&a.Bytes), formatSize(a.QuotaBytes)))
+	}
+	return row("ACCOUNT", "STATUS", "BUCKETS", "OBJECTS", "USED", "QUOTA") + text.String()
+}
+
+func formatSize(n *int64) string {
+	if n == nil {
+		return "none"
+	} else if *n < 1024 {
+		return fmt.Sprint(*n, " B")
+	}
+	return tools.FormatBytes(uint64(*n))
+}
+
+func (s *session) quota(ctx context.Context, args []string) (report, error) {
+	n, err := parseQuota(args[0])
+	if err != nil {
+		return report{}, err
+	}
+	a, err := s.account(ctx)
+	if err != nil {
+		return report{}, err
+	}
+	var quota *int64
+	if n >= 0 {
+		quota = &n
+	}
+	value, what := map[string]any{"AccountName": a.AccountName, "QuotaBytes": quota}, "account "+a.AccountName
+	if s.bucket == "" {
+		_, err = s.client.Call(ctx, "UpdateAccount", "QuotaBytes", strconv.FormatInt(n, 10))
+	} else {
+		value["Bucket"], what, err = s.bucket, "bucket "+s.bucket, s.setBucketQuota(ctx, a, n)
+	}
+	return report{value, fmt.Sprintf("The quota of the %s is now %s.\n", what, formatSize(quota))}, err
+}
+
+// setBucketQuota uses the Swift API, because S3 has no quotas.
+func (s *session) setBucketQuota(ctx context.Context, a iamapi.Account, n int64) error {
+	token, err := s.swiftLogin(ctx)
+	if err != nil {
+		return err
+	}
+	h := http.Header{"X-Auth-Token": {token}, "X-Container-Meta-Quota-Bytes": {map[bool]string{true: strconv.FormatInt(n, 10)}[n >= 0]}}
+	switch resp, err := s.swift(ctx, http.MethodPost, "/v1/"+url.PathEscape(a.SwiftAccount)+"/"+url.PathEscape(s.bucket), h); {
+	case err != nil || resp.StatusCode/100 == 2:
+		return err
+	case resp.StatusCode == http.StatusNotFound:
+		return fmt.Errorf("the account %s has no bucket %q; create it first", a.AccountName, s.bucket)
+	case resp.StatusCode == http.StatusForbidden:
+		return fmt.Errorf("only an owner of the account %s can set the quota of the bucket %q; use an administrator's key", a.AccountName, s.bucket)
+	default:
+		return fmt.Errorf("cannot set the quota of the bucket %q: the proxy responded %s", s.bucket, resp.Status)
+	}
+}
+
+// swiftLogin returns a token. The iam filter takes an access key as the user, and tempauth only ACCOUNT:NAME.
+func (s *session) swiftLogin(ctx context.Context) (string, error) {
+	keys := s.client.Credentials
+	users := []string{keys.AccessKeyID}
+	if !iamapi.IsGenerated(keys.AccessKeyID) && !strings.Contains(keys.AccessKeyID, ":") {
+		r, err := s.client.Call(ctx, "GetCallerIdentity")
+		if err != nil {
+			return "", err
+		}
+		users = []string{r.Account + ":" + keys.AccessKeyID, keys.AccessKeyID}
+	}
+	var status string
+	for _, user := range users {
+		h := http.Header{"X-Auth-User": {user}, "X-Auth-Key": {keys.SecretAccessKey}}
+		if keys.SessionToken != "" {
+			h.Set("X-Amz-Security-Token", keys.SessionToken)
+		}
+		resp, err := s.swift(ctx, http.MethodGet, "/auth/v1.0", h)
+		if err != nil {
+			return "", err
+		} else if status = resp.Status; resp.Header.Get("X-Auth-Token") != "" {
+			return resp.Header.Get("X-Auth-Token"), nil
+		}
+	}
+	return "", fmt.Errorf("the key %q cannot log in to the Swift API (%s); use that of an IAM user with the policy admin", keys.AccessKeyID, status)
+}
+
+// swift sends a request without a body. The body of the response is closed.
+func (s *session) swift(ctx context.Context, method, path string, h http.Header) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, s.client.Endpoint+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header = h
+	resp, err := s.client.HTTP.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	return resp, resp.Body.Close()
+}

@@ -1,0 +1,77 @@
+package usercmd
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/host/real"
+)
+
+const (
+	connectTimeout = 5 * time.Second
+	requestTimeout = time.Minute
+)
+
+// connect completes the client. The first user's keys go only to this machine's proxy.
+func (s *session) connect() error {
+	c := &s.client
+	c.Endpoint = strings.TrimSuffix(cmp.Or(c.Endpoint, s.Getenv("AWS_ENDPOINT_URL_S3"), s.Getenv("AWS_ENDPOINT_URL")), "/")
+	c.Credentials = iamapi.Credentials{
+		AccessKeyID: s.Getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: s.Getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: s.Getenv("AWS_SESSION_TOKEN"),
+	}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout}
+	if c.Endpoint == "" {
+		endpoint, keys, err := s.Local()
+		if err != nil {
+			return fmt.Errorf("%w, or set --endpoint", err)
+		} else if c.Credentials == (iamapi.Credentials{}) {
+			c.Credentials = keys
+		}
+		c.Endpoint, transport.Proxy = endpoint, nil
+	}
+	switch u, err := url.Parse(c.Endpoint); {
+	case c.Endpoint == "":
+		return usagef("there is no endpoint; set --endpoint or AWS_ENDPOINT_URL to the URL of a proxy")
+	case strings.Contains(c.Endpoint, "@"):
+		return usagef("the endpoint contains credentials; move them to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.Path != "" || strings.ContainsAny(c.Endpoint, "?#"):
+		return usagef("the endpoint %q is not the URL of a proxy; use one without a path, such as https://s3.example.com", c.Endpoint)
+	case c.Credentials.AccessKeyID == "" || c.Credentials.SecretAccessKey == "":
+		return usagef("there are no credentials for %s; set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", c.Endpoint)
+	}
+	if name := s.Getenv("AWS_CA_BUNDLE"); name != "" {
+		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		if text, err := os.ReadFile(name); err != nil || !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
+			return usagef("AWS_CA_BUNDLE is %q: %v; name a PEM file, or unset it", name, cmp.Or(err, errors.New("it has no certificate")))
+		}
+	}
+	// A redirect would take the secret of a Swift login to another server.
+	refuse := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	c.HTTP, c.Clock = &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: refuse}, real.Clock{}
+	return nil
+}
+
+// explain adds the remedy to an error of a request.
+func (s *session) explain(err error) error {
+	switch {
+	case iamapi.HasCode(err, "ValidationError"), iamapi.HasCode(err, "MalformedPolicyDocument"):
+		return UsageError{err}
+	case iamapi.HasCode(err, "InvalidClientTokenId"), iamapi.HasCode(err, "SignatureDoesNotMatch"):
+		return fmt.Errorf("%s refuses the access key %q; check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: %w", s.client.Endpoint, s.client.Credentials.AccessKeyID, err)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%w; name the CA's certificate in AWS_CA_BUNDLE", err)
+	case errors.As(err, new(*url.Error)):
+		return fmt.Errorf("%w; check --endpoint, and that the proxy is running", err)
+	}
+	return err
+}
