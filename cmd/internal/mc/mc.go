@@ -1,5 +1,5 @@
 // Package mc is the part of MinIO's client that compose files run beside a server: it waits for
-// the server, creates buckets, makes them public or versioned, and lists and copies objects.
+// the server, creates buckets, makes them public or versioned, lists and copies objects, and adds users and policies.
 package mc
 
 import (
@@ -32,7 +32,7 @@ func usagef(format string, args ...any) error { return UsageError{fmt.Errorf(for
 // session is one run of a command.
 type session struct {
 	Environment
-	configDir                                       string
+	configDir, user, group                          string
 	insecure, recursive, mayExist, versioned, locks bool
 }
 
@@ -56,6 +56,10 @@ func commands() []command {
 		{[]string{"version suspend"}, "ALIAS/BUCKET", 1, 1, versioning("Suspended")},
 		{[]string{"ls"}, "ALIAS[/BUCKET[/PREFIX]]", 1, 1, (*session).list},
 		{[]string{"cp"}, "SOURCE... TARGET", 2, many, (*session).copy},
+		{[]string{"admin user add"}, "ALIAS ACCESS_KEY SECRET_KEY", 3, 3, (*session).addUser},
+		{[]string{"admin policy create", "admin policy add"}, "ALIAS POLICY FILE", 3, 3, (*session).createPolicy},
+		{[]string{"admin policy attach"}, "ALIAS POLICY... --user NAME", 2, many, (*session).attachPolicies},
+		{[]string{"admin policy set"}, "ALIAS POLICY[,POLICY...] user=NAME", 3, 3, (*session).setPolicies},
 	}
 }
 
@@ -70,6 +74,8 @@ func Run(ctx context.Context, env Environment, args []string) error {
 	f.BoolVarP(&s.mayExist, "ignore-existing", "p", false, "")
 	f.BoolVar(&s.versioned, "with-versioning", false, "")
 	f.BoolVarP(&s.locks, "with-lock", "l", false, "")
+	f.StringVarP(&s.user, "user", "u", "", "")
+	f.StringVarP(&s.group, "group", "g", "", "")
 	quiet := f.BoolP("quiet", "q", false, "")
 	for _, name := range []string{"api", "path", "region"} { // they have no effect on the result
 		f.String(name, "", "")
@@ -93,9 +99,12 @@ func Run(ctx context.Context, env Environment, args []string) error {
 			}
 		}
 	}
-	hint := map[bool]string{true: ". Create users with APUS_USERS"}[f.Arg(0) == "admin"]
+	hint, shown := "", 2
+	if f.Arg(0) == "admin" {
+		hint, shown = `. "apus user" manages users`, 3
+	}
 	return usagef("%q is not supported; this image has only mc %s%s",
-		strings.Join(append([]string{"mc"}, f.Args()[:min(2, f.NArg())]...), " "), strings.Join(supported, ", "), hint)
+		strings.Join(append([]string{"mc"}, f.Args()[:min(shown, f.NArg())]...), " "), strings.Join(supported, ", "), hint)
 }
 
 // dropUnknownFlags returns the arguments of a health check without the flags that do not matter to it, and with

@@ -1,0 +1,166 @@
+package mc
+
+import (
+	"context"
+	"errors"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/host/real"
+)
+
+// This file has the commands of "mc admin". They use IAM, not MinIO's admin API. Each can be repeated.
+
+func (s *session) iam(ctx context.Context, alias string) (*iamapi.Client, error) {
+	t, err := s.remote(ctx, alias)
+	if err == nil && t.bucket != "" {
+		err = usagef("%q is not an alias; omit the bucket", alias)
+	}
+	keys := iamapi.Credentials{AccessKeyID: t.AccessKey, SecretAccessKey: t.SecretKey}
+	return &iamapi.Client{Endpoint: t.URL, HTTP: t.client, Clock: real.Clock{}, Credentials: keys}, err
+}
+
+// These are IAM's rules. They are checked first, so that a refused secret does not cost a user its key.
+var (
+	validAccessKey = regexp.MustCompile(`^[\w+=.@-]{3,128}$`)
+	validSecretKey = regexp.MustCompile(`^[!-~]{8,128}$`)
+)
+
+// addUser creates a user whose name is its access key, or changes its secret.
+func (s *session) addUser(ctx context.Context, args []string) error {
+	name, secret := args[1], args[2]
+	if !validAccessKey.MatchString(name) || iamapi.IsGenerated(name) {
+		return usagef("%q cannot be an access key; use 3 to 128 letters, digits and _+=.@-, unlike a generated key", name)
+	} else if !validSecretKey.MatchString(secret) {
+		return usagef("the secret key of %s cannot be used; use 8 to 128 printable ASCII characters without spaces", name)
+	}
+	c, err := s.iam(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	_, err = c.Call(ctx, "CreateUser", "UserName", name)
+	var keys []string
+	if iamapi.HasCode(err, "EntityAlreadyExists") {
+		if r, failed := c.Call(ctx, "GetUser", "UserName", name); failed == nil && r.User != nil { // otherwise tempauth has the name
+			keys, err = r.User.Keys, nil
+		}
+	}
+	if err == nil {
+		err = setKey(ctx, c, name, secret, slices.Contains(keys, name))
+	}
+	if err == nil {
+		s.printf("Added user `%s` successfully.\n", name)
+	}
+	return err
+}
+
+// setKey leaves a key alone if it has the secret already, because clients may be using it.
+func setKey(ctx context.Context, c *iamapi.Client, name, secret string, exists bool) error {
+	if exists {
+		user := *c
+		user.Credentials = iamapi.Credentials{AccessKeyID: name, SecretAccessKey: secret}
+		_, err := user.Call(ctx, "GetCallerIdentity")
+		if !iamapi.HasCode(err, "SignatureDoesNotMatch") {
+			return err
+		} else if _, err := c.Call(ctx, "DeleteAccessKey", "UserName", name, "AccessKeyId", name); err != nil {
+			return err
+		}
+	}
+	_, err := c.Call(ctx, "CreateAccessKey", "UserName", name, "AccessKeyId", name, "SecretAccessKey", secret)
+	return err
+}
+
+func ownPolicy(name string) string { return iamapi.ARN{Kind: "policy", Name: name}.String() }
+
+func (s *session) createPolicy(ctx context.Context, args []string) error {
+	text, err := os.ReadFile(args[2])
+	if err != nil {
+		return err
+	}
+	c, err := s.iam(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	if _, err = c.Call(ctx, "CreatePolicy", "PolicyName", args[1], "PolicyDocument", string(text)); iamapi.HasCode(err, "EntityAlreadyExists") {
+		_, err = c.Call(ctx, "CreatePolicyVersion", "PolicyArn", ownPolicy(args[1]), "PolicyDocument", string(text), "SetAsDefault", "true")
+	}
+	if err == nil {
+		s.printf("Created policy `%s` successfully.\n", args[1])
+	}
+	return err
+}
+
+const writeOnly = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::*"}]}`
+
+// findPolicy returns the ARN of a policy. One that the account has created overrides MinIO's built-in policy of that name.
+func findPolicy(ctx context.Context, c *iamapi.Client, name string) (string, error) {
+	r, err := c.Call(ctx, "GetPolicy", "PolicyArn", ownPolicy(name))
+	if iamapi.HasCode(err, "NoSuchEntity") {
+		switch name {
+		case "readonly", "readwrite", "consoleAdmin":
+			return iamapi.PolicyARN(name), nil
+		case "writeonly": // IAM has no such ready-made policy
+			if r, err = c.Call(ctx, "CreatePolicy", "PolicyName", name, "PolicyDocument", writeOnly); iamapi.HasCode(err, "EntityAlreadyExists") {
+				r, err = c.Call(ctx, "GetPolicy", "PolicyArn", ownPolicy(name))
+			}
+		}
+	}
+	if err != nil {
+		return "", err
+	} else if r.Policy == nil {
+		return "", errors.New("the response has no policy; check that the server is apus")
+	}
+	return r.Policy.Arn, nil
+}
+
+const noGroups = "apus has no groups"
+
+func (s *session) attachPolicies(ctx context.Context, args []string) error {
+	if s.user == "" || s.group != "" {
+		return usagef("name a user with --user NAME; %s", noGroups)
+	}
+	return s.attach(ctx, args[0], s.user, args[1:], false)
+}
+
+func (s *session) setPolicies(ctx context.Context, args []string) error {
+	user, ok := strings.CutPrefix(args[2], "user=")
+	if !ok || user == "" {
+		return usagef("%q names no user, and %s; use user=NAME", args[2], noGroups)
+	}
+	return s.attach(ctx, args[0], user, strings.Split(args[1], ","), true)
+}
+
+// attach attaches policies to a user. With only, it detaches all others.
+func (s *session) attach(ctx context.Context, alias, user string, names []string, only bool) error {
+	c, err := s.iam(ctx, alias)
+	if err != nil {
+		return err
+	}
+	before, err := c.Call(ctx, "ListAttachedUserPolicies", "UserName", user)
+	if err != nil {
+		return err
+	}
+	arns := make([]string, len(names))
+	for i, name := range names {
+		if arns[i], err = findPolicy(ctx, c, name); err != nil {
+			return err
+		}
+	}
+	for _, arn := range arns {
+		if _, err := c.Call(ctx, "AttachUserPolicy", "UserName", user, "PolicyArn", arn); err != nil {
+			return err
+		}
+	}
+	for _, old := range before.AttachedPolicies.All() {
+		if only && !slices.Contains(arns, old.PolicyArn) {
+			if _, err := c.Call(ctx, "DetachUserPolicy", "UserName", user, "PolicyArn", old.PolicyArn); err != nil {
+				return err
+			}
+		}
+	}
+	s.printf("Attached Policies: %v\nTo User: %s\n", names, user)
+	return nil
+}
