@@ -95,7 +95,7 @@ func TestManifests(t *testing.T) {
 			for _, m := range all[*corev1.ConfigMap](o) {
 				for key, text := range m.Data {
 					require.Empty(t, validation.IsConfigMapKey(key))
-					require.NotRegexp(t, `password =|fernet_key|hash_path|user_admin`, text, "secrets belong in Secrets")
+					require.NotRegexp(t, `password =|secrets =|fernet_key|hash_path|user_admin`, text, "secrets belong in Secrets")
 				}
 			}
 			for component, pod := range podTemplates(o) {
@@ -175,7 +175,7 @@ func TestUpdateStrategy(t *testing.T) {
 func TestUpgradeKeepsSecretsAndRings(t *testing.T) {
 	old := installed(t)
 	upgraded := mustRender(t, 2, old, anyImage, fourPods)
-	require.Len(t, all[*corev1.Secret](upgraded), 2)
+	require.Len(t, all[*corev1.Secret](upgraded), 3)
 	require.ElementsMatch(t, all[*corev1.Secret](old), all[*corev1.Secret](upgraded))
 	hash := "Secret/" + prefix + "hash"
 	require.True(t, *upgraded[hash].(*corev1.Secret).Immutable)
@@ -191,6 +191,24 @@ func TestUpgradeKeepsSecretsAndRings(t *testing.T) {
 		{APIGroups: []string{""}, Resources: []string{"pods/eviction"}, ResourceNames: pods, Verbs: []string{"create"}},
 	}, all[*rbacv1.Role](upgraded)[0].Rules)
 	require.NotEqual(t, all[*batchv1.Job](old)[0].Name, all[*batchv1.Job](upgraded)[0].Name)
+}
+
+func TestIAM(t *testing.T) {
+	const ownSecret = "auth: {existingSecret: login}\n"
+	for values, want := range map[string]struct{ filter, secret bool }{
+		"": {true, true}, withKeystone: {true, true}, "iam: null": {true, true},
+		"iam: {enabled: false}": {}, "s3: {enabled: false}": {}, ownSecret: {}, ownSecret + "iam: null": {},
+		ownSecret + "iam: {enabled: true}": {filter: true},
+	} {
+		o := mustRender(t, 1, nil, anyImage, values)
+		conf := o["ConfigMap/"+prefix+"proxy"].(*corev1.ConfigMap).Data["proxy-server.conf.d_10-chart.conf"]
+		require.Equal(t, want.filter, strings.Contains(conf, "auth iam copy "), values)
+		require.Equal(t, want.filter, strings.Contains(conf, "\n[filter:iam]\nuse = egg:swift#iam"), values)
+		require.Equal(t, want.secret, o["Secret/"+prefix+"iam"] != nil, values)
+		require.Equal(t, want.secret, strings.Contains(podTemplates(o)["proxy"].String(), prefix+"iam"), values)
+	}
+	_, err := render(t, 1, nil, anyImage, "{iam: {enabled: true}, s3: {enabled: false}}")
+	require.ErrorContains(t, err, "set s3.enabled")
 }
 
 func TestUpgradeRestartsAffectedPods(t *testing.T) {

@@ -95,6 +95,12 @@ auth:
     domain: Default
     operatorRoles: [admin, swiftoperator]
 
+# The iam filter, which stores the users of "apus user" in the cluster. It needs s3.enabled.
+iam:
+  # true, false or auto, which means true unless auth.existingSecret is set. The chart generates the filter's secret, except
+  # with auth.existingSecret: auth.conf then needs [filter:iam] with "secrets = ", and the output of "openssl rand -base64 32".
+  enabled: auto
+
 encryption:
   enabled: false
   # keymaster, kms_keymaster or kmip_keymaster

@@ -39,6 +39,9 @@ slash in the path under /etc/swift.
 {{- if eq .Values.auth.type "keystone" }}
 {{- $auth = ternary "authtoken s3api s3token keystoneauth" "authtoken keystoneauth" $s3 }}
 {{- end }}
+{{- if include "apus.hasIAM" . }}
+{{- $auth = print $auth " iam" }}
+{{- end }}
 {{ include "apus.memcacheFile" . }}
 proxy-server.conf.d_10-chart.conf: |
   [DEFAULT]
@@ -71,6 +74,11 @@ proxy-server.conf.d_10-chart.conf: |
   lifecycle = true
   {{- end }}
   {{- include (printf "apus.%sSections" .Values.auth.type) . | nindent 2 }}
+  {{- if include "apus.hasIAM" . }}
+
+  [filter:iam]
+  use = egg:swift#iam
+  {{- end }}
 proxy-server.conf.d_30-extra.conf: {{ get .Values.extraConfig "proxy-server" | toJson }}
 {{- end }}
 
@@ -94,6 +102,15 @@ object-expirer.conf.d_30-extra.conf: {{ get .Values.extraConfig "object-expirer"
 memcache.conf: |
   [memcache]
   memcache_servers = {{ join ", " .Values.memcached.servers | default $own }}
+{{- end }}
+
+{{/* Not empty if the proxies have the iam filter. With --reuse-values, an earlier release's values lack "iam". */}}
+{{- define "apus.hasIAM" -}}
+{{- $enabled := dig "enabled" "auto" (.Values.iam | default dict) | toString }}
+{{- if and (eq $enabled "true") (not .Values.s3.enabled) }}
+{{- fail "iam.enabled is true, but its users are managed through the S3 API; set s3.enabled" }}
+{{- end }}
+{{- if or (eq $enabled "true") (and (eq $enabled "auto") .Values.s3.enabled (not .Values.auth.existingSecret)) }}true{{ end }}
 {{- end }}
 
 {{- define "apus.encryptionFilters" -}}

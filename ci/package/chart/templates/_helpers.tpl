@@ -105,6 +105,12 @@ projected:
         name: {{ $.Values.auth.existingSecret | default (printf "%s-auth" $name) | quote }}
         items:
           - {key: auth.conf, path: proxy-server.conf.d/20-auth.conf}
+    {{- if and (include "apus.hasIAM" $) (not $.Values.auth.existingSecret) }}
+    - secret:
+        name: {{ $name }}-iam
+        items:
+          - {key: iam.conf, path: proxy-server.conf.d/20-iam.conf}
+    {{- end }}
     {{- end }}
 {{- end }}
 

@@ -54,3 +54,17 @@ data:
   {{- end }}
   auth.conf: {{ print (join "\n" $lines) "\n" | b64enc | quote }}
 {{- end }}
+
+{{- if and (include "apus.hasIAM" .) (not .Values.auth.existingSecret) }}
+{{- $old := dig "data" "iam.conf" "" (lookup "v1" "Secret" .Release.Namespace (printf "%s-iam" $name)) }}
+---
+# The stored access keys cannot be read without this secret. In a Secret of its own, it survives a rollback to a revision without it.
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "apus.metadata" (list . "iam") | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+data:
+  iam.conf: {{ $old | default (printf "[filter:iam]\nsecrets = %s\n" (randBytes 32) | b64enc) | quote }}
+{{- end }}
