@@ -70,7 +70,7 @@ func (c *cache[K, V]) usable(e entry[V], now moment, loading bool) bool {
 		return age < retryAge
 	case age < refreshAge:
 		return true
-	case e.failed == 0:
+	case e.failed == 0, now-e.failed >= retryAge+loadTimeout: // an old failure does not show that the outage continues
 		return loading && age < MaxAge
 	default:
 		return age < max(MaxAge, c.grace) && (loading || now-e.failed < retryAge)

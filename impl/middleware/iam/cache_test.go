@@ -69,6 +69,30 @@ func TestGracePeriod(t *testing.T) {
 	})
 }
 
+func TestGracePeriodEndsWithTheOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newCache[int, int64](time.Hour, 1<<20), &source{delay: time.Second}
+		for _, down := range []bool{false, true} {
+			s.down.Store(down)
+			_, _, err := c.get(t.Context(), 0, 0, s.load)
+			require.NoError(t, err)
+			time.Sleep(MaxAge)
+		}
+		s.down.Store(false)
+		s.value.Store(1)
+		time.Sleep(MaxAge)
+		var g sync.WaitGroup
+		for range 2 { // one of them finds the other's load in progress
+			g.Go(func() {
+				if v, _, err := c.get(t.Context(), 0, 0, s.load); assert.NoError(t, err) {
+					assert.EqualValues(t, 1, *v)
+				}
+			})
+		}
+		g.Wait()
+	})
+}
+
 func TestForgetOutlastsARead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := newCache[int, int64](0, 1<<20), &source{delay: time.Second}
