@@ -67,6 +67,8 @@ type Record struct {
 	Disabled    bool      `json:"disabled,omitempty"`
 	// Generation is the Epoch of the records in an account, and the version of a policy.
 	Generation int `json:"generation,omitempty"`
+	// Writes holds a random ID for each of the latest changes, oldest first. Store.Update maintains it.
+	Writes []uint64 `json:"writes,omitempty"`
 
 	Keys     []AccessKey       `json:"keys,omitempty"`
 	Inline   map[string]string `json:"inline,omitempty"` // policies by name

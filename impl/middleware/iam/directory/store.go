@@ -27,6 +27,10 @@ const (
 	maxAttempts = 12
 	firstPause  = 4 * time.Millisecond
 	maxPause    = 200 * time.Millisecond
+	// maxUnknown is the number of writes with an unknown outcome at which an update fails.
+	maxUnknown = 4
+	// maxWrites is the length of Record.Writes.
+	maxWrites = 16
 	// concurrentReads is the number of records that a listing reads at once.
 	concurrentReads = 8
 )
@@ -100,11 +104,22 @@ func (s Store) read(ctx context.Context, object string) (r stored, err error) {
 
 var errConflict = errors.New("other requests keep changing the record")
 
+// attempt is one try to change a record.
+type attempt struct {
+	id        uint64 // in Record.Writes, unless the change has refused
+	old, next *Record
+	refusal   error
+	err       error // of the write
+}
+
 // Update applies change to the current record, which may not exist, and returns the result. change may be called several times.
 // If it refuses, Update returns its error. The state on which it has refused is then certain too.
+//
+// A write that races with another can get 503 in a healthy cluster. Update then finds out from Record.Writes whether it took effect.
 func (s Store) Update(ctx context.Context, name Name, change func(*Record) error) (*Record, error) {
 	object := name.String()
-	for attempt := range maxAttempts {
+	var unknown []attempt
+	for n := range maxAttempts {
 		old, err := s.read(ctx, object)
 		if err != nil {
 			return nil, err
@@ -112,23 +127,45 @@ func (s Store) Update(ctx context.Context, name Name, change func(*Record) error
 		if !old.Exists() {
 			old.Name = name
 		}
-		next := old.clone()
-		refusal := change(next)
-		if refusal != nil && old.etag == "" {
-			return nil, refusal
-		} else if refusal != nil {
-			next = &old.Record // a failed write may have left it on a minority, where it can still lose
+		a, next := attempt{}, old.clone()
+		if i := slices.IndexFunc(unknown, func(a attempt) bool { return slices.Contains(old.Writes, a.id) }); i >= 0 {
+			// It may be on a minority, so the record is written again. change sees the winner's input last, for the results that it keeps.
+			a, old.Record = unknown[i], *unknown[i].old
+			_ = change(old.clone())
+		} else if len(unknown) > 0 && next.hasForgotten(unknown[0].old) {
+			return nil, unknown[0].err
+		} else if a = newAttempt(old.clone(), change); a.refusal != nil && old.etag == "" && unknown == nil {
+			return nil, a.refusal
+		} else {
+			next = a.next
 		}
-		if err = s.swap(ctx, object, old, next); err == nil {
-			return next, refusal
-		} else if !errors.Is(err, errConflict) {
-			return nil, err
+		if a.err = s.swap(ctx, object, old, next); a.err == nil {
+			return a.next, a.refusal
+		} else if !errors.Is(a.err, errConflict) {
+			if unknown = append(unknown, a); len(unknown) == maxUnknown {
+				return nil, a.err
+			}
 		}
-		if err := host.Sleep(ctx, rand.N(min(firstPause<<attempt, maxPause))); err != nil {
+		if err := host.Sleep(ctx, rand.N(min(firstPause<<n, maxPause))); err != nil {
 			return nil, err
 		}
 	}
 	return nil, errConflict
+}
+
+func newAttempt(old *Record, change func(*Record) error) attempt {
+	a := attempt{id: rand.Uint64(), old: old, next: old.clone()}
+	if a.refusal = change(a.next); a.refusal != nil {
+		a.next = old // a failed write may have left it on a minority, where it can still lose
+	} else {
+		a.next.Writes = slices.Concat(old.Writes[max(0, len(old.Writes)+1-maxWrites):], []uint64{a.id})
+	}
+	return a
+}
+
+// hasForgotten reports whether Writes may lack some of the changes since an earlier version.
+func (r *Record) hasForgotten(earlier *Record) bool {
+	return len(r.Writes) >= maxWrites && !slices.Contains(earlier.Writes, r.Writes[0])
 }
 
 func (r *Record) clone() *Record {
