@@ -75,6 +75,8 @@ type Config struct {
 	Events func(machine string) *event.Sink
 	// Logged is called for each line that a daemon logs; may be nil.
 	Logged func(machine string, kind daemon.Kind, level slog.Level, message string)
+	// LoggedText is shown the complete text of each line of a machine's log, and must not keep it; may be nil.
+	LoggedText func(line []byte)
 
 	encryption *Encryption // see WithEncryption
 }

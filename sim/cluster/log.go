@@ -24,7 +24,8 @@ type logBuffer struct {
 type logStorage struct {
 	world      *engine.World
 	machine    string
-	encryption *Encryption // nil unless the cluster encrypts
+	encryption *Encryption       // nil unless the cluster encrypts
+	observe    func(line []byte) // may be nil
 	mu         struct {
 		sync.Mutex
 		text []byte
@@ -40,6 +41,9 @@ func newLogBuffer(w *engine.World, machine string, clock *engine.Clock) *logBuff
 func (s *logStorage) Write(p []byte) (int, error) {
 	s.world.Note(NoteLog, s.machine, string(p))
 	s.encryption.inspectLog(s.machine, p)
+	if s.observe != nil {
+		s.observe(p)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.mu.text)+len(p) > logLimit {

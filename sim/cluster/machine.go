@@ -37,7 +37,7 @@ func (m *machine) paused() bool { return m.pauses.begun.Load() > m.pauses.ended.
 func (c *Cluster) newMachine(name, ip string) *machine {
 	clock := c.world.Clock(0)
 	m := &machine{cluster: c, name: name, ip: ip, clock: clock, disks: disk.NewMachine(clock), detached: map[string]*disk.Disk{}, log: newLogBuffer(c.world, name, clock)}
-	m.log.storage.encryption = c.cfg.encryption
+	m.log.storage.encryption, m.log.storage.observe = c.cfg.encryption, c.cfg.LoggedText
 	m.disks.Mount("/", disk.New(name+"/root", c.world.Stream("disk "+name+"/root"), disk.Config{}))
 	return m
 }

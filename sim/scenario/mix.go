@@ -24,7 +24,7 @@ var targeted = [Round]string{
 	"conformance", "node-crashes", "s3", "lost-fragments", "node-crashes", "random", "backend-api", "random",
 	"daemon-options", "ring-rebalance", "races", "sharded", "backend", "conditional-writes", "missed-writes", "daemon-statistics",
 	"lost-fragments", "conflicting-rings", "node-crashes", "memcached", "shared-databases", "backend-api", "ring-rebalance", "conditional-writes",
-	"aborted-downloads", "random", "races", "linearizability", "idle", "resource-budgets", "crash-points", "random",
+	"aborted-downloads", "iam", "races", "linearizability", "idle", "resource-budgets", "crash-points", "random",
 	"heal", "random", "crash-points", "managed", "container-sync", "random", "majority-down", "random",
 	"aborted-requests", "node-crashes", "misplaced-objects", "random", "conflicting-rings", "sharded", "random", "daemon-options",
 	"daemon-statistics", "random", "backend", "node-crashes", "managed", "memcached", "shared-databases", "random",

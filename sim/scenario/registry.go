@@ -14,6 +14,7 @@ import (
 	"apus/sim/scenario/daemons"
 	"apus/sim/scenario/general"
 	"apus/sim/scenario/harness"
+	"apus/sim/scenario/iam"
 	"apus/sim/scenario/managed"
 	"apus/sim/scenario/node"
 	"apus/sim/scenario/repair"
@@ -87,6 +88,8 @@ func Registry() map[string]*Entry {
 		"conformance": {Doc: "Runs the Swift conformance cases against a simulated cluster, a third of them per seed. Takes seconds.", Run: api.Conformance, Options: append(parts, "match")},
 
 		"managed": {Doc: "Under concurrent commands and faults, the agents of a managed cluster agree on its document, take only safe steps and converge. Takes seconds.", Run: managed.Run, Options: parts},
+
+		"iam": {Doc: "Under faults, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret. Takes seconds.", Run: iam.Run, Options: append(parts, harness.ProfileOption)},
 
 		"ring-rebalance": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 

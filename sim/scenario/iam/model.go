@@ -1,0 +1,273 @@
+package iam
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/faults/budget"
+	"apus/faults/plan"
+)
+
+// grant is a set of the objects that a policy allows reading. Every policy also allows AssumeRole. Zero means no policy.
+type grant uint8
+
+// state is the content of a user, a role or the managed policy. Records and keys are numbered by the changes that created them.
+type state struct {
+	id                 int // 0 if the record does not exist
+	disabled, attached bool
+	policy             grant
+	keys               [2]struct {
+		id       int
+		disabled bool
+	}
+}
+
+func (s state) slot(key int) int {
+	for i, k := range s.keys {
+		if k.id == key {
+			return i
+		}
+	}
+	return -1
+}
+
+func (s state) rights(managed state) grant {
+	if s.attached {
+		return s.policy | managed.policy
+	}
+	return s.policy
+}
+
+// apply returns the state after a change, or the code of its refusal.
+func (s state) apply(c *change) (_ state, refusal string) {
+	key, free := s.slot(c.key), s.slot(0)
+	switch {
+	case c.action == create && s.id != 0:
+		return s, "EntityAlreadyExists"
+	case c.action == create:
+		return state{id: c.id, policy: c.policy}, ""
+	case s.id == 0, c.action == deleteInline && s.policy == 0, c.action == detach && !s.attached, c.key != 0 && key < 0:
+		return s, "NoSuchEntity"
+	case c.action == createKey && free < 0:
+		return s, "LimitExceeded"
+	}
+	switch c.action {
+	case remove:
+		s = state{}
+	case update:
+		s.disabled = c.disable
+	case putInline, deleteInline, newVersion:
+		s.policy = c.policy
+	case attach, detach:
+		s.attached = c.action == attach
+	case createKey:
+		s.keys[free].id = c.id
+	case updateKey:
+		s.keys[key].disabled = c.disable
+	case deleteKey:
+		s.keys[key].id, s.keys[key].disabled = 0, false
+	}
+	return s, ""
+}
+
+// permits reports whether a request succeeds in the given states.
+func permits(q *request, user, role, managed state) bool {
+	key, rights := user.slot(q.key), user.rights(managed)
+	switch {
+	case key < 0 || user.disabled || user.keys[key].disabled, q.roleID != 0 && role.id != q.roleID:
+		return false
+	case q.action == assumeRole:
+		return role.id != 0 && rights != 0
+	case q.action != getObject:
+		return true
+	case q.roleID != 0:
+		rights = role.rights(managed)
+	}
+	return rights&cmp.Or(q.limit, allObjects)&(1<<q.object) != 0
+}
+
+// period holds the states that a record can have from a time until the next period.
+type period struct {
+	from   time.Duration
+	states map[state]bool
+}
+
+// order is one explanation of a history so far: its result, and which of the pending changes it includes.
+type order struct {
+	state
+	applied uint64
+}
+
+// linearize follows all orders of a record's changes, and fills in its periods. It returns the first change that none explains.
+// Porcupine would find one order, but the check of requests needs the states of all.
+//
+// A change that got 503 may take effect until a later one has succeeded. One that got no response may do so at any time.
+func (rec *record) linearize() *change {
+	type event struct {
+		at   time.Duration
+		i    int
+		ends bool
+	}
+	var events []event
+	for i, c := range rec.changes {
+		events = append(events, event{c.start, i, false}, event{c.end, i, true})
+	}
+	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	orders, pending := map[order]bool{{}: true}, map[int]*change{}
+	for _, e := range events {
+		switch c := rec.changes[e.i]; {
+		case !e.ends:
+			pending[e.i] = c
+			extend(orders, pending)
+		case !c.unknown():
+			var settled uint64
+			for i, p := range pending {
+				if p == c || c.status == http.StatusOK && p.status == http.StatusServiceUnavailable && p.end < c.start {
+					settled |= 1 << i
+					delete(pending, i)
+				}
+			}
+			left := map[order]bool{}
+			for o := range orders {
+				if o.applied&(1<<e.i) != 0 {
+					left[order{o.state, o.applied &^ settled}] = true
+				}
+			}
+			if orders = left; len(left) == 0 {
+				return c
+			}
+		}
+		p := period{e.at, map[state]bool{}}
+		for o := range orders {
+			p.states[o.state] = true
+		}
+		rec.periods = append(rec.periods, p)
+	}
+	return nil
+}
+
+// extend adds the orders that include more of the pending changes.
+func extend(orders map[order]bool, pending map[int]*change) {
+	for queue := slices.Collect(maps.Keys(orders)); len(queue) > 0; queue = queue[1:] {
+		for i, c := range pending {
+			s, refusal := queue[0].apply(c)
+			next := order{s, queue[0].applied | 1<<i}
+			fits := c.unknown() && s != queue[0].state || !c.unknown() && refusal == c.code
+			if fits && queue[0].applied != next.applied && !orders[next] {
+				orders[next], queue = true, append(queue, next)
+			}
+		}
+	}
+}
+
+// during returns the states that a record can have had between two times. A nil record does not exist.
+func (rec *record) during(from, to time.Duration) map[state]bool {
+	if rec == nil {
+		return map[state]bool{{}: true}
+	}
+	all := map[state]bool{}
+	for i, p := range rec.periods {
+		if p.from <= to && (i+1 == len(rec.periods) || rec.periods[i+1].from >= from) {
+			maps.Copy(all, p.states)
+		}
+	}
+	return all
+}
+
+func (rec *record) history() string {
+	if rec == nil {
+		return ""
+	}
+	var out strings.Builder
+	for _, c := range rec.changes {
+		fmt.Fprintln(&out, c)
+	}
+	return out.String()
+}
+
+func (r *run) checkHistory(topology budget.Topology) {
+	for _, rec := range r.records {
+		if c := rec.linearize(); c != nil {
+			r.violate("order", c.end, rec.history(), "no order of the changes of %s explains %v", rec.name, c)
+			return
+		}
+		for _, c := range rec.changes {
+			r.report.Checks++
+			if c.unknown() && !r.disturbed(c.exchange) {
+				r.violate("unavailable", c.end, "", "without a fault: %v", c)
+			}
+		}
+	}
+	impairments := append(topology.Impairments(r.faults), r.outage)
+	for _, q := range r.requests {
+		age := revocationTime
+		if slices.ContainsFunc(impairments, q.meets) {
+			age = outageGrace
+		}
+		r.checkRequest(q, age)
+	}
+}
+
+// meets reports whether an operation's proxy is impaired, or has not recovered yet.
+func (x exchange) meets(i budget.Impairment) bool {
+	return i.Node == proxyName(x.proxy) && i.From <= x.end && x.start <= i.To+recoveryTime
+}
+
+// disturbed reports whether a fault can have made an operation fail.
+func (r *run) disturbed(x exchange) bool {
+	return x.meets(r.outage) || slices.ContainsFunc(r.faults, func(e plan.Event) bool { return e.At <= x.end && x.start <= e.At+e.For+recoveryTime })
+}
+
+// checkRequest checks a request whose proxy may use records of the given age. Each record can be of another moment.
+func (r *run) checkRequest(q *request, age time.Duration) {
+	managed, possible := r.records[users+roles], map[bool]bool{}
+	roleStates, managedStates := q.role.during(q.start-age, q.end), managed.during(q.start-age, q.end)
+	for user := range q.user.during(q.start-age, q.end) {
+		for role := range roleStates {
+			for policy := range managedStates {
+				possible[permits(q, user, role, policy)] = true
+			}
+		}
+	}
+	if r.report.Checks++; len(possible) == 1 && !q.unknown() {
+		r.world.Mark(map[bool]string{true: "iam: must succeed", false: "iam: must be refused"}[possible[true]])
+	}
+	fail := func(kind, why string) {
+		r.violate(kind, q.end, q.user.history()+q.role.history()+managed.history(), "%s: %v", why, q)
+	}
+	switch refused := q.status == http.StatusUnauthorized || q.status == http.StatusForbidden; {
+	case q.status == http.StatusOK && !possible[true]:
+		fail("revoked", fmt.Sprint("no state of the last ", age, " allows it"))
+	case refused && !possible[false]:
+		fail("refused", fmt.Sprint("every state of the last ", age, " allows it"))
+	case q.unknown() && !r.disturbed(q.exchange):
+		fail("unavailable", "without a fault")
+	case r.cached(q):
+		if r.world.Mark("iam: cached in an outage"); q.unknown() {
+			fail("unavailable", "although the proxy has cached the user")
+		}
+	case q.status != http.StatusOK && !refused && !q.unknown():
+		fail("status", "unexpected status")
+	}
+}
+
+// cached reports whether q is a login in the outage that outage_grace covers: its key has recently worked at that proxy, which cannot
+// have learned of a change of the user since.
+func (r *run) cached(q *request) bool {
+	if q.action != login || q.session != nil || !q.meets(r.outage) || q.end > r.outage.To {
+		return false
+	}
+	return slices.ContainsFunc(r.requests, func(p *request) bool {
+		read := p.start - revocationTime
+		learned := func(c *change) bool {
+			return c.end >= read && c.start <= q.end && (c.start <= r.outage.From || c.proxy == q.proxy)
+		}
+		return p.status == http.StatusOK && p.proxy == q.proxy && p.key == q.key && p.session == nil && p.token == "" &&
+			p.start > planTime && !r.disturbed(p.exchange) && p.end < q.start && q.end < read+outageGrace && !slices.ContainsFunc(q.user.changes, learned)
+	})
+}

@@ -1,0 +1,376 @@
+package iam
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"apus/conformance/s3"
+	"apus/conformance/target"
+	"apus/impl/client/iamapi"
+	"apus/sim/cluster"
+	"apus/sim/scenario/harness"
+)
+
+const (
+	users, roles = 4, 2
+	objects      = 3
+	allObjects   = grant(1<<objects - 1)
+	// maxChanges is the number of changes of one record that order.applied can hold.
+	maxChanges = 64
+	managedARN = "arn:aws:iam::test:policy/managed"
+)
+
+// The actions. An asterisk stands for the kind of record.
+const (
+	create, remove, update          = "Create*", "Delete*", "Update*"
+	putInline, deleteInline         = "Put*Policy", "Delete*Policy"
+	attach, detach, newVersion      = "Attach*Policy", "Detach*Policy", "CreatePolicyVersion"
+	createKey, updateKey, deleteKey = "CreateAccessKey", "UpdateAccessKey", "DeleteAccessKey"
+	getObject, login                = "GetObject", "login"
+	assumeRole, getSessionToken     = "AssumeRole", "GetSessionToken"
+)
+
+// record is a user, a role or the managed policy.
+type record struct {
+	kind, name string
+	actions    []string // to draw from
+	known      state    // as far as the clients know
+	keys       []int    // that they have tried to create
+	changes    []*change
+	periods    []period
+}
+
+func newRecords() (all []*record) {
+	both := []string{create, remove, putInline, putInline, putInline, deleteInline, attach, detach}
+	for i := range users {
+		all = append(all, &record{kind: "User", name: fmt.Sprint("user", i), actions: append(both, update, update, createKey, createKey, updateKey, updateKey, deleteKey)})
+	}
+	for i := range roles {
+		all = append(all, &record{kind: "Role", name: fmt.Sprint("role", i), actions: append(both, remove)})
+	}
+	return append(all, &record{kind: "Policy", name: "managed", actions: []string{newVersion}})
+}
+
+// exchange is what a client has observed of an operation.
+type exchange struct {
+	proxy      int
+	start, end time.Duration
+	status     int // 0 if there was no response
+	code       string
+}
+
+func (x exchange) unknown() bool { return x.status == 0 || x.status >= http.StatusInternalServerError }
+
+func (x exchange) String() string {
+	return fmt.Sprintf("%.3f to %.3f %s: %d %s", x.start.Seconds(), x.end.Seconds(), proxyName(x.proxy), x.status, x.code)
+}
+
+// change is an operation of an administrator.
+type change struct {
+	exchange
+	record  *record
+	action  string
+	id, key int
+	policy  grant
+	disable bool
+}
+
+func (c *change) String() string {
+	return fmt.Sprintf("#%d %s %s (key #%d, policy %03b, disable %t) %v", c.id, strings.Replace(c.action, "*", c.record.kind, 1), c.record.name, c.key, c.policy, c.disable, c.exchange)
+}
+
+// credential is an access key, or a session or Swift token that derives from one.
+type credential struct {
+	user, role  *record
+	key, roleID int
+	limit       grant // the session policy
+	session     *iamapi.Credentials
+	token       string
+}
+
+func accessKey(n int) iamapi.Credentials {
+	return iamapi.Credentials{AccessKeyID: fmt.Sprint("key-", n), SecretAccessKey: fmt.Sprintf("secret-of-key-%04d", n)}
+}
+
+// request is an operation of a user.
+type request struct {
+	exchange
+	credential
+	action string
+	object int
+}
+
+func (q *request) String() string {
+	role := ""
+	if q.role != nil {
+		role = fmt.Sprintf(", %s #%d", q.role.name, q.roleID)
+	}
+	return fmt.Sprintf("%s by %s (object %03b, key #%d%s, session %t with policy %03b, Swift token %t) %v",
+		q.action, q.user.name, 1<<q.object, q.key, role, q.session != nil, q.limit, q.token != "", q.exchange)
+}
+
+// document returns the text of a policy, or "" if there is none.
+func (g grant) document() string {
+	if g == 0 {
+		return ""
+	}
+	resources := []string{"arn:aws:iam::test:role/*"}
+	for i := range objects {
+		if g&(1<<i) != 0 {
+			resources = append(resources, fmt.Sprint("arn:aws:s3:::bucket/", i))
+		}
+	}
+	text, _ := json.Marshal(resources) // strings cannot fail
+	return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:GetObject","sts:AssumeRole"],"Resource":` + string(text) + `}]}`
+}
+
+func drawGrant(rng *rand.Rand) grant { return 1 + grant(rng.IntN(int(allObjects))) }
+
+// recent returns an index below n, more often one of the last.
+func recent(rng *rand.Rand, n int) int { return n - 1 - int(rng.ExpFloat64()*1.5)%n }
+
+// setUp stores the objects, and creates every record with a policy and a key.
+func (r *run) setUp(ctx context.Context) error {
+	for i := range proxies {
+		k, err := harness.Dial(ctx, r.cluster, i)
+		if err != nil {
+			return err
+		}
+		r.clients = append(r.clients, k)
+	}
+	_, err := r.clients[0].Expect(ctx, http.StatusCreated, "PUT", "/bucket", "", nil)
+	for i := 0; i < objects && err == nil; i++ {
+		_, err = r.clients[0].Expect(ctx, http.StatusCreated, "PUT", fmt.Sprint("/bucket/", i), "content", nil)
+	}
+	rng, id := r.world.Stream("setup"), 0
+	for _, rec := range r.records {
+		for _, action := range map[string][]string{"User": {create, putInline, createKey}, "Role": {create, putInline}, "Policy": {create}}[rec.kind] {
+			id++
+			r.send(ctx, drawChange(rng, rec, action, id))
+		}
+	}
+	return err
+}
+
+func drawChange(rng *rand.Rand, rec *record, action string, id int) *change {
+	c := &change{exchange: exchange{proxy: rng.IntN(proxies)}, record: rec, action: action, id: id}
+	if action == putInline || rec.kind == "Policy" {
+		c.policy = drawGrant(rng)
+	}
+	if action == updateKey || action == deleteKey {
+		c.key = rec.drawKey(rng)
+	}
+	c.disable = (action == update || action == updateKey) && rng.IntN(5) < 2
+	return c
+}
+
+// remedy returns the action that a record needs to be of use, or "". Without it most requests would be refused.
+func (rec *record) remedy() string {
+	switch s := rec.known; {
+	case s.id == 0:
+		return create
+	case rec.kind == "User" && s.keys[0].id+s.keys[1].id == 0:
+		return createKey
+	case s.disabled:
+		return update
+	case s.policy == 0 && !s.attached:
+		return putInline
+	}
+	return ""
+}
+
+// drawKey returns a key of a user, more often one that it still has.
+func (rec *record) drawKey(rng *rand.Rand) int {
+	held := rec.known.keys[rng.IntN(2)].id
+	return cmp.Or(held, rec.keys[recent(rng, len(rec.keys))])
+}
+
+// administer sends changes, some of which race for one record.
+func (r *run) administer(ctx context.Context) {
+	var sent sync.WaitGroup
+	defer sent.Wait()
+	rec := r.records[0]
+	for id := 100; r.world.Now() < r.end; id++ {
+		rng := r.world.Stream(fmt.Sprint("change ", id))
+		if rng.IntN(4) > 0 {
+			time.Sleep(time.Duration(rng.ExpFloat64() * float64(1000*time.Millisecond)))
+			rec = r.records[rng.IntN(len(r.records))]
+		}
+		r.mu.Lock()
+		c, full := drawChange(rng, rec, rec.actions[rng.IntN(len(rec.actions))], id), len(rec.changes) > maxChanges-8
+		if action := rec.remedy(); action != "" && rng.IntN(4) > 0 {
+			c = drawChange(rng, rec, action, id)
+			c.disable = false
+		}
+		r.mu.Unlock()
+		if !full && r.world.Part(fmt.Sprint("change ", id)) {
+			sent.Go(func() { r.send(ctx, c) })
+		}
+	}
+}
+
+// send performs a change as the account's owner.
+func (r *run) send(ctx context.Context, c *change) {
+	rec, params := c.record, []string{c.record.kind + "Name", c.record.name, "PolicyDocument", c.policy.document()}
+	r.mu.Lock()
+	rec.changes = append(rec.changes, c)
+	switch status := map[bool]string{true: iamapi.Inactive, false: iamapi.Active}[c.disable]; c.action {
+	case create:
+		params = append(params, "AssumeRolePolicyDocument",
+			`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":"arn:aws:iam::test:root"}}]}`)
+	case remove:
+		params = append(params, "Force", "true")
+	case update:
+		params = append(params, "Status", status)
+	case putInline, deleteInline:
+		params = append(params, "PolicyName", "inline")
+	case attach, detach, newVersion:
+		params = append(params, "PolicyArn", managedARN, "SetAsDefault", "true")
+	case createKey:
+		k := accessKey(c.id)
+		params = append(params, "AccessKeyId", k.AccessKeyID, "SecretAccessKey", k.SecretAccessKey)
+		rec.keys, r.secrets = append(rec.keys, c.id), append(r.secrets, k.SecretAccessKey)
+	case updateKey, deleteKey:
+		params = append(params, "AccessKeyId", accessKey(c.key).AccessKeyID, "Status", status)
+	}
+	r.mu.Unlock()
+	c.start = r.world.Now()
+	owner := iamapi.Credentials{AccessKeyID: cluster.AuthUser, SecretAccessKey: cluster.AuthKey}
+	result := r.call(ctx, &c.exchange, owner, strings.Replace(c.action, "*", rec.kind, 1), params...)
+	r.finish(&c.exchange, c, func() {
+		if c.status == http.StatusOK || c.code == "EntityAlreadyExists" {
+			rec.known, _ = rec.known.apply(c)
+		}
+		if result != nil && result.Role != nil {
+			r.roleIDs[result.Role.RoleID] = c.id
+		}
+	})
+}
+
+// call sends a request to IAM or STS. It returns nil unless that succeeds.
+func (r *run) call(ctx context.Context, x *exchange, keys iamapi.Credentials, action string, params ...string) *iamapi.Result {
+	k := r.clients[x.proxy]
+	client := iamapi.Client{Endpoint: k.BaseURL, HTTP: k.HTTP, Clock: r.cluster.Host(x.proxy).Clock, Credentials: keys}
+	result, err := client.Call(ctx, action, params...)
+	if e, ok := errors.AsType[*iamapi.Error](err); ok {
+		x.status, x.code = e.Status, e.Code
+	} else if err == nil {
+		x.status = http.StatusOK
+	}
+	return result
+}
+
+// finish records the end of an operation, and calls learn under the lock.
+func (r *run) finish(x *exchange, op fmt.Stringer, learn func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	x.end = r.world.Now()
+	r.lines = append(r.lines, op.String())
+	r.report.Requests++
+	learn()
+}
+
+// work sends the requests of one user. Some come together, so that one meets another's read of a record. The user sometimes rests
+// for longer than a proxy may cache, and may return late to the proxy that was cut off.
+func (r *run) work(ctx context.Context, user *record) {
+	var sent sync.WaitGroup
+	defer sent.Wait()
+	var derived []credential
+	rng := r.world.Stream(user.name)
+	late := rng.IntN(4) > 0
+	for r.world.Now() < r.end {
+		r.mu.Lock()
+		q := request{exchange: exchange{proxy: rng.IntN(proxies)}, object: rng.IntN(objects)}
+		if since := r.world.Now() - r.outage.To; late && since > 0 && since <= recoveryTime && proxyName(q.proxy) == r.outage.Node {
+			q.proxy = (q.proxy + 1) % proxies
+		}
+		q.credential = credential{user: user, key: user.drawKey(rng)}
+		q.action = []string{getObject, getObject, login, login, assumeRole, getSessionToken}[rng.IntN(6)]
+		if n := len(derived); n > 0 && rng.IntN(2) == 0 {
+			q.credential, q.action = derived[[]int{rng.IntN(n), recent(rng, n)}[rng.IntN(2)]], getObject
+			if q.token == "" && rng.IntN(6) == 0 {
+				q.action = login
+			}
+		} else if q.action == assumeRole {
+			q.role = r.records[users+rng.IntN(roles)]
+		}
+		r.mu.Unlock()
+		limit := drawGrant(rng) * grant(rng.IntN(2))
+		for range []int{1, 1, 1, 3}[rng.IntN(4)] {
+			sent.Go(func() { r.ask(ctx, q, limit, &derived) })
+		}
+		pause := 600 * time.Millisecond
+		if rng.IntN(50) == 0 {
+			pause = 15 * time.Second
+		}
+		time.Sleep(min(time.Duration(rng.ExpFloat64()*float64(pause)), r.end-r.world.Now()))
+	}
+}
+
+// ask performs a request, and adds the session or token that it obtains to derived. A new session gets the policy limit.
+func (r *run) ask(ctx context.Context, q request, limit grant, derived *[]credential) {
+	keys, next := accessKey(q.key), q.credential
+	if q.session != nil {
+		keys = *q.session
+	}
+	var result *iamapi.Result
+	switch q.start = r.world.Now(); q.action {
+	case assumeRole:
+		result = r.call(ctx, &q.exchange, keys, q.action, "Policy", limit.document(), "RoleArn", "arn:aws:iam::test:role/"+q.role.name)
+	case getSessionToken:
+		result = r.call(ctx, &q.exchange, keys, q.action, "Policy", limit.document())
+	default:
+		next.token = r.get(ctx, &q, keys)
+	}
+	r.finish(&q.exchange, &q, func() {
+		r.requests = append(r.requests, &q)
+		if result != nil {
+			next.session, next.limit = result.Credentials, limit
+			r.secrets = append(r.secrets, next.session.SecretAccessKey, next.session.SessionToken)
+			if role := result.AssumedRoleUser; role != nil {
+				next.roleID = r.roleIDs[strings.Split(role.AssumedRoleID, ":")[0]]
+			}
+		} else if next.token != "" {
+			r.secrets = append(r.secrets, next.token)
+		} else {
+			return
+		}
+		if next.role == nil || next.roleID != 0 { // the ID of a role is unknown if its creation was not acknowledged
+			*derived = append(*derived, next)
+		}
+	})
+}
+
+// get reads an object with either API, or logs in and returns the token.
+func (r *run) get(ctx context.Context, q *request, keys iamapi.Credentials) (token string) {
+	k, path, h := r.clients[q.proxy], fmt.Sprint("/bucket/", q.object), http.Header{}
+	if q.token != "" {
+		path, h["X-Auth-Token"] = k.Account+path, []string{q.token}
+	} else if keys.SessionToken != "" {
+		h.Set("X-Amz-Security-Token", keys.SessionToken)
+	}
+	if q.action == login {
+		path, h["X-Auth-User"], h["X-Auth-Key"] = "/auth/v1.0", []string{keys.AccessKeyID}, []string{keys.SecretAccessKey}
+	}
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, k.BaseURL+path, nil) // the URL is valid
+	if req.Header = h; q.action == getObject && q.token == "" {
+		s3.Sign(req, &target.User{Name: keys.AccessKeyID, Key: keys.SecretAccessKey}, r.cluster.Host(q.proxy).Clock.Now())
+	}
+	resp, err := k.HTTP.Do(req)
+	if err != nil {
+		return ""
+	}
+	defer resp.Body.Close()
+	_, _ = io.Copy(io.Discard, resp.Body) // the status is the decision
+	q.status = resp.StatusCode
+	return resp.Header.Get("X-Auth-Token")
+}
