@@ -24,6 +24,8 @@ type request struct {
 	user   *target.User
 	region string
 	at     time.Time
+	// service is the service to sign for; "" selects S3.
+	service string
 	// payload is the payload hash to sign; "" selects the SHA-256 of the body.
 	payload      string
 	sign         func(*request)

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -32,7 +33,7 @@ func hmacSHA256(key []byte, text string) []byte {
 
 // scope returns the credential scope: the date, region and service.
 func (r *request) scope() string {
-	return r.at.UTC().Format("20060102") + "/" + r.region + "/s3/aws4_request"
+	return r.at.UTC().Format("20060102") + "/" + r.region + "/" + cmp.Or(r.service, "s3") + "/aws4_request"
 }
 
 // signText returns the Version 4 signature of a string to sign.

@@ -75,7 +75,7 @@ func testUser(account, name string) target.User {
 func expectedSkip(message string) bool {
 	switch message {
 	case "/info has no read_only", "/info forbids no characters", "/info reports a non-default forbidden_regexp",
-		"/info says account_ratelimit is 0", "/info has one storage policy":
+		"/info says account_ratelimit is 0", "/info has one storage policy", "the endpoint does not implement IAM":
 		return true
 	}
 	return false
