@@ -311,10 +311,10 @@ s3-gocloud: build
 	GO='$(GO)' ci/s3clients/gocloud/run
 
 ## s3-tests: run Ceph's S3 tests from a checkout of ceph/s3-tests, for example
-## make s3-tests S3TESTS=~/src/s3-tests; ARGS="-k copy" goes to pytest
+## make s3-tests S3TESTS=~/src/s3-tests; SUITE=iam runs those of IAM and STS; ARGS="-k copy" goes to pytest
 s3-tests: build
 	@[ -n "$(S3TESTS)" ] || { echo 'make s3-tests needs a checkout of ceph/s3-tests: make s3-tests S3TESTS=DIR'; exit 2; }
-	ci/s3tests/run '$(S3TESTS)' $(ARGS)
+	SUITE='$(SUITE)' ci/s3tests/run '$(S3TESTS)' $(ARGS)
 
 ## probe: run Swift's probe tests from a checkout of openstack/swift against apus, as root, for example
 ## make probe UPSTREAM=~/src/swift; TESTS="test_object_handoff.py …" runs some of them
