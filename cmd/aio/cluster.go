@@ -41,6 +41,8 @@ type Cluster struct {
 	// AuthURL, SwiftUser and SwiftKey are the settings for the Swift API, with auth version 1.0.
 	// Its containers are the buckets of the S3 API.
 	AuthURL, SwiftUser, SwiftKey string
+	// ConsoleURL is the address of the web console, or empty.
+	ConsoleURL string
 	// CACert is the PEM certificate of the CA that signed a generated certificate, or else nil.
 	CACert []byte
 
@@ -50,6 +52,7 @@ type Cluster struct {
 	shared  daemon.Group
 	spares  host.Spares
 	front   front
+	lab     lab
 	client  http.Client
 	files   []io.Closer // the directory's lock and log
 	done    <-chan struct{}
@@ -83,9 +86,10 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if cfg.managed() { // elsewhere, more concurrent writers share each sync of the disk
 		c.front.slots = slotsPerCPU * min(runtime.NumCPU(), runtime.GOMAXPROCS(0))
 	}
+	c.lab.cluster, c.lab.running = c, running
 	err := c.start(ctx)
-	if err == nil && c.front.player != nil {
-		c.front.player.Begin(running, c.log)
+	if err == nil {
+		err = c.lab.SetFaults(c.config.Faults)
 	}
 	close(c.front.started) // also when startup fails, so that no client is left waiting
 	if err != nil {
@@ -105,7 +109,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.openLog(); err != nil {
 		return err
 	}
-	if c.front.player, err = c.config.faultPlayer(); err != nil {
+	if _, err = c.config.faultPlayer(); err != nil {
 		return err
 	}
 	if certificate, err = c.setUpTLS(certificate); err != nil {

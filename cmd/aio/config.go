@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net"
 	"net/netip"
 	"regexp"
 	"strconv"
@@ -36,6 +37,8 @@ type Config struct {
 	Bind string
 	// Port is the proxy's port. The default is that of an existing directory, or else a free port.
 	Port int
+	// Console is the address of the web console, such as "127.0.0.1:0" for a free port. By default there is none.
+	Console string
 	// TLS makes the proxy serve HTTPS, with a certificate generated for loopback, the machine's
 	// name, Bind and Domains. A directory keeps the CA's certificate in etc/ca.crt.
 	TLS bool
@@ -143,7 +146,13 @@ func (c *Config) validateProxy() error {
 		}
 	}
 	ip, _ := netip.ParseAddr(c.Bind)
+	_, consolePort, _ := net.SplitHostPort(c.Console)
+	_, consoleErr := strconv.ParseUint(consolePort, 10, 16)
 	switch {
+	case c.Console != "" && consoleErr != nil:
+		return invalid("Console", "must be [IP]:PORT, such as :9001; was %q", c.Console)
+	case c.Port != 0 && consolePort == strconv.Itoa(c.Port):
+		return invalid("Console", "must have another port than the proxy, so that stored pages have another origin; both are %d", c.Port)
 	case !validRegion.MatchString(c.Region):
 		return invalid("Region", "%q cannot be a region; use a name such as eu-west-1", c.Region)
 	case c.Bind != "" && !ip.IsValid() && !validDomain.MatchString(strings.TrimSuffix(c.Bind, ".")):

@@ -16,12 +16,12 @@ import (
 // front wraps the handlers of a cluster's servers. It holds client requests to the proxy
 // until startup is complete.
 type front struct {
-	memory     *memory.FS                 // nil: the cluster is on disk
-	storedSize func(length uint64) uint64 // memory that an object of this length takes
-	refusals   atomic.Int64               // writes for which a storage server had no memory
-	player     *doors.Player              // nil: there are no faults
-	caCert     []byte                     // nil: the proxy has no generated certificate
-	slots      int                        // concurrent client requests; 0: unlimited
+	memory     *memory.FS                   // nil: the cluster is on disk
+	storedSize func(length uint64) uint64   // memory that an object of this length takes
+	refusals   atomic.Int64                 // writes for which a storage server had no memory
+	player     atomic.Pointer[doors.Player] // nil: there are no faults
+	caCert     []byte                       // nil: the proxy has no generated certificate
+	slots      int                          // concurrent client requests; 0: unlimited
 	proxy      web.Handler
 	started    chan struct{}
 }
@@ -33,10 +33,7 @@ func (f *front) wrap(h *host.Host, kind daemon.Kind, next web.Handler) web.Handl
 		if f.memory != nil {
 			next = f.countRefusals(next)
 		}
-		if f.player != nil {
-			next = f.player.Door(h.Name, server, next)
-		}
-		return next
+		return f.withFaults(h.Name, server, next)
 	}
 	f.proxy = next
 	if f.slots > 0 {
@@ -45,9 +42,7 @@ func (f *front) wrap(h *host.Host, kind daemon.Kind, next web.Handler) web.Handl
 	if f.memory != nil {
 		next = f.rejectWhenFull(next)
 	}
-	if f.player != nil {
-		next = f.player.Door(h.Name, server, next)
-	}
+	next = f.withFaults(h.Name, server, next)
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		select {
 		case <-f.started:
@@ -58,6 +53,16 @@ func (f *front) wrap(h *host.Host, kind daemon.Kind, next web.Handler) web.Handl
 		}
 		if resp := f.serveRoute(req); resp != nil {
 			return resp
+		}
+		return next.Serve(ctx, req)
+	})
+}
+
+// withFaults injects the faults of the current plan.
+func (f *front) withFaults(node, server string, next web.Handler) web.Handler {
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		if p := f.player.Load(); p != nil {
+			return p.Door(node, server, next).Serve(ctx, req)
 		}
 		return next.Serve(ctx, req)
 	})

@@ -31,6 +31,7 @@ func migrate(dir string) error {
 func addRepairSections(dir string, nodes int) error {
 	hfs := disk()
 	c := layout.Cluster{Relocatable: true, Daemons: daemonOptions()}
+	c.Daemons["object-expirer"] = append(c.Daemons["object-expirer"], (&Config{Dir: dir, Nodes: nodes}).collectorOptions()...)
 	for i := range nodes {
 		n := nodeLayout(dir, i)
 		for _, kind := range layout.ServerKinds() {

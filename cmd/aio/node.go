@@ -37,7 +37,7 @@ func (c *Cluster) StopNode(n int) error {
 		c.hasVoters = true
 	}
 	err := stop(c.nodes[n-1])
-	c.nodes[n-1] = nil
+	c.setNode(n-1, nil)
 	return err
 }
 
@@ -102,7 +102,7 @@ func (c *Cluster) StartNode(n int) error {
 	err := c.nodes[n-1].checkDevices()
 	if err != nil {
 		err = errors.Join(err, stop(c.nodes[n-1]))
-		c.nodes[n-1] = nil
+		c.setNode(n-1, nil)
 	}
 	return err
 }
@@ -155,7 +155,7 @@ func (c *Cluster) launchNode(i int) error {
 	if err := g.AddNode(h, c.config.etc(name)); err != nil {
 		return err
 	}
-	c.nodes[i] = c.launch(g)
+	c.setNode(i, c.launch(g))
 	return nil
 }
 

@@ -19,24 +19,30 @@ func (c *Cluster) startProxy(ctx context.Context, certificate []byte) (err error
 	if h.FS, err = c.config.overlay(h.FS, certificate); err != nil {
 		return err
 	}
+	p, err := readProxySettings(h.FS, conf)
+	if err != nil {
+		return err
+	}
+	swiftUser, s3User := c.config.mainUsers(p.users)
+	if p.hasIAM && p.region != "" { // an operator can have removed what the console needs
+		c.enableConsole(s3User.Account)
+	}
 	d, err := g.Add(h, daemon.ProxyServer, conf)
 	if err != nil {
 		return err
 	}
 	c.proxy = c.launch(g)
-	p, err := readProxySettings(h.FS, conf)
-	if err != nil {
-		return err
-	}
 	if err := c.awaitReady(ctx, c.proxy); err != nil {
 		return err
 	}
 	c.config.Port = d.Port()
-	c.Endpoint = "http://" + c.config.proxyAddress()
+	scheme := "http://"
 	if c.config.TLS || p.tls {
-		c.Endpoint = "https://" + c.config.proxyAddress()
+		scheme = "https://"
 	}
-	swiftUser, s3User := c.config.mainUsers(p.users)
+	if c.Endpoint = scheme + c.config.proxyAddress(); d.ConsolePort() != 0 {
+		c.ConsoleURL = scheme + c.config.consoleAddress(d.ConsolePort())
+	}
 	c.AuthURL, c.SwiftUser, c.SwiftKey = c.Endpoint+"/auth/v1.0", swiftName(swiftUser), swiftUser.Key
 	if p.region != "" {
 		c.AccessKey, c.SecretKey, c.Region = strings.TrimPrefix(swiftName(s3User), p.keyAccount+":"), s3User.Key, p.region
@@ -49,6 +55,7 @@ func (c *Cluster) startProxy(ctx context.Context, certificate []byte) (err error
 type proxySettings struct {
 	region        string // empty if the S3 API is disabled
 	encrypts, tls bool
+	hasIAM        bool
 	users         []layout.User
 	keyAccount    string // of access keys that name none
 }
@@ -67,6 +74,8 @@ func readProxySettings(hfs host.FS, conf string) (p proxySettings, err error) {
 		switch f.Use {
 		case "s3api":
 			p.region = f.Options.String("location", defaultRegion)
+		case "iam":
+			p.hasIAM = true
 		case "encryption":
 			p.encrypts = !f.Options.Bool("disable_encryption", false)
 		case "tempauth":

@@ -65,6 +65,7 @@ func aioCommand() *cobra.Command {
 			if o.healthy {
 				return o.checkHealth(cmd.Context())
 			}
+			o.Console = cmp.Or(o.Console, "127.0.0.1:0")
 			env, err := entrypoint.ReadEnvironment(thisProcess(nil))
 			if err != nil {
 				return usageError{err}
@@ -80,6 +81,7 @@ func aioCommand() *cobra.Command {
 func (o *aioOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.Bind, "bind", "", "address of the proxy in a new cluster; the storage nodes stay on loopback (default 127.0.0.1)")
 	f.IntVar(&o.Port, "port", 0, "port of the proxy; 0 picks a free port for a new cluster. An existing cluster keeps its port unless another is given (default 8080)")
+	f.StringVar(&o.Console, "console-address", "", "address of the web console as [IP]:PORT, or off (default: a free port on 127.0.0.1; in a container, off)")
 	f.IntVar(&o.Nodes, "nodes", 0, "number of storage nodes in a new cluster, each with one device: 1 for one replica, or at least 3 (default 4)")
 	f.StringVar(&o.ErasureCoding, "erasure-coding", "", "erasure-code a new cluster's objects into DATA+PARITY fragments, such as 4+2, with one node per fragment")
 	f.StringVar((*string)(&o.Consistency), "consistency", "", "consistency of a new cluster's default storage policy: strong or eventual (default eventual)")

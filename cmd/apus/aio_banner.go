@@ -79,6 +79,9 @@ func (b banner) printJSON(w io.Writer) {
 	if names := b.buckets(); len(names) > 0 {
 		out["buckets"] = names
 	}
+	if b.ConsoleURL != "" {
+		out["console"] = b.ConsoleURL
+	}
 	if b.faults != "" {
 		out["faults"], out["seed"] = b.faults, b.Config().Seed
 	}
@@ -110,6 +113,9 @@ func (b banner) print(w io.Writer) {
   key        %s
   try        curl -i %s-H 'X-Auth-User: %s' -H 'X-Auth-Key: %s' %s
 `, storageScheme(c), where, b.AuthURL, b.SwiftUser, b.SwiftKey, b.trust("--cacert "), b.SwiftUser, shellEscape(b.SwiftKey), b.AuthURL)
+	if b.ConsoleURL != "" {
+		fmt.Fprintf(w, "  console    %s (log in with the S3 keys below)\n", b.ConsoleURL)
+	}
 	if b.CACert != nil {
 		fmt.Fprintf(w, "  CA         %s/_apus/ca.crt\n", b.Endpoint)
 	}

@@ -30,6 +30,9 @@ func (o *aioOptions) resolve(env environment) (err error) {
 			return fmt.Errorf("APUS_CONSISTENCY should be strong or eventual; was %q", text)
 		}
 	}
+	if o.Console == "off" {
+		o.Console = ""
+	}
 	if err := o.resolveStorage(); err != nil {
 		return err
 	}
@@ -143,7 +146,7 @@ func (o *aioOptions) nameFlag(err error) error {
 		"Bind": "--bind " + o.Bind, "Port": fmt.Sprint("--port ", o.Port), "Nodes": fmt.Sprint("--nodes ", o.Nodes),
 		"ErasureCoding": "--erasure-coding " + o.ErasureCoding, "Consistency": "--consistency " + string(o.Consistency),
 		"Encrypt": "--encrypt=true", "Region": "--region " + o.Region, "Faults": "--faults " + o.faults, "Users": "--user",
-		"Domains": "--domain", "CORSOrigins": "--cors-origin", "CertFile": "--tls-cert", "KeyFile": "--tls-key",
+		"Console": "--console-address", "Domains": "--domain", "CORSOrigins": "--cors-origin", "CertFile": "--tls-cert", "KeyFile": "--tls-key",
 	}
 	if !o.given["consistency"] {
 		flags["Consistency"] = "APUS_CONSISTENCY=" + string(o.Consistency)

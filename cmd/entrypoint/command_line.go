@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-const usage = "use server [--address :PORT] [--certs-dir DIR] DIR"
+const usage = "use server [--address :PORT] [--console-address :PORT] [--certs-dir DIR] DIR"
 
 // The flags of minio server that have no effect, with and without a value.
 var (
 	ignoredFlags = []string{
-		"config", "conn-user-timeout", "console-address", "crossdomain-xml", "dns-cache-ttl", "ftp", "idle-timeout", "interface",
+		"config", "conn-user-timeout", "crossdomain-xml", "dns-cache-ttl", "ftp", "idle-timeout", "interface",
 		"listeners", "log-dir", "log-prefix", "log-size", "max-idle-conns-per-host", "memlimit", "read-header-timeout",
 		"recv-buf-size", "send-buf-size", "sftp", "shutdown-timeout",
 	}
@@ -22,9 +22,9 @@ var (
 
 // commandLine is a parsed invocation of minio server.
 type commandLine struct {
-	address, certsDir, configDir string
-	drives                       []string
-	ignored                      []string // the flags that have no effect, each once
+	address, consoleAddress, certsDir, configDir string
+	drives                                       []string
+	ignored                                      []string // the flags that have no effect, each once
 }
 
 // isMinIOCommand reports whether args have a command, which the flags of apus aio never have.
@@ -37,7 +37,7 @@ func isMinIOCommand(args []string) bool {
 // parseCommandLine accepts flags in any position, with one or two hyphens, as MinIO does.
 func parseCommandLine(args []string) (line commandLine, err error) {
 	values := map[string]*string{
-		"address": &line.address, "certs-dir": &line.certsDir, "S": &line.certsDir, "config-dir": &line.configDir, "C": &line.configDir,
+		"address": &line.address, "console-address": &line.consoleAddress, "certs-dir": &line.certsDir, "S": &line.certsDir, "config-dir": &line.configDir, "C": &line.configDir,
 	}
 	if len(args) > 0 && path.Base(args[0]) == "minio" {
 		args = args[1:]

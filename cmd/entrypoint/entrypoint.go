@@ -135,7 +135,9 @@ func (t *translation) server() error {
 	if !t.hasCredentials() {
 		t.out.Env["MINIO_ROOT_USER"], t.out.Env["MINIO_ROOT_PASSWORD"] = "minioadmin", "minioadmin"
 	}
-	return t.listenOn(cmp.Or(line.address, t.take("MINIO_ADDRESS"), ":"+DefaultPort))
+	err = t.listenOn(cmp.Or(line.address, t.take("MINIO_ADDRESS"), ":"+DefaultPort))
+	t.serveConsole(cmp.Or(line.consoleAddress, t.take("MINIO_CONSOLE_ADDRESS")))
+	return err
 }
 
 // withoutCommand translates the settings of Bitnami's image, and appends the given flags. The
@@ -157,6 +159,9 @@ func (t *translation) withoutCommand() error {
 		return fmt.Errorf("MINIO_SCHEME is https, but %s has no %s and %s; mount them, or set APUS_TLS=true instead", certsDir, certFile, keyFile)
 	}
 	err := t.listenOn(":" + cmp.Or(t.take("MINIO_API_PORT_NUMBER"), DefaultPort))
+	if port := t.take("MINIO_CONSOLE_PORT_NUMBER"); port != "" {
+		t.serveConsole(":" + port)
+	}
 	t.add(t.in.Args...)
 	t.out.UsesFiles = t.out.UsesFiles || slices.ContainsFunc(t.in.Args, func(arg string) bool { return strings.HasPrefix(arg, "--tls-key") })
 	return err
@@ -178,6 +183,22 @@ func (t *translation) listenOn(address string) error {
 	t.out.Port = port
 	t.add("--bind", bind, "--port", port)
 	return nil
+}
+
+// serveConsole enables the console, unless its address is empty or MINIO_BROWSER is off. An address that cannot be used
+// only causes a warning, because the store works without it.
+func (t *translation) serveConsole(address string) {
+	host, port, _ := net.SplitHostPort(address)
+	_, err := strconv.ParseUint(port, 10, 16)
+	switch ip, _ := netip.ParseAddr(host); {
+	case strings.EqualFold(t.take("MINIO_BROWSER"), "off") || address == "":
+	case err != nil || port == t.out.Port:
+		t.warn("the console's address %q is ignored: use [HOST]:PORT with a port of its own, such as :9001", address)
+	case host == "localhost" || ip.IsLoopback():
+		t.add("--console-address", "127.0.0.1:"+port)
+	default:
+		t.add("--console-address", "0.0.0.0:"+port)
+	}
 }
 
 // The files in MinIO's certificate directory.
@@ -202,11 +223,7 @@ func (t *translation) warn(format string, args ...any) {
 
 // warnIgnored warns of a flag or a variable. It omits the value, which may be secret.
 func (t *translation) warnIgnored(name string) {
-	missing := "such setting"
-	if lower := strings.ToLower(name); strings.Contains(lower, "console") || strings.Contains(lower, "browser") {
-		missing = "web console"
-	}
-	t.warn("%s is ignored: apus has no %s", name, missing)
+	t.warn("%s is ignored: apus has no such setting", name)
 }
 
 // inRoot converts a file name of the container to a name in its Root.

@@ -25,7 +25,7 @@ var (
 	// variables are all that have an effect. Each can be read from the file that NAME_FILE names.
 	variables = slices.Concat(aioVariables, []string{
 		"MINIO_ARGS", "MINIO_VOLUMES", "MINIO_ENDPOINTS", "MINIO_ADDRESS", "MINIO_DOMAIN", "MINIO_API_CORS_ALLOW_ORIGIN",
-		"MINIO_DATA_DIR", "MINIO_API_PORT_NUMBER", "MINIO_SCHEME", "MINIO_DISTRIBUTED_MODE_ENABLED",
+		"MINIO_BROWSER", "MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER", "MINIO_DATA_DIR", "MINIO_API_PORT_NUMBER", "MINIO_SCHEME", "MINIO_DISTRIBUTED_MODE_ENABLED",
 	})
 	// defaultSecrets are the files that MinIO's image reads if NAME_FILE is not set.
 	defaultSecrets = map[string]string{"MINIO_ROOT_USER": secretsDir + "/access_key", "MINIO_ROOT_PASSWORD": secretsDir + "/secret_key"}

@@ -49,6 +49,7 @@ func (p *Player) Door(node, server string, next web.Handler) web.Handler {
 		t := p.injectionFor(m, node, server, req)
 		t.done = active.done
 		if t.why != nil {
+			req.Meta.Explain("An injected fault: " + strings.Join(t.why, "; ") + ".")
 			active.log.Log(ctx, t.level(), "injected fault", "node", node, "server", server, "method", req.Method, "path", req.Path, "at", m.at, "faults", strings.Join(t.why, "; "))
 		}
 		return t.serve(ctx, req, next)

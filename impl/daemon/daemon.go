@@ -68,6 +68,9 @@ type buildEnv struct {
 	front, between func(h *host.Host, kind Kind, next web.Handler) web.Handler // may be nil
 	outermost      []web.Filter                                                // see middleware.Env.WrapServer
 	filters        *middleware.Lifecycle                                       // of all the daemon's pipelines
+	info           *middleware.Capabilities                                    // of the last one
+	newConsole     func(ConsoleEnv) (Console, error)                           // may be nil
+	consoleAddress string
 }
 
 // Daemon is one configured daemon.
@@ -144,7 +147,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	p := &buildEnv{
 		kind: kind, host: h, filterHost: &all, conf: file, own: own, swift: common, newConnGrace: g.NewConnGrace, drainTimeout: g.DrainTimeout,
 		metrics: o.metrics, events: o.metrics.Section(own, ""), log: h.Log, front: g.Front, between: g.Between, filters: &o.filters, guard: guard,
-		identity: identity,
+		identity: identity, newConsole: g.Console, consoleAddress: g.ConsoleAddress,
 	}
 	p.openRings(swiftDir)
 	if o.prometheus != nil {
@@ -197,6 +200,9 @@ func (p *buildEnv) sections() []string {
 		return nil // reported when the pipeline was built
 	}
 	names := []string{app.Options.Name}
+	if p.kind == ProxyServer && p.newConsole != nil && p.conf.Section(ConsoleSection).String("address", p.consoleAddress) != "" {
+		names = append(names, ConsoleSection)
+	}
 	for _, f := range filters {
 		names = append(names, f.Options.Name)
 	}

@@ -37,6 +37,9 @@ type Group struct {
 	NewConnGrace, DrainTimeout time.Duration
 	// Front, if not nil, wraps the entire pipeline of each server.
 	Front func(h *host.Host, kind Kind, next web.Handler) web.Handler
+	// Console builds the console of a proxy that has an address for one. ConsoleAddress, if not empty, replaces that in the file.
+	Console        func(ConsoleEnv) (Console, error)
+	ConsoleAddress string
 	// Between, if not nil, wraps the handler that each filter passes its requests to.
 	Between   func(h *host.Host, kind Kind, next web.Handler) web.Handler
 	dryRun    *DryRunResult // non-nil during DryRun

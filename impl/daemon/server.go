@@ -39,6 +39,8 @@ type server struct {
 	port  int          // on which the server listens, once it is ready
 	app   app
 	http  *web.Server
+	// console is nil unless the server is a proxy with a console.
+	console *consoleServer
 }
 
 // defaultClientTimeout is how long a client may stall.
@@ -91,6 +93,11 @@ func (s *server) serve(ctx context.Context, ready chan<- struct{}, finish <-chan
 	if addr, ok := ln.Addr().(*net.TCPAddr); ok {
 		s.port = addr.Port
 	}
+	stopConsole, err := s.startConsole(ctx, finish)
+	if err != nil {
+		return errors.Join(unlessStopped(ctx, err), ln.Close())
+	}
+	defer stopConsole()
 	close(ready)
 	s.env.log.Info("listening", "addr", ln.Addr().String())
 	return s.http.ServeUntil(ctx, ln, finish)
@@ -119,11 +126,12 @@ func buildServer(p *buildEnv) (worker, error) {
 	if p.guard != nil {
 		handler = p.guard.Wrap(handler)
 	}
+	direct := handler
 	if p.front != nil {
 		handler = p.front(p.host, p.kind, handler)
 	}
 	for _, filter := range p.outermost {
-		handler = filter(handler)
+		handler, direct = filter(handler), filter(direct)
 	}
 	cfg, err := serverConfig(p)
 	if err != nil {
@@ -133,7 +141,13 @@ func buildServer(p *buildEnv) (worker, error) {
 	if proxyApp, ok := a.(*proxy.Server); ok {
 		proxyApp.Announce(health.ProxyHeader, p.describeProxy(port))
 	}
-	s := &server{env: p, app: a, http: web.NewServer(handler, cfg), at: readListenConfig(p.own, ip, port)}
+	s := &server{env: p, app: a, at: readListenConfig(p.own, ip, port)}
+	if p.kind == ProxyServer {
+		if handler, err = s.addConsole(filters, direct, handler, cfg); err != nil {
+			return nil, err
+		}
+	}
+	s.http = web.NewServer(handler, cfg)
 	if p.kind == ObjectServer {
 		s.ports = readPorts(s)
 	}
@@ -147,6 +161,7 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 		Host: p.host, Swift: p.swift, Info: middleware.NewCapabilities(), Events: p.events, Rings: p.rings, App: last.Options,
 		Lifecycle: p.filters, Risks: p.risks(), WrapServer: func(f web.Filter) { p.outermost = append(p.outermost, f) },
 	}
+	p.info = env.Info
 	a, err := buildApp(p, last, env.Info)
 	if err != nil {
 		return nil, nil, err

@@ -168,6 +168,8 @@ type Meta struct {
 	// ManifestReplaced, if set, is called by the proxy app after a write has replaced the manifest
 	// of an S3 multipart upload. Sub-requests may call it concurrently.
 	ManifestReplaced func(ctx context.Context, object swift.Path, uploadID string)
+	// Watched means that someone will read the Explanation, so that an expensive one is worth its cost.
+	Watched bool
 	// Cache is set by the cache filter; nil without one.
 	Cache Cache
 
@@ -182,7 +184,13 @@ func (m *Meta) AddLogInfo(entry string) {
 }
 
 // Explain records why a request or sub-request is refused. It is safe for concurrent use.
-func (m *Meta) Explain(reason string) { m.refusal.Store(&reason) }
+func (m *Meta) Explain(reason string) {
+	if reason == "" {
+		m.refusal.Store(nil)
+	} else {
+		m.refusal.Store(new(reason))
+	}
+}
 
 // Explanation returns the last reason that Explain has recorded, which the client must not see.
 func (m *Meta) Explanation() string { return *cmp.Or(m.refusal.Load(), new(string)) }

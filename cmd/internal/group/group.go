@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"apus/impl/console"
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/host/real"
@@ -45,7 +46,7 @@ type Member struct {
 
 // New returns an empty group whose daemons run on machine.
 func New(log *slog.Logger, machine *real.Machine) *Group {
-	return &Group{Log: log, Shared: new(daemon.Group), machine: machine}
+	return &Group{Log: log, Shared: &daemon.Group{Console: console.New}, machine: machine}
 }
 
 // Host returns a host with the given name. If tag is not empty, it is added to every log

@@ -140,10 +140,14 @@ type Result struct {
 	UserID                           string `xml:"UserId,omitempty"`
 	IsTruncated                      *bool
 	Marker                           string `xml:",omitempty"`
-	// Extensions. GetCallerIdentity reports whether the caller owns its account, and whether it administers the cluster.
-	AccountDetails  *Account
-	Accounts        *List[Account]
-	Owner, Reseller bool `xml:",omitempty"`
+	// Extensions for accounts.
+	AccountDetails *Account
+	Accounts       *List[Account]
+	// Extensions of GetCallerIdentity: whether the caller owns its account and whether it is a reseller administrator, and
+	// which it may perform of ListUsers and of the actions on the cluster. Those have their results in JSON.
+	Owner, Reseller    bool     `xml:",omitempty"`
+	SwiftAccount, JSON string   `xml:",omitempty"`
+	Actions            []string `xml:"Actions>member,omitempty"`
 }
 
 // Document is the text of a policy. It is percent-encoded in XML.

@@ -32,7 +32,6 @@ type call struct {
 	caller *Caller // nil if the request is unsigned
 	action string
 	params url.Values
-	began  time.Time
 
 	// For an action of IAM, account is the account that it acts in, and target the record that it names. Neither need exist.
 	account, target *directory.Record
@@ -86,7 +85,7 @@ var unsupported = []string{"NewUserName", "PermissionsBoundary", "PolicyArns.", 
 
 // Serve responds to a request to IAM or STS. caller is nil if it is unsigned.
 func (s *Service) Serve(ctx context.Context, req *web.Request, caller *Caller, params url.Values) *web.Response {
-	c := &call{Service: s, ctx: ctx, req: req, store: s.store(req), caller: caller, action: params.Get("Action"), params: params, began: s.host.Clock.Now()}
+	c := &call{Service: s, ctx: ctx, req: req, store: s.store(req), caller: caller, action: params.Get("Action"), params: params}
 	r, err := c.run()
 	if !strings.HasPrefix(c.action, "Get") && !strings.HasPrefix(c.action, "List") {
 		c.audit(r, err)
@@ -143,12 +142,11 @@ func (c *call) run() (*result, error) {
 	case c.caller == nil:
 		return nil, iamapi.Errorf("MissingAuthenticationToken", "The request must be signed with Signature Version 4.")
 	case c.action == "GetCallerIdentity":
-		return &result{Account: c.accountName(c.caller.Account), Arn: c.caller.ARN(), UserID: c.caller.Principal.Key, Owner: c.caller.Owner, Reseller: c.caller.Reseller}, nil
+		return c.getCallerIdentity(), nil
 	case c.action == "AssumeRole", c.action == "GetSessionToken":
 		return c.assumeRole()
 	case !known:
-		return nil, iamapi.Errorf("NotImplemented", "apus does not implement the action %.64q. It has users, access keys, policies, roles and OIDC providers, "+
-			"but no groups, tags or passwords.", c.action)
+		return c.operate()
 	}
 	if err := c.findAccount(a.kind); err != nil {
 		return nil, err
@@ -262,7 +260,7 @@ func (c *call) audit(r *result, err error) {
 	if c.target != nil {
 		line.Add("on", c.arn(c.target).String())
 	}
-	for _, name := range [...]string{"AccessKeyId", "PolicyName", "PolicyArn", "Status", "QuotaBytes", "ClientID", "RoleSessionName"} {
+	for _, name := range [...]string{"AccessKeyId", "PolicyName", "PolicyArn", "Status", "QuotaBytes", "ClientID", "RoleSessionName", "Target", "Change"} {
 		if value := c.params.Get(name); value != "" {
 			line.Add(name, value[:min(len(value), 256)])
 		}

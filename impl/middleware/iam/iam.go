@@ -49,8 +49,9 @@ type Service struct {
 	host      *host.Host
 	proxy     web.Handler
 	info      *middleware.Capabilities
-	keys      directory.Keyring
-	prefix    string // of Swift accounts
+	keys      directory.Keyring // for tokens
+	allKeys   directory.Keyring // for records: keys, and then the retired ones
+	prefix    string            // of Swift accounts
 	tokenLife time.Duration
 	issuers   []string // the beginnings of the URLs of OIDC providers that any account may add
 	records   *cache[directory.Name, record]
@@ -79,9 +80,12 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	stale := opts.Seconds("outage_grace", 5*time.Minute)
 	s := &Service{
-		host: env.Host, proxy: env.Proxy, info: env.Info, keys: readSecrets(opts), prefix: opts.ResellerPrefixes()[0],
+		host: env.Host, proxy: env.Proxy, info: env.Info, keys: readSecrets(opts, "secrets"), prefix: opts.ResellerPrefixes()[0],
 		tokenLife: opts.Seconds("token_life", 24*time.Hour), issuers: opts.List("oidc_issuers"), readyMade: readyMadePolicies(),
 		records: newCache[directory.Name, record](stale, 256<<20), tokens: newCache[string, token](0, 32<<20), documents: newCache[string, []byte](stale, 16<<20),
+	}
+	if s.allKeys = slices.Concat(s.keys, readSecrets(opts, "retired_secrets")); s.keys == nil {
+		opts.Fail("secrets", secretsRemedy)
 	}
 	var err error
 	if s.transport, err = NewTransport(env.Host, opts.String("oidc_cafile", "")); err != nil {
@@ -92,23 +96,21 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler { return &filter{s, next} }, nil
 }
 
-func readSecrets(opts *config.Section) (keys directory.Keyring) {
-	const option, remedy = "secrets", "must list secrets of at least 32 bytes in base64, the same on every proxy; make one with: openssl rand -base64 32"
+const secretsRemedy = "must list secrets of at least 32 bytes in base64, the same on every proxy; make one with: openssl rand -base64 32"
+
+func readSecrets(opts *config.Section, option string) (keys directory.Keyring) {
 	for _, text := range opts.List(option) {
 		key, err := base64.StdEncoding.DecodeString(text)
 		if err != nil || len(key) < minSecret {
-			opts.Fail(option, remedy)
+			opts.Fail(option, secretsRemedy)
 		}
 		keys = append(keys, key)
-	}
-	if keys == nil {
-		opts.Fail(option, remedy)
 	}
 	return keys
 }
 
 func (s *Service) store(req *web.Request) directory.Store {
-	return directory.Store{Proxy: s.proxy, Keys: s.keys, Clock: s.host.Clock, Client: req}
+	return directory.Store{Proxy: s.proxy, Keys: s.allKeys, Clock: s.host.Clock, Client: req}
 }
 
 // accountName returns the name of a Swift account in ARNs.

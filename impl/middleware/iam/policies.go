@@ -47,13 +47,16 @@ const (
 // readyMadePolicies returns the policies that every account can attach, by name.
 func readyMadePolicies() map[string]*record {
 	all := map[string]*record{}
-	for name, actions := range map[string]string{
-		administrator: `"*"`, s3FullAccess: `"s3:*"`, "AmazonS3ReadOnlyAccess": `["s3:Get*","s3:List*"]`,
-		"IAMFullAccess": `"iam:*"`, "IAMReadOnlyAccess": `["iam:Get*","iam:List*"]`,
+	for _, p := range [...]struct{ name, actions, description string }{
+		{administrator, `"*"`, "Everything in the account."},
+		{s3FullAccess, `"s3:*"`, "Read and write all buckets, and change their settings."},
+		{"AmazonS3ReadOnlyAccess", `["s3:Get*","s3:List*"]`, "Read and list all buckets."},
+		{"IAMFullAccess", `"iam:*"`, "Manage users, keys, policies and roles."},
+		{"IAMReadOnlyAccess", `["iam:Get*","iam:List*"]`, "See users, keys, policies and roles."},
 	} {
-		all[name], _ = parse(&directory.Record{
-			Name: directory.Name{Kind: directory.Policy, Name: name}, ID: name, Path: "/",
-			Document: fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%s,"Resource":"*"}]}`, actions),
+		all[p.name], _ = parse(&directory.Record{
+			Name: directory.Name{Kind: directory.Policy, Name: p.name}, ID: p.name, Path: "/", Description: p.description,
+			Document: fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%s,"Resource":"*"}]}`, p.actions),
 		})
 	}
 	return all

@@ -126,12 +126,13 @@ func (c *call) holds(holder directory.Name, id string) (bool, error) {
 	return account.Generation == r.Epoch, err
 }
 
-// releaseKey deletes the record of a key that the target no longer has. One that stays gives no right.
+// releaseKey deletes the record of a generated key that has been deleted. That of a chosen key stays, because
+// another request may be creating the key again. A record without its key gives no right.
 func (c *call) releaseKey(id string) {
+	if !iamapi.IsGenerated(id) {
+		return
+	}
 	_, _ = c.write(directory.Name{Kind: directory.Key, Name: id}, func(r *directory.Record) error {
-		if !r.Exists() || r.Holder != cacheKey(c.target.Name) || r.Created.After(c.began) { // it has been claimed again
-			return keyExists(id)
-		}
 		r.Delete()
 		return nil
 	})

@@ -147,6 +147,7 @@ func (c *call) identify() error {
 	if r.Authorize != nil {
 		if denial := r.Authorize(c.ctx, r); denial != nil {
 			denial.Discard()
+			r.Meta.Explain("") // it is no refusal of the client's request
 		}
 	}
 	c.swiftOwner, c.reseller = r.Owner, r.Reseller

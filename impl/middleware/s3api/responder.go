@@ -1,10 +1,12 @@
 package s3api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
@@ -45,9 +47,25 @@ func (rs *responder) errorResponse(err error) *web.Response {
 	}
 	rs.logError(f)
 	f.ExplainUnavailable(c.client.Meta.Failures.Load())
+	if c.client.Meta.Watched {
+		c.client.Meta.Explain(c.explain(f))
+	}
 	resp := f.Response(c.client.Meta.TxnID)
 	if c.client.Method == http.MethodHead {
 		resp.Replace(http.NoBody, 0)
 	}
 	return resp
+}
+
+// explain returns an error with what the client is not told about its cause.
+func (c *call) explain(f *s3err.Error) string {
+	cause := c.client.Meta.Explanation()
+	if f.Code == s3err.SignatureDoesNotMatch && c.sig != nil {
+		cause = c.sig.Diagnose(c.client)
+	} else if f.Code == s3err.AccessDenied && c.unsignedAccount != "" {
+		cause = "The request is not signed, and " + cmp.Or(cause, "no bucket policy or ACL allows it to everyone") + "."
+	} else if f.Reason == "forbidden" || f.Reason == "grants" {
+		cause = cmp.Or(cause, "No bucket policy or ACL gives this user access.")
+	}
+	return strings.TrimSpace(f.Error() + "\n" + cause)
 }

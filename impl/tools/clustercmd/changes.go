@@ -83,8 +83,15 @@ func (c *consent) change(name string, edit func(ctx context.Context, v view, arg
 	return c.withClient(func(ctx context.Context, client *agent.Client, args []string) error {
 		var statuses map[string]agent.Status
 		var agreed *uint64 // the revision
-		_, err := client.Update(ctx, name+" "+strings.Join(args, " "), func(next *cluster.Document) error {
-			if agreed != nil && *agreed != next.Revision {
+		what := name + " " + strings.Join(args, " ")
+		if c.remote != nil {
+			what += " (" + c.remote.By + ")"
+		}
+		_, err := client.Update(ctx, what, func(next *cluster.Document) error {
+			if c.remote != nil && c.dryRun {
+				c.remote.Revision = next.Revision
+			}
+			if agreed != nil && *agreed != next.Revision || c.remote != nil && c.remote.Revision != next.Revision {
 				return agent.ErrOutdatedPlan
 			} else if agreed == nil {
 				statuses, _ = client.Statuses(ctx, next) // the plan estimates what is missing
@@ -148,7 +155,7 @@ func (c *consent) inspectOn(ctx context.Context, v view, n *cluster.Node, disk s
 	if !path.IsAbs(disk) {
 		disk = path.Join(n.Root, disk)
 	}
-	if n == v.client.Self(v.Document) { // the agent lacks the right to take a new disk over
+	if n == v.client.Self(v.Document) && c.remote == nil { // the agent lacks the right to take a new disk over
 		volume, err := agent.Inspect(c.host.FS, path.Clean(disk), n.Directories)
 		if err != nil || c.dryRun || path.Dir(volume.Path) != n.Root && n.Root != "" {
 			return volume, err

@@ -79,6 +79,8 @@ type session struct {
 	sys  System
 	std  tools.Std
 	dir  agent.Dir
+	// remote is set, and sys is nil, if the command runs for a client of the proxy.
+	remote *Remote
 }
 
 func (s *session) printf(format string, args ...any) { fmt.Fprintf(s.std.Out, format, args...) }

@@ -90,7 +90,7 @@ func failures(zones, machines, disks int) string {
 	return cmp.Or(strings.Join(sets, " or "), "none")
 }
 
-func (st *status) text(verbose bool) string {
+func (st *Status) text(verbose bool) string {
 	var b strings.Builder
 	disks := 0
 	for _, m := range st.Machines {
@@ -128,7 +128,7 @@ func (st *status) text(verbose bool) string {
 	return strings.TrimRight(b.String(), "\n") + "\n"
 }
 
-func (st *status) verdict() string {
+func (st *Status) verdict() string {
 	switch {
 	case st.Released:
 		return "Released"
@@ -150,7 +150,7 @@ func (m *machineStatus) ordinary() bool {
 }
 
 // printMachines lists the machines, in a large cluster only those that need attention.
-func (st *status) printMachines(w io.Writer, verbose bool) {
+func (st *Status) printMachines(w io.Writer, verbose bool) {
 	shown := slices.Clone(st.Machines)
 	if len(shown) > maxMachines && !verbose {
 		slices.SortStableFunc(shown, func(a, b machineStatus) int { return cmp.Compare(fmt.Sprint(a.ordinary()), fmt.Sprint(b.ordinary())) })

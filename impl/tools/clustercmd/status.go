@@ -19,8 +19,8 @@ import (
 	"apus/impl/tools/healthreport"
 )
 
-// status is the output of "apus cluster status --json".
-type status struct {
+// Status is the output of "apus cluster status --json".
+type Status struct {
 	Version uint64 `json:"version"`
 	// Healthy means that there are no Problems. Settled means that the reconciler has nothing left to do.
 	Healthy  bool              `json:"healthy"`
@@ -96,7 +96,7 @@ func (s *session) statusCommand(f *pflag.FlagSet) action {
 	})
 }
 
-func (st *status) format(asJSON, oneLine, verbose bool) string {
+func (st *Status) format(asJSON, oneLine, verbose bool) string {
 	if !asJSON {
 		return st.text(verbose)
 	}
@@ -110,8 +110,8 @@ func (st *status) format(asJSON, oneLine, verbose bool) string {
 }
 
 // gather asks the agents and the storage servers.
-func (s *session) gather(ctx context.Context, c *agent.Client) *status {
-	st := &status{Problems: []string{}, Warnings: []string{}, Capacity: []health.Capacity{}}
+func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
+	st := &Status{Problems: []string{}, Warnings: []string{}, Capacity: []health.Capacity{}}
 	doc, _, err := c.Document(ctx)
 	if err != nil {
 		doc, st.Problems = c.Installed, append(st.Problems, err.Error())
@@ -141,7 +141,7 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *status {
 	return st
 }
 
-func (st *status) addMachines(doc *cluster.Document, statuses map[string]agent.Status, failures map[string]error) {
+func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.Status, failures map[string]error) {
 	var leader agent.Status
 	for _, n := range doc.Nodes {
 		if s := statuses[n.Name]; s.Leader != 0 && s.Leader == n.ID {
@@ -184,14 +184,14 @@ func (st *status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 	}
 }
 
-func (st *status) shown(s cluster.State) cluster.State {
+func (st *Status) shown(s cluster.State) cluster.State {
 	if s == cluster.Draining && st.Settled {
 		return drained
 	}
 	return s
 }
 
-func (st *status) addData(doc *cluster.Document, data *health.Cluster, now time.Time) {
+func (st *Status) addData(doc *cluster.Document, data *health.Cluster, now time.Time) {
 	st.Capacity = data.Capacity()
 	moving := 0
 	for _, r := range data.Rings {

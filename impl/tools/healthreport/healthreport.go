@@ -198,6 +198,27 @@ type result struct {
 	Rings    []health.Report   `json:"rings"`
 	Findings []health.Finding  `json:"findings"`
 	Capacity []health.Capacity `json:"capacity"`
+
+	cluster *health.Cluster
+}
+
+// Summary is what "apus health" finds with its default options.
+type Summary struct {
+	Cluster  *health.Cluster
+	Healthy  bool
+	Verdict  string // the first line of the report
+	Rings    []health.Report
+	Findings []health.Finding
+	Capacity []health.Capacity
+}
+
+// Check checks the cluster whose swift.conf and rings are in a directory.
+func Check(ctx context.Context, h host.Host, dir string) (Summary, error) {
+	r, err := checkCluster(ctx, &h, dir, criteria{replicationAge: defaultReplicationAge, auditAge: defaultAuditAge})
+	if err != nil {
+		return Summary{}, err
+	}
+	return Summary{r.cluster, r.Healthy, r.verdict(), r.Rings, r.Findings, r.Capacity}, nil
 }
 
 func checkCluster(ctx context.Context, h *host.Host, dir string, want criteria) (*result, error) {
@@ -206,7 +227,7 @@ func checkCluster(ctx context.Context, h *host.Host, dir string, want criteria) 
 		return nil, err
 	}
 	now := h.Clock.Now()
-	r := &result{Dir: dir, Now: health.UnixTimeOf(now), Healthy: true}
+	r := &result{Dir: dir, Now: health.UnixTimeOf(now), Healthy: true, cluster: c}
 	limits := want.cutoffs(now)
 	var wg sync.WaitGroup
 	for i := range c.Rings { // concurrently, so that a hung node delays the report only once

@@ -59,7 +59,8 @@ type Signature struct {
 	last      link   // the most recently checked, which may be that of a chunk
 	keys      *KeyCache
 	key       atomic.Pointer[[]byte]
-	checked   atomic.Bool // an auth filter has a secret for AccessKey
+	checked   atomic.Bool            // an auth filter has a secret for AccessKey
+	refused   atomic.Pointer[string] // that secret, if it has not produced a version 4 signature
 }
 
 // link is one signature in the chain formed by a request and the chunks of its body.
@@ -156,6 +157,7 @@ func (s *Signature) check(secret string) bool {
 		key = s.keys.verify(keyInputs{secret, s.scope}, link{s.altText, s.head.signature})
 	}
 	if key == nil {
+		s.refused.Store(new(secret))
 		return false
 	}
 	s.key.CompareAndSwap(nil, &key)

@@ -1,0 +1,86 @@
+package aio
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"strconv"
+	"sync"
+
+	"apus/impl/console"
+	"apus/impl/console/operations"
+	"apus/impl/daemon"
+)
+
+// lab gives the console its switches. It has its own lock, because the cluster's is held while requests drain.
+type lab struct {
+	cluster *Cluster
+	running context.Context
+
+	mu       sync.Mutex
+	switches operations.Switches
+}
+
+var _ operations.Lab = (*lab)(nil)
+
+// setNode sets c.nodes[i].
+func (c *Cluster) setNode(i int, n *node) {
+	c.lab.mu.Lock()
+	defer c.lab.mu.Unlock()
+	running := make([]bool, len(c.nodes)) // Switches has returned the old one
+	copy(running, c.lab.switches.Running)
+	c.nodes[i], running[i], c.lab.switches.Running = n, n != nil, running
+}
+
+// Switches implements operations.Lab.
+func (l *lab) Switches() operations.Switches {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.switches
+}
+
+// SetNode implements operations.Lab. It does not wait for a cluster that is closing, which waits for this request.
+func (l *lab) SetNode(n int, running bool) error {
+	done := make(chan error, 1)
+	go func() {
+		done <- map[bool]func(int) error{true: l.cluster.StartNode, false: l.cluster.StopNode}[running](n)
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-l.running.Done():
+		return errStopped
+	}
+}
+
+// SetFaults implements operations.Lab.
+func (l *lab) SetFaults(plan string) error {
+	cfg := Config{Faults: plan, Nodes: l.cluster.config.Nodes, Seed: l.cluster.config.Seed}
+	player, err := cfg.faultPlayer()
+	if bad, ok := errors.AsType[*ConfigError](err); ok {
+		return bad.Err
+	} else if player != nil {
+		player.Begin(l.running, l.cluster.log)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.switches.Faults = plan
+	l.cluster.front.player.Store(player)
+	return nil
+}
+
+// enableConsole makes the proxy serve a console, whose switches the owners of an account control.
+func (c *Cluster) enableConsole(account string) {
+	c.shared.ConsoleAddress = c.config.Console
+	c.shared.Console = func(env daemon.ConsoleEnv) (daemon.Console, error) { return console.NewForLab(env, account, &c.lab) }
+}
+
+// consoleAddress returns the host and port at which this machine reaches the console.
+func (c *Config) consoleAddress(port int) string {
+	name, _, _ := net.SplitHostPort(c.Console) // empty if the address is in the proxy's file
+	if ip, _ := netip.ParseAddr(name); name == "" || ip.IsUnspecified() {
+		name = loopback
+	}
+	return net.JoinHostPort(name, strconv.Itoa(port))
+}

@@ -1,0 +1,183 @@
+package console
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"apus/impl/host"
+	"apus/impl/lib/panics"
+	"apus/impl/web"
+)
+
+const pageSize = 100
+
+// entry is an object, a version, a delete marker or a folder in a listing.
+type entry struct {
+	XMLName      xml.Name
+	Key, Prefix  string
+	VersionID    string `xml:"VersionId"`
+	IsLatest     bool
+	Size         int64
+	LastModified time.Time
+	// Name is the key without the folder that is being shown.
+	Name string `xml:"-"`
+}
+
+// IsFolder reports whether the entry stands for all keys with a prefix.
+func (e entry) IsFolder() bool { return e.XMLName.Local == "CommonPrefixes" }
+
+// IsMarker reports whether the entry is a delete marker.
+func (e entry) IsMarker() bool { return e.XMLName.Local == "DeleteMarker" }
+
+// listing is a page of objects or of versions.
+type listing struct {
+	Entries               []entry `xml:",any"`
+	NextContinuationToken string
+	NextKeyMarker         string
+	NextVersionIDMarker   string `xml:"NextVersionIdMarker"`
+}
+
+// list returns a page of the bucket in the parameters, in its order. The names travel URL-encoded, because XML cannot have all of them.
+func (v *visit) list(versions bool, limit int, query ...string) (l listing, err error) {
+	r := s3Request{method: http.MethodGet, bucket: v.param("bucket"), query: append(query, "encoding-type", "url", "max-keys", strconv.Itoa(limit))}
+	if r.bucket == "" {
+		return l, refusal(http.StatusBadRequest, "The address names no bucket.")
+	} else if versions {
+		r.subresource = "versions"
+	} else {
+		r.query = append(r.query, "list-type", "2")
+	}
+	_, err = v.s3(r, &l)
+	l.Entries = slices.DeleteFunc(l.Entries, func(e entry) bool { return e.Key == "" && !e.IsFolder() }) // the other fields of the document
+	for i := range l.Entries {
+		l.Entries[i].Key = decode(cmp.Or(l.Entries[i].Key, l.Entries[i].Prefix))
+	}
+	l.NextKeyMarker = decode(l.NextKeyMarker)
+	return l, err
+}
+
+func decode(name string) string {
+	text, _ := url.QueryUnescape(name) // a malformed name is empty
+	return text
+}
+
+type browseData struct {
+	Bucket, Prefix, Search string
+	Deleted, Paged         bool
+	Entries                []entry
+	Next                   string // the address of the next page
+	Problem                error
+}
+
+// browsePage shows one page of a folder. It costs one listing, however large the bucket is.
+func (v *visit) browsePage() (*web.Response, error) {
+	d := browseData{Bucket: v.param("bucket"), Prefix: v.param("prefix"), Search: v.param("search"), Deleted: v.param("deleted") != "", Paged: v.param("token") != ""}
+	if folder := v.param("folder"); folder != "" { // of the search form
+		d.Prefix = decode(folder)
+	}
+	if i := strings.LastIndexByte(d.Search, '/'); i >= 0 {
+		d.Prefix, d.Search = d.Prefix+d.Search[:i+1], d.Search[i+1:]
+	}
+	query := []string{"prefix", d.Prefix + d.Search, "delimiter", "/", "continuation-token", v.param("token")}
+	if d.Deleted {
+		query = append(query[:4], "key-marker", v.param("token"))
+	}
+	l, err := v.list(d.Deleted, pageSize, query...)
+	if d.Problem = err; err != nil && describe(err).Status == http.StatusNotFound {
+		return nil, err
+	}
+	for _, e := range l.Entries {
+		if e.Name = strings.TrimPrefix(e.Key, d.Prefix); e.Name != "" && (e.IsFolder() || e.IsLatest || !d.Deleted) {
+			d.Entries = append(d.Entries, e)
+		}
+	}
+	slices.SortStableFunc(d.Entries, func(a, b entry) int { return cmp.Compare(fmt.Sprint(b.IsFolder()), fmt.Sprint(a.IsFolder())) })
+	if token := cmp.Or(l.NextContinuationToken, l.NextKeyMarker); token != "" {
+		d.Next = link("/browse", "bucket", d.Bucket, "prefix", d.Prefix, "search", d.Search, "deleted", v.param("deleted"), "token", token)
+	}
+	return v.page("browse", "buckets", d.Bucket, d)
+}
+
+func (v *visit) createFolder() (*web.Response, error) {
+	name := strings.Trim(v.param("name"), "/")
+	if name == "" {
+		return nil, refusal(http.StatusBadRequest, "The folder needs a name.")
+	}
+	key := v.param("prefix") + name + "/"
+	_, err := v.s3(s3Request{method: http.MethodPut, bucket: v.param("bucket"), key: key}, nil)
+	return v.done(err, link("/browse", "bucket", v.param("bucket"), "prefix", key), "The folder has been created.")
+}
+
+// deleteTime bounds a deletion of folders, so that the browser gets a response.
+const deleteTime = 20 * time.Second
+
+// deleteObjects deletes the selected objects, and all in the selected folders.
+func (v *visit) deleteObjects() (*web.Response, error) {
+	var keys []string
+	for _, key := range v.params["objects"] {
+		keys = append(keys, decode(key))
+	}
+	var deleted atomic.Int64
+	watch, more := host.StartStopwatch(), false
+	err := v.deleteKeys(keys, &deleted)
+	for _, folder := range v.params["folders"] {
+		if err == nil && !more {
+			more, err = v.deleteFolder(decode(folder), watch, &deleted)
+		}
+	}
+	text := "Objects deleted: " + formatCount(deleted.Load()) + "."
+	if err != nil {
+		return nil, refusal(describe(err).Status, describe(err).Message+" "+text)
+	} else if more {
+		text += " More are left; delete the folder again to continue."
+	}
+	return v.done(nil, link("/browse", "bucket", v.param("bucket"), "prefix", v.param("prefix")), text)
+}
+
+// deleteFolder deletes the objects with a prefix, and reports whether it has run out of time.
+func (v *visit) deleteFolder(folder string, watch host.Stopwatch, deleted *atomic.Int64) (more bool, err error) {
+	if !strings.HasSuffix(folder, "/") {
+		return false, refusal(http.StatusBadRequest, "A folder's name ends in a slash.")
+	}
+	for token := ""; watch.Elapsed() < deleteTime; {
+		l, err := v.list(false, 5*pageSize, "prefix", folder, "continuation-token", token)
+		if err != nil {
+			return false, err
+		}
+		var keys []string
+		for _, e := range l.Entries {
+			keys = append(keys, e.Key)
+		}
+		if token, err = l.NextContinuationToken, v.deleteKeys(keys, deleted); err != nil || token == "" {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// deleteKeys deletes each key by its own request, because the document of DeleteObjects cannot have every name.
+func (v *visit) deleteKeys(keys []string, deleted *atomic.Int64) error {
+	if slices.Contains(keys, "") { // that would delete the bucket
+		return refusal(http.StatusBadRequest, "An object needs a name.")
+	}
+	var g panics.Group
+	g.SetLimit(concurrency)
+	for _, key := range keys {
+		g.Go(func() error {
+			_, err := v.s3(s3Request{method: http.MethodDelete, bucket: v.param("bucket"), key: key}, nil)
+			if err == nil {
+				deleted.Add(1)
+			}
+			return err
+		})
+	}
+	return g.Wait()
+}

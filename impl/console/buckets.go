@@ -1,0 +1,95 @@
+package console
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/lib/panics"
+	"apus/impl/queue/multipart"
+	"apus/impl/web"
+)
+
+// concurrency is the number of requests that one page or change sends at once.
+const concurrency = 8
+
+type bucketRow struct {
+	Name         string
+	CreationDate time.Time
+	usage
+}
+
+// usage is what the Swift API reports of a bucket.
+type usage struct {
+	Known                 bool
+	Objects, Bytes, Quota int64
+	readACL               string
+	hasTempURLKey         bool
+}
+
+func readUsage(swift swiftClient, bucket string) usage {
+	number := func(h http.Header, name string) int64 {
+		n, _ := strconv.ParseInt(h.Get(name), 10, 64) // 0 if it is missing
+		return n
+	}
+	h, err := swift(http.MethodHead, bucket)
+	if err != nil {
+		return usage{}
+	}
+	parts, _ := swift(http.MethodHead, bucket+multipart.ContainerSuffix) // most buckets have none
+	return usage{
+		Known: true, Objects: number(h, "X-Container-Object-Count"), Bytes: number(h, "X-Container-Bytes-Used") + number(parts, "X-Container-Bytes-Used"),
+		Quota: number(h, "X-Container-Meta-Quota-Bytes"), readACL: h.Get("X-Container-Read"),
+		hasTempURLKey: h.Get("X-Container-Meta-Temp-Url-Key")+h.Get("X-Container-Meta-Temp-Url-Key-2") != "",
+	}
+}
+
+func (v *visit) bucketsPage() (*web.Response, error) {
+	const pageSize = "50"
+	var data struct {
+		Buckets           []bucketRow `xml:"Buckets>Bucket"`
+		ContinuationToken string
+		Search            string `xml:"-"`
+		Paged             bool   `xml:"-"`
+		Problem           error  `xml:"-"`
+	}
+	data.Search, data.Paged = v.param("search"), v.param("token") != ""
+	_, data.Problem = v.s3(s3Request{method: http.MethodGet, query: []string{"max-buckets", pageSize, "prefix", data.Search, "continuation-token", v.param("token")}}, &data)
+	if swift, err := v.swift(); err == nil {
+		var g panics.Group
+		g.SetLimit(concurrency)
+		for i := range data.Buckets {
+			g.Go(func() error {
+				data.Buckets[i].usage = readUsage(swift, data.Buckets[i].Name)
+				return nil
+			})
+		}
+		_ = g.Wait() // a bucket without figures is shown as such
+	}
+	return v.page("buckets", "buckets", "Buckets", data)
+}
+
+func (v *visit) createBucket() (*web.Response, error) {
+	name := strings.TrimSpace(v.param("bucket"))
+	v.params.Set("bucket", name)
+	_, err := v.s3(s3Request{method: http.MethodPut, bucket: name, header: []string{"X-Amz-Bucket-Object-Lock-Enabled", v.param("lock")}}, nil)
+	if iamapi.HasCode(err, "InvalidBucketName") {
+		return nil, refusal(http.StatusBadRequest, "A bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens, and begins and ends with a letter or digit.")
+	} else if err != nil {
+		return nil, err
+	}
+	text := "The bucket " + name + " has been created."
+	if v.param("versioning") != "" && v.param("lock") == "" { // Object Lock includes it
+		if err := v.put("versioning", "VersioningConfiguration", versioning{"Enabled"}); err != nil {
+			text = "The bucket has been created, but without versioning: " + describe(err).Message
+		}
+	}
+	return v.done(nil, link("/browse", "bucket", name), text)
+}
+
+func (v *visit) deleteBucket() (*web.Response, error) {
+	_, err := v.s3(s3Request{method: http.MethodDelete, bucket: v.param("bucket")}, nil)
+	return v.done(err, "/", "The bucket "+v.param("bucket")+" has been deleted.")
+}

@@ -1,0 +1,113 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+
+	"apus/impl/config"
+	"apus/impl/host"
+	"apus/impl/middleware"
+	"apus/impl/web"
+)
+
+// ConsoleSection is the section of proxy-server.conf that configures the web console.
+const ConsoleSection = "console"
+
+// ConsoleEnv is what a web console gets of its proxy.
+type ConsoleEnv struct {
+	Host     *host.Host
+	Options  *config.Section
+	SwiftDir string
+	// Proxy serves requests as if they had arrived at the proxy's port, which Port returns.
+	Proxy web.Handler
+	Port  func() int
+	// S3 holds the options of the s3api filter.
+	S3   *config.Section
+	Info *middleware.Capabilities
+}
+
+// Console is a web console.
+type Console interface {
+	web.Handler
+	// Observe wraps the handler of the proxy's clients.
+	Observe(next web.Handler) web.Handler
+}
+
+// consoleServer serves a console, with the proxy's certificate.
+type consoleServer struct {
+	at   listenConfig
+	http *web.Server
+	port int
+}
+
+// addConsole gives a proxy a console if it has an address for one, and returns the handler for the proxy's clients.
+func (s *server) addConsole(filters []config.Part, direct, forClients web.Handler, cfg web.ServerConfig) (web.Handler, error) {
+	p := s.env
+	opts := p.conf.Section(ConsoleSection)
+	address := opts.String("address", "")
+	if p.consoleAddress != "" {
+		address = p.consoleAddress
+	}
+	if address == "" {
+		return forClients, nil
+	}
+	ip, portText, err := net.SplitHostPort(address)
+	port, portErr := strconv.ParseUint(portText, 10, 16)
+	if err != nil || portErr != nil {
+		opts.Fail("address", "must be [IP]:PORT, such as :8081")
+		return forClients, nil
+	}
+	env := ConsoleEnv{Host: p.host, Options: opts, SwiftDir: p.own.SwiftDir(), Proxy: direct, Port: func() int { return s.port }, Info: p.info}
+	hasIAM := false
+	for _, f := range filters {
+		if hasIAM = hasIAM || f.Use == "iam"; f.Use == "s3api" {
+			env.S3 = f.Options
+		}
+	}
+	if !hasIAM || env.S3 == nil {
+		return nil, errors.New("the console needs the filters s3api and iam in the pipeline; add them, or remove its address")
+	} else if p.newConsole == nil {
+		return forClients, nil
+	}
+	console, err := p.newConsole(env)
+	if err != nil {
+		return nil, err
+	}
+	s.console = &consoleServer{at: readListenConfig(p.own, ip, int64(port)), http: web.NewServer(console, cfg)}
+	return console.Observe(forClients), nil
+}
+
+// startConsole starts the console, if there is one. stop ends it, and waits for that.
+func (s *server) startConsole(ctx context.Context, finish <-chan struct{}) (stop func(), err error) {
+	if s.console == nil {
+		return func() {}, nil
+	}
+	ln, err := s.console.at.listen(ctx, s.env.host.Net, s.env.log)
+	if err != nil {
+		return nil, fmt.Errorf("the console's address: %w", err)
+	}
+	if addr, ok := ln.Addr().(*net.TCPAddr); ok {
+		s.console.port = addr.Port
+	}
+	s.env.log.Info("serving the console", "addr", ln.Addr().String())
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := s.console.http.ServeUntil(ctx, ln, finish); err != nil {
+			s.env.log.Error("cannot serve the console", "error", err)
+		}
+	}()
+	return func() { cancel(); <-done }, nil
+}
+
+// ConsolePort is like Port for a proxy's console. It returns 0 if there is none.
+func (d *Daemon) ConsolePort() int {
+	if s, ok := d.worker.(*instrumented).worker.(*server); ok && s.console != nil {
+		return s.console.port
+	}
+	return 0
+}

@@ -1,0 +1,71 @@
+package iam
+
+import (
+	"context"
+	"encoding/json"
+	"net/url"
+	"slices"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/middleware"
+	"apus/impl/middleware/iam/directory"
+	"apus/impl/middleware/s3api/policy"
+)
+
+// Operations is a service with further actions, on the cluster itself. They are for reseller administrators, for the owners of
+// one account, and for its IAM users and roles whose policies allow "apus:ACTION".
+type Operations interface {
+	Actions() []string
+	// AdminAccount returns the name of that account, or "".
+	AdminAccount() string
+	// Run returns a result that JSON can encode, or an [*iamapi.Error]. by is the caller's ARN.
+	Run(ctx context.Context, action string, params url.Values, by string) (any, error)
+}
+
+// may reports whether the caller's ownership or policies allow an action.
+func (c *call) may(service, action, arn string) bool {
+	if c.caller.Rights == nil {
+		return c.caller.Owner
+	} else if c.caller.claims.isSession() && c.caller.claims.Role.ID == "" {
+		return false
+	}
+	r := c.policyRequest(service, arn, c.caller.Principal, nil)
+	r.Action = action
+	d, _ := (*policy.Policy)(nil).For(c.caller.Rights).Decide(r) // an error denies
+	return d == policy.Allow
+}
+
+func (c *call) mayOperate(ops Operations, action string) bool {
+	return c.caller.Reseller || c.swiftAccount(ops.AdminAccount(), "") == c.caller.Account && c.may("apus", action, "*")
+}
+
+func (c *call) getCallerIdentity() *result {
+	out := &result{Account: c.accountName(c.caller.Account), Arn: c.caller.ARN(), UserID: c.caller.Principal.Key, Owner: c.caller.Owner, Reseller: c.caller.Reseller}
+	if out.SwiftAccount = c.caller.Account; c.caller.claims.User.Kind == directory.Account && c.caller.claims.Role.ID == "" {
+		out.UserID = out.Account // as at Amazon
+	}
+	if c.may("iam", "ListUsers", c.arn(&directory.Record{Name: directory.Name{Kind: directory.User, Account: c.caller.Account, Name: "*"}}).String()) {
+		out.Actions = append(out.Actions, "ListUsers")
+	}
+	if ops := middleware.Provided[Operations](c.info); ops != nil {
+		out.Actions = append(out.Actions, slices.DeleteFunc(ops.Actions(), func(action string) bool { return !c.mayOperate(ops, action) })...)
+	}
+	return out
+}
+
+// operate runs an action that IAM and STS lack.
+func (c *call) operate() (*result, error) {
+	ops := middleware.Provided[Operations](c.info)
+	if ops == nil || !slices.Contains(ops.Actions(), c.action) {
+		return nil, iamapi.Errorf("NotImplemented", "apus does not implement the action %.64q. It has users, access keys, policies, roles and OIDC providers, "+
+			"but no groups, tags or passwords.", c.action)
+	} else if !c.mayOperate(ops, c.action) {
+		return nil, iamapi.Errorf("AccessDenied", "%s is not an administrator of the cluster.", c.caller.ARN())
+	}
+	out, err := ops.Run(c.ctx, c.action, c.params, c.caller.ARN())
+	if err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(out)
+	return &result{JSON: string(text)}, err
+}
