@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -23,18 +22,13 @@ func (s *session) iam(ctx context.Context, alias string) (*iamapi.Client, error)
 	return &iamapi.Client{Endpoint: t.URL, HTTP: t.client, Clock: real.Clock{}, Credentials: keys}, err
 }
 
-// These are IAM's rules. They are checked first, so that a refused secret does not cost a user its key.
-var (
-	validAccessKey = regexp.MustCompile(`^[\w+=.@-]{3,128}$`)
-	validSecretKey = regexp.MustCompile(`^[!-~]{8,128}$`)
-)
-
 // addUser creates a user whose name is its access key, or changes its secret.
+// It checks both first, so that a refused secret does not cost a user its key.
 func (s *session) addUser(ctx context.Context, args []string) error {
 	name, secret := args[1], args[2]
-	if !validAccessKey.MatchString(name) || iamapi.IsGenerated(name) {
+	if !iamapi.ValidKey.MatchString(name) || iamapi.IsGenerated(name) {
 		return usagef("%q cannot be an access key; use 3 to 128 letters, digits and _+=.@-, unlike a generated key", name)
-	} else if !validSecretKey.MatchString(secret) {
+	} else if !iamapi.ValidSecret.MatchString(secret) {
 		return usagef("the secret key of %s cannot be used; use 8 to 128 printable ASCII characters without spaces", name)
 	}
 	c, err := s.iam(ctx, args[0])

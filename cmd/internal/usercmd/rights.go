@@ -62,16 +62,26 @@ func (s *session) readBuckets(ctx context.Context, user string) (grants []bucket
 	return grants, false, nil
 }
 
-// changeBuckets grants or revokes the entries of --bucket. IAM has no conditional write, so the last of two concurrent changes wins.
+// changeBuckets grants or revokes the entries of --bucket. It repeats the change if another one has come between its read and its write.
 func (s *session) changeBuckets(ctx context.Context, user string, grant bool) error {
-	if len(s.buckets) == 0 {
-		return nil
+	for len(s.buckets) > 0 {
+		if err := s.tryBuckets(ctx, user, grant); !iamapi.HasCode(err, "ConcurrentModification") {
+			return err
+		}
 	}
+	return nil
+}
+
+func (s *session) tryBuckets(ctx context.Context, user string, grant bool) error {
 	grants, foreign, err := s.readBuckets(ctx, user)
 	if err != nil {
 		return err
 	} else if foreign {
 		return fmt.Errorf("another tool has written the policy %q of the user %s; change it there, or revoke it with --policy %[1]s", iamapi.BucketsPolicyName, user)
+	}
+	var old iamapi.Document
+	if len(grants) > 0 {
+		old = iamapi.Document(bucketsPolicy(grants))
 	}
 	for _, entry := range s.buckets {
 		before := len(grants)
@@ -82,9 +92,9 @@ func (s *session) changeBuckets(ctx context.Context, user string, grant bool) er
 		}
 	}
 	if len(grants) == 0 {
-		_, err = s.client.Call(ctx, "DeleteUserPolicy", "UserName", user, "PolicyName", iamapi.BucketsPolicyName)
+		_, err = s.client.Call(ctx, "DeleteUserPolicy", "UserName", user, "PolicyName", iamapi.BucketsPolicyName, "IfDigest", old.Digest())
 	} else {
-		_, err = s.client.Call(ctx, "PutUserPolicy", "UserName", user, "PolicyName", iamapi.BucketsPolicyName, "PolicyDocument", bucketsPolicy(grants))
+		_, err = s.client.Call(ctx, "PutUserPolicy", "UserName", user, "PolicyName", iamapi.BucketsPolicyName, "IfDigest", old.Digest(), "PolicyDocument", bucketsPolicy(grants))
 	}
 	return err
 }

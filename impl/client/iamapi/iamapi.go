@@ -6,11 +6,13 @@ package iamapi
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -30,6 +32,15 @@ const (
 	SessionPrefix = "APUS"
 	// KeyLength is the length of a generated access key.
 	KeyLength = 20
+)
+
+// TokenPrefix begins the tokens that IAM users get for the Swift API.
+const TokenPrefix = "IAM_tk"
+
+// ValidKey and ValidSecret match the access keys and secrets that a client can choose.
+var (
+	ValidKey    = regexp.MustCompile(`^[\w+=.@-]{3,128}$`)
+	ValidSecret = regexp.MustCompile(`^[!-~]{8,128}$`)
 )
 
 // IsGenerated reports whether an access key has the form of those that apus generates.
@@ -153,6 +164,10 @@ type Result struct {
 // Document is the text of a policy. It is percent-encoded in XML.
 type Document string
 
+// Digest returns the value for the extension IfDigest, with which a change of an inline policy gets ConcurrentModification
+// unless the policy is d. A missing policy is the empty document.
+func (d Document) Digest() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(d))) }
+
 // MarshalXML implements xml.Marshaler.
 func (d Document) MarshalXML(e *xml.Encoder, start xml.StartElement) error {
 	return e.EncodeElement(strings.ReplaceAll(url.QueryEscape(string(d)), "+", "%20"), start)
@@ -182,7 +197,8 @@ func Errorf(code, format string, args ...any) *Error {
 	statuses := map[string]int{
 		"AccessDenied": http.StatusForbidden, "InvalidClientTokenId": http.StatusForbidden, "MissingAuthenticationToken": http.StatusForbidden,
 		"NoSuchEntity": http.StatusNotFound, "EntityAlreadyExists": http.StatusConflict, "DeleteConflict": http.StatusConflict,
-		"LimitExceeded": http.StatusConflict, "NotImplemented": http.StatusNotImplemented, "ServiceUnavailable": http.StatusServiceUnavailable,
+		"ConcurrentModification": http.StatusConflict, "LimitExceeded": http.StatusConflict,
+		"NotImplemented": http.StatusNotImplemented, "ServiceUnavailable": http.StatusServiceUnavailable,
 	}
 	return &Error{cmp.Or(statuses[code], http.StatusBadRequest), code, fmt.Sprintf(format, args...)}
 }
@@ -263,7 +279,7 @@ func BucketsPolicy(buckets []string, readOnly bool) Document {
 	for _, entry := range buckets {
 		bucket, prefix, _ := strings.Cut(literal.Replace(entry), "/")
 		arn := "arn:aws:s3:::" + bucket
-		listing, settings := statement{"Allow", []string{"s3:ListBucket*"}, arn, nil}, []string{"s3:GetBucketLocation", "s3:GetBucketVersioning"}
+		listing, settings := statement{"Allow", []string{"s3:ListBucket*"}, arn, nil}, []string{"s3:GetBucketLocation", "s3:GetBucketVersioning", "s3:GetBucketObjectLockConfiguration"}
 		if prefix != "" {
 			listing.Condition = map[string]any{"StringLike": map[string]string{"s3:prefix": prefix + "*"}}
 		} else if !readOnly {

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"apus/impl/client/iamapi"
 	"apus/impl/client/keystone"
 	"apus/impl/host"
 	"apus/impl/web"
@@ -52,7 +53,7 @@ func newValidator(s *settings, clock host.Clock, client *keystone.Client, shared
 func (v *validator) validate(ctx context.Context, meta *web.Meta, token string, allowExpired bool) (*entry, error) {
 	e, ok := v.valid.get(token)
 	if !ok {
-		if !keystone.WellFormed(token) || isTempauthToken(token) {
+		if !keystone.WellFormed(token) || isTempauthToken(token) || strings.HasPrefix(token, iamapi.TokenPrefix) {
 			return nil, keystone.ErrInvalid
 		}
 		result, err, _ := v.lookups.Do(lookupKey(token, allowExpired), func() (any, error) {

@@ -234,3 +234,36 @@ func TestListBucketsShowsThoseAllowed(t *testing.T) {
 		assert.NotContains(t, body, "other")
 	}
 }
+
+// A narrow Deny holds against every Swift request that reaches many keys, or that names a version without meaning one.
+func TestNarrowDenyInSwiftAPI(t *testing.T) {
+	owner := start(t, oneNode())
+	owner.want(200, "PUT /data?versioning", enableVersioning)
+	w := owner.user("u", "read-write", document(statement("Deny", "s3:GetObject", "data/out/*"), statement("Deny", "s3:DeleteObject", "data/out/*"))).swift()
+	for manifest, status := range map[string]int{"data/in/": 201, "data/p": 201, "data/o": 403, "data/out/b": 403, "data+segments/out/": 403} {
+		w.want(status, "PUT /other/dlo", "", "X-Object-Manifest", manifest)
+	}
+	w.want(403, "GET /data/out/b?version-id=", "")
+	w.want(403, "DELETE /data/out/b?version-id=", "")
+
+	w = owner.user("prefix", string(iamapi.BucketsPolicy([]string{"data/in/"}, true))).swift()
+	w.want(200, "GET /data?versions&prefix=in/", "")
+	w.want(403, "GET /data?versions&path=in", "")
+}
+
+func TestSessionKeepsTheNamesOfAConfiguredUser(t *testing.T) {
+	owner := start(t, aio.Config{Nodes: 1, Users: []aio.User{{AccessKey: "alice", SecretKey: "secret-of-alice"}}})
+	alice := owner.with("alice", "secret-of-alice")
+	s := alice.session("GetSessionToken")
+	s.want(200, "GET /data/in/a", "")
+	owner.want(204, "PUT /data?policy", document(`{"Effect":"Deny","Principal":{"AWS":"alice"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::data/*"}`))
+	alice.want(403, "GET /data/in/a", "")
+	s.want(403, "GET /data/in/a", "")
+	assert.Contains(t, owner.log.String(), "IAM GetSessionToken")
+
+	owner = start(t, oneNode())
+	s = owner.session("GetSessionToken")
+	owner.user("u") // IAM now has the account
+	owner.with("admin:admin", "admin").call("UpdateAccount", "Account", "test", "Status", "Inactive")
+	s.want(403, "GET /other/in/a", "")
+}

@@ -25,6 +25,12 @@ func (c *call) createAccount() (*result, error) {
 		return nil, err
 	} else if c.account.Exists() {
 		return nil, exists
+	} else if err := c.checkSecret(); err != nil {
+		return nil, err
+	} else if c.account.Generation > 0 { // its former owners had some seconds after its deletion
+		if err := c.clearAccount(); err != nil {
+			return nil, err
+		}
 	}
 	return c.addKey(k, func(add func(*directory.Record) error) error {
 		_, err := c.write(c.account.Name, func(r *directory.Record) error {
@@ -36,6 +42,13 @@ func (c *call) createAccount() (*result, error) {
 		})
 		return err
 	})
+}
+
+// checkSecret keeps a proxy with the wrong secret from creating an account that the others cannot read. Every other change
+// has opened the record of its account.
+func (c *call) checkSecret() error {
+	_, _, err := c.store.List(c.ctx, directory.Name{Kind: directory.Account}, "", 1)
+	return err
 }
 
 // describeAccount returns an account with its usage, which lags as Swift's account statistics do.
@@ -110,25 +123,32 @@ func (c *call) updateAccount() (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, c.postAccount(http.Header{quotaSysmeta: {map[bool]string{true: strconv.Itoa(quota)}[quota >= 0]}})
+	h := http.Header{quotaSysmeta: {""}}
+	if quota >= 0 {
+		h.Set(quotaSysmeta, strconv.Itoa(quota))
+	}
+	return nil, c.postAccount(h)
 }
 
-// deleteAccount deletes an account that has no buckets, with its users, roles and policies. It first removes the settings by which
-// former owners could reach a later account of that name.
+// deleteAccount deletes an account that has no buckets, with its users, roles and policies.
 func (c *call) deleteAccount() (*result, error) {
-	if c.account.Exists() {
-		a, err := c.describeAccount(c.account)
-		if err == nil && a.Buckets > 0 {
-			err = iamapi.Errorf("DeleteConflict", "The account %s has buckets; delete them first, or disable the account.", a.AccountName)
-		} else if err == nil {
-			err = c.postAccount(http.Header{
-				"X-Account-Meta-Temp-Url-Key": {""}, "X-Account-Meta-Temp-Url-Key-2": {""}, "X-Account-Sysmeta-Core-Access-Control": {""}, quotaSysmeta: {""},
-			})
-		}
-		if err != nil {
-			return nil, err
-		}
+	if a, err := c.describeAccount(c.account); err != nil {
+		return nil, err
+	} else if a.Buckets > 0 && c.account.Exists() {
+		return nil, iamapi.Errorf("DeleteConflict", "The account %s has buckets; delete them first, or disable the account.", a.AccountName)
 	}
 	c.params.Set("Force", "true")
-	return c.delete()
+	if _, err := c.delete(); err != nil {
+		return nil, err
+	}
+	_ = c.clearAccount() // the deletion has been committed, and createAccount repeats this
+	return nil, nil
+}
+
+// clearAccount removes the settings by which former owners could reach a later account of that name, unless it is in use.
+func (c *call) clearAccount() error {
+	if a, err := c.describeAccount(c.account); err != nil || a.Buckets > 0 {
+		return err
+	}
+	return c.postAccount(http.Header{"X-Account-Meta-Temp-Url-Key": {""}, "X-Account-Meta-Temp-Url-Key-2": {""}, "X-Account-Sysmeta-Core-Access-Control": {""}, quotaSysmeta: {""}})
 }

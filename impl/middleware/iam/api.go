@@ -35,6 +35,7 @@ type call struct {
 
 	// For an action of IAM, account is the account that it acts in, and target the record that it names. Neither need exist.
 	account, target *directory.Record
+	policies        map[string]*directory.Record // those that attachments has read, by the ID that it has looked for
 }
 
 type result = iamapi.Result
@@ -85,9 +86,9 @@ var unsupported = []string{"NewUserName", "PermissionsBoundary", "PolicyArns.", 
 
 // Serve responds to a request to IAM or STS. caller is nil if it is unsigned.
 func (s *Service) Serve(ctx context.Context, req *web.Request, caller *Caller, params url.Values) *web.Response {
-	c := &call{Service: s, ctx: ctx, req: req, store: s.store(req), caller: caller, action: params.Get("Action"), params: params}
+	c := &call{Service: s, ctx: ctx, req: req, store: s.store(req), caller: caller, action: params.Get("Action"), params: params, policies: map[string]*directory.Record{}}
 	r, err := c.run()
-	if !strings.HasPrefix(c.action, "Get") && !strings.HasPrefix(c.action, "List") {
+	if c.action == "GetSessionToken" || !strings.HasPrefix(c.action, "Get") && !strings.HasPrefix(c.action, "List") {
 		c.audit(r, err)
 	}
 	if err != nil {
@@ -95,7 +96,10 @@ func (s *Service) Serve(ctx context.Context, req *web.Request, caller *Caller, p
 	}
 	var text strings.Builder
 	e := xml.NewEncoder(&text)
-	namespace := map[bool]string{true: "https://sts.amazonaws.com/doc/2011-06-15/", false: "https://iam.amazonaws.com/doc/2010-05-08/"}[iamapi.IsSTS(c.action)]
+	namespace := "https://iam.amazonaws.com/doc/2010-05-08/"
+	if iamapi.IsSTS(c.action) {
+		namespace = "https://sts.amazonaws.com/doc/2011-06-15/"
+	}
 	root := xml.StartElement{Name: xml.Name{Space: namespace, Local: c.action + "Response"}}
 	err = errors.Join(
 		e.EncodeToken(root), e.EncodeElement(cmp.Or(r, &result{}), xml.StartElement{Name: xml.Name{Local: c.action + "Result"}}),
@@ -120,12 +124,16 @@ func (s *Service) ErrorResponse(req *web.Request, err error) *web.Response {
 		e = &iamapi.Error{Status: f.Status, Code: cmp.Or(codes[f.Code], string(f.Code)), Message: f.Message}
 	}
 	req.Meta.Explain(e.Error())
+	side := "Sender"
+	if e.Status == http.StatusServiceUnavailable {
+		side = "Receiver"
+	}
 	text, _ := xml.Marshal(struct { // strings cannot fail
 		XMLName xml.Name `xml:"https://sts.amazonaws.com/doc/2011-06-15/ ErrorResponse"`
 		Type    string   `xml:"Error>Type"`
 		*iamapi.Error
 		RequestID string `xml:"RequestId"`
-	}{Type: map[bool]string{true: "Receiver", false: "Sender"}[e.Status == http.StatusServiceUnavailable], Error: e, RequestID: req.Meta.TxnID})
+	}{Type: side, Error: e, RequestID: req.Meta.TxnID})
 	return web.Text(e.Status, xml.Header+string(text), "text/xml")
 }
 
@@ -135,7 +143,7 @@ func (c *call) run() (*result, error) {
 			return nil, iamapi.Errorf("NotImplemented", "apus does not implement the parameter %.64q; omit it.", name)
 		}
 	}
-	a, known := actions()[c.action]
+	a, known := c.actions[c.action]
 	switch {
 	case c.action == "AssumeRoleWithWebIdentity":
 		return c.assumeRoleWithWebIdentity()
@@ -168,7 +176,7 @@ func (c *call) findAccount(kind directory.Kind) (err error) {
 	case name != "" && !validAccount.MatchString(name), name == "" && (c.action == "CreateAccount" || c.action == "DeleteAccount"):
 		return invalid("Account", name, "letters, digits and _.@-")
 	case !c.caller.Reseller && (manages || account != c.caller.Account):
-		return iamapi.Errorf("AccessDenied", "Only a reseller administrator of tempauth or Keystone can manage accounts, and %s is none.", c.caller.ARN())
+		return iamapi.Errorf("AccessDenied", "Only a reseller administrator of tempauth or Keystone can manage accounts, and %s is not one.", c.caller.ARN())
 	case c.caller.Rights == nil && !c.caller.Owner && !c.caller.Reseller:
 		return iamapi.Errorf("AccessDenied", "%s does not own its account, and so cannot use IAM.", c.caller.ARN())
 	case c.caller.claims.isSession() && c.caller.claims.Role.ID == "":
@@ -210,7 +218,7 @@ func (c *call) findTarget(kind directory.Kind) (err error) {
 	return err
 }
 
-// authorize decides by the caller's policies. Users of other auth filters have none, and findAccount has admitted only owners.
+// authorize protects root, and otherwise decides by the caller's policies.
 func (c *call) authorize() error {
 	isRoot := c.caller.claims.User.Kind == directory.Account && !c.caller.claims.isSession()
 	switch onRoot := c.target.Kind == directory.Account && !strings.HasSuffix(c.action, "Account") && c.action != "ListAccounts"; {
@@ -218,23 +226,26 @@ func (c *call) authorize() error {
 		return iamapi.Errorf("ValidationError", "The user root has all rights, so that the account cannot be locked out. Only its keys can be changed.")
 	case onRoot && c.caller.Rights != nil && !isRoot:
 		return iamapi.Errorf("AccessDenied", "Only root, and administrators in tempauth or Keystone, can manage the user root.")
-	case c.caller.Rights == nil:
-		return nil
 	}
 	return c.require(c.target)
 }
 
 // require returns an error unless the caller's policies allow the action on a record.
 func (c *call) require(on *directory.Record) error {
-	if c.caller.Rights == nil {
-		return nil
-	}
-	r := c.policyRequest("iam", c.arn(on).String(), c.caller.Principal, nil)
-	d, err := (*policy.Policy)(nil).For(c.caller.Rights).Decide(r)
-	if err == nil && d != policy.Allow {
+	if r := c.policyRequest("iam", c.arn(on).String(), c.caller.Principal, nil); !c.caller.Reseller && c.ownDecision(r) != policy.Allow {
 		return iamapi.Errorf("AccessDenied", "%s", c.caller.Denial(r))
 	}
-	return err
+	return nil
+}
+
+// ownDecision decides by the caller's policies or, for a user of another auth filter, by whether it owns its account.
+func (c *call) ownDecision(r *policy.Request) (d policy.Decision) {
+	if c.caller.Rights != nil {
+		d, _ = c.caller.Rights.Decide(r) // an error denies
+	} else if c.caller.Owner {
+		d = policy.Allow
+	}
+	return d
 }
 
 // policyRequest returns the request for the action on a resource. more has the values of further condition keys.

@@ -236,3 +236,60 @@ func TestBadRequests(t *testing.T) {
 	owner.with("test:tester3", "testing3").refused("AccessDenied", "ListUsers")
 	owner.want(400, "POST /", "Action=ListUsers", "Content-Type", "application/x-www-form-urlencoded") // its signature does not cover the body
 }
+
+func TestEnablingRevivesNoToken(t *testing.T) {
+	owner := start(t, oneNode())
+	u := owner.user("u", "read-only")
+	for _, action := range []string{"UpdateUser", "UpdateAccessKey"} {
+		tokens := []client{u.session("GetSessionToken"), u.swift()}
+		owner.call(action, "UserName", "u", "AccessKeyId", u.keys.AccessKeyID, "Status", "Inactive")
+		owner.call(action, "UserName", "u", "AccessKeyId", u.keys.AccessKeyID, "Status", "Active")
+		tokens[0].want(403, "GET /data/in/a", "")
+		tokens[1].want(401, "GET /data/in/a", "")
+		u.session("GetSessionToken").want(200, "GET /data/in/a", "")
+	}
+}
+
+func TestOnlyAPlaceholderGivesOwnRights(t *testing.T) {
+	owner := start(t, oneNode())
+	for _, arn := range []string{"arn:aws:sts::test:role/r", "arn:aws-cn:iam::test:role/r", "arn:minio:iam:::role/r", "arn:aws:iam/test:r"} {
+		owner.refused("ValidationError", "AssumeRole", "RoleArn", arn)
+	}
+	owner.call("AssumeRole", "RoleArn", "arn:xxx:xxx:xxx:xxxx")
+	owner.user("u", document(statement("Deny", "sts:*", "*"))).refused("AccessDenied", "AssumeRole")
+}
+
+func TestLaterAccountIsNotTrusted(t *testing.T) {
+	owner := start(t, oneNode())
+	reseller := owner.with("admin:admin", "admin")
+	arn := owner.call("CreateRole", "RoleName", "r", "AssumeRolePolicyDocument", trusting("arn:aws:iam::partner:root")).Role.Arn
+	create := func() client {
+		key := reseller.call("CreateAccount", "Account", "partner").AccessKey
+		return owner.with(key.AccessKeyID, key.SecretAccessKey)
+	}
+	create().call("AssumeRole", "RoleArn", arn)
+	reseller.call("DeleteAccount", "Account", "partner")
+	create().refused("AccessDenied", "AssumeRole", "RoleArn", arn)
+}
+
+func TestDeletedPoliciesAreDetached(t *testing.T) {
+	owner := start(t, oneNode())
+	owner.user("u")
+	for i := range 21 {
+		arn := owner.call("CreatePolicy", "PolicyName", fmt.Sprint("p", i), "PolicyDocument", document(statement("Allow", "s3:*", "*"))).Policy.Arn
+		owner.call("AttachUserPolicy", "UserName", "u", "PolicyArn", arn)
+		owner.call("DeletePolicy", "PolicyArn", arn)
+	}
+	assert.Empty(t, owner.call("GetUser", "UserName", "u").User.PolicyNames)
+}
+
+func TestConditionalChangeOfAPolicy(t *testing.T) {
+	owner := start(t, oneNode())
+	owner.user("u")
+	text := document(statement("Allow", "s3:*", "*"))
+	put := []string{"UserName", "u", "PolicyName", "p", "PolicyDocument", text, "IfDigest", iamapi.Document("").Digest()}
+	owner.call("PutUserPolicy", put...)
+	owner.refused("ConcurrentModification", "PutUserPolicy", put...)
+	owner.refused("ConcurrentModification", "DeleteUserPolicy", put...)
+	owner.call("DeleteUserPolicy", "UserName", "u", "PolicyName", "p", "IfDigest", iamapi.Document(text).Digest())
+}

@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -42,7 +43,9 @@ func (c *call) putInline() (*result, error) {
 		return nil, err
 	}
 	return c.update(func(r *directory.Record) error {
-		if r.Inline == nil {
+		if err := c.checkDigest(r); err != nil {
+			return err
+		} else if r.Inline == nil {
 			r.Inline = map[string]string{}
 		}
 		r.Inline[name] = text
@@ -55,6 +58,14 @@ func (c *call) putInline() (*result, error) {
 		}
 		return nil
 	})
+}
+
+// checkDigest applies the extension IfDigest.
+func (c *call) checkDigest(r *directory.Record) error {
+	if name := c.params.Get("PolicyName"); c.params.Has("IfDigest") && c.params.Get("IfDigest") != iamapi.Document(r.Inline[name]).Digest() {
+		return iamapi.Errorf("ConcurrentModification", "The policy %.64q has been changed; read it again.", name)
+	}
+	return nil
 }
 
 func (c *call) noInline(r *directory.Record) error {
@@ -73,7 +84,7 @@ func (c *call) getInline() (*result, error) {
 
 func (c *call) deleteInline() (*result, error) {
 	return c.update(func(r *directory.Record) error {
-		err := c.noInline(r)
+		err := cmp.Or(c.checkDigest(r), c.noInline(r))
 		delete(r.Inline, c.params.Get("PolicyName"))
 		return err
 	})
@@ -110,17 +121,24 @@ func attachmentOf(p *directory.Record) directory.Attachment {
 	return directory.Attachment{Name: p.Name.Name, ID: p.ID}
 }
 
-// attachments returns the managed policies of the target that have not been deleted.
-func (c *call) attachments() (policies []*directory.Record, err error) {
-	for _, a := range c.target.Attached {
+// attachments returns the managed policies of a user or role, and removes from r those that have been deleted.
+func (c *call) attachments(r *directory.Record) (policies []*directory.Record, err error) {
+	var live []directory.Attachment
+	for _, a := range r.Attached {
+		p := c.policies[a.ID]
 		if a.ID == "" {
-			policies = append(policies, &directory.Record{Name: directory.Name{Kind: directory.Policy, Name: a.Name}})
-		} else if p, err := c.store.Get(c.ctx, c.account.Child(directory.Policy, a.Name)); err != nil {
-			return nil, err
-		} else if p.ID == a.ID {
-			policies = append(policies, p)
+			p = &directory.Record{Name: directory.Name{Kind: directory.Policy, Name: a.Name}}
+		} else if p == nil {
+			if p, err = c.store.Get(c.ctx, c.account.Child(directory.Policy, a.Name)); err != nil {
+				return nil, err
+			}
+			c.policies[a.ID] = p
+		}
+		if p.ID == a.ID {
+			live, policies = append(live, a), append(policies, p)
 		}
 	}
+	r.Attached = live
 	return policies, nil
 }
 
@@ -133,7 +151,9 @@ func (c *call) attach() (*result, error) {
 		return nil, err
 	}
 	return c.update(func(r *directory.Record) error {
-		if r.Attached = append(without(r.Attached, p), attachmentOf(p)); len(r.Attached) > maxAttached {
+		if _, err := c.attachments(r); err != nil {
+			return err
+		} else if r.Attached = append(without(r.Attached, p), attachmentOf(p)); len(r.Attached) > maxAttached {
 			return iamapi.Errorf("LimitExceeded", "The %s %s has %d managed policies; detach one first.", r.Kind, r.Name.Name, maxAttached)
 		}
 		return nil
@@ -165,7 +185,7 @@ func (c *call) listAttached() (*result, error) {
 	if !c.target.Exists() {
 		return nil, c.missing(c.target)
 	}
-	policies, err := c.attachments()
+	policies, err := c.attachments(c.target)
 	list := &iamapi.List[iamapi.Attachment]{}
 	for _, p := range policies {
 		list.Members = append(list.Members, iamapi.Attachment{PolicyName: p.Name.Name, PolicyArn: c.arn(p).String()})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/host"
@@ -20,6 +21,8 @@ const (
 	retryAge = time.Second
 	// maxMisses bounds the concurrent reads of names that are not cached, which anyone can cause.
 	maxMisses = 32
+	// maxQueued bounds the reads that wait for their turn, or have it.
+	maxQueued = 32 * maxMisses
 	// absentBytes bounds the memory for names that do not exist. They displace nothing else.
 	absentBytes = 4 << 20
 	entryBytes  = 256
@@ -33,6 +36,7 @@ type cache[K comparable, V any] struct {
 	grace  time.Duration
 	clock  host.Stopwatch
 	misses chan struct{}
+	queued atomic.Int32
 
 	mu              sync.Mutex
 	present, absent generations[K, V]
@@ -45,12 +49,13 @@ type entry[V any] struct {
 	bytes int
 	// failed is when the last attempt to replace the entry ended, or zero.
 	failed moment
+	// err is why the value could not be read.
+	err error
 }
 
 type load[V any] struct {
 	done chan struct{}
 	entry[V]
-	err error
 }
 
 // loader returns a value, or nil if it does not exist, and the memory that it and its key take.
@@ -67,7 +72,7 @@ func newCache[K comparable, V any](grace time.Duration, bytes int) *cache[K, V] 
 func (c *cache[K, V]) usable(e entry[V], now moment, loading bool) bool {
 	switch age := now - e.read; {
 	case e.value == nil:
-		return age < retryAge
+		return now-max(e.read, e.failed) < retryAge
 	case age < refreshAge:
 		return true
 	case e.failed == 0, now-e.failed >= retryAge+loadTimeout: // an old failure does not show that the outage continues
@@ -89,10 +94,10 @@ func (c *cache[K, V]) get(ctx context.Context, key K, since moment, read loader[
 		cached = cached && old.read >= since
 		if cached && c.usable(old, now, l != nil) {
 			c.mu.Unlock()
-			return old.value, old.read, nil
+			return old.value, old.read, old.err
 		}
 		if l == nil {
-			l = &load[V]{done: make(chan struct{}), entry: entry[V]{read: now}, err: errors.New("the read has panicked")}
+			l = &load[V]{done: make(chan struct{}), entry: entry[V]{read: now, err: errors.New("the read has panicked")}}
 			c.loads[key] = l
 			c.mu.Unlock()
 			c.load(ctx, key, l, old.value == nil, read)
@@ -124,6 +129,11 @@ func (c *cache[K, V]) load(ctx context.Context, key K, l *load[V], miss bool, re
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
 	defer cancel()
 	if miss {
+		defer c.queued.Add(-1)
+		if c.queued.Add(1) > maxQueued {
+			l.err = errBusy
+			return
+		}
 		select {
 		case c.misses <- struct{}{}:
 			defer func() { <-c.misses }()
@@ -153,6 +163,8 @@ func (c *cache[K, V]) finish(key K, l *load[V]) {
 	case cached:
 		old.failed = c.clock.Elapsed()
 		c.present.put(key, old)
+	case l.err != errBusy: // it has cost no read, and does not know the size of its key
+		c.absent.put(key, entry[V]{read: l.read, failed: c.clock.Elapsed(), bytes: l.bytes, err: l.err})
 	}
 }
 

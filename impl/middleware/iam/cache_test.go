@@ -127,3 +127,19 @@ func TestUnknownKeysAreBounded(t *testing.T) {
 		assert.EqualValues(t, 1, known.reads.Load())
 	})
 }
+
+func TestFailureIsRemembered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newCache[int, int64](0, 1<<20), &source{}
+		s.down.Store(true)
+		for range 50 {
+			_, _, err := c.get(t.Context(), 0, 0, s.load)
+			require.Error(t, err)
+		}
+		assert.EqualValues(t, 1, s.reads.Load())
+		s.down.Store(false)
+		time.Sleep(retryAge)
+		_, _, err := c.get(t.Context(), 0, 0, s.load)
+		require.NoError(t, err)
+	})
+}

@@ -29,6 +29,7 @@ type Caller struct {
 
 	claims claims
 	rights policy.Rights
+	epoch  int // of an IAM user's account
 }
 
 // CallerOf returns the IAM user or the session that has signed a request, or nil.
@@ -63,9 +64,14 @@ type claims struct {
 	Key  string    `json:"k,omitempty"`
 	// KeyCreated tells a key from a later one with the same name.
 	KeyCreated int64 `json:"kc,omitempty"`
+	// KeyRevocations and KeyExpires are those of the key at that time.
+	KeyRevocations int       `json:"kr,omitempty"`
+	KeyExpires     time.Time `json:"-"`
 	// Configured is instead the name of another auth filter's user, with Service.fingerprint at that time.
 	Configured  string `json:"c,omitempty"`
 	Fingerprint string `json:"f,omitempty"`
+	// Principal has that user's other names, if the session has no role.
+	Principal *policy.Principal `json:"cp,omitempty"`
 	// Provider has instead vouched for the user.
 	Provider reference `json:"o,omitzero"`
 
@@ -108,7 +114,6 @@ func revoked(format string, args ...any) error {
 }
 
 var (
-	validKey     = regexp.MustCompile(`^[\w+=.@-]{3,128}$`)
 	validName    = regexp.MustCompile(`^[\w+=,.@-]{1,128}$`)
 	validAccount = regexp.MustCompile(`^[[:alnum:]][\w.@-]{0,127}$`)
 )
@@ -202,7 +207,7 @@ func (s *Service) principalOf(r *directory.Record) policy.Principal {
 func (l lookUp) byKey(accessKey, sessionToken string, check func(secret string) bool) (*Caller, error) {
 	if strings.HasPrefix(accessKey, iamapi.SessionPrefix) && iamapi.IsGenerated(accessKey) {
 		return l.bySessionToken(accessKey, sessionToken, check)
-	} else if !iamapi.IsGenerated(accessKey) && !validKey.MatchString(accessKey) {
+	} else if !iamapi.IsGenerated(accessKey) && !iamapi.ValidKey.MatchString(accessKey) {
 		return nil, errUnknown
 	}
 	key, at, err := l.get(directory.Name{Kind: directory.Key, Name: accessKey}, 0, anyRecord)
@@ -250,7 +255,10 @@ func (l lookUp) byHolder(holder *record, since moment, signed func(directory.Acc
 	if i < 0 {
 		return nil, errUnknown
 	}
-	return l.resolve(&token{claims: claims{User: reference{holder.Name, holder.ID}, Key: holder.Keys[i].ID, KeyCreated: holder.Keys[i].Created.UnixMilli()}}, since)
+	k := holder.Keys[i]
+	return l.resolve(&token{claims: claims{
+		User: reference{holder.Name, holder.ID}, Key: k.ID, KeyCreated: k.Created.UnixMilli(), KeyRevocations: k.Revocations, KeyExpires: k.Expires,
+	}}, since)
 }
 
 func (l lookUp) bySessionToken(accessKey, text string, check func(secret string) bool) (*Caller, error) {
@@ -318,11 +326,16 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 		}
 	}
 	c := &Caller{Account: t.Account, claims: t.claims, rights: policy.Rights{Session: t.policy}}
-	if c.Rights = &c.rights; subject == nil { // only owners can begin a session without a role
-		c.Principal, c.rights.Policies = policy.ConfiguredPrincipal(t.Configured, t.Account), l.readyMade[s3FullAccess].policies
-		c.Principal.DisplayName = t.Configured
-	} else if err := l.takeRights(c, subject, read); err != nil {
+	if c.Rights = &c.rights; subject != nil {
+		if err := l.takeRights(c, subject, read); err != nil {
+			return nil, err
+		}
+	} else if account, _, err := l.get(accountRecord(t.Account), 0, anyRecord); err != nil {
 		return nil, err
+	} else if account != nil && account.Disabled {
+		return nil, revoked("The account %s is disabled.", l.accountName(t.Account))
+	} else { // only owners can begin a session without a role
+		c.Principal, c.rights.Policies = *t.Principal, l.readyMade[s3FullAccess].policies
 	}
 	if t.isSession() {
 		c.Principal.Issued = time.Unix(t.Issued, 0)
@@ -336,7 +349,7 @@ func (l lookUp) active(ref reference, t *token, since moment, now time.Time) (*r
 	isUser := ref == t.User
 	r, read, err := l.get(ref.Name, since, func(r *record) bool {
 		key := findKey(r.Record, t.Key)
-		return r.ID == ref.ID && (!isUser || key != nil && key.Created.UnixMilli() == t.KeyCreated)
+		return r.ID == ref.ID && (!isUser || key != nil && key.Created.UnixMilli() == t.KeyCreated && key.Revocations >= t.KeyRevocations)
 	})
 	account := r
 	if r != nil && r.Kind != directory.Account {
@@ -345,8 +358,12 @@ func (l lookUp) active(ref reference, t *token, since moment, now time.Time) (*r
 	switch {
 	case err != nil:
 		return nil, 0, err
+	case r == nil && isUser:
+		return nil, 0, revoked("The access key %s, or its user, has been deleted.", t.Key)
+	case r == nil:
+		return nil, 0, revoked("The %s %s has been deleted.", ref.Kind, ref.Name.Name)
 	case account == nil:
-		return nil, 0, revoked("The %s, its account or its key has been deleted.", ref.Kind)
+		return nil, 0, revoked("The account %s has been deleted.", l.accountName(r.Account))
 	case account.Disabled:
 		return nil, 0, revoked("The account %s is disabled.", l.accountName(r.Account))
 	case r.Disabled:
@@ -357,6 +374,8 @@ func (l lookUp) active(ref reference, t *token, since moment, now time.Time) (*r
 	switch key := findKey(r.Record, t.Key); {
 	case key.Disabled:
 		return nil, 0, revoked("The access key %s is disabled.", key.ID)
+	case t.Expires != 0 && key.Revocations != t.KeyRevocations:
+		return nil, 0, revoked("The access key %s, or its user, has been disabled since this token was issued.", key.ID)
 	case !key.Expires.IsZero() && !now.Before(key.Expires):
 		return nil, 0, revoked("The access key %s expired at %s.", key.ID, key.Expires.Format(time.RFC3339))
 	}
@@ -366,9 +385,10 @@ func (l lookUp) active(ref reference, t *token, since moment, now time.Time) (*r
 // takeRights gives a caller the names and policies of a user or role.
 func (l lookUp) takeRights(c *Caller, subject *record, read moment) error {
 	c.Account, c.Principal, c.rights.Policies = subject.Account, subject.principal, slices.Clip(subject.policies)
+	c.epoch = subject.Epoch
 	switch session := c.claims.Session; subject.Kind {
 	case directory.Account:
-		c.rights.Policies = l.readyMade[administrator].policies
+		c.epoch, c.rights.Policies = subject.Generation, l.readyMade[administrator].policies
 	case directory.Role:
 		arn := iamapi.ARN{Account: l.accountName(subject.Account), Kind: "assumed-role", Name: subject.Name.Name + "/" + session}
 		c.Principal.Key, c.Principal.DisplayName = subject.ID+":"+session, arn.Account+":"+arn.Name

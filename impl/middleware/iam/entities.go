@@ -15,6 +15,8 @@ import (
 func (c *call) missing(r *directory.Record) error {
 	if r.Kind == directory.Account {
 		return iamapi.Errorf("NoSuchEntity", "The account %s does not exist in IAM.", c.accountName(r.Account))
+	} else if r.Kind == directory.User && c.fingerprint(c.accountName(r.Account)+":"+r.Name.Name) != "" {
+		return iamapi.Errorf("NoSuchEntity", "The user %s is defined in the proxy's configuration; change it there.", r.Name.Name)
 	}
 	return iamapi.Errorf("NoSuchEntity", "The %s %s does not exist.", r.Kind, r.Name.Name)
 }
@@ -53,6 +55,8 @@ func (c *call) ensureAccount() (err error) {
 		return nil
 	} else if c.account.Account != c.caller.Account {
 		return c.missing(c.account)
+	} else if err := c.checkSecret(); err != nil {
+		return err
 	}
 	_, err = c.write(c.account.Name, func(r *directory.Record) error {
 		if !r.Exists() {
@@ -128,7 +132,10 @@ func (c *call) entity(r *directory.Record) iamapi.Entity {
 func versionID(r *directory.Record) string { return "v" + strconv.Itoa(r.Generation+1) }
 
 func (c *call) get() (*result, error) {
+	_, err := c.attachments(c.target)
 	switch e := c.entity(c.target); {
+	case err != nil:
+		return nil, err
 	case c.target.Kind == directory.Account:
 		return &result{User: &e}, nil
 	case !c.target.Exists():
@@ -174,24 +181,33 @@ func (c *call) list() (*result, error) {
 	}
 	list := &iamapi.List[iamapi.Entity]{}
 	for _, r := range records {
-		if strings.HasPrefix(r.Path, c.params.Get("PathPrefix")) {
+		if _, err := c.attachments(r); err != nil {
+			return nil, err
+		} else if strings.HasPrefix(r.Path, c.params.Get("PathPrefix")) {
 			list.Members = append(list.Members, c.entity(r))
 		}
 	}
-	*map[directory.Kind]**iamapi.List[iamapi.Entity]{directory.User: &out.Users, directory.Role: &out.Roles, directory.Policy: &out.Policies}[c.target.Kind] = list
+	switch c.target.Kind {
+	case directory.User:
+		out.Users = list
+	case directory.Role:
+		out.Roles = list
+	default:
+		out.Policies = list
+	}
 	return out, nil
 }
 
 // delete deletes the target. As at Amazon, a user or role must have no keys or policies, unless the extension Force is set.
 func (c *call) delete() (*result, error) {
 	var keys []directory.AccessKey
-	attached, err := c.attachments()
+	attached, err := c.attachments(c.target)
 	if err != nil {
 		return nil, err
 	}
 	_, err = c.update(func(r *directory.Record) error {
 		if keys = r.Keys; c.params.Get("Force") != "true" && len(r.Keys)+len(r.Inline)+len(attached) > 0 {
-			return iamapi.Errorf("DeleteConflict", "The %s %s has access keys or policies; delete or detach them first.", r.Kind, r.Name.Name)
+			return iamapi.Errorf("DeleteConflict", "The %s %s has %d access keys and %d policies; delete or detach them first.", r.Kind, r.Name.Name, len(r.Keys), len(r.Inline)+len(attached))
 		}
 		r.Delete()
 		return nil

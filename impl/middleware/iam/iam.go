@@ -59,13 +59,13 @@ type Service struct {
 	documents *cache[string, []byte] // of OIDC providers
 	transport *http.Transport
 	readyMade map[string]*record
+	actions   map[string]action
+	container string // of the records
 }
 
 const (
 	minSecret = 32 // bytes
 	loginPath = "/auth/v1.0"
-	// tokenPrefix begins the tokens of the Swift API.
-	tokenPrefix = "IAM_tk"
 	// user is the web.Meta.User of every caller. It is no group of tempauth.
 	user = ".iam"
 )
@@ -82,10 +82,14 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	s := &Service{
 		host: env.Host, proxy: env.Proxy, info: env.Info, keys: readSecrets(opts, "secrets"), prefix: opts.ResellerPrefixes()[0],
 		tokenLife: opts.Seconds("token_life", 24*time.Hour), issuers: opts.List("oidc_issuers"), readyMade: readyMadePolicies(),
+		actions: actions(), container: opts.String("container", "records"),
 		records: newCache[directory.Name, record](stale, 256<<20), tokens: newCache[string, token](0, 32<<20), documents: newCache[string, []byte](stale, 16<<20),
 	}
 	if s.allKeys = slices.Concat(s.keys, readSecrets(opts, "retired_secrets")); s.keys == nil {
 		opts.Fail("secrets", secretsRemedy)
+	}
+	if !validAccount.MatchString(s.container) {
+		opts.Fail("container", "must consist of letters, digits and _.@-")
 	}
 	var err error
 	if s.transport, err = NewTransport(env.Host, opts.String("oidc_cafile", "")); err != nil {
@@ -96,7 +100,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler { return &filter{s, next} }, nil
 }
 
-const secretsRemedy = "must list secrets of at least 32 bytes in base64, the same on every proxy; make one with: openssl rand -base64 32"
+const secretsRemedy = "must list secrets of at least 32 bytes in base64, separated by commas and the same on every proxy; make one with: openssl rand -base64 32"
 
 func readSecrets(opts *config.Section, option string) (keys directory.Keyring) {
 	for _, text := range opts.List(option) {
@@ -110,7 +114,7 @@ func readSecrets(opts *config.Section, option string) (keys directory.Keyring) {
 }
 
 func (s *Service) store(req *web.Request) directory.Store {
-	return directory.Store{Proxy: s.proxy, Keys: s.allKeys, Clock: s.host.Clock, Client: req}
+	return directory.Store{Proxy: s.proxy, Container: s.container, Keys: s.allKeys, Clock: s.host.Clock, Client: req}
 }
 
 // accountName returns the name of a Swift account in ARNs.
@@ -136,8 +140,8 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		f.serveSigned(ctx, req)
 	case req.Path == loginPath && req.Method == http.MethodGet:
 		return f.login(ctx, req)
-	case strings.HasPrefix(token, tokenPrefix):
-		caller, err := f.lookUp(ctx, req).byBearerToken(token[len(tokenPrefix):])
+	case strings.HasPrefix(token, iamapi.TokenPrefix):
+		caller, err := f.lookUp(ctx, req).byBearerToken(token[len(iamapi.TokenPrefix):])
 		if err != nil {
 			return f.refuse(req, err)
 		}
@@ -186,7 +190,10 @@ func (s *Service) refusal(req *web.Request, err error) *s3err.Error {
 		return s3err.InvalidAccessKeyID.New()
 	}
 	req.Meta.Log.Error("cannot read or write the records of IAM", "err", err)
-	return s3err.ServiceUnavailable.WithReason("iam").WithMessage("The records of users and keys are unavailable; the proxy's log says why. A change may still take effect, so repeat it.")
+	if errors.Is(err, directory.ErrSealed) {
+		return s3err.ServiceUnavailable.WithReason("iam").WithMessage("The secrets of this proxy's iam filter do not open the records of users and keys.")
+	}
+	return s3err.ServiceUnavailable.WithReason("iam").WithMessage("The records of users and keys are unavailable; the proxy's log says why. If this was a change, it may still take effect.")
 }
 
 // refuse is refusal for the Swift API.
@@ -218,7 +225,7 @@ func (f *filter) login(ctx context.Context, req *web.Request) *web.Response {
 		claims.Expires = end
 	}
 	claims.Secret = ""
-	token := tokenPrefix + f.seal(forBearer, claims)
+	token := iamapi.TokenPrefix + f.seal(forBearer, claims)
 	req.Meta.UserID = caller.Principal.DisplayName
 	resp := web.Text(http.StatusOK, "", "text/html; charset=UTF-8")
 	resp.Header.Set("X-Auth-Token", token)
@@ -246,36 +253,53 @@ func (s *Service) fingerprint(name string) string {
 
 // Bind returns the IDs of the IAM users and roles among the principals of a policy; see [policy.Policy.Bind].
 func (s *Service) Bind(ctx context.Context, req *web.Request, principals []string) (ids []string, err error) {
+	ids, _, err = s.bind(ctx, req, principals)
+	return ids, err
+}
+
+// bind also returns the records of the principals' accounts, which need not exist.
+func (s *Service) bind(ctx context.Context, req *web.Request, principals []string) (ids []string, accounts map[string]*directory.Record, err error) {
 	const maxPrincipals = 200
 	store, accounts, count := s.store(req), map[string]*directory.Record{}, 0
 	for _, text := range principals {
-		arn, ok := iamapi.ParseARN(text)
-		if account, name, plain := strings.Cut(text, ":"); !ok && plain {
-			arn = iamapi.ARN{Account: account, Kind: "user", Name: name}
-		} else if arn.Kind == "assumed-role" {
-			arn.Kind, arn.Name = "role", strings.Split(arn.Name, "/")[0]
-		}
-		kind := directory.Kind(arn.Kind)
-		if kind != directory.User && kind != directory.Role || !validName.MatchString(arn.Base()) || !validAccount.MatchString(arn.Account) || s.fingerprint(arn.Account+":"+arn.Name) != "" {
+		arn, ok := s.principalARN(text)
+		if !ok {
 			continue
 		}
 		account := s.swiftAccount(arn.Account, "")
 		if accounts[account] == nil {
 			if accounts[account], err = store.Get(ctx, accountRecord(account)); err != nil {
-				return nil, s.refusal(req, err)
+				return nil, nil, s.refusal(req, err)
 			}
 		}
-		if !accounts[account].Exists() {
+		r := accounts[account]
+		if !r.Exists() {
 			continue
 		} else if count++; count > maxPrincipals {
-			return nil, s3err.MalformedPolicy.WithMessage("A policy can name at most %d users and roles. Attach policies to them instead.", maxPrincipals)
+			return nil, nil, s3err.MalformedPolicy.WithMessage("A policy can name at most %d users and roles. Attach policies to them instead.", maxPrincipals)
+		} else if arn.Kind != iamapi.Root {
+			r, err = store.Get(ctx, r.Child(directory.Kind(arn.Kind), arn.Base()))
 		}
-		r, err := store.Get(ctx, accounts[account].Child(kind, arn.Base()))
 		if err != nil {
-			return nil, s.refusal(req, err)
+			return nil, nil, s.refusal(req, err)
 		} else if r.Exists() {
 			ids = append(ids, r.ID)
 		}
 	}
-	return ids, nil
+	return ids, accounts, nil
+}
+
+// principalARN returns the account, IAM user or role that a principal in a policy can be.
+func (s *Service) principalARN(text string) (arn iamapi.ARN, ok bool) {
+	arn, ok = iamapi.ParseARN(text)
+	switch account, name, isUser := strings.Cut(text, ":"); {
+	case !ok && isUser:
+		arn = iamapi.ARN{Account: account, Kind: "user", Name: name}
+	case !ok:
+		arn = iamapi.ARN{Account: account, Kind: iamapi.Root}
+	case arn.Kind == "assumed-role":
+		arn.Kind, arn.Name = "role", strings.Split(arn.Name, "/")[0]
+	}
+	named := arn.Kind == "role" || arn.Kind == "user" && s.fingerprint(arn.Account+":"+arn.Name) == ""
+	return arn, validAccount.MatchString(arn.Account) && (arn.Kind == iamapi.Root || named && validName.MatchString(arn.Base()))
 }

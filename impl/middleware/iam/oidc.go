@@ -248,7 +248,7 @@ func (d documentCache) RoundTrip(req *http.Request) (*http.Response, error) {
 	body, _, err := d.documents.get(req.Context(), req.URL.String(), 0, func(ctx context.Context) (*[]byte, int, error) {
 		resp, err := d.transport.RoundTrip(req.Clone(ctx))
 		if err != nil {
-			return nil, 0, err
+			return nil, len(req.URL.String()), err
 		}
 		defer resp.Body.Close() // only read from
 		text, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))

@@ -24,15 +24,9 @@ type Operations interface {
 
 // may reports whether the caller's ownership or policies allow an action.
 func (c *call) may(service, action, arn string) bool {
-	if c.caller.Rights == nil {
-		return c.caller.Owner
-	} else if c.caller.claims.isSession() && c.caller.claims.Role.ID == "" {
-		return false
-	}
 	r := c.policyRequest(service, arn, c.caller.Principal, nil)
 	r.Action = action
-	d, _ := (*policy.Policy)(nil).For(c.caller.Rights).Decide(r) // an error denies
-	return d == policy.Allow
+	return c.ownDecision(r) == policy.Allow && (!c.caller.claims.isSession() || c.caller.claims.Role.ID != "")
 }
 
 func (c *call) mayOperate(ops Operations, action string) bool {

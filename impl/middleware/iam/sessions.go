@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"maps"
 	"regexp"
-	"strings"
+	"slices"
+	"strconv"
 	"time"
 
 	"apus/impl/client/iamapi"
@@ -30,9 +32,15 @@ func (c *call) trust(param string) (text string, ids []string, err error) {
 	if err != nil {
 		return "", nil, malformed(err)
 	}
-	ids, err = c.Bind(c.ctx, c.req, p.Principals())
+	ids, accounts, err := c.bind(c.ctx, c.req, p.Principals())
+	for _, name := range slices.Sorted(maps.Keys(accounts)) {
+		ids = append(ids, accountID(name, accounts[name].Generation))
+	}
 	return text, ids, err
 }
+
+// accountID tells an account from a later one with its name. Unlike the ID of its record, it exists before the record does.
+func accountID(account string, epoch int) string { return account + "/" + strconv.Itoa(epoch) }
 
 func (c *call) createRole() (_ *result, err error) {
 	var r directory.Record
@@ -95,7 +103,10 @@ func (c *call) findRole(ownAccount string) (*policy.Policy, error) {
 	return trust, err
 }
 
-// assumeRole serves AssumeRole and GetSessionToken. As with MinIO, the session has the caller's own rights if RoleArn is no ARN of IAM.
+// meansRole matches a RoleArn that is not a placeholder. A misspelled one must not give the caller's own rights.
+var meansRole = regexp.MustCompile(`(?i)role|iam|/`)
+
+// assumeRole serves AssumeRole and GetSessionToken. As with MinIO, the session has the caller's own rights if RoleArn is a placeholder.
 func (c *call) assumeRole() (*result, error) {
 	claims := c.caller.claims
 	if claims.isSession() { // it could extend its life, and drop its session policy
@@ -103,9 +114,14 @@ func (c *call) assumeRole() (*result, error) {
 	} else if c.caller.Rights == nil {
 		claims.Configured, claims.Fingerprint = c.caller.Principal.Key, c.fingerprint(c.caller.Principal.Key)
 	}
-	if c.action == "GetSessionToken" || !strings.HasPrefix(c.params.Get("RoleArn"), "arn:aws:iam:") {
-		if c.caller.Rights == nil && !c.caller.Owner {
+	if c.action == "GetSessionToken" || !meansRole.MatchString(c.params.Get("RoleArn")) {
+		switch r := c.policyRequest("sts", "*", c.caller.Principal, nil); {
+		case c.caller.Rights == nil && !c.caller.Owner:
 			return nil, iamapi.Errorf("AccessDenied", "%s has no policies and does not own its account, so it must name a role in RoleArn.", c.caller.ARN())
+		case c.caller.Rights == nil:
+			claims.Principal = &c.caller.Principal
+		case c.action == "AssumeRole" && c.ownDecision(r) == policy.Deny:
+			return nil, iamapi.Errorf("AccessDenied", "%s", c.caller.Denial(r))
 		}
 		claims.Account = c.caller.Account
 		return c.beginSession(claims, maxOwnSession)
@@ -123,25 +139,19 @@ func (c *call) assumeRole() (*result, error) {
 // the caller's own policies must allow it too.
 func (c *call) mayAssume(trust *policy.Policy) bool {
 	values := map[string][]string{"sts:externalid": c.params["ExternalId"], "sts:rolesessionname": c.params["RoleSessionName"]}
-	decide := func(p *policy.Policy, principal policy.Principal) policy.Decision {
-		r := c.policyRequest("sts", c.arn(c.target).String(), c.caller.Principal, values)
-		r.Principal = principal
-		d, _ := p.Decide(r) // an error denies
-		return d
-	}
-	me := c.caller.Principal
-	own := map[bool]policy.Decision{true: policy.Allow}[c.caller.Owner]
-	if c.caller.Rights != nil {
-		own = decide((*policy.Policy)(nil).For(c.caller.Rights), me)
-	}
-	named, byAccount := decide(trust, me), decide(trust, policy.Principal{Accounts: me.Accounts})
+	r := c.policyRequest("sts", c.arn(c.target).String(), c.caller.Principal, values)
+	own := c.ownDecision(r)
+	named, _ := trust.Decide(r) // an error denies
+	r.Principal = policy.Principal{Accounts: r.Principal.Accounts}
+	byAccount, _ := trust.Decide(r)
+	configured := c.caller.Rights == nil // the name of its account is one of its own
 	switch {
 	case named == policy.Deny || own == policy.Deny:
 		return false
 	case own == policy.Allow:
-		return named == policy.Allow || byAccount == policy.Allow
+		return named == policy.Allow || byAccount == policy.Allow && (configured || slices.Contains(c.target.Trusted, accountID(c.caller.Account, c.caller.epoch)))
 	}
-	return named == policy.Allow && byAccount != policy.Allow && c.target.Account == c.caller.Account
+	return named == policy.Allow && c.target.Account == c.caller.Account && (!configured || byAccount != policy.Allow)
 }
 
 var validSession = regexp.MustCompile(`^[\w+=,.@-]{1,64}$`)
@@ -172,6 +182,9 @@ func (c *call) beginSession(claims claims, maxSeconds int) (*result, error) {
 	}
 	claims.AccessKey, claims.Secret, claims.Issued = newID(iamapi.SessionPrefix), newSecret(), c.now().Unix()
 	claims.Expires = claims.Issued + int64(seconds)
+	if !claims.KeyExpires.IsZero() {
+		claims.Expires = min(claims.Expires, claims.KeyExpires.Unix())
+	}
 	token := c.seal(forSession, claims)
 	if len(token) > maxToken {
 		return nil, iamapi.Errorf("PackedPolicyTooLarge", "The session policy makes a token of %d bytes, and the limit is %d. Shorten it.", len(token), maxToken)

@@ -20,13 +20,11 @@ import (
 type need struct {
 	action      string // ownerOnly, if no policy can allow it
 	bucket, key string
+	prefix      bool       // key stands for all keys that begin with it
 	listing     url.Values // the parameters of a listing
 }
 
 const ownerOnly = "owner"
-
-// anySuffix, appended to a prefix, stands for every key that has the prefix. No key contains it.
-const anySuffix = "\x00"
 
 // authorize is the caller's web.Grant.Authorize.
 func (s *Service) authorize(c *Caller, req *web.Request) *web.Response {
@@ -65,7 +63,7 @@ func (s *Service) decideAll(c *Caller, req *web.Request, account string, needs [
 		if n.action == ownerOnly {
 			return policy.Deny, "Only an owner of the account can make this request."
 		}
-		r := &policy.Request{Action: n.action, Bucket: n.bucket, Key: n.key, Principal: c.Principal}
+		r := &policy.Request{Action: n.action, Bucket: n.bucket, Key: n.key, Prefix: n.prefix, Principal: c.Principal}
 		r.Value = func(key string) ([]string, error) {
 			if strings.HasPrefix(key, policy.ExistingTag) || key == "s3:versionid" && strings.Contains(n.action, "ObjectVersion") {
 				return nil, errTags
@@ -74,7 +72,7 @@ func (s *Service) decideAll(c *Caller, req *web.Request, account string, needs [
 			}
 			return n.listing[key], nil
 		}
-		d, err := (*policy.Policy)(nil).For(c.Rights).Decide(r)
+		d, err := c.Rights.Decide(r)
 		if err != nil {
 			r.Reason = err.Error()
 		}
@@ -89,13 +87,17 @@ func (s *Service) decideAll(c *Caller, req *web.Request, account string, needs [
 
 // Denial returns the message for a request that the caller's policies have not allowed.
 func (c *Caller) Denial(r *policy.Request) string {
-	resource := cmp.Or(r.ARN, strings.TrimSuffix("arn:aws:s3:::"+r.Bucket+"/"+strings.TrimSuffix(r.Key, anySuffix), "/"))
+	resource := cmp.Or(r.ARN, strings.TrimSuffix("arn:aws:s3:::"+r.Bucket+"/"+r.Key, "/"))
 	return fmt.Sprintf("%s is not authorized to perform %s:%s on %s: %s.", c.ARN(), cmp.Or(r.Service, "s3"), r.Action, resource, cmp.Or(r.Reason, "no policy allows it"))
 }
 
 // mayUseContainer is the caller's web.Meta.WithinLimit.
 func (s *Service) mayUseContainer(c *Caller, req *web.Request, account, container string) bool {
-	d, _ := s.decideAll(c, req, account, needsOn(container, anySuffix, "GetObject", "PutObject", "DeleteObject"))
+	needs := needsOn(container, "", "GetObject", "PutObject", "DeleteObject")
+	for i := range needs {
+		needs[i].prefix = true
+	}
+	d, _ := s.decideAll(c, req, account, needs)
 	return d == policy.Allow
 }
 
@@ -128,19 +130,22 @@ func listingNeed(method, container string, query url.Values) need {
 	if method == http.MethodGet { // a HEAD counts all objects
 		n.listing = url.Values{"s3:prefix": query["prefix"], "s3:delimiter": query["delimiter"], "s3:max-keys": query["limit"]}
 		if dir := strings.TrimRight(query.Get("path"), "/"); query.Has("path") { // it overrides both
-			n.listing["s3:prefix"], n.listing["s3:delimiter"] = []string{dir + map[bool]string{true: "/"}[query.Get("path") != ""]}, []string{"/"}
+			if query.Get("path") != "" {
+				dir += "/"
+			}
+			n.listing["s3:prefix"], n.listing["s3:delimiter"] = []string{dir}, []string{"/"}
 		}
 	}
 	switch {
+	case query.Has("versions") && query.Has("path"): // the versioning filter ignores the path, and the proxy the versions
+		n.action = ownerOnly
 	case role == objectlock.Versions:
 		n.action = "ListBucketVersions"
 		if prefix := n.listing["s3:prefix"]; prefix != nil {
 			key, _, _ := strings.Cut(strings.TrimPrefix(prefix[0], swift.Reserved), swift.Reserved)
 			n.listing["s3:prefix"] = []string{key}
 		}
-	case role == objectlock.Parts:
-		n.action = "ListBucketMultipartUploads"
-	case query.Has("versions"):
+	case role == objectlock.Parts, query.Has("versions"): // parts reveal the keys of all versions
 		n.action = "ListBucketVersions"
 	}
 	return n
@@ -187,7 +192,7 @@ func objectNeeds(req *web.Request, path swift.Path) []need {
 	// A part can belong to any version. The slo filter reads it only for a manifest that the caller may read.
 	viaManifest := role == objectlock.Parts && req.Source == "SLO" && req.Method == http.MethodGet
 	version := ""
-	if role != objectlock.Current && !viaManifest || req.Query().Has("version-id") {
+	if role != objectlock.Current && !viaManifest || req.Query().Get("version-id") != "" {
 		version = "Version"
 	}
 	switch req.Method {
@@ -202,7 +207,7 @@ func objectNeeds(req *web.Request, path swift.Path) []need {
 	needs := needsOn(bucket, key, "PutObject")
 	if role == objectlock.Parts { // replacing one destroys a version
 		needs = append(needs, needsOn(bucket, key, "DeleteObjectVersion")...)
-	} else if req.Query().Has("version-id") { // it becomes current
+	} else if req.Query().Get("version-id") != "" { // it becomes current
 		needs = append(needs, needsOn(bucket, key, "GetObjectVersion")...)
 	}
 	if req.Header["X-Delete-At"] != nil || req.Header["X-Delete-After"] != nil {
@@ -228,7 +233,10 @@ func linkNeeds(h http.Header, account string) (needs []need) {
 		}
 	}
 	if p := target("X-Object-Manifest"); h.Get("X-Object-Manifest") != "" {
-		needs = append(needs, listingNeed(http.MethodGet, p.Container, url.Values{"prefix": {p.Object}}), need{action: "GetObject", bucket: p.Container, key: p.Object + anySuffix})
+		if _, role := objectlock.BucketOf(p.Container); role != objectlock.Current {
+			return needsOn("", "", ownerOnly)
+		}
+		needs = append(needs, listingNeed(http.MethodGet, p.Container, url.Values{"prefix": {p.Object}}), need{action: "GetObject", bucket: p.Container, key: p.Object, prefix: true})
 	}
 	return needs
 }

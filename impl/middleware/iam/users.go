@@ -2,7 +2,6 @@ package iam
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,13 +23,14 @@ func (c *call) updateUser() (*result, error) {
 		if r.Path, err = c.path("NewPath", r.Path); err != nil {
 			return err
 		}
+		for i := 0; c.params.Get("Status") == iamapi.Inactive && i < len(r.Keys); i++ {
+			r.Keys[i].Revocations++
+		}
 		return cmp.Or(c.require(r), c.setStatus(&r.Disabled))
 	})
 }
 
 const maxKeys = 2
-
-var validSecret = regexp.MustCompile(`^[!-~]{8,128}$`)
 
 // newKey returns a key with the extensions AccessKeyId, SecretAccessKey and Expiration applied.
 func (c *call) newKey() (k directory.AccessKey, err error) {
@@ -43,9 +43,9 @@ func (c *call) newKey() (k directory.AccessKey, err error) {
 		}
 	}
 	switch {
-	case !validKey.MatchString(k.ID) || iamapi.IsGenerated(id):
+	case !iamapi.ValidKey.MatchString(k.ID) || iamapi.IsGenerated(id):
 		return k, invalid("AccessKeyId", id, "3 to 128 letters, digits and _+=.@-, and unlike a generated key")
-	case !validSecret.MatchString(k.Secret):
+	case !iamapi.ValidSecret.MatchString(k.Secret):
 		return k, iamapi.Errorf("ValidationError", "SecretAccessKey must be 8 to 128 printable ASCII characters without spaces.")
 	}
 	return k, nil
@@ -179,7 +179,12 @@ func (c *call) updateKey() (*result, error) {
 	if c.params.Get("Status") == "" {
 		return nil, invalid("Status", "", "Active or Inactive")
 	}
-	return c.changeKey(func(_ *directory.Record, k *directory.AccessKey) error { return c.setStatus(&k.Disabled) })
+	return c.changeKey(func(_ *directory.Record, k *directory.AccessKey) error {
+		if c.params.Get("Status") == iamapi.Inactive {
+			k.Revocations++
+		}
+		return c.setStatus(&k.Disabled)
+	})
 }
 
 func (c *call) deleteKey() (*result, error) {

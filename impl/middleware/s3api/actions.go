@@ -113,8 +113,8 @@ func (a *authorizer) requiredActions(name string, conditions http.Header) []requ
 		}
 		for header := range a.call.header {
 			if header == "X-Amz-Acl" || strings.HasPrefix(header, "X-Amz-Grant-") {
-				list = append(list, requiredAction{"PutObjectAcl", true})
-				break
+				grants := a.call.s3ACL && (header != "X-Amz-Acl" || !slices.Contains([]string{"", "private", "bucket-owner-full-control"}, a.call.header.Get(header)))
+				list = append(list, requiredAction{"PutObjectAcl", !grants || a.call.caller() == nil})
 			}
 		}
 	case "DeleteObjectVersion", "PutObjectRetention":

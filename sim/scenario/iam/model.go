@@ -24,6 +24,7 @@ type state struct {
 	keys               [2]struct {
 		id       int
 		disabled bool
+		revoked  int // the last change that has disabled the key or its user
 	}
 }
 
@@ -61,6 +62,11 @@ func (s state) apply(c *change) (_ state, refusal string) {
 		s = state{}
 	case update:
 		s.disabled = c.disable
+		for i, k := range s.keys {
+			if c.disable && k.id != 0 {
+				s.keys[i].revoked = c.id
+			}
+		}
 	case putInline, deleteInline, newVersion:
 		s.policy = c.policy
 	case attach, detach:
@@ -68,9 +74,11 @@ func (s state) apply(c *change) (_ state, refusal string) {
 	case createKey:
 		s.keys[free].id = c.id
 	case updateKey:
-		s.keys[key].disabled = c.disable
+		if s.keys[key].disabled = c.disable; c.disable {
+			s.keys[key].revoked = c.id
+		}
 	case deleteKey:
-		s.keys[key].id, s.keys[key].disabled = 0, false
+		s.keys[key] = state{}.keys[key]
 	}
 	return s, ""
 }
@@ -204,12 +212,18 @@ func (r *run) checkHistory(topology budget.Topology) {
 		}
 	}
 	impairments := append(topology.Impairments(r.faults), r.outage)
-	for _, q := range r.requests {
-		age := revocationTime
-		if slices.ContainsFunc(impairments, q.meets) {
-			age = outageGrace
+	age := func(x exchange) time.Duration {
+		if slices.ContainsFunc(impairments, x.meets) {
+			return outageGrace
 		}
-		r.checkRequest(q, age)
+		return revocationTime
+	}
+	for _, q := range r.requests {
+		var issuers map[state]bool
+		if q.issued != nil {
+			issuers = q.user.during(q.issued.start-age(*q.issued), q.issued.end)
+		}
+		r.checkRequest(q, age(q.exchange), issuers)
 	}
 }
 
@@ -224,13 +238,23 @@ func (r *run) disturbed(x exchange) bool {
 }
 
 // checkRequest checks a request whose proxy may use records of the given age. Each record can be of another moment.
-func (r *run) checkRequest(q *request, age time.Duration) {
+// issuers are the states of the user in which the request's session or token can have been issued.
+func (r *run) checkRequest(q *request, age time.Duration, issuers map[state]bool) {
 	managed, possible := r.records[users+roles], map[bool]bool{}
 	roleStates, managedStates := q.role.during(q.start-age, q.end), managed.during(q.start-age, q.end)
 	for user := range q.user.during(q.start-age, q.end) {
+		lasts := map[bool]bool{}
+		for then := range issuers {
+			if was, is := then.slot(q.key), user.slot(q.key); was >= 0 && is >= 0 {
+				lasts[then.keys[was].revoked == user.keys[is].revoked] = true
+			}
+		}
+		if lasts[false] {
+			possible[false] = true
+		}
 		for role := range roleStates {
 			for policy := range managedStates {
-				possible[permits(q, user, role, policy)] = true
+				possible[(lasts[true] || !lasts[false]) && permits(q, user, role, policy)] = true
 			}
 		}
 	}

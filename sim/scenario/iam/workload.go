@@ -95,6 +95,7 @@ type credential struct {
 	limit       grant // the session policy
 	session     *iamapi.Credentials
 	token       string
+	issued      *exchange // in which the key was last used to derive it
 }
 
 func accessKey(n int) iamapi.Credentials {
@@ -322,6 +323,7 @@ func (r *run) ask(ctx context.Context, q request, limit grant, derived *[]creden
 	if q.session != nil {
 		keys = *q.session
 	}
+	next.issued = cmp.Or(next.issued, &q.exchange)
 	var result *iamapi.Result
 	switch q.start = r.world.Now(); q.action {
 	case assumeRole:

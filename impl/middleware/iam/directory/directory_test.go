@@ -88,7 +88,7 @@ func (g *register) apply(req *web.Request) (resp *web.Response) {
 func TestFailedCreation(t *testing.T) {
 	for i := range 10 {
 		g := &register{failing: i/2 + 1, lost: i%2 == 1}
-		s := Store{Proxy: g, Keys: keys, Clock: filtertest.NewClock(1_800_000_000), Client: web.NewRequest("POST", "/")}
+		s := Store{Proxy: g, Container: "records", Keys: keys, Clock: filtertest.NewClock(1_800_000_000), Client: web.NewRequest("POST", "/")}
 		_, err := s.Update(t.Context(), alice, func(r *Record) error { *r = golden(); return nil })
 		g.failing = 0
 		r, readErr := s.Get(t.Context(), alice)

@@ -5,7 +5,7 @@
 //
 // # Storage format
 //
-// A record (format version 13) is an object in the container "records" of the account ".iam", in storage policy 0:
+// A record (format version 13) is an object in the account ".iam", by default in its container "records", in storage policy 0:
 //
 //	account/<Swift account>
 //	<user, role, policy or oidc-provider>/<Swift account>/<epoch>/<name in lower case>
@@ -75,7 +75,7 @@ type Record struct {
 	Attached []Attachment      `json:"attached,omitempty"`
 	// Document is a managed policy, the trust policy of a role, or the URL of a provider.
 	Document string `json:"document,omitempty"`
-	// Trusted holds the IDs of the principals that a trust policy named when it was stored.
+	// Trusted holds the IDs of the principals that a trust policy named when it was stored, and "<Swift account>/<epoch>" for accounts.
 	Trusted     []string `json:"trusted,omitempty"`
 	MaxSession  int      `json:"max_session,omitempty"` // in seconds
 	ClientIDs   []string `json:"client_ids,omitempty"`
@@ -99,6 +99,8 @@ type AccessKey struct {
 	Created  time.Time `json:"created"`
 	Expires  time.Time `json:"expires,omitzero"`
 	Disabled bool      `json:"disabled,omitempty"`
+	// Revocations counts how often the key or its user has been disabled. Each time ends the key's tokens for good.
+	Revocations int `json:"revocations,omitempty"`
 }
 
 // Attachment refers to a managed policy. It has no effect once the policy with that ID has been deleted.

@@ -21,7 +21,6 @@ import (
 )
 
 const (
-	container   = "records"
 	source      = "IAM"
 	maxBody     = 4 << 20
 	maxAttempts = 12
@@ -39,8 +38,10 @@ const (
 type Store struct {
 	// Proxy is the proxy app, without filters.
 	Proxy web.Handler
-	Keys  Keyring
-	Clock host.Clock
+	// Container has the records.
+	Container string
+	Keys      Keyring
+	Clock     host.Clock
 	// Client is the request that is being served.
 	Client *web.Request
 }
@@ -54,7 +55,7 @@ func (s Store) Request(method string, p swift.Path) *web.Request {
 }
 
 func (s Store) request(method, object string) *web.Request {
-	r := s.Request(method, swift.Path{Account: swift.IdentitiesAccount, Container: container, Object: object})
+	r := s.Request(method, swift.Path{Account: swift.IdentitiesAccount, Container: s.Container, Object: object})
 	if swift.SetPolicyIndex(r.Header, 0); object != "" {
 		r.Header.Set(swift.BackendUnlisted, "true")
 	}
@@ -96,7 +97,7 @@ func (s Store) read(ctx context.Context, object string) (r stored, err error) {
 		return r, err
 	}
 	if err := s.Keys.Open(object, body, &r.Record); err != nil {
-		return r, fmt.Errorf("cannot open the record %q: %w; give every proxy the same secrets in [filter:iam]", object, err)
+		return r, fmt.Errorf("cannot open the record %q: %w; give every proxy the same secrets in [filter:iam], and keep former ones in retired_secrets", object, err)
 	}
 	r.etag = resp.Header.Get("Etag")
 	return r, nil

@@ -14,8 +14,8 @@ import (
 	"apus/impl/web"
 )
 
-// register is a proxy that stores one object.
-type register struct {
+// flakyProxy is a proxy that stores one object.
+type flakyProxy struct {
 	body    []byte
 	version int
 	// lost and unacknowledged count the next writes that get 503 without and with an effect.
@@ -23,7 +23,7 @@ type register struct {
 	meanwhile            func() // called before an unacknowledged write returns
 }
 
-func (r *register) Serve(_ context.Context, req *web.Request) *web.Response {
+func (r *flakyProxy) Serve(_ context.Context, req *web.Request) *web.Response {
 	switch etag := fmt.Sprint(r.version); {
 	case req.Method == http.MethodGet && r.body == nil:
 		return web.NewResponse(http.StatusNotFound)
@@ -57,8 +57,8 @@ func TestUpdateResolvesUnknownOutcomes(t *testing.T) {
 		{lost: 1, unacknowledged: 1, others: maxWrites - 1, want: maxWrites},
 		{unacknowledged: 1, others: maxWrites, want: maxWrites + 1, fails: true},
 	} {
-		r, name := &register{lost: tc.lost, unacknowledged: tc.unacknowledged}, Name{Kind: Key, Name: "key"}
-		s := Store{Proxy: r, Keys: Keyring{make([]byte, 32)}, Clock: real.Clock{}, Client: web.NewRequest(http.MethodPost, "/")}
+		r, name := &flakyProxy{lost: tc.lost, unacknowledged: tc.unacknowledged}, Name{Kind: Key, Name: "key"}
+		s := Store{Proxy: r, Container: "records", Keys: Keyring{make([]byte, 32)}, Clock: real.Clock{}, Client: web.NewRequest(http.MethodPost, "/")}
 		increment := func() error {
 			_, err := s.Update(t.Context(), name, func(r *Record) error {
 				r.ID, r.Generation = "id", r.Generation+1

@@ -31,6 +31,9 @@ func (p *Policy) For(rights *Rights) *Policy {
 	return &Policy{statements: p.statements, bound: p.bound, rights: rights}
 }
 
+// Decide decides by the rights alone.
+func (r *Rights) Decide(req *Request) (Decision, error) { return (&Policy{rights: r}).Decide(req) }
+
 // Principals returns the names of the principals to whom the policy gives a right, or an exemption from a Deny.
 func (p *Policy) Principals() (names []string) {
 	for _, s := range p.statements {

@@ -100,6 +100,20 @@ func (p *pattern) matchRunes(text []rune, vars variables) bool {
 	return (vars == nil || vars.charge(steps)) && matched
 }
 
+// matchesAnyWith reports whether the pattern matches some text that begins with prefix.
+func (p *pattern) matchesAnyWith(prefix []rune, vars variables) bool {
+	runes, ok := p.expand(vars)
+	if !ok || !vars.charge(len(prefix)) {
+		return false
+	}
+	for i, r := range prefix {
+		if i == len(runes) || runes[i] != r && runes[i] != oneCharacter {
+			return i < len(runes) && runes[i] == anyText
+		}
+	}
+	return true
+}
+
 func (p *pattern) expand(vars variables) ([]rune, bool) {
 	if len(p.vars) == 0 {
 		return p.runes, true

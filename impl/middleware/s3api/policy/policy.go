@@ -29,8 +29,8 @@
 //
 // # Actions that a request implies
 //
-//   - A Deny of PutObjectAcl also applies to uploads with an ACL. Unlike at Amazon, they need no
-//     Allow for it. With s3_acl, use the public access block or BucketOwnerEnforced to keep
+//   - A Deny of PutObjectAcl also applies to uploads with an ACL. Unlike at Amazon, only IAM users
+//     need an Allow for it, and only with s3_acl. With s3_acl, use the public access block or BucketOwnerEnforced to keep
 //     uploaders from publishing their objects.
 //   - A Deny of DeleteObject also applies to uploads and copies with X-Delete-At or X-Delete-After,
 //     and to copies that inherit an expiry time. They need no Allow for it.
@@ -81,8 +81,10 @@ type Request struct {
 	Action  string // without the service
 	// Bucket and Key identify the resource. Key is empty for the bucket itself.
 	Bucket, Key string
-	ARN         string // identifies a resource of another service
-	Principal   Principal
+	// Prefix makes Key stand for all keys that begin with it. An Allow must then apply to all of them, and a Deny to any.
+	Prefix    bool
+	ARN       string // identifies a resource of another service
+	Principal Principal
 	// Value returns the values of a condition key, or none if the request lacks it. Keys are
 	// in lower case, except for tag names.
 	Value func(key string) ([]string, error)
@@ -111,6 +113,17 @@ func (p *patterns) match(text []rune, vars variables) bool {
 	return p.not != slices.ContainsFunc(p.list, func(one pattern) bool { return one.matchRunes(text, vars) })
 }
 
+// matchPrefix is match for the texts that begin with prefix: for all of them, or else for any. If only several
+// patterns together match all, it errs towards false for all and towards true for any.
+func (p *patterns) matchPrefix(prefix []rune, all bool, vars variables) bool {
+	return p.not != slices.ContainsFunc(p.list, func(one pattern) bool {
+		if all == p.not {
+			return one.matchesAnyWith(prefix, vars)
+		}
+		return len(one.runes) > 0 && one.runes[len(one.runes)-1] == anyText && one.matchRunes(prefix, vars)
+	})
+}
+
 // Decide evaluates all statements, including those of the caller's Rights. A Deny overrides any Allow, and
 // a session is denied what its session policy does not allow. If Value fails or a limit is exceeded,
 // Decide returns an error and the decision must not be used.
@@ -119,7 +132,7 @@ func (p *Policy) Decide(r *Request) (Decision, error) {
 	switch {
 	case r.ARN != "":
 		e.resource = []rune(r.ARN)
-	case r.Key != "":
+	case r.Key != "" || r.Prefix:
 		e.resource = []rune(arnPrefix + r.Bucket + "/" + r.Key)
 	default:
 		e.resource = []rune(arnPrefix + r.Bucket)
@@ -209,8 +222,14 @@ func (e *evaluation) charge(steps int) bool {
 const maxExpanded = 32 << 10
 
 func (e *evaluation) applies(s *statement) bool {
-	return s.actions.match(e.action, e) && s.resources.match(e.resource, e) &&
-		!slices.ContainsFunc(s.conditions, func(c condition) bool { return !e.holds(&c) })
+	return s.actions.match(e.action, e) && e.hasResource(s) && !slices.ContainsFunc(s.conditions, func(c condition) bool { return !e.holds(&c) })
+}
+
+func (e *evaluation) hasResource(s *statement) bool {
+	if e.Prefix {
+		return s.resources.matchPrefix(e.resource, !s.deny, e)
+	}
+	return s.resources.match(e.resource, e)
 }
 
 func (e *evaluation) values(key string) []string {
