@@ -137,7 +137,17 @@ timeline-test: $(SIM)
 	ci/debian 'make timeline-test' chromium
 	$(SIM) planted-bugs --match put-short-of-quorum --out out/timeline
 	TRACE_OUT='$(CURDIR)/out/timeline/hostile.html' $(GO) test -count=1 -run TestHostileText ./sim/trace
-	cd ci/browser && $(GO) test -count=1 ./...
+	cd ci/browser && $(GO) test -count=1 .
+
+## console-test: test the web console in Chromium, also with an OIDC provider; the screenshots are in out/console
+.PHONY: console-test bench-console
+console-test: build
+	ci/debian 'make console-test' chromium fonts-dejavu-core fonts-inter
+	cd ci/browser && APUS='$(CURDIR)/$(BIN)/apus' $(GO) test -count=1 ./console $(ARGS)
+
+## bench-console: compare the time for a page of a bucket with 100,000 objects and of one with 1,000
+bench-console:
+	$(GO) test -run '^$$' -bench Browse -benchtime 3s -timeout 1h ./impl/console
 
 ## mutate: mutation testing: run the simulator and unit tests on MUTANTS (100) mutants chosen by MUTATE_SEED (1)
 mutate: $(SIM)

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/json"
@@ -40,7 +39,12 @@ func (v *visit) send(r *http.Request) *web.Response {
 	}
 	req.Header.Set("Content-Length", strconv.FormatInt(r.ContentLength, 10))
 	req.Header.Set("User-Agent", "apus-console")
-	return v.env.Proxy.Serve(v.ctx, req)
+	resp, received := v.env.Proxy.Serve(v.ctx, req), http.Header{}
+	for name, values := range resp.Header { // S3 spells some otherwise
+		received[http.CanonicalHeaderKey(name)] = values
+	}
+	resp.Header = received
+	return resp
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -225,8 +229,10 @@ func (v *visit) swift() (swiftClient, error) {
 		user = v.who.UserID
 	}
 	h, err := send(http.MethodGet, "/auth/v1.0", "X-Auth-User", user, "X-Auth-Key", keys.SecretAccessKey, "X-Amz-Security-Token", keys.SessionToken)
-	if err != nil {
-		return nil, refusal(cmp.Or(map[bool]int{true: http.StatusServiceUnavailable}[describe(err).Status >= 500], http.StatusForbidden), "This key cannot log in to the Swift API.")
+	if err != nil && describe(err).Status < http.StatusInternalServerError {
+		return nil, refusal(http.StatusForbidden, "This key cannot log in to the Swift API.")
+	} else if err != nil {
+		return nil, err
 	}
 	return func(method, container string, header ...string) (http.Header, error) {
 		if container == "" || strings.Contains(container, "/") {

@@ -193,6 +193,10 @@ func (sv survey) addRing(r health.Ring, report health.Report) {
 		}
 	}
 	for _, p := range report.Problems {
+		if strings.HasPrefix(p.Reason, "never ") { // as in every new cluster
+			sv.addProblem(Problem{Text: "Some copies are waiting for their first check", Remedy: "if this lasts for a day, check that the replicators and auditors run", Warning: true}, r.Name)
+			continue
+		}
 		ip, _, _ := net.SplitHostPort(p.Node) // it is a device's address
 		n, disk := sv.disk(place{p.Region, p.Zone, ip}, p.Device)
 		disk.Degraded = true
@@ -212,7 +216,7 @@ func (sv survey) addProblem(p Problem, ringName string) {
 	if i < 0 && len(sv.Problems) < maxProblems {
 		i, sv.Problems = len(sv.Problems), append(sv.Problems, p)
 	}
-	if i >= 0 {
+	if i >= 0 && !slices.Contains(sv.Problems[i].Rings, ringName) {
 		sv.Problems[i].Rings = append(sv.Problems[i].Rings, ringName)
 	}
 }

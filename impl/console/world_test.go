@@ -1,0 +1,85 @@
+package console_test
+
+import (
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"apus/cmd/aio"
+	"apus/cmd/aio/aiotest"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// browser sends requests to a console, and keeps its cookies.
+type browser struct {
+	t       testing.TB
+	cluster *aio.Cluster
+	client  *http.Client
+}
+
+// start returns the owner of a new cluster with the bucket "data".
+func start(t testing.TB, cfg aio.Config) browser {
+	cfg.Console = "127.0.0.1:0"
+	b := browser{t: t, cluster: aiotest.Start(t, cfg)}.anonymous()
+	b.want(200, "POST /login", "access_key", b.cluster.AccessKey, "secret_key", b.cluster.SecretKey)
+	b.want(200, "POST /bucket/create", "bucket", "data")
+	return b
+}
+
+func (b browser) anonymous() browser {
+	jar, _ := cookiejar.New(nil)
+	b.client = &http.Client{Jar: jar, Transport: &http.Transport{MaxIdleConnsPerHost: 8}}
+	b.t.Cleanup(b.client.CloseIdleConnections)
+	return b
+}
+
+type response struct {
+	*http.Response
+	text string
+}
+
+// send sends a request as the console's script does.
+func (b browser) send(request, body string, headers ...string) response {
+	method, path, _ := strings.Cut(request, " ")
+	req, err := http.NewRequestWithContext(b.t.Context(), method, b.cluster.ConsoleURL+path, strings.NewReader(body))
+	require.NoError(b.t, err)
+	for pair := range slices.Chunk(append([]string{"X-Console", "1"}, headers...), 2) {
+		req.Header.Set(pair[0], pair[1])
+	}
+	resp, err := b.client.Do(req)
+	require.NoError(b.t, err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	require.NoError(b.t, err)
+	return response{resp, string(text)}
+}
+
+func query(params ...string) string {
+	values := url.Values{}
+	for pair := range slices.Chunk(params, 2) {
+		values.Add(pair[0], pair[1])
+	}
+	return "?" + values.Encode()
+}
+
+// want sends a request with parameters, and returns the text of its response.
+func (b browser) want(status int, request string, params ...string) string {
+	b.t.Helper()
+	r := b.send(request+query(params...), "")
+	require.Equal(b.t, status, r.StatusCode, "%s %q: %s", request, params, r.text)
+	return r.text
+}
+
+func (b browser) upload(bucket, key, contentType, content string) {
+	b.t.Helper()
+	r := b.send("PUT /upload"+query("bucket", bucket, "key", key), content, "X-Object-Type", contentType)
+	require.Equal(b.t, 200, r.StatusCode, r.text)
+}
