@@ -159,9 +159,7 @@ func (t *translation) withoutCommand() error {
 		return fmt.Errorf("MINIO_SCHEME is https, but %s has no %s and %s; mount them, or set APUS_TLS=true instead", certsDir, certFile, keyFile)
 	}
 	err := t.listenOn(":" + cmp.Or(t.take("MINIO_API_PORT_NUMBER"), DefaultPort))
-	if port := t.take("MINIO_CONSOLE_PORT_NUMBER"); port != "" {
-		t.serveConsole(":" + port)
-	}
+	t.serveConsole(cmp.Or(t.take("MINIO_CONSOLE_ADDRESS"), strings.TrimSuffix(":"+t.take("MINIO_CONSOLE_PORT_NUMBER"), ":")))
 	t.add(t.in.Args...)
 	t.out.UsesFiles = t.out.UsesFiles || slices.ContainsFunc(t.in.Args, func(arg string) bool { return strings.HasPrefix(arg, "--tls-key") })
 	return err
