@@ -42,10 +42,11 @@ func (l *lab) Switches() operations.Switches {
 
 // SetNode implements operations.Lab. It does not wait for a cluster that is closing, which waits for this request.
 func (l *lab) SetNode(n int, running bool) error {
-	done := make(chan error, 1)
-	go func() {
-		done <- map[bool]func(int) error{true: l.cluster.StartNode, false: l.cluster.StopNode}[running](n)
-	}()
+	change, done := l.cluster.StopNode, make(chan error, 1)
+	if running {
+		change = l.cluster.StartNode
+	}
+	go func() { done <- change(n) }()
 	select {
 	case err := <-done:
 		return err

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"apus/impl/middleware/s3api/policy"
+	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -16,71 +18,138 @@ import (
 type access struct {
 	Policy        string
 	AccessProblem error
-	// Public means that the policy or an ACL lets anyone read at least one key.
+	// Public means that the policy or an ACL allows everyone something. As at Amazon, a Deny does not change that.
 	Public  bool
 	Readers []string // sentences
-	Caveat  string
+	Caveats []string
 }
 
-// grant is a grant of a bucket's ACL.
-type grant struct {
-	URI        string `xml:"Grantee>URI"`
-	Permission string
+func (a *access) say(sentence string) { a.Readers = append(a.Readers, sentence) }
+
+// grants is a bucket's ACL in the S3 API.
+type grants struct {
+	Owner  rawElement
+	Grants []struct {
+		URI        string `xml:"Grantee>URI"`
+		ID         string `xml:"Grantee>ID"`
+		Permission string
+		rawElement
+	} `xml:"AccessControlList>Grant"`
 }
 
-func (v *visit) readAccess(u usage) (a access) {
-	var acl struct {
-		Grants []grant `xml:"AccessControlList>Grant"`
-	}
-	if a.AccessProblem = v.setting("policy", &a.Policy); a.AccessProblem == nil {
-		a.AccessProblem = v.setting("acl", &acl)
-	}
-	if a.AccessProblem != nil {
+func isEveryone(uri string) bool { return strings.HasSuffix(uri, "/AllUsers") }
+
+// readAccess describes the bucket in the parameters. swift is nil if the user cannot use that API.
+func (v *visit) readAccess(swift swiftClient) (a access) {
+	var list grants
+	var block struct{ IgnorePublicAcls, RestrictPublicBuckets bool }
+	if a.AccessProblem = cmp.Or(v.setting("policy", &a.Policy), v.setting("acl", &list)); a.AccessProblem != nil {
 		return a
 	}
+	_ = v.setting("publicAccessBlock", &block) // the page then errs towards public
 	a.Policy = indent(a.Policy)
-	a.addPolicy(v.param("bucket"))
-	for _, g := range acl.Grants {
-		if (g.Permission == "READ" || g.Permission == "FULL_CONTROL") && strings.HasSuffix(g.URI, "/AllUsers") {
-			a.Public, a.Readers = true, append(a.Readers, "Anyone can read and list it, by its ACL.")
-		} else if strings.HasSuffix(g.URI, "/AuthenticatedUsers") {
-			a.Readers = append(a.Readers, "Every user of the account has the permission "+g.Permission+", by its ACL.")
+	if a.addPolicy(v.param("bucket")); a.Public && block.RestrictPublicBuckets {
+		a.Public, a.Caveats = false, append(a.Caveats, "Block Public Access cancels what the policy allows to anyone.")
+	}
+	for _, g := range list.Grants {
+		switch {
+		case isEveryone(g.URI) && block.IgnorePublicAcls:
+			a.say("Block Public Access cancels the permission " + g.Permission + " that its ACL gives to anyone.")
+		case isEveryone(g.URI):
+			a.Public = true
+			a.say("Anyone has the permission " + g.Permission + ", by its ACL.")
+		case v.s3ACL:
+			a.say(cmp.Or(g.ID, "Every user") + " has the permission " + g.Permission + ", by its ACL.")
 		}
 	}
-	if u.readACL != "" && u.readACL != "." {
-		a.Public = a.Public || strings.Contains(u.readACL, ".r:")
-		a.Readers = append(a.Readers, "Its read ACL in the Swift API is "+u.readACL+".")
+	if v.s3ACL {
+		a.say("Each object can have an ACL of its own.")
 	}
-	a.Readers = append(a.Readers, "The owners of the account "+v.who.Account+" can read it, and so can the users and sessions whose own policies allow that.",
-		"Anyone who has a shared link"+map[bool]string{true: " or a TempURL"}[u.hasTempURLKey]+" can read that object until the link expires.")
+	a.addSwiftACLs(swift, v.param("bucket"), v.who.Owner)
+	a.say("The owners of the account " + v.who.Account + " can read it, and so can the users and sessions whose own policies allow that.")
+	a.say("Anyone who has a shared link or a TempURL can read that object until the link expires.")
 	if a.Public && v.anonymousAccount != v.who.SwiftAccount {
-		a.Caveat = "The S3 API does not send unsigned requests to this account. The operator can set anonymous_account = " + v.who.SwiftAccount + " in [filter:s3api]."
+		a.Caveats = append(a.Caveats, "The S3 API does not send unsigned requests to this account. The operator can set anonymous_account = "+v.who.SwiftAccount+" in [filter:s3api].")
 	}
 	return a
 }
 
-// addPolicy describes the statements that decide on reading objects.
+// addSwiftACLs describes the ACLs of the container and the account, which only owners can see.
+func (a *access) addSwiftACLs(swift swiftClient, bucket string, owner bool) {
+	var container, account http.Header
+	if swift != nil && owner {
+		container, _ = swift(http.MethodHead, bucket)
+		account, _ = swift(http.MethodHead, "")
+	}
+	if container == nil || account == nil {
+		a.Caveats = append(a.Caveats, "You cannot see the ACLs of the Swift API, which can give others access too.")
+		return
+	}
+	if list := container.Get("X-Container-Read"); list != "" && list != "." {
+		a.Public = a.Public || slices.ContainsFunc(acl.Parse(list).Referrers, func(host string) bool { return !strings.HasPrefix(host, "-") })
+		a.say("Its read ACL in the Swift API is " + list + ".")
+	}
+	if list := account.Get("X-Account-Access-Control"); list != "" {
+		a.say("The users in the account's ACL can read it in the Swift API: " + list + ".")
+	}
+}
+
+// addPolicy describes the statements that decide on reading, and all that allow anyone something.
 func (a *access) addPolicy(bucket string) {
 	for _, s := range statementsOf(a.Policy) {
-		if !s.about("GetObject", "GetObjectVersion") {
+		who, public := strings.Join(s.principals(), ", "), s.forEveryone() && s.Effect == "Allow"
+		if s.NotPrincipal != nil {
+			who = "Everyone but some users"
+		} else if s.forEveryone() {
+			who = "Anyone"
+		}
+		acts := s.acts(bucket)
+		if a.Public = a.Public || public; acts == nil && public {
+			acts = []string{"make some requests"}
+		} else if acts == nil {
 			continue
 		}
-		who := strings.Join(s.principals(), ", ")
-		switch {
-		case s.NotPrincipal != nil:
-			who = "Everyone but some users"
-		case s.forEveryone():
-			who, a.Public = "Anyone", a.Public || s.Effect == "Allow"
+		text := who + " can " + strings.Join(acts, ", ")
+		if s.Effect != "Allow" {
+			text = who + " is forbidden to " + strings.Join(acts, ", ")
 		}
-		what := strings.ReplaceAll(strings.Join(texts(s.Resource), ", "), "arn:aws:s3:::"+bucket+"/", "")
-		if what == "*" {
-			what = "every object"
-		} else if what = "the keys " + what; s.Resource == nil {
-			what = "all but some keys"
+		if s.Condition != nil {
+			text += ", under conditions"
 		}
-		text := who + map[bool]string{true: " can read ", false: " is forbidden to read "}[s.Effect == "Allow"] + what
-		a.Readers = append(a.Readers, text+map[bool]string{true: " under conditions"}[s.Condition != nil]+", by the bucket policy.")
+		a.say(text + ", by the bucket policy.")
 	}
+}
+
+// acts returns what a statement is about, in words.
+func (s statement) acts(bucket string) (acts []string) {
+	var keys []string
+	onBucket := s.Resource == nil
+	for _, resource := range texts(s.Resource) {
+		if _, key, ok := strings.Cut(resource, "/"); ok {
+			keys = append(keys, key)
+		} else if onBucket = true; strings.HasSuffix(resource, "*") {
+			keys = append(keys, "*")
+		}
+	}
+	what := "the keys " + strings.Join(keys, " and ")
+	if slices.Contains(keys, "*") {
+		what = "every object"
+	} else if s.Resource == nil {
+		what = "all but some keys"
+	}
+	switch onObjects := keys != nil || s.Resource == nil; {
+	case onObjects && s.about("GetObject"):
+		acts = append(acts, "read "+what)
+	case onObjects && s.about("GetObjectVersion"):
+		acts = append(acts, "read the versions of "+what)
+	}
+	if onBucket && s.about("ListBucket", "ListBucketVersions") {
+		acts = append(acts, "list "+bucket)
+	}
+	if (keys != nil || s.Resource == nil) && s.about("PutObject", "DeleteObject", "DeleteObjectVersion") {
+		acts = append(acts, "change "+what)
+	}
+	return acts
 }
 
 // statement is a statement of a policy.
@@ -157,7 +226,11 @@ func (v *visit) putBucketPolicy(text string) error {
 }
 
 func (v *visit) setBucketPolicy() (*web.Response, error) {
-	return v.saved(v.putBucketPolicy(v.param("policy")), "The bucket policy has been saved.")
+	text := v.param("policy")
+	if compact := new(bytes.Buffer); json.Compact(compact, []byte(text)) == nil { // indent can have taken it over the limit
+		text = compact.String()
+	}
+	return v.saved(v.putBucketPolicy(text), "The bucket policy has been saved.")
 }
 
 // setPublic lets anyone read the objects, or takes away all that the policy and the ACL allow everyone. The other statements stay.
@@ -183,15 +256,48 @@ func (v *visit) setPublic() (*web.Response, error) {
 	}
 	doc["Statement"] = kept
 	text, err := json.Marshal(doc)
+	if kept == nil {
+		text = nil
+	}
 	if err == nil && len(kept) != len(old) {
-		err = v.putBucketPolicy(map[bool]string{true: string(text)}[kept != nil])
+		err = v.putBucketPolicy(string(text))
 	}
 	if public || err != nil {
-		return v.saved(err, "Anyone can now read the objects, but not list them.")
+		return v.saved(err, "The bucket policy now allows anyone to read the objects, but not to list them.")
 	}
-	var status struct{ IsPublic bool }
-	if err = v.setting("policyStatus", &status); status.IsPublic {
-		_, err = v.s3(s3Request{method: http.MethodPut, bucket: v.param("bucket"), subresource: "acl", header: []string{"X-Amz-Acl", "private"}}, nil)
+	return v.saved(v.removePublicGrants(), "The bucket is private.")
+}
+
+// removePublicGrants takes everyone out of the bucket's ACLs, and keeps those whom they name. The canned ACL "private" would not.
+func (v *visit) removePublicGrants() error {
+	bucket := v.param("bucket")
+	if swift, err := v.swift(); err == nil && v.who.Owner {
+		h, err := swift(http.MethodHead, bucket)
+		for _, name := range [...]string{"X-Container-Read", "X-Container-Write"} {
+			kept := slices.DeleteFunc(strings.Split(h.Get(name), ","), func(e string) bool { return strings.HasPrefix(e, ".r") })
+			if list := strings.Join(kept, ","); err == nil && list != h.Get(name) {
+				_, err = swift(http.MethodPost, bucket, name, cmp.Or(list, "."))
+			}
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return v.saved(err, "The bucket is private.")
+	var old grants
+	var kept []rawElement
+	err := v.setting("acl", &old)
+	for _, g := range old.Grants {
+		if !isEveryone(g.URI) {
+			kept = append(kept, g.rawElement)
+		}
+	}
+	if err != nil || len(kept) == len(old.Grants) {
+		return err
+	} else if !v.s3ACL {
+		return refusal(http.StatusForbidden, "The bucket's ACL is still public. An owner can change that here, or with: aws s3api put-bucket-acl --acl private")
+	}
+	return v.putSetting("acl", "AccessControlPolicy", struct {
+		Owner  rawElement
+		Grants []rawElement `xml:"AccessControlList>Grant"`
+	}{old.Owner, kept})
 }

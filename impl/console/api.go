@@ -207,7 +207,7 @@ func (v *visit) put(subresource, root string, doc any) error {
 	return err
 }
 
-// swiftClient sends requests to the Swift API, which has the sizes and quotas that S3 lacks.
+// swiftClient sends requests to the Swift API, which has the sizes, quotas and ACLs that S3 lacks. A HEAD without a container is for the account.
 type swiftClient func(method, container string, header ...string) (http.Header, error)
 
 // swift logs in to the Swift API. That fails for the keys of Keystone.
@@ -235,9 +235,9 @@ func (v *visit) swift() (swiftClient, error) {
 		return nil, err
 	}
 	return func(method, container string, header ...string) (http.Header, error) {
-		if container == "" || strings.Contains(container, "/") {
+		if container == "" && method != http.MethodHead || strings.Contains(container, "/") {
 			return nil, refusal(http.StatusBadRequest, "The name of a bucket must not be empty, nor contain a slash.")
 		}
-		return send(method, "/v1/"+v.who.SwiftAccount+"/"+container, append(header, "X-Auth-Token", h.Get("X-Auth-Token"))...)
+		return send(method, strings.TrimSuffix("/v1/"+v.who.SwiftAccount+"/"+container, "/"), append(header, "X-Auth-Token", h.Get("X-Auth-Token"))...)
 	}, nil
 }

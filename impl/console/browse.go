@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"encoding/xml"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -94,12 +93,15 @@ func (v *visit) browsePage() (*web.Response, error) {
 	if d.Problem = err; err != nil && describe(err).Status == http.StatusNotFound {
 		return nil, err
 	}
+	var folders []entry
 	for _, e := range l.Entries {
-		if e.Name = strings.TrimPrefix(e.Key, d.Prefix); e.Name != "" && (e.IsFolder() || e.IsLatest || !d.Deleted) {
+		if e.Name = strings.TrimPrefix(e.Key, d.Prefix); e.IsFolder() {
+			folders = append(folders, e)
+		} else if e.Name != "" && (e.IsLatest || !d.Deleted) {
 			d.Entries = append(d.Entries, e)
 		}
 	}
-	slices.SortStableFunc(d.Entries, func(a, b entry) int { return cmp.Compare(fmt.Sprint(b.IsFolder()), fmt.Sprint(a.IsFolder())) })
+	d.Entries = append(folders, d.Entries...)
 	if token := cmp.Or(l.NextContinuationToken, l.NextKeyMarker); token != "" {
 		d.Next = link("/browse", "bucket", d.Bucket, "prefix", d.Prefix, "search", d.Search, "deleted", v.param("deleted"), "token", token)
 	}

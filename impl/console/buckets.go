@@ -25,8 +25,6 @@ type bucketRow struct {
 type usage struct {
 	Known                 bool
 	Objects, Bytes, Quota int64
-	readACL               string
-	hasTempURLKey         bool
 }
 
 func readUsage(swift swiftClient, bucket string) usage {
@@ -41,8 +39,7 @@ func readUsage(swift swiftClient, bucket string) usage {
 	parts, _ := swift(http.MethodHead, bucket+multipart.ContainerSuffix) // most buckets have none
 	return usage{
 		Known: true, Objects: number(h, "X-Container-Object-Count"), Bytes: number(h, "X-Container-Bytes-Used") + number(parts, "X-Container-Bytes-Used"),
-		Quota: number(h, "X-Container-Meta-Quota-Bytes"), readACL: h.Get("X-Container-Read"),
-		hasTempURLKey: h.Get("X-Container-Meta-Temp-Url-Key")+h.Get("X-Container-Meta-Temp-Url-Key-2") != "",
+		Quota: number(h, "X-Container-Meta-Quota-Bytes"),
 	}
 }
 

@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"math"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -60,7 +61,9 @@ func (v *visit) diskPage() (*web.Response, error) {
 		operations.Plan
 		Target, Change string
 	}
-	if d.Target, d.Change = v.param("target"), v.param("change"); d.Change != "" {
+	if !v.may("GetDiskPlan") {
+		return nil, refusal(http.StatusForbidden, "Only the administrators of a managed cluster can change its disks.")
+	} else if d.Target, d.Change = v.param("target"), v.param("change"); d.Change != "" {
 		if err := v.operation(&d.Plan, "GetDiskPlan", "Target", d.Target, "Change", d.Change); err != nil {
 			return nil, err
 		}

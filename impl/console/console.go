@@ -34,6 +34,7 @@ type Console struct {
 	env daemon.ConsoleEnv
 	// endpoint is the public URL of the S3 API, or "" to derive it from the console's.
 	endpoint, region, anonymousAccount string
+	s3ACL                              bool
 	oidc                               *oidcLogin // nil unless it is configured
 	sessions                           sessions
 	attempts                           attempts
@@ -50,7 +51,7 @@ func NewForLab(env daemon.ConsoleEnv, account string, lab operations.Lab) (daemo
 	c := &Console{
 		Service: operations.New(env.Host, env.SwiftDir, opts.String("admin_account", account), lab), env: env,
 		endpoint: readURL(env, "endpoint"), region: env.S3.String("location", "us-east-1"), anonymousAccount: env.S3.String("anonymous_account", ""),
-		routes: routes(), templates: sync.OnceValue(parseTemplates),
+		s3ACL: env.S3.Bool("s3_acl", false), routes: routes(), templates: sync.OnceValue(parseTemplates),
 	}
 	c.sessions.life = opts.Seconds("session_life", 12*time.Hour)
 	env.Info.Provide(c.Service)
@@ -230,11 +231,14 @@ func (v *visit) failure(err error) *web.Response {
 	case v.fromScript():
 		return web.Text(e.Status, e.Message, "text/plain; charset=utf-8")
 	case errors.Is(err, errNoSession):
-		next := ""
+		var next, ended string
+		if v.cookie(sessionCookie) != "" {
+			ended = "1"
+		}
 		if v.req.Method == http.MethodGet && v.req.Path != "/" {
 			next = v.req.RawPath + "?" + v.req.RawQuery
 		}
-		return v.redirect(link("/login", "next", next, "ended", map[bool]string{true: "1"}[v.cookie(sessionCookie) != ""]))
+		return v.redirect(link("/login", "next", next, "ended", ended))
 	}
 	resp, err := v.page("error", "", http.StatusText(e.Status), e)
 	if err != nil {

@@ -1,13 +1,22 @@
 package console_test
 
 import (
+	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
+	"strconv"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"apus/cmd/aio"
+	"apus/cmd/aio/aiotest"
 	"apus/impl/client/iamapi"
 )
 
@@ -51,6 +60,7 @@ func TestSessionEnds(t *testing.T) {
 	owner := start(t, aio.Config{Nodes: 1})
 	u := owner.createUser("data")
 	owner.want(200, "POST /action", "do", "UpdateUser", "UserName", "u", "Status", "Inactive")
+	owner.want(200, "POST /action", "do", "UpdateUser", "UserName", "u", "Status", "Active")
 	u.want(401, "GET /")
 
 	cookie := owner.send("GET /", "").Request.Header.Get("Cookie")
@@ -61,6 +71,9 @@ func TestSessionEnds(t *testing.T) {
 
 func TestLoginAttemptsAreLimited(t *testing.T) {
 	b := start(t, aio.Config{Nodes: 1}).anonymous()
+	for i := range 40 { // any page can send these
+		b.want(400, "GET /oidc/callback", "state", strconv.Itoa(i))
+	}
 	for range 5 {
 		b.want(403, "POST /login", "access_key", b.cluster.AccessKey, "secret_key", "wrong")
 	}
@@ -100,4 +113,75 @@ func TestMultipartUpload(t *testing.T) {
 	etag := b.send("PUT /upload"+query(append(subject, "part", "1")...), "content").text
 	b.want(200, "POST /upload/complete", append(subject, "etag", etag)...)
 	assert.Equal(t, "content", b.want(200, "GET /content", subject...))
+}
+
+// A stored page can make the browser send the cookie to the S3 endpoint, and can read the response.
+func TestS3DoesNotEchoTheSession(t *testing.T) {
+	b, now := start(t, aio.Config{Nodes: 1}), time.Now().UTC().Format("20060102T150405Z")
+	r := b.at(b.cluster.Endpoint, "GET /data"+query("X-Amz-Algorithm", "AWS4-HMAC-SHA256", "X-Amz-Date", now, "X-Amz-Expires", "60", "X-Amz-SignedHeaders", "cookie;host",
+		"X-Amz-Credential", b.cluster.AccessKey+"/"+now[:8]+"/us-east-1/s3/aws4_request", "X-Amz-Signature", strings.Repeat("0", 64)), "")
+	require.Len(t, r.Request.Cookies(), 1)
+	assert.Contains(t, r.text, "SignatureDoesNotMatch")
+	assert.NotContains(t, r.text, r.Request.Cookies()[0].Value)
+}
+
+func TestRestoreDestroysNoVersion(t *testing.T) {
+	b := start(t, aio.Config{Nodes: 1})
+	b.want(200, "POST /settings/versioning", "bucket", "data", "status", "Enabled")
+	b.upload("data", "k", "text/plain", "first")
+	subject := []string{"bucket", "data", "key", "k", "version", b.api("HEAD /data/k").Get("X-Object-Version-Id")}
+	b.want(200, "POST /settings/versioning", "bucket", "data", "status", "Suspended")
+	b.upload("data", "k", "text/plain", "second")
+	b.want(409, "POST /version/restore", subject...)
+	b.want(200, "POST /settings/versioning", "bucket", "data", "status", "Enabled")
+	b.want(200, "POST /version/restore", subject...)
+	assert.Equal(t, "first", b.want(200, "GET /content", subject[:4]...))
+}
+
+func TestWhoCanRead(t *testing.T) {
+	b := start(t, aio.Config{Nodes: 1})
+	check := func(badge, sentence string) {
+		t.Helper()
+		page := b.want(200, "GET /settings", "bucket", "data")
+		assert.Contains(t, page, badge+"</span>", sentence)
+		assert.Contains(t, page, sentence)
+	}
+	for _, c := range [][3]string{
+		{"GetObject", "data/*", "Anyone can read every object,"}, {"GetObjectVersion", "data/a*", "Anyone can read the versions of the keys a*,"},
+		{"*", "data", "Anyone can list data, by"}, {"PutObject", "data/*", "Anyone can change every object,"}, {"PutBucketTagging", "data", "Anyone can make some requests"},
+	} {
+		b.want(200, "POST /settings/policy", "bucket", "data", "policy", `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:`+c[0]+`","Resource":"arn:aws:s3:::`+c[1]+`"}}`)
+		check("Public", c[2])
+	}
+	b.api("POST /data", "X-Container-Read", ".r:*,.rlistings,test2:tester2", "X-Container-Write", "test:tester3")
+	b.want(200, "POST /settings/public", "bucket", "data")
+	check("Private", "in the Swift API is test2:tester2.")
+	assert.Equal(t, "test:tester3", b.api("HEAD /data").Get("X-Container-Write"))
+	b.api("POST ", "X-Account-Access-Control", `{"read-only":["test:tester3"]}`)
+	check("Private", "test:tester3")
+	b.api("POST /data", "X-Container-Read", ".r:example.com")
+	check("Public", ".r:example.com")
+}
+
+func TestMakePrivateKeepsS3Grants(t *testing.T) {
+	cfg := aio.Config{Nodes: 1, Dir: t.TempDir(), Reconfigure: true}
+	require.NoError(t, aiotest.Start(t, cfg).Close())
+	conf := filepath.Join(cfg.Dir, "etc/proxy-server.conf")
+	text, err := os.ReadFile(conf)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(conf, []byte(strings.Replace(string(text), "#s3api\n", "#s3api\ns3_acl = true\n", 1)), 0o600))
+	b := start(t, cfg)
+	req, err := http.NewRequestWithContext(t.Context(), "PUT", b.cluster.Endpoint+"/data?acl", nil)
+	require.NoError(t, err)
+	req.Header = http.Header{"X-Amz-Content-Sha256": {"UNSIGNED-PAYLOAD"}, "X-Amz-Grant-Read": {`id="test:tester3",uri="http://acs.amazonaws.com/groups/global/AllUsers"`}}
+	keys := aws.Credentials{AccessKeyID: b.cluster.AccessKey, SecretAccessKey: b.cluster.SecretKey}
+	require.NoError(t, v4.NewSigner().SignHTTP(t.Context(), keys, req, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
+	resp, err := b.client.Do(req)
+	require.NoError(t, err)
+	require.NoError(t, resp.Body.Close())
+	assert.Contains(t, b.want(200, "GET /settings", "bucket", "data"), "Anyone has the permission READ")
+	b.want(200, "POST /settings/public", "bucket", "data")
+	page := b.want(200, "GET /settings", "bucket", "data")
+	assert.NotContains(t, page, "Anyone has the permission")
+	assert.Contains(t, page, "test:tester3 has the permission READ")
 }

@@ -7,18 +7,26 @@ import (
 	"time"
 
 	"apus/impl/client/iamapi"
+	"apus/impl/daemon"
 	"apus/impl/web"
 )
 
 const (
-	sessionCookie = "apus_session"
-	oidcCookie    = "apus_login"
+	sessionCookie = daemon.ConsoleCookie + "session"
+	oidcCookie    = daemon.ConsoleCookie + "login"
 )
 
 var errNoSession error = &iamapi.Error{Status: http.StatusUnauthorized, Message: "Your session has ended. Log in again."}
 
 // secure reports whether the browser uses TLS, which may end at a load balancer.
 func (v *visit) secure() bool { return v.req.TLS || v.req.Header.Get("X-Forwarded-Proto") == "https" }
+
+func scheme(secure bool) string {
+	if secure {
+		return "https://"
+	}
+	return "http://"
+}
 
 // cookieName includes the port, because browsers share cookies between ports. With TLS, its prefix keeps other hosts from setting it.
 func (v *visit) cookieName(name string) string {
@@ -48,13 +56,14 @@ func (v *visit) setCookie(name, value string, life time.Duration) {
 	v.cookies = append(v.cookies, c.String())
 }
 
-// authenticate finds the session, and ends it if the cluster no longer accepts its key.
+// authenticate finds the session, and ends it if its key has been revoked, even for a while.
 func (v *visit) authenticate() (err error) {
 	cookie := v.cookie(sessionCookie)
 	if v.session = v.sessions.get(cookie); v.session == nil {
 		return errNoSession
 	}
-	if v.who, err = v.call("GetCallerIdentity"); err != nil && describe(err).Status < http.StatusInternalServerError {
+	v.who, err = v.call("GetCallerIdentity")
+	if err != nil && describe(err).Status < http.StatusInternalServerError || err == nil && v.who.KeyVersion != v.session.keyVersion {
 		v.sessions.end(cookie)
 		return errNoSession
 	}
@@ -76,17 +85,16 @@ func (v *visit) loginPage() (*web.Response, error) {
 
 func (v *visit) login() (*web.Response, error) {
 	keys := iamapi.Credentials{AccessKeyID: strings.TrimSpace(v.param("access_key")), SecretAccessKey: strings.TrimSpace(v.param("secret_key"))}
-	succeeded, ok := v.attempts.begin(v.req.RemoteAddr, keys.AccessKeyID)
+	takeBack, ok := v.attempts.begin(v.req.RemoteAddr, keys.AccessKeyID)
 	if !ok {
 		return nil, refusal(http.StatusTooManyRequests, "Too many logins have failed. Try again in a minute.")
 	}
 	resp, err := v.begin(&session{keys: keys}, v.param("next"))
-	if err == nil {
-		succeeded()
-	} else if e := describe(err); e.Status < http.StatusInternalServerError {
-		v.req.Meta.Log.Warn("a login to the console has failed", "from", v.req.RemoteAddr, "code", e.Code)
-		err = refusal(http.StatusForbidden, "The access key or the secret key is wrong, disabled or expired.")
+	if err != nil && describe(err).Status < http.StatusInternalServerError {
+		v.req.Meta.Log.Warn("a login to the console has failed", "from", v.req.RemoteAddr, "code", describe(err).Code)
+		return nil, refusal(http.StatusForbidden, "The access key or the secret key is wrong, disabled or expired.")
 	}
+	takeBack()
 	return resp, err
 }
 
@@ -98,12 +106,8 @@ func (v *visit) begin(s *session, next string) (*web.Response, error) {
 		return nil, err
 	}
 	v.sessions.end(v.cookie(sessionCookie))
-	s.user = who.Arn + s.user
-	cookie := v.sessions.add(s)
-	if cookie == "" {
-		return nil, refusal(http.StatusServiceUnavailable, "The console has too many sessions. Try again later.")
-	}
-	v.setCookie(sessionCookie, cookie, v.sessions.life)
+	s.account, s.user, s.keyVersion = who.Account, who.Arn+s.user, who.KeyVersion
+	v.setCookie(sessionCookie, v.sessions.add(s), v.sessions.life)
 	if v.session, v.who = s, who; v.may("GetTraffic") {
 		_, _ = v.call("GetTraffic") // it starts the recording, so that the first look finds something
 	}

@@ -179,7 +179,7 @@ func (v *visit) content() (*web.Response, error) {
 // publicEndpoint returns the address at which the browser probably reaches the S3 API.
 func (v *visit) publicEndpoint() string {
 	name := (&url.URL{Host: v.req.Host}).Hostname()
-	return cmp.Or(v.endpoint, map[bool]string{true: "https://", false: "http://"}[v.req.TLS]+net.JoinHostPort(name, strconv.Itoa(v.env.Port())))
+	return cmp.Or(v.endpoint, scheme(v.req.TLS)+net.JoinHostPort(name, strconv.Itoa(v.env.Port())))
 }
 
 func (v *visit) share() (*web.Response, error) {
@@ -215,6 +215,12 @@ func (v *visit) share() (*web.Response, error) {
 func (v *visit) restoreVersion() (*web.Response, error) {
 	if err := v.requireKey(); err != nil {
 		return nil, err
+	}
+	var settings versioning
+	if err := v.setting("versioning", &settings); err != nil {
+		return nil, err
+	} else if settings.Status != "Enabled" { // the copy would replace the null version
+		return nil, refusal(http.StatusConflict, "Versioning is suspended, so restoring a version could destroy another. Turn it on in the bucket's settings first.")
 	}
 	source := swift.QuotePath("/"+v.param("bucket")+"/"+v.param("key")) + "?versionId=" + url.QueryEscape(v.param("version"))
 	_, err := v.s3(s3Request{method: http.MethodPut, bucket: v.param("bucket"), key: v.param("key"), header: []string{"X-Amz-Copy-Source", source}}, nil)

@@ -9,13 +9,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"apus/impl/client/iamapi"
 	"apus/impl/daemon"
 	"apus/impl/middleware/iam"
 	"apus/impl/web"
@@ -26,8 +28,7 @@ type oidcLogin struct {
 	issuer, role string
 	config       oauth2.Config
 	client       *http.Client
-
-	mu sync.Mutex // guards config.Endpoint, which is empty until the provider has responded
+	provider     atomic.Pointer[oidc.Provider] // nil until it has responded
 }
 
 func readOIDC(env daemon.ConsoleEnv) (*oidcLogin, error) {
@@ -52,18 +53,16 @@ func (v *visit) flow() (oauth2.Config, context.Context, error) {
 		return oauth2.Config{}, nil, refusal(http.StatusNotFound, "This console has no OIDC provider.")
 	}
 	ctx := oidc.ClientContext(v.ctx, o.client)
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.config.Endpoint.AuthURL == "" {
+	if o.provider.Load() == nil {
 		provider, err := oidc.NewProvider(ctx, o.issuer)
 		if err != nil {
 			v.req.Meta.Log.Warn("cannot read the configuration of the console's OIDC provider", "issuer", o.issuer, "err", err)
 			return oauth2.Config{}, nil, refusal(http.StatusBadGateway, "The OIDC provider does not respond; the proxy's log says more.")
 		}
-		o.config.Endpoint = provider.Endpoint()
+		o.provider.Store(provider)
 	}
 	config := o.config
-	config.RedirectURL = map[bool]string{true: "https://", false: "http://"}[v.secure()] + v.req.Host + "/oidc/callback"
+	config.Endpoint, config.RedirectURL = o.provider.Load().Endpoint(), scheme(v.secure())+v.req.Host+"/oidc/callback"
 	return config, ctx, nil
 }
 
@@ -79,13 +78,14 @@ func (v *visit) startOIDC() (*web.Response, error) {
 
 func (v *visit) finishOIDC() (*web.Response, error) {
 	parts := strings.Split(v.cookie(oidcCookie), ".")
+	if len(parts) != 3 || subtle.ConstantTimeCompare([]byte(parts[0]), []byte(v.param("state"))) != 1 { // any page can cause this, so it changes nothing
+		return nil, refusal(http.StatusBadRequest, "This login was not begun in this browser, or has taken too long. Try again.")
+	}
 	v.setCookie(oidcCookie, "", 0)
-	succeeded, ok := v.attempts.begin(v.req.RemoteAddr, v.param("state"))
+	takeBack, ok := v.attempts.begin(v.req.RemoteAddr, v.param("state"))
 	switch {
 	case !ok:
 		return nil, refusal(http.StatusTooManyRequests, "Too many logins have failed. Try again in a minute.")
-	case len(parts) != 3 || subtle.ConstantTimeCompare([]byte(parts[0]), []byte(v.param("state"))) != 1:
-		return nil, refusal(http.StatusBadRequest, "This login was not begun in this browser, or has taken too long. Try again.")
 	case v.param("error") != "":
 		return nil, refusal(http.StatusForbidden, fmt.Sprintf("The OIDC provider has refused the login: %.200s", cmp.Or(v.param("error_description"), v.param("error"))))
 	}
@@ -102,13 +102,17 @@ func (v *visit) finishOIDC() (*web.Response, error) {
 	claims := readClaims(raw)
 	name := cmp.Or(claims.Username, claims.Email, claims.Subject)
 	v.session = &session{}
-	r, err := v.call("AssumeRoleWithWebIdentity", "RoleArn", v.oidc.role, "RoleSessionName", sessionName(name), "WebIdentityToken", raw)
+	params := []string{"RoleArn", v.oidc.role, "RoleSessionName", sessionName(name), "WebIdentityToken", raw}
+	r, err := v.call("AssumeRoleWithWebIdentity", append(params, "DurationSeconds", strconv.Itoa(int(v.sessions.life.Seconds())))...)
+	if iamapi.HasCode(err, "ValidationError") { // the role does not allow that long
+		r, err = v.call("AssumeRoleWithWebIdentity", params...)
+	}
 	if v.session = nil; err != nil {
 		return nil, err
 	} else if claims.Nonce != parts[0] {
 		return nil, refusal(http.StatusForbidden, "The OIDC provider has sent the token of another login.")
 	}
-	succeeded()
+	takeBack()
 	next, _ := base64.RawURLEncoding.DecodeString(parts[2]) // localPath checks it
 	return v.begin(&session{keys: *r.Credentials, name: name, user: " " + claims.Subject}, string(next))
 }

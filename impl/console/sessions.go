@@ -19,8 +19,9 @@ const (
 
 // session is a user who has logged in. Only the proxy's memory has it, so it ends with the process.
 type session struct {
-	keys iamapi.Credentials
-	user string // its ARN, and its subject at an OIDC provider
+	keys                iamapi.Credentials
+	keyVersion, account string
+	user                string // its ARN, and its subject at an OIDC provider
 	// name is shown instead of the user's, if it is not empty.
 	name string
 	age  host.Stopwatch
@@ -57,7 +58,7 @@ type sessions struct {
 	all  map[sessionID]*session
 }
 
-// add stores a session and returns its cookie. A user with too many loses its oldest. It returns "" if there is no room.
+// add stores a session and returns its cookie. A user with too many loses its oldest. If there is no room, the account with the most does.
 func (ss *sessions) add(s *session) (cookie string) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
@@ -65,23 +66,35 @@ func (ss *sessions) add(s *session) (cookie string) {
 		ss.all = map[sessionID]*session{}
 	}
 	maps.DeleteFunc(ss.all, func(_ sessionID, old *session) bool { return old.age.Elapsed() > ss.life })
-	var oldest sessionID
-	own := 0
-	for id, old := range ss.all {
-		if old.user == s.user {
-			if own++; own == 1 || old.age.Elapsed() > ss.all[oldest].age.Elapsed() {
-				oldest = id
-			}
+	counts, largest := map[string]int{}, ""
+	for _, old := range ss.all {
+		if counts[old.account]++; counts[old.account] > counts[largest] {
+			largest = old.account
 		}
 	}
-	if own >= maxSessionsPerUser {
-		delete(ss.all, oldest)
-	} else if len(ss.all) >= maxSessions {
-		return ""
+	ss.trim(maxSessionsPerUser, func(old *session) bool { return old.user == s.user })
+	if len(ss.all) >= maxSessions {
+		ss.trim(1, func(old *session) bool { return old.account == largest })
 	}
 	cookie, s.age = rand.Text(), host.StartStopwatch()
 	ss.all[sha256.Sum256([]byte(cookie))] = s
 	return cookie
+}
+
+// trim ends the oldest of the selected sessions, if there are at least limit.
+func (ss *sessions) trim(limit int, selected func(*session) bool) {
+	var oldest sessionID
+	n := 0
+	for id, s := range ss.all {
+		if selected(s) {
+			if n++; n == 1 || s.age.Elapsed() > ss.all[oldest].age.Elapsed() {
+				oldest = id
+			}
+		}
+	}
+	if n >= limit {
+		delete(ss.all, oldest)
+	}
 }
 
 // get returns nil for a session that has ended.
@@ -120,8 +133,8 @@ type attempts struct {
 	counts map[attemptKey]int
 }
 
-// begin counts an attempt, unless there have been too many. succeeded takes it back.
-func (a *attempts) begin(remoteAddr, accessKey string) (succeeded func(), ok bool) {
+// begin counts an attempt, unless there have been too many.
+func (a *attempts) begin(remoteAddr, accessKey string) (takeBack func(), ok bool) {
 	addr, _ := netip.ParseAddrPort(remoteAddr) // all invalid ones count together
 	ip := addr.Addr().Unmap()
 	peer, _ := ip.Prefix(min(ip.BitLen(), 64)) // an IPv6 client has a whole network

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"apus/impl/client/iamapi"
 	"apus/impl/web"
@@ -18,6 +19,7 @@ type versioning struct{ Status string }
 
 type days struct {
 	Days, NoncurrentDays, DaysAfterInitiation int    `xml:",omitempty"`
+	NewerNoncurrentVersions                   int    `xml:",omitempty"`
 	Date                                      string `xml:",omitempty"`
 }
 
@@ -53,10 +55,14 @@ func (r rule) Effects() string {
 	var all []string
 	if e := r.Expiration; e != nil && e.Days > 0 {
 		all = append(all, fmt.Sprintf("expire after %d days", e.Days))
+	} else if e != nil && e.Date != "" {
+		all = append(all, fmt.Sprintf("expire on %.10s", e.Date))
 	} else if e != nil {
-		all = append(all, map[bool]string{true: "remove lone delete markers", false: fmt.Sprintf("expire on %.10s", e.Date)}[e.Date == ""])
+		all = append(all, "remove lone delete markers")
 	}
-	if e := r.NoncurrentVersionExpiration; e != nil {
+	if e := r.NoncurrentVersionExpiration; e != nil && e.NewerNoncurrentVersions > 0 {
+		all = append(all, fmt.Sprintf("delete all but %d old versions after %d days", e.NewerNoncurrentVersions, e.NoncurrentDays))
+	} else if e != nil {
 		all = append(all, fmt.Sprintf("delete old versions after %d days", e.NoncurrentDays))
 	}
 	if e := r.AbortIncompleteMultipartUpload; e != nil {
@@ -65,8 +71,8 @@ func (r rule) Effects() string {
 	return sentence(strings.Join(all, "; "))
 }
 
-// rawRule keeps a rule as it is while another is added or deleted.
-type rawRule struct {
+// rawElement keeps an element as it is while others are added or deleted.
+type rawElement struct {
 	Text string `xml:",innerxml"`
 }
 
@@ -92,7 +98,7 @@ func (v *visit) settingsPage() (*web.Response, error) {
 	if d.UsageProblem = err; err == nil {
 		d.usage = readUsage(swift, d.Bucket)
 	}
-	d.access = v.readAccess(d.usage)
+	d.access = v.readAccess(swift)
 	return v.page("settings", "buckets", d.Bucket, d)
 }
 
@@ -134,6 +140,8 @@ func (v *visit) addRule() (*web.Response, error) {
 	r.Filter.Prefix = v.param("prefix")
 	n, err := strconv.Atoi(v.param("days"))
 	switch what := v.param("what"); {
+	case !utf8.ValidString(r.Filter.Prefix) || strings.ContainsFunc(r.Filter.Prefix, func(c rune) bool { return c < ' ' || c == 0xfffe || c == 0xffff }):
+		return nil, refusal(http.StatusBadRequest, "The prefix of a rule cannot have control characters.")
 	case err != nil || n < 1:
 		return nil, refusal(http.StatusBadRequest, "The number of days must be at least 1.")
 	case what == "objects":
@@ -157,7 +165,7 @@ func (v *visit) deleteRule() (*web.Response, error) {
 
 func (v *visit) changeRules(text string, change func(rules []any, parsed []rule) []any) (*web.Response, error) {
 	var stored string
-	var raw struct{ Rule []rawRule }
+	var raw struct{ Rule []rawElement }
 	var parsed struct{ Rule []rule }
 	if err := v.setting("lifecycle", &stored); err != nil {
 		return nil, err

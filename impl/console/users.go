@@ -59,7 +59,7 @@ func (v *visit) expiration() string {
 	if days, err := strconv.ParseUint(v.param("days"), 10, 16); err == nil {
 		return v.now().AddDate(0, 0, int(days)).UTC().Format(time.RFC3339)
 	}
-	return ""
+	return v.param("days") // IAM refuses a malformed one
 }
 
 func (v *visit) showKey(key *iamapi.AccessKey) (*web.Response, error) {
@@ -84,6 +84,9 @@ func (v *visit) createUser() (*web.Response, error) {
 }
 
 func (v *visit) createKey() (*web.Response, error) {
+	if v.param("name") == "" { // IAM would take it for root
+		return nil, refusal(http.StatusBadRequest, "The address names no user.")
+	}
 	r, err := v.call("CreateAccessKey", "UserName", v.param("name"), "Expiration", v.expiration())
 	if err != nil {
 		return nil, err

@@ -48,8 +48,12 @@ type response struct {
 
 // send sends a request as the console's script does.
 func (b browser) send(request, body string, headers ...string) response {
+	return b.at(b.cluster.ConsoleURL, request, body, headers...)
+}
+
+func (b browser) at(server, request, body string, headers ...string) response {
 	method, path, _ := strings.Cut(request, " ")
-	req, err := http.NewRequestWithContext(b.t.Context(), method, b.cluster.ConsoleURL+path, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(b.t.Context(), method, server+path, strings.NewReader(body))
 	require.NoError(b.t, err)
 	for pair := range slices.Chunk(append([]string{"X-Console", "1"}, headers...), 2) {
 		req.Header.Set(pair[0], pair[1])
@@ -76,6 +80,16 @@ func (b browser) want(status int, request string, params ...string) string {
 	r := b.send(request+query(params...), "")
 	require.Equal(b.t, status, r.StatusCode, "%s %q: %s", request, params, r.text)
 	return r.text
+}
+
+// api sends a request to the Swift API as an owner, with a path below the account.
+func (b browser) api(request string, headers ...string) http.Header {
+	b.t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	token := b.at(b.cluster.Endpoint, "GET /auth/v1.0", "", "X-Auth-User", "test:tester", "X-Auth-Key", "testing").Header.Get("X-Auth-Token")
+	r := b.at(b.cluster.Endpoint, method+" /v1/AUTH_test"+path, "", append(headers, "X-Auth-Token", token)...)
+	require.Less(b.t, r.StatusCode, 300, r.text)
+	return r.Header
 }
 
 func (b browser) upload(bucket, key, contentType, content string) {

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 
 	"apus/impl/config"
 	"apus/impl/host"
@@ -15,6 +17,20 @@ import (
 
 // ConsoleSection is the section of proxy-server.conf that configures the web console.
 const ConsoleSection = "console"
+
+// ConsoleCookie is in the name of each cookie of a console.
+const ConsoleCookie = "apus_console_"
+
+// withoutConsoleCookies hides a console's cookies from the APIs of a proxy, whether or not it is that proxy's console. Browsers send them
+// to every port of the host, and S3 echoes the signed headers of a wrong signature, so a stored page could otherwise read them.
+func withoutConsoleCookies(next web.Handler) web.Handler {
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		if slices.ContainsFunc(req.Header["Cookie"], func(line string) bool { return strings.Contains(line, ConsoleCookie) }) {
+			delete(req.Header, "Cookie")
+		}
+		return next.Serve(ctx, req)
+	})
+}
 
 // ConsoleEnv is what a web console gets of its proxy.
 type ConsoleEnv struct {
@@ -45,7 +61,7 @@ type consoleServer struct {
 
 // addConsole gives a proxy a console if it has an address for one, and returns the handler for the proxy's clients.
 func (s *server) addConsole(filters []config.Part, direct, forClients web.Handler, cfg web.ServerConfig) (web.Handler, error) {
-	p := s.env
+	p, forClients := s.env, withoutConsoleCookies(forClients)
 	opts := p.conf.Section(ConsoleSection)
 	address := opts.String("address", "")
 	if p.consoleAddress != "" {

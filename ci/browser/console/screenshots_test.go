@@ -109,7 +109,6 @@ func TestScreenshots(t *testing.T) {
 	shoot("user", "/user", "name", "backup")
 	shoot("policies", "/policies")
 	shoot("policy", "/policy", "arn", iamapi.PolicyARN("read-only"))
-	shoot("disk", "/disk", "target", "node1:d1")
 	p.visit("/cluster")
 	p.await("document.querySelector('polyline').points.length > 12")
 	p.screenshot("cluster")

@@ -159,6 +159,8 @@ type Result struct {
 	Owner, Reseller    bool     `xml:",omitempty"`
 	SwiftAccount, JSON string   `xml:",omitempty"`
 	Actions            []string `xml:"Actions>member,omitempty"`
+	// KeyVersion, an extension, changes when the caller's key is revoked or replaced.
+	KeyVersion string `xml:",omitempty"`
 }
 
 // Document is the text of a policy. It is percent-encoded in XML.

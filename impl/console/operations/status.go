@@ -108,6 +108,9 @@ func (s *Service) cachedStatus(ctx context.Context) (*Status, error) {
 	if c.outdated.Swap(false) || c.last == nil || c.age.Elapsed() > c.life {
 		watch := host.StartStopwatch()
 		status, err := s.readStatus(ctx)
+		if ctx.Err() != nil { // the nodes would seem to be down
+			status, err = nil, ctx.Err()
+		}
 		if c.last, c.age, c.life = status, host.StartStopwatch(), min(max(minLife, 10*watch.Elapsed()), maxLife); err != nil {
 			return nil, err
 		}
@@ -145,7 +148,8 @@ func (s *Service) readStatus(ctx context.Context) (*Status, error) {
 		st.Problems = append(st.Problems, Problem{Where: strings.Join(f.Nodes[:min(len(f.Nodes), 5)], ", "), Text: f.Text, Remedy: f.Remedy, Rings: strings.Fields(f.Ring), Warning: f.Warning})
 	}
 	sv.addManaged(managed)
-	slices.SortStableFunc(st.Problems, func(a, b Problem) int { return cmp.Compare(fmt.Sprint(a.Warning), fmt.Sprint(b.Warning)) })
+	warnings := slices.DeleteFunc(slices.Clone(st.Problems), func(p Problem) bool { return !p.Warning })
+	st.Problems = append(slices.DeleteFunc(st.Problems, func(p Problem) bool { return p.Warning }), warnings...)
 	slices.SortFunc(st.Nodes, func(a, b *Node) int { return cmp.Or(a.Region-b.Region, a.Zone-b.Zone, cmp.Compare(a.Name, b.Name)) })
 	return st, nil
 }

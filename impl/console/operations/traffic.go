@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -75,7 +76,7 @@ func (s *Service) Observe(next web.Handler) web.Handler {
 		}
 		one, watch := Request{At: r.clock.Now(), Method: req.Method}, host.StartStopwatch()
 		if req.Meta.Watched = r.listsRequests; r.listsRequests { // filters can change the request
-			one.Path = req.RawPath + map[bool]string{true: "?"}[req.RawQuery != ""] + web.Secrets(4).Query(req.RawQuery)
+			one.Path = strings.TrimSuffix(req.RawPath+"?"+web.Secrets(4).Query(req.RawQuery), "?")
 		}
 		defer func() {
 			if one.Latency = watch.Elapsed(); resp != nil {

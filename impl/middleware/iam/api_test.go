@@ -252,7 +252,7 @@ func TestEnablingRevivesNoToken(t *testing.T) {
 
 func TestOnlyAPlaceholderGivesOwnRights(t *testing.T) {
 	owner := start(t, oneNode())
-	for _, arn := range []string{"arn:aws:sts::test:role/r", "arn:aws-cn:iam::test:role/r", "arn:minio:iam:::role/r", "arn:aws:iam/test:r"} {
+	for _, arn := range []string{"arn:aws:sts::test:role/r", "arn:aws-cn:iam::test:role/r", "arn:minio:iam:::role/r", "arn:aws:iam/test:r", "r", "arn:aws:aim::test:r"} {
 		owner.refused("ValidationError", "AssumeRole", "RoleArn", arn)
 	}
 	owner.call("AssumeRole", "RoleArn", "arn:xxx:xxx:xxx:xxxx")

@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -71,7 +72,7 @@ type claims struct {
 	Configured  string `json:"c,omitempty"`
 	Fingerprint string `json:"f,omitempty"`
 	// Principal has that user's other names, if the session has no role.
-	Principal *policy.Principal `json:"cp,omitempty"`
+	Principal policy.Principal `json:"cp,omitzero"`
 	// Provider has instead vouched for the user.
 	Provider reference `json:"o,omitzero"`
 
@@ -335,7 +336,8 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 	} else if account != nil && account.Disabled {
 		return nil, revoked("The account %s is disabled.", l.accountName(t.Account))
 	} else { // only owners can begin a session without a role
-		c.Principal, c.rights.Policies = *t.Principal, l.readyMade[s3FullAccess].policies
+		c.Principal, c.rights.Policies = t.Principal, l.readyMade[s3FullAccess].policies
+		c.Principal.DisplayName = cmp.Or(t.Principal.DisplayName, t.Configured)
 	}
 	if t.isSession() {
 		c.Principal.Issued = time.Unix(t.Issued, 0)

@@ -3,6 +3,7 @@ package iam
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"slices"
 
@@ -35,6 +36,7 @@ func (c *call) mayOperate(ops Operations, action string) bool {
 
 func (c *call) getCallerIdentity() *result {
 	out := &result{Account: c.accountName(c.caller.Account), Arn: c.caller.ARN(), UserID: c.caller.Principal.Key, Owner: c.caller.Owner, Reseller: c.caller.Reseller}
+	out.KeyVersion = fmt.Sprint(c.caller.claims.KeyCreated, ".", c.caller.claims.KeyRevocations)
 	if out.SwiftAccount = c.caller.Account; c.caller.claims.User.Kind == directory.Account && c.caller.claims.Role.ID == "" {
 		out.UserID = out.Account // as at Amazon
 	}

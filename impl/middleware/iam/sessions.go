@@ -84,7 +84,7 @@ func (c *call) findRole(ownAccount string) (*policy.Policy, error) {
 	arn, ok := iamapi.ParseARN(c.params.Get("RoleArn"))
 	account := c.swiftAccount(arn.Account, ownAccount)
 	if !ok || arn.Kind != string(directory.Role) || !validName.MatchString(arn.Base()) || !validAccount.MatchString(account) {
-		return nil, invalid("RoleArn", c.params.Get("RoleArn"), "of the form arn:aws:iam::ACCOUNT:role/NAME")
+		return nil, invalid("RoleArn", c.params.Get("RoleArn"), "of the form arn:aws:iam::ACCOUNT:role/NAME, or in AssumeRole arn:xxx:xxx:xxx:xxxx for your own rights")
 	}
 	l := c.lookUp(c.ctx, c.req)
 	a, _, err := l.get(accountRecord(account), 0, func(a *record) bool { return !a.Disabled })
@@ -103,8 +103,8 @@ func (c *call) findRole(ownAccount string) (*policy.Policy, error) {
 	return trust, err
 }
 
-// meansRole matches a RoleArn that is not a placeholder. A misspelled one must not give the caller's own rights.
-var meansRole = regexp.MustCompile(`(?i)role|iam|/`)
+// placeholder matches the values of RoleArn that name no role. A misspelled role must not give the caller's own rights.
+var placeholder = regexp.MustCompile(`^(arn(:x*)+)?$`)
 
 // assumeRole serves AssumeRole and GetSessionToken. As with MinIO, the session has the caller's own rights if RoleArn is a placeholder.
 func (c *call) assumeRole() (*result, error) {
@@ -114,12 +114,12 @@ func (c *call) assumeRole() (*result, error) {
 	} else if c.caller.Rights == nil {
 		claims.Configured, claims.Fingerprint = c.caller.Principal.Key, c.fingerprint(c.caller.Principal.Key)
 	}
-	if c.action == "GetSessionToken" || !meansRole.MatchString(c.params.Get("RoleArn")) {
+	if c.action == "GetSessionToken" || placeholder.MatchString(c.params.Get("RoleArn")) {
 		switch r := c.policyRequest("sts", "*", c.caller.Principal, nil); {
 		case c.caller.Rights == nil && !c.caller.Owner:
 			return nil, iamapi.Errorf("AccessDenied", "%s has no policies and does not own its account, so it must name a role in RoleArn.", c.caller.ARN())
 		case c.caller.Rights == nil:
-			claims.Principal = &c.caller.Principal
+			claims.Principal = c.caller.Principal
 		case c.action == "AssumeRole" && c.ownDecision(r) == policy.Deny:
 			return nil, iamapi.Errorf("AccessDenied", "%s", c.caller.Denial(r))
 		}
