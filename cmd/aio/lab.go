@@ -11,6 +11,7 @@ import (
 	"apus/impl/console"
 	"apus/impl/console/operations"
 	"apus/impl/daemon"
+	"apus/impl/host/real"
 )
 
 // lab gives the console its switches. It has its own lock, because the cluster's is held while requests drain.
@@ -72,9 +73,17 @@ func (l *lab) SetFaults(plan string) error {
 }
 
 // enableConsole makes the proxy serve a console, whose switches the owners of an account control.
-func (c *Cluster) enableConsole(account string) {
+func (c *Cluster) enableConsole(account string) error {
+	if address := c.config.Console; address != "" { // the proxy would wait for the port
+		ln, err := real.NewNet().Listen(address)
+		if err != nil {
+			return invalid("Console", "cannot be used; choose another port: %v", err)
+		}
+		_ = ln.Close() // nothing has been written
+	}
 	c.shared.ConsoleAddress = c.config.Console
 	c.shared.Console = func(env daemon.ConsoleEnv) (daemon.Console, error) { return console.NewForLab(env, account, &c.lab) }
+	return nil
 }
 
 // consoleAddress returns the host and port at which this machine reaches the console.

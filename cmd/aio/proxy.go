@@ -25,7 +25,9 @@ func (c *Cluster) startProxy(ctx context.Context, certificate []byte) (err error
 	}
 	swiftUser, s3User := c.config.mainUsers(p.users)
 	if p.hasIAM && p.region != "" { // an operator can have removed what the console needs
-		c.enableConsole(s3User.Account)
+		if err := c.enableConsole(s3User.Account); err != nil {
+			return err
+		}
 	}
 	d, err := g.Add(h, daemon.ProxyServer, conf)
 	if err != nil {

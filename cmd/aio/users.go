@@ -101,7 +101,11 @@ func (c *Config) mainUsers(configured []layout.User) (forSwift, forS3 layout.Use
 		configured = c.tempauthUsers()
 	}
 	prefer := func(name string) layout.User {
-		return configured[max(0, slices.IndexFunc(configured, func(u layout.User) bool { return swiftName(u) == name }))]
+		i := slices.IndexFunc(configured, func(u layout.User) bool { return swiftName(u) == name })
+		if i < 0 {
+			i = slices.IndexFunc(configured, func(u layout.User) bool { return slices.Contains(u.Groups, ".admin") })
+		}
+		return configured[max(0, i)]
 	}
 	return prefer("test:tester"), prefer("test:minioadmin")
 }
@@ -114,7 +118,7 @@ func readableUsers(tempauth *config.Section) (users []layout.User) {
 	for _, option := range tempauth.Prefixed("user_") {
 		names, words := strings.Split(option, "_"), strings.Fields(tempauth.String(option, ""))
 		if len(names) == 3 && len(words) > 0 {
-			users = append(users, layout.User{Account: names[1], Name: names[2], Key: words[0]})
+			users = append(users, layout.User{Account: names[1], Name: names[2], Key: words[0], Groups: words[1:]})
 		}
 	}
 	return users

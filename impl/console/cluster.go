@@ -21,11 +21,10 @@ type clusterData struct {
 	operations.Status
 	Zones                   []zone
 	NodesUp, Disks, DisksUp int
-	// Damaged means that copies are known to be missing, outdated or damaged.
-	Damaged   bool
-	Plots     []plot
-	MayChange bool
-	Switches  *operations.Switches
+	Headline, Color         string
+	Plots                   []plot
+	MayChange               bool
+	Switches                *operations.Switches
 }
 
 func (v *visit) clusterPage() (*web.Response, error) {
@@ -48,11 +47,29 @@ func (v *visit) clusterPage() (*web.Response, error) {
 		up := len(slices.DeleteFunc(slices.Clone(n.Disks), func(disk *operations.Disk) bool { return disk.Unusable != "" }))
 		d.NodesUp, d.Disks, d.DisksUp = d.NodesUp+min(up, 1), d.Disks+len(n.Disks), d.DisksUp+up
 	}
-	d.Damaged = slices.ContainsFunc(d.Rings, func(r operations.Ring) bool { return r.Missing+r.Outdated+r.Damaged > 0 })
+	d.judge()
 	if v.may("GetSwitches") {
 		_ = v.operation(&d.Switches, "GetSwitches") // they are then not shown
 	}
 	return v.page("cluster", "cluster", "Cluster", d)
+}
+
+// judge sets the headline.
+func (d *clusterData) judge() {
+	damaged := slices.ContainsFunc(d.Rings, func(r operations.Ring) bool { return r.Damaged > 0 })
+	behind := slices.ContainsFunc(d.Rings, func(r operations.Ring) bool { return r.Missing+r.Outdated > 0 })
+	switch {
+	case d.Healthy:
+		d.Headline, d.Color = "Healthy", "good"
+	case 2*d.DisksUp <= d.Disks:
+		d.Headline, d.Color, d.Verdict = "Outage", "bad", "At least half of the disks are down, so requests fail."
+	case d.DisksUp < d.Disks || damaged || behind && d.Rebalance == nil:
+		d.Headline, d.Color = "Degraded", "bad"
+	case d.Rebalance != nil:
+		d.Headline, d.Color = "Rebalancing", "warn"
+	default:
+		d.Headline, d.Color = "No damage found", "warn"
+	}
 }
 
 // diskPage shows the plan of a change, and asks for consent.
@@ -78,7 +95,9 @@ func (v *visit) requestsPage() (*web.Response, error) {
 		Search   string
 		Failed   bool
 	}
-	if err := v.operation(&d.Requests, "GetRequests"); err != nil {
+	if !v.may("GetRequests") {
+		return nil, refusal(http.StatusForbidden, "Only the administrators of an all-in-one cluster can see its requests.")
+	} else if err := v.operation(&d.Requests, "GetRequests"); err != nil {
 		return nil, err
 	}
 	_ = v.operation(&d.Switches, "GetSwitches") // they are then not shown

@@ -10,14 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"apus/cmd/aio"
 	"apus/cmd/aio/aiotest"
 	"apus/impl/client/iamapi"
+	"apus/impl/host/real"
 )
 
 var pages = []string{
@@ -164,6 +163,9 @@ func TestWhoCanRead(t *testing.T) {
 }
 
 func TestMakePrivateKeepsS3Grants(t *testing.T) {
+	if real.Portable {
+		t.Skip("the portable host has no directories")
+	}
 	cfg := aio.Config{Nodes: 1, Dir: t.TempDir(), Reconfigure: true}
 	require.NoError(t, aiotest.Start(t, cfg).Close())
 	conf := filepath.Join(cfg.Dir, "etc/proxy-server.conf")
@@ -171,17 +173,35 @@ func TestMakePrivateKeepsS3Grants(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(conf, []byte(strings.Replace(string(text), "#s3api\n", "#s3api\ns3_acl = true\n", 1)), 0o600))
 	b := start(t, cfg)
-	req, err := http.NewRequestWithContext(t.Context(), "PUT", b.cluster.Endpoint+"/data?acl", nil)
-	require.NoError(t, err)
-	req.Header = http.Header{"X-Amz-Content-Sha256": {"UNSIGNED-PAYLOAD"}, "X-Amz-Grant-Read": {`id="test:tester3",uri="http://acs.amazonaws.com/groups/global/AllUsers"`}}
-	keys := aws.Credentials{AccessKeyID: b.cluster.AccessKey, SecretAccessKey: b.cluster.SecretKey}
-	require.NoError(t, v4.NewSigner().SignHTTP(t.Context(), keys, req, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
-	resp, err := b.client.Do(req)
-	require.NoError(t, err)
-	require.NoError(t, resp.Body.Close())
+	grant := http.Header{"X-Amz-Grant-Read": {`id="test:tester3",uri="http://acs.amazonaws.com/groups/global/AllUsers"`}}
+	require.Equal(t, 200, b.s3("PUT /data?acl", grant, func(*http.Request) {}))
 	assert.Contains(t, b.want(200, "GET /settings", "bucket", "data"), "Anyone has the permission READ")
 	b.want(200, "POST /settings/public", "bucket", "data")
 	page := b.want(200, "GET /settings", "bucket", "data")
 	assert.NotContains(t, page, "Anyone has the permission")
 	assert.Contains(t, page, "test:tester3 has the permission READ")
+}
+
+func TestHeadlineFollowsTheSwitches(t *testing.T) {
+	b := start(t, aio.Config{})
+	for i, headline := range []string{"Degraded", "Outage"} {
+		b.want(200, "POST /action", "do", "SetNode", "Target", strconv.Itoa(i+1), "Change", "stop")
+		assert.Contains(t, b.want(200, "GET /cluster"), "<strong>"+headline+"<")
+	}
+}
+
+func TestRequestsSayWhyASignatureIsWrong(t *testing.T) {
+	b := start(t, aio.Config{Nodes: 1})
+	for reason, change := range map[string]func(*http.Request){
+		"The method differs":      func(r *http.Request) { r.Method = "DELETE" },
+		"The path differs":        func(r *http.Request) { r.URL.Path += "/" },
+		"The query differs":       func(r *http.Request) { r.URL.RawQuery = "added=1" },
+		"The header host differs": func(r *http.Request) { r.Host = "localhost:" + r.URL.Port() },
+		"signed another text than": func(r *http.Request) {
+			r.Header = http.Header{"Authorization": {"AWS " + b.cluster.AccessKey + ":d3Jvbmc="}, "Date": {time.Now().UTC().Format(http.TimeFormat)}}
+		},
+	} {
+		require.Equal(t, 403, b.s3("GET /data/k", http.Header{}, change))
+		assert.Contains(t, b.want(200, "GET /requests"), reason)
+	}
 }

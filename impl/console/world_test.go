@@ -8,7 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -96,4 +99,19 @@ func (b browser) upload(bucket, key, contentType, content string) {
 	b.t.Helper()
 	r := b.send("PUT /upload"+query("bucket", bucket, "key", key), content, "X-Object-Type", contentType)
 	require.Equal(b.t, 200, r.StatusCode, r.text)
+}
+
+// s3 signs a request as the owner, changes it, sends it and returns its status.
+func (b browser) s3(request string, h http.Header, change func(*http.Request)) int {
+	method, path, _ := strings.Cut(request, " ")
+	req, err := http.NewRequestWithContext(b.t.Context(), method, b.cluster.Endpoint+path, nil)
+	require.NoError(b.t, err)
+	req.Header, h["X-Amz-Content-Sha256"] = h, []string{"UNSIGNED-PAYLOAD"}
+	keys := aws.Credentials{AccessKeyID: b.cluster.AccessKey, SecretAccessKey: b.cluster.SecretKey}
+	require.NoError(b.t, v4.NewSigner().SignHTTP(req.Context(), keys, req, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
+	change(req)
+	resp, err := b.client.Do(req)
+	require.NoError(b.t, err)
+	require.NoError(b.t, resp.Body.Close())
+	return resp.StatusCode
 }

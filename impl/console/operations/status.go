@@ -87,7 +87,7 @@ type Rebalance struct {
 	Waiting     string
 }
 
-// statusCache lets any number of viewers cost the nodes at most a tenth of the time.
+// statusCache lets all viewers share one check. The longer that takes, the longer it is kept.
 type statusCache struct {
 	lock     chan struct{}
 	outdated atomic.Bool
@@ -97,7 +97,7 @@ type statusCache struct {
 }
 
 func (s *Service) cachedStatus(ctx context.Context) (*Status, error) {
-	const minLife, maxLife = 3 * time.Second, time.Minute
+	const minLife, maxLife = 3 * time.Second, 15 * time.Second
 	c := &s.status
 	select {
 	case c.lock <- struct{}{}:
@@ -145,6 +145,9 @@ func (s *Service) readStatus(ctx context.Context) (*Status, error) {
 		sv.addRing(r, found.Rings[i])
 	}
 	for _, f := range found.Findings {
+		if f.Warning && strings.HasPrefix(f.Remedy, "None") { // it passes by itself
+			continue
+		}
 		st.Problems = append(st.Problems, Problem{Where: strings.Join(f.Nodes[:min(len(f.Nodes), 5)], ", "), Text: f.Text, Remedy: f.Remedy, Rings: strings.Fields(f.Ring), Warning: f.Warning})
 	}
 	sv.addManaged(managed)
@@ -204,8 +207,10 @@ func (sv survey) addRing(r health.Ring, report health.Report) {
 		ip, _, _ := net.SplitHostPort(p.Node) // it is a device's address
 		n, disk := sv.disk(place{p.Region, p.Zone, ip}, p.Device)
 		disk.Degraded = true
-		if p.Remedy == "" && strings.Contains(p.Reason, "does not respond") {
-			p.Remedy = "start the node's servers. Replication then brings it the writes that it has missed"
+		if down := strings.Contains(p.Reason, "does not respond"); down && sv.lab {
+			p.Remedy = "turn the node's switch on. Replication then brings it the writes that it has missed"
+		} else if down && sv.names[ip] != "" {
+			p.Remedy = "start the machine. If it is lost, run: apus cluster remove --failed " + n.Name
 		}
 		sv.addProblem(Problem{Where: n.Name + ":" + p.Device, Text: p.Reason, Remedy: p.Remedy}, r.Name)
 	}

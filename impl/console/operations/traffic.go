@@ -117,6 +117,9 @@ func (r *recorder) add(one Request, m *web.Meta) {
 	if one.Status == 0 || one.Status >= http.StatusBadRequest {
 		one.Reason = m.Explanation()
 	}
+	if one.Status == http.StatusUnauthorized && one.Reason == "" {
+		one.Reason = "The key or token is missing, wrong or expired."
+	}
 	r.requestsEver++
 	one.ID = r.requestsEver
 	r.requests = append(r.requests[max(0, len(r.requests)+1-maxRequests):], one)

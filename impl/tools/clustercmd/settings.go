@@ -13,6 +13,7 @@ import (
 
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
+	"apus/impl/daemon"
 	"apus/impl/config"
 )
 
@@ -44,7 +45,7 @@ func (s *session) setCommand(f *pflag.FlagSet) action {
 		}
 		doc, err := c.Update(ctx, fmt.Sprintf("set %s [%s] %s", args[0], args[1], strings.Join(keys, " ")), func(next *cluster.Document) error {
 			before := next.Spec.Clone()
-			if file, err := next.File(args[0]); err == nil && !next.HasSection(file, args[1]) && !slices.Contains(keys, "use") && !*force {
+			if file, err := next.File(args[0]); err == nil && !next.HasSection(file, args[1]) && args[1] != daemon.ConsoleSection && !slices.Contains(keys, "use") && !*force {
 				return fmt.Errorf(`%s has no section [%s]; "apus cluster config %s" shows it, and --force adds the section`, file, args[1], args[0])
 			} else if err := setOptions(next, args[0], args[1], args[2:]); err != nil {
 				return err

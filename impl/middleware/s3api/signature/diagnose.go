@@ -10,11 +10,17 @@ import (
 	"apus/impl/web"
 )
 
-// Diagnose explains why a version 4 signature does not match. A signature does not reveal what was signed,
+// Diagnose explains why a signature does not match. A signature does not reveal what was signed,
 // so Diagnose tries the usual mistakes in turn. The result is for the server's operator, not for the client.
 func (s *Signature) Diagnose(req *web.Request) string {
 	secret := s.refused.Load()
-	if secret == nil || s.canonical == "" {
+	if s.Version == 2 && s.checked.Load() {
+		lines := strings.Split(s.head.text, "\n")
+		for i, line := range lines {
+			lines[i] = hideToken(line)
+		}
+		return "The secret key is wrong, or the client has signed another text than this:\n\n" + strings.Join(lines, "\n")
+	} else if secret == nil || s.canonical == "" {
 		return ""
 	}
 	lines := strings.Split(s.canonical, "\n")

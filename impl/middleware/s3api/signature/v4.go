@@ -109,7 +109,9 @@ func (r *request) urlSignedAt() (time.Time, *s3err.Error) {
 func (r *request) finishV4(s *Signature, c credential, signedHeaders, signature string) (*Signature, *s3err.Error) {
 	service := s3Service
 	if r.bodySum != "" {
-		service = map[bool]string{true: "iam", false: "sts"}[c.service == "iam"]
+		if service = "sts"; c.service == "iam" {
+			service = "iam"
+		}
 	}
 	region, f := c.check(s, r.Settings, service)
 	if f != nil {
