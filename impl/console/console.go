@@ -49,29 +49,15 @@ func New(env daemon.ConsoleEnv) (daemon.Console, error) { return NewForLab(env, 
 func NewForLab(env daemon.ConsoleEnv, account string, lab operations.Lab) (daemon.Console, error) {
 	opts := env.Options
 	c := &Console{
-		Service: operations.New(env.Host, env.SwiftDir, opts.String("admin_account", account), lab), env: env,
-		endpoint: readURL(env, "endpoint"), region: env.S3.String("location", "us-east-1"), anonymousAccount: env.S3.String("anonymous_account", ""),
+		Service: operations.New(env.Host, env.SwiftDir, cmp.Or(opts.AdminAccount, account), lab), env: env,
+		endpoint: opts.Endpoint, region: env.S3.String("location", "us-east-1"), anonymousAccount: env.S3.String("anonymous_account", ""),
 		s3ACL: env.S3.Bool("s3_acl", false), routes: routes(), templates: sync.OnceValue(parseTemplates),
 	}
-	c.sessions.life = opts.Seconds("session_life", 12*time.Hour)
+	c.sessions.life = opts.SessionLife
 	env.Info.Provide(c.Service)
 	var err error
-	c.oidc, err = readOIDC(env)
+	c.oidc, err = newOIDCLogin(env)
 	return c, err
-}
-
-// readURL returns an option that is the URL of a server, or empty.
-func readURL(env daemon.ConsoleEnv, option string) string {
-	text := env.Options.String(option, "")
-	if text != "" && !isServerURL(text) {
-		env.Options.Fail(option, "must be a URL without a path, such as https://storage.example.com")
-	}
-	return strings.TrimSuffix(text, "/")
-}
-
-func isServerURL(text string) bool {
-	u, err := url.Parse(text)
-	return err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https") && strings.TrimSuffix(text, "/") == u.Scheme+"://"+u.Host
 }
 
 // route serves a method and a path.

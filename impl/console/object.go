@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -186,7 +187,7 @@ func (v *visit) share() (*web.Response, error) {
 	const week = 7 * 24 * time.Hour
 	endpoint := strings.TrimSuffix(strings.TrimSpace(v.param("endpoint")), "/")
 	life, err := time.ParseDuration(v.param("life"))
-	if err != nil || life < time.Second || life > week || !isServerURL(endpoint) {
+	if err != nil || life < time.Second || life > week || !daemon.IsServerURL(endpoint) {
 		return nil, refusal(http.StatusBadRequest, "A link lasts for at most a week, and the endpoint is a URL such as https://s3.example.com.")
 	} else if err := v.requireKey(); err != nil {
 		return nil, err

@@ -31,19 +31,17 @@ type oidcLogin struct {
 	provider     atomic.Pointer[oidc.Provider] // nil until it has responded
 }
 
-func readOIDC(env daemon.ConsoleEnv) (*oidcLogin, error) {
+// newOIDCLogin returns nil if no provider is configured.
+func newOIDCLogin(env daemon.ConsoleEnv) (*oidcLogin, error) {
 	opts := env.Options
-	o := &oidcLogin{issuer: opts.String("oidc_issuer", ""), role: opts.String("oidc_role_arn", ""), config: oauth2.Config{
-		ClientID: opts.String("oidc_client_id", ""), ClientSecret: opts.String("oidc_client_secret", ""), Scopes: opts.List("oidc_scopes", "openid", "profile", "email"),
-	}}
-	transport, err := iam.NewTransport(env.Host, opts.String("oidc_cafile", ""))
-	if o.issuer == "" {
-		return nil, err
-	} else if o.role == "" || o.config.ClientID == "" {
-		opts.Fail("oidc_issuer", "needs oidc_client_id and oidc_role_arn")
+	if opts.Issuer == "" {
+		return nil, nil
 	}
-	o.client = &http.Client{Transport: transport, Timeout: 10 * time.Second}
-	return o, err
+	transport, err := iam.NewTransport(env.Host, opts.CAFile)
+	return &oidcLogin{
+		issuer: opts.Issuer, role: opts.RoleARN, config: oauth2.Config{ClientID: opts.ClientID, ClientSecret: opts.ClientSecret, Scopes: opts.Scopes},
+		client: &http.Client{Transport: transport, Timeout: 10 * time.Second},
+	}, err
 }
 
 // flow returns the configuration of the flow for a browser, and the context for its requests.

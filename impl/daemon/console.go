@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"apus/impl/config"
 	"apus/impl/host"
@@ -32,10 +34,40 @@ func withoutConsoleCookies(next web.Handler) web.Handler {
 	})
 }
 
+// ConsoleOptions are the options of ConsoleSection. The proxy reads them, so that a check of its configuration needs no console.
+type ConsoleOptions struct {
+	Endpoint, AdminAccount string
+	SessionLife            time.Duration
+	// The others are for OIDC, which is off without an Issuer.
+	Issuer, ClientID, ClientSecret, RoleARN, CAFile string
+	Scopes                                          []string
+}
+
+func readConsoleOptions(opts *config.Section) ConsoleOptions {
+	o := ConsoleOptions{
+		Endpoint: strings.TrimSuffix(opts.String("endpoint", ""), "/"), AdminAccount: opts.String("admin_account", ""), SessionLife: opts.Seconds("session_life", 12*time.Hour),
+		Issuer: opts.String("oidc_issuer", ""), ClientID: opts.String("oidc_client_id", ""), ClientSecret: opts.String("oidc_client_secret", ""),
+		RoleARN: opts.String("oidc_role_arn", ""), CAFile: opts.String("oidc_cafile", ""), Scopes: opts.List("oidc_scopes", "openid", "profile", "email"),
+	}
+	if o.Endpoint != "" && !IsServerURL(o.Endpoint) {
+		opts.Fail("endpoint", "must be a URL without a path, such as https://storage.example.com")
+	}
+	if o.Issuer != "" && (o.RoleARN == "" || o.ClientID == "") {
+		opts.Fail("oidc_issuer", "needs oidc_client_id and oidc_role_arn")
+	}
+	return o
+}
+
+// IsServerURL reports whether text is a URL with only a scheme of HTTP and a host.
+func IsServerURL(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https") && strings.TrimSuffix(text, "/") == u.Scheme+"://"+u.Host
+}
+
 // ConsoleEnv is what a web console gets of its proxy.
 type ConsoleEnv struct {
 	Host     *host.Host
-	Options  *config.Section
+	Options  ConsoleOptions
 	SwiftDir string
 	// Proxy serves requests as if they had arrived at the proxy's port, which Port returns.
 	Proxy web.Handler
@@ -76,7 +108,7 @@ func (s *server) addConsole(filters []config.Part, direct, forClients web.Handle
 		opts.Fail("address", "must be [IP]:PORT, such as :8081")
 		return forClients, nil
 	}
-	env := ConsoleEnv{Host: p.host, Options: opts, SwiftDir: p.own.SwiftDir(), Proxy: direct, Port: func() int { return s.port }, Info: p.info}
+	env := ConsoleEnv{Host: p.host, Options: readConsoleOptions(opts), SwiftDir: p.own.SwiftDir(), Proxy: direct, Port: func() int { return s.port }, Info: p.info}
 	hasIAM := false
 	for _, f := range filters {
 		if hasIAM = hasIAM || f.Use == "iam"; f.Use == "s3api" {

@@ -200,7 +200,7 @@ func (p *buildEnv) sections() []string {
 		return nil // reported when the pipeline was built
 	}
 	names := []string{app.Options.Name}
-	if p.kind == ProxyServer && p.newConsole != nil && p.conf.Section(ConsoleSection).String("address", p.consoleAddress) != "" {
+	if p.kind == ProxyServer && p.conf.Section(ConsoleSection).String("address", p.consoleAddress) != "" {
 		names = append(names, ConsoleSection)
 	}
 	for _, f := range filters {
