@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -18,54 +19,49 @@ import (
 type access struct {
 	Policy        string
 	AccessProblem error
-	// Public means that the policy or an ACL allows everyone something. As at Amazon, a Deny does not change that.
-	Public  bool
-	Readers []string // sentences
-	Caveats []string
+	// Public means that the policy or an ACL allows everyone something; as at Amazon, a Deny does not change that.
+	// Private means that none can. Neither holds if the console cannot see every ACL.
+	Public, Private bool
+	Readers         []string // sentences
+	Caveats         []string
 }
 
 func (a *access) say(sentence string) { a.Readers = append(a.Readers, sentence) }
 
-// grants is a bucket's ACL in the S3 API.
-type grants struct {
-	Owner  rawElement
-	Grants []struct {
-		URI        string `xml:"Grantee>URI"`
-		ID         string `xml:"Grantee>ID"`
-		Permission string
-		rawElement
-	} `xml:"AccessControlList>Grant"`
-}
-
-func isEveryone(uri string) bool { return strings.HasSuffix(uri, "/AllUsers") }
+type publicAccessBlock struct{ BlockPublicAcls, IgnorePublicAcls, BlockPublicPolicy, RestrictPublicBuckets bool }
 
 // readAccess describes the bucket in the parameters. swift is nil if the user cannot use that API.
 func (v *visit) readAccess(swift swiftClient) (a access) {
-	var list grants
-	var block struct{ IgnorePublicAcls, RestrictPublicBuckets bool }
+	var block publicAccessBlock
+	var list struct {
+		Grants []struct {
+			URI        string `xml:"Grantee>URI"`
+			ID         string `xml:"Grantee>ID"`
+			Permission string
+		} `xml:"AccessControlList>Grant"`
+	}
 	if a.AccessProblem = cmp.Or(v.setting("policy", &a.Policy), v.setting("acl", &list)); a.AccessProblem != nil {
 		return a
 	}
 	_ = v.setting("publicAccessBlock", &block) // the page then errs towards public
 	a.Policy = indent(a.Policy)
 	if a.addPolicy(v.param("bucket")); a.Public && block.RestrictPublicBuckets {
-		a.Public, a.Caveats = false, append(a.Caveats, "Block Public Access cancels what the policy allows to anyone.")
+		a.Caveats = append(a.Caveats, "Block Public Access cancels what the policy allows to anyone, unless its conditions name addresses or users.")
 	}
+	publicACL, seen := a.addSwiftACLs(swift, v.param("bucket"), v.who.Owner)
 	for _, g := range list.Grants {
-		switch {
-		case isEveryone(g.URI) && block.IgnorePublicAcls:
-			a.say("Block Public Access cancels the permission " + g.Permission + " that its ACL gives to anyone.")
-		case isEveryone(g.URI):
-			a.Public = true
-			a.say("Anyone has the permission " + g.Permission + ", by its ACL.")
-		case v.s3ACL:
-			a.say(cmp.Or(g.ID, "Every user") + " has the permission " + g.Permission + ", by its ACL.")
+		if publicACL = publicACL || g.URI != ""; g.URI != "" || v.s3ACL {
+			a.say(cmp.Or(g.ID, "The group "+path.Base(g.URI)) + " has the permission " + g.Permission + ", by its ACL.")
 		}
 	}
 	if v.s3ACL {
 		a.say("Each object can have an ACL of its own.")
 	}
-	a.addSwiftACLs(swift, v.param("bucket"), v.who.Owner)
+	if block.IgnorePublicAcls {
+		a.say("Block Public Access cancels what any ACL allows to everyone.")
+	}
+	a.Public = a.Public || publicACL && !block.IgnorePublicAcls
+	a.Private = !a.Public && (block.IgnorePublicAcls || seen && !v.s3ACL)
 	a.say("The owners of the account " + v.who.Account + " can read it, and so can the users and sessions whose own policies allow that.")
 	a.say("Anyone who has a shared link or a TempURL can read that object until the link expires.")
 	if a.Public && v.anonymousAccount != v.who.SwiftAccount {
@@ -75,7 +71,7 @@ func (v *visit) readAccess(swift swiftClient) (a access) {
 }
 
 // addSwiftACLs describes the ACLs of the container and the account, which only owners can see.
-func (a *access) addSwiftACLs(swift swiftClient, bucket string, owner bool) {
+func (a *access) addSwiftACLs(swift swiftClient, bucket string, owner bool) (public, seen bool) {
 	var container, account http.Header
 	if swift != nil && owner {
 		container, _ = swift(http.MethodHead, bucket)
@@ -83,15 +79,18 @@ func (a *access) addSwiftACLs(swift swiftClient, bucket string, owner bool) {
 	}
 	if container == nil || account == nil {
 		a.Caveats = append(a.Caveats, "You cannot see the ACLs of the Swift API, which can give others access too.")
-		return
+		return false, false
 	}
-	if list := container.Get("X-Container-Read"); list != "" && list != "." {
-		a.Public = a.Public || slices.ContainsFunc(acl.Parse(list).Referrers, func(host string) bool { return !strings.HasPrefix(host, "-") })
-		a.say("Its read ACL in the Swift API is " + list + ".")
+	for _, kind := range [...]string{"read", "write"} {
+		if list := container.Get("X-Container-" + kind); list != "" && list != "." {
+			public = public || acl.IsPublic(list)
+			a.say("Its " + kind + " ACL in the Swift API is " + list + ".")
+		}
 	}
 	if list := account.Get("X-Account-Access-Control"); list != "" {
 		a.say("The users in the account's ACL can read it in the Swift API: " + list + ".")
 	}
+	return public, true
 }
 
 // addPolicy describes the statements that decide on reading, and all that allow anyone something.
@@ -233,7 +232,8 @@ func (v *visit) setBucketPolicy() (*web.Response, error) {
 	return v.saved(v.putBucketPolicy(text), "The bucket policy has been saved.")
 }
 
-// setPublic lets anyone read the objects, or takes away all that the policy and the ACL allow everyone. The other statements stay.
+// setPublic lets anyone read the objects, or takes away all that the policy allows everyone. The other statements stay.
+// It edits no ACL: Block Public Access makes the cluster ignore the public grants in all of them, and keeps the others.
 func (v *visit) setPublic() (*web.Response, error) {
 	var stored string
 	if err := v.setting("policy", &stored); err != nil {
@@ -265,39 +265,10 @@ func (v *visit) setPublic() (*web.Response, error) {
 	if public || err != nil {
 		return v.saved(err, "The bucket policy now allows anyone to read the objects, but not to list them.")
 	}
-	return v.saved(v.removePublicGrants(), "The bucket is private.")
-}
-
-// removePublicGrants takes everyone out of the bucket's ACLs, and keeps those whom they name. The canned ACL "private" would not.
-func (v *visit) removePublicGrants() error {
-	bucket := v.param("bucket")
-	if swift, err := v.swift(); err == nil && v.who.Owner {
-		h, err := swift(http.MethodHead, bucket)
-		for _, name := range [...]string{"X-Container-Read", "X-Container-Write"} {
-			kept := slices.DeleteFunc(strings.Split(h.Get(name), ","), func(e string) bool { return strings.HasPrefix(e, ".r") })
-			if list := strings.Join(kept, ","); err == nil && list != h.Get(name) {
-				_, err = swift(http.MethodPost, bucket, name, cmp.Or(list, "."))
-			}
-		}
-		if err != nil {
-			return err
-		}
+	var block publicAccessBlock
+	if err = v.setting("publicAccessBlock", &block); err == nil {
+		block.BlockPublicAcls, block.IgnorePublicAcls = true, true
+		err = v.putSetting("publicAccessBlock", "PublicAccessBlockConfiguration", block)
 	}
-	var old grants
-	var kept []rawElement
-	err := v.setting("acl", &old)
-	for _, g := range old.Grants {
-		if !isEveryone(g.URI) {
-			kept = append(kept, g.rawElement)
-		}
-	}
-	if err != nil || len(kept) == len(old.Grants) {
-		return err
-	} else if !v.s3ACL {
-		return refusal(http.StatusForbidden, "The bucket's ACL is still public. An owner can change that here, or with: aws s3api put-bucket-acl --acl private")
-	}
-	return v.putSetting("acl", "AccessControlPolicy", struct {
-		Owner  rawElement
-		Grants []rawElement `xml:"AccessControlList>Grant"`
-	}{old.Owner, kept})
+	return v.saved(err, "The bucket is private.")
 }

@@ -114,6 +114,9 @@ func (v *visit) createFolder() (*web.Response, error) {
 		return nil, refusal(http.StatusBadRequest, "The folder needs a name.")
 	}
 	key := v.param("prefix") + name + "/"
+	if _, err := v.s3(s3Request{method: http.MethodHead, bucket: v.param("bucket"), key: key}, nil); err == nil { // it may have content
+		return nil, refusal(http.StatusConflict, "The folder exists already.")
+	}
 	_, err := v.s3(s3Request{method: http.MethodPut, bucket: v.param("bucket"), key: key}, nil)
 	return v.done(err, link("/browse", "bucket", v.param("bucket"), "prefix", key), "The folder has been created.")
 }

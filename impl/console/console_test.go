@@ -152,34 +152,48 @@ func TestWhoCanRead(t *testing.T) {
 		b.want(200, "POST /settings/policy", "bucket", "data", "policy", `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:`+c[0]+`","Resource":"arn:aws:s3:::`+c[1]+`"}}`)
 		check("Public", c[2])
 	}
-	b.api("POST /data", "X-Container-Read", ".r:*,.rlistings,test2:tester2", "X-Container-Write", "test:tester3")
-	b.want(200, "POST /settings/public", "bucket", "data")
-	check("Private", "in the Swift API is test2:tester2.")
-	assert.Equal(t, "test:tester3", b.api("HEAD /data").Get("X-Container-Write"))
+	b.want(200, "POST /settings/policy", "bucket", "data")
 	b.api("POST ", "X-Account-Access-Control", `{"read-only":["test:tester3"]}`)
 	check("Private", "test:tester3")
-	b.api("POST /data", "X-Container-Read", ".r:example.com")
-	check("Public", ".r:example.com")
+	b.api("POST /data", "X-Container-Write", "*:*")
+	check("Public", "write ACL in the Swift API is *:*")
 }
 
-func TestMakePrivateKeepsS3Grants(t *testing.T) {
-	if real.Portable {
-		t.Skip("the portable host has no directories")
+// Whichever way a bucket has become public, it is not shown as private until the form has shut strangers out of both APIs.
+func TestMakePrivate(t *testing.T) {
+	configs := []aio.Config{{Nodes: 1}}
+	if !real.Portable { // it has no directories
+		cfg := aio.Config{Nodes: 1, Dir: t.TempDir(), Reconfigure: true}
+		require.NoError(t, aiotest.Start(t, cfg).Close())
+		conf := filepath.Join(cfg.Dir, "etc/proxy-server.conf")
+		text, err := os.ReadFile(conf)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(conf, []byte(strings.Replace(string(text), "#s3api\n", "#s3api\ns3_acl = true\n", 1)), 0o600))
+		configs = append(configs, cfg)
 	}
-	cfg := aio.Config{Nodes: 1, Dir: t.TempDir(), Reconfigure: true}
-	require.NoError(t, aiotest.Start(t, cfg).Close())
-	conf := filepath.Join(cfg.Dir, "etc/proxy-server.conf")
-	text, err := os.ReadFile(conf)
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(conf, []byte(strings.Replace(string(text), "#s3api\n", "#s3api\ns3_acl = true\n", 1)), 0o600))
-	b := start(t, cfg)
-	grant := http.Header{"X-Amz-Grant-Read": {`id="test:tester3",uri="http://acs.amazonaws.com/groups/global/AllUsers"`}}
-	require.Equal(t, 200, b.s3("PUT /data?acl", grant, func(*http.Request) {}))
-	assert.Contains(t, b.want(200, "GET /settings", "bucket", "data"), "Anyone has the permission READ")
-	b.want(200, "POST /settings/public", "bucket", "data")
-	page := b.want(200, "GET /settings", "bucket", "data")
-	assert.NotContains(t, page, "Anyone has the permission")
-	assert.Contains(t, page, "test:tester3 has the permission READ")
+	for _, cfg := range configs {
+		owner := start(t, cfg)
+		u := owner.createUser("none")
+		owner.want(200, "POST /action", "do", "AttachUserPolicy", "UserName", "u", "PolicyArn", iamapi.PolicyARN("read-write"))
+		for i, viewer := range []browser{owner, u} {
+			bucket := "bucket" + strconv.Itoa(i)
+			owner.want(200, "POST /bucket/create", "bucket", bucket)
+			owner.upload(bucket, "k", "text/plain", "content")
+			require.Equal(t, 200, owner.s3("PUT /"+bucket+"?acl", http.Header{"X-Amz-Acl": {"public-read"}}, func(*http.Request) {}))
+			owner.api("POST /"+bucket, "X-Container-Read", ".r:*,.rlistings,test2:tester2", "X-Container-Write", "test:tester3")
+			stranger := func(path string) int { return owner.at(owner.cluster.Endpoint, "GET "+path+bucket+"/k", "").StatusCode }
+			require.Equal(t, 200, stranger("/v1/AUTH_test/"))
+			assert.NotContains(t, viewer.want(200, "GET /settings", "bucket", bucket), "Private</span>")
+
+			viewer.want(200, "POST /settings/public", "bucket", bucket)
+			assert.Contains(t, viewer.want(200, "GET /settings", "bucket", bucket), "Private</span>")
+			assert.Equal(t, 401, stranger("/v1/AUTH_test/"))
+			assert.GreaterOrEqual(t, stranger("/"), 400)
+			h := owner.api("HEAD /" + bucket)
+			assert.Contains(t, h.Get("X-Container-Read"), "test2:tester2")
+			assert.Equal(t, "test:tester3", h.Get("X-Container-Write"))
+		}
+	}
 }
 
 func TestHeadlineFollowsTheSwitches(t *testing.T) {

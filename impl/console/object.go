@@ -218,10 +218,11 @@ func (v *visit) restoreVersion() (*web.Response, error) {
 		return nil, err
 	}
 	var settings versioning
-	if err := v.setting("versioning", &settings); err != nil {
-		return nil, err
-	} else if settings.Status != "Enabled" { // the copy would replace the null version
-		return nil, refusal(http.StatusConflict, "Versioning is suspended, so restoring a version could destroy another. Turn it on in the bucket's settings first.")
+	if _ = v.setting("versioning", &settings); settings.Status != "Enabled" { // the copy can then replace the null version
+		null := s3Request{method: http.MethodHead, bucket: v.param("bucket"), key: v.param("key"), query: []string{"versionId", "null"}}
+		if _, err := v.s3(null, nil); err == nil || describe(err).Status != http.StatusNotFound {
+			return nil, refusal(http.StatusConflict, "Unless versioning is on, restoring this version could destroy another. Check the bucket's settings.")
+		}
 	}
 	source := swift.QuotePath("/"+v.param("bucket")+"/"+v.param("key")) + "?versionId=" + url.QueryEscape(v.param("version"))
 	_, err := v.s3(s3Request{method: http.MethodPut, bucket: v.param("bucket"), key: v.param("key"), header: []string{"X-Amz-Copy-Source", source}}, nil)

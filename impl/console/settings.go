@@ -71,8 +71,8 @@ func (r rule) Effects() string {
 	return sentence(strings.Join(all, "; "))
 }
 
-// rawElement keeps an element as it is while others are added or deleted.
-type rawElement struct {
+// rawRule keeps a rule as it is while another is added or deleted.
+type rawRule struct {
 	Text string `xml:",innerxml"`
 }
 
@@ -165,7 +165,7 @@ func (v *visit) deleteRule() (*web.Response, error) {
 
 func (v *visit) changeRules(text string, change func(rules []any, parsed []rule) []any) (*web.Response, error) {
 	var stored string
-	var raw struct{ Rule []rawElement }
+	var raw struct{ Rule []rawRule }
 	var parsed struct{ Rule []rule }
 	if err := v.setting("lifecycle", &stored); err != nil {
 		return nil, err

@@ -37,6 +37,9 @@ func TestEverydayUse(t *testing.T) {
 	p.do(chromedp.SetUploadFiles(chromedp.CSS("#files"), []string{file}))
 	p.see("#uploads", "Uploaded")
 	p.see("#listing", "100.0 MiB")
+	p.do(chromedp.SetUploadFiles(chromedp.CSS("#files"), []string{file}))
+	p.click("#confirm[open] button:not([value=yes])")
+	p.see("#uploads", "Skipped")
 	p.submit("td .item")
 	p.see("dl", "-7") // the ETag of seven parts
 	p.submit("[data-open=share]", primary)
@@ -59,7 +62,7 @@ func TestEverydayUse(t *testing.T) {
 
 	p.visit("/settings", "bucket", "photos")
 	for _, want := range []int{200, 403} {
-		p.submit("#publish", confirm)
+		p.submit(map[int]string{200: "#publish", 403: "#unpublish"}[want], confirm)
 		p.see("#access .badge", map[int]string{200: "Public", 403: "Private"}[want])
 		status, _ = get(t, c.Endpoint+"/photos/note.txt")
 		assert.Equal(t, want, status)

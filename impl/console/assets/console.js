@@ -129,7 +129,7 @@ async function keepFresh(interval) {
 
 const partSize = 16 << 20, maxParts = 10000, concurrentFiles = 2, concurrentParts = 2, attempts = 3;
 const queue = [];
-let uploading = 0;
+let uploading = 0, replacing; // replacing is the user's answer for the current uploads
 
 // put sends a body with XMLHttpRequest, because fetch reports no progress, and returns its ETag.
 function put(url, body, type, signal, progress) {
@@ -165,6 +165,10 @@ async function upload({file, name, stop}, progress) {
   const {bucket, prefix} = $("#drop").dataset, signal = stop.signal;
   const query = `bucket=${encodeURIComponent(bucket)}&key=${prefix}${encodeURIComponent(name.toWellFormed())}`;
   const type = file.type || "application/octet-stream", size = Math.max(partSize, Math.ceil(file.size / maxParts));
+  if (await request(`/content?${query}`, {method: "HEAD"}).then(() => true, () => false)) {
+    replacing ??= confirmed(`${name} exists already. It will be replaced, and so will any others in this upload.`);
+    if (!await replacing) throw new Error("Skipped, because it exists");
+  }
   if (file.size <= size) return putWithRetries(`/upload?${query}`, file, type, signal, progress);
 
   signal.throwIfAborted();
@@ -210,7 +214,9 @@ async function work() {
     bar.value = 1;
     $("button", job.row).remove();
   }
-  if (--uploading === 0) refresh().catch(error => report(error.message));
+  if (--uploading > 0) return;
+  replacing = null;
+  refresh().catch(error => report(error.message));
 }
 
 function enqueue(file, name) {

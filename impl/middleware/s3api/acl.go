@@ -156,7 +156,7 @@ func (h *aclHandler) confirmObjectACL(canned string, public bool) (*web.Response
 	if err != nil {
 		return nil, err
 	}
-	if public != isPublicACL(effectiveACL(have, have.ReadACL)) || canned == "public-read-write" {
+	if public != acl.IsPublic(effectiveACL(have, have.ReadACL)) || canned == "public-read-write" {
 		return nil, s3err.NotImplemented.WithMessage("Objects have the ACL of their bucket, so this object cannot be %s.", canned)
 	}
 	return web.Empty(http.StatusOK), nil

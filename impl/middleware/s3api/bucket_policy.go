@@ -12,6 +12,7 @@ import (
 
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -159,5 +160,5 @@ func (h *policyHandler) getBucketPolicyStatus() (*web.Response, error) {
 		return nil, err
 	}
 	resp.Discard()
-	return xmlResponse(policyStatus{IsPublic: isPublicACL(resp.Header.Get("X-Container-Read"))})
+	return xmlResponse(policyStatus{IsPublic: acl.IsPublic(resp.Header.Get("X-Container-Read"))})
 }

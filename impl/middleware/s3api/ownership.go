@@ -7,6 +7,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -105,7 +106,7 @@ func (h *ownershipHandler) requirePrivateACL() error {
 			return err
 		}
 		resp.Discard()
-		foreign = isPublicACL(joinACLs(resp.Header.Get("X-Container-Read"), resp.Header.Get(ignoredSysmeta)))
+		foreign = acl.IsPublic(joinACLs(resp.Header.Get("X-Container-Read"), resp.Header.Get(ignoredSysmeta)))
 	}
 	if foreign {
 		return s3err.InvalidBucketACLWithOwnership.New()

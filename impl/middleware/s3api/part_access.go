@@ -10,6 +10,7 @@ import (
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/acl"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
@@ -71,7 +72,7 @@ func (f *filter) reviewAccess(ctx context.Context, req *web.Request, authorize w
 	own := req.ACL
 	defer func() { req.ACL = own }()
 	if !inParts || path.IsContainer() && !isRead(req.Method) {
-		if own != "" && isPublicACL(own) {
+		if own != "" && acl.IsPublic(own) {
 			req.ACL = effectiveACL(info.Container(ctx, f.next, req, path.Account, path.Container), own)
 		}
 		return authorize(ctx, req)

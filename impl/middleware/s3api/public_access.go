@@ -151,26 +151,13 @@ func splitReaders(list string) (public, private string) {
 	var anyone, named []string
 	for element := range strings.SplitSeq(list, ",") {
 		switch element = strings.TrimSpace(element); {
-		case element == acl.ReferrerListings || isPublicElement(element):
+		case element == acl.ReferrerListings || acl.IsPublic(element):
 			anyone = append(anyone, element)
 		case element != "":
 			named = append(named, element)
 		}
 	}
 	return strings.Join(anyone, ","), strings.Join(named, ",")
-}
-
-// isPublicElement reports whether an element of a Swift ACL is a referrer, in any spelling,
-// or Keystone's wildcard for every user of every project.
-func isPublicElement(element string) bool {
-	clean, _ := acl.Clean("X-Container-Read", element) // an invalid element grants nothing
-	parsed := acl.Parse(clean)
-	return len(parsed.Referrers) > 0 || parsed.HasGroup("*:*")
-}
-
-// isPublicACL reports whether a Swift ACL has a public element.
-func isPublicACL(list string) bool {
-	return slices.ContainsFunc(strings.Split(list, ","), isPublicElement)
 }
 
 // effectiveACL returns a Swift ACL of a bucket without the public elements, if the bucket
@@ -253,7 +240,7 @@ func (s *aclStore) checkObjectACL(list *grants.List, canned string) error {
 		return nil
 	}
 	have, err := c.container(c.bucket)
-	if err != nil || !isPublicACL(effectiveACL(have, have.ReadACL)) {
+	if err != nil || !acl.IsPublic(effectiveACL(have, have.ReadACL)) {
 		return err
 	}
 	return s3err.AccessControlListNotSupported.WithMessage("The bucket is public and objects have the ACL of their bucket, so this object "+
@@ -281,7 +268,7 @@ func (s *aclStore) effectiveGrants(bucket string, list *grants.List) (*grants.Li
 // denyNativePublicACL rejects a Swift API container PUT or POST that sets a public ACL against
 // the bucket's public access block. It returns nil for all other requests.
 func (f *filter) denyNativePublicACL(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
-	if !slices.ContainsFunc(req.Header["X-Container-Read"], isPublicACL) && !slices.ContainsFunc(req.Header["X-Container-Write"], isPublicACL) {
+	if !slices.ContainsFunc(req.Header["X-Container-Read"], acl.IsPublic) && !slices.ContainsFunc(req.Header["X-Container-Write"], acl.IsPublic) {
 		return nil
 	}
 	have := info.Container(ctx, f.next, req, path.Account, bucketOf(path.Container))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -68,7 +69,7 @@ func TestACLRevokedThroughSwiftIsNotRestored(t *testing.T) {
 			w.ok("PUT", "/bucket?publicAccessBlock", blockDocument(ignoreACLs))
 			filtertest.Do(w.h, filtertest.Request("POST", "/v1/a/bucket", header...))
 			w.ok("DELETE", "/bucket?publicAccessBlock", "")
-			if got := w.Container("bucket").Get("X-Container-Read"); isPublicACL(got) {
+			if got := w.Container("bucket").Get("X-Container-Read"); acl.IsPublic(got) {
 				t.Errorf("after %s, the bucket is public again: %q", header[0], got)
 			}
 		})

@@ -61,6 +61,15 @@ func Clean(header, list string) (string, error) {
 	return strings.Join(out, ","), nil
 }
 
+// IsPublic reports whether a container ACL has a referrer, in any spelling, or Keystone's wildcard for every user of every project.
+func IsPublic(list string) bool {
+	return slices.ContainsFunc(strings.Split(list, ","), func(element string) bool {
+		clean, _ := Clean("X-Container-Read", element) // an invalid element grants nothing
+		parsed := Parse(clean)
+		return len(parsed.Referrers) > 0 || parsed.HasGroup("*:*")
+	})
+}
+
 // List is a parsed container ACL.
 type List struct {
 	Referrers []string // without ".r:"

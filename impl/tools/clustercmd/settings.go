@@ -13,8 +13,8 @@ import (
 
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
-	"apus/impl/daemon"
 	"apus/impl/config"
+	"apus/impl/daemon"
 )
 
 // This file has the commands that move no data.
