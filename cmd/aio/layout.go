@@ -180,7 +180,8 @@ func daemonOptions() map[string][]string {
 		"account-replicator": every(30), "container-replicator": every(30), "object-replicator": every(60), "object-reconstructor": every(60),
 		"account-auditor": every(1800), "container-auditor": every(1800), "object-auditor": every(1800),
 		"account-reaper": every(60), "container-sync": every(60), "container-sharder": every(30), "container-reconciler": every(60),
-		"object-expirer": every(30, "dequeue_from_legacy = true"),
+		"container-updater": every(15), // the expirer finds a new queue once its account lists it
+		"object-expirer":    every(30, "dequeue_from_legacy = true"),
 	}
 }
 

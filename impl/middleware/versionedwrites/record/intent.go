@@ -82,13 +82,9 @@ func (s *Store) merge(ctx context.Context, queue string, rows []row) error {
 	return nil
 }
 
-// Queues returns the names of all containers that can have intents. The account would list a new one only after
-// a pass of the container-updater.
-func Queues() (names []string) {
-	for _, digit := range "0123456789abcdef" {
-		names = append(names, queuePrefix+string(digit))
-	}
-	return names
+// Queues returns the names of the containers that have had intents.
+func (s *Store) Queues(ctx context.Context) ([]string, error) {
+	return s.list(ctx, swift.Path{Account: swift.RecordsAccount}, url.Values{"prefix": {queuePrefix}})
 }
 
 // Drain calls done for each intent in a queue that is older than before, oldest first, and removes those for which it returns true.

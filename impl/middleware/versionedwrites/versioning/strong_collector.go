@@ -57,8 +57,10 @@ func (f *filter) ownRequest(p swift.Path) *objectRequest {
 
 func (c *Collector) pass(ctx context.Context) {
 	store := c.filter.ownRequest(swift.Path{Account: swift.RecordsAccount}).records()
+	queues, err := store.Queues(ctx)
+	c.warn(ctx, "cannot list the queues of writes to versioned keys", err)
 	var g panics.Group
-	for _, queue := range record.Queues() {
+	for _, queue := range queues {
 		h := fnv.New32a()
 		if h.Write([]byte(queue)); int64(h.Sum32())%c.processes != c.process {
 			continue
