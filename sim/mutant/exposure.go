@@ -12,7 +12,7 @@ func exposureBugs() []Mutant {
 	}
 	return []Mutant{
 		one("s3-block-before-normalising", "exposure-block-*", "the ACL .referrer:* makes a bucket public despite its public access block",
-			Edit{dir + "public_access.go", "parsed := acl.Parse(clean)", "parsed := acl.Parse(element[:min(len(element), len(clean))])"}),
+			Edit{"impl/swift/acl/acl.go", "parsed := Parse(clean)", "parsed := Parse(element[:min(len(element), len(clean))])"}),
 		one("s3-principal-is-access-key", "exposure-short-key", "a user escapes a Deny statement by signing with the short access key",
 			Edit{dir + "identity.go", "cmp.Or(u.proof.User, u.proof.AccessKey)", "cmp.Or(u.proof.AccessKey)"}),
 		one("s3-parts-keep-copied-acl", "exposure-parts-revoked", "parts stay public after the ACL of their bucket is revoked",
