@@ -36,6 +36,9 @@ func (e entry) IsFolder() bool { return e.XMLName.Local == "CommonPrefixes" }
 // IsMarker reports whether the entry is a delete marker.
 func (e entry) IsMarker() bool { return e.XMLName.Local == "DeleteMarker" }
 
+// isUnversioned reports whether the entry is a current object that was written without versioning.
+func (e entry) isUnversioned() bool { return e.VersionID == "null" && e.IsLatest && !e.IsMarker() }
+
 // listing is a page of objects or of versions.
 type listing struct {
 	Entries               []entry `xml:",any"`

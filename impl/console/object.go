@@ -100,7 +100,7 @@ func (v *visit) readVersions(d *objectData) {
 	}
 	l, _ := v.list(true, pageSize/4, query...)
 	d.Versions = slices.DeleteFunc(l.Entries, func(e entry) bool { return e.Key != d.Key })
-	if len(d.Versions) == 0 || len(d.Versions) == 1 && d.Versions[0].VersionID == "null" && d.Versions[0].IsLatest && !d.Versions[0].IsMarker() {
+	if len(d.Versions) == 0 || len(d.Versions) == 1 && d.Versions[0].isUnversioned() {
 		d.Versions = nil
 	} else if l.NextKeyMarker == d.Key {
 		d.Older = v.objectLink(d.Version) + "&after=" + url.QueryEscape(l.NextVersionIDMarker)

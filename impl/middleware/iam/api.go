@@ -190,6 +190,7 @@ func (c *call) findAccount(kind directory.Kind) (err error) {
 func (c *call) findTarget(kind directory.Kind) (err error) {
 	param := map[directory.Kind]string{directory.User: "UserName", directory.Role: "RoleName", directory.Policy: "PolicyName"}[kind]
 	name, self := c.params.Get(param), c.caller.claims.User
+	defaultsToCaller := c.action == "GetUser" || strings.Contains(c.action, "AccessKey")
 	switch {
 	case kind == directory.Account, kind == directory.User && strings.EqualFold(name, iamapi.Root):
 		c.target = c.account
@@ -197,7 +198,7 @@ func (c *call) findTarget(kind directory.Kind) (err error) {
 	case slices.Contains([]string{"ListUsers", "ListRoles", "ListPolicies", "ListOpenIDConnectProviders"}, c.action):
 		c.target = &directory.Record{Name: c.account.Child(kind, "*")}
 		return nil
-	case kind == directory.User && name == "" && (c.action == "GetUser" || strings.Contains(c.action, "AccessKey")) && !c.caller.claims.isSession():
+	case name == "" && defaultsToCaller && !c.caller.claims.isSession():
 		if c.target = c.account; self.Kind != directory.User {
 			return nil
 		}
