@@ -30,8 +30,7 @@ func migrate(dir string) error {
 // an early version, which had only updaters. Sections that the user wrote are kept.
 func addRepairSections(dir string, nodes int) error {
 	hfs := disk()
-	c := layout.Cluster{Relocatable: true, Daemons: daemonOptions()}
-	c.Daemons["object-expirer"] = append(c.Daemons["object-expirer"], (&Config{Dir: dir, Nodes: nodes}).collectorOptions()...)
+	c := layout.Cluster{Relocatable: true, Daemons: layout.AllInOne{Nodes: nodes}.Daemons()}
 	for i := range nodes {
 		n := nodeLayout(dir, i)
 		for _, kind := range layout.ServerKinds() {
@@ -106,7 +105,7 @@ func migrateConfigs(dir string, public bool) error {
 func migrateProxyConfig(text string, public bool) string {
 	for _, filter := range []string{"slo", "dlo"} {
 		use := "use = egg:swift#" + filter + "\n"
-		text = strings.Replace(text, use+"\n", use+noSegmentRateLimit+"\n\n", 1)
+		text = strings.Replace(text, use+"\n", use+layout.NoSegmentRateLimit+"\n\n", 1)
 	}
 	if public {
 		text = strings.Replace(text, " list_endpoints ", " ", 1)

@@ -52,7 +52,7 @@ func (c *Cluster) establishVoters(i int) error {
 	// detector, misses partitions. Batches reach them all, but each adds a wait of a second.
 	const batchSize = 16
 	slow := time.Since(start) > 25*time.Second
-	for first := 0; slow && first < 1<<c.config.partPower(); first += batchSize {
+	for first := 0; slow && first < 1<<c.config.profile().PartPower(); first += batchSize {
 		var batch []string
 		for p := range batchSize {
 			batch = append(batch, strconv.Itoa(first+p))

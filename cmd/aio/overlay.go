@@ -90,7 +90,7 @@ func (c *Config) addIAM(text string) (string, error) {
 		err = replaceFile(c.etc("iam.secret"), string(secret))
 	}
 	text = strings.ReplaceAll(text, pipeline, pipeline+"iam ")
-	return text + "\n[filter:iam]\nuse = egg:swift#iam\n" + anyIssuer + "\nsecrets = " + string(secret), err
+	return text + "\n[filter:iam]\nuse = egg:swift#iam\n" + layout.AnyIssuer + "\nsecrets = " + string(secret), err
 }
 
 // editProxyConf returns the text of the proxy's configuration for this run.
