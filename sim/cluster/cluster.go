@@ -160,7 +160,9 @@ func New(w *engine.World, cfg Config) (*Cluster, error) {
 	c.layout = layout.Cluster{
 		Replicas: cfg.Replicas, PartPower: cfg.PartPower, RingSeed: w.Seed, Users: layout.TestUsers(),
 		HashSuffix: "simulated", FernetKey: "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=",
-		Updater: []string{fmt.Sprintf("interval = %g", cfg.UpdaterInterval.Seconds())},
+	}
+	if !cfg.Repair.FromLayout {
+		c.layout.Updater = []string{fmt.Sprintf("interval = %g", cfg.UpdaterInterval.Seconds())}
 	}
 	c.addNodes()
 	c.addProxies()
@@ -184,7 +186,7 @@ func (c *Cluster) addNodes() {
 		m := c.newMachine(c.cfg.machineName(nodeName(i)), c.cfg.address(0, i))
 		n := layout.Node{
 			Name: m.name, IP: m.ip, Region: 1, Zone: i + 1, Ports: layout.DefaultPorts(), Mounts: true,
-			ConfDir: swiftDir, SwiftDir: swiftDir, DeviceDir: devicesDir,
+			ConfDir: swiftDir, SwiftDir: swiftDir, DeviceDir: devicesDir, Singletons: i == 0 && c.cfg.Repair.FromLayout,
 		}
 		for j := range c.cfg.Devices {
 			d := deviceName(j)

@@ -27,6 +27,8 @@ type Repair struct {
 	Only []daemon.Kind
 	// Options are extra lines for the configuration section of each kind.
 	Options map[daemon.Kind][]string
+	// FromLayout runs every daemon with the options that Config.Tune gives it. The other fields must then be zero.
+	FromLayout bool
 }
 
 // singletons returns the daemons that run only once per cluster, on its first node.
@@ -57,6 +59,9 @@ func (c Config) background(i int) (kinds []daemon.Kind) {
 }
 
 func (r Repair) runs(k daemon.Kind) bool {
+	if r.FromLayout {
+		return true
+	}
 	return r.Interval > 0 && (r.Only == nil && (k != daemon.ContainerSharder || r.Options[k] != nil) || slices.Contains(r.Only, k))
 }
 
@@ -91,6 +96,9 @@ func (r Repair) section(k daemon.Kind) string {
 // writeRepair adds a section for each repair daemon to the configuration of a node, in the
 // file of its server or in the daemon's own file.
 func (c *Cluster) writeRepair(fs host.FS, i int, n layout.Node) error {
+	if c.cfg.Repair.FromLayout {
+		return nil
+	}
 	if l := c.layout; c.cfg.Repair.OnDemand {
 		l.Daemons, i = map[string][]string{}, 0 // any node can run the singletons
 		if err := l.WriteInternal(fs, n); err != nil {

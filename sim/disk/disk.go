@@ -48,6 +48,8 @@ type Config struct {
 	// MaxPending bounds the pending name transactions; beyond it the oldest
 	// are committed. The default is 65536.
 	MaxPending int
+
+	occupied Space // in addition to Size and Inodes; see Disk.Occupy
 }
 
 // Latency is how long operations take. Each delay is its base plus an exponential tail with

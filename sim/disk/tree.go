@@ -242,5 +242,8 @@ func (d *Disk) statFS() host.StatFS {
 		inodes = 1 << 32
 	}
 	free := total - min(total, uint64(d.used))
-	return host.StatFS{Total: total, Free: free, Avail: free, Files: inodes, FilesFree: inodes - min(inodes, uint64(d.files))}
+	return host.StatFS{
+		Total: total + uint64(d.cfg.occupied.Bytes), Free: free, Avail: free,
+		Files: inodes + uint64(d.cfg.occupied.Inodes), FilesFree: inodes - min(inodes, uint64(d.files)),
+	}
 }

@@ -311,6 +311,8 @@ func statusOf(code string) int {
 		return http.StatusConflict
 	case "InvalidPart", "EntityTooSmall", "InvalidRequest", "InvalidArgument":
 		return http.StatusBadRequest
+	case "InsufficientStorage":
+		return http.StatusInsufficientStorage
 	case "NotImplemented":
 		return http.StatusNotImplemented
 	}

@@ -55,7 +55,7 @@ const period = 32
 func defaultScenario(seed uint64, options map[string]string) string {
 	given := func(name string) bool { _, ok := options[name]; return ok }
 	switch {
-	case given(general.CaseOption) || given(general.CasesOption):
+	case given(general.CaseOption) || given(general.CasesOption) || given(general.DeploymentOption):
 		return Cases
 	case seed%period == 0: // also with a plan or a script, which shrinking adds
 		return targetedScenario(seed/period, options)

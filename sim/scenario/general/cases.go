@@ -22,13 +22,14 @@ const (
 	requestCases  = "requests" // sub-requests fail
 	nodeCases     = "nodes"    // nodes and daemons fail
 	operatorCases = "operator" // the operator changes rings or disks too quickly
+	toolCases     = "tools"    // clients act on what they read, while all machines crash or all disks fill up; see tool_cases.go
 )
 
 // Size of a small case. The model can then follow nearly every write.
 const (
 	maxWrites = 20
 	maxFaults = 3
-	maxCases  = 22 // in one run
+	maxCases  = 22 // in one run, other than those of tools
 )
 
 // caseSet is the plan of a run of small cases.
@@ -63,10 +64,15 @@ func (r *run) readCaseOptions() (err error) {
 	s.mode, r.task = w.Options[ModeOption], idle{r}
 	kind := map[string]string{calm: raceCases, exhaustive: requestCases}[s.mode]
 	r.consistency = stratified(w, "consistency", strong, strong, strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual)
-	if len(w.Options[ModeOption]+w.Options[ConsistencyOption]) == 0 && w.Stratified("operator's cases", 10) == 0 {
+	if err := r.readDeployment(); err != nil {
+		return err
+	}
+	if r.deployment == singleNode {
+		kind, r.consistency = toolCases, strong
+	} else if len(w.Options[ModeOption]+w.Options[ConsistencyOption]) == 0 && w.Stratified("operator's cases", 10) == 0 {
 		kind = operatorCases
 	}
-	err = r.choice(CasesOption, &kind, raceCases, pairwiseCases, requestCases, nodeCases, operatorCases)
+	err = r.choice(CasesOption, &kind, raceCases, pairwiseCases, requestCases, nodeCases, operatorCases, toolCases)
 	if s.operator = kind == operatorCases; s.operator {
 		r.consistency = strong
 	}
@@ -101,7 +107,8 @@ func batches(w *engine.World, kind, mode string) [][]string {
 	case mode != "":
 		return [][]string{faults}
 	}
-	return [][]string{faults, append(slices.Repeat([]string{raceCases}, 11), stratified(w, "last case", raceCases, raceCases, pairwiseCases))}
+	all := [][]string{faults, append(slices.Repeat([]string{raceCases}, 11), stratified(w, "last case", raceCases, raceCases, pairwiseCases))}
+	return all
 }
 
 // runCases runs the small cases on one cluster.
@@ -165,6 +172,9 @@ func (r *run) runCase(ctx context.Context, n int, kind string) error {
 	name := caseStream(n) + r.variations[caseStream(n)]
 	r.world.Reseed(name)
 	defer r.world.Perturb(name)()
+	if kind == toolCases {
+		return r.runToolCase(ctx, n, name)
+	}
 	c := r.drawCase(n, name, kind)
 	r.count(engine.Workload{Cases: 1})
 	faults := r.faultsSoFar()

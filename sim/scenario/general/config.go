@@ -27,8 +27,15 @@ const maxNodes = 9
 // syncRealm is the realm of container sync, whose only cluster is the simulated one.
 const syncRealm = "realm"
 
-// clusterConfig draws the topology, the storage policies and the options of the run.
 func (r *run) clusterConfig() cluster.Config {
+	if r.deployment == singleNode {
+		return r.singleNodeConfig()
+	}
+	return r.manualConfig()
+}
+
+// manualConfig draws the topology, the storage policies and the options of the run.
+func (r *run) manualConfig() cluster.Config {
 	w, rng := r.world, r.world.Stream("cluster")
 	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: rng.IntN(4) > 0, S3ACL: r.s3ACL}
 	if r.mode == calm && !r.small && w.Stream("mutable parts").IntN(3) == 0 { // they can be replaced during a completion
@@ -160,12 +167,21 @@ func (r *run) tune(l *layout.Cluster) {
 	}
 	l.Proxy = append(l.Proxy, "allow_account_management = true")
 	l.Container = append(l.Container, harness.SyncHostsOption)
-	l.Policies, l.AccessKeyAccount = r.policies, "test"
-	l.Filters = map[string][]string{"s3api": {
-		fmt.Sprint("min_segment_size = ", minPartSize), fmt.Sprint("immutable_parts = ", r.model.ImmutableParts),
-		"anonymous_account = " + cluster.Account, "lifecycle = true", fmt.Sprint("s3_acl = ", r.s3ACL),
-		fmt.Sprint("default_checksum = ", r.model.DefaultChecksum != ""),
-	}}
+	l.Policies = r.policies
+	l.Filters = map[string][]string{"s3api": append(clientOptions(),
+		fmt.Sprint("immutable_parts = ", r.model.ImmutableParts), fmt.Sprint("s3_acl = ", r.s3ACL), fmt.Sprint("default_checksum = ", r.model.DefaultChecksum != ""),
+	)}
+	addUsers(l)
+}
+
+// clientOptions returns the options of s3api that the clients need in every deployment.
+func clientOptions() []string {
+	return []string{fmt.Sprint("min_segment_size = ", minPartSize), "anonymous_account = " + cluster.Account, "lifecycle = true"}
+}
+
+// addUsers adds the users who are limited to some buckets.
+func addUsers(l *layout.Cluster) {
+	l.AccessKeyAccount = "test"
 	limited := layout.User{Account: "test", Name: "limited", Key: "limited"}
 	for _, name := range limitedBuckets() {
 		limited.Groups = append(limited.Groups, ".bucket="+name)

@@ -45,6 +45,7 @@ const (
 type run struct {
 	world        *engine.World
 	cluster      *cluster.Cluster
+	deployment   string
 	mode         string
 	consistency  string
 	short, small bool    // see LengthOption
@@ -111,7 +112,7 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	} else if chosen {
 		return backend.Run(ctx, w, w.Options[VaryOption])
 	}
-	r := &run{world: w, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
+	r := &run{world: w, deployment: manual, report: &engine.Report{Faults: map[string]int{}, Artifacts: map[string][]byte{}}}
 	r.outages.run, r.replicas = r, newReplicaLog(r)
 	r.scheduler.Serving, r.scheduler.StallDisk = r.replicas.serving, r.stallDisk
 	if err := r.readOptions(); err != nil {
@@ -219,11 +220,11 @@ func (r *run) start(ctx context.Context) error {
 	r.endpoint.SyncRealm = pick(r.world.Stream("sync realm"), "", "//"+syncRealm+"/here")
 	r.endpoint.Vault = pick(r.world.Stream("vault"), driver.NoGrant, driver.DenyPolicy, driver.DenyPolicy, driver.PublicBlock)
 	r.model.VaultGrants = r.endpoint.VaultGrants()
-	if r.consistency != eventual && r.mode != calm { // otherwise the proxies create the voters
+	if r.consistency != eventual && r.mode != calm && r.deployment == manual { // otherwise the proxies create the voters
 		r.updateVoters(ctx, 1)
 	}
 	err := r.endpoint.Prepare(ctx)
-	if err == nil && !r.short && r.world.Stream("new accounts").IntN(8) == 0 {
+	if repairs := !r.short && r.deployment == manual; err == nil && repairs && r.world.Stream("new accounts").IntN(8) == 0 {
 		err = r.createAccounts(ctx)
 	}
 	time.Sleep(cacheTime)

@@ -44,6 +44,9 @@ func (r *run) checkAbandonedConnections() {
 }
 
 func (r *run) checkLeaks() {
+	if err := r.cluster.StopRepair(); err != nil { // a pass in progress has files and connections open
+		r.violate("drain", "", "%v", err)
+	}
 	time.Sleep(abandonedTime)
 	synctest.Wait()
 	r.report.Checks++

@@ -91,6 +91,8 @@ func (r *run) readMode() error {
 		return r.readCaseOptions()
 	case options[CaseOption]+options[CasesOption] != "":
 		return fmt.Errorf("the options %s and %s apply only to small cases; set the option %s to small", CaseOption, CasesOption, LengthOption)
+	case options[DeploymentOption] != "":
+		return fmt.Errorf("the option %s applies only to small cases; set the option %s to small", DeploymentOption, LengthOption)
 	case r.outageKind != "" && r.mode != beyond && (r.mode != budget || r.outageKind == ofSpace):
 		return fmt.Errorf("the option %s is %s, which the mode %s rules out; set the option %s to %s", OutagesOption, r.outageKind, r.mode, ModeOption, beyond)
 	case r.short && (r.mode == exhaustive || options[FuzzOption] == "on"):
@@ -145,7 +147,7 @@ func stratified[T any](w *engine.World, name string, from ...T) T {
 func (r *run) readS3ACL(task string) error {
 	needed := hasFeature(r.features, grants)
 	value := "off"
-	if needed || task != "keystone" && r.world.Stratified("s3_acl", 5) == 0 {
+	if possible := task != "keystone" && r.deployment == manual; needed || possible && r.world.Stratified("s3_acl", 5) == 0 {
 		value = "on"
 	}
 	err := r.choice(S3ACLOption, &value, "on", "off")

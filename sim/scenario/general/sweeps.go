@@ -163,10 +163,9 @@ const sweepRule = "during a sweep"
 
 // failDisks applies a rule to all disks until end is called.
 func (r *run) failDisks(rule disk.Rule) (end func()) {
-	var disks []*disk.Disk
-	for i, n := range r.cluster.Nodes() {
-		disks = append(disks, r.cluster.Device(i, n.Devices[0]))
-		disks[i].SetRule(sweepRule, rule)
+	disks := r.disks()
+	for _, d := range disks {
+		d.SetRule(sweepRule, rule)
 	}
 	r.countFault("daemon-disk-error")
 	r.noteNoise()

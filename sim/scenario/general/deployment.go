@@ -1,0 +1,59 @@
+package general
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"apus/impl/event"
+	"apus/impl/tools/layout"
+	"apus/sim/cluster"
+	"apus/sim/disk"
+	"apus/sim/engine"
+	simnet "apus/sim/net"
+	"apus/sim/reference"
+	"apus/sim/scenario/harness"
+)
+
+// DeploymentOption selects what small cases run on.
+const DeploymentOption = "deployment"
+
+// The deployments.
+const (
+	manual     = "manual"      // a cluster with drawn options, whose daemons run when the scenario says so
+	singleNode = "single-node" // the default of the container image, whose daemons run at their own intervals
+)
+
+// readDeployment decides on the deployment of small cases. Most options imply a manual one.
+func (r *run) readDeployment() error {
+	options := r.world.Options
+	forClusters := slices.DeleteFunc(slices.Sorted(maps.Keys(options)), func(name string) bool {
+		neutral := []string{DeploymentOption, LengthOption, CaseOption, VaryOption, engine.PartsOption}
+		return slices.Contains(neutral, name) || name == CasesOption && options[name] == toolCases
+	})
+	err := r.choice(DeploymentOption, &r.deployment, manual, singleNode)
+	if r.deployment == singleNode && len(forClusters) > 0 {
+		return fmt.Errorf("the option %s is %s, which rules out %s=%s; remove one", DeploymentOption, singleNode, forClusters[0], options[forClusters[0]])
+	}
+	return err
+}
+
+// singleNodeConfig returns the single node of the container image. Only its disk is drawn.
+func (r *run) singleNodeConfig() cluster.Config {
+	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: true, DefaultChecksum: reference.CRC64NVME}
+	rng := r.world.Stream("cluster")
+	return cluster.Config{
+		Nodes: 1, Replicas: 1, Clients: 1, Net: simnet.Config{Buffer: netBuffer}, Group: r.scheduler.Install, Repair: cluster.Repair{FromLayout: true},
+		Disk: disk.Config{Latency: pick(rng, disk.Latency{}, harness.SSDLatency), XattrLimit: pick(rng, 0, 4000)}, // XFS or ext4
+		Events: func(machine string) *event.Sink {
+			return &event.Sink{Quarantine: func(e event.Quarantine) { r.checkQuarantine(machine, e) }}
+		},
+		Tune: func(l *layout.Cluster) {
+			layout.AllInOne{Nodes: 1, Strong: true, Managed: true}.Configure(l)
+			l.IAMSecret, l.Default, l.Nodes[0].Mounts = l.FernetKey, []string{"log_level = WARNING"}, false
+			l.Filters["s3api"] = append(l.Filters["s3api"], clientOptions()...)
+			addUsers(l)
+			r.policies = l.Policies[:1]
+		},
+	}
+}

@@ -1,0 +1,120 @@
+package general
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"time"
+
+	"apus/faults/plan"
+	"apus/sim/disk"
+	ref "apus/sim/reference"
+	"apus/sim/scenario/harness"
+)
+
+// fullDisks is a fault in which all disks run out of bytes or of inodes.
+type fullDisks struct {
+	free   disk.Space
+	text   string
+	period *period
+}
+
+func (f *fullDisks) String() string { return f.text }
+
+// capacity returns the size of a disk that can fill up, and the hundredth of it that the servers reserve.
+func (r *run) capacity() (total, reserved disk.Space) {
+	total = disk.Space{Bytes: 100 * reserve, Inodes: 16 << 10}
+	if r.deployment == singleNode {
+		total.Bytes = 256 << 20
+	}
+	return total, disk.Space{Bytes: total.Bytes / 100, Inodes: total.Inodes / 100}
+}
+
+// drawFullDisks leaves the disks nothing, or room for a few writes beside the reserve. It gives objects about the size of that room.
+func (c *toolCase) drawFullDisks(rng *rand.Rand) *fullDisks {
+	total, reserved := c.run.capacity()
+	f := &fullDisks{free: total}
+	switch rng.IntN(6) {
+	case 0:
+		f.free.Bytes, f.text = 0, "another program takes all free bytes"
+	case 1:
+		f.free.Inodes, f.text = 0, "another program takes all free inodes"
+	case 2:
+		room := rng.Int64N(40)
+		f.free.Inodes, f.text = reserved.Inodes+room, fmt.Sprintf("the disks have room for %d inodes", room)
+	default:
+		c.maxSize = 300_000
+		room := rng.Int64N(int64(c.maxSize))
+		f.free.Bytes, f.text = reserved.Bytes+room, fmt.Sprintf("the disks have room for %d bytes", room)
+	}
+	return f
+}
+
+func (c *toolCase) fillDisks(f *fullDisks) {
+	total, _ := c.run.capacity()
+	for _, d := range c.run.disks() {
+		d.Occupy(total, f.free)
+	}
+	c.full, f.period = f, &period{health: ref.Degraded, outage: outage{Event: plan.Event{Kind: "disk-full"}, to: -1}}
+	c.run.outages.add(f.period)
+	c.run.countFault("all-disks-full")
+	c.note("%v", f)
+}
+
+func (c *toolCase) freeDisks() {
+	if c.full == nil {
+		return
+	}
+	for _, d := range c.run.disks() {
+		d.Occupy(disk.Space{}, disk.Space{})
+	}
+	c.note("the disks have room again")
+	time.Sleep(suppressionTime)
+	c.full.period.to, c.full = c.run.world.Now(), nil
+}
+
+// needsSpace reports whether full disks may refuse an operation. A delete marker is a new version.
+func (c *toolCase) needsSpace(op ref.Op) bool {
+	if op.Kind == ref.Delete {
+		return op.VersionID == "" && c.versioned.Load()
+	}
+	return !op.Kind.Reads() && op.Kind != ref.DeleteBucket && op.Kind != ref.Abort
+}
+
+// fitsNowhere reports whether no disk has room for a replica of an upload of known length.
+func (c *toolCase) fitsNowhere(op ref.Op) bool {
+	sized := op.Kind == ref.Put && !op.Alternate && c.policy.EC == nil
+	_, reserved := c.run.capacity()
+	return sized && c.exact && !slices.ContainsFunc(c.run.disks(), func(d *disk.Disk) bool { return d.Free().Bytes-reserved.Bytes >= int64(op.Size) })
+}
+
+// objectFiles lists the data files, metadata files and tombstones of a single node. Other deployments keep
+// tombstones for reclaim_age, and it returns nothing for them.
+func (r *run) objectFiles() (names []string) {
+	if r.deployment != singleNode {
+		return nil
+	}
+	err := harness.WalkFiles(r.cluster.Inspect(0), path.Join("/srv/node", r.cluster.Nodes()[0].Devices[0], "objects"), func(name string) error {
+		if slices.Contains([]string{".data", ".meta", ".ts"}, path.Ext(name)) {
+			names = append(names, name)
+		}
+		return nil
+	})
+	if err != nil {
+		r.violate("error", "", "reading the disk: %v", err)
+	}
+	return names
+}
+
+// checkFreed checks that a full single node frees the bytes and inodes of a deleted bucket's objects within a minute.
+func (c *toolCase) checkFreed() {
+	if c.full == nil || c.leftovers || c.run.deployment != singleNode {
+		return
+	}
+	time.Sleep(time.Minute)
+	left := slices.DeleteFunc(c.run.objectFiles(), func(name string) bool { return slices.Contains(c.filesBefore, name) })
+	if c.run.report.Checks++; len(left) > 0 {
+		c.violate("space/kept", "a minute after everything was deleted, %d files remain, such as %s", len(left), left[0])
+	}
+}
