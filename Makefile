@@ -1,7 +1,7 @@
 # apus: OpenStack Swift in Go, its simulator and its conformance suite.
 #
 #   make            format check, vet, lint, unit tests
-#   make sim        run the simulator for two minutes
+#   make sim        run a fixed range of simulator seeds, in about two minutes
 #   make test       everything that must pass before a change lands
 #   make help       list the targets
 #
@@ -15,7 +15,8 @@ GO      ?= go
 BIN     := bin
 OUT     := out
 SEEDS   ?=
-FOR     ?= $(if $(SEEDS),,2m)
+FOR     ?=
+FIRST   ?= $(if $(FOR),$(strip $(shell od -An -N4 -tu4 /dev/urandom)),1)
 SCENARIO ?=
 NIGHT   ?= 500
 EXPLORE ?= 10m
@@ -33,7 +34,8 @@ BASE    ?= ab1e2cc2
 # The packages of the main module.
 PKGS := ./...
 
-COMMIT := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
+# The length is fixed, because it affects the memory layout of the simulator.
+COMMIT := $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
 
 # Without VERSION, the version is the commit date, which sorts before every release.
 RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null)+$(COMMIT))
@@ -96,9 +98,14 @@ aio-image: build
 # into $(OUT).
 include sim/engine/engine.mk
 
-## sim: run the simulator for the duration FOR (2m), or for SEEDS seeds; exit 1 on a violation
+# The number of seeds that make sim and make test run: about two minutes on two cores.
+FIXED_SEEDS := 40
+
+## sim: run the seeds that make test requires, or SEEDS seeds, or fresh seeds for the duration FOR;
+## FIRST is the first seed (1, or random with FOR); exit 1 on a violation
 sim: $(SIM)
-	$(SIM) run $(if $(FOR),--stop-after $(FOR)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SCENARIO),--scenario $(SCENARIO))
+	$(strip $(SIM) run --first $(FIRST) $(addprefix --seeds ,$(or $(SEEDS),$(if $(FOR),,$(FIXED_SEEDS)))) \
+	  $(if $(FOR),--stop-after $(FOR)) $(if $(SCENARIO),--scenario $(SCENARIO)))
 
 ## coverage: list the code in impl that SEEDS (50) seeds of SCENARIO (general) never reach, in out/coverage
 coverage: $(SIM)

@@ -97,5 +97,8 @@ func Compile(ctx context.Context, overlay, binary, pkg string) *exec.Cmd {
 // CompileWith is like [Compile], with additional flags for go build.
 func CompileWith(ctx context.Context, overlay, binary, pkg string, flags ...string) *exec.Cmd {
 	args := []string{"build", "-tags", Tag, "-overlay", overlay, "-ldflags", "-X testing.testBinary=1", "-o", binary}
-	return exec.CommandContext(ctx, "go", append(append(args, flags...), pkg)...)
+	args = append(args, "-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false") // see engine.mk
+	cmd := exec.CommandContext(ctx, "go", append(append(args, flags...), pkg)...)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	return cmd
 }
