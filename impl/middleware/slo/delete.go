@@ -57,6 +57,7 @@ type deletion struct {
 	base      string // "/v1/account"
 	versionID []string
 	queue     []deleteItem
+	queued    map[string]bool // the names of the segments
 	result    heartbeat.Deletions
 }
 
@@ -72,6 +73,7 @@ type deleteItem struct {
 func (d *deletion) start() {
 	version, path, _ := d.req.Swift()
 	d.base = "/" + version + "/" + path.Account
+	d.queued = map[string]bool{}
 	d.versionID = d.req.Query()["version-id"]
 	d.queue = []deleteItem{{name: "/" + path.Container + "/" + path.Object, manifest: true, outer: true}}
 }
@@ -123,10 +125,20 @@ func (d *deletion) expand(v deleteItem) {
 	}
 	for i := range list {
 		if list[i].data == nil {
-			d.queue = append(d.queue, deleteItem{name: list[i].name, manifest: list[i].nested, etag: list[i].hash})
+			d.enqueue(deleteItem{name: list[i].name, manifest: list[i].nested, etag: list[i].hash})
 		}
 	}
 	v.manifest, v.failure = false, failure
+	d.queue = append(d.queue, v)
+}
+
+// enqueue queues a segment. If the manifests repeat one, a second DELETE could remove an object that a client has
+// written since the first. It is not sent, and counts as not found, as in Swift.
+func (d *deletion) enqueue(v deleteItem) {
+	if !v.manifest && d.queued[v.name] {
+		v.failure = &deleteFailure{status: http.StatusNotFound}
+	}
+	d.queued[v.name] = true
 	d.queue = append(d.queue, v)
 }
 

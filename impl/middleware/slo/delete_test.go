@@ -42,6 +42,19 @@ func TestDelete(t *testing.T) {
 	}
 }
 
+func TestDeleteRepeatedSegmentOnce(t *testing.T) {
+	s := newStore()
+	h := s.filter(t, "concurrency = 1")
+	s.put("/seg/a", "a")
+	putLarge(t, h, "/c/o", `[{"path":"/seg/a"},{"path":"/seg/a"}]`)
+	s.log()
+	filtertest.Do(h, filtertest.Request("DELETE", "/v1/a/c/o?multipart-manifest=delete"))
+	want := []string{"GET /v1/a/c/o?multipart-manifest=get", "DELETE /v1/a/seg/a", "DELETE /v1/a/c/o"}
+	if log := s.log(); !slices.Equal(log, want) {
+		t.Errorf("requests %q", log)
+	}
+}
+
 func TestDeleteReports(t *testing.T) {
 	const ok, bad = "200 OK", "400 Bad Request"
 	for _, c := range []struct {
