@@ -42,8 +42,10 @@ type largeDeletion struct {
 	call    *call
 	key     string
 	version url.Values
-	header  http.Header    // of the object, read before the deletion
-	foreign []manifestPart // segments that are not parts of a multipart upload
+	header  http.Header     // of the object, read before the deletion
+	foreign []manifestPart  // segments that are not parts of a multipart upload
+	deleted map[string]bool // the paths of those that have been dealt with
+	strong  bool            // the bucket's policy
 	upload  multipart.Upload
 }
 
@@ -97,6 +99,7 @@ func (d *largeDeletion) prepare() (large bool, err error) {
 	if err != nil {
 		return false, nil // the DELETE reports any problem with the bucket
 	}
+	d.strong = d.call.policies.IsStrong(have.PolicyIndex)
 	if id := d.version.Get("version-id"); id != "" && id != "null" && have.VersionsContainer() == "" {
 		return false, nil // the DELETE removes nothing
 	}
@@ -186,6 +189,9 @@ func (d *largeDeletion) release() error {
 	if err != nil || !record.Closed() {
 		return err
 	}
+	if d.strong { // its expirers are not Python's, and downloads in progress need the grace period
+		return nil
+	}
 	if running, err := store.HasCollector(d.call.ctx); running || err != nil {
 		return err
 	}
@@ -205,6 +211,7 @@ func (d *largeDeletion) deleteForeign(etag string) error {
 			return err
 		}
 	}
+	d.deleted = map[string]bool{}
 	return d.deleteSegments(d.foreign, maxManifestDepth)
 }
 
@@ -215,7 +222,10 @@ const maxManifestDepth = 10
 // because other manifests may name them, and keeps a nested manifest that has been replaced.
 func (d *largeDeletion) deleteSegments(segments []manifestPart, depth int) (first error) {
 	for _, p := range segments { // also after an error, because no manifest names the others any more
-		first = cmp.Or(first, d.deleteSegment(p, depth))
+		if !d.deleted[p.Path] { // a second DELETE could remove an object that a client has written since the first
+			d.deleted[p.Path] = true
+			first = cmp.Or(first, d.deleteSegment(p, depth))
+		}
 	}
 	return first
 }

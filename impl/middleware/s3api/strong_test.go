@@ -59,3 +59,16 @@ func TestStrongBucketRefusesEventuallyConsistentContainers(t *testing.T) {
 	w.ok("PUT", "/bucket/o", "data")
 	w.fails("InvalidBucketState", "DELETE", "/bucket/o", "")
 }
+
+// A download in progress needs the parts, also before the first pass of a collector.
+func TestStrongBucketLeavesPartsToCollector(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.upload("/bucket/key", nil, "part")
+	policies, err := policy.NewSet([]policy.Policy{{Name: "gold", Default: true, Strong: true}})
+	require.NoError(t, err)
+	*w.policies = *policies
+	w.ok("DELETE", "/bucket/key", "")
+	w.wantParts("part")
+	w.collect()
+	w.wantParts()
+}

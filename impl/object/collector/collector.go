@@ -14,7 +14,7 @@
 // # Parts that are kept, or deleted too early
 //
 //   - If no collector has run for two hours, DeleteObject and lifecycle rules delete the parts
-//     themselves. Parts of overwritten objects then stay.
+//     themselves, except in a strong policy. Parts of overwritten objects then stay.
 //   - Uploads made by Python proxies or earlier apus releases have no record. Their parts are freed
 //     by DeleteObject, abort, lifecycle rules and DeleteBucket, but not by an overwrite.
 //   - If a manifest is copied to another name through an apus proxy (by a client, container sync or
