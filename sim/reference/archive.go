@@ -85,21 +85,3 @@ func (x *execution) listArchive() Result {
 	}
 	return listing(entries)
 }
-
-// archiveOutdated lets a write archive the null version as it has read it, without the metadata and tags that
-// overlapping requests have set since. Locks are never lost.
-func (x *execution) archiveOutdated() {
-	now, _ := x.state().Keys[x.Key].Select(Null)
-	if x.Strong || !x.nullIsCurrent() {
-		return
-	}
-	for _, b := range x.trail {
-		was, _ := b.Keys[x.Key].Select(Null)
-		if was.Step == now.Step && (was.Metadata != now.Metadata || was.Tags != now.Tags) && x.maybe() {
-			x.commit(func(b *Bucket) {
-				b.updateVersion(x.Key, now.Step, func(v *Version) { v.Metadata, v.Type, v.Tags = was.Metadata, was.Type, was.Tags })
-			})
-			return
-		}
-	}
-}

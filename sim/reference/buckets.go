@@ -120,6 +120,9 @@ func (x *execution) putSetting() Result {
 			b.Versioning = Enabled
 		}
 	})
+	if x.Strong {
+		return success()
+	}
 	rival := func(o *Record) bool {
 		return o.Setting != x.Setting && (o.Setting == ACLSetting || o.Setting == BlockSetting)
 	}

@@ -272,7 +272,7 @@ func (c *Checker) note(r *Record, round []*Record) {
 	c.wrote = c.wrote || !r.Kind.Reads()
 	c.noteDoubts(r)
 	c.noteRollback(r, round)
-	c.diverged = c.diverged || r.splitsReplicas() || competes(r, round)
+	c.diverged = c.diverged || r.splitsReplicas() || c.competes(r, round)
 	c.stale = c.diverged && (!c.Strong || len(c.doubts) > 0)
 	c.interrupted = c.interrupted || !r.Kind.Reads() && r.Result.Indefinite()
 	if !r.Kind.Reads() && (r.Result.Indefinite() || r.Health != Healthy || r.Interrupted) {
@@ -380,7 +380,8 @@ func (c *Checker) dirtyRead(round []*Record) Undefined {
 	for _, r := range round {
 		stores := slices.Contains([]Kind{Put, Copy, Complete}, r.Kind)
 		reads := func(o *Record) bool {
-			return o.Result.Status != http.StatusNotFound && (o.Kind.Reads() && o.Key == r.Key || o.Source == r.Key)
+			sees := o.Key == r.Key && (o.Kind.Reads() || o.Result.Status == http.StatusPreconditionFailed)
+			return o.Result.Status != http.StatusNotFound && (sees || o.Source == r.Key)
 		}
 		deletesVersion := func(o *Record) bool { return o.Kind == Delete && o.Key == r.Key && o.VersionID != "" }
 		switch {
@@ -392,15 +393,6 @@ func (c *Checker) dirtyRead(round []*Record) Undefined {
 		}
 	}
 	return ""
-}
-
-// competes reports whether a request may miss some replicas because of another write of its key. A
-// replica refuses a conditional write if it has promised itself to another or has newer metadata, and a POST if it lacks the object.
-func competes(r *Record, round []*Record) bool {
-	votes := func(o *Record) bool { return !o.Swift && o.conditional() }
-	return !r.Kind.Reads() && slices.ContainsFunc(round, func(o *Record) bool {
-		return o != r && o.Key == r.Key && !o.Kind.Reads() && (votes(r) && (votes(o) || o.Kind.Updates()) || r.Kind == Post && o.Kind != Post)
-	})
 }
 
 // noteDoubts records the scopes in which a request may leave a write on a minority of replicas.
@@ -453,6 +445,9 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 	if !r.Result.Indefinite() || r.Interrupted || r.Delayed || r.Health == Degraded || len(c.doubts) > 0 {
 		return false
 	}
+	if c.races(r, round) {
+		return false
+	}
 	if c.versionsDeleted && r.Key != "" && !r.Kind.Reads() {
 		return false // see docs/known-issues.md
 	}
@@ -464,21 +459,6 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 		return false // only one replica can take the row
 	}
 	rival := func(o *Record) bool { return o != r && o.Key == r.Key && !o.Kind.Reads() }
-	if c.Coded && !c.Strong && !r.Kind.Reads() && slices.ContainsFunc(round, rival) && slices.ContainsFunc(c.states, hasNull) {
-		return false // two requests cannot archive the null version at once
-	}
-	updates := func(o *Record) bool {
-		return rival(o) && (o.Kind == Post || o.Kind == PutTags || o.Kind == Delete && (o.VersionID == Null || o.VersionID == ""))
-	}
-	if r.Kind == Put && !c.Strong && slices.ContainsFunc(round, updates) && slices.ContainsFunc(c.states, func(b *Bucket) bool { return b.Versioning == Suspended }) {
-		return false // the deletion of a version could remove an upload that is older than its metadata
-	}
-	supersedes := func(o *Record) bool {
-		return rival(o) && slices.Contains([]Kind{Put, Copy, Complete}, o.Kind) && (o.Result.OK() || o.Result.Indefinite())
-	}
-	if r.Kind == Delete && !r.Swift && !c.Strong && r.Result.Status == http.StatusServiceUnavailable && slices.ContainsFunc(round, supersedes) {
-		return false // the object servers refuse a deletion that is older than the object
-	}
 	if c.Strong && (c.promised[r.Key] && r.Health == Impaired || slices.ContainsFunc(round, func(o *Record) bool { return rival(o) && o.conditional() })) {
 		return false // a promise to the conditional write leaves the replicas in doubt
 	}
@@ -510,8 +490,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 			}
 		}
 	}
-	onlyPuts := !c.Coded && !c.Strong && c.states[0].Versioning == "" && !slices.ContainsFunc(round, func(o *Record) bool { return o.Kind != Put || o.conditional() })
-	return basic && (len(round) == 1 || onlyPuts) || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
+	return basic && len(round) == 1 || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
 }
 
 // refusesWritesInFlight reports whether a request changes a setting for which the writes in progress have been prepared.
@@ -543,6 +522,9 @@ func (x *execution) run() Result {
 	if x.indefinite && (x.Kind.Reads() || x.Effect == Discarded || x.Effect == Unknown && x.maybe()) {
 		return unspecified() // it never arrived
 	}
+	if x.refused() && x.races(x.Record, x.round) && x.maybe() {
+		return status(got.Status)
+	}
 	if x.User == TempURL && got.Status == http.StatusUnauthorized && (x.Interrupted || x.Health == Degraded) {
 		return forbidden() // the account's keys could not be read
 	}
@@ -557,13 +539,17 @@ func (x *execution) run() Result {
 		}
 		return conflict()
 	}
-	if x.Swift && !x.Kind.Reads() {
+	if x.Swift && !x.Kind.Reads() && !x.serialized() {
 		// Some replicas had a newer write, or one refused a link after its version had been stored.
 		keepsVersion := got.Status == http.StatusPreconditionFailed && x.state().Versioning != "" && x.inFlux()
 		x.indefinite = x.indefinite || got.Status == http.StatusConflict && x.contended() || keepsVersion
 	}
 	x.learnRequestedID()
+	before := x.state().Keys[x.Key]
 	want := rules[x.Kind](x)
+	if x.begun && x.mayLoseUpdate() && x.maybe() {
+		x.update(func(b *Bucket) { b.setKey(x.Key, before) })
+	}
 	if (x.Bulk || x.Kind == DeleteSLO && !x.Async) && x.Swift && want.Status == http.StatusNotFound {
 		return success()
 	}

@@ -24,8 +24,8 @@ type event struct {
 const size = 20
 
 // verdict checks a history and returns the kind of violation at its last round, or "".
-func verdict(t *testing.T, events []event) string {
-	c, now := NewChecker(Config{ImmutableParts: true}), time.Unix(1_800_000_000, 0)
+func verdict(t *testing.T, strong bool, events []event) string {
+	c, now := NewChecker(Config{ImmutableParts: true, Strong: strong}), time.Unix(1_800_000_000, 0)
 	var round []*Record
 	versioned := false
 	for i, e := range events {
@@ -160,7 +160,7 @@ func TestHistories(t *testing.T) {
 		}},
 		{"DeleteBucket and PUT both win", "accepted", []event{create, put, {op: Op{Kind: DeleteBucket}, status: 204, overlaps: true}}},
 	} {
-		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, verdict(t, c.events)) })
+		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, verdict(t, false, c.events)) })
 	}
 }
 

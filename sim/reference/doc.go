@@ -28,6 +28,16 @@
 //
 // [Checker.Converged] reports that the replicas agree again. From then on reads must be exact.
 //
+// # Overlapping requests
+//
+// In an eventual policy, a request that meets a write of its key or of its bucket's settings may be
+// refused with any error. No rule lists the statuses of single races. The invariants remain: after a
+// 4xx nothing has changed, a success follows its rule and so destroys no acknowledged object and
+// bypasses no protection, a read returns what some write has stored, and the replicas converge.
+//
+// In a strong policy, a refusal too must follow from a state of the bucket, unless it asks the
+// client to repeat the request. A counterexample is a bug of the store, and gets no rule.
+//
 // # Limits
 //
 // In a few situations the documentation promises nothing. The checker then stops with

@@ -152,8 +152,6 @@ func (x *execution) putACL() Result {
 		return forbidden()
 	case s.Lock, v.Layout == Symlink:
 		return status(http.StatusNotImplemented)
-	case isNull(v) && s.Versioning != "" && x.overlaps(func(o *Record) bool { return o.Swift && o.Key == x.Key && !o.Kind.Reads() }) && x.maybe():
-		return success() // the Swift API has archived the object without the change
 	}
 	x.amend(s, v.Step, func(v *Version) { v.Grants = newGrants(v.Grants.Owner, x.ACL) })
 	return success()

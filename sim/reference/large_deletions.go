@@ -25,11 +25,7 @@ func (x *execution) deleteSLO() Result {
 	case x.Async:
 		return x.deleteAsync(v)
 	}
-	for i, seg := range v.Segments {
-		repeated := slices.ContainsFunc(v.Segments[:i], func(o Segment) bool { return o.Key == seg.Key })
-		if repeated && x.overlaps(func(o *Record) bool { return o.Key == seg.Key && o.conditional() }) {
-			x.undefined = "a conditional write can come between two deletions of one segment"
-		}
+	for _, seg := range v.Segments {
 		if x.indefinite && x.maybe() {
 			x.stopped = x.stopped || x.Abandoned || !x.maybe()
 			continue
@@ -90,8 +86,5 @@ func (x *execution) deleteAsync(manifest Version) Result {
 		}
 	})
 	x.commit(func(b *Bucket) { b.removeNull(x.Key) })
-	if x.stale && x.maybe() { // most replicas had no manifest
-		return notFound()
-	}
-	return success()
+	return x.deletionStatus(true)
 }

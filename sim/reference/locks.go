@@ -24,13 +24,21 @@ func (x *execution) meetsNewLock(s Settings) bool {
 // target returns the version whose attributes a request changes, or false and the response.
 func (x *execution) target(s Settings, p permission) (Version, Result, bool) {
 	v, refusal, ok := x.lookUpGranted(s, majority, x.Key, x.VersionID, p)
-	if !ok && v.Marker && x.maybe() {
-		refusal = status(http.StatusMethodNotAllowed)
+	if !ok {
+		return v, x.withoutAttributes(v, refusal), false
 	}
-	if ok && v.Layout > Multipart && !x.Result.OK() && !x.indefinite {
+	if v.Layout > Multipart && !x.Result.OK() && !x.indefinite {
 		return v, unspecified(), false
 	}
 	return v, refusal, ok
+}
+
+// withoutAttributes returns the refusal of a request for the attributes of a version, which may be a delete marker.
+func (x *execution) withoutAttributes(v Version, refusal Result) Result {
+	if v.Marker && x.maybe() {
+		return status(http.StatusMethodNotAllowed)
+	}
+	return refusal
 }
 
 func (x *execution) putTags() Result {
@@ -41,9 +49,6 @@ func (x *execution) putTags() Result {
 	v, refusal, ok := x.target(s, toOwn)
 	if !ok {
 		return refusal
-	}
-	if isNull(v) && x.losesUpdate() {
-		return success()
 	}
 	if v.Layout == Symlink {
 		x.undefined = "tags on a symlink"

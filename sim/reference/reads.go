@@ -46,9 +46,10 @@ func (x *execution) expiredOnReplica(name string, v Version) bool {
 }
 
 // followsStaleLinks reports whether a read can follow a link to a version that has been deleted.
-// The S3 API then looks for the next version, but the Swift API returns 404.
+// The S3 API then looks for the next version, but without a record the Swift API returns 404.
 func (x *execution) followsStaleLinks(key string) bool {
-	return x.Swift && x.state().Versioning != "" && x.inFluxAt(key)
+	hasLinks := x.state().Versioning != "" && !x.serialized()
+	return x.Swift && hasLinks && x.inFluxAt(key)
 }
 
 // object is the data that a read of a version returns.
@@ -114,7 +115,8 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 	begun := x.Result.OK() && x.Result.Truncated && x.Result.Body != nil && *x.Result.Body != ""
 	_, exists := x.state().Keys[cmp.Or(x.Source, x.Key)].find(func(o Version) bool { return o.Step == v.Step })
 	lacksParts := (x.Swift || begun) && x.stale && !exists
-	losesParts := begun && x.overlaps(x.deletes) // in the middle of the download
+	freesParts := func(o *Record) bool { return o.Kind == DeleteBucket || !x.Strong && x.deletes(o) }
+	losesParts := begun && x.overlaps(freesParts) // in the middle of the download
 	return object{Version: v, broken: v.Layout == Multipart && (lacksParts || losesParts)}, unspecified(), v.Layout != Opaque
 }
 
@@ -171,19 +173,16 @@ func (x *execution) get() Result {
 	}
 	v, refusal, ok := x.lookUpGranted(s, l, x.Key, x.versionToRead(l), toRead)
 	if !ok {
-		if !s.aclAllows(x.User, listBucket) && x.maybe() {
-			return forbidden()
-		}
-		return refusal
+		return x.concealed(s, refusal)
 	}
 	o, refusal, ok := x.resolve(s, l, v)
+	// The Swift API finds no null version in the versions container, and takes a symlink to a version for a link.
+	missesNull := x.Swift && s.Versioning != "" || v.Layout == Symlink
 	switch {
-	case x.Swift && x.VersionID == Null && s.Versioning != "" && x.maybe(): // only the S3 API finds it in the versions container
+	case x.VersionID == Null && missesNull && x.maybe():
 		return notFound()
-	case v.Layout == Symlink && x.VersionID == Null && x.maybe(): // Swift takes it for a link to a version if its target is one
-		return notFound()
-	case !ok && refusal.Status == http.StatusNotFound && !x.Swift && !s.aclAllows(x.User, listBucket) && x.maybe(): // as for a missing key
-		return forbidden()
+	case !ok && refusal.Status == http.StatusNotFound && !x.Swift:
+		return x.concealed(s, refusal)
 	case !ok:
 		return refusal
 	case x.IfMatch != "" && !x.etagMatches(o.Version, x.IfMatch):
@@ -202,6 +201,14 @@ func (x *execution) get() Result {
 		r.with(ETag, o.ETag)
 	}
 	return r
+}
+
+// concealed returns the response to the read of a missing object, which a user who may not list the bucket need not learn.
+func (x *execution) concealed(s Settings, refusal Result) Result {
+	if !s.aclAllows(x.User, listBucket) && x.maybe() {
+		return forbidden()
+	}
+	return refusal
 }
 
 // versionToRead returns the version ID that a GET or HEAD selects. The Swift API takes a current
@@ -288,7 +295,7 @@ func (x *execution) describe(r Result, l level, v Version) {
 	if x.Coded { // a POST can succeed on half of the fragments, and a read can use the others
 		l = anyReplica
 	}
-	mixed := x.inFluxAt(x.Key) && x.updated[x.Key] // a replica can have the data of one write and the metadata of another
+	mixed := x.mixesWrites(x.Key)
 	if mixed {
 		if other, ok := x.version(l, x.Key, x.VersionID); ok {
 			v = other
@@ -328,10 +335,8 @@ func (x *execution) getTags() Result {
 	}
 	v, refusal, ok := x.lookUpGranted(s, anyReplica, x.Key, x.VersionID, toRead)
 	switch {
-	case !ok && v.Marker && x.maybe():
-		return status(http.StatusMethodNotAllowed)
 	case !ok:
-		return refusal
+		return x.withoutAttributes(v, refusal)
 	case v.Layout > Multipart:
 		return unspecified()
 	}

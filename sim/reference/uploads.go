@@ -147,7 +147,7 @@ func decidesUpload(round []*Record) bool {
 // checkDecision notes the documented limit of deciding an upload without conditional writes.
 func (x *execution) checkDecision() {
 	rival := func(o *Record) bool { return o.Upload == x.Upload && (o.Kind == Complete || o.Kind == Abort) }
-	if x.Health != Healthy && x.overlaps(rival) {
+	if !x.Strong && x.Health != Healthy && x.overlaps(rival) {
 		x.undefined = "an upload is decided twice at once, while conditional writes may be unavailable"
 	}
 }

@@ -172,12 +172,12 @@ func (x *execution) copy() Result {
 	if x.Swift { // it copies all sysmeta
 		v.Grants = from.Grants
 	}
-	if !x.SendsType() && !(x.inFlux() && x.updated[x.Source]) {
+	if !x.SendsType() && !x.mixesWrites(x.Source) {
 		v.Type = from.Type
 	}
 	if x.KeepMetadata {
 		v.Metadata = from.Metadata
-		if x.inFlux() && x.maybe() {
+		if x.mixesWrites(x.Source) && x.maybe() {
 			other, ok := x.version(anyReplica, x.Source, x.VersionID)
 			x.require(ok)
 			v.Metadata = other.Metadata
@@ -188,7 +188,7 @@ func (x *execution) copy() Result {
 	}
 	if !x.Tagged && !x.DropTags {
 		v.Tags = from.Tags
-		if x.inFlux() && x.updated[x.Source] || from.Layout > Multipart {
+		if x.mixesWrites(x.Source) || from.Layout > Multipart {
 			tags := []int{from.Tags, 0}
 			for _, b := range x.views(anyReplica, scope{key: x.Source}) {
 				other, _ := b.Keys[x.Source].Select(x.VersionID)
@@ -218,14 +218,9 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 	if !x.conditional() {
 		return Result{}, true
 	}
-	rolledBack := func(o *Record) bool {
-		return o.Key == x.Key && !o.Kind.Reads() && o.Result.Status == http.StatusNotFound
-	}
-	if x.overlaps(rolledBack) && x.overlaps(func(o *Record) bool { return o.Kind == DeleteBucket }) && x.maybe() {
-		return status(http.StatusPreconditionFailed), false // it has met an upload that was removed again
-	}
 	l := majority
 	switch {
+	case x.serialized():
 	case x.Strong && x.Result.OK() && s.Versioning == "" && x.Kind != Complete: // all writes are ordered
 	case x.Swift && !x.Strong && x.Handoffs && x.maybe():
 		return Result{}, true
@@ -254,11 +249,9 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 		return failed, !exists || !x.etagMatches(v, x.IfNoneMatch)
 	case exists:
 		return failed, x.etagMatches(v, x.IfMatch)
-	case x.Kind != Delete && s.Versioning != "" && x.overlaps(x.deletes) && x.maybe():
-		return failed, false // the deletion has made the version of this write current for a moment
 	case x.Kind != Delete:
 		return notFound(), false
-	case (v.Marker || (k.unfinished() || s.Versioning != "" && (x.contended() || x.stale && !x.Strong || x.Health == Degraded)) && x.maybe()) && x.IfMatch != "*": // the listing may show a marker that is gone
+	case (v.Marker || (k.unfinished() || s.Versioning != "" && (x.stale && !x.Strong || x.Health == Degraded)) && x.maybe()) && x.IfMatch != "*": // the listing may show a marker that is gone
 		return failed, false
 	}
 	return success(), s.Versioning != "" && x.maybe()
@@ -275,7 +268,8 @@ func (x *execution) write(s Settings, v Version) Result {
 	if x.meetsNewLock(s) {
 		return forbidden()
 	}
-	if x.indefinite && x.conditional() && (s.Versioning == Enabled || v.Marker) && x.maybe() {
+	storesFirst := x.conditional() && (s.Versioning == Enabled || v.Marker)
+	if tentative := storesFirst && !x.serialized(); tentative && x.indefinite && x.maybe() {
 		if v.Tentative = true; s.Versioning != Enabled {
 			v.ID = Null
 		}
@@ -297,9 +291,6 @@ func (x *execution) write(s Settings, v Version) Result {
 	}
 	if !x.state().Exists {
 		return r
-	}
-	if s.Versioning == Enabled {
-		x.archiveOutdated()
 	}
 	if x.Swift && s.Versioning == Enabled {
 		x.archiveNull()
@@ -377,24 +368,15 @@ func (x *execution) delete() Result {
 	case s.Archive != "" && x.conditional():
 		return x.deleteArchivedIf(s)
 	case s.Archive == Stack && x.restoreArchived(s):
-		if x.stale && x.maybe() { // the status is that of deleting the archived version
-			return notFound()
-		}
-		return success()
+		return x.deletionStatus(true) // that of the archived version
 	case s.Archive == History:
 		x.archiveCurrent(s)
 		x.archive(Version{Step: x.Step, Marker: true, ETag: NewContent("").MD5})
 	}
 	r := success()
-	if x.Swift { // it writes a tombstone whatever it returns
-		if x.stale {
-			r = status([]int{http.StatusOK, http.StatusNotFound}[x.choose(2)])
-		} else if v, ok := x.object(anyReplica, x.Key); !ok || x.expired(v) {
-			r = notFound()
-		}
-	}
-	if x.Swift && x.contended() && x.maybe() { // its status comes from the replicas' state when they got it
-		r = status(map[bool]int{true: http.StatusOK, false: http.StatusNotFound}[x.Result.OK()])
+	if x.Swift {
+		v, ok := x.state().Keys[x.Key].Object()
+		r = x.deletionStatus(ok && !x.expired(v))
 	}
 	if x.Swift && s.Versioning == Suspended {
 		x.removeCurrent()
@@ -470,10 +452,7 @@ func (x *execution) unlinkVersion(v Version, exists bool) Result {
 	if !exists && !x.Strong && x.overlaps(relinks) && x.maybe() { // it has read the link before the other, and deletes the new one
 		x.commit(func(b *Bucket) { b.setKey(x.Key, Key{Versions: b.Keys[x.Key].Versions}) })
 	}
-	if exists == (x.inFlux() && x.maybe()) {
-		return notFound()
-	}
-	return success()
+	return x.deletionStatus(exists)
 }
 
 // removeVersion deletes a version. If that was the current one, the next takes its place first.
@@ -501,8 +480,12 @@ func (x *execution) post() Result {
 	if _, refusal, ok := x.admit(WriteObject); !ok {
 		return refusal
 	}
-	seen, refusal, ok := x.lookUp(anyReplica, x.Key, "")
-	if !ok && !x.inFluxAt(x.Key) {
+	l := anyReplica
+	if x.serialized() {
+		l = majority
+	}
+	seen, refusal, ok := x.lookUp(l, x.Key, "")
+	if !ok && (x.serialized() || !x.inFluxAt(x.Key)) {
 		return refusal
 	}
 	r := success()
@@ -513,9 +496,6 @@ func (x *execution) post() Result {
 		if r = refusal; !x.maybe() {
 			return r
 		}
-	}
-	if x.losesUpdate() {
-		return r
 	}
 	target, _ := x.state().Keys[x.Key].Object()
 	if ok && !isNull(seen) {
@@ -544,20 +524,14 @@ func (x *execution) applyPost(v *Version, seen Version) {
 	if x.Alternate && !(x.indefinite && x.maybe()) { // the content type can be a second write
 		v.Type = x.Step
 	}
-	if v.Tags != seen.Tags && x.maybe() { // it carries over the tags that it has read
-		v.Tags = seen.Tags
-	} else if x.overlaps(func(o *Record) bool { return o.Step == v.Tags }) && x.maybe() { // and none before the bucket has had any
-		v.Tags = 0
+	tags := []int{v.Tags, seen.Tags} // it carries over those that it has read, and none before the bucket has had any
+	if x.overlaps(func(o *Record) bool { return o.Step == v.Tags }) {
+		tags = append(tags, 0)
+	}
+	if tags = slices.Compact(tags); !x.serialized() {
+		v.Tags = tags[x.choose(len(tags))]
 	}
 	if v.Layout == Dynamic { // the request has no X-Object-Manifest
 		v.Layout, v.Data, v.ETag = Plain, NewContent(""), NewContent("").MD5
 	}
-}
-
-// losesUpdate reports whether a change of metadata goes to an object that another request has
-// already copied to the versions container, or to a link that it has replaced.
-func (x *execution) losesUpdate() bool {
-	inPlace := []Kind{x.Kind, Post, PutTags, PutHold, PutRetention, CreateUpload, UploadPart, Abort}
-	replaces := func(o *Record) bool { return o.Key == x.Key && !o.Kind.Reads() && !slices.Contains(inPlace, o.Kind) }
-	return x.state().Versioning != "" && (x.overlaps(replaces) && !x.Strong || x.inDoubt(scope{key: x.Key})) && x.maybe()
 }

@@ -57,7 +57,7 @@
 //   - model/malformed: A response cannot be parsed or contradicts its checksum, or a listing never
 //     ends.
 //   - model/unavailable: A request got 5xx without a fault, or a plain read or write did while at
-//     most one replica failed.
+//     most one replica failed. In an eventual policy, an overlapping write of its key or of the bucket's settings excuses it.
 //   - available/error, available/slow: In a small case, a request got 5xx, or took more than half a second
 //     for each of its phases, although no more than one node was down or hung, or one ring change was in progress.
 //   - available/after: A key could not be read or written two seconds after the faults had ended, or
