@@ -38,3 +38,24 @@ func TestCommandsPage(t *testing.T) {
 	}
 	require.ElementsMatch(t, commands, here)
 }
+
+func TestHelpBeginsWithFiveCommands(t *testing.T) {
+	_, rest, _ := strings.Cut(rootCommand().UsageString(), "Examples:")
+	lines := strings.Split(strings.Split(rest, "\n\n")[1], "\n")
+	var names []string
+	for _, line := range lines[1:] {
+		names = append(names, strings.Fields(line)[0])
+	}
+	require.Equal(t, []string{"aio", "cluster", "health", "key", "user"}, names)
+}
+
+// A new command is listed among Swift's tools until helpGroup names it.
+func TestHelpAttributesOnlySwiftsToolsToSwift(t *testing.T) {
+	page, err := os.ReadFile("../../docs/reference/commands.md")
+	require.NoError(t, err)
+	for _, c := range rootCommand().Commands() {
+		if c.GroupID == swiftGroup && !strings.Contains(string(page), "| `swift-"+c.Name()+"` |") {
+			t.Errorf("%s is not one of Swift's tools; add it to helpGroup", c.Name())
+		}
+	}
+}

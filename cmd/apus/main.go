@@ -95,13 +95,14 @@ func rootCommand() *cobra.Command {
 		Use:   "apus",
 		Short: "An object store with the Swift and S3 APIs: every daemon and tool in one binary",
 		Example: "  apus aio                        run a complete cluster on loopback\n" +
-			"  apus object-server CONF         run one daemon, like swift-object-server",
+			"  apus cluster init /srv/node/*   create a production cluster with this machine's disks",
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(aioCommand(), manual.Command(root))
 	root.AddCommand(usercmd.Commands(usercmd.Environment{Getenv: os.Getenv, Local: localProxy, Out: terminal.Safe(os.Stdout)})...)
 	addSystemCommands(root)
+	groupCommands(root)
 	for _, c := range append(root.Commands(), root) {
 		c.Version = version.String()
 	}
