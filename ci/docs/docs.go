@@ -24,7 +24,7 @@ func (c Code) At() string { return fmt.Sprintf("%s:%d: %s", c.Page, c.Line, stri
 
 // Pages lists the documentation pages under root.
 func Pages(root string) ([]string, error) {
-	pages := []string{filepath.Join(root, "README.md"), filepath.Join(root, "TESTING.md")}
+	pages := []string{filepath.Join(root, "README.md"), filepath.Join(root, "TESTING.md"), filepath.Join(root, "ci", "README.md")}
 	err := filepath.WalkDir(filepath.Join(root, "docs"), func(path string, _ fs.DirEntry, err error) error {
 		if filepath.Ext(path) == ".md" {
 			pages = append(pages, path)

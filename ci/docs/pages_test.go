@@ -15,8 +15,8 @@ import (
 
 // The limits of the manual's length, in words as wc counts them.
 const (
-	maxWords     = 60_000
-	maxPageWords = 2_500 // outside the reference
+	maxWords     = 55_000 // without configuration.md, which is generated from the options
+	maxPageWords = 2_500  // outside the reference
 )
 
 var (
@@ -91,10 +91,22 @@ func TestLength(t *testing.T) {
 	total := 0
 	for page, text := range readPages(t) {
 		words := len(strings.Fields(text))
-		total += words
+		if filepath.Base(page) != "configuration.md" {
+			total += words
+		}
 		if filepath.Base(filepath.Dir(page)) != "reference" {
-			assert.LessOrEqual(t, words, maxPageWords, "%s is too long; move details to the reference or to a package comment", page)
+			assert.LessOrEqual(t, words, maxPageWords, "%s is too long; split it, or move details to the reference", page)
 		}
 	}
-	assert.LessOrEqual(t, total, maxWords, "the manual is too long; move details to package comments")
+	assert.LessOrEqual(t, total, maxWords, "the manual is too long; remove what readers do not need")
+}
+
+// Operators have the binary and the manual, but no checkout in which to run go doc.
+func TestGoDocIsOnlyForDevelopers(t *testing.T) {
+	forDevelopers := regexp.MustCompile(`^(docs/develop/|docs/start/go-package\.md|TESTING\.md|ci/)`)
+	for _, c := range read(t) {
+		if strings.Contains(c.Text, "go doc") && !forDevelopers.MatchString(c.Page) {
+			t.Errorf("%s: state the fact instead", c.At())
+		}
+	}
 }
